@@ -16,7 +16,7 @@ type boat struct {
 	org, id string
 }
 
-// boat makes one that nobody has heard of.
+// boat returns a boat with a fresh organisation and id. It is not connected yet.
 func (r *relay) boat(t *testing.T) *boat {
 	n := r.number()
 	return &boat{t: t, r: r, org: fmt.Sprint("org-", n), id: fmt.Sprint("boat-", n)}
@@ -35,45 +35,47 @@ func (b *boat) mint(c wire.Claims) string {
 	return token
 }
 
-// hello opens a connection and says hello; the story goes on with the answer.
-func (b *boat) hello(name string, proto int, role string, c wire.Claims, lines ...line) *peer {
+// hello opens a connection and says hello; the scenario goes on with the answer.
+func (b *boat) hello(name string, proto int, role string, c wire.Claims, opts ...dialOptions) *peer {
 	b.t.Helper()
-	var l line
-	if len(lines) > 0 {
-		l = lines[0]
+	var l dialOptions
+	if len(opts) > 0 {
+		l = opts[0]
 	}
-	p := b.r.stranger(b.t, name, l)
+	p := b.r.connect(b.t, name, l)
 	p.role.Store(role)
 	p.send(wire.Hello{Proto: proto, Role: role, Token: b.mint(c)})
 	return p
 }
 
-// dial connects the boat. Its viewers come next.
-func (b *boat) dial(lines ...line) *peer { b.t.Helper(); return b.dialProto(2, lines...) }
+// dial connects the boat and reads its welcome. The viewers frame is left unread.
+func (b *boat) dial(opts ...dialOptions) *peer { b.t.Helper(); return b.dialProto(2, opts...) }
 
-func (b *boat) dialProto(proto int, lines ...line) *peer {
+func (b *boat) dialProto(proto int, opts ...dialOptions) *peer {
 	b.t.Helper()
-	p := b.hello(b.id, proto, "boat", wire.BoatClaims(b.org, b.id, inAnHour()), lines...)
+	p := b.hello(b.id, proto, "boat", wire.BoatClaims(b.org, b.id, inAnHour()), opts...)
 	p.wantWelcome(proto)
 	return p
 }
 
-// dialAlone connects the boat when nobody watches. Whether it is told so at once
-// is open.
-func (b *boat) dialAlone(lines ...line) *peer { b.t.Helper(); return b.dialAloneProto(2, lines...) }
-
-func (b *boat) dialAloneProto(proto int, lines ...line) *peer {
+// dialAlone connects a boat that has no viewers. The relay may or may not send a viewers frame.
+func (b *boat) dialAlone(opts ...dialOptions) *peer {
 	b.t.Helper()
-	p := b.dialProto(proto, lines...)
-	p.settle()
+	return b.dialAloneProto(2, opts...)
+}
+
+func (b *boat) dialAloneProto(proto int, opts ...dialOptions) *peer {
+	b.t.Helper()
+	p := b.dialProto(proto, opts...)
+	p.syncRoster()
 	if len(p.roster) > 0 {
-		b.t.Fatalf("%s is told of viewers that there are not", b.id)
+		b.t.Fatalf("%s is told of the viewers %v, want none", b.id, p.roster)
 	}
 	return p
 }
 
-// settle reads viewers frames up to a pong.
-func (p *peer) settle() {
+// syncRoster reads viewers frames up to a pong.
+func (p *peer) syncRoster() {
 	p.t.Helper()
 	p.send(wire.Ping{})
 	for {
@@ -84,52 +86,55 @@ func (p *peer) settle() {
 		case wire.Viewers:
 			p.apply(c)
 		default:
-			p.instead("viewers or pong", e)
+			p.failUnexpected("viewers or pong", e)
 		}
 	}
 }
 
-// viewer connects somebody who may look. What comes next is boat-status.
-func (b *boat) viewer(lines ...line) *peer { b.t.Helper(); return b.viewerProto(2, lines...) }
+// viewer connects a read-only viewer. Its boat-status frame is left unread.
+func (b *boat) viewer(opts ...dialOptions) *peer { b.t.Helper(); return b.viewerProto(2, opts...) }
 
-func (b *boat) viewerProto(proto int, lines ...line) *peer {
+func (b *boat) viewerProto(proto int, opts ...dialOptions) *peer {
 	b.t.Helper()
 	name := fmt.Sprint("viewer-", b.r.number())
-	p := b.hello(name, proto, "viewer", wire.ViewerClaims(b.org, name, b.id, inAnHour()), lines...)
+	p := b.hello(name, proto, "viewer", wire.ViewerClaims(b.org, name, b.id, inAnHour()), opts...)
 	p.wantWelcome(proto)
 	return p
 }
 
 // controller connects somebody who may also send commands.
-func (b *boat) controller(lines ...line) *peer { b.t.Helper(); return b.controllerProto(2, lines...) }
+func (b *boat) controller(opts ...dialOptions) *peer {
+	b.t.Helper()
+	return b.controllerProto(2, opts...)
+}
 
-func (b *boat) controllerProto(proto int, lines ...line) *peer {
+func (b *boat) controllerProto(proto int, opts ...dialOptions) *peer {
 	b.t.Helper()
 	name := fmt.Sprint("controller-", b.r.number())
-	p := b.hello(name, proto, "viewer", wire.ControllerClaims(b.org, name, b.id, inAnHour()), lines...)
+	p := b.hello(name, proto, "viewer", wire.ControllerClaims(b.org, name, b.id, inAnHour()), opts...)
 	p.wantWelcome(proto)
 	return p
 }
 
 // watched connects the boat and a controller that watches it.
-func (b *boat) watched() (ship, controller *peer, tag wire.Tag) {
+func (b *boat) watched() (boatConn, controller *peer, tag wire.Tag) {
 	b.t.Helper()
-	ship = b.dialAlone()
+	boatConn = b.dialAlone()
 	controller = b.controller()
 	controller.wantStatus(true)
-	return ship, controller, ship.wantAttach(len(ship.roster) + 1)
+	return boatConn, controller, boatConn.wantAttach(len(boatConn.roster) + 1)
 }
 
 // watch connects one more viewer.
-func (b *boat) watch(ship *peer) (*peer, wire.Tag) {
+func (b *boat) watch(boatConn *peer) (*peer, wire.Tag) {
 	b.t.Helper()
 	v := b.viewer()
 	v.wantStatus(true)
-	return v, ship.wantAttach(len(ship.roster) + 1)
+	return v, boatConn.wantAttach(len(boatConn.roster) + 1)
 }
 
-// tagged and untagged are a frame on either side of the relay. To the relay, the
-// counter and what follows are just bytes.
+// tagged builds a payload frame as the boat sees it, and untagged as a viewer does. To the relay,
+// the counter and what follows are just bytes.
 func tagged(t wire.Type, tag wire.Tag, counter uint64, body []byte) []byte {
 	return append(wire.AppendTagged(nil, t, tag, counter), body...)
 }

@@ -1,17 +1,15 @@
-// Package conformance is the test suite of the Aelos relay protocol, seen from
-// outside: boats and viewers on real WebSockets, to a relay that is running
-// somewhere and of which nothing is known but its URL and the secret of its
-// tokens. So the one binary, the same relay inside the test process, and the AWS
-// functions behind another front all answer to the same suite.
+// Package conformance is the test suite of the Aelos relay protocol, seen from outside: boats and
+// viewers on real WebSockets, to a relay that is running somewhere and of which nothing is known
+// but its URL and the secret of its tokens. So the one binary, the same relay inside the test
+// process, and the AWS functions behind another front all pass the same suite.
 //
-// It is written from the specification (section numbers in the names of the tests
-// are those of aelos-relay-protocol.md). Where the text leaves something open, the
-// tests leave it open too, and say so.
+// It is written from the specification (section numbers in the names of the tests are those of
+// aelos-relay-protocol.md). Where the text leaves something open, the tests leave it open too, and
+// say so.
 //
-// Absence is never tested by sleeping. A peer that must not have been sent
-// anything sends a ping, and the pong has to be the next frame it gets
-// ([peer.wantNothing]). The same round trip tells that what the peer sent before
-// was handled.
+// Absence is never tested by sleeping. A peer that must not have been sent anything sends a ping,
+// and the pong has to be the next frame it gets ([peer.wantNothing]). The same round trip tells
+// that what the peer sent before was handled.
 //
 // This package is test infrastructure of Blindpost, and is not meant for users.
 package conformance
@@ -56,14 +54,14 @@ type Target struct {
 	// Droppable says that the front can lose a snapshot for a viewer that reads
 	// slowly, and keep the viewer.
 	Droppable bool
-	// Repeats says that a peer may be told again what it was told before: handlers of one
-	// boat run in several processes, and when the answer to a post does not come in time,
-	// nobody knows whether it has arrived. The peers then read over what is no news.
+	// Repeats says that a peer may be told again what it was told before: handlers of one boat run
+	// in several processes, and when the answer to a post does not come in time, nobody knows
+	// whether it has arrived. The peers then skip the repeats.
 	Repeats bool
-	// Lacks names the stories that need what the target has not. They have to be exactly
-	// those: see package suite.
+	// Lacks names the scenarios that need a capability that the target lacks. The list must be exact;
+	// see package suite.
 	Lacks []string
-	// Skip names further stories that are not to run, with the reason.
+	// Skip names further scenarios that are not to run, with the reason.
 	Skip map[string]string
 
 	// Restart, if not nil, stops the relay and starts it again over the same
@@ -79,37 +77,37 @@ type Target struct {
 	Log func() []byte
 }
 
-// story is one test.
-type story = suite.Story[Target, Settings, *relay]
+// scenario is one test.
+type scenario = suite.Story[Target, Settings, *relay]
 
-// roomy are the settings of the relay that most tests share: all of them come
+// noRateLimits are the settings of the relay that most tests share: all of them come
 // from one address.
-var roomy = Settings{Plenty: true}
+var noRateLimits = Settings{Plenty: true}
 
-// brisk makes the times of the liveness sweep short enough to wait for.
-var brisk = Settings{Plenty: true, PingInterval: 200 * time.Millisecond, IdleTimeout: 3 * time.Second}
+// shortTimeouts makes the times of the liveness sweep short enough to wait for.
+var shortTimeouts = Settings{Plenty: true, PingInterval: 200 * time.Millisecond, IdleTimeout: 3 * time.Second}
 
-// patient keeps a peer that reads nothing for as long as a flood may take on a slow relay.
-var patient = Settings{Plenty: true, PingInterval: 15 * time.Second, IdleTimeout: time.Hour, WriteTimeout: time.Hour}
+// longTimeouts keeps a peer that reads nothing for as long as a flood may take on a slow relay.
+var longTimeouts = Settings{Plenty: true, PingInterval: 15 * time.Second, IdleTimeout: time.Hour, WriteTimeout: time.Hour}
 
 // Run runs the suite. open starts a relay with empty data and stops it with t.Cleanup.
 func Run(t *testing.T, open func(t *testing.T, o Settings) Target) {
 	t.Helper()
 	suite.Suite[Target, Settings, *relay]{
-		Stories: stories(), Shared: roomy, Enter: newRelay,
+		Stories: scenarios(), Shared: noRateLimits, Enter: newRelay,
 		Omits: func(target Target) suite.Omissions { return suite.Omissions{Lacks: target.Lacks, Skips: target.Skip} },
 	}.Run(t, open)
 }
 
-// stories is the table of contents.
-func stories() []story {
+// scenarios lists all tests of the suite.
+func scenarios() []scenario {
 	return slices.Concat(
 		section2, section3Hello, section3Table, section3Viewers, section3Tags, section3Status,
 		section4, section4Commands, section4Slow, section5, section6, takeovers, seats, neighbours, vanishing, restarts,
 	)
 }
 
-// What a story may need.
+// These are the capabilities that a scenario may need from its target.
 var (
 	pings     = suite.Need("pings", func(t Target) bool { return t.Pings })
 	droppable = suite.Need("a way to lose a snapshot", func(t Target) bool { return t.Droppable })

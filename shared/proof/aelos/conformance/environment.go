@@ -1,7 +1,7 @@
 package conformance
 
-// Environment is the settings as variables of the functions, which have no times of a
-// front.
+// Environment returns the settings as environment variables of the Lambda functions. It omits the
+// timeouts, which belong to the front.
 func (o Settings) Environment() (env []string) {
 	if o.Plenty {
 		for _, name := range []string{

@@ -6,34 +6,33 @@ import (
 	wire "blindpost/shared/client/aelos"
 )
 
-var neighbours = []story{
+var neighbours = []scenario{
 	{Name: "Neighbours_NeverMix", Tell: neighboursMany},
 	{Name: "Neighbours_TwoOrgsOneBoatID", Tell: neighboursOrgs},
 	{Name: "Neighbours_IDsThatLookAlike", Tell: neighboursAlike},
 }
 
-// Many boats side by side, with sessions: what is not for a viewer does not come,
-// and would not open.
+// With many boats in session at once, each viewer receives only its own boat's frames.
 func neighboursMany(t *testing.T, r *relay) {
-	var crews []*crew
+	var groups []*sessionGroup
 	for range 12 {
-		crews = append(crews, r.boat(t).crew(2))
+		groups = append(groups, r.boat(t).newSessionGroup(2))
 	}
 	for i := range 8 {
 		var texts [][]byte
-		for _, c := range crews {
+		for _, c := range groups {
 			texts = append(texts, r.plain("snapshot %d of %s of %s", i, c.id, c.org))
 			c.send(texts[len(texts)-1])
 		}
-		for k, c := range crews {
+		for k, c := range groups {
 			c.read(texts[k])
 		}
-		for _, c := range crews {
+		for _, c := range groups {
 			c.command(c.viewers[i%2], r.plain("command %d to %s of %s", i, c.id, c.org))
 		}
 	}
-	for _, c := range crews {
-		c.ship.wantNothing()
+	for _, c := range groups {
+		c.boatConn.wantNothing()
 		for _, w := range c.viewers {
 			w.wantNothing()
 		}
@@ -42,10 +41,10 @@ func neighboursMany(t *testing.T, r *relay) {
 
 // The same boat id in two organisations is two boats.
 func neighboursOrgs(t *testing.T, r *relay) {
-	apart(t, r, func(mine, other *boat) { other.id = mine.id })
+	wantIsolated(t, r, func(mine, other *boat) { other.id = mine.id })
 }
 
-// Names that become one another when they are put together carelessly.
+// Boats stay separate even if their names would collide when concatenated or normalized.
 func neighboursAlike(t *testing.T, r *relay) {
 	for _, c := range []struct{ org, id, otherOrg, otherID string }{
 		{"a", "b/c", "a/b", "c"}, {"a", "b:c", "a:b", "c"}, {"a", "b|c", "a|b", "c"}, {"ab", "c", "a", "bc"},
@@ -53,41 +52,44 @@ func neighboursAlike(t *testing.T, r *relay) {
 		{"a.", "b", "a", ".b"}, {"a%2F", "b", "a/", "b"}, {"a", "%62", "a", "b"},
 		{"a", "\u00e9", "a", "e\u0301"},
 	} {
-		apart(t, r, func(mine, other *boat) {
+		wantIsolated(t, r, func(mine, other *boat) {
 			// The number keeps runs apart: it is the same for both.
 			n := mine.id
-			mine.org, mine.id, other.org, other.id = n+c.org, c.id+n, n+c.otherOrg, c.otherID+n
+			mine.org = n + c.org
+			mine.id = c.id + n
+			other.org = n + c.otherOrg
+			other.id = c.otherID + n
 		})
 	}
 }
 
-// apart makes two boats and checks that they never meet.
-func apart(t *testing.T, r *relay, name func(mine, other *boat)) {
+// wantIsolated makes two boats, lets name set their ids, and checks that no frame crosses between them.
+func wantIsolated(t *testing.T, r *relay, name func(mine, other *boat)) {
 	t.Helper()
 	mine, other := r.boat(t), r.boat(t)
 	name(mine, other)
-	ship, v, tag := mine.watched()
+	boatConn, v, tag := mine.watched()
 	waiting := other.controller()
 	waiting.wantStatus(false) // my boat is not theirs
 	theirs := other.dial()
 	theirs.viewers()
 	waiting.wantStatus(true)
 	if len(theirs.roster) != 1 {
-		t.Fatalf("their boat is told of %d viewers", len(theirs.roster))
+		t.Fatalf("the other boat is told of %d viewers, want 1", len(theirs.roster))
 	}
 	v.wantNothing()
-	ship.wantNothing() // nobody has taken its place
-	body, theirBody := r.noise(60), r.noise(60)
-	ship.sendPayload(tagged(wire.Snapshot, tag, 1, body))
-	ship.sendPayload(tagged(wire.Snapshot, theirs.roster[0], 1, body))
+	boatConn.wantNothing() // nobody has taken its place
+	body, theirBody := r.randomPayload(60), r.randomPayload(60)
+	boatConn.sendPayload(tagged(wire.Snapshot, tag, 1, body))
+	boatConn.sendPayload(tagged(wire.Snapshot, theirs.roster[0], 1, body))
 	theirs.sendPayload(tagged(wire.Snapshot, theirs.roster[0], 2, theirBody))
 	v.wantPayload(untagged(wire.Snapshot, 1, body))
 	waiting.wantPayload(untagged(wire.Snapshot, 2, theirBody))
 	v.sendPayload(untagged(wire.Command, 1, body))
-	ship.wantPayload(tagged(wire.Command, tag, 1, body))
+	boatConn.wantPayload(tagged(wire.Command, tag, 1, body))
 	theirs.close()
 	waiting.wantStatus(false)
-	for _, p := range []*peer{ship, v, waiting} {
+	for _, p := range []*peer{boatConn, v, waiting} {
 		p.wantNothing()
 	}
 }

@@ -12,32 +12,31 @@ import (
 	wire "blindpost/shared/client/aelos"
 )
 
-// peer is one end of one connection: a boat, a viewer or a stranger. It reads all
-// the time and so answers pings; what it has read waits for the story to ask for
-// it, in order.
+// peer is the test's side of one connection: a boat, a viewer, or a client that has not said hello.
+// It reads all the time and so answers pings; what it has read waits for the scenario to ask for it,
+// in order.
 //
-// The want methods (want.go) fail the test when the next frame is not what the
-// story says; they may be called only by the test's own goroutine. The others
-// return errors.
+// The want methods (want.go) fail the test when the next frame is not what the scenario says; they may
+// be called only by the test's own goroutine. The others return errors.
 type peer struct {
 	t    *testing.T
 	r    *relay
 	name string
 	line *wire.Line
 
-	pings atomic.Int64 // of WebSocket, so far
-	// roster is who a boat was told watches, oldest first; told says that this
-	// connection has been told at all.
+	pings atomic.Int64 // WebSocket pings received
+	// roster lists the viewers that a boat has been told of, oldest first. told says that this
+	// connection has received a viewers frame.
 	roster []wire.Tag
 	told   bool
 
-	heard heard // only the reader's
+	repeats repeatFilter // owned by the read goroutine
 
 	role atomic.Value // string, since it has said hello
 
-	mu    sync.Mutex
-	inbox []event
-	news  chan struct{} // has a token when inbox has grown
+	mu        sync.Mutex
+	inbox     []event
+	inboxGrew chan struct{} // has a token when inbox has grown
 }
 
 // event is a frame, or the end of the connection.
@@ -80,17 +79,18 @@ func (p *peer) read() {
 		m, err := p.line.Receive(context.Background())
 		e := event{message: m, end: err}
 		if err == nil && m.Text {
-			if e.control, e.fault = wire.ParseControl(m.Data); e.fault == nil && !p.mayHear(e.control) {
+			e.control, e.fault = wire.ParseControl(m.Data)
+			if e.fault == nil && !p.mayHear(e.control) {
 				e.fault = errors.New("this frame is not for such a peer")
 			}
 		}
 		if _, ok := e.control.(wire.Ping); ok && e.fault == nil {
 			_ = p.post(wire.Message{Text: true, Data: wire.Encode(wire.Pong{})})
-			continue // a relay may ask; none has to
+			continue // a relay may send pings, but need not
 		}
 		if p.r.Repeats && e.control != nil && e.fault == nil {
 			var ok bool
-			if e.control, ok = p.heard.withoutRepeats(e.control); !ok {
+			if e.control, ok = p.repeats.withoutRepeats(e.control); !ok {
 				continue
 			}
 		}
@@ -98,7 +98,7 @@ func (p *peer) read() {
 		p.inbox = append(p.inbox, e)
 		p.mu.Unlock()
 		select {
-		case p.news <- struct{}{}:
+		case p.inboxGrew <- struct{}{}:
 		default:
 		}
 		if err != nil {
@@ -107,7 +107,7 @@ func (p *peer) read() {
 	}
 }
 
-// mayHear is the last two columns of the table of who may send what.
+// mayHear reports whether the specification allows the relay to send c to a peer of this role.
 func (p *peer) mayHear(c wire.Control) bool {
 	role := p.role.Load()
 	switch c.(type) {
@@ -142,7 +142,7 @@ func (p *peer) next(limit time.Duration) (event, error) {
 		}
 		p.mu.Unlock()
 		select {
-		case <-p.news:
+		case <-p.inboxGrew:
 		case <-timeout.C:
 			return event{}, errNothing
 		}
@@ -151,7 +151,7 @@ func (p *peer) next(limit time.Duration) (event, error) {
 
 // post sends messages.
 func (p *peer) post(all ...wire.Message) error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), stepTimeout)
 	defer cancel()
 	return p.line.Send(ctx, all...)
 }
@@ -166,16 +166,16 @@ func (p *peer) send(c wire.Control) {
 }
 
 // sendText sends a text message, sendPayload a binary one, as they are. A relay
-// may hang up in the middle of them, so an error is no failure: the story goes on
+// may hang up in the middle of them, so an error is no failure: the scenario goes on
 // to say what the relay answers.
 func (p *peer) sendText(text string) { _ = p.post(wire.Message{Text: true, Data: []byte(text)}) }
 
 func (p *peer) sendPayload(frame []byte) { _ = p.post(wire.Message{Data: frame}) }
 
-// close says goodbye.
+// close ends the connection with a close frame.
 func (p *peer) close() { _ = p.line.Close() }
 
-// drop breaks the connection off without a word of WebSocket.
+// drop ends the connection without a close frame.
 func (p *peer) drop() { p.line.Abort() }
 
 // unread prints what has come and was not asked for, for a failure message.

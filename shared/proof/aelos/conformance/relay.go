@@ -14,11 +14,11 @@ import (
 	"blindpost/shared/proof/tcpproxy"
 )
 
-// patience is how long a peer waits for what has to come. It is never waited
+// stepTimeout is how long a peer waits for what has to come. It is never waited
 // for in full unless a test fails.
-const patience = 20 * time.Second
+const stepTimeout = 20 * time.Second
 
-// relay is the target as the stories see it.
+// relay is the target as the scenarios see it.
 type relay struct {
 	Target
 	direct  *http.Transport
@@ -26,7 +26,7 @@ type relay struct {
 	serial  atomic.Int64 // numbers boats, viewers and payloads
 }
 
-// newRelay looks at what the relay has logged when t is over.
+// newRelay wraps a target. When t ends, it searches the relay's log for secrets.
 func newRelay(t *testing.T, target Target) *relay {
 	r := &relay{Target: target, secrets: suite.NewSecrets()}
 	r.direct = r.transport("")
@@ -53,32 +53,32 @@ func (r *relay) transport(via string) *http.Transport {
 // address is the relay's host and port.
 func (r *relay) address() string { return suite.Address(r.URL) }
 
-// proxy is a stretch of network in front of the relay that can fail.
+// proxy starts a TCP proxy in front of the relay, with which a test can break the network.
 func (r *relay) proxy(t *testing.T) *tcpproxy.Proxy {
 	t.Helper()
 	return tcpproxy.New(t, r.address())
 }
 
-// line says how a peer reaches the relay. The zero value is the straight way.
-type line struct {
-	through *tcpproxy.Proxy
-	deaf    bool // answers no ping
+// dialOptions says how a peer reaches the relay. The zero value is a direct connection.
+type dialOptions struct {
+	through     *tcpproxy.Proxy
+	ignorePings bool // answers no ping
 }
 
-// stranger opens a connection that has not said hello.
-func (r *relay) stranger(t *testing.T, name string, l line) *peer {
+// connect opens a connection that has not said hello.
+func (r *relay) connect(t *testing.T, name string, l dialOptions) *peer {
 	t.Helper()
 	transport := r.direct
 	if l.through != nil {
 		transport = r.transport(l.through.Address())
 	}
-	p := &peer{t: t, r: r, name: name, news: make(chan struct{}, 1)}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	p := &peer{t: t, r: r, name: name, inboxGrew: make(chan struct{}, 1)}
+	ctx, cancel := context.WithTimeout(context.Background(), stepTimeout)
 	defer cancel()
 	conn, _, err := wire.Dial(ctx, r.URL, wire.DialOptions{
 		Client: &http.Client{Transport: transport},
 		Base64: r.Base64,
-		OnPing: func() bool { p.pings.Add(1); return !l.deaf },
+		OnPing: func() bool { p.pings.Add(1); return !l.ignorePings },
 	})
 	if err != nil {
 		t.Fatalf("%s: %v", name, err)
@@ -90,9 +90,9 @@ func (r *relay) stranger(t *testing.T, name string, l line) *peer {
 // number returns the next number of this run.
 func (r *relay) number() int64 { return r.serial.Add(1) }
 
-// noise is what a ciphertext looks like from outside. It does not turn up in the
-// log.
-func (r *relay) noise(size int) []byte {
+// randomPayload returns bytes that stand in for a ciphertext, and registers them as a secret that
+// must not appear in the log.
+func (r *relay) randomPayload(size int) []byte {
 	b := make([]byte, size)
 	_, _ = rand.Read(b)
 	if size >= 16 {

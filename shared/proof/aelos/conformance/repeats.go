@@ -6,9 +6,8 @@ import (
 	wire "blindpost/shared/client/aelos"
 )
 
-// heard is what a peer was told. A relay whose target Repeats may tell it again: the story
-// then goes on with the rest.
-type heard struct {
+// repeatFilter remembers what a peer has been told, to filter out repeats if Target.Repeats is set.
+type repeatFilter struct {
 	welcomed bool
 	online   *bool
 	listed   bool
@@ -16,8 +15,8 @@ type heard struct {
 	tags     []string
 }
 
-// withoutRepeats returns a frame without what its peer knows; false if there is nothing else.
-func (h *heard) withoutRepeats(c wire.Control) (wire.Control, bool) {
+// withoutRepeats removes from c what the peer already knows. It reports false if nothing new is left.
+func (h *repeatFilter) withoutRepeats(c wire.Control) (wire.Control, bool) {
 	switch c := c.(type) {
 	case wire.Welcome:
 		first := !h.welcomed
@@ -33,12 +32,13 @@ func (h *heard) withoutRepeats(c wire.Control) (wire.Control, bool) {
 	return c, true
 }
 
-func (h *heard) viewers(c wire.Viewers) (wire.Control, bool) {
+func (h *repeatFilter) viewers(c wire.Viewers) (wire.Control, bool) {
 	known := func(tag string) bool { return slices.Contains(h.tags, tag) }
 	c.Attach = slices.DeleteFunc(c.Attach, known)
 	c.Detach = slices.DeleteFunc(c.Detach, func(tag string) bool { return !known(tag) })
 	h.tags = slices.DeleteFunc(append(h.tags, c.Attach...), func(tag string) bool { return slices.Contains(c.Detach, tag) })
 	same := h.listed && h.count == c.Count && len(c.Attach)+len(c.Detach) == 0
-	h.listed, h.count = true, c.Count
+	h.listed = true
+	h.count = c.Count
 	return c, !same
 }

@@ -7,10 +7,9 @@ import (
 	wire "blindpost/shared/client/aelos"
 )
 
-// What a relay tells once more, because an answer was lost or came too late, is read over;
-// all that is news is not.
+// The filter drops what a relay repeats after a lost or late answer, and keeps everything new.
 func TestNews(t *testing.T) {
-	var h heard
+	var h repeatFilter
 	for i, step := range []struct {
 		told wire.Control
 		news string // "" for none
@@ -28,7 +27,7 @@ func TestNews(t *testing.T) {
 		{wire.Viewers{Count: 2, Attach: []string{"a", "b"}, Detach: []string{"old"}}, ""},
 		{wire.Viewers{Count: 1, Detach: []string{"a"}}, "{1 [] [a]}"},
 		{wire.Viewers{Count: 1, Attach: []string{"b"}, Detach: []string{"a"}}, ""},
-		{wire.Viewers{Count: 0, Attach: []string{"b"}}, "{0 [] []}"}, // a lie is told to the story
+		{wire.Viewers{Count: 0, Attach: []string{"b"}}, "{0 [] []}"}, // a wrong count is passed on
 		{wire.Viewers{Count: 2, Attach: []string{"a"}}, "{2 [a] []}"},
 		{wire.Pong{}, "{}"},
 		{wire.Pong{}, "{}"},
@@ -38,7 +37,7 @@ func TestNews(t *testing.T) {
 			got = fmt.Sprint(c)
 		}
 		if got != step.news {
-			t.Errorf("step %d: of %v the story hears %q, want %q", i, step.told, got, step.news)
+			t.Errorf("step %d: withoutRepeats(%v) = %q, want %q", i, step.told, got, step.news)
 		}
 	}
 }

@@ -15,61 +15,60 @@ const (
 	helloTimeout = 5 * time.Second
 )
 
-var section2 = []story{
+var section2 = []scenario{
 	{Name: "Section2_HelloInTime", Tell: section2Hello},
 	{Name: "Section2_PayloadOfTheBoat", Tell: section2Boat},
 	{Name: "Section2_PayloadOfAViewer", Tell: section2Viewer},
 	{Name: "Section2_EightViewers", Tell: section2Eight},
 	{Name: "Section2_EightViewersInARace", Tell: section2Race, Alone: true}, // twenty dials within the hello timeout
-	{Name: "Section2_LivenessSweep", Tell: section2Sweep, Own: &brisk, Needs: pings},
+	{Name: "Section2_LivenessSweep", Tell: section2Sweep, Own: &shortTimeouts, Needs: pings},
 }
 
 // A peer says hello within 5 s of connect; after that it may stay.
 func section2Hello(t *testing.T, r *relay) {
-	ship := r.boat(t).dialAlone()
+	boatConn := r.boat(t).dialAlone()
 	began := time.Now()
-	silent := r.stranger(t, "silent", line{})
+	silent := r.connect(t, "silent", dialOptions{})
 	silent.wantEnd()
 	if took := time.Since(began); took < helloTimeout*9/10 || took > 3*helloTimeout {
-		t.Errorf("closed after %v", took)
+		t.Errorf("the silent peer was closed after %v, want about %v", took, helloTimeout)
 	}
-	ship.wantNothing()
+	boatConn.wantNothing()
 }
 
-// 64 KB pass unharmed, a byte more does not, and only the boat pays for it.
+// A payload of 64 KiB passes. One more byte closes the boat's connection, but not the viewer's.
 func section2Boat(t *testing.T, r *relay) {
 	b := r.boat(t)
-	ship, v, tag := b.watched()
-	body := r.noise(maxPayload - wire.TaggedHeader)
-	ship.sendPayload(tagged(wire.Snapshot, tag, 1, body))
+	boatConn, v, tag := b.watched()
+	body := r.randomPayload(maxPayload - wire.TaggedHeader)
+	boatConn.sendPayload(tagged(wire.Snapshot, tag, 1, body))
 	v.wantPayload(untagged(wire.Snapshot, 1, body))
-	ship.wantNothing()
-	ship.sendPayload(tagged(wire.Snapshot, tag, 2, append(body, 0)))
-	ship.wantEnd()
+	boatConn.wantNothing()
+	boatConn.sendPayload(tagged(wire.Snapshot, tag, 2, append(body, 0)))
+	boatConn.wantEnd()
 	v.wantStatus(false)
 	v.wantNothing()
 }
 
 func section2Viewer(t *testing.T, r *relay) {
 	b := r.boat(t)
-	ship, v, tag := b.watched()
-	body := r.noise(maxPayload - wire.TaggedHeader)
+	boatConn, v, tag := b.watched()
+	body := r.randomPayload(maxPayload - wire.TaggedHeader)
 	v.sendPayload(untagged(wire.Command, 1, body))
-	ship.wantPayload(tagged(wire.Command, tag, 1, body))
+	boatConn.wantPayload(tagged(wire.Command, tag, 1, body))
 	v.sendPayload(untagged(wire.Command, 2, make([]byte, maxPayload+1-wire.UntaggedHeader)))
 	v.wantEnd()
-	ship.wantDetach(tag, 0)
-	ship.wantNothing()
+	boatConn.wantDetach(tag, 0)
+	boatConn.wantNothing()
 }
 
-// The ninth viewer of a boat is one too many, until one leaves; it is nobody
-// else's.
+// A boat's ninth viewer is refused until another one leaves.
 func section2Eight(t *testing.T, r *relay) {
 	b := r.boat(t)
-	ship := b.dialAlone()
+	boatConn := b.dialAlone()
 	var all []*peer
 	for range maxViewers {
-		v, _ := b.watch(ship)
+		v, _ := b.watch(boatConn)
 		all = append(all, v)
 	}
 	ninth := b.hello("ninth", 2, "viewer", wire.ControllerClaims(b.org, "ninth", b.id, inAnHour()))
@@ -77,30 +76,30 @@ func section2Eight(t *testing.T, r *relay) {
 	for _, v := range all {
 		v.wantNothing()
 	}
-	ship.wantNothing()
+	boatConn.wantNothing()
 
-	// The same number on another boat, beside it.
+	// The limit is per boat.
 	other := r.boat(t)
 	others := other.dialAlone()
 	other.watch(others)
 
-	left := ship.roster[3]
+	left := boatConn.roster[3]
 	all[3].close()
-	ship.wantDetach(left, maxViewers-1)
-	b.watch(ship)
+	boatConn.wantDetach(left, maxViewers-1)
+	b.watch(boatConn)
 	again := b.hello("tenth", 2, "viewer", wire.ViewerClaims(b.org, "tenth", b.id, inAnHour()))
 	again.wantRefusal(wire.CodeLimit)
-	ship.wantNothing()
+	boatConn.wantNothing()
 }
 
-// Twenty come at once, each of another user: eight get in. (Newcomers of one user have its seats
-// asked, see seats.go.)
+// Of twenty viewers that connect at once, exactly eight are admitted. See seats.go for a user who
+// already has a seat.
 func section2Race(t *testing.T, r *relay) {
 	b := r.boat(t)
-	ship := b.dialAlone()
+	boatConn := b.dialAlone()
 	var all []*peer
 	for range 20 {
-		all = append(all, r.stranger(t, "one of twenty", line{}))
+		all = append(all, r.connect(t, "one of twenty", dialOptions{}))
 	}
 	var wg sync.WaitGroup
 	for _, p := range all {
@@ -123,19 +122,19 @@ func section2Race(t *testing.T, r *relay) {
 			p.wantStatus(true)
 		case wire.Error:
 			if c.Code != wire.CodeLimit {
-				t.Errorf("refused with %q", c.Code)
+				t.Errorf("a viewer was refused with %q, want %q", c.Code, wire.CodeLimit)
 			}
 			p.wantClosed()
 		default:
-			p.instead("welcome or limit", e)
+			p.failUnexpected("welcome or limit", e)
 		}
 	}
 	if in != maxViewers {
-		t.Errorf("%d were let in", in)
+		t.Errorf("%d viewers were admitted, want %d", in, maxViewers)
 	}
-	ship.settle()
-	if len(ship.roster) != in {
-		t.Errorf("the boat is told of %d", len(ship.roster))
+	boatConn.syncRoster()
+	if len(boatConn.roster) != in {
+		t.Errorf("the boat is told of %d viewers, want %d", len(boatConn.roster), in)
 	}
 }
 
@@ -143,24 +142,24 @@ func section2Race(t *testing.T, r *relay) {
 // else; one that does not is gone, and the other side is told.
 func section2Sweep(t *testing.T, r *relay) {
 	b := r.boat(t)
-	ship := b.dialAlone()
-	quiet, _ := b.watch(ship)
+	boatConn := b.dialAlone()
+	quiet, _ := b.watch(boatConn)
 	began := time.Now()
-	deaf := b.viewer(line{deaf: true})
+	deaf := b.viewer(dialOptions{ignorePings: true})
 	deaf.wantStatus(true)
-	tag := ship.wantAttach(2)
+	tag := boatConn.wantAttach(2)
 	other := r.boat(t)
-	other.dialAlone(line{deaf: true})
+	other.dialAlone(dialOptions{ignorePings: true})
 	watching := other.viewer()
 	watching.wantStatus(true)
 
-	ship.wantDetach(tag, 1)
-	if took := time.Since(began); took < brisk.IdleTimeout*9/10 {
-		t.Errorf("gone after %v", took)
+	boatConn.wantDetach(tag, 1)
+	if took := time.Since(began); took < shortTimeouts.IdleTimeout*9/10 {
+		t.Errorf("the viewer that ignores pings was dropped after %v, want about %v", took, shortTimeouts.IdleTimeout)
 	}
 	deaf.wantEnd()
 	quiet.wantNothing()
-	for deadline := time.Now().Add(patience); quiet.pings.Load() < 3; time.Sleep(5 * time.Millisecond) {
+	for deadline := time.Now().Add(stepTimeout); quiet.pings.Load() < 3; time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("pings do not come at their interval")
 		}

@@ -2,7 +2,7 @@ package conformance
 
 import "testing"
 
-var section3Status = []story{
+var section3Status = []scenario{
 	{Name: "Section3_StatusAtOnceAndAtEveryChange", Tell: statusChanges},
 	{Name: "Section3_StatusGoesToEveryViewer", Tell: statusAll},
 	{Name: "Section3_StatusOfABoatThatBreaksOff", Tell: statusDropped},
@@ -11,17 +11,17 @@ var section3Status = []story{
 func statusChanges(t *testing.T, r *relay) {
 	b := r.boat(t)
 	v := b.viewer()
-	v.wantStatus(false) // the first word after welcome
+	v.wantStatus(false) // the first frame after welcome
 	for range 3 {
-		ship := b.dial()
-		ship.viewers()
+		boatConn := b.dial()
+		boatConn.viewers()
 		v.wantStatus(true)
 		late := b.viewer()
 		late.wantStatus(true)
-		ship.wantAttach(2)
+		boatConn.wantAttach(2)
 		late.close()
-		ship.wantDetach(ship.roster[1], 1)
-		ship.close()
+		boatConn.wantDetach(boatConn.roster[1], 1)
+		boatConn.close()
 		v.wantStatus(false)
 	}
 	v.wantNothing()
@@ -37,11 +37,11 @@ func statusAll(t *testing.T, r *relay) {
 	}
 	others := o.viewer()
 	others.wantStatus(false)
-	ship := b.dial()
+	boatConn := b.dial()
 	for _, v := range all {
 		v.wantStatus(true)
 	}
-	ship.close()
+	boatConn.close()
 	for _, v := range all {
 		v.wantStatus(false)
 		v.wantNothing()
@@ -51,8 +51,8 @@ func statusAll(t *testing.T, r *relay) {
 
 func statusDropped(t *testing.T, r *relay) {
 	b := r.boat(t)
-	ship, v, _ := b.watched()
-	ship.drop()
+	boatConn, v, _ := b.watched()
+	boatConn.drop()
 	v.wantStatus(false)
 	v.wantNothing()
 }

@@ -7,23 +7,23 @@ import (
 	wire "blindpost/shared/client/aelos"
 )
 
-var section3Table = tableStories()
+var section3Table = tableScenarios()
 
-// leg is a way that a control frame can take to the relay.
-type leg struct {
+// senderRole is a column of the specification's table of who may send which control frame.
+type senderRole struct {
 	role string
-	// takes says what of this the relay takes from this side.
+	// takes lists the frames that the relay accepts from this role.
 	takes map[string]bool
 }
 
 // The first two columns of the table of who may send what. The other two are
 // checked with every frame that the relay sends, see [peer.mayHear].
-var legs = []leg{
+var senderRoles = []senderRole{
 	{"boat", map[string]bool{"hello": true, "hs2": true, "ping": true, "pong": true}},
 	{"viewer", map[string]bool{"hello": true, "hs1": true, "ping": true, "pong": true}},
 }
 
-// tableFrames is one of each row.
+// tableFrames returns a sample frame for each row of the table.
 func tableFrames(tag wire.Tag) []struct {
 	name  string
 	frame wire.Control
@@ -33,7 +33,7 @@ func tableFrames(tag wire.Tag) []struct {
 		name  string
 		frame wire.Control
 	}{
-		{"hello", nil}, // said by everybody who is there
+		{"hello", nil}, // every other test sends it
 		{"welcome", wire.Welcome{Proto: 2}},
 		{"error", wire.Error{Code: wire.CodeBoatOffline}},
 		{"viewers", wire.Viewers{Count: 1, Attach: []string{vs}}},
@@ -46,17 +46,17 @@ func tableFrames(tag wire.Tag) []struct {
 	}
 }
 
-// tableStories has one story for each cell of these columns and each proto.
-func tableStories() (all []story) {
-	for _, l := range legs {
+// tableScenarios has one scenario for each cell of these columns and each proto.
+func tableScenarios() (all []scenario) {
+	for _, l := range senderRoles {
 		for i, row := range tableFrames(wire.Tag{}) {
 			if row.name == "hello" {
 				continue
 			}
 			for _, proto := range []int{1, 2} {
-				all = append(all, story{
+				all = append(all, scenario{
 					Name: fmt.Sprintf("Section3_Table_%s_from_%s_proto%d", row.name, l.role, proto),
-					Tell: func(t *testing.T, r *relay) { cell(t, r, l, i, proto) },
+					Tell: func(t *testing.T, r *relay) { checkTableCell(t, r, l, i, proto) },
 				})
 			}
 		}
@@ -64,15 +64,18 @@ func tableStories() (all []story) {
 	return all
 }
 
-func cell(t *testing.T, r *relay, l leg, row, proto int) {
+// checkTableCell sends one row's frame from one role, and checks that it is accepted or refused.
+func checkTableCell(t *testing.T, r *relay, l senderRole, row, proto int) {
 	b := r.boat(t)
-	ship := b.dialAloneProto(proto)
+	boatConn := b.dialAloneProto(proto)
 	v := b.controllerProto(proto)
 	v.wantStatus(true)
-	tag := ship.wantAttach(1)
-	sender, other := ship, v
+	tag := boatConn.wantAttach(1)
+	sender := boatConn
+	other := v
 	if l.role == "viewer" {
-		sender, other = v, ship
+		sender = v
+		other = boatConn
 	}
 	c := tableFrames(tag)[row]
 	sender.send(c.frame)
@@ -87,11 +90,11 @@ func cell(t *testing.T, r *relay, l leg, row, proto int) {
 		wantControl[wire.Pong](sender)
 	case c.name == "hs1":
 		if got := wantControl[wire.Hs1](other); got != c.frame {
-			t.Errorf("got %+v", got)
+			t.Errorf("the boat got %+v, want %+v", got, c.frame)
 		}
 	case c.name == "hs2":
 		if got := wantControl[wire.Hs2](other); got.E != "x" || got.S != "y" {
-			t.Errorf("got %+v", got)
+			t.Errorf("the viewer got %+v, want the e and s of %+v", got, c.frame)
 		}
 	}
 	if l.takes[c.name] {

@@ -7,7 +7,7 @@ import (
 	wire "blindpost/shared/client/aelos"
 )
 
-var section3Tags = []story{
+var section3Tags = []scenario{
 	{Name: "Section3_TagsAreRandom", Tell: tagsRandom},
 	{Name: "Section3_Hs1IsGivenItsSendersTag", Tell: tagsHs1},
 	{Name: "Section3_Hs2GoesToViewersOfThisBoat", Tell: tagsHs2},
@@ -22,9 +22,9 @@ func tagsRandom(t *testing.T, r *relay) {
 	var ones, zeros wire.Tag
 	for range 8 {
 		b := r.boat(t)
-		ship := b.dialAlone()
+		boatConn := b.dialAlone()
 		for range maxViewers {
-			_, tag := b.watch(ship)
+			_, tag := b.watch(boatConn)
 			if seen[tag] {
 				t.Errorf("tag %s is given out twice", tag)
 			}
@@ -44,45 +44,45 @@ func tagsRandom(t *testing.T, r *relay) {
 // it.
 func tagsHs1(t *testing.T, r *relay) {
 	b := r.boat(t)
-	ship := b.dialAlone()
-	v, tag := b.watch(ship)
-	_, other := b.watch(ship)
+	boatConn := b.dialAlone()
+	v, tag := b.watch(boatConn)
+	_, other := b.watch(boatConn)
 	for i, vs := range []string{tag.String(), other.String(), "", "00000000", "ffffffff", "no tag at all", `"}`} {
 		e := fmt.Sprint("e", i)
 		v.send(wire.Hs1{VS: vs, E: e})
-		if got := wantControl[wire.Hs1](ship); got.VS != tag.String() || got.E != e {
-			t.Errorf("vs %q becomes %+v", vs, got)
+		if got := wantControl[wire.Hs1](boatConn); got.VS != tag.String() || got.E != e {
+			t.Errorf("vs %q becomes %+v, want the tag %s and e %q", vs, got, tag, e)
 		}
 	}
-	ship.wantNothing()
+	boatConn.wantNothing()
 }
 
-// hs2 reaches the viewer that it names, and no other; with a tag of nobody, of
-// another boat's viewer, or of one that has left, nobody.
+// hs2 reaches only the viewer that it names. It is dropped if the tag is unknown, belongs to
+// another boat's viewer, or to one that has left.
 func tagsHs2(t *testing.T, r *relay) {
 	b, o := r.boat(t), r.boat(t)
-	ship := b.dialAlone()
-	v1, tag1 := b.watch(ship)
-	v2, tag2 := b.watch(ship)
-	gone, goneTag := b.watch(ship)
+	boatConn := b.dialAlone()
+	v1, tag1 := b.watch(boatConn)
+	v2, tag2 := b.watch(boatConn)
+	gone, goneTag := b.watch(boatConn)
 	gone.close()
-	ship.wantDetach(goneTag, 2)
+	boatConn.wantDetach(goneTag, 2)
 	others := o.dialAlone()
-	stranger, strangeTag := o.watch(others)
+	foreign, foreignTag := o.watch(others)
 
-	for _, tag := range []wire.Tag{strangeTag, goneTag, {0, 0, 0, 0}, {0xff, 0xff, 0xff, 0xff}} {
-		ship.send(wire.Hs2{VS: tag.String(), E: "for nobody", S: "s"})
+	for _, tag := range []wire.Tag{foreignTag, goneTag, {0, 0, 0, 0}, {0xff, 0xff, 0xff, 0xff}} {
+		boatConn.send(wire.Hs2{VS: tag.String(), E: "for nobody", S: "s"})
 	}
-	ship.send(wire.Hs2{VS: tag1.String(), E: "e1", S: "s1"})
-	ship.send(wire.Hs2{VS: tag2.String(), E: "e2", S: "s2"})
+	boatConn.send(wire.Hs2{VS: tag1.String(), E: "e1", S: "s1"})
+	boatConn.send(wire.Hs2{VS: tag2.String(), E: "e2", S: "s2"})
 	if got := wantControl[wire.Hs2](v1); got.E != "e1" || got.S != "s1" {
-		t.Errorf("got %+v", got)
+		t.Errorf("the first viewer got %+v, want e1 and s1", got)
 	}
 	if got := wantControl[wire.Hs2](v2); got.E != "e2" || got.S != "s2" {
-		t.Errorf("got %+v", got)
+		t.Errorf("the second viewer got %+v, want e2 and s2", got)
 	}
-	ship.wantNothing()
-	for _, p := range []*peer{v1, v2, stranger, others} {
+	boatConn.wantNothing()
+	for _, p := range []*peer{v1, v2, foreign, others} {
 		p.wantNothing()
 	}
 }
@@ -90,7 +90,7 @@ func tagsHs2(t *testing.T, r *relay) {
 // The relay does not look into e and s, whatever is in them.
 func tagsBlobs(t *testing.T, r *relay) {
 	b := r.boat(t)
-	ship, v, tag := b.watched()
+	boatConn, v, tag := b.watched()
 	long := make([]byte, 1500)
 	for i := range long {
 		long[i] = 'A' + byte(i%26)
@@ -99,12 +99,12 @@ func tagsBlobs(t *testing.T, r *relay) {
 		"", " ", "plain", "+/+/AA==", "-_-_AA", `quotes " and \ and / `, "<&>", "ünïcödé ⛵", "\u2028 \u0000 \t\n", string(long),
 	} {
 		v.send(wire.Hs1{E: blob})
-		if got := wantControl[wire.Hs1](ship); got.E != blob {
-			t.Errorf("e %.40q becomes %.40q", blob, got.E)
+		if got := wantControl[wire.Hs1](boatConn); got.E != blob {
+			t.Errorf("e %.40q becomes %.40q, want it unchanged", blob, got.E)
 		}
-		ship.send(wire.Hs2{VS: tag.String(), E: blob, S: "s" + blob})
+		boatConn.send(wire.Hs2{VS: tag.String(), E: blob, S: "s" + blob})
 		if got := wantControl[wire.Hs2](v); got.E != blob || got.S != "s"+blob {
-			t.Errorf("e %.40q becomes %.40q, s %.40q", blob, got.E, got.S)
+			t.Errorf("e %.40q becomes %.40q, s %.40q, want both unchanged", blob, got.E, got.S)
 		}
 	}
 }
@@ -119,14 +119,14 @@ func tagsAway(t *testing.T, r *relay) {
 		v.wantError(wire.CodeBoatOffline)
 	}
 	v.wantNothing()
-	ship := b.dial()
-	ship.viewers()
+	boatConn := b.dial()
+	boatConn.viewers()
 	v.wantStatus(true)
 	v.send(wire.Hs1{E: "now"})
-	if got := wantControl[wire.Hs1](ship); got.E != "now" || len(ship.roster) != 1 || got.VS != ship.roster[0].String() {
-		t.Errorf("got %+v", got)
+	if got := wantControl[wire.Hs1](boatConn); got.E != "now" || len(boatConn.roster) != 1 || got.VS != boatConn.roster[0].String() {
+		t.Errorf("the boat got %+v, want the latest hs1 with its only viewer's tag", got)
 	}
-	ship.close()
+	boatConn.close()
 	v.wantStatus(false)
 	v.send(wire.Hs1{E: "too late"})
 	v.wantError(wire.CodeBoatOffline)

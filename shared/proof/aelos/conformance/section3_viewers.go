@@ -6,7 +6,7 @@ import (
 	wire "blindpost/shared/client/aelos"
 )
 
-var section3Viewers = []story{
+var section3Viewers = []scenario{
 	{Name: "Section3_ViewersOnEveryChange", Tell: viewersChanges},
 	{Name: "Section3_ViewersWithoutAGoodbye", Tell: viewersDropped},
 	{Name: "Section3_ViewersBeforeTheBoat", Tell: viewersFirst},
@@ -16,15 +16,15 @@ var section3Viewers = []story{
 	{Name: "Section3_SameUserTwice", Tell: viewersTwice},
 }
 
-// 0, 1, 2, 1, 2, 1, 0, 1: each change is told, with who it was.
+// The boat is told of each viewer that attaches or detaches, with its tag and the new count.
 func viewersChanges(t *testing.T, r *relay) {
 	b := r.boat(t)
-	ship := b.dialAlone()
+	boatConn := b.dialAlone()
 	seen := map[wire.Tag]bool{}
 	watch := func(count int) (*peer, wire.Tag) {
 		v := b.viewer()
 		v.wantStatus(true)
-		tag := ship.wantAttach(count)
+		tag := boatConn.wantAttach(count)
 		if seen[tag] {
 			t.Errorf("tag %s is given out again", tag)
 		}
@@ -33,7 +33,7 @@ func viewersChanges(t *testing.T, r *relay) {
 	}
 	leave := func(v *peer, tag wire.Tag, count int) {
 		v.close()
-		ship.wantDetach(tag, count)
+		boatConn.wantDetach(tag, count)
 	}
 	first, firstTag := watch(1)
 	second, secondTag := watch(2)
@@ -41,19 +41,19 @@ func viewersChanges(t *testing.T, r *relay) {
 	third, thirdTag := watch(2)
 	leave(second, secondTag, 1)
 	leave(third, thirdTag, 0)
-	ship.wantNothing()
+	boatConn.wantNothing()
 	watch(1)
-	ship.wantNothing()
+	boatConn.wantNothing()
 }
 
 // A viewer whose connection breaks off is gone as well.
 func viewersDropped(t *testing.T, r *relay) {
 	b := r.boat(t)
-	ship := b.dialAlone()
-	stays, _ := b.watch(ship)
-	v, tag := b.watch(ship)
+	boatConn := b.dialAlone()
+	stays, _ := b.watch(boatConn)
+	v, tag := b.watch(boatConn)
 	v.drop()
-	ship.wantDetach(tag, 1)
+	boatConn.wantDetach(tag, 1)
 	stays.wantNothing()
 }
 
@@ -66,22 +66,22 @@ func viewersFirst(t *testing.T, r *relay) {
 		v.wantStatus(false)
 		all = append(all, v)
 	}
-	ship := b.dial()
-	for len(ship.roster) < 3 {
-		ship.viewers()
+	boatConn := b.dial()
+	for len(boatConn.roster) < 3 {
+		boatConn.viewers()
 	}
 	for i, v := range all {
 		v.wantStatus(true)
-		body := r.noise(40)
-		ship.sendPayload(tagged(wire.Snapshot, ship.roster[i], 1, body))
+		body := r.randomPayload(40)
+		boatConn.sendPayload(tagged(wire.Snapshot, boatConn.roster[i], 1, body))
 	}
 	// Each gets one of them, whichever; nobody gets two.
 	for _, v := range all {
 		if e := v.frame("a snapshot"); e.message.Text {
-			v.instead("a snapshot", e)
+			v.failUnexpected("a snapshot", e)
 		}
 	}
-	ship.wantNothing()
+	boatConn.wantNothing()
 	for _, v := range all {
 		v.wantNothing()
 	}
@@ -91,10 +91,10 @@ func viewersFirst(t *testing.T, r *relay) {
 // that they had.
 func viewersLeft(t *testing.T, r *relay) {
 	b := r.boat(t)
-	ship := b.dialAlone()
-	a, _ := b.watch(ship)
-	c, cTag := b.watch(ship)
-	ship.close()
+	boatConn := b.dialAlone()
+	a, _ := b.watch(boatConn)
+	c, cTag := b.watch(boatConn)
+	boatConn.close()
 	a.wantStatus(false)
 	c.wantStatus(false)
 	a.close()
@@ -102,14 +102,14 @@ func viewersLeft(t *testing.T, r *relay) {
 	d.wantStatus(false)
 	back := b.dial()
 	for len(back.roster) != 2 {
-		back.viewers() // that a has gone may still be on its way
+		back.viewers() // the detach of a may still be on its way
 	}
 	c.wantStatus(true)
 	d.wantStatus(true)
 	if back.roster[0] != cTag && back.roster[1] != cTag {
-		t.Errorf("who was attached all the time has another tag now")
+		t.Errorf("the roster is %v, want the viewer that stayed to keep its tag %s", back.roster, cTag)
 	}
-	body := r.noise(40)
+	body := r.randomPayload(40)
 	back.sendPayload(tagged(wire.Snapshot, cTag, 1, body))
 	c.wantPayload(untagged(wire.Snapshot, 1, body))
 	d.wantNothing()
@@ -119,8 +119,8 @@ func viewersLeft(t *testing.T, r *relay) {
 // silence is never a signal.
 func viewersNone(t *testing.T, r *relay) {
 	b := r.boat(t)
-	ship, v, _ := b.watched()
-	ship.close()
+	boatConn, v, _ := b.watched()
+	boatConn.close()
 	v.wantStatus(false)
 	v.close()
 	back := b.dial()
@@ -135,7 +135,7 @@ func viewersNone(t *testing.T, r *relay) {
 // The boat hears nothing of a refused viewer.
 func viewersRefused(t *testing.T, r *relay) {
 	b := r.boat(t)
-	ship := b.dialAlone()
+	boatConn := b.dialAlone()
 	for _, c := range []wire.Claims{
 		wire.ViewerClaims(b.org, "late", b.id, inAnHour().Add(-2*60*60*1e9)),
 		wire.ViewerClaims("another org", "stranger", b.id, inAnHour()).With("role", "boat"),
@@ -143,17 +143,17 @@ func viewersRefused(t *testing.T, r *relay) {
 		p := b.hello("refused", 2, "viewer", c)
 		p.wantRefusal(wire.CodeAuth)
 	}
-	// Of another organisation: let in, but to another boat.
+	// A viewer of another organisation is admitted, but to that organisation's boat.
 	p := b.hello("elsewhere", 2, "viewer", wire.ViewerClaims("another org", "stranger", b.id, inAnHour()))
 	p.wantWelcome(2)
 	p.wantStatus(false)
-	ship.wantNothing()
+	boatConn.wantNothing()
 }
 
-// A tag is of an attachment, not of a user: the same one twice counts twice.
+// A tag identifies a connection, so a user who connects twice counts twice.
 func viewersTwice(t *testing.T, r *relay) {
 	b := r.boat(t)
-	ship := b.dialAlone()
+	boatConn := b.dialAlone()
 	claims := wire.ViewerClaims(b.org, "somebody", b.id, inAnHour())
 	tags := map[wire.Tag]bool{}
 	var all []*peer
@@ -161,11 +161,11 @@ func viewersTwice(t *testing.T, r *relay) {
 		v := b.hello("somebody", 2, "viewer", claims)
 		v.wantWelcome(2)
 		v.wantStatus(true)
-		tags[ship.wantAttach(i+1)] = true
+		tags[boatConn.wantAttach(i+1)] = true
 		all = append(all, v)
 	}
 	if len(tags) != 3 {
-		t.Errorf("there are %d tags", len(tags))
+		t.Errorf("three connections of one user got %d tags, want 3", len(tags))
 	}
 	for _, v := range all {
 		v.wantNothing()

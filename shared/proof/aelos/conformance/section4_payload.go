@@ -7,7 +7,7 @@ import (
 	wire "blindpost/shared/client/aelos"
 )
 
-var section4 = []story{
+var section4 = []scenario{
 	{Name: "Section4_TagIsSplicedAndStripped", Tell: payloadTags},
 	{Name: "Section4_EachCopyToItsViewer", Tell: payloadCopies},
 	{Name: "Section4_Order", Tell: payloadOrder},
@@ -22,38 +22,38 @@ var section4 = []story{
 // follows it.
 func payloadTags(t *testing.T, r *relay) {
 	b := r.boat(t)
-	ship, v, tag := b.watched()
+	boatConn, v, tag := b.watched()
 	for i, body := range [][]byte{
-		{}, {0}, r.noise(16), r.noise(17), r.noise(1000), r.noise(32 << 10), []byte(`{"t":"ping"}`), make([]byte, 64),
+		{}, {0}, r.randomPayload(16), r.randomPayload(17), r.randomPayload(1000), r.randomPayload(32 << 10), []byte(`{"t":"ping"}`), make([]byte, 64),
 	} {
 		counter := uint64(i) << 56 // the relay does not look at counters
 		for _, ty := range []wire.Type{wire.Snapshot, wire.Outcome} {
-			ship.sendPayload(tagged(ty, tag, counter, body))
+			boatConn.sendPayload(tagged(ty, tag, counter, body))
 			v.wantPayload(untagged(ty, counter, body))
 		}
 		for _, ty := range []wire.Type{wire.Command, wire.Identify} {
 			v.sendPayload(untagged(ty, counter, body))
-			ship.wantPayload(tagged(ty, tag, counter, body))
+			boatConn.wantPayload(tagged(ty, tag, counter, body))
 		}
 	}
-	ship.wantNothing()
+	boatConn.wantNothing()
 	v.wantNothing()
 }
 
 // The tag says on which socket a copy belongs.
 func payloadCopies(t *testing.T, r *relay) {
 	b := r.boat(t)
-	ship := b.dialAlone()
+	boatConn := b.dialAlone()
 	var all []*peer
 	for range maxViewers {
-		v, _ := b.watch(ship)
+		v, _ := b.watch(boatConn)
 		all = append(all, v)
 	}
 	for round := range uint64(5) {
 		bodies := make([][]byte, maxViewers)
-		for i, tag := range ship.roster {
-			bodies[i] = r.noise(200 + i)
-			ship.sendPayload(tagged(wire.Snapshot, tag, round, bodies[i]))
+		for i, tag := range boatConn.roster {
+			bodies[i] = r.randomPayload(200 + i)
+			boatConn.sendPayload(tagged(wire.Snapshot, tag, round, bodies[i]))
 		}
 		for i, v := range all {
 			v.wantPayload(untagged(wire.Snapshot, round, bodies[i]))
@@ -61,75 +61,74 @@ func payloadCopies(t *testing.T, r *relay) {
 	}
 	for i, v := range all {
 		body := []byte(fmt.Sprint("outcome ", i))
-		ship.sendPayload(tagged(wire.Outcome, ship.roster[i], 9, body))
+		boatConn.sendPayload(tagged(wire.Outcome, boatConn.roster[i], 9, body))
 		v.wantPayload(untagged(wire.Outcome, 9, body))
 		v.wantNothing()
 	}
-	ship.wantNothing()
+	boatConn.wantNothing()
 }
 
-// What a boat sends arrives in that order, payload and control frames alike, and
-// so does what a viewer sends.
-// The relay compares no two frames: what an end sends again arrives again, and the other end
-// knows it by its counter, or by the handshake that it answers.
+// The relay does not deduplicate. A repeated frame arrives again, and the recipient recognizes it
+// by its counter, or by the handshake that it answers.
 func payloadAgain(t *testing.T, r *relay) {
 	b := r.boat(t)
-	ship, v, tag := b.watched()
-	body := r.noise(20)
+	boatConn, v, tag := b.watched()
+	body := r.randomPayload(20)
 	for range 2 {
 		for _, ty := range []wire.Type{wire.Snapshot, wire.Outcome} {
-			ship.sendPayload(tagged(ty, tag, 7, body))
+			boatConn.sendPayload(tagged(ty, tag, 7, body))
 			v.wantPayload(untagged(ty, 7, body))
 		}
 		for _, ty := range []wire.Type{wire.Command, wire.Identify} {
 			v.sendPayload(untagged(ty, 7, body))
-			ship.wantPayload(tagged(ty, tag, 7, body))
+			boatConn.wantPayload(tagged(ty, tag, 7, body))
 		}
 		v.send(wire.Hs1{E: "the same"})
-		if got := wantControl[wire.Hs1](ship); got.E != "the same" {
-			t.Errorf("the boat gets %+v", got)
+		if got := wantControl[wire.Hs1](boatConn); got.E != "the same" {
+			t.Errorf("the boat gets %+v, want the hs1 unchanged", got)
 		}
-		ship.send(wire.Hs2{VS: tag.String(), E: "the same", S: "s"})
+		boatConn.send(wire.Hs2{VS: tag.String(), E: "the same", S: "s"})
 		if got := wantControl[wire.Hs2](v); got.E != "the same" {
-			t.Errorf("the viewer gets %+v", got)
+			t.Errorf("the viewer gets %+v, want the hs2 unchanged", got)
 		}
-		for _, p := range []*peer{ship, v} {
+		for _, p := range []*peer{boatConn, v} {
 			p.send(wire.Ping{})
 			wantControl[wire.Pong](p)
 			p.send(wire.Pong{})
 		}
 	}
-	ship.wantNothing()
+	boatConn.wantNothing()
 	v.wantNothing()
 }
 
+// The frames of a boat or a viewer arrive in order, payload and control frames alike.
 func payloadOrder(t *testing.T, r *relay) {
 	b := r.boat(t)
-	ship, v, tag := b.watched()
+	boatConn, v, tag := b.watched()
 	const rounds = 40
 	for i := range uint64(rounds) {
-		ship.sendPayload(tagged(wire.Snapshot, tag, 2*i, r.noise(20)))
-		ship.send(wire.Hs2{VS: tag.String(), E: fmt.Sprint(i), S: "s"})
-		ship.sendPayload(tagged(wire.Outcome, tag, 2*i+1, r.noise(20)))
+		boatConn.sendPayload(tagged(wire.Snapshot, tag, 2*i, r.randomPayload(20)))
+		boatConn.send(wire.Hs2{VS: tag.String(), E: fmt.Sprint(i), S: "s"})
+		boatConn.sendPayload(tagged(wire.Outcome, tag, 2*i+1, r.randomPayload(20)))
 	}
 	for i := range uint64(rounds) {
 		v.wantCounter(wire.Snapshot, 2*i)
 		if got := wantControl[wire.Hs2](v); got.E != fmt.Sprint(i) {
-			t.Fatalf("hs2 %s comes at %d", got.E, i)
+			t.Fatalf("the viewer got hs2 number %s, want %d", got.E, i)
 		}
 		v.wantCounter(wire.Outcome, 2*i+1)
 	}
 	for i := range uint64(rounds) {
-		v.sendPayload(untagged(wire.Command, 2*i, r.noise(20)))
+		v.sendPayload(untagged(wire.Command, 2*i, r.randomPayload(20)))
 		v.send(wire.Hs1{E: fmt.Sprint(i)})
-		v.sendPayload(untagged(wire.Identify, 2*i+1, r.noise(20)))
+		v.sendPayload(untagged(wire.Identify, 2*i+1, r.randomPayload(20)))
 	}
 	for i := range uint64(rounds) {
-		ship.wantCounter(wire.Command, 2*i)
-		if got := wantControl[wire.Hs1](ship); got.E != fmt.Sprint(i) {
-			t.Fatalf("hs1 %s comes at %d", got.E, i)
+		boatConn.wantCounter(wire.Command, 2*i)
+		if got := wantControl[wire.Hs1](boatConn); got.E != fmt.Sprint(i) {
+			t.Fatalf("the boat got hs1 number %s, want %d", got.E, i)
 		}
-		ship.wantCounter(wire.Identify, 2*i+1)
+		boatConn.wantCounter(wire.Identify, 2*i+1)
 	}
 }
 
@@ -144,30 +143,30 @@ func (p *peer) wantCounter(ty wire.Type, counter uint64) {
 		gotType, _, got, _, err = wire.SplitTagged(e.message.Data)
 	}
 	if e.message.Text || err != nil || gotType != ty || got != counter {
-		p.instead(what, e)
+		p.failUnexpected(what, e)
 	}
 }
 
-// A tag of nobody costs nothing: a viewer may have left while the frame was on its
-// way. A tag of another boat's viewer is a tag of nobody.
+// A frame for an unknown tag is dropped without an error, because its viewer may just have left.
+// The tag of another boat's viewer counts as unknown.
 func payloadNoViewer(t *testing.T, r *relay) {
 	b, o := r.boat(t), r.boat(t)
-	ship, v, tag := b.watched()
-	gone, goneTag := b.watch(ship)
+	boatConn, v, tag := b.watched()
+	gone, goneTag := b.watch(boatConn)
 	gone.close()
-	ship.wantDetach(goneTag, 1)
+	boatConn.wantDetach(goneTag, 1)
 	others := o.dialAlone()
-	stranger, strangeTag := o.watch(others)
+	foreign, foreignTag := o.watch(others)
 	for _, ty := range []wire.Type{wire.Snapshot, wire.Outcome} {
-		for _, nobody := range []wire.Tag{strangeTag, goneTag, {}, {0xff, 0xff, 0xff, 0xff}, {1, 2, 3, 4}} {
-			ship.sendPayload(tagged(ty, nobody, 1, r.noise(50)))
+		for _, nobody := range []wire.Tag{foreignTag, goneTag, {}, {0xff, 0xff, 0xff, 0xff}, {1, 2, 3, 4}} {
+			boatConn.sendPayload(tagged(ty, nobody, 1, r.randomPayload(50)))
 		}
 	}
-	body := r.noise(50)
-	ship.sendPayload(tagged(wire.Snapshot, tag, 2, body))
+	body := r.randomPayload(50)
+	boatConn.sendPayload(tagged(wire.Snapshot, tag, 2, body))
 	v.wantPayload(untagged(wire.Snapshot, 2, body))
-	ship.wantNothing()
-	for _, p := range []*peer{v, stranger, others} {
+	boatConn.wantNothing()
+	for _, p := range []*peer{v, foreign, others} {
 		p.wantNothing()
 	}
 }
@@ -177,28 +176,29 @@ func payloadNoViewer(t *testing.T, r *relay) {
 func payloadRefused(t *testing.T, r *relay, fromBoat bool, refused func(*peer), frame func(tag wire.Tag) []byte) {
 	t.Helper()
 	b := r.boat(t)
-	ship, v, tag := b.watched()
+	boatConn, v, tag := b.watched()
 	bad := frame(tag)
-	ship.name, v.name = fmt.Sprintf("%s (%.8x)", ship.name, bad), fmt.Sprintf("%s (%.8x)", v.name, bad)
+	boatConn.name = fmt.Sprintf("%s (%.8x)", boatConn.name, bad)
+	v.name = fmt.Sprintf("%s (%.8x)", v.name, bad)
 	if fromBoat {
-		ship.sendPayload(bad)
-		refused(ship)
-		ship.close()
+		boatConn.sendPayload(bad)
+		refused(boatConn)
+		boatConn.close()
 		v.wantStatus(false)
 		v.wantNothing()
 	} else {
 		v.sendPayload(bad)
 		refused(v)
 		v.close()
-		ship.wantDetach(tag, 0)
-		ship.wantNothing()
+		boatConn.wantDetach(tag, 0)
+		boatConn.wantNothing()
 	}
 }
 
 // protoError wants the peer to be told of a protocol error and hung up on.
 func protoError(p *peer) { p.t.Helper(); p.wantRefusal(wire.CodeProto) }
 
-// protoErrorOrNothing takes silence as well.
+// protoErrorOrNothing is like protoError, but also allows the relay to ignore the frame.
 func protoErrorOrNothing(p *peer) {
 	p.t.Helper()
 	p.sendText(`{"t":"ping"}`)
@@ -212,26 +212,26 @@ func protoErrorOrNothing(p *peer) {
 			return
 		}
 	}
-	p.instead("pong or a protocol error", e)
+	p.failUnexpected("pong or a protocol error", e)
 }
 
 // A frame on the wrong leg is a protocol error.
 func payloadWrongLeg(t *testing.T, r *relay) {
 	for _, ty := range []wire.Type{wire.Command, wire.Identify} {
-		payloadRefused(t, r, true, protoError, func(tag wire.Tag) []byte { return tagged(ty, tag, 1, r.noise(50)) })
+		payloadRefused(t, r, true, protoError, func(tag wire.Tag) []byte { return tagged(ty, tag, 1, r.randomPayload(50)) })
 	}
 	for _, ty := range []wire.Type{wire.Snapshot, wire.Outcome} {
-		payloadRefused(t, r, false, protoError, func(tag wire.Tag) []byte { return untagged(ty, 1, r.noise(50)) })
-		payloadRefused(t, r, false, protoError, func(tag wire.Tag) []byte { return tagged(ty, tag, 1, r.noise(50)) })
+		payloadRefused(t, r, false, protoError, func(tag wire.Tag) []byte { return untagged(ty, 1, r.randomPayload(50)) })
+		payloadRefused(t, r, false, protoError, func(tag wire.Tag) []byte { return tagged(ty, tag, 1, r.randomPayload(50)) })
 	}
 }
 
-// There are four types. One of these is a control frame in a binary message.
-// Whether the sender is told is open.
+// A payload of an unknown type is not forwarded, and neither is a control frame in a binary
+// message. The sender may or may not get an error.
 func payloadUnknown(t *testing.T, r *relay) {
 	for _, ty := range []wire.Type{0x00, 0x05, 0x10, '{', 0x80, 0x81, 0xff} {
-		payloadRefused(t, r, true, protoErrorOrNothing, func(tag wire.Tag) []byte { return tagged(ty, tag, 1, r.noise(50)) })
-		payloadRefused(t, r, false, protoErrorOrNothing, func(tag wire.Tag) []byte { return untagged(ty, 1, r.noise(50)) })
+		payloadRefused(t, r, true, protoErrorOrNothing, func(tag wire.Tag) []byte { return tagged(ty, tag, 1, r.randomPayload(50)) })
+		payloadRefused(t, r, false, protoErrorOrNothing, func(tag wire.Tag) []byte { return untagged(ty, 1, r.randomPayload(50)) })
 	}
 	payloadRefused(t, r, false, protoErrorOrNothing, func(wire.Tag) []byte { return []byte(`{"t":"hs1","vs":"","e":"x"}`) })
 	payloadRefused(t, r, true, protoErrorOrNothing, func(tag wire.Tag) []byte {
@@ -239,8 +239,7 @@ func payloadUnknown(t *testing.T, r *relay) {
 	})
 }
 
-// A frame of a boat that has no room for a tag, of a viewer that has none for a
-// type. Whether the sender is told is open.
+// A frame that is too short for its type or tag is not forwarded. The sender may or may not get an error.
 func payloadShort(t *testing.T, r *relay) {
 	for size := range 5 {
 		if size == 0 && r.Base64 {

@@ -10,24 +10,24 @@ import (
 	wire "blindpost/shared/client/aelos"
 )
 
-var section5 = []story{
+var section5 = []scenario{
 	{Name: "Section5_SessionThroughTheRelay", Tell: sessionThrough},
 	{Name: "Section5_PublishesOnlyWhileWatched", Tell: sessionWatched},
 	{Name: "Section5_WrongKeysMakeNoSession", Tell: sessionWrongKeys},
 }
 
-// crew is a boat and its viewers with keys and sessions, who say what they mean.
-type crew struct {
+// sessionGroup is a boat and its viewers, with real keys and encrypted sessions.
+type sessionGroup struct {
 	*boat
-	ship    *peer
-	helm    *wire.Boat
-	keys    wire.KeyPair
-	apps    []wire.PublicKey
-	viewers []*watcher
+	boatConn *peer
+	boatEnd  *wire.Boat
+	keys     wire.KeyPair
+	apps     []wire.PublicKey
+	viewers  []*sessionViewer
 }
 
-// watcher is a viewer of a crew.
-type watcher struct {
+// sessionViewer is a viewer of a sessionGroup: its connection and its protocol state.
+type sessionViewer struct {
 	*peer
 	end *wire.Viewer
 }
@@ -41,59 +41,59 @@ func newKeys(t *testing.T) wire.KeyPair {
 	return k
 }
 
-// crew makes a boat with n viewers, who all have a session.
-func (b *boat) crew(n int) *crew {
+// newSessionGroup makes a boat with n viewers, who all have a session.
+func (b *boat) newSessionGroup(n int) *sessionGroup {
 	b.t.Helper()
-	c := &crew{boat: b, keys: newKeys(b.t)}
+	c := &sessionGroup{boat: b, keys: newKeys(b.t)}
 	for range n {
 		keys := newKeys(b.t)
 		c.apps = append(c.apps, keys.Public)
-		c.viewers = append(c.viewers, &watcher{end: wire.NewViewer(wire.ViewerConfig{Keys: keys, Boat: c.keys.Public, Random: rand.Reader})})
+		c.viewers = append(c.viewers, &sessionViewer{end: wire.NewViewer(wire.ViewerConfig{Keys: keys, Boat: c.keys.Public, Random: rand.Reader})})
 	}
-	c.helm = wire.NewBoat(wire.BoatConfig{Keys: c.keys, Apps: c.apps, Random: rand.Reader})
-	c.embark()
+	c.boatEnd = wire.NewBoat(wire.BoatConfig{Keys: c.keys, Apps: c.apps, Random: rand.Reader})
+	c.connectBoat()
 	for i, w := range c.viewers {
 		name := fmt.Sprint("app-", b.r.number())
 		token := b.mint(wire.ControllerClaims(b.org, name, b.id, inAnHour()))
-		w.peer = b.r.stranger(b.t, name, line{})
+		w.peer = b.r.connect(b.t, name, dialOptions{})
 		w.role.Store("viewer")
-		w.do(w.end.Hello(token))
+		w.mustSend(w.end.Hello(token))
 		wantEvent[wire.Welcomed](w.peer, w.end)
 		wantEvent[wire.BoatIs](w.peer, w.end)
-		if e := wantEvent[wire.Watched](c.ship, c.helm); e.Count != i+1 {
-			b.t.Fatalf("%d watch instead of %d", e.Count, i+1)
+		if e := wantEvent[wire.Watched](c.boatConn, c.boatEnd); e.Count != i+1 {
+			b.t.Fatalf("the boat has %d viewers, want %d", e.Count, i+1)
 		}
-		if e := wantEvent[wire.Secured](c.ship, c.helm); e.App != c.apps[i] {
-			b.t.Fatal("it is another app")
+		if e := wantEvent[wire.Secured](c.boatConn, c.boatEnd); e.App != c.apps[i] {
+			b.t.Fatal("the boat made a session with the wrong app")
 		}
 		wantEvent[wire.Secured](w.peer, w.end)
 	}
 	return c
 }
 
-// embark connects the boat's end. If nobody watches, that is told at once or not.
-func (c *crew) embark() {
+// connectBoat connects the boat, and handles any viewers frames that follow its welcome.
+func (c *sessionGroup) connectBoat() {
 	c.t.Helper()
-	c.ship = c.r.stranger(c.t, c.id, line{})
-	c.ship.role.Store("boat")
-	c.ship.do(c.helm.Hello(c.mint(wire.BoatClaims(c.org, c.id, inAnHour()))))
-	wantEvent[wire.Welcomed](c.ship, c.helm)
-	c.ship.do(wire.PingMessage())
+	c.boatConn = c.r.connect(c.t, c.id, dialOptions{})
+	c.boatConn.role.Store("boat")
+	c.boatConn.mustSend(c.boatEnd.Hello(c.mint(wire.BoatClaims(c.org, c.id, inAnHour()))))
+	wantEvent[wire.Welcomed](c.boatConn, c.boatEnd)
+	c.boatConn.mustSend(wire.PingMessage())
 	for {
-		switch e := step(c.ship, c.helm).(type) {
+		switch e := step(c.boatConn, c.boatEnd).(type) {
 		case wire.Ponged:
 			return
 		case wire.Watched:
 		default:
-			c.t.Fatalf("%s gets %#v", c.ship.name, e)
+			c.t.Fatalf("%s gets %#v, want Watched or Ponged", c.boatConn.name, e)
 		}
 	}
 }
 
-func (p *peer) do(all ...wire.Message) {
+func (p *peer) mustSend(all ...wire.Message) {
 	p.t.Helper()
 	if err := p.post(all...); err != nil {
-		p.t.Fatalf("%s: %v%s", p.name, err, p.unread())
+		p.t.Fatalf("%s failed to send: %v%s", p.name, err, p.unread())
 	}
 }
 
@@ -105,9 +105,9 @@ func step(p *peer, end interface {
 	m := p.frame("anything")
 	replies, e, err := end.Receive(m.message)
 	if err != nil {
-		p.t.Fatalf("%s: %v (%v)", p.name, err, m)
+		p.t.Fatalf("%s failed to handle a message: %v (%v)", p.name, err, m)
 	}
-	p.do(replies...)
+	p.mustSend(replies...)
 	return e
 }
 
@@ -123,7 +123,7 @@ func wantEvent[E wire.Event](p *peer, end interface {
 	return e
 }
 
-// plain is what must not be seen between the ends.
+// plain formats a plaintext, and registers it as a secret that must not appear in the log.
 func (r *relay) plain(format string, args ...any) []byte {
 	text := fmt.Appendf(nil, format, args...)
 	r.secrets.Add("a text between the ends", text)
@@ -131,57 +131,56 @@ func (r *relay) plain(format string, args ...any) []byte {
 }
 
 // publish sends a snapshot and wants every viewer to read it.
-func (c *crew) publish(text []byte) {
+func (c *sessionGroup) publish(text []byte) {
 	c.t.Helper()
 	c.send(text)
 	c.read(text)
 }
 
-func (c *crew) send(text []byte) {
+func (c *sessionGroup) send(text []byte) {
 	c.t.Helper()
-	all, err := c.helm.Publish(text)
+	all, err := c.boatEnd.Publish(text)
 	if err != nil || len(all) != len(c.viewers) {
-		c.t.Fatalf("published %d snapshots, %v", len(all), err)
+		c.t.Fatalf("Publish returned %d snapshots, %v, want %d", len(all), err, len(c.viewers))
 	}
-	c.ship.do(all...)
+	c.boatConn.mustSend(all...)
 }
 
-func (c *crew) read(text []byte) {
+func (c *sessionGroup) read(text []byte) {
 	c.t.Helper()
 	for _, w := range c.viewers {
 		if e := wantEvent[wire.Received](w.peer, w.end); e.Type != wire.Snapshot || !bytes.Equal(e.Plaintext, text) {
-			c.t.Fatalf("%s reads %q", w.name, e.Plaintext)
+			c.t.Fatalf("%s reads %q, want the snapshot %q", w.name, e.Plaintext, text)
 		}
 	}
 }
 
 // command sends one and wants the boat to read it and the viewer to read the
 // outcome.
-func (c *crew) command(w *watcher, text []byte) {
+func (c *sessionGroup) command(w *sessionViewer, text []byte) {
 	c.t.Helper()
 	m, err := w.end.Command(text)
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	w.do(m)
-	e := wantEvent[wire.Received](c.ship, c.helm)
+	w.mustSend(m)
+	e := wantEvent[wire.Received](c.boatConn, c.boatEnd)
 	if e.Type != wire.Command || !bytes.Equal(e.Plaintext, text) {
-		c.t.Fatalf("the boat reads %q", e.Plaintext)
+		c.t.Fatalf("the boat reads %q, want the command %q", e.Plaintext, text)
 	}
 	done := append([]byte("done: "), text...)
-	if m, err = c.helm.Answer(e.Tag, done); err != nil {
+	if m, err = c.boatEnd.Answer(e.Tag, done); err != nil {
 		c.t.Fatal(err)
 	}
-	c.ship.do(m)
+	c.boatConn.mustSend(m)
 	if e := wantEvent[wire.Received](w.peer, w.end); e.Type != wire.Outcome || !bytes.Equal(e.Plaintext, done) {
-		c.t.Fatalf("%s reads %q", w.name, e.Plaintext)
+		c.t.Fatalf("%s reads %q, want the outcome %q", w.name, e.Plaintext, done)
 	}
 }
 
-// Real handshakes, real payloads, all types, several viewers; and a new handshake
-// on the way.
+// Real sessions of several viewers carry all payload types, also after a new handshake.
 func sessionThrough(t *testing.T, r *relay) {
-	c := r.boat(t).crew(3)
+	c := r.boat(t).newSessionGroup(3)
 	for i := range 10 {
 		c.publish(r.plain("depth %d.2 m below %s", i, c.id))
 	}
@@ -191,17 +190,17 @@ func sessionThrough(t *testing.T, r *relay) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.do(m)
-		if e := wantEvent[wire.Received](c.ship, c.helm); e.Type != wire.Identify {
-			t.Fatalf("got %v", e)
+		w.mustSend(m)
+		if e := wantEvent[wire.Received](c.boatConn, c.boatEnd); e.Type != wire.Identify {
+			t.Fatalf("the boat got %v, want an identify", e)
 		}
 	}
 	again, err := c.viewers[1].end.Begin()
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.viewers[1].do(again)
-	wantEvent[wire.Secured](c.ship, c.helm)
+	c.viewers[1].mustSend(again)
+	wantEvent[wire.Secured](c.boatConn, c.boatEnd)
 	wantEvent[wire.Secured](c.viewers[1].peer, c.viewers[1].end)
 	c.publish(r.plain("after the rekey of %s", c.id))
 	c.command(c.viewers[1], r.plain("and a command to %s", c.id))
@@ -209,30 +208,30 @@ func sessionThrough(t *testing.T, r *relay) {
 
 // The count is the only thing that makes a boat publish.
 func sessionWatched(t *testing.T, r *relay) {
-	c := r.boat(t).crew(1)
+	c := r.boat(t).newSessionGroup(1)
 	c.publish(r.plain("somebody watches %s", c.id))
 	c.viewers[0].close()
-	if e := wantEvent[wire.Watched](c.ship, c.helm); e.Count != 0 || c.helm.Watchers() != 0 {
-		t.Fatalf("%d watch", e.Count)
+	if e := wantEvent[wire.Watched](c.boatConn, c.boatEnd); e.Count != 0 || c.boatEnd.Watchers() != 0 {
+		t.Fatalf("the boat has %d viewers, want 0", e.Count)
 	}
-	if all, err := c.helm.Publish([]byte("nobody watches")); err != nil || len(all) > 0 {
-		t.Fatalf("published %d snapshots, %v", len(all), err)
+	if all, err := c.boatEnd.Publish([]byte("nobody watches")); err != nil || len(all) > 0 {
+		t.Fatalf("Publish without viewers returned %d snapshots, %v, want none", len(all), err)
 	}
 }
 
 // An app that the boat does not know gets no session, and neither does an app
 // that was told another key of the boat's.
 func sessionWrongKeys(t *testing.T, r *relay) {
-	c := r.boat(t).crew(1)
-	stranger := wire.NewViewer(wire.ViewerConfig{Keys: newKeys(t), Boat: c.keys.Public, Random: rand.Reader})
-	p := c.r.stranger(t, "stranger", line{})
+	c := r.boat(t).newSessionGroup(1)
+	unknown := wire.NewViewer(wire.ViewerConfig{Keys: newKeys(t), Boat: c.keys.Public, Random: rand.Reader})
+	p := c.r.connect(t, "stranger", dialOptions{})
 	p.role.Store("viewer")
-	p.do(stranger.Hello(c.mint(wire.ViewerClaims(c.org, "stranger", c.id, inAnHour()))))
-	wantEvent[wire.Welcomed](p, stranger)
-	wantEvent[wire.BoatIs](p, stranger)
-	wantEvent[wire.Watched](c.ship, c.helm)
-	if e := wantEvent[wire.Rejected](c.ship, c.helm); !errors.Is(e.Err, wire.ErrBox) {
-		t.Errorf("got %v", e.Err)
+	p.mustSend(unknown.Hello(c.mint(wire.ViewerClaims(c.org, "stranger", c.id, inAnHour()))))
+	wantEvent[wire.Welcomed](p, unknown)
+	wantEvent[wire.BoatIs](p, unknown)
+	wantEvent[wire.Watched](c.boatConn, c.boatEnd)
+	if e := wantEvent[wire.Rejected](c.boatConn, c.boatEnd); !errors.Is(e.Err, wire.ErrBox) {
+		t.Errorf("the boat rejected the handshake with %v, want %v", e.Err, wire.ErrBox)
 	}
 	c.publish(r.plain("not for strangers on %s", c.id))
 	p.wantNothing()

@@ -18,17 +18,16 @@ import (
 	wire "blindpost/shared/client/aelos"
 )
 
-var section6 = []story{
+var section6 = []scenario{
 	{Name: "Section6_BadTokensAreRefusedAlike", Tell: tokensBad},
 	{Name: "Section6_TokensThatAreGood", Tell: tokensGood},
 	{Name: "Section8_ExpiryEndsConnection", Tell: tokensExpire},
 }
 
-// badToken is a token that opens no door, with the role that its bearer claims.
+// badToken is a token that must be refused, with the role that its bearer claims.
 type badToken struct{ name, role, token string }
 
-// badTokens is every way to get a token wrong that we know of, but for times that
-// pass.
+// badTokens returns a token for each known defect, except for expiry during a connection.
 func (b *boat) badTokens() (all []badToken) {
 	b.t.Helper()
 	boat := wire.BoatClaims(b.org, b.id, inAnHour())
@@ -43,9 +42,11 @@ func (b *boat) badTokens() (all []badToken) {
 	}
 	for _, role := range []string{"boat", "viewer"} {
 		add := func(name, token string) { all = append(all, badToken{role + ", " + name, role, token}) }
-		good, other := boat, viewer
+		good := boat
+		other := viewer
 		if role == "viewer" {
-			good, other = viewer, boat
+			good = viewer
+			other = boat
 		}
 		claims := func(name string, c wire.Claims) { add(name, b.mint(c)) }
 
@@ -121,29 +122,31 @@ func (b *boat) badTokens() (all []badToken) {
 // else hears of it.
 func tokensBad(t *testing.T, r *relay) {
 	b := r.boat(t)
-	ship, v, tag := b.watched()
+	boatConn, v, tag := b.watched()
 	var answer []byte
 	var code websocket.StatusCode
 	first := ""
 	for _, bad := range b.badTokens() {
-		p := r.stranger(t, bad.name, line{})
+		p := r.connect(t, bad.name, dialOptions{})
 		p.send(wire.Hello{Proto: 2, Role: bad.role, Token: bad.token})
 		e := p.frame("error auth")
 		if c, ok := e.control.(wire.Error); !ok || c.Code != wire.CodeAuth {
-			p.instead("error auth", e)
+			p.failUnexpected("error auth", e)
 		}
 		closed := p.wantClosed()
 		if first == "" {
-			answer, code, first = e.message.Data, closed, bad.name
+			answer = e.message.Data
+			code = closed
+			first = bad.name
 		}
 		if !bytes.Equal(e.message.Data, answer) || closed != code {
 			t.Errorf("%s is told %s and closed with %d, unlike %s: %s, %d", bad.name, e.message.Data, closed, first, answer, code)
 		}
 	}
-	body := r.noise(60)
-	ship.sendPayload(tagged(wire.Snapshot, tag, 1, body))
+	body := r.randomPayload(60)
+	boatConn.sendPayload(tagged(wire.Snapshot, tag, 1, body))
 	v.wantPayload(untagged(wire.Snapshot, 1, body))
-	ship.wantNothing()
+	boatConn.wantNothing()
 	v.wantNothing()
 }
 
@@ -152,17 +155,18 @@ func tokensBad(t *testing.T, r *relay) {
 func tokensGood(t *testing.T, r *relay) {
 	for _, id := range []string{"plain", "with/slash", "with#hash and space", "ünï⛵", strings.Repeat("x", 200), "a\x00b", `quote"s`} {
 		b := r.boat(t)
-		b.id, b.org = id+b.id, id+b.org
+		b.id = id + b.id
+		b.org = id + b.org
 		claims := wire.BoatClaims(b.org, b.id, inAnHour()).With("iat", time.Now().Unix()).With("aud", "relay").With("jti", "x").With("extra", map[string]any{"a": 1})
-		ship := b.hello("boat "+id, 2, "boat", claims)
-		ship.wantWelcome(2)
-		ship.settle()
+		boatConn := b.hello("boat "+id, 2, "boat", claims)
+		boatConn.wantWelcome(2)
+		boatConn.syncRoster()
 		v := b.hello("viewer "+id, 2, "viewer", wire.ViewerClaims(b.org, id, b.id, inAnHour()).With("exp", float64(inAnHour().UnixMilli())/1000))
 		v.wantWelcome(2)
 		v.wantStatus(true)
-		tag := ship.wantAttach(1)
-		body := r.noise(60)
-		ship.sendPayload(tagged(wire.Snapshot, tag, 1, body))
+		tag := boatConn.wantAttach(1)
+		body := r.randomPayload(60)
+		boatConn.sendPayload(tagged(wire.Snapshot, tag, 1, body))
 		v.wantPayload(untagged(wire.Snapshot, 1, body))
 	}
 }
@@ -171,22 +175,22 @@ func tokensGood(t *testing.T, r *relay) {
 // connection. The other side is told as always.
 func tokensExpire(t *testing.T, r *relay) {
 	b := r.boat(t)
-	ship := b.dialAlone()
+	boatConn := b.dialAlone()
 	const life = 6 * time.Second // up to a second less, as times are whole seconds; all must be connected by then
 	v := b.hello("viewer", 2, "viewer", wire.ViewerClaims(b.org, "v", b.id, time.Now().Add(life)))
 	v.wantWelcome(2)
 	v.wantStatus(true)
-	tag := ship.wantAttach(1)
+	tag := boatConn.wantAttach(1)
 	o := r.boat(t)
 	brief := o.hello("boat", 2, "boat", wire.BoatClaims(o.org, o.id, time.Now().Add(life)))
 	brief.wantWelcome(2)
-	brief.settle()
+	brief.syncRoster()
 	watching, _ := o.watch(brief)
 
 	v.wantEnd()
-	ship.wantDetach(tag, 0)
+	boatConn.wantDetach(tag, 0)
 	brief.wantEnd()
 	watching.wantStatus(false)
 	watching.wantNothing()
-	ship.wantNothing()
+	boatConn.wantNothing()
 }

@@ -7,7 +7,7 @@ import (
 	wire "blindpost/shared/client/aelos"
 )
 
-var takeovers = []story{
+var takeovers = []scenario{
 	{Name: "Takeover_ViewersShakeHandsAgain", Tell: takeoverTold},
 	{Name: "Takeover_WithoutSessionKeys", Tell: takeoverKeyless},
 	{Name: "Takeover_AgainAndAgain", Tell: takeoverOften},
@@ -16,18 +16,18 @@ var takeovers = []story{
 	{Name: "Takeover_ByAnotherProto", Tell: takeoverProto},
 }
 
-// A boat that connects again before it was missed is told who watches. The viewers hear
-// that it was away and is back, for it may have lost their session keys.
+// A boat that reconnects while its old connection is still open takes over, and is told of its
+// viewers. The viewers hear that it was away and is back, for it may have lost their session keys.
 func takeoverTold(t *testing.T, r *relay) {
 	b := r.boat(t)
-	ship, v, tag := b.watched()
-	w, other := b.watch(ship)
+	boatConn, v, tag := b.watched()
+	w, other := b.watch(boatConn)
 	again := b.dial()
 	again.wantRoster(tag, other)
-	ship.wantEnd()
+	boatConn.wantEnd()
 	v.wantTakeover()
 	w.wantTakeover()
-	body := r.noise(60)
+	body := r.randomPayload(60)
 	again.sendPayload(tagged(wire.Snapshot, tag, 1, body))
 	v.wantPayload(untagged(wire.Snapshot, 1, body))
 	v.sendPayload(untagged(wire.Command, 1, body))
@@ -37,7 +37,7 @@ func takeoverTold(t *testing.T, r *relay) {
 	w.wantNothing()
 }
 
-// wantTakeover wants the word that the boat was away and is back.
+// wantTakeover expects the boat's status to go offline and then online.
 func (p *peer) wantTakeover() {
 	p.t.Helper()
 	p.wantStatus(false)
@@ -46,42 +46,41 @@ func (p *peer) wantTakeover() {
 
 func takeoverOften(t *testing.T, r *relay) {
 	b := r.boat(t)
-	ship, v, tag := b.watched()
+	boatConn, v, tag := b.watched()
 	for i := range uint64(20) {
 		again := b.dial()
 		again.wantRoster(tag)
 		v.wantTakeover()
-		body := r.noise(60)
+		body := r.randomPayload(60)
 		again.sendPayload(tagged(wire.Snapshot, tag, i, body))
 		v.wantPayload(untagged(wire.Snapshot, i, body))
-		ship.wantEnd()
-		ship = again
+		boatConn.wantEnd()
+		boatConn = again
 	}
 	v.wantNothing()
-	late, lateTag := b.watch(ship)
+	late, lateTag := b.watch(boatConn)
 	late.close()
-	ship.wantDetach(lateTag, 1)
-	ship.close()
+	boatConn.wantDetach(lateTag, 1)
+	boatConn.close()
 	v.wantStatus(false)
 }
 
-// What the old connection still says counts for nothing, and its end changes
-// nothing.
+// Frames on the replaced connection are ignored, and its end changes nothing.
 func takeoverOld(t *testing.T, r *relay) {
 	b := r.boat(t)
-	wire1 := r.proxy(t)
-	ship := b.dialAlone(line{through: wire1})
-	v, tag := b.watch(ship)
-	wire1.Freeze()
+	proxy := r.proxy(t)
+	boatConn := b.dialAlone(dialOptions{through: proxy})
+	v, tag := b.watch(boatConn)
+	proxy.Freeze()
 	again := b.dial()
 	again.wantRoster(tag)
 	v.wantTakeover()
 	// These are on the way when the network comes back.
-	ship.sendPayload(tagged(wire.Snapshot, tag, 1, []byte("from the past")))
-	ship.send(wire.Hs2{VS: tag.String(), E: "from the past", S: "s"})
-	wire1.Thaw()
-	ship.wantEnd()
-	body := r.noise(60)
+	boatConn.sendPayload(tagged(wire.Snapshot, tag, 1, []byte("from the past")))
+	boatConn.send(wire.Hs2{VS: tag.String(), E: "from the past", S: "s"})
+	proxy.Thaw()
+	boatConn.wantEnd()
+	body := r.randomPayload(60)
 	again.sendPayload(tagged(wire.Snapshot, tag, 2, body))
 	v.wantPayload(untagged(wire.Snapshot, 2, body))
 	v.wantNothing()
@@ -90,35 +89,35 @@ func takeoverOld(t *testing.T, r *relay) {
 
 // Everybody who stayed shakes hands again, and the new sessions are good.
 func takeoverSessions(t *testing.T, r *relay) {
-	c := r.boat(t).crew(2)
+	c := r.boat(t).newSessionGroup(2)
 	c.publish(r.plain("before, on %s", c.id))
 	c.takeOver()
 }
 
 // The same for a boat that comes back as a process that knows no session keys.
 func takeoverKeyless(t *testing.T, r *relay) {
-	c := r.boat(t).crew(3)
+	c := r.boat(t).newSessionGroup(3)
 	c.publish(r.plain("before, on %s", c.id))
-	c.helm = wire.NewBoat(wire.BoatConfig{Keys: c.keys, Apps: c.apps, Random: rand.Reader})
+	c.boatEnd = wire.NewBoat(wire.BoatConfig{Keys: c.keys, Apps: c.apps, Random: rand.Reader})
 	c.takeOver()
 }
 
-// takeOver connects the boat over its connection, and wants all to talk again.
-func (c *crew) takeOver() {
+// takeOver replaces the boat's connection, and checks that all sessions work again.
+func (c *sessionGroup) takeOver() {
 	c.t.Helper()
-	old := c.ship
-	c.embark()
+	old := c.boatConn
+	c.connectBoat()
 	old.wantEnd()
-	if c.helm.Watchers() != len(c.viewers) {
-		c.t.Fatalf("it is told of %d viewers", c.helm.Watchers())
+	if c.boatEnd.Watchers() != len(c.viewers) {
+		c.t.Fatalf("the boat is told of %d viewers, want %d", c.boatEnd.Watchers(), len(c.viewers))
 	}
 	for _, w := range c.viewers {
 		for _, there := range []bool{false, true} {
 			if e := wantEvent[wire.BoatIs](w.peer, w.end); e.Online != there {
-				c.t.Fatalf("%s is told that the boat's being online is %v", w.name, e.Online)
+				c.t.Fatalf("%s got the boat status online=%v, want %v", w.name, e.Online, there)
 			}
 		}
-		wantEvent[wire.Secured](c.ship, c.helm)
+		wantEvent[wire.Secured](c.boatConn, c.boatEnd)
 		wantEvent[wire.Secured](w.peer, w.end)
 	}
 	c.publish(c.r.plain("after, on %s", c.id))
@@ -128,22 +127,22 @@ func (c *crew) takeOver() {
 	}
 }
 
-// A boat that comes back with the other proto is treated by that.
+// After a takeover the relay uses the proto of the new connection.
 func takeoverProto(t *testing.T, r *relay) {
 	b := r.boat(t)
-	ship, v, tag := b.watched()
+	boatConn, v, tag := b.watched()
 	old := b.dialProto(1)
 	old.wantRoster(tag)
-	ship.wantEnd()
+	boatConn.wantEnd()
 	v.wantTakeover()
-	v.sendPayload(untagged(wire.Command, 1, r.noise(60)))
+	v.sendPayload(untagged(wire.Command, 1, r.randomPayload(60)))
 	v.wantResult()
 	old.wantNothing()
 	again := b.dial()
 	again.wantRoster(tag)
 	old.wantEnd()
 	v.wantTakeover()
-	body := r.noise(60)
+	body := r.randomPayload(60)
 	v.sendPayload(untagged(wire.Command, 2, body))
 	again.wantPayload(tagged(wire.Command, tag, 2, body))
 	v.wantNothing()

@@ -7,77 +7,79 @@ import (
 	wire "blindpost/shared/client/aelos"
 )
 
-var vanishing = []story{
-	{Name: "Vanish_AViewerWithoutAFIN", Tell: vanishViewer, Own: &brisk, Needs: pings},
-	{Name: "Vanish_ABoatWithoutAFIN", Tell: vanishBoat, Own: &brisk, Needs: pings},
-	{Name: "Vanish_TheLastViewerFreesItsPlace", Tell: vanishPlace, Own: &brisk, Needs: pings},
-	{Name: "Vanish_AnEndThatIsNeverTold", Tell: vanishUntold, Own: &roomy, Needs: mute},
+var vanishing = []scenario{
+	{Name: "Vanish_AViewerWithoutAFIN", Tell: vanishViewer, Own: &shortTimeouts, Needs: pings},
+	{Name: "Vanish_ABoatWithoutAFIN", Tell: vanishBoat, Own: &shortTimeouts, Needs: pings},
+	{Name: "Vanish_TheLastViewerFreesItsPlace", Tell: vanishPlace, Own: &shortTimeouts, Needs: pings},
+	{Name: "Vanish_AnEndThatIsNeverTold", Tell: vanishUntold, Own: &noRateLimits, Needs: mute},
 }
 
-var restarts = []story{
-	{Name: "Restart_EverybodyComesBack", Tell: func(t *testing.T, r *relay) { comeBack(t, r, r.Restart) }, Own: &roomy, Needs: restart},
-	{Name: "Kill_EverybodyComesBack", Tell: func(t *testing.T, r *relay) { comeBack(t, r, r.Kill) }, Own: &roomy, Needs: kill},
+var restarts = []scenario{
+	{Name: "Restart_EverybodyComesBack", Tell: func(t *testing.T, r *relay) { comeBack(t, r, r.Restart) }, Own: &noRateLimits, Needs: restart},
+	{Name: "Kill_EverybodyComesBack", Tell: func(t *testing.T, r *relay) { comeBack(t, r, r.Kill) }, Own: &noRateLimits, Needs: kill},
 }
 
-// A viewer whose network is gone, without a word: the boat is told, down to zero.
+// When a viewer silently loses its network, the boat is told, even if it was the last one.
 func vanishViewer(t *testing.T, r *relay) {
 	b := r.boat(t)
-	ship := b.dialAlone()
-	wire1 := r.proxy(t)
-	b.viewer(line{through: wire1}).wantStatus(true)
-	tag := ship.wantAttach(1)
-	wire1.Freeze()
-	ship.wantDetach(tag, 0)
-	ship.wantNothing()
+	boatConn := b.dialAlone()
+	proxy := r.proxy(t)
+	b.viewer(dialOptions{through: proxy}).wantStatus(true)
+	tag := boatConn.wantAttach(1)
+	proxy.Freeze()
+	boatConn.wantDetach(tag, 0)
+	boatConn.wantNothing()
 }
 
 // The same for a boat: its viewers are told, at once if it has come back meanwhile.
 func vanishBoat(t *testing.T, r *relay) {
 	b := r.boat(t)
-	wire1 := r.proxy(t)
-	ship := b.dialAlone(line{through: wire1})
-	v, tag := b.watch(ship)
-	wire1.Freeze()
+	proxy := r.proxy(t)
+	boatConn := b.dialAlone(dialOptions{through: proxy})
+	v, tag := b.watch(boatConn)
+	proxy.Freeze()
 	back := b.dial()
 	back.wantRoster(tag)
 	v.wantTakeover()
 	o := r.boat(t)
-	wire2 := r.proxy(t)
-	other := o.dialAlone(line{through: wire2})
+	otherProxy := r.proxy(t)
+	other := o.dialAlone(dialOptions{through: otherProxy})
 	w, _ := o.watch(other)
-	wire2.Freeze()
+	otherProxy.Freeze()
 
-	// When the relay notices the old one, that is no news.
-	time.Sleep(brisk.IdleTimeout + brisk.PingInterval) // nobody is told: there is nothing to wait for
+	// The timeout of the replaced connection is not reported to the viewer.
+	time.Sleep(shortTimeouts.IdleTimeout + shortTimeouts.PingInterval) // nobody is told: there is nothing to wait for
 	v.wantNothing()
 	back.wantNothing()
 	w.wantStatus(false)
 	w.wantNothing()
 }
 
-// Where the relay may never be told that a connection has ended: it finds out when
-// it has something to say to it, and then everybody is told as always.
+// If the front never reports the end of a connection, the relay notices it at the next post, and
+// then tells the other side.
 func vanishUntold(t *testing.T, r *relay) {
 	b, o := r.boat(t), r.boat(t)
-	ship, gone, tag := b.watched()
+	boatConn, gone, tag := b.watched()
 	boat, v, _ := o.watched()
 	r.Mute()
 	gone.drop()
-	for deadline := time.Now().Add(patience); len(ship.roster) > 0; {
+	for deadline := time.Now().Add(stepTimeout); len(boatConn.roster) > 0; {
 		if time.Now().After(deadline) {
 			t.Fatal("the boat is not told that its viewer has gone")
 		}
-		ship.sendPayload(tagged(wire.Snapshot, tag, 1, r.noise(60)))
-		ship.settle()
+		boatConn.sendPayload(tagged(wire.Snapshot, tag, 1, r.randomPayload(60)))
+		boatConn.syncRoster()
 	}
 	boat.drop()
-	for deadline := time.Now().Add(patience); ; {
+	for deadline := time.Now().Add(stepTimeout); ; {
 		if time.Now().After(deadline) {
 			t.Fatal("the viewer is not told that the boat has gone")
 		}
 		v.send(wire.Hs1{E: "anybody there"})
 		v.send(wire.Ping{})
-		refused, told, ponged := false, false, false
+		refused := false
+		told := false
+		ponged := false
 		for !ponged {
 			e := v.frame("boat-offline, boat-status or pong")
 			switch c := e.control.(type) {
@@ -88,7 +90,7 @@ func vanishUntold(t *testing.T, r *relay) {
 			case wire.BoatStatus:
 				told = !c.Online
 			default:
-				v.instead("boat-offline, boat-status or pong", e)
+				v.failUnexpected("boat-offline, boat-status or pong", e)
 			}
 		}
 		if refused && !told {
@@ -99,52 +101,51 @@ func vanishUntold(t *testing.T, r *relay) {
 		}
 	}
 	v.wantNothing()
-	v.sendPayload(untagged(wire.Command, 1, r.noise(60)))
+	v.sendPayload(untagged(wire.Command, 1, r.randomPayload(60)))
 	v.wantResult()
 }
 
-// Places of viewers that have vanished are free again.
+// The seats of viewers that have lost their network become free.
 func vanishPlace(t *testing.T, r *relay) {
 	b := r.boat(t)
-	ship := b.dialAlone()
-	wire1 := r.proxy(t)
+	boatConn := b.dialAlone()
+	proxy := r.proxy(t)
 	for i := range maxViewers {
-		b.viewer(line{through: wire1}).wantStatus(true)
-		ship.wantAttach(i + 1)
+		b.viewer(dialOptions{through: proxy}).wantStatus(true)
+		boatConn.wantAttach(i + 1)
 	}
-	wire1.Freeze()
-	for len(ship.roster) > 0 {
-		ship.viewers()
+	proxy.Freeze()
+	for len(boatConn.roster) > 0 {
+		boatConn.viewers()
 	}
 	for range maxViewers {
-		b.watch(ship)
+		b.watch(boatConn)
 	}
-	ship.wantNothing()
+	boatConn.wantNothing()
 }
 
-// After a restart the relay knows of nobody, and everybody comes back to what is
-// as if it were new: no ghosts of viewers, no boat that is not there.
+// After a restart the relay remembers no boat and no viewer, and all of them can reconnect.
 func comeBack(t *testing.T, r *relay, again func(*testing.T)) {
 	b, o := r.boat(t), r.boat(t)
-	ship, v, tag := b.watched()
-	ghost, _ := b.watch(ship)
+	boatConn, v, tag := b.watched()
+	stale, _ := b.watch(boatConn)
 	other := o.dialAlone()
 	again(t)
-	for _, p := range []*peer{ship, v, ghost, other} {
+	for _, p := range []*peer{boatConn, v, stale, other} {
 		p.wantEnd()
 	}
 	back := b.viewer()
 	back.wantStatus(false)
-	sea := b.dial()
-	if c := sea.viewers(); c.Count != 1 || len(c.Attach) != 1 || tagOf(c.Attach[0]) == tag {
-		t.Fatalf("it is told %+v", c)
+	newBoatConn := b.dial()
+	if c := newBoatConn.viewers(); c.Count != 1 || len(c.Attach) != 1 || tagOf(c.Attach[0]) == tag {
+		t.Fatalf("the boat is told %+v, want one viewer with a new tag", c)
 	}
 	back.wantStatus(true)
-	body := r.noise(60)
-	sea.sendPayload(tagged(wire.Snapshot, sea.roster[0], 1, body))
+	body := r.randomPayload(60)
+	newBoatConn.sendPayload(tagged(wire.Snapshot, newBoatConn.roster[0], 1, body))
 	back.wantPayload(untagged(wire.Snapshot, 1, body))
 	lonely := o.viewer()
 	lonely.wantStatus(false)
-	sea.wantNothing()
+	newBoatConn.wantNothing()
 	back.wantNothing()
 }

@@ -14,20 +14,20 @@ import (
 // frame takes the next frame, which has to be there and well-formed.
 func (p *peer) frame(what string) event {
 	p.t.Helper()
-	e, err := p.next(patience)
+	e, err := p.next(stepTimeout)
 	switch {
 	case err != nil:
 		p.t.Fatalf("%s wants %s: %v", p.name, what, err)
 	case e.end != nil:
-		p.instead(what, e)
+		p.failUnexpected(what, e)
 	case e.fault != nil:
 		p.t.Fatalf("%s wants %s, gets %v: %v", p.name, what, e, e.fault)
 	}
 	return e
 }
 
-// instead fails because the frame is another one.
-func (p *peer) instead(what string, e event) {
+// failUnexpected fails the test because e arrived in place of what was expected.
+func (p *peer) failUnexpected(what string, e event) {
 	p.t.Helper()
 	p.t.Fatalf("%s wants %s, gets %v%s", p.name, what, e, p.unread())
 }
@@ -39,7 +39,7 @@ func wantControl[C wire.Control](p *peer) C {
 	e := p.frame(fmt.Sprintf("%T", none))
 	c, ok := e.control.(C)
 	if !ok {
-		p.instead(fmt.Sprintf("%T", none), e)
+		p.failUnexpected(fmt.Sprintf("%T", none), e)
 	}
 	return c
 }
@@ -65,16 +65,16 @@ func (p *peer) wantRefusal(codes ...string) {
 	p.wantClosed()
 }
 
-// wantClosed wants the relay to have closed the connection, nothing before that,
-// and on a front with close codes, with one.
+// wantClosed expects the relay to close the connection without sending another frame, and returns
+// the close code. A front with close codes must send one.
 func (p *peer) wantClosed() websocket.StatusCode {
 	p.t.Helper()
-	e, err := p.next(patience)
+	e, err := p.next(stepTimeout)
 	switch {
 	case err != nil:
-		p.t.Fatalf("%s wants to be hung up on: %v", p.name, err)
+		p.t.Fatalf("%s wants the connection to close: %v", p.name, err)
 	case e.end == nil:
-		p.instead("to be hung up on", e)
+		p.failUnexpected("the connection to close", e)
 	}
 	var farewell websocket.CloseError
 	if !errors.As(e.end, &farewell) && p.r.CloseCodes {
@@ -88,7 +88,7 @@ func (p *peer) wantClosed() websocket.StatusCode {
 func (p *peer) wantEnd() {
 	p.t.Helper()
 	for {
-		e, err := p.next(patience)
+		e, err := p.next(stepTimeout)
 		if err != nil {
 			p.t.Fatalf("%s wants the end of the connection: %v", p.name, err)
 		}
@@ -96,13 +96,13 @@ func (p *peer) wantEnd() {
 			return
 		}
 		if _, ok := e.control.(wire.Error); !ok {
-			p.instead("the end of the connection", e)
+			p.failUnexpected("the end of the connection", e)
 		}
 	}
 }
 
 // wantNothing is the barrier: the relay has handled what this peer sent, and has
-// sent it nothing that the story has not asked for yet.
+// sent it nothing that the scenario has not asked for yet.
 func (p *peer) wantNothing() {
 	p.t.Helper()
 	p.send(wire.Ping{})
@@ -112,7 +112,7 @@ func (p *peer) wantNothing() {
 func (p *peer) wantStatus(online bool) {
 	p.t.Helper()
 	if c := wantControl[wire.BoatStatus](p); c.Online != online {
-		p.t.Fatalf("%s is told that the boat's being online is %v", p.name, c.Online)
+		p.t.Fatalf("%s got the boat status online=%v, want %v", p.name, c.Online, online)
 	}
 }
 
@@ -137,7 +137,7 @@ func (p *peer) apply(c wire.Viewers) {
 	for _, s := range c.Detach {
 		i := slices.Index(p.roster, tagOf(s))
 		if i < 0 && !p.told {
-			continue // since the last frame, which an earlier connection got
+			continue // the attach went to an earlier connection
 		}
 		if i < 0 {
 			p.t.Fatalf("%s is told that %s detaches, who was not attached", p.name, s)
@@ -158,7 +158,7 @@ func tagOf(s string) wire.Tag {
 	return tag
 }
 
-// wantAttach wants the news that one viewer has come, which makes them count.
+// wantAttach expects one viewer to attach, for a total of count, and returns its tag.
 func (p *peer) wantAttach(count int) wire.Tag {
 	p.t.Helper()
 	c := p.viewers()
@@ -168,7 +168,7 @@ func (p *peer) wantAttach(count int) wire.Tag {
 	return tagOf(c.Attach[0])
 }
 
-// wantDetach wants the news that this viewer has gone, which makes them count.
+// wantDetach expects the viewer with this tag to detach, leaving count viewers.
 func (p *peer) wantDetach(tag wire.Tag, count int) {
 	p.t.Helper()
 	c := p.viewers()
@@ -199,7 +199,7 @@ func (p *peer) wantPayload(frame []byte) {
 	what := fmt.Sprintf("a payload of %d bytes, %.24x", len(frame), frame)
 	e := p.frame(what)
 	if e.message.Text || !bytes.Equal(e.message.Data, frame) {
-		p.instead(what, e)
+		p.failUnexpected(what, e)
 	}
 }
 
