@@ -105,11 +105,11 @@ func (u *run) wantNoLeaks(t *testing.T) {
 			t.Errorf("%s leaks %s in line %d", filepath.Base(file), f.what, f.line)
 		}
 		if filepath.Ext(file) == ".log" {
-			logs = logs + 1
-			logSize = logSize + size
+			logs++
+			logSize += size
 		} else {
-			scrapes = scrapes + 1
-			scrapeSize = scrapeSize + size
+			scrapes++
+			scrapeSize += size
 		}
 	}
 	report("leak", began, "%d KB of %d logs and %d KB of %d scrapes searched for %d secrets in all their forms",

@@ -221,7 +221,7 @@ func (f *FCM) checkPush(r *http.Request, body []byte) (reply, string) {
 	name := ""
 	for _, t := range []string{m.Message.Token, m.Message.FID, m.Message.Topic, m.Message.Condition} {
 		if t != "" {
-			targets = targets + 1
+			targets++
 			name = t
 		}
 	}

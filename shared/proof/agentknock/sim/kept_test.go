@@ -46,5 +46,5 @@ var kept = []uint64{
 	1798364857214940,    // the model: a clock set back lets another client use the id of a forgotten exchange
 	1798364857526298,    // the model: a receipt that the device has asked for again is posted by another client's handler
 	1798364857636663,    // the model: a client dialed an old address after its pairing attempt had expired
-	1798364857664630,    // the model: it judged minutes after an end that only the sweeper finds
+	1798364857664630,    // the model: it checked minutes after an end that only the sweeper finds
 }

@@ -201,10 +201,10 @@ func (s *store) checkPartition(t *engine.Task, partition string) {
 		if !x.lasts(now) {
 			continue // it counts no more; the table keeps its items to the end of the second
 		}
-		openAll = openAll + 1
-		bytesAll = bytesAll + x.bytes()
-		openOf[x.client] = openOf[x.client] + 1
-		bytesOf[x.client] = bytesOf[x.client] + x.bytes()
+		openAll++
+		bytesAll += x.bytes()
+		openOf[x.client]++
+		bytesOf[x.client] += x.bytes()
 		for kind := range x.sizes {
 			it, ok := e.Peek(table.Key{Partition: partition, Sort: payloadSort + x.id + "/" + kind})
 			if !ok || int64(len(it.Attrs["p"].Raw())) != x.sizes[kind] {

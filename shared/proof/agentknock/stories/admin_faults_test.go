@@ -68,8 +68,8 @@ func TestAdmin_CheckFinds(t *testing.T) {
 		var open, bytes int64
 		for _, it := range w.itemsOfDevices() {
 			if strings.HasPrefix(it.Key.Sort, "o/") {
-				open = open + 1
-				bytes = bytes + it.Attrs["b"].Num()
+				open++
+				bytes += it.Attrs["b"].Num()
 			}
 		}
 		for _, it := range w.itemsOfDevices() {

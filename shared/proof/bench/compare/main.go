@@ -74,7 +74,7 @@ func compare(w io.Writer, before, after map[string]any) error {
 			}
 			compared++
 			if loss > tolerance*math.Abs(was) && !load.MatchString(k) {
-				bad = bad + 1
+				bad++
 				mark = "  WORSE"
 			}
 			fmt.Fprintf(t, "%s\t%12.2f\t%12.2f\t%+6.1f %%%s\n", k, was, is, 100*(is-was)/math.Abs(was), mark)
