@@ -93,3 +93,37 @@ func (t *target) rollBackWithoutStage(ctx context.Context) error {
 	skipping.skipStuck = true
 	return skipping.rollBack(ctx, &deployed{Stack: types.Stack{StackId: &t.name, StackStatus: types.StackStatusUpdateRollbackFailed}})
 }
+
+// loggingRoleRefusal returns AWS's reason if a change has failed only because of the region's logging role.
+func loggingRoleRefusal(err error) string {
+	failed, ok := errors.AsType[*changeError](err)
+	if !ok {
+		return ""
+	}
+	for _, cause := range failed.causes {
+		resource, _, _ := strings.Cut(cause, " ")
+		if resource != "ApiAccount" && resource != "ApiLoggingRole" {
+			return ""
+		}
+	}
+	return failed.causes[0]
+}
+
+// deployWithoutLoggingRole repeats a deployment without the role, which only the access log needs. It does not ask again,
+// because it does less than the user has agreed to.
+func (t *target) deployWithoutLoggingRole(ctx context.Context, o Options, code functionCode, refusal string) (*deployed, error) {
+	t.paragraph("\nWarning: AWS refuses the region's logging role, so the deployment starts again without it.\n  %s", withAdvice(refusal, t.region))
+	confirm := t.confirm
+	t.confirm = nil
+	defer func() { t.confirm = confirm }()
+	p, err := t.makePlan(ctx, o.with(settings.APILoggingRole, "false"))
+	if err != nil {
+		return nil, err
+	}
+	d, err := t.deploy(ctx, p, code)
+	if err != nil {
+		return nil, err
+	}
+	t.printf("\nTo try the logging role again later:\n%s", t.command("deploy", "--set", settings.APILoggingRole.Name+"=true"))
+	return d, nil
+}

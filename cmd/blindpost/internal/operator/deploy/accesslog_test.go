@@ -79,3 +79,25 @@ func TestUpdateSurvivesARefusedRollbackOfTheAccessLog(t *testing.T) {
 		t.Errorf("the stack is %s (%v):\n%s", account.status, err, &out)
 	}
 }
+
+func TestLoggingRoleRefusal(t *testing.T) {
+	const (
+		account  = "ApiAccount (AWS::ApiGateway::Account): The role ARN does not have required permissions configured"
+		role     = "ApiLoggingRole (AWS::IAM::Role): not authorized to perform: iam:AttachRolePolicy"
+		function = "Sweeper (AWS::Lambda::Function): too much memory"
+	)
+	for _, c := range []struct {
+		err  error
+		want string
+	}{
+		{nil, ""},
+		{ErrDeclined, ""},
+		{&changeError{causes: []string{account}}, account},
+		{&changeError{causes: []string{role}}, role},
+		{&changeError{causes: []string{account, function}}, ""},
+	} {
+		if got := loggingRoleRefusal(c.err); got != c.want {
+			t.Errorf("loggingRoleRefusal(%v) = %q, want %q", c.err, got, c.want)
+		}
+	}
+}

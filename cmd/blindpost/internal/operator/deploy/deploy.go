@@ -54,6 +54,9 @@ func (t *target) deployAndVerify(ctx context.Context, o Options, code functionCo
 		return Result{}, err
 	}
 	d, err := t.deploy(ctx, p, code)
+	if refusal := loggingRoleRefusal(err); refusal != "" && p.setsLoggingRole() {
+		d, err = t.deployWithoutLoggingRole(ctx, o, code, refusal)
+	}
 	if err != nil {
 		return Result{}, err
 	}

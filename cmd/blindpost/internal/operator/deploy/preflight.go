@@ -4,7 +4,6 @@ package deploy
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path"
 	"strings"
@@ -129,14 +128,15 @@ func (t *target) thisComputer(ctx context.Context) (string, error) {
 func (t *target) chooseLoggingRole(ctx context.Context, p *plan, o Options, wantsOwn bool) (Options, error) {
 	role, err := awsstack.LoggingRole(ctx, t.login.Config)
 	named := o.names(settings.APILoggingRole)
+	hasNone := role == "" || t.goesWithOldStack(ctx, p, role)
 	switch {
 	case err != nil && wantsOwn:
 		p.note("It sets the logging role that all APIs of the region share. If you have one, keep it with --set api-logging-role=false. Whether you have one is unknown: %s", err)
 	case err != nil:
 		return o, nil //nolint:nilerr // the role stays as it is, so there is nothing to warn of
-	case role == "" && named && !wantsOwn:
-		return o, errors.New("the region has no logging role for API Gateway, which the stack's access log needs: leave out api-logging-role=false")
-	case role == "" || t.goesWithOldStack(ctx, p, role):
+	case hasNone && named && !wantsOwn:
+		p.note("The region has no logging role, so the relay will run without an access log.")
+	case hasNone:
 		p.note("It sets the logging role that all APIs of the region share, as the region has none.")
 		return o.with(settings.APILoggingRole, ""), nil
 	case named && wantsOwn:
