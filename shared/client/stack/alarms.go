@@ -39,12 +39,14 @@ func (d *Deployment) checkAlarms(ctx context.Context) Finding {
 	case all == nil:
 		return skipped("there are none: deploy with blindpost:alarms to have some")
 	}
-	var ringing, starting, silent []string
+	var ringing, past, starting, silent []string
 	for _, a := range all {
 		switch {
 		case a.StateValue != cloudwatchtypes.StateValueAlarm:
 		case awaitsFirstData(a):
 			starting = append(starting, deref(a.AlarmName))
+		case d.reportsPastFailure(a):
+			past = append(past, deref(a.AlarmName))
 		default:
 			ringing = append(ringing, deref(a.AlarmName))
 		}
@@ -52,16 +54,26 @@ func (d *Deployment) checkAlarms(ctx context.Context) Finding {
 			silent = append(silent, deref(a.AlarmName))
 		}
 	}
+	const advice = "docs/aws-reference.md says what each alarm means."
 	if ringing != nil {
-		return failed("docs/aws.md says what each alarm means.", "in alarm: %s", strings.Join(ringing, ", "))
+		return failed(advice, "in alarm: %s", strings.Join(append(ringing, past...), ", "))
 	}
 	if silent != nil {
 		return failed("aws cloudwatch enable-alarm-actions --alarm-names "+strings.Join(silent, " "), "they tell nobody: %s", strings.Join(silent, ", "))
+	}
+	if past != nil {
+		return failedEarlier(advice, "in alarm: %s", strings.Join(past, ", "))
 	}
 	if starting != nil {
 		return skipped("these are new, and on until their first data arrives: " + strings.Join(starting, ", "))
 	}
 	return ok("%d, and none is on", len(all))
+}
+
+// reportsPastFailure is true of the alarms that stay on after a single frame or job has failed.
+func (d *Deployment) reportsPastFailure(a cloudwatchtypes.MetricAlarm) bool {
+	names := []string{d.Resource("FramesGivenUp"), d.Resource("IngressDead"), d.Resource("JobsDead")}
+	return slices.Contains(names, deref(a.AlarmName))
 }
 
 // firstData is how long a new alarm may wait for its first period of five minutes.

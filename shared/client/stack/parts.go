@@ -144,7 +144,7 @@ func (d *Deployment) checkDeadLetters(ctx context.Context) Finding {
 			return unreadable(err)
 		}
 		if n := a["ApproximateNumberOfMessages"]; n > 0 {
-			return failed(advice, "%d at %s", n, d.outputs[output])
+			return failedEarlier(advice, "%d at %s", n, d.outputs[output])
 		}
 	}
 	return ok("none")

@@ -30,6 +30,7 @@ type Finding struct {
 	Advice       string // of Failed
 	Status       Status
 	Denied       bool // it has Failed only because the credentials may not look
+	Past         bool // it has Failed only because of an earlier frame or job, so the relay may work now
 }
 
 func ok(format string, args ...any) Finding {
@@ -38,6 +39,13 @@ func ok(format string, args ...any) Finding {
 
 func failed(advice, format string, args ...any) Finding {
 	return Finding{Status: Failed, Detail: fmt.Sprintf(format, args...), Advice: advice}
+}
+
+// failedEarlier is the finding of a frame or a job that could not be handled.
+func failedEarlier(advice, format string, args ...any) Finding {
+	f := failed(advice, format, args...)
+	f.Past = true
+	return f
 }
 
 func skipped(why string) Finding { return Finding{Status: Skipped, Detail: why} }

@@ -298,3 +298,24 @@ func TestNewAlarmWaitsForItsData(t *testing.T) {
 		}
 	}
 }
+
+func TestPastFailures(t *testing.T) {
+	a := healthy()
+	a.queues["https://IngressDeadLettersUrl"]["ApproximateNumberOfMessages"] = "1"
+	for _, c := range []struct {
+		alarm string
+		past  bool
+	}{{"IngressDead", true}, {"JobsDead", true}, {"FramesGivenUp", true}, {"ConnectErrors", false}} {
+		alarm := a.alarms["Blindpost-JobsOld"]
+		alarm.AlarmName = ptr("Blindpost-" + c.alarm)
+		alarm.StateValue = cw.StateValueAlarm
+		a.alarms[*alarm.AlarmName] = alarm
+		a.resources[c.alarm] = [2]string{"AWS::CloudWatch::Alarm", *alarm.AlarmName}
+		_, found, _ := a.examine(t)
+		for name, want := range map[string]bool{"alarms": c.past, "dead letters": true} {
+			if f := found[name]; f.Status != Failed || f.Past != want {
+				t.Errorf("with %s on too, the check %q = %+v, want Failed and Past %v", c.alarm, name, f, want)
+			}
+		}
+	}
+}

@@ -66,6 +66,9 @@ func (x *examination) inspect(ctx context.Context) {
 		if f.Denied {
 			c.cause = errDenied
 		}
+		if f.Past {
+			c.cause = errPastFailure
+		}
 		x.note(c)
 	})
 	sweeper := x.checkSweeper(ctx)
@@ -84,6 +87,7 @@ func (x *examination) inspect(ctx context.Context) {
 var (
 	errDenied      = errors.New("the AWS credentials may not look")
 	errBrakeAtWork = errors.New("the spending brake is at work")
+	errPastFailure = errors.New("a frame or a job has failed earlier")
 )
 
 func (x *examination) checkSweeper(ctx context.Context) check {

@@ -107,7 +107,7 @@ func TestDoctorOfADeployment(t *testing.T) {
 		addresses: []string{"wss://" + r.addr}, http: endpoints.URL,
 	}
 	d := consultAWS(t, well, nil, "--ca", a.file)
-	if got := d.outcomes(checkOK); d.Relay != "Relay" || !d.OK || got != "stack, "+outside+"pairing, stored, live, revocation, burst, HTTP endpoints" {
+	if got := d.outcomes(checkOK); d.Relay != "Relay" || !d.OK || got != "stack, "+outside+"pairing, stored, live, revocation, reachability, burst, HTTP endpoints" {
 		t.Errorf("%s\nwell: %s", d.out, got)
 	}
 	if !strings.Contains(r.log.String(), "namespace created") {
@@ -116,7 +116,7 @@ func TestDoctorOfADeployment(t *testing.T) {
 	r.wantNothingKept(t)
 
 	// Without authentication there is no way.
-	if d = consultAWS(t, well, nil, "--ca", a.file, "--no-auth"); !strings.HasSuffix(d.outcomes(checkSkipped), "pairing, stored, live, revocation, burst") {
+	if d = consultAWS(t, well, nil, "--ca", a.file, "--no-auth"); !strings.HasSuffix(d.outcomes(checkSkipped), "pairing, stored, live, revocation, reachability, burst") {
 		t.Errorf("%s\nskipped: %s", d.out, d.outcomes(checkSkipped))
 	}
 
@@ -135,7 +135,7 @@ func TestDoctorOfADeploymentThatIsIll(t *testing.T) {
 		findings:  []stack.Finding{{Name: "dead letters", Status: stack.Failed, Detail: "3", Advice: "Read the log."}},
 		addresses: []string{"wss://" + full.addr},
 	}, nil, "--ca", a.file)
-	if got := d.outcomes(checkFailed); d.OK || got != "dead letters, stored" || d.outcomes(checkSkipped) != "sweeper, brake, live, revocation, burst" {
+	if got := d.outcomes(checkFailed); d.OK || got != "dead letters, stored" || d.outcomes(checkSkipped) != "sweeper, brake, live, revocation, reachability, burst" {
 		t.Errorf("%s\nfailed: %s", d.out, got)
 	}
 	if !strings.Contains(d.out, "message 3 of 3 was not accepted") || !strings.Contains(d.out, "queue_full") {

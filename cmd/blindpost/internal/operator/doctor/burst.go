@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"blindpost/cmd/blindpost/internal/cli/driver"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
@@ -42,46 +41,27 @@ type burstResult struct {
 
 // checkBurst measures the front itself. It sends live messages back to back as plain frames, which
 // nobody acknowledges or resends, as a published client does.
-func (d *doctor) checkBurst(ctx context.Context) check {
-	r, err := d.burst(ctx)
+func (d *doctor) checkBurst(ctx context.Context, p *connectedPair) check {
+	r, err := d.burst(ctx, p)
 	if err != nil {
 		return failed("Read the log of functions/message.", "%s", terminal.SanitizeLine(err.Error()))
 	}
 	return r.check()
 }
 
-func (d *doctor) burst(ctx context.Context) (*burstResult, error) {
-	setup, cancel := context.WithTimeout(ctx, max(d.timeout, wayLimit))
+func (d *doctor) burst(ctx context.Context, p *connectedPair) (*burstResult, error) {
+	sending, cancel := context.WithTimeout(ctx, max(d.timeout, wayLimit))
 	defer cancel()
-	w := &way{doctor: d, heard: driver.NewEvents(), got: driver.NewEvents()}
-	_, err := w.pair(setup)
-	w.agentRun.Stop()
-	if err != nil {
-		return nil, fmt.Errorf("failed to pair for the burst: %w", err)
-	}
-	agent, phone := w.agent.Identity(), w.phone.Identity()
-	receiver, err := d.dialPlain(setup, skald.ClientAuth(phone, agent.Namespace(), "", skald.PlatformAndroid))
-	if err != nil {
-		return nil, fmt.Errorf("failed to connect the receiver: %w", err)
-	}
-	defer receiver.Close()
-	sender, err := d.dialPlain(setup, skald.AgentAuth(agent))
-	if err != nil {
-		return nil, fmt.Errorf("failed to connect the sender: %w", err)
-	}
-	defer sender.Close()
-
-	to := phone.PublicKey()
 	for i := range burstSize {
 		// The relay does not look into a ciphertext, so the number needs no encryption.
-		m := &skaldpb.Message{Peer: to[:], Live: true, Nonce: make([]byte, 12), Ciphertext: make([]byte, 64)}
+		m := &skaldpb.Message{Peer: p.clientKey[:], Live: true, Nonce: make([]byte, 12), Ciphertext: make([]byte, 64)}
 		m.Ciphertext[0] = byte(i)
-		if err := sender.Send(setup, &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Message{Message: m}}); err != nil {
+		if err := p.agent.Send(sending, &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Message{Message: m}}); err != nil {
 			return nil, fmt.Errorf("failed to send message %d of %d: %w", i+1, burstSize, err)
 		}
 	}
-	r := &burstResult{text: sender.Text()}
-	return r, r.collect(ctx, d.timeout, sender, receiver)
+	r := &burstResult{text: p.agent.Text()}
+	return r, r.collect(ctx, d.timeout, p.agent, p.client)
 }
 
 // dialPlain opens an authenticated connection that does not ask for acknowledged delivery.

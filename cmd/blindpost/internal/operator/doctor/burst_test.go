@@ -186,7 +186,7 @@ func TestHealthPageOfADeployment(t *testing.T) {
 		t.Errorf("for API Gateway behind a domain, want success with sweeper, brake and HTTP skipped, got:\n%s", d.out)
 	}
 	d = consultAWS(t, &deployed{addresses: []string{address}, binary: address}, nil, "--ca", ca)
-	if d.OK || d.outcomes(checkFailed) != "HTTP" || !strings.HasSuffix(d.outcomes(checkOK), "revocation, burst") {
+	if d.OK || d.outcomes(checkFailed) != "HTTP" || !strings.HasSuffix(d.outcomes(checkOK), "revocation, reachability, burst") {
 		t.Errorf("for the binary front, want only HTTP to fail, got:\n%s", d.out)
 	}
 }

@@ -90,6 +90,12 @@ func (p prover) prove(ctx context.Context, patience time.Duration) (Proof, error
 func (p prover) try(ctx context.Context) (*attempt, error) {
 	a := &attempt{examination: examination{settings: p.settings, deployment: p.deployment, each: func(check) {}}}
 	a.inspect(ctx)
+	for i, c := range a.checks {
+		// A dead letter stays for days, and the checks that follow show whether the relay works now.
+		if errors.Is(c.cause, errPastFailure) {
+			a.checks[i].Status = checkWarning
+		}
+	}
 	if a.braked || len(p.deployment.Addresses()) == 0 {
 		return a, nil
 	}

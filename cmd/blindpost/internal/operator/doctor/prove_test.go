@@ -16,6 +16,8 @@ import (
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/functions/operator"
 	"blindpost/shared/client/stack"
+	"blindpost/shared/gateway"
+	"blindpost/shared/relay"
 	"blindpost/shared/settings"
 	"blindpost/shared/standalone"
 )
@@ -25,8 +27,22 @@ type closedStack struct {
 	deployed
 	relay *doctorRelay
 	ca    string
+	front denyingFront
 	// fault may answer a request for the app, and reports whether it has.
 	fault func(http.ResponseWriter, *http.Request) bool
+}
+
+// denyingFront can refuse to tell the status of a connection.
+type denyingFront struct {
+	gateway.Front
+	denied atomic.Bool
+}
+
+func (f *denyingFront) Stat(ctx context.Context, c gateway.Conn) (gateway.Stat, error) {
+	if f.denied.Load() {
+		return gateway.Stat{}, errors.New("API Gateway answered with status 403")
+	}
+	return f.Front.Stat(ctx, c)
 }
 
 func newClosedStack(t *testing.T) *closedStack {
@@ -35,6 +51,10 @@ func newClosedStack(t *testing.T) *closedStack {
 	s.relay = startDoctorRelay(t, func(c *standalone.Config) {
 		c.Transport.TLS = a.good()
 		c.Limits.Relay.Admission.Modes = settings.AdmissionAsk
+		c.WrapCore = func(o *relay.Options) {
+			s.front.Front = o.Front
+			o.Front = &s.front
+		}
 	})
 	app := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
@@ -85,7 +105,7 @@ func TestProofVerdicts(t *testing.T) {
 		want   Verdict
 		says   string
 	}{
-		"well":          {func(*closedStack) {}, Verified, "pairing, stored, live, revocation, burst."},
+		"well":          {func(*closedStack) {}, Verified, "pairing, stored, live, revocation, reachability, burst."},
 		"page fails":    {answer("/app/", 500, ""), Broken, "answers 500"},
 		"other page":    {answer("/app/", 200, "<html>Parked</html>"), Broken, "not the app"},
 		"script fails":  {answer("/app/start.js", 404, ""), Broken, "start.js answers 404"},
@@ -94,9 +114,13 @@ func TestProofVerdicts(t *testing.T) {
 		"may not look": {func(s *closedStack) {
 			s.findings = []stack.Finding{{Name: "quota", Status: stack.Failed, Denied: true}}
 		}, Unverified, `"quota" needs a permission`},
-		"dead letters": {func(s *closedStack) { s.findings = []stack.Finding{{Name: "dead letters", Status: stack.Failed}} }, Broken, "FAILED dead letters"},
-		"braked":       {func(s *closedStack) { s.brake = operator.BrakeState{On: true, Engaged: true, Spent: 2, Allowance: 1} }, Unverified, "aws release"},
-		"brake fails":  {func(s *closedStack) { s.brake = operator.BrakeState{On: true, Failure: "failed to count"} }, Broken, "failed to count"},
+		"dead letters": {func(s *closedStack) {
+			s.findings = []stack.Finding{{Name: "dead letters", Status: stack.Failed, Past: true}}
+		}, Verified, "warning dead letters"},
+		"alarm":                   {func(s *closedStack) { s.findings = []stack.Finding{{Name: "alarms", Status: stack.Failed}} }, Broken, "FAILED alarms"},
+		"GetConnection is denied": {func(s *closedStack) { s.front.denied.Store(true) }, Broken, "calls GetConnection"},
+		"braked":                  {func(s *closedStack) { s.brake = operator.BrakeState{On: true, Engaged: true, Spent: 2, Allowance: 1} }, Unverified, "aws release"},
+		"brake fails":             {func(s *closedStack) { s.brake = operator.BrakeState{On: true, Failure: "failed to count"} }, Broken, "failed to count"},
 		"app closed": {func(s *closedStack) {
 			s.brake = operator.BrakeState{On: true, AppClosed: true, Spent: 0.6, AppSpent: 0.6, Allowance: 1}
 			answer("/app/", http.StatusTooManyRequests, "")(s)

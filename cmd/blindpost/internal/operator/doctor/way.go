@@ -65,7 +65,8 @@ func (d *doctor) examineWay(ctx context.Context) {
 		c.Name = step.name
 		d.note(c)
 	}
-	c := untried
+	reachability := untried
+	burst := untried
 	if !broken {
 		w.agentRun.Stop()        // the burst's agent may have the same identity, and the two would replace each other
 		if d.found.conn.Text() { // only API Gateway carries text
@@ -73,10 +74,12 @@ func (d *doctor) examineWay(ctx context.Context) {
 			large.Name = "large frame"
 			d.note(large)
 		}
-		c = d.checkBurst(ctx)
+		reachability, burst = d.checkFront(ctx)
 	}
-	c.Name = "burst"
-	d.note(c)
+	reachability.Name = "reachability"
+	d.note(reachability)
+	burst.Name = "burst"
+	d.note(burst)
 }
 
 func (w *way) config(events *driver.Events) skald.Config {
