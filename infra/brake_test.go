@@ -39,6 +39,11 @@ func TestBrakeReachesEveryStage(t *testing.T) {
 
 func TestBrakeMailsTheBudgetAddress(t *testing.T) {
 	tm := synth(t, "everything", everything).template
+	// The mails take the stack's name from the name that CloudFormation generates.
+	tm.get(t, "BrakeTopic", "AWS::SNS::Topic").want(t, map[string]string{"TopicName": ""})
+	if id := longID(t, tm, "BrakeTopic"); id != "BrakeTopic" {
+		t.Errorf("the topic's logical id is %s, want BrakeTopic", id)
+	}
 	tm.get(t, "BrakeSubscription", "AWS::SNS::Subscription").want(t, map[string]string{
 		"TopicArn": "${BrakeTopic}", "Protocol": "email", "Endpoint": "payer@example.org",
 	})

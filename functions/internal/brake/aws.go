@@ -158,8 +158,7 @@ func (s stack) Mail(ctx context.Context, subject, text string) error {
 	if s.topic == "" {
 		return nil
 	}
-	// The owner may have several stacks, and the topic's ARN has the region and the name of this one.
-	text += "\nThis mail comes from " + s.topic + ".\n"
+	text += commandsFor(s.topic)
 	if _, err := s.Topics.Publish(ctx, &sns.PublishInput{TopicArn: &s.topic, Subject: &subject, Message: &text}); err != nil {
 		return fmt.Errorf("failed to send the mail: %w", err)
 	}

@@ -28,7 +28,7 @@ type Service interface {
 	Close(ctx context.Context) error
 	CloseApp(ctx context.Context) error
 	Open(ctx context.Context) error
-	// Mail writes to the owner, if the stack has an address.
+	// Mail writes to the owner, if the stack has an address. It appends the commands that manage the brake.
 	Mail(ctx context.Context, subject, text string) error
 }
 
@@ -166,10 +166,6 @@ func (b *Brake) lift(ctx context.Context, it *item) error {
 const mailText = `Requests to your Blindpost relay may have cost %.2f USD today, and its daily allowance is %.2f USD. Either this is a flood, or the relay has outgrown its allowance.
 
 %s
-
-To see the state:     blindpost aws status
-To release it now:    blindpost aws release
-To allow more a day:  blindpost aws deploy --set brake-allowance=CENTS
 `
 
 func (b *Brake) mail(ctx context.Context, it *item, closeErr error) error {

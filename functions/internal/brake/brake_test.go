@@ -24,6 +24,7 @@ import (
 )
 
 const (
+	topic     = "arn:aws:sns:eu-west-1:123456789012:Home-Relay-BrakeTopic-a1B2c3D4e5F6"
 	allowance = 0.65
 	day       = 24 * time.Hour
 )
@@ -74,7 +75,7 @@ func newAccount(t *testing.T) *account {
 func (a *account) newProcess(on bool, allowance float64) *brake.Brake {
 	v := settings.For(settings.Functions, settings.Line)
 	for name, value := range map[string]string{
-		"api-id": "relay", "app-api-id": "app", "brake-topic-arn": "topic", "throttle-rate": "20", "throttle-burst": "200",
+		"api-id": "relay", "app-api-id": "app", "brake-topic-arn": topic, "throttle-rate": "20", "throttle-burst": "200",
 	} {
 		if err := v.Set("", settings.Line, name, value); err != nil {
 			a.t.Fatal(err)
@@ -381,4 +382,23 @@ func TestFailedReleaseIsRetried(t *testing.T) {
 	a.down["stages"] = false
 	a.pass(time.Minute, 0)
 	a.want(false)
+}
+
+func TestMailsNameTheStack(t *testing.T) {
+	a := newAccount(t)
+	a.pass(12*time.Hour, 0.05)
+	if len(a.mails) == 0 || len(a.warnings) == 0 {
+		t.Fatalf("a slow flood sent %d mails and %d warnings, want both", len(a.mails), len(a.warnings))
+	}
+	const place = " --stack Home-Relay --region eu-west-1"
+	for _, mail := range append(a.mails, a.warnings...) {
+		if strings.Count(mail, "blindpost aws ") != strings.Count(mail, place) {
+			t.Errorf("want%s in each command of this mail:\n%s", place, mail)
+		}
+		for _, want := range []string{"aws deploy" + place, "blindpost:brake-allowance", "account 123456789012"} {
+			if !strings.Contains(mail, want) {
+				t.Errorf("want %q in this mail:\n%s", want, mail)
+			}
+		}
+	}
 }

@@ -13,9 +13,6 @@ const warningText = `Requests to your Blindpost relay may have cost %.2f USD tod
 
 Above the allowance, the relay refuses everybody until midnight UTC. No phone rings then, and no alarm fires.
 If you have added computers or phones, raise the allowance.
-
-To see the state:     blindpost aws status
-To allow more a day:  blindpost aws deploy --set brake-allowance=CENTS
 `
 
 // warn mails the owner once a day if the allowance is nearly spent, so that a growing relay does not stop unannounced.
