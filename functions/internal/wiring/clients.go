@@ -99,6 +99,9 @@ func backendOf(v settings.Values, load func(context.Context) (aws.Config, error)
 				if o.BaseEndpoint == nil { // AWS_ENDPOINT_URL_APIGATEWAYMANAGEMENTAPI wins
 					o.BaseEndpoint = &endpoint
 				}
+				// An API has only this address, and the SDK refuses an explicit one together with either option.
+				o.EndpointOptions.UseDualStackEndpoint = aws.DualStackEndpointStateDisabled
+				o.EndpointOptions.UseFIPSEndpoint = aws.FIPSEndpointStateDisabled
 			}), nil
 		},
 		BrakeClients: lazyClient(load, brake.NewClients),

@@ -12,6 +12,7 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/apigatewaymanagementapi"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
@@ -24,6 +25,7 @@ import (
 	"blindpost/shared/push/sns"
 	"blindpost/shared/queue"
 	"blindpost/shared/queue/sqs"
+	"blindpost/shared/settings"
 	"blindpost/shared/table"
 	"blindpost/shared/table/dynamo"
 )
@@ -120,5 +122,27 @@ func TestAdaptersArePatient(t *testing.T) {
 	_, _ = awssqs.NewFromConfig(cfg).SendMessage(ctx, &awssqs.SendMessageInput{QueueUrl: aws.String("https://sqs.example/q"), MessageBody: aws.String("x")})
 	if w.hasty != 1 {
 		t.Errorf("the client of AWS sent %d hasty bodies of %d: Patient is no longer needed", w.hasty, w.sent)
+	}
+}
+
+func TestConnectionsIgnoreEndpointVariants(t *testing.T) {
+	for _, variable := range []string{"AWS_USE_DUALSTACK_ENDPOINT", "AWS_USE_FIPS_ENDPOINT"} {
+		t.Run(variable, func(t *testing.T) {
+			t.Setenv(variable, "true")
+			environment, err := config.NewEnvConfig()
+			if err != nil {
+				t.Fatal(err)
+			}
+			w := new(wire)
+			backend := AWSWith(settings.Defaults(), aws.Config{
+				Region: "eu-central-1", HTTPClient: w, ConfigSources: []any{environment},
+				Credentials: credentials.NewStaticCredentialsProvider("id", "key", ""),
+			})
+			front := apigw.NewFront(apigw.FrontOptions{NewClient: backend.Connections})
+			_, err = front.Post(t.Context(), "id@https://api.example/prod", gateway.Message{Data: []byte("x")})
+			if w.sent != 1 {
+				t.Errorf("Post sent %d requests (%v), want 1", w.sent, err)
+			}
+		})
 	}
 }

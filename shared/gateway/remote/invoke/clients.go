@@ -140,6 +140,9 @@ func (c Clients) Lambda(ctx context.Context, address string) (*lambda.Client, er
 	}
 	return lambda.NewFromConfig(cfg, func(o *lambda.Options) {
 		o.BaseEndpoint = aws.String(strings.TrimSuffix(address, "/"))
+		// The address selects the kind of endpoint, and the SDK refuses it together with either option.
+		o.EndpointOptions.UseDualStackEndpoint = aws.DualStackEndpointStateDisabled
+		o.EndpointOptions.UseFIPSEndpoint = aws.FIPSEndpointStateDisabled
 		o.HTTPClient = awsclient.WithoutWriteTo(o.HTTPClient)
 	}), nil
 }
