@@ -43,6 +43,12 @@ func TestOperatorsNames(t *testing.T) {
 		if g, err := a.Show(ctx, admin.Request{ID: "aelos/org/boat"}); err != nil || g.Connections != 1 {
 			w.t.Errorf("the boat: %+v, %v", g, err)
 		}
+		withoutScan := admin.New(admin.Options{Core: core})
+		for _, id := range []string{"aelos/org/boat", groupOf("org", "boat")} {
+			if g, err := withoutScan.Show(ctx, admin.Request{ID: id}); err != nil || g.Connections != 1 {
+				w.t.Errorf("Show(%s) without a scan = %+v, %v, want one connection", id, g, err)
+			}
+		}
 		limits := core.Limits()
 		limits.Admission.Modes = "ask"
 		core.SetLimits(limits)

@@ -2,6 +2,8 @@ package aelos
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"strings"
 
@@ -27,6 +29,16 @@ var _ core.Namer = (*Dialect)(nil)
 func (d *Dialect) IsNamed(group, name string) bool {
 	org, boat, _ := strings.Cut(strings.TrimPrefix(name, Partition), "/")
 	return group == groupOf(org, boat)
+}
+
+// Locate returns the key of a group's item, if id is the whole id of a group, or aelos/ORGANISATION/BOAT.
+func (d *Dialect) Locate(id string) (key table.Key, complete bool) {
+	bare := strings.TrimPrefix(id, Partition)
+	if org, boat, named := strings.Cut(bare, "/"); named {
+		return rosterKey(groupOf(org, boat)), true
+	}
+	_, err := hex.DecodeString(bare)
+	return rosterKey(strings.ToLower(id)), err == nil && len(bare) == hex.EncodedLen(sha256.Size)
 }
 
 // Peers are the boat and its viewers. A viewer is named by its tag.

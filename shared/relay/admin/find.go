@@ -57,13 +57,16 @@ func (a *Admin) matches(ctx context.Context, typed string) ([]match, error) {
 	if typed == "" {
 		return nil, nil
 	}
+	id := settings.NormalizeID(typed)
+	all, complete, err := a.lookUp(ctx, id)
+	if err != nil || all != nil {
+		return all, err
+	}
 	admitted, err := a.admissions(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var all []match
-	id := settings.NormalizeID(typed)
-	err = a.groups(ctx, func(g string, d core.Operated) error {
+	consider := func(g string, d core.Operated) error {
 		m := match{id: g, label: admitted[g].Label, whole: strings.EqualFold(g, id), d: d}
 		delete(admitted, g)
 		n, named := d.(namer)
@@ -73,7 +76,10 @@ func (a *Admin) matches(ctx context.Context, typed string) ([]match, error) {
 			all = append(all, m)
 		}
 		return nil
-	})
+	}
+	if !complete || isLabel(admitted, typed) {
+		err = a.groups(ctx, consider)
+	}
 	for _, x := range admitted {
 		if fitsAdmitted(x.ID, id) || x.Label == typed {
 			all = append(all, match{id: x.ID, label: x.Label, whole: x.ID == id})
