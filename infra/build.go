@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 
 	"github.com/aws/aws-cdk-go/awscdk/v2/awslambda"
 
@@ -136,5 +137,43 @@ func compile(root, goarch, out, source string, flags ...string) error {
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("failed to build %s: %w", source, err)
 	}
+	return makeReadable(filepath.Join(root, filepath.Dir(out)))
+}
+
+// assetSalt changes the hashes of all assets once. A hash ignores modes, so the CDK would otherwise reuse an unreadable
+// asset that an earlier release has uploaded.
+var assetSalt = map[string]any{"@aws-cdk/core:assetHashSalt": "readable"}
+
+// makeAssetsReadable corrects the modes of the staged assets. The umask also applies to the code of the CDK's own
+// custom resources.
+func makeAssetsReadable(assembly string) error {
+	entries, err := os.ReadDir(assembly)
+	if err != nil {
+		return fmt.Errorf("failed to list the assets: %w", err)
+	}
+	for _, entry := range entries {
+		if !strings.HasPrefix(entry.Name(), "asset.") {
+			continue
+		}
+		if err := makeReadable(filepath.Join(assembly, entry.Name())); err != nil {
+			return err
+		}
+	}
 	return nil
+}
+
+// makeReadable lets everybody read all files below root, and run those that the owner may run. The CDK keeps modes in
+// its zip files, and Lambda runs a function as another user.
+func makeReadable(root string) error {
+	return filepath.Walk(root, func(name string, info fs.FileInfo, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case info.Mode()&fs.ModeSymlink != 0:
+			return nil
+		case info.Mode()&0o100 != 0:
+			return os.Chmod(name, 0o755)
+		}
+		return os.Chmod(name, 0o644)
+	})
 }

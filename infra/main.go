@@ -31,7 +31,7 @@ func main() {
 
 func run() error {
 	defer jsii.Close()
-	app := awscdk.NewApp(nil)
+	app := awscdk.NewApp(&awscdk.AppProps{Context: &assetSalt})
 	settings, err := readContext(app.Node().GetAllContext(nil))
 	if err != nil {
 		return err
@@ -62,7 +62,7 @@ func run() error {
 	newStack(app, settings, built(".", version))
 	awscdk.Aspects_Of(app).Add(nagChecks(), nil)
 	app.Synth(nil)
-	return nil
+	return makeAssetsReadable(*app.Outdir())
 }
 
 func nagChecks() awscdk.IAspect {
