@@ -11,7 +11,7 @@ import (
 )
 
 // newBrakeTopic makes the topic through which the sweeper mails budget-email. It has no policy of its own, because only
-// the sweeper's role publishes to it.
+// the sweeper's role publishes to it. The sweeper reads the stack's name from the topic's generated name.
 func (r *relay) newBrakeTopic() {
 	r.brakeTopic = awssns.NewCfnTopic(r.Stack, str("BrakeTopic"), nil)
 	awssns.NewCfnSubscription(r.Stack, str("BrakeSubscription"), &awssns.CfnSubscriptionProps{
@@ -47,7 +47,7 @@ func (r *relay) suppressBrakeFindings() {
 	role := r.functions["sweeper"].role
 	suppress(role, "AwsSolutions-IAM5",
 		"Each API has one stage. AWS does not document whether the $ of the stage $default is escaped in its ARN.",
-		regex(`Resource::arn:<AWS::Partition>:apigateway:<AWS::Region>::\/apis\/<(Api|App|Http)[0-9A-F]+>\/stages\/\*`))
+		regex(regionalResource("apigateway")+`:\/apis\/<(Api|App|Http)[0-9A-F]+>\/stages\/\*`))
 	if declared.Brake.Of(r.Values) {
 		suppress(role, "AwsSolutions-IAM5", "IAM has no resource type for the metrics that GetMetricStatistics reads.", "Resource::*")
 	}

@@ -200,5 +200,5 @@ func (r *relay) suppressBinaryFindings() {
 		regex(`Resource::<BinaryCertificates[0-9A-F]+\.Arn>\/\*`))
 	suppress(child("BinaryRole"), "AwsSolutions-IAM5",
 		"Which machine its group makes is not known. The address that it may be given is that of this stack alone.",
-		regex(`Resource::arn:<AWS::Partition>:ec2:<AWS::Region>:<AWS::AccountId>:(instance|network-interface)\/\*`))
+		regex(regionalResource("ec2")+anyAccount+`:(instance|network-interface)\/\*`))
 }

@@ -164,6 +164,13 @@ func synth(t *testing.T, name string, context map[string]any) *synthesis {
 	if s, ok := made[name]; ok {
 		return s
 	}
+	made[name] = synthIn(t, nil, context)
+	return made[name]
+}
+
+// synthIn makes a stack for one account and region, or for any if env is nil.
+func synthIn(t *testing.T, env *awscdk.Environment, context map[string]any) *synthesis {
+	t.Helper()
 	all := map[string]any{"aws:cdk:version-reporting": false}
 	maps.Copy(all, flagsOfCDK(t))
 	maps.Copy(all, context)
@@ -180,14 +187,17 @@ func synth(t *testing.T, name string, context map[string]any) *synthesis {
 	if err := copyPackaging("..", front); err != nil {
 		t.Fatal(err)
 	}
-	stack := newStack(app, s, artifacts{function: func(string) awslambda.Code { return awslambda.Code_FromAsset(&code, nil) }, front: front, version: sampleVersion})
-	awscdk.Aspects_Of(app).Add(nagChecks(), nil)
+	var scope awscdk.Stage = app
+	if env != nil {
+		scope = awscdk.NewStage(app, jsii.String("Explicit"), &awscdk.StageProps{Env: env})
+	}
+	stack := newStack(scope, s, artifacts{function: func(string) awslambda.Code { return awslambda.Code_FromAsset(&code, nil) }, front: front, version: sampleVersion})
+	awscdk.Aspects_Of(scope).Add(nagChecks(), nil)
 	b, err := json.Marshal(assertions.Template_FromStack(stack, nil).ToJSON())
 	if err != nil {
 		t.Fatal(err)
 	}
-	made[name] = &synthesis{template: parseTemplate(t, b), findings: findings(stack)}
-	return made[name]
+	return &synthesis{template: parseTemplate(t, b), findings: findings(stack)}
 }
 
 // flagsOfCDK is the context of cdk.json, so that tests see the same stack.

@@ -21,7 +21,7 @@ func (r *relay) suppressFindings() {
 	for _, name := range []string{"connect", "message", "sweeper"} {
 		suppress(r.functions[name].role, "AwsSolutions-IAM5",
 			"The ids of connections are made by API Gateway. The wildcard covers the connections of this stage alone.",
-			regex(`Resource::arn:<AWS::Partition>:execute-api:<AWS::Region>:<AWS::AccountId>:<Api[0-9A-F]+>\/`+stageName+`\/(POST|DELETE|GET)\/@connections\/\*`))
+			regex(regionalResource("execute-api")+anyAccount+`:<Api[0-9A-F]+>\/`+stageName+`\/(POST|DELETE|GET)\/@connections\/\*`))
 	}
 	if declared.SNSIOS.Of(s.Values) != "" || declared.SNSAndroid.Of(s.Values) != "" {
 		suppress(r.functions[r.pusher()].role, "AwsSolutions-IAM5",
@@ -64,6 +64,14 @@ func (r *relay) suppressEdgeFindings() {
 		suppress(r.edge, "AwsSolutions-CFR4", "With the certificate of cloudfront.net the protocol cannot be chosen. With a domain it is TLS 1.2 or later.")
 	}
 }
+
+// regionalResource matches a finding's ARN up to the account. The partition, the region and the account are references,
+// or literals if the stack has an explicit environment.
+func regionalResource(service string) string {
+	return `Resource::arn:(<AWS::Partition>|[a-z-]+):` + service + `:(<AWS::Region>|[a-z0-9-]+):`
+}
+
+const anyAccount = `(<AWS::AccountId>|[0-9]{12})`
 
 // regex matches one form of a finding, from its beginning to its end.
 func regex(pattern string) *cdknag.RegexAppliesTo {

@@ -43,7 +43,20 @@ func TestNagFindsNothing(t *testing.T) {
 	}
 }
 
-// The test above proves something only if something would be found.
+func TestNagFindsNothingWithAnExplicitEnvironment(t *testing.T) {
+	env := &awscdk.Environment{Account: jsii.String("123456789012"), Region: jsii.String("eu-central-1")}
+	for _, name := range []string{"plain", "everything"} {
+		s := synthIn(t, env, fronts[name])
+		if want := ":execute-api:eu-central-1:123456789012:"; !strings.Contains(s.template.text, want) {
+			t.Errorf("%s: the template lacks %q", name, want)
+		}
+		for _, f := range s.findings {
+			t.Errorf("%s: %s", name, f)
+		}
+	}
+}
+
+// The tests above prove something only if something would be found.
 func TestNagFinds(t *testing.T) {
 	app := awscdk.NewApp(&awscdk.AppProps{Outdir: jsii.String(t.TempDir())})
 	stack := awscdk.NewStack(app, jsii.String("S"), nil)
