@@ -33,6 +33,14 @@ func (s *settings) warnOfDefaults() {
 	}
 }
 
+// warnOfBareDomain notes a domain that our own clients cannot use.
+func (s *settings) warnOfBareDomain() {
+	if declared.Domain.Of(s.Values) != "" && !declared.Edge.Of(s.Values) {
+		s.warnings = append(s.warnings, "without blindpost:edge, blindpost:domain serves only clients that request no path. "+
+			"Blindpost's own commands and libraries must use the output Url")
+	}
+}
+
 // check finds settings that contradict each other.
 func (s *settings) check() error {
 	var c complaints

@@ -271,7 +271,7 @@ func TestOutputs(t *testing.T) {
 		"plain":      {"Url": "wss://" + host, "ApiUrl": "wss://" + host, "CallbackUrl": "https://" + host, "EdgeUrl": "", "BinaryUrl": "", "HttpUrl": ""},
 		"everything": {"Url": "wss://relay.example.org", "HttpUrl": "https://relay.example.org", "DomainTarget": "${Edge.DomainName}", "EdgeUrl": "wss://${Edge.DomainName}", "CallbackUrl": "https://" + host, "BinaryUrl": "wss://frames.example.org", "BinaryTarget": "${BinaryAddress}"},
 		"edge":       {"Url": "wss://${Edge.DomainName}", "EdgeUrl": "wss://${Edge.DomainName}", "HttpUrl": "https://${Edge.DomainName}", "DomainTarget": ""},
-		"domain":     {"Url": "wss://relay.example.org", "DomainTarget": "${Domain.RegionalDomainName}", "EdgeUrl": ""},
+		"domain":     {"Url": "wss://" + host, "DomainUrl": "wss://relay.example.org", "DomainTarget": "${Domain.RegionalDomainName}", "EdgeUrl": ""},
 	} {
 		tm := synth(t, name, fronts[name]).template
 		for id, value := range want {
@@ -284,6 +284,18 @@ func TestOutputs(t *testing.T) {
 		}
 		if tm.outputs["TableName"] != "${Table}" || tm.outputs["IngressDeadLettersUrl"] != "${IngressDeadLetters}" || (tm.outputs["JobsDeadLettersUrl"] == "${JobsDeadLetters}") != hasJobsQueue(tm) {
 			t.Errorf("%s: outputs are %v", name, tm.outputs)
+		}
+	}
+}
+
+func TestDomainWithoutEdgeWarns(t *testing.T) {
+	for name, want := range map[string]bool{"domain": true, "everything": false} {
+		s, err := readContext(fronts[name])
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Contains(strings.Join(s.warnings, "\n"), "without blindpost:edge"); got != want {
+			t.Errorf("%s: the warnings are %q; want one about the domain: %v", name, s.warnings, want)
 		}
 	}
 }

@@ -11,15 +11,15 @@ import (
 	declared "blindpost/shared/settings"
 )
 
-// newFront makes the address that clients are given: that of CloudFront, of a
-// domain of API Gateway, or API Gateway's own.
+// newFront makes the address that clients are given: that of CloudFront, or API Gateway's own. A domain without
+// CloudFront has an output of its own, because our clients add a path to a bare host name, and API Gateway refuses that.
 func (r *relay) newFront() {
 	url := r.apiURL()
 	switch {
 	case declared.Edge.Of(r.Values):
 		url = r.newEdge()
 	case declared.Domain.Of(r.Values) != "":
-		url = r.newDomain()
+		r.output("DomainUrl", "WebSocket address for clients that request no path; ours need Url", r.newDomain())
 	}
 	r.output("Url", "WebSocket address for clients", url)
 	r.newClients()

@@ -19,7 +19,7 @@ type settings struct {
 	attestationRoots []byte // PEM, nil for none
 
 	named    []string // the settings that the context has, also those that are empty
-	warnings []string // about keys that are accepted and have no effect
+	warnings []string // about keys that are accepted, but may not do what their author expects
 }
 
 // retentions are the useful ones of the times that CloudWatch offers.
