@@ -194,12 +194,12 @@ func (e *emulator) trySweep(t *testing.T, name string) (failure string) {
 	return ""
 }
 
-// deny denies an action to a role of a stack until the returned function is called.
-func (e *emulator) deny(t *testing.T, stackName, role, action string) (allow func()) {
+// deny denies an action on a resource to a role of a stack until the returned function is called.
+func (e *emulator) deny(t *testing.T, stackName, role, action, resource string) (allow func()) {
 	t.Helper()
 	client := iam.NewFromConfig(e.config)
 	name := e.resource(t, stackName, role)
-	policy := encode(t, object{"Version": "2012-10-17", "Statement": []object{{"Effect": "Deny", "Action": action, "Resource": "*"}}})
+	policy := encode(t, object{"Version": "2012-10-17", "Statement": []object{{"Effect": "Deny", "Action": action, "Resource": resource}}})
 	_, err := client.PutRolePolicy(t.Context(), &iam.PutRolePolicyInput{RoleName: name, PolicyName: aws.String("deny"), PolicyDocument: &policy})
 	must(t, err)
 	return func() {

@@ -37,7 +37,7 @@ func withCDK(t *testing.T, e *emulator) {
 		) {
 			args += " -c blindpost:" + s
 		}
-		return tool(status, "make", "-C", root, "deploy", "DEPLOY_WITH="+*cdk, "ARGS="+args, "VERIFY_ARGS=--verify-timeout "+verifyTimeout.String())
+		return tool(status, "sh", "-c", `umask 027 && exec make "$@"`, "sh", "-C", root, "deploy", "DEPLOY_WITH="+*cdk, "ARGS="+args, "VERIFY_ARGS=--verify-timeout "+verifyTimeout.String())
 	}
 	id := c.id()
 	lasting := filepath.Join(c.home, ".cdk.json")
@@ -50,6 +50,7 @@ func withCDK(t *testing.T, e *emulator) {
 	verifyTimeout = patience
 	deploy(0, "frame-function=true").Shows("FloodCost = A flood at the throttle of 20", allIsWell)
 	repair()
+	wantRunnableByAll(t, out)
 	outputs := e.outputs(t, stack)
 	pair := c.start(append(strings.Fields(outputs["UsageStep1"])[1:], "--yes")...)
 	p.Scan(pair)
@@ -77,6 +78,22 @@ func withCDK(t *testing.T, e *emulator) {
 	tool(0, *cdk, "destroy", "--force", "--no-notices", "--app", out)
 	if e.outputs(t, stack) != nil {
 		t.Error("the stack is still there")
+	}
+}
+
+// wantRunnableByAll checks the modes that the CDK copies into the functions' zip files.
+func wantRunnableByAll(t *testing.T, assembly string) {
+	t.Helper()
+	programs, err := filepath.Glob(filepath.Join(assembly, "asset.*", "bootstrap"))
+	if err != nil || len(programs) != 4 {
+		t.Fatalf("the staged programs are %v (%v), want four", programs, err)
+	}
+	for _, name := range programs {
+		info, err := os.Stat(name)
+		must(t, err)
+		if got := info.Mode().Perm(); got != 0o755 {
+			t.Errorf("%s has the mode %o, want 755", name, got)
+		}
 	}
 }
 

@@ -212,7 +212,7 @@ func brake(t *testing.T, e *emulator) {
 	run(0, "status").Shows("sweeper dead: its schedule is disabled", "no alarm fires")
 	restart()
 
-	allow := e.deny(t, stack, "SweeperRole", "dynamodb:Query")
+	allow := e.deny(t, stack, "SweeperRole", "dynamodb:Query", "*")
 	for range 3 {
 		if e.trySweep(t, stack) == "" {
 			t.Fatal("the sweep has not failed")

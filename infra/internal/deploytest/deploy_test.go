@@ -56,6 +56,7 @@ func TestDeployment(t *testing.T) {
 		{"route", "eu-west-2", brokenRoute},
 		{"refusals", "us-east-2", refusals},
 		{"recovery", "ca-central-1", recovery},
+		{"degraded", "ap-south-1", degraded},
 	} {
 		t.Run(scenario.name, func(t *testing.T) {
 			t.Parallel()
@@ -152,7 +153,7 @@ func (c *computer) doctor(stack string) {
 	for _, c := range report.Checks {
 		status[c.Name] = c.Status
 	}
-	for _, name := range []string{"stack", "functions", "web app", "authentication", "pairing", "stored", "live", "revocation", "burst", "large frame"} {
+	for _, name := range []string{"stack", "functions", "web app", "authentication", "pairing", "stored", "live", "reachability", "revocation", "burst", "large frame"} {
 		if status[name] != "ok" {
 			t.Errorf("%s is %q, want ok", name, status[name])
 		}

@@ -50,7 +50,8 @@ func startEmulator(t *testing.T) *emulator {
 
 	proxy := &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
-			if !strings.HasSuffix(strings.TrimSuffix(r.In.Host, ":443"), ".amazonaws.com") {
+			host := strings.TrimSuffix(r.In.Host, ":443")
+			if !strings.HasSuffix(host, ".amazonaws.com") && !strings.HasSuffix(host, ".api.aws") {
 				t.Errorf("a process has tried to reach %s", r.In.Host)
 			}
 			r.SetURL(&url.URL{Scheme: "http", Host: "127.0.0.1:" + port})
@@ -104,6 +105,7 @@ func (e *emulator) clientEnvironment(as aws.Credentials) []string {
 //	poller       the event source does not poll
 //	route        the route from $default to SQS is broken; the argument is one of those in brokenRoute
 //	access-log   API Gateway refuses every stage with an access log
+//	logging-role API Gateway refuses the region's logging role
 //	new-account  Lambda refuses more than 512 MB and reserved concurrency, and API Gateway the first access log with a new role
 //	create-F     CloudFormation fails to create the function F, as do update-F and delete-F; the argument says how often it works first
 func (e *emulator) inject(t *testing.T, stack, fault, argument string) (repair func()) {

@@ -77,6 +77,18 @@ def name_the_budget(original, service, *args, **named):
     return "arn:aws:budgets::000000000000:budget/any" if service == "budgets" else original(service, *args, **named)
 
 
+@wraps(apigateway, "handle_connections_api")
+async def describe_connections_as_aws_does(original, method, *args):
+    """AWS spells the names in camel case, and the times in ISO 8601."""
+    status, headers, body = await original(method, *args)
+    if method != "GET" or status != 200:
+        return status, headers, body
+    connection = {key[0].lower() + key[1:]: value for key, value in json.loads(body).items()}
+    for key in ("connectedAt", "lastActiveAt"):
+        connection[key] = time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime(connection[key]))
+    return status, headers, json.dumps(connection).encode()
+
+
 # What its CloudFormation lacks.
 
 
@@ -301,6 +313,13 @@ def refuse_the_access_log(original, properties):
 
 
 # The other faults.
+
+
+@wraps(HANDLERS["AWS::ApiGateway::Account"], "create")
+def refuse_the_role(original, logical_id, properties, stack):
+    if fault(stack, "logging-role").exists():
+        raise ValueError("The role ARN does not have required permissions configured")
+    return original(logical_id, properties, stack)
 
 
 @wraps(sqs, "_receive_messages_for_esm")

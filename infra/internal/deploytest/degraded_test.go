@@ -1,0 +1,60 @@
+//go:build others && linux
+
+package deploytest
+
+import (
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/sqs"
+)
+
+// degraded has faults with which a relay still delivers: a refused logging role, a dead letter, and a denied GetConnection.
+func degraded(t *testing.T, e *emulator) {
+	const stack = "Degraded"
+	c := newComputer(t, e)
+	run := c.aws(stack)
+
+	acceptRole := e.inject(t, stack, "logging-role", "")
+	acceptLog := e.inject(t, stack, "access-log", "") // as AWS does without a role
+	const refused = "AWS refuses the region's logging role"
+	first := run(0, "deploy", "--set", "connections-per-ip=200")
+	first.Shows(refused, "does not have required permissions", "will run without an access log", "api-logging-role=true", allIsWell)
+	run(0, "deploy", "--set", "api-logging-role=true").Shows(refused, allIsWell)
+	run(0, "status").Shows("access log off")
+	acceptRole()
+	acceptLog()
+	run(0, "deploy", "--set", "api-logging-role=true").Lacks("AWS refuses")
+	run(0, "status").Lacks("access log off")
+
+	// SQS takes hours to move a record that is never handled, so the test puts it among the dead letters itself.
+	_, err := sqs.NewFromConfig(e.config).SendMessage(t.Context(), &sqs.SendMessageInput{
+		QueueUrl:               aws.String(e.outputs(t, stack)["IngressDeadLettersUrl"]),
+		MessageBody:            aws.String("unreadable"),
+		MessageGroupId:         aws.String("connection"),
+		MessageDeduplicationId: aws.String("frame"),
+	})
+	must(t, err)
+	run(0, "deploy", "--admit", otherComputers(1)).Shows("warning dead letters", "reachability", allIsWell)
+	c.run(1, "doctor", "--aws", stack, "--quick", "--timeout", "60s").Shows("FAILED dead letters")
+
+	forgetOverDualStack(t, e, c, stack)
+
+	e.deny(t, stack, "MessageRole", "execute-api:ManageConnections", "arn:aws:execute-api:*:*:*/prod/GET/@connections/*")
+	denied := run(1, "verify", "--verify-timeout", "1s")
+	denied.Shows("FAILED reachability", "GetConnection", "status 403")
+	denied.Lacks("frame-function")
+}
+
+// forgetOverDualStack has an operator whose SDK prefers dual-stack endpoints remove a connected computer.
+func forgetOverDualStack(t *testing.T, e *emulator, c *computer, stack string) {
+	outputs := e.outputs(t, stack)
+	pair := c.start("pair", "--yes", "--relay", outputs["ApiUrl"], "--app-url", outputs["AppUrl"])
+	newPhone(t, e).Scan(pair)
+	pair.Ends(0)
+	operator := newComputer(t, e)
+	operator.env = append(operator.env, "AWS_USE_DUALSTACK_ENDPOINT=true")
+	operator.run(0, "admin", "--aws", stack, "show", c.id(), "--json").Shows(`"connections": 1`)
+	operator.run(0, "admin", "--aws", stack, "forget", c.id(), "--yes")
+	c.run(0, "daemon", "stop")
+}
