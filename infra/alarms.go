@@ -9,11 +9,13 @@ import (
 	"github.com/aws/aws-cdk-go/awscdk/v2/awscloudwatch"
 	"github.com/aws/aws-cdk-go/awscdk/v2/awscloudwatchactions"
 	"github.com/aws/aws-cdk-go/awscdk/v2/awsiam"
+	"github.com/aws/aws-cdk-go/awscdk/v2/awslogs"
 	"github.com/aws/aws-cdk-go/awscdk/v2/awssns"
 	"github.com/aws/aws-cdk-go/awscdk/v2/awssnssubscriptions"
 	"github.com/aws/aws-cdk-go/awscdk/v2/awssqs"
 	"github.com/aws/jsii-runtime-go"
 
+	"blindpost/shared/gateway/apigw"
 	declared "blindpost/shared/settings"
 )
 
@@ -24,9 +26,9 @@ const (
 	jobsAge    = 45 * 60
 )
 
-// The alarms of few look at nine metrics: CloudWatch charges by that number, and ten
+// The alarms of few look at ten metrics: CloudWatch charges by that number, and ten
 // are free in an account. What they leave out shows in them too, but less
-// precisely: frames and jobs that fail or are throttled get old and go to the dead
+// precisely: frames and jobs that fail or are throttled get old, are given up or go to the dead
 // letters, the sweeper finds a connection whose $disconnect is lost, and requests that
 // fail are errors of functions/connect.
 var onlyWithAll = map[string]bool{
@@ -72,7 +74,8 @@ func (r *relay) newAlarms() {
 	if r.alarms() == "all" {
 		alarm("ScheduleStopped", r.scheduleAlarm())
 	}
-	add("IngressDead", "frames or disconnects could not be handled", visible(r.queues.ingressDead), 0)
+	add("FramesGivenUp", "a frame could not be handled, and its connection was closed; see the log of functions/message", r.framesGivenUp(), 0)
+	add("IngressDead", "frames, disconnects or jobs could not be handled", visible(r.queues.ingressDead), 0)
 	add("JobsDead", "jobs could not be done", visible(r.queues.jobsDead), 0)
 	add("IngressOld", "frames wait for functions/message", age(r.queues.ingress), ingressAge)
 	add("JobsOld", "jobs wait for functions/sweeper", age(r.queues.jobs), jobsAge)
@@ -103,6 +106,19 @@ func (r *relay) newAlarms() {
 			TreatMissingData:   awscloudwatch.TreatMissingData_BREACHING,
 		})
 	}
+}
+
+// framesGivenUp counts a line of the log, because such a frame neither fails its invocation nor becomes a dead letter.
+// The metric has no default value, so it is free while no frame is given up.
+func (r *relay) framesGivenUp() awscloudwatch.IMetric {
+	const name = "FramesGivenUp"
+	awslogs.NewMetricFilter(r.Stack, str(name+"Filter"), &awslogs.MetricFilterProps{
+		LogGroup:        r.functions["message"].log,
+		FilterPattern:   awslogs.FilterPattern_StringValue(str("$.msg"), str("="), str(apigw.GaveUpMessage)),
+		MetricNamespace: str(r.metricsNamespace()),
+		MetricName:      str(name),
+	})
+	return r.count(name)
 }
 
 // sweeperAlarm treats missing data as a failure, because each run reports its errors, if only as 0, and one is due every minute.

@@ -18,6 +18,7 @@ func TestAlarms(t *testing.T) {
 		"HttpErrors":  {"MetricName": "5xx", "Namespace": "AWS/ApiGateway", "Dimensions.0.Value": "${Http}", "Threshold": "0"},
 		"BinaryDown":  {"MetricName": "GroupInServiceInstances", "Namespace": "AWS/AutoScaling", "Dimensions.0.Value": "${BinaryGroup}", "Statistic": "Minimum", "Threshold": "1"},
 	}
+	want["FramesGivenUp"] = map[string]string{"MetricName": "FramesGivenUp", "Namespace": "Blindpost/Relay", "Statistic": "Sum", "Threshold": "0"}
 	want["ScheduleStopped"] = map[string]string{"MetricName": "Invocations", "Namespace": "AWS/Events", "Dimensions.0.Value": "${Schedule}", "Threshold": "1"}
 	for _, f := range functionNames {
 		want[title(f)+"Errors"] = map[string]string{"MetricName": "Errors", "Namespace": "AWS/Lambda", "Dimensions.0.Value": "${" + title(f) + "}", "Threshold": "0"}
@@ -135,7 +136,7 @@ func alarmsOf(tm *template) (alarms, metrics int) {
 
 // CloudWatch charges by metric, and the documentation counts on these numbers.
 func TestAlarmsAndDashboardByChoice(t *testing.T) {
-	for name, want := range map[string][3]int{"plain": {0, 0, 0}, "watched": {8, 9, 1}, "domain": {8, 9, 0}, "no log": {15, 16, 0}, "binary": {0, 0, 0}, "everything": {16, 17, 1}} {
+	for name, want := range map[string][3]int{"plain": {0, 0, 0}, "watched": {9, 10, 1}, "domain": {9, 10, 0}, "no log": {16, 17, 0}, "binary": {0, 0, 0}, "everything": {17, 18, 1}} {
 		tm := synth(t, name, fronts[name]).template
 		alarms, metrics := alarmsOf(tm)
 		got := [3]int{alarms, metrics, len(tm.ofType("AWS::CloudWatch::Dashboard"))}
@@ -144,7 +145,7 @@ func TestAlarmsAndDashboardByChoice(t *testing.T) {
 		}
 	}
 	few := synth(t, "watched", fronts["watched"]).template
-	for _, id := range []string{"ConnectErrors", "SweeperErrors", "ConnectThrottles", "IngressDead", "JobsDead", "IngressOld", "JobsOld", "ApiErrors"} {
+	for _, id := range []string{"ConnectErrors", "SweeperErrors", "ConnectThrottles", "FramesGivenUp", "IngressDead", "JobsDead", "IngressOld", "JobsOld", "ApiErrors"} {
 		few.get(t, id, "AWS::CloudWatch::Alarm")
 	}
 }
@@ -156,7 +157,28 @@ func TestDashboardIsSmallEnoughToBeFree(t *testing.T) {
 			t.Errorf("the dashboard does not show %s", m)
 		}
 	}
-	if n := strings.Count(body, `["AWS/`); n == 0 || n > 50 {
+	if n := strings.Count(body, `["AWS/`) + strings.Count(body, `["Blindpost/`); n == 0 || n > 50 {
 		t.Errorf("the dashboard has %d metrics; up to 50 it is free", n)
+	}
+}
+
+func TestGivenUpFramesAreCounted(t *testing.T) {
+	synth(t, "everything", everything).template.get(t, "FramesGivenUpFilter", "AWS::Logs::MetricFilter").want(t, map[string]string{
+		"LogGroupName":  "${MessageLog}",
+		"FilterPattern": `{ $.msg = "gave up a frame" }`,
+		"MetricTransformations.0.MetricNamespace": "Blindpost/Relay",
+		"MetricTransformations.0.MetricName":      "FramesGivenUp",
+		"MetricTransformations.0.MetricValue":     "1",
+	})
+}
+
+func TestDashboardShowsWhatTheFunctionsPublish(t *testing.T) {
+	tm := synth(t, "watched", fronts["watched"]).template
+	body := tm.get(t, "Dashboard", "AWS::CloudWatch::Dashboard").at("DashboardBody")
+	namespace := tm.get(t, "Message", "AWS::Lambda::Function").at("Environment.Variables.BLINDPOST_METRICS_NAMESPACE")
+	for _, name := range []string{"MessagesStored", "MessagesDelivered", "MessagesDropped", "PushesSent", "PushesTokenGone"} {
+		if want := `["` + namespace + `","` + name + `",{"stat":"Sum"}]`; !strings.Contains(body, want) {
+			t.Errorf("the dashboard lacks %s", want)
+		}
 	}
 }

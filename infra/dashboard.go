@@ -3,8 +3,14 @@
 package main
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/aws/aws-cdk-go/awscdk/v2/awscloudwatch"
 	"github.com/aws/jsii-runtime-go"
+
+	"blindpost/internal/stackspec"
+	declared "blindpost/shared/settings"
 )
 
 // newDashboard makes a dashboard of fewer than 50 metrics: up to that number three
@@ -37,6 +43,10 @@ func (r *relay) newDashboard() {
 	awscloudwatch.NewDashboard(r.Stack, str("Dashboard"), &awscloudwatch.DashboardProps{
 		Widgets: &[]*[]awscloudwatch.IWidget{
 			{
+				r.countsGraph("Messages", stackspec.MessageMetrics()),
+				r.countsGraph("Pushes", slices.Sorted(maps.Values(stackspec.PushMetrics))),
+			},
+			{
 				graph("Connections and frames", r.apiMetric("ConnectCount", "Sum"), r.apiMetric("MessageCount", "Sum")),
 				graph("API errors", apiErrors...),
 				graph("Latency behind the API", r.apiMetric("IntegrationLatency", "p95")),
@@ -50,6 +60,24 @@ func (r *relay) newDashboard() {
 			},
 		},
 	})
+}
+
+// metricsNamespace keeps the metrics of several stacks apart.
+func (s *settings) metricsNamespace() string { return "Blindpost/" + declared.StackName.Of(s.Values) }
+
+// count is one of the stack's own metrics.
+func (r *relay) count(name string) awscloudwatch.IMetric {
+	return awscloudwatch.NewMetric(&awscloudwatch.MetricProps{
+		Namespace: str(r.metricsNamespace()), MetricName: str(name), Statistic: str("Sum"), Period: fiveMinutes(),
+	})
+}
+
+func (r *relay) countsGraph(title string, names []string) awscloudwatch.IWidget {
+	var metrics []awscloudwatch.IMetric
+	for _, name := range names {
+		metrics = append(metrics, r.count(name))
+	}
+	return graph(title, metrics...)
 }
 
 func graph(title string, metrics ...awscloudwatch.IMetric) awscloudwatch.IWidget {

@@ -78,6 +78,9 @@ func (s *settings) told(name string, a addresses) map[string]string {
 		tell(declared.OriginSecretHeader, originSecretHeader)
 		tell(declared.PathParameter, declared.PathParameter.Of(s.Values))
 	}
+	if declared.Dashboard.Of(s.Values) {
+		tell(declared.MetricsNamespace, s.metricsNamespace())
+	}
 	tell(declared.KnockRoots, s.attestationFile())
 	if name == "disconnect" {
 		return told

@@ -62,6 +62,7 @@ var enough = map[string]string{
 	"AWS::CloudFront::Distribution":         "TestEdge and TestPathsOfAllDialects run its functions and look at each behaviour; policies are those of AWS",
 	"AWS::Route53::RecordSet":               "an alias to what the stack makes, or its address",
 	"AWS::Budgets::Budget":                  "an amount and an address that are settings; TestPersonalStack looks at both",
+	"AWS::Logs::MetricFilter":               "a fixed pattern and a metric; TestGivenUpFramesAreCounted looks at both",
 	"AWS::SNS::Subscription":                "an address that is a setting; a person confirms it",
 	"AWS::EC2::VPC":                         "made by the CDK's own construct; TestBinaryNetwork",
 	"AWS::EC2::Subnet":                      "made by the CDK's own construct; TestBinaryNetwork",

@@ -20,8 +20,8 @@ var (
 	APILoggingRole      = declare(keeping, boolean, "api-logging-role", "true", "set API Gateway's CloudWatch role, which all APIs of a region share: false if the region has one. It outlives the stack, unless the first deployment fails")
 
 	Personal      = declare(loads, boolean, "personal", "false", "use the defaults of `blindpost aws deploy`, which limit what a flood can cost: throttle-rate 20, throttle-burst 200, admission ask")
-	ThrottleRate  = declare(loads, count, "throttle-rate", "500", "connects, frames and disconnects a second, for the whole relay; the HTTP endpoints take that many requests besides", within("1", "10000"), readBy(Sweeper|Stack))
-	ThrottleBurst = declare(loads, count, "throttle-burst", "1000", "burst size of throttle-rate", within("1", "5000"), readBy(Sweeper|Stack))
+	ThrottleRate  = declare(loads, count, "throttle-rate", "500", "connects, frames and disconnects a second, for the whole relay; the HTTP endpoints take that many requests besides. It must be within API Gateway's quota, which is 10,000 by default", within("1", "1000000"), readBy(Sweeper|Stack))
+	ThrottleBurst = declare(loads, count, "throttle-burst", "1000", "burst size of throttle-rate. It must be within API Gateway's burst quota, which is 5,000 by default", within("1", "1000000"), readBy(Sweeper|Stack))
 	JobsQueue     = declare(loads, boolean, "jobs-queue", "false", "give jobs their own queue, run by functions/sweeper. It costs $0.26 a month and pays from about 40 households. Alarms, the dashboard and native pushes without SNS imply it")
 
 	Brake          = declare(loads, boolean, "brake", "false", "spending brake: when the requests of a day (UTC) exceed brake-allowance, the APIs refuse everybody until midnight, and budget-email gets a mail, as it does at 80 %. The web app alone is closed once it has used half", readBy(Sweeper|Stack))
@@ -50,8 +50,8 @@ var (
 	SNSIOS     = declare(pushes, platform("APNS|APNS_SANDBOX", "APNS"), "sns-ios-arn", "", "SNS platform application for APNs, which you create outside the stack", readBy(Message|Sweeper|Stack))
 	SNSAndroid = declare(pushes, platform("GCM", "GCM"), "sns-android-arn", "", "SNS platform application for FCM", readBy(Message|Sweeper|Stack))
 
-	Alarms        = declare(alarms, word("none", "few", "all"), "alarms", "none", "none; few: 8 alarms on 9 metrics, at $0.90 a month where these are not among the 10 that are free in an account; all: 14 on 15, with edge 15 on 16. The binary front adds one. With alarm-email or alarm-topic-arn the default is few")
-	Dashboard     = declare(alarms, boolean, "dashboard", "false", "make a dashboard, at $3.00 a month where it is not one of the 3 that are free in an account")
+	Alarms        = declare(alarms, word("none", "few", "all"), "alarms", "none", "none; few: 9 alarms on 10 metrics, at $1.00 a month where these are not among the 10 that are free in an account; all: 15 on 16, with edge 16 on 17. The binary front adds one. With alarm-email or alarm-topic-arn the default is few")
+	Dashboard     = declare(alarms, boolean, "dashboard", "false", "make a dashboard, at $3.00 a month where it is not one of the 3 that are free in an account. Its counts of messages and pushes add up to $3.30")
 	AlarmEmail    = declare(alarms, shaped("mail address", `[^@\s]+@[^@\s]+`), "alarm-email", "", "address that alarms are sent to; AWS first sends a confirmation mail")
 	BudgetEmail   = declare(alarms, shaped("mail address", `[^@\s]+@[^@\s]+`), "budget-email", "", "address that AWS Budgets writes to when the costs of the whole account exceed budget, and that hears of the brake")
 	Budget        = declare(alarms, count, "budget", "5", "US dollars a month above which budget-email gets a mail; nothing is stopped", within("1", "1000000"))
@@ -76,6 +76,7 @@ var (
 	APIID              = declare(told, text, "api-id", "", "WebSocket API, which the brake counts and throttles", readBy(Sweeper))
 	AppAPIID           = declare(told, text, "app-api-id", "", "HTTP API of the web app, for the brake", readBy(Sweeper))
 	HTTPAPIID          = declare(told, text, "http-api-id", "", "HTTP API of Agentknock's endpoints, for the brake", readBy(Sweeper))
+	MetricsNamespace   = declare(told, text, "metrics-namespace", "", "CloudWatch namespace for the counts of messages and pushes, which the dashboard shows; without it none are published")
 	BrakeTopicARN      = declare(told, text, "brake-topic-arn", "", "SNS topic to which the brake sends its mail", readBy(Sweeper))
 )
 

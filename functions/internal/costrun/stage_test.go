@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/url"
@@ -38,8 +39,10 @@ const tunedMemory = 512
 type build struct {
 	env           []string // settings of the functions
 	frameFunction bool
-	cold          bool // the schedule calls only the sweeper
-	lazy          bool // a process does not load the root certificates while it starts
+	jobsQueue     bool
+	metrics       io.Writer // takes the lines for the dashboard
+	cold          bool      // the schedule calls only the sweeper
+	lazy          bool      // a process does not load the root certificates while it starts
 	// timed adds the delays that AWS does not charge for, and has connect and message compute as with so many MB of memory.
 	timed  bool
 	memory int
@@ -72,7 +75,7 @@ type stage struct {
 
 // open builds a stage. connectionAge is when API Gateway ends a connection.
 func open(t *testing.T, connectionAge time.Duration, q *quotas) *stage {
-	return openBuilt(t, 1, connectionAge, q, build{})
+	return openBuilt(t, 1, connectionAge, q, build{jobsQueue: q != nil && q.jobPollers > 0})
 }
 
 func openBuilt(t *testing.T, seed uint64, connectionAge time.Duration, q *quotas, b build) *stage {
@@ -84,7 +87,7 @@ func openBuilt(t *testing.T, seed uint64, connectionAge time.Duration, q *quotas
 	s.table = meter.New(s.bytes)
 	var err error
 	s.stack, err = localstack.New(localstack.Options{
-		Env: b.env, FrameFunction: b.frameFunction, JobsQueue: q != nil && q.jobPollers > 0, IdleLife: idleLife, Seed: 1,
+		Env: b.env, FrameFunction: b.frameFunction, JobsQueue: b.jobsQueue, IdleLife: idleLife, Seed: 1,
 		Table: limitedTable{s.table, q}, Log: slog.New(slog.NewJSONHandler(s.log, nil)),
 		OnQueue: s.setPollers, OnStart: s.coldStart, OnInvoke: s.invoke, OnCall: s.call,
 	})
@@ -155,6 +158,7 @@ func (s *stage) coldStart(p *localstack.Process, backend *wiring.Backend) {
 	if s.build.timed {
 		s.processors[p] = &processor{memory: s.build.memory, shared: s.build.sharedProcessor, lastUsed: map[localstack.Service]time.Time{}}
 	}
+	backend.Metrics = s.build.metrics
 	if !s.build.lazy {
 		backend.LoadRoots = s.processors[p].loadRoots
 	}

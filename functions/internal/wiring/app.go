@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"blindpost/functions/internal/brake"
+	"blindpost/functions/internal/emf"
 	"blindpost/functions/internal/sweepwatch"
 	"blindpost/shared/gateway"
 	"blindpost/shared/gateway/apigw"
@@ -31,9 +32,10 @@ type App struct {
 	webApp  func() http.Handler
 	brake   func(context.Context) (*brake.Brake, error)
 	// braked says that the brake keeps everybody from connecting.
-	braked  atomic.Bool
-	current invocation
-	sweeps  sweepwatch.Watch
+	braked   atomic.Bool
+	current  invocation
+	sweeps   sweepwatch.Watch
+	counters emf.Counters
 }
 
 // core is the relay with its adapter.
@@ -100,7 +102,7 @@ func (a *App) newCore(t table.Table) (*core, error) {
 		Table: t, Queue: a.queue, Front: front, Pusher: pusher, WebPush: a.webPush(t), Log: a.backend.Log,
 		Now: a.backend.Now, Random: a.backend.Random, NewID: a.backend.NewID,
 		Limits: relay.LimitsFrom(a.values), ConnRecordTTL: settings.ConnRecordTTL.Of(a.values), Distributed: true,
-		SweepAtOnce: sweepAtOnce, Trail: settings.Trail.Of(a.values),
+		SweepAtOnce: sweepAtOnce, Trail: settings.Trail.Of(a.values), Observer: a.observer(),
 	}
 	skaldOptions := a.skaldOptions()
 	if a.backend.Adjust != nil {

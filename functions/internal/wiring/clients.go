@@ -54,6 +54,8 @@ type Backend struct {
 	Secret func(ctx context.Context, arn string) (string, error)
 	// RootCAs are other certificate authorities for the push providers, for tests.
 	RootCAs *x509.CertPool
+	// Metrics, if set, takes the lines with the dashboard's metrics, which log-level must not filter.
+	Metrics io.Writer
 
 	Log    *slog.Logger
 	Now    func() time.Time
@@ -120,10 +122,11 @@ func backendOf(v settings.Values, load func(context.Context) (aws.Config, error)
 			}
 			return *out.SecretString, nil
 		},
-		Log:    slog.New(slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: settings.LogLevel.Of(v)})),
-		Now:    time.Now,
-		Random: rand.Reader,
-		NewID:  newIDs(),
+		Log:     slog.New(slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: settings.LogLevel.Of(v)})),
+		Metrics: os.Stdout,
+		Now:     time.Now,
+		Random:  rand.Reader,
+		NewID:   newIDs(),
 	}
 }
 

@@ -26,6 +26,7 @@ const (
 // report its value, which may be anything.
 func (a *App) Invoke(ctx context.Context, f Function, payload []byte) (out []byte, err error) {
 	a.current.begin(ctx)
+	defer a.flushMetrics(ctx)
 	defer panics.Recover(&err, func(v any) { panics.Log(ctx, a.backend.Log, "function panicked", v, "function", f) })
 	if out, err = a.invoke(ctx, f, payload); err != nil {
 		a.backend.Log.ErrorContext(ctx, "function failed", "function", f, "error", err)

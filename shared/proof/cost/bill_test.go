@@ -84,7 +84,7 @@ func TestBill(t *testing.T) {
 		if !near(b.Total, sum) || !near(b.Each(), sum/n) {
 			t.Errorf("the total is %v, the lines are %v", b.Total, sum)
 		}
-		if w := Sum(b.Watching); !near(w, 4.16) { // nine metrics, a dashboard and a queue
+		if w := Sum(b.Watching); !near(w, 7.56) { // alarms on ten metrics, a dashboard with its own eleven, and a queue
 			t.Errorf("watching costs %v", w)
 		}
 		edge := 0.40 + 8760*5e-6 + n*month*(2*1.1e-6-(0.09-0.085)*(1<<20+1000)/(1<<30))

@@ -7,8 +7,10 @@ const (
 	// traffic Lambda may make do with two on a standard queue; it need not.)
 	pollsAMonth = 650_000
 	// alarmMetrics are what a few alarms look at, and dashboards how many there are. Both are off by default.
-	alarmMetrics = 9
+	alarmMetrics = 10
 	dashboards   = 1
+	// dashboardMetrics are the counts of messages and pushes. Each is charged only for the hours in which it has a value.
+	dashboardMetrics = 11
 	// logDays is how long logs are kept.
 	logDays = 14
 )

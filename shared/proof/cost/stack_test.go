@@ -44,6 +44,9 @@ func TestStackIsAsItIsBuilt(t *testing.T) {
 	if got := settings.Alarms.Help; settings.Alarms.Of(defaults) != "none" || !strings.Contains(got, fmt.Sprintf(" %d metrics", alarmMetrics)) {
 		t.Errorf("a few alarms do not look at %v metrics, or are on by default: %s", alarmMetrics, got)
 	}
+	if got := len(stackspec.MessageMetrics()) + len(stackspec.PushMetrics); got != dashboardMetrics {
+		t.Errorf("the functions publish %d metrics, want %d as in the bill", got, dashboardMetrics)
+	}
 	if got := settings.LogRetention.Of(defaults); got != strconv.Itoa(logDays) {
 		t.Errorf("logs are kept for %v days, not %v", got, logDays)
 	}

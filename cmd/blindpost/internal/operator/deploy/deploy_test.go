@@ -123,7 +123,7 @@ func TestWrongUsage(t *testing.T) {
 		"deploy --set budget":          "name=value",
 		"deploy --set edge=true":       "needs the CDK",
 		"deploy --set admision=ask":    "the nearest is admission",
-		"deploy --set throttle-rate=0": "from 1 to 10000",
+		"deploy --set throttle-rate=0": "from 1 to 1000000",
 		"deploy --admit 3fa9":          "64 hexadecimal digits",
 		"deploy --remove 3fa9":         "must be a whole id",
 		"deploy --admit " + one + " --remove " + one: "must not both name",

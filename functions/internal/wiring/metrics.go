@@ -1,0 +1,26 @@
+package wiring
+
+import (
+	"context"
+
+	"blindpost/shared/relay"
+	"blindpost/shared/settings"
+)
+
+// observer is nil unless the stack has a dashboard.
+func (a *App) observer() relay.Observer {
+	if a.backend.Metrics == nil || !a.values.IsSet(settings.MetricsNamespace) {
+		return nil
+	}
+	return &a.counters
+}
+
+// flushMetrics runs at the end of each invocation, because Lambda may never resume the process.
+func (a *App) flushMetrics(ctx context.Context) {
+	if a.observer() == nil {
+		return
+	}
+	if err := a.counters.Flush(a.backend.Metrics, settings.MetricsNamespace.Of(a.values), a.backend.Now()); err != nil {
+		a.backend.Log.WarnContext(ctx, "failed to write the metrics", "error", err)
+	}
+}

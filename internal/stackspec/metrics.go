@@ -1,0 +1,26 @@
+package stackspec
+
+// The metrics that the functions publish for the dashboard. They have no dimensions, because CloudWatch charges for
+// each combination.
+const (
+	MessagesStored        = "MessagesStored"        // accepted for delivery now or later
+	MessagesDelivered     = "MessagesDelivered"     // stored messages that the recipient has confirmed
+	LiveMessagesDelivered = "LiveMessagesDelivered" // passed on to a connected recipient
+	MessagesDropped       = "MessagesDropped"       // refused, or deleted undelivered
+)
+
+// MessageMetrics lists the metrics of messages.
+func MessageMetrics() []string {
+	return []string{MessagesStored, MessagesDelivered, LiveMessagesDelivered, MessagesDropped}
+}
+
+// PushMetrics maps each result of push.ResultOf to the metric that counts it.
+var PushMetrics = map[string]string{
+	"ok":             "PushesSent",
+	"token_gone":     "PushesTokenGone",
+	"not_configured": "PushesNotConfigured",
+	"failed":         "PushesFailed",
+	"refused":        "PushesRefused",
+	"suspended":      "PushesSuspended",
+	"invalid":        "PushesInvalid",
+}
