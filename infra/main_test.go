@@ -203,7 +203,12 @@ func synthIn(t *testing.T, env *awscdk.Environment, context map[string]any) *syn
 // flagsOfCDK is the context of cdk.json, so that tests see the same stack.
 func flagsOfCDK(t *testing.T) map[string]any {
 	t.Helper()
-	b, err := os.ReadFile("../cdk.json")
+	return contextIn(t, "../cdk.json")
+}
+
+func contextIn(t *testing.T, file string) map[string]any {
+	t.Helper()
+	b, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}

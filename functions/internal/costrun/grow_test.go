@@ -26,14 +26,17 @@ func TestGrow(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, seed := model{counts.Household}, seeds.First(t)
+	seed := seeds.First(t)
+	oneQueue := model{counts.Household}
+	withJobs := build{jobsQueue: true}
+	twoQueues := model{dayOf(t, 1, maxAge, withJobs).Minus(dayOf(t, 0, maxAge, withJobs))}
 	young := newAccount()
-	old := young
+	old := accountWithJobsQueue()
 	old.functions = 1000
 	// One poller has the load that four have with four times the households: frames queue up.
 	narrow := old
 	narrow.pollers = 1
-	runs := head("households", "functions, calls of `message`", "live message at the peak: median, 99%", "by the model", "back after the storm: half, all", "throttled", "lost: stored, live")
+	runs := head("households", "`jobs-queue`", "functions, calls of `message`", "live message at the peak: median, 99%", "by the model", "back after the storm: half, all", "throttled", "lost: stored, live")
 	cases := []struct {
 		households int
 		account
@@ -43,13 +46,17 @@ func TestGrow(t *testing.T) {
 	for i, c := range cases {
 		wg.Go(func() {
 			t.Run(fmt.Sprintf("%d_%d_%d", c.households, c.functions, c.pollers), func(t *testing.T) {
+				m := oneQueue
+				if c.jobPollers > 0 {
+					m = twoQueues
+				}
 				rows[i] = judge(t, m, runHour(t, seed, c.households, c.account))
 			})
 		})
 	}
 	wg.Wait()
 	runs += strings.Join(rows, "")
-	for _, table := range []string{runs, limitsTable(m), sizesTable(m)} {
+	for _, table := range []string{runs, limitsTable(twoQueues), checkPlans(t, twoQueues)} {
 		fmt.Println(table)
 		if *keep && !t.Failed() {
 			keepTable(t, table)
@@ -79,6 +86,7 @@ func judge(t *testing.T, m model, r *hour) string {
 		}
 	}
 	near("records", share*records(m.day), records(r.use), 0.2) // the day has no storm
+	near("jobs", share*m.day.Queues["jobs"].Sends, r.use.Queues["jobs"].Sends, 0.25)
 	near("posts", share*m.day.API.Out, r.use.API.Out, 0.1)
 	near("pushes", share*m.day.Push.Publishes, r.use.Push.Publishes, 0.2)
 	near("read units", share*m.day.Table.ReadUnits, r.use.Table.ReadUnits, 0.25)
@@ -103,16 +111,16 @@ func judge(t *testing.T, m model, r *hour) string {
 	for _, n := range r.refused {
 		throttled += n
 	}
-	return row(commas(r.households), commas(r.functions)+", "+commas(r.pollers), spread(r.atPeak), spread(said),
+	return row(commas(r.households), strconv.FormatBool(r.jobPollers > 0), commas(r.functions)+", "+commas(r.pollers), spread(r.atPeak), spread(said),
 		brief(r.back.quantile(0.5))+", "+brief(back), commas(throttled),
 		fmt.Sprintf("%d, %.1f%%", lostStored, 100*float64(lostLive)/(share*liveADay)))
 }
 
-var grownTo = []int{1000, 30_000, 1_000_000}
+var grownTo = []int{1000, 100_000, 1_000_000}
 
 func limitsTable(m model) string {
-	table := head("limit", "default", "binds at households", "1,000 need", "30,000", "1,000,000", "what to raise")
-	for _, l := range m.limits(newAccount()) {
+	table := head("limit", "default", "binds at households", "1,000 need", "100,000", "1,000,000", "what to raise", "then binds at")
+	for _, l := range m.limits(accountWithJobsQueue(), smallMemory) {
 		cells := []string{l.name, commas(int(l.has)), rough(l.households())}
 		for _, n := range grownTo {
 			need := rough(float64(n) * l.each)
@@ -121,24 +129,11 @@ func limitsTable(m model) string {
 			}
 			cells = append(cells, need)
 		}
-		table += row(append(cells, l.raise)...)
-	}
-	return table
-}
-
-func sizesTable(m model) string {
-	// The most that the settings take. A stack is planned for four fifths of it.
-	const mostPollers, mostRate, mostBurst, planned = 1000, 10_000, 5000, 0.8
-	table := head("households in all", "live message with the defaults", "stacks", "`max-concurrency-message` of each", "live message then", "a storm then lasts at least")
-	for _, n := range grownTo {
-		a, defaults := newAccount(), "the relay is overrun"
-		if float64(n) < m.limits(a)[0].households() {
-			defaults = spread(m.waits(n, a.pollers))
+		ceiling := ""
+		if l.most > 0 {
+			ceiling = rough(l.most / l.each)
 		}
-		stacks := int(math.Ceil(max(float64(n)*m.records()/mostRate, float64(m.pollers(n))/mostPollers) / planned))
-		each := n / stacks
-		a = account{functions: 1000, pollers: m.pollers(each), rate: mostRate, burst: mostBurst}
-		table += row(commas(n), defaults, commas(stacks), commas(a.pollers), spread(m.waits(each, a.pollers)), brief(m.storm(each, a)))
+		table += row(append(cells, l.raise, ceiling)...)
 	}
 	return table
 }

@@ -24,7 +24,16 @@ const (
 	// The sweeper looks at a connected household so often, and writes two items of one partition.
 	lookEvery  = 30 * time.Minute
 	lookWrites = 2
-	publishes  = 300 // a second, of SNS
+	// A look takes so long and makes so many requests. A sweep makes sweepAtOnce looks at a time, for sweepTime.
+	lookTime     = 66 * time.Millisecond
+	lookRequests = 10
+	sweepAtOnce  = 16
+	sweepTime    = 50 * time.Second
+	// mostPollers is Lambda's highest maximum concurrency of an event source.
+	mostPollers = 1000
+	// mostFIFOSends is SQS's quota in us-east-1, us-west-2 and eu-west-1.
+	mostFIFOSends = 70_000
+	publishes     = 300 // a second, of SNS
 	// A check-in moves an entry of one partition: two writes in a transaction, which counts double.
 	checkInWrites = 4
 	// A sweep fires alarms for so long, and two sweeps are within the four minutes that an alarm may be late.
@@ -34,8 +43,18 @@ const (
 	alarmRequests = 4*phones + 3
 )
 
-// alarmsPerSweep is bounded by the processor of a sweeper with the default memory.
-func alarmsPerSweep() float64 { return float64(fireTime / (alarmRequests * requestTime)) }
+// requestsIn is how many requests the processor of a sweeper with so much memory makes in a time.
+func requestsIn(d time.Duration, memory int) float64 {
+	return float64(d / scaled(requestTime, min(memory, wholeMemory)))
+}
+
+func alarmsPerSweep(memory int) float64 { return requestsIn(fireTime, memory) / alarmRequests }
+
+// sweptHouseholds is how many connected households the sweeper can look at as often as it should.
+func sweptHouseholds(memory int) float64 {
+	looks := min(requestsIn(sweepTime, memory)/lookRequests, float64(sweepAtOnce*sweepTime/lookTime))
+	return looks * float64(lookEvery/sweepEvery)
+}
 
 // atPeak turns a count of a household's day into a rate at the peak. Nearly all of a day happens
 // while phones are open.
@@ -45,7 +64,21 @@ func atPeak(count float64) float64 {
 
 // records is how many messages of the ingress queue a household has in a second at the peak.
 // A message to a sleeping phone and the job of its push come before the peak.
-func (m model) records() float64 { return atPeak(records(m.day) - 2*m.day.Push.Publishes) }
+func (m model) records() float64 {
+	if m.jobs() > 0 {
+		return atPeak(records(m.day) - m.day.Push.Publishes)
+	}
+	return atPeak(records(m.day) - 2*m.day.Push.Publishes)
+}
+
+// jobs is the same for the queue of jobs. It is 0 without that queue.
+func (m model) jobs() float64 { return atPeak(m.day.Queues["jobs"].Sends) }
+
+// perJobPoller is how many jobs a poller runs in a second. A full batch lasts as long as its slowest job, which is a push
+// that has to look up its endpoint.
+func (m model) perJobPoller() float64 {
+	return batch / (m.warm("sweeper") + (pollTime + pushTime + (batch-1)*workTime).Seconds())
+}
 
 // records counts deliveries: a message that is put off comes twice.
 func records(u cost.Use) float64 { return u.Queues["ingress"].Sends + u.Queues["ingress"].Postpones }
@@ -72,12 +105,14 @@ func (m model) pollers(households int) int {
 type limit struct {
 	name, raise string
 	has, each   float64 // what there is, and what a household takes of it at the peak
+	most        float64 // what has can be raised to; 0 if no bound is known
+	ofAlarms    bool
 }
 
 func (l limit) households() float64 { return l.has / l.each }
 
-// limits are sorted by what binds first.
-func (m model) limits(a account) []limit {
+// limits are those of a stack with jobs-queue, sorted by what binds first.
+func (m model) limits(a account, sweeperMemory int) []limit {
 	// Under load batches are full, which is the least that the functions can do with.
 	calls := m.records() / batch
 	busy := calls * m.call(batch)
@@ -89,18 +124,26 @@ func (m model) limits(a account) []limit {
 	}
 	routed := atPeak(m.day.API.In + 2*m.day.API.Connects)
 	all := []limit{
-		{"calls of `message` at a time", "`max-concurrency-message`, up to 1,000", float64(a.pollers), m.records() / m.perPoller()},
-		{"functions at a time", "Lambda's quota, which is 1,000 in older accounts", float64(a.functions), max(busy, calls/callsPerProcess)},
-		{"requests of the stage", "`throttle-rate`, up to 10,000", a.rate, routed},
-		{"requests of API Gateway", "its quota", regionRequests, routed + atPeak(m.day.API.Out)},
-		{"new connections", "API Gateway's quota", regionConnects, atPeak(m.day.API.Connects)},
-		{"sends to the FIFO queue", "a large region has more", fifoSends, m.records()},
-		{"read units of the table", "DynamoDB's quota", tableUnits, atPeak(m.day.Table.ReadUnits)},
-		{"write units of the table", "DynamoDB's quota", tableUnits, atPeak(m.day.Table.WriteUnits)},
-		{"pushes by SNS", "its quota, or push directly", publishes, atPeak(m.day.Push.Publishes)},
-		{"writes of the partition `due`", "nothing", partitionWrites, lookWrites / lookEvery.Seconds()},
-		{"alarms that are due together", "`memory-sweeper`", timelySweeps * alarmsPerSweep(), 1},
-		{"writes of the partition `alarms`", "nothing", partitionWrites, checkInWrites / cost.CheckInEvery.Seconds()},
+		{name: "calls of `message` at a time", raise: "`max-concurrency-message`", has: float64(a.pollers), each: m.records() / m.perPoller(), most: mostPollers},
+		{name: "calls of `sweeper` at a time", raise: "`max-concurrency-sweeper`", has: float64(a.jobPollers), each: m.jobs() / m.perJobPoller(), most: mostPollers},
+		{name: "functions at a time", raise: "Lambda's quota", has: float64(a.functions), each: max(busy, calls/callsPerProcess)},
+		{name: "requests of the stage", raise: "`throttle-rate`", has: a.rate, each: routed},
+		{name: "requests of API Gateway", raise: "its quota", has: regionRequests, each: routed + atPeak(m.day.API.Out)},
+		{name: "new connections", raise: "API Gateway's quota", has: regionConnects, each: atPeak(m.day.API.Connects)},
+		{name: "sends to the FIFO queue", raise: "choose a large region", has: fifoSends, each: m.records(), most: mostFIFOSends},
+		{name: "read units of the table", raise: "DynamoDB's quota", has: tableUnits, each: atPeak(m.day.Table.ReadUnits)},
+		{name: "write units of the table", raise: "DynamoDB's quota", has: tableUnits, each: atPeak(m.day.Table.WriteUnits)},
+		{name: "pushes by SNS", raise: "its quota, or push directly", has: publishes, each: atPeak(m.day.Push.Publishes)},
+		{name: "households that the sweeper checks", raise: "`memory-sweeper`", has: sweptHouseholds(sweeperMemory), each: 1, most: sweptHouseholds(wholeMemory)},
+		{name: "writes of the partition `due`", raise: "nothing", has: partitionWrites, each: lookWrites / lookEvery.Seconds(), most: partitionWrites},
+		{
+			name: "alarms that are due together", raise: "`memory-sweeper`", ofAlarms: true,
+			has: timelySweeps * alarmsPerSweep(sweeperMemory), each: 1,
+		},
+		{
+			name: "writes of the partition `alarms`", raise: "nothing", ofAlarms: true,
+			has: partitionWrites, each: checkInWrites / cost.CheckInEvery.Seconds(), most: partitionWrites,
+		},
 	}
 	slices.SortStableFunc(all, func(a, b limit) int { return cmp.Compare(a.households(), b.households()) })
 	return all

@@ -55,12 +55,12 @@ func TestGrowAlarms(t *testing.T) {
 		}
 		others := s.addDueGroups(otherWork)
 		until(firstSweep + sweepEvery - time.Second)
-		t.Logf("one sweep has fired %v, and the model says %.0f", rung(), alarmsPerSweep())
+		t.Logf("one sweep has fired %v, and the model says %.0f", rung(), alarmsPerSweep(smallMemory))
 		if left, err := table.QueryAll(t.Context(), s.table, others); err != nil || len(left) > 0 {
 			t.Errorf("the sweep has left %d other groups: %v", len(left), err)
 		}
 		// The other groups have taken some of the processor.
-		if said := min(alarmsPerSweep(), households); math.Abs(said-rung()) > 0.25*said {
+		if said := min(alarmsPerSweep(smallMemory), households); math.Abs(said-rung()) > 0.25*said {
 			t.Error("the model and the run differ by more than 25%")
 		}
 		until(within + 4*time.Minute)
