@@ -25,9 +25,6 @@ type match struct {
 	d         core.Operated // nil if the id has no group: it was only admitted, or asks to be
 }
 
-// namer is a dialect whose groups have names besides their ids.
-type namer interface{ IsNamed(group, name string) bool }
-
 func hasPrefixFold(s, prefix string) bool {
 	return len(s) >= len(prefix) && strings.EqualFold(s[:len(prefix)], prefix)
 }
@@ -69,7 +66,7 @@ func (a *Admin) matches(ctx context.Context, typed string) ([]match, error) {
 	consider := func(g string, d core.Operated) error {
 		m := match{id: g, label: admitted[g].Label, whole: strings.EqualFold(g, id), d: d}
 		delete(admitted, g)
-		n, named := d.(namer)
+		n, named := d.(core.Namer)
 		named = named && n.IsNamed(g, id)
 		m.whole = m.whole || named && strings.HasPrefix(id, organisationPrefix)
 		if named || begins(g, id) || m.label == typed {

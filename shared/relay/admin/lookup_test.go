@@ -19,10 +19,7 @@ import (
 	"blindpost/shared/table/mem"
 )
 
-var (
-	_ locator = (*aelos.Dialect)(nil)
-	_ namer   = (*aelos.Dialect)(nil)
-)
+var _ locator = (*aelos.Dialect)(nil)
 
 func TestCompleteIDNeedsNoScan(t *testing.T) {
 	var (
