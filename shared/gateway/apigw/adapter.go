@@ -47,7 +47,7 @@ type Options struct {
 	// FirstWanted reports whether the first messages are still needed: the handler
 	// knows the connection, and the peer has not answered them yet. Nil means always.
 	FirstWanted func(ctx context.Context, c gateway.Conn) (bool, error)
-	// QueueDeduplicates says that Queue runs one of the jobs that are sent with Once, as a FIFO
+	// QueueDeduplicates says that Queue deduplicates the jobs that are sent with Once, as a FIFO
 	// queue does. Then FirstWanted is asked only before a retry.
 	QueueDeduplicates bool
 }

@@ -23,7 +23,7 @@ import (
 	"blindpost/shared/queue"
 )
 
-// handler answers what it is told to and remembers what it was asked.
+// handler is a mock that records its events and returns preset results.
 type handler struct {
 	gateway.Handler
 	result  gateway.ConnectResult
@@ -48,7 +48,7 @@ func (h *handler) Disconnect(_ context.Context, e gateway.DisconnectEvent) error
 	return h.err
 }
 
-// jobs is a queue that only takes.
+// jobs is a queue that records jobs without running them.
 type jobs struct {
 	taken []queue.Job
 	err   error
@@ -63,10 +63,13 @@ func (q *jobs) Send(_ context.Context, j queue.Job) error {
 
 func connectEvent() events.APIGatewayWebsocketProxyRequest {
 	var e events.APIGatewayWebsocketProxyRequest
-	e.RequestContext.RouteKey, e.RequestContext.EventType = "$connect", "CONNECT"
-	e.RequestContext.ConnectionID, e.RequestContext.Stage = connID, "prod"
+	e.RequestContext.RouteKey = "$connect"
+	e.RequestContext.EventType = "CONNECT"
+	e.RequestContext.ConnectionID = connID
+	e.RequestContext.Stage = "prod"
 	e.RequestContext.DomainName = "abc123.execute-api.eu-central-1.amazonaws.com"
-	e.RequestContext.ConnectedAt, e.RequestContext.RequestTimeEpoch = 1705751697419, 1705751697420
+	e.RequestContext.ConnectedAt = 1705751697419
+	e.RequestContext.RequestTimeEpoch = 1705751697420
 	e.RequestContext.Identity.SourceIP = "198.51.100.7"
 	return e
 }
@@ -97,7 +100,10 @@ func TestConnectEvent(t *testing.T) {
 		}, func(w *want) { w.query = "q=1&q=2&r=" }},
 		{"path", func(e *events.APIGatewayWebsocketProxyRequest) {
 			e.QueryStringParameters = map[string]string{"p": "/v2/other", "q": "1"}
-		}, func(w *want) { w.path, w.query = "/v2/other", "q=1" }},
+		}, func(w *want) {
+			w.path = "/v2/other"
+			w.query = "q=1"
+		}},
 		{"the last path is the edge's", func(e *events.APIGatewayWebsocketProxyRequest) {
 			e.MultiValueQueryStringParameters = map[string][]string{"p": {"/mine", "/v1/ws"}}
 		}, func(*want) {}},
@@ -114,17 +120,20 @@ func TestConnectEvent(t *testing.T) {
 		{"forwarded by the edge", func(e *events.APIGatewayWebsocketProxyRequest) {
 			e.MultiValueHeaders = map[string][]string{"X-Origin-Secret": {secret}, "X-Forwarded-For": {"10.0.0.1, 203.0.113.9, 198.51.100.7"}}
 		}, func(w *want) {
-			w.ip, w.header = "203.0.113.9", http.Header{"X-Forwarded-For": {"10.0.0.1, 203.0.113.9, 198.51.100.7"}}
+			w.ip = "203.0.113.9"
+			w.header = http.Header{"X-Forwarded-For": {"10.0.0.1, 203.0.113.9, 198.51.100.7"}}
 		}},
 		{"through CloudFront and a load balancer to our own front", func(e *events.APIGatewayWebsocketProxyRequest) {
 			e.MultiValueHeaders = map[string][]string{"X-Origin-Secret": {secret}, "X-Forwarded-For": {"10.0.0.1, 203.0.113.9, 198.51.100.7, 198.51.100.7"}}
 		}, func(w *want) {
-			w.ip, w.header = "203.0.113.9", http.Header{"X-Forwarded-For": {"10.0.0.1, 203.0.113.9, 198.51.100.7, 198.51.100.7"}}
+			w.ip = "203.0.113.9"
+			w.header = http.Header{"X-Forwarded-For": {"10.0.0.1, 203.0.113.9, 198.51.100.7, 198.51.100.7"}}
 		}},
 		{"forwarded by the edge, whose own address is not in the list", func(e *events.APIGatewayWebsocketProxyRequest) {
 			e.MultiValueHeaders = map[string][]string{"X-Origin-Secret": {secret}, "X-Forwarded-For": {"10.0.0.1", "2001:db8::1"}}
 		}, func(w *want) {
-			w.ip, w.header = "2001:db8::1", http.Header{"X-Forwarded-For": {"10.0.0.1", "2001:db8::1"}}
+			w.ip = "2001:db8::1"
+			w.header = http.Header{"X-Forwarded-For": {"10.0.0.1", "2001:db8::1"}}
 		}},
 		{"forwarded by the edge, unreadable", func(e *events.APIGatewayWebsocketProxyRequest) {
 			e.MultiValueHeaders = map[string][]string{"X-Origin-Secret": {secret}, "X-Forwarded-For": {"10.0.0.1, unknown"}}
@@ -145,16 +154,17 @@ func TestConnectEvent(t *testing.T) {
 					return v == secret, nil
 				},
 			})
-			e, w := connectEvent(), plain
+			e := connectEvent()
+			w := plain
 			tt.change(&e)
 			tt.want(&w)
 			res, err := a.Connect(t.Context(), e)
 			if err != nil || res.StatusCode != 200 {
-				t.Fatalf("got %v, %v", res, err)
+				t.Fatalf("Connect: got %v, %v; want status 200", res, err)
 			}
 			got := h.connect
 			if got.Conn != someConn || !got.At.Equal(time.UnixMilli(1705751697419)) {
-				t.Errorf("got %s at %v", got.Conn, got.At)
+				t.Errorf("Connect event: got %s at %v; want %s at the event's ConnectedAt", got.Conn, got.At, someConn)
 			}
 			if got.RemoteIP.String() != w.ip || got.Path != w.path || got.Query.Encode() != w.query {
 				t.Errorf("got %v, %s?%s, want %+v", got.RemoteIP, got.Path, got.Query.Encode(), w)
@@ -163,7 +173,7 @@ func TestConnectEvent(t *testing.T) {
 				t.Errorf("header is %v, want %v", got.Header, w.header)
 			}
 			if strings.Contains(log.String(), "guess") || strings.Contains(log.String(), secret) {
-				t.Errorf("logged: %s", log.String())
+				t.Errorf("logged: %s; want no secret in the log", log.String())
 			}
 		})
 	}
@@ -202,17 +212,17 @@ func TestConnectAnswers(t *testing.T) {
 			}
 			got, err := a.Connect(t.Context(), e)
 			if (err != nil) != tt.fails || !reflect.DeepEqual(got, tt.want) {
-				t.Errorf("got %+v, %v", got, err)
+				t.Errorf("Connect: got %+v, %v; want %+v, an error: %t", got, err, tt.want, tt.fails)
 			}
 			if tt.fails && !errors.Is(err, failure) {
-				t.Errorf("error is %v", err)
+				t.Errorf("Connect: error is %v; want %v", err, failure)
 			}
 			if (len(q.taken) == 1) != (len(tt.result.First) > 0 && !tt.fails) {
-				t.Errorf("jobs: %v", q.taken)
+				t.Errorf("jobs: %v; want one only if there are first messages", q.taken)
 			}
 			for _, j := range q.taken {
 				if j.Kind != apigw.JobFirst || j.Group != string(someConn) || !j.At.IsZero() {
-					t.Errorf("job is %+v", j)
+					t.Errorf("job is %+v; want an immediate JobFirst in the connection's group", j)
 				}
 			}
 		})
@@ -231,7 +241,7 @@ func TestBadConnectEvents(t *testing.T) {
 		e := connectEvent()
 		change(&e)
 		if res, err := apigw.New(apigw.Options{Handler: h}).Connect(t.Context(), e); err == nil || h.connect.Conn != "" {
-			t.Errorf("%s: got %v, %v", name, res, h.connect)
+			t.Errorf("Connect: %s: got %v, %v; want an error and no event", name, res, h.connect)
 		}
 	}
 }
@@ -240,17 +250,20 @@ func TestCallbackSetting(t *testing.T) {
 	h := &handler{}
 	a := apigw.New(apigw.Options{Handler: h, Callback: "http://127.0.0.1:3002"})
 	e := connectEvent()
-	e.RequestContext.DomainName, e.RequestContext.Stage = "ws.example.org", ""
+	e.RequestContext.DomainName = "ws.example.org"
+	e.RequestContext.Stage = ""
 	if _, err := a.Connect(t.Context(), e); err != nil || h.connect.Conn != connID+"@http://127.0.0.1:3002" {
-		t.Errorf("got %s, %v", h.connect.Conn, err)
+		t.Errorf("Connect: got %s, %v; want a Conn with the configured callback", h.connect.Conn, err)
 	}
 }
 
 // messageEvent is a $default event with all that it has.
 func messageEvent(body string) events.APIGatewayWebsocketProxyRequest {
 	e := connectEvent()
-	e.RequestContext.RouteKey, e.RequestContext.EventType = "$default", "MESSAGE"
-	e.RequestContext.MessageID, e.RequestContext.RequestID = "R1knPc2ntjMCFIA=", "R1knPH17NjMFftw="
+	e.RequestContext.RouteKey = "$default"
+	e.RequestContext.EventType = "MESSAGE"
+	e.RequestContext.MessageID = "R1knPc2ntjMCFIA="
+	e.RequestContext.RequestID = "R1knPH17NjMFftw="
 	e.Body = body
 	return e
 }
@@ -278,7 +291,8 @@ func TestFrames(t *testing.T) {
 		{name: "too large text", body: strings.Repeat("-", 22), want: gateway.FrameEvent{Oversize: true, Size: 22, Text: true}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			h, s := &handler{}, &script{}
+			h := &handler{}
+			s := &script{}
 			a := apigw.New(apigw.Options{Handler: h, Front: frontOver(s, nil), MaxFrame: 21})
 			e := messageEvent(tt.body)
 			e.IsBase64Encoded = tt.binary
@@ -289,20 +303,22 @@ func TestFrames(t *testing.T) {
 			err = a.Handle(t.Context(), r, "")
 			if tt.bad {
 				if err == nil || len(h.frames) != 0 {
-					t.Errorf("got %v, %v", h.frames, err)
+					t.Errorf("Handle: got %v, %v; want no frame and an error", h.frames, err)
 				}
 				return
 			}
 			if err != nil || len(h.frames) != 1 {
-				t.Fatalf("got %v, %v", h.frames, err)
+				t.Fatalf("Handle: got %v, %v; want one frame", h.frames, err)
 			}
 			want := tt.want
-			want.Conn, want.ID, want.At = someConn, "R1knPc2ntjMCFIA=", time.UnixMilli(1705751697420)
+			want.Conn = someConn
+			want.ID = "R1knPc2ntjMCFIA="
+			want.At = time.UnixMilli(1705751697420)
 			if !reflect.DeepEqual(h.frames[0], want) {
 				t.Errorf("got %+v\nwant %+v", h.frames[0], want)
 			}
 			if closed := len(s.ids) == 1; closed != want.Oversize {
-				t.Errorf("closed: %v", closed)
+				t.Errorf("closed: %v; want %t", closed, want.Oversize)
 			}
 		})
 	}
@@ -322,20 +338,21 @@ func TestFrameIDs(t *testing.T) {
 		t.Fatal(err)
 	}
 	if h.frames[0].ID != "R1knPH17NjMFftw=" || h.frames[1].ID != "queue's" {
-		t.Errorf("ids are %q and %q", h.frames[0].ID, h.frames[1].ID)
+		t.Errorf("ids are %q and %q; want the request's id and the queue's", h.frames[0].ID, h.frames[1].ID)
 	}
 }
 
 func TestFailedFrame(t *testing.T) {
 	failure := errors.New("failed on purpose")
-	h, s := &handler{err: failure}, &script{answers: []error{nil, answer(410, &types.GoneException{})}}
+	h := &handler{err: failure}
+	s := &script{answers: []error{nil, answer(410, &types.GoneException{})}}
 	a := apigw.New(apigw.Options{Handler: h, Front: frontOver(s, nil)})
 	r, err := apigw.RecordOf(messageEvent("AAAA"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := a.Handle(t.Context(), r, ""); !errors.Is(err, failure) {
-		t.Errorf("error is %v", err)
+		t.Errorf("Handle: error is %v; want %v", err, failure)
 	}
 	if len(s.ids) != 0 {
 		t.Error("the first failure closed the connection")
@@ -346,12 +363,12 @@ func TestFailedFrame(t *testing.T) {
 		}
 	}
 	if len(s.ids) != 2 {
-		t.Errorf("%d closes", len(s.ids))
+		t.Errorf("GiveUp twice: %d closes; want 2", len(s.ids))
 	}
 }
 
-// What cannot be read says its message group, at the address of the API; a front of our
-// own is not at that address.
+// For an unreadable record, GiveUp closes the connection that the message group names, at the API's
+// address. It must not do that for a connection of our own front, which has another address.
 func TestGiveUpByGroup(t *testing.T) {
 	for name, tt := range map[string]struct {
 		record   *record.Record
@@ -367,11 +384,11 @@ func TestGiveUpByGroup(t *testing.T) {
 		s := &script{}
 		a := apigw.New(apigw.Options{Handler: &handler{}, Front: frontOver(s, nil), Callback: tt.callback})
 		err := a.GiveUp(t.Context(), tt.record, "Cgroup=")
-		if ended := slices.Equal(s.ids, []string{"Cgroup="}); ended != tt.ends || len(s.ids) != 0 && !ended {
-			t.Errorf("%s: ended %q, %v", name, s.ids, err)
+		if ended := slices.Equal(s.ids, []string{"Cgroup="}); ended != tt.ends || (len(s.ids) != 0 && !ended) {
+			t.Errorf("GiveUp: %s: ended %q, %v; want the group's connection closed: %t", name, s.ids, err, tt.ends)
 		}
-		if quiet := tt.ends || tt.record != nil && tt.record.Event == "DISCONNECT"; (err == nil) != quiet {
-			t.Errorf("%s: %v", name, err)
+		if quiet := tt.ends || (tt.record != nil && tt.record.Event == "DISCONNECT"); (err == nil) != quiet {
+			t.Errorf("GiveUp: %s: %v; want success: %t", name, err, quiet)
 		}
 	}
 }
@@ -389,11 +406,13 @@ func TestDisconnect(t *testing.T) {
 		{-1, nil, gateway.DisconnectEvent{Code: gateway.CloseAbnormal}},
 		{70000, nil, gateway.DisconnectEvent{Code: gateway.CloseAbnormal}},
 	} {
-		h, s := &handler{}, &script{}
+		h := &handler{}
+		s := &script{}
 		a := apigw.New(apigw.Options{Handler: h, Front: frontOver(s, nil)})
 		e := connectEvent()
 		e.RequestContext.EventType = "DISCONNECT"
-		e.RequestContext.DisconnectStatusCode, e.RequestContext.DisconnectReason = tt.code, tt.reason
+		e.RequestContext.DisconnectStatusCode = tt.code
+		e.RequestContext.DisconnectReason = tt.reason
 		r, err := apigw.RecordOf(e)
 		if err != nil {
 			t.Fatal(err)
@@ -401,12 +420,13 @@ func TestDisconnect(t *testing.T) {
 		if err := a.Handle(t.Context(), r, ""); err != nil {
 			t.Fatal(err)
 		}
-		tt.want.Conn, tt.want.At = someConn, time.UnixMilli(1705751697420)
+		tt.want.Conn = someConn
+		tt.want.At = time.UnixMilli(1705751697420)
 		if len(h.ends) != 1 || h.ends[0] != tt.want {
 			t.Errorf("got %+v, want %+v", h.ends, tt.want)
 		}
 		if err := a.GiveUp(t.Context(), r, r.ConnectionID); err != nil || len(s.ids) != 0 {
-			t.Errorf("giving up a disconnect: %v, %d calls", err, len(s.ids))
+			t.Errorf("giving up a disconnect: %v, %d calls; want no error and no call", err, len(s.ids))
 		}
 	}
 }
@@ -416,7 +436,8 @@ func TestRecordOfRefuses(t *testing.T) {
 	if r, err := apigw.RecordOf(e); err == nil {
 		t.Errorf("a $connect became %v", r)
 	}
-	e.RequestContext.EventType, e.RequestContext.ConnectionID = "MESSAGE", ""
+	e.RequestContext.EventType = "MESSAGE"
+	e.RequestContext.ConnectionID = ""
 	if r, err := apigw.RecordOf(e); err == nil {
 		t.Errorf("an event without a connection became %v", r)
 	}
@@ -441,13 +462,14 @@ func firstJob(t *testing.T, at time.Time) queue.Job {
 	e := connectEvent()
 	e.RequestContext.ConnectedAt = at.UnixMilli()
 	if _, err := a.Connect(t.Context(), e); err != nil || len(q.taken) != 1 {
-		t.Fatalf("got %v, %v", q.taken, err)
+		t.Fatalf("Connect: got %v, %v; want one job", q.taken, err)
 	}
 	return q.taken[0]
 }
 
 func TestFirstWords(t *testing.T) {
-	gone, busy := answer(410, &types.GoneException{}), answer(403, &types.ForbiddenException{})
+	gone := answer(410, &types.GoneException{})
+	busy := answer(403, &types.ForbiddenException{})
 	many := func(n int) (es []error) {
 		for range n {
 			es = append(es, gone)
@@ -490,10 +512,10 @@ func TestFirstWords(t *testing.T) {
 				start := time.Now()
 				err := run(t.Context(), j)
 				if (err != nil) != tt.fails || errors.Is(err, next) {
-					t.Errorf("error is %v", err)
+					t.Errorf("JobFirst: error is %v; want an error of its own: %t", err, tt.fails)
 				}
 				if d := time.Since(start); d > time.Second {
-					t.Errorf("it held up the queue for %v", d)
+					t.Errorf("it held up the queue for %v; want at most 1s", d)
 				}
 				var got []string
 				for _, d := range s.data {
@@ -503,7 +525,7 @@ func TestFirstWords(t *testing.T) {
 					t.Errorf("posted %q, want %q", got, tt.want)
 				}
 				if err := run(t.Context(), queue.Job{Kind: "push"}); !errors.Is(err, next) {
-					t.Errorf("another job: %v", err)
+					t.Errorf("another job: %v; want %v", err, next)
 				}
 			})
 		})
@@ -518,7 +540,7 @@ func TestFirstWordsThatCannotBeRead(t *testing.T) {
 			t.Errorf("%q was read", body)
 		}
 	}
-	// A connection that cannot be one is gone; the job is old and over.
+	// A malformed connection counts as gone, and the job is too old to be retried.
 	b, _ := json.Marshal(map[string]any{"c": "nobody", "m": []any{map[string]any{"d": "AA=="}}})
 	if err := run(t.Context(), queue.Job{Kind: apigw.JobFirst, Body: b}); err != nil {
 		t.Error(err)
@@ -526,6 +548,6 @@ func TestFirstWordsThatCannotBeRead(t *testing.T) {
 	failure := errors.New("failed on purpose")
 	a = apigw.New(apigw.Options{FirstWanted: func(context.Context, gateway.Conn) (bool, error) { return true, failure }})
 	if err := a.Job(nil)(t.Context(), firstJob(t, time.Now())); !errors.Is(err, failure) {
-		t.Errorf("error is %v", err)
+		t.Errorf("JobFirst: error is %v; want %v", err, failure)
 	}
 }

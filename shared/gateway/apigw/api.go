@@ -23,7 +23,7 @@ type API interface {
 
 var _ API = (*api.Client)(nil)
 
-// apiTarget is API Gateway, by way of @connections.
+// apiTarget acts on API Gateway's connections through its @connections management API.
 type apiTarget struct{ API }
 
 func (a apiTarget) Post(ctx context.Context, id string, m gateway.Message) (gateway.Outcome, error) {

@@ -44,13 +44,13 @@ func CheckEndpoint(endpoint string) error {
 	case err != nil:
 		return errors.New("callback address is not a URL")
 	case u.Scheme != "https" && u.Scheme != "http":
-		return errors.New("callback address is neither https nor http")
+		return errors.New("callback address must use https or http")
 	case u.Hostname() == "":
 		return errors.New("callback address has no host")
 	case u.User != nil || u.RawQuery != "" || u.Fragment != "":
-		return errors.New("callback address has more than a host and a path")
+		return errors.New("callback address must not have a user, query or fragment")
 	case strings.HasSuffix(endpoint, "/"):
-		return errors.New("callback address ends in a slash")
+		return errors.New("callback address must not end in a slash")
 	}
 	return nil
 }

@@ -91,7 +91,7 @@ func Headers(single map[string]string, multi map[string][]string) http.Header {
 	return merge(single, multi, http.CanonicalHeaderKey)
 }
 
-// merge takes a name from multi, or from single if multi does not have it.
+// merge combines the single-value and multi-value maps of an event. For a name that is in both, multi wins.
 func merge(single map[string]string, multi map[string][]string, canonical func(string) string) map[string][]string {
 	out := make(map[string][]string, len(single)+len(multi))
 	for name, values := range multi {
@@ -99,7 +99,8 @@ func merge(single map[string]string, multi map[string][]string, canonical func(s
 		out[name] = append(out[name], values...)
 	}
 	for name, value := range single {
-		if name = canonical(name); out[name] == nil {
+		name = canonical(name)
+		if out[name] == nil {
 			out[name] = []string{value}
 		}
 	}
@@ -110,7 +111,8 @@ func merge(single map[string]string, multi map[string][]string, canonical func(s
 func firstProtocol(h http.Header) string {
 	for _, v := range h[protocolHeader] {
 		for _, p := range strings.Split(v, ",") {
-			if p = strings.TrimSpace(p); p != "" {
+			p = strings.TrimSpace(p)
+			if p != "" {
 				return p
 			}
 		}
@@ -118,8 +120,8 @@ func firstProtocol(h http.Header) string {
 	return ""
 }
 
-// RemoteIP is the address of the client of a request: source, the peer of API Gateway,
-// or if that is CloudFront, the peer of CloudFront.
+// RemoteIP returns the client address of a request. That is source, the address that API Gateway
+// saw, unless the request came through our CloudFront. Then it is the address that CloudFront saw.
 func (a *Adapter) RemoteIP(ctx context.Context, source string, h http.Header) netip.Addr {
 	peer := gateway.ParseAddr(source)
 	if !a.fromOrigin(ctx, h) {
@@ -151,7 +153,7 @@ func (a *Adapter) fromOrigin(ctx context.Context, h http.Header) bool {
 	}
 	ok, err := a.o.Origin(ctx, values[0])
 	if err != nil {
-		a.o.Log.WarnContext(ctx, "failed to check where a connection comes from", "error", err)
+		a.o.Log.WarnContext(ctx, "failed to verify the origin of a connection", "error", err)
 		return false
 	}
 	return ok

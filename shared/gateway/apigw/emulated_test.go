@@ -23,11 +23,11 @@ func TestErrorsOverTheWire(t *testing.T) {
 		t.Fatal(err)
 	}
 	if ws.Subprotocol() != "one" {
-		t.Errorf("subprotocol is %q", ws.Subprotocol())
+		t.Errorf("subprotocol is %q; want one", ws.Subprotocol())
 	}
 	c := rec.WaitConnects(t, 1)[0]
 	if ip := rec.Events()[0].Connect.RemoteIP; ip.String() != "127.0.0.1" {
-		t.Errorf("client's address is %v", ip)
+		t.Errorf("client's address is %v; want 127.0.0.1", ip)
 	}
 	for status, want := range map[int]error{
 		http.StatusGone:                  gateway.ErrGone,
@@ -39,10 +39,10 @@ func TestErrorsOverTheWire(t *testing.T) {
 		for _, action := range []string{"post", "close", "stat"} {
 			err := actOn(t, r, c, action)
 			if want != nil && !errors.Is(err, want) {
-				t.Errorf("%d: %s: %v", status, action, err)
+				t.Errorf("%d: %s: %v; want %v", status, action, err, want)
 			}
 			if want == nil && (err == nil || errors.Is(err, gateway.ErrGone)) {
-				t.Errorf("%d: %s: %v", status, action, err)
+				t.Errorf("%d: %s: %v; want an error other than ErrGone", status, action, err)
 			}
 		}
 	}
@@ -56,17 +56,17 @@ func TestErrorsOverTheWire(t *testing.T) {
 			return status
 		})
 		if err := actOn(t, r, c, "post"); err != nil || calls.Load() != 3 {
-			t.Errorf("%d: %v after %d calls", status, err, calls.Load())
+			t.Errorf("Post: %d: %v after %d calls; want success after 3", status, err, calls.Load())
 		}
 	}
 	r.emulator.Fail(nil)
 	for range 3 {
 		if _, data, err := ws.Read(t.Context()); err != nil || string(data) != "eA==" {
-			t.Fatalf("got %q, %v", data, err)
+			t.Fatalf("Read: got %q, %v; want eA==", data, err)
 		}
 	}
 	if err := actOn(t, r, "not/anID@"+gateway.Conn(r.emulator.Callback()), "stat"); !errors.Is(err, gateway.ErrGone) {
-		t.Errorf("id that cannot be one: %v", err)
+		t.Errorf("Stat: id that cannot be one: %v; want ErrGone", err)
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// apiError is an unexpected answer of @connections. It repeats no text of the answer.
+// apiError is an unexpected response from @connections. It never quotes the response's message.
 type apiError struct {
 	status int
 	code   string

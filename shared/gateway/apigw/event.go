@@ -24,13 +24,15 @@ func originOf(e events.APIGatewayWebsocketProxyRequest) *record.Record {
 func RecordOf(e events.APIGatewayWebsocketProxyRequest) (*record.Record, error) {
 	rc := e.RequestContext
 	r := originOf(e)
-	r.Event, r.Time = rc.EventType, record.Millis(rc.RequestTimeEpoch)
+	r.Event = rc.EventType
+	r.Time = record.Millis(rc.RequestTimeEpoch)
 	if !validConnectionID(r.ConnectionID) {
 		return nil, fmt.Errorf("connection id of a %.20q event is not valid", rc.EventType)
 	}
 	switch rc.EventType {
 	case record.Message:
-		r.MessageID, r.Binary = messageID(rc), e.IsBase64Encoded
+		r.MessageID = messageID(rc)
+		r.Binary = e.IsBase64Encoded
 		if err := setBody(r, e); err != nil {
 			return nil, err
 		}
@@ -58,7 +60,7 @@ func setBody(r *record.Record, e events.APIGatewayWebsocketProxyRequest) error {
 	if size := e.StageVariables[record.OversizeVariable]; r.Callback != "" && size != "" {
 		n, err := strconv.ParseInt(size, 10, 64)
 		if err != nil || n <= 0 {
-			return errors.New("size of a frame that was too large is not a number")
+			return errors.New("size of an oversize frame must be a positive number")
 		}
 		r.Oversize = n
 		return nil

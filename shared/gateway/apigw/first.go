@@ -70,12 +70,13 @@ func (a *Adapter) first(ctx context.Context, j queue.Job) error {
 	}
 	post := func() error { return a.postFirst(ctx, &b) }
 	if j.Attempt > 1 {
-		return post() // a stranger who connects and drops must not hold a call each time
+		return post() // a client that connects and drops must not make every retry wait
 	}
 	return gateway.UntilOpen(ctx, post)
 }
 
-// postFirst posts the messages of b and takes them out. That the connection is gone is no error.
+// postFirst posts the messages of b, and removes each from b once it is posted. A connection that
+// has closed is not an error.
 func (a *Adapter) postFirst(ctx context.Context, b *firstBody) error {
 	for ; len(b.Messages) > 0; b.Messages = b.Messages[1:] {
 		_, err := a.o.Front.Post(ctx, b.Conn, gateway.Message{Data: b.Messages[0].Data, Text: b.Messages[0].Text})

@@ -29,7 +29,7 @@ type FrontOptions struct {
 	// frame waits, and ends with the context. One attempt may take half of it. Default
 	// is 3 s.
 	RetryFor time.Duration
-	// Random spreads the pauses, in [0, 1). Default is math/rand/v2.
+	// Random supplies the jitter for retries, in [0, 1). Default is math/rand/v2.
 	Random func() float64
 }
 
@@ -133,8 +133,8 @@ func (f *Front) Pipe(ctx context.Context, c gateway.Conn, s gateway.Side) error 
 // Gone implements gateway.Front: this front knows nothing without a network call.
 func (f *Front) Gone(gateway.Conn) bool { return false }
 
-// call does one action and retries it for at most retryFor. It reports whether one more
-// retry might have helped.
+// call runs an action on a connection and retries it for at most retryFor. It reports whether one
+// more retry might have helped.
 func (f *Front) call(ctx context.Context, c gateway.Conn, retryFor time.Duration, do func(ctx context.Context, t target, id string) error) (again bool, _ error) {
 	t, id, err := f.target(ctx, c)
 	if err != nil {
@@ -154,8 +154,8 @@ func (f *Front) call(ctx context.Context, c gateway.Conn, retryFor time.Duration
 		d -= time.Duration(f.o.Random() * float64(d/2))
 		switch late := time.Now().Add(d).After(end); {
 		case again && late && refusedToConnect(err) && isRemote(t):
-			// A front listens at its callback address until the last of its connections is
-			// closed. It has ended, and so have they.
+			// Our own front listens at its callback address until its last connection has closed.
+			// It is no longer listening, so the connection is gone.
 			return false, gateway.ErrGone
 		case !again || late:
 			return again, err

@@ -37,7 +37,9 @@ type script struct {
 }
 
 func (s *script) next(id *string, data []byte) error {
-	s.times, s.data, s.ids = append(s.times, time.Now()), append(s.data, data), append(s.ids, *id)
+	s.times = append(s.times, time.Now())
+	s.data = append(s.data, data)
+	s.ids = append(s.ids, *id)
 	if len(s.answers) == 0 {
 		return nil
 	}
@@ -86,7 +88,9 @@ func frontOver(s *script, asked *[]string) *apigw.Front {
 }
 
 func TestAnswersOfTheAPI(t *testing.T) {
-	gone, large, other := gateway.ErrGone, gateway.ErrTooLarge, error(nil)
+	gone := gateway.ErrGone
+	large := gateway.ErrTooLarge
+	other := error(nil)
 	for _, tt := range []struct {
 		name    string
 		answers []error
@@ -115,23 +119,23 @@ func TestAnswersOfTheAPI(t *testing.T) {
 					start := time.Now()
 					err := act(t.Context(), f, action)
 					if (err != nil) != tt.fails || (tt.want != nil && !errors.Is(err, tt.want)) {
-						t.Errorf("error is %v", err)
+						t.Errorf("error is %v; want an error: %t, matching %v", err, tt.fails, tt.want)
 					}
 					if tt.want == nil && (errors.Is(err, gone) || errors.Is(err, large)) {
-						t.Errorf("error is %v", err)
+						t.Errorf("error is %v; want neither ErrGone nor ErrTooLarge", err)
 					}
 					if len(s.times) != tt.calls {
-						t.Errorf("%d calls", len(s.times))
+						t.Errorf("%d calls; want %d", len(s.times), tt.calls)
 					}
 					if d := time.Since(start); d > 3*time.Second {
-						t.Errorf("it took %v", d)
+						t.Errorf("it took %v; want at most 3s", d)
 					}
 					if err != nil && strings.Contains(err.Error(), "secret text") {
 						t.Errorf("error repeats what the API said: %v", err)
 					}
 					for _, id := range s.ids {
 						if id != connID {
-							t.Errorf("called with id %q", id)
+							t.Errorf("called with id %q; want %q", id, connID)
 						}
 					}
 				})
@@ -164,7 +168,7 @@ func TestPausesGrowAndEndWithTheContext(t *testing.T) {
 		}
 		// 50, 100, 200, 400, 800, 1000 and 1000 ms, a quarter less each
 		if want := "0s 37.5ms 112.5ms 262.5ms 562.5ms 1.1625s 1.9125s 2.6625s"; strings.Join(got, " ") != want {
-			t.Errorf("tries at %v", got)
+			t.Errorf("tries at %v; want %s", got, want)
 		}
 	})
 	synctest.Test(t, func(t *testing.T) {
@@ -173,10 +177,10 @@ func TestPausesGrowAndEndWithTheContext(t *testing.T) {
 		s := &script{answers: slices.Clone(throttled)}
 		start := time.Now()
 		if err := act(ctx, frontOver(s, nil), "post"); err == nil || !strings.Contains(err.Error(), "429") {
-			t.Errorf("error is %v", err)
+			t.Errorf("Post: error is %v; want status 429", err)
 		}
 		if d := time.Since(start); d >= 500*time.Millisecond || len(s.times) != 4 {
-			t.Errorf("%d tries in %v", len(s.times), d)
+			t.Errorf("%d tries in %v; want 4 within 500ms", len(s.times), d)
 		}
 	})
 	synctest.Test(t, func(t *testing.T) {
@@ -184,10 +188,10 @@ func TestPausesGrowAndEndWithTheContext(t *testing.T) {
 		s := &script{answers: slices.Clone(throttled)}
 		time.AfterFunc(200*time.Millisecond, cancel)
 		if err := act(ctx, frontOver(s, nil), "post"); !errors.Is(err, context.Canceled) {
-			t.Errorf("error is %v", err)
+			t.Errorf("Post: error is %v; want context.Canceled", err)
 		}
 		if len(s.times) != 3 {
-			t.Errorf("%d tries", len(s.times))
+			t.Errorf("%d tries; want 3", len(s.times))
 		}
 	})
 }
@@ -207,10 +211,10 @@ func TestWhatIsPosted(t *testing.T) {
 		s := &script{}
 		out, err := frontOver(s, nil).Post(t.Context(), someConn, tt.m)
 		if (err != nil) != tt.err || (err == nil && out != gateway.Sent) {
-			t.Errorf("%.20q: %v, %v", tt.m.Data, out, err)
+			t.Errorf("Post: %.20q: %v, %v; want an error: %t, else Sent", tt.m.Data, out, err, tt.err)
 		}
 		if err == nil && string(s.data[0]) != tt.want {
-			t.Errorf("%.20q was posted as %q", tt.m.Data, s.data[0])
+			t.Errorf("%.20q was posted as %q; want %q", tt.m.Data, s.data[0], tt.want)
 		}
 		if err != nil && len(s.data) != 0 {
 			t.Errorf("%.20q was posted", tt.m.Data)
@@ -224,14 +228,14 @@ func TestConnectionsOfOtherFronts(t *testing.T) {
 	f := frontOver(s, &asked)
 	for _, c := range []gateway.Conn{"", "01J.1", "@https://a/b", "id@", "id@ftp://a/b", "id@https://", "id@https://a/b?c", "i d@https://a/b", "id@https://a/b/", connID} {
 		if _, err := f.Post(t.Context(), c, gateway.Message{}); !errors.Is(err, gateway.ErrGone) {
-			t.Errorf("%q: %v", c, err)
+			t.Errorf("Post: %q: %v; want ErrGone", c, err)
 		}
 		if f.Gone(c) {
 			t.Errorf("%q is known to be gone", c)
 		}
 	}
 	if len(s.times)+len(asked) != 0 {
-		t.Errorf("%d calls, clients for %q", len(s.times), asked)
+		t.Errorf("%d calls, clients for %q; want none", len(s.times), asked)
 	}
 }
 
@@ -245,13 +249,13 @@ func TestOneClientForEachAddress(t *testing.T) {
 		}
 	}
 	if !slices.Equal(asked, []string{"https://host0.example/prod", "https://host1.example/prod"}) {
-		t.Errorf("clients for %q", asked)
+		t.Errorf("clients for %q; want one for each host", asked)
 	}
 	broken := apigw.NewFront(apigw.FrontOptions{NewClient: func(context.Context, string) (apigw.API, error) {
 		return nil, errors.New("no credentials")
 	}})
 	if _, err := broken.Stat(t.Context(), someConn); err == nil || errors.Is(err, gateway.ErrGone) {
-		t.Errorf("error is %v", err)
+		t.Errorf("Stat without credentials: error is %v; want an error other than ErrGone", err)
 	}
 }
 
@@ -260,13 +264,13 @@ func TestGroupID(t *testing.T) {
 		string(someConn): connID, "": "", "a group": "a group", "a@b": "a@b",
 	} {
 		if got := apigw.GroupID(group); got != want {
-			t.Errorf("%q became %q", group, got)
+			t.Errorf("GroupID: %q became %q; want %q", group, got, want)
 		}
 	}
 }
 
-// What may be dropped is tried once: the boat that sends it must not wait for a
-// viewer that API Gateway cannot reach now.
+// A droppable message is tried once: the boat that sends it must not wait for a viewer that API
+// Gateway cannot reach now.
 func TestDroppableIsTriedOnce(t *testing.T) {
 	busy := answer(429, &types.LimitExceededException{})
 	for _, tt := range []struct {
@@ -287,7 +291,7 @@ func TestDroppableIsTriedOnce(t *testing.T) {
 			start := time.Now()
 			outcome, err := frontOver(s, nil).Post(context.Background(), someConn, gateway.Message{Data: []byte{1}, Droppable: true})
 			if outcome != tt.outcome || !errors.Is(err, tt.want) || len(s.times) != 1 || time.Since(start) != 0 {
-				t.Errorf("%s: %v, %v after %d calls and %v", tt.name, outcome, err, len(s.times), time.Since(start))
+				t.Errorf("Post: %s: %v, %v after %d calls and %v; want %v, %v after one call and no delay", tt.name, outcome, err, len(s.times), time.Since(start), tt.outcome, tt.want)
 			}
 		})
 	}

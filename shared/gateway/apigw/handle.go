@@ -38,15 +38,23 @@ func (a *Adapter) frame(ctx context.Context, c gateway.Conn, r *record.Record, i
 		e.ID = id
 	}
 	if r.Callback != "" {
-		e.Data, e.Text = []byte(text), !r.Binary
+		e.Data = []byte(text)
+		e.Text = !r.Binary
 		if r.Oversize > 0 {
-			e.Data, e.Oversize, e.Size = nil, true, r.Oversize
+			e.Data = nil
+			e.Oversize = true
+			e.Size = r.Oversize
 		}
-	} else if e.Data, e.Text = decode(text); r.Binary && e.Text {
-		return errors.New("failed to read a frame: it is marked as base64 and is not")
+	} else {
+		e.Data, e.Text = decode(text)
+		if r.Binary && e.Text {
+			return errors.New("failed to read a frame: invalid base64")
+		}
 	}
 	if size := int64(len(e.Data)); a.o.MaxFrame > 0 && size > a.o.MaxFrame {
-		e.Data, e.Oversize, e.Size = nil, true, size
+		e.Data = nil
+		e.Oversize = true
+		e.Size = size
 	}
 	if _, err := a.o.Handler.Frame(ctx, e); err != nil {
 		return err

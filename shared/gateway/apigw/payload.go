@@ -39,7 +39,7 @@ func encode(m gateway.Message) ([]byte, error) {
 // decode returns the message of a peer: a binary one if the text is base64, otherwise
 // the text itself.
 func decode(text string) (data []byte, isText bool) {
-	if strings.ContainsAny(text, "\r\n") { // which the decoder would skip
+	if strings.ContainsAny(text, "\r\n") { // the decoder would silently skip line breaks
 		return []byte(text), true
 	}
 	data, err := encoding.DecodeString(text)

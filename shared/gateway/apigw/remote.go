@@ -100,7 +100,7 @@ func AllowEndpoints(callbackURL string) func(endpoint string) bool {
 // remoteTarget is a front of our own.
 type remoteTarget struct{ RemoteFront }
 
-// classify implements target. When the time of the caller is over, no retry helps.
+// classify implements target. Once ctx is done, no retry helps.
 func (remoteTarget) classify(ctx context.Context, err error) (again bool, _ error) {
 	return ctx.Err() == nil && callback.Again(err), err
 }

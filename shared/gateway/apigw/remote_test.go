@@ -28,7 +28,7 @@ type scriptedFront struct {
 	code   gateway.CloseCode
 	reason string
 	side   gateway.Side
-	// answer is what each call comes to; nil is fine.
+	// answer returns the result of each call. If it is nil, all calls succeed.
 	answer func(ctx context.Context, call int) error
 	calls  int
 }
@@ -50,7 +50,8 @@ func (f *scriptedFront) Post(ctx context.Context, _ string, m gateway.Message) (
 }
 
 func (f *scriptedFront) Close(ctx context.Context, _ string, code gateway.CloseCode, reason string) error {
-	f.code, f.reason = code, reason
+	f.code = code
+	f.reason = reason
 	return f.next(ctx)
 }
 
@@ -77,25 +78,26 @@ func withOwn(own *scriptedFront, other apigw.API) *apigw.Front {
 const remoteConn = gateway.Conn("abc-_1@front+" + ours)
 
 func TestOwnFront(t *testing.T) {
-	own, ctx := &scriptedFront{}, context.Background()
+	own := &scriptedFront{}
+	ctx := context.Background()
 	f := withOwn(own, nil)
 	large := make([]byte, 512<<10)
 	large[0] = 0xff
 	if outcome, err := f.Post(ctx, remoteConn, gateway.Message{Data: large}); outcome != gateway.Sent || err != nil {
-		t.Errorf("%v, %v", outcome, err)
+		t.Errorf("Post: %v, %v; want Sent", outcome, err)
 	}
 	if len(own.posts) != 1 || len(own.posts[0].Data) != len(large) || own.posts[0].Text {
 		t.Error("the message is not as it was")
 	}
 	side := gateway.Side{Group: "g", ID: "i", Self: "s", Peer: "p"}
 	if err := f.Pipe(ctx, remoteConn, side); err != nil || own.side != side || !f.Pipes(remoteConn) {
-		t.Errorf("pipe: %v, %v", err, own.side)
+		t.Errorf("pipe: %v, %v; want %v", err, own.side, side)
 	}
 	if err := f.Close(ctx, remoteConn, gateway.CloseRevoked, "revoked"); err != nil || own.code != gateway.CloseRevoked || own.reason != "revoked" {
-		t.Errorf("%v: %d %q", err, own.code, own.reason)
+		t.Errorf("Close: %v: %d %q; want 4003 revoked", err, own.code, own.reason)
 	}
 	if s, err := f.Stat(ctx, remoteConn); err != nil || s.ConnectedAt.Unix() != 7 {
-		t.Errorf("%v, %v", s, err)
+		t.Errorf("Stat: %v, %v; want the front's ConnectedAt", s, err)
 	}
 }
 
@@ -117,8 +119,8 @@ func (u untouchable) DeleteConnection(context.Context, *api.DeleteConnectionInpu
 	return nil, errors.New("called")
 }
 
-// A name of a connection that somebody has forged has nobody called: not the metadata
-// service, not another front, not another account's API under a made-up host.
+// A forged connection name causes no request. Nothing is called: not the metadata service, not
+// another front, not another account's API under a made-up host.
 func TestForgedConnections(t *testing.T) {
 	own := &scriptedFront{}
 	f := withOwn(own, untouchable{t})
@@ -130,13 +132,13 @@ func TestForgedConnections(t *testing.T) {
 		"abc@https://evil.example/?x.execute-api.eu-central-1.amazonaws.com", "", "abc",
 	} {
 		if _, err := f.Post(context.Background(), c, gateway.Message{Text: true}); !errors.Is(err, gateway.ErrGone) {
-			t.Errorf("%s: post: %v", c, err)
+			t.Errorf("%s: post: %v; want ErrGone", c, err)
 		}
 		if err := f.Close(context.Background(), c, gateway.CloseNormal, ""); !errors.Is(err, gateway.ErrGone) {
-			t.Errorf("%s: close: %v", c, err)
+			t.Errorf("%s: close: %v; want ErrGone", c, err)
 		}
 		if _, err := f.Stat(context.Background(), c); !errors.Is(err, gateway.ErrGone) {
-			t.Errorf("%s: stat: %v", c, err)
+			t.Errorf("%s: stat: %v; want ErrGone", c, err)
 		}
 	}
 	if own.calls != 0 {
@@ -153,7 +155,7 @@ func TestAllow(t *testing.T) {
 		"https://execute-api.eu-central-1.amazonaws.com/prod":       false,
 	} {
 		if got := apigw.AllowEndpoints("")(endpoint); got != want {
-			t.Errorf("%s: %v", endpoint, got)
+			t.Errorf("AllowEndpoints: %s: %v; want %t", endpoint, got, want)
 		}
 	}
 	only := apigw.AllowEndpoints("https://relay.example.org/prod")
@@ -170,14 +172,14 @@ func TestCheckFront(t *testing.T) {
 		"https://front.example?x": false, "ftp://front.example": false, "": false, "https://": false, "http://169.254.169.254": false,
 	} {
 		if err := apigw.CheckFront(address); (err == nil) != good {
-			t.Errorf("%s: %v", address, err)
+			t.Errorf("CheckFront: %s: %v; want success: %t", address, err, good)
 		}
 	}
 }
 
 func TestGroupOfOwnConnections(t *testing.T) {
 	if got := apigw.GroupID(string(remoteConn)); got != "abc-_1" {
-		t.Errorf("group is %q", got)
+		t.Errorf("GroupID: group is %q; want abc-_1", got)
 	}
 }
 
@@ -228,28 +230,30 @@ func TestOwnFrontThatFails(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				own, begin := &scriptedFront{answer: tt.answer}, time.Now()
+				own := &scriptedFront{answer: tt.answer}
+				begin := time.Now()
 				_, err := withOwn(own, nil).Post(context.Background(), remoteConn, gateway.Message{Data: []byte("x")})
 				if !tt.want(err) || own.calls < tt.calls || time.Since(begin) > tt.within {
-					t.Errorf("%v after %d calls and %v", err, own.calls, time.Since(begin))
+					t.Errorf("Post: %v after %d calls and %v; want this case's result after at least %d calls, within %v", err, own.calls, time.Since(begin), tt.calls, tt.within)
 				}
 			})
 		})
 	}
 }
 
-// A message that may be dropped is, where another would be tried again.
+// A droppable message is dropped where any other would be retried.
 func TestOwnFrontDrops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		own, begin := &scriptedFront{answer: func(context.Context, int) error { return &callback.StatusError{Status: 429} }}, time.Now()
+		own := &scriptedFront{answer: func(context.Context, int) error { return &callback.StatusError{Status: 429} }}
+		begin := time.Now()
 		outcome, err := withOwn(own, nil).Post(context.Background(), remoteConn, gateway.Message{Droppable: true})
 		if err != nil || outcome != gateway.Dropped || time.Since(begin) > 100*time.Millisecond {
-			t.Errorf("%v, %v after %v", outcome, err, time.Since(begin))
+			t.Errorf("Post: %v, %v after %v; want Dropped at once", outcome, err, time.Since(begin))
 		}
 	})
 }
 
-// The end of the caller's time is the caller's.
+// When the caller's deadline passes, Post returns the context's error and does not retry.
 func TestOwnFrontAndTheCallersTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		own := &scriptedFront{answer: func(ctx context.Context, _ int) error { <-ctx.Done(); return ctx.Err() }}
@@ -257,29 +261,30 @@ func TestOwnFrontAndTheCallersTime(t *testing.T) {
 		defer cancel()
 		_, err := withOwn(own, nil).Post(ctx, remoteConn, gateway.Message{})
 		if !errors.Is(err, context.DeadlineExceeded) || own.calls != 1 {
-			t.Errorf("%v after %d calls", err, own.calls)
+			t.Errorf("Post: %v after %d calls; want DeadlineExceeded after 1", err, own.calls)
 		}
 	})
 }
 
-// An answer of API Gateway that does not come is tried again as well.
+// A request to API Gateway that gets no response is retried too.
 func TestAPIGatewayThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h, begin := &triesInTime{}, time.Now()
+		h := &hangingAPI{}
+		begin := time.Now()
 		c := gateway.Conn("abc=@https://k3v9.execute-api.eu-central-1.amazonaws.com/prod")
 		_, err := withOwn(nil, h).Post(context.Background(), c, gateway.Message{Text: true, Data: []byte("x")})
 		if err == nil || errors.Is(err, context.DeadlineExceeded) || h.calls != 2 || time.Since(begin) > 3200*time.Millisecond {
-			t.Errorf("%v after %d calls and %v", err, h.calls, time.Since(begin))
+			t.Errorf("Post: %v after %d calls and %v; want a no-answer error after 2 calls, within 3.2s", err, h.calls, time.Since(begin))
 		}
 	})
 }
 
-type triesInTime struct {
+type hangingAPI struct {
 	apigw.API
 	calls int
 }
 
-func (h *triesInTime) PostToConnection(ctx context.Context, _ *api.PostToConnectionInput, _ ...func(*api.Options)) (*api.PostToConnectionOutput, error) {
+func (h *hangingAPI) PostToConnection(ctx context.Context, _ *api.PostToConnectionInput, _ ...func(*api.Options)) (*api.PostToConnectionOutput, error) {
 	h.calls++
 	<-ctx.Done()
 	return nil, ctx.Err()
@@ -288,7 +293,9 @@ func (h *triesInTime) PostToConnection(ctx context.Context, _ *api.PostToConnect
 func TestRecordOfAFrontOfOurOwn(t *testing.T) {
 	event := func(variables map[string]string, body string, isBase64 bool) events.APIGatewayWebsocketProxyRequest {
 		e := events.APIGatewayWebsocketProxyRequest{StageVariables: variables, Body: body, IsBase64Encoded: isBase64}
-		e.RequestContext.EventType, e.RequestContext.ConnectionID, e.RequestContext.MessageID = record.Message, "abc", "m"
+		e.RequestContext.EventType = record.Message
+		e.RequestContext.ConnectionID = "abc"
+		e.RequestContext.MessageID = "m"
 		return e
 	}
 	with := func(size string) map[string]string {
@@ -314,13 +321,13 @@ func TestRecordOfAFrontOfOurOwn(t *testing.T) {
 		r, err := apigw.RecordOf(tt.event)
 		if err != nil || tt.bad {
 			if (err != nil) != tt.bad {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("RecordOf: %s: %v; want an error: %t", name, err, tt.bad)
 			}
 			continue
 		}
 		text, err := r.Text()
 		if err != nil || text != tt.text || r.Binary != tt.want.Binary || r.Oversize != tt.want.Oversize {
-			t.Errorf("%s: %q, %v, %+v", name, text, err, r)
+			t.Errorf("RecordOf: %s: %q, %v, %+v; want %q, %+v", name, text, err, r, tt.text, tt.want)
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"strings"
 )
 
-// The events, in the words of API Gateway.
+// The event types, as API Gateway names them.
 const (
 	Message    = "MESSAGE"
 	Disconnect = "DISCONNECT"
@@ -83,12 +83,11 @@ func (m *Millis) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// Parse reads the body of a message of the ingress queue. It reports false if the body
-// is no record.
+// Parse reads the body of a message of the ingress queue. It reports false if the body is not a record.
 func Parse(body string) (*Record, bool, error) {
 	var r Record
 	if err := json.Unmarshal([]byte(body), &r); err != nil {
-		return nil, false, errors.New("failed to decode a record: not JSON of the right form")
+		return nil, false, errors.New("failed to decode a record: malformed JSON")
 	}
 	switch r.Event {
 	case Message, Disconnect:

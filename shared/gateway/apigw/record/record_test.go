@@ -29,11 +29,11 @@ func TestTemplateMakesARecord(t *testing.T) {
 		form := apigwtest.Render(record.FrameTemplate, context, body)
 		if form.Get("Action") != "SendMessage" || form.Get("MessageGroupId") != context["connectionId"] ||
 			form.Get("MessageDeduplicationId") != context["requestId"] {
-			t.Errorf("form is %v", form)
+			t.Errorf("form is %v; want a SendMessage with the connection's and the request's ids", form)
 		}
 		r, ok, err := record.Parse(form.Get("MessageBody"))
 		if err != nil || !ok {
-			t.Fatalf("%v, %v: %s", ok, err, form.Get("MessageBody"))
+			t.Fatalf("Parse: %v, %v: %s; want a record", ok, err, form.Get("MessageBody"))
 		}
 		text, err := r.Text()
 		if err != nil {
@@ -61,16 +61,16 @@ func TestRecordSurvivesTheQueue(t *testing.T) {
 	}
 	got, ok, err := record.Parse(body)
 	if err != nil || !ok || *got != want {
-		t.Errorf("got %+v, %v, %v", got, ok, err)
+		t.Errorf("Parse: got %+v, %v, %v; want %+v", got, ok, err, want)
 	}
 }
 
-// What a time is as text depends on its type in API Gateway.
+// How the template prints a time depends on its type in API Gateway.
 func TestTimeOfAnyType(t *testing.T) {
 	for _, text := range []string{`1705751700453`, `"1705751700453"`, `1.705751700453E12`, `"1.705751700453E12"`, `"1705751700453.0"`} {
 		r, ok, err := record.Parse(`{"requestTimeEpoch":` + text + `,"event":"MESSAGE","connectionId":"c="}`)
 		if err != nil || !ok || *r != (record.Record{Event: record.Message, ConnectionID: "c=", Time: 1705751700453}) {
-			t.Errorf("%s: %+v, %v, %v", text, r, ok, err)
+			t.Errorf("Parse: %s: %+v, %v, %v; want the time 1705751700453", text, r, ok, err)
 		}
 	}
 }
@@ -87,12 +87,12 @@ func TestParseRefuses(t *testing.T) {
 	} {
 		r, ok, err := record.Parse(tt.body)
 		if ok || r != nil || (err != nil) != tt.bad {
-			t.Errorf("%s: got %v, %v, %v", tt.body, r, ok, err)
+			t.Errorf("Parse: %s: got %v, %v, %v; want no record, an error: %t", tt.body, r, ok, err, tt.bad)
 		}
 	}
 	secret := &record.Record{Body: "not base64 but c2VjcmV0"}
 	if text, err := secret.Text(); err == nil || text != "" || strings.Contains(err.Error(), "c2Vj") {
-		t.Errorf("got %q, %v", text, err)
+		t.Errorf("Text: got %q, %v; want an error that does not quote the body", text, err)
 	}
 }
 
@@ -101,7 +101,7 @@ func FuzzParse(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body string) {
 		r, ok, err := record.Parse(body)
 		if ok != (r != nil) || (ok && err != nil) {
-			t.Fatalf("%v, %v, %v", r, ok, err)
+			t.Fatalf("Parse: %v, %v, %v; want a record only with true and no error", r, ok, err)
 		}
 		if ok {
 			_, _ = r.Text()

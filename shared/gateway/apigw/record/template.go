@@ -15,19 +15,18 @@ const (
 	TemplateKey = "frame"
 )
 
-// FrameTemplate is the request template (VTL) of that integration: a SendMessage to a
-// FIFO queue. The JSON around the values is written percent-encoded, so that
-// nothing depends on how VTL treats quotes; every value goes through
-// $util.urlEncode, because the ids end in '='. The text of the frame goes through
-// base64 as well: $util.escapeJavaScript makes "\'" of an apostrophe, which is
-// no JSON, and a queue refuses an empty body and most control characters.
+// FrameTemplate is the request template (VTL) of that integration: a SendMessage to a FIFO queue.
+// The JSON around the values is written percent-encoded, so that nothing depends on how VTL treats
+// quotes; every value goes through $util.urlEncode, because the ids end in '='. The text of the
+// frame goes through base64 as well: $util.escapeJavaScript turns an apostrophe into "\'", which is
+// not valid JSON, and a queue refuses an empty body and most control characters.
 //
-// Each value is put into a string first, which Velocity does with any type, and is a
-// string in the JSON: the functions of $util take strings, and Velocity copies a call
-// with another type into the text unchanged. A body that is null is an empty frame.
+// Each value is put into a string first, which Velocity does with any type, and is a string in the
+// JSON: the functions of $util take strings, and Velocity copies a call with another type into the
+// text unchanged. A body that is null is an empty frame.
 //
-// The group is the connection, so that its frames stay in order. The deduplication id
-// is that of the request, as in AWS's own samples; each frame is a request.
+// The group is the connection, so that its frames stay in order. The deduplication id is that of
+// the request, as in AWS's own samples; each frame is a request.
 const FrameTemplate = beforeID + "requestId" + afterID
 
 // Template is [FrameTemplate] with the id of the message for deduplication.
