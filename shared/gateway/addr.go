@@ -5,10 +5,9 @@ import (
 	"strings"
 )
 
-// ParseAddr parses an address with or without a port, in the forms that proxies write,
-// to the form in which addresses are compared: a mapped IPv4 address becomes IPv4, and
-// a zone, which means nothing on another machine, is dropped. The zero Addr means that
-// s is no address.
+// ParseAddr parses an address with or without a port, in the forms that proxies write, to the form
+// in which addresses are compared: a mapped IPv4 address becomes IPv4, and a zone, which means
+// nothing on another machine, is dropped. The zero Addr means that s is not an address.
 func ParseAddr(s string) netip.Addr {
 	s = strings.TrimSpace(s)
 	if ap, err := netip.ParseAddrPort(s); err == nil {
@@ -26,9 +25,9 @@ var (
 	teredo     = netip.MustParsePrefix("2001::/32")      // RFC 4380: the last 32 bits, inverted
 )
 
-// Subscriber is what limits count as one peer: an IPv4 address, or the /64 of an IPv6 address,
-// because one subscriber has 2^64 of those. Where an IPv6 address stands for an IPv4 address
-// it is that one: all of a translator would be one peer otherwise.
+// Subscriber returns the network that rate limits count as one peer: an IPv4 address, or the /64 of
+// an IPv6 address, because one subscriber has 2^64 addresses. An IPv6 address that embeds an IPv4
+// address counts as that address. Otherwise all clients behind one translator would share a limit.
 func Subscriber(a netip.Addr) netip.Prefix {
 	a = embedded(a.Unmap().WithZone(""))
 	if a.Is6() {
@@ -37,10 +36,11 @@ func Subscriber(a netip.Addr) netip.Prefix {
 	return network(a, 32)
 }
 
-// Site is the /48 of an IPv6 address, which is the most that one site gets, and holds 65,536
-// subscribers. It is the zero Prefix for an IPv4 address.
+// Site returns the /48 of an IPv6 address, which is the largest allocation for one site and holds
+// 65,536 subscribers. It returns the zero Prefix for an IPv4 address.
 func Site(a netip.Addr) netip.Prefix {
-	if a = embedded(a.Unmap().WithZone("")); !a.Is6() {
+	a = embedded(a.Unmap().WithZone(""))
+	if !a.Is6() {
 		return netip.Prefix{}
 	}
 	return network(a, 48)
@@ -51,6 +51,7 @@ func network(a netip.Addr, bits int) netip.Prefix {
 	return p
 }
 
+// embedded returns the IPv4 address inside a NAT64, 6to4 or Teredo address, and any other address unchanged.
 func embedded(a netip.Addr) netip.Addr {
 	if !a.Is6() {
 		return a

@@ -1,33 +1,31 @@
-// Package gateway is the contract between a WebSocket front and the handlers
-// behind it. It is modelled on API Gateway WebSocket, because that is the
-// front we do not control; our own server (package gateway/server) keeps the
-// same contract and adds what API Gateway cannot do: it knows when the peer
-// has really received a frame.
+// Package gateway is the contract between a WebSocket front and the handlers behind it. A front is
+// the component that holds the connections, and to post is to send a message to a peer. The
+// contract is modelled on API Gateway WebSocket, because that is the front we do not control; our
+// own server (package gateway/server) keeps the same contract and adds what API Gateway cannot do:
+// it knows when the peer has really received a frame.
 //
 // # Events
 //
 // A front calls a [Handler]. For one connection:
 //
-//   - Connect comes first and exactly once. Until it has returned, nothing can
-//     be posted to the connection: Post answers [ErrGone]. A handler that wants
-//     to send the first message puts it into [ConnectResult].First. (A front that
-//     calls its handler over a network repeats a Connect whose answer was lost, and
-//     the handler must give the same answer. API Gateway does so, and our own front
-//     with the functions behind it.)
-//   - Frame and Confirmed come after Connect, one after the other, never two at
-//     once, Frames in the order in which the peer sent them.
-//   - Disconnect comes last, at most once (on API Gateway: best effort), after
-//     the last Frame has returned, whether the relay or the peer closed the
-//     connection. It does not come for a connection that Connect refused.
+//   - Connect comes first and exactly once. Until it has returned, nothing can be posted to the
+//     connection: Post answers [ErrGone]. A handler that wants to send the first message puts it
+//     into [ConnectResult].First. (A front that calls its handler over a network repeats a Connect
+//     whose answer was lost, and the handler must give the same answer. API Gateway does so, and
+//     our own front with the functions behind it.)
+//   - Frame and Confirmed come after Connect, one after the other, never two at once, Frames in the
+//     order in which the peer sent them.
+//   - Disconnect comes last, at most once (on API Gateway: best effort), after the last Frame has
+//     returned, whether the relay or the peer closed the connection. It does not come for a
+//     connection that Connect refused.
 //
 // Handlers of different connections run in parallel.
 //
 // # Actions
 //
-// A handler acts on any connection through [Front]. Frames posted to one
-// connection by one goroutine arrive in that order. Post never waits for the
-// peer: a front that cannot take more for a slow reader closes that reader and
-// answers ErrGone.
+// A handler acts on any connection through [Front]. Frames posted to one connection by one
+// goroutine arrive in that order. Post never waits for the peer: a front whose buffer for a slow
+// reader is full closes that connection and returns ErrGone.
 package gateway
 
 import (
@@ -75,7 +73,8 @@ type Message struct {
 	// Text selects a text message; otherwise it is binary. A front that has no
 	// binary messages carries them as base64 text by itself.
 	Text bool
-	// Mark, if not 0, asks to be confirmed (see [ConfirmedEvent]).
+	// Mark, if not 0, asks the front to report this value in a [ConfirmedEvent] once the peer has
+	// received the message.
 	Mark uint64
 	// Droppable says that the message is of little use when it comes late. For a peer
 	// that reads slowly the front drops it early, without a retry, and Post answers
@@ -87,9 +86,9 @@ type Message struct {
 type Stat struct {
 	ConnectedAt  time.Time
 	LastActiveAt time.Time
-	// Unanswered is since when the front waits for the peer to confirm what it was sent,
-	// and has read nothing from it. It is the zero time if the front waits for nothing, is
-	// still sending it, or cannot tell.
+	// Unanswered is the time since which the front has been waiting for a confirmation without
+	// reading anything from the peer. It is zero if the front is not waiting, is still sending, or
+	// cannot tell.
 	Unanswered time.Time
 }
 
@@ -105,7 +104,7 @@ type Front interface {
 	// the connection. A front without close codes ignores code and reason.
 	Close(ctx context.Context, c Conn, code CloseCode, reason string) error
 
-	// Stat tells since when the connection is open and when it last spoke.
+	// Stat returns when the connection was opened and when it was last active.
 	Stat(ctx context.Context, c Conn) (Stat, error)
 
 	// Gone reports true if the front knows, without a network call, that the
@@ -206,8 +205,8 @@ type Handler interface {
 	Disconnect(ctx context.Context, e DisconnectEvent) error
 }
 
-// ForceCloser is a Handler that has to know which closes are not the peer's. A front that reports both
-// with the same code closes connections through it.
+// ForceCloser is a Handler that needs to tell the relay's closes from the peer's. A front that
+// reports both with the same code must close connections through it.
 type ForceCloser interface {
 	// ForceClose closes a connection, even while the handler cannot handle its events.
 	ForceClose(ctx context.Context, c Conn, code CloseCode, reason string) error
