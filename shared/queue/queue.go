@@ -1,15 +1,14 @@
-// Package queue is the contract for jobs: work that must be done soon, later or
-// repeatedly, outside the handler that sent it.
+// Package queue is the contract for jobs: work that must be done soon, later or repeatedly, outside
+// the handler that sent it.
 //
-// Duties of an implementation: it runs a job that Send has accepted at least once, not
-// before its time; a job may run twice or late. A clock that is set back meanwhile makes no
-// job wait longer. It runs the jobs of one Group one after
-// another, in the order in which they became due. It retries a failed job with growing
-// delay. After the last try it puts the job aside and counts it, and the jobs behind it
-// go on.
+// Duties of an implementation: it runs a job that Send has accepted at least once, not before its
+// time; a job may run twice or late. Setting the clock back does not delay a job. It runs the jobs
+// of one Group one after another, in the order in which they became due. It retries a failed job
+// with growing delay. After the last try it puts the job aside and counts it, and the jobs behind
+// it go on.
 //
-// Duties of a handler: it must be idempotent, and must check the current state instead of
-// assuming that its job is still needed.
+// Duties of a handler: it must be idempotent, and must check the current state instead of assuming
+// that its job is still needed.
 package queue
 
 import (
@@ -23,8 +22,8 @@ type Job struct {
 	Kind string
 	// Group orders jobs; jobs without a group run in parallel.
 	Group string
-	// Once, if set, says that one of two jobs of the same Kind and Group is enough if they
-	// are sent within minutes of each other. A queue that cannot do that may run both.
+	// Once lets the queue deduplicate jobs of the same Kind and Group that are sent within minutes
+	// of each other. A queue that cannot deduplicate runs them all.
 	Once bool
 	// Body is private to the kind and never logged. Send copies it; a handler must
 	// neither keep nor change it.

@@ -10,15 +10,14 @@ import (
 )
 
 const (
-	// alonePrefix begins a message group that has one job only. Such a job holds up nobody
-	// while it waits or fails.
+	// alonePrefix starts the name of a FIFO message group that holds a single job. Such a job
+	// blocks no other while it waits or fails.
 	alonePrefix = "job:"
-	// maxHidden is how long one message waits: far less than a queue keeps it.
+	// maxHidden is the longest that one message is hidden. It is far below the queue's retention period.
 	maxHidden = time.Hour
 )
 
-// earlyError asks the consumer to have a message delivered again after a time. It is no
-// failure.
+// earlyError asks the consumer to have a message redelivered after wait. It does not count as a failure.
 type earlyError struct{ wait time.Duration }
 
 func (earlyError) Error() string { return "the job is not due yet" }
@@ -29,10 +28,11 @@ func pauseOf(err error) time.Duration {
 	return early.wait
 }
 
+// alone reports whether m is the only job in its message group.
 func (m Message) alone() bool { return strings.HasPrefix(m.Group, alonePrefix) }
 
-// sendAlone puts a job into the FIFO queue, in a message group of its own. The job waits for
-// left, which counts from a time of SQS; if that is zero, from now.
+// sendAlone puts a job into the FIFO queue, in a message group of its own. The job is due left
+// after since, which is an SQS timestamp, or left from now if since is zero.
 func (q *Queue) sendAlone(ctx context.Context, j queue.Job, left time.Duration, since time.Time) error {
 	body, err := encodeJob(j, left, since)
 	if err != nil {
@@ -42,12 +42,12 @@ func (q *Queue) sendAlone(ctx context.Context, j queue.Job, left time.Duration, 
 	return q.sendOrdered(ctx, alonePrefix+id, id, body)
 }
 
-// waitAlone lets a job wait that is not due. left counts from when its message was sent.
+// waitAlone postpones a job that is not due yet. left counts from when its message was sent.
 //
-// A message is hidden once. If it comes early again, then the wait is a long one, or Lambda
-// has throttled the first delivery, or our clock was set back. A new message serves for all
-// three: it has all its deliveries, and SQS stamps it with a time that says how much of the
-// wait is over.
+// A message is hidden only once. If it arrives early again, either the wait is long, or Lambda
+// throttled the first delivery, or our clock was set back. Sending a new message handles all three
+// cases: its receive count starts again, and its SQS timestamp shows how much of the wait has
+// passed.
 func (q *Queue) waitAlone(ctx context.Context, m Message, j queue.Job, wait, left time.Duration) error {
 	if m.Attempt > 1 {
 		return q.sendAlone(ctx, j, left, m.sent)

@@ -65,15 +65,15 @@ func TestWaitingWithOneQueue(t *testing.T) {
 						}
 						select {
 						case j := <-ran:
-							if time.Now().Before(at) || j.Group != group || string(j.Body) != "b" || c.throttled == 0 && j.Attempt != 1 {
-								t.Errorf("%v after its time ran %+v", time.Since(at), j)
+							if time.Now().Before(at) || j.Group != group || string(j.Body) != "b" || (c.throttled == 0 && j.Attempt != 1) {
+								t.Errorf("%v after its time ran %+v; want the job unchanged, and not early", time.Since(at), j)
 							}
 						case <-time.After(wait + c.late):
 							t.Fatal("it is late")
 						}
 						synctest.Wait()
-						if n := s.server.Len(s.fifo) + len(s.server.Dead(s.fifo)); n != 0 || !c.hidingFails && log.String() != "" {
-							t.Errorf("%d messages are left; logged: %s", n, log.String())
+						if n := s.server.Len(s.fifo) + len(s.server.Dead(s.fifo)); n != 0 || (!c.hidingFails && log.String() != "") {
+							t.Errorf("%d messages are left; logged: %s; want no message and no log line", n, log.String())
 						}
 					})
 				})
@@ -89,6 +89,6 @@ func TestJobsMoveToANewStandardQueue(t *testing.T) {
 	o := sqs.Options{Standard: server.Create(sqstest.Queue{Name: "jobs"}), FIFO: server.Create(sqstest.Queue{Name: "ingress.fifo"})}
 	run := sqs.New(server.Client, o).Run(func(context.Context, queue.Job) error { return errors.New("it ran") })
 	if err := run(t.Context(), sqs.Message{Body: `{"kind":"push"}`, Group: "job:1", Attempt: 1}); err != nil || server.Len(o.Standard) != 1 {
-		t.Errorf("%d jobs have moved: %v", server.Len(o.Standard), err)
+		t.Errorf("%d jobs have moved: %v; want 1", server.Len(o.Standard), err)
 	}
 }

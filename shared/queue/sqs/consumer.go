@@ -30,8 +30,8 @@ type Message struct {
 	// Attempt counts the deliveries from 1, including those in which the message was not
 	// run because one before it in its group failed.
 	Attempt int
-	// Last says that this is the last run of a delivery from ConsumerOptions.MaxAttempts on.
-	// Without MaxAttempts it is always false.
+	// Last is set on the final run within a delivery, once Attempt has reached
+	// ConsumerOptions.MaxAttempts. Without MaxAttempts it is always false.
 	Last bool
 	// Overtakes says that an earlier message of the group has failed, and will run again after this one.
 	Overtakes bool
@@ -49,21 +49,21 @@ type ConsumerOptions struct {
 	// Backoff is the pause after a failed attempt, counting from 1. The default doubles
 	// from one second to five minutes, less a random part of up to a half.
 	Backoff func(attempt int) time.Duration
-	// Random spreads those pauses, in [0, 1). Default is math/rand/v2.
+	// Random supplies the jitter for those pauses, in [0, 1). Default is math/rand/v2.
 	Random func() float64
-	// MaxAttempts is the delivery from which a message that fails no longer blocks its group;
-	// 0 means never. SQS counts the messages behind it as received each time too, and would in
-	// the end put them aside with it although they never ran. From this delivery on a message
-	// gets lastRuns runs, because it may never have run before.
+	// MaxAttempts is the delivery from which a message that fails no longer blocks its group; 0
+	// means never. SQS counts the messages behind it as received each time too, and would
+	// eventually move them to the dead-letter queue with it, although they never ran. From this
+	// delivery on a message gets lastRuns runs, because it may never have run before.
 	MaxAttempts int
 	// GiveUp, if set, is called for a message whose last run has failed. If it reports true, the
 	// message is deleted, and the rest of its group runs in the next delivery. If it reports false,
 	// the message is delivered again and the rest overtakes it. After an error the rest waits.
 	// With GiveUp, the redrive policy must allow more deliveries than MaxAttempts.
 	GiveUp func(context.Context, Message) (bool, error)
-	// Margin is how long before the end of the context the context of handlers ends. At
-	// the end of the context Lambda kills the function, and the consumer must report the
-	// failures before. Default is 2 s.
+	// Margin is how much earlier the handlers' deadline is than the invocation's. Lambda kills the
+	// function at its deadline, and the consumer must report the failures before that. Default is 2
+	// s.
 	Margin time.Duration
 	Log    *slog.Logger
 }
@@ -97,7 +97,7 @@ func NewConsumer(client func(context.Context) (API, error), o ConsumerOptions) *
 // maxVisibility is the longest visibility timeout that SQS accepts.
 const maxVisibility = 12 * time.Hour
 
-var errNotRun = errors.New("a message before it has failed")
+var errNotRun = errors.New("an earlier message in the group failed")
 
 // Consume runs the handler for each message and reports those that failed; the event
 // source must have ReportBatchItemFailures. Messages of one message group run one after
@@ -145,12 +145,14 @@ func (c *Consumer) runGroup(ctx context.Context, records []events.SQSMessage, in
 		m := messageOf(records[i])
 		m.Overtakes = overtakes
 		if c.o.MaxAttempts == 0 || m.Attempt < c.o.MaxAttempts || m.alone() {
-			if failed[i] = c.attempt(ctx, m, handle); failed[i] != nil {
+			failed[i] = c.attempt(ctx, m, handle)
+			if failed[i] != nil {
 				return
 			}
 			continue
 		}
-		if failed[i] = c.lastChance(ctx, m, len(indices)-n, handle); failed[i] == nil {
+		failed[i] = c.lastChance(ctx, m, len(indices)-n, handle)
+		if failed[i] == nil {
 			continue
 		}
 		givenUp, err := c.giveUp(ctx, m)
@@ -223,7 +225,7 @@ func (c *Consumer) postpone(ctx context.Context, failed []Message) {
 		for i, m := range failed[start:min(start+10, len(failed))] {
 			d, ok := pauses[m.Group]
 			if !ok || m.Group == "" {
-				// Not 0, which the client omits.
+				// At least one second, because the SDK would omit a value of 0.
 				d = min(max(time.Second, cmp.Or(m.pause, c.o.Backoff(m.Attempt)).Round(time.Second)), maxVisibility)
 				pauses[m.Group] = d
 			}

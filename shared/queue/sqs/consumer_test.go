@@ -29,7 +29,8 @@ func batch(names ...string) events.SQSEvent {
 	for _, name := range names {
 		attempt, id, ok := strings.Cut(name, ":")
 		if !ok {
-			attempt, id = "1", name
+			attempt = "1"
+			id = name
 		}
 		r := events.SQSMessage{MessageId: id, ReceiptHandle: "receipt of " + id, Body: id, Attributes: map[string]string{"ApproximateReceiveCount": attempt}}
 		if group := id[:1]; group != "-" {
@@ -87,7 +88,7 @@ func TestConsume(t *testing.T) {
 				want = append(want, r.MessageId)
 			}
 			if !slices.Equal(failed, want) || res.BatchItemFailures == nil {
-				t.Errorf("reported %v", failed)
+				t.Errorf("Consume: reported %v; want %v", failed, want)
 			}
 			for group, want := range tt.ran {
 				got := ran[group]
@@ -95,11 +96,11 @@ func TestConsume(t *testing.T) {
 					slices.Sort(got)
 				}
 				if strings.Join(got, " ") != want {
-					t.Errorf("of %s ran %v", group, got)
+					t.Errorf("Consume: of %s ran %v; want %s", group, got, want)
 				}
 			}
 			if len(ran) != len(tt.ran) {
-				t.Errorf("ran %v", ran)
+				t.Errorf("Consume: ran %v; want %v", ran, tt.ran)
 			}
 		})
 	}
@@ -116,13 +117,13 @@ func TestGroupsRunInParallel(t *testing.T) {
 			return nil
 		})
 		if len(res.BatchItemFailures) != 0 {
-			t.Errorf("reported %v", res)
+			t.Errorf("Consume: reported %v; want no failure", res)
 		}
 	})
 }
 
-// A function that runs out of time reports what it has not done, instead of being
-// killed together with what it has.
+// A function that runs out of time reports its unfinished messages, instead of being killed and
+// having the whole batch redelivered.
 func TestOutOfTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
@@ -136,26 +137,25 @@ func TestOutOfTime(t *testing.T) {
 			return nil
 		})
 		if fmt.Sprint(res.BatchItemFailures) != "[{b2} {b3}]" {
-			t.Errorf("reported %v", res.BatchItemFailures)
+			t.Errorf("Consume: reported %v; want b2 and b3", res.BatchItemFailures)
 		}
 		if d := time.Since(start); d != 28*time.Second {
-			t.Errorf("it took %v", d)
+			t.Errorf("Consume: it took %v; want 28s", d)
 		}
-		// What comes too late is not begun.
+		// A message that arrives after the deadline is not started.
 		<-time.After(time.Second)
 		res = sqs.NewConsumer(nil, sqs.ConsumerOptions{}).Consume(ctx, batch("a1"), func(context.Context, sqs.Message) error {
-			t.Error("it was begun")
+			t.Error("the handler ran after the deadline")
 			return nil
 		})
 		if len(res.BatchItemFailures) != 1 {
-			t.Errorf("reported %v", res.BatchItemFailures)
+			t.Errorf("Consume: reported %v; want a1", res.BatchItemFailures)
 		}
 	})
 }
 
-// The messages of a group that are at their last delivery all are run before the
-// function ends, although the first of them hang; and each is told when it is for
-// the last time.
+// On their last delivery, all messages of a group run before the function ends, even if the first
+// ones hang. Each has Last set on its final run.
 func TestLastDeliveryIsShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
@@ -176,14 +176,14 @@ func TestLastDeliveryIsShared(t *testing.T) {
 		})
 		want := "a1 false, a1 false, a1 true, a2 false, a2 false, a2 true, a3 false, a3 false, a3 true, a4 false"
 		if got := strings.Join(ran, ", "); got != want {
-			t.Errorf("ran %s", got)
+			t.Errorf("Consume: ran %s; want %s", got, want)
 		}
 		if fmt.Sprint(res.BatchItemFailures) != "[{a1} {a2} {a3}]" {
-			t.Errorf("reported %v", res.BatchItemFailures)
+			t.Errorf("Consume: reported %v; want a1, a2 and a3", res.BatchItemFailures)
 		}
 		// Two in four parts of 28 s, and two short pauses.
 		if d := time.Since(start); d != 14*time.Second+750*time.Millisecond {
-			t.Errorf("it took %v", d)
+			t.Errorf("Consume: it took %v; want 14.75s", d)
 		}
 	})
 }
@@ -192,26 +192,28 @@ func TestLastDeliveryIsShared(t *testing.T) {
 func TestWithoutPolicyNoRunIsTheLast(t *testing.T) {
 	runs := 0
 	sqs.NewConsumer(nil, sqs.ConsumerOptions{}).Consume(t.Context(), batch("500:a1"), func(_ context.Context, m sqs.Message) error {
-		if runs++; m.Last {
-			t.Error("it was told so")
+		runs++
+		if m.Last {
+			t.Error("Last = true without MaxAttempts, want false")
 		}
 		return errors.New("failed on purpose")
 	})
 	if runs != 1 {
-		t.Errorf("%d runs", runs)
+		t.Errorf("%d runs; want 1", runs)
 	}
 }
 
 // A job has more deliveries than a frame, and nothing waits behind it: it runs once in each.
 func TestNoLastChanceForAJobThatIsAlone(t *testing.T) {
-	e, runs := batch("7:a1"), 0
+	e := batch("7:a1")
+	runs := 0
 	e.Records[0].Attributes["MessageGroupId"] = "job:1"
 	sqs.NewConsumer(nil, sqs.ConsumerOptions{MaxAttempts: 5}).Consume(t.Context(), e, func(context.Context, sqs.Message) error {
 		runs++
 		return errors.New("failed on purpose")
 	})
 	if runs != 1 {
-		t.Errorf("%d runs", runs)
+		t.Errorf("%d runs; want 1", runs)
 	}
 }
 
@@ -223,7 +225,7 @@ func TestMessageThatIsNotPostponedIsLogged(t *testing.T) {
 		QueueURL: "url", Log: slog.New(slog.NewTextHandler(&log, nil)),
 	}).Consume(t.Context(), batch("a1"), func(context.Context, sqs.Message) error { return errors.New("failed on purpose") })
 	if !strings.Contains(log.String(), "failed to postpone") {
-		t.Errorf("the log: %s", &log)
+		t.Errorf("the log: %s; want a warning about postponing", &log)
 	}
 }
 
@@ -253,17 +255,17 @@ func TestFailedMessagesArePostponed(t *testing.T) {
 	c.Consume(t.Context(), batch("2:a1", "1:a2", "4:-1", "5:-2"), fail)
 	// All of a group wait as long as its first.
 	if want := "a1 3, a2 3, -1 6, -2 7, url"; strings.Join(v.got, ", ") != want {
-		t.Errorf("postponed %v", v.got)
+		t.Errorf("postponed %v; want %s", v.got, want)
 	}
 	v.got = nil
 	c.Consume(t.Context(), batch("a1"), func(context.Context, sqs.Message) error { return nil })
 	if v.got != nil {
-		t.Errorf("postponed %v", v.got)
+		t.Errorf("postponed %v; want nothing", v.got)
 	}
 	c = sqs.NewConsumer(client, sqs.ConsumerOptions{QueueURL: "url", Backoff: func(int) time.Duration { return 1000 * time.Hour }})
 	v.err = errors.New("failed on purpose") // is not worse than the visibility timeout
 	if res := c.Consume(t.Context(), batch("a1"), fail); len(res.BatchItemFailures) != 1 || v.got[0] != "a1 43200" {
-		t.Errorf("postponed %v, reported %v", v.got, res)
+		t.Errorf("postponed %v, reported %v; want a1 reported, and postponed by 43200s", v.got, res)
 	}
 }
 

@@ -56,7 +56,8 @@ func (f *faults) run(_ context.Context, j queue.Job) error {
 		f.failed[j.Kind]++
 		return errors.New("failed on purpose")
 	}
-	if f.ran[j.Kind]++; f.ran[j.Kind] == 1 {
+	f.ran[j.Kind]++
+	if f.ran[j.Kind] == 1 {
 		f.order[j.Group] = append(f.order[j.Group], j.Kind)
 	}
 	return nil
@@ -108,7 +109,7 @@ func jobsRun(t *testing.T, seed uint64) {
 	}
 	for group, kinds := range want {
 		if !slices.Equal(f.order[group], kinds) {
-			t.Errorf("seed %d: order of %s is %v", seed, group, f.order[group])
+			t.Errorf("seed %d: order of %s is %v; want %v", seed, group, f.order[group], kinds)
 		}
 	}
 }

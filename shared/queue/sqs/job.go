@@ -16,8 +16,8 @@ type body struct {
 	Group string `json:"group,omitempty"`
 	Body  []byte `json:"body,omitempty"` // base64
 	At    int64  `json:"at,omitempty"`   // milliseconds since 1970, 0 for now
-	// Left are the milliseconds that a job with a time has to wait after the delay of this
-	// message. No clock that is set back in between makes it wait longer.
+	// Left is how many milliseconds a scheduled job must still wait after this message's delay. It
+	// caps the wait, so that setting the clock back does not delay the job.
 	Left *int64 `json:"left,omitempty"`
 	// Since is the time from which Left counts, by the clock of SQS, if an earlier message
 	// has begun the wait.
@@ -36,11 +36,11 @@ func encodeJob(j queue.Job, left time.Duration, since time.Time) (string, error)
 	return string(b), nil
 }
 
-// decodeJob decodes a job, and how long it has to wait still. Its errors do not quote the job.
+// decodeJob decodes a job, and returns its remaining wait. Its errors do not quote the job.
 func decodeJob(m Message) (queue.Job, time.Duration, error) {
 	var b body
 	if err := json.Unmarshal([]byte(m.Body), &b); err != nil {
-		return queue.Job{}, 0, errors.New("failed to decode a job: not JSON of the right form")
+		return queue.Job{}, 0, errors.New("failed to decode a job: malformed JSON")
 	}
 	if b.Kind == "" {
 		return queue.Job{}, 0, errors.New("failed to decode a job: it has no kind")

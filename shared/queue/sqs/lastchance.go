@@ -8,7 +8,7 @@ import (
 	"blindpost/shared/base/panics"
 )
 
-// The runs of a message from its delivery ConsumerOptions.MaxAttempts on.
+// Once a message has been delivered ConsumerOptions.MaxAttempts times, it is retried within each delivery.
 const (
 	// lastRuns is how often the message is run. SQS counts it as received whenever one
 	// before it in its group fails, so these may be its only runs, and the cause of a

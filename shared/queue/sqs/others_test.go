@@ -110,7 +110,7 @@ func (s *source) poll(ctx context.Context, running *sync.WaitGroup) {
 }
 
 func (s *source) invoke(messages []types.Message) {
-	// No deadline of an event source: the stories end by themselves.
+	// No deadline of an event source: the scenarios end by themselves.
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Second)
 	defer cancel()
 	var e events.SQSEvent

@@ -83,7 +83,8 @@ func (q *Queue) sendIn(ctx context.Context, j queue.Job, wait time.Duration) err
 		return err
 	}
 	if j.Group != "" && delay == 0 && q.o.FIFO != "" {
-		group, id := q.o.GroupID(j.Group), q.o.NewID()
+		group := q.o.GroupID(j.Group)
+		id := q.o.NewID()
 		if j.Once {
 			id = groupID(j.Kind + "/" + j.Group) // same rules as for a group
 		}
@@ -123,8 +124,8 @@ func (q *Queue) send(ctx context.Context, in *awssqs.SendMessageInput) error {
 // to have failed would be sent twice.
 func withoutWriteTo(o *awssqs.Options) { o.HTTPClient = awsclient.WithoutWriteTo(o.HTTPClient) }
 
-// Run makes the handler of messages with jobs: it gives those that are due to next, and
-// lets the others wait.
+// Run returns a message handler for a Consumer. It passes jobs that are due to next, and postpones
+// the others.
 func (q *Queue) Run(next queue.Handler) func(context.Context, Message) error {
 	return func(ctx context.Context, m Message) error {
 		j, left, err := decodeJob(m)

@@ -111,13 +111,12 @@ func TestWithoutFIFO(t *testing.T) {
 			seen[<-ran] = true
 		}
 		if len(seen) != 30 || !seen["7 of g"] {
-			t.Errorf("ran %v", seen)
+			t.Errorf("ran %v; want all 30 jobs with their group", seen)
 		}
 	})
 }
 
-// A job for much later than SQS can delay comes by in between, and its time is
-// kept to the second.
+// A job that is due later than SQS can delay is resent in between, and still runs on time.
 func TestLongDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ran := make(chan queue.Job)
@@ -131,10 +130,10 @@ func TestLongDelay(t *testing.T) {
 		for range 2 {
 			j := <-ran
 			if d := time.Since(at); d < 0 || d > 2*time.Second {
-				t.Errorf("ran %v after its time", d)
+				t.Errorf("ran %v after its time; want 0s to 2s", d)
 			}
 			if j.Attempt != 1 || string(j.Body) != "b" || !j.At.Equal(at) {
-				t.Errorf("job became %+v", j)
+				t.Errorf("job became %+v; want it unchanged, on attempt 1", j)
 			}
 		}
 	})
@@ -158,7 +157,7 @@ func TestDelayWhenTheClockIsSetBack(t *testing.T) {
 			skew.Store(-int64(24 * time.Hour))
 			<-ran
 			if late := time.Since(began) - wait; late < 0 || late > 2*time.Second {
-				t.Errorf("after %v: ran %v after its time", wait, late)
+				t.Errorf("after %v: ran %v after its time; want 0s to 2s", wait, late)
 			}
 		})
 	}
@@ -196,7 +195,7 @@ func TestWhatIsSent(t *testing.T) {
 				}
 				got := server.Bodies(urls[tt.queue])
 				if len(got) != 1 || (tt.body != "" && got[0] != tt.body) {
-					t.Errorf("sent %q, and %d messages in all", got, server.Len(urls["standard"])+server.Len(urls["fifo"]))
+					t.Errorf("sent %q, and %d messages in all; want one message %q in the %s queue", got, server.Len(urls["standard"])+server.Len(urls["fifo"]), tt.body, tt.queue)
 				}
 			})
 		})
@@ -212,12 +211,12 @@ func TestSendFailures(t *testing.T) {
 	}
 	q := sqs.New(func(context.Context) (sqs.API, error) { return nil, failure }, sqs.Options{Standard: url})
 	if err := q.Send(t.Context(), queue.Job{Kind: "k"}); !errors.Is(err, failure) {
-		t.Errorf("error is %v", err)
+		t.Errorf("Send: error is %v; want %v", err, failure)
 	}
 	server.Fail(func(string) error { return failure })
 	q = sqs.New(server.Client, sqs.Options{Standard: url})
 	if err := q.Send(t.Context(), queue.Job{Kind: "k", Body: []byte("secret")}); !errors.Is(err, failure) || strings.Contains(err.Error(), "secret") {
-		t.Errorf("error is %v", err)
+		t.Errorf("Send: error is %v; want %v without the body", err, failure)
 	}
 	if server.Len(url) != 0 {
 		t.Error("something was sent")
@@ -229,12 +228,12 @@ func TestJobsThatCannotBeRead(t *testing.T) {
 	run := q.Run(func(context.Context, queue.Job) error { t.Error("it ran"); return nil })
 	for _, body := range []string{"", "x", "{}", `{"kind":7}`, `{"kind":"k","body":"?secret?"}`} {
 		if err := run(t.Context(), sqs.Message{Body: body}); err == nil || strings.Contains(err.Error(), "secret") {
-			t.Errorf("%q: %v", body, err)
+			t.Errorf("Run: %q: %v; want an error that does not quote the body", body, err)
 		}
 	}
 }
 
-// Whatever a message says: it runs, or is put off to where it belongs, or is an error.
+// Any message is either run, resent to the right queue, or rejected with an error.
 func FuzzRun(f *testing.F) {
 	f.Add(`{"kind":"k","group":"g","body":"AP8=","at":946688400000}`, "")
 	f.Add(`{"kind":"k","group":"g","body":"AP8=","at":4102444800000}`, "g")
@@ -250,13 +249,13 @@ func FuzzRun(f *testing.F) {
 		ran := 0
 		err := sqs.New(server.Client, o).Run(func(_ context.Context, j queue.Job) error {
 			ran++
-			if j.Kind == "" || (j.Group != "" && group == "") || said.Left == nil && j.At.After(o.Now()) {
+			if j.Kind == "" || (j.Group != "" && group == "") || (said.Left == nil && j.At.After(o.Now())) {
 				t.Errorf("a job runs that may not: %+v", j)
 			}
 			return nil
 		})(t.Context(), sqs.Message{Body: body, Group: group})
-		if sent := server.Len(o.Standard) + server.Len(o.FIFO); err == nil && ran+sent != 1 || err != nil && ran+sent != 0 {
-			t.Errorf("it ran %d times, was sent %d times, and ends with %v", ran, sent, err)
+		if sent := server.Len(o.Standard) + server.Len(o.FIFO); (err == nil && ran+sent != 1) || (err != nil && ran+sent != 0) {
+			t.Errorf("it ran %d times, was sent %d times, and ends with %v; want exactly one run, send or error", ran, sent, err)
 		}
 	})
 }
@@ -280,7 +279,7 @@ func TestPanicIsLoggedWithoutItsValue(t *testing.T) {
 		}
 		<-ran
 		if out := log.String(); strings.Contains(out, "secret") || !strings.Contains(out, "sqs_test.go") {
-			t.Errorf("logged: %s", out)
+			t.Errorf("logged: %s; want the panic's location without its value", out)
 		}
 	})
 }
