@@ -18,7 +18,7 @@ import (
 // seems to have failed would be published again.
 func withoutWriteTo(o *awssns.Options) { o.HTTPClient = awsclient.WithoutWriteTo(o.HTTPClient) }
 
-// delivery is one push on its way.
+// delivery holds the state of one push while it is being sent.
 type delivery struct {
 	*Sender
 	api API
@@ -30,9 +30,10 @@ type delivery struct {
 // run publishes the push. It creates the endpoint again at most once, if it was deleted or has
 // another token, and repairs it at most once, if it was disabled.
 func (d *delivery) run(ctx context.Context) error {
-	recreated, repaired := false, false
+	recreated := false
+	repaired := false
 	for {
-		arn := d.known(d.key)
+		arn := d.cachedEndpoint(d.key)
 		if arn == "" {
 			var err error
 			if arn, err = d.endpoint(ctx); err != nil {
@@ -45,7 +46,7 @@ func (d *delivery) run(ctx context.Context) error {
 		switch code := codeOf(err); {
 		case err == nil:
 			return nil
-		case (isDeleted(err) || ofAnother(err)) && !recreated:
+		case (isDeleted(err) || hasOtherToken(err)) && !recreated:
 			recreated = true
 			d.forget(d.key)
 		case code == "EndpointDisabled" && !repaired:
@@ -54,7 +55,7 @@ func (d *delivery) run(ctx context.Context) error {
 				return err
 			}
 			d.remember(d.key, arn)
-		case code == "EndpointDisabled", ofAnother(err):
+		case code == "EndpointDisabled", hasOtherToken(err):
 			d.forget(d.key)
 			return push.ErrTokenGone
 		default:
@@ -65,7 +66,7 @@ func (d *delivery) run(ctx context.Context) error {
 
 // endpoint finds or creates the endpoint of the token, and makes it usable.
 func (d *delivery) endpoint(ctx context.Context) (string, error) {
-	arn, err := d.find(ctx)
+	arn, err := d.findOrCreate(ctx)
 	if errors.Is(err, errOtherAttributes) {
 		return d.repair(ctx, arn)
 	}
@@ -76,8 +77,9 @@ func (d *delivery) endpoint(ctx context.Context) (string, error) {
 // disabled, or another program created it.
 var errOtherAttributes = errors.New("the endpoint has other attributes")
 
-// find finds or creates the endpoint of the token. With errOtherAttributes it returns it too.
-func (d *delivery) find(ctx context.Context) (string, error) {
+// findOrCreate returns the ARN of the token's SNS platform endpoint, which it creates if necessary. It also
+// returns the ARN together with errOtherAttributes.
+func (d *delivery) findOrCreate(ctx context.Context) (string, error) {
 	out, err := d.api.CreatePlatformEndpoint(ctx, &awssns.CreatePlatformEndpointInput{
 		PlatformApplicationArn: &d.app.arn, Token: &d.key.token,
 	}, withoutWriteTo)
@@ -90,17 +92,17 @@ func (d *delivery) find(ctx context.Context) (string, error) {
 	if codeOf(err) != "InvalidParameter" {
 		return "", describe("CreatePlatformEndpoint", err)
 	}
-	if arn := existing(err); arn != "" {
+	if arn := endpointInError(err); arn != "" {
 		return arn, errOtherAttributes
 	}
-	if aboutToken(err) {
+	if isTokenError(err) {
 		return "", push.ErrTokenGone // it is malformed, or a newer one has taken its place
 	}
 	return "", describe("CreatePlatformEndpoint", err)
 }
 
-// repair makes an endpoint usable for our token. It returns another one if SNS says that the
-// token has that.
+// repair makes an endpoint usable for our token. It returns the ARN to use, which differs from arn
+// if SNS says that the token belongs to another endpoint.
 func (d *delivery) repair(ctx context.Context, arn string) (string, error) {
 	out, err := d.api.GetEndpointAttributes(ctx, &awssns.GetEndpointAttributesInput{EndpointArn: &arn}, withoutWriteTo)
 	if isDeleted(err) {
@@ -127,9 +129,9 @@ func (d *delivery) repair(ctx context.Context, arn string) (string, error) {
 	switch {
 	case err == nil, isDeleted(err):
 		return arn, nil
-	case existing(err) != "" && existing(err) != arn:
-		return existing(err), nil
-	case aboutToken(err):
+	case endpointInError(err) != "" && endpointInError(err) != arn:
+		return endpointInError(err), nil
+	case isTokenError(err):
 		return "", push.ErrTokenGone
 	default:
 		return "", describe("SetEndpointAttributes", err)
@@ -138,9 +140,9 @@ func (d *delivery) repair(ctx context.Context, arn string) (string, error) {
 
 var existingEndpoint = regexp.MustCompile(`(?i)Endpoint (arn:[^ ]+:endpoint/[^ ]+) (?:already exists|is already registered)`)
 
-// existing is the endpoint that SNS names in an error, because the token has it already, or
-// because it has another token.
-func existing(err error) string {
+// endpointInError returns the endpoint ARN that an SNS error quotes, or "". SNS quotes one if the token is
+// already registered with that endpoint, or if the endpoint has another token.
+func endpointInError(err error) string {
 	if m := existingEndpoint.FindStringSubmatch(messageOf(err)); m != nil {
 		return m[1]
 	}
@@ -156,20 +158,20 @@ func isDeleted(err error) bool {
 	return codeOf(err) == "NotFound"
 }
 
-// aboutToken reports whether SNS finds fault with the token. Its messages are not documented,
-// so their capitals do not count.
-func aboutToken(err error) bool {
+// isTokenError reports whether SNS rejected the token. Its messages are undocumented, so the match
+// ignores case.
+func isTokenError(err error) bool {
 	return codeOf(err) == "InvalidParameter" && strings.Contains(strings.ToLower(messageOf(err)), "token")
 }
 
-// ofAnother reports whether SNS says that an endpoint has another token than ours, because a
+// hasOtherToken reports whether SNS says that an endpoint has another token than ours, because a
 // newer token has taken its place.
-func ofAnother(err error) bool {
-	return aboutToken(err) && strings.Contains(strings.ToLower(messageOf(err)), "different token")
+func hasOtherToken(err error) bool {
+	return isTokenError(err) && strings.Contains(strings.ToLower(messageOf(err)), "different token")
 }
 
-// codeOf is the code of an error, "" without an answer. SNS and its client differ in the
-// suffix.
+// codeOf returns the error code of an SNS response, or "" if there was no response. It strips the
+// suffix "Exception", on which SNS and the SDK disagree.
 func codeOf(err error) string {
 	var api smithy.APIError
 	if !errors.As(err, &api) {
@@ -198,16 +200,16 @@ func describe(action string, err error) error {
 	return fmt.Errorf("SNS answered %s with %s", action, code)
 }
 
-// advice is what the operator has to do about a code that only the operator can do something
-// about; "" for others.
+// advice returns what the operator must do about an error code, or "" if the error does not need
+// the operator.
 func advice(action, code string) string {
 	switch {
 	case code == "PlatformApplicationDisabled":
-		return "the platform application is disabled: give it credentials that APNs or FCM takes, and enable it again"
+		return "the platform application is disabled: give it credentials that APNs or FCM accepts, and enable it again"
 	case code == "AuthorizationError":
-		return "the role of the sweeper may not do this with the platform application"
+		return "the sweeper's role is not allowed to perform this action on the platform application"
 	case action == "CreatePlatformEndpoint" && (code == "NotFound" || code == "InvalidParameter"):
-		return "check sns-ios-arn and sns-android-arn: there must be such a platform application in this region"
+		return "check sns-ios-arn and sns-android-arn: the platform application must exist in this region"
 	}
 	return ""
 }

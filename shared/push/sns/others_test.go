@@ -65,8 +65,8 @@ func TestOverMoto(t *testing.T) {
 			first := s.only(t)
 			tt.before(t, s)
 			err = s.Send(t.Context(), android())
-			if tt.gone != errors.Is(err, push.ErrTokenGone) || !tt.gone && err != nil {
-				t.Fatalf("error is %v", err)
+			if tt.gone != errors.Is(err, push.ErrTokenGone) || (!tt.gone && err != nil) {
+				t.Fatalf("Send: error is %v; want ErrTokenGone: %t, else success", err, tt.gone)
 			}
 			if tt.gone {
 				if all := s.all(t); len(all) != 0 {
@@ -78,11 +78,11 @@ func TestOverMoto(t *testing.T) {
 				}
 			}
 			if now := s.only(t); (now != first) != (tt.made || tt.gone) {
-				t.Errorf("the endpoint was %s and is %s", first, now)
+				t.Errorf("the endpoint was %s and is %s; want a new one: %t", first, now, tt.made || tt.gone)
 			}
 			got, err := client.GetEndpointAttributes(t.Context(), &awssns.GetEndpointAttributesInput{EndpointArn: aws.String(s.only(t))})
 			if err != nil || got.Attributes["Token"] != token || !strings.EqualFold(got.Attributes["Enabled"], "true") {
-				t.Errorf("%v, %v", got, err)
+				t.Errorf("GetEndpointAttributes: %v, %v; want an enabled endpoint with our token", got, err)
 			}
 			if err := (push.ByPlatform{push.Android: s.Sender}).Forget(t.Context(), push.Android, token); err != nil || len(s.all(t)) != 0 {
 				t.Errorf("what is forgotten is left: %v, %v", s.all(t), err)
@@ -92,7 +92,7 @@ func TestOverMoto(t *testing.T) {
 }
 
 func letters(r rune) rune {
-	if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' {
+	if (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z') {
 		return r
 	}
 	return '-'
@@ -130,7 +130,7 @@ func (s *elsewhere) only(t *testing.T) string {
 	t.Helper()
 	all := s.all(t)
 	if len(all) != 1 {
-		t.Fatalf("there are %d endpoints: %v", len(all), all)
+		t.Fatalf("there are %d endpoints: %v; want 1", len(all), all)
 	}
 	return all[0]
 }

@@ -1,24 +1,23 @@
-// Package sns sends pushes through Amazon SNS: one platform application for APNs, one for
-// FCM, and an endpoint in it for each token.
+// Package sns sends pushes through Amazon SNS: one platform application for APNs, one for FCM, and
+// an endpoint in it for each token.
 //
 // # The life of an endpoint
 //
-// The relay stores no endpoints: CreatePlatformEndpoint returns the existing one of a
-// token. SNS disables an endpoint when the provider refuses its token, which happens after
-// Publish has returned; so a dead token is noticed at the next push. The sender then
-// compares the token of the endpoint with ours:
+// The relay stores no endpoints: CreatePlatformEndpoint returns the existing one of a token. SNS
+// disables an endpoint when the provider refuses its token, which happens after Publish has
+// returned; so a dead token is noticed at the next push. The sender then compares the token of the
+// endpoint with ours:
 //
-//   - They differ: the phone has a new token. The sender sets it, enables the endpoint
-//     and tries the push once more.
-//   - They are equal: the provider has refused this token. If the sender enabled the
-//     endpoint again, the next push would be lost like the last one, and the dead token
-//     would never be noticed. It deletes the endpoint and returns push.ErrTokenGone. If
-//     the phone comes back with the same token, it gets a new endpoint.
+//   - They differ: the phone has a new token. The sender sets it, enables the endpoint and tries
+//     the push once more.
+//   - They are equal: the provider has refused this token. If the sender enabled the endpoint
+//     again, the next push would be lost like the last one, and the dead token would never be
+//     noticed. It deletes the endpoint and returns push.ErrTokenGone. If the phone comes back with
+//     the same token, it gets a new endpoint.
 //
 // When a client is removed, Forget deletes the endpoint of its token.
 //
-// No token or payload gets into an error or a log: of an error of SNS only the code is
-// repeated.
+// No token or payload gets into an error or a log: only the code of an SNS error is passed on.
 package sns
 
 import (
@@ -69,10 +68,11 @@ var (
 	_ push.Forgetter = (*Sender)(nil)
 )
 
-// errInstallationID is for the phones that SNS cannot name to FCM.
+// errInstallationID is returned for a phone that has only a Firebase installation id, which SNS
+// cannot address.
 var errInstallationID = &push.Failure{
-	Cause: push.Suspended, Provider: "SNS", Reason: "it takes no Firebase installation id", After: time.Hour,
-	Advice: "Agentknock devices have nothing else: set push-fcm-account-arn, so that the relay sends to FCM itself",
+	Cause: push.Suspended, Provider: "SNS", Reason: "Firebase installation ids are not supported", After: time.Hour,
+	Advice: "Agentknock devices have no other address: set push-fcm-account-arn, so that the relay sends to FCM directly",
 }
 
 // maxEndpoints bounds the cached endpoints of a Sender.
@@ -161,8 +161,8 @@ func (s *Sender) Send(ctx context.Context, n push.Notification) error {
 	return nil
 }
 
-// Forget implements push.Forgetter: it deletes the endpoint of the token. To find it, it
-// makes one if there is none.
+// Forget implements push.Forgetter: it deletes the endpoint of the token. The endpoint is looked up
+// by creating it, which returns the existing one.
 func (s *Sender) Forget(ctx context.Context, p push.Platform, token string) error {
 	a, ok := s.apps[p]
 	if !ok || token == "" {
@@ -173,7 +173,7 @@ func (s *Sender) Forget(ctx context.Context, p push.Platform, token string) erro
 		return fmt.Errorf("failed to delete an endpoint: %w", err)
 	}
 	d := &delivery{Sender: s, api: client, app: a, key: endpointKey{p, token}}
-	arn, err := d.find(ctx) // another process may have replaced the cached endpoint
+	arn, err := d.findOrCreate(ctx) // another process may have replaced the cached endpoint
 	if errors.Is(err, push.ErrTokenGone) {
 		return nil // no endpoint can have such a token
 	}
@@ -187,7 +187,7 @@ func (s *Sender) Forget(ctx context.Context, p push.Platform, token string) erro
 	return nil
 }
 
-func (s *Sender) known(k endpointKey) string {
+func (s *Sender) cachedEndpoint(k endpointKey) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.endpoints[k]

@@ -76,7 +76,7 @@ var names = map[string]string{arnA: "A", arnB: "B"}
 
 func (a *answers) CreatePlatformEndpoint(_ context.Context, in *awssns.CreatePlatformEndpointInput, _ ...func(*awssns.Options)) (*awssns.CreatePlatformEndpointOutput, error) {
 	if *in.Token != token || in.CustomUserData != nil || len(in.Attributes) != 0 {
-		a.t.Errorf("create: %+v", in)
+		a.t.Errorf("create: %+v; want only our token", in)
 	}
 	arn, err := a.next("create")
 	return &awssns.CreatePlatformEndpointOutput{EndpointArn: &arn}, err
@@ -90,7 +90,7 @@ func (a *answers) GetEndpointAttributes(_ context.Context, in *awssns.GetEndpoin
 
 func (a *answers) SetEndpointAttributes(_ context.Context, in *awssns.SetEndpointAttributesInput, _ ...func(*awssns.Options)) (*awssns.SetEndpointAttributesOutput, error) {
 	if !reflect.DeepEqual(in.Attributes, map[string]string{"Token": token, "Enabled": "true"}) {
-		a.t.Errorf("set: %v", in.Attributes)
+		a.t.Errorf("set: %v; want our token, enabled", in.Attributes)
 	}
 	_, err := a.next("set " + names[*in.EndpointArn])
 	return &awssns.SetEndpointAttributesOutput{}, err
@@ -131,9 +131,9 @@ const another = "InvalidParameter!Invalid parameter: This endpoint is already re
 
 // What the operator is told to do.
 const (
-	adviceDisabled = "the platform application is disabled: give it credentials that APNs or FCM takes, and enable it again"
-	adviceRole     = "the role of the sweeper may not do this with the platform application"
-	adviceARN      = "check sns-ios-arn and sns-android-arn: there must be such a platform application in this region"
+	adviceDisabled = "the platform application is disabled: give it credentials that APNs or FCM accepts, and enable it again"
+	adviceRole     = "the sweeper's role is not allowed to perform this action on the platform application"
+	adviceARN      = "check sns-ios-arn and sns-android-arn: the platform application must exist in this region"
 )
 
 func TestLifeOfAnEndpoint(t *testing.T) {
@@ -188,13 +188,13 @@ func TestLifeOfAnEndpoint(t *testing.T) {
 				err := s.Send(t.Context(), android())
 				switch {
 				case round.err == "" && err != nil, round.err != "" && err == nil:
-					t.Errorf("error is %v", err)
+					t.Errorf("Send: error is %v; want %q", err, round.err)
 				case (round.err == "gone") != errors.Is(err, push.ErrTokenGone):
-					t.Errorf("error is %v", err)
+					t.Errorf("Send: error is %v; want %q", err, round.err)
 				case err != nil && round.err != "gone" && err.Error() != "failed to push: "+round.err:
-					t.Errorf("error is %v", err)
+					t.Errorf("Send: error is %v; want %q", err, round.err)
 				case strings.HasPrefix(round.err, "SNS: ") && push.ResultOf(err) != "refused":
-					t.Errorf("the result is %s", push.ResultOf(err))
+					t.Errorf("the result is %s; want refused", push.ResultOf(err))
 				}
 				if len(a.lines) != 0 {
 					t.Errorf("calls that did not come: %q", a.lines)
@@ -236,21 +236,21 @@ func TestWhatIsPublished(t *testing.T) {
 				t.Fatal(err)
 			}
 			if len(m) != 2 || m["default"] == "" || m[tt.service] != string(tt.n.Payload) {
-				t.Errorf("message is %v", m)
+				t.Errorf("message is %v; want a default, and the payload under %s", m, tt.service)
 			}
 			if *a.message.MessageStructure != "json" || a.message.TopicArn != nil {
-				t.Errorf("published %+v", a.message)
+				t.Errorf("published %+v; want JSON without a topic", a.message)
 			}
 			var attrs []string
 			for name, v := range a.message.MessageAttributes {
 				if *v.DataType != "String" {
-					t.Errorf("%s is a %s", name, *v.DataType)
+					t.Errorf("%s is a %s; want String", name, *v.DataType)
 				}
 				attrs = append(attrs, strings.TrimPrefix(name, "AWS.SNS.MOBILE.")+"="+*v.StringValue)
 			}
 			slices.Sort(attrs)
 			if strings.Join(attrs, " ") != tt.attrs {
-				t.Errorf("attributes are %v", attrs)
+				t.Errorf("attributes are %v; want %s", attrs, tt.attrs)
 			}
 		})
 	}
@@ -270,7 +270,7 @@ func TestSkaldPayloads(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := *a.message.MessageAttributes["AWS.SNS.MOBILE.APNS.PUSH_TYPE"].StringValue; got != "alert" {
-			t.Errorf("%s goes as %s", kind, got)
+			t.Errorf("%s goes as %s; want alert", kind, got)
 		}
 	}
 }
@@ -278,10 +278,10 @@ func TestSkaldPayloads(t *testing.T) {
 func TestPlatformsWithoutAnApplication(t *testing.T) {
 	s := sender(t, &answers{t: t}, sns.Options{IOS: iosApp})
 	if err := s.Send(t.Context(), android()); !errors.Is(err, push.ErrNotConfigured) {
-		t.Errorf("error is %v", err)
+		t.Errorf("Send: error is %v; want ErrNotConfigured", err)
 	}
 	if err := s.Send(t.Context(), push.Notification{Platform: push.IOS}); err == nil || errors.Is(err, push.ErrTokenGone) {
-		t.Errorf("without a token: %v", err)
+		t.Errorf("Send: without a token: %v; want an error other than ErrTokenGone", err)
 	}
 	failure := errors.New("no credentials")
 	s, err := sns.New(func(context.Context) (sns.API, error) { return nil, failure }, sns.Options{Android: androidApp})
@@ -289,7 +289,7 @@ func TestPlatformsWithoutAnApplication(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := s.Send(t.Context(), android()); !errors.Is(err, failure) {
-		t.Errorf("error is %v", err)
+		t.Errorf("Send: error is %v; want %v", err, failure)
 	}
 }
 
@@ -298,7 +298,7 @@ func TestInstallationIDs(t *testing.T) {
 	s := sender(t, &answers{t: t}, sns.Options{Android: androidApp})
 	err := s.Send(t.Context(), push.Notification{Token: "fid", Platform: push.Android, Address: push.InstallationID})
 	if push.ResultOf(err) != "suspended" || !strings.Contains(err.Error(), "push-fcm-account-arn") {
-		t.Errorf("got %v", err)
+		t.Errorf("Send: got %v; want a suspension that names push-fcm-account-arn", err)
 	}
 }
 
@@ -308,7 +308,7 @@ func TestApplicationsAreChecked(t *testing.T) {
 		{Android: arnA}, {Android: "arn:aws:sqs:eu-central-1:000000000000:app/GCM/x"}, {IOS: iosApp + "/x"},
 	} {
 		if _, err := sns.New(nil, o); err == nil {
-			t.Errorf("%+v was taken", o)
+			t.Errorf("New: %+v was taken; want an error", o)
 		}
 	}
 	if _, err := sns.New(nil, sns.Options{IOS: iosApp, Android: androidApp}); err != nil {
@@ -333,11 +333,11 @@ func TestEndpointsAreForgotten(t *testing.T) {
 		}
 	}
 	if a.created != 5000 {
-		t.Errorf("made %d endpoints", a.created)
+		t.Errorf("made %d endpoints; want 5000", a.created)
 	}
 	n.Token = "1"
 	if err := s.Send(t.Context(), n); err != nil || a.created != 5001 {
-		t.Errorf("made %d endpoints, %v", a.created, err)
+		t.Errorf("made %d endpoints, %v; want 5001", a.created, err)
 	}
 }
 
@@ -356,7 +356,7 @@ func (a *anything) Publish(context.Context, *awssns.PublishInput, ...func(*awssn
 	return &awssns.PublishOutput{}, nil
 }
 
-// What is forgotten has no endpoint any more, in whatever state it was.
+// Forget deletes a token's endpoint, whatever state it is in.
 func TestForget(t *testing.T) {
 	for _, tt := range []struct{ name, lines, err string }{
 		{"known to SNS", "create -> " + arnA + "; delete A", ""},
@@ -370,10 +370,10 @@ func TestForget(t *testing.T) {
 			a := &answers{t: t, lines: strings.Split(tt.lines, "; ")}
 			s := push.ByPlatform{push.Android: sender(t, a, sns.Options{Android: androidApp})}
 			if err := s.Forget(t.Context(), push.IOS, token); err != nil {
-				t.Errorf("of another platform: %v", err)
+				t.Errorf("Forget: of another platform: %v; want no error", err)
 			}
 			err := s.Forget(t.Context(), push.Android, token)
-			if said := fmt.Sprint(err); (tt.err == "") != (err == nil) || err != nil && said != tt.err {
+			if said := fmt.Sprint(err); (tt.err == "") != (err == nil) || (err != nil && said != tt.err) {
 				t.Errorf("error is %v, want %q", err, tt.err)
 			}
 			if len(a.lines) != 0 {
