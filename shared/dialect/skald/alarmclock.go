@@ -11,12 +11,13 @@ import (
 	"blindpost/shared/table"
 )
 
-// alarmClock measures how long the relay has been up, and the delays of alarms count on it. Each sweep advances it by
-// the time since the last one, unless that looks like an outage or a clock that was set. So neither makes an alarm
-// early, and a clock that is set back does not hold one up. It stands still while the schedule is empty.
+// alarmClock measures how long the relay has been up, and is the clock by which alarms are timed.
+// Each sweep advances it by the time since the last one, unless that looks like an outage or a
+// clock that was set. So neither makes an alarm early, and a clock that is set back does not delay
+// one. It stands still while the schedule is empty.
 type alarmClock struct {
-	// up is the reading, and back the reading at the end of the last outage.
-	up, back time.Duration
+	// up is the current reading, and outageEnd the reading at the end of the last outage.
+	up, outageEnd time.Duration
 	// at is the time of the last tick.
 	at time.Time
 }
@@ -45,21 +46,22 @@ func entrySort(due time.Duration) string {
 
 func clockFrom(it table.Item) alarmClock {
 	return alarmClock{
-		up:   time.Duration(it.Attrs[clockUp].Num()) * time.Millisecond,
-		back: time.Duration(it.Attrs[clockBack].Num()) * time.Millisecond,
-		at:   time.UnixMilli(it.Attrs[clockAt].Num()),
+		up:        time.Duration(it.Attrs[clockUp].Num()) * time.Millisecond,
+		outageEnd: time.Duration(it.Attrs[clockBack].Num()) * time.Millisecond,
+		at:        time.UnixMilli(it.Attrs[clockAt].Num()),
 	}
 }
 
 func (c alarmClock) putOp(cond table.Cond) table.Op {
 	return table.Op{Action: table.Put, Key: clockKey, Conds: []table.Cond{cond}, Set: table.Attrs{
 		clockUp:   table.Number(c.up.Milliseconds()),
-		clockBack: table.Number(c.back.Milliseconds()),
+		clockBack: table.Number(c.outageEnd.Milliseconds()),
 		clockAt:   table.Number(c.at.UnixMilli()),
 	}}
 }
 
-// after is the reading at which a delay that begins now has surely passed. The next tick may cover time before now.
+// after returns the reading at which a delay that starts now is certain to have passed. It adds
+// maxTick because the next tick may include time from before now.
 func (c alarmClock) after(delay time.Duration) time.Duration { return c.up + maxTick + delay }
 
 // readingAt returns the reading at a time during the sweep that has made the last tick.
@@ -68,7 +70,7 @@ func (c alarmClock) readingAt(now time.Time) time.Duration {
 }
 
 // inGrace reports whether the last outage is too recent for an alarm with this delay to fire.
-func (c alarmClock) inGrace(delay time.Duration) bool { return c.up-c.back < min(delay, maxGrace) }
+func (c alarmClock) inGrace(delay time.Duration) bool { return c.up-c.outageEnd < min(delay, maxGrace) }
 
 // advanced is the clock after a tick. A gap above longestGap is an outage.
 func (c alarmClock) advanced(now time.Time, longestGap time.Duration) alarmClock {
@@ -76,7 +78,7 @@ func (c alarmClock) advanced(now time.Time, longestGap time.Duration) alarmClock
 	gap := now.Sub(c.at)
 	c.at = now
 	if gap < 0 || gap > longestGap {
-		c.back = c.up // a clock that was set back may hide an outage
+		c.outageEnd = c.up // a clock that was set back may hide an outage
 		return c
 	}
 	c.up += min(gap, maxTick)
@@ -85,31 +87,32 @@ func (c alarmClock) advanced(now time.Time, longestGap time.Duration) alarmClock
 
 // readClock reads the alarm clock, and creates it for the relay's first alarm.
 func (al *alarms) readClock(ctx context.Context) (alarmClock, error) {
-	it, found, err := al.core.Find(ctx, clockKey, "the alarm clock")
+	it, found, err := al.deps.Find(ctx, clockKey, "the alarm clock")
 	if err != nil {
 		return alarmClock{}, err
 	}
 	sweeperEntry := core.DueOp(alwaysDue, alarmGroup)
 	if !found {
-		first := alarmClock{at: al.core.Now()}
-		return first, al.core.Table.Transact(ctx, []table.Op{first.putOp(table.IfAbsent()), sweeperEntry})
+		first := alarmClock{at: al.deps.Now()}
+		return first, al.deps.Table.Transact(ctx, []table.Op{first.putOp(table.IfAbsent()), sweeperEntry})
 	}
 	clock := clockFrom(it)
 	// The sweeper of an older release deletes the entry, as it may during a deployment, and the clock then stands still.
-	if al.core.Now().Sub(clock.at).Abs() > outageGap {
-		_, err = al.core.Table.Write(ctx, sweeperEntry)
+	if al.deps.Now().Sub(clock.at).Abs() > outageGap {
+		_, err = al.deps.Table.Write(ctx, sweeperEntry)
 	}
 	return clock, err
 }
 
 // tick advances the alarm clock. It returns the sort key below which entries are due, or "" if none is.
 //
-// The binary's first sweep comes soon after its start, when agents have not had time to connect again. So it fires only
-// what was due before, and its gap, which lacks the minute between two sweeps, is an outage sooner.
+// The binary's first sweep comes soon after its start, when agents have not had time to connect
+// again. So it fires only what was already due. It also treats a shorter gap as an outage, because
+// its gap does not include the usual minute between sweeps.
 func (al *alarms) tick(ctx context.Context) (_ alarmClock, dueBefore string, _ error) {
-	isFirst := !al.ticked.Swap(true) && !al.core.Distributed
+	isFirst := !al.ticked.Swap(true) && !al.deps.Distributed
 	// The clock sorts before the schedule, so one query reads it and the first entry.
-	items, err := table.QueryAll(ctx, al.core.Table, table.Query{Partition: alarmPartition, Limit: 2})
+	items, err := table.QueryAll(ctx, al.deps.Table, table.Query{Partition: alarmPartition, Limit: 2})
 	if err != nil {
 		return alarmClock{}, "", fmt.Errorf("failed to read the alarm clock: %w", err)
 	}
@@ -117,13 +120,13 @@ func (al *alarms) tick(ctx context.Context) (_ alarmClock, dueBefore string, _ e
 		return alarmClock{}, "", nil
 	}
 	last := clockFrom(items[0])
-	clock := last.advanced(al.core.Now(), outageGap)
+	clock := last.advanced(al.deps.Now(), outageGap)
 	dueBefore = entrySort(clock.up)
 	if isFirst {
-		clock = last.advanced(al.core.Now(), maxTick)
+		clock = last.advanced(al.deps.Now(), maxTick)
 		dueBefore = entrySort(last.up)
 	}
-	_, err = al.core.Table.Write(ctx, clock.putOp(table.IfEqual(clockAt, items[0].Attrs[clockAt])))
+	_, err = al.deps.Table.Write(ctx, clock.putOp(table.IfEqual(clockAt, items[0].Attrs[clockAt])))
 	if sometimes.True(errors.Is(err, table.ErrCondition), "skald: another sweeper has advanced the alarm clock") {
 		return clock, "", nil // another sweeper has ticked, and fires what is due
 	}

@@ -20,7 +20,7 @@ import (
 	"blindpost/shared/table"
 )
 
-// The bounds of alarms. With them a list fits into one message of API Gateway.
+// Limits on alarms. They ensure that a list of alarms fits into one API Gateway message.
 const (
 	maxAlarms      = 50
 	maxAlarmCopies = 16
@@ -34,12 +34,12 @@ const (
 // alarmCommand lists, sets or cancels the alarms of an agent.
 func (d *Dialect) alarmCommand(ctx context.Context, c *core.Conn, command *skaldpb.AlarmCommand) (outcome, error) {
 	if c.Role != roleAgent {
-		return failure(codeBadRequest, "this frame is for the agent"), nil
+		return failure(codeBadRequest, "only the agent may send this frame"), nil
 	}
 	if code, fault := alarmFault(command); code != "" {
 		return failure(code, fault), nil
 	}
-	for range d.core.attempts(ctx) {
+	for range d.deps.attempts(ctx) {
 		o, err := d.tryAlarmCommand(ctx, c, command)
 		over, isQuota := errors.AsType[*quota.Error](err)
 		switch {
@@ -55,7 +55,8 @@ func (d *Dialect) alarmCommand(ctx context.Context, c *core.Conn, command *skald
 	return outcome{}, fmt.Errorf("failed to change an alarm: %w", table.ErrBusy)
 }
 
-// alarmFault returns the error for a command that is malformed or too large; no code if it is neither.
+// alarmFault returns the error code and text for a malformed or oversized command. The code is ""
+// for a valid one.
 func alarmFault(command *skaldpb.AlarmCommand) (code, text string) {
 	set := command.GetSet()
 	delay := time.Duration(set.GetDelaySeconds()) * time.Second
@@ -64,17 +65,17 @@ func alarmFault(command *skaldpb.AlarmCommand) (code, text string) {
 	case set == nil && command.GetCancel() == nil:
 		return "", ""
 	case len(set.GetId())+len(command.GetCancel()) != alarmIDSize || (set != nil && command.GetCancel() != nil):
-		return codeBadRequest, "a command sets or cancels one alarm, whose id has 16 bytes"
+		return codeBadRequest, "a command must set or cancel one alarm, whose id must be 16 bytes"
 	case set == nil:
 		return "", ""
 	case delay < minAlarmDelay || delay > maxAlarmDelay:
-		return codeBadRequest, "the delay of an alarm is from one minute to 35 days"
+		return codeBadRequest, "the delay of an alarm must be from one minute to 35 days"
 	case interval != 0 && (interval < minRepeatInterval || interval > maxRepeatInterval):
 		return codeBadRequest, "the time between two rings of an alarm must be from one minute to 12 hours"
 	case len(set.GetLabel()) == 0 || len(set.GetCopies()) == 0:
-		return codeBadRequest, "an alarm has a label and a copy"
+		return codeBadRequest, "an alarm must have a label and at least one copy"
 	case len(set.GetLabel()) > maxAlarmLabel || len(set.GetCopies()) > maxAlarmCopies || proto.Size(set) > maxAlarmSize:
-		return codePayloadTooLarge, "an alarm has at most 16 copies and 24 KiB, and its label 512 bytes"
+		return codePayloadTooLarge, "an alarm must not exceed 16 copies or 24 KiB, and its label must not exceed 512 bytes"
 	}
 	for _, m := range set.GetCopies() {
 		if code, text := messageFault(m, 0, 0); code != "" {
@@ -85,7 +86,7 @@ func alarmFault(command *skaldpb.AlarmCommand) (code, text string) {
 }
 
 func (d *Dialect) tryAlarmCommand(ctx context.Context, c *core.Conn, command *skaldpb.AlarmCommand) (outcome, error) {
-	members, err := d.core.Members.ListAll(ctx, c.Group)
+	members, err := d.deps.Members.ListAll(ctx, c.Group)
 	if err != nil {
 		return outcome{}, err
 	}
@@ -108,7 +109,7 @@ func (d *Dialect) tryAlarmCommand(ctx context.Context, c *core.Conn, command *sk
 	return d.alarmsAnswer(ns, all...), err
 }
 
-// namespaceView is the members of a namespace as the command of its agent has read them.
+// namespaceView is a snapshot of a namespace's members, read for one alarm command.
 type namespaceView struct {
 	conn    *core.Conn
 	agent   *core.Member
@@ -120,7 +121,7 @@ func (d *Dialect) cancelAlarm(ctx context.Context, c *core.Conn, id string) erro
 	if err != nil || !a.exists() {
 		return err
 	}
-	return d.core.Table.Transact(ctx, append(a.unscheduleAll(), a.op(table.Delete), core.StillCurrent(c)))
+	return d.deps.Table.Transact(ctx, append(a.unscheduleAll(), a.op(table.Delete), core.StillCurrent(c)))
 }
 
 func (d *Dialect) setAlarm(ctx context.Context, ns namespaceView, set *skaldpb.Alarm) (outcome, error) {
@@ -128,14 +129,14 @@ func (d *Dialect) setAlarm(ctx context.Context, ns namespaceView, set *skaldpb.A
 	if err != nil {
 		return outcome{}, err
 	}
-	if bytes.Equal(old.attrs[alarmLabel].Raw(), set.GetLabel()) { // the command comes again
+	if bytes.Equal(old.attrs[alarmLabel].Raw(), set.GetLabel()) { // a repeat of the same command
 		return d.alarmsAnswer(ns, old), nil
 	}
 	put := d.alarms.write(old, table.Put)
 	put.Set[core.AttrGeneration] = table.String(ns.agent.Generation)
 	put.Set[alarmLabel] = table.Bytes(set.GetLabel())
 	put.Set[alarmDelay] = table.Number(int64(set.GetDelaySeconds()))
-	put.Set[alarmSetAt] = table.Number(d.core.Now().UnixMilli())
+	put.Set[alarmSetAt] = table.Number(d.deps.Now().UnixMilli())
 	if since := old.attrs[alarmSilent]; since.Num() != 0 && uint64(since.Num()) != set.GetSilentSinceMs() {
 		put.Set[alarmSilent] = since
 	}
@@ -154,7 +155,7 @@ func (d *Dialect) setAlarm(ctx context.Context, ns namespaceView, set *skaldpb.A
 			return err
 		}
 		entry := next.schedule(put, clock.after(next.delay()))
-		return d.core.Table.Transact(ctx, slices.Concat([]table.Op{put, entry, markAlarmUser(ns.conn)}, old.unscheduleAll(), checks))
+		return d.deps.Table.Transact(ctx, slices.Concat([]table.Op{put, entry, markAlarmUser(ns.conn)}, old.unscheduleAll(), checks))
 	})
 	if errors.Is(err, errTooManyAlarms) {
 		return failure(codeQueueFull, err.Error()), nil
@@ -181,7 +182,8 @@ func addCopies(put table.Op, ns namespaceView, copies []*skaldpb.Message) (check
 	return checks, nil
 }
 
-// markAlarmUser sets attrAlarms, and holds while c is the connection of its agent.
+// markAlarmUser returns an operation that sets attrAlarms, on condition that c is still the agent's
+// connection.
 func markAlarmUser(c *core.Conn) table.Op {
 	change := core.MemberChange{Attrs: map[string]table.Value{attrAlarms: table.Number(1)}}
 	return core.UpdateOp(c.Group, c.Member, change, core.StillCurrent(c).Conds...)
@@ -189,8 +191,9 @@ func markAlarmUser(c *core.Conn) table.Op {
 
 var errTooManyAlarms = fmt.Errorf("a namespace has at most %d alarms", maxAlarms)
 
-// withinAlarmLimits calls store if next may replace old. A check-in counts as a message in the daily quotas. One
-// that needs no more room than the last is not refused for room, because that would cause a false alarm.
+// withinAlarmLimits calls store if next may replace old. A check-in counts as a message in the
+// daily quotas. A check-in that takes no more space than the last is never refused for lack of
+// space, because that would cause a false alarm.
 func (d *Dialect) withinAlarmLimits(ctx context.Context, ns namespaceView, old, next alarm, store func() error) error {
 	if !old.exists() {
 		all, err := d.alarms.listOf(ctx, ns.agent)
@@ -201,16 +204,16 @@ func (d *Dialect) withinAlarmLimits(ctx context.Context, ns namespaceView, old, 
 			return errTooManyAlarms
 		}
 	}
-	q, err := d.core.Quotas.Of(ctx, next.group, "")
+	q, err := d.deps.Quotas.Of(ctx, next.group, "")
 	if err != nil {
 		return err
 	}
-	if err := d.core.Quotas.AllowMessage(ctx, q, int(next.size())); err != nil {
+	if err := d.deps.Quotas.AllowMessage(ctx, q, int(next.size())); err != nil {
 		return err
 	}
 	growth := next.size() - old.size()
 	if growth > 0 {
-		if err := d.core.Storage.AllowStore(ctx, next.group, ns.conn.ID, int(growth)); err != nil {
+		if err := d.deps.Storage.AllowStore(ctx, next.group, ns.conn.ID, int(growth)); err != nil {
 			return err
 		}
 	}
@@ -225,18 +228,18 @@ func (d *Dialect) withinAlarmLimits(ctx context.Context, ns namespaceView, old, 
 			return err
 		}
 		if used.Stored+growth > q.Stored {
-			return d.core.Quotas.Exceeded(next.group, settings.QuotaStored)
+			return d.deps.Quotas.Exceeded(next.group, settings.QuotaStored)
 		}
 	}
 	if err := store(); err != nil {
 		return err
 	}
-	d.core.Quotas.CountMessage(ctx, q, int(next.size()))
+	d.deps.Quotas.CountMessage(ctx, q, int(next.size()))
 	return nil
 }
 
 func (d *Dialect) alarmsAnswer(ns namespaceView, all ...alarm) outcome {
-	answer := &skaldpb.Alarms{Recipients: &skaldpb.ClientStates{NowMs: uint64(d.core.Now().UnixMilli())}}
+	answer := &skaldpb.Alarms{Recipients: &skaldpb.ClientStates{NowMs: uint64(d.deps.Now().UnixMilli())}}
 	for _, a := range all {
 		listed := &skaldpb.Alarm{
 			Id:            decodeHex(a.id),
@@ -256,7 +259,7 @@ func (d *Dialect) alarmsAnswer(ns namespaceView, all ...alarm) outcome {
 	}
 	for _, client := range ns.clients {
 		if slices.ContainsFunc(all, func(a alarm) bool { return a.copyFor(client) != nil }) {
-			state := d.clientState(client, d.core.Members.Online(client), d.core.Waker.Status(client))
+			state := d.clientState(client, d.deps.Members.Online(client), d.deps.Waker.Status(client))
 			answer.Recipients.Clients = append(answer.Recipients.Clients, state)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"blindpost/shared/table"
 )
 
-// holdTime is how long an alarm is put off that cannot be delivered now.
+// holdTime is how long an alarm is postponed if it cannot be delivered now.
 const holdTime = 5 * time.Minute
 
 // firing is one sweep's work on one alarm.
@@ -24,8 +24,9 @@ type firing struct {
 	handled map[string]bool
 }
 
-// fire stores the copies of an alarm one by one. Each transaction that stores a copy also takes it out of the alarm, so
-// no crash makes it fire twice. The entry in the schedule goes last, and until then the next sweep continues.
+// fire moves an alarm's copies, one for each client, into the clients' mailboxes. Each transaction
+// that stores a copy also takes it out of the alarm, so no crash makes it fire twice. The entry in
+// the schedule is deleted last, and until then the next sweep continues.
 func (al *alarms) fire(ctx context.Context, clock alarmClock, entry table.Item) error {
 	f := firing{clock: clock, entry: entry, handled: map[string]bool{}}
 	for range maxAlarmCopies + 16 { // a step for each copy, and some for lost races
@@ -40,19 +41,21 @@ func (al *alarms) fire(ctx context.Context, clock alarmClock, entry table.Item) 
 	return table.ErrBusy
 }
 
+// fireStep rereads the alarm and takes the next step of firing it. It reports whether this sweep is
+// done with the alarm.
 func (al *alarms) fireStep(ctx context.Context, f firing) (done bool, _ error) {
 	a, err := al.find(ctx, f.entry.Attrs[entryGroup].Str(), f.entry.Attrs[entryAlarm].Str())
 	if err != nil {
 		return false, err
 	}
 	if a.attrs[alarmEntry].Str() != f.entry.Key.Sort { // it was replaced just now, or has gone with its namespace
-		_, err := al.core.Table.Write(ctx, table.Op{Action: table.Delete, Key: f.entry.Key})
+		_, err := al.deps.Table.Write(ctx, table.Op{Action: table.Delete, Key: f.entry.Key})
 		return true, err
 	}
 	if f.clock.inGrace(a.delay()) {
 		return true, nil
 	}
-	members, err := al.core.Members.List(ctx, a.group, a.attrs[core.AttrGeneration].Str())
+	members, err := al.deps.Members.List(ctx, a.group, a.attrs[core.AttrGeneration].Str())
 	if err != nil {
 		return false, err
 	}
@@ -62,7 +65,7 @@ func (al *alarms) fireStep(ctx context.Context, f firing) (done bool, _ error) {
 	}
 	agent := members[i]
 	if agent.Suspended { // it cannot check in
-		return true, al.hold(ctx, a, f.clock.after(maxGrace), al.write(a, table.Update))
+		return true, al.postpone(ctx, a, f.clock.after(maxGrace), al.write(a, table.Update))
 	}
 	hasFullMailbox := false
 	for _, m := range members {
@@ -98,30 +101,30 @@ func (al *alarms) deposit(ctx context.Context, a alarm, agent, client *core.Memb
 	})
 }
 
-// hold moves an alarm to a later time of the alarm clock, in one transaction with its update and further operations.
-func (al *alarms) hold(ctx context.Context, a alarm, until time.Duration, update table.Op, more ...table.Op) error {
+// postpone moves an alarm to a later time of the alarm clock, in one transaction with its update and further operations.
+func (al *alarms) postpone(ctx context.Context, a alarm, until time.Duration, update table.Op, more ...table.Op) error {
 	entry := a.schedule(update, until)
-	return al.core.Table.Transact(ctx, slices.Concat(a.unschedule(), []table.Op{update, entry}, more))
+	return al.deps.Table.Transact(ctx, slices.Concat(a.unschedule(), []table.Op{update, entry}, more))
 }
 
 // awaitRoom puts off the copies whose mailboxes are full. Those that were stored begin to repeat meanwhile.
 func (al *alarms) awaitRoom(ctx context.Context, a alarm, clock alarmClock) error {
 	op := al.write(a, table.Update)
 	op.Remove = a.names(alarmStored)
-	repeats := a.scheduleFirstRepeats(op, clock.readingAt(al.core.Now()))
-	return al.hold(ctx, a, clock.up+holdTime, op, repeats...)
+	repeats := a.scheduleFirstRepeats(op, clock.readingAt(al.deps.Now()))
+	return al.postpone(ctx, a, clock.up+holdTime, op, repeats...)
 }
 
-// endFiring leaves of an alarm what its agent is told when it is back, and schedules its repeats.
+// endFiring reduces a fired alarm to what its agent is told on reconnecting, and schedules its repeats.
 func (al *alarms) endFiring(ctx context.Context, a alarm, clock alarmClock) error {
 	op := al.write(a, table.Update)
 	op.Set[alarmSilent] = a.attrs[alarmSetAt]
-	op.Set[alarmFiredAt] = table.Number(al.core.Now().UnixMilli())
+	op.Set[alarmFiredAt] = table.Number(al.deps.Now().UnixMilli())
 	op.Remove = slices.Concat([]string{alarmEntry}, a.names(alarmStored), a.names(alarmCopy))
-	repeats := a.scheduleFirstRepeats(op, clock.readingAt(al.core.Now()))
-	if err := al.core.Table.Transact(ctx, slices.Concat(a.unschedule(), []table.Op{op}, repeats)); err != nil {
+	repeats := a.scheduleFirstRepeats(op, clock.readingAt(al.deps.Now()))
+	if err := al.deps.Table.Transact(ctx, slices.Concat(a.unschedule(), []table.Op{op}, repeats)); err != nil {
 		return err
 	}
-	al.core.Log.InfoContext(ctx, "an alarm has fired", "namespace", core.ShortGroup(a.group))
+	al.deps.Log.InfoContext(ctx, "an alarm has fired", "namespace", core.ShortGroup(a.group))
 	return nil
 }

@@ -17,12 +17,13 @@ import (
 	"blindpost/shared/table"
 )
 
-// alarms keeps the messages that an agent leaves for the case that it falls silent; docs/skald-extension.md specifies
-// them. alarmcommand.go sets them, alarmclock.go measures their delay, alarmsweep.go finds those that are due,
-// alarmfire.go delivers them, and alarmrepeat.go pushes them again.
+// alarms stores messages that the relay delivers if their agent fails to check in on time;
+// docs/skald-extension.md specifies them. alarmcommand.go sets them, alarmclock.go measures their
+// delay, alarmsweep.go finds those that are due, alarmfire.go delivers them, and alarmrepeat.go
+// pushes them again.
 //
-// Each write of an alarm is on condition of its revision, and changes its entry in the schedule in the same
-// transaction. So a check-in and the sweeper cannot both win.
+// Each write of an alarm is on condition of its revision, and changes its entry in the schedule in
+// the same transaction. So a check-in and the sweeper cannot both win.
 type alarms struct {
 	*base
 	mail        *mailbox.Mailbox
@@ -67,7 +68,7 @@ func sizeOf(all []alarm) (bytes int64) {
 	return bytes
 }
 
-// op makes an operation that holds while the alarm is as it was read.
+// op returns an operation on the alarm that fails if the alarm has changed since it was read.
 func (a alarm) op(action table.Action) table.Op {
 	unchanged := table.IfAbsent()
 	if a.exists() {
@@ -98,7 +99,8 @@ func (a alarm) deleteEntry(attribute string) table.Op {
 	return table.Op{Action: table.Delete, Key: table.Key{Partition: alarmPartition, Sort: a.attrs[attribute].Str()}}
 }
 
-// schedule makes the operation that enters the alarm for a time of the alarm clock, and names that entry in write.
+// schedule returns the operation that adds the alarm to the schedule at due, a reading of the alarm
+// clock. It also records the entry's key in write.
 func (a alarm) schedule(write table.Op, due time.Duration) table.Op {
 	sort := entrySort(due) + "/" + write.Set[alarmRevision].Str()
 	write.Set[alarmEntry] = table.String(sort)
@@ -112,20 +114,20 @@ func (a alarm) schedule(write table.Op, due time.Duration) table.Op {
 // write makes a Put or an Update of an alarm as it was read, with a new revision.
 func (al *alarms) write(a alarm, action table.Action) table.Op {
 	op := a.op(action)
-	op.Set = table.Attrs{alarmRevision: table.String(al.core.NewID())}
+	op.Set = table.Attrs{alarmRevision: table.String(al.deps.NewID())}
 	return op
 }
 
 func (al *alarms) find(ctx context.Context, group, id string) (alarm, error) {
 	a := alarm{group: group, id: id}
-	it, _, err := al.core.Find(ctx, a.key(), "an alarm")
+	it, _, err := al.deps.Find(ctx, a.key(), "an alarm")
 	a.attrs = it.Attrs
 	return a, err
 }
 
 func (al *alarms) list(ctx context.Context, group string) ([]alarm, error) {
 	prefix := alarm{group: group}.key()
-	items, err := table.QueryAll(ctx, al.core.Table, table.Query{Partition: prefix.Partition, Prefix: prefix.Sort})
+	items, err := table.QueryAll(ctx, al.deps.Table, table.Query{Partition: prefix.Partition, Prefix: prefix.Sort})
 	if err != nil {
 		return nil, fmt.Errorf("failed to list the alarms of %s: %w", core.ShortGroup(group), err)
 	}
@@ -136,7 +138,8 @@ func (al *alarms) list(ctx context.Context, group string) ([]alarm, error) {
 	return all, nil
 }
 
-// listOf is list for a member. It reads nothing unless that is an agent which has ever set an alarm.
+// listOf lists the alarms that m has set. It skips the read unless m is an agent that has set one
+// at some time.
 func (al *alarms) listOf(ctx context.Context, m *core.Member) ([]alarm, error) {
 	if m.Attr(attrAlarms).Num() == 0 {
 		return nil, nil
@@ -158,7 +161,7 @@ func (al *alarms) dropCopies(ctx context.Context, removed *core.Member) error {
 		op := al.write(a, table.Update)
 		op.Conds = []table.Cond{table.IfExists()}
 		op.Remove = []string{alarmCopy + removed.Lane}
-		if _, err := al.core.Table.Write(ctx, op); err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "skald: an alarm went before its copy was deleted") {
+		if _, err := al.deps.Table.Write(ctx, op); err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "skald: an alarm went before its copy was deleted") {
 			return fmt.Errorf("failed to delete the copy of an alarm: %w", err)
 		}
 	}
@@ -176,7 +179,7 @@ func (d *Dialect) LastUse(ctx context.Context, agent *core.Member) (last time.Ti
 	all, err := d.alarms.listOf(ctx, agent)
 	for _, a := range all {
 		if a.waits() {
-			return d.core.Now(), nil
+			return d.deps.Now(), nil
 		}
 		if fired := time.UnixMilli(a.attrs[alarmFiredAt].Num()); fired.After(last) {
 			last = fired

@@ -68,7 +68,8 @@ func addRepeatSettings(put table.Op, ns namespaceView, set *skaldpb.Alarm) {
 	}
 }
 
-// scheduleFirstRepeats is scheduleRepeat for each copy that has just been stored. now is a reading of the alarm clock.
+// scheduleFirstRepeats schedules the first repeat of each copy that has just been stored. now is a
+// reading of the alarm clock.
 func (a alarm) scheduleFirstRepeats(write table.Op, now time.Duration) (entries []table.Op) {
 	if a.interval() == 0 {
 		return nil
@@ -111,7 +112,7 @@ func (al *alarms) repeat(ctx context.Context, clock alarmClock, entry table.Item
 	}
 	deleteEntry := table.Op{Action: table.Delete, Key: entry.Key}
 	if a.attrs[alarmRepeatEntry+r.lane].Str() != entry.Key.Sort { // it was replaced just now, or has gone with its namespace
-		_, err := al.core.Table.Write(ctx, deleteEntry)
+		_, err := al.deps.Table.Write(ctx, deleteEntry)
 		return err
 	}
 	continues, err := al.pushRepeat(ctx, clock, a, r)
@@ -122,12 +123,12 @@ func (al *alarms) repeat(ctx context.Context, clock alarmClock, entry table.Item
 	ops := []table.Op{deleteEntry}
 	if continues && r.number < maxRepeats {
 		r.number++
-		r.due = max(r.due, clock.readingAt(al.core.Now())) + a.interval() // lost time is not made up for
+		r.due = max(r.due, clock.readingAt(al.deps.Now())) + a.interval() // lost time is not made up for
 		ops = append(ops, a.scheduleRepeat(write, r))
 	} else {
 		write.Remove = []string{alarmRepeatEntry + r.lane}
 	}
-	err = al.core.Table.Transact(ctx, append(ops, write))
+	err = al.deps.Table.Transact(ctx, append(ops, write))
 	if sometimes.True(errors.Is(err, table.ErrCondition), "skald: an alarm changed while it repeated") {
 		return nil // if the entry is still there, the next sweep continues
 	}
@@ -136,7 +137,7 @@ func (al *alarms) repeat(ctx context.Context, clock alarmClock, entry table.Item
 
 // pushRepeat asks for the push of a repeat. It reports false if the client was removed, or its copy has left the mailbox.
 func (al *alarms) pushRepeat(ctx context.Context, clock alarmClock, a alarm, r alarmRepeat) (continues bool, _ error) {
-	members, err := al.core.Members.List(ctx, a.group, a.attrs[core.AttrGeneration].Str())
+	members, err := al.deps.Members.List(ctx, a.group, a.attrs[core.AttrGeneration].Str())
 	if err != nil {
 		return false, err
 	}
@@ -147,6 +148,6 @@ func (al *alarms) pushRepeat(ctx context.Context, clock alarmClock, a alarm, r a
 	if slices.ContainsFunc(members, func(m *core.Member) bool { return m.Suspended }) {
 		return true, nil // the repeat is skipped, because nobody could connect to stop it
 	}
-	delay := max(r.due-clock.readingAt(al.core.Now()), 0)
+	delay := max(r.due-clock.readingAt(al.deps.Now()), 0)
 	return al.mail.RepeatPush(ctx, members[i], r.seq, r.number, delay)
 }

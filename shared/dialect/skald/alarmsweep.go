@@ -17,7 +17,8 @@ const (
 	// fireAtOnce is how many namespaces have their alarms fired at a time. An alarm takes some 130 ms on AWS, so these
 	// use a quarter of the writes that the partition of the schedule allows.
 	fireAtOnce = 16
-	// firePage is how many entries of the schedule are read at a time: those of fireAtOnce namespaces at least.
+	// firePage is how many entries of the schedule are read at a time. A full page covers at least
+	// fireAtOnce namespaces.
 	firePage = fireAtOnce * maxAlarms
 	// repeatsPerSweep bounds the pushes that could be queued ahead of the next sweep's first rings.
 	repeatsPerSweep = 1000
@@ -37,7 +38,7 @@ func (al *alarms) sweep(ctx context.Context) error {
 	q := table.Query{Partition: alarmPartition, After: clockItem, Before: dueBefore, Limit: firePage}
 	var repeats []table.Item
 	for !s.isOver(ctx) {
-		page, err := al.core.Table.Query(ctx, q)
+		page, err := al.deps.Table.Query(ctx, q)
 		if err != nil {
 			return fmt.Errorf("failed to read the alarms that are due: %w", err)
 		}
@@ -88,14 +89,14 @@ func (s *alarmSweep) fireAll(ctx context.Context, entries []table.Item) {
 		}
 		byGroup[group] = append(byGroup[group], entry)
 	}
-	pool := core.NewPool(s.core.Env, min(fireAtOnce, len(groups)))
+	pool := core.NewPool(s.deps.Env, min(fireAtOnce, len(groups)))
 	for _, group := range groups {
 		pool.Go(ctx, func() error { return s.fireInOrder(ctx, byGroup[group]) }, func(err error) { s.report(group, err) })
 	}
 	pool.Wait()
 }
 
-// fireInOrder returns the last failure.
+// fireInOrder fires the entries one after another, and returns the last error.
 func (s *alarmSweep) fireInOrder(ctx context.Context, entries []table.Item) (failed error) {
 	for _, entry := range entries {
 		if s.isOver(ctx) {

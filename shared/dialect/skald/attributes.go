@@ -1,19 +1,19 @@
 package skald
 
-// The names of the attributes of stored items. They are in the tables of every
-// installation: a name never changes its meaning.
+// Attribute names of stored items. Every installation has them in its table, so a name must never
+// change its meaning.
 
 // Attributes of a member item.
 const (
 	attrX25519   = "x25519"
-	attrPaired   = "paired"   // the number of the ClientPaired that the agent is owed; of the agent, that of the last one
-	attrBy       = "by"       // the frame with which the client has paired, if frames may come again
+	attrPaired   = "paired"   // the sequence number of the client's ClientPaired notice; on the agent, that of the latest one
+	attrBy       = "by"       // the id of the frame with which the client paired, if frames can be redelivered
 	attrAgain    = "again"    // 1 if the client was a member before it paired
 	attrRejected = "rejected" // 1 if the agent has turned the pending client down, see rejection.go
-	attrList     = "list"     // of the agent: the keys of the clients that stay or become authorised, see list.go
+	attrList     = "list"     // on the agent: the keys of the clients that stay or become authorised, see list.go
 	attrListID   = "list.id"  // names the list
-	attrReports  = "reports"  // of the agent: the epoch of its last connection that has asked for reports of pushes
-	attrAlarms   = "alarms"   // of the agent: 1 once it has set an alarm
+	attrReports  = "reports"  // on the agent: the epoch of its last connection that has asked for reports of pushes
+	attrAlarms   = "alarms"   // on the agent: 1 once it has set an alarm
 )
 
 // The pairing window of a namespace is one item. It expires when the window ends,
@@ -28,7 +28,7 @@ const (
 
 // Each alarm is an item of its namespace; see alarmitem.go.
 const (
-	alarmItem     = "alarm/" // and its id in hex
+	alarmItem     = "alarm/" // followed by its id in hex
 	alarmRevision = "rev"    // changes with each write
 	alarmLabel    = "l"
 	alarmDelay    = "d"     // seconds
@@ -36,12 +36,12 @@ const (
 	alarmSilent   = "since" // see skaldpb.Alarm.SilentSinceMs
 	alarmFiredAt  = "fired"
 	alarmEntry    = "due" // the sort key of its entry in the schedule; none once it has fired
-	alarmCopy     = "c."  // and a client's lane: the frame for that client
-	alarmStored   = "s."  // and a client's lane: the number of that frame in the mailbox, until its delivery has begun
+	alarmCopy     = "c."  // followed by a client's lane: the frame for that client
+	alarmStored   = "s."  // followed by a client's lane: the number of that frame in the mailbox, until its delivery has begun
 
 	alarmInterval    = "every" // seconds between two rings; none if the alarm does not repeat
-	alarmRingOnce    = "o."    // and a client's lane: 1 if that client gets no repeats
-	alarmRepeatEntry = "r."    // and a client's lane: the sort key of the entry for that client's next repeat
+	alarmRingOnce    = "o."    // followed by a client's lane: 1 if that client gets no repeats
+	alarmRepeatEntry = "r."    // followed by a client's lane: the sort key of the entry for that client's next repeat
 )
 
 // The alarm clock and the schedule share one partition; see alarmclock.go.
@@ -51,7 +51,7 @@ const (
 	clockUp        = "up"   // how long the relay has been up, in milliseconds
 	clockBack      = "back" // clockUp at the end of the last outage
 	clockAt        = "at"   // the last tick, in Unix milliseconds
-	entryPrefix    = "due/" // and clockUp at which an alarm is due, and a revision
+	entryPrefix    = "due/" // followed by clockUp at which an alarm is due, and a revision
 	entryGroup     = "g"
 	entryAlarm     = "a" // the id in hex
 

@@ -35,29 +35,32 @@ func (au *authenticator) auth(ctx context.Context, c *core.Conn, a *skaldpb.Auth
 	var pub []byte
 	switch r := a.GetRole().(type) {
 	case *skaldpb.Auth_Agent:
-		role, pub = roleAgent, r.Agent.GetAgentEd25519Pub()
+		role = roleAgent
+		pub = r.Agent.GetAgentEd25519Pub()
 	case *skaldpb.Auth_Client:
-		role, pub = roleClient, r.Client.GetClientEd25519Pub()
+		role = roleClient
+		pub = r.Client.GetClientEd25519Pub()
 	case *skaldpb.Auth_Pairing:
-		role, pub = rolePairing, r.Pairing.GetClientEd25519Pub()
+		role = rolePairing
+		pub = r.Pairing.GetClientEd25519Pub()
 	default:
 		return false, au.refuse(ctx, c, "", codeBadRequest, "Auth has no role")
 	}
 	if len(pub) != keySize {
-		return false, au.refuse(ctx, c, role, codeBadRequest, "a public key has 32 bytes")
+		return false, au.refuse(ctx, c, role, codeBadRequest, "a public key must be 32 bytes")
 	}
 	if len(a.GetSignature()) != signatureSize {
-		return false, au.refuse(ctx, c, role, codeBadRequest, "a signature has 64 bytes")
+		return false, au.refuse(ctx, c, role, codeBadRequest, "a signature must be 64 bytes")
 	}
 	// The signature comes before any other logic.
 	var valid bool
 	known := func() (string, error) { return au.known(ctx, groupOf(claimedNamespace(a)), hex.EncodeToString(pub)) }
-	ok, err := au.core.Throttle.Do(ctx, au.core.Conns.Address(c.ID), known, func() { valid = au.verify(pub, challengeText(c.Private), a.GetSignature()) })
+	ok, err := au.deps.Throttle.Do(ctx, au.deps.Conns.Address(c.ID), known, func() { valid = au.verify(pub, challengeText(c.Private), a.GetSignature()) })
 	switch {
 	case err != nil:
 		return false, err
 	case !ok:
-		return false, au.refuse(ctx, c, role, codeRateLimited, "too many signatures of this address are being checked")
+		return false, au.refuse(ctx, c, role, codeRateLimited, "too many concurrent signature checks from this address")
 	case !valid:
 		return false, au.refuse(ctx, c, role, codeInvalidSignature, "the signature of the challenge is not valid")
 	}
@@ -75,7 +78,7 @@ func (au *authenticator) auth(ctx context.Context, c *core.Conn, a *skaldpb.Auth
 	}
 }
 
-// claimedNamespace is the namespace that an Auth speaks of.
+// claimedNamespace returns the id of the namespace that an Auth claims to belong to.
 func claimedNamespace(a *skaldpb.Auth) []byte {
 	if agent := a.GetAgent(); agent != nil {
 		return namespaceID(agent.GetAgentEd25519Pub())
@@ -88,14 +91,15 @@ func claimedNamespace(a *skaldpb.Auth) []byte {
 func (au *authenticator) authAgent(ctx context.Context, c *core.Conn, auth *skaldpb.Auth) (bool, error) {
 	pub := auth.GetAgent().GetAgentEd25519Pub()
 	namespace := namespaceID(pub)
-	group, key := groupOf(namespace), hex.EncodeToString(pub)
-	release, err := au.core.Members.Lock(ctx, group, key)
+	group := groupOf(namespace)
+	key := hex.EncodeToString(pub)
+	release, err := au.deps.Members.Lock(ctx, group, key)
 	if err != nil {
 		return false, err
 	}
 	defer release()
-	for range au.core.attempts(ctx) {
-		root, err := au.core.Members.Root(ctx, group)
+	for range au.deps.attempts(ctx) {
+		root, err := au.deps.Members.Root(ctx, group)
 		if err != nil {
 			return false, err
 		}
@@ -107,8 +111,8 @@ func (au *authenticator) authAgent(ctx context.Context, c *core.Conn, auth *skal
 		if root != nil && root.Suspended {
 			return false, au.refuse(ctx, c, roleAgent, codeRateLimited, suspendedText)
 		}
-		if root != nil && unfinished(root) {
-			// What this connection declares comes after it.
+		if root != nil && hasUnfinishedList(root) {
+			// Finish the stored list first, so that any list from this connection is applied after it.
 			if err := au.lists.settle(ctx, root); err != nil {
 				return false, err
 			}
@@ -116,7 +120,7 @@ func (au *authenticator) authAgent(ctx context.Context, c *core.Conn, auth *skal
 		}
 		isNew := root == nil
 		if isNew {
-			may, err := au.core.Admission.AllowNewGroup(ctx, group, au.core.Conns.Address(c.ID))
+			may, err := au.deps.Admission.AllowNewGroup(ctx, group, au.deps.Conns.Address(c.ID))
 			if err != nil {
 				return false, err
 			}
@@ -124,7 +128,7 @@ func (au *authenticator) authAgent(ctx context.Context, c *core.Conn, auth *skal
 				return false, au.refuse(ctx, c, roleAgent, codeRateLimited, notAdmitted)
 			}
 		}
-		if isNew && !au.core.Storage.AllowNewOn(c) {
+		if isNew && !au.deps.Storage.AllowNewOn(c) {
 			return false, au.refuse(ctx, c, roleAgent, codeRateLimited, noRoom)
 		}
 		if isNew {
@@ -138,12 +142,12 @@ func (au *authenticator) authAgent(ctx context.Context, c *core.Conn, auth *skal
 			if err != nil {
 				return false, err
 			}
-			au.core.Storage.CreatedOn(group, c)
+			au.deps.Storage.CreatedOn(group, c)
 		}
 		if root.Key != key {
 			return false, au.refuse(ctx, c, roleAgent, codeNotFound, "the namespace belongs to another key")
 		}
-		joined, err := au.core.Sessions.Join(ctx, c, core.Joining{Member: root, Change: askForReports(root, auth), Acknowledges: auth.GetAcks()})
+		joined, err := au.deps.Sessions.Join(ctx, c, core.Joining{Member: root, Change: askForReports(root, auth), Acknowledges: auth.GetAcks()})
 		if sometimes.True(errors.Is(err, table.ErrCondition), "skald: an agent changed during its join") {
 			continue
 		}
@@ -154,41 +158,41 @@ func (au *authenticator) authAgent(ctx context.Context, c *core.Conn, auth *skal
 			return false, err
 		}
 		if isNew {
-			au.core.Log.InfoContext(ctx, "namespace created", "namespace", core.ShortGroup(group))
+			au.deps.Log.InfoContext(ctx, "namespace created", "namespace", core.ShortGroup(group))
 		}
 		return true, au.welcome(ctx, c, auth, root, joined)
 	}
 	return false, fmt.Errorf("failed to admit an agent: %w", table.ErrBusy)
 }
 
-// dropExpired deletes a namespace whose time is over, whether or not the sweeper
-// has been there. It returns the root that is in force, nil if there is none.
+// dropExpired deletes an expired namespace without waiting for the sweeper. It returns the current
+// root, or nil if there is none.
 func (au *authenticator) dropExpired(ctx context.Context, root *core.Member) (*core.Member, error) {
-	expired, _, err := au.core.Groups.Expired(ctx, root, au.lim().NamespaceTTL)
+	expired, _, err := au.deps.Groups.Expired(ctx, root, au.lim().NamespaceTTL)
 	if err != nil || !expired {
 		return root, err
 	}
-	if _, err := au.core.Groups.DeleteIdle(ctx, root); err != nil {
+	if _, err := au.deps.Groups.DeleteIdle(ctx, root); err != nil {
 		return nil, err
 	}
-	return au.core.Members.Root(ctx, root.Group)
+	return au.deps.Members.Root(ctx, root.Group)
 }
 
 func (au *authenticator) createNamespace(ctx context.Context, group, key string) (*core.Member, error) {
 	// The deletion of an earlier namespace of this key may have been interrupted.
-	if err := au.core.Groups.Clean(ctx, group); err != nil {
+	if err := au.deps.Groups.Clean(ctx, group); err != nil {
 		return nil, err
 	}
-	generation := au.core.NewID()
-	err := au.core.Table.Transact(ctx, []table.Op{
-		au.core.Members.CreateOp(group, key, core.NewMember{Generation: generation, Role: roleAgent}, table.IfAbsent()),
-		au.core.Members.RootOp(group, generation, key),
-		core.DueOp(au.core.Now().Add(max(au.lim().NamespaceTTL, time.Minute)), group),
+	generation := au.deps.NewID()
+	err := au.deps.Table.Transact(ctx, []table.Op{
+		au.deps.Members.CreateOp(group, key, core.NewMember{Generation: generation, Role: roleAgent}, table.IfAbsent()),
+		au.deps.Members.RootOp(group, generation, key),
+		core.DueOp(au.deps.Now().Add(max(au.lim().NamespaceTTL, time.Minute)), group),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("failed to create a namespace: %w", err)
 	}
-	m, err := au.core.Members.Get(ctx, group, key)
+	m, err := au.deps.Members.Get(ctx, group, key)
 	if err == nil && m == nil {
 		return nil, table.ErrCondition
 	}
@@ -199,12 +203,13 @@ func (au *authenticator) createNamespace(ctx context.Context, group, key string)
 func (au *authenticator) authClient(ctx context.Context, c *core.Conn, auth *skaldpb.Auth) (bool, error) {
 	a := auth.GetClient()
 	if len(a.GetNamespaceId()) != keySize {
-		return false, au.refuse(ctx, c, roleClient, codeBadRequest, "a namespace id has 32 bytes")
+		return false, au.refuse(ctx, c, roleClient, codeBadRequest, "a namespace id must be 32 bytes")
 	}
 	if !validDevice(a.GetDeviceToken(), a.GetPlatform()) {
 		return false, au.refuse(ctx, c, roleClient, codeBadRequest, "platform or device token is not valid")
 	}
-	group, key := groupOf(a.GetNamespaceId()), hex.EncodeToString(a.GetClientEd25519Pub())
+	group := groupOf(a.GetNamespaceId())
+	key := hex.EncodeToString(a.GetClientEd25519Pub())
 	root, m, err := au.namespaceAndClient(ctx, group, key)
 	if err != nil {
 		return false, err
@@ -218,14 +223,14 @@ func (au *authenticator) authClient(ctx context.Context, c *core.Conn, auth *ska
 	if err := au.lists.settleFor(ctx, root, key); err != nil {
 		return false, err
 	}
-	release, err := au.core.Members.Lock(ctx, group, key)
+	release, err := au.deps.Members.Lock(ctx, group, key)
 	if err != nil {
 		return false, err
 	}
 	defer release()
-	for range au.core.attempts(ctx) {
+	for range au.deps.attempts(ctx) {
 		if !isAuthorised(root, m) { // not read yet, or before settleFor
-			if m, err = au.core.Members.Get(ctx, group, key); err != nil {
+			if m, err = au.deps.Members.Get(ctx, group, key); err != nil {
 				return false, err
 			}
 		}
@@ -260,14 +265,15 @@ func (au *authenticator) authClient(ctx context.Context, c *core.Conn, auth *ska
 // namespace reads the agent's member of a namespace, nil if there is none or it has
 // expired.
 func (d *base) namespace(ctx context.Context, group string) (*core.Member, error) {
-	root, err := d.core.Members.Root(ctx, group)
+	root, err := d.deps.Members.Root(ctx, group)
 	if err != nil {
 		return nil, err
 	}
 	return d.unexpired(ctx, root)
 }
 
-// namespaceAndClient is namespace. It also returns a client if that takes no further read.
+// namespaceAndClient is like namespace, but also returns the client with the given key if that
+// needs no extra read.
 func (d *base) namespaceAndClient(ctx context.Context, group, key string) (root, client *core.Member, err error) {
 	if root, client, err = d.agentAndClient(ctx, group, key); err == nil {
 		root, err = d.unexpired(ctx, root)
@@ -277,12 +283,12 @@ func (d *base) namespaceAndClient(ctx context.Context, group, key string) (root,
 
 // agentAndClient is namespaceAndClient without the check for expiry.
 func (d *base) agentAndClient(ctx context.Context, group, key string) (root, client *core.Member, _ error) {
-	members, err := d.core.Runtime.ListSmall(ctx, group)
+	members, err := d.deps.Runtime.ListSmall(ctx, group)
 	if err != nil {
 		return nil, nil, err
 	}
 	if members == nil {
-		root, err = d.core.Members.Root(ctx, group)
+		root, err = d.deps.Members.Root(ctx, group)
 		return root, nil, err
 	}
 	for _, m := range members {
@@ -299,22 +305,24 @@ func (d *base) unexpired(ctx context.Context, root *core.Member) (*core.Member, 
 	if root == nil {
 		return nil, nil
 	}
-	expired, _, err := d.core.Groups.Expired(ctx, root, d.lim().NamespaceTTL)
+	expired, _, err := d.deps.Groups.Expired(ctx, root, d.lim().NamespaceTTL)
 	if err != nil || expired {
 		return nil, err
 	}
 	return root, nil
 }
 
-// welcome posts what comes first on an admitted connection, in this order: AuthOk, to
-// the agent the clients that are still pending, then the mailbox; then it opens the
-// connection to new traffic. The challenge is forgotten last: an Auth that is delivered
-// again after a crash before that is handled again, a later one is ignored.
+// welcome completes an authentication. It posts AuthOk, then the pending clients if the peer is the
+// agent, then the mailbox, and opens the connection to new traffic. The challenge is cleared last.
+// So an Auth that is redelivered after a crash before that point is handled again, and a later one
+// is ignored.
 func (au *authenticator) welcome(ctx context.Context, c *core.Conn, auth *skaldpb.Auth, self *core.Member, joined core.Joined) error {
-	au.core.Observer.Authenticated(au.Name(), c.Role, "ok")
+	au.deps.Observer.Authenticated(au.Name(), c.Role, "ok")
 	ok := authOk(claimedNamespace(auth))
 	if answer := ok.GetAuthOk(); c.Acknowledges() {
-		answer.Acks, answer.MessageLimit, answer.ClientStates = true, au.messageLimit(), wantsClientStates(auth)
+		answer.Acks = true
+		answer.MessageLimit = au.messageLimit()
+		answer.ClientStates = wantsClientStates(auth)
 		answer.Alarms = auth.GetAlarms() && c.Role == roleAgent
 	}
 	if err := au.answerWebPush(ctx, auth, self, ok.GetAuthOk()); err != nil {
@@ -331,21 +339,22 @@ func (au *authenticator) welcome(ctx context.Context, c *core.Conn, auth *skaldp
 	var current *core.Member
 	if joined.First {
 		var err error
-		if current, err = au.core.Sessions.AnnounceJoined(ctx, c); err != nil {
+		if current, err = au.deps.Sessions.AnnounceJoined(ctx, c); err != nil {
 			return err
 		}
 	}
 	if err := au.mail.DrainFrom(ctx, c, current); err != nil {
 		return err
 	}
-	c.Private, c.Admitted = nil, true
+	c.Private = nil
+	c.Admitted = true
 	c.Done()
-	return au.core.Conns.Save(ctx, c)
+	return au.deps.Conns.Save(ctx, c)
 }
 
 // messageLimit is AuthOk.message_limit.
 func (d *base) messageLimit() uint32 {
-	if limit := d.core.Limits().MessagesPerMinute; limit > 0 && limit < math.MaxUint32 {
+	if limit := d.deps.Limits().MessagesPerMinute; limit > 0 && limit < math.MaxUint32 {
 		return uint32(limit)
 	}
 	return math.MaxUint32
@@ -357,14 +366,15 @@ func authOk(namespace []byte) *skaldpb.RelayFrame {
 	}}
 }
 
-// endpoint is the change of a client's push endpoint. A phone may connect before it has its
-// token, which is then empty: what is stored stays.
+// endpoint returns the change that stores a client's push token. A phone may connect before it has
+// a token, and the stored one is then kept.
 func (au *authenticator) endpoint(m *core.Member, a *skaldpb.AuthClient) core.MemberChange {
-	token, platform := au.usableToken(m, a.GetDeviceToken()), int64(a.GetPlatform())
+	token := au.usableToken(m, a.GetDeviceToken())
+	platform := int64(a.GetPlatform())
 	if token == "" {
 		return core.MemberChange{}
 	}
-	return core.MemberChange{Token: &token, TokenAt: au.core.Now(), Platform: &platform}
+	return core.MemberChange{Token: &token, TokenAt: au.deps.Now(), Platform: &platform}
 }
 
 func validDevice(token string, p skaldpb.Platform) bool {

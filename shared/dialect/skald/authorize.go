@@ -22,38 +22,38 @@ type clientLists struct {
 	step int // see Options.Step
 }
 
-// authorize replaces the list of authorised clients (section 5). Pending clients on
-// the list become authorised. Authorised clients that are not on it are revoked: one
-// transaction deletes them with their device tokens, then their connections are closed
-// and their mailboxes purged. AuthorizeOk is sent after that. What does not fit into one
-// transaction is noted first, see keepList.
+// authorize replaces the list of authorised clients (section 5). Pending clients on the list become
+// authorised. Authorised clients that are not on it are revoked: one transaction deletes them with
+// their device tokens, then their connections are closed and their mailboxes purged. AuthorizeOk is
+// sent after that. A list that needs more than one transaction is stored first; see storeList.
 func (cl *clientLists) authorize(ctx context.Context, c *core.Conn, a *skaldpb.Authorize) (outcome, error) {
 	wanted := make(map[string]bool, len(a.GetClients()))
 	for _, pub := range a.GetClients() {
 		if len(pub) != keySize {
-			return failure(codeBadRequest, "a public key has 32 bytes"), nil
+			return failure(codeBadRequest, "a public key must be 32 bytes"), nil
 		}
 		wanted[hex.EncodeToString(pub)] = true
 	}
-	for range cl.core.attempts(ctx) {
-		self, err := cl.core.Members.Self(ctx, c)
+	for range cl.deps.attempts(ctx) {
+		self, err := cl.deps.Members.Self(ctx, c)
 		if err != nil || self == nil || self.Conn != c.ID {
 			return outcome{}, err // replaced: an old list must not override a newer one
 		}
-		if unfinished(self) { // an earlier list, or this one
+		if hasUnfinishedList(self) { // left by an earlier Authorize, or by an earlier attempt of this one
 			if err := cl.finishList(ctx, self); err != nil {
 				return outcome{}, err
 			}
 			continue
 		}
-		members, err := cl.core.Members.List(ctx, c.Group, self.Generation)
+		members, err := cl.deps.Members.List(ctx, c.Group, self.Generation)
 		if err != nil {
 			return outcome{}, err
 		}
 		if slices.ContainsFunc(members, pairedAgain) {
-			// The others hear that they are gone before the list lets them in: now that is true.
-			finished, err := cl.core.Groups.FinishRemovals(ctx, c.Group)
-			if err := errors.Join(err, cl.core.Groups.AnnounceRemovals(ctx, finished)); err != nil {
+			// Announce that re-paired clients are offline now, while that is still true. Once the
+			// list is applied they may connect.
+			finished, err := cl.deps.Groups.FinishRemovals(ctx, c.Group)
+			if err := errors.Join(err, cl.deps.Groups.AnnounceRemovals(ctx, finished)); err != nil {
 				return outcome{}, err
 			}
 		}
@@ -62,20 +62,20 @@ func (cl *clientLists) authorize(ctx context.Context, c *core.Conn, a *skaldpb.A
 		if fits {
 			err = cl.apply(ctx, listGuard(c, self), plan)
 		} else {
-			err = cl.keepList(ctx, c, self, plan)
+			err = cl.storeList(ctx, c, self, plan)
 		}
-		if limit.IsFull(err) { // and to revoke makes room
+		if limit.IsFull(err) { // the table is full, but revoking clients frees space
 			plan.cut(cl.step)
 			err = cl.apply(ctx, listGuard(c, self), plan)
 		}
-		if sometimes.True(errors.Is(err, table.ErrCondition), "skald: a member changed during Authorize") || err == nil && !fits {
+		if sometimes.True(errors.Is(err, table.ErrCondition), "skald: a member changed during Authorize") || (err == nil && !fits) {
 			continue
 		}
 		if err != nil {
 			return outcome{}, fmt.Errorf("failed to authorise: %w", err)
 		}
 		// This also finishes the removals of an earlier Authorize that was interrupted.
-		finished, err := cl.core.Groups.FinishRemovals(ctx, c.Group)
+		finished, err := cl.deps.Groups.FinishRemovals(ctx, c.Group)
 		if err != nil {
 			return outcome{}, err
 		}
@@ -90,10 +90,11 @@ func (cl *clientLists) authorize(ctx context.Context, c *core.Conn, a *skaldpb.A
 	return outcome{}, fmt.Errorf("failed to authorise: %w", table.ErrBusy)
 }
 
-// listGuard holds while c is the connection of the agent, and no client has paired since the agent
-// was read. A list would miss that client.
+// listGuard returns an operation that fails if c is no longer the agent's connection, or if a
+// client has paired since the agent was read. A list would miss that client.
 func listGuard(c *core.Conn, agent *core.Member) table.Op {
-	op, same := core.StillCurrent(c), core.IfNoAttr(attrPaired)
+	op := core.StillCurrent(c)
+	same := core.IfNoAttr(attrPaired)
 	if last := agent.Attr(attrPaired); last.Kind() != 0 {
 		same = core.IfAttr(attrPaired, last)
 	}
@@ -126,11 +127,10 @@ func planAuthorize(members []*core.Member, wanted map[string]bool) authorizePlan
 	return p
 }
 
-// operations is how many operations of a transaction a plan takes, without that on the agent.
+// operations returns the number of table operations that the plan needs, not counting the one on the agent.
 func (p authorizePlan) operations() int { return 2*len(p.revoke) + len(p.promote) }
 
-// cut leaves in a plan what fits into one transaction, revocations first. It reports whether
-// that is all.
+// cut trims the plan to one transaction, revocations first. It reports whether the whole plan fitted.
 func (p *authorizePlan) cut(step int) bool {
 	if p.operations() < step {
 		return true
@@ -147,8 +147,8 @@ func (cl *clientLists) apply(ctx context.Context, agent table.Op, p authorizePla
 	}
 	ops := []table.Op{mailbox.CloseFences(agent, p.revoke...)}
 	for _, m := range p.revoke {
-		// RemoveOps demands that it has not joined since it was read: otherwise the
-		// connection to close would be unknown.
+		// The client must not have joined since it was read. Otherwise the connection to close
+		// would be unknown.
 		ops = append(ops, core.RemoveOps(m,
 			core.Removal{Code: gateway.ClosePolicy, Reason: "revoked", Rule: core.PurgeRemoved},
 			append(m.IfUnchanged(), core.IfState(m.State))...)...)
@@ -158,15 +158,15 @@ func (cl *clientLists) apply(ctx context.Context, agent table.Op, p authorizePla
 		ops = append(ops, core.UpdateOp(m.Group, m.Key, core.MemberChange{State: &state},
 			append(m.IfUnchanged(), core.IfState(statePending))...))
 	}
-	cl.core.Runtime.ForgetTokens(ctx, p.revoke...)
-	if err := cl.core.Table.Transact(ctx, ops); err != nil {
+	cl.deps.Runtime.ForgetTokens(ctx, p.revoke...)
+	if err := cl.deps.Table.Transact(ctx, ops); err != nil {
 		return err
 	}
 	for _, m := range p.promote {
-		cl.core.LogState(ctx, m.Group, m.Key, stateAuthorised)
+		cl.deps.LogState(ctx, m.Group, m.Key, stateAuthorised)
 	}
 	for _, m := range p.revoke {
-		cl.core.LogState(ctx, m.Group, m.Key, "revoked")
+		cl.deps.LogState(ctx, m.Group, m.Key, "revoked")
 	}
 	return nil
 }

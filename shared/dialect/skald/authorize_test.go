@@ -18,7 +18,9 @@ func TestPlanAuthorize(t *testing.T) {
 		{Key: "other", Role: roleClient, State: stateAuthorised},
 	}
 	for i, m := range household {
-		m.Group, m.Lane, m.Epoch = "skald/ns", fmt.Sprint("lane", i), int64(i)
+		m.Group = "skald/ns"
+		m.Lane = fmt.Sprint("lane", i)
+		m.Epoch = int64(i)
 	}
 	for _, c := range []struct {
 		name    string
@@ -31,7 +33,7 @@ func TestPlanAuthorize(t *testing.T) {
 		{"as it is", []string{"old", "other"}, nil, nil, 2},
 		{"one more", []string{"old", "other", "new"}, nil, []string{"new"}, 3},
 		{"one for another", []string{"new", "other"}, []string{"old"}, []string{"new"}, 2},
-		{"strangers do not count", []string{"old", "other", "stranger"}, nil, nil, 2},
+		{"unknown keys do not count", []string{"old", "other", "unknown"}, nil, nil, 2},
 		{"nor does the agent", []string{"agent"}, []string{"old", "other"}, nil, 0},
 	} {
 		wanted := map[string]bool{}
@@ -46,7 +48,7 @@ func TestPlanAuthorize(t *testing.T) {
 			return keys
 		}
 		if !slices.Equal(keys(p.revoke), c.revoke) || !slices.Equal(keys(p.promote), c.promote) || len(p.stay) != c.count {
-			t.Errorf("%s: revokes %v, promotes %v, leaves %v", c.name, keys(p.revoke), keys(p.promote), p.stay)
+			t.Errorf("%s: revokes %v, promotes %v, leaves %v; want %v, %v and %d clients", c.name, keys(p.revoke), keys(p.promote), p.stay, c.revoke, c.promote, c.count)
 		}
 	}
 }
@@ -70,7 +72,7 @@ func TestCutPlan(t *testing.T) {
 		p := authorizePlan{revoke: make([]*relay.Member, c.revoke), promote: make([]*relay.Member, c.promote)}
 		all := p.cut(table.MaxTransaction)
 		if all != c.all || len(p.revoke) != c.wantR || len(p.promote) != c.wantP || p.operations() >= table.MaxTransaction {
-			t.Errorf("of %d and %d, %d and %d are left (all: %t)", c.revoke, c.promote, len(p.revoke), len(p.promote), all)
+			t.Errorf("cut: of %d and %d, %d and %d are left (all: %t); want %d and %d (all: %t)", c.revoke, c.promote, len(p.revoke), len(p.promote), all, c.wantR, c.wantP, c.all)
 		}
 	}
 }
@@ -78,9 +80,11 @@ func TestCutPlan(t *testing.T) {
 func TestPairingTTL(t *testing.T) {
 	defaults := DefaultLimits()
 	own := defaults
-	own.PairingTTL, own.PairingTTLMax = 20*time.Second, 40*time.Second
+	own.PairingTTL = 20 * time.Second
+	own.PairingTTLMax = 40 * time.Second
 	odd := defaults
-	odd.PairingTTL, odd.PairingTTLMax = 0, 0
+	odd.PairingTTL = 0
+	odd.PairingTTLMax = 0
 	for _, c := range []struct {
 		limits  Limits
 		seconds uint32

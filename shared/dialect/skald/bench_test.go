@@ -28,7 +28,7 @@ import (
 	"blindpost/shared/table/route"
 )
 
-// sink is a front that takes everything and keeps the last challenge.
+// sink is a front that accepts and counts every post.
 type sink struct {
 	posts   atomic.Int64
 	outcome gateway.Outcome
@@ -72,7 +72,7 @@ func newBench(tb testing.TB) *bench {
 	return newBenchOver(tb, relay.Options{Table: tbl, Front: &sink{outcome: gateway.Pending}})
 }
 
-// newBenchOver makes a relay of o and what it does not say.
+// newBenchOver makes a relay from o, with defaults for what o leaves out.
 func newBenchOver(tb testing.TB, o relay.Options) *bench {
 	b := &bench{tb: tb}
 	b.r = relay.New(relay.Options{
@@ -163,7 +163,7 @@ func BenchmarkAuth(b *testing.B) {
 	})
 }
 
-// authenticate measures authentications; which says whose the nth is.
+// authenticate measures authentications; which returns the agent of the nth one.
 func authenticate(b *testing.B, s *bench, which func(n int64) int64) {
 	var n atomic.Int64
 	b.SetParallelism(32)

@@ -39,18 +39,19 @@ func (c *countedReads) Stamp(_ any, partition, sort string) version.Stamp {
 }
 
 // pair makes a phone pending, on a new connection.
-func (d *desk) pair(w *who) {
+func (d *testRelay) pair(w *testPeer) {
 	d.now = d.now.Add(time.Minute) // new budgets
 	d.openWindow()
-	d.call(w)
+	d.connect(w)
 	d.send(w, d.auth(w, 2, d.token))
 }
 
 // live sends a live message, and describes what each connection gets for it.
-func (d *desk) live(from, to *who) string {
+func (d *testRelay) live(from, to *testPeer) string {
 	d.t.Helper()
 	d.now = d.now.Add(time.Minute) // new budgets
-	got, end := d.got, maps.Clone(d.end)
+	got := d.got
+	end := maps.Clone(d.end)
 	d.got = map[gateway.Conn][]*skaldpb.RelayFrame{}
 	defer func() { d.got = got }()
 	data := marshal(message(to.pub, 9, true))
@@ -79,7 +80,7 @@ func (d *desk) live(from, to *who) string {
 	return strings.Join(effects, ", ")
 }
 
-// The desk keeps taking frames and posts on a connection that the relay has closed, as a front may
+// The testRelay keeps taking frames and posts on a connection that the relay has closed, as a front may
 // for a moment. So only the items decide here.
 func TestChangesTakeEffectAtTheNextLiveMessage(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // the collector may drop the cache
@@ -88,44 +89,44 @@ func TestChangesTakeEffectAtTheNextLiveMessage(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	reconnect := func(d *desk) {
-		d.call(d.phone)
+	reconnect := func(d *testRelay) {
+		d.connect(d.phone)
 		d.send(d.phone, d.auth(d.phone, 1, nil))
 	}
 	for name, c := range map[string]struct {
-		change func(d *desk, group string)
+		change func(d *testRelay, group string)
 		// The results of a message to the phone, and of one from the connection that it had before.
 		toPhone, fromPhone string
 	}{
-		"nothing": {func(*desk, string) {}, "phone: message", "agent: message"},
+		"nothing": {func(*testRelay, string) {}, "phone: message", "agent: message"},
 		"revocation by the agent": {
-			func(d *desk, _ string) { d.send(d.agent, authorize()) }, "sender: not_found", "sender: unauthorized",
+			func(d *testRelay, _ string) { d.send(d.agent, authorize()) }, "sender: not_found", "sender: unauthorized",
 		},
-		"revocation by the operator": {func(d *desk, group string) {
+		"revocation by the operator": {func(d *testRelay, group string) {
 			operated, _ := parts.Of(d.r).Protocols.Operated(group)
 			must(operated.Revoke(t.Context(), group, hex.EncodeToString(d.phone.pub)))
 		}, "sender: not_found", "sender: unauthorized"},
-		"revocation and a new pairing": {func(d *desk, _ string) {
+		"revocation and a new pairing": {func(d *testRelay, _ string) {
 			d.send(d.agent, authorize())
 			d.pair(d.phone)
 			d.send(d.agent, authorize(d.phone.pub))
 		}, "sender: peer_offline", "sender: unauthorized"},
-		"replaced connection": {func(d *desk, _ string) { reconnect(d) }, "phone: message", "agent: message"},
-		"replaced connection that has sent": {func(d *desk, _ string) {
+		"replaced connection": {func(d *testRelay, _ string) { reconnect(d) }, "phone: message", "agent: message"},
+		"replaced connection that has sent": {func(d *testRelay, _ string) {
 			reconnect(d)
 			d.live(d.phone, d.agent)
 		}, "phone: message", ""},
-		"disconnect": {func(d *desk, _ string) {
+		"disconnect": {func(d *testRelay, _ string) {
 			must(d.r.Disconnect(t.Context(), gateway.DisconnectEvent{Conn: d.phone.conn, Code: gateway.CloseNormal}))
 		}, "sender: peer_offline", "sender: closed with 1011"},
-		"suspension": {func(d *desk, group string) {
+		"suspension": {func(d *testRelay, group string) {
 			must(parts.Of(d.r).Groups.Suspend(t.Context(), group, true))
 			if d.end[d.agent.conn] == 0 || d.end[d.phone.conn] == 0 {
 				t.Error("a connection is still open")
 			}
 			must(d.r.Disconnect(t.Context(), gateway.DisconnectEvent{Conn: d.phone.conn, Code: d.end[d.phone.conn]}))
 		}, "sender: peer_offline", ""},
-		"deleted namespace": {func(d *desk, group string) {
+		"deleted namespace": {func(d *testRelay, group string) {
 			operated, _ := parts.Of(d.r).Protocols.Operated(group)
 			must(operated.ForgetGroup(t.Context(), group))
 		}, "sender: unauthorized", "sender: unauthorized"},
@@ -133,8 +134,9 @@ func TestChangesTakeEffectAtTheNextLiveMessage(t *testing.T) {
 		for _, cached := range []bool{true, false} {
 			t.Run(fmt.Sprint(name, ", cached ", cached), func(t *testing.T) {
 				reads := new(countedReads)
-				d := newDeskOf(t, func(under table.Table) table.Table {
-					if reads.Table = under.(*mem.Table); cached {
+				d := newTestRelayOf(t, func(under table.Table) table.Table {
+					reads.Table = under.(*mem.Table)
+					if cached {
 						return reads
 					}
 					return struct{ table.Table }{reads}
@@ -145,7 +147,7 @@ func TestChangesTakeEffectAtTheNextLiveMessage(t *testing.T) {
 					d.live(d.phone, d.agent)
 				}
 				if (reads.gets == 0) != cached {
-					t.Fatalf("two messages read %d items", reads.gets)
+					t.Fatalf("two messages read %d items; want no reads: %t", reads.gets, cached)
 				}
 				before := *d.phone
 				c.change(d, skald.Group(d.namespace()))
@@ -162,8 +164,8 @@ func TestChangesTakeEffectAtTheNextLiveMessage(t *testing.T) {
 
 // One process keeps the number of the last envelope in memory, apart from the cache and the record.
 func TestRepeatedEnvelopeIsIgnored(t *testing.T) {
-	d := newDesk(t)
-	d.call(d.phone)
+	d := newTestRelay(t)
+	d.connect(d.phone)
 	d.send(d.phone, with(d.auth(d.phone, 1, nil), func(a *skaldpb.Auth) { a.Acks = true }))
 	arrives := func(number uint64) bool {
 		before := len(d.got[d.agent.conn])
@@ -186,23 +188,24 @@ func TestRepeatedEnvelopeIsIgnored(t *testing.T) {
 }
 
 func TestLiveMessagesReachEachOfManyRecipients(t *testing.T) {
-	d := newDesk(t)
-	var phones []*who
+	d := newTestRelay(t)
+	var phones []*testPeer
 	var keys [][]byte
 	for range 9 { // more than a sender keeps
 		p := d.newPeer()
 		d.pair(p)
-		phones, keys = append(phones, p), append(keys, p.pub)
+		phones = append(phones, p)
+		keys = append(keys, p.pub)
 	}
 	d.send(d.agent, authorize(keys...))
 	for _, p := range phones {
-		d.call(p)
+		d.connect(p)
 		d.send(p, d.auth(p, 1, nil))
 	}
 	for i := range 5 * len(phones) {
 		d.phone = phones[i%len(phones)]
 		if got := d.live(d.agent, d.phone); got != "phone: message" {
-			t.Fatalf("message %d: %q", i, got)
+			t.Fatalf("message %d: %q; want delivery to the phone", i, got)
 		}
 	}
 }
@@ -210,7 +213,7 @@ func TestLiveMessagesReachEachOfManyRecipients(t *testing.T) {
 // The report of a push goes by the agent as it is now, although one process does not read it each time.
 func TestChangesTakeEffectAtTheNextPushReport(t *testing.T) {
 	reads := new(countedReads)
-	d := newDeskOf(t, func(under table.Table) table.Table {
+	d := newTestRelayOf(t, func(under table.Table) table.Table {
 		reads.Table = under.(*mem.Table)
 		return reads
 	}, false, 0)
@@ -230,7 +233,7 @@ func TestChangesTakeEffectAtTheNextPushReport(t *testing.T) {
 		}
 	}
 	reconnect := func(reports bool) {
-		d.call(d.agent)
+		d.connect(d.agent)
 		d.send(d.agent, with(d.auth(d.agent, 0, nil), func(a *skaldpb.Auth) {
 			a.Acks = true
 			a.ClientStates = reports
@@ -243,7 +246,7 @@ func TestChangesTakeEffectAtTheNextPushReport(t *testing.T) {
 	reads.gets = 0
 	wantReports("the next time", 1)
 	if reads.gets != 0 {
-		t.Errorf("a report reads %d unchanged items", reads.gets)
+		t.Errorf("a report reads %d unchanged items; want 0", reads.gets)
 	}
 	reconnect(false)
 	wantReports("on a connection that has not asked", 0)

@@ -19,8 +19,9 @@ func wantsClientStates(a *skaldpb.Auth) bool {
 	return a.GetClientStates() && a.GetAcks() && a.GetAgent() != nil
 }
 
-// askForReports is the change of an agent that joins. It names the epoch of the new connection, so it
-// ends with that connection, also if the next one joins through a release that does not know it.
+// askForReports returns the change that subscribes a joining agent to push reports. It stores the
+// epoch of the new connection, so the subscription ends with that connection, even if the next join
+// is handled by a release that does not know the attribute.
 func askForReports(agent *core.Member, a *skaldpb.Auth) core.MemberChange {
 	if !wantsClientStates(a) {
 		return core.MemberChange{}
@@ -31,9 +32,9 @@ func askForReports(agent *core.Member, a *skaldpb.Auth) core.MemberChange {
 // clientStates answers with the state of every authorised client.
 func (d *Dialect) clientStates(ctx context.Context, c *core.Conn) (outcome, error) {
 	if c.Role != roleAgent {
-		return failure(codeBadRequest, "this frame is for the agent"), nil
+		return failure(codeBadRequest, "only the agent may send this frame"), nil
 	}
-	members, err := d.core.Members.ListAll(ctx, c.Group)
+	members, err := d.deps.Members.ListAll(ctx, c.Group)
 	if err != nil {
 		return outcome{}, err
 	}
@@ -41,16 +42,16 @@ func (d *Dialect) clientStates(ctx context.Context, c *core.Conn) (outcome, erro
 	if i < 0 {
 		return outcome{senderRemoved: true}, nil
 	}
-	states := &skaldpb.ClientStates{NowMs: uint64(d.core.Now().UnixMilli())}
+	states := &skaldpb.ClientStates{NowMs: uint64(d.deps.Now().UnixMilli())}
 	for _, m := range members {
 		if !isAuthorised(members[i], m) {
 			continue
 		}
-		online, err := d.core.Waker.Reachable(ctx, m)
+		online, err := d.deps.Waker.Reachable(ctx, m)
 		if err != nil {
 			return outcome{}, err
 		}
-		states.Clients = append(states.Clients, d.clientState(m, online, d.core.Waker.Status(m)))
+		states.Clients = append(states.Clients, d.clientState(m, online, d.deps.Waker.Status(m)))
 	}
 	return outcome{answer: &skaldpb.RelayFrame{ClientStates: states}}, nil
 }
@@ -66,18 +67,18 @@ func (d *Dialect) ReportPush(ctx context.Context, m *core.Member, online bool, s
 		return err
 	}
 	f, err := encode(&skaldpb.RelayFrame{ClientStates: &skaldpb.ClientStates{
-		Clients: []*skaldpb.ClientState{d.clientState(m, online, s)}, NowMs: uint64(d.core.Now().UnixMilli()), AfterPush: true,
+		Clients: []*skaldpb.ClientState{d.clientState(m, online, s)}, NowMs: uint64(d.deps.Now().UnixMilli()), AfterPush: true,
 	}})
 	if err == nil {
-		_, err = d.core.Front.Post(ctx, agent.Conn, gateway.Message{Data: f.Data, Droppable: true})
+		_, err = d.deps.Front.Post(ctx, agent.Conn, gateway.Message{Data: f.Data, Droppable: true})
 	}
 	return err
 }
 
 // agentToReportTo reads the agent of a client as cheaply as the runtime allows, because it follows each push.
 func (d *Dialect) agentToReportTo(ctx context.Context, client *core.Member) (*core.Member, error) {
-	if !d.core.Distributed {
-		return d.core.Members.CachedRoot(ctx, client.Group)
+	if !d.deps.Distributed {
+		return d.deps.Members.CachedRoot(ctx, client.Group)
 	}
 	agent, _, err := d.agentAndClient(ctx, client.Group, client.Key)
 	return agent, err
@@ -87,7 +88,7 @@ func (d *Dialect) clientState(m *core.Member, online bool, s core.PushStatus) *s
 	key, _ := hex.DecodeString(m.Key) // the dialect has encoded it
 	contact := m.Seen
 	if m.Conn != "" {
-		contact = d.core.Now()
+		contact = d.deps.Now()
 	}
 	state := &skaldpb.ClientState{Key: key, Online: online, LastContactMs: uint64(contact.UnixMilli()), Push: pushStates[s.State], Reason: s.Reason}
 	if !s.FailedAt.IsZero() {
@@ -96,7 +97,8 @@ func (d *Dialect) clientState(m *core.Member, online bool, s core.PushStatus) *s
 	return state
 }
 
-// pushStates has room for every stored number: one of a later release is unspecified.
+// pushStates maps stored push states to wire values. It covers every byte value, so a state written
+// by a later release maps to "unspecified".
 var pushStates = [256]skaldpb.PushState{
 	core.PushReady:      skaldpb.PushState_PUSH_STATE_READY,
 	core.PushNoToken:    skaldpb.PushState_PUSH_STATE_NO_TOKEN,

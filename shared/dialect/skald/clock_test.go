@@ -9,12 +9,12 @@ import (
 	"blindpost/shared/table"
 )
 
-// A pairing window that ends later than any may was opened before the clock was set back. It
-// is over, and does not stay open until the clock has caught up.
+// A pairing window that ends later than the maximum TTL allows was opened before the clock was set
+// back. It is over, and does not stay open until the clock has caught up.
 func TestPairingWindowWhenTheClockIsSetBack(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)
-	core := relay.New(relay.Options{Now: func() time.Time { return now }, Random: rand.Reader})
-	d := New(core, Options{Limits: DefaultLimits()})
+	r := relay.New(relay.Options{Now: func() time.Time { return now }, Random: rand.Reader})
+	d := New(r, Options{Limits: DefaultLimits()})
 	end := now.Add(d.lim().PairingTTLMax)
 	window := table.Item{Attrs: table.Attrs{windowEnd: table.Number(end.UnixMilli())}}
 	for set, open := range map[time.Duration]bool{
@@ -23,7 +23,7 @@ func TestPairingWindowWhenTheClockIsSetBack(t *testing.T) {
 	} {
 		now = end.Add(-d.lim().PairingTTLMax + set)
 		if got := d.pairer.windowOpen(window); got != open {
-			t.Errorf("set by %v: open %t", set, got)
+			t.Errorf("windowOpen: set by %v: open %t; want %t", set, got, open)
 		}
 	}
 }

@@ -41,6 +41,6 @@ func (d deps) attempts(ctx context.Context) iter.Seq[int] { return d.Retry.UpTo(
 
 // base is what all parts of the dialect share.
 type base struct {
-	core   deps
+	deps   deps
 	limits atomic.Pointer[Limits]
 }

@@ -38,8 +38,8 @@ func (d *Dialect) Numbered(f core.Frame, number, after int64) core.Frame {
 
 var _ core.EnvelopeAddresser = (*Dialect)(nil)
 
-// EnvelopeRecipient implements core.EnvelopeAddresser for an envelope of one live message, whose late
-// copy does no harm. That of a stored message or a command has to be recognised, and an
+// EnvelopeRecipient implements core.EnvelopeAddresser for an envelope of one live message, whose
+// late copy does no harm. A copy of a stored message or of a command must be detected, and an
 // acknowledgement needs the state of the drain.
 func (d *Dialect) EnvelopeRecipient(e gateway.FrameEvent) string {
 	var f skaldpb.RelayFrame
@@ -59,7 +59,8 @@ func (d *Dialect) EnvelopeRecipient(e gateway.FrameEvent) string {
 // ackedFrame handles a frame with an acknowledgement, an envelope or both.
 func (d *Dialect) ackedFrame(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame, e gateway.FrameEvent) (kind string, o outcome, err error) {
 	env := f.GetEnvelope()
-	if kind = "ack"; env != nil {
+	kind = "ack"
+	if env != nil {
 		kind = "envelope"
 	}
 	if ack := f.GetAck(); ack != 0 {
@@ -99,16 +100,17 @@ func (d *Dialect) envelope(ctx context.Context, c *core.Conn, env *skaldpb.Envel
 		}
 		results.Results = append(results.Results, o.result())
 	}
-	// Before the answer: once the sender knows it, no older copy may contradict it.
-	if b.decisive {
-		if err := d.core.Conns.EnvelopeHandled(ctx, c, number, true); err != nil {
+	// Persist the number before answering. Once the sender has the results, a late copy must not
+	// contradict them.
+	if b.mustPersist {
+		if err := d.deps.Conns.EnvelopeHandled(ctx, c, number, true); err != nil {
 			return err
 		}
 	}
-	if err := d.post(ctx, c, &skaldpb.RelayFrame{Results: results}); err != nil || b.decisive {
+	if err := d.post(ctx, c, &skaldpb.RelayFrame{Results: results}); err != nil || b.mustPersist {
 		return err
 	}
-	return d.core.Conns.EnvelopeHandled(ctx, c, number, false)
+	return d.deps.Conns.EnvelopeHandled(ctx, c, number, false)
 }
 
 // envelopeFault says why an envelope cannot be handled, "" if it can.
@@ -121,25 +123,25 @@ func envelopeFault(env *skaldpb.Envelope) string {
 	}
 	switch {
 	case env.GetNumber() == 0 || env.GetNumber() > math.MaxInt64:
-		return "an envelope has a number"
+		return "an envelope number must be from 1 to 2^63-1"
 	case len(env.GetEntries()) > maxEntries:
-		return "an envelope has at most 64 entries"
+		return "an envelope must have at most 64 entries"
 	case commands > 1: // after a crash the first would run again, and undo the second for a moment
-		return "an envelope has at most one command"
+		return "an envelope must have at most one command"
 	}
 	return ""
 }
 
-// batch is what the earlier entries of an envelope mean for the later ones.
+// batch carries state from one entry of an envelope to the next.
 type batch struct {
 	stream uint64
 	at     time.Time // when the front received the envelope
-	// decisive says that an entry was a command or was refused, which only the number of the
-	// envelope records.
-	decisive bool
-	// overBudget is the outcome of a message that met the rate limit, and stored the last id that a
-	// copy has found stored, by recipient. Both answer later entries without a read, so that
-	// an envelope that costs its sender no budget costs us little.
+	// mustPersist is set if an entry was a command or was refused. Nothing else records those, so the
+	// envelope's number must be written to the table.
+	mustPersist bool
+	// overBudget is the outcome of a message that hit the rate limit. stored maps each recipient to
+	// its last stored id, as learned from a duplicate. Both let later entries be answered without a
+	// read, so that an envelope that is free for its sender is also cheap for the relay.
 	overBudget outcome
 	stored     map[string]uint64
 	// later are the entries behind the current one, and series the live messages so far, by recipient.
@@ -171,17 +173,17 @@ func (d *Dialect) commandEntry(ctx context.Context, c *core.Conn, b *batch, in *
 	f := in.GetFrame()
 	switch {
 	case f.GetPushTest() != nil:
-		return d.limited(ctx, c, func() (outcome, error) { return d.pushTest(ctx, c) })
+		return d.refuseOverLimit(ctx, c, func() (outcome, error) { return d.pushTest(ctx, c) })
 	case f.GetClientStates() != nil:
-		return d.limited(ctx, c, func() (outcome, error) { return d.clientStates(ctx, c) })
+		return d.refuseOverLimit(ctx, c, func() (outcome, error) { return d.clientStates(ctx, c) })
 	case f.GetAlarmCommand() != nil:
-		b.decisive = true
-		return d.limited(ctx, c, func() (outcome, error) { return d.alarmCommand(ctx, c, f.GetAlarmCommand()) })
+		b.mustPersist = true
+		return d.refuseOverLimit(ctx, c, func() (outcome, error) { return d.alarmCommand(ctx, c, f.GetAlarmCommand()) })
 	}
-	b.decisive = b.decisive || f.GetPresenceRequest() == nil
+	b.mustPersist = b.mustPersist || f.GetPresenceRequest() == nil
 	kind, o, err := d.command(ctx, c, f, int64(proto.Size(f)))
 	if kind == kindRelayOnly {
-		return d.reject(ctx, c, "this frame is the relay's")
+		return d.reject(ctx, c, "only the relay may send this frame")
 	}
 	if o.answer == nil {
 		o.retry = true // the connection was replaced
@@ -190,18 +192,20 @@ func (d *Dialect) commandEntry(ctx context.Context, c *core.Conn, b *batch, in *
 }
 
 func (d *Dialect) messageEntry(ctx context.Context, c *core.Conn, b *batch, in *skaldpb.Entry) (outcome, error) {
-	f, msg := in.GetFrame(), &mailbox.Message{}
+	f := in.GetFrame()
+	msg := &mailbox.Message{}
 	to := string(f.GetMessage().GetPeer())
 	if !f.GetMessage().GetLive() {
 		if in.GetId() == 0 {
-			return d.reject(ctx, c, "a stored message has an id")
+			return d.reject(ctx, c, "a stored message must have an id")
 		}
 		if in.GetId() < b.stored[to] {
 			return outcome{}, nil
 		}
 		msg.Order = &mailbox.Order{Stream: b.stream, ID: in.GetId(), After: in.GetAfter()}
-		msg.Expendable, msg.Hints = in.GetExpendable(), hintsOf(in)
-	} else if d.core.Distributed { // one process never handles an envelope twice
+		msg.Expendable = in.GetExpendable()
+		msg.Hints = hintsOf(in)
+	} else if d.deps.Distributed { // one process never handles an envelope twice
 		msg.Series = b.seriesFor(to)
 	}
 	if b.overBudget.retry {
@@ -218,7 +222,7 @@ func (d *Dialect) messageEntry(ctx context.Context, c *core.Conn, b *batch, in *
 		}
 		b.stored[to] = msg.Order.Stored
 	case o.answer != nil && !o.retry:
-		b.decisive = true
+		b.mustPersist = true
 	}
 	return o, err
 }

@@ -25,15 +25,15 @@ const (
 	codeBadRequest       = "bad_request"
 )
 
-// noRoom is what they hear for whom the database has no room, see limit.Space.
+// noRoom is the error text for a peer that is refused because the database is full; see limit.Space.
 const noRoom = "the relay has no room for anything new"
 
-// suspendedText is what they hear whose namespace the operator has suspended. The code says to
-// come again later.
+// suspendedText is the error text for the members of a suspended namespace. It is sent with
+// rate_limited, so that they retry later.
 const suspendedText = "the operator of the relay has suspended this namespace"
 
-// notAdmitted is what an agent hears that the operator has not let in. The code says to come again
-// later.
+// notAdmitted is the error text for an agent that the operator has not admitted. It is sent with
+// rate_limited, so that the agent retries later.
 const notAdmitted = "the operator of the relay has not admitted this namespace yet"
 
 func encode(f *skaldpb.RelayFrame) (core.Frame, error) {
@@ -57,17 +57,17 @@ func (d *base) post(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame) er
 	if err != nil {
 		return err
 	}
-	_, err = d.core.Front.Post(ctx, c.ID, gateway.Message{Data: out.Data})
+	_, err = d.deps.Front.Post(ctx, c.ID, gateway.Message{Data: out.Data})
 	return d.afterPost(ctx, c, err)
 }
 
 // afterPost handles the error of a post to the peer of this connection.
 func (d *base) afterPost(ctx context.Context, c *core.Conn, err error) error {
 	if errors.Is(err, gateway.ErrGone) {
-		err = d.core.Runtime.CloseIfOpen(ctx, c.ID)
+		err = d.deps.Runtime.CloseIfOpen(ctx, c.ID)
 		// API Gateway may be wrong about the close too, and then no Disconnect follows.
-		if d.core.Distributed && c.Joined() {
-			d.core.Sessions.ReportLost(ctx, &core.Member{Group: c.Group, Key: c.Member, Conn: c.ID})
+		if d.deps.Distributed && c.Joined() {
+			d.deps.Sessions.ReportLost(ctx, &core.Member{Group: c.Group, Key: c.Member, Conn: c.ID})
 		}
 	}
 	if err != nil {
@@ -82,7 +82,7 @@ func errorFrame(code, message string) *skaldpb.RelayFrame {
 
 // refuse answers with an AuthError and closes (section 12).
 func (d *base) refuse(ctx context.Context, c *core.Conn, role, code, message string) error {
-	d.core.Observer.Authenticated(d.Name(), role, code)
+	d.deps.Observer.Authenticated(d.Name(), role, code)
 	err := d.post(ctx, c, &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_AuthError{
 		AuthError: &skaldpb.AuthError{Code: code, Message: message},
 	}})
@@ -94,5 +94,5 @@ func (d *base) refuse(ctx context.Context, c *core.Conn, role, code, message str
 }
 
 func (d *base) close(ctx context.Context, c *core.Conn, code gateway.CloseCode, reason string) error {
-	return d.core.Conns.Close(ctx, c.ID, code, reason)
+	return d.deps.Conns.Close(ctx, c.ID, code, reason)
 }

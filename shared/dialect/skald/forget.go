@@ -19,18 +19,18 @@ var namespaceDeleted = core.Removal{Code: gateway.ClosePolicy, Reason: "the name
 // admission. What the operator has decided stays: an admission, and a suspension.
 func (au *authenticator) forgetAgent(ctx context.Context, c *core.Conn, pub []byte) error {
 	group := groupOf(namespaceID(pub))
-	root, err := au.core.Members.Root(ctx, group)
+	root, err := au.deps.Members.Root(ctx, group)
 	switch {
 	case err != nil:
 		return err
 	case root == nil:
 		// The root is deleted before the rest, so an interrupted call may have left something.
-		err = errors.Join(au.core.Admission.Withdraw(ctx, group), au.core.Groups.Remove(ctx, group, namespaceDeleted))
+		err = errors.Join(au.deps.Admission.Withdraw(ctx, group), au.deps.Groups.Remove(ctx, group, namespaceDeleted))
 	case root.Suspended:
 		return au.refuse(ctx, c, roleAgent, codeRateLimited, suspendedText)
 	default:
-		if err = au.core.Groups.Remove(ctx, group, namespaceDeleted); err == nil {
-			au.core.Log.InfoContext(ctx, "namespace deleted by its agent", "namespace", core.ShortGroup(group))
+		if err = au.deps.Groups.Remove(ctx, group, namespaceDeleted); err == nil {
+			au.deps.Log.InfoContext(ctx, "namespace deleted by its agent", "namespace", core.ShortGroup(group))
 		}
 	}
 	if err != nil {

@@ -17,12 +17,16 @@ import (
 func (d *Dialect) Frame(ctx context.Context, c *core.Conn, e gateway.FrameEvent) (gateway.FrameResult, error) {
 	start := time.Now()
 	kind, res, err := d.frame(ctx, c, e)
-	d.core.Observer.Frame(d.Name(), kind, time.Since(start))
+	d.deps.Observer.Frame(d.Name(), kind, time.Since(start))
 	return res, err
 }
 
+// awaitsAuth reports whether c has not authenticated yet. Conn.Private holds the challenge until it has.
+func awaitsAuth(c *core.Conn) bool { return c.Private != nil }
+
+// frame handles one frame, and returns its kind for the metrics.
 func (d *Dialect) frame(ctx context.Context, c *core.Conn, e gateway.FrameEvent) (string, gateway.FrameResult, error) {
-	if c.Private != nil {
+	if awaitsAuth(c) {
 		return d.firstFrame(ctx, c, e)
 	}
 	kind, o, err := d.nextFrame(ctx, c, e)
@@ -36,24 +40,24 @@ func (d *Dialect) frame(ctx context.Context, c *core.Conn, e gateway.FrameEvent)
 // firstFrame handles the only frame that is accepted before AuthOk, an Auth.
 func (d *Dialect) firstFrame(ctx context.Context, c *core.Conn, e gateway.FrameEvent) (string, gateway.FrameResult, error) {
 	const kind = "auth"
-	no := func(code, message string) (string, gateway.FrameResult, error) {
+	refuse := func(code, message string) (string, gateway.FrameResult, error) {
 		return kind, gateway.FrameResult{}, d.refuse(ctx, c, "", code, message)
 	}
 	var f skaldpb.RelayFrame
 	switch {
 	case e.Oversize || int64(len(e.Data)) > d.lim().MaxFrame:
-		return no(codePayloadTooLarge, "the frame is larger than allowed")
-	case d.core.Now().Sub(c.At) >= d.lim().ChallengeTimeout:
+		return refuse(codePayloadTooLarge, "the frame is larger than allowed")
+	case d.deps.Now().Sub(c.At) >= d.lim().ChallengeTimeout:
 		if err := d.authenticator.pairer.finishLate(ctx, c, e.Data); err != nil {
 			return kind, gateway.FrameResult{}, err
 		}
-		return no(codeChallengeTimeout, "no Auth within the time allowed")
+		return refuse(codeChallengeTimeout, "no Auth within the time allowed")
 	case e.Text:
-		return no(codeBadRequest, "frames are binary")
+		return refuse(codeBadRequest, "frames must be binary")
 	case proto.Unmarshal(e.Data, &f) != nil:
-		return no(codeBadRequest, "the frame cannot be decoded")
+		return refuse(codeBadRequest, "the frame cannot be decoded")
 	case f.GetAuth() == nil:
-		return no(codeBadRequest, "the first frame is Auth")
+		return refuse(codeBadRequest, "the first frame must be Auth")
 	}
 	ok, err := d.authenticator.auth(ctx, c, f.GetAuth())
 	res := gateway.FrameResult{}
@@ -109,7 +113,7 @@ func (d *Dialect) nextFrame(ctx context.Context, c *core.Conn, e gateway.FrameEv
 // kindRelayOnly is the kind of a frame that only the relay may send.
 const kindRelayOnly = "relay_only"
 
-// commandKind names a frame that is no message, for the metrics.
+// commandKind returns the metric label of a frame other than a Message.
 func commandKind(f *skaldpb.RelayFrame) string {
 	switch f.GetFrame().(type) {
 	case *skaldpb.RelayFrame_PresenceRequest:
@@ -128,7 +132,7 @@ func commandKind(f *skaldpb.RelayFrame) string {
 	return kindRelayOnly
 }
 
-// command handles a frame that is no message. It ignores one that only the relay may send.
+// command handles a frame other than a Message. It ignores one that only the relay may send.
 func (d *Dialect) command(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame, size int64) (kind string, o outcome, err error) {
 	switch {
 	case size > d.lim().MaxFrame:
@@ -138,7 +142,7 @@ func (d *Dialect) command(ctx context.Context, c *core.Conn, f *skaldpb.RelayFra
 	case isControl(f):
 		o, err = d.control(ctx, c, f)
 	case f.GetAuth() != nil && !sometimes.True(c.WasDone(), "skald: an accepted Auth comes again"):
-		o, err = d.reject(ctx, c, "the connection is authenticated already")
+		o, err = d.reject(ctx, c, "the connection is already authenticated")
 	case f.GetFrame() == nil:
 		o, err = d.reject(ctx, c, "the frame is empty")
 	}
@@ -153,13 +157,13 @@ func isControl(f *skaldpb.RelayFrame) bool {
 func (d *Dialect) control(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame) (outcome, error) {
 	switch {
 	case c.Role != roleAgent:
-		return d.reject(ctx, c, "this frame is for the agent")
+		return d.reject(ctx, c, "only the agent may send this frame")
 	case f.GetAuthorize() != nil:
-		return d.delayed(ctx, c, func() (outcome, error) { return d.lists.authorize(ctx, c, f.GetAuthorize()) })
+		return d.pauseOverLimit(ctx, c, func() (outcome, error) { return d.lists.authorize(ctx, c, f.GetAuthorize()) })
 	case f.GetPairingStart() != nil:
-		return d.limited(ctx, c, func() (outcome, error) { return d.pairer.pairingStart(ctx, c, f.GetPairingStart()) })
+		return d.refuseOverLimit(ctx, c, func() (outcome, error) { return d.pairer.pairingStart(ctx, c, f.GetPairingStart()) })
 	}
-	return d.delayed(ctx, c, func() (outcome, error) { return d.pairer.pairingStop(ctx, c) })
+	return d.pauseOverLimit(ctx, c, func() (outcome, error) { return d.pairer.pairingStop(ctx, c) })
 }
 
 // controlOnce handles and answers a plain control frame, unless it was handled before: an old list would
@@ -179,22 +183,23 @@ func (d *Dialect) controlOnce(ctx context.Context, c *core.Conn, f *skaldpb.Rela
 	if o.answer.GetAuthorizeOk() != nil {
 		c.Marked = true // see rejectOmitted
 	}
-	return d.core.Conns.SaveDone(ctx, c) // after the answer, so that a crash cannot lose that
+	return d.deps.Conns.SaveDone(ctx, c) // after the answer, so that a crash cannot lose the answer
 }
 
-// reject answers a frame that cannot be handled with bad_request, within the rate limit
-// of frames that are no messages.
+// reject answers an invalid frame with bad_request. The frame counts against the rate limit for
+// control frames.
 func (d *Dialect) reject(ctx context.Context, c *core.Conn, message string) (outcome, error) {
-	return d.limited(ctx, c, func() (outcome, error) { return failure(codeBadRequest, message), nil })
+	return d.refuseOverLimit(ctx, c, func() (outcome, error) { return failure(codeBadRequest, message), nil })
 }
 
-func (d *Dialect) limited(ctx context.Context, c *core.Conn, handle func() (outcome, error)) (outcome, error) {
-	ok, err := d.core.Conns.TakeControl(ctx, c)
+// refuseOverLimit calls handle if c is within the rate limit for control frames, and answers rate_limited otherwise.
+func (d *Dialect) refuseOverLimit(ctx context.Context, c *core.Conn, handle func() (outcome, error)) (outcome, error) {
+	ok, err := d.deps.Conns.TakeControl(ctx, c)
 	if err != nil {
 		return outcome{}, err
 	}
 	if !ok {
-		return tooFast(d.core.Conns.ControlBudgetIn(c), "too many frames on this connection"), nil
+		return tooFast(d.deps.Conns.ControlBudgetIn(c), "too many frames on this connection"), nil
 	}
 	return handle()
 }
@@ -202,10 +207,11 @@ func (d *Dialect) limited(ctx context.Context, c *core.Conn, handle func() (outc
 // authorizePause is how long an agent over its rate waits after an Authorize or a PairingStop.
 const authorizePause = time.Second
 
-// delayed is limited for a frame that is never refused: over the limit, the frames behind it
-// wait. An agent only logs an Error, and believes that its list is in force.
-func (d *Dialect) delayed(ctx context.Context, c *core.Conn, handle func() (outcome, error)) (outcome, error) {
-	ok, err := d.core.Conns.TakeControl(ctx, c)
+// pauseOverLimit always calls handle. If c is over the rate limit for control frames, its following frames
+// are delayed. It is used for frames that must not be refused, because the published agent only
+// logs an Error and assumes that its list is in force.
+func (d *Dialect) pauseOverLimit(ctx context.Context, c *core.Conn, handle func() (outcome, error)) (outcome, error) {
+	ok, err := d.deps.Conns.TakeControl(ctx, c)
 	if err != nil {
 		return outcome{}, err
 	}

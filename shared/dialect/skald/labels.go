@@ -5,7 +5,7 @@ import (
 	"blindpost/shared/relay/mailbox"
 )
 
-// Labels are the words of this dialect in metrics.
+// Labels returns the label values that this protocol uses in metrics.
 func Labels() core.Labels {
 	return core.Labels{
 		Dialect: "skald",

@@ -21,12 +21,13 @@ func (pr *pairer) finishLate(ctx context.Context, c *core.Conn, frame []byte) er
 	if c.FrameID() == "" || len(a.GetNamespaceId()) != keySize || len(a.GetClientEd25519Pub()) != keySize {
 		return nil
 	}
-	group, key := groupOf(a.GetNamespaceId()), hex.EncodeToString(a.GetClientEd25519Pub())
+	group := groupOf(a.GetNamespaceId())
+	key := hex.EncodeToString(a.GetClientEd25519Pub())
 	root, err := pr.namespace(ctx, group)
 	if err != nil || root == nil {
 		return err
 	}
-	release, err := pr.core.Members.Lock(ctx, group, key)
+	release, err := pr.deps.Members.Lock(ctx, group, key)
 	if err != nil {
 		return err
 	}
@@ -36,8 +37,8 @@ func (pr *pairer) finishLate(ctx context.Context, c *core.Conn, frame []byte) er
 		return err
 	}
 	err = pr.paired(ctx, group, p, func() error { return nil })
-	if p.again && p.back { // as in authPairing
-		err = errors.Join(err, pr.core.Sessions.Announce(ctx, group, key))
+	if p.wasMember && p.hasConnected { // as in authPairing
+		err = errors.Join(err, pr.deps.Sessions.Announce(ctx, group, key))
 	}
 	return err
 }

@@ -29,12 +29,13 @@ func (l *losesAnswer) Transact(ctx context.Context, ops []table.Op) error {
 func TestPairingIsFinishedAfterItsChallengeHasTimedOut(t *testing.T) {
 	for frameID, finished := range map[string]bool{"first": true, "another": false} {
 		tbl := &losesAnswer{}
-		d := newDeskOver(t, func(inner table.Table) table.Table {
+		d := newTestRelayOver(t, func(inner table.Table) table.Table {
 			tbl.Table = inner
 			return tbl
 		}, 0)
-		old, before := d.phone.conn, d.paired()
-		d.call(d.phone)
+		old := d.phone.conn
+		before := d.paired()
+		d.connect(d.phone)
 		auth := d.auth(d.phone, 2, d.token)
 		tbl.lost = true
 		if _, err := d.r.Frame(t.Context(), gateway.FrameEvent{Conn: d.phone.conn, ID: "first", Data: marshal(auth)}); err == nil {
@@ -46,10 +47,10 @@ func TestPairingIsFinishedAfterItsChallengeHasTimedOut(t *testing.T) {
 		told := d.paired() > before
 		closed := d.end[old] != 0
 		if told != finished || closed != finished {
-			t.Errorf("frame %q: the agent is told: %t, the old connection is closed: %t", frameID, told, closed)
+			t.Errorf("frame %q: the agent is told: %t, the old connection is closed: %t; want both %t", frameID, told, closed, finished)
 		}
 		if got := d.got[d.phone.conn]; len(got) != 1 || got[0].GetAuthError().GetCode() != "challenge_timeout" {
-			t.Errorf("frame %q is answered with %v", frameID, got)
+			t.Errorf("frame %q is answered with %v; want challenge_timeout", frameID, got)
 		}
 	}
 }

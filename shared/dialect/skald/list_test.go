@@ -12,8 +12,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// mortal is a table whose process dies at a write, before or after it is done.
-type mortal struct {
+// crashingTable is a table whose process dies at a write, before or after it is done.
+type crashingTable struct {
 	table.Table
 	left int // writes until then; 0: never
 	done bool
@@ -22,28 +22,30 @@ type mortal struct {
 
 var errDied = errors.New("the process has died")
 
-func (m *mortal) write(do func() error) error {
+func (m *crashingTable) write(do func() error) error {
 	if m.dead {
 		return errDied
 	}
 	if m.left == 0 {
 		return do()
 	}
-	if m.left--; m.left > 0 {
+	m.left--
+	if m.left > 0 {
 		return do()
 	}
-	if m.dead = true; m.done {
+	m.dead = true
+	if m.done {
 		_ = do()
 	}
 	return errDied
 }
 
-func (m *mortal) Write(ctx context.Context, o table.Op) (it table.Item, err error) {
+func (m *crashingTable) Write(ctx context.Context, o table.Op) (it table.Item, err error) {
 	err = m.write(func() error { it, err = m.Table.Write(ctx, o); return err })
 	return it, err
 }
 
-func (m *mortal) Transact(ctx context.Context, ops []table.Op) error {
+func (m *crashingTable) Transact(ctx context.Context, ops []table.Op) error {
 	return m.write(func() error { return m.Table.Transact(ctx, ops) })
 }
 
@@ -52,17 +54,19 @@ func (m *mortal) Transact(ctx context.Context, ops []table.Op) error {
 // that it is in force, and the agent hears how many are authorised.
 func TestFunctionDiesDuringALongList(t *testing.T) {
 	for _, done := range []bool{false, true} {
-		none, all := 0, 0
+		none := 0
+		all := 0
 		for n := 1; ; n++ {
-			m := &mortal{done: done}
-			d := newDeskOver(t, func(next table.Table) table.Table { m.Table = next; return m }, 5)
-			phones := []*who{d.phone}
+			m := &crashingTable{done: done}
+			d := newTestRelayOver(t, func(next table.Table) table.Table { m.Table = next; return m }, 5)
+			phones := []*testPeer{d.phone}
 			list := [][]byte{d.phone.pub}
 			for range 5 {
 				d.openWindow()
 				w := d.newPeer()
 				d.send(w, d.auth(w, 2, d.token))
-				phones, list = append(phones, w), append(list, w.pub)
+				phones = append(phones, w)
+				list = append(list, w.pub)
 			}
 			d.now = d.now.Add(2 * time.Minute)
 			d.send(d.agent, authorize(list...))
@@ -71,13 +75,14 @@ func TestFunctionDiesDuringALongList(t *testing.T) {
 			before := len(d.got[d.agent.conn])
 			_, err := d.r.Frame(t.Context(), e)
 			died := m.dead
-			m.left, m.dead = 0, false
+			m.left = 0
+			m.dead = false
 			if died != (err != nil) {
-				t.Fatalf("write %d: died %t, and the handler says %v", n, died, err)
+				t.Fatalf("write %d: died %t, and the handler says %v; want an error only after a crash", n, died, err)
 			}
 			in := 0
 			for _, w := range phones {
-				d.call(w)
+				d.connect(w)
 				d.send(w, d.auth(w, 1, nil))
 				if d.got[w.conn][0].GetAuthOk() != nil {
 					in++
@@ -89,7 +94,7 @@ func TestFunctionDiesDuringALongList(t *testing.T) {
 			case len(phones):
 				all++
 			default:
-				t.Errorf("write %d, done %t: %d of %d are authorised", n, done, in, len(phones))
+				t.Errorf("write %d, done %t: %d of %d are authorised; want all or none", n, done, in, len(phones))
 			}
 			if !died {
 				break
@@ -98,16 +103,16 @@ func TestFunctionDiesDuringALongList(t *testing.T) {
 			if said := d.got[d.agent.conn][before:]; !slices.ContainsFunc(said, func(f *skaldpb.RelayFrame) bool {
 				return f.GetAuthorizeOk() != nil && f.GetAuthorizeOk().GetAuthorized() == 0
 			}) {
-				t.Errorf("write %d, done %t: the agent hears %v", n, done, said)
+				t.Errorf("write %d, done %t: the agent hears %v; want AuthorizeOk with 0 clients", n, done, said)
 			}
-			d.call(d.phone)
+			d.connect(d.phone)
 			d.send(d.phone, d.auth(d.phone, 1, nil))
 			if d.got[d.phone.conn][0].GetAuthOk() != nil {
 				t.Errorf("write %d, done %t: a client that was revoked is let in", n, done)
 			}
 		}
 		if none < 3 || all == 0 {
-			t.Errorf("done %t: the list was in force %d times, and not %d times", done, none, all)
+			t.Errorf("done %t: the list was in force %d times, and not %d times; want at least 3 and 1", done, none, all)
 		}
 	}
 }
@@ -116,19 +121,21 @@ func TestFunctionDiesDuringALongList(t *testing.T) {
 // one of the two gets in.
 func TestLongListLetsInWhenItShutsOut(t *testing.T) {
 	for n, died := 1, true; died; n++ {
-		m := &mortal{done: true}
-		d := newDeskOver(t, func(next table.Table) table.Table { m.Table = next; return m }, 3)
+		m := &crashingTable{done: true}
+		d := newTestRelayOver(t, func(next table.Table) table.Table { m.Table = next; return m }, 3)
 		d.openWindow()
 		pending := d.newPeer()
 		d.send(pending, d.auth(pending, 2, d.token))
 		m.left = n
 		_, err := d.r.Frame(t.Context(), gateway.FrameEvent{ID: "the list", Data: marshal(authorize(pending.pub)), Conn: d.agent.conn, At: d.now})
-		if died = m.dead; !died && err != nil {
+		died = m.dead
+		if !died && err != nil {
 			t.Fatal(err)
 		}
-		m.left, m.dead = 0, false
-		getsIn := func(w *who) bool {
-			d.call(w)
+		m.left = 0
+		m.dead = false
+		getsIn := func(w *testPeer) bool {
+			d.connect(w)
 			d.send(w, d.auth(w, 1, nil))
 			return d.got[w.conn][0].GetAuthOk() != nil
 		}

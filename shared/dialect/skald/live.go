@@ -50,14 +50,14 @@ func cutField(b []byte, tag byte) (value, rest []byte) {
 	return value, b[1+n:]
 }
 
-// forward is message for a frame in which canonicalLive has found peer.
+// forward is the fast path of message, for a frame that canonicalLive has accepted. peer points into frame.
 func (d *Dialect) forward(ctx context.Context, c *core.Conn, frame []byte, peer *[keySize]byte) (outcome, error) {
 	msg := &mailbox.Message{Sender: c, Class: core.ClassLive, Frame: core.Frame{Data: frame}}
 	if err := d.charge(ctx, c); err != nil {
 		return d.outcomeOf(msg, err)
 	}
 	recipient := *peer
-	defer func() { *peer = recipient }() // the frame is the front's
+	defer func() { *peer = recipient }() // the front owns the frame, so restore it
 	if _, err := hex.Decode(peer[:], append(make([]byte, 0, 2*keySize), c.Member...)); err != nil {
 		return outcome{}, err
 	}

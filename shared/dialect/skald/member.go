@@ -7,7 +7,7 @@ import (
 	"blindpost/shared/internal/core"
 )
 
-// Group is the group of a namespace in the core.
+// Group returns the core's group name for a namespace id.
 func Group(namespace []byte) string { return groupOf(namespace) }
 
 // IsMember reports whether a key, in hex, is the agent of a namespace or an authorised
@@ -24,11 +24,12 @@ func (d *base) isMember(ctx context.Context, group, key string) (bool, error) {
 	if root.Key == key {
 		return true, nil
 	}
-	m, err := d.core.Members.Get(ctx, group, key)
+	m, err := d.deps.Members.Get(ctx, group, key)
 	return isAuthorised(root, m), err
 }
 
-// Known is a name for a member of a namespace, "" if a key is none; see limit.Throttle.
+// Known returns a name by which limit.Throttle identifies a member, or "" if key is not a member of
+// the namespace.
 func (d *Dialect) Known(ctx context.Context, group, key string) (string, error) {
 	return d.known(ctx, group, key)
 }
@@ -40,15 +41,15 @@ func (d *base) known(ctx context.Context, group, key string) (string, error) {
 	return group + "/" + key, nil
 }
 
-// Pipes are what a member has besides its connection.
+// Pipes manages the pipe connections that members have besides their main connection; see package pipe.
 type Pipes interface {
-	// Cut closes those of a member that was removed, before AuthorizeOk. It may be called again.
+	// Cut closes the pipes of a removed member, before AuthorizeOk is sent. It must be idempotent.
 	Cut(ctx context.Context, group, key string) error
-	// Open counts those of a member.
+	// Open returns the number of a member's open pipes.
 	Open(ctx context.Context, group, key string) (int64, error)
 }
 
-// UsePipes is called before the first event.
+// UsePipes enables pipes. Call it before the first event.
 func (d *Dialect) UsePipes(p Pipes) { d.quota.pipes = p }
 
 // Purge implements core.Keeper.

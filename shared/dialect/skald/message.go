@@ -32,11 +32,14 @@ var errOverBudget = errors.New("too many messages on this connection")
 func (d *Dialect) message(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame, size int64, msg *mailbox.Message) (outcome, error) {
 	m := f.GetMessage()
 	if !c.Joined() {
-		return d.reject(ctx, c, "this connection was for pairing")
+		return d.reject(ctx, c, "a pairing connection cannot send this frame")
 	}
 	limit := d.lim().MaxFrame
-	if msg.Sender, msg.Class = c, core.ClassStored; m.GetLive() {
-		msg.Class, limit = core.ClassLive, d.lim().MaxLiveFrame
+	msg.Sender = c
+	msg.Class = core.ClassStored
+	if m.GetLive() {
+		msg.Class = core.ClassLive
+		limit = d.lim().MaxLiveFrame
 	}
 	code, fault := messageFault(m, size, limit)
 	if msg.Order != nil && code == "" {
@@ -45,7 +48,7 @@ func (d *Dialect) message(ctx context.Context, c *core.Conn, f *skaldpb.RelayFra
 		return d.outcomeOf(msg, err)
 	}
 	if code == codePayloadTooLarge {
-		d.core.Observer.Dropped(msg.Class, "too_large", 1)
+		d.deps.Observer.Dropped(msg.Class, "too_large", 1)
 	}
 	if code != "" {
 		return failure(code, fault), nil
@@ -57,10 +60,10 @@ func (d *Dialect) message(ctx context.Context, c *core.Conn, f *skaldpb.RelayFra
 func (d *Dialect) outcomeOf(msg *mailbox.Message, err error) (outcome, error) {
 	switch over, isQuota := errors.AsType[*quota.Error](err); {
 	case errors.Is(err, errOverBudget):
-		if msg.Order == nil { // else it is sent again
-			d.core.Observer.Dropped(msg.Class, codeRateLimited, 1)
+		if msg.Order == nil { // an ordered message is resent, so it is not lost
+			d.deps.Observer.Dropped(msg.Class, codeRateLimited, 1)
 		}
-		return tooFast(d.core.Conns.MessageBudgetIn(msg.Sender), errOverBudget.Error()), nil
+		return tooFast(d.deps.Conns.MessageBudgetIn(msg.Sender), errOverBudget.Error()), nil
 	case errors.Is(err, mailbox.ErrOutOfOrder):
 		return outcome{retry: true}, nil
 	case errors.Is(err, mailbox.ErrRemoved):
@@ -75,24 +78,25 @@ func (d *Dialect) outcomeOf(msg *mailbox.Message, err error) (outcome, error) {
 
 // charge takes a message from the budget of a connection, or returns errOverBudget.
 func (d *Dialect) charge(ctx context.Context, c *core.Conn) error {
-	ok, err := d.core.Conns.TakeMessage(ctx, c)
+	ok, err := d.deps.Conns.TakeMessage(ctx, c)
 	if err == nil && !ok {
 		return errOverBudget
 	}
 	return err
 }
 
-// messageFault returns the error for a message that is too large or malformed; no code if it is neither.
+// messageFault returns the error code and text for a malformed or oversized message. The code is ""
+// for a valid one.
 func messageFault(m *skaldpb.Message, size, limit int64) (code, text string) {
 	switch {
 	case size > limit:
 		return codePayloadTooLarge, "the frame is larger than allowed"
 	case len(m.GetPeer()) != keySize:
-		return codeBadRequest, "a public key has 32 bytes"
+		return codeBadRequest, "a public key must be 32 bytes"
 	case len(m.GetNonce()) != aeadNonceSize:
-		return codeBadRequest, "a nonce has 12 bytes"
+		return codeBadRequest, "a nonce must be 12 bytes"
 	case len(m.GetCiphertext()) == 0:
-		return codeBadRequest, "a message has a ciphertext"
+		return codeBadRequest, "ciphertext must not be empty"
 	}
 	return "", ""
 }
@@ -105,7 +109,7 @@ func (d *Dialect) route(ctx context.Context, f *skaldpb.RelayFrame, msg *mailbox
 	if m.Peer, err = hex.AppendDecode(m.Peer[:0], []byte(msg.Sender.Member)); err != nil { // the authenticated sender
 		return outcome{}, err
 	}
-	// Only the message is passed on: what lies beside it could pass for the relay's word.
+	// Forward only the message. The recipient could take the frame's other fields as coming from the relay.
 	if msg.Frame, err = encode(&skaldpb.RelayFrame{Frame: f.GetFrame()}); err != nil {
 		return outcome{}, err
 	}
@@ -114,7 +118,8 @@ func (d *Dialect) route(ctx context.Context, f *skaldpb.RelayFrame, msg *mailbox
 
 // deliver addresses a message to peer and sends it.
 func (d *Dialect) deliver(ctx context.Context, msg *mailbox.Message, peer [keySize]byte) (outcome, error) {
-	msg.To, msg.Admit = string(hex.AppendEncode(make([]byte, 0, 2*keySize), peer[:])), mayReceive
+	msg.To = string(hex.AppendEncode(make([]byte, 0, 2*keySize), peer[:]))
+	msg.Admit = mayReceive
 	result, err := d.Send(ctx, msg)
 	if err != nil {
 		return d.outcomeOf(msg, err)
@@ -129,7 +134,7 @@ func (d *Dialect) deliver(ctx context.Context, msg *mailbox.Message, peer [keySi
 	case core.NotFound:
 		return failure(codeNotFound, "there is no such recipient in this namespace"), nil
 	case core.TooLarge:
-		return failure(codePayloadTooLarge, "the frame is larger than the recipient's connection carries"), nil
+		return failure(codePayloadTooLarge, "the frame is larger than the recipient's connection can carry"), nil
 	}
 	return outcome{}, nil
 }
@@ -144,29 +149,29 @@ func mayReceive(m *core.Member) bool {
 // (section 7).
 func (d *Dialect) presenceRequest(ctx context.Context, c *core.Conn) (outcome, error) {
 	if !c.Joined() {
-		return d.reject(ctx, c, "this connection was for pairing")
+		return d.reject(ctx, c, "a pairing connection cannot send this frame")
 	}
-	ok, err := d.core.Conns.TakeMessage(ctx, c)
+	ok, err := d.deps.Conns.TakeMessage(ctx, c)
 	if err != nil {
 		return outcome{}, err
 	}
 	if !ok {
-		return tooFast(d.core.Conns.MessageBudgetIn(c), errOverBudget.Error()), nil
+		return tooFast(d.deps.Conns.MessageBudgetIn(c), errOverBudget.Error()), nil
 	}
-	self, err := d.core.Members.Self(ctx, c)
+	self, err := d.deps.Members.Self(ctx, c)
 	if err != nil {
 		return outcome{}, err
 	}
 	if self == nil {
 		return outcome{senderRemoved: true}, nil
 	}
-	members, err := d.core.Members.List(ctx, c.Group, self.Generation)
+	members, err := d.deps.Members.List(ctx, c.Group, self.Generation)
 	if err != nil {
 		return outcome{}, err
 	}
 	list := &skaldpb.PresenceList{}
 	for _, m := range members {
-		if !d.core.Members.Online(m) && m.Key != c.Member {
+		if !d.deps.Members.Online(m) && m.Key != c.Member {
 			continue
 		}
 		pub, err := hex.DecodeString(m.Key)

@@ -11,9 +11,9 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// A recipient believes that every frame but a Message is the relay's own word.
+// A recipient trusts that everything but a Message comes from the relay.
 func TestNothingTravelsBesideAMessage(t *testing.T) {
-	d := newDesk(t)
+	d := newTestRelay(t)
 	message := func(peer []byte) *skaldpb.RelayFrame {
 		return &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Message{Message: &skaldpb.Message{
 			Ciphertext: []byte("sealed"), Nonce: make([]byte, 12), Peer: peer, Live: true,
@@ -22,6 +22,6 @@ func TestNothingTravelsBesideAMessage(t *testing.T) {
 	later := protowire.AppendString(protowire.AppendTag(nil, 99, protowire.BytesType), "a frame of a later version")
 	d.event(d.phone, gateway.FrameEvent{Data: slices.Concat(later, marshal(message(d.agent.pub)), later)})
 	if got := d.got[d.agent.conn]; len(got) == 0 || !proto.Equal(got[len(got)-1], message(d.phone.pub)) {
-		t.Errorf("the agent gets %v", got)
+		t.Errorf("the agent gets %v; want only the message", got)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"blindpost/shared/table"
 )
 
-// What an operator can see of a namespace, and do to it.
+// This file implements the operator's commands for Skald namespaces.
 
 var _ core.Operated = (*Dialect)(nil)
 
@@ -21,11 +21,11 @@ func (d *Dialect) GroupOf(it table.Item) (string, bool) { return core.GroupOf(d,
 
 // Peers are the agent and its clients.
 func (d *Dialect) Peers(ctx context.Context, group string) ([]core.Peer, error) {
-	root, err := d.core.Members.Root(ctx, group)
+	root, err := d.deps.Members.Root(ctx, group)
 	if err != nil || root == nil {
 		return nil, err
 	}
-	members, err := d.core.Members.List(ctx, group, root.Generation)
+	members, err := d.deps.Members.List(ctx, group, root.Generation)
 	if err != nil {
 		return nil, err
 	}
@@ -52,21 +52,21 @@ func (d *Dialect) Peers(ctx context.Context, group string) ([]core.Peer, error) 
 // Revoke revokes a client, as an Authorize without it does. The next Authorize of the agent
 // does not bring it back: it would have to pair again.
 func (d *Dialect) Revoke(ctx context.Context, group, peer string) error {
-	for range d.core.attempts(ctx) {
-		root, err := d.core.Members.Root(ctx, group)
+	for range d.deps.attempts(ctx) {
+		root, err := d.deps.Members.Root(ctx, group)
 		if err != nil {
 			return err
 		}
 		if root == nil {
 			return core.ErrUnknown
 		}
-		if unfinished(root) {
+		if hasUnfinishedList(root) {
 			if err := d.lists.settle(ctx, root); err != nil {
 				return err
 			}
 			continue
 		}
-		m, err := d.core.Members.Get(ctx, group, peer)
+		m, err := d.deps.Members.Get(ctx, group, peer)
 		switch {
 		case err != nil:
 			return err
@@ -76,37 +76,38 @@ func (d *Dialect) Revoke(ctx context.Context, group, peer string) error {
 			return fmt.Errorf("an agent cannot be revoked, only suspended or forgotten: %w", core.ErrCannot)
 		}
 		plan := authorizePlan{revoke: []*core.Member{m}}
-		err = d.lists.apply(ctx, d.core.Members.OutliveOp(root, m, core.IfNoAttr(attrListID)), plan)
+		err = d.lists.apply(ctx, d.deps.Members.OutliveOp(root, m, core.IfNoAttr(attrListID)), plan)
 		if sometimes.True(errors.Is(err, table.ErrCondition), "skald: a client changed while the operator revoked it") {
 			continue
 		}
 		if err != nil {
 			return fmt.Errorf("failed to revoke a client: %w", err)
 		}
-		finished, err := d.core.Groups.FinishRemovals(ctx, group)
-		return errors.Join(err, d.core.Groups.AnnounceRemovals(ctx, finished))
+		finished, err := d.deps.Groups.FinishRemovals(ctx, group)
+		return errors.Join(err, d.deps.Groups.AnnounceRemovals(ctx, finished))
 	}
 	return fmt.Errorf("failed to revoke a client: %w", table.ErrBusy)
 }
 
 // DropWaiting empties the mailbox of a member.
 func (d *Dialect) DropWaiting(ctx context.Context, group, peer string) (int, error) {
-	release, err := d.core.Members.Lock(ctx, group, peer)
+	release, err := d.deps.Members.Lock(ctx, group, peer)
 	if err != nil {
 		return 0, err
 	}
 	defer release()
-	m, err := d.core.Members.Get(ctx, group, peer)
+	m, err := d.deps.Members.Get(ctx, group, peer)
 	if err != nil || m == nil {
 		return 0, errors.Join(err, core.ErrUnknown)
 	}
 	return d.Drop(ctx, m)
 }
 
-// ForgetGroup deletes a namespace. Its agent makes a new one when it comes again.
+// ForgetGroup deletes a namespace. Its agent makes a new one when it reconnects.
 func (d *Dialect) ForgetGroup(ctx context.Context, group string) error {
-	return d.core.Groups.Remove(ctx, group, namespaceDeleted)
+	return d.deps.Groups.Remove(ctx, group, namespaceDeleted)
 }
 
-// Suspension is the close that goes with an Error rate_limited.
+// Suspension returns the close code and reason for the connections of a suspended namespace. They
+// match those of a rate_limited refusal.
 func (d *Dialect) Suspension() (gateway.CloseCode, string) { return gateway.ClosePolicy, "suspended" }

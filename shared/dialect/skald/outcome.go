@@ -18,7 +18,7 @@ type outcome struct {
 	// a per-minute limit.
 	retry      bool
 	retryAfter time.Duration
-	// senderRemoved says that the sender is no member any more, so its connection has to end.
+	// senderRemoved says that the sender is no longer a member, so its connection has to end.
 	senderRemoved bool
 	// removals are announced to the group after the answer.
 	removals *core.Removals
@@ -41,7 +41,7 @@ func (d *Dialect) respond(ctx context.Context, c *core.Conn, o outcome) error {
 	if o.answer == nil {
 		return d.afterAnswer(ctx, c, o)
 	}
-	// The others are told although the answer has failed: not every front comes again.
+	// Tell the other members even if the post failed, because not every front redelivers a frame.
 	return errors.Join(d.post(ctx, c, o.answer), d.afterAnswer(ctx, c, o))
 }
 
@@ -49,7 +49,7 @@ func (d *Dialect) respond(ctx context.Context, c *core.Conn, o outcome) error {
 func (d *Dialect) afterAnswer(ctx context.Context, c *core.Conn, o outcome) error {
 	switch {
 	case o.removals != nil:
-		return d.core.Groups.AnnounceRemovals(ctx, *o.removals)
+		return d.deps.Groups.AnnounceRemovals(ctx, *o.removals)
 	case o.senderRemoved:
 		if err := d.post(ctx, c, errorFrame(codeUnauthorized, "the client is not authorised")); err != nil {
 			return err

@@ -29,13 +29,13 @@ type pairer struct {
 // pairingStart opens a window. It replaces an open window and its token (section 9.1).
 func (pr *pairer) pairingStart(ctx context.Context, c *core.Conn, p *skaldpb.PairingStart) (outcome, error) {
 	if len(p.GetPairingToken()) != tokenSize {
-		return failure(codeBadRequest, "a pairing token has 32 bytes"), nil
+		return failure(codeBadRequest, "a pairing token must be 32 bytes"), nil
 	}
-	self, err := pr.core.Members.Self(ctx, c)
+	self, err := pr.deps.Members.Self(ctx, c)
 	if err != nil || self == nil {
 		return outcome{}, err
 	}
-	if !pr.core.Storage.AllowNewOn(c) {
+	if !pr.deps.Storage.AllowNewOn(c) {
 		return failure(codeRateLimited, noRoom), nil
 	}
 	ttl := pr.pairingTTL(p.GetTtl())
@@ -50,8 +50,8 @@ func (pr *pairer) pairingStart(ctx context.Context, c *core.Conn, p *skaldpb.Pai
 		return outcome{answer: ready}, nil
 	}
 	hash := sha256.Sum256(p.GetPairingToken())
-	end := pr.core.Now().Add(ttl)
-	err = pr.core.Table.Transact(ctx, []table.Op{
+	end := pr.deps.Now().Add(ttl)
+	err = pr.deps.Table.Transact(ctx, []table.Op{
 		core.StillCurrent(c),
 		{
 			Action: table.Put,
@@ -84,7 +84,7 @@ func (pr *pairer) windowOpenedBy(ctx context.Context, c *core.Conn) (bool, error
 	if c.FrameID() == "" {
 		return false, nil
 	}
-	it, ok, err := pr.core.Find(ctx, core.GroupItem(c.Group, windowItem), "a pairing window")
+	it, ok, err := pr.deps.Find(ctx, core.GroupItem(c.Group, windowItem), "a pairing window")
 	if err != nil || !ok {
 		return false, err
 	}
@@ -104,7 +104,7 @@ func (pr *pairer) pairingTTL(seconds uint32) time.Duration {
 
 // pairingStop closes the window (section 9.2).
 func (pr *pairer) pairingStop(ctx context.Context, c *core.Conn) (outcome, error) {
-	err := pr.core.Table.Transact(ctx, []table.Op{
+	err := pr.deps.Table.Transact(ctx, []table.Op{
 		core.StillCurrent(c),
 		{Action: table.Delete, Key: core.GroupItem(c.Group, windowItem)},
 	})
@@ -123,15 +123,16 @@ func (pr *pairer) pairingStop(ctx context.Context, c *core.Conn) (outcome, error
 func (pr *pairer) authPairing(ctx context.Context, c *core.Conn, a *skaldpb.AuthPairing) error {
 	switch {
 	case len(a.GetNamespaceId()) != keySize:
-		return pr.refuse(ctx, c, rolePairing, codeBadRequest, "a namespace id has 32 bytes")
+		return pr.refuse(ctx, c, rolePairing, codeBadRequest, "a namespace id must be 32 bytes")
 	case len(a.GetClientX25519Pub()) != keySize:
-		return pr.refuse(ctx, c, rolePairing, codeBadRequest, "a public key has 32 bytes")
+		return pr.refuse(ctx, c, rolePairing, codeBadRequest, "a public key must be 32 bytes")
 	case len(a.GetPairingToken()) != tokenSize:
-		return pr.refuse(ctx, c, rolePairing, codeBadRequest, "a pairing token has 32 bytes")
+		return pr.refuse(ctx, c, rolePairing, codeBadRequest, "a pairing token must be 32 bytes")
 	case !validDevice(a.GetDeviceToken(), a.GetPlatform()):
 		return pr.refuse(ctx, c, rolePairing, codeBadRequest, "platform or device token is not valid")
 	}
-	group, key := groupOf(a.GetNamespaceId()), hex.EncodeToString(a.GetClientEd25519Pub())
+	group := groupOf(a.GetNamespaceId())
+	key := hex.EncodeToString(a.GetClientEd25519Pub())
 	root, err := pr.namespace(ctx, group)
 	if err != nil {
 		return err
@@ -142,12 +143,12 @@ func (pr *pairer) authPairing(ctx context.Context, c *core.Conn, a *skaldpb.Auth
 	if key == root.Key {
 		return pr.refuse(ctx, c, rolePairing, codeBadRequest, "the agent cannot pair with itself")
 	}
-	release, err := pr.core.Members.Lock(ctx, group, key)
+	release, err := pr.deps.Members.Lock(ctx, group, key)
 	if err != nil {
 		return err
 	}
 	defer release()
-	if !pr.core.Storage.AllowNewOn(c) {
+	if !pr.deps.Storage.AllowNewOn(c) {
 		return pr.refuse(ctx, c, rolePairing, codeRateLimited, noRoom)
 	}
 	pairing, err := pr.register(ctx, c, root, key, a)
@@ -163,59 +164,60 @@ func (pr *pairer) authPairing(ctx context.Context, c *core.Conn, a *skaldpb.Auth
 	if pairing == nil {
 		return pr.refuse(ctx, c, rolePairing, codePairingClosed, "no pairing window is open for this token")
 	}
-	pr.core.Observer.Authenticated(pr.Name(), rolePairing, "ok")
-	pr.core.LogState(ctx, group, key, "paired")
+	pr.deps.Observer.Authenticated(pr.Name(), rolePairing, "ok")
+	pr.deps.LogState(ctx, group, key, "paired")
 	answer := func() error { return pr.post(ctx, c, authOk(a.GetNamespaceId())) }
 	if err := pr.paired(ctx, group, pairing, answer); err != nil {
 		return err
 	}
-	if pairing.again && pairing.back {
-		// The earlier run may have said OFFLINE after that, and died before it looked again.
-		if err := pr.core.Sessions.Announce(ctx, group, key); err != nil {
+	if pairing.wasMember && pairing.hasConnected {
+		// An earlier run may have announced OFFLINE after the client connected, and died before it
+		// could correct that.
+		if err := pr.deps.Sessions.Announce(ctx, group, key); err != nil {
 			return err
 		}
 	}
-	if err := pr.core.Jobs.Schedule(ctx, pr, jobLinger, []byte(c.ID), pr.core.Now().Add(pairingLinger)); err != nil {
+	if err := pr.deps.Jobs.Schedule(ctx, pr, jobLinger, []byte(c.ID), pr.deps.Now().Add(pairingLinger)); err != nil {
 		return err
 	}
-	// Last, as in welcome.
-	c.Private, c.Role = nil, rolePairing
+	// Clear the challenge last, for the same reason as in welcome.
+	c.Private = nil
+	c.Role = rolePairing
 	c.Done()
-	return pr.core.Conns.Save(ctx, c)
+	return pr.deps.Conns.Save(ctx, c)
 }
 
-// windowOpen reports whether the time of a pairing window is not over.
+// windowOpen reports whether a pairing window has not expired yet.
 func (pr *pairer) windowOpen(window table.Item) bool {
-	now := pr.core.Now()
+	now := pr.deps.Now()
 	return now.Before(clock.Bounded(time.UnixMilli(window.Attrs[windowEnd].Num()), now, pr.lim().PairingTTLMax))
 }
 
-// paired does what follows when a client is registered: nothing more reaches its earlier
-// incarnation, if there was one, and the agent hears of it. answer tells the client. It may be called again.
+// paired completes a registration. It cuts off the client's earlier incarnation, if there was one,
+// notifies the agent, and calls answer to reply to the client. It is idempotent.
 func (pr *pairer) paired(ctx context.Context, group string, p *registered, answer func() error) error {
-	// What fails must not keep the others from hearing: not every front comes again.
-	var told error
+	// One failed step must not prevent the others, because not every front redelivers a frame.
+	var notifyErr error
 	if p.owed != nil {
-		told = pr.mail.PayOwed(ctx, p.owed)
+		notifyErr = pr.mail.PayOwed(ctx, p.owed)
 	}
-	if !p.again {
-		return errors.Join(told, answer())
+	if !p.wasMember {
+		return errors.Join(notifyErr, answer())
 	}
-	finished, err := pr.core.Groups.FinishRemovals(ctx, group)
+	finished, err := pr.deps.Groups.FinishRemovals(ctx, group)
 	if err == nil {
 		err = answer()
 	}
-	return errors.Join(told, err, pr.core.Groups.AnnounceRemovals(ctx, finished))
+	return errors.Join(notifyErr, err, pr.deps.Groups.AnnounceRemovals(ctx, finished))
 }
 
-// resendPaired sends an agent that has just connected a ClientPaired for every client that
-// is still pending, unless the agent has rejected it. It leaves out those whose ClientPaired
-// it is owed: that is in its mailbox.
-// It also leaves out those that were members before and have paired again, because with each
-// ClientPaired the published agent resets its counters, and its list may include them
-// already: they are told until it is confirmed once (see package mailbox, Owe).
+// resendPaired sends an agent that has just connected a ClientPaired for every client that is still
+// pending, unless the agent has rejected it. It skips clients whose ClientPaired is still in the
+// agent's mailbox. It also skips former members that have paired again, because the published agent
+// resets its counters on each ClientPaired, and its list may already include them. Their notice is
+// delivered only until it has been confirmed once; see mailbox.Mailbox.Owe.
 func (pr *pairer) resendPaired(ctx context.Context, c *core.Conn, agent *core.Member) error {
-	members, err := pr.core.Members.List(ctx, c.Group, agent.Generation)
+	members, err := pr.deps.Members.List(ctx, c.Group, agent.Generation)
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ func (d *Dialect) Wake(m *core.Member, f core.Frame) (push.Notification, bool) {
 	hint := push.Hint{App: push.Skald, Namespace: [32]byte(namespace), Text: d.text}
 	n := push.Notification{
 		Token: m.Token, Platform: push.PlatformOf(m.Token, push.Platform(m.Platform)), Address: push.DeviceToken,
-		Kind: push.Content, Hint: hint, TTL: d.core.Limits().MessageTTL,
+		Kind: push.Content, Hint: hint, TTL: d.deps.Limits().MessageTTL,
 	}
 	if msg, ok := pushMessage(f); ok {
 		msg.Namespace = hint.Namespace

@@ -7,7 +7,7 @@ import (
 	"blindpost/shared/settings"
 )
 
-// clientQuota enforces the quotas on members and connections. The mailbox does those on messages.
+// clientQuota enforces the quotas on members and connections. The mailbox enforces those on messages.
 type clientQuota struct {
 	*base
 	pipes Pipes // may be nil
@@ -33,28 +33,29 @@ func (d *Dialect) Use(ctx context.Context, group string) (limit, used core.Quota
 	if used.Connections, err = d.quota.connections(ctx, group); err != nil {
 		return limit, used, err
 	}
-	limit, err = d.core.Quotas.Of(ctx, group, "")
+	limit, err = d.deps.Quotas.Of(ctx, group, "")
 	return limit, used, err
 }
 
 // roomForClient returns a *quota.Error if a namespace may have no further client. Each pairing
 // writes the agent's item on condition that no other has, so the count is exact.
 func (cq *clientQuota) roomForClient(ctx context.Context, agent *core.Member) error {
-	q, err := cq.core.Quotas.Of(ctx, agent.Group, "")
+	q, err := cq.deps.Quotas.Of(ctx, agent.Group, "")
 	if err != nil || q.Members == 0 {
 		return err
 	}
-	members, err := cq.core.Members.List(ctx, agent.Group, agent.Generation)
+	members, err := cq.deps.Members.List(ctx, agent.Group, agent.Generation)
 	if err == nil && int64(len(members)-1) >= q.Members {
-		return cq.core.Quotas.Exceeded(agent.Group, settings.QuotaMembers)
+		return cq.deps.Quotas.Exceeded(agent.Group, settings.QuotaMembers)
 	}
 	return err
 }
 
-// joinClient is Join within the quota on connections. A client may always replace its own.
+// joinClient calls Sessions.Join if the connection quota allows it. A client may always replace its
+// own connection.
 func (cq *clientQuota) joinClient(ctx context.Context, c *core.Conn, j core.Joining) (joined core.Joined, err error) {
-	err = cq.withinConnections(ctx, j.Member.Group, func() (bool, error) { return !cq.core.Members.Online(j.Member), nil }, func() error {
-		joined, err = cq.core.Sessions.Join(ctx, c, j)
+	err = cq.withinConnections(ctx, j.Member.Group, func() (bool, error) { return !cq.deps.Members.Online(j.Member), nil }, func() error {
+		joined, err = cq.deps.Sessions.Join(ctx, c, j)
 		return err
 	})
 	return joined, err
@@ -64,20 +65,22 @@ func (cq *clientQuota) joinClient(ctx context.Context, c *core.Conn, j core.Join
 // side of a pipe is a connection.
 func (d *Dialect) AddPipe(ctx context.Context, group, key string, add func() error) error {
 	return d.quota.withinConnections(ctx, group, func() (bool, error) {
-		m, err := d.core.Members.Get(ctx, group, key)
+		m, err := d.deps.Members.Get(ctx, group, key)
 		return m != nil && m.Role == roleClient, err
 	}, add)
 }
 
+// withinConnections calls add, unless the namespace is at its connection quota and counts reports
+// that add would use one more connection.
 func (cq *clientQuota) withinConnections(ctx context.Context, group string, counts func() (bool, error), add func() error) error {
-	q, err := cq.core.Quotas.Of(ctx, group, "")
+	q, err := cq.deps.Quotas.Of(ctx, group, "")
 	if err != nil {
 		return err
 	}
 	if q.Connections == 0 {
 		return add()
 	}
-	release, err := cq.core.Quotas.LockConnections(ctx, q)
+	release, err := cq.deps.Quotas.LockConnections(ctx, q)
 	if err != nil {
 		return err
 	}
@@ -91,15 +94,15 @@ func (cq *clientQuota) withinConnections(ctx context.Context, group string, coun
 		case err != nil:
 			return err
 		case one:
-			return cq.core.Quotas.Exceeded(group, settings.QuotaConnections)
+			return cq.deps.Quotas.Exceeded(group, settings.QuotaConnections)
 		}
 	}
 	return add()
 }
 
-// connections counts those of the clients of a namespace.
+// connections counts the connections of a namespace's clients, including their pipes.
 func (cq *clientQuota) connections(ctx context.Context, group string) (n int64, _ error) {
-	members, err := cq.core.Members.ListAll(ctx, group)
+	members, err := cq.deps.Members.ListAll(ctx, group)
 	if err != nil {
 		return 0, err
 	}
@@ -107,7 +110,7 @@ func (cq *clientQuota) connections(ctx context.Context, group string) (n int64, 
 		if m.Role != roleClient {
 			continue
 		}
-		if cq.core.Members.Online(m) {
+		if cq.deps.Members.Online(m) {
 			n++
 		}
 		if cq.pipes != nil {

@@ -17,29 +17,29 @@ import (
 	"blindpost/shared/table"
 )
 
-// registered is a client that was registered, as pending.
+// registered is the result of registering a client as pending.
 type registered struct {
 	// owed is the ClientPaired for the agent; nil if it is confirmed already.
 	owed *mailbox.Owed
-	// again says that the client was a member before.
-	again bool
-	// back says that it has connected since an earlier run registered it.
-	back bool
+	// wasMember says that the client was a member before.
+	wasMember bool
+	// hasConnected says that the client has connected since an earlier run registered it.
+	hasConnected bool
 }
 
-// register consumes the token, records the client as pending and owes the agent a
-// ClientPaired, in one transaction: of two phones that race with one token, one is
-// registered. It returns nil if no window is open for this token.
+// register consumes the token, records the client as pending and queues a ClientPaired for the
+// agent, in one transaction: of two phones that race with one token, one is registered. It returns
+// nil if no window is open for this token.
 //
-// A client that was a member starts over, also if it was authorised: its connection ends, and
-// what waits for it is dropped. That was sealed with counters which both ends forget now.
+// A client that was a member starts over, even if it was authorised: its connection ends, and its
+// stored messages are dropped. They were encrypted with counters that both ends now reset.
 func (pr *pairer) register(ctx context.Context, c *core.Conn, agent *core.Member, key string, a *skaldpb.AuthPairing) (*registered, error) {
-	for range pr.core.attempts(ctx) {
+	for range pr.deps.attempts(ctx) {
 		p, err := pr.tryRegister(ctx, c, agent, key, a)
 		switch {
 		case err == nil:
 			return p, nil
-		case errors.Is(err, errUnfinished):
+		case errors.Is(err, errUnfinishedList):
 			err = pr.lists.resume(ctx, agent.Group)
 		case sometimes.True(errors.Is(err, table.ErrCondition), "skald: a pairing lost a race"):
 			continue
@@ -56,7 +56,7 @@ func pairedAgain(m *core.Member) bool {
 	return m.State == statePending && m.Attr(attrAgain).Num() == 1
 }
 
-var errUnfinished = errors.New("a list is being applied")
+var errUnfinishedList = errors.New("a list is being applied")
 
 func (pr *pairer) tryRegister(ctx context.Context, c *core.Conn, agent *core.Member, key string, a *skaldpb.AuthPairing) (*registered, error) {
 	// The lock only keeps handlers of this process from failing each other's conditions.
@@ -69,11 +69,12 @@ func (pr *pairer) tryRegister(ctx context.Context, c *core.Conn, agent *core.Mem
 	if err != nil || root == nil {
 		return nil, err
 	}
-	if unfinished(root) {
-		return nil, errUnfinished
+	if hasUnfinishedList(root) {
+		return nil, errUnfinishedList
 	}
-	window, hash := core.GroupItem(root.Group, windowItem), sha256.Sum256(a.GetPairingToken())
-	it, ok, err := pr.core.Find(ctx, window, "a pairing window")
+	window := core.GroupItem(root.Group, windowItem)
+	hash := sha256.Sum256(a.GetPairingToken())
+	it, ok, err := pr.deps.Find(ctx, window, "a pairing window")
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +84,7 @@ func (pr *pairer) tryRegister(ctx context.Context, c *core.Conn, agent *core.Mem
 		subtle.ConstantTimeCompare(it.Attrs[windowHash].Raw(), hash[:]) != 1 {
 		return pr.registeredByFrame(ctx, c, root, key)
 	}
-	m, err := pr.core.Members.Get(ctx, root.Group, key)
+	m, err := pr.deps.Members.Get(ctx, root.Group, key)
 	if err != nil {
 		return nil, err
 	}
@@ -94,15 +95,15 @@ func (pr *pairer) tryRegister(ctx context.Context, c *core.Conn, agent *core.Mem
 	if err != nil {
 		return nil, err
 	}
-	if !p.again {
+	if !p.wasMember {
 		if err := pr.quota.roomForClient(ctx, root); err != nil {
 			return nil, err
 		}
 	}
-	if p.again && a.GetDeviceToken() != "" && a.GetDeviceToken() != m.Token {
-		pr.core.Runtime.ForgetTokens(ctx, m)
+	if p.wasMember && a.GetDeviceToken() != "" && a.GetDeviceToken() != m.Token {
+		pr.deps.Runtime.ForgetTokens(ctx, m)
 	}
-	return p, pr.core.Table.Transact(ctx, append(ops, table.Op{
+	return p, pr.deps.Table.Transact(ctx, append(ops, table.Op{
 		Action: table.Update,
 		Key:    window,
 		Conds: []table.Cond{
@@ -113,13 +114,13 @@ func (pr *pairer) tryRegister(ctx context.Context, c *core.Conn, agent *core.Mem
 	}))
 }
 
-// registeredByFrame is for a frame that finds no window. An earlier run of it may have registered
-// the client before the window ended; nil if none has.
+// registeredByFrame handles a frame that finds no open window. It returns the registration that an
+// earlier run of the same frame made before the window closed, or nil if there is none.
 func (pr *pairer) registeredByFrame(ctx context.Context, c *core.Conn, agent *core.Member, key string) (*registered, error) {
 	if c.FrameID() == "" {
 		return nil, nil
 	}
-	m, err := pr.core.Members.Get(ctx, agent.Group, key)
+	m, err := pr.deps.Members.Get(ctx, agent.Group, key)
 	if err != nil || m == nil || m.Generation != agent.Generation ||
 		!sometimes.True(m.Attr(attrBy).Str() == c.FrameID(), "skald: a pairing comes again after its window") {
 		return nil, err
@@ -127,8 +128,8 @@ func (pr *pairer) registeredByFrame(ctx context.Context, c *core.Conn, agent *co
 	return pr.registeredBefore(ctx, agent, m)
 }
 
-// registeredBefore is what register has done when the same frame was handled before; m is the
-// client, which may have paired once more since.
+// registeredBefore reconstructs the result of register for a redelivered frame. m is the client,
+// which may have paired again since.
 func (pr *pairer) registeredBefore(ctx context.Context, agent, m *core.Member) (*registered, error) {
 	if m == nil {
 		return &registered{}, nil
@@ -154,7 +155,7 @@ func (pr *pairer) registerOps(root, m *core.Member, key, frame string, a *skaldp
 		Role:       roleClient,
 		State:      statePending,
 		Token:      pr.usableToken(m, a.GetDeviceToken()),
-		TokenAt:    pr.core.Now(),
+		TokenAt:    pr.deps.Now(),
 		Platform:   int64(a.GetPlatform()),
 		Attrs: map[string]table.Value{
 			attrX25519: table.Bytes(a.GetClientX25519Pub()),
@@ -169,17 +170,22 @@ func (pr *pairer) registerOps(root, m *core.Member, key, frame string, a *skaldp
 		conds = append(m.IfUnchanged(), m.IfConn(), core.IfState(m.State))
 	}
 	var earlier *core.Member
-	if p.again = m != nil && m.Generation == root.Generation; p.again { // else it is left from a namespace that was deleted
-		earlier, client.Attrs[attrAgain] = m, table.Number(1)
+	// An item of another generation is left over from a deleted namespace.
+	p.wasMember = m != nil && m.Generation == root.Generation
+	if p.wasMember {
+		earlier = m
+		client.Attrs[attrAgain] = table.Number(1)
 		if client.Token == "" { // see endpoint
-			client.Token, client.TokenAt, client.Platform = m.Token, m.TokenAt, m.Platform
+			client.Token = m.Token
+			client.TokenAt = m.TokenAt
+			client.Platform = m.Platform
 		}
 		if m.State == stateAuthorised {
 			ops[0] = mailbox.CloseFences(ops[0], m)
 			ops = append(ops, core.RemovalOp(m, core.Removal{Code: gateway.ClosePolicy, Reason: "paired again", Rule: core.PurgeRepaired}))
 		}
 	}
-	create := pr.core.Members.CreateOp(root.Group, key, client, conds...)
+	create := pr.deps.Members.CreateOp(root.Group, key, client, conds...)
 	if m != nil {
 		wake.KeepStatus(create, m)
 	}

@@ -36,7 +36,7 @@ func (cl *clientLists) rejectOmitted(ctx context.Context, c *core.Conn, members 
 		if !isAnnounced(m) || wanted[m.Key] || !c.HasConfirmed(m.Attr(attrPaired).Num()) {
 			continue
 		}
-		_, err := cl.core.Table.Write(ctx, core.UpdateOp(m.Group, m.Key, rejected, m.IfLane(), core.IfState(statePending)))
+		_, err := cl.deps.Table.Write(ctx, core.UpdateOp(m.Group, m.Key, rejected, m.IfLane(), core.IfState(statePending)))
 		switch {
 		case sometimes.True(errors.Is(err, table.ErrCondition), "skald: a client changed while it was rejected"):
 		case limit.IsFull(err): // a list is never refused, because it makes room

@@ -25,7 +25,7 @@ func TestRepeatedEnvelopeKeepsItsOrder(t *testing.T) {
 		"two live, reconnect after both":          {[]bool{true, true}, 2, []int{1, 2}, []bool{false, false}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			d := newDeskOf(t, nil, true, 0)
+			d := newTestRelayOf(t, nil, true, 0)
 			d.reconnectAcking(d.agent, 0)
 			env := &skaldpb.Envelope{Number: 1, Stream: 7}
 			for i, live := range c.live {
@@ -40,7 +40,8 @@ func TestRepeatedEnvelopeKeepsItsOrder(t *testing.T) {
 				if f.GetMessage() == nil {
 					return nil
 				}
-				if posts++; posts == c.reconnectAfter {
+				posts++
+				if posts == c.reconnectAfter {
 					d.reconnectAcking(d.phone, 1)
 				}
 				return nil
@@ -71,7 +72,7 @@ func TestRepeatedEnvelopeKeepsItsOrder(t *testing.T) {
 }
 
 // liveEnvelope is an event with so many live messages of the agent for the phone.
-func (d *desk) liveEnvelope(count int) gateway.FrameEvent {
+func (d *testRelay) liveEnvelope(count int) gateway.FrameEvent {
 	env := &skaldpb.Envelope{Number: 1, Stream: 7}
 	for range count {
 		env.Entries = append(env.Entries, &skaldpb.Entry{Frame: message(d.phone.pub, 9, true)})
@@ -80,7 +81,7 @@ func (d *desk) liveEnvelope(count int) gateway.FrameEvent {
 }
 
 // resultsOf handles an envelope of the agent, and returns its results.
-func (d *desk) resultsOf(e gateway.FrameEvent) []*skaldpb.Result {
+func (d *testRelay) resultsOf(e gateway.FrameEvent) []*skaldpb.Result {
 	d.t.Helper()
 	if _, err := d.r.Frame(d.t.Context(), e); err != nil {
 		d.t.Fatal(err)
@@ -102,7 +103,7 @@ func TestLateLiveMessageIsNotKeptForANewConnection(t *testing.T) {
 		"an older connection":    {-ms, 5000 * ms, true},
 		"the clock was set back": {time.Minute, 5000 * ms, true},
 	} {
-		d := newDeskOf(t, nil, true, 0)
+		d := newTestRelayOf(t, nil, true, 0)
 		d.reconnectAcking(d.agent, 0)
 		event := d.liveEnvelope(1)
 		d.now = event.At.Add(c.connects)
@@ -111,14 +112,14 @@ func TestLateLiveMessageIsNotKeptForANewConnection(t *testing.T) {
 		results := d.resultsOf(event)
 		arrived := slices.ContainsFunc(d.got[d.phone.conn], func(f *skaldpb.RelayFrame) bool { return f.GetMessage() != nil })
 		if arrived != c.arrives || len(results) != 1 || results[0].GetRetry() == arrived {
-			t.Errorf("%s: arrived: %t, with the results %v", name, arrived, results)
+			t.Errorf("%s: arrived: %t, with the results %v; want arrival: %t, else a retry", name, arrived, results, c.arrives)
 		}
 	}
 }
 
 // A phone that has just vanished is common. A retry would pause the sender's live messages to all phones.
 func TestLiveMessagesBehindPeerOfflineGetTheSameResult(t *testing.T) {
-	d := newDeskOf(t, nil, true, 0)
+	d := newTestRelayOf(t, nil, true, 0)
 	d.reconnectAcking(d.agent, 0)
 	d.onPost = func(f *skaldpb.RelayFrame) error {
 		if f.GetMessage() != nil {
@@ -128,18 +129,18 @@ func TestLiveMessagesBehindPeerOfflineGetTheSameResult(t *testing.T) {
 	}
 	results := d.resultsOf(d.liveEnvelope(2))
 	if len(results) != 2 || results[1].GetAnswer().GetPeerOffline() == nil {
-		t.Errorf("the results are %v", results)
+		t.Errorf("the results are %v; want two, the second PeerOffline", results)
 	}
 }
 
 // reconnectAcking ends the connection of a member, and opens one with acknowledged delivery.
-func (d *desk) reconnectAcking(w *who, role int) {
+func (d *testRelay) reconnectAcking(w *testPeer, role int) {
 	d.t.Helper()
 	old := w.conn
 	if err := d.r.Disconnect(d.t.Context(), gateway.DisconnectEvent{Conn: old, Code: gateway.CloseAbnormal}); err != nil {
 		d.t.Fatal(err)
 	}
-	d.call(w)
+	d.connect(w)
 	auth := d.auth(w, role, nil)
 	auth.GetAuth().Acks = true
 	d.send(w, auth)

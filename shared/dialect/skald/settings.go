@@ -9,7 +9,7 @@ import (
 // DefaultLimits are the values of section 10.
 func DefaultLimits() Limits { return LimitsFrom(settings.Defaults()) }
 
-// LimitsFrom reads the limits. CheckSettings has found that they make sense.
+// LimitsFrom reads the limits from settings that CheckSettings has validated.
 func LimitsFrom(v settings.Values) Limits {
 	l := Limits{
 		MaxFrame:         settings.MaxFrame.Of(v),
@@ -19,7 +19,7 @@ func LimitsFrom(v settings.Values) Limits {
 		PairingTTL:       settings.PairingTTL.Of(v),
 		PairingTTLMax:    settings.PairingTTLMax.Of(v),
 	}
-	if !v.IsSet(settings.NamespaceTTL) || l.NamespaceTTL != specNamespaceTTL { // any other value wins by itself
+	if !v.IsSet(settings.NamespaceTTL) || l.NamespaceTTL != specNamespaceTTL { // any other value takes precedence in Lifetime
 		l.PairedNamespaceTTL = settings.PairedNamespaceTTL.Of(v)
 	}
 	return l

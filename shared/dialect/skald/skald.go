@@ -62,7 +62,7 @@ type Limits struct {
 	PairingTTLMax time.Duration
 }
 
-// Options are what the dialect is made of.
+// Options configure a Dialect.
 type Options struct {
 	Limits Limits
 	// PushText is what a phone shows for a push. It never has content.
@@ -79,7 +79,7 @@ type Options struct {
 
 // Dialect is the Skald protocol. It routes frames and jobs to its parts.
 type Dialect struct {
-	*mailbox.Mailbox // what waits for clients and agents
+	*mailbox.Mailbox // the stored messages of clients and agents
 	*base
 
 	authenticator *authenticator
@@ -107,7 +107,7 @@ var (
 
 // New makes the dialect on a relay. The caller adds it with r.Use.
 func New(r *relay.Relay, o Options) *Dialect {
-	b := &base{core: depsOf(r)}
+	b := &base{deps: depsOf(r)}
 	b.limits.Store(&o.Limits)
 	d := &Dialect{base: b, text: o.PushText}
 	d.Mailbox = mailbox.New(r, d)
@@ -139,7 +139,7 @@ func (d *Dialect) SweepGroup(ctx context.Context, group string) (time.Time, erro
 	if group == alarmGroup {
 		return alwaysDue, d.alarms.sweep(ctx)
 	}
-	return d.core.Groups.SweepMembers(ctx, group, d.lim().NamespaceTTL)
+	return d.deps.Groups.SweepMembers(ctx, group, d.lim().NamespaceTTL)
 }
 
 // specNamespaceTTL is what section 11 says.
@@ -159,7 +159,7 @@ func groupOf(namespace []byte) string { return "skald/" + hex.EncodeToString(nam
 func namespaceOf(group string) ([]byte, error) {
 	const prefix = len("skald/")
 	if len(group) < prefix {
-		return nil, fmt.Errorf("group %q is no namespace", core.ShortGroup(group))
+		return nil, fmt.Errorf("group %q is not a namespace", core.ShortGroup(group))
 	}
 	return hex.DecodeString(group[prefix:])
 }
@@ -175,15 +175,15 @@ const (
 // is to close it (section 4.2).
 const pairingLinger = 30 * time.Second
 
-// Connect sends the challenge: the relay speaks first (section 4). A Connect that comes
-// again sends the same challenge, because the client may have signed it already.
+// Connect sends the challenge: the relay speaks first (section 4). A redelivered Connect sends the
+// same challenge, because the client may have signed it already.
 func (d *Dialect) Connect(ctx context.Context, c *core.Conn, _ gateway.ConnectEvent) (gateway.ConnectResult, error) {
 	if !sometimes.True(c.Again(), "skald: a Connect comes again") {
 		c.Private = make([]byte, nonceSize)
-		if err := d.core.Random(c.Private); err != nil {
+		if err := d.deps.Random(c.Private); err != nil {
 			return gateway.ConnectResult{}, err
 		}
-	} else if c.Private == nil { // authenticated already
+	} else if !awaitsAuth(c) {
 		return gateway.ConnectResult{ReadLimit: d.readLimit(c)}, nil
 	}
 	challenge, err := encode(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Challenge{
@@ -193,7 +193,7 @@ func (d *Dialect) Connect(ctx context.Context, c *core.Conn, _ gateway.ConnectEv
 		return gateway.ConnectResult{}, err
 	}
 	at := c.At.Add(d.lim().ChallengeTimeout)
-	if err := d.core.Jobs.Schedule(ctx, d, jobTimeout, []byte(c.ID), at); err != nil {
+	if err := d.deps.Jobs.Schedule(ctx, d, jobTimeout, []byte(c.ID), at); err != nil {
 		return gateway.ConnectResult{}, err
 	}
 	c.OpenBy(at)
@@ -203,8 +203,8 @@ func (d *Dialect) Connect(ctx context.Context, c *core.Conn, _ gateway.ConnectEv
 	}, nil
 }
 
-// Job closes connections that have taken too long, see jobTimeout and jobLinger, finishes
-// lists, and looks for acknowledgements.
+// Job runs the protocol's jobs. They close connections that have timed out (jobTimeout and
+// jobLinger), finish stored lists, and check for missing acknowledgements.
 func (d *Dialect) Job(ctx context.Context, j queue.Job) error {
 	switch j.Kind {
 	case d.Name() + "." + jobList:
@@ -212,22 +212,23 @@ func (d *Dialect) Job(ctx context.Context, j queue.Job) error {
 	case d.Name() + "." + mailbox.JobAckTimeout:
 		return d.AckTimeout(ctx, j)
 	}
-	c, err := d.core.Conns.Load(ctx, gateway.Conn(j.Body))
+	c, err := d.deps.Conns.Load(ctx, gateway.Conn(j.Body))
 	switch {
 	case err != nil:
 		return err
 	case c == nil:
-		return d.core.Conns.CloseUnknown(ctx, gateway.Conn(j.Body))
+		return d.deps.Conns.CloseUnknown(ctx, gateway.Conn(j.Body))
 	}
 	switch j.Kind {
 	case d.Name() + "." + jobTimeout:
-		if c.Private == nil || c.Joined() {
+		if !awaitsAuth(c) || c.Joined() {
 			return nil // authenticated
 		}
 		// The limit may have been raised since the job was sent.
-		now, limit := d.core.Now(), d.lim().ChallengeTimeout
+		now := d.deps.Now()
+		limit := d.lim().ChallengeTimeout
 		if at := clock.Bounded(c.At.Add(limit), now, limit); now.Before(at) {
-			return d.core.Jobs.Schedule(ctx, d, jobTimeout, j.Body, at)
+			return d.deps.Jobs.Schedule(ctx, d, jobTimeout, j.Body, at)
 		}
 		return d.refuse(ctx, c, "", codeChallengeTimeout, "no Auth within the time allowed")
 	case d.Name() + "." + jobLinger:

@@ -79,13 +79,13 @@ func TestWhatFramesCostOnAWS(t *testing.T) {
 	}
 	eightEnvelopes()
 	cost("eight live messages in envelopes", "3 get, 7 query, 1 update, 10 read and 1 write units", eightEnvelopes)
-	core := parts.Of(s.r)
-	c, err := core.Conns.Load(t.Context(), id)
+	p := parts.Of(s.r)
+	c, err := p.Conns.Load(t.Context(), id)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for n := range 20 {
-		op := core.Members.CreateOp(c.Group, fmt.Sprint(n), relay.NewMember{Role: "client"})
+		op := p.Members.CreateOp(c.Group, fmt.Sprint(n), relay.NewMember{Role: "client"})
 		if _, err := tbl.Write(t.Context(), op); err != nil {
 			t.Fatal(err)
 		}
@@ -115,7 +115,7 @@ func TestBadEnvelopeIsRefusedWithACachedRecord(t *testing.T) {
 				s.frame(id, liveEnvelope(c.number, pub))
 			}
 			if n := front.posts.Load() - before; n != 3 {
-				t.Errorf("%d answers to three frames", n)
+				t.Errorf("%d answers to three frames; want 3", n)
 			}
 		})
 	}

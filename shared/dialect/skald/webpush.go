@@ -19,7 +19,7 @@ const (
 	codePushFailed = "push_failed"
 	// testsPerMinute bounds the test pushes of a client over all its connections.
 	testsPerMinute = 6
-	// testTimeout ends before a client sends its command again.
+	// testTimeout is shorter than the time after which a client resends its command.
 	testTimeout = 4 * time.Second
 )
 
@@ -28,9 +28,10 @@ var (
 	errSubscriptionGone = errors.New("the push service has ended this subscription")
 )
 
-// checkToken says why a device token is not stored for m, which is nil for a new client; nil if it is stored.
+// checkToken returns the reason why a device token cannot be stored for m, or nil if it can. m is
+// nil for a new client.
 func (d *base) checkToken(m *core.Member, token string) error {
-	web := d.core.Waker.WebPush()
+	web := d.deps.Waker.WebPush()
 	switch {
 	case !push.IsSubscription(token):
 		return nil
@@ -44,7 +45,7 @@ func (d *base) checkToken(m *core.Member, token string) error {
 	return web.CheckSubscription(token)
 }
 
-// usableToken is a device token, or none if it is a subscription that would never get a push.
+// usableToken returns token, or "" if it is a subscription that would never get a push.
 func (d *base) usableToken(m *core.Member, token string) string {
 	if d.checkToken(m, token) != nil {
 		return ""
@@ -58,9 +59,10 @@ func (au *authenticator) answerWebPush(ctx context.Context, a *skaldpb.Auth, sel
 		return nil
 	}
 	if unusable := au.checkToken(self, a.GetClient().GetDeviceToken()); unusable != nil {
-		ok.WebPushError, ok.WebPushGone = unusable.Error(), errors.Is(unusable, errSubscriptionGone)
+		ok.WebPushError = unusable.Error()
+		ok.WebPushGone = errors.Is(unusable, errSubscriptionGone)
 	}
-	if web := au.core.Waker.WebPush(); web != nil {
+	if web := au.deps.Waker.WebPush(); web != nil {
 		ok.WebPushKey, err = web.PublicKey(ctx)
 	}
 	return err
@@ -68,16 +70,16 @@ func (au *authenticator) answerWebPush(ctx context.Context, a *skaldpb.Auth, sel
 
 // pushTest pushes to the caller's own subscription, and answers what the push service has said.
 func (d *Dialect) pushTest(ctx context.Context, c *core.Conn) (outcome, error) {
-	self, err := d.core.Members.Self(ctx, c)
+	self, err := d.deps.Members.Self(ctx, c)
 	switch {
 	case err != nil:
 		return outcome{}, err
 	case self == nil:
 		return outcome{senderRemoved: true}, nil
 	case !push.IsSubscription(self.Token):
-		return failure(codePushFailed, "the relay has no subscription of this client"), nil
+		return failure(codePushFailed, "the relay has no subscription for this client"), nil
 	}
-	within, err := d.core.Counters.Take(ctx, limit.KnownCounter(d.Name(), "test/"+c.Lane()), testsPerMinute)
+	within, err := d.deps.Counters.Take(ctx, limit.KnownCounter(d.Name(), "test/"+c.Lane()), testsPerMinute)
 	if err != nil {
 		return outcome{}, err
 	}
@@ -92,7 +94,7 @@ func (d *Dialect) pushTest(ctx context.Context, c *core.Conn) (outcome, error) {
 	if n.Payload, err = push.WebTest([keySize]byte(namespace), d.text); err != nil {
 		return outcome{}, err
 	}
-	if err := d.core.Waker.PushNow(ctx, self, n, testTimeout); err != nil {
+	if err := d.deps.Waker.PushNow(ctx, self, n, testTimeout); err != nil {
 		return failure(codePushFailed, err.Error()), nil
 	}
 	return outcome{answer: &skaldpb.RelayFrame{PushTest: &skaldpb.PushTest{}}}, nil

@@ -14,14 +14,15 @@ import (
 	"blindpost/shared/table"
 )
 
-// Upgrades of pipes have their own counters, so they never use up the budget of /v1/ws. Who is
-// behind an upgrade is known only after it, so each counts against the usual limit of its address,
-// and each that then authenticates as a member earns a credit that raises this limit by one for the
-// same minute. Credits belong to the address, not to the member: anybody can create namespaces.
+// Upgrades of pipes have their own counters, so they never use up the budget of /v1/ws. The peer's
+// identity is known only after the upgrade, so each upgrade counts against the usual limit of its
+// address, and each that then authenticates as a member earns a credit that raises this limit by
+// one for the same minute. Credits belong to the address, not to the member: anybody can create
+// namespaces.
 
-// memberFactor times the usual limit is the most credits of a minute. By default that is 600
-// connections, or 300 pipes with both ends at one address. The iPhone app opens a pipe for each TCP
-// connection of a web page.
+// memberFactor times the usual limit is the maximum number of credits per minute. By default that
+// is 600 connections, or 300 pipes with both ends at one address. The iPhone app opens a pipe for
+// each TCP connection of a web page.
 const memberFactor = 20
 
 // budget is the limit of an address or of an IPv6 site.
@@ -30,9 +31,9 @@ type budget struct {
 	limit   int64
 }
 
-// budgets returns those that apply to an address, the narrowest first.
+// budgets returns the budgets that apply to an address, the narrowest first.
 func (d *Dialect) budgets(ip netip.Addr) (all []budget) {
-	l := d.core.Limits()
+	l := d.deps.Limits()
 	if l.ConnectionsPerIP > 0 {
 		all = append(all, budget{gateway.Subscriber(ip), l.ConnectionsPerIP})
 	}
@@ -48,7 +49,7 @@ func (d *Dialect) upgrades(b budget) table.Key {
 
 // credits returns the counter of the credits of the current minute; false if none has begun.
 func (d *Dialect) credits(ctx context.Context, b budget) (table.Key, bool, error) {
-	window, ok, err := d.core.Find(ctx, d.upgrades(b), "the pipe connections of an address")
+	window, ok, err := d.deps.Find(ctx, d.upgrades(b), "the pipe connections of an address")
 	return limit.KnownCounter(d.Name(), b.network.String()+"/"+strconv.FormatInt(window.Expires.Unix(), 10)), ok, err
 }
 
@@ -58,7 +59,7 @@ func (d *Dialect) allowance(ctx context.Context, b budget) (int64, error) {
 	if err != nil || !ok {
 		return b.limit, err
 	}
-	earned, err := d.core.Counters.Count(ctx, key)
+	earned, err := d.deps.Counters.Count(ctx, key)
 	if earned/memberFactor >= b.limit {
 		earned = memberFactor * b.limit
 	}
@@ -70,7 +71,7 @@ func (d *Dialect) credit(ctx context.Context, ip netip.Addr) error {
 	for _, b := range d.budgets(ip) {
 		key, ok, err := d.credits(ctx, b)
 		if err == nil && ok {
-			_, err = d.core.Counters.Take(ctx, key, math.MaxInt64)
+			_, err = d.deps.Counters.Take(ctx, key, math.MaxInt64)
 		}
 		if err != nil {
 			return err
@@ -93,7 +94,7 @@ func (d *Dialect) Known(ctx context.Context, e gateway.ConnectEvent) (table.Key,
 		if err != nil || i == len(all)-1 {
 			return d.upgrades(b), most, err
 		}
-		if ok, err := d.core.Counters.Take(ctx, d.upgrades(b), most); err != nil || !ok {
+		if ok, err := d.deps.Counters.Take(ctx, d.upgrades(b), most); err != nil || !ok {
 			return d.upgrades(b), most, err
 		}
 	}

@@ -1,9 +1,9 @@
-// Package pipe admits the two ends of a Skald pipe, a byte stream between members of a
-// namespace. It checks who they are; the front joins them and passes on what they send
-// (see gateway.Piper). Nothing here, and nothing in the core, sees any of it.
+// Package pipe admits the two ends of a Skald pipe, a byte stream between members of a namespace.
+// It checks who they are; the front joins them and passes on what they send (see gateway.Piper).
+// Nothing here, and nothing in the core, sees any of it.
 //
-// A pipe is nobody's connection in the core: it brings no presence, takes no mailbox and
-// replaces nothing.
+// The core does not treat a pipe as a member's connection: it causes no presence event, receives
+// nothing from the mailbox, and replaces no other connection.
 package pipe
 
 import (
@@ -29,7 +29,7 @@ const maxAuth = 4 << 10
 
 // Dialect is the endpoint for pipes.
 type Dialect struct {
-	core  deps
+	deps  deps
 	skald *skald.Dialect
 }
 
@@ -54,12 +54,12 @@ func (d *Dialect) Serves(path string) bool { return path == pipewire.Path }
 
 // Connect sends the challenge, if the front has pipes.
 func (d *Dialect) Connect(_ context.Context, c *core.Conn, e gateway.ConnectEvent) (gateway.ConnectResult, error) {
-	if front, ok := d.core.Front.(gateway.Piper); !ok || !front.Pipes(e.Conn) {
+	if front, ok := d.deps.Front.(gateway.Piper); !ok || !front.Pipes(e.Conn) {
 		return core.Refuse(http.StatusNotImplemented, "no_pipes", "this front cannot carry pipes", 0), nil
 	}
 	if !sometimes.True(c.Again(), "pipe: a Connect comes again") {
 		c.Private = make([]byte, pipewire.Size)
-		if err := d.core.Random(c.Private); err != nil {
+		if err := d.deps.Random(c.Private); err != nil {
 			return gateway.ConnectResult{}, err
 		}
 		keepAddress(c, e.RemoteIP)
@@ -68,20 +68,20 @@ func (d *Dialect) Connect(_ context.Context, c *core.Conn, e gateway.ConnectEven
 	return gateway.ConnectResult{ReadLimit: maxAuth, First: []gateway.Message{{Data: challenge}}, Pipe: true}, err
 }
 
-// Frame checks an Auth, the only frame of a connection that comes here. It may come again.
+// Frame checks the Auth, which is the only frame of a pipe that reaches the handler. It may be redelivered.
 func (d *Dialect) Frame(ctx context.Context, c *core.Conn, e gateway.FrameEvent) (gateway.FrameResult, error) {
 	start := time.Now()
 	result, err := d.auth(ctx, c, e)
-	d.core.Observer.Frame("skald", "pipe_auth", time.Since(start))
+	d.deps.Observer.Frame("skald", "pipe_auth", time.Since(start))
 	if err == nil {
-		d.core.Observer.Authenticated("skald", "pipe", result)
+		d.deps.Observer.Authenticated("skald", "pipe", result)
 	}
 	return gateway.FrameResult{}, err
 }
 
 func (d *Dialect) auth(ctx context.Context, c *core.Conn, e gateway.FrameEvent) (result string, err error) {
 	refuse := func(code gateway.CloseCode, result string) (string, error) {
-		err := d.core.Conns.ForceClose(ctx, c.ID, code, result)
+		err := d.deps.Conns.ForceClose(ctx, c.ID, code, result)
 		if err != nil && !errors.Is(err, gateway.ErrGone) {
 			return "", fmt.Errorf("failed to close: %w", err)
 		}
@@ -97,10 +97,10 @@ func (d *Dialect) auth(ctx context.Context, c *core.Conn, e gateway.FrameEvent) 
 	if err != nil {
 		return refuse(gateway.ClosePolicy, "bad_request")
 	}
-	n := note{group: skald.Group(a.NamespaceID), member: hex.EncodeToString(a.PublicKey), conn: c.ID}
+	n := sideItem{group: skald.Group(a.NamespaceID), member: hex.EncodeToString(a.PublicKey), conn: c.ID}
 	var valid bool
 	known := func() (string, error) { return d.skald.Known(ctx, n.group, n.member) }
-	ok, err := d.core.Throttle.Do(ctx, d.core.Conns.Address(c.ID), known, func() {
+	ok, err := d.deps.Throttle.Do(ctx, d.deps.Conns.Address(c.ID), known, func() {
 		valid = skald.Verify(a.PublicKey, pipewire.AuthMessage(c.Private[:pipewire.Size], a.ConnectionID), a.Signature)
 	})
 	switch {
@@ -111,12 +111,13 @@ func (d *Dialect) auth(ctx context.Context, c *core.Conn, e gateway.FrameEvent) 
 	case !valid:
 		return refuse(gateway.ClosePolicy, "invalid_signature")
 	}
-	// Twice: a stranger shall not cause a write, and whoever is removed after the second look
-	// has a note that Cut finds.
-	if ok, err = d.skald.IsMember(ctx, n.group, n.member); ok {
+	// Membership is checked twice. The first check keeps an unknown client from causing a write. A
+	// member that is removed after the second check already has a sideItem, which Cut finds.
+	ok, err = d.skald.IsMember(ctx, n.group, n.member)
+	if ok {
 		write := func() error { return d.write(ctx, c, n) }
-		if _, again := noteOf(c); again {
-			err = write() // it has its place in the quota
+		if _, again := sideItemOf(c); again {
+			err = write() // already counted against the quota
 		} else if err = d.credit(ctx, addressOf(c)); err == nil {
 			err = d.skald.AddPipe(ctx, n.group, n.member, write)
 		}
@@ -132,7 +133,7 @@ func (d *Dialect) auth(ctx context.Context, c *core.Conn, e gateway.FrameEvent) 
 	case !ok:
 		return refuse(gateway.ClosePolicy, "unauthorized")
 	}
-	err = d.core.Front.(gateway.Piper).Pipe(ctx, c.ID, gateway.Side{
+	err = d.deps.Front.(gateway.Piper).Pipe(ctx, c.ID, gateway.Side{
 		Group: n.group, ID: hex.EncodeToString(a.ConnectionID),
 		Self: hex.EncodeToString(pipewire.Hash(a.PublicKey)), Peer: hex.EncodeToString(a.Dest),
 	})
@@ -142,12 +143,12 @@ func (d *Dialect) auth(ctx context.Context, c *core.Conn, e gateway.FrameEvent) 
 	return "ok", nil
 }
 
-// Open implements skald.Pipes. It asks the front, because a note outlives an end that was not
-// reported.
+// Open implements skald.Pipes. It asks the front, because a sideItem remains if the end of its
+// connection was not reported.
 func (d *Dialect) Open(ctx context.Context, group, member string) (open int64, _ error) {
-	notes, err := d.notes(ctx, group, member)
-	for _, n := range notes {
-		if _, err := d.core.Front.Stat(ctx, n.conn); !errors.Is(err, gateway.ErrGone) {
+	sides, err := d.sideItems(ctx, group, member)
+	for _, n := range sides {
+		if _, err := d.deps.Front.Stat(ctx, n.conn); !errors.Is(err, gateway.ErrGone) {
 			open++
 		}
 	}
@@ -156,17 +157,17 @@ func (d *Dialect) Open(ctx context.Context, group, member string) (open int64, _
 
 // Cut implements skald.Pipes.
 func (d *Dialect) Cut(ctx context.Context, group, member string) error {
-	notes, err := d.notes(ctx, group, member)
-	if err != nil || len(notes) == 0 {
+	sides, err := d.sideItems(ctx, group, member)
+	if err != nil || len(sides) == 0 {
 		return err
 	}
-	// It may have come back since: a removal may be finished late.
+	// A removal may be finished late, and the member may have been authorised again since.
 	if ok, err := d.skald.IsMember(ctx, group, member); err != nil || ok {
 		return err
 	}
 	var errs []error
-	for _, n := range notes {
-		err := d.core.Conns.ForceClose(ctx, n.conn, gateway.ClosePolicy, "revoked")
+	for _, n := range sides {
+		err := d.deps.Conns.ForceClose(ctx, n.conn, gateway.ClosePolicy, "revoked")
 		if errors.Is(err, gateway.ErrGone) {
 			err = d.drop(ctx, n)
 		}
@@ -175,9 +176,9 @@ func (d *Dialect) Cut(ctx context.Context, group, member string) error {
 	return errors.Join(errs...)
 }
 
-// Disconnected drops the note.
+// Disconnected deletes the connection's sideItem.
 func (d *Dialect) Disconnected(ctx context.Context, c *core.Conn) error {
-	if n, ok := noteOf(c); ok {
+	if n, ok := sideItemOf(c); ok {
 		return d.drop(ctx, n)
 	}
 	return nil

@@ -9,8 +9,8 @@ import (
 	"github.com/vmihailenco/msgpack/v5/msgpcode"
 )
 
-// Bounds of what is read. A few bytes may announce millions of values, for which the decoder
-// makes room, and nested ones take stack.
+// Limits on decoded input. A few bytes can announce millions of values, for which the decoder would
+// allocate memory, and nested values use stack.
 const (
 	maxMessage = 16 << 10
 	maxValues  = 1024 // an Invite with bytes as arrays and all headers has 300
@@ -22,23 +22,25 @@ const (
 	maxCodecs      = 16
 )
 
-// bounded reports whether b is one value and all lengths in it are true, before anything is
-// made of it.
+// bounded reports whether b is exactly one MsgPack value within the limits, whose declared lengths
+// match its data. It runs before b is decoded.
 func bounded(b []byte) bool {
 	r := bytes.NewReader(b)
 	w := walker{r: r, d: msgpack.NewDecoder(r), left: maxValues}
 	return len(b) <= maxMessage && w.value(0) && r.Len() == 0
 }
 
+// walker steps through MsgPack values without decoding them.
 type walker struct {
 	r    *bytes.Reader
 	d    *msgpack.Decoder // reads from r without a buffer of its own
-	left int              // values
+	left int              // how many more values are allowed
 }
 
 func (w *walker) value(depth int) bool {
 	c, err := w.d.PeekCode()
-	if w.left--; err != nil || w.left < 0 || depth > maxDepth {
+	w.left--
+	if err != nil || w.left < 0 || depth > maxDepth {
 		return false
 	}
 	var n int
@@ -87,8 +89,8 @@ func (i *Invite) fits() bool {
 		len(i.Suite) <= maxText && len(i.StreamType) <= maxText
 }
 
-// Size is what an invite takes in memory, at most, beside its fixed part: a header of few bytes
-// takes much more as an entry of a map.
+// Size returns an upper bound on the memory that an invite's variable fields use. A header of a few
+// bytes takes much more as a map entry.
 func (i *Invite) Size() int {
 	const entry = 128
 	n := len(i.StreamType)

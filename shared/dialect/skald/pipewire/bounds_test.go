@@ -11,7 +11,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// A few bytes make nobody set aside much, and nested values take no stack without end.
+// A small input causes no large allocation, and nested values use a bounded stack.
 func TestDecodeIsBounded(t *testing.T) {
 	long := func(code byte, n uint32) string {
 		return string(binary.BigEndian.AppendUint32([]byte{code}, n))
@@ -44,13 +44,13 @@ func TestDecodeIsBounded(t *testing.T) {
 			_, err3 := Decode[Challenge](in)
 			runtime.ReadMemStats(&after)
 			if err1 == nil || err2 == nil || err3 == nil {
-				t.Errorf("accepted: %v, %v, %v", err1, err2, err3)
+				t.Errorf("Decode: accepted: %v, %v, %v; want three errors", err1, err2, err3)
 			}
 			if n := after.TotalAlloc - before.TotalAlloc; n > 64<<10 {
-				t.Errorf("%d bytes made room for %d", len(b), n)
+				t.Errorf("Decode: %d bytes made room for %d; want at most 64 KiB", len(b), n)
 			}
 			if n := int64(after.StackInuse) - int64(before.StackInuse); n > 1<<20 {
-				t.Errorf("%d bytes took %d of stack", len(b), n)
+				t.Errorf("Decode: %d bytes took %d of stack; want at most 1 MiB", len(b), n)
 			}
 		})
 	}
@@ -87,10 +87,10 @@ func TestInviteBounds(t *testing.T) {
 				t.Fatal(err)
 			}
 			if _, err := Decode[Signal](b); (err == nil) != c.ok {
-				t.Errorf("reading it: %v", err)
+				t.Errorf("reading it: %v; want success: %t", err, c.ok)
 			}
 			if _, err := Encode(Signal{Invite: &i}); (err == nil) != c.ok {
-				t.Errorf("writing it: %v", err)
+				t.Errorf("writing it: %v; want success: %t", err, c.ok)
 			}
 		})
 	}
@@ -125,6 +125,6 @@ func TestInviteOfArrays(t *testing.T) {
 	}
 	s, err := Decode[Signal](b)
 	if err != nil || len(s.Invite.Headers) != 64 || s.Invite.ConnectionID[0] != 200 {
-		t.Errorf("%+v, %v", s.Invite, err)
+		t.Errorf("Decode: %+v, %v; want 64 headers, and an id of bytes 200", s.Invite, err)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// What a stranger sends is refused or says the same when it is written again.
+// Arbitrary input is either rejected, or survives a round trip through Encode and Decode.
 func FuzzDecodeAuth(f *testing.F) {
 	b := bytes.Repeat([]byte{7}, Size)
 	auth, err := Encode(Auth{ConnectionID: b, PublicKey: b, Dest: b, NamespaceID: b, Signature: append(b, b...)})
@@ -31,7 +31,7 @@ func FuzzDecodeAuth(f *testing.F) {
 	})
 }
 
-// What a peer sends takes no more memory than it may, and says the same when it is written again.
+// A decoded signal stays within its memory limit, and survives a round trip.
 func FuzzDecodeSignal(f *testing.F) {
 	b := bytes.Repeat([]byte{7}, Size)
 	for _, s := range []Signal{
@@ -51,7 +51,7 @@ func FuzzDecodeSignal(f *testing.F) {
 			return
 		}
 		if s.Invite != nil && (s.Invite.Size() > maxHeaderBytes+maxText+maxHeaders*128 || len(s.Invite.Compress) > maxCodecs) {
-			t.Errorf("an invite of %d bytes", s.Invite.Size())
+			t.Errorf("Decode: an invite of %d bytes; want one within the limits", s.Invite.Size())
 		}
 		out, err := Encode(s)
 		if err != nil {

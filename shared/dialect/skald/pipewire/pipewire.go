@@ -18,7 +18,7 @@ const Path = "/v1/pipe"
 // authDomain separates these signatures from those of /v1/ws.
 const authDomain = "skald-pipe-auth-v1"
 
-// Size is that of ids, keys, hashes and nonces in bytes.
+// Size is the length of ids, keys, hashes and nonces in bytes.
 const Size = 32
 
 // The only suite and codec of version 1.
@@ -27,7 +27,7 @@ const (
 	CompressNone      = "none"
 )
 
-// Challenge is the first message, of the relay.
+// Challenge is the first message on a connection, which the relay sends.
 type Challenge struct {
 	Nonce Bytes `msgpack:"nonce"`
 }
@@ -59,7 +59,7 @@ type Invite struct {
 	Headers      map[string]string `msgpack:"headers"`
 }
 
-// Accept agrees.
+// Accept accepts an Invite.
 type Accept struct {
 	ConnectionID Bytes  `msgpack:"connection_id"`
 	Suite        string `msgpack:"suite"`
@@ -67,13 +67,13 @@ type Accept struct {
 	Compress     string `msgpack:"compress"`
 }
 
-// Reject declines.
+// Reject declines an Invite.
 type Reject struct {
 	ConnectionID Bytes  `msgpack:"connection_id"`
 	Reason       string `msgpack:"reason"`
 }
 
-// Hash is how Dest names an end.
+// Hash returns the value by which Auth.Dest identifies the owner of a public key.
 func Hash(key []byte) []byte {
 	h := sha256.Sum256(key)
 	return h[:]
@@ -84,14 +84,14 @@ func AuthMessage(nonce, connectionID []byte) []byte {
 	return slices.Concat([]byte(authDomain), []byte{0}, nonce, connectionID)
 }
 
-// ErrMalformed says that bytes are no message of the expected kind.
+// ErrMalformed says that the input is not a message of the expected kind.
 var ErrMalformed = errors.New("malformed pipe message")
 
 // Decode reads a message, which must be all of b.
 func Decode[M Challenge | Auth | Signal](b []byte) (M, error) {
 	var m, none M
 	if !bounded(b) || msgpack.Unmarshal(b, &m) != nil || !valid(m) {
-		return none, ErrMalformed // the cause may repeat what came
+		return none, ErrMalformed // the decoder's error may quote the input
 	}
 	return m, nil
 }
@@ -116,7 +116,7 @@ func valid(m any) bool {
 	return false
 }
 
-// ErrBounds says that a message is none that the other end would take.
+// ErrBounds says that the other end would reject a message.
 var ErrBounds = errors.New("a pipe message is over its bounds: 64 headers with 8 KiB, 1 KiB of any other text")
 
 // Encode writes a message.
@@ -126,7 +126,7 @@ func Encode[M Challenge | Auth | Signal](m M) ([]byte, error) {
 	}
 	if s, ok := any(m).(Signal); ok && s.Invite != nil && s.Invite.Headers == nil {
 		invite := *s.Invite
-		invite.Headers = map[string]string{} // the published ends take no nil
+		invite.Headers = map[string]string{} // the published clients reject nil
 		s.Invite = &invite
 		m = any(s).(M)
 	}
@@ -146,7 +146,7 @@ var (
 	_ msgpack.CustomEncoder = Bytes(nil)
 )
 
-// maxBytes bounds what is read: a header may announce more than comes.
+// maxBytes limits the length of decoded Bytes, because a header may announce more data than follows.
 const maxBytes = ed25519.SignatureSize
 
 // EncodeMsgpack implements msgpack.CustomEncoder.
