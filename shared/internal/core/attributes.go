@@ -1,15 +1,15 @@
 package core
 
-// The names of the attributes of stored items. They are in the tables of every
-// installation: a name never changes its meaning.
+// Attribute names of stored items. Every installation has them in its table, so a name must never
+// change its meaning.
 
-// AttrGeneration is the life of the group that an item of its partition belongs to;
-// what bears another generation is left from a group that was deleted.
+// AttrGeneration tells apart groups that were created under the same name at different times. An
+// item with another generation than its group is left over from a deleted group.
 const AttrGeneration = "gen"
 
 // Attributes of a member item. A removal item has some of them too.
 const (
-	attrRole      = "role" // what the member is in its dialect, as it is logged and counted
+	attrRole      = "role" // the member's role in its protocol, as used in logs and metrics
 	attrState     = "st"   // the state that the dialect has given the member
 	attrLane      = "lane" // the name of the member's lane: another one for each incarnation
 	attrEpoch     = "ep"   // how many connections the member has had
@@ -18,10 +18,10 @@ const (
 	attrConnAt    = "ca"   // on Lambda: when that connection was made, in Unix milliseconds; see ConnectedAt
 	attrConnState = "cs"   // whether that connection is draining (1) or open (2)
 	attrPrevious  = "prev" // the connection that the current one has replaced: a removal closes both
-	attrLeft      = "left" // the connection with which the member has left last
-	attrSeen      = "seen" // when the member has left, in Unix milliseconds
+	attrLeft      = "left" // the connection with which the member last went offline
+	attrSeen      = "seen" // when the member went offline, in Unix milliseconds
 	attrOutlived  = "ol"   // of a root: when the last of the removed members was connected, in Unix milliseconds
-	attrTokenAt   = "tka"  // when the phone has named that token last, in Unix milliseconds
+	attrTokenAt   = "tka"  // when the phone last presented its push token, in Unix milliseconds
 	attrPlatform  = "pf"   // the platform of the push endpoint
 
 	attrSuspended = "off" // 1 on the root of a group that the operator has suspended
@@ -34,7 +34,7 @@ const (
 // Attributes of a member item that package wake writes.
 const (
 	AttrToken             = "tok" // the token of the push endpoint; none if the member gets no pushes
-	AttrWakeAt            = "wk"  // when the last wake was due, or is, in Unix milliseconds
+	AttrWakeAt            = "wk"  // when the latest wake was or will be due, in Unix milliseconds
 	AttrWakePending       = "ww"  // 1 while the job of that wake waits for its time
 	AttrPushedUnconfirmed = "uw"  // see Member.WokenUnheard
 	AttrAckOverdue        = "ao"  // see Member.AckOverdue
@@ -45,7 +45,7 @@ const (
 const (
 	attrCloseCode = "code" // the code that the connections of the removed member are closed with
 	attrReason    = "why"  // the reason that goes with it
-	attrRule      = "rule" // why what was kept for the member is deleted; none: it was revoked
+	attrRule      = "rule" // the Purge rule for the member's stored messages; absent means revoked
 	attrAnnounced = "told" // when the group was told, in Unix milliseconds; none until then
 )
 
@@ -67,17 +67,17 @@ const (
 	recRole          = "r"  // the role of the member
 	recLane          = "ln" // the lane that the member had when it joined
 	recAdmitted      = "ok" // 1 when admission is complete
-	recPrivate       = "p"  // what the dialect keeps
+	recPrivate       = "p"  // Conn.Private
 	recMessagesStart = "mw" // when the window that counts messages began
 	recMessages      = "mn" // the messages in that window
 	recControlStart  = "cw" // when the window that counts other frames began
 	recControl       = "cn" // the other frames in that window
 	recCounted       = "id" // the id of the frame that was counted last
 	recPredecessor   = "af" // the connection whose last frames this one waits for
-	recOverdue       = "ov" // that connection, once this one has waited for it in vain
+	recOverdue       = "ov" // that connection, once the wait for it has timed out
 	recDone          = "dn" // the ids of the frames that were handled to the end, one a line
 	recLeft          = "lf" // 1 when the member has left and all that follows is done
-	recDrained       = "lp" // the last number of what waited that was posted
+	recDrained       = "lp" // the sequence number of the last backlog frame that was posted
 	recDrainPaused   = "lw" // the mark whose confirmation the drain waits for
 	recClosed        = "cl" // 1 when we close the connection
 	recCloseNotice   = "wc" // 1 when the peer wants its close code in a frame

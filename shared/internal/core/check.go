@@ -11,8 +11,9 @@ import (
 	"blindpost/shared/table"
 )
 
-// Check verifies that the stored groups, members and connections are consistent. It gets all
-// items, as they are while no handler runs, and writes nothing. Package mailbox adds what waits.
+// Check verifies that the stored groups, members and connections are consistent. It gets all items,
+// as they are while no handler runs, and writes nothing. Package mailbox adds checks of the stored
+// messages.
 type Check struct {
 	members map[string]*Member // by lane
 	roots   map[string]table.Item
@@ -21,11 +22,11 @@ type Check struct {
 	faults  []string
 }
 
-// Checked is a Dialect with items of its own that must agree.
+// Checked is a Dialect that can check its own items for consistency.
 type Checked interface{ NewChecker() Checker }
 
-// Checker is the part of a dialect in one check. It gets all items, and then reports to the check of
-// the core, which has had them too.
+// Checker checks the items of one protocol. Visit is called for every item. Finish then reports
+// problems to the core's Check, which has seen the same items.
 type Checker interface {
 	Visit(it table.Item)
 	Finish(c *Check)
@@ -38,7 +39,7 @@ func NewCheck() *Check {
 	}
 }
 
-// Failf notes that something is wrong.
+// Failf records an inconsistency.
 func (c *Check) Failf(format string, args ...any) {
 	c.faults = append(c.faults, fmt.Sprintf(format, args...))
 }
@@ -87,7 +88,7 @@ func (c *Check) Epoch(lane string) (int64, bool) {
 	return m.Epoch, true
 }
 
-// Conns are the connections that were found, with their members; nil for one that is not there.
+// Conns calls visit for each connection that was found, with its member, or nil if the member does not exist.
 func (c *Check) Conns(visit func(*Conn, *Member)) {
 	for _, id := range slices.Sorted(maps.Keys(c.conns)) {
 		visit(c.conns[id], c.members[c.conns[id].lane])
@@ -101,7 +102,7 @@ func (c *Check) Faults(records bool) []string {
 		c.member(m)
 		if x := c.conns[m.Conn]; records && m.Conn != "" &&
 			(x == nil || x.Group != m.Group || x.Member != m.Key || x.lane != m.Lane || x.Epoch != m.Epoch) {
-			c.Failf("%s points to connection %q, whose record knows nothing of it", m.Name(), m.Conn)
+			c.Failf("%s points to connection %q, whose record is missing or does not match", m.Name(), m.Conn)
 		}
 	}
 	c.Conns(c.conn)

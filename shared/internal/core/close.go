@@ -79,8 +79,8 @@ func closeError(id gateway.Conn, err error) error {
 	return fmt.Errorf("close connection %s: %w", id, err)
 }
 
-// CloseUnknown closes a connection without a record. That may have expired while the clock was
-// ahead, and then no job would close it.
+// CloseUnknown closes a connection without a record. The record may have expired while the clock
+// was ahead, and then no job would close it.
 func (cs *Conns) CloseUnknown(ctx context.Context, id gateway.Conn) error {
 	return closeError(id, cs.ForceClose(ctx, id, gateway.CloseInternal, "unknown connection"))
 }
@@ -92,12 +92,14 @@ func (cs *Conns) closeLost(ctx context.Context, id gateway.Conn) error {
 
 const replacedText = "replaced by a newer connection"
 
-// closeReplaced is also used for a connection that is only presumed to be replaced, whose end could confirm.
+// closeReplaced closes a replaced connection. It uses Abort because the connection may only be
+// presumed replaced, in which case its end could confirm messages.
 func (cs *Conns) closeReplaced(ctx context.Context, dialect string, id gateway.Conn) error {
 	return cs.Abort(ctx, id, cs.protocols.named(dialect).replacedCode, replacedText)
 }
 
-// tryCloseReplaced only logs a failure: Runtime.ensureEnd follows, whose job tries again.
+// tryCloseReplaced calls closeReplaced and only logs a failure. The caller goes on to
+// Runtime.ensureEnd, whose job retries the close.
 func (cs *Conns) tryCloseReplaced(ctx context.Context, dialect string, id gateway.Conn) {
 	if err := cs.closeReplaced(ctx, dialect, id); err != nil {
 		cs.env.Log.WarnContext(ctx, "failed to close a replaced connection", "conn", id, "error", err)

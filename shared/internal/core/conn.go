@@ -32,7 +32,8 @@ type Conn struct {
 	Role   string
 	lane   string
 	acks   bool
-	// predecessor is the connection before, while its frames may be in flight; see lambda_order.go.
+	// predecessor is the member's previous connection, while its frames may be in flight; see
+	// lambda_order.go.
 	predecessor gateway.Conn
 
 	// Admitted says that authentication is complete. From then on the core locks the member during a
@@ -40,11 +41,12 @@ type Conn struct {
 	Admitted bool
 	// WantsCloseNotice says that the peer has asked for the frame of a [CloseNotifier]. The protocol sets it.
 	WantsCloseNotice bool
-	// Private is stored for the protocol, for example a challenge.
+	// Private is opaque data that the core stores for the protocol. Skald keeps its challenge here,
+	// so a Skald connection with a non-nil Private has not authenticated yet.
 	Private []byte
 	// Drain is stored for the keeper; see [Conns.SaveDrain].
 	Drain Drain
-	// Marked is stored for the protocol by [Conns.SaveDone], so it holds only for the frames after the one that sets it.
+	// Marked is a flag for the protocol's own use. [Conns.SaveDone] stores it, so only later frames see it.
 	Marked bool
 
 	// Stored, and owned by the core.
@@ -80,11 +82,11 @@ type prefetchedMembers struct {
 	items []table.Item
 }
 
-// Drain is how far the frames that wait for a member are posted to its connection.
+// Drain records how much of a member's backlog has been posted to its connection.
 type Drain struct {
-	// Posted is the number of the last one; numbers grow.
+	// Posted is the sequence number of the last frame that was posted.
 	Posted int64
-	// Paused is the mark whose confirmation the drain waits for; 0: it does not wait.
+	// Paused is the mark whose confirmation the drain waits for, or 0 if the drain is not paused.
 	Paused int64
 }
 
@@ -94,11 +96,12 @@ func (c *Conn) Joined() bool { return c.Group != "" }
 // Left reports whether that member has left, though the connection has not ended.
 func (c *Conn) Left() bool { return c.memberLeft }
 
-// Kept returns an attribute of the keeper, which it has written with [Conns.Update]. Its names
-// are none of the core's. They are for Lambda: in one process, Save drops them.
+// Kept returns an attribute that the [Keeper] has written with [Conns.Update]. The keeper's names
+// must differ from the core's. These attributes are only for Lambda: in one process, Save drops
+// them.
 func (c *Conn) Kept(name string) table.Value { return c.kept[name] }
 
-// EachKept visits the attributes of the keeper with a prefix, without it.
+// EachKept calls visit for each keeper attribute whose name starts with prefix, and strips the prefix.
 func (c *Conn) EachKept(prefix string, visit func(name string, v table.Value)) {
 	eachWith(c.kept, prefix, visit)
 }
@@ -121,33 +124,33 @@ func (c *Conn) FrameID() string {
 	return string(c.ID) + "/" + c.frame
 }
 
-// EventID is the part of FrameID that the front has given: enough where one sender is
-// meant.
+// EventID returns the front's own id of the frame, without the connection. It is enough to tell
+// apart the frames of one sender.
 func (c *Conn) EventID() string { return c.frame }
 
 // Lane is the lane of the member when it joined with this connection.
 func (c *Conn) Lane() string { return c.lane }
 
-// Again says, during Connect, that an earlier Connect of this connection has saved
-// the record, and that its answer was lost. Then the dialect answers as it did before.
+// Again reports, during Connect, whether an earlier delivery of this Connect has saved the record
+// and its answer was lost. The protocol must then give the same answer.
 func (c *Conn) Again() bool { return c.again }
 
-// OpenBy, during Connect, has the connection refused if it is not open by then. A job that checks
-// the connection at that time would not find it, and no other job checks it.
+// OpenBy sets a deadline during Connect: the connection is refused if it is not open by then.
+// Otherwise a job scheduled for that time would not find the connection, and nothing would check it
+// later.
 func (c *Conn) OpenBy(at time.Time) { c.openBy = at }
 
-// Pause has the frames behind the one that is being handled wait for so long. It is for a
-// frame that is over a limit and must not be refused, and much shorter than a handler may run.
-// Lambda ignores it.
+// Pause delays the connection's following frames by d, which must be much shorter than a handler's
+// timeout. It throttles a peer whose frame is over a limit but must not be refused. Lambda ignores
+// it.
 func (c *Conn) Pause(d time.Duration) { c.pause = d }
 
-// maxDone is how many frames a queue hands over, and takes back, at a time.
+// maxDone is the size of the largest batch of frames that a queue can deliver, and so redeliver.
 const maxDone = 10
 
-// Done notes that the frame that is being handled must not be handled a second time if
-// it is delivered again; see [Conn.WasDone]. A frame whose second handling changes
-// nothing, nor undoes what a later frame has changed, does not need it. The caller saves
-// c, or calls SaveDone instead.
+// Done marks the current frame as handled, so that a redelivery can be ignored; see [Conn.WasDone].
+// It is needed only if handling the frame again would change something, or undo a later frame. The
+// caller must save c, or call SaveDone instead.
 func (c *Conn) Done() {
 	if c.frame == "" || c.WasDone() {
 		return

@@ -52,8 +52,8 @@ func (s *Sessions) Connect(ctx context.Context, e gateway.ConnectEvent) (gateway
 	return res, err
 }
 
-// takeConnection counts a connection against the limit of its peer, if the protocol knows that, and
-// else against that of its address.
+// takeConnection counts a connection against its peer's own rate limit if the protocol recognises
+// the peer, and otherwise against the limit of its address.
 func (s *Sessions) takeConnection(ctx context.Context, p *Protocol, e gateway.ConnectEvent) (bool, error) {
 	if p.Gatekeeper != nil {
 		key, limit, err := p.Gatekeeper.Known(ctx, e)
@@ -121,7 +121,8 @@ func (s *Sessions) repeatConnect(ctx context.Context, p *Protocol, c *Conn, e ga
 	c.again = true
 	res, err := p.Dialect.Connect(ctx, c, e)
 	if sometimes.True(errors.Is(err, ErrReplaced), "relay: a replaced Connect comes again") {
-		res, err = Refuse(http.StatusConflict, "replaced", "there is a newer connection", 0), nil
+		res = Refuse(http.StatusConflict, "replaced", "there is a newer connection", 0)
+		err = nil
 	}
 	if err != nil {
 		return res, err

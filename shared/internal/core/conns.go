@@ -117,7 +117,8 @@ func (cs *Conns) EnvelopeHandled(ctx context.Context, c *Conn, number int64, dur
 // it was before; nil if nothing was changed.
 func (cs *Conns) Update(ctx context.Context, id gateway.Conn, op table.Op) (*Conn, error) {
 	defer cs.writes.Add(1)
-	op.Action, op.Key = table.Update, connKey(id)
+	op.Action = table.Update
+	op.Key = connKey(id)
 	if len(op.Conds) == 0 {
 		op.Conds = []table.Cond{table.IfExists()}
 	}
@@ -139,7 +140,7 @@ func (cs *Conns) patch(ctx context.Context, id gateway.Conn, op table.Op) error 
 // DropKept deletes attributes of the keeper from c and from its record.
 func (cs *Conns) DropKept(ctx context.Context, c *Conn, names []string) error {
 	if c.prefetched != nil && c.prefetched.to == c.Member {
-		c.prefetched = nil // it writes to itself, and the keeper has changed its item too
+		c.prefetched = nil // the sender is also the recipient, and the keeper has changed its item
 	}
 	c.kept = maps.Clone(c.kept)
 	for _, name := range names {
@@ -211,12 +212,12 @@ func (cs *Conns) Reserve(c *Conn) {
 	}
 }
 
-// reserveIfEstablished is Reserve for a member of a group that anybody could have created.
+// reserveIfEstablished calls Reserve only if the group is established, because anybody can create a group.
 func (cs *Conns) reserveIfEstablished(ctx context.Context, c *Conn) {
 	if cs.reserve == nil {
 		return
 	}
-	if ok, _ := cs.members.Established(ctx, c.Group); ok { // after an error the peer does without
+	if ok, _ := cs.members.Established(ctx, c.Group); ok { // after an error, nothing is reserved
 		cs.Reserve(c)
 	}
 }

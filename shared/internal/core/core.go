@@ -27,7 +27,7 @@ type ConnectCounters interface {
 	Take(ctx context.Context, key table.Key, limit int64) (bool, error)
 }
 
-// Core is the result of New. No part refers to it.
+// Core holds the parts that New builds. No part refers back to it.
 type Core struct {
 	*Env
 	Protocols *Protocols
@@ -61,7 +61,8 @@ func New(env *Env, o Options) Core {
 	} else {
 		state := newLocalConns(env)
 		conns.state = state
-		rt, memory = local{conns, &state.senders}, &Memory{}
+		rt = local{conns, &state.senders}
+		memory = &Memory{}
 	}
 
 	presence := &presence{protocols: protocols, members: members}

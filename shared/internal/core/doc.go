@@ -11,31 +11,33 @@
 //   - [Jobs]: sends jobs, and maps a kind of job to its handler.
 //   - [Members]: reads, creates and locks member items.
 //   - [Conns]: connection records and their rate limits. Nothing else closes a connection.
-//   - [Runtime]: what differs between one process (local.go) and Lambda (lambda*.go). One process also
-//     has a [Memory].
+//   - [Runtime]: what differs between one process (local.go) and Lambda (lambda*.go). One process
+//     also has a [Memory].
 //   - [Sessions]: connect, join, leave, replace and presence.
 //   - [Uptime]: when the relay itself was down, which does not count towards an expiry.
 //   - [Groups]: removal, suspension, expiry, the sweep and crash recovery.
 //
 // # Terms
 //
-// A group is a set of members that may know of each other: a Skald namespace, an Agentknock
-// device with its clients, an Aelos boat with its viewers. Its root is the member whose life
-// defines that of the group. A member has at most one connection; a newer one replaces the older,
-// and each has a higher epoch. A member that is deleted and created again is a new incarnation with
-// a new lane, the name under which its messages are stored.
+// A group is a set of members that may know of each other: a Skald namespace, an Agentknock device
+// with its clients, an Aelos boat with its viewers. Its root is the member whose life defines that
+// of the group. A member has at most one connection; a newer one replaces the older, and each has a
+// higher epoch. A member that is deleted and created again is a new incarnation with a new lane,
+// the name under which its messages are stored. A keeper is the part of a protocol that stores
+// them, usually package mailbox. A sign of life is activity of a peer from which the relay infers
+// that earlier frames have arrived.
 //
 // # One item decides
 //
-// Everything that decides about delivery to a member is in its member item: the current
-// connection, whether that is still draining or open, and the counters of its [Keeper]. So every
-// decision is one conditional write, on DynamoDB as on bbolt, and two handlers cannot disagree. A
-// member that has just connected is draining: its keeper posts the backlog in order, and then
-// sets it to open on condition that nothing was added meanwhile.
+// Everything that decides about delivery to a member is in its member item: the current connection,
+// whether that is still draining or open, and the counters of its [Keeper]. So every decision is
+// one conditional write, on DynamoDB as on bbolt, and two handlers cannot disagree. A member that
+// has just connected is draining: its keeper posts the backlog in order, and then sets it to open
+// on condition that nothing was added meanwhile.
 //
 // The item therefore has several writers, each with attributes of its own: [Sessions] writes the
-// connection and the epoch, [Groups] the suspension and the removal, the keeper its counters and fences,
-// package wake the push state, and the protocol the token and its own attributes.
+// connection and the epoch, [Groups] the suspension and the removal, the keeper its counters and
+// fences, package wake the push state, and the protocol the token and its own attributes.
 //
 // Within one process the frames of a member are also handled one at a time ([Members.Lock]). That
 // closes the window between reading the member item and posting a live message, which no condition
@@ -63,14 +65,14 @@
 //
 //   - Join writes the record, then the member item. A crash in between leaves a record whose end
 //     changes no member. After a later crash the frame is redelivered and presence is sent again.
-//   - Draining to open is the keeper's step. A failed post turns it back; the job that drains
-//     again is sent before the item is written.
+//   - Draining to open is the keeper's step. A failed post turns it back; the job that drains again
+//     is sent before the item is written.
 //   - Replaced: Join closes the old connection and, on Lambda, sends jobEnd, which closes it if
 //     Join could not. After a crash in between, it is closed by the redelivered frame, by the next
 //     frame or the end of the new connection (closePredecessor), or by a removal (attrPrevious).
 //   - Lost: a post that finds the connection gone sends jobLost, which takes the member offline.
-//     The record stays, because frames may still be queued. The sweeper, and a post to a
-//     connection without a member, send jobEnd. The front may be wrong, so jobEnd also closes it.
+//     The record stays, because frames may still be queued. The sweeper, and a post to a connection
+//     without a member, send jobEnd. The front may be wrong, so jobEnd also closes it.
 //   - Ended: the member leaves, unless it has left already (recLeft) or has a newer connection.
 //     Then the protocol's Disconnected runs and the record is deleted. After a crash in between,
 //     attrLeft tells the second run that the item was written.

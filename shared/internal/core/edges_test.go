@@ -34,7 +34,9 @@ func bare(env *Env, l Limits) Core {
 	if env.Table == nil {
 		env.Table = mem.New(env.Now)
 	}
-	env.NewID, env.Entropy, env.Locks = func() string { return "id" }, strings.NewReader(strings.Repeat("r", 200)), 1
+	env.NewID = func() string { return "id" }
+	env.Entropy = strings.NewReader(strings.Repeat("r", 200))
+	env.Locks = 1
 	env.SetLimits(l)
 	return New(env, Options{})
 }
@@ -62,7 +64,8 @@ func TestJoinWaitsForTheConnectionBefore(t *testing.T) {
 }
 
 func TestEndedConnectionLeavesNothingInMemory(t *testing.T) {
-	conns, c := bare(&Env{}, Limits{}).Conns, &Conn{ID: "c"}
+	conns := bare(&Env{}, Limits{}).Conns
+	c := &Conn{ID: "c"}
 	conns.state.opened(c.ID, netip.IPv6Loopback())
 	conns.TakeMessageOf(t.Context(), c, 1)
 	conns.deleteRecord(t.Context(), c.ID)
@@ -72,7 +75,9 @@ func TestEndedConnectionLeavesNothingInMemory(t *testing.T) {
 
 func TestUnsavedCountsBeginWithTheirWindow(t *testing.T) {
 	now := noon
-	state, counted, read := newLambdaConns(&Env{Now: func() time.Time { return now }}), &Conn{ID: "c"}, &Conn{ID: "c"}
+	state := newLambdaConns(&Env{Now: func() time.Time { return now }})
+	counted := &Conn{ID: "c"}
+	read := &Conn{ID: "c"}
 	state.take(counted, controlBudget, batchFrom)
 	now = now.Add(time.Hour)
 	state.take(counted, controlBudget, batchFrom)
@@ -100,11 +105,11 @@ func TestRefusalsAreLoggedOnceAMinute(t *testing.T) {
 func TestJitterAndLooksStayInTheirTime(t *testing.T) {
 	r := bare(&Env{}, Limits{})
 	if d := r.Jitter(time.Second); d <= 0 || d >= time.Second || r.Jitter(0) != 0 {
-		t.Error("jitter of", d)
+		t.Errorf("Jitter(1s) = %v, want a value between 0 and 1s, and 0 for Jitter(0)", d)
 	}
 	for i := range 20 {
 		if d := nextLivenessCheck(noon, fmt.Sprint(i)).Sub(noon); d <= 0 || d > livenessEvery {
-			t.Error("the next look is in", d)
+			t.Errorf("nextLivenessCheck is in %v, want within %v", d, livenessEvery)
 		}
 	}
 }
@@ -115,7 +120,8 @@ func TestBodyOfARefusal(t *testing.T) {
 }
 
 func TestTokenComesAndGoesWithItsTime(t *testing.T) {
-	r, ctx := bare(&Env{}, Limits{}), t.Context()
+	r := bare(&Env{}, Limits{})
+	ctx := t.Context()
 	after := func(op table.Op) *Member {
 		r.Table.Write(ctx, op)
 		m, _ := r.Members.Get(ctx, "g", "k")
@@ -142,8 +148,11 @@ func TestWhichConnectionIsCached(t *testing.T) {
 		change func(*Conn, *Env, *Limits)
 		takes  bool
 	}{
-		"admitted":        {func(*Conn, *Env, *Limits) {}, true},
-		"without limits":  {func(_ *Conn, env *Env, l *Limits) { env.ConnRecordTTL, *l = 0, Limits{} }, true},
+		"admitted": {func(*Conn, *Env, *Limits) {}, true},
+		"without limits": {func(_ *Conn, env *Env, l *Limits) {
+			env.ConnRecordTTL = 0
+			*l = Limits{}
+		}, true},
 		"not admitted":    {func(c *Conn, _ *Env, _ *Limits) { c.Admitted = false }, false},
 		"before its turn": {func(c *Conn, _ *Env, _ *Limits) { c.predecessor = "old" }, false},
 		"lost":            {func(c *Conn, _ *Env, _ *Limits) { c.memberLeft = true }, false},
@@ -151,7 +160,8 @@ func TestWhichConnectionIsCached(t *testing.T) {
 		"flooding":        {func(c *Conn, _ *Env, _ *Limits) { c.windows[messageBudget].N = 9 }, false},
 	} {
 		c := &Conn{ID: "c", Group: "g", Admitted: true, At: noon}
-		env, limits := &Env{Distributed: true, ConnRecordTTL: time.Hour}, Limits{MessagesPerMinute: 9}
+		env := &Env{Distributed: true, ConnRecordTTL: time.Hour}
+		limits := Limits{MessagesPerMinute: 9}
 		x.change(c, env, &limits)
 		r := bare(env, limits)
 		r.Protocols.Add(addresser{})
@@ -167,7 +177,8 @@ func TestWhichConnectionIsCached(t *testing.T) {
 }
 
 func TestMembersThatWereReadAheadServeOnce(t *testing.T) {
-	r, c := bare(&Env{}, Limits{}), &Conn{Group: "g", prefetched: &prefetchedMembers{"to", []table.Item{{}, {Attrs: table.Attrs{}}}}}
+	r := bare(&Env{}, Limits{})
+	c := &Conn{Group: "g", prefetched: &prefetchedMembers{"to", []table.Item{{}, {Attrs: table.Attrs{}}}}}
 	finds := func(key string) bool { _, other, _ := r.Members.SelfAnd(t.Context(), c, key); return other != nil }
 	same(t, "found", []bool{finds("another"), finds("to"), finds("to")}, []bool{false, true, false})
 }

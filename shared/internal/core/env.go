@@ -98,7 +98,7 @@ func (e *Env) Rewrite(ctx context.Context, k table.Key, attr string, expires tim
 	return fmt.Errorf("write item %s: %w", k.Sort, table.ErrBusy)
 }
 
-// ShortGroup is a group as it may be logged: its protocol and eight characters of its id.
+// ShortGroup abbreviates a group for logs, to its protocol and eight characters of its id.
 func ShortGroup(group string) string {
 	name, id, ok := strings.Cut(group, "/")
 	if !ok {
@@ -107,5 +107,5 @@ func ShortGroup(group string) string {
 	return name + "/" + Short(id)
 }
 
-// Short is a key as it may be logged: its first eight characters.
+// Short abbreviates a key for logs, to its first eight characters.
 func Short(key string) string { return key[:min(len(key), 8)] }

@@ -35,9 +35,9 @@ func GroupItem(group, name string) table.Key {
 // rootItem is the key of the item that names the root of a group.
 func rootItem(group string) table.Key { return GroupItem(group, "root") }
 
-// Expired reports whether a group has had no connection for ttl, and if not, when that may be the
-// case. The members decide, whether or not the sweeper has run. A suspended group does not expire,
-// because it could then come back without the suspension.
+// Expired reports whether a group has had no connection for ttl, and if not, the earliest time at
+// which it could expire. The answer comes from the member items, whether or not the sweeper has
+// run. A suspended group does not expire, because it could then come back without the suspension.
 func (g *Groups) Expired(ctx context.Context, root *Member, ttl time.Duration) (bool, time.Time, error) {
 	now := g.env.Now()
 	if d := g.protocols.Of(root.Group).Lifetimer; d != nil {
@@ -68,9 +68,9 @@ func (g *Groups) Expired(ctx context.Context, root *Member, ttl time.Duration) (
 	return g.uptime.Absent(ctx, last, ttl)
 }
 
-// DeleteIdle deletes a group without connections, and reports false if its root has changed since it
-// was read. The root goes first. With it the group is gone, because no handler asks for the generation
-// of what remains.
+// DeleteIdle deletes a group without connections, and reports false if its root has changed since
+// it was read. The root is deleted first. That ends the group, because no handler looks for the
+// generation of the remaining items.
 func (g *Groups) DeleteIdle(ctx context.Context, root *Member) (bool, error) {
 	err := g.env.Table.Transact(ctx, []table.Op{
 		{
@@ -89,8 +89,8 @@ func (g *Groups) DeleteIdle(ctx context.Context, root *Member) (bool, error) {
 	return true, g.Clean(ctx, root.Group)
 }
 
-// Remove deletes a group, whoever is connected. The root goes last, so that the connections of the
-// others are closed. When it returns nil, nothing of this generation is left.
+// Remove deletes a group, even if members are connected. The root is removed last, so that the
+// connections of the others are closed. When it returns nil, nothing of this generation is left.
 func (g *Groups) Remove(ctx context.Context, group string, why Removal) error {
 	root, err := g.members.Root(ctx, group)
 	if err != nil {
@@ -180,7 +180,8 @@ func (g *Groups) purgeLeftover(ctx context.Context, group string, it table.Item)
 	case isRemoval(it.Key):
 		m = removedFrom(group, it)
 	case strings.HasPrefix(it.Key.Sort, memberSort):
-		if m = memberFrom(group, it); m.Conn != "" { // it joined in the group's last moment
+		m = memberFrom(group, it)
+		if m.Conn != "" { // it joined in the group's last moment
 			if err := g.conns.Close(ctx, m.Conn, gateway.ClosePolicy, "deleted"); err != nil {
 				return err
 			}

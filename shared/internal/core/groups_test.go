@@ -26,7 +26,8 @@ func (q *queriedTable) Query(ctx context.Context, query table.Query) (table.Page
 func TestRemovalOfAGroupReadsEachMemberAFewTimes(t *testing.T) {
 	const members = 200
 	tbl := &queriedTable{Table: mem.New(func() time.Time { return noon })}
-	c, ctx := bare(&Env{Table: tbl}, Limits{}), t.Context()
+	c := bare(&Env{Table: tbl}, Limits{})
+	ctx := t.Context()
 	tbl.Write(ctx, c.Members.RootOp("d/g", "gen", "0"))
 	for i := range members {
 		op := c.Members.CreateOp("d/g", strconv.Itoa(i), NewMember{Generation: "gen"})
@@ -35,7 +36,7 @@ func TestRemovalOfAGroupReadsEachMemberAFewTimes(t *testing.T) {
 	}
 	same(t, "error", c.Groups.Remove(ctx, "d/g", Removal{Rule: PurgeGroup}), nil)
 	if tbl.items > 4*members {
-		t.Errorf("%d items were read to remove %d members", tbl.items, members)
+		t.Errorf("%d items were read to remove %d members; want at most %d", tbl.items, members, 4*members)
 	}
 	left, _ := table.QueryAll(ctx, tbl, table.Query{Partition: groupPartition("d/g")})
 	same(t, "items left", len(left), 0)

@@ -57,10 +57,10 @@ type JobBody struct {
 	At      time.Time `json:"a,omitzero"`
 }
 
-// MessagePush is all that the push for one stored message is made of. It travels in the job, because
-// a full mailbox may evict the message before the job runs.
+// MessagePush holds everything needed to build the push for one stored message. It travels in the
+// job, because a full mailbox may evict the message before the job runs.
 type MessagePush struct {
-	// Lane is that of the recipient, which has another one after it has paired again.
+	// Lane is the recipient's lane, which changes if it pairs again.
 	Lane string `json:"l"`
 	// Frame is empty if the message is too large for a push.
 	Frame []byte `json:"f,omitempty"`
@@ -85,7 +85,7 @@ type Jobs struct {
 // Handle registers the handler of one of JobKinds.
 func (js *Jobs) Handle(kind string, h JobHandler) { js.handlers[kind] = h }
 
-// retryNotOpen is the delay of a job that has waited in vain for its connection to open.
+// retryNotOpen is the delay before a job runs again if its connection was still not open.
 const retryNotOpen = time.Second
 
 // Run is the queue.Handler of the relay. A job that returns gateway.ErrNotOpen runs again, and holds
@@ -93,7 +93,8 @@ const retryNotOpen = time.Second
 func (js *Jobs) Run(ctx context.Context, j queue.Job) error {
 	err := gateway.UntilOpen(ctx, func() error { return js.dispatch(ctx, j) })
 	if errors.Is(err, gateway.ErrNotOpen) {
-		j.At, j.Attempt = js.env.Now().Add(retryNotOpen), 0
+		j.At = js.env.Now().Add(retryNotOpen)
+		j.Attempt = 0
 		return js.enqueue(ctx, j)
 	}
 	return err
@@ -116,7 +117,7 @@ func (js *Jobs) dispatch(ctx context.Context, j queue.Job) error {
 	return handle(ctx, b, j.Attempt)
 }
 
-// Send sends a job of the core that runs at a time, or at once if that is zero.
+// Send queues one of the core's jobs, to run at the given time, or at once if that is zero.
 func (js *Jobs) Send(ctx context.Context, kind string, b JobBody, at time.Time) error {
 	return js.send(ctx, queue.Job{Kind: kind, At: at}, b)
 }
@@ -140,7 +141,7 @@ func (js *Jobs) enqueue(ctx context.Context, j queue.Job) error {
 	return nil
 }
 
-// Schedule sends a job of a protocol that runs at a time.
+// Schedule queues a job of protocol d, to run at the given time.
 func (js *Jobs) Schedule(ctx context.Context, d interface{ Name() string }, kind string, body []byte, at time.Time) error {
 	return js.enqueue(ctx, queue.Job{Kind: d.Name() + "." + kind, Body: body, At: at})
 }

@@ -32,8 +32,8 @@ type Joined struct {
 	Replaced gateway.Conn
 }
 
-// ErrReplaced is the answer of Join to a redelivered authentication, if the connection has joined
-// before and was replaced since, or its member was.
+// ErrReplaced is returned by Join for a redelivered authentication, if the connection has already
+// joined and it or its member has since been replaced.
 var ErrReplaced = errors.New("connection has been replaced")
 
 // Join makes c the connection of a member, in the state draining, and closes its previous one.
@@ -78,7 +78,8 @@ func (s *Sessions) Join(ctx context.Context, c *Conn, j Joining) (Joined, error)
 
 // replace closes the connection that a member had before c joined.
 func (s *Sessions) replace(ctx context.Context, c *Conn, before *Member) (Joined, error) {
-	replaced, rejoined := before.Conn, before.Conn == c.ID
+	replaced := before.Conn
+	rejoined := before.Conn == c.ID
 	s.env.LogConnected(ctx, c.Group, c.Member, c.Role, replaced != "" && !rejoined)
 	out := Joined{Replaced: replaced, First: replaced == "" || s.env.Front.Gone(replaced)}
 	if sometimes.True(rejoined, "relay: an earlier run joined") {
@@ -92,7 +93,8 @@ func (s *Sessions) replace(ctx context.Context, c *Conn, before *Member) (Joined
 		}
 	}
 	var err error
-	if out.First = out.First || rejoined; !out.First {
+	out.First = out.First || rejoined
+	if !out.First {
 		out.First, err = s.runtime.mayBeUnannounced(ctx, before)
 	}
 	return out, err
@@ -100,7 +102,8 @@ func (s *Sessions) replace(ctx context.Context, c *Conn, before *Member) (Joined
 
 // op makes the write of the member item.
 func (j Joining) op(id gateway.Conn) table.Op {
-	m, epoch := j.Member, table.Number(j.Member.Epoch+1)
+	m := j.Member
+	epoch := table.Number(j.Member.Epoch + 1)
 	op := m.WriteOp(table.Attrs{
 		attrConn:      table.String(string(id)),
 		attrConnState: table.Number(connDraining),
@@ -125,7 +128,10 @@ func (c *Conn) joins(m *Member) {
 	case m.Conn == "" && left != c.ID:
 		c.predecessor = left // it may have been lost before its last frames were handled
 	}
-	c.Group, c.Member, c.Role, c.lane = m.Group, m.Key, m.Role, m.Lane
+	c.Group = m.Group
+	c.Member = m.Key
+	c.Role = m.Role
+	c.lane = m.Lane
 	c.Epoch = m.Epoch + 1
 	c.Drain = Drain{}
 	c.memberLeft = false

@@ -47,17 +47,18 @@ func (l *lambda) earlierConnect(ctx context.Context, id gateway.Conn) (*Conn, er
 	return l.conns.Load(ctx, id)
 }
 
-// The Connect may be delivered again, and the record expires otherwise.
+// connectFailed does nothing: the Connect may be redelivered, and otherwise the record expires.
 func (*lambda) connectFailed(context.Context, gateway.Handler, gateway.ConnectEvent) error {
 	return nil
 }
 
-// A wait would occupy an invocation, which all connections share.
+// pause does nothing, because waiting would occupy one of the invocations that all connections share.
 func (*lambda) pause(context.Context, time.Duration) {}
 
 func (*lambda) resumes(attempt int) bool { return attempt > 1 }
 
-// The sweep is scheduled before the join: after a crash in between, nobody else may do it.
+// prepareJoin schedules the group's sweep. That must precede the join, because after a crash in
+// between nothing else might schedule it.
 func (l *lambda) prepareJoin(ctx context.Context, c *Conn, m *Member, set table.Attrs) error {
 	set[attrConnAt] = table.Number(c.At.UnixMilli())
 	if m.Conn == "" {
@@ -74,7 +75,8 @@ func (l *lambda) prepareJoin(ctx context.Context, c *Conn, m *Member, set table.
 	return nil
 }
 
-// The previous connection may have died while it authenticated, or still be doing so.
+// mayBeUnannounced reports true if the previous connection was still draining. Its handler may have
+// died during authentication, or may still be running.
 func (*lambda) mayBeUnannounced(_ context.Context, before *Member) (bool, error) {
 	return before.connState == connDraining, nil
 }
@@ -109,8 +111,8 @@ func (l *lambda) recheckEnded(ctx context.Context, b JobBody) error {
 	return l.jobs.sendBehindFrames(ctx, jobEnd, JobBody{Conn: b.Conn, Tries: b.Tries + 1}, at)
 }
 
-// The job that ends a replaced connection can run before its Connect has returned. Then the
-// connection is closed here, once it is open.
+// closeWithoutRecord covers a replaced connection whose end job ran before its Connect had
+// returned. Such a connection is closed here, once it is open.
 func (l *lambda) closeWithoutRecord(ctx context.Context, b JobBody) error {
 	if b.At.IsZero() {
 		return l.conns.CloseUnknown(ctx, b.Conn)
@@ -122,8 +124,8 @@ func (l *lambda) closeWithoutRecord(ctx context.Context, b JobBody) error {
 // connection at once; the sweeper finds those that get no posts.
 const livenessEvery = 30 * time.Minute
 
-// nextLivenessCheck gives each group its own second of every period. So many joins within a group
-// write one item, and the sweeper's load is even.
+// nextLivenessCheck gives each group its own second of every period. All joins within a group then
+// share one item, and the sweeper's load is even.
 func nextLivenessCheck(now time.Time, group string) time.Time {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(group)) // never fails
@@ -148,9 +150,9 @@ func (l *lambda) findUnposted(ctx context.Context, m *Member) error {
 // forgetTokenAfter is longer than a removal takes, and than a push that began before it.
 const forgetTokenAfter = 5 * time.Minute
 
-// The function that removes a member does not know whether SNS is set up, so it always sends the
-// job. That checks whether the member was really removed, so a crash in between does no harm. A
-// failing queue does not hold up the removal.
+// ForgetTokens always sends the job, because the function that removes a member does not know
+// whether SNS is set up. The job checks that the member was really removed, so a crash in between
+// does no harm. A failing queue does not block the removal.
 func (l *lambda) ForgetTokens(ctx context.Context, ms ...*Member) {
 	for _, m := range ms {
 		if m.Token == "" || push.IsSubscription(m.Token) {
@@ -158,7 +160,7 @@ func (l *lambda) ForgetTokens(ctx context.Context, ms ...*Member) {
 		}
 		b := JobBody{Group: m.Group, Member: m.Key, Token: m.Token, Platform: push.Platform(m.Platform)}
 		if err := l.jobs.Send(ctx, JobForget, b, l.env.Now().Add(forgetTokenAfter)); err != nil {
-			l.env.Log.ErrorContext(ctx, "what the push service keeps about a removed member stays there", "error", err)
+			l.env.Log.ErrorContext(ctx, "failed to schedule the deletion of a removed member's push endpoint", "error", err)
 		}
 	}
 }

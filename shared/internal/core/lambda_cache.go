@@ -19,13 +19,15 @@ import (
 // life.
 const maxCachedRecords = 1 << 13
 
-// A connection that has just been admitted is not cached: it has not waited for its predecessor.
+// frameHandled caches the record for the next frame. It skips a connection that has just been
+// admitted, which has not waited for its predecessor yet.
 func (l *lambda) frameHandled(c *Conn) {
 	if l.protocols.named(c.Dialect).Addresser == nil || !c.admitted() || c.predecessor != "" || c.memberLeft {
 		return
 	}
 	cached := *c
-	cached.prefetched, cached.stale = nil, true
+	cached.prefetched = nil
+	cached.stale = true
 	if !l.AwaitsSign(c) {
 		cached.kept = nil // it is larger than the rest, and the next frame does not need it
 	}
@@ -49,8 +51,9 @@ func (l *lambda) lockForFrame(ctx context.Context, e gateway.FrameEvent) (*Conn,
 // cachedRoute returns the cached record and the recipient of a message; no recipient if the cache
 // cannot be used. The record leaves the cache, so a frame that fails leaves nothing behind.
 func (l *lambda) cachedRoute(e gateway.FrameEvent) (_ *Conn, _ Addresser, to string) {
-	c, limit := l.records.Delete(string(e.Conn)), l.env.Limits().MessagesPerMinute
-	if c == nil || limit > 0 && c.windows[messageBudget].N >= limit { // a flood is refused after one read
+	c := l.records.Delete(string(e.Conn))
+	limit := l.env.Limits().MessagesPerMinute
+	if c == nil || (limit > 0 && c.windows[messageBudget].N >= limit) { // a flood is refused after one read
 		return nil, nil, ""
 	}
 	if ttl := l.env.ConnRecordTTL; ttl > 0 && !l.env.Now().Before(c.At.Add(ttl)) {
@@ -81,7 +84,7 @@ func (l *lambda) prefetch(ctx context.Context, d Addresser, c *Conn, to string) 
 	if len(items) > 2 {
 		c = connFrom(c.ID, items[2])
 		l.state.restore(c)
-	} else if self := memberFrom(c.Group, items[0]); self.Conn != c.ID || !self.Open() || !c.acks && d.Unconfirmed(self) {
+	} else if self := memberFrom(c.Group, items[0]); self.Conn != c.ID || !self.Open() || (!c.acks && d.Unconfirmed(self)) {
 		c, err = l.conns.Load(ctx, c.ID)
 	}
 	if err != nil || c == nil || !c.admitted() {

@@ -20,13 +20,13 @@ const (
 	maxUnsaved = 1 << 16       // connections
 )
 
-// mayStayUnsaved reports whether the nth frame of a window needs no write, if that leaves so many
-// unwritten.
+// mayStayUnsaved reports whether the write for the nth frame of a window can be skipped. unwritten
+// is the number of frames that would then be counted only in memory.
 func mayStayUnsaved(limit, n, unwritten int64) bool {
 	return limit >= batchFrom && unwritten < saveEvery && n <= limit/2
 }
 
-// lambdaConns is the connState of Lambda: the record counts, and memory saves writes of it.
+// lambdaConns is the connState of Lambda. The stored record is authoritative, and memory only saves writes.
 type lambdaConns struct {
 	env     *Env
 	unsaved memo.Map[unsavedConn]
@@ -63,7 +63,8 @@ func (l *lambdaConns) restore(c *Conn) {
 	}
 }
 
-// A Put would erase the notes of posts that other handlers add meanwhile.
+// saveOp turns an unconditional Put into an Update. A Put would erase the post records that other
+// handlers add concurrently.
 func (*lambdaConns) saveOp(op table.Op) table.Op {
 	if len(op.Conds) > 0 {
 		return op

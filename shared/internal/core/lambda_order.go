@@ -25,8 +25,8 @@ const (
 	lastPoll  = 320 * time.Millisecond
 )
 
-// The end waits too, because a deleted record says that the frames of all earlier connections are
-// handled.
+// lockForEnd also waits for the predecessor, because a deleted record says that the frames of all
+// earlier connections are handled.
 func (l *lambda) lockForEnd(ctx context.Context, id gateway.Conn) (*Conn, func(), error) {
 	return l.lockInOrder(ctx, id, (*Conn).Joined)
 }
@@ -69,7 +69,7 @@ func (l *lambda) awaitPredecessor(ctx context.Context, c *Conn) (waited bool, _ 
 		l.state.predecessorEnded(c.ID)
 		return waited, nil
 	}
-	l.env.Log.WarnContext(ctx, "a replaced connection does not end", "conn", c.predecessor, "by", c.ID)
+	l.env.Log.WarnContext(ctx, "timed out waiting for a replaced connection to end", "conn", c.predecessor, "by", c.ID)
 	if err := l.closePredecessor(ctx, c); err != nil {
 		return true, err
 	}
@@ -78,8 +78,9 @@ func (l *lambda) awaitPredecessor(ctx context.Context, c *Conn) (waited bool, _ 
 	return true, l.conns.patch(ctx, c.ID, op)
 }
 
-// A peer that only listens does not notice that its connection was replaced: the front still answers
-// its pings. So whoever finds the predecessor still there closes it.
+// closePredecessor is needed because a peer that only listens does not notice that its connection
+// was replaced: the front still answers its pings. So any handler that finds the predecessor still
+// there closes it.
 func (l *lambda) closePredecessor(ctx context.Context, c *Conn) error {
 	if c.predecessor == "" {
 		return nil

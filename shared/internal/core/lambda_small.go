@@ -9,10 +9,11 @@ import (
 )
 
 // DynamoDB charges a read unit for each item that is read alone, but for each 4 KB of a query. The
-// members of a household fit into one, so a query for all costs less than reading two.
+// members of a typical group fit into 4 KB, so a query for all costs less than reading two.
 const (
 	readUnit = 4 << 10
-	// smallGroup bounds what a query reads in vain, also for a stranger who knows the name of a group.
+	// smallGroup limits the items that a query reads needlessly, even if an unknown client names a
+	// large group.
 	smallGroup = 8
 )
 

@@ -19,8 +19,8 @@ func (s *Sessions) Disconnect(ctx context.Context, e gateway.DisconnectEvent) er
 	return nil
 }
 
-// EnsureEnd is for a handler that leaves its work to the end of a connection whose member has left. A
-// function may have died in the middle of that, and then a job does the rest.
+// EnsureEnd makes sure that the end of a connection is handled completely, for a caller that relies
+// on it. A function may have died after the member left, and a job then does the rest.
 func (s *Sessions) EnsureEnd(ctx context.Context, id gateway.Conn) error {
 	c, err := s.conns.Load(ctx, id)
 	if err != nil || c == nil {
@@ -107,8 +107,9 @@ func (s *Sessions) leave(ctx context.Context, c *Conn, resumed bool) error {
 	return nil // it was replaced, and the group knows of the newer connection
 }
 
-// leaveRemoved is leave for a removed member. If that had left with c before its removal, the removal
-// has announced nothing, and the attempt that left may have died before it did.
+// leaveRemoved handles the end of a removed member's connection. If the member went offline with c
+// before it was removed, the removal announced nothing. The handler that took it offline may also
+// have died before announcing, so it is announced here.
 func (s *Sessions) leaveRemoved(ctx context.Context, c *Conn) error {
 	it, found, err := s.env.Find(ctx, removalKey(c.Group, c.lane), "the removal of "+memberName(c.Group, c.Member))
 	if err != nil || !found || it.Attrs[attrConn].Str() != "" || it.Attrs[attrLeft].Str() != string(c.ID) {
@@ -117,7 +118,7 @@ func (s *Sessions) leaveRemoved(ctx context.Context, c *Conn) error {
 	return s.presence.announceRemoved(ctx, c)
 }
 
-// tryLeave reports whether id was the member's connection, which it then no longer is.
+// tryLeave takes a member offline if id is its current connection, and reports whether it was.
 func (s *Sessions) tryLeave(ctx context.Context, group, key string, id gateway.Conn) (bool, error) {
 	old, err := s.env.Table.Write(ctx, (&Member{Group: group, Key: key, Conn: id}).leaveOp(s.env.Now()))
 	if sometimes.True(errors.Is(err, table.ErrCondition), "relay: a connection that is not current leaves") {

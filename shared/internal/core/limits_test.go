@@ -27,7 +27,7 @@ func TestAdmittedIDsMatchWhole(t *testing.T) {
 		{"", "", false},
 	} {
 		if got := admitting(c.list).Allowlisted(c.id); got != c.want {
-			t.Errorf("%q in %q: %v", c.id, c.list, got)
+			t.Errorf("Allowlisted: %q in %q: %v; want %t", c.id, c.list, got, c.want)
 		}
 	}
 }
@@ -51,7 +51,8 @@ func TestLongAdmissionList(t *testing.T) {
 func BenchmarkAllowlisted(b *testing.B) {
 	for _, n := range []int{10, 100_000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
-			env, id := admittingMany(n), skaldID(n)
+			env := admittingMany(n)
+			id := skaldID(n)
 			for b.Loop() {
 				env.Allowlisted(id)
 			}

@@ -18,8 +18,8 @@ type local struct {
 	senders *senderCache
 }
 
-// The front reports no end of a connection that never opened, and no sweeper looks for one. ctx is
-// cancelled if the peer has given up.
+// connectFailed ends the connection itself. The front reports no end of a connection that never
+// opened, and no sweeper looks for one. ctx is cancelled if the peer has given up.
 func (l local) connectFailed(ctx context.Context, h gateway.Handler, e gateway.ConnectEvent) error {
 	defer l.conns.state.forget(e.Conn) // there may be no record
 	return h.Disconnect(context.WithoutCancel(ctx), abnormalEnd(e))
@@ -60,7 +60,8 @@ func (local) pause(ctx context.Context, d time.Duration) {
 	_ = backoff.Sleep(ctx, d) // the frame is handled either way
 }
 
-// The member is locked, so the previous authentication is over. It may have failed.
+// mayBeUnannounced checks whether the previous authentication failed. It cannot still be running,
+// because the member is locked.
 func (l local) mayBeUnannounced(ctx context.Context, before *Member) (bool, error) {
 	last, err := l.conns.Load(ctx, before.Conn)
 	return last == nil || !last.Admitted, err
@@ -70,10 +71,11 @@ func (l local) closeWithoutRecord(ctx context.Context, b JobBody) error {
 	return l.conns.CloseUnknown(ctx, b.Conn)
 }
 
-// Single reads come from a cache, and a query does not.
+// ListSmall returns nil, because single reads come from a cache and a query does not.
 func (local) ListSmall(context.Context, string) ([]*Member, error) { return nil, nil }
 
-// The rest makes up for redelivery, API Gateway and SNS, which one process does not have.
+// The remaining methods do nothing. They compensate for redelivery, API Gateway and SNS, which one
+// process does not have.
 
 func (local) AwaitsSign(*Conn) bool                                          { return false }
 func (local) EndLost(context.Context, gateway.Conn)                          {}
@@ -134,7 +136,7 @@ func (l *localConns) address(id gateway.Conn) netip.Addr {
 	return l.addresses[id]
 }
 
-// A write of the record for each envelope would also have the next frame read it again.
+// cacheEnvelope keeps the number in memory. Writing the record would also force the next frame to reread it.
 func (l *localConns) cacheEnvelope(id gateway.Conn, number int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -151,7 +153,7 @@ func (l *localConns) restore(c *Conn) {
 	c.envelope = max(c.envelope, l.envelopes[c.ID])
 }
 
-// Our own front reports every end, and waits for a Connect without a time limit.
+// mayOpen needs no timeout: our own front reports every end, and waits indefinitely for a Connect.
 func (l *localConns) mayOpen(id gateway.Conn, _, _ time.Time) bool { return !l.env.Front.Gone(id) }
 
 func (l *localConns) take(c *Conn, b budget, limit int64) (ok, save bool) {

@@ -19,8 +19,8 @@ import (
 // connections that send, each with a version.Stamp, and reads one again when the table has written it.
 // Nothing in the core has to invalidate anything, and over a table without stamps nothing is kept.
 
-// senderCache holds the senders. The collector takes all of them when no frames come, so an idle
-// relay pays nothing. The zero value is ready for use.
+// senderCache holds the senders through a weak pointer. The garbage collector frees them when no
+// frames come, so an idle relay pays nothing. The zero value is ready for use.
 type senderCache struct {
 	senders atomic.Pointer[weak.Pointer[senders]]
 }
@@ -69,7 +69,7 @@ func (sc *senderCache) forget(id gateway.Conn) {
 	}
 }
 
-// sender is what the frames of an admitted connection have read.
+// sender caches the items that the frames of one admitted connection have read.
 type sender struct {
 	// Set once.
 	id            gateway.Conn
@@ -130,11 +130,12 @@ func (s *sender) reload(ctx context.Context, env *Env) (bool, error) {
 		return false, nil
 	}
 	c.sender = s
-	s.record, s.stamp = c, stamp
+	s.record = c
+	s.stamp = stamp
 	return true, nil
 }
 
-// slot is the place of a member of the sender's group. It may hold another member.
+// slot returns the cache slot for a member of the sender's group. The slot may currently hold another member.
 func (s *sender) slot(key string) *atomic.Pointer[cachedMember] {
 	if key == s.member {
 		return &s.self
@@ -147,8 +148,8 @@ func (s *sender) slot(key string) *atomic.Pointer[cachedMember] {
 	return &s.recipients[s.evictions.Add(1)%uint32(len(s.recipients))]
 }
 
-// GetFor is Get for a member of the group of c, by the handler of a frame of c. Later frames may get
-// the same Member, so the caller must not change it.
+// GetFor is a cached Get for a member of c's group, for use while a frame of c is handled. Later
+// frames may get the same Member, so the caller must not change it.
 func (ms *Members) GetFor(ctx context.Context, c *Conn, key string) (*Member, error) {
 	if c.sender == nil || c.Group != c.sender.group {
 		return ms.Get(ctx, c.Group, key)
@@ -165,7 +166,7 @@ func (ms *Members) GetFor(ctx context.Context, c *Conn, key string) (*Member, er
 	return m, err
 }
 
-// SelfFor is Self by way of GetFor.
+// SelfFor is like Self, but uses the cache of GetFor.
 func (ms *Members) SelfFor(ctx context.Context, c *Conn) (*Member, error) {
 	m, err := ms.GetFor(ctx, c, c.Member)
 	if err != nil || m == nil || m.Lane != c.lane {
@@ -174,5 +175,5 @@ func (ms *Members) SelfFor(ctx context.Context, c *Conn) (*Member, error) {
 	return m, nil
 }
 
-// stamp has to be taken before the item is read.
+// stamp returns the version stamp of an item. Take it before reading the item.
 func (e *Env) stamp(k table.Key) version.Stamp { return version.Of(e.Table, k.Partition, k.Sort) }

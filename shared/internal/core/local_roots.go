@@ -20,9 +20,9 @@ type cachedRoot struct {
 	cachedMember
 }
 
-// CachedRoot is Root for a caller that asks after each push. It reads only the items that the table has
-// written since the last call, or both if the table has no stamps. Later calls may get the same Member, so
-// the caller must not change it.
+// CachedRoot is a cached Root, for a caller that needs the root after each push. It reads only the
+// items that the table has written since the last call, or both if the table has no stamps. Later
+// calls may get the same Member, so the caller must not change it.
 func (ms *Members) CachedRoot(ctx context.Context, group string) (*Member, error) {
 	root := ms.roots.Get(group)
 	if root.keyStamp.Current() && root.stamp.Current() {

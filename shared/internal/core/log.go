@@ -84,7 +84,8 @@ func newRefusalLog(env *Env) *refusalLog {
 var limitReasons = map[string]bool{"rate_limited": true, "limit": true, "too_many_requests": true, string(QueueFull): true}
 
 func (l *refusalLog) write(what, limit string, attrs ...any) {
-	now, key := l.now(), what+" "+limit
+	now := l.now()
+	key := what + " " + limit
 	l.mu.Lock()
 	count := l.seen[key]
 	count.since++

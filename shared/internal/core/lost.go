@@ -9,8 +9,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// ReportLost has m taken offline, because a post has found its connection gone. That is a job, since
-// the caller has locked another member.
+// ReportLost queues a job that takes m offline, after a post has found its connection gone. A job
+// is needed because the caller holds another member's lock.
 func (s *Sessions) ReportLost(ctx context.Context, m *Member) {
 	b := JobBody{Group: m.Group, Member: m.Key, Conn: m.Conn}
 	if err := s.jobs.sendBehindFrames(ctx, jobLost, b, time.Time{}); err != nil {
@@ -44,7 +44,7 @@ func (s *Sessions) lostJob(ctx context.Context, b JobBody, attempt int) error {
 	resumed := s.runtime.resumes(attempt)
 	c, err := s.conns.Load(ctx, b.Conn)
 	switch {
-	case err != nil || c != nil && c.memberLeft && !resumed:
+	case err != nil || (c != nil && c.memberLeft && !resumed):
 		return err
 	case c == nil && !resumed: // it has ended, or its record has expired
 		if left, err := s.tryLeave(ctx, b.Group, b.Member, b.Conn); err != nil || !left {

@@ -14,29 +14,31 @@ const (
 	connOpen     = 2 // others append and post
 )
 
-// Member is the item that decides about delivery to one member of a group.
+// Member is the stored state of one member of a group. Every decision about delivery to it is based
+// on this item.
 type Member struct {
 	Group string
 	Key   string
 
-	// Generation is the life of the group this member belongs to. Members of
-	// different generations do not know of each other.
+	// Generation changes when the group is deleted and created again. Members of different
+	// generations do not know of each other.
 	Generation string
 	Role       string
 	// State belongs to the dialect (Skald: pending or authorised).
 	State string
-	// Lane names what is kept for the member; a new incarnation of it has a new one.
+	// Lane is the id under which the member's messages are stored. Each incarnation of the member
+	// has its own.
 	Lane string
 
 	// Conn is the current connection, "" when offline.
 	Conn  gateway.Conn
 	Epoch int64
-	// Seen is when the member has left; it counts while the member is offline.
+	// Seen is when the member went offline. It is meaningful only while the member is offline.
 	Seen time.Time
 
 	// Token and Platform are the push endpoint; an empty token means no push.
 	Token    string
-	TokenAt  time.Time // when the phone has named the token last; the zero time if that is not known
+	TokenAt  time.Time // when the phone last presented the token; zero if unknown
 	Platform int64
 
 	// Removed says that the member was read from a removal item.
@@ -53,7 +55,7 @@ type Member struct {
 // Attr returns an attribute of the dialect.
 func (m *Member) Attr(name string) table.Value { return m.attrs[attrDialect+name] }
 
-// Kept returns an attribute of the keeper. Its names are none of the core's.
+// Kept returns an attribute that the [Keeper] has stored. The keeper's names must differ from the core's.
 func (m *Member) Kept(name string) table.Value { return m.attrs[name] }
 
 // KeptFor is Kept(prefix + id) without the allocation of that name, for the path of every message.
@@ -61,7 +63,7 @@ func (m *Member) KeptFor(prefix, id string) table.Value {
 	return m.attrs[string(append(append(make([]byte, 0, 128), prefix...), id...))]
 }
 
-// EachKept visits the attributes of the keeper with a prefix, without it.
+// EachKept calls visit for each keeper attribute whose name starts with prefix, and strips the prefix.
 func (m *Member) EachKept(prefix string, visit func(name string, v table.Value)) {
 	eachWith(m.attrs, prefix, visit)
 }
@@ -74,7 +76,7 @@ func (m *Member) Open() bool { return m.connState == connOpen }
 // attribute holds an epoch, so a join by a release that does not know it turns it off.
 func (m *Member) Acknowledges() bool { return m.Conn != "" && m.LastAcknowledged() }
 
-// LastAcknowledged reports whether the latest connection of the member, present or past, acknowledged.
+// LastAcknowledged reports whether the member's latest connection, open or not, used acknowledged delivery.
 func (m *Member) LastAcknowledged() bool { return m.Epoch > 0 && m.attrs[attrAcks].Num() == m.Epoch }
 
 // AckOverdue is the number of the last frame that the member has failed to acknowledge in time on
@@ -85,7 +87,7 @@ func (m *Member) AckOverdue() int64 { return m.attrs[AttrAckOverdue].Num() }
 // sign of life.
 func (m *Member) WokenUnheard() int64 { return m.attrs[AttrPushedUnconfirmed].Num() }
 
-// Name is the member as it may be logged.
+// Name returns the member's abbreviated name for logs.
 func (m *Member) Name() string { return memberName(m.Group, m.Key) }
 
 func memberName(group, key string) string { return ShortGroup(group) + " " + Short(key) }
@@ -113,7 +115,9 @@ const memberSort = "m/"
 func groupPartition(group string) string { return GroupPrefix + group }
 
 func memberKey(group, key string) table.Key {
-	both, n := GroupPrefix+group+memberSort+key, len(GroupPrefix)+len(group) // one allocation
+	// Both parts of the key share one allocation.
+	both := GroupPrefix + group + memberSort + key
+	n := len(GroupPrefix) + len(group)
 	return table.Key{Partition: both[:n], Sort: both[n:]}
 }
 
@@ -185,7 +189,7 @@ func (m *Member) IfConn() table.Cond {
 	return table.IfEqual(attrConn, table.String(string(m.Conn)))
 }
 
-// IfConnState is IfConn, and the connection is draining or open as it was read.
+// IfConnState is like IfConn, but also requires that the connection's state (draining or open) is unchanged.
 func (m *Member) IfConnState() []table.Cond {
 	if m.Conn == "" {
 		return []table.Cond{m.IfConn()}
@@ -193,7 +197,7 @@ func (m *Member) IfConnState() []table.Cond {
 	return []table.Cond{m.IfConn(), table.IfEqual(attrConnState, table.Number(m.connState))}
 }
 
-// WriteOp makes an operation of the keeper on a member.
+// WriteOp returns an operation that sets attributes of the member item.
 func (m *Member) WriteOp(set table.Attrs, conds ...table.Cond) table.Op {
 	return table.Op{Action: table.Update, Key: memberKey(m.Group, m.Key), Conds: conds, Set: set}
 }
@@ -265,10 +269,9 @@ func (ch MemberChange) apply(op *table.Op) {
 	}
 }
 
-// leaveOp makes the operation with which m leaves, if m.Conn is still its connection.
-// It notes the connection in attrLeft: a later try that finds it there knows that an
-// earlier one has written the item and lost the answer or died, and that what follows
-// may still have to be done.
+// leaveOp returns the operation that takes m offline, if m.Conn is still its connection. It records
+// the connection in attrLeft. A retry that finds it there knows that an earlier attempt wrote the
+// item and then failed, so the remaining steps may still be undone.
 func (m *Member) leaveOp(now time.Time) table.Op {
 	return table.Op{
 		Action: table.Update,

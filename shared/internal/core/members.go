@@ -42,7 +42,7 @@ func (ms *Members) Get(ctx context.Context, group, key string) (*Member, error) 
 	return memberFrom(group, it), nil
 }
 
-// GetWith is Get, and reads another item in parallel; the zero Item if there is none.
+// GetWith is like Get, but also reads item k in parallel. That is the zero Item if it does not exist.
 func (ms *Members) GetWith(ctx context.Context, group, key string, k table.Key) (*Member, table.Item, error) {
 	items, err := table.GetMany(ctx, ms.env.Table, memberKey(group, key), k)
 	if err != nil {
@@ -63,11 +63,13 @@ func (ms *Members) Self(ctx context.Context, c *Conn) (*Member, error) {
 	return m, nil
 }
 
-// SelfAnd is Self, and reads another member of the group in parallel; nil if there is none.
+// SelfAnd is like Self, but also reads another member of the group in parallel. Either result may be nil.
 func (ms *Members) SelfAnd(ctx context.Context, c *Conn, key string) (self, other *Member, err error) {
 	var items []table.Item
 	if p := c.prefetched; p != nil && p.to == key {
-		items, c.prefetched = p.items, nil // a second call wants newer items
+		// A second call wants newer items.
+		items = p.items
+		c.prefetched = nil
 	} else if items, err = table.GetMany(ctx, ms.env.Table, memberKey(c.Group, c.Member), memberKey(c.Group, key)); err != nil {
 		return nil, nil, fmt.Errorf("read member %s and its recipient: %w", memberName(c.Group, c.Member), err)
 	}

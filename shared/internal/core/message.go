@@ -8,8 +8,8 @@ type Frame struct {
 	Text bool
 }
 
-// Message is the frame as a front takes it. With a mark that is not 0 the front confirms
-// it, if it can; see [gateway.Message].
+// Message converts the frame for posting. A non-zero mark asks the front to confirm delivery, if it
+// can; see [gateway.Message].
 func (f Frame) Message(mark uint64) gateway.Message {
 	return gateway.Message{Data: f.Data, Text: f.Text, Mark: mark}
 }
@@ -25,7 +25,7 @@ const (
 	ClassLive Class = "live"
 )
 
-// Result is what has become of a message.
+// Result is the outcome of sending a message.
 type Result string
 
 // The results.
@@ -45,7 +45,7 @@ const (
 	NotFound Result = "not_found"
 	// TooLarge: no front of the recipient can carry the frame.
 	TooLarge Result = "too_large"
-	// Stale: the sender has spoken to this recipient from a newer connection;
-	// the frame would arrive out of order and is dropped.
+	// Stale: the sender has already sent to this recipient from a newer connection; the frame would
+	// arrive out of order and is dropped.
 	Stale Result = "stale_sender"
 )

@@ -6,8 +6,8 @@ import (
 	"blindpost/shared/push"
 )
 
-// Observer counts what happens. Its arguments are words of fixed sets, never
-// content, keys or tokens. It must not block.
+// Observer receives the relay's events for metrics. Its string arguments come from fixed sets,
+// never content, keys or tokens. It must not block.
 type Observer interface {
 	// Refused counts an upgrade that was refused.
 	Refused(dialect, reason string)
@@ -32,7 +32,8 @@ type Observer interface {
 	Pushed(n push.Notification, err error)
 }
 
-// Labels are the words that a dialect tells an Observer. Metrics count any other word as "other".
+// Labels lists the label values that a protocol passes to an Observer. Metrics count any other
+// value as "other".
 type Labels struct {
 	Dialect  string
 	Roles    []string

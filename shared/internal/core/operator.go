@@ -23,7 +23,7 @@ type Operated interface {
 	Peers(ctx context.Context, group string) ([]Peer, error)
 	// Use returns the quota of a group, and its members, connections and stored bytes.
 	Use(ctx context.Context, group string) (limit, used Quota, _ error)
-	// Revoke shuts a peer out, as if its own side had done so.
+	// Revoke withdraws a peer's access, as if the owner of its group had done so.
 	Revoke(ctx context.Context, group, peer string) error
 	// DropWaiting drops the stored messages for a peer, and returns how many there were.
 	DropWaiting(ctx context.Context, group, peer string) (int, error)
@@ -69,7 +69,7 @@ type Quota struct {
 var ErrUnknown = errors.New("there is no such peer")
 
 // ErrCannot says that a protocol does not support a command.
-var ErrCannot = errors.New("this protocol has no such act")
+var ErrCannot = errors.New("this protocol does not support that operation")
 
 // Peer is the member as the operator sees it, without its stored messages.
 func (m *Member) Peer() Peer {
@@ -101,7 +101,8 @@ func (g *Groups) ClosePeers(ctx context.Context, group, peer string, code gatewa
 	if err != nil {
 		return 0, err
 	}
-	n, found := 0, false
+	n := 0
+	found := false
 	var errs []error
 	for _, p := range peers {
 		if peer != "" && p.ID != peer {

@@ -48,7 +48,8 @@ func (p *presence) announceAndRead(ctx context.Context, group, key string, heard
 		if err := p.broadcast(ctx, d, m, all); err != nil {
 			return nil, err
 		}
-		heard, all = m, nil
+		heard = m
+		all = nil
 		if m, err = p.members.Get(ctx, group, key); err != nil {
 			return nil, err
 		}
@@ -65,8 +66,9 @@ func (p *presence) announceRemoved(ctx context.Context, c *Conn) error {
 	return p.announce(ctx, c.Group, c.Member, &Member{Group: c.Group, Key: c.Member, Generation: root.Generation, Conn: c.ID})
 }
 
-// correct follows an authentication whose first delivery joined and died, and whose second one was
-// refused. The first may have announced "online" after an "offline". It locks the member itself.
+// correct repairs presence after an authentication that joined and crashed on its first delivery,
+// and was refused on its second. The first may have announced "online" after an "offline". correct
+// locks the member itself.
 func (p *presence) correct(ctx context.Context, c *Conn) error {
 	unlock, err := p.members.Lock(ctx, c.Group, c.Member)
 	if err != nil {
@@ -75,7 +77,7 @@ func (p *presence) correct(ctx context.Context, c *Conn) error {
 	defer unlock()
 	m, err := p.members.Get(ctx, c.Group, c.Member)
 	switch {
-	case err != nil || m != nil && m.Conn == c.ID:
+	case err != nil || (m != nil && m.Conn == c.ID):
 		return err // the end of the connection will be announced
 	case m == nil:
 		return p.announceRemoved(ctx, c)

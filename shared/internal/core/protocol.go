@@ -40,12 +40,13 @@ type Dialect interface {
 // Gatekeeper is a Dialect with its own answers to upgrades that the core refuses before
 // it calls Connect.
 type Gatekeeper interface {
-	// Precheck reports false, with the answer, for an upgrade that is wrong by itself. The
-	// core calls it before it counts, reads or writes anything.
+	// Precheck reports false, with the answer, for a malformed upgrade request. The core calls it
+	// before it counts, reads or writes anything.
 	Precheck(e gateway.ConnectEvent) (gateway.ConnectResult, bool)
-	// Known finds who shows a good token with an upgrade, and how many connections it may open a
-	// minute; 0 is no limit. It counts by itself, at the key, and not against the limits of its
-	// address, which others may share. The zero Key is an unknown client.
+	// Known identifies a peer whose upgrade request carries a valid token. It returns the key of
+	// the peer's own counter and its limit of connections per minute, where 0 is no limit. Such a
+	// peer does not count against its address, which others may share. The zero Key means an
+	// unknown client.
 	Known(ctx context.Context, e gateway.ConnectEvent) (table.Key, int64, error)
 	// RateLimited is the answer to a peer that opens too many connections.
 	RateLimited(after time.Duration) gateway.ConnectResult
@@ -53,8 +54,7 @@ type Gatekeeper interface {
 
 // Disconnecter is a Dialect that has something to do when a connection ends.
 type Disconnecter interface {
-	// Disconnected is called after the member of the connection has left. It may be called
-	// again.
+	// Disconnected is called after the member of the connection has left. It must be idempotent.
 	Disconnected(ctx context.Context, c *Conn) error
 }
 
@@ -70,50 +70,50 @@ type CloseNotifier interface {
 	CloseNotice(code gateway.CloseCode, reason string) Frame
 }
 
-// Keeper is a Dialect that keeps frames for its members until they are confirmed. Package
-// mailbox is one to build upon.
+// Keeper is a Dialect that keeps frames for its members until they are confirmed. Package mailbox
+// provides an implementation to embed.
 type Keeper interface {
-	// Drain posts to a connection what waits for its member, which is locked, and goes on where
-	// an earlier call has stopped; see [Jobs.ScheduleDrain].
+	// Drain posts a member's backlog to its connection, continuing where an earlier call stopped.
+	// The member is locked. See [Jobs.ScheduleDrain].
 	Drain(ctx context.Context, c *Conn) error
-	// Push makes the push for a member that is offline, for the frame with a number, or for
-	// another one that waits; false if nothing waits.
+	// Push builds the push for an offline member, for the frame numbered seq or else for another
+	// stored frame. It reports false if there is none.
 	Push(ctx context.Context, m *Member, seq int64) (push.Notification, bool, error)
-	// MemberLeft is called when a member, which is locked, has left: frames that were posted
-	// to it may not have arrived, and frames that came since wait. m is the member as it
-	// was before. It may be called again.
+	// MemberLeft is called with the member locked, after it has gone offline. Frames that were
+	// posted to it may not have arrived, and newer ones are stored. m is the member before it left.
+	// MemberLeft must be idempotent.
 	MemberLeft(ctx context.Context, m *Member) error
 	// Recovered is called for a member whose connection or jobs may be lost, see
 	// [Recovery]. It only reads what it keeps and sends jobs: the caller is in the middle of
 	// reading the table, and lets the member leave afterwards.
 	Recovered(ctx context.Context, m *Member, unclean bool) (Recovered, error)
-	// Purge deletes what is kept for a member that was removed, or whose group is gone. It
-	// may be called again.
+	// Purge deletes what is kept for a member that was removed, or whose group is gone. It must be
+	// idempotent.
 	Purge(ctx context.Context, m *Member, why Purge) error
 }
 
-// Confirmer is a Keeper that posts frames with marks, and lets go of them when the peer has got
-// them. Where the front does not say so, it goes by signs of life, of which the core tells it. The
-// member behind the connection is locked during each call that has a context.
+// Confirmer is a Keeper that posts frames with marks, and deletes them once the peer has received
+// them. If the front cannot confirm delivery, the Confirmer infers it from later activity of the
+// peer (a sign of life), which the core reports. The connection's member is locked during each call
+// that takes a context.
 type Confirmer interface {
 	// Confirmed is called with the marks of frames that the peer has received.
 	Confirmed(ctx context.Context, c *Conn, marks []uint64) error
 	// Awaits reports whether something that was posted to c waits for a sign of life. Only then
-	// the core calls Silent, Heard and HeardFrame.
+	// does the core call Silent, Heard and HeardFrame.
 	Awaits(c *Conn) bool
 	// Silent reports whether that sign is overdue: the member gets pushes as if it were offline.
 	Silent(c *Conn) bool
-	// Heard is called when the peer has closed its connection itself, at a time.
+	// Heard is called when the peer itself has closed the connection, with the time of the close.
 	Heard(ctx context.Context, c *Conn, at time.Time) error
-	// HeardFrame is called before a frame is handled, which may be answered.
+	// HeardFrame is called before a frame from the peer is handled, and so before any reply is posted.
 	HeardFrame(ctx context.Context, c *Conn, at time.Time) error
 	// LookForSign runs a check that Waker.ScheduleSignCheck has scheduled, unless the member has
 	// left. waited is the argument of that call. It may be called again.
 	LookForSign(ctx context.Context, c *Conn, waited time.Duration) error
 }
 
-// Finder is a Keeper that finds what waits for a connected member and what nobody posts any
-// more.
+// Finder is a Keeper that can find stored frames of a connected member that no handler is going to post.
 type Finder interface {
 	// FindUnposted is called by the sweeper for a member that is connected, on Lambda:
 	// a handler may have died, and nobody handles its frame again.
@@ -126,7 +126,7 @@ type Recovered struct {
 	Woken  bool // a push was asked for
 }
 
-// Purge is why a Keeper deletes what it keeps for a member, as it is counted.
+// Purge is the reason why a member's stored messages are deleted. It is also a metric label.
 type Purge string
 
 // The reasons.
@@ -137,9 +137,10 @@ const (
 	PurgeOperator Purge = "purged" // the operator has dropped the messages
 )
 
-// Lifetimer is a Dialect whose groups do not all live equally long without a connection.
+// Lifetimer is a Dialect whose groups expire after different idle times.
 type Lifetimer interface {
-	// Lifetime is that time for the group of a root, where usual is the dialect's own; 0 is for ever.
+	// Lifetime returns how long root's group lives without a connection, or 0 for ever. usual is
+	// the protocol's default.
 	Lifetime(root *Member, usual time.Duration) time.Duration
 }
 
@@ -150,12 +151,11 @@ type Retainer interface {
 	LastUse(ctx context.Context, root *Member) (time.Time, error)
 }
 
-// Resumer is a Dialect that a crash may stop in the middle of something about a whole group.
+// Resumer is a Dialect with group-wide operations that a crash can interrupt.
 type Resumer interface {
-	// Undone reports whether that may be so, by a member of the group as it was found after the
-	// crash.
+	// Undone reports whether m, as read after a crash, shows that its group may have an unfinished operation.
 	Undone(m *Member) bool
-	// Resume does what is left undone. A process calls it before it takes connections.
+	// Resume finishes the interrupted operation. A process calls it before it accepts connections.
 	Resume(ctx context.Context, group string) error
 }
 

@@ -108,8 +108,10 @@ func (y *Recovery) flush(ctx context.Context) error {
 	if len(y.ops) == 0 {
 		return nil
 	}
-	ops, answer := y.ops, make(chan error, 1)
-	y.ops, y.writing = make([]table.Op, 0, len(ops)), append(y.writing, answer)
+	ops := y.ops
+	answer := make(chan error, 1)
+	y.ops = make([]table.Op, 0, len(ops))
+	y.writing = append(y.writing, answer)
 	transact := func() { answer <- y.groups.env.Table.Transact(ctx, ops) }
 	if y.AtOnce == 0 {
 		transact()
@@ -119,7 +121,7 @@ func (y *Recovery) flush(ctx context.Context) error {
 	return y.await(y.AtOnce)
 }
 
-// await waits until at most so many transactions are in flight.
+// await waits until no more than most transactions are in flight.
 func (y *Recovery) await(most int) error {
 	for len(y.writing) > most {
 		err := <-y.writing[0]

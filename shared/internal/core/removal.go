@@ -40,8 +40,8 @@ type Removals struct {
 	items []table.Item
 }
 
-// Without leaves out the unannounced removals by a rule. It is for a caller that has not locked
-// those members, so that they may be back meanwhile.
+// Without returns f without the unannounced removals that have the given rule. It is for a caller
+// that has not locked those members, which may therefore have reconnected.
 func (f Removals) Without(rule Purge) Removals {
 	f.items = slices.DeleteFunc(slices.Clone(f.items), func(it table.Item) bool {
 		return !announced(it) && it.Attrs[attrRule].Str() == string(rule)
@@ -92,7 +92,8 @@ func hasToClose(it table.Item) bool {
 // removedFrom is the member of a removal item, as it was when it was removed.
 func removedFrom(group string, it table.Item) *Member {
 	m := memberFrom(group, it)
-	m.Key, m.Removed = it.Attrs[attrMember].Str(), true
+	m.Key = it.Attrs[attrMember].Str()
+	m.Removed = true
 	return m
 }
 
@@ -100,7 +101,8 @@ func removedFrom(group string, it table.Item) *Member {
 // returns nil, nothing more reaches them. Its result is for AnnounceRemovals, which must not see a
 // removal that another handler has begun meanwhile.
 func (g *Groups) FinishRemovals(ctx context.Context, group string) (Removals, error) {
-	finished, prefix := Removals{group: group}, removalKey(group, "")
+	finished := Removals{group: group}
+	prefix := removalKey(group, "")
 	items, err := table.QueryAll(ctx, g.env.Table, table.Query{Partition: prefix.Partition, Prefix: prefix.Sort})
 	if err != nil {
 		return finished, fmt.Errorf("read the removals of %s: %w", ShortGroup(group), err)

@@ -9,12 +9,12 @@ import (
 	"blindpost/shared/table"
 )
 
-// Runtime is what differs between one process and Lambda.
+// Runtime holds the behaviour that differs between a single process and Lambda.
 //
-// In one process, handlers share memory and locks, an event is delivered once, and the front reports
-// every end and is never wrong about one. On Lambda, handlers share only the table, an event may be
-// delivered again, frames wait in a queue per connection, and API Gateway may omit a Disconnect or
-// call a live connection gone.
+// In one process, handlers share memory and locks, an event is delivered once, and the front
+// reports every end and is never wrong about one. On Lambda, handlers share only the table, an
+// event may be delivered again, frames wait in a queue per connection, and API Gateway may omit a
+// Disconnect or call a live connection gone.
 type Runtime interface {
 	// AwaitsSign reports whether something that was posted to c waits for a sign of life.
 	AwaitsSign(c *Conn) bool
@@ -63,7 +63,8 @@ type Runtime interface {
 	// closeWithoutRecord closes the connection of a drain job that has found no record.
 	closeWithoutRecord(ctx context.Context, b JobBody) error
 
-	// nextSweep is when the sweeper visits a group that has connections; its expiry is due at at.
+	// nextSweep returns when the sweeper should next visit a group that has connections. at is when
+	// the group could expire.
 	nextSweep(group string, at time.Time) time.Time
 	// findUnposted has the keeper post what a dead handler has stored for a connected member.
 	findUnposted(ctx context.Context, m *Member) error

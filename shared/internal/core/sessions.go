@@ -101,7 +101,7 @@ func (s *Sessions) drainJob(ctx context.Context, b JobBody, attempt int) error {
 	if err == nil || attempt < drainAttempts || errors.Is(err, gateway.ErrNotOpen) {
 		return err
 	}
-	s.env.Log.ErrorContext(ctx, "failed to send a peer what waits for it, its connection is closed", "conn", b.Conn, "error", err)
+	s.env.Log.ErrorContext(ctx, "failed to deliver a peer's backlog; closing its connection", "conn", b.Conn, "error", err)
 	return s.conns.Close(ctx, b.Conn, gateway.CloseInternal, "internal error")
 }
 

@@ -34,8 +34,8 @@ const (
 )
 
 // Sweep visits the groups that are due, the oldest first, so its cost does not depend on how many
-// groups exist. A group that fails stays due and does not hold up the others. So does the rest when
-// the deadline of ctx nears.
+// groups exist. A group that fails stays due and does not hold up the others. When the deadline of
+// ctx nears, the remaining groups stay due too.
 func (g *Groups) Sweep(ctx context.Context) error {
 	var report sweepReport
 	pool := NewPool(g.env, g.sweepAtOnce)
@@ -55,8 +55,8 @@ func (g *Groups) eachDue(ctx context.Context, f func(table.Item)) error {
 			return fmt.Errorf("read the groups that are due: %w", err)
 		}
 		for _, it := range p.Items {
-			if ctx.Err() != nil || bounded && time.Until(end) < sweepReserve {
-				g.env.Log.WarnContext(ctx, "the time of the sweep is over; the rest stays due")
+			if ctx.Err() != nil || (bounded && time.Until(end) < sweepReserve) {
+				g.env.Log.WarnContext(ctx, "the sweep ran out of time; the remaining groups stay due")
 				return ctx.Err()
 			}
 			f(it)
@@ -189,7 +189,7 @@ func (g *Groups) checkConnection(ctx context.Context, m *Member) error {
 		return g.runtime.findUnposted(ctx, m) // it is alive, or we cannot tell
 	}
 	c, err := g.conns.Load(ctx, m.Conn)
-	if err != nil || c != nil && g.conns.state.mayOpen(c.ID, c.At, asked) {
+	if err != nil || (c != nil && g.conns.state.mayOpen(c.ID, c.At, asked)) {
 		return err // the next sweep is soon enough
 	}
 	return g.jobs.sendBehindFrames(ctx, jobEnd, JobBody{Group: m.Group, Member: m.Key, Conn: m.Conn}, time.Time{})

@@ -15,8 +15,8 @@ import (
 	"blindpost/shared/table/mem"
 )
 
-// paced is a relay of households in a bubble, as the functions have it: each operation of
-// the table and each question to the front takes a while.
+// paced is a core in Lambda mode, for a synctest bubble. Each table operation and each call to the
+// front takes time. A look is one visit of the sweeper to a group.
 type paced struct {
 	Core
 	items *mem.Table
@@ -24,7 +24,7 @@ type paced struct {
 
 	mu    sync.Mutex
 	looks map[string][]time.Time
-	atOne int // looks that go on
+	atOne int // looks in progress
 	most  int
 }
 
@@ -125,9 +125,8 @@ func (p *paced) run(t *testing.T, total time.Duration) {
 	sweeps.Wait()
 }
 
-// 27,000 connected households are as many as one look after the other could bear at best:
-// 66 ms each, half an hour. All are looked at in each half hour, with little to do in any
-// minute.
+// A sequential sweep could handle at most 27,000 connected households: at 66 ms each they take half
+// an hour. Every one is swept in each half hour, and the load is spread evenly.
 func TestAllHouseholdsAreLookedAtInTheirHalfHour(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const households = 27_000
@@ -158,7 +157,7 @@ func TestAllHouseholdsAreLookedAtInTheirHalfHour(t *testing.T) {
 			t.Errorf("%d looks in one minute, want at most %d", busiest, want)
 		}
 		if p.most > 16 {
-			t.Errorf("%d looks at a time", p.most)
+			t.Errorf("%d looks at a time; want at most 16", p.most)
 		}
 	})
 }
@@ -178,7 +177,7 @@ func TestSweepGoesOnWhereTheLastHasStopped(t *testing.T) {
 		}
 		first := len(p.looks)
 		if took := time.Since(begin); took > time.Minute-sweepReserve+time.Second || first < 10_000 || first == households {
-			t.Fatalf("the first sweep has taken %v and looked at %d", took, first)
+			t.Fatalf("the first sweep has taken %v and looked at %d; want it to stop in time, after at least 10000 but not all", took, first)
 		}
 		if err := p.Groups.Sweep(t.Context()); err != nil {
 			t.Fatal(err)
@@ -191,7 +190,7 @@ func TestSweepGoesOnWhereTheLastHasStopped(t *testing.T) {
 			again += len(looks)
 		}
 		if again > households/15 {
-			t.Errorf("%d households were looked at twice", again)
+			t.Errorf("%d households were looked at twice; want at most %d", again, households/15)
 		}
 	})
 }

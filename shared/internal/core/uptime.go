@@ -77,7 +77,7 @@ func (u *Uptime) Beat(ctx context.Context) error {
 	}
 	u.lastBeat.Store(now.UnixMilli())
 	if gap := now.Sub(h.at); !h.at.IsZero() && gap > minOutage {
-		u.env.Log.WarnContext(ctx, "the relay was away, or the clock was set; for this time nobody is deleted for being absent", "time", gap.Round(time.Second).String())
+		u.env.Log.WarnContext(ctx, "the relay was down, or the clock was changed; this time does not count towards the expiry of idle groups", "time", gap.Round(time.Second).String())
 	}
 	return nil
 }
@@ -88,8 +88,9 @@ func (u *Uptime) LastBeat(ctx context.Context) (time.Time, error) {
 	return h.at, err
 }
 
-// trimOutages bounds the list. A forgotten outage counts as time in which the relay was up, so the shortest
-// of the older half goes: a series of short runs must not make the relay forget a long pause before them.
+// trimOutages bounds the list. A forgotten outage counts as time in which the relay was up, so it
+// drops the shortest of the older half: a series of short runs must not make the relay forget a
+// long pause before them.
 func trimOutages(all []outage) []outage {
 	for len(all) > maxOutages {
 		shortest := slices.MinFunc(all[:maxOutages/2], func(a, b outage) int { return cmp.Compare(a.To-a.From, b.To-b.From) })
@@ -111,12 +112,13 @@ func (u *Uptime) read(ctx context.Context) (heartbeat, error) {
 	return h, nil
 }
 
-// outagesUntil includes an outage that is not recorded yet, and cuts off times after now, which a
-// clock has written that was ahead.
+// outagesUntil returns the outages up to now, including one that is not recorded yet. It cuts off
+// later times, which were written while the clock was ahead.
 func (h heartbeat) outagesUntil(now time.Time) []outage {
 	all := []outage{}
 	for _, o := range h.outages {
-		if o.To = min(o.To, now.UnixMilli()); o.From < o.To {
+		o.To = min(o.To, now.UnixMilli())
+		if o.From < o.To {
 			all = append(all, o)
 		}
 	}

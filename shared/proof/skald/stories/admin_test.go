@@ -252,7 +252,7 @@ func TestAdmin_CheckFinds(t *testing.T) {
 			op, undo table.Op
 		}{
 			{"counts 0 stored", table.Op{Action: table.Update, Key: phone, Add: map[string]int64{"n": -1}}, table.Op{Action: table.Update, Key: phone, Add: map[string]int64{"n": 1}}},
-			{"whose record knows nothing", table.Op{Action: table.Update, Key: awake, Set: table.Attrs{"conn": table.String("other")}}, table.Op{Action: table.Put, Key: awake, Set: was.Attrs}},
+			{"whose record is missing or does not match", table.Op{Action: table.Update, Key: awake, Set: table.Attrs{"conn": table.String("other")}}, table.Op{Action: table.Put, Key: awake, Set: was.Attrs}},
 			{"belongs to no member", table.Op{Action: table.Put, Key: msg, Set: table.Attrs{"at": table.Number(1)}}, table.Op{Action: table.Delete, Key: msg}},
 		} {
 			for _, step := range []struct {
