@@ -23,14 +23,14 @@ type Numberer interface {
 	Numbered(f core.Frame, number, after int64) core.Frame
 }
 
-// firstPage is how many entries a search from the oldest reads first: most need one or two, and
-// DynamoDB charges for the payloads that a query reads.
+// firstPage is the size of the first page when a queue is searched from its oldest entry. Most
+// searches need one or two entries, and DynamoDB charges for every payload that a query reads.
 const firstPage = 8
 
 var _ core.AckKeeper = (*Mailbox)(nil)
 
-// lastUnacked is the number that the next frame for an open member comes after, 0 if the peer has
-// acknowledged everything.
+// lastUnacked returns the number that the next frame for an open member names as its predecessor,
+// or 0 if the peer has acknowledged everything.
 func (m recipient) lastUnacked() int64 {
 	if m.unconfirmed() || m.ephemeral() > 0 {
 		return m.tail()
@@ -49,15 +49,15 @@ func (po *poster) behindQueue(m recipient, f core.Frame) gateway.Message {
 func (po *poster) postNumbered(ctx context.Context, m recipient, e *entry, after int64) (err error) {
 	msg := po.numberer.Numbered(e.frame, e.seq, after).Message(0)
 	if e.stored() {
-		_, err = po.core.Trail.Post(ctx, m.Conn, msg, m.logEntry(e, trail.Posted))
+		_, err = po.deps.Trail.Post(ctx, m.Conn, msg, m.logEntry(e, trail.Posted))
 	} else {
-		_, err = po.core.Front.Post(ctx, m.Conn, msg)
+		_, err = po.deps.Front.Post(ctx, m.Conn, msg)
 	}
 	return err
 }
 
-// Acknowledge deletes the entries up to a number from the queue of a connection, and resumes a drain
-// that waits for them. The caller holds the member.
+// Acknowledge deletes the entries up to a number from the queue of a connection, and resumes a
+// drain that waits for them. The caller holds the member's lock.
 func (b *Mailbox) Acknowledge(ctx context.Context, c *core.Conn, through int64) error {
 	var marks []uint64
 	for after, limit := int64(0), firstPage; after < through; limit = min(4*limit, paceFrames) {
@@ -69,7 +69,8 @@ func (b *Mailbox) Acknowledge(ctx context.Context, c *core.Conn, through int64) 
 			break
 		}
 		for _, e := range entries {
-			if after = e.seq; e.seq <= through {
+			after = e.seq
+			if e.seq <= through {
 				marks = append(marks, e.mark())
 			}
 		}
@@ -79,7 +80,7 @@ func (b *Mailbox) Acknowledge(ctx context.Context, c *core.Conn, through int64) 
 	}
 	resumes := c.Drain.Paused != 0 && through >= c.Drain.Paused
 	// An earlier run may have ended the pause and then failed. Drain does nothing for an open member.
-	again := b.core.Distributed && c.Drain.Paused == 0 && through == c.Drain.Posted
+	again := b.deps.Distributed && c.Drain.Paused == 0 && through == c.Drain.Posted
 	if !resumes && !again {
 		return nil
 	}
@@ -90,7 +91,8 @@ func (b *Mailbox) Acknowledge(ctx context.Context, c *core.Conn, through int64) 
 func (b *Mailbox) postForAcks(ctx context.Context, c *core.Conn, m recipient, entries []*entry, pace *pacer) (gone bool, failed error) {
 	var w ackWatch
 	for _, e := range entries {
-		if gone = e.epoch > c.Epoch; gone || !pace.fits(len(e.frame.Data)) {
+		gone = e.epoch > c.Epoch
+		if gone || !pace.fits(len(e.frame.Data)) {
 			break // gone: it is bound to a newer connection
 		}
 		var err error
@@ -99,13 +101,15 @@ func (b *Mailbox) postForAcks(ctx context.Context, c *core.Conn, m recipient, en
 			err = b.poster.postNumbered(ctx, m, e, c.Drain.Posted)
 		}
 		if expired || errors.Is(err, gateway.ErrTooLarge) {
-			if failed = b.discard(ctx, m, e); failed != nil {
+			failed = b.discard(ctx, m, e)
+			if failed != nil {
 				break
 			}
 			continue
 		}
-		if gone = errors.Is(err, gateway.ErrGone); gone {
-			b.core.Sessions.ReportLost(ctx, m.Member)
+		gone = errors.Is(err, gateway.ErrGone)
+		if gone {
+			b.deps.Sessions.ReportLost(ctx, m.Member)
 			break
 		}
 		if err != nil {
@@ -113,10 +117,13 @@ func (b *Mailbox) postForAcks(ctx context.Context, c *core.Conn, m recipient, en
 			break
 		}
 		c.Drain.Posted = e.seq
-		if w.Last = e.seq; e.wantsPush(b.core.Now()) {
-			w.Stored, w.Message = e.seq, e.messagePush(m)
+		w.Last = e.seq
+		if e.wantsPush(b.deps.Now()) {
+			w.Stored = e.seq
+			w.Message = e.messagePush(m)
 		}
-		if pace.postedForAck(e.seq, len(e.frame.Data)); pace.full {
+		pace.postedForAck(e.seq, len(e.frame.Data))
+		if pace.full {
 			break
 		}
 	}
@@ -135,7 +142,7 @@ func (b *Mailbox) discard(ctx context.Context, m recipient, e *entry) error {
 		}
 		return b.queues.confirm(ctx, m.Group, m.Key, m.Lane, []uint64{e.mark()})
 	}
-	err := b.core.Table.Transact(ctx, m.dropOps(e.mark()))
+	err := b.deps.Table.Transact(ctx, m.dropOps(e.mark()))
 	if sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a frame that is too large went before it was dropped") {
 		return nil
 	}
@@ -147,14 +154,15 @@ func (b *Mailbox) discard(ctx context.Context, m recipient, e *entry) error {
 }
 
 // skipToTail ends a drain whose last entries are gone. Senders name the tail as the predecessor of
-// their frames, so the peer has to be told that it will not come. gone says that the connection is.
+// their frames, so the peer has to be told that it will not come. gone reports that the connection
+// has closed.
 func (b *Mailbox) skipToTail(ctx context.Context, c *core.Conn, m recipient) (gone bool, _ error) {
 	if !m.Acknowledges() || m.lastUnacked() <= c.Drain.Posted {
 		return false, nil
 	}
-	_, err := b.core.Front.Post(ctx, m.Conn, b.poster.numberer.Numbered(core.Frame{}, m.tail(), c.Drain.Posted).Message(0))
+	_, err := b.deps.Front.Post(ctx, m.Conn, b.poster.numberer.Numbered(core.Frame{}, m.tail(), c.Drain.Posted).Message(0))
 	if errors.Is(err, gateway.ErrGone) {
-		b.core.Sessions.ReportLost(ctx, m.Member)
+		b.deps.Sessions.ReportLost(ctx, m.Member)
 		return true, nil
 	}
 	if err != nil {

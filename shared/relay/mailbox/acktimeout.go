@@ -47,12 +47,14 @@ type ackWatch struct {
 }
 
 func (po *poster) watchAck(ctx context.Context, m recipient, w ackWatch) error {
-	w.Group, w.Member, w.Conn = m.Group, m.Key, m.Conn
+	w.Group = m.Group
+	w.Member = m.Key
+	w.Conn = m.Conn
 	body, err := json.Marshal(w)
 	if err != nil {
 		return fmt.Errorf("failed to encode a job: %w", err)
 	}
-	return po.core.Jobs.Schedule(ctx, po.dialect, JobAckTimeout, body, po.core.Now().Add(cmp.Or(w.Waited, po.core.Limits().Silence, firstProbe)))
+	return po.deps.Jobs.Schedule(ctx, po.dialect, JobAckTimeout, body, po.deps.Now().Add(cmp.Or(w.Waited, po.deps.Limits().Silence, firstProbe)))
 }
 
 // postAndWatch posts the entry that was just appended for an open member.
@@ -65,7 +67,7 @@ func (po *poster) postAndWatch(ctx context.Context, m recipient, e *entry) error
 	return po.watchAck(ctx, m, w)
 }
 
-// watchUnposted sees to the push of an entry that waits behind a backlog, or for a lost connection.
+// watchUnposted arranges the push of an entry that waits behind a backlog, or for a lost connection.
 func (po *poster) watchUnposted(ctx context.Context, m recipient, e *entry) {
 	if w := po.deferPush(ctx, m, e); w.Stored != 0 {
 		po.logPushError(ctx, po.watchAck(ctx, m, w))
@@ -75,11 +77,11 @@ func (po *poster) watchUnposted(ctx context.Context, m recipient, e *entry) {
 // deferPush returns the watch that causes the push of a new entry. For a member that is known to be
 // silent it asks for the push at once instead.
 func (po *poster) deferPush(ctx context.Context, m recipient, e *entry) ackWatch {
-	if !e.wantsPush(po.core.Now()) {
+	if !e.wantsPush(po.deps.Now()) {
 		return ackWatch{}
 	}
 	p := e.messagePush(m)
-	if m.AckOverdue() != 0 && m.awaitsConfirmation(m.AckOverdue()) && po.core.Waker.PushForUnacked(ctx, m.Member, e.seq, p) == nil {
+	if m.AckOverdue() != 0 && m.awaitsConfirmation(m.AckOverdue()) && po.deps.Waker.PushForUnacked(ctx, m.Member, e.seq, p) == nil {
 		return ackWatch{}
 	}
 	return ackWatch{Stored: e.seq, Message: p, Epoch: m.Epoch}
@@ -99,7 +101,7 @@ func (b *Mailbox) AckTimeout(ctx context.Context, j queue.Job) error {
 	if err := b.pushIfUnacknowledged(ctx, m, w); err != nil {
 		return err
 	}
-	if m.Conn != w.Conn || w.Last == 0 || m.Open() && m.lastUnacked() == 0 {
+	if m.Conn != w.Conn || w.Last == 0 || (m.Open() && m.lastUnacked() == 0) {
 		return nil
 	}
 	return b.probe(ctx, m, w)
@@ -109,24 +111,24 @@ func (b *Mailbox) pushIfUnacknowledged(ctx context.Context, m recipient, w ackWa
 	// The end of a connection leaves out the pushes up to the overdue number. Their jobs may not have
 	// run yet, or may have died after they raised it.
 	skippedAtEnd := w.Stored <= m.AckOverdue()
-	if w.Stored == 0 || m.Conn != w.Conn && w.Epoch == 0 && !skippedAtEnd {
+	if w.Stored == 0 || (m.Conn != w.Conn && w.Epoch == 0 && !skippedAtEnd) {
 		return nil
 	}
 	if waits, err := b.Unacknowledged(ctx, m.Member, w.Stored); err != nil || !waits {
 		return err
 	}
 	if m.Acknowledges() { // on the same connection, or on one that has replaced it
-		return b.core.Waker.PushForUnacked(ctx, m.Member, w.Stored, w.Message)
+		return b.deps.Waker.PushForUnacked(ctx, m.Member, w.Stored, w.Message)
 	}
 	if m.Epoch == w.Epoch && !skippedAtEnd {
-		// The end asks for the push, unless the entry was evicted before.
+		// The handler of the disconnect requests the push, unless the entry was evicted first.
 		if held, err := b.Holds(ctx, m.Member, w.Stored); err != nil {
 			return err
 		} else if held {
-			return b.core.Sessions.EnsureEnd(ctx, w.Conn)
+			return b.deps.Sessions.EnsureEnd(ctx, w.Conn)
 		}
 	}
-	return b.core.Waker.PushMessage(ctx, m.Member, w.Stored, w.Message)
+	return b.deps.Waker.PushMessage(ctx, m.Member, w.Stored, w.Message)
 }
 
 // probe asks the peer for the acknowledgement of w.Last, and schedules the next probe.
@@ -134,9 +136,9 @@ func (b *Mailbox) probe(ctx context.Context, m recipient, w ackWatch) error {
 	if last, err := b.isLastUnacked(ctx, m, w.Last); err != nil || !last {
 		return err // the job of a later entry probes
 	}
-	_, err := b.core.Front.Post(ctx, m.Conn, b.poster.numberer.Numbered(core.Frame{}, 0, w.Last).Message(0))
+	_, err := b.deps.Front.Post(ctx, m.Conn, b.poster.numberer.Numbered(core.Frame{}, 0, w.Last).Message(0))
 	if errors.Is(err, gateway.ErrGone) {
-		b.core.Sessions.ReportLost(ctx, m.Member)
+		b.deps.Sessions.ReportLost(ctx, m.Member)
 		return nil
 	}
 	// After any other error the next probe is the retry.
@@ -146,7 +148,7 @@ func (b *Mailbox) probe(ctx context.Context, m recipient, w ackWatch) error {
 // isLastUnacked reports whether an entry is the last one posted, and is not acknowledged.
 func (b *Mailbox) isLastUnacked(ctx context.Context, m recipient, seq int64) (bool, error) {
 	if !m.Open() {
-		c, err := b.core.Conns.Load(ctx, m.Conn)
+		c, err := b.deps.Conns.Load(ctx, m.Conn)
 		if err != nil || c == nil || c.Drain.Posted > seq {
 			return false, err
 		}
@@ -162,7 +164,7 @@ func (b *Mailbox) isLastUnacked(ctx context.Context, m recipient, seq int64) (bo
 
 // Holds reports whether the frame with a number is still stored for a member.
 func (b *Mailbox) Holds(ctx context.Context, m *core.Member, seq int64) (bool, error) {
-	_, found, err := b.core.Find(ctx, entryKey(m.Lane, seq), "a frame that was posted")
+	_, found, err := b.deps.Find(ctx, entryKey(m.Lane, seq), "a frame that was posted")
 	return found, err
 }
 

@@ -30,12 +30,13 @@ import (
 // Awaits reports whether anything that was posted to a connection waits for activity.
 func (b *Mailbox) Awaits(c *core.Conn) bool { return len(postRecordsOf(c)) > 0 }
 
-// Silent reports whether that activity is overdue, of a connection that awaits one.
+// Silent reports whether that activity is overdue. Call it only if Awaits reports true.
 func (b *Mailbox) Silent(c *core.Conn) bool {
-	return postRecordsOf(c).age(b.core.Now()) >= activityTimeout
+	return postRecordsOf(c).age(b.deps.Now()) >= activityTimeout
 }
 
-// HeardFrame takes a frame for activity. What is posted in answer to it is none.
+// HeardFrame treats a frame from the peer as activity. It also records that a reply may follow, so
+// that the reply is not mistaken for activity.
 func (b *Mailbox) HeardFrame(ctx context.Context, c *core.Conn, at time.Time) error {
 	if err := b.Heard(ctx, c, at); err != nil || !b.Awaits(c) {
 		return err
@@ -43,10 +44,11 @@ func (b *Mailbox) HeardFrame(ctx context.Context, c *core.Conn, at time.Time) er
 	return b.postLog.recordOwnPost(ctx, c.ID)
 }
 
-// Heard confirms what was posted to a connection long enough before activity. One that
-// lies ahead is none: by which clock it is later than a post, nobody knows.
+// Heard confirms the frames that were posted at least maxTransit before the peer's activity. It
+// ignores a time in the future, which comes from a clock that cannot be compared with the times of
+// the posts.
 func (b *Mailbox) Heard(ctx context.Context, c *core.Conn, at time.Time) error {
-	if c.Left() || at.After(b.core.Now().Add(maxTransit)) {
+	if c.Left() || at.After(b.deps.Now().Add(maxTransit)) {
 		return nil
 	}
 	var marks []uint64
@@ -67,11 +69,11 @@ func (b *Mailbox) Heard(ctx context.Context, c *core.Conn, at time.Time) error {
 	if err := b.Confirmed(ctx, c, marks); err != nil {
 		return err
 	}
-	return b.core.Conns.DropKept(ctx, c, names)
+	return b.deps.Conns.DropKept(ctx, c, names)
 }
 
-// LookForSign asks the front whether a connection has been active since something was posted to
-// it, and sees to the next look.
+// LookForSign asks the front whether a connection has been active since something was posted to it,
+// and schedules the next check.
 func (b *Mailbox) LookForSign(ctx context.Context, c *core.Conn, waited time.Duration) error {
 	if b.Awaits(c) {
 		var err error
@@ -80,44 +82,47 @@ func (b *Mailbox) LookForSign(ctx context.Context, c *core.Conn, waited time.Dur
 		}
 	}
 	if !b.Awaits(c) {
-		// Somebody may post at this moment, and rely on this job.
-		before, err := b.core.Conns.Update(ctx, c.ID, table.Op{Remove: []string{recCheckScheduled}})
+		// Another handler may be posting right now and relying on this job, so check again while
+		// clearing the flag.
+		before, err := b.deps.Conns.Update(ctx, c.ID, table.Op{Remove: []string{recCheckScheduled}})
 		if err != nil || sometimes.True(before == nil, "mailbox: a connection ended during a look") || !b.Awaits(before) {
 			return err
 		}
 		c = before
-		if _, err := b.core.Conns.Update(ctx, c.ID, table.Op{Set: table.Attrs{recCheckScheduled: table.Number(1)}}); err != nil {
+		if _, err := b.deps.Conns.Update(ctx, c.ID, table.Op{Set: table.Attrs{recCheckScheduled: table.Number(1)}}); err != nil {
 			return err
 		}
 	}
-	now := b.core.Now()
+	now := b.deps.Now()
 	age := postRecordsOf(c).age(now)
-	next, wait := max(activityTimeout-age, time.Second), time.Duration(0)
+	next := max(activityTimeout-age, time.Second)
+	wait := time.Duration(0)
 	if age >= activityTimeout {
 		if err := b.pushUnconfirmed(ctx, c); err != nil {
 			return err
 		}
-		// Rarer and rarer: a frame or the end may come any time. Of what lies ahead nobody
-		// knows the age, so the last wait counts too.
+		// Back off, because a frame or the disconnect may come at any time. The age of a post that
+		// is dated in the future is unknown, so the previous wait counts too.
 		next = max(age, activityTimeout, 2*waited)
 		wait = next
 	}
-	return b.core.Waker.ScheduleSignCheck(ctx, c, now.Add(next), wait)
+	return b.deps.Waker.ScheduleSignCheck(ctx, c, now.Add(next), wait)
 }
 
-// pollActivity takes the last activity of a connection for activity, unless a post of ours may
-// explain it. It returns the connection as it is then, nil if it is gone.
+// pollActivity asks the front when the connection was last active. That confirms earlier posts,
+// unless one of our own posts could explain it. It returns the updated connection, or nil if it is
+// gone.
 func (b *Mailbox) pollActivity(ctx context.Context, c *core.Conn) (*core.Conn, error) {
-	s, err := b.core.Front.Stat(ctx, c.ID)
+	s, err := b.deps.Front.Stat(ctx, c.ID)
 	if errors.Is(err, gateway.ErrGone) {
-		b.core.Sessions.ReportLost(ctx, &core.Member{Group: c.Group, Key: c.Member, Conn: c.ID})
+		b.deps.Sessions.ReportLost(ctx, &core.Member{Group: c.Group, Key: c.Member, Conn: c.ID})
 		return nil, nil
 	}
 	if err != nil || !s.LastActiveAt.After(lastPost(c).Add(ownPostMargin)) {
 		return c, err
 	}
 	// Another handler may have posted since the record was read.
-	if c, err = b.core.Conns.Load(ctx, c.ID); err != nil || c == nil || !s.LastActiveAt.After(lastPost(c).Add(ownPostMargin)) {
+	if c, err = b.deps.Conns.Load(ctx, c.ID); err != nil || c == nil || !s.LastActiveAt.After(lastPost(c).Add(ownPostMargin)) {
 		return c, err
 	}
 	return c, b.Heard(ctx, c, s.LastActiveAt)
@@ -129,5 +134,5 @@ func (b *Mailbox) pushUnconfirmed(ctx context.Context, c *core.Conn) error {
 	if err != nil || m.Member == nil || m.Conn != c.ID || m.stored() == 0 || m.WokenUnheard() == m.tail() {
 		return err
 	}
-	return b.core.Waker.PushForUnconfirmed(ctx, m.Member, m.tail())
+	return b.deps.Waker.PushForUnconfirmed(ctx, m.Member, m.tail())
 }

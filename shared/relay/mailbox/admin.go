@@ -11,13 +11,13 @@ import (
 	"blindpost/shared/table"
 )
 
-// Waiting is what is stored for a member.
+// Waiting returns the number, size and age of a member's stored messages.
 func (b *Mailbox) Waiting(ctx context.Context, m *core.Member) (core.Waiting, error) {
 	var w core.Waiting
 	if (recipient{m}).stored() == 0 {
 		return w, nil
 	}
-	items, err := table.QueryAll(ctx, b.core.Table, table.Query{Partition: queuePartition(m.Lane)})
+	items, err := table.QueryAll(ctx, b.deps.Table, table.Query{Partition: queuePartition(m.Lane)})
 	if err != nil {
 		return w, fmt.Errorf("failed to read a queue: %w", err)
 	}
@@ -37,8 +37,8 @@ func (b *Mailbox) Waiting(ctx context.Context, m *core.Member) (core.Waiting, er
 	return w, nil
 }
 
-// Drop drops the stored frames that wait for a member now, as the operator wants, and returns how
-// many there were. The caller holds the member.
+// Drop deletes a member's stored frames at the operator's request, and returns their number. The
+// caller holds the member's lock.
 func (b *Mailbox) Drop(ctx context.Context, m *core.Member) (int, error) {
 	entries, err := b.queues.readAll(ctx, m.Lane)
 	if err != nil {
@@ -50,12 +50,12 @@ func (b *Mailbox) Drop(ctx context.Context, m *core.Member) (int, error) {
 		if !e.stored() {
 			continue
 		}
-		err := b.core.Table.Transact(ctx, recipient{m}.dropOps(e.mark()))
+		err := b.deps.Table.Transact(ctx, recipient{m}.dropOps(e.mark()))
 		switch {
 		case err == nil:
 			n++
 		case !sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a frame went before the operator dropped it"): // else it was confirmed, or the member is gone
-			return n, fmt.Errorf("failed to drop what waits: %w", err)
+			return n, fmt.Errorf("failed to drop stored messages: %w", err)
 		}
 	}
 	return n, nil

@@ -1,7 +1,7 @@
 package mailbox
 
-// The names of the attributes of stored items. They are in the tables of every
-// installation: a name never changes its meaning.
+// Attribute names of stored items. Every installation has them in its table, so a name must never
+// change its meaning.
 
 // Attributes of a member item, beside those of the core.
 const (
@@ -11,7 +11,7 @@ const (
 	attrNotices   = "on"   // how many notices are in the queue
 	attrConfirmed = "cf"   // the number of the stored frame that was confirmed last
 
-	attrFence     = "f." // prefix of the fences, before the queue of a sender
+	attrFence     = "f." // prefix of a sender's fence; the sender's lane follows
 	attrLastFrame = "i." // prefix of the id of the last frame that a sender has put into the queue, or of its Order
 	attrLastSeq   = "q." // prefix of the number of that frame
 )
@@ -20,7 +20,7 @@ const (
 const (
 	recPosted         = "u." // prefix of the post records, see postLog
 	recCheckScheduled = "ck" // 1 when a job is to look for activity
-	recOwnPost        = "tl" // about when something was posted behind what waits for activity, in Unix milliseconds
+	recOwnPost        = "tl" // roughly when the relay last posted while earlier posts were unconfirmed, in Unix milliseconds
 )
 
 // Attributes of an entry in a queue.

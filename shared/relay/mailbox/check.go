@@ -9,7 +9,7 @@ import (
 	"blindpost/shared/table"
 )
 
-// Check is core.Check, and looks whether the mailboxes agree with their members.
+// Check extends core.Check: it also verifies that each mailbox is consistent with its member item.
 type Check struct {
 	*core.Check
 	queues map[string][]*entry
@@ -35,11 +35,11 @@ func (c *Check) Visit(it table.Item) {
 	c.queues[queueID] = append(c.queues[queueID], e)
 }
 
-// Faults finishes the check. exact says that nothing has expired that counters include; records is
-// as for core.Check.
+// Faults finishes the check. exact requires the counters to match exactly, which holds only if no
+// entry has expired; records is as for core.Check.
 func (c *Check) Faults(exact, records bool) []string {
 	for _, m := range c.Members() {
-		c.queueID(recipient{m}, exact)
+		c.checkQueue(recipient{m}, exact)
 	}
 	for _, queueID := range slices.Sorted(maps.Keys(c.queues)) {
 		if !c.Has(queueID) {
@@ -60,7 +60,7 @@ func (c *Check) Faults(exact, records bool) []string {
 	return c.Check.Faults(records)
 }
 
-func (c *Check) queueID(m recipient, exact bool) {
+func (c *Check) checkQueue(m recipient, exact bool) {
 	name := m.Name()
 	var stored, ephemeral, last int64
 	for _, e := range c.queues[m.Lane] {
@@ -80,12 +80,12 @@ func (c *Check) queueID(m recipient, exact bool) {
 		case e.epoch < 1 || e.epoch > m.Epoch:
 			c.Failf("%s has an entry of epoch %d in epoch %d", name, e.epoch, m.Epoch)
 		case m.Open() && e.conn != m.Conn:
-			c.Failf("%s is open and has an entry for a connection of before", name)
+			c.Failf("%s is open and has an entry for an earlier connection", name)
 		case m.Conn == "":
 			c.Failf("%s is offline and has an entry for a connection", name)
 		}
 	}
-	if m.stored() < stored || m.ephemeral() < ephemeral || exact && (m.stored() != stored || m.ephemeral() != ephemeral) {
+	if m.stored() < stored || m.ephemeral() < ephemeral || (exact && (m.stored() != stored || m.ephemeral() != ephemeral)) {
 		c.Failf("%s counts %d stored and %d transient entries, there are %d and %d", name, m.stored(), m.ephemeral(), stored, ephemeral)
 	}
 	for queueID, epoch := range m.fences() {

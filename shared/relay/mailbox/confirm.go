@@ -18,8 +18,8 @@ func (qs *queueStore) confirm(ctx context.Context, group, key, queueID string, m
 	return err
 }
 
-// remove deletes entries from a queue. t names the member, and says to the delivery log why they go.
-// It returns the marks of those that were gone already.
+// remove deletes entries from a queue. t names the member, and gives the reason for the delivery
+// log. It returns the marks of those that were gone already.
 func (qs *queueStore) remove(ctx context.Context, t trail.Entry, queueID string, marks []uint64) (missing []uint64, err error) {
 	const chunk = (table.MaxTransaction - 1) / 2 // an entry may be two items
 	for part := range slices.Chunk(marks, chunk) {
@@ -30,23 +30,24 @@ func (qs *queueStore) remove(ctx context.Context, t trail.Entry, queueID string,
 	return missing, nil
 }
 
-// recordSent is for stored frames that were posted by a front that confirms nothing. Where handlers
-// run in many processes, activity confirms them; first says that none is looked for yet.
+// recordSent handles stored frames that were posted through a front that cannot confirm delivery.
+// On Lambda it records them, so that later activity confirms them. In one process it confirms them
+// at once. first says that no activity check is scheduled yet.
 func (pl *postLog) recordSent(ctx context.Context, m recipient, first bool, marks ...uint64) error {
-	if pl.core.Distributed {
+	if pl.deps.Distributed {
 		return pl.record(ctx, m, first, marks)
 	}
 	return pl.queues.confirm(ctx, m.Group, m.Key, m.Lane, marks)
 }
 
-// evictUnconfirmed makes room in a mailbox that was full when m was read: of the messages that were posted
-// to its connection and wait for activity, the oldest counts as delivered. It reports
-// whether to read the member again. A notice takes no room, and waits on.
+// evictUnconfirmed makes room in a mailbox that was full when m was read: of the messages that were
+// posted to its connection and wait for activity, the oldest counts as delivered. It reports
+// whether to read the member again. A notice does not count against the cap, and is never evicted.
 func (pl *postLog) evictUnconfirmed(ctx context.Context, m recipient, sender *core.Conn) (bool, error) {
-	if !pl.core.Distributed || m.Conn == "" || m.Acknowledges() {
+	if !pl.deps.Distributed || m.Conn == "" || m.Acknowledges() {
 		return false, nil
 	}
-	c, err := pl.core.Conns.Load(ctx, m.Conn)
+	c, err := pl.deps.Conns.Load(ctx, m.Conn)
 	if err != nil || c == nil {
 		return false, err
 	}
@@ -70,7 +71,7 @@ func (pl *postLog) evictUnconfirmed(ctx context.Context, m recipient, sender *co
 func (qs *queueStore) evict(ctx context.Context, m recipient, sender *core.Conn, mark uint64, rule string) (bool, error) {
 	unchanged := append(m.IfConnState(), m.ifTail(), m.ifFence(sender), m.ifCount(attrStored, m.stored()))
 	ops := m.dropOps(mark, unchanged...)
-	err := qs.core.Table.Transact(ctx, ops)
+	err := qs.deps.Table.Transact(ctx, ops)
 	if err == nil {
 		qs.dropped(ctx, m.Member, rule, 1)
 		return true, nil
@@ -78,21 +79,21 @@ func (qs *queueStore) evict(ctx context.Context, m recipient, sender *core.Conn,
 	if !sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: another handler made room") {
 		return false, fmt.Errorf("failed to make room in a mailbox: %w", err)
 	}
-	_, found, err := qs.core.Find(ctx, ops[0].Key, "a frame that was posted")
+	_, found, err := qs.deps.Find(ctx, ops[0].Key, "a frame that was posted")
 	return err == nil && !found, err
 }
 
-// removeBatch appends to missing what was gone.
+// removeBatch deletes entries, and appends to missing the marks of those that were already gone.
 func (qs *queueStore) removeBatch(ctx context.Context, t trail.Entry, queueID string, marks, missing []uint64) ([]uint64, error) {
 	err := qs.removeAtomically(ctx, t, queueID, marks)
 	if !sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a confirmed entry was gone") {
 		return missing, err
 	}
 	if len(marks) == 1 {
-		// It is deleted already, or has expired. What has expired must go too: it would
-		// come back if the clock were set back. The counters include it, as they do all
-		// that has expired.
-		return append(missing, marks[0]), qs.core.Table.Transact(ctx, deleteOps(queueID, marks[0]))
+		// The entry was already deleted, or has expired. An expired entry must be deleted too,
+		// because it would reappear if the clock were set back. The counters still include it, like
+		// every expired entry.
+		return append(missing, marks[0]), qs.deps.Table.Transact(ctx, deleteOps(queueID, marks[0]))
 	}
 	for i := range marks {
 		if missing, err = qs.removeBatch(ctx, t, queueID, marks[i:i+1], missing); err != nil {
@@ -136,14 +137,14 @@ func (qs *queueStore) removeAtomically(ctx context.Context, t trail.Entry, queue
 		update.Set = table.Attrs{attrConfirmed: table.Number(last)}
 	}
 	ops = append(ops, update)
-	if err := qs.core.Table.Transact(ctx, ops); err != nil {
+	if err := qs.deps.Table.Transact(ctx, ops); err != nil {
 		return err
 	}
-	qs.core.Observer.Confirmed(int(stored))
+	qs.deps.Observer.Confirmed(int(stored))
 	for _, mark := range marks {
 		if mark&(ephemeralMark|noticeMark) == 0 {
 			t.Seq = markSeq(mark)
-			qs.core.Trail.Add(ctx, t)
+			qs.deps.Trail.Add(ctx, t)
 		}
 	}
 	return nil

@@ -18,30 +18,31 @@ func (m recipient) logEntry(e *entry, what string) trail.Entry {
 // postQueued posts an entry to the connection of its member.
 func (qs *queueStore) postQueued(ctx context.Context, m recipient, e *entry) (gateway.Outcome, error) {
 	if e.stored() {
-		return qs.core.Trail.Post(ctx, m.Conn, e.frame.Message(e.mark()), m.logEntry(e, trail.Posted))
+		return qs.deps.Trail.Post(ctx, m.Conn, e.frame.Message(e.mark()), m.logEntry(e, trail.Posted))
 	}
-	return qs.core.Front.Post(ctx, m.Conn, e.frame.Message(e.mark()))
+	return qs.deps.Front.Post(ctx, m.Conn, e.frame.Message(e.mark()))
 }
 
-// logRefusal notes why a message was not stored. A fault is no refusal.
+// logRefusal records in the delivery log why a message was refused. It ignores internal errors.
 func (qs *queueStore) logRefusal(ctx context.Context, msg *Message, res core.Result, err error) {
 	why := string(res)
 	if over, ok := errors.AsType[*quota.Error](err); ok {
 		why = over.Name
 	}
 	if why != "" {
-		qs.core.Trail.Add(ctx, trail.Entry{Group: msg.Sender.Group, From: msg.Sender.Member, To: msg.To, What: trail.Refused, Why: why, Bytes: len(msg.Frame.Data)})
+		qs.deps.Trail.Add(ctx, trail.Entry{Group: msg.Sender.Group, From: msg.Sender.Member, To: msg.To, What: trail.Refused, Why: why, Bytes: len(msg.Frame.Data)})
 	}
 }
 
 // dropped counts stored frames that a rule has dropped, and notes them in the delivery log.
 func (qs *queueStore) dropped(ctx context.Context, m *core.Member, rule string, n int) {
-	qs.core.Observer.Dropped(core.ClassStored, rule, n)
+	qs.deps.Observer.Dropped(core.ClassStored, rule, n)
 	t := trail.Entry{Group: m.Group, To: m.Key, What: trail.Dropped, Why: rule, Count: n}
 	if rule == trail.Expired {
-		t.What, t.Why = trail.Expired, ""
+		t.What = trail.Expired
+		t.Why = ""
 	}
 	if n > 0 {
-		qs.core.Trail.Add(ctx, t)
+		qs.deps.Trail.Add(ctx, t)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"blindpost/shared/table"
 )
 
-// ErrNoRoom says that a mailbox is full, and that nothing in it gives way.
+// ErrNoRoom says that a mailbox is full, and that nothing in it can be evicted.
 var ErrNoRoom = errors.New("the mailbox is full")
 
 // Reserver is a Dialect that keeps frames outside the mailboxes, to deposit them later.
@@ -39,12 +39,12 @@ func (b *Mailbox) Deposit(ctx context.Context, sender, to *core.Member, f core.F
 	}
 	e := b.acceptor.newEntry(m, msg)
 	ops := b.queues.appendOps(m, e, nil)
-	if err := b.core.Table.Transact(ctx, append(ops, mark(e.seq))); err != nil {
+	if err := b.deps.Table.Transact(ctx, append(ops, mark(e.seq))); err != nil {
 		return fmt.Errorf("failed to deposit a frame: %w", err)
 	}
-	b.core.Observer.Message(core.ClassStored, core.Stored)
-	b.core.Observer.Depth(m.stored() + 1)
-	b.core.Trail.Add(ctx, m.logEntry(e, trail.Accepted))
+	b.deps.Observer.Message(core.ClassStored, core.Stored)
+	b.deps.Observer.Depth(m.stored() + 1)
+	b.deps.Trail.Add(ctx, m.logEntry(e, trail.Accepted))
 	return b.dispatchDeposit(ctx, m, e)
 }
 
@@ -59,7 +59,7 @@ func (b *Mailbox) Redispatch(ctx context.Context, to *core.Member, seq int64) er
 
 // findDeposit returns the entry of a deposited frame, or nil if it has left the mailbox.
 func (b *Mailbox) findDeposit(ctx context.Context, to *core.Member, seq int64) (*entry, error) {
-	it, found, err := b.core.Find(ctx, entryKey(to.Lane, seq), "a deposited frame")
+	it, found, err := b.deps.Find(ctx, entryKey(to.Lane, seq), "a deposited frame")
 	if err != nil || !found {
 		return nil, err
 	}
@@ -69,7 +69,7 @@ func (b *Mailbox) findDeposit(ctx context.Context, to *core.Member, seq int64) (
 // dispatchDeposit is dispatch, but fails if the push cannot be asked for: no sender would notice that it is missing.
 func (b *Mailbox) dispatchDeposit(ctx context.Context, m recipient, e *entry) error {
 	if m.Conn == "" {
-		return b.core.Waker.PushMessage(ctx, m.Member, e.seq, e.messagePush(m))
+		return b.deps.Waker.PushMessage(ctx, m.Member, e.seq, e.messagePush(m))
 	}
 	_, err := b.poster.dispatch(ctx, m, e)
 	return err

@@ -15,9 +15,9 @@ func (po *poster) dispatch(ctx context.Context, m recipient, e *entry) (res core
 	case m.Conn == "":
 		po.push(ctx, m, e)
 		return core.Stored, nil
-	case !po.core.Members.Online(m.Member):
+	case !po.deps.Members.Online(m.Member):
 		// The member leaves after the frame was stored, and that causes the push.
-		po.core.Sessions.ReportLost(ctx, m.Member)
+		po.deps.Sessions.ReportLost(ctx, m.Member)
 		res = core.Stored
 	case m.Open():
 		res, err = po.postStored(ctx, m, e)
@@ -49,8 +49,8 @@ func (po *poster) postStored(ctx context.Context, m recipient, e *entry) (core.R
 	case err == nil && outcome == gateway.Sent:
 		return core.Delivered, po.postLog.recordSent(ctx, m, !m.unconfirmed(), e.mark())
 	case err == nil:
-		if e.wantsPush(po.core.Now()) {
-			po.core.Waker.WatchAnswer(ctx, m.Member, e.seq)
+		if e.wantsPush(po.deps.Now()) {
+			po.deps.Waker.WatchAnswer(ctx, m.Member, e.seq)
 		}
 		return core.Delivered, nil
 	case errors.Is(err, gateway.ErrGone):
@@ -59,7 +59,7 @@ func (po *poster) postStored(ctx context.Context, m recipient, e *entry) (core.R
 		if err := po.toDraining(ctx, m); err != nil {
 			return "", err
 		}
-		po.core.Sessions.ReportLost(ctx, m.Member)
+		po.deps.Sessions.ReportLost(ctx, m.Member)
 		return core.Stored, nil
 	default:
 		// The frame is in the queue and was not posted. Nothing may overtake it: the

@@ -16,21 +16,21 @@ import (
 // tooLargeForFront is the rule under which a frame is counted that the recipient's front cannot carry.
 const tooLargeForFront = "too_large_for_front"
 
-// Drain posts the queue of a member in order until it is empty, and then turns the member
-// open. It pauses when the pacer says so, and goes on when the peer has confirmed, or in a
-// job. The caller holds the member. For a connection that has just joined, it has posted
-// all that must come before.
+// Drain posts the queue of a member in order until it is empty, and then turns the member open. It
+// pauses when the pacer says so, and goes on when the peer has confirmed, or in a job. The caller
+// holds the member's lock. If the connection has just joined, the caller has already posted
+// everything that must precede the backlog.
 func (b *Mailbox) Drain(ctx context.Context, c *core.Conn) error { return b.DrainFrom(ctx, c, nil) }
 
 // DrainFrom is Drain for a caller that has just read the member of c. It reads it if current is nil.
 func (b *Mailbox) DrainFrom(ctx context.Context, c *core.Conn, current *core.Member) error {
 	if c.Drain.Paused != 0 {
 		c.Drain.Paused = 0
-		if err := b.core.Conns.SaveDrain(ctx, c); err != nil {
+		if err := b.deps.Conns.SaveDrain(ctx, c); err != nil {
 			return err
 		}
 	}
-	pace := newPacer(b.core.Now, b.core.DrainFrames)
+	pace := newPacer(b.deps.Now, b.deps.DrainFrames)
 	for m := (recipient{current}); ; m.Member = nil {
 		var err error
 		if m.Member == nil {
@@ -72,7 +72,7 @@ func (b *Mailbox) DrainFrom(ctx context.Context, c *core.Conn, current *core.Mem
 		if paused, err := b.pause(ctx, c, pace); err != nil || paused {
 			return err
 		}
-		if c.Drain.Posted == m.tail() { // the condition of the write finds what has come since
+		if c.Drain.Posted == m.tail() { // the write's condition detects entries that were appended since
 			if done, err := b.markOpen(ctx, m); err != nil || done {
 				return err
 			}
@@ -80,8 +80,9 @@ func (b *Mailbox) DrainFrom(ctx context.Context, c *core.Conn, current *core.Mem
 	}
 }
 
-// miscounts reports whether the counters of m are seen to be wrong by the first entries of
-// its queue: it is empty, as its frames have expired, or there are more, see recount.
+// miscounts reports whether the first page of m's queue shows that its counters are wrong. Either
+// the page is empty because the frames have expired, or it has more entries than were counted; see
+// recount.
 func (m recipient) miscounts(first []*entry) bool {
 	var stored, ephemeral int64
 	for _, e := range first {
@@ -92,13 +93,13 @@ func (m recipient) miscounts(first []*entry) bool {
 			ephemeral++
 		}
 	}
-	return stored > m.stored() || ephemeral > m.ephemeral() || len(first) == 0 && m.stored()+m.ephemeral() > 0
+	return stored > m.stored() || ephemeral > m.ephemeral() || (len(first) == 0 && m.stored()+m.ephemeral() > 0)
 }
 
 // markOpen ends the draining of a member whose queue has no more entries, on condition that
 // nothing was appended since it was read. It reports false if something was.
 func (b *Mailbox) markOpen(ctx context.Context, m recipient) (bool, error) {
-	_, err := b.core.Table.Write(ctx, m.OpenOp(m.ifTail()))
+	_, err := b.deps.Table.Write(ctx, m.OpenOp(m.ifTail()))
 	if sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a member changed before it turned open") {
 		return false, nil
 	}
@@ -108,14 +109,15 @@ func (b *Mailbox) markOpen(ctx context.Context, m recipient) (bool, error) {
 	return true, nil
 }
 
-// postEntries posts entries until the pacer pauses, and sees to those that the front will not
-// confirm: ephemeral ones count as delivered, the others wait for activity. gone says that
-// nothing more is to be posted to c.
+// postEntries posts entries until the pacer pauses, and handles those that the front will not
+// confirm: ephemeral ones count as delivered, the others wait for activity. gone says that nothing
+// more is to be posted to c.
 func (b *Mailbox) postEntries(ctx context.Context, c *core.Conn, m recipient, entries []*entry, pace *pacer) (gone bool, _ error) {
 	var sent []uint64
 	var drop []*entry
 	var failed error
-	waits, recorded := m.unconfirmed(), postRecordsOf(c).marks()
+	waits := m.unconfirmed()
+	recorded := postRecordsOf(c).marks()
 	for _, e := range entries {
 		if slices.Contains(recorded, e.mark()) {
 			c.Drain.Posted = e.seq
@@ -129,14 +131,16 @@ func (b *Mailbox) postEntries(ctx context.Context, c *core.Conn, m recipient, en
 			break
 		}
 		waits = waits || e.conn == ""
-		if waits && e.conn != "" || len(recorded) > 0 {
-			if failed = b.postLog.recordOwnPost(ctx, m.Conn); failed != nil {
+		if (waits && e.conn != "") || len(recorded) > 0 {
+			failed = b.postLog.recordOwnPost(ctx, m.Conn)
+			if failed != nil {
 				break
 			}
 		}
 		var outcome gateway.Outcome
-		if gone, outcome, failed = b.postEntry(ctx, m, e); gone || failed != nil {
-			break // what went before is still seen to, or the next drain would post it again
+		gone, outcome, failed = b.postEntry(ctx, m, e)
+		if gone || failed != nil {
+			break // still record the earlier posts, or the next drain would repeat them
 		}
 		c.Drain.Posted = e.seq
 		switch {
@@ -146,7 +150,8 @@ func (b *Mailbox) postEntries(ctx context.Context, c *core.Conn, m recipient, en
 		default:
 			drop = append(drop, e)
 		}
-		if pace.posted(e.seq, outcome, len(e.frame.Data)); pace.full {
+		pace.posted(e.seq, outcome, len(e.frame.Data))
+		if pace.full {
 			break
 		}
 	}
@@ -158,14 +163,15 @@ func (b *Mailbox) postEntries(ctx context.Context, c *core.Conn, m recipient, en
 	if len(drop) == 0 {
 		return gone, failed
 	}
-	return gone, errors.Join(failed, b.delivered(ctx, m, drop))
+	return gone, errors.Join(failed, b.deleteEphemeral(ctx, m, drop))
 }
 
-// delivered deletes ephemeral entries that were posted, or dropped. Where no FIFO queue orders the
-// jobs of a connection, two may drain it at once. Then the second to delete finds an entry gone, and
-// either may have posted it after younger ones. A repeated message does no harm, but an old notice
-// of presence would stay the last word. So the peer has to connect again, and ask.
-func (b *Mailbox) delivered(ctx context.Context, m recipient, entries []*entry) error {
+// deleteEphemeral deletes ephemeral entries that were posted, or dropped. Where no FIFO queue orders the
+// jobs of a connection, two may drain it at once. Then the second to delete finds an entry gone,
+// and either may have posted it after newer ones. A repeated message does no harm, but an old
+// presence event would leave the peer with the wrong state. So the connection is closed, and the
+// peer reconnects and asks again.
+func (b *Mailbox) deleteEphemeral(ctx context.Context, m recipient, entries []*entry) error {
 	marks := make([]uint64, len(entries))
 	for i, e := range entries {
 		marks[i] = e.mark()
@@ -180,8 +186,8 @@ func (b *Mailbox) delivered(ctx context.Context, m recipient, entries []*entry) 
 	if unread == nil && (now.Member == nil || now.Conn != m.Conn) {
 		return err
 	}
-	b.core.Log.WarnContext(ctx, "two jobs have drained one connection at once, so it is closed; a FIFO queue prevents that", "conn", m.Conn)
-	return errors.Join(err, b.core.Conns.Close(ctx, m.Conn, gateway.CloseGoingAway, "presence may be out of date"))
+	b.deps.Log.WarnContext(ctx, "two jobs have drained one connection at once, so it is closed; a FIFO queue prevents that", "conn", m.Conn)
+	return errors.Join(err, b.deps.Conns.Close(ctx, m.Conn, gateway.CloseGoingAway, "presence may be out of date"))
 }
 
 // postEntry posts one entry. It drops an ephemeral entry of an earlier connection
@@ -193,17 +199,17 @@ func (b *Mailbox) postEntry(ctx context.Context, m recipient, e *entry) (gone bo
 	outcome, err := b.queues.postQueued(ctx, m, e)
 	switch {
 	case err == nil:
-		if outcome == gateway.Pending && e.wantsPush(b.core.Now()) {
-			b.core.Waker.WatchAnswer(ctx, m.Member, e.seq)
+		if outcome == gateway.Pending && e.wantsPush(b.deps.Now()) {
+			b.deps.Waker.WatchAnswer(ctx, m.Member, e.seq)
 		}
 		return false, outcome, nil
 	case errors.Is(err, gateway.ErrGone):
-		b.core.Sessions.ReportLost(ctx, m.Member)
+		b.deps.Sessions.ReportLost(ctx, m.Member)
 		return true, 0, nil
 	case errors.Is(err, gateway.ErrTooLarge):
 		// This front will never carry the frame, and the frames behind it must not
 		// wait. It stays in the queue for a front that can carry it.
-		b.core.Observer.Dropped(core.ClassStored, tooLargeForFront, 1)
+		b.deps.Observer.Dropped(core.ClassStored, tooLargeForFront, 1)
 		return false, 0, nil
 	default:
 		return false, 0, fmt.Errorf("failed to post from a queue: %w", err)

@@ -13,13 +13,13 @@ import (
 )
 
 const (
-	// maxEphemeral bounds the live frames that wait in the queue of a member that
-	// is draining, maxLarge the number of them that are larger than large bytes.
+	// maxEphemeral bounds the live frames that wait in the queue of a member that is draining,
+	// maxLarge the number of them that are larger than largeFrame bytes.
 	maxEphemeral = 64
 	maxLarge     = 8
 	largeFrame   = 64 << 10
-	// partSize is how much of a frame one item holds (table.MaxItemSize, less what
-	// goes with it); a live frame may take two.
+	// partSize is how much of a frame one item holds (table.MaxItemSize, less the other
+	// attributes); a live frame may take two.
 	partSize = 390 << 10
 	// ephemeralTTL is when an ephemeral entry expires at the latest. It is only a
 	// safety net: the entry is deleted when the connection it is bound to ends. A slow
@@ -63,6 +63,7 @@ type entry struct {
 	written, expires time.Time
 }
 
+// mark returns the gateway.Message.Mark of the entry: its number, with flags that tell how to delete it.
 func (e *entry) mark() uint64 {
 	mark := uint64(e.seq)
 	if e.conn != "" {
@@ -77,7 +78,7 @@ func (e *entry) mark() uint64 {
 	return mark
 }
 
-// sizeBound says that the stored frames of a queue up to a number have at most so many bytes.
+// sizeBound is an upper bound on the bytes of a queue's stored frames, up to the number tail.
 type sizeBound struct{ tail, bytes int64 }
 
 // markSeq is the number of the entry that a mark was made from.
@@ -156,7 +157,8 @@ func (e *entry) putOp(queueID string, seq int64, data []byte, part string, now t
 		Expires: now.Add(ttl),
 	}
 	if e.notice {
-		set[entNotice], op.Expires = table.Number(1), time.Time{}
+		set[entNotice] = table.Number(1)
+		op.Expires = time.Time{}
 	}
 	return op
 }

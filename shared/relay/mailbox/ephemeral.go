@@ -31,7 +31,7 @@ func (b *Mailbox) dropEphemeral(ctx context.Context, m recipient, e *entry) erro
 	if !e.live {
 		return nil
 	}
-	b.core.Observer.Dropped(core.ClassLive, "connection_lost", 1)
+	b.deps.Observer.Dropped(core.ClassLive, "connection_lost", 1)
 	f, ok := b.dialect.Undelivered(m.Key)
 	if !ok {
 		return nil

@@ -27,7 +27,7 @@ func (ac *acceptor) makeRoom(ctx context.Context, m recipient, msg *Message) (bo
 	if err != nil {
 		return false, err
 	}
-	e := evictionCandidate(entries, msg, ac.core.Now())
+	e := evictionCandidate(entries, msg, ac.deps.Now())
 	if e == nil {
 		return false, nil
 	}
@@ -35,12 +35,12 @@ func (ac *acceptor) makeRoom(ctx context.Context, m recipient, msg *Message) (bo
 	return true, err
 }
 
-// evictionCandidate picks the entry that gives way to msg, nil if none does. A sender evicts only its own
-// messages: the oldest of the first class below that has any.
+// evictionCandidate picks the entry to evict for msg, or nil if there is none. A sender evicts only
+// its own messages: the oldest of the first class below that has any.
 //
-// The priority of msg itself does not count. Refusing it would also cancel its push, so a mailbox full of
-// old alarms would silence a phone that never connects. All later messages of lower priority share the one
-// place that the first has taken.
+// The priority of msg itself does not count. Refusing it would also cancel its push, so a mailbox
+// full of old alarms would silence a phone that never connects. All later messages of lower
+// priority share the one place that the first has taken.
 func evictionCandidate(entries []*entry, msg *Message, now time.Time) *entry {
 	own := slices.DeleteFunc(slices.Clone(entries), func(e *entry) bool { return !e.stored() || e.sender != msg.Sender.Member })
 	newest := map[uint64]*entry{} // by topic

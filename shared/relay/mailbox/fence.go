@@ -12,9 +12,10 @@ import (
 	"blindpost/shared/table"
 )
 
-// fence names the attribute that holds the highest epoch a sender has spoken
-// with. A sender is named by its queue: a new incarnation of it has another queue,
-// and its epochs start at one again.
+// fence returns the name of the recipient's attribute that holds a sender's fence: the highest
+// connection epoch from which that sender has sent to it. Frames from a lower epoch are refused,
+// because they would arrive out of order. A sender is identified by its lane, since a new
+// incarnation gets a new lane and its epochs restart at one.
 func fence(senderID string) string { return attrFence + senderID }
 
 // fenceClosed is a fence above every epoch.
@@ -26,10 +27,10 @@ const fenceClosed = math.MaxInt64
 func lastFrame(senderID string) string { return attrLastFrame + senderID }
 func lastSeq(senderID string) string   { return attrLastSeq + senderID }
 
-// fenceOf is the highest epoch that a sender has spoken with.
+// fenceOf returns the highest epoch from which a sender has sent to m.
 func (m recipient) fenceOf(sender *core.Conn) int64 { return m.KeptFor(attrFence, sender.Lane()).Num() }
 
-// fences are those of all senders, by their queues.
+// fences returns the fences of all senders, by lane.
 func (m recipient) fences() map[string]int64 {
 	all := map[string]int64{}
 	m.EachKept(attrFence, func(queueID string, v table.Value) { all[queueID] = v.Num() })
@@ -60,12 +61,12 @@ func (m recipient) mayOvertake(sender *core.Conn) bool {
 	return sender.OutOfTurn() && m.fenceOf(sender) > 0 && m.fenceOf(sender) < sender.Epoch
 }
 
-// raiseFence notes that the sender speaks from a newer connection than before, and waits for a
-// frame that it may overtake. It happens once per connection and recipient. again says that m has
-// to be read again.
+// raiseFence records that the sender now uses a newer connection than before, and waits for a frame
+// that it may overtake. It happens once per connection and recipient. again says that m has to be
+// read again.
 func (qs *queueStore) raiseFence(ctx context.Context, m recipient, msg *Message) (again bool, _ error) {
 	set := table.Attrs{fence(msg.Sender.Lane()): table.Number(msg.Sender.Epoch)}
-	_, err := qs.core.Table.Write(ctx, m.WriteOp(set, m.IfLane(), m.ifFence(msg.Sender)))
+	_, err := qs.deps.Table.Write(ctx, m.WriteOp(set, m.IfLane(), m.ifFence(msg.Sender)))
 	if sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a fence changed before it was raised") {
 		return true, nil
 	}
@@ -73,11 +74,11 @@ func (qs *queueStore) raiseFence(ctx context.Context, m recipient, msg *Message)
 		return false, err
 	}
 	// Also after an error: the fence may be written, and then the next run does not wait.
-	return true, errors.Join(err, qs.core.Conns.AwaitOverdue(ctx, msg.Sender))
+	return true, errors.Join(err, qs.deps.Conns.AwaitOverdue(ctx, msg.Sender))
 }
 
-// CloseFences has an operation on a member, such as [core.StillCurrent], close the fences of
-// senders that are removed: their frames under way no longer reach the member.
+// CloseFences extends an operation on a member, such as [core.StillCurrent], to close the fences of
+// removed senders. Their frames that are still in flight then no longer reach the member.
 func CloseFences(op table.Op, removed ...*core.Member) table.Op {
 	if len(removed) == 0 {
 		return op
@@ -93,14 +94,15 @@ func CloseFences(op table.Op, removed ...*core.Member) table.Op {
 	return op
 }
 
-// FirstFences gives a member that op creates its first fences. It keeps those of its earlier
-// incarnation, if that is not nil. And it takes nothing from the replaced connections of root: what
-// they have sent was meant for an earlier incarnation, which may have got younger frames.
+// FirstFences adds the initial fences to an operation that creates a member. It copies those of the
+// earlier incarnation, if that is not nil. It also fences off root's replaced connections: their
+// frames were meant for an earlier incarnation, which may already have received newer ones.
 func FirstFences(op table.Op, root, earlier *core.Member) table.Op {
 	if earlier != nil {
 		for queueID, epoch := range (recipient{earlier}).fences() {
 			op.Set[fence(queueID)] = table.Number(epoch)
-			// A copy of a numbered message stays a copy. Its number in the old queue is not kept.
+			// Keep the last id, so that duplicates are still detected. The position in the old
+			// queue is not kept.
 			if last := earlier.Kept(lastFrame(queueID)); isOrder(last.Str()) {
 				op.Set[lastFrame(queueID)] = last
 			}
@@ -112,7 +114,7 @@ func FirstFences(op table.Op, root, earlier *core.Member) table.Op {
 
 // Forget deletes the fences of removed senders.
 func (b *Mailbox) Forget(ctx context.Context, group string, removed []*core.Member) error {
-	members, err := b.core.Members.ListAll(ctx, group)
+	members, err := b.deps.Members.ListAll(ctx, group)
 	if err != nil {
 		return err
 	}
@@ -124,7 +126,7 @@ func (b *Mailbox) Forget(ctx context.Context, group string, removed []*core.Memb
 			}
 			op := m.WriteOp(nil, m.IfLane())
 			op.Remove = names
-			if _, err := b.core.Table.Write(ctx, op); err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a member went before it forgot a sender") {
+			if _, err := b.deps.Table.Write(ctx, op); err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a member went before it forgot a sender") {
 				return fmt.Errorf("failed to forget a sender: %w", err)
 			}
 		}

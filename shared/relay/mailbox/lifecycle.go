@@ -15,7 +15,7 @@ func (b *Mailbox) Confirmed(ctx context.Context, c *core.Conn, marks []uint64) e
 	if err := b.queues.confirm(ctx, c.Group, c.Member, c.Lane(), marks); err != nil {
 		return err
 	}
-	if err := b.core.Conns.NoticesConfirmed(ctx, c, noticesAmong(marks)); err != nil {
+	if err := b.deps.Conns.NoticesConfirmed(ctx, c, noticesAmong(marks)); err != nil {
 		return err
 	}
 	if c.Drain.Paused == 0 {
@@ -45,15 +45,15 @@ func (b *Mailbox) MemberLeft(ctx context.Context, left *core.Member) error {
 	case m.stored() == 0:
 	case m.Acknowledges():
 		return b.pushUnacknowledged(ctx, m)
-	case !b.core.Distributed:
-		if b.core.Waker.PushedWhileSilent(m.Conn) != m.tail() {
-			b.poster.logPushError(ctx, b.core.Waker.Push(ctx, m.Group, m.Key, m.tail()))
+	case !b.deps.Distributed:
+		if b.deps.Waker.PushedWhileSilent(m.Conn) != m.tail() {
+			b.poster.logPushError(ctx, b.deps.Waker.Push(ctx, m.Group, m.Key, m.tail()))
 		}
 	case m.Open() && m.WokenUnheard() == m.tail():
-		// All of it was posted, and the phone was woken for it: it is not woken again and
-		// again because it shows no activity.
+		// Everything was posted, and the phone has already had a push for it. Do not push again
+		// just because it showed no activity.
 	default:
-		return b.core.Waker.PushForUnconfirmed(ctx, m.Member, m.tail())
+		return b.deps.Waker.PushForUnconfirmed(ctx, m.Member, m.tail())
 	}
 	return nil
 }
@@ -62,7 +62,7 @@ func (b *Mailbox) MemberLeft(ctx context.Context, left *core.Member) error {
 func (b *Mailbox) Recovered(ctx context.Context, found *core.Member, unclean bool) (core.Recovered, error) {
 	m := recipient{found}
 	if m.Removed {
-		// What is still to be purged is taken off the number of stored frames then.
+		// Count the frames that are still to be purged, because the purge subtracts them from the total.
 		entries, err := b.queues.readAll(ctx, m.Lane)
 		stored := 0
 		for _, e := range entries {
@@ -74,7 +74,7 @@ func (b *Mailbox) Recovered(ctx context.Context, found *core.Member, unclean boo
 	}
 	woken := m.stored() > 0 && m.Token != "" && (unclean || m.Conn != "")
 	if woken {
-		if err := b.core.Waker.PushAfterCrash(ctx, found, m.tail()); err != nil {
+		if err := b.deps.Waker.PushAfterCrash(ctx, found, m.tail()); err != nil {
 			return core.Recovered{}, err
 		}
 	}
@@ -94,7 +94,7 @@ func (qs *queueStore) purgeQueue(ctx context.Context, queueID string) (int, erro
 	stored := 0
 	q := table.Query{Partition: queuePartition(queueID), Limit: table.MaxTransaction}
 	for {
-		p, err := qs.core.Table.Query(ctx, q)
+		p, err := qs.deps.Table.Query(ctx, q)
 		if err != nil {
 			return stored, fmt.Errorf("failed to read a queue: %w", err)
 		}
@@ -106,7 +106,7 @@ func (qs *queueStore) purgeQueue(ctx context.Context, queueID string) (int, erro
 			ops = append(ops, table.Op{Action: table.Delete, Key: it.Key})
 		}
 		if len(ops) > 0 {
-			if err := qs.core.Table.Transact(ctx, ops); err != nil {
+			if err := qs.deps.Table.Transact(ctx, ops); err != nil {
 				return stored, fmt.Errorf("failed to purge a queue: %w", err)
 			}
 		}

@@ -14,7 +14,7 @@ import (
 
 // sendLive posts a live message to an open recipient, and queues it for one that is draining.
 func (ac *acceptor) sendLive(ctx context.Context, msg *Message) (core.Result, error) {
-	for range ac.core.Retry.Attempts(ctx) {
+	for range ac.deps.Retry.Attempts(ctx) {
 		m, res, err := ac.readRecipient(ctx, msg)
 		if err != nil || res != "" {
 			return res, err
@@ -22,17 +22,17 @@ func (ac *acceptor) sendLive(ctx context.Context, msg *Message) (core.Result, er
 		if sometimes.True(m.alreadyStored(msg) != nil, "mailbox: an earlier run queued the live frame") {
 			return core.Queued, nil // it waits in the queue, or was posted from there
 		}
-		if refusal := msg.Series.admit(m, msg, ac.core.Now); refusal != "" {
+		if refusal := msg.Series.admit(m, msg, ac.deps.Now); refusal != "" {
 			return refusal, nil
 		}
-		if !ac.core.Members.Online(m.Member) {
+		if !ac.deps.Members.Online(m.Member) {
 			ac.poster.reportLostAgain(ctx, m)
 			return core.PeerOffline, nil
 		}
-		if err := ac.core.Quotas.AllowMessage(ctx, msg.quota, len(msg.Frame.Data)); err != nil {
+		if err := ac.deps.Quotas.AllowMessage(ctx, msg.quota, len(msg.Frame.Data)); err != nil {
 			return "", err
 		}
-		if m.Open() && m.fenceOf(msg.Sender) < msg.Sender.Epoch || m.mayOvertake(msg.Sender) {
+		if (m.Open() && m.fenceOf(msg.Sender) < msg.Sender.Epoch) || m.mayOvertake(msg.Sender) {
 			again, err := ac.queues.raiseFence(ctx, m, msg)
 			if err != nil {
 				return "", err
@@ -51,7 +51,7 @@ func (ac *acceptor) sendLive(ctx context.Context, msg *Message) (core.Result, er
 		if err := ac.postLog.beforePost(ctx, m); err != nil {
 			return "", err
 		}
-		_, err = ac.core.Front.Post(ctx, m.Conn, ac.poster.behindQueue(m, msg.Frame))
+		_, err = ac.deps.Front.Post(ctx, m.Conn, ac.poster.behindQueue(m, msg.Frame))
 		switch {
 		case err == nil:
 			return core.Delivered, nil
@@ -64,7 +64,8 @@ func (ac *acceptor) sendLive(ctx context.Context, msg *Message) (core.Result, er
 		case errors.Is(err, gateway.ErrTooLarge):
 			return core.TooLarge, nil
 		}
-		// The recipient may not read. That must not hold up the sender: the frame waits in the queue.
+		// The recipient may have stopped reading. That must not block the sender, so the next
+		// attempt queues the frame.
 		if failed := ac.poster.drainSoon(ctx, m); failed != nil {
 			return "", fmt.Errorf("failed to post a live frame: %w", errors.Join(err, failed))
 		}
@@ -80,7 +81,7 @@ func (ac *acceptor) appendLive(ctx context.Context, m recipient, msg *Message) (
 		return core.PeerOffline, nil // the recipient is too slow for what waits already
 	}
 	e := &entry{frame: msg.Frame, sender: msg.Sender.Member, conn: m.Conn, epoch: m.Epoch, live: true}
-	err := ac.core.Storage.AllowStore(ctx, msg.Sender.Group, msg.Sender.ID, size)
+	err := ac.deps.Storage.AllowStore(ctx, msg.Sender.Group, msg.Sender.ID, size)
 	if err == nil {
 		err = ac.queues.append(ctx, m, e, msg)
 	}

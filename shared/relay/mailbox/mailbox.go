@@ -24,7 +24,7 @@ type Dialect interface {
 // Mailbox keeps the mailboxes of the members of one dialect. The dialect embeds it, so
 // that the core finds it there.
 type Mailbox struct {
-	core    deps
+	deps    deps
 	dialect Dialect
 
 	// Each part uses only those above it.
@@ -44,12 +44,12 @@ var (
 func New(r *relay.Relay, d Dialect) *Mailbox {
 	numberer, _ := d.(Numberer)
 	deps := depsOf(r)
-	b := &Mailbox{core: deps, dialect: d}
-	b.queues = &queueStore{core: deps, locks: deps.NewLocks()}
+	b := &Mailbox{deps: deps, dialect: d}
+	b.queues = &queueStore{deps: deps, locks: deps.NewLocks()}
 	b.queues.reserver, _ = d.(Reserver)
-	b.postLog = &postLog{core: deps, queues: b.queues}
-	b.poster = &poster{core: deps, dialect: d, numberer: numberer, queues: b.queues, postLog: b.postLog}
-	b.acceptor = &acceptor{core: deps, queues: b.queues, postLog: b.postLog, poster: b.poster}
+	b.postLog = &postLog{deps: deps, queues: b.queues}
+	b.poster = &poster{deps: deps, dialect: d, numberer: numberer, queues: b.queues, postLog: b.postLog}
+	b.acceptor = &acceptor{deps: deps, queues: b.queues, postLog: b.postLog, poster: b.poster}
 	return b
 }
 
@@ -76,6 +76,6 @@ func (m recipient) ifCount(attr string, n int64) table.Cond {
 
 // find reads the mailbox of a member; its Member is nil if there is none.
 func (qs *queueStore) find(ctx context.Context, group, key string) (recipient, error) {
-	m, err := qs.core.Members.Get(ctx, group, key)
+	m, err := qs.deps.Members.Get(ctx, group, key)
 	return recipient{m}, err
 }

@@ -78,7 +78,7 @@ func TestLaneNumbers(t *testing.T) {
 		op := e.putOps("lane", fixedTime(), 0)[0]
 		back, err := entryFrom(table.Item{Key: op.Key, Attrs: op.Set})
 		if err != nil || back.seq != n || back.mark() != uint64(n) {
-			t.Errorf("number %d comes back as %+v, %v", n, back, err)
+			t.Errorf("number %d comes back as %+v, %v; want it unchanged", n, back, err)
 		}
 		if i > 0 && entrySort(numbers[i-1]) >= entrySort(n) {
 			t.Errorf("%d does not sort before %d", numbers[i-1], n)
@@ -87,13 +87,13 @@ func TestLaneNumbers(t *testing.T) {
 		op = bound.putOps("lane", fixedTime(), 0)[0]
 		back, err = entryFrom(table.Item{Key: op.Key, Attrs: op.Set})
 		if err != nil || back.conn != "c" || back.epoch != 3 || !back.live || back.mark() == uint64(n) || markSeq(back.mark()) != n {
-			t.Errorf("transient number %d comes back as %+v, %v", n, back, err)
+			t.Errorf("transient number %d comes back as %+v, %v; want it unchanged", n, back, err)
 		}
 		notice := &entry{seq: n, notice: true}
 		op = notice.putOps("lane", fixedTime(), time.Hour)[0]
 		back, err = entryFrom(table.Item{Key: op.Key, Attrs: op.Set})
 		if err != nil || !back.notice || back.stored() || !op.Expires.IsZero() || back.mark() == uint64(n) || markSeq(back.mark()) != n {
-			t.Errorf("the notice with number %d comes back as %+v, %v, expires %v", n, back, err, op.Expires)
+			t.Errorf("the notice with number %d comes back as %+v, %v, expires %v; want it unchanged, without an expiry", n, back, err, op.Expires)
 		}
 	}
 	if _, err := entryFrom(table.Item{Key: table.Key{Partition: "l/lane", Sort: "not a number"}}); err == nil {

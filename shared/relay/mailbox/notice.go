@@ -8,17 +8,17 @@ import (
 	"blindpost/shared/table"
 )
 
-// Owed is a notice of the relay itself that a member must get. It waits in the queue of the
-// member, in its place, and each connection gets it until one has confirmed it. It does not
-// expire, and counts against no cap.
+// Owed is a notice from the relay itself that a member must receive. It is queued in order with the
+// member's messages, and sent on each connection until one confirms it. It neither expires nor
+// counts against the cap.
 type Owed struct {
 	to recipient
 	e  *entry
 }
 
-// Owe makes the operations that owe a notice to a member as it was read, for a transaction of
-// the dialect; the first one is on the member. After the transaction comes [Mailbox.PayOwed].
-// If another frame came since the member was read, the transaction fails with
+// Owe returns the operations that queue a notice for a member, which the protocol adds to its own
+// transaction. The first operation updates the member item. After the transaction, call
+// [Mailbox.PayOwed]. If another frame came since the member was read, the transaction fails with
 // table.ErrCondition; see also [Mailbox.LockLane].
 func (b *Mailbox) Owe(to *core.Member, f core.Frame) (*Owed, []table.Op) {
 	o := &Owed{recipient{to}, &entry{frame: f, notice: true}}
@@ -28,18 +28,18 @@ func (b *Mailbox) Owe(to *core.Member, f core.Frame) (*Owed, []table.Op) {
 // Seq is the number of the notice, by which the dialect finds it again.
 func (o *Owed) Seq() int64 { return o.e.seq }
 
-// PayOwed hands a notice to its member, if that is connected.
+// PayOwed starts the delivery of a queued notice, if its member is connected.
 func (b *Mailbox) PayOwed(ctx context.Context, o *Owed) error {
 	_, err := b.poster.dispatch(ctx, o.to, o.e)
 	return err
 }
 
-// FindOwed looks for a notice that is owed to a member; nil if it was confirmed.
+// FindOwed returns the queued notice numbered seq, or nil if it has been confirmed.
 func (b *Mailbox) FindOwed(ctx context.Context, to *core.Member, seq int64) (*Owed, error) {
 	if seq == 0 {
 		return nil, nil
 	}
-	it, found, err := b.core.Find(ctx, entryKey(to.Lane, seq), "a notice")
+	it, found, err := b.deps.Find(ctx, entryKey(to.Lane, seq), "a notice")
 	if err != nil || !found {
 		return nil, err
 	}
@@ -54,11 +54,11 @@ func (b *Mailbox) FindOwed(ctx context.Context, to *core.Member, seq int64) (*Ow
 // A peer that does not acknowledge confirms it like the first; see [core.Conn.HasConfirmed].
 func (b *Mailbox) RepeatNotice(ctx context.Context, c *core.Conn, seq int64, f core.Frame) error {
 	if c.Acknowledges() {
-		_, err := b.core.Front.Post(ctx, c.ID, f.Message(0))
+		_, err := b.deps.Front.Post(ctx, c.ID, f.Message(0))
 		return err
 	}
 	mark := (&entry{seq: seq, notice: true}).mark()
-	outcome, err := b.core.Front.Post(ctx, c.ID, f.Message(mark))
+	outcome, err := b.deps.Front.Post(ctx, c.ID, f.Message(mark))
 	if err != nil || outcome != gateway.Sent {
 		return err
 	}

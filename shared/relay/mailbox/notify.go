@@ -14,7 +14,7 @@ import (
 
 // poster posts a frame to a connected member, and arranges a drain or a push if it cannot.
 type poster struct {
-	core     deps
+	deps     deps
 	dialect  Dialect
 	numberer Numberer // the dialect; nil if none of its peers acknowledges
 	queues   *queueStore
@@ -23,7 +23,7 @@ type poster struct {
 
 // NotifyMember is Notify for a member that was not read yet.
 func (b *Mailbox) NotifyMember(ctx context.Context, group, key string, f core.Frame) error {
-	m, err := b.core.Members.Get(ctx, group, key)
+	m, err := b.deps.Members.Get(ctx, group, key)
 	if err != nil || m == nil {
 		return err
 	}
@@ -34,7 +34,7 @@ func (b *Mailbox) NotifyMember(ctx context.Context, group, key string, f core.Fr
 // frames that wait in its queue; a member that is not connected gets nothing.
 func (b *Mailbox) Notify(ctx context.Context, to *core.Member, f core.Frame) error {
 	m := recipient{to}
-	for range b.core.Retry.Attempts(ctx) {
+	for range b.deps.Retry.Attempts(ctx) {
 		again, err := b.poster.notify(ctx, m, f)
 		if err != nil || !again {
 			return err
@@ -47,7 +47,7 @@ func (b *Mailbox) Notify(ctx context.Context, to *core.Member, f core.Frame) err
 }
 
 func (po *poster) notify(ctx context.Context, m recipient, f core.Frame) (again bool, err error) {
-	if m.Conn == "" || po.core.Front.Gone(m.Conn) {
+	if m.Conn == "" || po.deps.Front.Gone(m.Conn) {
 		return false, nil
 	}
 	if !m.Open() {
@@ -58,7 +58,7 @@ func (po *poster) notify(ctx context.Context, m recipient, f core.Frame) (again 
 		return false, err
 	}
 	if err = po.postLog.beforePost(ctx, m); err == nil {
-		_, err = po.core.Front.Post(ctx, m.Conn, po.behindQueue(m, f))
+		_, err = po.deps.Front.Post(ctx, m.Conn, po.behindQueue(m, f))
 	}
 	switch {
 	case err == nil:
@@ -68,8 +68,8 @@ func (po *poster) notify(ctx context.Context, m recipient, f core.Frame) (again 
 	case errors.Is(err, gateway.ErrTooLarge):
 		return false, fmt.Errorf("failed to notify a member: %w", err)
 	}
-	// The handler that notifies does not come again for one member of many: f waits in
-	// the queue, and is posted from there.
+	// The caller will not be retried for one recipient among many. So f is queued on the next
+	// attempt, and a drain posts it.
 	return true, po.drainAgain(ctx, m)
 }
 
@@ -81,25 +81,25 @@ func (pl *postLog) beforePost(ctx context.Context, m recipient) error {
 	return pl.recordOwnPost(ctx, m.Conn)
 }
 
-// reportLostAgain is for a member that is not online: if its item still has a
-// connection, an earlier try to write that the member leaves has failed.
+// reportLostAgain is called for a member that is not online. If its item still names a connection,
+// an earlier attempt to take it offline has failed, and is repeated.
 func (po *poster) reportLostAgain(ctx context.Context, m recipient) {
 	if m.Conn != "" {
-		po.core.Sessions.ReportLost(ctx, m.Member)
+		po.deps.Sessions.ReportLost(ctx, m.Member)
 	}
 }
 
 // lostOrReplaced is called when a post has found the connection of m gone. It reports
 // whether the member has another one by now; otherwise the connection is lost.
 func (po *poster) lostOrReplaced(ctx context.Context, m recipient) (bool, error) {
-	now, err := po.core.Members.Get(ctx, m.Group, m.Key)
+	now, err := po.deps.Members.Get(ctx, m.Group, m.Key)
 	if err != nil {
 		return false, err
 	}
 	if now != nil && now.Conn != "" && now.Conn != m.Conn {
 		return true, nil
 	}
-	po.core.Sessions.ReportLost(ctx, m.Member)
+	po.deps.Sessions.ReportLost(ctx, m.Member)
 	return false, nil
 }
 
@@ -112,22 +112,22 @@ func (po *poster) drainAgain(ctx context.Context, m recipient) error {
 	if err := po.drainSoon(ctx, m); err != nil {
 		return err
 	}
-	return po.core.Jobs.ScheduleDrain(ctx, &core.Conn{ID: m.Conn}, time.Time{})
+	return po.deps.Jobs.ScheduleDrain(ctx, &core.Conn{ID: m.Conn}, time.Time{})
 }
 
 // drainSoon is drainAgain for a frame that is not in the queue yet. A job at once might find the
 // queue empty, and open the member before it.
 func (po *poster) drainSoon(ctx context.Context, m recipient) error {
 	// The job is sent before the write: it runs even if we die in between.
-	if err := po.core.Jobs.ScheduleDrain(ctx, &core.Conn{ID: m.Conn}, po.core.Now().Add(drainAgainAfter)); err != nil {
+	if err := po.deps.Jobs.ScheduleDrain(ctx, &core.Conn{ID: m.Conn}, po.deps.Now().Add(drainAgainAfter)); err != nil {
 		return err
 	}
 	return po.toDraining(ctx, m)
 }
 
-// toDraining puts a member back to draining: what comes waits behind what was not posted.
+// toDraining puts a member back to draining, so that new frames queue behind those that were not posted.
 func (po *poster) toDraining(ctx context.Context, m recipient) error {
-	_, err := po.core.Table.Write(ctx, m.DrainOp())
+	_, err := po.deps.Table.Write(ctx, m.DrainOp())
 	if err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a connection went before it drained again") {
 		return fmt.Errorf("failed to put a member back to draining: %w", err)
 	}

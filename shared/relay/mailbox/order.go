@@ -10,8 +10,8 @@ import (
 )
 
 // Order is the place of a stored message among those that its sender has numbered. The item of the
-// recipient holds the last one stored, which is enough to tell a copy: a message is stored only
-// after its predecessor, unless the sender knows that that one was refused.
+// recipient holds the last one stored, which is enough to detect a duplicate (a copy): a message is
+// stored only after its predecessor, unless the sender knows that the predecessor was refused.
 type Order struct {
 	// Stream is the scope of the ids.
 	Stream uint64
@@ -27,7 +27,7 @@ type Order struct {
 // ErrOutOfOrder says that the predecessor of a message is not stored.
 var ErrOutOfOrder = errors.New("an earlier message is missing")
 
-// orderMark begins what the attribute lastFrame holds for an Order. No id of a front begins so.
+// orderMark is the prefix of an Order in the attribute lastFrame. No frame id from a front starts with it.
 const orderMark = "#"
 
 func isOrder(id string) bool { return strings.HasPrefix(id, orderMark) }

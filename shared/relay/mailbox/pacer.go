@@ -21,10 +21,11 @@ const (
 
 // pacer says when a drain pauses.
 type pacer struct {
-	now   func() time.Time
-	began time.Time
-	most  int // frames
-	// pending is to be confirmed by the peer, up to the number last; sent never is.
+	now       func() time.Time
+	began     time.Time
+	maxFrames int
+	// pending counts the frames that the peer will confirm, and last is the number of the newest.
+	// sent counts the frames that the front cannot confirm.
 	pending, sent load
 	last          int64
 	full          bool
@@ -32,22 +33,24 @@ type pacer struct {
 
 type load struct{ frames, bytes int }
 
-func (v *load) add(size int) { v.frames, v.bytes = v.frames+1, v.bytes+size }
+func (v *load) add(size int) {
+	v.frames++
+	v.bytes += size
+}
 
-func (p *pacer) fills(v load) bool { return v.frames >= p.most || v.bytes >= paceBytes }
+func (p *pacer) fills(v load) bool { return v.frames >= p.maxFrames || v.bytes >= paceBytes }
 
 // newPacer makes the pacer of a drain that begins now; 0 frames is the default.
 func newPacer(now func() time.Time, frames int) *pacer {
-	return &pacer{now: now, began: now(), most: cmp.Or(frames, paceFrames)}
+	return &pacer{now: now, began: now(), maxFrames: cmp.Or(frames, paceFrames)}
 }
 
 // room is how many frames may be posted before the next pause, at most.
-func (p *pacer) room() int { return max(1, p.most-p.pending.frames) }
+func (p *pacer) room() int { return max(1, p.maxFrames-p.pending.frames) }
 
-// fits reports whether a frame of this size may be posted before the next pause. One
-// always may.
+// fits reports whether a frame of this size may be posted before the next pause. The first frame always fits.
 func (p *pacer) fits(size int) bool {
-	p.full = p.full || p.pending.bytes > 0 && p.pending.bytes+size > paceBytes
+	p.full = p.full || (p.pending.bytes > 0 && p.pending.bytes+size > paceBytes)
 	return !p.full
 }
 
@@ -59,26 +62,26 @@ func (p *pacer) posted(number int64, outcome gateway.Outcome, size int) {
 	} else {
 		p.sent.add(size)
 	}
-	p.full = p.full || p.fills(p.pending) || p.fills(p.sent) || p.sent.frames > 0 && p.now().Sub(p.began) >= paceTime
+	p.full = p.full || p.fills(p.pending) || p.fills(p.sent) || (p.sent.frames > 0 && p.now().Sub(p.began) >= paceTime)
 }
 
-// postedForAck is posted for a frame that the peer acknowledges. The time limit holds too, because
-// a post may be a network call.
+// postedForAck is like posted, for a frame that the peer acknowledges. The time limit applies too,
+// because a post may be a network call.
 func (p *pacer) postedForAck(number int64, size int) {
 	p.posted(number, gateway.Pending, size)
 	p.full = p.full || p.now().Sub(p.began) >= paceTime
 }
 
-// pause saves how far a drain has come. If the pacer is full, the drain pauses: it waits
-// for the confirmation of the last frame that the peer is to confirm, or if there is none,
-// the rest is for a job.
+// pause saves how far a drain has come. If the pacer is full, the drain pauses: it waits for the
+// confirmation of the last frame that the peer is to confirm, or if there is none, a job continues
+// it.
 func (b *Mailbox) pause(ctx context.Context, c *core.Conn, p *pacer) (paused bool, _ error) {
 	if p.full {
 		c.Drain.Paused = p.last
 	}
-	err := b.core.Conns.SaveDrain(ctx, c)
+	err := b.deps.Conns.SaveDrain(ctx, c)
 	if err == nil && p.full && p.last == 0 {
-		err = b.core.Jobs.ScheduleDrain(ctx, &core.Conn{ID: c.ID}, time.Time{})
+		err = b.deps.Jobs.ScheduleDrain(ctx, &core.Conn{ID: c.ID}, time.Time{})
 	}
 	return p.full, err
 }

@@ -38,7 +38,7 @@ type postRecord struct {
 // postLog records deliveries on fronts without acknowledgements, until later activity confirms them;
 // see activity.go.
 type postLog struct {
-	core      deps
+	deps      deps
 	queues    *queueStore
 	lastPosts memo.Map[time.Time] // by connection; see recordOwnPost
 }
@@ -55,7 +55,7 @@ func (n postRecord) value() table.Value {
 	return table.String(strings.Join(words, " "))
 }
 
-// postRecords are those of one connection, the oldest first.
+// postRecords are the post records of one connection, oldest first.
 type postRecords []postRecord
 
 func postRecordsOf(c *core.Conn) (all postRecords) {
@@ -64,7 +64,7 @@ func postRecordsOf(c *core.Conn) (all postRecords) {
 		for i, word := range strings.Fields(v.Str()) {
 			num, err := strconv.ParseUint(word, 36, 64)
 			switch {
-			case err != nil: // of another version
+			case err != nil: // written by another version
 			case i == 0:
 				n.at = time.UnixMilli(int64(num))
 			default:
@@ -86,8 +86,8 @@ func (all postRecords) marks() (marks []uint64) {
 	return marks
 }
 
-// age is how long the oldest has waited; there is one. A time that lies ahead was written by a
-// clock that was wrong: nobody knows how long ago that was.
+// age returns the age of the oldest record. all must not be empty. A time in the future was written
+// by a wrong clock, so its age is unknown and it counts as overdue.
 func (all postRecords) age(now time.Time) time.Duration {
 	if at := all[0].at; !at.After(now.Add(time.Second)) {
 		return now.Sub(at)
@@ -95,7 +95,7 @@ func (all postRecords) age(now time.Time) time.Duration {
 	return activityTimeout
 }
 
-// lastPost is a time after all that we have posted to a connection and recorded.
+// lastPost returns an upper bound on the time of our last recorded post to a connection.
 func lastPost(c *core.Conn) (last time.Time) {
 	if v := c.Kept(recOwnPost); v.Kind() != 0 {
 		last = time.UnixMilli(v.Num()).Add(ownPostInterval)
@@ -108,29 +108,29 @@ func lastPost(c *core.Conn) (last time.Time) {
 	return last
 }
 
-// record writes that frames with marks were posted to the connection of m, and sees to it that
-// somebody looks for activity. first says that probably nobody does so yet.
+// record writes that frames with marks were posted to the connection of m, and makes sure that an
+// activity check is scheduled. first says that there is probably none yet.
 func (pl *postLog) record(ctx context.Context, m recipient, first bool, marks []uint64) error {
-	n := newPostRecord(pl.core.Now(), marks)
+	n := newPostRecord(pl.deps.Now(), marks)
 	set := table.Attrs{n.name: n.value()}
 	if !first {
-		before, err := pl.core.Conns.Update(ctx, m.Conn, table.Op{Set: set, Conds: []table.Cond{table.IfEqual(recCheckScheduled, table.Number(1))}})
+		before, err := pl.deps.Conns.Update(ctx, m.Conn, table.Op{Set: set, Conds: []table.Cond{table.IfEqual(recCheckScheduled, table.Number(1))}})
 		if err != nil || !sometimes.True(before == nil, "mailbox: no job looks for activity") {
 			return err
 		}
 	}
 	// The job comes first: if we die in between, it finds nothing.
-	if err := pl.core.Waker.ScheduleSignCheck(ctx, &core.Conn{ID: m.Conn, Group: m.Group, Member: m.Key}, n.at.Add(activityTimeout), 0); err != nil {
+	if err := pl.deps.Waker.ScheduleSignCheck(ctx, &core.Conn{ID: m.Conn, Group: m.Group, Member: m.Key}, n.at.Add(activityTimeout), 0); err != nil {
 		return err
 	}
 	set[recCheckScheduled] = table.Number(1)
-	_, err := pl.core.Conns.Update(ctx, m.Conn, table.Op{Set: set})
+	_, err := pl.deps.Conns.Update(ctx, m.Conn, table.Op{Set: set})
 	return err
 }
 
 // forgetMark takes a mark out of the post records of a connection.
 func (pl *postLog) forgetMark(ctx context.Context, id gateway.Conn, mark uint64) error {
-	c, err := pl.core.Conns.Load(ctx, id)
+	c, err := pl.deps.Conns.Load(ctx, id)
 	if err != nil || c == nil {
 		return err
 	}
@@ -140,26 +140,27 @@ func (pl *postLog) forgetMark(ctx context.Context, id gateway.Conn, mark uint64)
 			continue
 		}
 		op := table.Op{Remove: []string{n.name}}
-		if n.marks = slices.Delete(n.marks, i, i+1); len(n.marks) > 0 {
+		n.marks = slices.Delete(n.marks, i, i+1)
+		if len(n.marks) > 0 {
 			op = table.Op{Set: table.Attrs{n.name: n.value()}}
 		}
-		_, err := pl.core.Conns.Update(ctx, id, op)
+		_, err := pl.deps.Conns.Update(ctx, id, op)
 		return err
 	}
 	return nil
 }
 
-// recordOwnPost comes before each post to a connection on which something else waits for
-// activity, because the post may look like that.
+// recordOwnPost records that the relay is about to post to a connection with unconfirmed posts, so
+// that the post is not mistaken for activity of the peer.
 func (pl *postLog) recordOwnPost(ctx context.Context, id gateway.Conn) error {
-	if !pl.core.Distributed {
+	if !pl.deps.Distributed {
 		return nil
 	}
-	now := pl.core.Now()
+	now := pl.deps.Now()
 	if recordCovers(pl.lastPosts.Get(string(id)), now) {
 		return nil
 	}
-	if _, err := pl.core.Conns.Update(ctx, id, table.Op{Set: table.Attrs{recOwnPost: table.Number(now.UnixMilli())}}); err != nil {
+	if _, err := pl.deps.Conns.Update(ctx, id, table.Op{Set: table.Attrs{recOwnPost: table.Number(now.UnixMilli())}}); err != nil {
 		return err
 	}
 	pl.lastPosts.Put(string(id), now)

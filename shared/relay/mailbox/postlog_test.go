@@ -22,7 +22,7 @@ func withRecord(t *testing.T, set table.Attrs) (_ *Mailbox, load func() *relay.C
 	}
 	b := New(relay.New(relay.Options{Table: tab, Random: strings.NewReader("")}), nil)
 	return b, func() *relay.Conn {
-		c, err := b.core.Conns.Load(t.Context(), "c")
+		c, err := b.deps.Conns.Load(t.Context(), "c")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -35,7 +35,8 @@ func TestNotesComeBackTheOldestFirst(t *testing.T) {
 	var want []uint64
 	for i := range 20 {
 		n := newPostRecord(fixedTime().Add(time.Duration(i)*time.Second), []uint64{uint64(100 - i)})
-		set[n.name], want = n.value(), append(want, n.marks...)
+		set[n.name] = n.value()
+		want = append(want, n.marks...)
 	}
 	_, load := withRecord(t, set)
 	if got := postRecordsOf(load()); len(got) != len(want) || !slices.Equal(got.marks(), want) {
@@ -47,10 +48,10 @@ func TestOneMarkLeavesItsNote(t *testing.T) {
 	n := newPostRecord(fixedTime(), []uint64{1, 2})
 	b, load := withRecord(t, table.Attrs{n.name: n.value()})
 	if err := b.postLog.forgetMark(t.Context(), "c", 1); err != nil || !slices.Equal(postRecordsOf(load()).marks(), []uint64{2}) {
-		t.Errorf("after the first: %v, %v", postRecordsOf(load()), err)
+		t.Errorf("forgetMark: after the first: %v, %v; want only mark 2", postRecordsOf(load()), err)
 	}
 	if err := b.postLog.forgetMark(t.Context(), "c", 2); err != nil || load().Kept(n.name).Kind() != 0 {
-		t.Errorf("after the second: %v, %v", load().Kept(n.name), err)
+		t.Errorf("forgetMark: after the second: %v, %v; want no record", load().Kept(n.name), err)
 	}
 	if err := b.postLog.forgetMark(t.Context(), "ended", 1); err != nil {
 		t.Error(err)
@@ -64,6 +65,6 @@ func TestNoteOfAPostCoversItsTime(t *testing.T) {
 	}
 	_, load := withRecord(t, table.Attrs{recOwnPost: table.Number(at.UnixMilli())})
 	if got := lastPost(load()); !got.Equal(at.Add(ownPostInterval)) {
-		t.Errorf("the last post is at %v", got)
+		t.Errorf("the last post is at %v; want %v", got, at.Add(ownPostInterval))
 	}
 }

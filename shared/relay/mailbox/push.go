@@ -9,7 +9,7 @@ import (
 	"blindpost/shared/push"
 )
 
-// pushExpired reports whether the time that the sender has given the push of an entry is over.
+// pushExpired reports whether the push TTL that the sender gave the entry has passed.
 func (e *entry) pushExpired(now time.Time) bool {
 	return e.hints.PushTTL > 0 && !now.Before(e.pushDeadline())
 }
@@ -41,16 +41,15 @@ func (e *entry) messagePush(m recipient) *core.MessagePush {
 
 // push asks for the push of an entry, if it wants one.
 func (po *poster) push(ctx context.Context, m recipient, e *entry) {
-	if e.wantsPush(po.core.Now()) {
-		po.logPushError(ctx, po.core.Waker.PushMessage(ctx, m.Member, e.seq, e.messagePush(m)))
+	if e.wantsPush(po.deps.Now()) {
+		po.logPushError(ctx, po.deps.Waker.PushMessage(ctx, m.Member, e.seq, e.messagePush(m)))
 	}
 }
 
-// logPushError is for a push that could not be asked for. Its message is stored already, so the
-// handler must not fail.
+// logPushError logs a failure to queue a push. The message is already stored, so the handler must not fail.
 func (po *poster) logPushError(ctx context.Context, err error) {
 	if err != nil {
-		po.core.Log.WarnContext(ctx, "failed to ask for a push", "error", err)
+		po.deps.Log.WarnContext(ctx, "failed to queue a push", "error", err)
 	}
 }
 
@@ -65,12 +64,12 @@ func (b *Mailbox) pushUnacknowledged(ctx context.Context, m recipient) error {
 	if err != nil {
 		return err
 	}
-	now := b.core.Now()
+	now := b.deps.Now()
 	entries = slices.DeleteFunc(entries, func(e *entry) bool { return e.seq > m.tail() || !e.wantsPush(now) })
 	for i, e := range entries {
 		// Entries are deferred from the start of a connection on, so the last one is deferred if any is.
 		if e.deferred == m.Epoch || i == len(entries)-1 {
-			if err := b.core.Waker.PushMessage(ctx, m.Member, e.seq, e.messagePush(m)); err != nil {
+			if err := b.deps.Waker.PushMessage(ctx, m.Member, e.seq, e.messagePush(m)); err != nil {
 				return err
 			}
 		}
@@ -80,7 +79,7 @@ func (b *Mailbox) pushUnacknowledged(ctx context.Context, m recipient) error {
 
 // PushMessage implements [core.AckKeeper].
 func (b *Mailbox) PushMessage(ctx context.Context, m *core.Member, seq int64, p *core.MessagePush) (push.Notification, bool, error) {
-	left := time.UnixMilli(p.Until).Sub(b.core.Now())
+	left := time.UnixMilli(p.Until).Sub(b.deps.Now())
 	if left <= 0 || p.Lane != m.Lane {
 		return push.Notification{}, false, nil
 	}
@@ -93,7 +92,8 @@ func (b *Mailbox) PushMessage(ctx context.Context, m *core.Member, seq int64, p 
 		}
 	}
 	n, ok := b.dialect.Wake(m, core.Frame{Data: p.Frame})
-	n.TTL, n.LowUrgency = min(n.TTL, left), p.LowUrgency
+	n.TTL = min(n.TTL, left)
+	n.LowUrgency = p.LowUrgency
 	return n, ok, nil
 }
 
@@ -109,7 +109,7 @@ func (b *Mailbox) Push(ctx context.Context, offline *core.Member, seq int64) (pu
 		return push.Notification{}, false, err
 	}
 	n, ok := b.dialect.Wake(m.Member, e.frame)
-	if left := e.pushDeadline().Sub(b.core.Now()); left > 0 {
+	if left := e.pushDeadline().Sub(b.deps.Now()); left > 0 {
 		n.TTL = min(n.TTL, left)
 	}
 	if ok && e.seq != seq {
@@ -120,11 +120,11 @@ func (b *Mailbox) Push(ctx context.Context, offline *core.Member, seq int64) (pu
 	return n, ok, err
 }
 
-// entryForPush returns the entry with a number if it wants a push. Otherwise it returns the one whose
-// push is of use the longest, nil if none wants one.
+// entryForPush returns the entry with a number if it wants a push. Otherwise it returns the one
+// whose push has the latest deadline, nil if none wants one.
 func (qs *queueStore) entryForPush(ctx context.Context, m recipient, seq int64) (*entry, error) {
-	now := qs.core.Now()
-	it, found, err := qs.core.Find(ctx, entryKey(m.Lane, seq), "the frame of a push")
+	now := qs.deps.Now()
+	it, found, err := qs.deps.Find(ctx, entryKey(m.Lane, seq), "the frame of a push")
 	if err != nil {
 		return nil, err
 	}

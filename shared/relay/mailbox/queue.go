@@ -14,7 +14,7 @@ import (
 
 // queueStore reads and writes the entries of queues, and their counters in the member items.
 type queueStore struct {
-	core       deps
+	deps       deps
 	locks      *keylock.Set        // the innermost: a handler that holds one takes no other lock
 	sizeBounds memo.Map[sizeBound] // by queue
 	reserver   Reserver            // may be nil
@@ -24,7 +24,7 @@ type queueStore struct {
 // that queue, tail, connection and fence of m are as they were read.
 // table.ErrCondition means: read again. On success e.seq is set.
 func (qs *queueStore) append(ctx context.Context, m recipient, e *entry, msg *Message) error {
-	if err := qs.core.Table.Transact(ctx, qs.appendOps(m, e, msg)); err != nil {
+	if err := qs.deps.Table.Transact(ctx, qs.appendOps(m, e, msg)); err != nil {
 		return fmt.Errorf("failed to append to a queue: %w", err)
 	}
 	return nil
@@ -57,7 +57,7 @@ func (qs *queueStore) appendOps(m recipient, e *entry, msg *Message) []table.Op 
 			update.Set[lastSeq(sender.Lane())] = table.Number(e.seq)
 		}
 	}
-	return append([]table.Op{update}, e.putOps(m.Lane, qs.core.Now(), qs.core.Limits().MessageTTL)...)
+	return append([]table.Op{update}, e.putOps(m.Lane, qs.deps.Now(), qs.deps.Limits().MessageTTL)...)
 }
 
 func (m recipient) ifTail() table.Cond {
@@ -67,12 +67,12 @@ func (m recipient) ifTail() table.Cond {
 	return table.IfEqual(attrTail, table.Number(m.tail()))
 }
 
-// readPage reads entries after a number, at most limit. It returns none only at the end
-// of the queue: it reads on after a page whose entries have all expired.
+// readPage reads up to limit entries whose numbers are greater than after. It returns none only at
+// the end of the queue: it reads on after a page whose entries have all expired.
 func (qs *queueStore) readPage(ctx context.Context, queueID string, after int64, limit int) ([]*entry, error) {
 	q := table.Query{Partition: queuePartition(queueID), After: entrySort(after), Limit: limit}
 	for {
-		p, err := qs.core.Table.Query(ctx, q)
+		p, err := qs.deps.Table.Query(ctx, q)
 		if err != nil {
 			return nil, fmt.Errorf("failed to read a queue: %w", err)
 		}
@@ -82,7 +82,7 @@ func (qs *queueStore) readPage(ctx context.Context, queueID string, after int64,
 		}
 		if n := len(p.Items); n > 0 && p.Items[n-1].Attrs[entFirst].Num() == 1 {
 			// The page ends in the middle of a frame.
-			rest, err := qs.core.Table.Query(ctx, table.Query{
+			rest, err := qs.deps.Table.Query(ctx, table.Query{
 				Partition: q.Partition, After: p.Items[n-1].Key.Sort, Limit: 1,
 			})
 			if err != nil {
@@ -113,7 +113,7 @@ func (qs *queueStore) readItems(ctx context.Context, queueID string, after int64
 	if after != 0 {
 		q.After = entrySort(after)
 	}
-	items, err := table.QueryAll(ctx, qs.core.Table, q)
+	items, err := table.QueryAll(ctx, qs.deps.Table, q)
 	if err != nil {
 		return nil, fmt.Errorf("failed to read a queue: %w", err)
 	}
@@ -151,7 +151,7 @@ func (qs *queueStore) setCounts(ctx context.Context, m recipient, items []table.
 		return false, nil
 	}
 	set := table.Attrs{attrStored: table.Number(stored), attrEphemeral: table.Number(ephemeral)}
-	_, err := qs.core.Table.Write(ctx, m.WriteOp(set, m.IfLane(), m.ifTail(),
+	_, err := qs.deps.Table.Write(ctx, m.WriteOp(set, m.IfLane(), m.ifTail(),
 		m.ifCount(attrStored, m.stored()), m.ifCount(attrEphemeral, m.ephemeral())))
 	if sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a queue changed during a recount") {
 		return true, nil // changed by another handler

@@ -25,9 +25,12 @@ func TestLaneOfLargeFrames(t *testing.T) {
 		Limits: relay.Limits{MessageTTL: time.Hour},
 	})
 	b := New(r, nil)
-	group, key, conn := "test/g", "m", gateway.Conn("c1")
+	group := "test/g"
+	key := "m"
+	conn := gateway.Conn("c1")
 	create := r.CreateOp(group, key, relay.NewMember{Generation: "1"})
-	create.Set["conn"], create.Set["cs"] = table.String(string(conn)), table.Number(1)
+	create.Set["conn"] = table.String(string(conn))
+	create.Set["cs"] = table.Number(1)
 	if _, err := tbl.Write(ctx, create); err != nil {
 		t.Fatal(err)
 	}
@@ -86,9 +89,9 @@ func TestLaneOfLargeFrames(t *testing.T) {
 		}
 	}
 	if left, err := table.QueryAll(ctx, tbl, table.Query{Partition: queuePartition(queueID)}); err != nil || len(left) != 0 {
-		t.Errorf("%d items are left in the lane, error %v", len(left), err)
+		t.Errorf("%d items are left in the lane, error %v; want none", len(left), err)
 	}
 	if n := member().ephemeral(); n != 0 {
-		t.Errorf("the counter says %d after all was confirmed", n)
+		t.Errorf("the counter says %d after all was confirmed; want 0", n)
 	}
 }

@@ -18,10 +18,10 @@ import (
 // the other queues if only one process stores.
 func (qs *queueStore) withinQuota(ctx context.Context, to recipient, msg *Message) error {
 	size := len(msg.Frame.Data)
-	if err := qs.core.Quotas.AllowMessage(ctx, msg.quota, size); err != nil || msg.quota.Stored == 0 {
+	if err := qs.deps.Quotas.AllowMessage(ctx, msg.quota, size); err != nil || msg.quota.Stored == 0 {
 		return err
 	}
-	members, err := qs.core.Members.List(ctx, to.Group, to.Generation)
+	members, err := qs.deps.Members.List(ctx, to.Group, to.Generation)
 	if err != nil {
 		return err
 	}
@@ -45,7 +45,7 @@ func (qs *queueStore) withinQuota(ctx context.Context, to recipient, msg *Messag
 			return nil
 		}
 	}
-	return qs.core.Quotas.Exceeded(to.Group, settings.QuotaStored)
+	return qs.deps.Quotas.Exceeded(to.Group, settings.QuotaStored)
 }
 
 // reservedBytes returns what the dialect keeps for members outside their queues.
@@ -75,7 +75,7 @@ func (qs *queueStore) storedBytes(ctx context.Context, m recipient, exact bool) 
 	if w.tail >= m.tail() {
 		return w.bytes, nil
 	}
-	items, err := table.QueryAll(ctx, qs.core.Table, table.Query{Partition: queuePartition(m.Lane), After: entrySort(w.tail)})
+	items, err := table.QueryAll(ctx, qs.deps.Table, table.Query{Partition: queuePartition(m.Lane), After: entrySort(w.tail)})
 	if err != nil {
 		return 0, fmt.Errorf("failed to measure a queue: %w", err)
 	}

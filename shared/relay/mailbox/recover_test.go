@@ -41,16 +41,17 @@ type jobList []queue.Job
 
 func (msg *jobList) Send(_ context.Context, j queue.Job) error { *msg = append(*msg, j); return nil }
 
-// Of many members, more than fit into one transaction, each with a connection is offline
-// afterwards, each with a stored message gets a push where it should, and nothing else
-// changes.
+// Recovery handles more members than fit into one transaction. Every connected member goes offline,
+// those with stored messages get a push where one may have been lost, and nothing else changes.
 func TestRecovery(t *testing.T) {
 	const each = 130
 	for _, unclean := range []bool{true, false} {
 		t.Run(fmt.Sprint("unclean ", unclean), func(t *testing.T) {
-			ctx, now := t.Context(), fixedTime()
+			ctx := t.Context()
+			now := fixedTime()
 			clock := func() time.Time { return now }
-			jobs, tab := &jobList{}, mem.New(clock)
+			jobs := &jobList{}
+			tab := mem.New(clock)
 			r := relay.New(relay.Options{
 				Table: tab, Queue: jobs, Log: slog.New(slog.DiscardHandler), Now: clock,
 				Random: bytes.NewReader(make([]byte, 64)), NewID: func() string { return "id" },
@@ -59,7 +60,8 @@ func TestRecovery(t *testing.T) {
 			attrs := func(conn, token string, stored int64) table.Attrs {
 				a := table.Attrs{"lane": table.String("lane"), relay.AttrGeneration: table.String("g"), "seen": table.Number(1), attrTail: table.Number(9)}
 				if conn != "" {
-					a["conn"], a["cs"] = table.String(conn), table.Number(2)
+					a["conn"] = table.String(conn)
+					a["cs"] = table.Number(2)
 				}
 				if token != "" {
 					a["tok"] = table.String(token)
@@ -110,11 +112,11 @@ func TestRecovery(t *testing.T) {
 				woken = 2 * each
 			}
 			if y.Stored != (2+3+5)*each || y.Lost != 2*each || y.Woken != woken || len(*jobs) != woken {
-				t.Errorf("found %d stored, %d lost, %d woken with %d jobs", y.Stored, y.Lost, y.Woken, len(*jobs))
+				t.Errorf("found %d stored, %d lost, %d woken with %d jobs; want %d, %d, and %d with a job each", y.Stored, y.Lost, y.Woken, len(*jobs), (2+3+5)*each, 2*each, woken)
 			}
 			for _, j := range *jobs {
 				if j.Kind != relay.JobPush || !j.At.IsZero() || !strings.Contains(string(j.Body), "waiting") {
-					t.Errorf("asked for %s of %s", j.Kind, j.Body)
+					t.Errorf("asked for %s of %s; want an immediate push for a member with messages", j.Kind, j.Body)
 				}
 			}
 			for kind := range kinds {
@@ -128,7 +130,7 @@ func TestRecovery(t *testing.T) {
 						seen = now
 					}
 					if m.Conn != "" || m.Open() || !m.Seen.Equal(seen) || (recipient{m}).tail() != 9 {
-						t.Fatalf("%s is %+v", kind, m)
+						t.Fatalf("%s is %+v; want it offline, last seen at %v, with tail 9", kind, m, seen)
 					}
 				}
 			}
@@ -148,7 +150,7 @@ func TestRecoveryAwaitsItsWrites(t *testing.T) {
 		y.AtOnce = atOnce
 		absent := table.Item{Key: memberKey("absent"), Attrs: table.Attrs{"conn": table.String("c")}}
 		if err := errors.Join(y.Visit(t.Context(), absent), y.Finish(t.Context())); !errors.Is(err, table.ErrCondition) {
-			t.Errorf("%d at once: %v", atOnce, err)
+			t.Errorf("recovery: %d at once: %v; want ErrCondition", atOnce, err)
 		}
 	}
 }
@@ -168,9 +170,11 @@ func (c *dropCounter) Dropped(class relay.Class, _ string, n int) {
 // The process dies after a member was removed and before its mailbox is purged: the frames
 // in it are counted at the next start, and taken off that number by the purge.
 func TestRecoveryCountsWhatIsStillToBePurged(t *testing.T) {
-	ctx, now := t.Context(), fixedTime()
+	ctx := t.Context()
+	now := fixedTime()
 	clock := func() time.Time { return now }
-	tab, dropped := mem.New(clock), &dropCounter{}
+	tab := mem.New(clock)
+	dropped := &dropCounter{}
 	r := relay.New(relay.Options{
 		Table: tab, Queue: &jobList{}, Log: slog.New(slog.DiscardHandler), Now: clock, Observer: dropped,
 		Random: bytes.NewReader(make([]byte, 64)), NewID: func() string { return "id" },
@@ -217,6 +221,6 @@ func TestRecoveryCountsWhatIsStillToBePurged(t *testing.T) {
 		t.Fatal(err)
 	}
 	if found != 3 || found-dropped.stored != 0 || recovered() != 0 {
-		t.Errorf("found %d frames to purge, purged %d, and then found %d", found, dropped.stored, recovered())
+		t.Errorf("found %d frames to purge, purged %d, and then found %d; want 3, 3 and 0", found, dropped.stored, recovered())
 	}
 }

@@ -21,16 +21,16 @@ const repeatTTL = time.Minute
 // It reports whether the frame still waits in the mailbox. The repeats of a frame are numbered from 1, and each is pushed
 // once, however often it is asked for. A repeat counts as a message in the daily quotas, and is skipped if it exceeds one.
 func (b *Mailbox) RepeatPush(ctx context.Context, to *core.Member, seq, number int64, delay time.Duration) (waits bool, _ error) {
-	now := b.core.Now()
+	now := b.deps.Now()
 	e, err := b.findDeposit(ctx, to, seq)
 	if err != nil || e == nil {
 		return false, err
 	}
-	q, err := b.core.Quotas.Of(ctx, to.Group, "")
+	q, err := b.deps.Quotas.Of(ctx, to.Group, "")
 	if err != nil {
 		return false, err
 	}
-	err = b.core.Quotas.AllowMessage(ctx, q, len(e.frame.Data))
+	err = b.deps.Quotas.AllowMessage(ctx, q, len(e.frame.Data))
 	if _, exceeded := errors.AsType[*quota.Error](err); exceeded {
 		return true, nil
 	}
@@ -47,10 +47,10 @@ func (b *Mailbox) RepeatPush(ctx context.Context, to *core.Member, seq, number i
 	if delay > 0 {
 		at = now.Add(delay)
 	}
-	if err := b.core.Waker.PushMessageAt(ctx, to, seq, p, at); err != nil {
+	if err := b.deps.Waker.PushMessageAt(ctx, to, seq, p, at); err != nil {
 		return false, err
 	}
-	b.core.Quotas.CountMessage(ctx, q, len(e.frame.Data))
+	b.deps.Quotas.CountMessage(ctx, q, len(e.frame.Data))
 	return true, nil
 }
 
@@ -58,7 +58,7 @@ func (b *Mailbox) RepeatPush(ctx context.Context, to *core.Member, seq, number i
 // repeat, or if the frame has left the mailbox.
 func (b *Mailbox) claimRepeat(ctx context.Context, m *core.Member, seq, number int64) (bool, error) {
 	claim := entRepeated + strconv.FormatInt(number, 10)
-	_, err := b.core.Table.Write(ctx, table.Op{
+	_, err := b.deps.Table.Write(ctx, table.Op{
 		Action: table.Update,
 		Key:    entryKey(m.Lane, seq),
 		Conds:  []table.Cond{table.IfExists(), table.IfNone(claim)},

@@ -8,20 +8,20 @@ import (
 	"blindpost/shared/internal/core"
 )
 
-// ErrRemoved says that the sender of a message is no member any more.
+// ErrRemoved says that the sender of a message is no longer a member.
 var ErrRemoved = errors.New("sender was removed")
 
 // acceptor decides whether a message is stored, posted or refused.
 type acceptor struct {
-	core       deps
+	deps       deps
 	queues     *queueStore
 	postLog    *postLog
 	poster     *poster
 	dispatched memo.Map[int64] // the last numbered message that this process has dispatched; see finishCopy
 }
 
-// Send delivers a message according to its class. The caller holds the sender. The error is a
-// *quota.Error if a quota refuses the message. A message with an Order may also end with
+// Send delivers a message according to its class. The caller holds the sender's lock. The error is
+// a *quota.Error if a quota refuses the message. A message with an Order may also end with
 // ErrOutOfOrder, and a copy of one that was stored counts as Stored.
 func (b *Mailbox) Send(ctx context.Context, msg *Message) (core.Result, error) {
 	err := b.acceptor.readMembers(ctx, msg)
@@ -34,7 +34,7 @@ func (b *Mailbox) Send(ctx context.Context, msg *Message) (core.Result, error) {
 		}
 		return "", ErrRemoved
 	}
-	if msg.quota, err = b.core.Quotas.Of(ctx, msg.Sender.Group, ""); err != nil {
+	if msg.quota, err = b.deps.Quotas.Of(ctx, msg.Sender.Group, ""); err != nil {
 		return "", err
 	}
 	var res core.Result
@@ -44,17 +44,17 @@ func (b *Mailbox) Send(ctx context.Context, msg *Message) (core.Result, error) {
 			msg.Series.record(res)
 		}
 	} else {
-		stored := *msg // storeSteps move it to the heap, which a live message is spared
+		stored := *msg // copied, so that only stored messages escape to the heap through storeSteps
 		res, err = b.acceptor.sendStored(ctx, &stored)
 	}
 	if msg.isCopy() {
 		return res, err
 	}
 	if err == nil {
-		b.core.Observer.Message(msg.Class, res)
+		b.deps.Observer.Message(msg.Class, res)
 	}
 	if err == nil && (res == core.Delivered || res == core.Stored || res == core.Queued) {
-		b.core.Quotas.CountMessage(ctx, msg.quota, len(msg.Frame.Data))
+		b.deps.Quotas.CountMessage(ctx, msg.quota, len(msg.Frame.Data))
 	}
 	return res, err
 }
@@ -62,12 +62,12 @@ func (b *Mailbox) Send(ctx context.Context, msg *Message) (core.Result, error) {
 // readMembers reads the sender of a message. On Lambda it reads the recipient in the same round trip.
 // In one process a read is cheap, and the recipient of a stored message is read later, under a lock.
 func (ac *acceptor) readMembers(ctx context.Context, msg *Message) (err error) {
-	if !ac.core.Distributed {
-		msg.senderItem, err = ac.core.Members.SelfFor(ctx, msg.Sender)
+	if !ac.deps.Distributed {
+		msg.senderItem, err = ac.deps.Members.SelfFor(ctx, msg.Sender)
 		return err
 	}
 	var to *core.Member
-	msg.senderItem, to, err = ac.core.Members.SelfAnd(ctx, msg.Sender, msg.To)
+	msg.senderItem, to, err = ac.deps.Members.SelfAnd(ctx, msg.Sender, msg.To)
 	msg.prefetched = &recipient{to}
 	return err
 }
@@ -79,9 +79,10 @@ func (ac *acceptor) readRecipient(ctx context.Context, msg *Message) (recipient,
 	var err error
 	switch {
 	case msg.prefetched != nil:
-		m, msg.prefetched = *msg.prefetched, nil
+		m = *msg.prefetched
+		msg.prefetched = nil
 	case msg.Class == core.ClassLive:
-		m.Member, err = ac.core.Members.GetFor(ctx, msg.Sender, msg.To)
+		m.Member, err = ac.deps.Members.GetFor(ctx, msg.Sender, msg.To)
 	default: // storing changes the item, so keeping it gains nothing
 		m, err = ac.queues.find(ctx, msg.Sender.Group, msg.To)
 	}

@@ -74,7 +74,7 @@ func (ac *acceptor) store(ctx context.Context, msg *Message) (recipient, decisio
 		return recipient{}, decision{}, err
 	}
 	defer held.Unlock()
-	for range ac.core.Retry.Attempts(ctx) {
+	for range ac.deps.Retry.Attempts(ctx) {
 		if m, d, err := ac.tryStore(ctx, msg); err != nil || d.kind != readAgain {
 			return m, d, err
 		}
@@ -157,7 +157,7 @@ func (ac *acceptor) findEarlierRun(_ context.Context, m recipient, msg *Message)
 }
 
 func (ac *acceptor) isFull(m recipient) bool {
-	most := ac.core.Limits().MailboxCap
+	most := ac.deps.Limits().MailboxCap
 	return most > 0 && m.stored() >= most
 }
 
@@ -185,7 +185,7 @@ func (ac *acceptor) awaitOlderSender(ctx context.Context, m recipient, msg *Mess
 
 func (ac *acceptor) appendEntry(ctx context.Context, m recipient, msg *Message) (decision, error) {
 	e := ac.newEntry(m, msg)
-	err := ac.core.Storage.AllowStore(ctx, msg.Sender.Group, msg.Sender.ID, len(msg.Frame.Data))
+	err := ac.deps.Storage.AllowStore(ctx, msg.Sender.Group, msg.Sender.ID, len(msg.Frame.Data))
 	if err == nil {
 		err = ac.queues.append(ctx, m, e, msg)
 	}
@@ -197,17 +197,17 @@ func (ac *acceptor) appendEntry(ctx context.Context, m recipient, msg *Message) 
 	case err != nil:
 		return decision{}, err
 	}
-	ac.core.Observer.Depth(m.stored() + 1)
-	ac.core.Trail.Add(ctx, m.logEntry(e, trail.Accepted))
+	ac.deps.Observer.Depth(m.stored() + 1)
+	ac.deps.Trail.Add(ctx, m.logEntry(e, trail.Accepted))
 	return decision{kind: accepted, entry: e}, nil
 }
 
 // newEntry makes the entry that stores msg for m.
 func (ac *acceptor) newEntry(m recipient, msg *Message) *entry {
-	now := ac.core.Now()
+	now := ac.deps.Now()
 	e := &entry{
 		frame: msg.Frame, sender: msg.Sender.Member, expendable: msg.Expendable, hints: msg.Hints,
-		written: now, expires: now.Add(ac.core.Limits().MessageTTL),
+		written: now, expires: now.Add(ac.deps.Limits().MessageTTL),
 	}
 	if m.Acknowledges() {
 		e.deferred = m.Epoch

@@ -9,29 +9,28 @@ import (
 	"blindpost/shared/internal/core"
 )
 
-// maxHandlingTime is after how long no handler works on a frame or a drain any more, and none comes
-// again. A clock that is wrong costs a frame that comes twice, or another look.
+// maxHandlingTime is the time after which a frame or a drain is neither being handled nor going to
+// be retried. A wrong clock only causes a duplicate frame or an extra check.
 const maxHandlingTime = 5 * time.Minute
 
-// FindUnposted implements [core.Finder]. Two kinds of handlers that have died leave such work
-// behind: one that has stored a frame and has not posted it, while its sender has reconnected, so
-// that the redelivered frame is dropped; and one that has drained a queue and found its connection
-// gone, which it was not.
+// FindUnposted implements [core.Finder]. Frames stay unposted in two cases. A handler stored a
+// frame and died before posting it, and the redelivery was dropped because the sender had
+// reconnected. Or a drain was wrongly told that its connection was gone, and then died.
 func (b *Mailbox) FindUnposted(ctx context.Context, found *core.Member) error {
 	m := recipient{found}
 	if m.Open() && !m.unconfirmed() {
 		return nil
 	}
-	c, err := b.core.Conns.Load(ctx, m.Conn)
+	c, err := b.deps.Conns.Load(ctx, m.Conn)
 	if err != nil || c == nil {
 		return err
 	}
-	old := b.core.Now().Add(-maxHandlingTime)
+	old := b.deps.Now().Add(-maxHandlingTime)
 	if !m.Open() {
 		if c.Drain.Paused != 0 || c.At.After(old) || lastPost(c).After(old) {
-			return nil // somebody drains it, or its peer goes on
+			return nil // a drain is running, or the peer's confirmation will resume it
 		}
-		return b.core.Jobs.ScheduleDrain(ctx, c, time.Time{})
+		return b.deps.Jobs.ScheduleDrain(ctx, c, time.Time{})
 	}
 	entries, err := b.queues.readAll(ctx, m.Lane)
 	if err != nil {

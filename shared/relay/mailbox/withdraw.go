@@ -10,12 +10,12 @@ import (
 	"blindpost/shared/internal/trail"
 )
 
-// A handler stores a frame, and dies or loses the answer of the table. When the frame is
-// delivered again, its sender may have been removed or may have sent from a newer
-// connection, and the frame is refused. Then it must not stay in the queue of a recipient
-// that is open: it would be posted only to the next connection, behind newer frames.
+// A handler may store a frame and then die, or lose the table's response. When the frame is
+// delivered again, its sender may have been removed or may have sent from a newer connection, and
+// the frame is refused. Then it must not stay in the queue of a recipient that is open: it would be
+// posted only to the next connection, behind newer frames.
 
-// withdrawUnread is withdraw for a message whose sender was removed.
+// withdrawUnread reads the recipient and calls withdraw, for a message whose sender was removed.
 func (ac *acceptor) withdrawUnread(ctx context.Context, msg *Message) error {
 	m, err := ac.queues.find(ctx, msg.Sender.Group, msg.To)
 	if err != nil || m.Member == nil {
@@ -64,7 +64,7 @@ func (ac *acceptor) withdraw(ctx context.Context, m recipient, msg *Message) err
 // staysInPlace reports whether an entry of an open member was posted and waits for activity, or
 // the connection has ended since m was read. Either way no newer frame has overtaken it.
 func (ac *acceptor) staysInPlace(ctx context.Context, m recipient, e *entry) (bool, error) {
-	c, err := ac.core.Conns.Load(ctx, m.Conn)
+	c, err := ac.deps.Conns.Load(ctx, m.Conn)
 	if err != nil {
 		return false, err
 	}
