@@ -1,6 +1,6 @@
-// Package admin is what the operator of a relay can see of it, and do to it: operations on the
-// core and its dialects, for whatever process has them. Package socket serves them to the commands
-// of `blindpost admin`. Nothing here shows content, keys of messages or push tokens.
+// Package admin implements the operations with which an operator inspects and manages a relay. They
+// work on the core and its protocols, in any process that has those. Package socket serves them to
+// the commands of `blindpost admin`. Nothing here shows content, keys of messages or push tokens.
 package admin
 
 import (
@@ -24,12 +24,11 @@ type Options struct {
 	Core *relay.Relay
 	// Groups visits the items in which dialects find their groups, see core.Operated.GroupOf.
 	Groups func(ctx context.Context, visit func(table.Item) error) error
-	// Snapshot visits all items as they are at one moment, as nearly as that is possible. records
-	// says that those of connections are among them.
+	// Snapshot visits all items as they are at one moment, as nearly as that is possible.
 	Snapshot func(ctx context.Context, visit func(table.Item) error) error
 	// Storage is the database file; nil if there is none.
 	Storage Storage
-	// Process tells what the process knows of itself.
+	// Process adds the process's own figures to an overview.
 	Process func(*Overview)
 	// Reload reads the settings and the files that they name again; nil if the relay cannot.
 	Reload func(ctx context.Context) (Reloaded, error)
@@ -49,7 +48,7 @@ type Storage interface {
 	Compact(ctx context.Context) (before, after int64, _ error)
 }
 
-// Admin does what an operator asks for. Its methods may be called at the same time.
+// Admin runs the operator's commands. It is safe for concurrent use.
 type Admin struct {
 	Options
 	totals totals
@@ -58,21 +57,21 @@ type Admin struct {
 // New makes an Admin.
 func New(o Options) *Admin { return &Admin{Options: o} }
 
-// Errors that an operator can do something about. All others are faults.
+// Errors that an operator can do something about. All others are internal errors.
 var (
-	ErrNobody = errors.New("nobody here has that id or label; `blindpost admin list` says who is here")
-	ErrNoPeer = errors.New("revoke needs a peer; `blindpost admin show ID` says who is there")
+	ErrNobody = errors.New("nobody here has that id or label; `blindpost admin list` shows the known ids")
+	ErrNoPeer = errors.New("revoke needs a peer; `blindpost admin show ID` lists the peers")
 	ErrMany   = errors.New("that is ambiguous, so nothing was done; give more of one of these ids")
 )
 
-// Request says whom an operation is about.
+// Request holds the target and the arguments of an operation.
 type Request struct {
-	// ID is that of a namespace, a device or a boat, as list shows it, or the beginning of it, in
-	// either case; or a label that only one of them has.
+	// ID is the id of a namespace, device or boat as list shows it, or a case-insensitive prefix of
+	// the id, or a unique label.
 	ID string `json:"id,omitempty"`
-	// Peer is one of those in it, as show names them, or the beginning of that.
+	// Peer is the id of a peer in that group as show prints it, or a prefix of the id.
 	Peer string `json:"peer,omitempty"`
-	// Label is the operator's name for who is admitted, of at most [MaxLabel] characters.
+	// Label is the operator's name for an admitted id, of at most [MaxLabel] characters.
 	Label string `json:"label,omitempty"`
 	// Rules change quotas, see quota.Quotas.Change.
 	Rules string `json:"rules,omitempty"`
@@ -80,7 +79,7 @@ type Request struct {
 	Addresses bool `json:"addresses,omitempty"`
 }
 
-// Done is the answer to an operation that acts.
+// Done is the result of an operation that changes something.
 type Done struct {
 	ID   string `json:"id"`
 	Peer string `json:"peer,omitempty"`
@@ -101,7 +100,7 @@ func (a *Admin) groups(ctx context.Context, visit func(group string, d core.Oper
 	})
 }
 
-// Disconnect closes the connections of a peer, or of all of a group. Its clients come again.
+// Disconnect closes the connections of a peer, or of all of a group. The clients may reconnect.
 func (a *Admin) Disconnect(ctx context.Context, r Request) (Done, error) {
 	group, _, p, err := a.find(ctx, r)
 	if err != nil {
@@ -111,7 +110,7 @@ func (a *Admin) Disconnect(ctx context.Context, r Request) (Done, error) {
 	return Done{ID: group, Peer: p.ID, Count: n}, err
 }
 
-// Revoke shuts out one peer for good, as its own side can.
+// Revoke permanently withdraws a peer's access, as the owner of its group can.
 func (a *Admin) Revoke(ctx context.Context, r Request) (Done, error) {
 	if r.Peer == "" {
 		return Done{}, ErrNoPeer
@@ -126,7 +125,7 @@ func (a *Admin) Revoke(ctx context.Context, r Request) (Done, error) {
 // Suspend refuses a group and closes its connections, until Resume.
 func (a *Admin) Suspend(ctx context.Context, r Request) (Done, error) { return a.suspend(ctx, r, true) }
 
-// Resume lets a group come again.
+// Resume lifts the suspension of a group.
 func (a *Admin) Resume(ctx context.Context, r Request) (Done, error) { return a.suspend(ctx, r, false) }
 
 func (a *Admin) suspend(ctx context.Context, r Request, on bool) (Done, error) {
@@ -169,8 +168,8 @@ func (a *Admin) Purge(ctx context.Context, r Request) (Done, error) {
 	return done, errors.Join(errs...)
 }
 
-// Forget deletes a group with all that is kept for it, its admission too. An organisation of Aelos
-// has nothing else, and neither has an id that has not connected.
+// Forget deletes a group with all its data and its admission. For an Aelos organisation, or an id
+// that has not connected, there is only the admission to delete.
 func (a *Admin) Forget(ctx context.Context, r Request) (Done, error) {
 	// An organisation's name may also be read as that of a boat.
 	if id := settings.NormalizeID(r.ID); settings.IsID(id) && strings.HasPrefix(id, organisationPrefix) {
@@ -192,13 +191,13 @@ func (a *Admin) Forget(ctx context.Context, r Request) (Done, error) {
 	return Done{ID: m.id}, err
 }
 
-// Compacted is how large the database file was, and is.
+// Compacted holds the size of the database file before and after compaction.
 type Compacted struct {
 	Before int64 `json:"before"`
 	After  int64 `json:"after"`
 }
 
-// Compact writes the database file again in its own size. Other writes wait meanwhile.
+// Compact rewrites the database file without its free space. Other writes wait meanwhile.
 func (a *Admin) Compact(ctx context.Context) (c Compacted, err error) {
 	if a.Storage == nil {
 		return c, fmt.Errorf("there is no database file: %w", core.ErrCannot)

@@ -16,7 +16,7 @@ import (
 	"blindpost/shared/settings"
 )
 
-// Asking is somebody new who was refused.
+// Asking is a pending request for admission, from an unknown id that was refused.
 type Asking struct {
 	ID    string     `json:"id"`
 	From  string     `json:"from"`
@@ -25,7 +25,7 @@ type Asking struct {
 	Times int        `json:"times"`
 }
 
-// Asking are those who were refused and are waiting to be admitted, the last in front.
+// Asking returns the pending requests for admission, the most recent first.
 func (a *Admin) Asking(ctx context.Context) ([]Asking, error) {
 	all := []Asking{}
 	asking, err := a.relay().Admission.Pending(ctx)
@@ -36,17 +36,17 @@ func (a *Admin) Asking(ctx context.Context) ([]Asking, error) {
 }
 
 // ErrForm says that an id cannot be admitted.
-var ErrForm = errors.New("nobody who asks has that id; to admit somebody before they ask, give all of it: skald/ and 64 hexadecimal digits, agentknock/ and 26 letters and digits, or aelos/ and the name of the organisation")
+var ErrForm = errors.New("no pending request has that id; to admit an id in advance, give it in full: skald/ and 64 hexadecimal digits, agentknock/ and 26 letters and digits, or aelos/ and the name of the organisation")
 
 // MaxLabel is the most characters that a new label may have: as many as a quota rule can name. Longer ones that are
 // stored keep working.
 const MaxLabel = 200
 
 // ErrLabel says that a label is too long.
-var ErrLabel = fmt.Errorf("a label has at most %d characters", MaxLabel)
+var ErrLabel = fmt.Errorf("a label must have at most %d characters", MaxLabel)
 
-// Admit lets somebody new begin: one who asks, or whoever comes with a whole id. For one who is here
-// already it gives the label.
+// Admit allows an id to create its group. The request names either a pending id or a full id. For
+// an id that is already known, Admit sets the label.
 func (a *Admin) Admit(ctx context.Context, r Request) (Done, error) {
 	if n := utf8.RuneCountInString(r.Label); n > MaxLabel {
 		return Done{}, fmt.Errorf("%w, and this one has %d", ErrLabel, n)
@@ -55,7 +55,7 @@ func (a *Admin) Admit(ctx context.Context, r Request) (Done, error) {
 	if err != nil {
 		return Done{}, err
 	}
-	if r.Label == "" { // quotas hang on the one that it has
+	if r.Label == "" { // keep the existing label, because quotas depend on it
 		if r.Label, err = a.relay().Admission.Label(ctx, id); err != nil {
 			return Done{}, err
 		}
@@ -63,8 +63,9 @@ func (a *Admin) Admit(ctx context.Context, r Request) (Done, error) {
 	return Done{ID: id}, a.relay().Admission.Admit(ctx, id, r.Label)
 }
 
-// toAdmit is the id that the operator means by admit. One who asks goes before a group whose id begins alike. It does
-// not go before a label: anybody can ask with an id that begins like a label, and would be admitted in its place.
+// toAdmit resolves what the operator typed to the id to admit. A pending request takes precedence
+// over a group with the same prefix, but not over a label. Otherwise anybody could request
+// admission with an id that starts like a label, and be admitted in its place.
 func (a *Admin) toAdmit(ctx context.Context, typed string) (string, error) {
 	id := settings.NormalizeID(typed)
 	// With an invisible character it has to be an id that the relay has seen.
@@ -79,7 +80,8 @@ func (a *Admin) toAdmit(ctx context.Context, typed string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if asking = slices.DeleteFunc(asking, func(x admission.Request) bool { return !fitsAdmitted(x.ID, id) }); len(asking) > 0 {
+	asking = slices.DeleteFunc(asking, func(x admission.Request) bool { return !fitsAdmitted(x.ID, id) })
+	if len(asking) > 0 {
 		all = slices.DeleteFunc(all, func(m match) bool { return m.label != typed })
 	}
 	for _, x := range asking {

@@ -15,27 +15,27 @@ import (
 // Checked is the answer of Check.
 type Checked struct {
 	Items  int      `json:"items"`
-	Faults []string `json:"faults"` // a sentence each; none if all agrees
+	Faults []string `json:"faults"` // one sentence each; empty if the data is consistent
 	// Stopped says that the database was read without a relay.
 	Stopped bool `json:"stopped,omitempty"`
 }
 
 const (
-	// checkLooks is how often Check looks before it says that something is wrong, and checkPause
-	// how long it waits in between: handlers are at work meanwhile.
-	checkLooks = 4
-	checkPause = time.Second
+	// checkPasses is how many passes must find a fault before Check reports it. checkPause is the
+	// pause between passes, in which running handlers can finish.
+	checkPasses = 4
+	checkPause  = time.Second
 )
 
-// Check looks whether what is stored agrees, and writes nothing. What is wrong only for a moment is
-// not wrong: the records of connections are in a table of their own, and are read a moment later.
+// Check verifies that the stored data is consistent, and writes nothing. It ignores transient
+// faults, because connection records are in a separate table and are read slightly later.
 func (a *Admin) Check(ctx context.Context) (Checked, error) {
 	if a.Snapshot == nil {
 		return Checked{}, fmt.Errorf("the items cannot be read all at once: %w", core.ErrCannot)
 	}
 	c := Checked{Stopped: a.Stopped}
-	for look := range checkLooks {
-		if look > 0 {
+	for pass := range checkPasses {
+		if pass > 0 {
 			if err := backoff.Sleep(ctx, checkPause); err != nil {
 				return c, err
 			}
@@ -44,10 +44,12 @@ func (a *Admin) Check(ctx context.Context) (Checked, error) {
 		if err != nil {
 			return c, err
 		}
-		if look > 0 {
+		if pass > 0 {
 			faults = slices.DeleteFunc(faults, func(f string) bool { return !slices.Contains(c.Faults, f) })
 		}
-		if c.Items, c.Faults = items, faults; len(faults) == 0 || a.Stopped {
+		c.Items = items
+		c.Faults = faults
+		if len(faults) == 0 || a.Stopped {
 			break
 		}
 	}
@@ -55,7 +57,8 @@ func (a *Admin) Check(ctx context.Context) (Checked, error) {
 }
 
 func (a *Admin) checkOnce(ctx context.Context) (int, []string, error) {
-	items, c := 0, mailbox.NewCheck()
+	items := 0
+	c := mailbox.NewCheck()
 	var parts []core.Checker
 	for _, d := range a.relay().Protocols.AllOperated() {
 		if d, ok := d.(core.Checked); ok {

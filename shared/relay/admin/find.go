@@ -68,7 +68,7 @@ func (a *Admin) matches(ctx context.Context, typed string) ([]match, error) {
 		delete(admitted, g)
 		n, named := d.(core.Namer)
 		named = named && n.IsNamed(g, id)
-		m.whole = m.whole || named && strings.HasPrefix(id, organisationPrefix)
+		m.whole = m.whole || (named && strings.HasPrefix(id, organisationPrefix))
 		if named || begins(g, id) || m.label == typed {
 			all = append(all, m)
 		}
@@ -171,7 +171,8 @@ func (m match) peer(ctx context.Context, typed string) (core.Peer, error) {
 			return p, nil
 		}
 		if hasPrefixFold(p.ID, typed) {
-			all, byID[p.ID] = append(all, match{id: p.ID, label: p.Role}), p
+			all = append(all, match{id: p.ID, label: p.Role})
+			byID[p.ID] = p
 		}
 	}
 	found, err := only(all)

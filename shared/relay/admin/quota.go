@@ -8,7 +8,7 @@ import (
 	"blindpost/shared/settings"
 )
 
-// ErrRuleFor says that rules were meant for one group. They would hold for all.
+// ErrRuleFor says that a request has rules and also names a group. The rules would apply to all groups.
 var ErrRuleFor = errors.New("a rule is for all or for a label: use `blindpost admin admit ID --label NAME`, then `blindpost admin quota --set NAME:members=5`")
 
 // Quotas is the answer of Quota.
@@ -42,7 +42,8 @@ func (a *Admin) Quota(ctx context.Context, r Request) (q Quotas, err error) {
 		a.relay().Log.InfoContext(ctx, "the operator has acted", "act", "quota")
 	}
 	kept, err := a.relay().Quotas.Load(ctx, a.relay().Table)
-	q.Settings, q.Operator = quota.SplitRules(a.relay().Limits().Quota), quota.SplitRules(kept)
+	q.Settings = quota.SplitRules(a.relay().Limits().Quota)
+	q.Operator = quota.SplitRules(kept)
 	if err != nil || r.ID == "" {
 		return q, err
 	}
@@ -60,7 +61,9 @@ func (a *Admin) Quota(ctx context.Context, r Request) (q Quotas, err error) {
 		}
 	}
 	used.Messages, used.Bytes, err = a.relay().Quotas.SentToday(ctx, group)
-	q.ID, q.Label, q.Use = group, limit.Label, []Use{
+	q.ID = group
+	q.Label = limit.Label
+	q.Use = []Use{
 		{settings.QuotaMembers, used.Members, limit.Members},
 		{settings.QuotaConnections, used.Connections, limit.Connections},
 		{settings.QuotaStored, used.Stored, limit.Stored},

@@ -35,8 +35,8 @@ func (a *Admin) ReloadSettings(ctx context.Context) (Reloaded, error) {
 	if a.Reload == nil {
 		return Reloaded{}, ErrNoReload
 	}
-	var logged kept
-	r, err := a.Reload(context.WithValue(ctx, keptKey{}, &logged))
+	var logged warningBuffer
+	r, err := a.Reload(context.WithValue(ctx, warningBufferKey{}, &logged))
 	warnings := append([]string{}, r.Warnings...)
 	for _, w := range logged.all() {
 		warnings = append(warnings, w.Text)

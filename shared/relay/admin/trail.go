@@ -9,7 +9,7 @@ import (
 	"blindpost/shared/settings"
 )
 
-// Trail is what has happened to the stored messages of a group.
+// Trail is the delivery log of a group: what happened to its stored messages.
 type Trail struct {
 	ID string `json:"id"`
 	// Since is the time after which no entry is missing.
@@ -17,7 +17,7 @@ type Trail struct {
 	Entries []Trace   `json:"entries"`
 }
 
-// Trace is one entry of a trail, see trail.Entry.
+// Trace is one entry of the delivery log; see trail.Entry.
 type Trace struct {
 	At      time.Time `json:"at"`
 	What    string    `json:"what"`
@@ -29,13 +29,14 @@ type Trace struct {
 	Count   int       `json:"count,omitempty"`
 }
 
-// Trail shows the trail of a group, or of the messages to one peer. The peer may be gone. The group
-// may be gone too, if the request has its whole id.
+// Trail returns the delivery log of a group, or of the messages to one peer. The peer may be gone.
+// The group may be gone too, if the request has its whole id.
 func (a *Admin) Trail(ctx context.Context, r Request) (Trail, error) {
 	m, err := a.resolve(ctx, r.ID)
 	group := m.id
 	if id := settings.NormalizeID(r.ID); errors.Is(err, ErrNobody) && settings.IsID(id) {
-		group, err = id, nil
+		group = id
+		err = nil
 	}
 	if err != nil {
 		return Trail{}, err

@@ -15,33 +15,35 @@ const keptWarnings = 50
 // errors. What they say is no secret: it is in the log.
 type Warnings struct {
 	slog.Handler
-	kept  *kept
+	kept  *warningBuffer
 	attrs []slog.Attr
 }
 
-type kept struct {
+// warningBuffer holds the most recent warnings.
+type warningBuffer struct {
 	mu   sync.Mutex
 	last []Warning
 }
 
-// keptKey is the key of a *kept in a context. It also gets the warnings that are logged with that context.
-type keptKey struct{}
+// warningBufferKey is the key of a *warningBuffer in a context. That buffer also gets the warnings that are
+// logged with that context.
+type warningBufferKey struct{}
 
-func (k *kept) add(w Warning) {
+func (k *warningBuffer) add(w Warning) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.last = append(k.last, w)
 	k.last = slices.Delete(k.last, 0, max(0, len(k.last)-keptWarnings))
 }
 
-func (k *kept) all() []Warning {
+func (k *warningBuffer) all() []Warning {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return append([]Warning{}, k.last...)
 }
 
-// NewWarnings remembers warnings that h gets too.
-func NewWarnings(h slog.Handler) *Warnings { return &Warnings{Handler: h, kept: &kept{}} }
+// NewWarnings returns a Warnings that wraps h.
+func NewWarnings(h slog.Handler) *Warnings { return &Warnings{Handler: h, kept: &warningBuffer{}} }
 
 // Last are the warnings, the newest last.
 func (w *Warnings) Last() []Warning { return w.kept.all() }
@@ -66,7 +68,7 @@ func (w *Warnings) Handle(ctx context.Context, r slog.Record) error {
 		r.Attrs(say)
 		warning := Warning{At: r.Time.UTC(), Level: strings.ToLower(r.Level.String()), Text: text.String()}
 		w.kept.add(warning)
-		if own, ok := ctx.Value(keptKey{}).(*kept); ok {
+		if own, ok := ctx.Value(warningBufferKey{}).(*warningBuffer); ok {
 			own.add(warning)
 		}
 	}

@@ -1,5 +1,5 @@
-// Package page serves the status page: one file, and the overview that it draws. It changes
-// nothing and lists nobody.
+// Package page serves the status page: one file, and the overview that it draws. It is read-only,
+// and lists no groups or peers.
 package page
 
 import (
@@ -50,8 +50,8 @@ func Handler(overview func(context.Context) (admin.Overview, error)) http.Handle
 	})
 }
 
-// hashOf allows the only element of a kind in the content security policy. A browser hashes the
-// text with Unix line ends.
+// hashOf returns the content security policy hash of the page's only script or style element. A
+// browser hashes the text with Unix line ends.
 func hashOf(element string) string {
 	_, text, _ := strings.Cut(html, "<"+element+">")
 	text, _, _ = strings.Cut(text, "</"+element+">")
@@ -59,8 +59,8 @@ func hashOf(element string) string {
 	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
 }
 
-// foreignName reports whether a request has reached loopback under a name of the DNS. Any web site
-// can point its own name at 127.0.0.1, and could then read the warnings in the operator's browser.
+// foreignName reports whether a request has reached loopback under a DNS name. Any web site can
+// point its own name at 127.0.0.1, and could then read the warnings in the operator's browser.
 func foreignName(r *http.Request) bool {
 	local, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	name := (&url.URL{Host: r.Host}).Hostname()

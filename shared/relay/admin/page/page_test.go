@@ -35,10 +35,10 @@ func TestAnswers(t *testing.T) {
 		body, _ := io.ReadAll(res.Body)
 		res.Body.Close()
 		if res.StatusCode != c.status || !strings.Contains(string(body), c.want) {
-			t.Errorf("%v: %d, %.80s", c, res.StatusCode, body)
+			t.Errorf("%v: %d, %.80s; want %d with %q", c, res.StatusCode, body, c.status, c.want)
 		}
 		if policy := res.Header.Get("Content-Security-Policy"); c.status == 200 && !strings.HasPrefix(policy, "default-src 'none'") {
-			t.Errorf("%v: the policy is %q", c, policy)
+			t.Errorf("%v: the policy is %q; want default-src 'none'", c, policy)
 		}
 	}
 }

@@ -94,10 +94,10 @@ func (c *Client) post(ctx context.Context, name string, r admin.Request) (*http.
 }
 
 // Backup writes a copy of the database to a file that does not exist yet, and returns its size. The
-// file has its name only when all of it is on the disk, is what the relay has sent, and verify has
-// read it.
+// file gets its final name only after it has been synced, its checksum matches, and verify has
+// accepted it.
 func (c *Client) Backup(ctx context.Context, path string, verify func(path string) error) (int64, error) {
-	if err := free(path); err != nil {
+	if err := checkAbsent(path); err != nil {
 		return 0, err
 	}
 	res, err := c.post(ctx, "backup", admin.Request{})
@@ -116,7 +116,7 @@ func (c *Client) Backup(ctx context.Context, path string, verify func(path strin
 		err = errors.Join(err, f.Sync(), f.Close())
 	}
 	if err != nil {
-		return 0, fmt.Errorf("the backup is whole, but its checksum is not written: %w", err)
+		return 0, fmt.Errorf("the backup is complete, but its checksum could not be written: %w", err)
 	}
 	return n, nil
 }
@@ -140,23 +140,23 @@ func ReadSum(backup string) (string, error) {
 	return sum, err
 }
 
-// free returns an error if there is something with a name.
-func free(path string) error {
+// checkAbsent returns an error if path exists.
+func checkAbsent(path string) error {
 	if _, err := os.Lstat(path); err == nil {
 		return fmt.Errorf("%s exists already, and nothing was written: name a new file", path)
 	}
 	return nil
 }
 
-// create makes a new file for its owner alone, in the place of whatever has its name. It follows no
-// link: root may be writing into the folder of another user.
+// create makes a new file that only its owner can read, and replaces any existing one. It follows
+// no link: root may be writing into the folder of another user.
 func create(path string) (*os.File, error) {
 	_ = os.Remove(path)
 	return os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 }
 
-// Place writes what it reads to a new file, in one step as others see it; want is its hash, "" if
-// that is not known.
+// Place copies from into a new file, which appears atomically. want is the expected SHA-256, or ""
+// if it is unknown.
 func Place(path string, from io.Reader, want string, verify func(path string) error) (n int64, err error) {
 	return PlaceWith(path, from, want, func(*os.File) {}, verify)
 }
@@ -164,7 +164,7 @@ func Place(path string, from io.Reader, want string, verify func(path string) er
 // PlaceWith is [Place], and calls prepare with the new file while it is open and empty. An owner that is set there goes
 // to this very file, whatever another user does to the folder meanwhile.
 func PlaceWith(path string, from io.Reader, want string, prepare func(*os.File), verify func(path string) error) (n int64, err error) {
-	if err := free(path); err != nil {
+	if err := checkAbsent(path); err != nil {
 		return 0, err
 	}
 	part := path + ".part"
@@ -172,7 +172,7 @@ func PlaceWith(path string, from io.Reader, want string, prepare func(*os.File),
 	if err != nil {
 		return 0, fmt.Errorf("failed to write the file: %w", err)
 	}
-	defer func() { _ = os.Remove(part) }() // where it is still there
+	defer func() { _ = os.Remove(part) }() // unless it was renamed
 	prepare(f)
 	sum := newHash()
 	n, err = io.Copy(io.MultiWriter(f, sum), from)
@@ -190,11 +190,11 @@ func PlaceWith(path string, from io.Reader, want string, prepare func(*os.File),
 	}
 	// A link fails where the name has been taken meanwhile; a rename would overwrite it.
 	if err := os.Link(part, path); err != nil {
-		if err := free(path); err != nil {
+		if err := checkAbsent(path); err != nil {
 			return 0, err
 		}
 		if err := os.Rename(part, path); err != nil { // a file system without links
-			return 0, fmt.Errorf("failed to name the file: %w", err)
+			return 0, fmt.Errorf("failed to rename the file: %w", err)
 		}
 	}
 	if dir, err := os.Open(filepath.Dir(path)); err == nil {

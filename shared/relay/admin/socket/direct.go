@@ -11,9 +11,9 @@ import (
 // Direct answers as the socket does, from an Admin in this process.
 type Direct struct{ Admin *admin.Admin }
 
-// Do is Client.Do. An act runs to its end, also if ctx ends meanwhile.
+// Do is like Client.Do. An operation that changes something runs to completion, even if ctx is cancelled.
 func (d Direct) Do(ctx context.Context, name string, r admin.Request, answer any) error {
-	if !reads[name] {
+	if !unlogged[name] {
 		ctx = context.WithoutCancel(ctx)
 	}
 	got, err := operations[name](ctx, d.Admin, r)

@@ -1,7 +1,7 @@
 // Package socket carries the operations of package admin over a Unix socket in the data folder,
 // which only the user of the relay can open. It is HTTP: POST /NAME with an admin.Request as JSON,
-// answered with JSON, or with {"error": ...} and a status of 400 for what the operator can mend
-// and 500 for a fault.
+// answered with JSON, or with {"error": ...} and a status of 400 for an error that the operator can
+// fix and 500 for an internal error.
 package socket
 
 import (
@@ -28,38 +28,38 @@ const Name = "admin.sock"
 // headerHash is the SHA-256 of a backup that follows.
 const headerHash = "Blindpost-Sha256"
 
-// operation does one thing.
+// operation runs one admin command.
 type operation func(ctx context.Context, a *admin.Admin, r admin.Request) (any, error)
 
-// as makes an operation of a method.
-func as[T any](do func(*admin.Admin, context.Context, admin.Request) (T, error)) operation {
+// withRequest adapts a method that takes a Request.
+func withRequest[T any](do func(*admin.Admin, context.Context, admin.Request) (T, error)) operation {
 	return func(ctx context.Context, a *admin.Admin, r admin.Request) (any, error) { return do(a, ctx, r) }
 }
 
-// whole makes an operation of a method that is about the whole relay.
-func whole[T any](do func(*admin.Admin, context.Context) (T, error)) operation {
+// withoutRequest adapts a method that applies to the whole relay.
+func withoutRequest[T any](do func(*admin.Admin, context.Context) (T, error)) operation {
 	return func(ctx context.Context, a *admin.Admin, _ admin.Request) (any, error) { return do(a, ctx) }
 }
 
 var operations = map[string]operation{
-	"overview":   whole((*admin.Admin).Overview),
-	"list":       whole((*admin.Admin).List),
-	"asking":     whole((*admin.Admin).Asking),
-	"admitted":   whole((*admin.Admin).Admitted),
-	"find":       as((*admin.Admin).Find),
-	"reload":     whole((*admin.Admin).ReloadSettings),
-	"admit":      as((*admin.Admin).Admit),
-	"check":      whole((*admin.Admin).Check),
-	"compact":    whole((*admin.Admin).Compact),
-	"quota":      as((*admin.Admin).Quota),
-	"trail":      as((*admin.Admin).Trail),
-	"show":       as((*admin.Admin).Show),
-	"disconnect": as((*admin.Admin).Disconnect),
-	"revoke":     as((*admin.Admin).Revoke),
-	"suspend":    as((*admin.Admin).Suspend),
-	"resume":     as((*admin.Admin).Resume),
-	"purge":      as((*admin.Admin).Purge),
-	"forget":     as((*admin.Admin).Forget),
+	"overview":   withoutRequest((*admin.Admin).Overview),
+	"list":       withoutRequest((*admin.Admin).List),
+	"asking":     withoutRequest((*admin.Admin).Asking),
+	"admitted":   withoutRequest((*admin.Admin).Admitted),
+	"find":       withRequest((*admin.Admin).Find),
+	"reload":     withoutRequest((*admin.Admin).ReloadSettings),
+	"admit":      withRequest((*admin.Admin).Admit),
+	"check":      withoutRequest((*admin.Admin).Check),
+	"compact":    withoutRequest((*admin.Admin).Compact),
+	"quota":      withRequest((*admin.Admin).Quota),
+	"trail":      withRequest((*admin.Admin).Trail),
+	"show":       withRequest((*admin.Admin).Show),
+	"disconnect": withRequest((*admin.Admin).Disconnect),
+	"revoke":     withRequest((*admin.Admin).Revoke),
+	"suspend":    withRequest((*admin.Admin).Suspend),
+	"resume":     withRequest((*admin.Admin).Resume),
+	"purge":      withRequest((*admin.Admin).Purge),
+	"forget":     withRequest((*admin.Admin).Forget),
 }
 
 // maxRequest bounds a request.
@@ -79,7 +79,7 @@ func Serve(folder string, a *admin.Admin, log *slog.Logger) (stop func(), _ erro
 	srv := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second}
 	go func() {
 		if err := srv.Serve(l); err != nil && !errors.Is(err, http.ErrServerClosed) {
-			log.Error("`blindpost admin` is no longer answered", "error", err)
+			log.Error("stopped serving `blindpost admin`", "error", err)
 		}
 	}()
 	return func() {
@@ -94,10 +94,10 @@ func serve(w http.ResponseWriter, r *http.Request, a *admin.Admin, name string, 
 		fail(w, http.StatusBadRequest, "the request cannot be read")
 		return
 	}
-	// What has begun is done to its end, also if the command is stopped meanwhile.
+	// An operation runs to completion, even if the command is interrupted.
 	ctx := context.WithoutCancel(r.Context())
 	answer, err := do(ctx, a, q)
-	if !reads[name] {
+	if !unlogged[name] {
 		logDone(ctx, log, name, answer, err)
 	}
 	if err != nil {
@@ -108,8 +108,8 @@ func serve(w http.ResponseWriter, r *http.Request, a *admin.Admin, name string, 
 	_ = json.NewEncoder(w).Encode(answer) // the command may be gone
 }
 
-// reads are the operations that change nothing, or log their change themselves.
-var reads = map[string]bool{
+// unlogged are the operations that change nothing, or log their change themselves.
+var unlogged = map[string]bool{
 	"overview": true, "list": true, "show": true, "asking": true, "admitted": true, "find": true, "check": true, "trail": true, "quota": true,
 }
 
@@ -132,7 +132,7 @@ func refuse(w http.ResponseWriter, log *slog.Logger, name string, err error) {
 			return
 		}
 	}
-	log.Error("what the operator asked for has failed", "act", name, "error", err)
+	log.Error("admin operation failed", "act", name, "error", err)
 	fail(w, http.StatusInternalServerError, err.Error())
 }
 
@@ -154,7 +154,7 @@ func backup(w http.ResponseWriter, r *http.Request, folder string, a *admin.Admi
 		refuse(w, log, "backup", err)
 		return
 	}
-	_ = os.Remove(f.Name()) // nothing stays, however we end; where that cannot be done, the next line does it
+	_ = os.Remove(f.Name()) // unlink now, so that a crash leaves nothing; where that fails, the deferred call removes it
 	defer func() { _ = f.Close(); _ = os.Remove(f.Name()) }()
 	hash := newHash()
 	size, err := a.Storage.Backup(r.Context(), io.MultiWriter(f, hash))

@@ -19,7 +19,7 @@ import (
 	"blindpost/shared/table/bolt"
 )
 
-// relay starts a relay whose operator is answered, and returns its data folder.
+// relay starts a relay that serves the admin socket, and returns its data folder.
 func relay(t *testing.T) (folder string, log *bytes.Buffer) {
 	t.Helper()
 	// A short name: that of a socket may have only some hundred bytes.
@@ -43,10 +43,10 @@ func relay(t *testing.T) (folder string, log *bytes.Buffer) {
 			t.Error(err)
 		}
 		if left, err := filepath.Glob(filepath.Join(folder, "*")); err != nil || len(left) != 1 {
-			t.Errorf("left in the data folder: %v, %v", left, err)
+			t.Errorf("left in the data folder: %v, %v; want only the database", left, err)
 		}
 		if hidden, err := filepath.Glob(filepath.Join(folder, ".*")); err != nil || len(hidden) > 0 {
-			t.Errorf("left in the data folder: %v, %v", hidden, err)
+			t.Errorf("left in the data folder: %v, %v; want no hidden file", hidden, err)
 		}
 	})
 	return folder, log
@@ -55,10 +55,10 @@ func relay(t *testing.T) (folder string, log *bytes.Buffer) {
 func TestSocketIsItsOwnersOnly(t *testing.T) {
 	folder, _ := relay(t)
 	info, err := os.Stat(filepath.Join(folder, socket.Name))
-	if err != nil || info.Mode().Type() != os.ModeSocket || runtime.GOOS != "windows" && info.Mode().Perm() != 0o600 {
-		t.Errorf("%v, %v", info.Mode(), err)
+	if err != nil || info.Mode().Type() != os.ModeSocket || (runtime.GOOS != "windows" && info.Mode().Perm() != 0o600) {
+		t.Errorf("Stat: %v, %v; want a socket with mode 0600", info.Mode(), err)
 	}
-	// A socket that a relay has left which was killed is no hindrance.
+	// A socket file that a killed relay has left behind does not prevent a start.
 	n, err := standalone.Open(standalone.Config{DataDir: filepath.Join(folder, "x"), Limits: standalone.DefaultLimits()})
 	if err != nil {
 		t.Fatal(err)
@@ -78,7 +78,7 @@ func TestSocketIsItsOwnersOnly(t *testing.T) {
 	}
 	defer stop()
 	if err := c.Do(t.Context(), "overview", admin.Request{}, &o); err != nil || len(o.Protocols) != 2 || o.Database == nil {
-		t.Errorf("%+v, %v", o, err)
+		t.Errorf("overview: %+v, %v; want two protocols and a database", o, err)
 	}
 }
 
@@ -104,13 +104,14 @@ func TestSentences(t *testing.T) {
 // A backup is whole or not there, and overwrites nothing.
 func TestBackupIsWholeOrNotThere(t *testing.T) {
 	folder, _ := relay(t)
-	c, to := socket.NewClient(folder), t.TempDir()
+	c := socket.NewClient(folder)
+	to := t.TempDir()
 	verify := func(path string) error { _, err := bolt.Verify(path); return err }
 	path := filepath.Join(to, "backup")
 	n, err := c.Backup(t.Context(), path, verify)
 	info, failed := os.Stat(path)
 	if err != nil || failed != nil || info.Size() != n || info.Mode().Perm() != 0o600 {
-		t.Fatal(n, err, failed)
+		t.Fatalf("Backup = %d, %v (Stat: %v); want a file of that size with mode 0600", n, err, failed)
 	}
 	if _, err := c.Backup(t.Context(), path, verify); err == nil || !strings.Contains(err.Error(), "exists already") {
 		t.Errorf("an old backup is overwritten: %v", err)
@@ -136,6 +137,6 @@ func TestBackupIsWholeOrNotThere(t *testing.T) {
 		}
 	}
 	if left, err := filepath.Glob(filepath.Join(to, "*")); err != nil || len(left) != 2 { // with its checksum
-		t.Errorf("left: %v, %v", left, err)
+		t.Errorf("left: %v, %v; want only the backup and its checksum", left, err)
 	}
 }

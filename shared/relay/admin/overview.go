@@ -57,12 +57,12 @@ type Protocol struct {
 	Totals
 }
 
-// Totals are what a group or a peer has.
+// Totals counts the connections and stored messages of a group or a peer.
 type Totals struct {
 	Connections  int        `json:"connections"`
 	Waiting      int        `json:"waiting"`       // stored messages
-	WaitingBytes int64      `json:"waiting_bytes"` // that they have
-	Oldest       *time.Time `json:"oldest"`        // when the oldest of them has come
+	WaitingBytes int64      `json:"waiting_bytes"` // their total size
+	Oldest       *time.Time `json:"oldest"`        // when the oldest was stored
 }
 
 func (t *Totals) add(p core.Peer) {
@@ -98,9 +98,9 @@ type Group struct {
 	Suspended bool   `json:"suspended"`
 	Peers     int    `json:"peers"`
 	Totals
-	// Seen is when the last of them has left; null while one is connected, or if that is not known.
+	// Seen is when the last peer disconnected; null while one is connected, or if that is not known.
 	Seen *time.Time `json:"seen"`
-	// Members are shown for one group only.
+	// Who lists the peers. Only Show fills it in.
 	Who []Peer `json:"who,omitempty"`
 }
 
@@ -116,7 +116,7 @@ type Peer struct {
 	Addresses []string   `json:"addresses,omitempty"`
 }
 
-// totals remembers the sums of all groups for a while: counting reads all of them.
+// totals caches the sums over all groups, because counting reads every group.
 type totals struct {
 	mu        sync.Mutex
 	at        time.Time
@@ -124,7 +124,7 @@ type totals struct {
 	protocols []Protocol
 }
 
-// countShare bounds the time that counting takes, as a part of all time.
+// countShare limits counting to 1/countShare of the elapsed time.
 const countShare = 20
 
 // sums returns the sums of all protocols, and when they were counted.
@@ -137,7 +137,9 @@ func (a *Admin) sums(ctx context.Context) ([]Protocol, time.Time, error) {
 		if err != nil {
 			return nil, time.Time{}, err
 		}
-		t.protocols, t.at, t.took = protocols, began, a.relay().Now().Sub(began)
+		t.protocols = protocols
+		t.at = began
+		t.took = a.relay().Now().Sub(began)
 	}
 	return slices.Clone(t.protocols), t.at.UTC(), nil
 }
@@ -153,7 +155,7 @@ func (a *Admin) LongestWait(ctx context.Context) (longest time.Duration, _ error
 	return longest, err
 }
 
-// Overview says how the relay is.
+// Overview returns the status of the relay.
 func (a *Admin) Overview(ctx context.Context) (o Overview, err error) {
 	if o.Protocols, o.CountedAt, err = a.sums(ctx); err != nil {
 		return o, err
@@ -233,7 +235,7 @@ func (a *Admin) List(ctx context.Context) ([]Group, error) {
 	return all, err
 }
 
-// Show says who is in a group.
+// Show returns a group with its peers.
 func (a *Admin) Show(ctx context.Context, r Request) (Group, error) {
 	group, d, _, err := a.find(ctx, Request{ID: r.ID})
 	if err != nil {
