@@ -12,8 +12,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// comesAcking is comes with acknowledged delivery.
-func (s *stage) comesAcking(i int) *line {
+// connectAcking connects and authenticates an actor that uses acknowledged delivery.
+func (s *testRelay) connectAcking(i int) *testConn {
 	l := s.connect()
 	auth := actors[i].auth(min(i, 1), l.nonce, nil)
 	auth.GetAuth().Acks = true
@@ -29,14 +29,15 @@ func TestTooLargeForTheFrontOfAPeerThatAcknowledges(t *testing.T) {
 		s := begin(t, distributed)
 		agent, phone := s.bothOnline()
 		s.disconnect(phone)
-		s.says(agent, 1, "large")
-		s.says(agent, 1, "small")
+		s.sendStored(agent, 1, "large")
+		s.sendStored(agent, 1, "small")
 		n := 0
 		s.front.before = func(id gateway.Conn) error {
 			if id == agent.id {
 				return nil
 			}
-			if n++; n != 2 { // AuthOk is first
+			n++
+			if n != 2 { // AuthOk is first
 				return nil
 			}
 			if expires {
@@ -45,15 +46,15 @@ func TestTooLargeForTheFrontOfAPeerThatAcknowledges(t *testing.T) {
 			}
 			return gateway.ErrTooLarge
 		}
-		phone = s.comesAcking(1)
-		wantHeard(t, phone, "small")
+		phone = s.connectAcking(1)
+		wantReceived(t, phone, "small")
 		d := phone.got[len(phone.got)-1].GetDelivery()
 		if d.GetAfter() != 0 || s.waits(t, 1) != 1 {
-			t.Errorf("it comes with %v, and %d wait", d, s.waits(t, 1))
+			t.Errorf("it comes with %v, and %d wait; want no predecessor, and 1 waiting", d, s.waits(t, 1))
 		}
 		s.frame(phone, marshal(&skaldpb.RelayFrame{Ack: d.GetNumber()}), false)
 		s.disconnect(phone)
-		wantHeard(t, s.comesAcking(1))
+		wantReceived(t, s.connectAcking(1))
 	}
 }
 
@@ -62,8 +63,8 @@ func TestAConnectionEndsWhileItsAcknowledgementIsOverdue(t *testing.T) {
 	s := begin(t, distributed)
 	agent, phone := s.bothOnline()
 	s.disconnect(phone)
-	phone = s.comesAcking(1)
-	s.says(agent, 1, "unanswered")
+	phone = s.connectAcking(1)
+	s.sendStored(agent, 1, "unanswered")
 	m := s.member(t, 1)
 	s.disconnect(phone)
 	pushes := func() (n int) {
@@ -88,9 +89,9 @@ func TestOverdueNumberOnlyGrows(t *testing.T) {
 	s := begin(t, distributed, func(o *relay.Options) { o.Limits.Silence = 10 * time.Second })
 	agent, phone := s.bothOnline()
 	s.disconnect(phone)
-	s.comesAcking(1)
-	s.says(agent, 1, "one")
-	s.says(agent, 1, "two")
+	s.connectAcking(1)
+	s.sendStored(agent, 1, "one")
+	s.sendStored(agent, 1, "two")
 	read := s.member(t, 1)
 	for _, seq := range []int64{2, 1} {
 		s.handled("a timeout", parts.Of(s.r).Waker.PushForUnacked(t.Context(), read, seq, nil))
@@ -100,15 +101,16 @@ func TestOverdueNumberOnlyGrows(t *testing.T) {
 	}
 }
 
-// Nothing repeats a Disconnect whose function has died, and that had the push to ask for.
+// A Disconnect whose function dies is never redelivered, but the push that it should have queued is
+// still sent.
 func TestADisconnectDiesBeforeItAsksForThePush(t *testing.T) {
 	for name, timeoutHasRead := range map[string]bool{"before the timeout": false, "during the timeout": true} {
 		t.Run(name, func(t *testing.T) {
 			s := begin(t, distributed, func(o *relay.Options) { o.Limits.Silence = 10 * time.Second })
 			agent, phone := s.bothOnline()
 			s.disconnect(phone)
-			phone = s.comesAcking(1)
-			s.says(agent, 1, "unanswered")
+			phone = s.connectAcking(1)
+			s.sendStored(agent, 1, "unanswered")
 			read := s.member(t, 1)
 			s.onceAfter(writes(memberItem(1)), func() error { panic("killed") })
 			s.dies(t, func() { _ = s.end(phone) })

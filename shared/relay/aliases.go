@@ -15,15 +15,15 @@ type (
 	Admission = core.Admission
 	// Class is how a frame is delivered.
 	Class = core.Class
-	// Labels are the words that a dialect tells an Observer.
+	// Labels lists the label values that a protocol passes to an Observer.
 	Labels = core.Labels
 	// Limits of the core.
 	Limits = core.Limits
-	// Observer counts what happens.
+	// Observer receives the relay's events for metrics.
 	Observer = core.Observer
 	// Recovery finishes what the previous process on the same storage has left undone.
 	Recovery = core.Recovery
-	// Result is what has become of a message.
+	// Result is the outcome of sending a message.
 	Result = core.Result
 	// Space tracks who uses the capacity of a table with a maximum size.
 	Space = limit.Space
@@ -38,15 +38,15 @@ type (
 	Addresser = core.Addresser
 	// Announcer is a Dialect whose members hear of each other's presence.
 	Announcer = core.Announcer
-	// Checked is a Dialect with items of its own that must agree.
+	// Checked is a Dialect that can check its own items for consistency.
 	Checked = core.Checked
-	// Checker is the part of a dialect in one check.
+	// Checker checks the items of one protocol.
 	Checker = core.Checker
-	// Confirmer is a Keeper that posts frames with marks, and lets go of them when the peer has got them.
+	// Confirmer is a Keeper that posts frames with marks, and deletes them once the peer has received them.
 	Confirmer = core.Confirmer
 	// Disconnecter is a Dialect that has something to do when a connection ends.
 	Disconnecter = core.Disconnecter
-	// Finder is a Keeper that finds what waits for a connected member and what nobody posts any more.
+	// Finder is a Keeper that can find stored frames of a connected member that no handler is going to post.
 	Finder = core.Finder
 	// Forgetter is a Dialect whose members remember something about the others of their group.
 	Forgetter = core.Forgetter
@@ -54,26 +54,26 @@ type (
 	Gatekeeper = core.Gatekeeper
 	// Keeper is a Dialect that keeps frames for its members until they are confirmed.
 	Keeper = core.Keeper
-	// Lifetimer is a Dialect whose groups do not all live equally long without a connection.
+	// Lifetimer is a Dialect whose groups expire after different idle times.
 	Lifetimer = core.Lifetimer
 	// Operated is a Dialect that supports the commands of package admin.
 	Operated = core.Operated
 	// Replacer is a Dialect that says with which code its replaced connections are closed.
 	Replacer = core.Replacer
-	// Resumer is a Dialect that a crash may stop in the middle of something about a whole group.
+	// Resumer is a Dialect with group-wide operations that a crash can interrupt.
 	Resumer = core.Resumer
 )
 
 // Types that protocols and the operator's commands work with.
 
 type (
-	// Asking is an id that was refused.
+	// Asking is a pending request for admission, from an id that was refused.
 	Asking = admission.Request
 	// Check verifies that the stored groups, members and connections are consistent.
 	Check = core.Check
 	// Conn is the record of one connection.
 	Conn = core.Conn
-	// Drain is how far the frames that wait for a member are posted to its connection.
+	// Drain records how much of a member's backlog has been posted to its connection.
 	Drain = core.Drain
 	// Frame is one encoded message of a dialect.
 	Frame = core.Frame
@@ -81,7 +81,7 @@ type (
 	Joined = core.Joined
 	// Joining says which member joins with a connection, and on which conditions.
 	Joining = core.Joining
-	// Member is the item that decides about delivery to one member of a group.
+	// Member is the stored state of one member of a group.
 	Member = core.Member
 	// MemberChange is what a dialect may change of a member.
 	MemberChange = core.MemberChange
@@ -89,7 +89,7 @@ type (
 	NewMember = core.NewMember
 	// Peer is a member of a group as the operator sees it.
 	Peer = core.Peer
-	// Purge is why a Keeper deletes what it keeps for a member, as it is counted.
+	// Purge is the reason why a member's stored messages are deleted.
 	Purge = core.Purge
 	// Quota is how much one group may use; 0 is no limit.
 	Quota = core.Quota

@@ -12,11 +12,12 @@ import (
 // Many processes list newcomers in one item, whose size and writes are bounded.
 func TestAskingOfManyProcesses(t *testing.T) {
 	s := begin(t, distributed, func(o *relay.Options) { o.Limits.Admission.Modes = "ask,aelos=list" })
-	a, b := s.process(), s.process()
+	a := s.process()
+	b := s.process()
 	reads, writes := s.countSteps()
 	asks := func(r *relay.Relay, id string) {
 		if may, err := r.MayBegin(t.Context(), id, netip.MustParseAddr("192.0.2.1")); may || err != nil {
-			t.Fatal(may, err)
+			t.Fatalf("MayBegin(%s) = %t, %v; want false, nil", id, may, err)
 		}
 	}
 	listed := func() []relay.Asking {
@@ -31,14 +32,14 @@ func TestAskingOfManyProcesses(t *testing.T) {
 		s.now = s.now.Add(time.Minute)
 	}
 	if *writes != 2 || *reads != 241+4 {
-		t.Errorf("two hours take %d writes and %d reads", *writes, *reads)
+		t.Errorf("two hours take %d writes and %d reads; want 2 and 245", *writes, *reads)
 	}
 	if all := listed(); len(all) != 1 || all[0].Times != 2 || all[0].From != "192.0.2.1" || all[0].Last.Sub(all[0].First) != time.Hour {
-		t.Errorf("listed: %+v", all)
+		t.Errorf("listed: %+v; want one request from 192.0.2.1, seen twice an hour apart", all)
 	}
 	s.handled("the admission", s.r.Admit(t.Context(), "skald/ana", ""))
 	if all := listed(); len(all) != 0 {
-		t.Errorf("still listed: %+v", all)
+		t.Errorf("still listed: %+v; want none", all)
 	}
 
 	*writes = 0
@@ -50,6 +51,6 @@ func TestAskingOfManyProcesses(t *testing.T) {
 	}
 	asks(a, "skald/11-19") // it had found no place
 	if all := listed(); *writes != 12*5+1 || len(all) != 50 || all[0].ID != "skald/11-19" {
-		t.Errorf("%d writes have listed %+v", *writes, all)
+		t.Errorf("%d writes have listed %+v; want 61 writes and 50 requests, skald/11-19 first", *writes, all)
 	}
 }

@@ -10,11 +10,12 @@ import (
 	"blindpost/shared/table"
 )
 
-// Many tests trust the check, so each of its complaints has to be heard once.
+// Many tests rely on the check, so each fault that it can report is triggered once here.
 func TestCheckFindsEachDamage(t *testing.T) {
-	h := newHome(t)
-	h.says(h.agent, 1, "waits")
-	lane, sender := h.member(t, 1).Lane, h.member(t, 0).Lane
+	h := newPairedRelay(t)
+	h.sendStored(h.agent, 1, "waits")
+	lane := h.member(t, 1).Lane
+	sender := h.member(t, 0).Lane
 	keys := map[string]table.Key{
 		"member": memberItem(1), "conn": connItem(h.phone), "entry": okOf(h.table.Everything(h.ctx, "l/"+lane))[0].Key,
 		"twin": {Partition: "l/" + lane, Sort: "1"}, "junk": {Partition: "l/" + lane, Sort: "junk"}, "removal": {Partition: "g/" + group, Sort: "x/gone/" + lane},
@@ -39,7 +40,7 @@ func TestCheckFindsEachDamage(t *testing.T) {
 		"conn.lw=1 conn.lp=1 member.cs=1": "",
 		"entry.p1=1 member.n=0":           "",
 		"entry.c=old entry.e=9":           "an entry of epoch 9",
-		"entry.c=old entry.e=1":           "a connection of before",
+		"entry.c=old entry.e=1":           "an earlier connection",
 		"entry.c=old entry.e=1 member.conn= member.cs=0": "is offline and has an entry",
 		"twin.s=x": "has number 1 after 1",
 		"junk.s=x": "without a number",
@@ -50,7 +51,8 @@ func TestCheckFindsEachDamage(t *testing.T) {
 			attr, text, _ := strings.Cut(rest, "=")
 			i := slices.IndexFunc(items, func(it table.Item) bool { return it.Key == keys[item] })
 			if i < 0 {
-				i, items = len(items), append(items, table.Item{Key: keys[item], Attrs: table.Attrs{}})
+				i = len(items)
+				items = append(items, table.Item{Key: keys[item], Attrs: table.Attrs{}})
 			}
 			items[i].Attrs[attr] = table.String(text)
 			if n, err := strconv.ParseInt(text, 10, 64); err == nil {
@@ -61,7 +63,7 @@ func TestCheckFindsEachDamage(t *testing.T) {
 		for _, it := range items {
 			c.Visit(it)
 		}
-		if got := strings.Join(c.Faults(true, true), "\n"); !strings.Contains(got, complaint) || complaint == "" && got != "" {
+		if got := strings.Join(c.Faults(true, true), "\n"); !strings.Contains(got, complaint) || (complaint == "" && got != "") {
 			t.Errorf("%s: got %q, want %q", damage, got, complaint)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 func TestCounterWhenTheClockIsSetBack(t *testing.T) {
 	key := relay.KnownCounter("d", "who")
 	for back, within := range map[time.Duration]bool{0: false, time.Second: false, time.Minute: true, time.Hour: true, 30 * 24 * time.Hour: true} {
-		s := distributedStage(0)
+		s := distributedRelay(0)
 		for range 3 {
 			if _, err := s.r.CountAt(t.Context(), key, 2); err != nil {
 				t.Fatal(err)
@@ -22,7 +22,7 @@ func TestCounterWhenTheClockIsSetBack(t *testing.T) {
 		s.now = s.now.Add(-back)
 		for i, want := range []bool{within, within, false} {
 			if got, err := s.r.CountAt(t.Context(), key, 2); got != want || err != nil {
-				t.Errorf("set back by %v, event %d: within the limit %t, %v", back, i, got, err)
+				t.Errorf("CountAt: set back by %v, event %d: within the limit %t, %v; want %t", back, i, got, err, want)
 			}
 		}
 	}
@@ -45,6 +45,6 @@ func TestClockLeapsWhileAGroupIsJudged(t *testing.T) {
 		return nil
 	})
 	if expired, _, err := s.r.Expired(t.Context(), root, month); expired || err != nil {
-		t.Errorf("expired: %t, %v", expired, err)
+		t.Errorf("expired: %t, %v; want false", expired, err)
 	}
 }

@@ -14,34 +14,34 @@ import (
 // phone had vanished, what was posted to it must stay in the mailbox and cause a push.
 func TestCloseByTheRelayConfirmsNothing(t *testing.T) {
 	ctx := context.Background()
-	for name, closes := range map[string]func(s *stage, phone *line) error{
-		"admin disconnect": func(s *stage, _ *line) error {
+	for name, closes := range map[string]func(s *testRelay, phone *testConn) error{
+		"admin disconnect": func(s *testRelay, _ *testConn) error {
 			_, err := s.r.ClosePeers(ctx, group, hex.EncodeToString(actors[1].pub), gateway.CloseGoingAway, "")
 			return err
 		},
-		"admin suspend": func(s *stage, _ *line) error { return s.r.Suspend(ctx, group, true) },
-		"slow reader":   func(s *stage, phone *line) error { return s.r.CloseSlowReader(ctx, phone.id, errTrouble) },
-		"answer denied": func(s *stage, phone *line) error { return s.r.AnswerDenied(ctx, phone.id) },
-		"given up while the table is down": func(s *stage, phone *line) error {
+		"admin suspend": func(s *testRelay, _ *testConn) error { return s.r.Suspend(ctx, group, true) },
+		"slow reader":   func(s *testRelay, phone *testConn) error { return s.r.CloseSlowReader(ctx, phone.id, errTrouble) },
+		"answer denied": func(s *testRelay, phone *testConn) error { return s.r.AnswerDenied(ctx, phone.id) },
+		"given up while the table is down": func(s *testRelay, phone *testConn) error {
 			s.onceBefore(writes(connItem(phone)), fails)
 			err := s.r.ForceClose(ctx, phone.id, gateway.CloseInternal, "")
 			s.runJobs() // they are queued ahead of the Disconnect
 			return err
 		},
-		"taken for lost while the table is down": func(s *stage, phone *line) error {
+		"taken for lost while the table is down": func(s *testRelay, phone *testConn) error {
 			s.onceBefore(writes(connItem(phone)), fails)
 			err := parts.Of(s.r).Runtime.CloseIfOpen(ctx, phone.id)
 			s.runJobs()
 			return err
 		},
-		"forced": func(s *stage, phone *line) error {
+		"forced": func(s *testRelay, phone *testConn) error {
 			return parts.Of(s.r).Conns.ForceClose(ctx, phone.id, gateway.CloseInternal, "")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := begin(t, distributed)
 			agent, phone := s.bothOnline()
-			s.says(agent, 1, "one")
+			s.sendStored(agent, 1, "one")
 			s.now = s.now.Add(10 * time.Second)
 			s.handled("the close", closes(s, phone))
 			if !phone.closed {
@@ -65,7 +65,7 @@ func TestCloseThatCannotBeRecorded(t *testing.T) {
 	s.onceBefore(writes(connItem(phone)), fails)
 	n, err := s.r.ClosePeers(ctx, group, hex.EncodeToString(actors[1].pub), gateway.CloseGoingAway, "")
 	if n != 0 || err == nil || phone.closed {
-		t.Errorf("ClosePeers: %d, %v; closed: %t", n, err, phone.closed)
+		t.Errorf("ClosePeers: %d, %v; closed: %t; want 0, an error and an open connection", n, err, phone.closed)
 	}
 	s.refused = "closed"
 	s.onceBefore(writes(connItem(phone)), fails)
@@ -74,6 +74,6 @@ func TestCloseThatCannotBeRecorded(t *testing.T) {
 	}
 	s.onceBefore(writes(connItem(phone)), fails)
 	if err := parts.Of(s.r).Conns.ForceClose(ctx, phone.id, gateway.CloseInternal, ""); err != nil || !phone.closed {
-		t.Errorf("ForceClose: %v; closed: %t", err, phone.closed)
+		t.Errorf("ForceClose: %v; closed: %t; want a closed connection", err, phone.closed)
 	}
 }

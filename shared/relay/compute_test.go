@@ -14,8 +14,8 @@ import (
 	"blindpost/shared/relay"
 )
 
-// One address floods. Another one waits for its turn behind one of the flood's, and somebody who
-// is known at the flood's address comes in too.
+// While one address floods the relay, another address waits behind only one of its checks, and a
+// known member at the flooding address is served too.
 func TestComputeGoesRoundByAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const flood, home = "192.0.2.1", "2001:db8:1:2::3"
@@ -46,9 +46,9 @@ func TestComputeGoesRoundByAddress(t *testing.T) {
 		for who, c := range map[string]struct {
 			known func() (string, error)
 			err   error
-		}{"a stranger": {nil, nil}, "who is not known": {nobody, nil}, "who cannot be looked up": {func() (string, error) { return "", broken }, broken}} {
+		}{"an anonymous client": {nil, nil}, "who is not known": {nobody, nil}, "who cannot be looked up": {func() (string, error) { return "", broken }, broken}} {
 			if got := <-ask(t.Context(), flood, c.known); got.ok || !errors.Is(got.err, c.err) {
-				t.Errorf("%s, at the address of the flood: %v", who, got)
+				t.Errorf("Compute: %s, at the address of the flood: %v; want a refusal with error %v", who, got, c.err)
 			}
 		}
 		if got := <-ask(t.Context(), "64:ff9b::c000:201", nil); got.ok {
@@ -58,9 +58,10 @@ func TestComputeGoesRoundByAddress(t *testing.T) {
 		gone := ask(impatient, home, nil)
 		cancel()
 		if got := <-gone; got.ok || !errors.Is(got.err, context.Canceled) {
-			t.Errorf("who gave up: %v", got)
+			t.Errorf("Compute: who gave up: %v; want context.Canceled", got)
 		}
-		other, known := ask(t.Context(), home, member), ask(t.Context(), flood, member)
+		other := ask(t.Context(), home, member)
+		known := ask(t.Context(), flood, member)
 		if asked != 2 {
 			t.Errorf("it was asked %d times who is known, want 2: only where it matters", asked)
 		}
@@ -75,7 +76,7 @@ func TestComputeGoesRoundByAddress(t *testing.T) {
 			select {
 			case got := <-done:
 				if !got.ok || got.err != nil {
-					t.Errorf("%s: %v", who, got)
+					t.Errorf("Compute: %s: %v; want success", who, got)
 				}
 			default:
 				t.Errorf("%s still waits", who)

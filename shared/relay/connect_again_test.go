@@ -18,9 +18,9 @@ import (
 	"blindpost/shared/table"
 )
 
-// knock runs a Connect, for the first time or again. It returns the nonce of the
+// tryConnect runs a Connect, for the first time or again. It returns the nonce of the
 // challenge, nil if there is none.
-func (s *stage) knock(t *testing.T, id gateway.Conn) (nonce []byte, status int, err error) {
+func (s *testRelay) tryConnect(t *testing.T, id gateway.Conn) (nonce []byte, status int, err error) {
 	t.Helper()
 	res, err := s.r.Connect(context.Background(), gateway.ConnectEvent{
 		Conn: id, Path: skald.Path, RemoteIP: netip.MustParseAddr("192.0.2.1"), At: s.now,
@@ -30,13 +30,16 @@ func (s *stage) knock(t *testing.T, id gateway.Conn) (nonce []byte, status int, 
 	}
 	f := new(skaldpb.RelayFrame)
 	if len(res.First) != 1 || proto.Unmarshal(res.First[0].Data, f) != nil {
-		t.Errorf("the first frames are %v", res.First)
+		t.Errorf("the first frames are %v; want one challenge", res.First)
 	}
 	return f.GetChallenge().GetNonce(), res.Status, nil
 }
 
-func distributedStage(limit int64) *stage {
-	s := newStage(func(o *relay.Options) { o.Distributed, o.Limits.ConnectionsPerIP = true, limit })
+func distributedRelay(limit int64) *testRelay {
+	s := newTestRelay(func(o *relay.Options) {
+		o.Distributed = true
+		o.Limits.ConnectionsPerIP = limit
+	})
 	s.reset()
 	return s
 }
@@ -45,21 +48,21 @@ func distributedStage(limit int64) *stage {
 // first challenge by then.
 func TestConnectAgain(t *testing.T) {
 	reach.Want(t, "relay: a Connect comes again", "skald: a Connect comes again")
-	s := distributedStage(2)
+	s := distributedRelay(2)
 	l := s.connect()
 	for range 3 {
-		nonce, _, err := s.knock(t, l.id)
+		nonce, _, err := s.tryConnect(t, l.id)
 		if err != nil || !bytes.Equal(nonce, l.nonce) {
-			t.Fatalf("challenge %x after %x, %v", nonce, l.nonce, err)
+			t.Fatalf("Connect: challenge %x after %x, %v; want the same challenge", nonce, l.nonce, err)
 		}
 	}
 	s.frame(l, marshal(actors[0].auth(0, l.nonce, nil)), false)
 	if len(l.got) != 1 || l.got[0].GetAuthOk() == nil {
-		t.Fatalf("the signed challenge is answered with %v", l.got)
+		t.Fatalf("the signed challenge is answered with %v; want AuthOk", l.got)
 	}
 	// A run that was held up until now changes nothing.
-	if nonce, status, err := s.knock(t, l.id); err != nil || status/100 > 2 || nonce != nil {
-		t.Errorf("challenge %x, status %d, %v", nonce, status, err)
+	if nonce, status, err := s.tryConnect(t, l.id); err != nil || status/100 > 2 || nonce != nil {
+		t.Errorf("late Connect: challenge %x, status %d, %v; want acceptance without a challenge", nonce, status, err)
 	}
 	s.frame(l, marshal(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PresenceRequest{PresenceRequest: &skaldpb.PresenceRequest{}}}), false)
 	if n := len(l.got); n != 2 || l.got[1].GetPresenceList() == nil {
@@ -67,8 +70,8 @@ func TestConnectAgain(t *testing.T) {
 	}
 	// The address was counted once for all of that.
 	s.connect()
-	if _, status, err := s.knock(t, "c9"); err != nil || status != 429 {
-		t.Errorf("status %d, %v", status, err)
+	if _, status, err := s.tryConnect(t, "c9"); err != nil || status != 429 {
+		t.Errorf("third connection: status %d, %v; want 429", status, err)
 	}
 	if err := s.check(); err != nil {
 		t.Error(err)
@@ -80,7 +83,7 @@ func TestConnectAgain(t *testing.T) {
 func TestConnectTwiceAtOnce(t *testing.T) {
 	reach.Want(t, "relay: another Connect saved the record")
 	for _, lost := range []bool{false, true} {
-		s := distributedStage(0)
+		s := distributedRelay(0)
 		record := relay.ConnPartition + "c1"
 		var other []byte
 		trouble := errors.New("the answer was lost")
@@ -90,7 +93,7 @@ func TestConnectTwiceAtOnce(t *testing.T) {
 			}
 			s.table.Before = nil
 			var err error
-			if other, _, err = s.knock(t, "c1"); err != nil {
+			if other, _, err = s.tryConnect(t, "c1"); err != nil {
 				t.Error(err)
 			}
 			return nil
@@ -102,43 +105,44 @@ func TestConnectTwiceAtOnce(t *testing.T) {
 			s.table.After = nil
 			return trouble
 		}
-		nonce, _, err := s.knock(t, "c1")
+		nonce, _, err := s.tryConnect(t, "c1")
 		if lost {
 			if !errors.Is(err, trouble) {
-				t.Fatalf("%v", err)
+				t.Fatalf("Connect: %v; want %v", err, trouble)
 			}
-			nonce, _, err = s.knock(t, "c1")
+			nonce, _, err = s.tryConnect(t, "c1")
 			if err == nil {
-				other, _, err = s.knock(t, "c1")
+				other, _, err = s.tryConnect(t, "c1")
 			}
 		}
 		if err != nil || nonce == nil || !bytes.Equal(nonce, other) {
-			t.Errorf("lost %v: challenges %x and %x, %v", lost, nonce, other, err)
+			t.Errorf("lost %v: challenges %x and %x, %v; want the same challenge", lost, nonce, other, err)
 		}
-		l := &line{id: "c1", nonce: nonce, number: 1}
-		s.front.n, s.front.conns[l.id] = 1, l
+		l := &testConn{id: "c1", nonce: nonce, number: 1}
+		s.front.n = 1
+		s.front.conns[l.id] = l
 		s.frame(l, marshal(actors[0].auth(0, nonce, nil)), false)
 		if len(l.got) != 1 || l.got[0].GetAuthOk() == nil {
-			t.Errorf("lost %v: answered with %v", lost, l.got)
+			t.Errorf("lost %v: answered with %v; want AuthOk", lost, l.got)
 		}
 	}
 }
 
-// A Connect takes longer than a peer has for its first word. The job that would close the
-// connection then does not find it: the connection is refused.
+// A Connect takes longer than a peer has to authenticate. The job that would close the connection
+// then does not find it: the connection is refused.
 func TestConnectThatTakesTooLong(t *testing.T) {
-	inBothModes(t, func(t *testing.T, s *stage) {
+	inBothModes(t, func(t *testing.T, s *testRelay) {
 		const id = gateway.Conn("slow")
 		late := func() error {
 			s.later(s.r.Limits().MessageTTL)
 			return nil
 		}
 		s.onceBefore(writes(table.Key{Partition: relay.ConnPartition + string(id), Sort: "c"}), late)
-		if nonce, status, err := s.knock(t, id); err != nil || status != http.StatusServiceUnavailable {
-			t.Errorf("challenge %x, status %d, %v", nonce, status, err)
+		if nonce, status, err := s.tryConnect(t, id); err != nil || status != http.StatusServiceUnavailable {
+			t.Errorf("Connect: challenge %x, status %d, %v; want 503", nonce, status, err)
 		}
 		if c, err := s.r.LoadConn(context.Background(), id); err != nil || c != nil {
-			t.Errorf("its record is %+v, %v", c, err)
+			t.Errorf("its record is %+v, %v; want none", c, err)
 		}
 	})
 }

@@ -23,7 +23,7 @@ func TestSenderThatKeepsLosingStandsBack(t *testing.T) {
 			time.Sleep(10 * time.Millisecond) // the way to the table
 			return table.ErrCondition
 		}
-		s.says(agent, 1, "one")
-		wantHeard(t, phone, "one")
+		s.sendStored(agent, 1, "one")
+		wantReceived(t, phone, "one")
 	})
 }

@@ -30,7 +30,7 @@ func (c *counted) Pushed(push.Notification, error)          { fmt.Fprintln(c, "p
 
 func (c *counted) observes(o *relay.Options) { o.Observer = c }
 
-// want looks for lines among those since the last look.
+// want checks that these lines were recorded since its last call.
 func (c *counted) want(t *testing.T, lines ...string) {
 	t.Helper()
 	for _, line := range lines {
@@ -43,23 +43,26 @@ func (c *counted) want(t *testing.T, lines ...string) {
 
 func TestLifeOfMessagesIsCounted(t *testing.T) {
 	var c counted
-	h := newHome(t, c.observes)
+	h := newPairedRelay(t, c.observes)
 	c.want(t, "auth client ok", "joined client")
-	h.limit(func(l *relay.Limits) { l.MailboxCap, l.MessageTTL = 2, 3*time.Minute })
+	h.limit(func(l *relay.Limits) {
+		l.MailboxCap = 2
+		l.MessageTTL = 3 * time.Minute
+	})
 	for _, words := range numbered(3) {
-		h.says(h.agent, 1, words)
+		h.sendStored(h.agent, 1, words)
 	}
 	c.want(t, "message delivered", "depth 2", "dropped unconfirmed_at_cap 1")
 	h.answersPings(h.phone)
 	c.want(t, "confirmed 2")
 	h.stall()
-	h.saysLive(h.agent, 1, "live")
+	h.sendLive(h.agent, 1, "live")
 	h.asleep(0)
 	h.later(2 * time.Minute)
 	c.want(t, "left client", "dropped connection_lost 1", "pushed")
-	h.says(h.agent, 1, "two")
+	h.sendStored(h.agent, 1, "two")
 	h.later(2 * time.Minute)
-	h.says(h.agent, 1, "three")
+	h.sendStored(h.agent, 1, "three")
 	c.want(t, "dropped expired 1")
 	h.front.before = func(id gateway.Conn) error {
 		if id != h.agent.id && len(h.front.conns[id].got) > 0 {
@@ -67,17 +70,18 @@ func TestLifeOfMessagesIsCounted(t *testing.T) {
 		}
 		return nil
 	}
-	h.comes(1)
+	h.connectAs(1)
 	c.want(t, "dropped too_large_for_front 1")
 }
 
-// porter refuses everybody: at /gate before the core does anything, at /hall afterwards.
-type porter struct{ relay.Dialect }
+// refuser is a protocol that refuses every connection to /hall in Connect. gate refuses those to
+// /gate earlier, in Precheck.
+type refuser struct{ relay.Dialect }
 
-func (porter) Name() string            { return "porter" }
-func (porter) Serves(path string) bool { return path == "/hall" }
+func (refuser) Name() string            { return "refuser" }
+func (refuser) Serves(path string) bool { return path == "/hall" }
 
-func (porter) Connect(_ context.Context, _ *relay.Conn, e gateway.ConnectEvent) (gateway.ConnectResult, error) {
+func (refuser) Connect(_ context.Context, _ *relay.Conn, e gateway.ConnectEvent) (gateway.ConnectResult, error) {
 	if e.Conn == "fails" {
 		return gateway.ConnectResult{}, errTrouble
 	}
@@ -85,7 +89,7 @@ func (porter) Connect(_ context.Context, _ *relay.Conn, e gateway.ConnectEvent) 
 }
 
 type gate struct {
-	porter
+	refuser
 	relay.Gatekeeper
 }
 
@@ -97,21 +101,22 @@ func (gate) Precheck(gateway.ConnectEvent) (gateway.ConnectResult, bool) {
 
 func TestRefusalsAreCountedAndLeaveNoAddress(t *testing.T) {
 	var c counted
-	s, ip := begin(t, c.observes, func(o *relay.Options) { o.Limits.ConnectionsPerSite, o.Limits.Admission.Modes = 3, "list" }), netip.MustParseAddr("2001:db8::1")
-	s.r.Use(porter{})
+	s := begin(t, c.observes, func(o *relay.Options) { o.Limits.ConnectionsPerSite, o.Limits.Admission.Modes = 3, "list" })
+	ip := netip.MustParseAddr("2001:db8::1")
+	s.r.Use(refuser{})
 	s.r.Use(gate{})
 	want(t, "served", s.r.Serves("/gate"), true)
-	knocks := func(id gateway.Conn, path string, lines ...string) {
+	connects := func(id gateway.Conn, path string, lines ...string) {
 		s.r.Connect(t.Context(), gateway.ConnectEvent{Conn: id, Path: path, RemoteIP: ip})
 		c.want(t, lines...)
 		want(t, "the address", s.r.AddressOf(id), netip.Addr{})
 	}
-	knocks("a", "/gate", "refused porter dialect")
-	knocks("b", "/hall", "refused porter dialect")
-	knocks("fails", "/hall")
-	s.onceBefore(writes(connItem(&line{id: "slow"})), func() error { s.later(45 * time.Second); return nil })
-	knocks("slow", skald.Path, "refused skald internal")
-	knocks("c", skald.Path, "refused skald rate_limited")
+	connects("a", "/gate", "refused refuser dialect")
+	connects("b", "/hall", "refused refuser dialect")
+	connects("fails", "/hall")
+	s.onceBefore(writes(connItem(&testConn{id: "slow"})), func() error { s.later(45 * time.Second); return nil })
+	connects("slow", skald.Path, "refused skald internal")
+	connects("c", skald.Path, "refused skald rate_limited")
 	s.r.MayBegin(t.Context(), group, ip)
 	c.want(t, "refused skald not_admitted")
 	s.r.SetLimits(relay.Limits{})
@@ -121,16 +126,19 @@ func TestRefusalsAreCountedAndLeaveNoAddress(t *testing.T) {
 func TestConnectThatIsRefusedTheSecondTime(t *testing.T) {
 	var c counted
 	s := begin(t, distributed, c.observes)
-	s.r.Use(porter{})
-	s.r.SaveConn(t.Context(), &relay.Conn{ID: "c", Dialect: "porter", At: s.now})
+	s.r.Use(refuser{})
+	s.r.SaveConn(t.Context(), &relay.Conn{ID: "c", Dialect: "refuser", At: s.now})
 	okOf(s.r.Connect(t.Context(), gateway.ConnectEvent{Conn: "c", Path: "/hall"}))
-	c.want(t, "refused porter dialect")
+	c.want(t, "refused refuser dialect")
 	want(t, "the record", okOf(s.r.LoadConn(t.Context(), "c")), nil)
 }
 
 func TestTrailSaysWhyAPostFailed(t *testing.T) {
-	inBothModes(t, func(t *testing.T, s *stage) {
-		s = begin(t, func(o *relay.Options) { o.Trail, o.Distributed = 20, s.r.Distributed() })
+	inBothModes(t, func(t *testing.T, s *testRelay) {
+		s = begin(t, func(o *relay.Options) {
+			o.Trail = 20
+			o.Distributed = s.r.Distributed()
+		})
 		l := s.connect()
 		for _, err := range []error{gateway.ErrGone, gateway.ErrTooLarge, errTrouble} {
 			s.front.before = func(gateway.Conn) error { return err }
@@ -151,7 +159,7 @@ func TestTrailSaysWhyAPostFailed(t *testing.T) {
 }
 
 func TestNoWarningWithoutAFailure(t *testing.T) {
-	h := newHome(t, func(o *relay.Options) { o.Limits.Admission.Modes = "d=ask" })
+	h := newPairedRelay(t, func(o *relay.Options) { o.Limits.Admission.Modes = "d=ask" })
 	act, _ := scenes["push into silence"](h)
 	h.handled("the push", act())
 	h.r.MayBegin(h.ctx, "d/new", netip.Addr{})
@@ -166,21 +174,22 @@ func TestNoWarningWithoutAFailure(t *testing.T) {
 }
 
 func TestDayCountsWhatWasAccepted(t *testing.T) {
-	h := newHome(t, quota("bytes-per-day=100000"))
+	h := newPairedRelay(t, quota("bytes-per-day=100000"))
 	sent := func(what string, n int64) int64 {
 		messages, bytes, _ := h.r.SentToday(h.ctx, group)
 		want(t, what, messages, n)
 		return bytes
 	}
-	h.says(h.agent, 1, "delivered")
+	h.sendStored(h.agent, 1, "delivered")
 	sent("delivered", 1)
 	h.stall()
 	sent("queued", 2)
 	h.asleep(1)
 	sent("stored", 3)
-	h.saysLive(h.agent, 1, "offline")
-	h.says(h.agent, 2, "not authorised")
-	left, q := 100000-int(sent("refused", 3)), okOf(h.r.QuotaOf(h.ctx, group, ""))
+	h.sendLive(h.agent, 1, "offline")
+	h.sendStored(h.agent, 2, "not authorised")
+	left := 100000 - int(sent("refused", 3))
+	q := okOf(h.r.QuotaOf(h.ctx, group, ""))
 	want(t, "fits", []bool{h.r.MaySend(h.ctx, q, left) == nil, h.r.MaySend(h.ctx, q, left+1) == nil}, []bool{true, false})
 	_, writes := h.countSteps()
 	h.r.Sent(h.ctx, q, 1)

@@ -101,8 +101,8 @@ func (r *Relay) LookLater(ctx context.Context, c *Conn, at time.Time, waited tim
 func (r *Relay) OverQuota(group, name string) *QuotaError { return r.p.Quotas.Exceeded(group, name) }
 
 // Deprecated: QuotaOf is internal to the relay.
-func (r *Relay) QuotaOf(ctx context.Context, group, door string) (Quota, error) {
-	return r.p.Quotas.Of(ctx, group, door)
+func (r *Relay) QuotaOf(ctx context.Context, group, admittedID string) (Quota, error) {
+	return r.p.Quotas.Of(ctx, group, admittedID)
 }
 
 // Deprecated: HoldConnections is internal to the relay.

@@ -11,7 +11,8 @@ import (
 
 // The other tests of this package call the deprecated methods.
 func TestDeprecatedFunctions(t *testing.T) {
-	ip, one := netip.MustParseAddr("192.0.2.1"), table.Number(1)
+	ip := netip.MustParseAddr("192.0.2.1")
+	one := table.Number(1)
 	member := table.Key{Partition: "g/d/a", Sort: "m/k"}
 	want(t, "IfAttr", relay.IfAttr("n", one), table.IfEqual("x.n", one))
 	want(t, "IfNoAttr", relay.IfNoAttr("n"), table.IfNone("x.n"))

@@ -12,21 +12,21 @@ import (
 // Who gets into a namespace, at the edges that `make mutants` has found untested in Skald.
 
 func TestWindowOfAnEarlierNamespaceAdmitsNobody(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.set(relay.GroupItem(group, "pairing"), relay.AttrGeneration, table.String("earlier"))
 	want(t, "paired", h.canPair(0), false)
 }
 
 func TestExpiredNamespaceAdmitsNoPhoneBeforeTheSweeperComes(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.asleep(0)
 	h.disconnect(h.agent)
 	h.later(400 * 24 * time.Hour)
-	want(t, "the answer", h.comes(1).got[0].GetAuthError().GetCode(), "not_found")
+	want(t, "the answer", h.connectAs(1).got[0].GetAuthError().GetCode(), "not_found")
 }
 
 func TestFramesOfADeletedAgentChangeNothing(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.handled("the deletion", h.operator().ForgetGroup(h.ctx, group))
 	h.frame(h.agent, marshal(authorize(actors[1].pub)), false)
 	h.frame(h.agent, marshal(pairingStart(pairingToken(1), 300)), false)
@@ -34,41 +34,42 @@ func TestFramesOfADeletedAgentChangeNothing(t *testing.T) {
 }
 
 // listBegins notes a long list that names one phone, and has not been applied yet.
-func (h *home) listBegins(phone int) {
+func (h *pairedRelay) listBegins(phone int) {
 	h.set(memberItem(0), "x.list", table.Bytes(actors[phone].pub))
 	h.set(memberItem(0), "x.list.id", table.String("long"))
 }
 
 func TestLongListDoesNotAuthoriseALaterPairing(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.rival(writes(memberItem(2)), func() error { h.listBegins(2); return nil })
 	want(t, "paired", h.canPair(0), true)
 	h.handled("the list", h.operator().(relay.Resumer).Resume(h.ctx, group))
-	want(t, "the answer", h.comes(2).got[0].GetAuthError().GetCode(), "unauthorized")
+	want(t, "the answer", h.connectAs(2).got[0].GetAuthError().GetCode(), "unauthorized")
 }
 
 func TestLongListRevokesInSpiteOfAConflict(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.listBegins(2)
 	h.onceBefore(writes(memberItem(1)), func() error { return table.ErrCondition })
 	h.handled("the list", h.operator().(relay.Resumer).Resume(h.ctx, group))
 	want(t, "revoked and closed", h.member(t, 1) == nil && h.phone.closed, true)
-	want(t, "the listed phone gets in", h.comes(2).got[0].GetAuthOk() != nil, true)
+	want(t, "the listed phone gets in", h.connectAs(2).got[0].GetAuthOk() != nil, true)
 }
 
 func TestFrameUnderWayStopsWhenItsSenderPairsAgain(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.rival(writes(memberItem(0)), func() error {
 		l := h.connect()
 		return h.deliver(l, actors[1].auth(2, l.nonce, pairingToken(0)), "pairs")
 	})
-	h.says(h.phone, 0, "late")
-	wantHeard(t, h.agent)
+	h.sendStored(h.phone, 0, "late")
+	wantReceived(t, h.agent)
 }
 
 func TestHugeDeviceTokenIsRefused(t *testing.T) {
-	h := newHome(t)
-	phone, l := actors[1], h.connect()
+	h := newPairedRelay(t)
+	phone := actors[1]
+	l := h.connect()
 	phone.token = strings.Repeat("t", 10_000)
 	h.frame(l, marshal(phone.auth(1, l.nonce, nil)), false)
 	want(t, "the token", h.member(t, 1).Token == actors[1].token && l.closed, true)

@@ -18,20 +18,20 @@ import (
 
 // The edges of jobs and pushes that `make mutants` has found untested.
 
-// singleHome is a home of the single binary.
-func singleHome(t *testing.T) *home {
-	h := &home{stage: begin(t), t: t, ctx: t.Context()}
+// localPairedRelay is a pairedRelay in single-process mode.
+func localPairedRelay(t *testing.T) *pairedRelay {
+	h := &pairedRelay{testRelay: begin(t), t: t, ctx: t.Context()}
 	h.agent, h.phone = h.bothOnline()
 	h.later(time.Minute)
 	return h
 }
 
-func (h *home) expires(k table.Key) {
+func (h *pairedRelay) expires(k table.Key) {
 	okOf(h.table.Write(h.ctx, table.Op{Action: table.Delete, Key: k}))
 }
 
 func TestCloseGetsANewJobBeforeTheQueueGivesUp(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.front.closeFails = h.phone.id
 	h.r.EndLost(h.ctx, h.phone.id)
 	end := h.job("end")
@@ -40,39 +40,41 @@ func TestCloseGetsANewJobBeforeTheQueueGivesUp(t *testing.T) {
 }
 
 func TestJobsForAnEndedConnectionBegetNone(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.r.EndLost(h.ctx, h.phone.id)
 	h.r.ReportLost(h.ctx, h.member(t, 1))
-	end, gone := h.job("end"), h.job("gone")
+	end := h.job("end")
+	gone := h.job("gone")
 	h.disconnect(h.phone)
 	want(t, "jobs", h.jobsOf(end)+h.jobsOf(gone), "")
 	want(t, "jobs of a second attempt, which cannot know", h.jobsOf(gone), "end")
 }
 
 func TestOnlyFunctionsEndALostConnectionByAJob(t *testing.T) {
-	for jobs, h := range map[string]*home{"end": newHome(t), "": singleHome(t)} {
+	for jobs, h := range map[string]*pairedRelay{"end": newPairedRelay(t), "": localPairedRelay(t)} {
 		h.r.ReportLost(h.ctx, h.member(t, 1))
 		want(t, "jobs", h.jobsOf(h.job("gone")), jobs)
 	}
 }
 
 // unopened has a job whose connection never opens.
-type unopened struct{ porter }
+type unopened struct{ refuser }
 
 func (unopened) Job(context.Context, queue.Job) error { return gateway.ErrNotOpen }
 
 func TestJobWaitsAMomentForItsConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h, began := newHome(t), time.Now()
+		h := newPairedRelay(t)
+		began := time.Now()
 		h.r.Use(unopened{})
-		h.jobsOf(func() error { return h.r.Job(h.ctx, queue.Job{Kind: "porter.x", Attempt: 2}) })
-		want(t, "the next job", h.jobs, []queue.Job{{Kind: "porter.x", At: h.now.Add(time.Second)}})
+		h.jobsOf(func() error { return h.r.Job(h.ctx, queue.Job{Kind: "refuser.x", Attempt: 2}) })
+		want(t, "the next job", h.jobs, []queue.Job{{Kind: "refuser.x", At: h.now.Add(time.Second)}})
 		want(t, "the wait", time.Since(began), 630*time.Millisecond)
 	})
 }
 
 func TestDrainWithoutARecordClosesItsConnection(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	for code, at := range map[gateway.CloseCode]time.Time{gateway.CloseInternal: {}, gateway.CloseReplaced: h.start} {
 		l := h.connect()
 		h.expires(connItem(l))
@@ -84,8 +86,8 @@ func TestDrainWithoutARecordClosesItsConnection(t *testing.T) {
 }
 
 func TestLookAsksTheFrontOnlyIfSomethingWaits(t *testing.T) {
-	h := newHome(t)
-	h.says(h.agent, 1, "one")
+	h := newPairedRelay(t)
+	h.sendStored(h.agent, 1, "one")
 	h.now = h.now.Add(time.Minute)
 	h.frame(h.phone, marshal(presenceRequest()), false)
 	h.front.denies = h.phone.id
@@ -93,18 +95,18 @@ func TestLookAsksTheFrontOnlyIfSomethingWaits(t *testing.T) {
 }
 
 func TestPhoneThatWakesAndVanishesIsWokenOnceMore(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.asleep(1)
 	h.runJobs()
-	h.comes(1)
+	h.connectAs(1)
 	h.later(2 * time.Minute)
 	want(t, "pushes", h.pushes, 2)
 }
 
 func TestWatchOutlastsEachSilenceByAMinute(t *testing.T) {
-	h := singleHome(t)
+	h := localPairedRelay(t)
 	h.limit(func(l *relay.Limits) { l.Silence = time.Second })
-	h.says(h.agent, 1, "one")
+	h.sendStored(h.agent, 1, "one")
 	for pushes := 1; pushes <= 2; pushes++ {
 		h.phone.unanswered = h.now
 		h.later(time.Minute)
@@ -114,16 +116,17 @@ func TestWatchOutlastsEachSilenceByAMinute(t *testing.T) {
 	}
 	h.later(time.Minute)
 	want(t, "watches in the end", h.checks(h.phone), 0)
-	h.says(h.agent, 1, "two")
+	h.sendStored(h.agent, 1, "two")
 	want(t, "watches for the next message", h.checks(h.phone), 1)
 }
 
 func TestRecoveredContentThatBecomesAWakeTakesItsTurn(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.limit(func(l *relay.Limits) { l.WakeInterval = time.Hour })
 	h.asleep(1)
 	h.set(memberItem(1), "wk", table.Number(h.now.UnixMilli()))
-	h.jobs, h.down = nil, true
+	h.jobs = nil
+	h.down = true
 	okOf(h.recovers())
 	for range 3 {
 		h.later(time.Minute)
@@ -138,7 +141,10 @@ func TestRecoveredContentThatBecomesAWakeTakesItsTurn(t *testing.T) {
 func TestRecoveryRepeatsAContentOnce(t *testing.T) {
 	for due, last := range map[time.Duration]push.Kind{-time.Second: push.Content, time.Second: push.Wake} {
 		var p lastPush
-		h := newHome(t, func(o *relay.Options) { o.Pusher, o.Limits.WakeInterval = &p, time.Minute })
+		h := newPairedRelay(t, func(o *relay.Options) {
+			o.Pusher = &p
+			o.Limits.WakeInterval = time.Minute
+		})
 		h.asleep(1)
 		h.set(memberItem(1), "wk", table.Number(h.now.Add(due).UnixMilli()))
 		h.set(memberItem(1), "ww", table.Number(1))
@@ -150,14 +156,14 @@ func TestRecoveryRepeatsAContentOnce(t *testing.T) {
 }
 
 func TestRecoveryFinishesALongList(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.set(memberItem(0), "x.list.id", table.String("one without the phone"))
 	okOf(h.recovers())
 	want(t, "the phone", h.member(t, 1), nil)
 }
 
 func TestRemovalThatIsLeftOutIsNotAnnounced(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.handled("the removal", h.table.Transact(h.ctx, relay.RemoveOps(h.member(t, 1), relay.Removal{Rule: relay.PurgeRepaired})))
 	finished := okOf(h.r.FinishRemovals(h.ctx, group))
 	h.handled("without it", h.r.AnnounceRemovals(h.ctx, finished.Without(relay.PurgeRepaired)))
@@ -167,23 +173,23 @@ func TestRemovalThatIsLeftOutIsNotAnnounced(t *testing.T) {
 }
 
 func TestLateEndDoesNotRepeatWhatARemovalHasTold(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.onceAfter(writes(memberItem(1)), fails)
 	h.end(h.phone)
-	h.comes(1)
+	h.connectAs(1)
 	h.frame(h.agent, marshal(authorize()), false)
 	h.later(time.Second)
 	wantPresence(t, h.agent, 1, online, offline)
 }
 
 func TestRefusedStrangerReadsNoGroup(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.onceBefore(func(s relay.Step) bool { return strings.HasPrefix(s.Key.Partition, relay.GroupPrefix) }, fails)
 	h.handled("the frame", h.deliver(h.connect(), presenceRequest(), "first"))
 }
 
 func TestExpiredGroupHasNoRemovalToFinish(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.frame(h.agent, marshal(authorize()), false)
 	h.reap()
 	h.disconnect(h.agent)
@@ -192,7 +198,7 @@ func TestExpiredGroupHasNoRemovalToFinish(t *testing.T) {
 }
 
 func TestFailedPushWaitsAtLeastItsPause(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.asleep(1)
 	h.down = true
 	h.jobsOf(h.job("push"))
@@ -200,7 +206,7 @@ func TestFailedPushWaitsAtLeastItsPause(t *testing.T) {
 }
 
 func TestConnectedPhoneWithNothingToConfirmGetsNoPush(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.stall()
 	h.handled("a wake", h.r.Wake(h.ctx, group, keyOf(1), 1))
 	h.handled("its job", h.job("push")())
@@ -208,13 +214,13 @@ func TestConnectedPhoneWithNothingToConfirmGetsNoPush(t *testing.T) {
 }
 
 func TestDrainAsksForALook(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.asleep(1)
-	want(t, "looks", h.checks(h.comes(1)), 1)
+	want(t, "looks", h.checks(h.connectAs(1)), 1)
 }
 
 func TestSweeperFindsALostMemberWithoutARecord(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.expires(connItem(h.phone))
 	h.phone.closed = true
 	h.handled("a sweep", h.sweeps()())
@@ -223,8 +229,8 @@ func TestSweeperFindsALostMemberWithoutARecord(t *testing.T) {
 }
 
 func TestLookComesWhenTheOldestPostIsDue(t *testing.T) {
-	h := newHome(t)
-	h.says(h.agent, 1, "one")
+	h := newPairedRelay(t)
+	h.sendStored(h.agent, 1, "one")
 	look := h.job("silent")
 	h.now = h.now.Add(-time.Minute)
 	h.jobsOf(look)
@@ -232,7 +238,7 @@ func TestLookComesWhenTheOldestPostIsDue(t *testing.T) {
 }
 
 func TestLostFirstConnectionOfARemovedMemberHasNoneBefore(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.r.ReportLost(h.ctx, h.member(t, 1))
 	h.frame(h.agent, marshal(authorize()), false)
 	want(t, "jobs", h.jobsOf(h.job("gone")), "end")

@@ -21,7 +21,7 @@ import (
 const itemFull = 390 << 10
 
 // draining puts the phone back to draining, and returns its drain.
-func (h *home) draining() func() {
+func (h *pairedRelay) draining() func() {
 	okOf(h.table.Write(h.ctx, h.member(h.t, 1).DrainOp()))
 	return func() {
 		h.handled("the drain", h.boxes().Drain(h.ctx, h.conn(h.phone)))
@@ -32,16 +32,16 @@ func (h *home) draining() func() {
 func readsALane(s relay.Step) bool { return strings.HasPrefix(s.Key.Partition, "l/") }
 
 func TestDrainSkipsWhatWasPostedAndTakesWhatComesLast(t *testing.T) {
-	h := newHome(t)
-	h.says(h.agent, 1, "posted")
+	h := newPairedRelay(t)
+	h.sendStored(h.agent, 1, "posted")
 	drain := h.draining()
 	h.rival(writes(memberItem(1)), h.sends(h.agent, message(actors[1].pub, []byte("last"), false)))
 	drain()
-	wantHeard(t, h.phone, "posted", "last")
+	wantReceived(t, h.phone, "posted", "last")
 }
 
 func TestDrainEndsBesideHalfAFrame(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	drain := h.draining()
 	h.letter(relay.ClassLive, itemFull+1)
 	h.expires(okOf(h.table.Everything(h.ctx, "l/"))[0].Key)
@@ -49,10 +49,10 @@ func TestDrainEndsBesideHalfAFrame(t *testing.T) {
 }
 
 func TestDrainOfLiveFramesAwaitsNoSignOfLife(t *testing.T) {
-	for _, h := range []*home{newHome(t), singleHome(t)} {
+	for _, h := range []*pairedRelay{newPairedRelay(t), localPairedRelay(t)} {
 		h.limit(func(l *relay.Limits) { l.Silence = time.Second })
 		drain := h.draining()
-		h.saysLive(h.agent, 1, "live")
+		h.sendLive(h.agent, 1, "live")
 		drain()
 		want(t, "looks and the last noted post", []any{h.checks(h.phone), h.noted(h.phone), h.conn(h.phone).Kept("tl").Kind() != 0}, []any{0, []string(nil), false})
 	}
@@ -60,22 +60,22 @@ func TestDrainOfLiveFramesAwaitsNoSignOfLife(t *testing.T) {
 
 func TestNoteGoesOnlyWithItsFrame(t *testing.T) {
 	for confirmed, stays := range map[uint64]bool{1: false, 2: true} {
-		h := newHome(t, func(o *relay.Options) { o.Limits.MailboxCap = 2 })
-		h.says(h.agent, 1, "one")
-		h.says(h.agent, 1, "two")
+		h := newPairedRelay(t, func(o *relay.Options) { o.Limits.MailboxCap = 2 })
+		h.sendStored(h.agent, 1, "one")
+		h.sendStored(h.agent, 1, "two")
 		h.rival(writes(memberItem(1)), func() error { return h.boxes().Confirmed(h.ctx, h.conn(h.phone), []uint64{confirmed}) })
-		h.says(h.agent, 1, "three")
+		h.sendStored(h.agent, 1, "three")
 		want(t, "the note of the oldest stays", slices.Contains(h.noted(h.phone), "1"), stays)
 	}
 }
 
 func TestLetterToItselfSeesTheRoomThatItMakes(t *testing.T) {
-	h := newHome(t, func(o *relay.Options) { o.Limits.MailboxCap = 1 })
-	h.says(h.phone, 1, "one")
+	h := newPairedRelay(t, func(o *relay.Options) { o.Limits.MailboxCap = 1 })
+	h.sendStored(h.phone, 1, "one")
 	h.now = h.now.Add(3 * time.Second)
 	h.onceBefore(readsALane, fails) // as a full mailbox would
-	h.says(h.phone, 1, "two")
-	wantHeard(t, h.phone, "one", "two")
+	h.sendStored(h.phone, 1, "two")
+	wantReceived(t, h.phone, "one", "two")
 }
 
 // expiredFirst begins each lane with a page whose items have all expired, as DynamoDB may.
@@ -89,9 +89,9 @@ func (e expiredFirst) Query(ctx context.Context, q table.Query) (table.Page, err
 }
 
 func TestLaneGoesOnAfterAnEmptyPage(t *testing.T) {
-	h := newHome(t, func(o *relay.Options) { o.Table = expiredFirst{o.Table} })
+	h := newPairedRelay(t, func(o *relay.Options) { o.Table = expiredFirst{o.Table} })
 	h.asleep(2)
-	wantHeard(t, h.comes(1), numbered(2)...)
+	wantReceived(t, h.connectAs(1), numbered(2)...)
 	h.frame(h.agent, marshal(authorize()), false)
 	want(t, "entries after the purge", h.count("l/"), 0)
 }
@@ -99,7 +99,7 @@ func TestLaneGoesOnAfterAnEmptyPage(t *testing.T) {
 func TestOnlyAQuotaOfBytesMakesAGroupTakeTurns(t *testing.T) {
 	for rules, waits := range map[string]bool{"": false, "stored-bytes=1000": true} {
 		synctest.Test(t, func(t *testing.T) {
-			h := newHome(t, quota(rules), func(o *relay.Options) { o.Locks = 4096 })
+			h := newPairedRelay(t, quota(rules), func(o *relay.Options) { o.Locks = 4096 })
 			h.asleep(0)
 			ctx, cancel := context.WithTimeout(h.ctx, time.Second)
 			defer cancel()
@@ -108,20 +108,21 @@ func TestOnlyAQuotaOfBytesMakesAGroupTakeTurns(t *testing.T) {
 				_, err = h.boxes().Send(ctx, &mailbox.Letter{Sender: h.conn(h.agent), To: keyOf(1), Frame: relay.Frame{Data: []byte("x")}})
 				return nil
 			})
-			h.says(h.agent, 0, "for another lane")
+			h.sendStored(h.agent, 0, "for another lane")
 			want(t, "the second letter waits", errors.Is(err, context.DeadlineExceeded), waits)
 		})
 	}
 }
 
 func TestRevokedSenderWritesToNobody(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.frame(h.agent, marshal(authorize()), false)
 	h.handled("its message", h.deliver(h.phone, message(make([]byte, 32), []byte("late"), false), "late"))
 }
 
 func TestTrailSaysWhyAFrameWasWithdrawn(t *testing.T) {
-	h, said := newHome(t, func(o *relay.Options) { o.Trail = 1 }), message(actors[0].pub, []byte("one"), false)
+	h := newPairedRelay(t, func(o *relay.Options) { o.Trail = 1 })
+	said := message(actors[0].pub, []byte("one"), false)
 	h.losesAnswer(t, h.phone, said, 0)
 	h.frame(h.agent, marshal(authorize()), false)
 	h.handled("the message again", h.deliver(h.phone, said, "said"))
@@ -130,7 +131,7 @@ func TestTrailSaysWhyAFrameWasWithdrawn(t *testing.T) {
 
 // forwarder stores each frame for the phone, whatever its size.
 type forwarder struct {
-	porter
+	refuser
 	boxes *mailbox.Mailbox
 }
 
@@ -140,10 +141,10 @@ func (d forwarder) Frame(ctx context.Context, c *relay.Conn, e gateway.FrameEven
 
 // With the mark of two items, its confirmation would delete the message before it.
 func TestFrameThatFillsAnItemKeepsItsMark(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.r = h.process()
 	h.r.Use(forwarder{boxes: h.boxes()})
-	h.set(connItem(h.agent), "d", table.String("porter"))
+	h.set(connItem(h.agent), "d", table.String("refuser"))
 	over := len(marshal(message(actors[0].pub, make([]byte, itemFull), false))) - itemFull
 	send := h.sends(h.agent, message(actors[0].pub, make([]byte, itemFull-over), false))
 	h.handled("the frame and its duplicate", errors.Join(send(), send()))

@@ -18,32 +18,34 @@ import (
 
 // The edges of mailboxes that `make mutants` has found untested.
 
-// stall has a post fail. The phone is draining until the jobs run.
-func (h *home) stall() {
+// stall makes a post fail, so that the phone is draining until the jobs run.
+func (h *pairedRelay) stall() {
 	h.front.before = failNextPost(h.phone.id)
-	h.says(h.agent, 1, "stalled")
+	h.sendStored(h.agent, 1, "stalled")
 }
 
-func (h *home) boxes() *mailbox.Mailbox { return h.operator().(*skald.Dialect).Mailbox }
+func (h *pairedRelay) boxes() *mailbox.Mailbox { return h.operator().(*skald.Dialect).Mailbox }
 
 // noted are the marks that wait for a sign of life of a connection, in base 36 and sorted.
-func (h *home) noted(l *line) (marks []string) {
+func (h *pairedRelay) noted(l *testConn) (marks []string) {
 	h.conn(l).EachKept("u.", func(_ string, v table.Value) { marks = append(marks, strings.Fields(v.Str())[1:]...) })
 	slices.Sort(marks)
 	return marks
 }
 
 // toldNow reports whether a post to a connection was noted at this moment.
-func (h *home) toldNow(l *line) bool { return h.conn(l).Kept("tl").Num() == h.now.UnixMilli() }
+func (h *pairedRelay) toldNow(l *testConn) bool {
+	return h.conn(l).Kept("tl").Num() == h.now.UnixMilli()
+}
 
-func (h *home) conn(l *line) *relay.Conn { return okOf(h.r.LoadConn(h.ctx, l.id)) }
+func (h *pairedRelay) conn(l *testConn) *relay.Conn { return okOf(h.r.LoadConn(h.ctx, l.id)) }
 
-func (h *home) set(k table.Key, attr string, v table.Value) {
+func (h *pairedRelay) set(k table.Key, attr string, v table.Value) {
 	okOf(h.table.Write(h.ctx, table.Op{Action: table.Update, Key: k, Set: table.Attrs{attr: v}}))
 }
 
 // jobsOf are the kinds of the jobs that do sends.
-func (h *home) jobsOf(do func() error) string {
+func (h *pairedRelay) jobsOf(do func() error) string {
 	h.jobs = nil
 	h.handled("the call", do())
 	var kinds []string
@@ -53,12 +55,12 @@ func (h *home) jobsOf(do func() error) string {
 	return strings.Join(kinds, " ")
 }
 
-func (h *home) letter(class relay.Class, size int) relay.Result {
+func (h *pairedRelay) letter(class relay.Class, size int) relay.Result {
 	return okOf(h.boxes().Send(h.ctx, &mailbox.Letter{Sender: h.conn(h.agent), To: keyOf(1), Class: class, Frame: relay.Frame{Data: make([]byte, size), Text: true}}))
 }
 
 func TestLiveFramesThatWaitAreBounded(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.stall()
 	const large, part = 64 << 10, 390 << 10
 	for _, x := range []struct{ size, tries, taken int }{{2*part + 1, 1, 0}, {2 * part, 1, 1}, {part, 1, 1}, {large + 1, 7, 6}, {large, 1, 1}, {1, 56, 55}} {
@@ -74,11 +76,11 @@ func TestLiveFramesThatWaitAreBounded(t *testing.T) {
 }
 
 func TestFenceNeverFalls(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.asleep(0)
 	fence := "f." + h.member(t, 0).Lane
 	h.rival(writes(memberItem(1)), func() error {
-		h.comes(0)
+		h.connectAs(0)
 		h.set(memberItem(1), fence, table.Number(2)) // as its live frame does, which leaves the tail alone
 		return nil
 	})
@@ -86,8 +88,9 @@ func TestFenceNeverFalls(t *testing.T) {
 }
 
 func TestNoLetterCrossesIncarnations(t *testing.T) {
-	h := newHome(t)
-	old, generation := h.conn(h.phone), h.member(t, 1).Generation
+	h := newPairedRelay(t)
+	old := h.conn(h.phone)
+	generation := h.member(t, 1).Generation
 	h.set(memberItem(1), "gen", table.String("earlier"))
 	want(t, "to another generation", h.letter(relay.ClassStored, 1), relay.NotFound)
 	h.set(memberItem(1), "gen", table.String(generation))
@@ -106,24 +109,24 @@ func TestNoLetterCrossesIncarnations(t *testing.T) {
 }
 
 func TestLiveFrameToAnEmptyMailboxWritesNothing(t *testing.T) {
-	h := newHome(t) // its agent has confirmed two notices
-	h.saysLive(h.phone, 0, "raises the fence")
+	h := newPairedRelay(t) // its agent has confirmed two notices
+	h.sendLive(h.phone, 0, "raises the fence")
 	h.now = h.now.Add(20 * time.Second)
 	_, writes := h.countSteps()
-	h.saysLive(h.phone, 0, "live")
+	h.sendLive(h.phone, 0, "live")
 	want(t, "writes", *writes, 0)
 }
 
 // A live frame behind a stored one may look like a sign of life. A drain of stored frames notes those only.
 func TestDrainNotesPostsThatNoNoteCovers(t *testing.T) {
 	for before, noted := range map[string]bool{"nothing": false, "live": true, "posted": true} {
-		h := newHome(t)
+		h := newPairedRelay(t)
 		if before == "posted" {
-			h.says(h.agent, 1, "posted")
+			h.sendStored(h.agent, 1, "posted")
 		}
 		h.stall()
 		if before == "live" {
-			h.saysLive(h.agent, 1, "live")
+			h.sendLive(h.agent, 1, "live")
 		}
 		h.now = h.now.Add(20 * time.Second)
 		want(t, "jobs of the drain", strings.Contains(h.jobsOf(h.job("pump")), "pump"), false)
@@ -132,20 +135,20 @@ func TestDrainNotesPostsThatNoNoteCovers(t *testing.T) {
 }
 
 func TestDrainNotesEachStoredFrame(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.asleep(2)
-	want(t, "marks", h.noted(h.comes(1)), []string{"1", "2"})
+	want(t, "marks", h.noted(h.connectAs(1)), []string{"1", "2"})
 }
 
 func TestDrainReportsALostConnectionOnce(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.stall()
 	h.phone.closed = true
 	want(t, "jobs", h.jobsOf(h.job("pump")), "gone")
 }
 
 func TestDrainThatAlwaysFailsClosesItsConnection(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.stall()
 	h.front.before = func(gateway.Conn) error { return errTrouble }
 	drain := h.job("pump")
@@ -156,7 +159,7 @@ func TestDrainThatAlwaysFailsClosesItsConnection(t *testing.T) {
 }
 
 func TestSweeperLeavesALivingHandlerAlone(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	find := func() error { return h.boxes().FindUnposted(h.ctx, h.member(t, 1)) }
 	h.stall()
 	want(t, "a young drain", h.jobsOf(find), "")
@@ -164,7 +167,7 @@ func TestSweeperLeavesALivingHandlerAlone(t *testing.T) {
 	h.handled("a lost note", h.r.DropKept(h.ctx, h.conn(h.phone), []string{"u.1"}))
 	h.now = h.now.Add(6 * time.Minute)
 	h.front.before = oncePost(func() { want(t, "a drained frame and a young one", h.jobsOf(find), "") })
-	h.says(h.agent, 1, "young")
+	h.sendStored(h.agent, 1, "young")
 	m := h.member(t, 1)
 	h.disconnect(h.phone)
 	h.handled("an ended connection", h.boxes().FindUnposted(h.ctx, m))
@@ -177,7 +180,10 @@ func (p *lastPush) Send(_ context.Context, n push.Notification) error { p.Notifi
 func TestPushLivesNoLongerThanItsMessage(t *testing.T) {
 	for _, ttl := range []time.Duration{time.Minute, 24 * time.Hour} {
 		var p lastPush
-		h := newHome(t, func(o *relay.Options) { o.Pusher, o.Limits.MessageTTL = &p, time.Hour })
+		h := newPairedRelay(t, func(o *relay.Options) {
+			o.Pusher = &p
+			o.Limits.MessageTTL = time.Hour
+		})
 		h.asleep(1)
 		h.limit(func(l *relay.Limits) { l.MessageTTL = ttl })
 		h.runJobs()
@@ -187,45 +193,46 @@ func TestPushLivesNoLongerThanItsMessage(t *testing.T) {
 }
 
 func TestQuotaReadsOnlyWhatIsNewInALane(t *testing.T) {
-	h, queries := newHome(t, quota("stored-bytes=100000")), 0
-	h.says(h.phone, 0, "waits")
+	h := newPairedRelay(t, quota("stored-bytes=100000"))
+	queries := 0
+	h.sendStored(h.phone, 0, "waits")
 	h.asleep(1)
 	lane := "l/" + h.member(t, 0).Lane
 	h.onceBefore(func(s relay.Step) bool { return s.Key.Partition == lane }, func() error { queries++; return nil })
-	h.says(h.agent, 1, "more")
+	h.sendStored(h.agent, 1, "more")
 	want(t, "reads of a lane that has not grown", queries, 0)
 }
 
 func TestDrainWatchesAPhoneForAnAnswer(t *testing.T) {
-	h := singleHome(t)
-	h.says(h.agent, 1, "one")
+	h := localPairedRelay(t)
+	h.sendStored(h.agent, 1, "one")
 	want(t, "watches without the setting", h.checks(h.phone), 0)
 	h.limit(func(l *relay.Limits) { l.Silence = time.Second })
 	h.refused = "silent"
-	h.says(h.agent, 1, "two")
+	h.sendStored(h.agent, 1, "two")
 	h.refused = ""
-	h.says(h.agent, 1, "three")
+	h.sendStored(h.agent, 1, "three")
 	want(t, "watches after a failure of the queue", h.checks(h.phone), 1)
-	want(t, "watches after a drain", h.checks(h.comes(1)), 1)
+	want(t, "watches after a drain", h.checks(h.connectAs(1)), 1)
 }
 
 func TestDrainRecountsWhatIsWrong(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.asleep(0)
 	h.set(memberItem(1), "n", table.Number(1)) // as when both have expired
 	h.set(memberItem(1), "tn", table.Number(1))
-	h.phone = h.comes(1)
+	h.phone = h.connectAs(1)
 	h.inspect()
 	h.stall()
-	h.saysLive(h.agent, 1, "live")
+	h.sendLive(h.agent, 1, "live")
 	h.set(memberItem(1), "tn", table.Number(0)) // as when the clock was set back after a recount
 	h.runJobs()
-	wantHeard(t, h.phone, "stalled", "live")
+	wantReceived(t, h.phone, "stalled", "live")
 }
 
 func TestRefusalWithdrawsNoEarlierMessage(t *testing.T) {
-	h := newHome(t)
-	h.says(h.phone, 0, "accepted")
+	h := newPairedRelay(t)
+	h.sendStored(h.phone, 0, "accepted")
 	h.frame(h.agent, marshal(authorize()), false)
 	want(t, "the id of its last frame", h.member(t, 0).Kept("i."+h.conn(h.phone).Lane()).Kind(), 0)
 	frame := okOf(h.table.Everything(h.ctx, "l/"))[0].Attrs["f"].Raw()

@@ -30,9 +30,10 @@ func TestBeatIsWrittenEveryFiveMinutes(t *testing.T) {
 }
 
 func TestJoinChangesAllOrNothing(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.asleep(0)
-	stale, c := h.member(t, 1), h.conn(h.connect())
+	stale := h.member(t, 1)
+	c := h.conn(h.connect())
 	okOf(h.r.Join(h.ctx, c, relay.Joining{Member: stale, Change: relay.MemberChange{Token: new("new")}}))
 	m := h.member(t, 1)
 	want(t, "the member", []any{m.Token, m.Kept("came").Num()}, []any{"new", m.Epoch})
@@ -47,8 +48,8 @@ func TestJoinChangesAllOrNothing(t *testing.T) {
 }
 
 func TestOnlyALaterFrameIsASignOfLife(t *testing.T) {
-	h := newHome(t)
-	h.says(h.agent, 1, "one")
+	h := newPairedRelay(t)
+	h.sendStored(h.agent, 1, "one")
 	asks := func(at time.Time) int {
 		okOf(h.r.Frame(h.ctx, gateway.FrameEvent{Conn: h.phone.id, Data: marshal(presenceRequest()), At: at}))
 		return h.waits(t, 1)
@@ -61,11 +62,11 @@ func TestOnlyALaterFrameIsASignOfLife(t *testing.T) {
 }
 
 func TestLookGoesOnForAYoungerPost(t *testing.T) {
-	h := newHome(t)
-	h.says(h.agent, 1, "one")
+	h := newPairedRelay(t)
+	h.sendStored(h.agent, 1, "one")
 	h.now = h.now.Add(time.Minute)
 	h.frame(h.phone, marshal(presenceRequest()), false)
-	h.says(h.agent, 1, "two")
+	h.sendStored(h.agent, 1, "two")
 	h.handled("a wake", h.r.Wake(h.ctx, group, keyOf(1), 2))
 	h.later(time.Minute)
 	want(t, "pushes after a minute", h.pushes, 0)
@@ -76,7 +77,7 @@ func TestLookGoesOnForAYoungerPost(t *testing.T) {
 }
 
 func TestPostAtTheEndOfALookGetsAnother(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	look, _ := scenes["sign of life"](h)
 	h.rival(func(s relay.Step) bool { return !s.Read && slices.Contains(s.Ops[0].Remove, "ck") }, func() error {
 		note := table.String(strconv.FormatInt(h.now.UnixMilli(), 36) + " 2")
@@ -86,7 +87,7 @@ func TestPostAtTheEndOfALookGetsAnother(t *testing.T) {
 }
 
 func TestRecoveryFinishesARemoval(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.asleep(1)
 	h.handled("the first step", h.table.Transact(h.ctx, relay.RemoveOps(h.member(t, 1), relay.Removal{})))
 	okOf(h.recovers())
@@ -94,7 +95,7 @@ func TestRecoveryFinishesARemoval(t *testing.T) {
 }
 
 func TestRecoveryAsksForTheWakeThatWaited(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	scenes["second wake"](h) // its job is lost
 	h.now = h.now.Add(-time.Second)
 	want(t, "jobs", h.jobsOf(func() error { return errOf(h.recovers()) }), "push push")
@@ -103,9 +104,10 @@ func TestRecoveryAsksForTheWakeThatWaited(t *testing.T) {
 }
 
 func TestForgetGoesOnUntilAllAreClosed(t *testing.T) {
-	h := newHome(t)
-	want(t, "closing a stranger", errOf(h.r.ClosePeers(h.ctx, group, "nobody", 0, "")), relay.ErrUnknown)
-	h.front.closeFails, h.front.denies = h.phone.id, h.agent.id
+	h := newPairedRelay(t)
+	want(t, "closing an unknown peer", errOf(h.r.ClosePeers(h.ctx, group, "nobody", 0, "")), relay.ErrUnknown)
+	h.front.closeFails = h.phone.id
+	h.front.denies = h.agent.id
 	h.table.After = func(s relay.Step) error {
 		if writes(memberItem(0))(s) && (h.member(t, 1) != nil || h.member(t, 2) != nil) {
 			t.Error("the root does not go last")
@@ -121,7 +123,8 @@ func TestForgetGoesOnUntilAllAreClosed(t *testing.T) {
 }
 
 func TestForgetGivesUpInTheEnd(t *testing.T) {
-	h, tries := newHome(t), 0
+	h := newPairedRelay(t)
+	tries := 0
 	h.table.Before = func(s relay.Step) error {
 		if s.Read || tries > 100 {
 			return nil
@@ -133,8 +136,9 @@ func TestForgetGivesUpInTheEnd(t *testing.T) {
 }
 
 func TestCleaningSparesWhatLives(t *testing.T) {
-	h, groups := newHome(t), 0
-	h.says(h.agent, 1, "waits")
+	h := newPairedRelay(t)
+	groups := 0
+	h.sendStored(h.agent, 1, "waits")
 	h.handled("a living group", h.r.CleanGroup(h.ctx, group))
 	for _, it := range okOf(h.table.Everything(h.ctx, "")) {
 		if _, ok := relay.GroupOf(h.operator(), it); ok {
@@ -156,10 +160,11 @@ func TestCleaningSparesWhatLives(t *testing.T) {
 }
 
 func TestSweeperComesBackWhenItIsNeeded(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	_, at, _ := h.r.Expired(h.ctx, h.member(t, 0), time.Hour)
 	want(t, "a connected group expires in", at.Sub(h.now), time.Hour)
-	h.agent.closed, h.phone.closed = true, true
+	h.agent.closed = true
+	h.phone.closed = true
 	want(t, "jobs for two lost connections", h.jobsOf(func() error { return errOf(h.r.SweepMembers(h.ctx, group, 0)) }), "end end")
 	h.runJobs()
 	want(t, "their records", h.count("c/"), 0)
@@ -172,7 +177,7 @@ func TestSweeperComesBackWhenItIsNeeded(t *testing.T) {
 }
 
 // slow takes a second for each group, and then panics.
-type slow struct{ porter }
+type slow struct{ refuser }
 
 func (slow) SweepGroup(context.Context, string) (time.Time, error) {
 	time.Sleep(time.Second)
@@ -181,34 +186,37 @@ func (slow) SweepGroup(context.Context, string) (time.Time, error) {
 
 func TestSweepOfTwoAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, began := begin(t, func(o *relay.Options) { o.SweepAtOnce = 2 }), time.Now()
+		s := begin(t, func(o *relay.Options) { o.SweepAtOnce = 2 })
+		began := time.Now()
 		s.r.Use(slow{})
 		for _, name := range numbered(9) {
-			okOf(s.table.Write(t.Context(), relay.DueOp(s.now, "porter/"+name)))
+			okOf(s.table.Write(t.Context(), relay.DueOp(s.now, "refuser/"+name)))
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 11*time.Second) // ten are its reserve
 		defer cancel()
-		failed := strings.Count(s.r.Sweep(ctx).Error(), "sweep porter/")
+		failed := strings.Count(s.r.Sweep(ctx).Error(), "sweep refuser/")
 		want(t, "groups, panics and time", []any{failed, strings.Count(s.log.String(), "sweep panicked"), time.Since(began)}, []any{5, 5, 3 * time.Second})
 		s.log.Reset()
 	})
 }
 
 func TestOwnLabelComesBeforeThatOfTheDoor(t *testing.T) {
-	s, ctx := begin(t, quota("own:connections=1")), t.Context()
-	s.handled("labels", errors.Join(s.r.Admit(ctx, "d/group", "own"), s.r.Admit(ctx, "d/door", "other")))
-	q := okOf(s.r.QuotaOf(ctx, "d/group", "d/door"))
+	s := begin(t, quota("own:connections=1"))
+	ctx := t.Context()
+	s.handled("labels", errors.Join(s.r.Admit(ctx, "d/group", "own"), s.r.Admit(ctx, "d/organisation", "other")))
+	q := okOf(s.r.QuotaOf(ctx, "d/group", "d/organisation"))
 	want(t, "connections", q.Connections, 1)
 	release := okOf(s.r.HoldConnections(ctx, q))
 	defer release()
 	ended, cancel := context.WithCancel(ctx)
 	cancel()
 	want(t, "a second handler waits", errors.Is(errOf(s.r.HoldConnections(ended, q)), context.Canceled), true)
-	want(t, "taken back", []bool{okOf(s.r.Unadmit(ctx, "d/door")), okOf(s.r.Unadmit(ctx, "d/door"))}, []bool{true, false})
+	want(t, "taken back", []bool{okOf(s.r.Unadmit(ctx, "d/organisation")), okOf(s.r.Unadmit(ctx, "d/organisation"))}, []bool{true, false})
 }
 
 func TestTwoBeginOneWindow(t *testing.T) {
-	h, key := newHome(t), relay.KnownCounter("d", "who")
+	h := newPairedRelay(t)
+	key := relay.KnownCounter("d", "who")
 	h.rival(func(s relay.Step) bool { return s.Ops[0].Action == table.Put }, func() error { return errOf(h.r.CountAt(h.ctx, key, 1)) })
 	want(t, "within the limit", okOf(h.r.CountAt(h.ctx, key, 1)), false)
 }
@@ -221,10 +229,11 @@ func TestSlowReadOfRulesReadsAgain(t *testing.T) {
 }
 
 // pauser asks for a pause after each frame.
-type pauser struct{ porter }
+type pauser struct{ refuser }
 
 func (pauser) Frame(_ context.Context, c *relay.Conn, e gateway.FrameEvent) (res gateway.FrameResult, err error) {
-	if c.Pause(time.Second); e.Text {
+	c.Pause(time.Second)
+	if e.Text {
 		err = errTrouble
 	}
 	return res, err
@@ -234,7 +243,7 @@ func TestPauseFollowsAHandledFrame(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := begin(t)
 		s.r.Use(pauser{})
-		s.r.SaveConn(t.Context(), &relay.Conn{ID: "c", Dialect: "porter"})
+		s.r.SaveConn(t.Context(), &relay.Conn{ID: "c", Dialect: "refuser"})
 		for fails, pause := range map[bool]time.Duration{false: time.Second, true: 0} {
 			began := time.Now()
 			s.r.Frame(t.Context(), gateway.FrameEvent{Conn: "c", Text: fails})
@@ -243,12 +252,12 @@ func TestPauseFollowsAHandledFrame(t *testing.T) {
 	})
 }
 
-// A function that sleeps holds one of few calls, and all households would wait for a stranger.
+// A sleeping function occupies one of a few invocations, so one client could delay all others.
 func TestNoPauseInAFunction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := begin(t, distributed)
 		s.r.Use(pauser{})
-		s.handled("a record", s.r.SaveConn(t.Context(), &relay.Conn{ID: "c", Dialect: "porter", At: s.now}))
+		s.handled("a record", s.r.SaveConn(t.Context(), &relay.Conn{ID: "c", Dialect: "refuser", At: s.now}))
 		began := time.Now()
 		okOf(s.r.Frame(t.Context(), gateway.FrameEvent{Conn: "c"}))
 		want(t, "the pause", time.Since(began), 0)
@@ -256,18 +265,20 @@ func TestNoPauseInAFunction(t *testing.T) {
 }
 
 func TestLookAtTheConnectionOfARemovedMemberWakesNobody(t *testing.T) {
-	h := newHome(t)
-	h.says(h.agent, 1, "one")
+	h := newPairedRelay(t)
+	h.sendStored(h.agent, 1, "one")
 	c := h.conn(h.phone)
 	h.frame(h.agent, marshal(authorize()), false)
-	h.phone.closed, h.now = false, h.now.Add(3*time.Minute) // the front is slow to close it
+	// The front is slow to close it.
+	h.phone.closed = false
+	h.now = h.now.Add(3 * time.Minute)
 	want(t, "jobs", h.jobsOf(func() error { return h.boxes().LookForSign(h.ctx, c, 0) }), "silent")
 }
 
 // A table may hand the same attributes to all that read an item.
 func TestDropKeptChangesNoOtherReader(t *testing.T) {
-	h := newHome(t)
-	h.says(h.agent, 1, "one")
+	h := newPairedRelay(t)
+	h.sendStored(h.agent, 1, "one")
 	c := h.conn(h.phone)
 	other := *c
 	h.handled("the drop", h.r.DropKept(h.ctx, c, []string{"u.1"}))

@@ -18,7 +18,7 @@ import (
 
 func TestGroupGoesBeforeEachRead(t *testing.T) {
 	for _, name := range []string{"wake", "sign of life", "full mailbox"} {
-		atEachStep(t, name, true, func(h *home, at func(relay.Step) bool, act func() error, _ func() bool) {
+		atEachStep(t, name, true, func(h *pairedRelay, at func(relay.Step) bool, act func() error, _ func() bool) {
 			h.rival(at, func() error { defer h.reap(); return h.operator().ForgetGroup(h.ctx, group) })
 			h.handled("the call", act())
 		})
@@ -26,8 +26,8 @@ func TestGroupGoesBeforeEachRead(t *testing.T) {
 }
 
 func TestNoticeForAMemberThatIsGone(t *testing.T) {
-	h := newHome(t)
-	h.says(h.agent, 1, "posted")
+	h := newPairedRelay(t)
+	h.sendStored(h.agent, 1, "posted")
 	open := h.member(t, 1)
 	want(t, "a message is taken for a notice", okOf(h.boxes().FindOwed(h.ctx, open, 1)), nil)
 	h.stall()
@@ -43,13 +43,13 @@ func TestNoticeForAMemberThatIsGone(t *testing.T) {
 
 func TestRecordGoesUnderASecondConnect(t *testing.T) {
 	s := begin(t, distributed)
-	s.onceBefore(writes(connItem(&line{id: "c"})), func() error { return table.ErrCondition })
-	_, _, err := s.knock(t, "c")
+	s.onceBefore(writes(connItem(&testConn{id: "c"})), func() error { return table.ErrCondition })
+	_, _, err := s.tryConnect(t, "c")
 	want(t, "busy", errors.Is(err, table.ErrBusy), true)
 }
 
 func TestRootGoesBeforeARemovedMemberLeaves(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.onceAfter(writes(memberItem(1)), fails)
 	h.end(h.phone)
 	h.frame(h.agent, marshal(authorize()), false)
@@ -59,7 +59,7 @@ func TestRootGoesBeforeARemovedMemberLeaves(t *testing.T) {
 }
 
 func TestRecoveryTellsOfRemovalsInAllGroups(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	for _, g := range []string{"other/a", "other/b"} {
 		okOf(h.table.Write(h.ctx, relay.RemovalOp(&relay.Member{Group: g, Key: "k", Lane: g}, relay.Removal{})))
 	}
@@ -70,15 +70,15 @@ func TestRecoveryTellsOfRemovalsInAllGroups(t *testing.T) {
 }
 
 func TestFrameThatComesAgainCountsOnce(t *testing.T) {
-	h := newHome(t, func(o *relay.Options) { o.Limits.MessagesPerMinute = 2 })
+	h := newPairedRelay(t, func(o *relay.Options) { o.Limits.MessagesPerMinute = 2 })
 	for _, id := range []string{"a", "a", "b", "c"} {
 		h.handled("a frame", h.deliver(h.phone, message(actors[0].pub, []byte(id), true), id))
 	}
-	want(t, "heard", slices.Compact(h.agent.heard()), []string{"a", "b"})
+	want(t, "heard", slices.Compact(h.agent.received()), []string{"a", "b"})
 }
 
 func TestLostConnectionIsClosedAsLost(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.front.denies = h.phone.id
 	h.handled("a sweep", h.sweeps()())
 	h.front.denies = ""
@@ -90,7 +90,7 @@ func TestLostConnectionIsClosedAsLost(t *testing.T) {
 }
 
 func TestFailedReadIsNoAbsence(t *testing.T) {
-	h := newHome(t, quota("members=9"))
+	h := newPairedRelay(t, quota("members=9"))
 	h.now = h.now.Add(time.Minute)
 	for name, read := range map[string]func() error{
 		"root":  func() error { return errOf(h.r.Root(h.ctx, group)) },
@@ -102,10 +102,10 @@ func TestFailedReadIsNoAbsence(t *testing.T) {
 }
 
 func TestConnectionEndsBeforeItsMemberIsHeld(t *testing.T) {
-	h := singleHome(t)
+	h := localPairedRelay(t)
 	h.onceAfter(func(s relay.Step) bool { return s.Touches(connItem(h.phone)) }, func() error { return h.end(h.phone) })
-	h.says(h.phone, 0, "late")
-	wantHeard(t, h.agent)
+	h.sendStored(h.phone, 0, "late")
+	wantReceived(t, h.agent)
 }
 
 func TestConnectionEndsWhileItWaitsForItsTurn(t *testing.T) {
@@ -113,12 +113,12 @@ func TestConnectionEndsWhileItWaitsForItsTurn(t *testing.T) {
 		s, agent, first, second, spoke := redials(t)
 		s.elsewhere(func() { s.disconnect(first); s.disconnect(second) })
 		<-spoke
-		wantHeard(t, agent)
+		wantReceived(t, agent)
 	})
 }
 
 func TestHeldConnectionKeepsOthersFromItsMember(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	_, release, err := h.r.HoldConn(h.ctx, h.phone.id)
 	h.handled("the hold", err)
 	defer release()
@@ -128,7 +128,7 @@ func TestHeldConnectionKeepsOthersFromItsMember(t *testing.T) {
 }
 
 func TestJoinReportsARecordThatItCannotPutBack(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.onceBefore(writes(memberItem(1)), func() error {
 		h.onceBefore(func(relay.Step) bool { return true }, fails)
 		return table.ErrCondition
@@ -141,8 +141,8 @@ func TestJoinReportsARecordThatItCannotPutBack(t *testing.T) {
 // Before its admission is complete nobody holds the member. After it has left, it was woken already.
 func TestFrameOutsideAMembershipIsNoSignOfLife(t *testing.T) {
 	for attr, v := range map[string]int64{"ok": 0, "lf": 1} {
-		h := newHome(t)
-		h.says(h.agent, 1, "one")
+		h := newPairedRelay(t)
+		h.sendStored(h.agent, 1, "one")
 		h.set(connItem(h.phone), attr, table.Number(v))
 		h.now = h.now.Add(3 * time.Second)
 		h.frame(h.phone, marshal(presenceRequest()), false)
@@ -151,21 +151,24 @@ func TestFrameOutsideAMembershipIsNoSignOfLife(t *testing.T) {
 }
 
 func TestOnlyAFunctionStandsBackAfterFourTries(t *testing.T) {
-	for name, send := range map[string]func(*home){
-		"live": func(h *home) { h.letter(relay.ClassLive, 1) },
-		"notice": func(h *home) {
+	for name, send := range map[string]func(*pairedRelay){
+		"live": func(h *pairedRelay) { h.letter(relay.ClassLive, 1) },
+		"notice": func(h *pairedRelay) {
 			h.handled("a notice", h.boxes().Notify(h.ctx, h.member(h.t, 1), relay.Frame{Data: []byte("x")}))
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			for quick, h := range map[int]*home{4: newHome(t), 6: singleHome(t)} {
+			for quick, h := range map[int]*pairedRelay{4: newPairedRelay(t), 6: localPairedRelay(t)} {
 				h.draining()
-				tries, prompt, last := 0, 0, time.Now()
+				tries := 0
+				prompt := 0
+				last := time.Now()
 				h.table.Before = func(s relay.Step) error {
 					if s.Read || tries == 6 {
 						return nil
 					}
-					if tries++; time.Since(last) == 0 {
+					tries++
+					if time.Since(last) == 0 {
 						prompt++
 					}
 					time.Sleep(time.Second)

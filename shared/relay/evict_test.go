@@ -24,11 +24,11 @@ func TestALateCopyEvictsNothing(t *testing.T) {
 			if !phoneStays {
 				s.disconnect(phone)
 			}
-			old := s.comesAcking(0)
+			old := s.connectAcking(0)
 			s.frame(old, marshal(expendableEnvelope(1, "first")), false)
 			s.onceBefore(readsALane, func() error {
 				s.elsewhere(func() {
-					next := s.comesAcking(0)
+					next := s.connectAcking(0)
 					s.disconnect(old)
 					s.frame(next, marshal(expendableEnvelope(2, "second")), false)
 				})
@@ -37,7 +37,7 @@ func TestALateCopyEvictsNothing(t *testing.T) {
 			s.frame(old, marshal(expendableEnvelope(2, "second")), false)
 
 			s.disconnect(phone)
-			wantHeard(t, s.comes(1), "second")
+			wantReceived(t, s.connectAs(1), "second")
 		})
 	}
 }

@@ -14,7 +14,7 @@ func TestPushServiceForgetsRevokedClients(t *testing.T) {
 	agent, _, pairing := s.household()
 	s.disconnect(pairing)
 	s.frame(agent, marshal(authorize(actors[1].pub, actors[2].pub)), false)
-	s.comes(2)
+	s.connectAs(2)
 	s.frame(agent, marshal(authorize(actors[2].pub)), false)
 	s.reap()
 	s.runJobs()
@@ -34,7 +34,7 @@ func TestPushServiceForgetsNobodyWhoStays(t *testing.T) {
 	s.bothOnline()
 	s.r.ForgetTokens(t.Context(), s.member(t, 1))
 	if len(s.jobs) == 0 {
-		t.Fatal("no job: the story shows nothing")
+		t.Fatal("no job: the scenario shows nothing")
 	}
 	s.later(6 * time.Minute)
 	s.runJobs()
@@ -57,6 +57,6 @@ func TestPushServiceForgetsANamespace(t *testing.T) {
 	s.later(6 * time.Minute)
 	s.runJobs()
 	if !slices.ContainsFunc(s.forgot, func(f string) bool { return strings.HasSuffix(f, actors[1].token) }) {
-		t.Errorf("forgotten is %q", s.forgot)
+		t.Errorf("forgotten is %q; want the phone's token", s.forgot)
 	}
 }

@@ -18,8 +18,8 @@ import (
 
 // The senders of the frame of FuzzFrame.
 const (
-	fromStranger = iota // has not authenticated
-	fromSigner          // the same, but if the frame is an Auth, it is signed
+	fromUnauthenticated = iota // has not authenticated
+	fromSigner                 // the same, but if the frame is an Auth, it is signed
 	fromAgent
 	fromClient
 	fromPairing
@@ -28,13 +28,13 @@ const (
 
 // FuzzFrame sends one arbitrary message on a connection in each state.
 func FuzzFrame(f *testing.F) {
-	s := newStage()
+	s := newTestRelay()
 	for _, frame := range templates() {
 		for from := range byte(senders) {
 			f.Add(from, false, frame)
 		}
 	}
-	f.Add(byte(fromStranger), true, []byte("hello"))
+	f.Add(byte(fromUnauthenticated), true, []byte("hello"))
 	f.Add(byte(fromAgent), true, []byte("hello"))
 	f.Fuzz(func(t *testing.T, from byte, text bool, data []byte) {
 		s.reset()
@@ -48,9 +48,9 @@ func FuzzFrame(f *testing.F) {
 }
 
 // oneFrame returns what the relay does wrong with one frame.
-func (s *stage) oneFrame(from int, text bool, data []byte) error {
+func (s *testRelay) oneFrame(from int, text bool, data []byte) error {
 	agent, client, pairing := s.household()
-	target := [senders]*line{fromAgent: agent, fromClient: client, fromPairing: pairing}[from]
+	target := [senders]*testConn{fromAgent: agent, fromClient: client, fromPairing: pairing}[from]
 	if target == nil {
 		target = s.connect()
 	}
@@ -62,7 +62,7 @@ func (s *stage) oneFrame(from int, text bool, data []byte) error {
 	s.frame(target, data, text)
 	answers := target.got[before:]
 
-	if from == fromStranger || from == fromSigner {
+	if from == fromUnauthenticated || from == fromSigner {
 		if len(answers) == 0 {
 			return fmt.Errorf("no answer to a first frame")
 		}
@@ -96,10 +96,9 @@ func (s *stage) oneFrame(from int, text bool, data []byte) error {
 	return nil
 }
 
-// household is an agent, an authorised client and one that has just paired, all
-// connected.
-func (s *stage) household() (agent, client, pairing *line) {
-	pair := func(i int) *line {
+// household connects an agent, an authorised client and a client that has just paired.
+func (s *testRelay) household() (agent, client, pairing *testConn) {
+	pair := func(i int) *testConn {
 		token := pairingToken(i)
 		s.frame(agent, marshal(pairingStart(token, 300)), false)
 		l := s.connect()
@@ -113,9 +112,9 @@ func (s *stage) household() (agent, client, pairing *line) {
 	client = s.connect()
 	s.frame(client, marshal(actors[1].auth(1, client.nonce, nil)), false)
 	pairing = pair(2)
-	for _, l := range []*line{agent, client, pairing} {
+	for _, l := range []*testConn{agent, client, pairing} {
 		if len(l.got) == 0 || l.got[0].GetAuthOk() == nil || l.closed {
-			s.fault("the household is not at home")
+			s.fault("a member of the household is not connected")
 		}
 	}
 	s.frame(agent, marshal(pairingStart(pairingToken(0), 300)), false) // one more window
@@ -129,7 +128,8 @@ func signed(data, nonce []byte) []byte {
 	if proto.Unmarshal(data, f) != nil || f.GetAuth() == nil {
 		return data
 	}
-	a, who := f.GetAuth(), actors[0]
+	a := f.GetAuth()
+	who := actors[0]
 	switch r := a.GetRole().(type) {
 	case *skaldpb.Auth_Agent:
 		if r.Agent != nil {
@@ -214,38 +214,38 @@ func templates() (all [][]byte) {
 // connects in which role, what it sends, valid or damaged, when it disconnects, and when
 // time passes.
 func FuzzSequence(f *testing.F) {
-	for _, story := range stories {
-		f.Add(story)
+	for _, scenario := range scenarios {
+		f.Add(scenario)
 	}
-	s := newStage()
+	s := newTestRelay()
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if len(data) > 4096 {
 			return
 		}
 		s.reset()
-		p := &play{stage: s, tape: data}
+		p := &play{testRelay: s, tape: data}
 		p.run()
 		if err := s.check(); err != nil {
-			t.Fatalf("after the story: %v", err)
+			t.Fatalf("after the scenario: %v", err)
 		}
-		p.comeHome()
+		p.reconnectAll()
 		if err := s.check(); err != nil {
-			t.Fatalf("after all have come home: %v", err)
+			t.Fatalf("after all have reconnected: %v", err)
 		}
 	})
 }
 
-// comeHome connects every peer that may connect, and checks that nothing waits after each
+// reconnectAll connects every peer that may connect, and checks that nothing waits after each
 // has taken its mailbox.
-func (p *play) comeHome() {
-	s := p.stage
+func (p *play) reconnectAll() {
+	s := p.testRelay
 	s.reap()
 	s.runJobs()
 	young := s.now.Sub(s.start) < 7*24*time.Hour // neither namespaces nor messages have expired
 	for i, a := range actors {
-		p.comesHome(a, a.namespace(), 0, young)
+		p.reconnect(a, a.namespace(), 0, young)
 		if i > 0 {
-			p.comesHome(a, namespace, 1, young)
+			p.reconnect(a, namespace, 1, young)
 		}
 	}
 	s.reap()
@@ -262,10 +262,10 @@ func (p *play) comeHome() {
 	}
 }
 
-// comesHome connects an actor, if it is a member of a namespace, and confirms all
+// reconnect connects an actor, if it is a member of a namespace, and confirms all
 // it gets.
-func (p *play) comesHome(a actor, namespace []byte, role int, mustGetIn bool) {
-	s := p.stage
+func (p *play) reconnect(a actor, namespace []byte, role int, mustGetIn bool) {
+	s := p.testRelay
 	m, err := s.r.GetMember(context.Background(), "skald/"+hex.EncodeToString(namespace), hex.EncodeToString(a.pub))
 	if err != nil {
 		s.fault("failed to look for a member: %w", err)
@@ -281,18 +281,18 @@ func (p *play) comesHome(a actor, namespace []byte, role int, mustGetIn bool) {
 	s.confirmAll(l)
 }
 
-func (s *stage) confirmAll(l *line) {
+func (s *testRelay) confirmAll(l *testConn) {
 	for rounds := 0; len(l.marks) > 0 && rounds < 1000; rounds++ {
 		s.confirm(l, len(l.marks))
 	}
 }
 
-// TestRandomStories plays stories that begin at home and go on at random: what the
-// fuzzer does, with better chances that something comes of it.
+// TestRandomStories runs scenarios that start with two paired phones and continue at random. They
+// reach interesting states more often than the fuzzer does.
 func TestRandomStories(t *testing.T) {
-	s := newStage()
+	s := newTestRelay()
 	first := seeds.First(t)
-	for seed := first; seed < first+randomStories; seed++ {
+	for seed := first; seed < first+randomScenarios; seed++ {
 		random := mathrand.New(mathrand.NewPCG(seed, 0))
 		tape := slices.Clone(household)
 		tape[0] = byte(seed) // what the front can do
@@ -300,11 +300,11 @@ func TestRandomStories(t *testing.T) {
 			tape = append(tape, byte(random.UintN(256)))
 		}
 		s.reset()
-		p := &play{stage: s, tape: tape}
+		p := &play{testRelay: s, tape: tape}
 		p.run()
 		err := s.check()
 		if err == nil {
-			p.comeHome()
+			p.reconnectAll()
 			err = s.check()
 		}
 		if err != nil {
@@ -313,5 +313,5 @@ func TestRandomStories(t *testing.T) {
 	}
 }
 
-// randomStories is how many; a constant that is good for a fraction of a second.
-const randomStories = 60
+// randomScenarios is the number of scenarios, which take a fraction of a second.
+const randomScenarios = 60

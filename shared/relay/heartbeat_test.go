@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// TestAbsence: what the heartbeat knows, in days since the last connection of somebody; each
-// number is when the relay was there, and a gap of a day or less is filled with beats.
+// Each case lists when the relay was up, in days since a group's last connection. A gap of a day or
+// less is filled with heartbeats.
 func TestAbsence(t *testing.T) {
 	const day, ttl = 24 * time.Hour, 7 * 24 * time.Hour
 	for _, tt := range []struct {
@@ -25,7 +25,7 @@ func TestAbsence(t *testing.T) {
 		{"ahead, set right, and there for long", []float64{0, 30, 0.1, 1, 2, 3, 4, 5, 6, 7, 7.2}, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			s := distributedStage(0)
+			s := distributedRelay(0)
 			last := s.now
 			beat := func(at time.Time) {
 				s.now = at
@@ -47,7 +47,7 @@ func TestAbsence(t *testing.T) {
 			}
 			got, at, err := s.r.Absent(t.Context(), last, ttl)
 			if err != nil || got != tt.absent {
-				t.Errorf("absent %t until %v after the last connection, %v", got, at.Sub(last), err)
+				t.Errorf("absent %t until %v after the last connection, %v; want %t", got, at.Sub(last), err, tt.absent)
 			}
 		})
 	}

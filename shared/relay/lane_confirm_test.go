@@ -23,19 +23,19 @@ func TestConfirmedWhileTheClockIsAhead(t *testing.T) {
 			s.r.SetLimits(limits)
 			agent, phone := s.bothOnline()
 			lane := s.member(t, 1).Lane
-			s.says(agent, 1, c.said[0])
+			s.sendStored(agent, 1, c.said[0])
 			s.now = s.now.Add(8 * 24 * time.Hour)
 			for _, words := range c.said[1:] {
-				s.says(agent, 1, words)
+				s.sendStored(agent, 1, words)
 			}
 			s.confirm(phone, len(c.said))
 			s.now = s.start.Add(time.Hour)
 			if left, err := s.table.Everything(context.Background(), "l/"+lane); err != nil || len(left) > 0 {
-				t.Errorf("%d messages are back, %v", len(left), err)
+				t.Errorf("%d messages are back, %v; want none", len(left), err)
 			}
-			s.says(agent, 1, "after")
-			wantHeard(t, phone, append(c.said, "after")...)
-			wantHeard(t, s.comes(1), "after")
+			s.sendStored(agent, 1, "after")
+			wantReceived(t, phone, append(c.said, "after")...)
+			wantReceived(t, s.connectAs(1), "after")
 		})
 	}
 }
@@ -43,18 +43,18 @@ func TestConfirmedWhileTheClockIsAhead(t *testing.T) {
 // Messages expire while the clock is ahead, and are not counted any more. When the clock
 // is set back they are there again: they are counted, and the phone is woken for them.
 func TestCountedWhileTheClockIsAhead(t *testing.T) {
-	inBothModes(t, func(t *testing.T, s *stage) {
+	inBothModes(t, func(t *testing.T, s *testRelay) {
 		agent, phone := s.bothOnline()
 		s.disconnect(phone)
 		said := numbered(3)
 		for _, words := range said {
-			s.says(agent, 1, words)
+			s.sendStored(agent, 1, words)
 		}
 		s.now = s.now.Add(8 * 24 * time.Hour)
 		s.runJobs() // a push finds nothing to wake for
 		s.now = s.start.Add(time.Minute)
-		phone = s.comes(1)
-		wantHeard(t, phone, said...)
+		phone = s.connectAs(1)
+		wantReceived(t, phone, said...)
 		s.confirm(phone, 2)
 		s.disconnect(phone)
 		s.inspect()
@@ -65,7 +65,7 @@ func TestCountedWhileTheClockIsAhead(t *testing.T) {
 			left = len(said)
 		}
 		if (s.pushes > pushed) != (left > 0) {
-			t.Errorf("%d messages are left, and there were %d pushes", left, s.pushes-pushed)
+			t.Errorf("%d messages are left, and there were %d pushes; want a push only if messages are left", left, s.pushes-pushed)
 		}
 	})
 }

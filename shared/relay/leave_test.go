@@ -9,8 +9,8 @@ import (
 	"blindpost/shared/relay"
 )
 
-// end brings a Disconnect whose handler may fail.
-func (s *stage) end(l *line) error {
+// end delivers a Disconnect whose handler may fail.
+func (s *testRelay) end(l *testConn) error {
 	l.closed = true
 	err := s.r.Disconnect(context.Background(), gateway.DisconnectEvent{Conn: l.id, At: s.now})
 	l.over = true
@@ -20,7 +20,7 @@ func (s *stage) end(l *line) error {
 // The storage fails while a connection ends: a job ends it, and the others are told
 // OFFLINE. (The front reports an end only once.)
 func TestDisconnectThatFails(t *testing.T) {
-	inBothModes(t, func(t *testing.T, s *stage) {
+	inBothModes(t, func(t *testing.T, s *testRelay) {
 		agent, phone := s.bothOnline()
 		s.onceBefore(writes(memberItem(1)), fails)
 		if s.end(phone) == nil {
@@ -38,7 +38,7 @@ func TestDisconnectThatFails(t *testing.T) {
 // The write with which a member leaves is done and its answer is lost, or the handler
 // dies right after it: the next try finds the write done and does the rest.
 func TestDisconnectThatIsDoneButReportedAsFailed(t *testing.T) {
-	inBothModes(t, func(t *testing.T, s *stage) {
+	inBothModes(t, func(t *testing.T, s *testRelay) {
 		agent, phone := s.bothOnline()
 		phone.marks = nil
 		s.onceAfter(writes(memberItem(1)), fails)
@@ -55,7 +55,7 @@ func TestDisconnectThatIsDoneButReportedAsFailed(t *testing.T) {
 // The same, and the agent revokes the phone before the next try: the others have not been told that
 // it is offline yet.
 func TestRevokedWhileItLeaves(t *testing.T) {
-	inBothModes(t, func(t *testing.T, s *stage) {
+	inBothModes(t, func(t *testing.T, s *testRelay) {
 		agent, phone := s.bothOnline()
 		s.onceAfter(writes(memberItem(1)), fails)
 		if s.end(phone) == nil {
@@ -70,14 +70,14 @@ func TestRevokedWhileItLeaves(t *testing.T) {
 // A phone has left by its newer connection, and is revoked. When the end of the older one is reported,
 // nobody hears OFFLINE again.
 func TestRevokedBeforeAnOlderConnectionEnds(t *testing.T) {
-	inBothModes(t, func(t *testing.T, s *stage) {
+	inBothModes(t, func(t *testing.T, s *testRelay) {
 		agent, older := s.bothOnline()
-		s.disconnect(s.comes(1))
+		s.disconnect(s.connectAs(1))
 		s.frame(agent, marshal(authorize()), false)
 		s.disconnect(older)
 		s.later(time.Minute)
 		if told := agent.presence(1); len(told) != 2 {
-			t.Errorf("the agent was told %v", told)
+			t.Errorf("the agent was told %v; want ONLINE and one OFFLINE", told)
 		}
 	})
 }
@@ -85,10 +85,10 @@ func TestRevokedBeforeAnOlderConnectionEnds(t *testing.T) {
 // The same when a post has found the connection gone, and the Disconnect comes later:
 // OFFLINE is told once.
 func TestLostConnectionThatIsReportedLater(t *testing.T) {
-	inBothModes(t, func(t *testing.T, s *stage) {
+	inBothModes(t, func(t *testing.T, s *testRelay) {
 		agent, phone := s.bothOnline()
 		phone.closed = true
-		s.saysLive(agent, 1, "are you there?")
+		s.sendLive(agent, 1, "are you there?")
 		s.runJobs()
 		wantPresence(t, agent, 1, online, offline)
 		before := len(agent.got)
@@ -108,13 +108,13 @@ func TestLostConnectionIsToldOnce(t *testing.T) {
 	s := begin(t)
 	agent, phone := s.bothOnline()
 	phone.closed = true
-	s.saysLive(agent, 1, "are you there?")
+	s.sendLive(agent, 1, "are you there?")
 	job := s.jobs[len(s.jobs)-1]
 	for job.Attempt = 1; job.Attempt <= 2; job.Attempt++ {
 		s.handled("the job", s.r.Job(context.Background(), job))
 	}
 	if told := agent.presence(1); len(told) != 2 {
-		t.Errorf("the agent was told %v", told)
+		t.Errorf("the agent was told %v; want ONLINE and one OFFLINE", told)
 	}
 }
 
@@ -146,7 +146,7 @@ func TestSweepFindsALostDisconnect(t *testing.T) {
 // A member that joins many times causes one item for the sweeper in half an hour; in one
 // process, where every end is reported, none.
 func TestJoinNotesTheSweeperOnce(t *testing.T) {
-	inBothModes(t, func(t *testing.T, s *stage) {
+	inBothModes(t, func(t *testing.T, s *testRelay) {
 		s.bothOnline()
 		noted := map[string]int{}
 		s.table.Before = func(step relay.Step) error {
@@ -159,7 +159,7 @@ func TestJoinNotesTheSweeperOnce(t *testing.T) {
 		}
 		s.later(30 * time.Minute)
 		for range 20 {
-			s.comes(1)
+			s.connectAs(1)
 			s.reap()
 			s.later(time.Minute)
 		}
@@ -168,11 +168,11 @@ func TestJoinNotesTheSweeperOnce(t *testing.T) {
 			want = 1
 		}
 		if len(noted) < want || len(noted) > 2*want {
-			t.Errorf("%d notes: %v", len(noted), noted)
+			t.Errorf("%d notes: %v; want %d to %d", len(noted), noted, want, 2*want)
 		}
 		for at, n := range noted {
 			if n > 1 {
-				t.Errorf("%s was noted %d times", at, n)
+				t.Errorf("%s was noted %d times; want once", at, n)
 			}
 		}
 	})
@@ -190,9 +190,9 @@ func TestNextMessageFindsALostConnection(t *testing.T) {
 		}
 		s.jobs = nil
 		if live {
-			s.saysLive(agent, 1, "are you there?")
+			s.sendLive(agent, 1, "are you there?")
 		} else {
-			s.says(agent, 1, "are you there?")
+			s.sendStored(agent, 1, "are you there?")
 		}
 		s.runJobs()
 		wantPresence(t, agent, 1, online, offline)
@@ -210,15 +210,15 @@ func TestLeavesWhileAMessageIsStored(t *testing.T) {
 				s.onceBefore(writes(memberItem(1)), fails)
 			}
 			if err := s.end(phone); (err != nil) != trouble {
-				t.Errorf("the end of the connection: %v", err)
+				t.Errorf("the end of the connection: %v; want an error: %t", err, trouble)
 			}
 			return nil
 		})
-		s.says(agent, 1, "one")
+		s.sendStored(agent, 1, "one")
 		s.later(time.Minute)
 		if s.pushes != 1 {
-			t.Errorf("%d pushes (the storage has failed: %v)", s.pushes, trouble)
+			t.Errorf("%d pushes (the storage has failed: %v); want 1", s.pushes, trouble)
 		}
-		wantHeard(t, s.comes(1), "one")
+		wantReceived(t, s.connectAs(1), "one")
 	}
 }

@@ -11,8 +11,8 @@ import (
 
 var namesStep = regexp.MustCompile(`failed to |connection c1|member skald/`)
 
-// Whatever write of an admission fails: nothing is logged as done that was not, and the error
-// says what failed.
+// Whichever write of an authentication fails, the log reports no step that did not happen, and the
+// error names the failed step.
 func TestNothingIsLoggedBeforeItIsDone(t *testing.T) {
 	for failing := 1; ; failing++ {
 		s := begin(t)
@@ -28,12 +28,12 @@ func TestNothingIsLoggedBeforeItIsDone(t *testing.T) {
 		err := s.deliver(l, actors[0].auth(0, l.nonce, nil), "auth")
 		if err == nil {
 			if failing < 4 || !strings.Contains(s.log.String(), "namespace created") {
-				t.Errorf("with %d writes before it: %s", failing-1, s.log.String())
+				t.Errorf("log: with %d writes before it: %s; want at least 3 writes, and the namespace's creation", failing-1, s.log.String())
 			}
 			return
 		}
 		if !errors.Is(err, errTrouble) || !namesStep.MatchString(err.Error()) {
-			t.Errorf("write %d: %v", failing, err)
+			t.Errorf("write %d: %v; want the injected error, with the name of its step", failing, err)
 		}
 		if strings.Contains(s.log.String(), "namespace created") && s.member(t, 0).Conn == "" {
 			t.Errorf("write %d failed (%v), and the log says %s", failing, err, s.log.String())

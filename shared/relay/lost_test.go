@@ -12,12 +12,13 @@ import (
 	"blindpost/shared/table"
 )
 
-// API Gateway has said once that a living connection is gone. Its member has left, so
-// nobody speaks to it there any more: it is closed, so that the peer comes again.
+// In these tests API Gateway wrongly reports a live connection as gone (it "denies" the
+// connection). The member goes offline and gets no more posts, so the relay must close the
+// connection to make the peer reconnect.
 
 // declaredLost is a phone whose connection is denied, for a post or for the sweeper, and
 // for each close within a few seconds.
-func declaredLost(t *testing.T, swept bool) (s *stage, agent, phone *line) {
+func declaredLost(t *testing.T, swept bool) (s *testRelay, agent, phone *testConn) {
 	s = begin(t, distributed)
 	agent, phone = s.bothOnline()
 	s.front.denies = phone.id
@@ -25,7 +26,7 @@ func declaredLost(t *testing.T, swept bool) (s *stage, agent, phone *line) {
 		s.now = s.now.Add(time.Hour)
 		s.handled("a sweep", s.r.Sweep(context.Background()))
 	} else {
-		s.saysLive(agent, 1, "are you there?")
+		s.sendLive(agent, 1, "are you there?")
 	}
 	s.runJobs()
 	if s.member(t, 1).Conn != "" {
@@ -34,19 +35,19 @@ func declaredLost(t *testing.T, swept bool) (s *stage, agent, phone *line) {
 	return s, agent, phone
 }
 
-// The phone speaks: what it says counts, and then it has to come again.
+// The phone sends a message, which is delivered. Then it has to reconnect.
 func TestLostConnectionThatSpeaks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, agent, phone := declaredLost(t, false)
 		s.front.denies = ""
-		s.says(phone, 0, "here I am")
-		wantHeard(t, agent, "here I am")
+		s.sendStored(phone, 0, "here I am")
+		wantReceived(t, agent, "here I am")
 		if !phone.closed {
 			t.Error("the relay listens to a connection that it tells nothing")
 		}
 		s.disconnect(phone)
-		s.says(agent, 1, "welcome back")
-		wantHeard(t, s.comes(1), "welcome back")
+		s.sendStored(agent, 1, "welcome back")
+		wantReceived(t, s.connectAs(1), "welcome back")
 	})
 }
 
@@ -69,14 +70,14 @@ func TestLostConnectionThatListens(t *testing.T) {
 	}
 }
 
-// The job that closes it says that the peer may come again: replaced would be final.
+// The close code lets the peer reconnect. CloseReplaced would stop it for good.
 func TestLostConnectionIsToldToComeAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _, phone := declaredLost(t, false)
 		s.front.denies = ""
 		s.later(5 * time.Second)
 		if !phone.closed || phone.code != gateway.CloseGoingAway {
-			t.Errorf("closed: %t, with %v", phone.closed, phone.code)
+			t.Errorf("closed: %t, with %v; want CloseGoingAway", phone.closed, phone.code)
 		}
 	})
 }
@@ -92,10 +93,11 @@ func TestDeniedWithoutARecord(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.front.denies = phone.id
-	s.says(agent, 1, "one")
+	s.sendStored(agent, 1, "one")
 	s.later(time.Second)
 	s.front.denies = ""
-	if s.later(time.Minute); !phone.closed {
+	s.later(time.Minute)
+	if !phone.closed {
 		t.Error("the phone stays on a connection to which nothing comes")
 	}
 }
@@ -109,7 +111,7 @@ func TestDeniedAnswerEndsTheConnection(t *testing.T) {
 	s.write(agent, &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStop{PairingStop: &skaldpb.PairingStop{}}})
 	s.flush(agent)
 	if !agent.closed || agent.code != gateway.CloseGoingAway {
-		t.Errorf("closed: %t, with %v", agent.closed, agent.code)
+		t.Errorf("closed: %t, with %v; want CloseGoingAway", agent.closed, agent.code)
 	}
 }
 
@@ -180,7 +182,8 @@ func TestJobDiesWhileItEndsADeniedConnection(t *testing.T) {
 	s.table.After = nil
 	s.later(time.Second)
 	s.front.denies = ""
-	if s.later(time.Minute); !phone.closed {
+	s.later(time.Minute)
+	if !phone.closed {
 		t.Error("the phone stays on a connection to which nothing comes")
 	}
 }
@@ -193,7 +196,8 @@ func TestDeniedWhileTheTableFails(t *testing.T) {
 	s.onceBefore(func(relay.Step) bool { return true }, fails)
 	s.r.EndLost(t.Context(), phone.id)
 	s.front.denies = ""
-	if s.later(time.Minute); !phone.closed {
+	s.later(time.Minute)
+	if !phone.closed {
 		t.Error("the peer listens for ever")
 	}
 }

@@ -12,30 +12,31 @@ import (
 // The network of a phone has vanished, and the front counts our posts as its activity. One
 // more message comes just when the relay looks for a sign of life. It confirms nothing.
 func TestOwnPostDuringALookIsNoSignOfLife(t *testing.T) {
-	ofRecord := func(l *line, read bool) func(relay.Step) bool {
+	ofRecord := func(l *testConn, read bool) func(relay.Step) bool {
 		return func(step relay.Step) bool {
 			return step.Read == read && step.Touches(table.Key{Partition: relay.ConnPartition + string(l.id), Sort: "c"})
 		}
 	}
-	for name, race := range map[string]func(s *stage, agent, phone *line){
-		"the look comes between a post and its note": func(s *stage, agent, phone *line) {
+	for name, race := range map[string]func(s *testRelay, agent, phone *testConn){
+		"the look comes between a post and its note": func(s *testRelay, agent, phone *testConn) {
 			s.front.before = func(gateway.Conn) error {
-				s.front.before, phone.active = nil, s.now
+				s.front.before = nil
+				phone.active = s.now
 				s.elsewhere(s.runJobs)
 				return nil
 			}
-			s.says(agent, 1, "two")
+			s.sendStored(agent, 1, "two")
 		},
-		"the post comes after the look has read the notes": func(s *stage, agent, phone *line) {
+		"the post comes after the look has read the notes": func(s *testRelay, agent, phone *testConn) {
 			s.onceAfter(ofRecord(phone, true), func() error {
-				s.elsewhere(func() { s.says(agent, 1, "two") })
+				s.elsewhere(func() { s.sendStored(agent, 1, "two") })
 				phone.active = s.now
 				return nil
 			})
 			s.runJobs()
 		},
-		"the note fails and the frame comes again": func(s *stage, agent, phone *line) {
-			s.says(agent, 1, "two")
+		"the note fails and the frame comes again": func(s *testRelay, agent, phone *testConn) {
+			s.sendStored(agent, 1, "two")
 			s.now = s.now.Add(time.Minute)
 			s.onceBefore(ofRecord(phone, false), func() error { return errDown })
 			live := message(actors[1].pub, []byte("live"), true)
@@ -50,12 +51,12 @@ func TestOwnPostDuringALookIsNoSignOfLife(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := begin(t, distributed)
 			agent, phone := s.bothOnline()
-			s.says(agent, 1, "one")
+			s.sendStored(agent, 1, "one")
 			s.later(time.Minute) // other jobs are over
 			s.now = s.now.Add(time.Minute)
 			race(s, agent, phone)
 			s.disconnect(phone)
-			wantHeard(t, s.comes(1), "one", "two")
+			wantReceived(t, s.connectAs(1), "one", "two")
 		})
 	}
 }
@@ -67,13 +68,13 @@ func TestPostOfASlowHandlerIsNoSignOfLife(t *testing.T) {
 	agent, phone := s.bothOnline()
 	s.front.before = func(gateway.Conn) error {
 		s.front.before = nil
-		s.elsewhere(func() { s.says(agent, 1, "one") })
+		s.elsewhere(func() { s.sendStored(agent, 1, "one") })
 		s.now = s.now.Add(gateway.MaxHandlerTime)
 		phone.active = s.now
 		return nil
 	}
-	s.saysLive(agent, 1, "slow")
+	s.sendLive(agent, 1, "slow")
 	s.later(5 * time.Minute)
 	s.disconnect(phone)
-	wantHeard(t, s.comes(1), "one")
+	wantReceived(t, s.connectAs(1), "one")
 }

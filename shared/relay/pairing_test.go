@@ -13,7 +13,7 @@ import (
 // A phone is registered, but the answer of the table is lost. The window ends before its frame
 // comes again. The phone has paired, and both ends have to hear that.
 func TestPairingThatComesAgainAfterItsWindow(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	l := h.connect()
 	pairs := h.sends(l, actors[2].auth(2, l.nonce, pairingToken(0)))
 	h.table.After = func(s relay.Step) error {
@@ -25,13 +25,14 @@ func TestPairingThatComesAgainAfterItsWindow(t *testing.T) {
 	if pairs() == nil {
 		t.Fatal("the answer was not lost")
 	}
-	h.table.After, h.agent.got = nil, nil
+	h.table.After = nil
+	h.agent.got = nil
 	h.frame(h.agent, marshal(pairingStart(pairingToken(7), 300)), false)
 	if h.canPair(0) {
 		t.Error("the old token works on another connection")
 	}
 	if err := pairs(); err != nil || l.got[0].GetAuthOk() == nil {
-		t.Errorf("the phone hears %v: %v", l.got, err)
+		t.Errorf("the phone hears %v: %v; want AuthOk", l.got, err)
 	}
 	if !h.agent.answered(func(f *skaldpb.RelayFrame) bool { return f.GetClientPaired() != nil }) {
 		t.Error("the agent does not hear of the phone")
@@ -41,7 +42,7 @@ func TestPairingThatComesAgainAfterItsWindow(t *testing.T) {
 // A phone pairs again between the read and the write of a list that names it. The list takes effect
 // after the pairing, so it lets the phone in.
 func TestAuthorizeThatCrossesAPairing(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	promotes := func(s relay.Step) bool { return len(s.Ops) > 1 && s.Ops[1].Key.Sort == "m/"+keyOf(2) }
 	h.onceBefore(promotes, func() error {
 		h.r = h.process()
@@ -51,14 +52,14 @@ func TestAuthorizeThatCrossesAPairing(t *testing.T) {
 	})
 	h.frame(h.agent, marshal(authorize(actors[1].pub, actors[2].pub)), false)
 	if m := h.member(t, 1); !h.phone.closed || m.State != "authorised" {
-		t.Errorf("the phone on the list is %s", m.State)
+		t.Errorf("the phone on the list is %s; want authorised, with its old connection closed", m.State)
 	}
 }
 
 // A phone pairs again. Its function is slow to say OFFLINE, the phone is back first, and the
 // function dies before it looks again.
 func TestLastWordOfAPairingThatDies(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.frame(h.agent, marshal(pairingStart(pairingToken(9), 300)), false)
 	l := h.connect()
 	pair := func() {
@@ -72,7 +73,7 @@ func TestLastWordOfAPairingThatDies(t *testing.T) {
 		h.front.before = nil
 		h.elsewhere(func() {
 			h.frame(h.agent, marshal(authorize(actors[1].pub)), false)
-			h.comes(1)
+			h.connectAs(1)
 		})
 		h.table.Before = func(relay.Step) error { panic("out of time") }
 		return nil
@@ -89,9 +90,9 @@ func TestLateFrameIsRefusedAfterAPairing(t *testing.T) {
 	for _, revoked := range []bool{false, true} {
 		s := begin(t)
 		old, phone := s.bothOnline()
-		agent := s.comes(0)
-		s.says(agent, 1, "two")
-		wantHeard(t, phone, "two")
+		agent := s.connectAs(0)
+		s.sendStored(agent, 1, "two")
+		wantReceived(t, phone, "two")
 		if revoked {
 			s.frame(agent, marshal(authorize()), false)
 		}
@@ -100,8 +101,8 @@ func TestLateFrameIsRefusedAfterAPairing(t *testing.T) {
 		s.frame(l, marshal(actors[1].auth(2, l.nonce, pairingToken(1))), false)
 		s.frame(agent, marshal(authorize(actors[1].pub)), false)
 		s.handled("the late frame", s.deliver(old, message(actors[1].pub, []byte("one"), false), ""))
-		s.says(agent, 1, "three")
-		wantHeard(t, s.comes(1), "three")
+		s.sendStored(agent, 1, "three")
+		wantReceived(t, s.connectAs(1), "three")
 	}
 }
 
@@ -116,12 +117,12 @@ func TestLateFrameOfAPhoneIsRefusedAfterAPairing(t *testing.T) {
 		s.frame(agent, marshal(authorize(actors[1].pub, actors[2].pub)), false)
 	}
 	pairs(1)
-	phone := s.comes(1)
-	s.says(phone, 2, "two")
+	phone := s.connectAs(1)
+	s.sendStored(phone, 2, "two")
 	pairs(2)
 	s.handled("the late frame", s.deliver(old, message(actors[2].pub, []byte("one"), false), ""))
-	s.says(phone, 2, "three")
-	wantHeard(t, s.comes(2), "three")
+	s.sendStored(phone, 2, "three")
+	wantReceived(t, s.connectAs(2), "three")
 }
 
 // The Auth of a phone fails after its AuthOk, and comes again when the phone has paired anew. What its
@@ -134,7 +135,7 @@ func TestAuthThatComesAgainAfterAPairing(t *testing.T) {
 }
 
 func authAgainAfterAPairing(t *testing.T, isBack bool) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.disconnect(h.phone)
 	old := h.connect()
 	auth := h.sends(old, actors[1].auth(1, old.nonce, nil))
@@ -148,7 +149,7 @@ func authAgainAfterAPairing(t *testing.T, isBack bool) {
 	h.frame(h.agent, marshal(authorize(actors[1].pub)), false)
 	var current gateway.Conn
 	if isBack {
-		current = h.comes(1).id
+		current = h.connectAs(1).id
 	}
 
 	h.handled("the Auth", auth())
@@ -156,5 +157,5 @@ func authAgainAfterAPairing(t *testing.T, isBack bool) {
 		t.Errorf("the connection of the phone is %q, want %q", m.Conn, current)
 	}
 	h.handled("the late frame", h.deliver(old, message(actors[0].pub, []byte("late"), false), "late"))
-	wantHeard(t, h.agent)
+	wantReceived(t, h.agent)
 }

@@ -10,9 +10,9 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// play is a sequence of steps that is encoded in the bytes of a tape.
+// play runs a sequence of steps that is encoded in tape, the fuzzer's input.
 type play struct {
-	*stage
+	*testRelay
 	tape  []byte
 	token []byte         // of the window that was opened last
 	bulk  int            // bytes of messages so far
@@ -33,7 +33,7 @@ func (p *play) next() byte {
 func (p *play) pick(n int) int { return int(p.next()) % n }
 
 // line chooses a connection.
-func (p *play) line() *line {
+func (p *play) line() *testConn {
 	all := p.lines()
 	if len(all) == 0 {
 		return p.connect()
@@ -42,7 +42,7 @@ func (p *play) line() *line {
 	return all[len(all)-1-p.pick(len(all))]
 }
 
-// Steps of a story.
+// Steps of a scenario.
 const (
 	stepConnect = iota // and authenticate: actor, role
 	stepFrame          // connection, frame
@@ -58,13 +58,13 @@ const (
 	stepTime
 	stepSweep
 	stepProvider
-	stepStranger // connects and says nothing
-	stepWrite    // connection, frame: is on its way
-	stepHandle   // connection: what is on its way
+	stepSilentPeer // connects and says nothing
+	stepWrite      // connection, frame: is on its way
+	stepHandle     // connection: what is on its way
 	steps
 )
 
-// Bounds of the work for one story.
+// Bounds of the work for one scenario.
 const (
 	maxConns = 40
 	maxBulk  = 12 << 20 // bytes; a message counts for at least 8 KB
@@ -146,7 +146,7 @@ func (p *play) step() {
 		default:
 			p.dead[actors[x].token] = !p.dead[actors[x].token]
 		}
-	case stepStranger:
+	case stepSilentPeer:
 		if p.front.n < maxConns {
 			p.connect()
 		}
@@ -160,7 +160,7 @@ func (p *play) step() {
 }
 
 // send sends a frame. An Auth names the peer behind the connection.
-func (p *play) send(l *line, f *skaldpb.RelayFrame) {
+func (p *play) send(l *testConn, f *skaldpb.RelayFrame) {
 	if a := f.GetAuth(); a != nil && l.who == "" {
 		l.who = string(slices.Concat(a.GetAgent().GetAgentEd25519Pub(), a.GetClient().GetClientEd25519Pub()))
 	}
@@ -169,7 +169,7 @@ func (p *play) send(l *line, f *skaldpb.RelayFrame) {
 
 // message makes a unique message. Its delivery is checked, unless its sender has used a
 // newer connection before: no peer does that.
-func (p *play) message(l *line, to []byte, size int, live bool) *skaldpb.RelayFrame {
+func (p *play) message(l *testConn, to []byte, size int, live bool) *skaldpb.RelayFrame {
 	ciphertext := bytes.Repeat([]byte{0xa5}, []int{4, 40, 4000, 60_000}[size])
 	_, _ = p.random.Read(ciphertext[:min(len(ciphertext), 40)])
 	p.bulk += max(len(ciphertext), 8<<10)
@@ -182,7 +182,7 @@ func (p *play) message(l *line, to []byte, size int, live bool) *skaldpb.RelayFr
 }
 
 // any makes a frame that a peer might send on l.
-func (p *play) any(l *line) *skaldpb.RelayFrame {
+func (p *play) any(l *testConn) *skaldpb.RelayFrame {
 	x := p.next()
 	switch kind, y := x%8, x/8; kind {
 	case 0, 1:
@@ -250,8 +250,8 @@ func tell(parts ...[]byte) (all []byte) {
 	return all
 }
 
-// stories are where the fuzzer begins.
-var stories = [][]byte{
+// scenarios are the fuzzer's seed corpus.
+var scenarios = [][]byte{
 	household,
 	// a phone comes, goes without confirming, comes again
 	tell(household, []byte{stepBurst, 0, toPhone1, 10, stepConnect, asPhone1, stepConfirm, 0, 4, stepDisconnect, 0,
@@ -282,6 +282,6 @@ var stories = [][]byte{
 	tell(household, []byte{stepBurst, 0, largeTo1, 60, stepConnect, asPhone1, stepBurst, 1, liveTo1, 5, stepConnect, asPhone1,
 		stepReap, stepBurst, 1, liveTo1, 5, stepDisconnect, 0, stepJobs, stepConnect, asPhone1, stepConfirm, 0, 255}),
 	// rubbish of all kinds
-	tell(household, []byte{stepSpoilt, 0, 8, 2, 0, 5, 77, 0, 9, 1, stepRaw, 0, 5, 1, 2, 3, 4, 5, stepText, 0, stepStranger, stepText, 0,
-		stepStranger, stepRaw, 0, 3, 10, 1, 1, stepOversize, 1, 0, stepReap, stepTime, 2, stepJobs}),
+	tell(household, []byte{stepSpoilt, 0, 8, 2, 0, 5, 77, 0, 9, 1, stepRaw, 0, 5, 1, 2, 3, 4, 5, stepText, 0, stepSilentPeer, stepText, 0,
+		stepSilentPeer, stepRaw, 0, 3, 10, 1, 1, stepOversize, 1, 0, stepReap, stepTime, 2, stepJobs}),
 }

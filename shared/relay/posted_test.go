@@ -15,14 +15,14 @@ import (
 
 // answersPings has the relay look for a sign of life, and find that a peer has answered the
 // pings of its own client since it was posted to.
-func (s *stage) answersPings(l *line) {
+func (s *testRelay) answersPings(l *testConn) {
 	s.now = s.now.Add(2 * time.Minute)
 	l.active = s.now
 	s.runJobs()
 }
 
 // waits is how many messages are in the mailbox of an actor.
-func (s *stage) waits(t *testing.T, i int) int {
+func (s *testRelay) waits(t *testing.T, i int) int {
 	t.Helper()
 	left, err := s.table.Everything(context.Background(), "l/"+s.member(t, i).Lane)
 	if err != nil {
@@ -31,8 +31,8 @@ func (s *stage) waits(t *testing.T, i int) int {
 	return len(left)
 }
 
-// checks is how many looks for a sign of life of a connection are to come.
-func (s *stage) checks(l *line) (n int) {
+// checks returns the number of activity checks that are queued for a connection.
+func (s *testRelay) checks(l *testConn) (n int) {
 	for _, j := range s.jobs {
 		if j.Kind == "silent" && bytes.Contains(j.Body, []byte(`"`+l.id+`"`)) {
 			n++
@@ -49,10 +49,10 @@ func TestPostedIntoNothing(t *testing.T) {
 	said := numbered(3)
 	for _, words := range said {
 		s.now = s.now.Add(10 * time.Second)
-		s.says(agent, 1, words)
+		s.sendStored(agent, 1, words)
 	}
 	if n := s.checks(phone); n != 1 {
-		t.Errorf("%d looks for one burst", n)
+		t.Errorf("%d looks for one burst; want 1", n)
 	}
 	s.later(90 * time.Second)
 	if s.pushes != 0 {
@@ -62,35 +62,35 @@ func TestPostedIntoNothing(t *testing.T) {
 		s.later(time.Minute)
 	}
 	if s.pushes != 1 {
-		t.Errorf("%d pushes", s.pushes)
+		t.Errorf("%d pushes; want 1", s.pushes)
 	}
 	s.disconnect(phone)
 	s.later(time.Minute)
 	if s.pushes != 1 {
-		t.Errorf("%d pushes after the end was reported", s.pushes)
+		t.Errorf("%d pushes after the end was reported; want 1", s.pushes)
 	}
-	wantHeard(t, s.comes(1), said...)
+	wantReceived(t, s.connectAs(1), said...)
 }
 
 // What comes after the push is a reason for another one.
 func TestPostedIntoNothing_MoreComes(t *testing.T) {
 	s := begin(t, distributed)
 	agent, phone := s.bothOnline()
-	s.says(agent, 1, "one")
+	s.sendStored(agent, 1, "one")
 	s.later(3 * time.Minute)
-	s.says(agent, 1, "two")
+	s.sendStored(agent, 1, "two")
 	s.later(20 * time.Minute)
 	if s.pushes != 2 {
-		t.Errorf("%d pushes", s.pushes)
+		t.Errorf("%d pushes; want 2", s.pushes)
 	}
 	phone.closed = true // 410, late
-	s.saysLive(agent, 1, "are you there?")
+	s.sendLive(agent, 1, "are you there?")
 	s.later(time.Second)
 	if s.pushes != 2 || s.member(t, 1).Conn != "" {
-		t.Errorf("%d pushes, connected by %q", s.pushes, s.member(t, 1).Conn)
+		t.Errorf("%d pushes, connected by %q; want 2, and no connection", s.pushes, s.member(t, 1).Conn)
 	}
 	s.disconnect(phone)
-	wantHeard(t, s.comes(1), "one", "two")
+	wantReceived(t, s.connectAs(1), "one", "two")
 }
 
 // A phone that is woken, gets everything, and vanishes again within seconds is not woken for
@@ -98,18 +98,18 @@ func TestPostedIntoNothing_MoreComes(t *testing.T) {
 func TestWokenPhoneThatGivesNoSign(t *testing.T) {
 	s := begin(t, distributed)
 	agent, _ := s.bothOnline()
-	s.says(agent, 1, "one")
+	s.sendStored(agent, 1, "one")
 	for range 4 {
 		s.later(3 * time.Minute)
-		phone := s.comes(1)
-		wantHeard(t, phone, "one")
+		phone := s.connectAs(1)
+		wantReceived(t, phone, "one")
 		s.reap()
 		s.later(20 * time.Minute)
 		s.disconnect(phone)
 	}
 	s.later(10 * time.Minute)
 	if s.pushes != 1 {
-		t.Errorf("%d pushes for one message", s.pushes)
+		t.Errorf("%d pushes for one message; want 1", s.pushes)
 	}
 }
 
@@ -118,16 +118,16 @@ func TestWokenPhoneThatGivesNoSign(t *testing.T) {
 func TestFrameIsASignOfLife(t *testing.T) {
 	s := begin(t, distributed)
 	agent, phone := s.bothOnline()
-	s.says(agent, 1, "one")
+	s.sendStored(agent, 1, "one")
 	s.now = s.now.Add(3 * time.Second)
-	s.says(agent, 1, "two")
+	s.sendStored(agent, 1, "two")
 	s.now = s.now.Add(time.Second)
-	s.says(phone, 0, "thanks for one")
+	s.sendStored(phone, 0, "thanks for one")
 	if n := s.waits(t, 1); n != 1 {
-		t.Errorf("%d wait", n)
+		t.Errorf("%d messages wait; want 1", n)
 	}
 	s.disconnect(phone)
-	wantHeard(t, s.comes(1), "two")
+	wantReceived(t, s.connectAs(1), "two")
 }
 
 // A frame that was sent before the post and is handled after it is no sign.
@@ -136,14 +136,14 @@ func TestFrameOfBefore(t *testing.T) {
 	agent, phone := s.bothOnline()
 	sent := s.now
 	s.now = s.now.Add(time.Minute)
-	s.says(agent, 1, "one")
+	s.sendStored(agent, 1, "one")
 	s.now = s.now.Add(time.Minute)
 	now := s.now
 	s.now = sent // for the time of the frame
-	s.says(phone, 0, "sent long ago")
+	s.sendStored(phone, 0, "sent long ago")
 	s.now = now
 	if n := s.waits(t, 1); n != 1 {
-		t.Errorf("%d wait", n)
+		t.Errorf("%d messages wait; want 1", n)
 	}
 }
 
@@ -153,15 +153,15 @@ func TestCheckFindsASignOfLife(t *testing.T) {
 	s := begin(t, distributed)
 	agent, phone := s.bothOnline()
 	for range 2 {
-		s.says(agent, 1, "one")
-		s.says(agent, 1, "two")
+		s.sendStored(agent, 1, "one")
+		s.sendStored(agent, 1, "two")
 		s.answersPings(phone)
 		if n := s.waits(t, 1); n != 0 || s.pushes != 0 || s.checks(phone) != 0 {
-			t.Errorf("%d wait, %d pushes, %d checks to come", n, s.pushes, s.checks(phone))
+			t.Errorf("%d messages wait, %d pushes, %d checks to come; want 0 of each", n, s.pushes, s.checks(phone))
 		}
 	}
 	s.disconnect(phone)
-	wantHeard(t, s.comes(1))
+	wantReceived(t, s.connectAs(1))
 }
 
 // Our own posts may count as activity there. Live messages that go on and on are no sign of
@@ -169,20 +169,20 @@ func TestCheckFindsASignOfLife(t *testing.T) {
 func TestOwnPostsAreNoSignOfLife(t *testing.T) {
 	s := begin(t, distributed)
 	agent, phone := s.bothOnline()
-	s.says(agent, 1, "one")
+	s.sendStored(agent, 1, "one")
 	for range 30 {
 		s.later(10 * time.Second)
-		s.saysLive(agent, 1, "and on")
+		s.sendLive(agent, 1, "and on")
 		phone.active = s.now // API Gateway counts the post
 	}
 	if n := s.waits(t, 1); n != 1 || s.pushes != 1 {
-		t.Errorf("%d wait, %d pushes", n, s.pushes)
+		t.Errorf("%d messages wait, %d pushes; want 1 and 1", n, s.pushes)
 	}
 	s.later(90 * time.Second)
 	phone.active = s.now // that was the phone
 	s.later(time.Hour)
 	if n := s.waits(t, 1); n != 0 {
-		t.Errorf("%d wait", n)
+		t.Errorf("%d messages wait; want 0", n)
 	}
 }
 
@@ -193,17 +193,17 @@ func TestOwnPostsAreNoSignOfLife_Notice(t *testing.T) {
 	owed := s.waits(t, 0)
 	for range 30 {
 		s.later(10 * time.Second)
-		s.saysLive(phone, 0, "and on")
+		s.sendLive(phone, 0, "and on")
 		agent.active = s.now // API Gateway counts the post
 	}
 	if n := s.waits(t, 0); owed == 0 || n != owed {
-		t.Errorf("%d notices wait, then %d", owed, n)
+		t.Errorf("%d notices wait, then %d; want the same number, above 0", owed, n)
 	}
 	s.later(90 * time.Second)
 	agent.active = s.now // that was the agent
 	s.later(time.Hour)
 	if n := s.waits(t, 0); n != 0 {
-		t.Errorf("%d notices wait", n)
+		t.Errorf("%d notices wait; want 0", n)
 	}
 }
 
@@ -211,13 +211,13 @@ func TestOwnPostsAreNoSignOfLife_Notice(t *testing.T) {
 func TestPostedWhileTheCheckEnds(t *testing.T) {
 	s := begin(t, distributed)
 	agent, phone := s.bothOnline()
-	s.says(agent, 1, "one")
+	s.sendStored(agent, 1, "one")
 	s.now = s.now.Add(2 * time.Minute)
-	s.says(phone, 0, "a sign")
+	s.sendStored(phone, 0, "a sign")
 	s.onceBefore(func(step relay.Step) bool {
 		return !step.Read && step.Touches(connItem(phone)) && slices.Equal(step.Ops[0].Remove, []string{"ck"})
 	}, func() error {
-		s.elsewhere(func() { s.says(agent, 1, "two") })
+		s.elsewhere(func() { s.sendStored(agent, 1, "two") })
 		return nil
 	})
 	s.runJobs()
@@ -226,7 +226,7 @@ func TestPostedWhileTheCheckEnds(t *testing.T) {
 	}
 	s.later(3 * time.Minute)
 	if s.pushes != 1 {
-		t.Errorf("%d pushes", s.pushes)
+		t.Errorf("%d pushes; want 1", s.pushes)
 	}
 }
 
@@ -239,19 +239,20 @@ func TestUnconfirmedBesideWhatHasExpired(t *testing.T) {
 	agent, phone := s.bothOnline()
 	s.disconnect(phone)
 	for _, words := range numbered(3) {
-		s.says(agent, 1, words)
+		s.sendStored(agent, 1, words)
 	}
 	s.disconnect(agent)
 	s.later(5 * 24 * time.Hour)
-	agent = s.comes(0)
-	s.says(agent, 1, "late")
+	agent = s.connectAs(0)
+	s.sendStored(agent, 1, "late")
 	s.disconnect(agent)
 	s.later(3 * 24 * time.Hour)
-	agent, phone = s.comes(0), s.comes(1)
-	wantHeard(t, phone, "late")
-	s.says(agent, 1, "last")
+	agent = s.connectAs(0)
+	phone = s.connectAs(1)
+	wantReceived(t, phone, "late")
+	s.sendStored(agent, 1, "last")
 	s.disconnect(phone) // and nothing was confirmed
-	wantHeard(t, s.comes(1), "late", "last")
+	wantReceived(t, s.connectAs(1), "late", "last")
 }
 
 // What has no sign of life takes its place in the mailbox. When that is full, the oldest
@@ -264,14 +265,14 @@ func TestUnconfirmedAtTheCap(t *testing.T) {
 	agent, phone := s.bothOnline()
 	said := numbered(5)
 	for _, words := range said {
-		s.says(agent, 1, words)
+		s.sendStored(agent, 1, words)
 	}
-	wantHeard(t, phone, said...)
+	wantReceived(t, phone, said...)
 	s.disconnect(phone)
-	wantHeard(t, s.comes(1), said[2:]...)
+	wantReceived(t, s.connectAs(1), said[2:]...)
 }
 
-// Whoever has seen a mailbox full makes no room in it when it is not full any more.
+// A handler that found the mailbox full evicts nothing if there is room again by then.
 func TestRoomIsMadeOnce(t *testing.T) {
 	s := begin(t, distributed)
 	limits := s.r.Limits()
@@ -279,17 +280,17 @@ func TestRoomIsMadeOnce(t *testing.T) {
 	s.r.SetLimits(limits)
 	agent, phone := s.bothOnline()
 	said := numbered(4)
-	s.says(agent, 1, said[0])
+	s.sendStored(agent, 1, said[0])
 	s.now = s.now.Add(3 * time.Second)
-	s.says(agent, 1, said[1])
-	s.says(agent, 1, said[2])
+	s.sendStored(agent, 1, said[1])
+	s.sendStored(agent, 1, said[2])
 	s.onceBefore(func(step relay.Step) bool { return step.Read && step.Touches(connItem(phone)) }, func() error {
-		s.elsewhere(func() { s.says(phone, 0, "I have the first one") })
+		s.elsewhere(func() { s.sendStored(phone, 0, "I have the first one") })
 		return nil
 	})
-	s.says(agent, 1, said[3])
+	s.sendStored(agent, 1, said[3])
 	s.disconnect(phone)
-	wantHeard(t, s.comes(1), said[1:]...)
+	wantReceived(t, s.connectAs(1), said[1:]...)
 }
 
 // A notice of a pairing takes no place in the mailbox: it waits on, and what makes room is a
@@ -301,14 +302,14 @@ func TestUnconfirmedNoticeAtTheCap(t *testing.T) {
 	s.r.SetLimits(limits)
 	agent, phone := s.bothOnline()
 	if n := s.checks(agent); n != 1 {
-		t.Errorf("%d looks for one burst of notices", n)
+		t.Errorf("%d looks for one burst of notices; want 1", n)
 	}
 	s.now = s.now.Add(time.Second)
 	said := numbered(5)
 	for _, words := range said {
-		s.says(phone, 0, words)
+		s.sendStored(phone, 0, words)
 	}
-	notices := func(l *line) (n int) {
+	notices := func(l *testConn) (n int) {
 		for _, f := range l.got {
 			if f.GetClientPaired() != nil {
 				n++
@@ -316,23 +317,23 @@ func TestUnconfirmedNoticeAtTheCap(t *testing.T) {
 		}
 		return n
 	}
-	wantHeard(t, agent, said...)
+	wantReceived(t, agent, said...)
 	owed := notices(agent)
 	s.disconnect(agent)
-	agent = s.comes(0)
-	wantHeard(t, agent, said[2:]...)
+	agent = s.connectAs(0)
+	wantReceived(t, agent, said[2:]...)
 	if n := notices(agent); owed == 0 || n != owed {
-		t.Errorf("%d notices, then %d", owed, n)
+		t.Errorf("%d notices, then %d; want the same number, above 0", owed, n)
 	}
 }
 
-// The phone hangs up by itself some time after the last message: it has got that. We close
-// it: that says nothing.
+// A close by the phone, some time after the last message, confirms that message. A close by the
+// relay does not.
 func TestHangUpIsASignOfLife(t *testing.T) {
 	for _, byPeer := range []bool{true, false} {
 		s := begin(t, distributed)
 		agent, phone := s.bothOnline()
-		s.says(agent, 1, "one")
+		s.sendStored(agent, 1, "one")
 		s.now = s.now.Add(10 * time.Second)
 		if !byPeer {
 			s.handled("a close", s.r.Close(context.Background(), phone.id, 1011, ""))
@@ -340,10 +341,10 @@ func TestHangUpIsASignOfLife(t *testing.T) {
 		s.hangsUp(phone)
 		s.runJobs()
 		if byPeer == (s.pushes > 0) {
-			t.Errorf("by the peer: %t, %d pushes", byPeer, s.pushes)
+			t.Errorf("by the peer: %t, %d pushes; want a push only after the relay's close", byPeer, s.pushes)
 		}
 		if n := s.waits(t, 1); byPeer == (n > 0) {
-			t.Errorf("by the peer: %t, %d wait", byPeer, n)
+			t.Errorf("by the peer: %t, %d messages wait; want a message only after the relay's close", byPeer, n)
 		}
 	}
 }
@@ -358,10 +359,10 @@ func TestPostedAndNotNoted(t *testing.T) {
 		t.Fatal("the note was written")
 	}
 	s.handled("the message again", s.deliver(agent, said, "said"))
-	wantHeard(t, phone, "one", "one")
+	wantReceived(t, phone, "one", "one")
 	s.answersPings(phone)
 	if n := s.waits(t, 1); n != 0 {
-		t.Errorf("%d wait", n)
+		t.Errorf("%d messages wait; want 0", n)
 	}
 }
 
@@ -374,13 +375,13 @@ func TestNoteIsNotOverwritten(t *testing.T) {
 	limits.MessagesPerMinute = 10 // each is counted in the record
 	s.r.SetLimits(limits)
 	s.onceBefore(writes(connItem(phone)), func() error {
-		s.elsewhere(func() { s.says(agent, 1, "one") })
+		s.elsewhere(func() { s.sendStored(agent, 1, "one") })
 		return nil
 	})
-	s.says(phone, 0, "at the same time")
+	s.sendStored(phone, 0, "at the same time")
 	s.answersPings(phone)
 	if n := s.waits(t, 1); n != 0 || s.pushes != 0 {
-		t.Errorf("%d wait, %d pushes", n, s.pushes)
+		t.Errorf("%d messages wait, %d pushes; want 0 and 0", n, s.pushes)
 	}
 }
 
@@ -389,7 +390,7 @@ func TestPostedWhileTheClockWasAhead(t *testing.T) {
 	s := begin(t, distributed)
 	agent, _ := s.bothOnline()
 	s.now = s.now.Add(time.Hour)
-	s.says(agent, 1, "one")
+	s.sendStored(agent, 1, "one")
 	for i := range s.jobs { // a queue has its own clock
 		if s.jobs[i].Kind == "silent" {
 			s.jobs[i].At = s.jobs[i].At.Add(-time.Hour)
@@ -398,6 +399,6 @@ func TestPostedWhileTheClockWasAhead(t *testing.T) {
 	s.now = s.now.Add(-time.Hour)
 	s.later(3 * time.Minute)
 	if s.pushes != 1 {
-		t.Errorf("%d pushes", s.pushes)
+		t.Errorf("%d pushes; want 1", s.pushes)
 	}
 }

@@ -15,7 +15,7 @@ import (
 // A member is revoked while the others are being told that it is online, or offline: the
 // last that they are told is offline.
 func TestLastWordAboutARevokedMember(t *testing.T) {
-	revoke := func(s *stage, agent *line) func() error {
+	revoke := func(s *testRelay, agent *testConn) func() error {
 		return func() error {
 			s.frame(agent, marshal(authorize()), false)
 			return nil
@@ -32,7 +32,7 @@ func TestLastWordAboutARevokedMember(t *testing.T) {
 			s.front.before = nil
 			return revoke(s, agent)()
 		}
-		s.comes(1)
+		s.connectAs(1)
 		s.reap()
 		s.runJobs()
 		wantPresence(t, agent, 1, offline)
@@ -79,7 +79,7 @@ func TestAdmissionThatDiesAndIsReplaced(t *testing.T) {
 			if c.again && c.after > 0 {
 				s.handled("the admission again", s.deliver(first, auth, "auth"))
 			}
-			s.comes(1)
+			s.connectAs(1)
 			wantPresence(t, agent, 1, offline, online)
 			if c.again && c.after == 0 {
 				s.handled("the admission again", s.deliver(first, auth, "auth"))
@@ -92,7 +92,7 @@ func TestAdmissionThatDiesAndIsReplaced(t *testing.T) {
 
 // stale delays the next presence of the phone on its way to the agent: before it arrives,
 // meanwhile runs in another process. The handler that has sent it dies before it looks again.
-func (s *stage) stale(agent *line, meanwhile func()) {
+func (s *testRelay) stale(agent *testConn, meanwhile func()) {
 	s.front.before = func(to gateway.Conn) error {
 		if to != agent.id {
 			return nil
@@ -115,7 +115,7 @@ func TestLastWordOfWhoDies(t *testing.T) {
 	t.Run("a disconnect", func(t *testing.T) {
 		s := begin(t, distributed)
 		agent, phone := s.bothOnline()
-		s.stale(agent, func() { s.comes(1) })
+		s.stale(agent, func() { s.connectAs(1) })
 		s.dies(t, func() { s.disconnect(phone) })
 		wantPresence(t, agent, 1, online, offline)
 		s.disconnect(phone)
@@ -126,14 +126,14 @@ func TestLastWordOfWhoDies(t *testing.T) {
 			s := begin(t, distributed)
 			agent, phone := s.bothOnline()
 			phone.closed = true
-			s.saysLive(agent, 1, "are you there?")
+			s.sendLive(agent, 1, "are you there?")
 			job := s.jobs[len(s.jobs)-1]
 			job.Attempt = 1
 			s.stale(agent, func() {
 				if reported {
 					s.disconnect(phone)
 				}
-				s.comes(1)
+				s.connectAs(1)
 			})
 			s.dies(t, func() { _ = s.r.Job(context.Background(), job) })
 			wantPresence(t, agent, 1, online, offline)
@@ -147,8 +147,8 @@ func TestLastWordOfWhoDies(t *testing.T) {
 			s := begin(t, distributed)
 			agent, phone := s.bothOnline()
 			s.stale(agent, func() {
-				s.disconnect(s.comes(1))
-				s.comes(1)
+				s.disconnect(s.connectAs(1))
+				s.connectAs(1)
 			})
 			s.dies(t, func() { s.disconnect(phone) })
 			wantPresence(t, agent, 1, online, offline)
@@ -156,16 +156,16 @@ func TestLastWordOfWhoDies(t *testing.T) {
 			wantPresence(t, agent, 1, offline, online)
 		})
 	})
-	comesAndGoes := func(s *stage, agent *line) {
-		s.comes(1).closed = true
-		s.saysLive(agent, 1, "are you there?")
+	comesAndGoes := func(s *testRelay, agent *testConn) {
+		s.connectAs(1).closed = true
+		s.sendLive(agent, 1, "are you there?")
 		s.runJobs()
 	}
-	revoked := func(s *stage, agent *line) { s.frame(agent, marshal(authorize()), false) }
+	revoked := func(s *testRelay, agent *testConn) { s.frame(agent, marshal(authorize()), false) }
 	for _, c := range []struct {
 		name      string
 		after     time.Duration
-		meanwhile func(s *stage, agent *line)
+		meanwhile func(s *testRelay, agent *testConn)
 	}{
 		{"an admission", 0, comesAndGoes},
 		{"an admission of a member that is revoked meanwhile", 0, revoked},
@@ -196,7 +196,7 @@ func TestLastWordAboutAMemberThatIsPairedAgain(t *testing.T) {
 	agent, phone, pairing := s.household()
 	s.disconnect(pairing)
 	s.frame(agent, marshal(authorize(actors[1].pub, actors[2].pub)), false)
-	other := s.comes(2)
+	other := s.connectAs(2)
 	s.front.before = func(to gateway.Conn) error {
 		if to != other.id {
 			return nil
@@ -205,13 +205,13 @@ func TestLastWordAboutAMemberThatIsPairedAgain(t *testing.T) {
 		s.elsewhere(func() {
 			s.disconnect(phone)
 			s.disconnect(agent)
-			agent = s.comes(0)
+			agent = s.connectAs(0)
 			s.frame(agent, marshal(pairingStart(pairingToken(9), 300)), false)
 			again := s.connect()
 			s.frame(again, marshal(actors[1].auth(2, again.nonce, pairingToken(9))), false)
 			s.disconnect(again)
 			s.frame(agent, marshal(authorize(actors[1].pub, actors[2].pub)), false)
-			s.comes(1)
+			s.connectAs(1)
 		})
 		return nil
 	}
@@ -226,7 +226,7 @@ func TestLastWordAboutAMemberThatIsPairedAgain(t *testing.T) {
 // A front fails to post what a member is to be told of another one: it is told later, and
 // nothing overtakes it.
 func TestNoticeThatCannotBePosted(t *testing.T) {
-	tell := func(t *testing.T, s *stage) {
+	tell := func(t *testing.T, s *testRelay) {
 		agent, phone := s.bothOnline()
 		s.frame(agent, marshal(authorize(actors[1].pub, actors[2].pub)), false)
 		failsOnce := func() {
@@ -239,14 +239,14 @@ func TestNoticeThatCannotBePosted(t *testing.T) {
 			}
 		}
 		failsOnce()
-		other := s.comes(2)
-		s.says(other, 1, "behind it")
+		other := s.connectAs(2)
+		s.sendStored(other, 1, "behind it")
 		s.later(5 * time.Second)
 		wantPresence(t, phone, 2, online)
 		if len(phone.got) < 2 || phone.got[len(phone.got)-2].GetPresenceEvent() == nil {
 			t.Error("the message has overtaken what was to be told before it")
 		}
-		wantHeard(t, phone, "behind it")
+		wantReceived(t, phone, "behind it")
 		failsOnce()
 		s.disconnect(other)
 		s.later(5 * time.Second)
@@ -266,19 +266,19 @@ func TestAnnouncementThatFailsForOne(t *testing.T) {
 	s.frame(agent, marshal(authorize(actors[1].pub, actors[2].pub)), false)
 	// The phone drains again, so what it is to be told waits in its mailbox.
 	s.front.before = func(gateway.Conn) error { return errTrouble }
-	s.says(agent, 1, "hello")
+	s.sendStored(agent, 1, "hello")
 	s.front.before = nil
 	other := s.connect()
 	auth := actors[2].auth(1, other.nonce, nil)
 	s.onceBefore(writes(memberItem(1)), fails)
 	if err := s.deliver(other, auth, "auth"); !errors.Is(err, errTrouble) {
-		t.Errorf("the admission ends with %v", err)
+		t.Errorf("the admission ends with %v; want errTrouble", err)
 	}
 	wantPresence(t, agent, 2, online)
 	s.handled("the admission again", s.deliver(other, auth, "auth"))
 	s.later(5 * time.Second)
 	wantPresence(t, phone, 2, online)
-	wantHeard(t, phone, "hello")
+	wantReceived(t, phone, "hello")
 }
 
 // An admission fails in one process before it has told the others, and the front closes
@@ -295,14 +295,14 @@ func TestAdmissionThatFailsAndIsReplaced(t *testing.T) {
 		return nil
 	}
 	if err := s.deliver(first, actors[1].auth(1, first.nonce, nil), "auth"); !errors.Is(err, errTrouble) {
-		t.Errorf("the admission ends with %v", err)
+		t.Errorf("the admission ends with %v; want errTrouble", err)
 	}
 	s.front.before = nil
 	first.closed = true
-	s.comes(1)
+	s.connectAs(1)
 	s.disconnect(first)
 	wantPresence(t, agent, 1, offline, online)
-	s.comes(1)
+	s.connectAs(1)
 	s.reap()
 	wantPresence(t, agent, 1, offline, online)
 }
@@ -310,10 +310,10 @@ func TestAdmissionThatFailsAndIsReplaced(t *testing.T) {
 // The front fails to post the answer of an Authorize that revokes a phone: the others hear
 // that the phone is offline.
 func TestRevocationWhoseAnswerFails(t *testing.T) {
-	inBothModes(t, func(t *testing.T, s *stage) {
+	inBothModes(t, func(t *testing.T, s *testRelay) {
 		agent, _ := s.bothOnline()
 		s.frame(agent, marshal(authorize(actors[1].pub, actors[2].pub)), false)
-		other := s.comes(2)
+		other := s.connectAs(2)
 		s.front.before = func(to gateway.Conn) error {
 			if to == agent.id {
 				return errTrouble
@@ -321,7 +321,7 @@ func TestRevocationWhoseAnswerFails(t *testing.T) {
 			return nil
 		}
 		if err := s.deliver(agent, authorize(actors[2].pub), "list"); !errors.Is(err, errTrouble) {
-			t.Errorf("the Authorize ends with %v", err)
+			t.Errorf("the Authorize ends with %v; want errTrouble", err)
 		}
 		s.front.before = nil
 		s.disconnect(agent)
@@ -336,13 +336,13 @@ func TestLateEndsOfReplacedConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := begin(t, distributed)
 		agent, phone := s.bothOnline()
-		lines := []*line{phone, s.comes(1), s.comes(1), s.comes(1)}
+		lines := []*testConn{phone, s.connectAs(1), s.connectAs(1), s.connectAs(1)}
 		before := len(agent.got)
 		for _, l := range lines[:3] {
 			s.disconnect(l)
 		}
 		if more := agent.got[before:]; len(more) != 0 {
-			t.Errorf("the agent is told %v", more)
+			t.Errorf("the agent is told %v; want nothing", more)
 		}
 	})
 }

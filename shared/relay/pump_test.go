@@ -13,7 +13,8 @@ import (
 	"blindpost/shared/table"
 )
 
-func (s *stage) pumpJobs() int {
+// pumpJobs counts the queued drain jobs, whose stored kind is "pump".
+func (s *testRelay) pumpJobs() int {
 	n := 0
 	for _, j := range s.jobs {
 		if j.Kind == "pump" {
@@ -23,7 +24,7 @@ func (s *stage) pumpJobs() int {
 	return n
 }
 
-func pumpJob(l *line) queue.Job {
+func pumpJob(l *testConn) queue.Job {
 	return queue.Job{Kind: "pump", Body: []byte(`{"c":"` + string(l.id) + `"}`)}
 }
 
@@ -50,19 +51,19 @@ func TestLongMailboxIsEmptiedInParts(t *testing.T) {
 			want := numbered(c.messages)
 			for i := range want {
 				want[i] += strings.Repeat(".", c.size)
-				s.says(agent, 1, want[i])
+				s.sendStored(agent, 1, want[i])
 			}
 			s.jobs = nil // pushes
 			s.front.before = func(gateway.Conn) error { s.now = s.now.Add(c.each); return nil }
-			phone = s.comes(1)
-			if n := len(phone.heard()); n > c.most || n < c.least {
-				t.Errorf("got %d messages before the handler ended", n)
+			phone = s.connectAs(1)
+			if n := len(phone.received()); n > c.most || n < c.least {
+				t.Errorf("got %d messages before the handler ended; want %d to %d", n, c.least, c.most)
 			}
 			if n := s.pumpJobs(); n != 1 {
-				t.Errorf("%d jobs go on", n)
+				t.Errorf("%d jobs go on; want 1", n)
 			}
-			s.says(agent, 1, "one more")
-			before := len(phone.heard())
+			s.sendStored(agent, 1, "one more")
+			before := len(phone.received())
 			for parts := 0; s.pumpJobs() > 0; parts++ {
 				if parts > 10 {
 					t.Fatal("it does not end")
@@ -72,13 +73,13 @@ func TestLongMailboxIsEmptiedInParts(t *testing.T) {
 				for _, j := range jobs {
 					s.handled("a job", s.r.Job(t.Context(), j))
 				}
-				if n := len(phone.heard()); n > before+c.most {
-					t.Errorf("a job has posted %d messages", n-before)
+				if n := len(phone.received()); n > before+c.most {
+					t.Errorf("a job has posted %d messages; want at most %d", n-before, c.most)
 				}
-				before = len(phone.heard())
+				before = len(phone.received())
 			}
-			s.says(agent, 1, "and another")
-			wantHeard(t, phone, append(want, "one more", "and another")...)
+			s.sendStored(agent, 1, "and another")
+			wantReceived(t, phone, append(want, "one more", "and another")...)
 		})
 	}
 }
@@ -90,9 +91,9 @@ func TestPumpWritesItsOwnPartOfTheRecord(t *testing.T) {
 	agent, phone := s.bothOnline()
 	s.disconnect(phone)
 	for _, words := range numbered(140) {
-		s.says(agent, 1, words)
+		s.sendStored(agent, 1, words)
 	}
-	phone = s.comes(1)
+	phone = s.connectAs(1)
 	i := slices.IndexFunc(s.jobs, func(j queue.Job) bool { return j.Kind == "pump" })
 	if i < 0 {
 		t.Fatal("no job goes on")
@@ -130,40 +131,42 @@ func TestTooLargeForTheFront(t *testing.T) {
 	s := begin(t, distributed)
 	agent, phone := s.bothOnline()
 	s.disconnect(phone)
-	s.says(agent, 1, "large")
-	s.says(agent, 1, "small")
+	s.sendStored(agent, 1, "large")
+	s.sendStored(agent, 1, "small")
 	n := 0
 	s.front.before = func(id gateway.Conn) error {
 		if id == agent.id {
 			return nil
 		}
-		if n++; n == 2 { // AuthOk is first
+		n++
+		if n == 2 { // AuthOk is first
 			return fmt.Errorf("failed to post: %w", gateway.ErrTooLarge)
 		}
 		return nil
 	}
-	phone = s.comes(1)
-	wantHeard(t, phone, "small")
+	phone = s.connectAs(1)
+	wantReceived(t, phone, "small")
 	s.front.before = nil
 	s.answersPings(phone)
 	s.disconnect(phone)
-	wantHeard(t, s.comes(1), "large")
+	wantReceived(t, s.connectAs(1), "large")
 }
 
 // The clock is set forward while a mailbox is emptied, so that the relay has forgotten the
 // connection when it wants to go on: the peer is told to come back, and does not wait for
 // what nobody brings.
 func TestClockThatIsSetWhileAMailboxIsEmptied(t *testing.T) {
-	s := newStage(distributed) // in the end there are members whose connections have no record
+	s := newTestRelay(distributed) // in the end there are members whose connections have no record
 	s.reset()
-	s.front.outcome, s.frameIDs = gateway.Sent, true
+	s.front.outcome = gateway.Sent
+	s.frameIDs = true
 	agent, phone := s.bothOnline()
 	s.disconnect(phone)
-	s.says(agent, 1, "one")
-	s.says(agent, 1, "two")
+	s.sendStored(agent, 1, "one")
+	s.sendStored(agent, 1, "two")
 	s.jobs = nil // pushes
 	s.front.before = func(gateway.Conn) error { s.now = s.now.Add(3 * time.Hour); return nil }
-	phone = s.comes(1)
+	phone = s.connectAs(1)
 	s.front.before = nil
 	s.runJobs()
 	if m := s.member(t, 1); m.Conn == phone.id && !m.Open() && !phone.closed {

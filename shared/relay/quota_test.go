@@ -13,8 +13,9 @@ func quota(rules string) func(*relay.Options) {
 }
 
 // countSteps counts the reads and writes from now on.
-func (s *stage) countSteps() (reads, writes *int) {
-	reads, writes = new(int), new(int)
+func (s *testRelay) countSteps() (reads, writes *int) {
+	reads = new(int)
+	writes = new(int)
 	s.table.Before = func(step relay.Step) error {
 		if step.Read {
 			*reads++
@@ -43,7 +44,7 @@ func spends(t *testing.T, r *relay.Relay) bool {
 func TestNoQuotaCostsNothing(t *testing.T) {
 	s := begin(t, distributed)
 	if reads, writes := s.countSteps(); !spends(t, s.r) || *reads+*writes > 0 {
-		t.Errorf("%d reads and %d writes", *reads, *writes)
+		t.Errorf("%d reads and %d writes; want the message allowed without any", *reads, *writes)
 	}
 	if s.r.ChangeQuotas(t.Context(), "members=1") == nil {
 		t.Error("a rule is taken that no process will read")
@@ -62,14 +63,16 @@ func TestDayOfManyProcesses(t *testing.T) {
 		}
 	}
 	if sent < 3200 || sent > 3200+4*100 || *writes > 40 || *reads > 12 {
-		t.Errorf("%d were sent, with %d reads and %d writes", sent, *reads, *writes)
+		t.Errorf("%d were sent, with %d reads and %d writes; want 3200 to 3600, with at most 12 and 40", sent, *reads, *writes)
 	}
 	s.handled("a label", s.r.Admit(t.Context(), "skald/a", "free"))
-	if s.now = s.now.Add(time.Minute); !spends(t, all[0]) {
+	s.now = s.now.Add(time.Minute)
+	if !spends(t, all[0]) {
 		t.Error("the label does not hold")
 	}
 	s.handled("a rule", s.r.ChangeQuotas(t.Context(), "free:messages-per-day=9"))
-	if s.now = s.now.Add(time.Minute); spends(t, all[0]) {
+	s.now = s.now.Add(time.Minute)
+	if spends(t, all[0]) {
 		t.Error("the rule does not hold")
 	}
 }
@@ -82,11 +85,11 @@ func TestStoredBytesOfOneRecipientInManyProcesses(t *testing.T) {
 	s.frame(agent, marshal(authorize(actors[1].pub, actors[2].pub)), false)
 	s.onceBefore(func(step relay.Step) bool { return !step.Read && step.Touches(memberItem(2)) }, func() error {
 		s.r = s.process()
-		s.says(phone, 2, strings.Repeat("b", 1000))
+		s.sendStored(phone, 2, strings.Repeat("b", 1000))
 		return nil
 	})
-	s.says(agent, 2, strings.Repeat("a", 1000))
-	wantHeard(t, s.comes(2), strings.Repeat("b", 1000))
+	s.sendStored(agent, 2, strings.Repeat("a", 1000))
+	wantReceived(t, s.connectAs(2), strings.Repeat("b", 1000))
 }
 
 // A frame that has used up the quota is delivered when it comes again after a crash.
@@ -96,5 +99,5 @@ func TestQuotaTakesAFrameThatComesAgain(t *testing.T) {
 	said := message(actors[0].pub, []byte("said twice"), false)
 	s.losesAnswer(t, phone, said, 0)
 	s.handled("the message again", s.deliver(phone, said, "said"))
-	wantHeard(t, agent, "said twice")
+	wantReceived(t, agent, "said twice")
 }

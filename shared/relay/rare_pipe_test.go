@@ -28,13 +28,17 @@ func (p *piper) Pipe(context.Context, gateway.Conn, gateway.Side) error { p.side
 func TestPipeWhoseEventsComeAgain(t *testing.T) {
 	reach.Want(t, "pipe: a Connect comes again", "pipe: lost answer in write", "pipe: lost answer in drop")
 	p := &piper{}
-	h := newHome(t, func(o *relay.Options) { p.Front, o.Front = o.Front, p })
+	h := newPairedRelay(t, func(o *relay.Options) {
+		p.Front = o.Front
+		o.Front = p
+	})
 	h.r.Use(pipe.New(h.r, h.operator().(*skald.Dialect)))
 	challenge := func() []byte {
 		res := okOf(h.r.Connect(h.ctx, gateway.ConnectEvent{Conn: "side", Path: pipewire.Path}))
 		return okOf(pipewire.Decode[pipewire.Challenge](res.First[0].Data)).Nonce
 	}
-	nonce, id := challenge(), make([]byte, pipewire.Size)
+	nonce := challenge()
+	id := make([]byte, pipewire.Size)
 	want(t, "the second challenge", challenge(), nonce)
 	auth := gateway.FrameEvent{Conn: "side", ID: "auth", Data: okOf(pipewire.Encode(pipewire.Auth{
 		ConnectionID: id, PublicKey: actors[1].pub, Dest: pipewire.Hash(actors[0].pub), NamespaceID: namespace,

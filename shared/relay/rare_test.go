@@ -18,13 +18,14 @@ import (
 
 // These tests reach what the simulations reach seldom or never.
 
-// atEachStep plays a scene once for each read or each write of its act. play gets a test for that
-// step. A scene ends with the check of all that is stored.
-func atEachStep(t *testing.T, name string, reads bool, play func(h *home, at func(relay.Step) bool, act func() error, done func() bool)) {
+// atEachStep runs a scene once for each read, or each write, that its act makes. play gets a
+// predicate, at, that matches that step. Each run ends with a consistency check of the table.
+func atEachStep(t *testing.T, name string, reads bool, play func(h *pairedRelay, at func(relay.Step) bool, act func() error, done func() bool)) {
 	for n, more := 1, true; more; n++ {
 		more = false
 		t.Run(fmt.Sprint(name, " ", n), func(t *testing.T) {
-			h, steps := newHome(t), 0
+			h := newPairedRelay(t)
+			steps := 0
 			act, done := scenes[name](h)
 			play(h, func(s relay.Step) bool {
 				if s.Read == reads {
@@ -33,7 +34,8 @@ func atEachStep(t *testing.T, name string, reads bool, play func(h *home, at fun
 				more = steps == n
 				return more
 			}, act, func() bool {
-				h.table.Before, h.table.After = nil, nil
+				h.table.Before = nil
+				h.table.After = nil
 				h.later(5 * time.Second) // a job may finish it
 				return done()
 			})
@@ -41,10 +43,10 @@ func atEachStep(t *testing.T, name string, reads bool, play func(h *home, at fun
 	}
 }
 
-// failsOnce wants a call that meets a failure to have its effect, or to report the failure and have
-// its effect the next time.
+// failsOnce makes each step of a scene fail in turn. The call must either take effect anyway, or
+// return the error and take effect when it is retried.
 func failsOnce(t *testing.T, name string, reads bool) {
-	atEachStep(t, name, reads, func(h *home, at func(relay.Step) bool, act func() error, done func() bool) {
+	atEachStep(t, name, reads, func(h *pairedRelay, at func(relay.Step) bool, act func() error, done func() bool) {
 		if reads {
 			h.onceBefore(at, fails)
 		} else {
@@ -55,7 +57,7 @@ func failsOnce(t *testing.T, name string, reads bool) {
 			err = act()
 		}
 		if err != nil || !done() {
-			h.t.Errorf("not done: %v", err)
+			h.t.Errorf("not done: %v; want the call to take effect", err)
 		}
 		h.log.Reset() // a failure may be logged
 	})
@@ -84,7 +86,7 @@ func TestEachWriteLosesItsAnswer(t *testing.T) {
 }
 
 // rival has another process act before a step.
-func (h *home) rival(at func(relay.Step) bool, act func() error) {
+func (h *pairedRelay) rival(at func(relay.Step) bool, act func() error) {
 	limits := h.r.Limits()
 	h.onceBefore(at, func() error {
 		h.elsewhere(func() { h.r.SetLimits(limits); h.handled("the rival", act()) })
@@ -98,10 +100,10 @@ func TestAnotherProcessDoesTheSame(t *testing.T) {
 		"relay: a member changed while its group was removed", "skald: a client changed while the operator revoked it",
 		"mailbox: a frame went before the operator dropped it", "mailbox: another handler made room", "mailbox: a fence changed before it was raised")
 	for _, name := range []string{"rule", "beat", "forget", "revoke", "purge", "full mailbox", "live"} {
-		atEachStep(t, name, false, func(h *home, at func(relay.Step) bool, act func() error, done func() bool) {
+		atEachStep(t, name, false, func(h *pairedRelay, at func(relay.Step) bool, act func() error, done func() bool) {
 			h.rival(at, act)
 			if err := act(); err != nil || !done() {
-				h.t.Errorf("not done: %v", err)
+				h.t.Errorf("not done: %v; want the call to take effect", err)
 			}
 		})
 	}
@@ -114,11 +116,11 @@ func TestGroupGoesBeforeEachWrite(t *testing.T) {
 		"relay: a member changed before its wake came", "mailbox: a connection ended during a look", "mailbox: a member went before it forgot a sender",
 		"skald: a client changed while it was rejected")
 	for _, name := range []string{"suspend", "revoke", "reject", "push into silence", "second wake", "sign of life", "end a removal"} {
-		atEachStep(t, name, false, func(h *home, at func(relay.Step) bool, act func() error, _ func() bool) {
+		atEachStep(t, name, false, func(h *pairedRelay, at func(relay.Step) bool, act func() error, _ func() bool) {
 			h.rival(at, func() error { defer h.reap(); return h.operator().ForgetGroup(h.ctx, group) })
 			err := act()
-			if left := h.count("g/") + h.count("l/") + h.count("c/"); err != nil && !errors.Is(err, relay.ErrUnknown) || h.table.Before == nil && left > 0 {
-				h.t.Errorf("%d items are left: %v", left, err)
+			if left := h.count("g/") + h.count("l/") + h.count("c/"); (err != nil && !errors.Is(err, relay.ErrUnknown)) || (h.table.Before == nil && left > 0) {
+				h.t.Errorf("%d items are left: %v; want none", left, err)
 			}
 		})
 	}
@@ -126,11 +128,11 @@ func TestGroupGoesBeforeEachWrite(t *testing.T) {
 
 func TestAgentComesAsItsGroupExpires(t *testing.T) {
 	reach.Want(t, "relay: an expired group came back")
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.asleep(0)
 	h.disconnect(h.agent)
 	root := h.member(t, 0)
-	h.disconnect(h.comes(0))
+	h.disconnect(h.connectAs(0))
 	if okOf(h.r.DeleteGroup(h.ctx, root)) || h.member(t, 1) == nil {
 		t.Error("the group is deleted")
 	}
@@ -138,10 +140,11 @@ func TestAgentComesAsItsGroupExpires(t *testing.T) {
 
 func TestNewTokenOutlivesTheRefusalOfTheOld(t *testing.T) {
 	reach.Want(t, "relay: a refused token was replaced")
-	h := newHome(t)
+	h := newPairedRelay(t)
 	act, _ := scenes["dead token"](h)
 	h.rival(writes(memberItem(1)), func() error {
-		phone, l := actors[1], h.connect()
+		phone := actors[1]
+		l := h.connect()
 		phone.token = "a new token"
 		return h.deliver(l, phone.auth(1, l.nonce, nil), "auth")
 	})
@@ -151,8 +154,8 @@ func TestNewTokenOutlivesTheRefusalOfTheOld(t *testing.T) {
 }
 
 func TestLongListLosesItsAnswer(t *testing.T) {
-	reach.Want(t, "skald: lost answer in keepList")
-	h := newHome(t)
+	reach.Want(t, "skald: lost answer in storeList")
+	h := newPairedRelay(t)
 	m := h.member(t, 1)
 	for i := range 60 {
 		okOf(h.table.Write(h.ctx, h.r.CreateOp(group, fmt.Sprintf("%064x", i), relay.NewMember{Generation: m.Generation, Role: m.Role, State: m.State})))
@@ -166,7 +169,7 @@ func TestLongListLosesItsAnswer(t *testing.T) {
 
 func TestAlarmCancelledDuringARevocationStaysCancelled(t *testing.T) {
 	reach.Want(t, "skald: an alarm went before its copy was deleted")
-	h := newHome(t)
+	h := newPairedRelay(t)
 	alarm := relay.GroupItem(group, "alarm/00")
 	okOf(h.table.Write(h.ctx, table.Op{Action: table.Put, Key: alarm, Set: table.Attrs{"c." + h.member(t, 1).Lane: table.Bytes([]byte("a copy"))}}))
 	h.rival(writes(alarm), func() error {
@@ -181,7 +184,7 @@ func TestAlarmCancelledDuringARevocationStaysCancelled(t *testing.T) {
 func TestAdmissionThatNeverJoinedClosesNobody(t *testing.T) {
 	reach.Want(t, "relay: an admission died before it joined")
 	synctest.Test(t, func(t *testing.T) {
-		h := newHome(t)
+		h := newPairedRelay(t)
 		h.onceBefore(writes(memberItem(1)), fails)
 		l, _ := h.admits(1)
 		h.disconnect(l)
@@ -193,7 +196,7 @@ func TestAdmissionThatNeverJoinedClosesNobody(t *testing.T) {
 // joiner lets the phone join during Connect, as Agentknock does with a device.
 type joiner struct {
 	relay.Dialect
-	h *home
+	h *pairedRelay
 }
 
 func (joiner) Name() string            { return "joiner" }
@@ -205,12 +208,12 @@ func (d joiner) Connect(ctx context.Context, c *relay.Conn, _ gateway.ConnectEve
 
 func TestConnectOfAReplacedConnectionComesAgain(t *testing.T) {
 	reach.Want(t, "relay: a replaced Connect comes again")
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.asleep(0)
 	h.r.Use(joiner{h: h})
 	e := gateway.ConnectEvent{Conn: "old", Path: "/joiner"}
 	okOf(h.r.Connect(h.ctx, e))
-	newer := h.comes(1)
+	newer := h.connectAs(1)
 	want(t, "the status", okOf(h.r.Connect(h.ctx, e)).Status, http.StatusConflict)
 	want(t, "the connection", h.member(t, 1).Conn, newer.id)
 }

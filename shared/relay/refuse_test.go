@@ -31,7 +31,7 @@ func TestStoredMessageOfARevokedSenderThatComesAgain(t *testing.T) {
 			s.frame(agent, marshal(authorize(actors[1].pub, actors[2].pub)), false)
 			to := agent
 			if c.to != 0 {
-				to = s.comes(c.to)
+				to = s.connectAs(c.to)
 			}
 			said := message(actors[c.to].pub, []byte("said twice"), false)
 			s.losesAnswer(t, phone, said, c.to)
@@ -44,10 +44,10 @@ func TestStoredMessageOfARevokedSenderThatComesAgain(t *testing.T) {
 			s.handled("the message again", s.deliver(phone, said, "said"))
 			s.runJobs()
 			if n := s.stored(t, c.to); n != 0 {
-				t.Errorf("%d messages wait", n)
+				t.Errorf("%d messages wait; want 0", n)
 			}
-			wantHeard(t, to)
-			wantHeard(t, s.comes(c.to))
+			wantReceived(t, to)
+			wantReceived(t, s.connectAs(c.to))
 		})
 	}
 }
@@ -72,7 +72,7 @@ func TestCopyOfAnAcceptedMessageOfARevokedSender(t *testing.T) {
 	s := begin(t, distributed)
 	agent, _, pairing := s.household()
 	s.disconnect(pairing)
-	phone := s.comesAcking(1)
+	phone := s.connectAcking(1)
 	s.reap()
 	envelope := func(number uint64) *skaldpb.RelayFrame {
 		entry := &skaldpb.Entry{Frame: message(actors[0].pub, []byte("accepted"), false), Id: 1}
@@ -94,17 +94,17 @@ func TestLateCopyOfAMessageToAPendingPhone(t *testing.T) {
 		s.household()
 		entry := &skaldpb.Entry{Frame: message(actors[2].pub, []byte("too early"), false), Id: 1}
 		said := &skaldpb.RelayFrame{Envelope: &skaldpb.Envelope{Number: 1, Stream: 1, Entries: []*skaldpb.Entry{entry}}}
-		old := s.comesAcking(0)
-		agent := s.comesAcking(0)
+		old := s.connectAcking(0)
+		agent := s.connectAcking(0)
 		s.handled("the message", s.deliver(agent, said, "new"))
 		results := agent.got[len(agent.got)-1].GetResults().GetResults()
 		if len(results) != 1 || results[0].GetAnswer().GetError().GetCode() != "not_found" {
-			t.Fatalf("the results are %v", results)
+			t.Fatalf("the results are %v; want not_found", results)
 		}
 		s.handled("the list", s.deliver(agent, authorize(actors[1].pub, actors[2].pub), "list"))
 		s.handled("the late copy", s.deliver(old, said, "old"))
 		if n := s.stored(t, 2); n != 0 {
-			t.Errorf("%d messages wait", n)
+			t.Errorf("%d messages wait; want 0", n)
 		}
 	})
 }
@@ -119,11 +119,11 @@ func TestStoredMessageOfAnOldConnectionThatComesAgain(t *testing.T) {
 		said := message(actors[0].pub, []byte("one"), false)
 		s.losesAnswer(t, phone, said, 0)
 		phone.closed = true
-		s.says(s.comes(1), 0, "two")
+		s.sendStored(s.connectAs(1), 0, "two")
 		s.handled("the message again", s.deliver(phone, said, "said"))
-		wantHeard(t, agent, "two")
+		wantReceived(t, agent, "two")
 		s.answersPings(agent)
-		wantHeard(t, s.comes(0))
+		wantReceived(t, s.connectAs(0))
 	})
 }
 
@@ -137,19 +137,19 @@ func TestStoredMessageThatComesAgainAndStandsInItsPlace(t *testing.T) {
 		said := message(actors[1].pub, []byte("one"), false)
 		s.losesAnswer(t, agent, said, 1)
 		agent.closed = true
-		s.says(s.comes(0), 1, "two")
+		s.sendStored(s.connectAs(0), 1, "two")
 		s.jobs = nil
 		s.handled("the message again", s.deliver(agent, said, "said"))
 		if len(s.jobs) != 1 || s.jobs[0].Kind != relay.JobPush {
 			t.Errorf("the phone is not woken: %v", s.jobs)
 		}
-		wantHeard(t, s.comes(1), "one", "two")
+		wantReceived(t, s.connectAs(1), "one", "two")
 	})
 }
 
 // losesAnswer delivers a message that is stored for an actor, but whose handler gets an
 // error from the table.
-func (s *stage) losesAnswer(t *testing.T, l *line, said *skaldpb.RelayFrame, to int) {
+func (s *testRelay) losesAnswer(t *testing.T, l *testConn, said *skaldpb.RelayFrame, to int) {
 	t.Helper()
 	s.onceAfter(func(step relay.Step) bool { return len(step.Ops) == 2 && step.Touches(memberItem(to)) }, fails)
 	if s.deliver(l, said, "said") == nil || s.stored(t, to) != 1 {
@@ -158,7 +158,7 @@ func (s *stage) losesAnswer(t *testing.T, l *line, said *skaldpb.RelayFrame, to 
 }
 
 // stored is how many messages wait for an actor.
-func (s *stage) stored(t *testing.T, i int) int64 {
+func (s *testRelay) stored(t *testing.T, i int) int64 {
 	t.Helper()
 	it, _ := s.item(t, memberItem(i))
 	return it.Attrs["n"].Num()

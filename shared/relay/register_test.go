@@ -30,7 +30,7 @@ type Step struct {
 
 // Touches reports whether the step reads or writes an item.
 func (s Step) Touches(k table.Key) bool {
-	return s.Read && s.Key == k || slices.ContainsFunc(s.Ops, func(o table.Op) bool { return o.Key == k })
+	return (s.Read && s.Key == k) || slices.ContainsFunc(s.Ops, func(o table.Op) bool { return o.Key == k })
 }
 
 func (g *Register) around(s Step, do func() error) error {

@@ -15,7 +15,7 @@ func TestPumpOfAReplacedConnection(t *testing.T) {
 	s := begin(t, distributed)
 	agent, phone := s.bothOnline()
 	s.disconnect(phone)
-	var second *line
+	var second *testConn
 	s.onceBefore(func(step relay.Step) bool {
 		// The pump has read the member and is about to read its lane.
 		return step.Read && strings.HasPrefix(step.Key.Partition, "l/")
@@ -28,13 +28,13 @@ func TestPumpOfAReplacedConnection(t *testing.T) {
 		if _, err := s.r.Join(context.Background(), c, relay.Joining{Member: m}); err != nil {
 			return err
 		}
-		s.saysLive(agent, 1, "live")
+		s.sendLive(agent, 1, "live")
 		return nil
 	})
-	first := s.comes(1)
+	first := s.connectAs(1)
 	s.handled("the pump of the newer one", s.r.Job(context.Background(), pumpJob(second)))
 	s.disconnect(first)
-	wantHeard(t, second, "live")
+	wantReceived(t, second, "live")
 	if agent.answered(func(f *skaldpb.RelayFrame) bool { return f.GetPeerOffline() != nil }) {
 		t.Error("the agent is told that the phone is offline")
 	}
@@ -49,19 +49,19 @@ func TestPumpDoesNotWaitForWhatIsNotConfirmed(t *testing.T) {
 	const window = 17 // as many of these messages
 	send := func(n int) {
 		for range n {
-			s.says(agent, 1, strings.Repeat(".", 60_000))
+			s.sendStored(agent, 1, strings.Repeat(".", 60_000))
 		}
 	}
 	send(window + 13)
-	first := s.comes(1)
-	s.saysLive(agent, 1, "for the first connection")
+	first := s.connectAs(1)
+	s.sendLive(agent, 1, "for the first connection")
 	send(2)
 	s.confirm(first, 13)
-	second := s.comes(1) // a window of messages, the live one that is dropped, and two
+	second := s.connectAs(1) // a window of messages, the live one that is dropped, and two
 	s.reap()
 	s.confirmAll(second)
-	s.says(agent, 1, "open")
-	if got := second.heard(); len(got) != window+3 || got[window+2] != "open" {
-		t.Errorf("got %d messages", len(got))
+	s.sendStored(agent, 1, "open")
+	if got := second.received(); len(got) != window+3 || got[window+2] != "open" {
+		t.Errorf("got %d messages; want %d, ending with the newest", len(got), window+3)
 	}
 }

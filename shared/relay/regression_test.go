@@ -17,7 +17,7 @@ import (
 // sequence of steps.
 
 // pairs pairs a phone, authorises it and lets it go.
-func (s *stage) pairs(agent *line, i int) {
+func (s *testRelay) pairs(agent *testConn, i int) {
 	token := pairingToken(i)
 	s.frame(agent, marshal(pairingStart(token, 300)), false)
 	l := s.connect()
@@ -32,30 +32,31 @@ func TestPairedAgainIsNotStale(t *testing.T) {
 	s := begin(t)
 	agent, phone := s.bothOnline()
 	for range 5 {
-		s.says(phone, 0, "before")
-		phone = s.comes(1)
+		s.sendStored(phone, 0, "before")
+		phone = s.connectAs(1)
 		s.reap()
 	}
 	s.frame(agent, marshal(authorize()), false)
 	s.reap()
 	s.pairs(agent, 1)
-	before := len(agent.heard())
-	s.says(s.comes(1), 0, "after")
-	if got := agent.heard(); len(got) != before+1 || got[before] != "after" {
-		t.Errorf("got %q", got)
+	before := len(agent.received())
+	s.sendStored(s.connectAs(1), 0, "after")
+	if got := agent.received(); len(got) != before+1 || got[before] != "after" {
+		t.Errorf("got %q; want one new message, after", got)
 	}
 }
 
 // An Authorize that dies between its transaction and what follows: the next one, or
 // the same again, finishes it before it says AuthorizeOk.
 func TestRevocationThatIsInterrupted(t *testing.T) {
-	inBothModes(t, func(t *testing.T, s *stage) {
+	inBothModes(t, func(t *testing.T, s *testRelay) {
 		agent, phone := s.bothOnline()
 		s.disconnect(phone)
-		s.says(agent, 1, "what it must not get")
+		s.sendStored(agent, 1, "what it must not get")
 		lane := s.member(t, 1).Lane
-		phone = s.comes(1)
-		agent.marks, phone.marks = nil, nil
+		phone = s.connectAs(1)
+		agent.marks = nil
+		phone.marks = nil
 		s.onceAfter(writes(memberItem(1)), fails)
 		if err := s.deliver(agent, authorize(), "list"); !errors.Is(err, errTrouble) {
 			t.Fatal(err)
@@ -67,7 +68,7 @@ func TestRevocationThatIsInterrupted(t *testing.T) {
 			t.Error("the connection of the revoked phone is open")
 		}
 		if left, err := s.table.Everything(context.Background(), "l/"+lane); err != nil || len(left) > 0 {
-			t.Errorf("%d messages are left, %v", len(left), err)
+			t.Errorf("%d messages are left, %v; want none", len(left), err)
 		}
 		wantPresence(t, agent, 1, offline)
 	})
@@ -77,7 +78,7 @@ func TestRevocationThatIsInterrupted(t *testing.T) {
 func TestDeletionThatIsInterrupted(t *testing.T) {
 	s := begin(t)
 	agent, phone := s.bothOnline()
-	s.says(phone, 0, "for nobody")
+	s.sendStored(phone, 0, "for nobody")
 	s.disconnect(phone)
 	s.disconnect(agent)
 	s.now = s.now.Add(7*24*time.Hour + time.Minute)
@@ -87,7 +88,7 @@ func TestDeletionThatIsInterrupted(t *testing.T) {
 	}
 	s.handled("the next sweep", s.r.Sweep(context.Background()))
 	if left, err := s.table.Everything(context.Background(), relay.GroupPrefix); err != nil || len(left) > 0 {
-		t.Errorf("%d items are left, %v", len(left), err)
+		t.Errorf("%d items are left, %v; want none", len(left), err)
 	}
 }
 
@@ -104,8 +105,8 @@ func TestFailedPostIsTriedAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.later(10 * time.Second)
-	s.says(agent, 1, "two")
-	wantHeard(t, phone, "one", "two")
+	s.sendStored(agent, 1, "two")
+	wantReceived(t, phone, "one", "two")
 }
 
 // failNextPost fails the next post to a connection.
@@ -123,18 +124,18 @@ func failNextPost(id gateway.Conn) func(gateway.Conn) error {
 // A live message meets a connection that has just been replaced: it goes to the new
 // one, and the sender is not told that the peer is offline.
 func TestLiveMessageMeetsAReplacement(t *testing.T) {
-	inBothModes(t, func(t *testing.T, s *stage) {
+	inBothModes(t, func(t *testing.T, s *testRelay) {
 		agent, phone := s.bothOnline()
-		var newer *line
+		var newer *testConn
 		s.front.before = oncePost(func() {
-			newer = s.comes(1)
+			newer = s.connectAs(1)
 			s.confirmAll(newer)
 		})
 		// The front looks whether the connection is there before it takes time.
 		s.front.lookAgain = true
-		s.saysLive(agent, 1, "live")
-		wantHeard(t, phone)
-		wantHeard(t, newer, "live")
+		s.sendLive(agent, 1, "live")
+		wantReceived(t, phone)
+		wantReceived(t, newer, "live")
 		if agent.answered(func(f *skaldpb.RelayFrame) bool { return f.GetPeerOffline() != nil }) {
 			t.Error("the agent is told that the phone is offline")
 		}
@@ -154,7 +155,7 @@ func TestAdmissionThatComesAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	// While it is admitted for the second time, the newer connection joins.
-	var newer *line
+	var newer *testConn
 	s.onceBefore(writes(memberItem(1)), func() error {
 		newer = s.connect()
 		other := *s.member(t, 1)
@@ -165,7 +166,7 @@ func TestAdmissionThatComesAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	if m := s.member(t, 1); m.Conn != newer.id || newer.closed || !old.closed {
-		t.Errorf("the phone is connected by %q; old closed %t, newer closed %t", m.Conn, old.closed, newer.closed)
+		t.Errorf("the phone is connected by %q; old closed %t, newer closed %t; want only the newer connection open", m.Conn, old.closed, newer.closed)
 	}
 	s.later(time.Minute)
 	s.disconnect(newer)
@@ -173,7 +174,7 @@ func TestAdmissionThatComesAgain(t *testing.T) {
 
 // A join whose answer was lost is taken back by the end of its connection.
 func TestJoinThatIsDoneButReportedAsFailed(t *testing.T) {
-	inBothModes(t, func(t *testing.T, s *stage) {
+	inBothModes(t, func(t *testing.T, s *testRelay) {
 		agent, phone := s.bothOnline()
 		s.disconnect(phone)
 		l := s.connect()
@@ -186,7 +187,7 @@ func TestJoinThatIsDoneButReportedAsFailed(t *testing.T) {
 			t.Errorf("the phone is still connected by %s", m.Conn)
 		}
 		wantPresence(t, agent, 1, offline)
-		s.comes(1)
+		s.connectAs(1)
 		wantPresence(t, agent, 1, online)
 	})
 }
@@ -195,7 +196,10 @@ func TestJoinThatIsDoneButReportedAsFailed(t *testing.T) {
 // again: it counts neither against a full mailbox nor against the rate, and arrives
 // once.
 func TestStoredFrameThatComesAgain(t *testing.T) {
-	s := begin(t, distributed, func(o *relay.Options) { o.Limits.MailboxCap, o.Limits.MessagesPerMinute = 1, 1 })
+	s := begin(t, distributed, func(o *relay.Options) {
+		o.Limits.MailboxCap = 1
+		o.Limits.MessagesPerMinute = 1
+	})
 	agent, phone := s.bothOnline()
 	s.front.before = func(id gateway.Conn) error {
 		if id == phone.id {
@@ -212,7 +216,7 @@ func TestStoredFrameThatComesAgain(t *testing.T) {
 	if err := s.deliver(agent, m, "m1"); err != nil {
 		t.Fatal(err)
 	}
-	wantHeard(t, phone, "once")
+	wantReceived(t, phone, "once")
 	if agent.answered(func(f *skaldpb.RelayFrame) bool { return f.GetError() != nil }) {
 		t.Error("the frame is refused")
 	}
@@ -223,18 +227,18 @@ func TestLiveFrameThatComesAgain(t *testing.T) {
 	s := begin(t, distributed)
 	agent, phone := s.bothOnline()
 	s.disconnect(phone)
-	s.says(agent, 1, "waits")
+	s.sendStored(agent, 1, "waits")
 	m := message(actors[1].pub, []byte("live"), true)
 	s.front.before = oncePost(func() {
 		// The phone is connecting and its mailbox not yet empty.
 		s.onceAfter(func(step relay.Step) bool { return !step.Read && len(step.Ops) == 2 }, fails)
 		for i := range 2 {
 			if err := s.deliver(agent, m, "live"); (err == nil) != (i == 1) {
-				t.Errorf("delivery %d: %v", i+1, err)
+				t.Errorf("delivery %d: %v; want only the first to fail", i+1, err)
 			}
 		}
 	})
-	wantHeard(t, s.comes(1), "waits", "live")
+	wantReceived(t, s.connectAs(1), "waits", "live")
 }
 
 // A PairingStart that is delivered again does not make its token valid again.
@@ -247,7 +251,7 @@ func TestPairingStartThatComesAgain(t *testing.T) {
 	if err := s.deliver(agent, start, "start"); err != nil {
 		t.Fatal(err)
 	}
-	pair := func(i int) *line {
+	pair := func(i int) *testConn {
 		l := s.connect()
 		s.frame(l, marshal(actors[i].auth(2, l.nonce, token)), false)
 		return l
@@ -257,7 +261,7 @@ func TestPairingStartThatComesAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	if l := pair(2); !l.answered(func(f *skaldpb.RelayFrame) bool { return f.GetAuthError().GetCode() == "pairing_closed" }) {
-		t.Error("the token opens the door twice")
+		t.Error("the pairing token worked twice")
 	}
 }
 
@@ -267,12 +271,12 @@ func TestExpiredMessagesHideNoFreshOne(t *testing.T) {
 	agent, phone := s.bothOnline()
 	s.disconnect(phone)
 	for range 30 { // more than a page of 1 MB
-		s.says(agent, 1, string(make([]byte, 60_000)))
+		s.sendStored(agent, 1, string(make([]byte, 60_000)))
 	}
 	s.now = s.now.Add(4 * 24 * time.Hour)
-	s.says(agent, 1, "fresh")
+	s.sendStored(agent, 1, "fresh")
 	s.now = s.now.Add(4 * 24 * time.Hour)
-	wantHeard(t, s.comes(1), "fresh")
+	wantReceived(t, s.connectAs(1), "fresh")
 }
 
 // Live messages wait for a connection that ends before it has got them, and one that
@@ -282,11 +286,11 @@ func TestLiveMessagesOfAReplacedConnection(t *testing.T) {
 	agent, phone := s.bothOnline()
 	s.disconnect(phone)
 	for range 60 {
-		s.says(agent, 1, string(make([]byte, 60_000)))
+		s.sendStored(agent, 1, string(make([]byte, 60_000)))
 	}
-	s.comes(1)
-	s.saysLive(agent, 1, "live")
-	second := s.comes(1)
+	s.connectAs(1)
+	s.sendLive(agent, 1, "live")
+	second := s.connectAs(1)
 	s.disconnect(second)
 	if !slices.ContainsFunc(agent.got, func(f *skaldpb.RelayFrame) bool { return f.GetPeerOffline() != nil }) {
 		t.Error("the sender was not told")
@@ -298,8 +302,8 @@ func TestLiveMessagesOfAReplacedConnection(t *testing.T) {
 func TestFenceIsNotLowered(t *testing.T) {
 	s := begin(t, distributed)
 	agent, old := s.bothOnline()
-	s.says(old, 0, "one")
-	newer := s.comes(1)
+	s.sendStored(old, 0, "one")
+	newer := s.connectAs(1)
 	first := true
 	s.table.Before = func(step relay.Step) error {
 		if !first || step.Read || len(step.Ops) != 2 || !step.Touches(memberItem(0)) {
@@ -319,12 +323,12 @@ func TestFenceIsNotLowered(t *testing.T) {
 		}
 		return errTrouble
 	}
-	s.says(old, 0, "two")
+	s.sendStored(old, 0, "two")
 	s.table.Before = nil
 	s.later(time.Second)
 	old.over = true
-	s.says(newer, 0, "three")
-	wantHeard(t, agent, "one", "three")
+	s.sendStored(newer, 0, "three")
+	wantReceived(t, agent, "one", "three")
 }
 
 // A phone is admitted in the last moment of its namespace, after the sweeper has found nobody
@@ -336,10 +340,10 @@ func TestDeletionClosesALateComer(t *testing.T) {
 	s.disconnect(agent)
 	end := s.now.Add(7 * 24 * time.Hour)
 	s.now = end.Add(time.Second)
-	var late *line
+	var late *testConn
 	s.onceBefore(writes(memberItem(0)), func() error {
 		s.now = end.Add(-time.Second) // when its handler looked
-		s.elsewhere(func() { late = s.comes(1) })
+		s.elsewhere(func() { late = s.connectAs(1) })
 		return nil
 	})
 	s.handled("the sweep", s.sweepGroup(t))

@@ -28,7 +28,7 @@ import (
 	"blindpost/shared/table"
 )
 
-// Options are what a relay is made of. The fields up to Limits are required, except WebPush.
+// Options configure a Relay. The fields up to Limits are required, except WebPush.
 type Options struct {
 	Table  table.Table
 	Queue  queue.Queue
@@ -42,8 +42,8 @@ type Options struct {
 	Random io.Reader
 	NewID  func() string
 	Limits Limits
-	// ConnRecordTTL is after what time the record of a connection expires, for fronts that may fail
-	// to report a disconnect; 0 is never.
+	// ConnRecordTTL is the lifetime of a connection record, for fronts that may fail to report a
+	// disconnect; 0 is never.
 	ConnRecordTTL time.Duration
 	// Distributed selects the Lambda runtime: handlers run in many processes that share only the
 	// table, the frames of each connection wait in a queue, even after it has ended, and any event
@@ -58,8 +58,8 @@ type Options struct {
 	// Reserve, if set, is told the addresses of established members, for which the front keeps
 	// sockets free.
 	Reserve func(netip.Addr)
-	// Locks is the number of locks in each set; 0 is the default, at which hardly two members share
-	// one. Those that do wait for each other, which only costs time.
+	// Locks is the number of locks in each set; 0 is the default, at which members almost never
+	// share one. Those that do wait for each other, which only costs time.
 	Locks int
 	// DrainFrames is how many frames a drain posts before it pauses; 0 is the default.
 	DrainFrames int
@@ -83,8 +83,8 @@ var (
 	_ gateway.ForceCloser = (*Relay)(nil)
 )
 
-// defaultLocks is so large that members do not share locks. A handler holds its locks during a commit, so
-// one that shared them would wait for a stranger's fsync.
+// defaultLocks is so large that members do not share locks. A handler holds its locks during a
+// commit, so one that shared them would wait for an unrelated member's fsync.
 const defaultLocks = 1 << 30
 
 // New makes a relay without protocols.

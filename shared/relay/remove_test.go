@@ -13,13 +13,14 @@ import (
 	"blindpost/shared/table"
 )
 
-// senders are the members that an actor knows as senders.
-func (s *stage) knows(t *testing.T, i int) map[string]int64 {
+// knows returns the fences in an actor's item, by the sender's lane.
+func (s *testRelay) knows(t *testing.T, i int) map[string]int64 {
 	it, _ := s.item(t, memberItem(i))
 	known := map[string]int64{}
 	for name, v := range it.Attrs {
 		if kind, lane, ok := strings.Cut(name, "."); ok && len(kind) == 1 && strings.Contains("fiq", kind) {
-			if known[lane] |= 0; kind == "f" {
+			known[lane] |= 0
+			if kind == "f" {
 				known[lane] = v.Num()
 			}
 		}
@@ -30,9 +31,9 @@ func (s *stage) knows(t *testing.T, i int) map[string]int64 {
 // A message of a phone is under way, past all checks, when the agent revokes the
 // phone: it is not stored for the agent any more.
 func TestFrameUnderWayOfARevokedClient(t *testing.T) {
-	inBothModes(t, func(t *testing.T, s *stage) {
+	inBothModes(t, func(t *testing.T, s *testRelay) {
 		agent, phone := s.bothOnline()
-		s.says(phone, 0, "before")
+		s.sendStored(phone, 0, "before")
 		s.onceBefore(func(step relay.Step) bool { return !step.Read && len(step.Ops) == 2 }, func() error {
 			s.frame(agent, marshal(authorize()), false)
 			if !agent.answered(func(f *skaldpb.RelayFrame) bool { return f.GetPresenceEvent() != nil }) {
@@ -40,15 +41,15 @@ func TestFrameUnderWayOfARevokedClient(t *testing.T) {
 			}
 			return nil
 		})
-		s.says(phone, 0, "under way")
-		wantHeard(t, agent, "before")
+		s.sendStored(phone, 0, "under way")
+		wantReceived(t, agent, "before")
 		s.reap()
 		s.confirmAll(agent)
 		s.answersPings(agent)
-		wantHeard(t, s.comes(0))
+		wantReceived(t, s.connectAs(0))
 		for _, epoch := range s.knows(t, 0) {
 			if epoch != math.MaxInt64 {
-				t.Errorf("the agent knows a sender with epoch %d", epoch)
+				t.Errorf("the agent knows a sender with epoch %d; want a closed fence", epoch)
 			}
 		}
 	})
@@ -57,14 +58,14 @@ func TestFrameUnderWayOfARevokedClient(t *testing.T) {
 // The fence of a revoked client is kept as long as frames of it may be under way, and not
 // for ever.
 func TestRevokedSenderIsForgotten(t *testing.T) {
-	inBothModes(t, func(t *testing.T, s *stage) {
+	inBothModes(t, func(t *testing.T, s *testRelay) {
 		agent, phone, pairing := s.household()
 		s.disconnect(pairing)
 		s.frame(agent, marshal(authorize(actors[1].pub, actors[2].pub)), false)
-		other := s.comes(2)
-		s.says(phone, 0, "to the agent")
-		s.says(phone, 2, "to the other phone")
-		s.says(other, 0, "of the other phone")
+		other := s.connectAs(2)
+		s.sendStored(phone, 0, "to the agent")
+		s.sendStored(phone, 2, "to the other phone")
+		s.sendStored(other, 0, "of the other phone")
 		lane := s.member(t, 1).Lane
 		s.frame(agent, marshal(authorize(actors[2].pub)), false)
 		s.reap()
@@ -95,7 +96,7 @@ func TestRevokedSenderIsForgotten(t *testing.T) {
 		}
 		items, err := table.QueryAll(context.Background(), s.table, table.Query{Partition: relay.GroupPrefix + group, Prefix: "x/gone/"})
 		if err != nil || len(items) > 0 {
-			t.Errorf("%d removals are left, %v", len(items), err)
+			t.Errorf("%d removals are left, %v; want none", len(items), err)
 		}
 	})
 }
@@ -105,7 +106,7 @@ func TestRevokedSenderIsForgotten(t *testing.T) {
 func TestRevokedSenderIsForgottenByTheNextAuthorize(t *testing.T) {
 	s := begin(t)
 	agent, phone := s.bothOnline()
-	s.says(phone, 0, "to the agent")
+	s.sendStored(phone, 0, "to the agent")
 	s.frame(agent, marshal(authorize()), false)
 	s.reap()
 	s.later(2 * time.Hour)
@@ -114,17 +115,17 @@ func TestRevokedSenderIsForgottenByTheNextAuthorize(t *testing.T) {
 	}
 	s.frame(agent, marshal(authorize()), false)
 	if n := len(s.knows(t, 0)); n != 0 {
-		t.Errorf("the agent knows %d senders", n)
+		t.Errorf("the agent knows %d senders; want 0", n)
 	}
 }
 
 // The last moment of a revocation: the phone has just replaced its connection, and
 // the old one is still open because its Close has failed. Both are closed.
 func TestRevocationClosesTheReplacedConnectionToo(t *testing.T) {
-	inBothModes(t, func(t *testing.T, s *stage) {
+	inBothModes(t, func(t *testing.T, s *testRelay) {
 		agent, old := s.bothOnline()
 		s.front.closeFails = old.id
-		s.comes(1)
+		s.connectAs(1)
 		if old.closed {
 			t.Fatal("the old connection is closed already")
 		}
@@ -141,7 +142,7 @@ func TestRevocationClosesTheReplacedConnectionToo(t *testing.T) {
 
 // revocationThatDies removes phone 1, and the handler dies before it has closed and purged
 // anything.
-func (s *stage) revocationThatDies(t *testing.T, agent *line) {
+func (s *testRelay) revocationThatDies(t *testing.T, agent *testConn) {
 	t.Helper()
 	s.onceAfter(writes(memberItem(1)), fails)
 	if err := s.deliver(agent, authorize(), "list"); !errors.Is(err, errTrouble) {
@@ -150,7 +151,7 @@ func (s *stage) revocationThatDies(t *testing.T, agent *line) {
 }
 
 // sweepGroup has the sweeper look at the group.
-func (s *stage) sweepGroup(t *testing.T) error {
+func (s *testRelay) sweepGroup(t *testing.T) error {
 	t.Helper()
 	if _, err := s.table.Write(context.Background(), relay.DueOp(s.now, group)); err != nil {
 		t.Fatal(err)
@@ -160,7 +161,7 @@ func (s *stage) sweepGroup(t *testing.T) error {
 
 // wantRemoved has the agent say its list again: then the connection and the mailbox of the
 // phone are gone.
-func (s *stage) wantRemoved(t *testing.T, agent, phone *line, lane string) {
+func (s *testRelay) wantRemoved(t *testing.T, agent, phone *testConn, lane string) {
 	t.Helper()
 	if err := s.deliver(agent, authorize(), "list"); err != nil {
 		t.Error(err)
@@ -169,17 +170,17 @@ func (s *stage) wantRemoved(t *testing.T, agent, phone *line, lane string) {
 		t.Error("the connection of the revoked phone is open")
 	}
 	if left, err := s.table.Everything(context.Background(), "l/"+lane); err != nil || len(left) > 0 {
-		t.Errorf("%d messages are left, %v", len(left), err)
+		t.Errorf("%d messages are left, %v; want none", len(left), err)
 	}
 }
 
 // A phone is revoked just when the sweeper has looked for removals: it must not take for
 // done what it has not done.
 func TestRemovalWhileTheSweeperLooks(t *testing.T) {
-	inBothModes(t, func(t *testing.T, s *stage) {
+	inBothModes(t, func(t *testing.T, s *testRelay) {
 		agent, phone := s.bothOnline()
 		phone.marks = nil
-		s.says(agent, 1, "what stays in the mailbox")
+		s.sendStored(agent, 1, "what stays in the mailbox")
 		lane := s.member(t, 1).Lane
 		s.onceAfter(func(step relay.Step) bool { return step.Read && strings.HasPrefix(step.Key.Sort, "x/gone/") }, func() error {
 			s.revocationThatDies(t, agent)
@@ -192,10 +193,10 @@ func TestRemovalWhileTheSweeperLooks(t *testing.T) {
 
 // The sweeper fails to purge: the removal is not done.
 func TestRemovalThatTheSweeperFailsToFinish(t *testing.T) {
-	inBothModes(t, func(t *testing.T, s *stage) {
+	inBothModes(t, func(t *testing.T, s *testRelay) {
 		agent, phone := s.bothOnline()
 		phone.marks = nil
-		s.says(agent, 1, "what stays in the mailbox")
+		s.sendStored(agent, 1, "what stays in the mailbox")
 		lane := s.member(t, 1).Lane
 		s.revocationThatDies(t, agent)
 		s.onceBefore(func(step relay.Step) bool { return step.Read && step.Key.Partition == "l/"+lane }, fails)

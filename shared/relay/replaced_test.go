@@ -13,16 +13,16 @@ import (
 )
 
 // A phone that only listens does not notice that its connection was replaced, unless the
-// relay closes it. In each of these stories the first try does not succeed.
+// relay closes it. In each of these scenarios the first try does not succeed.
 
-// admits lets a phone in on a new connection; the storage fails as it is told.
-func (s *stage) admits(i int) (*line, error) {
+// admits authenticates an actor on a new connection, and returns the handler's error.
+func (s *testRelay) admits(i int) (*testConn, error) {
 	l := s.connect()
 	return l, s.deliver(l, actors[i].auth(min(i, 1), l.nonce, nil), "auth of "+string(l.id))
 }
 
-// ends has time pass in which nothing but the jobs of the relay closes what was replaced.
-func ends(t *testing.T, s *stage, old *line) {
+// ends advances the clock, and checks that the relay's jobs alone have closed the replaced connection.
+func ends(t *testing.T, s *testRelay, old *testConn) {
 	t.Helper()
 	for range 4 {
 		s.later(time.Second)
@@ -42,13 +42,13 @@ func TestReplacedConnectionIsClosed_FrontFails(t *testing.T) {
 	s := begin(t, distributed)
 	_, old := s.bothOnline()
 	s.front.closeFails = old.id
-	s.comes(1)
+	s.connectAs(1)
 	i := slices.IndexFunc(s.jobs, func(j queue.Job) bool { return j.Kind == "end" })
 	if i < 0 {
 		t.Fatal("nobody will try again")
 	}
 	if err := s.r.Job(context.Background(), s.jobs[i]); !errors.Is(err, errTrouble) {
-		t.Errorf("the job ends with %v", err)
+		t.Errorf("the job ends with %v; want errTrouble", err)
 	}
 	if old.closed {
 		t.Fatal("the old connection is closed already")
@@ -62,7 +62,7 @@ func TestReplacedConnectionIsClosed_FrontFailsForLong(t *testing.T) {
 	s := begin(t, distributed)
 	_, old := s.bothOnline()
 	s.front.closeFails = old.id
-	s.comes(1)
+	s.connectAs(1)
 	for range 3 {
 		i := slices.IndexFunc(s.jobs, func(j queue.Job) bool { return j.Kind == "end" })
 		if i < 0 {
@@ -88,12 +88,13 @@ func TestReplacedConnectionIsClosed_OneProcess(t *testing.T) {
 	s.onceBefore(func(step relay.Step) bool { return step.Read && step.Touches(connItem(old)) }, fails)
 	second, err := s.admits(1)
 	if !errors.Is(err, errTrouble) {
-		t.Fatalf("the join ends with %v", err)
+		t.Fatalf("the join ends with %v; want errTrouble", err)
 	}
 	if !old.closed {
 		t.Error("the replaced connection is still open")
 	}
-	old.over, second.over = true, true
+	old.over = true
+	second.over = true
 }
 
 // The write that joins is done and reported as failed, and the phone dials again: the
@@ -105,9 +106,9 @@ func TestReplacedConnectionIsClosed_JoinSeemsToFail(t *testing.T) {
 		s.onceAfter(writes(memberItem(1)), fails)
 		second, err := s.admits(1)
 		if !errors.Is(err, errTrouble) || s.member(t, 1).Conn != second.id {
-			t.Fatalf("the join ends with %v", err)
+			t.Fatalf("the join ends with %v; want errTrouble, after the member was written", err)
 		}
-		s.comes(1)
+		s.connectAs(1)
 		second.over = true
 		ends(t, s, old)
 	})
@@ -123,16 +124,17 @@ func TestReplacedConnectionIsClosed_NoNewConnection(t *testing.T) {
 			s.onceAfter(writes(memberItem(1)), fails)
 			second, err := s.admits(1)
 			if !errors.Is(err, errTrouble) {
-				t.Fatalf("the join ends with %v", err)
+				t.Fatalf("the join ends with %v; want errTrouble", err)
 			}
-			second.closed, second.over = true, true
+			second.closed = true
+			second.over = true
 			if swept {
 				s.now = s.now.Add(time.Hour)
 				if err := s.r.Sweep(context.Background()); err != nil {
 					t.Fatal(err)
 				}
 			} else {
-				s.saysLive(agent, 1, "are you there?")
+				s.sendLive(agent, 1, "are you there?")
 			}
 			ends(t, s, old)
 		})
@@ -148,15 +150,15 @@ func TestConnectionThatWasNotReplacedStays(t *testing.T) {
 		s.onceBefore(writes(memberItem(1)), fails)
 		second, err := s.admits(1)
 		if !errors.Is(err, errTrouble) {
-			t.Fatalf("the join ends with %v", err)
+			t.Fatalf("the join ends with %v; want errTrouble", err)
 		}
 		s.disconnect(second)
 		s.later(time.Minute)
 		if phone.closed {
 			t.Error("the connection of the phone is closed")
 		}
-		s.says(agent, 1, "are you there?")
-		wantHeard(t, phone, "are you there?")
+		s.sendStored(agent, 1, "are you there?")
+		wantReceived(t, phone, "are you there?")
 	})
 }
 
@@ -170,10 +172,11 @@ func TestReplacedConnectionIsClosed_NoJob(t *testing.T) {
 		s.front.closeFails = old.id
 		second, err := s.admits(1)
 		if !errors.Is(err, errTrouble) {
-			t.Fatalf("the join ends with %v", err)
+			t.Fatalf("the join ends with %v; want errTrouble", err)
 		}
-		s.front.closeFails, down = "", false
-		s.comes(1)
+		s.front.closeFails = ""
+		down = false
+		s.connectAs(1)
 		second.over = true
 		ends(t, s, old)
 	})

@@ -15,31 +15,31 @@ import (
 	"blindpost/shared/relay"
 )
 
-// home is a stage of the functions with an agent and a phone that are connected.
-type home struct {
-	*stage
+// pairedRelay is a testRelay in Lambda mode with a connected agent and phone.
+type pairedRelay struct {
+	*testRelay
 	t            *testing.T
 	ctx          context.Context
-	agent, phone *line
+	agent, phone *testConn
 }
 
-func newHome(t *testing.T, settings ...func(*relay.Options)) *home {
-	h := &home{stage: begin(t, append(settings, distributed)...), t: t, ctx: t.Context()}
+func newPairedRelay(t *testing.T, settings ...func(*relay.Options)) *pairedRelay {
+	h := &pairedRelay{testRelay: begin(t, append(settings, distributed)...), t: t, ctx: t.Context()}
 	h.agent, h.phone = h.bothOnline()
 	h.answersPings(h.agent)
 	return h
 }
 
-func (h *home) operator() relay.Operated { d, _ := h.r.Operated(group); return d }
+func (h *pairedRelay) operator() relay.Operated { d, _ := h.r.Operated(group); return d }
 
-func (h *home) count(prefix string) int {
+func (h *pairedRelay) count(prefix string) int {
 	all, err := h.table.Everything(h.ctx, prefix)
 	h.handled("a look", err)
 	return len(all)
 }
 
 // job takes the first job of a kind out of the queue, and moves the clock to its time.
-func (h *home) job(kind string) func() error {
+func (h *pairedRelay) job(kind string) func() error {
 	i := slices.IndexFunc(h.jobs, func(j queue.Job) bool { return j.Kind == kind })
 	j := h.jobs[i]
 	h.jobs = slices.Delete(h.jobs, i, i+1)
@@ -49,25 +49,25 @@ func (h *home) job(kind string) func() error {
 	return func() error { j.Attempt++; return h.r.Job(h.ctx, j) }
 }
 
-func (h *home) sends(l *line, f *skaldpb.RelayFrame) func() error {
+func (h *pairedRelay) sends(l *testConn, f *skaldpb.RelayFrame) func() error {
 	return func() error { return h.deliver(l, f, "the frame") }
 }
 
-func (h *home) sweeps() func() error {
+func (h *pairedRelay) sweeps() func() error {
 	_, err := h.table.Write(h.ctx, relay.DueOp(h.now, group))
 	h.handled("a look", err)
 	return func() error { return h.r.Sweep(h.ctx) }
 }
 
-// asleep has the phone leave, and so many messages wait for it.
-func (h *home) asleep(n int) {
+// asleep disconnects the phone, and then stores n messages for it.
+func (h *pairedRelay) asleep(n int) {
 	h.disconnect(h.phone)
 	for _, words := range numbered(n) {
-		h.says(h.agent, 1, words)
+		h.sendStored(h.agent, 1, words)
 	}
 }
 
-func (h *home) limit(change func(*relay.Limits)) {
+func (h *pairedRelay) limit(change func(*relay.Limits)) {
 	l := h.r.Limits()
 	change(&l)
 	h.r.SetLimits(l)
@@ -85,32 +85,32 @@ func okOf[T any](v T, err error) T {
 }
 
 // scene prepares one call of a handler or of the operator. done says whether it has had its effect.
-type scene func(h *home) (act func() error, done func() bool)
+type scene func(h *pairedRelay) (act func() error, done func() bool)
 
 var scenes = map[string]scene{
-	"admit": func(h *home) (func() error, func() bool) {
+	"admit": func(h *pairedRelay) (func() error, func() bool) {
 		return func() error { return h.r.Admit(h.ctx, "skald/a", "ana") }, func() bool { return okOf(h.r.Label(h.ctx, "skald/a")) == "ana" }
 	},
-	"unadmit": func(h *home) (func() error, func() bool) {
+	"unadmit": func(h *pairedRelay) (func() error, func() bool) {
 		h.r.Admit(h.ctx, "skald/a", "ana")
 		return func() error { return errOf(h.r.Unadmit(h.ctx, "skald/a")) }, func() bool { return h.count("door") == 0 }
 	},
-	"rule": func(h *home) (func() error, func() bool) {
+	"rule": func(h *pairedRelay) (func() error, func() bool) {
 		h.limit(func(l *relay.Limits) { l.Quota = "members=9" })
 		return func() error { return h.r.ChangeQuotas(h.ctx, "members=1") }, func() bool { return okOf(h.r.QuotaOf(h.ctx, group, "")).Members == 1 }
 	},
-	"beat": func(h *home) (func() error, func() bool) {
+	"beat": func(h *pairedRelay) (func() error, func() bool) {
 		return func() error { return h.r.Beat(h.ctx) }, func() bool { return h.count("heartbeat") == 1 }
 	},
-	"suspend": func(h *home) (func() error, func() bool) {
+	"suspend": func(h *pairedRelay) (func() error, func() bool) {
 		return func() error { return h.r.Suspend(h.ctx, group, true) }, func() bool { return h.member(h.t, 0).Suspended && h.agent.closed && h.phone.closed }
 	},
-	"purge": func(h *home) (func() error, func() bool) {
+	"purge": func(h *pairedRelay) (func() error, func() bool) {
 		h.asleep(2)
 		return func() error { return errOf(h.operator().DropWaiting(h.ctx, group, keyOf(1))) }, func() bool { return h.waits(h.t, 1) == 0 }
 	},
-	"revoke": func(h *home) (func() error, func() bool) {
-		h.says(h.agent, 1, "waits")
+	"revoke": func(h *pairedRelay) (func() error, func() bool) {
+		h.sendStored(h.agent, 1, "waits")
 		return func() error {
 				if err := h.operator().Revoke(h.ctx, group, keyOf(1)); !errors.Is(err, relay.ErrUnknown) {
 					return err
@@ -120,127 +120,130 @@ var scenes = map[string]scene{
 				return h.phone.closed && h.count("l/") == 0 && slices.Contains(h.agent.presence(1), offline)
 			}
 	},
-	"forget": func(h *home) (func() error, func() bool) {
-		h.says(h.agent, 1, "waits")
+	"forget": func(h *pairedRelay) (func() error, func() bool) {
+		h.sendStored(h.agent, 1, "waits")
 		return func() error { return h.operator().ForgetGroup(h.ctx, group) }, func() bool { return h.phone.closed && h.count("g/")+h.count("l/") == 0 }
 	},
-	"expire": func(h *home) (func() error, func() bool) {
+	"expire": func(h *pairedRelay) (func() error, func() bool) {
 		h.asleep(0)
 		h.disconnect(h.agent)
 		h.later(400 * 24 * time.Hour)
 		return h.sweeps(), func() bool { return h.count("g/") == 0 }
 	},
-	"end a removal": func(h *home) (func() error, func() bool) {
-		h.says(h.phone, 0, "raises a fence")
+	"end a removal": func(h *pairedRelay) (func() error, func() bool) {
+		h.sendStored(h.phone, 0, "raises a fence")
 		h.frame(h.agent, marshal(authorize()), false)
 		h.reap()
 		h.later(time.Hour)
 		return h.sweeps(), func() bool { return len(h.knows(h.t, 0)) == 0 }
 	},
-	"pair": func(h *home) (func() error, func() bool) {
+	"pair": func(h *pairedRelay) (func() error, func() bool) {
 		l := h.connect()
 		return h.sends(l, actors[2].auth(2, l.nonce, pairingToken(0))), func() bool { return len(l.got) > 0 && l.got[0].GetAuthOk() != nil }
 	},
-	"reject": func(h *home) (func() error, func() bool) {
+	"reject": func(h *pairedRelay) (func() error, func() bool) {
 		return h.sends(h.agent, authorize(actors[1].pub)), func() bool { return h.member(h.t, 2).Attr("rejected").Num() == 1 }
 	},
-	"new namespace": func(h *home) (func() error, func() bool) {
+	"new namespace": func(h *pairedRelay) (func() error, func() bool) {
 		l := h.connect()
 		return h.sends(l, actors[2].auth(0, l.nonce, nil)), func() bool { return len(l.got) > 0 && l.got[0].GetAuthOk() != nil }
 	},
-	"open a window": func(h *home) (func() error, func() bool) {
+	"open a window": func(h *pairedRelay) (func() error, func() bool) {
 		return h.sends(h.agent, pairingStart(pairingToken(2), 300)), func() bool { return h.canPair(2) }
 	},
-	"close a window": func(h *home) (func() error, func() bool) {
+	"close a window": func(h *pairedRelay) (func() error, func() bool) {
 		stop := &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStop{PairingStop: &skaldpb.PairingStop{}}}
 		return h.sends(h.agent, stop), func() bool { return !h.canPair(0) }
 	},
-	"second post": func(h *home) (func() error, func() bool) {
-		h.says(h.agent, 1, "one")
+	"second post": func(h *pairedRelay) (func() error, func() bool) {
+		h.sendStored(h.agent, 1, "one")
 		return h.sends(h.agent, message(actors[1].pub, []byte("two"), false)), func() bool { return len(h.noted(h.phone)) == 2 }
 	},
-	"list": func(h *home) (func() error, func() bool) {
+	"list": func(h *pairedRelay) (func() error, func() bool) {
 		return h.sends(h.agent, authorize()), func() bool { return h.phone.closed && h.member(h.t, 1) == nil }
 	},
-	"live": func(h *home) (func() error, func() bool) {
+	"live": func(h *pairedRelay) (func() error, func() bool) {
 		h.limit(func(l *relay.Limits) { l.Quota = "messages-per-day=9" })
-		return h.sends(h.phone, message(actors[0].pub, []byte("live"), true)), func() bool { return len(h.agent.heard()) > 0 }
+		return h.sends(h.phone, message(actors[0].pub, []byte("live"), true)), func() bool { return len(h.agent.received()) > 0 }
 	},
-	"live behind a failed post": func(h *home) (func() error, func() bool) {
+	"live behind a failed post": func(h *pairedRelay) (func() error, func() bool) {
 		h.front.before = failNextPost(h.phone.id)
-		h.says(h.agent, 1, "stored")
-		return h.sends(h.agent, message(actors[1].pub, []byte("live"), true)), func() bool { return slices.Equal(h.phone.heard(), []string{"stored", "live"}) }
+		h.sendStored(h.agent, 1, "stored")
+		return h.sends(h.agent, message(actors[1].pub, []byte("live"), true)), func() bool { return slices.Equal(h.phone.received(), []string{"stored", "live"}) }
 	},
-	"failed post": func(h *home) (func() error, func() bool) {
+	"failed post": func(h *pairedRelay) (func() error, func() bool) {
 		h.front.before = failNextPost(h.phone.id)
-		return h.sends(h.agent, message(actors[1].pub, []byte("one"), false)), func() bool { return len(h.phone.heard()) > 0 }
+		return h.sends(h.agent, message(actors[1].pub, []byte("one"), false)), func() bool { return len(h.phone.received()) > 0 }
 	},
-	"full mailbox": func(h *home) (func() error, func() bool) {
+	"full mailbox": func(h *pairedRelay) (func() error, func() bool) {
 		h.limit(func(l *relay.Limits) { l.MailboxCap = 1 })
-		h.says(h.agent, 1, "one")
-		return h.sends(h.agent, message(actors[1].pub, []byte("two"), false)), func() bool { return slices.Contains(h.phone.heard(), "two") && h.waits(h.t, 1) == 1 }
+		h.sendStored(h.agent, 1, "one")
+		return h.sends(h.agent, message(actors[1].pub, []byte("two"), false)), func() bool { return slices.Contains(h.phone.received(), "two") && h.waits(h.t, 1) == 1 }
 	},
-	"expired mailbox": func(h *home) (func() error, func() bool) {
-		h.limit(func(l *relay.Limits) { l.MailboxCap, l.MessageTTL = 1, time.Minute })
+	"expired mailbox": func(h *pairedRelay) (func() error, func() bool) {
+		h.limit(func(l *relay.Limits) {
+			l.MailboxCap = 1
+			l.MessageTTL = time.Minute
+		})
 		h.asleep(1)
 		h.now = h.now.Add(2 * time.Minute)
 		return h.sends(h.agent, message(actors[1].pub, []byte("two"), false)), func() bool { return h.waits(h.t, 1) == 1 }
 	},
-	"confirm twice": func(h *home) (func() error, func() bool) {
+	"confirm twice": func(h *pairedRelay) (func() error, func() bool) {
 		h.front.outcome = gateway.Pending
-		h.says(h.agent, 1, "one")
-		h.says(h.agent, 1, "two")
+		h.sendStored(h.agent, 1, "one")
+		h.sendStored(h.agent, 1, "two")
 		e := gateway.ConfirmedEvent{Conn: h.phone.id, Marks: h.phone.marks}
 		h.confirm(h.phone, 1)
 		return func() error { return h.r.Confirmed(h.ctx, e) }, func() bool { return h.waits(h.t, 1) == 0 }
 	},
-	"sign of life": func(h *home) (func() error, func() bool) {
-		h.says(h.agent, 1, "one")
+	"sign of life": func(h *pairedRelay) (func() error, func() bool) {
+		h.sendStored(h.agent, 1, "one")
 		h.phone.active = h.now.Add(90 * time.Second)
 		return h.job("silent"), func() bool { return h.waits(h.t, 1) == 0 }
 	},
-	"silence": func(h *home) (func() error, func() bool) {
-		h.says(h.agent, 1, "one")
+	"silence": func(h *pairedRelay) (func() error, func() bool) {
+		h.sendStored(h.agent, 1, "one")
 		return h.job("silent"), func() bool { return h.pushes > 0 && h.checks(h.phone) > 0 }
 	},
-	"push into silence": func(h *home) (func() error, func() bool) {
-		h.says(h.agent, 1, "one")
+	"push into silence": func(h *pairedRelay) (func() error, func() bool) {
+		h.sendStored(h.agent, 1, "one")
 		h.handled("a look", h.job("silent")())
 		return h.job("push"), func() bool { return h.pushes > 0 }
 	},
-	"dead token": func(h *home) (func() error, func() bool) {
+	"dead token": func(h *pairedRelay) (func() error, func() bool) {
 		h.asleep(1)
 		h.dead[actors[1].token] = true
 		return h.job("push"), func() bool { return h.member(h.t, 1).Token == "" }
 	},
-	"wake": func(h *home) (func() error, func() bool) {
+	"wake": func(h *pairedRelay) (func() error, func() bool) {
 		h.asleep(0)
-		h.says(h.agent, 1, tooLongForAPush)
+		h.sendStored(h.agent, 1, tooLongForAPush)
 		return h.job("push"), func() bool { return h.pushes > 0 }
 	},
-	"second wake": func(h *home) (func() error, func() bool) {
+	"second wake": func(h *pairedRelay) (func() error, func() bool) {
 		h.limit(func(l *relay.Limits) { l.WakeInterval = time.Minute })
 		h.asleep(0)
 		for range 2 {
-			h.says(h.agent, 1, tooLongForAPush)
+			h.sendStored(h.agent, 1, tooLongForAPush)
 			h.runJobs()
 		}
 		return h.job("push"), func() bool { return h.pushes > 1 }
 	},
-	"recover": func(h *home) (func() error, func() bool) {
+	"recover": func(h *pairedRelay) (func() error, func() bool) {
 		return func() error { return errOf(h.recovers()) }, func() bool { return h.member(h.t, 0).Conn+h.member(h.t, 1).Conn == "" }
 	},
 }
 
 var tooLongForAPush = string(bytes.Repeat([]byte("x"), 5000))
 
-func (h *home) canPair(token int) bool {
+func (h *pairedRelay) canPair(token int) bool {
 	l := h.connect()
 	h.frame(l, marshal(actors[2].auth(2, l.nonce, pairingToken(token))), false)
 	return l.got[0].GetAuthOk() != nil
 }
 
-func (h *home) recovers() (*relay.Recovery, error) {
+func (h *pairedRelay) recovers() (*relay.Recovery, error) {
 	y := h.r.NewRecovery(true)
 	for _, it := range okOf(h.table.Everything(h.ctx, relay.GroupPrefix)) {
 		if err := y.Visit(h.ctx, it); err != nil {

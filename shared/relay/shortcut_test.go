@@ -8,30 +8,31 @@ import (
 	"blindpost/shared/relay"
 )
 
-// remembers is a stage whose process takes the shortcut for the phone.
-func remembers(t *testing.T) (s *stage, agent, phone *line) {
+// remembers returns a testRelay whose process has cached the record of the phone's connection. The
+// tests call that the shortcut; see lambda_cache.go in package core.
+func remembers(t *testing.T) (s *testRelay, agent, phone *testConn) {
 	t.Helper()
 	s = begin(t, distributed)
 	agent, phone = s.bothOnline()
-	s.saysLive(phone, 0, "one")
+	s.sendLive(phone, 0, "one")
 	s.table.Before = func(step relay.Step) error {
 		if step.Touches(connItem(phone)) {
 			t.Error("the record is not remembered")
 		}
 		return nil
 	}
-	s.saysLive(phone, 0, "two")
+	s.sendLive(phone, 0, "two")
 	s.table.Before = nil
 	return s, agent, phone
 }
 
 func TestShortcut_FrameConfirmsWhatAnotherProcessHasPosted(t *testing.T) {
 	s, agent, phone := remembers(t)
-	s.elsewhere(func() { s.says(agent, 1, "stored") })
+	s.elsewhere(func() { s.sendStored(agent, 1, "stored") })
 	s.now = s.now.Add(3 * time.Second)
-	s.saysLive(phone, 0, "three")
+	s.sendLive(phone, 0, "three")
 	if n := s.waits(t, 1); n != 0 {
-		t.Errorf("%d messages still wait for a sign of life", n)
+		t.Errorf("%d messages still wait for a sign of life; want 0", n)
 	}
 }
 
@@ -41,14 +42,14 @@ func TestShortcut_RevokedByAnotherProcess(t *testing.T) {
 		s.frame(agent, marshal(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Authorize{Authorize: &skaldpb.Authorize{}}}), false)
 	})
 	s.handled("a late frame", s.deliver(phone, message(actors[0].pub, []byte("late"), true), "late"))
-	wantHeard(t, agent, "one", "two")
+	wantReceived(t, agent, "one", "two")
 }
 
 func TestShortcut_EndedInAnotherProcess(t *testing.T) {
 	s, agent, phone := remembers(t)
 	s.elsewhere(func() { s.disconnect(phone) })
 	s.handled("a late frame", s.deliver(phone, message(actors[0].pub, []byte("late"), true), "late"))
-	wantHeard(t, agent, "one", "two")
+	wantReceived(t, agent, "one", "two")
 }
 
 // Each other process lets seven messages more pass at most, as without the shortcut.
@@ -72,9 +73,9 @@ func TestShortcut_RateLimit(t *testing.T) {
 		processes := []*relay.Relay{s.r, s.process(), s.process()}
 		for n, words := range numbered(3 * limit) {
 			s.r = processes[c.process(n)]
-			s.saysLive(phone, 0, words)
+			s.sendLive(phone, 0, words)
 		}
-		if n := len(agent.heard()); n < limit || n > c.most {
+		if n := len(agent.received()); n < limit || n > c.most {
 			t.Errorf("%s: %d messages pass, want %d to %d", name, n, limit, c.most)
 		}
 	}
@@ -82,9 +83,9 @@ func TestShortcut_RateLimit(t *testing.T) {
 
 func TestShortcut_ReplacedAndEndedInAnotherProcess(t *testing.T) {
 	s, agent, phone := remembers(t)
-	s.elsewhere(func() { s.comes(1); s.disconnect(phone) })
+	s.elsewhere(func() { s.connectAs(1); s.disconnect(phone) })
 	s.handled("a late frame", s.deliver(phone, message(actors[0].pub, []byte("late"), true), "late"))
-	wantHeard(t, agent, "one", "two")
+	wantReceived(t, agent, "one", "two")
 }
 
 func TestShortcut_FailedReadIsReported(t *testing.T) {
@@ -94,9 +95,9 @@ func TestShortcut_FailedReadIsReported(t *testing.T) {
 }
 
 func TestShortcut_SmallestLimitThatIsCountedInMemory(t *testing.T) {
-	h := newHome(t, func(o *relay.Options) { o.Limits.MessagesPerMinute = 32 })
+	h := newPairedRelay(t, func(o *relay.Options) { o.Limits.MessagesPerMinute = 32 })
 	for _, words := range numbered(33) {
-		h.saysLive(h.phone, 0, words)
+		h.sendLive(h.phone, 0, words)
 	}
-	wantHeard(t, h.agent, numbered(32)...)
+	wantReceived(t, h.agent, numbered(32)...)
 }

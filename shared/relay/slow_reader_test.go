@@ -28,7 +28,7 @@ func TestSlowReaderDoesNotFailALiveMessage(t *testing.T) {
 	}
 	s.front.before = nil
 	s.later(10 * time.Second)
-	wantHeard(t, phone, "one", "two")
+	wantReceived(t, phone, "one", "two")
 }
 
 // The buffer has room for a part of what waits. The next drain goes on behind that part.
@@ -41,7 +41,8 @@ func TestDrainThatFailsInTheMiddleRepeatsNothing(t *testing.T) {
 			if to != phone.id {
 				return nil
 			}
-			if room--; room < 0 {
+			room--
+			if room < 0 {
 				return errTrouble
 			}
 			return nil
@@ -52,24 +53,25 @@ func TestDrainThatFailsInTheMiddleRepeatsNothing(t *testing.T) {
 		room = 2
 		drain := s.jobs[slices.IndexFunc(s.jobs, func(j queue.Job) bool { return j.Group == string(phone.id) })]
 		if err := s.r.Job(t.Context(), drain); !errors.Is(err, errTrouble) {
-			t.Errorf("the drain ends with %v", err)
+			t.Errorf("the drain ends with %v; want errTrouble", err)
 		}
-		wantHeard(t, phone, "one", "two")
+		wantReceived(t, phone, "one", "two")
 		s.front.before = nil
 		s.later(time.Minute)
-		wantHeard(t, phone, "one", "two", "three")
+		wantReceived(t, phone, "one", "two", "three")
 	}
 }
 
 // The front refuses a post, and then says that the connection is gone. It may be wrong.
 func TestSlowReaderWhoseCloseIsDenied(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.front.denies = h.phone.id
 	if err := h.r.CloseSlowReader(h.ctx, h.phone.id, errTrouble); err != nil {
 		t.Fatal(err)
 	}
 	h.front.denies = ""
-	if h.later(time.Minute); !h.phone.closed {
+	h.later(time.Minute)
+	if !h.phone.closed {
 		t.Error("nobody closes the connection")
 	}
 }

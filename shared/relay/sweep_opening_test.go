@@ -19,7 +19,7 @@ func TestSweepLeavesAConnectionThatOpens(t *testing.T) {
 			_, phone := s.bothOnline()
 			s.disconnect(phone)
 			s.reap()
-			phone = s.comes(1)
+			phone = s.connectAs(1)
 			phone.over = true // as the front says
 			s.now = s.now.Add(2 * time.Second)
 			if _, err := s.table.Write(context.Background(), relay.DueOp(s.now, group)); err != nil {
@@ -38,7 +38,7 @@ func TestSweepLeavesAConnectionThatOpens(t *testing.T) {
 			}
 			s.runJobs()
 			if m := s.member(t, 1); (m.Conn == phone.id) != stays {
-				t.Errorf("in the end the relay knows %q", m.Conn)
+				t.Errorf("in the end the relay knows %q; want the connection kept: %t", m.Conn, stays)
 			}
 		})
 	}
@@ -48,11 +48,11 @@ func TestSweepLeavesAConnectionThatOpens(t *testing.T) {
 // before it went on, does not take for lost what has opened since. Nor does one that
 // looks while a Connect takes long: our own front waits for it.
 func TestSweepThatIsHeldUpLeavesAConnectionThatOpens(t *testing.T) {
-	inBothModes(t, func(t *testing.T, s *stage) {
+	inBothModes(t, func(t *testing.T, s *testRelay) {
 		_, phone := s.bothOnline()
 		s.disconnect(phone)
 		s.reap()
-		phone = s.comes(1)
+		phone = s.connectAs(1)
 		phone.closed = true // as the front says while it opens
 		s.now = s.now.Add(2 * time.Second)
 		op := relay.DueOp(s.now, group)
@@ -62,7 +62,8 @@ func TestSweepThatIsHeldUpLeavesAConnectionThatOpens(t *testing.T) {
 		held := false
 		s.table.Before = func(step relay.Step) error {
 			if step.Read && step.Key.Partition == relay.ConnPartition+string(phone.id) {
-				held, phone.closed = true, false
+				held = true
+				phone.closed = false
 				s.now = s.now.Add(time.Minute)
 			}
 			return nil
@@ -82,10 +83,10 @@ func TestSweepThatIsHeldUpLeavesAConnectionThatOpens(t *testing.T) {
 // The clock is set back while a connection opens: nobody waits for it until the clock is
 // where it was.
 func TestOpeningWhenTheClockIsSetBack(t *testing.T) {
-	s := distributedStage(0)
+	s := distributedRelay(0)
 	for ahead, want := range map[time.Duration]bool{0: true, -20 * time.Second: true, -time.Minute: false, time.Second: true, time.Hour: false} {
 		if got := errors.Is(s.r.Unopened(gateway.ErrGone, "c1", s.now.Add(ahead), s.now), gateway.ErrNotOpen); got != want {
-			t.Errorf("begun %v from now: may open %t", ahead, got)
+			t.Errorf("begun %v from now: may open %t; want %t", ahead, got, want)
 		}
 	}
 }

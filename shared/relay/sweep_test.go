@@ -15,7 +15,7 @@ import (
 // tried again by the next sweep.
 func TestSweepGoesOnAfterAFailure(t *testing.T) {
 	s := begin(t)
-	var owners []*line
+	var owners []*testConn
 	for i := range actors { // each with a namespace of its own
 		l := s.connect()
 		s.frame(l, marshal(actors[i].auth(0, l.nonce, nil)), false)
@@ -27,7 +27,7 @@ func TestSweepGoesOnAfterAFailure(t *testing.T) {
 	s.now = s.now.Add(7*24*time.Hour + time.Minute)
 	items, err := s.table.Everything(context.Background(), "due")
 	if err != nil || len(items) != len(actors) {
-		t.Fatalf("%d groups are due, %v", len(items), err)
+		t.Fatalf("%d groups are due, %v; want %d", len(items), err, len(actors))
 	}
 	first := items[0].Attrs["g"].Str()
 	s.table.Before = func(step relay.Step) error {
@@ -38,7 +38,7 @@ func TestSweepGoesOnAfterAFailure(t *testing.T) {
 	}
 	err = s.r.Sweep(context.Background())
 	if !errors.Is(err, errTrouble) || !strings.Contains(err.Error(), relay.ShortGroup(first)) || strings.Contains(err.Error(), first) {
-		t.Errorf("the sweep says %v", err)
+		t.Errorf("the sweep says %v; want errTrouble with the group's short name", err)
 	}
 	left, _ := s.table.Everything(context.Background(), relay.GroupPrefix)
 	for _, it := range left {
@@ -51,7 +51,8 @@ func TestSweepGoesOnAfterAFailure(t *testing.T) {
 	}
 	s.table.Before = nil
 	s.handled("the next sweep", s.r.Sweep(context.Background()))
-	if left, _ = s.table.Everything(context.Background(), ""); len(left) > 0 {
+	left, _ = s.table.Everything(context.Background(), "")
+	if len(left) > 0 {
 		t.Errorf("%s is left", left[0].Key.Partition)
 	}
 }
@@ -73,7 +74,7 @@ func TestSweepBoundsItsReport(t *testing.T) {
 	}
 	err := s.r.Sweep(context.Background())
 	if lines := strings.Count(err.Error(), "\n") + 1; lines != 11 || !strings.HasSuffix(err.Error(), "failed to sweep 190 more") {
-		t.Errorf("%d lines: %v", lines, err)
+		t.Errorf("Sweep: %d lines: %v; want 10 errors and a count of the other 190", lines, err)
 	}
 }
 
@@ -95,21 +96,21 @@ func TestJoinIsNotedBeforeItIsDone(t *testing.T) {
 		}
 		return nil
 	}
-	s.comes(1)
+	s.connectAs(1)
 	if strings.Join(steps, " ") != "note join" {
-		t.Errorf("the steps are %v", steps)
+		t.Errorf("the steps are %v; want [note join]", steps)
 	}
 }
 
 // The operator's deletion has removed all members, and has failed to close one. Only the removal
 // still names that connection, so whoever cleans up must close it first.
 func TestCleaningClosesWhatADeletionLeftOpen(t *testing.T) {
-	for name, cleans := range map[string]func(*home) error{
-		"the sweeper":     func(h *home) error { return errOf(h.r.SweepMembers(h.ctx, group, 0)) },
-		"a new namespace": func(h *home) error { return errOf(h.admits(0)) },
+	for name, cleans := range map[string]func(*pairedRelay) error{
+		"the sweeper":     func(h *pairedRelay) error { return errOf(h.r.SweepMembers(h.ctx, group, 0)) },
+		"a new namespace": func(h *pairedRelay) error { return errOf(h.admits(0)) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			h := newHome(t)
+			h := newPairedRelay(t)
 			h.front.closeFails = h.phone.id
 			want(t, "the deletion fails", errors.Is(h.operator().ForgetGroup(h.ctx, group), errTrouble), true)
 			want(t, "the first cleaning fails", errors.Is(cleans(h), errTrouble), true)
@@ -125,7 +126,7 @@ func TestCleaningClosesWhatADeletionLeftOpen(t *testing.T) {
 func TestNamespaceOutlivesARevokedPhone(t *testing.T) {
 	const day = 24 * time.Hour
 	for _, offline := range []time.Duration{0, 2 * day} {
-		h := singleHome(t)
+		h := localPairedRelay(t)
 		h.disconnect(h.agent)
 		h.now = h.now.Add(30 * day)
 		if offline > 0 {

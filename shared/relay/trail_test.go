@@ -12,16 +12,16 @@ import (
 func TestTrailInTheLog(t *testing.T) {
 	s := begin(t, distributed, func(o *relay.Options) { o.Trail = 1 })
 	agent, phone := s.bothOnline()
-	s.says(agent, 1, "one")
+	s.sendStored(agent, 1, "one")
 	s.answersPings(phone)
 	phone.closed = true
-	s.says(agent, 1, "two")
+	s.sendStored(agent, 1, "two")
 	line := regexp.MustCompile(`"INFO","msg":"trail","what":"([a-z ]+)","group":"skald/\w{8}",(?:"from":"\w{8}",)?"to":"\w{8}","message":"(\d)"`)
 	var got []string
 	for _, m := range line.FindAllStringSubmatch(s.log.String(), -1) {
 		got = append(got, m[2]+" "+m[1])
 	}
 	if got := strings.Join(got, ", "); got != "1 accepted, 1 posted, 1 confirmed, 2 accepted, 2 posted, 2 not posted" {
-		t.Errorf("the log says: %s", got)
+		t.Errorf("the log says: %s; want 1 accepted, posted and confirmed, and 2 accepted, posted and not posted", got)
 	}
 }

@@ -13,7 +13,7 @@ import (
 // redials is a phone that sends three messages, closes and connects again at once. The
 // functions have handled none of them when the new connection sends, in a handler of its
 // own, which reports on the channel when it ends.
-func redials(t *testing.T) (s *stage, agent, first, second *line, spoke chan time.Duration) {
+func redials(t *testing.T) (s *testRelay, agent, first, second *testConn, spoke chan time.Duration) {
 	// Without a limit nothing else is written with each message.
 	s = begin(t, distributed, func(o *relay.Options) { o.Limits.MessagesPerMinute = 0 })
 	agent, first = s.bothOnline()
@@ -21,11 +21,11 @@ func redials(t *testing.T) (s *stage, agent, first, second *line, spoke chan tim
 		s.write(first, message(actors[0].pub, []byte(words), false))
 	}
 	first.closed = true
-	second = s.comes(1)
+	second = s.connectAs(1)
 	spoke = make(chan time.Duration, 1)
 	go func() {
 		began := time.Now()
-		s.says(second, 0, "four")
+		s.sendStored(second, 0, "four")
 		spoke <- time.Since(began)
 	}()
 	synctest.Wait()
@@ -37,14 +37,14 @@ func redials(t *testing.T) (s *stage, agent, first, second *line, spoke chan tim
 func TestHangUpAndRedial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, agent, first, second, spoke := redials(t)
-		wantHeard(t, agent)
+		wantReceived(t, agent)
 		s.flush(first)
 		s.disconnect(first)
 		if took := <-spoke; took >= time.Second {
-			t.Errorf("it took %v", took)
+			t.Errorf("the new connection's first frame took %v; want under 1s", took)
 		}
-		s.says(second, 0, "five")
-		wantHeard(t, agent, "one", "two", "three", "four", "five")
+		s.sendStored(second, 0, "five")
+		wantReceived(t, agent, "one", "two", "three", "four", "five")
 		wantPresence(t, agent, 1, online)
 	})
 }
@@ -57,13 +57,13 @@ func TestHangUpAndRedial_EndIsNotReported(t *testing.T) {
 		s.flush(first)
 		s.later(time.Second)
 		if took := <-spoke; took >= time.Second {
-			t.Errorf("it took %v", took)
+			t.Errorf("the new connection's first frame took %v; want under 1s", took)
 		}
 		if _, ok := s.item(t, connItem(first)); ok {
 			t.Error("the record of the old connection is still there")
 		}
 		first.over = true
-		wantHeard(t, agent, "one", "two", "three", "four")
+		wantReceived(t, agent, "one", "two", "three", "four")
 	})
 }
 
@@ -73,17 +73,18 @@ func TestFoundGoneAndRedial_EndIsNotReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := begin(t, distributed)
 		agent, first := s.bothOnline()
-		first.closed, first.over = true, true
-		s.saysLive(agent, 1, "are you there?")
+		first.closed = true
+		first.over = true
+		s.sendLive(agent, 1, "are you there?")
 		s.runJobs()
 		s.later(2 * time.Second)
-		second := s.comes(1)
+		second := s.connectAs(1)
 		began := time.Now()
-		s.says(second, 0, "here")
+		s.sendStored(second, 0, "here")
 		if took := time.Since(began); took != 0 {
-			t.Errorf("it took %v", took)
+			t.Errorf("the new connection's first frame took %v; want no wait", took)
 		}
-		wantHeard(t, agent, "here")
+		wantReceived(t, agent, "here")
 	})
 }
 
@@ -93,15 +94,15 @@ func TestHangUpAndRedial_NothingIsHeard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, agent, first, second, spoke := redials(t)
 		if took := <-spoke; took < 3*time.Second || took > 4*time.Second {
-			t.Errorf("it took %v", took)
+			t.Errorf("the new connection's first frame took %v; want 3s to 4s", took)
 		}
 		began := time.Now()
-		s.says(second, 0, "five")
+		s.sendStored(second, 0, "five")
 		if took := time.Since(began); took != 0 {
-			t.Errorf("the next took %v", took)
+			t.Errorf("the next took %v; want no wait", took)
 		}
 		s.disconnect(first)
-		wantHeard(t, agent, "four", "five")
+		wantReceived(t, agent, "four", "five")
 	})
 }
 
@@ -113,17 +114,17 @@ func TestHangUpAndRedial_Twice(t *testing.T) {
 		agent, first := s.bothOnline()
 		s.write(first, message(actors[0].pub, []byte("one"), false))
 		first.closed = true
-		second := s.comes(1)
+		second := s.connectAs(1)
 		gone := make(chan bool)
 		go func() {
 			s.disconnect(second)
 			close(gone)
 		}()
 		synctest.Wait()
-		third := s.comes(1)
+		third := s.connectAs(1)
 		spoke := make(chan bool)
 		go func() {
-			s.says(third, 0, "two")
+			s.sendStored(third, 0, "two")
 			close(spoke)
 		}()
 		synctest.Wait()
@@ -131,7 +132,7 @@ func TestHangUpAndRedial_Twice(t *testing.T) {
 		s.disconnect(first)
 		<-gone
 		<-spoke
-		wantHeard(t, agent, "one", "two")
+		wantReceived(t, agent, "one", "two")
 	})
 }
 
@@ -143,22 +144,22 @@ func TestHangUpAndRedial_FoundGone(t *testing.T) {
 		agent, first := s.bothOnline()
 		s.write(first, message(actors[0].pub, []byte("one"), false))
 		first.closed = true
-		s.says(agent, 1, "are you there?")
+		s.sendStored(agent, 1, "are you there?")
 		s.runJobs()
 		if m := s.member(t, 1); m.Conn != "" {
 			t.Fatalf("the phone still points to %s", m.Conn)
 		}
-		second := s.comes(1)
+		second := s.connectAs(1)
 		spoke := make(chan bool)
 		go func() {
-			s.says(second, 0, "two")
+			s.sendStored(second, 0, "two")
 			close(spoke)
 		}()
 		synctest.Wait()
 		s.flush(first)
 		s.disconnect(first)
 		<-spoke
-		wantHeard(t, agent, "one", "two")
+		wantReceived(t, agent, "one", "two")
 	})
 }
 
@@ -167,7 +168,7 @@ func TestNoOtherProcessWaitsInVainAgain(t *testing.T) {
 		s, _, _, second, spoke := redials(t)
 		<-spoke
 		began := time.Now()
-		s.elsewhere(func() { s.says(second, 0, "five") })
+		s.elsewhere(func() { s.sendStored(second, 0, "five") })
 		want(t, "the wait", time.Since(began), 0)
 	})
 }
@@ -181,12 +182,13 @@ func TestLateFrameIsNotOvertaken(t *testing.T) {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := begin(t, distributed)
-				say := map[bool]func(*line, int, string){true: s.saysLive, false: s.says}
+				say := map[bool]func(*testConn, int, string){true: s.sendLive, false: s.sendStored}
 				agent, first := s.bothOnline()
-				s.says(first, 0, "one")
-				second := s.comes(1)
-				s.saysLive(second, 1, "waits in vain")
-				began, spoke := time.Now(), make(chan bool)
+				s.sendStored(first, 0, "one")
+				second := s.connectAs(1)
+				s.sendLive(second, 1, "waits in vain")
+				began := time.Now()
+				spoke := make(chan bool)
 				s.front.before = func(gateway.Conn) error {
 					s.front.before = nil
 					here := s.r
@@ -209,7 +211,7 @@ func TestLateFrameIsNotOvertaken(t *testing.T) {
 				<-spoke
 				say[c.newLive](second, 0, "four")
 				want(t, "the wait", time.Since(began).Truncate(time.Second), wait)
-				wantHeard(t, agent, "one", "two", "three", "four")
+				wantReceived(t, agent, "one", "two", "three", "four")
 			})
 		})
 	}
@@ -220,13 +222,13 @@ func TestLiveFrameThatLosesItsFenceIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := begin(t, distributed)
 		agent, first := s.bothOnline()
-		second := s.comes(1)
+		second := s.connectAs(1)
 		key := s.member(t, 0).WriteOp(nil).Key
 		s.onceBefore(func(step relay.Step) bool { return !step.Read && step.Touches(key) }, func() error {
-			s.elsewhere(func() { s.saysLive(second, 0, "new") })
+			s.elsewhere(func() { s.sendLive(second, 0, "new") })
 			return nil
 		})
-		s.saysLive(first, 0, "old")
-		wantHeard(t, agent, "new")
+		s.sendLive(first, 0, "old")
+		wantReceived(t, agent, "new")
 	})
 }

@@ -14,7 +14,7 @@ import (
 
 // backlog has the posts to a connection fail during fill, so that they wait in its lane. It
 // returns the job that drains it.
-func (s *stage) backlog(l *line, fill func()) queue.Job {
+func (s *testRelay) backlog(l *testConn, fill func()) queue.Job {
 	s.front.before = func(to gateway.Conn) error {
 		if to == l.id {
 			return errTrouble
@@ -32,7 +32,7 @@ func TestTwoDrainsLeaveNoOldPresence(t *testing.T) {
 	s := begin(t, distributed)
 	agent, phone := s.bothOnline()
 	s.disconnect(phone)
-	drain := s.backlog(agent, func() { s.disconnect(s.comes(1)) })
+	drain := s.backlog(agent, func() { s.disconnect(s.connectAs(1)) })
 	posts := 0
 	s.front.before = func(gateway.Conn) error {
 		switch posts++; posts {
@@ -44,7 +44,7 @@ func TestTwoDrainsLeaveNoOldPresence(t *testing.T) {
 		return nil
 	}
 	if err := s.r.Job(t.Context(), drain); !errors.Is(err, errTrouble) {
-		t.Errorf("the slower drain ends with %v", err)
+		t.Errorf("the slower drain ends with %v; want errTrouble", err)
 	}
 	wantPresence(t, agent, 1, online, offline, online)
 	if !agent.closed || !strings.Contains(s.log.String(), "FIFO") {
@@ -55,23 +55,23 @@ func TestTwoDrainsLeaveNoOldPresence(t *testing.T) {
 func TestTwoDrainsMayRepeatAMessage(t *testing.T) {
 	s := begin(t, distributed)
 	agent, phone := s.bothOnline()
-	drain := s.backlog(agent, func() { s.saysLive(phone, 0, "one") })
+	drain := s.backlog(agent, func() { s.sendLive(phone, 0, "one") })
 	s.front.before = oncePost(func() { s.elsewhere(func() { s.handled("the faster drain", s.r.Job(t.Context(), drain)) }) })
 	s.handled("the slower drain", s.r.Job(t.Context(), drain))
-	wantHeard(t, agent, "one", "one")
+	wantReceived(t, agent, "one", "one")
 	want(t, "closed", agent.closed, false)
 }
 
 // With one drain too, others delete notices: those for a connection that was replaced or has ended.
 func TestNoticeThatGoesWithItsConnectionClosesNothing(t *testing.T) {
-	for name, meanwhile := range map[string]func(s *stage, agent, phone *line){
-		"replaced": func(s *stage, _, _ *line) { s.comes(1) },
-		"revoked":  func(s *stage, agent, _ *line) { s.frame(agent, marshal(authorize()), false) },
-		"ended":    func(s *stage, _, phone *line) { s.disconnect(phone) },
+	for name, meanwhile := range map[string]func(s *testRelay, agent, phone *testConn){
+		"replaced": func(s *testRelay, _, _ *testConn) { s.connectAs(1) },
+		"revoked":  func(s *testRelay, agent, _ *testConn) { s.frame(agent, marshal(authorize()), false) },
+		"ended":    func(s *testRelay, _, phone *testConn) { s.disconnect(phone) },
 	} {
 		s := begin(t, distributed)
 		agent, phone := s.bothOnline()
-		drain := s.backlog(phone, func() { s.disconnect(agent); agent = s.comes(0) })
+		drain := s.backlog(phone, func() { s.disconnect(agent); agent = s.connectAs(0) })
 		s.front.before = oncePost(func() { s.elsewhere(func() { meanwhile(s, agent, phone) }) })
 		s.handled(name, s.r.Job(t.Context(), drain))
 		want(t, name+": a warning", strings.Contains(s.log.String(), "FIFO"), false)
@@ -80,9 +80,10 @@ func TestNoticeThatGoesWithItsConnectionClosesNothing(t *testing.T) {
 
 // The drain of the next connection drops such notices, and the end of the one before does too.
 func TestNoticeForTheConnectionBeforeClosesNothing(t *testing.T) {
-	h := newHome(t)
+	h := newPairedRelay(t)
 	h.backlog(h.phone, func() { h.disconnect(h.agent) })
-	notice, before := okOf(h.table.Everything(h.ctx, "l/"))[0].Key, h.member(t, 1)
+	notice := okOf(h.table.Everything(h.ctx, "l/"))[0].Key
+	before := h.member(t, 1)
 	h.rival(writes(notice), func() error { return h.boxes().MemberLeft(h.ctx, before) })
-	want(t, "closed", h.comes(1).closed, false)
+	want(t, "closed", h.connectAs(1).closed, false)
 }

@@ -9,11 +9,10 @@ import (
 	"blindpost/shared/proof/reach"
 )
 
-// What waits for a member that is connected, and what no handler posts any more, is found by the
-// sweeper.
+// The sweeper finds stored messages of a connected member that no handler is going to post.
 
 // sweepsFor lets the sweeper run for an hour.
-func (s *stage) sweepsFor() {
+func (s *testRelay) sweepsFor() {
 	for range 12 {
 		s.later(5 * time.Minute)
 		s.handled("a sweep", s.r.Sweep(context.Background()))
@@ -27,13 +26,13 @@ func TestStoredAndNeverPosted(t *testing.T) {
 	reach.Want(t, "mailbox: the sweeper finds an unposted frame")
 	s := begin(t, distributed)
 	agent, phone := s.bothOnline()
-	s.says(agent, 1, "posted")
+	s.sendStored(agent, 1, "posted")
 	s.front.before = func(gateway.Conn) error { panic("the handler dies") }
-	s.dies(t, func() { s.says(agent, 1, "stored") })
+	s.dies(t, func() { s.sendStored(agent, 1, "stored") })
 	s.sweepsFor()
-	wantHeard(t, phone, "posted", "stored")
-	s.says(agent, 1, "open")
-	wantHeard(t, phone, "posted", "stored", "open")
+	wantReceived(t, phone, "posted", "stored")
+	s.sendStored(agent, 1, "open")
+	wantReceived(t, phone, "posted", "stored", "open")
 }
 
 // A drain is told that its connection is gone, which it is not, and cannot report it. The sweeper
@@ -42,28 +41,30 @@ func TestDeniedDrainGoesOn(t *testing.T) {
 	s := begin(t, distributed)
 	agent, phone := s.bothOnline()
 	s.disconnect(phone)
-	s.says(agent, 1, "one")
+	s.sendStored(agent, 1, "one")
 	s.front.before = func(gateway.Conn) error { panic("the handler dies") }
-	s.dies(t, func() { s.comes(1) })
-	s.saysLive(agent, 1, "for an earlier connection")
-	s.says(agent, 1, "two")
+	s.dies(t, func() { s.connectAs(1) })
+	s.sendLive(agent, 1, "for an earlier connection")
+	s.sendStored(agent, 1, "two")
 	s.refused = "gone"
 	s.front.before = func(id gateway.Conn) error {
-		if len(s.front.conns[id].heard()) == 0 {
+		if len(s.front.conns[id].received()) == 0 {
 			return nil
 		}
-		s.front.before, s.front.denies = nil, id
+		s.front.before = nil
+		s.front.denies = id
 		return gateway.ErrGone
 	}
-	phone = s.comes(1)
-	wantHeard(t, phone, "one")
-	s.front.denies, s.refused = "", ""
+	phone = s.connectAs(1)
+	wantReceived(t, phone, "one")
+	s.front.denies = ""
+	s.refused = ""
 	s.reap()
 	if n := s.waits(t, 1); n != 2 {
-		t.Errorf("%d entries wait, the live message of an earlier connection among them", n)
+		t.Errorf("%d entries wait, the live message of an earlier connection among them; want 2", n)
 	}
 	s.sweepsFor()
-	wantHeard(t, phone, "one", "two")
-	s.says(agent, 1, "open")
-	wantHeard(t, phone, "one", "two", "open")
+	wantReceived(t, phone, "one", "two")
+	s.sendStored(agent, 1, "open")
+	wantReceived(t, phone, "one", "two", "open")
 }

@@ -29,10 +29,10 @@ import (
 	"blindpost/shared/table/mem"
 )
 
-// stage is a relay with the Skald dialect whose front, queue, clock and provider
-// are played by a test, one step at a time. It is made once and reset for each
-// input: a relay has thousands of locks.
-type stage struct {
+// testRelay is a relay with the Skald dialect whose front, queue, clock and provider are controlled by
+// a test, one step at a time. It is made once and reset for each input: a relay has thousands of
+// locks.
+type testRelay struct {
 	r       *relay.Relay
 	process func() *relay.Relay // makes one more, that shares nothing but the table
 	table   *relay.Register
@@ -57,9 +57,9 @@ type stage struct {
 	faults  []error
 }
 
-// newStage makes a stage of the single binary; settings change that.
-func newStage(settings ...func(*relay.Options)) *stage {
-	s := &stage{dead: map[string]bool{}}
+// newTestRelay makes a testRelay of the single binary; settings change that.
+func newTestRelay(settings ...func(*relay.Options)) *testRelay {
+	s := &testRelay{dead: map[string]bool{}}
 	s.table = relay.NewRegister(nil)
 	s.front = &front{s: s}
 	s.random = mathrand.NewChaCha8([32]byte{})
@@ -84,20 +84,26 @@ func newStage(settings ...func(*relay.Options)) *stage {
 	return s
 }
 
-// reset empties the stage.
-func (s *stage) reset() {
+// reset empties the testRelay.
+func (s *testRelay) reset() {
 	s.start = time.Date(2026, 1, 2, 3, 4, 5, 678e6, time.UTC)
 	s.now = s.start
 	s.table.Reset(mem.New(func() time.Time { return s.now }))
-	*s.front = front{s: s, conns: map[gateway.Conn]*line{}, outcome: gateway.Pending}
-	s.table.Before, s.table.After = nil, nil
-	s.jobs, s.secrets, s.faults, s.sent, s.forgot = nil, nil, nil, nil, nil
+	*s.front = front{s: s, conns: map[gateway.Conn]*testConn{}, outcome: gateway.Pending}
+	s.table.Before = nil
+	s.table.After = nil
+	s.jobs = nil
+	s.secrets = nil
+	s.faults = nil
+	s.sent = nil
+	s.forgot = nil
 	for _, a := range actors {
 		s.secret(a.pub)
 		s.secret([]byte(a.token))
 	}
 	clear(s.dead)
-	s.down, s.refused = false, ""
+	s.down = false
+	s.refused = ""
 	s.r = s.process() // it counts in memory
 	s.random.Seed([32]byte{1})
 	s.ids = 0
@@ -105,14 +111,14 @@ func (s *stage) reset() {
 }
 
 // source is the randomness of the relay.
-type source stage
+type source testRelay
 
 func (r *source) Read(b []byte) (int, error) { return r.random.Read(b) }
 
 var _ io.Reader = (*source)(nil)
 
 // jobQueue keeps the jobs until the test runs them.
-type jobQueue stage
+type jobQueue testRelay
 
 var _ queue.Queue = (*jobQueue)(nil)
 
@@ -125,8 +131,8 @@ func (q *jobQueue) Send(_ context.Context, j queue.Job) error {
 	return nil
 }
 
-// provider takes pushes, or does not.
-type provider stage
+// provider is a mock push provider.
+type provider testRelay
 
 var (
 	_ push.Sender    = (*provider)(nil)
@@ -139,7 +145,7 @@ func (p *provider) Forget(_ context.Context, platform push.Platform, token strin
 }
 
 func (p *provider) Send(_ context.Context, n push.Notification) error {
-	s := (*stage)(p)
+	s := (*testRelay)(p)
 	if n.Token == "" || len(n.Payload) == 0 || len(n.Payload) > push.MaxPayload {
 		s.fault("a push of %d bytes, or without a token", len(n.Payload))
 	}
@@ -153,19 +159,19 @@ func (p *provider) Send(_ context.Context, n push.Notification) error {
 	return nil
 }
 
-func (s *stage) fault(format string, args ...any) {
+func (s *testRelay) fault(format string, args ...any) {
 	s.faults = append(s.faults, fmt.Errorf(format, args...))
 }
 
 // handled checks the result of a handler: whatever a peer sends must not be an error.
-func (s *stage) handled(what string, err error) {
+func (s *testRelay) handled(what string, err error) {
 	if err != nil {
 		s.fault("%s is not handled: %w", what, err)
 	}
 }
 
-// runJobs runs what is due, and what that brings, until nothing is.
-func (s *stage) runJobs() {
+// runJobs runs the jobs that are due, including those that they queue.
+func (s *testRelay) runJobs() {
 	for tries := 0; ; tries++ {
 		i := slices.IndexFunc(s.jobs, func(j queue.Job) bool { return !j.At.After(s.now) })
 		if i < 0 {
@@ -194,9 +200,9 @@ func (s *stage) runJobs() {
 
 var errDown = errors.New("the provider is down")
 
-// inspect looks whether what is stored agrees, in the middle of a story. Within ten minutes nothing
-// has expired.
-func (s *stage) inspect() {
+// inspect checks that the stored items are consistent. In the first ten minutes nothing has
+// expired, so the counters must be exact.
+func (s *testRelay) inspect() {
 	exact := s.now.Sub(s.start) < 10*time.Minute
 	items, err := s.table.Everything(context.Background(), "")
 	if err != nil {
@@ -216,7 +222,7 @@ func (s *stage) inspect() {
 }
 
 // check reports everything that went wrong so far.
-func (s *stage) check() error {
+func (s *testRelay) check() error {
 	s.inspect()
 	err := errors.Join(s.faults...)
 	log := s.log.String()
@@ -241,7 +247,7 @@ func (s *stage) check() error {
 
 // secret notes what must not be logged; a few bytes are no secret, nor is what the
 // relay might say itself.
-func (s *stage) secret(b []byte) {
+func (s *testRelay) secret(b []byte) {
 	if len(b) >= 12 && !words.Match(b) {
 		s.secrets = append(s.secrets, bytes.Clone(b))
 	}
@@ -250,20 +256,20 @@ func (s *stage) secret(b []byte) {
 var words = regexp.MustCompile(`^[ -~]{0,20}$`)
 
 // connect opens a connection and takes the challenge.
-func (s *stage) connect() *line {
+func (s *testRelay) connect() *testConn {
 	s.front.n++
-	l := &line{id: gateway.Conn(fmt.Sprint("c", s.front.n)), number: s.front.n}
+	l := &testConn{id: gateway.Conn(fmt.Sprint("c", s.front.n)), number: s.front.n}
 	res, err := s.r.Connect(context.Background(), gateway.ConnectEvent{
 		Conn: l.id, Path: skald.Path, RemoteIP: netip.MustParseAddr("192.0.2.1"), At: s.now,
 	})
 	s.handled("a connect", err)
 	if !res.Accepted() || len(res.First) != 1 {
-		s.fault("a connect is answered with status %d and %d words", res.Status, len(res.First))
+		s.fault("a connect is answered with status %d and %d first frames", res.Status, len(res.First))
 		return l
 	}
 	f := new(skaldpb.RelayFrame)
 	if err := proto.Unmarshal(res.First[0].Data, f); err != nil || len(f.GetChallenge().GetNonce()) != 32 {
-		s.fault("the first word is no challenge")
+		s.fault("the first frame is not a challenge")
 	}
 	l.nonce = f.GetChallenge().GetNonce()
 	s.secret(l.nonce)
@@ -271,15 +277,16 @@ func (s *stage) connect() *line {
 	return l
 }
 
-// frame brings what a peer has sent.
-func (s *stage) frame(l *line, data []byte, text bool) {
+// frame delivers a frame from a peer to the relay.
+func (s *testRelay) frame(l *testConn, data []byte, text bool) {
 	if l == nil || l.over {
 		return
 	}
 	s.flush(l)
 	l.active = s.now
 	e := gateway.FrameEvent{Conn: l.id, Data: data, Text: text, At: s.now}
-	if s.frames++; s.frameIDs {
+	s.frames++
+	if s.frameIDs {
 		e.ID = fmt.Sprint("frame ", s.frames)
 	}
 	_, err := s.r.Frame(context.Background(), e)
@@ -288,13 +295,13 @@ func (s *stage) frame(l *line, data []byte, text bool) {
 
 // write puts a message on its way, to be handled before the next frame of the
 // connection, or never. A live message counts from then.
-func (s *stage) write(l *line, f *skaldpb.RelayFrame) {
+func (s *testRelay) write(l *testConn, f *skaldpb.RelayFrame) {
 	if l != nil && !l.over {
 		l.wire = append(l.wire, marshal(f))
 	}
 }
 
-func (s *stage) flush(l *line) {
+func (s *testRelay) flush(l *testConn) {
 	wire := l.wire
 	l.wire = nil
 	for _, data := range wire {
@@ -302,7 +309,7 @@ func (s *stage) flush(l *line) {
 	}
 }
 
-func (s *stage) oversize(l *line, text bool) {
+func (s *testRelay) oversize(l *testConn, text bool) {
 	if l == nil || l.over {
 		return
 	}
@@ -313,7 +320,7 @@ func (s *stage) oversize(l *line, text bool) {
 }
 
 // confirm says that the peer has got the first n messages that wait for it.
-func (s *stage) confirm(l *line, n int) {
+func (s *testRelay) confirm(l *testConn, n int) {
 	if l == nil || l.over || len(l.marks) == 0 {
 		return
 	}
@@ -323,12 +330,12 @@ func (s *stage) confirm(l *line, n int) {
 	s.handled("a confirmation", s.r.Confirmed(context.Background(), gateway.ConfirmedEvent{Conn: l.id, Marks: marks, At: s.now}))
 }
 
-func (s *stage) disconnect(l *line) { s.ended(l, gateway.CloseAbnormal) }
+func (s *testRelay) disconnect(l *testConn) { s.ended(l, gateway.CloseAbnormal) }
 
 // hangsUp is a peer that closes its connection properly.
-func (s *stage) hangsUp(l *line) { s.ended(l, gateway.CloseNormal) }
+func (s *testRelay) hangsUp(l *testConn) { s.ended(l, gateway.CloseNormal) }
 
-func (s *stage) ended(l *line, code gateway.CloseCode) {
+func (s *testRelay) ended(l *testConn, code gateway.CloseCode) {
 	if l == nil || l.over {
 		return
 	}
@@ -337,8 +344,8 @@ func (s *stage) ended(l *line, code gateway.CloseCode) {
 	l.over = true
 }
 
-// reap brings the disconnects of what the relay has closed.
-func (s *stage) reap() {
+// reap delivers the Disconnect of each connection that the relay has closed.
+func (s *testRelay) reap() {
 	for i := 1; i <= s.front.n; i++ {
 		if l := s.front.conns[gateway.Conn(fmt.Sprint("c", i))]; l != nil && l.closed {
 			s.disconnect(l)
@@ -347,7 +354,7 @@ func (s *stage) reap() {
 }
 
 // lines are the connections that are not over, oldest first.
-func (s *stage) lines() (open []*line) {
+func (s *testRelay) lines() (open []*testConn) {
 	for i := 1; i <= s.front.n; i++ {
 		if l := s.front.conns[gateway.Conn(fmt.Sprint("c", i))]; l != nil && !l.over {
 			open = append(open, l)

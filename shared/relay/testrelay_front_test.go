@@ -10,11 +10,10 @@ import (
 	"time"
 )
 
-// front is a front in the hands of a test: it carries everything, and no event happens by
-// itself.
+// front is a mock front. It records all posts, and produces an event only when the test asks for one.
 type front struct {
-	s       *stage
-	conns   map[gateway.Conn]*line
+	s       *testRelay
+	conns   map[gateway.Conn]*testConn
 	n       int
 	outcome gateway.Outcome
 	// before is called before a post; it may take time, or fail.
@@ -23,12 +22,12 @@ type front struct {
 	lookAgain bool
 	// closeFails is a connection that cannot be closed.
 	closeFails gateway.Conn
-	// denies is a connection of which the front says that it is gone, and it is not.
+	// denies is a live connection that the front wrongly reports as gone.
 	denies gateway.Conn
 }
 
-// line is one connection.
-type line struct {
+// testConn is one connection of the mock front.
+type testConn struct {
 	id     gateway.Conn
 	nonce  []byte
 	closed bool              // by the relay; its Disconnect is still to come
@@ -83,7 +82,7 @@ type letter struct {
 }
 
 // label begins a ciphertext with a number, for arrives.
-func (s *stage) label(ciphertext []byte) {
+func (s *testRelay) label(ciphertext []byte) {
 	binary.BigEndian.PutUint32(ciphertext, uint32(len(s.sent)))
 	s.sent = append(s.sent, letter{ciphertext, s.front.n})
 }
@@ -91,7 +90,7 @@ func (s *stage) label(ciphertext []byte) {
 // arrives checks that on one connection the messages of one sender come in the
 // order in which they were sent, and that a live one does not come on a connection
 // that was made after it was handled.
-func (s *stage) arrives(l *line, m *skaldpb.Message) {
+func (s *testRelay) arrives(l *testConn, m *skaldpb.Message) {
 	if len(m.GetCiphertext()) < 4 {
 		return
 	}
@@ -120,7 +119,8 @@ func (f *front) Close(_ context.Context, id gateway.Conn, code gateway.CloseCode
 	if id == f.closeFails {
 		return errTrouble
 	}
-	l.closed, l.code = true, code
+	l.closed = true
+	l.code = code
 	return nil
 }
 

@@ -18,7 +18,7 @@ import (
 	"blindpost/shared/table"
 )
 
-// Helpers for tests on a stage, each of one bug.
+// Helpers for the tests that use a testRelay.
 
 var (
 	errTrouble = errors.New("trouble")
@@ -26,26 +26,29 @@ var (
 	group = "skald/" + hex.EncodeToString(namespace)
 )
 
-// distributed are the settings of the functions.
-func distributed(o *relay.Options) { o.Distributed, o.ConnRecordTTL = true, 2*time.Hour+10*time.Minute }
+// distributed selects Lambda mode.
+func distributed(o *relay.Options) {
+	o.Distributed = true
+	o.ConnRecordTTL = 2*time.Hour + 10*time.Minute
+}
 
-// inBothModes tells a story of the single binary and of the functions, whose front
-// cannot confirm.
-func inBothModes(t *testing.T, tell func(t *testing.T, s *stage)) {
+// inBothModes runs a test against the single binary, and against Lambda, whose front cannot confirm delivery.
+func inBothModes(t *testing.T, tell func(t *testing.T, s *testRelay)) {
 	t.Run("one process", func(t *testing.T) { tell(t, begin(t)) })
 	t.Run("functions", func(t *testing.T) { tell(t, begin(t, distributed)) })
 }
 
-// begin makes a stage; at the end of the test all must be in order.
-func begin(t *testing.T, settings ...func(*relay.Options)) *stage {
-	s := newStage(settings...)
+// begin makes a testRelay, and checks its consistency when the test ends.
+func begin(t *testing.T, settings ...func(*relay.Options)) *testRelay {
+	s := newTestRelay(settings...)
 	s.reset()
 	if len(settings) > 0 {
 		s.front.outcome = gateway.Sent
 		s.frameIDs = true
 	}
 	t.Cleanup(func() {
-		s.table.Before, s.table.After = nil, nil
+		s.table.Before = nil
+		s.table.After = nil
 		if err := s.check(); err != nil {
 			t.Error(err)
 		}
@@ -53,32 +56,32 @@ func begin(t *testing.T, settings ...func(*relay.Options)) *stage {
 	return s
 }
 
-// bothOnline is an agent with a phone that are both connected.
-func (s *stage) bothOnline() (agent, phone *line) {
+// bothOnline connects an agent and a paired phone.
+func (s *testRelay) bothOnline() (agent, phone *testConn) {
 	agent, phone, pairing := s.household()
 	s.disconnect(pairing)
 	s.reap()
 	return agent, phone
 }
 
-// comes connects an actor: the agent, or a phone.
-func (s *stage) comes(i int) *line {
+// connectAs connects and authenticates an actor: 0 is the agent, and the others are phones.
+func (s *testRelay) connectAs(i int) *testConn {
 	l := s.connect()
 	s.frame(l, marshal(actors[i].auth(min(i, 1), l.nonce, nil)), false)
 	return l
 }
 
-// says sends a message of a few words.
-func (s *stage) says(l *line, to int, words string) {
+// sendStored sends a stored message to an actor.
+func (s *testRelay) sendStored(l *testConn, to int, words string) {
 	s.frame(l, marshal(message(actors[to].pub, []byte(words), false)), false)
 }
 
-func (s *stage) saysLive(l *line, to int, words string) {
+func (s *testRelay) sendLive(l *testConn, to int, words string) {
 	s.frame(l, marshal(message(actors[to].pub, []byte(words), true)), false)
 }
 
-// heard are the messages that have arrived on a connection.
-func (l *line) heard() (words []string) {
+// received returns the messages that have arrived on a connection.
+func (l *testConn) received() (words []string) {
 	for _, f := range l.got {
 		if m := f.GetMessage(); m != nil {
 			words = append(words, string(m.GetCiphertext()))
@@ -88,7 +91,7 @@ func (l *line) heard() (words []string) {
 }
 
 // presence is what a connection was told about an actor.
-func (l *line) presence(of int) (all []skaldpb.Status) {
+func (l *testConn) presence(of int) (all []skaldpb.Status) {
 	for _, f := range l.got {
 		if p := f.GetPresenceEvent(); p != nil && bytes.Equal(p.GetPubkey(), actors[of].pub) {
 			all = append(all, p.GetStatus())
@@ -102,15 +105,15 @@ const (
 	offline = skaldpb.Status_STATUS_OFFLINE
 )
 
-func wantHeard(t *testing.T, l *line, want ...string) {
+func wantReceived(t *testing.T, l *testConn, want ...string) {
 	t.Helper()
-	if got := l.heard(); !slices.Equal(got, want) {
+	if got := l.received(); !slices.Equal(got, want) {
 		t.Errorf("%s has got %q, want %q", l.id, got, want)
 	}
 }
 
-// wantPresence is about the last words on an actor.
-func wantPresence(t *testing.T, l *line, of int, want ...skaldpb.Status) {
+// wantPresence checks the latest presence events about an actor.
+func wantPresence(t *testing.T, l *testConn, of int, want ...skaldpb.Status) {
 	t.Helper()
 	got := l.presence(of)
 	if n := len(got); n > len(want) {
@@ -122,7 +125,7 @@ func wantPresence(t *testing.T, l *line, of int, want ...skaldpb.Status) {
 }
 
 // elsewhere runs do in another process, where no member is held.
-func (s *stage) elsewhere(do func()) {
+func (s *testRelay) elsewhere(do func()) {
 	here := s.r
 	s.r = s.process()
 	defer func() { s.r = here }()
@@ -130,10 +133,12 @@ func (s *stage) elsewhere(do func()) {
 }
 
 // dies runs a handler that dies in the middle of its work.
-func (s *stage) dies(t *testing.T, handler func()) {
+func (s *testRelay) dies(t *testing.T, handler func()) {
 	t.Helper()
 	defer func() {
-		s.front.before, s.table.Before, s.table.After = nil, nil, nil
+		s.front.before = nil
+		s.table.Before = nil
+		s.table.After = nil
 		if recover() == nil {
 			t.Error("the handler does not die")
 		}
@@ -142,18 +147,18 @@ func (s *stage) dies(t *testing.T, handler func()) {
 }
 
 // answered reports whether the last frame on a connection is of a kind.
-func (l *line) answered(is func(*skaldpb.RelayFrame) bool) bool {
+func (l *testConn) answered(is func(*skaldpb.RelayFrame) bool) bool {
 	return len(l.got) > 0 && is(l.got[len(l.got)-1])
 }
 
 // later lets time pass and runs what is due then.
-func (s *stage) later(d time.Duration) {
+func (s *testRelay) later(d time.Duration) {
 	s.now = s.now.Add(d)
 	s.runJobs()
 }
 
 // member is the item of an actor, nil if there is none.
-func (s *stage) member(t *testing.T, i int) *relay.Member {
+func (s *testRelay) member(t *testing.T, i int) *relay.Member {
 	t.Helper()
 	m, err := s.r.GetMember(context.Background(), group, hex.EncodeToString(actors[i].pub))
 	if err != nil {
@@ -166,16 +171,21 @@ func memberItem(i int) table.Key {
 	return table.Key{Partition: relay.GroupPrefix + group, Sort: "m/" + hex.EncodeToString(actors[i].pub)}
 }
 
-func connItem(l *line) table.Key {
+func connItem(l *testConn) table.Key {
 	return table.Key{Partition: relay.ConnPartition + string(l.id), Sort: "c"}
 }
 
 // item reads an item without the hooks of the test.
-func (s *stage) item(t *testing.T, k table.Key) (table.Item, bool) {
+func (s *testRelay) item(t *testing.T, k table.Key) (table.Item, bool) {
 	t.Helper()
-	before, after := s.table.Before, s.table.After
-	s.table.Before, s.table.After = nil, nil
-	defer func() { s.table.Before, s.table.After = before, after }()
+	before := s.table.Before
+	after := s.table.After
+	s.table.Before = nil
+	s.table.After = nil
+	defer func() {
+		s.table.Before = before
+		s.table.After = after
+	}()
 	it, err := s.table.Get(context.Background(), k)
 	if errors.Is(err, table.ErrNotFound) {
 		return it, false
@@ -188,11 +198,11 @@ func (s *stage) item(t *testing.T, k table.Key) (table.Item, bool) {
 
 // onceBefore does something, once, before the first step of a kind; onceAfter
 // after it.
-func (s *stage) onceBefore(is func(relay.Step) bool, do func() error) {
+func (s *testRelay) onceBefore(is func(relay.Step) bool, do func() error) {
 	s.table.Before = once(func() { s.table.Before = nil }, is, do)
 }
 
-func (s *stage) onceAfter(is func(relay.Step) bool, do func() error) {
+func (s *testRelay) onceAfter(is func(relay.Step) bool, do func() error) {
 	s.table.After = once(func() { s.table.After = nil }, is, do)
 }
 
@@ -208,14 +218,14 @@ func once(end func(), is func(relay.Step) bool, do func() error) func(relay.Step
 
 func fails() error { return errTrouble }
 
-// writes makes a test for steps that write an item.
+// writes returns a predicate that matches the steps that write an item.
 func writes(k table.Key) func(relay.Step) bool {
 	return func(step relay.Step) bool { return !step.Read && step.Touches(k) }
 }
 
-// again delivers a frame once more, as a queue does; first is for a handler that
-// may fail.
-func (s *stage) deliver(l *line, f *skaldpb.RelayFrame, id string) error {
+// deliver delivers a frame with the given id, so that a test can redeliver it, and returns the
+// handler's error.
+func (s *testRelay) deliver(l *testConn, f *skaldpb.RelayFrame, id string) error {
 	data, err := proto.Marshal(f)
 	if err != nil {
 		return err
