@@ -126,7 +126,7 @@ var (
 
 // New makes the dialect on a relay. The caller adds it with r.Use.
 func New(r *relay.Relay, o Options) *Dialect {
-	b := &base{core: depsOf(r)}
+	b := &base{deps: depsOf(r)}
 	b.limits.Store(&o.Limits)
 	d := &Dialect{base: b, path: o.Path, limiter: &rateLimiter{base: b}}
 	d.rosters = &rosterStore{base: b, cache: memo.Map[*roster]{Max: maxCachedRosters}}
@@ -175,7 +175,7 @@ const (
 func (d *Dialect) Connect(ctx context.Context, c *core.Conn, _ gateway.ConnectEvent) (gateway.ConnectResult, error) {
 	if _, admitted := sessionOf(c); !admitted {
 		at := c.At.Add(d.lim().HelloTimeout)
-		if err := d.core.Jobs.Schedule(ctx, d, jobHello, []byte(c.ID), at); err != nil {
+		if err := d.deps.Jobs.Schedule(ctx, d, jobHello, []byte(c.ID), at); err != nil {
 			return gateway.ConnectResult{}, err
 		}
 		c.OpenBy(at)
@@ -197,12 +197,12 @@ func (d *Dialect) Job(ctx context.Context, j queue.Job) error {
 		}
 		return d.attacher.pollForSeat(ctx, n)
 	}
-	c, err := d.core.Conns.Load(ctx, gateway.Conn(j.Body))
+	c, err := d.deps.Conns.Load(ctx, gateway.Conn(j.Body))
 	switch {
 	case err != nil:
 		return err
 	case c == nil:
-		return d.core.Conns.CloseUnknown(ctx, gateway.Conn(j.Body))
+		return d.deps.Conns.CloseUnknown(ctx, gateway.Conn(j.Body))
 	}
 	sess, admitted := sessionOf(c)
 	switch {
@@ -211,17 +211,17 @@ func (d *Dialect) Job(ctx context.Context, j queue.Job) error {
 			return nil
 		}
 		// The limit may have been raised since the job was sent.
-		now := d.core.Now()
+		now := d.deps.Now()
 		limit := d.lim().HelloTimeout
 		if at := clock.Bounded(c.At.Add(limit), now, limit); now.Before(at) {
-			return d.core.Jobs.Schedule(ctx, d, jobHello, j.Body, at)
+			return d.deps.Jobs.Schedule(ctx, d, jobHello, j.Body, at)
 		}
 		return d.respond.refuse(ctx, c, "", codeProto, "no hello within the time allowed")
 	case ok && kind == jobExpiry:
 		if !admitted {
 			return nil
 		}
-		if d.core.Now().Before(d.attacher.closeTime(sess.expires)) {
+		if d.deps.Now().Before(d.attacher.closeTime(sess.expires)) {
 			return d.attacher.closeAtExpiry(ctx, c.ID, sess)
 		}
 		return d.respond.fail(ctx, c, codeAuth, refusedText)
@@ -238,10 +238,10 @@ func (ah *attacher) closeTime(expires time.Time) time.Time { return expires.Add(
 // least once a day, however late the token expires.
 func (ah *attacher) closeAtExpiry(ctx context.Context, c gateway.Conn, sess session) error {
 	at := ah.closeTime(sess.expires)
-	if tomorrow := ah.core.Now().Add(24 * time.Hour); tomorrow.Before(at) {
+	if tomorrow := ah.deps.Now().Add(24 * time.Hour); tomorrow.Before(at) {
 		at = tomorrow
 	}
-	return ah.core.Jobs.Schedule(ctx, ah, jobExpiry, []byte(c), at)
+	return ah.deps.Jobs.Schedule(ctx, ah, jobExpiry, []byte(c), at)
 }
 
 // Disconnected removes the peer from its roster.
@@ -252,8 +252,8 @@ func (d *Dialect) Disconnected(ctx context.Context, c *core.Conn) error {
 		return nil
 	}
 	if sess.counted {
-		d.core.Observer.Left(name, sess.role)
-		d.core.LogDisconnected(ctx, c, sess.group, sess.sub, sess.role)
+		d.deps.Observer.Left(name, sess.role)
+		d.deps.LogDisconnected(ctx, c, sess.group, sess.sub, sess.role)
 	}
 	return d.settler.leave(ctx, sess.group, c.ID)
 }

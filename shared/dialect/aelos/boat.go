@@ -110,7 +110,7 @@ func (ro *router) hs2(ctx context.Context, r *roster, m control) error {
 func (ro *router) forward(ctx context.Context, r *roster, v *viewer, data []byte, snapshot bool) error {
 	var outcome gateway.Outcome
 	err := withoutTag(data, func(b []byte) (err error) {
-		outcome, err = ro.core.Front.Post(ctx, v.Conn, gateway.Message{Data: b, Droppable: snapshot})
+		outcome, err = ro.deps.Front.Post(ctx, v.Conn, gateway.Message{Data: b, Droppable: snapshot})
 		return err
 	})
 	switch {
@@ -120,7 +120,7 @@ func (ro *router) forward(ctx context.Context, r *roster, v *viewer, data []byte
 		ro.drop(dropSlow)
 		return nil
 	}
-	ro.core.Observer.Message(core.ClassLive, core.Delivered)
+	ro.deps.Observer.Message(core.ClassLive, core.Delivered)
 	return nil
 }
 
@@ -135,7 +135,7 @@ func (ro *router) notForwarded(ctx context.Context, r *roster, v *viewer, err er
 	case snapshot:
 		ro.drop(dropLost)
 	default:
-		if err := ro.core.Sessions.CloseSlowReader(ctx, v.Conn, err); err != nil {
+		if err := ro.deps.Sessions.CloseSlowReader(ctx, v.Conn, err); err != nil {
 			return err
 		}
 		ro.drop(dropSlow)

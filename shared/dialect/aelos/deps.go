@@ -31,6 +31,6 @@ func depsOf(r *relay.Relay) deps {
 
 // base is what all parts of the dialect share.
 type base struct {
-	core   deps
+	deps   deps
 	limits atomic.Pointer[Limits]
 }

@@ -48,7 +48,7 @@ func (d *base) post(ctx context.Context, c gateway.Conn, v any) error {
 	if err != nil {
 		return err
 	}
-	if _, err := d.core.Front.Post(ctx, c, gateway.Message{Data: f.Data, Text: true}); err != nil {
+	if _, err := d.deps.Front.Post(ctx, c, gateway.Message{Data: f.Data, Text: true}); err != nil {
 		return fmt.Errorf("failed to post: %w", err)
 	}
 	return nil
@@ -67,7 +67,7 @@ func (rp *responder) fail(ctx context.Context, c *core.Conn, code, msg string) e
 func (rp *responder) failWith(ctx context.Context, c *core.Conn, code, msg string, cc gateway.CloseCode) error {
 	err := rp.reply(ctx, c, errorFrame{T: typeError, Code: code, Msg: msg})
 	if failed := rp.close(ctx, c.ID, cc, code); failed != nil {
-		rp.core.Runtime.EndLost(ctx, c.ID) // a retry of this frame might not close it, although the peer is removed below
+		rp.deps.Runtime.EndLost(ctx, c.ID) // a retry of this frame might not close it, although the peer is removed below
 		err = errors.Join(err, failed)
 	}
 	// The peer may be slow to close its end, so remove it from the roster now.
@@ -79,14 +79,14 @@ func (rp *responder) failWith(ctx context.Context, c *core.Conn, code, msg strin
 
 // refuse is fail for a peer that is not admitted.
 func (rp *responder) refuse(ctx context.Context, c *core.Conn, role, code, msg string) error {
-	rp.core.Observer.Authenticated(name, role, code)
+	rp.deps.Observer.Authenticated(name, role, code)
 	return rp.fail(ctx, c, code, msg)
 }
 
 func (d *base) close(ctx context.Context, c gateway.Conn, code gateway.CloseCode, reason string) error {
-	err := d.core.Conns.ForceClose(ctx, c, code, reason)
+	err := d.deps.Conns.ForceClose(ctx, c, code, reason)
 	if errors.Is(err, gateway.ErrGone) {
-		d.core.Runtime.EndLost(ctx, c) // the front may be wrong
+		d.deps.Runtime.EndLost(ctx, c) // the front may be wrong
 		return nil
 	}
 	if err != nil {
@@ -108,4 +108,4 @@ const (
 	dropLost        = "connection_lost"
 )
 
-func (d *base) drop(reason string) { d.core.Observer.Dropped(core.ClassLive, reason, 1) }
+func (d *base) drop(reason string) { d.deps.Observer.Dropped(core.ClassLive, reason, 1) }

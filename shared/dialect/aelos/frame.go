@@ -22,7 +22,7 @@ type router struct {
 func (d *Dialect) Frame(ctx context.Context, c *core.Conn, e gateway.FrameEvent) (gateway.FrameResult, error) {
 	start := time.Now()
 	kind, err := d.frame(ctx, c, e)
-	d.core.Observer.Frame(name, kind, time.Since(start))
+	d.deps.Observer.Frame(name, kind, time.Since(start))
 	// Every result has the limit, because the settings may have changed.
 	return gateway.FrameResult{ReadLimit: d.lim().MaxFrame}, err
 }
@@ -36,7 +36,7 @@ func (d *Dialect) frame(ctx context.Context, c *core.Conn, e gateway.FrameEvent)
 		d.drop(dropTooLarge)
 		return kindOversize, d.respond.failWith(ctx, c, codeLimit, "the frame is larger than allowed", gateway.CloseTooLarge)
 	}
-	if !d.core.Now().Before(d.attacher.closeTime(sess.expires)) {
+	if !d.deps.Now().Before(d.attacher.closeTime(sess.expires)) {
 		return kindUnexpected, d.respond.fail(ctx, c, codeAuth, refusedText)
 	}
 	r, err := d.rosters.loadShared(ctx, sess.group)

@@ -29,11 +29,11 @@ type attacher struct {
 // outcome as the first time.
 func (ah *attacher) hello(ctx context.Context, c *core.Conn, e gateway.FrameEvent) error {
 	if e.Oversize || int64(len(e.Data)) > ah.lim().MaxFrame {
-		ah.core.Observer.Authenticated(name, "", codeLimit)
+		ah.deps.Observer.Authenticated(name, "", codeLimit)
 		return ah.respond.failWith(ctx, c, codeLimit, "the frame is larger than allowed", gateway.CloseTooLarge)
 	}
 	admitted := c.Private != nil
-	if ah.core.Now().Sub(c.At) >= ah.lim().HelloTimeout && !admitted {
+	if ah.deps.Now().Sub(c.At) >= ah.lim().HelloTimeout && !admitted {
 		return ah.respond.refuse(ctx, c, "", codeProto, "no hello within the time allowed")
 	}
 	if !e.Text {
@@ -50,7 +50,7 @@ func (ah *attacher) hello(ctx context.Context, c *core.Conn, e gateway.FrameEven
 	case m.proto == 0:
 		return ah.respond.refuse(ctx, c, m.role, codeProto, "the protocol version must be 1 or 2")
 	}
-	a, err := ah.tokens.admit(ctx, ah.core.Conns.Address(c.ID), m.role, m.token)
+	a, err := ah.tokens.admit(ctx, ah.deps.Conns.Address(c.ID), m.role, m.token)
 	switch {
 	case errors.Is(err, errBusy):
 		return ah.respond.refuse(ctx, c, m.role, codeLimit, "too many tokens from this address are being checked")
@@ -61,7 +61,7 @@ func (ah *attacher) hello(ctx context.Context, c *core.Conn, e gateway.FrameEven
 	}
 	before, again := sessionOf(c)
 	if !sometimes.True(again, "aelos: a hello comes again") {
-		switch allowed, err := ah.core.Admission.AllowNewGroup(ctx, orgID(a.org), ah.core.Conns.Address(c.ID)); {
+		switch allowed, err := ah.deps.Admission.AllowNewGroup(ctx, orgID(a.org), ah.deps.Conns.Address(c.ID)); {
 		case err != nil:
 			return err
 		case !allowed:
@@ -80,7 +80,7 @@ func (ah *attacher) hello(ctx context.Context, c *core.Conn, e gateway.FrameEven
 	if err := ah.closeAtExpiry(ctx, c.ID, sess); err != nil {
 		return err
 	}
-	if err := ah.settler.settleLater(ctx, sess.group, ah.core.Now().Add(settleAfter)); err != nil {
+	if err := ah.settler.settleLater(ctx, sess.group, ah.deps.Now().Add(settleAfter)); err != nil {
 		return err
 	}
 	if sess.role == roleBoat {
@@ -103,7 +103,7 @@ const maxOrg = 200
 
 func (ah *attacher) saveSession(ctx context.Context, c *core.Conn, sess session) error {
 	sess.put(c)
-	return ah.core.Conns.Save(ctx, c)
+	return ah.deps.Conns.Save(ctx, c)
 }
 
 // errViewerWaits causes a frame to be retried, because an earlier post to its viewer has failed.
@@ -118,7 +118,7 @@ func (ah *attacher) finishAttach(ctx context.Context, c *core.Conn, sess session
 	if err != nil {
 		return err
 	}
-	if v := r.byConn(c.ID); v != nil && (v.Said == saidNothing || v.waits(ah.core.Now())) {
+	if v := r.byConn(c.ID); v != nil && (v.Said == saidNothing || v.waits(ah.deps.Now())) {
 		return errViewerWaits
 	}
 	if r.Boat != nil && r.Boat.Conn == c.ID && !r.Boat.Welcome {
@@ -128,10 +128,10 @@ func (ah *attacher) finishAttach(ctx context.Context, c *core.Conn, sess session
 	if sess.counted {
 		return nil
 	}
-	ah.core.Observer.Authenticated(name, sess.role, "ok")
-	ah.core.Observer.Joined(name, sess.role)
-	ah.core.LogConnected(ctx, sess.group, sess.sub, sess.role, false)
-	ah.core.Conns.Reserve(c) // the token service vouches for it
+	ah.deps.Observer.Authenticated(name, sess.role, "ok")
+	ah.deps.Observer.Joined(name, sess.role)
+	ah.deps.LogConnected(ctx, sess.group, sess.sub, sess.role, false)
+	ah.deps.Conns.Reserve(c) // the token service vouches for it
 	sess.counted = true
 	return ah.saveSession(ctx, c, sess)
 }
@@ -201,7 +201,7 @@ func (ah *attacher) welcomeOrRefuse(ctx context.Context, c *core.Conn, sess sess
 	case allTaken:
 		return ah.respond.refuse(ctx, c, sess.role, codeLimit, "the boat already has the maximum number of viewers")
 	}
-	return ah.respond.refuse(ctx, c, sess.role, codeLimit, ah.core.Quotas.Exceeded(sess.group, full).Error())
+	return ah.respond.refuse(ctx, c, sess.role, codeLimit, ah.deps.Quotas.Exceeded(sess.group, full).Error())
 }
 
 // addViewer adds a viewer to the roster. If no seat is free, it evicts the viewer old, provided
@@ -216,7 +216,7 @@ func (ah *attacher) addViewer(ctx context.Context, c *core.Conn, sess session, o
 		}
 		r.Org = cmp.Or(sess.org, r.Org)
 		var q core.Quota
-		q, failed = ah.core.Quotas.Of(ctx, sess.group, r.Org)
+		q, failed = ah.deps.Quotas.Of(ctx, sess.group, r.Org)
 		if failed != nil {
 			return false
 		}
@@ -247,7 +247,7 @@ func (ah *attacher) addViewer(ctx context.Context, c *core.Conn, sess session, o
 func (ah *attacher) newTag(r *roster) (tag, error) {
 	for {
 		var t tag
-		if err := ah.core.Random(t[:]); err != nil {
+		if err := ah.deps.Random(t[:]); err != nil {
 			return tag{}, err
 		}
 		if r.free(t) {

@@ -18,14 +18,14 @@ func (d *Dialect) Use(ctx context.Context, group string) (limit, used core.Quota
 	if err != nil {
 		return limit, used, err
 	}
-	limit, err = d.core.Quotas.Of(ctx, group, r.Org)
+	limit, err = d.deps.Quotas.Of(ctx, group, r.Org)
 	return limit, core.Quota{Members: r.users(), Connections: int64(len(r.Viewers))}, err
 }
 
 // orgForQuota returns the organisation id to keep in a roster, by which the quota finds its label.
 // It returns "" on Lambda if no quotas are set.
 func (ah *attacher) orgForQuota(org string) string {
-	if ah.core.Distributed && ah.core.Limits().Quota == "" {
+	if ah.deps.Distributed && ah.deps.Limits().Quota == "" {
 		return ""
 	}
 	return orgID(org)
@@ -59,12 +59,12 @@ func (ah *attacher) noSeat(r *roster, q core.Quota, sub string) string {
 // chargeQuota counts a payload frame against the daily quota, and reports false if it would exceed
 // that. A result is always allowed, because its command has already been executed.
 func (ro *router) chargeQuota(ctx context.Context, r *roster, kind string, size int) (bool, error) {
-	q, err := ro.core.Quotas.Of(ctx, r.group, r.Org)
+	q, err := ro.deps.Quotas.Of(ctx, r.group, r.Org)
 	if err == nil && kind != kindResult {
-		err = ro.core.Quotas.AllowMessage(ctx, q, size)
+		err = ro.deps.Quotas.AllowMessage(ctx, q, size)
 	}
 	if err == nil {
-		ro.core.Quotas.CountMessage(ctx, q, size)
+		ro.deps.Quotas.CountMessage(ctx, q, size)
 		return true, nil
 	}
 	if _, over := errors.AsType[*quota.Error](err); over {

@@ -42,7 +42,7 @@ func (rl *rateLimiter) forgetRates(c gateway.Conn) {
 
 // allow counts one frame, and reports whether it is within limit.
 func (rl *rateLimiter) allow(what rateKind, of string, limit int64) bool {
-	return rl.rates.Take(rateKey{what, of}, rl.core.Now(), 1, limit)
+	return rl.rates.Take(rateKey{what, of}, rl.deps.Now(), 1, limit)
 }
 
 // hs2PerHs1 is how many hs2 a boat may send for each hs1 that may reach it. It is more

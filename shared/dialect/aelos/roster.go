@@ -214,7 +214,7 @@ const (
 // payload frame uses it. It decodes each version of a roster once, and none that this process has
 // written.
 func (rs *rosterStore) loadShared(ctx context.Context, group string) (*roster, error) {
-	it, found, err := rs.core.Find(ctx, rosterKey(group), "a roster")
+	it, found, err := rs.deps.Find(ctx, rosterKey(group), "a roster")
 	if err != nil || !found {
 		return &roster{group: group}, err
 	}
@@ -246,7 +246,7 @@ func (rs *rosterStore) store(ctx context.Context, r *roster) error {
 	if r.version != "" {
 		op.Conds = []table.Cond{table.IfEqual(rosterVersion, table.String(r.version))}
 	}
-	r.trim(rs.core.Now())
+	r.trim(rs.deps.Now())
 	if r.empty() {
 		rs.cache.Delete(r.group)
 	}
@@ -255,27 +255,27 @@ func (rs *rosterStore) store(ctx context.Context, r *roster) error {
 			return nil
 		}
 		op.Action = table.Delete
-		_, err := rs.core.Table.Write(ctx, op)
+		_, err := rs.deps.Table.Write(ctx, op)
 		return err
 	}
 	body, err := json.Marshal(r)
 	if err != nil {
 		return fmt.Errorf("failed to encode a roster: %w", err)
 	}
-	version := rs.core.NewID() // not a number: a roster may be deleted and created again
+	version := rs.deps.NewID() // not a number: a roster may be deleted and created again
 	op.Set = table.Attrs{rosterVersion: table.String(version), rosterBody: table.Bytes(body)}
-	ttl := rs.core.ConnRecordTTL
+	ttl := rs.deps.ConnRecordTTL
 	switch {
 	case r.empty():
 		op.Expires = r.keptUntil()
 	case ttl > 0:
-		op.Expires = rs.core.Now().Add(ttl)
+		op.Expires = rs.deps.Now().Add(ttl)
 	}
 	if ttl > 0 && !r.empty() && (r.version == "" || r.wasEmpty) {
 		// The front may fail to report the end of a connection, so schedule a sweep.
-		err = rs.core.Table.Transact(ctx, []table.Op{op, core.DueOp(rs.core.Now().Add(sweepEvery), r.group)})
+		err = rs.deps.Table.Transact(ctx, []table.Op{op, core.DueOp(rs.deps.Now().Add(sweepEvery), r.group)})
 	} else {
-		_, err = rs.core.Table.Write(ctx, op)
+		_, err = rs.deps.Table.Write(ctx, op)
 	}
 	if err == nil {
 		r.version = version
@@ -291,7 +291,7 @@ func (rs *rosterStore) store(ctx context.Context, r *roster) error {
 // first. f reports whether it has changed anything. change returns the roster as it is then, and
 // whether it was written.
 func (rs *rosterStore) change(ctx context.Context, group string, f func(*roster) bool) (*roster, bool, error) {
-	for range rs.core.Retry.Attempts(ctx) {
+	for range rs.deps.Retry.Attempts(ctx) {
 		r, err := rs.load(ctx, group)
 		if err != nil || !f(r) {
 			return r, false, err
@@ -314,7 +314,7 @@ func (st *settler) leave(ctx context.Context, group string, c gateway.Conn) erro
 		return err
 	}
 	if slices.Contains(r.conns(), c) {
-		if err := st.settleLater(ctx, group, st.core.Now().Add(settleAfter)); err != nil {
+		if err := st.settleLater(ctx, group, st.deps.Now().Add(settleAfter)); err != nil {
 			return err
 		}
 		if _, _, err := st.rosters.change(ctx, group, func(r *roster) bool { return r.remove(c) }); err != nil {
@@ -340,7 +340,7 @@ func (d *Dialect) SweepGroup(ctx context.Context, group string) (time.Time, erro
 	if err != nil || r.empty() {
 		return time.Time{}, err
 	}
-	return d.core.Now().Add(sweepEvery), nil
+	return d.deps.Now().Add(sweepEvery), nil
 }
 
 // prune removes all peers whose connections the front reports as gone.
@@ -350,7 +350,7 @@ func (st *settler) prune(ctx context.Context, group string) error {
 		return err
 	}
 	for _, c := range r.conns() {
-		if _, err := st.core.Front.Stat(ctx, c); !errors.Is(err, gateway.ErrGone) {
+		if _, err := st.deps.Front.Stat(ctx, c); !errors.Is(err, gateway.ErrGone) {
 			continue // alive, or we cannot tell
 		}
 		if err := st.lost(ctx, group, c); err != nil {
@@ -362,6 +362,6 @@ func (st *settler) prune(ctx context.Context, group string) error {
 
 // lost removes a peer whose connection the front reports as gone.
 func (st *settler) lost(ctx context.Context, group string, c gateway.Conn) error {
-	st.core.Runtime.EndLost(ctx, c)
+	st.deps.Runtime.EndLost(ctx, c)
 	return st.leave(ctx, group, c)
 }

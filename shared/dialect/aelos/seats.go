@@ -68,13 +68,13 @@ func (ah *attacher) scheduleSeatPoll(ctx context.Context, n waitingViewer) error
 	if err != nil {
 		return fmt.Errorf("failed to encode a waiting viewer: %w", err)
 	}
-	return ah.core.Jobs.Schedule(ctx, ah, jobSeat, body, ah.core.Now().Add(seatPollInterval))
+	return ah.deps.Jobs.Schedule(ctx, ah, jobSeat, body, ah.deps.Now().Add(seatPollInterval))
 }
 
 // pollForSeat gives a waiting viewer a seat that has become free or, after probeTimeout, that of a
 // viewer that is still silent. If all have replied, it refuses the waiting viewer.
 func (ah *attacher) pollForSeat(ctx context.Context, n waitingViewer) error {
-	c, err := ah.core.Conns.Load(ctx, n.Conn)
+	c, err := ah.deps.Conns.Load(ctx, n.Conn)
 	if err != nil || c == nil {
 		return err // it has left
 	}
@@ -137,7 +137,7 @@ func (ah *attacher) probeSeats(ctx context.Context, sess session) (all []seatPro
 			}
 			// A viewer that could not be pinged does not count as silent.
 			if failed != nil {
-				ah.core.Log.WarnContext(ctx, "failed to ping a viewer", "error", failed)
+				ah.deps.Log.WarnContext(ctx, "failed to ping a viewer", "error", failed)
 			}
 		})
 	}
@@ -150,7 +150,7 @@ func (ah *attacher) probeSeats(ctx context.Context, sess session) (all []seatPro
 func (ah *attacher) probeSeat(ctx context.Context, c gateway.Conn) (*time.Time, error) {
 	ctx, cancel := context.WithTimeout(ctx, postTime)
 	defer cancel()
-	before, err := ah.core.Front.Stat(ctx, c)
+	before, err := ah.deps.Front.Stat(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -158,7 +158,7 @@ func (ah *attacher) probeSeat(ctx context.Context, c gateway.Conn) (*time.Time, 
 	if err != nil {
 		return nil, err
 	}
-	outcome, err := ah.core.Front.Post(ctx, c, gateway.Message{Data: f.Data, Text: true, Mark: 1})
+	outcome, err := ah.deps.Front.Post(ctx, c, gateway.Message{Data: f.Data, Text: true, Mark: 1})
 	if err != nil || outcome != gateway.Pending {
 		return nil, err
 	}
@@ -178,7 +178,7 @@ func (ah *attacher) silentSeats(ctx context.Context, sess session, all []seatPro
 			continue
 		}
 		if last := all[n].Last; last != nil {
-			now, err := ah.core.Front.Stat(ctx, v.Conn)
+			now, err := ah.deps.Front.Stat(ctx, v.Conn)
 			if err == nil && !now.LastActiveAt.Equal(*last) {
 				continue
 			}

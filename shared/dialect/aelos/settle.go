@@ -141,19 +141,19 @@ func (e *postError) Unwrap() error { return e.err }
 // *postError means that this has failed for some.
 func (st *settler) settle(ctx context.Context, group string) error {
 	// Within one process the lock does what the lease does between processes.
-	release, err := st.core.Members.Lock(ctx, group, "")
+	release, err := st.deps.Members.Lock(ctx, group, "")
 	if err != nil {
 		return err
 	}
 	defer release()
-	deadline := st.core.Now().Add(settleWait)
+	deadline := st.deps.Now().Add(settleWait)
 	for pause := 5 * time.Millisecond; ; {
 		r, free, err := st.takeLease(ctx, group)
 		if err != nil || r == nil {
 			return err
 		}
 		if !free {
-			if !st.core.Now().Before(deadline) {
+			if !st.deps.Now().Before(deadline) {
 				return fmt.Errorf("failed to bring the peers of a boat up to date: %w", table.ErrBusy)
 			}
 			if err := backoff.Sleep(ctx, pause); err != nil {
@@ -177,13 +177,13 @@ func (st *settler) settle(ctx context.Context, group string) error {
 func (st *settler) takeLease(ctx context.Context, group string) (*roster, bool, error) {
 	free := false
 	r, _, err := st.rosters.change(ctx, group, func(r *roster) bool {
-		now := st.core.Now()
+		now := st.deps.Now()
 		free = r.Lease == nil || now.UnixMilli() >= r.Lease.Until || r.Lease.Until > now.Add(2*leaseTime).UnixMilli()
 		if r.settled(now) || r.empty() || !free {
 			return false
 		}
 		r.endLease()
-		r.Lease = &lease{ID: st.core.NewID(), Until: now.Add(leaseTime).UnixMilli()}
+		r.Lease = &lease{ID: st.deps.NewID(), Until: now.Add(leaseTime).UnixMilli()}
 		for i := range r.Viewers {
 			v := &r.Viewers[i]
 			if r.Boat != nil && !slices.Contains(r.Told, v.Tag) {
@@ -195,7 +195,7 @@ func (st *settler) takeLease(ctx context.Context, group string) (*roster, bool, 
 		}
 		return true
 	})
-	if err != nil || r.settled(st.core.Now()) || r.empty() {
+	if err != nil || r.settled(st.deps.Now()) || r.empty() {
 		return nil, false, err
 	}
 	return r, free, nil
@@ -232,7 +232,7 @@ func (r *roster) addTold(tags []tag) {
 func (st *settler) returnLease(ctx context.Context, leased *roster, sent *announcements) error {
 	for _, c := range leased.conns() {
 		if slices.Contains(sent.gone, c) && !slices.Contains(leased.Replaced, c) {
-			st.core.Runtime.EndLost(ctx, c)
+			st.deps.Runtime.EndLost(ctx, c)
 		}
 	}
 	_, _, err := st.rosters.change(ctx, leased.group, func(r *roster) bool {
@@ -262,7 +262,7 @@ func (st *settler) returnLease(ctx context.Context, leased *roster, sent *announ
 					v.markUncertain()
 				}
 			} else if sometimes.True(sent.failedTo(v.Conn), "aelos: a post to a viewer may have arrived") {
-				v.NotBefore = st.core.Now().Add(retryAfter).UnixMilli()
+				v.NotBefore = st.deps.Now().Add(retryAfter).UnixMilli()
 				v.markUncertain()
 			}
 		}
@@ -274,7 +274,7 @@ func (st *settler) returnLease(ctx context.Context, leased *roster, sent *announ
 		case sent.boat == "":
 		case r.Boat != nil && r.Boat.Conn == sent.boat:
 			detached := slices.DeleteFunc(r.Told, func(t tag) bool { return slices.Contains(sent.tags, t) })
-			r.keep(detached, st.core.Now())
+			r.keep(detached, st.deps.Now())
 			r.Boat.Welcome = true
 			r.Boat.Listed = true
 			r.Told = sent.tags
@@ -330,7 +330,7 @@ func (st *settler) settleJob(ctx context.Context, group string) error {
 	if failed, ok := errors.AsType[*postError](err); ok {
 		r, loadErr := st.rosters.loadShared(ctx, group)
 		if loadErr == nil && r.Boat != nil && slices.Contains(failed.conns, r.Boat.Conn) {
-			_ = st.core.Sessions.CloseSlowReader(ctx, r.Boat.Conn, err) // the next job handles either outcome
+			_ = st.deps.Sessions.CloseSlowReader(ctx, r.Boat.Conn, err) // the next job handles either outcome
 		}
 	}
 	return st.retryOthers(ctx, group, "", err)
@@ -344,14 +344,14 @@ func (st *settler) retryOthers(ctx context.Context, group string, self gateway.C
 	others := slices.ContainsFunc(failed.conns, func(c gateway.Conn) bool { return c != self })
 	if slices.Contains(failed.conns, self) {
 		if others {
-			err = errors.Join(err, st.settleLater(ctx, group, st.core.Now().Add(retryAfter+time.Second)))
+			err = errors.Join(err, st.settleLater(ctx, group, st.deps.Now().Add(retryAfter+time.Second)))
 		}
 		return err
 	}
-	st.core.Log.WarnContext(ctx, "failed to update some peers; retrying", "error", failed.err)
-	return st.settleLater(ctx, group, st.core.Now().Add(retryAfter+time.Second))
+	st.deps.Log.WarnContext(ctx, "failed to update some peers; retrying", "error", failed.err)
+	return st.settleLater(ctx, group, st.deps.Now().Add(retryAfter+time.Second))
 }
 
 func (st *settler) settleLater(ctx context.Context, group string, at time.Time) error {
-	return st.core.Jobs.Schedule(ctx, st, jobSettle, []byte(group), at)
+	return st.deps.Jobs.Schedule(ctx, st, jobSettle, []byte(group), at)
 }

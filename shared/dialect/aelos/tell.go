@@ -133,7 +133,7 @@ func (st *settler) closeOld(ctx context.Context, c gateway.Conn, code gateway.Cl
 
 // leaseEnding reports whether the lease may end during the next posts.
 func (st *settler) leaseEnding(r *roster) bool {
-	return st.core.Now().Add(leaseMargin).UnixMilli() >= r.Lease.Until
+	return st.deps.Now().Add(leaseMargin).UnixMilli() >= r.Lease.Until
 }
 
 // tellPost is like post, with a timeout of postTime.

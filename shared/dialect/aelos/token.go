@@ -62,11 +62,11 @@ func (tc *tokenChecker) admit(ctx context.Context, from netip.Addr, role, token 
 		jwt.WithValidMethods([]string{jwt.SigningMethodHS256.Alg()}),
 		jwt.WithExpirationRequired(),
 		jwt.WithLeeway(tc.lim().Leeway),
-		jwt.WithTimeFunc(tc.core.Now),
+		jwt.WithTimeFunc(tc.deps.Now),
 		jwt.WithStrictDecoding(),
 	)
 	var parseErr error
-	ok, err := tc.core.Throttle.Do(ctx, from, nil, func() {
+	ok, err := tc.deps.Throttle.Do(ctx, from, nil, func() {
 		_, parseErr = parser.ParseWithClaims(token, claims, func(t *jwt.Token) (any, error) { return keys, wellFormed(t) })
 	})
 	switch {
@@ -131,7 +131,7 @@ func (tc *tokenChecker) admissionOf(role string, claims jwt.MapClaims) (admissio
 		return admission{}, errRefused
 	}
 	a := admission{expires: time.Unix(int64(exp), 0), org: org}
-	if life := tc.lim().MaxTokenLife; life > 0 && a.expires.After(tc.core.Now().Add(life+tc.lim().Leeway)) {
+	if life := tc.lim().MaxTokenLife; life > 0 && a.expires.After(tc.deps.Now().Add(life+tc.lim().Leeway)) {
 		return admission{}, errRefused
 	}
 	_, named := claims["boat"]

@@ -45,7 +45,7 @@ func (ro *router) fromViewer(ctx context.Context, c *core.Conn, sess session, r 
 	if !ro.limiter.allow(rateCommands, string(c.ID), closeFactor*ro.lim().Commands) {
 		return kind, ro.respond.tooMany(ctx, c)
 	}
-	ok, err := ro.core.Conns.TakeMessageOf(ctx, c, ro.lim().Commands)
+	ok, err := ro.deps.Conns.TakeMessageOf(ctx, c, ro.lim().Commands)
 	switch {
 	case err != nil:
 		return kind, err
@@ -53,7 +53,7 @@ func (ro *router) fromViewer(ctx context.Context, c *core.Conn, sess session, r 
 		return kind, ro.refuseCommand(ctx, c, kind, dropRate)
 	case !sess.ctl && kind == kindCommand:
 		return kind, ro.refuseCommand(ctx, c, kind, dropRole)
-	case !ro.limiter.rates.Take(rateKey{rateBytes, sess.group + sess.sub}, ro.core.Now(), int64(len(e.Data)), ro.commandBytes()):
+	case !ro.limiter.rates.Take(rateKey{rateBytes, sess.group + sess.sub}, ro.deps.Now(), int64(len(e.Data)), ro.commandBytes()):
 		return kind, ro.refuseCommand(ctx, c, kind, dropRate)
 	}
 	if ok, err := ro.chargeQuota(ctx, r, kind, len(e.Data)); err != nil {
@@ -63,7 +63,7 @@ func (ro *router) fromViewer(ctx context.Context, c *core.Conn, sess session, r 
 	}
 	reason, err := ro.toBoat(ctx, r, c, 2, func(b gateway.Conn, t tag) error {
 		return withTag(t, e.Data, func(out []byte) error {
-			_, err := ro.core.Front.Post(ctx, b, gateway.Message{Data: out})
+			_, err := ro.deps.Front.Post(ctx, b, gateway.Message{Data: out})
 			return err
 		})
 	})
@@ -73,7 +73,7 @@ func (ro *router) fromViewer(ctx context.Context, c *core.Conn, sess session, r 
 	if reason != "" {
 		return kind, ro.refuseCommand(ctx, c, kind, reason)
 	}
-	ro.core.Observer.Message(core.ClassLive, core.Delivered)
+	ro.deps.Observer.Message(core.ClassLive, core.Delivered)
 	return kind, nil
 }
 
@@ -177,7 +177,7 @@ func (ro *router) hs1(ctx context.Context, c *core.Conn, sess session, r *roster
 // toBoat posts a frame of a viewer to the boat, if the boat speaks at least version
 // proto. A reason other than "" says why the frame did not reach the boat.
 func (ro *router) toBoat(ctx context.Context, r *roster, c *core.Conn, proto int, post func(gateway.Conn, tag) error) (reason string, _ error) {
-	for range ro.core.Retry.Attempts(ctx) {
+	for range ro.deps.Retry.Attempts(ctx) {
 		v := r.byConn(c.ID)
 		switch {
 		case v == nil || r.Boat == nil:

@@ -29,7 +29,7 @@ type Options struct {
 
 // Dialect is the Agentknock protocol. Its methods are the entry points that the core calls.
 type Dialect struct {
-	core *deps
+	deps *deps
 	// limits is the only mutable field, and the parts share it. All other state is in the table or
 	// the runtime's memory.
 	limits atomic.Pointer[Limits]
@@ -56,16 +56,16 @@ var (
 // New makes the dialect on a relay. The caller adds it with r.Use.
 func New(r *relay.Relay, o Options) *Dialect {
 	deps := depsOf(r)
-	d := &Dialect{core: deps}
+	d := &Dialect{deps: deps}
 	limits := &d.limits
 	limits.Store(&o.Limits)
-	d.store = &store{core: deps, limits: limits}
-	d.outbox = &outbox{core: deps, limits: limits, store: d.store, windows: newWindowStore(deps), schedule: d.schedule}
-	d.exchanges = &exchanges{core: deps, limits: limits, store: d.store, outbox: d.outbox}
-	d.sockets = &sockets{core: deps, limits: limits, store: d.store, schedule: d.schedule}
-	d.registry = &registry{core: deps, limits: limits, store: d.store, outbox: d.outbox, exchanges: d.exchanges, sockets: d.sockets, schedule: d.schedule}
-	d.frames = &frameHandler{core: deps, limits: limits, store: d.store, outbox: d.outbox, exchanges: d.exchanges, registry: d.registry}
-	d.api = &httpAPI{core: deps, limits: limits, registry: d.registry, remoteIP: o.RemoteIP, attestation: o.Attestation}
+	d.store = &store{deps: deps, limits: limits}
+	d.outbox = &outbox{deps: deps, limits: limits, store: d.store, windows: newWindowStore(deps), schedule: d.schedule}
+	d.exchanges = &exchanges{deps: deps, limits: limits, store: d.store, outbox: d.outbox}
+	d.sockets = &sockets{deps: deps, limits: limits, store: d.store, schedule: d.schedule}
+	d.registry = &registry{deps: deps, limits: limits, store: d.store, outbox: d.outbox, exchanges: d.exchanges, sockets: d.sockets, schedule: d.schedule}
+	d.frames = &frameHandler{deps: deps, limits: limits, store: d.store, outbox: d.outbox, exchanges: d.exchanges, registry: d.registry}
+	d.api = &httpAPI{deps: deps, limits: limits, registry: d.registry, remoteIP: o.RemoteIP, attestation: o.Attestation}
 	return d
 }
 
@@ -115,7 +115,7 @@ func (d *Dialect) schedule(ctx context.Context, kind string, b jobBody, at time.
 	if err != nil {
 		return fmt.Errorf("encode a job of kind %q: %w", kind, err)
 	}
-	return d.core.Jobs.Schedule(ctx, d, kind, body, at)
+	return d.deps.Jobs.Schedule(ctx, d, kind, body, at)
 }
 
 // Job runs a job.

@@ -75,8 +75,8 @@ func (api *httpAPI) verifyAttestation(ctx context.Context, from netip.Addr, a *a
 		return &attestationError{"ATTESTATION_REQUIRED", errNoAttestation}
 	}
 	var invalid error
-	ok, err := api.core.Throttle.Do(ctx, from, nil, func() {
-		invalid = api.attestation.Roots.Verify(a.chain, api.core.Now(), challenges(device, token)...)
+	ok, err := api.deps.Throttle.Do(ctx, from, nil, func() {
+		invalid = api.attestation.Roots.Verify(a.chain, api.deps.Now(), challenges(device, token)...)
 	})
 	switch {
 	case err != nil:

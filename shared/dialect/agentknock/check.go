@@ -26,7 +26,7 @@ var _ core.Checked = (*Dialect)(nil)
 func (d *Dialect) NewChecker() core.Checker {
 	return &check{
 		// Ignore exchanges that expire during the scan, because only some of their items may be seen.
-		now:      d.core.Now().Add(time.Second),
+		now:      d.deps.Now().Add(time.Second),
 		counters: map[table.Key]usage{}, exchanges: map[table.Key]*record{}, entries: map[table.Key]entry{}, payloads: map[table.Key]int64{},
 	}
 }

@@ -79,7 +79,7 @@ func addressFor(s *session, client *clientRecord, request string) string {
 func (fh *frameHandler) checkClient(ctx context.Context, c *core.Conn, s *session, sc scope) (*core.Member, *clientRecord, error) {
 	inactive := &fault{code: codeClientInactive, message: "the pairing is not active"}
 	keys := s.keys()
-	m, it, err := fh.core.Members.GetWith(ctx, keys.group(), deviceMember, keys.clientKey(s.Client))
+	m, it, err := fh.deps.Members.GetWith(ctx, keys.group(), deviceMember, keys.clientKey(s.Client))
 	switch {
 	case err != nil:
 		return nil, nil, err
@@ -122,7 +122,7 @@ func (fh *frameHandler) onRequest(ctx context.Context, c *core.Conn, keys device
 		return fh.outbox.reply(ctx, c, inactiveFrame(s.withoutKind()))
 	}
 	err := fh.outbox.reply(ctx, c, ackFrame(s))
-	if err != nil && fh.core.Distributed {
+	if err != nil && fh.deps.Distributed {
 		return err // the frame is delivered again, and the ack has to come first
 	}
 	if out.x.Request == Delivered {
@@ -156,7 +156,7 @@ func (fh *frameHandler) sendWaiting(ctx context.Context, c *core.Conn, keys devi
 func (fh *frameHandler) onCompletion(ctx context.Context, c *core.Conn, keys deviceKeys, device *core.Member, s scope, out outcome) error {
 	err := fh.outbox.reply(ctx, c, ackFrame(s))
 	switch {
-	case out.x == nil || (err != nil && fh.core.Distributed):
+	case out.x == nil || (err != nil && fh.deps.Distributed):
 		return err
 	case out.x.Completion == Delivered:
 		return errors.Join(err, fh.outbox.reply(ctx, c, receiptFrame(s)))
@@ -166,7 +166,7 @@ func (fh *frameHandler) onCompletion(ctx context.Context, c *core.Conn, keys dev
 		err = errors.Join(err, fh.outbox.wakeOffline(ctx, keys))
 	}
 	// A client that aborts does not resume, and the function that stored its request may have died.
-	if fh.core.Distributed && out.x.Request == Accepted && (out.remind || out.redelivered) {
+	if fh.deps.Distributed && out.x.Request == Accepted && (out.remind || out.redelivered) {
 		return errors.Join(err, fh.outbox.redeliverRequest(ctx, keys, device, out.x))
 	}
 	return err

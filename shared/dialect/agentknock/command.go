@@ -84,7 +84,7 @@ func verdictOfUnknown(cmd command) Verdict {
 // decide returns the outcome of a command and the step to write, nil if there is nothing to
 // write.
 func (ex *exchanges) decide(cmd command, x *record) (outcome, *step) {
-	now := ex.core.Now()
+	now := ex.deps.Now()
 	lim := ex.limits.Load()
 	after := x.next()
 	verdict := Repeated
@@ -99,7 +99,7 @@ func (ex *exchanges) decide(cmd command, x *record) (outcome, *step) {
 	elsewhere := cmd.conn != "" && after.Live() && (len(x.Conns) == 0 || cmd.conn != x.Conns[0])
 	moved := elsewhere && !slices.Contains(x.Conns, cmd.conn)
 	if moved {
-		after.associate(cmd.conn, cmd.connAt, ex.core.Front.Gone)
+		after.associate(cmd.conn, cmd.connAt, ex.deps.Front.Gone)
 	}
 	out.requestTaken = after.Request == Delivered && (x.Request != Delivered || out.redelivered)
 	s := &step{before: x, after: after, kind: cmd.Kind}
@@ -118,7 +118,7 @@ func (ex *exchanges) decide(cmd command, x *record) (outcome, *step) {
 	if verdict == Repeated && (elsewhere || cmd.resume) {
 		out.remind = out.redelivered || after.remind(cmd.deviceItem)
 	}
-	if ex.core.Distributed && accepted && moved && after.Request == Accepted { // an abort on a new connection
+	if ex.deps.Distributed && accepted && moved && after.Request == Accepted { // an abort on a new connection
 		out.remind = after.remind(cmd.deviceItem)
 	}
 	if changed {

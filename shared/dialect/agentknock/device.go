@@ -92,7 +92,7 @@ func (fh *frameHandler) requestDelivered(ctx context.Context, keys deviceKeys, o
 		return errors.Join(err, fh.outbox.notifyClient(ctx, x, receiptFrame(x.scope(completion))))
 	}
 	if x.Completion == Accepted {
-		if fh.core.Distributed && !x.Heard { // see repeatAcks
+		if fh.deps.Distributed && !x.Heard { // see repeatAcks
 			err = errors.Join(err, fh.outbox.notifyClient(ctx, x, ackFrame(x.scope(completion))))
 		}
 		err = errors.Join(err, fh.outbox.deliver(ctx, keys, x, outgoing{scope: x.scope(completion), again: out.redelivered}))
@@ -150,7 +150,7 @@ func (fh *frameHandler) onDeviceResume(ctx context.Context, c *core.Conn, keys d
 			_, err = fh.outbox.postPayload(ctx, c.ID, keys, p)
 		}
 		if errors.Is(err, gateway.ErrGone) { // the next connection gets it from the drain
-			fh.core.Sessions.ReportLost(ctx, &core.Member{Group: c.Group, Key: c.Member, Conn: c.ID})
+			fh.deps.Sessions.ReportLost(ctx, &core.Member{Group: c.Group, Key: c.Member, Conn: c.ID})
 			return nil
 		}
 	}

@@ -50,20 +50,20 @@ func (ob *outbox) greet(ctx context.Context, c *core.Conn, s *session) (gone boo
 	case err != nil || m == nil:
 		return true, err
 	case m.Conn != c.ID:
-		return true, ob.core.Conns.CloseReplacedLate(ctx, c)
+		return true, ob.deps.Conns.CloseReplacedLate(ctx, c)
 	}
-	looked := ob.core.Now()
-	_, err = ob.core.Front.Post(ctx, c.ID, pushFrame(pushState(m)).Message(0))
-	switch err = ob.core.Conns.Unopened(err, c.ID, c.At, looked); {
+	looked := ob.deps.Now()
+	_, err = ob.deps.Front.Post(ctx, c.ID, pushFrame(pushState(m)).Message(0))
+	switch err = ob.deps.Conns.Unopened(err, c.ID, c.At, looked); {
 	case errors.Is(err, gateway.ErrGone):
-		ob.core.Sessions.ReportLost(ctx, m)
+		ob.deps.Sessions.ReportLost(ctx, m)
 		return true, nil
 	case err != nil:
 		return false, fmt.Errorf("greet connection %s: %w", c.ID, err)
 	}
 	err = ob.store.updateDevice(ctx, m, core.MemberChange{Attrs: map[string]table.Value{attrGreeted: table.Number(m.Epoch)}})
 	if sometimes.True(errors.Is(err, table.ErrCondition), "agentknock: a device changed during its greeting") {
-		return true, ob.core.Conns.CloseReplacedLate(ctx, c)
+		return true, ob.deps.Conns.CloseReplacedLate(ctx, c)
 	}
 	if err != nil {
 		return false, err
@@ -76,7 +76,7 @@ func (ob *outbox) saveSession(ctx context.Context, c *core.Conn, s *session) err
 	if err := s.put(c); err != nil {
 		return err
 	}
-	return ob.core.Conns.Save(ctx, c)
+	return ob.deps.Conns.Save(ctx, c)
 }
 
 // sendControl posts a control frame to a device, or queues it until the window has room. A
@@ -115,7 +115,7 @@ func (ob *outbox) queueControl(ctx context.Context, c gateway.Conn, f core.Frame
 // postControl posts control frames that have their slots, and requeues those that fail.
 func (ob *outbox) postControl(ctx context.Context, c gateway.Conn, frames []string) error {
 	for i, text := range frames {
-		_, err := ob.core.Front.Post(ctx, c, gateway.Message{Data: []byte(text), Text: true})
+		_, err := ob.deps.Front.Post(ctx, c, gateway.Message{Data: []byte(text), Text: true})
 		switch {
 		case errors.Is(err, gateway.ErrGone):
 			return err
@@ -210,7 +210,7 @@ func (ob *outbox) flush(ctx context.Context, c *core.Conn, s *session) error {
 		var othersUntil time.Time
 		if done && w.OthersBlocked && !s.Drain.CaughtUp {
 			// Blocked pairings and late messages delay caught_up by controlTimeout at most.
-			if age := ob.core.Now().Sub(c.At); age >= 0 && age < controlTimeout {
+			if age := ob.deps.Now().Sub(c.At); age >= 0 && age < controlTimeout {
 				done = false
 				othersUntil = c.At.Add(controlTimeout)
 			}
@@ -231,7 +231,7 @@ func (ob *outbox) flush(ctx context.Context, c *core.Conn, s *session) error {
 		}
 		switch {
 		case errors.Is(err, gateway.ErrGone):
-			ob.core.Sessions.ReportLost(ctx, m)
+			ob.deps.Sessions.ReportLost(ctx, m)
 			return nil
 		case err != nil:
 			return err
@@ -251,7 +251,7 @@ func (ob *outbox) flush(ctx context.Context, c *core.Conn, s *session) error {
 func (ob *outbox) persistLate(ctx context.Context, keys deviceKeys, w *window, entries []entry) error {
 	waits := make(map[scope]bool)
 	for _, e := range entries {
-		for _, k := range e.kinds(ob.core.Now()) {
+		for _, k := range e.kinds(ob.deps.Now()) {
 			waits[scope{Request: e.id, Kind: k}] = true
 		}
 	}
@@ -296,7 +296,7 @@ func (ob *outbox) selectBatch(ctx context.Context, keys deviceKeys, w *window, e
 // selectMessages is selectBatch for one exchange. A waiting request and completion go together: only the
 // handler of the request's ack posts a completion alone.
 func (ob *outbox) selectMessages(ctx context.Context, keys deviceKeys, w *window, e entry, known revocations, posted map[scope]bool) (messages []outgoing, _ error) {
-	all := e.kinds(ob.core.Now())
+	all := e.kinds(ob.deps.Now())
 	if len(all) == 0 {
 		return nil, nil
 	}
@@ -339,7 +339,7 @@ func (ob *outbox) selectMessages(ctx context.Context, keys deviceKeys, w *window
 // postBatch posts messages that have their slots.
 func (ob *outbox) postBatch(ctx context.Context, m *core.Member, keys deviceKeys, batch [][]outgoing, posted map[scope]bool) error {
 	if len(batch) > 0 {
-		ob.core.Waker.WatchAnswer(ctx, m, answerMark)
+		ob.deps.Waker.WatchAnswer(ctx, m, answerMark)
 	}
 	for _, messages := range batch {
 		if err := ob.repeatAcks(ctx, keys, messages); err != nil {
@@ -357,7 +357,7 @@ func (ob *outbox) postBatch(ctx context.Context, m *core.Member, keys deviceKeys
 
 // deprioritize moves an exchange behind the others, if its message of kind k still waits.
 func (ob *outbox) deprioritize(ctx context.Context, keys deviceKeys, id string, k kind) error {
-	return ob.core.retry(ctx, "deprioritize an exchange of device "+short(keys.device), func() error {
+	return ob.deps.retry(ctx, "deprioritize an exchange of device "+short(keys.device), func() error {
 		x, err := ob.store.loadExchange(ctx, keys, id, false)
 		if err != nil || x == nil || !x.Live() || x.of(k) != Accepted || x.Behind {
 			return err
@@ -374,14 +374,14 @@ func (ob *outbox) markCaughtUp(ctx context.Context, c *core.Conn, s *session, m 
 	if !s.Drain.CaughtUp {
 		switch err := ob.queueControl(ctx, c.ID, caughtUpFrame()); {
 		case errors.Is(err, gateway.ErrGone):
-			ob.core.Sessions.ReportLost(ctx, m)
+			ob.deps.Sessions.ReportLost(ctx, m)
 			return true, nil
 		case err != nil:
 			return true, err
 		}
 		s.Drain.CaughtUp = true
 	}
-	err := ob.core.Table.Transact(ctx, []table.Op{
+	err := ob.deps.Table.Transact(ctx, []table.Op{
 		m.OpenOp(),
 		{
 			Action: table.Check, Key: s.keys().key(countersSort),

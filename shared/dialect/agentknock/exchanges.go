@@ -17,7 +17,7 @@ import (
 
 // exchanges applies commands to exchanges, within the limits of their client and device.
 type exchanges struct {
-	core   *deps
+	deps   *deps
 	limits *atomic.Pointer[Limits]
 	store  *store
 	outbox *outbox
@@ -27,14 +27,14 @@ type exchanges struct {
 func (ex *exchanges) apply(ctx context.Context, keys deviceKeys, cmd command) (outcome, error) {
 	out, err := ex.applyOrRefuse(ctx, keys, cmd)
 	if refused, ok := errors.AsType[*fault](err); ok && cmd.payload != nil {
-		ex.core.Trail.Add(ctx, keys.trace(cmd.scope, trail.Refused, refused.code, len(cmd.payload)))
+		ex.deps.Trail.Add(ctx, keys.trace(cmd.scope, trail.Refused, refused.code, len(cmd.payload)))
 	}
 	return out, err
 }
 
 func (ex *exchanges) applyOrRefuse(ctx context.Context, keys deviceKeys, cmd command) (outcome, error) {
 	counted := false
-	for n := range ex.core.attempts(ctx) {
+	for n := range ex.deps.attempts(ctx) {
 		out, err := ex.tryApply(ctx, keys, cmd)
 		cmd.clientRead = false
 		cmd.checkPayloads = n > 2
@@ -52,7 +52,7 @@ func (ex *exchanges) applyOrRefuse(ctx context.Context, keys deviceKeys, cmd com
 		case limit.IsFull(err):
 			return outcome{}, &fault{codeCapacityExceeded, "the relay is out of storage space", capacityRetry}
 		case errors.Is(err, errStoredQuota):
-			return outcome{}, quotaFault(ex.core.Quotas.Exceeded(keys.group(), settings.QuotaStored))
+			return outcome{}, quotaFault(ex.deps.Quotas.Exceeded(keys.group(), settings.QuotaStored))
 		case errors.Is(err, errFull):
 			return outcome{}, &fault{codeCapacityExceeded, "too many exchanges or bytes are already waiting", capacityRetry}
 		}
@@ -129,7 +129,7 @@ func (ex *exchanges) tryApply(ctx context.Context, keys deviceKeys, cmd command)
 		if ex.atCapacity(u, client, 0, bytes) {
 			return outcome{}, errFull
 		}
-		if err := ex.core.Storage.AllowStore(ctx, keys.group(), cmd.conn, int(bytes)); err != nil {
+		if err := ex.deps.Storage.AllowStore(ctx, keys.group(), cmd.conn, int(bytes)); err != nil {
 			return outcome{}, err
 		}
 	}
@@ -145,9 +145,9 @@ func (ex *exchanges) dropClosedConn(ctx context.Context, cmd command, x *record)
 	if cmd.conn == "" || slices.Contains(x.Conns, cmd.conn) || !cmd.connAt.Before(x.ConnAt) {
 		return cmd, nil
 	}
-	_, err := ex.core.Front.Stat(ctx, cmd.conn)
+	_, err := ex.deps.Front.Stat(ctx, cmd.conn)
 	if errors.Is(err, gateway.ErrGone) {
-		ex.core.Runtime.EndLost(ctx, cmd.conn) // the front may be wrong, and the client would wait for ever
+		ex.deps.Runtime.EndLost(ctx, cmd.conn) // the front may be wrong, and the client would wait for ever
 		cmd.conn = ""
 		err = nil
 	}
@@ -162,7 +162,7 @@ func (ex *exchanges) begin(ctx context.Context, keys deviceKeys, cmd command, cl
 	if client == nil || (client.State != stateActive && client.State != statePending) {
 		return outcome{}, &fault{code: codeClientInactive, message: "the client is not active"}
 	}
-	if !isFreshID(cmd.Request, ex.core.Now()) {
+	if !isFreshID(cmd.Request, ex.deps.Now()) {
 		return outcome{}, faultOfID
 	}
 	u, err := ex.checkRates(ctx, keys, cmd, client)
@@ -170,7 +170,7 @@ func (ex *exchanges) begin(ctx context.Context, keys deviceKeys, cmd command, cl
 		return outcome{}, err
 	}
 	size := int64(len(cmd.payload))
-	now := ex.core.Now()
+	now := ex.deps.Now()
 	x := &record{
 		Exchange: Begun(), ID: cmd.Request, Client: cmd.Client,
 		Seq: u.Seq + 1, Sizes: map[kind]int64{request: size},
@@ -188,7 +188,7 @@ func (ex *exchanges) begin(ctx context.Context, keys deviceKeys, cmd command, cl
 	if ex.atCapacity(u, client, 1, size) {
 		return outcome{}, errFull
 	}
-	if err := ex.core.Storage.AllowStore(ctx, keys.group(), cmd.conn, int(size)); err != nil {
+	if err := ex.deps.Storage.AllowStore(ctx, keys.group(), cmd.conn, int(size)); err != nil {
 		return outcome{}, err
 	}
 	if err := ex.store.commit(ctx, s); err != nil {
@@ -203,7 +203,7 @@ var faultOfID = &fault{code: codeInvalidRequestID, message: "the time in the req
 // markUsed records the id of a completion that has no request, so that no exchange begins with it later.
 // An id that is too old needs no record, and one far in the future is refused.
 func (ex *exchanges) markUsed(ctx context.Context, keys deviceKeys, cmd command, client *clientRecord, checks []table.Op) (outcome, error) {
-	switch now := ex.core.Now(); {
+	switch now := ex.deps.Now(); {
 	case timeOf(cmd.Request).Before(now.Add(-maxAge)):
 		return outcome{verdict: Repeated}, nil
 	case timeOf(cmd.Request).After(now.Add(maxAge)):

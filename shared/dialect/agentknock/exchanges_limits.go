@@ -10,7 +10,7 @@ var errFull = errors.New("a limit is reached")
 
 // checkRates checks the rate limits for new exchanges, and returns the device's counters.
 func (ex *exchanges) checkRates(ctx context.Context, keys deviceKeys, cmd command, client *clientRecord) (usage, error) {
-	now := ex.core.Now()
+	now := ex.deps.Now()
 	lim := ex.limits.Load()
 	u, err := ex.store.loadUsage(ctx, keys)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 
 // frameHandler turns the frames of clients and devices into commands, and answers them.
 type frameHandler struct {
-	core      *deps
+	deps      *deps
 	limits    *atomic.Pointer[Limits]
 	store     *store
 	outbox    *outbox
@@ -26,7 +26,7 @@ type frameHandler struct {
 func (d *Dialect) Frame(ctx context.Context, c *core.Conn, e gateway.FrameEvent) (gateway.FrameResult, error) {
 	start := time.Now()
 	kind, err := d.frames.handle(ctx, c, e)
-	d.core.Observer.Frame(name, kind, time.Since(start))
+	d.deps.Observer.Frame(name, kind, time.Since(start))
 	return gateway.FrameResult{}, err
 }
 
@@ -42,7 +42,7 @@ func (fh *frameHandler) handle(ctx context.Context, c *core.Conn, e gateway.Fram
 	if err != nil {
 		return kindUndecodable, err
 	}
-	ok, err := fh.core.Conns.TakeMessageOf(ctx, c, fh.limits.Load().FramesPerMinute)
+	ok, err := fh.deps.Conns.TakeMessageOf(ctx, c, fh.limits.Load().FramesPerMinute)
 	switch {
 	case err != nil:
 		return kindFlood, err
@@ -73,7 +73,7 @@ func (fh *frameHandler) handle(ctx context.Context, c *core.Conn, e gateway.Fram
 		return f.Type, err
 	}
 	defer release()
-	err = fh.clientFrame(ctx, c, s, f, cmp.Or(e.At, fh.core.Now()))
+	err = fh.clientFrame(ctx, c, s, f, cmp.Or(e.At, fh.deps.Now()))
 	if err != nil && f.Type == typeMessage {
 		err = errors.Join(err, fh.outbox.scheduleFallback(ctx, s.keys(), f.scope))
 	}

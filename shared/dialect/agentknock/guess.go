@@ -34,7 +34,7 @@ func (api *httpAPI) limitGuess(c *call, m *core.Member, g guesses) (wait time.Du
 		return wait, err
 	}
 	key := deviceKeys{c.device, m.Generation}.key(g.sort)
-	within, err := api.core.Counters.Take(c.Context(), key, g.limit)
+	within, err := api.deps.Counters.Take(c.Context(), key, g.limit)
 	if err != nil || within {
 		return 0, err
 	}
@@ -50,7 +50,7 @@ func (api *httpAPI) limitIP(c *call) (wait time.Duration, err error) {
 	if !ip.IsValid() {
 		return 0, nil
 	}
-	within, err := api.core.Counters.TakeAddress(c.Context(), ip)
+	within, err := api.deps.Counters.TakeAddress(c.Context(), ip)
 	if err != nil || within {
 		return 0, err
 	}
@@ -59,14 +59,14 @@ func (api *httpAPI) limitIP(c *call) (wait time.Duration, err error) {
 
 // windowLeft returns the time until a counter's window ends, but at least a second.
 func (api *httpAPI) windowLeft(ctx context.Context, key table.Key) (time.Duration, error) {
-	it, ok, err := api.core.Find(ctx, key, "a rate counter")
+	it, ok, err := api.deps.Find(ctx, key, "a rate counter")
 	if err != nil {
 		return 0, err
 	}
 	if !ok {
 		return time.Second, nil // it has just ended
 	}
-	return max(it.Expires.Sub(api.core.Now()), time.Second), nil
+	return max(it.Expires.Sub(api.deps.Now()), time.Second), nil
 }
 
 // pathOf returns the path of a request, in which an escaped slash is not a separator.

@@ -21,7 +21,7 @@ import (
 
 // httpAPI serves the HTTP endpoints of devices.
 type httpAPI struct {
-	core        *deps
+	deps        *deps
 	limits      *atomic.Pointer[Limits]
 	registry    *registry
 	remoteIP    func(*http.Request) netip.Addr
@@ -104,7 +104,7 @@ func (d *Dialect) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	a, err := d.api.serve(r)
 	if err != nil {
 		if r.Context().Err() == nil {
-			d.core.Log.ErrorContext(r.Context(), "failed to handle a request", "error", err)
+			d.deps.Log.ErrorContext(r.Context(), "failed to handle a request", "error", err)
 		}
 		a = errorAnswer(http.StatusInternalServerError, "INTERNAL_ERROR", "The relay failed to handle the request.")
 		a.body["retryable"] = true
@@ -203,7 +203,7 @@ func (api *httpAPI) authenticate(c *call) (answer, error) {
 	if !hasToken {
 		return errorAnswer(refuseToken.status, refuseToken.code, refuseToken.message), nil
 	}
-	m, err := api.core.Members.Get(c.Context(), groupOf(c.device), deviceMember)
+	m, err := api.deps.Members.Get(c.Context(), groupOf(c.device), deviceMember)
 	if err != nil {
 		return answer{}, err
 	}
@@ -272,7 +272,7 @@ func (api *httpAPI) serveClaim(c *call) (answer, error) {
 	var refused *attestationError
 	switch {
 	case errors.As(err, &refused):
-		api.core.Log.InfoContext(c.Context(), "claim refused", "device", short(c.device), "reason", refused.Error())
+		api.deps.Log.InfoContext(c.Context(), "claim refused", "device", short(c.device), "reason", refused.Error())
 		return errorAnswer(http.StatusForbidden, refused.code, refused.message()), nil
 	case errors.Is(err, errBusy):
 		return tooMany(capacityRetry), nil
@@ -339,7 +339,7 @@ func (api *httpAPI) servePush(c *call) (answer, error) {
 	}
 	// It may cause a wake, as the end of a connection does, so it counts as a connection.
 	if perMinute := api.limits.Load().ConnectionsPerMinute; perMinute > 0 {
-		if within, err := api.core.Counters.Take(c.Context(), limit.KnownCounter(name, c.device), perMinute); err != nil || !within {
+		if within, err := api.deps.Counters.Take(c.Context(), limit.KnownCounter(name, c.device), perMinute); err != nil || !within {
 			return tooMany(rate.Length), err
 		}
 	}

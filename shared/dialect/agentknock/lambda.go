@@ -44,8 +44,8 @@ func ifNoExchange(fence *record) table.Cond {
 
 // writeFence stores a fence for a client's resume of an unknown exchange.
 func (ex *exchanges) writeFence(ctx context.Context, keys deviceKeys, cmd command) error {
-	now := ex.core.Now()
-	if !ex.core.Distributed || timeOf(cmd.Request).Before(now.Add(-maxAge)) {
+	now := ex.deps.Now()
+	if !ex.deps.Distributed || timeOf(cmd.Request).Before(now.Add(-maxAge)) {
 		return nil // frames are handled as they come, or no exchange can begin with this id
 	}
 	x := &record{ID: cmd.Request, Client: cmd.Client, Fence: cmd.at, Conns: []gateway.Conn{cmd.conn}}
@@ -56,7 +56,7 @@ func (ex *exchanges) writeFence(ctx context.Context, keys deviceKeys, cmd comman
 	op := table.Op{
 		Action: table.Put, Key: keys.exchangeKey(x.ID), Set: x.attrs(), Expires: now.Add(fenceTTL), Conds: []table.Cond{ifNoExchange(cmd.fence)},
 	}
-	if _, err := ex.core.Table.Write(ctx, op); err != nil {
+	if _, err := ex.deps.Table.Write(ctx, op); err != nil {
 		return fmt.Errorf("write a fence for device %s: %w", short(keys.device), err)
 	}
 	return nil
@@ -94,7 +94,7 @@ func (w *window) nextQueued(before []string) string {
 
 // recordPostedAcks records the posted acks whose receipts are still to come.
 func (ob *outbox) recordPostedAcks(ctx context.Context, c gateway.Conn, posted []string) error {
-	if !ob.core.Distributed {
+	if !ob.deps.Distributed {
 		return nil
 	}
 	var notes []uint32
@@ -116,7 +116,7 @@ func (ob *outbox) recordPostedAcks(ctx context.Context, c gateway.Conn, posted [
 // repeatAcks acks messages to their client again before the device gets them, so that the ack precedes
 // the receipt even if the function that stored them is slow or dead. A duplicate ack is harmless.
 func (ob *outbox) repeatAcks(ctx context.Context, keys deviceKeys, messages []outgoing) error {
-	if !ob.core.Distributed {
+	if !ob.deps.Distributed {
 		return nil
 	}
 	x, err := ob.store.loadExchange(ctx, keys, messages[0].Request, false)
@@ -134,7 +134,7 @@ func (ob *outbox) repeatAcks(ctx context.Context, keys deviceKeys, messages []ou
 // wakeMissed wakes an offline device for which messages wait, unless it was woken since it left. The
 // function for its Disconnect may have died before it did, and API Gateway reports an end only once.
 func (ob *outbox) wakeMissed(ctx context.Context, m *core.Member) error {
-	if !ob.core.Distributed || m == nil || m.Conn != "" || m.Token == "" || wake.WokenSince(m, m.Seen) {
+	if !ob.deps.Distributed || m == nil || m.Conn != "" || m.Token == "" || wake.WokenSince(m, m.Seen) {
 		return nil
 	}
 	return ob.wakeForWaiting(ctx, m)
@@ -144,7 +144,7 @@ func (ob *outbox) wakeMissed(ctx context.Context, m *core.Member) error {
 // process the lock has kept it unchanged. On Lambda its drain may have ended meanwhile and missed the
 // change.
 func (ob *outbox) reloadDevice(ctx context.Context, keys deviceKeys, before *core.Member) (*core.Member, error) {
-	if !ob.core.Distributed {
+	if !ob.deps.Distributed {
 		return before, nil
 	}
 	return ob.store.loadDevice(ctx, keys)
@@ -154,7 +154,7 @@ func (ob *outbox) reloadDevice(ctx context.Context, keys deviceKeys, before *cor
 // before the client was suspended, and died before it told the device. Nothing else would tell a device that
 // stays connected. client may be nil.
 func (fh *frameHandler) finishForSuspended(ctx context.Context, c *core.Conn, keys deviceKeys, client *clientRecord, f frame) error {
-	if !fh.core.Distributed || client == nil || client.State != stateSuspended {
+	if !fh.deps.Distributed || client == nil || client.State != stateSuspended {
 		return nil
 	}
 	x, err := fh.store.loadExchange(ctx, keys, f.Request, false)
@@ -184,11 +184,11 @@ const (
 // scheduleFallback sends a job that posts a client's message if it still waits then. It follows a failed run
 // of that message's frame. A frame that keeps failing is given up, and a client that has its ack does not repeat it.
 func (ob *outbox) scheduleFallback(ctx context.Context, keys deviceKeys, s scope) error {
-	if !ob.core.Distributed {
+	if !ob.deps.Distributed {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fallbackSendTime)
 	defer cancel()
 	b := jobBody{Device: keys.device, Generation: keys.generation, Client: s.Client, Request: s.Request}
-	return ob.schedule(ctx, jobDeliver, b, ob.core.Now().Add(fallbackAfter))
+	return ob.schedule(ctx, jobDeliver, b, ob.deps.Now().Add(fallbackAfter))
 }

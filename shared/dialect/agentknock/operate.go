@@ -43,7 +43,7 @@ func (d *Dialect) Peers(ctx context.Context, group string) ([]core.Peer, error) 
 	}
 	device := m.Peer()
 	for _, e := range entries {
-		if n := len(e.kinds(d.core.Now())); n > 0 {
+		if n := len(e.kinds(d.deps.Now())); n > 0 {
 			device.Stored = device.Stored + n
 			device.Bytes = device.Bytes + e.bytes
 			if at := timeOf(e.id); device.Oldest.IsZero() || at.Before(device.Oldest) {
@@ -55,7 +55,7 @@ func (d *Dialect) Peers(ctx context.Context, group string) ([]core.Peer, error) 
 	if err != nil {
 		return nil, err
 	}
-	items, err := table.QueryAll(ctx, d.core.Table, table.Query{Partition: keys.partition(), Prefix: clientSort})
+	items, err := table.QueryAll(ctx, d.deps.Table, table.Query{Partition: keys.partition(), Prefix: clientSort})
 	if err != nil {
 		return nil, fmt.Errorf("list the clients of device %s: %w", short(keys.device), err)
 	}
@@ -133,7 +133,7 @@ func (d *Dialect) DropWaiting(ctx context.Context, group, peer string) (int, err
 func (d *Dialect) ForgetGroup(ctx context.Context, group string) error {
 	m, _, err := d.store.deviceOfGroup(ctx, group)
 	if errors.Is(err, core.ErrUnknown) { // an earlier call was interrupted
-		return d.core.Groups.Clean(ctx, group)
+		return d.deps.Groups.Clean(ctx, group)
 	}
 	if err != nil {
 		return err
@@ -155,6 +155,6 @@ func (d *Dialect) Use(ctx context.Context, group string) (limit, used core.Quota
 	for id := range clients {
 		used.Connections += int64(len(conns[id]))
 	}
-	limit, err = d.core.Quotas.Of(ctx, group, "")
+	limit, err = d.deps.Quotas.Of(ctx, group, "")
 	return limit, used, errors.Join(clientsErr, connsErr, entriesErr, err)
 }

@@ -15,7 +15,7 @@ import (
 // outbox posts frames to peers. It owns the flow-control window of each device connection, and
 // asks for a push when a device is offline.
 type outbox struct {
-	core     *deps
+	deps     *deps
 	limits   *atomic.Pointer[Limits]
 	store    *store
 	windows  windowStore
@@ -24,9 +24,9 @@ type outbox struct {
 
 // post sends a frame. A connection that is gone is not an error: its Disconnect follows.
 func (ob *outbox) post(ctx context.Context, c gateway.Conn, f core.Frame) error {
-	_, err := ob.core.Front.Post(ctx, c, gateway.Message{Data: f.Data, Text: f.Text})
+	_, err := ob.deps.Front.Post(ctx, c, gateway.Message{Data: f.Data, Text: f.Text})
 	if errors.Is(err, gateway.ErrGone) {
-		ob.core.Runtime.EndLost(ctx, c)
+		ob.deps.Runtime.EndLost(ctx, c)
 		return nil
 	}
 	if err != nil {
@@ -44,7 +44,7 @@ func (ob *outbox) reply(ctx context.Context, c *core.Conn, f core.Frame) error {
 }
 
 func (ob *outbox) close(ctx context.Context, c gateway.Conn, code gateway.CloseCode, reason string) error {
-	err := ob.core.Conns.ForceClose(ctx, c, code, reason)
+	err := ob.deps.Conns.ForceClose(ctx, c, code, reason)
 	if err != nil && !errors.Is(err, gateway.ErrGone) {
 		return fmt.Errorf("close connection %s: %w", c, err)
 	}
@@ -96,10 +96,10 @@ func (ob *outbox) postPayload(ctx context.Context, c gateway.Conn, keys deviceKe
 	} else {
 		mark = answerMark
 	}
-	outcome, err := ob.core.Trail.Post(ctx, c, messageFrame(p.scope, p.address, p.payload).Message(mark), keys.trace(p.scope, trail.Posted, "", len(p.payload)))
+	outcome, err := ob.deps.Trail.Post(ctx, c, messageFrame(p.scope, p.address, p.payload).Message(mark), keys.trace(p.scope, trail.Posted, "", len(p.payload)))
 	if errors.Is(err, gateway.ErrTooLarge) {
 		// This front will never carry the message; another one may.
-		ob.core.Observer.Dropped(core.ClassLive, "too_large_for_front", 1)
+		ob.deps.Observer.Dropped(core.ClassLive, "too_large_for_front", 1)
 		return 0, nil
 	}
 	return outcome, err
@@ -122,37 +122,37 @@ func (ob *outbox) deliverFrom(ctx context.Context, keys deviceKeys, before *core
 		return err
 	}
 	p := outgoing{scope: x.scope(k), payload: payload, again: true}
-	p.besideDrain = ob.core.Distributed && !takesMessages(m)
+	p.besideDrain = ob.deps.Distributed && !takesMessages(m)
 	return ob.deliverTo(ctx, keys, m, x, p)
 }
 
 func (ob *outbox) deliverTo(ctx context.Context, keys deviceKeys, m *core.Member, x *record, p outgoing) error {
-	if m.Conn == "" || ob.core.Front.Gone(m.Conn) {
-		ob.core.Observer.Message(core.ClassStored, core.Stored)
+	if m.Conn == "" || ob.deps.Front.Gone(m.Conn) {
+		ob.deps.Observer.Message(core.ClassStored, core.Stored)
 		return ob.wake(ctx, m)
 	}
-	ob.core.Waker.WatchAnswer(ctx, m, answerMark)
+	ob.deps.Waker.WatchAnswer(ctx, m, answerMark)
 	if !greeted(m) || (p.Kind == request && !takesMessages(m)) {
-		ob.core.Observer.Message(core.ClassStored, core.Queued)
+		ob.deps.Observer.Message(core.ClassStored, core.Queued)
 		return nil // the drain is running, and will send this message
 	}
 	p.address = x.Address
 	if post, err := ob.reserve(ctx, m.Conn, x, p); err != nil || !post {
-		ob.core.Observer.Message(core.ClassStored, core.Queued)
+		ob.deps.Observer.Message(core.ClassStored, core.Queued)
 		return err // flush posts it, when there is room
 	}
 	_, err := ob.postPayload(ctx, m.Conn, keys, p)
 	switch {
 	case errors.Is(err, gateway.ErrGone):
-		ob.core.Observer.Message(core.ClassStored, core.Stored)
-		ob.core.Sessions.ReportLost(ctx, m)
+		ob.deps.Observer.Message(core.ClassStored, core.Stored)
+		ob.deps.Sessions.ReportLost(ctx, m)
 		return ob.wake(ctx, m)
-	case err != nil && p.retry && ob.core.Sessions.CloseSlowReader(ctx, m.Conn, err) == nil:
+	case err != nil && p.retry && ob.deps.Sessions.CloseSlowReader(ctx, m.Conn, err) == nil:
 		return ob.wake(ctx, m)
 	case err != nil:
 		return ob.scheduleRedelivery(ctx, keys, x, "", err)
 	}
-	ob.core.Observer.Message(core.ClassStored, core.Delivered)
+	ob.deps.Observer.Message(core.ClassStored, core.Delivered)
 	return nil
 }
 
@@ -168,7 +168,7 @@ func (ob *outbox) redeliverRequest(ctx context.Context, keys deviceKeys, m *core
 	_, err := ob.postPayload(ctx, m.Conn, keys, p)
 	switch {
 	case errors.Is(err, gateway.ErrGone):
-		ob.core.Sessions.ReportLost(ctx, m)
+		ob.deps.Sessions.ReportLost(ctx, m)
 		return nil
 	case err != nil:
 		return ob.scheduleRedelivery(ctx, keys, x, "", err)
@@ -198,7 +198,7 @@ func (ob *outbox) respondOn(ctx context.Context, c gateway.Conn, keys deviceKeys
 // and resumes on reconnect.
 func (ob *outbox) retryResponse(ctx context.Context, c gateway.Conn, keys deviceKeys, x *record, payload []byte) error {
 	err := ob.postResponse(ctx, c, keys, x, payload)
-	if err == nil || ob.core.Sessions.CloseSlowReader(ctx, c, err) == nil {
+	if err == nil || ob.deps.Sessions.CloseSlowReader(ctx, c, err) == nil {
 		return nil
 	}
 	return ob.scheduleRedelivery(ctx, keys, x, c, err)
@@ -207,7 +207,7 @@ func (ob *outbox) retryResponse(ctx context.Context, c gateway.Conn, keys device
 func (ob *outbox) postResponse(ctx context.Context, c gateway.Conn, keys deviceKeys, x *record, payload []byte) error {
 	_, err := ob.postPayload(ctx, c, keys, outgoing{scope: x.scope(response), payload: payload})
 	if errors.Is(err, gateway.ErrGone) {
-		ob.core.Runtime.EndLost(ctx, c)
+		ob.deps.Runtime.EndLost(ctx, c)
 		return nil
 	}
 	return err
@@ -219,7 +219,7 @@ func (ob *outbox) notifyClient(ctx context.Context, x *record, f core.Frame) err
 	var errs []error
 	for _, c := range x.Conns {
 		if err := ob.post(ctx, c, f); err != nil {
-			errs = append(errs, ob.core.Sessions.CloseSlowReader(ctx, c, err))
+			errs = append(errs, ob.deps.Sessions.CloseSlowReader(ctx, c, err))
 		}
 	}
 	return errors.Join(errs...)
@@ -231,9 +231,9 @@ const deliverAfter = 2 * time.Second
 // scheduleRedelivery sends a job that posts a message again: to the connection c of the client,
 // or to the device if c is "".
 func (ob *outbox) scheduleRedelivery(ctx context.Context, keys deviceKeys, x *record, c gateway.Conn, cause error) error {
-	ob.core.Log.WarnContext(ctx, "failed to post a message, trying again", "device", short(keys.device), "error", cause)
+	ob.deps.Log.WarnContext(ctx, "failed to post a message, trying again", "device", short(keys.device), "error", cause)
 	b := jobBody{Device: keys.device, Generation: keys.generation, Client: x.Client, Request: x.ID, Conn: c}
-	return ob.schedule(ctx, jobDeliver, b, ob.core.Now().Add(deliverAfter))
+	return ob.schedule(ctx, jobDeliver, b, ob.deps.Now().Add(deliverAfter))
 }
 
 // deliverJob posts the message that waits in an exchange: for the connection of the

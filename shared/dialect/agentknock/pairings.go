@@ -96,7 +96,7 @@ func (ex *exchanges) endPairing(ctx context.Context, keys deviceKeys, e entry, h
 		return err
 	}
 	if err := ex.outbox.notifyClient(ctx, out.x, inactiveFrame(of)); err != nil {
-		ex.core.Log.WarnContext(ctx, "failed to tell a client that its pairing has ended", "device", short(keys.device), "error", err)
+		ex.deps.Log.WarnContext(ctx, "failed to tell a client that its pairing has ended", "device", short(keys.device), "error", err)
 	}
 	return nil
 }

@@ -117,7 +117,7 @@ func (c *chaos) welcome(a *actor) bool {
 		c.fail("%v", err)
 	}
 	// Connections whose end is not reported yet count; and time stands still.
-	listed, err := table.QueryAll(c.t.Context(), c.knock.core.Table, table.Query{Partition: c.deviceKeys().sockets()})
+	listed, err := table.QueryAll(c.t.Context(), c.knock.deps.Table, table.Query{Partition: c.deviceKeys().sockets()})
 	if err != nil {
 		c.fail("%v", err)
 	}

@@ -18,7 +18,7 @@ import (
 
 // registry owns the life cycle of devices, addresses and clients, and decides who may connect.
 type registry struct {
-	core      *deps
+	deps      *deps
 	limits    *atomic.Pointer[Limits]
 	store     *store
 	outbox    *outbox
@@ -40,14 +40,14 @@ const sweepInterval = 24 * time.Hour
 // other devices it finishes what handlers have left undone.
 func (d *Dialect) SweepGroup(ctx context.Context, group string) (time.Time, error) {
 	ttl := d.limits.Load().ClaimTTL
-	m, err := d.core.Members.Get(ctx, group, deviceMember)
+	m, err := d.deps.Members.Get(ctx, group, deviceMember)
 	if err != nil {
 		return time.Time{}, err
 	}
 	unused := func(m *core.Member) bool { return m.Epoch == 0 }
 	over := false
 	if m != nil && ttl > 0 && unused(m) {
-		if over, _, err = d.core.Uptime.Absent(ctx, m.Seen, ttl); err != nil {
+		if over, _, err = d.deps.Uptime.Absent(ctx, m.Seen, ttl); err != nil {
 			return time.Time{}, err
 		}
 	}
@@ -55,20 +55,20 @@ func (d *Dialect) SweepGroup(ctx context.Context, group string) (time.Time, erro
 		if err := d.outbox.wakeMissed(ctx, m); err != nil {
 			return time.Time{}, err
 		}
-		return d.core.Groups.SweepMembers(ctx, group, 0)
+		return d.deps.Groups.SweepMembers(ctx, group, 0)
 	}
 	if err := d.registry.delete(ctx, m, unused); err != nil {
 		return time.Time{}, err
 	}
-	return d.core.Now().Add(sweepInterval), nil
+	return d.deps.Now().Add(sweepInterval), nil
 }
 
 // claim creates a device for the caller at from, or succeeds if it exists with the same token. It calls
 // admit before it writes a new device.
 func (rg *registry) claim(ctx context.Context, device string, token []byte, from netip.Addr, admit func() error) error {
 	group := groupOf(device)
-	return rg.core.retry(ctx, "claim device "+short(device), func() error {
-		m, err := rg.core.Members.Get(ctx, group, deviceMember)
+	return rg.deps.retry(ctx, "claim device "+short(device), func() error {
+		m, err := rg.deps.Members.Get(ctx, group, deviceMember)
 		if err != nil {
 			return err
 		}
@@ -78,39 +78,39 @@ func (rg *registry) claim(ctx context.Context, device string, token []byte, from
 			}
 			return nil
 		}
-		may, err := rg.core.Admission.AllowNewGroup(ctx, group, from)
+		may, err := rg.deps.Admission.AllowNewGroup(ctx, group, from)
 		if err != nil {
 			return err
 		}
 		if !may {
 			return errNotAdmitted
 		}
-		if !rg.core.Storage.AllowNew(from) {
+		if !rg.deps.Storage.AllowNew(from) {
 			return table.ErrFull
 		}
 		if err := admit(); err != nil {
 			return err
 		}
 		// The deletion of an earlier generation may have been interrupted.
-		if err := rg.core.Groups.Clean(ctx, group); err != nil {
+		if err := rg.deps.Groups.Clean(ctx, group); err != nil {
 			return err
 		}
-		keys := deviceKeys{device, rg.core.NewID()}
+		keys := deviceKeys{device, rg.deps.NewID()}
 		member := core.NewMember{
 			Generation: keys.generation, Role: roleDevice,
 			Attrs: map[string]table.Value{attrToken: table.Bytes(token), attrPairing: table.Number(1)},
 		}
-		err = rg.core.Table.Transact(ctx, []table.Op{
-			rg.core.Members.CreateOp(group, deviceMember, member, table.IfAbsent()),
-			rg.core.Members.RootOp(group, keys.generation, deviceMember),
-			core.DueOp(rg.core.Now().Add(sweepInterval), group),
+		err = rg.deps.Table.Transact(ctx, []table.Op{
+			rg.deps.Members.CreateOp(group, deviceMember, member, table.IfAbsent()),
+			rg.deps.Members.RootOp(group, keys.generation, deviceMember),
+			core.DueOp(rg.deps.Now().Add(sweepInterval), group),
 			{Action: table.Put, Key: keys.key(countersSort), Set: usage{}.attrs()},
 		})
 		if err != nil {
 			return fmt.Errorf("claim device %s: %w", short(device), err)
 		}
-		rg.core.Storage.Created(group, from)
-		rg.core.Log.InfoContext(ctx, "device claimed", "device", short(device))
+		rg.deps.Storage.Created(group, from)
+		rg.deps.Log.InfoContext(ctx, "device claimed", "device", short(device))
 		return nil
 	})
 }
@@ -137,7 +137,7 @@ func keysFrom(a table.Attrs) deviceKeys {
 // lookUpAddress reads which device has an address, whether or not the device was deleted since;
 // false if none has had it.
 func (rg *registry) lookUpAddress(ctx context.Context, address string) (deviceKeys, bool, error) {
-	it, ok, err := rg.core.Find(ctx, addressKey(address), "an address")
+	it, ok, err := rg.deps.Find(ctx, addressKey(address), "an address")
 	if err != nil || !ok {
 		return deviceKeys{}, false, err
 	}
@@ -180,7 +180,7 @@ func (rg *registry) setAddress(ctx context.Context, m *core.Member, address stri
 		if before != "" && before != address {
 			ops = append(ops, table.Op{Action: table.Delete, Key: addressKey(before)})
 		}
-		if err := rg.core.Table.Transact(ctx, ops); err != nil {
+		if err := rg.deps.Table.Transact(ctx, ops); err != nil {
 			return fmt.Errorf("set the address of device %s: %w", short(self.device), err)
 		}
 		return nil
@@ -202,7 +202,7 @@ func ifAttr(m *core.Member, attr string) table.Cond {
 // retryDevice is like retry, and reads the device again before each further attempt.
 func (rg *registry) retryDevice(ctx context.Context, what string, m *core.Member, try func(*core.Member) error) error {
 	self := deviceKeys{deviceOf(m.Group), m.Generation}
-	return rg.core.retry(ctx, what+" of device "+short(self.device), func() error {
+	return rg.deps.retry(ctx, what+" of device "+short(self.device), func() error {
 		err := try(m)
 		if !sometimes.True(errors.Is(err, table.ErrCondition), "agentknock: a device changed during a request") {
 			return err
@@ -245,11 +245,11 @@ func (rg *registry) delete(ctx context.Context, m *core.Member, may func(*core.M
 	}
 	defer release()
 	b := jobBody{Device: keys.device, Generation: keys.generation}
-	if err := rg.schedule(ctx, jobPurge, b, rg.core.Now().Add(purgeAfter)); err != nil {
+	if err := rg.schedule(ctx, jobPurge, b, rg.deps.Now().Add(purgeAfter)); err != nil {
 		return err
 	}
 	stays := false
-	err = rg.core.retry(ctx, "delete device "+short(keys.device), func() error {
+	err = rg.deps.retry(ctx, "delete device "+short(keys.device), func() error {
 		m, err := rg.store.loadDevice(ctx, keys)
 		stays = m != nil && !may(m)
 		if err != nil || m == nil || stays {
@@ -260,7 +260,7 @@ func (rg *registry) delete(ctx context.Context, m *core.Member, may func(*core.M
 			ops[0].Conds = append(ops[0].Conds, ifAttr(m, attrAddress))
 			ops = append(ops, table.Op{Action: table.Delete, Key: addressKey(address)})
 		}
-		if err := rg.core.Table.Transact(ctx, ops); err != nil {
+		if err := rg.deps.Table.Transact(ctx, ops); err != nil {
 			return fmt.Errorf("delete device %s: %w", short(keys.device), err)
 		}
 		return nil
@@ -272,8 +272,8 @@ func (rg *registry) delete(ctx context.Context, m *core.Member, may func(*core.M
 	if err := rg.purge(ctx, keys); err != nil && !errors.Is(err, gateway.ErrNotOpen) {
 		return err
 	}
-	rg.core.Trail.Add(ctx, trail.Entry{Group: keys.group(), What: trail.Dropped, Why: "device_deleted"})
-	rg.core.Log.InfoContext(ctx, "device deleted", "device", short(keys.device))
+	rg.deps.Trail.Add(ctx, trail.Entry{Group: keys.group(), What: trail.Dropped, Why: "device_deleted"})
+	rg.deps.Log.InfoContext(ctx, "device deleted", "device", short(keys.device))
 	return nil
 }
 
@@ -284,12 +284,12 @@ const purgeAfter = 30 * time.Second
 // purge closes the connections of a deleted device and deletes what is stored. The error is
 // gateway.ErrNotOpen if all is done but for connections that are not open yet.
 func (rg *registry) purge(ctx context.Context, keys deviceKeys) error {
-	finished, err := rg.core.Groups.FinishRemovals(ctx, keys.group())
+	finished, err := rg.deps.Groups.FinishRemovals(ctx, keys.group())
 	closed := rg.sockets.closeAll(ctx, keys, "", gateway.CloseRevoked, "the device was deleted")
 	err = errors.Join(
 		err,
-		rg.core.Groups.AnnounceRemovals(ctx, finished),
-		rg.core.Groups.Clean(ctx, keys.group()),
+		rg.deps.Groups.AnnounceRemovals(ctx, finished),
+		rg.deps.Groups.Clean(ctx, keys.group()),
 		rg.store.purgeStored(ctx, keys),
 	)
 	if err != nil && errors.Is(closed, gateway.ErrNotOpen) {
@@ -322,13 +322,13 @@ func (rg *registry) setPush(ctx context.Context, m *core.Member, fid string) err
 	}
 	defer release()
 	err = rg.update(ctx, m, core.MemberChange{
-		Token: &fid, TokenAt: rg.core.Now(), Platform: new(int64(push.Android)),
+		Token: &fid, TokenAt: rg.deps.Now(), Platform: new(int64(push.Android)),
 		Attrs: map[string]table.Value{attrPush: table.String(pushRegistered)},
 	})
 	if err != nil {
 		return err
 	}
-	if m, err = rg.store.loadDevice(ctx, keys); err != nil || m == nil || rg.core.Members.Online(m) {
+	if m, err = rg.store.loadDevice(ctx, keys); err != nil || m == nil || rg.deps.Members.Online(m) {
 		return err
 	}
 	return rg.outbox.wakeForWaiting(ctx, m)

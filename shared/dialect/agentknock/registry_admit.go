@@ -55,7 +55,7 @@ func (d *Dialect) Precheck(e gateway.ConnectEvent) (gateway.ConnectResult, bool)
 		return refuseID.result(), false
 	}
 	if _, ok := bearer(e.Header.Values("Authorization")); !ok {
-		d.core.Observer.Authenticated(name, r.role, "unauthorized")
+		d.deps.Observer.Authenticated(name, r.role, "unauthorized")
 		return refuseToken.result(), false
 	}
 	return gateway.ConnectResult{}, true
@@ -70,7 +70,7 @@ func (d *Dialect) Known(ctx context.Context, e gateway.ConnectEvent) (table.Key,
 	if !ok || r.role == rolePairing {
 		return table.Key{}, 0, nil
 	}
-	m, err := d.core.Members.Get(ctx, groupOf(r.first), deviceMember)
+	m, err := d.deps.Members.Get(ctx, groupOf(r.first), deviceMember)
 	if err != nil || m == nil {
 		return table.Key{}, 0, err
 	}
@@ -118,10 +118,10 @@ func (d *Dialect) Connect(ctx context.Context, c *core.Conn, e gateway.ConnectEv
 		return gateway.ConnectResult{}, err
 	}
 	if refused != nil {
-		d.core.Observer.Authenticated(name, r.role, resultOf(refused.status))
+		d.deps.Observer.Authenticated(name, r.role, resultOf(refused.status))
 		return refused.result(), nil
 	}
-	d.core.Observer.Authenticated(name, r.role, "ok")
+	d.deps.Observer.Authenticated(name, r.role, "ok")
 	return gateway.ConnectResult{ReadLimit: MaxFrame}, nil
 }
 
@@ -132,7 +132,7 @@ func resultOf(status int) string {
 
 // admitClient admits an enrolled client.
 func (rg *registry) admitClient(ctx context.Context, c *core.Conn, r route, token []byte) (*refusal, error) {
-	m, err := rg.core.Members.Get(ctx, groupOf(r.first), deviceMember)
+	m, err := rg.deps.Members.Get(ctx, groupOf(r.first), deviceMember)
 	if err != nil {
 		return nil, err
 	}
@@ -188,14 +188,14 @@ func (rg *registry) registerConn(ctx context.Context, c *core.Conn, s *session, 
 	if err != nil || refused != nil {
 		return refused, errors.Join(err, rg.sockets.remove(ctx, c, s))
 	}
-	rg.core.Observer.Joined(name, s.role())
-	rg.core.LogConnected(ctx, s.keys().group(), s.Client, s.role(), false)
+	rg.deps.Observer.Joined(name, s.role())
+	rg.deps.LogConnected(ctx, s.keys().group(), s.Client, s.role(), false)
 	return nil, nil
 }
 
 // admitPairing admits an attempt to pair, or one that was admitted before.
 func (rg *registry) admitPairing(ctx context.Context, c *core.Conn, e gateway.ConnectEvent, r route, token []byte) (refused *refusal, err error) {
-	err = rg.core.retry(ctx, "admit the pairing attempt of connection "+string(c.ID), func() error {
+	err = rg.deps.retry(ctx, "admit the pairing attempt of connection "+string(c.ID), func() error {
 		refused, err = rg.tryPairing(ctx, c, e, r, token)
 		return err
 	})
@@ -247,10 +247,10 @@ func (rg *registry) tryPairing(ctx context.Context, c *core.Conn, e gateway.Conn
 		}
 	}
 	if !known {
-		if client == nil && !isFreshID(r.second, rg.core.Now()) {
+		if client == nil && !isFreshID(r.second, rg.deps.Now()) {
 			return &refuseRequestID, nil
 		}
-		if !rg.core.Storage.AllowNewOn(c) {
+		if !rg.deps.Storage.AllowNewOn(c) {
 			return &refuseRoom, nil
 		}
 		if err := rg.saveAttempt(ctx, keys, r.second, a); limit.IsFull(err) {
@@ -300,9 +300,9 @@ func (rg *registry) saveAttempt(ctx context.Context, keys deviceKeys, request st
 	set := keys.attrs()
 	set[attemptAddress] = table.String(a.Address)
 	set[attemptToken] = table.Bytes(a.Token)
-	_, err := rg.core.Table.Write(ctx, table.Op{
+	_, err := rg.deps.Table.Write(ctx, table.Op{
 		Action: table.Put, Key: attemptKey(request), Conds: []table.Cond{table.IfAbsent()}, Set: set,
-		Expires: rg.core.Now().Add(rg.limits.Load().PairingTTL),
+		Expires: rg.deps.Now().Add(rg.limits.Load().PairingTTL),
 	})
 	if err != nil {
 		return fmt.Errorf("store a pairing attempt for device %s: %w", short(keys.device), err)
@@ -314,13 +314,13 @@ func (rg *registry) saveAttempt(ctx context.Context, keys deviceKeys, request st
 // the messages that wait for it.
 func (rg *registry) admitDevice(ctx context.Context, c *core.Conn, r route, token []byte) (*refusal, error) {
 	group := groupOf(r.first)
-	release, err := rg.core.Members.Lock(ctx, group, deviceMember)
+	release, err := rg.deps.Members.Lock(ctx, group, deviceMember)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	for range rg.core.attempts(ctx) {
-		m, err := rg.core.Members.Get(ctx, group, deviceMember)
+	for range rg.deps.attempts(ctx) {
+		m, err := rg.deps.Members.Get(ctx, group, deviceMember)
 		if err != nil {
 			return nil, err
 		}
@@ -338,7 +338,7 @@ func (rg *registry) admitDevice(ctx context.Context, c *core.Conn, r route, toke
 			return nil, err
 		}
 		c.Admitted = true
-		_, err = rg.core.Sessions.Join(ctx, c, core.Joining{Member: m})
+		_, err = rg.deps.Sessions.Join(ctx, c, core.Joining{Member: m})
 		if sometimes.True(errors.Is(err, table.ErrCondition), "agentknock: a device changed during its join") {
 			continue
 		}
@@ -346,7 +346,7 @@ func (rg *registry) admitDevice(ctx context.Context, c *core.Conn, r route, toke
 			return nil, err
 		}
 		// If this fails, so does the upgrade, and the device connects again.
-		return nil, rg.core.Jobs.ScheduleDrain(ctx, c, time.Time{})
+		return nil, rg.deps.Jobs.ScheduleDrain(ctx, c, time.Time{})
 	}
 	return nil, fmt.Errorf("admit device %s: %w", short(r.first), table.ErrBusy)
 }

@@ -27,7 +27,7 @@ func (rg *registry) setClientState(ctx context.Context, keys deviceKeys, client,
 	if err != nil || !ok {
 		return false, err
 	}
-	rg.core.LogState(ctx, keys.group(), client, state)
+	rg.deps.LogState(ctx, keys.group(), client, state)
 	if state == stateRevoked {
 		if _, err := rg.exchanges.endExchanges(ctx, keys, client); err != nil {
 			return false, err
@@ -40,7 +40,7 @@ func (rg *registry) setClientState(ctx context.Context, keys deviceKeys, client,
 // redelivered frame. An older connection can only revoke what a newer one has set: any other change
 // returns core.ErrReplaced.
 func (rg *registry) writeState(ctx context.Context, keys deviceKeys, id, state, frameID string, epoch int64) (allowed bool, err error) {
-	err = rg.core.retry(ctx, "set the state of a client of device "+short(keys.device), func() error {
+	err = rg.deps.retry(ctx, "set the state of a client of device "+short(keys.device), func() error {
 		client, err := rg.store.loadClient(ctx, keys, id)
 		if err != nil || client == nil {
 			return err
@@ -77,7 +77,7 @@ func (rg *registry) writeState(ctx context.Context, keys deviceKeys, id, state, 
 		if state == stateRevoked {
 			op.Remove = []string{clientToken}
 		}
-		if _, err := rg.core.Table.Write(ctx, op); err != nil {
+		if _, err := rg.deps.Table.Write(ctx, op); err != nil {
 			return fmt.Errorf("set the state of a client of device %s: %w", short(keys.device), err)
 		}
 		allowed = true

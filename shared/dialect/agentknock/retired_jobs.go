@@ -23,7 +23,7 @@ func (d *Dialect) wakeJob(ctx context.Context, b jobBody) error {
 	if err != nil || m == nil || m.Token == "" {
 		return err
 	}
-	return d.core.Waker.PushPaced(ctx, m)
+	return d.deps.Waker.PushPaced(ctx, m)
 }
 
 // drainJob asks for a drain of the connection.
@@ -34,5 +34,5 @@ func (d *Dialect) drainJob(ctx context.Context, j queue.Job, b jobBody) error {
 	if err := json.Unmarshal(j.Body, &opened); err != nil {
 		return fmt.Errorf("malformed job of kind %q", j.Kind)
 	}
-	return d.core.Jobs.ScheduleDrain(ctx, &core.Conn{ID: b.Conn, Dialect: name, At: opened.At}, time.Time{})
+	return d.deps.Jobs.ScheduleDrain(ctx, &core.Conn{ID: b.Conn, Dialect: name, At: opened.At}, time.Time{})
 }

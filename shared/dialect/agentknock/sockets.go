@@ -15,7 +15,7 @@ import (
 
 // sockets owns the list of client connections, by which they are counted and closed.
 type sockets struct {
-	core     *deps
+	deps     *deps
 	limits   *atomic.Pointer[Limits]
 	store    *store
 	schedule scheduler
@@ -32,10 +32,10 @@ func (sk *sockets) add(ctx context.Context, c *core.Conn, s *session) error {
 		Action: table.Put, Key: socketKey(s, c),
 		Set: table.Attrs{socketClient: table.String(s.Client), socketConn: table.String(string(c.ID)), socketAt: table.Number(c.At.UnixMilli())},
 	}
-	if ttl := sk.core.ConnRecordTTL; ttl > 0 {
+	if ttl := sk.deps.ConnRecordTTL; ttl > 0 {
 		op.Expires = c.At.Add(ttl)
 	}
-	if _, err := sk.core.Table.Write(ctx, op); err != nil {
+	if _, err := sk.deps.Table.Write(ctx, op); err != nil {
 		return fmt.Errorf("list connection %s: %w", c.ID, err)
 	}
 	return nil
@@ -53,7 +53,7 @@ func (sk *sockets) overLimit(ctx context.Context, c *core.Conn, s *session) (boo
 	}
 	limit += spareConnections
 	q := table.Query{Partition: s.keys().sockets(), Prefix: s.Client + "/", Limit: limit + 1}
-	items, err := table.QueryAll(ctx, sk.core.Table, q)
+	items, err := table.QueryAll(ctx, sk.deps.Table, q)
 	if err != nil {
 		return false, fmt.Errorf("count the client connections of device %s: %w", short(s.Device), err)
 	}
@@ -65,13 +65,13 @@ func (sk *sockets) moreSocketsThan(ctx context.Context, c *core.Conn, items []ta
 	open := int64(len(items))
 	for i := 0; i < len(items) && open > limit; i++ {
 		id := gateway.Conn(items[i].Attrs[socketConn].Str())
-		looked := sk.core.Now()
-		_, err := sk.core.Front.Stat(ctx, id)
-		err = sk.core.Conns.Unopened(err, id, timeFrom(items[i].Attrs[socketAt]), looked)
+		looked := sk.deps.Now()
+		_, err := sk.deps.Front.Stat(ctx, id)
+		err = sk.deps.Conns.Unopened(err, id, timeFrom(items[i].Attrs[socketAt]), looked)
 		if !errors.Is(err, gateway.ErrGone) || id == c.ID {
 			continue
 		}
-		if _, err := sk.core.Table.Write(ctx, table.Op{Action: table.Delete, Key: items[i].Key}); err != nil {
+		if _, err := sk.deps.Table.Write(ctx, table.Op{Action: table.Delete, Key: items[i].Key}); err != nil {
 			return false, fmt.Errorf("unlist connection %s: %w", id, err)
 		}
 		open--
@@ -80,7 +80,7 @@ func (sk *sockets) moreSocketsThan(ctx context.Context, c *core.Conn, items []ta
 }
 
 func (sk *sockets) remove(ctx context.Context, c *core.Conn, s *session) error {
-	if _, err := sk.core.Table.Write(ctx, table.Op{Action: table.Delete, Key: socketKey(s, c)}); err != nil {
+	if _, err := sk.deps.Table.Write(ctx, table.Op{Action: table.Delete, Key: socketKey(s, c)}); err != nil {
 		return fmt.Errorf("unlist connection %s: %w", c.ID, err)
 	}
 	return nil
@@ -93,15 +93,15 @@ func (sk *sockets) closeAll(ctx context.Context, keys deviceKeys, client string,
 	if client != "" {
 		q.Prefix = client + "/"
 	}
-	items, err := table.QueryAll(ctx, sk.core.Table, q)
+	items, err := table.QueryAll(ctx, sk.deps.Table, q)
 	if err != nil {
 		return fmt.Errorf("list the client connections of device %s: %w", short(keys.device), err)
 	}
 	var errs []error
 	for _, it := range items {
 		id := gateway.Conn(it.Attrs[socketConn].Str())
-		looked := sk.core.Now()
-		err := sk.core.Conns.Unopened(sk.core.Conns.ForceClose(ctx, id, code, reason), id, timeFrom(it.Attrs[socketAt]), looked)
+		looked := sk.deps.Now()
+		err := sk.deps.Conns.Unopened(sk.deps.Conns.ForceClose(ctx, id, code, reason), id, timeFrom(it.Attrs[socketAt]), looked)
 		if err != nil && !errors.Is(err, gateway.ErrGone) {
 			errs = append(errs, fmt.Errorf("close connection %s: %w", id, err))
 		}
@@ -113,7 +113,7 @@ func (sk *sockets) closeAll(ctx context.Context, keys deviceKeys, client string,
 func (sk *sockets) evict(ctx context.Context, b jobBody, state string) error {
 	err := sk.closeForState(ctx, b, state)
 	if errors.Is(err, gateway.ErrNotOpen) {
-		return sk.schedule(ctx, jobEvict, b, sk.core.Now())
+		return sk.schedule(ctx, jobEvict, b, sk.deps.Now())
 	}
 	return err
 }
@@ -159,14 +159,14 @@ func (d *Dialect) Disconnected(ctx context.Context, c *core.Conn) error {
 	if err := d.sockets.remove(ctx, c, s); err != nil {
 		return err
 	}
-	d.core.Observer.Left(name, s.role())
-	d.core.LogDisconnected(ctx, c, s.keys().group(), s.Client, s.role())
+	d.deps.Observer.Left(name, s.role())
+	d.deps.LogDisconnected(ctx, c, s.keys().group(), s.Client, s.role())
 	return nil
 }
 
 // byClient are the listed connections, by client.
 func (sk *sockets) byClient(ctx context.Context, keys deviceKeys) (map[string][]gateway.Conn, error) {
-	items, err := table.QueryAll(ctx, sk.core.Table, table.Query{Partition: keys.sockets()})
+	items, err := table.QueryAll(ctx, sk.deps.Table, table.Query{Partition: keys.sockets()})
 	if err != nil {
 		return nil, fmt.Errorf("list the client connections of device %s: %w", short(keys.device), err)
 	}
@@ -181,14 +181,14 @@ func (sk *sockets) byClient(ctx context.Context, keys deviceKeys) (map[string][]
 // addWithinQuota adds a connection to the list, or returns a *quota.Error.
 func (sk *sockets) addWithinQuota(ctx context.Context, c *core.Conn, s *session) error {
 	keys := s.keys()
-	q, err := sk.core.Quotas.Of(ctx, keys.group(), "")
+	q, err := sk.deps.Quotas.Of(ctx, keys.group(), "")
 	if err != nil {
 		return err
 	}
 	if q.Connections == 0 || s.Pairing != nil {
 		return sk.add(ctx, c, s)
 	}
-	release, err := sk.core.Quotas.LockConnections(ctx, q)
+	release, err := sk.deps.Quotas.LockConnections(ctx, q)
 	if err != nil {
 		return err
 	}
@@ -197,7 +197,7 @@ func (sk *sockets) addWithinQuota(ctx context.Context, c *core.Conn, s *session)
 	if err != nil {
 		return err
 	}
-	others, err := table.QueryAll(ctx, sk.core.Table, table.Query{Partition: keys.sockets()})
+	others, err := table.QueryAll(ctx, sk.deps.Table, table.Query{Partition: keys.sockets()})
 	if err != nil {
 		return fmt.Errorf("count the connections of device %s: %w", short(keys.device), err)
 	}
@@ -208,7 +208,7 @@ func (sk *sockets) addWithinQuota(ctx context.Context, c *core.Conn, s *session)
 	case err != nil:
 		return err
 	case many:
-		return sk.core.Quotas.Exceeded(q.Group, settings.QuotaConnections)
+		return sk.deps.Quotas.Exceeded(q.Group, settings.QuotaConnections)
 	}
 	return sk.add(ctx, c, s)
 }

@@ -16,18 +16,18 @@ import (
 // store reads and writes the items of a device: its member, clients, counters, exchanges and
 // payloads. It posts nothing.
 type store struct {
-	core   *deps
+	deps   *deps
 	limits *atomic.Pointer[Limits]
 }
 
 // lockDevice locks the device's member, so that its handlers in this process run one at a time.
 func (st *store) lockDevice(ctx context.Context, keys deviceKeys) (release func(), err error) {
-	return st.core.Members.Lock(ctx, keys.group(), deviceMember)
+	return st.deps.Members.Lock(ctx, keys.group(), deviceMember)
 }
 
 // loadDevice reads the member of one generation of a device, nil if that was deleted.
 func (st *store) loadDevice(ctx context.Context, keys deviceKeys) (*core.Member, error) {
-	m, err := st.core.Members.Get(ctx, keys.group(), deviceMember)
+	m, err := st.deps.Members.Get(ctx, keys.group(), deviceMember)
 	if err != nil || m == nil || m.Generation != keys.generation {
 		return nil, err
 	}
@@ -36,7 +36,7 @@ func (st *store) loadDevice(ctx context.Context, keys deviceKeys) (*core.Member,
 
 // deviceOfGroup reads the device of a group. The error is core.ErrUnknown if there is none.
 func (st *store) deviceOfGroup(ctx context.Context, group string) (*core.Member, deviceKeys, error) {
-	m, err := st.core.Members.Get(ctx, group, deviceMember)
+	m, err := st.deps.Members.Get(ctx, group, deviceMember)
 	if err == nil && m == nil {
 		err = core.ErrUnknown
 	}
@@ -48,13 +48,13 @@ func (st *store) deviceOfGroup(ctx context.Context, group string) (*core.Member,
 
 // updateDevice updates the device's member, on condition that it is unchanged since it was read.
 func (st *store) updateDevice(ctx context.Context, m *core.Member, ch core.MemberChange) error {
-	_, err := st.core.Table.Write(ctx, core.UpdateOp(m.Group, m.Key, ch, m.IfUnchanged()...))
+	_, err := st.deps.Table.Write(ctx, core.UpdateOp(m.Group, m.Key, ch, m.IfUnchanged()...))
 	return err
 }
 
 // loadClient reads a client, nil if there is none.
 func (st *store) loadClient(ctx context.Context, keys deviceKeys, id string) (*clientRecord, error) {
-	it, ok, err := st.core.Find(ctx, keys.clientKey(id), "a client")
+	it, ok, err := st.deps.Find(ctx, keys.clientKey(id), "a client")
 	if err != nil || !ok {
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func (st *store) loadClient(ctx context.Context, keys deviceKeys, id string) (*c
 
 // enrolledClients are the ids of the clients that are active or suspended.
 func (st *store) enrolledClients(ctx context.Context, keys deviceKeys) (map[string]bool, error) {
-	items, err := table.QueryAll(ctx, st.core.Table, table.Query{Partition: keys.partition(), Prefix: clientSort})
+	items, err := table.QueryAll(ctx, st.deps.Table, table.Query{Partition: keys.partition(), Prefix: clientSort})
 	if err != nil {
 		return nil, fmt.Errorf("count the clients of device %s: %w", short(keys.device), err)
 	}
@@ -78,7 +78,7 @@ func (st *store) enrolledClients(ctx context.Context, keys deviceKeys) (map[stri
 
 // loadUsage reads the counters of a device. They exist as long as the device.
 func (st *store) loadUsage(ctx context.Context, keys deviceKeys) (usage, error) {
-	it, ok, err := st.core.Find(ctx, keys.key(countersSort), "the counters of a device")
+	it, ok, err := st.deps.Find(ctx, keys.key(countersSort), "the counters of a device")
 	if err != nil {
 		return usage{}, err
 	}
@@ -89,7 +89,7 @@ func (st *store) loadUsage(ctx context.Context, keys deviceKeys) (usage, error) 
 }
 
 func (st *store) loadAttempt(ctx context.Context, request string) (deviceKeys, *attempt, error) {
-	it, ok, err := st.core.Find(ctx, attemptKey(request), "a pairing attempt")
+	it, ok, err := st.deps.Find(ctx, attemptKey(request), "a pairing attempt")
 	if err != nil || !ok {
 		return deviceKeys{}, nil, err
 	}
@@ -99,12 +99,12 @@ func (st *store) loadAttempt(ctx context.Context, request string) (deviceKeys, *
 
 // loadExchange reads an exchange as it is now, nil if there is none.
 func (st *store) loadExchange(ctx context.Context, keys deviceKeys, id string, revoked bool) (*record, error) {
-	it, ok, err := st.core.Find(ctx, keys.exchangeKey(id), "an exchange")
+	it, ok, err := st.deps.Find(ctx, keys.exchangeKey(id), "an exchange")
 	if err != nil || !ok {
 		return nil, err
 	}
 	x := recordFrom(id, it.Attrs)
-	x.age(st.core.Now(), revoked, st.limits.Load())
+	x.age(st.deps.Now(), revoked, st.limits.Load())
 	return x, nil
 }
 
@@ -121,7 +121,7 @@ func (st *store) expireIfPayloadMissing(ctx context.Context, keys deviceKeys, x 
 		}
 		if !ok {
 			x.Exchange, _ = x.Next(End)
-			x.Ended = st.core.Now()
+			x.Ended = st.deps.Now()
 			x.stale = true
 			x.counted = false
 		}
@@ -131,7 +131,7 @@ func (st *store) expireIfPayloadMissing(ctx context.Context, keys deviceKeys, x 
 
 // loadPayload reads an undelivered payload; false if there is none.
 func (st *store) loadPayload(ctx context.Context, keys deviceKeys, id string, k kind) ([]byte, bool, error) {
-	it, ok, err := st.core.Find(ctx, keys.payloadKey(id, k), "a payload")
+	it, ok, err := st.deps.Find(ctx, keys.payloadKey(id, k), "a payload")
 	if err != nil || !ok {
 		return nil, false, err
 	}
@@ -140,11 +140,11 @@ func (st *store) loadPayload(ctx context.Context, keys deviceKeys, id string, k 
 
 // listOpen reads all exchanges of a device that are live, oldest first.
 func (st *store) listOpen(ctx context.Context, keys deviceKeys) ([]entry, error) {
-	items, err := table.QueryAll(ctx, st.core.Table, table.Query{Partition: keys.partition(), Prefix: openSort})
+	items, err := table.QueryAll(ctx, st.deps.Table, table.Query{Partition: keys.partition(), Prefix: openSort})
 	if err != nil {
 		return nil, fmt.Errorf("list the open exchanges of device %s: %w", short(keys.device), err)
 	}
-	now := st.core.Now()
+	now := st.deps.Now()
 	out := make([]entry, 0, len(items))
 	for _, it := range items {
 		if e := entryFrom(it); e.live(now) {
@@ -156,7 +156,7 @@ func (st *store) listOpen(ctx context.Context, keys deviceKeys) ([]entry, error)
 
 // shouldSkip reports whether an exchange has no message to post, or its client was revoked.
 func (st *store) shouldSkip(ctx context.Context, keys deviceKeys, known revocations, e entry) (bool, error) {
-	if !e.waits(st.core.Now()) {
+	if !e.waits(st.deps.Now()) {
 		return true, nil
 	}
 	revoked, ok := known[e.client]
@@ -215,7 +215,7 @@ func (st *store) setUsage(ctx context.Context, key table.Key, was, is usage) (ac
 	if was.Open == is.Open && was.Bytes == is.Bytes {
 		return true, nil
 	}
-	_, err := st.core.Table.Write(ctx, table.Op{
+	_, err := st.deps.Table.Write(ctx, table.Op{
 		Action: table.Update, Key: key, Conds: was.unchanged(),
 		Set: table.Attrs{attrOpen: table.Number(is.Open), attrBytes: table.Number(is.Bytes)},
 	})
@@ -228,12 +228,12 @@ func (st *store) setUsage(ctx context.Context, key table.Key, was, is usage) (ac
 func (st *store) purgeStored(ctx context.Context, keys deviceKeys) error {
 	q := table.Query{Partition: keys.partition()}
 	for {
-		p, err := st.core.Table.Query(ctx, q)
+		p, err := st.deps.Table.Query(ctx, q)
 		if err != nil {
 			return fmt.Errorf("list the items of device %s: %w", short(keys.device), err)
 		}
 		for _, it := range p.Items {
-			if _, err := st.core.Table.Write(ctx, table.Op{Action: table.Delete, Key: it.Key}); err != nil {
+			if _, err := st.deps.Table.Write(ctx, table.Op{Action: table.Delete, Key: it.Key}); err != nil {
 				return fmt.Errorf("delete an item of device %s: %w", short(keys.device), err)
 			}
 		}

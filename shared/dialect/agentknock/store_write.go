@@ -74,11 +74,11 @@ func (st *store) commit(ctx context.Context, s *step) error {
 	ops = s.appendPayloadOps(ops)
 	ops = append(ops, st.counterOps(s)...)
 	ops = append(ops, s.attempt...)
-	if err := st.core.Table.Transact(ctx, ops); err != nil {
+	if err := st.deps.Table.Transact(ctx, ops); err != nil {
 		return fmt.Errorf("write an exchange of device %s: %w", short(s.device), err)
 	}
 	st.traceStep(ctx, s)
-	st.core.Quotas.CountMessage(ctx, s.quota, len(s.payload))
+	st.deps.Quotas.CountMessage(ctx, s.quota, len(s.payload))
 	return nil
 }
 
@@ -155,10 +155,10 @@ func (st *store) counterOps(s *step) []table.Op {
 	}
 	if u := s.begins; u != nil {
 		device.Conds = append(device.Conds, table.IfEqual(attrSeq, table.Number(u.Seq)))
-		u.setBegan(&device, st.core.Now(), lim.DeviceExchangesPerMinute)
+		u.setBegan(&device, st.deps.Now(), lim.DeviceExchangesPerMinute)
 		device.Set[attrSeq] = table.Number(u.Seq + 1)
 		began := *u
-		began.begin(st.core.Now(), 0)
+		began.begin(st.deps.Now(), 0)
 		if s.isPairing() {
 			began.Pairings.take(s.after.Address, s.after.Network, 0)
 		}
@@ -174,19 +174,19 @@ func (st *store) counterOps(s *step) []table.Op {
 		fresh := *c
 		fresh.Open = open
 		fresh.Bytes = bytes
-		fresh.begin(st.core.Now(), 0)
+		fresh.begin(st.deps.Now(), 0)
 		return []table.Op{device, {
-			Action: table.Put, Key: s.clientKey(c.ID), Set: fresh.attrs(), Expires: st.core.Now().Add(st.pendingTTL()),
+			Action: table.Put, Key: s.clientKey(c.ID), Set: fresh.attrs(), Expires: st.deps.Now().Add(st.pendingTTL()),
 			Conds: []table.Cond{table.IfAbsent()},
 		}}
 	}
 	client := growOp(s.clientKey(c.ID), open, bytes, lim.ClientOpenExchanges, lim.ClientStoredBytes)
 	client.Conds = append(client.Conds, c.ifState())
 	if s.begins != nil {
-		c.setBegan(&client, st.core.Now(), lim.ClientExchangesPerMinute)
+		c.setBegan(&client, st.deps.Now(), lim.ClientExchangesPerMinute)
 	}
 	if c.State == statePending {
-		client.Expires = st.core.Now().Add(st.pendingTTL())
+		client.Expires = st.deps.Now().Add(st.pendingTTL())
 	}
 	return []table.Op{device, client}
 }
@@ -203,7 +203,7 @@ func (st *store) keepOps(s *step) []table.Op {
 	}
 	return []table.Op{{
 		Action: table.Update, Key: s.clientKey(c.ID), Conds: []table.Cond{c.ifState()},
-		Expires: st.core.Now().Add(st.pendingTTL()),
+		Expires: st.deps.Now().Add(st.pendingTTL()),
 	}}
 }
 
@@ -264,11 +264,11 @@ func (st *store) traceStep(ctx context.Context, s *step) {
 	for _, k := range kinds {
 		if s.before != nil && s.before.has(k) && !s.after.has(k) {
 			what, why := s.removalReason(k)
-			st.core.Trail.Add(ctx, s.trace(s.after.scope(k), what, why, int(s.before.Sizes[k])))
+			st.deps.Trail.Add(ctx, s.trace(s.after.scope(k), what, why, int(s.before.Sizes[k])))
 		}
 	}
 	if s.payload != nil {
-		st.core.Trail.Add(ctx, s.trace(s.after.scope(s.kind), trail.Accepted, "", len(s.payload)))
+		st.deps.Trail.Add(ctx, s.trace(s.after.scope(s.kind), trail.Accepted, "", len(s.payload)))
 	}
 }
 
@@ -303,13 +303,13 @@ func (st *store) pendingTTL() time.Duration {
 
 // checkClientQuota returns a *quota.Error if a device may enrol no further client.
 func (st *store) checkClientQuota(ctx context.Context, keys deviceKeys) error {
-	q, err := st.core.Quotas.Of(ctx, keys.group(), "")
+	q, err := st.deps.Quotas.Of(ctx, keys.group(), "")
 	if err != nil || q.Members == 0 {
 		return err
 	}
 	clients, err := st.enrolledClients(ctx, keys)
 	if err == nil && int64(len(clients)) >= q.Members {
-		return st.core.Quotas.Exceeded(q.Group, settings.QuotaMembers)
+		return st.deps.Quotas.Exceeded(q.Group, settings.QuotaMembers)
 	}
 	return err
 }
@@ -328,7 +328,7 @@ var errStoredQuota = fmt.Errorf("by a quota: %w", errFull)
 // checkQuota checks a step that accepts a message, and sets its quota. The daily quota refuses only
 // requests, so that an exchange that has begun can end.
 func (st *store) checkQuota(ctx context.Context, s *step) (err error) {
-	if s.quota, err = st.core.Quotas.Of(ctx, s.group(), ""); err != nil {
+	if s.quota, err = st.deps.Quotas.Of(ctx, s.group(), ""); err != nil {
 		return err
 	}
 	if s.isPairing() {
@@ -339,7 +339,7 @@ func (st *store) checkQuota(ctx context.Context, s *step) (err error) {
 		}
 	}
 	if s.kind == request {
-		err := st.core.Quotas.AllowMessage(ctx, s.quota, len(s.payload))
+		err := st.deps.Quotas.AllowMessage(ctx, s.quota, len(s.payload))
 		if over, ok := errors.AsType[*quota.Error](err); ok {
 			return quotaFault(over)
 		}

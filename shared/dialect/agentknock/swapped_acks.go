@@ -22,7 +22,7 @@ func (w *window) keepEarlyAck(id string) {
 // request with the outcome out. It must run before the request's slot is freed, so that a crash
 // loses nothing.
 func (fh *frameHandler) applyEarlyAck(ctx context.Context, c gateway.Conn, keys deviceKeys, cmd command, out outcome) (outcome, error) {
-	if !fh.core.Distributed || !out.requestTaken || out.x.Completion != Accepted {
+	if !fh.deps.Distributed || !out.requestTaken || out.x.Completion != Accepted {
 		return out, nil
 	}
 	w, err := fh.outbox.loadWindow(ctx, c)

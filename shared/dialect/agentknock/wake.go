@@ -23,8 +23,8 @@ func (ob *outbox) wake(ctx context.Context, m *core.Member) error {
 	if m.Token == "" {
 		return nil
 	}
-	if err := ob.core.Waker.PushPaced(ctx, m); err != nil {
-		ob.core.Log.WarnContext(ctx, "failed to ask for a push", "error", err)
+	if err := ob.deps.Waker.PushPaced(ctx, m); err != nil {
+		ob.deps.Log.WarnContext(ctx, "failed to queue a push", "error", err)
 	}
 	return nil
 }
@@ -32,7 +32,7 @@ func (ob *outbox) wake(ctx context.Context, m *core.Member) error {
 // wakeOffline calls wake if the device is offline.
 func (ob *outbox) wakeOffline(ctx context.Context, keys deviceKeys) error {
 	m, err := ob.store.loadDevice(ctx, keys)
-	if err != nil || m == nil || ob.core.Members.Online(m) {
+	if err != nil || m == nil || ob.deps.Members.Online(m) {
 		return err
 	}
 	return ob.wake(ctx, m)
@@ -42,7 +42,7 @@ func (ob *outbox) wakeOffline(ctx context.Context, keys deviceKeys) error {
 // posted to it may not have arrived, and its drain may not have been complete. A device that was
 // woken because its connection was silent knows already.
 func (d *Dialect) MemberLeft(ctx context.Context, m *core.Member) error {
-	if d.core.Waker.PushedWhileSilent(m.Conn) != 0 {
+	if d.deps.Waker.PushedWhileSilent(m.Conn) != 0 {
 		return nil
 	}
 	return d.outbox.wakeForWaiting(ctx, m)
@@ -85,5 +85,5 @@ func (d *Dialect) Recovered(ctx context.Context, m *core.Member, unclean bool) (
 	if m.Removed || m.Token == "" || (!unclean && m.Conn == "") {
 		return core.Recovered{}, nil
 	}
-	return core.Recovered{Woken: true}, d.core.Waker.PushAfterCrash(ctx, m, 0)
+	return core.Recovered{Woken: true}, d.deps.Waker.PushAfterCrash(ctx, m, 0)
 }

@@ -293,5 +293,5 @@ func (ob *outbox) scheduleFlush(ctx context.Context, w *window, also time.Time) 
 		return nil
 	}
 	w.Timer = max(at, w.now)
-	return ob.core.Jobs.ScheduleDrain(ctx, &core.Conn{ID: w.conn}, time.UnixMilli(w.Timer))
+	return ob.deps.Jobs.ScheduleDrain(ctx, &core.Conn{ID: w.conn}, time.UnixMilli(w.Timer))
 }

@@ -37,12 +37,12 @@ func (ob *outbox) loadWindow(ctx context.Context, c gateway.Conn) (*window, erro
 	if err != nil {
 		return nil, err
 	}
-	now := ob.core.Now().UnixMilli()
+	now := ob.deps.Now().UnixMilli()
 	if w == nil {
 		w = &window{Frames: []outstanding{{At: now}}}
 	}
 	w.conn = c
-	w.shared = ob.core.Distributed
+	w.shared = ob.deps.Distributed
 	w.limit = ob.limits.Load().DeviceOutstanding
 	w.now = now
 	w.age()
@@ -51,7 +51,7 @@ func (ob *outbox) loadWindow(ctx context.Context, c gateway.Conn) (*window, erro
 
 // updateWindow applies change to a window and retries on conflict. change returns true to force a write.
 func (ob *outbox) updateWindow(ctx context.Context, c gateway.Conn, change func(*window) (force bool)) error {
-	return ob.core.retry(ctx, "update the window", func() error {
+	return ob.deps.retry(ctx, "update the window", func() error {
 		w, err := ob.loadWindow(ctx, c)
 		if err != nil {
 			return err
