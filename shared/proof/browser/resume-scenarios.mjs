@@ -66,6 +66,18 @@ export async function resumeAtRequest(t, stage) {
   await tab.press(".request .no");
   assert.equal(await production.status(), 1);
   assert.match(production.output(), /not today/);
+
+  // The inbox also replaces a request that has ended meanwhile.
+  const withdrawn = laptop.run("ask", "Soon withdrawn?");
+  await tab.approve("Deploy to staging?");
+  await tab.shows("#outcome-label", "Approved");
+  await read(tab, "Soon withdrawn?");
+  await lock(phone, tab);
+  withdrawn.interrupt();
+  await withdrawn.status();
+  await notify(laptop, "Afterwards");
+  await tab.page.bringToFront();
+  await tab.shows(".entry", "Afterwards");
   await tab.close();
 }
 

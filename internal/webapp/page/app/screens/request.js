@@ -35,7 +35,7 @@ function obstacle({ status }, { progress = 0, damaged }) {
 }
 
 /** @type {(computer: Computer, key: string) => import("../record/record.js").Entry | undefined} */
-const answerTo = (computer, key) => computer.state.log.findLast((entry) => answeredKeys(entry).includes(key));
+export const answerTo = (computer, key) => computer.state.log.findLast((entry) => answeredKeys(entry).includes(key));
 
 /**
  * @param {Computer} computer

@@ -16,7 +16,7 @@ import { drawHome, waitingOn } from "./inbox.js";
 import { HOME, Navigation } from "./navigation.js";
 import { Origins } from "./origins.js";
 import { PairingScreens } from "./pairing.js";
-import { RequestScreen } from "./request.js";
+import { answerTo, RequestScreen } from "./request.js";
 import { drawComputer, drawSettings, listenInSettings } from "./settings.js";
 import { drawSources, listSources } from "./source-rows.js";
 import { guardAnswers } from "./tap-guard.js";
@@ -69,6 +69,8 @@ export class Screens {
   #absence;
   /** Whether the page has been hidden since it was loaded. */
   #wasHidden = false;
+  /** Whether a card was on the screen then. A wrong clock can remove it until the computer has sent its list. */
+  #hadCard = false;
 
   /** @param {App} app */
   constructor(app) {
@@ -142,6 +144,7 @@ export class Screens {
   /** The app has been hidden. */
   left() {
     this.#wasHidden = true;
+    this.#hadCard = Boolean(this.#request.card);
     this.#absence ??= new Absence(this.#app.computers);
     this.#absence.prolong();
   }
@@ -160,7 +163,7 @@ export class Screens {
   /** The app is back on the screen. A request that is being read stays unless there is news, and so does the history. */
   resumed() {
     if (this.#app.attention.tapped) return;
-    const isDone = this.view === "request" && !this.#request.card;
+    const isDone = this.view === "request" && !this.#hadCard;
     if (isDone || ["settings", "computer"].includes(this.view)) this.go(HOME);
     this.#opensSingleUntil = Infinity;
     this.draw();
@@ -269,10 +272,15 @@ export class Screens {
     const { computers } = this.#app;
     if (!this.#absence || document.hidden) return false;
     if (this.view === "history") return this.#absence.hasNews(computers);
-    const shown = waiting.find(({ computer, open }) => computer === this.#computer && open.key === this.#navigation.route.key);
-    if (this.view !== "request" || !shown) return false;
-    const hasOthers = this.#wasHidden && waiting.length > 1;
-    return hasOthers || this.#absence.hasNews(computers, tagOf(shown));
+    const computer = this.#computer;
+    if (this.view !== "request" || !computer) return false;
+    const { key = "" } = this.#navigation.route;
+    const tag = requestTag(computer.state, key);
+    const open = waiting.map(tagOf);
+    // The outcome of an answer stays, because a passkey's prompt may have hidden the app.
+    if (!open.includes(tag) && answerTo(computer, key)) return false;
+    const hasOthers = this.#wasHidden && open.some((other) => other !== tag);
+    return hasOthers || this.#absence.hasNews(computers, tag);
   }
 
   #drawUrgent() {
