@@ -156,7 +156,7 @@ func (x *examination) use(ctx context.Context) error {
 		outside.frameRole = d.Resource("FrameRole")
 		outside.accessLog = d.Resource("AccessLog")
 		outside.examine(ctx)
-		outside.examineWay(ctx)
+		outside.examineDelivery(ctx)
 		x.framesLost = x.framesLost || (outside.apiGateway && outside.found.unanswered)
 	}
 	if u := d.Output("HttpUrl"); u != "" {
@@ -175,7 +175,7 @@ func checkEndpoints(ctx context.Context, limit time.Duration, u string) (c check
 	const advice = "Read the log of functions/connect, and look at the origins of the distribution of CloudFront."
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, u+"/v1/device/claim", http.NoBody)
 	if err != nil {
-		return failed(advice, "no request: %s", plainError(err))
+		return failed(advice, "failed to build the request: %s", plainError(err))
 	}
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
@@ -183,7 +183,7 @@ func checkEndpoints(ctx context.Context, limit time.Duration, u string) (c check
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode/100 != 4 || resp.StatusCode == http.StatusForbidden {
-		return failed(advice, "%s answers %s to what is no request", terminal.SanitizeLine(u), httpAnswer(resp))
+		return failed(advice, "%s answers %s to an invalid request", terminal.SanitizeLine(u), httpAnswer(resp))
 	}
-	return passed("%s refuses what is no request (%d)", terminal.SanitizeLine(u), resp.StatusCode)
+	return passed("%s refuses an invalid request (%d)", terminal.SanitizeLine(u), resp.StatusCode)
 }

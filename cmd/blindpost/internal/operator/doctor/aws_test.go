@@ -76,7 +76,7 @@ func consultAWS(t *testing.T, d *deployed, err error, args ...string) *diagnosis
 	t.Cleanup(func() { openDeployment = real })
 	openDeployment = func(_ context.Context, _ cli.Env, s doctorSettings) (deployment, error) {
 		if s.aws != "Relay" {
-			t.Errorf("it asks for the stack %q", s.aws)
+			t.Errorf("doctor opened the stack %q, want Relay", s.aws)
 		}
 		return d, err
 	}
@@ -108,35 +108,35 @@ func TestDoctorOfADeployment(t *testing.T) {
 	}
 	d := consultAWS(t, well, nil, "--ca", a.file)
 	if got := d.outcomes(checkOK); d.Relay != "Relay" || !d.OK || got != "stack, "+outside+"pairing, stored, live, revocation, reachability, burst, HTTP endpoints" {
-		t.Errorf("%s\nwell: %s", d.out, got)
+		t.Errorf("doctor --aws printed %s\nand passed %s, want all checks to pass", d.out, got)
 	}
 	if !strings.Contains(r.log.String(), "namespace created") {
 		t.Error("nobody has authenticated")
 	}
 	r.wantNothingKept(t)
 
-	// Without authentication there is no way.
+	// Without authentication delivery cannot be checked.
 	if d = consultAWS(t, well, nil, "--ca", a.file, "--no-auth"); !strings.HasSuffix(d.outcomes(checkSkipped), "pairing, stored, live, revocation, reachability, burst") {
-		t.Errorf("%s\nskipped: %s", d.out, d.outcomes(checkSkipped))
+		t.Errorf("doctor --no-auth printed %s\nand skipped %s, want the delivery checks skipped", d.out, d.outcomes(checkSkipped))
 	}
 
 	// CloudFront that does not reach its origin.
 	status = http.StatusBadGateway
 	if d = consultAWS(t, well, nil, "--ca", a.file, "--no-auth"); d.OK || d.outcomes(checkFailed) != "HTTP endpoints" {
-		t.Errorf("%s\nfailed: %s", d.out, d.outcomes(checkFailed))
+		t.Errorf("doctor --aws printed %s\nand failed %s, want only HTTP endpoints to fail", d.out, d.outcomes(checkFailed))
 	}
 }
 
 // A part of the account that is wrong is red, and the rest is looked at.
 func TestDoctorOfADeploymentThatIsIll(t *testing.T) {
 	a := newTestAuthority(t)
-	full := startDoctorRelay(t, func(c *standalone.Config) { c.Transport.TLS, c.Limits.Relay.MailboxCap = a.good(), wayStored-1 })
+	full := startDoctorRelay(t, func(c *standalone.Config) { c.Transport.TLS, c.Limits.Relay.MailboxCap = a.good(), storedMessages-1 })
 	d := consultAWS(t, &deployed{
 		findings:  []stack.Finding{{Name: "dead letters", Status: stack.Failed, Detail: "3", Advice: "Read the log."}},
 		addresses: []string{"wss://" + full.addr},
 	}, nil, "--ca", a.file)
 	if got := d.outcomes(checkFailed); d.OK || got != "dead letters, stored" || d.outcomes(checkSkipped) != "sweeper, brake, live, revocation, reachability, burst" {
-		t.Errorf("%s\nfailed: %s", d.out, got)
+		t.Errorf("doctor --aws printed %s\nand failed %s, want dead letters and stored to fail", d.out, got)
 	}
 	if !strings.Contains(d.out, "message 3 of 3 was not accepted") || !strings.Contains(d.out, "queue_full") {
 		t.Errorf("the relay's reason is missing:\n%s", d.out)
@@ -152,11 +152,11 @@ func TestDoctorWithoutAnAccount(t *testing.T) {
 	}
 	e := cli.Env{Stdout: &strings.Builder{}, Stderr: &said}
 	if status := Run(t.Context(), e, []string{"--aws", "Relay"}); status != 1 || !strings.Contains(said.String(), "no AWS region is set") {
-		t.Errorf("status %d: %s", status, said.String())
+		t.Errorf("doctor without a region exited with %d and %q, want 1 and an error about the region", status, said.String())
 	}
 	for _, args := range [][]string{{"--aws", "Relay", "--relay", "x"}, {"--aws", "Relay", "--config", "x"}} {
 		if status := Run(t.Context(), e, args); status == 0 {
-			t.Errorf("%v is taken", args)
+			t.Errorf("doctor %v succeeded, want a failure", args)
 		}
 	}
 }

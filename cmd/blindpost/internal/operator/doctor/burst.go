@@ -50,7 +50,7 @@ func (d *doctor) checkBurst(ctx context.Context, p *connectedPair) check {
 }
 
 func (d *doctor) burst(ctx context.Context, p *connectedPair) (*burstResult, error) {
-	sending, cancel := context.WithTimeout(ctx, max(d.timeout, wayLimit))
+	sending, cancel := context.WithTimeout(ctx, max(d.timeout, minStepTimeout))
 	defer cancel()
 	for i := range burstSize {
 		// The relay does not look into a ciphertext, so the number needs no encryption.

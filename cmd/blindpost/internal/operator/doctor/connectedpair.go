@@ -21,7 +21,7 @@ type connectedPair struct {
 
 // checkFront runs the two checks that need a connectedPair.
 func (d *doctor) checkFront(ctx context.Context) (reachability, burst check) {
-	setup, cancel := context.WithTimeout(ctx, max(d.timeout, wayLimit))
+	setup, cancel := context.WithTimeout(ctx, max(d.timeout, minStepTimeout))
 	defer cancel()
 	p, err := d.connectPair(setup)
 	if err != nil {
@@ -29,7 +29,7 @@ func (d *doctor) checkFront(ctx context.Context) (reachability, burst check) {
 	}
 	defer p.client.Close()
 	defer p.agent.Close()
-	asking, cancel := context.WithTimeout(ctx, max(d.timeout, wayLimit))
+	asking, cancel := context.WithTimeout(ctx, max(d.timeout, minStepTimeout))
 	defer cancel()
 	reachability = p.checkReachability(asking)
 	if reachability.Status == checkFailed {
@@ -39,7 +39,7 @@ func (d *doctor) checkFront(ctx context.Context) (reachability, burst check) {
 }
 
 func (d *doctor) connectPair(ctx context.Context) (*connectedPair, error) {
-	w := &way{doctor: d, heard: driver.NewEvents(), got: driver.NewEvents()}
+	w := &deliveryCheck{doctor: d, heard: driver.NewEvents(), got: driver.NewEvents()}
 	_, err := w.pair(ctx)
 	w.agentRun.Stop()
 	if err != nil {

@@ -17,7 +17,7 @@ const largeFrame = 95 << 10
 // checkLargeFrame sends the route $default a frame of nearly the largest size. AWS does not document how much a request
 // template can encode, and a limit there would lose only long requests.
 func (d *doctor) checkLargeFrame(ctx context.Context, agent *skald.Identity) check {
-	ctx, cancel := context.WithTimeout(ctx, max(d.timeout, wayLimit))
+	ctx, cancel := context.WithTimeout(ctx, max(d.timeout, minStepTimeout))
 	defer cancel()
 	conn, err := d.dialPlain(ctx, skald.AgentAuth(agent))
 	if err != nil { // small frames have passed before, so this is a throttle or a rate limit

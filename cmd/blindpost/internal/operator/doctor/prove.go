@@ -46,7 +46,7 @@ const (
 // until they pass or patience is over, because a new stack's names, roles and event source start late. It prints the
 // checks that need attention, but no verdict.
 func Prove(ctx context.Context, e cli.Env, s *Stack, patience time.Duration) (Proof, error) {
-	p := prover{env: e, deployment: s, settings: doctorSettings{quick: true, timeout: wayLimit, proxies: proxySettings(e)}, pause: retryPause}
+	p := prover{env: e, deployment: s, settings: doctorSettings{quick: true, timeout: minStepTimeout, proxies: proxySettings(e)}, pause: retryPause}
 	return p.prove(ctx, patience)
 }
 

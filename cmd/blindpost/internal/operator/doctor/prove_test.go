@@ -74,11 +74,11 @@ func newClosedStack(t *testing.T) *closedStack {
 func (s *closedStack) prove(ctx context.Context, t *testing.T, patience time.Duration) (Proof, string, error) {
 	t.Helper()
 	var out strings.Builder
-	p := prover{env: cli.Env{Stdout: &out}, deployment: &s.deployed, settings: doctorSettings{quick: true, timeout: wayLimit, ca: s.ca}}
+	p := prover{env: cli.Env{Stdout: &out}, deployment: &s.deployed, settings: doctorSettings{quick: true, timeout: minStepTimeout, ca: s.ca}}
 	proof, err := p.prove(ctx, patience)
 	for line := range strings.SplitSeq(out.String(), "\n") {
 		if len(line) > proofWidth {
-			t.Errorf("%d columns: %s", len(line), line)
+			t.Errorf("a line has %d columns: %s; want at most %d", len(line), line, proofWidth)
 		}
 	}
 	s.relay.wantNothingKept(t)
@@ -150,7 +150,7 @@ func TestProofWaitsForALateStack(t *testing.T) {
 	}
 	proof, out, err := s.prove(t.Context(), t, time.Hour)
 	if err != nil || proof.Verdict != Verified || strings.Count(out, "has not passed yet") != 2 || strings.Contains(out, "FAILED") {
-		t.Errorf("got %+v (%v): %s", proof, err, out)
+		t.Errorf("prove = %+v, %v, want Verified after two retries: %s", proof, err, out)
 	}
 }
 
@@ -162,6 +162,6 @@ func TestInterruptedProofRemovesItsIdentity(t *testing.T) {
 		return false
 	}
 	if proof, out, err := s.prove(ctx, t, time.Hour); !errors.Is(err, context.Canceled) {
-		t.Errorf("got %+v (%v): %s", proof, err, out)
+		t.Errorf("prove = %+v, %v, want context.Canceled: %s", proof, err, out)
 	}
 }

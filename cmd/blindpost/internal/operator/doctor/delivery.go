@@ -13,13 +13,13 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// wayLimit is what one step of the way may take at least: on AWS the first call of a function
+// minStepTimeout is the minimum timeout of one step: on AWS the first call of a function
 // takes seconds.
-const wayLimit = 30 * time.Second
+const minStepTimeout = 30 * time.Second
 
-// way is what two identities do that are made for this check: an agent, and a client that it
+// deliveryCheck tests delivery between two throwaway identities: an agent, and a client that it
 // pairs and then revokes.
-type way struct {
+type deliveryCheck struct {
 	*doctor
 	agent      *skald.Agent
 	phone      *skald.Client
@@ -28,9 +28,9 @@ type way struct {
 	phoneRun   *driver.Run
 }
 
-// examineWay sends frames along the whole way. Without authentication there is no way.
-func (d *doctor) examineWay(ctx context.Context) {
-	w := &way{doctor: d, heard: driver.NewEvents(), got: driver.NewEvents()}
+// examineDelivery checks pairing, delivery and revocation end to end. It needs authentication.
+func (d *doctor) examineDelivery(ctx context.Context) {
+	w := &deliveryCheck{doctor: d, heard: driver.NewEvents(), got: driver.NewEvents()}
 	defer func() {
 		w.phoneRun.Stop()
 		w.agentRun.Stop()
@@ -52,7 +52,7 @@ func (d *doctor) examineWay(ctx context.Context) {
 	} {
 		c := untried
 		if !broken {
-			limit, cancel := context.WithTimeout(ctx, max(d.timeout, wayLimit))
+			limit, cancel := context.WithTimeout(ctx, max(d.timeout, minStepTimeout))
 			detail, err := step.run(limit)
 			d.found.unanswered = err != nil && limit.Err() != nil
 			cancel()
@@ -82,14 +82,14 @@ func (d *doctor) examineWay(ctx context.Context) {
 	d.note(burst)
 }
 
-func (w *way) config(events *driver.Events) skald.Config {
+func (w *deliveryCheck) config(events *driver.Events) skald.Config {
 	return skald.Config{
 		Store: &skald.MemoryStore{}, OnEvent: events.Take, Rand: w.rand,
-		Dial: skald.DialOptions{HTTPClient: w.client()}, RequestTimeout: wayLimit,
+		Dial: skald.DialOptions{HTTPClient: w.client()}, RequestTimeout: minStepTimeout,
 	}
 }
 
-func (w *way) pair(ctx context.Context) (detail string, err error) {
+func (w *deliveryCheck) pair(ctx context.Context) (detail string, err error) {
 	begin := w.now()
 	id, err := w.newAgent()
 	if err != nil {
@@ -107,7 +107,7 @@ func (w *way) pair(ctx context.Context) (detail string, err error) {
 	}
 	w.agentRun = driver.Start(w.agent.Run)
 	if err := w.agent.WaitConnected(ctx); err != nil {
-		return "", fmt.Errorf("the agent is not let in: %w", err)
+		return "", fmt.Errorf("the agent failed to connect: %w", err)
 	}
 	w.found.agents = append(w.found.agents, w.agent.Identity())
 	window, err := w.agent.StartPairing(ctx, 0)
@@ -118,21 +118,21 @@ func (w *way) pair(ctx context.Context) (detail string, err error) {
 		return "", err
 	}
 	key := w.phone.Identity().PublicKey()
-	if _, err := driver.Await(ctx, w.heard, "the relay's word to the agent", func(r skald.PairingRequested) bool { return r.Peer.Key == key }); err != nil {
+	if _, err := driver.Await(ctx, w.heard, "the pairing request", func(r skald.PairingRequested) bool { return r.Peer.Key == key }); err != nil {
 		return "", err
 	}
 	digits, _ := w.phone.Fingerprint()
 	if err := w.agent.Approve(ctx, key, digits); err != nil {
 		return "", err
 	}
-	return "a new agent has let a new client in, in " + span(w.now().Sub(begin)), nil
+	return "a new agent paired a new client in " + span(w.now().Sub(begin)), nil
 }
 
-// wayStored is how many messages wait for the client.
-const wayStored = 3
+// storedMessages is how many messages wait for the client.
+const storedMessages = 3
 
-func (w *way) store(ctx context.Context) (string, error) {
-	var receipts [wayStored]*skald.Receipt
+func (w *deliveryCheck) store(ctx context.Context) (string, error) {
+	var receipts [storedMessages]*skald.Receipt
 	for i := range receipts {
 		p, err := w.agent.NewPayload(skald.KindNotification, map[string]any{"n": i})
 		if err == nil {
@@ -144,18 +144,18 @@ func (w *way) store(ctx context.Context) (string, error) {
 	}
 	for i, r := range receipts {
 		if err := r.Wait(ctx); err != nil && !errors.Is(err, skald.ErrUnconfirmed) {
-			return "", fmt.Errorf("message %d of %d was not accepted: %w", i+1, wayStored, err)
+			return "", fmt.Errorf("message %d of %d was not accepted: %w", i+1, storedMessages, err)
 		}
 	}
 	// A relay without acknowledged delivery answers this behind the messages. Otherwise the client
 	// could connect first, and nothing would have waited.
 	if _, err := w.agent.Presence(ctx); err != nil {
-		return "", fmt.Errorf("the relay does not answer behind the messages: %w", err)
+		return "", fmt.Errorf("the relay stopped responding after the messages: %w", err)
 	}
 	begin := w.now()
 	w.phoneRun = driver.Start(w.phone.Run)
-	for i := range wayStored {
-		m, err := driver.Await[skald.Message](ctx, w.got, fmt.Sprintf("message %d of %d", i+1, wayStored), nil)
+	for i := range storedMessages {
+		m, err := driver.Await[skald.Message](ctx, w.got, fmt.Sprintf("message %d of %d", i+1, storedMessages), nil)
 		if err != nil {
 			return "", err
 		}
@@ -164,10 +164,10 @@ func (w *way) store(ctx context.Context) (string, error) {
 			return "", fmt.Errorf("message %d came as number %d", body.N+1, i+1)
 		}
 	}
-	return fmt.Sprintf("%d messages waited for the client and came in order, %s after it connected", wayStored, span(w.now().Sub(begin))), nil
+	return fmt.Sprintf("%d messages waited for the client and came in order, %s after it connected", storedMessages, span(w.now().Sub(begin))), nil
 }
 
-func (w *way) live(ctx context.Context) (string, error) {
+func (w *deliveryCheck) live(ctx context.Context) (string, error) {
 	if err := w.phone.WaitConnected(ctx); err != nil {
 		return "", err
 	}
@@ -182,7 +182,7 @@ func (w *way) live(ctx context.Context) (string, error) {
 	return "a message from the client to the agent took " + span(w.now().Sub(begin)), err
 }
 
-func (w *way) revoke(ctx context.Context) (string, error) {
+func (w *deliveryCheck) revoke(ctx context.Context) (string, error) {
 	begin := w.now()
 	if err := w.agent.Revoke(ctx, w.phone.Identity().PublicKey()); err != nil {
 		return "", err
@@ -190,10 +190,10 @@ func (w *way) revoke(ctx context.Context) (string, error) {
 	select {
 	case <-w.phoneRun.Done:
 	case <-ctx.Done():
-		return "", errors.New("the revoked client is still connected, or still tries")
+		return "", errors.New("the revoked client is still connected, or still reconnecting")
 	}
 	if err := driver.RefusedWith(w.phoneRun.Err, skald.CodeUnauthorized); err != nil {
 		return "", err
 	}
-	return "the client was cut off, and is not let in again, " + span(w.now().Sub(begin)) + " after its revocation", nil
+	return "the client was disconnected and refused " + span(w.now().Sub(begin)) + " after its revocation", nil
 }
