@@ -12,6 +12,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/cloudwatchlogs"
+
+	"blindpost/shared/gateway/apigw"
 )
 
 const (
@@ -47,7 +49,7 @@ func (t *target) printLogs(ctx context.Context, since time.Time) (functionsFail 
 		t.printf("\nFrom the log group %s:\n  %s", group, strings.Join(lines, "\n  "))
 		found = true
 		ofMessage := resourceName(r.LogicalResourceId) == "MessageLog"
-		functionsFail = functionsFail || (ofMessage && slices.ContainsFunc(lines, logError.MatchString))
+		functionsFail = functionsFail || (ofMessage && slices.ContainsFunc(lines, isFunctionFault))
 	}
 	if !found {
 		t.printf("\nThe logs of the functions and of API Gateway show no failure.")
@@ -82,6 +84,12 @@ func failuresIn(ctx context.Context, logs *cloudwatchlogs.Client, group string, 
 
 // logError matches our own errors, and those of Lambda's runtime.
 var logError = regexp.MustCompile(`\bERROR\b|errorMessage|errorType|panic:|timed out|"status": ?"(timeout|error|failure)"`)
+
+// isFunctionFault is true of an error that another route for frames would not cure. A frame that was given up does not
+// count, because the route may have damaged it.
+func isFunctionFault(line string) bool {
+	return logError.MatchString(line) && !strings.Contains(line, apigw.GaveUpMessage)
+}
 
 // failureKind is the same for lines that tell of the same failure, and "" for a line that tells of none.
 func failureKind(line string) string {

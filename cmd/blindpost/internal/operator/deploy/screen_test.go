@@ -75,3 +75,14 @@ func TestWhichLogLinesTellOfAFailure(t *testing.T) {
 		}
 	}
 }
+
+func TestGivenUpFrameMayBeTheRoutesFault(t *testing.T) {
+	for line, want := range map[string]bool{
+		`{"level":"ERROR", "msg":"function failed"}`: true,
+		`{"level":"ERROR", "msg":"gave up a frame"}`: false,
+	} {
+		if got := isFunctionFault(line); got != want {
+			t.Errorf("isFunctionFault(%s) = %v, want %v", line, got, want)
+		}
+	}
+}
