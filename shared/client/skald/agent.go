@@ -25,8 +25,8 @@ type AgentConfig struct {
 	// stale. The agent then never declares that list, which would revoke the clients that it
 	// lacks, so Approve and Revoke change only this copy.
 	SharedIdentity bool
-	// ReportPushes asks the relay for a [PushReport] event after each attempt to wake a client. A [Receipt]
-	// says only that the message is stored. It needs acknowledged delivery.
+	// ReportPushes asks the relay for a [PushReport] event after each attempt to wake a client. A
+	// [Receipt] says only that the message is stored. ReportPushes needs acknowledged delivery.
 	ReportPushes bool
 }
 
@@ -47,7 +47,7 @@ type Agent struct {
 	declaredOn        *link
 	deciding          map[PublicKey]bool
 
-	// windowChanged holds one if watchWindow must look again.
+	// windowChanged wakes watchWindow. It has a buffer of one.
 	windowChanged chan struct{}
 }
 
@@ -66,7 +66,7 @@ func NewAgent(cfg AgentConfig) (*Agent, error) {
 		*u = full
 	}
 	if cfg.ReportPushes && cfg.DisableAcks {
-		return nil, errors.New("config: ReportPushes excludes DisableAcks")
+		return nil, errors.New("config: ReportPushes cannot be combined with DisableAcks")
 	}
 	m, err := newMember(cfg.Config, RoleAgent)
 	if err != nil {
@@ -95,7 +95,7 @@ func NewAgent(cfg AgentConfig) (*Agent, error) {
 // other error it retries with backoff and reports [Disconnected].
 func (a *Agent) Run(ctx context.Context) error { return a.run(ctx) }
 
-// Peers returns all clients that have paired and were not forgotten.
+// Peers returns all clients that have paired and have not been removed with Forget.
 func (a *Agent) Peers() []Peer {
 	var peers []Peer
 	for _, p := range a.ledger.view().Peers {
@@ -141,7 +141,7 @@ func (a *Agent) fingerprint(p Peer) Fingerprint {
 // with the next connection. It also closes the pairing window that the client used.
 func (a *Agent) Approve(ctx context.Context, client PublicKey, seen Fingerprint) error {
 	return a.approve(ctx, client, func(p Peer) error {
-		// A relay may report other keys while a person compares.
+		// The relay may have reported other keys while the user was comparing fingerprints.
 		if seen != a.fingerprint(p) {
 			return fmt.Errorf("failed to approve %v: %w", client, ErrFingerprint)
 		}
@@ -194,13 +194,13 @@ func (a *Agent) Revoke(ctx context.Context, client PublicKey) error {
 	if _, err := a.setStatus(client, StatusRevoked, func(Peer) error { return nil }); err != nil {
 		return err
 	}
-	// Afterwards, so that a last message can still go with the list.
+	// Held messages are dropped afterwards, so that a last message can still be sent along with the list.
 	defer a.outbox.drop(fmt.Errorf("%w: %v was revoked", ErrUnknownPeer, client), func(o *outgoing) bool { return o.to == client })
 	return a.waitDeclared(ctx, a.listChanged())
 }
 
-// Forget removes a client that is not authorised. Its counters stay for as long as a relay
-// could repeat to us what it sent before.
+// Forget removes a client that is not authorised. Its counters stay for as long as a relay could
+// replay its earlier messages.
 func (a *Agent) Forget(client PublicKey) error {
 	return a.ledger.update(func(s *State) error {
 		p := s.known(client)
@@ -211,7 +211,9 @@ func (a *Agent) Forget(client PublicKey) error {
 			return fmt.Errorf("failed to forget %v: it is authorised, revoke it first", client)
 		}
 		now := time.UnixMilli(time.Now().UnixMilli())
-		p.Status, p.Former, p.ForgottenAt = statusForgotten, "", now
+		p.Status = statusForgotten
+		p.Former = ""
+		p.ForgottenAt = now
 		s.Peers = slices.DeleteFunc(s.Peers, func(p PeerState) bool {
 			// A message may have had a date in the future.
 			return p.Status == statusForgotten && (p.unused() || now.Sub(p.ForgottenAt)/2 > a.member.cfg.Freshness)
@@ -234,9 +236,11 @@ func (a *Agent) setStatus(client PublicKey, status Status, check func(Peer) erro
 		if err := check(p.Peer); err != nil {
 			return err
 		}
-		p.Status, p.Former = status, ""
+		p.Status = status
+		p.Former = ""
 		if s.Window != nil && s.Window.UsedBy == client {
-			s.Window, closed = nil, true
+			s.Window = nil
+			closed = true
 		}
 		return nil
 	})
@@ -269,11 +273,11 @@ func (a *Agent) declaration() (version uint64, clients int, f *skaldpb.RelayFram
 	}
 }
 
-func (a *Agent) relayURL() string        { return a.cfg.URL }
-func (a *Agent) namespace() NamespaceID  { return a.id.Namespace() }
-func (a *Agent) auth() AuthFunc          { return AgentAuth(a.id) }
-func (a *Agent) hears(PublicKey) bool    { return true } // its status decides
-func (a *Agent) verdict(err error) error { return finalError(err) }
+func (a *Agent) relayURL() string           { return a.cfg.URL }
+func (a *Agent) namespace() NamespaceID     { return a.id.Namespace() }
+func (a *Agent) auth() AuthFunc             { return AgentAuth(a.id) }
+func (a *Agent) acceptsFrom(PublicKey) bool { return true } // the client's stored status decides
+func (a *Agent) fatalError(err error) error { return finalError(err) }
 
 // opened declares the authorised list before any other frame, and again whenever it
 // changes.
@@ -305,7 +309,8 @@ func (a *Agent) keepDeclared(l *link, answered <-chan answer, version uint64, cl
 			Known:   int(reply.frame.GetAuthorizeOk().GetAuthorized()),
 		}, 0)
 		a.mu.Lock()
-		a.declaredOn, a.declared = l, version
+		a.declaredOn = l
+		a.declared = version
 		a.mu.notify()
 		a.mu.Unlock()
 		if a.mu.await(l.ctx, func() bool { return a.version > version }) != nil {
@@ -347,6 +352,6 @@ func (a *Agent) waitDeclared(ctx context.Context, version uint64) error {
 }
 
 func (a *Agent) closed() {
-	// If this fails, a client that pairs meanwhile is not expected.
+	// If this fails, a client that pairs while the agent is offline counts as unexpected.
 	_ = a.markWindowMissed()
 }

@@ -21,11 +21,14 @@ func TestPairAndTalk(t *testing.T) {
 		r := newPipeRelay(t)
 		agent := r.agent(t, func(c *AgentConfig) { c.Policy = TrustRelay })
 		if got := next[Connected](t, agent.recorder); got.Namespace != agent.Identity().Namespace() {
-			t.Errorf("connected to namespace %v", got.Namespace)
+			t.Errorf("connected to namespace %v, want the agent's own", got.Namespace)
 		}
-		client := r.client(t, func(c *ClientConfig) { c.Platform, c.DeviceToken = PlatformIOS, "push-token" })
+		client := r.client(t, func(c *ClientConfig) {
+			c.Platform = PlatformIOS
+			c.DeviceToken = "push-token"
+		})
 		if err := client.Run(t.Context()); !errors.Is(err, ErrNotPaired) {
-			t.Errorf("ran before pairing: %v", err)
+			t.Errorf("Run before pairing = %v, want ErrNotPaired", err)
 		}
 
 		window, err := agent.StartPairing(t.Context(), 2*time.Minute)
@@ -44,7 +47,7 @@ func TestPairAndTalk(t *testing.T) {
 			t.Fatal(err)
 		}
 		if scanned.RelayURL != "ws://localhost/v1/ws" {
-			t.Errorf("code leads to %s", scanned.RelayURL)
+			t.Errorf("RelayURL of the pairing code = %s, want ws://localhost/v1/ws", scanned.RelayURL)
 		}
 		if err := client.Pair(t.Context(), scanned); err != nil {
 			t.Fatal(err)
@@ -52,16 +55,16 @@ func TestPairAndTalk(t *testing.T) {
 		request := next[PairingRequested](t, agent.recorder)
 		if p := request.Peer; !request.Expected || p.Key != client.Identity().PublicKey() ||
 			p.Exchange != client.Identity().ExchangeKey() || p.Platform != PlatformIOS || p.Status != StatusPending {
-			t.Errorf("pairing request %+v", request)
+			t.Errorf("pairing request %+v, want an expected, pending iOS client with the client's keys", request)
 		}
 		if got := next[Declared](t, agent.recorder); got != (Declared{Clients: 1, Known: 1}) {
-			t.Errorf("%+v", got)
+			t.Errorf("got Declared %+v, want one client, which is known", got)
 		}
 
 		client.start(client.Run)
 		next[Connected](t, client.recorder)
 		if got := next[PresenceChange](t, agent.recorder); got != (PresenceChange{Peer: request.Peer.Key, Online: true}) {
-			t.Errorf("%+v", got)
+			t.Errorf("got PresenceChange %+v, want the client online", got)
 		}
 		if p, ok := client.Agent(); !ok || p.Key != agent.Identity().PublicKey() {
 			t.Errorf("client's agent is %v, %v", p.Key, ok)
@@ -88,12 +91,12 @@ func TestPairAndTalk(t *testing.T) {
 			back := next[Message](t, client.recorder)
 			if back.From != agent.Identity().PublicKey() || textOf(back.Payload) != fmt.Sprint("to client ", i) ||
 				back.Live != live || !uuidV4.MatchString(back.Payload.ID) || !back.Payload.Fresh(time.Now()) {
-				t.Errorf("client got %+v", back)
+				t.Errorf("client got %+v, want the agent's message with a fresh timestamp and a UUID", back)
 			}
 		}
 		online, err := client.Presence(t.Context())
 		if err != nil || len(online) != 2 || !slices.Contains(online, agent.Identity().PublicKey()) {
-			t.Errorf("online: %v, %v", online, err)
+			t.Errorf("Presence = %v, %v, want the agent and the client", online, err)
 		}
 
 		// The relay has seen ciphertext only.
@@ -104,21 +107,21 @@ func TestPairAndTalk(t *testing.T) {
 			}
 		}
 		if err := client.stop(); err != nil {
-			t.Errorf("client ended with %v", err)
+			t.Errorf("client ended with %v, want nil", err)
 		}
 		if got := next[PresenceChange](t, agent.recorder); got.Online {
-			t.Errorf("%+v", got)
+			t.Errorf("got PresenceChange %+v, want offline", got)
 		}
 		if err := agent.stop(); err != nil {
-			t.Errorf("agent ended with %v", err)
+			t.Errorf("agent ended with %v, want nil", err)
 		}
 		if got := next[Disconnected](t, agent.recorder); got != (Disconnected{WasConnected: true, Final: true}) {
-			t.Errorf("%+v", got)
+			t.Errorf("got Disconnected %+v, want WasConnected and Final without an error", got)
 		}
 	})
 }
 
-// Stored messages wait for who is away, live ones come back as PeerOffline.
+// Stored messages wait for an offline peer, and live ones cause PeerOffline.
 func TestSendToAnAbsentPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)
@@ -131,7 +134,7 @@ func TestSendToAnAbsentPeer(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := next[PeerOffline](t, agent.recorder); got.Peer != key {
-			t.Errorf("%+v", got)
+			t.Errorf("got PeerOffline %+v, want the client's key", got)
 		}
 		for i := range 3 {
 			if err := agent.Send(t.Context(), key, note(t, fmt.Sprint(i)), false); err != nil {
@@ -143,7 +146,7 @@ func TestSendToAnAbsentPeer(t *testing.T) {
 		client.start(client.Run)
 		for i := range 3 {
 			if got := next[Message](t, client.recorder); textOf(got.Payload) != fmt.Sprint(i) || got.Live {
-				t.Errorf("message %d is %q", i, textOf(got.Payload))
+				t.Errorf("message %d is %q, want a stored message with its own number", i, textOf(got.Payload))
 			}
 		}
 	})
@@ -168,7 +171,7 @@ func TestAskingPolicy(t *testing.T) {
 		for range 3 {
 			got := next[Disconnected](t, client.recorder)
 			if !IsCode(got.Err, CodeUnauthorized) || got.Final || got.WasConnected {
-				t.Errorf("%+v", got)
+				t.Errorf("got Disconnected %+v, want a non-final unauthorized refusal", got)
 			}
 		}
 		if err := agent.Send(t.Context(), key, note(t, "x"), false); !errors.Is(err, ErrUnknownPeer) {
@@ -178,7 +181,7 @@ func TestAskingPolicy(t *testing.T) {
 		// A pending client is reported again after each reconnect.
 		agent.Reconnect()
 		if got := next[PairingRequested](t, agent.recorder); got.Peer.Key != key || !got.Expected {
-			t.Errorf("%+v", got)
+			t.Errorf("got PairingRequested %+v, want the same client, expected", got)
 		}
 		seen, _ := client.Fingerprint()
 		if err := agent.Approve(t.Context(), key, seen); err != nil {
@@ -187,9 +190,9 @@ func TestAskingPolicy(t *testing.T) {
 		next[Connected](t, client.recorder)
 		// Refused after 0, 1 and 3 s, admitted after 7.
 		if got := time.Since(began); got != 7*time.Second {
-			t.Errorf("admitted after %v", got)
+			t.Errorf("admitted after %v, want 7s", got)
 		}
-		// The window was closed behind the client.
+		// The window was closed after the client had used it.
 		if agent.ledger.view().Window != nil || r.namespace(agent.Identity()).token != nil {
 			t.Error("the pairing window is still open")
 		}
@@ -222,7 +225,7 @@ func TestDenyingPolicy(t *testing.T) {
 		}
 		pair()
 		if got := agent.Peers(); asked != 1 || len(got) != 1 || got[0].Status != StatusDenied {
-			t.Errorf("asked %d times, peers %+v", asked, got)
+			t.Errorf("asked %d times, peers %+v, want one question and one denied peer", asked, got)
 		}
 		// The relay still has it pending, and says so at each connect. Nobody
 		// is asked again.
@@ -230,17 +233,17 @@ func TestDenyingPolicy(t *testing.T) {
 		next[Connected](t, agent.recorder)
 		synctest.Wait()
 		if asked != 1 {
-			t.Errorf("asked %d times", asked)
+			t.Errorf("the policy was asked %d times, want 1", asked)
 		}
 		client.start(client.Run)
 		if err := client.result(); !IsCode(err, CodeUnauthorized) {
 			t.Errorf("denied client ended with %v", err)
 		}
-		// A new window is a new question.
+		// With a new window, the policy is asked again.
 		decision = AllowUncompared
 		pair()
 		if got := agent.Peers(); asked != 2 || len(got) != 1 || got[0].Status != StatusAuthorized {
-			t.Errorf("asked %d times, peers %+v", asked, got)
+			t.Errorf("asked %d times, peers %+v, want two questions and one authorised peer", asked, got)
 		}
 	})
 }
@@ -256,7 +259,7 @@ func TestRevoke(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := r.authorizes(); got[len(got)-1] != 1 {
-			t.Errorf("declared %v clients", got)
+			t.Errorf("declared %v clients, want 1 in the last list", got)
 		}
 		if err := client.result(); !errors.Is(err, ErrRevoked) {
 			t.Errorf("revoked client ended with %v", err)
@@ -268,10 +271,10 @@ func TestRevoke(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := next[Message](t, other.recorder); textOf(got.Payload) != "still here" {
-			t.Errorf("%+v", got)
+			t.Errorf("got Message %+v, want the text 'still here'", got)
 		}
 
-		// What the relay still delivers of the revoked one is dropped.
+		// Messages from the revoked client that the relay still delivers are dropped.
 		session, err := NewSession(client.Identity(), RoleClient, agent.Identity().PublicKey(), agent.Identity().ExchangeKey())
 		if err != nil {
 			t.Fatal(err)
@@ -282,10 +285,10 @@ func TestRevoke(t *testing.T) {
 		}
 		r.peer(agent.Identity().PublicKey()).out <- MessageFrame(key, sealed, false)
 		if got := next[Dropped](t, agent.recorder); got.From != key || !errors.Is(got.Err, ErrUnknownPeer) {
-			t.Errorf("%+v", got)
+			t.Errorf("got Dropped %+v, want ErrUnknownPeer for the revoked client", got)
 		}
 		if err := agent.Revoke(t.Context(), PublicKey{1}); !errors.Is(err, ErrUnknownPeer) {
-			t.Errorf("revoked a stranger: %v", err)
+			t.Errorf("Revoke of an unknown client = %v, want ErrUnknownPeer", err)
 		}
 	})
 }
@@ -345,7 +348,7 @@ func TestPairingAgainKeepsCounters(t *testing.T) {
 		}
 		synctest.Wait()
 		if p, _ := agent.ledger.peer(key); again.Former != StatusRevoked || p.Status != StatusPending {
-			t.Errorf("%+v became %s", again, p.Status)
+			t.Errorf("request %+v left the client %s, want formerly revoked and now pending", again, p.Status)
 		}
 		if err := agent.Approve(t.Context(), key, again.Fingerprint); err != nil {
 			t.Fatal(err)
@@ -358,18 +361,18 @@ func TestPairingAgainKeepsCounters(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := next[Message](t, client.recorder); got.Counter <= atClient || textOf(got.Payload) != "after" {
-			t.Errorf("%+v", got)
+			t.Errorf("got Message %+v, want 'after' with a higher counter", got)
 		}
 		if err := client.Send(t.Context(), note(t, "after"), false); err != nil {
 			t.Fatal(err)
 		}
 		if got := next[Message](t, agent.recorder); got.Counter <= atAgent || textOf(got.Payload) != "after" {
-			t.Errorf("%+v", got)
+			t.Errorf("got Message %+v, want 'after' with a higher counter", got)
 		}
 	})
 }
 
-// What a relay reports by itself is not kept.
+// A client that the relay reports without a pairing window is not stored.
 func TestUnexpectedClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)
@@ -383,10 +386,10 @@ func TestUnexpectedClients(t *testing.T) {
 			t.Helper()
 			report(id, id.ExchangeKey())
 			if got := next[Fault](t, agent.recorder); !errors.Is(got.Err, ErrUnexpectedClient) {
-				t.Errorf("%+v", got)
+				t.Errorf("got Fault %+v, want ErrUnexpectedClient", got)
 			}
 			if _, known := agent.ledger.peer(id.PublicKey()); known {
-				t.Error("it is kept")
+				t.Error("an unexpected client was stored")
 			}
 		}
 		window := func() {
@@ -398,16 +401,16 @@ func TestUnexpectedClients(t *testing.T) {
 		stranger := mustIdentity(t, 3)
 		unexpected(stranger)
 
-		// A window admits one: the next is a stranger again.
+		// A window admits one client, so the next one is unexpected.
 		window()
 		first := mustIdentity(t, 4)
 		report(first, first.ExchangeKey())
 		if got := next[PairingRequested](t, agent.recorder); !got.Expected || got.Former != "" {
-			t.Errorf("%+v", got)
+			t.Errorf("got PairingRequested %+v, want a new, expected client", got)
 		}
 		unexpected(mustIdentity(t, 5))
 
-		// So is who comes after the time is over, and after StopPairing.
+		// So is a client that comes after the window has expired, or after StopPairing.
 		window()
 		time.Sleep(time.Minute + windowGrace)
 		unexpected(mustIdentity(t, 6))
@@ -433,7 +436,7 @@ func TestUnexpectedClients(t *testing.T) {
 			}
 		}
 		if got := agent.Peers(); got[0].Exchange != client.Identity().ExchangeKey() || got[0].Status != StatusAuthorized {
-			t.Errorf("client became %+v", got[0])
+			t.Errorf("client became %+v, want it authorised with its original key", got[0])
 		}
 	})
 }
@@ -468,7 +471,7 @@ func TestSlowPolicyIsAskedOnce(t *testing.T) {
 		answer <- AllowUncompared
 		next[Connected](t, client.recorder)
 		if asked != 1 {
-			t.Errorf("asked %d times", asked)
+			t.Errorf("the policy was asked %d times, want 1", asked)
 		}
 	})
 }
@@ -496,10 +499,10 @@ func TestAuthorizedClientPairsAgain(t *testing.T) {
 		}
 		synctest.Wait()
 		if got := r.authorizes(); len(got) != before+1 || got[before] != 1 {
-			t.Errorf("declared %v", got[before:])
+			t.Errorf("declared %v, want one list of one client", got[before:])
 		}
 		if asked != 1 || agent.ledger.view().Window != nil {
-			t.Errorf("asked %d times, window %v", asked, agent.ledger.view().Window)
+			t.Errorf("asked %d times, window %v, want one question and no window", asked, agent.ledger.view().Window)
 		}
 	})
 }
@@ -511,7 +514,10 @@ func TestClientPairsWhileAgentIsAway(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			r := newPipeRelay(t)
 			store := &MemoryStore{}
-			agent := r.agent(t, func(c *AgentConfig) { c.Store, c.Policy = store, TrustRelay })
+			agent := r.agent(t, func(c *AgentConfig) {
+				c.Store = store
+				c.Policy = TrustRelay
+			})
 			next[Connected](t, agent.recorder)
 			window, err := agent.StartPairing(t.Context(), 0)
 			if err != nil {
@@ -532,7 +538,10 @@ func TestClientPairsWhileAgentIsAway(t *testing.T) {
 			}
 			client.start(client.Run)
 			time.Sleep(time.Hour)
-			r.agent(t, func(c *AgentConfig) { c.Store, c.Policy = store, TrustRelay })
+			r.agent(t, func(c *AgentConfig) {
+				c.Store = store
+				c.Policy = TrustRelay
+			})
 			next[Connected](t, client.recorder)
 		})
 	}
@@ -570,7 +579,7 @@ func TestLateApprovalLeavesTheNextWindowOpen(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got := next[PairingRequested](t, agent.recorder); !got.Expected {
-				t.Errorf("%+v", got)
+				t.Errorf("got PairingRequested %+v, want Expected", got)
 			}
 		}
 	})
@@ -601,10 +610,10 @@ func TestPairingWindows(t *testing.T) {
 		closed := func(qr PairingQR) {
 			t.Helper()
 			if err := client.Pair(t.Context(), qr); !IsCode(err, CodePairingClosed) {
-				t.Errorf("paired: %v", err)
+				t.Errorf("Pair = %v, want pairing_closed", err)
 			}
 			if _, ok := client.Agent(); ok {
-				t.Error("remembers an agent")
+				t.Error("the client stored an agent after a failed pairing")
 			}
 		}
 		closed(first.QR)
@@ -659,7 +668,7 @@ func TestRequestsFromOnEvent(t *testing.T) {
 		mu.Lock()
 		defer mu.Unlock()
 		if err := errors.Join(failed...); err != nil || handled != 30 {
-			t.Errorf("handled %d: %v", handled, err)
+			t.Errorf("handled %d messages with error %v, want 30 and nil", handled, err)
 		}
 	})
 }
@@ -685,12 +694,12 @@ func TestConcurrentSendersKeepOrder(t *testing.T) {
 		for range 100 {
 			got := next[Message](t, client.recorder)
 			if got.Counter <= last {
-				t.Fatalf("counter %d after %d", got.Counter, last)
+				t.Fatalf("counter %d after %d, want increasing counters", got.Counter, last)
 			}
 			last = got.Counter
 		}
 		if dropped := ofType[Dropped](client.rest()); len(dropped) > 0 {
-			t.Errorf("dropped %v", dropped)
+			t.Errorf("dropped %v, want no dropped messages", dropped)
 		}
 	})
 }
@@ -701,14 +710,15 @@ func TestCountingAndWritingAreOneStep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)
 		agent, client := r.pair(t, nil, nil)
-		key, x := client.Identity().PublicKey(), note(t, "x")
+		key := client.Identity().PublicKey()
+		x := note(t, "x")
 		send := func() <-chan error {
 			sent := make(chan error, 1)
 			go func() { sent <- agent.Send(t.Context(), key, x, false) }()
 			return sent
 		}
 		turn := make(chan struct{})
-		go func() { _ = agent.inOrder(t.Context(), func() error { <-turn; return nil }) }()
+		go func() { _ = agent.withWriteLock(t.Context(), func() error { <-turn; return nil }) }()
 		synctest.Wait()
 		sent := send()
 		synctest.Wait()
@@ -719,7 +729,7 @@ func TestCountingAndWritingAreOneStep(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		if err := agent.Send(ctx, key, note(t, "x"), false); !errors.Is(err, context.Canceled) {
-			t.Errorf("sent: %v", err)
+			t.Errorf("Send = %v, want context.Canceled", err)
 		}
 		close(turn)
 		if err := <-sent; err != nil {

@@ -42,7 +42,7 @@ func (a *Agent) startPairing(ctx context.Context, ttl time.Duration, short bool)
 		ttl = DefaultPairingTTL
 	}
 	if ttl < 0 || ttl > MaxPairingTTL {
-		return Pairing{}, fmt.Errorf("failed to start pairing: ttl is not within 1s and %v", MaxPairingTTL)
+		return Pairing{}, fmt.Errorf("failed to start pairing: ttl must be between 1s and %v", MaxPairingTTL)
 	}
 	seconds := uint32((ttl + time.Second - 1) / time.Second)
 	qr := PairingQR{
@@ -52,14 +52,14 @@ func (a *Agent) startPairing(ctx context.Context, ttl time.Duration, short bool)
 		AgentExchange: a.id.ExchangeKey(),
 	}
 	if _, err := io.ReadFull(a.rand, qr.Token[:]); err != nil {
-		return Pairing{}, fmt.Errorf("failed to draw a pairing token: %w", err)
+		return Pairing{}, fmt.Errorf("failed to generate a pairing token: %w", err)
 	}
 	if short {
 		qr.Token = qr.Token.withDerivedHalf()
 	}
 	var expires time.Time
-	err := a.inPairing(ctx, func(l *link) error {
-		// Stored first: the client may be reported before the answer is.
+	err := a.withPairingLock(ctx, func(l *link) error {
+		// The window is stored first, because the relay may report the client before it answers.
 		expires = time.Now().Add(time.Duration(seconds) * time.Second)
 		if err := a.setWindow(&Window{Expires: expires}); err != nil {
 			return err
@@ -82,7 +82,7 @@ func (a *Agent) startPairing(ctx context.Context, ttl time.Duration, short bool)
 			}
 			return nil
 		})
-		a.noteWindow()
+		a.signalWindowChange()
 		return err
 	})
 	if err != nil {
@@ -97,16 +97,16 @@ func (a *Agent) StopPairing(ctx context.Context) error {
 	if err := a.setWindow(nil); err != nil {
 		return fmt.Errorf("failed to stop pairing: %w", err)
 	}
-	if err := a.inPairing(ctx, func(l *link) error { return a.stopWindow(ctx, l) }); err != nil {
+	if err := a.withPairingLock(ctx, func(l *link) error { return a.stopWindow(ctx, l) }); err != nil {
 		return fmt.Errorf("failed to stop pairing: %w", err)
 	}
 	return nil
 }
 
-// closeUsedWindow tells the relay that a window is closed that a client has used, unless
-// another one was opened since. Errors do not matter, because the token is used up.
+// closeUsedWindow tells the relay to close a window that a client has used, unless a new window has
+// been opened since. Errors do not matter, because the token cannot be used again.
 func (a *Agent) closeUsedWindow(ctx context.Context) {
-	_ = a.inPairing(ctx, func(l *link) error {
+	_ = a.withPairingLock(ctx, func(l *link) error {
 		if a.ledger.view().Window != nil {
 			return nil
 		}
@@ -124,8 +124,8 @@ func (a *Agent) stopWindow(ctx context.Context, l *link) error {
 	return err
 }
 
-// inPairing runs f while it holds the pairing lock.
-func (a *Agent) inPairing(ctx context.Context, f func(*link) error) error {
+// withPairingLock runs f while it holds the pairing lock.
+func (a *Agent) withPairingLock(ctx context.Context, f func(*link) error) error {
 	select {
 	case a.pairing <- struct{}{}:
 	case <-ctx.Done():
@@ -139,8 +139,8 @@ func (a *Agent) inPairing(ctx context.Context, f func(*link) error) error {
 	return f(l)
 }
 
-// clientPaired stores a client that the relay reports, and starts the decision about it. One that
-// is known and has used a window starts over, with the exchange key that it had.
+// clientPaired stores a client that the relay reports, and starts the decision about it. A known
+// client that has used a window starts over, but keeps its exchange key.
 func (a *Agent) clientPaired(l *link, f *skaldpb.ClientPaired) error {
 	key, err := ParsePublicKey(f.GetClientEd25519Pub())
 	if err != nil {
@@ -171,25 +171,28 @@ func (a *Agent) clientPaired(l *link, f *skaldpb.ClientPaired) error {
 			p = &s.Peers[len(s.Peers)-1]
 		}
 		if expected && s.Window.open() {
-			// Once for each window, whatever is reported: a relay could otherwise repeat to us
-			// what the client sent before. Our own counters go on, because the key of the two
-			// is the same, and a nonce must not come twice.
-			p.begins()
+			// Restart only once per window, however often the client is reported. Otherwise a relay
+			// could replay the client's earlier messages. Our send counters continue, because the
+			// session key is unchanged and a nonce must never be reused.
+			p.restartReceiveCounter()
 			began = true
 		}
 		former := p.Status
 		switch {
 		case p.Exchange != exchange && expected && p.unused() && former != StatusAuthorized:
-			// The key that was reported before was perhaps the relay's.
-			p.Exchange, p.Status = exchange, StatusPending
+			// The key that was reported earlier may have been substituted by the relay.
+			p.Exchange = exchange
+			p.Status = StatusPending
 		case p.Exchange != exchange:
 			return fmt.Errorf("%w: %v", ErrKeyChanged, key)
 		case former == "" || former == statusForgotten:
-			p.PairedAt, p.ForgottenAt = time.UnixMilli(now.UnixMilli()), time.Time{}
-			p.Status, former = StatusPending, ""
+			p.PairedAt = time.UnixMilli(now.UnixMilli())
+			p.ForgottenAt = time.Time{}
+			p.Status = StatusPending
+			former = ""
 		case (former == StatusDenied || former == StatusRevoked) && !expected:
-			// The relay reports again a client that was decided long ago.
-			return errNothing
+			// The relay has repeated its report of a client that was already denied or revoked.
+			return errNoChange
 		case former == StatusDenied || former == StatusRevoked:
 			p.Status = StatusPending
 		}
@@ -248,7 +251,7 @@ func (a *Agent) decide(l *link, r PairingRequest) {
 			delete(a.deciding, key)
 		}()
 		ctx := l.run
-		decision := AllowUncompared // it has its authorisation already
+		decision := AllowUncompared // the client is already authorised
 		if r.Peer.Status != StatusAuthorized {
 			decision = a.cfg.Policy(ctx, r)
 		}
@@ -262,7 +265,7 @@ func (a *Agent) decide(l *link, r PairingRequest) {
 			err = a.Reject(ctx, key)
 		}
 		// The decision is stored and reaches the relay with the next connection, so a lost
-		// connection is no fault.
+		// connection is not reported as a Fault.
 		if err != nil && !errors.Is(err, ErrNotConnected) && ctx.Err() == nil {
 			l.q.push(Fault{Err: err}, 0)
 		}

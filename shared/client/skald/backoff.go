@@ -15,7 +15,7 @@ type Backoff struct {
 	Jitter float64
 }
 
-// DefaultBackoff is the protocol's: 1, 2, 4 … 60 s, with a quarter of jitter.
+// DefaultBackoff follows the protocol: 1, 2, 4 … 60 s, plus up to 25% of jitter.
 var DefaultBackoff = Backoff{Min: time.Second, Max: time.Minute, Jitter: 0.25}
 
 // Delay returns the wait after the given number of failures in a row (at least 1). r is a
@@ -28,14 +28,14 @@ func (b Backoff) Delay(failures int, r float64) time.Duration {
 func (b Backoff) check() error {
 	switch {
 	case b.Min <= 0:
-		return errors.New("backoff: Min is not positive")
+		return errors.New("backoff: Min must be positive")
 	case b.Max < b.Min:
-		return errors.New("backoff: Max is below Min")
+		return errors.New("backoff: Max must be at least Min")
 	case b.Max > 24*time.Hour:
-		// Doubling stays far from overflow.
-		return errors.New("backoff: Max is over a day")
+		// This limit keeps the doubling from overflowing.
+		return errors.New("backoff: Max must be at most a day")
 	case b.Jitter < 0 || b.Jitter > 1:
-		return errors.New("backoff: Jitter is not within 0 and 1")
+		return errors.New("backoff: Jitter must be between 0 and 1")
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ func TestBackoff(t *testing.T) {
 		}
 	}
 	if got := b.Delay(1<<40, 0); got != time.Minute {
-		t.Errorf("after very long: %v", got)
+		t.Errorf("Delay after 2^40 failures = %v, want 1m", got)
 	}
 	for name, bad := range map[string]Backoff{
 		"zero":          {},
@@ -27,7 +27,7 @@ func TestBackoff(t *testing.T) {
 		"more than all": {Min: 1, Max: 2, Jitter: 1.1},
 	} {
 		if bad.check() == nil {
-			t.Errorf("%s: passes", name)
+			t.Errorf("%s: check = nil, want an error", name)
 		}
 	}
 }

@@ -3,7 +3,7 @@ package skald
 import "encoding/json"
 
 // The bodies of Skald's published payloads, for [NewPayload] and [Payload.Decode]. Members that are
-// marked as extensions are ours; the published ends skip them.
+// marked as extensions are ours; Skald's published apps ignore them.
 
 // InboxUpdate is the body of [KindInboxUpdate]: everything that is open, newest first. It replaces the
 // phone's list.
@@ -27,7 +27,7 @@ func orEmpty[T any](list []T) []T {
 	return list
 }
 
-// InboxItem is what all items of an [InboxUpdate] have. Times are Unix milliseconds.
+// InboxItem holds the fields common to all items of an [InboxUpdate]. Times are Unix milliseconds.
 type InboxItem struct {
 	RequestID string `json:"request_id"`
 	CreatedAt int64  `json:"created_at"`
@@ -128,6 +128,6 @@ type ElicitationResponse struct {
 type ResponseAck struct {
 	// RefID is the id of the response's payload.
 	RefID string `json:"ref_id"`
-	// Accepted is an extension: this very response has settled the request.
+	// Accepted is an extension: this response is the one that settled the request.
 	Accepted bool `json:"accepted"`
 }

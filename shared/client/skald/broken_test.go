@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 )
 
-// After a write has failed there is no connection until the next one: who sends,
-// waits for a connection and sends again does not go round in circles meanwhile.
+// After a failed write the member counts as disconnected, so a caller that waits for a connection
+// and sends again does not spin.
 func TestSendAgainAfterAFailedWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)

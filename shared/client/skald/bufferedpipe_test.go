@@ -6,8 +6,7 @@ import (
 	"sync"
 )
 
-// bufferedDial puts a cable between the two ends that holds any number of
-// bytes, where a net.Pipe holds none.
+// bufferedDial adds an unbounded buffer between the two ends, because a net.Pipe has none.
 func bufferedDial(dial func(context.Context, string, string) (net.Conn, error)) func(context.Context, string, string) (net.Conn, error) {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		far, err := dial(ctx, network, address)

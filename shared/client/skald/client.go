@@ -47,7 +47,7 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 		}
 	}
 	if cfg.PendingTimeout < 0 {
-		return nil, errors.New("config: PendingTimeout is negative")
+		return nil, errors.New("config: PendingTimeout must not be negative")
 	}
 	m, err := newMember(cfg.Config, RoleClient)
 	if err != nil {
@@ -77,7 +77,7 @@ func (c *Client) Pair(ctx context.Context, qr PairingQR) error {
 		return err
 	}
 	if qr.AgentKey == c.id.PublicKey() {
-		return errors.New("failed to pair: the pairing code is our own")
+		return errors.New("failed to pair: the pairing code belongs to this identity")
 	}
 	if p, ok := c.ledger.peer(qr.AgentKey); ok && p.Exchange != qr.AgentExchange {
 		return fmt.Errorf("failed to pair: %w", ErrKeyChanged)
@@ -123,20 +123,20 @@ func (c *Client) dialPairing(ctx context.Context, relayURL string, auth AuthFunc
 		}
 		// A gateway may also report an error for a frame that the relay has handled.
 		refused := errors.Is(err, errGateway)
-		unsure = unsure || answered && refusedWith(err) == "" && (refused || !errors.Is(err, ErrProtocol))
-		dropped := refused || refusedWith(err) == CodeChallengeTimeout || answered && errors.Is(err, context.DeadlineExceeded)
+		unsure = unsure || (answered && refusedWith(err) == "" && (refused || !errors.Is(err, ErrProtocol)))
+		dropped := refused || refusedWith(err) == CodeChallengeTimeout || (answered && errors.Is(err, context.DeadlineExceeded))
 		if !dropped || try == pairingTries || backoff.Sleep(ctx, c.member.cfg.Backoff.Delay(try, c.rand.fraction())) != nil {
 			return nil, a, unsure, err
 		}
 	}
 }
 
-// savePairing stores the agent of a pairing code. Our counters for a known agent go on; the
-// published one counts from 1 again.
+// savePairing stores the agent of a pairing code. For a known agent, our send counters continue.
+// The receive counter restarts, because the published agent counts from 1 again.
 func (c *Client) savePairing(qr PairingQR) error {
 	err := c.ledger.update(func(s *State) error {
 		if p := s.peer(qr.AgentKey); p != nil {
-			p.begins()
+			p.restartReceiveCounter()
 		} else {
 			s.Peers = append(s.Peers, PeerState{Peer: Peer{
 				Key:      qr.AgentKey,
@@ -175,8 +175,8 @@ func (c *Client) Agent() (Peer, bool) {
 	return c.ledger.peer(paired.Key)
 }
 
-// Fingerprint returns the fingerprint of the pairing with the agent, to show it beside the
-// one that the agent shows. It is false before Pair.
+// Fingerprint returns the fingerprint of the pairing with the agent, to show it beside the one that
+// the agent shows. It returns false before Pair.
 func (c *Client) Fingerprint() (Fingerprint, bool) {
 	agent, ok := c.Agent()
 	return FingerprintOf(agent.Key, agent.Exchange, c.id.PublicKey(), c.id.ExchangeKey()), ok
@@ -229,7 +229,7 @@ func (c *Client) auth() AuthFunc {
 func (c *Client) opened(*link) error {
 	return c.ledger.update(func(s *State) error {
 		if s.PairedAgent.Authorized {
-			return errNothing
+			return errNoChange
 		}
 		s.PairedAgent.Authorized = true
 		return nil
@@ -238,8 +238,8 @@ func (c *Client) opened(*link) error {
 
 func (c *Client) closed() {}
 
-// hears is false for a former agent: its messages could be taken for those of ours.
-func (c *Client) hears(peer PublicKey) bool {
+// acceptsFrom returns false for a former agent, whose messages could be mistaken for those of the current one.
+func (c *Client) acceptsFrom(peer PublicKey) bool {
 	paired := c.ledger.view().PairedAgent
 	return paired != nil && paired.Key == peer
 }
@@ -247,7 +247,7 @@ func (c *Client) hears(peer PublicKey) bool {
 // clientPaired is for agents only.
 func (c *Client) clientPaired(*link, *skaldpb.ClientPaired) error { return nil }
 
-func (c *Client) verdict(err error) error {
+func (c *Client) fatalError(err error) error {
 	if refusedWith(err) != CodeUnauthorized {
 		return finalError(err)
 	}

@@ -40,18 +40,18 @@ func TestPendingTimeout(t *testing.T) {
 		client.start(client.Run)
 		err = client.result()
 		if waited := time.Since(began); !IsCode(err, CodeUnauthorized) || waited < 10*time.Minute || waited > 11*time.Minute+15*time.Second {
-			t.Errorf("ended after %v with %v", waited, err)
+			t.Errorf("Run ended after %v with %v, want unauthorized after 10m to 11m15s", waited, err)
 		}
 		// It was never authorised, so this is no revocation.
 		if errors.Is(err, ErrRevoked) {
 			t.Error(err)
 		}
-		// The next Run has as long again.
+		// The next Run gets the full timeout again.
 		client.recorder = newRecorder(t)
 		began = time.Now()
 		client.start(client.Run)
 		if err := client.result(); !IsCode(err, CodeUnauthorized) || time.Since(began) < 10*time.Minute {
-			t.Errorf("ended after %v with %v", time.Since(began), err)
+			t.Errorf("Run ended after %v with %v, want unauthorized after at least 10m", time.Since(began), err)
 		}
 	})
 }
@@ -67,14 +67,14 @@ func TestDeviceToken(t *testing.T) {
 			return r.namespaces[agent.Identity().Namespace()].tokens[string(key[:])]
 		}
 		if got := token(); got != "one" {
-			t.Errorf("token %q", got)
+			t.Errorf("device token = %q, want one", got)
 		}
 		client.SetDeviceToken("two")
 		began := time.Now()
 		client.Reconnect()
 		next[Connected](t, client.recorder)
 		if got := token(); got != "two" || time.Since(began) != 0 {
-			t.Errorf("token %q after %v", got, time.Since(began))
+			t.Errorf("device token = %q after %v, want two at once", got, time.Since(began))
 		}
 	})
 }
@@ -110,7 +110,7 @@ func TestPairingWithoutAnAnswer(t *testing.T) {
 		cut = false
 		r.misbehave(hooks{drop: true})
 		if err := client.Pair(t.Context(), window.QR); err == nil {
-			t.Fatal("paired")
+			t.Fatal("Pair succeeded, want an error")
 		}
 		r.misbehave(hooks{})
 		client.start(client.Run)
@@ -125,7 +125,7 @@ func TestPairingWithoutAnAnswer(t *testing.T) {
 		}
 		r.misbehave(hooks{drop: true})
 		if err := client.Pair(t.Context(), window.QR); err == nil {
-			t.Fatal("paired")
+			t.Fatal("Pair succeeded, want an error")
 		}
 		if p, _ := client.Agent(); p.Key != agent.Identity().PublicKey() {
 			t.Error("gave its agent up for an uncertain one")
@@ -149,14 +149,14 @@ func TestPairChecksTheCode(t *testing.T) {
 			"another namespace":    {RelayURL: r.url, AgentKey: PublicKey{1}, AgentExchange: own.ExchangeKey()},
 		} {
 			if err := client.Pair(t.Context(), qr); err == nil {
-				t.Errorf("%s: paired", name)
+				t.Errorf("%s: Pair succeeded, want an error", name)
 			}
 		}
 		if n := len(r.dialTimes()) - before; n != 0 {
-			t.Errorf("dialled %d times", n)
+			t.Errorf("dialled %d times, want 0", n)
 		}
 		if p, _ := client.Agent(); p != agent {
-			t.Errorf("agent is now %+v", p)
+			t.Errorf("agent is now %+v, want it unchanged", p)
 		}
 	})
 }
@@ -182,14 +182,17 @@ func TestConfigIsChecked(t *testing.T) {
 		t.Error(err)
 	}
 	for name, err := range map[string]error{
-		"no store":          agent(func(c *AgentConfig) { c.Store = nil }),
-		"no URL":            agent(func(c *AgentConfig) { c.URL = "" }),
-		"http":              agent(func(c *AgentConfig) { c.URL = "http://relay.test" }),
-		"bad public URL":    agent(func(c *AgentConfig) { c.PublicURL = "relay.test" }),
-		"negative queue":    agent(func(c *AgentConfig) { c.QueueSize = -1 }),
-		"negative timeout":  agent(func(c *AgentConfig) { c.WriteTimeout = -1 }),
-		"bad backoff":       agent(func(c *AgentConfig) { c.Backoff = Backoff{Min: 2, Max: 1} }),
-		"two dialers":       agent(func(c *AgentConfig) { c.Dial.HTTPClient, c.Dial.DialContext = noClient, (&pipeListener{}).dial }),
+		"no store":         agent(func(c *AgentConfig) { c.Store = nil }),
+		"no URL":           agent(func(c *AgentConfig) { c.URL = "" }),
+		"http":             agent(func(c *AgentConfig) { c.URL = "http://relay.test" }),
+		"bad public URL":   agent(func(c *AgentConfig) { c.PublicURL = "relay.test" }),
+		"negative queue":   agent(func(c *AgentConfig) { c.QueueSize = -1 }),
+		"negative timeout": agent(func(c *AgentConfig) { c.WriteTimeout = -1 }),
+		"bad backoff":      agent(func(c *AgentConfig) { c.Backoff = Backoff{Min: 2, Max: 1} }),
+		"two dialers": agent(func(c *AgentConfig) {
+			c.Dial.HTTPClient = noClient
+			c.Dial.DialContext = (&pipeListener{}).dial
+		}),
 		"state of a client": agent(func(c *AgentConfig) { c.Store = NewMemoryStore(State{Role: RoleClient}) }),
 		"state of an agent": client(func(c *ClientConfig) { c.Store = NewMemoryStore(State{Role: RoleAgent}) }),
 		"negative pending":  client(func(c *ClientConfig) { c.PendingTimeout = -1 }),
@@ -197,7 +200,7 @@ func TestConfigIsChecked(t *testing.T) {
 		"store fails":       client(func(c *ClientConfig) { c.Store = &failingStore{err: errDisk} }),
 	} {
 		if err == nil {
-			t.Errorf("%s: was taken", name)
+			t.Errorf("%s: got nil, want an error", name)
 		}
 	}
 }

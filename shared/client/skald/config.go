@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Config are the settings of both [Agent] and [Client]. Zero values mean the defaults; only
-// Store is required.
+// Config holds the settings of both [Agent] and [Client]. Zero values mean the defaults; only Store
+// is required.
 type Config struct {
 	// Store keeps identity, peers and counters. If it is empty, a new identity
 	// is made.
@@ -28,19 +28,20 @@ type Config struct {
 	OnEvent func(ctx context.Context, e Event)
 	// AtLeastOnce stores the counter of a message, and acknowledges it to the relay, only after
 	// OnEvent has returned. A crash may then repeat a message, but cannot lose it. OnEvent has to
-	// finish with each message, also after its ctx has ended, so [ToChannel] does not suit. With
-	// a relay that lacks acknowledged delivery a crash can still lose what waits in the queue.
+	// finish with each message, also after its ctx has ended, so [ToChannel] is not suitable. With
+	// a relay that lacks acknowledged delivery a crash can still lose the events that wait in the
+	// queue.
 	AtLeastOnce bool
-	// DisableAcks does not offer acknowledged delivery: the bytes on the wire are plain Skald.
+	// DisableAcks turns off acknowledged delivery, so that the bytes on the wire are plain Skald.
 	DisableAcks bool
 	// QueueSize is in events; default 256. The queue also holds at most 8 MiB.
 	QueueSize int
 
-	// Freshness is how far the date of a payload may be from now, before or after; default 7
-	// days, the time that a relay keeps messages. What is further off is [Dropped] with
-	// [ErrStale]: the relay may have held it back. So is an old invite to a pipe, if its sender
-	// is this library: its counter is the date. It also bounds what a relay can replay to
-	// a state that was restored from a copy.
+	// Freshness is how far the timestamp of a payload may differ from the current time, in either
+	// direction. The default is 7 days, which is how long a relay keeps messages. A payload outside
+	// that range is [Dropped] with [ErrStale], because the relay may have held it back. So is an
+	// old pipe invitation that this library sent, whose counter serves as its timestamp. Freshness
+	// also limits what a relay can replay to a state that was restored from a copy.
 	Freshness time.Duration
 
 	Dial DialOptions
@@ -99,14 +100,14 @@ func (c Config) check() error {
 		return errors.New("config: Store is missing")
 	}
 	if c.QueueSize < 0 {
-		return errors.New("config: QueueSize is negative")
+		return errors.New("config: QueueSize must not be negative")
 	}
 	for name, d := range map[string]time.Duration{
 		"Freshness": c.Freshness, "StableAfter": c.StableAfter, "DialTimeout": c.DialTimeout, "WriteTimeout": c.WriteTimeout,
 		"RequestTimeout": c.RequestTimeout, "KeepAlive": c.KeepAlive, "PongTimeout": c.PongTimeout,
 	} {
 		if d < 0 {
-			return fmt.Errorf("config: %s is negative", name)
+			return fmt.Errorf("config: %s must not be negative", name)
 		}
 	}
 	if err := c.Backoff.check(); err != nil {

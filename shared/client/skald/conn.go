@@ -14,7 +14,7 @@ import (
 // connInbox bounds what a Conn reads ahead, in bytes of frames.
 const connInbox = 8 << 20
 
-// errClosed is why a connection ended that was closed on this side.
+// errClosed means that this side closed the connection.
 var errClosed = errors.New("connection was closed on this side")
 
 // Conn is one connection to a relay that carries frames and keeps no state: for tests and
@@ -35,7 +35,7 @@ type Conn struct {
 	closing bool
 }
 
-// received is a frame, or the error for a message that was none.
+// received holds a frame, or the error for a message that was not a valid frame.
 type received struct {
 	frame *skaldpb.RelayFrame
 	err   error
@@ -63,10 +63,10 @@ func (c *Conn) Authenticate(ctx context.Context, auth AuthFunc) (NamespaceID, er
 	return a.ns, err
 }
 
-// Receive returns the next frame. After the end of the connection it returns the frames
-// that still wait, then the reason of the end: a [CloseError] if the relay sent a close
-// frame. For a message that is no frame it returns [ErrProtocol] once, and the connection
-// goes on. If ctx ends, no frame is lost.
+// Receive returns the next frame. After the end of the connection it returns the frames that still
+// wait, then the reason why it ended: a [CloseError] if the relay sent a close frame. For a message
+// that is not a valid frame it returns [ErrProtocol] once, and the connection goes on. If ctx ends,
+// no frame is lost.
 func (c *Conn) Receive(ctx context.Context) (*skaldpb.RelayFrame, error) {
 	var r received
 	err := c.mu.await(ctx, func() bool {
@@ -74,7 +74,8 @@ func (c *Conn) Receive(ctx context.Context) (*skaldpb.RelayFrame, error) {
 			r.err = c.err
 			return c.err != nil
 		}
-		r, c.inbox[0] = c.inbox[0], received{}
+		r = c.inbox[0]
+		c.inbox[0] = received{}
 		c.inbox = c.inbox[1:]
 		c.size -= r.size
 		c.mu.notify()
@@ -86,21 +87,21 @@ func (c *Conn) Receive(ctx context.Context) (*skaldpb.RelayFrame, error) {
 	return r.frame, r.err
 }
 
-// Send writes one frame. An end of ctx while it is written ends the connection.
+// Send writes one frame. If ctx ends during the write, the connection is closed.
 func (c *Conn) Send(ctx context.Context, f *skaldpb.RelayFrame) error {
 	return c.w.Send(ctx, f)
 }
 
-// SendBytes writes the bytes as one message, frame or not; on a relay that
-// speaks base64 text they are encoded so.
+// SendBytes writes b as one message, whether or not it is a valid frame. It encodes b as base64 if
+// the relay uses text messages.
 func (c *Conn) SendBytes(ctx context.Context, b []byte) error { return c.w.write(ctx, b) }
 
 // SendText writes a text message unchanged, for tests of the relay.
 func (c *Conn) SendText(ctx context.Context, s string) error { return c.w.writeRawText(ctx, s) }
 
-// Text reports whether the relay sends base64 text, as API Gateway must: it takes no
-// binary messages then, no WebSocket frame above 32 KB and no message above 128 KB, which
-// [Conn.Send] keeps to. It is known with the first message.
+// Text reports whether the relay sends base64 text, as API Gateway must. Such a relay accepts no
+// binary messages, no WebSocket frame above 32 KB and no message above 128 KB. [Conn.Send] respects
+// these limits. The result is valid once the first message has arrived.
 func (c *Conn) Text() bool { return c.w.text.Load() }
 
 // Ping waits for the pong to a ping.
@@ -156,8 +157,8 @@ func (c *Conn) readLoop(ctx context.Context) {
 	c.end(errClosed)
 }
 
-// sizeOf is about what a frame takes in memory: an empty entry of a list has two bytes on
-// the wire and a slice here.
+// sizeOf estimates the memory that a frame uses. List entries are counted separately, because an
+// empty one takes two bytes on the wire but a whole slice header in memory.
 func sizeOf(f *skaldpb.RelayFrame) int {
 	entries := len(f.GetPresenceList().GetOnline()) + len(f.GetAuthorize().GetClients())
 	return proto.Size(f) + 24*entries + 1

@@ -74,25 +74,25 @@ func TestConnAgainstARelay(t *testing.T) {
 		c := mustDial(t, r.url, r.dial)
 		ns, err := c.Authenticate(t.Context(), AgentAuth(id))
 		if err != nil || ns != id.Namespace() {
-			t.Fatalf("%v, %v", ns, err)
+			t.Fatalf("Authenticate = %v, %v, want the agent's namespace", ns, err)
 		}
 		stranger := mustDial(t, r.url, r.dial)
 		_, err = stranger.Authenticate(t.Context(), ClientAuth(mustIdentity(t, 2), ns, "", PlatformIOS))
 		var refused *RelayError
 		if !errors.As(err, &refused) || refused.Code != CodeUnauthorized || !refused.Auth {
-			t.Errorf("%v", err)
+			t.Errorf("Authenticate = %v, want an unauthorized AuthError", err)
 		}
 		<-stranger.Done()
 		var closed *CloseError
 		if !errors.As(stranger.Err(), &closed) || closed.Code != gateway.ClosePolicy {
-			t.Errorf("ended with %v", stranger.Err())
+			t.Errorf("Err = %v, want close code 1008", stranger.Err())
 		}
 		c.Close()
 		if _, err := c.Receive(t.Context()); !errors.Is(err, errClosed) {
-			t.Errorf("received after Close: %v", err)
+			t.Errorf("Receive after Close = %v, want errClosed", err)
 		}
 		if err := c.Send(t.Context(), offline); err == nil {
-			t.Error("sent after Close")
+			t.Error("Send after Close succeeded, want an error")
 		}
 	})
 }
@@ -122,25 +122,25 @@ func TestConnReadsAlways(t *testing.T) {
 		for range 4 {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			if _, err := c.Receive(ctx); !errors.Is(err, context.DeadlineExceeded) {
-				t.Errorf("%v", err)
+				t.Errorf("Receive = %v, want DeadlineExceeded", err)
 			}
 			cancel()
 		}
 		<-c.Done()
 		for i := range 6 {
 			f, err := c.Receive(t.Context())
-			if bad := i == 3 || i == 4; bad != errors.Is(err, ErrProtocol) || !bad && !proto.Equal(f, offline) {
-				t.Errorf("%d: %v, %v", i, f, err)
+			if bad := i == 3 || i == 4; bad != errors.Is(err, ErrProtocol) || (!bad && !proto.Equal(f, offline)) {
+				t.Errorf("Receive %d = %v, %v, want ErrProtocol for 3 and 4, and otherwise the frame", i, f, err)
 			}
 		}
 		var closed *CloseError
 		if _, err := c.Receive(t.Context()); !errors.As(err, &closed) || closed.Code != gateway.CloseSlowReader || closed.Reason != "too slow" {
-			t.Errorf("%v", err)
+			t.Errorf("Receive = %v, want the slow-reader close", err)
 		}
 	})
 }
 
-// What waits is bounded. Then the relay feels it, and nothing is lost.
+// The read-ahead is bounded. When it is full the relay is blocked, and nothing is lost.
 func TestConnInboxIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		big := &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Message{
@@ -163,7 +163,7 @@ func TestConnInboxIsBounded(t *testing.T) {
 		}
 		for i := range frames {
 			if _, err := c.Receive(t.Context()); err != nil {
-				t.Fatalf("frame %d: %v", i, err)
+				t.Fatalf("Receive of frame %d failed: %v", i, err)
 			}
 		}
 	})
@@ -186,7 +186,7 @@ func TestBase64Text(t *testing.T) {
 			hear := func() *skaldpb.RelayFrame {
 				kind, b, err := ws.Read(ctx)
 				if err != nil || kind != websocket.MessageText {
-					t.Errorf("%v: %v", kind, err)
+					t.Errorf("Read = %v, %v, want a text message", kind, err)
 				}
 				raw, err := base64.StdEncoding.DecodeString(string(b))
 				f := &skaldpb.RelayFrame{}
@@ -205,7 +205,7 @@ func TestBase64Text(t *testing.T) {
 			// As a failing integration of API Gateway does.
 			_ = ws.Write(ctx, websocket.MessageText, []byte(`{"message": "Internal server error"}`))
 			if f := hear(); !proto.Equal(f, big) {
-				t.Errorf("came as %d bytes", proto.Size(f))
+				t.Errorf("the large frame arrived as %d bytes, want it unchanged", proto.Size(f))
 			}
 			say(offline)
 			_, _, _ = ws.Read(ctx)
@@ -216,13 +216,13 @@ func TestBase64Text(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := c.Receive(t.Context()); !errors.Is(err, ErrProtocol) {
-			t.Errorf("%v", err)
+			t.Errorf("Receive = %v, want ErrProtocol", err)
 		}
 		if err := c.Send(t.Context(), big); err != nil {
 			t.Fatal(err)
 		}
 		if f, err := c.Receive(t.Context()); err != nil || !proto.Equal(f, offline) {
-			t.Errorf("%v, %v", f, err)
+			t.Errorf("Receive = %v, %v, want the PeerOffline frame", f, err)
 		}
 		for _, n := range counted.frames(t) {
 			if n > 32<<10 {
@@ -230,7 +230,7 @@ func TestBase64Text(t *testing.T) {
 			}
 		}
 		if len(counted.frames(t)) < 5 {
-			t.Errorf("frames of %v bytes", counted.frames(t))
+			t.Errorf("frames of %v bytes, want at least 5 frames", counted.frames(t))
 		}
 		if err := c.SendBytes(t.Context(), make([]byte, 100_000)); !errors.Is(err, ErrTooLarge) {
 			t.Errorf("sent more than a message may hold: %v", err)
@@ -286,7 +286,7 @@ func TestHandshakeIsStrict(t *testing.T) {
 				}
 				rec.start(a.Run)
 				if got := next[Disconnected](t, rec); !c.want(got.Err) || got.WasConnected {
-					t.Errorf("%+v", got)
+					t.Errorf("got Disconnected %+v, want a failed attempt with this case's error", got)
 				}
 				rec.stop()
 			})
@@ -312,7 +312,7 @@ func TestOverTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := next[Message](t, agent.recorder); textOf(got.Payload) != "over TLS" {
-		t.Errorf("%+v", got)
+		t.Errorf("got Message %+v, want the text 'over TLS'", got)
 	}
 	if err := client.stop(); err != nil {
 		t.Error(err)
@@ -324,6 +324,6 @@ func TestOverTLS(t *testing.T) {
 		t.Error("an unknown certificate was taken")
 	}
 	if _, err := Dial(t.Context(), r.url+"/elsewhere", r.dial); err == nil || !strings.Contains(err.Error(), "404") {
-		t.Errorf("%v", err)
+		t.Errorf("Dial of an unknown path = %v, want status 404", err)
 	}
 }

@@ -34,7 +34,7 @@ func TestBackoffWhileTheRelayRefuses(t *testing.T) {
 				for i, want := range []time.Duration{1, 2, 4, 8, 16, 32, 60, 60} {
 					got := next[Disconnected](t, agent.recorder)
 					if !IsCode(got.Err, code) || got.RetryIn != want*time.Second || got.Final || got.WasConnected {
-						t.Errorf("attempt %d: %+v", i+1, got)
+						t.Errorf("attempt %d: got %+v, want a non-final refusal with the next backoff delay", i+1, got)
 					}
 				}
 				time.Sleep(time.Minute + time.Second)
@@ -70,8 +70,9 @@ func TestBackoffWhileTheRelayIsDown(t *testing.T) {
 		// The app knows that the network is back.
 		a.Reconnect()
 		before := time.Now()
-		if next[Disconnected](t, rec); time.Since(before) != 0 {
-			t.Errorf("Reconnect waited %v", time.Since(before))
+		next[Disconnected](t, rec)
+		if time.Since(before) != 0 {
+			t.Errorf("Reconnect waited %v, want no wait", time.Since(before))
 		}
 		if got := next[Disconnected](t, rec); got.RetryIn != 2*time.Second {
 			t.Errorf("backoff did not start again: %v", got.RetryIn)
@@ -101,7 +102,7 @@ func TestJitter(t *testing.T) {
 			distinct[got] = true
 		}
 		if len(distinct) < 50 {
-			t.Errorf("only %d different waits", len(distinct))
+			t.Errorf("only %d different waits, want at least 50", len(distinct))
 		}
 	})
 }
@@ -116,21 +117,20 @@ func TestFinalRefusals(t *testing.T) {
 				err := agent.result()
 				var refused *RelayError
 				if !errors.As(err, &refused) || refused.Code != code || !refused.Auth {
-					t.Errorf("ended with %v", err)
+					t.Errorf("Run = %v, want an AuthError with the relay's code", err)
 				}
 				if got := next[Disconnected](t, agent.recorder); !got.Final || got.Err != err {
-					t.Errorf("%+v", got)
+					t.Errorf("got Disconnected %+v, want Final with the error of Run", got)
 				}
 				if n := len(r.dialTimes()); n != 1 {
-					t.Errorf("dialled %d times", n)
+					t.Errorf("dialled %d times, want 1", n)
 				}
 			})
 		})
 	}
 }
 
-// A relay that takes everybody in and drops them at once is no reason to hammer
-// it; after a connection that lasted, the backoff starts again.
+// The backoff keeps growing if the relay drops each connection at once. It resets after a stable connection.
 func TestBackoffStartsAgainAfterAStableConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)
@@ -143,7 +143,7 @@ func TestBackoffStartsAgainAfterAStableConnection(t *testing.T) {
 			r.peer(key).ws.CloseNow()
 			got := next[Disconnected](t, agent.recorder)
 			if !got.WasConnected || got.Err == nil {
-				t.Errorf("%+v", got)
+				t.Errorf("got Disconnected %+v, want a lost connection with an error", got)
 			}
 			return got.RetryIn
 		}
@@ -169,12 +169,12 @@ func TestReplacedIsFinal(t *testing.T) {
 		next[Connected](t, first.recorder)
 		second := r.agent(t, nil) // the same randomness, so the same seed
 		if err := first.result(); !errors.Is(err, ErrReplaced) {
-			t.Errorf("first ended with %v", err)
+			t.Errorf("first ended with %v, want ErrReplaced", err)
 		}
 		next[Connected](t, second.recorder)
 		time.Sleep(time.Hour)
 		if n := len(r.dialTimes()); n != 2 {
-			t.Errorf("dialled %d times", n)
+			t.Errorf("dialled %d times, want 2", n)
 		}
 	})
 }
@@ -203,20 +203,21 @@ func TestSilence(t *testing.T) {
 		}
 		got := next[Disconnected](t, agent.recorder)
 		if !errors.Is(got.Err, ErrSilent) || time.Since(began) > time.Minute {
-			t.Errorf("after %v: %+v", time.Since(began), got)
+			t.Errorf("after %v got %+v, want ErrSilent within a minute", time.Since(began), got)
 		}
 		close(stuck)
 	})
 }
 
-// A busy user is no silence: while it is busy nothing is read, but the
-// connection is not given up, and nothing is lost.
+// A busy OnEvent is not mistaken for a silent relay. Nothing is read meanwhile, but the connection
+// stays open and nothing is lost.
 func TestBusyUser(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)
 		busy := make(chan struct{})
 		agent, client := r.pair(t, nil, func(c *ClientConfig) {
-			record, first := c.OnEvent, true
+			record := c.OnEvent
+			first := true
 			c.QueueSize = 3
 			c.OnEvent = func(ctx context.Context, e Event) {
 				if _, ok := e.(Message); ok && first {
@@ -233,29 +234,29 @@ func TestBusyUser(t *testing.T) {
 		}
 		synctest.Wait()
 		if n := len(client.link.q.items); n > 4 {
-			t.Errorf("%d events wait", n)
+			t.Errorf("%d events wait, want at most 4", n)
 		}
 		time.Sleep(4 * time.Minute)
 		close(busy)
 		for i := range 20 {
 			if got := next[Message](t, client.recorder); textOf(got.Payload) != fmt.Sprint(i) {
-				t.Errorf("message %d is %q", i, textOf(got.Payload))
+				t.Errorf("message %d is %q, want its own number", i, textOf(got.Payload))
 			}
 		}
 		if got := ofType[Disconnected](client.rest()); len(got) > 0 {
-			t.Errorf("gave up: %+v", got)
+			t.Errorf("got %+v, want no disconnect", got)
 		}
 	})
 }
 
-// The user gets busy just when a pong is due: it lies unread, but the relay is
-// not to blame.
+// OnEvent blocks just when a pong is due. The pong stays unread, which must not count against the relay.
 func TestBusyUserWhilePonging(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)
 		busy := make(chan struct{})
 		agent, client := r.pair(t, nil, func(c *ClientConfig) {
-			record, first := c.OnEvent, true
+			record := c.OnEvent
+			first := true
 			c.QueueSize = 3
 			c.OnEvent = func(ctx context.Context, e Event) {
 				if _, ok := e.(Message); ok && first {
@@ -291,18 +292,19 @@ func TestBusyUserWhilePonging(t *testing.T) {
 			next[Message](t, client.recorder)
 		}
 		if got := ofType[Disconnected](client.rest()); len(got) > 0 {
-			t.Errorf("gave up: %+v", got)
+			t.Errorf("got %+v, want no disconnect", got)
 		}
 	})
 }
 
-// What waits is handed out before Run returns.
+// Queued events are delivered before Run returns.
 func TestStopHandsOutWhatWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)
 		busy := make(chan struct{})
 		agent, client := r.pair(t, nil, func(c *ClientConfig) {
-			record, first := c.OnEvent, true
+			record := c.OnEvent
+			first := true
 			c.OnEvent = func(ctx context.Context, e Event) {
 				if _, ok := e.(Message); ok && first {
 					first = false
@@ -327,7 +329,7 @@ func TestStopHandsOutWhatWaits(t *testing.T) {
 			t.Error(err)
 		}
 		if got := ofType[Message](client.rest()); len(got) != 5 {
-			t.Errorf("%d of 5 messages", len(got))
+			t.Errorf("got %d messages, want 5", len(got))
 		}
 	})
 }
@@ -337,10 +339,10 @@ func TestRunOnlyOnce(t *testing.T) {
 		r := newPipeRelay(t)
 		agent, client := r.pair(t, nil, nil)
 		if err := agent.Run(t.Context()); !errors.Is(err, ErrRunning) {
-			t.Errorf("agent: %v", err)
+			t.Errorf("second Run = %v, want ErrRunning", err)
 		}
 		if err := client.Pair(t.Context(), someQR(t)); !errors.Is(err, ErrRunning) {
-			t.Errorf("client: %v", err)
+			t.Errorf("Pair during Run = %v, want ErrRunning", err)
 		}
 		if err := agent.WaitConnected(t.Context()); err != nil {
 			t.Error(err)
@@ -380,7 +382,7 @@ func TestAuthorizeHasToBeTaken(t *testing.T) {
 				agent := r.agent(t, nil)
 				for range 2 {
 					if got := next[Disconnected](t, agent.recorder); !c.want(got.Err) || !got.WasConnected {
-						t.Errorf("%+v", got)
+						t.Errorf("got Disconnected %+v, want a lost connection with this case's error", got)
 					}
 				}
 				next[Declared](t, agent.recorder)
@@ -389,8 +391,7 @@ func TestAuthorizeHasToBeTaken(t *testing.T) {
 	}
 }
 
-// An Error frame names nothing. It is the request's only where it can be
-// nothing else's.
+// An Error frame does not identify its cause. It fails a request only if no other frame can have caused it.
 func TestErrorsAreNotBlamedOnTheWrongRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)
@@ -417,20 +418,20 @@ func TestErrorsAreNotBlamedOnTheWrongRequest(t *testing.T) {
 			t.Errorf("request got the message's error: %v", err)
 		}
 		if got := next[Fault](t, agent.recorder); !IsCode(got.Err, CodeQueueFull) {
-			t.Errorf("%+v", got)
+			t.Errorf("got Fault %+v, want queue_full", got)
 		}
 		// With nothing else under way it is the request's, at once.
 		hold = true
 		began := time.Now()
 		if _, err := agent.Presence(t.Context()); !IsCode(err, CodeBadRequest) || time.Since(began) > time.Second {
-			t.Errorf("after %v: %v", time.Since(began), err)
+			t.Errorf("Presence returned after %v with %v, want bad_request within a second", time.Since(began), err)
 		}
 		hold = false
 		if _, err := agent.Presence(t.Context()); err != nil {
 			t.Error(err)
 		}
 		if got := ofType[Disconnected](agent.rest()); len(got) > 0 {
-			t.Errorf("%+v", got)
+			t.Errorf("got %+v, want no disconnect", got)
 		}
 	})
 }
@@ -453,11 +454,11 @@ func TestAbandonedRequest(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if _, err := agent.Presence(ctx); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("%v", err)
+			t.Errorf("Presence = %v, want DeadlineExceeded", err)
 		}
 		began := time.Now()
 		if online, err := agent.Presence(t.Context()); err != nil || len(online) != 1 || time.Since(began) != 9*time.Second {
-			t.Errorf("after %v: %v, %v", time.Since(began), online, err)
+			t.Errorf("Presence returned after %v with %v, %v, want one member after 9s", time.Since(began), online, err)
 		}
 	})
 }
@@ -478,7 +479,7 @@ func TestNonsenseFromTheRelay(t *testing.T) {
 		} {
 			p.out <- f
 			if got := next[Fault](t, agent.recorder); !errors.Is(got.Err, ErrProtocol) {
-				t.Errorf("%T: %v", f.Frame, got.Err)
+				t.Errorf("%T caused the fault %v, want ErrProtocol", f.Frame, got.Err)
 			}
 		}
 		for _, m := range []struct {
@@ -492,7 +493,7 @@ func TestNonsenseFromTheRelay(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got := next[Fault](t, agent.recorder); !errors.Is(got.Err, ErrProtocol) {
-				t.Errorf("%v", got.Err)
+				t.Errorf("got the fault %v, want ErrProtocol", got.Err)
 			}
 		}
 		// Unrequested frames, and those of a later protocol, are ignored.
@@ -506,7 +507,7 @@ func TestNonsenseFromTheRelay(t *testing.T) {
 			p.out <- f
 		}
 		if got := agent.rest(); len(got) > 0 {
-			t.Errorf("%+v", got)
+			t.Errorf("got %+v, want no events", got)
 		}
 		if err := client.Send(t.Context(), note(t, "still here"), false); err != nil {
 			t.Fatal(err)
@@ -540,17 +541,17 @@ func TestStopWhileDeclaring(t *testing.T) {
 		time.Sleep(time.Second)
 		began := time.Now()
 		if err := rec.stop(); err != nil || time.Since(began) > time.Second {
-			t.Errorf("stopped after %v: %v", time.Since(began), err)
+			t.Errorf("Run stopped after %v with %v, want nil within a second", time.Since(began), err)
 		}
 		if got := ofType[Connected](rec.rest()); len(got) > 0 {
-			t.Error("reported as connected")
+			t.Error("got a Connected event, want none")
 		}
 		close(stuck)
 	})
 }
 
-// Flush puts events before what comes after it: here an error of the relay that
-// came ahead of the answer to a request, and a user that is slow.
+// Flush waits for earlier events. Here a slow OnEvent handles an error that arrived before the
+// answer to a request.
 func TestFlush(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)
@@ -576,14 +577,14 @@ func TestFlush(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if err := agent.Flush(ctx); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("did not wait: %v", err)
+			t.Errorf("Flush = %v, want DeadlineExceeded", err)
 		}
 		if err := agent.Flush(t.Context()); err != nil || faults != 3 {
 			t.Errorf("%d faults were handed out: %v", faults, err)
 		}
 		agent.stop()
 		if err := agent.Flush(t.Context()); err != nil {
-			t.Errorf("after Run: %v", err)
+			t.Errorf("Flush after Run = %v, want nil", err)
 		}
 	})
 }

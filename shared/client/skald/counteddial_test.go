@@ -50,12 +50,15 @@ func (d *countedDial) frames(t *testing.T) []int {
 	}
 	var sizes []int
 	for len(rest) > 0 {
-		size, header := int(rest[1]&0x7f), 2+4 // with the mask
+		size := int(rest[1] & 0x7f)
+		header := 2 + 4 // with the mask
 		switch size {
 		case 126:
-			size, header = int(binary.BigEndian.Uint16(rest[2:])), header+2
+			size = int(binary.BigEndian.Uint16(rest[2:]))
+			header += 2
 		case 127:
-			size, header = int(binary.BigEndian.Uint64(rest[2:])), header+8
+			size = int(binary.BigEndian.Uint64(rest[2:]))
+			header += 8
 		}
 		sizes = append(sizes, header+size)
 		rest = rest[header+size:]

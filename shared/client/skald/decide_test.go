@@ -6,10 +6,10 @@ import (
 	"testing"
 )
 
-// The keys may change in the moment of the decision. It holds for the keys that were
-// compared, or not at all.
+// The keys may change during a decision. An approval applies only to the keys that were compared.
 func TestApproveHoldsForTheKeysThatWereCompared(t *testing.T) {
-	good, bad := ExchangeKey{1}, ExchangeKey{2}
+	good := ExchangeKey{1}
+	bad := ExchangeKey{2}
 	key := PublicKey{7}
 	agent, err := NewAgent(AgentConfig{URL: "ws://localhost", Config: Config{Store: NewMemoryStore(State{
 		Role: RoleAgent, Seed: Seed{1}, Peers: []PeerState{{Peer: Peer{Key: key, Exchange: good, Status: StatusPending}}},
@@ -51,7 +51,8 @@ func TestApproveHoldsForTheKeysThatWereCompared(t *testing.T) {
 		if p.Status != StatusAuthorized {
 			continue
 		}
-		if approved++; p.Exchange != good {
+		approved++
+		if p.Exchange != good {
 			t.Fatal("a key was authorised that nobody has compared")
 		}
 		if _, err := agent.setStatus(key, StatusPending, func(Peer) error { return nil }); err != nil {

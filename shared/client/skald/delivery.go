@@ -12,7 +12,7 @@ import (
 // connection gets the whole mailbox again.
 const gapTimeout = 10 * time.Second
 
-// Bounds of what waits behind a gap. A relay sends 128 frames of a backlog at a time.
+// Limits on the frames that are buffered behind a gap. A relay sends 128 frames of a backlog at a time.
 const (
 	maxEarly      = 1024
 	maxEarlyBytes = 8 << 20
@@ -20,26 +20,29 @@ const (
 
 var errGap = fmt.Errorf("%w: a message is missing", ErrSilent)
 
-// deliveries puts the frames of a mailbox back into their order. It is owned by the read loop.
+// deliveries puts the frames of a mailbox back into their order. With acknowledged delivery, the
+// relay numbers each stored message and names its predecessor, so a frame that arrives early can
+// wait for its turn. deliveries is owned by the read loop.
 type deliveries struct {
-	last  uint64 // the number of the last one that was handled
+	last  uint64 // the number of the last delivery that was handled
 	early []*skaldpb.RelayFrame
 	bytes int
 	gap   *time.Timer // runs while early is not empty
 }
 
-// deliver handles a frame with a Delivery in its turn, and those that have waited for it.
+// deliver buffers a frame that has a Delivery, and then handles all frames that are next in order.
 func (l *link) deliver(f *skaldpb.RelayFrame) error {
 	d := &l.deliveries
-	d.early, d.bytes = append(d.early, f), d.bytes+sizeOf(f)
+	d.early = append(d.early, f)
+	d.bytes += sizeOf(f)
 	if len(d.early) > maxEarly || d.bytes > maxEarlyBytes {
 		return errGap
 	}
 	before := d.last
 	for f := d.next(); f != nil; f = d.next() {
 		number := f.GetDelivery().GetNumber()
-		if d.isCopy(f) || number == 0 && f.GetFrame() == nil {
-			l.sender.acknowledge(0) // a copy or a probe: the relay misses an acknowledgement
+		if d.isCopy(f) || (number == 0 && f.GetFrame() == nil) {
+			l.sender.acknowledge(0) // a duplicate or a probe: the relay is waiting for an acknowledgement
 			continue
 		}
 		if err := l.handle(f); err != nil {
@@ -59,9 +62,9 @@ func (l *link) deliver(f *skaldpb.RelayFrame) error {
 	return nil
 }
 
-// next takes the frame whose turn it is, nil if there is none. A frame without a number was posted
-// before each one whose number is above its predecessor. So it goes before such a frame, even if the
-// predecessor has left the mailbox and will never come.
+// next removes and returns the frame that is next in order, or nil if there is none. An unnumbered
+// (live) frame was posted before every frame whose number is greater than that of its predecessor.
+// It therefore goes first, even if the predecessor has left the mailbox and will never arrive.
 func (d *deliveries) next() *skaldpb.RelayFrame {
 	first := -1
 	for i, f := range d.early {
@@ -78,17 +81,20 @@ func (d *deliveries) next() *skaldpb.RelayFrame {
 	below := d.early[first].GetDelivery().GetNumber()
 	for i, f := range d.early {
 		if held := f.GetDelivery(); held.GetNumber() == 0 && held.GetAfter() < below {
-			first, below = i, held.GetAfter()
+			first = i
+			below = held.GetAfter()
 		}
 	}
 	f := d.early[first]
-	d.early, d.bytes = slices.Delete(d.early, first, first+1), d.bytes-sizeOf(f)
+	d.early = slices.Delete(d.early, first, first+1)
+	d.bytes -= sizeOf(f)
 	return f
 }
 
-// liveAfter returns the predecessor that keeps a live frame without a Delivery behind the live frames that wait,
-// and 0 if it need not wait. The relay names none once the mailbox is empty, which the late acknowledgement of an
-// earlier connection can cause while a delivery is still on its way.
+// liveAfter returns the predecessor to assign to a live frame that has no Delivery, so that it
+// cannot overtake buffered live frames. It returns 0 if the frame need not wait. The relay stops
+// naming predecessors once the mailbox is empty, and a late acknowledgement from an earlier
+// connection can empty the mailbox while a delivery is still in transit.
 func (d *deliveries) liveAfter(f *skaldpb.RelayFrame) uint64 {
 	if f.GetMessage() == nil && f.GetPresenceEvent() == nil {
 		return 0

@@ -1,64 +1,63 @@
-// Package skald is the other end of a Skald relay (protocol v2): the
-// agent behind NAT and the client (phone) paired with it, end-to-end
-// encryption included.
+// Package skald is the client library for a Skald relay (protocol v2). It implements the agent
+// behind NAT and the client (phone) paired with it, including their end-to-end encryption.
 //
 // # What it promises
 //
-//   - The relay sees ciphertext only. Keys, payloads and tokens appear in no
-//     error and in no String method; keys are shortened there.
-//   - A nonce is never used twice for one key, even after a crash or with a state that was
-//     restored from an old copy: counters are reserved in blocks in the [Store] before the
-//     first of a block is sent, and they follow the clock. A restored state may lose
-//     messages, and never repeats a counter. [FileStore] is opened once.
-//   - A client is authorised by what it shows itself, and not by what the relay says: see
+//   - The relay sees ciphertext only. Keys, payloads and tokens appear in no error and in no String
+//     method; keys are shortened there.
+//   - A nonce is never used twice for one key, even after a crash or with a state that was restored
+//     from an old copy: counters are reserved in blocks in the [Store] before the first of a block
+//     is sent, and they follow the clock. A restored state may lose messages, and never repeats a
+//     counter. A [FileStore] can be open only once at a time.
+//   - A client is authorised by the fingerprint that it displays, and not on the relay's word: see
 //     [Fingerprint] and [Agent.Approve].
-//   - By default a message is delivered to OnEvent at most once: its counter is stored first,
-//     and a counter not above the last stored one is refused, also after a restart. (The
-//     published apps count from 1 after each pairing. So a relay can repeat once, when such
-//     a peer pairs again, what came from it before.)
-//   - Messages to one peer are written in the order of their counters, even with
-//     concurrent calls of Send, because a receiver refuses an older counter.
-//   - No input of the relay causes a panic or unbounded growth. No redirect is followed.
+//   - By default a message is delivered to OnEvent at most once: its counter is stored first, and a
+//     counter not above the last stored one is refused, also after a restart. (The published apps
+//     count from 1 after each pairing. When such a peer pairs again, a relay can therefore replay
+//     its earlier messages once.)
+//   - Messages to one peer are written in the order of their counters, even with concurrent calls
+//     of Send, because a receiver refuses an older counter.
+//   - No input from the relay causes a panic or unbounded growth. No redirect is followed.
 //
 // # What it cannot promise
 //
-// Two copies of a state that run at once cannot know of each other. A nonce comes twice if
-// both reserve a block within the same 17 ms and draw overlapping ones: once in 66,000
-// times. An honest relay lets only one of them be connected ([ErrReplaced] ends the other),
-// and a receiver drops what has the lower counter ([ErrReplay]). A copy that was restored
-// takes again, once, what the relay repeats of the last days, see [Config]. docs/security.md
-// lists what the protocol leaves open.
+// Two copies of a state that run at once cannot know of each other. A nonce is reused if both
+// reserve a block within the same 17 ms and the blocks overlap, which then happens once in 66,000
+// times. An honest relay lets only one of them be connected ([ErrReplaced] ends the other), and a
+// receiver drops the messages with the lower counter ([ErrReplay]). A restored copy accepts recent
+// messages once more if the relay replays them; see [Config]. docs/security.md lists what the
+// protocol leaves open.
 //
 // # Delivery
 //
-// [Agent] and [Client] offer acknowledged delivery, an extension of Skald that docs/skald-extension.md
-// specifies. With a relay that has it, a stored message is held in memory and sent again, in order,
-// until the relay has accepted or refused it: across lost frames, the per-minute limit and
-// reconnects. [Agent.Submit] returns a [Receipt] with that result. Send does not wait for it: nil
-// means that the message was written or is held. A Run that is told to stop waits up to five seconds
-// for results, and then reports what is still held. Live messages keep their place in the order and
-// are never sent again.
+// [Agent] and [Client] offer acknowledged delivery, an extension of Skald that
+// docs/skald-extension.md specifies. With a relay that has it, a stored message is held in memory
+// and sent again, in order, until the relay has accepted or refused it: across lost frames, the
+// per-minute limit and reconnects. [Agent.Submit] returns a [Receipt] with that result. Send does
+// not wait for it: nil means that the message was written or is held. A Run that is told to stop
+// waits up to five seconds for results, and then reports what is still held. Live messages keep
+// their place in the order and are never sent again.
 //
 // The relay keeps a message until this side has acknowledged it, which it does once the counter is
 // stored. A process that is killed while events wait in the queue loses these events, unless
-// [Config].AtLeastOnce is set. [Agent.Run] and [Client.Run] deliver waiting events before they return.
+// [Config].AtLeastOnce is set. [Agent.Run] and [Client.Run] deliver waiting events before they
+// return.
 //
-// With a relay that lacks the extension, nil from Send means that the frame was written to the socket;
-// after an error it was written not at all, in part, or (rarely) completely. A message that was written
-// just before a connection broke may never have reached the relay, and a pong tells the relay that every
-// frame before it was read.
+// With a relay that lacks the extension, nil from Send means that the frame was written to the
+// socket; after an error it was written not at all, in part, or (rarely) completely. A message that
+// was written just before a connection broke may never have reached the relay, and a pong tells the
+// relay that every frame before it was read.
 //
-// Accepted does not mean read. A caller that needs to know that waits for a [KindAck] payload with the
-// payload's id (see [NewAck]).
+// Accepted does not mean read. A caller that needs to know that waits for a [KindAck] payload with
+// the payload's id (see [NewAck]).
 //
 // # Layers
 //
-// [Agent] and [Client] are complete: connect, authenticate, reconnect, seal,
-// open, persist. [Inbox] is an agent that asks its phones for approvals and answers.
-// [Conn] carries single frames for tests and load generators.
-// [Identity], [Session], [Frame], [Payload] and [PairingQR] are the
+// [Agent] and [Client] are complete: connect, authenticate, reconnect, seal, open, persist. [Inbox]
+// is an agent that asks its phones for approvals and answers. [Conn] carries single frames for
+// tests and load generators. [Identity], [Session], [Frame], [Payload] and [PairingQR] are the
 // cryptography and the formats without any network.
 //
-// Time comes from package time, so that everything here runs inside a
-// testing/synctest bubble; randomness is injected with [Config].
+// Time comes from package time, so that everything here runs inside a testing/synctest bubble;
+// randomness is injected with [Config].
 package skald

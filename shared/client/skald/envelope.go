@@ -17,7 +17,8 @@ const (
 	headerMargin = 48 // what the envelope and an acknowledgement add, at most
 )
 
-// flight is an envelope that waits for its results.
+// flight is an envelope that has been sent and awaits its results. An envelope is a frame that
+// carries a batch of messages and at most one command. The relay returns one result for each entry.
 type flight struct {
 	number  uint64
 	sent    time.Time
@@ -28,10 +29,11 @@ type flight struct {
 }
 
 func (f *flight) add(o *outgoing, e *skaldpb.Entry) {
-	f.entries, f.items = append(f.entries, e), append(f.items, o)
+	f.entries = append(f.entries, e)
+	f.items = append(f.items, o)
 }
 
-// cursor is how far a queue has been looked at for one envelope.
+// cursor is the position in one recipient's queue while an envelope is being filled.
 type cursor struct {
 	q     *sendQueue
 	next  int
@@ -42,19 +44,22 @@ type cursor struct {
 // take returns the next message of the queue that may be sent now and fits, nil if there is none.
 func (c *cursor) take(paused bool, room int) (o *outgoing, after uint64) {
 	for ; c.next < len(c.q.items); c.next++ {
-		o, after = c.q.items[c.next], c.after
+		o = c.q.items[c.next]
+		after = c.after
 		if o.live() {
-			// It has a higher counter than the stored ones before it, which may yet be sent again.
+			// A live message must wait for the stored ones before it. They may have to be resent,
+			// and the recipient would reject them after seeing this higher counter.
 			if c.ahead > 0 || o.size > room {
 				return nil, 0
 			}
 			c.next++
 			return o, 0
 		}
-		if !o.inFlight && (paused || o.size > room || c.ahead >= maxEntries || c.q.refused && c.ahead > 0) {
+		if !o.inFlight && (paused || o.size > room || c.ahead >= maxEntries || (c.q.refused && c.ahead > 0)) {
 			return nil, 0
 		}
-		c.after, c.ahead = o.id, c.ahead+1
+		c.after = o.id
+		c.ahead++
 		if !o.inFlight {
 			c.next++
 			return o, after
@@ -63,8 +68,9 @@ func (c *cursor) take(paused bool, room int) (o *outgoing, after uint64) {
 	return nil, 0
 }
 
-// fillLocked adds the messages that may be sent now to f. The recipients take turns, so the backlog of
-// one does not use up the rate budget of the others. reserved counts the entries that f gets besides.
+// fillLocked adds the messages that may be sent now to f. The recipients take turns, so the backlog
+// of one does not use up the rate budget of the others. reserved counts the entries that the caller
+// will add.
 func (b *outbox) fillLocked(f *flight, paused bool, reserved int) {
 	cursors := make([]cursor, len(b.ring))
 	for i, q := range b.ring {
@@ -86,7 +92,10 @@ func (b *outbox) fillLocked(f *flight, paused bool, reserved int) {
 			}
 			e := &skaldpb.Entry{Frame: o.frame}
 			if !o.live() {
-				o.inFlight, o.written, e.Id, e.After = true, true, o.id, after
+				o.inFlight = true
+				o.written = true
+				e.Id = o.id
+				e.After = after
 			}
 			if o.receipt != nil {
 				o.receipt.hints.writeTo(e)
@@ -100,7 +109,7 @@ func (b *outbox) fillLocked(f *flight, paused bool, reserved int) {
 	}
 	for _, o := range f.items {
 		if o.live() {
-			b.settleLocked(o, nil) // it is never sent again
+			b.settleLocked(o, nil) // a live message is never resent
 		}
 	}
 }
@@ -111,20 +120,25 @@ func (s *sender) nextFlightLocked(now time.Time) *flight {
 		return nil
 	}
 	paused := now.Before(s.pausedUntil)
-	f, c, reserved := &flight{sent: now}, s.command, 0
+	f := &flight{sent: now}
+	c := s.command
+	reserved := 0
 	if c != nil && !c.inFlight && s.mayAskLocked(c, paused) {
-		f.size, reserved = proto.Size(c.frame)+entryMargin, 1
+		f.size = proto.Size(c.frame) + entryMargin
+		reserved = 1
 	}
 	s.box.fillLocked(f, paused, reserved)
 	if reserved > 0 {
-		// The list of a new connection comes first, or a client that was approved meanwhile would be
-		// unknown. Otherwise a command comes last, so that a last message precedes a revocation.
+		// On a new connection the list of authorised clients comes first, or a client that was
+		// approved meanwhile would be unknown. Otherwise a command comes last, so that a last
+		// message precedes a revocation.
 		at := len(f.items)
 		if c.leads {
 			at = 0
 		}
 		c.inFlight = true
-		f.items, f.entries = slices.Insert(f.items, at, nil), slices.Insert(f.entries, at, &skaldpb.Entry{Frame: c.frame})
+		f.items = slices.Insert(f.items, at, nil)
+		f.entries = slices.Insert(f.entries, at, &skaldpb.Entry{Frame: c.frame})
 	}
 	if len(f.items) == 0 {
 		return nil

@@ -23,69 +23,69 @@ const (
 	CodeBadRequest       = "bad_request"
 )
 
-// Errors of this package. Those that are returned carry detail; compare with
-// errors.Is.
+// Errors of this package. They are returned wrapped with details, so compare them with errors.Is.
 var (
-	// ErrNotConnected says that there is no authenticated connection now.
+	// ErrNotConnected means that there is no authenticated connection now.
 	ErrNotConnected = inbox.ErrNotConnected
-	// ErrUnconfirmed says that something was sent, and that the relay has not said what became of it.
+	// ErrUnconfirmed means that something was sent, and that the relay has not said what became of it.
 	ErrUnconfirmed = errors.New("sent, but not confirmed by the relay")
-	// ErrRunning says that Run (or Pair) is already running.
+	// ErrRunning means that Run (or Pair) is already running.
 	ErrRunning = errors.New("already running")
-	// ErrReplaced ends Run: the same identity has opened a newer connection,
-	// so two processes use it. Reconnecting would only make them fight.
+	// ErrReplaced ends Run: the same identity has opened a newer connection, so two processes use
+	// it. Reconnecting would only make them displace each other.
 	ErrReplaced = errors.New("replaced by a newer connection of the same identity")
 	// ErrRevoked ends a client's Run: the agent has revoked the client, or the relay has
 	// deleted the namespace. Pair again.
 	ErrRevoked = errors.New("not authorised any more")
-	// ErrNotPaired says that the client is not paired yet.
+	// ErrNotPaired means that the client is not paired yet.
 	ErrNotPaired = errors.New("not paired with an agent")
-	// ErrUnknownPeer says that there is no authorised peer with that key.
+	// ErrUnknownPeer means that there is no authorised peer with that key.
 	ErrUnknownPeer = errors.New("no authorised peer with this key")
-	// ErrKeyChanged says that a known Ed25519 key came with another X25519 key
-	// than before. Both derive from one seed, so this is no honest peer.
+	// ErrKeyChanged says that a known Ed25519 key came with another X25519 key than before. Both
+	// derive from one seed, so an honest peer cannot cause this.
 	ErrKeyChanged = errors.New("exchange key differs from the one known for this peer")
-	// ErrFingerprint says that a client shows another fingerprint than its keys have that
-	// the relay has reported: the relay has put in keys of its own.
+	// ErrFingerprint means that the fingerprint shown by a client does not match the keys that the
+	// relay reported for it. The relay has substituted its own keys.
 	ErrFingerprint = errors.New("fingerprint differs from the one of the reported keys")
-	// ErrUnexpectedClient says that the relay has reported a client for which no pairing
-	// window is open. Nothing of it is kept.
+	// ErrUnexpectedClient says that the relay has reported a client for which no pairing window is
+	// open. The client is not stored.
 	ErrUnexpectedClient = errors.New("the relay reports a client for which no pairing window is open")
-	// ErrReplay says that a counter was not above the last one seen.
+	// ErrReplay means that a counter was not above the last one seen.
 	ErrReplay = errors.New("counter was seen before")
-	// ErrOpen says that a message could not be decrypted.
+	// ErrOpen means that a message could not be decrypted.
 	ErrOpen = errors.New("message does not decrypt")
-	// ErrFraming says that the decrypted bytes are not a framed payload.
+	// ErrFraming means that the decrypted bytes are not a framed payload.
 	ErrFraming = errors.New("malformed plaintext framing")
-	// ErrStale says that the date of a payload is too far from now, see [Config], or that an
+	// ErrStale means that the date of a payload is too far from now, see [Config], or that an
 	// invite to a pipe is too old.
 	ErrStale = errors.New("date is too far off")
-	// ErrPayload says that a payload is not what the protocol describes.
+	// ErrPayload means that a payload is not what the protocol describes.
 	ErrPayload = errors.New("malformed payload")
-	// ErrTooLarge says that something is over a limit of the protocol.
+	// ErrTooLarge means that something is over a limit of the protocol.
 	ErrTooLarge = inbox.ErrTooLarge
-	// ErrProtocol says that the relay broke the protocol.
+	// ErrProtocol means that the relay broke the protocol.
 	ErrProtocol = errors.New("relay broke the protocol")
-	// ErrPipeRejected says that the peer does not want a pipe.
+	// ErrPipeRejected means that the peer does not want a pipe.
 	ErrPipeRejected = errors.New("the peer has rejected the pipe")
-	// ErrPipe says that what came through a pipe was not sealed by the peer, or not in this
-	// place. Nothing more can be read from the pipe.
-	ErrPipe = errors.New("what came through the pipe does not decrypt")
-	// ErrThrottled says that the relay, or something in front of it, has refused to open a connection because of too many
+	// ErrPipe means that data received through a pipe was not sealed by the peer, or arrived out of
+	// sequence. Nothing more can be read from the pipe.
+	ErrPipe = errors.New("failed to decrypt data from the pipe")
+	// ErrThrottled means that the relay, or something in front of it, has refused to open a connection because of too many
 	// requests.
 	ErrThrottled = errors.New("HTTP status 429")
-	// ErrSilent says that the relay answered neither a ping nor a request.
+	// ErrSilent means that the relay answered neither a ping nor a request.
 	ErrSilent = errors.New("relay does not answer")
-	// ErrNoState is the answer of [Store.Load] before the first Save.
+	// ErrNoState is returned by [Store.Load] before the first Save.
 	ErrNoState = errors.New("no state yet")
-	// ErrState says that a stored state cannot be used. It is never overwritten, as that
+	// ErrState means that a stored state cannot be used. It is never overwritten, as that
 	// would lose the identity.
 	ErrState = errors.New("unusable state")
-	// ErrLocked says that another process uses the state file.
+	// ErrLocked means that another process uses the state file.
 	ErrLocked = errors.New("state file is in use by another process")
 )
 
-// staleError is [ErrStale] for a payload. A live one was not held back, so its date shows its sender's clock.
+// staleError is [ErrStale] for a payload. A live message is never held back, so its timestamp
+// reveals the sender's clock.
 type staleError struct {
 	dated time.Time
 	live  bool
@@ -113,7 +113,7 @@ type RelayError struct {
 	Auth bool
 }
 
-// newRelayError copies what it keeps, so that a long text does not stay in memory.
+// newRelayError truncates and copies the strings, so that a long text does not stay in memory.
 func newRelayError(code, message string, auth bool) *RelayError {
 	return &RelayError{
 		Code:    strings.Clone(code[:min(len(code), maxErrorCode)]),

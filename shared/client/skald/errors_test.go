@@ -30,11 +30,11 @@ func TestFinalError(t *testing.T) {
 		var relay *RelayError
 		switch {
 		case c.final == nil && got != nil:
-			t.Errorf("%s: gives up with %v", c.name, got)
+			t.Errorf("%s: finalError = %v, want nil", c.name, got)
 		case c.final == ErrReplaced && !errors.Is(got, ErrReplaced):
-			t.Errorf("%s: %v", c.name, got)
+			t.Errorf("%s: finalError = %v, want ErrReplaced", c.name, got)
 		case c.final != nil && c.final != ErrReplaced && !errors.As(got, &relay):
-			t.Errorf("%s: %v", c.name, got)
+			t.Errorf("%s: finalError = %v, want a RelayError", c.name, got)
 		}
 	}
 }
@@ -43,9 +43,9 @@ func TestRelayErrorQuotesForeignText(t *testing.T) {
 	long := make([]byte, 100000)
 	err := fmt.Errorf("x: %w", &RelayError{Code: "a\x1b[31m", Message: string(long)})
 	if s := err.Error(); len(s) > 2000 || strings.ContainsFunc(s, unicode.IsControl) {
-		t.Errorf("%d bytes: %.100s", len(s), s)
+		t.Errorf("Error returned %d bytes (%.100s), want at most 2000 without control characters", len(s), s)
 	}
 	if !IsCode(err, "a\x1b[31m") || IsCode(err, CodeNotFound) || IsCode(nil, CodeNotFound) {
-		t.Error("IsCode")
+		t.Error("IsCode must match only the error's own code")
 	}
 }

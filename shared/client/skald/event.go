@@ -17,7 +17,7 @@ type Connected struct {
 
 // Disconnected says that a connection, or an attempt to open one, has ended.
 type Disconnected struct {
-	// Err is why; nil when Run was told to stop.
+	// Err is the cause, or nil if Run was told to stop.
 	Err error
 	// WasConnected is true for a lost connection, false for a failed attempt.
 	WasConnected bool
@@ -30,7 +30,7 @@ type Disconnected struct {
 type Message struct {
 	From    PublicKey
 	Payload Payload
-	// Live is how it was sent.
+	// Live is true for a message that the relay forwards without storing it.
 	Live    bool
 	Counter uint64
 }
@@ -104,12 +104,12 @@ type Declared struct {
 // RejectPipe; the peer waits for half a minute.
 type PipeInvited struct {
 	From PublicKey
-	// StreamType is what the pipe is for, Headers what the peer says about it.
+	// StreamType names the purpose of the pipe, and Headers holds the peer's metadata.
 	StreamType string
 	Headers    map[string]string
 
 	id, handshake [KeySize]byte
-	at            time.Time // it came
+	at            time.Time // when the invitation arrived
 }
 
 // LogValue hides the headers.
@@ -120,8 +120,8 @@ func (e PipeInvited) Format(f fmt.State, _ rune) {
 	_, _ = fmt.Fprintf(f, "pipe asked for by %v", e.From)
 }
 
-// Throttled says that stored messages have met the relay's per-minute limit. They are held, and sent
-// again after RetryIn.
+// Throttled says that stored messages have hit the relay's per-minute limit. They are held, and
+// sent again after RetryIn.
 type Throttled struct {
 	RetryIn time.Duration
 }

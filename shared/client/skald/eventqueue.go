@@ -5,9 +5,9 @@ import "context"
 // queueBytes bounds the message bytes that wait in a queue.
 const queueBytes = 8 << 20
 
-// queueWider is the factor by which the bounds grow while a request waits for its answer.
+// queueGrowth is the factor by which the bounds grow while a request waits for its answer.
 // If that is not enough, the request times out and the connection ends.
-const queueWider = 8
+const queueGrowth = 8
 
 // eventQueue holds events between the connection and OnEvent. push never blocks; the
 // reader of the connection calls waitRoom before each read. So a frame that was read is
@@ -15,7 +15,7 @@ const queueWider = 8
 type eventQueue struct {
 	limit int // events
 
-	mu    monitor // notified when what follows changes
+	mu    monitor // notified when a field below changes
 	items []queuedEvent
 	bytes int
 	// requests counts calls that wait for an answer of the relay. While there are any, the
@@ -32,7 +32,7 @@ type queuedEvent struct {
 	bytes int
 }
 
-// task is no real event: it runs when all earlier events have been delivered.
+// task is an internal pseudo-event: a function that runs once all earlier events have been delivered.
 type task func()
 
 func (task) event() {}
@@ -53,7 +53,7 @@ func (q *eventQueue) close() {
 	q.mu.notify()
 }
 
-// pop waits for the next event. It reports false after close, at the end.
+// pop waits for the next event. It returns false once the queue is closed and empty.
 func (q *eventQueue) pop() (e Event, ok bool) {
 	_ = q.mu.await(context.Background(), func() bool {
 		if len(q.items) == 0 {
@@ -64,7 +64,8 @@ func (q *eventQueue) pop() (e Event, ok bool) {
 		q.items = q.items[1:]
 		q.bytes -= next.bytes
 		q.mu.notify()
-		e, ok = next.event, true
+		e = next.event
+		ok = true
 		return true
 	})
 	return e, ok
@@ -84,7 +85,7 @@ func (q *eventQueue) dispatch(f func(Event)) {
 func (q *eventQueue) fullLocked() bool {
 	wider := 1
 	if q.requests > 0 {
-		wider = queueWider
+		wider = queueGrowth
 	}
 	return len(q.items) >= wider*q.limit || q.bytes >= wider*queueBytes
 }
@@ -102,7 +103,7 @@ func (q *eventQueue) waitRoom(ctx context.Context) error {
 	})
 }
 
-// addRequests counts a call that begins (+1) or ends (-1) to wait for the relay.
+// addRequests records that a call starts (+1) or stops (-1) waiting for the relay.
 func (q *eventQueue) addRequests(n int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -37,7 +37,7 @@ func TestEventQueueStopsTheReaderNotTheWriter(t *testing.T) {
 		if !room() {
 			t.Error("no room for an answer")
 		}
-		for range 2*queueWider - 3 {
+		for range 2*queueGrowth - 3 {
 			q.push(Fault{}, 0)
 		}
 		if room() {
@@ -45,14 +45,14 @@ func TestEventQueueStopsTheReaderNotTheWriter(t *testing.T) {
 		}
 		q.addRequests(-1)
 
-		for range 2 * queueWider {
+		for range 2 * queueGrowth {
 			if _, ok := q.pop(); !ok {
-				t.Fatal("ended early")
+				t.Fatal("pop reported the end, want an event")
 			}
 		}
 		q.push(Message{}, queueBytes)
 		if room() {
-			t.Error("room behind 8 MiB")
+			t.Error("the queue has room with 8 MiB queued, want it full")
 		}
 		q.close()
 		if _, ok := q.pop(); !ok {
@@ -77,11 +77,11 @@ func TestEventQueueWakesTheReader(t *testing.T) {
 			go func() { read <- q.waitRoom(t.Context()) }()
 			synctest.Wait()
 			if len(read) > 0 {
-				t.Fatalf("%s: did not wait", name)
+				t.Fatalf("%s: waitRoom returned while the queue was full", name)
 			}
 			free(q)
 			if err := <-read; err != nil {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: waitRoom = %v, want nil", name, err)
 			}
 		})
 	}

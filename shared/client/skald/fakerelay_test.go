@@ -20,9 +20,8 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// fakeRelay is a relay as small as one can be that still keeps the protocol:
-// admission, pairing, authorised list, mailbox, live channel, presence. It
-// shares no code with what it tests. Hooks make it misbehave.
+// fakeRelay is a minimal relay that implements the protocol: admission, pairing, authorised list,
+// mailbox, live channel, presence. It shares no code with what it tests. Hooks make it misbehave.
 type fakeRelay struct {
 	t      testing.TB
 	url    string
@@ -231,13 +230,18 @@ func (p *fakePeer) admit(auth *skaldpb.Auth, nonce []byte) string {
 	var key, id []byte
 	switch {
 	case auth.GetAgent() != nil:
-		p.role, key = "agent", auth.GetAgent().GetAgentEd25519Pub()
+		p.role = "agent"
+		key = auth.GetAgent().GetAgentEd25519Pub()
 		sum := sha256.Sum256(append([]byte("skald-namespace-v1\x00"), key...))
 		id = sum[:]
 	case auth.GetClient() != nil:
-		p.role, key, id = "client", auth.GetClient().GetClientEd25519Pub(), auth.GetClient().GetNamespaceId()
+		p.role = "client"
+		key = auth.GetClient().GetClientEd25519Pub()
+		id = auth.GetClient().GetNamespaceId()
 	case auth.GetPairing() != nil:
-		p.role, key, id = "pairing", auth.GetPairing().GetClientEd25519Pub(), auth.GetPairing().GetNamespaceId()
+		p.role = "pairing"
+		key = auth.GetPairing().GetClientEd25519Pub()
+		id = auth.GetPairing().GetNamespaceId()
 	}
 	if len(key) != 32 || len(id) != 32 {
 		return CodeBadRequest
@@ -271,7 +275,8 @@ func (p *fakePeer) admit(auth *skaldpb.Auth, nonce []byte) string {
 		if r.hooks.exchange != (ExchangeKey{}) {
 			paired.ClientX25519Pub = r.hooks.exchange[:]
 		}
-		ns.pending[p.key], ns.authorized[p.key] = paired, false
+		ns.pending[p.key] = paired
+		ns.authorized[p.key] = false
 		if agent := ns.online[ns.agent]; agent != nil {
 			agent.out <- &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_ClientPaired{ClientPaired: paired}}
 		}

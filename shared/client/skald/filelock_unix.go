@@ -16,15 +16,14 @@ import (
 	"blindpost/internal/dirmode"
 )
 
-// claimTries bounds how often a claim begins again because the holder has just replaced
-// the file.
+// claimTries limits how often claim retries because the lock holder has just replaced the file.
 const claimTries = 100
 
-// claim opens the state file, makes an empty one if there is none, and locks it: the file
-// itself, so that no second path leads to it. The lock ends with the process.
+// claim opens and locks the state file, and creates an empty one if necessary. The lock is on the
+// file itself, so another path to the file cannot bypass it. It is released when the process exits.
 func claim(path string) (*os.File, error) {
 	if err := checkFolder(filepath.Dir(path)); err != nil {
-		return nil, fmt.Errorf("failed to look at state: %w", err)
+		return nil, fmt.Errorf("failed to inspect state: %w", err)
 	}
 	for range claimTries {
 		f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0o600)
@@ -49,7 +48,7 @@ func claim(path string) (*os.File, error) {
 // claimNext locks the file that is about to take the place of a claimed one.
 func claimNext(next *os.File, path string) error { return lockFile(next, path) }
 
-// handOver returns what holds the claim when next has taken the place of held.
+// handOver returns the file that holds the lock after next has replaced held.
 func handOver(held, next *os.File) (*os.File, error) { return next, held.Close() }
 
 func lockFile(f *os.File, path string) error {
@@ -66,26 +65,26 @@ func lockFile(f *os.File, path string) error {
 // errReplaced says that a claimed file is not at its path any more.
 var errReplaced = fmt.Errorf("%w: another file has taken its place", ErrState)
 
-// checkHeld checks that the claimed file is still at its path, has no other one, and
-// belongs to us alone.
+// checkHeld checks that the locked file is still at its path, has no other hard link, and is
+// accessible only to this user.
 func checkHeld(held *os.File, path string) error {
 	now, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w: %s", errReplaced, path)
 	}
 	if err != nil {
-		return fmt.Errorf("failed to look at state: %w", err)
+		return fmt.Errorf("failed to inspect state: %w", err)
 	}
 	info, err := held.Stat()
 	if err != nil {
-		return fmt.Errorf("failed to look at state: %w", err)
+		return fmt.Errorf("failed to inspect state: %w", err)
 	}
 	st, ok := info.Sys().(*syscall.Stat_t)
 	switch {
 	case !os.SameFile(now, info):
 		return fmt.Errorf("%w: %s", errReplaced, path)
 	case !info.Mode().IsRegular():
-		return fmt.Errorf("%w: %s is no regular file", ErrState, path)
+		return fmt.Errorf("%w: %s is not a regular file", ErrState, path)
 	case info.Mode().Perm()&0o077 != 0:
 		return fmt.Errorf("%w: %s has mode %04o, so others may use it; want 0600", ErrState, path, info.Mode().Perm())
 	case ok && int(st.Uid) != os.Geteuid():
@@ -96,9 +95,10 @@ func checkHeld(held *os.File, path string) error {
 	return nil
 }
 
-// checkFolder warns about a folder in which another user may replace files, or repairs it: an old
-// copy in the place of the state is enough to repeat what was received. A group with the number of
-// its only user is that user: some systems give everybody such a group, and let it write.
+// checkFolder warns about a folder in which another user can replace files, or repairs its mode.
+// Replacing the state with an old copy would allow messages to be replayed. A group whose GID
+// equals the owner's UID is trusted, because some systems give each user a private group with write
+// access.
 func checkFolder(path string) error {
 	info, err := os.Stat(path)
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// claim locks a file beside the state: Windows replaces no file that is open. Hard links
-// are not noticed, and access lists are not looked at.
+// claim locks a separate file beside the state, because Windows cannot replace an open file. It
+// checks neither hard links nor access control lists.
 func claim(path string) (*os.File, error) {
 	f, err := os.OpenFile(path+".lock", os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
@@ -27,7 +27,7 @@ func claim(path string) (*os.File, error) {
 	return nil, fmt.Errorf("failed to lock state: %w", err)
 }
 
-// claimNext closes the next file, which could not get its name otherwise.
+// claimNext closes the new file, which could not be renamed otherwise.
 func claimNext(next *os.File, _ string) error { return next.Close() }
 
 func handOver(held, _ *os.File) (*os.File, error) { return held, nil }

@@ -14,19 +14,19 @@ import (
 
 const maxStateFile = textfile.MaxState
 
-// nextSuffix ends the name under which a save writes.
+// nextSuffix is the suffix of the temporary file that Save writes.
 const nextSuffix = ".new"
 
-// FileStore keeps a [State] in one file, which only its owner may use. A save
-// writes a second file beside it, syncs it, renames it over the first and syncs
-// the directory, so that a crash leaves the old state or the new one.
+// FileStore keeps a [State] in one file, which only its owner may use. A save writes a second file
+// beside it, syncs it, renames it over the first and syncs the directory, so that a crash leaves
+// the old state or the new one.
 //
-// A state is opened once: two processes with one state could use a nonce twice. The lock is
-// on the file itself, whatever path or link leads to it. A file that is replaced or linked
-// while it is open is noticed with the next save. A copy is not: see the package comment.
+// A state can be open only once at a time, because two processes with one state could use a nonce
+// twice. The lock is on the file itself, whatever path or link leads to it. A file that is replaced
+// or linked while it is open is noticed with the next save. A copy is not: see the package comment.
 type FileStore struct {
-	path    string // without links
-	existed bool   // before it was opened
+	path    string // with symbolic links resolved
+	existed bool   // the file existed before it was opened
 
 	mu     sync.Mutex
 	held   *os.File                // holds the lock; nil when closed
@@ -35,10 +35,10 @@ type FileStore struct {
 
 var _ Store = (*FileStore)(nil)
 
-// OpenFileStore opens the state file at path, which need not exist yet, and creates its
-// directory if necessary. Links are followed, and stay. [ErrLocked] says that the file is
-// already open, here or in another process; [ErrState] that others may use it, or that it
-// has another name.
+// OpenFileStore opens the state file at path, which need not exist yet, and creates its directory
+// if necessary. Symbolic links are followed and preserved. [ErrLocked] says that the file is
+// already open, here or in another process; [ErrState] that others may use it, or that it has
+// another hard link.
 //
 // If other users could replace the file in its directory, OpenFileStore warns with the default
 // logger of slog. It makes a world-writable directory of this user writable by its owner only,
@@ -122,8 +122,8 @@ func (f *FileStore) Load() (State, error) {
 	case err != nil:
 		return State{}, fmt.Errorf("failed to load state: %w", err)
 	case len(b) == 0:
-		// The file is made empty to be locked. One that was there before may have been emptied,
-		// but also have come from mktemp, so it is not refused.
+		// OpenFileStore creates an empty file in order to lock it. An existing empty file may have
+		// been truncated, but may also come from mktemp, so it is accepted.
 		if f.existed {
 			slog.Warn("the state file is empty, so a new identity is made; if it held one, its pairings are lost unless you put a copy back", "file", f.path)
 		}
@@ -180,7 +180,7 @@ func (f *FileStore) replace(content []byte) error {
 	if err := f.fill(file, content); err != nil {
 		return err
 	}
-	// Locked before it gets its name, so that nobody comes in between.
+	// Lock before the rename, so that no other process can lock the file in between.
 	if err := claimNext(file, f.path); err != nil {
 		return err
 	}

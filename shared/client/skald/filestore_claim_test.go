@@ -63,7 +63,7 @@ func TestStateIsOpenedOnceByWhateverPath(t *testing.T) {
 			for _, order := range [][2]string{{path, second}, {second, path}} {
 				f := openStore(t, order[0])
 				if _, err := OpenFileStore(order[1]); !errors.Is(err, ErrLocked) {
-					t.Errorf("opened twice: %v", err)
+					t.Errorf("second OpenFileStore = %v, want ErrLocked", err)
 				}
 				mustDo(t, f.Save(someState(128)))
 				if _, err := OpenFileStore(order[1]); !errors.Is(err, ErrLocked) {
@@ -71,20 +71,20 @@ func TestStateIsOpenedOnceByWhateverPath(t *testing.T) {
 				}
 				mustDo(t, f.Close())
 			}
-			// A link is still one, and leads to what was saved.
+			// The link is preserved, and leads to the saved state.
 			if name == "symbolic link" {
 				if info, err := os.Lstat(second); err != nil || info.Mode()&fs.ModeSymlink == 0 {
-					t.Errorf("the link became %v: %v", info.Mode(), err)
+					t.Errorf("the link became %v: %v, want a symbolic link", info.Mode(), err)
 				}
 			}
 			if s, err := openStore(t, path).Load(); err != nil || s.Peers[0].SendReserved != 128 {
-				t.Errorf("%+v: %v", s, err)
+				t.Errorf("Load = %+v, %v, want SendReserved 128", s, err)
 			}
 		})
 	}
 }
 
-// What others may use or replace is refused in a sentence that says what is wrong where.
+// A state file that others can use or replace is refused, with an error that names the problem and the path.
 func TestStateThatOthersMayUseIsRefused(t *testing.T) {
 	for name, c := range map[string]struct {
 		spoil func(path string) error
@@ -94,7 +94,7 @@ func TestStateThatOthersMayUseIsRefused(t *testing.T) {
 		"writable":      {func(p string) error { return os.Chmod(p, 0o620) }, "mode 0620"},
 		"hard link":     {func(p string) error { return os.Link(p, p+".link") }, "hard link"},
 		"no file":       {func(p string) error { return errors.Join(os.Remove(p), os.Mkdir(p, 0o700)) }, "is a directory"},
-		"a pipe":        {func(p string) error { return errors.Join(os.Remove(p), unix.Mkfifo(p, 0o600)) }, "no regular file"},
+		"a pipe":        {func(p string) error { return errors.Join(os.Remove(p), unix.Mkfifo(p, 0o600)) }, "not a regular file"},
 		"dangling link": {func(p string) error { return errors.Join(os.Remove(p), os.Symlink(p+".gone", p)) }, "does not exist"},
 		"link to itself": {func(p string) error { return errors.Join(os.Remove(p), os.Symlink(p, p)) },
 			"too many links"},
@@ -183,14 +183,14 @@ func TestStateThatChangesUnderTheProcess(t *testing.T) {
 			l := newLedger(f, s, &zeroJitter{})
 			mustDo(t, change(path))
 			if n, err := l.nextSend(historyPeer); !errors.Is(err, ErrState) {
-				t.Errorf("counter %d: %v", n, err)
+				t.Errorf("nextSend = %d, %v, want ErrState", n, err)
 			}
 		})
 	}
 }
 
-// A process is killed again and again, and sometimes an old copy of its state is put back:
-// what it has sent never comes again. The lock ends with it, and holds until then.
+// Counters are never reused, although the process is killed repeatedly and its state is sometimes
+// restored from an old copy. The lock is held until the process dies.
 func TestCountersSurviveKill(t *testing.T) {
 	path := saved(t)
 	old, err := os.ReadFile(path)
@@ -210,7 +210,7 @@ func TestCountersSurviveKill(t *testing.T) {
 		lines := bufio.NewScanner(out)
 		for n := 0; lines.Scan(); n++ {
 			if used[lines.Text()] {
-				t.Fatalf("round %d: counter %s twice", round, lines.Text())
+				t.Fatalf("round %d: counter %s was used twice", round, lines.Text())
 			}
 			used[lines.Text()] = true
 			if n == 10*round {
@@ -228,6 +228,6 @@ func TestCountersSurviveKill(t *testing.T) {
 		}
 	}
 	if len(used) < rounds*500 {
-		t.Errorf("%d counters in all", len(used))
+		t.Errorf("%d counters in all, want at least 500 per round", len(used))
 	}
 }

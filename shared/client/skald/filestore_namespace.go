@@ -12,7 +12,7 @@ import (
 // another process has that store open. It returns [ErrNoState] if there is no identity yet.
 func NamespaceInFile(path string) (NamespaceID, error) {
 	b, err := textfile.Read(path, maxStateFile)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && len(b) == 0 {
+	if errors.Is(err, fs.ErrNotExist) || (err == nil && len(b) == 0) {
 		return NamespaceID{}, ErrNoState
 	}
 	if err != nil {

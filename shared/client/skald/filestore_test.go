@@ -58,16 +58,16 @@ func TestFileStore(t *testing.T) {
 		t.Fatal(err)
 	}
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("mode %v: %v", info.Mode(), err)
+		t.Errorf("file mode = %v, %v, want 0600", info.Mode(), err)
 	}
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
 	}
 	if err := f.Save(want); !errors.Is(err, fs.ErrClosed) {
-		t.Errorf("saved when closed: %v", err)
+		t.Errorf("Save after Close = %v, want ErrClosed", err)
 	}
 	if got, err := openStore(t, path).Load(); err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("loaded %+v: %v", got, err)
+		t.Errorf("Load = %+v, %v, want the saved state", got, err)
 	}
 }
 
@@ -98,16 +98,16 @@ func TestFileStoreSurvivesACrashAtEachStep(t *testing.T) {
 			return nil
 		}
 		if err := f.Save(someState(128)); !errors.Is(err, crash) || !reached {
-			t.Errorf("%s: reached %v: %v", c.step, reached, err)
+			t.Errorf("%s: step reached = %v, Save = %v, want true and the injected error", c.step, reached, err)
 		}
 		f.Close()
 
 		f = openStore(t, path)
 		if got, err := f.Load(); err != nil || got.Peers[0].SendReserved != c.want {
-			t.Errorf("%s: loaded %+v: %v", c.step, got, err)
+			t.Errorf("%s: Load = %+v, %v, want the state expected for this step", c.step, got, err)
 		}
 		if err := f.Save(someState(192)); err != nil {
-			t.Errorf("%s: next save: %v", c.step, err)
+			t.Errorf("%s: next save: %v, want nil", c.step, err)
 		}
 		if got, err := f.Load(); err != nil || got.Peers[0].SendReserved != 192 {
 			t.Errorf("%s: after the next save loaded %+v: %v", c.step, got, err)
@@ -115,8 +115,7 @@ func TestFileStoreSurvivesACrashAtEachStep(t *testing.T) {
 	}
 }
 
-// What a crash left of a new file is neither read nor in the way, whatever its
-// mode, and not followed if it is a link.
+// A temporary file left by a crash is ignored whatever its mode, and is not followed if it is a link.
 func TestFileStoreIgnoresLeftovers(t *testing.T) {
 	for name, leave := range map[string]func(temp, elsewhere string) error{
 		"torn": func(temp, _ string) error { return os.WriteFile(temp, []byte(`{"v":1,"ro`), 0o644) },
@@ -135,16 +134,16 @@ func TestFileStoreIgnoresLeftovers(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := f.Load(); err != nil || got.Peers[0].SendReserved != 64 {
-			t.Errorf("%s: loaded %+v: %v", name, got, err)
+			t.Errorf("%s: Load = %+v, %v, want SendReserved 64", name, got, err)
 		}
 		if err := f.Save(someState(128)); err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Save failed: %v", name, err)
 		}
 		if info, err := os.Lstat(path); err != nil || info.Mode() != 0o600 {
-			t.Errorf("%s: mode %v: %v", name, info.Mode(), err)
+			t.Errorf("%s: file mode = %v, %v, want 0600", name, info.Mode(), err)
 		}
 		if b, err := os.ReadFile(elsewhere); err != nil || string(b) != "precious" {
-			t.Errorf("%s: other file holds %q: %v", name, b, err)
+			t.Errorf("%s: other file holds %q: %v, want it unchanged", name, b, err)
 		}
 	}
 }
@@ -177,13 +176,13 @@ func TestFileStoreRefusesUnusableState(t *testing.T) {
 		}
 		f := openStore(t, path)
 		if _, err := f.Load(); !errors.Is(err, ErrState) {
-			t.Errorf("%s: %v", c.name, err)
+			t.Errorf("%s: Load = %v, want ErrState", c.name, err)
 		}
 		if _, err := NewAgent(AgentConfig{URL: "wss://relay.test", Config: Config{Store: f}}); !errors.Is(err, ErrState) {
-			t.Errorf("%s: made an agent: %v", c.name, err)
+			t.Errorf("%s: NewAgent = %v, want ErrState", c.name, err)
 		}
 		if b, err := os.ReadFile(path); err != nil || string(b) != c.content {
-			t.Errorf("%s: was changed: %v", c.name, err)
+			t.Errorf("%s: the file was changed or cannot be read: %v", c.name, err)
 		}
 	}
 }
@@ -192,7 +191,7 @@ func TestFileStoreIsExclusive(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "state.json")
 	first := openStore(t, path)
 	if _, err := OpenFileStore(path); !errors.Is(err, ErrLocked) {
-		t.Fatalf("opened twice: %v", err)
+		t.Fatalf("second OpenFileStore = %v, want ErrLocked", err)
 	}
 	if err := first.Close(); err != nil {
 		t.Fatal(err)
@@ -250,17 +249,18 @@ func TestStateCodec(t *testing.T) {
 func TestMemoryStoreKeepsCopies(t *testing.T) {
 	s := someState(64)
 	m := NewMemoryStore(s)
-	s.Peers[0].SendReserved, s.Window.Missed = 1, false
+	s.Peers[0].SendReserved = 1
+	s.Window.Missed = false
 	got, err := m.Load()
 	if err != nil || !reflect.DeepEqual(got, someState(64)) {
-		t.Errorf("loaded %+v: %v", got, err)
+		t.Errorf("Load = %+v, %v, want the state as it was saved", got, err)
 	}
 	got.Peers[0].SendReserved = 2
 	if again, err := m.Load(); err != nil || again.Peers[0].SendReserved != 64 {
-		t.Errorf("loaded %+v: %v", again, err)
+		t.Errorf("Load = %+v, %v, want SendReserved 64", again, err)
 	}
 	if _, err := new(MemoryStore).Load(); !errors.Is(err, ErrNoState) {
-		t.Errorf("empty: %v", err)
+		t.Errorf("Load of an empty store = %v, want ErrNoState", err)
 	}
 }
 
@@ -295,7 +295,7 @@ func TestFileStoreReadsWhatAnEditorSaved(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := openStore(t, path).Load(); err != nil || got.Seed != want.Seed {
-			t.Errorf("%s: %v", form, err)
+			t.Errorf("%s: Load did not return the saved seed: %v", form, err)
 		}
 	}
 }
@@ -308,7 +308,7 @@ func TestFileStoreWarnsOfAnEmptiedFile(t *testing.T) {
 	for _, existed := range []bool{false, true} {
 		f := openStore(t, path)
 		if _, err := f.Load(); !errors.Is(err, ErrNoState) || strings.Contains(log.String(), "new identity") != existed {
-			t.Errorf("existed: %v: %v, log: %s", existed, err, &log)
+			t.Errorf("file existed = %v: Load = %v, want ErrNoState, with a warning only if it existed; log: %s", existed, err, &log)
 		}
 		if err := errors.Join(f.Save(someState(64)), f.Close(), os.Truncate(path, 0)); err != nil {
 			t.Fatal(err)

@@ -18,15 +18,15 @@ const (
 	groupLimit        = 100_000
 )
 
-// Fingerprint stands for all keys of one pairing: the Ed25519 and X25519 keys of the
-// agent and of the client. Both ends show it and people compare it: the agent learns the
-// client's keys from the relay, which could have put in others. It is no secret.
+// Fingerprint is a digest of all keys of one pairing: the Ed25519 and X25519 keys of the agent and
+// of the client. Both ends show it and people compare it, because the agent learns the client's
+// keys from the relay, which could have substituted its own. It is not secret.
 //
 // The protocol and the published apps have no such comparison, see docs/security.md.
 type Fingerprint [fingerprintGroups]uint32
 
-// FingerprintOf returns the fingerprint of an agent and a client. All keys are in it,
-// because each of them alone can be right while the relay reads along.
+// FingerprintOf returns the fingerprint of an agent and a client. It covers all keys, because any
+// one of them can be genuine while the relay eavesdrops by replacing another.
 func FingerprintOf(agent PublicKey, agentExchange ExchangeKey, client PublicKey, clientExchange ExchangeKey) Fingerprint {
 	ns := NamespaceOf(agent)
 	sum := sha256.Sum256(slices.Concat([]byte(fingerprintDomain), []byte{0},
@@ -35,7 +35,7 @@ func FingerprintOf(agent PublicKey, agentExchange ExchangeKey, client PublicKey,
 	for i := range f {
 		var b [8]byte
 		copy(b[8-groupBytes:], sum[i*groupBytes:])
-		// Of 2^40 values each remainder has almost the same share.
+		// With 2^40 values, the modulo bias is negligible.
 		f[i] = uint32(binary.BigEndian.Uint64(b[:]) % groupLimit)
 	}
 	return f

@@ -69,11 +69,11 @@ func flood(t *testing.T, f *skaldpb.RelayFrame, asking bool) {
 	// The frame that is sent again and again is the test's own, and one is being read.
 	limit := uint64(queueBytes + 8<<20)
 	if asking {
-		limit = queueWider*queueBytes + 8<<20
+		limit = queueGrowth*queueBytes + 8<<20
 	}
 	after := heap()
 	if grown := after - min(before, after); grown > limit {
-		t.Errorf("holds %d MiB more", grown>>20)
+		t.Errorf("the heap grew by %d MiB, which is over the limit", grown>>20)
 	}
 	r.misbehave(hooks{})
 	close(busy)
@@ -110,7 +110,7 @@ func TestConnBoundsListsOfNothing(t *testing.T) {
 		// The last frame may go beyond the limit, and one more is on its way.
 		after := heap()
 		if grown := after - min(before, after); grown > 2*connInbox+24<<20 {
-			t.Errorf("holds %d MiB more", grown>>20)
+			t.Errorf("the heap grew by %d MiB, which is over the limit", grown>>20)
 		}
 	})
 }

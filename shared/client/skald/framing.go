@@ -22,7 +22,7 @@ const (
 // compressAbove is the size in bytes from which compression is tried.
 const compressAbove = 1024
 
-// zlibWriters saves the 800 KB that a zlib writer allocates.
+// zlibWriters pools zlib writers, each of which allocates 800 KB.
 var zlibWriters = sync.Pool{New: func() any { return zlib.NewWriter(io.Discard) }}
 
 // Frame prepends the version and compression bytes to a plaintext, and compresses it if it
@@ -44,8 +44,8 @@ func Frame(plaintext []byte) ([]byte, error) {
 	return slices.Concat([]byte{framingVersion, compressionNone}, plaintext), nil
 }
 
-// frameToSend compresses only what would be over limit as ciphertext: the published iOS app cannot
-// read a zlib stream.
+// frameToSend frames a plaintext, and compresses it only if the ciphertext would exceed limit,
+// because the published iOS app cannot read a zlib stream.
 func frameToSend(plaintext []byte, limit int) ([]byte, error) {
 	if framingHeader+len(plaintext)+TagSize > limit {
 		return Frame(plaintext)
@@ -79,7 +79,7 @@ func Unframe(framed []byte) ([]byte, error) {
 	switch framed[0] {
 	case framingVersion:
 	case framingPipe:
-		return nil, fmt.Errorf("%w: pipe signalling is no payload", ErrFraming)
+		return nil, fmt.Errorf("%w: pipe signalling is not a payload", ErrFraming)
 	default:
 		return nil, fmt.Errorf("%w: version %d", ErrFraming, framed[0])
 	}
@@ -97,8 +97,8 @@ func Unframe(framed []byte) ([]byte, error) {
 }
 
 func inflate(body []byte) ([]byte, error) {
-	// A bytes.Reader is an io.ByteReader, of which zlib reads no byte too many, so trailing
-	// bytes can be detected.
+	// A bytes.Reader is an io.ByteReader, from which zlib does not read ahead, so trailing bytes
+	// can be detected.
 	src := bytes.NewReader(body)
 	r, err := zlib.NewReader(src)
 	if err != nil {

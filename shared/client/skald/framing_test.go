@@ -39,21 +39,21 @@ func TestFrame(t *testing.T) {
 	} {
 		framed, err := Frame(c.plaintext)
 		if err != nil {
-			t.Errorf("%s: %v", c.name, err)
+			t.Errorf("%s: Frame failed: %v", c.name, err)
 			continue
 		}
 		if framed[0] != 1 || framed[1] != c.compression {
-			t.Errorf("%s: starts with %x", c.name, framed[:2])
+			t.Errorf("%s: header = %x, want version 1 and this case's compression", c.name, framed[:2])
 		}
 		if len(framed) > 2+len(c.plaintext) {
 			t.Errorf("%s: grew from %d to %d bytes", c.name, len(c.plaintext), len(framed))
 		}
 		if back, err := Unframe(framed); err != nil || !bytes.Equal(back, c.plaintext) {
-			t.Errorf("%s: %d bytes came back: %v", c.name, len(back), err)
+			t.Errorf("%s: Unframe = %d bytes, %v, want the plaintext", c.name, len(back), err)
 		}
 	}
 	if _, err := Frame(make([]byte, MaxPlaintext+1)); !errors.Is(err, ErrTooLarge) {
-		t.Errorf("framed too much: %v", err)
+		t.Errorf("Frame over MaxPlaintext = %v, want ErrTooLarge", err)
 	}
 }
 
@@ -84,10 +84,10 @@ func TestUnframe(t *testing.T) {
 	} {
 		got, err := Unframe(c.framed)
 		if (err == nil) != c.ok || string(got) != c.want {
-			t.Errorf("%s: %q, %v", c.name, got, err)
+			t.Errorf("%s: Unframe = %q, %v, want %q and success %v", c.name, got, err, c.want, c.ok)
 		}
 		if !c.ok && !errors.Is(err, ErrFraming) {
-			t.Errorf("%s: %v is no ErrFraming", c.name, err)
+			t.Errorf("%s: Unframe = %v, want ErrFraming", c.name, err)
 		}
 	}
 }
@@ -103,7 +103,7 @@ func TestZipBomb(t *testing.T) {
 	_, err := Unframe(bomb)
 	runtime.ReadMemStats(&after)
 	if !errors.Is(err, ErrFraming) || !errors.Is(err, ErrTooLarge) {
-		t.Errorf("unpacked: %v", err)
+		t.Errorf("Unframe = %v, want ErrFraming and ErrTooLarge", err)
 	}
 	// io.ReadAll grows its buffer in steps, which add up to several times the
 	// limit but not to the bomb.
@@ -123,12 +123,12 @@ func FuzzUnframe(f *testing.F) {
 		plaintext, err := Unframe(framed)
 		if err != nil {
 			if !errors.Is(err, ErrFraming) {
-				t.Fatalf("%v is no ErrFraming", err)
+				t.Fatalf("Unframe = %v, want ErrFraming", err)
 			}
 			return
 		}
 		if len(plaintext) > MaxPlaintext {
-			t.Fatalf("%d bytes", len(plaintext))
+			t.Fatalf("Unframe returned %d bytes, want at most MaxPlaintext", len(plaintext))
 		}
 		again, err := Frame(plaintext)
 		if err != nil {

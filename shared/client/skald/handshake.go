@@ -46,7 +46,8 @@ func ClientAuth(id *Identity, ns NamespaceID, deviceToken string, platform Platf
 // pairing window.
 func PairingAuth(id *Identity, ns NamespaceID, token PairingToken, deviceToken string, platform Platform) AuthFunc {
 	return func(nonce []byte) (*skaldpb.RelayFrame, error) {
-		key, exchange := id.PublicKey(), id.ExchangeKey()
+		key := id.PublicKey()
+		exchange := id.ExchangeKey()
 		return signedAuth(id, nonce, &skaldpb.Auth{Role: &skaldpb.Auth_Pairing{
 			Pairing: &skaldpb.AuthPairing{
 				NamespaceId:      ns[:],
@@ -99,12 +100,14 @@ type frameCarrier interface {
 	Send(ctx context.Context, f *skaldpb.RelayFrame) error
 }
 
-// offeringAcks adds the offer of acknowledged delivery to an Auth, and with reports the wish for clients' states and alarms.
+// offeringAcks wraps auth so that it offers acknowledged delivery and close notices. If reports is
+// set, it also requests client states and alarms.
 func offeringAcks(auth AuthFunc, reports bool) AuthFunc {
 	return func(nonce []byte) (*skaldpb.RelayFrame, error) {
 		f, err := auth(nonce)
 		if err == nil {
-			f.GetAuth().Acks, f.GetAuth().ClientStates = true, reports
+			f.GetAuth().Acks = true
+			f.GetAuth().ClientStates = reports
 			f.GetAuth().Alarms = reports
 			f.GetAuth().CloseNotice = true
 		}
@@ -112,11 +115,12 @@ func offeringAcks(auth AuthFunc, reports bool) AuthFunc {
 	}
 }
 
-// admission is what an AuthOk says.
+// admission holds the contents of an AuthOk: the namespace and the negotiated extensions.
 type admission struct {
 	ns   NamespaceID
 	acks bool
-	// reports says that the relay tells the states of clients; messageLimit is 0 if it does not name its limit.
+	// reports says that the relay sends the states of clients; messageLimit is 0 if it does not
+	// name its limit.
 	reports      bool
 	messageLimit uint32
 	alarms       bool
@@ -134,7 +138,7 @@ func handshake(ctx context.Context, c frameCarrier, auth AuthFunc) (a admission,
 		return a, false, err
 	}
 	if f.GetChallenge() == nil {
-		return a, false, fmt.Errorf("%w: first frame is no challenge", ErrProtocol)
+		return a, false, fmt.Errorf("%w: first frame is not a challenge", ErrProtocol)
 	}
 	reply, err := auth(f.GetChallenge().GetNonce())
 	if err != nil {

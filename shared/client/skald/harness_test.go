@@ -23,8 +23,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// waitLimit is how long (of fake time, in a bubble) something may take that is
-// expected to happen.
+// waitLimit is how long a test waits for an expected event. In a synctest bubble it is fake time.
 const waitLimit = 5 * time.Minute
 
 // recorder keeps the events of one Agent or Client, and its Run.
@@ -78,7 +77,7 @@ func next[E Event](t *testing.T, r *recorder) E {
 			}
 		case <-deadline:
 			var e E
-			t.Fatalf("no %T came", e)
+			t.Fatalf("timed out waiting for a %T event", e)
 			return e
 		}
 	}
@@ -108,8 +107,8 @@ func ofType[E Event](all []Event) []E {
 	return some
 }
 
-// zeroJitter is randomness with which Backoff adds nothing, and everything else
-// still differs: only reads of 8 bytes are zero.
+// zeroJitter is a random source that gives Backoff no jitter. Only reads of 8 bytes return zeros,
+// so keys and ids still differ.
 type zeroJitter struct{ n uint64 }
 
 func (z *zeroJitter) Read(p []byte) (int, error) {

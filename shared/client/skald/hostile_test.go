@@ -39,21 +39,21 @@ func TestExchangeKeyOfTheRelayIsNotApproved(t *testing.T) {
 		}
 		seen, ok := client.Fingerprint()
 		if !ok || seen == request.Fingerprint {
-			t.Errorf("both ends show %v", seen)
+			t.Errorf("both ends show %v, want different fingerprints", seen)
 		}
 		if err := agent.Approve(t.Context(), request.Peer.Key, seen); !errors.Is(err, ErrFingerprint) {
-			t.Errorf("approved: %v", err)
+			t.Errorf("Approve = %v, want ErrFingerprint", err)
 		}
 		if p, _ := agent.ledger.peer(request.Peer.Key); p.Status != StatusPending {
-			t.Errorf("it is %s", p.Status)
+			t.Errorf("status = %s, want pending", p.Status)
 		}
 		if err := agent.Approve(t.Context(), PublicKey{9}, seen); !errors.Is(err, ErrUnknownPeer) {
-			t.Errorf("approved a stranger: %v", err)
+			t.Errorf("Approve of an unknown client = %v, want ErrUnknownPeer", err)
 		}
 	})
 }
 
-// A policy that compares lets in whose fingerprint is right, and nobody else.
+// A policy that compares fingerprints authorises a client only if its fingerprint matches.
 func TestPolicyThatCompares(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)
@@ -76,13 +76,13 @@ func TestPolicyThatCompares(t *testing.T) {
 			}
 			if !right {
 				if got := next[Fault](t, agent.recorder); !errors.Is(got.Err, ErrFingerprint) {
-					t.Errorf("%+v", got)
+					t.Errorf("got Fault %+v, want ErrFingerprint", got)
 				}
 			}
 			synctest.Wait()
 			p, _ := agent.ledger.peer(client.Identity().PublicKey())
 			if right != (p.Status == StatusAuthorized) {
-				t.Errorf("it is %s", p.Status)
+				t.Errorf("status = %s, want authorized exactly if the fingerprint matches", p.Status)
 			}
 		}
 	})
@@ -110,10 +110,10 @@ func TestRedirectsAreNotFollowed(t *testing.T) {
 			dials.Store(0)
 			_, err := Dial(t.Context(), url, o)
 			if err == nil || !strings.Contains(err.Error(), fmt.Sprint(status)) {
-				t.Errorf("%d, %s: %v", status, name, err)
+				t.Errorf("%d, %s: Dial = %v, want an error with the status", status, name, err)
 			}
 			if dials.Load() != 1 || asked.Load() != 0 {
-				t.Errorf("%d, %s: followed, %d dials, %d elsewhere", status, name, dials.Load(), asked.Load())
+				t.Errorf("%d, %s: followed, %d dials, %d elsewhere, want 1 and 0", status, name, dials.Load(), asked.Load())
 			}
 		}
 		relay.Close()
@@ -132,15 +132,15 @@ func TestPlainRelaysAreRefused(t *testing.T) {
 	qr := someQR(t)
 	qr.RelayURL = "ws://relay.test/v1/ws"
 	if err := client.Pair(t.Context(), qr); err == nil || !strings.Contains(err.Error(), "without TLS") {
-		t.Errorf("paired: %v", err)
+		t.Errorf("Pair = %v, want an error about TLS", err)
 	}
 	if _, err := Dial(t.Context(), qr.RelayURL, DialOptions{}); err == nil || !strings.Contains(err.Error(), "without TLS") {
-		t.Errorf("dialled: %v", err)
+		t.Errorf("Dial = %v, want an error about TLS", err)
 	}
 }
 
-// However many clients a relay reports, and whatever was left undecided before, pairing
-// goes on: what nobody expects is not kept, and the oldest undecided client gives way.
+// Pairing keeps working however many clients a relay reports. Unexpected clients are not stored,
+// and the oldest undecided one is evicted.
 func TestFalseClientsDoNotEndPairing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := State{Role: RoleAgent, Seed: Seed{7}}
@@ -150,32 +150,37 @@ func TestFalseClientsDoNotEndPairing(t *testing.T) {
 			case 0:
 				p.Status = StatusAuthorized
 			case 1:
-				p.Status, p.ReceiveSeen = StatusPending, 5 // was authorised once
+				// This client was authorised once.
+				p.Status = StatusPending
+				p.ReceiveSeen = 5
 			case 2:
 				p.Status = StatusRevoked
 			}
 			s.Peers = append(s.Peers, p)
 		}
 		r := newPipeRelay(t)
-		agent := r.agent(t, func(c *AgentConfig) { c.Store, c.Policy = NewMemoryStore(s), TrustRelay })
+		agent := r.agent(t, func(c *AgentConfig) {
+			c.Store = NewMemoryStore(s)
+			c.Policy = TrustRelay
+		})
 		next[Declared](t, agent.recorder)
 		exchange := mustIdentity(t, 3).ExchangeKey()
 		for i := range maxPeers + 5 {
 			r.report(agent, PublicKey{byte(i), byte(i >> 8), 2}, exchange)
 			if got := next[Fault](t, agent.recorder); !errors.Is(got.Err, ErrUnexpectedClient) {
-				t.Fatalf("%+v", got)
+				t.Fatalf("got Fault %+v, want ErrUnexpectedClient", got)
 			}
 		}
 		if n := len(agent.Peers()); n != maxPeers {
-			t.Errorf("remembers %d", n)
+			t.Errorf("the agent stores %d peers, want maxPeers", n)
 		}
 		client := r.join(t, agent, nil)
 		peers := agent.Peers()
 		if len(peers) != maxPeers || peers[0].Key[0] != 0 || peers[1].Key[0] != 1 || peers[2].Key[0] != 2 || peers[3].Key[0] != 4 {
-			t.Errorf("%d peers, %v first", len(peers), peers[:4])
+			t.Errorf("%d peers, %v first, want maxPeers with only peer 3 evicted", len(peers), peers[:4])
 		}
 		if p, ok := agent.ledger.peer(client.Identity().PublicKey()); !ok || p.Status != StatusAuthorized {
-			t.Errorf("the client is %+v", p)
+			t.Errorf("the client is %+v, want it authorised", p)
 		}
 	})
 }
@@ -200,10 +205,10 @@ func TestForget(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := agent.Forget(key); err != nil || len(agent.Peers()) != 0 {
-			t.Errorf("%d peers: %v", len(agent.Peers()), err)
+			t.Errorf("Forget left %d peers and returned %v, want 0 and nil", len(agent.Peers()), err)
 		}
 		if err := agent.Forget(key); !errors.Is(err, ErrUnknownPeer) {
-			t.Errorf("forgot it twice: %v", err)
+			t.Errorf("second Forget = %v, want ErrUnknownPeer", err)
 		}
 		// A forgotten client may pair as a new client. No nonce comes again, and what it sent
 		// before is still refused.
@@ -211,15 +216,15 @@ func TestForget(t *testing.T) {
 		r.join(t, agent, func(c *ClientConfig) { c.Store = client.cfg.Store })
 		r.deliver(agent.Agent, key, before.GetNonce(), before.GetCiphertext())
 		if got := next[Dropped](t, agent.recorder); !errors.Is(got.Err, ErrReplay) {
-			t.Errorf("%+v", got)
+			t.Errorf("got Dropped %+v, want ErrReplay", got)
 		}
 		if err := agent.Send(t.Context(), key, note(t, "x"), false); err != nil || agent.ledger.used[key] <= used {
-			t.Errorf("counter %d after %d: %v", agent.ledger.used[key], used, err)
+			t.Errorf("counter %d after %d: %v, want a higher counter", agent.ledger.used[key], used, err)
 		}
 	})
 }
 
-// Counters of forgotten clients go once nothing of theirs can be fresh any more.
+// The counters of a forgotten client are deleted once none of its messages can still be fresh.
 func TestForgottenClientsAreForgottenAtLast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := State{Role: RoleAgent, Seed: Seed{7}}
@@ -246,8 +251,7 @@ func TestForgottenClientsAreForgottenAtLast(t *testing.T) {
 	})
 }
 
-// A relay that has swapped a client's exchange key once, and was found out, has not spoilt
-// the client's name: the true key may come later.
+// After a relay was caught substituting a client's exchange key, the client can still pair with its true key.
 func TestTrueKeyAfterASwappedOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)
@@ -267,8 +271,8 @@ func TestTrueKeyAfterASwappedOne(t *testing.T) {
 			next[PairingRequested](t, agent.recorder)
 			seen, _ := client.Fingerprint()
 			err = agent.Approve(t.Context(), key, seen)
-			if lied := exchange != (ExchangeKey{}); lied != errors.Is(err, ErrFingerprint) || !lied && err != nil {
-				t.Fatalf("approved: %v", err)
+			if lied := exchange != (ExchangeKey{}); lied != errors.Is(err, ErrFingerprint) || (!lied && err != nil) {
+				t.Fatalf("Approve = %v, want ErrFingerprint for a substituted key and otherwise nil", err)
 			}
 			if err != nil {
 				if err := agent.Reject(t.Context(), key); err != nil {
@@ -374,7 +378,7 @@ func TestRevokedClientsAreAskedAbout(t *testing.T) {
 			agent.rest()
 			r.report(agent, key, client.Identity().ExchangeKey())
 			if got := next[PairingRequested](t, agent.recorder); !got.Expected || got.Former != StatusRevoked {
-				t.Errorf("report %d: %+v", report, got)
+				t.Errorf("report %d: %+v, want an expected, formerly revoked client", report, got)
 			}
 			time.Sleep(time.Minute)
 			if p, _ := agent.ledger.peer(key); p.Status != StatusPending {

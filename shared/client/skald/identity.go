@@ -12,9 +12,8 @@ import (
 	"blindpost/shared/dialect/skald/pipewire"
 )
 
-// Identity is what derives from one 32-byte seed: an Ed25519 key that signs
-// challenges and an X25519 key that agrees on session keys. It is immutable and
-// safe for concurrent use.
+// Identity holds the keys derived from one 32-byte seed: an Ed25519 key that signs challenges and
+// an X25519 key that agrees on session keys. It is immutable and safe for concurrent use.
 type Identity struct {
 	seed     Seed
 	signing  ed25519.PrivateKey
@@ -53,7 +52,7 @@ func NewIdentity(seed Seed) (*Identity, error) {
 func GenerateIdentity(rand io.Reader) (*Identity, error) {
 	var seed Seed
 	if _, err := io.ReadFull(rand, seed[:]); err != nil {
-		return nil, fmt.Errorf("failed to draw a seed: %w", err)
+		return nil, fmt.Errorf("failed to generate a seed: %w", err)
 	}
 	return NewIdentity(seed)
 }
@@ -113,7 +112,7 @@ func (id *Identity) sharedSecret(peer ExchangeKey) ([]byte, error) {
 	}
 	secret, err := id.exchange.ECDH(pub)
 	if err != nil {
-		return nil, fmt.Errorf("failed to agree with exchange key of peer: %w", err)
+		return nil, fmt.Errorf("failed to derive a shared secret from the peer's exchange key: %w", err)
 	}
 	return secret, nil
 }

@@ -19,7 +19,7 @@ var (
 	ErrNoPhone = inbox.ErrNoPhone
 	// ErrUnanswered says that a request was sent, and that its context ended before an answer came.
 	ErrUnanswered = inbox.ErrUnanswered
-	// ErrInboxFull says that a request has waited in vain for room in the list.
+	// ErrInboxFull means that a request gave up waiting for room in the list of open requests.
 	ErrInboxFull = inbox.ErrInboxFull
 )
 
@@ -29,8 +29,7 @@ type InboxConfig struct {
 	AgentConfig
 	// Label names this computer on the cards.
 	Label string
-	// ConnectTimeout is how long a request or notification that the relay does not have yet waits
-	// for a connection; default 10 s.
+	// ConnectTimeout is how long an unsent request or notification waits for a connection; default 10 s.
 	ConnectTimeout time.Duration
 }
 
@@ -52,9 +51,10 @@ type holder = inbox.Holder
 // NewInbox makes an inbox and its agent. It does not connect: see Run.
 func NewInbox(cfg InboxConfig) (*Inbox, error) {
 	if cfg.ConnectTimeout < 0 {
-		return nil, errors.New("config: ConnectTimeout is negative")
+		return nil, errors.New("config: ConnectTimeout must not be negative")
 	}
-	in, agent := &Inbox{}, cfg.AgentConfig
+	in := &Inbox{}
+	agent := cfg.AgentConfig
 	agent.OnEvent = func(ctx context.Context, e Event) {
 		in.handle(e)
 		if cfg.OnEvent != nil {
@@ -65,7 +65,8 @@ func NewInbox(cfg InboxConfig) (*Inbox, error) {
 	if in.agent, err = NewAgent(agent); err != nil {
 		return nil, err
 	}
-	in.agent.ledger.byClock, in.agent.onReport = true, in.pushed
+	in.agent.ledger.byClock = true
+	in.agent.onReport = in.pushed
 	in.service = inbox.NewService(
 		inbox.Config{Label: cfg.Label, ConnectTimeout: cmp.Or(cfg.ConnectTimeout, 10*time.Second), Shared: cfg.SharedIdentity}, transport{in.agent})
 	in.holder = inbox.Hold(in.service)
@@ -87,7 +88,7 @@ func (in *Inbox) Run(ctx context.Context) error {
 	if in.ran.Swap(true) {
 		return ErrRunning
 	}
-	// The agent outlives ctx by the last withdrawals.
+	// The agent keeps running after ctx ends, so that it can withdraw the open requests.
 	agentCtx, stopAgent := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopAgent()
 	serving, stop := context.WithCancelCause(context.Background())
@@ -111,14 +112,14 @@ func (in *Inbox) Connect(ctx context.Context) error {
 	return in.service.Connect(ctx)
 }
 
-// Ask puts a request to all phones and returns the first answer. The deadline of ctx is the request's
-// expiry; when ctx ends, the request is withdrawn and no later answer counts. A request for which a phone's list
-// has no room waits until others have left.
+// Ask sends a request to all phones and returns the first answer. The deadline of ctx is the
+// request's expiry; when ctx ends, the request is withdrawn and no later answer counts. A request
+// for which a phone's list has no room waits until others have left.
 //
-// If ctx ends after the request was sent, the error is [ErrUnanswered] and wraps the cause of ctx. Any
-// other error says that it could not be asked, or not be kept open: [ErrNoPhone], [ErrNotConnected],
-// [ErrTooLarge], [ErrInboxFull], the [RelayError] with which the relay has refused it for all phones, the error of
-// the Store, or the error of Run.
+// If ctx ends after the request was sent, the error is [ErrUnanswered] and wraps the cause of ctx.
+// Any other error says that it could not be asked, or not be kept open: [ErrNoPhone],
+// [ErrNotConnected], [ErrTooLarge], [ErrInboxFull], the [RelayError] with which the relay has
+// refused it for all phones, the error of the Store, or the error of Run.
 func (in *Inbox) Ask(ctx context.Context, req Request) (Answer, error) {
 	r, err := inbox.FromPlain(inbox.PlainRequest(req))
 	if err != nil {
@@ -131,7 +132,7 @@ func (in *Inbox) Ask(ctx context.Context, req Request) (Answer, error) {
 // NotifyError says that the relay has not accepted a notification for one phone.
 type NotifyError struct {
 	Phone PublicKey
-	Err   error // as of [Receipt.Wait]
+	Err   error // as returned by [Receipt.Wait]
 }
 
 func (e *NotifyError) Error() string { return fmt.Sprintf("not accepted for %v: %v", e.Phone, e.Err) }

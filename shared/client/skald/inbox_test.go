@@ -188,7 +188,7 @@ func TestRequestsWaitForRoomInTheList(t *testing.T) {
 func TestAnEmptyListHasNoNull(t *testing.T) {
 	doc, err := encodeJSON(InboxUpdate{})
 	if want := `{"badge":0,"approvals":[],"clarifications":[],"elicitations":[]}`; string(doc) != want {
-		t.Errorf("%s, %v", doc, err)
+		t.Errorf("encoded update = %s, %v, want %s", doc, err, want)
 	}
 }
 
@@ -226,7 +226,8 @@ func TestAnAckIsRepeated(t *testing.T) {
 // The relay holds back, repeats, reflects and misattributes. Callers give up, the inbox restarts, and a phone
 // is revoked. An answer must be one that an authorised phone has given to that request, before it ended.
 func TestAskReturnsOnlyWhatAPhoneHasSaid(t *testing.T) {
-	first, approvals := seeds.First(t), 0
+	first := seeds.First(t)
+	approvals := 0
 	for seed := first; seed < first+30; seed++ {
 		synctest.Test(t, func(t *testing.T) { approvals += askAmongLies(t, seed) })
 	}
@@ -236,12 +237,14 @@ func TestAskReturnsOnlyWhatAPhoneHasSaid(t *testing.T) {
 }
 
 func askAmongLies(t *testing.T, seed uint64) (approvals int) {
-	rng, r, store := rand.New(rand.NewPCG(seed, 0)), newPipeRelay(t), &MemoryStore{}
+	rng := rand.New(rand.NewPCG(seed, 0))
+	r := newPipeRelay(t)
+	store := &MemoryStore{}
 	in := r.inbox(t, store)
 	phones := []testClient{r.phone(t, in), r.phone(t, in)}
 	keys := []PublicKey{phones[0].Identity().PublicKey(), phones[1].Identity().PublicKey()}
 	var mu sync.Mutex
-	var seen []*skaldpb.Message // a phone's reach the agent only when the test says so
+	var seen []*skaldpb.Message // a phone's messages reach the agent only when the test forwards them
 	r.misbehave(hooks{intercept: func(p *fakePeer, f *skaldpb.RelayFrame) bool {
 		mu.Lock()
 		defer mu.Unlock()
@@ -249,7 +252,8 @@ func askAmongLies(t *testing.T, seed uint64) (approvals int) {
 		if m == nil {
 			return false
 		}
-		if seen = append(seen, m); p.key != p.ns.agent {
+		seen = append(seen, m)
+		if p.key != p.ns.agent {
 			m.Peer = []byte(p.key)
 		}
 		return p.key != p.ns.agent
@@ -263,7 +267,8 @@ func askAmongLies(t *testing.T, seed uint64) (approvals int) {
 		}
 		m := seen[len(seen)-1]
 		if !newest {
-			if m = proto.CloneOf(seen[rng.IntN(len(seen))]); rng.IntN(3) == 0 {
+			m = proto.CloneOf(seen[rng.IntN(len(seen))])
+			if rng.IntN(3) == 0 {
 				m.Peer = keys[rng.IntN(2)][:]
 			}
 		}
@@ -275,8 +280,12 @@ func askAmongLies(t *testing.T, seed uint64) (approvals int) {
 		approved bool
 	}
 	var calls []*asked
-	ids, counts, checked, revoked := map[int]string{}, map[said]bool{}, map[int]bool{}, PublicKey{}
-	deadlines, abandoned := map[int]time.Time{}, map[int]bool{}
+	ids := map[int]string{}
+	counts := map[said]bool{}
+	checked := map[int]bool{}
+	revoked := PublicKey{}
+	deadlines := map[int]time.Time{}
+	abandoned := map[int]bool{}
 	for range 80 {
 		pick := len(calls) - 1 - rng.IntN(min(len(calls), 3)+1)
 		switch n := rng.IntN(20); {
@@ -285,11 +294,13 @@ func askAmongLies(t *testing.T, seed uint64) (approvals int) {
 			deadlines[len(calls)] = time.Now().Add(timeout)
 			calls = append(calls, in.ask(t, Request{Text: "Deploy?", Detail: fmt.Sprint(len(calls))}, timeout))
 		case n < 10 && ids[pick] != "":
-			i, decision := rng.IntN(2), []string{DecisionApproved, DecisionApproved, DecisionRejected, "yes"}[rng.IntN(4)]
+			i := rng.IntN(2)
+			decision := []string{DecisionApproved, DecisionApproved, DecisionRejected, "yes"}[rng.IntN(4)]
 			if decision != "yes" {
 				counts[said{pick, keys[i], decision == DecisionApproved}] = true
 			}
-			if respond(t, phones[i], ids[pick], decision); rng.IntN(2) == 0 {
+			respond(t, phones[i], ids[pick], decision)
+			if rng.IntN(2) == 0 {
 				deliver(true)
 			}
 		case n < 15:
@@ -303,7 +314,8 @@ func askAmongLies(t *testing.T, seed uint64) (approvals int) {
 			_ = in.recorder.stop()
 			in = r.inbox(t, store)
 		case rng.IntN(4) == 0:
-			if revoked = keys[1]; in.Revoke(t.Context(), revoked) != nil {
+			revoked = keys[1]
+			if in.Revoke(t.Context(), revoked) != nil {
 				t.Fatalf("seed %d: failed to revoke", seed)
 			}
 		}
@@ -320,7 +332,7 @@ func askAmongLies(t *testing.T, seed uint64) (approvals int) {
 			}
 			checked[i] = true
 			a := c.answer
-			if c.err != nil && a != (Answer{}) || c.err == nil && (!counts[said{i, a.From, a.Approved}] || a.From == revoked || abandoned[i] || !time.Now().Before(deadlines[i])) {
+			if (c.err != nil && a != (Answer{})) || (c.err == nil && (!counts[said{i, a.From, a.Approved}] || a.From == revoked || abandoned[i] || !time.Now().Before(deadlines[i]))) {
 				t.Errorf("seed %d: request %d has ended with %+v, %v", seed, i, a, c.err)
 			}
 			if a.Approved {
@@ -359,12 +371,12 @@ func TestPairingLink(t *testing.T) {
 	code, _ := q.Marshal()
 	for text, name := range map[string]string{link + "\n": "a&b #+é", string(code): ""} {
 		if got, computer, err := ParsePairingLink(text); got != q || computer != name {
-			t.Errorf("%v, %q, %v", got, computer, err)
+			t.Errorf("ParsePairingLink = %v, %q, %v, want the original code and name", got, computer, err)
 		}
 	}
 	for _, bad := range []string{"", "https://relay.example/app/", link[:100], link + "&pair=e30", "https://relay.example/#pair=%zz"} {
 		if _, _, err := ParsePairingLink(bad); err == nil {
-			t.Errorf("%q was read", bad)
+			t.Errorf("ParsePairingLink(%q) succeeded, want an error", bad)
 		}
 	}
 }

@@ -12,8 +12,10 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// An alarm may be delivered weeks after later messages, so it cannot take a counter. It has a key of its own, and a
-// random nonce whose first byte tells it from the nonces of Skald. docs/cards.md specifies it.
+// An alarm is a sealed message that the relay delivers if the computer does not check in on time.
+// It may be delivered weeks after later messages, so it cannot take a counter. It has a key of its
+// own, and a random nonce whose first byte tells it from the nonces of Skald. docs/cards.md
+// specifies it.
 const (
 	alarmSalt           = "blindpost-alarm-v1"
 	alarmNonceMark      = 0xa1
@@ -21,12 +23,13 @@ const (
 	kindAlarm      Kind = "alarm"
 )
 
-// maxLabelText is what the relay's 512 bytes leave beside the nonce and the tag of AES-GCM.
+// maxLabelText is the relay's limit of 512 bytes for a label, minus the nonce and tag of AES-GCM.
 const maxLabelText = 512 - NonceSize - 16
 
 var _ inbox.AlarmTransport = transport{}
 
-// alarmLabel is what the computer leaves at the relay for itself, so that it needs no state to list its alarms.
+// alarmLabel is encrypted metadata that the computer stores at the relay with each alarm, so that
+// it can list its alarms without local state.
 type alarmLabel struct {
 	Name     string `json:"name"`
 	WithinMs int64  `json:"within_ms"`
@@ -61,7 +64,8 @@ func (l alarmLabel) audience() inbox.Audience {
 	}
 }
 
-// encode leaves out the audience if the relay would refuse the label, which takes a long name that needs escapes.
+// encode omits the audience if the label would be too long for the relay. That happens only with a
+// long name that needs escapes.
 func (l alarmLabel) encode() ([]byte, error) {
 	plaintext, err := encodeJSON(l)
 	if err != nil || len(plaintext) <= maxLabelText {
@@ -191,7 +195,7 @@ func secondsRoundedUp(d time.Duration) uint32 { return uint32((d + time.Second -
 func (t transport) alarmNonce() (nonce [NonceSize]byte, _ error) {
 	nonce[0] = alarmNonceMark
 	if _, err := io.ReadFull(t.a.rand, nonce[1:]); err != nil {
-		return nonce, fmt.Errorf("failed to draw a nonce: %w", err)
+		return nonce, fmt.Errorf("failed to generate a nonce: %w", err)
 	}
 	return nonce, nil
 }
@@ -252,7 +256,7 @@ func (t transport) openAlarms(answer *skaldpb.Alarms) ([]inbox.Alarm, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The relay's times count only as distances from its own clock.
+	// The relay's clock may differ from ours, so its timestamps are used only relative to that clock.
 	ago := func(ms uint64) time.Duration {
 		now := time.UnixMilli(int64(answer.GetRecipients().GetNowMs()))
 		return max(now.Sub(time.UnixMilli(int64(ms))), 0)
@@ -266,7 +270,7 @@ func (t transport) openAlarms(answer *skaldpb.Alarms) ([]inbox.Alarm, error) {
 		within := time.Duration(label.WithinMs) * time.Millisecond
 		delay := time.Duration(a.GetDelaySeconds()) * time.Second
 		age := time.Duration(label.AgeMs) * time.Millisecond
-		// A check-in that was held up has a delay that is shorter by that time.
+		// If a check-in was held up, its delay was shortened by that time.
 		heldUp := max(within-delay, age)
 		setAt := time.UnixMilli(int64(a.GetSetAtMs()))
 		kept := inbox.Alarm{

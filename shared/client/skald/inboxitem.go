@@ -8,11 +8,11 @@ const (
 	// MaxRequestSize bounds one request as JSON, in bytes, for a phone that gets Skald's list of all open requests.
 	// Two of this size leave room in the list for dozens of ordinary ones.
 	MaxRequestSize = 24_000
-	// MaxSummary is how many characters of a request's text an approval in that list has as its summary.
+	// MaxSummary is the length, in characters, of the summary of an approval in that list.
 	MaxSummary = 120
 )
 
-// Request is what [Inbox.Ask] puts to the phones: an approval, or with Choices or FreeText a question.
+// Request is what [Inbox.Ask] sends to the phones: an approval, or with Choices or FreeText a question.
 type Request struct {
 	// Text is never cut. A phone that cannot show all of it gets a notice instead, and its answer does not count.
 	Text string
@@ -22,8 +22,8 @@ type Request struct {
 	// Whole treats Detail like Text. If no phone can show the request, the error is [ErrTooLarge].
 	Whole bool
 
-	// Tool names what wants an approval; default "ask". Command is the shell line that it would run,
-	// and is never cut.
+	// Tool names the tool that needs approval; default "ask". Command is the shell line that it
+	// would run, and is never cut.
 	Tool    string
 	Command string
 

@@ -13,7 +13,7 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// handle gives the inbox an event of its agent.
+// handle passes an event of the agent to the inbox's state machine.
 func (in *Inbox) handle(e Event) {
 	in.service.Update(func(m *inbox.Machine, now time.Time) {
 		switch e := e.(type) {
@@ -76,7 +76,7 @@ func readReport(states *skaldpb.ClientStates) inbox.Report {
 	return r
 }
 
-// transport lets an inbox use an agent.
+// transport adapts an Agent to inbox.Transport.
 type transport struct{ a *Agent }
 
 var _ inbox.Transport = transport{}
@@ -92,7 +92,8 @@ func (t transport) NewID() (string, error) { return NewUUID(t.a.rand) }
 
 func (t transport) Prepare(ctx context.Context) error {
 	t.a.retryIfDown()
-	if _ = t.a.ledger.awaitSlot(ctx); ctx.Err() != nil {
+	_ = t.a.ledger.awaitSlot(ctx)
+	if ctx.Err() != nil {
 		return nil //nolint:nilerr // the call itself reports that
 	}
 	return t.a.ledger.prepare()
@@ -104,7 +105,7 @@ func (t transport) Send(ctx context.Context, m *inbox.Message) {
 	}
 }
 
-// lastResultWait is how long a message that is taken back on its way waits for its result.
+// lastResultWait is how long to wait for the result of a message that was cancelled after it was written.
 const lastResultWait = 300 * time.Millisecond
 
 func (t transport) Submit(ctx context.Context, m *inbox.Message) func() inbox.Result {
@@ -120,11 +121,11 @@ func (t transport) Submit(ctx context.Context, m *inbox.Message) func() inbox.Re
 		case err != nil || r.message == nil:
 			return inbox.Result{Err: inbox.ErrCancelled}
 		}
-		if r.Wait(ctx) != nil && !t.a.outbox.takeBack(r.message, inbox.ErrCancelled, false) {
+		if r.Wait(ctx) != nil && !t.a.outbox.withdraw(r.message, inbox.ErrCancelled, false) {
 			select {
 			case <-r.done:
 			case <-time.After(lastResultWait):
-				t.a.outbox.takeBack(r.message, inbox.ErrCancelled, true)
+				t.a.outbox.withdraw(r.message, inbox.ErrCancelled, true)
 			}
 		}
 		_, refused := errors.AsType[*RelayError](r.err)
@@ -169,4 +170,4 @@ func (t transport) Revoke(ctx context.Context, phone inbox.Key) { _ = t.a.Revoke
 
 func (t transport) SkipCounters(phone inbox.Key, seen uint64) { t.a.ledger.skipPast(phone, seen) }
 
-func (t transport) SetBusy(busy bool) { t.a.setHurry(busy) }
+func (t transport) SetBusy(busy bool) { t.a.setUrgent(busy) }

@@ -6,33 +6,33 @@ import (
 	"time"
 )
 
-// While somebody waits for this member, it is in a hurry: a dead connection is noticed after seven seconds at most, and
-// the next attempt follows in about one.
+// While a caller is waiting for the connection, the member is in urgent mode and uses these shorter
+// times. It detects a dead connection within seven seconds, and reconnects about a second later.
 const (
-	hurriedKeepAlive   = 3 * time.Second
-	hurriedPongTimeout = 4 * time.Second
-	// hurriedRetry keeps the attempts within a relay's 30 connections a minute.
-	hurriedRetry = 3 * time.Second
-	// hurriedAttempt bounds the dial and the handshake, which may have begun on a network that is gone.
-	hurriedAttempt = 10 * time.Second
-	// slowUplink is the rate, in bytes a second, at which frames that are ahead of a ping are assumed to leave.
+	urgentKeepAlive   = 3 * time.Second
+	urgentPongTimeout = 4 * time.Second
+	// urgentRetry keeps the attempts within a relay's 30 connections a minute.
+	urgentRetry = 3 * time.Second
+	// urgentAttempt bounds the dial and the handshake, which may have begun on a network that is gone.
+	urgentAttempt = 10 * time.Second
+	// slowUplink is the assumed upload rate, in bytes per second, of frames that are queued ahead of a ping.
 	slowUplink = 16 << 10
 )
 
-func (m *member) setHurry(on bool) {
-	if m.hurry.Swap(on) || !on {
+func (m *member) setUrgent(on bool) {
+	if m.urgent.Swap(on) || !on {
 		return
 	}
 	select {
-	case m.hurried <- struct{}{}:
+	case m.becameUrgent <- struct{}{}:
 	default:
 	}
 }
 
-// patience returns the time that applies now.
-func (m *member) patience(usual, hurried time.Duration) time.Duration {
-	if m.hurry.Load() {
-		return min(usual, hurried)
+// timeLimit returns usual, or the shorter of the two durations in urgent mode.
+func (m *member) timeLimit(usual, urgent time.Duration) time.Duration {
+	if m.urgent.Load() {
+		return min(usual, urgent)
 	}
 	return usual
 }
@@ -41,7 +41,8 @@ func (m *member) patience(usual, hurried time.Duration) time.Duration {
 // Gateway never does, but answers pings.
 func (l *link) keepAlive() {
 	for {
-		silence, limit := l.m.patience(l.m.cfg.KeepAlive, hurriedKeepAlive), l.m.patience(l.m.cfg.PongTimeout, hurriedPongTimeout)
+		silence := l.m.timeLimit(l.m.cfg.KeepAlive, urgentKeepAlive)
+		limit := l.m.timeLimit(l.m.cfg.PongTimeout, urgentPongTimeout)
 		rest := silence - l.w.idle()
 		stalls, stalled := l.q.stalled()
 		if rest <= 0 && stalled {
@@ -51,8 +52,8 @@ func (l *link) keepAlive() {
 		if rest > 0 {
 			select {
 			case <-time.After(rest):
-			case <-l.w.pinged: // the process is awake anyway, and the timer would wake it once more
-			case <-l.m.hurried:
+			case <-l.w.pinged: // restart the timer while the process is awake, to save a wake-up
+			case <-l.m.becameUrgent:
 			case <-l.ctx.Done():
 				return
 			}
@@ -70,13 +71,13 @@ func (l *link) keepAlive() {
 	}
 }
 
-// wasStopped says that a wait that was to end after limit has taken much longer: this process
-// was stopped, and there may be an answer that nobody has read.
+// wasStopped reports whether a wait has overrun its limit by 10% or more. In that case the process
+// was probably suspended, and an answer may be waiting unread.
 func wasStopped(began time.Time, limit time.Duration) bool {
 	return time.Since(began) >= limit+limit/10
 }
 
-// ping waits for a pong, again if this process was stopped meanwhile.
+// ping waits for a pong, and retries if the process was suspended meanwhile.
 func (l *link) ping(limit time.Duration) error {
 	limit = min(limit+time.Duration(l.unconfirmed.Swap(0)/slowUplink)*time.Second, l.m.cfg.PongTimeout)
 	for {
@@ -88,7 +89,7 @@ func (l *link) ping(limit time.Duration) error {
 	}
 }
 
-// pingOnce gives up sooner than limit if a hurry begins meanwhile.
+// pingOnce sends one ping. It gives up before limit if urgent mode begins meanwhile.
 func (l *link) pingOnce(limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(l.ctx, limit)
 	defer cancel()
@@ -97,8 +98,8 @@ func (l *link) pingOnce(limit time.Duration) error {
 	select {
 	case err := <-pong:
 		return err
-	case <-l.m.hurried:
-		defer time.AfterFunc(hurriedPongTimeout, cancel).Stop()
+	case <-l.m.becameUrgent:
+		defer time.AfterFunc(urgentPongTimeout, cancel).Stop()
 		return <-pong
 	}
 }

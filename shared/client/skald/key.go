@@ -23,7 +23,7 @@ type NamespaceID [KeySize]byte
 // and no logger shows it.
 type Seed [KeySize]byte
 
-// PairingToken is the secret of one pairing window. It hides like [Seed].
+// PairingToken is the secret of one pairing window. Like a [Seed], it is never printed.
 type PairingToken [KeySize]byte
 
 // ParsePublicKey takes the 32 bytes that travel in frames.

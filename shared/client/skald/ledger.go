@@ -13,41 +13,41 @@ import (
 	"blindpost/shared/base/backoff"
 )
 
-// reserveBlock is how many send counters one save reserves. A receiver minds no gaps.
+// reserveBlock is how many send counters one save reserves. Receivers tolerate gaps.
 const reserveBlock = 64
 
-// Send counters follow the clock, in nanoseconds since 1970, so that a state that was
-// restored from an old copy goes on above what was used since. Time is cut into slots of
-// 2^24 ns (17 ms). A block of counters begins within the lower half of the slot in which it
-// is reserved, at random: so two copies of a state that run at once and reserve in the same
-// slot overlap in one case of 66,000, and in no other slot at all. A state that was loaded
-// reserves nothing in the slot in which it was loaded, because the process before it may
-// have.
+// Send counters follow the clock, in nanoseconds since 1970, so that a state restored from an old
+// copy continues above all counters used since. Time is divided into slots of 2^24 ns (17 ms). A
+// block of counters starts at a random point in the lower half of the current slot. If two copies
+// of a state reserve blocks in the same slot, these overlap with a probability of 1 in 66,000.
+// Blocks from different slots never overlap. A loaded state reserves nothing in the slot in which
+// it was loaded, because the previous process may have used that slot.
 //
-// If the clock stands behind the counters, because it was set back or never set, a block
-// begins up to 4 s above the last one, at random: here two copies overlap in one case of
-// 34 million.
+// If the clock is behind the counters, because it was set back or never set, a block starts at a
+// random point up to 4 s above the last one. Two copies then overlap with a probability of 1 in 34
+// million.
 const (
-	slotBits = 24
-	slotHalf = 1 << (slotBits - 1)
-	leap     = 1 << 32
+	slotBits       = 24
+	slotHalf       = 1 << (slotBits - 1)
+	maxCounterJump = 1 << 32
 )
 
 // staleBlock is how far counters may fall behind the clock in a ledger with byClock.
 const staleBlock = uint64(time.Second)
 
-// maxCounter is the highest counter: published ends keep counters as signed numbers.
+// maxCounter is the highest counter: Skald's published apps keep counters as signed numbers.
 const maxCounter = math.MaxInt64
 
 // maxClock is the last second that counters follow, in the year 2242.
 const maxClock = 1 << 33
 
-// firstDated is the first counter that has a date, of 1979. Published ends count from 1.
+// firstDated is the lowest counter that is treated as a timestamp (it falls in 1979). Such a
+// counter is called dated. The published apps count from 1, so theirs are undated.
 const firstDated = 1 << 58
 
-// older reports whether the date in a counter is more than limit ago. A counter without a date
-// is not; nor is one that is ahead of the clock, as counters may be.
-func older(counter uint64, limit time.Duration, now time.Time) bool {
+// counterOlderThan reports whether the timestamp in a counter is more than limit in the past. It returns false
+// for an undated counter, and for one that is ahead of the clock.
+func counterOlderThan(counter uint64, limit time.Duration, now time.Time) bool {
 	return counter >= firstDated && counter <= maxCounter && now.Sub(time.Unix(0, int64(counter))) > limit
 }
 
@@ -59,27 +59,29 @@ func slotOf(t time.Time) uint64 {
 	return uint64(t.UnixNano()) >> slotBits
 }
 
-// ledger is the state in memory. Each change is saved before it takes effect; byClock has the one exception.
+// ledger keeps the State in memory, allocates send counters and rejects replayed messages. Each
+// change is saved before it takes effect; see byClock for the one exception.
 type ledger struct {
 	store Store
 	rand  io.Reader
-	now   func() time.Time // tests turn it back
+	now   func() time.Time // replaced by tests that set the clock back
 	// ready is the end of the slot in which the state was loaded; zero if it is new.
 	ready time.Time
-	// byClock keeps send counters within staleBlock of the clock, so that they pass those of a copy that has run
-	// meanwhile. Counters then also go on in memory if they cannot be saved: that is the same as a restored copy.
+	// byClock keeps send counters within staleBlock of the clock, so that they pass those of a copy
+	// that has run meanwhile. It also lets counters advance in memory when they cannot be saved,
+	// which is as safe as restoring an old copy.
 	byClock bool
 
 	mu    sync.Mutex
 	state State
-	// slots are where this process has begun its last block by the clock, per peer.
+	// slots holds, for each peer, the slot in which this process last started a block from the clock.
 	slots map[PublicKey]uint64
 	// used is the last counter that was used for sending, per peer. It starts at the last
 	// one that may have been used before the restart.
 	used map[PublicKey]uint64
 	// ahead holds received counters that are not stored yet; see reserve.
 	ahead map[PublicKey]*ahead
-	// unsaved is why counters are in memory only.
+	// unsaved is the error of the last save if counters have advanced only in memory.
 	unsaved error
 }
 
@@ -92,7 +94,7 @@ func newLedger(store Store, s State, rand io.Reader) *ledger {
 	return l
 }
 
-// loaded says that the state is not new: another process may have used it just now.
+// loaded records that the state came from the store, so another process may have used the current slot.
 func (l *ledger) loaded() {
 	now := l.now()
 	if slot := slotOf(now); slot > 0 {
@@ -125,8 +127,8 @@ func (l *ledger) peer(key PublicKey) (Peer, bool) {
 	return Peer{}, false
 }
 
-// errNothing ends an update without a change, which is no error of the update.
-var errNothing = errors.New("nothing to change")
+// errNoChange is returned by the callback of update to skip the save. update then returns nil.
+var errNoChange = errors.New("nothing to change")
 
 // update changes the state and saves it. If change or the save fails, the state stays the
 // same.
@@ -139,7 +141,7 @@ func (l *ledger) update(change func(*State) error) error {
 func (l *ledger) updateLocked(change func(*State) error) error {
 	next := l.state.clone()
 	switch err := change(&next); {
-	case errors.Is(err, errNothing):
+	case errors.Is(err, errNoChange):
 		return nil
 	case err != nil:
 		return err
@@ -147,11 +149,13 @@ func (l *ledger) updateLocked(change func(*State) error) error {
 	if err := l.store.Save(next); err != nil {
 		return fmt.Errorf("failed to save state: %w", err)
 	}
-	l.state, l.unsaved = next, nil
+	l.state = next
+	l.unsaved = nil
 	return nil
 }
 
-// countLocked is updateLocked for a change of counters. safe says that it need not outlive the process.
+// countLocked is updateLocked for a change of counters. safe means that losing the change at a
+// restart does no harm.
 func (l *ledger) countLocked(safe bool, change func(*State)) error {
 	err := l.updateLocked(func(s *State) error {
 		change(s)
@@ -198,7 +202,7 @@ func (l *ledger) endBlocks(ctx context.Context) {
 	}
 }
 
-// skipPast continues above a counter that a peer says it has seen from us.
+// skipPast advances the send counter past one that a peer reports having seen from us.
 func (l *ledger) skipPast(key PublicKey, seen uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -206,7 +210,8 @@ func (l *ledger) skipPast(key PublicKey, seen uint64) {
 	if p == nil || seen <= l.used[key] || seen >= maxClock*uint64(time.Second) {
 		return
 	}
-	// Every copy of the state hears the same counter. So the block ends, and the next begins at random.
+	// Every copy of the state is told the same counter. End the block, so that the next one starts
+	// at a random point.
 	l.used[key] = max(seen, p.SendReserved)
 	delete(l.slots, key)
 }
@@ -215,8 +220,8 @@ func (l *ledger) skipPast(key PublicKey, seen uint64) {
 // the store and never returned again. The caller has called awaitSlot.
 func (l *ledger) nextSend(key PublicKey) (uint64, error) { return l.next(key, false) }
 
-// nextDated is nextSend for a message without a date: its counter follows the clock now, and
-// not when the block was reserved. That costs a save.
+// nextDated is nextSend for a message that has no timestamp of its own. Its counter reflects the
+// current time instead of the time when the block was reserved, which costs a save.
 func (l *ledger) nextDated(key PublicKey) (uint64, error) { return l.next(key, true) }
 
 func (l *ledger) next(key PublicKey, dated bool) (uint64, error) {
@@ -228,7 +233,7 @@ func (l *ledger) next(key PublicKey, dated bool) (uint64, error) {
 	}
 	next := l.used[key] + 1
 	clock := slotOf(l.now()) << slotBits
-	if next > p.SendReserved || dated && clock > next || l.byClock && clock > next+staleBlock {
+	if next > p.SendReserved || (dated && clock > next) || (l.byClock && clock > next+staleBlock) {
 		var err error
 		if next, err = l.blockStart(key, next); err != nil {
 			return 0, err
@@ -250,7 +255,7 @@ func (l *ledger) next(key PublicKey, dated bool) (uint64, error) {
 func (l *ledger) blockStart(key PublicKey, next uint64) (uint64, error) {
 	var b [8]byte
 	if _, err := io.ReadFull(l.rand, b[:]); err != nil {
-		return 0, fmt.Errorf("failed to draw a counter: %w", err)
+		return 0, fmt.Errorf("failed to generate a counter: %w", err)
 	}
 	random := binary.BigEndian.Uint64(b[:])
 	slot := slotOf(l.now())
@@ -261,7 +266,7 @@ func (l *ledger) blockStart(key PublicKey, next uint64) (uint64, error) {
 	case slot > 0 && slot == l.slots[key]:
 		return next, nil
 	}
-	return next + random%leap, nil
+	return next + random%maxCounterJump, nil
 }
 
 // accept stores the counter of a decrypted message from this peer, and the ts of its payload (0 if
@@ -277,19 +282,20 @@ func (l *ledger) accept(key PublicKey, counter uint64, ts int64) error {
 	if err := p.checkReplay(counter, ts); err != nil {
 		return err
 	}
-	// An inbox takes a repeated message without harm: the id of a request never comes again.
+	// A replay cannot harm an inbox, because request ids are never reused.
 	return l.countLocked(true, func(s *State) {
 		p := s.peer(key)
-		p.ReceiveSeen, p.NewestTS = counter, max(p.NewestTS, ts)
+		p.ReceiveSeen = counter
+		p.NewestTS = max(p.NewestTS, ts)
 	})
 }
 
 func (p *PeerState) checkReplay(counter uint64, ts int64) error {
-	if counter <= p.ReceiveSeen || counter >= firstDated && counter <= p.DatedSeen {
+	if counter <= p.ReceiveSeen || (counter >= firstDated && counter <= p.DatedSeen) {
 		return fmt.Errorf("%w: %d, last seen %d", ErrReplay, counter, max(p.ReceiveSeen, p.DatedSeen))
 	}
 	if counter < firstDated && ts != 0 && ts <= p.PairedTS {
-		return fmt.Errorf("%w: its date lies before the last pairing", ErrReplay)
+		return fmt.Errorf("%w: it is dated before the last pairing", ErrReplay)
 	}
 	return nil
 }

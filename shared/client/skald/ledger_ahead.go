@@ -10,7 +10,7 @@ type ahead struct {
 	pairings int
 }
 
-// reserve is accept without the save, which commit does.
+// reserve is like accept, but does not save the counter until commit is called.
 func (l *ledger) reserve(key PublicKey, counter uint64, ts int64) (commit func() error, _ error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -26,18 +26,20 @@ func (l *ledger) reserve(key PublicKey, counter uint64, ts int64) (commit func()
 	if err := a.checkReplay(counter, ts); err != nil {
 		return nil, err
 	}
-	a.ReceiveSeen, a.NewestTS = counter, max(a.NewestTS, ts)
+	a.ReceiveSeen = counter
+	a.NewestTS = max(a.NewestTS, ts)
 	pairings := a.pairings
 	return func() error {
 		return l.update(func(s *State) error {
 			p := s.peer(key)
 			switch {
 			case p == nil:
-				return errNothing
+				return errNoChange
 			case a.pairings == pairings:
 				p.ReceiveSeen = counter
-			default: // it is from before the last pairing, after which counters may begin at 1
-				if p.PairedTS = max(p.PairedTS, ts); counter >= firstDated {
+			default: // the message predates the last pairing, after which counters may restart at 1
+				p.PairedTS = max(p.PairedTS, ts)
+				if counter >= firstDated {
 					p.DatedSeen = max(p.DatedSeen, counter)
 				}
 			}
@@ -47,12 +49,12 @@ func (l *ledger) reserve(key PublicKey, counter uint64, ts int64) (commit func()
 	}, nil
 }
 
-// pairedAgain follows each stored PeerState.begins.
+// pairedAgain applies restartReceiveCounter to the unsaved copy. Call it after saving that change.
 func (l *ledger) pairedAgain(key PublicKey) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if a := l.ahead[key]; a != nil {
-		a.begins()
+		a.restartReceiveCounter()
 		a.pairings++
 	}
 }

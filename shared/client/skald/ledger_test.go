@@ -11,17 +11,17 @@ import (
 	"pgregory.net/rapid"
 )
 
-// history is a state with everything that was ever saved and sent, for one peer.
-type history struct {
+// counterHistory is a state with everything that was ever saved and sent, for one peer.
+type counterHistory struct {
 	store *failingStore
 	clock time.Time
 	saved []State
 	sent  map[uint64]bool
 }
 
-func newHistory() *history {
+func newHistory() *counterHistory {
 	// A clock that counters follow.
-	h := &history{store: &failingStore{}, clock: time.Unix(1_800_000_000, 0), sent: map[uint64]bool{}}
+	h := &counterHistory{store: &failingStore{}, clock: time.Unix(1_800_000_000, 0), sent: map[uint64]bool{}}
 	h.store.saved = func(s State) { h.saved = append(h.saved, s) }
 	_ = h.store.Save(someState(0))
 	return h
@@ -29,7 +29,7 @@ func newHistory() *history {
 
 // load starts a process with the state that is in the store. The process waits for its
 // slot, as send does.
-func (h *history) load(t *rapid.T) *ledger {
+func (h *counterHistory) load(t *rapid.T) *ledger {
 	s, err := h.store.Load()
 	if err != nil {
 		t.Fatal(err)
@@ -42,13 +42,13 @@ func (h *history) load(t *rapid.T) *ledger {
 }
 
 // send uses a counter, which must be new.
-func (h *history) send(t *rapid.T, l *ledger) uint64 {
+func (h *counterHistory) send(t *rapid.T, l *ledger) uint64 {
 	n, err := l.nextSend(historyPeer)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if h.sent[n] || n == 0 || n > math.MaxInt64 {
-		t.Fatalf("counter %d twice", n)
+		t.Fatalf("counter %d is reused or out of range", n)
 	}
 	h.sent[n] = true
 	return n
@@ -70,7 +70,7 @@ func TestCountersSurviveCrashesRestoresAndClocks(t *testing.T) {
 					h.clock = h.clock.Add(time.Microsecond)
 					n := h.send(t, l)
 					if n <= last {
-						t.Fatalf("counter %d after %d", n, last)
+						t.Fatalf("counter %d after %d, want increasing counters", n, last)
 					}
 					last = n
 				}
@@ -78,8 +78,8 @@ func TestCountersSurviveCrashesRestoresAndClocks(t *testing.T) {
 			"receive": func(t *rapid.T) {
 				n := rapid.Uint64Range(0, 200).Draw(t, "counter")
 				err := l.accept(historyPeer, n, 0)
-				if fresh := n > seen; fresh != (err == nil) || !fresh && !errors.Is(err, ErrReplay) {
-					t.Fatalf("counter %d after %d: %v", n, seen, err)
+				if fresh := n > seen; fresh != (err == nil) || (!fresh && !errors.Is(err, ErrReplay)) {
+					t.Fatalf("accept(%d) after %d = %v, want nil for a higher counter and otherwise ErrReplay", n, seen, err)
 				}
 				seen = max(seen, n)
 			},
@@ -87,7 +87,7 @@ func TestCountersSurviveCrashesRestoresAndClocks(t *testing.T) {
 				h.store.err = errDisk
 				defer func() { h.store.err = nil }()
 				if err := l.accept(historyPeer, seen+1, 0); !errors.Is(err, errDisk) {
-					t.Fatalf("accepted without saving: %v", err)
+					t.Fatalf("accept with a failing store = %v, want errDisk", err)
 				}
 				// Up to a block is reserved already and may be used.
 				for range reserveBlock + 1 {
@@ -96,9 +96,10 @@ func TestCountersSurviveCrashesRestoresAndClocks(t *testing.T) {
 						return
 					}
 					if err != nil || n <= last || h.sent[n] {
-						t.Fatalf("counter %d after %d: %v", n, last, err)
+						t.Fatalf("counter %d after %d: %v, want a higher, unused counter", n, last, err)
 					}
-					last, h.sent[n] = n, true
+					last = n
+					h.sent[n] = true
 				}
 				t.Fatal("counted on without saving")
 			},
@@ -107,7 +108,8 @@ func TestCountersSurviveCrashesRestoresAndClocks(t *testing.T) {
 				old := rapid.SampledFrom(h.saved).Draw(t, "state")
 				_ = h.store.MemoryStore.Save(old)
 				l = h.load(t)
-				last, seen = 0, old.Peers[0].ReceiveSeen
+				last = 0
+				seen = old.Peers[0].ReceiveSeen
 			},
 			"time passes": func(t *rapid.T) {
 				h.clock = h.clock.Add(time.Duration(rapid.Int64Range(1, int64(time.Hour)).Draw(t, "time")))
@@ -126,8 +128,8 @@ func TestCountersWithoutAClock(t *testing.T) {
 		l := newLedger(NewMemoryStore(s), s, rand.Reader)
 		l.now = func() time.Time { return now }
 		l.loaded()
-		if n, err := l.nextSend(historyPeer); err != nil || n < 641 || n > 641+leap {
-			t.Errorf("%v: counter %d: %v", now, n, err)
+		if n, err := l.nextSend(historyPeer); err != nil || n < 641 || n > 641+maxCounterJump {
+			t.Errorf("%v: nextSend = %d, %v, want at most maxCounterJump above 641", now, n, err)
 		}
 	}
 }
@@ -143,7 +145,7 @@ func TestCopiesRarelyOverlap(t *testing.T) {
 		a, err1 := l.blockStart(historyPeer, 1)
 		b, err2 := l.blockStart(historyPeer, 1)
 		if err1 != nil || err2 != nil {
-			t.Fatal(err1, err2)
+			t.Fatalf("blockStart failed: %v, %v", err1, err2)
 		}
 		if max(a, b)-min(a, b) < reserveBlock {
 			overlaps++
@@ -151,7 +153,7 @@ func TestCopiesRarelyOverlap(t *testing.T) {
 	}
 	// 3 are expected. More than 20 come once in 10^11 runs.
 	if overlaps > 20 {
-		t.Errorf("%d of %d pairs overlap", overlaps, pairs)
+		t.Errorf("%d of %d pairs overlap, want at most 20", overlaps, pairs)
 	}
 }
 
@@ -183,7 +185,7 @@ func TestCountersAreGivenOutOnce(t *testing.T) {
 				}
 				mu.Lock()
 				if seen[n] {
-					t.Errorf("counter %d twice", n)
+					t.Errorf("counter %d was used twice", n)
 				}
 				seen[n] = true
 				mu.Unlock()
@@ -192,7 +194,7 @@ func TestCountersAreGivenOutOnce(t *testing.T) {
 	}
 	senders.Wait()
 	if len(seen) != 1600 {
-		t.Errorf("%d counters", len(seen))
+		t.Errorf("got %d distinct counters, want 1600", len(seen))
 	}
 }
 
@@ -200,13 +202,13 @@ func TestCountersDoNotWrap(t *testing.T) {
 	s := someState(math.MaxInt64 - 10)
 	l := newLedger(NewMemoryStore(s), s, rand.Reader)
 	if n, err := l.nextSend(PublicKey{4}); err == nil {
-		t.Errorf("counter %d", n)
+		t.Errorf("nextSend = %d, want an error", n)
 	}
 	if _, err := l.nextSend(PublicKey{9}); !errors.Is(err, ErrUnknownPeer) {
-		t.Errorf("unknown peer: %v", err)
+		t.Errorf("nextSend for an unknown peer = %v, want ErrUnknownPeer", err)
 	}
 	if err := l.accept(PublicKey{9}, 1, 0); !errors.Is(err, ErrUnknownPeer) {
-		t.Errorf("unknown peer: %v", err)
+		t.Errorf("accept from an unknown peer = %v, want ErrUnknownPeer", err)
 	}
 }
 
@@ -221,7 +223,7 @@ func TestCopiesDoNotContinueAtTheSameCounter(t *testing.T) {
 			h.send(t, l)
 			l.skipPast(historyPeer, seen)
 			if n := h.send(t, l); n <= seen {
-				t.Fatalf("%d is not above %d", n, seen)
+				t.Fatalf("counter = %d, want more than %d", n, seen)
 			}
 		}
 	})

@@ -33,7 +33,7 @@ type link struct {
 	w *wire
 	q *eventQueue
 
-	// sender is nil without acknowledged delivery, and deliveries unused.
+	// Without acknowledged delivery, sender is nil and deliveries is unused.
 	sender     *sender
 	deliveries deliveries
 
@@ -41,7 +41,7 @@ type link struct {
 	run context.Context
 	// since is when the relay has admitted us.
 	since time.Time
-	// ctx ends with the connection; its cause is why.
+	// ctx is cancelled when the connection ends, with the reason as its cause.
 	ctx context.Context
 	// fail ends the connection. The first cause counts.
 	fail context.CancelCauseFunc
@@ -88,7 +88,7 @@ func (l *link) serve(ctx context.Context) error {
 	if l.sender != nil {
 		l.spawn(l.sender.run)
 	} else {
-		l.spawn(func() { _ = l.m.inOrder(l.ctx, l.flush) })
+		l.spawn(func() { _ = l.m.withWriteLock(l.ctx, l.flush) })
 	}
 	select {
 	case <-l.ctx.Done():
@@ -106,7 +106,7 @@ func (l *link) finish() {
 	}
 	ctx, cancel := context.WithTimeout(l.ctx, stopGrace)
 	defer cancel()
-	// A write that is stuck must not outlast the grace.
+	// A blocked write must not outlast stopGrace.
 	stop := context.AfterFunc(ctx, func() { l.fail(context.Cause(l.run)) })
 	defer stop()
 	if l.m.cfg.AtLeastOnce {
@@ -115,7 +115,7 @@ func (l *link) finish() {
 	l.sender.finish(ctx)
 }
 
-// flush writes what the outbox holds, as far as it may be sent now. The caller holds writeSlot.
+// flush writes the held messages that may be sent now. The caller holds writeSlot.
 func (l *link) flush() error {
 	if l.sender != nil {
 		return l.sender.flush()
@@ -137,7 +137,7 @@ func (l *link) flush() error {
 	}
 }
 
-// end waits for all that runs on behalf of the link.
+// end closes the connection and waits for the link's goroutines.
 func (l *link) end(cause error) {
 	l.fail(cause)
 	l.w.abort()
@@ -146,7 +146,7 @@ func (l *link) end(cause error) {
 	l.mu.Unlock()
 	l.tasks.Wait()
 	// Under writeSlot, because a Send may still be writing to this link.
-	_ = l.m.inOrder(context.WithoutCancel(l.run), func() error {
+	_ = l.m.withWriteLock(context.WithoutCancel(l.run), func() error {
 		l.m.outbox.linkEnded()
 		return nil
 	})
@@ -155,7 +155,7 @@ func (l *link) end(cause error) {
 func (l *link) readLoop() {
 	defer l.deliveries.stop()
 	for {
-		// Before the read, because a frame that was read must be handled.
+		// Wait before reading, because a frame that was read must be handled.
 		if err := l.q.waitRoom(l.ctx); err != nil {
 			return
 		}

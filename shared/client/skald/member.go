@@ -25,10 +25,10 @@ type memberRole interface {
 	closed()
 	// clientPaired runs on the read loop. An error ends the connection.
 	clientPaired(l *link, f *skaldpb.ClientPaired) error
-	// hears reports whether messages of a known peer are for us.
-	hears(peer PublicKey) bool
-	// verdict returns the error of Run, or nil to retry.
-	verdict(err error) error
+	// acceptsFrom reports whether messages from a known peer are accepted.
+	acceptsFrom(peer PublicKey) bool
+	// fatalError returns the error with which Run ends, or nil if Run should retry.
+	fatalError(err error) error
 }
 
 // member is the common part of Agent and Client, which embed it: connecting and
@@ -46,11 +46,11 @@ type member struct {
 	// writeSlot is a lock, held while a frame gets its counter, is sealed and written, so
 	// that counters reach the relay in order. It outlives connections.
 	writeSlot chan struct{}
-	// retryNow holds one if the next wait between attempts must be skipped.
+	// retryNow skips the next wait between connection attempts. It has a buffer of one.
 	retryNow chan struct{}
-	// hurry says that somebody waits for the connection; hurried holds one if keepAlive must look again.
-	hurry   atomic.Bool
-	hurried chan struct{}
+	// urgent is set while a caller waits for the connection; see keepalive.go. becameUrgent wakes keepAlive.
+	urgent       atomic.Bool
+	becameUrgent chan struct{}
 	// onReport gets the relay's reports of pushes, in the order of the events. It is set before Run, or never.
 	onReport func(*skaldpb.ClientStates)
 	// reportPushes is AgentConfig.ReportPushes.
@@ -58,15 +58,15 @@ type member struct {
 	// tasks are goroutines that outlive a link, but not Run.
 	tasks sync.WaitGroup
 
-	// began is when Run began; owned by it.
+	// began is when Run started. Only Run's goroutine uses it.
 	began time.Time
 
 	mu       monitor // notified when there is a new link
 	running  bool
-	queue    *eventQueue // nil unless Run is at work
+	queue    *eventQueue // nil unless Run is running
 	link     *link
 	admitted admission                     // of the last link
-	invites  map[[KeySize]byte]*pipeInvite // of ours, that wait for an answer
+	invites  map[[KeySize]byte]*pipeInvite // our invitations that await an answer
 	sessions map[PublicKey]*Session
 }
 
@@ -77,14 +77,14 @@ func newMember(cfg Config, own Role) (*member, error) {
 		return nil, err
 	}
 	m := &member{
-		cfg:       cfg,
-		own:       own,
-		rand:      &lockedRand{r: cfg.Rand},
-		writeSlot: make(chan struct{}, 1),
-		retryNow:  make(chan struct{}, 1),
-		hurried:   make(chan struct{}, 1),
-		invites:   make(map[[KeySize]byte]*pipeInvite),
-		sessions:  make(map[PublicKey]*Session),
+		cfg:          cfg,
+		own:          own,
+		rand:         &lockedRand{r: cfg.Rand},
+		writeSlot:    make(chan struct{}, 1),
+		retryNow:     make(chan struct{}, 1),
+		becameUrgent: make(chan struct{}, 1),
+		invites:      make(map[[KeySize]byte]*pipeInvite),
+		sessions:     make(map[PublicKey]*Session),
 	}
 	state, err := cfg.Store.Load()
 	isNew := errors.Is(err, ErrNoState)
@@ -119,7 +119,7 @@ func (m *member) newState() (State, error) {
 // Identity returns the identity that is kept in the store.
 func (m *member) Identity() *Identity { return m.id }
 
-// acquire excludes a second Run or Pair.
+// acquire prevents a concurrent Run or Pair.
 func (m *member) acquire() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -186,12 +186,12 @@ func (m *member) keepConnected(ctx context.Context, q *eventQueue) error {
 	for {
 		connected, lasted, err := m.connect(ctx, q)
 		if ctx.Err() != nil {
-			m.giveUp(q, context.Cause(ctx))
+			m.failHeldMessages(q, context.Cause(ctx))
 			q.push(Disconnected{WasConnected: connected, Final: true}, 0)
 			return nil
 		}
-		if final := m.role.verdict(err); final != nil {
-			m.giveUp(q, final)
+		if final := m.role.fatalError(err); final != nil {
+			m.failHeldMessages(q, final)
 			q.push(Disconnected{Err: final, WasConnected: connected, Final: true}, 0)
 			return final
 		}
@@ -199,7 +199,7 @@ func (m *member) keepConnected(ctx context.Context, q *eventQueue) error {
 			failures = 0
 		}
 		failures++
-		delay := m.patience(m.cfg.Backoff.Delay(failures, m.rand.fraction()), hurriedRetry)
+		delay := m.timeLimit(m.cfg.Backoff.Delay(failures, m.rand.fraction()), urgentRetry)
 		q.push(Disconnected{Err: err, WasConnected: connected, RetryIn: delay}, 0)
 		if m.pause(ctx, delay) {
 			failures = 0
@@ -207,8 +207,8 @@ func (m *member) keepConnected(ctx context.Context, q *eventQueue) error {
 	}
 }
 
-// giveUp reports the messages that are still held when Run ends.
-func (m *member) giveUp(q *eventQueue, cause error) {
+// failHeldMessages reports the messages that are still held when Run ends.
+func (m *member) failHeldMessages(q *eventQueue, cause error) {
 	err := fmt.Errorf("%w: Run ended before the relay had answered", ErrNotConnected)
 	if errors.Is(cause, ErrReplaced) {
 		err = fmt.Errorf("%w: %w", ErrNotConnected, cause)
@@ -271,12 +271,12 @@ func (m *member) connect(ctx context.Context, q *eventQueue) (connected bool, la
 
 // dial opens a connection and authenticates. answered is as in handshake.
 func (m *member) dial(ctx context.Context, relayURL string, auth AuthFunc) (w *wire, a admission, answered bool, err error) {
-	dialCtx, cancel := context.WithTimeout(ctx, m.patience(m.cfg.DialTimeout, hurriedAttempt))
+	dialCtx, cancel := context.WithTimeout(ctx, m.timeLimit(m.cfg.DialTimeout, urgentAttempt))
 	defer cancel()
 	if w, err = dialWire(dialCtx, relayURL, m.cfg.Dial); err != nil {
 		return nil, a, false, err
 	}
-	authCtx, cancel := context.WithTimeout(ctx, m.patience(handshakeTimeout, hurriedAttempt))
+	authCtx, cancel := context.WithTimeout(ctx, m.timeLimit(handshakeTimeout, urgentAttempt))
 	defer cancel()
 	if a, answered, err = handshake(authCtx, w, auth); err != nil {
 		w.abort()

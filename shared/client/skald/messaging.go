@@ -9,8 +9,8 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// inOrder runs f while it holds writeSlot.
-func (m *member) inOrder(ctx context.Context, f func() error) error {
+// withWriteLock runs f while it holds writeSlot.
+func (m *member) withWriteLock(ctx context.Context, f func() error) error {
 	select {
 	case m.writeSlot <- struct{}{}:
 	case <-ctx.Done():
@@ -59,7 +59,7 @@ func (m *member) plainLimit(live bool) int {
 	return MaxLiveCiphertext
 }
 
-// textFrameMargin is for what a frame has beside the ciphertext: key, nonce and envelope.
+// textFrameMargin is a frame's overhead beside the ciphertext: key, nonce and envelope.
 const textFrameMargin = 128 + entryMargin + headerMargin
 
 // submit is send for a stored message whose result the caller wants.
@@ -71,7 +71,7 @@ func (m *member) submit(ctx context.Context, to PublicKey, p Payload, options []
 	return r, nil
 }
 
-// sendFramed seals what is framed for an authorised peer, and sends it. r may be nil.
+// sendFramed seals a framed plaintext for an authorised peer, and sends it. r may be nil.
 func (m *member) sendFramed(ctx context.Context, to PublicKey, framed []byte, live bool, r *Receipt) error {
 	if err := checkSize(len(framed)+TagSize, live); err != nil {
 		return err
@@ -111,12 +111,12 @@ var errOutboxFull = errors.New("too much is held for this recipient")
 // without writeSlot, so that one recipient does not hold up the others.
 func (m *member) transmit(ctx context.Context, to PublicKey, live bool, r *Receipt, seal func() (Sealed, error)) error {
 	for {
-		err := m.inOrder(ctx, func() error { return m.transmitNow(to, live, r, seal) })
+		err := m.withWriteLock(ctx, func() error { return m.transmitNow(to, live, r, seal) })
 		if !errors.Is(err, errOutboxFull) {
 			return err
 		}
 		done := m.keepReading()
-		err = m.outbox.mu.await(ctx, func() bool { return !m.outbox.fullLocked(to) || r == nil && m.current() == nil })
+		err = m.outbox.mu.await(ctx, func() bool { return !m.outbox.fullLocked(to) || (r == nil && m.current() == nil) })
 		done()
 		if err != nil {
 			return fmt.Errorf("failed to wait for earlier messages to %v: %w", to, err)
@@ -138,7 +138,7 @@ func (m *member) transmitNow(to PublicKey, live bool, r *Receipt, seal func() (S
 	if err != nil {
 		return err
 	}
-	if r == nil && !held && (l.sender == nil || live && !l.w.text.Load()) {
+	if r == nil && !held && (l.sender == nil || (live && !l.w.text.Load())) {
 		return l.writeMessage(MessageFrame(to, s, live))
 	}
 	o := newOutgoing(to, s, live, r)
@@ -217,7 +217,7 @@ func (m *member) receive(l *link, msg *skaldpb.Message) error {
 		}, len(msg.GetNonce())+len(msg.GetCiphertext()))
 		return nil
 	}
-	if !m.role.hears(from) {
+	if !m.role.acceptsFrom(from) {
 		return drop(fmt.Errorf("%w: %v", ErrUnknownPeer, from))
 	}
 	session, err := m.session(from)
@@ -245,14 +245,14 @@ func (m *member) receive(l *link, msg *skaldpb.Message) error {
 	case err != nil:
 		return err
 	case commit != nil:
-		defer l.whenHandled(func() { // deferred, so that it comes behind the event
+		defer l.whenHandled(func() { // deferred, so that it is queued after the event
 			if err := commit(); err != nil {
 				l.fail(err)
 			}
 		})
 	}
 	if isPipeSignal(framed) {
-		if older(counter, m.cfg.Freshness, time.Now()) {
+		if counterOlderThan(counter, m.cfg.Freshness, time.Now()) {
 			return drop(ErrStale)
 		}
 		if err := m.pipeSignal(l, from, framed[framingHeader:]); err != nil {
@@ -272,7 +272,7 @@ func (m *member) receive(l *link, msg *skaldpb.Message) error {
 	return nil
 }
 
-// freshPayload returns the payload of a decrypted message and its size; none with an error.
+// freshPayload returns the payload of a decrypted message and its size.
 func (m *member) freshPayload(framed []byte, live bool) (Payload, int, error) {
 	plaintext, err := Unframe(framed)
 	if err != nil {

@@ -81,7 +81,7 @@ func TestReplaysAndForgeriesAreDropped(t *testing.T) {
 		m := seal(last+3, "\x01\x00"+string(doc))
 		r.deliver(agent.Agent, from, m.Nonce, m.Ciphertext)
 		if got := next[Message](t, agent.recorder); got.Counter != last+3 {
-			t.Errorf("%+v", got)
+			t.Errorf("got Message %+v, want counter %d", got, last+3)
 		}
 	})
 }
@@ -122,7 +122,8 @@ func TestCountersSurviveARestart(t *testing.T) {
 			agentStore.Close()
 			clientStore.Close()
 
-			agentStore, clientStore = open("agent"), open("client")
+			agentStore = open("agent")
+			clientStore = open("client")
 			agent = r.agent(t, func(c *AgentConfig) { c.Store = agentStore })
 			next[Connected](t, agent.recorder)
 			client = r.client(t, func(c *ClientConfig) { c.Store = clientStore })
@@ -134,7 +135,7 @@ func TestCountersSurviveARestart(t *testing.T) {
 				}
 				r.deliver(agent.Agent, client.Identity().PublicKey(), m.GetNonce(), m.GetCiphertext())
 				if got := next[Dropped](t, agent.recorder); !errors.Is(got.Err, ErrReplay) {
-					t.Errorf("%v", got.Err)
+					t.Errorf("dropped with %v, want ErrReplay", got.Err)
 				}
 			}
 		}
@@ -143,12 +144,12 @@ func TestCountersSurviveARestart(t *testing.T) {
 		for _, m := range r.messages() {
 			n := hex.EncodeToString(m.GetNonce())
 			if nonces[n] {
-				t.Errorf("nonce %s comes twice", n)
+				t.Errorf("nonce %s was used twice", n)
 			}
 			nonces[n] = true
 		}
 		if len(nonces) != 2*3*5 {
-			t.Errorf("%d nonces", len(nonces))
+			t.Errorf("got %d distinct nonces, want 30", len(nonces))
 		}
 		agent.stop()
 		client.stop()
@@ -166,7 +167,7 @@ func TestStoreThatFails(t *testing.T) {
 		agent, client := r.pair(t, nil, func(c *ClientConfig) { c.Store = store })
 		store.err = errDisk
 		if err := client.Send(t.Context(), note(t, "x"), false); !errors.Is(err, errDisk) {
-			t.Errorf("sent: %v", err)
+			t.Errorf("Send = %v, want errDisk", err)
 		}
 		if n := len(r.messages()); n != 0 {
 			t.Errorf("%d messages reached the relay", n)
@@ -176,7 +177,7 @@ func TestStoreThatFails(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := next[Disconnected](t, client.recorder); !errors.Is(got.Err, errDisk) || got.Final {
-			t.Errorf("%+v", got)
+			t.Errorf("got Disconnected %+v, want a non-final errDisk", got)
 		}
 		// It comes again when the disk has room: here, as the same frame.
 		store.err = nil
@@ -189,7 +190,7 @@ func TestStoreThatFails(t *testing.T) {
 				return m
 			}()}}
 		if got := next[Message](t, client.recorder); textOf(got.Payload) != "x" {
-			t.Errorf("%+v", got)
+			t.Errorf("got Message %+v, want the text 'x'", got)
 		}
 		if err := client.Send(t.Context(), note(t, "x"), false); err != nil {
 			t.Error(err)
@@ -219,8 +220,8 @@ func TestSizes(t *testing.T) {
 			{text[:1_100_000], true, false},
 		} {
 			err := client.Send(t.Context(), note(t, c.text), c.live)
-			if (err == nil) != c.ok || !c.ok && !errors.Is(err, ErrTooLarge) {
-				t.Errorf("%d bytes, live %v: %v", len(c.text), c.live, err)
+			if (err == nil) != c.ok || (!c.ok && !errors.Is(err, ErrTooLarge)) {
+				t.Errorf("Send of %d bytes, live %v = %v, want nil within the limit and ErrTooLarge above it", len(c.text), c.live, err)
 			}
 			if c.ok {
 				if got := next[Message](t, agent.recorder); textOf(got.Payload) != c.text {
@@ -239,7 +240,7 @@ func TestSizes(t *testing.T) {
 			{MaxLiveCiphertext + 1, true, false},
 		} {
 			err := client.SendSealed(t.Context(), agent.Identity().PublicKey(), Sealed{Ciphertext: noise[:c.size]}, c.live)
-			if (err == nil) != c.ok || !c.ok && !errors.Is(err, ErrTooLarge) {
+			if (err == nil) != c.ok || (!c.ok && !errors.Is(err, ErrTooLarge)) {
 				t.Errorf("%d bytes of ciphertext, live %v: %v", c.size, c.live, err)
 			}
 		}
@@ -269,13 +270,13 @@ func TestSealedMessagesBetweenClients(t *testing.T) {
 		got := next[SealedMessage](t, two.recorder)
 		if got.From != one.Identity().PublicKey() || string(got.Nonce) != string(s.Nonce[:]) ||
 			string(got.Ciphertext) != string(s.Ciphertext) || !got.Live {
-			t.Errorf("%+v", got)
+			t.Errorf("got %+v, want the live sealed message unchanged", got)
 		}
 		if err := one.SendSealed(t.Context(), PublicKey{9}, s, false); err != nil {
 			t.Fatal(err)
 		}
 		if got := next[Fault](t, one.recorder); !IsCode(got.Err, CodeNotFound) {
-			t.Errorf("%+v", got)
+			t.Errorf("got Fault %+v, want not_found", got)
 		}
 	})
 }
@@ -299,11 +300,12 @@ func TestSendToAStuckRelay(t *testing.T) {
 		}
 		began := time.Now()
 		err := agent.Send(t.Context(), key, note(t, "x"), false)
-		if wantNotConnected(t, err); time.Since(began) != 10*time.Second {
-			t.Errorf("returned after %v", time.Since(began))
+		wantNotConnected(t, err)
+		if time.Since(began) != 10*time.Second {
+			t.Errorf("Send returned after %v, want 10s", time.Since(began))
 		}
 		if got := next[Disconnected](t, agent.recorder); got.Final {
-			t.Errorf("%+v", got)
+			t.Errorf("got Disconnected %+v, want a retry", got)
 		}
 		next[Connected](t, agent.recorder)
 	})
@@ -320,11 +322,11 @@ func TestBadPayloadsAreNotSent(t *testing.T) {
 			"ts in body": {Kind: KindHello, Body: []byte(`{"ts":1}`)},
 		} {
 			if err := agent.Send(t.Context(), client.Identity().PublicKey(), p, false); !errors.Is(err, ErrPayload) {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: Send = %v, want ErrPayload", name, err)
 			}
 		}
 		if n := len(r.messages()); n != 0 {
-			t.Errorf("%d messages were sent", n)
+			t.Errorf("%d messages were sent, want 0", n)
 		}
 	})
 }

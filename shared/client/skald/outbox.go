@@ -12,7 +12,7 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// What is held for one recipient. Send and Submit wait for room beyond that.
+// Limits on the messages held for one recipient. Beyond them, Send and Submit wait for room.
 const (
 	maxHeld      = 256
 	maxHeldBytes = 4 << 20
@@ -28,13 +28,14 @@ type outbox struct {
 	ring   []*sendQueue // the same queues, in the order in which they are served
 }
 
-// sendQueue is what is held for one recipient; it is never empty.
+// sendQueue holds the messages for one recipient. It is never empty.
 type sendQueue struct {
 	to    PublicKey
 	items []*outgoing
 	bytes int
-	// refused says that the last result was a refusal. The relay sends back all that follows a refused
-	// message, so until it accepts one again, one is sent at a time.
+	// refused is set if the last result was a refusal. The relay asks for a retry of everything
+	// that follows a refused message, so messages are sent one at a time until it accepts one
+	// again.
 	refused bool
 }
 
@@ -45,21 +46,21 @@ type outgoing struct {
 	frame   *skaldpb.RelayFrame
 	size    int
 	receipt *Receipt // nil after Send
-	// inFlight says that it is in an envelope whose results count.
+	// inFlight is set while the message is in an envelope that awaits its results.
 	inFlight bool
-	// written says that it has left, and that the relay has not said that this had no effect.
+	// written is set once the message has been sent, unless the relay has answered that it had no effect.
 	written bool
 }
 
 func (o *outgoing) live() bool { return o.frame.GetMessage().GetLive() }
 
 func newOutgoing(to PublicKey, s Sealed, live bool, r *Receipt) *outgoing {
-	s.Ciphertext = slices.Clone(s.Ciphertext) // that of SendSealed is the caller's
+	s.Ciphertext = slices.Clone(s.Ciphertext) // the caller of SendSealed owns its slice
 	f := MessageFrame(to, s, live)
 	return &outgoing{to: to, frame: f, size: proto.Size(f), receipt: r}
 }
 
-// state reports whether anything is held for a recipient, and whether nothing more may be.
+// state reports whether any messages are held for a recipient, and whether its queue is full.
 func (b *outbox) state(to PublicKey) (held, full bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -75,23 +76,27 @@ func (b *outbox) add(o *outgoing, rand io.Reader) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.lastID == 0 {
-		// If a stream came twice, the relay would take new messages for copies. A nonce never
-		// comes twice, so this holds even with a Config.Rand that repeats itself after a restart.
+		// If a stream id were reused, the relay would treat new messages as duplicates. Nonces are
+		// never reused, so mixing one in keeps the id unique even if Config.Rand repeats after a
+		// restart.
 		seed := make([]byte, 16)
 		if _, err := io.ReadFull(rand, seed); err != nil {
-			return fmt.Errorf("failed to draw a stream id: %w", err)
+			return fmt.Errorf("failed to generate a stream id: %w", err)
 		}
 		sum := sha256.Sum256(slices.Concat(seed, o.frame.GetMessage().GetNonce()))
-		b.stream, b.queues = binary.BigEndian.Uint64(sum[:]), map[PublicKey]*sendQueue{}
+		b.stream = binary.BigEndian.Uint64(sum[:])
+		b.queues = map[PublicKey]*sendQueue{}
 	}
 	b.lastID++
 	o.id = b.lastID
 	q := b.queues[o.to]
 	if q == nil {
 		q = &sendQueue{to: o.to}
-		b.queues[o.to], b.ring = q, append(b.ring, q)
+		b.queues[o.to] = q
+		b.ring = append(b.ring, q)
 	}
-	q.items, q.bytes = append(q.items, o), q.bytes+o.size
+	q.items = append(q.items, o)
+	q.bytes += o.size
 	return nil
 }
 
@@ -105,13 +110,15 @@ func (b *outbox) settleLocked(o *outgoing, err error) {
 	if i < 0 {
 		return
 	}
-	q.items, q.bytes = slices.Delete(q.items, i, i+1), q.bytes-o.size
+	q.items = slices.Delete(q.items, i, i+1)
+	q.bytes -= o.size
 	if len(q.items) == 0 {
 		delete(b.queues, o.to)
 		b.ring = slices.DeleteFunc(b.ring, func(r *sendQueue) bool { return r == q })
 	}
 	if r := o.receipt; r != nil {
-		r.err, r.written = err, o.written
+		r.err = err
+		r.written = o.written
 		close(r.done)
 	}
 	b.mu.notify()
@@ -123,8 +130,9 @@ func (b *outbox) settle(o *outgoing, err error) {
 	b.settleLocked(o, err)
 }
 
-// takeBack removes a message, but one that has left only with evenIfWritten. It reports whether the message is gone.
-func (b *outbox) takeBack(o *outgoing, err error, evenIfWritten bool) bool {
+// withdraw removes a message, and reports whether it is gone. A message that has already been
+// written is removed only if evenIfWritten is set.
+func (b *outbox) withdraw(o *outgoing, err error, evenIfWritten bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if o.written && !evenIfWritten {
@@ -161,7 +169,8 @@ func (b *outbox) linkEnded() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, o := range b.allLocked() {
-		if o.inFlight = false; o.live() {
+		o.inFlight = false
+		if o.live() {
 			b.settleLocked(o, nil)
 		}
 	}

@@ -18,7 +18,7 @@ func (q PairingQR) Link(appURL, computer string) (string, error) {
 	// %20, because only some decoders read a plus as a space.
 	name := strings.ReplaceAll(url.QueryEscape(computer), "+", "%20")
 	if rest, ok := strings.CutSuffix(name, "."); ok {
-		name = rest + "%2E" // a full stop at the end of a link is taken for that of a sentence
+		name = rest + "%2E" // a trailing full stop would be mistaken for the end of a sentence
 	}
 	return appURL + "#pair=" + base64.RawURLEncoding.EncodeToString(code) + "&name=" + name, nil
 }
@@ -28,20 +28,20 @@ func (q PairingQR) Link(appURL, computer string) (string, error) {
 func ParsePairingLink(link string) (q PairingQR, computer string, err error) {
 	link = pastedCode(link)
 	_, fragment, isLink := strings.Cut(link, "#")
-	if strings.HasPrefix(link, "{") || !isLink && !strings.Contains(link, "://") {
+	if strings.HasPrefix(link, "{") || (!isLink && !strings.Contains(link, "://")) {
 		q, err = ParsePairingQR([]byte(link))
 		return q, "", err
 	}
 	if strings.HasPrefix("#"+fragment, shortMarker) {
-		return PairingQR{}, "", errors.New("failed to read pairing link: only the web app reads the link in the QR code; take the printed one")
+		return PairingQR{}, "", errors.New("failed to read pairing link: only the web app reads the link in the QR code; use the printed one")
 	}
 	values, err := url.ParseQuery(fragment)
 	if err != nil || len(values["pair"]) != 1 || strings.Contains(fragment, "#pair=") {
-		return PairingQR{}, "", errors.New("failed to read pairing link: it needs one code, behind #pair=")
+		return PairingQR{}, "", errors.New("failed to read pairing link: it must have exactly one code, after #pair=")
 	}
 	code, err := base64.RawURLEncoding.DecodeString(strings.TrimRight(values.Get("pair"), "="))
 	if err != nil {
-		return PairingQR{}, "", errors.New("failed to read pairing link: its code is cut or damaged")
+		return PairingQR{}, "", errors.New("failed to read pairing link: its code is truncated or damaged")
 	}
 	if q, err = ParsePairingQR(code); err != nil {
 		return PairingQR{}, "", err

@@ -6,9 +6,9 @@ import (
 	"blindpost/internal/textfile"
 )
 
-// pastedCode cuts a pairing code or link out of what a terminal, a mail or a chat program
-// has made of it: quotes, line breaks, a label before it, punctuation behind it. Neither
-// form has white space that means anything.
+// pastedCode extracts a pairing code or link from pasted text. It removes what a terminal, mail or
+// chat program may have added: quotes, line breaks, a leading label and trailing punctuation. White
+// space is not significant in a code or a link.
 func pastedCode(text string) string {
 	var joined strings.Builder
 	for line := range strings.Lines(text) {
@@ -16,8 +16,8 @@ func pastedCode(text string) string {
 	}
 	text = joined.String()
 	open, fragment := strings.Index(text, "{"), strings.Index(text, "#pair=")
-	if open < 0 || fragment >= 0 && fragment < open {
-		// Link escapes all of this punctuation in a name but the full stop.
+	if open < 0 || (fragment >= 0 && fragment < open) {
+		// Link escapes all of this punctuation in a name except for the full stop.
 		return strings.ReplaceAll(strings.TrimRight(text, ".,;:!?\"'`”“’»)]>*…。"), "&amp;", "&")
 	}
 	text = text[open:]

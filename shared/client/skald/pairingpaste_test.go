@@ -34,12 +34,12 @@ func TestPastedPairingCodes(t *testing.T) {
 			strings.ReplaceAll(text, `"`, "”"), strings.ReplaceAll(text, `"`, `\"`),
 		} {
 			if got, computer, err := ParsePairingLink(pasted); got != want || computer != name || err != nil {
-				t.Errorf("%q: %q, %v", pasted, computer, err)
+				t.Errorf("ParsePairingLink(%q) = %q, %v, want the original code and name", pasted, computer, err)
 			}
 		}
 		for _, bad := range []string{text[:len(text)/2], text[:100] + text[108:], text + "\n" + text} {
 			if _, _, err := ParsePairingLink(bad); err == nil {
-				t.Errorf("%q is taken", bad)
+				t.Errorf("ParsePairingLink(%q) succeeded, want an error", bad)
 			}
 		}
 	}

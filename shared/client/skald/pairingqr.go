@@ -65,7 +65,7 @@ func ParsePairingQR(doc []byte) (PairingQR, error) {
 		return PairingQR{}, fmt.Errorf("failed to read pairing code: %d bytes", len(doc))
 	}
 	if line := bytes.TrimSpace(doc); !bytes.HasPrefix(line, []byte("{")) || !bytes.HasSuffix(line, []byte("}")) {
-		return PairingQR{}, errors.New("failed to read pairing code: it is cut, or is none: it begins with { and ends with }")
+		return PairingQR{}, errors.New("failed to read pairing code: it is truncated or invalid: it must begin with { and end with }")
 	}
 	var q PairingQR
 	var version json.RawMessage
@@ -129,9 +129,9 @@ func (q PairingQR) String() string {
 	return fmt.Sprintf("pairing code of agent %v", q.AgentKey)
 }
 
-// parseRelayURL takes wss, and ws for a loopback host only: the protocol wants TLS, and a
-// push token would go in clear. It does not quote the URL in errors, as it may hold a
-// password.
+// parseRelayURL accepts wss, and ws only for a loopback host, because the protocol requires TLS and
+// a push token would otherwise travel in clear text. It does not quote the URL in errors, as it may
+// hold a password.
 func parseRelayURL(s string) (*url.URL, error) {
 	u, err := url.Parse(s)
 	switch {
@@ -154,5 +154,5 @@ func parseRelayURL(s string) (*url.URL, error) {
 // loopback reports whether a host is this computer, whatever a resolver says.
 func loopback(host string) bool {
 	a, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && a.IsLoopback()
+	return host == "localhost" || (err == nil && a.IsLoopback())
 }

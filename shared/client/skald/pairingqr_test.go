@@ -32,7 +32,7 @@ func TestPairingQR(t *testing.T) {
 		t.Errorf("got  %s\nwant %s", doc, want)
 	}
 	if back, err := ParsePairingQR(doc); err != nil || back != q {
-		t.Errorf("came back as %v: %v", back, err)
+		t.Errorf("ParsePairingQR = %v, %v, want the original code", back, err)
 	}
 }
 
@@ -75,17 +75,17 @@ func TestParsePairingQR(t *testing.T) {
 		doc := strings.Replace(string(good), c.old, c.new, 1)
 		_, err := ParsePairingQR([]byte(doc))
 		if (err == nil) != c.ok {
-			t.Errorf("%s: %v", c.name, err)
+			t.Errorf("%s: ParsePairingQR = %v, want success %v", c.name, err, c.ok)
 		}
 		if err != nil && (strings.Contains(err.Error(), "abcd00") || strings.Contains(err.Error(), "secret")) {
 			t.Errorf("%s: error shows a secret: %v", c.name, err)
 		}
 	}
 	if _, err := ParsePairingQR(make([]byte, 5000)); err == nil {
-		t.Error("read 5000 bytes")
+		t.Error("ParsePairingQR accepted 5000 bytes")
 	}
 	if _, err := ParsePairingQR(nil); err == nil {
-		t.Error("read nothing")
+		t.Error("ParsePairingQR accepted empty input")
 	}
 }
 
@@ -106,14 +106,15 @@ func FuzzParsePairingQR(f *testing.F) {
 			t.Fatal(err)
 		}
 		if back, err := ParsePairingQR(out); err != nil || back != q {
-			t.Fatalf("came back as %v: %v", back, err)
+			t.Fatalf("ParsePairingQR = %v, %v, want the original code", back, err)
 		}
 	})
 }
 
 func TestSecretsHide(t *testing.T) {
 	id := mustIdentity(t, 0xab)
-	seed, token := id.Seed(), PairingToken{0xab}
+	seed := id.Seed()
+	token := PairingToken{0xab}
 	q := someQR(t)
 	state := State{Role: RoleAgent, Seed: seed}
 	var log strings.Builder
@@ -145,17 +146,17 @@ func TestKeysAsText(t *testing.T) {
 	k := mustIdentity(t, 1).PublicKey()
 	back, err := ParsePublicKeyHex(k.Hex())
 	if err != nil || back != k {
-		t.Errorf("%v: %v", back, err)
+		t.Errorf("ParsePublicKeyHex = %v, %v, want the original key", back, err)
 	}
 	if len(k.String()) > 12 {
-		t.Errorf("%q is long", k.String())
+		t.Errorf("String = %q, want at most 12 bytes", k.String())
 	}
 	for _, bad := range []string{"", "ab", strings.Repeat("z", 64), strings.Repeat("a", 66)} {
 		if _, err := ParsePublicKeyHex(bad); err == nil {
-			t.Errorf("%q was taken", bad)
+			t.Errorf("ParsePublicKeyHex(%q) succeeded, want an error", bad)
 		}
 	}
 	if _, err := ParsePublicKey(make([]byte, 31)); err == nil {
-		t.Error("31 bytes were taken")
+		t.Error("ParsePublicKey accepted 31 bytes")
 	}
 }

@@ -27,7 +27,7 @@ func TestAShortLinkHoldsItsCode(t *testing.T) {
 		digits := strings.TrimPrefix(link, app+"#p=")
 		number, ok := new(big.Int).SetString(digits, 10)
 		if err != nil || !ok || len(digits) < 190 || len(digits) > 900 {
-			t.Fatalf("%s, %v", link, err)
+			t.Fatalf("ShortLink = %s, %v, want 190 to 900 digits", link, err)
 		}
 		want := slices.Concat([]byte{1}, q.AgentKey[:], q.AgentExchange[:], random[96:112], []byte(name))
 		want = append(want, sha256.Sum256(want)[0])

@@ -20,9 +20,9 @@ func TestShortLink(t *testing.T) {
 	link, err := q.ShortLink("https://relay.example/app/", "")
 	digits, ok := strings.CutPrefix(link, "https://relay.example/app/#p=")
 	if err != nil || !ok || len(digits) != 196 || strings.Trim(digits, "0123456789") != "" {
-		t.Errorf("%s, %v", link, err)
+		t.Errorf("ShortLink = %s, %v, want 196 digits", link, err)
 	}
-	if _, _, err := ParsePairingLink(link); err == nil || !strings.Contains(err.Error(), "take the printed one") {
-		t.Errorf("parsing it: %v", err)
+	if _, _, err := ParsePairingLink(link); err == nil || !strings.Contains(err.Error(), "use the printed one") {
+		t.Errorf("ParsePairingLink = %v, want an error that points to the printed link", err)
 	}
 }

@@ -183,9 +183,9 @@ func (p Payload) Marshal() ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// ParsePayload reads a JSON document. It accepts unknown kinds and members. It refuses
-// repeated members, another version, an id that is no UUID v4, and bytes after the
-// document. Errors are [ErrPayload] and quote no content.
+// ParsePayload reads a JSON document. It accepts unknown kinds and members. It refuses repeated
+// members, another version, an id that is not a UUID v4, and bytes after the document. Errors are
+// [ErrPayload] and quote no content.
 func ParsePayload(doc []byte) (Payload, error) {
 	if !utf8.Valid(doc) {
 		return Payload{}, fmt.Errorf("%w: not UTF-8", ErrPayload)
@@ -221,7 +221,7 @@ func ParsePayload(doc []byte) (Payload, error) {
 	// ParseInt refuses fractions and exponents: the protocol has integers
 	// without a decimal point.
 	if p.TS, err = strconv.ParseInt(string(ts), 10, 64); err != nil {
-		return Payload{}, fmt.Errorf("%w: ts is no integer", ErrPayload)
+		return Payload{}, fmt.Errorf("%w: ts is not an integer", ErrPayload)
 	}
 	if body.Len() > 0 {
 		// appendMember puts a comma before each member.
@@ -237,7 +237,7 @@ func (p Payload) check() error {
 	case !utf8.ValidString(string(p.Kind)):
 		return fmt.Errorf("%w: kind is not UTF-8", ErrPayload)
 	case !uuidV4.MatchString(p.ID):
-		return fmt.Errorf("%w: id is no UUID v4", ErrPayload)
+		return fmt.Errorf("%w: id is not a UUID v4", ErrPayload)
 	case p.TS < 0:
 		return fmt.Errorf("%w: ts is negative", ErrPayload)
 	case !utf8.Valid(p.Body):
@@ -272,7 +272,7 @@ func eachMember(doc []byte, f func(name string, value json.RawMessage) error) er
 			return errors.New("not valid JSON")
 		}
 		if seen[name] {
-			return errors.New("a member comes twice")
+			return errors.New("duplicate member")
 		}
 		seen[name] = true
 		var value json.RawMessage
@@ -287,7 +287,7 @@ func eachMember(doc []byte, f func(name string, value json.RawMessage) error) er
 		return errors.New("not valid JSON")
 	}
 	if _, err := d.Token(); err != io.EOF {
-		return errors.New("more after the JSON object")
+		return errors.New("unexpected data after the JSON object")
 	}
 	return nil
 }
@@ -305,7 +305,7 @@ func appendMember(b *bytes.Buffer, name string, value json.RawMessage) error {
 
 func jsonString(value json.RawMessage, s *string) error {
 	if len(value) == 0 || value[0] != '"' || json.Unmarshal(value, s) != nil {
-		return errors.New("a member is no string")
+		return errors.New("a member is not a string")
 	}
 	return nil
 }
@@ -314,7 +314,7 @@ func jsonString(value json.RawMessage, s *string) error {
 func NewUUID(rand io.Reader) (string, error) {
 	var u [16]byte
 	if _, err := io.ReadFull(rand, u[:]); err != nil {
-		return "", fmt.Errorf("failed to draw an id: %w", err)
+		return "", fmt.Errorf("failed to generate an id: %w", err)
 	}
 	u[6] = u[6]&0x0f | 0x40
 	u[8] = u[8]&0x3f | 0x80

@@ -54,21 +54,21 @@ func TestParsePayload(t *testing.T) {
 	} {
 		p, err := ParsePayload([]byte(c.doc))
 		if (err == nil) != c.ok {
-			t.Errorf("%s: %v", c.name, err)
+			t.Errorf("%s: ParsePayload = %v, want success %v", c.name, err, c.ok)
 			continue
 		}
 		if !c.ok {
 			if !errors.Is(err, ErrPayload) {
-				t.Errorf("%s: %v is no ErrPayload", c.name, err)
+				t.Errorf("%s: ParsePayload = %v, want ErrPayload", c.name, err)
 			}
 			continue
 		}
 		if string(p.Body) != c.body || p.TS != 1750000000000 {
-			t.Errorf("%s: body %s, ts %d", c.name, p.Body, p.TS)
+			t.Errorf("%s: body %s, ts %d, want the document's body and ts", c.name, p.Body, p.TS)
 		}
 		doc, err := p.Marshal()
 		if err != nil {
-			t.Errorf("%s: %v", c.name, err)
+			t.Errorf("%s: Marshal failed: %v", c.name, err)
 			continue
 		}
 		again, err := ParsePayload(doc)
@@ -98,10 +98,10 @@ func TestNewPayload(t *testing.T) {
 	}
 	var b body
 	if err := p.Decode(&b); err != nil || b != (body{3, "a<b"}) {
-		t.Errorf("decoded to %v: %v", b, err)
+		t.Errorf("Decode = %v, %v, want {3 a<b}", b, err)
 	}
 	if s := fmt.Sprintf("%v %+v", p, Message{Payload: p}); strings.Contains(s, "a<b") {
-		t.Errorf("shows its content: %s", s)
+		t.Errorf("a formatted payload reveals its content: %s", s)
 	}
 	for name, bad := range map[string]any{
 		"no object":       []int{1},
@@ -111,12 +111,12 @@ func TestNewPayload(t *testing.T) {
 		"a channel":       make(chan int),
 	} {
 		if _, err := NewPayload(rand.Reader, now, KindHello, bad); err == nil {
-			t.Errorf("%s: was taken", name)
+			t.Errorf("%s: NewPayload succeeded, want an error", name)
 		}
 	}
 	var none *body
 	if p, err := NewPayload(rand.Reader, now, KindHello, none); err != nil || p.Body != nil {
-		t.Errorf("nil pointer: body %s, %v", p.Body, err)
+		t.Errorf("nil pointer: body %s, %v, want no body", p.Body, err)
 	}
 }
 
@@ -126,7 +126,7 @@ func TestAck(t *testing.T) {
 		t.Fatal(err)
 	}
 	if id, ok := p.AckedID(); !ok || id != someID || p.ID == someID {
-		t.Errorf("acknowledges %q (%v) as %s", id, ok, p.ID)
+		t.Errorf("AckedID = %q, %v with own id %s, want the acknowledged id and a new own id", id, ok, p.ID)
 	}
 	p.Kind = KindHello
 	if _, ok := p.AckedID(); ok {
@@ -146,7 +146,7 @@ func TestPayloadFreshness(t *testing.T) {
 	} {
 		p := Payload{TS: now.UnixMilli()}
 		if got := p.Fresh(now.Add(d)); got != want {
-			t.Errorf("%v later: %v", d, got)
+			t.Errorf("Fresh %v later = %v, want %v", d, got, want)
 		}
 	}
 }
@@ -163,7 +163,7 @@ func TestKindsHaveSenders(t *testing.T) {
 		"dance":              {false, false},
 	} {
 		if got := [2]bool{k.SentBy(RoleAgent), k.SentBy(RoleClient)}; got != want {
-			t.Errorf("%s: %v", k, got)
+			t.Errorf("%s: SentBy agent and client = %v, want %v", k, got, want)
 		}
 	}
 }
@@ -172,7 +172,7 @@ func TestUUID(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		id, err := NewUUID(bytes.NewReader(rapid.SliceOfN(rapid.Byte(), 16, 16).Draw(t, "chance")))
 		if err != nil || !uuidV4.MatchString(id) || id != strings.ToLower(id) {
-			t.Fatalf("%s: %v", id, err)
+			t.Fatalf("NewUUID = %s, %v, want a lower-case UUID v4", id, err)
 		}
 	})
 }
@@ -186,7 +186,7 @@ func FuzzParsePayload(f *testing.F) {
 		p, err := ParsePayload(doc)
 		if err != nil {
 			if !errors.Is(err, ErrPayload) {
-				t.Fatalf("%v is no ErrPayload", err)
+				t.Fatalf("ParsePayload = %v, want ErrPayload", err)
 			}
 			return
 		}
@@ -196,7 +196,7 @@ func FuzzParsePayload(f *testing.F) {
 		}
 		again, err := ParsePayload(out)
 		if err != nil || again.String() != p.String() || !bytes.Equal(again.Body, p.Body) {
-			t.Fatalf("%q came back as %q: %v", doc, out, err)
+			t.Fatalf("%q came back as %q: %v, want an equal payload", doc, out, err)
 		}
 	})
 }

@@ -27,19 +27,19 @@ const (
 	pipeInitiator Direction = 3
 	pipeResponder Direction = 4
 
-	// pipeChunk is the most of a Write that is sealed at once; pipeReadLimit is the largest
+	// pipeChunk is the largest part of a Write that is sealed at once; pipeReadLimit is the largest
 	// message that a relay carries.
 	pipeChunk     = 64 << 10
 	pipeReadLimit = 1 << 20
 )
 
-// Pipe is a byte stream to a peer through the relay, sealed with a key of its own that both
-// ends forget afterwards (AES-256-GCM, keys by X25519). One goroutine may read while another
-// writes. Write blocks while the peer reads slowly.
+// Pipe is a byte stream to a peer through the relay, sealed with a key of its own that both ends
+// forget afterwards (AES-256-GCM, keys by X25519). One goroutine may read while another writes.
+// Write blocks while the peer reads slowly.
 //
-// Whoever closes ends both directions. The protocol does not seal the end of a stream: a relay can
-// cut it at any place, and say that the peer has closed. What travels in a pipe has to say itself
-// when it is complete.
+// Closing either side ends both directions. The protocol does not seal the end of a stream: a relay
+// can cut it at any place, and say that the peer has closed. The application's own protocol must
+// therefore mark the end of its data.
 //
 // A relay ends a pipe that carries nothing for some time, 2 minutes in the published protocol, with
 // a [CloseError]. There is no keep-alive: send something to keep a quiet pipe open.
@@ -124,8 +124,8 @@ func pipeCipher(secret []byte) (cipher.AEAD, error) {
 	return cipher.NewGCM(block)
 }
 
-// dialPipe connects and answers the challenge. The relay says no more: what is wrong shows
-// at the first read.
+// dialPipe connects and answers the challenge. The relay does not confirm the answer, so a
+// rejection shows up at the first read.
 func (m *member) dialPipe(ctx context.Context, peer PublicKey, id [KeySize]byte) (*pipeSocket, error) {
 	target, err := pipeEndpoint(m.role.relayURL())
 	if err != nil {
@@ -151,13 +151,14 @@ func (m *member) authPipe(s *pipeSocket, peer PublicKey, id [KeySize]byte) error
 	}
 	challenge, err := pipewire.Decode[pipewire.Challenge](b)
 	if err != nil || !binary {
-		return fmt.Errorf("%w: its first message is no challenge", ErrProtocol)
+		return fmt.Errorf("%w: its first message is not a challenge", ErrProtocol)
 	}
 	signature, err := m.id.SignPipe(challenge.Nonce, id[:])
 	if err != nil {
 		return err
 	}
-	self, ns := m.id.PublicKey(), m.role.namespace()
+	self := m.id.PublicKey()
+	ns := m.role.namespace()
 	auth, err := pipewire.Encode(pipewire.Auth{
 		ConnectionID: id[:], PublicKey: self[:], Dest: pipewire.Hash(peer[:]), NamespaceID: ns[:],
 		Signature: signature,
@@ -178,7 +179,7 @@ func pipeEndpoint(relayURL string) (string, error) {
 	return u.String(), nil
 }
 
-// Peer is who is at the other end.
+// Peer returns the key of the other end.
 func (p *Pipe) Peer() PublicKey { return p.peer }
 
 // String hides the keys.

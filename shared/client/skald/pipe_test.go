@@ -32,7 +32,7 @@ func TestPipeEndpoint(t *testing.T) {
 		"wss://r.example:1/base/v1/ws": "wss://r.example:1/base/v1/pipe",
 	} {
 		if got, err := pipeEndpoint(url); got != want || err != nil {
-			t.Errorf("%s: %s, %v", url, got, err)
+			t.Errorf("pipeEndpoint(%s) = %s, %v, want %s", url, got, err, want)
 		}
 	}
 	if _, err := pipeEndpoint("ws://r.example/v1/ws"); err == nil {
@@ -40,8 +40,8 @@ func TestPipeEndpoint(t *testing.T) {
 	}
 }
 
-// pipeToRelay is the initiator's end of a pipe to a relay that does as it likes, and the
-// cipher of the responder, made by hand from the notes.
+// pipeToRelay is the initiator's end of a pipe to a relay that the test scripts, and the cipher of
+// the responder, derived independently of the library.
 func pipeToRelay(t *testing.T, relay func(ctx context.Context, ws *websocket.Conn, seal func(direction, counter byte, s string) []byte)) *Pipe {
 	t.Helper()
 	peerKey, err := ecdh.X25519().GenerateKey(rand.Reader)
@@ -67,11 +67,12 @@ func pipeToRelay(t *testing.T, relay func(ctx context.Context, ws *websocket.Con
 	seal := func(direction, counter byte, s string) []byte {
 		return gcm.Seal(nil, []byte{0, 0, 0, direction, 0, 0, 0, 0, 0, 0, 0, counter}, []byte(s), id[:])
 	}
-	self, peer := agent.Identity().PublicKey(), PublicKey{7}
+	self := agent.Identity().PublicKey()
+	peer := PublicKey{7}
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ws, err := websocket.Accept(w, r, nil)
 		if err != nil || r.URL.Path != "/v1/pipe" {
-			t.Errorf("%s: %v", r.URL.Path, err)
+			t.Errorf("upgrade at %s returned %v, want success at /v1/pipe", r.URL.Path, err)
 			return
 		}
 		defer ws.CloseNow()
@@ -115,11 +116,11 @@ func TestPipeSuite(t *testing.T) {
 		t.Error(err)
 	}
 	if got, err := io.ReadAll(p); string(got) != "world" || err != nil {
-		t.Errorf("got %q, %v", got, err)
+		t.Errorf("ReadAll = %q, %v, want world", got, err)
 	}
 }
 
-// What a relay does to a pipe is noticed, but for its end.
+// Any tampering with a pipe is detected, except for ending it early.
 func TestPipeOfAMaliciousRelay(t *testing.T) {
 	for name, change := range map[string]func(seal func(byte, byte, string) []byte) []byte{
 		"repeats":        func(seal func(byte, byte, string) []byte) []byte { return seal(4, 1, "one") },
@@ -143,7 +144,7 @@ func TestPipeOfAMaliciousRelay(t *testing.T) {
 				_, _, _ = ws.Read(ctx)
 			})
 			if got, err := io.ReadAll(p); string(got) != "one" || !errors.Is(err, ErrPipe) {
-				t.Errorf("got %q, %v", got, err)
+				t.Errorf("ReadAll = %q, %v, want one and ErrPipe", got, err)
 			}
 		})
 	}
@@ -152,7 +153,7 @@ func TestPipeOfAMaliciousRelay(t *testing.T) {
 	})
 	var closed *CloseError
 	if _, err := io.ReadAll(broken); !errors.As(err, &closed) {
-		t.Errorf("got %v", err)
+		t.Errorf("ReadAll = %v, want a CloseError", err)
 	}
 }
 
@@ -176,7 +177,7 @@ func TestPipeThatIsCutIsNotComplete(t *testing.T) {
 				end(ctx, ws)
 			})
 			if got, err := io.ReadAll(p); string(got) != "one" || err == nil || errors.Is(err, io.EOF) {
-				t.Errorf("got %q, %v", got, err)
+				t.Errorf("ReadAll = %q, %v, want one and an error other than EOF", got, err)
 			}
 		})
 	}
@@ -207,7 +208,7 @@ func TestPipeDeadlines(t *testing.T) {
 	}
 	_ = p.Close()
 	if err := <-heard; err == nil || websocket.CloseStatus(err) == websocket.StatusNormalClosure {
-		t.Errorf("the relay heard %v", err)
+		t.Errorf("the relay's read returned %v, want an abnormal close", err)
 	}
 
 	p = pipeToRelay(t, stuck)
@@ -225,7 +226,7 @@ func TestPipeDeadlines(t *testing.T) {
 		t.Errorf("it goes on after its deadline: %v", err)
 	}
 
-	// One that is taken back in time ends nothing.
+	// A deadline that is cleared in time has no effect.
 	p = pipeToRelay(t, reads)
 	_ = p.SetDeadline(time.Now().Add(time.Hour))
 	_ = p.SetDeadline(time.Time{})
@@ -261,14 +262,14 @@ func TestPipeCloseDuringAWrite(t *testing.T) {
 	start := time.Now()
 	_ = p.Close()
 	if d := time.Since(start); d > 2*time.Second {
-		t.Errorf("it took %v", d)
+		t.Errorf("Close took %v, want at most 2s", d)
 	}
 	if err := <-done; err == nil {
 		t.Error("the write has succeeded")
 	}
 	close(goOn)
 	if err := <-heard; websocket.CloseStatus(err) == websocket.StatusNormalClosure {
-		t.Errorf("the relay heard %v", err)
+		t.Errorf("the relay's read returned %v, want an abnormal close", err)
 	}
 	if _, err := p.Write([]byte("x")); err == nil {
 		t.Error("a write after Close")
@@ -289,7 +290,8 @@ func TestPipeInvitesAreBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	q := &eventQueue{limit: 1 << 20}
-	m, l := &member{}, &link{q: q}
+	m := &member{}
+	l := &link{q: q}
 	before := heap()
 	for !q.fullLocked() {
 		if err := m.pipeSignal(l, PublicKey{}, b); err != nil {
@@ -297,12 +299,12 @@ func TestPipeInvitesAreBounded(t *testing.T) {
 		}
 	}
 	if grown := heap() - before; grown > 2*queueBytes {
-		t.Errorf("%d invites hold %d MiB", len(q.items), grown>>20)
+		t.Errorf("%d invites hold %d MiB, want at most twice queueBytes", len(q.items), grown>>20)
 	}
 	q.close()
 }
 
-// A Read that waits when this end closes does not say that the peer has.
+// A Read that is blocked when this end closes does not return io.EOF.
 func TestPipeCloseDuringARead(t *testing.T) {
 	p := pipeToRelay(t, func(ctx context.Context, ws *websocket.Conn, _ func(byte, byte, string) []byte) {
 		_, _, _ = ws.Read(ctx) // answers the close
@@ -318,6 +320,6 @@ func TestPipeCloseDuringARead(t *testing.T) {
 	}
 	_ = p.Close()
 	if err := <-done; err == nil || errors.Is(err, io.EOF) {
-		t.Errorf("it ends with %v", err)
+		t.Errorf("Read = %v, want an error other than EOF", err)
 	}
 }

@@ -29,11 +29,11 @@ var ErrPipeUnconfirmed = errors.New("the peer has not confirmed all that was wri
 // [ErrPipeUnconfirmed] and names the cause. Further calls wait for the first and return its result.
 //
 // Close waits for as long as the peer goes on reading, but not past the write deadline, which may
-// be set meanwhile, and not for a relay that is silent for 150 s. It cuts the pipe at once if a
-// Write is going on or has failed, or if a deadline has passed: then the peer does not take the
-// stream for complete.
+// be set meanwhile, and not for a relay that is silent for 150 s. It aborts the pipe at once if a
+// Write is going on or has failed, or if a deadline has passed: the peer then knows that the stream
+// is incomplete.
 //
-// Received means that the peer's library has the bytes; this package takes up to 1 MiB ahead of
+// Received means that the peer's library has the bytes; this package buffers up to 1 MiB ahead of
 // Read. Two cases are weaker. A peer with another library that closes first does not say what it
 // has read, so nil means that the relay has written everything to it. With the published relay,
 // which has no receipts, nil means only that the relay has read everything, or has ended the pipe
@@ -53,7 +53,8 @@ func (p *Pipe) close() error {
 	p.readBy.timer.Stop()
 	defer p.writeBy.timer.Stop()
 	p.mu.Lock()
-	p.closing, p.unread = true, bytes.Buffer{}
+	p.closing = true
+	p.unread = bytes.Buffer{}
 	received := p.received
 	p.receiveLocked()
 	p.mu.Unlock()
@@ -66,18 +67,19 @@ func (p *Pipe) close() error {
 	if !p.writeMu.TryLock() {
 		return errors.New("it was closed during a Write")
 	}
-	sent, failed := p.sent, p.writeErr
+	sent := p.sent
+	failed := p.writeErr
 	p.writeErr = fmt.Errorf("failed to write to a pipe: %w", net.ErrClosed)
 	p.writeMu.Unlock()
 	if failed != nil {
 		return failed
 	}
 
-	patience := pipeSilence
+	timeout := pipeSilence
 	if sent == 0 {
-		patience = pipeAnswerWait
+		timeout = pipeAnswerWait
 	}
-	err := p.handshake(received, patience)
+	err := p.handshake(received, timeout)
 	if sent == 0 {
 		return nil
 	}
@@ -88,7 +90,7 @@ func (p *Pipe) close() error {
 }
 
 // handshake sends the close frame, and waits until the connection has ended.
-func (p *Pipe) handshake(received uint64, patience time.Duration) error {
+func (p *Pipe) handshake(received uint64, timeout time.Duration) error {
 	select {
 	case <-p.ended:
 		return nil
@@ -103,7 +105,7 @@ func (p *Pipe) handshake(received uint64, patience time.Duration) error {
 		}
 		p.socket.writeClose(gateway.CloseNormal, received)
 	}()
-	silence := time.NewTimer(patience)
+	silence := time.NewTimer(timeout)
 	defer silence.Stop()
 	for {
 		select {
@@ -113,21 +115,22 @@ func (p *Pipe) handshake(received uint64, patience time.Duration) error {
 			return context.Cause(p.writeBy.ctx)
 		case <-silence.C:
 		}
-		left := patience - p.socket.idle()
-		if left <= 0 || patience == pipeAnswerWait {
-			return fmt.Errorf("the relay has been silent for %v", patience)
+		left := timeout - p.socket.idle()
+		if left <= 0 || timeout == pipeAnswerWait {
+			return fmt.Errorf("the relay has been silent for %v", timeout)
 		}
 		silence.Reset(left)
 	}
 }
 
-// confirmed returns why the end of the connection does not confirm so many messages, or nil.
+// confirmed returns nil if the way the connection ended confirms that all sent messages arrived.
+// Otherwise it returns the reason.
 func (p *Pipe) confirmed(sent uint64) error {
 	closed, ok := errors.AsType[*CloseError](p.end)
 	if !ok && p.socket.flushed.Load() {
 		return nil
 	}
-	if !ok || closed.Code != gateway.CloseNormal && closed.Code != gateway.CloseNoStatus {
+	if !ok || (closed.Code != gateway.CloseNormal && closed.Code != gateway.CloseNoStatus) {
 		return p.end
 	}
 	if n, _ := pipereceipt.Parse(closed.Reason); p.socket.receipts && n < sent {

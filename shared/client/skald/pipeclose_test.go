@@ -76,7 +76,7 @@ func TestPipeCloseAfterAReadDeadline(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := p.Close(); !errors.Is(err, ErrPipeUnconfirmed) || !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("Close returned %v", err)
+		t.Errorf("Close returned %v, want ErrPipeUnconfirmed and ErrDeadlineExceeded", err)
 	}
 }
 
@@ -91,7 +91,7 @@ func TestPipeRefusesBadFrames(t *testing.T) {
 	} {
 		s := &pipeSocket{in: bufio.NewReader(strings.NewReader(frames))}
 		if _, _, err := s.read(); !errors.Is(err, ErrProtocol) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: read = %v, want ErrProtocol", name, err)
 		}
 	}
 	s := &pipeSocket{in: bufio.NewReader(strings.NewReader("\x82\x05abc"))}

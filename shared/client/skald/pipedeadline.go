@@ -16,8 +16,8 @@ func (p *Pipe) SetDeadline(t time.Time) error {
 	return p.SetWriteDeadline(t)
 }
 
-// SetReadDeadline bounds Read, also one that waits already; a zero t means no bound. Other than
-// with a net.Conn, a deadline that has passed ends the pipe: from then on Read fails with
+// SetReadDeadline bounds Read, including a call that is already blocked; a zero t means no bound.
+// Unlike with a net.Conn, a deadline that has passed ends the pipe: from then on Read fails with
 // [os.ErrDeadlineExceeded], and no later deadline helps, because half a message cannot be undone.
 func (p *Pipe) SetReadDeadline(t time.Time) error { return p.readBy.set(t) }
 

@@ -20,9 +20,10 @@ const (
 	pipeReceiptEvery = 10 * time.Second
 )
 
-// Read implements io.Reader. It returns io.EOF when the relay says that the peer has closed by
-// itself, a [CloseError] when the relay gives another reason or, as the published one, none, and
-// [ErrPipe] for what the peer has not sealed. With any error but io.EOF the stream may be cut.
+// Read implements io.Reader. It returns io.EOF when the relay reports that the peer has closed the
+// pipe. It returns a [CloseError] when the relay gives another reason or, like the published relay,
+// no reason. Data that the peer did not seal causes [ErrPipe]. After any error other than io.EOF,
+// the stream may be truncated.
 func (p *Pipe) Read(b []byte) (n int, _ error) {
 	p.readMu.Lock()
 	defer p.readMu.Unlock()
@@ -32,7 +33,8 @@ func (p *Pipe) Read(b []byte) (n int, _ error) {
 			p.socket.abort()
 			break
 		}
-		if n, p.readErr = p.take(b); n > 0 || p.readErr != nil {
+		n, p.readErr = p.take(b)
+		if n > 0 || p.readErr != nil {
 			break
 		}
 		select {
@@ -62,7 +64,7 @@ func (p *Pipe) take(b []byte) (int, error) {
 }
 
 // receiveLocked starts the goroutine that reads the socket, if there is room. That goroutine ends
-// when there is none, so a pipe that is abandoned does not keep it.
+// when there is none, so a pipe that is abandoned does not leak it.
 func (p *Pipe) receiveLocked() {
 	if !p.receiving && p.end == nil && p.unread.Len() < pipeReadAhead {
 		p.receiving = true

@@ -12,7 +12,7 @@ import (
 	"blindpost/shared/dialect/skald/pipewire"
 )
 
-// inviteSize is what a PipeInvited takes beside its stream type and headers.
+// inviteSize estimates the memory of a PipeInvited without its stream type and headers.
 const inviteSize = 512
 
 // pipeWait is how long the peer may take to answer, as in the published clients.
@@ -34,7 +34,7 @@ func (m *member) OpenPipe(ctx context.Context, to PublicKey, streamType string, 
 	}
 	var id [KeySize]byte
 	if _, err := io.ReadFull(m.rand, id[:]); err != nil {
-		return nil, fmt.Errorf("failed to draw the id of a pipe: %w", err)
+		return nil, fmt.Errorf("failed to generate the id of a pipe: %w", err)
 	}
 	invite := &pipeInvite{to: to, answer: make(chan pipewire.Signal, 1)}
 	m.setInvite(id, invite)
@@ -90,12 +90,12 @@ func (m *member) RejectPipe(ctx context.Context, e PipeInvited, reason string) e
 func (m *member) pipeKey() (*ecdh.PrivateKey, error) {
 	var scalar [KeySize]byte
 	if _, err := io.ReadFull(m.rand, scalar[:]); err != nil {
-		return nil, fmt.Errorf("failed to draw the key of a pipe: %w", err)
+		return nil, fmt.Errorf("failed to generate the key of a pipe: %w", err)
 	}
 	return ecdh.X25519().NewPrivateKey(scalar[:])
 }
 
-// setInvite notes that an invite waits, or with nil that it does not.
+// setInvite registers an invitation that awaits its answer, or removes it if i is nil.
 func (m *member) setInvite(id [KeySize]byte, i *pipeInvite) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -106,7 +106,7 @@ func (m *member) setInvite(id [KeySize]byte, i *pipeInvite) {
 	}
 }
 
-// sendSignal seals a signal. It goes live: a late one is useless.
+// sendSignal seals a signal and sends it as a live message, because a late signal is useless.
 func (m *member) sendSignal(ctx context.Context, to PublicKey, s pipewire.Signal) error {
 	b, err := pipewire.Encode(s)
 	if errors.Is(err, pipewire.ErrBounds) {
@@ -122,8 +122,8 @@ func isPipeSignal(framed []byte) bool {
 	return len(framed) >= framingHeader && framed[0] == framingPipe && framed[1] == compressionNone
 }
 
-// pipeSignal takes a signal of a peer. An invite that we cannot take is as none: it may be
-// of a later version.
+// pipeSignal handles a signal from a peer. An unsupported invitation is dropped without an answer,
+// because it may come from a later version.
 func (m *member) pipeSignal(l *link, from PublicKey, b []byte) error {
 	s, err := pipewire.Decode[pipewire.Signal](b)
 	if err != nil {

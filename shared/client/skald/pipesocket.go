@@ -27,16 +27,16 @@ import (
 // answered within 5 s. Under backpressure each of these can take minutes.
 type pipeSocket struct {
 	transport io.ReadWriteCloser
-	receipts  bool // the relay has them, see pipereceipt
+	receipts  bool // the relay supports receipts; see package pipereceipt
 	made      time.Time
-	lastRead  atomic.Int64 // time since made of the last frame
+	lastRead  atomic.Int64 // when the last frame arrived, as a duration since made
 	flushed   atomic.Bool  // the ping of flush was answered
 
 	// Owned by the one reader.
 	in      *bufio.Reader
 	message bytes.Buffer
 
-	// writing has an entry while a frame is written, and guards the fields below it.
+	// writing is a lock that is held while a frame is written. It guards out and closeSent.
 	writing   chan struct{}
 	out       bytes.Buffer
 	closeSent bool
@@ -87,7 +87,8 @@ func (u *pipeUpgrade) RoundTrip(req *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	if transport, ok := res.Body.(io.ReadWriteCloser); ok && res.StatusCode == http.StatusSwitchingProtocols {
-		u.transport, u.receipts = transport, res.Header.Get(pipereceipt.Header) == pipereceipt.Version
+		u.transport = transport
+		u.receipts = res.Header.Get(pipereceipt.Header) == pipereceipt.Version
 		res.Body = struct {
 			io.ReadCloser
 			io.Writer
@@ -195,7 +196,7 @@ const flushPayload = "flush"
 // relay answers pings in order, but may drop the connection without answering a close frame.
 func (s *pipeSocket) flush() { _ = s.write(ws.OpPing, []byte(flushPayload)) }
 
-// writeClose sends a close frame, unless one was sent before. A failure shows at the reader.
+// writeClose sends a close frame, unless one was sent before. The reader notices any failure.
 func (s *pipeSocket) writeClose(code gateway.CloseCode, received uint64) {
 	var body []byte
 	switch {

@@ -5,8 +5,8 @@ import "context"
 // PairingRequest is a client that wants to be authorised.
 type PairingRequest struct {
 	Peer Peer
-	// Fingerprint is what the client shows if the relay has reported its true keys. To
-	// compare the two is the only protection against a relay that puts in keys of its own.
+	// Fingerprint is what the client shows if the relay has reported its true keys. Comparing the
+	// two is the only protection against a relay that substitutes its own keys.
 	Fingerprint Fingerprint
 	// Expected says that this agent had a pairing window open for it. If not, the relay
 	// reports a known client again, or is dishonest.
@@ -51,9 +51,9 @@ func Allow(seen Fingerprint) Decision { return Decision{verdict: allow, seen: se
 // each reconnect.
 type Policy func(ctx context.Context, r PairingRequest) Decision
 
-// TrustRelay allows the client of a pairing window without a comparison, and asks about any
-// other and about one that was denied or revoked before. It trusts the relay: one that lies
-// can use the window for a client of its own, or read along by an exchange key of its own.
+// TrustRelay allows the client of a pairing window without a comparison, and asks about any other
+// and about one that was denied or revoked before. It trusts the relay: a dishonest relay can use
+// the window for its own client, or eavesdrop by substituting its own exchange key.
 func TrustRelay(_ context.Context, r PairingRequest) Decision {
 	if r.Expected && r.Former != StatusDenied && r.Former != StatusRevoked {
 		return AllowUncompared

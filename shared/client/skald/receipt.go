@@ -100,8 +100,8 @@ func (r *Receipt) Wait(ctx context.Context) error {
 	}
 }
 
-// keepReading widens the event queue until done is called: the caller may be OnEvent, and what it
-// waits for comes behind the frames that fill the queue.
+// keepReading raises the limits of the event queue until done is called. The caller may be OnEvent
+// itself, and the answer that it waits for arrives after the frames that fill the queue.
 func (m *member) keepReading() (done func()) {
 	m.mu.Lock()
 	q := m.queue

@@ -22,7 +22,8 @@ func (p *publishedPhone) send(text string) Sealed {
 	p.t.Helper()
 	p.counter++
 	payload := note(p.t, text)
-	payload.ID, payload.TS = "00000000-0000-4000-8000-000000000000", time.Now().UnixMilli()
+	payload.ID = "00000000-0000-4000-8000-000000000000"
+	payload.TS = time.Now().UnixMilli()
 	doc, err := payload.Marshal()
 	if err != nil {
 		p.t.Fatal(err)
@@ -62,7 +63,7 @@ func TestKnownPhonePairsAgain(t *testing.T) {
 			t.Helper()
 			phone.send(text)
 			if got := next[Dropped](t, agent.recorder); !errors.Is(got.Err, ErrReplay) {
-				t.Errorf("%+v", got)
+				t.Errorf("got Dropped %+v, want ErrReplay", got)
 			}
 		}
 		var last uint64
@@ -92,7 +93,8 @@ func TestKnownPhonePairsAgain(t *testing.T) {
 			client.recorder = newRecorder(t)
 			client.member.cfg.OnEvent = ToChannel(client.events)
 			client.start(client.Run)
-			phone.testClient, phone.counter = client, 0
+			phone.testClient = client
+			phone.counter = 0
 			next[Connected](t, client.recorder)
 		}
 		for range 3 {
@@ -126,7 +128,10 @@ func TestKnownPhonePairsAgain(t *testing.T) {
 
 		// Also after a restart.
 		agent.stop()
-		agent = r.agent(t, func(c *AgentConfig) { c.Store, c.Policy = store, TrustRelay })
+		agent = r.agent(t, func(c *AgentConfig) {
+			c.Store = store
+			c.Policy = TrustRelay
+		})
 		next[Connected](t, agent.recorder)
 		says()
 		pairAgain()
@@ -135,8 +140,8 @@ func TestKnownPhonePairsAgain(t *testing.T) {
 	})
 }
 
-// One pairing is reported on each connection until its receipt is confirmed. The second report
-// is none.
+// One pairing is reported on each connection until its receipt is confirmed. The second report does
+// not count as a new pairing.
 func TestPairingIsReportedTwice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)
@@ -154,7 +159,7 @@ func TestPairingIsReportedTwice(t *testing.T) {
 		}
 		r.report(agent, key, exchange)
 		if n := seen(); n != 0 {
-			t.Errorf("%d was seen", n)
+			t.Errorf("last seen counter = %d, want 0", n)
 		}
 		if err := agent.ledger.accept(key, 5, 0); err != nil {
 			t.Fatal(err)
@@ -191,7 +196,7 @@ func TestClientPairsAgainWithAPublishedAgent(t *testing.T) {
 			taken   bool
 		}{{1, true}, {1, false}, {2, true}, {firstDated + 5, false}, {firstDated + 6, true}, {3, false}} {
 			if err := client.ledger.accept(from, c.counter, 0); (err == nil) != c.taken {
-				t.Errorf("counter %d: %v", c.counter, err)
+				t.Errorf("accept(%d) = %v, want success %v", c.counter, err, c.taken)
 			}
 		}
 	})
@@ -227,7 +232,7 @@ func TestFalsePairingRepeatsNothing(t *testing.T) {
 					t.Fatal(err)
 				}
 				if got := next[Dropped](t, agent.recorder); !errors.Is(got.Err, ErrReplay) {
-					t.Fatalf("%+v", got)
+					t.Fatalf("got Dropped %+v, want ErrReplay", got)
 				}
 			}
 		}
@@ -242,6 +247,6 @@ func wantAllInTheFile(t *testing.T, s State) {
 		t.Fatal(err)
 	}
 	if back, err := decodeState(file); err != nil || !slices.Equal(back.Peers, s.Peers) {
-		t.Errorf("%+v comes back as %+v, %v", s.Peers, back.Peers, err)
+		t.Errorf("%+v comes back as %+v, %v, want the peers unchanged", s.Peers, back.Peers, err)
 	}
 }

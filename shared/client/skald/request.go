@@ -46,7 +46,7 @@ type request struct {
 	want reply
 	// sentBefore is how many messages were written before it.
 	sentBefore uint64
-	answered   chan answer // holds one
+	answered   chan answer // has a buffer of one
 }
 
 type answer struct {
@@ -89,7 +89,7 @@ func (l *link) start(ctx context.Context, f *skaldpb.RelayFrame, want reply) (<-
 		<-l.requestSlot
 	}
 	r := &request{want: want, answered: make(chan answer, 1)}
-	err = l.m.inOrder(ctx, func() error {
+	err = l.m.withWriteLock(ctx, func() error {
 		if l.sender != nil {
 			l.sender.ask(r, f)
 			_ = l.sender.flush() // if it fails, the link ends, and that is the answer
@@ -121,7 +121,8 @@ func (l *link) start(ctx context.Context, f *skaldpb.RelayFrame, want reply) (<-
 
 func (l *link) await(r *request) answer {
 	defer l.forget(r)
-	began, limit := time.Now(), l.m.cfg.RequestTimeout
+	began := time.Now()
+	limit := l.m.cfg.RequestTimeout
 	var timeout <-chan time.Time
 	if l.sender == nil { // a sender has its own timeout
 		timeout = time.After(limit)
@@ -134,7 +135,7 @@ func (l *link) await(r *request) answer {
 		if wasStopped(began, limit) {
 			return l.await(r)
 		}
-		// A late answer would be taken for that of the next request.
+		// A late answer would be mistaken for that of the next request.
 		l.fail(fmt.Errorf("%w: no answer within %v", ErrSilent, limit))
 	}
 	select {

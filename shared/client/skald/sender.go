@@ -19,10 +19,11 @@ const (
 	refusedPause = 100 * time.Millisecond
 	// The bounds of a pause that the relay asks for.
 	minPause, maxPause = 100 * time.Millisecond, 2 * time.Minute
-	// An acknowledgement waits for the rest of its burst, or for an envelope to ride on. On API
+	// An acknowledgement waits for the rest of its burst, or for an envelope to carry it. On API
 	// Gateway each frame costs money, and the frames of a burst are further apart.
 	ackDelay, textAckDelay = 20 * time.Millisecond, 200 * time.Millisecond
-	// ackEvery is after how many deliveries it does not wait, so that a long burst keeps flowing.
+	// ackEvery is the number of deliveries after which an acknowledgement is sent at once, so that
+	// a long burst keeps flowing.
 	ackEvery = 32
 )
 
@@ -30,18 +31,18 @@ const (
 type sender struct {
 	l    *link
 	box  *outbox
-	wake chan struct{} // holds one if run must look again
+	wake chan struct{} // wakes run; has a buffer of one
 
 	// The rest is guarded by box.mu.
 	number      uint64 // of the last envelope
 	flights     []*flight
 	command     *command
-	pausedUntil time.Time // no stored message is sent before
+	pausedUntil time.Time // no stored message is sent before this time
 
-	// deadline is when the flights are given up; it was set for a wait of so long.
+	// deadline is when the flights time out, and wait is the duration from which it was computed.
 	deadline time.Time
 	wait     time.Duration
-	// silent sums the waits since the last results, timeouts counts them.
+	// silent is the total time waited since the last results, and timeouts is the number of those waits.
 	silent   time.Duration
 	timeouts int
 	// refusals counts the gateway errors since the last frame of the relay.
@@ -56,7 +57,8 @@ type sender struct {
 type command struct {
 	*request
 	frame *skaldpb.RelayFrame
-	// lastID is the last message that was held before it; leads says that it is the link's first list.
+	// lastID is the id of the last message that was held before the command. leads is set for the
+	// link's first Authorize, which goes at the front of its envelope.
 	lastID   uint64
 	leads    bool
 	inFlight bool
@@ -66,19 +68,19 @@ func newSender(l *link) *sender {
 	return &sender{l: l, box: &l.m.outbox, wake: make(chan struct{}, 1)}
 }
 
-func (s *sender) poke() {
+func (s *sender) signal() {
 	select {
 	case s.wake <- struct{}{}:
 	default:
 	}
 }
 
-// change changes the state, and has run look at it.
+// change runs f under the lock and then wakes run.
 func (s *sender) change(f func()) {
 	s.box.mu.Lock()
 	defer s.box.mu.Unlock()
 	f()
-	s.poke()
+	s.signal()
 }
 
 // ask makes a request the outstanding command. The caller holds requestSlot.
@@ -114,13 +116,16 @@ func (s *sender) nextFrame(now time.Time) *skaldpb.RelayFrame {
 	}
 	f := &skaldpb.RelayFrame{}
 	if !s.ackDue.IsZero() {
-		f.Ack, s.ackSent, s.ackDue = s.ack, s.ack, time.Time{}
+		f.Ack = s.ack
+		s.ackSent = s.ack
+		s.ackDue = time.Time{}
 	}
 	if next != nil {
 		f.Envelope = &skaldpb.Envelope{Number: next.number, Stream: s.box.stream, Entries: next.entries}
-		if s.flights = append(s.flights, next); len(s.flights) == 1 {
+		s.flights = append(s.flights, next)
+		if len(s.flights) == 1 {
 			s.armLocked(now)
-			s.poke()
+			s.signal()
 		}
 	}
 	return f
@@ -148,7 +153,7 @@ func (s *sender) run() {
 			s.l.fail(err)
 			return
 		}
-		if s.l.m.inOrder(s.l.ctx, s.flush) != nil {
+		if s.l.m.withWriteLock(s.l.ctx, s.flush) != nil {
 			return // the link is ending
 		}
 		timer.Stop()
@@ -158,7 +163,7 @@ func (s *sender) run() {
 	}
 }
 
-// nextDue is the next time to look, after a look at since; zero if there is none.
+// nextDue returns when run must wake next, given that it last woke at since. Zero means never.
 func (s *sender) nextDue(since time.Time) time.Time {
 	s.box.mu.Lock()
 	defer s.box.mu.Unlock()
@@ -186,10 +191,11 @@ func (s *sender) expire(now time.Time) error {
 		return nil
 	}
 	if _, stalled := s.l.q.stalled(); stalled || now.Sub(s.deadline) > resendAfter {
-		s.armLocked(now) // we have not been reading, or were stopped: the results may be there
+		s.armLocked(now) // reading was blocked or the process was suspended, so results may be unread
 		return nil
 	}
-	if s.silent += s.wait; s.silent >= s.l.m.cfg.RequestTimeout {
+	s.silent += s.wait
+	if s.silent >= s.l.m.cfg.RequestTimeout {
 		return fmt.Errorf("%w: no answer within %v", ErrSilent, s.l.m.cfg.RequestTimeout)
 	}
 	if s.wait >= resendAfter {
@@ -219,7 +225,8 @@ func (s *sender) refused() {
 		pause := backoff.After(s.refusals, refusedPause, resendAfter)
 		at := time.Now().Add(pause)
 		if len(s.flights) > 0 && at.Before(s.deadline) {
-			s.deadline, s.wait = at, pause
+			s.deadline = at
+			s.wait = pause
 		}
 		s.ackByLocked(at)
 	})
@@ -231,10 +238,11 @@ func (s *sender) ackByLocked(at time.Time) {
 	}
 }
 
-// acknowledge has the deliveries up to a number acknowledged; 0 repeats the last acknowledgement.
+// acknowledge schedules an acknowledgement of all deliveries up to number. 0 repeats the last one.
 func (s *sender) acknowledge(number uint64) {
 	s.change(func() {
-		s.ack, s.refusals = max(s.ack, number), 0
+		s.ack = max(s.ack, number)
+		s.refusals = 0
 		delay := ackDelay
 		if s.ack-s.ackSent >= ackEvery && s.ackSent != 0 {
 			delay = 0
@@ -245,8 +253,8 @@ func (s *sender) acknowledge(number uint64) {
 	})
 }
 
-// results applies the answer to an envelope. That to one that was given up does not count: a later
-// copy may have another result.
+// results applies the answer to an envelope. It ignores the answer to an envelope that has timed
+// out, because the resent entries may get different results.
 func (s *sender) results(r *skaldpb.Results) {
 	s.change(func() {
 		now := time.Now()
@@ -256,11 +264,14 @@ func (s *sender) results(r *skaldpb.Results) {
 		}
 		f := s.flights[i]
 		if len(r.GetResults()) != len(f.items) {
-			_ = s.l.protocolFault(errors.New("not one result for each entry"))
+			_ = s.l.protocolFault(errors.New("the number of results differs from the number of entries"))
 			return
 		}
 		s.flights = slices.Delete(s.flights, i, i+1)
-		s.silent, s.timeouts, s.refusals, s.roundTrip = 0, 0, 0, min(now.Sub(f.sent), s.l.m.cfg.RequestTimeout/2)
+		s.silent = 0
+		s.timeouts = 0
+		s.refusals = 0
+		s.roundTrip = min(now.Sub(f.sent), s.l.m.cfg.RequestTimeout/2)
 		s.armLocked(now)
 		for i, result := range r.GetResults() {
 			if o := f.items[i]; o == nil {
@@ -273,10 +284,11 @@ func (s *sender) results(r *skaldpb.Results) {
 	})
 }
 
-// answeredLocked settles the command. One that has met the rate limit fails: it would hold up a
-// revocation for a minute, and the relay never limits those.
+// answeredLocked settles the command. A rate-limited command fails, because waiting to retry it
+// would hold up a revocation for a minute, and the relay never limits those.
 func (s *sender) answeredLocked(r *skaldpb.Result) {
-	c, a := s.command, answer{frame: r.GetAnswer()}
+	c := s.command
+	a := answer{frame: r.GetAnswer()}
 	s.command = nil
 	switch e := r.GetAnswer().GetError(); {
 	case e != nil:
@@ -285,20 +297,22 @@ func (s *sender) answeredLocked(r *skaldpb.Result) {
 	case r.GetRetry():
 		a = answer{err: fmt.Errorf("%w: the relay has given up this connection", ErrNotConnected)}
 	case replyOf(r.GetAnswer()) != c.want:
-		a = answer{err: fmt.Errorf("%w: the answer is of another request", ErrProtocol)}
+		a = answer{err: fmt.Errorf("%w: the answer belongs to another request", ErrProtocol)}
 	}
 	c.answered <- a
 }
 
 func (s *sender) resultLocked(o *outgoing, sent *skaldpb.Entry, r *skaldpb.Result, now time.Time) {
 	if r.GetRetry() && !o.live() {
-		o.inFlight, o.written = false, false
+		o.inFlight = false
+		o.written = false
 		pause := time.Duration(r.GetRetryAfterMs()) * time.Millisecond
-		if pause == 0 && sent.GetAfter() != 0 || now.Before(s.pausedUntil) {
-			return // it came behind one that was not stored
+		if (pause == 0 && sent.GetAfter() != 0) || now.Before(s.pausedUntil) {
+			return // the message followed one that was not stored
 		}
 		pause = min(max(pause, minPause), maxPause)
-		if s.pausedUntil = now.Add(pause); r.GetRetryAfterMs() != 0 {
+		s.pausedUntil = now.Add(pause)
+		if r.GetRetryAfterMs() != 0 {
 			s.l.q.push(Throttled{RetryIn: pause}, 0)
 		}
 		return
@@ -312,7 +326,7 @@ func (s *sender) resultLocked(o *outgoing, sent *skaldpb.Entry, r *skaldpb.Resul
 	case r.GetRetry():
 		err = fmt.Errorf("a live message to %v: %w", o.to, ErrUnconfirmed)
 	case r.GetAnswer() != nil:
-		err = fmt.Errorf("%w: a message has the answer of a request", ErrProtocol)
+		err = fmt.Errorf("%w: a message was answered like a request", ErrProtocol)
 	}
 	if err != nil && o.receipt == nil {
 		s.l.q.push(Fault{Err: err}, 0)
@@ -323,8 +337,8 @@ func (s *sender) resultLocked(o *outgoing, sent *skaldpb.Entry, r *skaldpb.Resul
 	s.box.settleLocked(o, err)
 }
 
-// finish is the last use of a link whose Run was told to stop: it waits for the results of what is
-// held, unless the rate limit is in the way, and acknowledges what was handled.
+// finish is called when Run is told to stop. It waits for the results of held messages, unless the
+// rate limit blocks them, and then acknowledges the deliveries that were handled.
 func (s *sender) finish(ctx context.Context) {
 	_ = s.box.mu.await(ctx, func() bool {
 		return len(s.box.ring) == 0 || time.Now().Before(s.pausedUntil)
@@ -334,5 +348,5 @@ func (s *sender) finish(ctx context.Context) {
 			s.ackDue = time.Now()
 		}
 	})
-	_ = s.l.m.inOrder(ctx, s.flush) // without it the relay sends them again, and they are replays
+	_ = s.l.m.withWriteLock(ctx, s.flush) // if this fails, the relay redelivers, and the replays are dropped
 }

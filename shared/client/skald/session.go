@@ -48,9 +48,13 @@ func NewSession(id *Identity, role Role, peer PublicKey, peerExchange ExchangeKe
 	var ns NamespaceID
 	switch role {
 	case RoleAgent:
-		ns, s.send, s.receive = id.Namespace(), AgentToClient, ClientToAgent
+		ns = id.Namespace()
+		s.send = AgentToClient
+		s.receive = ClientToAgent
 	case RoleClient:
-		ns, s.send, s.receive = NamespaceOf(peer), ClientToAgent, AgentToClient
+		ns = NamespaceOf(peer)
+		s.send = ClientToAgent
+		s.receive = AgentToClient
 	default:
 		return nil, errors.New("failed to make session: no role")
 	}
@@ -140,7 +144,7 @@ func ParseNonce(nonce []byte) (Direction, uint64, error) {
 	}
 	d := Direction(binary.BigEndian.Uint32(nonce[:4]))
 	if d != AgentToClient && d != ClientToAgent {
-		return 0, 0, errors.New("nonce of no known direction")
+		return 0, 0, errors.New("nonce with an unknown direction")
 	}
 	counter := binary.BigEndian.Uint64(nonce[4:])
 	if counter == 0 {

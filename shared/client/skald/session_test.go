@@ -42,9 +42,11 @@ func drawPlaintext(t *rapid.T) []byte {
 func TestSealOpens(t *testing.T) {
 	atAgent, atClient := mustSessions(t, mustIdentity(t, 1), mustIdentity(t, 2))
 	rapid.Check(t, func(t *rapid.T) {
-		from, to := atAgent, atClient
+		from := atAgent
+		to := atClient
 		if rapid.Bool().Draw(t, "to agent") {
-			from, to = atClient, atAgent
+			from = atClient
+			to = atAgent
 		}
 		plaintext := drawPlaintext(t)
 		counter := rapid.Uint64Min(1).Draw(t, "counter")
@@ -148,17 +150,17 @@ func TestNonceIsStrict(t *testing.T) {
 	} {
 		d, counter, err := ParseNonce(c.nonce)
 		if (err == nil) != c.ok {
-			t.Errorf("%s: %v", c.name, err)
+			t.Errorf("%s: ParseNonce = %v, want success %v", c.name, err, c.ok)
 		}
 		if c.ok {
 			if back := Nonce(d, counter); !bytes.Equal(back[:], c.nonce) {
-				t.Errorf("%s: came back as %x", c.name, back)
+				t.Errorf("%s: came back as %x, want the original nonce", c.name, back)
 			}
 		}
 	}
 	atAgent, _ := mustSessions(t, mustIdentity(t, 1), mustIdentity(t, 2))
 	if _, err := atAgent.Seal(0, nil); err == nil {
-		t.Error("sealed with counter 0")
+		t.Error("sealed with counter 0, want an error")
 	}
 }
 
@@ -172,7 +174,7 @@ func TestSmallOrderExchangeKeysAreRefused(t *testing.T) {
 			0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f},
 	} {
 		if _, err := NewSession(id, RoleAgent, PublicKey{9}, k); err == nil {
-			t.Errorf("agreed with %v", k)
+			t.Errorf("NewSession accepted the small-order key %v", k)
 		}
 	}
 }

@@ -18,7 +18,7 @@ func someInvite() pipewire.Signal {
 	}}
 }
 
-// A signal has no date, but the counter of our own ends is one. Published ends count from 1.
+// A signal has no timestamp, but our own clients' counters are timestamps. The published apps count from 1.
 func TestOldInvitesAreDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)
@@ -52,12 +52,13 @@ func TestOldInvitesAreDropped(t *testing.T) {
 			r.deliver(agent.Agent, from, s.Nonce[:], s.Ciphertext)
 			synctest.Wait()
 			events := agent.rest()
-			invited, dropped := ofType[PipeInvited](events), ofType[Dropped](events)
+			invited := ofType[PipeInvited](events)
+			dropped := ofType[Dropped](events)
 			switch {
 			case c.old && (len(invited) > 0 || len(dropped) != 1 || !errors.Is(dropped[0].Err, ErrStale)):
-				t.Errorf("%s: not dropped: %v", c.name, events)
+				t.Errorf("%s: got %v, want only a drop with ErrStale", c.name, events)
 			case !c.old && len(invited) != 1:
-				t.Errorf("%s: not delivered: %v", c.name, events)
+				t.Errorf("%s: got %v, want one invitation", c.name, events)
 			}
 		}
 	})
@@ -96,10 +97,10 @@ func TestInvitesAreAcceptedInTime(t *testing.T) {
 		sent := len(r.messages())
 		time.Sleep(pipeWait + time.Second)
 		if _, err := agent.AcceptPipe(t.Context(), e); !errors.Is(err, ErrStale) {
-			t.Errorf("accepted: %v", err)
+			t.Errorf("AcceptPipe = %v, want ErrStale", err)
 		}
 		if n := len(r.messages()); n != sent {
-			t.Errorf("%d messages were sent", n-sent)
+			t.Errorf("%d messages were sent, want 0", n-sent)
 		}
 	})
 }

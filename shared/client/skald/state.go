@@ -22,7 +22,7 @@ const (
 	StatusDenied Status = "denied"
 	// StatusRevoked was authorised before.
 	StatusRevoked Status = "revoked"
-	// statusForgotten is gone but for its counters, see Agent.Forget.
+	// statusForgotten marks a peer that is kept only for its counters; see Agent.Forget.
 	statusForgotten Status = "forgotten"
 )
 
@@ -53,10 +53,11 @@ type PeerState struct {
 	SendReserved uint64
 	// ReceiveSeen is the highest counter that was accepted since the peer paired last.
 	ReceiveSeen uint64
-	// DatedSeen is the highest counter with a date that was accepted before that.
+	// DatedSeen is the highest clock-based counter that was accepted before the last pairing.
 	DatedSeen uint64
 	// NewestTS is the latest ts of a payload that was accepted, in Unix milliseconds. PairedTS is
-	// what it was when the peer paired last: a counter without a date needs a later one.
+	// what it was when the peer paired last: a message whose counter is not clock-based must have a
+	// later ts.
 	NewestTS, PairedTS int64
 	// Former is StatusDenied or StatusRevoked while such a client is pending again.
 	Former Status
@@ -69,14 +70,16 @@ func (p *PeerState) unused() bool {
 	return p.SendReserved == 0 && p.ReceiveSeen == 0 && p.DatedSeen == 0
 }
 
-// begins notes that the peer has paired again: the published apps count from 1 then. Only the
-// relay says so, so nothing from before may be taken again. The date tells: that in the counter of
-// our own ends, and that in the payload of others.
-func (p *PeerState) begins() {
+// restartReceiveCounter records that the peer has paired again, after which the published apps count from 1. Only
+// the relay vouches for the new pairing, so earlier messages must still be rejected. They are
+// recognised by their timestamp, which is in the counter for our own clients and in the payload for
+// others.
+func (p *PeerState) restartReceiveCounter() {
 	if p.ReceiveSeen >= firstDated {
 		p.DatedSeen = max(p.DatedSeen, p.ReceiveSeen)
 	}
-	p.ReceiveSeen, p.PairedTS = 0, p.NewestTS
+	p.ReceiveSeen = 0
+	p.PairedTS = p.NewestTS
 }
 
 // Window is a pairing window that an agent has opened. The token is not here:

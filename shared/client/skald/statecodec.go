@@ -38,14 +38,14 @@ type peerDocument struct {
 	ForgottenAt  int64       `json:"forgotten_at,omitempty"`
 }
 
-// peerDocuments are decoded one at a time, so that a damaged list costs no more than what precedes the damage.
+// peerDocuments are decoded one at a time, so that decoding stops allocating at the first invalid entry.
 type peerDocuments []peerDocument
 
 func (all *peerDocuments) UnmarshalJSON(b []byte) error {
 	dec := json.NewDecoder(bytes.NewReader(b))
 	dec.DisallowUnknownFields()
 	if open, _ := dec.Token(); open != nil && open != json.Delim('[') { // b is valid JSON
-		return errors.New("the peers are no list")
+		return errors.New("the peers are not a list")
 	}
 	*all = nil
 	seen := map[PublicKey]bool{}
@@ -55,10 +55,10 @@ func (all *peerDocuments) UnmarshalJSON(b []byte) error {
 			return err
 		}
 		if seen[p.Key] {
-			return fmt.Errorf("peer %v comes twice", p.Key)
+			return fmt.Errorf("peer %v is listed twice", p.Key)
 		}
 		if !p.Status.valid() {
-			return fmt.Errorf("peer %v has no known status", p.Key)
+			return fmt.Errorf("peer %v has an unknown status", p.Key)
 		}
 		seen[p.Key] = true
 		*all = append(*all, p)
@@ -130,7 +130,7 @@ func decodeState(b []byte) (State, error) {
 		return State{}, fmt.Errorf("%w: %w", ErrState, err)
 	}
 	if _, err := dec.Token(); err != io.EOF {
-		return State{}, fmt.Errorf("%w: more after the document", ErrState)
+		return State{}, fmt.Errorf("%w: unexpected data after the document", ErrState)
 	}
 	if d.V != stateVersion {
 		return State{}, fmt.Errorf("%w: version %d", ErrState, d.V)

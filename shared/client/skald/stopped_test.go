@@ -40,8 +40,8 @@ func init() {
 	os.Exit(0)
 }
 
-// TestProcessThatIsStopped: the lid of a laptop is closed while a pong is under way. At the
-// resume its time is over, and it is there; the connection stays.
+// A laptop is suspended while a pong is in transit. On resuming, the timeout has passed but the
+// pong is waiting, so the connection stays open.
 func TestProcessThatIsStopped(t *testing.T) {
 	r := &fakeRelay{t: t, namespaces: map[[32]byte]*fakeNamespace{}}
 	s := httptest.NewServer(r)
@@ -52,7 +52,8 @@ func TestProcessThatIsStopped(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pings, stopped := make(chan struct{}), make(chan struct{})
+	pings := make(chan struct{})
+	stopped := make(chan struct{})
 	r.misbehave(hooks{pinged: func() {
 		select {
 		case pings <- struct{}{}:
@@ -91,7 +92,7 @@ func TestProcessThatIsStopped(t *testing.T) {
 		}
 	}
 	if connected != 1 {
-		t.Errorf("connected %d times", connected)
+		t.Errorf("connected %d times, want 1", connected)
 	}
 	s.CloseClientConnections()
 	r.conns.Wait()

@@ -35,7 +35,7 @@ func loadVectors(t *testing.T) map[string][]byte {
 			decode = base64.StdEncoding.DecodeString
 		}
 		if vectors[name[0]], err = decode(value); err != nil {
-			t.Fatalf("%s: %v", name[0], err)
+			t.Fatalf("failed to decode the vector %s: %v", name[0], err)
 		}
 	}
 	return vectors
@@ -133,19 +133,19 @@ func TestVectors(t *testing.T) {
 	} {
 		counter, plaintext, err := c.by.Open(c.sealed.Nonce[:], c.sealed.Ciphertext)
 		if err != nil || counter != 1 {
-			t.Errorf("%s: opened with counter %d: %v", c.framed, counter, err)
+			t.Errorf("%s: opened with counter %d: %v, want counter 1", c.framed, counter, err)
 			continue
 		}
 		if framed, err := Frame(plaintext); err != nil || !bytes.Equal(framed, v[c.framed]) {
-			t.Errorf("%s: framed to %x: %v", c.framed, framed, err)
+			t.Errorf("%s: framed to %x: %v, want the vector's bytes", c.framed, framed, err)
 		}
 		p, err := ParsePayload(plaintext)
 		if err != nil || p.Kind != c.kind {
-			t.Errorf("%s: parsed to %v: %v", c.framed, p, err)
+			t.Errorf("%s: parsed to %v: %v, want the vector's kind", c.framed, p, err)
 			continue
 		}
 		if doc, err := p.Marshal(); err != nil || !bytes.Equal(doc, plaintext) {
-			t.Errorf("%s: marshalled to %s: %v", c.framed, doc, err)
+			t.Errorf("%s: marshalled to %s: %v, want the original plaintext", c.framed, doc, err)
 		}
 	}
 }

@@ -8,9 +8,9 @@ const (
 	MaxPairingTTL     = 10 * time.Minute
 )
 
-// windowGrace is how long after the end of a window its client may still be reported: the
-// relay's time runs a little later than ours. After a connection that was away meanwhile,
-// the relay has as long to report what happened.
+// windowGrace is how long after a window expires the relay may still report its client, because the
+// relay's timer starts slightly later than ours. If the agent was offline, the relay gets the same
+// time after the agent reconnects.
 const windowGrace = time.Minute
 
 // pairedLate is how late the relay may report a client that paired while the agent was
@@ -21,8 +21,8 @@ const pairedLate = 7 * 24 * time.Hour
 // window is not open.
 func (w *Window) open() bool { return w != nil && w.UsedBy == PublicKey{} }
 
-// end is until when the relay may report the client of an open window. since is when the
-// agent's connection began.
+// end returns the time until which the relay may report the client of an open window. since is when
+// the agent's connection began.
 func (w *Window) end(since time.Time) time.Time {
 	end := w.Expires
 	if late := w.Expires.Add(pairedLate); w.Missed && since.After(end) && since.Before(late) {
@@ -47,27 +47,26 @@ func (a *Agent) setWindow(w *Window) error {
 		s.Window = w
 		return nil
 	})
-	a.noteWindow()
+	a.signalWindowChange()
 	return err
 }
 
-// noteWindow wakes watchWindow.
-func (a *Agent) noteWindow() {
+// signalWindowChange wakes watchWindow.
+func (a *Agent) signalWindowChange() {
 	select {
 	case a.windowChanged <- struct{}{}:
 	default:
 	}
 }
 
-// watchWindow ends a window that nobody has used in its time, so that no later report can
-// use it.
+// watchWindow ends a window that has expired unused, so that no later report can use it.
 func (a *Agent) watchWindow(l *link) {
 	for {
 		var over <-chan time.Time
 		if w := a.ledger.view().Window; w.open() {
 			rest := time.Until(w.end(l.since))
 			if rest <= 0 {
-				// If this fails, the window admits nobody nevertheless.
+				// Even if this fails, the expired window admits nobody.
 				if a.closeUnused(l.since) != nil {
 					return
 				}
@@ -88,7 +87,7 @@ func (a *Agent) watchWindow(l *link) {
 func (a *Agent) closeUnused(since time.Time) error {
 	return a.ledger.update(func(s *State) error {
 		if !s.Window.open() || time.Now().Before(s.Window.end(since)) {
-			return errNothing
+			return errNoChange
 		}
 		s.Window = nil
 		return nil
@@ -99,7 +98,7 @@ func (a *Agent) closeUnused(since time.Time) error {
 func (a *Agent) markWindowMissed() error {
 	return a.ledger.update(func(s *State) error {
 		if !s.Window.open() || s.Window.Missed {
-			return errNothing
+			return errNoChange
 		}
 		s.Window.Missed = true
 		return nil

@@ -31,8 +31,8 @@ const textMessageMax = 128 << 10
 // closeWait bounds how long a close waits for the relay's close frame.
 const closeWait = 2 * time.Second
 
-// errBadFrame marks a message that is no frame. The connection can go on.
-var errBadFrame = fmt.Errorf("%w: message is no frame", ErrProtocol)
+// errBadFrame marks a message that is not a frame. The connection can go on.
+var errBadFrame = fmt.Errorf("%w: message is not a frame", ErrProtocol)
 
 // errGateway is the JSON with which API Gateway says that it has dropped one of our frames.
 var errGateway = fmt.Errorf("%w, but an error of its gateway", errBadFrame)
@@ -53,7 +53,7 @@ type DialOptions struct {
 
 func (o DialOptions) check() error {
 	if o.HTTPClient != nil && (o.TLSConfig != nil || o.DialContext != nil) {
-		return errors.New("dial options: HTTPClient excludes TLSConfig and DialContext")
+		return errors.New("dial options: HTTPClient cannot be combined with TLSConfig or DialContext")
 	}
 	return nil
 }
@@ -109,8 +109,8 @@ type wire struct {
 
 	text     atomic.Bool
 	made     time.Time
-	lastRead atomic.Int64 // time since made of the last message, ping or pong
-	// pinged holds one if a ping has come.
+	lastRead atomic.Int64 // when the last message, ping or pong arrived, as a duration since made
+	// pinged signals that a ping has arrived. It has a buffer of one.
 	pinged chan struct{}
 }
 
@@ -140,7 +140,8 @@ func dialWire(ctx context.Context, relayURL string, o DialOptions) (*wire, error
 }
 
 func dialWebSocket(ctx context.Context, target string, o DialOptions, d websocket.DialOptions) (*websocket.Conn, error) {
-	d.HTTPClient, d.HTTPHeader = o.client(), o.Header
+	d.HTTPClient = o.client()
+	d.HTTPHeader = o.Header
 	ws, resp, err := websocket.Dial(ctx, target, &d)
 	if ctx.Err() != nil {
 		d.HTTPClient.CloseIdleConnections() // net/http goes on dialling for a request that has given up
@@ -249,7 +250,7 @@ func checkTextSize(frame int) error {
 	return nil
 }
 
-// writeRawText sends a text message that is no frame.
+// writeRawText sends a text message that is not a frame.
 func (w *wire) writeRawText(ctx context.Context, s string) error {
 	if err := w.ws.Write(ctx, websocket.MessageText, []byte(s)); err != nil {
 		return fmt.Errorf("failed to write text: %w", err)

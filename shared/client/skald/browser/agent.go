@@ -11,20 +11,20 @@ import (
 // codeTTL is short, because the page uses a code at once.
 const codeTTL = 2 * time.Minute
 
-// lazyAgent is an agent that connects when it is needed. After a failed attempt to connect it
-// rests until it is needed again. Its keys live as long as the process.
+// lazyAgent is the demo agent, which connects on demand. After a failed connection attempt it stops
+// until it is needed again. Its keys last as long as the process.
 type lazyAgent struct {
-	life context.Context
-	url  string
-	dial skald.DialOptions
+	lifetime context.Context
+	url      string
+	dial     skald.DialOptions
 
-	mu    sync.Mutex
-	store skald.MemoryStore
-	story story
-	// run ends with the reason why the agent rests; nil before its first start.
+	mu           sync.Mutex
+	store        skald.MemoryStore
+	conversation conversation
+	// run is cancelled when the agent stops, with the reason as its cause. It is nil before the first start.
 	run context.Context
-	// rest makes the running agent stop. Like the story's inbox, it changes only while no agent runs.
-	rest context.CancelCauseFunc
+	// stop stops the running agent. Like the conversation's inbox, it changes only while no agent runs.
+	stop context.CancelCauseFunc
 }
 
 // code opens a pairing window, which replaces the previous one.
@@ -49,7 +49,7 @@ func (l *lazyAgent) start() (*skald.Agent, context.Context, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.run != nil && l.run.Err() == nil {
-		return l.story.inbox.Agent(), l.run, nil
+		return l.conversation.inbox.Agent(), l.run, nil
 	}
 	// An inbox runs only once. The store carries the keys and the phones to the next.
 	in, err := skald.NewInbox(skald.InboxConfig{Label: "Demo agent", AgentConfig: skald.AgentConfig{
@@ -59,11 +59,14 @@ func (l *lazyAgent) start() (*skald.Agent, context.Context, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	running, rest := context.WithCancelCause(l.life)
+	running, stop := context.WithCancelCause(l.lifetime)
 	run, ended := context.WithCancelCause(context.Background())
-	l.run, l.rest, l.story.inbox, l.story.run = run, rest, in, running
+	l.run = run
+	l.stop = stop
+	l.conversation.inbox = in
+	l.conversation.run = running
 	go func() {
-		rest(in.Run(running))
+		stop(in.Run(running))
 		ended(context.Cause(running))
 	}()
 	return in.Agent(), run, nil
@@ -71,7 +74,7 @@ func (l *lazyAgent) start() (*skald.Agent, context.Context, error) {
 
 func (l *lazyAgent) event(ctx context.Context, e skald.Event) {
 	if d, ok := e.(skald.Disconnected); ok && !d.WasConnected {
-		l.rest(d.Err)
+		l.stop(d.Err)
 	}
-	l.story.event(ctx, e)
+	l.conversation.event(ctx, e)
 }

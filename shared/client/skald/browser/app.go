@@ -33,9 +33,9 @@ const appPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-
 const releasePrefix = "release-"
 
 const (
-	// bootModule is the first module of the page. In the release's folder it has the page's others linked into it.
+	// bootModule is the page's entry module. The copy in the release's folder has its imports linked into it.
 	bootModule = "app/boot.js"
-	// workerModule is the first module of the service worker, and is served with the worker's others linked into it.
+	// workerModule is the service worker's entry module. It is served with its imports linked into it.
 	workerModule = "sw.js"
 	// commonModules is the file in the release's folder with the modules that both of those import.
 	commonModules = "app/common.js"
@@ -126,7 +126,7 @@ func cacheControl(name string) string {
 	case strings.HasPrefix(name, releasePrefix), name == "start-1.js":
 		return "max-age=31536000, immutable"
 	case name == "manifest.json", isIcon(name):
-		return "max-age=86400" // no code, and installed apps and notifications need their URLs to stay
+		return "max-age=86400" // these contain no code, and installed apps and notifications need stable URLs
 	default:
 		return "no-cache"
 	}
@@ -225,7 +225,7 @@ func relaySource(relay string) (string, error) {
 		return "'self'", nil
 	}
 	u, err := url.Parse(relay)
-	if err != nil || u.Scheme != "wss" && u.Scheme != "ws" || u.User != nil || strings.Contains(relay, "#") {
+	if err != nil || (u.Scheme != "wss" && u.Scheme != "ws") || u.User != nil || strings.Contains(relay, "#") {
 		return "", errors.New("the relay must be a URL such as wss://relay.example/v1/ws, without a user name or a fragment")
 	}
 	if !policyHost.MatchString(u.Host) {

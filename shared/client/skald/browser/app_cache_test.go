@@ -21,7 +21,8 @@ func appFiles(t *testing.T) (all map[string][]byte, release string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if release = string(releaseFolder.Find(all["index.html"])); release == "" {
+	release = string(releaseFolder.Find(all["index.html"]))
+	if release == "" {
 		t.Fatal("index.html names no release")
 	}
 	return all, release
@@ -61,11 +62,12 @@ func TestAppErrorsAreNotCached(t *testing.T) {
 		{method: "GET", name: release + bootModule, header: "Range", value: "bytes=9999999-", want: 416},
 		{relay: "no URL", method: "GET", name: release + bootModule, want: 500},
 	} {
-		w, r := httptest.NewRecorder(), httptest.NewRequest(c.method, AppPath+c.name, nil)
+		w := httptest.NewRecorder()
+		r := httptest.NewRequest(c.method, AppPath+c.name, nil)
 		r.Header.Set(c.header, c.value)
 		App(AppOptions{Relay: c.relay}).ServeHTTP(w, r)
 		if got := w.Result().Header.Get("Cache-Control"); w.Code != c.want || got != "no-store" {
-			t.Errorf("%+v: status %d with %q", c, w.Code, got)
+			t.Errorf("request %+v: got status %d with Cache-Control %q, want the listed status and no-store", c, w.Code, got)
 		}
 	}
 }

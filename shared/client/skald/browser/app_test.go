@@ -11,7 +11,8 @@ import (
 )
 
 func fetch(h http.Handler, method, path, etag string) *httptest.ResponseRecorder {
-	w, r := httptest.NewRecorder(), httptest.NewRequest(method, path, nil)
+	w := httptest.NewRecorder()
+	r := httptest.NewRequest(method, path, nil)
 	r.Header.Set("If-None-Match", etag)
 	h.ServeHTTP(w, r)
 	return w
@@ -35,7 +36,7 @@ func TestAppRoutes(t *testing.T) {
 		{"POST", "/app/", "", 405},
 	} {
 		if w := fetch(app, c.method, c.path, c.etag); w.Code != c.want {
-			t.Errorf("%+v: status %d", c, w.Code)
+			t.Errorf("request %+v: status = %d, want %d", c, w.Code, c.want)
 		}
 	}
 	if to := fetch(app, "GET", "/app", "").Header().Get("Location"); to != "app/" {
@@ -49,12 +50,13 @@ func TestAppPolicyNamesTheRelay(t *testing.T) {
 		`wss://relay.example:8443/live?a="<b`: "connect-src wss://relay.example:8443;",
 	} {
 		w := fetch(App(AppOptions{Relay: relay}), "GET", "/app/", "")
-		header, page := w.Header().Get("Content-Security-Policy"), w.Body.String()
+		header := w.Header().Get("Content-Security-Policy")
+		page := w.Body.String()
 		if !strings.Contains(header, want) || !strings.Contains(header, "frame-ancestors 'none'") {
-			t.Errorf("%q: the header is %q", relay, header)
+			t.Errorf("%q: the header is %q, want the relay's source and frame-ancestors 'none'", relay, header)
 		}
 		if !strings.Contains(page, want) || strings.Contains(page, "{{") || strings.Contains(page, `"<b`) {
-			t.Errorf("%q: the page is %s", relay, page)
+			t.Errorf("%q: the page is %s, want the policy, with all placeholders filled and escaped", relay, page)
 		}
 	}
 }
@@ -63,7 +65,7 @@ func TestAppRefusesRelaysThatNoPolicyCanName(t *testing.T) {
 	for _, relay := range []string{"relay.example", "https://relay.example", "wss://", "wss://*", "wss://a;b", "wss://[::1]", "wss://u:p@a", "wss://a/#b"} {
 		o := AppOptions{Relay: relay}
 		if _, err := AppFiles(o); err == nil || fetch(App(o), "GET", "/app/", "").Code != 500 {
-			t.Errorf("%q is accepted", relay)
+			t.Errorf("the relay URL %q was accepted, want an error and status 500", relay)
 		}
 	}
 }

@@ -26,7 +26,8 @@ const Path = "/try/"
 // codeTimeout is how long the agent may take to connect and to open a pairing window.
 const codeTimeout = 25 * time.Second
 
-// types are not left to package mime: it asks the system, and Windows may call a script plain text.
+// types maps extensions to MIME types. Package mime is not used because it asks the system, and
+// Windows may report JavaScript as plain text.
 var types = map[string]string{".html": "text/html", ".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml", ".json": "application/json"}
 
 // Options are the settings of a Page.
@@ -41,7 +42,7 @@ type Options struct {
 	PairCommand func(*http.Request) string
 }
 
-// Page is the page and its agent.
+// Page serves the demo page and runs its agent.
 type Page struct {
 	localOnly   bool
 	agent       lazyAgent
@@ -51,9 +52,9 @@ type Page struct {
 	apps map[string]http.Handler // by the command that they show
 }
 
-// New starts nothing. Once the agent has started, it runs until ctx ends.
+// New returns a Page without starting its agent. Once the agent has started, it runs until ctx ends.
 func New(ctx context.Context, o Options) *Page {
-	return &Page{localOnly: o.LocalOnly, agent: lazyAgent{life: ctx, url: o.URL, dial: o.Dial}, pairCommand: o.PairCommand}
+	return &Page{localOnly: o.LocalOnly, agent: lazyAgent{lifetime: ctx, url: o.URL, dial: o.Dial}, pairCommand: o.PairCommand}
 }
 
 // Before returns a handler that serves the page, and leaves all other requests to next.
@@ -123,8 +124,8 @@ func (p *Page) serveCode(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(line) // a browser that is gone needs no answer
 }
 
-// forwardedPrefix is the sub-path that a proxy says it has removed. The page does not need it, as it
-// finds the relay by its own address. Only the sender of the request sees it again.
+// forwardedPrefix is the sub-path that a proxy says it has removed. The page does not need it, as
+// it finds the relay by its own address. The value is returned only to the sender of the request.
 func forwardedPrefix(r *http.Request) string {
 	prefix := url.URL{Path: strings.TrimSuffix(path.Clean("/"+r.Header.Get("X-Forwarded-Prefix")), "/")}
 	return prefix.EscapedPath()

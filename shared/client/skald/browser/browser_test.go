@@ -25,7 +25,8 @@ const (
 )
 
 func request(p *Page, method, url, header string) *httptest.ResponseRecorder {
-	w, r := httptest.NewRecorder(), httptest.NewRequest(method, url, nil)
+	w := httptest.NewRecorder()
+	r := httptest.NewRequest(method, url, nil)
 	if name, value, ok := strings.Cut(header, ": "); ok {
 		r.Header.Set(name, value)
 	}
@@ -53,8 +54,8 @@ func TestRequestsThatStartNoAgent(t *testing.T) {
 		{"GET", "https://relay.example/try/", "", passed},
 	} {
 		w := request(p, c.method, c.url, c.header)
-		if w.Code != c.want || w.Code == 200 && !strings.HasPrefix(w.Header().Get("Content-Security-Policy"), "default-src 'none'") {
-			t.Errorf("%+v: status %d with %v", c, w.Code, w.Header())
+		if w.Code != c.want || (w.Code == 200 && !strings.HasPrefix(w.Header().Get("Content-Security-Policy"), "default-src 'none'")) {
+			t.Errorf("%+v: status %d with %v, want the listed status, and a policy with 200", c, w.Code, w.Header())
 		}
 	}
 	if p.agent.run != nil {
@@ -68,17 +69,17 @@ func TestPageUnderASubPath(t *testing.T) {
 		asked, _ := url.Parse(home + "/relay" + path)
 		to, err := asked.Parse(request(s.page, "GET", home+path, "").Header().Get("Location"))
 		if err != nil || to.String() != home+"/relay/try/" {
-			t.Errorf("%s leads to %v: %v", asked, to, err)
+			t.Errorf("%s leads to %v: %v, want /relay/try/", asked, to, err)
 		}
 	}
 	code, err := skald.ParsePairingQR(request(s.page, "POST", home+"/try/pairing", "X-Forwarded-Prefix: /relay/").Body.Bytes())
 	if err != nil || code.RelayURL != "wss://localhost:8443/relay/v1/ws" {
-		t.Errorf("the code names %q: %v", code.RelayURL, err)
+		t.Errorf("the code names %q: %v, want wss://localhost:8443/relay/v1/ws", code.RelayURL, err)
 	}
 }
 
-// stage is a relay with a page. Its context only keeps a broken test from hanging.
-type stage struct {
+// fixture is a relay with a page. Its context only keeps a broken test from hanging.
+type fixture struct {
 	*testing.T
 	ctx   context.Context
 	relay *rig.Relay
@@ -86,10 +87,10 @@ type stage struct {
 	down  atomic.Bool // the agent cannot dial
 }
 
-func newStage(t *testing.T) *stage {
+func newStage(t *testing.T) *fixture {
 	limits := standalone.DefaultLimits()
 	limits.Relay.ConnectionsPerIP = 0
-	s := &stage{T: t, relay: rig.InProcess(t, standalone.Config{Limits: limits})}
+	s := &fixture{T: t, relay: rig.InProcess(t, standalone.Config{Limits: limits})}
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	t.Cleanup(cancel)
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -103,30 +104,30 @@ func newStage(t *testing.T) *stage {
 	return s
 }
 
-func (s *stage) must(err error) {
+func (s *fixture) must(err error) {
 	s.Helper()
 	if err != nil {
 		s.Fatal(err)
 	}
 }
 
-func (s *stage) code() *httptest.ResponseRecorder {
+func (s *fixture) code() *httptest.ResponseRecorder {
 	return request(s.page, "POST", "https://"+s.relay.Address+"/try/pairing", "")
 }
 
 type visitor struct {
-	*stage
+	*fixture
 	client *skald.Client
 	events chan skald.Event
 	ended  chan error
 }
 
 // visit pairs a phone, which stays connected and has been greeted.
-func (s *stage) visit() visitor {
+func (s *fixture) visit() visitor {
 	s.Helper()
 	code, err := skald.ParsePairingQR(s.code().Body.Bytes())
 	s.must(err)
-	v := visitor{stage: s, events: make(chan skald.Event, 1000), ended: make(chan error, 1)}
+	v := visitor{fixture: s, events: make(chan skald.Event, 1000), ended: make(chan error, 1)}
 	v.client, err = skald.NewClient(skald.ClientConfig{Config: skald.Config{
 		Store: &skald.MemoryStore{}, OnEvent: skald.ToChannel(v.events), Dial: skald.DialOptions{TLSConfig: s.relay.TLS()},
 		Backoff: skald.Backoff{Min: 20 * time.Millisecond, Max: time.Second},
@@ -135,7 +136,7 @@ func (s *stage) visit() visitor {
 	s.must(v.client.Pair(s.ctx, code))
 	go func() { v.ended <- v.client.Run(s.ctx) }()
 	digits, _ := v.client.Fingerprint()
-	v.hears(digits.String())
+	v.waitForText(digits.String())
 	return v
 }
 
@@ -143,11 +144,11 @@ func (s *stage) visit() visitor {
 func (v visitor) asked() string {
 	v.Helper()
 	v.says(skald.KindHello, "{}")
-	return regexp.MustCompile(`"request_id":"([^"]+)"`).FindStringSubmatch(v.hears("delete 3 old backups"))[1]
+	return regexp.MustCompile(`"request_id":"([^"]+)"`).FindStringSubmatch(v.waitForText("delete 3 old backups"))[1]
 }
 
-// hears returns the next message that holds a text.
-func (v visitor) hears(want string) string {
+// waitForText returns the next message that holds a text.
+func (v visitor) waitForText(want string) string {
 	v.Helper()
 	for {
 		select {
@@ -176,17 +177,18 @@ func (v visitor) isRevoked() {
 func TestOnlyAVisitorsFirstAnswerToItsOwnRequestCounts(t *testing.T) {
 	s := newStage(t)
 	v, other := s.visit(), s.visit()
-	own, foreign := v.asked(), other.asked()
+	own := v.asked()
+	foreign := other.asked()
 	const answer = `{"request_id":"%s","decision":"%s"}`
 	v.says(skald.KindApprovalResponse, fmt.Sprintf(answer, foreign, "approved"))
 	v.says(skald.KindApprovalResponse, fmt.Sprintf(answer, own, "rejected"))
 	v.says(skald.KindApprovalResponse, fmt.Sprintf(answer, own, "approved"))
 	// The agent hears one phone in order, but the two in any.
-	v.hears(`"accepted":false`)
+	v.waitForText(`"accepted":false`)
 	other.says(skald.KindApprovalResponse, fmt.Sprintf(answer, foreign, "rejected"))
 	for _, each := range []visitor{v, other} {
-		if said := each.hears("You said"); !strings.Contains(said, "You said no") {
-			t.Errorf("the agent says %s", said)
+		if said := each.waitForText("You said"); !strings.Contains(said, "You said no") {
+			t.Errorf("the agent says %s, want 'You said no'", said)
 		}
 	}
 	v.says(skald.KindLogout, "{}")
@@ -200,7 +202,7 @@ func TestOnePhoneTooManyRevokesTheOldest(t *testing.T) {
 		s.visit()
 	}
 	first.isRevoked()
-	if n := len(s.page.agent.story.inbox.Agent().Peers()); n != maxPhones {
+	if n := len(s.page.agent.conversation.inbox.Agent().Peers()); n != maxPhones {
 		t.Errorf("the agent knows %d phones", n)
 	}
 }
@@ -209,7 +211,7 @@ func TestAgentThatCannotConnectSaysWhyAndRests(t *testing.T) {
 	s := newStage(t)
 	s.down.Store(true)
 	if w := s.code(); w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), "the cable is out") {
-		t.Fatalf("status %d: %s", w.Code, w.Body)
+		t.Fatalf("status %d: %s, want 503 with the dial error", w.Code, w.Body)
 	}
 	if s.page.agent.run.Err() == nil {
 		t.Error("the agent goes on")

@@ -15,7 +15,7 @@ func TestCompactScriptKeepsTheMeaning(t *testing.T) {
 		`// app/main.js`:                   `// app/main.js`,
 	} {
 		if got := string(compactScript([]byte(source + "\n"))); got != want+"\n" {
-			t.Errorf("%s became %s", source, got)
+			t.Errorf("compactScript(%s) = %s, want %s", source, got, want)
 		}
 	}
 }

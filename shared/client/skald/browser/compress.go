@@ -34,17 +34,19 @@ func newAsset(name string, content []byte, policy string) asset {
 func compress(content []byte) []byte {
 	var packed bytes.Buffer
 	w := gzip.NewWriter(&packed)
-	_, _ = w.Write(content) // a buffer takes everything
+	_, _ = w.Write(content) // writing to a buffer cannot fail
 	_ = w.Close()
 	return packed.Bytes()
 }
 
 func (a asset) serve(w http.ResponseWriter, r *http.Request) {
-	content, etag := a.content, a.hash
+	content := a.content
+	etag := a.hash
 	if a.gzipped != nil {
 		w.Header().Set("Vary", "Accept-Encoding")
 		if acceptsGzip(r) {
-			content, etag = a.gzipped(), a.hash+"-gzip"
+			content = a.gzipped()
+			etag = a.hash + "-gzip"
 			w.Header().Set("Content-Encoding", "gzip")
 		}
 	}

@@ -21,7 +21,7 @@ func TestIconsArePNGOfTheStatedSize(t *testing.T) {
 		w := fetch(app, "GET", AppPath+name, "")
 		picture, err := png.Decode(w.Body)
 		if err != nil || w.Header().Get("Content-Type") != "image/png" {
-			t.Fatalf("%s is %s: %v", name, w.Header().Get("Content-Type"), err)
+			t.Fatalf("%s is %s: %v, want a valid image/png", name, w.Header().Get("Content-Type"), err)
 		}
 		if got := fmt.Sprintf("%dx%d", picture.Bounds().Dx(), picture.Bounds().Dy()); got != want {
 			t.Errorf("%s is %s, want %s", name, got, want)

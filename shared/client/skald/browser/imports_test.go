@@ -48,7 +48,7 @@ func TestImportsPointOneWay(t *testing.T) {
 		return err
 	})
 	if err != nil || imports == 0 {
-		t.Fatalf("found %d imports: %v", imports, err)
+		t.Fatalf("found %d imports: %v, want at least one", imports, err)
 	}
 }
 

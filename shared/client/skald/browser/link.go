@@ -79,7 +79,8 @@ func newLinker(sources map[string][]byte, entry string) *linker {
 	return &linker{sources: sources, entry: entry, variables: map[string]string{entry: ""}}
 }
 
-// define writes a module to the output behind those that it imports, and returns the variable with its exports.
+// define writes a module to the output after those that it imports, and returns the variable with
+// its exports.
 func (l *linker) define(name string) (string, error) {
 	if variable, known := l.variables[name]; known {
 		if variable == "" {
@@ -129,7 +130,8 @@ func (l *linker) translateImport(importer, statement string, to *strings.Builder
 	if match == nil {
 		return fmt.Errorf("a module must use only the imports and exports that link.go lists, not %q", statement)
 	}
-	names, target := match[1], match[2]+match[3]
+	names := match[1]
+	target := match[2] + match[3]
 	variable, err := l.define(path.Join(path.Dir(importer), target))
 	if err != nil || names == "" {
 		return err
@@ -139,7 +141,8 @@ func (l *linker) translateImport(importer, statement string, to *strings.Builder
 	return nil
 }
 
-// usesModules lets the import of lazyModule pass, which is linked by itself and stays beside the page's first module.
+// usesModules reports whether a line has an import or an export. It ignores the import of
+// lazyModule, which is linked separately and served beside the page's entry module.
 func usesModules(line string) bool {
 	line = strings.ReplaceAll(line, `import("./`+path.Base(lazyModule)+`")`, "")
 	return strings.HasPrefix(line, "import ") || strings.HasPrefix(line, "export ") || strings.Contains(line, "import(")

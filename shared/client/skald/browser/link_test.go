@@ -41,7 +41,7 @@ return {  };
 })();
 `
 	if err != nil || string(got) != want {
-		t.Errorf("got %v and\n%s", err, got)
+		t.Errorf("link returned %v and\n%s\nwant\n%s", err, got, want)
 	}
 }
 
@@ -73,7 +73,7 @@ func TestLinkRefusesWhatItWouldChange(t *testing.T) {
 	} {
 		_, err := link(sourcesOf("entry.js", `import "./a.js";`, "a.js", source, "b.js", ""), "entry.js", library{}, "")
 		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v", source, err)
+			t.Errorf("link(%s) = %v, want an error with %q", source, err, want)
 		}
 	}
 }
@@ -106,7 +106,8 @@ func TestAppIsCompressedForClientsThatAcceptIt(t *testing.T) {
 	all, release := appFiles(t)
 	app := App(AppOptions{})
 	get := func(name, accepted, etag string) *httptest.ResponseRecorder {
-		w, r := httptest.NewRecorder(), httptest.NewRequest("GET", AppPath+name, nil)
+		w := httptest.NewRecorder()
+		r := httptest.NewRequest("GET", AppPath+name, nil)
 		r.Header.Set("Accept-Encoding", accepted)
 		r.Header.Set("If-None-Match", etag)
 		app.ServeHTTP(w, r)
@@ -122,15 +123,15 @@ func TestAppIsCompressedForClientsThatAcceptIt(t *testing.T) {
 		t.Errorf("it unpacks to %d of %d bytes: %v", len(content), len(all[name]), err)
 	}
 	if h := packed.Header(); h.Get("Content-Encoding") != "gzip" || h.Get("Vary") != "Accept-Encoding" {
-		t.Errorf("the headers are %v", h)
+		t.Errorf("the headers are %v, want gzip and Vary: Accept-Encoding", h)
 	}
 	etag := packed.Header().Get("ETag")
 	if code := get(name, "gzip", etag).Code; code != 304 {
-		t.Errorf("unchanged: status %d", code)
+		t.Errorf("unchanged: status %d, want 304", code)
 	}
 	for _, accepted := range []string{"", "br", "gzip; q=0", "gzip;q=x"} {
 		if w := get(name, accepted, etag); w.Header().Get("Content-Encoding") != "" || !bytes.Equal(w.Body.Bytes(), all[name]) {
-			t.Errorf("%q: status %d with %v", accepted, w.Code, w.Header())
+			t.Errorf("%q: status %d with %v, want the uncompressed file", accepted, w.Code, w.Header())
 		}
 	}
 	if w := get("badge.png", "gzip", ""); !bytes.Equal(w.Body.Bytes(), all["badge.png"]) {

@@ -13,19 +13,20 @@ import (
 )
 
 const (
-	// maxPhones bounds what visitors can make the relay keep. One more revokes the oldest.
+	// maxPhones limits how many phones visitors can pair. Pairing another revokes the oldest.
 	maxPhones = 8
 	// whileAsleep is how many notifications a phone finds when it wakes.
 	whileAsleep = 5
-	// requestTTL ends the story of a visitor who has left. It begins again if they come back.
+	// requestTTL ends the conversation of a visitor who has left. It begins again if they come back.
 	requestTTL = time.Hour
 	// helloTimeout is how long the first request waits for a phone to name its features.
 	helloTimeout = 5 * time.Second
 )
 
-// story is what the agent says to each phone. It asks for an approval. When the phone has answered
-// and gone to sleep, it sends some notifications and asks again. The agent's events call it one by one.
-type story struct {
+// conversation is the demo agent's scripted exchange with each phone. The agent asks for an approval. When
+// the phone has answered and gone offline, it sends some notifications and asks again. The methods
+// are called from the agent's event handler, so never concurrently.
+type conversation struct {
 	inbox  *skald.Inbox
 	run    context.Context // of the inbox
 	phones []*phone        // the oldest first
@@ -34,28 +35,28 @@ type story struct {
 type phone struct {
 	key    skald.PublicKey
 	digits string
-	// stop ends the goroutine that talks to the phone; telling says that there is one.
-	stop    context.CancelFunc
-	telling atomic.Bool
-	offline atomic.Bool
-	left    chan struct{} // holds one if offline may have become true
-	spoke   chan struct{} // holds one if a message has come
+	// stop ends the goroutine that talks to the phone. active is set while it runs.
+	stop            context.CancelFunc
+	active          atomic.Bool
+	offline         atomic.Bool
+	presenceChanged chan struct{} // signals that offline may have changed
+	received        chan struct{} // signals that a message has arrived
 }
 
-func (s *story) event(ctx context.Context, e skald.Event) {
+func (s *conversation) event(ctx context.Context, e skald.Event) {
 	switch e := e.(type) {
 	case skald.PairingRequested:
 		if s.find(e.Peer.Key) == nil {
-			s.welcome(ctx, e.PairingRequest)
+			s.approve(ctx, e.PairingRequest)
 		}
 	case skald.Message:
 		if p := s.find(e.From); p != nil {
-			s.hear(ctx, p, e.Payload.Kind)
+			s.onMessage(ctx, p, e.Payload.Kind)
 		}
 	case skald.PresenceChange:
 		if p := s.find(e.Peer); p != nil {
 			p.offline.Store(!e.Online)
-			signal(p.left)
+			signal(p.presenceChanged)
 		}
 	}
 }
@@ -67,65 +68,66 @@ func signal(c chan struct{}) {
 	}
 }
 
-func (s *story) find(key skald.PublicKey) *phone {
+func (s *conversation) find(key skald.PublicKey) *phone {
 	if i := slices.IndexFunc(s.phones, func(p *phone) bool { return p.key == key }); i >= 0 {
 		return s.phones[i]
 	}
 	return nil
 }
 
-// welcome lets a phone in without a comparison: this agent is part of the relay, and guards nothing.
-func (s *story) welcome(ctx context.Context, r skald.PairingRequest) {
+// approve authorises a phone without comparing fingerprints. The demo agent is part of the relay,
+// and protects nothing.
+func (s *conversation) approve(ctx context.Context, r skald.PairingRequest) {
 	if len(s.phones) == maxPhones {
-		s.dismiss(ctx, s.phones[0])
+		s.remove(ctx, s.phones[0])
 	}
-	p := &phone{key: r.Peer.Key, digits: r.Fingerprint.String(), left: make(chan struct{}, 1), spoke: make(chan struct{}, 1)}
+	p := &phone{key: r.Peer.Key, digits: r.Fingerprint.String(), presenceChanged: make(chan struct{}, 1), received: make(chan struct{}, 1)}
 	s.phones = append(s.phones, p)
-	_ = s.inbox.Agent().ApproveUncompared(ctx, p.key) // the next connection declares it otherwise
+	_ = s.inbox.Agent().ApproveUncompared(ctx, p.key) // after an error, the next connection declares it
 	s.begin(p)
 }
 
-func (s *story) dismiss(ctx context.Context, p *phone) {
+func (s *conversation) remove(ctx context.Context, p *phone) {
 	p.stop()
 	s.phones = slices.DeleteFunc(s.phones, func(q *phone) bool { return q == p })
-	_ = s.inbox.Agent().Revoke(ctx, p.key) // the next connection declares it otherwise
+	_ = s.inbox.Agent().Revoke(ctx, p.key) // after an error, the next connection declares it
 	_ = s.inbox.Agent().Forget(p.key)      // fails only for a client that is unknown or authorised
 }
 
-func (s *story) hear(ctx context.Context, p *phone, kind skald.Kind) {
+func (s *conversation) onMessage(ctx context.Context, p *phone, kind skald.Kind) {
 	if kind == skald.KindLogout {
-		s.dismiss(ctx, p)
+		s.remove(ctx, p)
 		return
 	}
-	signal(p.spoke)
+	signal(p.received)
 	s.begin(p)
 }
 
-// begin starts the story of a phone, unless it is being told.
-func (s *story) begin(p *phone) {
-	if p.telling.Swap(true) {
+// begin starts the conversation with a phone, unless it is already running.
+func (s *conversation) begin(p *phone) {
+	if p.active.Swap(true) {
 		return
 	}
-	telling, stop := context.WithCancel(s.run)
+	ctx, stop := context.WithCancel(s.run)
 	p.stop = stop
 	service := inbox.Of(s.inbox)
 	go func() {
-		defer p.telling.Store(false)
+		defer p.active.Store(false)
 		defer stop()
-		p.tell(telling, service)
+		p.converse(ctx, service)
 	}()
 }
 
-// tell returns when a request gets no answer. It ignores notifications that fail: the connection is
-// then gone, and the page shows that.
-func (p *phone) tell(ctx context.Context, service *inbox.Service) {
+// converse runs the conversation until a request gets no answer. It ignores notifications that fail:
+// the connection is then gone, and the page shows that.
+func (p *phone) converse(ctx context.Context, service *inbox.Service) {
 	only := inbox.Options{Phones: []inbox.Key{p.key}}
 	say := func(format string, args ...any) {
 		_ = service.Notify(ctx, inbox.Notification{Body: fmt.Sprintf(format, args...)}, only)
 	}
 	say("We are paired. My digits are %s. A real agent asks you to compare them first.", p.digits)
 	select {
-	case <-p.spoke:
+	case <-p.received:
 	case <-time.After(helloTimeout):
 	case <-ctx.Done():
 	}
@@ -145,7 +147,7 @@ func (p *phone) tell(ctx context.Context, service *inbox.Service) {
 		say("%s Now switch to another tab, or close this one. I will write while you are away.", outcome)
 		for !p.offline.Load() {
 			select {
-			case <-p.left:
+			case <-p.presenceChanged:
 			case <-ctx.Done():
 				return
 			}

@@ -15,7 +15,10 @@ func TestFormerAgentIsNotHeard(t *testing.T) {
 		r := newPipeRelay(t)
 		former, client := r.pair(t, nil, nil)
 		client.stop()
-		agent := r.agent(t, func(c *AgentConfig) { c.Policy, c.Rand = TrustRelay, &zeroJitter{n: 50} })
+		agent := r.agent(t, func(c *AgentConfig) {
+			c.Policy = TrustRelay
+			c.Rand = &zeroJitter{n: 50}
+		})
 		next[Connected](t, agent.recorder)
 		again := r.join(t, agent, func(c *ClientConfig) { c.Store = client.cfg.Store })
 		session, err := NewSession(former.Identity(), RoleAgent, again.Identity().PublicKey(), again.Identity().ExchangeKey())
@@ -34,10 +37,10 @@ func TestFormerAgentIsNotHeard(t *testing.T) {
 		r.peer(again.Identity().PublicKey()).out <- &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Message{
 			Message: &skaldpb.Message{Peer: from[:], Nonce: sealed.Nonce[:], Ciphertext: sealed.Ciphertext}}}
 		if got := next[Dropped](t, again.recorder); got.From != from || !errors.Is(got.Err, ErrUnknownPeer) {
-			t.Errorf("%+v", got)
+			t.Errorf("got Dropped %+v, want ErrUnknownPeer for the former agent", got)
 		}
 		if got := ofType[Message](again.rest()); len(got) > 0 {
-			t.Errorf("heard %v", got)
+			t.Errorf("got %v, want no messages", got)
 		}
 	})
 }
@@ -66,7 +69,7 @@ func TestStaleMessagesAreDropped(t *testing.T) {
 			if c.fresh {
 				next[Message](t, client.recorder)
 			} else if got := next[Dropped](t, client.recorder); !errors.Is(got.Err, ErrStale) {
-				t.Errorf("%v: %+v", c.age, got)
+				t.Errorf("age %v: got %+v, want ErrStale", c.age, got)
 			}
 			client.stop()
 			agent.stop()
