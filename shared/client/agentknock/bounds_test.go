@@ -18,7 +18,7 @@ import (
 	"github.com/gobwas/ws/wsutil"
 )
 
-// inMemory is a relay for a bubble. serve gets each connection before its upgrade.
+// inMemory is a relay that works inside a synctest bubble. serve gets each connection before its upgrade.
 func inMemory(serve func(net.Conn)) *Relay {
 	return &Relay{URL: "ws://localhost", DialContext: func(context.Context, string, string) (net.Conn, error) {
 		near, far := net.Pipe()
@@ -64,7 +64,8 @@ func TestRedialsBackOffWithJitter(t *testing.T) {
 		"no upgrade":         func(net.Conn) {},
 		"ends after upgrade": func(c net.Conn) { upgrade(c); _ = say(c, caughtUp()) },
 	} {
-		gaps, distinct := redials(t, serve), map[time.Duration]bool{}
+		gaps := redials(t, serve)
+		distinct := map[time.Duration]bool{}
 		for i, gap := range gaps {
 			if least := min(50*time.Millisecond<<min(i, 20), 30*time.Second); gap < least || gap > least*3/2 {
 				t.Fatalf("%s: pause %d is %v, want %v and up to half as much more", name, i, gap, least)
@@ -72,7 +73,7 @@ func TestRedialsBackOffWithJitter(t *testing.T) {
 			distinct[gap] = true
 		}
 		if len(distinct) < 15 { // without jitter there are 11
-			t.Errorf("%s: the pauses are %v", name, gaps)
+			t.Errorf("%s: the pauses are %v, want at least 15 distinct ones", name, gaps)
 		}
 	}
 }
@@ -86,7 +87,7 @@ func TestBackOffRestartsAfterAWorkingConnection(t *testing.T) {
 		}
 	})
 	if pause := gaps[8] - 20*time.Second; pause > 75*time.Millisecond {
-		t.Errorf("the pause is %v", pause)
+		t.Errorf("the pause is %v, want at most 75ms", pause)
 	}
 }
 
@@ -107,7 +108,7 @@ func TestStopDoesNotWaitForARelayThatDoesNotRead(t *testing.T) {
 		start := time.Now()
 		k.Stop()
 		if d := time.Since(start); d > 10*time.Second {
-			t.Errorf("Stop took %v", d)
+			t.Errorf("Stop took %v, want at most 10s", d)
 		}
 		time.Sleep(time.Hour)
 	})
@@ -157,11 +158,12 @@ func TestFramesThatWaitAreBounded(t *testing.T) {
 		}
 		for i := range frames {
 			if _, err := c.Next(t.Context()); errors.Is(err, ErrClosed) {
-				t.Fatalf("frame %d: %v", i, err)
+				t.Fatalf("Next for frame %d failed: %v", i, err)
 			}
 		}
 		flood(t, Options{}) // Drop does not wait for room
-		if c, sent = flood(t, Options{OnFrame: func(Frame) {}}); sent.Load() != frames || len(c.Waiting()) >= frames {
+		c, sent = flood(t, Options{OnFrame: func(Frame) {}})
+		if sent.Load() != frames || len(c.Waiting()) >= frames {
 			t.Errorf("with OnFrame, %d faults were read and %d wait", sent.Load(), len(c.Waiting()))
 		}
 	})
@@ -180,8 +182,9 @@ func TestDeskForgetsOldMessages(t *testing.T) {
 	if taken != messages {
 		t.Errorf("%d of %d messages were taken", taken, messages)
 	}
-	if accept(0); taken == messages {
-		t.Error("it remembers all")
+	accept(0)
+	if taken == messages {
+		t.Error("the desk still remembers the first message, want it forgotten")
 	}
 }
 
@@ -190,7 +193,7 @@ func TestDeskForgetsResponses(t *testing.T) {
 	d.Stop()
 	respond := func(n int, answer string) *Answer {
 		a := d.Respond(aClient, nthID(n), json.RawMessage(`1`))
-		d.note(Frame{Type: answer, ClientID: aClient, RequestID: nthID(n), Kind: Response})
+		d.apply(Frame{Type: answer, ClientID: aClient, RequestID: nthID(n), Kind: Response})
 		return a
 	}
 	respond(0, Receipt)
@@ -206,7 +209,7 @@ func TestDeskForgetsResponses(t *testing.T) {
 		t.Errorf("it keeps %d responses, or the wrong ones, or their payloads", len(d.out))
 	}
 	if err := first.Received(t.Context()); err == nil || !strings.Contains(err.Error(), "receipt is no longer awaited") {
-		t.Errorf("a forgotten response: %v", err)
+		t.Errorf("Received for a forgotten response = %v, want errForgotten", err)
 	}
 }
 
@@ -227,7 +230,8 @@ func TestSessionForgetsExchanges(t *testing.T) {
 				if f.Kind == Completion {
 					answer = frameOf(Ack, Completion)
 				}
-				if answer.RequestID = f.ID; f.Type == Message && f.ID != nthID(0) {
+				answer.RequestID = f.ID
+				if f.Type == Message && f.ID != nthID(0) {
 					_ = say(c, answer)
 				}
 			}
@@ -242,7 +246,8 @@ func TestSessionForgetsExchanges(t *testing.T) {
 			if n%2 == 0 {
 				err = errors.Join(err, x.Complete(t.Context(), json.RawMessage(`2`)))
 			}
-			if all = append(all, x); err != nil {
+			all = append(all, x)
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -251,7 +256,7 @@ func TestSessionForgetsExchanges(t *testing.T) {
 			t.Errorf("it keeps %d and %d exchanges, or not the one that waits", len(s.exchanges), len(s.order))
 		}
 		if err := all[0].Complete(soon(t), json.RawMessage(`2`)); err != nil {
-			t.Errorf("a late completion: %v", err)
+			t.Errorf("late Complete = %v, want nil", err)
 		}
 	})
 }

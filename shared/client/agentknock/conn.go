@@ -16,11 +16,11 @@ import (
 	"blindpost/shared/base/textframes"
 )
 
-// ErrOverflow says that a peer has hung up because its inbox was full.
+// ErrOverflow means that a device closed its connection because its inbox was full.
 var ErrOverflow = errors.New("the inbox is full")
 
-// Inbox is how a device handles what it receives, as the published application does: in turn,
-// and it hangs up when too much waits. The zero value handles everything at once.
+// Inbox models the receive queue of the published app, which handles events one at a time and
+// disconnects when too many are waiting. The zero value handles every event immediately.
 type Inbox struct {
 	// Room is how many events may wait, of whatever type.
 	Room int
@@ -34,8 +34,8 @@ var Published = Inbox{Room: 64, Pace: 50 * time.Millisecond}
 // ErrClosed says that a connection has ended. [CodeOf] returns its close code.
 var ErrClosed = errors.New("connection is closed")
 
-// ErrGateway says that API Gateway has refused a frame, and not which. A [Session] and a [Desk]
-// connect again, and repeat what the relay has not confirmed.
+// ErrGateway says that API Gateway has refused a frame, without saying which one. A [Session] and a
+// [Desk] connect again, and repeat what the relay has not confirmed.
 var ErrGateway = errors.New("the gateway in front of the relay has refused a frame")
 
 // CodeOf is the close code that ended a connection, -1 if there was none.
@@ -59,25 +59,25 @@ func (e *Fault) Unwrap() error { return e.Err }
 const (
 	// readLimit is the largest message in bytes. One between MaxFrame and this is only a Fault.
 	readLimit = 4 * MaxFrame
-	// maxUnread is how many bytes may wait for Next, each arrival with arrivalSize more than its message.
+	// maxUnread is how many bytes may wait for Next. Each arrival counts as its message plus arrivalSize.
 	maxUnread   = 8 << 20
 	arrivalSize = 512
 )
 
-// Conn is one WebSocket. It reads by itself, so that it answers pings; frames wait for Next. While
-// 8 MiB of them wait, it reads no more.
+// Conn is one WebSocket. It reads in the background, so that it answers pings; frames wait for
+// Next. While 8 MiB of them wait, it reads no more.
 type Conn struct {
 	role Role
 	o    Options
 	ws   *websocket.Conn
 	done chan struct{} // closed when it has stopped reading, and handled what it has read
-	// waiting are what it has read and not handled, in the order in which it came.
+	// waiting queues the arrivals that were read but not yet handled. It is nil without an Inbox.
 	waiting chan arrival
 	pace    time.Duration
-	// overflown says that it has hung up because too much waited. It belongs to the reader.
-	overflown bool
-	quit      context.Context // over when this side ends the connection: then nothing takes time
-	leave     context.CancelFunc
+	// overflowed is set when the connection was closed because waiting was full. Only the reader uses it.
+	overflowed bool
+	quit       context.Context // cancelled when this side ends the connection, which cuts all waits short
+	cancel     context.CancelFunc
 
 	pings atomic.Int64
 	deaf  atomic.Bool
@@ -86,9 +86,10 @@ type Conn struct {
 	inbox  []arrival
 	grown  chan struct{} // closed and replaced when the inbox has grown
 	unread int           // the size of inbox
-	// taken has an entry when Next has made room.
+	// taken signals that Next has made room.
 	taken chan struct{}
-	// abandoned says that this side has ended the connection with a full inbox: only the end follows.
+	// abandoned is set if this side ended the connection while the inbox was full. Later frames are
+	// discarded.
 	abandoned bool
 }
 
@@ -103,9 +104,10 @@ type arrival struct {
 func newConn(role Role, o Options, in Inbox) *Conn {
 	c := &Conn{role: role, o: o, done: make(chan struct{}), grown: make(chan struct{}), taken: make(chan struct{}, 1)}
 	c.deaf.Store(o.Deaf)
-	c.quit, c.leave = context.WithCancel(context.Background())
+	c.quit, c.cancel = context.WithCancel(context.Background())
 	if role == DeviceRole && in.Room > 0 {
-		c.waiting, c.pace = make(chan arrival, in.Room), in.Pace
+		c.waiting = make(chan arrival, in.Room)
+		c.pace = in.Pace
 	}
 	return c
 }
@@ -114,7 +116,7 @@ func (c *Conn) start(ws *websocket.Conn) {
 	c.ws = ws
 	ws.SetReadLimit(readLimit)
 	go func() {
-		defer c.leave()
+		defer c.cancel()
 		if c.waiting == nil {
 			defer close(c.done)
 			c.read(c.handle)
@@ -134,22 +136,22 @@ func (c *Conn) start(ws *websocket.Conn) {
 	}()
 }
 
-// queue has an arrival wait to be handled, or hangs up.
+// queue adds an arrival to waiting, or closes the connection if waiting is full.
 func (c *Conn) queue(a arrival) {
 	select {
 	case c.waiting <- a:
 		return
 	default:
 	}
-	if a.end { // it takes no room
+	if a.end { // the end of the connection does not count towards the limit
 		c.waiting <- a
 		return
 	}
-	c.overflown = true
+	c.overflowed = true
 	_ = c.ws.CloseNow()
 }
 
-// handle takes an arrival to whom it is for.
+// handle passes an arrival to OnFrame, or puts it into the inbox for Next.
 func (c *Conn) handle(a arrival) {
 	if a.err == nil && c.o.OnFrame != nil {
 		c.o.OnFrame(a.frame)
@@ -165,7 +167,7 @@ func (c *Conn) read(take func(arrival)) {
 			take(arrival{err: &Fault{Err: fmt.Errorf("a frame of more than %d bytes", readLimit)}})
 			_ = c.ws.CloseNow()
 		}
-		if c.overflown {
+		if c.overflowed {
 			err = ErrOverflow
 		}
 		if err != nil {
@@ -202,7 +204,7 @@ func (c *Conn) put(a arrival) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for !a.end && (c.abandoned || c.unread >= maxUnread) {
-		if c.abandoned || c.o.OnFrame != nil { // with OnFrame these are faults, and nobody need call Next
+		if c.abandoned || c.o.OnFrame != nil { // with OnFrame only faults get here, and Next may never be called
 			return
 		}
 		c.mu.Unlock()
@@ -314,14 +316,14 @@ func (c *Conn) Done() <-chan struct{} { return c.done }
 
 // Close sends a close frame and waits for that of the relay.
 func (c *Conn) Close() {
-	c.leave()
+	c.cancel()
 	_ = c.ws.Close(websocket.StatusNormalClosure, "")
 	<-c.done
 }
 
 // Drop cuts the connection without a close frame.
 func (c *Conn) Drop() {
-	c.leave()
+	c.cancel()
 	_ = c.ws.CloseNow()
 	<-c.done
 }

@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// keepTaken is how many accepted messages a desk recognises, at least. A relay repeats only those
+	// keepSeen is how many accepted messages a desk recognises, at least. A relay repeats only those
 	// of open exchanges, of which a device has 256 by default.
-	keepTaken = 16 << 10
+	keepSeen = 16 << 10
 	// maxUnreceived is how many acknowledged responses may wait for their receipt.
 	maxUnreceived = 1024
 )
@@ -36,30 +36,30 @@ type DeskOptions struct {
 	// OnMessage is called with each message once, in order, before the device acknowledges
 	// it. It must not wait for the desk. A repetition is recognised among the last 16,384.
 	OnMessage func(Incoming)
-	// Pause is the first wait before it dials again; default 50 ms. It doubles with each failure
-	// in a row, up to 30 s, and a random part of up to half of it is added.
+	// Pause is the first wait before redialling; default 50 ms. It doubles with each failure in a
+	// row, up to 30 s, and a random part of up to half of it is added.
 	Pause time.Duration
-	// Impatient stops it when the relay refuses a connection, even temporarily.
+	// Impatient stops the Desk when the relay refuses a connection, even temporarily.
 	Impatient bool
 }
 
 // Desk runs a device: it remembers accepted messages over any number of connections, and
 // repeats its own messages until the relay has them.
 type Desk struct {
-	keeper
+	reconnector
 	device *Device
 	o      DeskOptions
 
-	mu     sync.Mutex
-	taken  recent.Set[identity]
-	out    []*outgoing
-	asked  []*change
-	caught bool // up, on this connection
-	push   string
+	mu       sync.Mutex
+	seen     recent.Set[messageID]
+	out      []*outgoing
+	changes  []*change
+	caughtUp bool // caught_up has arrived on this connection
+	push     string
 }
 
-// identity identifies a message.
-type identity struct{ client, request, kind string }
+// messageID identifies a message.
+type messageID struct{ client, request, kind string }
 
 type outgoing struct {
 	frame           Frame
@@ -78,10 +78,12 @@ type change struct {
 
 // Start runs the device until Stop.
 func (d *Device) Start(ctx context.Context, o DeskOptions) *Desk {
-	k := &Desk{device: d, o: o, taken: recent.Set[identity]{Keep: keepTaken}}
-	k.pause, k.impatient = o.Pause, o.Impatient
+	k := &Desk{device: d, o: o, seen: recent.Set[messageID]{Keep: keepSeen}}
+	k.pause = o.Pause
+	k.stopOnRefusal = o.Impatient
 	k.dial = func(ctx context.Context) (*Conn, error) { return d.Dial(ctx, Options{CloseNotice: true}) }
-	k.recover, k.take = k.unconfirmed, k.hear
+	k.framesToResend = k.unconfirmed
+	k.handleFrame = k.onFrame
 	k.start(ctx)
 	return k
 }
@@ -90,8 +92,8 @@ func (d *Device) Start(ctx context.Context, o DeskOptions) *Desk {
 func (d *Desk) unconfirmed() (again []Frame) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.caught = false
-	for _, s := range d.asked {
+	d.caughtUp = false
+	for _, s := range d.changes {
 		s.again = true
 		again = append(again, s.frame)
 	}
@@ -105,33 +107,33 @@ func (d *Desk) unconfirmed() (again []Frame) {
 	return again
 }
 
-func (d *Desk) hear(c *Conn, f Frame) {
+func (d *Desk) onFrame(c *Conn, f Frame) {
 	if f.Type == Message {
 		d.accept(f)
 		_ = c.Send(context.Background(), Frame{Type: Ack, ClientID: f.ClientID, RequestID: f.RequestID, Kind: f.Kind})
 		return
 	}
 	d.mu.Lock()
-	d.note(f)
+	d.apply(f)
 	d.mu.Unlock()
 }
 
 // accept accepts a message once.
 func (d *Desk) accept(f Frame) {
-	id := identity{f.ClientID, f.RequestID, f.Kind}
+	id := messageID{f.ClientID, f.RequestID, f.Kind}
 	d.mu.Lock()
-	known := d.taken.Has(id)
-	d.taken.Add(id)
+	known := d.seen.Has(id)
+	d.seen.Add(id)
 	d.mu.Unlock()
 	if !known && d.o.OnMessage != nil {
 		d.o.OnMessage(Incoming{f.ClientID, f.RequestID, f.AddressID, f.Kind, f.Payload})
 	}
 }
 
-func (d *Desk) note(f Frame) {
+func (d *Desk) apply(f Frame) {
 	switch f.Type {
 	case CaughtUp:
-		d.caught = true
+		d.caughtUp = true
 	case PushRegistration:
 		d.push = f.State
 	case ClientState:
@@ -146,20 +148,22 @@ func (d *Desk) note(f Frame) {
 	}
 	for _, o := range d.out {
 		if o.frame.ClientID == f.ClientID && o.frame.RequestID == f.RequestID {
-			o.note(f)
+			o.apply(f)
 		}
 	}
 	d.forget()
 }
 
-// forget drops the responses that have ended, and the payloads that the relay has. A client that is
-// gone never sends its receipt, so the oldest beyond maxUnreceived end too.
+// forget drops finished responses, and the payloads that the relay has acknowledged. A client that
+// is gone never sends its receipt, so the oldest responses beyond maxUnreceived fail with
+// errForgotten.
 func (d *Desk) forget() {
 	unreceived := 0
 	for _, o := range slices.Backward(d.out) {
 		if o.acked && !o.received && o.err == nil {
 			o.frame.Payload = nil
-			if unreceived++; unreceived > maxUnreceived {
+			unreceived++
+			if unreceived > maxUnreceived {
 				o.err = errForgotten
 			}
 		}
@@ -169,9 +173,10 @@ func (d *Desk) forget() {
 
 // settle ends the first matching change.
 func (d *Desk) settle(fits func(*change) bool, err error) {
-	if i := slices.IndexFunc(d.asked, fits); i >= 0 {
-		d.asked[i].done, d.asked[i].err = true, err
-		d.asked = slices.Delete(d.asked, i, i+1)
+	if i := slices.IndexFunc(d.changes, fits); i >= 0 {
+		d.changes[i].done = true
+		d.changes[i].err = err
+		d.changes = slices.Delete(d.changes, i, i+1)
 	}
 }
 
@@ -179,18 +184,19 @@ func (d *Desk) settle(fits func(*change) bool, err error) {
 // earlier connection counts as done: it may have happened then and cannot happen twice.
 func (d *Desk) refused(f Frame) {
 	var err error
-	if len(d.asked) > 0 && !(d.asked[0].again && f.Code == "INVALID_CLIENT_STATE") {
+	if len(d.changes) > 0 && !(d.changes[0].again && f.Code == "INVALID_CLIENT_STATE") {
 		err = &RelayError{f}
 	}
 	d.settle(func(*change) bool { return true }, err)
 }
 
-func (o *outgoing) note(f Frame) {
+func (o *outgoing) apply(f Frame) {
 	switch {
 	case f.Type == Ack:
 		o.acked = true
 	case f.Type == Receipt, f.Type == State && f.Response == "delivered":
-		o.acked, o.received = true, true
+		o.acked = true
+		o.received = true
 	case f.Type == State && f.Response == "accepted":
 		o.acked = true
 	case f.Type == State && (f.Response == "discarded" || f.Exchange == "expired"), f.Type == Inactive:
@@ -205,7 +211,7 @@ func (d *Desk) CaughtUp(ctx context.Context) error {
 	return d.until(ctx, "caught_up", func() (bool, error) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		return d.caught, nil
+		return d.caughtUp, nil
 	})
 }
 
@@ -258,7 +264,7 @@ func (a *Answer) until(ctx context.Context, what string, ok func() bool) error {
 func (d *Desk) SetClientState(ctx context.Context, clientID, state string) error {
 	s := &change{frame: Frame{Type: SetClientState, ClientID: clientID, State: state}}
 	d.mu.Lock()
-	d.asked = append(d.asked, s)
+	d.changes = append(d.changes, s)
 	d.mu.Unlock()
 	d.send(s.frame)
 	return d.until(ctx, "client_state", func() (bool, error) {

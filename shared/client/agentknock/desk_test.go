@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func open(t *testing.T, take func(Incoming), acts ...act) *Desk {
+func open(t *testing.T, take func(Incoming), acts ...step) *Desk {
 	d := &Device{Relay: run(t, acts...), ID: aRequest, Token: NewToken()}
 	k := d.Start(t.Context(), DeskOptions{OnMessage: take, Pause: time.Millisecond})
 	t.Cleanup(k.Stop)
@@ -16,43 +16,43 @@ func open(t *testing.T, take func(Incoming), acts ...act) *Desk {
 
 func caughtUp() Frame { return Frame{Type: CaughtUp} }
 
-// What has been taken is taken once, and acknowledged as often as it comes.
+// A repeated message is handled once, and acknowledged every time.
 func TestDeskTakesOnce(t *testing.T) {
 	var got []string
 	pairing := messageOf(Request)
 	pairing.AddressID = "0123456789abcdef0123456789abcdef"
 	k := open(t, func(in Incoming) { got = append(got, in.Kind+" "+in.AddressID+" "+string(in.Payload)) },
-		act{play: func(r *stage) {
-			r.say(Frame{Type: PushRegistration, State: "registered"}, pairing)
-			r.hear(frameOf(Ack, Request))
+		step{run: func(r *relayConn) {
+			r.send(Frame{Type: PushRegistration, State: "registered"}, pairing)
+			r.expect(frameOf(Ack, Request))
 		}},
-		act{play: func(r *stage) {
-			r.say(pairing, messageOf(Completion), caughtUp())
-			r.hear(frameOf(Ack, Request))
-			r.hear(frameOf(Ack, Completion))
-			r.stay()
+		step{run: func(r *relayConn) {
+			r.send(pairing, messageOf(Completion), caughtUp())
+			r.expect(frameOf(Ack, Request))
+			r.expect(frameOf(Ack, Completion))
+			r.drain()
 		}},
 	)
 	if err := errors.Join(k.Opened(soon(t), 2), k.CaughtUp(soon(t))); err != nil {
 		t.Fatal(err)
 	}
 	if len(got) != 2 || got[0] != `request 0123456789abcdef0123456789abcdef "request"` || got[1] != `completion  "completion"` {
-		t.Errorf("it took %q", got)
+		t.Errorf("OnMessage got %q, want one request and one completion", got)
 	}
 	if k.Push() != "registered" {
-		t.Errorf("the registration is %q", k.Push())
+		t.Errorf("the registration is %q, want registered", k.Push())
 	}
 }
 
-// A response is sent until the relay has it; whether the client has it is asked.
+// A response is resent until the relay has it. The desk then asks whether the client has received it.
 func TestDeskResponds(t *testing.T) {
 	k := open(t, nil,
-		act{play: func(r *stage) { r.say(caughtUp()); r.hear(messageOf(Response)) }},
-		act{play: func(r *stage) { r.hear(messageOf(Response)); r.say(frameOf(Ack, Response)) }},
-		act{play: func(r *stage) {
-			r.hear(frameOf(Resume, ""))
-			r.say(stateOf("open", "delivered", "accepted", "absent"), frameOf(Receipt, Response))
-			r.stay()
+		step{run: func(r *relayConn) { r.send(caughtUp()); r.expect(messageOf(Response)) }},
+		step{run: func(r *relayConn) { r.expect(messageOf(Response)); r.send(frameOf(Ack, Response)) }},
+		step{run: func(r *relayConn) {
+			r.expect(frameOf(Resume, ""))
+			r.send(stateOf("open", "delivered", "accepted", "absent"), frameOf(Receipt, Response))
+			r.drain()
 		}},
 	)
 	if err := k.CaughtUp(soon(t)); err != nil {
@@ -68,7 +68,7 @@ func TestDeskIsToldThatItIsTooLate(t *testing.T) {
 	for _, f := range []Frame{
 		frameOf(Inactive, Response), frameOf(Inactive, ""), stateOf("closing", "delivered", "discarded", "accepted"), stateOf("expired", "delivered", "absent", "absent"),
 	} {
-		k := open(t, nil, act{play: func(r *stage) { r.say(caughtUp()); r.hear(messageOf(Response)); r.say(f); r.stay() }})
+		k := open(t, nil, step{run: func(r *relayConn) { r.send(caughtUp()); r.expect(messageOf(Response)); r.send(f); r.drain() }})
 		if err := k.CaughtUp(soon(t)); err != nil {
 			t.Fatal(err)
 		}
@@ -85,13 +85,13 @@ func TestDeskSetsClientStates(t *testing.T) {
 	told := Frame{Type: ClientState, ClientID: aClient, State: "active"}
 	pending := Frame{Type: ClientState, ClientID: aClient, State: "pending"}
 	for name, c := range map[string]struct {
-		acts []act
+		acts []step
 		ok   bool
 	}{
-		"set":         {[]act{{play: func(r *stage) { r.say(caughtUp()); r.hear(ask); r.say(pending, told); r.stay() }}}, true},
-		"refused":     {[]act{{play: func(r *stage) { r.say(caughtUp()); r.hear(ask); r.say(no); r.stay() }}}, false},
-		"set again":   {[]act{{play: func(r *stage) { r.say(caughtUp()); r.hear(ask) }}, {play: func(r *stage) { r.hear(ask); r.say(told); r.stay() }}}, true},
-		"set already": {[]act{{play: func(r *stage) { r.say(caughtUp()); r.hear(ask) }}, {play: func(r *stage) { r.hear(ask); r.say(no); r.stay() }}}, true},
+		"set":         {[]step{{run: func(r *relayConn) { r.send(caughtUp()); r.expect(ask); r.send(pending, told); r.drain() }}}, true},
+		"refused":     {[]step{{run: func(r *relayConn) { r.send(caughtUp()); r.expect(ask); r.send(no); r.drain() }}}, false},
+		"set again":   {[]step{{run: func(r *relayConn) { r.send(caughtUp()); r.expect(ask) }}, {run: func(r *relayConn) { r.expect(ask); r.send(told); r.drain() }}}, true},
+		"set already": {[]step{{run: func(r *relayConn) { r.send(caughtUp()); r.expect(ask) }}, {run: func(r *relayConn) { r.expect(ask); r.send(no); r.drain() }}}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			k := open(t, nil, c.acts...)
@@ -99,7 +99,7 @@ func TestDeskSetsClientStates(t *testing.T) {
 				t.Fatal(err)
 			}
 			if err := k.SetClientState(soon(t), aClient, "active"); (err == nil) != c.ok {
-				t.Errorf("it ends with %v", err)
+				t.Errorf("SetClientState = %v, want success %v", err, c.ok)
 			}
 		})
 	}

@@ -44,11 +44,11 @@ type Frame struct {
 	Kind      string
 	// Payload is the JSON text of the frame, unchanged.
 	Payload json.RawMessage
-	// Of a state frame.
+	// Snapshot is set in a state frame.
 	Snapshot
 	// State is the state of a client or of the push registration.
 	State string
-	// Of an error frame.
+	// The remaining fields are set in an error frame.
 	Code       string
 	Text       string
 	Retryable  bool
@@ -109,8 +109,8 @@ type malformedError struct{ subject, fault string }
 
 func (e malformedError) Error() string { return e.subject + " " + e.fault }
 
-// members splits a JSON object. It accepts values nested as deep as those of the suite,
-// which encoding/json refuses to decode at once.
+// members splits a JSON object. It accepts values nested as deeply as those of the conformance
+// suite, which encoding/json refuses to decode at once.
 func members(subject string, data []byte) (map[string]json.RawMessage, error) {
 	m := make(map[string]json.RawMessage)
 	if json.Unmarshal(data, &m) == nil {
@@ -121,7 +121,7 @@ func members(subject string, data []byte) (map[string]json.RawMessage, error) {
 	}
 	d := json.NewDecoder(bytes.NewReader(data))
 	if t, err := d.Token(); err != nil || t != json.Delim('{') {
-		return nil, malformedError{subject, "is no JSON object"}
+		return nil, malformedError{subject, "is not a JSON object"}
 	}
 	for d.More() {
 		t, err := d.Token()
@@ -131,15 +131,15 @@ func members(subject string, data []byte) (map[string]json.RawMessage, error) {
 			err = d.Decode(&value)
 		}
 		if err != nil || !ok {
-			return nil, malformedError{subject, "is no JSON object"}
+			return nil, malformedError{subject, "is not a JSON object"}
 		}
 		m[name] = value
 	}
 	if _, err := d.Token(); err != nil {
-		return nil, malformedError{subject, "is no JSON object"}
+		return nil, malformedError{subject, "is not a JSON object"}
 	}
 	if _, err := d.Token(); err != io.EOF {
-		return nil, malformedError{subject, "goes on after its end"}
+		return nil, malformedError{subject, "has trailing data"}
 	}
 	return m, nil
 }

@@ -55,17 +55,17 @@ func TestDecode(t *testing.T) {
 		{ClientRole, `{"type":"resume",` + ids + `}`, "must not send"},
 		{ClientRole, `{"type":"ack","kind":"request","client_id":"` + strings.ToLower(aClient) + `","request_id":"` + aRequest + `"}`, "has the id"},
 		{ClientRole, `null`, "null"},
-		{ClientRole, `[]`, "no JSON object"},
-		{ClientRole, `{}x`, "goes on"},
-		{ClientRole, `{"type":"ack"`, "no JSON object"},
-		{ClientRole, ``, "no JSON object"},
+		{ClientRole, `[]`, "not a JSON object"},
+		{ClientRole, `{}x`, "trailing data"},
+		{ClientRole, `{"type":"ack"`, "not a JSON object"},
+		{ClientRole, ``, "not a JSON object"},
 	} {
 		f, err := Decode([]byte(c.text), c.role)
 		switch {
 		case c.fault == "" && err != nil:
-			t.Errorf("%s to a %s: %v", c.text, c.role, err)
+			t.Errorf("Decode(%s, %s) = %v, want nil", c.text, c.role, err)
 		case c.fault != "" && (err == nil || !strings.Contains(err.Error(), c.fault)):
-			t.Errorf("%s to a %s: %v, not %s", c.text, c.role, err, c.fault)
+			t.Errorf("Decode(%s, %s) = %v, want %s", c.text, c.role, err, c.fault)
 		case err == nil && f.Type == "":
 			t.Errorf("%s has no type", c.text)
 		}
@@ -80,7 +80,7 @@ func TestPayloadBytes(t *testing.T) {
 		f := Frame{Type: Message, ClientID: aClient, RequestID: aRequest, Kind: Response, Payload: json.RawMessage(payload)}
 		got, err := Decode(f.Encode(), ClientRole)
 		if err != nil || string(got.Payload) != payload {
-			t.Errorf("%.50q became %.50q, %v", payload, got.Payload, err)
+			t.Errorf("%.50q became %.50q, %v, want it unchanged", payload, got.Payload, err)
 		}
 	}
 }
@@ -92,7 +92,7 @@ func TestEncodeIsDecoded(t *testing.T) {
 	} {
 		got, err := Decode(f.Encode(), ClientRole)
 		if err != nil || string(got.Encode()) != string(f.Encode()) {
-			t.Errorf("%s became %s, %v", f, got, err)
+			t.Errorf("%s became %s, %v, want it unchanged", f, got, err)
 		}
 	}
 	secret := Frame{Type: Message, Payload: json.RawMessage(`"secret"`)}
@@ -118,28 +118,28 @@ func TestValidSnapshots(t *testing.T) {
 			}
 		}
 		if got != n {
-			t.Errorf("%s has %d combinations, not %d", exchange, got, n)
+			t.Errorf("%s has %d combinations, want %d", exchange, got, n)
 		}
 	}
 	if (Snapshot{"nonsense", "delivered", "absent", "absent"}).Valid() {
-		t.Error("nonsense is valid")
+		t.Error("Valid accepted an unknown exchange state")
 	}
 }
 
 func TestIdentities(t *testing.T) {
 	if got := AddressID("correct", "horse", "battery", "staple"); got != "ba76ae9ad5ae374ad08baa99ce253f05" {
-		t.Errorf("the address is %s", got)
+		t.Errorf("the address is %s, want ba76ae9ad5ae374ad08baa99ce253f05", got)
 	}
 	for id, ok := range map[string]bool{
 		aClient: true, strings.ToLower(aClient): false, strings.Repeat("0", 26): false, "8" + aClient[1:]: false, aClient[1:]: false, aClient + "0": false,
 		"7ZZZZZZZZZZZZZZZZZZZZZZZZZ": true, "01K2ENXDTW1P3XAR4J7V7C9D0U": false, "": false,
 	} {
 		if IsID(id) != ok {
-			t.Errorf("%q", id)
+			t.Errorf("IsID(%q) = %v, want %v", id, !ok, ok)
 		}
 	}
 	if id := NewID(time.Now()); !IsID(id) {
-		t.Errorf("%s is made", id)
+		t.Errorf("NewID = %s, want a valid id", id)
 	}
 	if first, second := NewToken(), NewToken(); len(first) != 43 || first == second || len(NewAddress()) != 32 {
 		t.Error("tokens or addresses are wrong")

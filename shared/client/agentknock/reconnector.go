@@ -13,9 +13,9 @@ import (
 	"blindpost/shared/base/backoff"
 )
 
-// deliberate are the close codes after which a peer does not reconnect: its frame was
+// finalCloseCodes are the close codes after which a peer does not reconnect: its frame was
 // invalid, or the relay no longer accepts the peer.
-var deliberate = []int{1008, 1009, 4002, 4003, 4004}
+var finalCloseCodes = []int{1008, 1009, 4002, 4003, 4004}
 
 const (
 	// maxPause is where the back-off stops doubling.
@@ -29,28 +29,29 @@ const (
 	stopWait = 5 * time.Second
 )
 
-// keeper keeps one connection open and reconnects until the relay refuses the peer.
-type keeper struct {
+// reconnector is the connection loop that Session and Desk share. It keeps one connection open, and
+// reconnects until the relay refuses the peer for good.
+type reconnector struct {
 	dial func(context.Context) (*Conn, error)
-	// recover returns what is sent on each new connection before the first read.
-	recover func() []Frame
-	// take is called for each frame.
-	take func(*Conn, Frame)
+	// framesToResend returns what is sent on each new connection before the first read.
+	framesToResend func() []Frame
+	// handleFrame is called for each frame.
+	handleFrame func(*Conn, Frame)
 	// pause is the first wait before dialling again.
 	pause time.Duration
 	// random returns the jitter, a number in [0, 1).
 	random func() float64
-	// impatient stops the keeper when the relay refuses a connection for any reason.
-	impatient bool
+	// stopOnRefusal stops the reconnector when the relay refuses a connection for any reason.
+	stopOnRefusal bool
 
 	cancel context.CancelFunc
 	done   chan struct{}
 
 	conn  atomic.Pointer[Conn] // nil between connections
 	opens atomic.Int64
-	// worked restarts the back-off: the connection has lasted, or the relay has accepted a message on
-	// it, or the caller has cut it.
-	worked atomic.Bool
+	// resetBackoff is set when the connection has been stable, has had a message acknowledged, or was
+	// dropped by the caller.
+	resetBackoff atomic.Bool
 
 	mu      sync.Mutex
 	changed chan struct{} // closed and replaced when something may have changed
@@ -58,44 +59,45 @@ type keeper struct {
 	err     error         // why it ended, once done is closed
 }
 
-// start starts the keeper. The end of the context does not stop it.
-func (k *keeper) start(ctx context.Context) {
+// start starts the reconnector. The end of the context does not stop it.
+func (k *reconnector) start(ctx context.Context) {
 	if k.pause == 0 {
 		k.pause = 50 * time.Millisecond
 	}
 	k.random = rand.Float64
 	ctx, k.cancel = context.WithCancel(context.WithoutCancel(ctx))
-	k.done, k.changed = make(chan struct{}), make(chan struct{})
+	k.done = make(chan struct{})
+	k.changed = make(chan struct{})
 	go func() {
-		err := k.keep(ctx)
+		err := k.run(ctx)
 		k.mu.Lock()
 		k.err = err
 		k.mu.Unlock()
 		close(k.done)
-		k.change()
+		k.notify()
 	}()
 }
 
-// keep dials, reads, and dials again. It returns why it stopped.
-func (k *keeper) keep(ctx context.Context) error {
+// run dials, reads, and dials again. It returns why it stopped.
+func (k *reconnector) run(ctx context.Context) error {
 	for failures := 1; ; failures++ {
 		dialing, cancel := context.WithTimeout(ctx, dialTimeout)
 		c, err := k.dial(dialing)
 		cancel()
 		if err == nil {
-			err = k.use(ctx, c)
+			err = k.serve(ctx, c)
 		}
-		var no *Refusal
+		var refusal *Refusal
 		var fault *Fault
 		switch {
 		case ctx.Err() != nil:
 			return context.Canceled
-		case errors.As(err, &no) && (no.Final() || k.impatient), errors.As(err, &fault), slices.Contains(deliberate, CodeOf(err)):
+		case errors.As(err, &refusal) && (refusal.Final() || k.stopOnRefusal), errors.As(err, &fault), slices.Contains(finalCloseCodes, CodeOf(err)):
 			return err
-		case no != nil:
-			k.retryAfter(no.RetryAfter)
+		case refusal != nil:
+			k.retryAfter(refusal.RetryAfter)
 		}
-		if k.worked.Swap(false) {
+		if k.resetBackoff.Swap(false) {
 			failures = 1
 		}
 		pause := backoff.After(failures, k.pause, max(k.pause, maxPause))
@@ -109,9 +111,9 @@ func (k *keeper) keep(ctx context.Context) error {
 	}
 }
 
-// use reads one connection until its end.
-func (k *keeper) use(ctx context.Context, c *Conn) error {
-	k.conn.Store(c) // first: what begins from now on is sent on it
+// serve reads one connection until its end.
+func (k *reconnector) serve(ctx context.Context, c *Conn) error {
+	k.conn.Store(c) // before resending, so that no new message is missed
 	opened := time.Now()
 	stop := context.AfterFunc(ctx, func() {
 		select {
@@ -123,7 +125,7 @@ func (k *keeper) use(ctx context.Context, c *Conn) error {
 	defer stop()
 	defer func() {
 		if time.Since(opened) >= stableAfter {
-			k.worked.Store(true)
+			k.resetBackoff.Store(true)
 		}
 		k.conn.Store(nil)
 		if ctx.Err() != nil {
@@ -131,39 +133,39 @@ func (k *keeper) use(ctx context.Context, c *Conn) error {
 		} else {
 			c.Drop()
 		}
-		k.change()
+		k.notify()
 	}()
-	for _, f := range k.recover() {
+	for _, f := range k.framesToResend() {
 		_ = c.Send(context.Background(), f)
 	}
 	k.opens.Add(1)
-	k.change()
+	k.notify()
 	for {
 		f, err := c.Next(ctx)
 		if err != nil {
 			return err
 		}
 		if f.Type == Ack {
-			k.worked.Store(true)
+			k.resetBackoff.Store(true)
 		}
-		k.take(c, f)
+		k.handleFrame(c, f)
 		if f.Type == Error && f.Retryable {
 			k.retryAfter(f.RetryAfter)
 			c.Drop()
 		}
-		k.change()
+		k.notify()
 	}
 }
 
 // retryAfter stores how long the relay asks the peer to wait.
-func (k *keeper) retryAfter(d time.Duration) {
+func (k *reconnector) retryAfter(d time.Duration) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.wait = max(k.wait, min(d, maxRetryAfter))
 }
 
-// change wakes the callers of until.
-func (k *keeper) change() {
+// notify wakes the callers of until.
+func (k *reconnector) notify() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	close(k.changed)
@@ -171,7 +173,7 @@ func (k *keeper) change() {
 }
 
 // until waits until ok reports true or an error; ok is called without locks.
-func (k *keeper) until(ctx context.Context, what string, ok func() (bool, error)) error {
+func (k *reconnector) until(ctx context.Context, what string, ok func() (bool, error)) error {
 	for {
 		k.mu.Lock()
 		changed := k.changed
@@ -198,41 +200,40 @@ func (k *keeper) until(ctx context.Context, what string, ok func() (bool, error)
 
 // send sends a frame if there is a connection. If not, or if the connection is lost, recover
 // returns the frame for the next one.
-func (k *keeper) send(f Frame) {
+func (k *reconnector) send(f Frame) {
 	if c := k.conn.Load(); c != nil {
 		_ = c.Send(context.Background(), f)
 	}
 }
 
-// Drop cuts the connection like a lost network. The keeper then dials again.
-func (k *keeper) Drop() {
+// Drop cuts the connection like a lost network. A new connection is then dialled.
+func (k *reconnector) Drop() {
 	if c := k.conn.Load(); c != nil {
-		k.worked.Store(true)
+		k.resetBackoff.Store(true)
 		c.Drop()
 	}
 }
 
-// Stop closes the connection and stops the keeper. It may be called again.
-func (k *keeper) Stop() {
+// Stop closes the connection and stops reconnecting. It may be called more than once.
+func (k *reconnector) Stop() {
 	k.cancel()
 	<-k.done
 }
 
-// Done is closed when the keeper has stopped, by Stop or because the relay refuses the
-// peer.
-func (k *keeper) Done() <-chan struct{} { return k.done }
+// Done is closed when reconnecting has ended, because of Stop or because the relay refuses the peer.
+func (k *reconnector) Done() <-chan struct{} { return k.done }
 
-// Err is why the keeper has stopped.
-func (k *keeper) Err() error {
+// Err returns why reconnecting has ended.
+func (k *reconnector) Err() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.err
 }
 
 // Opens is the number of connections so far.
-func (k *keeper) Opens() int { return int(k.opens.Load()) }
+func (k *reconnector) Opens() int { return int(k.opens.Load()) }
 
 // Opened waits until there have been n connections.
-func (k *keeper) Opened(ctx context.Context, n int) error {
+func (k *reconnector) Opened(ctx context.Context, n int) error {
 	return k.until(ctx, "a connection", func() (bool, error) { return k.Opens() >= n, nil })
 }

@@ -22,13 +22,13 @@ func TestRedirectsAreNotFollowed(t *testing.T) {
 	_, err := r.Dial(t.Context(), ClientRole, "/v1/device/x", "token", Options{})
 	var refused *Refusal
 	if !errors.As(err, &refused) || refused.Status != http.StatusTemporaryRedirect {
-		t.Errorf("dialled: %v", err)
+		t.Errorf("Dial = %v, want a Refusal with status 307", err)
 	}
 	resp, _, err := r.Call(t.Context(), http.MethodPost, "/v1/x", nil, strings.NewReader("secret"))
 	if err != nil || resp.StatusCode != http.StatusTemporaryRedirect {
-		t.Errorf("called: %v, %v", resp, err)
+		t.Errorf("Call = %v, %v, want status 307", resp, err)
 	}
 	if asked.Load() != 0 {
-		t.Errorf("followed %d times", asked.Load())
+		t.Errorf("the redirect was followed %d times, want 0", asked.Load())
 	}
 }

@@ -21,8 +21,7 @@ import (
 
 // Relay is the address of a relay and how to dial it. It must not change while in use.
 type Relay struct {
-	// URL is scheme and host: "wss://relay.example", or ws:// behind a proxy that
-	// ends TLS.
+	// URL is scheme and host: "wss://relay.example", or ws:// behind a proxy that terminates TLS.
 	URL string
 	// HTTP is the base of the HTTP endpoints; default is the same host.
 	HTTP string
@@ -55,8 +54,8 @@ func (r *Relay) client() *http.Client {
 	return r.http
 }
 
-// refuseRedirect follows none: it could lead to a host that only we can reach, or out of
-// TLS. The response is the answer then.
+// refuseRedirect makes the HTTP client return a redirect instead of following it. A redirect could
+// lead to a host that only we can reach, or away from TLS.
 func refuseRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 func (r *Relay) header(token string) http.Header {
@@ -95,12 +94,13 @@ func (e *Refusal) Final() bool {
 	return e.Status < 500
 }
 
-// newRefusal reads the response. One that is no error of the protocol is only in Body.
+// newRefusal parses an error response. If the body is not an error of the protocol, Code is empty.
 func newRefusal(resp *http.Response, body []byte) *Refusal {
 	e := &Refusal{Status: resp.StatusCode, Header: resp.Header, Body: body}
 	if m, err := members("the answer", body); err == nil {
 		r := reader{members: m}
-		e.Code, e.Text = r.text("error", true), r.text("message", true)
+		e.Code = r.text("error", true)
+		e.Text = r.text("message", true)
 		if m["retryable"] != nil {
 			e.Retryable = r.flag("retryable")
 		}
@@ -117,7 +117,7 @@ func newRefusal(resp *http.Response, body []byte) *Refusal {
 
 // Options are the settings of a connection.
 type Options struct {
-	// Deaf answers no pings.
+	// Deaf makes the connection ignore pings.
 	Deaf bool
 	// OnFrame, if set, is called with every valid frame in order, by one goroutine, instead
 	// of Next.
@@ -200,7 +200,7 @@ func (r *Relay) post(ctx context.Context, path, token string, in any) (map[strin
 		return nil, newRefusal(resp, answer)
 	}
 	if kind := resp.Header.Get("Content-Type"); !strings.HasPrefix(kind, "application/json") {
-		return nil, fmt.Errorf("the answer is called %q", kind)
+		return nil, fmt.Errorf("the answer has the unexpected Content-Type %q", kind)
 	}
 	return members("the answer", answer)
 }

@@ -27,18 +27,18 @@ type rule struct {
 	snapshot     bool
 	// states are the values of state.
 	states []string
-	report bool // an error
+	report bool // the frame is an error
 }
 
-// scope is the object of a frame.
+// scope says what a frame refers to, and therefore which ids it must have.
 type scope int
 
 const (
-	unscoped  scope = iota // no object
-	client                 // a client
-	exchange               // an exchange
-	anyScope               // any of these
-	fullOrNot              // an exchange, or nothing
+	unscoped       scope = iota // nothing
+	client                      // a client
+	exchange                    // an exchange
+	anyScope                    // any of these
+	exchangeOrNone              // an exchange, or nothing
 )
 
 var clientStates = []string{"pending", "active", "suspended", "revoked"}
@@ -61,7 +61,7 @@ var rules = [...]map[string]rule{
 		ClientState:      {scope: client, states: clientStates},
 		PushRegistration: {states: []string{"missing", "registered", "invalid"}},
 		CaughtUp:         {},
-		Error:            {scope: fullOrNot, kinds: []string{Request, Response, Completion}, optionalKind: true, report: true},
+		Error:            {scope: exchangeOrNone, kinds: []string{Request, Response, Completion}, optionalKind: true, report: true},
 	},
 }
 
@@ -74,14 +74,17 @@ func (u rule) read(r *reader, f *Frame) {
 		f.Payload = r.value("payload", true)
 	}
 	if u.snapshot {
-		f.Exchange, f.Request = r.text("exchange", true), r.text("request", true)
-		f.Response, f.Completion = r.text("response", true), r.text("completion", true)
+		f.Exchange = r.text("exchange", true)
+		f.Request = r.text("request", true)
+		f.Response = r.text("response", true)
+		f.Completion = r.text("completion", true)
 	}
 	if u.states != nil {
 		f.State = r.text("state", true)
 	}
 	if u.report {
-		f.Code, f.Text = r.text("error", true), r.text("message", true)
+		f.Code = r.text("error", true)
+		f.Text = r.text("message", true)
 		f.Retryable = r.flag("retryable")
 		f.RetryAfter = r.milliseconds("retry_after_ms")
 	}
@@ -94,9 +97,9 @@ func (u rule) check(f Frame) error {
 		}
 	}
 	switch {
-	case u.scope == fullOrNot && (f.ClientID == "") != (f.RequestID == ""):
+	case u.scope == exchangeOrNone && (f.ClientID == "") != (f.RequestID == ""):
 		return fmt.Errorf("%s frame has an incomplete scope", f.Type)
-	case u.scope == fullOrNot && f.Kind != "" && f.ClientID == "":
+	case u.scope == exchangeOrNone && f.Kind != "" && f.ClientID == "":
 		return fmt.Errorf("%s frame has a kind but no exchange", f.Type)
 	case f.Kind != "" && u.kinds != nil && !slices.Contains(u.kinds, f.Kind):
 		return fmt.Errorf("%s frame has the kind %q", f.Type, f.Kind)

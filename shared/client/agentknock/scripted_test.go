@@ -16,26 +16,26 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// scripted is a relay that plays a script: one act for each upgrade, in order. It has
-// failed if a peer comes more often than that.
+// scripted is a mock relay that runs one step for each upgrade, in order. The test fails if a peer
+// connects more often than there are steps.
 type scripted struct {
 	t    *testing.T
-	acts []act
+	acts []step
 
 	mu   sync.Mutex
 	next int
 }
 
-// act answers one upgrade: with a status if that is not 0, otherwise with a
-// connection on which play goes on.
-type act struct {
+// step answers one upgrade: with status if that is not 0, and otherwise with a connection that is
+// passed to run.
+type step struct {
 	status int
 	header map[string]string
-	play   func(s *stage)
+	run    func(s *relayConn)
 }
 
-// stage is one connection of the relay.
-type stage struct {
+// relayConn is one connection of the relay.
+type relayConn struct {
 	t  *testing.T
 	ws *websocket.Conn
 }
@@ -63,26 +63,26 @@ func (r *scripted) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 		return
 	}
 	defer func() { _ = ws.CloseNow() }()
-	a.play(&stage{r.t, ws})
+	a.run(&relayConn{r.t, ws})
 }
 
-// run starts it and returns the way there.
-func run(t *testing.T, acts ...act) *Relay {
+// run starts the server and returns a Relay that points to it.
+func run(t *testing.T, acts ...step) *Relay {
 	s := httptest.NewServer(&scripted{t: t, acts: acts})
 	t.Cleanup(s.Close)
 	return &Relay{URL: "ws" + strings.TrimPrefix(s.URL, "http")}
 }
 
-func (s *stage) say(fs ...Frame) {
+func (s *relayConn) send(fs ...Frame) {
 	for _, f := range fs {
 		if err := s.ws.Write(context.Background(), websocket.MessageText, f.Encode()); err != nil {
-			s.t.Errorf("failed to say %s: %v", f, err)
+			s.t.Errorf("failed to send %s: %v", f, err)
 		}
 	}
 }
 
-// hear wants the next frame to be this one.
-func (s *stage) hear(want Frame) {
+// expect checks that the next frame is the given one.
+func (s *relayConn) expect(want Frame) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	_, data, err := s.ws.Read(ctx)
@@ -91,8 +91,8 @@ func (s *stage) hear(want Frame) {
 	}
 }
 
-// stay reads until the peer goes.
-func (s *stage) stay() {
+// drain reads until the peer disconnects.
+func (s *relayConn) drain() {
 	for {
 		if _, _, err := s.ws.Read(context.Background()); err != nil {
 			return
@@ -100,7 +100,7 @@ func (s *stage) stay() {
 	}
 }
 
-func (s *stage) close(code int) { _ = s.ws.Close(websocket.StatusCode(code), "") }
+func (s *relayConn) close(code int) { _ = s.ws.Close(websocket.StatusCode(code), "") }
 
 func soon(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
@@ -127,6 +127,9 @@ func stateOf(exchange, request, response, completion string) Frame {
 
 func errorOf(code string, retryAfter time.Duration) Frame {
 	f := frameOf(Error, "")
-	f.Code, f.Text, f.Retryable, f.RetryAfter = code, "no", retryAfter > 0, retryAfter
+	f.Code = code
+	f.Text = "no"
+	f.Retryable = retryAfter > 0
+	f.RetryAfter = retryAfter
 	return f
 }

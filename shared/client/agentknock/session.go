@@ -22,17 +22,17 @@ func (e *RelayError) Error() string { return fmt.Sprintf("relay says %s: %s", e.
 type SessionOptions struct {
 	// Pairing dials the initial-pairing route.
 	Pairing bool
-	// Pause is the first wait before it dials again; default 50 ms. It doubles with each failure
-	// in a row, up to 30 s, and a random part of up to half of it is added.
+	// Pause is the first wait before redialling; default 50 ms. It doubles with each failure in a
+	// row, up to 30 s, and a random part of up to half of it is added.
 	Pause time.Duration
-	// Impatient stops it when the relay refuses a connection, even temporarily.
+	// Impatient stops the Session when the relay refuses a connection, even temporarily.
 	Impatient bool
 }
 
 // Session runs a client: it carries exchanges over any number of connections, by the rules
 // for reconnection and recovery.
 type Session struct {
-	keeper
+	reconnector
 	client *Client
 
 	mu        sync.Mutex
@@ -43,14 +43,16 @@ type Session struct {
 // Start runs the client until Stop.
 func (c *Client) Start(ctx context.Context, o SessionOptions) *Session {
 	s := &Session{client: c, exchanges: make(map[string]*Exchange)}
-	s.pause, s.impatient = o.Pause, o.Impatient
+	s.pause = o.Pause
+	s.stopOnRefusal = o.Impatient
 	s.dial = func(ctx context.Context) (*Conn, error) {
 		if o.Pairing {
 			return c.DialPairing(ctx, Options{CloseNotice: true})
 		}
 		return c.Dial(ctx, Options{CloseNotice: true})
 	}
-	s.recover, s.take = s.unconfirmed, s.hear
+	s.framesToResend = s.unconfirmed
+	s.handleFrame = s.onFrame
 	s.start(ctx)
 	return s
 }
@@ -64,11 +66,11 @@ type Exchange struct {
 	request    json.RawMessage // nil once the relay has it
 	delivered  bool
 	response   json.RawMessage
-	answered   bool            // and the relay has been told so
+	answered   bool            // the response has arrived and was acknowledged
 	completion json.RawMessage // nil once the relay has it
 	completed  bool
 	err        error
-	forgotten  bool // by the session, until Complete
+	forgotten  bool // the session no longer tracks it; Complete adds it again
 }
 
 // Begin publishes a request. On a pairing connection its id is the id of the client.
@@ -84,10 +86,10 @@ func (s *Session) Begin(requestID string, payload json.RawMessage) *Exchange {
 // keepIdle is how many idle exchanges a session keeps, to acknowledge a response that comes again.
 const keepIdle = 128
 
-// idle reports whether the exchange expects nothing from the relay: it has ended, or it is for the
-// caller to complete it.
+// idle reports whether the exchange expects nothing from the relay: it has ended, or it waits for
+// the caller to call Complete.
 func (x *Exchange) idle() bool {
-	return x.err != nil || x.completed || x.answered && x.completion == nil
+	return x.err != nil || x.completed || (x.answered && x.completion == nil)
 }
 
 // track adds an exchange, and forgets the oldest idle ones beyond keepIdle.
@@ -134,10 +136,11 @@ func (s *Session) unconfirmed() (again []Frame) {
 	return again
 }
 
-// hear handles a frame of the relay.
-func (s *Session) hear(c *Conn, f Frame) {
+// onFrame handles a frame of the relay.
+func (s *Session) onFrame(c *Conn, f Frame) {
 	s.mu.Lock()
-	x, ack := s.exchanges[f.RequestID], s.note(f)
+	x := s.exchanges[f.RequestID]
+	ack := s.apply(f)
 	s.mu.Unlock()
 	if ack {
 		_ = c.Send(context.Background(), Frame{Type: Ack, ClientID: f.ClientID, RequestID: f.RequestID, Kind: f.Kind})
@@ -147,8 +150,8 @@ func (s *Session) hear(c *Conn, f Frame) {
 	}
 }
 
-// note updates the exchange of a frame, and reports whether to acknowledge it.
-func (s *Session) note(f Frame) (ack bool) {
+// apply updates the exchange of a frame, and reports whether to acknowledge it.
+func (s *Session) apply(f Frame) (ack bool) {
 	if f.Type == Error && !f.Retryable && f.RequestID == "" {
 		for _, x := range s.order {
 			x.fail(&RelayError{f})
@@ -162,7 +165,8 @@ func (s *Session) note(f Frame) (ack bool) {
 	switch f.Type {
 	case Ack:
 		if f.Kind == Completion {
-			x.completion, x.completed = nil, true
+			x.completion = nil
+			x.completed = true
 		} else {
 			x.request = nil
 		}
@@ -175,7 +179,8 @@ func (s *Session) note(f Frame) (ack bool) {
 			x.fail(fmt.Errorf("exchange has expired: %w", ErrInactive))
 		}
 	case Message:
-		x.request, x.delivered = nil, true
+		x.request = nil
+		x.delivered = true
 		if x.response == nil {
 			x.response = f.Payload
 		}

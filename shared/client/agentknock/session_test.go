@@ -10,7 +10,7 @@ import (
 )
 
 // start lets a client work against a script.
-func start(t *testing.T, acts ...act) *Session {
+func start(t *testing.T, acts ...step) *Session {
 	c := &Client{Relay: run(t, acts...), DeviceID: aRequest, ID: aClient, Token: NewToken()}
 	s := c.Start(t.Context(), SessionOptions{Pause: time.Millisecond})
 	t.Cleanup(s.Stop)
@@ -19,34 +19,33 @@ func start(t *testing.T, acts ...act) *Session {
 
 func (s *Session) ask() *Exchange { return s.Begin(aRequest, json.RawMessage(`"request"`)) }
 
-// Begin before there is a connection is sent when there is one: late makes the first
-// upgrade fail for a start.
-var late = act{status: http.StatusServiceUnavailable}
+// late refuses the first upgrade, so that Begin is called without a connection and must send on the next one.
+var late = step{status: http.StatusServiceUnavailable}
 
 // A whole exchange, broken off at every point where the table of recovery has a row.
 func TestSessionRecovers(t *testing.T) {
 	s := start(t, late,
-		act{play: func(r *stage) { r.hear(messageOf(Request)) }}, // no acknowledgement: resend
-		act{play: func(r *stage) { r.hear(messageOf(Request)); r.say(frameOf(Ack, Request)) }},
-		act{play: func(r *stage) { // acknowledged: resume
-			r.hear(frameOf(Resume, ""))
-			r.say(stateOf("open", "delivered", "absent", "absent"))
+		step{run: func(r *relayConn) { r.expect(messageOf(Request)) }}, // no acknowledgement: resend
+		step{run: func(r *relayConn) { r.expect(messageOf(Request)); r.send(frameOf(Ack, Request)) }},
+		step{run: func(r *relayConn) { // acknowledged: resume
+			r.expect(frameOf(Resume, ""))
+			r.send(stateOf("open", "delivered", "absent", "absent"))
 		}},
-		act{play: func(r *stage) {
-			r.hear(frameOf(Resume, ""))
-			r.say(stateOf("open", "delivered", "accepted", "absent"), messageOf(Response))
-			r.hear(frameOf(Ack, Response)) // before the completion
-			r.hear(messageOf(Completion))
+		step{run: func(r *relayConn) {
+			r.expect(frameOf(Resume, ""))
+			r.send(stateOf("open", "delivered", "accepted", "absent"), messageOf(Response))
+			r.expect(frameOf(Ack, Response)) // before the completion
+			r.expect(messageOf(Completion))
 			other := messageOf(Response)
 			other.Payload = json.RawMessage(`"another"`)
-			r.say(other) // acknowledged, and otherwise ignored
-			r.hear(frameOf(Ack, Response))
+			r.send(other) // acknowledged, and otherwise ignored
+			r.expect(frameOf(Ack, Response))
 		}},
-		act{play: func(r *stage) {
-			r.hear(frameOf(Ack, Response))
-			r.hear(messageOf(Completion))
-			r.say(frameOf(Ack, Completion))
-			r.stay()
+		step{run: func(r *relayConn) {
+			r.expect(frameOf(Ack, Response))
+			r.expect(messageOf(Completion))
+			r.send(frameOf(Ack, Completion))
+			r.drain()
 		}},
 	)
 	x := s.ask()
@@ -55,7 +54,7 @@ func TestSessionRecovers(t *testing.T) {
 	}
 	payload, err := x.Response(soon(t))
 	if err != nil || string(payload) != `"response"` {
-		t.Fatalf("the response is %s, %v", payload, err)
+		t.Fatalf("the response is %s, %v, want the relay's payload", payload, err)
 	}
 	if err := x.Complete(soon(t), json.RawMessage(`"completion"`)); err != nil {
 		t.Fatal(err)
@@ -67,21 +66,21 @@ func TestSessionRecovers(t *testing.T) {
 
 func TestSessionFailures(t *testing.T) {
 	for name, c := range map[string]struct {
-		acts []act
+		acts []step
 		want func(err error, s *Session) bool
 	}{
 		"a final error": {
-			[]act{late, {play: func(r *stage) { r.hear(messageOf(Request)); r.say(errorOf("INVALID_REQUEST_ID", 0)); r.stay() }}},
+			[]step{late, {run: func(r *relayConn) { r.expect(messageOf(Request)); r.send(errorOf("INVALID_REQUEST_ID", 0)); r.drain() }}},
 			func(err error, _ *Session) bool {
 				var e *RelayError
 				return errors.As(err, &e) && e.Code == "INVALID_REQUEST_ID"
 			},
 		},
 		"an error about nothing in particular": {
-			[]act{late, {play: func(r *stage) {
-				r.hear(messageOf(Request))
-				r.say(Frame{Type: Error, Code: "CLIENT_INACTIVE", Text: "no"})
-				r.stay()
+			[]step{late, {run: func(r *relayConn) {
+				r.expect(messageOf(Request))
+				r.send(Frame{Type: Error, Code: "CLIENT_INACTIVE", Text: "no"})
+				r.drain()
 			}}},
 			func(err error, _ *Session) bool {
 				var e *RelayError
@@ -89,30 +88,30 @@ func TestSessionFailures(t *testing.T) {
 			},
 		},
 		"inactive": {
-			[]act{late, {play: func(r *stage) { r.hear(messageOf(Request)); r.say(frameOf(Inactive, "")); r.stay() }}},
+			[]step{late, {run: func(r *relayConn) { r.expect(messageOf(Request)); r.send(frameOf(Inactive, "")); r.drain() }}},
 			func(err error, _ *Session) bool { return errors.Is(err, ErrInactive) },
 		},
 		"expired": {
-			[]act{late, {play: func(r *stage) {
-				r.hear(messageOf(Request))
-				r.say(stateOf("expired", "discarded", "absent", "absent"))
-				r.stay()
+			[]step{late, {run: func(r *relayConn) {
+				r.expect(messageOf(Request))
+				r.send(stateOf("expired", "discarded", "absent", "absent"))
+				r.drain()
 			}}},
 			func(err error, _ *Session) bool { return errors.Is(err, ErrInactive) },
 		},
 		"suspended": {
-			[]act{late, {play: func(r *stage) { r.hear(messageOf(Request)); r.close(4002) }}},
+			[]step{late, {run: func(r *relayConn) { r.expect(messageOf(Request)); r.close(4002) }}},
 			func(err error, s *Session) bool { return CodeOf(s.Err()) == 4002 && CodeOf(err) == 4002 },
 		},
 		"not let in": {
-			[]act{late, {status: http.StatusForbidden}},
+			[]step{late, {status: http.StatusForbidden}},
 			func(err error, s *Session) bool {
 				var no *Refusal
 				return errors.As(s.Err(), &no) && no.Status == http.StatusForbidden
 			},
 		},
 		"a fault of the relay": {
-			[]act{late, {play: func(r *stage) { r.say(messageOf(Request)); r.stay() }}},
+			[]step{late, {run: func(r *relayConn) { r.send(messageOf(Request)); r.drain() }}},
 			func(err error, s *Session) bool {
 				var fault *Fault
 				return errors.As(s.Err(), &fault)
@@ -123,7 +122,7 @@ func TestSessionFailures(t *testing.T) {
 			s := start(t, c.acts...)
 			_, err := s.ask().Response(soon(t))
 			if err == nil || !c.want(err, s) {
-				t.Errorf("it ends with %v, %v", err, s.Err())
+				t.Errorf("Response = %v and Err = %v, want this case's error", err, s.Err())
 			}
 		})
 	}
@@ -134,20 +133,20 @@ func TestSessionHonoursRetryAfter(t *testing.T) {
 	const pause = 150 * time.Millisecond
 	var told time.Time
 	s := start(t,
-		act{status: http.StatusTooManyRequests, header: map[string]string{"Retry-After": "0"}}, late,
-		act{play: func(r *stage) {
-			r.hear(messageOf(Request))
+		step{status: http.StatusTooManyRequests, header: map[string]string{"Retry-After": "0"}}, late,
+		step{run: func(r *relayConn) {
+			r.expect(messageOf(Request))
 			told = time.Now()
-			r.say(errorOf("RATE_LIMITED", pause))
-			r.stay()
+			r.send(errorOf("RATE_LIMITED", pause))
+			r.drain()
 		}},
-		act{play: func(r *stage) {
+		step{run: func(r *relayConn) {
 			if waited := time.Since(told); waited < pause {
-				r.t.Errorf("it waited for %v", waited)
+				r.t.Errorf("the session waited %v, want at least the requested pause", waited)
 			}
-			r.hear(messageOf(Request))
-			r.say(frameOf(Ack, Request))
-			r.stay()
+			r.expect(messageOf(Request))
+			r.send(frameOf(Ack, Request))
+			r.drain()
 		}},
 	)
 	if err := s.ask().Accepted(soon(t)); err != nil {
@@ -157,11 +156,11 @@ func TestSessionHonoursRetryAfter(t *testing.T) {
 
 // A request without an answer ends with its context.
 func TestSessionWaitsEnd(t *testing.T) {
-	s := start(t, act{play: func(r *stage) { r.stay() }})
+	s := start(t, step{run: func(r *relayConn) { r.drain() }})
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
 	if err := s.ask().Accepted(ctx); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("it ends with %v", err)
+		t.Errorf("Accepted = %v, want DeadlineExceeded", err)
 	}
 	s.Stop()
 	if err := s.ask().Accepted(t.Context()); !errors.Is(err, context.Canceled) {
