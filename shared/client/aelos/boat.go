@@ -12,11 +12,11 @@ import (
 const (
 	// maxViewers is the most viewers that a relay may attach: ten times what Blindpost can be set to.
 	maxViewers = 10_000
-	// keepLeft is how many viewers that have left a boat remembers, for handshakes that were under way.
+	// keepLeft is how many departed viewers a boat remembers, because their handshakes may still arrive.
 	keepLeft = 4096
 )
 
-// BoatConfig are the results of a boat's pairing.
+// BoatConfig holds the results of a boat's pairing.
 type BoatConfig struct {
 	// Proto is the version of the protocol, 1 or 2; 0 is 2.
 	Proto int
@@ -24,7 +24,7 @@ type BoatConfig struct {
 	Keys KeyPair
 	// Apps are the static keys of the viewers that may watch, from the introducer.
 	Apps []PublicKey
-	// Random draws keys and nonces.
+	// Random is the source of keys and nonces.
 	Random io.Reader
 }
 
@@ -35,12 +35,12 @@ type Boat struct {
 	common
 	cfg BoatConfig
 
-	// roster are the attached viewers, oldest first; heard says that the relay has listed
-	// them on this connection, and left are those that have left since.
-	roster   []Tag
-	heard    bool
-	left     recent.Set[Tag]
-	sessions map[Tag]*Session
+	// roster lists the attached viewers, oldest first. hasRoster is set once the relay has listed
+	// them on this connection, and left holds those that have left since.
+	roster    []Tag
+	hasRoster bool
+	left      recent.Set[Tag]
+	sessions  map[Tag]*Session
 }
 
 // NewBoat makes a boat.
@@ -53,13 +53,15 @@ func NewBoat(cfg BoatConfig) *Boat {
 
 // Hello begins a connection.
 func (b *Boat) Hello(token string) Message {
-	b.welcomed, b.heard, b.left = false, false, recent.Set[Tag]{Keep: keepLeft}
+	b.welcomed = false
+	b.hasRoster = false
+	b.left = recent.Set[Tag]{Keep: keepLeft}
 	return control(Hello{Proto: b.proto, Role: "boat", Token: token})
 }
 
 // Watchers is the number of attached viewers on this connection.
 func (b *Boat) Watchers() int {
-	if !b.heard {
+	if !b.hasRoster {
 		return 0
 	}
 	return len(b.roster)
@@ -75,7 +77,7 @@ func (b *Boat) Receive(m Message) (replies []Message, e Event, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if replies, e, ok, err := b.take(c); ok {
+	if replies, e, ok, err := b.handleControl(c); ok {
 		return replies, e, err
 	}
 	switch c := c.(type) {
@@ -93,11 +95,11 @@ func (b *Boat) Receive(m Message) (replies []Message, e Event, err error) {
 // viewers and drops all others.
 func (b *Boat) viewers(c Viewers) (Event, error) {
 	e := Watched{Count: c.Count}
-	if !b.heard {
+	if !b.hasRoster {
 		b.roster = nil
 	}
 	for _, s := range c.Attach {
-		tag, _ := ParseTag(s) // was checked
+		tag, _ := ParseTag(s) // ParseControl has validated it
 		if slices.Contains(b.roster, tag) {
 			return nil, errors.New("relay attaches a viewer twice")
 		}
@@ -114,11 +116,11 @@ func (b *Boat) viewers(c Viewers) (Event, error) {
 		case i >= 0:
 			b.roster = slices.Delete(b.roster, i, i+1)
 			b.left.Add(tag)
-		case b.heard:
+		case b.hasRoster:
 			return nil, errors.New("relay detaches a viewer that was not attached")
 		}
 	}
-	b.heard = true
+	b.hasRoster = true
 	if c.Count != len(b.roster) {
 		return nil, fmt.Errorf("relay counts %d viewers, and has named %d", c.Count, len(b.roster))
 	}
@@ -136,7 +138,7 @@ func (b *Boat) respond(c Hs1) ([]Message, Event, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if b.left.Has(tag) { // while this was under way
+	if b.left.Has(tag) { // the viewer left while its hs1 was in transit
 		return nil, Rejected{tag, errLeft}, nil
 	}
 	if !slices.Contains(b.roster, tag) {
@@ -188,7 +190,7 @@ func (b *Boat) Publish(plaintext []byte) ([]Message, error) {
 
 // Secured are the attached viewers with a session, oldest first.
 func (b *Boat) Secured() []Tag {
-	if !b.heard {
+	if !b.hasRoster {
 		return nil
 	}
 	var all []Tag

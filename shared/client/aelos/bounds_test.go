@@ -34,7 +34,7 @@ func TestLineBoundsAMessage(t *testing.T) {
 		t.Errorf("the largest frame: %d bytes, %v", len(m.Data), err)
 	}
 	if m, err := l.Receive(t.Context()); err == nil {
-		t.Errorf("it received %d bytes", len(m.Data))
+		t.Errorf("Receive returned %d bytes, want an error", len(m.Data))
 	}
 }
 
@@ -49,10 +49,10 @@ func TestBoatForgetsViewersThatHaveLeft(t *testing.T) {
 		}
 	}
 	if _, e, err := b.respond(Hs1{VS: nthTag(viewers - 2000)}); err != nil || e.(Rejected).Err != errLeft {
-		t.Errorf("a late handshake: %v, %v", e, err)
+		t.Errorf("a late handshake: %v, %v, want a rejection with errLeft", e, err)
 	}
 	if _, _, err := b.respond(Hs1{VS: nthTag(0)}); err == nil {
-		t.Error("it remembers all")
+		t.Error("the boat still remembers the first viewer, want it forgotten")
 	}
 }
 
@@ -60,7 +60,7 @@ func TestBoatBoundsItsViewers(t *testing.T) {
 	b := NewBoat(BoatConfig{})
 	for n := range 10_001 {
 		if _, err := b.viewers(Viewers{Count: n + 1, Attach: []string{nthTag(n)}}); (err != nil) != (n == 10_000) {
-			t.Fatalf("viewer %d: %v", n+1, err)
+			t.Fatalf("attaching viewer %d returned %v, want an error only above 10,000", n+1, err)
 		}
 	}
 }

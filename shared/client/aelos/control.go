@@ -85,7 +85,7 @@ const (
 func Encode(c Control) []byte {
 	body, err := json.Marshal(c)
 	if err != nil {
-		panic(fmt.Sprintf("%T does not become JSON: %v", c, err)) // strings and numbers only
+		panic(fmt.Sprintf("failed to encode %T as JSON: %v", c, err)) // strings and numbers only
 	}
 	head := `{"t":"` + c.kind() + `"`
 	if len(body) > len("{}") {
@@ -94,22 +94,21 @@ func Encode(c Control) []byte {
 	return append([]byte(head), body[1:]...)
 }
 
-// fields are the required and then the optional fields of a control frame, and read reads
-// them.
+// fields is the schema of one type of control frame: its required and optional fields, and its decoder.
 type fields struct {
-	must, may []string
-	read      func([]byte) (Control, error)
+	required, optional []string
+	read               func([]byte) (Control, error)
 }
 
 var schema = map[string]fields{
-	"hello":       {must: []string{"proto", "role", "token"}, read: read[Hello]},
-	"welcome":     {must: []string{"proto"}, read: read[Welcome]},
-	"error":       {must: []string{"code"}, may: []string{"msg"}, read: read[Error]},
-	"viewers":     {must: []string{"count"}, may: []string{"attach", "detach"}, read: read[Viewers]},
-	"boat-status": {must: []string{"online"}, read: read[BoatStatus]},
-	"hs1":         {must: []string{"vs", "e"}, read: read[Hs1]},
-	"hs2":         {must: []string{"vs", "e", "s"}, read: read[Hs2]},
-	"result":      {must: []string{"id", "statusCode", "message"}, read: read[Result]},
+	"hello":       {required: []string{"proto", "role", "token"}, read: read[Hello]},
+	"welcome":     {required: []string{"proto"}, read: read[Welcome]},
+	"error":       {required: []string{"code"}, optional: []string{"msg"}, read: read[Error]},
+	"viewers":     {required: []string{"count"}, optional: []string{"attach", "detach"}, read: read[Viewers]},
+	"boat-status": {required: []string{"online"}, read: read[BoatStatus]},
+	"hs1":         {required: []string{"vs", "e"}, read: read[Hs1]},
+	"hs2":         {required: []string{"vs", "e", "s"}, read: read[Hs2]},
+	"result":      {required: []string{"id", "statusCode", "message"}, read: read[Result]},
 	"ping":        {read: read[Ping]},
 	"pong":        {read: read[Pong]},
 }
@@ -117,14 +116,14 @@ var schema = map[string]fields{
 // check compares the fields of a frame with the schema, which allows no other fields and
 // no null.
 func (f fields) check(got map[string]json.RawMessage) error {
-	for _, name := range f.must {
+	for _, name := range f.required {
 		if _, ok := got[name]; !ok {
 			return fmt.Errorf("field %q is missing", name)
 		}
 	}
 	for name, v := range got {
-		if !slices.Contains(f.must, name) && !slices.Contains(f.may, name) {
-			return errors.New("there are fields that it should not have")
+		if !slices.Contains(f.required, name) && !slices.Contains(f.optional, name) {
+			return errors.New("it has unexpected fields")
 		}
 		if string(v) == "null" {
 			return fmt.Errorf("field %q is null", name)
@@ -141,7 +140,7 @@ var ErrGateway = errors.New("the gateway in front of the relay has refused a fra
 func ParseControl(text []byte) (Control, error) {
 	var got map[string]json.RawMessage
 	if err := json.Unmarshal(text, &got); err != nil {
-		return nil, errors.New("failed to read a control frame: no JSON object")
+		return nil, errors.New("failed to read a control frame: not a JSON object")
 	}
 	var kind string
 	if err := json.Unmarshal(got["t"], &kind); err != nil {
@@ -160,7 +159,7 @@ func ParseControl(text []byte) (Control, error) {
 	}
 	c, err := want.read(text)
 	if err == nil {
-		err = values(c)
+		err = checkValues(c)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("failed to read %s: %w", kind, err)
@@ -171,16 +170,16 @@ func ParseControl(text []byte) (Control, error) {
 func read[C Control](text []byte) (Control, error) {
 	var c C
 	if err := json.Unmarshal(text, &c); err != nil {
-		return nil, errors.New("a field is of the wrong kind")
+		return nil, errors.New("a field has the wrong type")
 	}
 	return c, nil
 }
 
-// values checks the values of a frame against the schema.
-func values(c Control) error {
+// checkValues checks the values of a frame against the schema.
+func checkValues(c Control) error {
 	switch c := c.(type) {
 	case Hello:
-		if c.Proto != 1 && c.Proto != 2 || c.Role != "boat" && c.Role != "viewer" {
+		if (c.Proto != 1 && c.Proto != 2) || (c.Role != "boat" && c.Role != "viewer") {
 			return errors.New("proto or role is unknown")
 		}
 	case Welcome:
@@ -203,7 +202,7 @@ func values(c Control) error {
 			}
 		}
 	case Result:
-		if c.ID != 0 || c.StatusCode != 429 && c.StatusCode != 503 {
+		if c.ID != 0 || (c.StatusCode != 429 && c.StatusCode != 503) {
 			return errors.New("only a boat can send this result")
 		}
 	}

@@ -22,10 +22,10 @@ func TestControlFrames(t *testing.T) {
 		`{"t":"pong"}`: Pong{},
 	} {
 		if got, err := ParseControl([]byte(text)); err != nil || !reflect.DeepEqual(got, c) {
-			t.Errorf("%s is read as %#v, %v", text, got, err)
+			t.Errorf("ParseControl(%s) = %#v, %v, want %#v", text, got, err, c)
 		}
 		if got := string(Encode(c)); got != text {
-			t.Errorf("%#v is written as %s", c, got)
+			t.Errorf("Encode(%#v) = %s, want %s", c, got, text)
 		}
 	}
 	for _, text := range []string{
@@ -38,7 +38,7 @@ func TestControlFrames(t *testing.T) {
 		`{"t":"result","id":1,"statusCode":503,"message":""}`, `{"t":"result","id":0,"statusCode":200,"message":""}`, `{"t":"result","statusCode":503,"message":""}`,
 	} {
 		if c, err := ParseControl([]byte(text)); err == nil {
-			t.Errorf("%s is read as %#v", text, c)
+			t.Errorf("ParseControl(%s) = %#v, want an error", text, c)
 		}
 	}
 }

@@ -67,7 +67,7 @@ func (Answered) event() {}
 func (Ponged) event()   {}
 func (Pinged) event()   {}
 
-// opened is the event of a payload.
+// opened decrypts a payload, and returns a Received or Rejected event.
 func opened(s *Session, tag Tag, t Type, counter uint64, ciphertext []byte) Event {
 	plaintext, err := s.Open(nil, t, counter, ciphertext)
 	if err != nil {
@@ -85,12 +85,12 @@ type common struct {
 	welcomed bool
 }
 
-// take handles the control frames that both ends receive. ok is false for any other.
-func (p *common) take(c Control) (replies []Message, e Event, ok bool, err error) {
+// handleControl handles the control frames that both ends receive. ok is false for any other.
+func (p *common) handleControl(c Control) (replies []Message, e Event, ok bool, err error) {
 	switch c := c.(type) {
 	case Welcome:
 		if p.welcomed || c.Proto != p.proto {
-			return nil, nil, true, fmt.Errorf("relay welcomed to proto %d, or again", c.Proto)
+			return nil, nil, true, fmt.Errorf("relay sent a second welcome, or one with the wrong proto (%d)", c.Proto)
 		}
 		p.welcomed = true
 		return nil, Welcomed(c), true, nil

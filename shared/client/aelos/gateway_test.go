@@ -6,14 +6,14 @@ import (
 )
 
 func TestGatewayErrorIsNoFaultOfTheRelay(t *testing.T) {
-	m := newMiddle(t, 1)
+	m := newHostileRelay(t, 1)
 	for _, end := range []receiver{m.boat, m.viewers[0]} {
 		report := Message{Text: true, Data: []byte(`{"message":"Too Many Requests","connectionId":"a=","requestId":"b="}`)}
 		if _, _, err := end.Receive(report); !errors.Is(err, ErrGateway) {
-			t.Errorf("%T: %v", end, err)
+			t.Errorf("%T.Receive = %v, want ErrGateway", end, err)
 		}
 		if _, _, err := end.Receive(Message{Text: true, Data: []byte(`{"message":"no type"}`)}); err == nil || errors.Is(err, ErrGateway) {
-			t.Errorf("%T: %v", end, err)
+			t.Errorf("%T.Receive = %v, want an error other than ErrGateway", end, err)
 		}
 	}
 }
@@ -22,8 +22,9 @@ func TestGatewayErrorIsNoFaultOfTheRelay(t *testing.T) {
 // have the same session afterwards.
 func TestHandshakesThatCross(t *testing.T) {
 	for _, swapped := range []bool{false, true} {
-		m := newMiddle(t, 1)
-		v, tag := m.viewers[0], m.tags[0]
+		m := newHostileRelay(t, 1)
+		v := m.viewers[0]
+		tag := m.tags[0]
 		toBoat := []Hs1{m.begin(0), m.begin(0)}
 		if swapped {
 			toBoat[0], toBoat[1] = toBoat[1], toBoat[0]
@@ -43,8 +44,8 @@ func TestHandshakesThatCross(t *testing.T) {
 			}
 		}
 		sealed, counter, _ := m.boat.sessions[tag].Seal(nil, Snapshot, []byte("depth"))
-		if _, err := v.session.Open(nil, Snapshot, counter, sealed); err != nil || len(toBoat) > 3 || !swapped && len(toBoat) > 2 {
-			t.Errorf("swapped: %t, after %d handshakes: %v", swapped, len(toBoat), err)
+		if _, err := v.session.Open(nil, Snapshot, counter, sealed); err != nil || len(toBoat) > 3 || (!swapped && len(toBoat) > 2) {
+			t.Errorf("swapped: %t, after %d handshakes: %v, want a shared session within 2 handshakes, or 3 if swapped", swapped, len(toBoat), err)
 		}
 	}
 }
@@ -56,7 +57,7 @@ func TestHandshakesInEveryOrder(t *testing.T) {
 	for _, repeated := range []bool{false, true} {
 		for _, up := range orders {
 			for _, down := range orders {
-				m := newMiddle(t, 1)
+				m := newHostileRelay(t, 1)
 				first := m.begin(0)
 				hs1 := []Hs1{first, first, first}
 				if !repeated {
@@ -78,14 +79,14 @@ func TestHandshakesInEveryOrder(t *testing.T) {
 }
 
 // answer returns the boat's answer to a handshake of the first viewer.
-func (m *middle) answer(hs1 Hs1) Message {
+func (m *hostileRelay) answer(hs1 Hs1) Message {
 	m.t.Helper()
 	_, hs2 := wantReply[Secured](m, m.boat, control(Hs1{m.tags[0].String(), hs1.E}))
 	return hs2
 }
 
 // deliver gives messages to the first viewer, and then the answers to the handshakes that it begins.
-func (m *middle) deliver(queue ...Message) {
+func (m *hostileRelay) deliver(queue ...Message) {
 	m.t.Helper()
 	for i := 0; i < len(queue); i++ {
 		replies, _, err := m.viewers[0].Receive(queue[i])

@@ -64,7 +64,7 @@ func Respond(random io.Reader, static KeyPair, app PublicKey, hs1 string) (e, s 
 	}
 	var seed [32]byte
 	if _, err := io.ReadFull(random, seed[:]); err != nil {
-		return "", "", nil, fmt.Errorf("failed to draw a seed: %w", err)
+		return "", "", nil, fmt.Errorf("failed to generate a seed: %w", err)
 	}
 	if e, err = sealBox(random, ephemeral.Public[:], app, static); err != nil {
 		return "", "", nil, err

@@ -7,21 +7,21 @@ import (
 	"testing"
 )
 
-// middle is a hostile relay. What it does honestly is
-// here; what it does otherwise, the tests do with the messages in its hands.
-type middle struct {
+// hostileRelay is a relay between a boat and its viewers. Its methods behave honestly, and the tests
+// tamper with the messages that they return.
+type hostileRelay struct {
 	t       *testing.T
 	boat    *Boat
 	viewers []*Viewer
 	tags    []Tag
 }
 
-// newMiddle is a relay between a boat and n viewers, who all have a session.
-func newMiddle(t *testing.T, n int) *middle {
+// newHostileRelay is a relay between a boat and n viewers, who all have a session.
+func newHostileRelay(t *testing.T, n int) *hostileRelay {
 	t.Helper()
 	boatKeys := newKeys(t)
 	cfg := BoatConfig{Keys: boatKeys, Random: rand.Reader}
-	m := &middle{t: t}
+	m := &hostileRelay{t: t}
 	for range n {
 		keys := newKeys(t)
 		cfg.Apps = append(cfg.Apps, keys.Public)
@@ -44,7 +44,7 @@ func newMiddle(t *testing.T, n int) *middle {
 }
 
 // begin makes a viewer begin a handshake.
-func (m *middle) begin(viewer int) Hs1 {
+func (m *hostileRelay) begin(viewer int) Hs1 {
 	m.t.Helper()
 	_, reply := wantReply[BoatIs](m, m.viewers[viewer], control(BoatStatus{true}))
 	c, err := ParseControl(reply.Data)
@@ -58,13 +58,13 @@ type receiver interface {
 	Receive(Message) ([]Message, Event, error)
 }
 
-func wantEvent[E Event](m *middle, to receiver, message Message) E {
+func wantEvent[E Event](m *hostileRelay, to receiver, message Message) E {
 	m.t.Helper()
 	e, _ := wantReply[E](m, to, message)
 	return e
 }
 
-func wantReply[E Event](m *middle, to receiver, message Message) (e E, reply Message) {
+func wantReply[E Event](m *hostileRelay, to receiver, message Message) (e E, reply Message) {
 	m.t.Helper()
 	replies, got, err := to.Receive(message)
 	e, ok := got.(E)
@@ -77,8 +77,8 @@ func wantReply[E Event](m *middle, to receiver, message Message) (e E, reply Mes
 	return e, reply
 }
 
-// wantForged wants a message not to open, for no other reason than that.
-func (m *middle) wantForged(to receiver, message Message) {
+// wantForged checks that a message is rejected with ErrForged.
+func (m *hostileRelay) wantForged(to receiver, message Message) {
 	m.t.Helper()
 	if e := wantEvent[Rejected](m, to, message); !errors.Is(e.Err, ErrForged) {
 		m.t.Fatalf("refused for another reason: %v", e.Err)
@@ -87,11 +87,11 @@ func (m *middle) wantForged(to receiver, message Message) {
 
 // publish makes the boat seal a snapshot for all, and returns them untagged, as
 // they would go to the viewers.
-func (m *middle) publish(text string) []Message {
+func (m *hostileRelay) publish(text string) []Message {
 	m.t.Helper()
 	all, err := m.boat.Publish([]byte(text))
 	if err != nil || len(all) != len(m.viewers) {
-		m.t.Fatalf("published %d snapshots, %v", len(all), err)
+		m.t.Fatalf("published %d snapshots, %v, want one per viewer", len(all), err)
 	}
 	for i := range all {
 		all[i] = m.strip(all[i])
@@ -99,11 +99,11 @@ func (m *middle) publish(text string) []Message {
 	return all
 }
 
-func (m *middle) strip(from Message) Message {
+func (m *hostileRelay) strip(from Message) Message {
 	return Message{Data: append([]byte{from.Data[0]}, from.Data[5:]...)}
 }
 
-func (m *middle) splice(from Message, tag Tag) Message {
+func (m *hostileRelay) splice(from Message, tag Tag) Message {
 	return Message{Data: append(append([]byte{from.Data[0]}, tag[:]...), from.Data[1:]...)}
 }
 
@@ -121,17 +121,18 @@ func must(m Message, err error) Message {
 // Many times, so that luck would show.
 const often = 500
 
-// A type byte changed on the way fails at the AEAD, in both directions, and the
-// frame itself is good afterwards: nothing was burnt.
+// A type byte changed on the way fails at the AEAD, in both directions, and the original frame
+// still opens afterwards.
 func TestRelabelledType(t *testing.T) {
-	m := newMiddle(t, 1)
-	v, tag := m.viewers[0], m.tags[0]
+	m := newHostileRelay(t, 1)
+	v := m.viewers[0]
+	tag := m.tags[0]
 	for i := range often {
 		text := fmt.Sprint("frame ", i)
 		command := m.splice(must(v.Command([]byte(text))), tag)
 		m.wantForged(m.boat, relabelled(command, Identify))
 		if e := wantEvent[Received](m, m.boat, command); e.Type != Command || string(e.Plaintext) != text {
-			t.Fatalf("got %v", e)
+			t.Fatalf("got %v, want the original command", e)
 		}
 		identify := m.splice(must(v.Identify([]byte(text))), tag)
 		m.wantForged(m.boat, relabelled(identify, Command))
@@ -140,7 +141,7 @@ func TestRelabelledType(t *testing.T) {
 		outcome := m.strip(must(m.boat.Answer(tag, []byte(text))))
 		m.wantForged(v, relabelled(outcome, Snapshot))
 		if e := wantEvent[Received](m, v, outcome); e.Type != Outcome || string(e.Plaintext) != text {
-			t.Fatalf("got %v", e)
+			t.Fatalf("got %v, want the original outcome", e)
 		}
 		snapshot := m.publish(text)[0]
 		m.wantForged(v, relabelled(snapshot, Outcome))
@@ -150,7 +151,7 @@ func TestRelabelledType(t *testing.T) {
 
 // A type of the other direction, or none at all, is not even tried.
 func TestTypeOfTheWrongLeg(t *testing.T) {
-	m := newMiddle(t, 1)
+	m := newHostileRelay(t, 1)
 	snapshot := m.publish("x")[0]
 	command := m.splice(must(m.viewers[0].Command(nil)), m.tags[0])
 	for b := range 256 {
@@ -172,7 +173,7 @@ func TestTypeOfTheWrongLeg(t *testing.T) {
 // A frame under another viewer's tag opens for nobody: neither what goes to the
 // boat, nor what comes from it.
 func TestForgedTag(t *testing.T) {
-	m := newMiddle(t, 3)
+	m := newHostileRelay(t, 3)
 	for i := range often {
 		text := fmt.Sprint("frame ", i)
 		command := must(m.viewers[0].Command([]byte(text)))
@@ -188,7 +189,7 @@ func TestForgedTag(t *testing.T) {
 
 // The viewers get each other's frames.
 func TestSwappedViewer(t *testing.T) {
-	m := newMiddle(t, 3)
+	m := newHostileRelay(t, 3)
 	for i := range often {
 		all := m.publish(fmt.Sprint("snapshot ", i))
 		for k, v := range m.viewers {
@@ -196,7 +197,7 @@ func TestSwappedViewer(t *testing.T) {
 			m.wantForged(v, all[(k+2)%3])
 			wantEvent[Received](m, v, all[k])
 		}
-		// All counters are alike: it is not by them that a frame is refused.
+		// All counters are equal, so they are not the reason why a frame is refused.
 		for k, tag := range m.tags {
 			outcome := m.strip(must(m.boat.Answer(tag, []byte("x"))))
 			m.wantForged(m.viewers[(k+1)%3], outcome)
@@ -208,10 +209,9 @@ func TestSwappedViewer(t *testing.T) {
 	}
 }
 
-// Whatever bit is turned: the frame does not open, the genuine one does
-// afterwards.
+// A frame with any bit flipped does not open, and the genuine one still opens afterwards.
 func TestAnyBitTurned(t *testing.T) {
-	m := newMiddle(t, 2)
+	m := newHostileRelay(t, 2)
 	for _, c := range []struct {
 		name  string
 		to    receiver
@@ -240,7 +240,7 @@ func TestAnyBitTurned(t *testing.T) {
 		}
 		wantEvent[Received](m, c.to, c.frame)
 		if e := wantEvent[Rejected](m, c.to, c.frame); !errors.Is(e.Err, ErrReplayed) {
-			t.Errorf("%s again: %v", c.name, e.Err)
+			t.Errorf("%s again: %v, want ErrReplayed", c.name, e.Err)
 		}
 	}
 }
@@ -248,22 +248,22 @@ func TestAnyBitTurned(t *testing.T) {
 // What a viewer has sent may be under way while the boat is told that it has left: that
 // is no fault of the relay, opens no session and is not answered.
 func TestHandshakeOfAViewerThatHasLeft(t *testing.T) {
-	m := newMiddle(t, 2)
+	m := newHostileRelay(t, 2)
 	tag := m.tags[0].String()
 	late := m.begin(0)
 	wantEvent[Watched](m, m.boat, control(Viewers{Count: 1, Detach: []string{tag}}))
 	if _, reply := wantReply[Rejected](m, m.boat, control(Hs1{tag, late.E})); reply.Data != nil {
-		t.Errorf("the boat answers %s", reply.Data)
+		t.Errorf("the boat answers %s, want no answer", reply.Data)
 	}
 	if got := m.boat.Secured(); len(got) != 1 || got[0] != m.tags[1] {
 		t.Errorf("the boat has sessions with %v", got)
 	}
 }
 
-// A relay that puts its own keys, or parts of other handshakes, into one gets a
-// dead handshake, and the session so far is what it was.
+// If a relay inserts its own keys or parts of other handshakes, the handshake fails and the current
+// session is unchanged.
 func TestHandshakeInTheMiddle(t *testing.T) {
-	m := newMiddle(t, 2)
+	m := newHostileRelay(t, 2)
 	mine := newKeys(t)
 	tag := m.tags[0].String()
 
@@ -278,7 +278,7 @@ func TestHandshakeInTheMiddle(t *testing.T) {
 	// answers does not open.
 	hs1 := m.begin(0)
 	if _, _, _, err := Respond(rand.Reader, mine, m.viewers[0].cfg.Keys.Public, hs1.E); !errors.Is(err, ErrBox) {
-		t.Fatalf("it reads hs1: %v", err)
+		t.Fatalf("Respond with the relay's keys = %v, want ErrBox", err)
 	}
 	_, eOwn, err := Initiate(rand.Reader, mine, m.viewers[0].cfg.Keys.Public) // a key of its own, sealed to the app
 	if err != nil {
@@ -309,20 +309,20 @@ func TestHandshakeInTheMiddle(t *testing.T) {
 
 // An ephemeral key of an earlier handshake makes a dead session.
 func TestSplicedEphemeral(t *testing.T) {
-	m := newMiddle(t, 1)
+	m := newHostileRelay(t, 1)
 	tag := m.tags[0].String()
 	_, first := wantReply[Secured](m, m.boat, control(Hs1{tag, m.begin(0).E}))
 	_, second := wantReply[Secured](m, m.boat, control(Hs1{tag, m.begin(0).E}))
-	// The answer to the handshake before cannot be opened with the key of now.
+	// The answer to the previous handshake cannot be opened with the current key.
 	wantEvent[Rejected](m, m.viewers[0], first)
 	wantEvent[Secured](m, m.viewers[0], second)
 	wantEvent[Received](m, m.viewers[0], m.publish("x")[0])
 }
 
-// A handshake replayed in another viewer's place makes that viewer deaf; it
-// gives the relay and the other viewer nothing.
+// A handshake replayed in another viewer's place breaks that viewer's session; it gives the relay
+// and the other viewer nothing.
 func TestReplayedHandshake(t *testing.T) {
-	m := newMiddle(t, 2)
+	m := newHostileRelay(t, 2)
 	hs1 := m.begin(0)
 	wantEvent[Secured](m, m.boat, control(Hs1{m.tags[1].String(), hs1.E}))
 	all := m.publish("for the first app's eyes")
@@ -331,7 +331,7 @@ func TestReplayedHandshake(t *testing.T) {
 	m.wantForged(m.boat, m.splice(must(m.viewers[1].Command([]byte("arm"))), m.tags[1]))
 }
 
-// What a relay must not say is noticed.
+// Frames that a relay must not send are detected.
 func TestLies(t *testing.T) {
 	for name, c := range map[string]struct {
 		toBoat bool
@@ -349,7 +349,7 @@ func TestLies(t *testing.T) {
 		"a viewer that left twice":           {true, []Control{Viewers{Count: 0, Detach: []string{"a0000000"}}, Viewers{Count: 0, Detach: []string{"a0000000"}}}},
 		"a wrong count":                      {true, []Control{Viewers{Count: 3, Attach: []string{"b0000000"}}}},
 	} {
-		m := newMiddle(t, 1)
+		m := newHostileRelay(t, 1)
 		var err error
 		for _, f := range c.frames {
 			if c.toBoat {
@@ -359,14 +359,14 @@ func TestLies(t *testing.T) {
 			}
 		}
 		if err == nil {
-			t.Errorf("%s is not noticed", name)
+			t.Errorf("%s: got nil, want an error", name)
 		}
 	}
 }
 
 // A boat that comes back keeps its sessions with those who are still there.
 func TestBoatComesBack(t *testing.T) {
-	m := newMiddle(t, 2)
+	m := newHostileRelay(t, 2)
 	m.boat.Hello("")
 	if m.boat.Watchers() != 0 {
 		t.Error("it counts viewers before it was told")
@@ -374,11 +374,11 @@ func TestBoatComesBack(t *testing.T) {
 	wantEvent[Welcomed](m, m.boat, control(Welcome{2}))
 	e := wantEvent[Watched](m, m.boat, control(Viewers{Count: 1, Attach: []string{m.tags[1].String()}}))
 	if e.Count != 1 || m.boat.Watchers() != 1 || len(m.boat.sessions) != 1 {
-		t.Fatalf("got %v, %d sessions", e, len(m.boat.sessions))
+		t.Fatalf("got %v, %d sessions, want one viewer and one session", e, len(m.boat.sessions))
 	}
 	all, err := m.boat.Publish([]byte("x"))
 	if err != nil || len(all) != 1 {
-		t.Fatal(len(all), err)
+		t.Fatalf("Publish = %d messages, %v, want 1", len(all), err)
 	}
 	wantEvent[Received](m, m.viewers[1], m.strip(all[0]))
 }

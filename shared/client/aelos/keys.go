@@ -22,7 +22,7 @@ type KeyPair struct {
 func GenerateKeyPair(random io.Reader) (KeyPair, error) {
 	public, secret, err := box.GenerateKey(random)
 	if err != nil {
-		return KeyPair{}, fmt.Errorf("failed to draw a key: %w", err)
+		return KeyPair{}, fmt.Errorf("failed to generate a key: %w", err)
 	}
 	return KeyPair{Public: *public, secret: *secret}, nil
 }
@@ -38,13 +38,13 @@ var ErrBox = errors.New("sealed blob does not open")
 func sealBox(random io.Reader, message []byte, to PublicKey, from KeyPair) (string, error) {
 	var nonce [nonceSize]byte
 	if _, err := io.ReadFull(random, nonce[:]); err != nil {
-		return "", fmt.Errorf("failed to draw a nonce: %w", err)
+		return "", fmt.Errorf("failed to generate a nonce: %w", err)
 	}
 	sealed := box.Seal(nonce[:], message, &nonce, (*[32]byte)(&to), &from.secret)
 	return base64.StdEncoding.EncodeToString(sealed), nil
 }
 
-// openBox opens such a blob. The message must have 32 bytes, as the handshake seals only
+// openBox opens a blob made by sealBox. The message must have 32 bytes, as the handshake seals only
 // keys and the seed.
 func openBox(blob string, from PublicKey, to KeyPair) ([32]byte, error) {
 	sealed, err := base64.StdEncoding.DecodeString(blob)

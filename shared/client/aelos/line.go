@@ -54,8 +54,8 @@ func Dial(ctx context.Context, url string, o DialOptions) (*Line, *http.Response
 	return &Line{ws: ws, base64: o.Base64}, resp, nil
 }
 
-// refuseRedirect follows none: it could lead to a host that only we can reach, or out of
-// TLS. The response is the refusal then.
+// refuseRedirect makes the HTTP client return a redirect instead of following it. A redirect could
+// lead to a host that only we can reach, or away from TLS.
 func refuseRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 // Send sends messages.

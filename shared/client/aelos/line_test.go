@@ -70,16 +70,16 @@ func TestLine(t *testing.T) {
 			t.Fatal(err)
 		}
 		if sent := <-got; sent != c.wire {
-			t.Errorf("%v is sent as %v", c.m, sent)
+			t.Errorf("Send(%v) wrote %v, want %v", c.m, sent, c.wire)
 		}
 		if m, err := l.Receive(ctx); err != nil || m.Text != c.m.Text || !bytes.Equal(m.Data, c.m.Data) {
-			t.Errorf("%v is received as %v, %v", c.wire, m, err)
+			t.Errorf("%v is received as %v, %v, want the original message", c.wire, m, err)
 		}
 		_ = l.Close()
 	}
 	for _, query := range []string{"binary", "text"} {
 		if m, err := dial(true, query).Receive(ctx); err == nil {
-			t.Errorf("received %v", m)
+			t.Errorf("received %v, want an error", m)
 		}
 	}
 }

@@ -31,7 +31,7 @@ func ParseTag(s string) (Tag, error) {
 	var t Tag
 	b, err := hex.DecodeString(s)
 	if err != nil || len(b) != len(t) || hex.EncodeToString(b) != s {
-		return t, fmt.Errorf("%.20q is no tag", s)
+		return t, fmt.Errorf("%.20q is not a tag", s)
 	}
 	return Tag(b), nil
 }

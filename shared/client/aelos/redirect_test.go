@@ -20,7 +20,7 @@ func TestRedirectsAreNotFollowed(t *testing.T) {
 	for _, client := range []*http.Client{nil, {}} {
 		_, resp, err := Dial(t.Context(), "ws"+strings.TrimPrefix(relay.URL, "http"), DialOptions{Client: client})
 		if err == nil || resp == nil || resp.StatusCode != http.StatusTemporaryRedirect || asked.Load() != 0 {
-			t.Errorf("response %v, followed %d times: %v", resp, asked.Load(), err)
+			t.Errorf("response %v, followed %d times: %v, want an error with status 307 and no redirect followed", resp, asked.Load(), err)
 		}
 	}
 }

@@ -61,7 +61,7 @@ func TestCounters(t *testing.T) {
 	wantOpen(9, ninth, nil)
 	wantOpen(2, second, ErrReplayed)
 
-	// A forged frame burns no counter.
+	// A forged frame does not consume a counter.
 	tenth := seal(10)
 	wantOpen(500, tenth, ErrForged)
 	wantOpen(10, append([]byte{tenth[0] ^ 1}, tenth[1:]...), ErrForged)
@@ -110,8 +110,8 @@ func TestTypesAreBound(t *testing.T) {
 				t.Fatal(err)
 			}
 			_, err = boat.Open(nil, openedAs, counter, sealed)
-			if sealedAs == openedAs && err != nil || sealedAs != openedAs && !errors.Is(err, ErrForged) {
-				t.Errorf("%#02x opened as %#02x: %v", sealedAs, openedAs, err)
+			if (sealedAs == openedAs && err != nil) || (sealedAs != openedAs && !errors.Is(err, ErrForged)) {
+				t.Errorf("%#02x opened as %#02x: %v, want nil for the same type and otherwise ErrForged", sealedAs, openedAs, err)
 			}
 		}
 	}

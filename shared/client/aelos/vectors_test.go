@@ -47,11 +47,11 @@ func TestHKDFVectors(t *testing.T) {
 	} {
 		prk, err := hkdf.Extract(sha256.New, unhex(t, c.ikm), unhex(t, c.salt))
 		if err != nil || !bytes.Equal(prk, unhex(t, c.prk)) {
-			t.Errorf("%s: prk is %x, %v", name, prk, err)
+			t.Errorf("%s: prk is %x, %v, want the RFC's value", name, prk, err)
 		}
 		okm, err := hkdf.Expand(sha256.New, prk, string(unhex(t, c.info)), c.length)
 		if err != nil || !bytes.Equal(okm, unhex(t, c.okm)) {
-			t.Errorf("%s: okm is %x, %v", name, okm, err)
+			t.Errorf("%s: okm is %x, %v, want the RFC's value", name, okm, err)
 		}
 	}
 }
@@ -103,8 +103,8 @@ func drawn(t *testing.T, parts ...string) *bytes.Buffer {
 	return &b
 }
 
-// A session, drawn alike, is byte for byte what libsodium makes of it: both
-// handshake frames, the two keys by their labels, and payloads of all types.
+// With the same randomness, a session matches libsodium's byte for byte: both handshake frames,
+// both keys, and payloads of all types.
 func TestSessionVectors(t *testing.T) {
 	r := readRecorded(t)
 	keys := func(secret, public string) KeyPair {
@@ -119,7 +119,7 @@ func TestSessionVectors(t *testing.T) {
 	same := func(what, got, want string) {
 		t.Helper()
 		if b, err := base64.StdEncoding.DecodeString(got); err != nil || !bytes.Equal(b, unhex(t, want)) {
-			t.Fatalf("%s is %x, %v", what, b, err)
+			t.Fatalf("%s is %x, %v, want the recorded value", what, b, err)
 		}
 	}
 	begun, e, err := Initiate(drawn(t, r.AppEphemeralSecret, r.Nonces[0]), app, boat.Public)
@@ -140,19 +140,21 @@ func TestSessionVectors(t *testing.T) {
 	boatEphemeral := keys(r.BoatEphemeralSecret, hex.EncodeToString(publicOf(t, r.BoatEphemeralSecret)))
 	i2r, r2i, err := deriveKeys([32]byte(unhex(t, r.Seed)), begun.ephemeral.Public, boatEphemeral.Public, app.Public, boat.Public)
 	if err != nil || !bytes.Equal(i2r, unhex(t, r.I2R)) || !bytes.Equal(r2i, unhex(t, r.R2I)) {
-		t.Fatalf("keys are %x and %x, %v", i2r, r2i, err)
+		t.Fatalf("keys are %x and %x, %v, want the recorded keys", i2r, r2i, err)
 	}
 	for _, f := range r.Frames {
-		from, to := boatSession, appSession
+		from := boatSession
+		to := appSession
 		if f.Sender == "app" {
-			from, to = appSession, boatSession
+			from = appSession
+			to = boatSession
 		}
 		sealed, err := from.sealAt(nil, f.Type, f.Counter, unhex(t, f.Plaintext))
 		if err != nil || !bytes.Equal(sealed, unhex(t, f.Ciphertext)) {
 			t.Errorf("type %d is sealed as %x, %v", f.Type, sealed, err)
 		}
 		if got, err := to.Open(nil, f.Type, f.Counter, sealed); err != nil || !bytes.Equal(got, unhex(t, f.Plaintext)) {
-			t.Errorf("type %d opens as %q, %v", f.Type, got, err)
+			t.Errorf("type %d opens as %q, %v, want the recorded plaintext", f.Type, got, err)
 		}
 	}
 }

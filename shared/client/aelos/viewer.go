@@ -6,14 +6,14 @@ import (
 	"io"
 )
 
-// ViewerConfig are the results of a viewer's pairing.
+// ViewerConfig holds the results of a viewer's pairing.
 type ViewerConfig struct {
 	// Proto is the version of the protocol, 1 or 2; 0 is 2.
 	Proto int
 	// Keys are its static keys; Boat is the static key of the boat, from the introducer.
 	Keys KeyPair
 	Boat PublicKey
-	// Random draws keys and nonces.
+	// Random is the source of keys and nonces.
 	Random io.Reader
 }
 
@@ -23,7 +23,7 @@ type ViewerConfig struct {
 type Viewer struct {
 	common
 	cfg     ViewerConfig
-	begun   *Initiator
+	pending *Initiator
 	session *Session
 	// superseded counts the handshakes that a newer one has replaced before their answer came.
 	superseded int
@@ -43,7 +43,10 @@ func NewViewer(cfg ViewerConfig) *Viewer {
 
 // Hello begins a connection.
 func (v *Viewer) Hello(token string) Message {
-	v.welcomed, v.begun, v.session, v.superseded = false, nil, nil, 0
+	v.welcomed = false
+	v.pending = nil
+	v.session = nil
+	v.superseded = 0
 	return control(Hello{Proto: v.proto, Role: "viewer", Token: token})
 }
 
@@ -65,7 +68,7 @@ func (v *Viewer) Receive(m Message) (replies []Message, e Event, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if replies, e, ok, err := v.take(c); ok {
+	if replies, e, ok, err := v.handleControl(c); ok {
 		return replies, e, err
 	}
 	switch c := c.(type) {
@@ -76,7 +79,7 @@ func (v *Viewer) Receive(m Message) (replies []Message, e Event, err error) {
 		}
 		return nil, BoatIs(c), nil
 	case Hs2:
-		if v.begun == nil && v.superseded > 0 {
+		if v.pending == nil && v.superseded > 0 {
 			// A front has reordered two handshakes, and the boat may have the older session.
 			v.superseded = 0
 			m, err := v.Begin()
@@ -98,7 +101,7 @@ func (v *Viewer) sessionsDiffer(e Event) bool {
 	if !ok || !errors.Is(rejected.Err, ErrForged) {
 		return false
 	}
-	return v.strayAnswer && v.begun == nil
+	return v.strayAnswer && v.pending == nil
 }
 
 // Begin begins a handshake; the current session stays valid until it is answered. The relay
@@ -108,26 +111,27 @@ func (v *Viewer) Begin() (Message, error) {
 	if err != nil {
 		return Message{}, err
 	}
-	if v.begun != nil {
+	if v.pending != nil {
 		v.superseded++
 	}
-	v.begun = i
+	v.pending = i
 	v.strayAnswer = false
 	return control(Hs1{VS: "00000000", E: e}), nil
 }
 
 func (v *Viewer) finish(c Hs2) Event {
-	if v.begun == nil {
+	if v.pending == nil {
 		v.strayAnswer = true
 		return Rejected{Err: errors.New("there is no handshake to answer")}
 	}
-	session, err := v.begun.Finish(c.E, c.S)
+	session, err := v.pending.Finish(c.E, c.S)
 	if err != nil {
 		v.strayAnswer = true
 		v.superseded = max(0, v.superseded-1)
 		return Rejected{Err: err}
 	}
-	v.session, v.begun = session, nil
+	v.session = session
+	v.pending = nil
 	return Secured{}
 }
 
@@ -136,7 +140,7 @@ func (v *Viewer) payload(frame []byte) (Event, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !t.fromBoat() || t == Outcome && v.proto < 2 {
+	if !t.fromBoat() || (t == Outcome && v.proto < 2) {
 		return nil, fmt.Errorf("relay sent a payload of type %#02x to a viewer of proto %d", byte(t), v.proto)
 	}
 	if v.session == nil {
