@@ -14,7 +14,7 @@ import (
 // DefaultBackoff is used where a [Config] has no Backoff.
 var DefaultBackoff = skald.DefaultBackoff
 
-// Config are the settings of both [Agent] and [Client], see [skald.Config].
+// Config holds the settings of both [Agent] and [Client], see [skald.Config].
 type Config struct {
 	Store     Store
 	OnEvent   func(ctx context.Context, e Event)

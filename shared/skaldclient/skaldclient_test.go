@@ -89,7 +89,7 @@ func next[E skaldclient.Event](w world, events chan skaldclient.Event) E {
 				return e
 			}
 		case <-w.ctx.Done():
-			w.t.Fatalf("no %T", *new(E))
+			w.t.Fatalf("timed out waiting for a %T event", *new(E))
 		}
 	}
 }
@@ -110,7 +110,7 @@ func TestApproveAndExchangeAcrossARestart(t *testing.T) {
 	old.TS = time.Now().Add(-2 * skaldclient.Freshness).UnixMilli()
 	check(phone.Send(w.ctx, old, false))
 	if m := next[skaldclient.Message](w, agentEvents); m.From != key || m.Payload.ID != old.ID || m.Payload.Fresh(time.Now()) {
-		t.Errorf("the agent got %+v", m)
+		t.Errorf("the agent got %+v, want the phone's stale message", m)
 	}
 	stop()
 	check(file.Close())
@@ -123,7 +123,7 @@ func TestApproveAndExchangeAcrossARestart(t *testing.T) {
 		t.Fatalf("Home is %+v, want %+v", state.Home, want)
 	}
 	if got := state.LogValue().String(); got != "client state with 1 peers" {
-		t.Errorf("a log shows %q", got)
+		t.Errorf("a log shows %q, want only the role and the number of peers", got)
 	}
 	check(file.Save(state))
 	memory := skaldclient.NewMemoryStore(must(file.Load()))
@@ -135,7 +135,7 @@ func TestApproveAndExchangeAcrossARestart(t *testing.T) {
 	phone, phoneEvents := w.client(memory)
 	w.run(phone)
 	if m := next[skaldclient.Message](w, phoneEvents); m.Payload.ID != update.ID {
-		t.Errorf("the phone got %+v", m)
+		t.Errorf("the phone got %+v, want the update", m)
 	}
 }
 
@@ -157,7 +157,7 @@ func TestPolicyDecides(t *testing.T) {
 			<-asked
 			stop() // Run waits until the decision is stored
 			if peers := agent.Peers(); len(peers) != 1 || peers[0].Status != want {
-				t.Errorf("the peers are %+v", peers)
+				t.Errorf("Peers = %+v, want one with status %v", peers, want)
 			}
 		})
 	}
@@ -201,7 +201,7 @@ func TestRevokedClientPairsAgainAndNothingIsReplayed(t *testing.T) {
 			t.Fatalf("message %d was delivered twice", e.Counter)
 		case skaldclient.Dropped:
 			if !errors.Is(e.Err, skaldclient.ErrReplay) {
-				t.Errorf("dropped with %v", e.Err)
+				t.Errorf("dropped with %v, want ErrReplay", e.Err)
 			}
 			return
 		}
@@ -223,7 +223,7 @@ func TestPipeInvitationIsDropped(t *testing.T) {
 	defer cancel()
 	invite.Go(func() { _, _ = phone.OpenPipe(ctx, agent.Identity().PublicKey(), "test", nil) })
 	if e := next[skaldclient.Dropped](w, events); !errors.Is(e.Err, skaldclient.ErrFraming) {
-		t.Errorf("dropped with %v", e.Err)
+		t.Errorf("dropped with %v, want ErrFraming", e.Err)
 	}
 }
 
@@ -240,15 +240,15 @@ func TestRateLimitIsAFault(t *testing.T) {
 		check(phone.Send(w.ctx, must(phone.NewPayload(skaldclient.KindInboxRequest, nil)), false))
 	}
 	if e := next[skaldclient.Fault](w, events); !skaldclient.IsCode(e.Err, skaldclient.CodeRateLimited) {
-		t.Errorf("the fault is %v", e.Err)
+		t.Errorf("the fault is %v, want rate_limited", e.Err)
 	}
 }
 
 func TestBadConfig(t *testing.T) {
 	if a, err := skaldclient.NewAgent(skaldclient.AgentConfig{URL: "wss://relay.example"}); a != nil || err == nil {
-		t.Errorf("without a store: %v, %v", a, err)
+		t.Errorf("NewAgent without a store = %v, %v, want an error", a, err)
 	}
 	if _, err := new(skaldclient.MemoryStore).Load(); !errors.Is(err, skaldclient.ErrNoState) {
-		t.Errorf("an empty store: %v", err)
+		t.Errorf("Load of an empty store = %v, want ErrNoState", err)
 	}
 }

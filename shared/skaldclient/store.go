@@ -107,7 +107,7 @@ func convertStore(s Store) skald.Store {
 	return &customStore{store: s, seen: map[PublicKey]uint64{}}
 }
 
-// customStore adapts a caller's Store, which may keep no counters of a peer but SendReserved and
+// customStore adapts a caller's Store, which may keep only two counters of a peer, SendReserved and
 // ReceiveSeen. Package skald resets ReceiveSeen when a peer pairs again and detects replays by
 // other fields. Those would be lost in a restart, so the saved ReceiveSeen never decreases.
 type customStore struct {
