@@ -8,25 +8,25 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Certificate describes a certificate that clients get. The zero value stands for a domain that
-// has none yet.
+// Certificate describes a certificate that the relay serves to clients. The zero value stands for a
+// domain that has none yet.
 type Certificate struct {
 	NotBefore time.Time // zero if it is not known
 	NotAfter  time.Time
 	EndsSoon  bool // it should have been renewed by now
 }
 
-// Certificates notes all certificates that clients get, in place of those noted before. The
-// caller must not change the slice afterwards.
+// Certificates replaces the list of certificates that the relay serves. The caller must not change
+// the slice afterwards.
 func (m *Metrics) Certificates(all []Certificate) { m.certificates.Store(&all) }
 
-// CertificateEnds notes until when the only certificate is valid that clients get.
+// CertificateEnds records the expiry of the certificate, for a relay that serves only one.
 func (m *Metrics) CertificateEnds(t time.Time) { m.Certificates([]Certificate{{NotAfter: t}}) }
 
-// CertificateEnd is the earliest end of the certificates that clients get; nil if none is known.
+// CertificateEnd returns the earliest expiry among the served certificates, or nil if none is known.
 func (m *Metrics) CertificateEnd() *time.Time {
 	var earliest *time.Time
-	for _, c := range m.notedCertificates() {
+	for _, c := range m.currentCertificates() {
 		if end := c.NotAfter.Truncate(time.Second).UTC(); !end.IsZero() && (earliest == nil || end.Before(*earliest)) {
 			earliest = &end
 		}
@@ -36,10 +36,10 @@ func (m *Metrics) CertificateEnd() *time.Time {
 
 // CertificateEndsSoon reports whether any certificate should have been renewed by now.
 func (m *Metrics) CertificateEndsSoon() bool {
-	return slices.ContainsFunc(m.notedCertificates(), func(c Certificate) bool { return c.EndsSoon })
+	return slices.ContainsFunc(m.currentCertificates(), func(c Certificate) bool { return c.EndsSoon })
 }
 
-func (m *Metrics) notedCertificates() []Certificate {
+func (m *Metrics) currentCertificates() []Certificate {
 	if all := m.certificates.Load(); all != nil {
 		return *all
 	}
@@ -50,7 +50,7 @@ func (m *Metrics) registerCertificates(r prometheus.Registerer) {
 	gauge := func(name, help string, value func() float64) {
 		r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Namespace: namespace, Name: name, Help: help}, value))
 	}
-	gauge("certificate_remaining_seconds", "Time until the first certificate for clients ends; +Inf if there is none, or if that is not known.", func() float64 {
+	gauge("certificate_remaining_seconds", "Time until the first certificate served to clients expires; +Inf if there is none, or if that is not known.", func() float64 {
 		if end := m.CertificateEnd(); end != nil {
 			return time.Until(*end).Seconds()
 		}
@@ -58,7 +58,7 @@ func (m *Metrics) registerCertificates(r prometheus.Registerer) {
 	})
 	gauge("certificate_remaining_ratio", "Smallest share of its lifetime that a certificate for clients has left; +Inf if that is not known.", func() float64 {
 		least := math.Inf(1)
-		for _, c := range m.notedCertificates() {
+		for _, c := range m.currentCertificates() {
 			if !c.NotBefore.IsZero() && c.NotAfter.After(c.NotBefore) {
 				least = min(least, time.Until(c.NotAfter).Seconds()/c.NotAfter.Sub(c.NotBefore).Seconds())
 			}
@@ -66,7 +66,7 @@ func (m *Metrics) registerCertificates(r prometheus.Registerer) {
 		return least
 	})
 	gauge("certificates_missing", "Domains for which the ACME authority has not issued a certificate yet.", func() (missing float64) {
-		for _, c := range m.notedCertificates() {
+		for _, c := range m.currentCertificates() {
 			if c.NotAfter.IsZero() {
 				missing++
 			}

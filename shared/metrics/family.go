@@ -46,8 +46,8 @@ func (s *set) except(without ...string) []string {
 	return slices.DeleteFunc(slices.Clone(s.values), func(v string) bool { return v == other || slices.Contains(without, v) })
 }
 
-// family is a metric with labels. It makes a child when that is first used or created.
-// Finding a child costs a map lookup per label and no allocation.
+// family is a metric with labels. A child is the series for one combination of label values, and is
+// made on first use or by create. Finding a child costs a map lookup per label and no allocation.
 type family[C any] struct {
 	sets     []*set
 	child    func(labels ...string) C // returns the same child for the same labels

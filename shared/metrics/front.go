@@ -49,13 +49,13 @@ func (f Front) Failed(event string) { f.m.errors.with(event).Inc() }
 // Panicked counts a panic in a handler.
 func (f Front) Panicked() { f.m.panics.with("front").Inc() }
 
-// Limited counts what a limit of the front has refused or ended.
+// Limited counts a request or connection that one of the server's limits has refused or closed.
 func (f Front) Limited(limit string) { f.m.frontLimits.with(limit).Inc() }
 
 // Buffered notes a change of the bytes that wait to be written.
 func (f Front) Buffered(delta int) { f.m.sendBuffers.Add(float64(delta)) }
 
-// PipeOpened counts a pipe, from its first side on.
+// PipeOpened counts a pipe when its first side connects.
 func (f Front) PipeOpened() { f.m.pipes.Inc() }
 
 // PipeEnded counts the end of a pipe.
@@ -64,7 +64,7 @@ func (f Front) PipeEnded(why server.PipeEnd) {
 	f.m.pipesEnded.with(string(why)).Inc()
 }
 
-// PipeRefused counts a pipe too many.
+// PipeRefused counts a pipe that was refused because of a limit.
 func (f Front) PipeRefused() { f.m.pipesRefused.Inc() }
 
 // PipeBytes counts payload that a pipe has passed on.

@@ -11,7 +11,8 @@ import (
 
 // hotPath is everything that is called per connection, frame, message or job.
 func hotPath(m *Metrics) map[string]func() {
-	front, core := m.Front(), m.Relay()
+	front := m.Front()
+	core := m.Relay()
 	n := push.Notification{Platform: push.IOS, Kind: push.Wake}
 	return map[string]func(){
 		"Authenticated":  func() { core.Authenticated("skald", "client", "ok") },
@@ -36,7 +37,7 @@ func hotPath(m *Metrics) map[string]func() {
 func TestHotPathDoesNotAllocate(t *testing.T) {
 	for name, do := range hotPath(New(withSkald)) {
 		if n := testing.AllocsPerRun(100, do); n != 0 {
-			t.Errorf("%s allocates %v times", name, n)
+			t.Errorf("%s allocates %v times, want 0", name, n)
 		}
 	}
 }

@@ -44,7 +44,7 @@ func (m *Metrics) startAtZero(dialects []relay.Labels, jobs *set) {
 			}
 		}
 		m.Frames(d.Dialect)
-		// A histogram is ten series for each kind, so the others appear with their first event.
+		// A histogram costs ten series per frame kind, so only the first kind is created in advance.
 		m.frameSeconds.create(name, d.Frames[:min(1, len(d.Frames))])
 	}
 	if len(dialects) == 0 { // a front for the functions counts its frames as other

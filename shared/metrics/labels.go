@@ -7,12 +7,14 @@ import (
 	"blindpost/shared/relay"
 )
 
-// declared are the sets to which the dialects add.
+// declared holds the sets of label values that depend on the registered protocols.
 type declared struct{ dialects, roles, results, frames, drops, jobs *set }
 
 func declare(dialects []relay.Labels) declared {
 	var names, roles, frames []string
-	results, drops, jobs := []string{"ok"}, slices.Clone(coreDrops), relay.JobKinds()
+	results := []string{"ok"}
+	drops := slices.Clone(coreDrops)
+	jobs := relay.JobKinds()
 	for _, d := range dialects {
 		names = append(names, d.Dialect)
 		roles = append(roles, d.Roles...)

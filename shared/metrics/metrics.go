@@ -1,9 +1,9 @@
 // Package metrics counts what the relay does, for Prometheus.
 //
-// Every label value is from a closed list that is fixed when the Metrics are made, so
-// neither a peer nor a wrong caller can make series without end. Counters start at 0 for the
-// label combinations that can occur. Once a series exists, the methods of a hot path do not allocate. No label
-// identifies a member, a group or a message.
+// Every label value is from a closed list that is fixed when the Metrics are made, so neither a
+// peer nor a faulty caller can create unbounded series. Counters start at 0 for the label
+// combinations that can occur. Once a series exists, the methods of a hot path do not allocate. No
+// label identifies a member, a group or a message.
 package metrics
 
 import (
@@ -99,23 +99,23 @@ func New(o Options) *Metrics {
 	}
 	d := declare(o.Dialects)
 
-	m.connections = gauges(r, "connections", "Connections with a member behind them.", []string{"dialect", "role"}, d.dialects, d.roles)
+	m.connections = gauges(r, "connections", "Connections of authenticated members.", []string{"dialect", "role"}, d.dialects, d.roles)
 	m.sockets = gauge(r, "sockets", "Open WebSockets, authenticated or not.")
 	m.accepted = counter(r, "connects_accepted_total", "Upgrades that were accepted.")
 	m.upgrades = newByNumber(counterVec(r, "upgrades_refused_total", "Upgrades that were refused, by HTTP status.", "status"), upgradeStatuses)
 	m.closes = newByNumber(counterVec(r, "closes_total", "Connections that ended, by WebSocket close code.", "code"), closeCodes)
 	m.slowReaders = counter(r, "slow_readers_total", "Connections closed because their peer read too slowly.")
 	m.sendBuffers = gauge(r, "send_buffer_bytes", "Bytes that wait to be written, over all connections.")
-	m.frontLimits = counters(r, "front_limited_total", "What a limit of the front has refused or ended.", []string{"limit"}, frontLimits)
-	m.refused = counters(r, "connects_refused_total", "What the relay refused, by its reason: upgrades, newcomers without admission, use over a quota.", []string{"dialect", "reason"}, d.dialects, refusals)
+	m.frontLimits = counters(r, "front_limited_total", "Requests and connections refused or closed by a server limit.", []string{"limit"}, frontLimits)
+	m.refused = counters(r, "connects_refused_total", "Refusals by reason: rejected upgrades, clients that are not admitted, and exceeded quotas.", []string{"dialect", "reason"}, d.dialects, refusals)
 	m.authenticated = counters(r, "authentications_total", "Attempts to authenticate.", []string{"dialect", "role", "result"}, d.dialects, d.roles, d.results)
 
 	m.traffic = newTraffic(r, d.dialects)
 	m.frames = counters(r, "frames_handled_total", "Frames from peers, by their kind.", []string{"dialect", "kind"}, d.dialects, d.frames)
 	m.frameSeconds = newFamily(histogram(r, "frame_handling_seconds", "How long the handling of a frame took.", workBuckets, "dialect", "kind"), d.dialects, d.frames)
 
-	m.messages = counters(r, "messages_total", "Messages by what became of them when they were sent.", []string{"class", "outcome"}, classes, outcomes)
-	m.dropped = counters(r, "messages_dropped_total", "Messages that ended undelivered, by the rule that ended them.", []string{"class", "reason"}, classes, d.drops)
+	m.messages = counters(r, "messages_total", "Sent messages, by outcome.", []string{"class", "outcome"}, classes, outcomes)
+	m.dropped = counters(r, "messages_dropped_total", "Messages dropped without delivery, by reason.", []string{"class", "reason"}, classes, d.drops)
 	m.confirmed = counter(r, "messages_confirmed_total", "Stored messages that their recipient has confirmed.")
 	m.confirmSeconds = histogram(r, "delivery_confirm_seconds", "Time from posting a stored message to its confirmation.", confirmBuckets)()
 	m.mailbox = gauge(r, "mailbox_messages", "Stored messages that wait in all mailboxes.")
@@ -123,14 +123,14 @@ func New(o Options) *Metrics {
 
 	m.pushes = counters(r, "pushes_total", "Attempts to push.", []string{"platform", "kind", "result"}, platforms, pushKinds, pushResults)
 
-	m.pipes = gauge(r, "pipes", "Skald pipes, those that wait for their other side included.")
+	m.pipes = gauge(r, "pipes", "Skald pipes, including those waiting for their other side.")
 	m.pipesEnded = counters(r, "pipes_ended_total", "Pipes that ended, by their reason.", []string{"reason"}, pipeEnds)
 	m.pipesRefused = counter(r, "pipes_refused_total", "Pipes over the limit of a namespace.")
 	m.pipeBytes = counter(r, "pipe_bytes_total", "Payload bytes that pipes have passed on.")
 
 	m.jobs = counters(r, "job_attempts_total", "Attempts to run a job.", []string{"kind", "result"}, d.jobs, jobResults)
 	m.jobSeconds = newFamily(histogram(r, "job_seconds", "How long an attempt to run a job took.", workBuckets, "kind"), d.jobs)
-	m.deadJobs = counters(r, "jobs_dead_total", "Jobs that were put aside after their last attempt.", []string{"kind"}, d.jobs)
+	m.deadJobs = counters(r, "jobs_dead_total", "Jobs that were abandoned after their last attempt.", []string{"kind"}, d.jobs)
 
 	m.errors = counters(r, "handler_errors_total", "Events whose handler failed.", []string{"event"}, events)
 	m.panics = counters(r, "handler_panics_total", "Events whose handler panicked.", []string{"event"}, events)
@@ -151,8 +151,8 @@ func New(o Options) *Metrics {
 	return m
 }
 
-// ofRuntime are the metrics of Go's runtime that a scrape gets. Profiles tell the rest.
-var ofRuntime = []string{
+// runtimeMetrics lists the metrics of Go's runtime that are exported. Use a profile for more detail.
+var runtimeMetrics = []string{
 	"go_goroutines", "go_memstats_heap_alloc_bytes", "go_memstats_heap_inuse_bytes", "go_memstats_heap_objects",
 	"go_memstats_heap_released_bytes", "go_memstats_sys_bytes",
 }
@@ -160,7 +160,7 @@ var ofRuntime = []string{
 func (m *Metrics) gather() ([]*dto.MetricFamily, error) {
 	all, err := m.registry.Gather()
 	return slices.DeleteFunc(all, func(f *dto.MetricFamily) bool {
-		return strings.HasPrefix(f.GetName(), "go_") && !slices.Contains(ofRuntime, f.GetName())
+		return strings.HasPrefix(f.GetName(), "go_") && !slices.Contains(runtimeMetrics, f.GetName())
 	}), err
 }
 

@@ -36,7 +36,7 @@ func scrape(t testing.TB, m *Metrics) map[string]float64 {
 	rec := httptest.NewRecorder()
 	m.Handler().ServeHTTP(rec, httptest.NewRequest("GET", "/metrics", nil))
 	if rec.Code != 200 {
-		t.Fatalf("scrape answers %d: %s", rec.Code, rec.Body)
+		t.Fatalf("scrape answers %d: %s, want 200", rec.Code, rec.Body)
 	}
 	got := map[string]float64{}
 	for lines := bufio.NewScanner(rec.Body); lines.Scan(); {
@@ -47,7 +47,7 @@ func scrape(t testing.TB, m *Metrics) map[string]float64 {
 		cut := strings.LastIndexByte(line, ' ')
 		v, err := strconv.ParseFloat(line[cut+1:], 64)
 		if err != nil {
-			t.Fatalf("line %q: %v", line, err)
+			t.Fatalf("failed to parse the line %q: %v", line, err)
 		}
 		got[line[:cut]] = v
 	}
@@ -75,7 +75,8 @@ func TestFrontLimits(t *testing.T) {
 
 func TestEveryMethodMovesItsSeries(t *testing.T) {
 	m := New(withSkald)
-	front, core := m.Front(), m.Relay()
+	front := m.Front()
+	core := m.Relay()
 	ms := func(n int) time.Duration { return time.Duration(n) * time.Millisecond }
 	tests := []struct {
 		name string
@@ -189,7 +190,7 @@ func TestOptionsNameWhatIsServed(t *testing.T) {
 		`blindpost_frames_handled_total{dialect="other",kind="other"}`,
 	} {
 		if got[series] != 1 {
-			t.Errorf("%s is %v", series, got[series])
+			t.Errorf("%s is %v, want 1", series, got[series])
 		}
 	}
 	var build string
@@ -203,12 +204,12 @@ func TestOptionsNameWhatIsServed(t *testing.T) {
 	}
 	for _, want := range []string{`version="v1.2.3"`, `revision="abc"`, `goversion="go1.`} {
 		if !strings.Contains(build, want) {
-			t.Errorf("build info is %s", build)
+			t.Errorf("build info = %s, want it to contain %s", build, want)
 		}
 	}
 	for _, series := range []string{"go_goroutines", "process_start_time_seconds", "process_resident_memory_bytes"} {
 		if got[series] == 0 {
-			t.Errorf("no %s", series)
+			t.Errorf("the series %s is missing or 0", series)
 		}
 	}
 }
@@ -221,7 +222,8 @@ func TestNoCallerMakesALabel(t *testing.T) {
 			return rapid.OneOf(rapid.StringMatching("made up.*"), rapid.SampledFrom([]string{"skald", "agent", "ok", "other", "", "message", "live"})).Draw(t, "word")
 		}
 		number := rapid.Int().Draw(t, "number")
-		front, core := m.Front(), m.Relay()
+		front := m.Front()
+		core := m.Relay()
 		core.Authenticated(word(), word(), word())
 		core.Joined(word(), word())
 		core.Left(word(), word())
@@ -270,7 +272,7 @@ func TestNamesFollowTheConventions(t *testing.T) {
 	}
 	for _, p := range problems {
 		if strings.HasPrefix(p.Metric, "blindpost_") {
-			t.Errorf("%s: %s", p.Metric, p.Text)
+			t.Errorf("lint problem in %s: %s", p.Metric, p.Text)
 		}
 	}
 }
@@ -278,7 +280,7 @@ func TestNamesFollowTheConventions(t *testing.T) {
 func TestSetsAreClosed(t *testing.T) {
 	s := newSet("b", "other", "a", "b", "")
 	if !slices.Equal(s.values, []string{"b", "a", "other"}) {
-		t.Errorf("values are %v", s.values)
+		t.Errorf("values are %v, want [b a other]", s.values)
 	}
 	for v, want := range map[string]int{"b": 0, "a": 1, "other": 2, "": 2, "c": 2} {
 		if got := s.of(v); got != want {
@@ -309,7 +311,7 @@ func TestCountersStartAtZero(t *testing.T) {
 		`frames_received_total{dialect="aelos"}`,
 	} {
 		if v, ok := got["blindpost_"+series]; !ok || v != 0 {
-			t.Errorf("%s is %v, %v", series, v, ok)
+			t.Errorf("%s = %v (present: %v), want it present with 0", series, v, ok)
 		}
 	}
 	for _, series := range []string{

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// summed are the labels over which Series adds up: its keys are an interface of their own, which
-// the status page and `blindpost admin --json` use.
+// summed lists, for each metric, the labels that Series sums over. The keys of Series must stay
+// stable, because the status page and `blindpost admin --json` use them.
 var summed = map[string][]string{
 	"frames_received_total":      {"dialect"},
 	"frames_sent_total":          {"dialect"},
@@ -18,9 +18,9 @@ var summed = map[string][]string{
 	"table_operation_seconds":    {"operation"},
 }
 
-// Series are all values that are not 0, by the name of their series without the prefix that all
-// have, as in `messages_total{class="stored",outcome="delivered"}`. A histogram has its count, its
-// sum and its buckets. Frame counts and latencies are totals over dialects, kinds and operations.
+// Series returns all non-zero values, keyed by series name without the "blindpost_" prefix, as in
+// `messages_total{class="stored",outcome="delivered"}`. A histogram has its count, its sum and its
+// buckets. Frame counts and latencies are totals over dialects, kinds and operations.
 func (m *Metrics) Series() map[string]float64 {
 	families, err := m.registry.Gather()
 	if err != nil {
@@ -48,7 +48,7 @@ func (m *Metrics) Series() map[string]float64 {
 			case x.GetCounter() != nil:
 				put("", x.GetCounter().GetValue())
 			case x.GetGauge() != nil:
-				if v := x.GetGauge().GetValue(); v < 1e300 { // +Inf is none in JSON
+				if v := x.GetGauge().GetValue(); v < 1e300 { // JSON cannot represent +Inf
 					put("", v)
 				}
 			case x.GetHistogram() != nil:

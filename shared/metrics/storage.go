@@ -8,28 +8,28 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// measured is a gauge that is read at each scrape. It has no series while its value is unknown.
-type measured struct {
+// lazyGauge is a gauge that is read at each scrape. It has no series while its value is unknown.
+type lazyGauge struct {
 	desc *prometheus.Desc
 	read func() (value int64, known bool)
 }
 
-func (g measured) Describe(to chan<- *prometheus.Desc) { to <- g.desc }
+func (g lazyGauge) Describe(to chan<- *prometheus.Desc) { to <- g.desc }
 
-func (g measured) Collect(to chan<- prometheus.Metric) {
+func (g lazyGauge) Collect(to chan<- prometheus.Metric) {
 	if v, known := g.read(); known {
 		to <- prometheus.MustNewConstMetric(g.desc, prometheus.GaugeValue, float64(v))
 	}
 }
 
 func (m *Metrics) measure(name, help string, read func() (int64, bool)) {
-	m.registry.MustRegister(measured{prometheus.NewDesc(namespace+"_"+name, help, nil, nil), read})
+	m.registry.MustRegister(lazyGauge{prometheus.NewDesc(namespace+"_"+name, help, nil, nil), read})
 }
 
 // File is a database in one file.
 type File interface {
 	Size() (int64, error)
-	// Room is 0 and 0 for a file without a ceiling.
+	// Room returns the used and usable bytes. Both are 0 for a file without a size limit.
 	Room() (used, usable int64)
 }
 
@@ -54,7 +54,7 @@ func (m *Metrics) Database(f File) {
 	})
 }
 
-// Disk adds the gauge of what the disk has left.
+// Disk adds the gauge of free disk space.
 func (m *Metrics) Disk(free func() (bytes int64, known bool)) {
 	m.measure("disk_free_bytes", "Bytes that are left on the disk of the data folder.", free)
 }
@@ -62,8 +62,8 @@ func (m *Metrics) Disk(free func() (bytes int64, known bool)) {
 // oldestEvery is the pause between two searches for the oldest message.
 const oldestEvery = time.Minute
 
-// WatchOldest keeps the gauge of the oldest waiting message until ctx ends. search reads all
-// mailboxes. So no scrape waits for it, and it runs only while somebody scrapes.
+// WatchOldest updates the gauge of the oldest waiting message until ctx ends. search reads all
+// mailboxes, so it runs in the background, and only while somebody scrapes.
 func (m *Metrics) WatchOldest(ctx context.Context, search func(context.Context) (time.Duration, error)) {
 	var wanted atomic.Bool
 	var seconds atomic.Int64

@@ -59,8 +59,8 @@ func (m *Metrics) TableOperation(operation, result string, took time.Duration) {
 	m.tableSeconds.with(operation).Observe(took.Seconds())
 }
 
-// accessOf is the label access of an operation. Its value read means queries: gets are so many and
-// so quick that they would hide them.
+// accessOf returns the value of the label "access" for an operation. "read" covers only queries,
+// because gets are so frequent and fast that they would hide the latency of queries.
 func accessOf(operation string) string {
 	switch operation {
 	case "get":

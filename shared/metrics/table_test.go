@@ -83,7 +83,7 @@ func TestTableTimesAndChangesNothing(t *testing.T) {
 				for _, c := range calls {
 					got, err := c.do()
 					if err != tt.err || !reflect.DeepEqual(got, c.want) || !reflect.DeepEqual(under.last, c.asked) {
-						t.Errorf("%s of %v answers %v, %v", c.name, under.last, got, err)
+						t.Errorf("%s of %v answers %v, %v, want the call and its result passed through unchanged", c.name, under.last, got, err)
 					}
 					want[`blindpost_table_operations_total{operation="`+c.name+`",result="`+tt.result+`"}`] = 1
 				}
