@@ -17,14 +17,15 @@ import (
 	"blindpost/shared/table/mem"
 )
 
-// Admin is what an operator can do with this relay. process tells what only the process knows.
+// Admin returns the operator's interface to this relay. process adds to an overview the details
+// that only the calling program knows.
 func (n *Node) Admin(process func(*admin.Overview)) *admin.Admin {
 	return admin.New(admin.Options{
 		Core: n.Relay, Groups: n.groups, Snapshot: n.snapshot, Storage: n.bolt, Process: process,
 	})
 }
 
-// groups visits what dialects keep of groups: in the file, or in memory with the connections.
+// groups visits the items of all groups, both in the database file and in memory.
 func (n *Node) groups(ctx context.Context, visit func(table.Item) error) error {
 	return errors.Join(n.bolt.Scan(ctx, relay.GroupPrefix, visit), n.mem.Scan(ctx, visit))
 }
@@ -33,8 +34,9 @@ func (n *Node) snapshot(ctx context.Context, visit func(table.Item) error) error
 	return errors.Join(n.mem.Scan(ctx, visit), n.bolt.Snapshot(ctx, visit))
 }
 
-// CheckStopped is admin.Admin.Check for the database in a data folder that no relay uses. It also checks every page of
-// the file, and changes nothing. The error is bolt.ErrInUse if a relay has the file.
+// CheckStopped is admin.Admin.Check for the database in a data folder that no relay uses. It also
+// checks every page of the file, and changes nothing. The error is bolt.ErrInUse if a relay has the
+// file open.
 func CheckStopped(ctx context.Context, dataDir string, now func() time.Time) (admin.Checked, error) {
 	// This core handles no event: it only holds the dialects, each of which checks its own items. Aelos stores none.
 	limits := DefaultLimits()

@@ -23,15 +23,15 @@ import (
 	"blindpost/shared/settings"
 )
 
-// Config are the settings of a Node. DataDir is required. Zero values are defaults, except
-// in Limits, where 0 often means "none": begin with DefaultLimits.
+// Config holds the settings of a Node. DataDir is required. Zero values are defaults, except in
+// Limits, where 0 often means "none": begin with DefaultLimits.
 type Config struct {
 	// DataDir is the folder of the database file. Open creates it if necessary.
 	DataDir string
 	Limits  Limits
 	// MaxDatabase is the largest size of the database file, in bytes; 0: no limit.
 	MaxDatabase int64
-	// Trail is how many entries the trail of stored messages keeps; 0: none.
+	// Trail is how many entries the delivery log keeps. 0 turns the log off.
 	Trail int64
 	// PushText is the text that a phone shows for a push.
 	PushText push.Text
@@ -39,22 +39,23 @@ type Config struct {
 	Pusher push.Sender
 	// WebPush, if set, turns Web Push on. Its key is kept in the database.
 	WebPush *webpush.Options
-	// GatewayClients reads who may use this relay as a push gateway, see
-	// gateway.CheckClients. Without it, it is none.
+	// GatewayClients returns the clients that may use this relay as a push gateway, see
+	// gateway.CheckClients. If it is nil, the gateway is off.
 	GatewayClients func(ctx context.Context) ([]string, error)
 
 	// Attestation is what an Agentknock device must prove when it claims its id; by
 	// default nothing.
 	Attestation attest.Policy
 
-	// Aelos are the settings of Aelos; without secrets the relay does not speak it.
+	// Aelos configures the Aelos protocol, which is off without secrets.
 	Aelos Aelos
 
-	// Transport are the settings of the front.
+	// Transport configures the WebSocket server.
 	server.Transport
 	// WrapHTTP, if set, gets the handler of plain HTTP requests and returns the one to use.
 	WrapHTTP func(http.Handler) http.Handler
-	// WrapCore, if set, may replace the table, the queue and the front of the core. Tests plant faults with it.
+	// WrapCore, if set, may replace the table, the queue and the front of the core. Tests inject
+	// faults with it.
 	WrapCore func(*relay.Options)
 
 	Log     *slog.Logger
@@ -83,7 +84,7 @@ type Config struct {
 	IdleAfter time.Duration
 }
 
-// Aelos are the settings of the Aelos dialect, see aelos.Options.
+// Aelos holds the settings of the Aelos dialect, see aelos.Options.
 type Aelos struct {
 	Secrets    func(ctx context.Context) ([]string, error)
 	Path       string

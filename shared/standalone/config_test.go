@@ -56,9 +56,12 @@ func TestFailedRecoveryClosesTheQueues(t *testing.T) {
 		t.Fatal(err)
 	}
 	var jobs queue.Queue
-	cfg.WrapCore = func(o *relay.Options) { jobs, o.Queue = o.Queue, brokenQueue{} }
+	cfg.WrapCore = func(o *relay.Options) {
+		jobs = o.Queue
+		o.Queue = brokenQueue{}
+	}
 	if _, err := Open(cfg); !errors.Is(err, errBrokenQueue) {
-		t.Fatalf("Open returns %v", err)
+		t.Fatalf("Open returns %v, want errBrokenQueue", err)
 	}
 	for _, kind := range []string{relay.JobPush, "gone"} {
 		if err := jobs.Send(t.Context(), queue.Job{Kind: kind, At: time.Now().Add(time.Hour)}); !errors.Is(err, local.ErrClosed) {

@@ -17,12 +17,12 @@ func makeFolder(path string, log *slog.Logger) error {
 		return fmt.Errorf("failed to make the data folder: %w", err)
 	}
 	if err := dirmode.Restrict(path, log); err != nil {
-		return fmt.Errorf("failed to look at the data folder: %w", err)
+		return fmt.Errorf("failed to check the data folder: %w", err)
 	}
 	file := filepath.Join(path, DatabaseFile)
 	if _, err := os.Lstat(file); errors.Is(err, fs.ErrNotExist) {
 		if _, err := os.Lstat(file + ".part"); err == nil {
-			return fmt.Errorf("a restore into %s was interrupted: restore again, or delete %s.part to begin with nothing", path, file)
+			return fmt.Errorf("a restore into %s was interrupted: restore again, or delete %s.part to start with an empty database", path, file)
 		}
 	}
 	return nil

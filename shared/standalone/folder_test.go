@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// A data folder and a database that others may use are refused or repaired, with a sentence.
+// A data folder and a database that others may use are refused or repaired, with an explanation.
 func TestDataThatOthersMayUse(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("modes mean nothing there")

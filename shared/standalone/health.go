@@ -9,9 +9,9 @@ import (
 	"blindpost/shared/table"
 )
 
-// healthFor is how long the result of a probe is reused: any client may ask whether the
+// healthCacheTTL is how long the result of a probe is reused: any client may ask whether the
 // relay is ready, and each probe is a write to the disk.
-const healthFor = 5 * time.Second
+const healthCacheTTL = 5 * time.Second
 
 // health remembers the last probe of the database.
 type health struct {
@@ -24,7 +24,7 @@ type health struct {
 func (h *health) check(ctx context.Context, now time.Time, probe func(context.Context) error) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if age := now.Sub(h.at); h.at.IsZero() || age >= healthFor || age < 0 {
+	if age := now.Sub(h.at); h.at.IsZero() || age >= healthCacheTTL || age < 0 {
 		h.err = probe(ctx)
 		h.at = now
 	}

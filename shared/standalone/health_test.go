@@ -9,7 +9,8 @@ import (
 
 func TestHealthAsksTheDiskOnlyNowAndThen(t *testing.T) {
 	var h health
-	probes, broken := 0, errors.New("no space left")
+	probes := 0
+	broken := errors.New("no space left")
 	var answer error
 	probe := func(context.Context) error { probes++; return answer }
 	start := time.Unix(1_000_000, 0)
@@ -19,14 +20,14 @@ func TestHealthAsksTheDiskOnlyNowAndThen(t *testing.T) {
 		t.Fatalf("at first: %v after %d probes", err, probes)
 	}
 	answer = broken
-	if err := at(healthFor - time.Second); err != nil || probes != 1 {
+	if err := at(healthCacheTTL - time.Second); err != nil || probes != 1 {
 		t.Errorf("soon after: %v after %d probes, want the last answer", err, probes)
 	}
-	if err := at(healthFor); !errors.Is(err, broken) || probes != 2 {
+	if err := at(healthCacheTTL); !errors.Is(err, broken) || probes != 2 {
 		t.Errorf("later: %v after %d probes, want a new one that fails", err, probes)
 	}
 	answer = nil
-	if err := at(2 * healthFor); err != nil {
+	if err := at(2 * healthCacheTTL); err != nil {
 		t.Errorf("when the disk is well again: %v", err)
 	}
 }

@@ -13,7 +13,7 @@ func (n *Node) Database() *bolt.Table { return n.bolt }
 // Memory is the table in memory.
 func (n *Node) Memory() *mem.Table { return n.mem }
 
-// Sweep does the sweep of every minute at once.
+// Sweep immediately runs the cleanup that otherwise runs once a minute.
 func (n *Node) Sweep(ctx context.Context) error { return n.sweepOnce(ctx) }
 
 // StopSweep ends the sweeps, and the heartbeat with them. Tests use it, because expiry must not depend on sweeps.
@@ -22,5 +22,6 @@ func (n *Node) StopSweep() {
 	<-n.swept
 }
 
-// InMemory are the beginnings of the partitions that no fault of the disk can reach.
+// InMemory returns the prefixes of the partitions that are kept in memory, where disk faults cannot
+// affect them.
 func InMemory() []string { return inMemory }

@@ -26,10 +26,10 @@ type Move struct {
 	Progress func(step string, done, total int)
 }
 
-// wholeFile is the database file as a move.Store.
-type wholeFile struct{ *bolt.Table }
+// fileStore is the database file as a move.Store.
+type fileStore struct{ *bolt.Table }
 
-func (f wholeFile) Scan(ctx context.Context, visit func(table.Item) error) error {
+func (f fileStore) Scan(ctx context.Context, visit func(table.Item) error) error {
 	return f.Table.Scan(ctx, "", visit)
 }
 
@@ -39,7 +39,8 @@ func (m Move) Out(ctx context.Context) (move.Result, error) {
 		return move.Result{}, fmt.Errorf("there is no database to move: %w", err)
 	}
 	return m.withFile(ctx, func(file move.Store) (move.Result, error) {
-		// Such a file names connections that are gone, and only Open takes them out.
+		// After an unclean shutdown the file refers to connections that no longer exist, and only
+		// Open removes them.
 		if _, err := file.Get(ctx, runningKey); err == nil {
 			return move.Result{}, errors.New("the relay did not shut down cleanly, or this is a backup: start it and stop it once")
 		}
@@ -55,13 +56,13 @@ func (m Move) In(ctx context.Context) (move.Result, error) {
 	return m.withFile(ctx, func(file move.Store) (move.Result, error) { return m.copy(ctx, m.Other, file) })
 }
 
-// withFile fails while a relay has the file.
+// withFile opens the database file and calls do. It fails if a relay has the file open.
 func (m Move) withFile(ctx context.Context, do func(move.Store) (move.Result, error)) (move.Result, error) {
 	file, err := bolt.Open(filepath.Join(m.DataDir, DatabaseFile), bolt.Options{Now: m.Now})
 	if err != nil {
 		return move.Result{}, err
 	}
-	r, err := do(wholeFile{file})
+	r, err := do(fileStore{file})
 	return r, errors.Join(err, file.Close(context.WithoutCancel(ctx)))
 }
 
@@ -70,8 +71,8 @@ func (m Move) copy(ctx context.Context, from, to move.Store) (move.Result, error
 	if err != nil {
 		return r, err
 	}
-	// Even an unused relay has a heartbeat. That of the source replaces it, so that nobody is
-	// deleted for being absent while the relay was stopped.
+	// Even an unused destination has a heartbeat. Replace it with the source's, so that the
+	// downtime does not count towards the expiry of any group.
 	beat, err := from.Get(ctx, relay.HeartbeatKey)
 	if errors.Is(err, table.ErrNotFound) {
 		return r, nil
@@ -82,8 +83,9 @@ func (m Move) copy(ctx context.Context, from, to move.Store) (move.Result, error
 	return r, err
 }
 
-// moves leaves out what belongs to a process or to its connections, and the newcomers at a door.
-// The partition of the heartbeat also has the spending brake of a stack.
+// moves reports whether an item is copied. It excludes the items of a process and its connections,
+// the list of clients that await admission, and the heartbeat's partition, which also holds a
+// stack's spending brake.
 func moves(k table.Key) bool {
 	return k != runningKey && k.Partition != relay.HeartbeatKey.Partition && k != relay.AskingKey &&
 		!slices.ContainsFunc(inMemory, func(p string) bool { return strings.HasPrefix(k.Partition, p) })

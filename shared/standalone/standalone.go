@@ -52,18 +52,18 @@ type Node struct {
 	Agentknock *agentknock.Dialect
 	Aelos      *aelos.Dialect // nil without secrets
 
-	log      *slog.Logger
-	now      func() time.Time
-	bolt     *bolt.Table
-	mem      *mem.Table
-	jobs     *local.Queue
-	pushes   *pushes
-	web      *webpush.Sender // nil if Web Push is off
-	wakes    http.Handler    // the push gateway, or nil
-	stop     context.CancelFunc
-	swept    chan struct{}
-	stopping atomic.Bool
-	health   health
+	log         *slog.Logger
+	now         func() time.Time
+	bolt        *bolt.Table
+	mem         *mem.Table
+	jobs        *local.Queue
+	pushes      *pushRouter
+	web         *webpush.Sender // nil if Web Push is off
+	pushGateway http.Handler    // the push gateway, or nil
+	stop        context.CancelFunc
+	swept       chan struct{}
+	stopping    atomic.Bool
+	health      health
 }
 
 // Open opens the database and starts everything but the front: call Serve.
@@ -95,7 +95,7 @@ func Open(cfg Config) (*Node, error) {
 	}
 	n.mem = mem.New(cfg.Now)
 	n.mem.Decoded = file.Decoded
-	n.pushes = &pushes{Observer: jobObserver(cfg.Metrics)}
+	n.pushes = &pushRouter{Observer: jobObserver(cfg.Metrics)}
 	n.jobs = local.New(local.Options{
 		Handler:  n.runJob,
 		Now:      cfg.Now,
@@ -103,7 +103,7 @@ func Open(cfg Config) (*Node, error) {
 		Observer: n.pushes,
 	})
 	n.pushes.Queue = n.jobs
-	// The pushes that the recovery asks for wait for its end: until then no phone can connect.
+	// Pushes queued by crash recovery wait until Open returns, because no phone can connect before then.
 	opened := make(chan struct{})
 	defer close(opened)
 	runPush := func(ctx context.Context, j queue.Job) error {
@@ -111,12 +111,12 @@ func Open(cfg Config) (*Node, error) {
 		if err := ctx.Err(); err != nil { // Open has failed
 			return err
 		}
-		// Most pushes of a long backlog may never wait for a provider. Hundreds of workers would
-		// each use up their time slice while peers wait.
+		// Yield, because most pushes of a long backlog may never block on a provider. Hundreds of
+		// workers would otherwise each use a full time slice while peers wait.
 		runtime.Gosched()
 		return n.runJob(ctx, j)
 	}
-	n.pushes.own = local.New(local.Options{
+	n.pushes.pushQueue = local.New(local.Options{
 		Handler: runPush, Workers: pushWorkers, Now: cfg.Now, Log: cfg.Log, Observer: n.pushes,
 	})
 	o := relay.Options{
@@ -149,7 +149,7 @@ func Open(cfg Config) (*Node, error) {
 	n.Relay = relay.New(o)
 	n.useProtocols(cfg)
 	if cfg.GatewayClients != nil {
-		n.wakes = n.newGateway(cfg)
+		n.pushGateway = n.newGateway(cfg)
 	}
 	n.Server.Handle(n.Relay)
 	if _, err := n.Relay.LoadQuotas(context.Background(), n.bolt); err != nil {
@@ -168,10 +168,11 @@ func Open(cfg Config) (*Node, error) {
 // abort undoes an Open that has failed. The jobs of the recovery are dropped: the database stays
 // marked as in use, so the next start asks for them again.
 func (n *Node) abort() error {
-	now, cancel := context.WithCancel(context.Background())
+	cancelled, cancel := context.WithCancel(context.Background())
 	cancel()
 	// Their errors only count the dropped jobs.
-	_, _ = n.jobs.Close(now), n.pushes.own.Close(now)
+	_ = n.jobs.Close(cancelled)
+	_ = n.pushes.pushQueue.Close(cancelled)
 	return n.bolt.Close(context.Background())
 }
 
@@ -208,14 +209,14 @@ func (n *Node) dialectOf(path string) string {
 
 // serveHTTP serves requests that are neither WebSocket nor health checks.
 func (n *Node) serveHTTP(w http.ResponseWriter, r *http.Request) {
-	if n.wakes != nil && r.URL.Path == pushgateway.Path {
-		n.wakes.ServeHTTP(w, r)
+	if n.pushGateway != nil && r.URL.Path == pushgateway.Path {
+		n.pushGateway.ServeHTTP(w, r)
 		return
 	}
 	n.Agentknock.ServeHTTP(w, r)
 }
 
-// newGateway makes the push gateway, which counts in the database.
+// newGateway makes the push gateway, which keeps its counters in the database.
 func (n *Node) newGateway(cfg Config) http.Handler {
 	o := pushgateway.ServerOptions{
 		Sender: cfg.Pusher, Text: cfg.PushText, Clients: cfg.GatewayClients, Table: n.bolt, Now: cfg.Now, Log: cfg.Log,
@@ -231,7 +232,7 @@ func remoteIP(r *http.Request) netip.Addr {
 	return ip
 }
 
-// inMemory are the beginnings of the partitions that are useless after a restart.
+// inMemory lists the prefixes of the partitions that are useless after a restart.
 var inMemory = []string{relay.ConnPartition, relay.AddressPartition, agentknock.SocketPartition, aelos.Partition, pipe.Partition}
 
 // tables keeps items that are useless after a restart in memory, others in the file.
@@ -255,7 +256,7 @@ func (n *Node) runJob(ctx context.Context, j queue.Job) error {
 	switch {
 	case err == nil:
 		n.pushes.done(j.Kind)
-	case j.Kind != relay.JobPush && ctx.Err() == nil: // why a push fails is counted, and may concern one phone only
+	case j.Kind != relay.JobPush && ctx.Err() == nil: // push failures are counted, and may concern only one phone
 		n.log.ErrorContext(ctx, "a job failed, and is tried again unless it was the last attempt", "kind", j.Kind, "attempt", j.Attempt, "error", err)
 	}
 	return err
@@ -286,18 +287,18 @@ func (n *Node) SetLimits(l Limits) {
 	}
 }
 
-// Shutdown ends the relay: it stops accepting, closes the connections with 1001
-// over spread, lets handlers and due jobs finish and closes the database.
+// Shutdown ends the relay: it stops accepting, closes the connections with code 1001, staggered
+// over the duration spread, lets handlers and due jobs finish and closes the database.
 func (n *Node) Shutdown(ctx context.Context, spread time.Duration) error {
 	n.stopping.Store(true)
 	err := n.Server.Shutdown(ctx, spread)
 	n.stop()
 	<-n.swept
-	err = errors.Join(err, n.jobs.Close(ctx), n.pushes.own.Close(ctx))
+	err = errors.Join(err, n.jobs.Close(ctx), n.pushes.pushQueue.Close(ctx))
 	if n.web != nil {
 		n.web.CloseIdle()
 	}
-	if err == nil && n.pushes.open.Load() == 0 {
+	if err == nil && n.pushes.pending.Load() == 0 {
 		err = n.markClean(ctx)
 	}
 	return errors.Join(err, n.bolt.Close(ctx))

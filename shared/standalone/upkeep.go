@@ -20,15 +20,15 @@ const (
 	firstSweepAfter = 5 * time.Second
 	// sweepBatch is how many expired items one transaction removes.
 	sweepBatch = 1000
-	// recoverAtOnce transactions keep the writer busy while the recovery reads on.
-	recoverAtOnce = 32
+	// recoveryConcurrency is how many transactions recovery runs at once, to keep the writer busy while it reads.
+	recoveryConcurrency = 32
 )
 
 // runningKey is the key of an item that exists while a process uses the database, and
 // still exists after a process that did not shut down cleanly.
 var runningKey = table.Key{Partition: "process", Sort: "running"}
 
-// Its attributes, in Unix seconds.
+// The attributes of the item at runningKey, in Unix seconds.
 const (
 	runningSince = "since"
 	runningProbe = "probe" // the last check of the disk
@@ -50,21 +50,21 @@ func (n *Node) recover(m *metrics.Metrics) error {
 		n.log.ErrorContext(ctx, "failed to record the start", "error", err) // each sweep tries again
 	}
 	unclean := old.Attrs != nil
-	found := n.Relay.NewRecovery(unclean)
-	found.AtOnce = recoverAtOnce
-	err = n.bolt.Scan(ctx, relay.GroupPrefix, func(it table.Item) error { return found.Visit(ctx, it) })
+	recovery := n.Relay.NewRecovery(unclean)
+	recovery.AtOnce = recoveryConcurrency
+	err = n.bolt.Scan(ctx, relay.GroupPrefix, func(it table.Item) error { return recovery.Visit(ctx, it) })
 	if err == nil {
 		if m != nil {
-			m.MailboxTotal(found.Stored) // Finish may purge some of them
+			m.MailboxTotal(recovery.Stored) // Finish may purge some of them
 		}
-		err = found.Finish(ctx)
+		err = recovery.Finish(ctx)
 	}
 	if err != nil {
 		return fmt.Errorf("failed to recover the state of the previous process: %w", err)
 	}
 	if unclean {
 		n.log.WarnContext(ctx, "the previous process did not shut down cleanly",
-			"waiting", found.Stored, "woken", found.Woken, "connections", found.Lost)
+			"waiting", recovery.Stored, "woken", recovery.Woken, "connections", recovery.Lost)
 	}
 	return nil
 }
@@ -117,37 +117,37 @@ func sweepTable(ctx context.Context, t interface {
 // second, or in many seconds.
 const pushWorkers = 256
 
-// pushes is the queue of the relay. Pushes have a queue of their own, so that no job waits
-// for a provider. It counts the pushes that are neither done nor dead: they are only in
-// memory, so a shutdown that leaves some is not clean.
-type pushes struct {
+// pushRouter is the relay's job queue. It routes pushes to a separate queue, so that no other job waits
+// for a push provider. It also counts pending pushes: they exist only in memory, so a shutdown that
+// leaves any is not clean.
+type pushRouter struct {
 	queue.Queue
 	local.Observer
-	own  *local.Queue
-	open atomic.Int64
+	pushQueue *local.Queue
+	pending   atomic.Int64
 }
 
 // Send implements queue.Queue.
-func (p *pushes) Send(ctx context.Context, j queue.Job) error {
+func (p *pushRouter) Send(ctx context.Context, j queue.Job) error {
 	if j.Kind != relay.JobPush {
 		return p.Queue.Send(ctx, j)
 	}
-	err := p.own.Send(ctx, j)
+	err := p.pushQueue.Send(ctx, j)
 	if err == nil {
-		p.open.Add(1)
+		p.pending.Add(1)
 	}
 	return err
 }
 
 // done notes that a job has succeeded or is dead.
-func (p *pushes) done(kind string) {
+func (p *pushRouter) done(kind string) {
 	if kind == relay.JobPush {
-		p.open.Add(-1)
+		p.pending.Add(-1)
 	}
 }
 
 // JobDead implements local.Observer.
-func (p *pushes) JobDead(kind string) {
+func (p *pushRouter) JobDead(kind string) {
 	p.done(kind)
 	p.Observer.JobDead(kind)
 }
