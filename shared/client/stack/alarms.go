@@ -37,7 +37,7 @@ func (d *Deployment) checkAlarms(ctx context.Context) Finding {
 	case err != nil:
 		return unreadable(err)
 	case all == nil:
-		return skipped("there are none: deploy with blindpost:alarms to have some")
+		return skipped("there are none: deploy with blindpost:alarms to add them")
 	}
 	var ringing, past, starting, silent []string
 	for _, a := range all {
@@ -59,7 +59,7 @@ func (d *Deployment) checkAlarms(ctx context.Context) Finding {
 		return failed(advice, "in alarm: %s", strings.Join(append(ringing, past...), ", "))
 	}
 	if silent != nil {
-		return failed("aws cloudwatch enable-alarm-actions --alarm-names "+strings.Join(silent, " "), "they tell nobody: %s", strings.Join(silent, ", "))
+		return failed("aws cloudwatch enable-alarm-actions --alarm-names "+strings.Join(silent, " "), "notifications are disabled: %s", strings.Join(silent, ", "))
 	}
 	if past != nil {
 		return failedEarlier(advice, "in alarm: %s", strings.Join(past, ", "))
@@ -67,7 +67,7 @@ func (d *Deployment) checkAlarms(ctx context.Context) Finding {
 	if starting != nil {
 		return skipped("these are new, and on until their first data arrives: " + strings.Join(starting, ", "))
 	}
-	return ok("%d, and none is on", len(all))
+	return ok("%d configured, none firing", len(all))
 }
 
 // reportsPastFailure is true of the alarms that stay on after a single frame or job has failed.
@@ -85,11 +85,11 @@ func awaitsFirstData(a cloudwatchtypes.MetricAlarm) bool {
 		return false
 	}
 	var reason struct{ RecentDatapoints []*float64 }
-	_ = json.Unmarshal([]byte(deref(a.StateReasonData)), &reason) // a reason that cannot be read names no data
+	_ = json.Unmarshal([]byte(deref(a.StateReasonData)), &reason) // an unreadable reason counts as no data
 	return !slices.ContainsFunc(reason.RecentDatapoints, func(value *float64) bool { return value != nil })
 }
 
-// checkTopic asks whether alarms can publish, and whether anybody listens.
+// checkTopic checks that the alarms may publish to their topics, and that each has a confirmed subscription.
 func (d *Deployment) checkTopic(ctx context.Context) Finding {
 	all, err := d.alarms(ctx)
 	if err != nil {
@@ -102,26 +102,26 @@ func (d *Deployment) checkTopic(ctx context.Context) Finding {
 		}
 	}
 	if len(topics) == 0 {
-		return skipped("alarms are told to nobody: deploy with blindpost:alarms and blindpost:alarm-email to be told")
+		return skipped("no alarm sends notifications: deploy with blindpost:alarms and blindpost:alarm-email to get them")
 	}
 	for _, topic := range slices.Sorted(maps.Keys(topics)) {
 		out, err := d.Topics.GetTopicAttributes(ctx, &sns.GetTopicAttributesInput{TopicArn: &topic})
 		if err != nil {
 			return unreadable(err)
 		}
-		if !publishes(out.Attributes["Policy"]) {
+		if !allowsCloudWatch(out.Attributes["Policy"]) {
 			return failed("Its policy has to allow sns:Publish to cloudwatch.amazonaws.com.", "alarms may not publish to %s", topic)
 		}
 		if n := out.Attributes["SubscriptionsConfirmed"]; n == "0" || n == "" {
-			return failed("Confirm the mail that AWS has sent to the address of alarm-email, or subscribe to the topic.", "nobody listens to %s", topic)
+			return failed("Confirm the mail that AWS has sent to the address of alarm-email, or subscribe to the topic.", "%s has no confirmed subscription", topic)
 		}
 	}
-	return ok("alarms may publish, and somebody listens")
+	return ok("alarms may publish, and a subscription is confirmed")
 }
 
-// publishes reports whether the policy of a topic lets CloudWatch publish, as far as a look
-// at its statements tells.
-func publishes(policy string) bool {
+// allowsCloudWatch reports whether the policy of a topic lets CloudWatch publish. It looks only for an
+// Allow statement, and does not evaluate the whole policy.
+func allowsCloudWatch(policy string) bool {
 	var p struct {
 		Statement []struct {
 			Effect            string
@@ -133,11 +133,11 @@ func publishes(policy string) bool {
 	}
 	allowed := false
 	for _, s := range p.Statement {
-		says := func(v any, words ...string) bool {
+		mentions := func(v any, words ...string) bool {
 			b, err := json.Marshal(v)
 			return err == nil && slices.ContainsFunc(words, func(w string) bool { return strings.Contains(strings.ToLower(string(b)), `"`+w+`"`) })
 		}
-		if s.Effect == "Allow" && says(s.Action, "sns:publish", "sns:*", "*") && says(s.Principal, "cloudwatch.amazonaws.com", "*") {
+		if s.Effect == "Allow" && mentions(s.Action, "sns:publish", "sns:*", "*") && mentions(s.Principal, "cloudwatch.amazonaws.com", "*") {
 			allowed = true
 		}
 	}

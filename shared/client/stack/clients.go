@@ -17,7 +17,7 @@ import (
 	"github.com/aws/smithy-go"
 )
 
-// Clients are the calls of AWS that a look needs: all of them read.
+// Clients holds the AWS APIs that the checks use. All calls are read-only.
 type Clients struct {
 	Stacks    Stacks
 	Tables    Tables
@@ -27,44 +27,44 @@ type Clients struct {
 	Topics    Topics
 }
 
-// Stacks are the calls of CloudFormation.
+// Stacks is the part of the CloudFormation API that the checks use.
 type Stacks interface {
 	DescribeStacks(context.Context, *cloudformation.DescribeStacksInput, ...func(*cloudformation.Options)) (*cloudformation.DescribeStacksOutput, error)
 	ListStackResources(context.Context, *cloudformation.ListStackResourcesInput, ...func(*cloudformation.Options)) (*cloudformation.ListStackResourcesOutput, error)
 }
 
-// Tables are the calls of DynamoDB.
+// Tables is the part of the DynamoDB API that the checks use.
 type Tables interface {
 	DescribeTable(context.Context, *dynamodb.DescribeTableInput, ...func(*dynamodb.Options)) (*dynamodb.DescribeTableOutput, error)
 	DescribeTimeToLive(context.Context, *dynamodb.DescribeTimeToLiveInput, ...func(*dynamodb.Options)) (*dynamodb.DescribeTimeToLiveOutput, error)
 }
 
-// Queues is the call of SQS.
+// Queues is the part of the SQS API that the checks use.
 type Queues interface {
 	GetQueueAttributes(context.Context, *sqs.GetQueueAttributesInput, ...func(*sqs.Options)) (*sqs.GetQueueAttributesOutput, error)
 }
 
-// Functions are the calls of Lambda.
+// Functions is the part of the Lambda API that the checks use.
 type Functions interface {
 	GetFunctionConfiguration(context.Context, *lambda.GetFunctionConfigurationInput, ...func(*lambda.Options)) (*lambda.GetFunctionConfigurationOutput, error)
 	ListEventSourceMappings(context.Context, *lambda.ListEventSourceMappingsInput, ...func(*lambda.Options)) (*lambda.ListEventSourceMappingsOutput, error)
 	GetAccountSettings(context.Context, *lambda.GetAccountSettingsInput, ...func(*lambda.Options)) (*lambda.GetAccountSettingsOutput, error)
 }
 
-// Alarms is the call of CloudWatch.
+// Alarms is the part of the CloudWatch API that the checks use.
 type Alarms interface {
 	DescribeAlarms(context.Context, *cloudwatch.DescribeAlarmsInput, ...func(*cloudwatch.Options)) (*cloudwatch.DescribeAlarmsOutput, error)
 }
 
-// Topics is the call of SNS.
+// Topics is the part of the SNS API that the checks use.
 type Topics interface {
 	GetTopicAttributes(context.Context, *sns.GetTopicAttributesInput, ...func(*sns.Options)) (*sns.GetTopicAttributesOutput, error)
 }
 
 // ErrNoRegion says that neither the environment nor the profile names a region.
-var ErrNoRegion = errors.New("no AWS region is set: give AWS_REGION, or a profile that has one")
+var ErrNoRegion = errors.New("no AWS region is set: set AWS_REGION, or use a profile that has one")
 
-// Config is the usual configuration of AWS: environment, profile, role.
+// Config loads the default AWS configuration from the environment, the profile or the role.
 func Config(ctx context.Context, region string) (aws.Config, error) {
 	var options []func(*config.LoadOptions) error
 	if region != "" {
@@ -89,7 +89,7 @@ func Connect(ctx context.Context, region string) (Clients, error) {
 	return NewClients(cfg), nil
 }
 
-// NewClients makes the clients from a configuration of the caller's.
+// NewClients makes the clients from the given configuration.
 func NewClients(cfg aws.Config) Clients {
 	return Clients{
 		Stacks: cloudformation.NewFromConfig(cfg), Tables: dynamodb.NewFromConfig(cfg), Queues: sqs.NewFromConfig(cfg),
@@ -103,8 +103,8 @@ func IsDenied(err error) bool {
 	return ok && slices.Contains([]string{"AccessDenied", "AccessDeniedException", "AuthorizationError"}, e.ErrorCode())
 }
 
-// plain is an error of AWS in a few words: its code and message, without ids of requests.
-func plain(err error) string {
+// briefError returns the code and message of an AWS error, without the request ids.
+func briefError(err error) string {
 	if e, ok := errors.AsType[smithy.APIError](err); ok {
 		return e.ErrorCode() + ": " + e.ErrorMessage()
 	}

@@ -1,5 +1,5 @@
-// Package stack looks at a deployment of the relay in an AWS account, with the credentials of
-// whoever asks, and says about each part whether it is as it should be and what to do where
-// it is not. It reads and changes nothing. It knows the stack by its outputs and by the
-// names that infra/ gives to resources; a test holds both together.
+// Package stack checks a deployment of the relay in an AWS account, using the caller's credentials.
+// It reports whether each part is healthy, and how to fix it if not. It only reads, and changes
+// nothing. It finds the parts through the stack's outputs and the resource names in infra/; a test
+// keeps the two packages consistent.
 package stack

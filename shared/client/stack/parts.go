@@ -13,11 +13,11 @@ import (
 	sqstypes "github.com/aws/aws-sdk-go-v2/service/sqs/types"
 )
 
-// functions are the four, by their names in the stack.
+// functions lists the four Lambda functions by their names in the stack.
 var functions = []string{"Connect", "Message", "Disconnect", "Sweeper"}
 
-// sources are the queues that are polled, and for whom. A stack may be without Jobs.
-var sources = map[string]string{"Ingress": "Message", "Jobs": "Sweeper"}
+// queueConsumers maps each polled queue to the function that consumes it. The Jobs queue is optional.
+var queueConsumers = map[string]string{"Ingress": "Message", "Jobs": "Sweeper"}
 
 func (d *Deployment) checkTable(ctx context.Context) Finding {
 	name := d.outputs["TableName"]
@@ -32,18 +32,18 @@ func (d *Deployment) checkTable(ctx context.Context) Finding {
 	_, wanted := d.resources["Protect"] // the step that turns the protection on
 	switch t := out.Table; {
 	case t.TableStatus != dynamotypes.TableStatusActive:
-		return failed("Wait, and look again. If it stays so, see the table in the console of DynamoDB.", "%s is %s", name, t.TableStatus)
+		return failed("Wait and check again. If the status does not change, inspect the table in the DynamoDB console.", "%s is %s", name, t.TableStatus)
 	case ttl.TimeToLiveDescription == nil || ttl.TimeToLiveDescription.TimeToLiveStatus != dynamotypes.TimeToLiveStatusEnabled:
-		return failed("aws dynamodb update-time-to-live --table-name "+name+" --time-to-live-specification Enabled=true,AttributeName=ttl", "%s forgets nothing: its time to live is off", name)
+		return failed("aws dynamodb update-time-to-live --table-name "+name+" --time-to-live-specification Enabled=true,AttributeName=ttl", "%s never deletes expired items: its time to live is off", name)
 	case wanted && !deref(t.DeletionProtectionEnabled):
 		return failed("aws dynamodb update-table --table-name "+name+" --deletion-protection-enabled", "%s can be deleted: its protection is off", name)
 	case !deref(t.DeletionProtectionEnabled):
-		return ok("%s is there; its protection was not asked for", name)
+		return ok("%s exists; deletion protection was not requested", name)
 	}
-	return ok("%s is there, and cannot be deleted", name)
+	return ok("%s exists, and is protected from deletion", name)
 }
 
-// configuration is that of a function of the stack.
+// configuration fetches the configuration of one of the stack's functions.
 func (d *Deployment) configuration(ctx context.Context, name string) (*lambda.GetFunctionConfigurationOutput, error) {
 	id := d.resources[name].id
 	return d.Functions.GetFunctionConfiguration(ctx, &lambda.GetFunctionConfigurationInput{FunctionName: &id})
@@ -55,15 +55,15 @@ func (d *Deployment) checkFunctions(ctx context.Context) Finding {
 		if err != nil {
 			return unreadable(err)
 		}
-		if f.State != lambdatypes.StateActive && f.State != lambdatypes.StateInactive || f.LastUpdateStatus == lambdatypes.LastUpdateStatusFailed {
-			return failed("Deploy again. If it stays so, look at the function in the console of Lambda.", "%s is %s, its last change is %s: %s%s",
+		if (f.State != lambdatypes.StateActive && f.State != lambdatypes.StateInactive) || f.LastUpdateStatus == lambdatypes.LastUpdateStatusFailed {
+			return failed("Deploy again. If that does not help, inspect the function in the Lambda console.", "%s is %s, its last change is %s: %s%s",
 				name, f.State, f.LastUpdateStatus, deref(f.StateReason), deref(f.LastUpdateStatusReason))
 		}
 	}
 	return ok("%s can run", strings.Join(functions, ", "))
 }
 
-// attributes are those of a queue, as numbers where they are.
+// attributes returns the numeric attributes of a queue.
 func (d *Deployment) attributes(ctx context.Context, url string) (map[string]int, error) {
 	out, err := d.Queues.GetQueueAttributes(ctx, &sqs.GetQueueAttributesInput{QueueUrl: &url, AttributeNames: []sqstypes.QueueAttributeName{sqstypes.QueueAttributeNameAll}})
 	if err != nil {
@@ -78,14 +78,15 @@ func (d *Deployment) attributes(ctx context.Context, url string) (map[string]int
 	return numbers, nil
 }
 
-// maxInFlight is how many messages a queue may hide. A job that waits among frames is one.
+// maxInFlight is the limit of SQS on a queue's in-flight messages. A delayed job in the ingress
+// queue counts as one.
 const maxInFlight = 120_000
 
 func (d *Deployment) checkQueues(ctx context.Context) Finding {
 	waiting := 0
-	_, forJobs := d.resources["Jobs"]
-	for queue, function := range sources {
-		if queue == "Jobs" && !forJobs {
+	_, hasJobsQueue := d.resources["Jobs"]
+	for queue, function := range queueConsumers {
+		if queue == "Jobs" && !hasJobsQueue {
 			continue
 		}
 		a, err := d.attributes(ctx, d.resources[queue].id)
@@ -105,20 +106,20 @@ func (d *Deployment) checkQueues(ctx context.Context) Finding {
 			if m != nil {
 				state = deref(m.State)
 			}
-			return failed("Enable it in the console of Lambda (Triggers), or deploy again.", "nobody reads %s: the source of %s is %s", queue, function, state)
+			return failed("Enable it in the Lambda console (Triggers), or deploy again.", "nobody reads %s: the source of %s is %s", queue, function, state)
 		}
 		if least := 6 * int(deref(f.Timeout)); a["VisibilityTimeout"] < least {
-			return failed("Somebody has changed it. Deploy again.", "%s hides a message for %d s, and %s may run for %d s: it has to be %d s", queue, a["VisibilityTimeout"], function, deref(f.Timeout), least)
+			return failed("The visibility timeout was changed. Deploy again.", "%s hides a message for %d s, and %s may run for %d s: it has to be %d s", queue, a["VisibilityTimeout"], function, deref(f.Timeout), least)
 		}
-		if n := a["ApproximateNumberOfMessagesNotVisible"]; !forJobs && n > maxInFlight/10 {
+		if n := a["ApproximateNumberOfMessagesNotVisible"]; !hasJobsQueue && n > maxInFlight/10 {
 			return failed("Deploy with blindpost:jobs-queue set to true.", "%d jobs and frames are in flight in %s; at %d it delivers no more", n, queue, maxInFlight)
 		}
 		waiting += a["ApproximateNumberOfMessages"]
 	}
-	return ok("each is read; %d frames and jobs wait", waiting)
+	return ok("each has a consumer; %d frames and jobs are waiting", waiting)
 }
 
-// source is the mapping by which a function reads its queue, nil without one.
+// source returns the event source mapping of a function, or nil if it has none.
 func (d *Deployment) source(ctx context.Context, function string) (*lambdatypes.EventSourceMappingConfiguration, error) {
 	id := d.resources[function].id
 	out, err := d.Functions.ListEventSourceMappings(ctx, &lambda.ListEventSourceMappingsInput{FunctionName: &id})
@@ -150,16 +151,17 @@ func (d *Deployment) checkDeadLetters(ctx context.Context) Finding {
 	return ok("none")
 }
 
-// newAccount is how many functions run at a time in a new account.
-const newAccount = 10
+// newAccountConcurrency is the Lambda concurrency quota of a new AWS account.
+const newAccountConcurrency = 10
 
 func (d *Deployment) checkQuota(ctx context.Context) Finding {
 	out, err := d.Functions.GetAccountSettings(ctx, &lambda.GetAccountSettingsInput{})
 	if err != nil {
 		return unreadable(err)
 	}
-	have, queues := int(out.AccountLimit.ConcurrentExecutions), 0
-	for _, function := range sources {
+	have := int(out.AccountLimit.ConcurrentExecutions)
+	queues := 0
+	for _, function := range queueConsumers {
 		m, err := d.source(ctx, function)
 		if err != nil {
 			return unreadable(err)
@@ -172,7 +174,7 @@ func (d *Deployment) checkQuota(ctx context.Context) Finding {
 	switch {
 	case have <= queues:
 		return failed(ask+", or lower max-concurrency-message and max-concurrency-sweeper.", "the account runs %d functions at a time, and the queues alone may take %d: clients could not connect", have, queues)
-	case have <= newAccount:
+	case have <= newAccountConcurrency:
 		return ok("the account runs %d functions at a time: enough for a handful of households. %s before others use it", have, ask)
 	}
 	return ok("the account runs %d functions at a time, the queues take %d of them at most", have, queues)

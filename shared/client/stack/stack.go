@@ -21,16 +21,16 @@ type Status int
 const (
 	OK      Status = iota + 1
 	Failed         // Advice says what to do
-	Skipped        // the deployment has no such thing, or what it needs has failed
+	Skipped        // the deployment lacks this part, or an earlier check has failed
 )
 
 // Finding is what one check has found.
 type Finding struct {
 	Name, Detail string
-	Advice       string // of Failed
+	Advice       string // how to fix it; set only if Status is Failed
 	Status       Status
-	Denied       bool // it has Failed only because the credentials may not look
-	Past         bool // it has Failed only because of an earlier frame or job, so the relay may work now
+	Denied       bool // the check failed only because the credentials lack a permission
+	Past         bool // the check failed only because of an earlier frame or job, so the relay may work now
 }
 
 func ok(format string, args ...any) Finding {
@@ -50,9 +50,9 @@ func failedEarlier(advice, format string, args ...any) Finding {
 
 func skipped(why string) Finding { return Finding{Status: Skipped, Detail: why} }
 
-// unreadable is what AWS did not tell.
+// unreadable returns the finding for a failed AWS call.
 func unreadable(err error) Finding {
-	f := failed("Are these the credentials of the right account and region, and may they read this? docs/aws.md lists the permissions.", "AWS does not tell: %s", plain(err))
+	f := failed("Are these the credentials of the right account and region, and may they read this? docs/aws.md lists the permissions.", "the AWS request failed: %s", briefError(err))
 	f.Denied = IsDenied(err)
 	if orgpolicy.Denies(f.Detail) {
 		f.Advice = orgpolicy.Advice("")
@@ -60,42 +60,43 @@ func unreadable(err error) Finding {
 	return f
 }
 
-// Needed are the outputs of every deployment.
+// Needed lists the outputs that every deployment must have.
 var Needed = []string{"Url", "ApiUrl", "CallbackUrl", "ConnectFunction", "MessageFunction", "DisconnectFunction", "TableName", "IngressDeadLettersUrl"}
 
-// Resources are those that are looked at by name, by their kind.
+// Resources lists the resources that are looked up by name, by CloudFormation type.
 var Resources = map[string][]string{
 	"AWS::Lambda::Function": functions, "AWS::SQS::Queue": {"Ingress", "Jobs"}, "Custom::AWS": {"Protect"},
 	"AWS::IAM::Role": {"FrameRole"}, "AWS::Logs::LogGroup": {"AccessLog"}, "AWS::Events::Rule": {"Schedule"},
 }
 
-// Deployment is a stack while it is looked at.
+// Deployment is a deployed stack to be checked.
 type Deployment struct {
 	Clients
 	name string
 
 	outputs   map[string]string
-	resources map[string]resource // by their names in infra/, without the hash behind it
-	settled   bool                // it was found
+	resources map[string]resource // by their names in infra/, without the CDK's hash suffix
+	found     bool                // the stack's outputs and resources have been read
 }
 
 type resource struct{ kind, id string }
 
-// New is a look at the stack with this name.
+// New returns the Deployment for the named stack. It makes no AWS call.
 func New(c Clients, name string) *Deployment {
 	return &Deployment{Clients: c, name: name}
 }
 
-// Output is an output of the stack, "" if it has none by this name; known after Examine.
+// Output returns a stack output, or "" if there is none by that name. Call Examine first.
 func (d *Deployment) Output(name string) string { return d.outputs[name] }
 
-// Resource is the name in AWS of a resource that infra/ calls name, "" if the stack has none; known after Examine.
+// Resource returns the physical id of the resource that infra/ calls name, or "" if the stack has
+// none. Call Examine first.
 func (d *Deployment) Resource(name string) string { return d.resources[name].id }
 
-// Examine looks at everything, reports each finding as it comes, and says whether nothing
-// has failed. Each check may take limit.
+// Examine runs all checks, passes each finding to report, and returns true if none failed. limit is
+// the timeout of each check.
 func (d *Deployment) Examine(ctx context.Context, limit time.Duration, report func(Finding)) bool {
-	well := true
+	healthy := true
 	for _, c := range []struct {
 		name string
 		run  func(context.Context) Finding
@@ -104,20 +105,20 @@ func (d *Deployment) Examine(ctx context.Context, limit time.Duration, report fu
 		{"queues", d.checkQueues}, {"dead letters", d.checkDeadLetters}, {"quota", d.checkQuota}, {"alarms", d.checkAlarms}, {"alarm topic", d.checkTopic},
 	} {
 		f := skipped("not possible because of the above")
-		if c.name == "stack" || d.settled {
-			within, cancel := context.WithTimeout(ctx, limit)
-			f = c.run(within)
+		if c.name == "stack" || d.found {
+			checkCtx, cancel := context.WithTimeout(ctx, limit)
+			f = c.run(checkCtx)
 			cancel()
 		}
 		f.Name = c.name
-		well = well && f.Status != Failed
+		healthy = healthy && f.Status != Failed
 		report(f)
 	}
-	return well
+	return healthy
 }
 
-// hash is what the CDK puts behind the name of a resource.
-var hash = regexp.MustCompile(`[0-9A-F]{8}$`)
+// hashSuffix matches the suffix that the CDK appends to a resource's logical id.
+var hashSuffix = regexp.MustCompile(`[0-9A-F]{8}$`)
 
 func (d *Deployment) checkStack(ctx context.Context) Finding {
 	out, err := d.Stacks.DescribeStacks(ctx, &cloudformation.DescribeStacksInput{StackName: &d.name})
@@ -128,7 +129,8 @@ func (d *Deployment) checkStack(ctx context.Context) Finding {
 		return failed("Name the stack as `aws cloudformation list-stacks` does.", "there are %d stacks of this name", len(out.Stacks))
 	}
 	s := out.Stacks[0]
-	d.outputs, d.resources = map[string]string{}, map[string]resource{}
+	d.outputs = map[string]string{}
+	d.resources = map[string]resource{}
 	for _, o := range s.Outputs {
 		d.outputs[deref(o.OutputKey)] = deref(o.OutputValue)
 	}
@@ -139,13 +141,13 @@ func (d *Deployment) checkStack(ctx context.Context) Finding {
 			return unreadable(err)
 		}
 		for _, r := range page.StackResourceSummaries {
-			d.resources[hash.ReplaceAllString(deref(r.LogicalResourceId), "")] = resource{deref(r.ResourceType), deref(r.PhysicalResourceId)}
+			d.resources[hashSuffix.ReplaceAllString(deref(r.LogicalResourceId), "")] = resource{deref(r.ResourceType), deref(r.PhysicalResourceId)}
 		}
 	}
-	d.settled = true
+	d.found = true
 	switch status := string(s.StackStatus); {
 	case strings.HasSuffix(status, "_IN_PROGRESS"):
-		return failed("Wait until the deployment is over, and look again.", "it is being changed: %s", status)
+		return failed("Wait until the deployment has finished, and check again.", "it is being changed: %s", status)
 	case s.StackStatus != types.StackStatusCreateComplete && s.StackStatus != types.StackStatusUpdateComplete:
 		return failed("Read the first failure in the events of the stack (`aws cloudformation describe-stack-events`), fix it, and deploy again.", "it is in the state %s", status)
 	}
@@ -165,7 +167,7 @@ func (d *Deployment) checkOutputs(context.Context) Finding {
 	return ok("clients connect to %s", strings.Join(d.Addresses(), " and "))
 }
 
-// Addresses are where clients connect, with binary frames or without.
+// Addresses returns the URLs to which clients connect, including that of the binary front if there is one.
 func (d *Deployment) Addresses() []string {
 	return slices.DeleteFunc([]string{d.outputs["Url"], d.outputs["BinaryUrl"]}, func(s string) bool { return s == "" })
 }

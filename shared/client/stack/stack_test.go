@@ -21,7 +21,7 @@ import (
 	"github.com/aws/smithy-go"
 )
 
-// account is what AWS would say about a deployment that is well.
+// account is a mock of the AWS APIs, which starts out with a healthy deployment.
 type account struct {
 	err       error // of DescribeStacks
 	status    cfn.StackStatus
@@ -59,7 +59,7 @@ func healthy() *account {
 		a.resources[f+"0A1B2C3D"] = [2]string{"AWS::Lambda::Function", "Blindpost-" + f}
 		a.functions["Blindpost-"+f] = &lambda.GetFunctionConfigurationOutput{State: lmb.StateActive, LastUpdateStatus: lmb.LastUpdateStatusSuccessful, Timeout: ptr(int32(60))}
 	}
-	for q, f := range sources {
+	for q, f := range queueConsumers {
 		a.resources[q+"0A1B2C3D"] = [2]string{"AWS::SQS::Queue", "https://sqs/" + q}
 		a.queues["https://sqs/"+q] = map[string]string{"VisibilityTimeout": "360", "ApproximateNumberOfMessages": "2", "QueueArn": "arn"}
 		a.sources["Blindpost-"+f] = []lmb.EventSourceMappingConfiguration{{State: ptr("Enabled"), ScalingConfig: &lmb.ScalingConfig{MaximumConcurrency: ptr(int32(4))}}}
@@ -157,11 +157,11 @@ func (a *account) examine(t *testing.T) (*Deployment, map[string]Finding, bool) 
 	found := map[string]Finding{}
 	well := d.Examine(t.Context(), time.Second, func(f Finding) { found[f.Name] = f })
 	if len(found) != 9 {
-		t.Errorf("%d findings: %v", len(found), found)
+		t.Errorf("%d findings: %v, want 9", len(found), found)
 	}
 	for name, f := range found {
 		if f.Status == 0 || f.Detail == "" || (f.Status == Failed) != (f.Advice != "") {
-			t.Errorf("%s says %+v", name, f)
+			t.Errorf("%s says %+v, want a status, a detail, and advice exactly if it failed", name, f)
 		}
 	}
 	return d, found, well
@@ -171,15 +171,15 @@ func TestAllIsWell(t *testing.T) {
 	d, found, well := healthy().examine(t)
 	for name, f := range found {
 		if f.Status != OK {
-			t.Errorf("%s: %+v", name, f)
+			t.Errorf("check %s = %+v, want OK", name, f)
 		}
 	}
 	if got := strings.Join(d.Addresses(), " "); !well || got != "wss://relay.example.org wss://frames.example.org" || d.Output("TableName") == "" {
-		t.Errorf("well %v, addresses %s", well, got)
+		t.Errorf("Examine = %v with addresses %s, want true, both addresses and a table name", well, got)
 	}
 }
 
-// What can be wrong with a deployment is found, and nothing besides.
+// Each fault fails its own check and no other.
 func TestWhatIsWrong(t *testing.T) {
 	for _, c := range []struct {
 		fault, where, says string
@@ -193,7 +193,7 @@ func TestWhatIsWrong(t *testing.T) {
 		{"in the middle", "stack", "being changed", func(a *account) { a.status = cfn.StackStatusUpdateInProgress }},
 		{"another stack", "outputs", "no CallbackUrl, TableName", func(a *account) { delete(a.outputs, "CallbackUrl"); delete(a.outputs, "TableName") }},
 		{"a table without protection", "table", "can be deleted", func(a *account) { a.table.DeletionProtectionEnabled = nil }},
-		{"a restored table without time to live", "table", "forgets nothing", func(a *account) { a.ttl = ddb.TimeToLiveStatusDisabled }},
+		{"a restored table without time to live", "table", "never deletes expired items", func(a *account) { a.ttl = ddb.TimeToLiveStatusDisabled }},
 		{"a table that is being made", "table", "CREATING", func(a *account) { a.table.TableStatus = ddb.TableStatusCreating }},
 		{"a function that could not be changed", "functions", "Sweeper is Active, its last change is Failed", func(a *account) {
 			a.functions["Blindpost-Sweeper"].LastUpdateStatus = lmb.LastUpdateStatusFailed
@@ -214,7 +214,7 @@ func TestWhatIsWrong(t *testing.T) {
 			m.StateValue = cw.StateValueAlarm
 			a.alarms["Blindpost-JobsOld"] = m
 		}},
-		{"an alarm that is silenced", "alarms", "tell nobody: Blindpost-IngressOld", func(a *account) {
+		{"an alarm that is silenced", "alarms", "notifications are disabled: Blindpost-IngressOld", func(a *account) {
 			m := a.alarms["Blindpost-IngressOld"]
 			m.ActionsEnabled = ptr(false)
 			a.alarms["Blindpost-IngressOld"] = m
@@ -222,28 +222,28 @@ func TestWhatIsWrong(t *testing.T) {
 		{"a topic with nothing but a Deny", "alarm topic", "may not publish", func(a *account) {
 			a.topic["Policy"] = `{"Statement":[{"Effect":"Deny","Principal":{"Service":"cloudwatch.amazonaws.com"},"Action":"sns:Publish"}]}`
 		}},
-		{"a mail that nobody has confirmed", "alarm topic", "nobody listens", func(a *account) { a.topic["SubscriptionsConfirmed"] = "0" }},
+		{"a mail that nobody has confirmed", "alarm topic", "no confirmed subscription", func(a *account) { a.topic["SubscriptionsConfirmed"] = "0" }},
 	} {
 		t.Run(c.fault, func(t *testing.T) {
 			a := healthy()
 			c.plant(a)
 			_, found, well := a.examine(t)
 			if well {
-				t.Error("all is well")
+				t.Error("Examine = true, want false")
 			}
 			for name, f := range found {
 				if (f.Status == Failed) != (name == c.where) {
-					t.Errorf("%s: %+v", name, f)
+					t.Errorf("check %s = %+v, want only %s to fail", name, f, c.where)
 				}
 			}
 			if !strings.Contains(found[c.where].Detail, c.says) {
-				t.Errorf("it says %q, nothing about %q", found[c.where].Detail, c.says)
+				t.Errorf("Detail = %q, want it to contain %q", found[c.where].Detail, c.says)
 			}
 		})
 	}
 }
 
-// What was not asked for is not missed.
+// Optional parts that were not deployed fail no check.
 func TestNotAskedFor(t *testing.T) {
 	a := healthy()
 	a.oneQueue()
@@ -256,8 +256,8 @@ func TestNotAskedFor(t *testing.T) {
 	}
 	a.limit = 10
 	_, found, well := a.examine(t)
-	if !well || found["alarms"].Status != Skipped || found["alarm topic"].Status != Skipped || !strings.Contains(found["table"].Detail, "not asked for") || !strings.Contains(found["quota"].Detail, "handful") {
-		t.Errorf("well %v: %+v", well, found)
+	if !well || found["alarms"].Status != Skipped || found["alarm topic"].Status != Skipped || !strings.Contains(found["table"].Detail, "not requested") || !strings.Contains(found["quota"].Detail, "handful") {
+		t.Errorf("Examine = %v, %+v, want true with the optional checks skipped", well, found)
 	}
 }
 
@@ -270,7 +270,7 @@ func TestPublishes(t *testing.T) {
 		`{"Statement":[{"Effect":"Allow","Principal":{"Service":"cloudwatch.amazonaws.com"},"Action":"sns:Subscribe"}]}`:                                                      false,
 		``: false,
 	} {
-		if publishes(policy) != want {
+		if allowsCloudWatch(policy) != want {
 			t.Errorf("%s: want %v", policy, want)
 		}
 	}
@@ -294,7 +294,7 @@ func TestNewAlarmWaitsForItsData(t *testing.T) {
 		m.StateReasonData = &c.reason
 		a.alarms["Blindpost-JobsOld"] = m
 		if _, found, _ := a.examine(t); found["alarms"].Status != c.want {
-			t.Errorf("%s: %+v", name, found["alarms"])
+			t.Errorf("%s: alarms check = %+v, want status %v", name, found["alarms"], c.want)
 		}
 	}
 }

@@ -6,10 +6,10 @@ import (
 	"maps"
 )
 
-// Variables are the environments of all functions in one. Each function is told only the settings
-// that it reads.
+// Variables returns the merged environments of all functions. They differ, because each function
+// gets only the settings that it reads.
 func (d *Deployment) Variables(ctx context.Context) (map[string]string, error) {
-	if f := d.checkStack(ctx); !d.settled {
+	if f := d.checkStack(ctx); !d.found {
 		return nil, fmt.Errorf("failed to read the stack %s: %s. %s", d.name, f.Detail, f.Advice)
 	}
 	all := map[string]string{}
@@ -19,7 +19,7 @@ func (d *Deployment) Variables(ctx context.Context) (map[string]string, error) {
 		}
 		f, err := d.configuration(ctx, name)
 		if err != nil {
-			return nil, fmt.Errorf("failed to read the settings of the function %s: %s", name, plain(err))
+			return nil, fmt.Errorf("failed to read the settings of the function %s: %s", name, briefError(err))
 		}
 		maps.Copy(all, deref(f.Environment).Variables)
 	}
