@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// What Admission says.
+// The modes of the Admission setting.
 const (
 	AdmissionOpen = "open"
 	AdmissionAsk  = "ask"
@@ -21,7 +21,7 @@ var (
 	// The name of an organisation may have any of these separators.
 	holdsSecondID = matches(`(?i).*[\s\p{Z};|:+，、]["']?(?:skald|agentknock|aelos)/.*`)
 
-	// IsID reports whether somebody can be admitted with an id.
+	// IsID reports whether a string is a valid id for admission.
 	IsID = matches(`(skald/[0-9a-f]{64}|agentknock/[0-9A-Z]{26}|aelos/[^\p{Cc}]{1,200})`)
 )
 
@@ -49,7 +49,8 @@ func readMode(s string) (string, bool) {
 	if !found {
 		return s, isMode(s)
 	}
-	protocol, mode = strings.TrimSpace(protocol), strings.TrimSpace(mode)
+	protocol = strings.TrimSpace(protocol)
+	mode = strings.TrimSpace(mode)
 	return protocol + "=" + mode, isMode(mode) && slices.Contains([]string{"skald", "agentknock", "aelos"}, protocol)
 }
 

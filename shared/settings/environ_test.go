@@ -19,7 +19,7 @@ func TestVariablesOfAService(t *testing.T) {
 	} {
 		v := For(Binary, Flag)
 		if err := v.SetEnviron([]string{kv}); err != nil {
-			t.Errorf("%s: %v", kv, err)
+			t.Errorf("SetEnviron(%s) = %v, want nil", kv, err)
 		}
 	}
 	for kv, nearest := range map[string]string{
@@ -35,7 +35,7 @@ func TestVariablesOfAService(t *testing.T) {
 		}
 	}
 	for _, s := range All(AllReaders) {
-		if kv := strings.TrimPrefix(s.Variable(), Prefix) + "=tcp://x"; ofAService(kv) {
+		if kv := strings.TrimPrefix(s.Variable(), Prefix) + "=tcp://x"; isServiceVariable(kv) {
 			t.Errorf("%s would be ignored", s.Variable())
 		}
 	}

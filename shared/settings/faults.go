@@ -2,21 +2,21 @@ package settings
 
 import "errors"
 
-// Faults collects what is wrong with settings. Make one with their Values.
+// Faults collects validation errors of settings. Set Values when you create one.
 type Faults struct {
 	Values
 	errs []error
 }
 
-// When adds a fault of a setting, if it is wrong; see [Values.Wrong].
+// When records an error for the setting n if wrong is true; see [Values.Wrong].
 func (f *Faults) When(wrong bool, n Named, format string, args ...any) {
 	if wrong {
 		f.errs = append(f.errs, f.Wrong(n, format, args...))
 	}
 }
 
-// Add adds what another check has found.
+// Add records errors from another check.
 func (f *Faults) Add(errs ...error) { f.errs = append(f.errs, errs...) }
 
-// Err is all that is wrong, nil if nothing is.
+// Err returns all recorded errors joined, or nil if there are none.
 func (f *Faults) Err() error { return errors.Join(f.errs...) }

@@ -18,14 +18,15 @@ import (
 	"blindpost/internal/trylisten"
 )
 
-// kind is how the values of a setting are written.
+// kind is a type of setting value. unit is its placeholder in the help, want describes valid values
+// in errors, and read parses one.
 type kind[T any] struct {
 	unit string
 	want string
 	read func(string) (T, bool)
-	// badEntry is set for a list. It finds the entry that read refuses, if it is one entry.
+	// badEntry is set for a list. It returns the entry that read rejects, if a single entry is at fault.
 	badEntry func(string) string
-	// explain, if it is set, may know better than want why read refuses a text.
+	// explain, if set, may return a more specific error than want for a text that read rejects.
 	explain func(string) error
 }
 
@@ -36,17 +37,17 @@ var (
 	boolean  = kind[bool]{want: "true or false", read: readSwitch}
 	level    = kind[slog.Level]{unit: "LEVEL", want: "debug, info, warn or error", read: readLevel}
 
-	text     = textOf("TEXT", "text", func(string) bool { return true })
-	filled   = textOf("NAME", "text that is not empty", isFilled)
-	folder   = pathOf("FOLDER", "the name of a folder", isFilled)
-	file     = pathOf("FILE", "the name of a file", func(string) bool { return true })
-	listener = textOf("ADDRESS", "an address such as :8443 or 127.0.0.1:8443, with a port from 0 to 65535", isAddress)
-	fifo     = textOf("URL", "the URL of a FIFO queue, which ends in .fifo", func(s string) bool { return isURL(s) && strings.HasSuffix(s, ".fifo") })
-	standard = textOf("URL", "the URL of a standard queue: a FIFO queue cannot delay a job", func(s string) bool { return isURL(s) && !strings.HasSuffix(s, ".fifo") })
-	link     = textOf("URL", "a URL such as https://relay.example.org, with no more than a host and a path", isURL)
-	endpoint = textOf("URL", "a URL such as https://relay.example.org, with no more than a host and a path, and no slash at its end", func(s string) bool { return isURL(s) && !strings.HasSuffix(s, "/") })
-	line     = textOf("TEXT", "a line of at most 200 characters", matches(`[^\p{Cc}]{1,200}`))
-	pushed   = textOf("TEXT", "a line of at most 256 bytes", func(s string) bool {
+	text          = textOf("TEXT", "text", func(string) bool { return true })
+	nonEmpty      = textOf("NAME", "text that is not empty", isNonEmpty)
+	folder        = pathOf("FOLDER", "the name of a folder", isNonEmpty)
+	file          = pathOf("FILE", "the name of a file", func(string) bool { return true })
+	listener      = textOf("ADDRESS", "an address such as :8443 or 127.0.0.1:8443, with a port from 0 to 65535", isAddress)
+	fifoQueue     = textOf("URL", "the URL of a FIFO queue, which ends in .fifo", func(s string) bool { return isURL(s) && strings.HasSuffix(s, ".fifo") })
+	standardQueue = textOf("URL", "the URL of a standard queue: a FIFO queue cannot delay a job", func(s string) bool { return isURL(s) && !strings.HasSuffix(s, ".fifo") })
+	link          = textOf("URL", "a URL such as https://relay.example.org, with no more than a host and a path", isURL)
+	endpoint      = textOf("URL", "a URL such as https://relay.example.org, with no more than a host and a path, and no trailing slash", func(s string) bool { return isURL(s) && !strings.HasSuffix(s, "/") })
+	line          = textOf("TEXT", "a line of at most 200 characters", matches(`[^\p{Cc}]{1,200}`))
+	pushText      = textOf("TEXT", "a line of at most 256 bytes", func(s string) bool {
 		return len(s) <= 256 && utf8.ValidString(s) && !strings.ContainsFunc(s, unicode.IsControl)
 	})
 	appleID   = kind[string]{unit: "ID", want: "ten letters and digits", read: func(s string) (string, bool) { return strings.ToUpper(s), isAppleID(s) }}
@@ -63,19 +64,19 @@ var (
 	widePath = textOf("PATH", "a path such as /relay", matches(`/[A-Za-z0-9._~:@+/-]+`))
 	// trimmedLine is read without the white space around it.
 	trimmedLine = kind[string]{unit: line.unit, want: line.want, read: func(s string) (string, bool) { return line.read(strings.TrimSpace(s)) }}
-	// off reads an address, or "off" for none.
-	off = kind[string]{unit: "ADDRESS", want: "an address such as 127.0.0.1:9464, or off", read: func(s string) (string, bool) {
+	// addressOrOff reads an address, or "off" for none.
+	addressOrOff = kind[string]{unit: "ADDRESS", want: "an address such as 127.0.0.1:9464, or off", read: func(s string) (string, bool) {
 		if slices.Contains([]string{"", "off", "no", "false", "none", "disabled"}, strings.ToLower(s)) {
 			return "", true
 		}
 		return s, isAddress(s)
 	}}
-	// loopback is like off, for an address that only this computer can reach.
-	loopback = kind[string]{unit: off.unit, want: "a loopback address such as 127.0.0.1:21843, or off", read: func(s string) (string, bool) {
-		address, ok := off.read(s)
+	// loopback is like addressOrOff, for an address that only this computer can reach.
+	loopback = kind[string]{unit: addressOrOff.unit, want: "a loopback address such as 127.0.0.1:21843, or off", read: func(s string) (string, bool) {
+		address, ok := addressOrOff.read(s)
 		return address, ok && (address == "" || trylisten.IsAddress(address))
 	}}
-	// domain is read in small letters.
+	// domain is converted to lower case.
 	domain = kind[string]{unit: "DOMAIN", want: "a host name such as relay.example.org, neither an address nor a wildcard", read: func(s string) (string, bool) {
 		s = strings.TrimSuffix(strings.ToLower(s), ".")
 		return s, len(s) <= 253 && domainName(s)
@@ -90,7 +91,7 @@ var (
 	// contact excludes the names that Apple's push service refuses.
 	contact = textOf("URL", "a mailto: or https: URL, at neither localhost nor a name that ends in .invalid", func(s string) bool {
 		u, err := url.Parse(strings.Replace(strings.ToLower(s), "mailto:", "mailto://", 1))
-		return err == nil && (u.Scheme == "https" || u.Scheme == "mailto" && u.User != nil) && strings.Contains(u.Hostname(), ".") &&
+		return err == nil && (u.Scheme == "https" || (u.Scheme == "mailto" && u.User != nil)) && strings.Contains(u.Hostname(), ".") &&
 			!strings.HasSuffix(u.Hostname(), ".invalid") && !strings.HasSuffix(u.Hostname(), ".localhost")
 	})
 	networks = listOf("ADDRESSES", "addresses or CIDRs such as 10.0.0.0/8, separated by commas", readNetwork)
@@ -108,8 +109,8 @@ func textOf(unit, want string, fits func(string) bool) kind[string] {
 	return kind[string]{unit: unit, want: want, read: func(s string) (string, bool) { return s, fits(s) }}
 }
 
-// word is one of several words, which are in lower case, written in any case.
-func word(words ...string) kind[string] {
+// oneOf returns a kind that accepts one of the given lower-case words, in any case.
+func oneOf(words ...string) kind[string] {
 	all := strings.Join(words[:len(words)-1], ", ") + " or " + words[len(words)-1]
 	return kind[string]{unit: "WORD", want: all, read: func(s string) (string, bool) {
 		s = strings.ToLower(s)
@@ -117,7 +118,7 @@ func word(words ...string) kind[string] {
 	}}
 }
 
-// pathOf is the name of a file or folder, as [textfile.Path] reads it.
+// pathOf returns a kind for the name of a file or folder, which [textfile.Path] parses.
 func pathOf(unit, want string, fits func(string) bool) kind[string] {
 	return kind[string]{
 		unit: unit, want: want,
@@ -126,7 +127,8 @@ func pathOf(unit, want string, fits func(string) bool) kind[string] {
 	}
 }
 
-// matches compiles the pattern at its first use: a function that starts needs few of them.
+// matches returns a function that tests a whole string against pattern. It compiles the pattern on
+// first use, because a starting Lambda function needs only a few of them.
 func matches(pattern string) func(string) bool {
 	compiled := sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(?:` + pattern + `)$`) })
 	return func(s string) bool { return compiled().MatchString(s) }
@@ -149,7 +151,7 @@ func isAddress(s string) bool {
 	return err == nil && !strings.ContainsFunc(host, unicode.IsSpace)
 }
 
-func isFilled(s string) bool { return strings.TrimSpace(s) != "" }
+func isNonEmpty(s string) bool { return strings.TrimSpace(s) != "" }
 
 func isURL(s string) bool {
 	u, err := url.Parse(s)

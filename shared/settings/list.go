@@ -7,9 +7,9 @@ import (
 	"blindpost/internal/textfile"
 )
 
-// listOf reads entries that are separated by commas or line breaks. What is no entry as a
-// whole is read as several if each of its words is one, so that spaces and semicolons
-// separate too. read must therefore refuse an entry that holds a second one.
+// listOf returns a kind for entries separated by commas or line breaks. An entry that is invalid as
+// a whole is split at spaces and semicolons, and accepted if each part is valid. read must
+// therefore reject an entry that contains a second one.
 func listOf[T any](unit, want string, read func(string) (T, bool)) kind[[]T] {
 	parse := func(text string) (list []T, bad string) {
 		for entry := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' || r == '\n' }) {
@@ -33,7 +33,7 @@ func listOf[T any](unit, want string, read func(string) (T, bool)) kind[[]T] {
 }
 
 func readEntry[T any](entry string, read func(string) (T, bool)) (values []T, _ bool) {
-	// A dash is left of a YAML list that was indented wrongly, or pasted into a variable.
+	// A dash is left over from a YAML list that was indented wrongly, or pasted into a variable.
 	entry = textfile.Unquote(strings.TrimRight(strings.TrimPrefix(entry, "- "), ";"))
 	if v, ok := read(entry); ok {
 		return []T{v}, true

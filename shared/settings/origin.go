@@ -35,7 +35,7 @@ func readOrigin(s string) (string, bool) {
 		return u.Scheme + "://" + host, true
 	}
 	port, err := strconv.ParseUint(u.Port(), 10, 16)
-	if !(u.Scheme == "https" && port == 443 || u.Scheme == "http" && port == 80) {
+	if !((u.Scheme == "https" && port == 443) || (u.Scheme == "http" && port == 80)) {
 		host += ":" + strconv.FormatUint(port, 10)
 	}
 	return u.Scheme + "://" + host, err == nil && port > 0

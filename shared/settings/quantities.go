@@ -30,7 +30,8 @@ func readLevel(s string) (l slog.Level, ok bool) {
 	return l, ok
 }
 
-// A comma, a dot or a space in a number means different things in different countries.
+// groupedCount allows only underscores between groups of digits, because a comma, dot or space
+// means different things in different countries.
 var groupedCount = matches(`\d{1,3}(?:_\d{3})+`)
 
 func readCount(s string) (int64, bool) {
@@ -45,7 +46,7 @@ func readCount(s string) (int64, bool) {
 // of ten by them and others a power of two.
 var sizeUnits = map[string]int{"": 0, "b": 0, "bytes": 0, "ki": 10, "kib": 10, "mi": 20, "mib": 20, "gi": 30, "gib": 30, "ti": 40, "tib": 40}
 
-// Three decimals may be a group of thousands.
+// shortDecimal allows at most two decimals, because three could be a group of thousands.
 var shortDecimal = matches(`\d{1,9}\.\d{1,2}`)
 
 // readSize reads a number of bytes: 65536, 64KiB, 4 Mi, 1.5GiB.
@@ -98,11 +99,12 @@ func readDuration(s string) (time.Duration, bool) {
 		}
 		word := strings.TrimSpace(rest[:end])
 		unit := timeUnits[strings.ToLower(word)]
-		if number == "" || unit == "" || word == "M" { // which is a month to some programs
+		if number == "" || unit == "" || word == "M" { // some programs read M as months
 			return 0, false
 		}
 		if weeks, err := strconv.ParseUint(number, 10, 16); unit == "w" && err == nil {
-			number, unit = strconv.FormatUint(7*weeks, 10), "d"
+			number = strconv.FormatUint(7*weeks, 10)
+			unit = "d"
 		}
 		compact.WriteString(number + unit)
 		s = rest[end:]
@@ -110,11 +112,12 @@ func readDuration(s string) (time.Duration, bool) {
 	return parseDuration(compact.String())
 }
 
-// parseDuration is time.ParseDuration with days in front, which have 24 hours.
+// parseDuration is time.ParseDuration with an optional leading number of 24-hour days.
 func parseDuration(s string) (time.Duration, bool) {
 	days, rest, found := strings.Cut(s, "d")
 	if !found {
-		days, rest = "0", s
+		days = "0"
+		rest = s
 	}
 	const most = uint64(math.MaxInt64 / (24 * time.Hour))
 	n, err := strconv.ParseUint(days, 10, 32)

@@ -30,14 +30,15 @@ var quotaRules = listOf("RULES", "rules such as members=5 or LABEL:stored-bytes=
 func normalizeRule(s string) string {
 	label := ""
 	if i := strings.LastIndex(s, ":"); i >= 0 {
-		label, s = strings.TrimSpace(s[:i])+":", s[i+1:]
+		label = strings.TrimSpace(s[:i]) + ":"
+		s = s[i+1:]
 	}
 	name, limit, _ := strings.Cut(s, "=")
 	return label + strings.ToLower(strings.TrimSpace(name)) + "=" + strings.TrimSpace(limit)
 }
 
 // holdsRule matches what would be the label if two rules had no comma between them, as in
-// "members=3 family:members=10". Neither rule would then hold for anybody.
+// "members=3 family:members=10". Neither rule would then apply to anybody.
 var holdsRule = matches(`(?i).*(?:(?:members|connections|stored-bytes|per-day)\s*(?:=|:\s*\d)|=\s*\d\w*[\s;|]).*`)
 
 // ReadQuotaRule reads one rule.

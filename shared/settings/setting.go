@@ -1,9 +1,11 @@
-// Package settings declares every setting of Blindpost once: its name, how it is written, default, bounds, meaning, who
-// reads it, and whether a reload changes it. What reads settings (`blindpost serve`, the functions, the CDK app), what
-// lists them (the help, docs/settings.md) and what passes them on (the environment of a function) goes by this declaration.
+// Package settings declares every setting of Blindpost once: its name, syntax, default, bounds,
+// meaning, who reads it, and whether a reload changes it. These declarations drive the programs
+// that read settings (`blindpost serve`, the functions and the CDK app), the help, docs/settings.md
+// and the environment of each function.
 //
-// A setting has one name everywhere: --mailbox-cap is BLINDPOST_MAILBOX_CAP in an environment, mailbox-cap in a settings
-// file and blindpost:mailbox-cap in the context of the CDK. None is a secret; some say where one is.
+// A setting has one name everywhere: --mailbox-cap is BLINDPOST_MAILBOX_CAP in an environment,
+// mailbox-cap in a settings file and blindpost:mailbox-cap in the context of the CDK. None is a
+// secret; some say where one is.
 package settings
 
 import (
@@ -15,11 +17,11 @@ import (
 	"blindpost/internal/textfile"
 )
 
-// Readers are programs that read a setting.
+// Readers is a set of programs that read a setting.
 type Readers uint8
 
-// The readers. All functions know what any of them reads, so that one environment can be given to each; the stack tells
-// each only what it uses itself.
+// The readers. Every function accepts the settings of all functions, so that they can share one
+// environment. The stack passes each function only those that it uses.
 const (
 	Binary     Readers = 1 << iota // blindpost serve
 	Connect                        // functions/connect
@@ -28,7 +30,7 @@ const (
 	Sweeper                        // functions/sweeper
 	Stack                          // the CDK app
 
-	Handlers   = Connect | Message | Sweeper // what handles frames and jobs
+	Handlers   = Connect | Message | Sweeper // the functions that handle frames and jobs
 	Functions  = Handlers | Disconnect
 	AllReaders = Binary | Functions | Stack
 )
@@ -54,13 +56,13 @@ func (r Readers) String() string {
 // Setting is one setting.
 type Setting struct {
 	Name, Default, Help string
-	Unit                string // how a value is called in the help
+	Unit                string // the value's placeholder in the help
 	Want                string // what a value must be, as in "it must be ..."
 	Min, Max            string // "" is no bound
 	Group               *Group
 	Readers             Readers
 	Reload              bool // SIGHUP changes it in the binary
-	Secret              bool // it says where a secret is, and may by mistake be the secret: no error quotes it
+	Secret              bool // the value locates a secret, and might be the secret by mistake, so errors never quote it
 	List                bool // it can be given several times
 	Switch              bool // the flag alone is true
 	More                bool // only in `serve --help-all`
@@ -89,7 +91,7 @@ func (s *Setting) Names(readers Readers) []string {
 	return names
 }
 
-// Group is what stands together in the help and in docs/settings.md.
+// Group is a section of the help and of docs/settings.md.
 type Group struct {
 	Title  string
 	More   bool // the default of its settings' More
@@ -103,7 +105,7 @@ type Key[T any] struct{ *Setting }
 // Named is a setting, of whatever type.
 type Named interface{ It() *Setting }
 
-// It is the setting itself.
+// It returns s, so that *Setting and every Key implement [Named].
 func (s *Setting) It() *Setting { return s }
 
 // all are the settings in the order of their declaration.
@@ -118,8 +120,13 @@ func All(readers Readers) []*Setting {
 
 type option func(*Setting)
 
-// within bounds a number, a size or a time; both bounds are written as values are.
-func within(least, most string) option { return func(s *Setting) { s.Min, s.Max = least, most } }
+// within bounds a number, a size or a time; both bounds use the syntax of the setting's values.
+func within(least, most string) option {
+	return func(s *Setting) {
+		s.Min = least
+		s.Max = most
+	}
+}
 
 // readBy names the readers, where they are not those of the group.
 func readBy(r Readers) option { return func(s *Setting) { s.Readers = r } }
@@ -129,8 +136,8 @@ func formerly(name string, r Readers) option {
 	return func(s *Setting) { s.Aliases = append(s.Aliases, Alias{name, r}) }
 }
 
-func secret(s *Setting) { s.Secret = true }
-func once(s *Setting)   { s.Reload = false }
+func secret(s *Setting)   { s.Secret = true }
+func noReload(s *Setting) { s.Reload = false }
 
 func reloaded(s *Setting) { s.Reload = true }
 
@@ -160,12 +167,12 @@ func (s *Setting) Value(text string) (any, error) {
 		if s.explain != nil && s.explain(text) != nil {
 			return nil, s.explain(text)
 		}
-		if s.Max != "" { // the number may be one that no program can hold
+		if s.Max != "" { // the value may have been rejected because it overflows
 			return nil, fmt.Errorf("it must be %s, from %s to %s", s.Want, s.Min, s.Max)
 		}
 		return nil, fmt.Errorf("it must be %s", s.Want)
 	}
-	if s.outside(v) {
+	if s.outOfBounds(v) {
 		return nil, fmt.Errorf("it must be from %s to %s", s.Min, s.Max)
 	}
 	return v, nil
@@ -175,7 +182,7 @@ func (s *Setting) Value(text string) (any, error) {
 // --env-file keeps quotes, and a shell keeps the CR of a Windows line ending.
 func (s *Setting) cleaned(text string) string {
 	if s.List {
-		text = strings.ReplaceAll(text, "\n", ",") // Told passes one line on
+		text = strings.ReplaceAll(text, "\n", ",") // Values.Told must pass on a single line
 	}
 	bare := textfile.Unquote(text)
 	if bare == text {
@@ -187,7 +194,7 @@ func (s *Setting) cleaned(text string) string {
 	return bare
 }
 
-func (s *Setting) outside(v any) bool {
+func (s *Setting) outOfBounds(v any) bool {
 	if s.Max == "" {
 		return false
 	}
@@ -203,18 +210,18 @@ func number(v any) int64 {
 	return v.(int64)
 }
 
-// Spelling is how a place writes the name of a setting.
+// Spelling formats a setting's name for one source, such as flags or the environment.
 type Spelling func(name string) string
 
-// Flag is how flags are written.
+// Flag is the [Spelling] of command-line flags.
 func Flag(name string) string { return "--" + name }
 
-// Variable is how environment variables are written.
+// Variable is the [Spelling] of environment variables.
 func Variable(name string) string {
 	return Prefix + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 }
 
-// Line is how names stand in a settings file.
+// Line is the [Spelling] of keys in a settings file.
 func Line(name string) string { return name }
 
 // Prefix begins the names of our environment variables.

@@ -26,7 +26,7 @@ func TestDeclarations(t *testing.T) {
 			t.Errorf("%s is declared twice", s.Name)
 		}
 		seen[s.Name] = true
-		if s.Help == "" || s.Want == "" || s.Unit == "" && !s.Switch || s.Group == nil || s.Readers == 0 {
+		if s.Help == "" || s.Want == "" || (s.Unit == "" && !s.Switch) || s.Group == nil || s.Readers == 0 {
 			t.Errorf("%s is not fully declared", s.Name)
 		}
 		if s.Readers&settings.Binary == 0 && s.Reload {
@@ -37,7 +37,7 @@ func TestDeclarations(t *testing.T) {
 				continue
 			}
 			if _, err := s.Value(text); err != nil {
-				t.Errorf("%s: %q: %v", s.Name, text, err)
+				t.Errorf("%s: Value(%q) failed: %v", s.Name, text, err)
 			}
 		}
 	}
@@ -77,7 +77,7 @@ func TestOnlyReadersRead(t *testing.T) {
 func TestDeclarationsFitTheCode(t *testing.T) {
 	d := settings.Defaults()
 	if settings.DefaultPath.Of(d) != skald.Path || settings.AelosController.Of(d) != aelos.DefaultController.String() {
-		t.Error("defaults have moved")
+		t.Error("the default of default-path or aelos-controller differs from the protocol's constant")
 	}
 	if v, err := settings.MaxFrame.Value("392KiB"); err != nil || v != int64(table.MaxItemSize-8<<10) || settings.MaxFrame.Max != "392KiB" {
 		t.Error("largest stored frame has moved")
@@ -120,7 +120,7 @@ func TestEverySettingIsBound(t *testing.T) {
 			}
 			// The stack passes on what a function reads without knowing it.
 			passed := r.reader == settings.Stack && s.Readers&settings.Functions != 0
-			if own := used[r.parts[0]][goName]; own && s.Readers&r.reader == 0 && r.reader != settings.Stack { // which tells others
+			if own := used[r.parts[0]][goName]; own && s.Readers&r.reader == 0 && r.reader != settings.Stack { // the stack passes settings on to others
 				t.Errorf("%s (%s) is used in %s, for which it is not declared", s.Name, goName, r.parts[0])
 			}
 			if s.Readers&r.reader != 0 && !bound && !passed {

@@ -56,7 +56,7 @@ func TestSpellings(t *testing.T) {
 				got = fmt.Sprintf("%q", list)
 			}
 			if err != nil || got != c.want {
-				t.Errorf("%s %q: %s, %v", c.setting.It().Name, text, got, err)
+				t.Errorf("%s %q = %s, %v, want %s", c.setting.It().Name, text, got, err, c.want)
 			}
 		}
 	}
@@ -79,7 +79,7 @@ func TestAmbiguousValuesAreRefused(t *testing.T) {
 	} {
 		for _, text := range texts {
 			if value, err := setting.It().Value(text); err == nil {
-				t.Errorf("%s %q is read as %q", setting.It().Name, text, value)
+				t.Errorf("%s %q is read as %q, want an error", setting.It().Name, text, value)
 			}
 		}
 	}
@@ -89,13 +89,14 @@ func TestAmbiguousValuesAreRefused(t *testing.T) {
 }
 
 func TestErrorNamesTheBadEntryOnly(t *testing.T) {
-	v, good := Defaults(), strings.Repeat(skaldID+",", 100)
+	v := Defaults()
+	good := strings.Repeat(skaldID+",", 100)
 	err := v.Set("", Flag, "admitted", good+"skald/oops,"+good)
 	if err == nil || !strings.HasPrefix(err.Error(), `--admitted "skald/oops": it must be ids`) {
-		t.Errorf("%.300v", err)
+		t.Errorf("Set = %.300v, want an error that quotes only the bad entry", err)
 	}
 	if err := v.Set("", Flag, "admitted", strings.ReplaceAll(good, ",", "+")); err == nil || len(err.Error()) > 400 {
-		t.Errorf("%.500v", err)
+		t.Errorf("Set = %.500v, want an error of at most 400 bytes", err)
 	}
 }
 

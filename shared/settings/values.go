@@ -18,16 +18,18 @@ import (
 // Values are the settings of one reader: what was set, and the defaults.
 type Values struct {
 	reader Readers
-	spell  Spelling // of settings that were not set
+	spell  Spelling // how errors name a setting that was not set
 	given  map[*Setting]given
 }
 
+// given is a value that was set explicitly. place names its source for errors, such as a flag.
 type given struct {
 	value       any
 	text, place string
-	// byVariable says that the place is a variable. If that has replaced another value, hides quotes it.
+	// byVariable is set if the source is an environment variable. overrides then quotes the value
+	// that it replaced, if any.
 	byVariable bool
-	hides      string
+	overrides  string
 }
 
 // For makes the Values of a reader, with nothing set. spell is how this reader writes names.
@@ -38,7 +40,7 @@ func For(reader Readers, spell Spelling) Values {
 // Defaults are Values with nothing set.
 func Defaults() Values { return For(AllReaders, Line) }
 
-// Of is the value of a setting. It panics if v is of a reader that is not declared for the setting.
+// Of returns the setting's value in v. It panics if the setting is not declared for v's reader.
 func (k Key[T]) Of(v Values) T {
 	if k.Readers&v.reader == 0 {
 		panic("setting " + k.Name + " is not declared for this reader")
@@ -91,16 +93,18 @@ func (v Values) lookup(name string, spell Spelling) (*Setting, error) {
 	return nil, Unknown("setting", name, names, spell)
 }
 
-// Unknown is the error about an unknown name. It names the nearest of names.
+// Unknown returns the error for an unknown name. It ends with the most similar of names, if one is close.
 func Unknown(thing, name string, names []string, spell Spelling) error {
-	nearest, least := "", len(name)/3+2
+	nearest := ""
+	least := len(name)/3 + 2
 	length := utf8.RuneCountInString(name)
 	for _, known := range names {
-		if length-len(known) >= least { // the distance is no less, and takes long to compute for a long name
+		if length-len(known) >= least { // too different; computing the distance is slow for a long name
 			continue
 		}
 		if d := levenshtein.ComputeDistance(name, known); d < least {
-			nearest, least = known, d
+			nearest = known
+			least = d
 		}
 	}
 	if nearest == "" {
@@ -155,19 +159,21 @@ func (g given) quote(s *Setting) string {
 // maxQuoted is how many characters of a value an error shows.
 const maxQuoted = 200
 
-// ofAService matches the variables, without our prefix, by which Kubernetes and Docker tell a container of a service called
-// blindpost or blindpost-something. The value of the bare PORT is an URL, or else it is somebody's mistake for a setting.
-var ofAService = matches(`(?:[A-Z0-9_]+_)?(?:SERVICE_HOST|SERVICE_PORT(?:_[A-Z0-9_]+)?|PORT_\d+_(?:TCP|UDP|SCTP)(?:_(?:PROTO|PORT|ADDR))?)=.*|` +
+// isServiceVariable matches the variables, without our prefix, that Kubernetes and Docker inject for a
+// service called blindpost or blindpost-something. A bare PORT matches only if its value is a URL,
+// because anything else is probably a mistaken setting.
+var isServiceVariable = matches(`(?:[A-Z0-9_]+_)?(?:SERVICE_HOST|SERVICE_PORT(?:_[A-Z0-9_]+)?|PORT_\d+_(?:TCP|UDP|SCTP)(?:_(?:PROTO|PORT|ADDR))?)=.*|` +
 	`(?:[A-Z0-9_]+_)?PORT=(?:tcp|udp|sctp)://.*`)
 
-// SetEnviron sets what our variables in an environment say, as os.Environ lists it. A variable that is set to nothing counts
-// as not set, and those of a service with our name are ignored.
+// SetEnviron reads the BLINDPOST_ variables from environ, which has the format of os.Environ. An
+// empty variable counts as unset. Those that Kubernetes and Docker inject for a service are
+// ignored.
 func (v Values) SetEnviron(environ []string) error {
 	var errs []error
 	for _, kv := range environ {
 		variable, text, _ := strings.Cut(kv, "=")
 		short, ours := strings.CutPrefix(variable, Prefix)
-		if !ours || ofAService(strings.TrimPrefix(kv, Prefix)) {
+		if !ours || isServiceVariable(strings.TrimPrefix(kv, Prefix)) {
 			continue
 		}
 		name := strings.ToLower(strings.ReplaceAll(short, "_", "-"))
@@ -182,8 +188,9 @@ func (v Values) SetEnviron(environ []string) error {
 	return errors.Join(errs...)
 }
 
-// Wrong is the error about a setting that can be read but does not fit: where it was set, its value, and what to do.
-// Settings among args are named as this reader writes them.
+// Wrong returns the error for a setting that parses but cannot be used. The error gives where it
+// was set, its value, and the formatted message. Settings among args are replaced by their names in
+// this reader's spelling.
 func (v Values) Wrong(n Named, format string, args ...any) error {
 	for i, a := range args {
 		if n, ok := a.(Named); ok {
@@ -197,7 +204,7 @@ func (v Values) Wrong(n Named, format string, args ...any) error {
 	return fmt.Errorf(strings.ReplaceAll(place, "%", "%%")+": "+format, args...)
 }
 
-// Told are the settings that were set here and that reader reads, by their names: what a program must pass on to it.
+// Told returns, by name, the explicitly set values that must be passed on to reader.
 func (v Values) Told(reader Readers) map[string]string {
 	told := map[string]string{}
 	for s, g := range v.given {
@@ -208,20 +215,20 @@ func (v Values) Told(reader Readers) map[string]string {
 	return told
 }
 
-// WithoutDefaults are these values without the settings that were set to their default. A check for settings that have no
-// effect uses them, so that a default which is written out is no mistake.
+// WithoutDefaults returns a copy of v without the settings that were set to their default. A check
+// for settings that have no effect uses them, so that an explicit default is not an error.
 func (v Values) WithoutDefaults() Values {
 	changed := v.Under(Values{})
 	maps.DeleteFunc(changed.given, func(s *Setting, g given) bool { return reflect.DeepEqual(g.value, Values{}.value(s)) })
 	return changed
 }
 
-// Under are these values where above has none.
+// Under merges v with above, whose values take precedence.
 func (v Values) Under(above Values) Values {
 	both := Values{v.reader, v.spell, maps.Clone(v.given)}
 	for s, g := range above.given {
 		if below, ok := v.given[s]; ok && g.byVariable && !reflect.DeepEqual(below.value, g.value) {
-			g.hides = below.quote(s)
+			g.overrides = below.quote(s)
 		}
 		both.given[s] = g
 	}
@@ -232,13 +239,13 @@ func (v Values) Under(above Values) Values {
 // with their places.
 func (v Values) Overridden(n Named) (variable, replaced string, ok bool) {
 	g := v.given[n.It()]
-	if g.hides == "" {
+	if g.overrides == "" {
 		return "", "", false
 	}
-	return g.quote(n.It()), g.hides, true
+	return g.quote(n.It()), g.overrides, true
 }
 
-// Reloaded are these values with those of fresh where a reload changes something.
+// Reloaded returns the values after a reload: reloadable settings come from fresh, and all others from v.
 func (v Values) Reloaded(fresh Values) Values {
 	next := fresh.Under(Values{})
 	for _, s := range all {

@@ -28,7 +28,7 @@ func FileUpTo(name string, limit int64) func(context.Context) (string, error) {
 		}
 		text, err := textfile.Read(name, limit)
 		if err != nil {
-			return "", unnamed(err)
+			return "", withoutPath(err)
 		}
 		// A pipe that is read again is empty, or blocks.
 		if info, err := os.Stat(name); err == nil && info.Mode()&fs.ModeNamedPipe != 0 {
@@ -38,9 +38,9 @@ func FileUpTo(name string, limit int64) func(context.Context) (string, error) {
 	}
 }
 
-// unnamed is the error without the name of a file that is not there: an operator may have
-// written the secret itself in its place.
-func unnamed(err error) error {
+// withoutPath wraps a read error, and omits the name of a file that could not be opened. An operator
+// may have given the secret itself instead of a file name.
+func withoutPath(err error) error {
 	if path, ok := errors.AsType[*fs.PathError](err); ok && path.Op == "open" {
 		if errors.Is(err, fs.ErrPermission) {
 			return fmt.Errorf("failed to read the file of a secret: %w", path.Err)

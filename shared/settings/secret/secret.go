@@ -1,10 +1,10 @@
-// Package secret keeps a shared secret that can be rotated: one value or several, separated
-// by white space, read from a file or from AWS and read again every few minutes. A # that
-// stands by itself begins a comment.
+// Package secret keeps a shared secret that can be rotated: one value or several, separated by
+// white space, read from a file or from AWS and read again every few minutes. A # that stands by
+// itself begins a comment.
 //
-// Several values are for a rotation without a gap: the side that checks accepts each of
-// them, the side that sends one sends the first. So an operator appends the new value, waits
-// until both sides have read it, moves it to the front, waits again, and removes the old one.
+// Several values allow rotation without downtime: the side that checks accepts each of them, and
+// the sending side uses the first. So an operator appends the new value, waits until both sides
+// have read it, moves it to the front, waits again, and removes the old one.
 //
 // No error and no log line holds a value.
 package secret
@@ -42,8 +42,7 @@ type Options struct {
 	Split func(text string) ([]string, error)
 	// Long refuses an empty secret, and values that are shorter than MinLength.
 	Long bool
-	// Check, if it is set, refuses values that are of no use. Its error must not hold a
-	// value.
+	// Check, if it is set, rejects unusable values. Its error must not hold a value.
 	Check func(values []string) error
 	Now   func() time.Time
 	Log   *slog.Logger
@@ -77,7 +76,8 @@ func (r *Rotating) Check(ctx context.Context, value string) (bool, error) {
 		return false, err
 	}
 	// The time of a comparison depends on the length, so hashes are compared.
-	got, match := sha256.Sum256([]byte(value)), 0
+	got := sha256.Sum256([]byte(value))
+	match := 0
 	for _, v := range values {
 		want := sha256.Sum256([]byte(v))
 		match |= subtle.ConstantTimeCompare(got[:], want[:])
@@ -97,7 +97,7 @@ func (r *Rotating) Current(ctx context.Context) (string, error) {
 	return values[0], nil
 }
 
-// All are the values, for a check that is more than a comparison.
+// All returns all values, for callers that need more than a comparison.
 func (r *Rotating) All(ctx context.Context) ([]string, error) {
 	values, err := r.values(ctx)
 	return slices.Clone(values), err
@@ -122,8 +122,8 @@ func (r *Rotating) Reread() {
 	r.readAt = time.Time{}
 }
 
-// Reload reads the values now, and reports whether they have changed. After an error the last
-// ones still count.
+// Reload reads the values now, and reports whether they have changed. After an error the previous
+// values remain in use.
 func (r *Rotating) Reload(ctx context.Context) (changed bool, _ error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -132,12 +132,13 @@ func (r *Rotating) Reload(ctx context.Context) (changed bool, _ error) {
 		return false, err
 	}
 	changed = !slices.Equal(values, r.last)
-	r.last, r.readAt = values, r.o.Now()
+	r.last = values
+	r.readAt = r.o.Now()
 	return changed, nil
 }
 
-// values are the last ones, or new ones if those are too old. If the new ones cannot be
-// read, the last ones are used for another MaxAge.
+// values returns the cached values, and rereads them when they are older than MaxAge. If that
+// fails, the cached values are used for another MaxAge.
 func (r *Rotating) values(ctx context.Context) ([]string, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -151,7 +152,7 @@ func (r *Rotating) values(ctx context.Context) ([]string, error) {
 	case r.last == nil:
 		return nil, err
 	default:
-		r.o.Log.WarnContext(ctx, "failed to read a secret again, the last one still counts", "error", err)
+		r.o.Log.WarnContext(ctx, "failed to reload a secret; keeping the previous value", "error", err)
 	}
 	r.readAt = r.o.Now()
 	return r.last, nil
@@ -190,8 +191,8 @@ func (r *Rotating) read(ctx context.Context) ([]string, error) {
 		}
 	}
 	for i, v := range values {
-		if why := doubt(v); why != "" && r.o.Split == nil && !slices.Contains(r.last, v) {
-			r.o.Log.WarnContext(ctx, "a value of a secret is taken as it is written: "+why, "value_number", i+1)
+		if why := likelyMistake(v); why != "" && r.o.Split == nil && !slices.Contains(r.last, v) {
+			r.o.Log.WarnContext(ctx, "a secret value is used exactly as written: "+why, "value_number", i+1)
 		}
 	}
 	return values, nil

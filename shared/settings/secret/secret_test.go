@@ -60,7 +60,7 @@ func TestRotation(t *testing.T) {
 	wantCheck(t, w, newValue, true)
 	wantCheck(t, w, oldValue, true)
 	if got, err := w.Current(context.Background()); got != oldValue || err != nil {
-		t.Errorf("current value is %q, %v", got, err)
+		t.Errorf("current value is %q, %v, want the old value", got, err)
 	}
 
 	s.text = newValue
@@ -85,13 +85,15 @@ func TestFailedRead(t *testing.T) {
 	if _, err := w.Check(context.Background(), oldValue); err == nil {
 		t.Error("a secret that cannot be read was checked")
 	}
-	s.text, s.err = oldValue, nil
+	s.text = oldValue
+	s.err = nil
 	wantCheck(t, w, oldValue, true)
-	s.text, s.err = "", errors.New("unreachable again")
+	s.text = ""
+	s.err = errors.New("unreachable again")
 	s.pass(secret.MaxAge)
 	wantCheck(t, w, oldValue, true)
 	if log := s.log.String(); !strings.Contains(log, "unreachable again") || strings.Contains(log, oldValue) {
-		t.Errorf("log: %s", log)
+		t.Errorf("log = %s, want the error without the secret", log)
 	}
 }
 
@@ -100,10 +102,10 @@ func TestUnusableValues(t *testing.T) {
 		w := (&source{text: text}).open(true)
 		ok, err := w.Check(context.Background(), text)
 		if ok || err == nil || strings.Contains(err.Error(), "short ") {
-			t.Errorf("%q: %v, %v", text, ok, err)
+			t.Errorf("Check(%q) = %v, %v, want an error that does not quote the value", text, ok, err)
 		}
 		if got, err := w.Current(context.Background()); got != "" || err == nil {
-			t.Errorf("%q: %q, %v", text, got, err)
+			t.Errorf("%q: Current = %q, %v, want an error", text, got, err)
 		}
 	}
 	w := (&source{text: ""}).open(false)
@@ -114,7 +116,7 @@ func TestFile(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "data", "callback-secret")
 	// The name may by mistake be the secret.
 	if _, err := secret.File(name)(context.Background()); !errors.Is(err, os.ErrNotExist) || strings.Contains(err.Error(), "callback-secret") {
-		t.Errorf("error is %v", err)
+		t.Errorf("error is %v, want ErrNotExist without the file name", err)
 	}
 	var wg sync.WaitGroup
 	var mu sync.Mutex
@@ -135,14 +137,14 @@ func TestFile(t *testing.T) {
 	wg.Wait()
 	first, err := secret.File(name)(context.Background())
 	if err != nil || len(strings.TrimSpace(first)) < 20 || made != 1 {
-		t.Fatalf("made %d times; %d characters, %v", made, len(first), err)
+		t.Fatalf("made %d times; %d characters, %v, want one secret of at least 20 characters", made, len(first), err)
 	}
 	if info, err := os.Stat(name); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("%v, %v", info.Mode(), err)
+		t.Errorf("file mode = %v, %v, want 0600", info.Mode(), err)
 	}
 	entries, err := os.ReadDir(filepath.Dir(name))
 	if err != nil || len(entries) != 1 {
-		t.Errorf("%v, %v", entries, err)
+		t.Errorf("ReadDir = %v, %v, want only the secret's file", entries, err)
 	}
 	if err := os.WriteFile(name, bytes.Repeat([]byte("x"), 65<<10), 0o600); err != nil {
 		t.Fatal(err)
@@ -160,7 +162,7 @@ func TestEveryFormOfAFile(t *testing.T) {
 		}
 		for _, w := range []*secret.Rotating{secret.New(secret.Options{Read: secret.File(name), Long: true}), (&source{text: string(data)}).open(true)} {
 			if got, err := w.All(t.Context()); err != nil || len(got) != 1 || got[0] != newValue {
-				t.Errorf("%s: %q, %v", form, got, err)
+				t.Errorf("%s: All = %q, %v, want only the new value", form, got, err)
 			}
 		}
 	}
@@ -174,7 +176,7 @@ func TestDoubtfulValuesAreTakenWithOneWarning(t *testing.T) {
 		w.Reread()
 		wantCheck(t, w, oldValue, false)
 		if log := s.log.String(); s.reads != 2 || strings.Count(log, "level=WARN") != 1 || strings.Contains(log, oldValue) {
-			t.Errorf("%q: %d reads, log: %s", value, s.reads, log)
+			t.Errorf("%q: %d reads, log: %s, want 2 reads and one warning without the secret", value, s.reads, log)
 		}
 	}
 }
@@ -193,7 +195,7 @@ func TestPipeIsReadOnce(t *testing.T) {
 	read := secret.File(fmt.Sprintf("/dev/fd/%d", r.Fd()))
 	for range 2 {
 		if got, err := read(t.Context()); got != oldValue {
-			t.Errorf("%q, %v", got, err)
+			t.Errorf("read = %q, %v, want the piped value", got, err)
 		}
 	}
 }

@@ -24,18 +24,19 @@ func splitValues(text string) ([]string, error) {
 	return values, nil
 }
 
-// assignment matches a line of a .env file, and commaList tokens with commas between or behind them.
+// assignment matches a line of a .env file. commaList matches tokens that are separated or followed
+// by commas.
 var (
 	assignment = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Z][A-Z0-9_]+=[^=]`) })
 	commaList  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\w+/=-]{16,},[\w+/=,-]*$`) })
 )
 
-// doubt says how a value may have been meant otherwise than it is taken; "" if it is plain.
-// Such a value is still taken, as the other side may have read the same file.
-func doubt(value string) string {
+// likelyMistake describes how a value may have been written by mistake, or returns "". Such a value is
+// still accepted, because the other side may have read the same file.
+func likelyMistake(value string) string {
 	switch {
 	case strings.HasPrefix(value, "#"):
-		return "it begins with #; to comment it out, put a space behind the #"
+		return "it begins with #; to comment it out, put a space after the #"
 	case textfile.Unquote(value) != value || strings.ContainsFunc(value, unicode.IsControl):
 		return "the quotes or invisible characters around it are a part of it"
 	case assignment().MatchString(value):

@@ -36,7 +36,7 @@ func TestLambdaSettings(t *testing.T) {
 		{front("--callback-listen", "203.0.113.1:8444"), "in the clear"},
 		{front("--callback-listen", "127.0.0.1:0"), "callback-url: it is required"},
 		{front("--callback-url", "http://f.example"), `--callback-url "http://f.example": callback address is not https`},
-		{front("--callback-url", "https://f.example/"), `--callback-url "https://f.example/": it must be a URL such as https://relay.example.org, with no more than a host and a path, and no slash`},
+		{front("--callback-url", "https://f.example/"), `--callback-url "https://f.example/": it must be a URL such as https://relay.example.org, with no more than a host and a path, and no trailing slash`},
 		{front("--callback-tls-cert", "c"), `--callback-tls-cert "c": it must be set together with callback-tls-key`},
 		{front("--callback-secret-file", "f", "--callback-secret-arn", "arn:x"), `--callback-secret-file: it cannot be combined with`},
 		{front("--callback-secret-arn", "the secret itself"), "not the secret itself"},
