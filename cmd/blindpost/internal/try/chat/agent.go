@@ -13,37 +13,37 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-const agentAbout = `Be a Skald agent: the computer that phones pair with. Shows a QR code for a Skald
+const agentAbout = `Run a Skald agent: the computer that phones pair with. Shows a QR code for a Skald
 app, or a line for ` + "`blindpost client`" + ` in another terminal, and chats with the paired
 clients. The relay carries the messages and cannot read them.`
 
-// agentChat is the agent's side of a chat. Its alarm goes off when the pairing code on the
-// screen expires.
+// agentChat is the agent's side of a chat. Its timer fires when the pairing code on the screen expires.
 type agentChat struct {
-	*talk
+	*chatLoop
 	inbox *skald.Inbox
 	agent *skald.Agent
 	relay string
-	// allowAll lets in every client with a valid pairing code, without asking the person.
+	// allowAll lets in every client with a valid pairing code, without asking the user.
 	allowAll bool
 
-	// asked are the questions that are open. The first one is on the screen.
-	asked []question
-	// names are what the clients call their devices, fit to print.
+	// questions holds the pairing requests that await the user's decision. The first one is on the screen.
+	questions []question
+	// names holds the device name of each client, sanitized for printing.
 	names map[skald.PublicKey]string
-	// unconfirmed are new clients that get a card with the digits, unless they say that they have shown them.
+	// unconfirmed holds the new clients that still need an approval card with the fingerprint. A
+	// client is removed if its hello shows that it displays the fingerprint itself.
 	unconfirmed map[skald.PublicKey]bool
-	// cards withdraws the cards that clients have yet to answer.
+	// cards holds a function for each unanswered card, which withdraws it.
 	cards map[skald.PublicKey]context.CancelFunc
 	// to is the client that gets the typed lines; zero for all clients.
 	to skald.PublicKey
 }
 
-// question is a client that waits for a yes or no.
+// question is a pairing request that the user must accept or deny.
 type question struct {
 	skald.PairingRequest
-	shown time.Time // when the person was last asked
-	// changed says that the relay has reported other keys since the client is in question.
+	shown time.Time // when the user was last asked
+	// changed is true if the relay has reported different keys since the request arrived.
 	changed bool
 }
 
@@ -63,9 +63,10 @@ func RunAgent(ctx context.Context, e cli.Env, args []string) int {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	a.talk = newTalk(ctx, e, f)
+	a.chatLoop = newChatLoop(ctx, e, f)
 	s := a.screen
-	a.party, a.relay = a, f.relay
+	a.party = a
+	a.relay = f.relay
 	a.commands = append(a.ownCommands(), a.commands...)
 	options, err := f.dial(s)
 	if err != nil {
@@ -91,10 +92,10 @@ func RunAgent(ctx context.Context, e cli.Env, args []string) int {
 		s.Note("  paired     with %s", terminal.Plural(n, "client"))
 	}
 	s.Note("/help lists what you can type.")
-	return a.loop(ctx)
+	return a.run(ctx)
 }
 
-// inboxSession is an agent that its inbox runs.
+// inboxSession is the session of an agent whose connection is run by its inbox.
 type inboxSession struct {
 	*skald.Agent
 	inbox *skald.Inbox
@@ -102,7 +103,7 @@ type inboxSession struct {
 
 func (s inboxSession) Run(ctx context.Context) error { return s.inbox.Run(ctx) }
 
-// chatFailed ends a command that could not begin.
+// chatFailed reports that a chat could not start, and returns the exit status.
 func chatFailed(s *terminal.Screen, err error) int {
 	s.Warn("%s.", terminal.Capital(dial.Explain(err)))
 	return 1
@@ -116,7 +117,7 @@ func (a *agentChat) ended(err error) { a.screen.Warn("Stopped: %s.", dial.Explai
 func (a *agentChat) connected(ctx context.Context) {
 	clients := a.allowed()
 	if len(clients) == 0 {
-		if a.alarm == nil && len(a.asked) == 0 {
+		if a.timer == nil && len(a.questions) == 0 {
 			a.pair(ctx, "")
 		}
 		return
@@ -134,10 +135,10 @@ func (a *agentChat) connected(ctx context.Context) {
 func (a *agentChat) event(ctx context.Context, e skald.Event) {
 	switch e := e.(type) {
 	case skald.PairingRequested:
-		a.paired(ctx, e.PairingRequest)
+		a.onPairingRequest(ctx, e.PairingRequest)
 	case skald.Declared:
 		if e.Known < e.Clients {
-			a.screen.Warn("The relay has forgotten %s: it forgets a namespace without a connection for a week. They have to pair again: /pair.",
+			a.screen.Warn("The relay has forgotten %s: it deletes a namespace after a week without connections. They must pair again: /pair.",
 				terminal.Plural(e.Clients-e.Known, "client"))
 		}
 	case skald.Message:
@@ -210,7 +211,7 @@ func (a *agentChat) rename(key skald.PublicKey, name string) {
 	a.names[key] = name
 }
 
-// allowed are the clients that may take part.
+// allowed returns the authorized clients.
 func (a *agentChat) allowed() []skald.Peer {
 	return slices.DeleteFunc(a.agent.Peers(), func(p skald.Peer) bool {
 		return p.Status != skald.StatusAuthorized
@@ -238,8 +239,8 @@ func (a *agentChat) who(key skald.PublicKey) string {
 
 func (a *agentChat) flags(e cli.Env) *chatFlags {
 	f := newChatFlags(e, "agent", agentAbout, dial.DefaultRelay, "`url` of the relay")
-	f.StringVar(&f.publicURL, "public-url", "", "`url` under which the other side reaches the relay, for the pairing code (default: as --relay)")
-	f.BoolVar(&a.allowAll, "yes", false, "let in every new client that comes with a valid pairing code, without asking; this trusts the relay with the keys")
+	f.StringVar(&f.publicURL, "public-url", "", "`url` at which clients reach the relay, for the pairing code (default: the same as --relay)")
+	f.BoolVar(&a.allowAll, "yes", false, "accept every new client that has a valid pairing code, without asking; this trusts the relay with the keys")
 	return f
 }
 

@@ -10,22 +10,24 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// A Skald app shows no digits when it pairs, and ignores notifications while it is open. So it gets
-// the digits in an approval card. A relay that has put in a key of its own can read the card and answer
-// it, but cannot encrypt it for the phone: the proof is the card on the phone, not the answer.
+// A Skald app shows no digits when it pairs, and ignores notifications while it is open. So the
+// agent sends it the digits of the fingerprint in an approval card. A relay that has substituted
+// its own key can read the card and answer it, but cannot encrypt it for the phone. The keys are
+// therefore proven by the card appearing on the phone, and not by the answer.
 
-// confirm shows the card again.
+// confirm implements /confirm, which sends the card again.
 func (a *agentChat) confirm(ctx context.Context, rest string) {
-	key, ok := a.clientThatIs(rest, skald.StatusAuthorized, "has no permission")
+	key, ok := a.clientWithStatus(rest, skald.StatusAuthorized, "is not authorized")
 	if !ok {
 		return
 	}
-	if a.showCard(ctx, key); !a.online[key] {
+	a.showCard(ctx, key)
+	if !a.online[key] {
 		a.screen.Note("%s gets the card when its app is opened.", terminal.Capital(a.who(key)))
 	}
 }
 
-// showCard asks a client whether it shows the digits, in place of an earlier card.
+// showCard sends a client the approval card with the digits, and withdraws any earlier card.
 func (a *agentChat) showCard(ctx context.Context, key skald.PublicKey) {
 	a.dropCard(key)
 	f, _ := a.agent.Fingerprint(key)
@@ -60,9 +62,9 @@ func (a *agentChat) cardAnswered(ctx, asking context.Context, key skald.PublicKe
 	a.dropCard(key)
 	switch name := terminal.Capital(a.who(key)); {
 	case err != nil:
-		a.screen.Warn("No card for %s: %s.", a.who(key), dial.Explain(err))
+		a.screen.Warn("Failed to send the card to %s: %s.", a.who(key), dial.Explain(err))
 	case approved:
-		a.screen.Note("%s has approved the card. If that was not you, on the phone: /revoke %d.", name, a.number(key))
+		a.screen.Note("%s has approved the card. If you did not approve it on the phone, type /revoke %d.", name, a.number(key))
 	default:
 		a.screen.Warn("%s has rejected the card with the digits.", name)
 		a.revokeKey(ctx, key)

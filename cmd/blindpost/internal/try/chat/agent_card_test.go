@@ -27,8 +27,8 @@ type approval struct {
 	Summary    string `json:"summary"`
 }
 
-// pairApp pairs an app, which the person lets in. It returns the digits that the agent has shown.
-func (h *household) pairApp(agent *harness.Process, platform string) (a *app, shown string) {
+// pairApp pairs an app, which the user lets in. It returns the digits that the agent has shown.
+func (h *fixture) pairApp(agent *harness.Process, platform string) (a *app, shown string) {
 	t := h.t
 	qr, err := skald.ParsePairingQR([]byte(agent.Line(`{"v":1,`)))
 	if err != nil {
@@ -107,14 +107,14 @@ func (a *app) list() []approval {
 			a.t.Fatal(err)
 		}
 	case <-time.After(harness.Patience):
-		a.t.Fatal("the app gets no list")
+		a.t.Fatal("the app received no list of requests in time")
 	}
 	if list.Badge == nil || *list.Badge != len(list.Approvals) || list.Approvals == nil || list.Clarifications == nil {
-		a.t.Fatalf("the app drops the list %+v", list)
+		a.t.Fatalf("the list is %+v, want approvals, clarifications and a matching badge, or the app drops it", list)
 	}
 	for _, c := range list.Approvals {
 		if c.RequestID == "" || c.CreatedAt == 0 || c.ToolName == "" || c.AgentLabel == "" || len(c.Summary) > 120 {
-			a.t.Fatalf("the app cannot show %+v", c)
+			a.t.Fatalf("the approval is %+v, want all required members and a summary of at most 120 bytes", c)
 		}
 	}
 	return list.Approvals
@@ -122,12 +122,12 @@ func (a *app) list() []approval {
 
 func TestSkaldAppIsConfirmedByACard(t *testing.T) {
 	t.Parallel()
-	h := newHousehold(t)
+	h := newFixture(t)
 	agent := h.agent()
 	phone, shown := h.pairApp(agent, "ios")
 	first := phone.card(approval{})
 	if shown == "" || !strings.Contains(first.Summary, shown) {
-		t.Errorf("the card says %q, the agent %q", first.Summary, shown)
+		t.Errorf("the card says %q, want the agent's digits %q", first.Summary, shown)
 	}
 	agent.Line("should now show an approval card")
 	agent.Line(shown)
@@ -150,11 +150,11 @@ func TestSkaldAppIsConfirmedByACard(t *testing.T) {
 // The page has shown the digits while it paired.
 func TestBrowserGetsNoCard(t *testing.T) {
 	t.Parallel()
-	h := newHousehold(t)
+	h := newFixture(t)
 	agent := h.agent()
 	page, _ := h.pairApp(agent, "web")
 	if list := page.list(); len(list) > 0 {
-		t.Errorf("the page gets %+v", list)
+		t.Errorf("the browser received %+v, want no card", list)
 	}
 	page.send(kindChat, chatText{Text: "behind the request for the list"}, false)
 	agent.Line("behind the request for the list")

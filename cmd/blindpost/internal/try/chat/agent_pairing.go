@@ -19,18 +19,18 @@ func (a *agentChat) ownCommands() []chatCommand {
 		{"to", "N TEXT", "send TEXT to client N only; `/to N` alone does so with all further lines, until `/to all`", false, a.sendTo},
 		{"clients", "", "list the paired clients", true, a.listClients},
 		{"pair", "", "show a new pairing code", false, a.pair},
-		{"allow", "N", "let client N in; so does `y` when you are asked", true, a.allowCommand},
-		{"deny", "N", "turn client N away; so does `n`", true, a.denyCommand},
-		{"revoke", "N", "take client N's permission back, and delete what waits for it at the relay", true, a.revoke},
+		{"allow", "N", "authorize client N, like answering `y`", true, a.allowCommand},
+		{"deny", "N", "deny client N, like answering `n`", true, a.denyCommand},
+		{"revoke", "N", "revoke client N, and delete the messages that the relay holds for it", true, a.revoke},
 		{"digits", "N", "show the digits of client N again, to compare them with those that it shows", true, a.showDigits},
 		{"confirm", "N", "show the digits in the Skald app of client N, as an approval card", false, a.confirm},
-		{"forget", "N", "take client N off the list, if it has no permission; those after it get new numbers", true, a.forget},
+		{"forget", "N", "remove the unauthorized client N from the list; later clients are renumbered", true, a.forget},
 	}
 }
 
 // pair opens a pairing window at the relay and shows its code.
 func (a *agentChat) pair(ctx context.Context, _ string) {
-	ctx, cancel := context.WithTimeout(ctx, askRelay)
+	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
 	p, err := a.agent.StartPairing(ctx, 0)
 	if err != nil {
@@ -45,11 +45,11 @@ func (a *agentChat) pair(ctx context.Context, _ string) {
 	a.screen.ShowQR(string(code))
 	a.screen.Note("Scan this with a Skald app, or run `blindpost client` and paste this line there:\n")
 	a.screen.Print("%s", code)
-	a.screen.Note("\nIt lets one client in, until %s. /pair shows a new one.", p.Expires.Local().Format("15:04"))
+	a.screen.Note("\nThe code is valid for one client, until %s. /pair shows a new one.", p.Expires.Local().Format("15:04"))
 	if onThisComputer(p.QR.RelayURL) {
-		a.screen.Note("It leads to this computer, so it works on this computer only. For a phone, start the agent with --public-url wss://NAME.")
+		a.screen.Note("It has a loopback address, so it works on this computer only. For a phone, start the agent with --public-url wss://NAME.")
 	}
-	a.alarm = time.After(time.Until(p.Expires))
+	a.timer = time.After(time.Until(p.Expires))
 }
 
 // tick runs when the pairing code has expired.
@@ -57,55 +57,57 @@ func (a *agentChat) tick(context.Context) {
 	a.screen.Note("The pairing code has expired. /pair shows a new one.")
 }
 
-// paired handles a client that has come through a pairing window.
-func (a *agentChat) paired(ctx context.Context, r skald.PairingRequest) {
+// onPairingRequest handles a client that has come through a pairing window.
+func (a *agentChat) onPairingRequest(ctx context.Context, r skald.PairingRequest) {
 	key := r.Peer.Key
 	if r.Expected {
-		a.alarm = nil // the code on the screen was used
+		a.timer = nil // the code on the screen was used
 	}
 	switch {
 	case r.Peer.Status == skald.StatusAuthorized:
 		a.screen.Note("%s has paired again.", terminal.Capital(a.who(key)))
 	case a.allowAll && skald.TrustRelay(ctx, r) == skald.AllowUncompared:
 		a.allow(ctx, key, a.agent.ApproveUncompared)
-	case a.question(key) < 0:
-		a.asked = append(a.asked, question{PairingRequest: r})
-		if len(a.asked) > 1 {
-			a.screen.Note("Client %d wants in, too. You are asked when you have answered about client %d.",
-				a.number(key), a.number(a.asked[0].Peer.Key))
+	case a.questionIndex(key) < 0:
+		a.questions = append(a.questions, question{PairingRequest: r})
+		if len(a.questions) > 1 {
+			a.screen.Note("Client %d wants in, too. You will be asked after you have decided about client %d.",
+				a.number(key), a.number(a.questions[0].Peer.Key))
 			return
 		}
 		a.ask()
 	default:
-		a.reported(key, r.Fingerprint)
+		a.checkReportedKeys(key, r.Fingerprint)
 	}
 }
 
-// question returns the place of the question about a client, or -1.
-func (a *agentChat) question(key skald.PublicKey) int {
-	return slices.IndexFunc(a.asked, func(q question) bool { return q.Peer.Key == key })
+// questionIndex returns the index of the question about a client, or -1.
+func (a *agentChat) questionIndex(key skald.PublicKey) int {
+	return slices.IndexFunc(a.questions, func(q question) bool { return q.Peer.Key == key })
 }
 
-// reported notes the keys that the relay reports of a client while its question is open. If
-// they are others, nobody knows with which ones the person compares: a yes is not enough then.
-func (a *agentChat) reported(key skald.PublicKey, f skald.Fingerprint) {
-	i := a.question(key)
-	if i < 0 || a.asked[i].Fingerprint == f {
+// checkReportedKeys compares newly reported keys of a client with those of its open question. If they
+// differ, it is unknown which digits the user is comparing, so the user must type the digits
+// instead of "yes".
+func (a *agentChat) checkReportedKeys(key skald.PublicKey, f skald.Fingerprint) {
+	i := a.questionIndex(key)
+	if i < 0 || a.questions[i].Fingerprint == f {
 		return
 	}
-	a.asked[i].Fingerprint, a.asked[i].changed = f, true
-	a.screen.Warn("Careful: the relay has just reported other keys for client %d. Some of what it has reported is not true.", a.number(key))
+	a.questions[i].Fingerprint = f
+	a.questions[i].changed = true
+	a.screen.Warn("Careful: the relay has just reported different keys for client %d. At least one of its reports is false.", a.number(key))
 	if i == 0 {
 		a.ask()
 	}
 }
 
-// ask asks the person the first question, if there is one.
+// ask asks the user the first question, if there is one.
 func (a *agentChat) ask() {
-	if len(a.asked) == 0 {
+	if len(a.questions) == 0 {
 		return
 	}
-	q := &a.asked[0]
+	q := &a.questions[0]
 	q.shown = time.Now()
 	n := a.number(q.Peer.Key)
 	if q.changed {
@@ -114,32 +116,33 @@ func (a *agentChat) ask() {
 		return
 	}
 	if !q.Expected {
-		a.screen.Warn("Careful: no pairing code of yours is open for this client now.")
+		a.screen.Warn("Careful: you have no active pairing code for this client.")
 	}
 	if q.Former == skald.StatusRevoked || q.Former == skald.StatusDenied {
 		a.screen.Warn("Careful: client %d was %s before.", n, statusWords[q.Former])
 	}
 	a.screen.Print("Client %d wants in. Compare these digits with those that it shows:\n\n    %s\n\nAre they the same: y or n?", n, q.Fingerprint)
-	a.screen.Note("A Skald app shows no digits, only its key (Settings, My key), which begins with %.12s here. Let it in then, and keep the app open: when it shows an approval card with these digits, its keys are right. Until then, believe nothing that comes from it.",
+	a.screen.Note("A Skald app shows no digits, only its key (Settings, My key), which begins with %.12s here. If that matches, answer y and keep the app open: when it shows an approval card with these digits, its keys are right. Until then, do not trust its messages.",
 		q.Peer.Key.Hex())
 }
 
-// answer takes the answer to the first question. While a question is open, a line is an
-// answer or nothing: what was meant as one does not go to the clients.
+// answer treats a line as the answer to the first open question, and returns false if there is
+// none. While a question is open, no line is sent to the clients, because it may be a mistyped
+// answer.
 func (a *agentChat) answer(ctx context.Context, l line) bool {
-	if len(a.asked) == 0 {
+	if len(a.questions) == 0 {
 		return false
 	}
-	q := a.asked[0]
+	q := a.questions[0]
 	n := a.number(q.Peer.Key)
 	text := strings.ToLower(strings.Join(strings.Fields(l.text), ""))
 	digits := strings.ReplaceAll(q.Fingerprint.String(), " ", "")
-	if !a.typed && !slices.Contains([]string{"y", "yes", "n", "no", digits}, text) {
-		a.failed++ // a pipe has meant it as a message
+	if !a.interactive && !slices.Contains([]string{"y", "yes", "n", "no", digits}, text) {
+		a.failed++ // in piped input, the line was meant as a message
 	}
 	switch {
 	case l.at.Before(q.shown):
-		a.screen.Warn("You have typed that before you were asked this, so it does not count:")
+		a.screen.Warn("You typed that before this question appeared, so it does not count:")
 		a.ask()
 	case text == "n" || text == "no":
 		a.deny(ctx, q.Peer.Key)
@@ -150,17 +153,17 @@ func (a *agentChat) answer(ctx context.Context, l line) bool {
 	case text == "y" || text == "yes":
 		a.allowCompared(ctx, q)
 	default:
-		a.screen.Warn("This is sent to nobody, because client %d waits for your answer: are its digits the same, y or n? (/digits %d shows them again; /to sends a line meanwhile.)", n, n)
+		a.screen.Warn("This was not sent to anyone, because client %d is waiting for your answer: are its digits the same, y or n? (/digits %d shows them again; /to sends a line meanwhile.)", n, n)
 	}
 	return true
 }
 
-// decided takes a client off the list of questions.
-func (a *agentChat) decided(key skald.PublicKey) {
-	a.asked = slices.DeleteFunc(a.asked, func(q question) bool { return q.Peer.Key == key })
+// removeQuestion takes a client off the list of questions.
+func (a *agentChat) removeQuestion(key skald.PublicKey) {
+	a.questions = slices.DeleteFunc(a.questions, func(q question) bool { return q.Peer.Key == key })
 }
 
-// allowCompared lets in a client whose digits the person has seen and called the same.
+// allowCompared authorizes a client whose digits the user has confirmed.
 func (a *agentChat) allowCompared(ctx context.Context, q question) {
 	a.allow(ctx, q.Peer.Key, func(ctx context.Context, key skald.PublicKey) error {
 		err := a.agent.Approve(ctx, key, q.Fingerprint)
@@ -173,16 +176,16 @@ func (a *agentChat) allowCompared(ctx context.Context, q question) {
 
 // allow lets a client in, and asks the next question.
 func (a *agentChat) allow(ctx context.Context, key skald.PublicKey, approve func(context.Context, skald.PublicKey) error) {
-	ctx, cancel := context.WithTimeout(ctx, askRelay)
+	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
 	err := approve(ctx, key)
 	if errors.Is(err, skald.ErrFingerprint) {
-		// The report of the other keys is still on its way to us.
+		// The keys have changed, and the event that says so has not been handled yet.
 		f, _ := a.agent.Fingerprint(key)
-		a.reported(key, f)
+		a.checkReportedKeys(key, f)
 		return
 	}
-	a.decided(key)
+	a.removeQuestion(key)
 	if a.confirmed(err) {
 		a.screen.Note("%s (key %s) is in.", terminal.Capital(a.who(key)), shownKey(key))
 	}
@@ -191,9 +194,9 @@ func (a *agentChat) allow(ctx context.Context, key skald.PublicKey, approve func
 
 // deny turns a client away, and asks the next question.
 func (a *agentChat) deny(ctx context.Context, key skald.PublicKey) {
-	a.decided(key)
+	a.removeQuestion(key)
 	defer a.ask()
-	ctx, cancel := context.WithTimeout(ctx, askRelay)
+	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
 	if err := a.agent.Reject(ctx, key); err != nil {
 		a.screen.Warn("%s.", terminal.Capital(dial.Explain(err)))
@@ -205,29 +208,29 @@ func (a *agentChat) deny(ctx context.Context, key skald.PublicKey) {
 // confirmed reports whether the relay has confirmed a decision, and warns if it has not.
 func (a *agentChat) confirmed(err error) bool {
 	if err != nil {
-		a.screen.Warn("Noted, but the relay has not confirmed it: %s. The agent tells it again with the next connection.", dial.Explain(err))
+		a.screen.Warn("Saved, but the relay has not confirmed it: %s. The agent will retry on its next connection.", dial.Explain(err))
 	}
 	return err == nil
 }
 
 func (a *agentChat) allowCommand(ctx context.Context, rest string) {
 	p, ok := a.client(rest)
-	i := a.question(p.Key)
+	i := a.questionIndex(p.Key)
 	switch {
 	case !ok:
 	case p.Status == skald.StatusAuthorized:
-		a.screen.Warn("%s is in already.", terminal.Capital(a.who(p.Key)))
-	case i == 0 && !a.asked[0].changed:
-		a.allowCompared(ctx, a.asked[0])
+		a.screen.Warn("%s is already authorized.", terminal.Capital(a.who(p.Key)))
+	case i == 0 && !a.questions[0].changed:
+		a.allowCompared(ctx, a.questions[0])
 	case i >= 0:
-		q := a.asked[i]
-		a.asked = slices.Insert(slices.Delete(a.asked, i, i+1), 0, q)
+		q := a.questions[i]
+		a.questions = slices.Insert(slices.Delete(a.questions, i, i+1), 0, q)
 		a.ask()
 	default:
 		// Its digits were not shown yet, or long ago.
 		f, _ := a.agent.Fingerprint(p.Key)
 		r := skald.PairingRequest{Peer: p, Fingerprint: f, Former: p.Status}
-		a.asked = slices.Insert(a.asked, 0, question{PairingRequest: r})
+		a.questions = slices.Insert(a.questions, 0, question{PairingRequest: r})
 		a.ask()
 	}
 }
@@ -245,34 +248,34 @@ func (a *agentChat) forget(_ context.Context, rest string) {
 	switch {
 	case !ok:
 	case p.Status == skald.StatusAuthorized:
-		a.screen.Warn("%s has permission: /revoke it first.", terminal.Capital(a.who(p.Key)))
+		a.screen.Warn("%s is still authorized: /revoke it first.", terminal.Capital(a.who(p.Key)))
 	default:
 		name := terminal.Capital(a.who(p.Key))
 		if err := a.agent.Forget(p.Key); err != nil {
 			a.screen.Warn("%s.", terminal.Capital(dial.Explain(err)))
 			return
 		}
-		a.decided(p.Key)
+		a.removeQuestion(p.Key)
 		a.screen.Note("%s is forgotten.", name)
 		a.ask()
 	}
 }
 
 func (a *agentChat) denyCommand(ctx context.Context, rest string) {
-	if key, ok := a.clientThatIs(rest, skald.StatusPending, "does not wait for an answer"); ok {
+	if key, ok := a.clientWithStatus(rest, skald.StatusPending, "is not waiting for approval"); ok {
 		a.deny(ctx, key)
 	}
 }
 
 func (a *agentChat) revoke(ctx context.Context, rest string) {
-	if key, ok := a.clientThatIs(rest, skald.StatusAuthorized, "has no permission"); ok {
+	if key, ok := a.clientWithStatus(rest, skald.StatusAuthorized, "is not authorized"); ok {
 		a.revokeKey(ctx, key)
 	}
 }
 
-// clientThatIs finds a client for a command that only one status allows. Otherwise it
-// says what is wrong.
-func (a *agentChat) clientThatIs(rest string, status skald.Status, wrong string) (skald.PublicKey, bool) {
+// clientWithStatus looks up a client by its number. If the client does not have the given status, it
+// prints a warning that contains wrong, and returns false.
+func (a *agentChat) clientWithStatus(rest string, status skald.Status, wrong string) (skald.PublicKey, bool) {
 	p, ok := a.client(rest)
 	if ok && p.Status != status {
 		a.screen.Warn("%s %s: it is %s.", terminal.Capital(a.who(p.Key)), wrong, statusWords[p.Status])
@@ -286,10 +289,10 @@ func (a *agentChat) revokeKey(ctx context.Context, key skald.PublicKey) {
 	if a.to == key {
 		a.to = skald.PublicKey{}
 	}
-	ctx, cancel := context.WithTimeout(ctx, askRelay)
+	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
 	if a.confirmed(a.agent.Revoke(ctx, key)) {
-		a.screen.Note("%s is out: cut off, and what waited for it at the relay is gone.", terminal.Capital(a.who(key)))
+		a.screen.Note("%s is out: it is disconnected, and the relay has deleted its stored messages.", terminal.Capital(a.who(key)))
 	}
 }
 
@@ -316,7 +319,7 @@ func (a *agentChat) sendTo(ctx context.Context, rest string) {
 	switch {
 	case !ok:
 	case p.Status != skald.StatusAuthorized:
-		a.fail("%s gets nothing: it is %s.", terminal.Capital(a.who(p.Key)), statusWords[p.Status])
+		a.fail("%s cannot receive messages: it is %s.", terminal.Capital(a.who(p.Key)), statusWords[p.Status])
 	case text == "":
 		a.to = p.Key
 		a.screen.Note("What you type goes to %s only. /to all ends that.", a.who(p.Key))
@@ -326,7 +329,7 @@ func (a *agentChat) sendTo(ctx context.Context, rest string) {
 }
 
 var statusWords = map[skald.Status]string{
-	skald.StatusPending:    "waiting for your yes",
+	skald.StatusPending:    "waiting for approval",
 	skald.StatusAuthorized: "allowed",
 	skald.StatusDenied:     "turned away",
 	skald.StatusRevoked:    "revoked",

@@ -25,24 +25,23 @@ type session interface {
 	Submit(ctx context.Context, to skald.PublicKey, p skald.Payload, options ...skald.SubmitOption) (*skald.Receipt, error)
 }
 
-// party is the part of a chat in which an agent and a client differ. talk calls its
-// methods from one goroutine.
+// party is the part of a chat in which an agent and a client differ. chatLoop calls its methods
+// from one goroutine.
 type party interface {
 	// connected runs after each admission to the relay, before lines are sent.
 	connected(ctx context.Context)
-	// event handles messages, and the events that talk does not handle itself. A
-	// change of presence comes here after the person was told.
+	// event handles messages, and the events that chatLoop does not handle itself. A change of
+	// presence comes here after the user was told.
 	event(ctx context.Context, e skald.Event)
-	// refused tells the person about an attempt that failed, if it knows better than
-	// talk why, and reports whether it did.
+	// refused may explain a failed connection attempt in place of chatLoop, and reports whether it did.
 	refused(err error) bool
 	// say sends a line.
 	say(ctx context.Context, text string, live bool)
-	// answer takes a line if a question is open.
+	// answer consumes a line if a question is open, and reports whether it did.
 	answer(ctx context.Context, l line) bool
-	// who names a member.
+	// who returns the display name of a member.
 	who(key skald.PublicKey) string
-	// tick runs when the alarm of talk goes off.
+	// tick runs when chatLoop.timer fires.
 	tick(ctx context.Context)
 	// ended says why the session has given up.
 	ended(err error)
@@ -56,14 +55,14 @@ type chatCommand struct {
 	do      func(ctx context.Context, rest string)
 }
 
-// talk is a chat: one loop that owns everything, fed by the lines that a person
-// types and by the events of the connection.
-type talk struct {
+// chatLoop is the event loop that agent and client share. One goroutine owns all its state, and handles
+// the lines of input and the events of the connection.
+type chatLoop struct {
 	screen *terminal.Screen
 	stdout *checkedWriter
 	input  <-chan line
-	// typed says that the input is a terminal.
-	typed          bool
+	// interactive is true if the input is a terminal.
+	interactive    bool
 	stay           bool
 	connectTimeout time.Duration
 	session        session
@@ -73,33 +72,31 @@ type talk struct {
 	// The library's handler sends to events, and returns when it has received from handled.
 	events  chan skald.Event
 	handled chan struct{}
-	// tasks brings the loop what other goroutines have found.
+	// tasks receives functions that other goroutines want to run on the loop.
 	tasks chan func()
-	// alarm is when to call the party's tick, once; nil for never.
-	alarm <-chan time.Time
-	// linked says that there is a connection, as far as the events tell;
-	// linkedOnce that there was one before.
-	linked, linkedOnce bool
-	// plain says that the connection lacks acknowledged delivery.
-	plain bool
-	// awaitsPermission says that the relay is there, and the agent has yet to let this client in.
+	// timer triggers one call of party.tick. It is nil if no call is scheduled.
+	timer <-chan time.Time
+	// isConnected is true if the events so far show a connection, and everConnected if there has been one.
+	isConnected, everConnected bool
+	// noAcks is true if the connection lacks acknowledged delivery.
+	noAcks bool
+	// awaitsPermission is true if the relay is reachable, but the agent has not authorized this client yet.
 	awaitsPermission bool
 	online           map[skald.PublicKey]bool
-	// failure is what was last said about a failed attempt.
-	failure string
-	// tried says that an attempt to connect has come to an end, good or bad.
+	// lastFailure explains the last failed connection attempt.
+	lastFailure string
+	// tried is true once a connection attempt has succeeded or failed.
 	tried bool
-	// sent says that something without a receipt of the relay was sent on this connection.
-	sent bool
-	// quit says that the person wants to end; ended that the input has ended;
-	// leaving that the end has begun.
-	quit, ended, leaving bool
+	// sentWithoutReceipt is true if this connection has carried a message for which the relay gives no receipt.
+	sentWithoutReceipt bool
+	// quit is set by /quit, inputEnded at the end of the input, and leaving once the shutdown has begun.
+	quit, inputEnded, leaving bool
 
 	delivery
 }
 
-// askRelay bounds how long a person waits for an answer of the relay.
-const askRelay = 10 * time.Second
+// relayTimeout bounds the wait for a response from the relay.
+const relayTimeout = 10 * time.Second
 
 // checkedWriter remembers the first write that has failed.
 type checkedWriter struct {
@@ -115,9 +112,9 @@ func (c *checkedWriter) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// newTalk reads the input until ctx ends.
-func newTalk(ctx context.Context, e cli.Env, f *chatFlags) *talk {
-	t := &talk{
+// newChatLoop creates the loop, and reads the input in the background until ctx ends.
+func newChatLoop(ctx context.Context, e cli.Env, f *chatFlags) *chatLoop {
+	t := &chatLoop{
 		stdout:         &checkedWriter{w: e.Stdout},
 		input:          readLines(ctx, e.Stdin),
 		stay:           f.stay,
@@ -127,7 +124,7 @@ func newTalk(ctx context.Context, e cli.Env, f *chatFlags) *talk {
 		tasks:          make(chan func()),
 		online:         make(map[skald.PublicKey]bool),
 	}
-	_, _, t.typed = terminal.Size(e.Stdin)
+	_, _, t.interactive = terminal.Size(e.Stdin)
 	if _, _, shown := terminal.Size(e.Stdout); !shown { // a wrapper would hide a terminal from the screen
 		e.Stdout = t.stdout
 	}
@@ -136,25 +133,28 @@ func newTalk(ctx context.Context, e cli.Env, f *chatFlags) *talk {
 		{"live", "TEXT", "send only to peers that are online; nothing waits at the relay", false, t.live},
 		{"who", "", "ask the relay who is online", false, t.listOnline},
 		{"help", "", "show this list", true, func(context.Context, string) { t.help() }},
-		{"quit", "", "end; so does Ctrl-C", true, func(context.Context, string) { t.quit, t.input = true, nil }},
+		{"quit", "", "exit, like Ctrl-C", true, func(context.Context, string) {
+			t.quit = true
+			t.input = nil
+		}},
 	}
 	return t
 }
 
-// config is what the library needs to feed this chat.
-func (t *talk) config(store skald.Store, dial skald.DialOptions) skald.Config {
+// config returns the library configuration that delivers events to this loop.
+func (t *chatLoop) config(store skald.Store, dial skald.DialOptions) skald.Config {
 	return skald.Config{Store: store, Dial: dial, OnEvent: t.onEvent, AtLeastOnce: true}
 }
 
 // onEvent returns when the loop has handled the event, so a message is acknowledged only after it
 // was written. The loop takes events until the session has ended.
-func (t *talk) onEvent(_ context.Context, e skald.Event) {
+func (t *chatLoop) onEvent(_ context.Context, e skald.Event) {
 	t.events <- e
 	<-t.handled
 }
 
-// loop runs the chat and returns the exit status.
-func (t *talk) loop(ctx context.Context) int {
+// run runs the chat and returns the exit status.
+func (t *chatLoop) run(ctx context.Context) int {
 	runCtx, stop := context.WithCancel(ctx)
 	defer stop()
 	result := make(chan error, 1)
@@ -176,15 +176,16 @@ func (t *talk) loop(ctx context.Context) int {
 		select {
 		case l, more := <-input:
 			if !more {
-				t.input, t.ended = nil, true
+				t.input = nil
+				t.inputEnded = true
 				continue
 			}
 			t.screen.Entered()
-			t.entered(ctx, l)
+			t.handleInput(ctx, l)
 		case e := <-t.events:
 			t.event(ctx, e)
 			if t.stdout.err != nil {
-				// The handler must never return: that would acknowledge a message that nobody has.
+				// The handler must never return: that would acknowledge a message that was never printed.
 				t.screen.Warn("Stopped, because the output cannot be written: %s.", dial.Explain(t.stdout.err))
 				t.summarize()
 				return 1
@@ -194,54 +195,59 @@ func (t *talk) loop(ctx context.Context) int {
 			t.settle()
 		case task := <-t.tasks:
 			task()
-		case <-t.alarm:
-			t.alarm = nil
+		case <-t.timer:
+			t.timer = nil
 			t.party.tick(ctx)
 		case <-giveUp:
-			t.screen.Warn("Giving up after %v without the relay: %s.", t.connectTimeout, t.failure)
-			t.leaving, t.input = true, nil
+			t.screen.Warn("Giving up after %v without the relay: %s.", t.connectTimeout, t.lastFailure)
+			t.leaving = true
+			t.input = nil
 			stop()
 		case <-interrupted:
-			interrupted, t.leaving, t.input = nil, true, nil
+			interrupted = nil
+			t.leaving = true
+			t.input = nil
 		case err := <-result:
 			return t.end(err)
 		}
 	}
 }
 
-// finishing says that the chat ends once nothing waits any more.
-func (t *talk) finishing() bool { return t.quit || t.ended && !t.stay }
+// finishing reports whether the chat ends as soon as no messages are pending.
+func (t *chatLoop) finishing() bool { return t.quit || (t.inputEnded && !t.stay) }
 
-// mayLeave lets a person quit at once; a /quit in a pipe waits for the lines before it.
-func (t *talk) mayLeave() bool {
+// mayLeave reports whether the shutdown can begin. A typed /quit takes effect at once, whereas a
+// piped one waits until the lines before it are delivered.
+func (t *chatLoop) mayLeave() bool {
 	if t.leaving || !t.finishing() {
 		return false
 	}
-	return t.quit && t.typed || t.waiting() == 0 && (t.tried || t.quit)
+	return (t.quit && t.interactive) || (t.waiting() == 0 && (t.tried || t.quit))
 }
 
 // leave waits for the errors of what was sent without a receipt: the relay handles frames in
 // order, so its answer to one more request comes after them.
-func (t *talk) leave(ctx context.Context) {
-	t.leaving, t.input = true, nil
-	if !t.linked || !t.sent {
+func (t *chatLoop) leave(ctx context.Context) {
+	t.leaving = true
+	t.input = nil
+	if !t.isConnected || !t.sentWithoutReceipt {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, askRelay)
+	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
 	if _, err := t.session.Presence(ctx); err != nil {
-		t.screen.Warn("The relay has not confirmed that it has everything: %s.", dial.Explain(err))
+		t.screen.Warn("The relay has not confirmed that it received all messages: %s.", dial.Explain(err))
 	}
 }
 
-func (t *talk) end(err error) int {
+func (t *chatLoop) end(err error) int {
 	if err != nil {
 		t.party.ended(err)
 	}
 	if ok := t.summarize(); !ok || err != nil {
 		return 1
 	}
-	if t.ended && !t.quit && !t.linkedOnce && t.failure != "" {
+	if t.inputEnded && !t.quit && !t.everConnected && t.lastFailure != "" {
 		t.screen.Warn("The input has ended, and there was no connection.")
 		return 1
 	}
@@ -249,8 +255,8 @@ func (t *talk) end(err error) int {
 	return 0
 }
 
-// entered handles a line of input.
-func (t *talk) entered(ctx context.Context, l line) {
+// handleInput handles a line of input.
+func (t *chatLoop) handleInput(ctx context.Context, l line) {
 	text := strings.TrimSpace(l.text)
 	switch {
 	case l.err != nil:
@@ -267,15 +273,15 @@ func (t *talk) entered(ctx context.Context, l line) {
 	if _, _, isCommand := cutCommand(text); !isCommand && t.party.answer(ctx, l) {
 		return
 	}
-	t.do(ctx, text)
+	t.runLine(ctx, text)
 }
 
-// do says a line or runs the command in it. A line that was held comes here again: it was not
-// meant as an answer to what is asked now.
-func (t *talk) do(ctx context.Context, text string) {
+// runLine sends a line, or runs the command in it. Lines that were held for a connection come here
+// directly, so that they are never taken as the answer to a later question.
+func (t *chatLoop) runLine(ctx context.Context, text string) {
 	name, rest, isCommand := cutCommand(text)
 	if !isCommand {
-		t.whenLinked(text, func() { t.party.say(ctx, text, false) })
+		t.whenConnected(text, func() { t.party.say(ctx, text, false) })
 		return
 	}
 	for _, c := range t.commands {
@@ -285,14 +291,14 @@ func (t *talk) do(ctx context.Context, text string) {
 		if c.offline {
 			c.do(ctx, rest)
 		} else {
-			t.whenLinked(text, func() { c.do(ctx, rest) })
+			t.whenConnected(text, func() { c.do(ctx, rest) })
 		}
 		return
 	}
-	t.mistake("There is no command /%s. /help lists them; a second slash (//…) sends a line that begins with one.", terminal.Sanitize(name))
+	t.mistake("Unknown command /%s. /help lists them; a second slash (//…) sends a line that begins with one.", terminal.Sanitize(name))
 }
 
-// cutCommand takes a command line apart. Two slashes are one slash of a text.
+// cutCommand splits a slash command into its name and arguments. A line that begins with two slashes is text.
 func cutCommand(text string) (name, rest string, ok bool) {
 	if !strings.HasPrefix(text, "/") || strings.HasPrefix(text, "//") {
 		return "", "", false
@@ -301,32 +307,32 @@ func cutCommand(text string) (name, rest string, ok bool) {
 	return name, strings.TrimSpace(rest), true
 }
 
-// whenLinked does something now, or keeps the line for when there is a
+// whenConnected does something now, or keeps the line for when there is a
 // connection.
-func (t *talk) whenLinked(text string, do func()) {
-	if t.linked {
+func (t *chatLoop) whenConnected(text string, do func()) {
+	if t.isConnected {
 		do()
 		return
 	}
 	t.hold(text)
 }
 
-func (t *talk) live(ctx context.Context, rest string) {
+func (t *chatLoop) live(ctx context.Context, rest string) {
 	if rest == "" {
-		t.screen.Warn("What shall I send? /live TEXT")
+		t.screen.Warn("Usage: /live TEXT")
 		return
 	}
 	t.party.say(ctx, rest, true)
 }
 
-func (t *talk) help() {
+func (t *chatLoop) help() {
 	var b strings.Builder
 	b.WriteString("Type a line and press Enter to send it. A peer that is away gets it later.\n")
 	for _, c := range t.commands {
 		fmt.Fprintf(&b, "  %-16s %s\n", strings.TrimSpace("/"+c.name+" "+c.args), c.help)
 	}
 	if t.screen.Prompt != "" {
-		b.WriteString("If a message comes in while you type, Ctrl-R shows again what you have typed.\n")
+		b.WriteString("If a message comes in while you type, Ctrl-R redraws your line.\n")
 	}
 	t.screen.Print("%s", strings.TrimSuffix(b.String(), "\n"))
 }

@@ -15,35 +15,35 @@ import (
 	"blindpost/shared/standalone"
 )
 
-// household is a relay, and the folder for the state of an agent and its clients.
-type household struct {
+// fixture is a relay, and the folder for the state of an agent and its clients.
+type fixture struct {
 	t     *testing.T
 	relay *localRelay
 	ca    string
 	dir   string
 }
 
-func newHousehold(t *testing.T) *household {
+func newFixture(t *testing.T) *fixture {
 	relay, ca := testRelay(t)
-	return &household{t: t, relay: relay, ca: ca, dir: t.TempDir()}
+	return &fixture{t: t, relay: relay, ca: ca, dir: t.TempDir()}
 }
 
-func (h *household) flags(state string) []string {
+func (h *fixture) flags(state string) []string {
 	return []string{"--ca", h.ca, "--state", filepath.Join(h.dir, state)}
 }
 
-func (h *household) agent(more ...string) *harness.Process {
+func (h *fixture) agent(more ...string) *harness.Process {
 	h.t.Helper()
 	return start(h.t, "agent", RunAgent, append(append(h.flags("agent.json"), "--relay", h.relay.url(skald.DefaultPath)), more...)...)
 }
 
-func (h *household) client(name string, more ...string) *harness.Process {
+func (h *fixture) client(name string, more ...string) *harness.Process {
 	h.t.Helper()
 	return start(h.t, name, RunClient, append(append(h.flags(name+".json"), "--name", name), more...)...)
 }
 
-// pair brings a client in, through questions and answers.
-func (h *household) pair(agent, client *harness.Process) {
+// pair pairs a client by answering the prompts of both commands.
+func (h *fixture) pair(agent, client *harness.Process) {
 	h.t.Helper()
 	code := agent.Line(`{"v":1,`)
 	client.Line("paste the line")
@@ -58,7 +58,7 @@ func (h *household) pair(agent, client *harness.Process) {
 
 func TestChatInBothDirections(t *testing.T) {
 	t.Parallel()
-	h := newHousehold(t)
+	h := newFixture(t)
 	agent := h.agent()
 	agent.Line("namespace  ")
 	agent.Line("Connected.")
@@ -76,7 +76,7 @@ func TestChatInBothDirections(t *testing.T) {
 	agent.Line("client 1 (phone): /bin/sh")
 	phone.Enter("/who")
 	if line := phone.Line("Online: "); !strings.Contains(line, "agent") || !strings.Contains(line, "you") {
-		t.Errorf("the phone lists %q", line)
+		t.Errorf("/who printed %q, want the agent and the phone itself", line)
 	}
 
 	t.Log("The phone sleeps; what is sent meanwhile waits for it.")
@@ -131,7 +131,7 @@ func TestChatInBothDirections(t *testing.T) {
 
 func TestChatWithTwoClients(t *testing.T) {
 	t.Parallel()
-	h := newHousehold(t)
+	h := newFixture(t)
 	agent := h.agent("--yes")
 	code := agent.Line(`{"v":1,`)
 	one := h.client("one", "--pair", code)
@@ -177,12 +177,12 @@ func TestChatWithTwoClients(t *testing.T) {
 
 	t.Log("Commands that make no sense say so.")
 	for command, answer := range map[string]string{
-		"/allow 1":    "Client 1 (one) is in already",
-		"/deny 1":     "does not wait for an answer",
+		"/allow 1":    "Client 1 (one) is already authorized",
+		"/deny 1":     "is not waiting for approval",
 		"/to 7 hello": "Which client?",
 		"/revoke me":  "Which client?",
 		"/live":       "/live TEXT",
-		"/nonsense":   "There is no command /nonsense",
+		"/nonsense":   "Unknown command /nonsense",
 	} {
 		agent.Enter(command)
 		agent.Line(answer)
@@ -191,7 +191,7 @@ func TestChatWithTwoClients(t *testing.T) {
 
 func TestAgentTurnsAClientAway(t *testing.T) {
 	t.Parallel()
-	h := newHousehold(t)
+	h := newFixture(t)
 	agent := h.agent()
 	phone := h.client("phone", "--pair", agent.Line(`{"v":1,`))
 	phone.Line("The agent has to let this client in.")
@@ -206,7 +206,7 @@ func TestAgentTurnsAClientAway(t *testing.T) {
 
 func TestChatSurvivesARestartOfTheRelay(t *testing.T) {
 	t.Parallel()
-	h := newHousehold(t)
+	h := newFixture(t)
 	agent := h.agent()
 	phone := h.client("phone")
 	h.pair(agent, phone)
@@ -221,7 +221,7 @@ func TestChatSurvivesARestartOfTheRelay(t *testing.T) {
 
 func TestChatByPipe(t *testing.T) {
 	t.Parallel()
-	h := newHousehold(t)
+	h := newFixture(t)
 	agent := h.agent("--yes", "--stay")
 	code := agent.Line(`{"v":1,`)
 	agent.CloseInput()
@@ -242,7 +242,7 @@ func TestChatByPipe(t *testing.T) {
 
 func TestChatThatCannotBegin(t *testing.T) {
 	t.Parallel()
-	h := newHousehold(t)
+	h := newFixture(t)
 	agent := h.agent()
 	agent.Line("Connected.")
 
@@ -264,7 +264,7 @@ func TestChatThatCannotBegin(t *testing.T) {
 	}
 	broken := h.client("damaged")
 	if line := broken.Line("Failed to load state"); !strings.Contains(line, damaged) || !strings.Contains(line, "put a copy of it back") {
-		t.Errorf("a damaged state: %s", line)
+		t.Errorf("a damaged state file gave %q, want its path and advice to restore it", line)
 	}
 	broken.Ends(1)
 
@@ -300,7 +300,7 @@ func TestChatThatCannotBegin(t *testing.T) {
 
 func TestChatSaysThatAMailboxIsFull(t *testing.T) {
 	t.Parallel()
-	h := newHousehold(t)
+	h := newFixture(t)
 	limits := standalone.DefaultLimits()
 	limits.Relay.MailboxCap = 1
 	h.relay.node.SetLimits(limits)

@@ -13,34 +13,34 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-const clientAbout = `Be a Skald client, as a phone is: pair with an agent by its pairing code, chat with
+const clientAbout = `Run a Skald client, like a phone: pair with an agent using its pairing code, chat with
 it and answer its requests. The relay carries the messages and cannot read them.`
 
-// A client that waits for the agent's permission connects again every knockEvery for as
-// long as knockFor, and after that at the library's own intervals.
+// A client that awaits the agent's approval reconnects every approvalPollInterval. After
+// approvalPollDuration it falls back to the library's own backoff.
 const (
-	knockEvery = 3 * time.Second
-	knockFor   = 5 * time.Minute
+	approvalPollInterval = 3 * time.Second
+	approvalPollDuration = 5 * time.Minute
 )
 
-// clientChat is the client's side of a chat. Its alarm goes off when to connect again,
-// unless the library decides that.
+// clientChat is the client's side of a chat. Its timer triggers the next poll for approval, or ends
+// the wait for the agent's list of requests.
 type clientChat struct {
-	*talk
+	*chatLoop
 	client *skald.Client
 	relay  string // "" for the one of the pairing code
 	name   string // of this device
 
-	// paired says that this client has not introduced itself since it paired.
-	paired bool
-	// unsure says that the relay has not confirmed the pairing yet.
-	unsure bool
-	// knocking says that the agent has yet to allow this client, and that the person was
-	// told so at knockingSince.
-	knocking      bool
-	knockingSince time.Time
+	// needsHello is true if this client has not introduced itself since it paired.
+	needsHello bool
+	// pairingUnconfirmed is true if the relay has not confirmed the pairing yet.
+	pairingUnconfirmed bool
+	// polling is true while the client polls for the agent's approval, which it began at pollingSince.
+	polling      bool
+	pollingSince time.Time
 
-	// open is the agent's list, newest first. hasList says that the first one has come, or is not waited for any more.
+	// open holds the agent's open requests, newest first. hasList is true once the first list has
+	// arrived, or the wait for it has timed out.
 	open    []openRequest
 	hasList bool
 	unacked []sentResponse
@@ -69,9 +69,10 @@ func RunClient(ctx context.Context, e cli.Env, args []string) int {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	c.talk = newTalk(ctx, e, f)
+	c.chatLoop = newChatLoop(ctx, e, f)
 	s := c.screen
-	c.party, c.relay = c, f.relay
+	c.party = c
+	c.relay = f.relay
 	c.commands = append(c.ownCommands(), c.commands...)
 	options, err := f.dial(s)
 	if err != nil {
@@ -98,22 +99,23 @@ func RunClient(ctx context.Context, e cli.Env, args []string) int {
 	}
 	agent, _ := c.client.Agent()
 	s.Note("  agent      %s\n  digits     %s\n/help lists what you can type.", shownKey(agent.Key), c.digits())
-	return c.loop(ctx)
+	return c.run(ctx)
 }
 
-// refused handles the refusal of a client that the agent has not allowed yet. That is
-// no failure: the client waits for a person.
+// refused handles the refusal of a client that the agent has not allowed yet. That is not a
+// failure: the client waits for a person.
 func (c *clientChat) refused(err error) bool {
 	if !skald.IsCode(err, skald.CodeUnauthorized) {
 		return false
 	}
-	if !c.knocking {
-		c.knocking, c.knockingSince = true, time.Now()
+	if !c.polling {
+		c.polling = true
+		c.pollingSince = time.Now()
 		c.screen.Print("The agent has to let this client in. Compare these digits with those that it shows:\n\n    %s\n", c.digits())
-		c.screen.Note("If they are the same, answer yes there; if not, the relay has put in keys of its own. Waiting …")
+		c.screen.Note("If they are the same, answer yes there; if not, the relay has substituted its own keys. Waiting …")
 	}
-	if time.Since(c.knockingSince) < knockFor {
-		c.alarm = time.After(knockEvery)
+	if time.Since(c.pollingSince) < approvalPollDuration {
+		c.timer = time.After(approvalPollInterval)
 	}
 	return true
 }
@@ -126,33 +128,33 @@ func (c *clientChat) digits() string {
 
 // tick asks again whether the agent has let us in, or ends the wait for its list.
 func (c *clientChat) tick(ctx context.Context) {
-	if c.linked {
+	if c.isConnected {
 		c.stopWaitingForList(ctx)
-	} else if c.knocking {
+	} else if c.polling {
 		c.client.Reconnect()
 	}
 }
 
 // connected introduces this client to an agent that has let it in.
 func (c *clientChat) connected(ctx context.Context) {
-	c.knocking = false
-	if c.unsure {
-		c.unsure = false
+	c.polling = false
+	if c.pairingUnconfirmed {
+		c.pairingUnconfirmed = false
 		c.screen.Note("Paired.")
 	}
 	agent, _ := c.client.Agent()
 	if c.online[agent.Key] {
 		c.screen.Note("The agent is online.")
 	} else {
-		c.screen.Note("The agent is away: it gets later what the relay accepts.")
+		c.screen.Note("The agent is away: messages that the relay accepts are delivered later.")
 	}
-	if c.paired || c.online[agent.Key] {
+	if c.needsHello || c.online[agent.Key] {
 		c.introduce(ctx)
 	}
 	if c.online[agent.Key] {
 		c.askForList(ctx)
 	}
-	c.alarm = time.After(listWait)
+	c.timer = time.After(listWait)
 }
 
 // introduce tells the agent the name of this client. An agent does not keep names over
@@ -168,9 +170,10 @@ func (c *clientChat) introduce(ctx context.Context) {
 		err = c.client.Send(ctx, p, false)
 	}
 	if err == nil {
-		c.paired, c.sent = false, true
+		c.needsHello = false
+		c.sentWithoutReceipt = true
 	} else if !errors.Is(err, skald.ErrNotConnected) {
-		c.screen.Warn("The agent was not told the name of this client: %s.", dial.Explain(err))
+		c.screen.Warn("Failed to send this client's name to the agent: %s.", dial.Explain(err))
 	}
 }
 
@@ -187,7 +190,7 @@ func (c *clientChat) event(ctx context.Context, e skald.Event) {
 		case skald.KindAck:
 			c.acked(e.Payload)
 		case skald.KindInboxUpdate:
-			c.listed(ctx, e)
+			c.updateList(ctx, e)
 		default:
 			c.received(e, c.who(e.From), payloadText(e.Payload))
 		}
@@ -227,7 +230,7 @@ func (c *clientChat) ended(err error) {
 
 func (c *clientChat) flags(e cli.Env, code *string) *chatFlags {
 	f := newChatFlags(e, "client", clientAbout, "", "`url` of the relay, instead of the one in the pairing code")
-	f.StringVar(code, "pair", "", "pairing `code` as the agent shows it, or the link of 'blindpost pair'; @FILE reads it from a file, - from the input. A client that is not paired asks for it by itself")
+	f.StringVar(code, "pair", "", "pairing `code` as the agent shows it, or the link of 'blindpost pair'; @FILE reads it from a file, - from standard input. An unpaired client prompts for it")
 	hostname, _ := os.Hostname()
 	f.StringVar(&c.name, "name", cmp.Or(hostname, "blindpost client"), "`name` that the agent sees")
 	return f

@@ -26,9 +26,9 @@ type openRequest struct {
 	response skald.Kind
 	title    string
 	more     []string // lines below the title
-	// choices are the only answers that count, if there are any.
+	// choices, if not empty, lists the only valid answers.
 	choices []string
-	// field takes the value of an elicitation; "" for a confirmation.
+	// field names the field that receives the answer to an elicitation. It is "" for a confirmation.
 	field string
 }
 
@@ -92,8 +92,8 @@ func (c *clientChat) askForList(ctx context.Context) {
 	}
 }
 
-// listed takes a new list, and shows it unless it is the same as before.
-func (c *clientChat) listed(ctx context.Context, m skald.Message) {
+// updateList takes a new list, and shows it unless it is the same as before.
+func (c *clientChat) updateList(ctx context.Context, m skald.Message) {
 	var u skald.InboxUpdate
 	if m.Payload.Decode(&u) != nil {
 		c.received(m, c.who(m.From), payloadText(m.Payload))
@@ -104,7 +104,7 @@ func (c *clientChat) listed(ctx context.Context, m skald.Message) {
 		return slices.ContainsFunc(c.unacked, func(a sentResponse) bool { return a.requestID == r.RequestID && a.kind == r.response })
 	})
 	if text := listText(c.open); text != before {
-		c.show(m, c.who(m.From), escape.Lines(text)) // whole, because /approve is for all of it
+		c.show(m, c.who(m.From), escape.Lines(text)) // not truncated, because /approve approves all of it
 	}
 	if m.Live { // a stored one may be out of date
 		c.stopWaitingForList(ctx)
@@ -125,9 +125,10 @@ type sentResponse struct {
 }
 
 func (c *clientChat) respond(ctx context.Context, verb, text string) {
-	if !c.typed && !c.hasList { // a pipe is faster than the first list
+	if !c.interactive && !c.hasList { // piped input arrives before the first list
 		line := strings.TrimSpace("/" + verb + " " + text)
-		c.held, c.bytes = append(c.held, line), c.bytes+len(line)
+		c.held = append(c.held, line)
+		c.bytes = c.bytes + len(line)
 		return
 	}
 	if len(c.open) == 0 {
@@ -136,7 +137,7 @@ func (c *clientChat) respond(ctx context.Context, verb, text string) {
 	}
 	r := c.open[0]
 	title := terminal.SanitizeLine(r.title)
-	if r.expired() { // the next one is not what was meant
+	if r.expired() { // the user did not mean to answer the next request
 		c.open = c.open[1:]
 		c.mistake("Too late: %q has expired.", title)
 		return
@@ -154,7 +155,7 @@ func (c *clientChat) respond(ctx context.Context, verb, text string) {
 	}
 }
 
-// body is the response that a command makes, or nil and why there is none.
+// body returns the response for a command, or nil and the reason why the command does not apply.
 func (r openRequest) body(verb, text string) (body any, wrong string) {
 	question := r.response == skald.KindClarificationResponse
 	wantsText := question || r.field != ""
@@ -162,13 +163,13 @@ func (r openRequest) body(verb, text string) (body any, wrong string) {
 	case verb == "approve" && wantsText, verb == "reject" && question:
 		return nil, "the newest request is a question: /answer TEXT"
 	case verb == "answer" && !wantsText:
-		return nil, "the newest request wants /approve or /reject"
+		return nil, "the newest request needs /approve or /reject"
 	case verb == "approve" && text != "":
 		return nil, "/approve takes no text, and is for the newest request"
 	case verb == "answer" && text == "":
 		return nil, "/answer needs a text"
 	case len(r.choices) > 0 && !slices.Contains(r.choices, text):
-		return nil, fmt.Sprintf("the answer is one of %q", r.choices)
+		return nil, fmt.Sprintf("the answer must be one of %q", r.choices)
 	case question:
 		return skald.ClarificationResponse{RequestID: r.RequestID, Answer: text}, ""
 	case r.response == skald.KindApprovalResponse && verb == "approve":
@@ -185,7 +186,7 @@ func (r openRequest) body(verb, text string) (body any, wrong string) {
 	return accept, ""
 }
 
-// acked says what has become of a response.
+// acked tells the user whether the agent has accepted a response.
 func (c *clientChat) acked(p skald.Payload) {
 	var ack struct {
 		RefID    string `json:"ref_id"`
@@ -200,8 +201,8 @@ func (c *clientChat) acked(p skald.Payload) {
 	}
 	switch {
 	case ack.Accepted == nil:
-		c.screen.Note("The agent has your answer to %q, and does not say whether it decided.", c.unacked[i].title)
-		return // a later ack may
+		c.screen.Note("The agent has your answer to %q, but did not say whether it was used.", c.unacked[i].title)
+		return // a later ack may say so
 	case *ack.Accepted:
 		c.screen.Note("The agent has taken your answer to %q.", c.unacked[i].title)
 	default:

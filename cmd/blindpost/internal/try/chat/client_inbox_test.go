@@ -11,6 +11,6 @@ func TestARequestShowsItsCarriageReturns(t *testing.T) {
 	const command = "echo \\\r\nrm x \\\r"
 	shown := escape.Lines(listText([]openRequest{{title: command, more: []string{command}}}))
 	if n := strings.Count(shown, `\⟨CR⟩`); n != 4 {
-		t.Errorf("%d of 4 are marked in:\n%s", n, shown)
+		t.Errorf("%d carriage returns are marked, want 4:\n%s", n, shown)
 	}
 }

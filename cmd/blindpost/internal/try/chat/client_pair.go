@@ -70,11 +70,11 @@ func parseCode(text string) (skald.PairingQR, error) {
 	return qr, err
 }
 
-// errNoCode says that the person has given up pairing.
+// errNoCode is true if the user has given up pairing.
 var errNoCode = errors.New("no pairing code was entered")
 
-// enteredCode waits for a pairing code to be entered. It may come in several
-// lines: that is how some terminals copy a long one. An empty line ends one that is cut.
+// enteredCode waits for a pairing code to be entered. The code may span several lines, because some
+// terminals add line breaks when a long line is copied. An empty line ends an incomplete code.
 func (c *clientChat) enteredCode(ctx context.Context) (skald.PairingQR, error) {
 	var code strings.Builder
 	for n, width := 0, 0; ; {
@@ -110,7 +110,7 @@ func (c *clientChat) enteredCode(ctx context.Context) (skald.PairingQR, error) {
 		case n >= maxCodeLines || text == "":
 		case wrapped:
 			c.skipRestOfPaste(width)
-		case err != nil && (isJSON && !strings.Contains(whole, "}") || !isJSON && isLink):
+		case err != nil && ((isJSON && !strings.Contains(whole, "}")) || (!isJSON && isLink)):
 			continue
 		}
 		return qr, err
@@ -141,12 +141,12 @@ func (c *clientChat) pairWith(ctx context.Context, qr skald.PairingQR) error {
 	case err == nil:
 		c.screen.Note("Paired.")
 	case errors.Is(err, skald.ErrUnconfirmed) && ctx.Err() == nil:
-		c.unsure = true
+		c.pairingUnconfirmed = true
 		c.screen.Warn("Not sure yet whether the pairing has worked: the relay's answer is missing. If the agent does not report this client, pair again with a new code: blindpost client --pair CODE")
 	default:
 		return err
 	}
-	c.paired = true
+	c.needsHello = true
 	if c.relay == "" {
 		c.screen.Note("  relay      %s", terminal.Sanitize(qr.RelayURL))
 	}

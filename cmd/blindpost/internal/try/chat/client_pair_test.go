@@ -33,14 +33,15 @@ func TestWrappedCodeIsEntered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, pasted := range []string{code, "'" + code + "'.", link, "<" + link + ">"} {
 			for width := 40; width <= 120; width++ {
-				input, rest := make(chan line, maxCodeLines), pasted
+				input := make(chan line, maxCodeLines)
+				rest := pasted
 				for ; len(rest) > width; rest = rest[width:] {
 					input <- line{text: rest[:width]}
 				}
 				input <- line{text: rest}
-				c := &clientChat{talk: &talk{input: input, screen: terminal.NewScreen(cli.Env{Stdout: io.Discard, Stderr: io.Discard}, "")}}
+				c := &clientChat{chatLoop: &chatLoop{input: input, screen: terminal.NewScreen(cli.Env{Stdout: io.Discard, Stderr: io.Discard}, "")}}
 				if got, err := c.enteredCode(t.Context()); got != want || err != nil || len(input) > 0 {
-					t.Errorf("%.20s in %d columns: %v, %d lines are left", pasted, width, err, len(input))
+					t.Errorf("enteredCode(%.20s in %d columns) gave error %v and left %d lines, want the original code and no line left", pasted, width, err, len(input))
 				}
 			}
 		}
@@ -55,13 +56,13 @@ func TestCodeInAFile(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := readCode("@" + file); got != want || err != nil {
-			t.Errorf("%s: %v", form, err)
+			t.Errorf("readCode of a file in %s gave error %v, want the original code", form, err)
 		}
 	}
 	if err := os.Truncate(file, textfile.MaxPasted+1); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := readCode("@" + file); err == nil || !strings.Contains(err.Error(), "too large") {
-		t.Error(err)
+		t.Errorf("readCode of an oversized file = %v, want an error that says too large", err)
 	}
 }

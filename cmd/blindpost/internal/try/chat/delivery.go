@@ -17,10 +17,10 @@ const (
 	maxWaitingBytes = 2 << 20
 )
 
-// throttleQuiet is how long the rate limit must have been out of the way before it is mentioned again.
+// throttleQuiet is how long the chat must go without being rate-limited before it mentions the limit again.
 const throttleQuiet = 5 * time.Minute
 
-// delivery is what has become of the input so far. It decides the exit status.
+// delivery tracks the outcome of each line of input, which decides the exit status.
 type delivery struct {
 	// held are lines that wait for the connection, pending the stored messages that wait for
 	// their result, oldest first; bytes is the size of both.
@@ -28,16 +28,17 @@ type delivery struct {
 	pending []submitted
 	bytes   int
 
-	// failed counts the lines and messages that were refused, here or by the relay; unanswered the
-	// messages that had no result at the end; unconfirmed those written to a relay that gives none.
+	// failed counts the lines and messages that were refused, here or by the relay. unanswered
+	// counts the messages that had no result when the chat ended. unconfirmed counts those sent to
+	// a relay that reports no results.
 	failed, unanswered, unconfirmed int
-	// untracked says that a line was sent whose refusal would come as a Fault, not in a receipt.
+	// untracked is true if a line was sent whose refusal would come as a Fault, not in a receipt.
 	untracked bool
-	// sentLive says that a line was sent with /live.
+	// sentLive is true if a line was sent with /live.
 	sentLive bool
-	// throttled is when the rate limit was last met.
+	// throttled is when the rate limit was last hit.
 	throttled time.Time
-	// stuckSince is when the wait for the relay began that --connect-timeout bounds; zero if none has.
+	// stuckSince is the start of the current wait for the relay, or zero. --connect-timeout bounds that wait.
 	stuckSince time.Time
 }
 
@@ -71,52 +72,56 @@ func (d *delivery) hasResult() bool {
 }
 
 // fail reports a line or message that was not sent or not accepted.
-func (t *talk) fail(format string, args ...any) {
+func (t *chatLoop) fail(format string, args ...any) {
 	t.failed++
 	t.screen.Warn(format, args...)
 }
 
-// mistake reports a line that was not understood. A person reads that and types it again; in a
-// pipe it may have been a message.
-func (t *talk) mistake(format string, args ...any) {
-	if !t.typed {
+// mistake reports a line that was not understood. In a terminal the user can retype it. In piped
+// input it counts as a failure, because it may have been meant as a message.
+func (t *chatLoop) mistake(format string, args ...any) {
+	if !t.interactive {
 		t.failed++
 	}
 	t.screen.Warn(format, args...)
 }
 
 // hold keeps a line until there is a connection.
-func (t *talk) hold(text string) {
-	t.held, t.bytes = append(t.held, text), t.bytes+len(text)
+func (t *chatLoop) hold(text string) {
+	t.held = append(t.held, text)
+	t.bytes = t.bytes + len(text)
 	if len(t.held) == 1 {
-		t.screen.Note("No connection yet: this waits here until there is one.")
+		t.screen.Note("No connection yet: this will be sent once there is one.")
 	}
 }
 
-// release enters the held lines.
-func (t *talk) release(ctx context.Context) {
+// release handles the lines that were held for a connection.
+func (t *chatLoop) release(ctx context.Context) {
 	held := t.held
 	t.held = nil
 	for _, text := range held {
 		t.bytes -= len(text)
-		t.do(ctx, text)
+		t.runLine(ctx, text)
 	}
 }
 
 // send sends a line of the input to one peer, which is called name. It returns the payload's id, "" if it was not sent.
-func (t *talk) send(ctx context.Context, to skald.PublicKey, name string, kind skald.Kind, body any, live bool) string {
+func (t *chatLoop) send(ctx context.Context, to skald.PublicKey, name string, kind skald.Kind, body any, live bool) string {
 	p, err := t.session.NewPayload(kind, body)
 	switch {
 	case err != nil:
 	case live:
 		if err = t.session.Send(ctx, to, p, true); err == nil {
-			t.sent, t.untracked, t.sentLive = true, true, true
+			t.sentWithoutReceipt = true
+			t.untracked = true
+			t.sentLive = true
 		}
 	default:
 		var r *skald.Receipt
 		if r, err = t.session.Submit(ctx, to, p); err == nil {
-			t.pending, t.bytes = append(t.pending, submitted{r, to, name, len(p.Body)}), t.bytes+len(p.Body)
-			t.untracked = t.untracked || t.plain
+			t.pending = append(t.pending, submitted{r, to, name, len(p.Body)})
+			t.bytes = t.bytes + len(p.Body)
+			t.untracked = t.untracked || t.noAcks
 		}
 	}
 	if err != nil {
@@ -127,14 +132,16 @@ func (t *talk) send(ctx context.Context, to skald.PublicKey, name string, kind s
 }
 
 // settle reports the result of the oldest pending message, without waiting for it.
-func (t *talk) settle() {
+func (t *chatLoop) settle() {
 	m := t.pending[0]
 	err := skald.ErrNotConnected // unless the session has answered before its end
 	if t.hasResult() {
 		err = m.receipt.Wait(context.Background())
 	}
-	t.pending, t.bytes, t.stuckSince = t.pending[1:], t.bytes-m.size, time.Time{}
-	away := t.linked && !t.online[m.to]
+	t.pending = t.pending[1:]
+	t.bytes = t.bytes - m.size
+	t.stuckSince = time.Time{}
+	away := t.isConnected && !t.online[m.to]
 	switch {
 	case err == nil:
 		if away {
@@ -142,7 +149,8 @@ func (t *talk) settle() {
 		}
 	case errors.Is(err, skald.ErrUnconfirmed):
 		t.unconfirmed++
-		t.sent, t.untracked = true, true
+		t.sentWithoutReceipt = true
+		t.untracked = true
 		if away {
 			t.screen.Note("%s is away: sent, unconfirmed.", terminal.Capital(m.name))
 		}
@@ -155,8 +163,9 @@ func (t *talk) settle() {
 	}
 }
 
-// fault reports an error that names no message. It counts if it may be that of a line.
-func (t *talk) fault(err error) {
+// fault reports an error that is not tied to a message. It counts as a failure if a line of input
+// may have caused it.
+func (t *chatLoop) fault(err error) {
 	_, refusal := errors.AsType[*skald.RelayError](err)
 	if t.untracked && (refusal || errors.Is(err, skald.ErrUnconfirmed) || errors.Is(err, skald.ErrNotConnected)) {
 		t.failed++
@@ -164,23 +173,24 @@ func (t *talk) fault(err error) {
 	t.screen.Warn("%s.", terminal.Capital(dial.Explain(err)))
 }
 
-func (t *talk) throttle(e skald.Throttled) {
+func (t *chatLoop) throttle(e skald.Throttled) {
 	if time.Since(t.throttled) > throttleQuiet {
-		t.screen.Note("The relay limits messages per minute. The rest waits here, and goes on in %v.", max(e.RetryIn.Round(time.Second), time.Second))
+		t.screen.Note("The relay limits messages per minute. Sending resumes in %v.", max(e.RetryIn.Round(time.Second), time.Second))
 	}
-	t.throttled, t.stuckSince = time.Now(), time.Time{}
+	t.throttled = time.Now()
+	t.stuckSince = time.Time{}
 }
 
 // giveUpTimer goes off when the relay has been unreachable for too long; nil if the chat waits without
 // a limit. The limit holds only if nothing else can happen, so `tail -F` as the input outlasts an
 // outage. A connection that brings no result does not renew it.
-func (t *talk) giveUpTimer() <-chan time.Time {
-	stuck := t.waiting() > 0 && (t.finishing() || t.full() && !t.typed && !t.stay)
+func (t *chatLoop) giveUpTimer() <-chan time.Time {
+	stuck := t.waiting() > 0 && (t.finishing() || (t.full() && !t.interactive && !t.stay))
 	if !stuck || t.connectTimeout == 0 || t.awaitsPermission {
 		t.stuckSince = time.Time{}
 		return nil
 	}
-	if t.linked || t.leaving || !t.tried {
+	if t.isConnected || t.leaving || !t.tried {
 		return nil
 	}
 	if t.stuckSince.IsZero() {
@@ -190,8 +200,8 @@ func (t *talk) giveUpTimer() <-chan time.Time {
 	return time.After(time.Until(t.stuckSince.Add(t.connectTimeout)))
 }
 
-// summarize says what was not accepted, once the session has ended. It reports whether all is well.
-func (t *talk) summarize() (ok bool) {
+// summarize says what was not accepted, once the session has ended. It reports whether nothing failed.
+func (t *chatLoop) summarize() (ok bool) {
 	for len(t.pending) > 0 {
 		t.settle()
 	}
@@ -202,7 +212,7 @@ func (t *talk) summarize() (ok bool) {
 		t.screen.Warn("Not sent, because there was no connection: %s.", terminal.Plural(len(t.held), "line"))
 	}
 	if t.unanswered > 0 {
-		t.screen.Warn("Without an answer of the relay, and perhaps lost: %s.", terminal.Plural(t.unanswered, "message"))
+		t.screen.Warn("Not confirmed by the relay, and possibly lost: %s.", terminal.Plural(t.unanswered, "message"))
 	}
 	if t.failed > 0 {
 		t.screen.Warn("Not everything was accepted: %s, see above.", terminal.Plural(t.failed, "error"))

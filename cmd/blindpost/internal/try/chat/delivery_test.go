@@ -26,7 +26,7 @@ import (
 	"blindpost/shared/standalone"
 )
 
-func (h *household) tls() *tls.Config {
+func (h *fixture) tls() *tls.Config {
 	roots, err := dial.CertPool(h.ca)
 	if err != nil {
 		h.t.Fatal(err)
@@ -34,16 +34,16 @@ func (h *household) tls() *tls.Config {
 	return &tls.Config{RootCAs: roots}
 }
 
-func (h *household) limit(change func(*relay.Limits)) {
+func (h *fixture) limit(change func(*relay.Limits)) {
 	limits := standalone.DefaultLimits()
 	change(&limits.Relay)
 	h.relay.node.SetLimits(limits)
 }
 
-// pairedHousehold has an agent and a client "phone" that are paired, and both away.
-func pairedHousehold(t *testing.T) *household {
+// pairedFixture returns a fixture with an agent and a client "phone" that are paired, and both offline.
+func pairedFixture(t *testing.T) *fixture {
 	t.Parallel()
-	h := newHousehold(t)
+	h := newFixture(t)
 	agent := h.agent("--yes")
 	code := agent.Line(`{"v":1,`)
 	phone := h.client("phone", "--pair", code)
@@ -56,13 +56,13 @@ func pairedHousehold(t *testing.T) *household {
 	return h
 }
 
-// piped runs "agent" or "phone" with an input that is all there.
-func (h *household) piped(name string, input io.Reader, more ...string) *harness.Process {
-	return h.changed(name, func(e *cli.Env) { e.Stdin = input }, more...)
+// piped runs "agent" or "phone" with the given standard input.
+func (h *fixture) piped(name string, input io.Reader, more ...string) *harness.Process {
+	return h.startWithEnv(name, func(e *cli.Env) { e.Stdin = input }, more...)
 }
 
-// changed runs "agent" or "phone" with other streams.
-func (h *household) changed(name string, change func(*cli.Env), more ...string) *harness.Process {
+// startWithEnv runs "agent" or "phone" in an environment that change has modified.
+func (h *fixture) startWithEnv(name string, change func(*cli.Env), more ...string) *harness.Process {
 	run := RunClient
 	if name == "agent" {
 		run = RunAgent
@@ -82,8 +82,8 @@ func seq(n int) *strings.Reader {
 	return strings.NewReader(b.String())
 }
 
-// gets checks that a process shows the lines of seq, once each and in order.
-func gets(t *testing.T, p *harness.Process, n int) {
+// wantLines checks that a process shows the lines of seq, once each and in order.
+func wantLines(t *testing.T, p *harness.Process, n int) {
 	t.Helper()
 	p.Line(fmt.Sprintf("line-%d.", n))
 	want, _ := io.ReadAll(seq(n))
@@ -95,15 +95,16 @@ func gets(t *testing.T, p *harness.Process, n int) {
 func TestRateLimitIsWaitedOut(t *testing.T) {
 	for from, to := range map[string]string{"agent": "phone", "phone": "agent"} {
 		t.Run(from, func(t *testing.T) {
-			h := pairedHousehold(t)
-			// The minute is made short: the limit is lifted when one message has met it three times.
+			h := pairedFixture(t)
+			// To avoid waiting a minute, the limit is lifted once one message has been throttled three times.
 			tries := map[uint64]int{}
 			url := h.proxy(func(f *skaldpb.RelayFrame) verdict {
 				for _, r := range f.GetResults().GetResults() {
 					r.RetryAfterMs = min(r.GetRetryAfterMs(), 1)
 				}
 				for _, e := range f.GetEnvelope().GetEntries() {
-					if tries[e.GetId()]++; e.GetId() != 0 && tries[e.GetId()] == 4 {
+					tries[e.GetId()]++
+					if e.GetId() != 0 && tries[e.GetId()] == 4 {
 						h.limit(func(l *relay.Limits) { l.MessagesPerMinute = 0 })
 					}
 				}
@@ -113,15 +114,18 @@ func TestRateLimitIsWaitedOut(t *testing.T) {
 			sender.Ends(0)
 			wantTimes(t, sender, 1, "The relay limits messages per minute.")
 			wantTimes(t, sender, 100, "the relay keeps this")
-			gets(t, h.changed(to, func(*cli.Env) {}), 100)
+			wantLines(t, h.startWithEnv(to, func(*cli.Env) {}), 100)
 		})
 	}
 }
 
 func TestLongInputIsReadAsItIsAccepted(t *testing.T) {
 	const lines = 1500
-	h := pairedHousehold(t)
-	h.limit(func(l *relay.Limits) { l.MessagesPerMinute, l.MailboxCap = 0, lines })
+	h := pairedFixture(t)
+	h.limit(func(l *relay.Limits) {
+		l.MessagesPerMinute = 0
+		l.MailboxCap = lines
+	})
 	agent := h.piped("agent", seq(lines))
 	agent.Ends(0)
 	wantTimes(t, agent, lines, "the relay keeps this")
@@ -139,7 +143,7 @@ func (c *countingReader) Read(b []byte) (int, error) {
 }
 
 func TestUnreachableRelay(t *testing.T) {
-	h := pairedHousehold(t)
+	h := pairedFixture(t)
 	h.relay.stop(t)
 	for _, name := range []string{"agent", "phone"} {
 		for lines, held := range map[int]int{3: 3, 50_000: 200} {
@@ -158,7 +162,7 @@ func TestUnreachableRelay(t *testing.T) {
 
 // The relay takes connections, and ends each one at its first message.
 func TestRelayThatNeverAnswers(t *testing.T) {
-	h := pairedHousehold(t)
+	h := pairedFixture(t)
 	url := h.proxy(func(f *skaldpb.RelayFrame) verdict {
 		for _, e := range f.GetEnvelope().GetEntries() {
 			if e.GetFrame().GetMessage() != nil {
@@ -169,24 +173,24 @@ func TestRelayThatNeverAnswers(t *testing.T) {
 	})
 	agent := h.piped("agent", seq(2), "--relay", url, "--connect-timeout", "50ms")
 	agent.Ends(1)
-	wantTimes(t, agent, 1, "perhaps lost: 2 messages")
+	wantTimes(t, agent, 1, "possibly lost: 2 messages")
 	wantTimes(t, agent, 0, "keeps this")
 }
 
 func TestLinesThatAreNotSentFail(t *testing.T) {
-	h := pairedHousehold(t)
+	h := pairedFixture(t)
 	for _, c := range []struct {
 		name  string
 		input io.Reader
 		want  string
 	}{
-		{"agent", strings.NewReader("/etc/passwd has changed\nfine\n"), "There is no command /etc/passwd"},
-		{"phone", strings.NewReader("/etc/passwd has changed\n/quit\n"), "There is no command /etc/passwd"},
+		{"agent", strings.NewReader("/etc/passwd has changed\nfine\n"), "Unknown command /etc/passwd"},
+		{"phone", strings.NewReader("/etc/passwd has changed\n/quit\n"), "Unknown command /etc/passwd"},
 		{"agent", strings.NewReader("/to 7 hello\n"), "Which client?"},
 		{"agent", strings.NewReader(strings.Repeat("x", maxLine+1)), "too long"},
 		{"agent", iotest.ErrReader(errors.New("is a directory")), "The input cannot be read: is a directory"},
 		{"agent", strings.NewReader("/revoke 1\nhello\n"), "No client is paired"},
-		{"agent", strings.NewReader("/to 1 hello\n"), "gets nothing"},
+		{"agent", strings.NewReader("/to 1 hello\n"), "cannot receive messages"},
 	} {
 		p := h.piped(c.name, c.input)
 		p.Line(c.want)
@@ -195,7 +199,7 @@ func TestLinesThatAreNotSentFail(t *testing.T) {
 }
 
 func TestPipedQuitWaitsForEarlierLines(t *testing.T) {
-	h := pairedHousehold(t)
+	h := pairedFixture(t)
 	agent := h.piped("agent", io.MultiReader(seq(3), strings.NewReader("/quit\nnever\n")), "--stay")
 	agent.Ends(0)
 	wantTimes(t, agent, 3, "the relay keeps this")
@@ -203,18 +207,18 @@ func TestPipedQuitWaitsForEarlierLines(t *testing.T) {
 
 func TestPipedLineWhileAQuestionIsOpen(t *testing.T) {
 	t.Parallel()
-	h := newHousehold(t)
+	h := newFixture(t)
 	agent := h.agent()
 	h.client("phone", "--pair", agent.Line(`{"v":1,`))
 	agent.Line("y or n?")
 	agent.Enter("the disk is full")
-	agent.Line("sent to nobody")
+	agent.Line("not sent to anyone")
 	agent.CloseInput()
 	agent.Ends(1)
 }
 
 func TestRelayWithoutAcknowledgements(t *testing.T) {
-	h := pairedHousehold(t)
+	h := pairedFixture(t)
 	h.limit(func(l *relay.Limits) { l.MailboxCap = 4 })
 	url := h.proxy(withoutAcks)
 	agent := h.piped("agent", seq(3), "--relay", url)
@@ -227,7 +231,7 @@ func TestRelayWithoutAcknowledgements(t *testing.T) {
 	agent.Ends(1)
 
 	phone := h.client("phone", "--relay", url)
-	gets(t, phone, 3)
+	wantLines(t, phone, 3)
 	phone.Enter("thanks")
 	phone.CloseInput()
 	phone.Line("1 message sent, unconfirmed")
@@ -236,11 +240,14 @@ func TestRelayWithoutAcknowledgements(t *testing.T) {
 }
 
 func TestRelaysReasonIsShown(t *testing.T) {
-	h := pairedHousehold(t)
-	h.limit(func(l *relay.Limits) { l.Admission.Modes, l.Quota = "ask", "messages-per-day=3" })
-	stranger := h.piped("agent", seq(0), h.flags("stranger.json")...)
-	stranger.Line("has not admitted this namespace yet")
-	stranger.Ends(1)
+	h := pairedFixture(t)
+	h.limit(func(l *relay.Limits) {
+		l.Admission.Modes = "ask"
+		l.Quota = "messages-per-day=3"
+	})
+	unadmitted := h.piped("agent", seq(0), h.flags("unadmitted.json")...)
+	unadmitted.Line("has not admitted this namespace yet")
+	unadmitted.Ends(1)
 
 	agent := h.piped("agent", seq(5))
 	agent.Line("the quota messages-per-day is used up")
@@ -257,30 +264,31 @@ func TestRelaysReasonIsShown(t *testing.T) {
 	}
 }
 
-// fullDisk is an output that takes nothing.
+// fullDisk is a writer that always fails.
 type fullDisk struct{}
 
 func (fullDisk) Write([]byte) (int, error) { return 0, syscall.ENOSPC }
 
 func TestMessageThatWasNotWrittenComesAgain(t *testing.T) {
-	h := pairedHousehold(t)
+	h := pairedFixture(t)
 	h.piped("agent", seq(3)).Ends(0)
-	phone := h.changed("phone", func(e *cli.Env) { e.Stdout = fullDisk{} })
+	phone := h.startWithEnv("phone", func(e *cli.Env) { e.Stdout = fullDisk{} })
 	phone.Line("the output cannot be written")
 	phone.Ends(1)
-	gets(t, h.client("phone"), 3)
+	wantLines(t, h.client("phone"), 3)
 }
 
 func TestReplayAfterALostAcknowledgementIsNoAlarm(t *testing.T) {
-	h := pairedHousehold(t)
+	h := pairedFixture(t)
 	h.piped("agent", seq(3)).Ends(0)
 	phone := h.client("phone", "--relay", h.proxy(func(f *skaldpb.RelayFrame) verdict {
-		if f.Ack = 0; proto.Size(f) == 0 {
+		f.Ack = 0
+		if proto.Size(f) == 0 {
 			return drop
 		}
 		return pass
 	}))
-	gets(t, phone, 3)
+	wantLines(t, phone, 3)
 	phone.CloseInput()
 	phone.Ends(0)
 
@@ -302,7 +310,7 @@ func TestReplayAfterALostAcknowledgementIsNoAlarm(t *testing.T) {
 
 func TestPairingWhoseAnswerIsLost(t *testing.T) {
 	t.Parallel()
-	h := newHousehold(t)
+	h := newFixture(t)
 	agent := h.agent()
 	var first sync.Once
 	url := h.proxy(func(f *skaldpb.RelayFrame) (v verdict) {

@@ -13,14 +13,14 @@ import (
 )
 
 // event handles what happens to the connection.
-func (t *talk) event(ctx context.Context, e skald.Event) {
+func (t *chatLoop) event(ctx context.Context, e skald.Event) {
 	switch e := e.(type) {
 	case skald.Connected:
 		t.connected(ctx)
 	case skald.Disconnected:
 		t.disconnected(e)
 	case skald.PresenceChange:
-		// The same news may come twice.
+		// The relay may report a change twice.
 		if was, known := t.online[e.Peer]; known && was == e.Online {
 			return
 		}
@@ -48,16 +48,21 @@ func (t *talk) event(ctx context.Context, e skald.Event) {
 		}
 		t.screen.Warn("A message from %s was refused: %s.", t.party.who(e.From), dial.Explain(e.Err))
 	case skald.SealedMessage:
-		t.screen.Note("A message from %s came that cannot be read here.", t.party.who(e.From))
+		t.screen.Note("Received a message from %s that cannot be decrypted here.", t.party.who(e.From))
 	default:
 		t.party.event(ctx, e)
 	}
 }
 
-func (t *talk) connected(ctx context.Context) {
-	again := t.linkedOnce
-	t.tried, t.awaitsPermission, t.plain = true, false, !t.session.Acknowledged()
-	t.linked, t.linkedOnce, t.sent, t.failure = true, true, false, ""
+func (t *chatLoop) connected(ctx context.Context) {
+	again := t.everConnected
+	t.tried = true
+	t.awaitsPermission = false
+	t.noAcks = !t.session.Acknowledged()
+	t.isConnected = true
+	t.everConnected = true
+	t.sentWithoutReceipt = false
+	t.lastFailure = ""
 	if again {
 		t.screen.Note("Connected again.")
 	} else {
@@ -68,32 +73,34 @@ func (t *talk) connected(ctx context.Context) {
 	t.release(ctx)
 }
 
-func (t *talk) disconnected(e skald.Disconnected) {
+func (t *chatLoop) disconnected(e skald.Disconnected) {
 	for t.hasResult() { // while it is still known who was away
 		t.settle()
 	}
-	t.linked, t.tried = false, true
+	t.isConnected = false
+	t.tried = true
 	clear(t.online)
 	if e.Final {
 		return
 	}
-	if t.awaitsPermission = t.party.refused(e.Err); t.awaitsPermission {
+	t.awaitsPermission = t.party.refused(e.Err)
+	if t.awaitsPermission {
 		return
 	}
 	why := dial.Explain(e.Err)
 	switch {
 	case e.WasConnected:
 		t.screen.Warn("Connection lost: %s. Connecting again …", why)
-	case why != t.failure:
-		t.screen.Warn("No connection: %s. I keep trying.", why)
+	case why != t.lastFailure:
+		t.screen.Warn("No connection: %s. Retrying.", why)
 	}
-	t.failure = why
+	t.lastFailure = why
 }
 
 // learnPresence asks who is online, for the remarks about peers that are away. The
 // chat works without it.
-func (t *talk) learnPresence(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, askRelay)
+func (t *chatLoop) learnPresence(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
 	online, err := t.session.Presence(ctx)
 	if err != nil {
@@ -109,18 +116,18 @@ func (t *talk) learnPresence(ctx context.Context) {
 const maxOnline = 1000
 
 // notePresence remembers who is online.
-func (t *talk) notePresence(key skald.PublicKey, online bool) {
+func (t *chatLoop) notePresence(key skald.PublicKey, online bool) {
 	if _, known := t.online[key]; known || len(t.online) < maxOnline {
 		t.online[key] = online
 	}
 }
 
-func (t *talk) listOnline(ctx context.Context, _ string) {
-	ctx, cancel := context.WithTimeout(ctx, askRelay)
+func (t *chatLoop) listOnline(ctx context.Context, _ string) {
+	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
 	online, err := t.session.Presence(ctx)
 	if err != nil {
-		t.screen.Warn("The relay does not say who is online: %s.", dial.Explain(err))
+		t.screen.Warn("Failed to ask the relay who is online: %s.", dial.Explain(err))
 		return
 	}
 	names := make([]string, 0, len(online))
@@ -133,12 +140,12 @@ func (t *talk) listOnline(ctx context.Context, _ string) {
 }
 
 // received shows a message.
-func (t *talk) received(m skald.Message, from, text string) {
+func (t *chatLoop) received(m skald.Message, from, text string) {
 	t.show(m, from, terminal.Sanitize(text))
 }
 
 // show prints a text that is fit for the terminal.
-func (t *talk) show(m skald.Message, from, text string) {
+func (t *chatLoop) show(m skald.Message, from, text string) {
 	at := m.Payload.Time().Local()
 	stamp := at.Format("15:04")
 	if time.Since(at) > 12*time.Hour {
@@ -151,8 +158,8 @@ func (t *talk) show(m skald.Message, from, text string) {
 	t.screen.Print("%s %s: %s", stamp, name, text)
 }
 
-// shownKey is how a key is named, in groups of four digits. What people compare is the
-// fingerprint.
+// shownKey abbreviates a key for display, in groups of four hex digits. It only names the key;
+// users verify keys by the fingerprint.
 func shownKey(k skald.PublicKey) string {
 	return fmt.Sprintf("%x %x %x %x", k[0:2], k[2:4], k[4:6], k[6:8])
 }

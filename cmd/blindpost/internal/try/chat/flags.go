@@ -55,9 +55,9 @@ func (f *chatFlags) parse(e cli.Env, args []string) (status int, ok bool) {
 	case err == nil && f.NArg() > 0:
 		err = fmt.Errorf("unexpected argument %q", f.Arg(0))
 	case err == nil && f.connectTimeout < 0:
-		err = errors.New("--connect-timeout is negative")
+		err = errors.New("--connect-timeout must not be negative")
 	case err == nil && f.state == "":
-		err = errors.New("there is no place for the state: name one with --state FILE")
+		err = errors.New("there is no default location for the state file: give --state FILE")
 	case err == nil:
 		err = f.normalizeURLs()
 	}
@@ -72,11 +72,10 @@ func (f *chatFlags) normalizeURLs() error {
 	return errors.Join(dial.NormalizeRelay("relay", &f.relay), dial.NormalizeRelay("public-url", &f.publicURL))
 }
 
-// dial says how to reach the relay. It warns if the certificate
-// is not checked.
+// dial returns the options for connecting to the relay. It warns if the certificate is not checked.
 func (f *chatFlags) dial(s *terminal.Screen) (skald.DialOptions, error) {
 	if strings.HasPrefix(f.relay, "ws://") {
-		return skald.DialOptions{}, errors.New("a relay is reached over TLS only: --relay begins with wss:// or https://, not ws:// or http://")
+		return skald.DialOptions{}, errors.New("a relay is reached over TLS only: --relay must begin with wss:// or https://, not ws:// or http://")
 	}
 	roots, err := dial.CertPool(f.ca)
 	if err != nil {
@@ -86,7 +85,7 @@ func (f *chatFlags) dial(s *terminal.Screen) (skald.DialOptions, error) {
 	if f.insecure {
 		// The user has decided so; messages stay encrypted end to end.
 		c.InsecureSkipVerify = true
-		s.Warn("Careful, --insecure: anybody could pretend to be the relay. Messages stay unreadable for them, but they would see who talks and could hold messages back.")
+		s.Warn("Careful, --insecure: anybody could pretend to be the relay. They could not read messages, but could see who is talking and withhold messages.")
 	}
 	return skald.DialOptions{TLSConfig: c}, nil
 }

@@ -13,14 +13,14 @@ import (
 // carry, so the protocol's own limit is what a user meets.
 const maxLine = 1 << 20
 
-// line is one line of input, without its end.
+// line is one line of input, without its line ending.
 type line struct {
 	text string
-	// tooLong says that the line was over maxLine; its text is lost.
+	// tooLong is true if the line was over maxLine; its text is lost.
 	tooLong bool
 	// err is why the input has ended early; such a line has no text.
 	err error
-	// at is when it was read: an answer counts for a question that was there before.
+	// at is when the line was read. It can only answer a question that was shown before that time.
 	at time.Time
 }
 
@@ -49,7 +49,7 @@ func readLines(ctx context.Context, r io.Reader) <-chan line {
 	return lines
 }
 
-// readLine reads one line. The last one may have no end.
+// readLine reads one line. The last one may lack a line ending.
 func readLine(in *bufio.Reader) (line, error) {
 	var b strings.Builder
 	long := false

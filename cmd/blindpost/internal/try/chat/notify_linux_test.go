@@ -17,13 +17,15 @@ import (
 // examples/notify uses the state of `blindpost agent`. Only on Linux does SSL_CERT_FILE make it
 // trust the test's relay.
 func TestNotifyExample(t *testing.T) {
-	h := pairedHousehold(t)
+	h := pairedFixture(t)
 	binary := filepath.Join(t.TempDir(), "notify")
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", binary, "../../../../../examples/notify").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("go build failed: %v: %s", err, out)
 	}
 	h.limit(func(l *relay.Limits) { l.MailboxCap = 3 })
-	url, plain, state := h.relay.url(skald.DefaultPath), h.proxy(withoutAcks), filepath.Join(h.dir, "agent.json")
+	url := h.relay.url(skald.DefaultPath)
+	plain := h.proxy(withoutAcks)
+	state := filepath.Join(h.dir, "agent.json")
 	for _, c := range []struct {
 		args        []string
 		input, want string
@@ -38,12 +40,13 @@ func TestNotifyExample(t *testing.T) {
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
 		cmd := exec.CommandContext(ctx, binary, c.args...)
-		cmd.Env, cmd.Stdin = append(os.Environ(), "SSL_CERT_FILE="+h.ca), strings.NewReader(c.input)
+		cmd.Env = append(os.Environ(), "SSL_CERT_FILE="+h.ca)
+		cmd.Stdin = strings.NewReader(c.input)
 		out, err := cmd.CombinedOutput()
 		cancel()
 		if cmd.ProcessState.ExitCode() != c.status || !strings.Contains(string(out), c.want) {
 			t.Errorf("notify %q with %q: %v: %s; want status %d and %q", c.args, c.input, err, out, c.status, c.want)
 		}
 	}
-	gets(t, h.client("phone"), 3)
+	wantLines(t, h.client("phone"), 3)
 }

@@ -25,7 +25,7 @@ const clientModel = "blindpost client"
 // showsDigits reports whether a device is one of ours, which show the digits when they pair.
 func showsDigits(d skald.DeviceInfo) bool { return d.Platform == "web" || d.Model == clientModel }
 
-// unslash removes the first of two slashes, which marks a line that is no command.
+// unslash removes the first of two slashes, which marks a line that is not a command.
 func unslash(text string) string {
 	if strings.HasPrefix(text, "//") {
 		return text[1:]

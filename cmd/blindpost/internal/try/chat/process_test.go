@@ -21,6 +21,6 @@ func start(t *testing.T, name string, run cli.RunFunc, args ...string) *harness.
 func wantTimes(t *testing.T, p *harness.Process, times int, text string) {
 	t.Helper()
 	if n := strings.Count(p.Output.String(), text); n != times {
-		t.Errorf("%q stands %d times, want %d, in the output of %v", text, n, times, p)
+		t.Errorf("%q appears %d times, want %d, in the output of %v", text, n, times, p)
 	}
 }

@@ -26,7 +26,7 @@ const (
 
 // proxy starts a proxy in front of the relay, and returns its URL. filter sees the frames of both
 // directions, one at a time, and may change them.
-func (h *household) proxy(filter func(*skaldpb.RelayFrame) verdict) string {
+func (h *fixture) proxy(filter func(*skaldpb.RelayFrame) verdict) string {
 	var mu sync.Mutex
 	forward := func(ctx context.Context, to, from *websocket.Conn) {
 		defer func() { _, _ = to.CloseNow(), from.CloseNow() }()
@@ -41,7 +41,7 @@ func (h *household) proxy(filter func(*skaldpb.RelayFrame) verdict) string {
 			v := filter(f)
 			mu.Unlock()
 			data, err = proto.Marshal(f)
-			if v == cut || err != nil || v == pass && to.Write(ctx, websocket.MessageBinary, data) != nil {
+			if v == cut || err != nil || (v == pass && to.Write(ctx, websocket.MessageBinary, data) != nil) {
 				return
 			}
 		}

@@ -37,7 +37,7 @@ func TestReadLines(t *testing.T) {
 			var got []line
 			for l := range readLines(t.Context(), strings.NewReader(c.input)) {
 				if l.at.IsZero() {
-					t.Error("a line without a time")
+					t.Error("readLines returned a line without a time")
 				}
 				l.at = time.Time{}
 				got = append(got, l)
@@ -76,7 +76,7 @@ func TestCutCommand(t *testing.T) {
 	} {
 		name, rest, ok := cutCommand(c.text)
 		if name != c.name || rest != c.rest || ok != c.ok {
-			t.Errorf("cutCommand(%q) is %q, %q, %v", c.text, name, rest, ok)
+			t.Errorf("cutCommand(%q) is %q, %q, %v, want %q, %q, %v", c.text, name, rest, ok, c.name, c.rest, c.ok)
 		}
 	}
 }
@@ -89,7 +89,7 @@ func TestEveryRelayErrorHasWords(t *testing.T) {
 	} {
 		words := dial.Explain(fmt.Errorf("wrapped: %w", &skald.RelayError{Code: code, Message: "from the relay"}))
 		if !strings.Contains(words, ` (the relay says "from the relay")`) || strings.Contains(words, code) {
-			t.Errorf("%s is explained as %q", code, words)
+			t.Errorf("%s is explained as %q, want the relay's message and no error code", code, words)
 		}
 	}
 }
@@ -155,7 +155,7 @@ func TestOnThisComputer(t *testing.T) {
 		"://":                        false,
 	} {
 		if got := onThisComputer(url); got != want {
-			t.Errorf("%s: %v, want %v", url, got, want)
+			t.Errorf("onThisComputer(%s) = %v, want %v", url, got, want)
 		}
 	}
 }
