@@ -277,9 +277,9 @@ func TestPushCommands(t *testing.T) {
 		status int
 		says   string
 	}{
-		{append([]string{"--platform", "android", "--token-file", p.file("android")}, config...), 0, "has taken the wake"},
-		{append([]string{"--platform", "ios", "--token-file", p.file("ios")}, config...), 0, "has taken the wake"},
-		{append([]string{"--agentknock", "--token-file", p.file("fid")}, config...), 0, "has taken the wake"},
+		{append([]string{"--platform", "android", "--token-file", p.file("android")}, config...), 0, "has accepted the push"},
+		{append([]string{"--platform", "ios", "--token-file", p.file("ios")}, config...), 0, "has accepted the push"},
+		{append([]string{"--agentknock", "--token-file", p.file("fid")}, config...), 0, "has accepted the push"},
 		{append([]string{"--platform", "android", "--token-file", p.file("dead")}, config...), 1, "is dead"},
 		{append([]string{"--platform", "ios", "--token-file", p.file("ios"), "--"}, strings.Fields(strings.ReplaceAll(strings.Join(p.keys(), " "), p.apns.KeyID, "KEY0000000"))...), 1, "push-apns-key-id"},
 		{[]string{"--platform", "ios", "--token-file", p.file("ios"), "--config", p.file("none.yaml")}, 1, "no provider for this platform"},

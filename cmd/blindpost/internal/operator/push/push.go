@@ -1,4 +1,5 @@
-// Package push is `blindpost push test`, which sends one wake to a phone and explains the answer of the provider.
+// Package push is `blindpost push test`, which sends one wake-up push to a phone and explains the
+// provider's response.
 package push
 
 import (
@@ -18,13 +19,13 @@ import (
 	"blindpost/shared/settings"
 )
 
-const pushAbout = `Sends one real wake to a phone, as the relay would with these settings, and explains the
+const pushAbout = `Sends one real push to a phone, as the relay would with these settings, and explains the
 answer. The settings are those of ` + "`blindpost serve`" + `: from --config, from BLINDPOST_ variables, or
 as flags after two dashes:
 
   blindpost push test --platform android --token-file phone.token -- --push-fcm-account-file account.json
 
-The token of the phone is read from a file, or from the input with --token-file -, so that it
+The phone's token is read from a file, or from standard input with --token-file -, so that it
 does not show in the process list. An Agentknock device has a Firebase installation id (--agentknock).`
 
 // pushSettings are the flags of `blindpost push test`.
@@ -41,8 +42,8 @@ type pushSettings struct {
 
 func parsePush(args []string, out io.Writer) (pushSettings, error) {
 	var s pushSettings
-	if len(args) == 0 || args[0] != "test" && !strings.HasPrefix(args[0], "-") {
-		return s, errors.New("what to do? There is `blindpost push test`")
+	if len(args) == 0 || (args[0] != "test" && !strings.HasPrefix(args[0], "-")) {
+		return s, errors.New("missing or unknown subcommand; use `blindpost push test`")
 	}
 	if args[0] == "test" {
 		args = args[1:]
@@ -58,7 +59,7 @@ func parsePush(args []string, out io.Writer) (pushSettings, error) {
 	case err != nil:
 		return s, err
 	case s.tokenFile == "":
-		return s, errors.New("there is no token: name the file that it is in with --token-file")
+		return s, errors.New("missing token: name its file with --token-file")
 	}
 	if s.agentknock && platform == "" {
 		platform = push.Android.String()
@@ -72,10 +73,10 @@ func parsePush(args []string, out io.Writer) (pushSettings, error) {
 		return s, errors.New("--platform must be ios or android")
 	}
 	if s.agentknock && s.platform != push.Android {
-		return s, errors.New("--agentknock is for android")
+		return s, errors.New("--agentknock requires --platform android")
 	}
 	n, err := hex.DecodeString(strings.TrimPrefix(strings.ToLower(namespace), "skald/"))
-	if err != nil || namespace != "" && len(n) != len(s.namespace) {
+	if err != nil || (namespace != "" && len(n) != len(s.namespace)) {
 		return s, errors.New("--namespace must be 64 hexadecimal digits")
 	}
 	copy(s.namespace[:], n)
@@ -105,7 +106,7 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 	return s.try(ctx, e, v, p, token)
 }
 
-// try sends the wake and explains the answer.
+// try sends the push, reports the result and returns the exit status.
 func (s pushSettings) try(ctx context.Context, e cli.Env, v settings.Values, p provider.Providers, token string) int {
 	if !s.json {
 		fmt.Fprintf(e.Stdout, "Settings: %s\n", p.Describe())
@@ -113,7 +114,8 @@ func (s pushSettings) try(ctx context.Context, e cli.Env, v settings.Values, p p
 	hint := push.Hint{App: push.Skald, Namespace: s.namespace, Text: push.Text{Title: settings.PushTitle.Of(v), Body: settings.PushBody.Of(v)}}
 	address := push.DeviceToken
 	if s.agentknock {
-		hint.App, address = push.Agentknock, push.InstallationID
+		hint.App = push.Agentknock
+		address = push.InstallationID
 	}
 	n, err := hint.Wake(s.platform, token, address)
 	if err == nil {
@@ -129,14 +131,14 @@ func (s pushSettings) try(ctx context.Context, e cli.Env, v settings.Values, p p
 	return 0
 }
 
-// explainPush says for a person what became of a push.
+// explainPush describes the result of a push for the user.
 func explainPush(err error) string {
 	f, failed := errors.AsType[*push.Failure](err)
 	switch {
 	case err == nil:
-		return "Sent: the provider has taken the wake. Whether the phone shows it is up to the phone."
+		return "Sent: the provider has accepted the push. Whether the phone shows it is up to the phone."
 	case errors.Is(err, push.ErrTokenGone):
-		return "The token is dead: the app was removed from the phone, or has another token by now. The relay would forget it."
+		return "The token is dead: the app was removed from the phone, or has a new token. The relay would forget it."
 	case errors.Is(err, push.ErrNotConfigured):
 		return "Nothing was sent: there is no provider for this platform. Set its keys, or push-gateway; see docs/push.md."
 	case !failed:
@@ -147,11 +149,11 @@ func explainPush(err error) string {
 	case push.Unavailable:
 		text += " The relay would try again"
 	case push.Refused:
-		text += " No phone of this platform is woken until that is changed; the relay would try again"
+		text += " No phone of this platform can be woken until that is fixed; the relay would try again"
 	case push.Suspended:
 		text += " The relay would keep the token and try it again"
 	case push.Invalid:
-		return text + " This is an error of Blindpost: please report it."
+		return text + " This is a bug in Blindpost: please report it."
 	}
 	if f.After > 0 {
 		text += " in " + f.After.Round(time.Second).String()
@@ -162,7 +164,7 @@ func explainPush(err error) string {
 func (s *pushSettings) flags(platform, namespace *string) *flag.FlagSet {
 	f := cli.NewFlags("push test")
 	f.StringVar(platform, "platform", "", "`PLATFORM` of the phone: ios or android")
-	f.StringVar(&s.tokenFile, "token-file", "", "`file` with the push token of the phone, or - for the input")
+	f.StringVar(&s.tokenFile, "token-file", "", "`file` with the phone's push token, or - for standard input")
 	f.StringVar(namespace, "namespace", "", "Skald `namespace` for which the phone is woken, 64 hexadecimal digits; by default all zeros, which the app does not know")
 	f.BoolVar(&s.agentknock, "agentknock", false, "the phone is an Agentknock device, and the token is its Firebase installation id")
 	f.StringVar(&s.config, "config", "", "YAML `file` with the settings of the relay")
@@ -176,5 +178,5 @@ func Flags() *flag.FlagSet { return new(pushSettings).flags(new(string), new(str
 
 // Subcommands are the operations of `blindpost push`.
 func Subcommands() []cli.Subcommand {
-	return []cli.Subcommand{{Name: "test", Summary: "send one wake to the phone with this token"}}
+	return []cli.Subcommand{{Name: "test", Summary: "send one push to the phone with this token"}}
 }

@@ -15,13 +15,13 @@ func TestJSON(t *testing.T) {
 	status := Run(t.Context(), e, []string{"test", "--json", "--platform", "android", "--token-file", "-"})
 	var o outcome
 	if err := json.Unmarshal([]byte(out.String()), &o); err != nil || status != 1 || o.Sent || o.Result != "not_configured" {
-		t.Errorf("status %d, %v: %s%s", status, err, &out, &errs)
+		t.Errorf("push test --json = status %d, decoding error %v, want status 1 and not_configured: %s%s", status, err, &out, &errs)
 	}
 }
 
 func TestTheProvidersTextIsEscaped(t *testing.T) {
 	var out strings.Builder
 	if err := (pushSettings{}).report(&out, "", errors.New("no\x1b[2J\nSent: yes")); err != nil || out.String() != "Nothing was sent: no\uFFFD[2J\uFFFDSent: yes\n" {
-		t.Errorf("%q, %v", &out, err)
+		t.Errorf("report printed %q and returned %v, want the control characters replaced", &out, err)
 	}
 }

@@ -23,7 +23,7 @@ func readToken(e cli.Env, name string, platform push.Platform) (string, error) {
 		text, err = textfile.Read(name, textfile.MaxPasted)
 	}
 	if named, ok := errors.AsType[*fs.PathError](err); ok && named.Op == "open" {
-		return "", fmt.Errorf("the file with the token cannot be opened (%w): give its name, not the token", named.Err)
+		return "", fmt.Errorf("the token file cannot be opened (%w): give its name, not the token", named.Err)
 	}
 	if err != nil {
 		return "", fmt.Errorf("failed to read the token: %w", err)
@@ -31,17 +31,17 @@ func readToken(e cli.Env, name string, platform push.Platform) (string, error) {
 	token := textfile.Unquote(string(text))
 	switch {
 	case token == "":
-		return "", errors.New("the file with the token is empty")
+		return "", errors.New("the token file is empty")
 	case platform == push.IOS:
 		return appleToken(token)
 	case strings.ContainsFunc(token, textfile.IsBlank):
-		return "", errors.New("the file with the token must hold one word")
+		return "", errors.New("the token file must hold one word")
 	}
 	return token, nil
 }
 
-// appleToken returns a device token in hexadecimal. Apps log it in hexadecimal, in the
-// groups of NSData's description, or in base64.
+// appleToken returns a device token in hexadecimal. Apps log it in hexadecimal, in the grouped
+// format of NSData.description, or in base64.
 func appleToken(text string) (string, error) {
 	const usual = 32 // bytes; simulators have longer tokens
 	if _, bytes, ok := strings.Cut(text, "bytes = "); ok {
@@ -62,5 +62,5 @@ func appleToken(text string) (string, error) {
 	if token, err := base64.StdEncoding.DecodeString(text); err == nil && len(token) == usual {
 		return hex.EncodeToString(token), nil
 	}
-	return "", errors.New("this is no token of an iPhone, which is hexadecimal and usually has 64 digits; a token of Firebase needs --platform android")
+	return "", errors.New("this is not an iPhone token, which is hexadecimal and usually has 64 digits; a Firebase token needs --platform android")
 }

@@ -34,7 +34,7 @@ func TestTokenSpellings(t *testing.T) {
 			}
 			for _, name := range []string{file, "-"} {
 				if got, err := readToken(cli.Env{Stdin: bytes.NewReader(data)}, name, c.platform); got != c.want || err != nil {
-					t.Errorf("%q as %s from %s: %q, %v", c.text, form, name, got, err)
+					t.Errorf("readToken(%q as %s from %s) = %q, %v, want %q", c.text, form, name, got, err, c.want)
 				}
 			}
 		}
@@ -48,10 +48,10 @@ func TestTokenSpellings(t *testing.T) {
 		strings.Repeat("ab", 64<<10): "too large",
 	} {
 		if _, err := readToken(cli.Env{Stdin: strings.NewReader(text)}, "-", push.IOS); err == nil || !strings.Contains(err.Error(), cause) {
-			t.Errorf("%.70q: %v", text, err)
+			t.Errorf("readToken(%.70q) = %v, want an error with %q", text, err, cause)
 		}
 	}
 	if _, err := readToken(cli.Env{}, apple, push.IOS); err == nil || strings.Contains(err.Error(), apple) {
-		t.Errorf("the token in place of its file: %v", err)
+		t.Errorf("readToken with the token as the file name = %v, want an error that does not quote it", err)
 	}
 }
