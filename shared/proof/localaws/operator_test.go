@@ -108,7 +108,7 @@ func TestAdminOverTheTable(t *testing.T) {
 	f.admin("1 connections closed", "disconnect", id)
 	agent.wantClosed()
 	f.admin("done", "forget", id)
-	f.admin("Nobody is here", "list")
+	f.admin("There are no namespaces", "list")
 }
 
 func TestAdminOpensADoor(t *testing.T) {

@@ -24,7 +24,7 @@ import (
 
 const adminAbout = `Inspects and manages the relay that runs on this machine, through a socket in its data directory
 (--data-dir, BLINDPOST_DATA_DIR, or the file of --config). Only the relay's user and root can open it.
-Without those it takes ./blindpost-data, or else the relay of "blindpost setup" or of the package.
+Without those it uses ./blindpost-data, or else the relay of "blindpost setup" or of the package.
 With --aws it manages a stack on AWS instead, with your AWS credentials.
 
 ID names a namespace, device or boat by its id, a unique prefix or a unique label.
@@ -33,12 +33,12 @@ PEER names one of its members by its id or a unique prefix.`
 // adminCommand is one of the commands of `blindpost admin`.
 type adminCommand struct {
 	name, args, summary string
-	// destroys is what cannot be undone; with it, the operator is asked first.
-	destroys string
-	run      func(context.Context, adminCall) error
+	// consequence describes an effect that cannot be undone. If it is set, the command asks for confirmation.
+	consequence string
+	run         func(context.Context, adminCall) error
 }
 
-// adminCall is what an adminCommand was called with.
+// adminCall holds the parsed arguments of one invocation, and its connection to the relay.
 type adminCall struct {
 	cli.Env
 	adminFlags
@@ -47,7 +47,7 @@ type adminCall struct {
 	name    string
 	request admin.Request
 	file    string
-	folder  string // of the data
+	folder  string // the relay's data folder
 	stack   string // on AWS; "" for a relay on this machine
 }
 
@@ -60,21 +60,21 @@ func adminCommands() []adminCommand {
 	return []adminCommand{
 		{"overview", "", "show totals, pending admissions and recent warnings", "", adminOverview},
 		{"list", "", "list namespaces, devices, boats and admitted ids", "", adminList},
-		{"show", "ID", "show its members and waiting messages", "", ask(tellGroup)},
-		{"trail", "ID [PEER]", "show its delivery log of the last day", "", ask(tellTrail)},
-		{"admit", "ID", "admit a newcomer (see --admission of serve), or set a label", "", ask(tellDone(""))},
-		{"quota", "[ID]", "show the quota rules, or the usage of ID; --set changes rules", "", ask(tellQuotas)},
-		{"disconnect", "ID [PEER]", "close connections; clients reconnect", "", ask(tellDone("connections closed"))},
-		{"revoke", "ID PEER", "revoke a client", "It must pair again to come back.", ask(tellDone("connections closed"))},
-		{"suspend", "ID", "close and refuse its connections until resume (Agentknock: close 4004)", "", ask(tellDone("connections closed"))},
-		{"resume", "ID", "lift a suspension", "", ask(tellDone(""))},
-		{"purge", "ID [PEER]", "drop waiting messages", "They are lost, and nobody is told.", ask(tellDone("messages dropped"))},
-		{"forget", "ID", "delete it with all its data", "Its clients have to pair again.", ask(tellDone(""))},
+		{"show", "ID", "show its members and waiting messages", "", simpleCommand(printGroup)},
+		{"trail", "ID [PEER]", "show its delivery log of the last day", "", simpleCommand(printTrail)},
+		{"admit", "ID", "admit a newcomer (see --admission of serve), or set a label", "", simpleCommand(printDone(""))},
+		{"quota", "[ID]", "show the quota rules, or the usage of ID; --set changes rules", "", simpleCommand(printQuotas)},
+		{"disconnect", "ID [PEER]", "close connections; clients reconnect", "", simpleCommand(printDone("connections closed"))},
+		{"revoke", "ID PEER", "revoke a client", "It must pair again to come back.", simpleCommand(printDone("connections closed"))},
+		{"suspend", "ID", "close and refuse its connections until resume (Agentknock: close 4004)", "", simpleCommand(printDone("connections closed"))},
+		{"resume", "ID", "lift a suspension", "", simpleCommand(printDone(""))},
+		{"purge", "ID [PEER]", "drop waiting messages", "They are lost, and nobody is told.", simpleCommand(printDone("messages dropped"))},
+		{"forget", "ID", "delete it with all its data", "Its clients have to pair again.", simpleCommand(printDone(""))},
 		{"reload", "", "reload the settings and their files, and report the changes", "", adminReload},
-		{"check", "", "check the stored data for consistency, also while stopped; changes nothing", "", adminCheck},
+		{"check", "", "check the stored data for consistency, even while stopped; changes nothing", "", adminCheck},
 		{"backup", "FILE", "write a snapshot of the database, and verify it", "", adminBackup},
 		{"restore", "FILE", "restore a backup into a data directory that has no database", "", adminRestore},
-		{"compact", "", "shrink the database file; writes wait meanwhile", "", ask(tellCompact)},
+		{"compact", "", "shrink the database file; writes wait meanwhile", "", simpleCommand(printCompacted)},
 	}
 }
 
@@ -112,7 +112,7 @@ func (call adminCall) run(ctx context.Context, c adminCommand) error {
 		}
 		call.direct = &socket.Direct{Admin: a}
 	}
-	if c.destroys != "" && !call.yes {
+	if c.consequence != "" && !call.yes {
 		if err := call.confirm(ctx, c); err != nil {
 			return err
 		}
@@ -135,17 +135,17 @@ func parseAdmin(e cli.Env, args []string) (adminCommand, adminCall, error) {
 	if err != nil {
 		return adminCommand{}, call, err
 	}
-	c, err := call.take(words)
+	c, err := call.parseCommand(words)
 	switch {
 	case err != nil:
 	case call.asking && call.admitted:
-		err = errors.New("--asking excludes --admitted")
+		err = errors.New("--asking must not be combined with --admitted")
 	case !utf8.ValidString(call.request.Label):
 		err = errors.New("--label is not valid UTF-8")
 	case call.stack == "":
 		err = call.findRelay()
 	case call.config != "" || call.dataDir != "":
-		err = errors.New("--aws excludes --config and --data-dir")
+		err = errors.New("--aws must not be combined with --config or --data-dir")
 	case c.args == "FILE" || c.name == "compact":
 		err = errors.New("there is no database file on AWS: DynamoDB keeps backups, and `blindpost migrate` copies the table into a file")
 	case c.name == "reload":
@@ -154,8 +154,8 @@ func parseAdmin(e cli.Env, args []string) (adminCommand, adminCall, error) {
 	return c, call, err
 }
 
-// take finds the command, and gives it its words.
-func (call *adminCall) take(words []string) (adminCommand, error) {
+// parseCommand finds the command that words[0] names, and stores the other words as its arguments.
+func (call *adminCall) parseCommand(words []string) (adminCommand, error) {
 	var names []string
 	for _, c := range adminCommands() {
 		names = append(names, c.name)
@@ -169,7 +169,7 @@ func (call *adminCall) take(words []string) (adminCommand, error) {
 			needed--
 		}
 		if len(words) < needed || len(words) > len(args) {
-			return c, fmt.Errorf("use it as `blindpost admin %s`", strings.TrimSpace(c.name+" "+c.args))
+			return c, fmt.Errorf("usage: `blindpost admin %s`", strings.TrimSpace(c.name+" "+c.args))
 		}
 		call.name = c.name
 		call.request.Addresses = call.addresses
@@ -178,8 +178,8 @@ func (call *adminCall) take(words []string) (adminCommand, error) {
 			call.file, err = textfile.Path(words[0])
 			return c, err
 		}
-		if c.destroys != "" && slices.Index(words, "") == 1 { // an unset shell variable must not mean all peers
-			return c, errors.New("PEER is empty")
+		if c.consequence != "" && slices.Index(words, "") == 1 { // an unset shell variable must not mean all peers
+			return c, errors.New("PEER must not be empty")
 		}
 		for i, w := range words {
 			if i == 0 {
@@ -191,7 +191,7 @@ func (call *adminCall) take(words []string) (adminCommand, error) {
 		return c, nil
 	}
 	if len(words) == 0 {
-		return adminCommand{}, fmt.Errorf("what to do? There are %s", strings.Join(names, ", "))
+		return adminCommand{}, fmt.Errorf("missing subcommand; choose one of: %s", strings.Join(names, ", "))
 	}
 	return adminCommand{}, fmt.Errorf("%s: %w", words[0], settings.Unknown("command", words[0], names, settings.Line))
 }
@@ -205,18 +205,20 @@ func helpAdmin(w io.Writer, f *flag.FlagSet) {
 	cli.Help(w, f, "COMMAND [ID [PEER]] [flags]", about.String())
 }
 
-var errNotConfirmed = errors.New("nothing was done; --yes does it without asking")
+var errNotConfirmed = errors.New("nothing was done; --yes skips the confirmation")
 
-// confirm shows whom a label or the beginning of an id stands for, and asks whether to go on. The request then has the
-// whole ids, so the command hits what was shown, whoever comes or goes meanwhile.
+// confirm resolves a label or id prefix, shows the result and asks for confirmation. It puts the
+// full ids into the request, so that the command acts on what was shown even if labels or members
+// change meanwhile.
 func (call *adminCall) confirm(ctx context.Context, c adminCommand) error {
-	found := admin.Found{ID: call.request.ID, Peer: call.request.Peer} // for a relay that is too old to say
+	found := admin.Found{ID: call.request.ID, Peer: call.request.Peer} // the fallback for a relay without the find operation
 	if err := call.do(ctx, "find", &found); err != nil && !errors.Is(err, socket.ErrOperation) {
 		return err
 	}
-	call.request.ID, call.request.Peer = found.ID, found.Peer
+	call.request.ID = found.ID
+	call.request.Peer = found.Peer
 	whom := strings.TrimSpace(labelled(found.ID, found.Label) + " " + found.Peer)
-	question := fmt.Sprintf("%s %s: %s. %s Type yes to go on:", c.name, escape.Line(whom), c.summary, c.destroys)
+	question := fmt.Sprintf("%s %s: %s. %s Type yes to continue:", c.name, escape.Line(whom), c.summary, c.consequence)
 	fmt.Fprint(call.Stderr, terminal.Fit(call.Stderr, question), " ")
 	line, _ := bufio.NewReader(io.LimitReader(call.Stdin, 1<<10)).ReadString('\n')
 	if strings.TrimSpace(line) != "yes" {
@@ -225,23 +227,23 @@ func (call *adminCall) confirm(ctx context.Context, c adminCommand) error {
 	return nil
 }
 
-// ask makes a command of an operation whose answer is told to a person by tell.
-func ask[T any](tell func(adminCall, T) error) func(context.Context, adminCall) error {
+// simpleCommand returns a command that performs the operation of the same name, and prints its result.
+func simpleCommand[T any](printText func(adminCall, T) error) func(context.Context, adminCall) error {
 	return func(ctx context.Context, call adminCall) error {
 		var answer T
 		if err := call.do(ctx, call.name, &answer); err != nil {
 			return err
 		}
-		return report(call, answer, tell)
+		return report(call, answer, printText)
 	}
 }
 
-// report prints an answer: as JSON, or by tell.
-func report[T any](call adminCall, answer T, tell func(adminCall, T) error) error {
+// report prints an answer as JSON if --json is set, and otherwise with printText.
+func report[T any](call adminCall, answer T, printText func(adminCall, T) error) error {
 	if call.json {
 		return escape.PrintJSON(call.Stdout, answer)
 	}
-	return tell(call, answer)
+	return printText(call, answer)
 }
 
 // do asks the relay for an operation.

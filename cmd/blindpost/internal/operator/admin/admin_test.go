@@ -14,8 +14,8 @@ import (
 	"blindpost/shared/standalone"
 )
 
-// operated starts a relay that `blindpost admin` can ask, and returns what asks it.
-func operated(t *testing.T) (folder string, ask func(in string, args ...string) (status int, out, err string)) {
+// startWithAdmin starts a relay, and returns its folder and a function that runs `blindpost admin` on it.
+func startWithAdmin(t *testing.T) (folder string, ask func(in string, args ...string) (status int, out, err string)) {
 	t.Helper()
 	r := startRelay(t, nil)
 	r.log.With("a", 1).Warn("the roof leaks", "since", "May")
@@ -25,27 +25,27 @@ func operated(t *testing.T) (folder string, ask func(in string, args ...string) 
 }
 
 func TestAdminCommands(t *testing.T) {
-	folder, ask := operated(t)
+	folder, ask := startWithAdmin(t)
 	backup := filepath.Join(t.TempDir(), "backup")
 	for _, c := range []struct {
 		args, in string
 		status   int
 		out, err string
 	}{
-		{"", "", 2, "", "what to do? There are overview, list"},
+		{"", "", 2, "", "missing subcommand; choose one of: overview, list"},
 		{"forgit x", "", 2, "", "the nearest is forget"},
-		{"show", "", 2, "", "use it as `blindpost admin show ID`"},
-		{"revoke a", "", 2, "", "use it as `blindpost admin revoke ID PEER`"},
-		{"list a", "", 2, "", "use it as `blindpost admin list`"},
-		{"list --aws Blindpost", "", 2, "", "--aws excludes"},
+		{"show", "", 2, "", "usage: `blindpost admin show ID`"},
+		{"revoke a", "", 2, "", "usage: `blindpost admin revoke ID PEER`"},
+		{"list a", "", 2, "", "usage: `blindpost admin list`"},
+		{"list --aws Blindpost", "", 2, "", "--aws must not be combined with"},
 		{"compact --aws Blindpost --data-dir=", "", 2, "", "there is no database file on AWS"},
 		{"backup x --aws Blindpost --data-dir=", "", 2, "", "there is no database file on AWS"},
 		{"--help", "", 0, "disconnect ID [PEER]", ""},
 		{"overview", "", 0, "warn  the roof leaks a=1 since=May", ""},
-		{"list", "", 0, "Nobody is here yet", ""},
+		{"list", "", 0, "There are no namespaces, devices or boats yet", ""},
 		{"check", "", 0, "0 faults", ""},
 		{"check --json", "", 0, `"faults": []`, ""},
-		{"compact", "", 0, "the database had", ""},
+		{"compact", "", 0, "the database went from", ""},
 		{"quota --set members=5,crew:stored-bytes=1MiB", "", 0, "members=5, crew:stored-bytes=1MiB", ""},
 		{"quota --set members=,phones=1", "", 1, "", "a quota must be rules such as"},
 		{"quota abc --set members=1", "", 1, "", "a rule is for all or for a label"},
@@ -60,11 +60,11 @@ func TestAdminCommands(t *testing.T) {
 		{"forget abc --yes", "", 1, "", "nobody here has that id"},
 		{"purge --yes abc", "", 1, "", "nobody here has that id"},
 		{"revoke abc d", "", 1, "", "nobody here has that id"},
-		{"backup " + backup, "", 0, "read back and found whole", ""},
+		{"backup " + backup, "", 0, "read back and verified", ""},
 		{"backup " + backup, "", 1, "", "exists already"},
 		{"restore " + backup, "", 1, "", "there is a database in " + folder + " already"},
 		{"restore " + backup + ".not --data-dir " + filepath.Join(folder, "new"), "", 1, "", "the backup cannot be opened"},
-		{"restore " + backup + " --data-dir " + filepath.Join(folder, "new"), "", 0, "read back and found whole", ""},
+		{"restore " + backup + " --data-dir " + filepath.Join(folder, "new"), "", 0, "read back and verified", ""},
 		{"overview --data-dir " + filepath.Join(folder, "new"), "", 1, "", "no relay is running with the data folder"},
 	} {
 		status, out, err := ask(c.in, strings.Fields(c.args)...)
@@ -74,21 +74,21 @@ func TestAdminCommands(t *testing.T) {
 	}
 	n, err := standalone.Open(standalone.Config{DataDir: filepath.Join(folder, "new"), Limits: standalone.DefaultLimits()})
 	if err != nil {
-		t.Fatalf("what was restored does not open: %v", err)
+		t.Fatalf("failed to open the restored database: %v", err)
 	}
 	if err := n.Shutdown(t.Context(), 0); err != nil {
 		t.Error(err)
 	}
-	hardRestores(t, backup)
+	checkRestoreEdgeCases(t, backup)
 }
 
-// The JSON of overview has every name that docs/relay-reference.md describes, and the document describes each.
+// docs/relay-reference.md describes every member of the JSON that overview prints.
 func TestOverviewIsDescribed(t *testing.T) {
-	_, ask := operated(t)
+	_, ask := startWithAdmin(t)
 	status, out, _ := ask("", "overview", "--json")
 	var o map[string]any
 	if err := json.Unmarshal([]byte(out), &o); err != nil || status != 0 {
-		t.Fatal(err, out)
+		t.Fatalf("overview --json = status %d, %q (%v), want status 0 and JSON", status, out, err)
 	}
 	f, err := os.Open("../../../../../docs/relay-reference.md")
 	if err != nil {
@@ -106,7 +106,8 @@ func TestOverviewIsDescribed(t *testing.T) {
 		case map[string]any:
 			for name, inner := range v {
 				at := strings.TrimPrefix(path+"."+name, ".")
-				if names++; !strings.Contains(string(text), "`"+at+"`") {
+				names++
+				if !strings.Contains(string(text), "`"+at+"`") {
 					t.Errorf("docs/relay-reference.md does not say what `%s` is", at)
 				}
 				if at != "series" {
@@ -121,22 +122,22 @@ func TestOverviewIsDescribed(t *testing.T) {
 	}
 	look(o, "")
 	if names < 25 {
-		t.Errorf("only %d names were seen", names)
+		t.Errorf("only %d names were seen, want at least 25", names)
 	}
 }
 
 func TestTablesOfQuotaAndTrail(t *testing.T) {
 	var out bytes.Buffer
 	call := adminCall{Env: cli.Env{Stdout: &out}}
-	if err := tellQuotas(call, admin.Quotas{ID: "skald/a", Use: []admin.Use{{Name: "members", Used: 2}, {Name: "stored-bytes", Used: 9, Limit: 2048}}}); err != nil {
+	if err := printQuotas(call, admin.Quotas{ID: "skald/a", Use: []admin.Use{{Name: "members", Used: 2}, {Name: "stored-bytes", Used: 9, Limit: 2048}}}); err != nil {
 		t.Fatal(err)
 	}
-	if err := tellTrail(call, admin.Trail{Entries: []admin.Trace{{From: "a", To: "b", Message: "7", Bytes: 9, What: "accepted"}, {To: "b", Count: 2, What: "dropped", Why: "purged"}}}); err != nil {
+	if err := printTrail(call, admin.Trail{Entries: []admin.Trace{{From: "a", To: "b", Message: "7", Bytes: 9, What: "accepted"}, {To: "b", Count: 2, What: "dropped", Why: "purged"}}}); err != nil {
 		t.Fatal(err)
 	}
 	for _, row := range []string{"members 2 none", "stored-bytes 9 bytes 2.0 KB", "a b 7 9 bytes accepted Jan", "- b 2 in all - dropped: purged"} {
 		if !strings.Contains(strings.Join(strings.Fields(out.String()), " "), row) {
-			t.Errorf("no %q in\n%s", row, &out)
+			t.Errorf("the output lacks the row %q:\n%s", row, &out)
 		}
 	}
 }

@@ -21,7 +21,9 @@ func TestAnInvisibleCharacterInAnIDIsPointedOut(t *testing.T) {
 }
 
 func TestAdmittedBeforeTheyConnect(t *testing.T) {
-	ana, listed, device := skaldID("ab"), skaldID("cd"), "agentknock/01ARZ3NDEKTSV4RRFFQ69G5FAV"
+	ana := skaldID("ab")
+	listed := skaldID("cd")
+	device := "agentknock/01ARZ3NDEKTSV4RRFFQ69G5FAV"
 	r := startRelay(t, nil, "admission=ask", "admitted="+listed)
 	r.want(0, "", "quota", "--set", "members=5")
 	r.want(0, ana+": done", "admit", strings.ToUpper(ana), "--label", "Ana")
@@ -32,10 +34,10 @@ func TestAdmittedBeforeTheyConnect(t *testing.T) {
 	var all []admin.Admitted
 	must(t, json.Unmarshal([]byte(r.want(0, "", "list", "--admitted", "--json")), &all))
 	if len(all) != 4 || all[2].ID != ana || all[2].Label != "Ana" || all[2].At == nil || all[2].At.Unix() <= 0 || all[3].At != nil {
-		t.Errorf("admitted are %+v", all)
+		t.Errorf("list --admitted = %+v, want four ids, with Ana's label and time, and no time for the one from the settings", all)
 	}
 	r.want(0, "[]", "list", "--json")
-	r.want(2, "--asking excludes --admitted", "list", "--asking", "--admitted")
+	r.want(2, "--asking must not be combined with --admitted", "list", "--asking", "--admitted")
 
 	r.want(1, ana+" is admitted, but has not connected", "show", "Ana")
 	r.want(1, "name one of its boats", "disconnect", "fleet")
@@ -47,14 +49,14 @@ func TestAdmittedBeforeTheyConnect(t *testing.T) {
 	for _, name := range []string{"Anna", "fleet", device} {
 		r.want(0, "done", "forget", name, "--yes")
 	}
-	r.knock(ana)
+	r.requestAdmission(ana)
 	r.group(listed)
-	r.want(0, "Nobody is admitted", "list", "--admitted")
+	r.want(0, "No admitted id", "list", "--admitted")
 }
 
 func TestOverviewNamesWhoWaitsAndSaysThatPushIsOff(t *testing.T) {
 	r := startRelay(t, nil, "admission=ask", "web-push=false")
-	r.knock(skaldID("ab"))
+	r.requestAdmission(skaldID("ab"))
 	r.want(0, "Waiting for admission: 1.", "overview")
 	r.want(0, skaldID("ab")+" 192.0.2.7", "overview")
 	r.want(0, `"asking": [ { "id": "`+skaldID("ab"), "overview", "--json")
@@ -63,10 +65,10 @@ func TestOverviewNamesWhoWaitsAndSaysThatPushIsOff(t *testing.T) {
 	r.want(0, `"push": { "web": true, "ios": false, "android": true }`, "overview", "--json")
 }
 
-func TestAStrangerIsNotAdmittedInPlaceOfALabel(t *testing.T) {
+func TestAnUnknownClientIsNotAdmittedInPlaceOfALabel(t *testing.T) {
 	r := startRelay(t, nil, "admission=ask")
 	r.want(0, "done", "admit", skaldID("11"), "--label", "cafe")
-	r.knock(skaldID("cafe"))
+	r.requestAdmission(skaldID("cafe"))
 	r.want(1, skaldID("11")+" cafe "+skaldID("cafe"), "admit", "cafe", "--label", "bar")
 	r.group(skaldID("cafe1"))
 	r.want(0, skaldID("cafe")+": done", "admit", "CAF")
@@ -78,13 +80,13 @@ func TestAmbiguityListsTheFirstCandidates(t *testing.T) {
 		r.group(skaldID(fmt.Sprintf("a%02d", i)))
 	}
 	r.want(1, skaldID("a09")+" and 2 more", "purge", "a")
-	r.want(2, "PEER is empty", "purge", "a01", "", "--yes")
+	r.want(2, "PEER must not be empty", "purge", "a01", "", "--yes")
 }
 
-// meanwhile is a person who does something before typing yes.
-type meanwhile func()
+// yesAfter is a standard input that runs a function before it answers yes.
+type yesAfter func()
 
-func (do meanwhile) Read(p []byte) (int, error) {
+func (do yesAfter) Read(p []byte) (int, error) {
 	do()
 	return copy(p, "yes\n"), io.EOF
 }
@@ -94,18 +96,19 @@ func TestACommandHitsWhatWasConfirmed(t *testing.T) {
 	first, second := skaldID("11"), skaldID("22")
 	r.want(0, "done", "admit", first, "--label", "old")
 	r.want(2, "nothing was done", "forget", "old")
-	status, out, asked := runAdmin(meanwhile(func() {
+	status, out, asked := runAdmin(yesAfter(func() {
 		r.want(0, "done", "admit", first, "--label", "older")
 		r.want(0, "done", "admit", second, "--label", "old")
 	}), "forget", "old", "--data-dir", r.folder)
 	if status != 0 || !strings.Contains(asked, "forget "+first+" (old)") || out != first+": done\n" {
-		t.Errorf("status %d: %s%s", status, asked, out)
+		t.Errorf("forget = status %d, %q, %q, want it to confirm and forget %s", status, asked, out, first)
 	}
 }
 
 func TestLabelsHaveALimit(t *testing.T) {
 	r := startRelay(t, nil)
-	id, longest := skaldID("ab"), strings.Repeat("家", admin.MaxLabel)
+	id := skaldID("ab")
+	longest := strings.Repeat("家", admin.MaxLabel)
 	r.group(id)
 	r.want(0, "done", "admit", id, "--label", longest)
 	r.want(1, "at most 200 characters, and this one has 201", "admit", id, "--label", longest+"x")
@@ -125,7 +128,7 @@ func TestForeignTextIsEscaped(t *testing.T) {
 	r.group(id)
 	r.want(0, "done", "admit", id, "--label", hostile)
 	r.want(0, "done", "admit", skaldID("ab2"), "--label", hostile)
-	r.knock("aelos/家族 👋\u202eforged")
+	r.requestAdmission("aelos/家族 👋\u202eforged")
 	r.log.Warn("a provider has failed", "error", hostile)
 	for _, c := range []struct {
 		status int
@@ -136,7 +139,7 @@ func TestForeignTextIsEscaped(t *testing.T) {
 		for _, flag := range []string{"--json=false", "--json"} {
 			for line := range strings.SplitSeq(r.want(c.status, "家族 👋", append(strings.Fields(c.args), flag)...), "\n") {
 				if escape.Line(line) != line || strings.HasPrefix(line, "forged") {
-					t.Errorf("%s %s prints %q", c.args, flag, line)
+					t.Errorf("%s %s prints %q, want the text escaped", c.args, flag, line)
 				}
 			}
 		}
@@ -144,6 +147,6 @@ func TestForeignTextIsEscaped(t *testing.T) {
 	var g admin.Group
 	must(t, json.Unmarshal([]byte(r.want(0, "", "show", id, "--json")), &g))
 	if g.Label != hostile {
-		t.Errorf("the JSON has the label %q", g.Label)
+		t.Errorf("the JSON has the label %q, want %q", g.Label, hostile)
 	}
 }

@@ -23,15 +23,15 @@ func adminCheck(ctx context.Context, call adminCall) error {
 		return fmt.Errorf("a process is using the database in %s, but does not answer: a relay is still starting, or its log says why it has no socket", call.folder)
 	}
 	if err == nil {
-		err = report(call, c, tellCheck)
+		err = report(call, c, printCheck)
 	}
 	if err == nil && len(c.Faults) > 0 {
-		err = fmt.Errorf("%d things that are stored do not agree: please report them", len(c.Faults))
+		err = fmt.Errorf("found %d inconsistencies in the stored data: please report them", len(c.Faults))
 	}
 	return err
 }
 
-func tellCheck(call adminCall, c admin.Checked) error {
+func printCheck(call adminCall, c admin.Checked) error {
 	if c.Stopped {
 		call.say("No relay is running: this is the database in %s.", call.folder)
 	}

@@ -14,20 +14,20 @@ import (
 	"blindpost/shared/table/bolt"
 )
 
-// copied is the answer of backup and restore.
-type copied struct {
+// copyResult is the answer of backup and restore.
+type copyResult struct {
 	File  string `json:"file"`
 	Bytes int64  `json:"bytes"`
 	Items int    `json:"items"`
 }
 
-func tellCopied(call adminCall, c copied) error {
-	call.say("%s: %s, %d items, read back and found whole", c.File, bytesText(c.Bytes), c.Items)
+func printCopied(call adminCall, c copyResult) error {
+	call.say("%s: %s, %d items, read back and verified", c.File, bytesText(c.Bytes), c.Items)
 	return nil
 }
 
 func adminBackup(ctx context.Context, call adminCall) error {
-	c := copied{File: call.file}
+	c := copyResult{File: call.file}
 	var err error
 	c.Bytes, err = call.client.Backup(ctx, call.file, func(path string) error {
 		c.Items, err = bolt.Verify(path)
@@ -36,10 +36,11 @@ func adminBackup(ctx context.Context, call adminCall) error {
 	if err != nil {
 		return err
 	}
-	return report(call, c, tellCopied)
+	return report(call, c, printCopied)
 }
 
-// adminRestore works without a relay: one that runs has a database.
+// adminRestore works directly on the files. It refuses a folder that has a database, so no relay
+// can be running there.
 func adminRestore(_ context.Context, call adminCall) error {
 	path := filepath.Join(call.folder, standalone.DatabaseFile)
 	if _, err := os.Lstat(path); err == nil {
@@ -59,12 +60,12 @@ func adminRestore(_ context.Context, call adminCall) error {
 	}
 	_, missing := os.Lstat(call.folder)
 	if err := os.MkdirAll(call.folder, fs.FileMode(0o700)); err != nil {
-		return fmt.Errorf("failed to make the data folder: %w", err)
+		return fmt.Errorf("failed to create the data folder: %w", err)
 	}
-	c := copied{File: path}
+	c := copyResult{File: path}
 	var ownership string
 	c.Bytes, err = socket.PlaceWith(path, from, sum, func(f *os.File) { ownership = keepOwner(f, call.folder) }, func(part string) error {
-		if c.Items, err = bolt.Verify(part); err != nil { // the operator knows the backup, and the copy is about to go
+		if c.Items, err = bolt.Verify(part); err != nil { // name the backup, because the temporary copy is about to be deleted
 			return errors.New(strings.ReplaceAll(err.Error(), part, call.file))
 		}
 		return nil
@@ -78,7 +79,7 @@ func adminRestore(_ context.Context, call adminCall) error {
 	if ownership != "" {
 		call.note("%s", ownership)
 	}
-	return report(call, c, tellCopied)
+	return report(call, c, printCopied)
 }
 
 // keepOwner gives a new database to the owner of its folder: only a file's owner can open it, and a restore is often run

@@ -13,8 +13,8 @@ import (
 	"blindpost/shared/standalone"
 )
 
-// hardRestores restores a backup where things have gone wrong before.
-func hardRestores(t *testing.T, backup string) {
+// checkRestoreEdgeCases checks restoring over a symbolic link, after a killed restore, and from a changed backup.
+func checkRestoreEdgeCases(t *testing.T, backup string) {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -26,7 +26,8 @@ func hardRestores(t *testing.T, backup string) {
 	}
 
 	// Root restores into a folder whose owner has left a link there.
-	folder, victim := t.TempDir(), filepath.Join(t.TempDir(), "victim")
+	folder := t.TempDir()
+	victim := filepath.Join(t.TempDir(), "victim")
 	must(os.WriteFile(victim, []byte("precious"), 0o600))
 	must(os.Symlink(victim, filepath.Join(folder, standalone.DatabaseFile+".part")))
 	must(restore(folder))
@@ -38,7 +39,7 @@ func hardRestores(t *testing.T, backup string) {
 	folder = t.TempDir()
 	must(os.WriteFile(filepath.Join(folder, standalone.DatabaseFile+".part"), []byte("half"), 0o600))
 	if n, err := standalone.Open(standalone.Config{DataDir: folder, Limits: standalone.DefaultLimits()}); err == nil {
-		t.Error("a relay begins with nothing beside half of a restore")
+		t.Error("Open beside an unfinished restore succeeded, want an error")
 		must(n.Shutdown(t.Context(), 0))
 	} else {
 		must(restore(folder))
@@ -49,13 +50,13 @@ func hardRestores(t *testing.T, backup string) {
 	must(err)
 	must(os.WriteFile(backup, append(whole, bytes.Repeat([]byte{0}, 4096)...), 0o600))
 	if err := restore(t.TempDir()); err == nil || !strings.Contains(err.Error(), "SHA-256") {
-		t.Errorf("a backup that has changed: %v", err)
+		t.Errorf("restoring a changed backup = %v, want a checksum error", err)
 	}
 }
 
 func TestAFailedRestoreLeavesNothing(t *testing.T) {
 	backup, folder := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "data")
-	startRelay(t, nil).want(0, "found whole", "backup", backup)
+	startRelay(t, nil).want(0, "verified", "backup", backup)
 	whole, err := os.ReadFile(backup)
 	must(t, err)
 	sum := socket.SumOf(backup)
@@ -63,7 +64,7 @@ func TestAFailedRestoreLeavesNothing(t *testing.T) {
 		t.Helper()
 		wantAdmin(t, 1, text, "restore", backup, "--data-dir", folder)
 		if _, err := os.Lstat(folder); err == nil {
-			t.Errorf("%s: the data folder stays", text)
+			t.Errorf("%s: the failed restore left its data folder behind", text)
 		}
 	}
 	must(t, os.WriteFile(backup+".sha256", nil, 0o600))
@@ -78,7 +79,7 @@ func TestAFailedRestoreLeavesNothing(t *testing.T) {
 
 	must(t, os.WriteFile(backup, whole, 0o600))
 	must(t, os.WriteFile(backup+".sha256", []byte("\ufeffSHA256 (backup) = "+strings.ToUpper(sum)+"\r\n"), 0o600))
-	if said := wantAdmin(t, 0, "found whole", "restore", backup, "--data-dir", folder); strings.Contains(said, "no checksum") {
+	if said := wantAdmin(t, 0, "verified", "restore", backup, "--data-dir", folder); strings.Contains(said, "no checksum") {
 		t.Errorf("the checksum was not read: %s", said)
 	}
 }

@@ -22,8 +22,9 @@ func (call *adminCall) findRelay() error {
 	if err != nil {
 		return fmt.Errorf("%w\n--data-dir names the relay's folder without any other setting", err)
 	}
-	// A relay takes a relative folder from its working directory, which is not known here. Often that is the folder of
-	// its settings file. A restore has no database to confirm such a guess.
+	// A relay resolves a relative folder against its working directory, which is not known here.
+	// Often that is the folder of its settings file. A restore has no database to confirm such a
+	// guess.
 	if file != "" && !filepath.IsAbs(folder) && call.name != "restore" && !hasDatabase(folder) {
 		if beside := filepath.Join(filepath.Dir(file), folder); hasDatabase(beside) {
 			call.note("Using the data folder %s, beside the settings file.", beside)
@@ -38,7 +39,8 @@ func (call *adminCall) findRelay() error {
 		}
 		folder = cmp.Or(installed, folder)
 	}
-	call.folder, call.client = folder, socket.NewClient(folder)
+	call.folder = folder
+	call.client = socket.NewClient(folder)
 	return nil
 }
 
@@ -73,16 +75,16 @@ func hasDatabase(folder string) bool {
 	return err == nil
 }
 
-// explain adds to the error of a relay that was not found what its data folder shows.
+// explain adds the likely cause to socket.ErrNotRunning, based on what the data folder contains.
 func (call adminCall) explain(ctx context.Context, err error) error {
 	if !errors.Is(err, socket.ErrNotRunning) {
 		return err
 	}
-	if cure := localrelay.ExplainStopped(ctx, call.Env, call.folder); cure != "" {
-		return errors.New(cure)
+	if advice := localrelay.ExplainStopped(ctx, call.Env, call.folder); advice != "" {
+		return errors.New(advice)
 	}
 	if call.folder == packageFolder {
-		return fmt.Errorf("%w with the data folder %s: `sudo systemctl start blindpost` starts that of the package, "+
+		return fmt.Errorf("%w with the data folder %s: `sudo systemctl start blindpost` starts the package's relay, "+
 			"and --data-dir names another folder", socket.ErrNotRunning, call.folder)
 	}
 	why := "that folder has no database"
@@ -92,7 +94,7 @@ func (call adminCall) explain(ctx context.Context, err error) error {
 		why = "that folder has a database: its relay is stopped or still starting, or its log says why it has no socket"
 	}
 	if abs, err := filepath.Abs(call.folder); err == nil && !filepath.IsAbs(call.folder) {
-		why += fmt.Sprintf("\nthe path is relative, and means %s here; a relay takes it from its own working directory, so give --data-dir as an absolute path", abs)
+		why += fmt.Sprintf("\nthe path is relative, and means %s here; a relay resolves it against its own working directory, so give --data-dir as an absolute path", abs)
 	}
 	return fmt.Errorf("%w\n%s", err, why)
 }

@@ -29,7 +29,7 @@ func TestTheRelayIsFoundOrItIsSaidWhyNot(t *testing.T) {
 	r.stop()
 	r.want(1, "its relay is stopped", "list")
 	if left, err := os.ReadDir(elsewhere); err != nil || len(left) > 0 {
-		t.Errorf("made in the working directory: %v, %v", left, err)
+		t.Errorf("the working directory has %v (%v), want it empty", left, err)
 	}
 }
 

@@ -16,28 +16,28 @@ func adminList(ctx context.Context, call adminCall) error {
 	switch {
 	case call.asking:
 		call.name = "asking"
-		return ask(tellAsking)(ctx, call)
+		return simpleCommand(printAsking)(ctx, call)
 	case call.admitted:
 		call.name = "admitted"
-		return ask(tellAdmitted)(ctx, call)
+		return simpleCommand(printAdmitted)(ctx, call)
 	}
 	// The JSON has groups only: scripts count them, and pass their ids to other commands.
-	return ask(func(call adminCall, groups []admin.Group) error {
+	return simpleCommand(func(call adminCall, groups []admin.Group) error {
 		var admitted []admin.Admitted
 		if err := call.do(ctx, "admitted", &admitted); err != nil && !errors.Is(err, socket.ErrOperation) {
 			return err
 		}
-		if err := tellGroups(call, groups); err != nil || len(admitted) == 0 {
+		if err := printGroups(call, groups); err != nil || len(admitted) == 0 {
 			return err
 		}
 		call.say("")
-		return tellAdmitted(call, admitted)
+		return printAdmitted(call, admitted)
 	})(ctx, call)
 }
 
-func tellGroups(call adminCall, groups []admin.Group) error {
+func printGroups(call adminCall, groups []admin.Group) error {
 	if len(groups) == 0 {
-		call.say("Nobody is here yet.")
+		call.say("There are no namespaces, devices or boats yet.")
 		return nil
 	}
 	slices.SortFunc(groups, func(a, b admin.Group) int { return strings.Compare(a.ID, b.ID) })
@@ -48,14 +48,15 @@ func tellGroups(call adminCall, groups []admin.Group) error {
 	return call.table(rows...)
 }
 
-func tellAdmitted(call adminCall, admitted []admin.Admitted) error {
+func printAdmitted(call adminCall, admitted []admin.Admitted) error {
 	if len(admitted) == 0 {
-		call.say("Nobody is admitted who has not connected.")
+		call.say("No admitted id is waiting for its first connection.")
 		return nil
 	}
 	rows := [][]string{{"ID", "ADMITTED", "STATE", "LABEL"}}
 	for _, x := range admitted {
-		when, state := "in the settings", "not connected"
+		when := "in the settings"
+		state := "not connected"
 		if x.At != nil {
 			when = ago(x.At) + " ago"
 		}
@@ -67,9 +68,9 @@ func tellAdmitted(call adminCall, admitted []admin.Admitted) error {
 	return call.table(rows...)
 }
 
-func tellAsking(call adminCall, asking []admin.Asking) error {
+func printAsking(call adminCall, asking []admin.Asking) error {
 	if len(asking) == 0 {
-		call.say("Nobody asks.")
+		call.say("Nobody is waiting for admission.")
 		return nil
 	}
 	rows := [][]string{{"ID", "FROM", "FIRST", "LAST", "TIMES"}}

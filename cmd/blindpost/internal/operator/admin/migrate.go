@@ -35,7 +35,7 @@ func RunMigrate(ctx context.Context, e cli.Env, args []string) int {
 	}
 	began := time.Now()
 	_, _, interactive := terminal.Size(e.Stderr)
-	bar := &progress{w: e.Stderr, terminal: interactive, now: time.Now, heard: began}
+	bar := &progress{w: e.Stderr, terminal: interactive, now: time.Now, updated: began}
 	m := standalone.Move{DataDir: folder, Now: func() time.Time { return began }, Progress: bar.show}
 	var r move.Result
 	switch m.Other, err = openTable(ctx, s.to+s.from, m.Now); {

@@ -11,14 +11,14 @@ import (
 	"blindpost/shared/relay/admin"
 )
 
-// overview is the answer of `blindpost admin overview`. Who asks is not part of admin.Overview, because the status page
-// serves that without authentication.
+// overview is the answer of `blindpost admin overview`. The list of pending admissions is not part
+// of admin.Overview, because the status page serves that without authentication.
 type overview struct {
 	admin.Overview
 	Asking []admin.Asking `json:"asking"`
 }
 
-// askingShown is how many of those who wait for admission the overview names, the latest first.
+// askingShown is how many pending admissions the overview lists, newest first.
 const askingShown = 5
 
 func adminOverview(ctx context.Context, call adminCall) error {
@@ -29,11 +29,11 @@ func adminOverview(ctx context.Context, call adminCall) error {
 	if err := call.do(ctx, "asking", &o.Asking); err != nil {
 		return err
 	}
-	return report(call, o, tellOverview)
+	return report(call, o, printOverview)
 }
 
-func tellOverview(call adminCall, o overview) error {
-	if o.Started != nil { // functions have no start
+func printOverview(call adminCall, o overview) error {
+	if o.Started != nil { // a relay on Lambda has no start time
 		call.say("Blindpost %s, running for %s", cmp.Or(o.Version, "of an unknown version"), ago(o.Started))
 		call.say("")
 	}
@@ -47,7 +47,7 @@ func tellOverview(call adminCall, o overview) error {
 	call.say("")
 	if len(o.Asking) > 0 {
 		call.say("Waiting for admission: %d. `blindpost admin admit ID` lets one in, `list --asking` shows all.", len(o.Asking))
-		if err := tellAsking(call, o.Asking[:min(len(o.Asking), askingShown)]); err != nil {
+		if err := printAsking(call, o.Asking[:min(len(o.Asking), askingShown)]); err != nil {
 			return err
 		}
 		call.say("")

@@ -4,5 +4,5 @@ package admin
 
 import "io/fs"
 
-// ownerOf knows none here: a new file inherits the access rights of its folder.
+// ownerOf reports no owner on this system, where a new file inherits the access rights of its folder.
 func ownerOf(fs.FileInfo) (uid, gid int, known bool) { return 0, 0, false }

@@ -8,7 +8,7 @@ import (
 	"blindpost/shared/relay/admin"
 )
 
-func tellQuotas(call adminCall, q admin.Quotas) error {
+func printQuotas(call adminCall, q admin.Quotas) error {
 	if q.ID == "" {
 		return call.table(
 			[]string{"from the settings", cmp.Or(strings.Join(q.Settings, ", "), "none")},
@@ -20,7 +20,8 @@ func tellQuotas(call adminCall, q admin.Quotas) error {
 	for _, u := range q.Use {
 		used, limit := fmt.Sprint(u.Used), fmt.Sprint(u.Limit)
 		if strings.Contains(u.Name, "bytes") {
-			used, limit = bytesText(u.Used), bytesText(u.Limit)
+			used = bytesText(u.Used)
+			limit = bytesText(u.Limit)
 		}
 		if u.Limit == 0 {
 			limit = "none"

@@ -38,7 +38,8 @@ func startRelay(t *testing.T, reload func(context.Context) (admin.Reloaded, erro
 		name, value, _ := strings.Cut(s, "=")
 		must(t, v.Set("", settings.Flag, name, value))
 	}
-	m, warnings := metrics.New(metrics.Options{}), admin.NewWarnings(slog.DiscardHandler)
+	m := metrics.New(metrics.Options{})
+	warnings := admin.NewWarnings(slog.DiscardHandler)
 	var err error
 	r.node, err = standalone.Open(standalone.Config{DataDir: r.folder, Limits: standalone.LimitsFrom(v), Metrics: m})
 	must(t, err)
@@ -82,15 +83,15 @@ func (r *testRelay) want(status int, text string, args ...string) string {
 	return wantAdmin(r.t, status, text, append(args, "--data-dir", r.folder)...)
 }
 
-// knock lets an id ask for admission.
-func (r *testRelay) knock(id string) {
+// requestAdmission lets an id ask for admission.
+func (r *testRelay) requestAdmission(id string) {
 	r.t.Helper()
 	if in, err := r.node.Relay.MayBegin(r.t.Context(), id, netip.MustParseAddr("192.0.2.7")); in || err != nil {
-		r.t.Fatalf("%s came in: %v", id, err)
+		r.t.Fatalf("MayBegin(%s) = true or failed (%v), want false, nil", id, err)
 	}
 }
 
-// group stores as much of a namespace as makes it appear in the list.
+// group stores the minimum of a namespace that makes it appear in the list.
 func (r *testRelay) group(id string) {
 	r.t.Helper()
 	_, err := r.node.Database().Write(r.t.Context(), r.node.Relay.RootOp(id, "generation", "agent"))

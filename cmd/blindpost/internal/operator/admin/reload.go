@@ -20,7 +20,7 @@ func adminReload(ctx context.Context, call adminCall) error {
 		return fmt.Errorf("%w; send it SIGHUP instead, and read its log", err)
 	}
 	if err == nil {
-		err = report(call, r, tellReloaded)
+		err = report(call, r, printReloaded)
 	}
 	if err == nil && len(r.Failed) > 0 {
 		err = errors.New("not everything was applied:\n" + strings.Join(r.Failed, "\n"))
@@ -28,7 +28,7 @@ func adminReload(ctx context.Context, call adminCall) error {
 	return err
 }
 
-func tellReloaded(call adminCall, r admin.Reloaded) error {
+func printReloaded(call adminCall, r admin.Reloaded) error {
 	var rows [][]string
 	for _, c := range r.Changed {
 		rows = append(rows, []string{"changed", fmt.Sprintf("%s: %s -> %s", c.Setting, cmp.Or(c.From, "(none)"), cmp.Or(c.To, "(none)"))})

@@ -9,7 +9,7 @@ import (
 	"blindpost/shared/relay/admin"
 )
 
-func tellTrail(call adminCall, t admin.Trail) error {
+func printTrail(call adminCall, t admin.Trail) error {
 	call.say("%s since %s UTC", t.ID, t.Since.Format(time.DateTime))
 	if len(t.Entries) == 0 {
 		call.say("Nothing has happened to a stored message since then. The trail does not reach further back.")
@@ -17,7 +17,8 @@ func tellTrail(call adminCall, t admin.Trail) error {
 	}
 	rows := [][]string{{"TIME", "FROM", "TO", "MESSAGE", "SIZE", "WHAT"}}
 	for _, e := range t.Entries {
-		message, size := cmp.Or(e.Message, "-"), "-"
+		message := cmp.Or(e.Message, "-")
+		size := "-"
 		if e.Count > 0 {
 			message = fmt.Sprintf("%d in all", e.Count)
 		}

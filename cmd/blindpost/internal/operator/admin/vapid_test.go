@@ -32,7 +32,10 @@ func TestTheVAPIDKeyIsCarried(t *testing.T) {
 		must(n.Shutdown(t.Context(), 0))
 		return key
 	}
-	first, restored, moved, backup := t.TempDir(), t.TempDir(), t.TempDir(), filepath.Join(t.TempDir(), "backup")
+	first := t.TempDir()
+	restored := t.TempDir()
+	moved := t.TempDir()
+	backup := filepath.Join(t.TempDir(), "backup")
 	want := keyIn(first, func(n *standalone.Node) {
 		var b bytes.Buffer
 		_, err := n.Database().Backup(t.Context(), &b)

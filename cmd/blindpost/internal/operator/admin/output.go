@@ -12,8 +12,8 @@ import (
 	"blindpost/shared/relay/admin"
 )
 
-// What `blindpost admin` tells a person. Ids, labels and warnings come from outside, so all of it goes through say, note
-// or table, which escape it.
+// This file has the text output of `blindpost admin`. Ids, labels and warnings come from outside,
+// so all output goes through say, note or table, which escape it.
 
 // say prints a sentence or two.
 func (call adminCall) say(format string, args ...any) {
@@ -109,7 +109,7 @@ func labelled(id, label string) string {
 	return id + " (" + label + ")"
 }
 
-func tellGroup(call adminCall, g admin.Group) error {
+func printGroup(call adminCall, g admin.Group) error {
 	call.say("%s%s", labelled(g.ID, g.Label), suspended(g))
 	rows := [][]string{{"PEER", "ROLE", "STATE", "PRESENCE", "WAITING", "PUSH", ""}}
 	for _, p := range g.Who {
@@ -122,8 +122,9 @@ func tellGroup(call adminCall, g admin.Group) error {
 	return call.table(rows...)
 }
 
-// tellDone says what was done, and how many of what.
-func tellDone(what string) func(adminCall, admin.Done) error {
+// printDone returns a function that prints an operation's result. If what is not empty, it describes
+// the result's count, as in "3 messages dropped".
+func printDone(what string) func(adminCall, admin.Done) error {
 	return func(call adminCall, d admin.Done) error {
 		text := strings.TrimSpace(d.ID + " " + d.Peer)
 		if what == "" {
@@ -135,7 +136,7 @@ func tellDone(what string) func(adminCall, admin.Done) error {
 	}
 }
 
-func tellCompact(call adminCall, c admin.Compacted) error {
-	_, err := fmt.Fprintf(call.Stdout, "the database had %s and has %s\n", bytesText(c.Before), bytesText(c.After))
+func printCompacted(call adminCall, c admin.Compacted) error {
+	_, err := fmt.Fprintf(call.Stdout, "the database went from %s to %s\n", bytesText(c.Before), bytesText(c.After))
 	return err
 }
