@@ -26,8 +26,8 @@ func withSetup(t *testing.T, e *emulator) {
 		return setup
 	}
 	setup := setUp(p, "--budget-email", "you@example.org")
-	setup.Shows("This creates the stack Blindpost", "brake: true", "you@example.org gets a mail", "as the region has none", "Creating the stack:", allIsWell)
-	setup.Shows("has not taken the access log yet")
+	setup.Shows("This creates the stack Blindpost", "brake: true", "you@example.org gets an email", "as the region has none", "Creating the stack:", allIsWell)
+	setup.Shows("has not accepted the access log yet")
 	setup.Lacks("credentials lack", "The spending brake is off")
 	if got := e.budget(t, stack); got != "5 you@example.org" {
 		t.Errorf("the budget is %q", got)
@@ -199,7 +199,7 @@ func brake(t *testing.T, e *emulator) {
 	run(0, "status").Shows("brake engaged until", "blindpost aws release")
 	c.run(1, "doctor", "--aws", stack, "--quick", "--timeout", "60s").Shows("FAILED brake engaged until")
 	update := run(0, "deploy", "--set", "mailbox-cap=150")
-	update.Shows("is engaged, and stays so", "not verified: the spending brake is engaged")
+	update.Shows("is engaged, and stays engaged", "not verified: the spending brake is engaged")
 	update.Lacks(allIsWell)
 	wantApp(http.StatusTooManyRequests)
 	run(0, "release").Shows("The brake is released")

@@ -11,7 +11,7 @@ type accessLine struct {
 	Error string // the type of API Gateway's own error
 }
 
-// cause says what has probably failed. It is "" for a line that tells of no failure.
+// cause says what has probably failed. It is "" for a line that does not report a failure.
 func (l accessLine) cause() string {
 	badStatus := len(l.HTTP) == 3 && l.HTTP >= "400"
 	hasError := l.Error != "" && l.Error != "-"
@@ -19,7 +19,7 @@ func (l accessLine) cause() string {
 	switch {
 	case l.Event == "", !badStatus && !hasError:
 		return ""
-	case isCall && l.HTTP == "410": // the peer has left, as peers do
+	case isCall && l.HTTP == "410": // the peer has disconnected, which is normal
 		return ""
 	case isCall && l.HTTP == "403":
 		return "A function may not call @connections."

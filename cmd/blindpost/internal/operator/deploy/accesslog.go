@@ -16,7 +16,7 @@ import (
 	"blindpost/shared/settings"
 )
 
-// How long a new logging role gets to come into force.
+// These constants bound the wait for a new logging role to take effect.
 const (
 	accessLogAttempts = 4
 	accessLogPause    = 10 * time.Second
@@ -74,15 +74,16 @@ func (t *target) updateWithAccessLog(ctx context.Context, template string, attem
 		if attempt == attempts {
 			return failed.causes[0], nil
 		}
-		t.printf("API Gateway has not taken the access log yet. Trying again in %s.", accessLogPause)
+		t.printf("API Gateway has not accepted the access log yet. Trying again in %s.", accessLogPause)
 		if err := backoff.Sleep(ctx, accessLogPause); err != nil {
 			return "", failure("turn on the access log", err)
 		}
 	}
 }
 
-// onlyInStages goes by the type of the resources, because AWS has many wordings for a refused log. If a stage has failed
-// for another reason, the update without the log reports that.
+// onlyInStages reports whether only API stages have failed. It looks at the resource types, because
+// AWS has many wordings for a refused log. If a stage has failed for another reason, the update
+// without the log reports that.
 func (e *changeError) onlyInStages() bool {
 	return !slices.ContainsFunc(e.causes, func(cause string) bool { return !strings.Contains(cause, "(AWS::ApiGatewayV2::Stage): ") })
 }

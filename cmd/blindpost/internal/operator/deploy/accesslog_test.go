@@ -76,7 +76,7 @@ func TestUpdateSurvivesARefusedRollbackOfTheAccessLog(t *testing.T) {
 	}
 	err = place.apply(t.Context(), &plan{found: &deployed{Record: awsstack.RecordOf(template)}, settings: v}, template)
 	if err != nil || account.status != "UPDATE_COMPLETE" || !strings.Contains(out.String(), "Warning: AWS refuses the access log") {
-		t.Errorf("the stack is %s (%v):\n%s", account.status, err, &out)
+		t.Errorf("after apply the stack is %s (%v), want UPDATE_COMPLETE and a warning:\n%s", account.status, err, &out)
 	}
 }
 

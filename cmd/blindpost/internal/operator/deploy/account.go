@@ -42,14 +42,14 @@ func (r request) run(ctx context.Context, e cli.Env) error {
 	}
 	switch r.operation {
 	case "status":
-		return t.locate(t.status(ctx))
+		return t.withRegion(t.status(ctx))
 	case "release":
-		return t.locate(t.release(ctx))
+		return t.withRegion(t.release(ctx))
 	}
-	return t.locate(t.destroy(ctx, r.deleteTable))
+	return t.withRegion(t.destroy(ctx, r.deleteTable))
 }
 
-// target is the place of one stack: its name in a region of an account.
+// target identifies one stack by its account, region and name, and holds the AWS clients for it.
 type target struct {
 	env                   cli.Env
 	name, account, region string
@@ -58,7 +58,7 @@ type target struct {
 	confirm               func(question string) (bool, error)
 	skipStuck             bool
 	verifyTimeout         time.Duration
-	poll                  time.Duration // between two looks at a change in progress
+	poll                  time.Duration // the interval for polling a change in progress
 
 	login   awsstack.Account
 	stacks  *cloudformation.Client
@@ -70,8 +70,8 @@ func (t *target) String() string {
 	return fmt.Sprintf("the stack %s in account %s, region %s", t.name, t.account, t.region)
 }
 
-// locate adds the region to an error, for the advice that [explained] gives. It is nil for nil.
-func (t *target) locate(err error) error {
+// withRegion adds the region to an error, for the advice that [explained] gives. It is nil for nil.
+func (t *target) withRegion(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -103,7 +103,7 @@ func (t *target) printf(format string, args ...any) {
 	fmt.Fprintln(t.env.Stdout, fit(strings.Join(lines, "\n"), lineWidth))
 }
 
-// paragraph is printf with an empty line behind it.
+// paragraph is printf followed by an empty line.
 func (t *target) paragraph(format string, args ...any) {
 	t.printf("%s\n", fmt.Sprintf(format, args...))
 }
@@ -137,7 +137,7 @@ func (d *deployed) output(name string) string {
 // find returns nil if there is no such stack.
 func (t *target) find(ctx context.Context) (*deployed, error) {
 	s, err := t.describe(ctx, t.name)
-	if awsstack.IsMissing(err) || err == nil && s.StackStatus == types.StackStatusDeleteComplete {
+	if awsstack.IsMissing(err) || (err == nil && s.StackStatus == types.StackStatusDeleteComplete) {
 		return nil, nil
 	}
 	if err != nil {

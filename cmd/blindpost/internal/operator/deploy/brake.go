@@ -10,7 +10,7 @@ import (
 	"blindpost/shared/settings"
 )
 
-// release lifts the spending brake, also that of a stack of the CDK.
+// release lifts the spending brake, including that of a stack deployed with the CDK.
 func (t *target) release(ctx context.Context) error {
 	d, err := t.find(ctx)
 	if err != nil {
@@ -29,7 +29,7 @@ func (t *target) release(ctx context.Context) error {
 		return nil
 	}
 	t.paragraph("The spending brake of %s is %s.", t, brake)
-	t.paragraph("Releasing it starts a new allowance. If the flood goes on, it will use that up too, and the brake will engage again.")
+	t.paragraph("Releasing it starts a new allowance. If the flood continues, it will use that up too, and the brake will engage again.")
 	if err := t.ask("Release?"); err != nil {
 		return err
 	}
@@ -57,7 +57,8 @@ func (t *target) brakeStatus(ctx context.Context, d *deployed, relay *doctor.Sta
 	return brake.String(), advice
 }
 
-// recommendBrake ends the creation of a stack without the brake, because the plan has scrolled away by then.
+// recommendBrake warns after a stack was created without the brake, because the plan has scrolled
+// away by then.
 func (t *target) recommendBrake(v settings.Values) {
 	if !settings.Brake.Of(v) {
 		t.printf("\nThe spending brake is off. %s To prevent that:\n%s", awsstack.WorstCase(v), t.command("deploy", "--set", settings.Brake.Name+"=true"))

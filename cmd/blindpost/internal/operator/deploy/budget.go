@@ -15,8 +15,8 @@ import (
 	"blindpost/shared/settings"
 )
 
-// budgetName names the budget in a region whose CloudFormation has none. Budgets are global, and their names have at
-// most 100 characters.
+// budgetName names the budget in a region whose CloudFormation has no resource type for budgets.
+// Budgets are global, and their names have at most 100 characters.
 func (t *target) budgetName() string { return fmt.Sprintf("%.60s-%s-blindpost", t.name, t.region) }
 
 // overBudget is the notification of the template's budget.
@@ -63,7 +63,7 @@ func (t *target) syncBudget(ctx context.Context, oldEmail string, v settings.Val
 	return failure("set up the budget "+name, err)
 }
 
-// sameAmount allows for "5.0", which AWS makes of "5".
+// sameAmount compares two amounts as numbers, because AWS returns "5" as "5.0".
 func sameAmount(a, b *types.Spend) bool {
 	if a == nil {
 		return false
@@ -73,7 +73,8 @@ func sameAmount(a, b *types.Spend) bool {
 	return errX == nil && errY == nil && x == y
 }
 
-// subscribe keeps the subscribers that the user has added.
+// subscribe replaces oldEmail with email among the budget's subscribers, and keeps any that the
+// user has added.
 func (t *target) subscribe(ctx context.Context, client *budgets.Client, oldEmail, email string) error {
 	name := t.budgetName()
 	subscriber := func(address string) *types.Subscriber {
@@ -103,7 +104,9 @@ func (t *target) subscribe(ctx context.Context, client *budgets.Client, oldEmail
 	return err
 }
 
-// deleteBudget needs no permission unless a budget is expected. It tries anyway, because an interrupted run may have left one.
+// deleteBudget deletes the budget that syncBudget created. It tries even if none is expected,
+// because an interrupted run may have left one, but then ignores errors such as a missing
+// permission.
 func (t *target) deleteBudget(ctx context.Context, expected bool) error {
 	if awsstack.HasBudgetResource(t.region) {
 		return nil

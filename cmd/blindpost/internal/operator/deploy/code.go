@@ -24,11 +24,11 @@ import (
 	"blindpost/internal/awsstack"
 )
 
-// carried is functions/internal/bundle, compiled for Linux and compressed. The file in the source tree is empty:
+// embeddedFunctions is functions/internal/bundle, compiled for Linux and compressed. The file in the source tree is empty:
 // packaging/build overlays it, so no build can pick up the functions of an older one.
 //
 //go:embed functions.gz
-var carried string
+var embeddedFunctions string
 
 // functionCode is the zip file that Lambda runs.
 type functionCode struct {
@@ -43,8 +43,8 @@ const (
 	elfARM64     = 183
 )
 
-// pack makes the zip file from a compressed program. Its key follows from the program, so that an update without new code
-// changes no function.
+// pack makes the zip file from a compressed program. Its key is a hash of the program, so that an
+// update without new code changes no function.
 func pack(compressed string) (functionCode, error) {
 	var code functionCode
 	if compressed == "" {
@@ -69,7 +69,8 @@ func pack(compressed string) (functionCode, error) {
 	if err := errors.Join(addFile(archive, "bootstrap", 0o755, program), archive.Close()); err != nil {
 		return code, fmt.Errorf("failed to pack the functions: %w", err)
 	}
-	code.Key, code.zip = fmt.Sprintf("functions-%x.zip", sha256.Sum256(program)), b.Bytes()
+	code.Key = fmt.Sprintf("functions-%x.zip", sha256.Sum256(program))
+	code.zip = b.Bytes()
 	return code, nil
 }
 
@@ -112,7 +113,7 @@ func (t *target) bucket() string {
 // upload makes the bucket if it is missing. A new bucket is private and encrypted.
 func (t *target) upload(ctx context.Context, code functionCode) error {
 	create := &s3.CreateBucketInput{Bucket: &code.Bucket}
-	if t.region != "us-east-1" { // which S3 refuses to be named
+	if t.region != "us-east-1" { // S3 rejects us-east-1 as a location constraint
 		create.CreateBucketConfiguration = &types.CreateBucketConfiguration{LocationConstraint: types.BucketLocationConstraint(t.region)}
 	}
 	if _, err := t.buckets.CreateBucket(ctx, create); err != nil && !awsstack.HasCode(err, "BucketAlreadyOwnedByYou") {
@@ -125,7 +126,8 @@ func (t *target) upload(ctx context.Context, code functionCode) error {
 	return failure("upload the functions to the bucket "+code.Bucket, err)
 }
 
-// deleteCode deletes our zip files but for one key. The code in use stays, because a rollback deploys it again.
+// deleteCode deletes our zip files except the one with the key keep. The code in use stays, because
+// a rollback deploys it again.
 func (t *target) deleteCode(ctx context.Context, keep string) error {
 	bucket := t.bucket()
 	pages := s3.NewListObjectsV2Paginator(t.buckets, &s3.ListObjectsV2Input{Bucket: &bucket, Prefix: aws.String("functions-"), ExpectedBucketOwner: &t.account})

@@ -24,7 +24,7 @@ type Options struct {
 	Admit       []string // ids to admit besides those that the stack admits already
 	Remove      []string // ids to shut out, with their pairings and messages
 	BudgetEmail string
-	Settings    []string // each is name=value; an empty value is the default
+	Settings    []string // each is name=value; an empty value restores the default
 	// Brake turns the spending brake on for a new stack, unless Settings name it.
 	Brake          bool
 	AllowDowngrade bool
@@ -43,7 +43,7 @@ type Options struct {
 
 const defaultVerifyTimeout = 2 * time.Minute
 
-// Session is a stack's place in an account, with credentials that work there.
+// Session holds verified credentials, and the account and region of the stack.
 type Session struct {
 	Account, Region string
 	RelayURL        string // "" unless a stack exists whose address a deployment keeps
@@ -82,7 +82,7 @@ func Subcommands() []cli.Subcommand {
 const about = `Runs a personal relay on AWS. It admits only the computers that you name, and is
 throttled to limit what a flood can cost. An update keeps every setting that it
 does not name. Deploy and destroy say what they will do, and ask first. They
-leave a stack of the CDK alone, but status, verify and release work with one.
+leave a CDK-managed stack alone, but status, verify and release work with one.
 
 Verify exits 0 if the relay delivers, 1 if a check fails, and 3 if it cannot
 tell, as without the permission to admit its identity.`
@@ -101,12 +101,12 @@ func Flags() *flag.FlagSet { return new(request).flags() }
 func (r *request) flags() *flag.FlagSet {
 	f := cli.NewFlags("aws")
 	f.StringVar(&r.Stack, "stack", settings.StackName.Default, "`name` of the stack")
-	f.StringVar(&r.Region, "region", "", "AWS `region`, instead of that of AWS_REGION or the profile")
-	f.StringVar(&r.Profile, "profile", "", "AWS `profile`, instead of that of AWS_PROFILE")
+	f.StringVar(&r.Region, "region", "", "AWS `region`, overriding AWS_REGION or the profile")
+	f.StringVar(&r.Profile, "profile", "", "AWS `profile`, overriding AWS_PROFILE")
 	f.Var((*cli.ListValue)(&r.Admit), "admit", "deploy: also admit the computer with this `id`; a new stack admits this computer if you name none")
 	f.Var((*cli.ListValue)(&r.Remove), "remove", "deploy: shut out the computer with this `id`, and delete its pairings and stored messages")
-	f.StringVar(&r.BudgetEmail, "budget-email", "", "deploy: `address` that gets a mail when the account's costs exceed the setting budget, and before and when the brake engages")
-	f.Func("set", "deploy: change a setting, written as `name=value`; an empty value is the default; can be repeated", func(s string) error {
+	f.StringVar(&r.BudgetEmail, "budget-email", "", "deploy: `address` that gets an email when the account's costs exceed the setting budget, and before and when the brake engages")
+	f.Func("set", "deploy: change a setting, written as `name=value`; an empty value restores the default; can be repeated", func(s string) error {
 		r.Settings = append(r.Settings, s)
 		return nil
 	})
@@ -118,7 +118,7 @@ func (r *request) flags() *flag.FlagSet {
 	return f
 }
 
-// onlyFor are the flags that belong to some operations.
+// onlyFor lists, for each flag that does not apply to all operations, those that it applies to.
 var onlyFor = map[string][]string{
 	"admit":           {"deploy"},
 	"remove":          {"deploy"},
@@ -148,13 +148,13 @@ func parse(args []string, help io.Writer) (r request, err error) {
 	case err != nil:
 		return r, err
 	case !slices.Contains(operations, r.operation):
-		return r, errors.New("say what to do: " + strings.Join(operations, ", "))
+		return r, errors.New("missing or unknown subcommand; choose one of: " + strings.Join(operations, ", "))
 	case r.VerifyTimeout <= 0:
 		return r, errors.New("--verify-timeout must be positive")
 	}
 	f.Visit(func(given *flag.Flag) {
 		if only := onlyFor[given.Name]; only != nil && !slices.Contains(only, r.operation) {
-			err = fmt.Errorf("--%s belongs to `blindpost aws %s`", given.Name, strings.Join(only, "|"))
+			err = fmt.Errorf("--%s applies only to `blindpost aws %s`", given.Name, strings.Join(only, "|"))
 		}
 	})
 	return r, err
@@ -197,7 +197,7 @@ func confirm(ctx context.Context, e cli.Env, question string) (bool, error) {
 	case err := <-read:
 		if errors.Is(err, io.EOF) {
 			fmt.Fprintln(e.Stdout)
-			return false, errors.New("there is no answer on standard input: pass --yes to go on without one")
+			return false, errors.New("there is no answer on standard input: pass --yes to continue without one")
 		}
 		return err == nil && slices.Contains([]string{"y", "yes"}, strings.ToLower(answer)), nil
 	}

@@ -36,7 +36,7 @@ func deployAndVerify(ctx context.Context, e cli.Env, o Options) (Result, error) 
 	if err := o.validate(); err != nil {
 		return Result{}, err
 	}
-	code, err := pack(carried)
+	code, err := pack(embeddedFunctions)
 	if err != nil {
 		return Result{}, err
 	}
@@ -45,7 +45,7 @@ func deployAndVerify(ctx context.Context, e cli.Env, o Options) (Result, error) 
 		return Result{}, err
 	}
 	result, err := t.deployAndVerify(ctx, o, code)
-	return result, t.locate(err)
+	return result, t.withRegion(err)
 }
 
 func (t *target) deployAndVerify(ctx context.Context, o Options, code functionCode) (Result, error) {
@@ -61,11 +61,11 @@ func (t *target) deployAndVerify(ctx context.Context, o Options, code functionCo
 		return Result{}, err
 	}
 	if p.creates() {
-		defer t.recommendBrake(p.settings) // also if a check fails, as the stack then costs the same
+		defer t.recommendBrake(p.settings) // even if a check fails, because the stack costs the same
 	}
 	proof, err := t.verify(ctx, d)
 	if err == nil && proof.FramesLost && t.offerFrameFunction(d) {
-		t.confirm = nil // the offer was the question
+		t.confirm = nil // the user has just accepted the offer
 		d, err = t.deployFrameFunction(ctx, code)
 		if err != nil {
 			return Result{}, err
@@ -123,7 +123,8 @@ func (t *target) deploy(ctx context.Context, p *plan, code functionCode) (*deplo
 	return &deployed{s, awsstack.RecordOf(template)}, nil
 }
 
-// finish does what CloudFormation cannot. A table that was created with protection would be in the way of a rollback.
+// finish does the steps that CloudFormation cannot. Deletion protection is turned on here, because
+// a table that was created with it would block a rollback.
 func (t *target) finish(ctx context.Context, p *plan, code functionCode) error {
 	table, err := t.ownTable(ctx)
 	if err != nil {
@@ -151,7 +152,7 @@ func (t *target) remove(ctx context.Context, p *plan) error {
 		case err == nil || neverConnected:
 			t.printf("Removed:\n  %s", id)
 		case errors.Is(err, admin.ErrNobody):
-			return fmt.Errorf("not removed %s, which the relay does not know", id)
+			return fmt.Errorf("failed to remove %s, which the relay does not know", id)
 		default:
 			return err
 		}

@@ -41,7 +41,7 @@ func TestUpdateKeepsWhatItDoesNotName(t *testing.T) {
 		{Options{BudgetEmail: "a@example.org"}, map[string]string{"admission": "open", "budget-email": "a@example.org"}},
 		{Options{Settings: []string{"admission=", "budget-email="}}, map[string]string{}},
 	} {
-		v, err := step.options.over(deployed)
+		v, err := step.options.applyTo(deployed)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -53,12 +53,13 @@ func TestUpdateKeepsWhatItDoesNotName(t *testing.T) {
 			t.Errorf("CloudFormation does not take this template of %d bytes in a request", len(template))
 		}
 		record := awsstack.RecordOf(template)
-		deployed, step.want["personal"] = record.Settings, "true"
+		deployed = record.Settings
+		step.want["personal"] = "true"
 		if !record.ByCommand || !maps.Equal(deployed, step.want) {
 			t.Fatalf("after %+v the stack has %+v, want %v", step.options, record, step.want)
 		}
 		if closed := strings.Contains(template, `"BLINDPOST_ADMISSION":"ask"`); closed != (step.want["admission"] == "") {
-			t.Errorf("after %+v admission is closed: %v", step.options, closed)
+			t.Errorf("after %+v admission is closed: %v, want %v", step.options, closed, !closed)
 		}
 	}
 }
@@ -68,7 +69,7 @@ func TestLongestListOfAdmittedIDs(t *testing.T) {
 	for i := range admitlist.Most {
 		o.Admit = append(o.Admit, fmt.Sprintf("skald/%064x", i))
 	}
-	v, err := o.over(nil)
+	v, err := o.applyTo(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,18 +79,18 @@ func TestLongestListOfAdmittedIDs(t *testing.T) {
 		t.Fatalf("the list must be in the file, and in no variable: %v", err)
 	}
 	recorded := awsstack.RecordOf(template).Settings
-	if _, err := (Options{Admit: []string{one}}).over(recorded); err == nil || !strings.Contains(err.Error(), "320 computers") {
-		t.Errorf("one more: %v", err)
+	if _, err := (Options{Admit: []string{one}}).applyTo(recorded); err == nil || !strings.Contains(err.Error(), "320 computers") {
+		t.Errorf("admitting one id too many = %v, want an error that names the limit", err)
 	}
-	if _, err := (Options{Admit: []string{one}, Remove: o.Admit[:1]}).over(recorded); err != nil {
-		t.Errorf("one for another: %v", err)
+	if _, err := (Options{Admit: []string{one}, Remove: o.Admit[:1]}).applyTo(recorded); err != nil {
+		t.Errorf("replacing one id in a full list = %v, want nil", err)
 	}
 }
 
 func TestPlanListsOnlyNewIDs(t *testing.T) {
 	for list, want := range map[string]string{
-		"a,b,c": "admitted: c 2 from the present list",
-		"a":     "admitted: 1 from the present list",
+		"a,b,c": "admitted: c 2 from the current list",
+		"a":     "admitted: 1 from the current list",
 		"c":     "admitted: c",
 		"":      "admitted: nobody",
 	} {
@@ -116,10 +117,10 @@ func TestRecordOfOtherStacks(t *testing.T) {
 
 func TestWrongUsage(t *testing.T) {
 	for args, want := range map[string]string{
-		"":                             "say what to do",
+		"":                             "missing or unknown subcommand; choose one of",
 		"deploy now":                   "unexpected argument",
-		"status --set budget=1":        "--set belongs to `blindpost aws deploy`",
-		"deploy --delete-table":        "--delete-table belongs to",
+		"status --set budget=1":        "--set applies only to `blindpost aws deploy`",
+		"deploy --delete-table":        "--delete-table applies only to",
 		"deploy --set budget":          "name=value",
 		"deploy --set edge=true":       "needs the CDK",
 		"deploy --set admision=ask":    "the nearest is admission",
@@ -127,14 +128,14 @@ func TestWrongUsage(t *testing.T) {
 		"deploy --admit 3fa9":          "64 hexadecimal digits",
 		"deploy --remove 3fa9":         "must be a whole id",
 		"deploy --admit " + one + " --remove " + one: "must not both name",
-		"status --skip-stuck":                        "belongs to `blindpost aws deploy|destroy`",
+		"status --skip-stuck":                        "applies only to `blindpost aws deploy|destroy`",
 		"verify --verify-timeout 0":                  "must be positive",
 		"deploy --budget-email nobody":               "mail address",
 		"--stack my_relay destroy --yes":             "--stack: it must be a stack name",
 	} {
 		var errs strings.Builder
 		if status := Run(t.Context(), cli.Env{Stdout: io.Discard, Stderr: &errs}, strings.Fields(args)); status != 2 || !strings.Contains(errs.String(), want) {
-			t.Errorf("%s: status %d, %s", args, status, &errs)
+			t.Errorf("aws %s = status %d, %q, want 2 and %q", args, status, &errs, want)
 		}
 	}
 }
@@ -142,7 +143,7 @@ func TestWrongUsage(t *testing.T) {
 func TestConfirm(t *testing.T) {
 	for input, want := range map[string]bool{"y\n": true, "YES\r\n": true, "\n": false, "n\n": false, "yes or no\n": false} {
 		if got, err := confirm(t.Context(), cli.Env{Stdin: strings.NewReader(input), Stdout: io.Discard}, "?"); got != want || err != nil {
-			t.Errorf("%q: %v, %v", input, got, err)
+			t.Errorf("confirm(%q) = %v, %v, want %v", input, got, err, want)
 		}
 	}
 }
@@ -158,11 +159,11 @@ func TestPack(t *testing.T) {
 	header := "\x7fELF" + strings.Repeat("\x00", 14)
 	code, err := pack(compress(header + "\xb7\x00"))
 	if err != nil || code.Architecture != "arm64" {
-		t.Fatalf("%+v, %v", code.Code, err)
+		t.Fatalf("pack = %+v, %v, want code for arm64", code.Code, err)
 	}
 	archive, err := zip.NewReader(bytes.NewReader(code.zip), int64(len(code.zip)))
 	if err != nil || archive.File[0].Name != "bootstrap" || archive.File[0].Mode() != 0o755 {
-		t.Errorf("Lambda cannot run this: %v", err)
+		t.Errorf("the zip file lacks a bootstrap of mode 0755: %v", err)
 	}
 	for compressed, want := range map[string]string{"": "make install", compress(header + "\xf3\x00"): "Lambda does not have", "text": "failed to unpack"} {
 		if _, err := pack(compressed); err == nil || !strings.Contains(err.Error(), want) {

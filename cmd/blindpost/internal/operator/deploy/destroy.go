@@ -26,7 +26,7 @@ func (t *target) destroy(ctx context.Context, deleteTable bool) error {
 	if err != nil {
 		return err
 	}
-	if table == "" && d.Settings[settings.TableInUse.Name] == "" { // a removal that has failed may have let go of it
+	if table == "" && d.Settings[settings.TableInUse.Name] == "" { // a failed removal may already have detached the table
 		table = d.output("TableName")
 	}
 	t.paragraph("This deletes %s, with its logs, any budget, and the bucket %s. The addresses of the relay and the web app are lost for good, "+
@@ -40,7 +40,7 @@ func (t *target) destroy(ctx context.Context, deleteTable bool) error {
 	if err := t.ask("Destroy?"); err != nil {
 		return err
 	}
-	// The budget goes first, because only the stack records that there is one.
+	// The budget is deleted first, because only the stack records that there is one.
 	if err := t.deleteBudget(ctx, d.Settings[settings.BudgetEmail.Name] != ""); err != nil {
 		return err
 	}

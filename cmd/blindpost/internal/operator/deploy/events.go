@@ -33,7 +33,8 @@ type watcher struct {
 	causes []string
 }
 
-// watch is called before a change of a stack that exists.
+// watch returns a watcher for an existing stack. Call it before starting the change, so that it
+// skips only older events.
 func (t *target) watch(ctx context.Context, id string) (*watcher, error) {
 	out, err := t.stacks.DescribeStackEvents(ctx, &cloudformation.DescribeStackEventsInput{StackName: &id})
 	if err != nil {
@@ -75,7 +76,7 @@ func (w *watcher) follow(ctx context.Context) (types.Stack, error) {
 				err = errors.New("interrupted")
 			}
 		}
-		return s, fmt.Errorf("%w\nAWS goes on with the change. Run the command again to wait for it and finish", failure("follow the stack", err))
+		return s, fmt.Errorf("%w\nAWS continues with the change. Run the command again to wait for it and finish", failure("follow the stack", err))
 	}
 }
 
@@ -98,7 +99,7 @@ type changeError struct {
 }
 
 func (e *changeError) Error() string {
-	return fmt.Sprintf("the stack has ended in %s:\n  %s\n%s", e.status, strings.Join(e.causes, "\n  "), wayForward(e.status))
+	return fmt.Sprintf("the stack has ended in %s:\n  %s\n%s", e.status, strings.Join(e.causes, "\n  "), recoveryAdvice(e.status))
 }
 
 func (w *watcher) readNew(ctx context.Context, line *progress) error {
@@ -159,7 +160,7 @@ func ofStack(e types.StackEvent) bool {
 	return aws.ToString(e.ResourceType) == "AWS::CloudFormation::Stack"
 }
 
-// isCause is true of a resource's failure, unless the resource was only cancelled because of another.
+// isCause is true for a resource's failure, unless the resource was only cancelled because of another.
 func isCause(e types.StackEvent) bool {
 	cancelled := strings.HasSuffix(aws.ToString(e.ResourceStatusReason), " cancelled")
 	return !ofStack(e) && strings.HasSuffix(string(e.ResourceStatus), "_FAILED") && !cancelled
@@ -174,7 +175,7 @@ func causes(events []types.StackEvent) (lines []string) {
 	return lines
 }
 
-// generatedSuffix is what the CDK puts behind the name of a resource.
+// generatedSuffix is what the CDK appends to the name of a resource.
 var generatedSuffix = regexp.MustCompile(`[0-9A-F]{8}$`)
 
 func resourceName(logicalID *string) string {

@@ -26,13 +26,14 @@ func (o Options) validate() error {
 			return fmt.Errorf("--admit and --remove must not both name %s", id)
 		}
 	}
-	_, err := o.over(nil)
+	_, err := o.applyTo(nil)
 	return err
 }
 
 func normalized(ids []string) (all []string) {
 	for _, id := range ids {
-		if id = settings.NormalizeID(id); !slices.Contains(all, id) {
+		id = settings.NormalizeID(id)
+		if !slices.Contains(all, id) {
 			all = append(all, id)
 		}
 	}
@@ -50,12 +51,12 @@ func (o Options) with(setting settings.Named, value string) Options {
 	return o
 }
 
-// over returns the settings of the next deployment: the deployed ones, changed as the options say.
-func (o Options) over(deployed map[string]string) (settings.Values, error) {
+// applyTo returns the settings of the next deployment: the deployed ones, changed as the options say.
+func (o Options) applyTo(deployed map[string]string) (settings.Values, error) {
 	chosen := map[string]string{}
 	maps.Copy(chosen, deployed)
 	delete(chosen, settings.Personal.Name)
-	if o.AllowDowngrade { // the plan shows that the settings of the newer version go
+	if o.AllowDowngrade { // drop the settings that only the newer version knows; the plan lists them
 		maps.DeleteFunc(chosen, func(name, _ string) bool { return !slices.Contains(awsstack.Settable(), name) })
 	}
 	for _, pair := range o.Settings {

@@ -48,7 +48,7 @@ func admittedLines(before, after []string) (lines []string) {
 		}
 	}
 	if kept := len(after) - len(lines); kept > 0 {
-		lines = append(lines, fmt.Sprintf("    %d from the present list", kept))
+		lines = append(lines, fmt.Sprintf("    %d from the current list", kept))
 	}
 	return lines
 }
@@ -129,7 +129,7 @@ func (t *target) printCost(v settings.Values, before map[string]string) {
 		return
 	}
 	email := settings.BudgetEmail.Of(v)
-	text := fmt.Sprintf("%s gets a mail when the account costs more than %d USD in a month.", email, settings.Budget.Of(v))
+	text := fmt.Sprintf("%s gets an email when the account costs more than %d USD in a month.", email, settings.Budget.Of(v))
 	subscribed := before[settings.Brake.Name] != "" && before[settings.BudgetEmail.Name] == email
 	if settings.Brake.Of(v) && !subscribed {
 		text += " To also get one before and when the brake engages, follow the link that AWS Notifications is about to send there."

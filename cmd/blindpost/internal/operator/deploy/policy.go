@@ -24,15 +24,15 @@ import (
 //go:embed policy.json
 var defaultPolicy string
 
-// namePrefixMost is how much of a stack's name is sure to survive in the names of its resources. CloudFormation shortens
+// maxNamePrefix is how much of a stack's name is sure to survive in the names of its resources. CloudFormation shortens
 // it to fit the 64 characters of a role's or function's name.
-const namePrefixMost = 20
+const maxNamePrefix = 20
 
 func policyFor(stack string) string {
 	stack = cmp.Or(stack, settings.StackName.Default)
 	prefix := stack + "-"
-	if len(stack) > namePrefixMost {
-		prefix = stack[:namePrefixMost]
+	if len(stack) > maxNamePrefix {
+		prefix = stack[:maxNamePrefix]
 	}
 	return strings.NewReplacer("stack/Blindpost/", "stack/"+stack+"/", "Blindpost-", prefix).Replace(defaultPolicy)
 }

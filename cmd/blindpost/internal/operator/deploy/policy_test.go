@@ -38,7 +38,7 @@ func TestPolicyCoversEachResourceType(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v, err := Options{BudgetEmail: "a@example.org", Settings: []string{"brake=true"}}.over(nil)
+	v, err := Options{BudgetEmail: "a@example.org", Settings: []string{"brake=true"}}.applyTo(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +58,7 @@ func TestPolicyCoversEachResourceType(t *testing.T) {
 		}
 		for action := range strings.FieldsSeq(needs[r.Type]) {
 			if !slices.ContainsFunc(statements, func(s statement) bool { return slices.Contains(s.Action, action) }) {
-				t.Errorf("%s needs %s", r.Type, action)
+				t.Errorf("the policy does not cover %s, which needs %s", r.Type, action)
 			}
 		}
 	}
@@ -73,10 +73,10 @@ func TestPolicyWithoutANameIsThatOfTheDefaultStack(t *testing.T) {
 func TestPolicyOfALongName(t *testing.T) {
 	name := "Relay-" + strings.Repeat("x", 122)
 	policy := policyFor(name)
-	if !strings.Contains(policy, "stack/"+name+"/*") || !strings.Contains(policy, "role/"+name[:namePrefixMost]+"*") || strings.Contains(policy, "Blindpost") {
-		t.Error(policy)
+	if !strings.Contains(policy, "stack/"+name+"/*") || !strings.Contains(policy, "role/"+name[:maxNamePrefix]+"*") || strings.Contains(policy, "Blindpost") {
+		t.Errorf("policyFor = %s, want the full stack name, a shortened role prefix and no default name", policy)
 	}
 	if size := len(strings.Join(strings.Fields(policy), "")); size > 6144 {
-		t.Errorf("IAM takes no managed policy of %d characters", size)
+		t.Errorf("the policy has %d characters, want at most IAM's limit of 6144", size)
 	}
 }

@@ -54,7 +54,7 @@ func (t *target) makePlan(ctx context.Context, o Options) (*plan, error) {
 			return nil, err
 		}
 	}
-	if p.settings, err = o.over(p.old()); err != nil {
+	if p.settings, err = o.applyTo(p.old()); err != nil {
 		return nil, err
 	}
 	if name := settings.TableInUse.Of(p.settings); name != "" {
@@ -85,11 +85,11 @@ func (t *target) noteKeptTables(ctx context.Context, p *plan) {
 func (t *target) checkReplaceable(p *plan, o Options) error {
 	switch d := p.found; {
 	case p.creates() && len(o.Remove) > 0:
-		return fmt.Errorf("--remove needs a running relay, and %s is none", t)
+		return fmt.Errorf("--remove needs a running relay, and %s is not running", t)
 	case p.creates():
 		return nil
 	case d.StackStatus == types.StackStatusImportRollbackFailed:
-		return fmt.Errorf("%s is in the state %s. %s", t, d.StackStatus, wayForward(d.StackStatus))
+		return fmt.Errorf("%s is in the state %s. %s", t, d.StackStatus, recoveryAdvice(d.StackStatus))
 	case awsstack.IsDowngrade(d.Version, t.version) && !o.AllowDowngrade:
 		return fmt.Errorf("the stack runs %s, and this program is the older %s, which may not read what the newer one has stored. "+
 			"Upgrade this program, or pass --allow-downgrade", d.Version, t.version)
@@ -97,12 +97,13 @@ func (t *target) checkReplaceable(p *plan, o Options) error {
 	return nil
 }
 
-// completeForNewStack makes the choices that an update leaves as they are.
+// completeForNewStack fills in the defaults that apply only to a new stack: the brake, the admitted
+// computer and the logging role.
 func (t *target) completeForNewStack(ctx context.Context, p *plan, o Options) (Options, error) {
 	if o.Brake && !o.names(settings.Brake) {
 		o = o.with(settings.Brake, "true")
 	}
-	v, err := o.over(p.old())
+	v, err := o.applyTo(p.old())
 	if err != nil {
 		return o, err
 	}
@@ -172,7 +173,7 @@ func (t *target) noteBrake(ctx context.Context, p *plan) {
 	case err != nil:
 	case !brake.Engaged && !brake.AppClosed:
 	case settings.Brake.Of(p.settings) && brake.Exceeds(float64(settings.BrakeAllowance.Of(p.settings))/100):
-		p.note("The spending brake is engaged, and stays so. To release it:\n%s", t.command("release"))
+		p.note("The spending brake is engaged, and stays engaged. To release it:\n%s", t.command("release"))
 	default:
 		p.note("The spending brake is engaged. These settings release it, and a flood costs money again.")
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
 )
 
-// onlyDeletable is true of a stack that CloudFormation will never update.
+// onlyDeletable is true for a stack that CloudFormation will never update.
 func onlyDeletable(s types.StackStatus) bool {
 	switch s {
 	case types.StackStatusCreateFailed, types.StackStatusRollbackComplete, types.StackStatusRollbackFailed, types.StackStatusDeleteFailed:
@@ -24,13 +24,13 @@ func onlyDeletable(s types.StackStatus) bool {
 	}
 }
 
-// needsRollback is true of a stack that can be updated again once its last change is rolled back.
+// needsRollback is true for a stack that can be updated again once its last change is rolled back.
 func needsRollback(s types.StackStatus) bool {
 	return s == types.StackStatusUpdateRollbackFailed || s == types.StackStatusUpdateFailed
 }
 
-// wayForward says how a stack of this command gets out of a state that no successful change ends in.
-func wayForward(s types.StackStatus) string {
+// recoveryAdvice tells the user how to recover a stack from a failed state.
+func recoveryAdvice(s types.StackStatus) string {
 	const skip = " If a resource stays stuck, add --skip-stuck."
 	switch {
 	case s == types.StackStatusDeleteFailed:
@@ -47,7 +47,8 @@ func wayForward(s types.StackStatus) string {
 	return "The relay runs as it did before. Fix the cause and deploy again."
 }
 
-// repair leaves no stack, or one that can be updated. d is nil if there is none.
+// repair deletes or rolls back a failed stack, so that it can be created or updated. d is nil if
+// there is no stack.
 func (t *target) repair(ctx context.Context, d *deployed) error {
 	switch {
 	case d == nil:
@@ -123,7 +124,7 @@ func (t *target) toSkip(ctx context.Context, d *deployed, failed types.ResourceS
 		}
 	}
 	if ids != nil {
-		t.printf("These resources are left as they are, so see to them in AWS's console:\n%s", strings.Join(lines, "\n"))
+		t.printf("These resources are left as they are, so clean them up in AWS's console:\n%s", strings.Join(lines, "\n"))
 	}
 	return ids, nil
 }

@@ -71,7 +71,8 @@ type regionalError struct {
 
 func (e regionalError) Unwrap() error { return e.error }
 
-// withAdvice says what to do about the refusals that a text tells of. The region is "" if it is not known.
+// withAdvice appends advice about any denied permissions that text mentions. The region is "" if it
+// is not known.
 func withAdvice(text, region string) string {
 	if orgpolicy.Denies(text) {
 		return text + "\n" + orgpolicy.Advice(region)

@@ -21,11 +21,11 @@ func TestErrorsFitAndNameTheMissingPermissions(t *testing.T) {
 	cli.PrintError(cli.Env{Stderr: &printed}, "aws destroy", err)
 	for line := range strings.SplitSeq(printed.String(), "\n") {
 		if len(line) > lineWidth {
-			t.Errorf("%d columns: %s", len(line), line)
+			t.Errorf("a line has %d columns: %q, want at most %d", len(line), line, lineWidth)
 		}
 	}
 	if text := strings.Join(strings.Fields(err.Error()), " "); !strings.Contains(text, "The credentials lack iam:PassRole, lambda:CreateFunction. ") {
-		t.Error(text)
+		t.Errorf("the error is %q, want it to list both missing permissions", text)
 	}
 	if !errors.Is(err, cause) {
 		t.Error("the cause is hidden from errors.Is")
@@ -34,10 +34,10 @@ func TestErrorsFitAndNameTheMissingPermissions(t *testing.T) {
 
 func TestServiceControlPolicyNamesTheRegion(t *testing.T) {
 	refusal := errors.New("User: me is not authorized to perform: cloudformation:DescribeStacks with an explicit deny in a service control policy")
-	err := explained{(&target{region: "eu-west-3"}).locate(refusal)}
+	err := explained{(&target{region: "eu-west-3"}).withRegion(refusal)}
 	text := strings.Join(strings.Fields(err.Error()), " ")
 	if !strings.Contains(text, "may not use the region eu-west-3") || strings.Contains(text, "aws policy") {
-		t.Error(text)
+		t.Errorf("the error is %q, want advice on the region and none on the policy", text)
 	}
 }
 

@@ -42,7 +42,7 @@ func newSession(ctx context.Context, e cli.Env, o Options) (*Session, error) {
 	}
 	d, err := t.find(ctx)
 	if err != nil {
-		return nil, t.locate(err)
+		return nil, t.withRegion(err)
 	}
 	s := &Session{Account: t.account, Region: t.region, signedIn: signedIn{t.login}}
 	if d != nil && !onlyDeletable(d.StackStatus) && d.StackStatus != types.StackStatusDeleteInProgress {

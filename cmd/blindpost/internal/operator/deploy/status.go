@@ -13,7 +13,8 @@ import (
 	"blindpost/cmd/blindpost/internal/operator/doctor"
 )
 
-// status also shows a stack of the CDK. It fails unless the stack's last change has succeeded.
+// status prints the state of the stack, which may be one deployed with the CDK. It fails unless the
+// stack's last change has succeeded.
 func (t *target) status(ctx context.Context) error {
 	d, err := t.find(ctx)
 	if err != nil {
@@ -69,7 +70,7 @@ func (t *target) status(ctx context.Context) error {
 	}
 	text := strings.Join(append([]string{string(d.StackStatus)}, causes(events)...), "\n  ")
 	if d.ByCommand {
-		text += "\n" + wayForward(d.StackStatus)
+		text += "\n" + recoveryAdvice(d.StackStatus)
 	}
 	return fmt.Errorf("the last change has ended in %s", text)
 }
@@ -82,7 +83,7 @@ func sweeperStatus(ctx context.Context, relay *doctor.Stack) (line, advice strin
 	return line, advice
 }
 
-// beginsChange is true of the first event of a creation, update or deletion, and not of a rollback.
+// beginsChange is true for the first event of a creation, update or deletion, and not of a rollback.
 func beginsChange(e types.StackEvent) bool {
 	switch e.ResourceStatus {
 	case types.ResourceStatusCreateInProgress, types.ResourceStatusUpdateInProgress, types.ResourceStatusDeleteInProgress:

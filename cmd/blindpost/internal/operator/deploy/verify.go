@@ -44,7 +44,8 @@ func (t *target) printUnverified(reason string) {
 	t.printf("The relay is not verified: %s", withAdvice(reason, t.region))
 }
 
-// runVerify is `aws verify`. What keeps it from looking at the stack says nothing about the stack.
+// runVerify is `aws verify`. If it cannot sign in or may not read the stack, the relay counts as
+// unverified, and not as broken.
 func (r request) runVerify(ctx context.Context, e cli.Env) error {
 	t, err := connect(ctx, e, r.Options)
 	if err != nil {
@@ -78,7 +79,8 @@ func (r request) runVerify(ctx context.Context, e cli.Env) error {
 	return t.checkFailed(d, proof)
 }
 
-// checkFailed is the error of a broken relay. It is the last thing on the screen, so it has the way out for lost frames.
+// checkFailed is the error of a broken relay. It is the last thing on the screen, so it includes
+// the remedy for lost frames.
 func (t *target) checkFailed(d *deployed, proof doctor.Proof) error {
 	const failed = "a check above has failed"
 	switch {
