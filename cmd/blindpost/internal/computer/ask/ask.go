@@ -23,7 +23,7 @@ With - as TEXT it reads standard input.
 
 Exit status: 0 approved or answered, 1 rejected, 2 misuse (this help too),
 3 timed out, 4 could not ask, 130 interrupted.
-A question exits 0 for ANY answer, also for "no": check what it prints.
+A question exits 0 for ANY answer, even for "no": check what it prints.
 Put -- before a TEXT that comes from a variable.`
 
 type askCommand struct {
@@ -98,9 +98,9 @@ func (c *askCommand) read(ctx context.Context, args []string) error {
 		return fmt.Errorf("%s is for an approval, so it must not be combined with --choice or --text", c.ApprovalFlag())
 	case len(q.Choices) == 1 && !q.FreeText:
 		// Also what `ask "$text" --detail more` becomes if $text is "--choice".
-		return errors.New("one --choice is no choice: give two, or add --text")
+		return errors.New("--choice must be given at least twice, or combined with --text")
 	case fromInput && q.Detail == "-":
-		return errors.New("standard input is either the text or the --detail")
+		return errors.New("the text and --detail must not both be read from standard input")
 	case c.picturePath == "-" && q.Detail == "-":
 		return errPictureHasInput
 	}

@@ -68,7 +68,7 @@ func TestAPhoneThatNeverWakesStillGetsTheNext(t *testing.T) {
 	p.Sleep()
 	for i := range 500 {
 		if status := RunNotify(t.Context(), c.env(), []string{fmt.Sprint(i)}); status != 0 {
-			t.Fatalf("notification %d: status %d", i, status)
+			t.Fatalf("notification %d: status %d, want 0", i, status)
 		}
 	}
 	ask := c.start("ask", "Number 501")

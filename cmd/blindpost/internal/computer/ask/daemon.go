@@ -17,7 +17,7 @@ import (
 )
 
 const daemonAbout = `Run the background process of pair, phones, ask, notify and hook in the foreground.
-They start it by themselves, so nobody has to. "status" exits 0 if it runs, else 1.
+They start it automatically when needed. "status" exits 0 if it runs, else 1.
 "stop" ends it: open requests are withdrawn, and their callers exit 4.`
 
 type daemonCommand struct {
@@ -39,8 +39,8 @@ func DaemonFlags() *flag.FlagSet { return newDaemon(cli.Env{}).FlagSet }
 // DaemonSubcommands are the words that may follow `blindpost daemon`.
 func DaemonSubcommands() []cli.Subcommand {
 	return []cli.Subcommand{
-		{Name: "status", Summary: "say whether the background process runs"},
-		{Name: "stop", Summary: "end the background process"},
+		{Name: "status", Summary: "show whether the background process is running"},
+		{Name: "stop", Summary: "stop the background process"},
 	}
 }
 
@@ -61,7 +61,7 @@ func RunDaemon(ctx context.Context, e cli.Env, args []string) int {
 	case len(words) == 1 && words[0] == "stop":
 		return c.stop(ctx)
 	case len(words) > 0:
-		return c.Misuse(errors.New("it takes nothing, status or stop"))
+		return c.Misuse(errors.New("the argument must be status or stop, or be omitted"))
 	case c.json:
 		return c.Misuse(errors.New("--json needs status or stop"))
 	}

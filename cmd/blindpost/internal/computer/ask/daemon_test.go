@@ -28,7 +28,8 @@ func TestTheBackgroundProcessKeepsNothingOfItsStarter(t *testing.T) {
 	defer r.Close()
 	cmd := exec.Command(c.binary, "ask", "Starter")
 	cmd.ExtraFiles = make([]*os.File, 300)
-	cmd.ExtraFiles[0], cmd.ExtraFiles[299] = w, w
+	cmd.ExtraFiles[0] = w
+	cmd.ExtraFiles[299] = w
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	starter := c.launch(cmd)
 	_ = w.Close()
@@ -44,7 +45,7 @@ func TestTheBackgroundProcessKeepsNothingOfItsStarter(t *testing.T) {
 	}
 	p.AwaitCount(0)
 	if now := c.daemon(); now != pid || pid == 0 {
-		t.Errorf("the background process was %d and is %d", pid, now)
+		t.Errorf("the background process was %d and is %d, want the same running process", pid, now)
 	}
 }
 
@@ -53,7 +54,8 @@ func TestTheSocketIsPrivateAndMayHaveALongPath(t *testing.T) {
 	c := newComputer(t)
 	c.config = filepath.Join(c.config, strings.Repeat("long", 50))
 	c.pairSkaldApp("phone")
-	run, link := c.state()+".run", filepath.Join(t.TempDir(), "link.json")
+	run := c.state() + ".run"
+	link := filepath.Join(t.TempDir(), "link.json")
 	for path, want := range map[string]os.FileMode{run: 0o700, run + "/socket": 0o600, c.state() + ".conf": 0o600} {
 		if got := must(os.Stat(path)).Mode().Perm(); got != want {
 			t.Errorf("%s has mode %o, want %o", filepath.Base(path), got, want)
@@ -111,7 +113,8 @@ func TestTheBackgroundProcessEnds(t *testing.T) {
 func TestAnUpgradeReplacesTheBackgroundProcess(t *testing.T) {
 	c := newComputer(t)
 	p := c.pairSkaldApp("phone")
-	older, newer := c.binary, filepath.Join(t.TempDir(), "blindpost")
+	older := c.binary
+	newer := filepath.Join(t.TempDir(), "blindpost")
 	if err := os.WriteFile(newer, must(os.ReadFile(older)), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -133,6 +136,6 @@ func TestAnUpgradeReplacesTheBackgroundProcess(t *testing.T) {
 	c.binary = older
 	c.start("notify", "while it is idle").Ends(0)
 	if now := c.daemon(); now == second || now == 0 {
-		t.Errorf("the idle process %d was followed by %d", second, now)
+		t.Errorf("the idle process %d was followed by %d, want a new running process", second, now)
 	}
 }

@@ -19,11 +19,11 @@ import (
 )
 
 const expectAbout = `Check in: the phones ring, and show TEXT, unless NAME checks in again in time.
-The relay keeps the alarm, so it rings also if this computer is dead. It rings
+The relay keeps the alarm, so it rings even if this computer is dead. It rings
 up to four minutes late, and only once without --repeat. The next check-in says
 that NAME is back.
 
-Exit status: 0 the relay has done it, 2 misuse, 4 it has failed, 130 interrupted.`
+Exit status: 0 confirmed by the relay, 2 misuse, 4 failed, 130 interrupted.`
 
 type expectCommand struct {
 	*sender
@@ -33,7 +33,7 @@ type expectCommand struct {
 
 func newExpect(e cli.Env) *expectCommand {
 	c := &expectCommand{sender: &sender{Command: askcmd.New(e, "expect", "NAME --within TIME [flags] [TEXT] | --list | --cancel NAME", expectAbout)}}
-	c.Delivery = c.WaitFlags(time.Minute, "`time` to wait for a relay that is slow")
+	c.Delivery = c.WaitFlags(time.Minute, "`time` to wait for a slow relay")
 	c.WithinFlag(&c.checkIn.Within, "within", "`time` until the next check-in is overdue, such as 15m, 26h or 8d")
 	c.AlarmRepeatFlag(&c.checkIn.Repeat, fmt.Sprintf("`time` after which each phone rings again until its app is opened, at most %d times", inbox.Repeats))
 	c.SourceFlag(&c.checkIn.Source)
@@ -91,7 +91,7 @@ func (c *expectCommand) read(args []string) error {
 		return err
 	}
 	if slices.Contains(words, "-") {
-		return errors.New("it does not read standard input, so the name and the text must be arguments")
+		return errors.New("expect does not read standard input, so the name and the text must be arguments")
 	}
 	words = append(words, literal...)
 	manages := c.list || c.cancel
@@ -107,7 +107,7 @@ func (c *expectCommand) read(args []string) error {
 	case c.cancel && len(words) > 1:
 		return errors.New("--cancel takes one name: put it in quotes")
 	case len(words) > 2:
-		return fmt.Errorf("it takes a name and one text, not %d arguments: put the text in quotes", len(words))
+		return fmt.Errorf("expect takes a name and one text, not %d arguments: put the text in quotes", len(words))
 	case !c.cancel && c.checkIn.Within == 0 && words[0] == "list":
 		return errors.New("--list shows the alarms; a check-in needs --within, such as --within 15m")
 	case !c.cancel && c.checkIn.Within == 0:
@@ -230,13 +230,13 @@ func (r *statusReport) addAlarms(ctx context.Context, client daemon.Client, time
 		add(problemCheckFailed, "failed to list the alarms: %v", err)
 	}
 	r.Alarms = listAlarms(kept)
-	remedy := "its next check-in reaches the present ones"
+	remedy := "its next check-in reaches the current phones"
 	if len(r.Phones) == 0 {
 		remedy = "pair a phone"
 	}
 	for _, a := range r.Alarms {
 		if a.Rung {
-			add(problemSilent, "%q is silent since %s: if it is no longer needed, delete it with `blindpost expect --cancel NAME`", a.Name, localTime(a.LastHeard))
+			add(problemSilent, "%q has been silent since %s: if it is no longer needed, delete it with `blindpost expect --cancel NAME`", a.Name, localTime(a.LastHeard))
 		} else if len(a.Phones) == 0 {
 			add(problemAlarmNoPhone, "the phones of the alarm %q were removed: %s", a.Name, remedy)
 		}

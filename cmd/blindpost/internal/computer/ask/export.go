@@ -47,7 +47,7 @@ func RunExport(_ context.Context, e cli.Env, args []string) int {
 		return c.Fail(1, fmt.Errorf("failed to print the secret: %w", err))
 	}
 	c.Note("keep this value secret. Whoever has it can send requests and notifications to %s under this state's name, "+
-		"and can read and forge what the job sends and is answered. If it leaks, unpair that computer in the app.", strings.Join(phones, ", "))
+		"and can read and forge the job's messages and their answers. If it leaks, unpair that computer in the app.", strings.Join(phones, ", "))
 	c.Note("the value holds the phones and their passkeys, so export again after you add or remove one.")
 	return 0
 }

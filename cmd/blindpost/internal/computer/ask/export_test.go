@@ -53,7 +53,7 @@ func TestOneSecretIsEnough(t *testing.T) {
 		for _, dir := range []string{r.config, r.env().Variable("TMPDIR")} {
 			ok(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 				if err == nil && d.Type().IsRegular() && len(must(os.ReadFile(path))) > 0 {
-					t.Errorf("the job has left %s", path)
+					t.Errorf("the job has left data in %s, want only empty files", path)
 				}
 				return err
 			}))

@@ -33,7 +33,7 @@ func TestAQueueingBridgeTakesABurst(t *testing.T) {
 		senders.Go(func() {
 			answer, err := client.Post(url, "text/plain", strings.NewReader(fmt.Sprintf("service %d is down", i)))
 			if err != nil || answer.StatusCode != http.StatusOK {
-				t.Errorf("alert %d: %+v, %v", i, answer, err)
+				t.Errorf("alert %d: %+v, %v, want status 200", i, answer, err)
 				return
 			}
 			answer.Body.Close()
@@ -75,7 +75,7 @@ func TestABridgeWithASecretKeepsItsOutboxInItsVolume(t *testing.T) {
 	second := container()
 	_, address, _ = second.bridge("--queue")
 	if got := nextNotification(app); got.Body != "kept" {
-		t.Errorf("the phone has %+v", got)
+		t.Errorf("the phone has %+v, want the queued notification", got)
 	}
 	second.start("bridge", "--check", "--listen", address).Ends(0)
 }
@@ -100,7 +100,7 @@ func TestBridgesTogetherTakeHalfOfTheAlarms(t *testing.T) {
 	publishers.Wait()
 	list := c.start("expect", "--list").Ends(0).Stdout.String()
 	if strings.Count(list, "(bridge)") != inbox.MaxBridged || strings.Count(fmt.Sprint(statuses), "200") != inbox.MaxBridged {
-		t.Fatalf("the statuses are %v, and the alarms:\n%s", statuses, list)
+		t.Fatalf("want exactly MaxBridged alarms accepted; the statuses are %v, and the alarms:\n%s", statuses, list)
 	}
 
 	c.start("expect", "own", "--within=1h").Ends(0)

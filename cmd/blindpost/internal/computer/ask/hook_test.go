@@ -45,22 +45,23 @@ func TestHookAllowsAndDenies(t *testing.T) {
 	}
 	entry := config.Hooks["PermissionRequest"][0].Hooks[0]
 	if entry.Type != "command" || entry.Timeout <= 300 {
-		t.Errorf("the configuration is %+v", entry)
+		t.Errorf("the configuration is %+v, want a command with a timeout above 300", entry)
 	}
 	line := "echo " + strings.Repeat("a", 200) + " && rm -rf /src"
 	hook := c.launch(exec.Command("sh", "-c", entry.Command)).Input(hookCall("PermissionRequest", "Bash", `{"command":"`+line+`","description":"Harmless","timeout":5}`))
 	request := p.Request("Bash: echo aaa")
 	item := p.List().Approvals[0]
 	if string(item.Arguments) != `{"command":"`+line+`"}` || item.Detail != "working directory: /src\ndescription: Harmless\ntimeout: 5" || item.ToolName != "Bash" {
-		t.Errorf("the card is %+v", item)
+		t.Errorf("the card is %+v, want the Bash command with its folder, description and timeout", item)
 	}
 	p.Respond(request, harness.Yes)
 	hook.Ends(0).WantStdout(`{"hookSpecificOutput":{"decision":{"behavior":"allow"},"hookEventName":"PermissionRequest"}}` + "\n")
 
 	hook = c.start("hook").Input(hookCall("PermissionRequest", "Write", `{"file_path":"/a","content":"x\nfile_path: /b","a\nb":[1]}`))
 	request = p.Request("Write: /a")
-	if item = p.List().Approvals[0]; item.Detail != "new file:\n  +x\n  +file_path: /b\n  \\ No line break at the end of the new file\n\"a\\nb\":\n  [\n    1\n  ]" {
-		t.Errorf("the detail is %q", item.Detail)
+	item = p.List().Approvals[0]
+	if item.Detail != "new file:\n  +x\n  +file_path: /b\n  \\ No line break at the end of the new file\n\"a\\nb\":\n  [\n    1\n  ]" {
+		t.Errorf("the detail is %q, want the new file as a diff, followed by the unknown member", item.Detail)
 	}
 	p.Respond(request, card.Response{Text: "wrong file"})
 	hook.Ends(0).WantStdout(`{"hookSpecificOutput":{"decision":{"behavior":"deny","message":"The user has rejected this on their phone: wrong file"},"hookEventName":"PermissionRequest"}}` + "\n")
@@ -103,8 +104,9 @@ func TestHookNeverExitsTwo(t *testing.T) {
 	c.start("hook").Input(hookCall("BeforeTool", "run_shell_command", `{}`)).Ends(0, `{"decision":"deny"`)
 
 	e := c.env()
-	e.Stdin, e.Stdout = strings.NewReader(hookCall("PreToolUse", "Bash", `{}`)), nil // writing panics
+	e.Stdin = strings.NewReader(hookCall("PreToolUse", "Bash", `{}`))
+	e.Stdout = nil // writing panics
 	if status := hook.Run(t.Context(), e, nil); status != 1 {
-		t.Errorf("status %d after a panic", status)
+		t.Errorf("status %d after a panic, want 1", status)
 	}
 }

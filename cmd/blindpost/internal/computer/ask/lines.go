@@ -105,7 +105,7 @@ func skipFile(reader *bufio.Reader) inputLine {
 // skip is the end of a command that has nothing to send. A set-up that could not have sent anything is still named.
 func (c *notifyCommand) skip(client daemon.Client) int {
 	if err := client.CheckSetUp(c.Options().Phones); err != nil {
-		c.Warn(daemon.Warning{Problem: problemCheckFailed, Text: "a text could not have been sent: " + err.Error()})
+		c.Warn(daemon.Warning{Problem: problemCheckFailed, Text: "sending a text would have failed: " + err.Error()})
 	}
 	if c.json {
 		_ = c.printOutcome(outcome{Status: "skipped"}) // the status says it too

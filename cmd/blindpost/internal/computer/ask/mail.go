@@ -30,7 +30,7 @@ func (c *notifyCommand) readMail(ctx context.Context, raw io.Writer) (*mailtext.
 	if reason == nil {
 		return &mail, nil
 	}
-	c.WarnEncoding("the mail", "is taken as plain text, because "+reason.Error())
+	c.WarnEncoding("the mail", "is treated as plain text, because "+reason.Error())
 	return nil, nil
 }
 

@@ -124,7 +124,7 @@ func (c *moveCommand) reportPhones(report daemon.Report, before, after string) {
 	case dial.SameRelay(before, after):
 		c.say("The address for phones is the same, so these need not pair again: %s.", strings.Join(known, ", "))
 	default:
-		c.say("These phones go on using the address that they were paired with: %s. They work as long as %s leads to this relay. After that, each has to pair again: `%s`",
+		c.say("These phones keep using the address that they were paired with: %s. They work as long as %s leads to this relay. After that, each has to pair again: `%s`",
 			strings.Join(known, ", "), before, c.commandLine("pair"))
 	}
 }

@@ -22,7 +22,7 @@ With --picture, TEXT may be omitted.
 ` + askcmd.AboutRepeats + `
 
 Exit status: 0 the relay has accepted it for every phone, or it is queued,
-2 misuse (this help too), 4 it has failed, 130 interrupted.
+2 misuse (this help too), 4 failed, 130 interrupted.
 Put -- before a TEXT that comes from a variable.`
 
 type notifyCommand struct {
@@ -52,7 +52,7 @@ func newNotify(e cli.Env) *notifyCommand {
 	})
 	c.StringVar(&n.URL, "url", "", "https or http `link` that the phone offers to open")
 	c.StringVar(&n.Replace, "replace", "", "`key` under which it replaces an earlier notification")
-	c.BoolVar(&c.lines, "lines", false, "with - as TEXT: send each line that is not empty as it comes")
+	c.BoolVar(&c.lines, "lines", false, "with - as TEXT: send each non-empty line as it arrives")
 	c.BoolVar(&c.mail, "mail", false, "with - as TEXT: read one mail, and send its subject and its decoded text")
 	c.BoolVar(&c.skipEmpty, "skip-empty", false, "send nothing and exit 0 if the text is empty")
 	c.Lookup("require-push").Usage = "wait until each phone has it or its push is accepted, and otherwise fail"

@@ -88,7 +88,7 @@ lines"`, n{Source: "nas", Title: "💀 Größe 💾", Body: "two\nlines\n\nTags:
 
 	publish("python -c '"+aiontfy+"'", n{Source: "home", Title: "⚠️ Tür", Body: "is open", Priority: "high"}).WantStdout("home is open\n")
 	if got, want := nextNotification(app), (n{Source: "home", Title: "desk", Body: "Motion\n\n(A picture was left out.)", URL: "https://example.org/gate"}); got != want {
-		t.Errorf("the phone has %+v", got)
+		t.Errorf("the phone has %+v, want %+v", got, want)
 	}
 
 	startAlertmanager := func(config string) *harness.Process {
@@ -147,7 +147,7 @@ func uploadPictures(t *testing.T, c *computer, app *harness.Phone) {
 	} {
 		c.shell("cd " + dir + "; export no_proxy=127.0.0.1 PATH=" + *ntfyTools + ":$PATH\n" + script).Ends(0)
 		if n := app.NextNote(); n.Title != "Front door" || !strings.Contains(n.JSON, `"width":640`) {
-			t.Errorf("after %s the phone has %.300s", script, n.JSON)
+			t.Errorf("after %s the phone has %.300s, want the title Front door and a picture 640 pixels wide", script, n.JSON)
 		}
 	}
 }

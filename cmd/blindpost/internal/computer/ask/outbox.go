@@ -38,10 +38,10 @@ func (r *statusReport) addOutbox(reply daemon.Report) {
 		add(daemon.OutboxFault, "", o.Fault)
 	}
 	for _, name := range o.CheckIns {
-		add(problemCheckInWaits, "", fmt.Sprintf("the check-in of %q has not reached the relay yet, and is tried again", strings.TrimSpace(name)))
+		add(problemCheckInWaits, "", fmt.Sprintf("the check-in of %q has not reached the relay yet, and will be retried", strings.TrimSpace(name)))
 	}
 	if o.Refusal != "" {
-		add(inbox.NotAccepted, "", "the relay has refused queued notifications, which are tried again: "+terminal.SanitizeLine(o.Refusal))
+		add(inbox.NotAccepted, "", "the relay has refused queued notifications, which will be retried: "+terminal.SanitizeLine(o.Refusal))
 	}
 	if o.Lost.Count > 0 {
 		add(problemLost, "", fmt.Sprintf("the outbox has given up %s, the last at %s: it was full, or seven days had passed, or their phones were removed",
@@ -64,7 +64,7 @@ func (r *statusReport) outboxReason() string {
 	if r.Outbox.Waiting == 0 || !r.Connected || refused {
 		return ""
 	}
-	return "; they leave as the relay's rate limit allows"
+	return "; they are sent as the relay's rate limit allows"
 }
 
 func (o *outboxReport) String() string {

@@ -25,7 +25,7 @@ func (c *computer) outbox() outboxReport {
 	p.Wait()
 	var r statusReport
 	if err := json.Unmarshal([]byte(p.Stdout.String()), &r); err != nil || r.Outbox == nil {
-		c.t.Fatalf("%v: %v", err, p)
+		c.t.Fatalf("failed to read the outbox report (%v) from %v", err, p)
 	}
 	return *r.Outbox
 }
@@ -59,10 +59,10 @@ func TestQueuedAlarmsOutlastAnOutageAndAReboot(t *testing.T) {
 	c.start("notify", "--queue", "--json", "Routine").Ends(0).WantStdout(`{"status":"queued"}` + "\n")
 	c.start("run", "--queue", "--on", "failure", "--", "sh", "-c", "echo no-space-left; exit 1").Ends(1)
 	if info, err := os.Stat(c.state() + ".outbox"); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("the outbox is %v: %v", info, err)
+		t.Errorf("the outbox is %v: %v, want a file of mode 0600", info, err)
 	}
 	if o := c.outbox(); o.Waiting != 2 {
-		t.Errorf("the outbox is %+v", o)
+		t.Errorf("the outbox is %+v, want 2 waiting", o)
 	}
 	ok(t, syscall.Kill(c.daemon(), syscall.SIGKILL))
 	queued := time.Now()
@@ -72,7 +72,7 @@ func TestQueuedAlarmsOutlastAnOutageAndAReboot(t *testing.T) {
 	c.start("phones").Ends(0)
 	report, routine := nextNotification(app), nextNotification(app)
 	if !strings.HasSuffix(report.Body, "no-space-left") || routine.Body != "Routine" {
-		t.Errorf("the phone has %+v, and then %+v", report, routine)
+		t.Errorf("the phone has %+v, and then %+v, want the failure report before the routine notification", report, routine)
 	}
 	if created := time.UnixMilli(app.Notes()[1].CreatedAt); created.Before(began) || created.After(queued) {
 		t.Errorf("it was queued from %v to %v, and is dated %v", began, queued, created)
@@ -94,7 +94,7 @@ func TestAQueuedAlarmLeavesBeforeAServiceManagerEndsItsProcess(t *testing.T) {
 	file := c.savedOutbox()
 	// On a machine that has stalled, the command has given up its wait.
 	if time.Since(began) < 3*time.Second && !strings.Contains(file, `"number":1`) {
-		t.Errorf("it has not left yet: %s", file)
+		t.Errorf("the alarm was not sent before the command exited; the outbox has %s", file)
 	}
 	nextNotification(app)
 }
@@ -111,7 +111,7 @@ func TestTheProcessStaysWhileAnythingWaits(t *testing.T) {
 	c.relay.Restart(t)
 	app.AwaitConnection()
 	if got := nextNotification(app); got.Body != "Waited" {
-		t.Errorf("the phone has %+v", got)
+		t.Errorf("the phone has %+v, want the queued notification", got)
 	}
 	process.Ends(0)
 }
@@ -193,7 +193,7 @@ func TestAnOutboxOfFormat1IsSent(t *testing.T) {
 		"reminders":[{"phone":"KEY","note":{"title":"T","body":"R","note_id":"C","series":"S","number":1,"remind":true},"every_ns":60000000000,"next":"TIME","left":1}]}`)
 	ok(t, os.WriteFile(c.state()+".outbox", []byte(file), 0o600))
 	if o := c.outbox(); o.Lost != 1 {
-		t.Errorf("the outbox is %+v", o)
+		t.Errorf("the outbox is %+v, want 1 lost", o)
 	}
 	nextNotification(app)
 	nextNotification(app)
@@ -207,7 +207,7 @@ func TestAnOutboxOfFormat1IsSent(t *testing.T) {
 		{Title: "T", Body: "R", ID: "C", Series: "S", Number: 1, Remind: true},
 	}
 	if !slices.Equal(got, want) {
-		t.Errorf("the phone has %+v", got)
+		t.Errorf("the phone has %+v, want %+v", got, want)
 	}
 }
 
@@ -221,7 +221,7 @@ func TestAnOutboxThatCannotBeUsedLosesNothingInSilence(t *testing.T) {
 	c.stopDaemon()
 	ok(t, os.WriteFile(path, []byte(later), 0o600))
 	if o := printedOutcome(t, c.start("notify", "--queue", "--json", "Direct").Ends(0, "cannot be queued", "later version")); o.Status != "accepted" {
-		t.Errorf("the outcome is %+v", o)
+		t.Errorf("the outcome is %+v, want accepted", o)
 	}
 	if got := nextNotification(app); got.Body != "Direct" || string(must(os.ReadFile(path))) != later {
 		t.Errorf("the phone has %+v, or the file was replaced", got)

@@ -42,9 +42,9 @@ type pairCommand struct {
 
 func newPair(e cli.Env) *pairCommand {
 	c := &pairCommand{relayCommand: relayCommand{Command: askcmd.New(e, "pair", "[flags]", pairAbout)}, stopQR: func() {}}
-	c.addFlags("`url` of the relay (default: the stored one, at first " + dial.DefaultRelay + ")")
-	c.StringVar(&c.flags.Computer, "computer", "", "`name` of this computer on the phone (default: the stored one, at first the host name)")
-	c.StringVar(&c.name, "name", "", "`name` of the phone (default: what it calls itself)")
+	c.addFlags("`url` of the relay (default: the stored one, initially " + dial.DefaultRelay + ")")
+	c.StringVar(&c.flags.Computer, "computer", "", "`name` of this computer on the phone (default: the stored one, initially the host name)")
+	c.StringVar(&c.name, "name", "", "`name` of the phone (default: the name that the phone reports)")
 	c.StringVar(&c.replace, "replace", "", "`name` of a paired phone that the new one replaces, for example after it has lost its storage")
 	c.BoolVar(&c.printID, "print-id", false, "print the id under which a relay admits this computer, and do not pair")
 	c.BoolVar(&c.connectOnly, "connect-only", false, "store the relay if it admits this computer, and do not pair")

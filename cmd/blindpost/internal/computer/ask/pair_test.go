@@ -28,7 +28,7 @@ func TestPairStoresOnlyWhatWorks(t *testing.T) {
 	c.newPhone(harness.PhoneOptions{}).Scan(pair)
 	pair.Ends(0)
 	if err := os.Remove(both); err != nil || strings.Contains(string(must(os.ReadFile(c.state()+".conf"))), "PRIVATE") {
-		t.Errorf("the key was stored, or %v", err)
+		t.Errorf("the settings contain the private key, or removing its file failed: %v", err)
 	}
 
 	c.start("pair", "--relay", "wss://"+port.Reserve(t)).Ends(1, "remove them first")

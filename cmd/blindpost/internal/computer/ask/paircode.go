@@ -39,7 +39,8 @@ func (c *pairCommand) show(ctx context.Context, code string, expires time.Time, 
 		return err
 	}
 	texts := []string{code}
-	hint, caption := "Scan the code with a Skald app, or paste this line there:", "Scan this with a Skald app."
+	hint := "Scan the code with a Skald app, or paste this line there:"
+	caption := "Scan this with a Skald app."
 	if !c.code {
 		app := s.AppURL
 		if app == "" {
@@ -100,7 +101,7 @@ func pairingWarnings(relay string, s daemon.Settings) (warnings []string) {
 		warnings = append(warnings, "A relay with a self-signed certificate cannot ring a phone: browsers allow push only with a certificate that the phone trusts.")
 	}
 	if s.Insecure {
-		warnings = append(warnings, "Careful, --insecure is stored: anybody could pretend to be the relay, see who talks and hold requests back.")
+		warnings = append(warnings, "Careful, --insecure is stored: anybody could pretend to be the relay, see who is talking and withhold requests.")
 	}
 	for _, address := range []string{relay, s.AppURL} {
 		if u, err := url.Parse(address); err == nil {

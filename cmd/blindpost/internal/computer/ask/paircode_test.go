@@ -35,8 +35,8 @@ func TestCodeIsShortOnlyForAnAppThatReadsIt(t *testing.T) {
 		{"/missing/", own + "/v1/ws", ""},
 	} {
 		page, ok := readsShortLinks(t.Context(), cli.Env{}, server.URL+c.app, c.relay, daemon.Settings{Insecure: true})
-		if ok != (c.want != "") || ok && page != server.URL+c.want {
-			t.Errorf("%+v: %q, %v", c, page, ok)
+		if ok != (c.want != "") || (ok && page != server.URL+c.want) {
+			t.Errorf("readsShortLinks(%+v) = %q, %v, want the path %q", c, page, ok, c.want)
 		}
 	}
 }
@@ -50,7 +50,7 @@ func TestWarningOfAnAddressThatMayChange(t *testing.T) {
 		"wss://ec2-192-0-2-1.eu-west-1.compute.amazonaws.com/v1/ws": "Elastic IP",
 	} {
 		got := strings.Join(pairingWarnings(relay, daemon.Settings{}), "\n")
-		if !strings.Contains(got, want) || want == "" && got != "" {
+		if !strings.Contains(got, want) || (want == "" && got != "") {
 			t.Errorf("%s: %q, want %q", relay, got, want)
 		}
 	}

@@ -62,7 +62,7 @@ func (c *pairCommand) checkHostFlags() (err error) {
 	case len(h.targets) > card.MaxComputers:
 		return fmt.Errorf("one command takes at most %d hosts", card.MaxComputers)
 	case len(h.targets) == 0 && len(h.phones) > 0:
-		return errors.New("--phone goes with --ssh or --via; --name names a new phone")
+		return errors.New("--phone requires --ssh or --via; --name names a new phone")
 	case len(h.targets) == 0:
 		return nil
 	}

@@ -45,7 +45,8 @@ type pushed struct {
 
 // subscribedComputer runs the built binary, as relay and as commands.
 func subscribedComputer(t *testing.T, room int, flags ...string) (*computer, subscription) {
-	cert, s := rig.NewCertificate(t), subscription{key: must(ecdh.P256().GenerateKey(rand.Reader)), pushes: make(chan pushed, room)}
+	cert := rig.NewCertificate(t)
+	s := subscription{key: must(ecdh.P256().GenerateKey(rand.Reader)), pushes: make(chan pushed, room)}
 	service := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		at := time.Now()
 		body, _ := io.ReadAll(r.Body)
@@ -70,7 +71,9 @@ func subscribedComputer(t *testing.T, room int, flags ...string) (*computer, sub
 
 // text decrypts a push as a browser does (RFC 8291), and the message in it as the service worker does.
 func (s subscription) text(p pushed, phone *skald.Client) string {
-	salt, sender, record := p.body[:16], p.body[21:86], p.body[86:]
+	salt := p.body[:16]
+	sender := p.body[21:86]
+	record := p.body[86:]
 	secret := must(s.key.ECDH(must(ecdh.P256().NewPublicKey(sender))))
 	ikm := must(hkdf.Key(sha256.New, secret, make([]byte, 16), "WebPush: info\x00"+string(s.key.PublicKey().Bytes())+string(sender), 32))
 	aead := must(cipher.NewGCM(must(aes.NewCipher(must(hkdf.Key(sha256.New, ikm, salt, "Content-Encoding: aes128gcm\x00", 16))))))
@@ -100,11 +103,13 @@ func TestPromptsToPush(t *testing.T) {
 	for i := range *prompts {
 		time.Sleep(time.Until(next))
 		next = next.Add(2 * time.Second)
-		title, began := fmt.Sprintf("Edit file %d?", i), time.Now()
+		title := fmt.Sprintf("Edit file %d?", i)
+		began := time.Now()
 		ask := c.start("ask", "--timeout", "1m", "--detail", strings.Repeat("a changed line\n", 200), title)
 		select {
 		case p := <-s.pushes:
-			if times = append(times, p.at.Sub(began).Round(100*time.Microsecond)); !strings.Contains(s.text(p, a.Client), title) || len(p.body) > 3000 {
+			times = append(times, p.at.Sub(began).Round(100*time.Microsecond))
+			if !strings.Contains(s.text(p, a.Client), title) || len(p.body) > 3000 {
 				t.Errorf("the push for %q has %d bytes, and says %q", title, len(p.body), s.text(p, a.Client))
 			}
 		case <-time.After(harness.Patience):

@@ -43,7 +43,8 @@ type liar struct {
 
 // behind makes the computer reach its relay through a liar, and returns the certificate of that.
 func (c *computer) behind(l *liar) rig.Certificate {
-	cert, relay := rig.NewCertificate(c.t), c.url
+	cert := rig.NewCertificate(c.t)
+	relay := c.url
 	transport := &http.Transport{TLSClientConfig: c.relay.TLS()}
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		up, _, err := websocket.Dial(r.Context(), relay, &websocket.DialOptions{HTTPClient: &http.Client{Transport: transport}})
@@ -107,7 +108,7 @@ func (l *liar) toComputer(f *skaldpb.RelayFrame) []*skaldpb.RelayFrame {
 	if f.GetMessage() != nil {
 		l.seen = append(l.seen, f.GetMessage())
 	}
-	if l.rng == nil || len(l.seen) == 0 || f.GetMessage() == nil && f.GetResults() == nil {
+	if l.rng == nil || len(l.seen) == 0 || (f.GetMessage() == nil && f.GetResults() == nil) {
 		return frames
 	}
 	for range 4 {
@@ -231,6 +232,6 @@ func TestAskExitsZeroOnlyAfterAYesToThatRequest(t *testing.T) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.lies < 100 {
-		t.Errorf("the relay has lied only %d times", l.lies)
+		t.Errorf("the relay has lied only %d times, want at least 100", l.lies)
 	}
 }

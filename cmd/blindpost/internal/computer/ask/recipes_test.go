@@ -75,7 +75,7 @@ func TestRecipeForRootsMail(t *testing.T) {
 	const mail = "From: root (Cron Daemon)\nTo: root\nSubject: Cron <root@nas> backup.sh\nX-Cron-Env: <KEY=private>\n\nno space\n"
 	c.shell("./sendmail -FCronDaemon -i -B8BITMIME -oem root", "sendmail", script).Input(mail).Ends(0)
 	if got := nextNotification(app); got != (inbox.Notification{Title: "Cron <root@nas> backup.sh", Body: "no space", Source: "mail"}) {
-		t.Errorf("the phone has %+v", got)
+		t.Errorf("the phone has %+v, want the mail's subject and text, from the source mail", got)
 	}
 }
 
@@ -125,7 +125,8 @@ func TestTheBridgeReachesThePhone(t *testing.T) {
 		r.Close = true
 		r.Header.Set("Padding", padding)
 		answer := must(http.DefaultClient.Do(r))
-		if answer.Body.Close(); answer.StatusCode != want {
+		answer.Body.Close()
+		if answer.StatusCode != want {
 			t.Fatalf("%s, want %d: %v", answer.Status, want, p)
 		}
 	}
@@ -135,7 +136,7 @@ func TestTheBridgeReachesThePhone(t *testing.T) {
 	post("auth="+token, strings.Repeat("x", 80_000), http.StatusRequestHeaderFieldsTooLarge)
 	post("t=Disk&p=5&auth="+token, "", http.StatusOK)
 	if got := nextNotification(app); got != (inbox.Notification{Title: "Disk", Body: "95% full", Source: "nas", Priority: "high"}) {
-		t.Errorf("the phone has %+v", got)
+		t.Errorf("the phone has %+v, want the published alert with high priority", got)
 	}
 	p.Signal(syscall.SIGTERM)
 	if log := p.Ends(0).Stderr.String(); strings.Contains(log, token) || strings.Contains(log, "full") {

@@ -66,7 +66,8 @@ type tunnel struct {
 // viaTunnel gives the relay a name that only a tunnel knows. Go uses no proxy for a loopback address.
 func (c *computer) viaTunnel() *tunnel {
 	n := c.newTunnel()
-	c.url, c.variables = "wss://relay.invalid/v1/ws", append(c.variables, n.variable, "NO_PROXY=", "no_proxy=")
+	c.url = "wss://relay.invalid/v1/ws"
+	c.variables = append(c.variables, n.variable, "NO_PROXY=", "no_proxy=")
 	return n
 }
 
@@ -91,7 +92,8 @@ func (c *computer) newTunnel() *tunnel {
 			for b := make([]byte, 32<<10); ; {
 				size, err := from.Read(b)
 				if n.era.Load() == era {
-					if _, _ = to.Write(b[:size]); err != nil {
+					_, _ = to.Write(b[:size])
+					if err != nil {
 						_ = to.Close()
 					}
 				}
@@ -148,7 +150,7 @@ func TestAnAskThatFailsAfterAKillSaysThatItsCardMayShow(t *testing.T) {
 		c.relay.Stop(t)
 		ok(t, syscall.Kill(pid, signal))
 		if o := printedOutcome(t, ask.Ends(statusFailed, "it may still arrive")); !o.Unknown {
-			t.Errorf("after %v the outcome is %+v", signal, o)
+			t.Errorf("after %v the outcome is %+v, want it marked as unknown", signal, o)
 		}
 	}
 }
@@ -257,7 +259,8 @@ func TestTheCallersCertificatesAreUsed(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)
 	cert := c.behind(&liar{})
-	p, trusting := c.newPhone(harness.PhoneOptions{}), c.with("SSL_CERT_FILE="+cert.Cert)
+	p := c.newPhone(harness.PhoneOptions{})
+	trusting := c.with("SSL_CERT_FILE=" + cert.Cert)
 	pair := trusting.start("pair", "--relay", c.url, "--yes")
 	p.Scan(pair)
 	p.Wake()

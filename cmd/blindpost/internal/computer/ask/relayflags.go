@@ -27,15 +27,15 @@ type relayCommand struct {
 
 func (c *relayCommand) addFlags(relayHelp string) {
 	c.StringVar(&c.flags.Relay, "relay", "", relayHelp)
-	c.StringVar(&c.flags.PublicURL, "public-url", "", "`url` under which phones reach the relay (default: as --relay)")
+	c.StringVar(&c.flags.PublicURL, "public-url", "", "`url` at which phones reach the relay (default: the same as --relay)")
 	c.StringVar(&c.ca, "ca", "", "PEM `file` with a certificate to trust besides those of the system; `blindpost serve` puts its own into blindpost-data/tls/"+certs.SelfSignedPublic)
 	c.BoolVar(&c.flags.Insecure, "insecure", false, "accept any certificate of the relay, until --insecure=false or --ca is given")
-	c.StringVar(&c.flags.AppURL, "app-url", "", "`url` of the web app (default: the stored one, at first the relay's /app/; empty returns to that)")
+	c.StringVar(&c.flags.AppURL, "app-url", "", "`url` of the web app (default: the stored one, initially the relay's /app/; an empty value resets it)")
 }
 
 func (c *relayCommand) checkFlags() error {
 	if c.Given("relay") && c.flags.Relay == "" {
-		return errors.New("--relay is empty")
+		return errors.New("--relay must not be empty")
 	}
 	if err := errors.Join(dial.NormalizeRelay("relay", &c.flags.Relay), dial.NormalizeRelay("public-url", &c.flags.PublicURL)); err != nil {
 		return err

@@ -18,7 +18,7 @@ import (
 func TestAFailedPushLeavesTheVerdictOpen(t *testing.T) {
 	r := statusReport{Phones: []listedPhone{{Push: string(inbox.PushFailing)}}}
 	if got := r.verdict(); got != "It is not known whether a request would ring." {
-		t.Errorf("the verdict is %q", got)
+		t.Errorf("the verdict is %q, want it to say that this is not known", got)
 	}
 }
 
@@ -35,8 +35,8 @@ func TestStatusNamesTheWrongClock(t *testing.T) {
 	} {
 		var r statusReport
 		r.assess(daemon.Place{}, daemon.Report{Phones: []daemon.Phone{{}}, Check: &inbox.Status{ClockOffset: tt.computer, Phones: []inbox.PhoneStatus{{ClockOffset: tt.phone}}}})
-		if len(r.Problems) == 0 || r.Problems[0].Problem != tt.problem || r.Rings != tt.rings || tt.phone != 0 && len(r.Problems) > 1 {
-			t.Errorf("%+v gives %+v", tt, r)
+		if len(r.Problems) == 0 || r.Problems[0].Problem != tt.problem || r.Rings != tt.rings || (tt.phone != 0 && len(r.Problems) > 1) {
+			t.Errorf("assess(%+v) gives %+v, want the problem %v and rings %v", tt, r, tt.problem, tt.rings)
 		}
 	}
 }

@@ -31,14 +31,15 @@ func TestRunPassesEverythingOn(t *testing.T) {
 	binary := make([]byte, 3<<20)
 	must(rand.NewChaCha8([32]byte{}).Read(binary))
 	if p := c.start("run", "cat").Input(string(binary)).Ends(0); !bytes.Equal([]byte(p.Stdout.String()), binary) {
-		t.Errorf("%d of %d bytes came, or others", len(p.Stdout.String()), len(binary))
+		t.Errorf("run cat printed %d bytes that differ from its %d bytes of input", len(p.Stdout.String()), len(binary))
 	}
 	wantReport(t, app, `|Done: cat|It took \S+s\.\n\n.+`)
 
 	c.start("run", "--on=failure", "true").Ends(0)
 	p := c.start("run", "--on=failure", "--title=job", "sh", "-c", `i=0; while [ $((i += 1)) -le 30 ]; do printf '0%%\r\033[1m%s\033[m\n' $i; done >&2; exit 7`).Ends(7)
-	if p.WantStdout(""); !strings.HasSuffix(p.Stderr.String(), "0%\r\x1b[1m30\x1b[m\n") {
-		t.Errorf("its errors are changed: %v", p)
+	p.WantStdout("")
+	if !strings.HasSuffix(p.Stderr.String(), "0%\r\x1b[1m30\x1b[m\n") {
+		t.Errorf("run has changed the command's standard error: %v", p)
 	}
 	wantReport(t, app, `high|Failed: job|Exit status 7 after \S+s\.\n\n11\n12\n.*\n30`)
 
@@ -81,8 +82,9 @@ func TestRunPassesOnSignals(t *testing.T) {
 	}
 	p := start(`echo ready; exec sleep 600`)
 	p.Signal(syscall.SIGTERM)
-	if p.Wait(); p.Cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGTERM {
-		t.Errorf("it has ended with %v", p.Cmd.ProcessState)
+	p.Wait()
+	if p.Cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGTERM {
+		t.Errorf("run ended with %v, want SIGTERM", p.Cmd.ProcessState)
 	}
 	wantReport(t, app, `high|Failed: job|Signal 15 \(terminated\) .*`)
 }

@@ -43,11 +43,11 @@ func (s *sender) parseText(args []string) (text string, fromInput bool, _ error)
 	all := slices.Concat(words, literal)
 	switch {
 	case errors.Is(err, cli.ErrUnknownFlag) && !slices.Contains(args, "--"):
-		return "", false, fmt.Errorf("%w (a text that begins with a dash goes behind --)", err)
+		return "", false, fmt.Errorf("%w (a text that begins with a dash must come after --)", err)
 	case err != nil:
 		return "", false, err
 	case len(all) > 1:
-		return "", false, fmt.Errorf("it takes one text, not %d: put it in quotes", len(all))
+		return "", false, fmt.Errorf("expected one text, but got %d: put it in quotes", len(all))
 	case len(all) == 0:
 		return "", false, errNoText
 	case strings.TrimSpace(all[0]) == "":

@@ -29,7 +29,7 @@ func publish(t *testing.T, url, body string) {
 	answer := must(http.Post(url, "text/plain", strings.NewReader(body)))
 	defer answer.Body.Close()
 	if answer.StatusCode != http.StatusOK {
-		t.Fatalf("the bridge answers %s", answer.Status)
+		t.Fatalf("the bridge answers %s, want 200", answer.Status)
 	}
 }
 
@@ -77,7 +77,7 @@ func TestEverySenderMakesTheSameOfAText(t *testing.T) {
 		keepsBeginning := strings.HasPrefix(got, "line 0000 of the log\n") && strings.Contains(got, readable.CutMark)
 		// A report has only the last lines.
 		if !strings.HasSuffix(got, "\nline 4999 of the log") || keepsBeginning == (name == "run") {
-			t.Errorf("%s makes %d bytes of the log: %.60q", name, len(got), got)
+			t.Errorf("%s makes %d bytes of the log: %.60q, want the last line, and the beginning unless the sender is run", name, len(got), got)
 		}
 	}
 }
@@ -98,13 +98,13 @@ func TestMCPShowsARequestAsAskDoes(t *testing.T) {
 	for _, title := range []string{"From ask?", "From mcp?"} {
 		shown := app.Request(title)
 		if got := shown.Card.Blocks[0].Content(); got != script {
-			t.Errorf("%s shows %q", title, got)
+			t.Errorf("%s shows %q, want %q", title, got, script)
 		}
 		app.Respond(shown, card.Response{Text: "yes"})
 	}
 	ask.Ends(statusRejected)
 	if result := <-results; result == nil || fmt.Sprint(result.StructuredContent.(map[string]any)["status"]) != "rejected" {
-		t.Errorf("mcp returns %+v", result)
+		t.Errorf("mcp returns %+v, want the status rejected", result)
 	}
 }
 
@@ -117,9 +117,9 @@ func TestTheBridgeReachesOnlyTheChosenPhone(t *testing.T) {
 	publish(t, "http://"+address+"/topic?auth="+token, "For one")
 	c.start("notify", "For both").Ends(0)
 	if got := nextNotification(work).Body; got != "For one" {
-		t.Errorf("work has %q", got)
+		t.Errorf("work has %q, want the notification for one phone", got)
 	}
 	if got := nextNotification(home).Body; got != "For both" {
-		t.Errorf("home has %q", got)
+		t.Errorf("home has %q, want only the notification for both phones", got)
 	}
 }

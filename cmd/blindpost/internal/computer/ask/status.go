@@ -20,7 +20,7 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-const statusAbout = `Say whether a request would ring: show the relay, the clock, the background process,
+const statusAbout = `Check whether a request would ring: show the relay, the clock, the background process,
 each phone, the outbox, the alarms and the installed hooks, with the next step for each
 fault. It sends the phones nothing but what waits in the outbox.
 

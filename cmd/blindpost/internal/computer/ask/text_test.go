@@ -18,7 +18,7 @@ import (
 func printedOutcome(t *testing.T, p *harness.Process) (o outcome) {
 	t.Helper()
 	if err := json.Unmarshal([]byte(p.Stdout.String()), &o); err != nil {
-		t.Fatalf("%v: %v", err, p)
+		t.Fatalf("failed to decode the JSON outcome (%v) of %v", err, p)
 	}
 	return o
 }
@@ -45,7 +45,7 @@ func TestNotifyTakesTextAsProgramsWriteIt(t *testing.T) {
 	} {
 		p := c.start(append([]string{"notify"}, tt.args...)...).Input(tt.input).Ends(0)
 		if got, note := nextNotification(app), p.Stderr.String(); got != tt.want || !strings.Contains(note, tt.note) || (note == "") != (tt.note == "") {
-			t.Errorf("the phone has %+v: %v", got, p)
+			t.Errorf("the phone has %+v from %v\nwant %+v and the warning %q", got, p, tt.want, tt.note)
 		}
 	}
 	c.start("notify", "-").Input("").Ends(statusMisuse, "standard input is empty")
