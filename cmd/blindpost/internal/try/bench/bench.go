@@ -26,12 +26,12 @@ type benchSettings struct {
 	json    bool
 	short   bool
 	dir     string          // for the databases of the relays
-	profile string          // folder, "" is off
-	relay   benchExecutable // without a path it is this binary
+	profile string          // the folder for profiles; "" turns profiling off
+	relay   benchExecutable // an empty path means this binary
 }
 
-const benchAbout = `Starts relays of its own and measures them. What it prints depends on the
-machine, and on what else runs there.`
+const benchAbout = `Starts its own relays and measures them. The results depend on the machine,
+and on what else is running on it.`
 
 // parseBench reads the flags. For --help it prints them to out and returns
 // flag.ErrHelp.
@@ -53,8 +53,12 @@ func parseBench(args []string, out io.Writer) (benchSettings, error) {
 			s.cfg.Warmup = min(s.cfg.Warmup, d.Measure/4)
 		}
 	})
-	s.cfg.Only, s.cfg.OtherBinary = only, s.relay.path != ""
-	s.cfg.MessageBytes, s.cfg.Burst, s.cfg.Senders, s.cfg.Askers = d.MessageBytes, d.Burst, d.Senders, d.Askers
+	s.cfg.Only = only
+	s.cfg.OtherBinary = s.relay.path != ""
+	s.cfg.MessageBytes = d.MessageBytes
+	s.cfg.Burst = d.Burst
+	s.cfg.Senders = d.Senders
+	s.cfg.Askers = d.Askers
 	return s, s.cfg.Check()
 }
 
@@ -79,11 +83,11 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 	return 0
 }
 
-// benchFiles is how many open files a process needs besides its connections.
-const benchFiles = 256
+// spareFiles is how many open files a process needs besides its connections.
+const spareFiles = 256
 
 func measureAndReport(ctx context.Context, e cli.Env, s benchSettings, exe benchExecutable) error {
-	if err := cli.RaiseFileLimit(uint64(s.cfg.Connections() + benchFiles)); err != nil {
+	if err := cli.RaiseFileLimit(uint64(s.cfg.Connections() + spareFiles)); err != nil {
 		return err
 	}
 	dir, inMemory, err := benchFolder(s.dir)
@@ -93,7 +97,7 @@ func measureAndReport(ctx context.Context, e cli.Env, s benchSettings, exe bench
 	defer func() { _ = os.RemoveAll(dir) }() // each relay has removed its own files
 	if s.profile != "" {
 		if err := os.MkdirAll(s.profile, 0o755); err != nil {
-			return fmt.Errorf("failed to make the folder for profiles: %w", err)
+			return fmt.Errorf("failed to create the folder for profiles: %w", err)
 		}
 	}
 	// The load generator must not be the bottleneck, so it may use more memory.
@@ -113,7 +117,7 @@ func measureAndReport(ctx context.Context, e cli.Env, s benchSettings, exe bench
 	}
 	switch {
 	case s.json && errRun != nil:
-		return errRun // part of a report would pass for a whole one
+		return errRun // a partial report could be mistaken for a complete one
 	case s.json:
 		return printBenchJSON(e.Stdout, m, s, report)
 	case len(report) == 0:
@@ -148,18 +152,19 @@ func printBenchJSON(w io.Writer, m benchMachine, s benchSettings, r bench.Report
 	return nil
 }
 
-// flags writes what changes the measurement to d and only, which parseBench merges with the choice of --short.
+// flags defines the flags. Those that change the measurement are stored in d and only, and
+// parseBench applies them on top of the default or --short configuration.
 func (s *benchSettings) flags(d *bench.Config, only *cli.ListValue) *flag.FlagSet {
 	f := cli.NewFlags("bench")
 	f.BoolVar(&s.short, "short", false, "take about a minute, with fewer connections and smaller databases")
 	f.BoolVar(&s.json, "json", false, "print one JSON object instead of a table")
 	f.Var(only, "only", "`parts` to run, separated by commas: "+strings.Join(bench.Parts(), ", ")+"; live, auth, idle and aelos name all parts of a kind")
-	f.StringVar(&s.dir, "dir", "", "`folder` for the database of the relay; it should be on the disk that is to be measured (default: a temporary folder that is not in memory)")
+	f.StringVar(&s.dir, "dir", "", "`folder` for the relay's database, on the disk that you want to measure (default: a temporary folder that is not in memory)")
 	f.StringVar(&s.profile, "profile", "", "`folder` for CPU and memory profiles of the relay, one each per measurement")
-	f.StringVar(&s.relay.path, "relay", "", "`file` of another blindpost binary to measure; its sweep is left out")
-	f.Func("env", "`NAME=VALUE` for the environment of the relay alone, such as GOMEMLIMIT=64MiB; may be repeated", func(v string) error {
+	f.StringVar(&s.relay.path, "relay", "", "`file` of another blindpost binary to measure; the sweep measurements are skipped")
+	f.Func("env", "`NAME=VALUE` to set in the relay's environment only, such as GOMEMLIMIT=64MiB; may be repeated", func(v string) error {
 		if !strings.Contains(v, "=") {
-			return errors.New("it must be NAME=VALUE")
+			return errors.New("must be NAME=VALUE")
 		}
 		s.relay.environ = append(s.relay.environ, v)
 		return nil

@@ -24,13 +24,13 @@ import (
 	"blindpost/shared/proof/bench"
 )
 
-// The test binary is the relay, or the bench, when these are set.
+// These variables make the test binary act as the relay, or as the relay's parent process.
 const (
 	benchRelayVariable  = "TEST_BENCH_RELAY"
 	benchParentVariable = "TEST_BENCH_PARENT"
 )
 
-// TestBenchRelayProcess is no test: it is this binary as `blindpost serve`.
+// TestBenchRelayProcess is a helper process that runs this binary as `blindpost serve`.
 func TestBenchRelayProcess(t *testing.T) {
 	if os.Getenv(benchRelayVariable) == "" {
 		t.Skip("for other tests only")
@@ -50,28 +50,42 @@ func testExecutable(t *testing.T) benchExecutable {
 		t.Fatal(err)
 	}
 	return benchExecutable{
-		path:    exe,
-		before:  []string{"-test.run=^TestBenchRelayProcess$", "--"},
-		environ: []string{benchRelayVariable + "=1"},
+		path:        exe,
+		leadingArgs: []string{"-test.run=^TestBenchRelayProcess$", "--"},
+		environ:     []string{benchRelayVariable + "=1"},
 	}
 }
 
 func tinyBench(only ...string) benchSettings {
 	c := bench.Default()
 	c.Only = only
-	c.FewPairs, c.ManyPairs, c.Senders, c.Askers, c.Agents, c.Idle = 4, 6, 3, 6, 5, 7
-	c.Boats, c.Viewers = 60, 3 // of the boats, a fifth has its moment within the time
-	c.Silent, c.Speakers, c.Households, c.RestartTimes, c.ScaleTimes = 7, 2, 3, 4, 5
+	c.FewPairs = 4
+	c.ManyPairs = 6
+	c.Senders = 3
+	c.Askers = 6
+	c.Agents = 5
+	c.Idle = 7
+	c.Boats = 60 // a fifth of them publish during the measurement
+	c.Viewers = 3
+	c.Silent = 7
+	c.Speakers = 2
+	c.Households = 3
+	c.RestartTimes = 4
+	c.ScaleTimes = 5
 	c.LatencyRate = 2000
-	c.Warmup, c.Measure, c.Patience = 20*time.Millisecond, 200*time.Millisecond, 0
+	c.Warmup = 20 * time.Millisecond
+	c.Measure = 200 * time.Millisecond
+	c.Patience = 0
 	return benchSettings{cfg: c, short: true}
 }
 
 // The whole command with small numbers: relays in processes of their own.
 func TestBenchMeasuresRelaysInOtherProcesses(t *testing.T) {
 	s := tinyBench()
-	s.cfg.Idle = 1500 // they must outweigh the garbage of its start, which the relay may return meanwhile
-	s.json, s.dir, s.profile = true, t.TempDir(), filepath.Join(t.TempDir(), "profiles")
+	s.cfg.Idle = 1500 // enough to outweigh the startup garbage, which the relay may free meanwhile
+	s.json = true
+	s.dir = t.TempDir()
+	s.profile = filepath.Join(t.TempDir(), "profiles")
 	var out, errout bytes.Buffer
 	e := cli.Env{Stdout: &out, Stderr: &errout, Environ: append(os.Environ(), "BLINDPOST_MAILBOX_CAP=1", "BLINDPOST_NONSENSE=1")}
 	if err := measureAndReport(t.Context(), e, s, testExecutable(t)); err != nil {
@@ -88,26 +102,26 @@ func TestBenchMeasuresRelaysInOtherProcesses(t *testing.T) {
 		"auth_resumed_per_s", "wave_max_ms", "restart_first_auth_ms", "scale_store_ratio", "scale_sweep_ratio",
 	} {
 		if v, ok := got[k].(float64); !ok || v <= 0 {
-			t.Errorf("%s is %v", k, got[k])
+			t.Errorf("%s is %v, want a positive number", k, got[k])
 		}
 	}
 	if _, ok := processUsage(os.Getpid()); ok {
 		for _, k := range []string{"idle_bytes_plain", "idle_bytes_tls"} {
 			if v, ok := got[k].(float64); !ok || v <= 0 {
-				t.Errorf("%s is %v", k, got[k])
+				t.Errorf("%s is %v, want a positive number", k, got[k])
 			}
 		}
 	}
 	if short, _ := got["short"].(bool); !short || got["message_bytes"] != 256.0 || got["cpus"] == nil || got["go"] == nil || got["date"] == nil {
-		t.Errorf("got %v", got)
+		t.Errorf("the report is %v, want short, message_bytes 256, cpus, go and date", got)
 	}
 	if n := strings.Count(errout.String(), "\n"); n != len(bench.Parts()) {
-		t.Errorf("%d lines of progress:\n%s", n, errout.String())
+		t.Errorf("got %d lines of progress, want one for each part:\n%s", n, errout.String())
 	}
 	wantEmpty(t, s.dir)
 	for _, name := range []string{"live-few-rate.heap.pprof", "idle-tls.heap.pprof"} {
 		if f, err := os.Stat(filepath.Join(s.profile, name)); err != nil || f.Size() == 0 {
-			t.Errorf("profile %s: %v", name, err)
+			t.Errorf("profile %s is missing or empty: %v", name, err)
 		}
 	}
 }
@@ -125,17 +139,17 @@ func wantEmpty(t *testing.T, dir string) {
 
 func TestBenchSaysWhyARelayDoesNotStart(t *testing.T) {
 	exe := testExecutable(t)
-	exe.before = append(exe.before, "no-such-command") // before "serve"
+	exe.leadingArgs = append(exe.leadingArgs, "no-such-command") // before "serve"
 	s := tinyBench("stored")
 	s.dir = t.TempDir()
 	err := measureAndReport(t.Context(), cli.Env{Stdout: io.Discard, Stderr: io.Discard}, s, exe)
-	if err == nil || !strings.Contains(err.Error(), "ended at once") || !strings.Contains(err.Error(), "no-such-command") {
-		t.Errorf("got %v", err)
+	if err == nil || !strings.Contains(err.Error(), "exited during startup") || !strings.Contains(err.Error(), "no-such-command") {
+		t.Errorf("measureAndReport with an unknown command = %v, want an error that quotes the relay's output", err)
 	}
 	wantEmpty(t, s.dir)
 	exe.path = filepath.Join(t.TempDir(), "missing")
 	if err := measureAndReport(t.Context(), cli.Env{Stdout: io.Discard, Stderr: io.Discard}, s, exe); err == nil || !strings.Contains(err.Error(), "failed to start missing") {
-		t.Errorf("got %v", err)
+		t.Errorf("measureAndReport with a missing executable = %v, want a failure to start it", err)
 	}
 	wantEmpty(t, s.dir)
 }
@@ -153,7 +167,7 @@ func TestBenchNoticesThatARelayDies(t *testing.T) {
 	}
 	<-c.exited
 	if err := r.Stop(); err == nil || !strings.Contains(err.Error(), "killed") {
-		t.Errorf("got %v", err)
+		t.Errorf("Stop = %v, want an error that says that the relay was killed", err)
 	}
 	wantEmpty(t, l.dir)
 }
@@ -169,13 +183,13 @@ func TestBenchEndsItsRelayWithTheContext(t *testing.T) {
 	cancel()
 	<-r.(*benchChild).exited
 	if err := r.Stop(); err == nil {
-		t.Error("a relay that was killed has ended well")
+		t.Error("Stop of a killed relay = nil, want an error")
 	}
 	wantEmpty(t, l.dir)
 }
 
-// TestBenchParentProcess is no test: it starts a relay, prints its process id
-// and waits to be killed.
+// TestBenchParentProcess is a helper process that starts a relay, prints its process id and waits
+// to be killed.
 func TestBenchParentProcess(t *testing.T) {
 	if os.Getenv(benchParentVariable) == "" {
 		t.Skip("for another test only")
@@ -246,29 +260,30 @@ func TestBenchFlags(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := bench.Short()
-	want.Only, want.Measure = []string{"live", "stored", "idle-tls"}, time.Second
+	want.Only = []string{"live", "stored", "idle-tls"}
+	want.Measure = time.Second
 	if !slices.Equal(s.cfg.Only, want.Only) || s.cfg.Measure != want.Measure || s.cfg.Warmup != want.Measure/4 || s.cfg.Senders != 9 || s.cfg.Askers != 8 ||
 		s.cfg.MessageBytes != 100 || s.cfg.Burst != 2 || !s.json || !s.short || s.dir != "d" || s.profile != "p" {
-		t.Errorf("got %+v", s)
+		t.Errorf("parseBench = %+v, want the value of each flag", s)
 	}
 	if s, err = parseBench(nil, io.Discard); err != nil || s.cfg.Measure != bench.Default().Measure || s.cfg.Idle != 5000 || s.cfg.FewPairs != 64 || s.cfg.ManyPairs != 1000 {
-		t.Errorf("without flags: %+v, %v", s, err)
+		t.Errorf("parseBench without flags = %+v, %v, want the defaults", s, err)
 	}
 	s, err = parseBench(strings.Fields("--relay old --env A=1,2 --env B=3"), io.Discard)
 	if err != nil || !s.cfg.OtherBinary || s.relay.path != "old" || !slices.Equal(s.relay.environ, []string{"A=1,2", "B=3"}) {
-		t.Errorf("another binary: %+v, %v", s, err)
+		t.Errorf("parseBench with --relay and --env = %+v, %v, want the binary old and two variables", s, err)
 	}
 	for args, said := range map[string]string{
 		"--env GOGC": "NAME=VALUE", "--only life": `"life"`, "--senders 0": "senders", "--askers 0": "asking clients", "--measure -1s": "time", "--bogus": "bogus", "more": `"more"`, "--message-bytes 3": "16 bytes",
 	} {
 		var errout bytes.Buffer
 		if status := Run(t.Context(), cli.Env{Stdout: io.Discard, Stderr: &errout}, strings.Fields(args)); status != 2 || !strings.Contains(errout.String(), said) {
-			t.Errorf("%s: status %d, %s", args, status, errout.String())
+			t.Errorf("bench %s = status %d, %q, want status 2 and %q", args, status, errout.String(), said)
 		}
 	}
 	var out bytes.Buffer
 	if _, err := parseBench([]string{"--help"}, &out); !errors.Is(err, flag.ErrHelp) || !strings.Contains(out.String(), "--short") {
-		t.Errorf("--help: %v, %s", err, out.String())
+		t.Errorf("parseBench(--help) = %v and printed %q, want flag.ErrHelp and the flags", err, out.String())
 	}
 }
 
@@ -284,8 +299,8 @@ func TestBenchTable(t *testing.T) {
 		t.Fatal(err)
 	}
 	head, table, _ := strings.Cut(out.String(), "\n\n")
-	if !strings.HasPrefix(head, "Blindpost v1, go1.26, linux/amd64, 2 processors, 2026-01-02T03:04:05Z\n") || !strings.Contains(head, "what is called durable here is not") {
-		t.Errorf("begins with\n%s", head)
+	if !strings.HasPrefix(head, "Blindpost v1, go1.26, linux/amd64, 2 processors, 2026-01-02T03:04:05Z\n") || !strings.Contains(head, "the \"durable\" results include no disk writes") {
+		t.Errorf("the heading is\n%s\nwant the machine, and a warning about the database in memory", head)
 	}
 	want := strings.TrimPrefix(`
 live messages/s, 64 pairs                                         61,234  goal: at least 50,000: met
@@ -293,7 +308,7 @@ live messages/s, 64 pairs                                         61,234  goal: 
   latency at 48,987/s, p99                                      10.50 ms  goal: at most 6.00 ms: MISSED
 stored messages/s, durable, to 512 clients offline                 9,999
 connections + authentications/s, TLS                                 812
-bytes per idle connection, 5,000 of them, TLS ended here          10,500  goal: at most 10,500: met
+bytes per idle connection, 5,000 of them, TLS terminated          10,500  goal: at most 10,500: met
 `, "\n")
 	if table != want {
 		t.Errorf("got\n%s\nwant\n%s", table, want)
@@ -309,17 +324,17 @@ func TestCommas(t *testing.T) {
 }
 
 func TestBenchTailKeepsTheEnd(t *testing.T) {
-	var b benchTail
+	var b tailBuffer
 	for range 1000 {
 		if n, err := b.Write([]byte("0123456789")); n != 10 || err != nil {
-			t.Fatal(n, err)
+			t.Fatalf("Write = %d, %v, want 10, nil", n, err)
 		}
 	}
 	if n, err := b.Write([]byte("end")); n != 3 || err != nil {
-		t.Fatal(n, err)
+		t.Fatalf("Write = %d, %v, want 3, nil", n, err)
 	}
-	if got := b.String(); len(got) != benchTailBytes || !strings.HasSuffix(got, "789end") {
-		t.Errorf("%d bytes, ending with %q", len(got), got[max(0, len(got)-9):])
+	if got := b.String(); len(got) != tailBytes || !strings.HasSuffix(got, "789end") {
+		t.Errorf("the buffer has %d bytes and ends with %q, want %d bytes that end with 789end", len(got), got[max(0, len(got)-9):], tailBytes)
 	}
 }
 
@@ -327,9 +342,9 @@ func TestBenchFolder(t *testing.T) {
 	dir := t.TempDir()
 	got, _, err := benchFolder(dir)
 	if err != nil || filepath.Dir(got) != dir {
-		t.Errorf("got %s, %v", got, err)
+		t.Errorf("benchFolder = %s, %v, want a folder in %s", got, err, dir)
 	}
 	if _, _, err := benchFolder(filepath.Join(dir, "missing")); err == nil {
-		t.Error("a folder in a folder that is not there")
+		t.Error("benchFolder in a missing folder succeeded, want an error")
 	}
 }

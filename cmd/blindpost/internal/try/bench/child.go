@@ -27,13 +27,13 @@ import (
 	"blindpost/shared/standalone"
 )
 
-// benchExecutable is how to run the relay. before goes before the
-// arguments, for tests, in which this binary is the test program. environ is added to the
+// benchExecutable describes how to run the relay. leadingArgs precede the relay's own arguments,
+// which tests need because their executable is the test binary. environ is added to the
 // environment.
 type benchExecutable struct {
-	path    string
-	before  []string
-	environ []string
+	path        string
+	leadingArgs []string
+	environ     []string
 }
 
 // benchLauncher starts relays in processes of their own.
@@ -45,9 +45,9 @@ type benchLauncher struct {
 }
 
 const (
-	// benchReady is how long a relay may take to start, benchStop to end.
-	benchReady = 3 * time.Minute
-	benchStop  = time.Minute
+	// readyTimeout is how long a relay may take to start, and stopTimeout how long it may take to exit.
+	readyTimeout = 3 * time.Minute
+	stopTimeout  = time.Minute
 )
 
 // benchChild is a relay in another process.
@@ -55,13 +55,13 @@ type benchChild struct {
 	cmd     *exec.Cmd
 	dir     string
 	target  bench.Target
-	metrics string // address
+	metrics string // the address of the metrics listener
 	release []func()
 	profile string
-	said    *benchTail
+	output  *tailBuffer
 	halted  bool
 	exited  chan struct{} // closed when the process has ended
-	err     error         // why, set before
+	err     error         // the result of cmd.Wait, set before exited is closed
 }
 
 var _ bench.Relay = (*benchChild)(nil)
@@ -69,11 +69,11 @@ var _ bench.Relay = (*benchChild)(nil)
 // start is a bench.Launcher. The relay dies with ctx and, where the system can do
 // that, with this process.
 func (l benchLauncher) start(ctx context.Context, plain bool, database string) (bench.Relay, error) {
-	c := &benchChild{profile: l.profile, said: &benchTail{}, exited: make(chan struct{})}
+	c := &benchChild{profile: l.profile, output: &tailBuffer{}, exited: make(chan struct{})}
 	if err := c.start(ctx, l, plain, database); err != nil {
 		return nil, fmt.Errorf("failed to start a relay: %w", errors.Join(err, c.cleanUp()))
 	}
-	if err := c.ready(ctx, plain); err != nil {
+	if err := c.waitReady(ctx, plain); err != nil {
 		return nil, fmt.Errorf("failed to start a relay: %w", errors.Join(err, c.Stop()))
 	}
 	return c, nil
@@ -86,11 +86,12 @@ func (c *benchChild) start(ctx context.Context, l benchLauncher, plain bool, dat
 		if err != nil {
 			return err
 		}
-		*address, c.release = held, append(c.release, release)
+		*address = held
+		c.release = append(c.release, release)
 	}
 	var err error
 	if c.dir, err = os.MkdirTemp(l.dir, "relay-"); err != nil {
-		return fmt.Errorf("failed to make a data folder: %w", err)
+		return fmt.Errorf("failed to create a data folder: %w", err)
 	}
 	if database != "" {
 		if err := os.Rename(database, filepath.Join(c.dir, standalone.DatabaseFile)); err != nil {
@@ -100,15 +101,16 @@ func (c *benchChild) start(ctx context.Context, l benchLauncher, plain bool, dat
 	if err := c.shareSecret(); err != nil {
 		return err
 	}
-	c.cmd = exec.CommandContext(ctx, l.exe.path, slices.Concat(l.exe.before, c.args(plain))...)
+	c.cmd = exec.CommandContext(ctx, l.exe.path, slices.Concat(l.exe.leadingArgs, c.args(plain))...)
 	c.cmd.Env = append(withoutSettings(l.environ), l.exe.environ...)
-	c.cmd.Stdout, c.cmd.Stderr = c.said, c.said
-	c.cmd.WaitDelay = benchStop
+	c.cmd.Stdout = c.output
+	c.cmd.Stderr = c.output
+	c.cmd.WaitDelay = stopTimeout
 	dieWithParent(c.cmd)
 	return c.run()
 }
 
-// cleanUp removes what the relay has used.
+// cleanUp releases the relay's ports and deletes its data folder.
 func (c *benchChild) cleanUp() error {
 	for _, release := range c.release {
 		release()
@@ -116,8 +118,7 @@ func (c *benchChild) cleanUp() error {
 	return os.RemoveAll(c.dir)
 }
 
-// args start a relay with no limits and, unless plain, a self-signed
-// certificate.
+// args returns the arguments for a relay with no limits and, unless plain, a self-signed certificate.
 func (c *benchChild) args(plain bool) []string {
 	args := []string{
 		"serve", "--listen", c.target.Addr, "--metrics-listen", c.metrics, "--data-dir", c.dir,
@@ -173,18 +174,18 @@ func (c *benchChild) run() error {
 	return nil
 }
 
-// ready waits until the relay says that it is.
-func (c *benchChild) ready(ctx context.Context, plain bool) error {
-	ctx, cancel := context.WithTimeout(ctx, benchReady)
+// waitReady waits until the relay's /readyz succeeds.
+func (c *benchChild) waitReady(ctx context.Context, plain bool) error {
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	for {
-		err := c.askReady(ctx, plain)
+		err := c.probeReady(ctx, plain)
 		if err == nil {
 			return nil
 		}
 		select {
 		case <-c.exited:
-			return errors.New("the relay ended at once")
+			return errors.New("the relay exited during startup")
 		case <-ctx.Done():
 			return fmt.Errorf("the relay did not become ready: %w", err)
 		case <-time.After(10 * time.Millisecond):
@@ -192,7 +193,7 @@ func (c *benchChild) ready(ctx context.Context, plain bool) error {
 	}
 }
 
-func (c *benchChild) askReady(ctx context.Context, plain bool) error {
+func (c *benchChild) probeReady(ctx context.Context, plain bool) error {
 	scheme := "http"
 	if !plain {
 		var err error
@@ -213,7 +214,7 @@ func pinCertificate(name string) (*tls.Config, error) {
 	}
 	block, _ := pem.Decode(data)
 	if block == nil {
-		return nil, errors.New("the certificate of the relay cannot be read")
+		return nil, errors.New("the relay's certificate is not in PEM format")
 	}
 	want, err := x509.ParseCertificate(block.Bytes)
 	if err != nil {
@@ -222,10 +223,10 @@ func pinCertificate(name string) (*tls.Config, error) {
 	return &tls.Config{
 		ServerName:         "localhost",
 		MinVersion:         tls.VersionTLS13,
-		InsecureSkipVerify: true, // in favour of:
+		InsecureSkipVerify: true, // VerifyConnection checks the certificate instead
 		VerifyConnection: func(s tls.ConnectionState) error {
 			if !s.PeerCertificates[0].Equal(want) {
-				return errors.New("the relay shows another certificate")
+				return errors.New("the relay presented an unexpected certificate")
 			}
 			return nil
 		},
@@ -252,53 +253,57 @@ func (c *benchChild) Halt(kill bool) (string, error) {
 		return c.dir, nil
 	}
 	c.halted = true
-	alone, forced := false, false
+	exitedEarly, forced := false, false
 	select {
 	case <-c.exited:
-		alone = true
+		exitedEarly = true
 	default:
-		if forced = kill || c.cmd.Process.Signal(syscall.SIGTERM) != nil; forced { // Windows has no such signal
+		forced = kill
+		if !kill {
+			forced = c.cmd.Process.Signal(syscall.SIGTERM) != nil // Windows has no such signal
+		}
+		if forced {
 			_ = c.cmd.Process.Kill()
 		}
 		select {
 		case <-c.exited:
-		case <-time.After(benchStop):
+		case <-time.After(stopTimeout):
 			_ = c.cmd.Process.Kill()
 			<-c.exited
 		}
 	}
-	if alone || (c.err != nil && !forced) {
-		return c.dir, fmt.Errorf("the relay has ended (%v) and said: %q", c.cmd.ProcessState, c.said.String())
+	if exitedEarly || (c.err != nil && !forced) {
+		return c.dir, fmt.Errorf("the relay exited (%v) with the output %q", c.cmd.ProcessState, c.output.String())
 	}
 	return c.dir, nil
 }
 
-// withoutSettings is an environment without the variables that set up a relay.
+// withoutSettings returns environ without the variables that configure a relay.
 func withoutSettings(environ []string) []string {
 	return slices.DeleteFunc(slices.Clone(environ), func(kv string) bool { return strings.HasPrefix(kv, settings.Prefix) })
 }
 
-// benchTail keeps the end of what is written to it.
-type benchTail struct {
+// tailBuffer keeps the end of what is written to it.
+type tailBuffer struct {
 	mu sync.Mutex
 	b  []byte
 }
 
-const benchTailBytes = 4 << 10
+const tailBytes = 4 << 10
 
-var _ io.Writer = (*benchTail)(nil)
+var _ io.Writer = (*tailBuffer)(nil)
 
-func (t *benchTail) Write(p []byte) (int, error) {
+func (t *tailBuffer) Write(p []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.b = append(t.b, p...)
-	if over := len(t.b) - benchTailBytes; over > 0 {
+	if over := len(t.b) - tailBytes; over > 0 {
 		t.b = t.b[:copy(t.b, t.b[over:])]
 	}
 	return len(p), nil
 }
 
-func (t *benchTail) String() string {
+func (t *tailBuffer) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return string(t.b)

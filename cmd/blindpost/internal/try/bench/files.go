@@ -5,8 +5,8 @@ import (
 	"os"
 )
 
-// benchFolder makes a folder for databases in dir. If dir is "" it finds a place
-// that is on a disk, so that what the table calls durable is.
+// benchFolder creates a folder for databases in dir, and reports whether it is on an in-memory file
+// system. If dir is "", it prefers a location on a disk, so that durable writes really are durable.
 func benchFolder(dir string) (path string, memory bool, err error) {
 	places := []string{dir}
 	if dir == "" {
@@ -24,10 +24,10 @@ func benchFolder(dir string) (path string, memory bool, err error) {
 		memory = true
 	}
 	if !memory {
-		return "", false, fmt.Errorf("failed to make a folder for the database: %w", err)
+		return "", false, fmt.Errorf("failed to create a folder for the database: %w", err)
 	}
 	if path, err = os.MkdirTemp(dir, "blindpost-bench-"); err != nil {
-		return "", false, fmt.Errorf("failed to make a folder for the database: %w", err)
+		return "", false, fmt.Errorf("failed to create a folder for the database: %w", err)
 	}
 	return path, true, nil
 }

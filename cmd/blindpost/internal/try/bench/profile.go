@@ -10,9 +10,8 @@ import (
 	"time"
 )
 
-// Measuring implements bench.Relay. With a folder for profiles it saves two of the relay:
-// its processor time, for as long as the measurement is expected to take, and its memory
-// at the end.
+// Measuring implements bench.Relay. If profiling is on, it saves a CPU profile of the relay for the
+// expected duration of the measurement, and a heap profile at its end.
 func (c *benchChild) Measuring(what string, expect time.Duration) (done func()) {
 	if c.profile == "" {
 		return func() {}
@@ -30,7 +29,7 @@ func (c *benchChild) Measuring(what string, expect time.Duration) (done func()) 
 // fetch saves a profile. A missing profile does not stop the measurement.
 func (c *benchChild) fetch(query, name string) {
 	if err := c.tryFetch(query, filepath.Join(c.profile, name)); err != nil {
-		fmt.Fprintf(c.said, "no profile %s: %v\n", name, err)
+		fmt.Fprintf(c.output, "failed to fetch the profile %s: %v\n", name, err)
 	}
 }
 

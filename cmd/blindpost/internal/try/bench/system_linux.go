@@ -49,8 +49,8 @@ func usageFrom(rollup []byte) (u bench.Usage, ok bool) {
 	return u, found == 2
 }
 
-// cpuFrom reads user and system time from /proc/PID/stat: the 14th and 15th
-// field, counted behind the name, which may hold anything.
+// cpuFrom reads user and system time from /proc/PID/stat. They are fields 14 and 15. Counting
+// starts after the process name, which may contain any character.
 func cpuFrom(stat []byte) (time.Duration, bool) {
 	i := bytes.LastIndexByte(stat, ')')
 	if i < 0 {

@@ -23,7 +23,7 @@ AnonHugePages:         0 kB
 	}
 	for _, bad := range []string{"", "Rss: 1 kB\n", "Rss: x kB\nAnonymous: 1 kB\n", "Rss:\nAnonymous:\n"} {
 		if _, ok := usageFrom([]byte(bad)); ok {
-			t.Errorf("%q can be read", bad)
+			t.Errorf("usageFrom(%q) succeeded, want a failure", bad)
 		}
 	}
 }
@@ -35,17 +35,17 @@ func TestCPUFrom(t *testing.T) {
 	}
 	for _, bad := range []string{"", "1 (x) S 1", "1 x S 1 2 3 4 5 6 7 8 9 10 11 12 13", "1 (x) S 1 1 1 1 1 1 1 1 1 1 a b 1"} {
 		if _, ok := cpuFrom([]byte(bad)); ok {
-			t.Errorf("%q can be read", bad)
+			t.Errorf("cpuFrom(%q) succeeded, want a failure", bad)
 		}
 	}
 }
 
 func TestProcessUsage(t *testing.T) {
 	if u, ok := processUsage(os.Getpid()); !ok || u.Resident < 1<<20 || u.Anonymous > u.Resident {
-		t.Errorf("this process uses %+v, %v", u, ok)
+		t.Errorf("processUsage = %+v, %v, want at least 1 MiB resident, and no more anonymous than resident memory", u, ok)
 	}
 	if _, ok := processUsage(-1); ok {
-		t.Error("a process that is not there uses something")
+		t.Error("processUsage(-1) succeeded, want a failure")
 	}
 }
 
@@ -69,7 +69,7 @@ func TestRaiseFileLimit(t *testing.T) {
 	}
 	if before.Max < 1<<62 {
 		if err := cli.RaiseFileLimit(before.Max + 1); err == nil {
-			t.Error("more files than the system allows")
+			t.Error("RaiseFileLimit above the hard limit = nil, want an error")
 		}
 	}
 }
@@ -79,6 +79,6 @@ func TestInMemory(t *testing.T) {
 		t.Error("/dev/shm is not in memory")
 	}
 	if inMemory("/does/not/exist") {
-		t.Error("what is not there is in memory")
+		t.Error("inMemory of a missing folder = true, want false")
 	}
 }

@@ -26,7 +26,7 @@ func benchRows(c bench.Config, r bench.Report) []benchRow {
 	live := func(pairs int, k bench.LiveKeys) []benchRow {
 		return []benchRow{
 			{k.Rate, fmt.Sprintf("live messages/s, %s pairs", terminal.Commas(float64(pairs))), terminal.Commas},
-			{k.CPU, "  processor time of the relay for one", benchMicros},
+			{k.CPU, "  relay CPU time for each", benchMicros},
 			{k.P50, latency(k, "median"), benchMillis},
 			{k.P99, latency(k, "p99"), benchMillis},
 			{k.Most, latency(k, "longest"), benchMillis},
@@ -39,26 +39,26 @@ func benchRows(c bench.Config, r bench.Report) []benchRow {
 	rows := append(live(c.FewPairs, bench.LiveFew), live(c.ManyPairs, bench.LiveMany)...)
 	rows = append(rows, []benchRow{
 		{bench.StoredRate, fmt.Sprintf("stored messages/s, durable, to %s clients offline", terminal.Commas(float64(c.Senders))), terminal.Commas},
-		{bench.StoredCPU, "  processor time of the relay for one", benchMicros},
+		{bench.StoredCPU, "  relay CPU time for each", benchMicros},
 		{bench.DrainRate, fmt.Sprintf("drained messages/s, %s of them, confirmed", terminal.Commas(r[bench.DrainMessages])), terminal.Commas},
-		{bench.DrainCPU, "  processor time of the relay for one", benchMicros},
-		{bench.Exchanges.Rate, fmt.Sprintf("Agentknock exchanges/s, whole and durable, of %s clients", terminal.Commas(float64(c.Askers))), terminal.Commas},
-		{bench.Exchanges.CPU, "  processor time of the relay for one", benchMicros},
+		{bench.DrainCPU, "  relay CPU time for each", benchMicros},
+		{bench.Exchanges.Rate, fmt.Sprintf("Agentknock exchanges/s, complete and durable, from %s clients", terminal.Commas(float64(c.Askers))), terminal.Commas},
+		{bench.Exchanges.CPU, "  relay CPU time for each", benchMicros},
 		{bench.Exchanges.P50, latency(bench.Exchanges, "median"), benchMillis},
 		{bench.Exchanges.P99, latency(bench.Exchanges, "p99"), benchMillis},
 		{bench.Exchanges.Most, latency(bench.Exchanges, "longest"), benchMillis},
 		{bench.ExchangesHalf.P50, latency(bench.ExchangesHalf, "half load, median"), benchMillis},
 		{bench.ExchangesHalf.P99, latency(bench.ExchangesHalf, "half load, p99"), benchMillis},
 		{bench.AelosSmall.Rate, snapshots(c.SmallSnapshot), terminal.Commas},
-		{bench.AelosSmall.CPU, "  processor time of the relay for one copy", benchMicros},
+		{bench.AelosSmall.CPU, "  relay CPU time per copy", benchMicros},
 		{bench.AelosLarge.Rate, snapshots(c.LargeSnapshot), terminal.Commas},
-		{bench.AelosLarge.CPU, "  processor time of the relay for one copy", benchMicros},
-		{bench.AelosFleet.CPU, fmt.Sprintf("Aelos, %s boats with a viewer each, once a second: relay, of one processor", terminal.Commas(float64(c.Boats))), benchPercent},
+		{bench.AelosLarge.CPU, "  relay CPU time per copy", benchMicros},
+		{bench.AelosFleet.CPU, fmt.Sprintf("Aelos, %s boats with a viewer each, once a second: relay's share of one CPU", terminal.Commas(float64(c.Boats))), benchPercent},
 		{bench.AelosFleet.P50, "  latency, median", benchMillis},
 		{bench.AelosFleet.P99, "  latency, p99", benchMillis},
 		{bench.AelosFleet.Most, "  latency, longest", benchMillis},
 		{bench.PipeRate, "pipe, MiB/s", terminal.Commas},
-		{bench.PipeCPU, "  processor time of the relay for one MiB", benchMicros},
+		{bench.PipeCPU, "  relay CPU time per MiB", benchMicros},
 		{bench.ProxyRate, "  MiB/s of a bare TLS proxy in the generator", terminal.Commas},
 		{bench.PipesRate, fmt.Sprintf("  MiB/s of %s busy pipes together", terminal.Commas(float64(c.Pipes))), terminal.Commas},
 		{bench.PipeAlone, "  latency of live messages, 500/s, without pipes, p99", benchMillis},
@@ -66,21 +66,21 @@ func benchRows(c bench.Config, r bench.Report) []benchRow {
 		{bench.PipeOthers.P99, "  p99", benchMillis},
 		{bench.PipeOthers.Most, "  longest", benchMillis},
 		{bench.AuthPlain.Rate, "connections + authentications/s, without TLS", terminal.Commas},
-		{bench.AuthPlain.CPU, "  processor time of the relay for one", benchMicros},
+		{bench.AuthPlain.CPU, "  relay CPU time for each", benchMicros},
 		{bench.AuthTLS.Rate, "connections + authentications/s, TLS", terminal.Commas},
-		{bench.AuthTLS.CPU, "  processor time of the relay for one", benchMicros},
+		{bench.AuthTLS.CPU, "  relay CPU time for each", benchMicros},
 		{bench.AuthResumed.Rate, "connections + authentications/s, TLS resumed", terminal.Commas},
-		{bench.AuthResumed.CPU, "  processor time of the relay for one", benchMicros},
+		{bench.AuthResumed.CPU, "  relay CPU time for each", benchMicros},
 		{bench.IdlePlain.Resident, idle + "behind a TLS proxy", terminal.Commas},
 		{bench.IdlePlain.Anonymous, "  without mapped files", terminal.Commas},
-		{bench.IdleTLS.Resident, idle + "TLS ended here", terminal.Commas},
+		{bench.IdleTLS.Resident, idle + "TLS terminated", terminal.Commas},
 		{bench.IdleTLS.Anonymous, "  without mapped files", terminal.Commas},
 	}...)
-	return append(rows, crowdRows(c, r)...)
+	return append(rows, scaleRows(c, r)...)
 }
 
-// crowdRows are the lines about many connections and large databases.
-func crowdRows(c bench.Config, r bench.Report) []benchRow {
+// scaleRows are the lines about many connections and large databases.
+func scaleRows(c bench.Config, r bench.Report) []benchRow {
 	count := func(n int) string { return terminal.Commas(float64(n)) }
 	ratio := func(k bench.ScaleKeys, what string) benchRow {
 		text := fmt.Sprintf("  %s: %s against %s us", what, terminal.Commas(r[k.Many]), terminal.Commas(r[k.Few]))
@@ -88,10 +88,10 @@ func crowdRows(c bench.Config, r bench.Report) []benchRow {
 	}
 	restarted := c.Households * c.RestartTimes
 	return []benchRow{
-		{bench.Wave.P50, fmt.Sprintf("%s idle connections, then %s speak at once: median wait", count(c.Silent), count(c.Speakers)), benchMillis},
+		{bench.Wave.P50, fmt.Sprintf("%s idle connections, then %s send at once: median wait", count(c.Silent), count(c.Speakers)), benchMillis},
 		{bench.Wave.Most, "  longest", benchMillis},
 		{bench.RestartTime, fmt.Sprintf("first AuthOk after kill -9, %s members online, %s messages", count(2*restarted), count(bench.RestartWaiting*restarted)), benchMillis},
-		{bench.RestartCPU, "  processor time of the relay until then", benchMillis},
+		{bench.RestartCPU, "  relay CPU time until then", benchMillis},
 		{bench.ScaleStart, fmt.Sprintf("%s namespaces (against %s), without TLS: start", count(c.Households*c.ScaleTimes), count(c.Households)), benchMillis},
 		{bench.ScaleMemory, "  bytes of memory after it, without mapped files", terminal.Commas},
 		ratio(bench.ScaleConnect, "a connect"),
@@ -99,7 +99,7 @@ func crowdRows(c bench.Config, r bench.Report) []benchRow {
 		ratio(bench.ScaleRush, "processor time for both, many at a time"),
 		ratio(bench.ScaleSweep, "sweep of a due namespace that stays"),
 		ratio(bench.ScaleExpiry, "sweep of one that has expired"),
-		ratio(bench.ScaleUpkeep, "the other upkeep of a minute"),
+		ratio(bench.ScaleUpkeep, "other maintenance, per minute"),
 	}
 }
 
@@ -115,9 +115,9 @@ func printBenchTable(w io.Writer, m benchMachine, c bench.Config, r bench.Report
 		"relay; each idle agent has a namespace of its own.\n"+
 		"An Agentknock exchange is three messages of that size, each stored, acknowledged,\n"+
 		"delivered, and acknowledged again. What Aelos boats publish is encrypted for each viewer\n"+
-		"and opened there, which the generator pays for.\n", c.MessageBytes, c.Burst, c.LatencyShare*100, terminal.Commas(c.LatencyRate))
+		"and decrypted there, both in the load generator.\n", c.MessageBytes, c.Burst, c.LatencyShare*100, terminal.Commas(c.LatencyRate))
 	if m.InMemory {
-		fmt.Fprint(&b, "The database was in memory: what is called durable here is not. Use --dir.\n")
+		fmt.Fprint(&b, "The database was in memory: the \"durable\" results include no disk writes. Use --dir.\n")
 	}
 	b.WriteByte('\n')
 	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
@@ -143,7 +143,8 @@ func goalText(row benchRow, v float64) string {
 	if !ok {
 		return ""
 	}
-	word, than := "met", "least"
+	word := "met"
+	than := "least"
 	if !g.Met(v) {
 		word = "MISSED"
 	}
