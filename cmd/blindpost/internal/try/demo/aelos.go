@@ -23,20 +23,20 @@ const (
 
 // aelosDemo shows a boat, its owner ashore, a guest, and their relay.
 type aelosDemo struct {
-	*demoStory
+	*scenario
 
-	// keys are those of boat, Ana and Ben, as the backend knows them.
+	// keys holds the key pairs of the boat, Ana and Ben, in that order.
 	keys     [3]peer.KeyPair
 	boat     *peer.Boat
-	boatEnd  *aelosEnd
+	boatEnd  *aelosConn
 	ana      *peer.Viewer
-	anaEnd   *aelosEnd
-	ends     []*aelosEnd
+	anaEnd   *aelosConn
+	ends     []*aelosConn
 	messages [][]byte // all that the relay could see inside TLS
 }
 
-// aelosEnd is the connection of a boat or a viewer. It is read only while the demo waits for one of its events.
-type aelosEnd struct {
+// aelosConn is the connection of a boat or a viewer. It is read only while the demo waits for one of its events.
+type aelosConn struct {
 	demo    *aelosDemo
 	line    *peer.Line
 	receive func(peer.Message) ([]peer.Message, peer.Event, error)
@@ -54,12 +54,12 @@ func (d *aelosDemo) play(ctx context.Context) {
 		d.hangUp()
 		d.stopRelay(ctx)
 	}()
-	d.tellChapters(ctx, d.openRelay, d.watch, d.command, d.guest, d.search)
+	d.runChapters(ctx, d.openRelay, d.watch, d.command, d.guest, d.search)
 }
 
 func (d *aelosDemo) openRelay(ctx context.Context) error {
 	d.chapter("A relay",
-		"A boat lies in a marina, behind a network that nobody can connect to. So the boat and an app ashore both dial out to a relay. A backend that both trust gives them tokens for the relay, and each other's public key.")
+		"A boat is moored in a marina, behind a network that nobody can connect to. So the boat and an app ashore both dial out to a relay. A backend that both trust gives them tokens for the relay, and each other's public key.")
 	for i := range d.keys {
 		var err error
 		if d.keys[i], err = peer.GenerateKeyPair(rand.Reader); err != nil {
@@ -76,15 +76,15 @@ func (d *aelosDemo) openRelay(ctx context.Context) error {
 		}
 		return awaitAelos(ctx, e, "a refusal", func(r peer.Refused) bool { return r.Code == peer.CodeAuth })
 	}
-	_ = d.check(errors.Join(refused(d.relay.minter, -time.Hour), refused(rand.Text()+rand.Text(), time.Hour)),
+	_ = d.check(errors.Join(refused(d.relay.aelosSecret, -time.Hour), refused(rand.Text()+rand.Text(), time.Hour)),
 		"with an expired or a forged token it lets nobody in")
 	return nil
 }
 
 func (d *aelosDemo) watch(ctx context.Context) (err error) {
-	d.chapter("A viewer", "The boat connects, and Ana, its owner, opens the app. They shake hands through the relay and agree on keys for this session.")
+	d.chapter("A viewer", "The boat connects, and Ana, its owner, opens the app. They perform a handshake through the relay and agree on keys for this session.")
 	d.boat = peer.NewBoat(peer.BoatConfig{Keys: d.keys[0], Apps: []peer.PublicKey{d.keys[1].Public, d.keys[2].Public}, Random: rand.Reader})
-	if d.boatEnd, err = d.connect(ctx, d.boat, d.relay.minter, peer.BoatClaims(aelosOrg, aelosBoat, time.Now().Add(time.Hour))); err == nil {
+	if d.boatEnd, err = d.connect(ctx, d.boat, d.relay.aelosSecret, peer.BoatClaims(aelosOrg, aelosBoat, time.Now().Add(time.Hour))); err == nil {
 		err = awaitAelos[peer.Welcomed](ctx, d.boatEnd, "a welcome", nil)
 	}
 	if d.check(err, "the relay lets the boat in") != nil {
@@ -95,9 +95,9 @@ func (d *aelosDemo) watch(ctx context.Context) (err error) {
 }
 
 // view connects the nth viewer, and returns when the boat has counted it and it has read a snapshot.
-func (d *aelosDemo) view(ctx context.Context, n int, claims peer.Claims) (*peer.Viewer, *aelosEnd, error) {
+func (d *aelosDemo) view(ctx context.Context, n int, claims peer.Claims) (*peer.Viewer, *aelosConn, error) {
 	v := peer.NewViewer(peer.ViewerConfig{Keys: d.keys[n], Boat: d.keys[0].Public, Random: rand.Reader})
-	e, err := d.connect(ctx, v, d.relay.minter, claims)
+	e, err := d.connect(ctx, v, d.relay.aelosSecret, claims)
 	if err == nil {
 		err = awaitAelos(ctx, e, "news of the boat", func(is peer.BoatIs) bool { return is.Online })
 	}
@@ -121,9 +121,9 @@ func (d *aelosDemo) view(ctx context.Context, n int, claims peer.Claims) (*peer.
 }
 
 func (d *aelosDemo) command(ctx context.Context) error {
-	d.chapter("The anchor watch", "Ana may give commands: her token says so.")
+	d.chapter("The anchor watch", "Ana has a token that allows commands.")
 	var got peer.Received
-	err := d.anaEnd.order(ctx, d.ana, aelosArm)
+	err := d.anaEnd.sendCommand(ctx, d.ana, aelosArm)
 	if err == nil {
 		got, err = d.boatEnd.read(ctx, aelosArm)
 	}
@@ -141,12 +141,12 @@ func (d *aelosDemo) command(ctx context.Context) error {
 }
 
 func (d *aelosDemo) guest(ctx context.Context) error {
-	d.chapter("A guest", "Ben may look but give no commands: his token says so.")
+	d.chapter("A guest", "Ben has a token that allows viewing, but no commands.")
 	ben, e, err := d.view(ctx, 2, peer.ViewerClaims(aelosOrg, "ben", aelosBoat, time.Now().Add(time.Hour)))
 	if d.check(err, "Ben sees the instruments too") != nil {
 		return err
 	}
-	if err = e.order(ctx, ben, aelosArm); err == nil {
+	if err = e.sendCommand(ctx, ben, aelosArm); err == nil {
 		err = awaitAelos[peer.Answered](ctx, e, "the relay's refusal", nil)
 	}
 	_ = d.check(err, "he sends a command, and the relay refuses it")
@@ -162,7 +162,7 @@ func (d *aelosDemo) search(ctx context.Context) error {
 	d.chapter("What the relay knows",
 		"The relay stops. All that passed through it inside TLS, its log and its database are searched for what was said: as text, in hex and in base64.")
 	d.hangUp()
-	everything, _, err := d.written(ctx)
+	everything, _, err := d.stopAndCollect(ctx)
 	if err != nil {
 		return err
 	}
@@ -172,14 +172,14 @@ func (d *aelosDemo) search(ctx context.Context) error {
 }
 
 // connect dials the relay, and says hello with a token that is signed as the backend would.
-func (d *aelosDemo) connect(ctx context.Context, p aelosPeer, secret string, claims peer.Claims) (*aelosEnd, error) {
+func (d *aelosDemo) connect(ctx context.Context, p aelosPeer, secret string, claims peer.Claims) (*aelosConn, error) {
 	token, err := peer.Mint([]byte(secret), claims)
 	if err != nil {
 		return nil, err
 	}
-	e := &aelosEnd{demo: d, receive: p.Receive, events: driver.NewEvents()}
+	e := &aelosConn{demo: d, receive: p.Receive, events: driver.NewEvents()}
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: d.relay.trusted(), DisableKeepAlives: true}}
-	return e, d.within(ctx, func(ctx context.Context) (err error) {
+	return e, d.withTimeout(ctx, func(ctx context.Context) (err error) {
 		if e.line, _, err = peer.Dial(ctx, d.relay.url(aelos.Path), peer.DialOptions{Client: client}); err != nil { //nolint:bodyclose // it is closed
 			return err
 		}
@@ -195,14 +195,14 @@ func (d *aelosDemo) hangUp() {
 	d.ends = nil
 }
 
-func (e *aelosEnd) send(ctx context.Context, all ...peer.Message) error {
+func (e *aelosConn) send(ctx context.Context, all ...peer.Message) error {
 	for _, m := range all {
 		e.demo.messages = append(e.demo.messages, slices.Clone(m.Data))
 	}
 	return e.line.Send(ctx, all...)
 }
 
-func (e *aelosEnd) order(ctx context.Context, v *peer.Viewer, command string) error {
+func (e *aelosConn) sendCommand(ctx context.Context, v *peer.Viewer, command string) error {
 	m, err := v.Command([]byte(command))
 	if err != nil {
 		return err
@@ -211,7 +211,7 @@ func (e *aelosEnd) order(ctx context.Context, v *peer.Viewer, command string) er
 }
 
 // read waits for a payload that decrypts to text.
-func (e *aelosEnd) read(ctx context.Context, text string) (got peer.Received, err error) {
+func (e *aelosConn) read(ctx context.Context, text string) (got peer.Received, err error) {
 	err = awaitAelos(ctx, e, "the message", func(r peer.Received) bool {
 		got = r
 		return string(r.Plaintext) == text
@@ -220,15 +220,15 @@ func (e *aelosEnd) read(ctx context.Context, text string) (got peer.Received, er
 }
 
 // awaitAelos reads a connection, and sends the peer's replies, until an event fits.
-func awaitAelos[E any](ctx context.Context, e *aelosEnd, what string, fits func(E) bool) error {
-	return e.demo.within(ctx, func(ctx context.Context) error {
+func awaitAelos[E any](ctx context.Context, e *aelosConn, what string, fits func(E) bool) error {
+	return e.demo.withTimeout(ctx, func(ctx context.Context) error {
 		for {
 			if _, ok, _ := driver.TakeEvent(e.events, fits); ok {
 				return nil
 			}
 			m, err := e.line.Receive(ctx)
 			if err != nil {
-				return fmt.Errorf("%s did not come: %w", what, err)
+				return fmt.Errorf("%s did not arrive: %w", what, err)
 			}
 			e.demo.messages = append(e.demo.messages, slices.Clone(m.Data))
 			replies, event, err := e.receive(m)

@@ -37,10 +37,11 @@ func TestAelosDemoFindsFaults(t *testing.T) {
 func TestAelosDemoEndsInTheMiddle(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	status, out, _ := runDemoTest(t, func(s *demoSettings) {
-		s.dialect, s.patience = "aelos", 2*time.Second
+		s.dialect = "aelos"
+		s.stepTimeout = 2 * time.Second
 		s.limits.Relay.ConnectionsPerIP = 4 // the refusals take two, boat and Ana two
 	})
 	if status != 1 {
-		t.Errorf("it ended with %d:\n%s", status, out)
+		t.Errorf("the demo exited with %d, want 1:\n%s", status, out)
 	}
 }

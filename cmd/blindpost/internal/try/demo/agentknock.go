@@ -23,7 +23,7 @@ const (
 
 // agentknockDemo shows a coding agent that has to ask before it acts, and the phone of the person it asks.
 type agentknockDemo struct {
-	*demoStory
+	*scenario
 
 	device  *peer.Device
 	address string
@@ -31,9 +31,9 @@ type agentknockDemo struct {
 	inbox   *driver.Events // of the phone
 	agent   *peer.Client
 	session *peer.Session // the agent's connection
-	// aead stands in for the cryptography between agent and phone, which the relay has no part in.
+	// aead simulates the end-to-end encryption between agent and phone, in which the relay has no part.
 	aead  cipher.AEAD
-	texts []string // all that was said
+	texts []string // every plaintext that was sent
 }
 
 func (d *agentknockDemo) play(ctx context.Context) {
@@ -42,7 +42,7 @@ func (d *agentknockDemo) play(ctx context.Context) {
 		d.phoneOff()
 		d.stopRelay(ctx)
 	}()
-	d.tellChapters(ctx, d.openRelay, d.register, d.pair, d.wake, d.revoke, d.search)
+	d.runChapters(ctx, d.openRelay, d.register, d.pair, d.wake, d.revoke, d.search)
 }
 
 func (d *agentknockDemo) openRelay(ctx context.Context) error {
@@ -62,30 +62,31 @@ func (d *agentknockDemo) openRelay(ctx context.Context) error {
 func (d *agentknockDemo) register(ctx context.Context) error {
 	d.chapter("A phone", "Mia's phone gives itself an id and a secret token. Then it says where it can be found for pairing: an address made from four words.")
 	d.device = peer.NewDevice(&peer.Relay{URL: d.relay.url(""), TLS: d.relay.trusted(), Inbox: peer.Published}, time.Now())
-	d.address, d.inbox = peer.AddressID("amber", "harbor", "violin", "meadow"), driver.NewEvents()
-	if err := d.check(d.within(ctx, d.device.Claim), "the phone claims its id"); err != nil {
+	d.address = peer.AddressID("amber", "harbor", "violin", "meadow")
+	d.inbox = driver.NewEvents()
+	if err := d.check(d.withTimeout(ctx, d.device.Claim), "the phone claims its id"); err != nil {
 		return err
 	}
 	thief := *d.device
 	thief.Token = peer.NewToken()
-	_ = d.check(refusedWithStatus(d.within(ctx, thief.Claim), 409), "no other phone can claim it afterwards")
-	return d.check(d.within(ctx, func(ctx context.Context) error {
+	_ = d.check(refusedWithStatus(d.withTimeout(ctx, thief.Claim), 409), "no other phone can claim it afterwards")
+	return d.check(d.withTimeout(ctx, func(ctx context.Context) error {
 		return errors.Join(d.device.SetAddress(ctx, d.address), d.device.SetPush(ctx, pushAddress), d.device.SetPairing(ctx, true), d.phoneOn(ctx))
 	}), "it sets its address and where to push to, and connects")
 }
 
 func (d *agentknockDemo) pair(ctx context.Context) error {
-	d.chapter("Pairing", "Mia tells her agent the four words, and it knocks at their address. What it says is end-to-end encrypted.")
+	d.chapter("Pairing", "Mia tells her agent the four words, and it sends a pairing request to that address. The request is end-to-end encrypted.")
 	d.agent = peer.NewClient(d.device.Relay, d.address, time.Now())
 	d.agent.DeviceID = d.device.ID
 	d.session = d.agent.Start(ctx, peer.SessionOptions{Pairing: true})
 	defer d.agentOff()
 	const hello = "let me in: I am Mia's agent on build-7"
-	request := d.session.Begin(d.agent.ID, d.say(hello))
+	request := d.session.Begin(d.agent.ID, d.encrypt(hello))
 	if err := d.check(d.arrived(ctx, request, peer.Request, hello), "Mia reads: %q", hello); err != nil {
 		return err
 	}
-	_ = d.check(refusedWithStatus(d.within(ctx, func(ctx context.Context) error {
+	_ = d.check(refusedWithStatus(d.withTimeout(ctx, func(ctx context.Context) error {
 		_, err := d.agent.Dial(ctx, peer.Options{})
 		return err
 	}), 403), "as long as she has not agreed, the agent can do nothing else")
@@ -100,18 +101,18 @@ func (d *agentknockDemo) wake(ctx context.Context) error {
 	d.phoneOff()
 	before, _ := d.relay.pushes.to(pushAddress)
 	d.session = d.agent.Start(ctx, peer.SessionOptions{})
-	request := d.session.Begin(peer.NewID(time.Now()), d.say(askDeploy))
-	if err := d.check(d.within(ctx, request.Accepted), "the relay takes the request, and stores it"); err != nil {
+	request := d.session.Begin(peer.NewID(time.Now()), d.encrypt(askDeploy))
+	if err := d.check(d.withTimeout(ctx, request.Accepted), "the relay takes the request, and stores it"); err != nil {
 		return err
 	}
-	err := d.within(ctx, func(ctx context.Context) error { return d.relay.pushes.wait(ctx, pushAddress, len(before)+1) })
+	err := d.withTimeout(ctx, func(ctx context.Context) error { return d.relay.pushes.wait(ctx, pushAddress, len(before)+1) })
 	if d.check(err, "a push arrives at the provider (a mock of FCM, over TLS)") != nil {
 		return err
 	}
 	pushes, _ := d.relay.pushes.to(pushAddress)
 	d.tell("This is all that Google gets to see: %s", pushes[len(pushes)-1])
 	_ = d.check(notReadable(pushes, append([]string{d.device.ID, d.agent.ID, d.address}, d.texts...)), "no text, no name, no id")
-	if err = d.within(ctx, d.phoneOn); err == nil {
+	if err = d.withTimeout(ctx, d.phoneOn); err == nil {
 		err = d.arrived(ctx, request, peer.Request, askDeploy)
 	}
 	if d.check(err, "the phone wakes up, and Mia reads: %q", askDeploy) != nil {
@@ -125,14 +126,14 @@ func (d *agentknockDemo) revoke(ctx context.Context) error {
 	if err := d.check(d.setState(ctx, "revoked"), "Mia revokes the agent"); err != nil {
 		return err
 	}
-	_ = d.check(d.within(ctx, func(ctx context.Context) error {
+	_ = d.check(d.withTimeout(ctx, func(ctx context.Context) error {
 		select {
 		case <-d.session.Done():
 		case <-ctx.Done():
-			return errors.New("it still tries")
+			return errors.New("it is still reconnecting")
 		}
 		if err := d.session.Err(); peer.CodeOf(err) != closeRevoked {
-			return fmt.Errorf("it ended otherwise: %w", err)
+			return fmt.Errorf("it ended with an unexpected error: %w", err)
 		}
 		return nil
 	}), "its connection is cut, and the code says why")
@@ -143,7 +144,7 @@ func (d *agentknockDemo) search(ctx context.Context) error {
 	d.chapter("What the relay knows", "The relay stops. Its database, its log and its pushes are searched for what was said: as text, in hex and in base64.")
 	d.agentOff()
 	d.phoneOff()
-	everything, howMuch, err := d.written(ctx)
+	everything, howMuch, err := d.stopAndCollect(ctx)
 	if err != nil {
 		return err
 	}
@@ -153,15 +154,16 @@ func (d *agentknockDemo) search(ctx context.Context) error {
 	return d.check(notReadable(everything, []string{d.device.Token, d.agent.Token}), "neither token is there: the relay has only their hashes")
 }
 
-// answer takes an exchange whose request the phone has read to its end.
+// answer completes an exchange whose request the phone has read: the phone responds, and the agent
+// reports back.
 func (d *agentknockDemo) answer(ctx context.Context, request *peer.Exchange, answer, report string) error {
-	err := d.within(ctx, func(ctx context.Context) error {
-		sent := d.desk.Respond(d.agent.ID, request.ID(), d.say(answer))
+	err := d.withTimeout(ctx, func(ctx context.Context) error {
+		sent := d.desk.Respond(d.agent.ID, request.ID(), d.encrypt(answer))
 		payload, err := request.Response(ctx)
 		if err != nil {
 			return err
 		}
-		return errors.Join(d.read(payload, answer), sent.Received(ctx), request.Complete(ctx, d.say(report)))
+		return errors.Join(d.read(payload, answer), sent.Received(ctx), request.Complete(ctx, d.encrypt(report)))
 	})
 	if d.check(err, "the agent reads: %q, and the phone knows that it has", answer) != nil {
 		return err
@@ -171,7 +173,7 @@ func (d *agentknockDemo) answer(ctx context.Context, request *peer.Exchange, ans
 
 // arrived waits for a message of an exchange on the phone, and compares it with what was said.
 func (d *agentknockDemo) arrived(ctx context.Context, request *peer.Exchange, kind, want string) error {
-	return d.within(ctx, func(ctx context.Context) error {
+	return d.withTimeout(ctx, func(ctx context.Context) error {
 		in, err := driver.Await(ctx, d.inbox, "the "+kind, func(in peer.Incoming) bool { return in.RequestID == request.ID() && in.Kind == kind })
 		if err != nil {
 			return err
@@ -180,8 +182,8 @@ func (d *agentknockDemo) arrived(ctx context.Context, request *peer.Exchange, ki
 	})
 }
 
-// say encrypts a text for the other side.
-func (d *agentknockDemo) say(text string) json.RawMessage {
+// encrypt encrypts a text for the other side.
+func (d *agentknockDemo) encrypt(text string) json.RawMessage {
 	d.texts = append(d.texts, text)
 	payload, _ := json.Marshal(d.aead.Seal(nil, nil, []byte(text), nil)) // never fails
 	return payload
@@ -201,10 +203,10 @@ func (d *agentknockDemo) read(payload json.RawMessage, want string) error {
 }
 
 func (d *agentknockDemo) setState(ctx context.Context, state string) error {
-	return d.within(ctx, func(ctx context.Context) error { return d.desk.SetClientState(ctx, d.agent.ID, state) })
+	return d.withTimeout(ctx, func(ctx context.Context) error { return d.desk.SetClientState(ctx, d.agent.ID, state) })
 }
 
-// phoneOn opens the app on the phone, and waits until it has what waited for it.
+// phoneOn opens the app on the phone, and waits until it has received its stored messages.
 func (d *agentknockDemo) phoneOn(ctx context.Context) error {
 	d.desk = d.device.Start(ctx, peer.DeskOptions{OnMessage: func(in peer.Incoming) { d.inbox.Put(in) }})
 	return d.desk.CaughtUp(ctx)
@@ -224,13 +226,13 @@ func (d *agentknockDemo) agentOff() {
 	}
 }
 
-// refusedWithStatus turns "was refused with this status" into success.
+// refusedWithStatus returns nil only if err is a refusal with the given HTTP status.
 func refusedWithStatus(err error, status int) error {
 	if no, ok := errors.AsType[*peer.Refusal](err); ok && no.Status == status {
 		return nil
 	}
 	if err == nil {
-		return errors.New("it was let in")
+		return errors.New("it was accepted")
 	}
-	return fmt.Errorf("it failed otherwise: %w", err)
+	return fmt.Errorf("it failed with an unexpected error: %w", err)
 }

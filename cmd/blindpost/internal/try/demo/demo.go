@@ -24,14 +24,14 @@ const demoAbout = `Start a relay on a free port, let peers pair and talk through
 relay's guarantees. It takes seconds, needs nothing, and leaves nothing
 behind.`
 
-// demoStories are the demos by dialect.
-var demoStories = map[string]func(context.Context, *demoStory){
-	"skald":      func(ctx context.Context, s *demoStory) { (&skaldDemo{demoStory: s}).play(ctx) },
-	"agentknock": func(ctx context.Context, s *demoStory) { (&agentknockDemo{demoStory: s}).play(ctx) },
-	"aelos":      func(ctx context.Context, s *demoStory) { (&aelosDemo{demoStory: s}).play(ctx) },
+// scenarios holds the demo of each protocol.
+var scenarios = map[string]func(context.Context, *scenario){
+	"skald":      func(ctx context.Context, s *scenario) { (&skaldDemo{scenario: s}).play(ctx) },
+	"agentknock": func(ctx context.Context, s *scenario) { (&agentknockDemo{scenario: s}).play(ctx) },
+	"aelos":      func(ctx context.Context, s *scenario) { (&aelosDemo{scenario: s}).play(ctx) },
 }
 
-func demoDialects() string { return strings.Join(slices.Sorted(maps.Keys(demoStories)), ", ") }
+func demoDialects() string { return strings.Join(slices.Sorted(maps.Keys(scenarios)), ", ") }
 
 // demoSettings are the settings of a demo. The last five are not flags: tests
 // set them, to shorten waits and to break the relay.
@@ -41,19 +41,19 @@ type demoSettings struct {
 	keep    bool
 	json    bool
 
-	patience time.Duration // for one thing to happen
-	limits   standalone.Limits
-	// tap sees every line that the relay logs, and may add to it.
+	stepTimeout time.Duration // how long one step may take
+	limits      standalone.Limits
+	// tap is given the relay's log at startup, so that a test can plant a leak in it.
 	tap func(log io.Writer)
-	// repeats says that the relay sees no pong. It sends again what a phone got last before its
-	// network vanished.
-	repeats bool
+	// redelivers is true for a relay that cannot see pongs. Such a relay resends the last message that
+	// a phone received before it lost its network.
+	redelivers bool
 	// start starts the relay.
 	start func(dir string, settings demoSettings, show func(line string)) (*demoRelay, error)
 }
 
 func defaultDemo() demoSettings {
-	return demoSettings{dialect: "skald", patience: 10 * time.Second, limits: standalone.DefaultLimits(), start: startDemoRelay}
+	return demoSettings{dialect: "skald", stepTimeout: 10 * time.Second, limits: standalone.DefaultLimits(), start: startDemoRelay}
 }
 
 // Run is `blindpost demo`.
@@ -67,8 +67,8 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 		return 0
 	case err == nil && f.NArg() > 0:
 		err = fmt.Errorf("unexpected argument %q", f.Arg(0))
-	case err == nil && demoStories[settings.dialect] == nil:
-		err = fmt.Errorf("there is no demo of dialect %q: only of %s", settings.dialect, demoDialects())
+	case err == nil && scenarios[settings.dialect] == nil:
+		err = fmt.Errorf("unknown dialect %q; choose one of: %s", settings.dialect, demoDialects())
 	}
 	if err != nil {
 		cli.PrintError(e, "demo", err)
@@ -80,15 +80,15 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 
 // playDemo runs the demo in a folder of its own and returns the exit status.
 func playDemo(ctx context.Context, e cli.Env, settings demoSettings) int {
-	story := e.Stdout
+	narration := e.Stdout
 	if settings.json {
-		story = e.Stderr
+		narration = e.Stderr
 	}
-	s := terminal.NewScreen(cli.Env{Stdout: story, Stderr: story, Environ: e.Environ}, "")
+	s := terminal.NewScreen(cli.Env{Stdout: narration, Stderr: narration, Environ: e.Environ}, "")
 	began := time.Now()
 	dir, err := os.MkdirTemp("", "blindpost-demo-")
 	if err != nil {
-		s.Warn("demo: failed to make a folder: %v", err)
+		s.Warn("demo: failed to create a folder: %v", err)
 		return 1
 	}
 	if !settings.keep {
@@ -99,7 +99,7 @@ func playDemo(ctx context.Context, e cli.Env, settings demoSettings) int {
 		}()
 	}
 	r := &demoReport{screen: s}
-	demoStories[settings.dialect](ctx, &demoStory{demoReport: r, demoSettings: settings, dir: dir})
+	scenarios[settings.dialect](ctx, &scenario{demoReport: r, demoSettings: settings, dir: dir})
 	if settings.keep {
 		s.Note("\nThe relay's files are in %s", dir)
 	}
@@ -125,7 +125,7 @@ func (s *demoSettings) flags() *flag.FlagSet {
 	f := cli.NewFlags("demo")
 	f.StringVar(&s.dialect, "dialect", s.dialect, "`name` of the protocol to speak: "+demoDialects())
 	f.BoolVar(&s.verbose, "verbose", false, "show what the relay logs")
-	f.BoolVar(&s.json, "json", false, "print the checks as one JSON object; the story goes to standard error")
+	f.BoolVar(&s.json, "json", false, "print the checks as one JSON object; the narration goes to standard error")
 	f.BoolVar(&s.keep, "keep", false, "keep the relay's data directory")
 	return f
 }

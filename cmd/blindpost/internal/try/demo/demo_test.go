@@ -26,15 +26,15 @@ func TestDemo(t *testing.T) {
 }
 
 func TestDemoFindsFaults(t *testing.T) {
-	demoFinds(t, "skald", defaultDemo().patience, []demoFault{
+	demoFinds(t, "skald", defaultDemo().stepTimeout, []demoFault{
 		{
 			"a mailbox for three",
-			func(s *demoSettings) { s.limits.Relay.MailboxCap = 3; s.patience = 2 * time.Second },
+			func(s *demoSettings) { s.limits.Relay.MailboxCap = 3; s.stepTimeout = 2 * time.Second },
 			[]string{"five messages to Ben wait in his mailbox", "the five messages come"},
 		},
 		{
 			"a relay that logs what it carries",
-			func(s *demoSettings) { s.tap = func(log io.Writer) { fmt.Fprintln(log, waiting[2]) } },
+			func(s *demoSettings) { s.tap = func(log io.Writer) { fmt.Fprintln(log, storedTexts[2]) } },
 			[]string{"none of the 15 texts is there"},
 		},
 		{
@@ -46,31 +46,35 @@ func TestDemoFindsFaults(t *testing.T) {
 }
 
 func TestDemoKeepsItsFolder(t *testing.T) {
-	status, out, folder := runDemoTest(t, func(s *demoSettings) { s.keep, s.verbose = true, true })
+	status, out, folder := runDemoTest(t, func(s *demoSettings) {
+		s.keep = true
+		s.verbose = true
+	})
 	if status != 0 {
-		t.Fatalf("the demo ended with %d:\n%s", status, out)
+		t.Fatalf("the demo exited with %d, want 0:\n%s", status, out)
 	}
 	kept, err := filepath.Glob(filepath.Join(folder, "*", "*"))
 	if err != nil || len(kept) < 2 {
-		t.Fatalf("kept are %v, %v", kept, err)
+		t.Fatalf("the kept files are %v (%v), want at least two", kept, err)
 	}
 	if !strings.Contains(out, filepath.Dir(kept[0])) {
-		t.Error("it does not say where")
+		t.Error("the output does not name the kept folder")
 	}
 	if !strings.Contains(out, "relay: time=") {
-		t.Error("it does not show the relay's log")
+		t.Error("the output lacks the relay's log")
 	}
 }
 
 func TestDemoReportsAsJSON(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	s := defaultDemo()
-	s.json, s.limits.Relay.ConnectionsPerIP = true, 1
+	s.json = true
+	s.limits.Relay.ConnectionsPerIP = 1
 	var out bytes.Buffer
 	status := playDemo(t.Context(), cli.Env{Stdout: &out, Stderr: io.Discard}, s)
 	var r demoResult
 	if err := json.Unmarshal(out.Bytes(), &r); err != nil || status != 1 || r.OK || len(r.Checks) < 2 || !r.Checks[0].OK {
-		t.Fatalf("status %d, %v: %s", status, err, &out)
+		t.Fatalf("demo --json = status %d, decoding error %v, %s; want status 1 and a failed report whose first check passed", status, err, &out)
 	}
 	if !slices.ContainsFunc(r.Checks, func(c checkResult) bool { return !c.OK && c.Error != "" }) {
 		t.Errorf("no check has failed: %s", &out)
@@ -83,10 +87,10 @@ func TestDemoIsInterrupted(t *testing.T) {
 	cancel()
 	var out bytes.Buffer
 	if status := Run(ctx, cli.Env{Stdout: &out, Stderr: &out}, nil); status != 1 {
-		t.Errorf("it ended with %d", status)
+		t.Errorf("the interrupted demo exited with %d, want 1", status)
 	}
 	if lastLine(out.String()) != "demo: interrupted" {
-		t.Errorf("it said %q", out.String())
+		t.Errorf("the demo printed %q, want a last line that says it was interrupted", out.String())
 	}
 }
 
@@ -97,13 +101,13 @@ func TestDemoFlags(t *testing.T) {
 		says   string
 	}{
 		{[]string{"--help"}, 0, "--dialect"},
-		{[]string{"--dialect", "morse"}, 2, `no demo of dialect "morse"`},
+		{[]string{"--dialect", "morse"}, 2, `unknown dialect "morse"`},
 		{[]string{"--nonsense"}, 2, "nonsense"},
 		{[]string{"more"}, 2, "unexpected argument"},
 	} {
 		var out bytes.Buffer
 		if status := Run(t.Context(), cli.Env{Stdout: &out, Stderr: &out}, c.args); status != c.status || !strings.Contains(out.String(), c.says) {
-			t.Errorf("%v ended with %d and said %q", c.args, status, out.String())
+			t.Errorf("demo %v = status %d, %q, want %d and %q", c.args, status, out.String(), c.status, c.says)
 		}
 	}
 }
@@ -122,7 +126,7 @@ func TestSearchFindsWhatIsThere(t *testing.T) {
 			"base64":     []byte(base64.StdEncoding.EncodeToString(whole)),
 			"base64 URL": []byte(base64.RawURLEncoding.EncodeToString(whole)),
 		} {
-			if !holds(haystack, what) {
+			if !containsEncoded(haystack, what) {
 				t.Fatalf("%x is not found in %s", what, name)
 			}
 		}
@@ -131,8 +135,8 @@ func TestSearchFindsWhatIsThere(t *testing.T) {
 
 func TestSearchFindsNothingElse(t *testing.T) {
 	haystack := []byte("three: somebody rang at the bell")
-	if holds(haystack, []byte("three: somebody rang at the door")) || holds(haystack, nil) {
-		t.Error("it finds what is not there")
+	if containsEncoded(haystack, []byte("three: somebody rang at the door")) || containsEncoded(haystack, nil) {
+		t.Error("containsEncoded found a text that is absent or empty")
 	}
 }
 
@@ -173,7 +177,7 @@ func TestNetworkVanishes(t *testing.T) {
 	arrives(far, phone)
 	n.vanish()
 	if _, err := phone.Write([]byte("lost")); err != nil {
-		t.Errorf("the phone notices at once: %v", err)
+		t.Errorf("the phone's Write = %v, want nil", err)
 	}
 	_ = phone.Close()
 	phone2, far2 := connect()
@@ -183,7 +187,7 @@ func TestNetworkVanishes(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := far.Read(make([]byte, 1)); err == nil || !err.(net.Error).Timeout() {
-		t.Errorf("the relay notices: %v", err)
+		t.Errorf("the relay's Read = %v, want a timeout", err)
 	}
 	if err := n.close(); err != nil {
 		t.Error(err)

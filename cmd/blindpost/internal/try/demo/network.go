@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 )
 
-// network is the network between a phone and the relay. It can vanish without a word
-// to either end: nothing arrives any more and nothing is closed, as if the phone had
-// gone into a lift. A connection that is dialled afterwards works.
+// network is a TCP proxy between a phone and the relay, which simulates a silent loss of the
+// network. After vanish, the existing connections carry nothing and are not closed. New connections
+// work.
 type network struct {
 	target   string
 	listener net.Listener
@@ -28,11 +28,11 @@ type route struct {
 	vanished  atomic.Bool
 }
 
-// newNetwork opens a way to the target.
+// newNetwork starts a proxy to the target address.
 func newNetwork(target string) (*network, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		return nil, fmt.Errorf("failed to open a network: %w", err)
+		return nil, fmt.Errorf("failed to start the network proxy: %w", err)
 	}
 	n := &network{target: target, listener: l, routes: make(map[*route]bool)}
 	n.tasks.Go(n.accept)
@@ -61,8 +61,8 @@ func (n *network) accept() {
 			r.close()
 			return
 		}
-		n.tasks.Go(func() { n.carry(r, far, near) })
-		n.tasks.Go(func() { n.carry(r, near, far) })
+		n.tasks.Go(func() { n.forward(r, far, near) })
+		n.tasks.Go(func() { n.forward(r, near, far) })
 	}
 }
 
@@ -75,9 +75,8 @@ func (n *network) add(r *route) bool {
 	return !n.closed
 }
 
-// carry takes bytes in one direction until either end closes or the route
-// vanishes.
-func (n *network) carry(r *route, to, from net.Conn) {
+// forward copies bytes in one direction until either end closes or the route vanishes.
+func (n *network) forward(r *route, to, from net.Conn) {
 	buf := make([]byte, 32<<10)
 	for {
 		size, err := from.Read(buf)
@@ -96,7 +95,7 @@ func (r *route) close() {
 	_ = r.far.Close()
 }
 
-// vanish makes the present connections vanish.
+// vanish stops forwarding on all current connections, without closing them.
 func (n *network) vanish() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -105,7 +104,7 @@ func (n *network) vanish() {
 	}
 }
 
-// close ends everything.
+// close closes the listener and all connections.
 func (n *network) close() error {
 	err := n.listener.Close()
 	n.mu.Lock()

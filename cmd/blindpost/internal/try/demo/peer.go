@@ -10,7 +10,7 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// demoBackoff is short, so that the demo is.
+// demoBackoff is short, to keep the demo fast.
 var demoBackoff = skald.Backoff{Min: 50 * time.Millisecond, Max: time.Second, Jitter: 0.25}
 
 // demoPhone is a phone with its network.
@@ -48,7 +48,7 @@ func newDemoPhone(name string, r *demoRelay, dial skald.DialOptions) (*demoPhone
 
 func (p *demoPhone) key() skald.PublicKey { return p.client.Identity().PublicKey() }
 
-// online opens the app: the phone connects, and waits until it is.
+// online connects the phone, as opening the app does, and waits for the connection.
 func (p *demoPhone) online(ctx context.Context) error {
 	p.run = driver.Start(p.client.Run)
 	_, err := driver.Await[skald.Connected](ctx, p.events, "a connection of "+p.name, nil)
@@ -79,7 +79,7 @@ func readMessage(ctx context.Context, q *driver.Events, from skald.PublicKey, wa
 	case m.From != from:
 		return m, errors.New("it comes from another sender")
 	case m.Payload.ID != want.ID:
-		return m, errors.New("another message came")
+		return m, errors.New("a different message arrived")
 	case m.Payload.Kind != want.Kind || m.Payload.TS != want.TS || !bytes.Equal(m.Payload.Body, want.Body):
 		return m, errors.New("it is not what was sent")
 	}

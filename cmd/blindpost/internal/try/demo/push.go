@@ -21,19 +21,19 @@ import (
 	"blindpost/shared/push/fcm"
 )
 
-// demoPushes stands in for Google: it answers like FCM, and keeps what it is sent. The relay
+// mockFCM is a mock of Firebase Cloud Messaging that records the pushes it receives. The relay
 // sends to it as it would to FCM, over TLS, with the key of a service account.
-type demoPushes struct {
+type mockFCM struct {
 	url     string
 	account fcm.Account
 	http    *http.Server
 
 	mu      sync.Mutex
 	sent    []demoPush
-	changed chan struct{} // closed and replaced with each one
+	changed chan struct{} // closed and replaced at each push
 }
 
-// demoPush is a push as it came.
+// demoPush is a push as the mock received it.
 type demoPush struct {
 	to   string // a registration token or an installation id
 	body []byte
@@ -41,12 +41,12 @@ type demoPush struct {
 
 const demoProject = "demo"
 
-func startDemoPushes(c *tls.Config) (*demoPushes, error) {
+func startMockFCM(c *tls.Config) (*mockFCM, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, fmt.Errorf("failed to listen: %w", err)
 	}
-	p := &demoPushes{url: "https://" + l.Addr().String(), changed: make(chan struct{})}
+	p := &mockFCM{url: "https://" + l.Addr().String(), changed: make(chan struct{})}
 	if p.account, err = demoAccount(p.url + "/token"); err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
@@ -57,34 +57,34 @@ func startDemoPushes(c *tls.Config) (*demoPushes, error) {
 	return p, nil
 }
 
-// demoAccount makes a service account, as it is in the file that Google gives out.
+// demoAccount creates a service account from a key file in Google's format.
 func demoAccount(tokenURL string) (fcm.Account, error) {
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
-		return fcm.Account{}, fmt.Errorf("failed to make a key: %w", err)
+		return fcm.Account{}, fmt.Errorf("failed to create a key: %w", err)
 	}
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
-		return fcm.Account{}, fmt.Errorf("failed to make a key: %w", err)
+		return fcm.Account{}, fmt.Errorf("failed to create a key: %w", err)
 	}
 	text, err := json.Marshal(map[string]string{
 		"type": "service_account", "project_id": demoProject, "client_email": "relay@demo.invalid", "private_key_id": "1",
 		"private_key": string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})), "token_uri": tokenURL,
 	})
 	if err != nil {
-		return fcm.Account{}, fmt.Errorf("failed to make a service account: %w", err)
+		return fcm.Account{}, fmt.Errorf("failed to create a service account: %w", err)
 	}
 	return fcm.ReadAccount(string(text))
 }
 
-// stop ends it.
-func (p *demoPushes) stop(ctx context.Context) error { return p.http.Shutdown(ctx) }
+// stop shuts the mock down.
+func (p *mockFCM) stop(ctx context.Context) error { return p.http.Shutdown(ctx) }
 
-// accessToken is the one that it gives out, and takes.
+// accessToken is the OAuth token that the mock issues and accepts.
 const accessToken = "access-token-of-the-demo"
 
-// ServeHTTP is Google's token server and FCM.
-func (p *demoPushes) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+// ServeHTTP serves the requests for Google's token server and FCM.
+func (p *mockFCM) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var push struct {
 		Message json.RawMessage `json:"message"`
 	}
@@ -110,7 +110,7 @@ func answerDemo(w http.ResponseWriter, v map[string]any) {
 	_ = json.NewEncoder(w).Encode(v)
 }
 
-func (p *demoPushes) keep(one demoPush) {
+func (p *mockFCM) keep(one demoPush) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.sent = append(p.sent, one)
@@ -119,7 +119,7 @@ func (p *demoPushes) keep(one demoPush) {
 }
 
 // wait waits for a number of pushes to a phone.
-func (p *demoPushes) wait(ctx context.Context, phone string, n int) error {
+func (p *mockFCM) wait(ctx context.Context, phone string, n int) error {
 	for {
 		got, changed := p.to(phone)
 		if len(got) >= n {
@@ -128,13 +128,13 @@ func (p *demoPushes) wait(ctx context.Context, phone string, n int) error {
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return fmt.Errorf("%d of %d came", len(got), n)
+			return fmt.Errorf("only %d of %d pushes arrived", len(got), n)
 		}
 	}
 }
 
-// to returns the pushes to a phone, and what is closed with the next one. "" is any phone.
-func (p *demoPushes) to(phone string) (bodies [][]byte, changed <-chan struct{}) {
+// to returns the pushes to a phone, or to all phones for "", and a channel that is closed at the next push.
+func (p *mockFCM) to(phone string) (bodies [][]byte, changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, s := range p.sent {

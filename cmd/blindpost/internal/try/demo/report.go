@@ -6,7 +6,7 @@ import (
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 )
 
-// demoReport tells the story of a demo and counts its checks.
+// demoReport prints the narration of a demo and records its checks.
 type demoReport struct {
 	screen  *terminal.Screen
 	failed  []string
@@ -27,10 +27,10 @@ type checkResult struct {
 	Error string `json:"error,omitempty"`
 }
 
-// chapter begins a part of the story.
-func (r *demoReport) chapter(title string, story ...string) {
+// chapter prints the title and the introduction of a part of the demo.
+func (r *demoReport) chapter(title string, paragraphs ...string) {
 	r.screen.Print("\n%s", r.screen.Styled(terminal.StyleBold, title))
-	for _, paragraph := range story {
+	for _, paragraph := range paragraphs {
 		r.tell("%s", paragraph)
 	}
 }
@@ -38,7 +38,7 @@ func (r *demoReport) chapter(title string, story ...string) {
 // demoColumns is how wide the text is at most.
 const demoColumns = 78
 
-// tell says something that is not checked.
+// tell prints a paragraph of narration.
 func (r *demoReport) tell(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	for _, l := range terminal.Wrap(text, min(demoColumns, r.screen.Width)-2) {
@@ -46,8 +46,8 @@ func (r *demoReport) tell(format string, args ...any) {
 	}
 }
 
-// check states what must hold, and whether it does. It returns err, so that a
-// chapter can end where going on makes no sense.
+// check prints and records a claim, which holds if err is nil. It returns err, so that a chapter
+// can stop if later steps depend on the claim.
 func (r *demoReport) check(err error, format string, args ...any) error {
 	claim := fmt.Sprintf(format, args...)
 	result := checkResult{Claim: claim, OK: err == nil}

@@ -36,7 +36,7 @@ func TestSAM(t *testing.T) {
 	t.Run("Conformance", func(t *testing.T) { conformance.Run(t, s.target) })
 }
 
-// samStack is the stack that all stories share: SAM takes long to start.
+// samStack is the stack that all subtests share, because SAM takes long to start.
 type samStack struct {
 	*localaws.Stack
 	root   string
@@ -66,18 +66,19 @@ func openSAM(t *testing.T) *samStack {
 	must(err)
 	_, free, err := net.SplitHostPort(port.Reserve(t))
 	must(err)
-	callback, word := net.JoinHostPort(sam.Host, free), filepath.Join(t.TempDir(), "callback-secret")
-	_, err = secret.EnsureFile(word)
+	callback := net.JoinHostPort(sam.Host, free)
+	secretFile := filepath.Join(t.TempDir(), "callback-secret")
+	_, err = secret.EnsureFile(secretFile)
 	must(err)
 	dynamo, err := localaws.StartDynamo(root)
 	must(err)
 	t.Cleanup(dynamo.Close)
 	s.Stack, err = localaws.Open(localaws.Options{
-		SAM: sam, Dynamo: dynamo, Fronts: "http://" + callback, SecretFile: word, Log: s.log, Env: samLimits.Environment(),
+		SAM: sam, Dynamo: dynamo, Fronts: "http://" + callback, SecretFile: secretFile, Log: s.log, Env: samLimits.Environment(),
 	})
 	must(err)
 	t.Cleanup(s.Close)
-	s.args = []string{"--lambda", "http://" + address, "--callback-listen", callback, "--callback-url", "http://" + callback, "--callback-secret-file", word}
+	s.args = []string{"--lambda", "http://" + address, "--callback-listen", callback, "--callback-url", "http://" + callback, "--callback-secret-file", secretFile}
 	return s
 }
 
@@ -113,15 +114,16 @@ func (s *samStack) invoke(t *testing.T, command string) {
 	out, err := cmd.Output()
 	var answer struct{ StatusCode int }
 	if err != nil || json.Unmarshal(out, &answer) != nil || answer.StatusCode != http.StatusOK {
-		t.Errorf("the function answers %q (%v)", out, err)
+		t.Errorf("the function answers %q (%v), want status 200", out, err)
 	}
 }
 
-// demo tells the story of `blindpost demo`. In place of a database file, it searches every
-// request that the functions have sent to the table.
+// demo runs `blindpost demo`. In place of a database file, it searches every request that the
+// functions have sent to the table.
 func (s *samStack) demo(t *testing.T, front *rig.Relay) {
 	settings := defaultDemo()
-	settings.patience, settings.repeats = time.Minute, true
+	settings.stepTimeout = time.Minute
+	settings.redelivers = true
 	settings.start = func(dir string, _ demoSettings, _ func(string)) (*demoRelay, error) {
 		requests, err := os.Create(filepath.Join(dir, "table"))
 		if err != nil {
@@ -134,7 +136,7 @@ func (s *samStack) demo(t *testing.T, front *rig.Relay) {
 		ended := make(chan struct{})
 		r := &demoRelay{
 			dir: dir, addr: front.Address, roots: front.Roots, log: &demoLog{},
-			pushes: &demoPushes{http: &http.Server{ReadHeaderTimeout: time.Second}, changed: make(chan struct{})},
+			pushes: &mockFCM{http: &http.Server{ReadHeaderTimeout: time.Second}, changed: make(chan struct{})},
 		}
 		var copying sync.WaitGroup
 		copying.Go(func() { s.copyPushes(r.pushes, ended) })
@@ -148,12 +150,12 @@ func (s *samStack) demo(t *testing.T, front *rig.Relay) {
 		return r, nil
 	}
 	if status := playDemo(t.Context(), cli.Env{Stdout: t.Output(), Stderr: t.Output()}, settings); status != 0 {
-		t.Errorf("the demo ended with %d", status)
+		t.Errorf("the demo ended with %d, want 0", status)
 	}
 }
 
 // copyPushes shows the demo what SNS gets from now on.
-func (s *samStack) copyPushes(to *demoPushes, end <-chan struct{}) {
+func (s *samStack) copyPushes(to *mockFCM, end <-chan struct{}) {
 	for seen, ended := len(s.Pushes()), false; !ended; {
 		select {
 		case <-end:

@@ -10,16 +10,15 @@ import (
 	"strings"
 )
 
-// traces are the forms in which bytes would show up in a file or a log: as they
-// are, in hex, and as part of something in base64.
-func traces(b []byte) [][]byte {
+// encodings returns the forms in which b could appear in a file or a log: raw, in hex, and within a
+// longer base64 string.
+func encodings(b []byte) [][]byte {
 	if len(b) == 0 {
 		return nil
 	}
 	digits := hex.EncodeToString(b)
 	forms := [][]byte{b, []byte(digits), []byte(strings.ToUpper(digits))}
-	// In base64, three bytes are four characters: what b looks like depends on
-	// how many bytes stand before it.
+	// Base64 encodes three bytes as four characters, so the encoding of b depends on its offset modulo 3.
 	for before := range 3 {
 		text := base64.RawStdEncoding.EncodeToString(append(make([]byte, before), b...))
 		first := (before*8 + 5) / 6
@@ -30,24 +29,24 @@ func traces(b []byte) [][]byte {
 	return forms
 }
 
-// holds reports whether a haystack has a trace of something.
-func holds(haystack, what []byte) bool {
-	return slices.ContainsFunc(traces(what), func(form []byte) bool { return bytes.Contains(haystack, form) })
+// containsEncoded reports whether haystack contains what in any of its encodings.
+func containsEncoded(haystack, what []byte) bool {
+	return slices.ContainsFunc(encodings(what), func(form []byte) bool { return bytes.Contains(haystack, form) })
 }
 
-// foundIn reports an error if something has no trace in what was written.
+// foundIn returns an error unless one of the contents has what in some encoding.
 func foundIn(contents [][]byte, what []byte) error {
-	if !slices.ContainsFunc(contents, func(content []byte) bool { return holds(content, what) }) {
+	if !slices.ContainsFunc(contents, func(content []byte) bool { return containsEncoded(content, what) }) {
 		return errors.New("it is not there")
 	}
 	return nil
 }
 
-// notReadable reports an error if any of the texts can be found in what was written.
+// notReadable returns an error if one of the contents has one of the texts in any encoding.
 func notReadable(contents [][]byte, texts []string) error {
 	for _, text := range texts {
 		if foundIn(contents, []byte(text)) == nil {
-			return fmt.Errorf("there is %q", text)
+			return fmt.Errorf("found %q", text)
 		}
 	}
 	return nil

@@ -8,25 +8,24 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// skaldDemo is the story of an agent, two phones and their relay.
+// skaldDemo is the demo of an agent, two phones and their relay.
 type skaldDemo struct {
-	*demoStory
+	*scenario
 
-	dial     skald.DialOptions
-	agent    *skald.Agent
-	heard    *driver.Events // by the agent
-	agentRun *driver.Run
-	ana, ben *demoPhone
+	dial        skald.DialOptions
+	agent       *skald.Agent
+	agentEvents *driver.Events
+	agentRun    *driver.Run
+	ana, ben    *demoPhone
 
-	// texts and tokens are what the relay must not keep: all that was said, and all that
-	// admitted a phone.
+	// texts and tokens collect all plaintexts and pairing tokens. The relay must store none of them.
 	texts  []string
 	tokens [][]byte
 }
 
 func (d *skaldDemo) play(ctx context.Context) {
 	defer d.close(ctx)
-	d.tellChapters(ctx,
+	d.runChapters(ctx,
 		d.openRelay,
 		d.pairAna,
 		d.pairBen,
@@ -35,7 +34,7 @@ func (d *skaldDemo) play(ctx context.Context) {
 		d.presence,
 		d.sleep,
 		d.wake,
-		d.lift,
+		d.loseNetwork,
 		d.revokeBen,
 		d.revokeAna,
 		d.search,
@@ -50,26 +49,26 @@ func (d *skaldDemo) openRelay(ctx context.Context) error {
 		return err
 	}
 	d.dial = skald.DialOptions{TLSConfig: d.relay.trusted()}
-	_ = d.check(d.within(ctx, func(ctx context.Context) error {
+	_ = d.check(d.withTimeout(ctx, func(ctx context.Context) error {
 		c, err := skald.Dial(ctx, "ws://"+d.relay.addr, skald.DialOptions{})
 		if err == nil {
 			c.Abort()
-			return errors.New("it took the connection")
+			return errors.New("it accepted the connection")
 		}
 		return nil
 	}), "it refuses connections without TLS")
 	return nil
 }
 
-// say makes a message that only its reader may ever see.
-func (d *skaldDemo) say(kind skald.Kind, text string, body any) (skald.Payload, error) {
+// newPayload creates a payload, and records text for the final search of the relay's files.
+func (d *skaldDemo) newPayload(kind skald.Kind, text string, body any) (skald.Payload, error) {
 	d.texts = append(d.texts, text)
 	return d.agent.NewPayload(kind, body)
 }
 
 // notify makes a notification.
 func (d *skaldDemo) notify(text string) (skald.Payload, error) {
-	return d.say(skald.KindNotification, text, struct {
+	return d.newPayload(skald.KindNotification, text, struct {
 		Title string `json:"title"`
 		Body  string `json:"body"`
 	}{"Skald", text})
@@ -84,8 +83,8 @@ func (d *skaldDemo) tellPhone(ctx context.Context, p *demoPhone, text string) (s
 	return payload, d.agent.Send(ctx, p.key(), payload, false)
 }
 
-// reaches sends a stored message from the agent to a phone, and waits until it is there.
-func (d *skaldDemo) reaches(ctx context.Context, p *demoPhone, text string) error {
+// sendAndAwait sends a stored message from the agent to a phone, and waits until it is there.
+func (d *skaldDemo) sendAndAwait(ctx context.Context, p *demoPhone, text string) error {
 	sent, err := d.tellPhone(ctx, p, text)
 	if err != nil {
 		return err
@@ -94,20 +93,20 @@ func (d *skaldDemo) reaches(ctx context.Context, p *demoPhone, text string) erro
 	return err
 }
 
-// settled waits until the relay has handled all that the agent has sent, and
+// awaitHandled waits until the relay has handled all that the agent has sent, and
 // returns who is online then: one connection's frames are handled in order.
-func (d *skaldDemo) settled(ctx context.Context) ([]skald.PublicKey, error) {
+func (d *skaldDemo) awaitHandled(ctx context.Context) ([]skald.PublicKey, error) {
 	online, err := d.agent.Presence(ctx)
 	if err == nil {
-		err = d.agent.Flush(ctx) // the events of what the relay said before were taken, too
+		err = d.agent.Flush(ctx) // wait until the relay's earlier frames have been handled as events
 	}
 	return online, err
 }
 
-// agentKey is the agent's name on the wire.
+// agentKey returns the agent's public key, which is its address.
 func (d *skaldDemo) agentKey() skald.PublicKey { return d.agent.Identity().PublicKey() }
 
-// close ends what still runs.
+// close stops the peers and the relay.
 func (d *skaldDemo) close(ctx context.Context) {
 	d.agentRun.Stop()
 	for _, p := range []*demoPhone{d.ana, d.ben} {

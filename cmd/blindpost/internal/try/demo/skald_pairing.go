@@ -9,16 +9,16 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// pairAna brings in the agent and the first phone.
+// pairAna starts the agent and pairs the first phone.
 func (d *skaldDemo) pairAna(ctx context.Context) error {
 	d.chapter("Pairing",
 		"An agent dials the relay and proves with a signature who it is. Then it shows a QR code: the relay's address, its own public keys, and a token that lets one phone in. (No need to scan it: two simulated phones are at hand.)")
-	d.heard = driver.NewEvents()
+	d.agentEvents = driver.NewEvents()
 	var err error
 	d.agent, err = skald.NewAgent(skald.AgentConfig{
 		Config: skald.Config{
 			Store:   &skald.MemoryStore{},
-			OnEvent: d.heard.Take,
+			OnEvent: d.agentEvents.Take,
 			Dial:    d.dial,
 			Backoff: demoBackoff,
 		},
@@ -28,7 +28,7 @@ func (d *skaldDemo) pairAna(ctx context.Context) error {
 		return d.check(err, "the agent is made")
 	}
 	d.agentRun = driver.Start(d.agent.Run)
-	if err := d.check(d.within(ctx, d.agent.WaitConnected), "the agent is connected and owns namespace %s", d.agent.Identity().Namespace()); err != nil {
+	if err := d.check(d.withTimeout(ctx, d.agent.WaitConnected), "the agent is connected and owns namespace %s", d.agent.Identity().Namespace()); err != nil {
 		return err
 	}
 	if d.ana, err = newDemoPhone("Ana", d.relay, d.dial); err == nil {
@@ -45,23 +45,23 @@ func (d *skaldDemo) pairAna(ctx context.Context) error {
 	if err := d.check(d.scan(ctx, d.ana, code), "Ana's phone scans the code, and the agent hears of it"); err != nil {
 		return err
 	}
-	_ = d.check(d.within(ctx, func(ctx context.Context) error {
+	_ = d.check(d.withTimeout(ctx, func(ctx context.Context) error {
 		return driver.RefusedWith(d.ben.client.Pair(ctx, code), skald.CodePairingClosed)
 	}),
 		"Ben's phone scans the same code: the token has done its work, so it stays outside")
-	_ = d.check(d.knock(ctx, d.ana), "Ana's phone wants to connect: not before the agent agrees")
+	_ = d.check(d.connectUnapproved(ctx, d.ana), "Ana's phone wants to connect: not before the agent agrees")
 	_ = d.check(d.otherKeys(ctx, d.ana), "the digits of other keys are not enough for the agent to agree")
 	return d.check(d.admit(ctx, d.ana), "the digits on both screens are the same, the agent agrees, and Ana's phone is in")
 }
 
-// pairBen brings in the second phone.
+// pairBen pairs the second phone.
 func (d *skaldDemo) pairBen(ctx context.Context) error {
 	d.chapter("A second phone", "It needs a code of its own; the agent shows another one.")
-	return d.check(d.bringIn(ctx, d.ben), "Ben's phone is in, too")
+	return d.check(d.pairAndApprove(ctx, d.ben), "Ben's phone is in, too")
 }
 
-// bringIn pairs a phone by a code of its own, and allows it.
-func (d *skaldDemo) bringIn(ctx context.Context, p *demoPhone) error {
+// pairAndApprove pairs a phone with a new code, and approves it.
+func (d *skaldDemo) pairAndApprove(ctx context.Context, p *demoPhone) error {
 	code, err := d.openWindow(ctx, false)
 	if err == nil {
 		err = d.scan(ctx, p, code)
@@ -76,7 +76,7 @@ func (d *skaldDemo) bringIn(ctx context.Context, p *demoPhone) error {
 // from it.
 func (d *skaldDemo) openWindow(ctx context.Context, draw bool) (skald.PairingQR, error) {
 	var p skald.Pairing
-	err := d.within(ctx, func(ctx context.Context) (err error) {
+	err := d.withTimeout(ctx, func(ctx context.Context) (err error) {
 		p, err = d.agent.StartPairing(ctx, 0)
 		return err
 	})
@@ -96,7 +96,7 @@ func (d *skaldDemo) openWindow(ctx context.Context, draw bool) (skald.PairingQR,
 
 // wrongToken tries a code with another token.
 func (d *skaldDemo) wrongToken(ctx context.Context, code skald.PairingQR) error {
-	stranger, err := skald.NewClient(skald.ClientConfig{
+	unknown, err := skald.NewClient(skald.ClientConfig{
 		Config: skald.Config{Store: &skald.MemoryStore{}, Dial: d.dial},
 	})
 	if err != nil {
@@ -105,25 +105,25 @@ func (d *skaldDemo) wrongToken(ctx context.Context, code skald.PairingQR) error 
 	for i := range code.Token {
 		code.Token[i] ^= 0xff
 	}
-	return d.within(ctx, func(ctx context.Context) error {
-		return driver.RefusedWith(stranger.Pair(ctx, code), skald.CodePairingClosed)
+	return d.withTimeout(ctx, func(ctx context.Context) error {
+		return driver.RefusedWith(unknown.Pair(ctx, code), skald.CodePairingClosed)
 	})
 }
 
 // scan pairs a phone, and waits until the agent was told.
 func (d *skaldDemo) scan(ctx context.Context, p *demoPhone, code skald.PairingQR) error {
-	return d.within(ctx, func(ctx context.Context) error {
+	return d.withTimeout(ctx, func(ctx context.Context) error {
 		if err := p.client.Pair(ctx, code); err != nil {
 			return err
 		}
-		r, err := driver.Await(ctx, d.heard, "the relay's word to the agent", func(r skald.PairingRequested) bool {
+		r, err := driver.Await(ctx, d.agentEvents, "the pairing request", func(r skald.PairingRequested) bool {
 			return r.Peer.Key == p.key()
 		})
 		switch {
 		case err != nil:
 			return err
 		case r.Peer.Exchange != p.client.Identity().ExchangeKey():
-			return errors.New("the agent was told another key")
+			return errors.New("the agent received a different key")
 		case !r.Expected:
 			return errors.New("the agent did not expect it")
 		}
@@ -131,9 +131,9 @@ func (d *skaldDemo) scan(ctx context.Context, p *demoPhone, code skald.PairingQR
 	})
 }
 
-// knock tries to connect as a client that is not allowed.
-func (d *skaldDemo) knock(ctx context.Context, p *demoPhone) error {
-	return d.within(ctx, func(ctx context.Context) error {
+// connectUnapproved checks that the relay refuses a phone that the agent has not approved.
+func (d *skaldDemo) connectUnapproved(ctx context.Context, p *demoPhone) error {
+	return d.withTimeout(ctx, func(ctx context.Context) error {
 		c, err := skald.Dial(ctx, d.relay.url(skald.DefaultPath), d.dial)
 		if err != nil {
 			return err
@@ -145,11 +145,12 @@ func (d *skaldDemo) knock(ctx context.Context, p *demoPhone) error {
 	})
 }
 
-// otherKeys has the agent compare digits as the phone would show them if the relay had put
-// in a key of its own.
+// otherKeys checks that the agent refuses the fingerprint that would result if the relay had
+// substituted a key.
 func (d *skaldDemo) otherKeys(ctx context.Context, p *demoPhone) error {
-	return d.within(ctx, func(ctx context.Context) error {
-		agent, phone := d.agent.Identity(), p.client.Identity()
+	return d.withTimeout(ctx, func(ctx context.Context) error {
+		agent := d.agent.Identity()
+		phone := p.client.Identity()
 		other := skald.FingerprintOf(agent.PublicKey(), agent.ExchangeKey(), phone.PublicKey(), agent.ExchangeKey())
 		if err := d.agent.Approve(ctx, p.key(), other); !errors.Is(err, skald.ErrFingerprint) {
 			return fmt.Errorf("want a refusal, got: %w", err)
@@ -160,7 +161,7 @@ func (d *skaldDemo) otherKeys(ctx context.Context, p *demoPhone) error {
 
 // admit compares the digits of a phone, allows it and lets it connect.
 func (d *skaldDemo) admit(ctx context.Context, p *demoPhone) error {
-	return d.within(ctx, func(ctx context.Context) error {
+	return d.withTimeout(ctx, func(ctx context.Context) error {
 		seen, _ := p.client.Fingerprint()
 		if err := d.agent.Approve(ctx, p.key(), seen); err != nil {
 			return fmt.Errorf("failed to allow it: %w", err)

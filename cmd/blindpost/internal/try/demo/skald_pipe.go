@@ -36,7 +36,7 @@ func (d *skaldDemo) pipe(ctx context.Context) error {
 	var agent sync.WaitGroup
 	served := make(chan error, 1)
 	agent.Go(func() { served <- d.servePipe(ctx, local.Addr().String()) })
-	err = d.within(ctx, func(ctx context.Context) error {
+	err = d.withTimeout(ctx, func(ctx context.Context) error {
 		p, err := d.ana.client.OpenPipe(ctx, d.agentKey(), streamProxy, nil)
 		if err != nil {
 			return err
@@ -45,12 +45,12 @@ func (d *skaldDemo) pipe(ctx context.Context) error {
 		return fetch(ctx, p, "/inbox", "/inbox: "+secret)
 	})
 	_ = d.check(err, "Ana's phone shows the page")
-	_ = d.check(d.within(ctx, func(ctx context.Context) error {
+	_ = d.check(d.withTimeout(ctx, func(ctx context.Context) error {
 		select {
 		case err := <-served:
 			return err
 		case <-ctx.Done():
-			return errors.New("it goes on")
+			return errors.New("the pipe is still open")
 		}
 	}), "she closes it, and the pipe ends for the agent too")
 	return nil
@@ -58,13 +58,13 @@ func (d *skaldDemo) pipe(ctx context.Context) error {
 
 // servePipe is what an agent does: it accepts one pipe and joins it to the server at addr.
 func (d *skaldDemo) servePipe(ctx context.Context, addr string) error {
-	return d.within(ctx, func(ctx context.Context) error {
-		e, err := driver.Await(ctx, d.heard, "a pipe", func(e skald.PipeInvited) bool { return e.StreamType == streamProxy })
+	return d.withTimeout(ctx, func(ctx context.Context) error {
+		e, err := driver.Await(ctx, d.agentEvents, "a pipe", func(e skald.PipeInvited) bool { return e.StreamType == streamProxy })
 		if err != nil {
 			return err
 		}
 		if e.From != d.ana.key() {
-			return errors.New("it is not Ana who asks")
+			return errors.New("the invitation is not from Ana")
 		}
 		p, err := d.agent.AcceptPipe(ctx, e)
 		if err != nil {
@@ -85,7 +85,7 @@ func (d *skaldDemo) servePipe(ctx context.Context, addr string) error {
 	})
 }
 
-// fetch speaks HTTP through a pipe, and wants this page.
+// fetch requests path by HTTP through a pipe, and compares the body with want.
 func fetch(ctx context.Context, p io.ReadWriter, path, want string) error {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://agent.invalid"+path, nil)
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// waiting are the messages for a phone that sleeps.
-var waiting = []string{
+// storedTexts are the messages for a phone that sleeps.
+var storedTexts = []string{
 	"one: the nightly backup is done",
 	"two: the boat drags its anchor",
 	"three: somebody rang at the door",
@@ -22,8 +22,8 @@ var waiting = []string{
 // sleep sends messages to a phone that is away.
 func (d *skaldDemo) sleep(ctx context.Context) error {
 	d.chapter("A sleeping phone",
-		"Some messages make sense at once or never: those are sent live. The others wait in a mailbox at the relay, encrypted, and a push wakes the phone.")
-	_ = d.check(d.within(ctx, func(ctx context.Context) error {
+		"Some messages are only useful right away, so they are sent live. The others wait in a mailbox at the relay, encrypted, and a push wakes the phone.")
+	_ = d.check(d.withTimeout(ctx, func(ctx context.Context) error {
 		p, err := d.notify("are you there")
 		if err != nil {
 			return err
@@ -31,7 +31,7 @@ func (d *skaldDemo) sleep(ctx context.Context) error {
 		if err := d.agent.Send(ctx, d.ben.key(), p, true); err != nil {
 			return err
 		}
-		_, err = driver.Await(ctx, d.heard, "the relay's answer", func(e skald.PeerOffline) bool { return e.Peer == d.ben.key() })
+		_, err = driver.Await(ctx, d.agentEvents, "the relay's answer", func(e skald.PeerOffline) bool { return e.Peer == d.ben.key() })
 		return err
 	}), "a live message to Ben comes back: he is not there")
 	return nil
@@ -40,37 +40,37 @@ func (d *skaldDemo) sleep(ctx context.Context) error {
 // wake leaves five messages for Ben and lets him come back.
 func (d *skaldDemo) wake(ctx context.Context) error {
 	var sent []skald.Payload
-	err := d.within(ctx, func(ctx context.Context) error {
-		for _, text := range waiting {
+	err := d.withTimeout(ctx, func(ctx context.Context) error {
+		for _, text := range storedTexts {
 			p, err := d.tellPhone(ctx, d.ben, text)
 			if err != nil {
 				return err
 			}
 			sent = append(sent, p)
 		}
-		if _, err := d.settled(ctx); err != nil {
+		if _, err := d.awaitHandled(ctx); err != nil {
 			return err
 		}
-		if refused := d.heard.Complaints(); len(refused) > 0 {
+		if refused := d.agentEvents.Complaints(); len(refused) > 0 {
 			return refused[0]
 		}
 		return nil
 	})
 	_ = d.check(err, "five messages to Ben wait in his mailbox")
-	_ = d.check(d.within(ctx, func(ctx context.Context) error { return d.relay.pushes.wait(ctx, d.ben.token, 1) }),
+	_ = d.check(d.withTimeout(ctx, func(ctx context.Context) error { return d.relay.pushes.wait(ctx, d.ben.token, 1) }),
 		"the wake for his phone arrives at the push provider (a mock of FCM, over TLS)")
 	_ = d.check(d.onDisk(), "the relay's database has only their ciphertext")
 	d.tell("Ben opens the app.")
-	if err := d.check(d.within(ctx, d.ben.online), "his phone connects again"); err != nil {
+	if err := d.check(d.withTimeout(ctx, d.ben.online), "his phone connects again"); err != nil {
 		return err
 	}
-	_ = d.check(d.within(ctx, func(ctx context.Context) error { return d.collect(ctx, sent) }),
+	_ = d.check(d.withTimeout(ctx, func(ctx context.Context) error { return d.collect(ctx, sent) }),
 		"the five messages come, each once, in the order in which they were sent")
-	_ = d.check(d.within(ctx, func(ctx context.Context) error {
-		if err := d.awaitPresence(ctx, d.heard, d.ben, true); err != nil {
+	_ = d.check(d.withTimeout(ctx, func(ctx context.Context) error {
+		if err := d.awaitPresence(ctx, d.agentEvents, d.ben, true); err != nil {
 			return err
 		}
-		return d.reaches(ctx, d.ben, "six: good morning")
+		return d.sendAndAwait(ctx, d.ben, "six: good morning")
 	}), "the agent sees him online, and a sixth message reaches him at once")
 	return nil
 }
@@ -78,7 +78,7 @@ func (d *skaldDemo) wake(ctx context.Context) error {
 // collect reads messages and checks their order: by content, and by the counter
 // that the sender has sealed into each.
 func (d *skaldDemo) collect(ctx context.Context, sent []skald.Payload) error {
-	if len(sent) != len(waiting) {
+	if len(sent) != len(storedTexts) {
 		return errors.New("they were not all sent")
 	}
 	last := uint64(0)
@@ -95,26 +95,26 @@ func (d *skaldDemo) collect(ctx context.Context, sent []skald.Payload) error {
 	return nil
 }
 
-// lift lets a phone lose its network, of which neither end is told.
-func (d *skaldDemo) lift(ctx context.Context) error {
+// loseNetwork cuts a phone's network without either end noticing, and checks that no message is lost.
+func (d *skaldDemo) loseNetwork(ctx context.Context) error {
 	d.chapter("A phone in a lift",
 		"Ana's network vanishes: no goodbye, the connection just stops carrying anything. The relay cannot know, and neither can the agent.")
 	d.ana.net.vanish()
 	var sent skald.Payload
-	_ = d.check(d.within(ctx, func(ctx context.Context) error {
+	_ = d.check(d.withTimeout(ctx, func(ctx context.Context) error {
 		var err error
 		if sent, err = d.tellPhone(ctx, d.ana, "the lift is stuck on the third floor"); err != nil {
 			return err
 		}
-		online, err := d.settled(ctx)
+		online, err := d.awaitHandled(ctx)
 		if err == nil && !slices.Contains(online, d.ana.key()) {
-			err = errors.New("she counts as away")
+			err = errors.New("the relay lists her as offline")
 		}
 		return err
 	}), "the agent sends Ana a message; to the relay she still looks online")
-	d.tell("The lift opens, and her phone connects by another network.")
+	d.tell("The lift opens, and her phone connects over another network.")
 	d.ana.client.Reconnect()
-	_ = d.check(d.within(ctx, func(ctx context.Context) error {
+	_ = d.check(d.withTimeout(ctx, func(ctx context.Context) error {
 		_, err := readMessage(ctx, d.ana.events, d.agentKey(), sent)
 		return err
 	}), "the message is there: the relay had kept it, because her phone had never confirmed it")

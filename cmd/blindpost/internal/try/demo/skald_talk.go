@@ -14,14 +14,14 @@ func (d *skaldDemo) talk(ctx context.Context) error {
 	d.chapter("Messages",
 		"The agent asks Ana for permission, she answers. Both are encrypted on one end and decrypted on the other; the relay gets ciphertext and an address.")
 	const question, answer = "Send 240 EUR to Acme for invoice 1234?", "approved, but take the business account"
-	ask, err := d.say(skald.KindInboxUpdate, question, map[string]any{
+	ask, err := d.newPayload(skald.KindInboxUpdate, question, map[string]any{
 		"badge":          1,
 		"approvals":      []map[string]string{{"request_id": "appr_1", "tool_name": "pay", "agent_label": "Skald", "summary": question}},
 		"clarifications": []string{},
 		"elicitations":   []string{},
 	})
 	if err == nil {
-		err = d.within(ctx, func(ctx context.Context) error {
+		err = d.withTimeout(ctx, func(ctx context.Context) error {
 			if err := d.agent.Send(ctx, d.ana.key(), ask, false); err != nil {
 				return err
 			}
@@ -32,13 +32,13 @@ func (d *skaldDemo) talk(ctx context.Context) error {
 	if d.check(err, "Ana reads: %q", question) != nil {
 		return err
 	}
-	reply, err := d.say(skald.KindApprovalResponse, answer, map[string]string{"request_id": "appr_1", "decision": "approved", "reason": answer})
+	reply, err := d.newPayload(skald.KindApprovalResponse, answer, map[string]string{"request_id": "appr_1", "decision": "approved", "reason": answer})
 	if err == nil {
-		err = d.within(ctx, func(ctx context.Context) error {
+		err = d.withTimeout(ctx, func(ctx context.Context) error {
 			if err := d.ana.client.Send(ctx, reply, false); err != nil {
 				return err
 			}
-			_, err := readMessage(ctx, d.heard, d.ana.key(), reply)
+			_, err := readMessage(ctx, d.agentEvents, d.ana.key(), reply)
 			return err
 		})
 	}
@@ -54,17 +54,17 @@ func (d *skaldDemo) liveRound(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	answer, err := d.say(skald.KindInboxUpdate, secret, map[string]any{
+	answer, err := d.newPayload(skald.KindInboxUpdate, secret, map[string]any{
 		"badge": 0, "approvals": []string{}, "clarifications": []string{}, "elicitations": []string{}, "note": secret,
 	})
 	if err != nil {
 		return err
 	}
-	return d.within(ctx, func(ctx context.Context) error {
+	return d.withTimeout(ctx, func(ctx context.Context) error {
 		if err := d.ben.client.Send(ctx, question, true); err != nil {
 			return err
 		}
-		m, err := readMessage(ctx, d.heard, d.ben.key(), question)
+		m, err := readMessage(ctx, d.agentEvents, d.ben.key(), question)
 		if err != nil {
 			return err
 		}
@@ -82,7 +82,7 @@ func (d *skaldDemo) liveRound(ctx context.Context) error {
 // presence looks at who is online.
 func (d *skaldDemo) presence(ctx context.Context) error {
 	d.chapter("Who is online", "Members of a namespace may know which of them are connected. Others may not.")
-	_ = d.check(d.within(ctx, func(ctx context.Context) error {
+	_ = d.check(d.withTimeout(ctx, func(ctx context.Context) error {
 		online, err := d.ana.client.Presence(ctx)
 		if err != nil {
 			return err
@@ -100,8 +100,8 @@ func (d *skaldDemo) presence(ctx context.Context) error {
 		return nil
 	}), "Ana asks who is online: the agent, Ben, and herself")
 	d.ben.offline()
-	_ = d.check(d.within(ctx, func(ctx context.Context) error {
-		for name, events := range map[string]*driver.Events{"the agent": d.heard, "Ana": d.ana.events} {
+	_ = d.check(d.withTimeout(ctx, func(ctx context.Context) error {
+		for name, events := range map[string]*driver.Events{"the agent": d.agentEvents, "Ana": d.ana.events} {
 			if err := d.awaitPresence(ctx, events, d.ben, false); err != nil {
 				return fmt.Errorf("%s was not told: %w", name, err)
 			}
@@ -111,7 +111,7 @@ func (d *skaldDemo) presence(ctx context.Context) error {
 	return nil
 }
 
-// awaitPresence waits for the news that a phone came or went.
+// awaitPresence waits for the event that a phone is online or offline.
 func (d *skaldDemo) awaitPresence(ctx context.Context, events *driver.Events, p *demoPhone, online bool) error {
 	_, err := driver.Await(ctx, events, "the news about "+p.name, func(e skald.PresenceChange) bool {
 		return e.Peer == p.key() && e.Online == online

@@ -8,39 +8,39 @@ import (
 	"time"
 )
 
-// demoStory is what the demos share: a report, chapters and a relay.
-type demoStory struct {
+// scenario is what the demos share: a report, chapters and a relay.
+type scenario struct {
 	*demoReport
 	demoSettings
 	dir   string     // of the relay
 	relay *demoRelay // while it runs
 }
 
-// tellChapters tells the story. A chapter returns an error if the following ones
-// need what has failed in it.
-func (s *demoStory) tellChapters(ctx context.Context, chapters ...func(context.Context) error) {
+// runChapters runs the chapters in order. A chapter returns an error only if later chapters depend
+// on what has failed, and that ends the demo.
+func (s *scenario) runChapters(ctx context.Context, chapters ...func(context.Context) error) {
 	for _, chapter := range chapters {
 		err := chapter(ctx)
 		if ctx.Err() != nil {
 			return
 		}
 		if err != nil {
-			s.tell("Without this, the rest makes no sense: the demo ends here.")
+			s.tell("The remaining steps depend on this one, so the demo ends here.")
 			return
 		}
 	}
 }
 
-// within runs f with the time that one thing may take.
-func (s *demoStory) within(ctx context.Context, f func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, s.patience)
+// withTimeout runs f with the timeout of one step.
+func (s *scenario) withTimeout(ctx context.Context, f func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, s.stepTimeout)
 	defer cancel()
 	return f(ctx)
 }
 
-// startRelay starts the relay, and asks it at once whether it is well. With
-// --verbose, what it logs is part of the story. path is where its peers connect.
-func (s *demoStory) startRelay(ctx context.Context, path string) error {
+// startRelay starts the relay and checks its health. With --verbose, its log is printed with the
+// narration. path is where its peers connect.
+func (s *scenario) startRelay(ctx context.Context, path string) error {
 	var show func(string)
 	if s.verbose {
 		show = func(line string) { s.screen.Print("      relay: %s", line) }
@@ -49,11 +49,11 @@ func (s *demoStory) startRelay(ctx context.Context, path string) error {
 	if s.relay, err = s.start(s.dir, s.demoSettings, show); err != nil {
 		return s.check(err, "the relay starts")
 	}
-	return s.check(s.within(ctx, s.relay.healthy), "it serves %s, and the certificate is the one just made for it", s.relay.url(path))
+	return s.check(s.withTimeout(ctx, s.relay.healthy), "it serves %s, and the certificate is the one just made for it", s.relay.url(path))
 }
 
 // stopRelay ends the relay, once.
-func (s *demoStory) stopRelay(ctx context.Context) {
+func (s *scenario) stopRelay(ctx context.Context) {
 	if s.relay == nil {
 		return
 	}
@@ -66,9 +66,9 @@ func (s *demoStory) stopRelay(ctx context.Context) {
 	s.relay = nil
 }
 
-// written stops the relay and returns all that it has written: its files, its log,
-// and what it gave to the push provider. howMuch is that in words.
-func (s *demoStory) written(ctx context.Context) (contents [][]byte, howMuch string, err error) {
+// stopAndCollect stops the relay and returns all that it has written: its files, its log, and what it gave
+// to the push provider. howMuch is a sentence that gives their sizes.
+func (s *scenario) stopAndCollect(ctx context.Context) (contents [][]byte, howMuch string, err error) {
 	relay := s.relay
 	s.stopRelay(ctx)
 	files, err := relay.files()

@@ -37,11 +37,11 @@ func demoPasses(t *testing.T, dialect string, chapters ...string) (out string) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	status, out, folder := runDemoTest(t, func(s *demoSettings) { s.dialect = dialect })
 	if status != 0 || strings.Contains(out, "✗") {
-		t.Fatalf("the demo ended with %d:\n%s", status, out)
+		t.Fatalf("the demo exited with %d, want 0 and no failed check:\n%s", status, out)
 	}
 	checks := strings.Count(out, "✓")
 	if said := fmt.Sprintf("demo: %d checks passed", checks); checks == 0 || lastLine(out) != said {
-		t.Errorf("the last line is %q, but by its marks it is %q", lastLine(out), said)
+		t.Errorf("the last line is %q, want %q", lastLine(out), said)
 	}
 	for _, chapter := range chapters {
 		if !strings.Contains(out, "\n"+chapter+"\n") {
@@ -49,7 +49,7 @@ func demoPasses(t *testing.T, dialect string, chapters ...string) (out string) {
 		}
 	}
 	if left, _ := os.ReadDir(folder); len(left) > 0 {
-		t.Errorf("it leaves %s behind", left[0].Name())
+		t.Errorf("the demo left %s behind", left[0].Name())
 	}
 	return out
 }
@@ -61,26 +61,26 @@ type demoFault struct {
 	claims []string
 }
 
-// demoFinds plays a demo once for each fault, in which something that has to happen
-// gets patience. A demo that cannot fail shows nothing.
-func demoFinds(t *testing.T, dialect string, patience time.Duration, faults []demoFault) {
+// demoFinds runs a demo once for each fault, to prove that its checks can fail.
+func demoFinds(t *testing.T, dialect string, stepTimeout time.Duration, faults []demoFault) {
 	t.Helper()
 	for _, c := range faults {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel() // it mostly waits
 			settings := defaultDemo()
-			settings.dialect, settings.patience = dialect, patience
+			settings.dialect = dialect
+			settings.stepTimeout = stepTimeout
 			c.fault(&settings)
 			var b bytes.Buffer
 			status := playDemo(t.Context(), cli.Env{Stdout: &b, Stderr: &b}, settings)
 			out := b.String()
 			if status != 1 || !regexp.MustCompile(`^demo: [1-9]\d* of \d+ checks? failed$`).MatchString(lastLine(out)) {
-				t.Errorf("it ended with %d and %q", status, lastLine(out))
+				t.Errorf("the demo ended with %d and %q, want 1 and a count of failed checks", status, lastLine(out))
 			}
 			_, summary, _ := strings.Cut(out, "What failed:")
 			for _, claim := range c.claims {
 				if !strings.Contains(summary, claim) {
-					t.Errorf("it does not name %q:\n%s", claim, out)
+					t.Errorf("the summary of failures lacks %q:\n%s", claim, out)
 				}
 			}
 		})
