@@ -67,7 +67,7 @@ func Run(_ context.Context, e cli.Env, args []string) int {
 	return 0
 }
 
-// parse takes flags before, between and after the words.
+// parse accepts flags before, between and after the positional arguments.
 func parse(args []string, asJSON *bool, help io.Writer) (dir, relay string, err error) {
 	f := flags(&relay, asJSON)
 	var words []string
@@ -104,10 +104,10 @@ func write(dir string, files map[string][]byte) error {
 			}
 		}
 	}
-	// The folder may be served meanwhile, so the files that name a release come after it.
+	// A web server may be serving the folder, so the files that refer to the others are written last.
 	last := []string{"sw.js", "index.html"}
-	byTurn := func(a, b string) int { return slices.Index(last, a) - slices.Index(last, b) }
-	for _, name := range slices.SortedFunc(maps.Keys(files), byTurn) {
+	writeOrder := func(a, b string) int { return slices.Index(last, a) - slices.Index(last, b) }
+	for _, name := range slices.SortedFunc(maps.Keys(files), writeOrder) {
 		if err := replace(filepath.Join(dir, filepath.FromSlash(name)), files[name]); err != nil {
 			return err
 		}
@@ -115,7 +115,7 @@ func write(dir string, files map[string][]byte) error {
 	return nil
 }
 
-// replace never shows a part of the content, which a browser could cache for a year.
+// replace writes a file atomically, because a browser could cache a partial file for a year.
 func replace(file string, content []byte) error {
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil { //nolint:gosec // a web server has to read it
 		return err

@@ -20,7 +20,7 @@ func TestExportReplacesAnEarlierOne(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "site")
 	for _, relay := range []string{"wss://old.example", "wss://new.example"} {
 		if status, output := run(t, "export", dir, "--relay", strings.Replace(relay, "wss://new", "new", 1)+"/"); status != 0 {
-			t.Fatalf("status %d: %s", status, output)
+			t.Fatalf("export exited with %d, want 0: %s", status, output)
 		}
 		page, err := os.ReadFile(filepath.Join(dir, "index.html"))
 		if err != nil || !strings.Contains(string(page), "connect-src "+relay+";") {
@@ -39,7 +39,7 @@ func TestFailedExportLeavesTheEarlierPage(t *testing.T) {
 	}
 	status, output := run(t, "export", dir, "--relay", "wss://new.example")
 	if page, _ := os.ReadFile(filepath.Join(dir, "index.html")); status != 1 || string(page) != earlier {
-		t.Errorf("status %d: %s; the page has %d bytes", status, output, len(page))
+		t.Errorf("export = status %d, %q, and left a page of %d bytes; want status 1 and the earlier page", status, output, len(page))
 	}
 }
 
@@ -51,7 +51,7 @@ func TestExportReportsAsJSON(t *testing.T) {
 		Files  []string
 	}
 	if err := json.Unmarshal([]byte(output), &r); err != nil || status != 0 || r.Folder != dir || !slices.Contains(r.Files, "index.html") {
-		t.Errorf("status %d, %v: %s", status, err, output)
+		t.Errorf("export --json = status %d, decoding error %v, %s; want status 0, the folder and its files", status, err, output)
 	}
 }
 
@@ -75,10 +75,10 @@ func TestExportRefusals(t *testing.T) {
 		{[]string{"export", "--help"}, 0, "Usage:"},
 	} {
 		if status, output := run(t, c.args...); status != c.status || !strings.Contains(output, c.want) {
-			t.Errorf("%+v: status %d: %s", c, status, output)
+			t.Errorf("export %q = status %d, %q, want %d and %q", c.args, status, output, c.status, c.want)
 		}
 	}
 	if kept, _ := os.ReadFile(page); string(kept) != "mine" {
-		t.Errorf("the folder's own page is now %q", kept)
+		t.Errorf("the folder's own page is now %q, want it unchanged", kept)
 	}
 }
