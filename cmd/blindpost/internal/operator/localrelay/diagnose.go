@@ -31,8 +31,8 @@ type Fault struct {
 	Text string
 }
 
-// Diagnose returns the faults of the relay at url, and none unless setup has made it on this computer. connected
-// says that the commands have reached it.
+// Diagnose returns the faults of the relay at url. It returns none for a relay that setup did not
+// create on this computer. connected is true if the caller has already reached the relay.
 func Diagnose(ctx context.Context, e cli.Env, url string, connected bool) (faults []Fault) {
 	ctx, cancel := context.WithTimeout(ctx, diagnoseTimeout)
 	defer cancel()
@@ -73,14 +73,14 @@ func (r Record) explainStopped(e cli.Env) string {
 	return fmt.Sprintf("the relay on this computer is not running: `%s` starts it, and `%s` shows its log", RepairCommand(), LogCommand(e))
 }
 
-// ExplainStopped names the cure if a data folder is that of setup's relay, which is not running. Otherwise it
-// returns "".
+// ExplainStopped returns advice on starting the relay that setup created, if dataDir is its data
+// folder and it is not running. Otherwise it returns "".
 func ExplainStopped(ctx context.Context, e cli.Env, dataDir string) string {
 	own, err := ReadSettings(SettingsFile(e))
 	if err != nil {
 		return ""
 	}
-	given, _ := filepath.Abs(dataDir) // without a working directory, a relative folder is nobody's
+	given, _ := filepath.Abs(dataDir) // after an error, the path matches no folder
 	r, _ := Load(e)                   // an earlier release of setup has left no record
 	r.DataDir = own.DataDir
 	if given != filepath.Clean(own.DataDir) || r.Ready(ctx) == nil {

@@ -1,5 +1,6 @@
-// Package localrelay knows the relay that `blindpost setup` runs on this computer behind Tailscale: where its files
-// are, how the commands reach it through its private socket, and why it does not work.
+// Package localrelay describes the relay that `blindpost setup` runs on this computer behind
+// Tailscale: where its files are, how the commands reach it through its private socket, and how to
+// diagnose it.
 package localrelay
 
 import (
@@ -37,7 +38,7 @@ func LaunchdLog(home string) string {
 	return filepath.Join(home, "Library", "Logs", "blindpost-relay.log")
 }
 
-// SettingsFile is the relay's YAML file. Setup writes it once, and then it is the user's.
+// SettingsFile is the relay's YAML file. Setup writes it once, and leaves it to the user afterwards.
 func SettingsFile(e cli.Env) string { return besideState(e, "relay.yaml") }
 
 // RecordFile holds the [Record].
@@ -51,10 +52,10 @@ func besideState(e cli.Env, name string) string {
 	return filepath.Join(filepath.Dir(state), name)
 }
 
-// Record is what setup remembers of its relay. It is a file of its own and no part of a state, so it serves every
-// state on this computer that has this URL, and is never exported.
+// Record is what setup stores about its relay. It is kept apart from the state files, so that it
+// applies to every state on this computer with this URL, and is never exported.
 type Record struct {
-	// URL is the address in the tailnet, which states and phones have.
+	// URL is the address in the tailnet, as stored in state files and on phones.
 	URL string `json:"url"`
 	// Listen is the loopback address to which Tailscale forwards.
 	Listen  string `json:"listen"`
@@ -80,8 +81,9 @@ func Load(e cli.Env) (Record, error) {
 	return r, nil
 }
 
-// Find returns the record if url is the address of this computer's relay. Without a record, as an earlier release
-// of setup left it, Tailscale tells whether url leads to the relay of the settings file.
+// Find returns the record if url is the address of this computer's relay. Earlier releases of setup
+// wrote no record, so if none matches, Find asks Tailscale whether url leads to the relay of the
+// settings file.
 func Find(ctx context.Context, e cli.Env, url string) (Record, bool) {
 	if url == "" {
 		return Record{}, false

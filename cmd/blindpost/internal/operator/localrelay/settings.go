@@ -19,7 +19,7 @@ type Settings struct {
 	Admitted        []string
 }
 
-// ReadSettings reads the file as the service does, which gets none of this shell's variables.
+// ReadSettings reads the file as the service does, ignoring this process's environment.
 func ReadSettings(file string) (Settings, error) {
 	v, err := config.ForRelay(cli.Env{}, file, nil)
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 	"blindpost/internal/shellquote"
 )
 
-// Output runs a program for its standard output. The error has what the program said about its failure.
+// Output runs a program for its standard output. If the program fails, the error includes its output.
 func Output(ctx context.Context, e cli.Env, program string, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, program, args...) //nolint:gosec // this program or a system tool, and no shell
 	cmd.Env = e.ChildEnviron()
@@ -27,7 +27,7 @@ func Output(ctx context.Context, e cli.Env, program string, args ...string) ([]b
 		err = fmt.Errorf("%w: %s", err, terminal.SanitizeLine(string(exit.Stderr)+string(out)))
 	}
 	if err != nil {
-		return out, fmt.Errorf("`%s %s` has failed: %w", filepath.Base(program), strings.Join(args, " "), err)
+		return out, fmt.Errorf("`%s %s` failed: %w", filepath.Base(program), strings.Join(args, " "), err)
 	}
 	return out, nil
 }

@@ -45,7 +45,8 @@ type Node struct {
 	Addresses []string
 }
 
-// Node returns an error with the next step unless Tailscale is connected, and this computer has a name.
+// Node returns this computer's name and addresses. If Tailscale is disconnected or the computer has
+// no name, the error says what to do.
 func (t Tailscale) Node(ctx context.Context) (Node, error) {
 	var status struct { // a part of ipnstate.Status
 		BackendState   string
