@@ -23,7 +23,7 @@ func (m *machine) useRealHook() {
 }
 
 func TestSetupKeepsAnInstalledHook(t *testing.T) {
-	d := newDesk(t)
+	d := newLocalSetup(t)
 	d.useRealHook()
 	again := []string{"setup", "--yes", "--no-test"}
 	d.start(again...).Ends(0).Says("Claude Code, Codex and OpenCode", "installs the hook at any time").Omits("is installed")
@@ -41,13 +41,13 @@ func TestSetupKeepsAnInstalledHook(t *testing.T) {
 		}
 	}
 	if all := hook.Installed(cli.Env{Environ: d.env}); len(all) != 3 || !all[1].HeadlessOff || !all[2].HeadlessOff {
-		t.Errorf("the hooks are %v", all)
+		t.Errorf("the hooks are %v, want three, with headless off for the two new ones", all)
 	}
 	d.start("status").Expect(`Claude Code.*with replies.*--headless=on.*12h.*\nHook Codex.*--headless=off`)
 }
 
 func TestYesShowsNoMenu(t *testing.T) {
-	d := newDesk(t)
+	d := newLocalSetup(t)
 	d.start("setup", "--yes", "--no-test").Ends(0).Says("runs its own relay").Omits("Press Enter", "An existing relay")
 	newMachine(t, d.cert).start("setup", "--yes").Ends(2).Says("give --on").Omits("Press Enter", "An existing relay")
 }
@@ -57,15 +57,18 @@ func TestOnlyWhatWorksIsRecommended(t *testing.T) {
 	m := newMachine(t, rig.NewCertificate(t))
 	systemd := m.mockSystemd()
 	tailnet := m.mockTailscale()
-	m.start("setup").Ends(2).Says("Recommended is 2")
+	m.start("setup").Ends(2).Says("The recommended choice is 2")
 	m.locked(func() { tailnet.state = "NeedsLogin" })
-	m.start("setup").Ends(2).Says("2 On this computer", "Recommended is [13]")
-	m.locked(func() { tailnet.state, systemd.hasBus = "Running", false })
-	m.start("setup").Ends(2).Says("2 On this computer is not available", "systemd", "Recommended is [13]")
+	m.start("setup").Ends(2).Says("2 On this computer", "The recommended choice is [13]")
+	m.locked(func() {
+		tailnet.state = "Running"
+		systemd.hasBus = false
+	})
+	m.start("setup").Ends(2).Says("2 On this computer is not available", "systemd", "The recommended choice is [13]")
 }
 
 func TestAdminNamesTheCureForAStoppedRelay(t *testing.T) {
-	d := newDesk(t)
+	d := newLocalSetup(t)
 	d.locked(d.systemd.stop)
 	for _, flags := range [][]string{nil, {"--data-dir", d.file(".local/share/blindpost")}} {
 		d.start(append([]string{"admin", "list"}, flags...)...).Ends(1).Says("`blindpost setup --on this-computer` starts it").Omits("blindpost serve")
@@ -74,7 +77,7 @@ func TestAdminNamesTheCureForAStoppedRelay(t *testing.T) {
 }
 
 func TestAComputerThatIsNotAdmitted(t *testing.T) {
-	d := newDesk(t)
+	d := newLocalSetup(t)
 	other := newMachine(t, d.cert)
 	const refused = "has not admitted this computer"
 	fits(t, other.startInTerminal("setup", "--relay", d.public).Ends(1).Says(refused, "admin admit skald/").Omits("The relay answers", "phone at hand", "cannot be reached"))
@@ -108,7 +111,7 @@ func TestStatusAfterAMove(t *testing.T) {
 }
 
 func TestProseFitsTheTerminal(t *testing.T) {
-	d := newDesk(t)
+	d := newLocalSetup(t)
 	d.useRealHook()
 	fits(t, d.startInTerminal("hook", "install").Ends(0))
 	fits(t, d.startInTerminal("hook", "list").Ends(1))

@@ -11,7 +11,8 @@ import (
 	"blindpost/internal/shellquote"
 )
 
-// deployToAWS creates or updates the stack. Package deploy says what that costs, and ends with the doctor.
+// deployToAWS creates or updates the stack. Package deploy prints the cost first, and checks the
+// relay at the end.
 func (s *setup) deployToAWS(ctx context.Context) (relay, error) {
 	o := deploy.Options{Stack: s.stack, Region: s.region, Profile: s.profile, Admit: []string{s.id},
 		BudgetEmail: s.budgetEmail, Settings: s.settings, Brake: true}
@@ -22,13 +23,13 @@ func (s *setup) deployToAWS(ctx context.Context) (relay, error) {
 	if err := s.signIn(ctx, &o); err != nil {
 		return relay{}, err
 	}
-	// A new stack has no address yet, but it will not be that of the phones.
+	// A new stack has no address yet, but it will not be the one that the paired phones use.
 	if err := s.checkMove(ctx, cmp.Or(s.relay, o.Session.RelayURL)); err != nil {
 		return relay{}, err
 	}
 	if o.BudgetEmail == "" && !s.yes && o.Session.RelayURL == "" {
 		var err error
-		if o.BudgetEmail, err = s.ask(ctx, "Which mail address should get a budget alarm? Press Enter for none.", "--yes"); err != nil {
+		if o.BudgetEmail, err = s.ask(ctx, "Which email address should get a budget alarm? Press Enter for none.", "--yes"); err != nil {
 			return relay{}, err
 		}
 	}

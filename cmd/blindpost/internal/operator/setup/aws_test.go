@@ -19,7 +19,7 @@ import (
 func (m *machine) mockEmptyAccount() {
 	aws := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !strings.Contains(r.Header.Get("Authorization"), "Credential=AKIDWORK/") {
-			m.t.Errorf("a request has not the profile's key: %s", r.Header.Get("Authorization"))
+			m.t.Errorf("a request is signed with %s, want the profile's key", r.Header.Get("Authorization"))
 		}
 		switch action := r.FormValue("Action"); action {
 		case "GetCallerIdentity":
@@ -29,7 +29,7 @@ func (m *machine) mockEmptyAccount() {
 			w.WriteHeader(http.StatusBadRequest)
 			fmt.Fprint(w, `<ErrorResponse><Error><Code>ValidationError</Code><Message>Stack with id Blindpost does not exist</Message></Error></ErrorResponse>`)
 		default:
-			m.t.Errorf("AWS got %s %s %s", r.Method, r.URL.Path, action)
+			m.t.Errorf("unexpected request to AWS: %s %s %s", r.Method, r.URL.Path, action)
 			w.WriteHeader(http.StatusForbidden)
 		}
 	}))
@@ -41,7 +41,8 @@ func (m *machine) mockEmptyAccount() {
 
 func TestAWSIsCheckedBeforeAnythingIsAskedOrDeployed(t *testing.T) {
 	t.Parallel()
-	m, address := newMachine(t, rig.NewCertificate(t)), port.Reserve(t)
+	m := newMachine(t, rig.NewCertificate(t))
+	address := port.Reserve(t)
 	m.mockEmptyAccount()
 	m.start("setup", "--on", "aws", "--yes").Ends(1).Says("no AWS region")
 	m.start("setup", "--on", "aws", "--region", "eu-west-1").Ends(1).Says("credentials").Omits("budget")

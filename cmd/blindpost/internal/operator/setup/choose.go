@@ -16,13 +16,14 @@ import (
 // surveyTimeout bounds the wait for systemd and Tailscale before the menu.
 const surveyTimeout = 20 * time.Second
 
-// choice is a row of the first question. Its number is the same on every system, since a script may type it.
+// choice is a row of the menu that asks where the relay should run. Its number is the same on every
+// system, because a script may pipe it in.
 type choice struct {
 	number, on, title, needs string
 	available                bool
 }
 
-// choices returns all places, and the number of the one to recommend.
+// choices returns the rows of the menu, and the number of the one to recommend.
 func choices(hasAWS, hasServices, hasTailscale bool) (all []choice, recommended string) {
 	all = []choice{
 		{"1", onAWS, "On AWS", "needs credentials; costs about 1 USD a month", hasAWS},
@@ -40,12 +41,12 @@ func choices(hasAWS, hasServices, hasTailscale bool) (all []choice, recommended 
 }
 
 func (s *setup) choosePlace(ctx context.Context) error {
-	kept := s.presentPlace(ctx)
+	kept := s.currentPlace(ctx)
 	if s.yes && kept == "" {
 		return missingFlag{"--on"}
 	}
 	if s.yes {
-		s.say("%s.", s.describePresent(kept))
+		s.say("%s.", s.describeCurrent(kept))
 		s.keep(kept)
 		return nil
 	}
@@ -100,8 +101,8 @@ func (s *setup) showChoices(ctx context.Context) (all []choice, recommended stri
 	return all, recommended
 }
 
-// presentPlace returns the place of the relay that this computer already uses, or "".
-func (s *setup) presentPlace(ctx context.Context) string {
+// currentPlace returns the place of the relay that this computer already uses, or "".
+func (s *setup) currentPlace(ctx context.Context) string {
 	if _, own := localrelay.Find(ctx, s.env, s.stored.Relay); own {
 		return onComputer
 	}
@@ -111,7 +112,7 @@ func (s *setup) presentPlace(ctx context.Context) string {
 	return ""
 }
 
-func (s *setup) describePresent(place string) string {
+func (s *setup) describeCurrent(place string) string {
 	if place == onComputer {
 		return "This computer runs its own relay at " + s.stored.Relay
 	}
@@ -130,15 +131,15 @@ func (s *setup) keep(place string) {
 func (s *setup) advise(kept, recommended string) {
 	switch kept {
 	case onComputer:
-		s.say("%s. Press Enter to check and repair that.", s.describePresent(kept))
+		s.say("%s. Press Enter to check and repair that.", s.describeCurrent(kept))
 	case onRelay:
-		s.say("%s. Press Enter to keep that.", s.describePresent(kept))
+		s.say("%s. Press Enter to keep that.", s.describeCurrent(kept))
 	default:
 		why := map[string]string{
 			"1": "it is always on and needs no upkeep",
 			"2": "Tailscale is running",
 			"3": "it is always on",
 		}
-		s.say("Recommended is %s, because %s. Press Enter to take it.", recommended, why[recommended])
+		s.say("The recommended choice is %s, because %s. Press Enter to accept it.", recommended, why[recommended])
 	}
 }

@@ -25,7 +25,7 @@ func TestChoices(t *testing.T) {
 			}
 		}
 		if offered != c.offered || recommended != c.recommended {
-			t.Errorf("%+v: it offers %s, and recommends %s", c, offered, recommended)
+			t.Errorf("choices(%+v) offers %s and recommends %s, want %s and %s", c, offered, recommended, c.offered, c.recommended)
 		}
 	}
 }
@@ -56,7 +56,7 @@ func TestChoosePort(t *testing.T) {
 		}
 		choice.served = choice.config.PortsOf("desk.ts.net", "127.0.0.1:18443")
 		if got, err := choice.choose(); got != c.want || (err != nil) != (c.want == 0) {
-			t.Errorf("%+v: port %d, %v", c, got, err)
+			t.Errorf("choose(%+v) = %d, %v, want %d", c, got, err, c.want)
 		}
 	}
 }

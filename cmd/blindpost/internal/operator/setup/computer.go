@@ -26,10 +26,11 @@ const (
 	changesHeading = "This costs nothing. It will:"
 )
 
-// localPlan is the relay on this computer as it should be.
+// localPlan is the desired state of the relay on this computer.
 type localPlan struct {
 	localrelay.Record
-	// file has its settings. content is what to write there; "" if the file exists, and then it is the user's.
+	// file is the relay's settings file, and content is what to write to it. content is "" if the
+	// file exists, because the user may have edited it.
 	file, content string
 	admitted      bool // the file admits this computer
 	service       service
@@ -38,7 +39,7 @@ type localPlan struct {
 // runHere runs the relay as a service of the user, on loopback and behind `tailscale serve`. It changes only what
 // is missing, so it also repairs and upgrades that relay.
 func (s *setup) runHere(ctx context.Context) (relay, error) {
-	s.remembered, _ = localrelay.Load(s.env) // a damaged record is written again
+	s.lastRecord, _ = localrelay.Load(s.env) // a damaged record is written again
 	plan, err := s.planLocalRelay(ctx)
 	if err != nil {
 		return relay{}, err
@@ -71,7 +72,7 @@ func (s *setup) runHere(ctx context.Context) (relay, error) {
 	if err := t.serve(ctx, port, plan.Listen); err != nil {
 		return relay{}, err
 	}
-	if err := s.remember(plan.Record); err != nil {
+	if err := s.saveRecord(plan.Record); err != nil {
 		return relay{}, err
 	}
 	if err := t.awaitServed(ctx, plan.Record); err != nil {
@@ -83,10 +84,10 @@ func (s *setup) runHere(ctx context.Context) (relay, error) {
 
 // repairWithoutTailscale starts a relay that an earlier run has made, because that can push without Tailscale.
 func (s *setup) repairWithoutTailscale(ctx context.Context, plan localPlan) error {
-	if s.remembered.URL == "" || plan.content != "" {
+	if s.lastRecord.URL == "" || plan.content != "" {
 		return nil
 	}
-	plan.URL = s.remembered.URL
+	plan.URL = s.lastRecord.URL
 	if err := s.confirmChanges(ctx, changesHeading, plan.changes()); err != nil {
 		return err
 	}
@@ -94,12 +95,12 @@ func (s *setup) repairWithoutTailscale(ctx context.Context, plan localPlan) erro
 		return err
 	}
 	s.say("The relay runs and can ring the phones, but they cannot answer.")
-	return s.remember(plan.Record)
+	return s.saveRecord(plan.Record)
 }
 
 // previousPort returns the port at which the phones expect an existing relay on this host, or 0.
 func (s *setup) previousPort(plan localPlan, host string) int {
-	for _, r := range []localrelay.Record{s.remembered, {URL: s.stored.Relay}} {
+	for _, r := range []localrelay.Record{s.lastRecord, {URL: s.stored.Relay}} {
 		if at, port := r.Address(); at == host && plan.content == "" {
 			return port
 		}
@@ -107,7 +108,7 @@ func (s *setup) previousPort(plan localPlan, host string) int {
 	return 0
 }
 
-func (s *setup) remember(r localrelay.Record) error {
+func (s *setup) saveRecord(r localrelay.Record) error {
 	doc, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
 		return err
@@ -167,8 +168,8 @@ func (s *setup) folder(variable, inHome string) string {
 	return filepath.Join(s.home, inHome)
 }
 
-// freeAddress returns wanted if nothing listens there, and for "" a free address. Its port is below those that
-// the system gives to outgoing connections, so that it is also free after the next boot.
+// freeAddress returns wanted if nothing listens there. If wanted is "", it picks a free port below
+// the ephemeral range, so that no outgoing connection takes the port after the next boot.
 func freeAddress(wanted string) (string, error) {
 	candidates := []string{wanted}
 	if wanted == "" {
@@ -184,7 +185,7 @@ func freeAddress(wanted string) (string, error) {
 			return address, l.Close()
 		}
 	}
-	return "", fmt.Errorf("the relay has no port: %w", err)
+	return "", fmt.Errorf("failed to find a free port for the relay: %w", err)
 }
 
 func (s *setup) startLocalRelay(ctx context.Context, plan localPlan) error {
@@ -193,8 +194,9 @@ func (s *setup) startLocalRelay(ctx context.Context, plan localPlan) error {
 			return err
 		}
 	}
-	// The service's file may be new although the restart after it failed, whereas the record is written last.
-	upgraded := s.remembered.Program != plan.Program || s.remembered.Build != plan.Build
+	// An upgrade is detected by the record, which is written last. The service's file may already
+	// be up to date after a run whose restart failed.
+	upgraded := s.lastRecord.Program != plan.Program || s.lastRecord.Build != plan.Build
 	restart := plan.content != "" || upgraded || plan.Ready(ctx) != nil
 	if restart || plan.service.outdated {
 		s.say("Starting the relay.")
@@ -212,7 +214,7 @@ func (s *setup) startLocalRelay(ctx context.Context, plan localPlan) error {
 	return err
 }
 
-// writeFile writes a file whole or not at all, so that a second run never finds half of one.
+// writeFile writes a file atomically, so that a second run never finds half of one.
 func writeFile(name, content string) error {
 	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
 		return err

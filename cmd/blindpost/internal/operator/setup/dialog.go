@@ -24,7 +24,8 @@ const (
 	childGrace = 10 * time.Second
 )
 
-// missingFlag is the error of a question that nobody can answer.
+// missingFlag is the error for a question that cannot be asked, as with --yes. It names the flag
+// that gives the answer.
 type missingFlag struct{ flag string }
 
 func (m missingFlag) Error() string {
@@ -138,7 +139,7 @@ func (s *setup) decide(ctx context.Context, question string, recommended bool) (
 	return true, nil
 }
 
-// confirmChanges lists what is about to happen, and returns nil if it may.
+// confirmChanges lists what is about to happen, and returns nil if the user agrees.
 func (s *setup) confirmChanges(ctx context.Context, heading string, changes []string) error {
 	if len(changes) == 0 {
 		return nil
@@ -154,7 +155,7 @@ func (s *setup) confirmChanges(ctx context.Context, heading string, changes []st
 	return err
 }
 
-// offer asks about a step that can be left out, as it is with --yes and when the input has ended.
+// offer asks about an optional step. The step is skipped with --yes, and when the input has ended.
 func (s *setup) offer(ctx context.Context, question string) (bool, error) {
 	if s.yes {
 		return false, nil
@@ -163,9 +164,9 @@ func (s *setup) offer(ctx context.Context, question string) (bool, error) {
 	return yes, context.Cause(ctx)
 }
 
-// converse runs another command of this program on our streams, and returns its exit status. It is a process
+// runInteractive runs another command of this program on our streams, and returns its exit status. It is a process
 // of its own because pair reads its input ahead, and would otherwise take the answer to our next question.
-func (s *setup) converse(ctx context.Context, args ...string) (int, error) {
+func (s *setup) runInteractive(ctx context.Context, args ...string) (int, error) {
 	cmd := s.program(ctx, s.env.Environ, s.self, args...)
 	cmd.Stdin = s.env.Stdin
 	cmd.Stdout = s.env.Stdout
@@ -173,9 +174,9 @@ func (s *setup) converse(ctx context.Context, args ...string) (int, error) {
 	return exitStatus(ctx, cmd.Run())
 }
 
-// blindpost is converse for a command that reads nothing, and does not break its own lines.
-func (s *setup) blindpost(ctx context.Context, args ...string) (int, error) {
-	return exitStatus(ctx, s.runFitted(s.program(ctx, s.env.Environ, s.self, args...)))
+// runCommand is like runInteractive, for a command that reads no input and does not wrap its own output.
+func (s *setup) runCommand(ctx context.Context, args ...string) (int, error) {
+	return exitStatus(ctx, s.runWrapped(s.program(ctx, s.env.Environ, s.self, args...)))
 }
 
 func exitStatus(ctx context.Context, err error) (int, error) {
@@ -189,10 +190,10 @@ func exitStatus(ctx context.Context, err error) (int, error) {
 	return 0, err
 }
 
-// runFitted runs a program, and shows its output with the lines broken to fit the window.
-func (s *setup) runFitted(cmd *exec.Cmd) error {
-	stdout := &fitted{screen: s.screen, out: s.env.Stdout}
-	stderr := &fitted{screen: s.screen, out: s.env.Stderr}
+// runWrapped runs a program, and shows its output with the lines broken to fit the window.
+func (s *setup) runWrapped(cmd *exec.Cmd) error {
+	stdout := &wrappingWriter{screen: s.screen, out: s.env.Stdout}
+	stderr := &wrappingWriter{screen: s.screen, out: s.env.Stderr}
 	defer stdout.flush()
 	defer stderr.flush()
 	cmd.Stdout = stdout
@@ -200,14 +201,14 @@ func (s *setup) runFitted(cmd *exec.Cmd) error {
 	return cmd.Run()
 }
 
-// fitted passes on each line when it is complete.
-type fitted struct {
+// wrappingWriter buffers output, and writes each complete line wrapped to the width of the terminal.
+type wrappingWriter struct {
 	screen  *terminal.Screen
 	out     io.Writer
 	pending bytes.Buffer
 }
 
-func (f *fitted) Write(p []byte) (int, error) {
+func (f *wrappingWriter) Write(p []byte) (int, error) {
 	for line := range bytes.Lines(p) {
 		f.pending.Write(line)
 		if bytes.HasSuffix(line, []byte("\n")) {
@@ -217,7 +218,7 @@ func (f *fitted) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func (f *fitted) flush() {
+func (f *wrappingWriter) flush() {
 	if f.pending.Len() > 0 {
 		fmt.Fprintln(f.out, f.screen.Fit(strings.TrimSuffix(f.pending.String(), "\n")))
 		f.pending.Reset()
@@ -235,17 +236,22 @@ func (s *setup) program(ctx context.Context, environ []string, program string, a
 // await tries until an attempt succeeds or the time is up. Once the first attempts have failed, it says each
 // new reason, so that a long wait shows what is missing.
 func (s *setup) await(ctx context.Context, limit time.Duration, attempt func(context.Context) error) error {
-	const attemptLimit, quiet, longestPause = 40 * time.Second, 3 * time.Second, 3 * time.Second
-	said := map[string]bool{}
-	for began, pause := time.Now(), 20*time.Millisecond; ; pause = min(2*pause, longestPause) {
+	const (
+		attemptLimit = 40 * time.Second
+		quiet        = 3 * time.Second
+		longestPause = 3 * time.Second
+	)
+	reported := map[string]bool{}
+	began := time.Now()
+	for pause := 20 * time.Millisecond; ; pause = min(2*pause, longestPause) {
 		limited, cancel := context.WithTimeout(ctx, attemptLimit)
 		err := attempt(limited)
 		cancel()
 		if err == nil || time.Since(began) > limit {
 			return err
 		}
-		if time.Since(began) > quiet && !said[err.Error()] && ctx.Err() == nil {
-			said[err.Error()] = true
+		if time.Since(began) > quiet && !reported[err.Error()] && ctx.Err() == nil {
+			reported[err.Error()] = true
 			s.screen.Note("Not yet: %v.", err)
 		}
 		if err := backoff.Sleep(ctx, pause); err != nil {

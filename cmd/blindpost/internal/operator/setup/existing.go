@@ -44,7 +44,7 @@ func (s *setup) useExisting(ctx context.Context) (relay, error) {
 	r := relay{url: s.relay, appURL: s.appURL}
 	s.warnIfUnstable(r.url)
 	if known && s.trustFlags() == nil && (s.stored.CA != "" || s.stored.Insecure) {
-		return r, nil // the doctor cannot use the stored trust, and the next steps connect with it
+		return r, nil // doctor cannot use the stored CA or --insecure, but the next steps do
 	}
 	return r, s.check(ctx, r)
 }
@@ -88,13 +88,14 @@ func (s *setup) check(ctx context.Context, r relay) error {
 	return nil
 }
 
-// checkAdmission connects as this computer before the user is sent for the first phone.
+// checkAdmission checks that the relay admits this computer, before the user is asked to fetch the
+// first phone.
 func (s *setup) checkAdmission(ctx context.Context, r relay) error {
 	if len(s.phones) > 0 {
 		return nil
 	}
-	if status, err := s.converse(ctx, append(s.pairArguments(r), "--connect-only")...); err != nil || status != 0 {
-		return errors.Join(err, errors.New("this computer cannot use the relay yet; run this command again to go on"))
+	if status, err := s.runInteractive(ctx, append(s.pairArguments(r), "--connect-only")...); err != nil || status != 0 {
+		return errors.Join(err, errors.New("this computer cannot use the relay yet; run this command again to continue"))
 	}
 	return nil
 }
@@ -123,7 +124,7 @@ func probe(ctx context.Context, url string, trust *tls.Config) error {
 	case dial.Is(err, syscall.ECONNREFUSED):
 		return errors.New("nothing listens at that address")
 	case strings.Contains(err.Error(), "tls: internal error"):
-		return errors.New("it has no certificate so far")
+		return errors.New("it has no certificate yet")
 	default:
 		return errors.New(dial.Explain(err))
 	}

@@ -30,8 +30,8 @@ import (
 	"blindpost/shared/proof/rig"
 )
 
-// mocksVariable holds the URL at which a test plays the system's programs. With it the test binary is blindpost,
-// or the program that it is named after.
+// mocksVariable holds the URL of the test's server that mocks the system's programs. If it is set,
+// the test binary acts as blindpost, or as the program under whose name it was started.
 const mocksVariable = "TEST_MOCKS"
 
 // realHookVariable makes `blindpost hook` the real command instead of a mock.
@@ -75,7 +75,7 @@ func runMock(args []string) int {
 	response := must(http.Post(os.Getenv(mocksVariable), "", strings.NewReader(string(must(json.Marshal(args))))))
 	defer response.Body.Close()
 	o := outcome{Status: 99}
-	_ = json.NewDecoder(response.Body).Decode(&o) // the status tells
+	_ = json.NewDecoder(response.Body).Decode(&o) // a failure leaves the status at 99
 	fmt.Print(o.Stdout)
 	fmt.Fprint(os.Stderr, o.Stderr)
 	return o.Status
@@ -143,7 +143,10 @@ func (m *machine) locked(f func()) {
 
 // takeCalls returns the command lines of the mocks since the last time.
 func (m *machine) takeCalls() (calls string) {
-	m.locked(func() { calls, m.calls = strings.Join(m.calls, "\n"), nil })
+	m.locked(func() {
+		calls = strings.Join(m.calls, "\n")
+		m.calls = nil
+	})
 	return calls
 }
 
@@ -167,7 +170,7 @@ func (m *machine) command(program string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// fits checks that the terminal had to break no line, but for commands to copy and single words.
+// fits checks that the terminal had to break no line, except for commands to copy and single words.
 func fits(t *testing.T, p *harness.Process) {
 	t.Helper()
 	for line := range strings.SplitSeq(p.Output.String(), "\r\n") {

@@ -16,8 +16,8 @@ import (
 	"blindpost/shared/proof/rig"
 )
 
-// desk is a machine with its own relay and a phone that is paired, but offline.
-type desk struct {
+// localSetup is a machine with its own relay and a phone that is paired, but offline.
+type localSetup struct {
 	*machine
 	systemd *systemd
 	tailnet *tailnet
@@ -26,11 +26,11 @@ type desk struct {
 	listen  string
 }
 
-func newDesk(t *testing.T) *desk {
+func newLocalSetup(t *testing.T) *localSetup {
 	t.Parallel()
 	m := newMachine(t, rig.NewCertificate(t))
 	m.link("blindpost")
-	d := &desk{machine: m, systemd: m.mockSystemd(), tailnet: m.mockTailscale(), public: port.Reserve(t), listen: port.Reserve(t)}
+	d := &localSetup{machine: m, systemd: m.mockSystemd(), tailnet: m.mockTailscale(), public: port.Reserve(t), listen: port.Reserve(t)}
 	s := m.start("setup", "--on", "this-computer", "--yes", "--no-test", "--name", "mine", "--listen", d.listen, "--https-port", portOf(d.public))
 	d.phone = m.scan(s)
 	s.Ends(0)
@@ -38,23 +38,23 @@ func newDesk(t *testing.T) *desk {
 }
 
 // notifies checks that the relay takes a notification over a new connection.
-func (d *desk) notifies() {
+func (d *localSetup) notifies() {
 	d.t.Helper()
 	d.start("daemon", "stop").Ends(0)
 	d.start("notify", "--timeout", "1m", "Backup done").Ends(0)
 }
 
 // repairs pastes the command that status names, and checks that a question is answered afterwards.
-func (d *desk) repairs(fault string) {
+func (d *localSetup) repairs(fault string) {
 	d.t.Helper()
-	cure := d.start("status", "--timeout", "2s").Ends(1).Omits("status 502").Expect(fault + "[^`]*`([^`]*)`")
-	d.paste(cure + " --yes --no-test").Ends(0).Says("Paired already: mine")
+	command := d.start("status", "--timeout", "2s").Ends(1).Omits("status 502").Expect(fault + "[^`]*`([^`]*)`")
+	d.paste(command + " --yes --no-test").Ends(0).Says("Already paired: mine")
 	d.phone.Wake()
 	d.start("ask", "Ready?").Ends(0)
 	d.start("status").Ends(0).Omits(`\* .*relay (on|runs|to answer)`)
 }
 
-func (d *desk) file(name string) string { return filepath.Join(d.home, name) }
+func (d *localSetup) file(name string) string { return filepath.Join(d.home, name) }
 
 func check(t *testing.T, err error) {
 	t.Helper()
@@ -64,17 +64,20 @@ func check(t *testing.T, err error) {
 }
 
 func TestTheRelayOutlastsAReboot(t *testing.T) {
-	d := newDesk(t)
+	d := newLocalSetup(t)
 	d.systemd.reboot()
 	d.notifies()
 
-	d.locked(func() { d.systemd.lingers, d.systemd.mayLinger = false, false })
+	d.locked(func() {
+		d.systemd.lingers = false
+		d.systemd.mayLinger = false
+	})
 	d.start("status").Expect("only while you are logged in: `loginctl enable-linger`")
 	d.start("setup", "--yes", "--no-test").Ends(0).Says("Access denied", "sudo loginctl enable-linger")
 }
 
 func TestTheCommandsDoNotNeedTailscale(t *testing.T) {
-	d := newDesk(t)
+	d := newLocalSetup(t)
 	d.locked(func() { _ = d.tailnet.proxies[portOf(d.public)].Close() })
 	for state, cause := range map[string]string{"Stopped": "turned off", "NeedsLogin": "key has expired"} {
 		d.locked(func() { d.tailnet.state = state })
@@ -93,15 +96,18 @@ func TestTheCommandsDoNotNeedTailscale(t *testing.T) {
 	pair.Signal(os.Interrupt)
 	pair.Ends(1)
 	if conf := string(must(os.ReadFile(state + ".conf"))); !strings.Contains(conf, d.public) || strings.Contains(conf, "sock") {
-		t.Errorf("the settings, which an export copies, are %s", conf)
+		t.Errorf("the settings, which an export copies, are %s, want the tailnet address and no socket", conf)
 	}
 
-	d.locked(func() { d.tailnet.state, d.tailnet.host = "Running", "laptop.example.ts.net" })
+	d.locked(func() {
+		d.tailnet.state = "Running"
+		d.tailnet.host = "laptop.example.ts.net"
+	})
 	d.start("status").Ends(1).Says("name in the tailnet has changed")
 }
 
 func TestAStoppedRelay(t *testing.T) {
-	d := newDesk(t)
+	d := newLocalSetup(t)
 	d.locked(d.systemd.stop)
 	d.start("notify", "--timeout", "5s", "Backup done").Ends(4).Says("not running: `blindpost setup --on this-computer`").Omits("status 502")
 	d.repairs("the relay on this computer is not running")
@@ -115,7 +121,7 @@ func TestAStoppedRelay(t *testing.T) {
 }
 
 func TestAMovedBinary(t *testing.T) {
-	d := newDesk(t)
+	d := newLocalSetup(t)
 	old := filepath.Join(d.bin, "blindpost")
 	check(t, os.Remove(old))
 	d.start("status").Expect("will not start again, because " + old + " is gone")
@@ -124,13 +130,13 @@ func TestAMovedBinary(t *testing.T) {
 }
 
 func TestTailscaleHasForgottenTheRelay(t *testing.T) {
-	d := newDesk(t)
+	d := newLocalSetup(t)
 	d.locked(func() { d.tailnet.unserve(portOf(d.public)) })
 	d.repairs("no longer forwards to it")
 }
 
 func TestARelayOfAnEarlierSetup(t *testing.T) {
-	d := newDesk(t)
+	d := newLocalSetup(t)
 	check(t, os.Remove(d.file(".config/blindpost/relay.json")))
 	check(t, os.Remove(d.file(".local/share/blindpost/relay.sock")))
 	d.notifies()
@@ -145,7 +151,7 @@ func TestARelayOfAnEarlierSetup(t *testing.T) {
 }
 
 func TestAnUpgradeRestartsTheRelay(t *testing.T) {
-	d := newDesk(t)
+	d := newLocalSetup(t)
 	d.env = append(d.env, "TEST_VERSION=v9.0.0")
 	d.locked(func() { d.systemd.failsToRestart = true })
 	d.start("setup", "--yes", "--no-test").Ends(1).Says("Job canceled")
@@ -160,7 +166,7 @@ func TestAnUpgradeRestartsTheRelay(t *testing.T) {
 }
 
 func TestAWebServerHasThePort(t *testing.T) {
-	d := newDesk(t)
+	d := newLocalSetup(t)
 	web := &http.Server{Handler: http.NotFoundHandler()}
 	t.Cleanup(func() { _ = web.Close() })
 	taken := port.Reserve(t)
@@ -175,7 +181,7 @@ func TestAWebServerHasThePort(t *testing.T) {
 }
 
 func TestRemove(t *testing.T) {
-	d := newDesk(t)
+	d := newLocalSetup(t)
 	d.locked(func() { d.tailnet.configure("443", "http://127.0.0.1:3000") })
 	s := d.startInTerminal("setup", "--remove")
 	s.Answer(`its phones \(mine\)[\s\S]*Go ahead\?`, "")
@@ -185,12 +191,12 @@ func TestRemove(t *testing.T) {
 	d.start("setup", "--remove", "--yes").Ends(0).Says("The relay is removed", "disable-linger")
 	for _, name := range []string{d.file(".config/blindpost/relay.yaml"), d.file(".config/blindpost/relay.json"), d.file(".local/share/blindpost"), d.unitFile()} {
 		if _, err := os.Stat(name); err == nil {
-			t.Errorf("%s stays", name)
+			t.Errorf("%s still exists after setup --remove", name)
 		}
 	}
 	d.locked(func() {
 		if d.systemd.running || d.systemd.enabled || len(d.tailnet.web) != 1 || d.tailnet.tcp["443"] == nil {
-			t.Errorf("systemd has %+v, and Tailscale serves %v", d.systemd, d.tailnet.web)
+			t.Errorf("systemd has %+v, and Tailscale serves %v, want the service stopped and disabled, and only port 443 served", d.systemd, d.tailnet.web)
 		}
 	})
 	d.start("setup", "--remove").Ends(0).Says("has no relay")
@@ -215,7 +221,7 @@ func TestRemoveKeepsAFolderThatHasTheState(t *testing.T) {
 }
 
 func TestMove(t *testing.T) {
-	d := newDesk(t)
+	d := newLocalSetup(t)
 	d.phone.Wake()
 	d.start("move").Ends(2).Says("--relay must")
 	d.start("move", "--relay", port.Reserve(t)).Ends(1).Says("nothing was moved", "nothing listens")

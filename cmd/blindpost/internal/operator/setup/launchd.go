@@ -49,13 +49,14 @@ func (s *setup) bootout(ctx context.Context) error {
 func (s *setup) launchdService(ctx context.Context, command []string) service {
 	file := filepath.Join(s.home, "Library", "LaunchAgents", localrelay.LaunchdLabel+".plist")
 	log := localrelay.LaunchdLog(s.home)
-	// A file names one type of session, or a graphical login would start a second relay.
+	// The plist is limited to one session type. Otherwise a graphical login would start a second relay.
 	domain, background := launchdDomains()
-	session, note := "Aqua", "The relay runs while you are logged in."
+	session := "Aqua"
+	note := "The relay runs while you are logged in."
 	if s.launchctl(ctx, "print", domain) != nil {
 		domain = background
 		session = "Background"
-		note = "Nobody is logged in at this Mac's screen. After a reboot, the relay runs from your first login on, also by ssh."
+		note = "Nobody is logged in at this Mac's screen. After a reboot, the relay starts at your first login, including one by ssh."
 	}
 	var words strings.Builder
 	for _, word := range command {

@@ -77,16 +77,16 @@ func TestLaunchd(t *testing.T) {
 			Arguments []string `xml:"dict>array>string"`
 		}
 		if err := xml.Unmarshal(must(os.ReadFile(v.file)), &plist); err != nil || !slices.Equal(plist.Arguments, []string{run.program, "serve", "--config", "/<relay>.yaml"}) {
-			t.Errorf("launchd runs %q: %v", plist.Arguments, err)
+			t.Errorf("the plist has the arguments %q (%v), want %s serve with its settings file", plist.Arguments, err, run.program)
 		}
 		if calls := m.takeCalls(); strings.Count(calls, "bootstrap") != run.bootstraps || len(loaded()) != 1 || !strings.HasPrefix(loaded()[0], run.domain) {
-			t.Errorf("%+v: %q are loaded after:\n%s", run, loaded(), calls)
+			t.Errorf("the loaded services do not match %+v: got %q after:\n%s", run, loaded(), calls)
 		}
 	}
 	if err := v.uninstall(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(v.file); err == nil || len(loaded()) > 0 {
-		t.Errorf("after the removal, %q are loaded, and the file gives %v", loaded(), err)
+		t.Errorf("after uninstall, %q are loaded and Stat of the plist = %v, want both gone", loaded(), err)
 	}
 }

@@ -18,7 +18,7 @@ func (s *setup) checkMove(ctx context.Context, url string) error {
 	conflict := fmt.Sprintf("this computer's phones (%s) use %s, and a computer has one relay", strings.Join(s.phones, ", "), s.stored.Relay)
 	s.moving = s.removePhones
 	if !s.moving && !s.yes {
-		s.say("The relay gets another address, but %s. They have to be removed and paired again.", conflict)
+		s.say("The relay's address will change, but %s. They have to be removed and paired again.", conflict)
 		s.moving, _ = s.confirm(ctx, "Remove them once the new address works?") // without an answer they stay
 	}
 	if !s.moving {
@@ -33,8 +33,8 @@ func (s *setup) move(ctx context.Context, r relay) error {
 		return nil
 	}
 	args := append([]string{"move", "--state", s.state, "--relay", r.url, "--app-url=" + r.appURL, "--remove-phones"}, s.trustFlags()...)
-	if status, err := s.converse(ctx, args...); err != nil || status != 0 {
-		return errors.Join(err, errors.New("the move is not complete; run this command again to go on"))
+	if status, err := s.runInteractive(ctx, args...); err != nil || status != 0 {
+		return errors.Join(err, errors.New("the move is not complete; run this command again to continue"))
 	}
 	s.phones = nil
 	return nil

@@ -13,7 +13,7 @@ import (
 )
 
 const about = `Set up a relay, pair a phone, send it a test question, and offer to hook up coding agents.
-It asks for what the flags do not say, and before it changes or costs anything. You can run
+It asks for anything that the flags leave open, and before any change or expense. You can run
 it again at any time: it keeps what is already there, and repairs a relay on this computer.`
 
 // options are the flags.
@@ -34,7 +34,7 @@ type options struct {
 	settings                            []string
 }
 
-// placesOf lists, for each flag that is not for every place of the relay, the places that it is for.
+// placesOf returns the values of --on that a flag applies to, or nil if it applies to all.
 func placesOf(flag string) []string {
 	switch flag {
 	case "relay", "app-url":
@@ -57,11 +57,11 @@ func (o *options) flags(e cli.Env) *flag.FlagSet {
 	f.BoolVar(&o.yes, "yes", false, "ask nothing: make the changes, turn on linger, and let the phone in without comparing the digits")
 	f.StringVar(&o.state, "state", e.StateFile("ask"), "`file` with this computer's identity and its phones; it holds private keys")
 	f.BoolVar(&o.noTest, "no-test", false, "send no test question")
-	f.BoolVar(&o.addPhone, "add-phone", false, "pair a phone although one is paired already")
-	f.BoolVar(&o.removePhones, "remove-phones", false, "remove the paired phones if the relay gets another address")
+	f.BoolVar(&o.addPhone, "add-phone", false, "pair a phone even if one is already paired")
+	f.BoolVar(&o.removePhones, "remove-phones", false, "remove the paired phones if the relay's address changes")
 	f.BoolVar(&o.remove, "remove", false, "remove the relay on this computer, with its data and its phones")
 	f.StringVar(&o.hook, "hook", "", "`answer` to whether to run hook install: yes or no (default: ask, and no with --yes)")
-	f.StringVar(&o.name, "name", "", "`name` of the phone (default: what it calls itself)")
+	f.StringVar(&o.name, "name", "", "`name` of the phone (default: the name that the phone reports)")
 	f.StringVar(&o.computer, "computer", "", "`name` of this computer on the phone (default: the host name)")
 	f.StringVar(&o.relay, "relay", "", "`url` of an existing relay; with --on aws, one to use instead of the stack's")
 	f.StringVar(&o.appURL, "app-url", "", "`url` of that relay's web app, if it is not the relay's /app/")
@@ -71,9 +71,9 @@ func (o *options) flags(e cli.Env) *flag.FlagSet {
 	f.StringVar(&o.listen, "listen", "", "this-computer: loopback `address` of a new relay (default: 127.0.0.1 and a free port from 18443 on)")
 	f.IntVar(&o.httpsPort, "https-port", 0, "this-computer, server: `port` that phones connect to; 0 is 443, or on this computer the next that is free")
 	f.StringVar(&o.stack, "stack", "", "aws: `name` of the stack (default: Blindpost)")
-	f.StringVar(&o.region, "region", "", "aws: `region` (default: that of the environment or the profile)")
-	f.StringVar(&o.profile, "profile", "", "aws: `name` of the profile with the credentials (default: that of AWS_PROFILE)")
-	f.StringVar(&o.budgetEmail, "budget-email", "", "aws: mail `address` for a budget alarm")
+	f.StringVar(&o.region, "region", "", "aws: `region` (default: from the environment or the profile)")
+	f.StringVar(&o.profile, "profile", "", "aws: `name` of the profile with the credentials (default: AWS_PROFILE)")
+	f.StringVar(&o.budgetEmail, "budget-email", "", "aws: email `address` for a budget alarm")
 	f.Func("set", "aws: a `setting` of the stack as NAME=VALUE; it may be repeated", func(setting string) error {
 		o.settings = append(o.settings, setting)
 		return nil
@@ -91,13 +91,13 @@ func (o *options) parse(e cli.Env, args []string) error {
 	}
 	switch {
 	case !slices.Contains([]string{"", onAWS, onComputer, onServer, onRelay}, o.on):
-		return errors.New("--on is aws, this-computer, server or relay")
+		return errors.New("--on must be aws, this-computer, server or relay")
 	case !slices.Contains([]string{"", "yes", "no"}, o.hook):
-		return errors.New("--hook is yes or no")
+		return errors.New("--hook must be yes or no")
 	case o.httpsPort < 0 || o.httpsPort > 65535:
-		return errors.New("--https-port is from 1 to 65535")
+		return errors.New("--https-port must be between 1 and 65535")
 	case o.state == "":
-		return errors.New("there is no place for the state: name one with --state FILE")
+		return errors.New("there is no default location for the state file: give --state FILE")
 	case o.on == "" && o.remove:
 		o.on = onComputer
 	case o.on == "" && o.relay != "":
@@ -112,7 +112,7 @@ func (o *options) parse(e cli.Env, args []string) error {
 		}
 	})
 	if at, err := netip.ParseAddrPort(o.listen); o.listen != "" && (err != nil || !at.Addr().IsLoopback() || at.Port() == 0) {
-		errs = append(errs, errors.New("--listen is a loopback address with a port, such as 127.0.0.1:18443"))
+		errs = append(errs, errors.New("--listen must be a loopback address with a port, such as 127.0.0.1:18443"))
 	}
 	if _, err := dial.CertPool(o.ca); err != nil {
 		errs = append(errs, fmt.Errorf("--ca: %w", err))

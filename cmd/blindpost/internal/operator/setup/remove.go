@@ -52,7 +52,7 @@ func (s *setup) removeLocalRelay(ctx context.Context) error {
 	steps = append(steps, removal{"delete " + file, func() error {
 		return errors.Join(removeFile(localrelay.RecordFile(s.env)), removeFile(file))
 	}})
-	if err := s.carryOut(ctx, steps); err != nil {
+	if err := s.confirmAndRemove(ctx, steps); err != nil {
 		return err
 	}
 	s.say("The relay is removed.")
@@ -76,7 +76,7 @@ func (s *setup) ownsFolder(folder string) bool {
 	return folder == s.defaultDataDir()
 }
 
-func (s *setup) carryOut(ctx context.Context, steps []removal) error {
+func (s *setup) confirmAndRemove(ctx context.Context, steps []removal) error {
 	var texts []string
 	for _, step := range steps {
 		texts = append(texts, step.text)
@@ -86,7 +86,7 @@ func (s *setup) carryOut(ctx context.Context, steps []removal) error {
 	}
 	for _, step := range steps {
 		if err := step.run(); err != nil {
-			return fmt.Errorf("%w. Run this command again to go on", err)
+			return fmt.Errorf("%w. Run this command again to continue", err)
 		}
 	}
 	return nil
@@ -99,13 +99,13 @@ func (s *setup) tailscaleRemovals(ctx context.Context, listen string) (steps []r
 	}
 	config, err := t.ServeConfig(ctx)
 	if err != nil {
-		s.screen.Warn("%v. Tailscale may go on forwarding to %s: see `tailscale serve status`.", err, listen)
+		s.screen.Warn("%v. Tailscale may still forward to %s: see `tailscale serve status`.", err, listen)
 	}
 	for _, args := range unserveArguments(config, listen) {
 		steps = append(steps, removal{"run `tailscale " + strings.Join(args, " ") + "`", func() error {
 			// Tailscale refuses while it is logged out, and for an earlier name of this computer.
 			if _, err := localrelay.Output(ctx, t.Env, t.Program, args...); err != nil {
-				s.screen.Warn("%v. Tailscale goes on forwarding to %s: see `tailscale serve status`.", err, listen)
+				s.screen.Warn("%v. Tailscale still forwards to %s: see `tailscale serve status`.", err, listen)
 			}
 			return ctx.Err()
 		}})

@@ -40,7 +40,7 @@ func (s *setup) guideToServer(ctx context.Context) (relay, error) {
 	}
 	ports := "port 443"
 	if port != defaultHTTPSPort {
-		ports = fmt.Sprintf("the ports 80 and %d", port)
+		ports = fmt.Sprintf("ports 80 and %d", port)
 	}
 	s.say("Open %s of the server to the internet. Copy the Blindpost package for its processor there; it comes with the archives, or from `make release`. "+
 		"Then run this line in that folder. It replaces the relay's settings file and keeps a copy. "+
@@ -90,7 +90,7 @@ func (s *setup) serverHost(ctx context.Context) (string, error) {
 
 // readHost accepts what acme-domain does, also if it was copied as a URL.
 func readHost(text string) (string, error) {
-	wrong := errors.New("the address of a server is a domain such as relay.example.org, or an IP address, without a port")
+	wrong := errors.New("the address of a server must be a domain such as relay.example.org, or an IP address, without a port")
 	u, err := dial.RelayURL(text)
 	if err != nil || u.Port() != "" || u.Path != skald.DefaultPath || u.RawQuery != "" {
 		return "", wrong

@@ -19,7 +19,7 @@ const serviceMark = "Written by blindpost setup, which replaces this file."
 type service struct {
 	file, content string
 	outdated      bool // the file is missing or differs
-	// start starts the service if it does not run, and with restart also if it does.
+	// start starts the service unless it is running. With restart, it also restarts a running service.
 	start func(ctx context.Context, restart bool) error
 	// uninstall stops the service and deletes its files.
 	uninstall func(ctx context.Context) error

@@ -1,5 +1,6 @@
-// Package setup is `blindpost setup`, which leads from a bare binary to a phone that rings. It provides a relay,
-// and then runs the commands that a user would: doctor, pair, ask and hook install.
+// Package setup is `blindpost setup`, which guides a new user through everything up to the first
+// question on a phone. It provides a relay, and then runs the commands that a user would: doctor,
+// pair, ask and hook install.
 package setup
 
 import (
@@ -39,16 +40,16 @@ type setup struct {
 	options
 	env    cli.Env
 	screen *terminal.Screen
-	self   string // this program
+	self   string // the path of this program
 	onPath bool   // a shell finds it as `blindpost`
-	home   string // of the user; serviceFor sets it
+	home   string // the user's home folder, set by serviceFor
 
 	place      daemon.Place
-	id         string // under which a relay admits this computer
+	id         string // the id by which a relay admits this computer
 	stored     daemon.Settings
-	phones     []string          // that were paired before this run
-	remembered localrelay.Record // by the last run that reached the relay on this computer
-	moving     bool              // they are to be removed once the new relay works
+	phones     []string          // the phones that were paired before this run
+	lastRecord localrelay.Record // saved by the last run that reached the relay on this computer
+	moving     bool              // whether to remove the phones once the new relay works
 }
 
 // relay is what a phone pairs with.
@@ -69,7 +70,7 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 	case err == nil:
 		return 0
 	case ctx.Err() != nil:
-		s.screen.Note("\nInterrupted. Run this command again to go on.")
+		s.screen.Note("\nInterrupted. Run this command again to continue.")
 		return statusInterrupted
 	}
 	fmt.Fprintln(e.Stderr, s.screen.Fit("blindpost setup: "+escape.Lines(err.Error())))
@@ -159,7 +160,7 @@ func (s *setup) provideRelay(ctx context.Context) (relay, error) {
 
 func (s *setup) pair(ctx context.Context, r relay) error {
 	if len(s.phones) > 0 && !s.addPhone {
-		s.say("Paired already: %s.", strings.Join(s.phones, ", "))
+		s.say("Already paired: %s.", strings.Join(s.phones, ", "))
 		if another, err := s.offer(ctx, "Pair another phone?"); err != nil || !another {
 			return err
 		}
@@ -174,8 +175,8 @@ func (s *setup) pair(ctx context.Context, r relay) error {
 			return err
 		}
 	}
-	if status, err := s.converse(ctx, args...); err != nil || status != 0 {
-		return errors.Join(err, errors.New("no phone was paired. The relay stays as it is; run this command again to go on"))
+	if status, err := s.runInteractive(ctx, args...); err != nil || status != 0 {
+		return errors.Join(err, errors.New("no phone was paired. The relay stays as it is; run this command again to continue"))
 	}
 	return nil
 }
@@ -202,7 +203,7 @@ func (s *setup) test(ctx context.Context) error {
 		}
 	}
 	s.say("Asking %q and waiting up to five minutes for the answer...", testQuestion)
-	status, err := s.blindpost(ctx, "ask", "--state", s.state, "--timeout", "5m", testQuestion)
+	status, err := s.runCommand(ctx, "ask", "--state", s.state, "--timeout", "5m", testQuestion)
 	switch {
 	case err != nil:
 		return err
@@ -252,7 +253,7 @@ func (s *setup) offerHook(ctx context.Context) error {
 
 // installHook runs `hook install`. Its failure is an error only after --hook yes.
 func (s *setup) installHook(ctx context.Context, args []string) error {
-	status, err := s.blindpost(ctx, args...)
+	status, err := s.runCommand(ctx, args...)
 	if err != nil || status == 0 {
 		return err
 	}

@@ -50,7 +50,7 @@ func TestOnThisComputer(t *testing.T) {
 	s.Answer(`It will: \* write [\s\S]*tailscale serve[\s\S]*Go ahead\?`, "")
 	s.Ends(1).Says("stopped, as you asked")
 	if calls := m.takeCalls(); calls != "systemctl --user show --property=Version\ntailscale status --json\ntailscale serve status --json" {
-		t.Errorf("without a yes, it has run:\n%s", calls)
+		t.Errorf("after a no, setup has run these commands, want only the three queries:\n%s", calls)
 	}
 
 	m.link("claude")
@@ -63,7 +63,7 @@ func TestOnThisComputer(t *testing.T) {
 	first := m.scan(s)
 	code := s.Expect(`(\x1b\[38[\s\S]*\x1b\[0m\r\n)A phone wants in`)
 	if lines := strings.Count(code, "\n"); lines != 23 {
-		t.Errorf("the code has %d lines", lines)
+		t.Errorf("the QR code has %d lines, want 23", lines)
 	}
 	s.Answer("y or n", "y")
 	first.Wake()
@@ -71,18 +71,18 @@ func TestOnThisComputer(t *testing.T) {
 	s.Answer(`has approved[\s\S]*Claude Code[\s\S]*Install it now\?`, "y")
 	fits(t, s.Ends(0).Says("Blindpost is ready", "setup --relay wss://"+public))
 	if calls := m.takeCalls(); !strings.HasSuffix(calls, "\nhook install --headless=off") || !strings.Contains(calls, "enable "+localrelay.SystemdUnit) {
-		t.Errorf("it has run:\n%s", calls)
+		t.Errorf("setup ran these commands, want it to enable the service and end with hook install:\n%s", calls)
 	}
 	m.locked(func() {
 		if len(n.web) != 2 || !strings.Contains(string(must(json.Marshal(n.web))), "127.0.0.1:3000") {
-			t.Errorf("Tailscale serves %v", n.web)
+			t.Errorf("Tailscale serves %v, want the relay and the earlier site", n.web)
 		}
 	})
 
 	// A second run finds its relay without the flags, and changes nothing.
-	m.start("setup", "--on", "this-computer", "--yes").Ends(0).Says("Paired already: iPhone", "has approved")
+	m.start("setup", "--on", "this-computer", "--yes").Ends(0).Says("Already paired: iPhone", "has approved")
 	if calls := m.takeCalls(); strings.Contains(calls, "restart") || strings.Contains(calls, "--bg") || strings.Contains(calls, "hook") {
-		t.Errorf("the second run has run:\n%s", calls)
+		t.Errorf("the second run ran these commands, want none that changes anything:\n%s", calls)
 	}
 
 	// Another computer is refused, until the printed command has admitted it.
@@ -95,7 +95,7 @@ func TestOnThisComputer(t *testing.T) {
 	other.scan(s).Wake()
 	s.Ends(0).Says("has approved", "Blindpost is ready")
 	if calls := other.takeCalls(); calls != "hook install --headless=off" {
-		t.Errorf("it has run %q", calls)
+		t.Errorf("setup ran %q, want only hook install", calls)
 	}
 }
 
@@ -113,10 +113,16 @@ func TestTailscaleIsNotReady(t *testing.T) {
 	n := m.mockTailscale()
 	m.locked(func() { n.state = "NeedsLogin" })
 	m.start(flags...).Ends(1).Says("key has expired: run `tailscale up`")
-	m.locked(func() { n.state, n.https = "Running", false })
+	m.locked(func() {
+		n.state = "Running"
+		n.https = false
+	})
 	m.start(flags[:3]...).Ends(2).Says("give --yes")
 	m.start(flags...).Ends(1).Says("login.tailscale.example", "has changed nothing")
-	m.locked(func() { n.https, n.isOperator = true, false })
+	m.locked(func() {
+		n.https = true
+		n.isOperator = false
+	})
 	m.start(flags...).Ends(1).Says("--operator", "Do what it says")
 	m.locked(func() { n.configure(public, "http://127.0.0.1:3000") })
 	m.start(flags...).Ends(1).Says("already uses port " + public)
@@ -129,16 +135,17 @@ func TestTailscaleIsNotReady(t *testing.T) {
 
 func TestOnAServer(t *testing.T) {
 	t.Parallel()
-	m, address := newMachine(t, rig.NewCertificate(t)), port.Reserve(t)
+	m := newMachine(t, rig.NewCertificate(t))
+	address := port.Reserve(t)
 	s := m.start("setup", "--address", "https://127.0.0.1/", "--https-port", portOf(address), "--yes")
 	file := filepath.Join(t.TempDir(), "blindpost.yaml")
 	sudo := `sudo() { if [ "$1" = install ]; then /bin/cat >` + file + `; else echo "$*"; fi; }; `
 	m.paste(sudo+s.Expect(`not a public address[\s\S]*\n (sudo sh .*)\n\n`)).Ends(0).Says("dpkg -i", "enable blindpost", "restart blindpost")
 	v := must(config.ForRelay(cli.Env{}, file, nil))
 	if got := settings.ACMEDomains.Of(v); !slices.Equal(got, []string{"127.0.0.1"}) || settings.Listen.Of(v) != ":"+portOf(address) {
-		t.Errorf("the server gets a certificate for %q, and listens at %s", got, settings.Listen.Of(v))
+		t.Errorf("the server gets a certificate for %q, and listens at %s, want the host and port of %s", got, settings.Listen.Of(v), address)
 	}
-	// The printed settings, but for the certificate: `make test-acme` covers that.
+	// Use the printed settings, except for the certificate, which `make test-acme` covers.
 	m.serve(address, "--config", file, "--acme-domain=", "--acme-http-listen=off")
 	m.scan(s).Wake()
 	s.Ends(0).Says("has approved", "no coding agent is installed", "Run that on the server")
@@ -151,10 +158,11 @@ func TestOnAServer(t *testing.T) {
 
 func TestAPhoneReplacesItsOldEntry(t *testing.T) {
 	t.Parallel()
-	m, address := newMachine(t, rig.NewCertificate(t)), port.Reserve(t)
+	m := newMachine(t, rig.NewCertificate(t))
+	address := port.Reserve(t)
 	m.serve(address)
 	s := m.startInTerminal("setup", "--no-test", "--hook", "no", "--name", "mine")
-	s.Answer(`On this computer is not available[\s\S]*Recommended is \d[\s\S]*3/4\]`, "2") // there is no systemd here
+	s.Answer(`On this computer is not available[\s\S]*The recommended choice is \d[\s\S]*3/4\]`, "2") // there is no systemd here
 	s.Answer(`3/4\]`, "4")
 	s.Answer(`address\?`, "ftp://x")
 	s.Answer(`must begin with wss[\s\S]*address\?`, address)
@@ -195,7 +203,7 @@ func TestAPhoneReplacesItsOldEntry(t *testing.T) {
 	s = m.start("setup", "--yes", "--add-phone")
 	s.Expect("/elsewhere/#pair=")
 	s.Signal(os.Interrupt)
-	s.Ends(statusInterrupted).Says("again to go on")
+	s.Ends(statusInterrupted).Says("again to continue")
 }
 
 func TestMisuse(t *testing.T) {
@@ -206,7 +214,7 @@ func TestMisuse(t *testing.T) {
 		"--yes":             "give --on",
 		"--on relay --yes":  "give --relay",
 		"--on server":       "give --address",
-		"--on mars":         "--on is aws",
+		"--on mars":         "--on must be aws",
 		"--hook maybe":      "yes or no",
 		"--profile x":       "needs --on aws",
 		"--on aws --remove": "needs --on this-computer",

@@ -20,7 +20,7 @@ const (
 	sparePorts     = 100
 )
 
-// tailscale is a Tailscale that is connected.
+// tailscale configures a Tailscale installation that is connected to its tailnet.
 type tailscale struct {
 	*setup
 	localrelay.Tailscale
@@ -39,12 +39,12 @@ func (s *setup) findTailscale(ctx context.Context) (tailscale, error) {
 	return t, nil
 }
 
-// portChoice has what decides about the relay's HTTPS port.
+// portChoice holds the inputs for choosing the relay's HTTPS port.
 type portChoice struct {
 	config localrelay.ServeConfig
 	// served lists the ports that already lead to the relay.
 	served []int
-	// wanted is the flag, and previous the port that phones have. Each may be 0.
+	// wanted is the value of --https-port, and previous is the port that paired phones use. Each may be 0.
 	wanted, previous int
 	listens          func(port int) bool
 }
@@ -54,7 +54,7 @@ func (c portChoice) choose() (int, error) {
 	case slices.Contains(c.served, c.wanted):
 		return c.wanted, nil
 	case c.wanted != 0 && c.config.Uses(c.wanted):
-		return 0, fmt.Errorf("`tailscale serve` already uses port %d, and nothing of it is replaced: choose another port", c.wanted)
+		return 0, fmt.Errorf("`tailscale serve` already uses port %d, and setup will not replace that: choose another port", c.wanted)
 	case c.wanted != 0 && c.wanted != c.previous && c.listens(c.wanted):
 		return 0, fmt.Errorf("another program listens on port %d, and the tailnet would no longer reach it: choose another port", c.wanted)
 	case c.wanted != 0:
@@ -116,8 +116,8 @@ func (t tailscale) serve(ctx context.Context, port int, listen string) error {
 	if _, served, err := t.choosePort(ctx, listen, port, port); err != nil || served {
 		return err
 	}
-	if err := t.runFitted(t.program(ctx, t.Env.Environ, t.Program, serveArguments(port, listen)...)); err != nil {
-		return fmt.Errorf("`tailscale serve` has failed (%w). Do what it says above, and run this command again", err)
+	if err := t.runWrapped(t.program(ctx, t.Env.Environ, t.Program, serveArguments(port, listen)...)); err != nil {
+		return fmt.Errorf("`tailscale serve` failed (%w). Do what it says above, and run this command again", err)
 	}
 	_, served, err := t.choosePort(ctx, listen, port, port)
 	if err == nil && !served {
