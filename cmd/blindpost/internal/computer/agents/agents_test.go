@@ -57,7 +57,7 @@ func TestCardsShowEveryMember(t *testing.T) {
 		{"ExitPlanMode", `{"plan":"# A","allowedPrompts":1}`, "Start on this plan?|=# A|allowedPrompts=1"},
 	} {
 		if s := request(t, c[0], c[1], ""); s.Card == nil || shown(s.Card) != c[2] || s.Card.Source != "Claude Code · shop · c0de" {
-			t.Errorf("%s is shown as %+v (%v)", c[1], s.Card, s.Why)
+			t.Errorf("%s is shown as %+v (%v), want %q", c[1], s.Card, s.Why, c[2])
 		}
 	}
 	if got := shown(request(t, "Write", `{"file_path":`+string(Encode(existing))+`,"content":"a\nc\n"}`, "").Card); !strings.HasSuffix(got, "= a\n-b\n+c") {
@@ -73,15 +73,15 @@ func TestUnfitInputGetsANotice(t *testing.T) {
 		`{"a":{"b":1,"\u0062":2}}`:              "twice",
 		`{"command":"ls"},"tool_input":{"b":1}`: "twice",
 		"{\"command\":\"\xff\"}":                "UTF-8",
-		`{"command":"` + strings.Repeat("x", card.MaxSize) + `"}`: "larger",
+		`{"command":"` + strings.Repeat("x", card.MaxSize) + `"}`: "too large",
 	} {
 		if s := request(t, "Bash", input, ""); s.Card != nil || !strings.Contains(s.Notice.Body, why) || !strings.Contains(s.Notice.Body, "Bash") {
-			t.Errorf("%.40s gets the notice %q", input, s.Notice.Body)
+			t.Errorf("%.40s gets the notice %q, want no card, and a notice with the tool's name and %q", input, s.Notice.Body, why)
 		}
 	}
 	for _, input := range []string{nested(62), `{"a":"\"` + strings.Repeat("[", 99) + `","b":[{"a":1},{"a":2}]}`} {
 		if s := request(t, "Bash", input, ""); s.Card == nil {
-			t.Errorf("%.40s is refused: %v", input, s.Why)
+			t.Errorf("%.40s is refused: %v, want a card", input, s.Why)
 		}
 	}
 }
@@ -93,18 +93,18 @@ func TestAlwaysGrantsOnlyWhatItShows(t *testing.T) {
 	others := `,"permission_suggestions":[{"type":"setMode","mode":"acceptEdits","destination":"session"},{"type":"addDirectories","directories":["/"],"destination":"session"},` +
 		rule("Read", "session") + "," + rule("Bash", "elsewhere")
 	if s := request(t, "Bash", `{"command":"make"}`, others+"]"); len(s.Card.Options) > 0 {
-		t.Errorf("it offers %+v", s.Card.Options)
+		t.Errorf("the card offers %+v, want no options", s.Card.Options)
 	}
 	s := request(t, "Bash", `{"command":"make"}`, others+","+rule("Bash", "localSettings")+"]")
 	if got := s.Card.Options[0].Detail; got != "Bash(make *)\nstored in .claude/settings.local.json" {
-		t.Errorf("the terms are %q", got)
+		t.Errorf("the terms are %q, want the rule and the file that stores it", got)
 	}
 	want := `"updatedPermissions":[{"behavior":"allow","destination":"localSettings","rules":[{"ruleContent":"make *","toolName":"Bash"}],"type":"addRules"}]`
 	if got := string(Encode(s.Answer(card.Response{Yes: true, Option: "always"}).JSON)); !strings.Contains(got, want) {
-		t.Errorf("always is %s", got)
+		t.Errorf("the answer for always is %s, want it to contain %s", got, want)
 	}
 	if got := string(Encode(s.Answer(card.Response{Yes: true}).JSON)); strings.Contains(got, "updated") {
-		t.Errorf("once is %s", got)
+		t.Errorf("the answer for a single yes is %s, want no updated permissions", got)
 	}
 }
 
@@ -135,7 +135,7 @@ func TestAWriteThroughALinkNamesItsTarget(t *testing.T) {
 		} {
 			got := shown(p.Card)
 			if strings.Contains(got, "link to="+root+want) != (want != "") {
-				t.Errorf("a write to %s is shown as %q", name, got)
+				t.Errorf("a write to %s is shown as %q, want the link target %q", name, got, want)
 			}
 		}
 	}
@@ -145,7 +145,7 @@ func TestAlwaysInAWorktreeNamesTheMainCheckout(t *testing.T) {
 	worktree := t.TempDir()
 	check(t, os.WriteFile(worktree+"/.git", []byte("gitdir: /src/shop/.git/worktrees/fix\n"), 0o600))
 	if got := rulePlace(newOrigin("", "", worktree+"/cart"), "localSettings"); !strings.Contains(got, "/src/shop/.claude/settings.local.json") {
-		t.Errorf("the rule is %s", got)
+		t.Errorf("the rule is %s, want it stored in the main checkout", got)
 	}
 }
 
@@ -158,7 +158,7 @@ func TestASessionKeepsItsSource(t *testing.T) {
 	} {
 		p := readCodex(noNotes, parse(t, `{"session_id":"0000-c0de","transcript_path":`+string(Encode(rollout))+`,`+members+`}`)).Prompt
 		if p.Notice.Source != "Codex · shop · c0de" || (p.Card != nil && p.Card.Source != p.Notice.Source) {
-			t.Errorf("with %s the source is %q", members, p.Notice.Source)
+			t.Errorf("with %s the source is %q, want the session's first source on both notice and card", members, p.Notice.Source)
 		}
 	}
 }
@@ -171,7 +171,7 @@ func TestTheTitleOfAReplyIsPlainText(t *testing.T) {
 		"```\ncode\n```":        "Finished|=```\ncode\n```",
 	} {
 		if got := shown(origin{}.replyCard("Finished", message)); got != want {
-			t.Errorf("%q is shown as %q", message, got)
+			t.Errorf("%q is shown as %q, want %q", message, got, want)
 		}
 	}
 }
@@ -180,7 +180,7 @@ func TestWhichRunsOfCodexAreHeadless(t *testing.T) {
 	for args, want := range map[string]bool{"": false, "-p review": false, "resume": false, "exec fix": true, "-m x e fix": true, "review": true} {
 		codex := presence.Processes{{Args: append([]string{"/my tools/codex"}, strings.Fields(args)...)}}
 		if got := locateCodex(noNotes.Env, Input{}, codex, codex).Headless; got != want {
-			t.Errorf("codex %s is headless: %v", args, got)
+			t.Errorf("codex %s is headless: %v, want %v", args, got, want)
 		}
 	}
 }

@@ -27,7 +27,7 @@ const (
 // ErrLongInput says that an input is too large even to tell its event.
 var ErrLongInput = errors.New("standard input is too long")
 
-var errTooLarge = errors.New("the input is larger than a phone is shown")
+var errTooLarge = errors.New("the input is too large to show on a phone")
 
 // Input is what a coding agent has written to its hook. It can be passed to another process as JSON.
 type Input struct {
@@ -98,7 +98,7 @@ func checkNames(d *json.Decoder) error {
 		if open == json.Delim('{') {
 			name, err := d.Token()
 			if err != nil || seen[name] {
-				return cmp.Or(err, errors.New("a name comes twice in the input, and readers differ on which counts"))
+				return cmp.Or(err, errors.New("a name appears twice in the input, and JSON parsers disagree on which one counts"))
 			}
 			seen[name] = true
 		}

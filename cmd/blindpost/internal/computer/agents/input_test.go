@@ -48,14 +48,14 @@ func TestAHugeInputTakesLittleMemory(t *testing.T) {
 		p := readClaude(noNotes, in).Prompt
 		runtime.ReadMemStats(&after)
 		if allocated := (after.TotalAlloc - before.TotalAlloc) >> 20; allocated > 30 {
-			t.Errorf("with %s, %d MiB were allocated", c.unit, allocated)
+			t.Errorf("with %s, %d MiB were allocated, want at most 30", c.unit, allocated)
 		}
 		if p.Card != nil || !errors.Is(p.Why, errTooLarge) || !strings.Contains(p.Notice.Body, c.notice) {
-			t.Errorf("with %s the notice is %.200q", c.unit, p.Notice.Body)
+			t.Errorf("with %s the notice is %.200q, want no card, errTooLarge and %q", c.unit, p.Notice.Body, c.notice)
 		}
 	}
 	if _, err := ReadInput(io.MultiReader(strings.NewReader("{"), &repeated{text: `"a":1,`})); !errors.Is(err, ErrLongInput) {
-		t.Errorf("endless members give %v", err)
+		t.Errorf("ReadInput of endless members = %v, want ErrLongInput", err)
 	}
 }
 
@@ -86,7 +86,7 @@ func TestAnInputThatFitsIsReadAsItIs(t *testing.T) {
 		doc := string(Encode(inputs.Draw(t, "input")))
 		in, err := ReadInput(iotest.OneByteReader(strings.NewReader(doc)))
 		if err != nil || string(in.Document) != doc || in.check() != nil {
-			t.Fatalf("%s is read as %s: %v", doc, in.Document, err)
+			t.Fatalf("ReadInput(%s) = %s, %v, want it unchanged", doc, in.Document, err)
 		}
 	})
 }
@@ -106,7 +106,7 @@ func TestPruningKeepsTheOtherMembers(t *testing.T) {
 		other := string(Encode(values.Draw(t, "other")))
 		in, err := ReadInput(strings.NewReader(`{"before":` + other + `,"unfit":` + unfit + `,"after":` + other + `}`))
 		if err != nil || in.check() == nil || string(in.Get("before")) != other || string(in.Get("after")) != other {
-			t.Fatalf("it is read as %.300s: %v", in.Document, err)
+			t.Fatalf("ReadInput = %.300s, %v, want an unfit input that keeps its other members", in.Document, err)
 		}
 	})
 }
@@ -125,11 +125,11 @@ func TestEveryPromptGetsACardOrANotice(t *testing.T) {
 		members["tool_input"] = toolInputs.Draw(t, "input")
 		in, err := ReadInput(strings.NewReader(string(Encode(members))))
 		if err != nil || in.IsForeign() {
-			t.Fatalf("the input is not read: %v", err)
+			t.Fatalf("ReadInput failed, or took the input for another program's: %v", err)
 		}
 		for _, p := range []*Prompt{readClaude(noNotes, in).Prompt, readCodex(noNotes, in).Prompt, ReadPasted(noNotes.Env, in)} {
 			if p == nil || p.Notice.Body == "" || (p.Card == nil) == (p.Why == nil) {
-				t.Fatalf("the prompt is %+v", p)
+				t.Fatalf("the prompt is %+v, want a notice, and either a card or a reason", p)
 			}
 			if p.Card == nil {
 				continue
@@ -164,7 +164,7 @@ func TestAnUnknownMemberOrTaskDoesNotSilenceATurn(t *testing.T) {
 	} {
 		in := parse(t, `{"hook_event_name":"Stop","prompt_id":"1",`+members+`}`)
 		if in.IsForeign() || readClaude(noNotes, in).Prompt == nil {
-			t.Errorf("with %s nothing is sent", members)
+			t.Errorf("with %s nothing is sent, want a prompt", members)
 		}
 	}
 }
@@ -172,10 +172,10 @@ func TestAnUnknownMemberOrTaskDoesNotSilenceATurn(t *testing.T) {
 func TestIdleNotificationIsACatchAll(t *testing.T) {
 	idle := parse(t, `{"hook_event_name":"Notification","notification_type":"idle_prompt","message":"Waiting"}`)
 	if p := readClaude(noNotes, idle).Prompt; p == nil || !p.Turn {
-		t.Errorf("without a Stop the prompt is %+v", p)
+		t.Errorf("without a Stop the prompt is %+v, want the end of a turn", p)
 	}
 	left := readClaude(noNotes, parse(t, `{"hook_event_name":"Stop"}`)).Notes[0]
 	if p := readClaude(Setting{HasNote: func(n Note) bool { return n == left }}, idle).Prompt; p != nil {
-		t.Errorf("after a Stop the prompt is %+v", p)
+		t.Errorf("after a Stop the prompt is %+v, want none", p)
 	}
 }

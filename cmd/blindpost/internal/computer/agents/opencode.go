@@ -37,7 +37,7 @@ func openCodeCaution(e cli.Env) string {
 	if _, err := os.Stat(filepath.Join(openCodeDir(e), "node_modules", "@opencode-ai", "plugin")); err == nil {
 		return ""
 	}
-	return "With any plugin, OpenCode waits at its start until it has downloaded @opencode-ai/plugin from npm. " +
+	return "With any plugin, OpenCode waits at startup until it has downloaded @opencode-ai/plugin from npm. " +
 		"Start it once while you are online. Offline, set npm_config_offline=true, or each start hangs for a minute or more."
 }
 
