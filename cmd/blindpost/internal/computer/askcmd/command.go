@@ -64,7 +64,7 @@ func (c *Command) ParseSplit(args []string) (words, literal []string, err error)
 	case err != nil:
 		return nil, nil, err
 	case c.State == "" && (c.Given("state") || !c.Env.HasSecret()):
-		return nil, nil, errors.New("there is no place for the state: set HOME, or name one with --state FILE")
+		return nil, nil, errors.New("there is no default location for the state file: set HOME, or give --state FILE")
 	case len(args) > 0:
 		literal = args[1:]
 	}
