@@ -50,7 +50,7 @@ func TestFormsOfACheckIn(t *testing.T) {
 			want := inbox.CheckIn{Name: "home/router", Within: 2 * time.Hour, Text: text, Source: "home"}
 			due := fmt.Sprintf(`"sequence_id":"router","time":%d,`, time.Now().Unix()+7200)
 			if b.kept[want.Name] != want || len(b.sent) > 0 || !strings.Contains(w.Body.String(), due) {
-				t.Errorf("%.100q: %d %.200s, and the alarms %+v", request, w.Code, w.Body, b.kept)
+				t.Errorf("%.100q: %d %.200s, and the alarms %+v, want the alarm %+v and no notification", request, w.Code, w.Body, b.kept, want)
 			}
 		}
 	})
@@ -72,7 +72,7 @@ func TestWhatIsNoCheckIn(t *testing.T) {
 	} {
 		b := newBench(1)
 		if w := b.do(request); !strings.HasPrefix(fmt.Sprint(w.Code, " ", w.Body), want) || len(b.kept) > 0 {
-			t.Errorf("%q: %d %s, and the alarms %+v", request, w.Code, w.Body, b.kept)
+			t.Errorf("%q: %d %s, and the alarms %+v, want %q and no alarm", request, w.Code, w.Body, b.kept, want)
 		}
 	}
 }
@@ -89,7 +89,7 @@ func TestMessagesDoNotUseUpTheRateOfCheckIns(t *testing.T) {
 		{"POST /home/router?in=5m", http.StatusTooManyRequests},
 	} {
 		if w := b.do(step.request); w.Code != step.status {
-			t.Errorf("%s: %d %s", step.request, w.Code, w.Body)
+			t.Errorf("%s: %d %s, want status %d", step.request, w.Code, w.Body, step.status)
 		}
 	}
 }
@@ -111,7 +111,7 @@ func TestNoAlarmIsConfirmedWithoutTheRelay(t *testing.T) {
 		b.alarms = failingAlarms{failure}
 		for _, request := range []string{"POST /home/router?in=5m", "DELETE /home/router"} {
 			if w := b.do(request); w.Code != status || !strings.Contains(w.Body.String(), failure.Text) {
-				t.Errorf("%s: %d %s", request, w.Code, w.Body)
+				t.Errorf("%s: %d %s, want status %d and %q", request, w.Code, w.Body, status, failure.Text)
 			}
 		}
 	}

@@ -49,7 +49,8 @@ func (b *bench) do(request string) *httptest.ResponseRecorder {
 	head, body, _ := strings.Cut(request, "\n\n")
 	lines := strings.Split(head, "\n")
 	method, target, _ := strings.Cut(lines[0], " ")
-	r, w := httptest.NewRequest(method, target, strings.NewReader(body)), httptest.NewRecorder()
+	r := httptest.NewRequest(method, target, strings.NewReader(body))
+	w := httptest.NewRecorder()
 	r.Header.Set("Authorization", "Bearer "+testToken)
 	for _, line := range lines[1:] {
 		name, value, _ := strings.Cut(line, ":")
@@ -74,12 +75,13 @@ func TestEverySpelling(t *testing.T) {
 	} {
 		tt.want.Source = "home"
 		for name := range strings.FieldsSeq(names) {
-			header, query := "\n"+name+": "+tt.value, "?"+strings.ToLower(name)+"="+tt.value
+			header := "\n" + name + ": " + tt.value
+			query := "?" + strings.ToLower(name) + "=" + tt.value
 			for _, request := range []string{
 				"POST /home" + header, "PUT /home" + query, "GET /home/publish" + query, "GET /home/send" + header, "GET /home/trigger" + query,
 			} {
 				if b := newBench(1); b.do(request).Code != http.StatusOK || b.sent[0] != tt.want {
-					t.Errorf("%q: sent %+v\n%s", request, b.sent, &b.log)
+					t.Errorf("%q: sent %+v and logged %q, want %+v", request, b.sent, &b.log, tt.want)
 				}
 			}
 		}
@@ -88,7 +90,7 @@ func TestEverySpelling(t *testing.T) {
 		"1": "low", "min": "low", "2": "low", "low": "low", "3": "", "default": "", "4": "high", "high": "high", "5": "high", "max": "high", "u=1, i": "",
 	} {
 		if b := newBench(1); b.do("POST /home\nPriority: "+value).Code != http.StatusOK || b.sent[0].Priority != want {
-			t.Errorf("priority %s: sent %+v", value, b.sent)
+			t.Errorf("priority %s: sent %+v, want the priority %q", value, b.sent, want)
 		}
 	}
 }
@@ -121,21 +123,21 @@ func TestWhatIsSent(t *testing.T) {
 		b := newBench(1)
 		tt.want.Source = "home"
 		if w := b.do(tt.request); w.Code != http.StatusOK || b.sent[0] != tt.want {
-			t.Errorf("%q: sent %+v, answered %s", tt.request, b.sent, w.Body)
+			t.Errorf("%q: sent %+v, answered %s, want status 200 and %+v", tt.request, b.sent, w.Body, tt.want)
 		}
 		if log := b.log.String(); !strings.Contains(log, tt.log) || (log == "") != (tt.log == "") || strings.Contains(log, "example") || strings.Contains(log, "home") {
-			t.Errorf("%q: the log has %q", tt.request, log)
+			t.Errorf("%q: the log has %q, want %q and nothing from the request", tt.request, log, tt.log)
 		}
 	}
 
 	b := newBench(2)
 	answer := b.do("POST /home?t=Disk&p=high&ta=a&click=http://nas\n\nfull").Body.String()
 	if !regexp.MustCompile(`^{"id":"\w{12}","time":\d+,"event":"message","topic":"home","title":"Disk","message":"full","priority":4,"tags":\["a"\],"click":"http://nas"}\n$`).MatchString(answer) {
-		t.Errorf("the answer is %s", answer)
+		t.Errorf("the answer is %s, want the message echoed in ntfy's format", answer)
 	}
 	b.do("POST /home\n\nfirst" + strings.Repeat(".", 200_000) + "last")
 	if got := b.sent[1].Body; !strings.HasPrefix(got, "first") || !strings.HasSuffix(got, "last") || !strings.Contains(got, readable.CutMark) {
-		t.Errorf("a long text has become %d bytes", len(got))
+		t.Errorf("a long text has become %d bytes, want both ends with a cut mark between them", len(got))
 	}
 }
 
@@ -174,7 +176,7 @@ func TestWhatIsRefused(t *testing.T) {
 		w := b.do(tt.request)
 		var got refusal
 		if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil || got.Code != tt.code || got.HTTP != w.Code || !strings.Contains(got.Text, tt.text) || len(b.sent) > 0 {
-			t.Errorf("%.80q: %d %s, sent %d", tt.request, w.Code, w.Body, len(b.sent))
+			t.Errorf("%.80q: %d %s, sent %d, want the code %v, %q and nothing sent", tt.request, w.Code, w.Body, len(b.sent), tt.code, tt.text)
 		}
 	}
 }
@@ -194,11 +196,11 @@ func TestEveryRequestNeedsTheToken(t *testing.T) {
 			"GET /v1/health\nAuthorization: Bearer " + token,
 		} {
 			if w := b.do(request); w.Code != want {
-				t.Errorf("%q: %d %s", request, w.Code, w.Body)
+				t.Errorf("%q: %d %s, want status %d", request, w.Code, w.Body, want)
 			}
 		}
 		if want != http.StatusOK && (len(b.sent) > 0 || strings.Contains(b.log.String(), "tk_")) {
-			t.Errorf("sent %v, logged %s", b.sent, &b.log)
+			t.Errorf("a refused request sent %v and logged %s, want nothing sent and no token logged", b.sent, &b.log)
 		}
 	}
 }
@@ -212,11 +214,11 @@ func TestTheRate(t *testing.T) {
 			b.do("POST /home")
 		}
 		if w := b.do("POST /home"); w.Code != http.StatusTooManyRequests || w.Header().Get("Retry-After") != "10" || len(b.sent) != 6 {
-			t.Fatalf("%d %v after %d messages", w.Code, w.Header(), len(b.sent))
+			t.Fatalf("POST = %d %v after %d messages, want 429 with Retry-After 10 after 6", w.Code, w.Header(), len(b.sent))
 		}
 		time.Sleep(10 * time.Second)
 		if w := b.do("POST /home"); w.Code != http.StatusOK {
-			t.Errorf("after Retry-After: %s", w.Body)
+			t.Errorf("after Retry-After: %s, want status 200", w.Body)
 		}
 	})
 }
@@ -242,7 +244,7 @@ func TestNoSuccessWithoutTheRelay(t *testing.T) {
 			}
 			w := b.do("POST /home")
 			if w.Code != tt.status || !strings.Contains(w.Body.String(), tt.text) || (w.Header().Get("Retry-After") == "") != (tt.status == 504) {
-				t.Errorf("%v: %d %v %s", tt.err, w.Code, w.Header(), w.Body)
+				t.Errorf("with the error %v, POST = %d %v %s, want %d and %q, with Retry-After unless it is 504", tt.err, w.Code, w.Header(), w.Body, tt.status, tt.text)
 			}
 		})
 	}
@@ -257,21 +259,21 @@ func TestTheTokenFile(t *testing.T) {
 	}
 	_, first := token()
 	if _, again := token(); !regexp.MustCompile(`^tk_[a-z0-9]{29}\n$`).MatchString(first) || again != first {
-		t.Errorf("the token is %q, and then %q", first, again)
+		t.Errorf("the token is %q, and then %q, want the same valid token twice", first, again)
 	}
-	if info, err := os.Stat(filepath.Join(dir, "new", "bridge.token")); err != nil || info.Mode().Perm()&0o077 != 0 && os.PathSeparator == '/' {
-		t.Errorf("the file is %v: %v", info, err)
+	if info, err := os.Stat(filepath.Join(dir, "new", "bridge.token")); err != nil || (info.Mode().Perm()&0o077 != 0 && os.PathSeparator == '/') {
+		t.Errorf("the file is %v: %v, want a token file that only its owner can access", info, err)
 	}
 	own := filepath.Join(dir, "own")
 	if status, out := token("--token-file", own); status != 1 || !strings.Contains(out, own) {
-		t.Errorf("a missing file: %d %s", status, out)
+		t.Errorf("a missing file: %d %s, want status 1 and the file's name", status, out)
 	}
 	for content, want := range map[string]string{"\ufeff\"0123456789abcdef\"\r\n": "0123456789abcdef\n", "": "at least 16", "short": "at least 16", "0123456789abcdef\nsecond": "one token"} {
 		if err := os.WriteFile(own, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		if status, out := token("--token-file", own); (status == 0) != (out == want) || !strings.Contains(out, want) {
-			t.Errorf("%q: %d %s", content, status, out)
+			t.Errorf("a token file with %q gives status %d and %q, want %q", content, status, out, want)
 		}
 	}
 }

@@ -176,7 +176,8 @@ type target struct {
 
 func route(method, path string) (target, *refusal) {
 	topic, rest, _ := strings.Cut(strings.Trim(path, "/"), "/")
-	writes, reads := method == http.MethodPut || method == http.MethodPost, method == http.MethodGet
+	writes := method == http.MethodPut || method == http.MethodPost
+	reads := method == http.MethodGet
 	sends := slices.Contains([]string{"publish", "send", "trigger"}, rest)
 	deleted, hasVerb := strings.CutSuffix(rest, "/delete") // for senders that can only GET
 	deletes := method == http.MethodDelete || (reads && hasVerb)

@@ -20,7 +20,7 @@ func wantSent(t *testing.T, cases map[string]inbox.Notification) {
 		b := newBench(1)
 		want.Source = "home"
 		if w := b.do(request); w.Code != http.StatusOK || b.sent[0] != want {
-			t.Errorf("%.200q: sent %.300q, answered %.200s", request, fmt.Sprint(b.sent), w.Body)
+			t.Errorf("%.200q: sent %.300q, answered %.200s, want status 200 and %.300q", request, fmt.Sprint(b.sent), w.Body, fmt.Sprint(want))
 		}
 	}
 }
@@ -46,7 +46,7 @@ func TestAnExtraPartNeverCostsTheWords(t *testing.T) {
 	for _, request := range []string{"POST /home\n\n" + log, fmt.Sprintf("POST /\n\n{\"topic\":\"home\",\"message\":%q}", log)} {
 		b := newBench(1)
 		if w := b.do(request); w.Code != http.StatusOK {
-			t.Fatalf("a log of 3 MB: %d", w.Code)
+			t.Fatalf("posting a log of 3 MB gave status %d, want 200", w.Code)
 		}
 		if got := b.sent[0].Body; !strings.HasPrefix(got, "first\n") || !strings.HasSuffix(got, "\nlast") || !strings.Contains(got, readable.CutMark) {
 			t.Errorf("a log of 3 MB has become %d bytes", len(got))
@@ -89,7 +89,7 @@ func TestARequestCountsAfterItsSenderHasHungUp(t *testing.T) {
 	hangUp()
 	b.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(gone, "POST", "/home?auth="+testToken, strings.NewReader("leak")))
 	if len(b.sent) != 1 || stopped != nil {
-		t.Errorf("sent %+v: %v", b.sent, stopped)
+		t.Errorf("sent %+v: %v, want one notification whose context was not cancelled", b.sent, stopped)
 	}
 }
 
@@ -104,7 +104,7 @@ func TestReadyAndAccount(t *testing.T) {
 		"GET /v1/account\nAuthorization: Bearer another": "401",
 	} {
 		if w := b.do(request); !strings.Contains(fmt.Sprint(w.Code, " ", w.Body), want) {
-			t.Errorf("%q: %d %s", request, w.Code, w.Body)
+			t.Errorf("%q: %d %s, want %q", request, w.Code, w.Body, want)
 		}
 	}
 }

@@ -59,7 +59,7 @@ func TestMemoryFollowsTheRequest(t *testing.T) {
 			b := newBench(1)
 			alloctest.AtMost(t, 30*size, func() {
 				if w := b.do(request); w.Code != http.StatusOK || w.Body.Len() > size {
-					t.Errorf("%d, with %d bytes: %.200s", w.Code, w.Body.Len(), w.Body)
+					t.Errorf("the response has status %d and %d bytes: %.200s, want 200 and at most %d bytes", w.Code, w.Body.Len(), w.Body, size)
 				}
 			})
 		})
@@ -158,7 +158,7 @@ func TestPublishersTakeTurns(t *testing.T) {
 			t.Helper()
 			synctest.Wait()
 			if got := p.status.Load(); got != http.StatusOK {
-				t.Errorf("%s has the status %d", what, got)
+				t.Errorf("%s has the status %d, want 200", what, got)
 			}
 		}
 		step := strings.Repeat("a", stepBytes)

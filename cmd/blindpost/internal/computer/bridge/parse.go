@@ -66,7 +66,8 @@ func parse(t target, header http.Header, query url.Values, body *body) (*message
 		return nil, refused
 	}
 	if p.isCheckIn() {
-		if m.delay, refused = readDelay(p["delay"], time.Now()); refused != nil {
+		m.delay, refused = readDelay(p["delay"], time.Now())
+		if refused != nil {
 			return nil, refused
 		}
 	}

@@ -32,23 +32,23 @@ func TestARequestIsSentOnceOrRefusedWithAReason(t *testing.T) {
 
 		var answer struct{ Event, Error string }
 		if err := json.Unmarshal(w.Body.Bytes(), &answer); err != nil {
-			t.Fatalf("the answer is no JSON: %v", err)
+			t.Fatalf("the answer is not JSON: %v", err)
 		}
 		if strings.Contains(b.log.String()+answer.Error, "private") {
 			t.Fatalf("the request is quoted: %s %s", &b.log, answer.Error)
 		}
 		if w.Code != http.StatusOK {
 			if w.Code/100 != 4 || answer.Error == "" || len(b.sent) > 0 {
-				t.Fatalf("%d %s, and %d notifications", w.Code, w.Body, len(b.sent))
+				t.Fatalf("the response is %d %s with %d notifications, want a 4xx with a reason and no notification", w.Code, w.Body, len(b.sent))
 			}
 			return
 		}
 		if len(b.sent) != 1 || answer.Event != "message" {
-			t.Fatalf("%s, and %d notifications", w.Body, len(b.sent))
+			t.Fatalf("the response is %s with %d notifications, want a message event and one notification", w.Body, len(b.sent))
 		}
 		n := b.sent[0]
 		if n.Size() > inbox.MaxNotification || !utf8.ValidString(n.Title+n.Body+n.URL) {
-			t.Fatalf("a phone cannot take %.200q", fmt.Sprint(n))
+			t.Fatalf("the notification is too large or not UTF-8: %.200q", fmt.Sprint(n))
 		}
 	})
 }
@@ -66,7 +66,7 @@ func TestEveryWayToPublishGivesTheSameText(t *testing.T) {
 		} {
 			b := newBench(1)
 			if w := b.do(request); len(b.sent) != 1 || b.sent[0] != want {
-				t.Fatalf("%q sends %+v: %s", request, b.sent, w.Body)
+				t.Fatalf("%q sends %+v: %s, want %+v", request, b.sent, w.Body, want)
 			}
 		}
 	})

@@ -53,7 +53,8 @@ func hasToken(r *http.Request, query url.Values, token string) bool {
 	offers := append(credentials(r.Header.Get("Authorization")), auth)
 	offers = append(offers, credentials(decodeBase64(auth))...)
 	offers = append(offers, gotifyCredentials(r, query)...)
-	want, found := sha256.Sum256([]byte(token)), 0
+	want := sha256.Sum256([]byte(token))
+	found := 0
 	for _, offer := range offers {
 		got := sha256.Sum256([]byte(offer))
 		found |= subtle.ConstantTimeCompare(got[:], want[:])

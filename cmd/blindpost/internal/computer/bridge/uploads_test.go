@@ -50,7 +50,7 @@ func TestAnUploadIsThePicture(t *testing.T) {
 		b := newPictureBench(t)
 		w := b.do(head + "\n\n" + snapshot(t))
 		if len(b.sent) != 1 || b.sent[0].Picture.Width != 400 || b.sent[0].Body != text || b.log.Len() > 0 {
-			t.Errorf("%q: sent %+v, answered %s", head, b.sent, w.Body)
+			t.Errorf("%q: sent %+v, answered %s, want a picture 400 pixels wide, the text %q and no log", head, b.sent, w.Body, text)
 		}
 	}
 	newBench(1).wantSent(t, "PUT /t?m=Motion\n\n"+snapshot(t), inbox.Notification{Source: "t", Body: "Motion\n\n(A picture was left out.)"})
@@ -82,7 +82,7 @@ func TestAFileThatCannotBeSentIsNamed(t *testing.T) {
 	b.uploads.disk.Release(uploadDisk)
 
 	if w := b.do("PUT /t\n\n" + file[:1000]); w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), "damaged") {
-		t.Errorf("without any words the answer is %s", w.Body)
+		t.Errorf("without any words the answer is %s, want a 400 for a damaged picture", w.Body)
 	}
 }
 
@@ -95,10 +95,10 @@ func TestAStalledUploadHoldsUpNoOther(t *testing.T) {
 	// It leaves the other upload memory for only a part of its file.
 	_, _ = io.WriteString(sender, file+strings.Repeat("x", uploadMemory-len(file)*3/2))
 	if w := post(b.handler, strings.NewReader(file)); len(b.sent) != 1 || b.sent[0].Picture.Width != 400 {
-		t.Errorf("the other upload gets %s", w.Body)
+		t.Errorf("the other upload gets %s, want its picture sent", w.Body)
 	}
 	_ = sender.Close()
 	if status := <-stalled; status != http.StatusOK {
-		t.Errorf("the stalled upload gets %d", status)
+		t.Errorf("the stalled upload gets %d, want 200", status)
 	}
 }

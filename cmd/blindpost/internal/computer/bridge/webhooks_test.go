@@ -16,7 +16,7 @@ func (b *bench) wantSent(t *testing.T, request string, want inbox.Notification) 
 	b.sent = nil
 	w := b.do(request)
 	if w.Code != http.StatusOK || len(b.sent) != 1 || b.sent[0] != want {
-		t.Errorf("%.300q: sent %+v, answered %s", request, b.sent, w.Body)
+		t.Errorf("%.300q: sent %+v, answered %s, want status 200 and %+v", request, b.sent, w.Body, want)
 	}
 	return w.Body.String()
 }
@@ -53,7 +53,7 @@ func TestJSONToATopic(t *testing.T) {
 		var answer message
 		err := json.Unmarshal([]byte(newBench(1).wantSent(t, "POST /nas"+tt.headers+"\n\n"+tt.body, tt.want)), &answer)
 		if err != nil || answer.Text != tt.body || answer.Title == "Pool" {
-			t.Errorf("the answer to %s is %+v", tt.body, answer)
+			t.Errorf("the answer to %s is %+v, want the body echoed as it was posted", tt.body, answer)
 		}
 	}
 }
@@ -93,7 +93,7 @@ func TestGotifyWithEachCredential(t *testing.T) {
 		for request, want := range requests {
 			want.Source = "message"
 			if answer := newBench(1).wantSent(t, "POST /message"+credential+request, want); !strings.Contains(answer, member) {
-				t.Errorf("with %q the answer is %s", credential, answer)
+				t.Errorf("with %q the answer is %s, want it to contain %s", credential, answer, member)
 			}
 		}
 	}
@@ -123,7 +123,7 @@ func TestGotifysAnswers(t *testing.T) {
 		b := newBench(1)
 		answer := b.do(tt.request).Body.String()
 		if !regexp.MustCompile(tt.want).MatchString(answer) || len(b.sent) != strings.Count(tt.want, "appid") {
-			t.Errorf("%q: sent %d, answered %s", tt.request, len(b.sent), answer)
+			t.Errorf("%q: sent %d, answered %s, want a match for %s", tt.request, len(b.sent), answer, tt.want)
 		}
 	}
 }
@@ -140,7 +140,7 @@ func TestADeclaredEncoding(t *testing.T) {
 		b := newBench(1)
 		b.wantSent(t, request, inbox.Notification{Source: "message", Title: "Диск", Body: "Диск"})
 		if b.log.Len() > 0 {
-			t.Errorf("%q: the log has %s", request, &b.log)
+			t.Errorf("%q: the log has %s, want it empty", request, &b.log)
 		}
 	}
 }
@@ -157,7 +157,7 @@ func TestMalformedJSONIsRefusedWithItsPlace(t *testing.T) {
 		for _, path := range []string{"/", "/alerts?template=grafana"} {
 			w := newBench(1).do("POST " + path + "\n\n" + body)
 			if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), want) {
-				t.Errorf("%q to %s: %s", body, path, w.Body)
+				t.Errorf("%q to %s: %s, want status 400 and %q", body, path, w.Body, want)
 			}
 		}
 	}
