@@ -16,6 +16,6 @@ func TestATimeoutNamesThePhonesThatHaveApproved(t *testing.T) {
 	timedOut := fmt.Errorf("%w: %w", inbox.ErrUnanswered, context.DeadlineExceeded)
 	err := s.askFailure(timedOut, []inbox.Key{{1}}, 2)
 	if !errors.Is(err, ErrTimeout) || err.Error() != "only ann said yes in time, and 2 phones must" || !slices.Equal(failure(err).Approvers, []string{"ann"}) {
-		t.Errorf("%v; a timeout: %v", err, errors.Is(err, ErrTimeout))
+		t.Errorf("askFailure = %v (timeout: %v), want a timeout that names ann as the only approver", err, errors.Is(err, ErrTimeout))
 	}
 }

@@ -22,7 +22,7 @@ func TestTooManyChoicesAreRefusedEarly(t *testing.T) {
 	looked := 0
 	_, err := cleaned(questionWithChoices("choix num\xe9ro %06d", 50_000), func(Warning) { looked++ })
 	if !errors.Is(err, ErrTooLarge) || !strings.Contains(err.Error(), "at most 262144 bytes") || looked > 15_000 {
-		t.Errorf("after %d choices: %v", looked, err)
+		t.Errorf("cleaned looked at %d choices and returned %v, want ErrTooLarge with the limit within 15,000 choices", looked, err)
 	}
 }
 

@@ -131,11 +131,11 @@ func TestOnlyAnApprovalIsAYes(t *testing.T) {
 	} {
 		answer, err := answerTo(tt.shown, wireReply{Answer: &skald.Answer{}, Response: &tt.response})
 		if answer.Decision != tt.want || (err != nil) != (tt.want == "") {
-			t.Errorf("%+v for a %s is %q: %v", tt.response, tt.shown.Type, answer.Decision, err)
+			t.Errorf("answerTo(%+v for a %s) = %q, %v, want %q", tt.response, tt.shown.Type, answer.Decision, err, tt.want)
 		}
 	}
 	if answer, err := answerTo(approval, wireReply{Done: true}); err == nil {
-		t.Errorf("a reply without an answer is %+v", answer)
+		t.Errorf("a reply without an answer is %+v, want an error", answer)
 	}
 }
 
@@ -170,7 +170,7 @@ func TestARepeatedCallStaysUnknown(t *testing.T) {
 	})
 	for name, call := range sendingCalls(t.Context(), p.client(nil)) {
 		if err := call(); !errors.Is(err, ErrUnknown) || err.Error() != "the relay cannot be reached; it may still arrive" {
-			t.Errorf("%s: the error is %v", name, err)
+			t.Errorf("%s: the error is %v, want ErrUnknown for an unreachable relay", name, err)
 		}
 	}
 	if _, err := p.client(nil).Alarms(t.Context(), Options{}); err == nil || errors.Is(err, ErrUnknown) {
@@ -188,7 +188,7 @@ func TestACallGivesUpAtTheFourthKill(t *testing.T) {
 	for name, call := range sendingCalls(t.Context(), p.client(nil)) {
 		err := call()
 		if made := attempts.Swap(0); made != 4 || err == nil || err.Error() != "the background process has ended; it may still arrive" {
-			t.Errorf("%s: after %d attempts the error is %v", name, made, err)
+			t.Errorf("%s: after %d attempts the error is %v, want 4 attempts, and an error that it may still arrive", name, made, err)
 		}
 	}
 }
@@ -204,7 +204,7 @@ func TestARequestThatHasExpiredIsNotInDoubt(t *testing.T) {
 		return []wireReply{hello, {Failure: &Failure{Text: ErrTimeout.Error(), TimedOut: true}}}
 	})
 	if _, err := p.client(nil).AskCard(t.Context(), approval, Options{}, nil); !errors.Is(err, ErrTimeout) || errors.Is(err, ErrUnknown) {
-		t.Errorf("the error is %v", err)
+		t.Errorf("AskCard = %v, want ErrTimeout and not ErrUnknown", err)
 	}
 }
 
@@ -256,7 +256,7 @@ func TestAProcessRefusesAMemberThatItDoesNotKnow(t *testing.T) {
 		var v wireVerdict
 		check(t, later.Decode(&v))
 		if understood != want || call.op() != opNotify || !v.Allow {
-			t.Errorf("%s: understood %v as %+v, and then %+v", line, understood, call, v)
+			t.Errorf("%s: understood %v as %+v, and then %+v, want understood %v, and the next line still readable", line, understood, call, v, want)
 		}
 	}
 }
@@ -283,13 +283,14 @@ func TestAnInterruptedCallSaysWhatItKnows(t *testing.T) {
 		call.header().warnings = func(Warning) { cancel(inbox.ErrAtTerminal) }
 		_, err := p.client(nil).do(ctx, call)
 		if time.Since(began) >= lastLineWait { // the machine has stalled, so the last line was not heard
-			tt.failed, tt.unknown = true, tt.op == opNotify
+			tt.failed = true
+			tt.unknown = tt.op == opNotify
 		}
 		if errors.Is(err, inbox.ErrAtTerminal) != tt.failed || errors.Is(err, ErrUnknown) != tt.unknown {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: the error is %v, want ErrAtTerminal %v and ErrUnknown %v", name, err, tt.failed, tt.unknown)
 		}
 		if h := <-calls; len(h.verdicts) != 1 || !h.verdicts[0].AtTerminal {
-			t.Errorf("%s: the process has heard %+v", name, h.verdicts)
+			t.Errorf("%s: the process received %+v, want one verdict with AtTerminal", name, h.verdicts)
 		}
 	}
 }
@@ -298,7 +299,7 @@ func TestACallIsNotRepeatedForEver(t *testing.T) {
 	p := newPlace(t)
 	calls := serveLines(t, p, func(wireCall) []wireReply { return []wireReply{hello} })
 	if _, err := p.client(nil).do(t.Context(), &askCall{}); !errors.Is(err, errEnded) || len(calls) != 1+maxRepeats {
-		t.Errorf("%v after %d calls", err, len(calls))
+		t.Errorf("do = %v after %d calls, want errEnded after %d", err, len(calls), 1+maxRepeats)
 	}
 }
 
@@ -319,7 +320,7 @@ func TestAnOlderProcessGetsOnlyWhatItUnderstands(t *testing.T) {
 	check(t, do(&askCall{Card: &card.Card{Type: card.Approval, Title: "Run?", Source: "agent", Tool: "Bash",
 		Blocks: []card.Block{{Type: card.Code, Label: card.CommandLabel, Text: "ls"}, {Type: card.Text, Label: "why", Text: "to look"}}}}))
 	if r := (<-served).(*askCall).Request; r.Text != "Run?" || r.Command != "ls" || r.Detail != "agent\n\nwhy:\nto look" || r.Tool != "Bash" || !r.Whole {
-		t.Errorf("the card became %+v", r)
+		t.Errorf("the card became %+v, want a whole plain request with the same text, command, detail and tool", r)
 	}
 	check(t, do(&askCall{Request: inbox.PlainRequest{Text: strings.Repeat("x", 27_000)}}))
 	if !(<-served).(*askCall).Request.Whole {
@@ -327,7 +328,7 @@ func TestAnOlderProcessGetsOnlyWhatItUnderstands(t *testing.T) {
 	}
 	err := do(&askCall{Card: &card.Card{Type: card.Form, Title: "Which?"}})
 	if !errors.Is(err, ErrCannotShow) || !strings.HasSuffix((<-served).(*notifyCall).Notification.Body, "has failed: Which?") {
-		t.Errorf("a form: %v", err)
+		t.Errorf("asking with a form = %v, want ErrCannotShow and a notification about it", err)
 	}
 	for _, call := range []wireCall{
 		&askCall{delivery: delivery{Phones: []string{"only this"}}},
@@ -335,7 +336,7 @@ func TestAnOlderProcessGetsOnlyWhatItUnderstands(t *testing.T) {
 		&checkCall{},
 	} {
 		if err := do(call); !errors.Is(err, ErrOlderProcess) || len(served) > 0 {
-			t.Errorf("%+v: %v", call, err)
+			t.Errorf("do(%+v) = %v, want ErrOlderProcess and nothing sent", call, err)
 		}
 	}
 }

@@ -62,7 +62,8 @@ func (p Place) notPaired(environ []string) error {
 			ErrNotAdmitted, p.command(environ, "setup", "--relay", relay))
 		return &Failure{Text: text, NotPaired: true, NotAdmitted: true}
 	}
-	e, hint := cli.Env{Environ: environ}, ""
+	e := cli.Env{Environ: environ}
+	hint := ""
 	if user := e.Variable("SUDO_USER"); user != "" && p.isDefault(environ) {
 		hint = "; for the phones of " + user + ", run it without sudo or with `sudo -u " + user + "`"
 	} else if e.SecretIsEmpty() {

@@ -35,7 +35,7 @@ func TestACallerThatWakesLateWaitsAnew(t *testing.T) {
 			r := graceReader{ctx: t.Context(), conn: pausedConn{conn, at(tt.from), at(tt.until)}}
 			check(t, r.setDue(at(15)))
 			if _, err := r.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) || !time.Now().Equal(at(tt.givesUp)) {
-				t.Errorf("%d: %v after %v", tt, err, time.Since(began))
+				t.Errorf("%d: Read = %v after %v, want a timeout after %v", tt, err, time.Since(began), at(tt.givesUp).Sub(began))
 			}
 		})
 	}

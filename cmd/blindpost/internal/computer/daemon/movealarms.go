@@ -83,7 +83,8 @@ func (m *alarmMove) finish(ctx context.Context) (r MovedAlarms, _ error) {
 		}
 	}
 	r.Left = m.old
-	if r.Err = m.client.replaceSettings(ctx, m.place, m.from); r.Err != nil {
+	r.Err = m.client.replaceSettings(ctx, m.place, m.from)
+	if r.Err != nil {
 		return r, nil
 	}
 	m.cancelOld(ctx, probe, &r)
@@ -102,7 +103,8 @@ func (m *alarmMove) cancelOld(ctx context.Context, probe string, r *MovedAlarms)
 		return
 	}
 	for i, name := range names {
-		if r.Err = m.client.CancelAlarm(ctx, name, Options{Timeout: cancelTime}); r.Err != nil {
+		r.Err = m.client.CancelAlarm(ctx, name, Options{Timeout: cancelTime})
+		if r.Err != nil {
 			r.Left = names[i:]
 			return
 		}

@@ -35,7 +35,7 @@ func TestAWrongBitCostsOnlyItsOwnNotification(t *testing.T) {
 				}
 				for _, n := range file.saved.Queued {
 					if !strings.Contains(all, jsonOf(t, n)) {
-						t.Fatalf("at %d, a notification has become %+v", offset, n)
+						t.Fatalf("at %d, a notification has become %+v, want it unchanged or dropped", offset, n)
 					}
 				}
 				offset++
@@ -81,7 +81,7 @@ func TestADamagedOutboxKeepsWhatIsIntact(t *testing.T) {
 		_, wasDamaged, err := openOutbox(path)
 		runtime.ReadMemStats(&after)
 		if err != nil || !wasDamaged || after.TotalAlloc-before.TotalAlloc > 10<<20 {
-			t.Errorf("%s: damaged: %v, after allocating %d bytes: %v", name, wasDamaged, after.TotalAlloc-before.TotalAlloc, err)
+			t.Errorf("%s: damaged: %v, after allocating %d bytes: %v, want the damage reported without an error, within 10 MiB", name, wasDamaged, after.TotalAlloc-before.TotalAlloc, err)
 		}
 		if fault := damageFault(path); sizeOf(damaged+damagedSuffix) != size || !strings.Contains(fault, damaged+damagedSuffix) {
 			t.Errorf("%s: the file is not kept whole, or status says %q", name, fault)
@@ -102,6 +102,6 @@ func TestEachDamagedFileIsKeptOnce(t *testing.T) {
 		check(t, err)
 	}
 	if kept := filesWith(t, path, "private"); len(kept) != 2 {
-		t.Errorf("the texts are in %v", kept)
+		t.Errorf("the texts are in %v, want two files", kept)
 	}
 }

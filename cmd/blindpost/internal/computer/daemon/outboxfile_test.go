@@ -31,7 +31,7 @@ type spooler struct {
 func newSpooler(t *testing.T, path string, features []string) *spooler {
 	file, wasDamaged, err := openOutbox(path)
 	if err != nil || wasDamaged {
-		t.Fatalf("damaged: %v, %v", wasDamaged, err)
+		t.Fatalf("openOutbox = damaged %v, %v, want false, nil", wasDamaged, err)
 	}
 	s := &spooler{t: t, now: time.Unix(1_800_000_000, 0).UTC(), file: file}
 	s.machine = inbox.NewMachine(inbox.Config{Label: "desk", RunID: "run"}, s.now)
@@ -149,7 +149,7 @@ func TestARestartDoesNotRewriteTheBacklog(t *testing.T) {
 		written += s.written
 	}
 	if got := newSpooler(t, path, nil).machine.Outbox(time.Time{}).Waiting; got != count || written > 4*count*size {
-		t.Errorf("%d are kept, and %d bytes were written", got, written)
+		t.Errorf("%d are kept, and %d bytes were written, want %d kept and at most %d written", got, written, count, 4*count*size)
 	}
 }
 
@@ -242,11 +242,11 @@ func TestTheOutboxNeedsNoSecondFile(t *testing.T) {
 		s.queue(fmt.Sprint(i), "private")
 	}
 	if restored := readBack(t, outboxIn(t), contentOf(t, path)); len(restored.saved.Queued) != 17 {
-		t.Errorf("%d of 17 are in the file", len(restored.saved.Queued))
+		t.Errorf("the file has %d notifications, want 17", len(restored.saved.Queued))
 	}
 	check(t, os.WriteFile(path+journalSuffix, journal, 0o600)) // as a kill before its removal leaves it
 	if s := newSpooler(t, path, nil); len(s.file.saved.Queued) != 17 || !isMissing(path+journalSuffix) {
-		t.Errorf("%d of 17 are kept, in %v", len(s.file.saved.Queued), filesWith(t, path, "private"))
+		t.Errorf("%d notifications are kept in %v, want 17 and no journal", len(s.file.saved.Queued), filesWith(t, path, "private"))
 	}
 }
 
@@ -264,7 +264,7 @@ func TestQueuedMeansOnTheDiskAlsoAfterADeletion(t *testing.T) {
 	check(t, os.Remove(s.file.path))
 	s.queue("later", "text")
 	if got := len(newSpooler(t, s.file.path, nil).file.saved.Queued); got != 4 {
-		t.Errorf("%d are kept", got)
+		t.Errorf("%d notifications are kept, want 4", got)
 	}
 }
 
@@ -279,7 +279,7 @@ func TestAFullOutboxOfFormat1OpensWhole(t *testing.T) {
 	path := old.file.path
 	check(t, os.WriteFile(path, []byte(jsonOf(t, olderOutbox{Format: 1, Snapshot: old.machine.Snapshot(old.now)})), 0o600))
 	if size := sizeOf(path); size < 24_000_000 {
-		t.Fatalf("the file has only %d bytes", size)
+		t.Fatalf("the file has only %d bytes, want at least 24 MB", size)
 	}
 	s := newSpooler(t, path, inboxtest.NoteFeatures)
 	s.queue("new", "text")
@@ -299,7 +299,7 @@ func TestAnOutboxOfALaterVersionStays(t *testing.T) {
 		check(t, os.Truncate(path, size))
 		_, wasDamaged, err := openOutbox(path)
 		if wasDamaged || err == nil || sizeOf(path) != size {
-			t.Errorf("with %d bytes: damaged: %v, %v", size, wasDamaged, err)
+			t.Errorf("openOutbox of %d bytes = damaged %v, %v, want an error and the file untouched", size, wasDamaged, err)
 		}
 	}
 }

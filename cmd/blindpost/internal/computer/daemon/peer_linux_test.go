@@ -19,7 +19,7 @@ func TestACallerChecksWhoListens(t *testing.T) {
 	check(t, err)
 	defer conn.Close()
 	if err := checkPeer(conn, os.Geteuid()+1); !errors.Is(err, errForeignPeer) {
-		t.Errorf("another user's check gives %v", err)
+		t.Errorf("checkPeer for another user = %v, want errForeignPeer", err)
 	}
 	if os.Geteuid() != 0 {
 		return // only root can listen as somebody else

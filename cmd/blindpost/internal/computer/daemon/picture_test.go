@@ -49,7 +49,7 @@ func TestAPictureTakesTheRoomThatACardHasLeft(t *testing.T) {
 	}
 	long.Title += "x"
 	if _, err := withPicture(long, photo); !errors.Is(err, ErrTooLarge) {
-		t.Errorf("without room the error is %v", err)
+		t.Errorf("without room the error is %v, want ErrTooLarge", err)
 	}
 }
 
@@ -59,7 +59,7 @@ func TestARequestWithAPictureHasNoFormInAnOlderProtocol(t *testing.T) {
 	check(t, err)
 	for _, protocol := range []int{firstProtocol, secondProtocol} {
 		if _, err := inOlderProtocol(&askCall{Card: &shown}, protocol); !errors.Is(err, ErrOlderProcess) {
-			t.Errorf("protocol %d: the error is %v", protocol, err)
+			t.Errorf("protocol %d: the error is %v, want ErrOlderProcess", protocol, err)
 		}
 	}
 }

@@ -37,7 +37,9 @@ func newPlace(t *testing.T) Place {
 }
 
 func TestWhatAnotherUserOwnsIsRefused(t *testing.T) {
-	p, me, other := newPlace(t), os.Geteuid(), os.Geteuid()+12345
+	p := newPlace(t)
+	me := os.Geteuid()
+	other := os.Geteuid() + 12345
 	check(t, p.prepare())
 	check(t, checkPrivate(p.runDir(), me))
 	wantError(t, checkPrivate(p.runDir(), other), p.runDir()+" belongs to")
@@ -68,7 +70,8 @@ func TestACallerDoesNotTrustAnotherUsersSocket(t *testing.T) {
 		check(t, os.Chmod(p.runDir(), 0o777))
 	}
 	_, err := p.client(nil).do(t.Context(), &askCall{callHeader: within(time.Minute)})
-	if wantError(t, err, want); len(calls) > 0 {
+	wantError(t, err, want)
+	if len(calls) > 0 {
 		t.Error("the call was made")
 	}
 }

@@ -25,13 +25,13 @@ func TestADisplacedAskAsksUntilItsTimeout(t *testing.T) {
 			time.Sleep(pause)
 		}
 		if left := time.Until(call.Deadline); left <= 0 || left >= 2*shortestAsk {
-			t.Errorf("it gave up %v before its deadline", left)
+			t.Errorf("the call gave up %v before its deadline, want between 0 and %v", left, 2*shortestAsk)
 		}
 		if longest < longestAskPause/2 || longest > 2*longestAskPause {
-			t.Errorf("its longest pause was %v", longest)
+			t.Errorf("the longest pause was %v, want about %v", longest, longestAskPause)
 		}
 		if err := awaitTimeout(t.Context(), call); !errors.Is(err, ErrTimeout) || time.Until(call.Deadline) != 0 {
-			t.Errorf("it ended with %v, %v before its deadline", err, time.Until(call.Deadline))
+			t.Errorf("awaitTimeout = %v, %v before the deadline, want ErrTimeout at the deadline", err, time.Until(call.Deadline))
 		}
 	})
 }

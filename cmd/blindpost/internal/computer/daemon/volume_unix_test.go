@@ -28,7 +28,7 @@ func TestARepairedRunDirKeepsNothingOfTheGroup(t *testing.T) {
 		callers.Go(func() {
 			err := p.prepare()
 			if left, _ := os.ReadDir(p.runDir()); err != nil || len(left) > 0 {
-				t.Errorf("%v is left: %v", left, err)
+				t.Errorf("the repaired folder has %v (%v), want it empty", left, err)
 			}
 		})
 	}
