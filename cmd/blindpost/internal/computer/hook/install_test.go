@@ -33,7 +33,9 @@ func (h home) hook(status int, stdin string, args ...string) string {
 	h.Helper()
 	var out bytes.Buffer
 	e := h.env()
-	e.Stdin, e.Stdout, e.Stderr = strings.NewReader(stdin), &out, &out
+	e.Stdin = strings.NewReader(stdin)
+	e.Stdout = &out
+	e.Stderr = &out
 	if got := Run(h.Context(), e, args); got != status {
 		h.Fatalf("%q: status %d, want %d: %s", args, got, status, &out)
 	}
@@ -84,11 +86,11 @@ func TestInstallKeepsAllElse(t *testing.T) {
 	h.hook(0, "", "install")
 	once := h.read("dotfiles/claude.json")
 	if out := h.hook(0, "", "install"); !strings.Contains(out, "already") || h.read("dotfiles/claude.json") != once {
-		t.Errorf("a second run says %q", out)
+		t.Errorf("a second run says %q, want it to say that the hook is already installed, and to change nothing", out)
 	}
 	h.hook(0, "", "install", "--replies")
 	if all := Installed(h.env()); len(all) != 1 || all[0].Agent != "Claude Code" || !all[0].Replies || all[0].Pasted {
-		t.Errorf("installed are %+v", all)
+		t.Errorf("Installed = %+v, want only Claude Code, with replies and not pasted", all)
 	}
 	if info, err := os.Stat(h.dir + "/dotfiles/claude.json"); err != nil || info.Mode().Perm() != 0o640 {
 		t.Errorf("the file's mode has changed: %v", err)
@@ -96,7 +98,7 @@ func TestInstallKeepsAllElse(t *testing.T) {
 	h.hook(0, "", "uninstall")
 	for _, name := range []string{"dotfiles/claude.json", ".claude/settings.json" + backupSuffix} {
 		if got := h.read(name); got != theirs {
-			t.Errorf("%s is %s", name, got)
+			t.Errorf("%s is %s, want the original %s", name, got, theirs)
 		}
 	}
 }
@@ -105,12 +107,12 @@ func TestInstallReplacesAPastedHook(t *testing.T) {
 	h := newHome(t)
 	h.write(".codex/hooks.json", `{"hooks":{"PermissionRequest":[{"hooks":[{"command":"'/my tools/blindpost' hook --state '/it'\\''s.json' --wait 5s"},{"command":"log"}]}]}}`)
 	if all := Installed(h.env()); len(all) != 1 || !all[0].Pasted || !strings.Contains(all[0].Problem, "/my tools/blindpost is gone") {
-		t.Errorf("installed are %+v", all)
+		t.Errorf("Installed = %+v, want one pasted hook whose program is gone", all)
 	}
 	out := h.hook(0, "", "install", "codex")
 	got := h.read(".codex/hooks.json")
 	if !strings.Contains(out, "trust") || strings.Contains(got, "--wait") || !strings.Contains(got, `--agent codex --state '/it'\\''s.json' --headless`) || !strings.Contains(got, `"log"`) {
-		t.Errorf("it says %q, and the file is %s", out, got)
+		t.Errorf("install printed %q and wrote %s, want advice on trust, our hook replaced and the other one kept", out, got)
 	}
 }
 
@@ -121,10 +123,10 @@ func TestInstallLeavesWhatItCannotRead(t *testing.T) {
 		h.write(".config/opencode/plugins/blindpost.js", content)
 		h.write(".codex/config.toml", "")
 		if out := h.hook(1, "", "install"); strings.Count(out, "is unchanged") != 2 || h.read(".codex/hooks.json") == "" {
-			t.Errorf("for %s it says %q", content, out)
+			t.Errorf("for %s install printed %q, want two files unchanged and the hook installed for Codex", content, out)
 		}
 		if h.read(".claude/settings.json") != content || h.read(".config/opencode/plugins/blindpost.js") != content {
-			t.Errorf("%s was changed", content)
+			t.Errorf("install changed a file with the content %s, want it untouched", content)
 		}
 	}
 }
@@ -139,27 +141,29 @@ func TestInstallNamesTheLineOfASyntaxError(t *testing.T) {
 		h := newHome(t)
 		h.write(".claude/settings.json", content)
 		if out := h.hook(1, "", "install"); !strings.Contains(out, line+" is not valid JSON") {
-			t.Errorf("for %q it says %q", content, out)
+			t.Errorf("for %q install printed %q, want a syntax error at %s", content, out, line)
 		}
 	}
 }
 
 func TestAWrongWordGetsTheRightOnes(t *testing.T) {
 	if out := newHome(t).hook(1, "", "status"); !strings.Contains(out, "uninstall") || !strings.Contains(out, "`blindpost status`") {
-		t.Errorf("it says %q", out)
+		t.Errorf("hook status printed %q, want it to suggest uninstall and `blindpost status`", out)
 	}
 }
 
 func TestInstallThePlugin(t *testing.T) {
-	h, plugin := newHome(t), ".config/opencode/plugins/blindpost.js"
+	h := newHome(t)
+	plugin := ".config/opencode/plugins/blindpost.js"
 	h.hook(1, "", "install")
 	h.hook(0, "", "install", "opencode", "--idle", "1m")
 	opencode, _ := agents.Find("opencode")
 	const want = "hook --agent opencode --idle 1m0s --headless=on --finished-after 3m0s --hold"
 	if got := strings.Join(opencode.Plugin.Command([]byte(h.read(plugin)))[1:], " "); got != want {
-		t.Errorf("the plugin runs %q", got)
+		t.Errorf("the plugin runs %q, want %q", got, want)
 	}
-	if h.hook(0, "", "uninstall", "opencode"); h.read(plugin) != "" {
+	h.hook(0, "", "uninstall", "opencode")
+	if h.read(plugin) != "" {
 		t.Error("the plugin is still there")
 	}
 }
@@ -167,10 +171,10 @@ func TestInstallThePlugin(t *testing.T) {
 func TestInstallSaysWhatItMeansForScripts(t *testing.T) {
 	h := newHome(t)
 	if out := h.hook(0, "", "install", "claude"); !strings.Contains(out, "wait up to 12h at each prompt") {
-		t.Errorf("it says %q", out)
+		t.Errorf("install printed %q, want a warning that scripts wait", out)
 	}
 	if out := h.hook(0, "", "install", "claude", "--headless=off"); strings.Contains(out, "wait up to") || !Installed(h.env())[0].HeadlessOff {
-		t.Errorf("with --headless=off it says %q", out)
+		t.Errorf("install --headless=off printed %q, want the option stored and no warning that scripts wait", out)
 	}
 	h.hook(1, "", "install", "claude", "--headless=no")
 }
@@ -186,11 +190,11 @@ func TestPrintConfigPrintsAllAndChangesNothing(t *testing.T) {
 		h := newHome(t)
 		out := h.hook(0, "", "install", a.ID, "--print-config")
 		if entries, _ := os.ReadDir(h.dir); len(entries) > 0 {
-			t.Errorf("it has made %v", entries)
+			t.Errorf("--print-config created %v, want no file", entries)
 		}
 		h.hook(0, "", "install", a.ID)
 		if installed, _ := os.ReadFile(a.Path(h.env())); len(installed) == 0 || !strings.HasSuffix(out, string(installed)) {
-			t.Errorf("for %s it prints %s", a.ID, out)
+			t.Errorf("for %s --print-config printed %s, want what install writes", a.ID, out)
 		}
 	}
 }
@@ -203,7 +207,7 @@ func TestReadOnlySettingsGetAConfigurationToPaste(t *testing.T) {
 	h.check(os.Symlink("../store/settings.json", h.dir+"/.claude/settings.json"))
 	out := h.hook(1, "", "install", "claude")
 	if !strings.Contains(out, "read-only") || !strings.Contains(out, `"SessionEnd"`) {
-		t.Errorf("it says %s", out)
+		t.Errorf("install printed %s, want it to say read-only and print the configuration", out)
 	}
 	if h.read("store/settings.json") != theirs || h.read(".claude/settings.json"+backupSuffix) != "" {
 		t.Error("it has written a file")
@@ -219,7 +223,7 @@ func TestAnEntryWithoutItsProgramDoesNothing(t *testing.T) {
 		cmd := exec.Command("sh", "-c", line)
 		cmd.Stdin = strings.NewReader("{}")
 		if out, err := cmd.CombinedOutput(); string(out) != want || (err == nil) != (want == "") {
-			t.Errorf("%s prints %q: %v", line, out, err)
+			t.Errorf("%s prints %q: %v, want %q", line, out, err, want)
 		}
 	}
 }
@@ -235,10 +239,10 @@ func TestStatusNamesWhatSilencesTheHook(t *testing.T) {
 	h.write(".claude/settings.json", `{"disableAllHooks":true}`)
 	h.hook(0, "", "install", "claude", "codex")
 	if got := obstacles(); !strings.Contains(got, "disableAllHooks") || !strings.Contains(got, "Codex has not trusted") {
-		t.Errorf("status says %s", got)
+		t.Errorf("status says %s, want disableAllHooks and the untrusted Codex hook named", got)
 	}
 	h.write(".codex/config.toml", "[features]\nhooks = false\n")
 	if got := obstacles(); !strings.Contains(got, "hooks are turned off") {
-		t.Errorf("status says %s", got)
+		t.Errorf("status says %s, want it to say that hooks are turned off", got)
 	}
 }

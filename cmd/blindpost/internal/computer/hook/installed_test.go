@@ -21,17 +21,17 @@ func TestInputThatDecidesNothing(t *testing.T) {
 			`{"hook_event_name":"Stop","session_id":"1","timestamp":"now","stop_reason":"end_turn"}`,
 		} {
 			if out := h.hook(0, copilot, args...); out != "" {
-				t.Errorf("Copilot is told %q", out)
+				t.Errorf("Copilot is told %q, want no output", out)
 			}
 		}
 		for _, event := range []string{"PreToolUse", "BeforeTool"} {
 			if out := h.hook(0, `{"tool_input":`+deep+`,"hook_event_name":"`+event+`"}`, args...); !strings.Contains(out, `"deny"`) {
-				t.Errorf("%s is told %q", event, out)
+				t.Errorf("%s is told %q, want a denial", event, out)
 			}
 		}
 	}
 	if entries, _ := os.ReadDir(h.dir); len(entries) > 0 {
-		t.Errorf("it has made %v", entries)
+		t.Errorf("the hook created %v, want no file", entries)
 	}
 }
 
@@ -62,7 +62,7 @@ func TestWhichHeadlessRunsAreServed(t *testing.T) {
 		h.variables = []string{"CLAUDE_CODE_SESSION_ATTENDED=0", cli.HookVariable + "=" + c.variable}
 		out := h.hook(0, prompt, strings.Fields(c.flags)...)
 		if strings.Contains(out, "no phone") != c.served || (out == "") == c.served {
-			t.Errorf("%+v: it says %q", c, out)
+			t.Errorf("%+v: the hook printed %q, want a remark about the missing phone only if the run is served", c, out)
 		}
 	}
 }
@@ -72,11 +72,11 @@ func TestAnUnknownSwitchIsReported(t *testing.T) {
 	h.variables = []string{cli.HookVariable + "=maybe"}
 	const submit = `{"hook_event_name":"UserPromptSubmit","session_id":"1"}`
 	if out := h.hook(0, submit, "--agent", "claude"); !strings.HasPrefix(out, `{"systemMessage":`) || !strings.Contains(out, "must be on or off") {
-		t.Errorf("it says %q", out)
+		t.Errorf("the hook printed %q, want a system message about the invalid value", out)
 	}
 	h.variables = []string{cli.HookVariable + "=Off"}
 	if out := h.hook(0, submit, "--agent", "claude"); out != "" {
-		t.Errorf("for a known value it says %q", out)
+		t.Errorf("for a known value the hook printed %q, want nothing", out)
 	}
 }
 
@@ -85,12 +85,12 @@ func TestAHeadlessRunSaysWhyAtItsEnd(t *testing.T) {
 	h.variables = []string{"CLAUDE_CODE_SESSION_ATTENDED=0"}
 	const prompt = `{"hook_event_name":"PermissionRequest","session_id":"1","tool_name":"Bash","tool_input":{"command":"ls"}}`
 	if out := h.hook(0, prompt, "--agent", "claude"); strings.Contains(out, "behavior") {
-		t.Errorf("it decides: %s", out)
+		t.Errorf("the hook printed %s, want no decision", out)
 	}
 	h.hook(0, `{"hook_event_name":"SessionEnd","session_id":"2"}`, "--agent", "claude")
 	const end = `{"hook_event_name":"SessionEnd","session_id":"1"}`
 	if out := h.hook(1, end, "--agent", "claude"); !strings.Contains(out, "without the phone: no phone is paired") {
-		t.Errorf("it says %q", out)
+		t.Errorf("the hook printed %q, want it to say that no phone is paired", out)
 	}
 	h.hook(0, end, "--agent", "claude")
 }
@@ -99,11 +99,11 @@ func TestInstallWarnsOfOpenCodesDownload(t *testing.T) {
 	h := newHome(t)
 	const cure = "npm_config_offline=true"
 	if out := h.hook(0, "", "install", "opencode"); !strings.Contains(out, cure) {
-		t.Errorf("before the download it says %q", out)
+		t.Errorf("before the download install printed %q, want %q", out, cure)
 	}
 	h.write(".config/opencode/node_modules/@opencode-ai/plugin/package.json", "{}")
 	if out := h.hook(0, "", "install", "opencode"); strings.Contains(out, cure) {
-		t.Errorf("after the download it says %q", out)
+		t.Errorf("after the download install printed %q, want no %q", out, cure)
 	}
 }
 
@@ -139,7 +139,7 @@ func TestLaterEventsEndAWait(t *testing.T) {
 		h.hook(0, `{"session_id":"1","hook_event_name":`+event+`}`, "--agent", "claude")
 		for i, m := range waits {
 			if m.isRemoved() != (i <= n) {
-				t.Errorf("after %s, wait %d has ended: %v", event, i, m.isRemoved())
+				t.Errorf("after %s, wait %d has ended: %v, want %v", event, i, m.isRemoved(), i <= n)
 			}
 		}
 	}
@@ -152,7 +152,7 @@ func TestACallThatThePhoneAllowedEndsNoEqualWait(t *testing.T) {
 	for _, wantEnded := range []bool{false, true} {
 		h.hook(0, `{"hook_event_name":"PostToolUse","tool_name":"Bash","tool_input":{"command":"a"}}`, "--agent", "claude")
 		if m.isRemoved() != wantEnded {
-			t.Errorf("the wait has ended: %v", m.isRemoved())
+			t.Errorf("the wait has ended: %v, want %v", m.isRemoved(), wantEnded)
 		}
 	}
 }

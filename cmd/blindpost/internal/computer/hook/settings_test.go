@@ -52,7 +52,7 @@ func TestInstallingAndUninstallingRestoresAnyFile(t *testing.T) {
 		}
 		restored, ours, err := editHooks(doc, nil)
 		if err != nil || len(ours) != len(a.Hooks(c.replies)) || !bytes.Equal(restored, original) {
-			t.Fatalf("%d entries were removed, and leave %s: %v", len(ours), restored, err)
+			t.Fatalf("%d entries were removed, and leave %s: %v, want all of ours removed, leaving %s", len(ours), restored, err, original)
 		}
 	})
 }
@@ -69,7 +69,7 @@ func TestADamagedFileIsRefusedOrKeepsItsValues(t *testing.T) {
 		restored, _, _ := editHooks(edited, nil)
 		var before, after any
 		if json.Unmarshal(doc, &before) != nil || json.Unmarshal(restored, &after) != nil || !reflect.DeepEqual(before, after) {
-			t.Fatalf("%s has become %s", doc, restored)
+			t.Fatalf("%s has become %s, want the same values", doc, restored)
 		}
 	})
 }
@@ -85,7 +85,7 @@ func TestOurLinesAreRecognisedWithAnyPath(t *testing.T) {
 		installed, _ := installedLine(words)
 		for _, line := range []string{installed, posixLine(words), powerShellLine(words)} {
 			if got := ownCommand(line); !slices.Equal(got, words) {
-				t.Fatalf("%s is read as %q", line, got)
+				t.Fatalf("ownCommand(%s) = %q, want %q", line, got, words)
 			}
 		}
 	})
@@ -94,6 +94,6 @@ func TestOurLinesAreRecognisedWithAnyPath(t *testing.T) {
 func TestPowerShellGetsTheCallOperator(t *testing.T) {
 	const want = `if (Test-Path -LiteralPath 'C:/Ada''s tools/blindpost.exe') { & 'C:/Ada''s tools/blindpost.exe' hook --wait 1m0s; exit $LASTEXITCODE }`
 	if got := powerShellLine([]string{"C:/Ada's tools/blindpost.exe", "hook", "--wait", "1m0s"}); got != want {
-		t.Errorf("the line is %s", got)
+		t.Errorf("powerShellLine = %s, want %s", got, want)
 	}
 }
