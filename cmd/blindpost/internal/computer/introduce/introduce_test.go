@@ -36,7 +36,7 @@ func TestJoinsStayWithinTheLimit(t *testing.T) {
 			}
 			times = append(times, time.Now())
 			if i >= joinsPerMinute && time.Since(times[i-joinsPerMinute]) != time.Minute {
-				t.Fatalf("join %d comes %v after join %d", i, time.Since(times[i-joinsPerMinute]), i-joinsPerMinute)
+				t.Fatalf("join %d comes %v after join %d, want one minute", i, time.Since(times[i-joinsPerMinute]), i-joinsPerMinute)
 			}
 		}
 	})
@@ -59,7 +59,7 @@ func TestOnlyTheStackOfTheRelayIsDeployed(t *testing.T) {
 		attempted, err := in.admitAtOwnRelay(t.Context(), []*host{{id: "skald/1"}, {id: "skald/2"}})
 		ran := strings.Contains(out.String(), "ran aws deploy --region=eu-west-1 --admit=skald/1,skald/2\n")
 		if err != nil || attempted != want || ran != want {
-			t.Errorf("for %s it attempted %v (%v), and printed %q", relay, attempted, err, &out)
+			t.Errorf("for %s it attempted %v (%v), and printed %q, want a deployment: %v", relay, attempted, err, &out, want)
 		}
 	}
 }

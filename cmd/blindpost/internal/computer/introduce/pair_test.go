@@ -31,16 +31,16 @@ func TestAFrozenHostStopsNoOtherHostOrPhone(t *testing.T) {
 			began := time.Now()
 			err := m.introducer(m.hosts).pair(t.Context())
 			if err == nil || !strings.Contains(err.Error(), "failed for nas;") || !slices.Contains(m.log, "nas: it does not answer") {
-				t.Errorf("%s: the error is %v, after %q", moment, err, m.log)
+				t.Errorf("%s: the error is %v, after %q, want a failure for nas alone, which does not answer", moment, err, m.log)
 			}
 			for _, h := range m.hosts[1:] {
 				if len(h.phones) != 2 || h.phones[1].pairedAt.Sub(began) > 35*time.Second {
-					t.Errorf("%s: %s has %v", moment, h.name, h.phones)
+					t.Errorf("%s: %s has %v, want two phones paired within 35s", moment, h.name, h.phones)
 				}
 			}
 			hasWaitedLong := time.Since(began) > time.Minute
 			if hasWaitedLong != frozen.freezesAfterToken || cards.Load() != 2 {
-				t.Errorf("%s: it has taken %v and %d cards", moment, time.Since(began), cards.Load())
+				t.Errorf("%s: pair took %v and %d cards, want 2 cards, and over a minute only if the host froze after its token", moment, time.Since(began), cards.Load())
 			}
 		})
 	}
@@ -53,7 +53,7 @@ func TestASlowHostKeepsItsTimeAndGetsAFurtherCard(t *testing.T) {
 		bob := m.pairHere("bob")
 		m.host("nas").pairingTime = 10 * time.Minute
 		if err := m.introducer(m.hosts).pair(t.Context()); err != nil || len(m.host("nas").phones) != 2 {
-			t.Fatalf("the error is %v, after %q", err, m.log)
+			t.Fatalf("the error is %v, after %q, want both phones paired with nas", err, m.log)
 		}
 		if delay := m.host("pi").pairingOf(bob.Key).pairedAt.Sub(bob.PairedAt); delay > replyWait {
 			t.Errorf("bob has waited %v for the other host", delay)
@@ -74,7 +74,7 @@ func TestAFrozenHostLeavesOnlyItsOwnRemovalOutstanding(t *testing.T) {
 			t.Errorf("the results are %v, and the error is %v", results, err)
 		}
 		if hosts := (scenario{model: m}).outstanding("ann"); !slices.Equal(hosts, []string{"nas"}) {
-			t.Errorf("the removal is outstanding on %q", hosts)
+			t.Errorf("the removal is outstanding on %q, want only nas", hosts)
 		}
 	})
 }
@@ -109,7 +109,7 @@ func TestTheEndOfALoginIsExplained(t *testing.T) {
 		{1, greeting + "\n", "the disk is full\n", "the disk is full"},
 	} {
 		if err := explainEnd(c.status, c.stdout, c.stderr); !strings.HasPrefix(err.Error(), c.want) {
-			t.Errorf("%+v is explained as: %v", c, err)
+			t.Errorf("explainEnd(%+v) = %v, want %q", c, err, c.want)
 		}
 	}
 }
