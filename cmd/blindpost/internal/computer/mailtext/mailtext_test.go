@@ -44,7 +44,7 @@ func TestAMailIsItsSubjectAndItsText(t *testing.T) {
 		for _, lineEnd := range []string{"\n", "\r\n"} {
 			got, err := Read(strings.NewReader(strings.ReplaceAll(tt.mail, "\n", lineEnd)), "koi8-r")
 			if err != nil || got != (Mail{Subject: tt.subject, Text: tt.text}) {
-				t.Errorf("%q: %#v, %v", tt.mail, got, err)
+				t.Errorf("Read(%q) = %#v, %v, want the subject %q and the text %q", tt.mail, got, err, tt.subject, tt.text)
 			}
 		}
 	}
@@ -111,7 +111,7 @@ func TestAnAttachmentIsNotHeldInMemory(t *testing.T) {
 	alloctest.AtMost(t, 1<<20, func() {
 		got, err := Read(strings.NewReader(mail), "")
 		if got.Text != "text\n\nAttachments left out: all.zip (8.0 MB)" {
-			t.Errorf("%+v, %v", got, err)
+			t.Errorf("Read = %+v, %v, want the text and a line that names the attachment", got, err)
 		}
 	})
 }
