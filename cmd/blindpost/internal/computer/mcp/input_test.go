@@ -67,7 +67,7 @@ func TestMemoryFollowsTheMessage(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			alloctest.AtMost(t, 30*size, func() {
 				if answer := answerTo(t, m.text); !strings.Contains(answer, m.answer) {
-					t.Errorf("the answer is %.300s", answer)
+					t.Errorf("the answer is %.300s, want %q", answer, m.answer)
 				}
 			})
 		})
@@ -88,6 +88,6 @@ func BenchmarkLargeMessages(b *testing.B) {
 
 func TestAMessageBeyondTheLimitNamesIt(t *testing.T) {
 	if answer := answerTo(t, `"`+strings.Repeat("a", 16<<20)); !strings.Contains(answer, "at most 16 MiB") {
-		t.Errorf("the answer is %.300s", answer)
+		t.Errorf("the answer is %.300s, want the limit of 16 MiB named", answer)
 	}
 }

@@ -25,8 +25,8 @@ import (
 )
 
 const about = `Serve the tools "ask" and "notify" to an MCP client on standard input and output. They
-reach the phone at once, also from an agent whose sandbox stops "blindpost ask". The
-model chooses whether to call them, so they guard nothing.`
+reach the phone at once, even from an agent whose sandbox blocks "blindpost ask". The
+model chooses whether to call them, so they enforce nothing.`
 
 const (
 	maxTimeout = 12 * time.Hour
@@ -55,7 +55,7 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 	harmless := &sdk.ToolAnnotations{ReadOnlyHint: true}
 	sdk.AddTool(tools, &sdk.Tool{Name: "ask", Annotations: harmless, Description: "Ask the user a question on their phone, and wait for the answer. " +
 		"Use it when you need a decision and they may be away from the computer."}, s.ask)
-	sdk.AddTool(tools, &sdk.Tool{Name: "notify", Annotations: harmless, Description: "Send the user a notification on their phone. It waits for no answer."}, s.notify)
+	sdk.AddTool(tools, &sdk.Tool{Name: "notify", Annotations: harmless, Description: "Send the user a notification on their phone. This does not wait for an answer."}, s.notify)
 	if err := tools.Run(ctx, &sdk.IOTransport{Reader: io.NopCloser(newPrunedInput(e.Stdin)), Writer: nopCloser{e.Stdout}}); err != nil && ctx.Err() == nil {
 		return s.Fail(1, err)
 	}
@@ -72,11 +72,11 @@ type question struct {
 	Picture  string   `json:"picture,omitempty" jsonschema:"the absolute path of a JPEG or PNG file to show below the question, such as a screenshot"`
 	Choices  []string `json:"choices,omitempty" jsonschema:"answers to offer as buttons; the user may also write another"`
 	Approval bool     `json:"approval,omitempty" jsonschema:"offer Approve and Reject instead of asking for a text"`
-	Timeout  int      `json:"timeout_seconds,omitempty" jsonschema:"how long to wait; the default is 600 and the most 43200"`
+	Timeout  int      `json:"timeout_seconds,omitempty" jsonschema:"how long to wait; the default is 600 and the maximum 43200"`
 }
 
 type answer struct {
-	Status   string   `json:"status" jsonschema:"answered, approved, rejected, or timeout, which is no approval"`
+	Status   string   `json:"status" jsonschema:"answered, approved, rejected, or timeout, which is not an approval"`
 	Text     string   `json:"text,omitempty" jsonschema:"the answer, or the reason for a rejection"`
 	Warnings []string `json:"warnings,omitempty" jsonschema:"why the phone may not have rung"`
 }
