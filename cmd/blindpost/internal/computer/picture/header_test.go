@@ -41,7 +41,7 @@ func TestTheHeaderDecidesWhatIsTooLarge(t *testing.T) {
 		"5K":                        pngHeader(5120, 2880, 8, pngRGBA, 0),
 	} {
 		if err := must(readHeader(bufio.NewReader(bytes.NewReader(file)))).check(requestLimits); err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: check = %v, want nil", name, err)
 		}
 	}
 	for name, file := range map[string][]byte{
@@ -52,7 +52,7 @@ func TestTheHeaderDecidesWhatIsTooLarge(t *testing.T) {
 	} {
 		alloctest.AtMost(t, 1<<20, func() {
 			if _, err := ForNotification(bytes.NewReader(file)); !errors.Is(err, ErrTooLarge) || !strings.Contains(err.Error(), "150 MB") {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("ForNotification(%s) = %v, want ErrTooLarge with the limit of 150 MB", name, err)
 			}
 		})
 	}
@@ -122,7 +122,7 @@ func TestADamagedFileIsConvertedOrRefused(t *testing.T) {
 				if err == nil {
 					pixelsOf(t, p)
 				} else if !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrFormat) {
-					t.Fatalf("byte %d: %v", i, err)
+					t.Fatalf("damage at byte %d gives %v, want a picture, ErrDamaged or ErrFormat", i, err)
 				}
 			}
 		}

@@ -30,7 +30,7 @@ func pixelsOf(t *testing.T, p card.Picture) image.Image {
 	t.Helper()
 	pixels, format, err := image.Decode(bytes.NewReader(fileOf(p)))
 	if err != nil || "image/"+format != p.Type || pixels.Bounds().Size() != image.Pt(p.Width, p.Height) {
-		t.Fatalf("the file is no %s of %d × %d pixels: %v", p.Type, p.Width, p.Height, err)
+		t.Fatalf("the file is not an %s of %d × %d pixels: %v", p.Type, p.Width, p.Height, err)
 	}
 	return pixels
 }
@@ -95,11 +95,11 @@ func TestAPictureFillsItsRoomAndRemembersItsSize(t *testing.T) {
 		p = must(Shrink(p, room))
 		pixelsOf(t, p)
 		if p.Size() > room || p.Size() < room/2 {
-			t.Errorf("it takes %d of %d bytes", p.Size(), room)
+			t.Errorf("the picture takes %d of %d bytes, want between half and all", p.Size(), room)
 		}
 		keepsShape := math.Abs(float64(p.Width)/float64(p.Height)-0.75) < 0.02
 		if !keepsShape || p.OriginalWidth != 750 || p.OriginalHeight != 1000 {
-			t.Errorf("it is scaled from %d × %d to %d × %d", p.OriginalWidth, p.OriginalHeight, p.Width, p.Height)
+			t.Errorf("the picture is scaled from %d × %d to %d × %d, want the original 750 × 1000 and the same aspect ratio", p.OriginalWidth, p.OriginalHeight, p.Width, p.Height)
 		}
 	}
 }
@@ -120,11 +120,11 @@ func TestLinesOnATransparentPictureStayVisible(t *testing.T) {
 		}
 		got := pixelsOf(t, must(ForNotification(bytes.NewReader(picturetest.PNG(graph)))))
 		if _, _, _, alpha := got.At(0, 0).RGBA(); alpha != 0xffff {
-			t.Errorf("%v: the theme shows through", inks)
+			t.Errorf("%v: the background is transparent, want it opaque", inks)
 		}
 		for i := range inks {
 			if contrast := greyAt(got, 9, 5+5*i) - greyAt(got, 0, 0); max(contrast, -contrast) < 100 {
-				t.Errorf("%v: line %d differs from the background by %d", inks, i, contrast)
+				t.Errorf("%v: line %d differs from the background by %d, want at least 100", inks, i, contrast)
 			}
 		}
 	}
