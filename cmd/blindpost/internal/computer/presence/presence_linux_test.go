@@ -59,7 +59,7 @@ func TestAKeyRightAfterAnotherIsSeen(t *testing.T) {
 		t.Fatalf("at the start it sees keys: %v, the last at %v", w.SeesKeys(), w.Key())
 	}
 	if idle, known := w.Idle(time.Hour); idle || !known {
-		t.Errorf("idle is %v, and known %v", idle, known)
+		t.Errorf("Idle = %v, %v, want false, true", idle, known)
 	}
 	press()
 	if w.Key().IsZero() || w.Returned() {
@@ -106,9 +106,10 @@ func TestWhoseInputItIs(t *testing.T) {
 		w := watchOnly(t, path, c.kind, c.desktop)
 		input()
 		idle, _ := w.Idle(10 * time.Minute)
-		key, away := !w.Key().IsZero(), w.Away(10*time.Minute)
+		key := !w.Key().IsZero()
+		away := w.Away(10 * time.Minute)
 		if key != c.key || idle != c.idle || away != c.away || w.Untouched() {
-			t.Errorf("%s: key %v, idle %v, away %v, untouched %v", name, key, idle, away, w.Untouched())
+			t.Errorf("%s: key %v, idle %v, away %v, untouched %v, want %v, %v, %v, false", name, key, idle, away, w.Untouched(), c.key, c.idle, c.away)
 		}
 	}
 }
@@ -134,7 +135,7 @@ func TestKindsOfTerminals(t *testing.T) {
 	}
 	want := map[string]terminalKind{"pane": relayed, "window": windowed, "ssh": direct, "after su": direct}
 	if got := classifyTerminals(all, []string{"pane", "window", "ssh"}); !maps.Equal(got, want) {
-		t.Errorf("the kinds are %v", got)
+		t.Errorf("classifyTerminals = %v, want %v", got, want)
 	}
 }
 
@@ -157,13 +158,16 @@ func TestAnAgentHasEndedBeforeItsParentWaitsForIt(t *testing.T) {
 		must(0, err)
 	}
 
-	if signal(unix.SIGSTOP, unix.WSTOPPED); w.Ended() {
+	signal(unix.SIGSTOP, unix.WSTOPPED)
+	if w.Ended() {
 		t.Error("a suspended agent has ended")
 	}
-	if signal(unix.SIGKILL, unix.WEXITED); !w.Ended() {
+	signal(unix.SIGKILL, unix.WEXITED)
+	if !w.Ended() {
 		t.Error("a zombie has not ended")
 	}
-	if _ = agent.Wait(); !w.Ended() {
+	_ = agent.Wait()
+	if !w.Ended() {
 		t.Error("an agent that is gone has not ended")
 	}
 }

@@ -15,11 +15,11 @@ func TestArgumentsOnMacOSKeepTheirSpaces(t *testing.T) {
 		t.Errorf("the arguments are %q, and the environment is %q", args, environ)
 	}
 	if got := (Process{Args: args}).Program(); got != "codex" {
-		t.Errorf("the program is %q", got)
+		t.Errorf("Program = %q, want codex", got)
 	}
 	for n := range raw {
 		if args, _ := parseProcArgs(raw[:n]); args != nil && len(args) != 4 {
-			t.Errorf("the first %d bytes have the arguments %q", n, args)
+			t.Errorf("the first %d bytes have the arguments %q, want all four or none", n, args)
 		}
 	}
 }
