@@ -19,10 +19,10 @@ func TestStrayNULsAreText(t *testing.T) {
 		littleEndian("\ufeffBoard Model B\x00\r\n"),
 	} {
 		if IsBinary([]byte(text)) || IsPicture([]byte(text)) {
-			t.Errorf("%.60q counts as binary", text)
+			t.Errorf("%.60q counts as binary, want text", text)
 		}
 		if _, doubt := Decode([]byte(text)); strings.Contains(doubt, "NUL") {
-			t.Errorf("%.60q %s", text, doubt)
+			t.Errorf("Decode(%.60q) warns %q, want no warning about NUL bytes", text, doubt)
 		}
 	}
 }
@@ -40,7 +40,7 @@ func TestFilesAreBinary(t *testing.T) {
 		"PDF":       "%PDF-1.7\n%\xe2\xe3\xcf\xd3\n" + lines + "\x00",
 	} {
 		if !IsBinary([]byte(data)) {
-			t.Errorf("%s counts as text", name)
+			t.Errorf("%s counts as text, want binary", name)
 		}
 	}
 }

@@ -40,7 +40,7 @@ func TestTheCharsetOfALocale(t *testing.T) {
 		"iso-8859-15": {"LANG": "de_DE@euro"},
 	} {
 		if got := LocaleCharset(func(name string) string { return variables[name] }); got != want {
-			t.Errorf("%v has %q", variables, got)
+			t.Errorf("LocaleCharset(%v) = %q, want %q", variables, got, want)
 		}
 	}
 }
@@ -51,7 +51,7 @@ func TestALongStreamIsCutBetweenDeclaredCharacters(t *testing.T) {
 		_, _ = s.Write([]byte(last + strings.Repeat(strings.Repeat("\xd6\xd0", 500)+"\n", 3200) + last))
 		text, doubt, _ := s.Text()
 		if rest := strings.Trim(text, "中.\n"); doubt != "" || rest != strings.TrimSpace(CutMark) {
-			t.Errorf("the text has %.80q, and %s", rest, doubt)
+			t.Errorf("the text has the extra characters %.80q and the warning %q, want only the cut mark", rest, doubt)
 		}
 	}
 }

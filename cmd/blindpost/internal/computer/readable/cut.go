@@ -147,7 +147,8 @@ func (s *Stream) Text() (text, doubt string, cut bool) {
 		text, doubt = s.Charset.Decode(slices.Concat(s.head, s.tail))
 		return Screen(text), doubt, false
 	}
-	head, tail := s.head, s.tail
+	head := s.head
+	tail := s.tail
 	if converted, err := textfile.ToUTF8(head[:64]); err == nil && !bytes.Equal(converted, head[:64]) {
 		mark := []byte{0xfe, 0xff} // it is UTF-16, and the end needs a byte order mark of its own
 		if head[0] == 0xff || head[1] == 0 {
@@ -165,7 +166,8 @@ func (s *Stream) Text() (text, doubt string, cut bool) {
 
 // wholeRunes drops the character that a cut may have split at the end of head and at the start of tail.
 func wholeRunes(head, tail []byte) (_, _ []byte) {
-	last, first := len(head)-1, 0
+	last := len(head) - 1
+	first := 0
 	for last > len(head)-utf8.UTFMax && !utf8.RuneStart(head[last]) {
 		last--
 	}

@@ -71,7 +71,7 @@ func TestScreenAndVerbatim(t *testing.T) {
 		{"\b\x1b[99A\x1b[99999999999999999999Bx", "x", same},
 	} {
 		for name, pair := range map[string][2]string{"Screen": {Screen(tt.in), tt.screen}, "Verbatim": {Verbatim(tt.in), tt.verbatim}} {
-			if got, want := pair[0], pair[1]; want == same && got != tt.in || want != same && got != want {
+			if got, want := pair[0], pair[1]; (want == same && got != tt.in) || (want != same && got != want) {
 				t.Errorf("%s(%q) = %q, want %q", name, tt.in, got, want)
 			}
 		}
@@ -91,7 +91,7 @@ func TestAnApprovalHidesNothing(t *testing.T) {
 			}
 		}
 		if got := Screen(text); !utf8.ValidString(got) || len(got) > len(text) {
-			t.Fatalf("the screen shows %q", got)
+			t.Fatalf("Screen = %q, want valid UTF-8 that is no longer than the input", got)
 		}
 	})
 }
@@ -108,10 +108,10 @@ func TestWhatFitReturnsFits(t *testing.T) {
 		e := json.NewEncoder(&encoded)
 		e.SetEscapeHTML(false)
 		if err := e.Encode(n); err != nil || encoded.Len() > inbox.MaxNotification || cut != (n != in) {
-			t.Fatalf("%d bytes, cut %v: %v", encoded.Len(), cut, err)
+			t.Fatalf("the fitted notification has %d bytes, cut %v (%v), want it within the limit, and cut only if it changed", encoded.Len(), cut, err)
 		}
-		if !utf8.ValidString(n.Body) || n.Body[0] != '<' || !strings.HasSuffix(n.Body, ">") || n.Body != in.Body && !strings.Contains(n.Body, CutMark) {
-			t.Fatalf("the body is %.100q", n.Body)
+		if !utf8.ValidString(n.Body) || n.Body[0] != '<' || !strings.HasSuffix(n.Body, ">") || (n.Body != in.Body && !strings.Contains(n.Body, CutMark)) {
+			t.Fatalf("the body is %.100q, want valid UTF-8 with both ends, and a mark if it was cut", n.Body)
 		}
 	})
 }
@@ -121,7 +121,7 @@ func TestCutKeepsLinesAndCharactersWhole(t *testing.T) {
 		for size := 100; size < 130; size++ {
 			got := Cut(strings.Repeat(unit, 200), size, "\n|")
 			if rest := strings.Trim(strings.ReplaceAll(got, unit, ""), "\n"); rest != "|" || len(got) > size || len(got) < size/2 {
-				t.Fatalf("%d bytes: %q", size, got)
+				t.Fatalf("cutting to %d bytes gives %q, want whole units that fill at least half of that", size, got)
 			}
 		}
 	}
@@ -137,10 +137,10 @@ func TestStreamKeepsBothEnds(t *testing.T) {
 		_, _ = io.WriteString(&s, encode("\x1b[31mlast"))
 		text, doubt, cut := s.Text()
 		if !strings.HasPrefix(text, "first\n0 語") || !strings.HasSuffix(text, "語\nlast") || !strings.Contains(text, CutMark) || doubt != "" || !cut {
-			t.Errorf("%s: %.20q, cut %v: %s", name, text, cut, doubt)
+			t.Errorf("%s: %.20q, cut %v: %s, want both ends, a cut mark and no warning", name, text, cut, doubt)
 		}
 		if kept := len(s.head) + len(s.tail); kept > 3*keptBytes {
-			t.Errorf("%s: it keeps %d bytes", name, kept)
+			t.Errorf("%s: the stream keeps %d bytes, want at most %d", name, kept, 3*keptBytes)
 		}
 	}
 }

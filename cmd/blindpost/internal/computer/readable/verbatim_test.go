@@ -24,7 +24,8 @@ func TestADiffLosesOnlyItsOwnColours(t *testing.T) {
 		plain + "+^[m# x; rm a \\^[m\n":                                      plain + "+^[m# x; rm a \\^[m",
 	} {
 		got := Verbatim(strings.ReplaceAll(coloured, "^", "\x1b"))
-		if got = strings.ReplaceAll(got, "\x1b", "^"); got != want {
+		got = strings.ReplaceAll(got, "\x1b", "^")
+		if got != want {
 			t.Errorf("%q\n gives %q\n  want %q", coloured, got, want)
 		}
 	}
@@ -41,7 +42,7 @@ func TestTheCardOfAScriptDeterminesTheScript(t *testing.T) {
 			read = strings.ReplaceAll(read, "\n", "\r\n")
 		}
 		if read != script {
-			t.Fatalf("the card of %q reads as %q", script, read)
+			t.Fatalf("the card of %q reads as %q, want the original script", script, read)
 		}
 	})
 }
