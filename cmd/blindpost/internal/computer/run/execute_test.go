@@ -18,7 +18,7 @@ func TestOnlyASignalEndsTheWaitForASlowReader(t *testing.T) {
 			signals := make(chan os.Signal, 1)
 			signals <- s
 			if err := awaitOutput(&copying, signals); (err != nil) != givesUp {
-				t.Errorf("after %v: %v", s, err)
+				t.Errorf("awaitOutput after %v = %v, want an error: %v", s, err, givesUp)
 			}
 			time.Sleep(time.Hour)
 		})

@@ -25,7 +25,7 @@ func TestANonBlockingTerminalLosesNothing(t *testing.T) {
 		o := output{destination: &terminal, record: io.Discard, isTerminal: true}
 		o.Write([]byte("progress"))
 		if o.lost != nil || terminal.shown.String() != "progress" {
-			t.Errorf("it shows %q: %v", &terminal.shown, o.lost)
+			t.Errorf("the terminal shows %q (lost: %v), want all of the output", &terminal.shown, o.lost)
 		}
 	})
 }

@@ -24,14 +24,14 @@ import (
 	"blindpost/internal/shellquote"
 )
 
-const about = `Run a command, and report its result, its time and its last lines to the paired phones.
+const about = `Run a command, and report its result, its duration and its last lines to the paired phones.
 Its input, output, signals and exit status pass through.
 With --ask it runs only after a phone has approved this command line.
 With --expect-end the phones also ring if no run of the job ends in time. --expect
 checks in at the start instead, so it does not notice a job that hangs or is killed.
 ` + askcmd.AboutRepeats + ` The relay repeats an alarm.
 
-Exit status: that of the command, also if the report fails. Otherwise 125 not approved,
+Exit status: that of the command, even if the report fails. Otherwise 125 not approved,
 misuse or lost output, 126 it cannot be executed, 127 it was not found.`
 
 // The exit statuses of run itself are those of env and timeout.

@@ -53,7 +53,7 @@ func (s *streams) connect(name string, destination, record io.Writer) (*os.File,
 	}
 	readEnd, writeEnd, err := os.Pipe()
 	if err != nil {
-		return nil, fmt.Errorf("failed to make a pipe: %w", err)
+		return nil, fmt.Errorf("failed to create a pipe: %w", err)
 	}
 	s.copied = append(s.copied, &output{
 		readEnd:     readEnd,
