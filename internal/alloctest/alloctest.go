@@ -18,6 +18,6 @@ func AtMost(t Test, limit int, f func()) {
 	f()
 	runtime.ReadMemStats(&after)
 	if got := after.TotalAlloc - before.TotalAlloc; got > uint64(limit) {
-		t.Errorf("it has allocated %d bytes, and may allocate %d", got, limit)
+		t.Errorf("allocated %d bytes, want at most %d", got, limit)
 	}
 }
