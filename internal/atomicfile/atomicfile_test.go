@@ -19,11 +19,11 @@ func TestWriteReplacesAndLeavesNothingElse(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := os.ReadFile(name); err != nil || string(got) != content {
-			t.Errorf("the file has %q: %v", got, err)
+			t.Errorf("after Write the file has %q (%v), want %q", got, err, content)
 		}
 	}
 	if info, _ := os.Stat(name); runtime.GOOS != "windows" && info.Mode().Perm() != 0o640 {
-		t.Errorf("the mode is %v", info.Mode())
+		t.Errorf("the mode is %v, want 0640", info.Mode())
 	}
 	occupied := filepath.Join(dir, "directory")
 	if err := os.Mkdir(occupied, 0o700); err != nil {
@@ -33,7 +33,7 @@ func TestWriteReplacesAndLeavesNothingElse(t *testing.T) {
 		t.Error("a directory was replaced")
 	}
 	if entries, _ := os.ReadDir(dir); len(entries) != 2 {
-		t.Errorf("the directory has %v", entries)
+		t.Errorf("the directory has %v, want two entries and no temporary file", entries)
 	}
 }
 
@@ -58,7 +58,7 @@ func TestOfConcurrentCreatorsOneWins(t *testing.T) {
 		t.Errorf("the file has %q, which is not the content of the only winner", got)
 	}
 	if entries, _ := os.ReadDir(dir); len(entries) != 1 {
-		t.Errorf("the directory has %v", entries)
+		t.Errorf("the directory has %v, want one file", entries)
 	}
 }
 
@@ -81,6 +81,6 @@ func TestSweepsDoNotDisturbWriters(t *testing.T) {
 	}
 	writers.Wait()
 	if entries, _ := os.ReadDir(dir); len(entries) != 4 {
-		t.Errorf("the directory has %v", entries)
+		t.Errorf("the directory has %v, want four files", entries)
 	}
 }
