@@ -62,11 +62,11 @@ func TestDetail(t *testing.T) {
 	diff := "commit 1\n\n    - a list\n--- a/q.sql\n+++ b/q.sql\n@@ -1,3 +1,2 @@\n--- note\n\n-limit 1\n+limit 2\n--- a/r\n+++ b/r\n@@ -0,0 +1 @@\n+x\n\\ No newline at end of file\n"
 	want := "@commit 1|@|@    - a list|@--- a/q.sql|@+++ b/q.sql|@@@ -1,3 +1,2 @@|--- note|@|-limit [1]|+limit [2]|@--- a/r|@+++ b/r|@@@ -0,0 +1 @@|+x|@\\ No newline at end of file|@|"
 	if b := Detail(diff); b.Type != Diff || b.Computed || b.Content() != diff || marked(b) != want {
-		t.Errorf("the block is %q", marked(b))
+		t.Errorf("Detail of a diff = %q, want a diff block marked as %q", marked(b), want)
 	}
 	for _, text := range []string{"", "- milk\n+ eggs", "see\n@@ -1 +1 @@\n-a\n+b"} {
 		if b := Detail(text); b.Type != Code || b.Content() != text {
-			t.Errorf("%q is %+v", text, b)
+			t.Errorf("Detail(%q) = %+v, want a code block with that text", text, b)
 		}
 	}
 }
@@ -103,7 +103,7 @@ func TestADegenerateDiffTakesLittleMemory(t *testing.T) {
 		block := Detail(text)
 		runtime.ReadMemStats(&after)
 		if allocated := (after.TotalAlloc - before.TotalAlloc) >> 20; allocated > 40 {
-			t.Errorf("%s: %d MiB were allocated", name, allocated)
+			t.Errorf("%s: %d MiB were allocated, want at most 40", name, allocated)
 		}
 		if block.Type != Diff || block.Content() != text || Patch("", text).Content() != text {
 			t.Errorf("%s: the block does not hold the text", name)
