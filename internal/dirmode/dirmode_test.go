@@ -25,7 +25,8 @@ func TestRestrict(t *testing.T) {
 		"temporary, not sticky": {mode: 0o777, want: 0o777, temp: true, warning: left},
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir, user := t.TempDir(), os.Geteuid()
+			dir := t.TempDir()
+			user := os.Geteuid()
 			if c.foreign {
 				user++
 			}
