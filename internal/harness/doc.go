@@ -89,7 +89,7 @@ const Patience = 2 * time.Minute
 func Eventually(t testing.TB, what string, holds func() bool) {
 	t.Helper()
 	if !poll(Patience, holds) {
-		t.Fatalf("waited in vain for %s", what)
+		t.Fatalf("timed out waiting for %s", what)
 	}
 }
 

@@ -284,7 +284,7 @@ func (p *Phone) eventually(what string, holds func() bool) {
 		holds = p.askingAgain(holds)
 	}
 	if !poll(p.options.Patience, holds) {
-		p.t.Fatalf("waited in vain for %s; %v", what, p)
+		p.t.Fatalf("timed out waiting for %s; %v", what, p)
 	}
 }
 

@@ -114,7 +114,7 @@ func (p *Process) Write(b []byte) (int, error) { return p.stdin.Write(b) }
 func (p *Process) Enter(line string) {
 	p.t.Helper()
 	if _, err := io.WriteString(p, line+"\n"); err != nil {
-		p.t.Fatalf("no input is taken (%v) by %v", err, p)
+		p.t.Fatalf("failed to write input (%v) to %v", err, p)
 	}
 }
 
@@ -155,7 +155,7 @@ func (p *Process) Wait() int {
 	select {
 	case <-p.done:
 	case <-time.After(p.Patience):
-		p.t.Fatalf("no end within %v of %v", p.Patience, p)
+		p.t.Fatalf("timed out after %v waiting for the exit of %v", p.Patience, p)
 	}
 	return p.status
 }
@@ -254,7 +254,7 @@ func (p *Process) Omits(patterns ...string) *Process {
 	p.t.Helper()
 	for _, pattern := range patterns {
 		if compileWrapped(pattern).MatchString(p.Output.String()) {
-			p.t.Fatalf("a match for %q from %v", pattern, p)
+			p.t.Fatalf("unwanted match for %q from %v", pattern, p)
 		}
 	}
 	return p

@@ -60,7 +60,7 @@ func (p *Phone) AwaitCount(n int) (shown []Request) {
 	if n == 0 {
 		p.Settle()
 		if len(p.Requests()) > 0 {
-			p.t.Fatalf("a request was on its way; %v", p)
+			p.t.Fatalf("the phone has received a request, want none; %v", p)
 		}
 	}
 	return shown

@@ -10,7 +10,9 @@ import (
 
 // http stands for curl, which `make test` does not require.
 func (w *world) http(args []string) {
-	want, method, url := w.number(args[0]), args[1], args[2]
+	want := w.number(args[0])
+	method := args[1]
+	url := args[2]
 	var body string
 	header := http.Header{}
 	for _, arg := range args[3:] {

@@ -25,7 +25,8 @@ type scriptPhone struct {
 }
 
 func (w *world) phone(args []string) {
-	name, verb := args[0], args[1]
+	name := args[0]
+	verb := args[1]
 	args = args[2:]
 	if w.negated && verb != "notified" {
 		w.Fatalf("only notified can be negated")

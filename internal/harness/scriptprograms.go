@@ -91,7 +91,8 @@ func (w *world) command(args ...string) *exec.Cmd {
 }
 
 func (w *world) start(args []string) {
-	name, program := args[0], args[1:]
+	name := args[0]
+	program := args[1:]
 	if old := w.processes[name]; old != nil && !old.Ended() {
 		w.Fatalf("%s is still running", name)
 	}
