@@ -65,18 +65,18 @@ func TestPhonesAreToldWhichAlarmIsOver(t *testing.T) {
 				m.Receive(now, inbox.Payload{From: inbox.Key{1}, Kind: hello.Kind, Time: now, Live: true, Body: must(json.Marshal(hello.Body))})
 			})
 			if err := tt.call(t.Context(), s); err != nil {
-				t.Fatalf("%s: %v", name, err)
+				t.Fatalf("%s: the call failed: %v", name, err)
 			}
 			if tt.want == "" && len(transport.stored) == 0 {
 				return
 			}
 			if tt.want == "" || len(transport.stored) != 1 {
-				t.Fatalf("%s: %d messages were sent", name, len(transport.stored))
+				t.Fatalf("%s: %d messages were sent, want one with %q, or none if that is empty", name, len(transport.stored), tt.want)
 			}
 			msg := transport.stored[0]
 			body := string(must(json.Marshal(msg.Body)))
 			if !strings.Contains(body, tt.want) || msg.Urgency != tt.urgency {
-				t.Errorf("%s: the phone got %s with the urgency %v", name, body, msg.Urgency)
+				t.Errorf("%s: the phone got %s with the urgency %v, want %q and %v", name, body, msg.Urgency, tt.want, tt.urgency)
 			}
 		})
 	}

@@ -75,7 +75,7 @@ func TestWhichPhonesAnAlarmIsCarriedTo(t *testing.T) {
 			t.Errorf("%s: it has the delay %v at the age of %v", name, next.Delay, next.Age)
 		}
 		if next.Repeat != a.RequestedRepeat || !slices.Equal(next.RingOnce, next.Phones) { // none has the feature
-			t.Errorf("%s: it repeats every %v, except on %d phones", name, next.Repeat, len(next.RingOnce))
+			t.Errorf("%s: it repeats every %v, except on %d phones, want the requested interval, with all phones excepted", name, next.Repeat, len(next.RingOnce))
 		}
 		a.Phones = next.Phones
 		a.Audience = next.Audience

@@ -15,7 +15,8 @@ import (
 // guardScenario is a connected computer with two open web apps of today.
 func guardScenario(t *testing.T) (w *world, ann, bob *device) {
 	w = newWorld(1, t.Fatalf)
-	ann, bob = w.addGuardPhone(), w.addGuardPhone()
+	ann = w.addGuardPhone()
+	bob = w.addGuardPhone()
 	w.connect()
 	w.setPage(ann, visible)
 	w.setPage(bob, visible)
@@ -42,8 +43,9 @@ func TestARequestFailsIfItIsRefusedForAPhoneThatItNeeds(t *testing.T) {
 	w, _, bob := guardScenario(t)
 	bob.refusing = true
 	c := w.askCard(needsTwo, time.Hour)
-	if w.run(time.Second); !errors.Is(c.Err, errRefused) || !slices.Equal(problems(c), []inbox.Problem{inbox.NotAccepted}) {
-		t.Errorf("it has ended with %v and %v", c.Err, c.Warnings)
+	w.run(time.Second)
+	if !errors.Is(c.Err, errRefused) || !slices.Equal(problems(c), []inbox.Problem{inbox.NotAccepted}) {
+		t.Errorf("the request ended with %v and the warnings %v, want errRefused and NotAccepted", c.Err, c.Warnings)
 	}
 }
 
@@ -65,7 +67,8 @@ func TestTheSecondPhoneRingsAgainAlthoughTheFirstHasAnswered(t *testing.T) {
 	w.fromPhone(ann, inboxtest.Opened(c.id))
 	w.approve(ann, 0)
 	w.setPage(ann, closed)
-	if w.run(10 * time.Minute); ann.pushes != 0 || bob.pushes != 2 {
+	w.run(10 * time.Minute)
+	if ann.pushes != 0 || bob.pushes != 2 {
 		t.Errorf("the first phone has %d pushes, and the second %d", ann.pushes, bob.pushes)
 	}
 }
@@ -77,7 +80,8 @@ func TestThePhoneWithThePasskeyRingsAgainAlthoughAnotherHasOpenedTheRequest(t *t
 	c := w.askCard(inbox.Request{Card: card.Card{Type: card.Approval, Title: "Drop the table?", Verify: true}}, time.Hour)
 	w.run(time.Second)
 	w.fromPhone(ann, inboxtest.Opened(c.id))
-	if w.run(10 * time.Minute); bob.pushes != 2 {
-		t.Errorf("it has %d pushes", bob.pushes)
+	w.run(10 * time.Minute)
+	if bob.pushes != 2 {
+		t.Errorf("the phone with the passkey got %d pushes, want 2", bob.pushes)
 	}
 }

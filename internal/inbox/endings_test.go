@@ -40,7 +40,8 @@ func TestRequirePushFailsIfTheTimeEndsBeforeTheReport(t *testing.T) {
 		w.setPage(app, closed)
 		app.subscribed = false
 		c := w.notify(size, 2*latency+time.Millisecond, inbox.Options{RequirePush: true, Phones: []inbox.Key{app.key}})
-		if w.run(time.Minute); !c.stored[app] || !errors.Is(c.Err, inbox.ErrCannotRing) {
+		w.run(time.Minute)
+		if !c.stored[app] || !errors.Is(c.Err, inbox.ErrCannotRing) {
 			t.Errorf("%d bytes: stored %v, and it has ended with %v", size, c.stored[app], c.Err)
 		}
 	}
@@ -52,8 +53,9 @@ func TestALongNotificationThatHasSucceededRingsAfterAnOutage(t *testing.T) {
 	c := w.notify(5000, time.Minute, inbox.Options{Phones: []inbox.Key{app.key}})
 	w.run(2 * latency) // the relay has the text, and the preview has just left
 	w.outage(30 * time.Second)
-	if w.run(2 * time.Minute); !c.Done || c.Err != nil || c.rung[app].IsZero() {
-		t.Errorf("done %v with %v; rung at %v", c.Done, c.Err, c.rung[app])
+	w.run(2 * time.Minute)
+	if !c.Done || c.Err != nil || c.rung[app].IsZero() {
+		t.Errorf("notification: done %v, error %v, rung at %v; want a success that has rung", c.Done, c.Err, c.rung[app])
 	}
 }
 
@@ -61,8 +63,9 @@ func TestARequestFailsIfItIsRefusedForAllPhonesThatCanShowIt(t *testing.T) {
 	w, app, _ := scenario(t)
 	app.refusing = true
 	c := w.askCard(inbox.Request{Card: card.Card{Type: card.Form, Title: "Which?"}}, time.Hour)
-	if w.run(time.Second); !errors.Is(c.Err, errRefused) {
-		t.Errorf("done %v with %v", c.Done, c.Err)
+	w.run(time.Second)
+	if !errors.Is(c.Err, errRefused) {
+		t.Errorf("request: done %v, error %v, want errRefused", c.Done, c.Err)
 	}
 }
 
@@ -71,7 +74,7 @@ func TestARequestWhoseAnnouncementMayHaveArrivedSaysSo(t *testing.T) {
 	c := w.ask(inbox.PlainRequest{Text: "Run?"}, time.Minute, inbox.Options{Phones: []inbox.Key{app.key}})
 	w.computer(func() { w.settle(w.held[0], inbox.Result{Err: errNoNetwork, Unknown: true}) })
 	if !errors.Is(c.Err, errNoNetwork) || !errors.Is(c.Err, inbox.ErrUnknown) {
-		t.Errorf("it has ended with %v; unknown: %v", c.Err, errors.Is(c.Err, inbox.ErrUnknown))
+		t.Errorf("the request ended with %v (unknown: %v), want both errNoNetwork and ErrUnknown", c.Err, errors.Is(c.Err, inbox.ErrUnknown))
 	}
 }
 

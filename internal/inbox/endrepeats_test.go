@@ -48,7 +48,7 @@ func TestAProblemThatComesBackRepeatsAlthoughItsEndWaitsInTheOutbox(t *testing.T
 	w.queue(inbox.Notification{Title: "Firing", Priority: inbox.PriorityHigh}, inbox.Options{RepeatGroup: "disk", Repeat: time.Minute})
 	w.run(time.Minute)
 	if got := w.m.Outbox(w.now).Repeating; got != 1 {
-		t.Errorf("%d repeat", got)
+		t.Errorf("Outbox().Repeating = %d, want 1", got)
 	}
 }
 
@@ -60,7 +60,7 @@ func TestEndRepeatsAlsoReachesTheOutbox(t *testing.T) {
 		w.m.EndRepeats("backup")
 		w.run(5 * time.Minute)
 		if d.pushes != 1 {
-			t.Errorf("after %v: %d pushes", pause, d.pushes)
+			t.Errorf("after %v: %d pushes, want 1", pause, d.pushes)
 		}
 	}
 }

@@ -18,7 +18,8 @@ import (
 // scenario is a connected computer with an open web app and an open Skald app.
 func scenario(t *testing.T) (w *world, app, plain *device) {
 	w = newWorld(1, t.Fatalf)
-	app, plain = w.addPhone(true), w.addPhone(false)
+	app = w.addPhone(true)
+	plain = w.addPhone(false)
 	w.connect()
 	w.setPage(app, visible)
 	w.setPage(plain, visible)
@@ -60,11 +61,13 @@ func TestOnlyAChosenPhoneIsAskedAndCounts(t *testing.T) {
 	w, app, plain := scenario(t)
 	c := w.asked(inbox.PlainRequest{Text: "Deploy?"}, inbox.Options{Phones: []inbox.Key{app.key}})
 	w.approvePlain(plain, c.id)
-	if w.run(time.Second); c.Done || len(plain.list) > 0 {
-		t.Fatalf("done: %v; the other phone has %v", c.Done, plain.list)
+	w.run(time.Second)
+	if c.Done || len(plain.list) > 0 {
+		t.Fatalf("done: %v; the other phone has %v, want the request still open and absent from that phone", c.Done, plain.list)
 	}
-	if w.approve(app, 0); !c.Answer.Yes {
-		t.Errorf("%+v, %v", c.Answer, c.Err)
+	w.approve(app, 0)
+	if !c.Answer.Yes {
+		t.Errorf("after the chosen phone approved, the answer is %+v (%v), want a yes", c.Answer, c.Err)
 	}
 }
 
@@ -74,7 +77,7 @@ func TestANotificationFailsForTheSecondPhone(t *testing.T) {
 	c := w.notify(10, time.Minute, inbox.Options{})
 	w.run(time.Second)
 	if all := inbox.PhoneErrors(c.Err); len(all) != 1 || all[0].Phone != plain.key || !errors.Is(c.Err, errRefused) {
-		t.Errorf("it has ended with %v", c.Err)
+		t.Errorf("the notification ended with %v, want errRefused for the second phone only", c.Err)
 	}
 }
 
@@ -85,7 +88,7 @@ func TestARequestFailsOnlyIfItIsRefusedForAllPhones(t *testing.T) {
 	plain.refusing = true
 	both := w.asked(inbox.PlainRequest{Text: "both"}, inbox.Options{})
 	if one.Done || !slices.Equal(problems(one), []inbox.Problem{inbox.NotAccepted}) || !errors.Is(both.Err, errRefused) {
-		t.Errorf("for one phone: %v, %v; for both: %v", one.Err, one.Warnings, both.Err)
+		t.Errorf("refused for one phone: %v, %v, want only a NotAccepted warning; refused for both: %v, want errRefused", one.Err, one.Warnings, both.Err)
 	}
 }
 
@@ -94,11 +97,12 @@ func TestAPhoneThatCannotShowARequestGetsANotice(t *testing.T) {
 	text := strings.Repeat("x", 27_000) + " rm -rf"
 	c := w.asked(inbox.PlainRequest{Text: text}, inbox.Options{})
 	w.approvePlain(plain, c.id)
-	if w.run(time.Second); c.Done || len(plain.list) > 0 || !slices.Equal(problems(c), []inbox.Problem{inbox.CannotShow}) {
+	w.run(time.Second)
+	if c.Done || len(plain.list) > 0 || !slices.Equal(problems(c), []inbox.Problem{inbox.CannotShow}) {
 		t.Fatalf("done: %v, with %v; the Skald app has %d cards", c.Done, c.Warnings, len(plain.list))
 	}
 	if shown := app.cards.Cards()[0].Card; shown.Title != text || shown.Cut {
-		t.Errorf("the web app shows %d bytes", len(shown.Title))
+		t.Errorf("the web app shows %d bytes, want all %d, uncut", len(shown.Title), len(text))
 	}
 	alone := w.asked(inbox.PlainRequest{Text: text}, inbox.Options{Phones: []inbox.Key{plain.key}})
 	if !errors.Is(alone.Err, inbox.ErrCannotShow) || !errors.Is(alone.Err, inbox.ErrTooLarge) {
@@ -108,8 +112,9 @@ func TestAPhoneThatCannotShowARequestGetsANotice(t *testing.T) {
 	t.Log("A web app of today does not know the card of tomorrow.")
 	w.m.SetFeatures(app.key, []string{"cards", "card.approval"})
 	form := w.askCard(inbox.Request{Card: card.Card{Type: card.Form, Title: "Which?"}}, time.Minute)
-	if w.run(2 * time.Second); !errors.Is(form.Err, inbox.ErrCannotShow) || errors.Is(form.Err, inbox.ErrTooLarge) {
-		t.Errorf("a form: %v", form.Err)
+	w.run(2 * time.Second)
+	if !errors.Is(form.Err, inbox.ErrCannotShow) || errors.Is(form.Err, inbox.ErrTooLarge) {
+		t.Errorf("asking with a form gave %v, want ErrCannotShow and not ErrTooLarge", form.Err)
 	}
 }
 
@@ -120,7 +125,8 @@ func TestAYesNeedsTheWholeBody(t *testing.T) {
 	hash := string(app.mailbox[0].body)
 	_, hash, _ = strings.Cut(hash, `"hash":"`)
 	w.fromPhone(app, inboxtest.Request{ID: c.id, Hash: hash[:43]}.Answer(card.Response{Yes: true}))
-	if w.run(time.Second); c.Done {
+	w.run(time.Second)
+	if c.Done {
 		t.Errorf("a yes to the announcement has settled it: %+v", c.Answer)
 	}
 }
@@ -136,26 +142,28 @@ func TestACardIsWholeOrMarked(t *testing.T) {
 		p := inbox.PlainRequest{Text: text(200), Detail: text([]int{8000, 30_000, 150_000}[rng.IntN(3)])}
 		c := w.asked(p, inbox.Options{})
 		w.run(30 * time.Second)
-		shown, item := app.cards.Cards()[0].Card, plain.list[0]
+		shown := app.cards.Cards()[0].Card
+		item := plain.list[0]
 		for _, s := range []struct {
 			text string
 			cut  bool
 		}{{shown.Title + shown.Blocks[0].Text, shown.Cut}, {item.Summary + item.Detail, item.Cut}} {
 			whole := strings.HasSuffix(s.text, p.Detail)
 			if !strings.Contains(s.text, p.Text) || whole == s.cut || s.cut != strings.Contains(s.text, "\n[CUT: ") || strings.ContainsRune(s.text, '\uFFFD') {
-				t.Fatalf("seed %d: whole %v, cut %v", seed, whole, s.cut)
+				t.Fatalf("seed %d: whole %v, cut %v, want intact text, and a detail that is either whole or marked as cut", seed, whole, s.cut)
 			}
 		}
 		if shown.Cut != (len(p.Text)+len(p.Detail) > card.MaxSize) {
-			t.Fatalf("seed %d: %d bytes, cut %v", seed, len(p.Text)+len(p.Detail), shown.Cut)
+			t.Fatalf("seed %d: %d bytes, cut %v, want a cut exactly above card.MaxSize", seed, len(p.Text)+len(p.Detail), shown.Cut)
 		}
 		w.approvePlain(plain, c.id)
-		if w.run(time.Second); !c.Answer.Yes || c.Answer.Cut != item.Cut {
+		w.run(time.Second)
+		if !c.Answer.Yes || c.Answer.Cut != item.Cut {
 			t.Fatalf("seed %d: the phone's card is cut: %v; the answer is %+v", seed, item.Cut, c.Answer)
 		}
 		p.Whole = true
 		if _, err := w.m.Ask(w.now, time.Time{}, "whole", must(inbox.FromPlain(p))); errors.Is(err, inbox.ErrTooLarge) != shown.Cut {
-			t.Fatalf("seed %d: cut %v, and with Whole: %v", seed, shown.Cut, err)
+			t.Fatalf("seed %d: cut %v, and with Whole: %v, want ErrTooLarge exactly if it is cut", seed, shown.Cut, err)
 		}
 	}
 }
@@ -164,7 +172,7 @@ func TestATextIsNeverCut(t *testing.T) {
 	w, _, _ := scenario(t)
 	r := must(inbox.FromPlain(inbox.PlainRequest{Text: strings.Repeat("x", card.MaxSize+1), Detail: "detail"}))
 	if _, err := w.m.Ask(w.now, time.Time{}, "id", r); !errors.Is(err, inbox.ErrTooLarge) {
-		t.Errorf("got %v", err)
+		t.Errorf("Ask with an oversized text = %v, want ErrTooLarge", err)
 	}
 }
 
@@ -175,12 +183,13 @@ func TestThePhoneIsToldWhatItsAnswerDid(t *testing.T) {
 		w.run(time.Second)
 		id := w.approve(app, 0)
 		if early := app.cards.Outcome(id); early != "" || !c.Answer.Yes {
-			t.Fatalf("before the caller has spoken: %q, %+v", early, c.Answer)
+			t.Fatalf("before the caller confirmed, the outcome is %q and the answer %+v, want no outcome and a yes", early, c.Answer)
 		}
 		if said != "nothing" {
 			w.computer(func() { w.m.Confirm(c.Answer, said) })
 		}
-		if w.run(time.Minute); app.cards.Outcome(id) != want {
+		w.run(time.Minute)
+		if app.cards.Outcome(id) != want {
 			t.Errorf("the caller has said %s, and the phone hears %q", said, app.cards.Outcome(id))
 		}
 	}
@@ -193,7 +202,8 @@ func TestThePhoneIsToldWhyARequestHasEnded(t *testing.T) {
 		if cause != nil {
 			w.computer(func() { w.m.Cancel(w.now, c.Call, cause) })
 		}
-		if w.run(time.Minute); app.cards.Ended(c.id) != want || len(app.cards.Cards()) > 0 {
+		w.run(time.Minute)
+		if app.cards.Ended(c.id) != want || len(app.cards.Cards()) > 0 {
 			t.Errorf("want %s, got %q", want, app.cards.Ended(c.id))
 		}
 	}
@@ -204,19 +214,21 @@ func TestRequirePush(t *testing.T) {
 	required := inbox.Options{RequirePush: true, Phones: []inbox.Key{app.key}}
 	w.setPage(app, closed)
 	good := w.notify(5000, time.Minute, required)
-	if w.run(2 * time.Second); !good.Done || good.Err != nil || good.rung[app].IsZero() {
-		t.Fatalf("with a subscription: done %v, %v", good.Done, good.Err)
+	w.run(2 * time.Second)
+	if !good.Done || good.Err != nil || good.rung[app].IsZero() {
+		t.Fatalf("with a subscription: done %v, %v, want a success that has rung", good.Done, good.Err)
 	}
 	app.subscribed = false
 	first := w.notify(10, time.Minute, required)
 	w.run(2 * time.Second)
 	second := w.asked(inbox.PlainRequest{Text: "Run?"}, required)
 	if !errors.Is(first.Err, inbox.ErrCannotRing) || !first.stored[app] || !errors.Is(second.Err, inbox.ErrCannotRing) || second.stored[app] {
-		t.Errorf("without one: %v, stored %v; %v, stored %v", first.Err, first.stored[app], second.Err, second.stored[app])
+		t.Errorf("without a subscription: first %v, stored %v; second %v, stored %v; want ErrCannotRing for both, and only the first stored", first.Err, first.stored[app], second.Err, second.stored[app])
 	}
 	plain.subscribed = false
 	online := w.notify(10, time.Minute, inbox.Options{RequirePush: true, Phones: []inbox.Key{plain.key}})
-	if w.run(15 * time.Second); !online.Done || online.Err != nil {
+	w.run(15 * time.Second)
+	if !online.Done || online.Err != nil {
 		t.Errorf("a connected phone needs no push: done %v, %v", online.Done, online.Err)
 	}
 
@@ -236,7 +248,7 @@ func TestAClockThatIsFarOffIsNamed(t *testing.T) {
 	w.run(time.Second)
 	c := w.asked(inbox.PlainRequest{Text: "Run?"}, inbox.Options{})
 	if want := []inbox.Warning{{Problem: inbox.PhoneClock, Phone: app.key, Offset: -8 * 24 * time.Hour}}; !slices.Equal(c.Warnings, want) {
-		t.Errorf("the warnings are %+v", c.Warnings)
+		t.Errorf("the warnings are %+v, want %+v", c.Warnings, want)
 	}
 	if !w.shows(plain, c) {
 		t.Error("a Skald app whose clock is 90 s ahead hides a card of 60 s")
@@ -245,11 +257,13 @@ func TestAClockThatIsFarOffIsNamed(t *testing.T) {
 
 func TestChecksAreAnsweredAtOnceUntilTheyWouldMeetTheLimit(t *testing.T) {
 	w, _, _ := scenario(t)
-	began, quick := w.now, 0
+	began := w.now
+	quick := 0
 	for done := 0; done < 40; done++ {
 		var c *inbox.Call
 		w.computer(func() { c = w.m.Check(w.now, time.Time{}, 0) })
-		if w.run(100 * time.Millisecond); c.Done {
+		w.run(100 * time.Millisecond)
+		if c.Done {
 			quick++
 		}
 		for !c.Done {

@@ -70,7 +70,7 @@ func TestMutations(t *testing.T) {
 			cmd.Env = append(os.Environ(), "START=1", "SEED=", "SEEDS=1000")
 			out, _ := cmd.CombinedOutput()
 			if !strings.Contains(string(out), "--- FAIL: "+m.test) || strings.Contains(string(out), "too tame") {
-				t.Fatalf("%s has not found it:\n%s", m.test, out)
+				t.Fatalf("%s did not detect the mutation:\n%s", m.test, out)
 			}
 			t.Logf("%.400s", out)
 		})

@@ -171,7 +171,8 @@ func (m *Machine) nextNotification(now time.Time, p *phone) *Message {
 		most = 1
 	}
 	targets := nextBatch(withoutBacklog(p, waiting), most)
-	class, gap := classNotification, routineGap
+	class := classNotification
+	gap := routineGap
 	// A caller that overtakes notifications of high priority takes their class, so that it does not delay them further.
 	if slices.ContainsFunc(waiting, isUrgent) {
 		class = classAlarm
@@ -226,7 +227,8 @@ func (m *Machine) noteMessage(now time.Time, p *phone, targets []*target) *Messa
 
 // noteFor returns a notification in the form that its phone understands.
 func (m *Machine) noteFor(now time.Time, t *target) sentNote {
-	c, p := t.call, t.phone
+	c := t.call
+	p := t.phone
 	n := sentNote{Notification: c.note.Notification}
 	if t.missesPicture() {
 		n.Notification = n.WithoutPicture()

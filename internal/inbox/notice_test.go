@@ -19,7 +19,7 @@ func TestANoticeSendsNobodyToAComputerWhereNothingWaits(t *testing.T) {
 	} {
 		body := new(Machine).notice(tt.targets).Body
 		if strings.Contains(body, "at the computer") != tt.want {
-			t.Errorf("the notice for %s is %q", tt.name, body)
+			t.Errorf("the notice for %s is %q, want a mention of the computer: %v", tt.name, body, tt.want)
 		}
 	}
 }

@@ -99,7 +99,8 @@ func (m *Machine) reviewNote(now time.Time, c *Call) {
 
 // warnOfOpenPush is for a notification that the relay has, but whose call ends before all is known about its push.
 func (m *Machine) warnOfOpenPush(t *target) {
-	c, p := t.call, t.phone
+	c := t.call
+	p := t.phone
 	if t.refused() { // its preview
 		m.addWarning(c, t.refusal())
 		return

@@ -17,7 +17,8 @@ type unconfirmedNumber struct {
 
 // giveNumber numbers a notification that is about to leave.
 func (m *Machine) giveNumber(t *target) {
-	c, p := t.call, t.phone
+	c := t.call
+	p := t.phone
 	if i := slices.IndexFunc(p.unconfirmed, func(u unconfirmedNumber) bool { return u.ID == c.note.id }); i >= 0 {
 		t.number = p.unconfirmed[i].Number
 		t.isRepeat = true

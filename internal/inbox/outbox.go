@@ -106,7 +106,8 @@ func (c *Call) replaces(old *Call) bool {
 // and those that have reached a phone: otherwise one phone that the relay refuses would block all others.
 // Pictures do not count, because they give way first.
 func evictionsFor(c *Call, queued []*Call) (evicted []*Call, fits bool) {
-	count, size := len(queued)+1, c.note.textSize()
+	count := len(queued) + 1
+	size := c.note.textSize()
 	for _, old := range queued {
 		size += old.note.textSize()
 	}

@@ -47,10 +47,10 @@ func TestABurstSharesMessagesAndAnAlarmOvertakesIt(t *testing.T) {
 	w.run(90 * time.Second)
 	for _, d := range append(others, d) {
 		if rung, ok := alarm.rung[d]; !ok || rung.Sub(alarm.began) > 5*time.Second {
-			t.Errorf("the alarm has rung after %v", rung.Sub(alarm.began))
+			t.Errorf("the alarm has rung after %v, want a ring within 5s", rung.Sub(alarm.began))
 		}
 		if stored := w.m.Outbox(w.now).Waiting == 0; !stored || d.pushes > 12 {
-			t.Errorf("all are stored: %v, with %d pushes", stored, d.pushes)
+			t.Errorf("all are stored: %v, with %d pushes, want all stored with at most 12 pushes", stored, d.pushes)
 		}
 	}
 	if got := w.open(d); len(got) != 301 || d.cards.Lost() != 0 {
@@ -84,7 +84,7 @@ func TestACallerDoesNotWaitBehindABacklogForASkaldApp(t *testing.T) {
 	direct := w.notify(10, 2*time.Minute, inbox.Options{})
 	w.run(70 * time.Second)
 	if !direct.Done || direct.Err != nil {
-		t.Errorf("the call has ended: %v, with %v", direct.Done, direct.Err)
+		t.Errorf("the call has ended: %v, with %v, want a success", direct.Done, direct.Err)
 	}
 }
 
@@ -103,7 +103,7 @@ func TestThePhoneCountsWhatItsMailboxHasDropped(t *testing.T) {
 	w.kill(0)
 	w.run(time.Minute)
 	if missed := w.m.Outbox(w.now).Missed; !slices.Equal(missed, []inbox.Missed{{Phone: d.key, Count: 31}}) {
-		t.Errorf("the computer knows of %+v", missed)
+		t.Errorf("Outbox().Missed = %+v, want 31 for the phone", missed)
 	}
 }
 
@@ -126,11 +126,11 @@ func TestAFullOutboxGivesUpLowPriorityFirst(t *testing.T) {
 		accepted bool
 	}{{low, false}, {routine, true}, {routine, false}, {urgent, true}, {urgent, true}, {urgent, false}} {
 		if c := w.queue(large(step.n), inbox.Options{}); (c != nil) != step.accepted {
-			t.Fatalf("step %d: accepted %v", i, c != nil)
+			t.Fatalf("step %d: accepted %v, want %v", i, c != nil, step.accepted)
 		}
 	}
 	if s := w.m.Outbox(w.now); s.Waiting != room || s.Lost.Count != 3 {
-		t.Errorf("the outbox is %+v", s)
+		t.Errorf("the outbox is %+v, want %d waiting and 3 lost", s, room)
 	}
 	w.run(2 * time.Hour)
 	got := w.open(d)
@@ -145,7 +145,7 @@ func TestAPhoneThatTheRelayRefusesDoesNotBlockTheOthers(t *testing.T) {
 	n := inbox.Notification{Body: strings.Repeat(".", 60_000)}
 	for i := range 80 {
 		if w.queue(n, inbox.Options{}) == nil {
-			t.Fatalf("number %d is refused", i)
+			t.Fatalf("the outbox refused notification %d, want it queued", i)
 		}
 		w.run(time.Minute)
 	}
@@ -216,7 +216,7 @@ func TestTheNumberOfALostNotificationIsNotUsedAgain(t *testing.T) {
 	w, d := lockedPhone(t)
 	lost := w.killedOnItsWay(false)
 	if saved := string(must(json.Marshal(w.disk))); !strings.Contains(saved, "id0") || strings.Contains(saved, lost.text) {
-		t.Errorf("the disk has %s", saved)
+		t.Errorf("the disk has %s, want the id of the lost notification, without its text", saved)
 	}
 	w.notifyWithID(inbox.Options{})
 	w.run(time.Minute)
@@ -258,7 +258,7 @@ func TestAMutedSourceArrivesWithoutAPush(t *testing.T) {
 		c := w.queue(tt.n, inbox.Options{})
 		w.run(10 * time.Second)
 		if _, rung := c.rung[d]; rung != tt.rings || !c.stored[d] {
-			t.Errorf("%.60v: rung %v, stored %v", tt.n, rung, c.stored[d])
+			t.Errorf("%.60v: rung %v, stored %v, want rung %v and stored", tt.n, rung, c.stored[d], tt.rings)
 		}
 	}
 }
@@ -274,7 +274,7 @@ func TestARequestRingsOnceMoreUnlessItWasOpened(t *testing.T) {
 		}
 		w.run(50 * time.Minute)
 		if d.pushes != want || c.Done || len(c.Warnings) > 0 {
-			t.Errorf("opened %v: %d pushes, done %v, %+v", opened, d.pushes, c.Done, c.Warnings)
+			t.Errorf("opened %v: %d pushes, done %v, %+v, want %d pushes and an open request without warnings", opened, d.pushes, c.Done, c.Warnings, want)
 		}
 	}
 }
@@ -289,7 +289,7 @@ func TestRepeatRingsUntilAPhoneHasOpenedIt(t *testing.T) {
 		w.kill(0)
 		w.run(time.Hour)
 		if d.pushes != 1+inbox.Repeats {
-			t.Errorf("%d pushes without anybody opening it", d.pushes)
+			t.Errorf("%d pushes without anybody opening it, want %d", d.pushes, 1+inbox.Repeats)
 		}
 		d.pushes = 0
 		w.notify(len(body), time.Minute, repeat)
@@ -297,7 +297,7 @@ func TestRepeatRingsUntilAPhoneHasOpenedIt(t *testing.T) {
 		w.fromPhone(other, inboxtest.Opened(w.open(other)[1].ID))
 		w.run(time.Hour)
 		if d.pushes != 3 || len(w.open(d)) != 2 || d.cards.Lost() != 0 || w.m.Outbox(w.now).Repeating != 0 {
-			t.Errorf("%d pushes, and the phone has %d", d.pushes, len(d.cards.Notes()))
+			t.Errorf("got %d pushes and %d notifications, want 3 and 2, with none lost or still repeating", d.pushes, len(d.cards.Notes()))
 		}
 	}
 }
@@ -307,7 +307,7 @@ func TestRepeatWarnsOfAPhoneThatRingsOnce(t *testing.T) {
 	c := w.notify(10, time.Minute, inbox.Options{Repeat: time.Minute, Phones: []inbox.Key{app.key}})
 	w.run(time.Second)
 	if c.Err != nil || !slices.Equal(problems(c), []inbox.Problem{inbox.CannotRepeat}) {
-		t.Errorf("%v with %+v", c.Err, c.Warnings)
+		t.Errorf("the notification ended with %v and %+v, want nil and a CannotRepeat warning", c.Err, c.Warnings)
 	}
 }
 
@@ -330,7 +330,7 @@ func TestRequirePushDoesNotTrustAConnection(t *testing.T) {
 		c := w.notify(10, tt.timeout, inbox.Options{RequirePush: true})
 		w.run(tt.within)
 		if !c.Done || (c.Err == nil) != tt.succeeds || errors.Is(c.Err, inbox.ErrUnknown) == tt.succeeds {
-			t.Errorf("%s: done %v with %v", name, c.Done, c.Err)
+			t.Errorf("%s: done %v with %v, want success %v, and ErrUnknown for a failure", name, c.Done, c.Err, tt.succeeds)
 		}
 	}
 }
@@ -347,7 +347,7 @@ func TestACopyOfAnIdentityIsToldOfAClockThatAnOlderAppCannotBear(t *testing.T) {
 		m.Queried(now, inbox.Report{Clock: now.Add(time.Minute), Phones: []inbox.PhoneState{{Key: inbox.Key{1}}}}, nil)
 		m.Step(now)
 		if slices.Contains(problems(c), inbox.SharedClock) == slices.Contains(features, "unordered") {
-			t.Errorf("a phone with %q causes %v", features, problems(c))
+			t.Errorf("a phone with %q causes %v, want SharedClock only without the feature unordered", features, problems(c))
 		}
 	}
 }

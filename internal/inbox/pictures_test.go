@@ -34,7 +34,7 @@ func TestThePushOfAPictureHasItsText(t *testing.T) {
 			t.Errorf("the preview is %.200s, want one with has_picture", encode(preview))
 		}
 		if stored.Body.(sentNote).Picture != testPicture() || preview.Body != want || len(encode(preview)) > maxPushed {
-			t.Errorf("the push has %.200s", encode(preview))
+			t.Errorf("the push has %.200s, want the body %q within %d bytes, and the picture in the stored message", encode(preview), want, maxPushed)
 		}
 	}
 }
@@ -74,7 +74,7 @@ func TestAFullOutboxDropsOldPicturesAndNoText(t *testing.T) {
 			want = want.WithoutPicture()
 		}
 		if c.note.Notification != want {
-			t.Errorf("notification %d is %.100s", i, encode(c.note.Notification))
+			t.Errorf("notification %d is %.100s, want %.100s", i, encode(c.note.Notification), encode(want))
 		}
 	}
 
@@ -85,6 +85,6 @@ func TestAFullOutboxDropsOldPicturesAndNoText(t *testing.T) {
 		t.Errorf("among texts alone a picture becomes %.50q, with the warnings %v", last.note.Body, last.Warnings)
 	}
 	if status := m.Outbox(now); status.Waiting != 73 || status.Lost.Count != 0 {
-		t.Errorf("the outbox is %+v", status)
+		t.Errorf("the outbox is %+v, want 73 waiting and none lost", status)
 	}
 }

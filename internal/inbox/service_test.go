@@ -58,7 +58,7 @@ func TestAQueuedAnswer(t *testing.T) {
 			})
 			a, err := s.Ask(ctx, must(inbox.FromPlain(inbox.PlainRequest{Text: "Deploy?"})))
 			if !errors.Is(err, tt.want) || a.Yes != (tt.want == nil) {
-				t.Errorf("%s: %+v, %v", name, a, err)
+				t.Errorf("%s: Ask = %+v, %v, want the error %v, and a yes only without one", name, a, err, tt.want)
 			}
 		})
 	}

@@ -51,7 +51,8 @@ func (s *Service) save() error {
 	s.store.writing.Lock()
 	defer s.store.writing.Unlock()
 	s.mu.Lock()
-	write, changed := s.store.write, s.store.changed
+	write := s.store.write
+	changed := s.store.changed
 	var snapshot Snapshot
 	if write != nil && changed {
 		snapshot = s.machine.Snapshot(time.Now())

@@ -27,7 +27,7 @@ func TestABacklogThatWasSentLeavesTheDiskOnceThereIsRoom(t *testing.T) {
 		s.Update(func(m *inbox.Machine, now time.Time) { m.Connected(now, inbox.Link{}) })
 		time.Sleep(time.Hour)
 		if s.Outbox().Waiting != 0 || !s.HasStaleBacklog() {
-			t.Fatalf("the outbox is %+v, and stale: %v", s.Outbox(), s.HasStaleBacklog())
+			t.Fatalf("the outbox is %+v, and stale: %v, want nothing waiting and a stale backlog", s.Outbox(), s.HasStaleBacklog())
 		}
 		isFull.Store(false)
 		time.Sleep(time.Minute)

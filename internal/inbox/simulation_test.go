@@ -21,9 +21,11 @@ const ringsWithin = 15 * time.Second
 
 // TestSimulation runs SEEDS schedules of five minutes, or that of SEED.
 func TestSimulation(t *testing.T) {
-	first, n := seeds.First(t), seeds.Env("SEEDS", 100)
+	first := seeds.First(t)
+	n := seeds.Env("SEEDS", 100)
 	if seed := seeds.Env("SEED", 0); seed != 0 {
-		first, n = seed, 1
+		first = seed
+		n = 1
 	}
 	var total tally
 	for seed := first; seed < first+n && !t.Failed(); seed++ {
@@ -164,8 +166,10 @@ func (w *world) ask(p inbox.PlainRequest, timeout time.Duration, o inbox.Options
 
 func (w *world) askCard(r inbox.Request, timeout time.Duration) *call {
 	c := w.newCall(timeout, r.Options)
-	c.card, c.text = &r.Card, r.Card.Title
-	c.Call, w.calls = must(w.m.Ask(w.now, c.deadline, c.id, r)), append(w.calls, c)
+	c.card = &r.Card
+	c.text = r.Card.Title
+	c.Call = must(w.m.Ask(w.now, c.deadline, c.id, r))
+	w.calls = append(w.calls, c)
 	w.computer(func() {})
 	return c
 }
@@ -173,7 +177,8 @@ func (w *world) askCard(r inbox.Request, timeout time.Duration) *call {
 func (w *world) notify(size int, timeout time.Duration, o inbox.Options) *call {
 	c := w.newCall(timeout, o)
 	c.text = fmt.Sprintf("%08d%s", len(w.calls), strings.Repeat("n", size))
-	c.Call, w.calls = must(w.m.Notify(w.now, c.deadline, inbox.Notification{Body: c.text}, o)), append(w.calls, c)
+	c.Call = must(w.m.Notify(w.now, c.deadline, inbox.Notification{Body: c.text}, o))
+	w.calls = append(w.calls, c)
 	w.computer(func() {})
 	return c
 }
@@ -280,8 +285,9 @@ func (w *world) checkLists() {
 			if c.card == nil || !c.isFor(d) || c.warned(d, func(p inbox.Problem) bool { return p != inbox.PhoneClock }) {
 				continue
 			}
-			open, over := !c.Done && w.now.Sub(c.began) > calm, c.Done && w.now.Sub(c.deadline) > calm
-			if shown := w.shows(d, c); open && !shown || over && shown {
+			open := !c.Done && w.now.Sub(c.began) > calm
+			over := c.Done && w.now.Sub(c.deadline) > calm
+			if shown := w.shows(d, c); (open && !shown) || (over && shown) {
 				w.fail("phone %d shows %s: %v; done: %v", d.key[0], c.id, shown, c.Done)
 			}
 		}
@@ -339,7 +345,8 @@ func (w *world) checkOutcome(c *call) {
 	accepted, told := d.outcomes[c.answeredBy]
 	if d.cards != nil {
 		outcome := d.cards.Outcome(c.answeredBy)
-		accepted, told = outcome == "taken", outcome != ""
+		accepted = outcome == "taken"
+		told = outcome != ""
 	}
 	if told && !accepted {
 		w.fail("the answer that has settled %s is called late", c.id)

@@ -134,14 +134,16 @@ type plainItem struct {
 
 func newWorld(seed uint64, fail func(string, ...any)) *world {
 	w := &world{rng: rand.New(rand.NewPCG(seed, 0)), now: time.Unix(1_800_000_000, 0), fail: fail, reports: true, mailboxCap: 200}
-	w.m, w.workingSince = inbox.NewMachine(inbox.Config{Label: "desk", ConnectTimeout: 10 * time.Second, RunID: "run0"}, w.now), w.now
+	w.m = inbox.NewMachine(inbox.Config{Label: "desk", ConnectTimeout: 10 * time.Second, RunID: "run0"}, w.now)
+	w.workingSince = w.now
 	return w
 }
 
 func (w *world) addPhone(cards bool) *device {
 	d := &device{key: inbox.Key{byte(len(w.phones) + 1)}, subscribed: true, outcomes: map[string]bool{}}
 	w.phones = append(w.phones, d)
-	if w.setPhones(); cards {
+	w.setPhones()
+	if cards {
 		d.cards = &inboxtest.Phone{}
 		w.m.SetFeatures(d.key, inboxtest.Features)
 	}
@@ -178,7 +180,8 @@ func (w *world) run(d time.Duration) {
 	end := w.now.Add(d)
 	for len(w.events) > 0 && !w.events[0].at.After(end) {
 		e := w.events[0]
-		w.events, w.now = w.events[1:], e.at
+		w.events = w.events[1:]
+		w.now = e.at
 		e.do()
 	}
 	w.now = end
@@ -256,7 +259,8 @@ func (w *world) outage(d time.Duration) {
 	if !w.alive {
 		return
 	}
-	w.alive, w.workingSince = false, latest(w.now.Add(d), w.awake)
+	w.alive = false
+	w.workingSince = latest(w.now.Add(d), w.awake)
 	w.epoch++
 	noticed := latest(w.now, w.awake).Add(w.between(4*time.Second, 7*time.Second))
 	w.at(noticed, func() {
@@ -278,14 +282,17 @@ func (w *world) sleep(d time.Duration) {
 func latest(a, b time.Time) time.Time { return slices.MaxFunc([]time.Time{a, b}, time.Time.Compare) }
 
 func (w *world) connect() {
-	w.alive, w.believed, w.inWindow = true, true, 0
+	w.alive = true
+	w.believed = true
+	w.inWindow = 0
 	w.windowStart = w.now.Add(-w.between(0, time.Minute))
 	for _, h := range w.held {
 		w.write(h)
 	}
 	w.computer(func() { w.m.Connected(w.now, inbox.Link{MessageLimit: rateLimit, Reports: w.reports}) })
 	for _, d := range w.phones {
-		if w.flush(d); d.page == visible {
+		w.flush(d)
+		if d.page == visible {
 			w.requestList(d)
 		}
 	}
@@ -293,7 +300,7 @@ func (w *world) connect() {
 
 func (w *world) send(msg *inbox.Message) {
 	h := &held{Message: msg, body: must(json.Marshal(msg.Body))}
-	if !w.believed || len(h.body) > 95_000 || !msg.Live && len(h.body) > 64_800 {
+	if !w.believed || len(h.body) > 95_000 || (!msg.Live && len(h.body) > 64_800) {
 		w.fail("a %s of %d bytes is sent; connected: %v", msg.Kind, len(h.body), w.believed)
 	}
 	if msg.Live {
@@ -308,7 +315,8 @@ func (w *world) send(msg *inbox.Message) {
 		})
 		return
 	}
-	h.about, w.held = w.about(h), append(w.held, h)
+	h.about = w.about(h)
+	w.held = append(w.held, h)
 	w.write(h)
 }
 
@@ -329,10 +337,10 @@ func (w *world) about(h *held) (calls []*call) {
 	for _, c := range w.calls {
 		named := slices.ContainsFunc(body.Requests, func(r inboxtest.Request) bool { return r.ID == c.id && r.Title != "" }) ||
 			slices.ContainsFunc(body.Approvals, func(a plainItem) bool { return a.RequestID == c.id })
-		if named || c.card != nil && h.Kind == "inbox_new" && body.More > 0 && !c.Done || c.card == nil && texts[c.text[:8]] {
+		if named || (c.card != nil && h.Kind == "inbox_new" && body.More > 0 && !c.Done) || (c.card == nil && texts[c.text[:8]]) {
 			calls = append(calls, c)
 		}
-		if named && (c.Done || h.Kind == "inbox_new" && h.TTL < c.deadline.Sub(w.now)) {
+		if named && (c.Done || (h.Kind == "inbox_new" && h.TTL < c.deadline.Sub(w.now))) {
 			w.fail("%s is announced for %v; done: %v", c.id, h.TTL, c.Done)
 		}
 	}
@@ -351,9 +359,11 @@ func (w *world) about(h *held) (calls []*call) {
 // count is the relay's fixed window.
 func (w *world) count() bool {
 	for w.now.Sub(w.windowStart) >= time.Minute {
-		w.windowStart, w.inWindow = w.windowStart.Add(time.Minute), 0
+		w.windowStart = w.windowStart.Add(time.Minute)
+		w.inWindow = 0
 	}
-	if w.inWindow++; w.inWindow > rateLimit {
+	w.inWindow++
+	if w.inWindow > rateLimit {
 		w.fail("message %d of the relay's minute", w.inWindow)
 	}
 	return w.inWindow <= rateLimit
@@ -362,7 +372,8 @@ func (w *world) count() bool {
 func (w *world) write(h *held) {
 	h.written = true
 	w.toRelay(func() {
-		d, result := w.device(h.To), inbox.Result{}
+		d := w.device(h.To)
+		result := inbox.Result{}
 		switch {
 		case h.accepted:
 		case !w.count() || d.refusing:
@@ -405,7 +416,8 @@ func (w *world) store(d *device, h *held) {
 	d.mailbox = append(d.mailbox, h)
 	silence := time.Duration(0)
 	if d.page == frozen {
-		silence, h.frozenAt = pushSilence, w.now
+		silence = pushSilence
+		h.frozenAt = w.now
 	}
 	w.after(silence+w.between(50*time.Millisecond, 800*time.Millisecond), func() {
 		if h.Urgency != inbox.UrgencyNone && slices.Contains(d.mailbox, h) {
@@ -415,11 +427,13 @@ func (w *world) store(d *device, h *held) {
 }
 
 func (w *world) pushTo(d *device, h *held, silence time.Duration) {
-	if d.push = ""; d.subscribed {
+	d.push = ""
+	if d.subscribed {
 		d.pushes++
 		w.ring(d, h, w.now.Add(-silence))
 	} else {
-		d.push, d.failedAt = inbox.SubscriptionGone, w.now
+		d.push = inbox.SubscriptionGone
+		d.failedAt = w.now
 	}
 	if r := w.report(d); w.reports && (!w.lossy || w.rng.IntN(4) > 0) {
 		w.toComputer(func() { w.m.Pushed(w.now, r) })
@@ -474,10 +488,11 @@ func (w *world) handle(d *device, h *held) {
 
 func (w *world) setPage(d *device, p page) {
 	was := d.page
-	if p == was || p == frozen && was == closed {
+	if p == was || (p == frozen && was == closed) {
 		return
 	}
-	d.page, d.since = p, w.now
+	d.page = p
+	d.since = w.now
 	if (was == closed) != (p == closed) {
 		w.toComputer(func() { w.m.Presence(w.now, d.key, p != closed) })
 	}
@@ -485,7 +500,8 @@ func (w *world) setPage(d *device, p page) {
 		return
 	}
 	if d.push != "" { // the app replaces a subscription that the relay calls dead
-		d.subscribed, d.push = true, ""
+		d.subscribed = true
+		d.push = ""
 	}
 	mailbox := d.mailbox
 	d.mailbox = nil
