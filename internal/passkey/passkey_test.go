@@ -36,7 +36,7 @@ func TestOnlyAFaultlessAssertionIsAccepted(t *testing.T) {
 			faulty := honest
 			fault.Plant(&faulty)
 			if key.Verify(faulty.Get(challenge), challenge) == nil {
-				t.Errorf("%s is accepted", fault.Name)
+				t.Errorf("Verify accepted an assertion with %s, want an error", fault.Name)
 			}
 		}
 	}
@@ -55,7 +55,7 @@ func TestEveryByteOfAnAssertionMatters(t *testing.T) {
 			cut := honest.Key().Verify(a, challenge)
 			*part = whole
 			if changed == nil || cut == nil {
-				t.Fatalf("byte %d of %q: changed %v, cut %v", i, whole, changed, cut)
+				t.Fatalf("byte %d of %q: Verify = %v if it is changed and %v if it is cut, want two errors", i, whole, changed, cut)
 			}
 		}
 	}
@@ -63,7 +63,10 @@ func TestEveryByteOfAnAssertionMatters(t *testing.T) {
 
 func TestAnUnfitCredentialIsRefused(t *testing.T) {
 	at := func(origin, host string) func(*passkeytest.Authenticator) {
-		return func(a *passkeytest.Authenticator) { a.Origin, a.Host = origin, host }
+		return func(a *passkeytest.Authenticator) {
+			a.Origin = origin
+			a.Host = host
+		}
 	}
 	for name, plant := range map[string]func(*passkeytest.Authenticator){
 		"no verification":   func(a *passkeytest.Authenticator) { a.Flags = passkeytest.Present },
@@ -79,7 +82,7 @@ func TestAnUnfitCredentialIsRefused(t *testing.T) {
 		a := passkeytest.New()
 		plant(&a)
 		if _, err := a.Create(challenge).Check(challenge); err == nil {
-			t.Errorf("%s is accepted", name)
+			t.Errorf("Check accepted %s, want an error", name)
 		}
 	}
 	otherID, short := passkeytest.New().Create(challenge), passkeytest.New().Create(challenge)
@@ -87,7 +90,7 @@ func TestAnUnfitCredentialIsRefused(t *testing.T) {
 	short.AuthenticatorData = short.AuthenticatorData[:40]
 	for i, c := range []*passkey.Credential{nil, otherID, short, passkeytest.New().Create([]byte("another"))} {
 		if _, err := c.Check(challenge); err == nil {
-			t.Errorf("credential %d is accepted", i)
+			t.Errorf("Check accepted credential %d, want an error", i)
 		}
 	}
 }
