@@ -98,7 +98,7 @@ func (f *File) Roots() (certs []*x509.Certificate, skipped []error, err error) {
 func (f *File) OnlyCertificates() error {
 	for i, b := range f.blocks {
 		if !b.isCertificate() {
-			return f.errorf(b.line, "block number %d is no certificate", i+1)
+			return f.errorf(b.line, "block number %d is not a certificate", i+1)
 		}
 	}
 	return nil
@@ -124,7 +124,7 @@ func (f *File) certificateBlocks() ([]block, error) {
 			return nil, f.errorf(b.line, "these certificates are packed as PKCS #7: unpack them with `openssl pkcs7 -print_certs`")
 		case b.isCertificate():
 			der, ok := firstSequence(b.der)
-			if !ok || len(der) < len(b.der) && b.label != trustedLabel {
+			if !ok || (len(der) < len(b.der) && b.label != trustedLabel) {
 				return nil, f.errorf(b.line, "a certificate is damaged: a part of it is missing or repeated")
 			}
 			b.der = der

@@ -114,7 +114,7 @@ func TestOrdinaryFormsReadLikeCleanOnes(t *testing.T) {
 		all := form(s.leaf + s.key + s.issuer)
 		for _, files := range [][2]string{{form(s.leaf + s.issuer), form(s.key)}, {all, all}} {
 			if got, err := pair(files[0], files[1]); err != nil || !slices.EqualFunc(got, s.der, bytes.Equal) {
-				t.Errorf("%s: %d certificates, %v", name, len(got), err)
+				t.Errorf("%s: %d certificates, %v, want the original chain", name, len(got), err)
 			}
 		}
 	}
@@ -159,7 +159,8 @@ func TestErrorsNameFileLineAndCause(t *testing.T) {
 }
 
 func TestKeyForms(t *testing.T) {
-	ec, r := newSample().private, must(rsa.GenerateKey(rand.Reader, 1024))
+	ec := newSample().private
+	r := must(rsa.GenerateKey(rand.Reader, 1024))
 	ed := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 	for text, want := range map[string]any{
 		encode("EC PRIVATE KEY", must(x509.MarshalECPrivateKey(ec))): ec.Public(),
@@ -182,7 +183,7 @@ func TestRootsReportWhatTheySkip(t *testing.T) {
 		f := must(Parse("ca.pem", []byte(odd+s.issuer+s.key[:100])))
 		certs, skipped, err := f.Roots()
 		if err != nil || len(certs) != 1 || len(skipped) != 1 || !strings.HasPrefix(skipped[0].Error(), "ca.pem, line 1: ") {
-			t.Errorf("%d roots, skipped %v, %v", len(certs), skipped, err)
+			t.Errorf("Roots = %d roots, skipped %v, %v, want one root and the block in line 1 skipped", len(certs), skipped, err)
 		}
 		if _, err := f.Certificates(); err == nil {
 			t.Error("Certificates leaves one out")
@@ -192,27 +193,28 @@ func TestRootsReportWhatTheySkip(t *testing.T) {
 		}
 		// A server only passes its chain on, and its clients may be able to use it.
 		if chain, err := pair(s.leaf+odd, s.key); err != nil || len(chain) != 2 || len(chain[1]) != len(s.der[1]) {
-			t.Errorf("a chain of %d, %v", len(chain), err)
+			t.Errorf("got a chain of %d, %v, want both certificates", len(chain), err)
 		}
 	}
 }
 
 func TestReadHasALimit(t *testing.T) {
-	name, s := filepath.Join(t.TempDir(), "ca.pem"), newSample()
+	name := filepath.Join(t.TempDir(), "ca.pem")
+	s := newSample()
 	if _, err := Read(name); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("a missing file: %v", err)
+		t.Errorf("Read of a missing file = %v, want fs.ErrNotExist", err)
 	}
 	if err := os.WriteFile(name, []byte(s.leaf+s.issuer), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if certs, err := must(Read(name)).Certificates(); err != nil || len(certs) != 2 {
-		t.Errorf("%d certificates, %v", len(certs), err)
+		t.Errorf("Certificates = %d certificates, %v, want 2", len(certs), err)
 	}
 	if err := os.Truncate(name, textfile.MaxPEM+1); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Read(name); err == nil || !strings.Contains(err.Error(), name) || !strings.Contains(err.Error(), "the limit is") {
-		t.Errorf("a file above the limit: %v", err)
+		t.Errorf("Read of an oversized file = %v, want an error that names the file and the limit", err)
 	}
 }
 

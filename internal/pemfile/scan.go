@@ -62,7 +62,10 @@ func (s *scanner) scanLine(line string, number int) {
 	const dashes = "-----"
 	from := 0
 	for _, m := range marker().FindAllStringSubmatchIndex(line, -1) {
-		before, word, label, after := line[m[2]:m[3]], line[m[4]:m[5]], strings.TrimSpace(line[m[6]:m[7]]), line[m[8]:m[9]]
+		before := line[m[2]:m[3]]
+		word := line[m[4]:m[5]]
+		label := strings.TrimSpace(line[m[6]:m[7]])
+		after := line[m[8]:m[9]]
 		if before != dashes && !strings.HasSuffix(label, "CERTIFICATE") && !strings.HasSuffix(label, "PRIVATE KEY") {
 			continue // a heading such as "-- BEGIN ROOTS --"
 		}
@@ -70,7 +73,8 @@ func (s *scanner) scanLine(line string, number int) {
 		from = m[1]
 		if word == "BEGIN" {
 			s.abandon()
-			s.open, s.disabled = &block{label: label, line: number}, false
+			s.open = &block{label: label, line: number}
+			s.disabled = false
 		}
 		if s.open != nil && (before != dashes || after != dashes) {
 			s.open.damage = fmt.Sprintf("is not whole: its %s marker must have five plain dashes on each side", word)
@@ -96,7 +100,8 @@ func (s *scanner) content(text string) {
 
 // end closes the open block at an END marker.
 func (s *scanner) end(label string, number int) {
-	b, body := s.open, s.body.String()
+	b := s.open
+	body := s.body.String()
 	switch {
 	case b == nil && s.disabled:
 		s.disabled = false
@@ -127,6 +132,7 @@ func (s *scanner) abandon() {
 }
 
 func (s *scanner) add(b block) {
-	s.blocks, s.open = append(s.blocks, b), nil
+	s.blocks = append(s.blocks, b)
+	s.open = nil
 	s.body.Reset()
 }
