@@ -19,7 +19,8 @@ func drawValue(t *rapid.T, depth int) any {
 	case kind == 1 || depth == 0:
 		return rapid.SampledFrom([]any{nil, true, -1.5e-30}).Draw(t, "literal")
 	}
-	array, object := []any{}, map[string]any{}
+	array := []any{}
+	object := map[string]any{}
 	for range rapid.IntRange(0, 3).Draw(t, "length") {
 		child := drawValue(t, depth-1)
 		array = append(array, child)
@@ -63,10 +64,10 @@ func TestItReadsWhatPackageJSONWrites(t *testing.T) {
 		for _, doc := range []string{string(compact), string(indented)} {
 			count := 0
 			if got := rebuild(doc, &count); !reflect.DeepEqual(got, want) || Count(doc) != count {
-				t.Fatalf("%s is read as %v, with %d values", doc, got, Count(doc))
+				t.Fatalf("%s is read as %v, with %d values, want %v with %d", doc, got, Count(doc), want, count)
 			}
 			if got := strings.Join(slices.Collect(Tokens(" "+doc+"\n")), ""); got != string(compact) {
-				t.Fatalf("the tokens of %s are %s", doc, got)
+				t.Fatalf("the tokens of %s are %s, want %s", doc, got, compact)
 			}
 		}
 	})
