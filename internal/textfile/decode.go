@@ -93,13 +93,13 @@ func utf16Order(data []byte) binary.ByteOrder {
 }
 
 // isASCII reports whether c is a printable ASCII character or white space.
-func isASCII(c uint32) bool { return c >= ' ' && c <= '~' || c == '\t' || c == '\n' || c == '\r' }
+func isASCII(c uint32) bool { return (c >= ' ' && c <= '~') || c == '\t' || c == '\n' || c == '\r' }
 
 func fromUTF16(data []byte, order binary.ByteOrder) ([]byte, error) {
 	text := make([]byte, 0, len(data)/2)
 	for lineStart := true; len(data) > 0; {
 		// ASCII that another tool has appended would decode as valid CJK characters.
-		if lineStart && beginsWithASCII(data) || isLastASCIILine(data) {
+		if (lineStart && beginsWithASCII(data)) || isLastASCIILine(data) {
 			return nil, fmt.Errorf("the text is UTF-16, but line %d is not: %w", lastLine(text), ErrEncoding)
 		}
 		if len(data) == 1 {
@@ -110,13 +110,16 @@ func fromUTF16(data []byte, order binary.ByteOrder) ([]byte, error) {
 		if utf16.IsSurrogate(r) {
 			var low rune
 			if len(data) >= 2 {
-				low, data = rune(order.Uint16(data)), data[2:]
+				low = rune(order.Uint16(data))
+				data = data[2:]
 			}
-			if r = utf16.DecodeRune(r, low); r == utf8.RuneError {
+			r = utf16.DecodeRune(r, low)
+			if r == utf8.RuneError {
 				return nil, fmt.Errorf("the text is UTF-16, and has a broken character in line %d: %w", lastLine(text), ErrEncoding)
 			}
 		}
-		text, lineStart = utf8.AppendRune(text, r), r == '\n'
+		text = utf8.AppendRune(text, r)
+		lineStart = r == '\n'
 	}
 	return text, nil
 }

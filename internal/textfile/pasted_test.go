@@ -22,12 +22,12 @@ func TestPath(t *testing.T) {
 		"~": home, "~/relay": home + "/relay", `"~/my relay"`: home + "/my relay", "/srv/relay\r": "/srv/relay",
 	} {
 		if got, err := Path(name); got != want || err != nil || IsLiteral(got) {
-			t.Errorf("%q: %q, %v", name, got, err)
+			t.Errorf("Path(%q) = %q, %v, want %q", name, got, err, want)
 		}
 	}
 	for _, name := range []string{"~ana/relay", "$HOME/relay", "${STATE}x", "/home/$USER/relay", "~/$NAME", `%APPDATA%\relay`, "file:///srv/relay"} {
 		if got, err := Path(name); err == nil || strings.Contains(err.Error(), name) {
-			t.Errorf("%q: %q, %v", name, got, err)
+			t.Errorf("Path(%q) = %q, %v, want an error that does not quote the path", name, got, err)
 		}
 	}
 
@@ -35,7 +35,7 @@ func TestPath(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := Read("~/note", 10); string(got) != "text" {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("Read(~/note) = %q, %v, want the file's text", got, err)
 	}
 
 	for _, literal := range []string{"~/relay", "$HOME/relay"} {
@@ -43,19 +43,19 @@ func TestPath(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, _ := Path(literal); got == literal {
-			t.Errorf("the empty folder %s is used", literal)
+			t.Errorf("the empty folder %s is used, want the path expanded", literal)
 		}
 		if err := os.WriteFile(literal+"/database", nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		if got, err := Path(literal); got != literal || err != nil || !IsLiteral(got) {
-			t.Errorf("%s is in use: %q, %v", literal, got, err)
+			t.Errorf("Path(%s) = %q, %v, want it unexpanded, because that folder is in use", literal, got, err)
 		}
 	}
 
 	t.Setenv("HOME", "")
 	if got, err := Path("~/other"); err == nil {
-		t.Errorf("without a home folder: %q", got)
+		t.Errorf("Path without a home folder = %q, want an error", got)
 	}
 }
 
@@ -64,14 +64,15 @@ func TestUnquote(t *testing.T) {
 		` "a b" `: "a b", "\u200b“a”\u00a0": "a", "<a>": "a", `"a`: `"a`, `"`: `"`, `'"a"'`: `"a"`,
 	} {
 		if got := Unquote(value); got != want {
-			t.Errorf("%q: %q", value, got)
+			t.Errorf("Unquote(%q) = %q, want %q", value, got, want)
 		}
 	}
 }
 
 func TestReadSHA256(t *testing.T) {
 	sum := sha256.Sum256([]byte("backup"))
-	want, other := hex.EncodeToString(sum[:]), strings.Repeat("ab", 32)
+	want := hex.EncodeToString(sum[:])
+	other := strings.Repeat("ab", 32)
 	path := filepath.Join(t.TempDir(), "sums")
 	read := func(data []byte) (string, error) {
 		if err := os.WriteFile(path, data, 0o600); err != nil {
@@ -90,7 +91,7 @@ func TestReadSHA256(t *testing.T) {
 	} {
 		for form, data := range textfiletest.Forms(text) {
 			if got, err := read(data); got != want || err != nil {
-				t.Errorf("%q as %s: %q, %v", text, form, got, err)
+				t.Errorf("reading the checksum %q as %s = %q, %v, want %q", text, form, got, err, want)
 			}
 		}
 	}
@@ -99,7 +100,7 @@ func TestReadSHA256(t *testing.T) {
 		want + "  a.db\n" + other + "  b.db\n": "2 checksums, and 0 of them",
 	} {
 		if got, err := read([]byte(text)); err == nil || !strings.Contains(err.Error(), cause) || !strings.Contains(err.Error(), path) {
-			t.Errorf("%q: %q, %v", text, got, err)
+			t.Errorf("reading the checksum %q = %q, %v, want an error with the path and %q", text, got, err, cause)
 		}
 	}
 }
@@ -108,10 +109,10 @@ func FuzzChecksumLine(f *testing.F) {
 	f.Add(strings.Repeat("ab", 32)+"  relay.db\n", "relay.db")
 	f.Fuzz(func(t *testing.T, line, name string) {
 		if sum, ok := sha256In(line); ok && len(sum) != 64 {
-			t.Errorf("%q gives %q", line, sum)
+			t.Errorf("sha256In(%q) = %q, want 64 digits", line, sum)
 		}
 		if namesFile(line, name) && !strings.Contains(line, name) {
-			t.Errorf("%q is found in %q", name, line)
+			t.Errorf("namesFile finds %q in %q, which does not contain it", name, line)
 		}
 	})
 }
@@ -120,12 +121,12 @@ func TestAnErrorNamesTheFileButNoContentInItsPlace(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, name := range []string{"key.pem", "/Music/" + strings.Repeat("a", 80), "{a}/b#c?d@e"} {
 		if _, err := Read(name, MaxPasted); err == nil || !strings.Contains(err.Error(), name) {
-			t.Errorf("%q: %v", name, err)
+			t.Errorf("Read(%q) = %v, want an error that names the file", name, err)
 		}
 	}
 	for _, name := range []string{`{"relay_url":"wss://a.example","pairing_token":"hunter2"}`, `'{ "private_key": "hunter2" }'`, "https://a.example/app/#hunter2"} {
 		if _, err := Read(name, MaxPasted); err == nil || strings.Contains(err.Error(), "hunter2") {
-			t.Errorf("%q: %v", name, err)
+			t.Errorf("Read(%q) = %v, want an error that does not quote the secret", name, err)
 		}
 	}
 }

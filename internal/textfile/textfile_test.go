@@ -16,7 +16,7 @@ func TestEveryFormGivesTheSameText(t *testing.T) {
 	for _, text := range []string{"", "a", "one\ntwo\n", "name: Zoë 🚢\n# ひらがなのこめんと\nlast: line without an end"} {
 		for form, data := range textfiletest.Forms(text) {
 			if got, err := Decode(data); err != nil || string(got) != text {
-				t.Errorf("%q as %s: %q, %v", text, form, got, err)
+				t.Errorf("Decode(%q as %s) = %q, %v, want the original text", text, form, got, err)
 			}
 		}
 	}
@@ -25,7 +25,7 @@ func TestEveryFormGivesTheSameText(t *testing.T) {
 func TestJoinedFiles(t *testing.T) {
 	for form, data := range textfiletest.Forms("one line\n") {
 		if got, err := Decode(bytes.Repeat(data, 2)); err != nil || string(got) != "one line\none line\n" {
-			t.Errorf("%s: %q, %v", form, got, err)
+			t.Errorf("Decode of two joined files in %s = %q, %v, want both lines", form, got, err)
 		}
 	}
 }
@@ -33,7 +33,7 @@ func TestJoinedFiles(t *testing.T) {
 func TestOtherBytesAreKept(t *testing.T) {
 	for _, data := range []string{"# M\xfcller\nkey\n", "\x91\x00\xc3\x28\xf0\x07\x00\xa1"} {
 		if got, err := Decode([]byte(data)); err != nil || string(got) != data {
-			t.Errorf("%q: %q, %v", data, got, err)
+			t.Errorf("Decode(%q) = %q, %v, want the input unchanged", data, got, err)
 		}
 	}
 }
@@ -51,7 +51,7 @@ func TestUncertainTextIsRefused(t *testing.T) {
 		{"short UTF-8 after UTF-16", wide + "abc\n", "line 2 is not"},
 	} {
 		if got, err := Decode([]byte(c.data)); !errors.Is(err, ErrEncoding) || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %q, %v", c.name, got, err)
+			t.Errorf("Decode(%s) = %q, %v, want ErrEncoding with %q", c.name, got, err, c.want)
 		}
 	}
 }
@@ -66,7 +66,7 @@ func TestRead(t *testing.T) {
 		return path
 	}
 	if got, err := Read(file("full", strings.Repeat("a", 1022)+"\r\n"), 1024); err != nil || len(got) != 1023 {
-		t.Errorf("a file at its limit: %d bytes, %v", len(got), err)
+		t.Errorf("a file at its limit: %d bytes, %v, want 1023 bytes", len(got), err)
 	}
 	for path, cause := range map[string]error{
 		file("large", strings.Repeat("a", 1025)): ErrTooLarge,
@@ -76,8 +76,8 @@ func TestRead(t *testing.T) {
 	} {
 		_, err := Read(path, 1024)
 		var named *fs.PathError
-		if !errors.As(err, &named) || strings.Count(err.Error(), path) != 1 || cause != nil && !errors.Is(err, cause) {
-			t.Errorf("%s: %v", path, err)
+		if !errors.As(err, &named) || strings.Count(err.Error(), path) != 1 || (cause != nil && !errors.Is(err, cause)) {
+			t.Errorf("Read(%s) = %v, want a PathError that names the path once (cause: %v)", path, err, cause)
 		}
 	}
 }
@@ -105,7 +105,7 @@ func FuzzDecode(f *testing.F) {
 		case err != nil && !errors.Is(err, ErrEncoding):
 			t.Fatal(err)
 		case bytes.ContainsRune(text, '\r') || bytes.HasPrefix(text, []byte(bom)) || bytes.Contains(text, []byte("\n"+bom)):
-			t.Fatalf("%q gives %q", data, text)
+			t.Fatalf("Decode(%q) = %q, want no CR, and no BOM at the start of a line", data, text)
 		}
 	})
 }
