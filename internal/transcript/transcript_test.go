@@ -16,17 +16,18 @@ func TestAwait(t *testing.T) {
 		from := 0
 		for _, want := range []string{"code 1", "code 2"} {
 			line, next, err := l.Await("code", from, ended, time.Minute)
-			if from = next; line != want || err != nil {
+			from = next
+			if line != want || err != nil {
 				t.Fatalf("got %q, %v; want %q", line, err, want)
 			}
 		}
 		if line, _, err := l.Await("code", from, ended, time.Minute); err == nil {
-			t.Errorf("half a line counts: %q", line)
+			t.Errorf("Await returned the incomplete line %q, want an error", line)
 		}
 		close(ended)
 		began := time.Now()
 		if _, _, err := l.Await("other", 0, ended, time.Minute); err == nil || time.Since(began) > 0 {
-			t.Errorf("after the end it returns %v in %v", err, time.Since(began))
+			t.Errorf("Await after the end = %v in %v, want an immediate error", err, time.Since(began))
 		}
 	})
 }
