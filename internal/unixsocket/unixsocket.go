@@ -57,7 +57,8 @@ func linkedAddress(folder, name string) (path string, release func(), _ error) {
 	}
 	link := filepath.Join(temp, "d")
 	release = func() { _, _ = os.Remove(link), os.Remove(temp) }
-	if path = filepath.Join(link, name); len(path) > maxAddress {
+	path = filepath.Join(link, name)
+	if len(path) > maxAddress {
 		err = errors.New("the path of the temporary folder is too long as well")
 	} else {
 		err = os.Symlink(folder, link)

@@ -52,6 +52,6 @@ func TestLinkedAddress(t *testing.T) {
 	}
 	t.Setenv("TMPDIR", folder)
 	if _, _, err := linkedAddress(folder, name); err == nil || !strings.Contains(err.Error(), "too long as well") {
-		t.Errorf("with a long temporary folder: %v", err)
+		t.Errorf("linkedAddress with a long temporary folder = %v, want an error that says so", err)
 	}
 }
