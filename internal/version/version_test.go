@@ -43,7 +43,8 @@ func TestEachWriteOutdatesTheStamp(t *testing.T) {
 			{Action: table.Delete, Key: k},
 		} {
 			stamp := version.Of(tbl, k.Partition, k.Sort)
-			if _, _ = tbl.Get(t.Context(), k); !stamp.Current() {
+			_, _ = tbl.Get(t.Context(), k)
+			if !stamp.Current() {
 				t.Fatalf("the stamp is not current before write %d", i)
 			}
 			var err error
@@ -53,7 +54,7 @@ func TestEachWriteOutdatesTheStamp(t *testing.T) {
 				err = tbl.Transact(t.Context(), []table.Op{op})
 			}
 			if err != nil || stamp.Current() {
-				t.Fatalf("after write %d: current %v, error %v", i, stamp.Current(), err)
+				t.Fatalf("after write %d: current %v, error %v, want an outdated stamp and no error", i, stamp.Current(), err)
 			}
 		}
 	})
@@ -103,7 +104,7 @@ func TestUnknownTableHasNoCurrentStamp(t *testing.T) {
 		struct{ *route.Table }{route.New(under, nil, under)},
 	} {
 		if version.Of(wrapped, "p", "s").Current() || version.Of(route.New(wrapped, nil, wrapped), "p", "s").Current() {
-			t.Errorf("the stamp of %T is current", wrapped)
+			t.Errorf("the stamp of %T is current, want it never current", wrapped)
 		}
 	}
 }
