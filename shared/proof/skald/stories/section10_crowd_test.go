@@ -44,6 +44,7 @@ func TestSection10_SignaturesOfOneAddress(t *testing.T) {
 			p.wantAuthOk(h)
 		}
 		end()
-		w.namespace().agent.authenticate(dialOptions{from: flood}).want("AuthOk")
+		another := w.namespace()
+		another.agent.authenticate(dialOptions{from: flood}).wantAuthOk(another)
 	}, func(c *standalone.Config) { c.HandshakesPerIP = most })
 }
