@@ -11,20 +11,22 @@ import (
 	"blindpost/shared/base/awsclient"
 )
 
-// hasty is a body as smithy-go makes it, once it has been closed: the end for Read,
-// and an error for WriteTo.
-type hasty struct {
+// closedBody behaves like a closed request body of smithy-go: Read reaches EOF as usual, but
+// WriteTo returns an error.
+type closedBody struct {
 	io.Reader
-	asked chan struct{} // has room for one; filled by WriteTo
+	asked chan struct{} // capacity 1; receives a value when WriteTo is called
 }
 
-func newHasty() hasty { return hasty{strings.NewReader("hello"), make(chan struct{}, 1)} }
+func newClosedBody() closedBody {
+	return closedBody{strings.NewReader("hello"), make(chan struct{}, 1)}
+}
 
-func (h hasty) WriteTo(io.Writer) (int64, error) {
+func (h closedBody) WriteTo(io.Writer) (int64, error) {
 	h.asked <- struct{}{}
 	return 0, io.EOF
 }
-func (hasty) Close() error { return nil }
+func (closedBody) Close() error { return nil }
 
 func TestAnswersAreHeardOut(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -47,23 +49,23 @@ func TestAnswersAreHeardOut(t *testing.T) {
 		got, err := io.ReadAll(res.Body)
 		return string(got), err
 	}
-	// Without our client, net/http asks for WriteTo and takes its answer for a broken
-	// connection. Whether the server's answer is heard before that is chance.
-	bare := newHasty()
+	// Without our client, net/http calls WriteTo and treats its error as a broken connection.
+	// Whether the response arrives before that is a race.
+	bare := newClosedBody()
 	_, _ = call(server.Client(), bare)
 	select {
 	case <-bare.asked:
-	case <-time.After(10 * time.Second): // net/http uses WriteTo no more, and this package may go
-		t.Fatal("WriteTo was not asked for")
+	case <-time.After(10 * time.Second): // if net/http no longer calls WriteTo, this package can be removed
+		t.Fatal("net/http did not call WriteTo")
 	}
 	c := awsclient.WithoutWriteTo(server.Client())
 	for range 100 {
-		body := newHasty()
+		body := newClosedBody()
 		if got, err := call(c, body); err != nil || got != "hello" || len(body.asked) != 0 {
-			t.Errorf("got %q, %v, asked for WriteTo %d times", got, err, len(body.asked))
+			t.Errorf("POST = %q, %v with %d calls of WriteTo, want hello and no call", got, err, len(body.asked))
 		}
 	}
 	if got, err := call(c, nil); err != nil || got != "" {
-		t.Errorf("got %q, %v", got, err)
+		t.Errorf("POST without a body = %q, %v, want an empty response", got, err)
 	}
 }
