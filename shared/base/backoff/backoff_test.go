@@ -15,7 +15,7 @@ func TestAfter(t *testing.T) {
 	}
 	for failures, d := range want {
 		if got := After(failures, 500*time.Millisecond, time.Minute); got != d {
-			t.Errorf("after %d failures: %v, want %v", failures, got, d)
+			t.Errorf("After(%d) = %v, want %v", failures, got, d)
 		}
 	}
 }
@@ -26,10 +26,10 @@ func TestSleepEndsWithItsContext(t *testing.T) {
 		defer cancel()
 		start := time.Now()
 		if err := Sleep(ctx, time.Second); err != nil || time.Since(start) != time.Second {
-			t.Errorf("the first pause: %v after %v", err, time.Since(start))
+			t.Errorf("Sleep(1s) = %v after %v, want nil after 1s", err, time.Since(start))
 		}
 		if err := Sleep(ctx, time.Hour); !errors.Is(err, context.DeadlineExceeded) || time.Since(start) != 2*time.Second {
-			t.Errorf("the second pause: %v after %v", err, time.Since(start))
+			t.Errorf("Sleep(1h) = %v after %v, want DeadlineExceeded after 2s", err, time.Since(start))
 		}
 	})
 }
