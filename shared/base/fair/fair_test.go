@@ -11,15 +11,15 @@ import (
 	"time"
 )
 
-// office has turns, and knows in which order they were given.
-type office struct {
+// orderRecorder wraps Turns and records the order in which turns are granted.
+type orderRecorder struct {
 	*Turns[string]
 	order []string
 	mu    sync.Mutex
 }
 
-// ask asks for a turn that lasts a second, and returns how that ended once it has.
-func (o *office) ask(ctx context.Context, who string, most int) chan error {
+// ask takes a turn in the background and holds it for a second. The channel then receives the result of Take.
+func (o *orderRecorder) ask(ctx context.Context, who string, most int) chan error {
 	done := make(chan error, 1)
 	go func() {
 		err := o.Take(ctx, who, most)
@@ -32,24 +32,25 @@ func (o *office) ask(ctx context.Context, who string, most int) chan error {
 		}
 		done <- err
 	}()
-	synctest.Wait() // in this order
+	synctest.Wait() // so that callers queue in the order of the calls
 	return done
 }
 
-func (o *office) wantEmpty(t *testing.T, turns int) {
+func (o *orderRecorder) wantEmpty(t *testing.T, turns int) {
 	t.Helper()
 	synctest.Wait()
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.free != turns || len(o.keys) != 0 || len(o.next) != 0 {
-		t.Errorf("%d of %d turns are free; %d keys are known, %d wait", o.free, turns, len(o.keys), len(o.next))
+		t.Errorf("%d of %d turns are free; %d keys are known, %d wait, want all free and no keys", o.free, turns, len(o.keys), len(o.next))
 	}
 }
 
-// Whoever floods waits for itself: others wait for the turns that are taken, and one of each.
+// A key that floods delays mostly itself. Another key waits only for the running turns and for one
+// turn of each waiting key.
 func TestFloodWaitsForItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := &office{Turns: New[string](2)}
+		o := &orderRecorder{Turns: New[string](2)}
 		ctx := t.Context()
 		for range 20 {
 			o.ask(ctx, "flood", 0)
@@ -75,10 +76,10 @@ func TestFloodWaitsForItself(t *testing.T) {
 	})
 }
 
-// A hundred others with a flood each: whoever comes waits for one turn of each of them.
+// With a hundred flooding keys, a new key waits for only one turn of each.
 func TestManyFloods(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := &office{Turns: New[string](1)}
+		o := &orderRecorder{Turns: New[string](1)}
 		for i := range 100 {
 			for range 5 {
 				o.ask(t.Context(), fmt.Sprint("flood", i), 0)
@@ -88,7 +89,7 @@ func TestManyFloods(t *testing.T) {
 		began := time.Now()
 		<-home
 		if took := time.Since(began); took > 102*time.Second {
-			t.Errorf("a turn came after %v, with 100 others", took)
+			t.Errorf("a turn came after %v, with 100 others, want at most 102s", took)
 		}
 		time.Sleep(time.Hour)
 		o.wantEmpty(t, 1)
@@ -97,7 +98,7 @@ func TestManyFloods(t *testing.T) {
 
 func TestBoundIsExact(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := &office{Turns: New[string](2)}
+		o := &orderRecorder{Turns: New[string](2)}
 		const most = 5
 		var all []chan error
 		for range most {
@@ -105,7 +106,7 @@ func TestBoundIsExact(t *testing.T) {
 		}
 		for range 3 {
 			if err := <-o.ask(t.Context(), "flood", most); !errors.Is(err, ErrFull) {
-				t.Errorf("one more than %d: %v", most, err)
+				t.Errorf("Take beyond the limit of %d = %v, want ErrFull", most, err)
 			}
 		}
 		other := o.ask(t.Context(), "other", most)
@@ -113,7 +114,7 @@ func TestBoundIsExact(t *testing.T) {
 		synctest.Wait()
 		all = append(all, o.ask(t.Context(), "flood", most), o.ask(t.Context(), "flood", most))
 		if err := <-o.ask(t.Context(), "flood", most); !errors.Is(err, ErrFull) {
-			t.Errorf("one more than %d, later: %v", most, err)
+			t.Errorf("Take beyond the limit of %d, after two turns ended = %v, want ErrFull", most, err)
 		}
 		for _, done := range append(all, other) {
 			if err := <-done; err != nil {
@@ -124,10 +125,10 @@ func TestBoundIsExact(t *testing.T) {
 	})
 }
 
-// Whoever gives up leaves nothing, also if its turn comes at the same moment.
+// A cancelled caller leaves no state behind, even if its turn is granted at the same moment.
 func TestGivingUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := &office{Turns: New[string](1)}
+		o := &orderRecorder{Turns: New[string](1)}
 		o.ask(t.Context(), "first", 0)
 		var all []chan error
 		for i := range 6 {
@@ -142,7 +143,7 @@ func TestGivingUp(t *testing.T) {
 			}
 		}
 		if gaveUp == 0 || gaveUp == len(all) {
-			t.Errorf("%d of %d have given up", gaveUp, len(all))
+			t.Errorf("%d of %d callers timed out, want some but not all", gaveUp, len(all))
 		}
 		time.Sleep(time.Minute)
 		o.wantEmpty(t, 1)
@@ -177,7 +178,7 @@ func TestTurnsOfManyAtOnce(t *testing.T) {
 	}
 	all.Wait()
 	if most > 3 || turns.free != 3 || len(turns.keys) != 0 {
-		t.Errorf("%d had a turn of three; %d are free, %d keys known", most, turns.free, len(turns.keys))
+		t.Errorf("%d concurrent turns, then %d free and %d keys known, want at most 3, then 3 and 0", most, turns.free, len(turns.keys))
 	}
 }
 
@@ -186,7 +187,7 @@ func BenchmarkTake(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		if turns.Take(b.Context(), "192.0.2.1", 16) != nil {
-			b.Fatal("no turn")
+			b.Fatal("Take failed")
 		}
 		turns.Done("192.0.2.1")
 	}
