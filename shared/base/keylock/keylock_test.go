@@ -15,26 +15,28 @@ import (
 // the same schedule; another source decides differently.
 func TestLocksFollowTheRandomSource(t *testing.T) {
 	with := func(seed byte) *Set { return New(64, bytes.NewReader(bytes.Repeat([]byte{seed}, 8))) }
-	a, again, b := with(1), with(1), with(2)
+	a := with(1)
+	again := with(1)
+	b := with(2)
 	differ := 0
 	for _, name := range []string{"", "x", "xy", "a longer name", "m/0123456789abcdef"} {
 		if a.hash("group", name) != again.hash("group", name) {
-			t.Errorf("%q has two locks", name)
+			t.Errorf("%q has different hashes with the same seed", name)
 		}
 		if a.hash("group", name) != b.hash("group", name) {
 			differ++
 		}
 		if a.hash("group", name) == a.hash("grou", "p"+name) {
-			t.Errorf("%q is taken for another name", name)
+			t.Errorf("%q has the same hash when a letter moves from the group to the name", name)
 		}
 	}
 	if differ == 0 {
-		t.Error("the seed does not matter")
+		t.Error("two seeds give the same hashes")
 	}
 }
 
-// A lock has one holder at a time, goes to those who wait in their order, and is not lost when
-// one of them gives up, also not at the moment at which its turn comes.
+// A lock has one holder at a time and is granted in FIFO order. It is not lost when a waiter is
+// cancelled, even at the moment when it is granted to that waiter.
 func TestWhoWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		locks := New(1, bytes.NewReader(make([]byte, 8)))
@@ -54,7 +56,7 @@ func TestWhoWaits(t *testing.T) {
 			all.Go(func() {
 				held, err := locks.Lock(ctx, "b", "")
 				if (err != nil) != (i == 1) {
-					t.Errorf("%d: %v", i, err)
+					t.Errorf("Lock by waiter %d = %v, want an error for waiter 1 only", i, err)
 				}
 				if err == nil {
 					order = append(order, i)
@@ -68,7 +70,7 @@ func TestWhoWaits(t *testing.T) {
 		first.Unlock()
 		all.Wait()
 		if !slices.Equal(order, []int{0, 2, 3}) {
-			t.Errorf("the lock went to %v", order)
+			t.Errorf("the lock went to %v, want [0 2 3]", order)
 		}
 	})
 }
@@ -98,7 +100,7 @@ func TestGivingUpAsTheTurnComes(t *testing.T) {
 	}
 }
 
-// Locks that share a shard do not wait for each other. The bubble fails the test if one does.
+// Locks that share a shard do not wait for each other. If one does, synctest reports a deadlock.
 func TestManyLocksAreHeldAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		locks := New(1<<30, bytes.NewReader(make([]byte, 8)))
@@ -118,7 +120,7 @@ func TestManyLocksAreHeldAtOnce(t *testing.T) {
 			_, err := locks.Lock(ctx, "group", strconv.Itoa(i))
 			cancel()
 			if free := i%2 == 0; free != (err == nil) {
-				t.Fatalf("lock %d: %v", i, err)
+				t.Fatalf("Lock(%d) = %v, want an error for odd numbers only", i, err)
 			}
 		}
 	})
