@@ -12,7 +12,7 @@ func TestMapIsBounded(t *testing.T) {
 		m.Put(key, i)
 		m.Change(key, func(n *int) { *n++ })
 		if got := m.Get(key); got != i+1 || len(m.of) != min(i+1, defaultMax) {
-			t.Fatalf("key %d has %d, among %d values", i, got, len(m.of))
+			t.Fatalf("Get(%d) = %d with %d entries, want %d with %d", i, got, len(m.of), i+1, min(i+1, defaultMax))
 		}
 	}
 }
@@ -23,6 +23,6 @@ func TestDeleteAndMax(t *testing.T) {
 		m.Put(key, i+1)
 	}
 	if len(m.of) != 2 || m.Delete("c") != 3 || m.Delete("c") != 0 || len(m.of) != 1 {
-		t.Errorf("it holds %v", m.of)
+		t.Errorf("the map holds %v, want two entries before Delete(c) and one after it", m.of)
 	}
 }
