@@ -27,7 +27,7 @@ func TestLogHidesTheValue(t *testing.T) {
 			}
 		}
 		if strings.Contains(got, "sealed") {
-			t.Errorf("the value is in %s", got)
+			t.Errorf("the log reveals the panic value: %s", got)
 		}
 	}
 }
@@ -42,10 +42,10 @@ func TestRecover(t *testing.T) {
 		return nil
 	}
 	if err := run("sealed"); !errors.Is(err, Err) || reported != "sealed" {
-		t.Errorf("a panic is %v, and was reported as %v", err, reported)
+		t.Errorf("Recover after a panic set %v and reported %v, want Err and the panic value", err, reported)
 	}
 	reported = nil
 	if err := run(nil); err != nil || reported != nil {
-		t.Errorf("without a panic there is %v, and %v was reported", err, reported)
+		t.Errorf("Recover without a panic set %v and reported %v, want nil for both", err, reported)
 	}
 }
