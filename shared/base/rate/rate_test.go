@@ -30,9 +30,9 @@ func TestWindow(t *testing.T) {
 			var w Window
 			for i, e := range c.events {
 				if got := w.Take(start.Add(e.at), 1, e.limit); got != e.want {
-					t.Errorf("event %d at %v: %v, want %v", i, e.at, got, e.want)
+					t.Errorf("event %d: Take at %v = %v, want %v", i, e.at, got, e.want)
 				}
-				// It is the same after a stay in a table, which keeps milliseconds.
+				// The window must survive being stored in a table, which keeps only milliseconds.
 				w.Start = time.UnixMilli(w.Start.UnixMilli())
 			}
 		})
