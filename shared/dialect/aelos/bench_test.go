@@ -17,7 +17,7 @@ import (
 	"blindpost/shared/table/mem"
 )
 
-// sink is a front that takes everything and keeps nothing.
+// sink is a front that counts posts and discards them.
 type sink struct{ n int }
 
 func (s *sink) Post(context.Context, gateway.Conn, gateway.Message) (gateway.Outcome, error) {
@@ -28,21 +28,24 @@ func (*sink) Close(context.Context, gateway.Conn, gateway.CloseCode, string) err
 func (*sink) Stat(context.Context, gateway.Conn) (gateway.Stat, error)             { return gateway.Stat{}, nil }
 func (*sink) Gone(gateway.Conn) bool                                               { return false }
 
-// never is a queue whose jobs do not run.
-type never struct{}
+// discardQueue is a queue that never runs its jobs.
+type discardQueue struct{}
 
-func (never) Send(context.Context, queue.Job) error { return nil }
+func (discardQueue) Send(context.Context, queue.Job) error { return nil }
 
 // benchRelay is a relay with a boat and eight viewers.
 func benchRelay(b *testing.B) (*relay.Relay, *Dialect, *sink) {
-	front, ids := &sink{}, 0
+	front := &sink{}
+	ids := 0
 	log := slog.New(slog.NewTextHandler(io.Discard, nil))
 	core := relay.New(relay.Options{
-		Table: mem.New(time.Now), Queue: never{}, Front: front, Pusher: push.ByPlatform(nil), Log: log,
+		Table: mem.New(time.Now), Queue: discardQueue{}, Front: front, Pusher: push.ByPlatform(nil), Log: log,
 		Now: time.Now, Random: rand.Reader, NewID: func() string { ids++; return strconv.Itoa(ids) },
 	})
 	limits := DefaultLimits()
-	limits.BoatFrames, limits.ViewerFrames, limits.Commands = 0, 0, 0
+	limits.BoatFrames = 0
+	limits.ViewerFrames = 0
+	limits.Commands = 0
 	d := New(core, Options{Limits: limits, Secrets: func(context.Context) ([]string, error) { return []string{secretA}, nil }})
 	core.Use(d)
 	come := func(id gateway.Conn, hello string) {
@@ -60,15 +63,15 @@ func benchRelay(b *testing.B) (*relay.Relay, *Dialect, *sink) {
 	return core, d, front
 }
 
-// The whole way of a snapshot through the relay, from one front to the other. The
-// size of the frame makes no difference: nothing of it is copied.
+// BenchmarkSnapshot measures the whole path of a snapshot from the boat to a viewer. The size of
+// the frame makes no difference, because it is never copied.
 func BenchmarkSnapshot(b *testing.B) {
 	for _, size := range []int{1 << 10, 64 << 10} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			core, d, front := benchRelay(b)
 			r, err := d.rosters.load(b.Context(), groupOf("org", "boat"))
 			if err != nil || len(r.Viewers) != 8 {
-				b.Fatal(r, err)
+				b.Fatalf("rosters.load = %+v, %v, want 8 viewers", r, err)
 			}
 			data := make([]byte, size)
 			data[0] = typeSnapshot
@@ -84,18 +87,19 @@ func BenchmarkSnapshot(b *testing.B) {
 				n++
 			}
 			if front.n-before != n {
-				b.Errorf("%d frames in, %d out", n, front.n-before)
+				b.Errorf("%d frames in, %d out, want equal counts", n, front.n-before)
 			}
 		})
 	}
 }
 
-// The way of a command.
+// BenchmarkCommand measures the whole path of a command from a viewer to the boat.
 func BenchmarkCommand(b *testing.B) {
 	core, _, front := benchRelay(b)
 	data := make([]byte, 1<<10)
 	data[0] = typeCommand
-	before, n := front.n, 0
+	before := front.n
+	n := 0
 	b.ReportAllocs()
 	for b.Loop() {
 		if _, err := core.Frame(b.Context(), gateway.FrameEvent{Conn: "viewer3", Data: data}); err != nil {
@@ -104,7 +108,7 @@ func BenchmarkCommand(b *testing.B) {
 		n++
 	}
 	if front.n-before != n {
-		b.Errorf("%d frames in, %d out", n, front.n-before)
+		b.Errorf("%d frames in, %d out, want equal counts", n, front.n-before)
 	}
 }
 

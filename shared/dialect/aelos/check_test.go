@@ -17,31 +17,33 @@ func TestCheckOfRosters(t *testing.T) {
 		"one tag":        func(r *roster) { r.Viewers[0].Tag = r.Viewers[1].Tag },
 		"one connection": func(r *roster) { r.Viewers[0].Conn = r.Viewers[1].Conn },
 	} {
-		story(t, func(w *world) {
+		runScenario(t, func(w *world) {
 			w.boat(2)
 			w.viewer(2)
 			w.controller()
-			r, n := w.roster("org", "boat"), w.nodes[0]
+			r := w.roster("org", "boat")
+			n := w.nodes[0]
 			spoil(r)
 			if err := n.d.rosters.store(w.t.Context(), r); err != nil {
 				w.t.Fatal(err)
 			}
 			c, err := admin.New(admin.Options{Core: n.core, Snapshot: w.table.Table.(*mem.Table).Scan}).Check(w.t.Context())
 			if err != nil || len(c.Faults) != min(len(say), 1) || !strings.Contains(strings.Join(c.Faults, ""), say) {
-				w.t.Errorf("want %q, got %q: %v", say, c.Faults, err)
+				w.t.Errorf("Check found %q, %v, want %q", c.Faults, err, say)
 			}
 		}, func(o *worldOptions) { o.idle = true })
 	}
 }
 
-// The operator names boats and organisations as the tokens do, and gets no other one.
+// The operator names boats and organisations as the tokens do, and a name never selects a different one.
 func TestOperatorsNames(t *testing.T) {
-	story(t, func(w *world) {
+	runScenario(t, func(w *world) {
 		w.boat(2)
-		ctx, core := w.t.Context(), w.nodes[0].core
+		ctx := w.t.Context()
+		core := w.nodes[0].core
 		a := admin.New(admin.Options{Core: core, Groups: w.table.Table.(*mem.Table).Scan})
 		if g, err := a.Show(ctx, admin.Request{ID: "aelos/org/boat"}); err != nil || g.Connections != 1 {
-			w.t.Errorf("the boat: %+v, %v", g, err)
+			w.t.Errorf("Show(aelos/org/boat) = %+v, %v, want one connection", g, err)
 		}
 		withoutScan := admin.New(admin.Options{Core: core})
 		for _, id := range []string{"aelos/org/boat", groupOf("org", "boat")} {
@@ -53,16 +55,16 @@ func TestOperatorsNames(t *testing.T) {
 		limits.Admission.Modes = "ask"
 		core.SetLimits(limits)
 		if may, err := core.MayBegin(ctx, orgID("acme-evil"), netip.Addr{}); may || err != nil {
-			w.t.Fatal(may, err)
+			w.t.Fatalf("MayBegin(acme-evil) = %t, %v, want false", may, err)
 		}
 		if done, err := a.Admit(ctx, admin.Request{ID: "acme"}); err == nil {
-			w.t.Errorf("%+v is admitted", done)
+			w.t.Errorf("Admit(acme) = %+v, want an error", done)
 		}
 		if done, err := a.Admit(ctx, admin.Request{ID: "aelos/acme"}); err != nil || done.ID != "aelos/acme" {
-			w.t.Errorf("%+v is admitted, %v", done, err)
+			w.t.Errorf("Admit(aelos/acme) = %+v, %v, want aelos/acme", done, err)
 		}
 		if done, err := a.Admit(ctx, admin.Request{ID: "acme"}); err != nil || done.ID != "aelos/acme" {
-			w.t.Errorf("the name of an admitted organisation admits %+v, %v", done, err)
+			w.t.Errorf("Admit(acme) for an admitted organisation = %+v, %v, want aelos/acme", done, err)
 		}
 	})
 }

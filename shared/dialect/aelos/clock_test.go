@@ -9,11 +9,12 @@ import (
 	"blindpost/shared/table"
 )
 
-// A record expires while the clock is ahead, and the job that ends its connection with its
-// token finds none. The connection ends nevertheless, and not with its next frame only.
+// A connection record expires while the clock is ahead, so the token expiry job finds no record.
+// The job must still close the connection, without waiting for its next frame.
 func TestExpiryOfAConnectionWithoutARecord(t *testing.T) {
-	story(t, func(w *world) {
-		boat, v := w.boat(2), w.viewer(2)
+	runScenario(t, func(w *world) {
+		boat := w.boat(2)
+		v := w.viewer(2)
 		boat.got()
 		v.got()
 		record := table.Key{Partition: relay.ConnPartition + string(v.id), Sort: "c"}

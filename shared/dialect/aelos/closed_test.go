@@ -7,11 +7,12 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// A peer that the relay has closed leaves at once, for all others, whenever the front
-// reports the end: the peer may keep its end open.
+// When the relay closes a peer, the others learn of it at once. The front may report the disconnect
+// much later, because the peer can keep its end open.
 func TestClosedIsGoneAtOnce(t *testing.T) {
-	story(t, func(w *world) {
-		boat, v := w.boat(2), w.viewer(2)
+	runScenario(t, func(w *world) {
+		boat := w.boat(2)
+		v := w.viewer(2)
 		tag := w.tagOf(v)
 		boat.got()
 		v.say(`{"t":"viewers"}`)
@@ -31,7 +32,7 @@ func TestClosedIsGoneAtOnce(t *testing.T) {
 		time.Sleep(time.Hour + time.Second)
 		other.wantClosed(gateway.ClosePolicy)
 		if r := w.roster("org", "boat"); !r.empty() {
-			t.Errorf("roster is %+v", r)
+			t.Errorf("roster is %+v, want it empty", r)
 		}
 	})
 }

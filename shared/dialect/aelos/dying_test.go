@@ -11,9 +11,9 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// deliver gives a frame to the relay as a queue does: again and again until it has
-// been handled, in any process.
-func (l *line) deliver(e gateway.FrameEvent) {
+// deliver passes a frame to the relay as a queue does: it retries, in any process, until the frame
+// has been handled.
+func (l *peerLink) deliver(e gateway.FrameEvent) {
 	l.w.t.Helper()
 	for try := range 12 {
 		n := l.w.nodes[l.w.next()%len(l.w.nodes)]
@@ -25,23 +25,25 @@ func (l *line) deliver(e gateway.FrameEvent) {
 	l.w.t.Fatal("a frame could not be handled")
 }
 
-// A process dies at every write that there is, before or after it is done, while it
-// admits a viewer; then the frame comes again, or the connection ends, or nothing
-// happens at all. In the end all peers know the state of the roster.
+// While it admits a viewer, a process dies at each write in turn, before or after the write takes
+// effect. Then the frame is redelivered, or the connection ends, or nothing happens. In the end all
+// peers must know the state of the roster.
 func TestDyingWhileAViewerComes(t *testing.T) {
 	for _, after := range []string{"again", "disconnect", "nothing"} {
 		for _, done := range []bool{false, true} {
 			for n := 1; ; n++ {
 				died := false
 				t.Run(fmt.Sprintf("%s/done=%v/%d", after, done, n), func(t *testing.T) {
-					story(t, func(w *world) {
-						boat, first := w.boat(2), w.viewer(2)
+					runScenario(t, func(w *world) {
+						boat := w.boat(2)
+						first := w.viewer(2)
 						l := w.dial(1)
 						e := l.event(fmt.Appendf(nil, `{"t":"hello","proto":2,"role":"viewer","token":%q}`, mint(t, secretA, viewerClaims("org", "boat"))), true)
 						w.table.dieAfter(n, done)
 						_, err := l.n.core.Frame(context.Background(), e)
 						w.table.alive()
-						if died = err != nil; died && !errors.Is(err, errDied) {
+						died = err != nil
+						if died && !errors.Is(err, errDied) {
 							t.Fatal(err)
 						}
 						switch after {
@@ -49,25 +51,25 @@ func TestDyingWhileAViewerComes(t *testing.T) {
 							l.deliver(e)
 							got := l.got()
 							if len(got) < 2 || got[0] != welcome2 || got[len(got)-1] != online {
-								t.Errorf("the viewer has got %q", got)
+								t.Errorf("the viewer received %q, want welcome first and online last", got)
 							}
 							if r := w.roster("org", "boat"); len(r.Viewers) != 2 {
-								t.Errorf("%d viewers are attached", len(r.Viewers))
+								t.Errorf("%d viewers are attached, want 2", len(r.Viewers))
 							}
 						case "disconnect":
 							l.hangUp()
 							if r := w.roster("org", "boat"); len(r.Viewers) != 1 {
-								t.Errorf("%d viewers are attached", len(r.Viewers))
+								t.Errorf("%d viewers are attached, want 1", len(r.Viewers))
 							}
 						}
 						time.Sleep(time.Minute)
-						w.wantTruth(believe(t, boat.got(), false))
+						w.wantMatchesRoster(replayFrames(t, boat.got(), false))
 						first.want(welcome2, online)
 					}, functions)
 				})
 				if !died || n > 50 {
 					if n < 4 || n > 50 {
-						t.Errorf("%d writes", n)
+						t.Errorf("the loop ended at write %d, want 4 to 50", n)
 					}
 					break
 				}
@@ -76,14 +78,14 @@ func TestDyingWhileAViewerComes(t *testing.T) {
 	}
 }
 
-// The same while a boat takes over, and while it leaves.
+// A process dies at each write in turn while a boat connects, replaces its connection or disconnects.
 func TestDyingWhileABoatComesOrGoes(t *testing.T) {
 	for _, what := range []string{"come", "take over", "go"} {
 		for _, done := range []bool{false, true} {
 			for n := 1; ; n++ {
 				died := false
 				t.Run(fmt.Sprintf("%s/done=%v/%d", what, done, n), func(t *testing.T) {
-					story(t, func(w *world) {
+					runScenario(t, func(w *world) {
 						v := w.viewer(2)
 						old := w.dial()
 						if what != "come" {
@@ -106,7 +108,7 @@ func TestDyingWhileABoatComesOrGoes(t *testing.T) {
 						died = err != nil
 						time.Sleep(time.Second)
 						if what == "go" {
-							for range 5 { // the queue brings it again
+							for range 5 { // the queue redelivers the event
 								if err = old.n.core.Disconnect(context.Background(), gateway.DisconnectEvent{Conn: old.id}); err == nil {
 									break
 								}
@@ -116,18 +118,18 @@ func TestDyingWhileABoatComesOrGoes(t *testing.T) {
 								t.Fatal(err)
 							}
 							if got := v.got(); len(got) == 0 || got[len(got)-1] != offline {
-								t.Errorf("the viewer has got %q", got)
+								t.Errorf("the viewer received %q, want offline last", got)
 							}
 							return
 						}
 						l.deliver(e)
-						w.wantTruth(believe(t, l.got(), false))
+						w.wantMatchesRoster(replayFrames(t, l.got(), false))
 						got := v.got()
 						if n := len(got); what == "take over" && (n < 2 || !slices.Equal(got[n-2:], []string{offline, online})) {
-							t.Errorf("the viewer has got %q", got)
+							t.Errorf("the viewer received %q, want offline and then online at the end", got)
 						}
 						if what == "come" && !slices.Contains(got, online) {
-							t.Errorf("the viewer has got %q", got)
+							t.Errorf("the viewer received %q, want online among them", got)
 						}
 						time.Sleep(time.Minute)
 						if what == "take over" {

@@ -17,8 +17,9 @@ import (
 func TestBoatLearnsWhichViewersLeftMeanwhile(t *testing.T) {
 	for _, alone := range []bool{true, false} {
 		t.Run(fmt.Sprint(alone), func(t *testing.T) {
-			story(t, func(w *world) {
-				boat, v := w.boat(2), w.viewer(2)
+			runScenario(t, func(w *world) {
+				boat := w.boat(2)
+				v := w.viewer(2)
 				tag := w.tagOf(v)
 				boat.hangUp()
 				v.hangUp()
@@ -39,8 +40,9 @@ func TestBoatLearnsWhichViewersLeftMeanwhile(t *testing.T) {
 func TestDetachIntoALostConnection(t *testing.T) {
 	for name, change := range map[string]func(*worldOptions){"one process": func(*worldOptions) {}, "functions": functions} {
 		t.Run(name, func(t *testing.T) {
-			story(t, func(w *world) {
-				old, v := w.boat(2), w.viewer(2)
+			runScenario(t, func(w *world) {
+				old := w.boat(2)
+				v := w.viewer(2)
 				gone := w.tagOf(v)
 				old.want(welcome2, nobody, viewers(1, []string{gone}, nil))
 				old.mu.Lock()
@@ -53,13 +55,13 @@ func TestDetachIntoALostConnection(t *testing.T) {
 				fresh := w.boat(2)
 				got := fresh.got()
 				if len(got) != 2 || got[0] != welcome2 {
-					t.Fatalf("the boat has got %q", got)
+					t.Fatalf("the boat received %q, want welcome and one more frame", got)
 				}
-				seen := believe(t, append([]string{welcome2, viewers(1, []string{gone}, nil)}, got...), false)
+				seen := replayFrames(t, append([]string{welcome2, viewers(1, []string{gone}, nil)}, got...), false)
 				if !slices.Equal(seen.tags, []string{w.tagOf(other)}) || seen.count != 1 {
-					t.Errorf("the boat believes in %+v", seen)
+					t.Errorf("the boat's view is %+v, want only the connected viewer", seen)
 				}
-				// Once is enough while the connection lasts.
+				// A connection is told to forget a tag only once.
 				other.hangUp()
 				fresh.want(viewers(0, nil, []string{seen.tags[0]}))
 			}, change)
@@ -67,9 +69,9 @@ func TestDetachIntoALostConnection(t *testing.T) {
 	}
 }
 
-// The sweeper looks at a boat that comes back to its kept tags as at a new one.
+// The sweeper checks a boat that reconnects to a roster of retained tags just as it checks a new boat.
 func TestReturnedBoatIsSwept(t *testing.T) {
-	story(t, func(w *world) {
+	runScenario(t, func(w *world) {
 		boat := w.boat(2)
 		w.viewer(2).hangUp()
 		boat.hangUp()
@@ -89,9 +91,9 @@ func TestReturnedBoatIsSwept(t *testing.T) {
 	}, functions)
 }
 
-// The tags that are kept for a boat are bounded in number and time, and no viewer gets one.
+// The tags that are retained for a boat are bounded in number and time, and are not assigned to new viewers.
 func TestWhatIsKeptForABoat(t *testing.T) {
-	story(t, func(w *world) {
+	runScenario(t, func(w *world) {
 		boat := w.boat(2)
 		for range maxForgotten + 20 {
 			w.viewer(2).hangUp()
@@ -99,11 +101,11 @@ func TestWhatIsKeptForABoat(t *testing.T) {
 		boat.hangUp()
 		r := w.roster("org", "boat")
 		if r.version == "" || !r.empty() || len(r.Forgotten) != maxForgotten {
-			t.Fatalf("kept are %d", len(r.Forgotten))
+			t.Fatalf("the roster retains %d tags, want %d in a stored roster without connections", len(r.Forgotten), maxForgotten)
 		}
 		for _, f := range r.Forgotten {
 			if r.free(f.Tag) {
-				t.Errorf("%v is given away", f.Tag)
+				t.Errorf("free(%v) = true for a retained tag, want false", f.Tag)
 			}
 		}
 		time.Sleep(forgetAfter / 2)
@@ -121,14 +123,14 @@ func TestWhatIsKeptForABoat(t *testing.T) {
 			}
 		}
 		if len(seen) != 2 {
-			t.Errorf("the boat has got %q", seen)
+			t.Errorf("the boat received %q, want 2 frames", seen)
 		}
 		boat = w.boat(2)
 		boat.want(welcome2, viewers(0, nil, []string{last}))
 		boat.hangUp()
 		time.Sleep(forgetAfter)
 		if r := w.roster("org", "boat"); r.version != "" {
-			t.Errorf("roster is left: %+v", r)
+			t.Errorf("roster is %+v, want it deleted", r)
 		}
 	})
 }

@@ -14,29 +14,29 @@ import (
 	"blindpost/shared/table"
 )
 
-// front is the front.
+// front is a mock gateway.Front whose connections the test controls.
 type front struct {
 	mu    sync.Mutex
-	conns map[gateway.Conn]*line
-	pongs bool // it pings behind a message with a mark, and sees the pongs
+	conns map[gateway.Conn]*peerLink
+	pongs bool // whether it sends a ping after a message with a mark, and sees the pong
 }
 
 var _ gateway.Front = (*front)(nil)
 
-func (f *front) add(l *line) {
+func (f *front) add(l *peerLink) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.conns[l.id] = l
 }
 
-func (f *front) line(c gateway.Conn) *line {
+func (f *front) peerLink(c gateway.Conn) *peerLink {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.conns[c]
 }
 
 func (f *front) Post(_ context.Context, c gateway.Conn, m gateway.Message) (gateway.Outcome, error) {
-	l := f.line(c)
+	l := f.peerLink(c)
 	if l == nil {
 		return 0, gateway.ErrGone
 	}
@@ -66,13 +66,13 @@ func (f *front) Post(_ context.Context, c gateway.Conn, m gateway.Message) (gate
 		return gateway.Sent, nil
 	}
 	if m.Mark != 0 && l.alive {
-		l.words++
+		l.pongCount++
 	}
 	return gateway.Pending, nil
 }
 
 func (f *front) Close(_ context.Context, c gateway.Conn, code gateway.CloseCode, reason string) error {
-	l := f.line(c)
+	l := f.peerLink(c)
 	if l == nil {
 		return gateway.ErrGone
 	}
@@ -89,7 +89,7 @@ func (f *front) Close(_ context.Context, c gateway.Conn, code gateway.CloseCode,
 }
 
 func (f *front) Stat(_ context.Context, c gateway.Conn) (gateway.Stat, error) {
-	l := f.line(c)
+	l := f.peerLink(c)
 	if l == nil {
 		return gateway.Stat{}, gateway.ErrGone
 	}
@@ -98,28 +98,28 @@ func (f *front) Stat(_ context.Context, c gateway.Conn) (gateway.Stat, error) {
 	if l.closed != nil || l.denied {
 		return gateway.Stat{}, gateway.ErrGone
 	}
-	return gateway.Stat{LastActiveAt: time.Unix(l.words, 0)}, nil
+	return gateway.Stat{LastActiveAt: time.Unix(l.pongCount, 0)}, nil
 }
 
 func (f *front) Gone(gateway.Conn) bool { return false }
 
-// flaky is a table in which a write may fail, before or after it was done, as it
-// looks to a process that dies.
+// flaky is a table that simulates the death of a process: a write fails before or after it takes effect.
 type flaky struct {
 	table.Table
 	mu   sync.Mutex
-	left int // writes until it fails; 0 never
+	left int // writes until the failure; 0 means never
 	done bool
 }
 
 var errDied = errors.New("the process has died")
 
-// dieAfter makes the n-th write from now fail, done or not; all that follow too,
-// until alive is called.
+// dieAfter makes the n-th write from now fail, and all later ones until alive is called. If done is
+// set, the n-th write still takes effect.
 func (f *flaky) dieAfter(n int, done bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.left, f.done = n, done
+	f.left = n
+	f.done = done
 }
 
 func (f *flaky) alive() { f.dieAfter(0, false) }
@@ -157,7 +157,7 @@ func (f *flaky) Transact(ctx context.Context, ops []table.Op) error {
 	return errors.Join(f.Table.Transact(ctx, ops), died)
 }
 
-// counts is the observer.
+// counts is a relay.Observer that counts events by name.
 type counts struct {
 	relay.Observer
 	mu sync.Mutex
@@ -178,7 +178,7 @@ func (c *counts) Frame(_, kind string, _ time.Duration)  { c.add("frame %s", kin
 func (c *counts) Message(_ relay.Class, r relay.Result)  { c.add("message %s", r) }
 func (c *counts) Dropped(_ relay.Class, r string, n int) { c.add("dropped %s", r) }
 
-// wantDropped says how many frames must have been dropped for a reason.
+// wantDropped checks how many frames were dropped for a reason.
 func (w *world) wantDropped(reason string, n int) {
 	w.t.Helper()
 	w.count.mu.Lock()

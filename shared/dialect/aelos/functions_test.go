@@ -20,13 +20,13 @@ import (
 	"blindpost/shared/relay"
 )
 
-// Viewers come and go at the same time in all processes, and every post takes its
-// own time: the boat still hears of them in order.
+// Viewers join and leave concurrently in all processes, and each post takes a random time. The boat
+// must still learn of the changes in order.
 func TestViewersComeInOrder(t *testing.T) {
 	first := seeds.First(t)
 	for seed := first; seed < first+20; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			story(t, func(w *world) {
+			runScenario(t, func(w *world) {
 				random := rand.New(rand.NewPCG(seed, 1))
 				var mu sync.Mutex
 				pause := func(most time.Duration) {
@@ -38,7 +38,7 @@ func TestViewersComeInOrder(t *testing.T) {
 				boat := w.boat(2, 0)
 				boat.posted = func(gateway.Message) { pause(50 * time.Millisecond) }
 				var wg sync.WaitGroup
-				var lines []*line
+				var lines []*peerLink
 				for i := range 8 {
 					l := w.dial(i % 3)
 					l.posted = boat.posted
@@ -54,10 +54,10 @@ func TestViewersComeInOrder(t *testing.T) {
 				}
 				wg.Wait()
 				synctest.Wait()
-				w.wantTruth(believe(t, boat.got(), true))
+				w.wantMatchesRoster(replayFrames(t, boat.got(), true))
 				for i, l := range lines {
 					if got := l.got(); i%2 == 1 && !slices.Equal(got, []string{welcome2, online}) {
-						t.Errorf("a viewer has got %q", got)
+						t.Errorf("a viewer received %q, want welcome and online", got)
 					}
 				}
 			}, functions)
@@ -71,7 +71,7 @@ func TestStatusComesInOrder(t *testing.T) {
 	first := seeds.First(t)
 	for seed := first; seed < first+20; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			story(t, func(w *world) {
+			runScenario(t, func(w *world) {
 				random := rand.New(rand.NewPCG(seed, 2))
 				var mu sync.Mutex
 				pause := func(most time.Duration) {
@@ -82,7 +82,7 @@ func TestStatusComesInOrder(t *testing.T) {
 				}
 				slow := func(gateway.Message) { pause(30 * time.Millisecond) }
 				var wg sync.WaitGroup
-				var lines []*line
+				var lines []*peerLink
 				for i := range 4 {
 					l := w.dial(i % 3)
 					l.posted = slow
@@ -101,11 +101,11 @@ func TestStatusComesInOrder(t *testing.T) {
 				for _, l := range lines {
 					got := l.got()
 					if len(got) < 2 || got[0] != welcome2 || got[len(got)-1] != offline {
-						t.Errorf("a viewer has got %q", got)
+						t.Errorf("a viewer received %q, want welcome first and offline last", got)
 					}
 					for i := 2; i < len(got); i++ {
 						if got[i] == got[i-1] {
-							t.Errorf("a viewer hears the same twice: %q", got)
+							t.Errorf("a viewer received the same status twice in a row: %q", got)
 						}
 					}
 				}
@@ -116,7 +116,7 @@ func TestStatusComesInOrder(t *testing.T) {
 
 // A hello that is delivered again long after does not replace the newer connection.
 func TestOldHelloDoesNotTakeOver(t *testing.T) {
-	story(t, func(w *world) {
+	runScenario(t, func(w *world) {
 		l := w.dial()
 		e := l.event(fmt.Appendf(nil, `{"t":"hello","proto":2,"role":"boat","token":%q}`, mint(t, secretA, boatClaims("org", "boat"))), true)
 		l.deliver(e)
@@ -135,7 +135,7 @@ func TestOldHelloDoesNotTakeOver(t *testing.T) {
 // A handler whose lease runs out because it is slow posts an old state after a newer one;
 // the boat is told the present state once more.
 func TestSlowTellerIsCorrected(t *testing.T) {
-	story(t, func(w *world) {
+	runScenario(t, func(w *world) {
 		boat := w.boat(2)
 		boat.got()
 		var later atomic.Bool
@@ -155,16 +155,18 @@ func TestSlowTellerIsCorrected(t *testing.T) {
 		wg.Wait()
 		got := boat.got()
 		if len(got) != 3 || !strings.Contains(got[0], `"count":2`) || !strings.Contains(got[1], `"count":1`) || !strings.Contains(got[2], `"count":2`) {
-			t.Errorf("the boat has got %q", got)
+			t.Errorf("the boat received %q, want the counts 2, 1, 2", got)
 		}
-		w.wantTruth(believe(t, append([]string{welcome2}, got...), false))
+		w.wantMatchesRoster(replayFrames(t, append([]string{welcome2}, got...), false))
 	}, functions)
 }
 
 // The end of a connection is not reported: a post finds it gone.
 func TestLostDisconnects(t *testing.T) {
-	story(t, func(w *world) {
-		boat, a, b := w.boat(2), w.viewer(2), w.viewer(2)
+	runScenario(t, func(w *world) {
+		boat := w.boat(2)
+		a := w.viewer(2)
+		b := w.viewer(2)
 		ta, tb := w.tagOf(a), w.tagOf(b)
 		boat.got()
 		b.got()
@@ -184,8 +186,10 @@ func TestLostDisconnects(t *testing.T) {
 
 // The end of a connection is not reported, and there is no post: the sweeper finds it gone.
 func TestSweeperFindsTheLost(t *testing.T) {
-	story(t, func(w *world) {
-		boat, a, b := w.boat(2), w.viewer(2), w.viewer(2)
+	runScenario(t, func(w *world) {
+		boat := w.boat(2)
+		a := w.viewer(2)
+		b := w.viewer(2)
 		ta := w.tagOf(a)
 		boat.got()
 		b.got()
@@ -213,15 +217,15 @@ func TestSweeperFindsTheLost(t *testing.T) {
 		}
 		time.Sleep(forgetAfter)
 		if r := w.roster("org", "boat"); r.version != "" {
-			t.Errorf("roster is left: %+v", r)
+			t.Errorf("roster is %+v, want it deleted", r)
 		}
 	}, functions)
 }
 
-// The sweeper extends the expiry of the roster as long as there are connections in it:
-// those of our own front may last.
+// The sweeper extends the expiry of a roster as long as it has connections, because connections to
+// our own front have no maximum duration.
 func TestRosterLastsAsLongAsItsConnections(t *testing.T) {
-	story(t, func(w *world) {
+	runScenario(t, func(w *world) {
 		boat := w.boat(2)
 		for range 12 * 6 {
 			time.Sleep(10 * time.Minute)
@@ -230,19 +234,19 @@ func TestRosterLastsAsLongAsItsConnections(t *testing.T) {
 			}
 		}
 		if r := w.roster("org", "boat"); r.Boat == nil || r.Boat.Conn != boat.id {
-			t.Errorf("roster is %+v", r)
+			t.Errorf("roster is %+v, want the boat in it", r)
 		}
 		boat.end(gateway.CloseAbnormal)
 		time.Sleep(3 * time.Hour)
 		if r := w.roster("org", "boat"); r.version != "" {
-			t.Errorf("an item without a sweeper is left: %+v", r)
+			t.Errorf("without a sweeper the roster is %+v, want it expired", r)
 		}
 	}, functions)
 }
 
 // A viewer that cannot be told now is told later, and does not hold up the others.
 func TestPostThatFailsIsTriedAgain(t *testing.T) {
-	story(t, func(w *world) {
+	runScenario(t, func(w *world) {
 		a, b := w.viewer(2), w.viewer(2)
 		a.got()
 		b.got()
@@ -256,22 +260,24 @@ func TestPostThatFailsIsTriedAgain(t *testing.T) {
 		a.mu.Unlock()
 		time.Sleep(retryAfter + time.Second)
 		a.want(offline, online)
-		if v := believe(t, boat.got(), true); v.count != 2 {
-			t.Errorf("the boat believes in %+v", v)
+		if v := replayFrames(t, boat.got(), true); v.count != 2 {
+			t.Errorf("the boat's view is %+v, want 2 viewers", v)
 		}
 	}, functions)
 }
 
-// The boat hears of a viewer only when that has been welcomed: it speaks at once.
+// The boat learns of a viewer only after the viewer has its welcome, because the boat starts
+// sending to it at once.
 func TestBoatHearsOfTheWelcomedOnly(t *testing.T) {
-	story(t, func(w *world) {
-		boat, first := w.boat(2), w.viewer(2)
+	runScenario(t, func(w *world) {
+		boat := w.boat(2)
+		first := w.viewer(2)
 		boat.got()
 		l := w.dial()
 		l.broken = errors.New("throttled")
 		e := l.event(fmt.Appendf(nil, `{"t":"hello","proto":2,"role":"viewer","token":%q}`, mint(t, secretA, viewerClaims("org", "boat"))), true)
 		if _, err := l.n.core.Frame(context.Background(), e); err == nil {
-			t.Fatal("a hello without a welcome was handled")
+			t.Fatal("Frame(hello) = nil although the welcome was not posted, want an error")
 		}
 		boat.want()
 		other := w.viewer(2) // it changes the roster meanwhile
@@ -286,10 +292,11 @@ func TestBoatHearsOfTheWelcomedOnly(t *testing.T) {
 	}, functions)
 }
 
-// The end of a token is found with the next frame too, should the job be late.
+// If the expiry job is late, the next frame reveals that the token has expired.
 func TestExpiryIsFoundWithTheNextFrame(t *testing.T) {
-	story(t, func(w *world) {
-		boat, v := w.boat(2), w.controller()
+	runScenario(t, func(w *world) {
+		boat := w.boat(2)
+		v := w.controller()
 		tag := w.tagOf(v)
 		boat.got()
 		v.got()
@@ -303,23 +310,25 @@ func TestExpiryIsFoundWithTheNextFrame(t *testing.T) {
 
 // No viewer gets a tag that the boat may still remember.
 func TestTagsAreNotUsedAgain(t *testing.T) {
-	used, told, free := tag{1, 1, 1, 1}, tag{2, 2, 2, 2}, tag{3, 3, 3, 3}
+	used := tag{1, 1, 1, 1}
+	told := tag{2, 2, 2, 2}
+	free := tag{3, 3, 3, 3}
 	r := &roster{Viewers: []viewer{{Tag: used}}, Told: []tag{told}}
 	random := bytes.NewReader(slices.Concat(used[:], told[:], free[:]))
 	d := New(relay.New(relay.Options{Random: io.MultiReader(bytes.NewReader(make([]byte, 8)), random)}), Options{})
 	if got, err := d.attacher.newTag(r); err != nil || got != free {
-		t.Errorf("tag %v, %v", got, err)
+		t.Errorf("newTag = %v, %v, want %v", got, err, free)
 	}
 	if got, err := d.attacher.newTag(r); err == nil {
-		t.Errorf("tag %v out of nothing", got)
+		t.Errorf("newTag with an exhausted random source = %v, want an error", got)
 	}
 }
 
 // A handler with many posts to slow peers renews the lease in time, so that no other
 // handler begins the same posts.
 func TestLongTellingKeepsTheLease(t *testing.T) {
-	story(t, func(w *world) {
-		var all []*line
+	runScenario(t, func(w *world) {
+		var all []*peerLink
 		for range 6 {
 			v := w.viewer(2)
 			v.got()
@@ -329,7 +338,7 @@ func TestLongTellingKeepsTheLease(t *testing.T) {
 			all = append(all, v)
 		}
 		var wg sync.WaitGroup
-		var boat *line
+		var boat *peerLink
 		wg.Go(func() { boat = w.boat(2, 0) })
 		time.Sleep(leaseTime + time.Second)
 		l := w.dial(1)
@@ -340,16 +349,17 @@ func TestLongTellingKeepsTheLease(t *testing.T) {
 			v.want(online)
 		}
 		l.want(welcome2, online)
-		w.wantTruth(believe(t, boat.got(), true))
+		w.wantMatchesRoster(replayFrames(t, boat.got(), true))
 	}, functions)
 }
 
-// A viewer that was taken for lost and is not is closed when it sends: it has no tag any
-// more, and has to connect again.
+// A peer that was wrongly removed as disconnected is closed when it next sends. It is no longer in
+// the roster (a viewer has lost its tag), so it has to reconnect.
 func TestTakenForLost(t *testing.T) {
-	story(t, func(w *world) {
-		boat, v := w.boat(2), w.viewer(2)
-		for _, l := range []*line{boat, v} {
+	runScenario(t, func(w *world) {
+		boat := w.boat(2)
+		v := w.viewer(2)
+		for _, l := range []*peerLink{boat, v} {
 			if err := w.nodes[0].d.settler.leave(context.Background(), groupOf("org", "boat"), l.id); err != nil {
 				t.Fatal(err)
 			}
@@ -362,10 +372,10 @@ func TestTakenForLost(t *testing.T) {
 	}, functions)
 }
 
-// A viewer whose front takes nothing holds up neither the boat nor another viewer for
-// longer than one post may take, and that only now and then.
+// A viewer whose posts all fail delays the boat and the other viewers by at most one post timeout,
+// and only occasionally.
 func TestStuckViewerBlocksNoOther(t *testing.T) {
-	story(t, func(w *world) {
+	runScenario(t, func(w *world) {
 		stuck := w.viewer(2)
 		stuck.got()
 		stuck.mu.Lock()
@@ -373,7 +383,7 @@ func TestStuckViewerBlocksNoOther(t *testing.T) {
 		stuck.posted = func(gateway.Message) { time.Sleep(postTime) }
 		stuck.mu.Unlock()
 		began := time.Now()
-		var boat *line
+		var boat *peerLink
 		var wg sync.WaitGroup
 		wg.Go(func() { boat = w.boat(2, 0) })
 		time.Sleep(time.Millisecond)
@@ -382,17 +392,18 @@ func TestStuckViewerBlocksNoOther(t *testing.T) {
 			v.want(welcome2, online)
 		}
 		if took := time.Since(began); took > postTime+time.Second {
-			t.Errorf("five viewers took %v to come in", took)
+			t.Errorf("five viewers took %v to join, want at most one post timeout", took)
 		}
 		wg.Wait()
-		if v := believe(t, boat.got(), true); v.count != 6 {
-			t.Errorf("the boat believes in %+v", v)
+		if v := replayFrames(t, boat.got(), true); v.count != 6 {
+			t.Errorf("the boat's view is %+v, want 6 viewers", v)
 		}
 		for range 3 {
 			time.Sleep(10 * time.Second)
 		}
 		stuck.mu.Lock()
-		stuck.broken, stuck.posted = nil, nil
+		stuck.broken = nil
+		stuck.posted = nil
 		stuck.mu.Unlock()
 		time.Sleep(10 * time.Second)
 		stuck.want(offline, online)

@@ -10,10 +10,11 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// What one guest can do to a boat and to the other viewers.
+// These tests check the limits that protect a boat and its other viewers from one misbehaving viewer.
 
-// guest is a viewer that has its answer: one that wants a seat may wait for it.
-func (w *world) guest(sub string, node ...int) *line {
+// guest connects a viewer for the user sub and waits for the reply to its hello, which may be
+// delayed if the boat is full.
+func (w *world) guest(sub string, node ...int) *peerLink {
 	w.t.Helper()
 	l := w.dial(node...).hello("viewer", 2, with(viewerClaims("org", "boat"), "sub", sub))
 	select {
@@ -26,8 +27,9 @@ func (w *world) guest(sub string, node ...int) *line {
 
 func TestLargeHandshakesEndWithTheirSender(t *testing.T) {
 	const large = `{"t":"error","code":"limit","msg":"the handshake is larger than allowed"}`
-	story(t, func(w *world) {
-		boat, v := w.boat(2), w.viewer(2)
+	runScenario(t, func(w *world) {
+		boat := w.boat(2)
+		v := w.viewer(2)
 		tag := w.tagOf(v)
 		boat.got()
 		v.got()
@@ -44,12 +46,12 @@ func TestLargeHandshakesEndWithTheirSender(t *testing.T) {
 	})
 }
 
-// A guest that comes again and again to shake hands neither reaches the boat more often
-// than is allowed nor has the boat closed for its answers, nor does it take all from the
-// others.
+// A guest that keeps reconnecting to send handshakes cannot exceed the rate limit, get the boat
+// closed for replying, or use up the other viewers' share.
 func TestHandshakesOfAllViewersTogether(t *testing.T) {
-	story(t, func(w *world) {
-		boat, friend := w.boat(2), w.guest("friend")
+	runScenario(t, func(w *world) {
+		boat := w.boat(2)
+		friend := w.guest("friend")
 		heard := 0
 		answer := func() {
 			for _, f := range boat.got() {
@@ -70,15 +72,15 @@ func TestHandshakesOfAllViewersTogether(t *testing.T) {
 			g.hangUp()
 		}
 		if heard != 10 {
-			t.Errorf("the boat has heard %d handshakes", heard)
+			t.Errorf("the boat received %d handshakes, want 10", heard)
 		}
 		boat.wantOpen()
 		friend.say(`{"t":"hs1","vs":"","e":"x"}`)
 		answer()
 		if got := friend.got(); len(got) != 1 || !strings.Contains(got[0], `"hs2"`) {
-			t.Errorf("the friend has got %q", got)
+			t.Errorf("the friend received %q, want one hs2", got)
 		}
-		// Many guests together exhaust what there is for the boat.
+		// Many guests together use up the boat's limit.
 		for i := range 10 {
 			g := w.guest(fmt.Sprint("guest", i))
 			for range 10 {
@@ -88,28 +90,34 @@ func TestHandshakesOfAllViewersTogether(t *testing.T) {
 			if i == 9 {
 				got := g.got()
 				if last := got[len(got)-1]; last != `{"t":"error","code":"limit","msg":"too many handshakes with this boat"}` {
-					t.Errorf("the guest has got %q", got)
+					t.Errorf("the guest received %q, want a limit error last", got)
 				}
 				g.wantOpen()
 			}
 			g.hangUp()
 		}
 		if heard != 40 {
-			t.Errorf("the boat has heard %d handshakes", heard)
+			t.Errorf("the boat received %d handshakes, want 40", heard)
 		}
 		boat.wantOpen()
 		time.Sleep(time.Minute)
 		friend.say(`{"t":"hs1","vs":"","e":"x"}`)
 		answer()
 		if heard != 41 {
-			t.Error("the boat does not hear the friend a minute later")
+			t.Error("a minute later the friend's handshake did not reach the boat")
 		}
-	}, func(o *worldOptions) { o.limits = func(l *Limits) { l.Handshakes, l.BoatFrames = 40, 5 } })
+	}, func(o *worldOptions) {
+		o.limits = func(l *Limits) {
+			l.Handshakes = 40
+			l.BoatFrames = 5
+		}
+	})
 }
 
 func TestBytesOfCommands(t *testing.T) {
-	story(t, func(w *world) {
-		boat, v := w.boat(2), w.controller()
+	runScenario(t, func(w *world) {
+		boat := w.boat(2)
+		v := w.controller()
 		tag := w.tagOf(v)
 		boat.got()
 		v.got()
@@ -118,13 +126,13 @@ func TestBytesOfCommands(t *testing.T) {
 		v.send(command)
 		v.send(identify)
 		if got := boat.got(); len(got) != 2 || !strings.HasPrefix(got[0], "02"+tag) {
-			t.Errorf("the boat has got %.20q", got)
+			t.Errorf("the boat received %.20q, want the command and the identify frame", got)
 		}
 		v.send(command)
 		v.send(identify)
 		v.want(`{"t":"result","id":0,"statusCode":429,"message":"too many commands"}`)
 		boat.want()
-		v.hangUp() // coming again is no way round
+		v.hangUp() // reconnecting does not reset the limit
 		boat.got()
 		v = w.controller()
 		boat.got()
@@ -135,14 +143,19 @@ func TestBytesOfCommands(t *testing.T) {
 		v.send(command)
 		v.want()
 		if len(boat.got()) != 1 {
-			t.Error("the boat does not hear the command")
+			t.Error("a minute later the command did not reach the boat")
 		}
-	}, func(o *worldOptions) { o.limits = func(l *Limits) { l.CommandBytes, l.MaxFrame = 1000, 1000 } })
+	}, func(o *worldOptions) {
+		o.limits = func(l *Limits) {
+			l.CommandBytes = 1000
+			l.MaxFrame = 1000
+		}
+	})
 }
 
 // A viewer that goes on sending commands over its rate is closed.
 func TestEndlessCommands(t *testing.T) {
-	story(t, func(w *world) {
+	runScenario(t, func(w *world) {
 		w.boat(2)
 		v := w.controller()
 		v.got()
@@ -159,7 +172,7 @@ func TestEndlessCommands(t *testing.T) {
 }
 
 func TestViewersOfOneSub(t *testing.T) {
-	story(t, func(w *world) {
+	runScenario(t, func(w *world) {
 		w.boat(2)
 		one, two := w.guest("guest"), w.guest("guest")
 		one.answer()
@@ -177,8 +190,9 @@ func TestViewersOfOneSub(t *testing.T) {
 
 // The text that peers exchange is forwarded as it was encoded, and does not grow.
 func TestForwardedTextDoesNotGrow(t *testing.T) {
-	story(t, func(w *world) {
-		boat, v := w.boat(2), w.viewer(2)
+	runScenario(t, func(w *world) {
+		boat := w.boat(2)
+		v := w.viewer(2)
 		tag := w.tagOf(v)
 		boat.got()
 		v.got()
@@ -193,8 +207,9 @@ func TestForwardedTextDoesNotGrow(t *testing.T) {
 
 // No text frame that is not UTF-8 leaves the relay.
 func TestTextThatIsNoUnicode(t *testing.T) {
-	story(t, func(w *world) {
-		boat, v := w.boat(2), w.viewer(2)
+	runScenario(t, func(w *world) {
+		boat := w.boat(2)
+		v := w.viewer(2)
 		v.got()
 		boat.got()
 		if err := v.sendErr(bytes.Join([][]byte{[]byte(`{"t":"hs1","vs":"","e":"`), []byte(`"}`)}, []byte{0xff}), true); err != nil {
@@ -203,7 +218,7 @@ func TestTextThatIsNoUnicode(t *testing.T) {
 		v.want(unread)
 		for _, f := range boat.got() {
 			if strings.Contains(f, "hs1") {
-				t.Errorf("the boat has got %q", f)
+				t.Errorf("the boat received %q, want no hs1", f)
 			}
 		}
 	})

@@ -16,9 +16,9 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// slowOnce makes the first post slow that holds a text. It arrives then; lost says that it
-// is reported as failed all the same.
-func (l *line) slowOnce(text string, took time.Duration, lost bool) {
+// slowOnce delays the first post that contains text. The post still arrives. If lost is set, it is
+// nevertheless reported as failed.
+func (l *peerLink) slowOnce(text string, took time.Duration, lost bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var slow atomic.Bool
@@ -37,12 +37,12 @@ func (l *line) slowOnce(text string, took time.Duration, lost bool) {
 func TestLateWordUnderTheNextLease(t *testing.T) {
 	for _, lost := range []bool{false, true} {
 		t.Run(fmt.Sprintf("lost=%t", lost), func(t *testing.T) {
-			story(t, func(w *world) {
+			runScenario(t, func(w *world) {
 				v, boat := w.dial(1), w.dial(2)
 				v.slowOnce(offline, leaseTime+2*time.Second, lost)
 				boat.slowOnce(typeWelcome, 5*time.Second, false)
 				var wg sync.WaitGroup
-				hello := func(l *line, role string, claims jwt.MapClaims) {
+				hello := func(l *peerLink, role string, claims jwt.MapClaims) {
 					data := fmt.Appendf(nil, `{"t":"hello","proto":2,"role":%q,"token":%q}`, role, mint(t, secretA, claims))
 					wg.Go(func() {
 						if l.sendErr(data, true) != nil {
@@ -59,18 +59,19 @@ func TestLateWordUnderTheNextLease(t *testing.T) {
 				time.Sleep(time.Minute)
 				got := v.got()
 				if got[len(got)-1] != online {
-					t.Errorf("the viewer is told %s", got)
+					t.Errorf("the viewer received %s, want online last", got)
 				}
-				w.wantTruth(believe(t, boat.got(), false))
+				w.wantMatchesRoster(replayFrames(t, boat.got(), false))
 			}, functions)
 		})
 	}
 }
 
-// The same for a boat that is told of a viewer late, after it was told to forget it.
+// A late post tells a boat of a viewer that it has already been told to forget. The boat must be told again.
 func TestLateWordToABoatUnderTheNextLease(t *testing.T) {
-	story(t, func(w *world) {
-		d, left := w.nodes[0].d, tag{1}
+	runScenario(t, func(w *world) {
+		d := w.nodes[0].d
+		left := tag{1}
 		next := &lease{ID: "next", Until: time.Now().Add(leaseTime).UnixMilli()}
 		now := &roster{
 			group: groupOf("org", "boat"), Boat: &boat{Conn: "boat", Proto: 2, Welcome: true}, Told: []tag{left}, Lease: next,
@@ -91,32 +92,32 @@ func TestLateWordToABoatUnderTheNextLease(t *testing.T) {
 		}
 		r := w.roster("org", "boat")
 		if _, detach := r.deltas(nil); !slices.Contains(detach, left) || r.settled(time.Now()) || r.Lease != nil {
-			t.Errorf("the boat is told to forget %v, lease %v", detach, r.Lease)
+			t.Errorf("the boat is told to forget %v, lease %v, want the departed viewer, no lease and an unsettled roster", detach, r.Lease)
 		}
 	})
 }
 
-// A tag that an earlier connection of the boat may not have been told to forget is that of
-// a viewer all the same: a late word was about it. The boat is not told to forget it.
+// A late post can put the tag of a connected viewer among those that the boat's next connection
+// should forget. The boat must not be told to forget that tag.
 func TestTagThatIsForgottenAndPresent(t *testing.T) {
 	present := tag{1}
 	r := &roster{Boat: &boat{Conn: "boat", Proto: 2}, Viewers: []viewer{{Tag: present, Said: saidOnline}}}
 	r.keep([]tag{present}, time.Now())
 	if attach, detach := r.deltas(r.welcomed()); !slices.Equal(attach, []tag{present}) || len(detach) > 0 {
-		t.Errorf("the boat is told to attach %v and to detach %v", attach, detach)
+		t.Errorf("the boat is told to attach %v and to detach %v, want only the connected viewer attached", attach, detach)
 	}
 }
 
-// The posts to a viewer take so long, and fail in the end, that the lease is over before the
-// turn of the boat that has just said hello. The hello fails and is said again: nothing is
-// posted to the boat before its welcome.
+// The posts to a viewer are slow and then fail, so the lease expires before the boat that just sent
+// hello is served. The hello fails and is retried. Nothing may be posted to the boat before its
+// welcome.
 func TestViewerThatTakesTheTurnOfTheBoat(t *testing.T) {
 	for _, one := range []bool{true, false} {
 		t.Run(fmt.Sprintf("one process: %t", one), func(t *testing.T) {
-			story(t, func(w *world) {
+			runScenario(t, func(w *world) {
 				v, boat := w.dial(), w.dial()
 				v.slowOnce("boat-status", leaseTime, true)
-				joins := func(r *roster) bool { // a hello that is held up behind its join
+				joins := func(r *roster) bool { // a hello whose handler stalls after joining the roster
 					r.Viewers = append(r.Viewers, viewer{Tag: tag{1}, Conn: v.id, Proto: 2})
 					return true
 				}
@@ -132,11 +133,12 @@ func TestViewerThatTakesTheTurnOfTheBoat(t *testing.T) {
 				if _, err = w.nodes[0].core.Frame(context.Background(), hello); err != nil {
 					t.Error(err)
 				}
-				if got = append(got, boat.got()...); len(got) == 0 || got[0] != welcome2 {
-					t.Errorf("the boat has got %q", got)
+				got = append(got, boat.got()...)
+				if len(got) == 0 || got[0] != welcome2 {
+					t.Errorf("the boat received %q, want welcome first", got)
 				}
 			}, func(o *worldOptions) {
-				o.idle = true // the viewer is not closed because of its hello
+				o.idle = true // so that the hello timeout does not close the viewer
 				if !one {
 					functions(o)
 				}

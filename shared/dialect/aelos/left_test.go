@@ -9,15 +9,15 @@ import (
 	"blindpost/shared/table/mem"
 )
 
-// What stays of a boat and a viewer that came and went: the tag that the boat must not give to
-// another viewer, for a day; of a boat that nobody has watched, nothing.
+// After a boat and a viewer have left, only the viewer's tag stays stored, for a day, so that it is
+// not reused. A boat that had no viewer leaves nothing behind.
 func TestWhatStaysOfABoat(t *testing.T) {
 	for name, c := range map[string]struct {
 		watched bool
 		left    int
 	}{"watched": {true, 1}, "not watched": {false, 0}} {
 		t.Run(name, func(t *testing.T) {
-			story(t, func(w *world) {
+			runScenario(t, func(w *world) {
 				boat := w.boat(2)
 				if c.watched {
 					w.viewer(2).hangUp()
@@ -34,10 +34,10 @@ func TestWhatStaysOfABoat(t *testing.T) {
 						t.Errorf("%d items are left, want %d", got, n)
 					}
 				}
-				time.Sleep(2 * time.Minute) // the counters of the address, and timers
+				time.Sleep(2 * time.Minute) // lets the address counters and timers expire
 				want(c.left)
 				if r := w.roster("org", "boat"); c.watched && (!r.empty() || len(r.Forgotten) != 1) {
-					t.Errorf("what is left is %+v", r)
+					t.Errorf("roster is %+v, want only one retained tag", r)
 				}
 				time.Sleep(forgetAfter - 3*time.Minute)
 				want(c.left)

@@ -14,14 +14,15 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// A front may fail to say that it has sent something. What was sent then is known to
-// its recipient all the same.
+// A front may deliver a message and still report the post as failed. These tests check that the
+// relay allows for the recipient having seen it.
 
-// loseAnswers has the posts to a peer arrive and be reported as failed, or not.
-func (l *line) loseAnswers(lost bool) {
+// loseAnswers sets whether posts to the peer are reported as failed although they arrive.
+func (l *peerLink) loseAnswers(lost bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.broken, l.arrives = nil, lost
+	l.broken = nil
+	l.arrives = lost
 	if lost {
 		l.broken = errors.New("the answer is lost")
 	}
@@ -30,8 +31,9 @@ func (l *line) loseAnswers(lost bool) {
 // A boat that was told of a viewer by a post that was reported as failed is told to forget
 // the viewer too.
 func TestBoatThatWasToldWithoutAnAnswer(t *testing.T) {
-	story(t, func(w *world) {
-		boat, stays := w.boat(2), w.viewer(2)
+	runScenario(t, func(w *world) {
+		boat := w.boat(2)
+		stays := w.viewer(2)
 		got := append([]string{}, boat.got()...)
 		boat.loseAnswers(true)
 		goes := w.viewer(2)
@@ -40,8 +42,8 @@ func TestBoatThatWasToldWithoutAnAnswer(t *testing.T) {
 		other := w.viewer(2)
 		time.Sleep(time.Minute)
 		got = append(got, boat.got()...)
-		w.wantTruth(believe(t, got, false))
-		for _, v := range []*line{stays, other} {
+		w.wantMatchesRoster(replayFrames(t, got, false))
+		for _, v := range []*peerLink{stays, other} {
 			v.want(welcome2, online)
 		}
 	}, functions)
@@ -49,8 +51,9 @@ func TestBoatThatWasToldWithoutAnAnswer(t *testing.T) {
 
 // A viewer that has heard that the boat is gone hears that it is back.
 func TestViewerThatWasToldWithoutAnAnswer(t *testing.T) {
-	story(t, func(w *world) {
-		boat, v := w.boat(2), w.viewer(2)
+	runScenario(t, func(w *world) {
+		boat := w.boat(2)
+		v := w.viewer(2)
 		v.want(welcome2, online)
 		v.loseAnswers(true)
 		boat.hangUp()
@@ -61,10 +64,9 @@ func TestViewerThatWasToldWithoutAnAnswer(t *testing.T) {
 	}, functions)
 }
 
-// A handler whose lease has run out, and whose posts are reported as failed, has the boat
-// told once more.
+// If a handler's lease has expired and its posts are reported as failed, the boat is sent the state again.
 func TestSlowTellerWithoutAnAnswer(t *testing.T) {
-	story(t, func(w *world) {
+	runScenario(t, func(w *world) {
 		boat := w.boat(2)
 		got := append([]string{}, boat.got()...)
 		var later atomic.Bool
@@ -83,13 +85,13 @@ func TestSlowTellerWithoutAnAnswer(t *testing.T) {
 		wg.Wait()
 		boat.loseAnswers(false)
 		time.Sleep(time.Minute)
-		w.wantTruth(believe(t, append(got, boat.got()...), false))
+		w.wantMatchesRoster(replayFrames(t, append(got, boat.got()...), false))
 	}, functions)
 }
 
-// A boat that a failed post may have reached, but has not, is told all the same.
+// If a failed post really did not reach the boat, the boat is still told later.
 func TestBoatThatWasNotTold(t *testing.T) {
-	story(t, func(w *world) {
+	runScenario(t, func(w *world) {
 		boat := w.boat(2)
 		got := append([]string{}, boat.got()...)
 		boat.mu.Lock()
@@ -98,19 +100,20 @@ func TestBoatThatWasNotTold(t *testing.T) {
 		w.viewer(2)
 		boat.loseAnswers(false)
 		time.Sleep(time.Minute)
-		w.wantTruth(believe(t, append(got, boat.got()...), false))
+		w.wantMatchesRoster(replayFrames(t, append(got, boat.got()...), false))
 	}, functions)
 }
 
-// failOnce makes the first post fail that holds a text; nothing is sent.
-func (l *line) failOnce(text string) {
+// failOnce makes the first post that contains text fail without being delivered.
+func (l *peerLink) failOnce(text string) {
 	failed := false
 	l.posted = func(m gateway.Message) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.broken = nil
 		if !failed && bytes.Contains(m.Data, []byte(text)) {
-			failed, l.broken = true, errors.New("throttled")
+			failed = true
+			l.broken = errors.New("throttled")
 		}
 	}
 }
@@ -118,8 +121,8 @@ func (l *line) failOnce(text string) {
 // A viewer whose welcome was posted does not get a second one because the post after it
 // has failed.
 func TestWelcomeIsNotRepeated(t *testing.T) {
-	story(t, func(w *world) {
-		hello := func(role, fails string, claims jwt.MapClaims) *line {
+	runScenario(t, func(w *world) {
+		hello := func(role, fails string, claims jwt.MapClaims) *peerLink {
 			l := w.dial()
 			l.failOnce(fails)
 			l.deliver(l.event(fmt.Appendf(nil, `{"t":"hello","proto":2,"role":%q,"token":%q}`, role, mint(t, secretA, claims)), true))
@@ -133,21 +136,22 @@ func TestWelcomeIsNotRepeated(t *testing.T) {
 	}, functions)
 }
 
-// The same when the lease has run out meanwhile, and when no handler waits for the outcome.
+// A posted welcome is also recorded if the lease has expired meanwhile, or if no handler waits for
+// the outcome.
 func TestWelcomeIsNotForgotten(t *testing.T) {
 	n := &announcements{welcomed: []gateway.Conn{"boat", "viewer"}}
 	n.recordFailure("boat", errors.New("throttled"))
 	n.recordFailure("viewer", errors.New("throttled"))
 	r := &roster{Boat: &boat{Conn: "boat"}, Viewers: []viewer{{Tag: tag{1}, Conn: "viewer"}, {Tag: tag{2}, Conn: "other"}}}
 	if !n.markUncertain(r) || !r.Boat.Welcome || r.Viewers[0].Said != saidUncertain || r.Viewers[1].Said != saidNothing {
-		t.Errorf("roster is %+v, boat %+v", r, r.Boat)
+		t.Errorf("roster is %+v, boat %+v, want the boat welcomed, the first viewer uncertain and the second unchanged", r, r.Boat)
 	}
 }
 
-// A viewer may speak before the relay knows that it has its welcome: the post seemed to fail, or a
-// job has just given it a seat.
+// A viewer may send before the relay knows that its welcome arrived: the post seemed to fail, or a
+// job has only just given it a seat.
 func TestFramesWaitForTheWelcome(t *testing.T) {
-	early := func(w *world, frame string) *line {
+	early := func(w *world, frame string) *peerLink {
 		l := w.dial()
 		l.failOnce(typeWelcome)
 		if l.sendErr(fmt.Appendf(nil, `{"t":"hello","proto":2,"role":"viewer","token":%q}`, mint(t, secretA, viewerClaims("org", "boat"))), true) == nil {
@@ -156,7 +160,7 @@ func TestFramesWaitForTheWelcome(t *testing.T) {
 		l.deliver(l.event([]byte(frame), true))
 		return l
 	}
-	story(t, func(w *world) {
+	runScenario(t, func(w *world) {
 		boat := w.boat(2)
 		boat.got()
 		l := early(w, `{"t":"hs1","vs":"","e":"x"}`)

@@ -28,24 +28,23 @@ func TestKinds(t *testing.T) {
 		{"\x02" + long[:7], false, kindUndecodable}, {"", false, kindUndecodable},
 	} {
 		if got := kindOf([]byte(tt.frame), tt.tagged); got != tt.want {
-			t.Errorf("%x, tagged %v: %s, want %s", tt.frame, tt.tagged, got, tt.want)
+			t.Errorf("kindOf(%x, %v) = %s, want %s", tt.frame, tt.tagged, got, tt.want)
 		}
 	}
 }
 
 func TestTags(t *testing.T) {
 	if got, ok := parseTag("00ff10ab"); !ok || got != (tag{0, 0xff, 0x10, 0xab}) || got.String() != "00ff10ab" {
-		t.Errorf("%v, %v", got, ok)
+		t.Errorf("parseTag(00ff10ab) = %v, %v, want 00ff10ab, true", got, ok)
 	}
 	for _, bad := range []string{"", "00ff10a", "00ff10abc", "00FF10AB", "00ff10ag", "0x00ff10", "        ", "00ff\x0010a"} {
 		if got, ok := parseTag(bad); ok {
-			t.Errorf("%q is %v", bad, got)
+			t.Errorf("parseTag(%q) = %v, want it rejected", bad, got)
 		}
 	}
 }
 
-// What goes in on one leg and out on the other is the same but for the tag, and the
-// frame that came in is as it was.
+// A forwarded frame differs from the received one only in the tag, and the input buffer is left unchanged.
 func FuzzSplice(f *testing.F) {
 	f.Add([]byte("\x01tagscounter!ciphertext"))
 	f.Add([]byte{})
@@ -62,18 +61,18 @@ func FuzzSplice(f *testing.F) {
 					t.Fatal(err)
 				}
 				if want := append([]byte{before[0]}, before[5:]...); !bytes.Equal(out, want) {
-					t.Fatalf("%x became %x", before, out)
+					t.Fatalf("withoutTag(%x) = %x, want %x", before, out, want)
 				}
 				_ = withTag(tagOf(b), out, func(back []byte) error {
 					if !bytes.Equal(back, before) {
-						t.Fatalf("%x came back as %x", before, back)
+						t.Fatalf("removing and adding the tag changed %x to %x", before, back)
 					}
 					return nil
 				})
 			} else {
 				_ = withTag(tag{1, 2, 3, 4}, b, func(o []byte) error {
 					if o[0] != before[0] || tagOf(o) != (tag{1, 2, 3, 4}) || !bytes.Equal(o[5:], before[1:]) {
-						t.Fatalf("%x became %x", before, o)
+						t.Fatalf("withTag(%x) = %x, want 01020304 inserted after the first byte", before, o)
 					}
 					return nil
 				})
@@ -96,17 +95,17 @@ func FuzzControl(f *testing.F) {
 		c, err := parseControl(b)
 		if err != nil {
 			if c != (control{}) {
-				t.Errorf("%+v comes with %v", c, err)
+				t.Errorf("parseControl = %+v, %v, want a zero value with an error", c, err)
 			}
 			return
 		}
 		switch c.t {
 		case typeHello, typeHs1, typeHs2, typeWelcome, typeError, typeViewers, typeBoatStatus, typeRelayResult, typePing, typePong:
 		default:
-			t.Errorf("type %q was taken", c.t)
+			t.Errorf("parseControl accepted the unknown type %q", c.t)
 		}
 		if c.proto != 0 && c.proto != 1 && c.proto != 2 {
-			t.Errorf("version %d was taken", c.proto)
+			t.Errorf("parseControl accepted the unknown version %d", c.proto)
 		}
 	})
 }
@@ -122,23 +121,23 @@ func TestControlKeepsText(t *testing.T) {
 			t.Fatal(err)
 		}
 		if strings.Contains(e, "<") && !strings.Contains(string(f.Data), "<&>") {
-			t.Errorf("escaped for nothing: %s", f.Data)
+			t.Errorf("encode = %s, want no HTML escapes", f.Data)
 		}
 		again, err := parseControl(f.Data)
 		if err != nil || again != c {
-			t.Errorf("%.40q became %.40q, %v", c.e, again.e, err)
+			t.Errorf("%.40q became %.40q, %v, want it unchanged", c.e, again.e, err)
 		}
 	}
 }
 
-// A frame without a use for any recipient is dropped and counted, and its sender stays
-// connected.
+// A frame that no recipient can use is dropped and counted, and its sender stays connected.
 func TestFramesThatAreDropped(t *testing.T) {
-	story(t, func(w *world) {
-		boat, v := w.boat(2), w.controller()
+	runScenario(t, func(w *world) {
+		boat := w.boat(2)
+		v := w.controller()
 		old := w.viewer(1)
 		a, one := w.tagOf(v), w.tagOf(old)
-		for _, l := range []*line{boat, v, old} {
+		for _, l := range []*peerLink{boat, v, old} {
 			l.got()
 		}
 		const rest = "0000000000000001aabb"
@@ -158,9 +157,9 @@ func TestFramesThatAreDropped(t *testing.T) {
 		w.wantDropped(dropNotFound, 3)
 		boat.say(`{"t":"hs2","vs":%q,"e":"","s":""}`, strings.ToUpper("abcdef12"))
 		w.wantDropped(dropUndecodable, 15)
-		boat.send(unhex(t, "03"+one+rest)) // of version 1: knows no results
+		boat.send(unhex(t, "03"+one+rest)) // version 1 has no results
 		w.wantDropped(dropProto, 1)
-		for _, l := range []*line{boat, v, old} {
+		for _, l := range []*peerLink{boat, v, old} {
 			l.want()
 			l.wantOpen()
 		}
@@ -168,8 +167,9 @@ func TestFramesThatAreDropped(t *testing.T) {
 }
 
 func TestLargeFrames(t *testing.T) {
-	story(t, func(w *world) {
-		boat, v := w.boat(2), w.controller()
+	runScenario(t, func(w *world) {
+		boat := w.boat(2)
+		v := w.controller()
 		a := w.tagOf(v)
 		boat.got()
 		v.got()
@@ -183,8 +183,9 @@ func TestLargeFrames(t *testing.T) {
 		boat.wantClosed(gateway.CloseTooLarge)
 		boat.hangUp()
 		v.want(offline)
-		e := v.event(nil, false) // as our own front says it, without reading it
-		e.Oversize, e.Size = true, 1<<40
+		e := v.event(nil, false) // our own front reports an oversized frame without reading it
+		e.Oversize = true
+		e.Size = 1 << 40
 		if _, err := v.n.core.Frame(context.Background(), e); err != nil {
 			t.Fatal(err)
 		}
@@ -192,13 +193,14 @@ func TestLargeFrames(t *testing.T) {
 		v.wantClosed(gateway.CloseTooLarge)
 		w.wantDropped(dropTooLarge, 2)
 
-		stranger := w.dial()
-		e = stranger.event(nil, true)
-		e.Oversize, e.Size = true, 1<<20
-		if _, err := stranger.n.core.Frame(context.Background(), e); err != nil {
+		unauthenticated := w.dial()
+		e = unauthenticated.event(nil, true)
+		e.Oversize = true
+		e.Size = 1 << 20
+		if _, err := unauthenticated.n.core.Frame(context.Background(), e); err != nil {
 			t.Fatal(err)
 		}
-		stranger.wantClosed(gateway.CloseTooLarge)
+		unauthenticated.wantClosed(gateway.CloseTooLarge)
 	})
 }
 
@@ -207,10 +209,10 @@ func TestLargeFrames(t *testing.T) {
 func TestCommands(t *testing.T) {
 	const command, identify = "02" + "0000000000000001aabb", "04" + "0000000000000001aabb"
 	for name, tt := range map[string]struct {
-		boat    int // its version; 0: away
+		boat    int // protocol version; 0 if the boat is offline
 		claims  map[string]any
 		setting string
-		answer  string // "" for none: it arrives
+		answer  string // "" if the command is forwarded
 		drop    string
 	}{
 		"controller":           {2, map[string]any{"ctl": true}, "", "", ""},
@@ -224,8 +226,8 @@ func TestCommands(t *testing.T) {
 		"boat away":            {0, map[string]any{"ctl": true}, "", noReach, dropOffline},
 	} {
 		t.Run(name, func(t *testing.T) {
-			story(t, func(w *world) {
-				var boat *line
+			runScenario(t, func(w *world) {
+				var boat *peerLink
 				if tt.boat > 0 {
 					boat = w.boat(tt.boat)
 				}
@@ -245,8 +247,8 @@ func TestCommands(t *testing.T) {
 					boat.want("02"+a+command[2:], "04"+a+identify[2:])
 					v.want()
 				} else {
-					v.want(tt.answer)        // one: identify has no answer
-					if tt.drop == dropRole { // which is for commands
+					v.want(tt.answer)        // only one, because identify gets no answer
+					if tt.drop == dropRole { // the role restricts only commands
 						boat.want("04" + a + identify[2:])
 						w.wantDropped(tt.drop, 1)
 					} else {
@@ -270,11 +272,12 @@ func TestCommands(t *testing.T) {
 	}
 }
 
-// Every viewer of version 2 may say who it is. Its role is for commands.
+// Every viewer of version 2 may send identify. Its role restricts only commands.
 func TestIdentifyIsOpenToEveryViewer(t *testing.T) {
 	const rest = "0000000000000001aabb"
-	story(t, func(w *world) {
-		boat, v := w.boat(2), w.viewer(2)
+	runScenario(t, func(w *world) {
+		boat := w.boat(2)
+		v := w.viewer(2)
 		a := w.tagOf(v)
 		boat.got()
 		v.got()
@@ -295,8 +298,9 @@ func TestIdentifyIsOpenToEveryViewer(t *testing.T) {
 // A boat that sends too many snapshots loses snapshots, and nothing else. What is not a
 // snapshot has a limit of its own.
 func TestBoatOverItsRateLosesSnapshotsOnly(t *testing.T) {
-	story(t, func(w *world) {
-		boat, v := w.boat(2), w.controller()
+	runScenario(t, func(w *world) {
+		boat := w.boat(2)
+		v := w.controller()
 		a := w.tagOf(v)
 		boat.got()
 		v.got()
@@ -304,7 +308,7 @@ func TestBoatOverItsRateLosesSnapshotsOnly(t *testing.T) {
 			boat.send(unhex(t, "01"+a+"0000000000000001"))
 		}
 		if got := v.got(); len(got) != 5 {
-			t.Errorf("the viewer has got %d snapshots", len(got))
+			t.Errorf("the viewer received %d snapshots, want 5", len(got))
 		}
 		boat.send(unhex(t, "03"+a+"0000000000000001"))
 		boat.say(`{"t":"hs2","vs":%q,"e":"x","s":"y"}`, a)
@@ -327,11 +331,16 @@ func TestBoatOverItsRateLosesSnapshotsOnly(t *testing.T) {
 
 func TestRates(t *testing.T) {
 	limits := func(o *worldOptions) {
-		o.limits = func(l *Limits) { l.BoatFrames, l.ViewerFrames, l.Commands = 5, 3, 2 }
+		o.limits = func(l *Limits) {
+			l.BoatFrames = 5
+			l.ViewerFrames = 3
+			l.Commands = 2
+		}
 	}
 	const command = "02" + "0000000000000001aabb"
-	story(t, func(w *world) {
-		boat, v := w.boat(2), w.controller()
+	runScenario(t, func(w *world) {
+		boat := w.boat(2)
+		v := w.controller()
 		a := w.tagOf(v)
 		boat.got()
 		v.got()
@@ -342,14 +351,14 @@ func TestRates(t *testing.T) {
 		v.send(unhex(t, "04"+command[2:]))
 		v.want()
 		if got := boat.got(); len(got) != 2 {
-			t.Errorf("the boat has got %q", got)
+			t.Errorf("the boat received %q, want 2 commands", got)
 		}
 		w.wantDropped(dropRate, 2)
 		for range 7 {
 			boat.send(unhex(t, "01"+a+"0000000000000001"))
 		}
 		if got := v.got(); len(got) != 5 {
-			t.Errorf("the viewer has got %d snapshots", len(got))
+			t.Errorf("the viewer received %d snapshots, want 5", len(got))
 		}
 		w.wantDropped(dropRate, 4)
 		boat.wantOpen()
@@ -372,8 +381,9 @@ func TestRates(t *testing.T) {
 		v.want(`{"t":"pong"}`, `{"t":"pong"}`, `{"t":"pong"}`, `{"t":"error","code":"limit","msg":"too many frames on this connection"}`)
 		v.wantClosed(gateway.CloseTryLater)
 	}, limits)
-	story(t, func(w *world) { // a frame that is delivered again counts once
-		boat, v := w.boat(2), w.controller()
+	runScenario(t, func(w *world) { // a frame that is delivered again counts once
+		boat := w.boat(2)
+		v := w.controller()
 		boat.got()
 		v.got()
 		for i := range 2 {
@@ -384,7 +394,7 @@ func TestRates(t *testing.T) {
 				}
 			}
 			if got := boat.got(); len(got) != 3 {
-				t.Errorf("command %d: the boat has got %q", i, got)
+				t.Errorf("command %d: the boat received %q, want 3 copies", i, got)
 			}
 		}
 		v.want()
@@ -394,8 +404,10 @@ func TestRates(t *testing.T) {
 // A viewer that reads slowly loses snapshots; a result reaches it all the same, and
 // the others do not notice.
 func TestSlowViewer(t *testing.T) {
-	story(t, func(w *world) {
-		boat, slow, quick := w.boat(2), w.controller(), w.viewer(2)
+	runScenario(t, func(w *world) {
+		boat := w.boat(2)
+		slow := w.controller()
+		quick := w.viewer(2)
 		a, b := w.tagOf(slow), w.tagOf(quick)
 		slow.got()
 		quick.got()
@@ -414,16 +426,17 @@ func TestSlowViewer(t *testing.T) {
 	})
 }
 
-// A front that fails must not cost the boat its connection for a snapshot; a result
-// is tried again by the front that has delivered it.
+// A failed post of a snapshot must not cost the boat its connection. A failed post of a result
+// returns an error, so that the front redelivers the frame.
 func TestFrontThatFails(t *testing.T) {
-	story(t, func(w *world) {
-		boat, v := w.boat(2), w.controller()
+	runScenario(t, func(w *world) {
+		boat := w.boat(2)
+		v := w.controller()
 		a := w.tagOf(v)
 		v.got()
 		v.mu.Lock()
 		v.broken = errors.New("throttled")
-		v.stuck = v.broken // the limit is that of all calls
+		v.stuck = v.broken // throttling applies to all calls
 		v.mu.Unlock()
 		boat.send(unhex(t, "01"+a+"0000000000000001"))
 		w.wantDropped(dropLost, 1)
@@ -446,14 +459,14 @@ func TestFrontThatFails(t *testing.T) {
 	})
 }
 
-// A snapshot is spliced where it lies.
+// A snapshot is spliced in place.
 func TestSpliceAllocatesNothing(t *testing.T) {
 	data := append([]byte{typeSnapshot}, make([]byte, 64<<10)...)
 	var out []byte
 	if n := testing.AllocsPerRun(100, func() {
 		_ = withoutTag(data, func(b []byte) error { out = b; return nil })
 	}); n != 0 {
-		t.Errorf("%v allocations", n)
+		t.Errorf("withoutTag made %v allocations, want 0", n)
 	}
 	if &out[0] != &data[tagSize] {
 		t.Error("the frame was copied")

@@ -8,25 +8,26 @@ import (
 	"blindpost/shared/relay"
 )
 
-// withQuota tells a story in one process and in several. The organisation has the label "fleet".
-func withQuota(t *testing.T, rules string, tell func(w *world)) {
+// withQuota runs a scenario under the quota rules, first in one process and then in several. The
+// organisation has the label "fleet".
+func withQuota(t *testing.T, rules string, test func(w *world)) {
 	t.Helper()
 	for _, way := range []func(*worldOptions){func(*worldOptions) {}, functions} {
-		story(t, func(w *world) {
+		runScenario(t, func(w *world) {
 			for _, n := range w.nodes {
 				n.core.SetLimits(relay.Limits{Quota: rules})
 			}
 			if err := w.nodes[0].core.Admit(w.t.Context(), "aelos/org", "fleet"); err != nil {
 				w.t.Fatal(err)
 			}
-			tell(w)
+			test(w)
 		}, way)
 	}
 }
 
 func TestQuotaOfViewers(t *testing.T) {
 	withQuota(t, "members=1,fleet:members=2,connections=3", func(w *world) {
-		comes := func(user, usedUp string) *line {
+		comes := func(user, usedUp string) *peerLink {
 			w.t.Helper()
 			claims := viewerClaims("org", "boat")
 			claims["sub"] = user
@@ -49,20 +50,21 @@ func TestQuotaOfViewers(t *testing.T) {
 		comes("cy", "")
 		limit, used, err := w.nodes[0].d.Use(w.t.Context(), groupOf("org", "boat"))
 		if err != nil || limit.Label != "fleet" || used.Members != 2 || used.Connections != 3 {
-			w.t.Errorf("%+v of %+v: %v", used, limit, err)
+			w.t.Errorf("Use = %+v of %+v, %v, want 2 members and 3 connections under the label fleet", used, limit, err)
 		}
 		w.count.mu.Lock()
 		defer w.count.mu.Unlock()
 		if n := w.count.n["refused quota"]; n != 2 {
-			w.t.Errorf("%d refusals are counted", n)
+			w.t.Errorf("%d refusals are counted, want 2", n)
 		}
 	})
 }
 
-// When the day is used up, snapshots are dropped and commands are refused. A result passes.
+// When the daily quota is used up, snapshots are dropped and commands are refused, but results still pass.
 func TestQuotaOfADay(t *testing.T) {
 	withQuota(t, "fleet:messages-per-day=2", func(w *world) {
-		boat, v := w.boat(2, 0), w.controller(len(w.nodes)-1)
+		boat := w.boat(2, 0)
+		v := w.controller(len(w.nodes) - 1)
 		to, _ := parseTag(w.tagOf(v))
 		boat.got()
 		v.got()
@@ -74,7 +76,7 @@ func TestQuotaOfADay(t *testing.T) {
 		}
 		v.send([]byte("\x02counter!ciphertext"))
 		if got := v.got(); len(got) != 1 || !strings.Contains(got[0], "429") {
-			w.t.Errorf("a command is answered with %q", got)
+			w.t.Errorf("a command is answered with %q, want status 429", got)
 		}
 		boat.want()
 		boat.wantOpen()

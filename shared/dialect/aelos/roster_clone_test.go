@@ -26,17 +26,19 @@ func wantApart(t *testing.T, what string, a, b reflect.Value) {
 	t.Helper()
 	switch a.Kind() {
 	case reflect.Pointer, reflect.Slice:
-		if a.IsNil() || a.Kind() == reflect.Slice && a.Len() == 0 {
-			t.Errorf("%s is empty: the test does not see it", what)
+		if a.IsNil() || (a.Kind() == reflect.Slice && a.Len() == 0) {
+			t.Errorf("%s is empty; give it a value so that this test covers it", what)
 			return
 		}
 		if a.Pointer() == b.Pointer() {
 			t.Errorf("%s is shared", what)
 		}
 		if a.Kind() == reflect.Slice {
-			a, b = a.Index(0), b.Index(0)
+			a = a.Index(0)
+			b = b.Index(0)
 		} else {
-			a, b = a.Elem(), b.Elem()
+			a = a.Elem()
+			b = b.Elem()
 		}
 		wantApart(t, what, a, b)
 	case reflect.Struct:
@@ -44,6 +46,6 @@ func wantApart(t *testing.T, what string, a, b reflect.Value) {
 			wantApart(t, what+"."+a.Type().Field(i).Name, a.Field(i), b.Field(i))
 		}
 	case reflect.Map, reflect.Interface, reflect.Func, reflect.Chan:
-		t.Errorf("%s is a %v, which clone has not learned", what, a.Kind())
+		t.Errorf("%s is a %v, which clone does not handle", what, a.Kind())
 	}
 }

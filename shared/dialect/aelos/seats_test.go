@@ -24,13 +24,14 @@ var fronts = map[string]func(*worldOptions){
 	"functions":     functions,
 }
 
-// crowded tells a story of a boat whose seats are taken, two of them by one user.
-func crowded(t *testing.T, tell func(w *world, boat *line, seats [2]*line)) {
+// withFullBoat runs a scenario behind both kinds of front, for a boat that has its maximum of
+// viewers. Two of the seats (viewer slots) belong to one user.
+func withFullBoat(t *testing.T, test func(w *world, boat *peerLink, seats [2]*peerLink)) {
 	for name, front := range fronts {
 		t.Run(name, func(t *testing.T) {
-			story(t, func(w *world) {
+			runScenario(t, func(w *world) {
 				boat := w.boat(2)
-				var seats [2]*line
+				var seats [2]*peerLink
 				for i := range 8 {
 					if v := w.guest("friend" + fmt.Sprint(i)); i == 3 || i == 5 {
 						v.hangUp()
@@ -42,17 +43,17 @@ func crowded(t *testing.T, tell func(w *world, boat *line, seats [2]*line)) {
 				for _, v := range seats {
 					v.got()
 				}
-				tell(w, boat, seats)
+				test(w, boat, seats)
 			}, front)
 		})
 	}
 }
 
-// answer has a viewer answer pings, as its front wants it.
-func (l *line) answer() { l.answerAfter(0) }
+// answer makes a viewer answer the kind of ping that its front uses.
+func (l *peerLink) answer() { l.answerAfter(0) }
 
-// answerAfter is answer with frames that take a while.
-func (l *line) answerAfter(while time.Duration) {
+// answerAfter is like answer, but delays each pong frame.
+func (l *peerLink) answerAfter(while time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.w.front.pongs {
@@ -73,29 +74,29 @@ func timed(f func()) time.Duration {
 	return time.Since(start)
 }
 
-// A phone has lost its network and comes again: its own ghost makes room, no other viewer.
-func TestGhostMakesRoomForItsUser(t *testing.T) {
-	crowded(t, func(w *world, boat *line, seats [2]*line) {
+// A phone loses its network and reconnects. Its own stale connection is evicted, and no other viewer.
+func TestStaleViewerMakesRoomForItsUser(t *testing.T) {
+	withFullBoat(t, func(w *world, boat *peerLink, seats [2]*peerLink) {
 		seats[0].answer()
-		ghost := w.tagOf(seats[1])
-		var again *line
+		stale := w.tagOf(seats[1])
+		var again *peerLink
 		if took := timed(func() { again = w.guest("user") }); took != probeTimeout {
-			t.Errorf("it took %v", took)
+			t.Errorf("joining took %v, want %v", took, probeTimeout)
 		}
 		again.want(welcome2, online)
-		boat.want(viewers(8, []string{w.tagOf(again)}, []string{ghost}))
+		boat.want(viewers(8, []string{w.tagOf(again)}, []string{stale}))
 		seats[0].want(asks)
 		seats[0].wantOpen()
 		seats[1].wantClosed(gateway.CloseGoingAway)
 		if n := len(w.roster("org", "boat").Viewers); n != 8 {
-			t.Errorf("%d viewers", n)
+			t.Errorf("the roster has %d viewers, want 8", n)
 		}
 	})
 }
 
-// Of two ghosts the older one goes.
-func TestOlderGhostGoesFirst(t *testing.T) {
-	crowded(t, func(w *world, _ *line, seats [2]*line) {
+// Of two stale connections, the older one is evicted.
+func TestOlderStaleViewerGoesFirst(t *testing.T) {
+	withFullBoat(t, func(w *world, _ *peerLink, seats [2]*peerLink) {
 		w.guest("user").want(welcome2, online)
 		seats[0].wantClosed(gateway.CloseGoingAway)
 		seats[1].wantOpen()
@@ -103,13 +104,13 @@ func TestOlderGhostGoesFirst(t *testing.T) {
 }
 
 func TestTheLivingKeepTheirSeats(t *testing.T) {
-	crowded(t, func(w *world, boat *line, seats [2]*line) {
+	withFullBoat(t, func(w *world, boat *peerLink, seats [2]*peerLink) {
 		seats[0].answer()
 		seats[1].answer()
-		for range 3 { // each time they are asked again
-			var ninth *line
+		for range 3 { // each attempt probes them again
+			var ninth *peerLink
 			if took := timed(func() { ninth = w.guest("user") }); took != seatPollInterval {
-				t.Errorf("it took %v", took)
+				t.Errorf("the refusal took %v, want %v", took, seatPollInterval)
 			}
 			ninth.want(refusal)
 			ninth.wantClosed(gateway.CloseTryLater)
@@ -122,19 +123,19 @@ func TestTheLivingKeepTheirSeats(t *testing.T) {
 	})
 }
 
-// Newcomers keep asking while those who are there answer: what one of them has asked is not
-// unanswered because another has asked since.
+// New viewers keep triggering probes while the connected ones answer. A later probe must not make
+// an earlier one look unanswered.
 func TestTheLivingKeepTheirSeatsWhileManyAsk(t *testing.T) {
-	crowded(t, func(w *world, boat *line, seats [2]*line) {
+	withFullBoat(t, func(w *world, boat *peerLink, seats [2]*peerLink) {
 		seats[0].answerAfter(300 * time.Millisecond)
 		seats[1].answerAfter(300 * time.Millisecond)
 		var wg sync.WaitGroup
-		var newcomers [12]*line
+		var newcomers [12]*peerLink
 		for i := range newcomers {
-			wg.Go(func() { // just before those who came earlier look
+			wg.Go(func() { // just before the earlier newcomers poll
 				time.Sleep(time.Duration(i)*seatPollInterval - time.Duration(min(i, 1))*100*time.Millisecond)
 				if took := timed(func() { newcomers[i] = w.guest("user") }); took != seatPollInterval {
-					t.Errorf("number %d has waited for %v", i, took)
+					t.Errorf("newcomer %d waited %v, want %v", i, took, seatPollInterval)
 				}
 			})
 		}
@@ -148,24 +149,24 @@ func TestTheLivingKeepTheirSeatsWhileManyAsk(t *testing.T) {
 	})
 }
 
-// A newcomer waits without holding its handler: the answers of those that are asked may have come
-// in the same batch.
+// A new viewer waits without blocking its handler, because the replies to its probes may be in the
+// same batch.
 func TestNewcomerHoldsNoHandler(t *testing.T) {
-	crowded(t, func(w *world, _ *line, _ [2]*line) {
+	withFullBoat(t, func(w *world, _ *peerLink, _ [2]*peerLink) {
 		l := w.dial()
 		if took := timed(func() { l.hello("viewer", 2, with(viewerClaims("org", "boat"), "sub", "user")) }); took != 0 {
-			t.Errorf("its hello was handled for %v", took)
+			t.Errorf("handling the hello took %v, want 0", took)
 		}
 		time.Sleep(probeTimeout)
 		l.want(welcome2, online)
 	})
 }
 
-// Nobody is asked for a user without a seat.
+// A user who has no seat triggers no probes.
 func TestSeatsOfOthersAreNotAsked(t *testing.T) {
-	crowded(t, func(w *world, _ *line, seats [2]*line) {
+	withFullBoat(t, func(w *world, _ *peerLink, seats [2]*peerLink) {
 		if took := timed(func() { w.guest("stranger").want(refusal) }); took != 0 {
-			t.Errorf("it took %v", took)
+			t.Errorf("the refusal took %v, want 0", took)
 		}
 		seats[0].want()
 		seats[1].want()
@@ -173,21 +174,21 @@ func TestSeatsOfOthersAreNotAsked(t *testing.T) {
 }
 
 func TestSeatThatBecomesFree(t *testing.T) {
-	crowded(t, func(w *world, _ *line, seats [2]*line) {
+	withFullBoat(t, func(w *world, _ *peerLink, seats [2]*peerLink) {
 		time.AfterFunc(1500*time.Millisecond, func() { seats[1].hangUp() })
 		if took := timed(func() { w.guest("user").want(welcome2, online) }); took != 2*time.Second {
-			t.Errorf("it took %v", took)
+			t.Errorf("joining took %v, want 2s", took)
 		}
 		seats[0].wantOpen()
 	})
 }
 
-// Two want the seat of one ghost.
-func TestOneGhostMakesRoomForOne(t *testing.T) {
-	crowded(t, func(w *world, _ *line, seats [2]*line) {
+// Two new viewers compete for the seat of one stale connection.
+func TestOneStaleViewerMakesRoomForOne(t *testing.T) {
+	withFullBoat(t, func(w *world, _ *peerLink, seats [2]*peerLink) {
 		seats[0].answer()
 		var wg sync.WaitGroup
-		var both [2]*line
+		var both [2]*peerLink
 		for i := range both {
 			wg.Go(func() {
 				time.Sleep(time.Duration(i) * 100 * time.Millisecond)
@@ -197,32 +198,32 @@ func TestOneGhostMakesRoomForOne(t *testing.T) {
 		wg.Wait()
 		got := strings.Join(append(both[0].got(), both[1].got()...), " ")
 		if strings.Count(got, "welcome") != 1 || strings.Count(got, "limit") != 1 {
-			t.Errorf("they have got %s", got)
+			t.Errorf("the two viewers received %s, want one welcome and one limit error", got)
 		}
 		seats[0].wantOpen()
 		if n := len(w.roster("org", "boat").Viewers); n != 8 {
-			t.Errorf("%d viewers", n)
+			t.Errorf("the roster has %d viewers, want 8", n)
 		}
 	})
 }
 
-// The limit of one user is one of seats too.
-func TestGhostMakesRoomInThePlacesOfItsUser(t *testing.T) {
+// A stale connection is also evicted at the per-user limit.
+func TestStaleViewerIsEvictedAtTheUserLimit(t *testing.T) {
 	for name, front := range fronts {
 		t.Run(name, func(t *testing.T) {
-			story(t, func(w *world) {
+			runScenario(t, func(w *world) {
 				w.boat(2)
-				ghost := w.guest("user")
+				stale := w.guest("user")
 				w.guest("user").want(welcome2, online)
-				ghost.wantClosed(gateway.CloseGoingAway)
+				stale.wantClosed(gateway.CloseGoingAway)
 			}, front, func(o *worldOptions) { o.limits = func(l *Limits) { l.MaxViewersPerSub = 1 } })
 		})
 	}
 }
 
-// The answers cost a viewer nothing of its rate.
+// Replies to probes do not count against a viewer's rate limit.
 func TestAnswerOfASeatIsNotCounted(t *testing.T) {
-	story(t, func(w *world) {
+	runScenario(t, func(w *world) {
 		v := w.guest("user")
 		v.got()
 		v.answer()
@@ -235,24 +236,27 @@ func TestAnswerOfASeatIsNotCounted(t *testing.T) {
 		v.want(`{"t":"pong"}`)
 		v.wantOpen()
 	}, functions, func(o *worldOptions) {
-		o.limits = func(l *Limits) { l.MaxViewers, l.ViewerFrames = 1, 2 }
+		o.limits = func(l *Limits) {
+			l.MaxViewers = 1
+			l.ViewerFrames = 2
+		}
 	})
 }
 
-// The connection that has lost its seat is closed, though the front has failed to do so at
-// first: its peer comes again then, if it is there.
-func TestGhostThatCouldNotBeClosed(t *testing.T) {
+// If the front fails to close an evicted connection, the relay retries, so that the peer reconnects
+// if it is still alive.
+func TestStaleViewerThatCouldNotBeClosed(t *testing.T) {
 	for name, front := range fronts {
 		t.Run(name, func(t *testing.T) {
-			story(t, func(w *world) {
-				ghost := w.guest("user")
-				ghost.stick(errDied)
+			runScenario(t, func(w *world) {
+				stale := w.guest("user")
+				stale.failCloses(errDied)
 				again := w.guest("user")
 				again.want(welcome2, offline)
-				ghost.wantOpen()
-				ghost.stick(nil)
+				stale.wantOpen()
+				stale.failCloses(nil)
 				time.Sleep(time.Minute)
-				ghost.wantClosed(gateway.CloseGoingAway)
+				stale.wantClosed(gateway.CloseGoingAway)
 				again.wantOpen()
 				if r := w.roster("org", "boat"); len(r.Silent) > 0 {
 					t.Errorf("%v are still to be closed", r.Silent)
@@ -262,10 +266,10 @@ func TestGhostThatCouldNotBeClosed(t *testing.T) {
 	}
 }
 
-// A user whose viewers come again and again asks its own only so often. After that it is
-// refused at once, and its viewers are left in peace.
+// The probes that one user can trigger are rate-limited. Beyond the limit, new viewers are refused
+// at once and the connected ones are not probed.
 func TestSeatsAreNotAskedAllTheTime(t *testing.T) {
-	crowded(t, func(w *world, _ *line, seats [2]*line) {
+	withFullBoat(t, func(w *world, _ *peerLink, seats [2]*peerLink) {
 		seats[0].answer()
 		seats[1].answer()
 		var wg sync.WaitGroup
@@ -273,15 +277,15 @@ func TestSeatsAreNotAskedAllTheTime(t *testing.T) {
 			wg.Go(func() { w.guest("user") })
 		}
 		wg.Wait()
-		// Functions count by themselves.
+		// Each function instance has its own counter.
 		if n := len(seats[0].got()); n == 0 || n > len(w.nodes)*probesPerMinute {
-			t.Errorf("it was asked %d times", n)
+			t.Errorf("the viewer was probed %d times, want 1 to %d", n, len(w.nodes)*probesPerMinute)
 		}
 		seats[0].wantOpen()
 		time.Sleep(time.Minute)
 		w.guest("user").want(refusal)
 		if n := len(seats[0].got()); n != 1 {
-			t.Errorf("a minute later it is asked %d times", n)
+			t.Errorf("a minute later the viewer was probed %d times, want 1", n)
 		}
 	})
 }

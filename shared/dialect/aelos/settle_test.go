@@ -18,17 +18,18 @@ func TestViewerThatWaitsWhenTheClockIsSetBack(t *testing.T) {
 	v := viewer{NotBefore: now.Add(retryAfter).UnixMilli()}
 	for later, want := range map[time.Duration]bool{0: true, retryAfter: false, -time.Hour: false} {
 		if got := v.waits(now.Add(later)); got != want {
-			t.Errorf("%v later: waits %t", later, got)
+			t.Errorf("waits(now + %v) = %t, want %t", later, got, want)
 		}
 	}
 }
 
-// A boat takes long to come, and then the posts to it and to its viewer fail, so the front ends
-// its connection. The job of its hello finds it gone before its end is reported, and before the
-// viewer may be tried again. The viewer still hears that its boat is away.
+// A boat's hello is slow, and then the posts to the boat and to its viewer fail, so the front ends
+// the boat's connection. The hello's job finds the boat gone before the disconnect is reported, and
+// before the viewer may be retried. The viewer must still learn that the boat is offline.
 func TestViewerThatFailsWithItsBoat(t *testing.T) {
-	story(t, func(w *world) {
-		first, v := w.boat(2), w.viewer(2)
+	runScenario(t, func(w *world) {
+		first := w.boat(2)
+		v := w.viewer(2)
 		second := w.dial()
 		release, err := w.nodes[0].core.Hold(context.Background(), groupOf("org", "boat"), "")
 		if err != nil {
@@ -55,7 +56,7 @@ func TestViewerThatFailsWithItsBoat(t *testing.T) {
 		var last struct{ Online bool }
 		got := v.got()
 		if err := json.Unmarshal([]byte(got[len(got)-1]), &last); err != nil || last.Online {
-			t.Errorf("the viewer has heard %q, and its boat is away", got)
+			t.Errorf("the viewer received %q, want offline last", got)
 		}
 	})
 }

@@ -8,17 +8,19 @@ import (
 	"blindpost/shared/gateway"
 )
 
-func (l *line) stopsReading() {
+func (l *peerLink) stopsReading() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.broken = errors.New("the buffer of the connection is full")
 }
 
-// API Gateway refuses posts to a viewer that does not read. A frame of the boat that fails for that
-// would come again and again, and keep the snapshots of all other viewers waiting.
+// API Gateway refuses posts to a viewer that does not read. If that failed the boat's frame, the
+// frame would be redelivered repeatedly and delay the snapshots for all other viewers.
 func TestSlowViewerDoesNotFailAFrameOfItsBoat(t *testing.T) {
-	story(t, func(w *world) {
-		boat, shakes, commands := w.boat(2), w.viewer(2), w.viewer(2)
+	runScenario(t, func(w *world) {
+		boat := w.boat(2)
+		shakes := w.viewer(2)
+		commands := w.viewer(2)
 		shakes.stopsReading()
 		commands.stopsReading()
 		boat.say(`{"t":"hs2","vs":%q,"e":"BBB","s":"CCC"}`, w.tagOf(shakes))
@@ -29,9 +31,10 @@ func TestSlowViewerDoesNotFailAFrameOfItsBoat(t *testing.T) {
 	}, functions)
 }
 
-// Each viewer that comes or goes would leave a job that tries the boat for ever.
+// A boat that does not read is closed. Otherwise each viewer that joins or leaves would add a job
+// that retries for ever.
 func TestSlowBoatIsClosed(t *testing.T) {
-	story(t, func(w *world) {
+	runScenario(t, func(w *world) {
 		boat := w.boat(2)
 		boat.stopsReading()
 		v := w.viewer(2)
@@ -43,8 +46,9 @@ func TestSlowBoatIsClosed(t *testing.T) {
 }
 
 func TestHandshakeThatIsTooLargeClosesNoViewer(t *testing.T) {
-	story(t, func(w *world) {
-		boat, v := w.boat(2), w.viewer(2)
+	runScenario(t, func(w *world) {
+		boat := w.boat(2)
+		v := w.viewer(2)
 		v.mu.Lock()
 		v.broken = gateway.ErrTooLarge
 		v.mu.Unlock()

@@ -10,8 +10,9 @@ import (
 
 // A boat leaves and is back before anybody has told the viewers.
 func TestBoatIsBackBeforeItWasMissed(t *testing.T) {
-	story(t, func(w *world) {
-		boat, v := w.boat(2), w.viewer(2)
+	runScenario(t, func(w *world) {
+		boat := w.boat(2)
+		v := w.viewer(2)
 		v.want(welcome2, online)
 		leaves := func(r *roster) bool { return r.remove(boat.id) } // the handler dies then
 		if _, _, err := w.nodes[0].d.rosters.change(context.Background(), groupOf("org", "boat"), leaves); err != nil {
@@ -22,12 +23,12 @@ func TestBoatIsBackBeforeItWasMissed(t *testing.T) {
 	})
 }
 
-// A handler tells a viewer that the boat is there, and the boat takes over meanwhile: what
-// the viewer hears is about the older connection, so it hears more.
+// The boat replaces its connection while a handler tells a viewer that it is online. That post is
+// about the older connection, so the viewer must also be told of the replacement.
 func TestTakeoverWhileViewersAreTold(t *testing.T) {
 	for name, lost := range map[string]bool{"told": false, "answer lost": true} {
 		t.Run(name, func(t *testing.T) {
-			story(t, func(w *world) {
+			runScenario(t, func(w *world) {
 				v := w.viewer(2)
 				v.want(welcome2, offline)
 				v.slowOnce(online, time.Second, lost)
@@ -41,9 +42,9 @@ func TestTakeoverWhileViewersAreTold(t *testing.T) {
 	}
 }
 
-// The second of the two posts fails: both come again.
+// If the second of the two status posts fails, both are repeated.
 func TestTakeoverThatIsHalfTold(t *testing.T) {
-	story(t, func(w *world) {
+	runScenario(t, func(w *world) {
 		w.boat(2)
 		v := w.viewer(2)
 		v.want(welcome2, online)
@@ -53,7 +54,8 @@ func TestTakeoverThatIsHalfTold(t *testing.T) {
 			n++
 			v.mu.Lock()
 			defer v.mu.Unlock()
-			if v.broken = nil; n == 2 {
+			v.broken = nil
+			if n == 2 {
 				v.broken = errDied
 			}
 		}

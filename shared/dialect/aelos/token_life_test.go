@@ -7,7 +7,7 @@ import (
 
 // A token that expires too late is refused, if the operator sets a limit.
 func TestTokensThatLastTooLong(t *testing.T) {
-	story(t, func(w *world) {
+	runScenario(t, func(w *world) {
 		for life, ok := range map[time.Duration]bool{time.Hour: true, 2 * time.Hour: true, 2*time.Hour + time.Second: false, 1000 * time.Hour: false} {
 			l := w.dial().hello("viewer", 2, with(viewerClaims("org", "boat"), "exp", time.Now().Add(life).Unix()))
 			if ok {

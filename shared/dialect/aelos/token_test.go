@@ -134,20 +134,20 @@ func TestTokens(t *testing.T) {
 		"role of a viewer in a boat": {roleBoat, mint(t, secretA, with(with(boat, "role", "viewer"), "boat", "x")), false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			story(t, func(w *world) {
-				time.Sleep(time.Until(time.Unix(now, 0))) // a bubble begins in 2000
+			runScenario(t, func(w *world) {
+				time.Sleep(time.Until(time.Unix(now, 0))) // synctest's clock starts in 2000
 				l := w.dial()
 				l.say(`{"t":"hello","proto":2,"role":%q,"token":%q}`, tt.role, tt.token)
 				if tt.role == "admin" {
-					return // refused for that already
+					return // the role is refused before the token is read
 				}
 				got := l.got()
 				if tt.ok && (len(got) == 0 || got[0] != welcome2) {
-					t.Fatalf("not let in: %q", got)
+					t.Fatalf("hello was answered with %q, want welcome", got)
 				}
 				if !tt.ok {
 					if len(got) != 1 || got[0] != noAdmit {
-						t.Fatalf("got %q", got)
+						t.Fatalf("hello was answered with %q, want only an auth error", got)
 					}
 					l.wantClosed(gateway.ClosePolicy)
 				}
@@ -158,7 +158,7 @@ func TestTokens(t *testing.T) {
 
 func jsonNumber(n int64) string { b, _ := json.Marshal(n); return string(b) }
 
-// flip changes the last letter of base64 by a bit that counts.
+// flip changes a significant bit of the last base64 character.
 func flip(c byte) string {
 	const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 	return string(letters[(strings.IndexByte(letters, c)+16)%64])
@@ -174,11 +174,11 @@ func TestClockLeeway(t *testing.T) {
 		{time.Hour, 10 * time.Second, true},
 		{time.Hour, 12 * time.Second, false},
 	} {
-		story(t, func(w *world) {
+		runScenario(t, func(w *world) {
 			c := with(with(viewerClaims("org", "boat"), "exp", time.Now().Add(tt.exp).Unix()), "nbf", time.Now().Add(tt.nbf).Unix())
 			l := w.dial().hello("viewer", 2, c)
 			if got := l.got(); (got[0] == welcome2) != tt.ok {
-				t.Errorf("%+v: %q", tt, got)
+				t.Errorf("%+v: hello was answered with %q, want welcome only if ok", tt, got)
 			}
 			if tt.ok && tt.exp < 0 {
 				time.Sleep(tt.exp + 10*time.Second + time.Millisecond)
@@ -205,7 +205,7 @@ func TestSecrets(t *testing.T) {
 		{nil, nil, errAny},
 		{nil, errors.New("no answer"), errAny},
 	} {
-		story(t, func(w *world) {
+		runScenario(t, func(w *world) {
 			d := w.nodes[0].d
 			d.attacher.tokens.secrets = func(context.Context) ([]string, error) { return tt.secrets, tt.err }
 			_, err := d.attacher.tokens.admit(context.Background(), netip.Addr{}, roleBoat, mint(t, long, boatClaims("o", "b")))
@@ -214,26 +214,26 @@ func TestSecrets(t *testing.T) {
 				ok = err != nil && !errors.Is(err, errRefused)
 			}
 			if !ok {
-				t.Errorf("%v, %v: %v", tt.secrets, tt.err, err)
+				t.Errorf("admit with secrets %v (read error %v) = %v, want %v", tt.secrets, tt.err, err, tt.want)
 			}
 			if err != nil && strings.Contains(err.Error(), long[1:]) {
-				t.Errorf("error tells the secret: %v", err)
+				t.Errorf("the error reveals the secret: %v", err)
 			}
 		})
 	}
 	if CheckSecrets([]string{secretA, "short"}) == nil || CheckSecrets(nil) == nil || CheckSecrets([]string{secretA}) != nil {
-		t.Error("CheckSecrets")
+		t.Error("CheckSecrets must reject a short secret and an empty list, and accept a long secret")
 	}
 }
 
 var errAny = errors.New("any")
 
-// As many tokens as may be are being checked for one address. The next one is told to come
-// later, and one from elsewhere waits for one of them.
+// One address has reached its limit of concurrent token checks. Its next hello is told to retry
+// later, and a hello from another address waits for only one of those checks.
 func TestTokensOfOneAddress(t *testing.T) {
-	most := 4 * runtime.GOMAXPROCS(0) // twice the turns
-	story(t, func(w *world) {
-		next, end := suite.Crowd(t, w.nodes[0].core, most, lineAddress, "192.0.2.2")
+	most := 4 * runtime.GOMAXPROCS(0) // twice the number that can run at once
+	runScenario(t, func(w *world) {
+		next, end := suite.Crowd(t, w.nodes[0].core, most, peerAddress, "192.0.2.2")
 		l := w.boat(2)
 		l.want(`{"t":"error","code":"limit","msg":"too many tokens from this address are being checked"}`)
 		l.wantClosed(gateway.CloseTryLater)
@@ -244,8 +244,8 @@ func TestTokensOfOneAddress(t *testing.T) {
 			admitted <- err
 		}()
 		synctest.Wait()
-		next() // of the first
-		next() // of the second
+		next() // a turn for the first address
+		next() // a turn for the second address
 		if len(admitted) > 0 {
 			t.Error("a token was checked out of its turn")
 		}
@@ -288,26 +288,26 @@ func TestController(t *testing.T) {
 	} {
 		c, err := ParseController(tt.setting)
 		if err != nil || c.String() != tt.setting {
-			t.Fatalf("%s: %v, %v", tt.setting, c, err)
+			t.Fatalf("ParseController(%s) = %v, %v, want a value that prints the same", tt.setting, c, err)
 		}
 		var claims map[string]any
 		if err := json.Unmarshal([]byte(tt.claims), &claims); err != nil {
 			t.Fatal(err)
 		}
 		if got := c.match(claims); got != tt.want {
-			t.Errorf("%s and %s: %v", tt.setting, tt.claims, got)
+			t.Errorf("%s: match(%s) = %v, want %v", tt.setting, tt.claims, got, tt.want)
 		}
 	}
 	for _, bad := range []string{"", "ctl", "ctl=", "=true", "role=viewer", "exp=1", "sub=x"} {
 		if c, err := ParseController(bad); err == nil {
-			t.Errorf("%q gives %v", bad, c)
+			t.Errorf("ParseController(%q) = %v, want an error", bad, c)
 		}
 	}
 	if c, _ := ParseController("ctl=true"); c != DefaultController {
 		t.Error("ctl=true is not the default")
 	}
 	if claims := maps.Clone(boatClaims("o", "b")); DefaultController.match(claims) {
-		t.Error("a token without the claim controls")
+		t.Error("DefaultController matches a token without the claim")
 	}
 }
 
@@ -317,19 +317,19 @@ func TestPaths(t *testing.T) {
 		"/healthz": false, "/readyz": false, "/a?b": false, "/a b": false, "/a%20": false, "/a#b": false,
 	} {
 		if err := CheckPath(path); (err == nil) != ok {
-			t.Errorf("%q: %v", path, err)
+			t.Errorf("CheckPath(%q) = %v, want valid: %t", path, err, ok)
 		}
 	}
-	story(t, func(w *world) {
+	runScenario(t, func(w *world) {
 		for path, want := range map[string]bool{Path: true, "/relay": true, "/v1/ws": false, "": false, "/v1/aelos/": false} {
 			if got := w.nodes[0].d.Serves(path); got != want {
-				t.Errorf("%q is served: %v", path, got)
+				t.Errorf("Serves(%q) = %v, want %v", path, got, want)
 			}
 		}
 	}, func(o *worldOptions) { o.path = "/relay" })
-	story(t, func(w *world) {
+	runScenario(t, func(w *world) {
 		if w.nodes[0].d.Serves("") {
-			t.Error("no path is served")
+			t.Error("Serves of the empty path = true, want false")
 		}
 	})
 }
@@ -344,19 +344,19 @@ func FuzzToken(f *testing.F) {
 		a, err := d.attacher.tokens.admit(context.Background(), netip.Addr{}, role, forge(t, secretA, header, payload))
 		if err != nil {
 			if !errors.Is(err, errRefused) || a != (admission{}) {
-				t.Errorf("%+v, %v", a, err)
+				t.Errorf("admit = %+v, %v, want a zero value and errRefused", a, err)
 			}
 			return
 		}
 		var h, c map[string]any
 		if json.Unmarshal([]byte(header), &h) != nil || h["alg"] != "HS256" || json.Unmarshal([]byte(payload), &c) != nil {
-			t.Fatal("admitted what is no token")
+			t.Fatal("admit accepted a malformed token")
 		}
 		if a.group == "" || !a.expires.After(time.Now().Add(-time.Second)) || c["role"] != role {
-			t.Errorf("admitted with %+v", a)
+			t.Errorf("admit = %+v, want a group, a future expiry and the token's role", a)
 		}
 		if _, both := c["boat"]; both == (role == roleBoat) {
-			t.Error("the boat claim is not as it must be")
+			t.Error("admit accepted a boat with a boat claim, or a viewer without one")
 		}
 	})
 }

@@ -30,8 +30,8 @@ const (
 	secretX = "one that the relay has not heard of"
 )
 
-// world is the dialect on the real core, in a synctest bubble, with a front whose
-// peers are the test. It may have several processes that share only the table.
+// world is the test fixture: the dialect on the real core, in a synctest bubble, behind a mock
+// front. It may have several processes that share only the table.
 type world struct {
 	t     *testing.T
 	table *flaky
@@ -53,24 +53,25 @@ type node struct {
 
 type worldOptions struct {
 	nodes  int
-	ttl    time.Duration // of connection records; > 0 is the functions' way
+	ttl    time.Duration // lifetime of connection records; positive to run as the Lambda functions do
 	limits func(*Limits)
 	path   string
 	ctl    Controller
 	idle   bool // jobs are lost
-	pongs  bool // of the front
-	perIP  int  // what may be computed for one address
+	pongs  bool // whether the front sees WebSocket pongs
+	perIP  int  // limit on concurrent token checks for one address
 }
 
-// story runs a test in a bubble, in one process.
-func story(t *testing.T, tell func(w *world), change ...func(*worldOptions)) {
+// runScenario runs a test against a new world, which has one process unless change says otherwise.
+// It then checks the log for secrets.
+func runScenario(t *testing.T, test func(w *world), change ...func(*worldOptions)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		o := worldOptions{nodes: 1}
 		for _, f := range change {
 			f(&o)
 		}
-		w := &world{t: t, front: &front{conns: map[gateway.Conn]*line{}, pongs: o.pongs}, log: &transcript.Log{}, count: &counts{n: map[string]int{}}}
+		w := &world{t: t, front: &front{conns: map[gateway.Conn]*peerLink{}, pongs: o.pongs}, log: &transcript.Log{}, count: &counts{n: map[string]int{}}}
 		w.table = &flaky{Table: mem.New(time.Now)}
 		w.jobs = local.New(local.Options{Handler: func(ctx context.Context, j queue.Job) error {
 			if o.idle {
@@ -96,7 +97,7 @@ func story(t *testing.T, tell func(w *world), change ...func(*worldOptions)) {
 			core.Use(d)
 			w.nodes = append(w.nodes, &node{core, d})
 		}
-		tell(w)
+		test(w)
 		synctest.Wait()
 		if err := w.jobs.Close(context.Background()); err != nil {
 			t.Error(err)
@@ -109,9 +110,12 @@ func story(t *testing.T, tell func(w *world), change ...func(*worldOptions)) {
 	})
 }
 
-// functions makes the world one of functions: several processes, and a front that may
-// fail to report the end of a connection.
-func functions(o *worldOptions) { o.nodes, o.ttl = 3, 2*time.Hour+10*time.Minute }
+// functions configures a world like the Lambda deployment: several processes, and a front that may
+// fail to report a disconnect.
+func functions(o *worldOptions) {
+	o.nodes = 3
+	o.ttl = 2*time.Hour + 10*time.Minute
+}
 
 func (w *world) next() int {
 	w.mu.Lock()

@@ -8,11 +8,11 @@ import (
 	"blindpost/shared/relay"
 )
 
-// Boats and viewers of an organisation that is not admitted are refused so that they come again later, and are
-// let in when it is. Connected peers stay.
+// Boats and viewers of an organisation that is not admitted are told to retry later, and are
+// accepted once it is admitted. Connected peers stay connected.
 func TestAdmissionOfOrganisations(t *testing.T) {
 	const no = `{"t":"error","code":"limit","msg":"the operator of the relay has not admitted this organisation yet"}`
-	story(t, func(w *world) {
+	runScenario(t, func(w *world) {
 		core := w.nodes[0].core
 		set := func(mode string, admitted ...string) {
 			core.SetLimits(relay.Limits{Admission: relay.Admission{Modes: "aelos=" + mode + ",open", Admitted: strings.Join(admitted, ",")}})
@@ -30,7 +30,7 @@ func TestAdmissionOfOrganisations(t *testing.T) {
 		refused("boat", boatClaims("org", "other"))
 		refused("viewer", viewerClaims("org", "boat"))
 		if all, err := core.Asking(t.Context()); err != nil || len(all) != 1 || all[0].ID != "aelos/org" || all[0].Times != 2 {
-			t.Errorf("asking: %+v", all)
+			t.Errorf("Asking = %+v, %v, want only aelos/org with 2 attempts", all, err)
 		}
 		if err := core.Admit(t.Context(), "aelos/org", "the fleet"); err != nil {
 			t.Fatal(err)
@@ -41,7 +41,7 @@ func TestAdmissionOfOrganisations(t *testing.T) {
 		w.dial().hello("boat", 2, boatClaims("elsewhere", "boat")).wantOpen()
 		refused("boat", boatClaims("third\n", "boat"))
 		if all, err := core.Asking(t.Context()); err != nil || len(all) > 1 {
-			t.Errorf("asking: %+v", all)
+			t.Errorf("Asking = %+v, %v, want at most one entry", all, err)
 		}
 		set("open")
 		w.dial().hello("boat", 2, boatClaims("third\n", "boat")).wantOpen()

@@ -9,9 +9,9 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// A day of a boat: it comes, two viewers come and go, everything flows.
+// This is the normal case: a boat connects, viewers join and leave, and frames of every kind are forwarded.
 func TestBoatAndItsViewers(t *testing.T) {
-	story(t, func(w *world) {
+	runScenario(t, func(w *world) {
 		early := w.viewer(2)
 		early.want(welcome2, offline)
 
@@ -23,12 +23,12 @@ func TestBoatAndItsViewers(t *testing.T) {
 		late := w.controller()
 		b := w.tagOf(late)
 		if a == b || len(a) != 8 {
-			t.Errorf("tags are %q and %q", a, b)
+			t.Errorf("tags are %q and %q, want two different tags of 8 digits", a, b)
 		}
 		late.want(welcome2, online)
 		boat.want(viewers(2, []string{b}, nil))
 
-		late.say(`{"t":"hs1","vs":%q,"e":"AAA"}`, a) // in the other's name
+		late.say(`{"t":"hs1","vs":%q,"e":"AAA"}`, a) // with the other viewer's tag
 		boat.want(`{"t":"hs1","vs":"` + b + `","e":"AAA"}`)
 		boat.say(`{"t":"hs2","vs":%q,"e":"BBB","s":"CCC"}`, b)
 		late.want(`{"t":"hs2","vs":"` + b + `","e":"BBB","s":"CCC"}`)
@@ -68,7 +68,7 @@ func TestBoatAndItsViewers(t *testing.T) {
 		again.wantOpen()
 		again.hangUp()
 		if r := w.roster("org", "boat"); !r.empty() {
-			t.Errorf("roster is left: %+v", r)
+			t.Errorf("roster is %+v, want it empty", r)
 		}
 	})
 }
@@ -76,7 +76,7 @@ func TestBoatAndItsViewers(t *testing.T) {
 // A boat that takes over may be a process that has lost its session keys. The viewers hear
 // that it was away, so that they shake hands again; each of them keeps its tag.
 func TestTakeoverIsToldToViewers(t *testing.T) {
-	story(t, func(w *world) {
+	runScenario(t, func(w *world) {
 		old := w.boat(2)
 		v := w.viewer(2)
 		a := w.tagOf(v)
@@ -105,7 +105,7 @@ func TestTakeoverIsToldToViewers(t *testing.T) {
 
 // A boat that was away is told which tags to forget.
 func TestReturnedBoatHearsWhoLeftMeanwhile(t *testing.T) {
-	story(t, func(w *world) {
+	runScenario(t, func(w *world) {
 		boat := w.boat(2)
 		stays, leaves := w.viewer(2), w.viewer(2)
 		s, l := w.tagOf(stays), w.tagOf(leaves)
@@ -119,9 +119,9 @@ func TestReturnedBoatHearsWhoLeftMeanwhile(t *testing.T) {
 }
 
 func TestAtMostEightViewers(t *testing.T) {
-	story(t, func(w *world) {
+	runScenario(t, func(w *world) {
 		boat := w.boat(2)
-		var all []*line
+		var all []*peerLink
 		for i := range 8 {
 			all = append(all, w.guest(fmt.Sprint("guest", i)))
 		}
@@ -136,16 +136,16 @@ func TestAtMostEightViewers(t *testing.T) {
 		boat.got()
 		w.viewer(2).want(welcome2, online)
 
-		// Another boat is not concerned, not even one of the same name.
+		// Another boat is not affected, even if it has the same name.
 		w.dial().hello("viewer", 2, viewerClaims("other", "boat")).want(welcome2, offline)
 		boat.got()
 	})
 }
 
 func TestNinthViewerComesInIfOneIsGone(t *testing.T) {
-	story(t, func(w *world) {
+	runScenario(t, func(w *world) {
 		boat := w.boat(2)
-		var all []*line
+		var all []*peerLink
 		for range 8 {
 			all = append(all, w.viewer(2))
 		}
@@ -158,9 +158,9 @@ func TestNinthViewerComesInIfOneIsGone(t *testing.T) {
 	}, functions)
 }
 
-// Organisations choose the ids of their boats by themselves.
+// Each organisation chooses its own boat ids, so equal ids must not collide.
 func TestOrganisationsDoNotMeet(t *testing.T) {
-	story(t, func(w *world) {
+	runScenario(t, func(w *world) {
 		ours := w.boat(2)
 		theirs := w.dial().hello("boat", 2, boatClaims("other", "boat"))
 		ours.want(welcome2, nobody)
@@ -183,8 +183,9 @@ func TestOrganisationsDoNotMeet(t *testing.T) {
 }
 
 func TestHelloInTime(t *testing.T) {
-	story(t, func(w *world) {
-		idle, v := w.dial(), w.viewer(2)
+	runScenario(t, func(w *world) {
+		idle := w.dial()
+		v := w.viewer(2)
 		v.got()
 		time.Sleep(5*time.Second - time.Millisecond)
 		idle.wantOpen()
@@ -197,8 +198,9 @@ func TestHelloInTime(t *testing.T) {
 
 // No connection outlasts its token.
 func TestConnectionEndsWithItsToken(t *testing.T) {
-	story(t, func(w *world) {
-		boat, v := w.boat(2), w.viewer(2)
+	runScenario(t, func(w *world) {
+		boat := w.boat(2)
+		v := w.viewer(2)
 		tag := w.tagOf(v)
 		v.got()
 		time.Sleep(time.Hour - time.Second)
@@ -236,7 +238,7 @@ func TestFirstFrame(t *testing.T) {
 		"no token":        {func(*world) string { return `{"t":"hello","proto":2,"role":"viewer"}` }, false, "the frame cannot be read"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			story(t, func(w *world) {
+			runScenario(t, func(w *world) {
 				l := w.dial()
 				if err := l.sendErr([]byte(tt.frame(w)), !tt.bin); err != nil {
 					t.Fatal(err)
@@ -283,12 +285,14 @@ func TestFramesOnTheWrongLeg(t *testing.T) {
 		{"viewer", `"ping"`, 2, unread},
 	} {
 		t.Run(tt.from+" "+tt.frame, func(t *testing.T) {
-			story(t, func(w *world) {
+			runScenario(t, func(w *world) {
 				boat, v := w.boat(tt.proto), w.dial().hello("viewer", tt.proto, controllerClaims("org", "boat"))
 				tag := w.tagOf(v)
-				l, other := boat, v
+				l := boat
+				other := v
 				if tt.from == "viewer" {
-					l, other = v, boat
+					l = v
+					other = boat
 				}
 				l.got()
 				other.got()

@@ -26,7 +26,8 @@ func controllerClaims(org, boat string) jwt.MapClaims {
 
 func with(c jwt.MapClaims, name string, value any) jwt.MapClaims {
 	c = maps.Clone(c)
-	if c[name] = value; value == nil {
+	c[name] = value
+	if value == nil {
 		delete(c, name)
 	}
 	return c
@@ -41,25 +42,25 @@ func mint(t testing.TB, secret string, claims jwt.MapClaims) string {
 	return s
 }
 
-// What peers of the stories say first.
+// The following helpers connect a peer and send its hello.
 
-func (w *world) boat(proto int, node ...int) *line {
+func (w *world) boat(proto int, node ...int) *peerLink {
 	w.t.Helper()
 	return w.dial(node...).hello("boat", proto, boatClaims("org", "boat"))
 }
 
-func (w *world) viewer(proto int, node ...int) *line {
+func (w *world) viewer(proto int, node ...int) *peerLink {
 	w.t.Helper()
 	return w.dial(node...).hello("viewer", proto, viewerClaims("org", "boat"))
 }
 
-func (w *world) controller(node ...int) *line {
+func (w *world) controller(node ...int) *peerLink {
 	w.t.Helper()
 	return w.dial(node...).hello("viewer", 2, controllerClaims("org", "boat"))
 }
 
 // tagOf is the tag of a viewer.
-func (w *world) tagOf(l *line) string {
+func (w *world) tagOf(l *peerLink) string {
 	w.t.Helper()
 	v := w.roster("org", "boat").byConn(l.id)
 	if v == nil {
@@ -84,7 +85,7 @@ const (
 	tooMany   = `{"t":"result","id":0,"statusCode":429,"message":"too many commands"}`
 )
 
-// viewers is that frame.
+// viewers returns the JSON of a viewers frame.
 func viewers(count int, attach, detach []string) string {
 	b, _ := json.Marshal(viewersFrame{T: typeViewers, Count: count, Attach: attach, Detach: detach})
 	return string(b)

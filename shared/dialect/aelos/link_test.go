@@ -17,27 +17,27 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// line is one connection, seen from its peer. What stories also call from goroutines of
-// their own (dial, send, say, hangUp) fails the test and does not end it.
-type line struct {
+// peerLink is one connection, seen from the peer's side. Scenarios also call dial, send, say and
+// hangUp from other goroutines, so those report failures with Errorf and never with Fatalf.
+type peerLink struct {
 	w     *world
 	id    gateway.Conn
 	n     *node
 	frame int // number of the last frame, for its ID
 
-	mu      sync.Mutex
-	in      []gateway.Message
-	first   chan struct{} // closed when something comes
-	closed  *closing
-	mute    bool // the peer is gone, and the front does not know
-	slow    bool // droppable messages are dropped
-	alive   bool // it answers pings of WebSocket, and words counts that
-	words   int64
-	broken  error
-	arrives bool                  // what is posted arrives though it is broken
-	stuck   error                 // of each attempt to close it
-	denied  bool                  // the front says that it is gone, and it is not
-	posted  func(gateway.Message) // called before a message is taken
+	mu        sync.Mutex
+	in        []gateway.Message
+	first     chan struct{} // closed when the first message arrives
+	closed    *closing
+	mute      bool // the peer is gone, and the front does not know
+	slow      bool // droppable messages are dropped
+	alive     bool // the peer answers WebSocket pings, which pongCount counts
+	pongCount int64
+	broken    error
+	arrives   bool                  // posts arrive even though they return the error in broken
+	stuck     error                 // returned by each attempt to close the connection
+	denied    bool                  // the front wrongly reports the connection as gone
+	posted    func(gateway.Message) // called before a message is delivered
 }
 
 type closing struct {
@@ -45,19 +45,19 @@ type closing struct {
 	reason string
 }
 
-// lineAddress is where all lines come from.
-const lineAddress = "192.0.2.1"
+// peerAddress is the remote address of all test connections.
+const peerAddress = "192.0.2.1"
 
 // dial opens a connection, on the first process unless another is named.
-func (w *world) dial(node ...int) *line {
+func (w *world) dial(node ...int) *peerLink {
 	w.t.Helper()
-	l := &line{w: w, id: gateway.Conn("conn" + strconv.Itoa(w.next())), n: w.nodes[0], first: make(chan struct{})}
+	l := &peerLink{w: w, id: gateway.Conn("conn" + strconv.Itoa(w.next())), n: w.nodes[0], first: make(chan struct{})}
 	if len(node) > 0 {
 		l.n = w.nodes[node[0]]
 	}
 	w.front.add(l)
 	res, err := l.n.core.Connect(context.Background(), gateway.ConnectEvent{
-		Conn: l.id, Path: Path, RemoteIP: netip.MustParseAddr(lineAddress), At: time.Now(),
+		Conn: l.id, Path: Path, RemoteIP: netip.MustParseAddr(peerAddress), At: time.Now(),
 	})
 	if err != nil || !res.Accepted() {
 		w.t.Errorf("failed to connect: %v, %v", res.Status, err)
@@ -66,15 +66,15 @@ func (w *world) dial(node ...int) *line {
 }
 
 // event is a frame as the front gives it to the relay.
-func (l *line) event(data []byte, text bool) gateway.FrameEvent {
+func (l *peerLink) event(data []byte, text bool) gateway.FrameEvent {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.frame++
 	return gateway.FrameEvent{Conn: l.id, ID: "f" + strconv.Itoa(l.frame), Data: data, Text: text, At: time.Now()}
 }
 
-// sendErr sends a frame and returns what the handler answers.
-func (l *line) sendErr(data []byte, text bool) error {
+// sendErr sends a frame and returns the handler's error.
+func (l *peerLink) sendErr(data []byte, text bool) error {
 	before := bytes.Clone(data)
 	_, err := l.n.core.Frame(context.Background(), l.event(data, text))
 	if !bytes.Equal(before, data) {
@@ -83,29 +83,29 @@ func (l *line) sendErr(data []byte, text bool) error {
 	return err
 }
 
-func (l *line) send(data []byte) {
+func (l *peerLink) send(data []byte) {
 	l.w.t.Helper()
 	if err := l.sendErr(data, false); err != nil {
 		l.w.t.Errorf("failed to handle a frame: %v", err)
 	}
 }
 
-func (l *line) say(format string, args ...any) {
+func (l *peerLink) say(format string, args ...any) {
 	l.w.t.Helper()
 	if err := l.sendErr(fmt.Appendf(nil, format, args...), true); err != nil {
 		l.w.t.Errorf("failed to handle a frame: %v", err)
 	}
 }
 
-// hello says hello with claims.
-func (l *line) hello(role string, proto int, claims jwt.MapClaims) *line {
+// hello sends a hello frame with a token for claims.
+func (l *peerLink) hello(role string, proto int, claims jwt.MapClaims) *peerLink {
 	l.w.t.Helper()
 	l.say(`{"t":"hello","proto":%d,"role":%q,"token":%q}`, proto, role, mint(l.w.t, secretA, claims))
 	return l
 }
 
 // hangUp ends the connection; the front tells the relay.
-func (l *line) hangUp() {
+func (l *peerLink) hangUp() {
 	l.w.t.Helper()
 	l.end(gateway.CloseNormal)
 	if err := l.n.core.Disconnect(context.Background(), gateway.DisconnectEvent{Conn: l.id, At: time.Now()}); err != nil {
@@ -113,7 +113,7 @@ func (l *line) hangUp() {
 	}
 }
 
-func (l *line) end(code gateway.CloseCode) {
+func (l *peerLink) end(code gateway.CloseCode) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed == nil {
@@ -121,8 +121,8 @@ func (l *line) end(code gateway.CloseCode) {
 	}
 }
 
-// take has something come.
-func (l *line) take(m gateway.Message) {
+// take appends a message to the peer's inbox. The caller holds l.mu.
+func (l *peerLink) take(m gateway.Message) {
 	m.Data = bytes.Clone(m.Data)
 	l.in = append(l.in, m)
 	select {
@@ -132,8 +132,8 @@ func (l *line) take(m gateway.Message) {
 	}
 }
 
-// got takes what has come since it was called last; text as it is, binary in hex.
-func (l *line) got() []string {
+// got returns the frames received since the last call: text frames unchanged, binary frames in hex.
+func (l *peerLink) got() []string {
 	synctest.Wait()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -149,16 +149,16 @@ func (l *line) got() []string {
 	return out
 }
 
-// want says what must have come.
-func (l *line) want(frames ...string) {
+// want checks that exactly these frames have arrived since the last check.
+func (l *peerLink) want(frames ...string) {
 	l.w.t.Helper()
 	if got := l.got(); !slices.Equal(got, frames) {
-		l.w.t.Fatalf("%s has got\n  %s\nwant\n  %s", l.id, strings.Join(got, "\n  "), strings.Join(frames, "\n  "))
+		l.w.t.Fatalf("%s received\n  %s\nwant\n  %s", l.id, strings.Join(got, "\n  "), strings.Join(frames, "\n  "))
 	}
 }
 
-// wantClosed says how the relay must have closed.
-func (l *line) wantClosed(code gateway.CloseCode) {
+// wantClosed checks that the connection was closed with code.
+func (l *peerLink) wantClosed(code gateway.CloseCode) {
 	l.w.t.Helper()
 	synctest.Wait()
 	l.mu.Lock()
@@ -168,12 +168,12 @@ func (l *line) wantClosed(code gateway.CloseCode) {
 	}
 }
 
-func (l *line) wantOpen() {
+func (l *peerLink) wantOpen() {
 	l.w.t.Helper()
 	synctest.Wait()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed != nil {
-		l.w.t.Fatalf("%s: closed with %+v", l.id, *l.closed)
+		l.w.t.Fatalf("%s: closed with %+v, want it open", l.id, *l.closed)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// view is what a boat believes, from all that it has been told.
+// view is a boat's picture of its viewers, built from the frames that it has received.
 type view struct {
 	tags    []string
 	count   int
@@ -16,8 +16,9 @@ type view struct {
 	welcome int
 }
 
-// believe applies what a boat has got. Strict says that nothing came twice.
-func believe(t *testing.T, got []string, strict bool) (v view) {
+// replayFrames builds a view from the frames that a boat received. If strict is set, a repeated
+// change fails the test.
+func replayFrames(t *testing.T, got []string, strict bool) (v view) {
 	t.Helper()
 	v.count = -1
 	for _, text := range got {
@@ -27,7 +28,7 @@ func believe(t *testing.T, got []string, strict bool) (v view) {
 		}
 		var f viewersFrame
 		if err := json.Unmarshal([]byte(text), &f); err != nil || f.T != typeViewers {
-			t.Fatalf("boat has got %s", text)
+			t.Fatalf("boat received %s, want welcome or viewers", text)
 		}
 		if v.welcome == 0 {
 			t.Error("viewers comes before welcome")
@@ -57,8 +58,8 @@ func believe(t *testing.T, got []string, strict bool) (v view) {
 	return v
 }
 
-// wantTruth compares what the boat believes with the roster.
-func (w *world) wantTruth(v view) {
+// wantMatchesRoster checks that the boat's view matches the stored roster, and that the roster is settled.
+func (w *world) wantMatchesRoster(v view) {
 	w.t.Helper()
 	var tags []string
 	r := w.roster("org", "boat")
@@ -67,7 +68,7 @@ func (w *world) wantTruth(v view) {
 	}
 	slices.Sort(tags)
 	if !slices.Equal(v.tags, tags) || v.count != len(tags) {
-		w.t.Errorf("the boat believes in %d viewers, %v; the truth is %v", v.count, v.tags, tags)
+		w.t.Errorf("the boat's view has %d viewers, %v, want %v", v.count, v.tags, tags)
 	}
 	if !r.empty() && (!r.settled(time.Now()) || r.Lease != nil) {
 		w.t.Errorf("roster is not settled: %+v", r)
