@@ -71,6 +71,6 @@ func TestViewerGetsASnapshot(t *testing.T) {
 	}
 	check(boatLine.Send(ctx, must(boat.Publish([]byte("position")))...))
 	if got := until[peer.Received](ctx, viewerLine, viewer.Receive); got.Type != peer.Snapshot || string(got.Plaintext) != "position" {
-		t.Errorf("the viewer got %+v", got)
+		t.Errorf("the viewer got %+v, want the snapshot", got)
 	}
 }
