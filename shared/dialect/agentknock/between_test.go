@@ -7,10 +7,10 @@ import (
 	"blindpost/shared/table"
 )
 
-// The first request of a pairing makes the client. A completion that has seen no client
-// yet, and then the exchange, is counted all the same.
+// The first request of a pairing creates the client. If that happens between a completion's read of
+// the client and its read of the exchange, the completion is still counted.
 func TestClientThatComesBetweenTwoReads(t *testing.T) {
-	c := newCast(t, true, &stageDeal{pairing: true})
+	c := newScenario(t, true, &testExchange{pairing: true})
 	client := c.dial(c.client.path, c.client.token)
 	conn, err := c.relay.LoadConn(t.Context(), client)
 	if err != nil {
@@ -20,7 +20,7 @@ func TestClientThatComesBetweenTwoReads(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	x := c.deals[0]
+	x := c.exchanges[0]
 	send := func(k string, e Event) {
 		t.Helper()
 		m := command{
@@ -40,23 +40,23 @@ func TestClientThatComesBetweenTwoReads(t *testing.T) {
 	send(peer.Completion, CompletionSent)
 	record, err := c.knock.store.loadClient(t.Context(), s.keys(), x.client)
 	if err != nil || record == nil {
-		t.Fatal("there is no client", err)
+		t.Fatalf("loadClient = %v, %v, want a record", record, err)
 	}
 	if want := int64(len(x.payload(peer.Request)) + len(x.payload(peer.Completion))); record.Bytes != want || record.Open != 1 {
-		t.Errorf("the client counts %d exchanges with %d bytes, not 1 with %d", record.Open, record.Bytes, want)
+		t.Errorf("the client counts %d exchanges with %d bytes, want 1 with %d", record.Open, record.Bytes, want)
 	}
 }
 
-// A device that is gone before it was sent what it has resumed is no failure: the frame
-// would come again and again.
+// A resume succeeds even if the device disconnects before the reply. Otherwise the frame would be
+// redelivered repeatedly.
 func TestDeviceThatIsGoneWhileItResumes(t *testing.T) {
-	c := newCast(t, true, &stageDeal{})
+	c := newScenario(t, true, &testExchange{})
 	device := c.dial(c.device.path, c.device.token)
 	client := c.dial(c.client.path, c.client.token)
 	for c.work() {
 		continue
 	}
-	x := c.deals[0]
+	x := c.exchanges[0]
 	c.frame(client, string(x.frame(peer.Message, peer.Request).Encode()))
 	c.hangUp(device)
 	c.frame(device, string(x.frame(peer.Resume, "").Encode())) // fails the test if it fails

@@ -9,20 +9,21 @@ import (
 	"blindpost/shared/table"
 )
 
-// claimed makes a device as a stranger can: claimed, with an address, and never connected.
-func claimed(t *testing.T) (s *stage, token string) {
-	s, token = newStage(t, false), peer.NewToken()
+// claimed creates a device as anybody can: claimed, with an address, and never connected.
+func claimed(t *testing.T) (s *sim, token string) {
+	s = newSim(t, false)
+	token = peer.NewToken()
 	for _, c := range []struct{ path, body string }{
-		{"claim", `{"device_token":"` + token + `"}`}, {"address", `{"address_id":"` + stageAddress + `"}`},
+		{"claim", `{"device_token":"` + token + `"}`}, {"address", `{"address_id":"` + simAddress + `"}`},
 	} {
-		if status, got, _ := s.ask("POST", stageDevice+"/"+c.path, token, jsonType, c.body); status != http.StatusOK {
-			t.Fatal(status, got)
+		if status, got, _ := s.ask("POST", simDevice+"/"+c.path, token, jsonType, c.body); status != http.StatusOK {
+			t.Fatalf("%s = %d %v, want 200", c.path, status, got)
 		}
 	}
 	return s, token
 }
 
-func (s *stage) sweepAfter(d time.Duration) {
+func (s *sim) sweepAfter(d time.Duration) {
 	s.t.Helper()
 	s.now = s.now.Add(d)
 	if err := s.relay.Sweep(s.t.Context()); err != nil {
@@ -31,9 +32,9 @@ func (s *stage) sweepAfter(d time.Duration) {
 	s.settle()
 }
 
-func (s *stage) exists() bool {
+func (s *sim) exists() bool {
 	s.t.Helper()
-	m, err := s.relay.GetMember(s.t.Context(), groupOf(stageDevice), deviceMember)
+	m, err := s.relay.GetMember(s.t.Context(), groupOf(simDevice), deviceMember)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -46,37 +47,37 @@ func TestUnusedClaimEnds(t *testing.T) {
 	for day := range 6 {
 		s.sweepAfter(24 * time.Hour)
 		if !s.exists() {
-			t.Fatalf("it is gone after %d days", day+1)
+			t.Fatalf("the claim was deleted after %d days, want 7", day+1)
 		}
 	}
 	s.sweepAfter(24 * time.Hour)
 	if s.exists() {
-		t.Fatal("it is there after 7 days")
+		t.Fatal("the claim still exists after 7 days")
 	}
 	s.sweepAfter(24 * time.Hour)
 	if left := s.left(); len(left) > 0 {
-		t.Errorf("this stays: %v", left)
+		t.Errorf("items left: %v, want none", left)
 	}
 	// The id and the address are free.
-	if status, got, _ := s.ask("POST", stageDevice+"/claim", "", jsonType, `{"device_token":"`+peer.NewToken()+`"}`); status != http.StatusOK {
-		t.Errorf("another claim: %d %v", status, got)
+	if status, got, _ := s.ask("POST", simDevice+"/claim", "", jsonType, `{"device_token":"`+peer.NewToken()+`"}`); status != http.StatusOK {
+		t.Errorf("another claim: %d %v, want 200", status, got)
 	}
-	if status, _, _ := s.ask("POST", stageDevice+"/subscription/status", token, jsonType, `{}`); status != http.StatusUnauthorized {
-		t.Errorf("the old token: %d", status)
+	if status, _, _ := s.ask("POST", simDevice+"/subscription/status", token, jsonType, `{}`); status != http.StatusUnauthorized {
+		t.Errorf("the old token: %d, want 401", status)
 	}
 }
 
 // A device that has connected once stays, however long ago that was.
 func TestUsedClaimStays(t *testing.T) {
 	s, token := claimed(t)
-	c := s.dial("/v1/device/"+stageDevice, token)
+	c := s.dial("/v1/device/"+simDevice, token)
 	s.settle()
 	s.hangUp(c)
 	for range 100 {
 		s.sweepAfter(24 * time.Hour)
 	}
 	if !s.exists() {
-		t.Error("it is gone")
+		t.Error("a device that had connected was deleted")
 	}
 }
 
@@ -89,27 +90,30 @@ func TestUnusedClaimForEver(t *testing.T) {
 		s.sweepAfter(24 * time.Hour)
 	}
 	if !s.exists() {
-		t.Error("it is gone")
+		t.Error("the claim was deleted although ClaimTTL is 0")
 	}
 }
 
 // A device connects for the first time while the sweeper is about to delete it: it is let in
 // and stays, or is told that it is gone.
 func TestUnusedClaimThatIsUsedAtLast(t *testing.T) {
-	came := map[int]int{} // how often it was answered what
+	came := map[int]int{} // how often each status occurred
 	for reads := 1; ; reads++ {
 		s, token := claimed(t)
 		s.now = s.now.Add(6 * 24 * time.Hour)
 		s.sweepAfter(0)
 		n, status := 0, 0
 		s.beforeGet = func(table.Key) {
-			if n++; n == reads {
+			n++
+			if n == reads {
 				s.beforeGet = nil
-				// At another process, which shares no lock with this one.
-				sweeping, knock := s.relay, s.knock
+				// Connect through another process, which shares no lock with this one.
+				sweeping := s.relay
+				knock := s.knock
 				s.start()
-				status = s.knockFrom("198.51.100.9", "/v1/device/"+stageDevice, token)
-				s.relay, s.knock = sweeping, knock
+				status = s.connectStatus("198.51.100.9", "/v1/device/"+simDevice, token)
+				s.relay = sweeping
+				s.knock = knock
 			}
 		}
 		s.sweepAfter(24 * time.Hour)
@@ -118,21 +122,21 @@ func TestUnusedClaimThatIsUsedAtLast(t *testing.T) {
 		}
 		came[status]++
 		if s.exists() != (status == http.StatusOK) {
-			t.Errorf("before read %d it is answered %d, and exists: %v", reads, status, s.exists())
+			t.Errorf("before read %d: Connect = %d and the device exists: %v, want 200 exactly if it exists", reads, status, s.exists())
 		}
 		if !s.exists() {
 			continue
 		}
-		if _, err := s.knock.store.loadUsage(t.Context(), deviceKeys{stageDevice, "id1"}); err != nil {
-			t.Errorf("before read %d: %v", reads, err)
+		if _, err := s.knock.store.loadUsage(t.Context(), deviceKeys{simDevice, "id1"}); err != nil {
+			t.Errorf("before read %d: loadUsage = %v, want nil", reads, err)
 		}
 	}
 	if came[http.StatusOK] < 2 || came[http.StatusNotFound] == 0 {
-		t.Errorf("it came too early or too late: %v", came)
+		t.Errorf("the statuses were %v, want 200 at least twice and 404 at least once", came)
 	}
 }
 
-// The time for which the relay was away does not count for a claim that nobody has used.
+// The relay's downtime does not count towards the expiry of an unused claim.
 func TestUnusedClaimOutlivesTheRelaysAbsence(t *testing.T) {
 	s, _ := claimed(t)
 	beat := func() {
@@ -151,13 +155,13 @@ func TestUnusedClaimOutlivesTheRelaysAbsence(t *testing.T) {
 	}
 	beat()
 	days(2)
-	s.now = s.now.Add(30 * 24 * time.Hour) // away
+	s.now = s.now.Add(30 * 24 * time.Hour) // the relay is down
 	days(4)
 	if !s.exists() {
-		t.Fatal("it is gone after 6 days in which it could have been used")
+		t.Fatal("the claim is gone after 6 days in which it could have been used")
 	}
 	days(2)
 	if s.exists() {
-		t.Fatal("it is there after 8 days in which it could have been used")
+		t.Fatal("the claim still exists after 8 days in which it could have been used")
 	}
 }

@@ -12,11 +12,11 @@ import (
 // closed. The deletion is done all the same, and a job closes the connection when it is open.
 func TestDeletedWhileAClientConnects(t *testing.T) {
 	for _, functions := range []bool{false, true} {
-		c := newCast(t, functions, &stageDeal{})
+		c := newScenario(t, functions, &testExchange{})
 		open := c.dial(c.client.path, c.client.token)
-		c.frame(open, string(c.deals[0].frame(peer.Message, peer.Request).Encode()))
+		c.frame(open, string(c.exchanges[0].frame(peer.Message, peer.Request).Encode()))
 		opening := c.upgrade(c.client.path, c.client.token)
-		m, err := c.relay.GetMember(t.Context(), groupOf(stageDevice), deviceMember)
+		m, err := c.relay.GetMember(t.Context(), groupOf(simDevice), deviceMember)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -24,7 +24,7 @@ func TestDeletedWhileAClientConnects(t *testing.T) {
 			t.Fatalf("functions %t: the device is not deleted: %v", functions, err)
 		}
 		if x := c.conns[open]; !x.closed || x.code != gateway.CloseRevoked {
-			t.Errorf("functions %t: the open connection is %+v", functions, x)
+			t.Errorf("functions %t: the open connection is %+v, want it closed as revoked", functions, x)
 		}
 		payloads, exchanges, _ := c.stored()
 		if payloads != 0 || exchanges != 0 {
@@ -32,12 +32,12 @@ func TestDeletedWhileAClientConnects(t *testing.T) {
 		}
 		c.conns[opening].open = true
 		for c.work() || c.pass() {
-			if c.now.Sub(stageStart) > 2*purgeAfter {
+			if c.now.Sub(simStart) > 2*purgeAfter {
 				break
 			}
 		}
 		if x := c.conns[opening]; !x.closed || x.code != gateway.CloseRevoked || len(x.inbox) > 0 {
-			t.Errorf("functions %t: the connection that was being opened is %+v", functions, x)
+			t.Errorf("functions %t: the connection that was being opened is %+v, want it closed as revoked, without frames", functions, x)
 		}
 		if left := c.everything(devicePartition); len(left) > 0 {
 			t.Errorf("functions %t: %v is left", functions, left[0].Key)
@@ -51,13 +51,15 @@ func TestDeletionThatFails(t *testing.T) {
 		for n, failed := 1, true; failed; n++ {
 			p := newPhone(t, functions)
 			p.asks(1)
-			p.failAt, p.failed, failed = p.ops+n, func() { failed = true }, false
-			_ = p.knock.ForgetGroup(t.Context(), groupOf(stageDevice))
+			p.failAt = p.ops + n
+			p.failed = func() { failed = true }
+			failed = false
+			_ = p.knock.ForgetGroup(t.Context(), groupOf(simDevice))
 			p.failAt = 0
 			p.later(2 * purgeAfter)
-			m, err := p.relay.GetMember(t.Context(), groupOf(stageDevice), deviceMember)
+			m, err := p.relay.GetMember(t.Context(), groupOf(simDevice), deviceMember)
 			if device, client := p.conns[p.conn].closed, p.conns[p.client].closed; err != nil || device != (m == nil) || client != (m == nil) {
-				t.Errorf("step %d: deleted %t, the device is closed %t, the client %t: %v", n, m == nil, device, client, err)
+				t.Errorf("step %d: deleted %t, the device is closed %t, the client %t: %v, want all three equal", n, m == nil, device, client, err)
 			}
 		}
 	})

@@ -8,12 +8,12 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// A completion that arrives while the device's connection is only opening neither
-// comes before push_registration nor makes the relay take the device for lost.
+// A completion that arrives while the device's connection is still opening must not precede
+// push_registration, nor make the relay consider the device disconnected.
 func TestWhileADeviceConnects(t *testing.T) {
 	for _, functions := range []bool{false, true} {
-		x := &stageDeal{}
-		c := newCast(t, functions, x)
+		x := &testExchange{}
+		c := newScenario(t, functions, x)
 		client := c.dial(c.client.path, c.client.token)
 		first := c.dial(c.device.path, c.device.token)
 		for c.work() {
@@ -32,10 +32,10 @@ func TestWhileADeviceConnects(t *testing.T) {
 		got := c.conns[second].inbox
 		if len(got) != 3 || !strings.Contains(got[0], peer.PushRegistration) || !strings.Contains(got[1], `"kind":"completion"`) ||
 			!strings.Contains(got[2], peer.CaughtUp) {
-			t.Errorf("functions=%t: the device is sent %s", functions, got)
+			t.Errorf("functions=%t: the device is sent %s, want push_registration, the completion and caught_up", functions, got)
 		}
-		if m, err := c.relay.GetMember(t.Context(), groupOf(stageDevice), deviceMember); err != nil || m.Conn != second {
-			t.Errorf("functions=%t: the device is taken for connected by %q, %v", functions, m.Conn, err)
+		if m, err := c.relay.GetMember(t.Context(), groupOf(simDevice), deviceMember); err != nil || m.Conn != second {
+			t.Errorf("functions=%t: the device's connection is %q, %v, want the second one", functions, m.Conn, err)
 		}
 	}
 }
@@ -44,8 +44,8 @@ func TestWhileADeviceConnects(t *testing.T) {
 // stops at some step. The drain must not count on that function.
 func TestCaughtUpFollowsARepeatedCompletion(t *testing.T) {
 	for n, crashed := 1, true; crashed; n++ {
-		x := &stageDeal{}
-		c := newCast(t, true, x)
+		x := &testExchange{}
+		c := newScenario(t, true, x)
 		completion := x.frame(peer.Message, peer.Completion).Encode()
 		device := c.dial(c.device.path, c.device.token)
 		client := c.dial(c.client.path, c.client.token)

@@ -56,7 +56,7 @@ func TestDecode(t *testing.T) {
 		got, err := decode([]byte(c.in), c.may)
 		if !errors.Is(err, c.err) || got.Type != c.want.Type || got.scope != c.want.scope || got.State != c.want.State ||
 			string(got.Payload) != string(c.want.Payload) || (got.Payload == nil) != (c.want.Payload == nil) {
-			t.Errorf("%s: %+v, %v\nwant %+v, %v", c.name, got, err, c.want, c.err)
+			t.Errorf("%s: decode = %+v, %v\nwant %+v, %v", c.name, got, err, c.want, c.err)
 		}
 	}
 }
@@ -78,7 +78,7 @@ func FuzzDecode(f *testing.F) {
 		}
 		got, err := decode(data, may)
 		if (got.Client == "") != (got.Request == "") && (err != nil || got.Type != typeSetClientState) {
-			t.Fatalf("a scope by half: %+v", got.scope)
+			t.Fatalf("decode gave the scope %+v, want both ids or neither", got.scope)
 		}
 		if err != nil || got.Type != typeMessage {
 			return
@@ -93,10 +93,10 @@ func FuzzDecode(f *testing.F) {
 		}
 		back, err := peer.Decode(out.Data, role)
 		if strings.Count(string(data), "[")+strings.Count(string(data), "{") > 9_000 {
-			return // more than our peer reads
+			return // nested more deeply than the test peer can parse
 		}
 		if err != nil || string(back.Payload) != string(got.Payload) {
-			t.Fatalf("what was taken does not come out: %v", err)
+			t.Fatalf("the payload did not survive a round trip: %v", err)
 		}
 	})
 }
@@ -120,7 +120,7 @@ func TestFramesAreValid(t *testing.T) {
 		{peer.ClientRole, (&fault{codeRateLimited, "x", rate.Length}).frame(both).Data},
 	} {
 		if _, err := peer.Decode(c.data, c.to); err != nil {
-			t.Errorf("%s: %v", c.data, err)
+			t.Errorf("peer.Decode(%s) = %v, want nil", c.data, err)
 		}
 	}
 }

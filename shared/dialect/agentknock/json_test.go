@@ -43,22 +43,22 @@ func TestMembers(t *testing.T) {
 		short := c.in[:min(len(c.in), 60)]
 		if c.want == nil {
 			if !errors.Is(err, errNotJSON) {
-				t.Errorf("%s is taken: %v", short, err)
+				t.Errorf("readMembers(%s) = %v, want errNotJSON", short, err)
 			}
 			continue
 		}
 		if err != nil || len(got) != len(c.want) {
-			t.Errorf("%s: %d members, %v", short, len(got), err)
+			t.Errorf("readMembers(%s) = %d members, %v, want %d", short, len(got), err, len(c.want))
 		}
 		for name, raw := range c.want {
 			if got[name] != raw {
-				t.Errorf("%s: %s is %.60s", short, name, got[name])
+				t.Errorf("readMembers(%s): %s is %.60s, want %.60s", short, name, got[name], raw)
 			}
 		}
 	}
 }
 
-// Our reader takes exactly what encoding/json takes, as far as that goes.
+// readMembers accepts exactly what encoding/json accepts, up to that package's nesting limit.
 func FuzzMembers(f *testing.F) {
 	for _, s := range []string{
 		`{"type":"message","client_id":"01K2ENXDTW1P3XAR4J7V7C9D0H","payload":{"a":[1,2,{"b":null}],"c":"\u00e9"}}`,
@@ -78,7 +78,7 @@ func FuzzMembers(f *testing.F) {
 		var want map[string]json.RawMessage
 		valid := utf8.Valid(data) && json.Unmarshal(data, &want) == nil && want != nil
 		if valid != (err == nil) {
-			t.Fatalf("we say %v, encoding/json %v", err, valid)
+			t.Fatalf("readMembers = %v, but valid for encoding/json: %v", err, valid)
 		}
 		if !valid {
 			return

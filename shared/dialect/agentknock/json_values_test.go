@@ -15,7 +15,7 @@ func TestStoredJSONFollowsTheTags(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := rapid.Make[session]().Draw(t, "session")
 		if got, err := sessionOf(&relay.Conn{Private: encode(s).Data}); err != nil || !reflect.DeepEqual(*got, s) {
-			t.Fatalf("%+v is read as %+v: %v", s, got, err)
+			t.Fatalf("%+v is read as %+v: %v, want it unchanged", s, got, err)
 		}
 	})
 }

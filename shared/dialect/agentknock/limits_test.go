@@ -11,10 +11,12 @@ import (
 // An expired exchange is subtracted from the counters once: by a recount, and not again when
 // the exchange is read.
 func TestExpiredIsCountedOutOnce(t *testing.T) {
-	deals := []*stageDeal{{}, {}, {}, {}, {}}
-	c := newCast(t, false, deals...)
+	exchanges := []*testExchange{{}, {}, {}, {}, {}}
+	c := newScenario(t, false, exchanges...)
 	lim := DefaultLimits()
-	lim.ClientOpenExchanges, lim.DeviceOpenExchanges, lim.ExchangeTTL = 2, 2, time.Hour
+	lim.ClientOpenExchanges = 2
+	lim.DeviceOpenExchanges = 2
+	lim.ExchangeTTL = time.Hour
 	c.knock.SetLimits(lim)
 	conn := c.dial(c.client.path, c.client.token)
 	say := func(f peer.Frame, want, code string) {
@@ -23,18 +25,18 @@ func TestExpiredIsCountedOutOnce(t *testing.T) {
 		c.frame(conn, string(f.Encode()))
 		got, err := peer.Decode([]byte(c.conns[conn].inbox[0]), peer.ClientRole)
 		if err != nil || got.Type != want || got.Code != code {
-			t.Fatalf("%s is answered with %s, %v", f, got, err)
+			t.Fatalf("%s is answered with %s, %v, want type %s and code %q", f, got, err, want, code)
 		}
 	}
-	request := func(i int) peer.Frame { return deals[i].frame(peer.Message, peer.Request) }
+	request := func(i int) peer.Frame { return exchanges[i].frame(peer.Message, peer.Request) }
 	say(request(0), peer.Ack, "")
 	say(request(1), peer.Ack, "")
 	say(request(2), peer.Error, codeCapacityExceeded)
 	c.now = c.now.Add(time.Hour)
 	say(request(2), peer.Ack, "")
 	for i := range 2 {
-		say(deals[i].frame(peer.Resume, ""), peer.State, "")
-		say(deals[i].frame(peer.Message, peer.Completion), peer.Ack, "")
+		say(exchanges[i].frame(peer.Resume, ""), peer.State, "")
+		say(exchanges[i].frame(peer.Message, peer.Completion), peer.Ack, "")
 	}
 	say(request(3), peer.Ack, "")
 	say(request(4), peer.Error, codeCapacityExceeded)
@@ -43,8 +45,8 @@ func TestExpiredIsCountedOutOnce(t *testing.T) {
 // A late frame of an older connection does not take the exchange from the newer one, on
 // which the client waits.
 func TestLateFrameOfAnOlderConnection(t *testing.T) {
-	x := &stageDeal{}
-	c := newCast(t, true, x)
+	x := &testExchange{}
+	c := newScenario(t, true, x)
 	older := c.dial(c.client.path, c.client.token)
 	c.now = c.now.Add(time.Millisecond)
 	newer := c.dial(c.client.path, c.client.token)
@@ -59,15 +61,15 @@ func TestLateFrameOfAnOlderConnection(t *testing.T) {
 	c.frame(device, string(x.frame(peer.Message, peer.Response).Encode()))
 	inbox := c.conns[newer].inbox
 	if len(inbox) == 0 || !strings.Contains(inbox[len(inbox)-1], `"kind":"response"`) {
-		t.Errorf("the newer connection got %s, the older one %s", inbox, c.conns[older].inbox)
+		t.Errorf("the newer connection got %s, the older one %s, want the response on the newer one", inbox, c.conns[older].inbox)
 	}
-	// An older one that is still there may take it up.
+	// An older connection that is still open may resume the exchange.
 	last := c.dial(c.client.path, c.client.token)
 	c.now = c.now.Add(time.Millisecond)
 	c.frame(c.dial(c.client.path, c.client.token), string(x.frame(peer.Resume, "").Encode()))
 	c.frame(last, string(x.frame(peer.Resume, "").Encode()))
 	if inbox := c.conns[last].inbox; len(inbox) != 2 || !strings.Contains(inbox[1], `"kind":"response"`) {
-		t.Errorf("the older connection got %s", inbox)
+		t.Errorf("the older connection got %s, want the state and the response", inbox)
 	}
 }
 
@@ -81,39 +83,46 @@ func TestRecountThatLosesARaceRefusesNothing(t *testing.T) {
 		p.knock.SetLimits(lim)
 		ids := p.asks(2)
 		p.acks(ids...)
-		x := &stageDeal{client: p.deals[0].client, id: ids[0]}
+		x := &testExchange{client: p.exchanges[0].client, id: ids[0]}
 		p.frame(p.client, string(x.frame(peer.Message, peer.Completion).Encode()))
 		p.says(peer.Ack, peer.Completion, x.client, x.id)
-		p.stallAt, stalled = p.ops+n, false
+		p.stallAt = p.ops + n
+		stalled = false
 		p.meanwhile = func() {
 			stalled = true
 			p.relay, p.knock = p.process()
 			p.says(peer.Message, peer.Response, x.client, ids[1])
 		}
-		if x.id = p.asks(1)[0]; !p.remembers(x) {
-			t.Errorf("step %d: the request is answered with %s", n, p.last(p.client))
+		x.id = p.asks(1)[0]
+		if !p.remembers(x) {
+			t.Errorf("step %d: the request is answered with %s, want it accepted", n, p.last(p.client))
 		}
 	}
 }
 
-// The clock is set back, so a new connection seems older, and the front denies it at one step. Its
-// client gets the response, or a close after which it resumes.
+// The clock is set back, so a new connection seems older, and at one step the front wrongly reports
+// it as gone. The client gets the response, or a close after which it resumes.
 func TestConnectionThatSeemsOlderAndIsDenied(t *testing.T) {
 	for n, denied := 1, true; denied; n++ {
 		p := newPhone(t, true)
-		x := &stageDeal{client: p.deals[0].client, id: p.asks(1)[0]}
+		x := &testExchange{client: p.exchanges[0].client, id: p.asks(1)[0]}
 		p.now = p.now.Add(-time.Minute)
-		id := p.dial(p.cast.client.path, p.cast.client.token)
+		id := p.dial(p.scenario.client.path, p.scenario.client.token)
 		conn := p.conns[id]
-		p.stallAt, denied = p.ops+n, false
+		p.stallAt = p.ops + n
+		denied = false
 		p.meanwhile = func() {
-			denied, conn.closed = true, true
-			p.stallAt, p.meanwhile = p.ops+1, func() { conn.closed = false }
+			denied = true
+			conn.closed = true
+			p.stallAt = p.ops + 1
+			p.meanwhile = func() { conn.closed = false }
 		}
 		p.frame(id, string(x.frame(peer.Message, peer.Request).Encode()))
-		p.stallAt, conn.closed = 0, false
+		p.stallAt = 0
+		conn.closed = false
 		p.says(peer.Message, peer.Response, x.client, x.id)
-		if p.later(time.Minute); !conn.closed && p.count(id, peer.Response) == 0 {
+		p.later(time.Minute)
+		if !conn.closed && p.count(id, peer.Response) == 0 {
 			t.Errorf("step %d: the client waits for ever, after %s", n, conn.inbox)
 		}
 	}

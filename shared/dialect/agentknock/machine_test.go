@@ -8,8 +8,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// combinations are those of the specification: exchange, request, response,
-// completion.
+// combinations lists, for each phase, the states of request, response and completion that the
+// specification allows.
 var combinations = map[Phase][3][]Delivery{
 	Open:    {{Accepted, Delivered}, {Absent, Accepted, Delivered}, {Absent}},
 	Closing: {{Accepted, Delivered}, {Absent, Delivered, Discarded}, {Accepted}},
@@ -48,11 +48,12 @@ func checkStep(x Exchange, e Event, y Exchange, v Verdict) error {
 	if y.Phase < x.Phase && y.Phase != Void {
 		return fmt.Errorf("%v goes back to %v", x, y)
 	}
-	if x == y && v == Changed || x != y && v != Changed && v != Late {
+	if (x == y && v == Changed) || (x != y && v != Changed && v != Late) {
 		return fmt.Errorf("%v to %v has the verdict %d", x, y, v)
 	}
 	for _, k := range kinds {
-		from, to := x.of(k), y.of(k)
+		from := x.of(k)
+		to := y.of(k)
 		if y.Phase != Void && to < from {
 			return fmt.Errorf("the %s goes from %v back to %v", k, from, to)
 		}
@@ -68,7 +69,7 @@ func checkStep(x Exchange, e Event, y Exchange, v Verdict) error {
 	return nil
 }
 
-// Every state that can be reached, and every event in it.
+// This test applies every event to every reachable state.
 func TestExchangeEverywhere(t *testing.T) {
 	seen := map[Exchange]bool{Begun(): true, {}: true}
 	for todo := []Exchange{Begun(), {}}; len(todo) > 0; todo = todo[1:] {
@@ -117,7 +118,7 @@ func TestExchangeOnePayload(t *testing.T) {
 				if y.of(k) == Accepted && x.of(k) != Accepted {
 					payload[k] = i
 				}
-				if y.of(k) == Accepted || x.of(k) == Accepted && y.of(k) == Delivered {
+				if y.of(k) == Accepted || (x.of(k) == Accepted && y.of(k) == Delivered) {
 					taken[k][payload[k]] = true
 				}
 			}
@@ -131,7 +132,7 @@ func TestExchangeOnePayload(t *testing.T) {
 	})
 }
 
-// The way through the table that is normal, and the ways out of it.
+// These cases are the normal path through the state table and the deviations from it.
 func TestExchangeStories(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -156,12 +157,13 @@ func TestExchangeStories(t *testing.T) {
 		{"a response to what is forgotten", []Event{End, Forget, ResponseSent}, Exchange{}, Dead},
 		{"a second response", []Event{ResponseSent, ResponseTaken, ResponseSent}, Exchange{Open, Delivered, Delivered, Absent}, Repeated},
 	} {
-		x, v := Begun(), Changed
+		x := Begun()
+		v := Changed
 		for _, e := range c.events {
 			x, v = x.Next(e)
 		}
 		if x != c.want || v != c.last {
-			t.Errorf("%s: %v with verdict %d, want %v with %d", c.name, x, v, c.want, c.last)
+			t.Errorf("%s: Next = %v with verdict %d, want %v with %d", c.name, x, v, c.want, c.last)
 		}
 	}
 }

@@ -11,19 +11,19 @@ import (
 	"blindpost/shared/table"
 )
 
-// stranger is a client that begins a pairing at an address of the device.
-type stranger struct {
+// pairingClient is an unknown client that begins a pairing at an address of the device.
+type pairingClient struct {
 	id, token, address string
 	conn               gateway.Conn
 }
 
-func (c *cast) newStranger(n int) *stranger {
-	return &stranger{id: stageID(n, c.now), token: peer.NewToken(), address: stageAddress}
+func (c *scenario) newPairingClient(n int) *pairingClient {
+	return &pairingClient{id: simID(n, c.now), token: peer.NewToken(), address: simAddress}
 }
 
-func (s *stranger) path() string { return "/v1/address/" + s.address + "/request/" + s.id }
+func (s *pairingClient) path() string { return "/v1/address/" + s.address + "/request/" + s.id }
 
-func (s *stranger) frame(typ, kind string, size int) string {
+func (s *pairingClient) frame(typ, kind string, size int) string {
 	f := peer.Frame{Type: typ, ClientID: s.id, RequestID: s.id, Kind: kind}
 	if typ == peer.Message {
 		f.Payload = []byte(`"` + strings.Repeat("z", size) + `"`)
@@ -31,45 +31,45 @@ func (s *stranger) frame(typ, kind string, size int) string {
 	return string(f.Encode())
 }
 
-// begins has a stranger begin its pairing from a network address, and returns the answer.
-func (c *cast) begins(s *stranger, from string, size int) string {
+// begins sends the pairing request of s from an IP address, and returns the reply.
+func (c *scenario) begins(s *pairingClient, from string, size int) string {
 	s.conn = c.dialFrom(from, s.path(), s.token)
 	c.frame(s.conn, s.frame(peer.Message, peer.Request, size))
 	return c.last(s.conn)
 }
 
-// pairs has a new stranger begin a pairing, which has to be taken.
-func (c *cast) pairs(n int, from string) *stranger {
+// pairs begins a pairing with a new client, and checks that the relay accepts it.
+func (c *scenario) pairs(n int, from string) *pairingClient {
 	c.t.Helper()
-	s := c.newStranger(n)
+	s := c.newPairingClient(n)
 	if got := c.begins(s, from, 1); !strings.Contains(got, `"ack"`) {
-		c.t.Fatalf("stranger %d from %s is told %s", n, from, got)
+		c.t.Fatalf("unknown client %d from %s received %s, want an ack", n, from, got)
 	}
 	return s
 }
 
 // mustAsk has the device call an endpoint.
-func (c *cast) mustAsk(verb, body string) {
+func (c *scenario) mustAsk(verb, body string) {
 	c.t.Helper()
-	if status, got, _ := c.ask("POST", stageDevice+"/"+verb, c.device.token, jsonType, body); status != 200 {
-		c.t.Fatalf("%s: %d %v", verb, status, got)
+	if status, got, _ := c.ask("POST", simDevice+"/"+verb, c.device.token, jsonType, body); status != 200 {
+		c.t.Fatalf("POST %s = %d %v, want 200", verb, status, got)
 	}
 }
 
-// isOpen reports whether the exchange of a stranger is open.
-func (c *cast) isOpen(s *stranger) bool {
+// isOpen reports whether the pairing exchange of s is open.
+func (c *scenario) isOpen(s *pairingClient) bool {
 	return strings.Contains(c.stateOf(s), `"exchange":"open"`)
 }
 
 // stateOf is the answer to a resume on a new connection.
-func (c *cast) stateOf(s *stranger) string {
+func (c *scenario) stateOf(s *pairingClient) string {
 	conn := c.dial(s.path(), s.token)
 	c.frame(conn, s.frame(peer.Resume, "", 0))
 	return c.last(conn)
 }
 
-// openOf counts those that are open.
-func (c *cast) openOf(all []*stranger) (n int) {
+// openOf counts the clients whose pairing exchange is open.
+func (c *scenario) openOf(all []*pairingClient) (n int) {
 	for _, s := range all {
 		if c.isOpen(s) {
 			n++
@@ -78,17 +78,17 @@ func (c *cast) openOf(all []*stranger) (n int) {
 	return n
 }
 
-// One network address holds a few places. The newest pairing from there takes the place of
-// an older one, first of one that the device has not seen.
+// One IP address may hold only a few open pairings. Its newest pairing evicts an older one,
+// preferably one that the device has not seen.
 func TestPairingsOfOneNetwork(t *testing.T) {
 	for _, from := range []string{"203.0.113.7", "2001:db8:7:%x::1"} {
-		c := newCast(t, true, &stageDeal{})
+		c := newScenario(t, true, &testExchange{})
 		device := c.dial(c.device.path, c.device.token)
 		c.settle()
-		var all []*stranger
+		var all []*pairingClient
 		for n := range pairingsPerNetwork + 3 {
 			at := from
-			if strings.Contains(from, "%") { // forty /64s of one site are one stranger
+			if strings.Contains(from, "%") { // all /64s of one site count as one address
 				at = fmt.Sprintf(from, n)
 			}
 			all = append(all, c.pairs(n+1, at))
@@ -101,16 +101,16 @@ func TestPairingsOfOneNetwork(t *testing.T) {
 		}
 		for n, want := range map[int]bool{0: true, 1: false, 3: false, 4: true, len(all) - 1: true} {
 			if c.isOpen(all[n]) != want {
-				t.Errorf("%s: pairing %d is open: %t", from, n, !want)
+				t.Errorf("%s: pairing %d is open: %t, want %t", from, n, !want, want)
 			}
 		}
 		if got := c.last(all[1].conn); !strings.Contains(got, `"inactive"`) {
-			t.Errorf("the client that lost its place is told %s", got)
+			t.Errorf("the evicted client received %s, want inactive", got)
 		}
 	}
 }
 
-// However many places strangers hold, one more network address finds one.
+// However many pairings unknown clients hold open, a pairing from a new IP address is accepted.
 func TestNewestNetworkFindsAPlace(t *testing.T) {
 	for _, k := range []struct {
 		name   string
@@ -123,7 +123,7 @@ func TestNewestNetworkFindsAPlace(t *testing.T) {
 		{name: "stored bytes", size: 100 << 10, limits: func(l *Limits) { l.DeviceStoredBytes = 2 << 20 }},
 	} {
 		t.Run(k.name, func(t *testing.T) {
-			c := newCast(t, true, &stageDeal{})
+			c := newScenario(t, true, &testExchange{})
 			lim := DefaultLimits()
 			lim.DeviceExchangesPerMinute = 0
 			k.limits(&lim)
@@ -132,38 +132,40 @@ func TestNewestNetworkFindsAPlace(t *testing.T) {
 			c.settle()
 			quiet := c.pairs(1, "198.51.100.77") // alone behind its address
 			for n := range 30 {
-				s := c.newStranger(n + 2)
+				s := c.newPairingClient(n + 2)
 				c.begins(s, fmt.Sprintf("203.0.113.%d", n%5), k.size)
 				if k.acked {
 					c.frame(device, s.frame(peer.Ack, peer.Request, 0))
 				}
 			}
-			owner := c.newStranger(100)
+			owner := c.newPairingClient(100)
 			if got := c.begins(owner, "192.0.2.1", k.size); !strings.Contains(got, `"ack"`) {
-				t.Errorf("a pairing from a new network address is told %s", got)
+				t.Errorf("a pairing from a new network address received %s, want an ack", got)
 			}
 			if !c.isOpen(owner) || !c.isOpen(quiet) {
-				t.Error("the newest, or one that is alone behind its address, has no place")
+				t.Error("the newest pairing, or the only one from its address, was evicted")
 			}
 		})
 	}
 }
 
-// Turning pairing off, or a new address, ends what came through the old one and the device
+// Turning pairing off or changing the address ends the pairings at the old address that the device
 // has not acknowledged, and nothing else.
 func TestPairingOffEndsWhatWaits(t *testing.T) {
 	const moved = "fedcba9876543210fedcba9876543210"
-	for name, end := range map[string]func(c *cast) refusal{
-		"pairing off": func(c *cast) refusal { c.mustAsk("pairing", `{"enabled":false}`); return refusePairing },
-		"new address": func(c *cast) refusal { c.mustAsk("address", `{"address_id":"`+moved+`"}`); return refuseAddress },
+	for name, end := range map[string]func(c *scenario) refusal{
+		"pairing off": func(c *scenario) refusal { c.mustAsk("pairing", `{"enabled":false}`); return refusePairing },
+		"new address": func(c *scenario) refusal { c.mustAsk("address", `{"address_id":"`+moved+`"}`); return refuseAddress },
 	} {
 		for _, functions := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, functions), func(t *testing.T) {
-				x := &stageDeal{}
-				c := newCast(t, functions, x)
+				x := &testExchange{}
+				c := newScenario(t, functions, x)
 				device := c.dial(c.device.path, c.device.token)
 				c.settle()
-				taken, waits, late := c.pairs(10, "203.0.113.1"), c.pairs(11, "203.0.113.2"), c.newStranger(12)
+				taken := c.pairs(10, "203.0.113.1")
+				waits := c.pairs(11, "203.0.113.2")
+				late := c.newPairingClient(12)
 				late.conn = c.dialFrom("203.0.113.3", late.path(), late.token) // admitted, and says nothing yet
 				c.frame(device, taken.frame(peer.Ack, peer.Request, 0))
 				client := c.dial(c.client.path, c.client.token)
@@ -174,50 +176,51 @@ func TestPairingOffEndsWhatWaits(t *testing.T) {
 					t.Error("a pairing that the device has acknowledged has ended")
 				}
 				if got := c.last(waits.conn); !strings.Contains(got, `"inactive"`) {
-					t.Errorf("who waits is told %s", got)
+					t.Errorf("the waiting client received %s, want inactive", got)
 				}
 				if got := c.stateOf(waits); !strings.Contains(got, `"exchange":"expired","request":"discarded"`) {
-					t.Errorf("its state is %s", got)
+					t.Errorf("the state of the waiting pairing is %s, want expired and discarded", got)
 				}
 				c.frame(late.conn, late.frame(peer.Message, peer.Request, 1))
 				if got := c.last(late.conn); !strings.Contains(got, codeClientInactive) || c.conns[late.conn].code != gateway.ClosePolicy {
-					t.Errorf("who comes late is told %s", got)
+					t.Errorf("the late client received %s, want it refused as inactive and closed with 1008", got)
 				}
-				if status := c.knockFrom("203.0.113.3", late.path(), late.token); status != refuses.status {
-					t.Errorf("and then is refused with %d, want %d", status, refuses.status)
+				if status := c.connectStatus("203.0.113.3", late.path(), late.token); status != refuses.status {
+					t.Errorf("the late client's next Connect = %d, want %d", status, refuses.status)
 				}
 				if _, open, u := c.recounted(); open != 2 || u.Open != 2 {
 					t.Errorf("%d exchanges are open, counted %d, want those of the client and of the first pairing", open, u.Open)
 				}
-				// With pairing on, at the address of now, all starts over.
+				// With pairing turned on, the current address accepts pairings again.
 				c.mustAsk("pairing", `{"enabled":true}`)
-				again := c.newStranger(13)
+				again := c.newPairingClient(13)
 				if name == "new address" {
 					again.address = moved
 				}
 				if got := c.begins(again, "203.0.113.2", 1); !strings.Contains(got, `"ack"`) {
-					t.Errorf("a new pairing is told %s", got)
+					t.Errorf("a new pairing received %s, want an ack", got)
 				}
 			})
 		}
 	}
 }
 
-// Where handlers run side by side, a request that comes while pairing is turned off is either
-// ended or not taken.
+// With concurrent handlers, a request that arrives just as pairing is turned off is either ended or refused.
 func TestPairingOffWhileARequestComes(t *testing.T) {
 	for at := 1; at < 40; at++ {
-		c := newCast(t, true, &stageDeal{})
-		s := c.newStranger(10)
+		c := newScenario(t, true, &testExchange{})
+		s := c.newPairingClient(10)
 		s.conn = c.dial(s.path(), s.token)
 		_, other := c.process()
-		n, busy := 0, false
+		n := 0
+		busy := false
 		c.beforeGet = func(table.Key) {
-			if n++; n != at || busy {
+			n++
+			if n != at || busy {
 				return
 			}
 			busy = true
-			m, err := c.relay.GetMember(t.Context(), groupOf(stageDevice), deviceMember)
+			m, err := c.relay.GetMember(t.Context(), groupOf(simDevice), deviceMember)
 			if err == nil {
 				err = other.registry.setPairing(t.Context(), m, false)
 			}
@@ -231,7 +234,7 @@ func TestPairingOffWhileARequestComes(t *testing.T) {
 			return
 		}
 		if _, open, _ := c.stored(); open != 0 {
-			t.Errorf("pairing is off since the read %d, and %d are open", at, open)
+			t.Errorf("pairing was turned off at read %d, and %d exchanges are open, want 0", at, open)
 		}
 	}
 	t.Error("the request has too many reads")
@@ -240,8 +243,8 @@ func TestPairingOffWhileARequestComes(t *testing.T) {
 // A resume of a pairing keeps nothing open; one of an enrolled client does.
 func TestResumeOfAPairingIsNoActivity(t *testing.T) {
 	for _, pairing := range []bool{true, false} {
-		x := &stageDeal{pairing: pairing}
-		c := newCast(t, true, x)
+		x := &testExchange{pairing: pairing}
+		c := newScenario(t, true, x)
 		conn := c.dial(c.client.path, c.client.token)
 		c.frame(conn, string(x.frame(peer.Message, peer.Request).Encode()))
 		for range 3 {
@@ -254,20 +257,20 @@ func TestResumeOfAPairingIsNoActivity(t *testing.T) {
 			want = `"exchange":"expired"`
 		}
 		if got := c.last(conn); !strings.Contains(got, want) {
-			t.Errorf("pairing=%t: after a day and a half the client is told %s", pairing, got)
+			t.Errorf("pairing=%t: after a day and a half the client received %s, want %s", pairing, got, want)
 		}
 	}
 }
 
-// Strangers use up the pairings of a minute. The owner still pairs from elsewhere, and a new
-// address of the device leaves them behind.
+// Unknown clients use up the rate limit for pairings. The owner can still pair from another IP
+// address, and a new device address shuts them out.
 func TestRateOfPairingsKeepsNobodyElseOut(t *testing.T) {
-	c := newCast(t, true, &stageDeal{})
+	c := newScenario(t, true, &testExchange{})
 	quarter := int(pairingShare(DefaultLimits().DeviceExchangesPerMinute, minPairings))
 	refused := func(n int, from string) {
 		t.Helper()
-		if got := c.begins(c.newStranger(n), from, 1); !strings.Contains(got, codeRateLimited) {
-			t.Fatalf("stranger %d from %s is told %s", n, from, got)
+		if got := c.begins(c.newPairingClient(n), from, 1); !strings.Contains(got, codeRateLimited) {
+			t.Fatalf("unknown client %d from %s received %s, want a rate limit error", n, from, got)
 		}
 	}
 	for n := range quarter {
@@ -282,10 +285,10 @@ func TestRateOfPairingsKeepsNobodyElseOut(t *testing.T) {
 	}
 	refused(3002, "192.0.2.1") // the other half is for enrolled clients
 
-	owner := c.newStranger(3003)
-	owner.address = strings.Repeat("c", len(stageAddress))
+	owner := c.newPairingClient(3003)
+	owner.address = strings.Repeat("c", len(simAddress))
 	c.mustAsk("address", `{"address_id":"`+owner.address+`"}`)
 	if got := c.begins(owner, "192.0.2.1", 1); !strings.Contains(got, `"ack"`) {
-		t.Errorf("at the new address the owner is told %s", got)
+		t.Errorf("at the new address the owner received %s, want an ack", got)
 	}
 }

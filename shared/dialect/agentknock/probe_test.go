@@ -10,7 +10,7 @@ import (
 
 func (p *phone) resumes(id string, times int) {
 	for range times {
-		p.says(peer.Resume, "", p.deals[0].client, id)
+		p.says(peer.Resume, "", p.exchanges[0].client, id)
 	}
 }
 
@@ -99,7 +99,7 @@ func TestResumeBeforeTheDrain(t *testing.T) {
 		p := newPhone(t, functions)
 		ids := p.asks(2)
 		p.acks(ids[0])
-		x := &stageDeal{client: p.deals[0].client, id: ids[1]}
+		x := &testExchange{client: p.exchanges[0].client, id: ids[1]}
 		p.frame(p.client, string(x.frame(peer.Message, peer.Completion).Encode()))
 		p.hangUp(p.conn)
 		p.settle()

@@ -15,32 +15,30 @@ import (
 	"blindpost/shared/table"
 )
 
-// chaos is a client and a device that do anything at any time, with the checks that must
-// hold.
+// chaos is a scenario whose client and device act at random. It checks the invariants as they do.
 type chaos struct {
-	*cast
+	*scenario
 	rt     *rapid.T
 	serial int
 
-	// what was seen of each exchange
+	// These maps record what was observed of each exchange.
 	payloads map[string]string // of a message, by request id and kind
 	ended    map[string]bool
 	accepted map[string]bool // acked by the relay
-	unacked  map[string]bool // a process of our own server died over it: its ack may be lost
+	unacked  map[string]bool // the single binary crashed while handling the frame, so its ack may be lost
 }
 
 func (c *chaos) fail(format string, args ...any) { c.rt.Fatalf(format, args...) }
 
-// payload makes one that is never the same.
-func (c *chaos) fresh(x *stageDeal, kind string) peer.Frame {
+// fresh returns a message frame with a unique payload.
+func (c *chaos) fresh(x *testExchange, kind string) peer.Frame {
 	c.serial++
 	f := x.frame(peer.Message, kind)
 	f.Payload = fmt.Appendf(nil, `{"n":%d}`, c.serial)
 	return f
 }
 
-// read takes all that the relay has sent to an actor and holds it against what was
-// seen before.
+// read consumes the frames sent to an actor, and checks them against earlier observations.
 func (c *chaos) read(a *actor) {
 	if a.conn == "" {
 		return
@@ -73,7 +71,7 @@ func (c *chaos) look(a *actor, f peer.Frame) {
 	case peer.Ack:
 		c.accepted[identity] = true
 	case peer.Inactive:
-		// Before its request was accepted an exchange is not yet.
+		// An exchange does not exist, and so cannot end, before its request is accepted.
 		if f.Kind == "" && c.accepted[f.RequestID+" "+peer.Request] {
 			c.ended[f.RequestID] = true
 		}
@@ -96,51 +94,55 @@ func (c *chaos) say(a *actor, f peer.Frame) {
 		if !c.welcome(a) {
 			return
 		}
-		if a.conn = c.dial(a.path, a.token); a.conn == "" {
+		a.conn = c.dial(a.path, a.token)
+		if a.conn == "" {
 			return
 		}
 	}
 	if c.frame(a.conn, string(f.Encode())) && !c.functions {
 		c.unacked[f.RequestID+" "+f.Kind] = true // "Reconnection and recovery": the client sends it again
 	}
-	// Whoever sends, its acks are looked at before anything else.
+	// Read the client's acks first, whichever side sent the frame.
 	c.read(c.client)
 	c.read(c.device)
 }
 
-// welcome reports whether the relay is to let an actor in.
+// welcome reports whether the relay should accept a connection of the actor.
 func (c *chaos) welcome(a *actor) bool {
 	end := c.inspect()
 	defer end()
-	client, err := c.knock.store.loadClient(c.t.Context(), c.deviceKeys(), c.deals[0].client)
+	client, err := c.knock.store.loadClient(c.t.Context(), c.deviceKeys(), c.exchanges[0].client)
 	if err != nil {
 		c.fail("%v", err)
 	}
-	// Connections whose end is not reported yet count; and time stands still.
+	// Connections whose end has not been reported still count, and the clock does not advance.
 	listed, err := table.QueryAll(c.t.Context(), c.knock.deps.Table, table.Query{Partition: c.deviceKeys().sockets()})
 	if err != nil {
 		c.fail("%v", err)
 	}
-	return a == c.device || client.State == stateActive && int64(len(listed)) < c.knock.limits.Load().ClientOpenExchanges+spareConnections
+	return a == c.device || (client.State == stateActive && int64(len(listed)) < c.knock.limits.Load().ClientOpenExchanges+spareConnections)
 }
 
 // inspect lets the test look at the table without being counted.
 func (c *chaos) inspect() (end func()) {
-	ops, at := c.ops, c.crashAt
+	ops := c.ops
+	at := c.crashAt
 	c.crashAt = 0
-	return func() { c.ops, c.crashAt = ops, at }
+	return func() {
+		c.ops = ops
+		c.crashAt = at
+	}
 }
 
 func (c *chaos) deviceKeys() deviceKeys {
-	m, err := c.relay.GetMember(c.t.Context(), groupOf(stageDevice), deviceMember)
+	m, err := c.relay.GetMember(c.t.Context(), groupOf(simDevice), deviceMember)
 	if err != nil || m == nil {
 		c.fail("there is no device: %v", err)
 	}
-	return deviceKeys{stageDevice, m.Generation}
+	return deviceKeys{simDevice, m.Generation}
 }
 
-// count holds the counters against what is there: they may be too high, never too
-// low.
+// count compares the usage counters with the stored items. They may be too high, but never too low.
 func (c *chaos) count() {
 	end := c.inspect()
 	defer end()
@@ -151,10 +153,11 @@ func (c *chaos) count() {
 	}
 	var open, bytes, payloads int64
 	for _, e := range entries {
-		open, bytes = open+1, bytes+e.bytes
+		open = open + 1
+		bytes = bytes + e.bytes
 	}
 	_, _, u := c.stored()
-	client, err := c.knock.store.loadClient(c.t.Context(), h, c.deals[0].client)
+	client, err := c.knock.store.loadClient(c.t.Context(), h, c.exchanges[0].client)
 	if err != nil || client == nil {
 		c.fail("the client is lost: %v", err)
 	}
@@ -175,30 +178,32 @@ func (c *chaos) count() {
 func TestAnythingGoes(t *testing.T) { synctest.Test(t, anythingGoes) }
 
 func anythingGoes(t *testing.T) {
-	// The deadline of a test is none of the bubble's.
+	// The wrapper hides the test's deadline, which does not apply to synctest's clock.
 	rapid.Check(struct{ rapid.TB }{t}, func(rt *rapid.T) {
 		functions := rapid.Bool().Draw(rt, "functions")
 		c := &chaos{
-			cast: newCast(t, functions, &stageDeal{}, &stageDeal{}, &stageDeal{}), rt: rt,
+			scenario: newScenario(t, functions, &testExchange{}, &testExchange{}, &testExchange{}), rt: rt,
 			payloads: map[string]string{}, ended: map[string]bool{}, accepted: map[string]bool{}, unacked: map[string]bool{},
 		}
 		lim := DefaultLimits()
-		lim.ExchangeTTL, lim.RecoveryTTL = time.Hour, 30*time.Minute
-		lim.ClientOpenExchanges, lim.ClientStoredBytes = 2, 20
+		lim.ExchangeTTL = time.Hour
+		lim.RecoveryTTL = 30 * time.Minute
+		lim.ClientOpenExchanges = 2
+		lim.ClientStoredBytes = 20
 		c.knock.SetLimits(lim)
-		deal := func() *stageDeal { return rapid.SampledFrom(c.deals).Draw(rt, "deal") }
+		pickExchange := func() *testExchange { return rapid.SampledFrom(c.exchanges).Draw(rt, "deal") }
 		set := func(state string) {
-			c.say(c.device, peer.Frame{Type: peer.SetClientState, ClientID: c.deals[0].client, State: state})
+			c.say(c.device, peer.Frame{Type: peer.SetClientState, ClientID: c.exchanges[0].client, State: state})
 		}
 		rt.Repeat(map[string]func(*rapid.T){
-			"request":         func(*rapid.T) { c.say(c.client, c.fresh(deal(), peer.Request)) },
-			"completion":      func(*rapid.T) { c.say(c.client, c.fresh(deal(), peer.Completion)) },
-			"response ack":    func(*rapid.T) { c.say(c.client, deal().frame(peer.Ack, peer.Response)) },
-			"client resume":   func(*rapid.T) { c.say(c.client, deal().frame(peer.Resume, "")) },
-			"response":        func(*rapid.T) { c.say(c.device, c.fresh(deal(), peer.Response)) },
-			"request ack":     func(*rapid.T) { c.say(c.device, deal().frame(peer.Ack, peer.Request)) },
-			"completion ack":  func(*rapid.T) { c.say(c.device, deal().frame(peer.Ack, peer.Completion)) },
-			"device resume":   func(*rapid.T) { c.say(c.device, deal().frame(peer.Resume, "")) },
+			"request":         func(*rapid.T) { c.say(c.client, c.fresh(pickExchange(), peer.Request)) },
+			"completion":      func(*rapid.T) { c.say(c.client, c.fresh(pickExchange(), peer.Completion)) },
+			"response ack":    func(*rapid.T) { c.say(c.client, pickExchange().frame(peer.Ack, peer.Response)) },
+			"client resume":   func(*rapid.T) { c.say(c.client, pickExchange().frame(peer.Resume, "")) },
+			"response":        func(*rapid.T) { c.say(c.device, c.fresh(pickExchange(), peer.Response)) },
+			"request ack":     func(*rapid.T) { c.say(c.device, pickExchange().frame(peer.Ack, peer.Request)) },
+			"completion ack":  func(*rapid.T) { c.say(c.device, pickExchange().frame(peer.Ack, peer.Completion)) },
+			"device resume":   func(*rapid.T) { c.say(c.device, pickExchange().frame(peer.Resume, "")) },
 			"suspend":         func(*rapid.T) { set("suspended") },
 			"activate":        func(*rapid.T) { set("active") },
 			"client hangs up": func(*rapid.T) { c.drop(c.client) },
@@ -208,7 +213,8 @@ func anythingGoes(t *testing.T) {
 				c.now = c.now.Add(time.Duration(rapid.Int64Range(0, int64(40*time.Minute)).Draw(rt, "time")))
 			},
 			"crash": func(rt *rapid.T) {
-				c.ops, c.crashAt = 0, rapid.IntRange(1, 12).Draw(rt, "at")
+				c.ops = 0
+				c.crashAt = rapid.IntRange(1, 12).Draw(rt, "at")
 				c.afterEffect = rapid.Bool().Draw(rt, "after its effect")
 			},
 			"": func(*rapid.T) {
@@ -231,9 +237,9 @@ func (c *chaos) drop(a *actor) {
 	}
 }
 
-// Anything in frames, to either side, ends in an answer that its peer may be sent.
+// Whatever frames either side sends, the relay replies only with valid frames and close codes.
 func FuzzFrames(f *testing.F) {
-	ids := `"client_id":"` + stageID(200, stageStart) + `","request_id":"` + stageID(1, stageStart) + `"`
+	ids := `"client_id":"` + simID(200, simStart) + `","request_id":"` + simID(1, simStart) + `"`
 	for _, s := range []string{
 		`{"type":"message",` + ids + `,"kind":"request","payload":1}`, `{"type":"message",` + ids + `,"kind":"response","payload":null}`,
 		`{"type":"message",` + ids + `,"kind":"completion","payload":"x"}`, `{"type":"ack",` + ids + `,"kind":"request"}`,
@@ -248,7 +254,7 @@ func FuzzFrames(f *testing.F) {
 }
 
 func handleFrames(t *testing.T, first, second string, text bool) {
-	c := newCast(t, true, &stageDeal{})
+	c := newScenario(t, true, &testExchange{})
 	for _, a := range []*actor{c.client, c.device} {
 		a.conn = c.dial(a.path, a.token)
 		for _, data := range []string{first, second} {
@@ -267,7 +273,7 @@ func handleFrames(t *testing.T, first, second string, text bool) {
 			}
 		}
 		if x := c.conns[a.conn]; x.closed && !slices.Contains([]gateway.CloseCode{1008, 1009, 4003}, x.code) {
-			t.Errorf("the %s is closed with %d", a.name, x.code)
+			t.Errorf("the %s is closed with %d, want 1008, 1009 or 4003", a.name, x.code)
 		}
 	}
 }

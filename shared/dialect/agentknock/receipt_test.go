@@ -12,7 +12,7 @@ import (
 func TestAckOfAResponseBeforeItsReceipt(t *testing.T) {
 	for n, stalled := 1, true; stalled; n++ {
 		p := newPhone(t, true)
-		x := &stageDeal{client: p.deals[0].client, id: p.asks(1)[0]}
+		x := &testExchange{client: p.exchanges[0].client, id: p.asks(1)[0]}
 		p.acks(x.id)
 		p.read()
 		fetch := func() {
@@ -20,12 +20,14 @@ func TestAckOfAResponseBeforeItsReceipt(t *testing.T) {
 			p.frame(p.client, string(x.frame(peer.Resume, "").Encode()))
 			p.frame(p.client, string(x.frame(peer.Ack, peer.Response).Encode()))
 		}
-		p.stallAt, p.meanwhile, stalled = p.ops+n, func() { stalled = true; fetch() }, false
+		p.stallAt = p.ops + n
+		p.meanwhile = func() { stalled = true; fetch() }
+		stalled = false
 		p.says(peer.Message, peer.Response, x.client, x.id)
 		p.stallAt = 0
 		fetch()
-		if got := p.read(); !slices.Contains(got, peer.Receipt) || got[0] != peer.Ack || !stalled && len(got) != 2 {
-			t.Errorf("step %d: the device is sent %s", n, got)
+		if got := p.read(); !slices.Contains(got, peer.Receipt) || got[0] != peer.Ack || (!stalled && len(got) != 2) {
+			t.Errorf("step %d: the device is sent %s, want an ack and then a receipt", n, got)
 		}
 	}
 }

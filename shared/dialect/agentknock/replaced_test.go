@@ -15,25 +15,25 @@ import (
 )
 
 // upgrade asks for a connection that is not open yet when Connect has returned.
-func (s *stage) upgrade(path, token string) gateway.Conn {
+func (s *sim) upgrade(path, token string) gateway.Conn {
 	s.serial++
 	id := gateway.Conn("slow" + peer.NewID(s.now)[20:])
-	s.conns[id] = &stageConn{}
+	s.conns[id] = &simConn{}
 	res, err := s.relay.Connect(s.t.Context(), gateway.ConnectEvent{
 		Conn: id, Path: path, At: s.now, RemoteIP: netip.MustParseAddr("198.51.100.1"),
 		Header: http.Header{"Authorization": {"Bearer " + token}},
 	})
 	if err != nil || !res.Accepted() {
-		s.t.Fatalf("an upgrade is answered with %d, %v", res.Status, err)
+		s.t.Fatalf("an upgrade is answered with %d, %v, want it accepted", res.Status, err)
 	}
 	return id
 }
 
-// Of two upgrades of a device that overlap the second cannot close the first, which is
-// not open yet; it is closed when it is.
+// When two upgrades of a device overlap, the second cannot close the first, which is not open yet.
+// The first is closed once it opens.
 func TestOverlappingUpgrades(t *testing.T) {
 	for _, functions := range []bool{false, true} {
-		c := newCast(t, functions, &stageDeal{})
+		c := newScenario(t, functions, &testExchange{})
 		first := c.upgrade(c.device.path, c.device.token)
 		second := c.dial(c.device.path, c.device.token)
 		c.conns[first].open = true
@@ -41,10 +41,10 @@ func TestOverlappingUpgrades(t *testing.T) {
 			continue
 		}
 		if x := c.conns[first]; !x.closed || x.code != gateway.CloseNormal || len(x.inbox) > 0 {
-			t.Errorf("functions %t: the first connection is %+v", functions, x)
+			t.Errorf("functions %t: the first connection is %+v, want it closed normally, without frames", functions, x)
 		}
 		if got := c.conns[second].inbox; len(got) != 2 || !strings.Contains(got[1], peer.CaughtUp) {
-			t.Errorf("functions %t: the second connection is sent %s", functions, got)
+			t.Errorf("functions %t: the second connection is sent %s, want push_registration and caught_up", functions, got)
 		}
 	}
 }
@@ -56,7 +56,7 @@ func TestUpgradeThatTakesLong(t *testing.T) {
 	for _, functions := range []bool{false, true} {
 		for _, replaced := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
-				c := newCast(t, functions, &stageDeal{})
+				c := newScenario(t, functions, &testExchange{})
 				slow := c.upgrade(c.device.path, c.device.token)
 				if replaced {
 					c.dial(c.device.path, c.device.token)
@@ -65,7 +65,7 @@ func TestUpgradeThatTakesLong(t *testing.T) {
 				if functions {
 					took = 29 * time.Second
 				}
-				for c.settle(); c.now.Before(stageStart.Add(took)); c.settle() {
+				for c.settle(); c.now.Before(simStart.Add(took)); c.settle() {
 					c.now = c.now.Add(time.Second)
 				}
 				c.conns[slow].open = true
@@ -73,13 +73,13 @@ func TestUpgradeThatTakesLong(t *testing.T) {
 					c.now = c.now.Add(time.Second)
 					c.settle()
 				}
-				for range 2 { // the relay looks twice whether what it has ended is open after all
+				for range 2 { // the relay checks twice whether a connection that it ended has opened after all
 					c.now = c.now.Add(30 * time.Minute)
 					c.settle()
 				}
 				x := c.conns[slow]
-				if replaced && (!x.closed || len(x.inbox) > 0) || !replaced && (x.closed || len(x.inbox) != 2) {
-					t.Errorf("functions %t, replaced %t: the connection is %+v", functions, replaced, x)
+				if (replaced && (!x.closed || len(x.inbox) > 0)) || (!replaced && (x.closed || len(x.inbox) != 2)) {
+					t.Errorf("functions %t, replaced %t: the connection is %+v, want it closed without frames if replaced, else open with 2 frames", functions, replaced, x)
 				}
 				if len(c.jobs) > 0 {
 					t.Errorf("functions %t, replaced %t: %d jobs are left", functions, replaced, len(c.jobs))
@@ -92,24 +92,25 @@ func TestUpgradeThatTakesLong(t *testing.T) {
 // A replaced connection that was not closed, because the handler that has replaced it died,
 // is closed when it sends a frame, and the frame counts.
 func TestReplacedConnectionThatSpeaks(t *testing.T) {
-	c := newCast(t, true, &stageDeal{})
+	c := newScenario(t, true, &testExchange{})
 	old := c.dial(c.device.path, c.device.token)
 	client := c.dial(c.client.path, c.client.token)
 	for c.work() {
 		continue
 	}
-	x := c.deals[0]
+	x := c.exchanges[0]
 	c.frame(client, string(x.frame(peer.Message, peer.Request).Encode()))
 	c.dial(c.device.path, c.device.token)
-	// As if the close had not come to it.
-	c.conns[old].closed, c.conns[old].code = false, 0
+	// Pretend that the close never reached the connection.
+	c.conns[old].closed = false
+	c.conns[old].code = 0
 	c.ended = nil
 	c.frame(old, string(x.frame(peer.Ack, peer.Request).Encode()))
 	if got := c.conns[old]; !got.closed || got.code != gateway.CloseNormal {
-		t.Errorf("the old connection is %+v", got)
+		t.Errorf("the old connection is %+v, want it closed normally", got)
 	}
 	if got := c.conns[client].inbox; len(got) != 2 || !strings.Contains(got[1], peer.Receipt) {
-		t.Errorf("the client is sent %s", got)
+		t.Errorf("the client is sent %s, want an ack and a receipt", got)
 	}
 }
 
@@ -119,9 +120,9 @@ func TestAckBeforeReceipt(t *testing.T) {
 	for _, what := range []string{"request, connect", "completion, connect", "request, resume", "completion, resume"} {
 		k, how, _ := strings.Cut(what, ", ")
 		t.Run(what, func(t *testing.T) {
-			c := newCast(t, true, &stageDeal{})
+			c := newScenario(t, true, &testExchange{})
 			client := c.dial(c.client.path, c.client.token)
-			x := c.deals[0]
+			x := c.exchanges[0]
 			var device gateway.Conn
 			if how == "resume" {
 				device = c.dial(c.device.path, c.device.token)
@@ -134,7 +135,7 @@ func TestAckBeforeReceipt(t *testing.T) {
 				}
 				c.conns[client].inbox = nil
 			}
-			// A handler in another process writes, and comes no further for a while.
+			// A handler in another process stores the message and then stalls.
 			conn, err := c.relay.LoadConn(t.Context(), client)
 			if err != nil {
 				t.Fatal(err)
@@ -168,7 +169,7 @@ func TestAckBeforeReceipt(t *testing.T) {
 				})
 			}
 			if a, r := at(peer.Ack), at(peer.Receipt); a < 0 || r < a {
-				t.Errorf("the client is sent %s", got)
+				t.Errorf("the client is sent %s, want the ack before the receipt", got)
 			}
 		})
 	}
@@ -177,8 +178,8 @@ func TestAckBeforeReceipt(t *testing.T) {
 // A client that has asked for the state knows that its request was accepted: it is not
 // told once more when the device comes.
 func TestNoAckAfterTheState(t *testing.T) {
-	x := &stageDeal{}
-	c := newCast(t, true, x)
+	x := &testExchange{}
+	c := newScenario(t, true, x)
 	first := c.dial(c.client.path, c.client.token)
 	c.frame(first, string(x.frame(peer.Message, peer.Request).Encode()))
 	c.hangUp(first)
@@ -189,7 +190,7 @@ func TestNoAckAfterTheState(t *testing.T) {
 	c.frame(device, string(x.frame(peer.Ack, peer.Request).Encode()))
 	got := c.conns[second].inbox
 	if len(got) != 2 || !strings.Contains(got[0], peer.State) || !strings.Contains(got[1], peer.Receipt) {
-		t.Errorf("the client is sent %s", got)
+		t.Errorf("the client is sent %s, want the state and a receipt", got)
 	}
 }
 
@@ -197,8 +198,8 @@ func TestNoAckAfterTheState(t *testing.T) {
 // its newer connection: the client stays suspended.
 func TestLateStateOfAReplacedConnection(t *testing.T) {
 	reach.Want(t, "agentknock: a replaced device sets a state")
-	c := newCast(t, true, &stageDeal{})
-	client := c.deals[0].client
+	c := newScenario(t, true, &testExchange{})
+	client := c.exchanges[0].client
 	old := c.dial(c.device.path, c.device.token)
 	c.settle()
 	conn, err := c.relay.LoadConn(t.Context(), old)
@@ -217,6 +218,6 @@ func TestLateStateOfAReplacedConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := c.knock.store.loadClient(t.Context(), s.keys(), client); err != nil || got.State != stateSuspended {
-		t.Errorf("the client is %+v: %v", got, err)
+		t.Errorf("loadClient = %+v, %v, want it suspended", got, err)
 	}
 }

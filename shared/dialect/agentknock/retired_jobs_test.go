@@ -13,10 +13,9 @@ import (
 	"blindpost/shared/table"
 )
 
-// afterUpgrade returns a stage with the items and the queued job that release 6d87cb1 left on
-// such a stage. A request waits for the device, which is offline ("wake") or has just connected
-// ("drain").
-func afterUpgrade(t *testing.T, kind string) *stage {
+// afterUpgrade returns a sim with the items and the queued job that release 6d87cb1 left behind. A
+// request waits for the device, which is offline ("wake") or has just connected ("drain").
+func afterUpgrade(t *testing.T, kind string) *sim {
 	type item struct {
 		Key   table.Key
 		Attrs map[string]struct {
@@ -37,7 +36,7 @@ func afterUpgrade(t *testing.T, kind string) *stage {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := newStage(t, true)
+	s := newSim(t, true)
 	for _, it := range slices.Concat(left.Durable, left.Memory) {
 		op := table.Op{Action: table.Put, Key: it.Key, Set: table.Attrs{}, Expires: it.Expires}
 		for name, v := range it.Attrs {
@@ -56,7 +55,7 @@ func afterUpgrade(t *testing.T, kind string) *stage {
 	}
 	s.jobs = []queue.Job{{Kind: left.Job.Kind, Group: left.Job.Group, Body: []byte(left.Job.Body)}}
 	if left.Job.Group != "" {
-		s.conns[gateway.Conn(left.Job.Group)] = &stageConn{open: true}
+		s.conns[gateway.Conn(left.Job.Group)] = &simConn{open: true}
 	}
 	return s
 }
@@ -68,14 +67,14 @@ func TestRetiredWakeJobPushes(t *testing.T) {
 	}
 	s.settle() // runs it a second time, as a queue may
 	if len(s.pushes) == 0 || s.pushes[0].Token != "fid" {
-		t.Errorf("the pushes are %v", s.pushes)
+		t.Errorf("the pushes are %v, want one to the token fid", s.pushes)
 	}
 }
 
 func TestRetiredWakeJobOfADeletedDevice(t *testing.T) {
-	s := newStage(t, true)
+	s := newSim(t, true)
 	if err := s.relay.Job(t.Context(), afterUpgrade(t, "wake").jobs[0]); err != nil || len(s.jobs) > 0 {
-		t.Errorf("error %v, jobs %v", err, s.jobs)
+		t.Errorf("Job = %v and queued %v, want nil and no jobs", err, s.jobs)
 	}
 }
 

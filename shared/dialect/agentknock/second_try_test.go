@@ -11,15 +11,18 @@ import (
 	"blindpost/shared/queue"
 )
 
-// One step of a request fails. Before the second try, answers take all places of the device.
+// One step of a request fails. Before the retry, replies to resumes fill the device's window.
 func TestSecondTryFindsTheWindowFull(t *testing.T) {
 	for n, failed := 1, true; failed; n++ {
 		p := newPhone(t, true)
-		other, x := p.asks(1)[0], p.deals[0]
+		other := p.asks(1)[0]
+		x := p.exchanges[0]
 		p.acks(other)
-		x.id = stageID(2, p.now)
+		x.id = simID(2, p.now)
 		e := gateway.FrameEvent{Conn: p.client, ID: "request", Data: x.frame(peer.Message, peer.Request).Encode(), Text: true, At: p.now}
-		p.failAt, p.failed, failed = p.ops+n, func() { failed = true }, false
+		p.failAt = p.ops + n
+		p.failed = func() { failed = true }
+		failed = false
 		_, err := p.relay.Frame(t.Context(), e)
 		p.failAt = 0
 		for range DefaultLimits().DeviceOutstanding {
@@ -28,13 +31,15 @@ func TestSecondTryFindsTheWindowFull(t *testing.T) {
 		if err != nil {
 			_, err = p.relay.Frame(t.Context(), e)
 		}
-		if p.later(time.Minute); err != nil || !slices.Contains(p.read(), x.id) {
+		p.later(time.Minute)
+		if err != nil || !slices.Contains(p.read(), x.id) {
 			t.Errorf("step %d fails, and the device does not get the request: %v", n, err)
 		}
 	}
 }
 
-// fill has answers take all places of the device but some. other is a request that it has acked.
+// fill fills the device's window with replies to resumes, except for a number of slots given by
+// but. other is a request that the device has acked.
 func (p *phone) fill(other string, but int) {
 	p.resumes(other, int(DefaultLimits().DeviceOutstanding)-but)
 	p.read()
@@ -45,13 +50,16 @@ func TestResumeFindsTheWindowFull(t *testing.T) {
 	inBothModes(t, func(t *testing.T, functions bool) {
 		for _, byDevice := range []bool{true, false} {
 			p := newPhone(t, functions)
-			ids, client := p.asks(2), p.deals[0].client
+			ids := p.asks(2)
+			client := p.exchanges[0].client
 			p.acks(ids[0])
 			p.fill(ids[0], 1)
-			want, wait := []string{ids[1]}, controlTimeout
+			want := []string{ids[1]}
+			wait := controlTimeout
 			if byDevice {
 				p.says(peer.Resume, "", client, ids[1])
-				want, wait = []string{peer.State, ids[1]}, minProbeTime
+				want = []string{peer.State, ids[1]}
+				wait = minProbeTime
 			} else {
 				p.frame(p.client, string(peer.Frame{Type: peer.Resume, ClientID: client, RequestID: ids[1]}.Encode()))
 			}
@@ -65,19 +73,20 @@ func TestResumeFindsTheWindowFull(t *testing.T) {
 	})
 }
 
-// A repeated message that waits for room costs nothing meanwhile: on AWS each look is paid.
+// A repeated message that waits for room causes no polling, because AWS charges for each read.
 func TestRepeatedMessageWaitsWithoutWork(t *testing.T) {
 	p := newPhone(t, true)
 	ids := p.asks(2)
 	p.acks(ids...)
-	x := &stageDeal{client: p.deals[0].client, id: ids[1]}
+	x := &testExchange{client: p.exchanges[0].client, id: ids[1]}
 	completion := string(x.frame(peer.Message, peer.Completion).Encode())
 	p.frame(p.client, completion)
 	p.fill(ids[0], 1)
-	p.frame(p.dial(p.cast.client.path, p.cast.client.token), completion)
+	p.frame(p.dial(p.scenario.client.path, p.scenario.client.token), completion)
 	p.later(time.Second)
 	ops := p.ops
-	if p.later(controlTimeout - 2*time.Second); p.ops != ops {
+	p.later(controlTimeout - 2*time.Second)
+	if p.ops != ops {
 		t.Errorf("%d operations while nothing can be posted", p.ops-ops)
 	}
 	p.later(time.Second)
@@ -91,20 +100,23 @@ func TestAckBeforeTheReceiptOfAnOldRequest(t *testing.T) {
 		p := newPhone(t, true)
 		p.hangUp(p.conn)
 		p.settle()
-		x := p.deals[0]
-		p.failAt, p.failed, failed = p.ops+n, func() { failed = true }, false
+		x := p.exchanges[0]
+		p.failAt = p.ops + n
+		p.failed = func() { failed = true }
+		failed = false
 		_, _ = p.relay.Frame(t.Context(), gateway.FrameEvent{Conn: p.client, ID: "request", Data: x.frame(peer.Message, peer.Request).Encode(), Text: true, At: p.now})
-		p.failAt, p.conn = 0, ""
+		p.failAt = 0
+		p.conn = ""
 		p.later(80 * time.Second)
 		p.connect()
 		p.acks(x.id)
 		if got := p.conns[p.client].inbox; len(got) > 0 && !strings.HasPrefix(got[0], ackPrefix) {
-			t.Errorf("step %d fails, and the client gets %s", n, got)
+			t.Errorf("step %d fails, and the client gets %s, want an ack first", n, got)
 		}
 	}
 }
 
-// The clock is set back while a request waits for room, so the job that goes on comes early.
+// The clock is set back while a request waits for room, so the job that continues delivery runs early.
 func TestTimerOfTheWindowComesEarly(t *testing.T) {
 	inBothModes(t, func(t *testing.T, functions bool) {
 		for _, by := range []time.Duration{time.Millisecond, 3 * time.Second, time.Minute, time.Hour} {
@@ -140,11 +152,13 @@ func returning(t *testing.T) (p *phone, waiting []string) {
 	return p, waiting
 }
 
-// A second function drains a device at each step of the first. It cannot tell what that has posted.
+// A second function drains a device at each step of the first one's drain. It cannot know what the
+// first has posted.
 func TestTwoDrainsShareTheWindow(t *testing.T) {
 	for n, stalled := 1, true; stalled; n++ {
 		p, _ := returning(t)
-		p.stallAt, stalled = p.ops+n, false
+		p.stallAt = p.ops + n
+		stalled = false
 		p.meanwhile = func() {
 			stalled = true
 			p.relay, p.knock = p.process()
@@ -154,7 +168,7 @@ func TestTwoDrainsShareTheWindow(t *testing.T) {
 		}
 		p.settle()
 		if got := p.read(); len(got) > int(DefaultLimits().DeviceOutstanding) {
-			t.Fatalf("before step %d: the device is sent %d frames", n, len(got))
+			t.Fatalf("before step %d: the device is sent %d frames, want at most one window", n, len(got))
 		}
 	}
 }
@@ -163,7 +177,9 @@ func TestTwoDrainsShareTheWindow(t *testing.T) {
 func TestSecondDrainKeepsTheOrder(t *testing.T) {
 	for n, failed := 1, true; failed; n++ {
 		p, want := returning(t)
-		p.failAt, p.failed, failed = p.ops+n, func() { failed = true }, false
+		p.failAt = p.ops + n
+		p.failed = func() { failed = true }
+		failed = false
 		_ = p.drain()
 		p.failAt = 0
 		p.settle()
@@ -177,7 +193,7 @@ func TestSecondDrainKeepsTheOrder(t *testing.T) {
 			}
 		}
 		if !slices.Equal(got, want) {
-			t.Fatalf("step %d fails, and the device gets\n%s\nnot\n%s", n, got, want)
+			t.Fatalf("step %d fails, and the device gets\n%s\nwant\n%s", n, got, want)
 		}
 	}
 }

@@ -13,10 +13,10 @@ import (
 // API Gateway refuses posts to a peer that does not read. That must cost the client its
 // connection, and its device nothing.
 
-func (p *phone) wantsOnlyClosed(slow *stageConn) {
+func (p *phone) wantsOnlyClosed(slow *simConn) {
 	p.t.Helper()
 	if device := p.conns[p.conn]; device.closed || !slow.closed {
-		p.t.Errorf("the device is closed: %v; the client that does not read: %v", device.closed, slow.closed)
+		p.t.Errorf("the device is closed: %v, the slow client: %v, want false and true", device.closed, slow.closed)
 	}
 }
 
@@ -24,10 +24,12 @@ func TestSlowClientDoesNotStopTheDrain(t *testing.T) {
 	p := newPhone(t, true)
 	p.hangUp(p.conn)
 	p.settle()
-	slow, ids := p.conns[p.client], p.asks(1)
-	p.client = p.dial(p.cast.client.path, p.cast.client.token)
+	slow := p.conns[p.client]
+	ids := p.asks(1)
+	p.client = p.dial(p.scenario.client.path, p.scenario.client.token)
 	ids = append(ids, p.asks(1)...)
-	slow.full, p.conn = true, ""
+	slow.full = true
+	p.conn = ""
 	p.connect()
 	p.wants("after the drain", peer.PushRegistration, ids[0], ids[1], peer.CaughtUp)
 	p.wantsOnlyClosed(slow)
@@ -35,7 +37,8 @@ func TestSlowClientDoesNotStopTheDrain(t *testing.T) {
 
 func TestSlowClientDoesNotFailAnAck(t *testing.T) {
 	p := newPhone(t, true)
-	slow, ids := p.conns[p.client], p.asks(1)
+	slow := p.conns[p.client]
+	ids := p.asks(1)
 	slow.full = true
 	p.acks(ids...)
 	p.wantsOnlyClosed(slow)
@@ -44,21 +47,22 @@ func TestSlowClientDoesNotFailAnAck(t *testing.T) {
 // The response gets a second try. More of them would cost a job every two seconds.
 func TestSlowClientResumesForItsResponse(t *testing.T) {
 	p := newPhone(t, true)
-	slow, x := p.conns[p.client], &stageDeal{client: p.deals[0].client, id: p.asks(1)[0]}
+	slow := p.conns[p.client]
+	x := &testExchange{client: p.exchanges[0].client, id: p.asks(1)[0]}
 	p.acks(x.id)
 	slow.full = true
 	p.says(peer.Message, peer.Response, x.client, x.id)
 	p.later(time.Minute)
 	p.wantsOnlyClosed(slow)
 
-	p.client = p.dial(p.cast.client.path, p.cast.client.token)
+	p.client = p.dial(p.scenario.client.path, p.scenario.client.token)
 	p.frame(p.client, string(peer.Frame{Type: peer.Resume, ClientID: x.client, RequestID: x.id}.Encode()))
 	if f, err := peer.Decode([]byte(p.last(p.client)), peer.ClientRole); err != nil || f.Type != peer.Message {
-		t.Errorf("the client resumes and gets %s", p.conns[p.client].inbox)
+		t.Errorf("the client resumes and gets %s, want the response last", p.conns[p.client].inbox)
 	}
 }
 
-// The same for a message to a device. Its next connection gets it.
+// A device that does not read is closed too. Its next connection gets the message.
 func TestSlowDeviceIsClosed(t *testing.T) {
 	p := newPhone(t, true)
 	slow := p.conns[p.conn]
@@ -66,7 +70,7 @@ func TestSlowDeviceIsClosed(t *testing.T) {
 	ids := p.asks(1)
 	p.later(time.Minute)
 	if !slow.closed {
-		t.Error("the device is still tried")
+		t.Error("the slow device is still connected, want it closed")
 	}
 	p.conn = ""
 	p.connect()
@@ -91,7 +95,8 @@ func TestFailedReadClosesNoDevice(t *testing.T) {
 	device.full = false
 	p.around = func(next table.Table) table.Table { return unreadPayloads{next} }
 	p.relay, p.knock = p.process()
-	if p.later(3 * time.Second); device.closed {
+	p.later(3 * time.Second)
+	if device.closed {
 		t.Error("the device is closed, and no second post has failed")
 	}
 }

@@ -9,8 +9,8 @@ import (
 )
 
 // aborted begins an exchange, which its client completes before the device has acked the request.
-func (p *phone) aborted() *stageDeal {
-	x := &stageDeal{client: p.deals[0].client, id: p.asks(1)[0]}
+func (p *phone) aborted() *testExchange {
+	x := &testExchange{client: p.exchanges[0].client, id: p.asks(1)[0]}
 	p.frame(p.client, string(x.frame(peer.Message, peer.Completion).Encode()))
 	return x
 }
@@ -31,7 +31,7 @@ func TestAckOfACompletionOvertakesThatOfItsRequest(t *testing.T) {
 		p.wants("after both acks")
 		p.says(peer.Resume, "", x.client, x.id)
 		if got := p.conns[p.conn].inbox; len(got) != 1 || !strings.Contains(got[0], `"exchange":"settled"`) {
-			t.Errorf("step %d: a resume is answered with %s", step, got)
+			t.Errorf("step %d: a resume is answered with %s, want the state settled", step, got)
 		}
 		for _, k := range []kind{request, completion} {
 			receipt := receiptFrame(scope{Client: x.client, Request: x.id, Kind: k})

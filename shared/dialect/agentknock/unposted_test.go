@@ -21,7 +21,7 @@ func (p *phone) diesAfter(step int, f peer.Frame) (gateway.FrameEvent, bool) {
 }
 
 // waits reports whether a message of an exchange is stored for the device. It makes the device reconnect.
-func (p *phone) waits(x *stageDeal) bool {
+func (p *phone) waits(x *testExchange) bool {
 	p.connect()
 	return slices.Contains(p.read(), x.id)
 }
@@ -32,7 +32,7 @@ func TestStoredMessageOfASuspendedClientIsPosted(t *testing.T) {
 	for _, kind := range []string{peer.Request, peer.Completion} {
 		for step := 1; ; step++ {
 			p := newPhone(t, true)
-			x := &stageDeal{client: p.deals[0].client, id: stageID(1, p.now)}
+			x := &testExchange{client: p.exchanges[0].client, id: simID(1, p.now)}
 			if kind == peer.Completion {
 				p.acks(p.asks(1)...)
 			}
@@ -46,7 +46,7 @@ func TestStoredMessageOfASuspendedClientIsPosted(t *testing.T) {
 				t.Fatal(err)
 			}
 			if posted := slices.Contains(p.read(), x.id); posted != p.waits(x) {
-				t.Errorf("%s, step %d: posted: %t, stored: %t", kind, step, posted, !posted)
+				t.Errorf("%s, step %d: posted: %t, stored: %t, want them equal", kind, step, posted, !posted)
 			}
 		}
 	}
@@ -56,16 +56,16 @@ func TestStoredMessageOfASuspendedClientIsPosted(t *testing.T) {
 func TestCompletionOnANewConnectionPostsItsRequest(t *testing.T) {
 	for step := 1; ; step++ {
 		p := newPhone(t, true)
-		x := &stageDeal{client: p.deals[0].client, id: stageID(1, p.now)}
+		x := &testExchange{client: p.exchanges[0].client, id: simID(1, p.now)}
 		if _, died := p.diesAfter(step, x.frame(peer.Message, peer.Request)); !died {
 			break
 		}
 		p.hangUp(p.client)
 		p.settle()
-		again := p.dial(p.cast.client.path, p.cast.client.token)
+		again := p.dial(p.scenario.client.path, p.scenario.client.token)
 		p.frame(again, string(x.frame(peer.Message, peer.Completion).Encode()))
 		if posted := slices.Contains(p.read(), x.id); posted != p.waits(x) {
-			t.Errorf("step %d: posted: %t, stored: %t", step, posted, !posted)
+			t.Errorf("step %d: posted: %t, stored: %t, want them equal", step, posted, !posted)
 		}
 	}
 }
@@ -76,7 +76,7 @@ func TestStoredMessageOfAFrameThatIsGivenUpIsPosted(t *testing.T) {
 	for _, kind := range []string{peer.Request, peer.Completion} {
 		for step, failed := 1, true; failed; step++ {
 			p := newPhone(t, true)
-			x := &stageDeal{client: p.deals[0].client, id: stageID(1, p.now)}
+			x := &testExchange{client: p.exchanges[0].client, id: simID(1, p.now)}
 			if kind == peer.Completion {
 				p.acks(p.asks(1)...)
 			}
@@ -91,7 +91,7 @@ func TestStoredMessageOfAFrameThatIsGivenUpIsPosted(t *testing.T) {
 			p.hangUp(p.client)
 			p.later(time.Minute)
 			if posted := slices.Contains(p.read(), x.id); posted != p.waits(x) {
-				t.Errorf("%s, step %d: posted: %t, stored: %t", kind, step, posted, !posted)
+				t.Errorf("%s, step %d: posted: %t, stored: %t, want them equal", kind, step, posted, !posted)
 			}
 		}
 	}

@@ -12,22 +12,22 @@ import (
 // exchange could begin with its id: the clock of a client may be ahead.
 func TestCompletionOfTheFutureIsRemembered(t *testing.T) {
 	for _, ahead := range []time.Duration{0, time.Minute, maxAhead - time.Second, maxAhead, maxAhead + time.Second, 2 * maxAhead, time.Hour, maxAge} {
-		x := &stageDeal{}
-		c := newCast(t, false, x)
-		x.id = stageID(1, c.now.Add(ahead))
+		x := &testExchange{}
+		c := newScenario(t, false, x)
+		x.id = simID(1, c.now.Add(ahead))
 		client := c.dial(c.client.path, c.client.token)
 		c.frame(client, string(x.frame(peer.Message, peer.Completion).Encode()))
 		c.wantLast(client, x.frame(peer.Ack, peer.Completion))
-		// The request is late: by now its id is one of those that an exchange may begin with.
+		// The request arrives late, when its id has become valid for a new exchange.
 		for _, later := range []time.Duration{0, ahead, ahead + maxAge - time.Minute} {
-			c.now = stageStart.Add(later)
+			c.now = simStart.Add(later)
 			c.frame(client, string(x.frame(peer.Message, peer.Request).Encode()))
 			if got := c.last(client); strings.Contains(got, `"ack"`) {
-				t.Errorf("%v ahead: %v later the request is answered with %s", ahead, later, got)
+				t.Errorf("%v ahead: %v later the request is answered with %s, want no ack", ahead, later, got)
 			}
 		}
 		if payloads, open, _ := c.stored(); payloads+open > 0 {
-			t.Errorf("%v ahead: %d payloads and %d exchanges", ahead, payloads, open)
+			t.Errorf("%v ahead: %d payloads and %d exchanges, want none stored", ahead, payloads, open)
 		}
 	}
 }
@@ -35,23 +35,23 @@ func TestCompletionOfTheFutureIsRemembered(t *testing.T) {
 // An id that is so far ahead that it would have to be remembered for ever is refused, and not
 // acked.
 func TestCompletionOfAnotherAge(t *testing.T) {
-	x := &stageDeal{}
-	c := newCast(t, false, x)
-	x.id = stageID(1, c.now.Add(maxAge+time.Minute))
+	x := &testExchange{}
+	c := newScenario(t, false, x)
+	x.id = simID(1, c.now.Add(maxAge+time.Minute))
 	client := c.dial(c.client.path, c.client.token)
 	c.frame(client, string(x.frame(peer.Message, peer.Completion).Encode()))
 	if got := c.last(client); !strings.Contains(got, codeInvalidRequestID) {
-		t.Errorf("it is answered with %s", got)
+		t.Errorf("the completion is answered with %s, want an error for its request id", got)
 	}
 }
 
-// The clock was ahead, so that an exchange had expired and the table has dropped what it could:
-// the payload, and not the exchange. When the clock is set back, the exchange has expired all
-// the same. Its client hears so, instead of an error for each of its frames.
+// While the clock was ahead, an exchange expired and the table deleted its payload, but not its
+// record. After the clock is set back the exchange stays expired. Its client is told so, instead of
+// getting an error for each frame.
 func TestExpiredExchangeOfWhichAPartIsBack(t *testing.T) {
 	for _, functions := range []bool{false, true} {
-		x := &stageDeal{}
-		c := newCast(t, functions, x)
+		x := &testExchange{}
+		c := newScenario(t, functions, x)
 		client := c.dial(c.client.path, c.client.token)
 		c.frame(client, string(x.frame(peer.Message, peer.Request).Encode()))
 		c.wantLast(client, x.frame(peer.Ack, peer.Request))
@@ -63,7 +63,7 @@ func TestExpiredExchangeOfWhichAPartIsBack(t *testing.T) {
 		again := c.dial(c.client.path, c.client.token)
 		c.frame(again, string(x.frame(peer.Resume, "").Encode()))
 		if got := c.last(again); !strings.Contains(got, `"expired"`) {
-			t.Errorf("a resume is answered with %s", got)
+			t.Errorf("a resume is answered with %s, want the state expired", got)
 		}
 		c.frame(again, string(x.frame(peer.Message, peer.Completion).Encode()))
 		c.wantLast(again, x.frame(peer.Ack, peer.Completion))
@@ -74,8 +74,8 @@ func TestExpiredExchangeOfWhichAPartIsBack(t *testing.T) {
 // at inactive, so that request must begin nothing. One that is sent afterwards does.
 func TestResumeThatOvertakesItsRequest(t *testing.T) {
 	for _, earlier := range []time.Duration{0, time.Second} {
-		x := &stageDeal{}
-		c := newCast(t, true, x)
+		x := &testExchange{}
+		c := newScenario(t, true, x)
 		older, newer := c.dial(c.client.path, c.client.token), c.dial(c.client.path, c.client.token)
 		c.frame(newer, string(x.frame(peer.Resume, "").Encode()))
 		c.wantLast(newer, x.frame(peer.Inactive, ""))
@@ -84,7 +84,7 @@ func TestResumeThatOvertakesItsRequest(t *testing.T) {
 		c.now = c.now.Add(earlier)
 		c.wantLast(older, x.frame(peer.Inactive, ""))
 		if payloads, open, _ := c.stored(); payloads+open > 0 {
-			t.Errorf("%d payloads and %d exchanges", payloads, open)
+			t.Errorf("%d payloads and %d exchanges, want none stored", payloads, open)
 		}
 		c.frame(newer, string(x.frame(peer.Message, peer.Request).Encode()))
 		c.wantLast(newer, x.frame(peer.Ack, peer.Request))
@@ -96,8 +96,8 @@ func TestResumeThatOvertakesItsRequest(t *testing.T) {
 func TestResumeWhileItsRequestIsHandled(t *testing.T) {
 	states := 0
 	for at := 1; ; at++ {
-		x := &stageDeal{}
-		c := newCast(t, true, x)
+		x := &testExchange{}
+		c := newScenario(t, true, x)
 		older, newer := c.dial(c.client.path, c.client.token), c.dial(c.client.path, c.client.token)
 		conn, err := c.relay.LoadConn(t.Context(), older)
 		if err != nil {
@@ -108,7 +108,9 @@ func TestResumeWhileItsRequestIsHandled(t *testing.T) {
 			t.Fatal(err)
 		}
 		var request *outcome
-		c.ops, c.stallAt, c.meanwhile = 0, at, func() {
+		c.ops = 0
+		c.stallAt = at
+		c.meanwhile = func() {
 			m := command{scope: scope{Client: x.client, Request: x.id, Kind: peer.Request}, payload: []byte("1"), conn: older, connAt: conn.At, at: c.now}
 			out, err := c.knock.exchanges.apply(t.Context(), s.keys(), m)
 			if err != nil {
@@ -125,10 +127,10 @@ func TestResumeWhileItsRequestIsHandled(t *testing.T) {
 			states++
 		}
 		if open != (request.verdict == Changed) {
-			t.Errorf("held up at operation %d: the request has verdict %d, and the resume gets %s", at, request.verdict, c.last(newer))
+			t.Errorf("held up at operation %d: the request has verdict %d, and the resume gets %s, want open exactly if the verdict is Changed", at, request.verdict, c.last(newer))
 		}
 	}
 	if states == 0 {
-		t.Error("the request has never won")
+		t.Error("the request never won the race")
 	}
 }

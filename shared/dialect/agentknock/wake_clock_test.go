@@ -7,8 +7,8 @@ import (
 	"blindpost/shared/relay"
 )
 
-// The job of a wake that waits dies with the process. The next process starts with a wrong clock,
-// which is set right before the time of that wake.
+// The job for a delayed wake is lost with the process. The next process starts with a wrong clock,
+// which is corrected before the wake is due.
 func TestWakeAfterAStartWithAWrongClock(t *testing.T) {
 	for _, wrong := range []time.Duration{-20 * time.Second, time.Minute} {
 		p := newPhone(t, false)
@@ -16,8 +16,9 @@ func TestWakeAfterAStartWithAWrongClock(t *testing.T) {
 		p.hangUp(p.conn)
 		p.settle()
 		p.asks(2)
-		p.jobs, p.now = nil, p.now.Add(wrong)
-		m, err := p.relay.GetMember(t.Context(), groupOf(stageDevice), deviceMember)
+		p.jobs = nil
+		p.now = p.now.Add(wrong)
+		m, err := p.relay.GetMember(t.Context(), groupOf(simDevice), deviceMember)
 		if err == nil {
 			_, err = p.knock.Recovered(t.Context(), m, true)
 		}
@@ -25,10 +26,12 @@ func TestWakeAfterAStartWithAWrongClock(t *testing.T) {
 			t.Fatal(err)
 		}
 		p.settle()
-		p.pushes, p.now = nil, p.now.Add(-wrong)
+		p.pushes = nil
+		p.now = p.now.Add(-wrong)
 		p.asks(1)
-		if p.later(time.Minute); len(p.pushes) != 1 {
-			t.Errorf("the clock was wrong by %v: %d pushes", wrong, len(p.pushes))
+		p.later(time.Minute)
+		if len(p.pushes) != 1 {
+			t.Errorf("the clock was wrong by %v: %d pushes, want 1", wrong, len(p.pushes))
 		}
 	}
 }

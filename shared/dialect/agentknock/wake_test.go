@@ -14,8 +14,10 @@ import (
 // The job for a push dies with the process. The push is sent all the same: until it is due,
 // no handler asks for another one.
 func TestPushThatWasToComeSurvives(t *testing.T) {
-	x, y, z := &stageDeal{}, &stageDeal{}, &stageDeal{}
-	c := newCast(t, false, x, y, z)
+	x := &testExchange{}
+	y := &testExchange{}
+	z := &testExchange{}
+	c := newScenario(t, false, x, y, z)
 	client := c.dial(c.client.path, c.client.token)
 	c.frame(client, string(x.frame(peer.Message, peer.Request).Encode()))
 	c.settle()
@@ -35,16 +37,16 @@ func TestPushThatWasToComeSurvives(t *testing.T) {
 	if n := len(c.pushes) - before; n == 0 {
 		t.Error("nothing is pushed for a request that comes after the start")
 	}
-	if late := c.now.Sub(stageStart); late > time.Minute {
-		t.Errorf("the last push comes after %v", late)
+	if late := c.now.Sub(simStart); late > time.Minute {
+		t.Errorf("the last push comes after %v, want at most a minute", late)
 	}
 }
 
 // The end of a device's connection is never reported. A post finds it gone and causes a push.
 // A message that arrives after that push, and before the device has left, gets one too.
 func TestPushForWhatComesBeforeTheDeviceIsOffline(t *testing.T) {
-	x := &stageDeal{}
-	c := newCast(t, true, x)
+	x := &testExchange{}
+	c := newScenario(t, true, x)
 	device := c.dial(c.device.path, c.device.token)
 	client := c.dial(c.client.path, c.client.token)
 	c.settle()
@@ -58,7 +60,7 @@ func TestPushForWhatComesBeforeTheDeviceIsOffline(t *testing.T) {
 	c.jobs = slices.Delete(c.jobs, i, i+1)
 	c.settle()
 	if n := len(c.pushes); n != 1 {
-		t.Fatalf("%d pushes for the request", n)
+		t.Fatalf("%d pushes for the request, want 1", n)
 	}
 	c.now = c.now.Add(time.Second)
 	c.frame(client, string(x.frame(peer.Message, peer.Completion).Encode()))
@@ -68,28 +70,29 @@ func TestPushForWhatComesBeforeTheDeviceIsOffline(t *testing.T) {
 		c.settle()
 	}
 	if n := len(c.pushes); n != 2 {
-		t.Errorf("%d pushes for the request and the completion", n)
+		t.Errorf("%d pushes for the request and the completion, want 2", n)
 	}
 }
 
 // A device is gone before it got all messages that wait for it, or its connection never
 // opens, and neither is reported. It gets a push soon, without the sweeper.
 func TestPushForADeviceThatIsGoneBeforeItHasCaughtUp(t *testing.T) {
-	for lasts := range 3 { // the first word, the request, caught_up
+	for lasts := range 3 { // the posts are push_registration, the request and caught_up
 		synctest.Test(t, func(t *testing.T) {
-			x := &stageDeal{}
-			c := newCast(t, true, x)
+			x := &testExchange{}
+			c := newScenario(t, true, x)
 			client := c.dial(c.client.path, c.client.token)
 			c.frame(client, string(x.frame(peer.Message, peer.Request).Encode()))
 			c.settle()
 			device := c.upgrade(c.device.path, c.device.token)
-			c.conns[device].open, c.conns[device].lasts = lasts > 0, lasts
+			c.conns[device].open = lasts > 0
+			c.conns[device].lasts = lasts
 			for range 60 {
 				c.settle()
 				c.now = c.now.Add(time.Second)
 			}
 			if n := len(c.pushes); n != 2 {
-				t.Errorf("%d pushes, and the device was sent %s", n, c.conns[device].inbox)
+				t.Errorf("%d pushes, and the device was sent %s, want 2 pushes", n, c.conns[device].inbox)
 			}
 		})
 	}
@@ -99,8 +102,8 @@ func TestPushForADeviceThatIsGoneBeforeItHasCaughtUp(t *testing.T) {
 // push too.
 func TestPushForADeviceThatIsGoneWhenItIsReminded(t *testing.T) {
 	for _, resumes := range []bool{false, true} {
-		x := &stageDeal{}
-		c := newCast(t, true, x)
+		x := &testExchange{}
+		c := newScenario(t, true, x)
 		device := c.dial(c.device.path, c.device.token)
 		client := c.dial(c.client.path, c.client.token)
 		c.settle()
@@ -123,19 +126,20 @@ func TestPushForADeviceThatIsGoneWhenItIsReminded(t *testing.T) {
 	}
 }
 
-// Firebase gives a sleeping device another id, and it registers that from the background. The wake
-// for what waits has gone to the old one.
+// Firebase gives a sleeping device a new id, which the device registers in the background. The push
+// for its waiting messages went to the old id, so it must be repeated.
 func TestPushToAnAddressThatComesLate(t *testing.T) {
 	inBothModes(t, func(t *testing.T, functions bool) {
 		p := newPhone(t, functions)
 		registers := func(fid string, want int) {
 			p.later(time.Minute)
 			p.pushes = nil
-			m, err := p.relay.GetMember(t.Context(), groupOf(stageDevice), deviceMember)
+			m, err := p.relay.GetMember(t.Context(), groupOf(simDevice), deviceMember)
 			if err == nil {
 				err = p.knock.registry.setPush(t.Context(), m, fid)
 			}
-			if p.later(time.Minute); err != nil || len(p.pushes) != want || want > 0 && p.pushes[0].Token != fid {
+			p.later(time.Minute)
+			if err != nil || len(p.pushes) != want || (want > 0 && p.pushes[0].Token != fid) {
 				t.Errorf("%s: %d pushes, want %d to the new address: %v", fid, len(p.pushes), want, err)
 			}
 		}
@@ -149,14 +153,14 @@ func TestPushToAnAddressThatComesLate(t *testing.T) {
 }
 
 func TestRegistrationsHaveARate(t *testing.T) {
-	c := newCast(t, true, &stageDeal{})
+	c := newScenario(t, true, &testExchange{})
 	lim := DefaultLimits()
 	lim.ConnectionsPerMinute = 2
 	c.knock.SetLimits(lim)
 	for range 2 {
 		c.now = c.now.Add(2 * time.Minute)
 		for i, want := range []int{200, 200, 429} {
-			if got, _, _ := c.ask("POST", stageDevice+"/push", c.device.token, jsonType, `{"fid":"x"}`); got != want {
+			if got, _, _ := c.ask("POST", simDevice+"/push", c.device.token, jsonType, `{"fid":"x"}`); got != want {
 				t.Errorf("call %d of a minute: got %d, want %d", i+1, got, want)
 			}
 		}
@@ -168,8 +172,8 @@ func TestRegistrationsHaveARate(t *testing.T) {
 func TestPushForARequestWhoseClientHasReconnected(t *testing.T) {
 	for _, resumes := range []bool{false, true} {
 		for n, crashed := 1, true; crashed; n++ {
-			x := &stageDeal{}
-			c := newCast(t, true, x)
+			x := &testExchange{}
+			c := newScenario(t, true, x)
 			request := x.frame(peer.Message, peer.Request).Encode()
 			e := gateway.FrameEvent{Conn: c.dial(c.client.path, c.client.token), ID: "request", Data: request, Text: true, At: c.now}
 			c.crashAt = c.ops + n
@@ -199,8 +203,8 @@ func TestPushForARequestWhoseClientHasReconnected(t *testing.T) {
 // Gateway does not report the end again.
 func TestPushAfterADisconnectThatDies(t *testing.T) {
 	for n, crashed := 1, true; crashed; n++ {
-		x := &stageDeal{}
-		c := newCast(t, true, x)
+		x := &testExchange{}
+		c := newScenario(t, true, x)
 		device := c.dial(c.device.path, c.device.token)
 		c.settle()
 		c.frame(c.dial(c.client.path, c.client.token), string(x.frame(peer.Message, peer.Request).Encode()))
@@ -220,8 +224,8 @@ func TestPushAfterADisconnectThatDies(t *testing.T) {
 		}
 		c.settle()
 		// A function that dies between asking for a push and noting it causes a second one.
-		if got := len(c.pushes); got == 0 || got > 2 || got > 1 && !crashed {
-			t.Errorf("the function dies at step %d, and the device gets %d pushes", n, got)
+		if got := len(c.pushes); got == 0 || got > 2 || (got > 1 && !crashed) {
+			t.Errorf("the function dies at step %d, and the device gets %d pushes, want 1, or at most 2 after a crash", n, got)
 		}
 	}
 }

@@ -21,7 +21,8 @@ func TestWindowChangesOnlyWhenSaved(t *testing.T) {
 		p := newPhone(t, functions)
 		id := p.asks(1)[0]
 		first, second := mustLoadWindow(t, p), mustLoadWindow(t, p)
-		first.conn, second.conn = p.conn, p.conn
+		first.conn = p.conn
+		second.conn = p.conn
 		first.ack(id, request)
 		if mustLoadWindow(t, p).find(id, request) == nil {
 			t.Error("a change shows before it is saved")
@@ -31,7 +32,7 @@ func TestWindowChangesOnlyWhenSaved(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := windows.save(t.Context(), second, true); !errors.Is(err, table.ErrCondition) {
-			t.Errorf("saving an outdated window returns %v", err)
+			t.Errorf("saving an outdated window returns %v, want ErrCondition", err)
 		}
 		if mustLoadWindow(t, p).find(id, request) != nil {
 			t.Error("the saved change is lost")
@@ -69,6 +70,6 @@ func TestStoredWindowKeepsItsForm(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := mustLoadWindow(t, p); got.version != w.version+1 || string(got.read) != stored {
-		t.Errorf("version %d is written as version %d: %s", w.version, got.version, got.read)
+		t.Errorf("version %d is written as version %d: %s, want the next version with the same JSON", w.version, got.version, got.read)
 	}
 }

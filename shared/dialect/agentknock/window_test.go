@@ -10,21 +10,24 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// phone is a device of a test that says by itself what it acks.
+// phone is a scenario in which the test sends the device's frames itself, and so decides what is acked.
 type phone struct {
-	*cast
+	*scenario
 	conn   gateway.Conn
 	client gateway.Conn
 	n      int
 }
 
-// newPhone is a device that is connected, with one client, and a limit on what is outstanding.
+// newPhone returns a connected device with one client. The limits on rates and on the client's open
+// exchanges are off, so that the delivery window decides what is sent.
 func newPhone(t *testing.T, functions bool) *phone {
-	p := &phone{cast: newCast(t, functions, &stageDeal{})}
+	p := &phone{scenario: newScenario(t, functions, &testExchange{})}
 	lim := DefaultLimits()
-	lim.ClientExchangesPerMinute, lim.DeviceExchangesPerMinute, lim.ClientOpenExchanges = 0, 0, 0
+	lim.ClientExchangesPerMinute = 0
+	lim.DeviceExchangesPerMinute = 0
+	lim.ClientOpenExchanges = 0
 	p.knock.SetLimits(lim)
-	p.client = p.dial(p.cast.client.path, p.cast.client.token)
+	p.client = p.dial(p.scenario.client.path, p.scenario.client.token)
 	p.connect()
 	return p
 }
@@ -42,7 +45,7 @@ func (p *phone) connect() {
 func (p *phone) asks(n int) (ids []string) {
 	for range n {
 		p.n++
-		x := &stageDeal{client: p.deals[0].client, id: stageID(p.n, p.now)}
+		x := &testExchange{client: p.exchanges[0].client, id: simID(p.n, p.now)}
 		p.frame(p.client, string(x.frame(peer.Message, peer.Request).Encode()))
 		ids = append(ids, x.id)
 	}
@@ -59,11 +62,12 @@ func (p *phone) says(typ, kind, client, id string) {
 
 func (p *phone) acks(ids ...string) {
 	for _, id := range ids {
-		p.says(peer.Ack, peer.Request, p.deals[0].client, id)
+		p.says(peer.Ack, peer.Request, p.exchanges[0].client, id)
 	}
 }
 
-// read takes what has come, and returns the ids of messages, and the types of other frames.
+// read consumes the device's inbox. It returns the request id of each message, and the type of each
+// other frame.
 func (p *phone) read() (all []string) {
 	for _, text := range p.conns[p.conn].inbox {
 		f, err := peer.Decode([]byte(text), peer.DeviceRole)
@@ -83,11 +87,11 @@ func (p *phone) read() (all []string) {
 func (p *phone) wants(what string, want ...string) {
 	p.t.Helper()
 	if got := p.read(); fmt.Sprint(got) != fmt.Sprint(want) {
-		p.t.Errorf("%s: the device is sent\n%s\nnot\n%s", what, strings.Join(got, "\n"), strings.Join(want, "\n"))
+		p.t.Errorf("%s: the device is sent\n%s\nwant\n%s", what, strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 }
 
-// later lets time pass, with the jobs of that time.
+// later advances the clock by d, and runs the jobs that become due.
 func (p *phone) later(d time.Duration) {
 	end := p.now.Add(d)
 	for {
@@ -107,16 +111,16 @@ func (p *phone) later(d time.Duration) {
 	}
 }
 
-func inBothModes(t *testing.T, tell func(t *testing.T, functions bool)) {
-	t.Run("one binary", func(t *testing.T) { tell(t, false) })
-	t.Run("functions", func(t *testing.T) { tell(t, true) })
+func inBothModes(t *testing.T, test func(t *testing.T, functions bool)) {
+	t.Run("one binary", func(t *testing.T) { test(t, false) })
+	t.Run("functions", func(t *testing.T) { test(t, true) })
 }
 
-// messagesAtOnce is how many messages a device is sent that acks none.
+// messagesAtOnce is how many unacknowledged messages a device may have.
 const messagesAtOnce = 24
 
-// A device is sent so many messages and no more, whether they have waited for it or come while
-// it is connected; each ack makes room for one. The order is that of acceptance.
+// A device is sent at most messagesAtOnce unacknowledged messages, whether stored or live, in the
+// order of acceptance. Each ack makes room for one more.
 func TestDeviceIsPaced(t *testing.T) {
 	inBothModes(t, func(t *testing.T, functions bool) {
 		p := newPhone(t, functions)
@@ -134,7 +138,7 @@ func TestDeviceIsPaced(t *testing.T) {
 			p.acks(id)
 			p.settle()
 			if got := p.read(); i+messagesAtOnce < len(rest) && (len(got) == 0 || got[0] != rest[i+messagesAtOnce]) {
-				t.Fatalf("after ack %d the device is sent %s", i, got)
+				t.Fatalf("after ack %d the device is sent %s, want the next message first", i, got)
 			}
 		}
 		more := p.asks(2)
@@ -142,15 +146,15 @@ func TestDeviceIsPaced(t *testing.T) {
 	})
 }
 
-// What a device is told beside messages counts too. Answers to what it sends wait for room,
-// until it acks something that came later, or ten seconds are over; they come in their order.
+// Control frames count against the window too. Replies to the device wait, in order, until it acks
+// a later frame or ten seconds have passed.
 func TestAnswersArePaced(t *testing.T) {
 	inBothModes(t, func(t *testing.T, functions bool) {
 		p := newPhone(t, functions)
 		p.later(controlTimeout)
 		p.read()
 		for n := range 70 {
-			p.says(peer.Resume, "", p.deals[0].client, stageID(1000+n, p.now))
+			p.says(peer.Resume, "", p.exchanges[0].client, simID(1000+n, p.now))
 		}
 		answers := func(n int) (all []string) {
 			for range n {
@@ -169,12 +173,12 @@ func TestAnswersArePaced(t *testing.T) {
 		p.wants("after ten more", append(answers(6), id)...)
 
 		for range 40 {
-			p.says(peer.Resume, "", p.deals[0].client, stageID(2000, p.now))
+			p.says(peer.Resume, "", p.exchanges[0].client, simID(2000, p.now))
 		}
-		// What was posted before the request was handled before it. Of what came after it
-		// nobody knows.
+		// An ack of the request shows that the frames before it were handled. It says nothing about
+		// later ones.
 		if n := len(p.read()); n != 32-7 {
-			t.Errorf("%d answers beside the seven frames", n)
+			t.Errorf("%d answers beside the seven frames, want 25", n)
 		}
 		p.acks(id)
 		p.settle()
@@ -182,8 +186,7 @@ func TestAnswersArePaced(t *testing.T) {
 	})
 }
 
-// Initial pairings have at most eight places, so that strangers do not hold up an owner who does
-// not answer them.
+// Initial pairings take at most eight slots, so that unknown clients cannot block an owner who ignores them.
 func TestStrangersArePaced(t *testing.T) {
 	inBothModes(t, func(t *testing.T, functions bool) {
 		p := newPhone(t, functions)
@@ -192,28 +195,28 @@ func TestStrangersArePaced(t *testing.T) {
 			p.pairs(100+n, fmt.Sprintf("203.0.%d.1", n))
 		}
 		if got := p.read(); len(got) != 8 {
-			t.Errorf("of 20 strangers the device hears %d", len(got))
+			t.Errorf("the device received %d of 20 pairing requests, want 8", len(got))
 		}
 		ids := p.asks(3)
 		p.wants("the owner's own", ids...)
 		p.connect()
 		got := p.read()
 		if len(got) != 1+8+3 || got[len(got)-1] != ids[2] {
-			t.Errorf("on connect the device is sent %s", got)
+			t.Errorf("on connect the device is sent %s, want push_registration, 8 pairings and the owner's 3 requests", got)
 		}
-		p.later(controlTimeout) // the strangers hold up the rest for a moment only
+		p.later(controlTimeout) // the pairings delay caught_up only briefly
 		p.wants("then", peer.CaughtUp)
 	})
 }
 
-// A message that the device does not ack while it acks others comes after them, and takes no
-// place any more.
+// A message that the device skips while it acks others moves to the back of the queue, and frees its slot.
 func TestLateMessageGoesBehind(t *testing.T) {
 	inBothModes(t, func(t *testing.T, functions bool) {
 		p := newPhone(t, functions)
 		p.read()
 		ids := p.asks(60)
-		poison, rest := ids[:messagesAtOnce-1], ids[messagesAtOnce-1:]
+		poison := ids[:messagesAtOnce-1]
+		rest := ids[messagesAtOnce-1:]
 		p.read()
 		p.acks(rest[0])
 		p.settle()
@@ -224,7 +227,7 @@ func TestLateMessageGoesBehind(t *testing.T) {
 		p.later(2 * time.Second)
 		got := p.read()
 		if len(got) != messagesAtOnce || got[0] != rest[2] {
-			t.Fatalf("when the others count no more, the device is sent %s", got)
+			t.Fatalf("when the others count no more, the device is sent %s, want a full window of the next messages", got)
 		}
 		p.acks(rest[2:]...)
 		p.settle()
@@ -244,13 +247,13 @@ func TestLateMessageGoesBehind(t *testing.T) {
 		p.acks(p.read()...)
 		p.acks(next...)
 		if payloads, _, _ := p.stored(); payloads != 0 {
-			t.Errorf("%d messages wait", payloads)
+			t.Errorf("%d messages wait, want 0", payloads)
 		}
 	})
 }
 
-// A device that acks nothing is asked once a minute whether it would ack another one. If it
-// does, all that is older goes behind.
+// A device that acks nothing is sent one more message each minute. If it acks that one, all older
+// messages move to the back of the queue.
 func TestDeviceThatAcksNothing(t *testing.T) {
 	inBothModes(t, func(t *testing.T, functions bool) {
 		p := newPhone(t, functions)
@@ -264,40 +267,40 @@ func TestDeviceThatAcksNothing(t *testing.T) {
 		p.acks(ids[messagesAtOnce+2])
 		p.settle()
 		if got := p.read(); len(got) != messagesAtOnce {
-			t.Errorf("then it is sent %d", len(got))
+			t.Errorf("after the ack the device received %d messages, want %d", len(got), messagesAtOnce)
 		}
 	})
 }
 
-// Times of what is outstanding that lie ahead, because the clock was set back, count as now.
+// After the clock is set back, the future timestamps of outstanding frames count as now.
 func TestWindowWhenTheClockIsSetBack(t *testing.T) {
 	inBothModes(t, func(t *testing.T, functions bool) {
 		p := newPhone(t, functions)
 		p.read()
 		for n := range 70 {
-			p.says(peer.Resume, "", p.deals[0].client, stageID(1000+n, p.now))
+			p.says(peer.Resume, "", p.exchanges[0].client, simID(1000+n, p.now))
 		}
 		at := len(p.read())
 		p.now = p.now.Add(-time.Hour)
 		id := p.asks(1)[0]
 		p.later(2 * controlTimeout)
 		if got := p.read(); len(got) != 70-at+1 || got[len(got)-1] != id {
-			t.Errorf("an hour back, the device is sent %s", got)
+			t.Errorf("an hour back, the device is sent %s, want the remaining replies and then the request", got)
 		}
 	})
 }
 
-// A large message counts as what it is: little more than a megabyte is outstanding.
+// The window also counts bytes: little more than a megabyte may be outstanding.
 func TestLargeMessagesArePaced(t *testing.T) {
 	p := newPhone(t, false)
 	p.read()
 	for n := range 12 {
-		x := &stageDeal{client: p.deals[0].client, id: stageID(n+1, p.now)}
+		x := &testExchange{client: p.exchanges[0].client, id: simID(n+1, p.now)}
 		f := x.frame(peer.Message, peer.Request)
 		f.Payload = []byte(`"` + strings.Repeat("x", 200_000) + `"`)
 		p.frame(p.client, string(f.Encode()))
 	}
 	if got := p.read(); len(got) != 5 {
-		t.Errorf("the device is sent %d messages of 200 KB", len(got))
+		t.Errorf("the device is sent %d messages of 200 KB, want 5", len(got))
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"blindpost/shared/table"
 )
 
-// tally counts what is asked of a table. Items are those of transactions.
+// tally counts the operations on a table. items counts the items in transactions.
 type tally struct {
 	table.Table
 	reads, writes, transactions, items int
@@ -35,7 +35,8 @@ func (t *tally) Write(ctx context.Context, op table.Op) (table.Item, error) {
 }
 
 func (t *tally) Transact(ctx context.Context, ops []table.Op) error {
-	t.transactions, t.items = t.transactions+1, t.items+len(ops)
+	t.transactions = t.transactions + 1
+	t.items = t.items + len(ops)
 	for _, op := range ops {
 		was, had := t.expires[op.Key]
 		switch will := op.Expires.Add(time.Second - 1).Unix(); {
@@ -53,7 +54,7 @@ func (t *tally) Transact(ctx context.Context, ops []table.Op) error {
 // runExchanges has a client go through whole exchanges, one every two seconds, with the default
 // limits. It returns the work for one.
 func runExchanges(t testing.TB, functions bool, more func() bool) map[string]float64 {
-	c := newCast(t, functions, &stageDeal{})
+	c := newScenario(t, functions, &testExchange{})
 	device, client := c.dial(c.device.path, c.device.token), c.dial(c.client.path, c.client.token)
 	c.settle()
 	c.conns[device].inbox = nil
@@ -64,18 +65,20 @@ func runExchanges(t testing.TB, functions bool, more func() bool) map[string]flo
 	n, posts := 0, 0
 	for ; more(); n++ {
 		c.now = c.now.Add(2 * time.Second)
-		ids := `","client_id":"` + c.deals[0].client + `","request_id":"` + stageID(1, c.now) + `"`
-		from, to := client, device
+		ids := `","client_id":"` + c.exchanges[0].client + `","request_id":"` + simID(1, c.now) + `"`
+		from := client
+		to := device
 		for _, k := range kinds {
 			c.frame(from, `{"type":"message","kind":"`+string(k)+ids+payload)
 			c.frame(to, `{"type":"ack","kind":"`+string(k)+ids+`}`)
 			if !strings.Contains(c.last(from), peer.Receipt) {
-				t.Fatalf("exchange %d: the sender of the %s gets %s", n, k, c.conns[from].inbox)
+				t.Fatalf("exchange %d: the sender of the %s gets %s, want a receipt last", n, k, c.conns[from].inbox)
 			}
 			from, to = to, from
 		}
 		for _, conn := range c.conns {
-			posts, conn.inbox = posts+len(conn.inbox), conn.inbox[:0]
+			posts = posts + len(conn.inbox)
+			conn.inbox = conn.inbox[:0]
 		}
 	}
 	each := func(all int) float64 { return float64(all) / float64(n) }
@@ -103,11 +106,11 @@ func TestWorkOfAnExchange(t *testing.T) {
 
 // BenchmarkExchange measures the core and the dialect over a table in memory.
 func BenchmarkExchange(b *testing.B) {
-	for _, house := range []string{"binary", "functions"} {
-		b.Run(house, func(b *testing.B) {
+	for _, mode := range []string{"binary", "functions"} {
+		b.Run(mode, func(b *testing.B) {
 			b.ReportAllocs()
 			n := 0
-			for what, each := range runExchanges(b, house == "functions", func() bool { n++; return n <= b.N }) {
+			for what, each := range runExchanges(b, mode == "functions", func() bool { n++; return n <= b.N }) {
 				b.ReportMetric(each, what+"/op")
 			}
 		})

@@ -13,8 +13,8 @@ import (
 	"blindpost/shared/relay"
 )
 
-// knockFrom asks for a connection from an address and returns the status.
-func (s *stage) knockFrom(from, path, token string) int {
+// connectStatus attempts a connection from an IP address and returns the HTTP status.
+func (s *sim) connectStatus(from, path, token string) int {
 	s.t.Helper()
 	if res := s.asks(from, path, token); !res.Accepted() {
 		return res.Status
@@ -22,8 +22,8 @@ func (s *stage) knockFrom(from, path, token string) int {
 	return http.StatusOK
 }
 
-// asks for a connection from an address.
-func (s *stage) asks(from, path, token string) gateway.ConnectResult {
+// asks attempts a connection from an IP address and returns the result.
+func (s *sim) asks(from, path, token string) gateway.ConnectResult {
 	s.t.Helper()
 	s.serial++
 	res, err := s.relay.Connect(s.t.Context(), gateway.ConnectEvent{
@@ -36,75 +36,75 @@ func (s *stage) asks(from, path, token string) gateway.ConnectResult {
 	return res
 }
 
-// An office is behind one address. A peer with a token has a limit of its own there, and
-// strangers have that of the address.
+// Many peers can share one IP address, as in an office. Each peer with a valid token has its own
+// limit, and unknown clients share the limit of the address.
 func TestOfficeBehindOneAddress(t *testing.T) {
 	const office = "203.0.113.7"
 	for _, functions := range []bool{false, true} {
-		c := newCast(t, functions, &stageDeal{})
+		c := newScenario(t, functions, &testExchange{})
 		c.relay.SetLimits(relay.Limits{ConnectionsPerIP: 30})
-		stranger := func(n int) int {
-			return c.knockFrom(office, "/v1/address/"+stageAddress+"/request/"+stageID(n, c.now), peer.NewToken())
+		pair := func(n int) int {
+			return c.connectStatus(office, "/v1/address/"+simAddress+"/request/"+simID(n, c.now), peer.NewToken())
 		}
 		for n := range 40 {
-			if got := c.knockFrom(office, c.client.path, c.client.token); got != http.StatusOK {
-				t.Fatalf("exchange %d of the client: %d", n+1, got)
+			if got := c.connectStatus(office, c.client.path, c.client.token); got != http.StatusOK {
+				t.Fatalf("exchange %d of the client: %d, want 200", n+1, got)
 			}
-			if got := c.knockFrom(office, c.device.path, c.device.token); got != http.StatusOK {
-				t.Fatalf("connection %d of the device: %d", n+1, got)
+			if got := c.connectStatus(office, c.device.path, c.device.token); got != http.StatusOK {
+				t.Fatalf("connection %d of the device: %d, want 200", n+1, got)
 			}
 		}
 		for n := range 30 {
-			if got := stranger(n + 1); got != http.StatusOK {
-				t.Fatalf("stranger %d: %d", n+1, got)
+			if got := pair(n + 1); got != http.StatusOK {
+				t.Fatalf("unknown client %d: %d, want 200", n+1, got)
 			}
 		}
 		for what, got := range map[string]int{
-			"stranger 31":                 stranger(31),
-			"a client with another token": c.knockFrom(office, c.client.path, peer.NewToken()),
-			"a device with another token": c.knockFrom(office, c.device.path, peer.NewToken()),
+			"stranger 31":                 pair(31),
+			"a client with another token": c.connectStatus(office, c.client.path, peer.NewToken()),
+			"a device with another token": c.connectStatus(office, c.device.path, peer.NewToken()),
 		} {
 			if got != http.StatusTooManyRequests {
 				t.Errorf("%s: %d, want 429", what, got)
 			}
 		}
-		if got := c.knockFrom(office, c.client.path, c.client.token); got != http.StatusOK {
-			t.Errorf("the client after the strangers: %d", got)
+		if got := c.connectStatus(office, c.client.path, c.client.token); got != http.StatusOK {
+			t.Errorf("the client after the unknown clients: %d, want 200", got)
 		}
 	}
 }
 
-// A client that dials without end is stopped at its own limit, and no other is.
+// A client that keeps reconnecting is stopped at its own limit, and no other peer is affected.
 func TestConnectionsOfOneClient(t *testing.T) {
-	c := newCast(t, false, &stageDeal{})
+	c := newScenario(t, false, &testExchange{})
 	lim := DefaultLimits()
 	lim.ConnectionsPerMinute = 5
 	c.knock.SetLimits(lim)
 	for n := range 7 {
 		from := fmt.Sprint("203.0.113.", n) // wherever it comes from
-		if got, want := c.knockFrom(from, c.client.path, c.client.token), map[bool]int{true: 200, false: 429}[n < 5]; got != want {
+		if got, want := c.connectStatus(from, c.client.path, c.client.token), map[bool]int{true: 200, false: 429}[n < 5]; got != want {
 			t.Errorf("connection %d: %d, want %d", n+1, got, want)
 		}
 	}
-	if got := c.knockFrom("203.0.113.1", c.device.path, c.device.token); got != http.StatusOK {
-		t.Errorf("the device: %d", got)
+	if got := c.connectStatus("203.0.113.1", c.device.path, c.device.token); got != http.StatusOK {
+		t.Errorf("the device: %d, want 200", got)
 	}
 	lim.ConnectionsPerMinute = 0
 	c.knock.SetLimits(lim)
-	if got := c.knockFrom("203.0.113.1", c.client.path, c.client.token); got != http.StatusOK {
-		t.Errorf("without a limit: %d", got)
+	if got := c.connectStatus("203.0.113.1", c.client.path, c.client.token); got != http.StatusOK {
+		t.Errorf("without a limit: %d, want 200", got)
 	}
 }
 
 // Forty /64s of one /48 are one site, with a limit of its own.
 func TestSubscribersOfOneSite(t *testing.T) {
-	c := newCast(t, false, &stageDeal{})
+	c := newScenario(t, false, &testExchange{})
 	c.relay.SetLimits(relay.Limits{ConnectionsPerIP: 30, ConnectionsPerSite: 100})
 	taken := 0
 	for n := range 40 {
 		for range 10 {
 			from := fmt.Sprintf("2001:db8:1:%x::1", n)
-			if c.knockFrom(from, "/v1/address/"+stageAddress+"/request/"+stageID(1, c.now), peer.NewToken()) != http.StatusTooManyRequests {
+			if c.connectStatus(from, "/v1/address/"+simAddress+"/request/"+simID(1, c.now), peer.NewToken()) != http.StatusTooManyRequests {
 				taken++
 			}
 		}
@@ -112,19 +112,20 @@ func TestSubscribersOfOneSite(t *testing.T) {
 	if taken != 100 {
 		t.Errorf("%d connections of one /48 are taken, want 100", taken)
 	}
-	if got := c.knockFrom("2001:db8:2::1", c.client.path, peer.NewToken()); got != http.StatusUnauthorized {
-		t.Errorf("another site: %d", got)
+	if got := c.connectStatus("2001:db8:2::1", c.client.path, peer.NewToken()); got != http.StatusUnauthorized {
+		t.Errorf("another site: %d, want 401", got)
 	}
 }
 
-// A client has as many connections as it can have exchanges, and a few more. The next one is
-// told when to come again, and those that are there stay.
+// A client may have a few more connections than open exchanges. The next connection is refused with
+// Retry-After, and the existing ones stay open.
 func TestSocketsOfOneClient(t *testing.T) {
 	for _, functions := range []bool{false, true} {
 		for _, pairing := range []bool{false, true} {
-			c := newCast(t, functions, &stageDeal{pairing: pairing})
+			c := newScenario(t, functions, &testExchange{pairing: pairing})
 			lim := DefaultLimits()
-			lim.ClientOpenExchanges, lim.ConnectionsPerMinute = 3, 0
+			lim.ClientOpenExchanges = 3
+			lim.ConnectionsPerMinute = 0
 			c.knock.SetLimits(lim)
 			var open []gateway.Conn
 			for range 3 + spareConnections {
@@ -132,14 +133,14 @@ func TestSocketsOfOneClient(t *testing.T) {
 			}
 			res := c.asks("198.51.100.1", c.client.path, c.client.token)
 			if res.Status != http.StatusTooManyRequests || res.Header.Get("Retry-After") == "" {
-				t.Errorf("functions=%t pairing=%t: one more is answered with %d %s", functions, pairing, res.Status, res.Body)
+				t.Errorf("functions=%t pairing=%t: one more is answered with %d %s, want 429 with Retry-After", functions, pairing, res.Status, res.Body)
 			}
 			for _, conn := range open {
 				if c.conns[conn].closed {
-					t.Error("one that was there was closed")
+					t.Error("an existing connection was closed")
 				}
 			}
-			c.hangUp(open[0]) // which nobody reports
+			c.hangUp(open[0]) // the disconnect is not reported
 			c.ended = nil
 			c.now = c.now.Add(time.Minute)
 			c.dial(c.client.path, c.client.token)
@@ -152,8 +153,8 @@ func TestSocketsOfOneClient(t *testing.T) {
 
 // A resume that changes nothing writes nothing.
 func TestResumeIsARead(t *testing.T) {
-	x := &stageDeal{}
-	c := newCast(t, false, x)
+	x := &testExchange{}
+	c := newScenario(t, false, x)
 	var conns []gateway.Conn
 	for range maxConns {
 		conn := c.dial(c.client.path, c.client.token)
@@ -167,7 +168,7 @@ func TestResumeIsARead(t *testing.T) {
 			c.now = c.now.Add(time.Second)
 			c.frame(conn, string(x.frame(peer.Resume, "").Encode()))
 			if got := c.last(conn); !strings.Contains(got, `"state"`) {
-				t.Errorf("a resume is answered with %s", got)
+				t.Errorf("a resume is answered with %s, want a state frame", got)
 			}
 		}
 	}
@@ -179,6 +180,6 @@ func TestResumeIsARead(t *testing.T) {
 		c.frame(conns[0], string(x.frame(peer.Resume, "").Encode()))
 	}
 	if got := c.last(conns[0]); !strings.Contains(got, `"exchange":"open"`) {
-		t.Errorf("after three days of resumes: %s", got)
+		t.Errorf("after three days of resumes: %s, want the exchange open", got)
 	}
 }

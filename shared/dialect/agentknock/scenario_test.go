@@ -15,59 +15,59 @@ import (
 	"blindpost/shared/table"
 )
 
-const stageDevice = "01KJME0000DEV1CE0000000000"
+const simDevice = "01KJME0000DEV1CE0000000000"
 
-const stageAddress = "0123456789abcdef0123456789abcdef"
+const simAddress = "0123456789abcdef0123456789abcdef"
 
-// cast are a device and a client that play by the rules, over as many connections as
-// it takes.
-type cast struct {
-	*stage
-	device *actor
-	client *actor
-	deals  []*stageDeal
+// scenario adds a device and a client to a sim. Both follow the protocol, and reconnect as often as
+// needed to finish their exchanges.
+type scenario struct {
+	*sim
+	device    *actor
+	client    *actor
+	exchanges []*testExchange
 }
 
-// actor is one side.
+// actor is the simulated device or client.
 type actor struct {
 	name        string
 	path, token string
 	role        peer.Role
 	conn        gateway.Conn
-	// away reports whether it does not want to be connected now.
+	// away, if set, reports whether the actor should stay offline for now.
 	away func() bool
 	// out are frames to send on the connection.
 	out []peer.Frame
-	// hear takes a frame; resume says on a new connection what has to be said.
+	// hear handles a received frame. resume queues the frames that a new connection must send.
 	hear   func(peer.Frame)
 	resume func()
-	// sent, if set, is told what it has sent.
+	// sent, if set, is called after each frame that the actor sends.
 	sent func(peer.Frame)
 }
 
-// stageDeal is one exchange, as both sides know it.
-type stageDeal struct {
+// testExchange is one exchange, as both sides know it.
+type testExchange struct {
 	client, id string
 	pairing    bool
 	abort      bool // the client completes without waiting for a response
 	leave      bool // the client leaves when its request is accepted
 
-	// of the client
+	// The client's state.
 	acked, completed bool
 	response         string
-	// of the device
+	// The device's state.
 	taken       map[string]string // payloads, by kind
 	answered    bool
 	activated   bool
-	said        bool // its response
+	said        bool // the device has sent its response
 	gotReceipts map[string]bool
 }
 
-func (x *stageDeal) payload(kind string) string {
+func (x *testExchange) payload(kind string) string {
 	return fmt.Sprintf(`{"of":"%s %s", "twice":1,"twice":2}`, x.id, kind)
 }
 
-func (x *stageDeal) frame(typ, kind string) peer.Frame {
+func (x *testExchange) frame(typ, kind string) peer.Frame {
 	f := peer.Frame{Type: typ, ClientID: x.client, RequestID: x.id, Kind: kind}
 	if typ == peer.Message {
 		f.Payload = []byte(x.payload(kind))
@@ -75,17 +75,18 @@ func (x *stageDeal) frame(typ, kind string) peer.Frame {
 	return f
 }
 
-func stageID(n int, at time.Time) string {
+func simID(n int, at time.Time) string {
 	var id ulid.ULID
 	_ = id.SetTime(ulid.Timestamp(at))
-	id[14], id[15] = byte(n>>8), byte(n)
+	id[14] = byte(n >> 8)
+	id[15] = byte(n)
 	return id.String()
 }
 
-// newCast sets the scene: a device that is claimed and has a client, unless the story
-// is about pairing.
-func newCast(t testing.TB, functions bool, deals ...*stageDeal) *cast {
-	c := &cast{stage: newStage(t, functions), deals: deals}
+// newScenario returns a scenario with a claimed device. The client is already enrolled, unless the
+// first exchange is a pairing.
+func newScenario(t testing.TB, functions bool, exchanges ...*testExchange) *scenario {
+	c := &scenario{sim: newSim(t, functions), exchanges: exchanges}
 	token := peer.NewToken()
 	hash, _ := hashToken(token)
 	ctx := t.Context()
@@ -95,55 +96,60 @@ func newCast(t testing.TB, functions bool, deals ...*stageDeal) *cast {
 			t.Fatal(err)
 		}
 	}
-	must(c.knock.registry.claim(ctx, stageDevice, hash, netip.Addr{}, func() error { return nil }))
-	m, err := c.relay.GetMember(ctx, groupOf(stageDevice), deviceMember)
+	must(c.knock.registry.claim(ctx, simDevice, hash, netip.Addr{}, func() error { return nil }))
+	m, err := c.relay.GetMember(ctx, groupOf(simDevice), deviceMember)
 	must(err)
-	must(c.knock.registry.setAddress(ctx, m, stageAddress))
+	must(c.knock.registry.setAddress(ctx, m, simAddress))
 	must(c.knock.registry.setPush(ctx, m, "fid"))
-	c.device = &actor{name: "device", path: "/v1/device/" + stageDevice, token: token, role: peer.DeviceRole}
-	c.device.hear, c.device.resume = c.deviceHears, c.deviceResumes
+	c.device = &actor{name: "device", path: "/v1/device/" + simDevice, token: token, role: peer.DeviceRole}
+	c.device.hear = c.deviceHears
+	c.device.resume = c.deviceResumes
 
-	client := stageID(200, c.now)
+	client := simID(200, c.now)
 	c.client = &actor{name: "client", token: peer.NewToken(), role: peer.ClientRole}
-	c.client.hear, c.client.resume = c.clientHears, c.clientResumes
-	c.client.path = "/v1/device/" + stageDevice + "/client/" + client
-	for i, x := range deals {
-		x.client, x.id = client, stageID(i+1, c.now)
-		x.taken, x.gotReceipts = map[string]string{}, map[string]bool{}
+	c.client.hear = c.clientHears
+	c.client.resume = c.clientResumes
+	c.client.path = "/v1/device/" + simDevice + "/client/" + client
+	for i, x := range exchanges {
+		x.client = client
+		x.id = simID(i+1, c.now)
+		x.taken = map[string]string{}
+		x.gotReceipts = map[string]bool{}
 		if x.pairing {
 			x.id = client
-			c.client.path = "/v1/address/" + stageAddress + "/request/" + client
+			c.client.path = "/v1/address/" + simAddress + "/request/" + client
 		}
 	}
-	if !deals[0].pairing {
+	if !exchanges[0].pairing {
 		hash, _ := hashToken(c.client.token)
-		a := &attempt{Address: stageAddress, Token: hash}
-		h := deviceKeys{stageDevice, m.Generation}
+		a := &attempt{Address: simAddress, Token: hash}
+		h := deviceKeys{simDevice, m.Generation}
 		record := a.client(client)
 		record.State = stateActive
 		_, err := c.durable.Write(ctx, table.Op{Action: table.Put, Key: h.clientKey(client), Set: record.attrs()})
 		must(err)
 	}
-	c.crashAt, c.ops = 0, 0
+	c.crashAt = 0
+	c.ops = 0
 	return c
 }
 
-func (c *cast) deal(id string) *stageDeal {
-	i := slices.IndexFunc(c.deals, func(x *stageDeal) bool { return x.id == id })
+func (c *scenario) findExchange(id string) *testExchange {
+	i := slices.IndexFunc(c.exchanges, func(x *testExchange) bool { return x.id == id })
 	if i < 0 {
 		c.t.Fatalf("a frame is about %s, which is unknown", id)
 	}
-	return c.deals[i]
+	return c.exchanges[i]
 }
 
 func (a *actor) send(f peer.Frame) { a.out = append(a.out, f) }
 
-func (c *cast) clientResumes() {
-	for _, x := range c.deals {
+func (c *scenario) clientResumes() {
+	for _, x := range c.exchanges {
 		switch {
 		case x.completed:
 		case x.response != "":
-			// Whether the ack has arrived it cannot know.
+			// The client cannot know whether its ack arrived.
 			c.client.send(x.frame(peer.Ack, peer.Response))
 			c.client.send(x.frame(peer.Message, peer.Completion))
 		case x.abort && x.acked:
@@ -156,8 +162,8 @@ func (c *cast) clientResumes() {
 	}
 }
 
-func (c *cast) clientHears(f peer.Frame) {
-	x := c.deal(f.RequestID)
+func (c *scenario) clientHears(f peer.Frame) {
+	x := c.findExchange(f.RequestID)
 	switch f.Type {
 	case peer.Ack:
 		if f.Kind == peer.Completion {
@@ -171,7 +177,8 @@ func (c *cast) clientHears(f peer.Frame) {
 		}
 		if first && x.leave {
 			c.hangUp(c.client.conn)
-			c.client.conn, c.client.out = "", nil
+			c.client.conn = ""
+			c.client.out = nil
 		}
 	case peer.Receipt:
 		if f.Kind == peer.Request && !x.acked {
@@ -181,19 +188,20 @@ func (c *cast) clientHears(f peer.Frame) {
 	case peer.State:
 		x.acked = true
 	case peer.Message:
-		if x.response != "" && x.response != string(f.Payload) || string(f.Payload) != x.payload(peer.Response) {
-			c.t.Errorf("the response to %s is %s", x.id, f.Payload)
+		if (x.response != "" && x.response != string(f.Payload)) || string(f.Payload) != x.payload(peer.Response) {
+			c.t.Errorf("the response to %s is %s, want the payload that the device sent", x.id, f.Payload)
 		}
-		x.acked, x.response = true, string(f.Payload)
+		x.acked = true
+		x.response = string(f.Payload)
 		c.client.send(x.frame(peer.Ack, peer.Response))
 		c.client.send(x.frame(peer.Message, peer.Completion))
 	default:
-		c.t.Errorf("the client is told %s", f)
+		c.t.Errorf("the client received the unexpected frame %s", f)
 	}
 }
 
-func (c *cast) deviceResumes() {
-	for _, x := range c.deals {
+func (c *scenario) deviceResumes() {
+	for _, x := range c.exchanges {
 		if x.pairing && x.taken[peer.Request] != "" && !x.activated {
 			c.device.send(peer.Frame{Type: peer.SetClientState, ClientID: x.client, State: "active"})
 		}
@@ -203,28 +211,28 @@ func (c *cast) deviceResumes() {
 	}
 }
 
-func (c *cast) deviceHears(f peer.Frame) {
+func (c *scenario) deviceHears(f peer.Frame) {
 	switch f.Type {
 	case peer.PushRegistration, peer.CaughtUp:
 		return
 	case peer.ClientState:
-		for _, x := range c.deals {
+		for _, x := range c.exchanges {
 			x.activated = true
 		}
 		return
 	case peer.Error:
-		c.t.Errorf("the device is told %s", f)
+		c.t.Errorf("the device received the unexpected frame %s", f)
 		return
 	}
-	x := c.deal(f.RequestID)
+	x := c.findExchange(f.RequestID)
 	switch {
 	case f.Type == peer.Message:
 		before, again := x.taken[f.Kind]
-		if again && before != string(f.Payload) || string(f.Payload) != x.payload(f.Kind) {
-			c.t.Errorf("the %s of %s is %s", f.Kind, x.id, f.Payload)
+		if (again && before != string(f.Payload)) || string(f.Payload) != x.payload(f.Kind) {
+			c.t.Errorf("the %s of %s is %s, want the payload that the client sent", f.Kind, x.id, f.Payload)
 		}
 		if f.AddressID != "" != x.pairing {
-			c.t.Errorf("the %s of %s has the address %q", f.Kind, x.id, f.AddressID)
+			c.t.Errorf("the %s of %s has the address %q, want one only for a pairing", f.Kind, x.id, f.AddressID)
 		}
 		if f.Kind == peer.Completion && x.taken[peer.Request] == "" {
 			c.t.Errorf("the completion of %s came before its request", x.id)
@@ -238,22 +246,22 @@ func (c *cast) deviceHears(f peer.Frame) {
 			}
 			c.device.send(x.frame(peer.Message, peer.Response))
 		}
-	case f.Type == peer.Ack || f.Type == peer.Inactive && x.abort:
-		x.answered = true // or refused, which is as good
+	case f.Type == peer.Ack || (f.Type == peer.Inactive && x.abort):
+		x.answered = true // a refusal also ends the retries
 	case f.Type == peer.Receipt:
 	default:
-		c.t.Errorf("the device is told %s", f)
+		c.t.Errorf("the device received the unexpected frame %s", f)
 	}
 }
 
 // remembers reports whether the relay has accepted the request of an exchange.
-func (c *cast) remembers(x *stageDeal) bool {
+func (c *scenario) remembers(x *testExchange) bool {
 	return slices.ContainsFunc(c.everything(devicePartition), func(it table.Item) bool { return it.Key.Sort == exchangeSort+x.id })
 }
 
-// done reports whether all has happened that is to happen.
-func (c *cast) done() bool {
-	for _, x := range c.deals {
+// done reports whether all exchanges have finished and nothing is left to send.
+func (c *scenario) done() bool {
+	for _, x := range c.exchanges {
 		if !x.completed || x.taken[peer.Completion] == "" || (!x.abort && !x.answered) {
 			return false
 		}
@@ -262,15 +270,17 @@ func (c *cast) done() bool {
 }
 
 // turn lets an actor do one thing: dial, read, or send.
-func (c *cast) turn(a *actor) bool {
+func (c *scenario) turn(a *actor) bool {
 	if a.conn != "" && c.conns[a.conn].closed {
-		a.conn, a.out = "", nil
+		a.conn = ""
+		a.out = nil
 	}
 	if a.conn == "" {
 		if a.away != nil && a.away() {
 			return false
 		}
-		if a.conn = c.dial(a.path, a.token); a.conn != "" {
+		a.conn = c.dial(a.path, a.token)
+		if a.conn != "" {
 			a.resume()
 		}
 		return true
@@ -298,8 +308,8 @@ func (c *cast) turn(a *actor) bool {
 	return true
 }
 
-// play goes on until all is done and quiet.
-func (c *cast) play() {
+// play runs both actors and the background jobs until all exchanges have finished.
+func (c *scenario) play() {
 	for range 2000 {
 		c.now = c.now.Add(time.Millisecond)
 		if c.turn(c.client) || c.turn(c.device) || c.work() {
@@ -309,27 +319,27 @@ func (c *cast) play() {
 			return
 		}
 		if !c.pass() {
-			c.t.Fatalf("nothing happens any more, and it is not done: client %+v, device %+v, deal %+v", c.client, c.device, c.deals[0])
+			c.t.Fatalf("the scenario is stuck: client %+v, device %+v, exchange %+v", c.client, c.device, c.exchanges[0])
 		}
 	}
-	c.t.Fatal("it goes on for ever")
+	c.t.Fatal("the scenario did not finish in 2000 steps")
 }
 
-// check holds the promises against what is left.
-func (c *cast) check() {
+// check verifies the delivery guarantees against the final state.
+func (c *scenario) check() {
 	for c.turn(c.client) || c.turn(c.device) || c.work() {
 		continue
 	}
-	if _, _, u := c.stored(); u.Open != int64(len(c.deals)) {
-		c.t.Errorf("%d exchanges were counted as %d", len(c.deals), u.Open)
+	if _, _, u := c.stored(); u.Open != int64(len(c.exchanges)) {
+		c.t.Errorf("%d exchanges were counted as %d", len(c.exchanges), u.Open)
 	}
 	payloads, open, u := c.recounted()
 	if payloads != 0 || open != 0 || u.Open != 0 || u.Bytes != 0 {
-		c.t.Errorf("%d payloads and %d open exchanges are left, the counters are %+v", payloads, open, u)
+		c.t.Errorf("%d payloads and %d open exchanges are left, the counters are %+v, want all zero", payloads, open, u)
 	}
-	for _, x := range c.deals {
+	for _, x := range c.exchanges {
 		if !x.abort && x.response != x.payload(peer.Response) {
-			c.t.Errorf("the client of %s has the response %q", x.id, x.response)
+			c.t.Errorf("the client of %s has the response %q, want the payload that the device sent", x.id, x.response)
 		}
 		it := c.everything(devicePartition)
 		i := slices.IndexFunc(it, func(it table.Item) bool { return it.Key.Sort == exchangeSort+x.id })
@@ -340,10 +350,10 @@ func (c *cast) check() {
 		r := recordFrom(x.id, it[i].Attrs)
 		want := Exchange{Settled, Delivered, Delivered, Delivered}
 		if r.Exchange != want && !(x.abort && r.Phase == Settled) {
-			c.t.Errorf("%s is %v", x.id, r.Exchange)
+			c.t.Errorf("exchange %s is %v, want %v", x.id, r.Exchange, want)
 		}
 	}
-	// A device that comes again is sent nothing.
+	// A device that reconnects is sent no message.
 	c.hangUp(c.device.conn)
 	for c.work() {
 		continue
@@ -353,19 +363,19 @@ func (c *cast) check() {
 		continue
 	}
 	if got := c.conns[again].inbox; len(got) != 2 || !strings.Contains(got[1], peer.CaughtUp) {
-		c.t.Errorf("in the end the device is still sent %s", got)
+		c.t.Errorf("in the end the device is still sent %s, want only push_registration and caught_up", got)
 	}
 }
 
-func (s *stage) wantLast(id gateway.Conn, f peer.Frame) {
+func (s *sim) wantLast(id gateway.Conn, f peer.Frame) {
 	s.t.Helper()
 	if got := s.last(id); got != string(f.Encode()) {
-		s.t.Errorf("the last frame is %s, not %s", got, f)
+		s.t.Errorf("the last frame is %s, want %s", got, f)
 	}
 }
 
-// stored describes what is stored of a device, without what may stay.
-func (s *stage) stored() (payloads, open int, u usage) {
+// stored counts the device's stored payloads and open exchanges, and returns its usage counters.
+func (s *sim) stored() (payloads, open int, u usage) {
 	for _, it := range s.everything(devicePartition) {
 		switch {
 		case strings.HasPrefix(it.Key.Sort, payloadSort):
@@ -379,9 +389,9 @@ func (s *stage) stored() (payloads, open int, u usage) {
 	return payloads, open, u
 }
 
-// recounted is stored, after a recount.
-func (s *stage) recounted() (payloads, open int, u usage) {
-	_, h, err := s.knock.store.deviceOfGroup(s.t.Context(), groupOf(stageDevice))
+// recounted is like stored, but runs a recount first.
+func (s *sim) recounted() (payloads, open int, u usage) {
+	_, h, err := s.knock.store.deviceOfGroup(s.t.Context(), groupOf(simDevice))
 	if err == nil {
 		_, err = s.knock.store.recount(s.t.Context(), h, zeroID)
 	}

@@ -12,15 +12,15 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// settle does what is due in the background.
-func (s *stage) settle() {
+// settle handles all pending disconnects and due jobs.
+func (s *sim) settle() {
 	for s.work() {
 		continue
 	}
 }
 
 // last is the last frame on a connection.
-func (s *stage) last(c gateway.Conn) string {
+func (s *sim) last(c gateway.Conn) string {
 	inbox := s.conns[c].inbox
 	if len(inbox) == 0 {
 		return ""
@@ -29,7 +29,7 @@ func (s *stage) last(c gateway.Conn) string {
 }
 
 // count is how many messages of a kind came on a connection.
-func (s *stage) count(c gateway.Conn, kind string) (n int) {
+func (s *sim) count(c gateway.Conn, kind string) (n int) {
 	for _, text := range s.conns[c].inbox {
 		if strings.Contains(text, `"type":"message"`) && strings.Contains(text, `"kind":"`+kind+`"`) {
 			n++
@@ -48,37 +48,46 @@ func TestStrangersLeaveRoom(t *testing.T) {
 		open   int
 		code   string // of the first refusal
 	}{
-		{"open exchanges", 1, func(l *Limits) { l.DeviceOpenExchanges, l.DeviceExchangesPerMinute = 40, 0 }, 10, ""},
-		{"few open exchanges", 1, func(l *Limits) { l.DeviceOpenExchanges, l.DeviceExchangesPerMinute = 12, 0 }, 8, ""},
-		{"stored bytes", 100 << 10, func(l *Limits) { l.DeviceStoredBytes, l.DeviceExchangesPerMinute = 2<<20, 0 }, 5, ""},
+		{"open exchanges", 1, func(l *Limits) {
+			l.DeviceOpenExchanges = 40
+			l.DeviceExchangesPerMinute = 0
+		}, 10, ""},
+		{"few open exchanges", 1, func(l *Limits) {
+			l.DeviceOpenExchanges = 12
+			l.DeviceExchangesPerMinute = 0
+		}, 8, ""},
+		{"stored bytes", 100 << 10, func(l *Limits) {
+			l.DeviceStoredBytes = 2 << 20
+			l.DeviceExchangesPerMinute = 0
+		}, 5, ""},
 		{"rate", 1, func(l *Limits) { l.DeviceExchangesPerMinute = 40 }, 10, codeRateLimited},
 	} {
 		t.Run(k.name, func(t *testing.T) {
-			x := &stageDeal{}
-			c := newCast(t, true, x)
+			x := &testExchange{}
+			c := newScenario(t, true, x)
 			lim := DefaultLimits()
 			k.limits(&lim)
 			c.knock.SetLimits(lim)
 			for n := range 20 {
-				answer := c.begins(c.newStranger(n+1), fmt.Sprintf("203.0.113.%d", n%4), k.size)
+				answer := c.begins(c.newPairingClient(n+1), fmt.Sprintf("203.0.113.%d", n%4), k.size)
 				if !strings.Contains(answer, `"ack"`) && (k.code == "" || !strings.Contains(answer, k.code)) {
-					t.Errorf("stranger %d is told %s", n, answer)
+					t.Errorf("unknown client %d received %s, want an ack or the expected refusal", n, answer)
 				}
 			}
 			if _, open, u := c.recounted(); open != k.open || u.Open != int64(k.open) {
 				t.Errorf("%d pairings are open, counted %d, want %d", open, u.Open, k.open)
 			}
-			x.id = stageID(100, c.now)
+			x.id = simID(100, c.now)
 			client := c.dial(c.client.path, c.client.token)
 			c.frame(client, string(x.frame(peer.Message, peer.Request).Encode()))
 			if got := c.last(client); !strings.Contains(got, `"ack"`) {
-				t.Errorf("a client that is enrolled is told %s", got)
+				t.Errorf("a client that is enrolled received %s, want an ack", got)
 			}
-			// What has expired gives the room back.
+			// Expired pairings no longer count against the limits.
 			c.now = c.now.Add(lim.ExchangeTTL + time.Second)
 			c.pairs(150, "203.0.113.9")
 			if _, open, _ := c.stored(); open != 1 {
-				t.Errorf("a day later %d are open", open)
+				t.Errorf("a day later %d exchanges are open, want 1", open)
 			}
 		})
 	}
@@ -86,49 +95,49 @@ func TestStrangersLeaveRoom(t *testing.T) {
 
 // Enrolled clients that have used up the limits of the device leave no room for a pairing.
 func TestNoRoomForAPairing(t *testing.T) {
-	x, y := &stageDeal{}, &stageDeal{}
-	c := newCast(t, true, x, y)
+	x, y := &testExchange{}, &testExchange{}
+	c := newScenario(t, true, x, y)
 	lim := DefaultLimits()
 	lim.DeviceOpenExchanges = 2
 	c.knock.SetLimits(lim)
 	client := c.dial(c.client.path, c.client.token)
-	for _, x := range c.deals {
+	for _, x := range c.exchanges {
 		c.frame(client, string(x.frame(peer.Message, peer.Request).Encode()))
 	}
-	if got := c.begins(c.newStranger(50), "203.0.113.9", 1); !strings.Contains(got, codeCapacityExceeded) {
-		t.Errorf("a pairing is told %s", got)
+	if got := c.begins(c.newPairingClient(50), "203.0.113.9", 1); !strings.Contains(got, codeCapacityExceeded) {
+		t.Errorf("a pairing received %s, want a capacity error", got)
 	}
 	if _, open, _ := c.stored(); open != 2 {
-		t.Errorf("%d are open", open)
+		t.Errorf("%d exchanges are open, want 2", open)
 	}
 }
 
-// The device can answer a pairing even when strangers have used up the share of pairings.
+// The device can answer a pairing even when unknown clients have used up the share of pairings.
 func TestStrangersDoNotSilenceTheDevice(t *testing.T) {
-	c := newCast(t, true, &stageDeal{})
+	c := newScenario(t, true, &testExchange{})
 	lim := DefaultLimits()
 	lim.DeviceStoredBytes = 1 << 20
 	c.knock.SetLimits(lim)
 	device := c.dial(c.device.path, c.device.token)
 	c.settle()
-	var last *stranger
+	var last *pairingClient
 	for n := range 6 {
-		last = c.newStranger(n + 1)
+		last = c.newPairingClient(n + 1)
 		c.begins(last, "203.0.113.9", 100<<10)
 	}
 	c.frame(device, last.frame(peer.Message, peer.Response, 200<<10))
 	if got := c.last(device); !strings.Contains(got, `"ack"`) {
-		t.Errorf("the device is told %s", got)
+		t.Errorf("the device received %s, want an ack", got)
 	}
 }
 
-// Two connections of one client resume and send again by turns. The device is sent what
-// it has not acked once more, and not each time.
+// Two connections of one client take turns to resume and to repeat a message. The device is sent an
+// unacknowledged message only once more, and not each time.
 func TestDeviceIsNotFlooded(t *testing.T) {
 	for _, functions := range []bool{false, true} {
 		for _, pairing := range []bool{false, true} {
-			x := &stageDeal{pairing: pairing}
-			c := newCast(t, functions, x)
+			x := &testExchange{pairing: pairing}
+			c := newScenario(t, functions, x)
 			device := c.dial(c.device.path, c.device.token)
 			c.settle()
 			two := [2]gateway.Conn{c.dial(c.client.path, c.client.token), c.dial(c.client.path, c.client.token)}
@@ -143,27 +152,27 @@ func TestDeviceIsNotFlooded(t *testing.T) {
 			}
 			flood(x.frame(peer.Message, peer.Request), x.frame(peer.Resume, ""))
 			if n := c.count(device, peer.Request); n != 2 {
-				t.Errorf("functions=%t pairing=%t: the device is sent its request %d times", functions, pairing, n)
+				t.Errorf("functions=%t pairing=%t: the device is sent its request %d times, want 2", functions, pairing, n)
 			}
 			c.frame(device, string(x.frame(peer.Ack, peer.Request).Encode()))
 			flood(x.frame(peer.Message, peer.Completion))
 			if n := c.count(device, peer.Completion); n != 2 {
-				t.Errorf("functions=%t pairing=%t: the device is sent its completion %d times", functions, pairing, n)
+				t.Errorf("functions=%t pairing=%t: the device is sent its completion %d times, want 2", functions, pairing, n)
 			}
 		}
 	}
 }
 
-// What the address makes larger than a frame is refused, on whatever connection it
-// comes, and said so; the device is never sent a frame that it cannot take.
+// A pairing message that exceeds the frame limit once the address is added is refused with an
+// error, on any connection. The device is never sent an oversized frame.
 func TestTooLargeWithTheAddress(t *testing.T) {
 	for _, k := range []string{peer.Request, peer.Completion} {
 		for _, enrolled := range []bool{false, true} {
 			if enrolled && k == peer.Request {
 				continue
 			}
-			x := &stageDeal{pairing: true}
-			c := newCast(t, true, x)
+			x := &testExchange{pairing: true}
+			c := newScenario(t, true, x)
 			device := c.dial(c.device.path, c.device.token)
 			c.settle()
 			client := c.dial(c.client.path, c.client.token)
@@ -173,7 +182,7 @@ func TestTooLargeWithTheAddress(t *testing.T) {
 			}
 			if enrolled {
 				c.frame(device, string(peer.Frame{Type: peer.SetClientState, ClientID: x.client, State: "active"}.Encode()))
-				client = c.dial("/v1/device/"+stageDevice+"/client/"+x.client, c.client.token)
+				client = c.dial("/v1/device/"+simDevice+"/client/"+x.client, c.client.token)
 			}
 			f := x.frame(peer.Message, k)
 			f.Payload = []byte(`""`)
@@ -182,25 +191,25 @@ func TestTooLargeWithTheAddress(t *testing.T) {
 			got := c.last(client)
 			for _, part := range []string{`"error":"INVALID_FRAME"`, `"retryable":false`, `"kind":"` + k + `"`, x.id} {
 				if !strings.Contains(got, part) {
-					t.Errorf("%s enrolled=%t: the client is told %.300s, without %s", k, enrolled, got, part)
+					t.Errorf("%s enrolled=%t: the client received %.300s, without %s", k, enrolled, got, part)
 				}
 			}
 			if c.conns[client].code != gateway.CloseTooLarge {
-				t.Errorf("%s enrolled=%t: closed with %d", k, enrolled, c.conns[client].code)
+				t.Errorf("%s enrolled=%t: closed with %d, want 1009", k, enrolled, c.conns[client].code)
 			}
 			if n := c.count(device, k); n != 0 {
-				t.Errorf("%s enrolled=%t: the device is sent %d", k, enrolled, n)
+				t.Errorf("%s enrolled=%t: the device received %d such messages, want 0", k, enrolled, n)
 			}
 		}
 	}
 }
 
-// Guesses are counted, of addresses and of tokens, and only guesses.
+// Guesses of addresses and tokens are rate-limited, and other calls do not count as guesses.
 func TestGuessesAreLimited(t *testing.T) {
-	c := newCast(t, true, &stageDeal{})
+	c := newScenario(t, true, &testExchange{})
 	ask := func(verb, token, body string) (int, float64) {
 		t.Helper()
-		status, got, header := c.ask("POST", stageDevice+"/"+verb, token, jsonType, body)
+		status, got, header := c.ask("POST", simDevice+"/"+verb, token, jsonType, body)
 		wait, _ := got["retry_after_ms"].(float64)
 		if status == http.StatusTooManyRequests && header.Get("Retry-After") == "" {
 			t.Error("there is no Retry-After")
@@ -210,44 +219,44 @@ func TestGuessesAreLimited(t *testing.T) {
 	address := func(n int) string { return fmt.Sprintf(`{"address_id":"%032x"}`, n) }
 	for n := range 10 {
 		if status, _ := ask("address", c.device.token, address(n)); status != 200 {
-			t.Fatalf("address %d: %d", n, status)
+			t.Fatalf("address %d: %d, want 200", n, status)
 		}
 	}
 	c.now = c.now.Add(20 * time.Second)
 	if status, wait := ask("address", c.device.token, address(10)); status != 429 || wait != 40000 {
-		t.Errorf("one address more: %d, to wait %v", status, wait)
+		t.Errorf("one more address: status %d, retry after %v ms, want 429 and 40000", status, wait)
 	}
 	if status, _ := ask("address", c.device.token, address(9)); status != 200 {
-		t.Errorf("its own address: %d", status)
+		t.Errorf("its own address: %d, want 200", status)
 	}
 	for n := range 30 {
 		if status, _ := ask("push", peer.NewToken(), `{"fid":"f"}`); status != 401 {
-			t.Fatalf("wrong token %d: %d", n, status)
+			t.Fatalf("wrong token %d: %d, want 401", n, status)
 		}
 	}
 	if status, wait := ask("push", peer.NewToken(), `{"fid":"f"}`); status != 429 || wait != 60000 {
-		t.Errorf("one wrong token more: %d, to wait %v", status, wait)
+		t.Errorf("one more wrong token: status %d, retry after %v ms, want 429 and 60000", status, wait)
 	}
 	if status, _ := ask("push", c.device.token, `{"fid":"f"}`); status != 200 {
-		t.Errorf("the device itself: %d", status)
+		t.Errorf("the device itself: %d, want 200", status)
 	}
 	c.now = c.now.Add(time.Minute)
 	if status, _ := ask("address", c.device.token, address(11)); status != 200 {
-		t.Errorf("a minute later: %d", status)
+		t.Errorf("a minute later: %d, want 200", status)
 	}
 }
 
-// A slash that is escaped is no slash.
+// An escaped slash does not separate path segments.
 func TestEscapedSlash(t *testing.T) {
-	c := newCast(t, false, &stageDeal{})
+	c := newScenario(t, false, &testExchange{})
 	for _, path := range []string{"%2Fsubscription/status", "%2fsubscription/status", "/subscription%2Fstatus"} {
-		r := httptest.NewRequest("POST", "/v1/device/"+stageDevice+path, strings.NewReader(`{}`))
+		r := httptest.NewRequest("POST", "/v1/device/"+simDevice+path, strings.NewReader(`{}`))
 		r.Header.Set("Authorization", "Bearer "+c.device.token)
 		r.Header.Set("Content-Type", jsonType)
 		w := httptest.NewRecorder()
 		c.knock.ServeHTTP(w, r)
 		if w.Code != http.StatusNotFound {
-			t.Errorf("%s: %d %s", path, w.Code, w.Body)
+			t.Errorf("POST %s = %d %s, want 404", path, w.Code, w.Body)
 		}
 	}
 }

@@ -22,36 +22,36 @@ import (
 	twotables "blindpost/shared/table/route"
 )
 
-// stage is a relay without any concurrency: a table, a front and a queue that do one
-// thing after another, and can die before or after any of them.
-type stage struct {
+// sim runs the relay without any concurrency. Its table, front and queue perform one operation at a
+// time, and the process can crash before or after any operation.
+type sim struct {
 	t testing.TB
-	// functions is how Lambda runs handlers: a crash ends one of them, which is tried
-	// again. Else a crash ends the process: connections and jobs are gone.
+	// functions selects Lambda's behaviour: a crash ends one handler, which is then retried.
+	// Otherwise a crash ends the whole process, and its connections and jobs are lost.
 	functions bool
 
 	now     time.Time
 	durable *mem.Table
-	memory  *mem.Table // what dies with the process
+	memory  *mem.Table // items that are lost when the process dies
 	relay   *relay.Relay
 	knock   *Dialect
 
-	conns  map[gateway.Conn]*stageConn
+	conns  map[gateway.Conn]*simConn
 	jobs   []queue.Job
-	ended  []gateway.Conn // whose Disconnect is to come
+	ended  []gateway.Conn // connections whose Disconnect event is pending
 	pushes []push.Notification
 	serial int
 
-	// ops counts what was done since crashAt was set; the one with that number crashes,
-	// having had its effect or not.
+	// ops counts operations. The one with the number crashAt crashes, after taking effect if
+	// afterEffect is set.
 	ops         int
 	writes      int // operations that write
 	crashAt     int
 	afterEffect bool
 	dead        bool
 
-	// failAt is the operation, counted as those above, that fails, having had its effect or
-	// not; then failed is called.
+	// failAt is the number of an operation that returns an error, after taking effect if
+	// afterEffect is set. It also calls failed.
 	failAt int
 	failed func()
 
@@ -59,56 +59,57 @@ type stage struct {
 	stallAt   int
 	meanwhile func()
 
-	// beforeGet, if set, is called before an item is read: what another process does.
+	// beforeGet, if set, is called before an item is read, to simulate another process.
 	beforeGet func(table.Key)
 	// around, if set, wraps the table of the next process.
 	around func(table.Table) table.Table
 }
 
-// stageConn is a connection as the front knows it.
-type stageConn struct {
+// simConn is a connection as the front knows it.
+type simConn struct {
 	open, closed bool
 	code         gateway.CloseCode
 	inbox        []string
-	// lasts, if not 0, is the number of posts before it is gone, which is not reported.
+	// lasts, if not 0, is the number of posts after which the connection ends without a Disconnect event.
 	lasts int
 	// full says that its peer does not read, so the front refuses every post.
 	full bool
 }
 
-// stageStart is when all begins.
-var stageStart = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+// simStart is the initial time of the simulated clock.
+var simStart = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
 var (
 	errCrash   = errors.New("crashed")
 	errTrouble = errors.New("trouble")
 )
 
-func newStage(t testing.TB, functions bool) *stage {
-	s := &stage{t: t, functions: functions, now: stageStart, conns: map[gateway.Conn]*stageConn{}}
+func newSim(t testing.TB, functions bool) *sim {
+	s := &sim{t: t, functions: functions, now: simStart, conns: map[gateway.Conn]*simConn{}}
 	s.durable = mem.New(s.clock)
 	s.start()
 	return s
 }
 
-func (s *stage) clock() time.Time { return s.now }
+func (s *sim) clock() time.Time { return s.now }
 
 // start starts a process.
-func (s *stage) start() {
+func (s *sim) start() {
 	s.memory = mem.New(s.clock)
 	s.relay, s.knock = s.process()
 }
 
 // process makes a process, which shares the tables with others.
-func (s *stage) process() (*relay.Relay, *Dialect) {
+func (s *sim) process() (*relay.Relay, *Dialect) {
 	split := []string{relay.ConnPartition, relay.AddressPartition, SocketPartition}
 	o := relay.Options{
-		Table: stageTable{s, twotables.New(s.memory, split, s.durable)}, Queue: stageQueue{s}, Front: stageFront{s}, Pusher: stagePusher{s},
+		Table: simTable{s, twotables.New(s.memory, split, s.durable)}, Queue: simQueue{s}, Front: simFront{s}, Pusher: simPusher{s},
 		Log: slog.New(slog.DiscardHandler), Now: s.clock, Random: rand.Reader,
 		NewID: func() string { s.serial++; return fmt.Sprint("id", s.serial) },
 	}
 	if s.functions {
-		o.Distributed, o.ConnRecordTTL = true, 3*time.Hour
+		o.Distributed = true
+		o.ConnRecordTTL = 3 * time.Hour
 	}
 	if s.around != nil {
 		o.Table = s.around(o.Table)
@@ -120,14 +121,15 @@ func (s *stage) process() (*relay.Relay, *Dialect) {
 }
 
 // op runs one operation, unless the process dies first or the context has ended.
-func (s *stage) op(ctx context.Context, do func() error, writes ...table.Op) error {
+func (s *sim) op(ctx context.Context, do func() error, writes ...table.Op) error {
 	if s.dead {
 		return errCrash
 	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if s.ops++; s.ops == s.stallAt {
+	s.ops++
+	if s.ops == s.stallAt {
 		s.meanwhile()
 	}
 	if s.ops == s.failAt {
@@ -148,7 +150,7 @@ func (s *stage) op(ctx context.Context, do func() error, writes ...table.Op) err
 }
 
 // revive brings a process back after a crash and reports whether there was one.
-func (s *stage) revive() bool {
+func (s *sim) revive() bool {
 	if !s.dead {
 		return false
 	}
@@ -159,7 +161,8 @@ func (s *stage) revive() bool {
 	for _, c := range s.conns {
 		c.closed = true
 	}
-	s.jobs, s.ended = nil, nil
+	s.jobs = nil
+	s.ended = nil
 	s.start()
 	y := s.relay.NewRecovery(true)
 	items := s.everything(relay.GroupPrefix)
@@ -176,12 +179,12 @@ func (s *stage) revive() bool {
 
 // everything reads the items of the devices of the test, by the prefix of the
 // partition.
-func (s *stage) everything(prefix string) []table.Item {
-	partitions := []string{prefix + groupOf(stageDevice)}
+func (s *sim) everything(prefix string) []table.Item {
+	partitions := []string{prefix + groupOf(simDevice)}
 	if prefix == devicePartition {
 		partitions = nil
 		for n := range s.serial + 1 {
-			partitions = append(partitions, fmt.Sprintf("%s%s/id%d", prefix, stageDevice, n))
+			partitions = append(partitions, fmt.Sprintf("%s%s/id%d", prefix, simDevice, n))
 		}
 	}
 	var all []table.Item
@@ -196,7 +199,7 @@ func (s *stage) everything(prefix string) []table.Item {
 }
 
 // call runs a handler as its front would: again, if its function has crashed.
-func (s *stage) call(handle func(context.Context) error) (crashed bool, err error) {
+func (s *sim) call(handle func(context.Context) error) (crashed bool, err error) {
 	for {
 		err := handle(s.t.Context())
 		if s.revive() {
@@ -210,13 +213,13 @@ func (s *stage) call(handle func(context.Context) error) (crashed bool, err erro
 	}
 }
 
-// dial opens a connection; "" if that did not work.
-func (s *stage) dial(path, token string) gateway.Conn { return s.dialFrom("198.51.100.1", path, token) }
+// dial opens a connection. It returns "" if the process crashed.
+func (s *sim) dial(path, token string) gateway.Conn { return s.dialFrom("198.51.100.1", path, token) }
 
-func (s *stage) dialFrom(ip, path, token string) gateway.Conn {
+func (s *sim) dialFrom(ip, path, token string) gateway.Conn {
 	s.serial++
 	id := gateway.Conn(fmt.Sprint("conn", s.serial))
-	s.conns[id] = &stageConn{}
+	s.conns[id] = &simConn{}
 	e := gateway.ConnectEvent{
 		Conn: id, Path: path, At: s.now, RemoteIP: netip.MustParseAddr(ip),
 		Header: http.Header{"Authorization": {"Bearer " + token}},
@@ -229,7 +232,7 @@ func (s *stage) dialFrom(ip, path, token string) gateway.Conn {
 		s.t.Fatalf("failed to connect: %v", err)
 	}
 	if !res.Accepted() {
-		s.t.Fatalf("refused: %d %s", res.Status, res.Body)
+		s.t.Fatalf("Connect = %d %s, want it accepted", res.Status, res.Body)
 	}
 	s.conns[id].open = true
 	return id
@@ -237,7 +240,7 @@ func (s *stage) dialFrom(ip, path, token string) gateway.Conn {
 
 // frame hands a frame to the relay. On our own server a handler that fails ends the
 // connection. It reports whether the process died meanwhile.
-func (s *stage) frame(c gateway.Conn, data string) (crashed bool) {
+func (s *sim) frame(c gateway.Conn, data string) (crashed bool) {
 	e := gateway.FrameEvent{Conn: c, Data: []byte(data), Text: true, At: s.now}
 	if s.functions {
 		s.serial++
@@ -254,15 +257,15 @@ func (s *stage) frame(c gateway.Conn, data string) (crashed bool) {
 }
 
 // hangUp ends a connection from outside.
-func (s *stage) hangUp(c gateway.Conn) {
+func (s *sim) hangUp(c gateway.Conn) {
 	if x := s.conns[c]; !x.closed {
 		x.closed = true
 		s.ended = append(s.ended, c)
 	}
 }
 
-// work does one thing that is due in the background; false if there is none.
-func (s *stage) work() bool {
+// work handles one pending disconnect or due job, and reports whether there was one.
+func (s *sim) work() bool {
 	if len(s.ended) > 0 {
 		id := s.ended[0]
 		s.ended = s.ended[1:]
@@ -290,8 +293,8 @@ func (s *stage) work() bool {
 	return true
 }
 
-// pass lets time pass until the next job is due; false if there is none.
-func (s *stage) pass() bool {
+// pass advances the clock to the next job, and reports whether there is one.
+func (s *sim) pass() bool {
 	var next time.Time
 	for _, j := range s.jobs {
 		if next.IsZero() || j.At.Before(next) {
@@ -305,12 +308,12 @@ func (s *stage) pass() bool {
 	return true
 }
 
-type stageTable struct {
-	s *stage
+type simTable struct {
+	s *sim
 	table.Table
 }
 
-func (t stageTable) Get(ctx context.Context, k table.Key) (it table.Item, err error) {
+func (t simTable) Get(ctx context.Context, k table.Key) (it table.Item, err error) {
 	if t.s.beforeGet != nil {
 		t.s.beforeGet(k)
 	}
@@ -318,37 +321,37 @@ func (t stageTable) Get(ctx context.Context, k table.Key) (it table.Item, err er
 	return it, errOp
 }
 
-func (t stageTable) Query(ctx context.Context, q table.Query) (p table.Page, err error) {
+func (t simTable) Query(ctx context.Context, q table.Query) (p table.Page, err error) {
 	errOp := t.s.op(ctx, func() error { p, err = t.Table.Query(ctx, q); return err })
 	return p, errOp
 }
 
-func (t stageTable) Write(ctx context.Context, op table.Op) (old table.Item, err error) {
+func (t simTable) Write(ctx context.Context, op table.Op) (old table.Item, err error) {
 	t.s.writes++
 	errOp := t.s.op(ctx, func() error { old, err = t.Table.Write(ctx, op); return err }, op)
 	return old, errOp
 }
 
-func (t stageTable) Transact(ctx context.Context, ops []table.Op) error {
+func (t simTable) Transact(ctx context.Context, ops []table.Op) error {
 	t.s.writes++
 	return t.s.op(ctx, func() error { return t.Table.Transact(ctx, ops) }, ops...)
 }
 
-type stageQueue struct{ s *stage }
+type simQueue struct{ s *sim }
 
-func (q stageQueue) Send(ctx context.Context, j queue.Job) error {
+func (q simQueue) Send(ctx context.Context, j queue.Job) error {
 	return q.s.op(ctx, func() error { q.s.jobs = append(q.s.jobs, j); return nil })
 }
 
-type stagePusher struct{ s *stage }
+type simPusher struct{ s *sim }
 
-func (p stagePusher) Send(ctx context.Context, n push.Notification) error {
+func (p simPusher) Send(ctx context.Context, n push.Notification) error {
 	return p.s.op(ctx, func() error { p.s.pushes = append(p.s.pushes, n); return nil })
 }
 
-type stageFront struct{ s *stage }
+type simFront struct{ s *sim }
 
-func (f stageFront) Post(ctx context.Context, id gateway.Conn, m gateway.Message) (gateway.Outcome, error) {
+func (f simFront) Post(ctx context.Context, id gateway.Conn, m gateway.Message) (gateway.Outcome, error) {
 	err := f.s.op(ctx, func() error {
 		c := f.s.conns[id]
 		if c == nil || c.closed || !c.open {
@@ -367,7 +370,7 @@ func (f stageFront) Post(ctx context.Context, id gateway.Conn, m gateway.Message
 	return gateway.Sent, err
 }
 
-func (f stageFront) Close(ctx context.Context, id gateway.Conn, code gateway.CloseCode, _ string) error {
+func (f simFront) Close(ctx context.Context, id gateway.Conn, code gateway.CloseCode, _ string) error {
 	return f.s.op(ctx, func() error {
 		c := f.s.conns[id]
 		if c == nil || c.closed || !c.open {
@@ -379,7 +382,7 @@ func (f stageFront) Close(ctx context.Context, id gateway.Conn, code gateway.Clo
 	})
 }
 
-func (f stageFront) Stat(ctx context.Context, id gateway.Conn) (gateway.Stat, error) {
+func (f simFront) Stat(ctx context.Context, id gateway.Conn) (gateway.Stat, error) {
 	return gateway.Stat{}, f.s.op(ctx, func() error {
 		if c := f.s.conns[id]; c == nil || c.closed {
 			return gateway.ErrGone
@@ -388,7 +391,7 @@ func (f stageFront) Stat(ctx context.Context, id gateway.Conn) (gateway.Stat, er
 	})
 }
 
-func (f stageFront) Gone(id gateway.Conn) bool {
+func (f simFront) Gone(id gateway.Conn) bool {
 	c := f.s.conns[id]
-	return !f.s.functions && (c == nil || c.closed && !slices.Contains(f.s.ended, id))
+	return !f.s.functions && (c == nil || (c.closed && !slices.Contains(f.s.ended, id)))
 }
