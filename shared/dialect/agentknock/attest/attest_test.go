@@ -56,13 +56,16 @@ func extend(oid asn1.ObjectIdentifier, critical bool, value []byte) func(*x509.C
 	}
 }
 
-// provisioned says that the key which attests was fetched over the network.
+// provisioned marks the attestation key as remotely provisioned.
 func provisioned(c *x509.Certificate) {
 	extend(attesttest.Provisioning, false, []byte{0xa1, 1, 1, 24, 10})(c)
 }
 
 // endEntity gives a certificate CA:false and no certSign, as some makers do for the factory key.
-func endEntity(c *x509.Certificate) { c.IsCA, c.KeyUsage = false, x509.KeyUsageDigitalSignature }
+func endEntity(c *x509.Certificate) {
+	c.IsCA = false
+	c.KeyUsage = x509.KeyUsageDigitalSignature
+}
 
 func TestVerify(t *testing.T) {
 	maker := attesttest.NewMaker(t, now)
@@ -83,14 +86,18 @@ func TestVerify(t *testing.T) {
 	}{
 		{"good", attesttest.Chain{}, nil},
 		{"StrongBox", attesttest.Chain{Description: with(func(d *attesttest.KeyDescription) {
-			d.AttestedBy, d.KeptBy = attesttest.StrongBox, attesttest.StrongBox
+			d.AttestedBy = attesttest.StrongBox
+			d.KeptBy = attesttest.StrongBox
 		})}, nil},
 		{"another challenge", attesttest.Chain{Description: with(func(d *attesttest.KeyDescription) { d.Challenge = bytes.Repeat([]byte{7}, 32) })}, attest.ErrChallenge},
 		{"no challenge", attesttest.Chain{Description: with(func(d *attesttest.KeyDescription) { d.Challenge = nil })}, attest.ErrChallenge},
 		{"half a challenge", attesttest.Chain{Description: with(func(d *attesttest.KeyDescription) { d.Challenge = want[:16] })}, attest.ErrChallenge},
 		{"that of another device", attesttest.Chain{Description: attesttest.Of(attesttest.Challenge("01KJME0000DEV1CE0000000001", token)).Encode(t)}, attest.ErrChallenge},
 		{"that of another token", attesttest.Chain{Description: attesttest.Of(attesttest.Challenge(device, token[1:]+"A")).Encode(t)}, attest.ErrChallenge},
-		{"the challenge as the id", attesttest.Chain{Description: with(func(d *attesttest.KeyDescription) { d.ID, d.Challenge = want, []byte{} })}, attest.ErrChallenge},
+		{"the challenge as the id", attesttest.Chain{Description: with(func(d *attesttest.KeyDescription) {
+			d.ID = want
+			d.Challenge = []byte{}
+		})}, attest.ErrChallenge},
 		{"attested by software", attesttest.Chain{Description: with(func(d *attesttest.KeyDescription) { d.AttestedBy = attesttest.Software })}, attest.ErrSoftware},
 		{"kept by software", attesttest.Chain{Description: with(func(d *attesttest.KeyDescription) { d.KeptBy = attesttest.Software })}, attest.ErrSoftware},
 		{"a level that there is not", attesttest.Chain{Description: with(func(d *attesttest.KeyDescription) { d.AttestedBy = 3 })}, attest.ErrDescription},
@@ -107,7 +114,8 @@ func TestVerify(t *testing.T) {
 		{"description above it as well", attesttest.Chain{Change: only(1, extend(attesttest.Description, false, good.Encode(t)))}, attest.ErrOtherKey},
 		{"description next to the root", attesttest.Chain{Change: only(2, extend(attesttest.Description, false, good.Encode(t)))}, attest.ErrOtherKey},
 		{"description only above it", attesttest.Chain{Change: func(i int, c *x509.Certificate) {
-			if c.ExtraExtensions = nil; i == 1 {
+			c.ExtraExtensions = nil
+			if i == 1 {
 				extend(attesttest.Description, false, good.Encode(t))(c)
 			}
 		}}, attest.ErrOtherKey},
@@ -145,7 +153,11 @@ func TestVerify(t *testing.T) {
 		{"fetched, no CA", attesttest.Chain{Change: only(1, func(c *x509.Certificate) { provisioned(c); c.IsCA = false })}, attest.ErrIssuer},
 		{"fetched, for signatures only", attesttest.Chain{Change: only(1, func(c *x509.Certificate) { provisioned(c); c.KeyUsage = x509.KeyUsageDigitalSignature })}, attest.ErrIssuer},
 		{"no CA above the factory key", attesttest.Chain{Change: only(2, func(c *x509.Certificate) { c.IsCA = false })}, attest.ErrIssuer},
-		{"nothing about it", attesttest.Chain{Change: only(1, func(c *x509.Certificate) { c.IsCA, c.BasicConstraintsValid, c.KeyUsage = false, false, 0 })}, nil},
+		{"nothing about it", attesttest.Chain{Change: only(1, func(c *x509.Certificate) {
+			c.IsCA = false
+			c.BasicConstraintsValid = false
+			c.KeyUsage = 0
+		})}, nil},
 		{"for signatures only, above the factory key", attesttest.Chain{Change: only(2, func(c *x509.Certificate) { c.KeyUsage = x509.KeyUsageDigitalSignature })}, attest.ErrIssuer},
 		{"path of none", attesttest.Chain{Change: only(1, func(c *x509.Certificate) { c.MaxPathLenZero = true })}, nil},
 		{"path that is too long", attesttest.Chain{Change: only(2, func(c *x509.Certificate) { c.MaxPathLenZero = true })}, attest.ErrIssuer},
@@ -157,17 +169,17 @@ func TestVerify(t *testing.T) {
 			}
 			chain := maker.Make(t, tt.made)
 			if err := roots.Verify(attesttest.Base64(chain), now, want); !errors.Is(err, tt.want) {
-				t.Errorf("got %v, want %v", err, tt.want)
+				t.Errorf("Verify = %v, want %v", err, tt.want)
 			}
-			// Nothing changes where the device leaves the root out.
+			// The result is the same if the device omits the root.
 			if err := roots.Verify(attesttest.Base64(chain[:3]), now, want); !errors.Is(err, tt.want) {
-				t.Errorf("without the root: got %v, want %v", err, tt.want)
+				t.Errorf("without the root: Verify = %v, want %v", err, tt.want)
 			}
 		})
 	}
 }
 
-// What can be done to a chain without the keys of the maker.
+// These are the forgeries that are possible without the manufacturer's keys.
 func TestForgedChains(t *testing.T) {
 	maker, thief := attesttest.NewMaker(t, now), attesttest.NewMaker(t, now)
 	roots := rootsOf(t, maker)
@@ -177,11 +189,11 @@ func TestForgedChains(t *testing.T) {
 	other := maker.Make(t, attesttest.Chain{Description: attesttest.Of([]byte("of something else")).Encode(t), Keys: keys})
 	foreign := thief.Make(t, attesttest.Chain{Description: der})
 
-	// The key that was attested signs what it likes.
+	// The attested key can sign any certificate.
 	leaf := parsed(t, other[0])
 	own := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: now.AddDate(1, 0, 0), ExtraExtensions: []pkix.Extension{{Id: attesttest.Description, Value: der}}}
 	extended := attesttest.Sign(t, own, leaf, attesttest.NewKey(t).Public(), keys[0])
-	// Everybody has the root's certificate, and can put its key into one of his own.
+	// The root certificate is public, so anybody can put its key into their own certificate.
 	root := parsed(t, good[3])
 	posing := attesttest.Sign(t, own, own, root.PublicKey, keys[0])
 	aside := attesttest.Sign(t, own, own, keys[0].Public(), keys[0])
@@ -217,21 +229,21 @@ func TestForgedChains(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if err := roots.Verify(attesttest.Base64(tt.chain), now, want); !errors.Is(err, tt.want) {
-				t.Errorf("got %v, want %v", err, tt.want)
+				t.Errorf("Verify = %v, want %v", err, tt.want)
 			}
 		})
 	}
 	if err := roots.Verify(attesttest.Base64(join(inside, good[1:]...)), now, challengeIn(t, inside)); !errors.Is(err, attest.ErrSignature) {
-		t.Errorf("for the changed challenge: %v", err)
+		t.Errorf("Verify with the changed challenge = %v, want ErrSignature", err)
 	}
 	var none *attest.Roots
 	for _, chain := range [][][]byte{good, good[:3]} {
 		if err := none.Verify(attesttest.Base64(chain), now, want); !errors.Is(err, attest.ErrRoot) {
-			t.Errorf("without any roots: %v", err)
+			t.Errorf("Verify without roots = %v, want ErrRoot", err)
 		}
 	}
 	if err := roots.Verify(attesttest.Base64(good), now); !errors.Is(err, attest.ErrChallenge) {
-		t.Errorf("without any challenge: %v", err)
+		t.Errorf("Verify without a challenge = %v, want ErrChallenge", err)
 	}
 }
 
@@ -274,7 +286,7 @@ func TestEncodings(t *testing.T) {
 	maker := attesttest.NewMaker(t, now)
 	roots := rootsOf(t, maker)
 	var chain [][]byte
-	for range 50 { // until it has what the alphabets and the padding differ in
+	for range 50 { // until the text depends on both the alphabet and the padding
 		chain = maker.Make(t, attesttest.Chain{Description: attesttest.Of(want).Encode(t)})
 		if text := base64.StdEncoding.EncodeToString(chain[0]); strings.ContainsAny(text, "+/") && strings.HasSuffix(text, "=") {
 			break
@@ -314,7 +326,7 @@ func TestEncodings(t *testing.T) {
 		"a large one":          {first(strings.Repeat("A", 16<<10+1)), attest.ErrSize},
 	} {
 		if err := roots.Verify(tt.chain, now, want); !errors.Is(err, tt.want) {
-			t.Errorf("%s: got %v, want %v", name, err, tt.want)
+			t.Errorf("%s: Verify = %v, want %v", name, err, tt.want)
 		}
 	}
 }

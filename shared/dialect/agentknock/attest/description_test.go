@@ -20,15 +20,15 @@ func TestDescription(t *testing.T) {
 	der := want.Encode(t)
 	d, err := parseDescription(der)
 	if err != nil || d.attestedBy != levelTEE || d.keptBy != levelStrongBox || string(d.challenge) != "challenge" || !d.inHardware() {
-		t.Fatalf("%+v, %v", d, err)
+		t.Fatalf("parseDescription = %+v, %v, want the levels TEE and StrongBox, and the challenge", d, err)
 	}
 	for n := range der {
 		if d, err := parseDescription(der[:n]); err == nil {
-			t.Errorf("%d bytes of it are taken for %+v", n, d)
+			t.Errorf("parseDescription of the first %d bytes = %+v, want an error", n, d)
 		}
 	}
-	// The fields of it, each with its header: those at the end cannot be missing, nor
-	// may others follow.
+	// These are the description's fields, each with its DER header. None may be missing at the end,
+	// and no others may follow.
 	fields := [][]byte{{2, 2, 1, 44}, {10, 1, 1}, {2, 2, 1, 44}, {10, 1, 2}, append([]byte{4, 9}, "challenge"...), {4, 0}, want.BySoftware.FullBytes, want.ByHardware.FullBytes}
 	sequence := func(fields ...[]byte) []byte {
 		body := slices.Concat(fields...)
@@ -68,17 +68,17 @@ func TestDescription(t *testing.T) {
 		"list as text":         with(7, 4, 0),
 	} {
 		if d, err := parseDescription(der); err == nil {
-			t.Errorf("%s: taken for %+v", name, d)
+			t.Errorf("%s: parseDescription = %+v, want an error", name, d)
 		}
 	}
 	for name, der := range map[string][]byte{"empty lists": with(6, 0x30, 0), "version of KeyMint 4": with(0, 2, 2, 1, 0x90)} {
 		if _, err := parseDescription(der); err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: parseDescription = %v, want nil", name, err)
 		}
 	}
 }
 
-// What is taken for a description is all of what was given, and no part of it is one.
+// An accepted description spans the whole input: with one byte more or less it is rejected.
 func FuzzDescription(f *testing.F) {
 	f.Add(attesttest.Of([]byte("challenge")).Encode(f))
 	f.Add([]byte{0x30, 0x80, 2, 1, 1})
@@ -89,22 +89,22 @@ func FuzzDescription(f *testing.F) {
 			return
 		}
 		if !bytes.Contains(der, d.challenge) {
-			t.Errorf("a challenge %x out of nothing", d.challenge)
+			t.Errorf("the challenge %x is not in the input", d.challenge)
 		}
 		if _, err := parseDescription(der[:len(der)-1]); err == nil {
-			t.Error("without its last byte it is one as well")
+			t.Error("parseDescription also accepts the input without its last byte")
 		}
 		if _, err := parseDescription(append(slices.Clone(der), 0)); err == nil {
-			t.Error("with a byte more it is one as well")
+			t.Error("parseDescription also accepts the input with a trailing byte")
 		}
 	})
 }
 
-// Nobody without the maker's keys makes a chain that is good for another challenge: a
-// chain that is taken has the certificates of the good one, up to the root.
+// A valid chain cannot be made without the manufacturer's keys: any accepted chain has the
+// certificates of the genuine one, up to the root.
 func FuzzVerify(f *testing.F) {
 	now := time.Date(2026, 11, 29, 12, 0, 0, 0, time.UTC)
-	// The same keys, and signatures, in each of the processes that fuzz.
+	// Every fuzzing process must get the same keys and signatures.
 	var keys []crypto.Signer
 	for i := range 4 {
 		keys = append(keys, ed25519.NewKeyFromSeed(bytes.Repeat([]byte{byte(i)}, ed25519.SeedSize)))
@@ -128,7 +128,7 @@ func FuzzVerify(f *testing.F) {
 		}
 		for i := range 3 {
 			der, err := decodeBase64(chain[i])
-			// A signature may have other forms that are as good; what is signed has not.
+			// A signature can have several valid encodings, but the signed part has only one.
 			if err != nil || !bytes.Equal(signedPart(t, der), signedPart(t, made[i])) {
 				t.Errorf("certificate %d is not the maker's: %s", i, base64.StdEncoding.EncodeToString(der))
 			}

@@ -23,7 +23,7 @@ func TestRootsThatWillNotDo(t *testing.T) {
 	}
 	for name, tt := range map[string]struct {
 		file []byte
-		want string // "" is fine
+		want string // "" if the file is valid
 	}{
 		"one":            {one, ""},
 		"the same often": {bytes.Repeat(one, 40), ""},
@@ -38,8 +38,8 @@ func TestRootsThatWillNotDo(t *testing.T) {
 		"too large":      {append(bytes.Repeat([]byte("\n"), textfile.MaxPEM), one...), "too large"},
 	} {
 		_, err := attest.ParseRoots(tt.file)
-		if (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) {
-			t.Errorf("%s: %v, want %q", name, err, tt.want)
+		if (err == nil) != (tt.want == "") || (err != nil && !strings.Contains(err.Error(), tt.want)) {
+			t.Errorf("%s: ParseRoots = %v, want %q", name, err, tt.want)
 		}
 	}
 }
@@ -56,7 +56,7 @@ func TestRootsInEveryTextForm(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := attest.ReadRoots(name); err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("%s: other roots than from the clean file, or %v", form, err)
+			t.Errorf("%s: ReadRoots returned error %v, want nil and the same roots as from the clean file", form, err)
 		}
 	}
 }
@@ -84,19 +84,19 @@ func TestPolicies(t *testing.T) {
 	} {
 		d, err := attest.ParseDemand(tt.demand)
 		if err != nil || d.String() != tt.demand {
-			t.Errorf("%q is read as %s, %v", tt.demand, d, err)
+			t.Errorf("ParseDemand(%q) = %s, %v, want a value that prints the same", tt.demand, d, err)
 		}
 		if err := attest.CheckPolicy(d, tt.file); (err == nil) != tt.checks {
-			t.Errorf("%s with %q: %v", d, tt.file, err)
+			t.Errorf("CheckPolicy(%s, %q) = %v, want valid: %t", d, tt.file, err, tt.checks)
 		}
 		p, err := attest.ReadPolicy(d, tt.file)
-		if (err == nil) != tt.good || err == nil && (p.Demand != d || (p.Roots != nil) != (d != attest.Off)) {
-			t.Errorf("%s with %q: %+v, %v", d, tt.file, p, err)
+		if (err == nil) != tt.good || (err == nil && (p.Demand != d || (p.Roots != nil) != (d != attest.Off))) {
+			t.Errorf("ReadPolicy(%s, %q) = %+v, %v, want valid: %t", d, tt.file, p, err, tt.good)
 		}
 	}
 	for _, s := range []string{"", "on", "Check", "require "} {
 		if d, err := attest.ParseDemand(s); err == nil {
-			t.Errorf("%q is taken for %s", s, d)
+			t.Errorf("ParseDemand(%q) = %s, want an error", s, d)
 		}
 	}
 }

@@ -13,8 +13,7 @@ import (
 	"blindpost/shared/proof/attesttest"
 )
 
-// manyPrimes is an RSA key of many small primes. It is worth nothing, but is made at
-// once, however long it is.
+// manyPrimes is an RSA key made of many small primes. It is insecure, but fast to generate at any size.
 type manyPrimes struct {
 	public rsa.PublicKey
 	d      *big.Int
@@ -32,7 +31,8 @@ func newManyPrimes(t *testing.T, primes int) *manyPrimes {
 		k.public.N.Mul(k.public.N, p)
 		order.Mul(order, p.Sub(p, big.NewInt(1)))
 	}
-	if k.d = new(big.Int).ModInverse(big.NewInt(int64(k.public.E)), order); k.d == nil {
+	k.d = new(big.Int).ModInverse(big.NewInt(int64(k.public.E)), order)
+	if k.d == nil {
 		return newManyPrimes(t, primes) // 65537 divides one less than a prime
 	}
 	return k
@@ -54,8 +54,8 @@ func (k *manyPrimes) Sign(_ io.Reader, digest []byte, _ crypto.SignerOpts) ([]by
 	return new(big.Int).Exp(new(big.Int).SetBytes(m), k.d, k.public.N).FillBytes(m), nil
 }
 
-// RSA keys are taken up to a size: a signature costs more than the square of it, and
-// whoever sends a chain chooses its keys.
+// The size of RSA keys is limited, because the sender of a chain chooses the keys and the cost of
+// verifying grows more than quadratically.
 func TestRSA(t *testing.T) {
 	maker := attesttest.NewMaker(t, now)
 	for _, tt := range []struct {
@@ -67,7 +67,7 @@ func TestRSA(t *testing.T) {
 			Description: attesttest.Of(want).Encode(t), Keys: []crypto.Signer{attesttest.NewKey(t), key, attesttest.NewKey(t)},
 		})
 		if err := rootsOf(t, maker).Verify(attesttest.Base64(chain), now, want); !errors.Is(err, tt.want) {
-			t.Errorf("%d bits: got %v, want %v", key.public.N.BitLen(), err, tt.want)
+			t.Errorf("%d bits: Verify = %v, want %v", key.public.N.BitLen(), err, tt.want)
 		}
 	}
 }
