@@ -27,7 +27,8 @@ func TestPairingExchange(t *testing.T) {
 	defer cancel()
 	r := rig.InProcess(t, standalone.Config{Limits: standalone.DefaultLimits()})
 	relay := &peer.Relay{URL: "wss://" + r.Address, TLS: r.TLS()}
-	device, address := peer.NewDevice(relay, time.Now()), peer.NewAddress()
+	device := peer.NewDevice(relay, time.Now())
+	address := peer.NewAddress()
 	check(t, device.Claim(ctx))
 	check(t, device.SetAddress(ctx, address))
 	check(t, device.SetPairing(ctx, true))
@@ -43,14 +44,14 @@ func TestPairingExchange(t *testing.T) {
 	select {
 	case m := <-incoming:
 		if m.Kind != peer.Request || m.ClientID != client.ID || string(m.Payload) != `"knock"` {
-			t.Fatalf("the device got %+v", m)
+			t.Fatalf("the device got %+v, want the client's request", m)
 		}
 	case <-ctx.Done():
 		t.Fatal("the device got no request")
 	}
 	check(t, desk.Respond(client.ID, client.ID, json.RawMessage(`"come in"`)).Accepted(ctx))
 	if got, err := exchange.Response(ctx); err != nil || string(got) != `"come in"` {
-		t.Errorf("the client got %s, %v", got, err)
+		t.Errorf("the client got %s, %v, want the device's response", got, err)
 	}
 }
 
@@ -85,11 +86,13 @@ func TestDeafenStopsPongs(t *testing.T) {
 		_, _, err = ws.Read(ctx)
 		check(t, err)
 	}
-	if ping(); pongs != 1 {
-		t.Fatalf("%d pongs for the first ping", pongs)
+	ping()
+	if pongs != 1 {
+		t.Fatalf("%d pongs for the first ping, want 1", pongs)
 	}
 	conn.Deafen()
-	if ping(); pongs != 1 {
+	ping()
+	if pongs != 1 {
 		t.Error("a ping was answered after Deafen")
 	}
 }
