@@ -23,11 +23,11 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const (
-	word = "a-secret-of-the-front-and-the-functions"
-	id   = "Abc-_123="
+	sharedSecret = "a-secret-of-the-front-and-the-functions"
+	id           = "Abc-_123="
 )
 
-// front is a gateway.Front that notes what is done to it.
+// front is a gateway.Front that records its calls.
 type front struct {
 	mu      sync.Mutex
 	posted  []gateway.Message
@@ -38,7 +38,7 @@ type front struct {
 	outcome gateway.Outcome
 	err     error
 	hold    chan struct{} // posts wait for it, if it is not nil
-	held    chan struct{} // takes one for each post that waits
+	held    chan struct{} // receives a value for each waiting post
 }
 
 func (f *front) note(c gateway.Conn) error {
@@ -63,7 +63,8 @@ func (f *front) Post(_ context.Context, c gateway.Conn, m gateway.Message) (gate
 }
 
 func (f *front) Close(_ context.Context, c gateway.Conn, code gateway.CloseCode, reason string) error {
-	f.code, f.reason = code, reason
+	f.code = code
+	f.reason = reason
 	return f.note(c)
 }
 
@@ -85,8 +86,8 @@ func (f *front) Stat(_ context.Context, c gateway.Conn) (gateway.Stat, error) {
 
 func (f *front) Gone(gateway.Conn) bool { return false }
 
-// stage is a front with its handler, and what it has logged and counted.
-type stage struct {
+// testServer serves the callback handler for a mock front, and records its log and response statuses.
+type testServer struct {
 	*front
 	url    string
 	secret string
@@ -97,8 +98,8 @@ type stage struct {
 	http   *http.Transport
 }
 
-func open(t *testing.T, o callback.HandlerOptions) *stage {
-	s := &stage{front: &front{outcome: gateway.Pending}, secret: word, http: callback.NewTransport()}
+func open(t *testing.T, o callback.HandlerOptions) *testServer {
+	s := &testServer{front: &front{outcome: gateway.Pending}, secret: sharedSecret, http: callback.NewTransport()}
 	o.Front = s.front
 	o.Check = func(_ context.Context, value string) (bool, error) {
 		if s.secret == "" {
@@ -116,7 +117,7 @@ func open(t *testing.T, o callback.HandlerOptions) *stage {
 	server := httptest.NewServer(callback.NewHandler(o))
 	t.Cleanup(func() { s.http.CloseIdleConnections(); server.Close() })
 	s.url = server.URL + o.Prefix
-	s.client = callback.NewClient(s.url, shared(word), s.http)
+	s.client = callback.NewClient(s.url, shared(sharedSecret), s.http)
 	return s
 }
 
@@ -126,7 +127,8 @@ func shared(w string) *secret.Rotating {
 
 func TestClientAndHandler(t *testing.T) {
 	for _, prefix := range []string{"", "/relay/front"} {
-		s, ctx := open(t, callback.HandlerOptions{Prefix: prefix}), context.Background()
+		s := open(t, callback.HandlerOptions{Prefix: prefix})
+		ctx := context.Background()
 		for _, m := range []gateway.Message{
 			{Data: []byte{0, 0xff, 0xfe, '\n'}}, {Data: []byte("zwölf €"), Text: true}, {Data: []byte{}, Text: true},
 			{Data: bytes.Repeat([]byte{0x80}, 512<<10)}, {Data: []byte("late is nothing"), Text: true, Droppable: true},
@@ -134,23 +136,23 @@ func TestClientAndHandler(t *testing.T) {
 			outcome, err := s.client.Post(ctx, id, m)
 			got := s.posted[len(s.posted)-1]
 			if err != nil || outcome != gateway.Sent || s.conn != id || !bytes.Equal(got.Data, m.Data) || got.Text != m.Text || got.Droppable != m.Droppable {
-				t.Errorf("%v, %v: %d bytes, text %v, droppable %v", outcome, err, len(got.Data), got.Text, got.Droppable)
+				t.Errorf("Post = %v, %v and the front got %d bytes, text %v, droppable %v, want Sent and the message unchanged", outcome, err, len(got.Data), got.Text, got.Droppable)
 			}
 		}
 		stat, err := s.client.Stat(ctx, id)
 		if err != nil || !stat.ConnectedAt.Equal(opened) || !stat.LastActiveAt.Equal(active) {
-			t.Errorf("%+v, %v", stat, err)
+			t.Errorf("Stat = %+v, %v, want the front's times", stat, err)
 		}
 		side := gateway.Side{Group: "skald/0", ID: "1", Self: "a\n", Peer: "ü"}
 		if err := s.client.Pipe(ctx, id, side); err != nil || s.side != side || s.conn != id {
-			t.Errorf("%v: a side of %s came as %+v", err, s.conn, s.side)
+			t.Errorf("Pipe = %v and the front got %s, %+v, want %s, %+v", err, s.conn, s.side, id, side)
 		}
 		if err := s.client.Close(ctx, id, gateway.CloseRevoked, "revoked & gone"); err != nil || s.code != gateway.CloseRevoked || s.reason != "revoked & gone" {
-			t.Errorf("%v: %d %q", err, s.code, s.reason)
+			t.Errorf("Close = %v and the front got %d %q, want the code and reason unchanged", err, s.code, s.reason)
 		}
 		s.outcome = gateway.Dropped
 		if outcome, err := s.client.Post(ctx, id, gateway.Message{Droppable: true}); err != nil || outcome != gateway.Dropped {
-			t.Errorf("%v, %v", outcome, err)
+			t.Errorf("Post = %v, %v, want Dropped", outcome, err)
 		}
 	}
 }
@@ -167,31 +169,32 @@ func TestErrorsOfTheFront(t *testing.T) {
 		{gateway.ErrNoPipes, gateway.ErrNoPipes, 501, false},
 		{errors.New("whatever it says"), nil, 500, true},
 	} {
-		s, ctx := open(t, callback.HandlerOptions{}), context.Background()
+		s := open(t, callback.HandlerOptions{})
+		ctx := context.Background()
 		s.err = tt.err
 		_, post := s.client.Post(ctx, id, gateway.Message{Data: []byte("x")})
 		_, stat := s.client.Stat(ctx, id)
 		for _, err := range []error{post, stat, s.client.Close(ctx, id, gateway.CloseNormal, ""), s.client.Pipe(ctx, id, gateway.Side{})} {
 			var status *callback.StatusError
-			if tt.want != nil && !errors.Is(err, tt.want) || tt.want == nil && (!errors.As(err, &status) || status.Status != tt.status) || callback.Again(err) != tt.again {
-				t.Errorf("%v: got %v, again %v", tt.err, err, callback.Again(err))
+			if (tt.want != nil && !errors.Is(err, tt.want)) || (tt.want == nil && (!errors.As(err, &status) || status.Status != tt.status)) || callback.Again(err) != tt.again {
+				t.Errorf("front error %v: got %v, Again = %v, want the error for status %d, %v", tt.err, err, callback.Again(err), tt.status, tt.again)
 			}
 		}
 		for _, status := range s.calls {
 			if status != tt.status {
-				t.Errorf("%v: status %d", tt.err, status)
+				t.Errorf("front error %v: status %d, want %d", tt.err, status, tt.status)
 			}
 		}
 	}
 	s := open(t, callback.HandlerOptions{})
 	if _, err := s.client.Post(context.Background(), "no id/at all", gateway.Message{}); !errors.Is(err, gateway.ErrGone) || len(s.calls) != 0 {
-		t.Errorf("%v after %v", err, s.calls)
+		t.Errorf("Post to a malformed id = %v after the requests %v, want ErrGone and no request", err, s.calls)
 	}
 }
 
-// What strangers send: the status, and that the front has seen nothing of it.
+// Unauthorised and malformed requests get the right status and never reach the front.
 func TestHandlerRefuses(t *testing.T) {
-	good := "Bearer " + word
+	good := "Bearer " + sharedSecret
 	for _, tt := range []struct {
 		name, method, path, auth, body string
 		header                         http.Header
@@ -201,7 +204,7 @@ func TestHandlerRefuses(t *testing.T) {
 		{name: "no secret", method: "POST", path: "/@connections/" + id, want: 403},
 		{name: "wrong secret", method: "POST", path: "/@connections/" + id, auth: "Bearer no", want: 403},
 		{name: "empty secret", method: "DELETE", path: "/@connections/" + id, auth: "Bearer ", want: 403},
-		{name: "another scheme", method: "GET", path: "/@connections/" + id, auth: "Basic " + word, want: 403},
+		{name: "another scheme", method: "GET", path: "/@connections/" + id, auth: "Basic " + sharedSecret, want: 403},
 		{name: "no secret, no path", method: "GET", path: "/", want: 403},
 		{name: "another path", method: "GET", path: "/connections/" + id, auth: good, want: 404},
 		{name: "another verb", method: "PATCH", path: "/@connections/" + id, auth: good, want: 405},
@@ -243,8 +246,8 @@ func TestHandlerRefuses(t *testing.T) {
 			if res.StatusCode != tt.want || s.conn != "" || res.Header.Get("X-Amzn-Errortype") == "" {
 				t.Errorf("status %d, want %d; the front has seen %q; %v", res.StatusCode, tt.want, s.conn, res.Header)
 			}
-			if strings.Contains(string(answer)+s.log.String(), word) {
-				t.Error("the secret is told")
+			if strings.Contains(string(answer)+s.log.String(), sharedSecret) {
+				t.Error("the response or the log reveals the secret")
 			}
 		})
 	}
@@ -254,7 +257,7 @@ func TestPlainDeleteAndPostAreThoseOfAPIGateway(t *testing.T) {
 	s := open(t, callback.HandlerOptions{})
 	for method, want := range map[string]int{"POST": 200, "DELETE": 204} {
 		r, _ := http.NewRequest(method, s.url+"/@connections/"+id, strings.NewReader("text"))
-		r.Header.Set("Authorization", "Bearer "+word)
+		r.Header.Set("Authorization", "Bearer "+sharedSecret)
 		r.Header.Set("Content-Type", "application/octet-stream")
 		res, err := s.http.RoundTrip(r)
 		if err != nil {
@@ -262,17 +265,18 @@ func TestPlainDeleteAndPostAreThoseOfAPIGateway(t *testing.T) {
 		}
 		res.Body.Close()
 		if res.StatusCode != want {
-			t.Errorf("%s: %d", method, res.StatusCode)
+			t.Errorf("%s: status %d, want %d", method, res.StatusCode, want)
 		}
 	}
 	if len(s.posted) != 1 || !s.posted[0].Text || s.code != gateway.CloseNormal {
-		t.Errorf("%v, %d", s.posted, s.code)
+		t.Errorf("the front got %v and close code %d, want one text message and 1000", s.posted, s.code)
 	}
 }
 
 func TestTooMuchAtOnce(t *testing.T) {
 	s := open(t, callback.HandlerOptions{MaxMessage: 1000, MaxHeld: 1500})
-	s.hold, s.held = make(chan struct{}), make(chan struct{}, 1)
+	s.hold = make(chan struct{})
+	s.held = make(chan struct{}, 1)
 	large := gateway.Message{Data: make([]byte, 1000)}
 	first := make(chan error)
 	go func() {
@@ -283,21 +287,22 @@ func TestTooMuchAtOnce(t *testing.T) {
 	_, err := s.client.Post(context.Background(), id, large)
 	var status *callback.StatusError
 	if !errors.As(err, &status) || status.Status != 429 || !callback.Again(err) {
-		t.Errorf("error is %v", err)
+		t.Errorf("Post beyond MaxHeld = %v, want a retryable 429", err)
 	}
 	close(s.hold)
 	if err := <-first; err != nil {
-		t.Errorf("the first: %v", err)
+		t.Errorf("the first Post = %v, want nil", err)
 	}
 	s.hold = nil
 	if _, err := s.client.Post(context.Background(), id, large); err != nil {
-		t.Errorf("when all is read: %v", err)
+		t.Errorf("Post after the first has finished = %v, want nil", err)
 	}
 }
 
 func TestSecretThatWasRotated(t *testing.T) {
-	s, now := open(t, callback.HandlerOptions{}), time.Unix(1e9, 0)
-	shown := word
+	s := open(t, callback.HandlerOptions{})
+	now := time.Unix(1e9, 0)
+	shown := sharedSecret
 	c := callback.NewClient(s.url, secret.New(secret.Options{
 		Read: func(context.Context) (string, error) { return shown, nil }, Now: func() time.Time { return now },
 	}), s.http)
@@ -308,44 +313,47 @@ func TestSecretThatWasRotated(t *testing.T) {
 	if err := post(); err != nil {
 		t.Fatal(err)
 	}
-	s.secret, shown = "another-word-for-both-of-them", "another-word-for-both-of-them"
+	s.secret = "another-word-for-both-of-them"
+	shown = "another-word-for-both-of-them"
 	now = now.Add(time.Minute)
 	if err := post(); err == nil || !callback.Again(err) {
-		t.Errorf("the old word: %v", err)
+		t.Errorf("Post with the old secret = %v, want a retryable error", err)
 	}
 	if err := post(); err != nil {
-		t.Errorf("the new word: %v", err)
+		t.Errorf("Post with the new secret = %v, want nil", err)
 	}
-	shown, s.secret = "not-the-word-of-the-front-at-all", "a-third-word-for-the-front"
+	shown = "not-the-word-of-the-front-at-all"
+	s.secret = "a-third-word-for-the-front"
 	now = now.Add(time.Minute)
 	_ = post()
 	if err := post(); err == nil || callback.Again(err) || strings.Contains(err.Error(), shown) {
-		t.Errorf("a word that is wrong after it was read again: %v", err)
+		t.Errorf("Post with a secret that is still wrong after reloading = %v, want a permanent error without the secret", err)
 	}
 	s.secret = ""
 	if err := post(); err == nil || !callback.Again(err) {
-		t.Errorf("a front that cannot read its secret: %v", err)
+		t.Errorf("Post to a front that cannot read its secret = %v, want a retryable error", err)
 	}
 }
 
 func TestNoAnswer(t *testing.T) {
 	s := open(t, callback.HandlerOptions{})
-	s.hold, s.held = make(chan struct{}), make(chan struct{}, 1)
+	s.hold = make(chan struct{})
+	s.held = make(chan struct{}, 1)
 	defer close(s.hold)
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 	defer cancel()
 	_, err := s.client.Post(ctx, id, gateway.Message{Data: []byte("x")})
 	if !errors.Is(err, context.DeadlineExceeded) || !callback.Again(err) {
-		t.Errorf("error is %v", err)
+		t.Errorf("Post = %v, want a retryable DeadlineExceeded", err)
 	}
-	nobody := callback.NewClient("http://127.0.0.1:1", shared(word), s.http)
+	nobody := callback.NewClient("http://127.0.0.1:1", shared(sharedSecret), s.http)
 	err = nobody.Close(context.Background(), id, gateway.CloseReplaced, "a reason of somebody")
 	if err == nil || !callback.Again(err) || strings.Contains(err.Error(), "reason") {
-		t.Errorf("error is %v", err)
+		t.Errorf("Close without a listener = %v, want a retryable error without the close reason", err)
 	}
 }
 
-// A front that sends its callers elsewhere does not get the secret told there.
+// The client follows no redirect, which could reveal the secret to another server.
 func TestNoRedirects(t *testing.T) {
 	asked := false
 	other := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { asked = true }))
@@ -354,8 +362,8 @@ func TestNoRedirects(t *testing.T) {
 	defer server.Close()
 	transport := callback.NewTransport()
 	defer transport.CloseIdleConnections()
-	c := callback.NewClient(server.URL, shared(word), transport)
+	c := callback.NewClient(server.URL, shared(sharedSecret), transport)
 	if _, err := c.Post(context.Background(), id, gateway.Message{}); err == nil || asked {
-		t.Errorf("%v, asked %v", err, asked)
+		t.Errorf("Post = %v, redirect followed: %v, want an error and false", err, asked)
 	}
 }
