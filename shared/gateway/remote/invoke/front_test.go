@@ -25,7 +25,7 @@ import (
 	"blindpost/shared/proof/gatewaytest"
 )
 
-const patience = 20 * time.Second
+const testTimeout = 20 * time.Second
 
 func dial(t *testing.T, url string, more http.Header) (*websocket.Conn, *http.Response, error) {
 	t.Helper()
@@ -33,7 +33,7 @@ func dial(t *testing.T, url string, more http.Header) (*websocket.Conn, *http.Re
 	for name, v := range more {
 		h[name] = v
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	ws, res, err := websocket.Dial(ctx, url, &websocket.DialOptions{HTTPHeader: h})
 	if err == nil {
@@ -54,7 +54,7 @@ func mustDial(t *testing.T, url string, more http.Header) *websocket.Conn {
 
 func send(t *testing.T, ws *websocket.Conn, kind websocket.MessageType, data string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	if err := ws.Write(ctx, kind, []byte(data)); err != nil {
 		t.Fatal(err)
@@ -63,7 +63,7 @@ func send(t *testing.T, ws *websocket.Conn, kind websocket.MessageType, data str
 
 func wantClose(t *testing.T, ws *websocket.Conn, code gateway.CloseCode) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	for {
 		_, data, err := ws.Read(ctx)
@@ -81,8 +81,7 @@ func wantClose(t *testing.T, ws *websocket.Conn, code gateway.CloseCode) {
 	}
 }
 
-// The events have the shape of those of API Gateway: all that a real one has, and
-// nothing that the events of API Gateway have no field for.
+// The events have the shape of API Gateway's: every field of a real event, and no others.
 func TestEventsAreThoseOfAPIGateway(t *testing.T) {
 	rec := gatewaytest.NewRecorder()
 	r := open(t, rec, false, nil)
@@ -93,14 +92,14 @@ func TestEventsAreThoseOfAPIGateway(t *testing.T) {
 	rc := e.RequestContext
 	if rc.EventType != "CONNECT" || rc.RouteKey != "$connect" || rc.Identity.SourceIP != "203.0.113.7" || rc.ConnectionID == "" ||
 		rc.Identity.UserAgent != "Skald/2.4 (iPhone; iOS 19.1)" || rc.MessageDirection != "IN" || rc.RequestID == "" || rc.ConnectedAt == 0 || rc.DomainName == "" || rc.Stage == "" {
-		t.Errorf("context %+v", rc)
+		t.Errorf("request context = %+v, want a complete CONNECT context", rc)
 	}
 	if e.QueryStringParameters["p"] != "/v1/ws" || !reflect.DeepEqual(e.MultiValueQueryStringParameters["p"], []string{"/v1/ws"}) ||
 		!reflect.DeepEqual(e.MultiValueQueryStringParameters["q"], []string{"1", "2"}) || e.QueryStringParameters["q"] != "2" {
-		t.Errorf("query %v", e.MultiValueQueryStringParameters)
+		t.Errorf("query = %v, want p=/v1/ws and both values of q", e.MultiValueQueryStringParameters)
 	}
 	if e.Headers["Authorization"] != "Bearer t" || !strings.HasSuffix(e.Headers["X-Forwarded-For"], ", 203.0.113.7") {
-		t.Errorf("headers %v", e.Headers)
+		t.Errorf("headers = %v, want the client's Authorization and X-Forwarded-For", e.Headers)
 	}
 	id := rec.WaitConnects(t, 1)[0]
 	if want := gateway.Conn(rc.ConnectionID + "@front+" + r.callback); id != want {
@@ -109,27 +108,29 @@ func TestEventsAreThoseOfAPIGateway(t *testing.T) {
 
 	send(t, ws, websocket.MessageBinary, "\x00\xff")
 	rec.WaitFrames(t, id, 1)
-	if e = r.lastEvent(); e.Body != "AP8=" || !e.IsBase64Encoded || e.RequestContext.EventType != "MESSAGE" || e.RequestContext.RouteKey != "$default" || len(e.Headers) != 0 {
-		t.Errorf("binary frame: %+v", e)
+	e = r.lastEvent()
+	if e.Body != "AP8=" || !e.IsBase64Encoded || e.RequestContext.EventType != "MESSAGE" || e.RequestContext.RouteKey != "$default" || len(e.Headers) != 0 {
+		t.Errorf("binary frame: %+v, want a MESSAGE event in base64, without headers", e)
 	}
 	first, _ := e.RequestContext.MessageID.(string)
 	send(t, ws, websocket.MessageText, `{"it's": "AP8="}`)
 	rec.WaitFrames(t, id, 2)
 	e = r.lastEvent()
 	if second, _ := e.RequestContext.MessageID.(string); e.Body != `{"it's": "AP8="}` || e.IsBase64Encoded || first == "" || second == first {
-		t.Errorf("text frame: %+v", e)
+		t.Errorf("text frame: %+v, want the plain text and a new message id", e)
 	}
 	if e.RequestContext.ConnectedAt != rc.ConnectedAt || e.RequestContext.Identity != rc.Identity {
-		t.Errorf("text frame: %+v", e.RequestContext)
+		t.Errorf("text frame: %+v, want the identity and time of the CONNECT event", e.RequestContext)
 	}
 	_ = ws.Close(4321, "done")
 	rec.WaitDisconnect(t, id)
-	if e = r.lastEvent(); e.RequestContext.EventType != "DISCONNECT" || e.RequestContext.DisconnectStatusCode != 4321 || *e.RequestContext.DisconnectReason != "done" {
-		t.Errorf("disconnect: %+v", e)
+	e = r.lastEvent()
+	if e.RequestContext.EventType != "DISCONNECT" || e.RequestContext.DisconnectStatusCode != 4321 || *e.RequestContext.DisconnectReason != "done" {
+		t.Errorf("disconnect: %+v, want DISCONNECT with 4321 and its reason", e)
 	}
 }
 
-// answer is what a function has answered.
+// answer returns the result of a successful invocation with the given payload.
 func answer(payload string) (*lambda.InvokeOutput, error) {
 	return &lambda.InvokeOutput{StatusCode: 200, Payload: []byte(payload)}, nil
 }
@@ -140,7 +141,7 @@ func TestConnectThatCannotBeAsked(t *testing.T) {
 	for name, tt := range map[string]struct {
 		answer func() (*lambda.InvokeOutput, error)
 		status int
-		told   bool // functions/disconnect takes it back
+		told   bool // whether functions/disconnect is invoked to undo the connect
 	}{
 		"throttled": {func() (*lambda.InvokeOutput, error) { return nil, &types.TooManyRequestsException{} }, 503, false},
 		"function error": {func() (*lambda.InvokeOutput, error) {
@@ -175,22 +176,22 @@ func TestConnectThatCannotBeAsked(t *testing.T) {
 			})
 			_, res, err := dial(t, r.url+"/v1/ws", nil)
 			if err == nil || res == nil || res.StatusCode != tt.status {
-				t.Fatalf("%v, %v, want status %d", res, err, tt.status)
+				t.Fatalf("Dial = %v, %v, want status %d", res, err, tt.status)
 			}
 			if name == "refused" {
 				body, _ := io.ReadAll(res.Body)
 				if string(body) != "slow down" || res.Header.Get("Retry-After") != "7" {
-					t.Errorf("refusal says %q, %v", body, res.Header)
+					t.Errorf("refusal says %q, %v, want the function's body and Retry-After", body, res.Header)
 				}
 			}
 			if told := r.lastEvent().RequestContext.EventType == "DISCONNECT"; told != tt.told {
-				t.Errorf("taken back: %v", told)
+				t.Errorf("disconnect was invoked: %v, want %v", told, tt.told)
 			}
 		})
 	}
 }
 
-// late is Lambda whose function connect does not answer in time.
+// late is a Lambda client whose connect function does not answer in time.
 type late struct{ invoke.Lambda }
 
 func (l late) Invoke(ctx context.Context, in *lambda.InvokeInput, o ...func(*lambda.Options)) (*lambda.InvokeOutput, error) {
@@ -230,7 +231,7 @@ func TestFrameThatFails(t *testing.T) {
 			wantClose(t, ws, gateway.CloseInternal)
 			rec.WaitDisconnect(t, id)
 			if frames := rec.WaitFrames(t, id, 1); len(frames) != 1 || string(frames[0].Data) != "good" {
-				t.Errorf("frames %v", frames)
+				t.Errorf("the handled frames are %v, want only the first", frames)
 			}
 		})
 	}
@@ -241,7 +242,7 @@ func TestFrameOverTheLimit(t *testing.T) {
 		rec := gatewaytest.NewRecorder()
 		r := open(t, rec, ingress, func(o *invoke.Options) { o.Server.ReadLimit = 1000 })
 		rec.OnFrame = func(ctx context.Context, e gateway.FrameEvent) (gateway.FrameResult, error) {
-			time.Sleep(50 * time.Millisecond) // a queue is not the fastest
+			time.Sleep(50 * time.Millisecond) // simulates the latency of a queue
 			_, err := r.actions.Post(ctx, e.Conn, gateway.Message{Data: []byte("too large, sorry"), Text: true})
 			return gateway.FrameResult{}, err
 		}
@@ -250,19 +251,19 @@ func TestFrameOverTheLimit(t *testing.T) {
 		send(t, ws, websocket.MessageBinary, strings.Repeat("x", 1001))
 		f := rec.WaitFrames(t, id, 1)[0]
 		if !f.Oversize || f.Size != 1001 || f.Data != nil {
-			t.Errorf("ingress %v: oversize %v, size %d, %d bytes", ingress, f.Oversize, f.Size, len(f.Data))
+			t.Errorf("ingress %v: oversize %v, size %d, %d bytes, want true, 1001 and no data", ingress, f.Oversize, f.Size, len(f.Data))
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 		defer cancel()
 		if _, data, err := ws.Read(ctx); string(data) != "too large, sorry" {
-			t.Errorf("ingress %v: got %q, %v", ingress, data, err)
+			t.Errorf("ingress %v: Read = %q, %v, want the handler's message", ingress, data, err)
 		}
 		wantClose(t, ws, gateway.CloseTooLarge)
 		rec.WaitDisconnect(t, id)
 	}
 }
 
-// What the queue finds too large is too large: no less is known about it before.
+// A frame that the queue rejects for its size is reported like any other oversized frame, with its size.
 func TestFrameThatTheQueueRefuses(t *testing.T) {
 	rec := gatewaytest.NewRecorder()
 	r := open(t, rec, true, nil)
@@ -278,7 +279,7 @@ func TestFrameThatTheQueueRefuses(t *testing.T) {
 	send(t, ws, websocket.MessageBinary, strings.Repeat("x", 10_000))
 	f := rec.WaitFrames(t, id, 2)
 	if f[0].Oversize || !f[1].Oversize || f[1].Size != 10_000 {
-		t.Errorf("oversize %v %v, size %d", f[0].Oversize, f[1].Oversize, f[1].Size)
+		t.Errorf("oversize %v %v, size %d, want false, true and 10000", f[0].Oversize, f[1].Oversize, f[1].Size)
 	}
 	wantClose(t, ws, gateway.CloseTooLarge)
 	rec.WaitDisconnect(t, id)
@@ -293,13 +294,14 @@ func TestQueueThatFails(t *testing.T) {
 	wantClose(t, ws, gateway.CloseInternal)
 }
 
-// The functions call no address that they were not told, whatever an event says.
+// The functions call only configured addresses, whatever an event says.
 func TestForgedCallback(t *testing.T) {
 	rec := gatewaytest.NewRecorder()
 	r := open(t, rec, false, nil)
 	for _, address := range []string{"http://169.254.169.254", r.callback + "/", "https://front.example", "file:///etc"} {
 		e := events.APIGatewayWebsocketProxyRequest{StageVariables: map[string]string{"blindpostCallback": address}}
-		e.RequestContext.ConnectionID, e.RequestContext.EventType = "abc", "MESSAGE"
+		e.RequestContext.ConnectionID = "abc"
+		e.RequestContext.EventType = "MESSAGE"
 		if _, err := r.adapter.Connect(context.Background(), e); err == nil {
 			t.Errorf("%s: connect was handled", address)
 		}
@@ -312,7 +314,7 @@ func TestForgedCallback(t *testing.T) {
 		}
 		c := gateway.Conn("abc@front+" + address)
 		if _, err := r.actions.Post(context.Background(), c, gateway.Message{}); !errors.Is(err, gateway.ErrGone) {
-			t.Errorf("%s: post: %v", address, err)
+			t.Errorf("%s: Post = %v, want ErrGone", address, err)
 		}
 	}
 }
@@ -348,7 +350,7 @@ func TestShutdownTellsTheFunctions(t *testing.T) {
 	r := open(t, rec, false, nil)
 	ws := mustDial(t, r.url, nil)
 	id := rec.WaitConnects(t, 1)[0]
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	down := make(chan error, 1)
 	go func() { down <- r.front.Shutdown(ctx, 0) }()
@@ -357,15 +359,15 @@ func TestShutdownTellsTheFunctions(t *testing.T) {
 		t.Fatal(err)
 	}
 	if e := rec.WaitDisconnect(t, id); e.Code != gateway.CloseGoingAway {
-		t.Errorf("disconnect says %d", e.Code)
+		t.Errorf("the disconnect has code %d, want 1001", e.Code)
 	}
 	// No process listens at that address any more, so its connections are gone.
 	if _, err := r.actions.Post(ctx, id, gateway.Message{Text: true}); !errors.Is(err, gateway.ErrGone) {
-		t.Errorf("post: %v", err)
+		t.Errorf("Post after Shutdown = %v, want ErrGone", err)
 	}
 }
 
-// A connection that a function has opened and not used yet is nothing to wait for.
+// Shutdown does not wait for a connection that a function has opened but not used.
 func TestShutdownWaitsForNoUnusedConnection(t *testing.T) {
 	r := open(t, gatewaytest.NewRecorder(), false, nil)
 	c, err := net.Dial("tcp", strings.TrimPrefix(r.callback, "http://"))
@@ -373,14 +375,14 @@ func TestShutdownWaitsForNoUnusedConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	// When this is answered, that one has been accepted.
+	// Once this request is answered, the earlier connection has been accepted.
 	res, err := http.Get(r.callback)
 	if err != nil {
 		t.Fatal(err)
 	}
 	_ = res.Body.Close()
 	http.DefaultClient.CloseIdleConnections()
-	ctx, cancel := context.WithTimeout(context.Background(), 4*time.Second) // net/http gives them five
+	ctx, cancel := context.WithTimeout(context.Background(), 4*time.Second) // net/http would wait five seconds
 	defer cancel()
 	if err := r.front.Shutdown(ctx, 0); err != nil {
 		t.Fatal(err)

@@ -15,9 +15,8 @@ import (
 	"blindpost/shared/proof/gatewaytest"
 )
 
-// What is between this front and the client is not for the function to say, neither with
-// an answer to a request nor with one that refuses an upgrade: a wrong length would cut
-// the answer or hang the client.
+// A function cannot set hop-by-hop or framing headers, either in an HTTP response or in the refusal
+// of an upgrade. A wrong length would truncate the response or hang the client.
 func TestHeadersOfTheTransport(t *testing.T) {
 	r := open(t, gatewaytest.NewRecorder(), false, nil)
 	var status int
@@ -30,15 +29,15 @@ func TestHeadersOfTheTransport(t *testing.T) {
 		for _, status = range []int{401, 429, 503} {
 			res, body := rawAnswer(t, r, upgrade)
 			if res.StatusCode != status || body != "a body of its own" || res.Header.Get("X-Kept") != "yes" {
-				t.Errorf("upgrade %v: status %d, %q, %v", upgrade, res.StatusCode, body, res.Header)
+				t.Errorf("upgrade %v: status %d, %q, %v, want the function's status, body and X-Kept", upgrade, res.StatusCode, body, res.Header)
 			}
 			for _, name := range []string{"Upgrade", "Keep-Alive", "Proxy-Connection", "Te"} {
 				if v := res.Header.Values(name); v != nil {
-					t.Errorf("upgrade %v: %s is %q", upgrade, name, v)
+					t.Errorf("upgrade %v: %s is %q, want it removed", upgrade, name, v)
 				}
 			}
 			if len(res.TransferEncoding) > 0 || len(res.Trailer) > 0 || strings.Contains(res.Header.Get("Connection"), "X-Kept") {
-				t.Errorf("upgrade %v: %q, %v, %v", upgrade, res.TransferEncoding, res.Trailer, res.Header)
+				t.Errorf("upgrade %v: transfer encoding %q, trailer %v, header %v, want none of the function's hop-by-hop headers", upgrade, res.TransferEncoding, res.Trailer, res.Header)
 			}
 		}
 	}

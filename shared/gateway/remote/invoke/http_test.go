@@ -19,7 +19,7 @@ func TestPlainHTTP(t *testing.T) {
 	r.setInstead(func(name string, payload []byte) (*lambda.InvokeOutput, error) {
 		got = events.APIGatewayV2HTTPRequest{}
 		if err := json.Unmarshal(payload, &got); err != nil || name != "c" {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("function %s was invoked (decoding: %v), want c with a valid event", name, err)
 		}
 		if strings.HasSuffix(got.RawPath, "/broken") {
 			return answer(`"Task timed out"`)
@@ -50,27 +50,28 @@ func TestPlainHTTP(t *testing.T) {
 	}
 	status, kind, body := post("/v1/device/a%2Fb/claim?x=1&x=2", `{"a":1}`)
 	if status != 201 || kind != "application/json" || body != `{"ok":true}` {
-		t.Errorf("%d %s %s", status, kind, body)
+		t.Errorf("POST = %d %s %s, want 201 and the function's JSON", status, kind, body)
 	}
 	rc := got.RequestContext.HTTP
 	if got.Version != "2.0" || got.RawPath != "/v1/device/a/b/claim" || got.RawQueryString != "x=1&x=2" || got.Headers["x-two"] != "1,2" ||
 		got.Body != `{"a":1}` || rc.Method != "POST" || rc.SourceIP != "203.0.113.7" || rc.Path != "/v1/device/a/b/claim" {
-		t.Errorf("event %+v", got)
+		t.Errorf("event = %+v, want the request in payload format 2.0", got)
 	}
-	if post("/v1/x", "\xff"); got.Body != "/w==" || !got.IsBase64Encoded {
-		t.Errorf("event %+v", got)
+	post("/v1/x", "\xff")
+	if got.Body != "/w==" || !got.IsBase64Encoded {
+		t.Errorf("event = %+v, want a base64 body", got)
 	}
 	got = events.APIGatewayV2HTTPRequest{}
 	if status, _, _ := post("/wp-login.php", ""); status != 404 || got.Version != "" {
-		t.Errorf("status %d, the function was called for %q", status, got.RawPath)
+		t.Errorf("status %d, the function was called for %q, want 404 and no call", status, got.RawPath)
 	}
 	if status, _, _ := post("/v1/ws", ""); status != 426 {
-		t.Errorf("status %d", status)
+		t.Errorf("POST /v1/ws = %d, want 426", status)
 	}
 	if status, _, _ := post("/v1/broken", ""); status != 502 {
-		t.Errorf("status %d", status)
+		t.Errorf("POST /v1/broken = %d, want 502", status)
 	}
 	if status, _, _ := post("/v1/x", strings.Repeat("x", 2<<20)); status != 413 {
-		t.Errorf("status %d", status)
+		t.Errorf("POST of 2 MiB = %d, want 413", status)
 	}
 }

@@ -11,7 +11,7 @@ import (
 func TestOptions(t *testing.T) {
 	good := invoke.Options{
 		Lambda: &rig{}, Functions: invoke.Functions{Connect: "c", Message: "m", Disconnect: "d"},
-		Callback: "https://front.example/x", Check: shared(word).Check,
+		Callback: "https://front.example/x", Check: shared(sharedSecret).Check,
 	}
 	if _, err := invoke.New(good); err != nil {
 		t.Fatal(err)
@@ -28,7 +28,7 @@ func TestOptions(t *testing.T) {
 		o := good
 		change(&o)
 		if _, err := invoke.New(o); err == nil {
-			t.Errorf("%s: accepted", name)
+			t.Errorf("%s: New succeeded, want an error", name)
 		}
 	}
 }
@@ -39,7 +39,7 @@ func TestClients(t *testing.T) {
 		"https://vpce-1-2.lambda.eu-central-1.vpce.amazonaws.com": {true, true},
 		"https://lambda.cn-north-1.amazonaws.com.cn":              {true, true},
 		"http://127.0.0.1:3001":                                   {false, true},
-		"http://lambda.eu-central-1.amazonaws.com":                {false, true}, // never signed in the clear
+		"http://lambda.eu-central-1.amazonaws.com":                {false, true}, // requests without TLS are never signed
 		"https://amazonaws.com.example":                           {false, true},
 		"lambda.eu-central-1.amazonaws.com":                       {false, false},
 		"https://u:p@127.0.0.1":                                   {false, false},
@@ -47,10 +47,10 @@ func TestClients(t *testing.T) {
 		"https://sqs.eu-central-1.amazonaws.com/123/ingress.fifo": {true, true},
 	} {
 		if got := invoke.IsAWS(address); got != want.aws {
-			t.Errorf("%s: AWS %v", address, got)
+			t.Errorf("IsAWS(%q) = %v, want %v", address, got, want.aws)
 		}
 		if err := invoke.CheckAddress(address); (err == nil) != want.good {
-			t.Errorf("%s: %v", address, err)
+			t.Errorf("CheckAddress(%q) = %v, want valid: %t", address, err, want.good)
 		}
 	}
 	ctx := context.Background()
@@ -59,9 +59,9 @@ func TestClients(t *testing.T) {
 		t.Fatal(err)
 	}
 	if c.Options().Region != "eu-west-3" {
-		t.Errorf("%v, %v", c.Options().Region, err)
+		t.Errorf("the client's region = %q, want eu-west-3", c.Options().Region)
 	}
 	if _, err := (invoke.Clients{}).Secret(ctx, "the secret itself"); err == nil || strings.Contains(err.Error(), "itself\"") {
-		t.Errorf("%v", err)
+		t.Errorf("Secret of a literal value = %v, want an error that does not quote it", err)
 	}
 }

@@ -31,27 +31,28 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-const word = "a-secret-of-the-front-and-the-functions"
+const sharedSecret = "a-secret-of-the-front-and-the-functions"
 
-// rig is a front, and functions in this process that it invokes: the adapter in front
-// of a handler, with a client for the callbacks.
+// rig is a front together with the functions that it invokes, all in this process. The functions
+// are the API Gateway adapter around a handler, with a client for the callbacks.
 type rig struct {
 	t        *testing.T
 	url      string // ws://...
 	callback string
 	front    *invoke.Front
-	actions  *apigw.Front // what the handler acts through
+	actions  *apigw.Front // the handler posts and closes through this
 	adapter  *apigw.Adapter
 	jobs     sync.WaitGroup
 
 	mu sync.Mutex
-	// instead, if set, answers calls of functions; nil, nil goes on.
+	// instead, if set, answers invocations in place of the functions. Returning nil, nil lets the
+	// function run.
 	instead func(name string, payload []byte) (*lambda.InvokeOutput, error)
-	// refuse, if set, answers for the queue.
+	// refuse, if set, can make SendMessage fail.
 	refuse  func(in *awssqs.SendMessageInput) error
 	events  []json.RawMessage
 	records []string
-	lines   map[string]chan record.Record // ingress, a line for each group
+	groups  map[string]chan record.Record // the ingress queue: one channel for each message group
 	ending  bool
 	working sync.WaitGroup
 }
@@ -67,19 +68,21 @@ func shared(w string) *secret.Rotating {
 }
 
 func open(t *testing.T, h gateway.Handler, ingress bool, change func(*invoke.Options)) *rig {
-	r := &rig{t: t, lines: map[string]chan record.Record{}}
+	r := &rig{t: t, groups: map[string]chan record.Record{}}
 	clients, callbacks := listen(t), listen(t)
-	r.url, r.callback = "ws://"+clients.Addr().String(), "http://"+callbacks.Addr().String()
+	r.url = "ws://" + clients.Addr().String()
+	r.callback = "http://" + callbacks.Addr().String()
 	o := invoke.Options{
 		Server: server.Options{
 			Transport: server.Transport{TrustedProxies: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}, Logger: slog.New(slog.DiscardHandler),
 			ReadLimit: 1 << 20, CloseWait: time.Second, Rand: func() float64 { return 0 },
 		},
 		Lambda: r, Functions: invoke.Functions{Connect: "c", Message: "m", Disconnect: "d"},
-		Callback: r.callback, Check: shared(word).Check,
+		Callback: r.callback, Check: shared(sharedSecret).Check,
 	}
 	if ingress {
-		o.Ingress, o.IngressURL = r, "https://sqs.example/1/ingress.fifo"
+		o.Ingress = r
+		o.IngressURL = "https://sqs.example/1/ingress.fifo"
 	}
 	if change != nil {
 		change(&o)
@@ -93,7 +96,7 @@ func open(t *testing.T, h gateway.Handler, ingress bool, change func(*invoke.Opt
 		NewClient: func(context.Context, string) (apigw.API, error) { return nil, errors.New("API Gateway was called") },
 		Fronts:    []string{r.callback},
 		NewRemote: func(_ context.Context, address string) (apigw.RemoteFront, error) {
-			return callback.NewClient(address, shared(word), transport), nil
+			return callback.NewClient(address, shared(sharedSecret), transport), nil
 		},
 	})
 	r.adapter = apigw.New(apigw.Options{Handler: h, Front: r.actions, Queue: r, Fronts: []string{r.callback}})
@@ -110,8 +113,8 @@ func open(t *testing.T, h gateway.Handler, ingress bool, change func(*invoke.Opt
 		}
 		r.mu.Lock()
 		r.ending = true
-		for _, line := range r.lines {
-			close(line)
+		for _, group := range r.groups {
+			close(group)
 		}
 		r.mu.Unlock()
 		r.working.Wait()
@@ -130,10 +133,10 @@ func listen(t *testing.T) net.Listener {
 	return l
 }
 
-// header is what the proxy in front of the front says.
+// header returns the header that a TLS proxy adds to a request.
 func header() http.Header { return http.Header{"X-Forwarded-Proto": {"https"}} }
 
-// Invoke is Lambda with the functions.
+// Invoke emulates Lambda by running the named function.
 func (r *rig) Invoke(ctx context.Context, in *lambda.InvokeInput, _ ...func(*lambda.Options)) (*lambda.InvokeOutput, error) {
 	r.mu.Lock()
 	instead := r.instead
@@ -153,12 +156,13 @@ func (r *rig) Invoke(ctx context.Context, in *lambda.InvokeInput, _ ...func(*lam
 	if *in.FunctionName == "c" {
 		res, err = r.adapter.Connect(ctx, e)
 	} else if err = r.handle(ctx, e); err == nil && *in.FunctionName == "d" {
-		r.endLine(e.RequestContext.ConnectionID)
+		r.endGroup(e.RequestContext.ConnectionID)
 	}
 	return answerOf(res, err)
 }
 
-// answerOf is an answer of Lambda: the error of a function is none of the call.
+// answerOf builds Lambda's response. A function's error is reported in the response, and does not
+// fail the call.
 func answerOf(res any, failed error) (*lambda.InvokeOutput, error) {
 	if failed != nil {
 		res = map[string]string{"errorMessage": "some payload"}
@@ -177,9 +181,9 @@ func (r *rig) handle(ctx context.Context, e events.APIGatewayWebsocketProxyReque
 		return err
 	}
 	r.mu.Lock()
-	line := r.lines[rec.ConnectionID]
-	if line != nil && !r.ending { // functions/disconnect, with a queue
-		line <- *rec
+	group := r.groups[rec.ConnectionID]
+	if group != nil && !r.ending { // functions/disconnect, with a queue
+		group <- *rec
 		r.mu.Unlock()
 		return nil
 	}
@@ -187,12 +191,12 @@ func (r *rig) handle(ctx context.Context, e events.APIGatewayWebsocketProxyReque
 	return r.adapter.Handle(ctx, rec, "")
 }
 
-func (r *rig) endLine(id string) {
+func (r *rig) endGroup(id string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if line := r.lines[id]; line != nil && !r.ending {
-		delete(r.lines, id)
-		close(line)
+	if group := r.groups[id]; group != nil && !r.ending {
+		delete(r.groups, id)
+		close(group)
 	}
 }
 
@@ -210,23 +214,23 @@ func (r *rig) SendMessage(_ context.Context, in *awssqs.SendMessageInput, _ ...f
 	if err != nil || !ok || rec.ConnectionID != *in.MessageGroupId || rec.MessageID != *in.MessageDeduplicationId {
 		return nil, fmt.Errorf("no record of a frame: %s", *in.MessageBody)
 	}
-	line := r.lines[rec.ConnectionID]
-	if line == nil {
-		line = make(chan record.Record, 10_000)
-		r.lines[rec.ConnectionID] = line
+	group := r.groups[rec.ConnectionID]
+	if group == nil {
+		group = make(chan record.Record, 10_000)
+		r.groups[rec.ConnectionID] = group
 		r.working.Go(func() {
-			for rec := range line {
+			for rec := range group {
 				if r.adapter.Handle(context.Background(), &rec, "") != nil {
 					_ = r.adapter.GiveUp(context.Background(), &rec, rec.ConnectionID)
 				}
 			}
 		})
 	}
-	line <- *rec
+	group <- *rec
 	return &awssqs.SendMessageOutput{}, nil
 }
 
-// Send runs a job at once, as soon as a queue can: $connect has not returned yet.
+// Send runs a job immediately, as a fast queue may, even before $connect has returned.
 func (r *rig) Send(_ context.Context, j queue.Job) error {
 	r.jobs.Go(func() {
 		run := r.adapter.Job(func(context.Context, queue.Job) error { return fmt.Errorf("job of kind %q", j.Kind) })
