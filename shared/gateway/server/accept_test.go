@@ -97,7 +97,7 @@ func TestHandshakeIsChecked(t *testing.T) {
 				t.Error("the answer does not name the version")
 			}
 			if c.status != 101 && len(rec.WaitConnects(t, 0)) != before {
-				t.Error("the handler was asked")
+				t.Error("a refused upgrade reached the handler")
 			}
 		})
 	}
@@ -116,7 +116,7 @@ func TestPlainHTTP(t *testing.T) {
 			ip, ok := RemoteIP(r.Context())
 			_, _ = io.WriteString(w, ip.String())
 			if !ok {
-				t.Error("no address")
+				t.Error("RemoteIP found no address in the request's context")
 			}
 		})
 	})
@@ -127,26 +127,26 @@ func TestPlainHTTP(t *testing.T) {
 	const https = "X-Forwarded-Proto: https"
 
 	if res, body := get("/healthz"); res.StatusCode != 200 || body != "ok" {
-		t.Errorf("healthz: %d %q", res.StatusCode, body)
+		t.Errorf("healthz: %d %q, want 200 ok", res.StatusCode, body)
 	}
 	if res, body := get("/readyz"); res.StatusCode != 503 || strings.Contains(body, "slow") {
-		t.Errorf("readyz: %d %q", res.StatusCode, body)
+		t.Errorf("readyz: %d %q, want 503 without the internal error", res.StatusCode, body)
 	}
 	ready = nil
 	if res, body := get("/readyz"); res.StatusCode != 200 || body != "ok" {
-		t.Errorf("readyz: %d %q", res.StatusCode, body)
+		t.Errorf("readyz: %d %q, want 200 ok", res.StatusCode, body)
 	}
 	if res, body := get("/v2/ws", https); res.StatusCode != 426 || res.Header.Get("Upgrade") != "websocket" || !strings.Contains(body, "upgrade_required") {
-		t.Errorf("WebSocket path: %d %v %q", res.StatusCode, res.Header, body)
+		t.Errorf("WebSocket path: %d %v %q, want 426 upgrade_required with an Upgrade header", res.StatusCode, res.Header, body)
 	}
 	if res, body := get("/v1/thing", https, "X-Forwarded-For: 203.0.113.9"); res.StatusCode != 200 || body != "203.0.113.9" {
-		t.Errorf("HTTP handler: %d %q", res.StatusCode, body)
+		t.Errorf("HTTP handler: %d %q, want 200 and the forwarded address", res.StatusCode, body)
 	}
 	if res, _ := get("/v1/thing"); res.StatusCode != 403 {
-		t.Errorf("HTTP handler without TLS: %d", res.StatusCode)
+		t.Errorf("HTTP handler without TLS: %d, want 403", res.StatusCode)
 	}
 	if res, _ := get("/elsewhere", https); res.StatusCode != 404 {
-		t.Errorf("elsewhere: %d", res.StatusCode)
+		t.Errorf("elsewhere: %d, want 404", res.StatusCode)
 	}
 }
 
@@ -178,20 +178,20 @@ func TestTLSIsRequired(t *testing.T) {
 			addr := serve(t, newServer(t, rec, func(o *Options) { o.TrustedProxies = c.trusted }))
 			res, body := ask(t, addr, c.request)
 			if res.StatusCode != c.status {
-				t.Fatalf("status is %d", res.StatusCode)
+				t.Fatalf("status is %d, want %d", res.StatusCode, c.status)
 			}
 			var says struct{ Error, Message string }
 			if c.status == 403 {
 				if json.Unmarshal([]byte(body), &says) != nil || says.Error != "tls_required" || !strings.Contains(says.Message, "TLS") {
-					t.Errorf("body is %q", body)
+					t.Errorf("body is %q, want the error tls_required", body)
 				}
 				if n := len(rec.Events()); n != 0 {
-					t.Errorf("the handler was called %d times", n)
+					t.Errorf("the handler was called %d times, want 0", n)
 				}
 			}
-			// Health checks come from inside.
+			// Health checks come from the internal network, so they need no TLS.
 			if res, _ := ask(t, addr, "GET /healthz HTTP/1.1\r\nHost: relay\r\n\r\n"); res.StatusCode != 200 {
-				t.Errorf("healthz: %d", res.StatusCode)
+				t.Errorf("healthz: %d, want 200", res.StatusCode)
 			}
 		})
 	}
@@ -203,9 +203,9 @@ func TestPlainClientOnTLSPort(t *testing.T) {
 	addr := serve(t, s)
 	res, body := ask(t, addr, upgradeRequest)
 	if res.StatusCode != 400 || !strings.Contains(body, "HTTPS") {
-		t.Errorf("answer is %d %q", res.StatusCode, body)
+		t.Errorf("answer is %d %q, want 400 with a hint to use HTTPS", res.StatusCode, body)
 	}
-	// And HTTP/2 is not offered, as WebSocket could not come over it.
+	// HTTP/2 is not offered, because WebSocket upgrades need HTTP/1.1.
 	cfg := clientTLS.Clone()
 	cfg.NextProtos = []string{"h2", "http/1.1"}
 	nc, err := tls.Dial("tcp", addr.String(), cfg)
@@ -214,7 +214,7 @@ func TestPlainClientOnTLSPort(t *testing.T) {
 	}
 	defer nc.Close()
 	if p := nc.ConnectionState().NegotiatedProtocol; p != "http/1.1" {
-		t.Errorf("negotiated %q", p)
+		t.Errorf("negotiated %q, want http/1.1", p)
 	}
 }
 
@@ -234,7 +234,7 @@ func TestClientAddress(t *testing.T) {
 		{"10.0.0.1:4000", []string{"6.6.6.6, 1.2.3.4"}, "1.2.3.4"}, // 6.6.6.6 is what the client claims
 		{"10.0.0.1:4000", []string{"6.6.6.6, 1.2.3.4, 10.9.9.9"}, "1.2.3.4"},
 		{"10.0.0.1:4000", []string{"6.6.6.6", "1.2.3.4,10.9.9.9"}, "1.2.3.4"},
-		{"10.0.0.1:4000", []string{"10.1.1.1, 10.2.2.2"}, "10.1.1.1"}, // a client of our own
+		{"10.0.0.1:4000", []string{"10.1.1.1, 10.2.2.2"}, "10.1.1.1"}, // a client inside the trusted network
 		{"10.0.0.1:4000", []string{"nonsense, 1.2.3.4"}, "1.2.3.4"},
 		{"10.0.0.1:4000", []string{"1.2.3.4, nonsense"}, "10.0.0.1"},
 		{"10.0.0.1:4000", []string{"1.2.3.4, unknown, 10.9.9.9"}, "10.0.0.1"},
@@ -263,10 +263,10 @@ func TestMaxConns(t *testing.T) {
 	a := dialRaw(t, addr)
 	dialRaw(t, addr)
 	if res, body := ask(t, addr, upgradeRequest); res.StatusCode != 503 || !strings.Contains(body, "too_many_connections") {
-		t.Errorf("answer is %d %q", res.StatusCode, body)
+		t.Errorf("answer is %d %q, want 503 too_many_connections", res.StatusCode, body)
 	}
 	if n := len(rec.WaitConnects(t, 2)); n != 2 {
-		t.Errorf("%d connects", n)
+		t.Errorf("%d connects, want 2", n)
 	}
 	a.goAway(1000)
 	// The slot is free when Disconnect has returned, a moment later.
@@ -277,12 +277,12 @@ func TestMaxConns(t *testing.T) {
 			break
 		}
 		if time.Since(start) > 20*time.Second {
-			t.Fatalf("status is still %d", res.StatusCode)
+			t.Fatalf("status is still %d, want 101", res.StatusCode)
 		}
 	}
 }
 
-// TestSlowLoris holds connections open with as little as possible.
+// TestSlowLoris checks that a client cannot hold a connection open with an incomplete request.
 func TestSlowLoris(t *testing.T) {
 	serverTLS, _ := testCert()
 	for _, c := range []struct {
@@ -308,14 +308,14 @@ func TestSlowLoris(t *testing.T) {
 				go func() { _, _ = io.WriteString(nc, c.speaks) }()
 				_, _ = io.Copy(io.Discard, nc) // until the server hangs up
 				if d := time.Since(start); d < 10*time.Second || d > 31*time.Second {
-					t.Errorf("held for %v", d)
+					t.Errorf("the server hung up after %v, want 10s to 31s", d)
 				}
 			})
 		})
 	}
 }
 
-// An escaped slash separates nothing: it stays as it is in the path of an upgrade.
+// An escaped slash is not a separator, so it stays escaped in the path of an upgrade.
 func TestEscapedSlashOfAnUpgrade(t *testing.T) {
 	rec := gatewaytest.NewRecorder()
 	came := make(chan string, 1)

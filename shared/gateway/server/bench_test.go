@@ -26,7 +26,7 @@ func (h echoHandler) Frame(ctx context.Context, e gateway.FrameEvent) (gateway.F
 func (echoHandler) Confirmed(context.Context, gateway.ConfirmedEvent) error   { return nil }
 func (echoHandler) Disconnect(context.Context, gateway.DisconnectEvent) error { return nil }
 
-// benchServer serves echoes, and dials to it.
+// benchServer starts an echo server and returns a function that connects to it.
 func benchServer(b *testing.B, secure bool) (dial func() *rawPeer) {
 	serverTLS, clientTLS := testCert()
 	var h echoHandler
@@ -136,7 +136,7 @@ func BenchmarkEchoRoundTrip(b *testing.B) {
 	}
 }
 
-// sink is a transport that takes everything.
+// sink is a transport that discards all writes.
 type sink struct{ net.Conn }
 
 func (sink) Read([]byte) (int, error)         { select {} }
@@ -157,7 +157,7 @@ func BenchmarkPost(b *testing.B) {
 			b.Fatal(err)
 		}
 		if i%1024 == 0 {
-			c.awaitWriter() // it is no slow reader
+			c.awaitWriter() // so that the connection is not closed as a slow reader
 		}
 	}
 	c.awaitWriter()
@@ -171,7 +171,7 @@ func BenchmarkGone(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		if s.Gone("bench") {
-			b.Fatal("gone")
+			b.Fatal("Gone = true, want false")
 		}
 	}
 }

@@ -2,15 +2,16 @@ package server
 
 import "fmt"
 
-// check holds the counts of open connections against each other. It is exact
-// only while no connection opens or ends.
+// check verifies that the server's various counts of open connections agree. It is exact only while
+// no connection opens or ends.
 func (s *Server) check() error {
 	registered := len(s.conns.all())
 	s.gate.mu.Lock()
 	inside := s.gate.n
 	s.gate.mu.Unlock()
 	s.wheel.mu.Lock()
-	tended, inSlots := s.wheel.n, 0
+	tended := s.wheel.n
+	inSlots := 0
 	for _, c := range s.wheel.heads {
 		for ; c != nil; c = c.next {
 			inSlots++
@@ -36,7 +37,7 @@ func (c *connLimiter) check() error {
 				webSockets++
 			}
 			if p.index != i || p.at != at || p.gone {
-				return fmt.Errorf("a place of %s is not where it should be", at)
+				return fmt.Errorf("a socket of %s has an inconsistent entry", at)
 			}
 			if p.site.IsValid() {
 				sites++

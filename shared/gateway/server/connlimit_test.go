@@ -20,8 +20,8 @@ import (
 	"blindpost/shared/proof/gatewaytest"
 )
 
-// street is a server with TLS, and peers at several addresses.
-type street struct {
+// limitServer is a TLS server that the tests of connection limits dial from several loopback addresses.
+type limitServer struct {
 	t   *testing.T
 	srv *Server
 	obs *counting
@@ -30,11 +30,13 @@ type street struct {
 	tls *tls.Config
 }
 
-func newStreet(t *testing.T, change func(*Options)) *street {
+func newLimitServer(t *testing.T, change func(*Options)) *limitServer {
 	serverTLS, clientTLS := testCert()
-	s := &street{t: t, obs: &counting{}, rec: gatewaytest.NewRecorder(), tls: clientTLS}
+	s := &limitServer{t: t, obs: &counting{}, rec: gatewaytest.NewRecorder(), tls: clientTLS}
 	s.srv = newServer(t, s.rec, func(o *Options) {
-		o.TLS, o.TrustedProxies, o.Observer = serverTLS, nil, s.obs
+		o.TLS = serverTLS
+		o.TrustedProxies = nil
+		o.Observer = s.obs
 		change(o)
 	})
 	s.at = serve(t, s.srv)
@@ -42,7 +44,7 @@ func newStreet(t *testing.T, change func(*Options)) *street {
 }
 
 // dial opens a socket from an address of this machine.
-func (s *street) dial(from string) (net.Conn, error) {
+func (s *limitServer) dial(from string) (net.Conn, error) {
 	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}, Timeout: 10 * time.Second}
 	nc, err := d.Dial("tcp", s.at.String())
 	if err != nil {
@@ -53,7 +55,7 @@ func (s *street) dial(from string) (net.Conn, error) {
 }
 
 // ask sends a request over TLS and reads the answer; the socket stays open.
-func (s *street) ask(from, request string) (net.Conn, int, error) {
+func (s *limitServer) ask(from, request string) (net.Conn, int, error) {
 	nc, err := s.dial(from)
 	if err != nil {
 		return nil, 0, err
@@ -68,34 +70,37 @@ func (s *street) ask(from, request string) (net.Conn, int, error) {
 	}
 	_ = res.Body.Close()
 	if res.StatusCode == http.StatusServiceUnavailable && res.Header.Get("Retry-After") == "" {
-		s.t.Error("it is not told when to come back")
+		s.t.Error("the 503 response has no Retry-After")
 	}
 	return c, res.StatusCode, nil
 }
 
 const askHealth = "GET /healthz HTTP/1.1\r\nHost: relay\r\n\r\n"
 
-func (s *street) wantUpgrade(from string, want int) net.Conn {
+func (s *limitServer) wantUpgrade(from string, want int) net.Conn {
 	s.t.Helper()
 	nc, status, err := s.ask(from, upgradeRequest)
 	if err != nil || status != want {
-		s.t.Fatalf("%s: %d, %v, want %d", from, status, err, want)
+		s.t.Fatalf("upgrade from %s = %d, %v, want %d", from, status, err, want)
 	}
 	return nc
 }
 
-func (s *street) sockets() int {
+func (s *limitServer) sockets() int {
 	s.srv.connLimiter.mu.Lock()
 	defer s.srv.connLimiter.mu.Unlock()
 	return s.srv.connLimiter.n
 }
 
-// One address opens sockets without end. It gets what it may have, whatever they speak, and
-// nobody else notices.
+// One address keeps opening sockets. It is held to its limit whatever it sends on them, and other
+// addresses are not affected.
 func TestOneAddressKeepsNobodyOut(t *testing.T) {
 	for name, request := range map[string]string{"keep-alive": askHealth, "silence": "", "half a request": "GET /hea"} {
 		t.Run(name, func(t *testing.T) {
-			s := newStreet(t, func(o *Options) { o.MaxConns, o.MaxConnsPerIP = 20, 10 })
+			s := newLimitServer(t, func(o *Options) {
+				o.MaxConns = 20
+				o.MaxConnsPerIP = 10
+			})
 			for range 60 {
 				if request == "" {
 					_, _ = s.dial("127.0.0.1")
@@ -105,43 +110,46 @@ func TestOneAddressKeepsNobodyOut(t *testing.T) {
 					_, _ = io.WriteString(tls.Client(nc, s.tls), request)
 				}
 				if n := s.sockets(); n > 10 {
-					t.Fatalf("it holds %d sockets", n)
+					t.Fatalf("the server holds %d sockets, want at most 10", n)
 				}
 			}
 			s.wantUpgrade("127.0.0.2", 101)
 			if s.obs.limits()[LimitSocketsPerIP] < 40 {
-				t.Errorf("counted: %v", s.obs.limits())
+				t.Errorf("limits hit: %v, want LimitSocketsPerIP at least 40 times", s.obs.limits())
 			}
 		})
 	}
 }
 
-// Many addresses together fill the server with sockets that are no WebSockets: those yield.
+// When many addresses fill the server with plain HTTP sockets, those are closed to make room for WebSockets.
 func TestSocketsOfManyAddressesYield(t *testing.T) {
-	s := newStreet(t, func(o *Options) { o.MaxConns, o.MaxConnsPerIP = 20, 10 })
+	s := newLimitServer(t, func(o *Options) {
+		o.MaxConns = 20
+		o.MaxConnsPerIP = 10
+	})
 	member := s.wantUpgrade("127.0.0.2", 101)
 	for n := range 100 {
 		_, _, _ = s.ask(fmt.Sprintf("127.0.1.%d", n%12+1), askHealth)
 		if n := s.sockets(); n > 20+spare {
-			t.Fatalf("there are %d sockets", n)
+			t.Fatalf("the server holds %d sockets, want at most %d", n, 20+spare)
 		}
 	}
 	for n := range 10 {
 		s.wantUpgrade(fmt.Sprintf("127.0.2.%d", n+1), 101)
 	}
 	if s.obs.limits()[LimitSockets] == 0 {
-		t.Error("nothing is counted")
+		t.Error("LimitSockets was never reported")
 	}
 	_ = member.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
 	var late net.Error
 	if _, err := member.Read(make([]byte, 1)); !errors.As(err, &late) || !late.Timeout() {
-		t.Errorf("who was there first: %v", err)
+		t.Errorf("Read on the first WebSocket = %v, want a timeout because it is still open", err)
 	}
 }
 
 // WebSockets are at their cap. The address with the most makes room for one with none.
 func TestWebSocketsYield(t *testing.T) {
-	s := newStreet(t, func(o *Options) { o.MaxConns = 6 })
+	s := newLimitServer(t, func(o *Options) { o.MaxConns = 6 })
 	first := s.wantUpgrade("127.0.0.1", 101)
 	for range 5 {
 		s.wantUpgrade("127.0.0.1", 101)
@@ -153,18 +161,18 @@ func TestWebSocketsYield(t *testing.T) {
 	s.wantUpgrade("127.0.0.1", 503)
 	for start := time.Now(); s.sockets() > 6+2; time.Sleep(10 * time.Millisecond) {
 		if time.Since(start) > 10*time.Second {
-			t.Fatalf("%d sockets are open", s.sockets())
+			t.Fatalf("%d sockets are open, want at most 8", s.sockets())
 		}
 	}
 	for id := range 4 {
 		if e := s.rec.WaitDisconnect(t, s.rec.WaitConnects(t, 10)[5-id]); e.Code != gateway.CloseTryLater {
-			t.Errorf("the newest are closed with %d", e.Code)
+			t.Errorf("the newest are closed with %d, want 1013", e.Code)
 		}
 	}
 	_ = first.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
 	var late net.Error
 	if _, err := first.Read(make([]byte, 1)); !errors.As(err, &late) || !late.Timeout() {
-		t.Errorf("the oldest: %v", err)
+		t.Errorf("Read on the oldest WebSocket = %v, want a timeout because it is still open", err)
 	}
 }
 
@@ -186,27 +194,27 @@ func TestClientsBehindAProxy(t *testing.T) {
 		}
 	}
 	if res, _ := ask(t, addr, upgradeWith("X-Forwarded-For: 203.0.113.1")); res.StatusCode != 503 {
-		t.Errorf("the fourth of one client: %d", res.StatusCode)
+		t.Errorf("the fourth of one client: %d, want 503", res.StatusCode)
 	}
 	if res, _ := ask(t, addr, upgradeWith("X-Forwarded-For: 203.0.113.9")); res.StatusCode != 101 {
-		t.Errorf("another one: %d", res.StatusCode)
+		t.Errorf("another client: %d, want 101", res.StatusCode)
 	}
 }
 
-// A trusted proxy that does not say where its clients are is worth a line, and one only.
+// A trusted proxy that omits X-Forwarded-For causes exactly one log line.
 func TestProxyWithoutForwardedFor(t *testing.T) {
 	var out transcript.Log
 	addr := serve(t, newServer(t, gatewaytest.NewRecorder(), func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(&out, nil)) }))
 	ask(t, addr, upgradeWith("X-Forwarded-For: 203.0.113.1"))
-	ask(t, addr, askHealth) // a check of the proxy itself
+	ask(t, addr, askHealth) // the proxy's own health check
 	if out.String() != "" {
-		t.Errorf("it says %s", out.String())
+		t.Errorf("the log has %q, want it empty", out.String())
 	}
 	for range 3 {
 		ask(t, addr, upgradeRequest)
 	}
 	if n := strings.Count(out.String(), "X-Forwarded-For"); n != 1 {
-		t.Errorf("%d lines: %s", n, out.String())
+		t.Errorf("the log has %d warnings, want 1: %s", n, out.String())
 	}
 }
 
@@ -235,17 +243,17 @@ func TestIdleKeepAlive(t *testing.T) {
 					t.Error(err)
 				}
 				if d := time.Since(start); d != c.want {
-					t.Errorf("it is closed after %v", d)
+					t.Errorf("the idle connection was closed after %v, want %v", d, c.want)
 				}
 			})
 		})
 	}
 }
 
-// net/http would answer this request by itself, past our rules for headers and bodies.
+// By default net/http answers this request itself, bypassing our rules for headers and bodies.
 func TestOptionsForTheWholeServer(t *testing.T) {
-	s := newStreet(t, func(*Options) {})
+	s := newLimitServer(t, func(*Options) {})
 	if _, status, err := s.ask("127.0.0.1", "OPTIONS * HTTP/1.1\r\nHost: relay\r\n\r\n"); err != nil || status/100 != 4 {
-		t.Errorf("%d, %v", status, err)
+		t.Errorf("OPTIONS * = %d, %v, want a 4xx status", status, err)
 	}
 }

@@ -12,12 +12,16 @@ import (
 	"blindpost/shared/proof/gatewaytest"
 )
 
-// A peer that does not keep up loses what may be dropped, early and without harm,
-// and gets all that may not. When it reads again, so does it get the former.
+// A peer that falls behind loses droppable messages, but stays connected and gets all others. Once
+// it reads again, it gets droppable messages too.
 func TestDroppableMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rec, obs := gatewaytest.NewRecorder(), &counting{}
-		s, dial := bubble(t, rec, func(o *Options) { o.Observer, o.WriteTimeout = obs, time.Hour })
+		rec := gatewaytest.NewRecorder()
+		obs := &counting{}
+		s, dial := bubble(t, rec, func(o *Options) {
+			o.Observer = obs
+			o.WriteTimeout = time.Hour
+		})
 		p := dial()
 		id := rec.WaitConnects(t, 1)[0]
 		post := func(data string, droppable bool) gateway.Outcome {
@@ -39,22 +43,22 @@ func TestDroppableMessages(t *testing.T) {
 		}
 		// 256 KiB with the headers of the frames, four bytes each.
 		if want := maxDroppable / (1<<10 + 4); taken != want {
-			t.Errorf("%d were taken, want %d", taken, want)
+			t.Errorf("%d droppable posts were queued, want %d", taken, want)
 		}
 		if out := post("must", false); out != gateway.Pending {
-			t.Errorf("outcome %v", out)
+			t.Errorf("Post of a message that is not droppable = %v, want Pending", out)
 		}
 		if post("may", true) != gateway.Dropped {
-			t.Error("one more was taken")
+			t.Error("a droppable message beyond the limit was not dropped")
 		}
 		for range taken {
 			p.want(ws.OpBinary, repeat(1<<10))
 		}
 		p.want(ws.OpBinary, "must")
-		p.wantPing() // as behind every long queue
+		p.wantPing() // every long queue is followed by a ping
 		synctest.Wait()
 		if post("again", true) != gateway.Pending {
-			t.Error("nothing is taken for a peer that keeps up again")
+			t.Error("a droppable message was not queued after the peer caught up")
 		}
 		p.want(ws.OpBinary, "again")
 		if obs.slow != 0 {
@@ -63,19 +67,21 @@ func TestDroppableMessages(t *testing.T) {
 	})
 }
 
-// With a small buffer half of it is for what may be dropped, and a single message
-// always fits.
+// Droppable messages may use half of a small buffer, and a single message always fits.
 func TestDroppableMessagesInASmallBuffer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := gatewaytest.NewRecorder()
-		s, dial := bubble(t, rec, func(o *Options) { o.MaxBuffered, o.WriteTimeout = 8<<10, time.Hour })
+		s, dial := bubble(t, rec, func(o *Options) {
+			o.MaxBuffered = 8 << 10
+			o.WriteTimeout = time.Hour
+		})
 		p := dial()
 		id := rec.WaitConnects(t, 1)[0]
 		synctest.Wait() // the answer to the upgrade is on its way
 		for i, want := range []gateway.Outcome{gateway.Pending, gateway.Dropped, gateway.Dropped} {
 			out, err := s.Post(context.Background(), id, gateway.Message{Data: []byte(repeat(5 << 10)), Droppable: true})
 			if err != nil || out != want {
-				t.Errorf("message %d: %v, %v", i, out, err)
+				t.Errorf("Post %d = %v, %v, want %v", i, out, err, want)
 			}
 			synctest.Wait()
 		}

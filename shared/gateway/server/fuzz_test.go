@@ -12,8 +12,7 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// script is a transport that says what the fuzzer wrote, in pieces of step
-// bytes, and takes everything that is written to it.
+// script is a transport that returns the fuzzer's input in pieces of step bytes, and discards all writes.
 type script struct {
 	mu     sync.Mutex
 	says   []byte
@@ -62,7 +61,7 @@ type limitWatch struct {
 	limit        int64
 	s            *Server
 	disconnected chan gateway.CloseCode
-	over         bool // an oversize frame has come: the last event but Disconnect
+	over         bool // an oversized frame has arrived, so only Disconnect may follow
 }
 
 func (*limitWatch) Connect(context.Context, gateway.ConnectEvent) (gateway.ConnectResult, error) {
@@ -95,9 +94,8 @@ func (h *limitWatch) Disconnect(_ context.Context, e gateway.DisconnectEvent) er
 	return nil
 }
 
-// FuzzFrames sends arbitrary bytes after the upgrade. What it covers depends a
-// little on the scheduler, over which the minimizing of an input can sit for a
-// minute: run it with -fuzzminimizetime=10x.
+// FuzzFrames sends arbitrary bytes after the upgrade. Its coverage depends slightly on the
+// scheduler, so minimizing an input can take a minute. Run it with -fuzzminimizetime=10x.
 func FuzzFrames(f *testing.F) {
 	join := func(parts ...[]byte) []byte { return bytes.Join(parts, nil) }
 	for _, seed := range [][]byte{
@@ -117,7 +115,7 @@ func FuzzFrames(f *testing.F) {
 		s := newServer(t, h)
 		h.s = s
 		if s.gate.enter(0) != entered {
-			t.Fatal("not let in")
+			t.Fatal("gate.enter refused the connection")
 		}
 		c := newConn(s, "fuzz")
 		s.conns.add(c)

@@ -19,7 +19,7 @@ import (
 	"blindpost/shared/proof/gatewaytest"
 )
 
-// counting counts what an Observer hears.
+// counting is an Observer that counts events.
 type counting struct {
 	NopObserver
 	mu                           sync.Mutex
@@ -34,7 +34,7 @@ type counting struct {
 	ended                        chan struct{} // if not nil, gets something for each connection that has ended
 }
 
-// waitClosed waits until so many connections have ended.
+// waitClosed waits until n connections have ended.
 func (c *counting) waitClosed(t *testing.T, n int) {
 	t.Helper()
 	for range n {
@@ -110,14 +110,15 @@ func TestPanics(t *testing.T) {
 	rec.OnConfirmed = func(context.Context, gateway.ConfirmedEvent) error { explode("confirmed"); return nil }
 	rec.OnDisconnect = func(context.Context, gateway.DisconnectEvent) error { explode("disconnect"); return nil }
 	s := newServer(t, rec, func(o *Options) {
-		o.Logger, o.Observer = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})), obs
+		o.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+		o.Observer = obs
 		o.HTTP = http.HandlerFunc(func(http.ResponseWriter, *http.Request) { explode("http") })
 	})
 	addr := serve(t, s)
 
 	at.Store("connect")
 	if res, body := ask(t, addr, upgradeRequest); res.StatusCode != 500 || strings.Contains(body, secret) {
-		t.Errorf("connect: %d %q", res.StatusCode, body)
+		t.Errorf("connect: %d %q, want 500 without the panic value", res.StatusCode, body)
 	}
 	n := 0
 	for _, where := range []string{"frame", "index", "confirmed", "disconnect"} {
@@ -157,14 +158,14 @@ func TestPanics(t *testing.T) {
 	_ = nc.Close()
 
 	at.Store("")
-	p := dialRaw(t, addr) // the server lives
+	p := dialRaw(t, addr) // the server still works
 	p.send(text("hello"))
 	rec.WaitFrames(t, rec.WaitConnects(t, n+1)[n], 1)
 	_ = p.Close()
 	obs.waitClosed(t, n+1) // an event is counted when its handler has ended
 	obs.do(func() {
 		if obs.panics != 6 {
-			t.Errorf("%d panics were counted", obs.panics)
+			t.Errorf("%d panics were counted, want 6", obs.panics)
 		}
 		if want := []string{"connect", "frame", "frame", "confirmed", "disconnect"}; !slices.Equal(obs.failed, want) {
 			t.Errorf("failed events %v, want %v", obs.failed, want)
@@ -175,6 +176,6 @@ func TestPanics(t *testing.T) {
 		t.Errorf("the log holds what a peer has sent:\n%s", out)
 	}
 	if !strings.Contains(out, "handle_test.go") || !strings.Contains(out, "index out of range") {
-		t.Errorf("the log does not say where it was:\n%s", out)
+		t.Errorf("the log lacks the location or the cause of the panic:\n%s", out)
 	}
 }

@@ -14,7 +14,8 @@ import (
 	"blindpost/shared/proof/gatewaytest"
 )
 
-// turnsOf makes n turns, of which one address may take or await most.
+// turnsOf returns a limiter for n concurrent TLS handshakes. One address may have up to most of
+// them running or waiting.
 func turnsOf(n, most int) *handshakes {
 	return &handshakes{
 		turns: fair.New[netip.Prefix](n), perIP: most, maxWait: 5 * time.Second,
@@ -29,8 +30,9 @@ func takeTurns(t *testing.T, h *handshakes, from string, n int) (conns []*corkCo
 		k := &corkConn{Conn: discardConn{from: from}}
 		done := make(chan error, 1)
 		go func() { done <- h.begin(t.Context(), k) }()
-		synctest.Wait() // in this order
-		conns, errs = append(conns, k), append(errs, done)
+		synctest.Wait() // so that they queue in this order
+		conns = append(conns, k)
+		errs = append(errs, done)
 	}
 	return conns, errs
 }
@@ -76,7 +78,7 @@ func TestHandshakesTakeTurns(t *testing.T) {
 		wantTurn(t, "the first", errs[0], nil)
 		wantTurn(t, "the second", errs[1], nil)
 		wantWaiting(t, "the third", errs[2])
-		_, _ = conns[0].Write(nil) // its answer
+		_, _ = conns[0].Write(nil) // writing the server's reply ends the turn
 		_, _ = conns[0].Write(nil)
 		_ = conns[0].Close()
 		wantTurn(t, "the third", errs[2], nil)
@@ -88,7 +90,7 @@ func TestHandshakesTakeTurns(t *testing.T) {
 		wantWaiting(t, "the fifth", errs[4])
 		time.Sleep(time.Nanosecond)
 		synctest.Wait()
-		// At this moment the turns that have lasted as long end.
+		// The running turns also time out at this moment, so either result is valid.
 		select {
 		case err := <-errs[4]:
 			if err != nil && err != errBusy {
@@ -115,7 +117,7 @@ func TestHandshakeGivesUp(t *testing.T) {
 			wantTurn(t, "one that has waited long", done, errBusy)
 		}
 		for _, k := range conns {
-			_ = k.Close() // gives nothing back
+			_ = k.Close() // must not release a turn that it never had
 		}
 		_, errs = takeTurns(t, h, anAddress, 1)
 		wantWaiting(t, "one more", errs[0])
@@ -138,12 +140,13 @@ func TestHandshakeOfAClosedConnection(t *testing.T) {
 	})
 }
 
-// One address floods. Its handshakes wait for each other, and are refused when it has as many as
-// it may; those of others wait for the turns that are taken, and for one of each address.
+// One address floods the server. Its handshakes wait for each other, and are refused beyond its
+// limit. Other addresses wait only for the running turns and for one turn of each waiting address.
 func TestHandshakesOfAFlood(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const most = 16
-		h, refused := turnsOf(2, most), 0
+		h := turnsOf(2, most)
+		refused := 0
 		h.refused = func() { refused++ }
 		h.limits = func(ip netip.Addr) bool { return ip.String() != "203.0.113.9" } // a trusted proxy
 		flood, errs := takeTurns(t, h, anAddress, most+3)
@@ -160,12 +163,11 @@ func TestHandshakesOfAFlood(t *testing.T) {
 		if refused != 3 {
 			t.Errorf("%d were refused, want 3", refused)
 		}
-		// Two of one /64 are one address, and the IPv4 address in a translator's is that one.
+		// Addresses in one /64 count as one, and a NAT64 address counts as the IPv4 address that it embeds.
 		_, home := takeTurns(t, h, "2001:db8::1", 1)
 		_, neighbour := takeTurns(t, h, "2001:db8::2", 1)
-		if _, again := takeTurns(t, h, "64:ff9b::192.0.2.1", 1); true {
-			wantTurn(t, "the flood by another way", again[0], errBusy)
-		}
+		_, again := takeTurns(t, h, "64:ff9b::192.0.2.1", 1)
+		wantTurn(t, "the flood by another way", again[0], errBusy)
 		_, proxy := takeTurns(t, h, "203.0.113.9", most+1)
 		for _, k := range flood[:2] { // the turns that were taken when home came
 			_ = k.Close()
@@ -180,7 +182,7 @@ func TestHandshakesOfAFlood(t *testing.T) {
 	})
 }
 
-// Handshakes that are broken off, and connections that stay, use up no turns.
+// Neither aborted handshakes nor established connections keep their turns.
 func TestHandshakesOverTLS(t *testing.T) {
 	serverTLS, clientTLS := testCert()
 	s := newServer(t, gatewaytest.NewRecorder(), func(o *Options) { o.TLS = serverTLS })
@@ -213,7 +215,7 @@ type cutConn struct{ net.Conn }
 
 func (cutConn) Read([]byte) (int, error) { return 0, io.ErrUnexpectedEOF }
 
-// What a certificate authority asks for is offered, HTTP/2 is not.
+// ALPN offers the protocol for ACME challenges, but not HTTP/2.
 func TestProtocolsOffered(t *testing.T) {
 	serverTLS, clientTLS := testCert()
 	s := newServer(t, gatewaytest.NewRecorder(), func(o *Options) {
@@ -248,12 +250,13 @@ func TestSessionIsResumed(t *testing.T) {
 	addr := serve(t, newServer(t, echoHandler{}, func(o *Options) { o.TLS = serverTLS }))
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
 		cfg := clientTLS.Clone()
-		cfg.MaxVersion, cfg.ClientSessionCache = version, tls.NewLRUClientSessionCache(1)
+		cfg.MaxVersion = version
+		cfg.ClientSessionCache = tls.NewLRUClientSessionCache(1)
 		for i := range 3 {
 			nc := dialTLS(t, addr, cfg)
 			upgraded(t, nc)
 			if got := nc.(*tls.Conn).ConnectionState().DidResume; got != (i > 0) {
-				t.Errorf("%s, connection %d: resumed is %v", tls.VersionName(version), i, got)
+				t.Errorf("%s, connection %d: resumed is %v, want true for all but the first", tls.VersionName(version), i, got)
 			}
 		}
 	}

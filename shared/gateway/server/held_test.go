@@ -14,7 +14,7 @@ import (
 	"blindpost/shared/proof/gatewaytest"
 )
 
-// lateConn is a transport whose writes return a while after the peer has all of them.
+// lateConn is a transport whose Write returns some time after the peer has read all the data.
 type lateConn struct {
 	net.Conn
 	mu   sync.Mutex
@@ -30,8 +30,8 @@ func (l *lateConn) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// A peer that has confirmed a window can be sent the next one at once, although the
-// write of the first has not returned: what it has read waits for it no more.
+// A peer that has confirmed a window can be sent the next one at once, even if the write of the
+// first has not returned. Confirmed bytes no longer count as buffered.
 func TestConfirmedIsNotBufferedAnyMore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := gatewaytest.NewRecorder()

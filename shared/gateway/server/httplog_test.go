@@ -16,6 +16,6 @@ func TestHTTPLogWarnsWhenNothingCanBeAccepted(t *testing.T) {
 	}
 	l.Print("http: Accept error: accept tcp [::]:8443: accept4: too many open files; retrying in 5ms")
 	if s := out.String(); !strings.Contains(s, "level=WARN") || !strings.Contains(s, "too many open files") {
-		t.Errorf("the operator does not hear of it: %q", s)
+		t.Errorf("the log has %q, want a warning with the accept error", s)
 	}
 }

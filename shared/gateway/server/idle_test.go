@@ -21,10 +21,9 @@ import (
 	"blindpost/shared/proof/gatewaytest"
 )
 
-// What an idle connection costs, measured from outside: a server in a process of
-// its own, and its resident memory before and after many connections. Each of
-// them has said something and got a marked answer, as one does that
-// authenticates.
+// These tests measure the memory of an idle connection. They run a server in a child process, and
+// compare its resident memory before and after opening many connections. Like an authenticating
+// client, each connection sends one message and gets a marked reply.
 
 const idleChildEnv = "BLINDPOST_TEST_IDLE_CHILD"
 
@@ -88,8 +87,8 @@ func idleChild(mode string) {
 	fmt.Println(l.Addr())
 	for in := bufio.NewScanner(os.Stdin); in.Scan(); {
 		if in.Text() == "settle" {
-			// What a quiet server does by itself within some minutes: each collection
-			// halves a stack that has become too large.
+			// An idle server does this by itself within minutes. Each collection halves a stack
+			// that is too large.
 			for range 5 {
 				runtime.GC()
 			}
@@ -109,10 +108,10 @@ func resident() int {
 	return pages * os.Getpagesize()
 }
 
-// footprint is what the child says about itself.
+// footprint is the resource usage that the child process reports.
 type footprint struct{ resident, heap, stack, goroutines int }
 
-// measureIdle returns the cost of one idle connection: at once, and settled.
+// measureIdle returns the cost of one idle connection, before and after garbage collection.
 func measureIdle(t testing.TB, mode string) (atOnce, settled footprint) {
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), idleChildEnv+"="+mode)
@@ -129,7 +128,7 @@ func measureIdle(t testing.TB, mode string) (atOnce, settled footprint) {
 		t.Fatal(err)
 	}
 	defer func() {
-		_ = in.Close() // ends it
+		_ = in.Close() // makes the child exit
 		_ = cmd.Wait()
 	}()
 	lines := bufio.NewReader(out)
@@ -170,7 +169,7 @@ func measureIdle(t testing.TB, mode string) (atOnce, settled footprint) {
 		p.send(clientPong(p.wantPing()))
 		return p.Conn
 	}
-	for range 20 { // what comes with the first connections is not counted
+	for range 20 { // warm up, so that one-time allocations are not counted
 		_ = open().Close()
 	}
 	before := ask("settle")
@@ -191,7 +190,7 @@ func measureIdle(t testing.TB, mode string) (atOnce, settled footprint) {
 			break
 		}
 		if time.Since(start) > 10*time.Second {
-			t.Errorf("%s: %d connections have %d goroutines", mode, idleConns, atOnce.goroutines)
+			t.Errorf("%s: %d connections have %d goroutines, want at most 3", mode, idleConns, atOnce.goroutines)
 			break
 		}
 	}
@@ -233,7 +232,7 @@ func BenchmarkIdleMemory(b *testing.B) {
 	}
 }
 
-// TestIdleConnectionHoldsNothing looks inside, after traffic of all sizes.
+// TestIdleConnectionHoldsNothing checks that a connection keeps no buffers after traffic of any size.
 func TestIdleConnectionHoldsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s *Server
@@ -259,7 +258,7 @@ func TestIdleConnectionHoldsNothing(t *testing.T) {
 			p.sendAside(binaryMsg(repeat(n)))
 			p.want(ws.OpBinary, repeat(n))
 			if n > longQueue {
-				p.send(clientPong(p.wantPing())) // a long queue asks whether the peer lives
+				p.send(clientPong(p.wantPing())) // a long queue is followed by a liveness ping
 			}
 			wantNothing(fmt.Sprintf("%d bytes", n))
 		}
@@ -302,7 +301,7 @@ func TestThousandIdleConnections(t *testing.T) {
 			break
 		}
 		if time.Since(start) > 20*time.Second {
-			t.Fatalf("%d connections have %d goroutines", n, got)
+			t.Fatalf("%d connections have %d goroutines, want at most %d", n, got, n+20)
 		}
 	}
 	for i, id := range ids {

@@ -92,7 +92,8 @@ func serveOn(t testing.TB, s *Server, l net.Listener) {
 	})
 }
 
-// testCert is a certificate for 127.0.0.1, made once, and who trusts it.
+// testCert returns a server configuration with a certificate for 127.0.0.1, and a client
+// configuration that trusts it.
 var testCert = sync.OnceValues(func() (*tls.Config, *tls.Config) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -116,8 +117,8 @@ var testCert = sync.OnceValues(func() (*tls.Config, *tls.Config) {
 		&tls.Config{RootCAs: pool, ServerName: "127.0.0.1"}
 })
 
-// everything is a harness of a front that can do all.
-func everything(s *Server) gatewaytest.Harness {
+// fullHarness describes a front that supports every optional feature of the contract.
+func fullHarness(s *Server) gatewaytest.Harness {
 	return gatewaytest.Harness{
 		Front: s, Paths: true, RefusalBody: true, CloseCodes: true, KnowsEnds: true,
 		ClosesOnError: true, ReadLimits: true, Confirms: true, MaxMessage: 4<<20 - 10,
@@ -127,7 +128,7 @@ func everything(s *Server) gatewaytest.Harness {
 func TestContractPlain(t *testing.T) {
 	gatewaytest.Run(t, func(t *testing.T, h gateway.Handler) gatewaytest.Harness {
 		s := newServer(t, h)
-		hn := everything(s)
+		hn := fullHarness(s)
 		hn.URL = "ws://" + serve(t, s).String()
 		hn.Header = behindProxy.Clone()
 		return hn
@@ -137,8 +138,11 @@ func TestContractPlain(t *testing.T) {
 func TestContractTLS(t *testing.T) {
 	serverTLS, clientTLS := testCert()
 	gatewaytest.Run(t, func(t *testing.T, h gateway.Handler) gatewaytest.Harness {
-		s := newServer(t, h, func(o *Options) { o.TLS, o.TrustedProxies = serverTLS, nil })
-		hn := everything(s)
+		s := newServer(t, h, func(o *Options) {
+			o.TLS = serverTLS
+			o.TrustedProxies = nil
+		})
+		hn := fullHarness(s)
 		hn.URL = "wss://" + serve(t, s).String()
 		tr := &http.Transport{TLSClientConfig: clientTLS.Clone()}
 		t.Cleanup(tr.CloseIdleConnections)

@@ -21,12 +21,12 @@ func awaitState(t *testing.T, what string, reached func() bool) {
 	t.Helper()
 	for start := time.Now(); !reached(); time.Sleep(200 * time.Microsecond) {
 		if time.Since(start) > time.Minute {
-			t.Fatalf("never %s", what)
+			t.Fatalf("timed out waiting for the connection to be %s", what)
 		}
 	}
 }
 
-// heldTCP lets a test cut and join what TLS writes.
+// heldTCP lets a test capture TLS records, in order to split or join them.
 type heldTCP struct {
 	*net.TCPConn
 	hold bool
@@ -41,8 +41,9 @@ func (h *heldTCP) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// parker is both ends of a connection to a server that echoes.
-type parker struct {
+// parkedConn holds both ends of a connection to an echo server. A parked connection has no
+// goroutine, and waits in the poller for input.
+type parkedConn struct {
 	*rawPeer
 	t   *testing.T
 	tcp *heldTCP
@@ -50,8 +51,9 @@ type parker struct {
 }
 
 // onWire returns the bytes of frames, a TLS record for each, without sending them.
-func (p parker) onWire(frames ...[]byte) []byte {
-	p.tcp.hold, p.tcp.held = true, nil
+func (p parkedConn) onWire(frames ...[]byte) []byte {
+	p.tcp.hold = true
+	p.tcp.held = nil
 	for _, f := range frames {
 		p.send(f)
 	}
@@ -59,14 +61,14 @@ func (p parker) onWire(frames ...[]byte) []byte {
 	return p.tcp.held
 }
 
-func (p parker) sendWire(b []byte) {
+func (p parkedConn) sendWire(b []byte) {
 	p.t.Helper()
 	if _, err := p.tcp.Write(b); err != nil {
 		p.t.Fatal(err)
 	}
 }
 
-func (p parker) awaitParked() {
+func (p parkedConn) awaitParked() {
 	p.t.Helper()
 	awaitState(p.t, "parked", func() bool {
 		p.c.mu.Lock()
@@ -75,26 +77,28 @@ func (p parker) awaitParked() {
 	})
 }
 
-func (p parker) awaitGone() {
+func (p parkedConn) awaitGone() {
 	p.t.Helper()
 	awaitState(p.t, "gone", func() bool { return p.c.srv.Gone(p.c.id) })
 }
 
-func (p parker) echoes() {
+func (p parkedConn) echoes() {
 	p.t.Helper()
 	p.send(text("again"))
 	p.want(ws.OpText, "again")
 }
 
 // withParking runs a test without and with TLS. dial returns a connection that is parked.
-func withParking(t *testing.T, test func(t *testing.T, dial func() parker)) {
+func withParking(t *testing.T, test func(t *testing.T, dial func() parkedConn)) {
 	for _, mode := range []string{"plain", "TLS"} {
 		t.Run(mode, func(t *testing.T) {
 			serverTLS, clientTLS := testCert()
 			var s *Server
 			rec := echo(&s)
 			s = newServer(t, rec, func(o *Options) {
-				o.PingEvery, o.IdleAfter = time.Hour, 2*time.Hour // nothing else wakes a connection
+				// Nothing else wakes a connection.
+				o.PingEvery = time.Hour
+				o.IdleAfter = 2 * time.Hour
 				if mode == "TLS" {
 					o.TLS = serverTLS
 				}
@@ -105,19 +109,21 @@ func withParking(t *testing.T, test func(t *testing.T, dial func() parker)) {
 					t.Error("the epoll outlives the connections")
 				}
 			})
-			addr, n := serve(t, s), 0
-			test(t, func() parker {
+			addr := serve(t, s)
+			n := 0
+			test(t, func() parkedConn {
 				nc, err := net.Dial("tcp", addr.String())
 				if err != nil {
 					t.Fatal(err)
 				}
 				_ = nc.SetDeadline(time.Now().Add(time.Minute))
 				tcp := &heldTCP{TCPConn: nc.(*net.TCPConn)}
-				if nc = tcp; mode == "TLS" {
+				nc = tcp
+				if mode == "TLS" {
 					nc = tls.Client(tcp, clientTLS)
 				}
 				n++
-				p := parker{upgraded(t, nc), t, tcp, s.conns.get(rec.WaitConnects(t, n)[n-1])}
+				p := parkedConn{upgraded(t, nc), t, tcp, s.conns.get(rec.WaitConnects(t, n)[n-1])}
 				p.awaitParked()
 				return p
 			})
@@ -126,24 +132,24 @@ func withParking(t *testing.T, test func(t *testing.T, dial func() parker)) {
 }
 
 func TestParkedConnectionEnds(t *testing.T) {
-	for name, end := range map[string]func(parker){
-		"close frame": func(p parker) { p.goAway(gateway.CloseNormal) },
-		"half-close":  func(p parker) { _ = p.tcp.CloseWrite() },
-		"reset":       func(p parker) { _, _ = p.tcp.SetLinger(0), p.tcp.Close() },
-		"cut":         func(p parker) { p.c.cut() },
-		"frame and half-close": func(p parker) {
-			p.c.srv.poller.mu.Lock() // both are there before the wake
+	for name, end := range map[string]func(parkedConn){
+		"close frame": func(p parkedConn) { p.goAway(gateway.CloseNormal) },
+		"half-close":  func(p parkedConn) { _ = p.tcp.CloseWrite() },
+		"reset":       func(p parkedConn) { _, _ = p.tcp.SetLinger(0), p.tcp.Close() },
+		"cut":         func(p parkedConn) { p.c.cut() },
+		"frame and half-close": func(p parkedConn) {
+			p.c.srv.poller.mu.Lock() // so that both arrive before the connection wakes
 			defer p.c.srv.poller.mu.Unlock()
 			p.send(clientPong(nil))
 			_ = p.tcp.CloseWrite()
 		},
-		"close without an answer": func(p parker) {
+		"close without an answer": func(p parkedConn) {
 			p.c.mu.Lock()
 			defer p.c.mu.Unlock()
 			p.c.closeWait = time.Millisecond
 			p.c.closeLocked(gateway.CloseNormal, "")
 		},
-		"shutdown out of time": func(p parker) {
+		"shutdown out of time": func(p parkedConn) {
 			ctx, cancel := context.WithCancel(p.t.Context())
 			cancel()
 			_ = p.c.srv.Shutdown(ctx, 0)
@@ -151,7 +157,7 @@ func TestParkedConnectionEnds(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withParking(t, func(_ *testing.T, dial func() parker) {
+			withParking(t, func(_ *testing.T, dial func() parkedConn) {
 				p := dial()
 				end(p)
 				p.awaitGone()
@@ -160,9 +166,9 @@ func TestParkedConnectionEnds(t *testing.T) {
 	}
 }
 
-// The second frame is cut at each place; with TLS, the connection parks within its record.
+// The second frame is split at every offset. With TLS, the connection parks in the middle of a record.
 func TestParkingKeepsPartsOfFramesAndRecords(t *testing.T) {
-	withParking(t, func(_ *testing.T, dial func() parker) {
+	withParking(t, func(_ *testing.T, dial func() parkedConn) {
 		p := dial()
 		for cut, last := 0, false; !last; cut++ {
 			first, second := p.onWire(text("first")), p.onWire(text("second"))
@@ -185,7 +191,7 @@ func TestParkingKeepsPartsOfFramesAndRecords(t *testing.T) {
 
 // The kernel has no event for what crypto/tls has read ahead.
 func TestParkingLeavesNothingUnread(t *testing.T) {
-	withParking(t, func(_ *testing.T, dial func() parker) {
+	withParking(t, func(_ *testing.T, dial func() parkedConn) {
 		p := dial()
 		sizes := []int{readBlock - 8, 1, 2, 3} // the first fills the buffer exactly
 		var frames [][]byte
@@ -200,18 +206,18 @@ func TestParkingLeavesNothingUnread(t *testing.T) {
 }
 
 func TestWakeWithoutBytesDoesNotEndTheSilence(t *testing.T) {
-	withParking(t, func(t *testing.T, dial func() parker) {
+	withParking(t, func(t *testing.T, dial func() parkedConn) {
 		p := dial()
 		since := p.c.waiting.Load()
 		p.c.wake()
 		p.awaitParked()
 		if got := p.c.waiting.Load(); got != since || got == 0 {
-			t.Errorf("silent since %d, and after a wake since %d", since, got)
+			t.Errorf("silent since %d, and after a wake since %d, want it unchanged and not 0", since, got)
 		}
 	})
 }
 
-// afterRead calls a function between a read and what the loop makes of it.
+// afterRead calls a function after each read, before the read loop sees the result.
 type afterRead struct {
 	syscall.RawConn
 	then func()
@@ -223,7 +229,7 @@ func (a afterRead) Control(f func(uintptr)) error {
 }
 
 func TestWakeJustBeforeParkingIsNotLost(t *testing.T) {
-	withParking(t, func(t *testing.T, dial func() parker) {
+	withParking(t, func(t *testing.T, dial func() parkedConn) {
 		p := dial()
 		s := p.c.parkable
 		awaitState(t, "taken", func() bool { return s.loop.CompareAndSwap(loopParked, loopRuns) })
@@ -239,13 +245,13 @@ func TestWakeJustBeforeParkingIsNotLost(t *testing.T) {
 	})
 }
 
-// Connections that end late must not take the places of those that have their descriptors now.
+// A connection that is cleaned up late must not unregister a newer one that reuses its file descriptor.
 func TestDescriptorIsReusedBeforeItsConnectionEnds(t *testing.T) {
-	withParking(t, func(t *testing.T, dial func() parker) {
-		closed := map[int32]parker{}
+	withParking(t, func(t *testing.T, dial func() parkedConn) {
+		closed := map[int32]parkedConn{}
 		for range 100 {
 			// Two, as the client's socket takes the first free descriptor.
-			for _, p := range []parker{dial(), dial()} {
+			for _, p := range []parkedConn{dial(), dial()} {
 				if old, reused := closed[p.c.parkable.fd]; reused {
 					old.c.run()
 					delete(closed, p.c.parkable.fd)
@@ -264,10 +270,11 @@ func TestDescriptorIsReusedBeforeItsConnectionEnds(t *testing.T) {
 	})
 }
 
-// More connections than one batch of events speak at once. Then wakes race with their bytes.
+// More connections send at once than fit into one batch of poll events. Then explicit wakes race
+// with incoming bytes.
 func TestManyParkAndWake(t *testing.T) {
-	withParking(t, func(_ *testing.T, dial func() parker) {
-		peers := make([]parker, 2*pollBatch+10)
+	withParking(t, func(_ *testing.T, dial func() parkedConn) {
+		peers := make([]parkedConn, 2*pollBatch+10)
 		for i := range peers {
 			peers[i] = dial()
 		}

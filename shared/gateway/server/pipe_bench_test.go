@@ -15,7 +15,7 @@ import (
 // process. One op is a message of 64 KiB.
 func BenchmarkPipe(b *testing.B) {
 	serverTLS, clientTLS := testCert()
-	h := &porter{}
+	h := &pipeHandler{}
 	s := newServer(b, h, func(o *Options) { o.TLS = serverTLS })
 	h.s = s
 	addr := serve(b, s)

@@ -22,11 +22,11 @@ import (
 	"blindpost/shared/proof/wire"
 )
 
-// porter makes a side of each connection whose first message is "GROUP ID SELF PEER".
-type porter struct {
+// pipeHandler turns each connection whose first message is "GROUP ID SELF PEER" into one side of a pipe.
+type pipeHandler struct {
 	gateway.Handler
 	s *Server
-	// late, if set, is waited for before the side is made, after Frame has returned.
+	// late, if set, delays the call of Pipe until it is closed. Frame returns without waiting.
 	late chan struct{}
 
 	mu     sync.Mutex
@@ -34,11 +34,11 @@ type porter struct {
 	ends   []gateway.DisconnectEvent
 }
 
-func (*porter) Connect(context.Context, gateway.ConnectEvent) (gateway.ConnectResult, error) {
+func (*pipeHandler) Connect(context.Context, gateway.ConnectEvent) (gateway.ConnectResult, error) {
 	return gateway.ConnectResult{Pipe: true, ReadLimit: 100, First: []gateway.Message{{Data: []byte("who")}}}, nil
 }
 
-func (p *porter) Frame(ctx context.Context, e gateway.FrameEvent) (gateway.FrameResult, error) {
+func (p *pipeHandler) Frame(ctx context.Context, e gateway.FrameEvent) (gateway.FrameResult, error) {
 	p.mu.Lock()
 	p.frames++
 	p.mu.Unlock()
@@ -60,14 +60,14 @@ func (p *porter) Frame(ctx context.Context, e gateway.FrameEvent) (gateway.Frame
 	return gateway.FrameResult{}, p.s.Pipe(ctx, e.Conn, side) // a repeated call changes nothing
 }
 
-func (p *porter) Disconnect(_ context.Context, e gateway.DisconnectEvent) error {
+func (p *pipeHandler) Disconnect(_ context.Context, e gateway.DisconnectEvent) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.ends = append(p.ends, e)
 	return nil
 }
 
-func (p *porter) seen() int {
+func (p *pipeHandler) seen() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.frames
@@ -111,26 +111,26 @@ func (o *pipeCounts) want(t *testing.T, ended map[PipeEnd]int) {
 	}
 }
 
-// pipeStage is a server with pipes in a bubble.
-type pipeStage struct {
+// pipeRig is a server with pipes in a synctest bubble.
+type pipeRig struct {
 	*testing.T
 	s    *Server
-	h    *porter
+	h    *pipeHandler
 	o    *pipeCounts
 	dial func() *rawPeer
 }
 
-func pipeStory(t *testing.T, story func(p *pipeStage), change ...func(*Options)) {
+func withPipeRig(t *testing.T, test func(p *pipeRig), change ...func(*Options)) {
 	synctest.Test(t, func(t *testing.T) {
-		p := &pipeStage{T: t, h: &porter{}, o: &pipeCounts{ended: map[PipeEnd]int{}}}
+		p := &pipeRig{T: t, h: &pipeHandler{}, o: &pipeCounts{ended: map[PipeEnd]int{}}}
 		p.s, p.dial = bubble(t, p.h, append(change, func(o *Options) { o.Observer = p.o })...)
 		p.h.s = p.s
-		story(p)
+		test(p)
 	})
 }
 
 // side connects and says which side it is.
-func (p *pipeStage) side(words string) *rawPeer {
+func (p *pipeRig) side(words string) *rawPeer {
 	p.Helper()
 	peer := p.dial()
 	peer.want(ws.OpBinary, "who")
@@ -139,13 +139,13 @@ func (p *pipeStage) side(words string) *rawPeer {
 	return peer
 }
 
-// pair is a pipe.
-func (p *pipeStage) pair(id string) (a, b *rawPeer) {
+// pair connects both sides of a pipe.
+func (p *pipeRig) pair(id string) (a, b *rawPeer) {
 	p.Helper()
 	return p.side("g " + id + " a b"), p.side("g " + id + " b a")
 }
 
-// wantEnd answers the close, and expects the end.
+// wantEnd expects a close frame with code, answers it, and expects EOF.
 func (p *rawPeer) wantEnd(code gateway.CloseCode) {
 	p.t.Helper()
 	if err := p.leave(code); err != nil {
@@ -154,13 +154,13 @@ func (p *rawPeer) wantEnd(code gateway.CloseCode) {
 }
 
 func TestPipePassesBytesBothWays(t *testing.T) {
-	pipeStory(t, func(p *pipeStage) {
+	withPipeRig(t, func(p *pipeRig) {
 		a, b := p.pair("1")
 		a.sendAside(binaryMsg("from a"))
 		b.want(ws.OpBinary, "from a")
 		b.sendAside(binaryMsg("from b"))
 		a.want(ws.OpBinary, "from b")
-		a.sendAside(binaryMsg("")) // an empty message is one too
+		a.sendAside(binaryMsg("")) // an empty message is forwarded too
 		b.want(ws.OpBinary, "")
 		if n := p.h.seen(); n != 2 {
 			p.Errorf("the handler saw %d frames, want those of the handshake", n)
@@ -173,14 +173,14 @@ func TestPipePassesBytesBothWays(t *testing.T) {
 		synctest.Wait()
 		p.o.want(t, map[PipeEnd]int{PipeClosed: 1})
 		if p.o.bytes != 12 {
-			p.Errorf("pipeCounts %d bytes, want 12", p.o.bytes)
+			p.Errorf("the observer counted %d bytes, want 12", p.o.bytes)
 		}
 	})
 }
 
 // What a side sends before the other has come waits in the transport, not in the relay.
 func TestPipeSendsBeforeTheOtherHasCome(t *testing.T) {
-	pipeStory(t, func(p *pipeStage) {
+	withPipeRig(t, func(p *pipeRig) {
 		a := p.side("g 1 a b")
 		a.sendAside(binaryMsg("early"))
 		time.Sleep(29 * time.Second)
@@ -191,40 +191,40 @@ func TestPipeSendsBeforeTheOtherHasCome(t *testing.T) {
 
 // A message is passed on as it comes, and arrives as one.
 func TestPipePassesFragmentsOnAsTheyCome(t *testing.T) {
-	pipeStory(t, func(p *pipeStage) {
+	withPipeRig(t, func(p *pipeRig) {
 		a, b := p.pair("1")
 		a.sendAside(masked(0x02, []byte("one ")))
 		b.wantFragment(ws.OpBinary, false, "one ")
 		go a.send(clientPing("in between"), masked(0x80, []byte("two")))
 		a.want(ws.OpPong, "in between")
 		b.wantFragment(ws.OpContinuation, true, "two")
-		// Half a frame, too.
+		// An incomplete frame is also forwarded as it arrives.
 		a.sendAside(append(maskedHeader(0x82, 1000), masked(0x82, []byte(repeat(400)))[8:]...))
 		b.wantFragment(ws.OpBinary, false, repeat(400))
 	})
 }
 
 func TestPipeHalfOpen(t *testing.T) {
-	pipeStory(t, func(p *pipeStage) {
+	withPipeRig(t, func(p *pipeRig) {
 		start := time.Now()
 		a := p.side("g 1 a b")
 		a.wantEnd(gateway.CloseGoingAway)
 		if d := time.Since(start); d != 30*time.Second {
-			p.Errorf("closed after %v", d)
+			p.Errorf("closed after %v, want 30s", d)
 		}
 		// The id is free again.
 		p.pair("1")
 		p.o.add(func() {
 			if p.o.ended[PipeHalfOpen] != 1 {
-				p.Errorf("ends are %v", p.o.ended)
+				p.Errorf("ends are %v, want one PipeHalfOpen", p.o.ended)
 			}
 		})
 	})
 }
 
-// A connection that never becomes a side.
+// A connection that never becomes a side of a pipe is closed after 30 s.
 func TestPipeNotAdmittedInTime(t *testing.T) {
-	pipeStory(t, func(p *pipeStage) {
+	withPipeRig(t, func(p *pipeRig) {
 		start := time.Now()
 		silent := p.dial()
 		p.h.late = make(chan struct{})
@@ -232,7 +232,7 @@ func TestPipeNotAdmittedInTime(t *testing.T) {
 		for _, peer := range []*rawPeer{silent, unanswered} {
 			peer.wantClose(gateway.ClosePolicy)
 			if d := time.Since(start); d < 30*time.Second || d > 31*time.Second {
-				p.Errorf("closed after %v", d)
+				p.Errorf("closed after %v, want 30s to 31s", d)
 			}
 		}
 		close(p.h.late)
@@ -240,13 +240,13 @@ func TestPipeNotAdmittedInTime(t *testing.T) {
 }
 
 func TestPipeIdle(t *testing.T) {
-	pipeStory(t, func(p *pipeStage) {
+	withPipeRig(t, func(p *pipeRig) {
 		a, b := p.pair("1")
-		go a.closedAnyhow() // the relay's own pings, and their answers, keep no pipe
+		go a.pongUntilClose() // the relay's own pings and their pongs do not keep a pipe alive
 		start := time.Now()
 		time.AfterFunc(100*time.Second, func() { a.send(binaryMsg("x")) })
-		if op, _, err := b.closedAnyhow(); op != ws.OpClose || err != nil {
-			p.Errorf("got %#x, %v", op, err)
+		if op, _, err := b.pongUntilClose(); op != ws.OpClose || err != nil {
+			p.Errorf("got %#x, %v, want a close frame", op, err)
 		}
 		if d := time.Since(start); d != 220*time.Second {
 			p.Errorf("closed after %v, want 120 s after the message", d)
@@ -256,8 +256,8 @@ func TestPipeIdle(t *testing.T) {
 	})
 }
 
-// closedAnyhow answers pings up to the end.
-func (p *rawPeer) closedAnyhow() (ws.OpCode, []byte, error) {
+// pongUntilClose answers pings until it reads a close frame or an error.
+func (p *rawPeer) pongUntilClose() (ws.OpCode, []byte, error) {
 	for {
 		op, b, err := p.next()
 		if op == ws.OpPing {
@@ -271,13 +271,13 @@ func (p *rawPeer) closedAnyhow() (ws.OpCode, []byte, error) {
 
 // A peer that pings keeps its pipe, as with the published relay.
 func TestPipePingsOfAPeerKeepIt(t *testing.T) {
-	pipeStory(t, func(p *pipeStage) {
+	withPipeRig(t, func(p *pipeRig) {
 		a, b := p.pair("1")
-		go b.closedAnyhow()
+		go b.pongUntilClose()
 		ended := make(chan time.Duration, 1)
 		start := time.Now()
 		go func() {
-			_, _, _ = a.closedAnyhow()
+			_, _, _ = a.pongUntilClose()
 			ended <- time.Since(start)
 		}()
 		for range 5 {
@@ -291,7 +291,7 @@ func TestPipePingsOfAPeerKeepIt(t *testing.T) {
 }
 
 func TestPipeOneTooMany(t *testing.T) {
-	pipeStory(t, func(p *pipeStage) {
+	withPipeRig(t, func(p *pipeRig) {
 		var all []*rawPeer
 		for _, id := range strings.Fields("1 2 3 4 5 6 7") {
 			a, _ := p.pair(id)
@@ -300,20 +300,20 @@ func TestPipeOneTooMany(t *testing.T) {
 		p.side("g 8 a b") // half a pipe counts
 		ninth := p.side("g 9 a b")
 		ninth.wantEnd(gateway.CloseTryLater)
-		p.side("other 9 a b") // another group is not concerned
+		p.side("other 9 a b") // another group is not affected
 		all[0].goAway(gateway.CloseNormal)
 		synctest.Wait()
 		a, b := p.pair("9")
 		a.sendAside(binaryMsg("x"))
 		b.want(ws.OpBinary, "x")
 		if p.o.refused != 1 {
-			p.Errorf("%d were refused", p.o.refused)
+			p.Errorf("%d pipes were refused, want 1", p.o.refused)
 		}
 	})
 }
 
 func TestPipeNone(t *testing.T) {
-	pipeStory(t, func(p *pipeStage) {
+	withPipeRig(t, func(p *pipeRig) {
 		p.side("g 1 a b").wantEnd(gateway.CloseTryLater)
 	}, func(o *Options) { o.Pipes.PerGroup = -1 })
 }
@@ -327,7 +327,7 @@ func TestPipeSidesThatDoNotFit(t *testing.T) {
 		"longer by a space": "g 1 b ab",
 	} {
 		t.Run(name, func(t *testing.T) {
-			pipeStory(t, func(p *pipeStage) {
+			withPipeRig(t, func(p *pipeRig) {
 				a := p.side("g 1 a b")
 				b := p.side(words)
 				b.wantEnd(gateway.ClosePolicy)
@@ -339,9 +339,9 @@ func TestPipeSidesThatDoNotFit(t *testing.T) {
 	}
 }
 
-// The id of another group is another id.
+// Pipe ids are scoped to their group.
 func TestPipeMatchesWithinTheGroup(t *testing.T) {
-	pipeStory(t, func(p *pipeStage) {
+	withPipeRig(t, func(p *pipeRig) {
 		a := p.side("g 1 a b")
 		p.side("h 1 b a")
 		p.side("h 1 b a") // closes both of h
@@ -353,7 +353,7 @@ func TestPipeMatchesWithinTheGroup(t *testing.T) {
 
 // A third side is turned away, and the pipe goes on.
 func TestPipeThirdSide(t *testing.T) {
-	pipeStory(t, func(p *pipeStage) {
+	withPipeRig(t, func(p *pipeRig) {
 		a, b := p.pair("1")
 		p.side("g 1 a b").wantEnd(gateway.ClosePolicy)
 		p.side("g 1 b a").wantEnd(gateway.ClosePolicy)
@@ -362,9 +362,9 @@ func TestPipeThirdSide(t *testing.T) {
 	})
 }
 
-// The first side leaves before the other comes: it does not take the place for 30 s.
+// If the first side leaves before the other arrives, its slot is freed at once and not after 30 s.
 func TestPipeFirstSideLeaves(t *testing.T) {
-	pipeStory(t, func(p *pipeStage) {
+	withPipeRig(t, func(p *pipeRig) {
 		p.side("g 1 a b").goAway(gateway.CloseNormal)
 		broken := p.side("g 2 a b")
 		_ = broken.Close()
@@ -376,7 +376,7 @@ func TestPipeFirstSideLeaves(t *testing.T) {
 func TestPipeFrameSize(t *testing.T) {
 	const limit = 1 << 20
 	t.Run("the largest", func(t *testing.T) {
-		pipeStory(t, func(p *pipeStage) {
+		withPipeRig(t, func(p *pipeRig) {
 			a, b := p.pair("1")
 			want := bytes.Repeat([]byte("0123456789abcdef"), limit/16)
 			a.sendAside(masked(0x82, want))
@@ -391,11 +391,11 @@ func TestPipeFrameSize(t *testing.T) {
 		"more in the rest": bytes.Join([][]byte{masked(0x02, []byte("x")), maskedHeader(0x80, limit)}, nil),
 	} {
 		t.Run(name, func(t *testing.T) {
-			pipeStory(t, func(p *pipeStage) {
+			withPipeRig(t, func(p *pipeRig) {
 				a, b := p.pair("1")
 				a.sendAside(frames)
 				if op, _, _ := b.next(); op == ws.OpBinary && name != "more in the rest" {
-					p.Error("the start of it was passed on")
+					p.Error("the start of the oversized message was forwarded")
 				}
 				if _, err := a.closed(gateway.CloseTooLarge); err != nil {
 					p.Error(err)
@@ -410,7 +410,7 @@ func (p *rawPeer) fragment() ws.Frame {
 	p.t.Helper()
 	f, err := wire.Read(p.br)
 	if err != nil || f.Header.Masked || f.Header.Rsv != 0 {
-		p.t.Fatalf("got %+v, %v", f.Header, err)
+		p.t.Fatalf("got %+v, %v, want an unmasked frame without RSV bits", f.Header, err)
 	}
 	return f
 }
@@ -441,7 +441,7 @@ func (p *rawPeer) wantFragment(op ws.OpCode, fin bool, payload string) {
 }
 
 func TestPipeText(t *testing.T) {
-	pipeStory(t, func(p *pipeStage) {
+	withPipeRig(t, func(p *pipeRig) {
 		a, b := p.pair("1")
 		a.sendAside(text("words"))
 		a.wantClose(gateway.CloseUnsupported)
@@ -449,20 +449,20 @@ func TestPipeText(t *testing.T) {
 	})
 }
 
-// A side is told that the other has left only if it has said so itself, between two messages.
-// Whatever else ends a side, the other learns that the stream may be cut.
+// A side gets a normal close only if the other side closed normally between two messages. After any
+// other end, it learns that the stream may be truncated.
 func TestPipeEndsTellTheTruth(t *testing.T) {
-	shut := func(code gateway.CloseCode) func(*pipeStage, *rawPeer) {
-		return func(_ *pipeStage, a *rawPeer) { _, _ = a.Write(clientClose(code, "its own words")) }
+	shut := func(code gateway.CloseCode) func(*pipeRig, *rawPeer) {
+		return func(_ *pipeRig, a *rawPeer) { _, _ = a.Write(clientClose(code, "its own words")) }
 	}
-	write := func(b []byte) func(*pipeStage, *rawPeer) {
-		return func(_ *pipeStage, a *rawPeer) { _, _ = a.Write(b) }
+	write := func(b []byte) func(*pipeRig, *rawPeer) {
+		return func(_ *pipeRig, a *rawPeer) { _, _ = a.Write(b) }
 	}
-	closed := func(code gateway.CloseCode, reason string) func(*pipeStage, *rawPeer) {
-		return func(p *pipeStage, _ *rawPeer) { _ = p.s.Close(context.Background(), "c1", code, reason) }
+	closed := func(code gateway.CloseCode, reason string) func(*pipeRig, *rawPeer) {
+		return func(p *pipeRig, _ *rawPeer) { _ = p.s.Close(context.Background(), "c1", code, reason) }
 	}
 	for name, c := range map[string]struct {
-		end    func(p *pipeStage, a *rawPeer)
+		end    func(p *pipeRig, a *rawPeer)
 		code   gateway.CloseCode
 		reason string
 	}{
@@ -470,11 +470,11 @@ func TestPipeEndsTellTheTruth(t *testing.T) {
 		"leaves without a code": {write(masked(0x88, nil)), gateway.CloseNormal, "the other side has left"},
 		"goes away":             {shut(gateway.CloseGoingAway), gateway.CloseGoingAway, "the other side ended with 1001"},
 		"fails":                 {shut(gateway.CloseInternal), gateway.CloseGoingAway, "the other side ended with 1011"},
-		"leaves in a message": {func(_ *pipeStage, a *rawPeer) {
+		"leaves in a message": {func(_ *pipeRig, a *rawPeer) {
 			_, _ = a.Write(append(masked(0x02, []byte("half")), clientClose(gateway.CloseNormal, "")...))
 		}, gateway.CloseGoingAway, "the other side left in a message"},
-		"breaks": {func(_ *pipeStage, a *rawPeer) { _ = a.Close() }, gateway.CloseGoingAway, "the other side: transport broke"},
-		"breaks in a frame": {func(_ *pipeStage, a *rawPeer) {
+		"breaks": {func(_ *pipeRig, a *rawPeer) { _ = a.Close() }, gateway.CloseGoingAway, "the other side: transport broke"},
+		"breaks in a frame": {func(_ *pipeRig, a *rawPeer) {
 			_, _ = a.Write(maskedHeader(0x82, 10))
 			_ = a.Close()
 		}, gateway.CloseGoingAway, "the other side: transport broke"},
@@ -482,22 +482,22 @@ func TestPipeEndsTellTheTruth(t *testing.T) {
 		"sends nonsense": {write([]byte{0xf2, 0x80, 0, 0, 0, 0}), gateway.CloseGoingAway, "the other side: "},
 		"sends too much": {write(maskedHeader(0x82, 1<<20+1)), gateway.CloseGoingAway, "the other side: message is too large"},
 		"is revoked":     {closed(gateway.ClosePolicy, "revoked"), gateway.CloseGoingAway, "the other side: revoked"},
-		// As the functions close where they give no code.
+		// The Lambda functions close like this when they give no code.
 		"is closed by the relay": {closed(gateway.CloseNormal, ""), gateway.CloseGoingAway, "the other side: closed by the relay"},
-		"is silent": {func(p *pipeStage, _ *rawPeer) { p.s.conns.get("c1").closeSilent() },
+		"is silent": {func(p *pipeRig, _ *rawPeer) { p.s.conns.get("c1").closeSilent() },
 			gateway.CloseGoingAway, "the other side: idle"},
-		"reads too slowly": {func(p *pipeStage, _ *rawPeer) {
+		"reads too slowly": {func(p *pipeRig, _ *rawPeer) {
 			c := p.s.conns.get("c1")
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			c.writeFailedLocked(os.ErrDeadlineExceeded)
 		}, gateway.CloseGoingAway, "the other side: slow reader"},
-		"shutdown": {func(p *pipeStage, _ *rawPeer) {
+		"shutdown": {func(p *pipeRig, _ *rawPeer) {
 			_ = p.s.conns.get("c1").close(gateway.CloseGoingAway, "shutdown")
 		}, gateway.CloseGoingAway, "the other side: shutdown"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			pipeStory(t, func(p *pipeStage) {
+			withPipeRig(t, func(p *pipeRig) {
 				a, b := p.pair("1")
 				go func() { _, _ = io.Copy(io.Discard, a.br) }()
 				go c.end(p, a)
@@ -506,7 +506,7 @@ func TestPipeEndsTellTheTruth(t *testing.T) {
 				}
 				code, reason := ws.ParseCloseFrameData(f.Payload)
 				if gateway.CloseCode(code) != c.code || !strings.HasPrefix(reason, c.reason) {
-					p.Errorf("it hears %d %q, want %d %q", code, reason, c.code, c.reason)
+					p.Errorf("the other side was closed with %d %q, want %d %q", code, reason, c.code, c.reason)
 				}
 				go func() { _, _ = b.Write(clientClose(c.code, "")) }()
 				_ = a.Close()
@@ -516,8 +516,8 @@ func TestPipeEndsTellTheTruth(t *testing.T) {
 	}
 }
 
-// A side that does not read stops the other, and only at the idle limit ends the pipe.
-// What the relay holds then is bounded, whatever is sent.
+// A side that does not read blocks the other's writes, and the pipe ends only at the idle limit.
+// Meanwhile the relay buffers a bounded amount, whatever is sent.
 func TestPipeBackpressure(t *testing.T) {
 	for name, frame := range map[string]func() []byte{
 		"large messages": func() []byte { return masked(0x82, make([]byte, 1<<20)) },
@@ -528,7 +528,7 @@ func TestPipeBackpressure(t *testing.T) {
 		"one huge message": func() []byte { return maskedHeader(0x02, 1<<20) },
 	} {
 		backpressure := func(t *testing.T, change ...func(*Options)) {
-			pipeStory(t, func(p *pipeStage) {
+			withPipeRig(t, func(p *pipeRig) {
 				a, b := p.pair("1")
 				ended := make(chan time.Duration, 1)
 				start := time.Now()
@@ -557,14 +557,14 @@ func TestPipeBackpressure(t *testing.T) {
 				time.Sleep(119 * time.Second)
 				p.o.add(func() {
 					if p.o.buffered > 128<<10 {
-						p.Errorf("%d bytes wait to be written", p.o.buffered)
+						p.Errorf("%d bytes wait to be written, want at most 128 KiB", p.o.buffered)
 					}
 				})
 				if n := taken.Load(); n > 256<<10 {
-					p.Errorf("the relay took %d bytes that nobody reads", n)
+					p.Errorf("the relay took %d bytes that nobody reads, want at most 256 KiB", n)
 				}
 				if d := <-ended; d < 120*time.Second || d > 130*time.Second {
-					p.Errorf("it ended after %v", d)
+					p.Errorf("the pipe ended after %v, want 120s to 130s", d)
 				}
 				_ = b.Close()
 			}, change...)
@@ -577,9 +577,9 @@ func TestPipeBackpressure(t *testing.T) {
 	}
 }
 
-// Nor do the pongs of a peer that does not read them pile up.
+// Pongs for a peer that does not read them are bounded too.
 func TestPipePingsWithoutReading(t *testing.T) {
-	pipeStory(t, func(p *pipeStage) {
+	withPipeRig(t, func(p *pipeRig) {
 		a, _ := p.pair("1")
 		most := 0
 		for {
@@ -590,14 +590,14 @@ func TestPipePingsWithoutReading(t *testing.T) {
 			p.o.add(func() { most = max(most, p.o.buffered) })
 		}
 		if most > 64<<10 {
-			p.Errorf("%d bytes waited to be written", most)
+			p.Errorf("%d bytes waited to be written, want at most 64 KiB", most)
 		}
 	})
 }
 
 // The slower side sets the pace, and nothing is lost.
 func TestPipeSlowReader(t *testing.T) {
-	pipeStory(t, func(p *pipeStage) {
+	withPipeRig(t, func(p *pipeRig) {
 		a, b := p.pair("1")
 		const messages = 50
 		go io.Copy(io.Discard, a.br)
@@ -611,7 +611,7 @@ func TestPipeSlowReader(t *testing.T) {
 		for range messages {
 			time.Sleep(time.Minute)
 			if got := b.message(); string(got) != repeat(10_000) {
-				p.Fatalf("got %d bytes", len(got))
+				p.Fatalf("got %d bytes, want the 10000 that were sent", len(got))
 			}
 		}
 		_ = a.Close()
@@ -619,7 +619,7 @@ func TestPipeSlowReader(t *testing.T) {
 }
 
 func TestPipeRate(t *testing.T) {
-	pipeStory(t, func(p *pipeStage) {
+	withPipeRig(t, func(p *pipeRig) {
 		a, b := p.pair("1")
 		start := time.Now()
 		go func() {
@@ -632,20 +632,20 @@ func TestPipeRate(t *testing.T) {
 		}
 		// The first second's worth may come at once.
 		if d := time.Since(start); d < 8*time.Second || d > 10*time.Second {
-			p.Errorf("1 MB at 100 kB/s took %v", d)
+			p.Errorf("1 MB at 100 kB/s took %v, want 8s to 10s", d)
 		}
 		start = time.Now()
 		b.sendAside(binaryMsg(repeat(100_000)))
 		a.message()
 		if d := time.Since(start); d > time.Second {
-			p.Errorf("the other direction took %v", d)
+			p.Errorf("the other direction took %v, want at most 1s", d)
 		}
 	}, func(o *Options) { o.Pipes.Rate = 100_000 })
 }
 
 // A side may be made after Frame has returned; no second frame reaches the handler.
 func TestPipeAnsweredLate(t *testing.T) {
-	pipeStory(t, func(p *pipeStage) {
+	withPipeRig(t, func(p *pipeRig) {
 		p.h.late = make(chan struct{})
 		a := p.side("g 1 a b")
 		b := p.side("g 1 b a")
@@ -654,7 +654,7 @@ func TestPipeAnsweredLate(t *testing.T) {
 		close(p.h.late)
 		b.want(ws.OpBinary, "x")
 		if n := p.h.seen(); n != 2 {
-			p.Errorf("the handler saw %d frames", n)
+			p.Errorf("the handler saw %d frames, want 2", n)
 		}
 	})
 }
@@ -662,7 +662,7 @@ func TestPipeAnsweredLate(t *testing.T) {
 // Closing one connection, as a revocation does, ends both at once, even if the other does
 // not read. The side that is closed gets nothing more.
 func TestPipeClosedByTheRelay(t *testing.T) {
-	pipeStory(t, func(p *pipeStage) {
+	withPipeRig(t, func(p *pipeRig) {
 		a, b := p.pair("1")
 		go func() { _, _ = a.Write(masked(0x82, make([]byte, 1<<20))) }() // nobody reads it
 		synctest.Wait()
@@ -671,24 +671,25 @@ func TestPipeClosedByTheRelay(t *testing.T) {
 		if err := p.s.Close(t.Context(), id, gateway.ClosePolicy, "revoked"); err != nil {
 			p.Error(err)
 		}
-		go a.closedAnyhow()
+		go a.pongUntilClose()
 		for total, f := 0, (ws.Frame{}); f.Header.OpCode != ws.OpClose; total += len(f.Payload) {
-			if f = b.fragment(); total > pipeBlock {
-				p.Fatal("data goes on")
+			f = b.fragment()
+			if total > pipeBlock {
+				p.Fatal("more than one block of data arrived after Close")
 			}
 		}
 		time.Sleep(10 * time.Second)
 		p.o.want(t, map[PipeEnd]int{PipeClosed: 1})
 		if d := time.Since(start); d > 11*time.Second {
-			p.Errorf("it took %v", d)
+			p.Errorf("closing took %v, want at most 11s", d)
 		}
 		if err := p.s.Pipe(t.Context(), id, gateway.Side{}); !errors.Is(err, gateway.ErrGone) {
-			p.Errorf("a pipe of a connection that is gone: %v", err)
+			p.Errorf("Pipe on a closed connection = %v, want ErrGone", err)
 		}
 	})
 }
 
-// A connection that was not accepted for pipes is none.
+// Pipe fails on a connection that was not accepted for pipes.
 func TestPipeOnlyWhereAccepted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, dial := bubble(t, plain{})
@@ -706,14 +707,17 @@ func (plain) Connect(context.Context, gateway.ConnectEvent) (gateway.ConnectResu
 }
 func (plain) Disconnect(context.Context, gateway.DisconnectEvent) error { return nil }
 
-// TestPipeStress has pipes over TLS that send both ways at once, pings, a reader that
-// leaves, and closes from the relay, all at a time.
+// TestPipeStress runs many pipes over TLS concurrently, with traffic in both directions, pings, a
+// reader that leaves, and closes by the relay.
 func TestPipeStress(t *testing.T) {
 	serverTLS, clientTLS := testCert()
-	h := &porter{}
+	h := &pipeHandler{}
 	o := &pipeCounts{ended: map[PipeEnd]int{}}
 	s := newServer(t, h, func(so *Options) {
-		so.TLS, so.TrustedProxies, so.Observer, so.Pipes.PerGroup = serverTLS, nil, o, 100
+		so.TLS = serverTLS
+		so.TrustedProxies = nil
+		so.Observer = o
+		so.Pipes.PerGroup = 100
 		so.PingEvery = 5 * time.Millisecond
 	})
 	h.s = s
@@ -761,7 +765,7 @@ func stressPipe(t *testing.T, s *Server, addr net.Addr, cfg *tls.Config, i int, 
 	wg.Wait()
 	busy.Done()
 	busy.Wait()
-	// The end comes from all sides at once.
+	// End the pipe in every way at once.
 	wg.Go(func() { _, _ = a.Write(masked(0x82, make([]byte, 1<<20))) })
 	wg.Go(func() { _, _ = a.Write(clientClose(gateway.CloseNormal, "")) })
 	wg.Go(func() { _ = b.Close() })

@@ -15,11 +15,11 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// tailStory has a pipe from a to b, in which b has read one message and has not confirmed it. Only a
-// may have asked for receipts.
-func tailStory(t *testing.T, receipts bool, story func(t *testing.T, s *Server, a, b *rawPeer)) {
+// withUnconfirmedTail runs a test with a pipe from a to b, in which b has read one message but not
+// confirmed it. If receipts is set, only a has asked for receipts.
+func withUnconfirmedTail(t *testing.T, receipts bool, test func(t *testing.T, s *Server, a, b *rawPeer)) {
 	synctest.Test(t, func(t *testing.T) {
-		h := &porter{}
+		h := &pipeHandler{}
 		s, l := bubbleListener(t, h)
 		h.s = s
 		request := upgradeRequest
@@ -31,7 +31,7 @@ func tailStory(t *testing.T, receipts bool, story func(t *testing.T, s *Server, 
 		a.br = bufio.NewReader(a.Conn)
 		a.send([]byte(request))
 		if res, err := http.ReadResponse(a.br, nil); err != nil || (res.Header.Get(pipereceipt.Header) == "1") != receipts {
-			t.Fatalf("the upgrade was answered with %v, %v", res, err)
+			t.Fatalf("the upgrade was answered with %v, %v, want the receipt header only if requested", res, err)
 		}
 		a.want(ws.OpBinary, "who")
 		a.send(binaryMsg("g 1 a b"))
@@ -40,33 +40,34 @@ func tailStory(t *testing.T, receipts bool, story func(t *testing.T, s *Server, 
 		b.send(binaryMsg("g 1 b a"))
 		a.sendAside(binaryMsg("tail"))
 		b.want(ws.OpBinary, "tail")
-		story(t, s, a, b)
+		test(t, s, a, b)
 	})
 }
 
-// Two published apps see the frames that they always saw, and the reader has the idle time to catch up.
+// Without receipts, as between two published apps, no extra frames are sent. The reader has until
+// the idle timeout to catch up.
 func TestPipeLingersForASlowReader(t *testing.T) {
-	tailStory(t, false, func(t *testing.T, _ *Server, a, b *rawPeer) {
+	withUnconfirmedTail(t, false, func(t *testing.T, _ *Server, a, b *rawPeer) {
 		a.send(clientClose(gateway.CloseNormal, ""))
 		a.want(ws.OpClose, "\x03\xe8")
 		start := time.Now()
 		b.want(ws.OpClose, "\x03\xe8the other side has left")
 		b.wantEOF()
 		if d := time.Since(start); d != 2*time.Minute {
-			t.Errorf("the reader was cut off after %v", d)
+			t.Errorf("the reader was cut off after %v, want 2m", d)
 		}
 	})
 }
 
 func TestPipeLingerEndsWithARevocation(t *testing.T) {
-	tailStory(t, false, func(t *testing.T, s *Server, a, b *rawPeer) {
+	withUnconfirmedTail(t, false, func(t *testing.T, s *Server, a, b *rawPeer) {
 		a.goAway(gateway.CloseNormal)
 		b.wantClose(gateway.CloseNormal)
 		start := time.Now()
 		_ = s.Close(context.Background(), "c2", gateway.ClosePolicy, "revoked")
 		b.wantEOF()
 		if d := time.Since(start); d != 5*time.Second {
-			t.Errorf("the reader was cut off after %v", d)
+			t.Errorf("the reader was cut off after %v, want 5s", d)
 		}
 	})
 }
@@ -83,14 +84,14 @@ func TestPipeReceiptOfAPublishedApp(t *testing.T) {
 		"close without a pong": {clientClose(gateway.CloseNormal, ""), "received 0"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			tailStory(t, true, func(t *testing.T, _ *Server, a, b *rawPeer) {
+			withUnconfirmedTail(t, true, func(t *testing.T, _ *Server, a, b *rawPeer) {
 				a.send(clientClose(gateway.CloseNormal, "received 0"))
 				b.want(ws.OpPing, "received 1")
 				b.want(ws.OpClose, "\x03\xe8the other side has left")
-				a.want(ws.OpPing, "") // the answer waits
+				a.want(ws.OpPing, "") // the reply to a's close is delayed
 				b.send(c.reply)
 				if got := a.wantClose(gateway.CloseNormal); got != c.want {
-					t.Errorf("the writer is told %q, want %q", got, c.want)
+					t.Errorf("the writer received %q, want %q", got, c.want)
 				}
 			})
 		})
@@ -99,26 +100,26 @@ func TestPipeReceiptOfAPublishedApp(t *testing.T) {
 
 // A writer may have closed its socket with data still unsent, which a ping would reset.
 func TestPipeDoesNotPingAWriterThatIsHeldUp(t *testing.T) {
-	tailStory(t, false, func(t *testing.T, _ *Server, a, b *rawPeer) {
+	withUnconfirmedTail(t, false, func(t *testing.T, _ *Server, a, b *rawPeer) {
 		a.sendAside(binaryMsg("held up"))
 		start := time.Now()
 		time.AfterFunc(100*time.Second, func() { b.message() })
 		a.want(ws.OpPing, "")
 		if d := time.Since(start); d < 100*time.Second {
-			t.Errorf("pinged after %v", d)
+			t.Errorf("pinged after %v, want at least 100s", d)
 		}
 	})
 }
 
 // What a writer has sent before its transport ended is still worth reading.
 func TestPipeLingersAfterAWriterThatBreaks(t *testing.T) {
-	tailStory(t, false, func(t *testing.T, _ *Server, a, b *rawPeer) {
+	withUnconfirmedTail(t, false, func(t *testing.T, _ *Server, a, b *rawPeer) {
 		_ = a.Close()
 		start := time.Now()
 		b.wantClose(gateway.CloseGoingAway)
 		b.wantEOF()
 		if d := time.Since(start); d != 2*time.Minute {
-			t.Errorf("the reader was cut off after %v", d)
+			t.Errorf("the reader was cut off after %v, want 2m", d)
 		}
 	})
 }

@@ -86,14 +86,14 @@ func TestProtocolErrorsClose(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			_, rec, dial := startEcho(t, func(o *Options) { o.ReadLimit = 1000 })
 			p := dial()
-			// What came before is answered, what comes after is not heard.
+			// The frame before the violation is echoed, and the one after it is ignored.
 			p.send(text("before"), c.send, text("after"))
 			p.want(ws.OpText, "before")
 			p.wantClose(c.code)
 			id := rec.WaitConnects(t, 1)[0]
 			_ = p.Close()
 			if e := rec.WaitDisconnect(t, id); e.Code != c.code {
-				t.Errorf("disconnect says %d %q, want %d", e.Code, e.Reason, c.code)
+				t.Errorf("Disconnect has code %d %q, want %d", e.Code, e.Reason, c.code)
 			}
 			for _, f := range rec.WaitFrames(t, id, 1) {
 				if string(f.Data) == "after" || len(f.Data) > 1000 {
@@ -104,7 +104,7 @@ func TestProtocolErrorsClose(t *testing.T) {
 	}
 }
 
-// TestWellFormed is what a strict server must take.
+// TestWellFormed sends unusual but valid frames, which even a strict server must accept.
 func TestWellFormed(t *testing.T) {
 	type answer struct {
 		op      ws.OpCode
@@ -134,7 +134,7 @@ func TestWellFormed(t *testing.T) {
 			// In one piece, byte by byte, and in pieces around the size of the idle buffer.
 			for _, step := range []int{len(whole), 1, idleBytes - 1, idleBytes, idleBytes + 1} {
 				if step == 1 && len(whole) > 1000 {
-					continue // as many packets
+					continue // too many packets
 				}
 				p := dial()
 				for rest := whole; len(rest) > 0; {
@@ -157,7 +157,7 @@ func TestWellFormed(t *testing.T) {
 			p.wantClose(code)
 			p.wantEOF()
 			if e := rec.WaitDisconnect(t, rec.WaitConnects(t, i+1)[i]); e.Code != code || e.Reason != "grüße" {
-				t.Errorf("disconnect says %d %q, want %d", e.Code, e.Reason, code)
+				t.Errorf("Disconnect has code %d %q, want %d", e.Code, e.Reason, code)
 			}
 		}
 	})
@@ -168,7 +168,7 @@ func TestWellFormed(t *testing.T) {
 		p.wantClose(gateway.CloseNoStatus)
 		p.wantEOF()
 		if e := rec.WaitDisconnect(t, rec.WaitConnects(t, 1)[0]); e.Code != gateway.CloseNoStatus {
-			t.Errorf("disconnect says %d", e.Code)
+			t.Errorf("Disconnect has code %d, want 1005", e.Code)
 		}
 	})
 }
@@ -183,9 +183,9 @@ func TestTruncated(t *testing.T) {
 		_ = p.Close()
 		id := rec.WaitConnects(t, i+1)[i]
 		if e := rec.WaitDisconnect(t, id); e.Code != gateway.CloseAbnormal {
-			t.Errorf("after %d bytes: disconnect says %d", n, e.Code)
+			t.Errorf("after %d bytes: Disconnect has code %d, want 1006", n, e.Code)
 		}
-		if n := len(rec.WaitFrames(t, id, 0)); n != 0 {
+		if handled := len(rec.WaitFrames(t, id, 0)); handled != 0 {
 			t.Errorf("after %d bytes: a part of a message was handled", n)
 		}
 	}
@@ -200,14 +200,14 @@ func TestOversizeByAnnouncement(t *testing.T) {
 	id := rec.WaitConnects(t, 1)[0]
 	f := rec.WaitFrames(t, id, 1)[0]
 	if !f.Oversize || f.Size != 1001 || !f.Text || f.Data != nil {
-		t.Errorf("got %+v", f)
+		t.Errorf("frame event = %+v, want oversized text of 1001 bytes, without data", f)
 	}
 	p.wantClose(gateway.CloseTooLarge)
-	// The rest of the message is read over, so that the answer to our close is found.
+	// The server skips the rest of the message in order to find the reply to its close frame.
 	p.send([]byte(repeat(401)), clientClose(gateway.CloseTooLarge, ""))
 	p.wantEOF()
 	if e := rec.WaitDisconnect(t, id); e.Code != gateway.CloseTooLarge {
-		t.Errorf("disconnect says %d", e.Code)
+		t.Errorf("Disconnect has code %d, want 1009", e.Code)
 	}
 }
 
@@ -242,11 +242,11 @@ func TestParseHeaderAgreesWithLibrary(t *testing.T) {
 			}
 			got, size, ok := parseHeader(append(b, "payload"...))
 			if !ok || size != len(b) || got != want {
-				t.Errorf("%x: got %+v, want %+v", b, got, want)
+				t.Errorf("parseHeader(%x) = %+v, want %+v", b, got, want)
 			}
 			for short := range b {
 				if _, need, ok := parseHeader(b[:short]); ok || need <= short || need > len(b) {
-					t.Errorf("%x: ok %v, need %d", b[:short], ok, need)
+					t.Errorf("parseHeader(%x): ok %v, need %d, want a request for more bytes of the header", b[:short], ok, need)
 				}
 			}
 		}
@@ -265,12 +265,12 @@ func TestClosePayload(t *testing.T) {
 	} {
 		got := closePayload(c.code, c.reason)
 		if binary.BigEndian.Uint16(got) != uint16(c.code) || string(got[2:]) != c.want || len(got) > maxControl {
-			t.Errorf("%d %q: got %q", c.code, c.reason, got)
+			t.Errorf("closePayload(%d, %q) = %q, want the code and %q", c.code, c.reason, got, c.want)
 		}
 	}
 	for _, code := range []gateway.CloseCode{0, 999, 1005, 1006, 1015, 2000, 5000} {
 		if got := closePayload(code, "reason"); len(got) != 0 {
-			t.Errorf("%d: got %q", code, got)
+			t.Errorf("closePayload(%d) = %q, want it empty", code, got)
 		}
 	}
 }

@@ -21,7 +21,7 @@ import (
 	"blindpost/shared/proof/wire"
 )
 
-// rawPeer is a client that can do everything wrong.
+// rawPeer is a WebSocket client that writes raw bytes, so that tests can violate the protocol.
 type rawPeer struct {
 	net.Conn
 	t  testing.TB
@@ -59,7 +59,7 @@ func (p *rawPeer) tryUpgrade() error {
 	}
 	// The key and the answer are the example of RFC 6455.
 	if res.StatusCode != http.StatusSwitchingProtocols || res.Header.Get("Sec-WebSocket-Accept") != "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=" {
-		p.t.Errorf("upgrade was answered with %s %v", res.Status, res.Header)
+		p.t.Errorf("upgrade was answered with %s %v, want 101 and the RFC's accept key", res.Status, res.Header)
 		return errors.New("not upgraded")
 	}
 	return nil
@@ -179,7 +179,7 @@ func (p *rawPeer) wantEOF() {
 	}
 }
 
-// leave answers a close and goes.
+// leave reads a close frame with code, answers it, and expects EOF.
 func (p *rawPeer) leave(code gateway.CloseCode) error {
 	if _, err := p.closed(code); err != nil {
 		return err

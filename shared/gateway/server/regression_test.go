@@ -11,13 +11,13 @@ import (
 	"blindpost/shared/proof/gatewaytest"
 )
 
-// A bound that was broken before the HTTP answer was written dropped the answer
-// as well: the client got a close frame where it expected HTTP.
+// Exceeding the buffer limit before the HTTP response is written must not drop that response, or
+// the client would get a close frame where it expects HTTP.
 func TestSlowReaderBeforeTheAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer(t, gatewaytest.NewRecorder(), func(o *Options) { o.MaxBuffered = 1000 })
 		if s.gate.enter(0) != entered {
-			t.Fatal("not let in")
+			t.Fatal("gate.enter refused the connection")
 		}
 		c := newConn(s, "c")
 		s.conns.add(c)
@@ -27,7 +27,7 @@ func TestSlowReaderBeforeTheAnswer(t *testing.T) {
 			_, err = c.post(gateway.Message{Data: []byte(repeat(100))})
 		}
 		if err != gateway.ErrGone {
-			t.Errorf("post: %v", err)
+			t.Errorf("post = %v, want ErrGone", err)
 		}
 		client, transport := net.Pipe()
 		c.start(transport, nil)
@@ -42,8 +42,8 @@ func TestSlowReaderBeforeTheAnswer(t *testing.T) {
 	})
 }
 
-// stubbornListener lets its Accept return only when it has been closed twice: the
-// moment between the two lasts as long as it takes.
+// stubbornListener blocks in Accept until it has been closed twice, so that a test can act between
+// the two calls of Close.
 type stubbornListener struct {
 	first, second chan struct{}
 	closes        atomic.Int32
@@ -67,8 +67,8 @@ func (l *stubbornListener) Close() error {
 
 func (l *stubbornListener) Addr() net.Addr { return &net.TCPAddr{} }
 
-// The end of the context of Serve closes the listener, and so does Shutdown; that
-// the second of them found it closed made the shutdown fail.
+// Both Shutdown and the end of Serve's context close the listener. Finding it already closed must
+// not make Shutdown fail.
 func TestShutdownAfterTheEndOfServe(t *testing.T) {
 	s := newServer(t, gatewaytest.NewRecorder())
 	l := &stubbornListener{first: make(chan struct{}), second: make(chan struct{})}

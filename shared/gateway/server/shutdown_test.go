@@ -57,13 +57,13 @@ func TestShutdownSpreadsItsCloses(t *testing.T) {
 		}
 		for _, id := range rec.WaitConnects(t, len(chance)) {
 			if e := rec.WaitDisconnect(t, id); e.Code != gateway.CloseGoingAway || e.Reason != "shutdown" {
-				t.Errorf("disconnect says %d %q", e.Code, e.Reason)
+				t.Errorf("Disconnect has code %d %q, want 1001 shutdown", e.Code, e.Reason)
 			}
 		}
 	})
 }
 
-// TestShutdownWaitsForHandlers, and gives up with its context.
+// Shutdown waits for running handlers, but gives up when its context ends.
 func TestShutdownWaitsForHandlers(t *testing.T) {
 	for _, patient := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
@@ -99,13 +99,13 @@ func TestShutdownWaitsForHandlers(t *testing.T) {
 			err := s.Shutdown(ctx, 0)
 			switch {
 			case patient && (err != nil || handlerErr != nil || time.Since(start) != 30*time.Second):
-				t.Errorf("shutdown: %v after %v, handler: %v", err, time.Since(start), handlerErr)
+				t.Errorf("shutdown: %v after %v, handler: %v, want no errors after 30s", err, time.Since(start), handlerErr)
 			case !patient && (!errors.Is(err, context.DeadlineExceeded) || time.Since(start) != wait):
-				t.Errorf("shutdown: %v after %v", err, time.Since(start))
+				t.Errorf("shutdown: %v after %v, want DeadlineExceeded after 10s", err, time.Since(start))
 			}
 			synctest.Wait()
 			if !patient && handlerErr == nil {
-				t.Error("the handler was not told")
+				t.Error("the handler's context was not cancelled")
 			}
 			rec.WaitDisconnect(t, id)
 			rec.Check(t)
@@ -134,29 +134,29 @@ func TestShutdownDuringConnect(t *testing.T) {
 			t.Fatal(err)
 		}
 		if e := rec.WaitDisconnect(t, rec.WaitConnects(t, 1)[0]); e.Code != gateway.CloseGoingAway {
-			t.Errorf("disconnect says %d", e.Code)
+			t.Errorf("Disconnect has code %d, want 1001", e.Code)
 		}
 	})
 }
 
-// TestShutdownRefuses: a request on a connection that is still open is told to go.
+// During a shutdown, upgrades and readiness checks that still arrive get a 503.
 func TestShutdownRefuses(t *testing.T) {
 	rec := gatewaytest.NewRecorder()
 	s := newServer(t, rec)
 	addr := serve(t, s)
 	s.gate.close() // as Shutdown does first
 	if res, body := ask(t, addr, upgradeRequest); res.StatusCode != 503 || !strings.Contains(body, "shutting_down") {
-		t.Errorf("answer is %d %q", res.StatusCode, body)
+		t.Errorf("answer is %d %q, want 503 shutting_down", res.StatusCode, body)
 	}
 	if res, _ := ask(t, addr, "GET /readyz HTTP/1.1\r\nHost: relay\r\n\r\n"); res.StatusCode != 503 {
-		t.Errorf("readyz: %d", res.StatusCode)
+		t.Errorf("readyz: %d, want 503", res.StatusCode)
 	}
 	if res, _ := ask(t, addr, "GET /healthz HTTP/1.1\r\nHost: relay\r\n\r\n"); res.StatusCode != 200 {
-		t.Errorf("healthz: %d", res.StatusCode)
+		t.Errorf("healthz: %d, want 200", res.StatusCode)
 	}
 }
 
-// TestServeEndsWithContext: it stops accepting, what is open lives on.
+// When its context ends, Serve stops accepting, but open connections continue.
 func TestServeEndsWithContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s *Server

@@ -11,8 +11,8 @@ import (
 	"blindpost/shared/proof/gatewaytest"
 )
 
-// A proxy that cuts whatever is silent for 20 s is told of once. Ends at any time, ends of
-// many at once, and ends with a close are not taken for it.
+// The server warns once about a proxy that cuts connections after 20 s of silence. Disconnects at
+// random times, simultaneous disconnects and clean closes cause no warning.
 func TestProxyThatCutsWhatIsSilent(t *testing.T) {
 	at := func(seconds ...float64) (out []time.Duration) {
 		for _, s := range seconds {
@@ -60,10 +60,10 @@ func TestProxyThatCutsWhatIsSilent(t *testing.T) {
 				}
 				synctest.Wait()
 				if n := strings.Count(out.String(), "cutting them"); n != k.said {
-					t.Errorf("said %d times, want %d: %s", n, k.said, out.String())
+					t.Errorf("warned %d times, want %d: %s", n, k.said, out.String())
 				}
 				if k.said > 0 && !strings.Contains(out.String(), "silence=20s") {
-					t.Errorf("it says %s", out.String())
+					t.Errorf("the log has %q, want silence=20s", out.String())
 				}
 			})
 		})

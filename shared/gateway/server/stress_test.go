@@ -23,7 +23,9 @@ func TestManyEnds(t *testing.T) {
 	first := seeds.First(t)
 	rec := gatewaytest.NewRecorder()
 	s := newServer(t, rec, func(o *Options) {
-		o.CloseWait, o.WriteTimeout, o.MaxBuffered = 100*time.Millisecond, 200*time.Millisecond, 256<<10
+		o.CloseWait = 100 * time.Millisecond
+		o.WriteTimeout = 200 * time.Millisecond
+		o.MaxBuffered = 256 << 10
 	})
 	rec.OnFrame = func(ctx context.Context, e gateway.FrameEvent) (gateway.FrameResult, error) {
 		switch string(e.Data) {
@@ -77,7 +79,7 @@ func TestManyEnds(t *testing.T) {
 					return
 				}
 				if p.tryUpgrade() != nil {
-					return // those who post were faster than it could read: cut as a slow reader, another end
+					return // the posters outran it, so it was cut as a slow reader, which is also a valid end
 				}
 				for range chance.IntN(5) {
 					_, _ = p.Write(text("hello")) // it may have been cut

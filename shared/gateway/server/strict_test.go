@@ -17,9 +17,9 @@ import (
 	"blindpost/shared/proof/gatewaytest"
 )
 
-// After a violation the peer learns at once that the server has ended its half, whether or
-// not it answers the close frame: a server that waits for an answer holds the socket, and a
-// strict client that waits for the server's end as well.
+// After a protocol violation the server half-closes at once, whether or not the peer answers the
+// close frame. Otherwise the server would wait for that answer and a strict client for the server's
+// EOF, both holding the socket.
 func TestViolationEndsAtOnce(t *testing.T) {
 	serverTLS, clientTLS := testCert()
 	for name, cfg := range map[string]*tls.Config{"plain": nil, "TLS": serverTLS} {
@@ -38,12 +38,12 @@ func TestViolationEndsAtOnce(t *testing.T) {
 			p.wantClose(gateway.CloseProtocol)
 			p.wantEOF()
 			if d := time.Since(start); d > brokenWait/2 {
-				t.Errorf("its half ends after %v", d)
+				t.Errorf("EOF arrived after %v, want at most %v", d, brokenWait/2)
 			}
 			_ = p.Close()
 			rec.WaitDisconnect(t, id)
 			if d := time.Since(start); d > brokenWait/2 {
-				t.Errorf("it is gone after %v", d)
+				t.Errorf("Disconnect came after %v, want at most %v", d, brokenWait/2)
 			}
 		})
 	}
@@ -61,12 +61,12 @@ func TestViolationOfAPeerThatStays(t *testing.T) {
 		p.send(masked(0x83, nil))
 		time.Sleep(3 * time.Second)
 		if e := rec.WaitDisconnect(t, id); e.At.Sub(start) > 2*brokenWait || e.Code != gateway.CloseProtocol {
-			t.Errorf("it is gone after %v, %d", e.At.Sub(start), e.Code)
+			t.Errorf("Disconnect came after %v with %d, want at most %v and 1002", e.At.Sub(start), e.Code, 2*brokenWait)
 		}
 	})
 }
 
-// Text that cannot become UTF-8 any more fails in the fragment where that shows.
+// Invalid UTF-8 is rejected in the first fragment that reveals it.
 func TestUTF8FailsEarly(t *testing.T) {
 	for _, first := range []string{"a\xff", "\xed\xa0", "\xf4\x90", "\xc0\x80", "κόσμε\xed\xa0\x80edited", "\x80", "\xe0\x80"} {
 		_, _, dial := startEcho(t)
@@ -129,10 +129,10 @@ func TestRefusalsEndTheConnection(t *testing.T) {
 	} {
 		res, more := rest(t, addr, c.request+next)
 		if res.StatusCode != c.status || more != "" {
-			t.Errorf("%s: %s, and then %q", name, res.Status, more)
+			t.Errorf("%s: got %s and then %q, want %d and nothing more", name, res.Status, more, c.status)
 		}
 		if c.status == 426 && res.Header.Get("Upgrade") != "websocket" {
-			t.Errorf("%s: %v", name, res.Header)
+			t.Errorf("%s: header = %v, want Upgrade: websocket", name, res.Header)
 		}
 	}
 }
@@ -151,7 +151,7 @@ func TestHealthTakesAnyMethod(t *testing.T) {
 			}
 			_ = res.Body.Close()
 			if res.StatusCode != http.StatusOK {
-				t.Errorf("%s %s: %s", method, path, res.Status)
+				t.Errorf("%s %s: %s, want 200", method, path, res.Status)
 			}
 		}
 	}
@@ -172,10 +172,10 @@ func TestHeadersOfAnswers(t *testing.T) {
 			}
 			_ = res.Body.Close()
 			if res.Header.Get("X-Content-Type-Options") != "nosniff" {
-				t.Errorf("%s%s: %v", scheme, path, res.Header)
+				t.Errorf("%s%s: header = %v, want nosniff", scheme, path, res.Header)
 			}
 			if hsts := res.Header.Get("Strict-Transport-Security"); (hsts != "") != (cfg != nil) {
-				t.Errorf("%s%s says %q", scheme, path, hsts)
+				t.Errorf("%s%s: Strict-Transport-Security = %q, want it set only with TLS", scheme, path, hsts)
 			}
 		}
 	}
@@ -184,7 +184,8 @@ func TestHeadersOfAnswers(t *testing.T) {
 func TestOrigin(t *testing.T) {
 	obs := &counting{}
 	addr := serve(t, newServer(t, gatewaytest.NewRecorder(), func(o *Options) {
-		o.Origins, o.Observer = []string{"https://app.example.org", "http://localhost:5173"}, obs
+		o.Origins = []string{"https://app.example.org", "http://localhost:5173"}
+		o.Observer = obs
 	}))
 	anyone := serve(t, newServer(t, gatewaytest.NewRecorder()))
 	for origin, status := range map[string]int{
@@ -197,22 +198,23 @@ func TestOrigin(t *testing.T) {
 			t.Errorf("%q: %d, want %d", origin, res.StatusCode, status)
 		}
 		if res, _ := ask(t, anyone, request); res.StatusCode != 101 {
-			t.Errorf("%q where any may: %d", origin, res.StatusCode)
+			t.Errorf("%q without a list of origins: %d, want 101", origin, res.StatusCode)
 		}
 	}
 	if n := obs.limits()[LimitOrigin]; n != 5 {
-		t.Errorf("%d refusals are counted", n)
+		t.Errorf("%d refusals are counted, want 5", n)
 	}
 }
 
-// Frames that carry nothing have a budget: no limit of a handler counts them.
+// Control frames and empty fragments have their own rate limit, because no handler sees them.
 func TestIdleFramesHaveABudget(t *testing.T) {
 	for name, one := range map[string][]byte{
 		"pings": clientPing("x"), "pongs": clientPong([]byte("x")), "empty fragments": masked(0x00, nil),
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				rec, obs := gatewaytest.NewRecorder(), &counting{}
+				rec := gatewaytest.NewRecorder()
+				obs := &counting{}
 				_, dial := bubble(t, rec, func(o *Options) { o.Observer = obs })
 				p := dial()
 				id := rec.WaitConnects(t, 1)[0]
@@ -227,17 +229,17 @@ func TestIdleFramesHaveABudget(t *testing.T) {
 					time.Sleep(time.Minute)
 				}
 				if obs.limits()[LimitPings] != 0 {
-					t.Fatal("within the limit it is counted")
+					t.Fatal("LimitPings was reported within the limit")
 				}
 				for range 121 {
 					p.send(one)
 				}
 				time.Sleep(10 * time.Second)
 				if e := rec.WaitDisconnect(t, id); e.Code != gateway.ClosePolicy {
-					t.Errorf("disconnect says %d", e.Code)
+					t.Errorf("Disconnect has code %d, want 1008", e.Code)
 				}
 				if n := obs.limits()[LimitPings]; n != 1 {
-					t.Errorf("%d are counted", n)
+					t.Errorf("LimitPings was reported %d times, want 1", n)
 				}
 			})
 		})

@@ -13,9 +13,9 @@ import (
 	"blindpost/shared/proof/gatewaytest"
 )
 
-// sleeper makes a server that can be stopped, or its machine: then time passes, and none of
-// its timers runs. The caller has opened no connection yet.
-func sleeper(s *Server) (stop func(time.Duration)) {
+// suspender returns a function that simulates suspending the server's process or machine: its clock
+// advances, but no timer fires. Call it before opening any connection.
+func suspender(s *Server) (stop func(time.Duration)) {
 	var slept atomic.Int64
 	clock := s.clock
 	s.clock = func() time.Duration { return clock() + time.Duration(slept.Load()) }
@@ -25,8 +25,8 @@ func sleeper(s *Server) (stop func(time.Duration)) {
 	}
 }
 
-// TestStoppedProcess: nobody is silent because the server was stopped. A peer that does not answer
-// after the resume is.
+// Time during which the server was suspended does not count as a peer's silence. A peer that does
+// not answer afterwards is still closed.
 func TestStoppedProcess(t *testing.T) {
 	for name, stop := range map[string]time.Duration{
 		"just longer than the idle timeout": 121 * time.Second,
@@ -37,13 +37,13 @@ func TestStoppedProcess(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				rec := gatewaytest.NewRecorder()
 				s, dial := bubble(t, rec)
-				sleepOn := sleeper(s)
+				suspend := suspender(s)
 				healthy, dead := dial(), dial()
 				ids := rec.WaitConnects(t, 2)
-				go healthy.closedAnyhow()
+				go healthy.pongUntilClose()
 				go func() { _, _ = io.Copy(io.Discard, dead.Conn) }()
 				time.Sleep(20 * time.Second)
-				sleepOn(stop)
+				suspend(stop)
 				resumed := time.Now()
 				time.Sleep(10 * time.Minute)
 				if s.Gone(ids[0]) {
@@ -51,19 +51,19 @@ func TestStoppedProcess(t *testing.T) {
 				}
 				e := rec.WaitDisconnect(t, ids[1])
 				if d := e.At.Sub(resumed); e.Reason != "idle" || d < 120*time.Second || d > 127*time.Second {
-					t.Errorf("the peer that does not answer: %q after %v", e.Reason, d)
+					t.Errorf("the peer that does not answer: %q after %v, want idle after 120s to 127s", e.Reason, d)
 				}
 			})
 		})
 	}
 }
 
-// TestStoppedWhileAPingIsUnderWay: the phone behind the ping is not silent since then.
+// Time during which the server was suspended does not count towards an unanswered ping.
 func TestStoppedWhileAPingIsUnderWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := gatewaytest.NewRecorder()
 		s, dial := bubble(t, rec)
-		sleepOn := sleeper(s)
+		suspend := suspender(s)
 		p := dial()
 		id := rec.WaitConnects(t, 1)[0]
 		if _, err := s.Post(t.Context(), id, gateway.Message{Data: []byte("x"), Mark: 1}); err != nil {
@@ -72,32 +72,32 @@ func TestStoppedWhileAPingIsUnderWay(t *testing.T) {
 		p.want(ws.OpBinary, "x")
 		p.wantPing()
 		time.Sleep(3 * time.Second)
-		sleepOn(time.Hour)
+		suspend(time.Hour)
 		silent := func() time.Duration {
 			stat, err := s.Stat(t.Context(), id)
 			if err != nil || stat.Unanswered.IsZero() {
-				t.Fatalf("%v, %v", stat, err)
+				t.Fatalf("Stat = %v, %v, want an unanswered ping", stat, err)
 			}
 			return s.at(s.now()).Sub(stat.Unanswered)
 		}
 		if d := silent(); d != 0 {
-			t.Errorf("at the resume silent for %v", d)
+			t.Errorf("at the resume silent for %v, want 0", d)
 		}
 		time.Sleep(10 * time.Second)
 		if d := silent(); d < 8*time.Second || d > 10*time.Second {
-			t.Errorf("10 s after the resume silent for %v", d)
+			t.Errorf("10 s after the resume silent for %v, want 8s to 10s", d)
 		}
 	})
 }
 
-// TestStoppedPipe: a pipe is not idle because the server was stopped.
+// Time during which the server was suspended does not count towards a pipe's idle timeout.
 func TestStoppedPipe(t *testing.T) {
-	pipeStory(t, func(p *pipeStage) {
-		sleepOn := sleeper(p.s)
+	withPipeRig(t, func(p *pipeRig) {
+		suspend := suspender(p.s)
 		a, b := p.pair("1")
-		go a.closedAnyhow()
+		go a.pongUntilClose()
 		time.Sleep(20 * time.Second)
-		sleepOn(time.Hour)
+		suspend(time.Hour)
 		time.AfterFunc(110*time.Second, func() { a.send(binaryMsg("x")) })
 		for {
 			op, data, err := b.next()
@@ -106,19 +106,20 @@ func TestStoppedPipe(t *testing.T) {
 				continue
 			}
 			if op != ws.OpBinary || string(data) != "x" {
-				p.Errorf("got %#x %q, %v", op, data, err)
+				p.Errorf("got %#x %q, %v, want the binary message x", op, data, err)
 			}
 			return
 		}
 	})
 }
 
-// TestIdleServerTicksSlowly: the wheel skips ticks only while no confirmation is owed, so a short stop still counts then.
+// The timer wheel skips ticks only while no confirmation is pending, so it still detects a short
+// suspension when one is.
 func TestIdleServerTicksSlowly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := gatewaytest.NewRecorder()
 		s, dial := bubble(t, rec)
-		sleepOn := sleeper(s)
+		suspend := suspender(s)
 		p := dial()
 		id := rec.WaitConnects(t, 1)[0]
 		ticks := map[int64]bool{}
@@ -128,7 +129,7 @@ func TestIdleServerTicksSlowly(t *testing.T) {
 			ticks[s.suspendDetector.due.Load()] = true
 		}
 		if len(ticks) > 5 {
-			t.Errorf("%d ticks in 21 idle seconds", len(ticks))
+			t.Errorf("%d ticks in 21 idle seconds, want at most 5", len(ticks))
 		}
 		if _, err := s.Post(t.Context(), id, gateway.Message{Data: []byte("x"), Mark: 1}); err != nil {
 			t.Fatal(err)
@@ -136,9 +137,9 @@ func TestIdleServerTicksSlowly(t *testing.T) {
 		p.want(ws.OpBinary, "x")
 		p.wantPing()
 		time.Sleep(tick)
-		sleepOn(4 * time.Second)
+		suspend(4 * time.Second)
 		if stat, err := s.Stat(t.Context(), id); err != nil || !stat.Unanswered.Equal(s.at(s.now())) {
-			t.Errorf("after a stop of 4 s the peer is silent for %v: %v", s.at(s.now()).Sub(stat.Unanswered), err)
+			t.Errorf("after a stop of 4 s the peer is silent for %v: %v, want 0", s.at(s.now()).Sub(stat.Unanswered), err)
 		}
 	})
 }

@@ -25,29 +25,29 @@ func TestSilentPeer(t *testing.T) {
 		for _, at := range []time.Duration{30, 60, 90} {
 			p.want(ws.OpPing, "")
 			if since() != at*time.Second {
-				t.Errorf("ping after %v", time.Since(start))
+				t.Errorf("ping after %v, want %v", time.Since(start), at*time.Second)
 			}
 		}
 		if op, _, _ := p.next(); op == ws.OpPing { // both are due at 120 s
 			p.t.Log("pinged once more")
 		} else if op != ws.OpClose {
-			t.Errorf("got %#x", op)
+			t.Errorf("got opcode %#x, want a ping or a close", op)
 		}
 		if d := time.Since(start); d < 120*time.Second || d > 122*time.Second {
-			t.Errorf("closed after %v", d)
+			t.Errorf("closed after %v, want 120s to 122s", d)
 		}
 		p.wantEOF()
 		if d := time.Since(start); d < 121*time.Second || d > 123*time.Second {
-			t.Errorf("cut after %v", d)
+			t.Errorf("cut after %v, want 121s to 123s", d)
 		}
 		e := rec.WaitDisconnect(t, rec.WaitConnects(t, 1)[0])
 		if e.Code != gateway.CloseGoingAway || e.Reason != "idle" {
-			t.Errorf("disconnect says %d %q", e.Code, e.Reason)
+			t.Errorf("Disconnect has code %d %q, want 1001 idle", e.Code, e.Reason)
 		}
 	})
 }
 
-// TestPaceOfAHandler: a handler wants more pings and less patience for some connections.
+// A handler can set the ping interval and the idle timeout for each connection.
 func TestPaceOfAHandler(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := gatewaytest.NewRecorder()
@@ -56,7 +56,8 @@ func TestPaceOfAHandler(t *testing.T) {
 		_, dial := bubble(t, rec)
 		keepAliveTimes := func(want ...time.Duration) {
 			t.Helper()
-			p, start := dial(), time.Now()
+			p := dial()
+			start := time.Now()
 			for i, at := range want {
 				var op ws.OpCode
 				for op, _, _ = p.next(); op == ws.OpPing && i == len(want)-1; op, _, _ = p.next() {
@@ -76,8 +77,7 @@ func TestPaceOfAHandler(t *testing.T) {
 	})
 }
 
-// TestHalfOpenPeer is gone without a word: nothing it sends comes, what is sent
-// to it goes nowhere.
+// A half-open peer sends nothing, and everything sent to it is lost. The idle timeout closes it.
 func TestHalfOpenPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := gatewaytest.NewRecorder()
@@ -92,13 +92,13 @@ func TestHalfOpenPeer(t *testing.T) {
 		time.Sleep(200 * time.Second)
 		e := rec.WaitDisconnect(t, id)
 		if d := e.At.Sub(start); d < 120*time.Second || d > 127*time.Second {
-			t.Errorf("gone after %v", d)
+			t.Errorf("gone after %v, want 120s to 127s", d)
 		}
 		if e.Code != gateway.CloseGoingAway {
-			t.Errorf("disconnect says %d", e.Code)
+			t.Errorf("Disconnect has code %d, want 1001", e.Code)
 		}
 		if got := rec.WaitMarks(t, id, 0); len(got) != 0 {
-			t.Errorf("confirmed %v", got)
+			t.Errorf("confirmed %v, want no marks", got)
 		}
 	})
 }
@@ -118,14 +118,14 @@ func TestAnyByteKeepsAlive(t *testing.T) {
 			synctest.Wait()
 			st, err := s.Stat(t.Context(), id)
 			if err != nil {
-				t.Fatalf("closed in spite of %d: %v", i, err)
+				t.Fatalf("Stat after input %d = %v, want the connection open", i, err)
 			}
 			if !st.LastActiveAt.Equal(time.Now()) {
-				t.Errorf("active at %v, not now, %v", st.LastActiveAt, time.Now())
+				t.Errorf("LastActiveAt = %v, want %v", st.LastActiveAt, time.Now())
 			}
 		}
 		if n := len(rec.WaitFrames(t, id, 2)); n != 2 {
-			t.Errorf("%d frames", n)
+			t.Errorf("the handler got %d frames, want 2", n)
 		}
 		time.Sleep(121*time.Second + s.o.CloseWait)
 		rec.WaitDisconnect(t, id)
@@ -148,11 +148,11 @@ func TestBusyHandlerIsNotSilence(t *testing.T) {
 		p.send(text("work"))
 		time.Sleep(11 * time.Minute)
 		if s.Gone(id) {
-			t.Error("closed")
+			t.Error("the connection was closed because its handler was busy")
 		}
 		time.Sleep(2 * time.Minute)
 		if !s.Gone(id) {
-			t.Error("not closed")
+			t.Error("the connection is still open after the idle timeout")
 		}
 	})
 }
@@ -161,7 +161,8 @@ func TestBusyHandlerIsNotSilence(t *testing.T) {
 // stream may end in the middle of a frame.
 func TestPeerStopsReading(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rec, obs := gatewaytest.NewRecorder(), &counting{}
+		rec := gatewaytest.NewRecorder()
+		obs := &counting{}
 		s, dial := bubble(t, rec, func(o *Options) { o.Observer = obs })
 		p := dial()
 		id := rec.WaitConnects(t, 1)[0]
@@ -171,17 +172,17 @@ func TestPeerStopsReading(t *testing.T) {
 		}
 		e := rec.WaitDisconnect(t, id)
 		if d := time.Since(start); d != 10*time.Second {
-			t.Errorf("cut after %v", d)
+			t.Errorf("cut after %v, want 10s", d)
 		}
 		if e.Code != gateway.CloseSlowReader {
-			t.Errorf("disconnect says %d", e.Code)
+			t.Errorf("Disconnect has code %d, want CloseSlowReader", e.Code)
 		}
 		if _, _, err := p.next(); err == nil {
 			t.Error("the transport is still open")
 		}
 		obs.do(func() {
 			if obs.slow != 1 || obs.buffered != 0 {
-				t.Errorf("%d slow readers, %d bytes buffered", obs.slow, obs.buffered)
+				t.Errorf("%d slow readers, %d bytes buffered, want 1 and 0", obs.slow, obs.buffered)
 			}
 		})
 	})
@@ -232,12 +233,12 @@ func TestSlowButSteady(t *testing.T) {
 				t.Fatalf("cut after %d of %d bytes: %v", got, n*size, err)
 			}
 			got += k
-			time.Sleep(time.Second / 2) // and so never 120 s in all
+			time.Sleep(time.Second / 2) // keeps the total below the idle timeout of 120 s
 		}
 	})
 }
 
-// TestUnansweredClose: the peer goes on talking instead.
+// A peer that keeps sending instead of answering a close frame is cut off.
 func TestUnansweredClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := gatewaytest.NewRecorder()
@@ -249,7 +250,7 @@ func TestUnansweredClose(t *testing.T) {
 			t.Fatal(err)
 		}
 		if r := p.wantClose(gateway.CloseReplaced); r != "replaced" {
-			t.Errorf("reason is %q", r)
+			t.Errorf("reason is %q, want replaced", r)
 		}
 		for {
 			if _, err := p.Write(text("and another thing")); err != nil {
@@ -258,10 +259,10 @@ func TestUnansweredClose(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		if e := rec.WaitDisconnect(t, id); e.Code != gateway.CloseReplaced {
-			t.Errorf("disconnect says %d", e.Code)
+			t.Errorf("Disconnect has code %d, want CloseReplaced", e.Code)
 		}
 		if d := time.Since(start); d < 5*time.Second || d > 6*time.Second {
-			t.Errorf("cut after %v", d)
+			t.Errorf("cut after %v, want 5s to 6s", d)
 		}
 		if n := len(rec.WaitFrames(t, id, 0)); n != 0 {
 			t.Errorf("%d frames were handled after the close", n)
@@ -269,11 +270,12 @@ func TestUnansweredClose(t *testing.T) {
 	})
 }
 
-// TestConfirmationPings is the conversation in full: pings are coalesced, and
-// only the right pong confirms.
+// TestConfirmationPings covers the whole confirmation protocol: pings are coalesced, and only the
+// matching pong confirms.
 func TestConfirmationPings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rec, obs := gatewaytest.NewRecorder(), &counting{}
+		rec := gatewaytest.NewRecorder()
+		obs := &counting{}
 		s, dial := bubble(t, rec, func(o *Options) { o.Observer = obs })
 		p := dial()
 		id := rec.WaitConnects(t, 1)[0]
@@ -317,14 +319,14 @@ func TestConfirmationPings(t *testing.T) {
 		wantMarks(1)
 		obs.do(func() {
 			if obs.confirmed != 1 || obs.latency != 7*time.Second {
-				t.Errorf("observed %d marks, latency %v", obs.confirmed, obs.latency)
+				t.Errorf("observed %d marks, latency %v, want 1 and 7s", obs.confirmed, obs.latency)
 			}
 		})
-		p.send(clientPong(first)) // an old pong is worth nothing
+		p.send(clientPong(first)) // a repeated pong confirms nothing
 		wantMarks(1)
 		p.send(clientPong(second))
 		wantMarks(1, 2, 3)
-		// A close asks for the rest with a ping of its own.
+		// Close sends a final ping to confirm the remaining marks.
 		post("e", 5)
 		p.want(ws.OpBinary, "e")
 		p.wantPing()
@@ -356,10 +358,10 @@ func TestNeverPongs(t *testing.T) {
 		}
 	}
 	if _, err := s.Post(t.Context(), id, gateway.Message{Mark: 1 << 20}); err != gateway.ErrGone {
-		t.Errorf("one mark more: %v", err)
+		t.Errorf("Post beyond maxMarks = %v, want ErrGone", err)
 	}
 	if _, err := s.Stat(t.Context(), id); err != gateway.ErrGone {
-		t.Error("not closed")
+		t.Errorf("Stat = %v, want ErrGone", err)
 	}
 }
 
@@ -368,10 +370,13 @@ func TestNeverPongs(t *testing.T) {
 func TestSlowReaderByBytes(t *testing.T) {
 	for _, secure := range []bool{false, true} {
 		t.Run(map[bool]string{false: "plain", true: "TLS"}[secure], func(t *testing.T) {
-			rec, obs := gatewaytest.NewRecorder(), &counting{}
+			rec := gatewaytest.NewRecorder()
+			obs := &counting{}
 			serverTLS, clientTLS := testCert()
 			s := newServer(t, rec, func(o *Options) {
-				o.Observer, o.MaxBuffered, o.CloseWait = obs, 1<<20, 100*time.Millisecond
+				o.Observer = obs
+				o.MaxBuffered = 1 << 20
+				o.CloseWait = 100 * time.Millisecond
 				if secure {
 					o.TLS = serverTLS
 				}
@@ -398,7 +403,7 @@ func TestSlowReaderByBytes(t *testing.T) {
 				}
 				obs.do(func() {
 					if obs.buffered > 1<<20+64 {
-						t.Fatalf("%d bytes are buffered", obs.buffered)
+						t.Fatalf("%d bytes are buffered, want at most MaxBuffered", obs.buffered)
 					}
 				})
 			}
@@ -409,18 +414,18 @@ func TestSlowReaderByBytes(t *testing.T) {
 			other.want(ws.OpBinary, "hello")
 			_ = slow // it still does not read
 			if e := rec.WaitDisconnect(t, ids[0]); e.Code != gateway.CloseSlowReader {
-				t.Errorf("disconnect says %d", e.Code)
+				t.Errorf("Disconnect has code %d, want CloseSlowReader", e.Code)
 			}
 			obs.do(func() {
 				if obs.slow != 1 {
-					t.Errorf("%d slow readers", obs.slow)
+					t.Errorf("%d slow readers, want 1", obs.slow)
 				}
 			})
 		})
 	}
 }
 
-// TestSlowReaderWakesUp reads on after the bound was broken, in time to learn why.
+// A peer that resumes reading soon after exceeding the buffer limit still gets the close frame.
 func TestSlowReaderWakesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := gatewaytest.NewRecorder()
@@ -435,7 +440,7 @@ func TestSlowReaderWakesUp(t *testing.T) {
 			synctest.Wait()
 		}
 		if n != 9 { // 9 times 1,004 bytes
-			t.Errorf("%d posts were taken", n)
+			t.Errorf("%d posts were accepted, want 9", n)
 		}
 		time.Sleep(3 * time.Second)
 		p.want(ws.OpBinary, repeat(1000)) // it was being written, and is whole
@@ -445,10 +450,14 @@ func TestSlowReaderWakesUp(t *testing.T) {
 	})
 }
 
-// TestPingFlood: pongs count, too.
+// Unread pongs count against the buffer limit too.
 func TestPingFlood(t *testing.T) {
 	rec := gatewaytest.NewRecorder()
-	s := newServer(t, rec, func(o *Options) { o.MaxBuffered, o.CloseWait, o.IdleFrames = 100<<10, 100*time.Millisecond, -1 })
+	s := newServer(t, rec, func(o *Options) {
+		o.MaxBuffered = 100 << 10
+		o.CloseWait = 100 * time.Millisecond
+		o.IdleFrames = -1
+	})
 	p := dialRaw(t, serve(t, s))
 	id := rec.WaitConnects(t, 1)[0]
 	flood := make([]byte, 0, 131*100)
@@ -461,6 +470,6 @@ func TestPingFlood(t *testing.T) {
 		}
 	}
 	if e := rec.WaitDisconnect(t, id); e.Code != gateway.CloseSlowReader {
-		t.Errorf("disconnect says %d", e.Code)
+		t.Errorf("Disconnect has code %d, want CloseSlowReader", e.Code)
 	}
 }

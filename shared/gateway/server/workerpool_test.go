@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 )
 
-// The bubble fails the test if a worker outlives it.
+// synctest fails the test if a worker is still running at its end.
 func TestWorkerPoolRunsTasksBehindBlockedOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const n = 100
@@ -29,7 +29,7 @@ func TestWorkerPoolRunsTasksBehindBlockedOnes(t *testing.T) {
 		round(w.trimIdle)
 		round(func() {})
 		if len(w.idle) != n {
-			t.Errorf("%d workers after two rounds of %d tasks", len(w.idle), n)
+			t.Errorf("%d workers after two rounds of %d tasks, want one for each task", len(w.idle), n)
 		}
 		w.trimIdle()
 		round(w.end)

@@ -31,7 +31,8 @@ func (c *counted) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// TestBatchIsOneWrite, also under TLS, whose records would be a write each.
+// A batch reaches the transport in large writes, even with TLS, which would otherwise write each
+// record separately.
 func TestBatchIsOneWrite(t *testing.T) {
 	serverTLS, clientTLS := testCert()
 	for _, secure := range []bool{false, true} {
@@ -42,8 +43,10 @@ func TestBatchIsOneWrite(t *testing.T) {
 		var client net.Conn = a
 		var handshake sync.WaitGroup
 		if secure {
-			tlsClient, tlsServer := tls.Client(a, clientTLS), tls.Server(&corkConn{Conn: inner}, serverTLS)
-			client, c.nc = tlsClient, tlsServer
+			tlsClient := tls.Client(a, clientTLS)
+			tlsServer := tls.Server(&corkConn{Conn: inner}, serverTLS)
+			client = tlsClient
+			c.nc = tlsServer
 			handshake.Go(func() { _ = tlsClient.Handshake(); _, _ = client.Read(nil) })
 			if err := tlsServer.Handshake(); err != nil {
 				t.Fatal(err)
@@ -65,7 +68,7 @@ func TestBatchIsOneWrite(t *testing.T) {
 			t.Errorf("TLS %v: got %d bytes, or in another order", secure, got.Len())
 		}
 		if len(inner.writes) != 3 { // 64, 64 and 32 KiB
-			t.Errorf("TLS %v: %d writes: %v", secure, len(inner.writes), inner.writes)
+			t.Errorf("TLS %v: %d writes: %v, want 3", secure, len(inner.writes), inner.writes)
 		}
 		_, _ = a.Close(), b.Close()
 	}
@@ -85,8 +88,8 @@ func (g *gatedConn) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// TestCorkKeepsOrder writes from beside while a batch is being flushed, as TLS
-// does when the peer asks for new keys.
+// TestCorkKeepsOrder writes concurrently with the flush of a batch, as TLS does when the peer
+// requests a key update.
 func TestCorkKeepsOrder(t *testing.T) {
 	g := &gatedConn{begun: make(chan struct{}, 2), release: make(chan struct{})}
 	k := &corkConn{Conn: g}
@@ -107,7 +110,7 @@ func TestCorkKeepsOrder(t *testing.T) {
 	close(g.release)
 	wg.Wait()
 	if string(g.got) != "abcd" {
-		t.Errorf("wrote %q", g.got)
+		t.Errorf("wrote %q, want abcd", g.got)
 	}
 }
 
@@ -116,7 +119,10 @@ func TestForeignServer(t *testing.T) {
 	serverTLS, clientTLS := testCert()
 	var s *Server
 	rec := echo(&s)
-	s = newServer(t, rec, func(o *Options) { o.TrustedProxies, o.ReadLimit = nil, 1<<20 })
+	s = newServer(t, rec, func(o *Options) {
+		o.TrustedProxies = nil
+		o.ReadLimit = 1 << 20
+	})
 	h := httptest.NewUnstartedServer(s)
 	h.TLS = serverTLS.Clone()
 	h.StartTLS()
@@ -144,7 +150,7 @@ func TestLookupsDoNotAllocate(t *testing.T) {
 		"unknown": func() { _, _ = s.Post(context.Background(), "nobody", gateway.Message{}) },
 	} {
 		if n := testing.AllocsPerRun(100, f); n != 0 {
-			t.Errorf("%s allocates %v times", name, n)
+			t.Errorf("%s allocates %v times, want 0", name, n)
 		}
 	}
 }
@@ -155,7 +161,7 @@ func TestIDsMustNotRepeat(t *testing.T) {
 	addr := serve(t, s)
 	p := dialRaw(t, addr)
 	if res, _ := ask(t, addr, upgradeRequest); res.StatusCode != 500 {
-		t.Errorf("status is %d", res.StatusCode)
+		t.Errorf("status is %d, want 500", res.StatusCode)
 	}
 	if _, err := s.Post(t.Context(), "always the same", gateway.Message{Data: []byte("hello")}); err != nil {
 		t.Error(err)
@@ -170,7 +176,7 @@ func TestOptionsAreChecked(t *testing.T) {
 		"negative timeout": {NewConn: ids(), Transport: Transport{IdleAfter: -time.Second}},
 	} {
 		if _, err := New(o); err == nil {
-			t.Errorf("%s: no error", name)
+			t.Errorf("%s: New succeeded, want an error", name)
 		}
 	}
 }
@@ -189,7 +195,7 @@ func TestObserver(t *testing.T) {
 	}
 	obs.do(func() {
 		if obs.opened != 1 || obs.in != 2 || obs.inBytes != 8 || obs.out != 2 || obs.outBytes != 8 || obs.buffered != 0 || obs.codes[0] != 4321 {
-			t.Errorf("observed %+v", obs)
+			t.Errorf("observed %+v, want one connection, 2 frames of 8 bytes in total each way, and close code 4321", obs)
 		}
 	})
 }
