@@ -15,7 +15,7 @@ func TestRequestIsReportedOnceAnHour(t *testing.T) {
 		want  bool
 	}{{0, true}, {0, false}, {1, true}, {-1, true}} { // the last is a clock that was set back
 		if got := r.record("a", "", noon.Add(x.hours*time.Hour), true); got != x.want {
-			t.Errorf("%+v: got %v", x, got)
+			t.Errorf("record at hour %d = %v, want %v", x.hours, got, x.want)
 		}
 	}
 }
@@ -28,7 +28,7 @@ func TestLatestRequestIsListedFirst(t *testing.T) {
 	all, _ := r.list(t.Context())
 	for i, x := range all[:20] {
 		if x.ID != strconv.Itoa(i) {
-			t.Errorf("place %d has %s", i, x.ID)
+			t.Errorf("list()[%d].ID = %s, want %d", i, x.ID, i)
 		}
 	}
 }
