@@ -21,14 +21,14 @@ func TestAddressKey(t *testing.T) {
 	} {
 		key := AddressKey(netip.MustParseAddr(c.ip))
 		if key != c.want {
-			t.Errorf("%s is limited by %q, want %q", c.ip, key, c.want)
+			t.Errorf("AddressKey(%s) = %q, want %q", c.ip, key, c.want)
 		}
 		if err := (table.Key{Partition: Partition + key, Sort: "n"}).Validate(); err != nil {
-			t.Errorf("%s makes no key: %v", c.ip, err)
+			t.Errorf("the table key for %s is invalid: %v", c.ip, err)
 		}
 	}
-	// A transport without an address has one counter for all.
+	// All connections without an IP address share one counter.
 	if err := (table.Key{Partition: Partition + AddressKey(netip.Addr{}), Sort: "n"}).Validate(); err != nil {
-		t.Errorf("no address makes no key: %v", err)
+		t.Errorf("the table key for the zero address is invalid: %v", err)
 	}
 }

@@ -23,7 +23,9 @@ func (acceptAll) Connect(context.Context, *core.Conn, gateway.ConnectEvent) (gat
 }
 
 func TestSharesAreExact(t *testing.T) {
-	s, ctx, ip := NewSpace(nil), t.Context(), netip.IPv6Loopback()
+	s := NewSpace(nil)
+	ctx := t.Context()
+	ip := netip.IPv6Loopback()
 	now := time.Unix(1_800_000_000, 0)
 	env := &core.Env{Now: func() time.Time { return now }, Entropy: rand.Reader, Locks: 1}
 	env.Table = mem.New(env.Now)
@@ -37,12 +39,12 @@ func TestSharesAreExact(t *testing.T) {
 	fits := func(group string, c gateway.Conn, size int) {
 		t.Helper()
 		if at, over := st.AllowStore(ctx, group, c, size), st.AllowStore(ctx, group, c, size+1); at != nil || !IsFull(over) {
-			t.Errorf("%s: %d bytes: %v; one more: %v", group, size, at, over)
+			t.Errorf("%s: AllowStore(%d) = %v, and for one more byte %v, want nil and then full", group, size, at, over)
 		}
 	}
 	s.Measure(func() (int64, int64) { return 5, 0 })
 	if err := st.AllowStore(ctx, "d/a", "", 1); err != nil {
-		t.Error("without a maximum size:", err)
+		t.Errorf("AllowStore without a maximum size = %v, want nil", err)
 	}
 	s.Measure(func() (int64, int64) { return 600, 1000 })
 	st.Created("d/empty", ip)
@@ -67,7 +69,7 @@ func TestSharesAreExact(t *testing.T) {
 	s.Account("g/d/b", -95)
 	fits("d/a", "c", 190)
 	if held := s.from[addressOf(ip)].bytes; held != 10 {
-		t.Errorf("the address holds %d bytes", held)
+		t.Errorf("the address holds %d bytes, want 10", held)
 	}
 	s.Account("g/d/a", -10)
 	if len(s.from)+len(s.held) != 0 {
