@@ -22,7 +22,8 @@ type countingQueue struct {
 func (q *countingQueue) Send(context.Context, queue.Job) error { q.sent++; return nil }
 
 func newWaker() (*Waker, *countingQueue) {
-	env, q := &core.Env{Now: func() time.Time { return noon }, NewID: rand.Text, Entropy: rand.Reader, Locks: 1}, &countingQueue{}
+	env := &core.Env{Now: func() time.Time { return noon }, NewID: rand.Text, Entropy: rand.Reader, Locks: 1}
+	q := &countingQueue{}
 	env.Table = mem.New(env.Now)
 	env.SetLimits(core.Limits{Silence: time.Second})
 	return New(core.New(env, core.Options{Queue: q}), Options{}), q
@@ -34,13 +35,13 @@ func TestOneWatchAndOnePushForASilence(t *testing.T) {
 		w.WatchAnswer(t.Context(), &core.Member{Conn: "c", Token: "t"}, seq+1)
 	}
 	if q.sent != 1 {
-		t.Errorf("%d jobs watch one connection", q.sent)
+		t.Errorf("%d jobs watch one connection, want 1", q.sent)
 	}
 	isNew := func(d time.Duration) bool {
 		return w.liveness.(*pongLiveness).recordSilence("c", silence{since: noon.Add(d)})
 	}
 	if got := []bool{isNew(0), isNew(time.Second - 1), isNew(time.Second)}; !slices.Equal(got, []bool{true, false, true}) {
-		t.Errorf("new silences: %v", got)
+		t.Errorf("recordSilence = %v, want [true false true]", got)
 	}
 }
 
@@ -51,7 +52,8 @@ func TestPendingMarkIsSetAndCleared(t *testing.T) {
 	m, _ := w.members.Get(ctx, "g", "k")
 	for _, pending := range []bool{true, false} {
 		w.env.Table.Write(ctx, wakeOp(m, noon, pending))
-		if m, _ = w.members.Get(ctx, "g", "k"); wakePending(m) != pending || !wakeAt(m).Equal(noon) {
+		m, _ = w.members.Get(ctx, "g", "k")
+		if wakePending(m) != pending || !wakeAt(m).Equal(noon) {
 			t.Errorf("pending %v at %v, want %v", wakePending(m), wakeAt(m), pending)
 		}
 	}
