@@ -22,7 +22,7 @@ func wantNoSecret(t *testing.T, what, s string) {
 	// Bytes print as numbers: 112 97 121 is "pay", 0x70, 0x61 too.
 	for _, leak := range []string{"secret", "token-", "payload-", "112 97 121", "0x70, 0x61", "7061796c"} {
 		if strings.Contains(s, leak) {
-			t.Errorf("%s tells a secret: %s", what, s)
+			t.Errorf("%s reveals a secret: %s", what, s)
 		}
 	}
 }
@@ -38,7 +38,7 @@ func TestNotificationKeepsItsSecrets(t *testing.T) {
 	slog.New(slog.NewTextHandler(&out, nil)).Info("m", "n", secret)
 	wantNoSecret(t, "slog", out.String())
 	if !strings.Contains(out.String(), `"platform":"ios","kind":"content"`) {
-		t.Errorf("log says %s", out.String())
+		t.Errorf("the log has %s, want the platform and the kind", out.String())
 	}
 }
 

@@ -34,7 +34,8 @@ var (
 const nonce = "000102030405060708090a0b"
 
 func TestSkaldPayloadBytes(t *testing.T) {
-	small, large := []byte{0xfb, 0xff, 0xfe, 0}, make([]byte, 65_000)
+	small := []byte{0xfb, 0xff, 0xfe, 0}
+	large := make([]byte, 65_000)
 	tests := []struct {
 		name       string
 		platform   push.Platform
@@ -74,13 +75,13 @@ func TestSkaldPayloadBytes(t *testing.T) {
 				t.Fatal(err)
 			}
 			if (string(wake) == tt.want) != (tt.kind == push.Wake) {
-				t.Errorf("SkaldWake says %s", wake)
+				t.Errorf("SkaldWake = %s, want it equal to the payload only for a wake", wake)
 			}
 		})
 	}
 }
 
-// On APNs the title sets the size to the byte.
+// For APNs, the length of the title lets the test reach an exact payload size.
 func TestSkaldAPNsLimit(t *testing.T) {
 	empty, _, err := push.SkaldPayload(push.IOS, message(nil), push.Text{})
 	if err != nil {
@@ -96,10 +97,10 @@ func TestSkaldAPNsLimit(t *testing.T) {
 		}
 		if size <= 4096 {
 			if kind != push.Content || len(got) != size {
-				t.Errorf("content of %d bytes became %s of %d bytes", size, kind, len(got))
+				t.Errorf("content of %d bytes became %s of %d bytes, want it unchanged", size, kind, len(got))
 			}
 		} else if kind != push.Wake || !bytes.Contains(got, []byte(`"wake":true`)) {
-			t.Errorf("content of %d bytes became %s of %d bytes", size, kind, len(got))
+			t.Errorf("content of %d bytes became %s of %d bytes, want a wake", size, kind, len(got))
 		}
 	}
 }
@@ -119,8 +120,8 @@ func TestSkaldFCMLimit(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if fits := size <= 4096; fits != (kind == push.Content) || fits && len(got) != size {
-			t.Errorf("content of %d bytes became %s of %d bytes", size, kind, len(got))
+		if fits := size <= 4096; fits != (kind == push.Content) || (fits && len(got) != size) {
+			t.Errorf("content of %d bytes became %s of %d bytes, want it unchanged up to 4096 bytes, else a wake", size, kind, len(got))
 		}
 	}
 }
@@ -142,20 +143,20 @@ func TestSkaldPayloadRefuses(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			got, kind, err := push.SkaldPayload(tt.platform, message(nil), tt.text)
 			if err == nil || got != nil || kind != 0 {
-				t.Fatalf("got %s, %s, %v", kind, got, err)
+				t.Fatalf("SkaldPayload = %s, %s, %v, want only an error", kind, got, err)
 			}
 			if tt.want != nil && !errors.Is(err, tt.want) {
-				t.Errorf("error is %v", err)
+				t.Errorf("SkaldPayload returned %v, want %v", err, tt.want)
 			}
 			if wake, err := push.SkaldWake(tt.platform, [32]byte{}, tt.text); err == nil {
-				t.Errorf("SkaldWake says %s", wake)
+				t.Errorf("SkaldWake = %s, want an error", wake)
 			}
 		})
 	}
 }
 
-// Whatever comes in: the payload fits, is JSON, and has the message in it
-// unchanged, or nothing of it; and a wake means that it would not have fitted.
+// For any input, the payload is JSON within the size limit, and contains the message either
+// unchanged or not at all. It is a wake only if the message would not have fitted.
 func TestSkaldPayloadAlwaysFits(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		words := rapid.StringOfN(rapid.RuneFrom([]rune{'a', '"', '\\', '<', 0, 0x1f, 0x7f, 'ö', 0x2028, 0xfffd, 0x1f600}), 0, 64, push.MaxText)
@@ -172,7 +173,7 @@ func TestSkaldPayloadAlwaysFits(t *testing.T) {
 			t.Fatal(err)
 		}
 		if len(got) > 4096 {
-			t.Fatalf("%s payload of %d bytes", kind, len(got))
+			t.Fatalf("%s payload of %d bytes, want at most 4096", kind, len(got))
 		}
 		var v struct {
 			APS struct {
@@ -190,14 +191,14 @@ func TestSkaldPayloadAlwaysFits(t *testing.T) {
 		if p == push.Android {
 			d = v.FCM.Message.Data
 		} else if v.APS.Alert.Title != txt.Title || v.APS.Alert.Body != txt.Body {
-			t.Errorf("text became %q", v.APS.Alert)
+			t.Errorf("text became %q, want it unchanged", v.APS.Alert)
 		}
 		if d["ns"] != hex.EncodeToString(m.Namespace[:]) {
-			t.Errorf("ns is %v", d["ns"])
+			t.Errorf("ns = %v, want %x", d["ns"], m.Namespace)
 		}
 		if kind == push.Wake {
 			if len(d) != 2 {
-				t.Errorf("wake has %d members", len(d))
+				t.Errorf("wake has %d members, want 2", len(d))
 			}
 			// What the content would have added to this payload at least.
 			more := len(m.Ciphertext)*4/3 + 2*len(m.Nonce) + 64 + len(`,"from":"","n":"","c":""`) - len(`,"wake":"true"`)
