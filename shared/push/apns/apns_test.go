@@ -24,22 +24,22 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// clock can be set.
+// clock is the real time plus an offset that the test controls.
 type clock struct{ offset atomic.Int64 }
 
 func (c *clock) now() time.Time           { return time.Now().Add(time.Duration(c.offset.Load())) }
 func (c *clock) pass(d time.Duration)     { c.offset.Add(int64(d)) }
 func (c *clock) set(offset time.Duration) { c.offset.Store(int64(offset)) }
 
-// stage is a sender with both environments of APNs.
-type stage struct {
+// setup is a sender with mocks of both APNs environments.
+type setup struct {
 	*apns.Sender
 	production, sandbox *pushtest.APNs
 	clock               clock // of the sender
 	log                 bytes.Buffer
 }
 
-func newStage(t *testing.T, change ...func(*apns.Options)) *stage {
+func newSetup(t *testing.T, change ...func(*apns.Options)) *setup {
 	t.Helper()
 	text, public, err := pushtest.APNsKey()
 	if err != nil {
@@ -49,7 +49,7 @@ func newStage(t *testing.T, change ...func(*apns.Options)) *stage {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &stage{}
+	s := &setup{}
 	if s.production, err = pushtest.NewAPNs(public, time.Now); err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +84,7 @@ func newStage(t *testing.T, change ...func(*apns.Options)) *stage {
 
 var phone = strings.Repeat("0123456789abcdef", 4)
 
-// wake is a wake for a phone.
+// wake returns a wake notification for a device token.
 func wake(t *testing.T, token string) push.Notification {
 	t.Helper()
 	n, err := push.Hint{App: push.Skald, Namespace: [32]byte{1}, Text: push.Text{Title: "Skald", Body: "Action required"}}.Wake(push.IOS, token, push.DeviceToken)
@@ -95,7 +95,7 @@ func wake(t *testing.T, token string) push.Notification {
 }
 
 func TestWhatAppleGets(t *testing.T) {
-	s := newStage(t)
+	s := newSetup(t)
 	s.production.Install(phone)
 	n := wake(t, phone)
 	n.TTL = time.Hour
@@ -103,7 +103,9 @@ func TestWhatAppleGets(t *testing.T) {
 		t.Fatal(err)
 	}
 	content := n
-	content.Kind, content.Collapse, content.TTL = push.Content, "", 0
+	content.Kind = push.Content
+	content.Collapse = ""
+	content.TTL = 0
 	if err := s.Send(t.Context(), content); err != nil {
 		t.Fatal(err)
 	}
@@ -113,11 +115,11 @@ func TestWhatAppleGets(t *testing.T) {
 	}
 	sent := s.production.Sent()
 	if len(sent) != 3 || s.production.Conns() != 1 {
-		t.Fatalf("%d pushes over %d connections", len(sent), s.production.Conns())
+		t.Fatalf("%d pushes over %d connections, want 3 over 1", len(sent), s.production.Conns())
 	}
 	first := sent[0]
 	if first.Proto != "HTTP/2.0" || first.Path != "/3/device/"+phone || !bytes.Equal(first.Body, n.Payload) {
-		t.Errorf("got %s %s %s", first.Proto, first.Path, first.Body)
+		t.Errorf("the request is %s %s %s, want HTTP/2, the device's path and the payload", first.Proto, first.Path, first.Body)
 	}
 	for i, want := range []map[string]string{
 		{"Apns-Topic": "org.example.app", "Apns-Push-Type": "alert", "Apns-Priority": "10", "Apns-Collapse-Id": n.Collapse},
@@ -132,7 +134,7 @@ func TestWhatAppleGets(t *testing.T) {
 	}
 	var expires int64
 	if _, err := fmt.Sscan(first.Header.Get("Apns-Expiration"), &expires); err != nil || time.Until(time.Unix(expires, 0)).Round(time.Minute) != time.Hour {
-		t.Errorf("expires at %q", first.Header.Get("Apns-Expiration"))
+		t.Errorf("Apns-Expiration = %q, want an hour from now", first.Header.Get("Apns-Expiration"))
 	}
 }
 
@@ -165,7 +167,7 @@ func TestAnswers(t *testing.T) {
 		{403, "BadCertificate", "refused", true, "push-apns-key-id"},
 		{403, "BadCertificateEnvironment", "refused", true, "push-apns-key-id"},
 		{403, "BadEnvironmentKeyIdInToken", "refused", true, "push-apns-environment"},
-		{403, "BadEnvironmentKeyInToken", "refused", true, "push-apns-environment"}, // what it really says
+		{403, "BadEnvironmentKeyInToken", "refused", true, "push-apns-environment"}, // the spelling that APNs actually uses
 		{403, "ExpiredProviderToken", "refused", true, "clock"},
 		{403, "Forbidden", "refused", true, "push-apns-key-id"},
 		{403, "InvalidProviderToken", "refused", true, "push-apns-key-id"},
@@ -190,33 +192,34 @@ func TestAnswers(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(fmt.Sprintf("%d %s", tt.status, tt.reason), func(t *testing.T) {
-			s := newStage(t)
+			s := newSetup(t)
 			s.production.Install(phone)
 			other := strings.Repeat("ab", 32)
 			s.production.Install(other)
 			body := fmt.Sprintf(`{"reason":%q}`, tt.reason)
 			f := pushtest.Fault{Status: tt.status, Body: body}
 			if tt.reason == "<html>" {
-				f.Body, f.Header = "<html>"+phone, map[string]string{"Apns-Id": ""}
+				f.Body = "<html>" + phone
+				f.Header = map[string]string{"Apns-Id": ""}
 			}
 			s.production.Inject(func() pushtest.Fault { return f })
 			s.sandbox.Inject(func() pushtest.Fault { return f })
 			err := s.Send(t.Context(), wake(t, phone))
 			if got := push.ResultOf(err); got != tt.want {
-				t.Errorf("got %s, %v; want %s", got, err, tt.want)
+				t.Errorf("Send = %s, %v; want %s", got, err, tt.want)
 			}
 			if err != nil && (strings.Contains(err.Error(), phone) || !strings.Contains(err.Error(), tt.advice)) {
-				t.Errorf("the error is %v", err)
+				t.Errorf("Send = %v, want the advice %q and no device token", err, tt.advice)
 			}
 			s.production.Inject(nil)
 			s.sandbox.Inject(nil)
 			err = s.Send(t.Context(), wake(t, other))
-			if (err != nil) != tt.paused || tt.paused && push.AfterOf(err) <= 0 {
-				t.Errorf("the next push to another phone: %v", err)
+			if (err != nil) != tt.paused || (tt.paused && push.AfterOf(err) <= 0) {
+				t.Errorf("Send to another phone = %v, want paused: %t", err, tt.paused)
 			}
 			s.clock.pass(push.AfterOf(err) + time.Millisecond)
 			if err := s.Send(t.Context(), wake(t, other)); err != nil {
-				t.Errorf("after the pause: %v", err)
+				t.Errorf("after the pause: Send = %v, want nil", err)
 			}
 		})
 	}
@@ -224,7 +227,7 @@ func TestAnswers(t *testing.T) {
 
 // A provider that stays broken is asked less and less often.
 func TestPausesGrow(t *testing.T) {
-	s := newStage(t)
+	s := newSetup(t)
 	s.production.Install(phone)
 	var asked atomic.Int64
 	s.production.Inject(func() pushtest.Fault { asked.Add(1); return pushtest.Fault{Status: 503, Body: `{"reason":"Shutdown"}`} })
@@ -235,12 +238,12 @@ func TestPausesGrow(t *testing.T) {
 		s.clock.pass(time.Second)
 	}
 	if n := asked.Load(); n < 15 || n > 25 {
-		t.Errorf("asked %d times in an hour", n)
+		t.Errorf("APNs got %d requests in an hour, want 15 to 25", n)
 	}
 }
 
 func TestADeadTokenAgainstItsTime(t *testing.T) {
-	s := newStage(t)
+	s := newSetup(t)
 	died := time.Now().Add(-time.Hour)
 	s.production.Remove(phone, "Unregistered", died)
 	n := wake(t, phone)
@@ -260,14 +263,14 @@ func TestADeadTokenAgainstItsTime(t *testing.T) {
 		}
 		n.TokenAt = tt.at
 		if err := s.Send(t.Context(), n); push.ResultOf(err) != tt.want {
-			t.Errorf("named at %v: %v, want %s", tt.at, err, tt.want)
+			t.Errorf("Send with a token registered at %v = %v, want %s", tt.at, err, tt.want)
 		}
 	}
 }
 
 // An app from Xcode has a token of the sandbox. It is found there, and remembered.
 func TestTokenOfTheOtherEnvironment(t *testing.T) {
-	s := newStage(t)
+	s := newSetup(t)
 	s.sandbox.Install(phone)
 	for range 3 {
 		if err := s.Send(t.Context(), wake(t, phone)); err != nil {
@@ -275,61 +278,61 @@ func TestTokenOfTheOtherEnvironment(t *testing.T) {
 		}
 	}
 	if p, q := len(s.production.Sent()), len(s.sandbox.Sent()); p != 1 || q != 3 {
-		t.Errorf("asked production %d times and the sandbox %d times", p, q)
+		t.Errorf("asked production %d times and the sandbox %d times, want 1 and 3", p, q)
 	}
 	if n := strings.Count(s.log.String(), "other environment"); n != 1 {
-		t.Errorf("told %d times:\n%s", n, s.log.String())
+		t.Errorf("logged %d times, want 1:\n%s", n, s.log.String())
 	}
 }
 
-// Nothing is known of a token as long as only one environment has said something about it.
+// A token is not considered invalid until both environments have rejected it.
 func TestTheOtherEnvironmentIsAway(t *testing.T) {
 	for _, f := range []pushtest.Fault{
 		{Status: 503, Body: `{"reason":"Shutdown"}`}, {Status: 429, Body: `{"reason":"TooManyRequests"}`}, {Cut: true}, {Status: 502, Body: "<html>"},
 	} {
-		s := newStage(t)
+		s := newSetup(t)
 		s.sandbox.Install(phone)
 		s.sandbox.Inject(func() pushtest.Fault { return f })
 		err := s.Send(t.Context(), wake(t, phone))
 		if push.ResultOf(err) != "failed" || push.AfterOf(err) > time.Minute {
-			t.Errorf("%+v: %v after %v", f, err, push.AfterOf(err))
+			t.Errorf("%+v: Send = %v, retry after %v, want failed and at most a minute", f, err, push.AfterOf(err))
 		}
 		s.sandbox.Inject(nil)
 		s.clock.pass(push.AfterOf(err) + time.Millisecond)
 		if err := s.Send(t.Context(), wake(t, phone)); err != nil {
-			t.Errorf("after %+v: %v", f, err)
+			t.Errorf("after %+v: Send = %v, want nil", f, err)
 		}
 	}
 }
 
-// A key may be good for one environment only. Then a token that this one does not take is
-// good nowhere, and the pushes to others go on.
+// A key may be valid for one environment only. A token that this environment rejects is then
+// suspended, and pushes to other tokens continue.
 func TestAKeyOfOneEnvironment(t *testing.T) {
-	s := newStage(t)
+	s := newSetup(t)
 	other := strings.Repeat("ab", 32)
 	s.production.Install(other)
 	s.sandbox.Inject(func() pushtest.Fault {
 		return pushtest.Fault{Status: 403, Body: `{"reason":"BadEnvironmentKeyInToken"}`}
 	})
 	if err := s.Send(t.Context(), wake(t, phone)); push.ResultOf(err) != "suspended" {
-		t.Errorf("got %v", err)
+		t.Errorf("Send = %v, want suspended", err)
 	}
 	if err := s.Send(t.Context(), wake(t, other)); err != nil {
-		t.Errorf("another phone: %v", err)
+		t.Errorf("another phone: Send = %v, want nil", err)
 	}
 }
 
 // With a wrong topic every token is refused. None is forgotten, and the operator is told
 // once.
 func TestAWrongTopicForgetsNoTokens(t *testing.T) {
-	s := newStage(t)
+	s := newSetup(t)
 	for i := range 50 {
 		token := fmt.Sprintf("%064x", i)
 		s.production.InstallOther(token)
 		for range 3 {
 			err := s.Send(t.Context(), wake(t, token))
 			if push.ResultOf(err) != "suspended" || push.AfterOf(err) < 23*time.Hour {
-				t.Fatalf("token %d: %v after %v", i, err, push.AfterOf(err))
+				t.Fatalf("token %d: Send = %v, retry after %v, want suspended for a day", i, err, push.AfterOf(err))
 			}
 		}
 	}
@@ -337,23 +340,23 @@ func TestAWrongTopicForgetsNoTokens(t *testing.T) {
 		t.Errorf("asked %d times, want once in each environment for each token", n)
 	}
 	if n := strings.Count(s.log.String(), "push-apns-topic"); n != 1 {
-		t.Errorf("told %d times", n)
+		t.Errorf("logged %d times, want 1", n)
 	}
 	s.production.Install(fmt.Sprintf("%064x", 7)) // the operator has put it right
 	if err := s.Send(t.Context(), wake(t, fmt.Sprintf("%064x", 7))); push.ResultOf(err) != "suspended" {
-		t.Errorf("before the day is over: %v", err)
+		t.Errorf("before the day is over: Send = %v, want suspended", err)
 	}
 }
 
 func TestNoDeviceToken(t *testing.T) {
-	s := newStage(t)
+	s := newSetup(t)
 	for _, token := range []string{"x", "abc", "../../3/device/" + phone, phone + "?a=b", strings.Repeat("ab", 201), "%61%62"} {
 		if err := s.Send(t.Context(), wake(t, token)); !errors.Is(err, push.ErrTokenGone) {
-			t.Errorf("%q: %v", token, err)
+			t.Errorf("%q: Send = %v, want ErrTokenGone", token, err)
 		}
 	}
 	if n := len(s.production.Sent()); n != 0 {
-		t.Errorf("%d of them were sent", n)
+		t.Errorf("%d pushes to malformed tokens were sent, want 0", n)
 	}
 }
 
@@ -392,11 +395,11 @@ func TestProviderTokens(t *testing.T) {
 	for minute := range 24 * 60 {
 		if minute%100 == 99 {
 			other.CloseIdle()
-			other = open() // which starts again now and then
+			other = open() // the second process restarts now and then
 		}
 		for _, p := range []*apns.Sender{s, other} {
 			if err := p.Send(t.Context(), wake(t, phone)); err != nil {
-				t.Fatalf("after %d minutes: %v", minute, err)
+				t.Fatalf("after %d minutes: Send = %v, want nil", minute, err)
 			}
 		}
 		for _, sent := range apple.Sent() {
@@ -406,13 +409,13 @@ func TestProviderTokens(t *testing.T) {
 		appleClock.pass(time.Minute)
 	}
 	if n := len(tokens); n < 48 || n > 49 {
-		t.Errorf("%d provider tokens in a day", n)
+		t.Errorf("%d provider tokens in a day, want 48 or 49", n)
 	}
 	day := time.Duration(ours.offset.Load())
 	for _, step := range []time.Duration{-20 * time.Minute, 4 * time.Minute} {
 		ours.set(day + step)
 		if err := s.Send(t.Context(), wake(t, phone)); err != nil && !strings.Contains(err.Error(), "TooManyProviderTokenUpdates") {
-			t.Errorf("with a clock that is wrong by %v: %v", step, err)
+			t.Errorf("with a clock that is wrong by %v: Send = %v, want nil or TooManyProviderTokenUpdates", step, err)
 		}
 		ours.pass(10 * time.Minute)
 		appleClock.pass(10 * time.Minute)
@@ -420,12 +423,12 @@ func TestProviderTokens(t *testing.T) {
 	}
 	ours.set(day + 3*time.Hour)
 	if err := s.Send(t.Context(), wake(t, phone)); push.ResultOf(err) != "refused" || !strings.Contains(err.Error(), "clock") {
-		t.Errorf("with a clock that is 3 hours ahead: %v", err)
+		t.Errorf("with a clock that is 3 hours ahead: Send = %v, want a refusal that mentions the clock", err)
 	}
 	ours.set(day + 20*time.Minute)
 	appleClock.pass(20 * time.Minute)
 	if err := s.Send(t.Context(), wake(t, phone)); err != nil {
-		t.Errorf("when it is right again: %v", err)
+		t.Errorf("with the clock corrected: Send = %v, want nil", err)
 	}
 }
 
@@ -457,7 +460,7 @@ func TestATokenStaysAfterItsFirstUse(t *testing.T) {
 	for _, minutes := range []time.Duration{0, 2, 17, 2, 11, 10} { // the periods end at 10:35 and 11:05
 		c.pass(minutes * time.Minute)
 		if err := s.Send(t.Context(), wake(t, phone)); err != nil {
-			t.Errorf("at %s: %v", c.now().UTC().Format("15:04"), err)
+			t.Errorf("at %s: Send = %v, want nil", c.now().UTC().Format("15:04"), err)
 		}
 	}
 }
@@ -468,17 +471,17 @@ func TestConnectionsThatEnd(t *testing.T) {
 		"cut": {Cut: true}, "cut after": {Cut: true, After: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newStage(t)
+			s := newSetup(t)
 			s.production.Install(phone)
 			s.production.Inject(func() pushtest.Fault { return f })
 			err := s.Send(t.Context(), wake(t, phone))
 			if push.ResultOf(err) != "failed" || strings.Contains(err.Error(), phone) {
-				t.Errorf("got %v", err)
+				t.Errorf("Send = %v, want failed, without the device token", err)
 			}
 			s.production.Inject(nil)
 			s.clock.pass(push.AfterOf(err) + time.Millisecond)
 			if err := s.Send(t.Context(), wake(t, phone)); err != nil {
-				t.Errorf("afterwards: %v", err)
+				t.Errorf("afterwards: Send = %v, want nil", err)
 			}
 		})
 	}
@@ -486,7 +489,7 @@ func TestConnectionsThatEnd(t *testing.T) {
 
 // APNs may end the connection at any time with GOAWAY; no push is lost for it.
 func TestGoAway(t *testing.T) {
-	s := newStage(t)
+	s := newSetup(t)
 	s.production.Install(phone)
 	var n atomic.Int64
 	s.production.Inject(func() pushtest.Fault { return pushtest.Fault{GoAway: n.Add(1)%50 == 0, Delay: time.Millisecond} })
@@ -515,12 +518,13 @@ func TestABurstAboveTheStreamsOfAConnection(t *testing.T) {
 	for _, c := range []struct{ streams, pushes int }{{1, 3}, {1, 100}, {10, 500}, {250, 2000}} {
 		t.Run(fmt.Sprintf("%d pushes over %d streams", c.pushes, c.streams), func(t *testing.T) {
 			var apple *pushtest.APNs
-			s := newStage(t, func(o *apns.Options) {
+			s := newSetup(t, func(o *apns.Options) {
 				var err error
 				if apple, err = pushtest.NewThrottledAPNs(&o.Key.PublicKey, c.streams); err != nil {
 					t.Fatal(err)
 				}
-				o.URLs[apns.Production], o.RootCAs = apple.URL(), apple.Roots()
+				o.URLs[apns.Production] = apple.URL()
+				o.RootCAs = apple.Roots()
 			})
 			defer apple.Close()
 			apple.Install(phone)
@@ -545,12 +549,14 @@ func TestABurstAboveTheStreamsOfAConnection(t *testing.T) {
 	}
 }
 
-// A connection that APNs has ended with GOAWAY may have an answer to come yet. The pushes after
-// that go over a new one and wait for nothing.
+// A connection that got GOAWAY may still have a response pending. Later pushes use a new connection
+// and do not wait for it.
 func TestGoAwayWithAStreamLeft(t *testing.T) {
-	s := newStage(t)
+	s := newSetup(t)
 	s.production.Install(phone)
-	slow, begun, release := make(chan error), make(chan struct{}), make(chan struct{})
+	slow := make(chan error)
+	begun := make(chan struct{})
+	release := make(chan struct{})
 	var n atomic.Int64
 	s.production.Inject(func() pushtest.Fault {
 		switch n.Add(1) {
@@ -567,49 +573,49 @@ func TestGoAwayWithAStreamLeft(t *testing.T) {
 	for i := range 20 {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		if err := s.Send(ctx, wake(t, phone)); err != nil {
-			t.Fatalf("push %d: %v", i, err)
+			t.Fatalf("push %d: Send = %v, want nil", i, err)
 		}
 		cancel()
 	}
 	close(release)
 	if err := <-slow; err != nil {
-		t.Errorf("the one that was left: %v", err)
+		t.Errorf("the pending Send = %v, want nil", err)
 	}
 	if n := s.production.Conns(); n != 2 {
-		t.Errorf("%d connections", n)
+		t.Errorf("%d connections, want 2", n)
 	}
 }
 
 func TestNobodyAnswers(t *testing.T) {
-	s := newStage(t)
+	s := newSetup(t)
 	s.production.Close()
 	err := s.Send(t.Context(), wake(t, phone))
 	if push.ResultOf(err) != "failed" || strings.Contains(err.Error(), phone) || !strings.Contains(err.Error(), "443") {
-		t.Errorf("got %v", err)
+		t.Errorf("Send = %v, want failed, with a mention of port 443 and no device token", err)
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := s.Send(ended, wake(t, phone)); !errors.Is(err, context.Canceled) && push.ResultOf(err) != "failed" {
-		t.Errorf("with an ended context: %v", err)
+		t.Errorf("with an ended context: Send = %v, want Canceled or failed", err)
 	}
-	untrusted := newStage(t, func(o *apns.Options) { o.RootCAs = nil })
+	untrusted := newSetup(t, func(o *apns.Options) { o.RootCAs = nil })
 	if err := untrusted.Send(t.Context(), wake(t, phone)); err == nil || !strings.Contains(err.Error(), "certificate") {
-		t.Errorf("with a certificate that nobody knows: %v", err)
+		t.Errorf("with an untrusted certificate: Send = %v, want a certificate error", err)
 	}
 }
 
 func TestCheck(t *testing.T) {
-	s := newStage(t)
+	s := newSetup(t)
 	if err := s.Check(t.Context()); err != nil {
-		t.Errorf("with good credentials: %v", err)
+		t.Errorf("with good credentials: Check = %v, want nil", err)
 	}
-	wrong := newStage(t, func(o *apns.Options) { o.KeyID = "KEY0000000" })
+	wrong := newSetup(t, func(o *apns.Options) { o.KeyID = "KEY0000000" })
 	if err := wrong.Check(t.Context()); err == nil || !strings.Contains(err.Error(), "push-apns-key-id") {
-		t.Errorf("with a wrong key id: %v", err)
+		t.Errorf("with a wrong key id: Check = %v, want an error that names push-apns-key-id", err)
 	}
-	topic := newStage(t, func(o *apns.Options) { o.Topic = "org.example.wrong" })
+	topic := newSetup(t, func(o *apns.Options) { o.Topic = "org.example.wrong" })
 	if err := topic.Check(t.Context()); err == nil || !strings.Contains(err.Error(), "push-apns-topic") {
-		t.Errorf("with a wrong topic: %v", err)
+		t.Errorf("with a wrong topic: Check = %v, want an error that names push-apns-topic", err)
 	}
 }
 
@@ -620,15 +626,15 @@ func TestReadKey(t *testing.T) {
 	}
 	for form, data := range textfiletest.Forms(good) {
 		if _, err := apns.ReadKey(string(data)); err != nil {
-			t.Errorf("%s: %v", form, err)
+			t.Errorf("%s: ReadKey = %v, want nil", form, err)
 		}
 	}
 	if _, err := apns.ReadKey("\n " + good + "\n"); err != nil {
-		t.Errorf("a good key: %v", err)
+		t.Errorf("a good key: ReadKey = %v, want nil", err)
 	}
 	for _, text := range []string{"", "secret", "-----BEGIN PRIVATE KEY-----\nc2VjcmV0\n-----END PRIVATE KEY-----\n", strings.ReplaceAll(good, "PRIVATE", "EC PRIVATE")[:40]} {
 		if _, err := apns.ReadKey(text); err == nil || strings.Contains(err.Error(), "c2VjcmV0") {
-			t.Errorf("%q: %v", text, err)
+			t.Errorf("%q: ReadKey = %v, want an error that does not quote the key", text, err)
 		}
 	}
 	if _, err := apns.New(apns.Options{}); err == nil {
@@ -636,26 +642,26 @@ func TestReadKey(t *testing.T) {
 	}
 }
 
-// rope is a network in a bubble.
-type rope chan net.Conn
+// pipeListener is an in-memory listener, which works in a synctest bubble.
+type pipeListener chan net.Conn
 
-func (r rope) Accept() (net.Conn, error) {
+func (r pipeListener) Accept() (net.Conn, error) {
 	c, ok := <-r
 	if !ok {
 		return nil, net.ErrClosed
 	}
 	return c, nil
 }
-func (r rope) Close() error { close(r); return nil }
-func (rope) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 443} }
-func (r rope) dial(context.Context, string, string) (net.Conn, error) {
+func (r pipeListener) Close() error { close(r); return nil }
+func (pipeListener) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 443} }
+func (r pipeListener) dial(context.Context, string, string) (net.Conn, error) {
 	client, server := net.Pipe()
 	r <- server
 	return client, nil
 }
 
-// In the functions, a process that was frozen for long has a connection that nobody answers on
-// any more. It is not used again.
+// A Lambda process that was frozen for a long time has a dead connection, so an idle connection
+// must not be reused.
 func TestConnectionsThatAreIdle(t *testing.T) {
 	for idle, want := range map[time.Duration]int{0: 1, 20 * time.Second: 2} {
 		synctest.Test(t, func(t *testing.T) {
@@ -667,7 +673,7 @@ func TestConnectionsThatAreIdle(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			network := make(rope)
+			network := make(pipeListener)
 			apple, err := pushtest.NewAPNsOn(network, public, time.Now)
 			if err != nil {
 				t.Fatal(err)
