@@ -21,7 +21,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-type stage struct {
+// setup is a sender with a mock of FCM.
+type setup struct {
 	*fcm.Sender
 	google       *pushtest.FCM
 	offset       atomic.Int64 // of the clock of the sender
@@ -29,9 +30,9 @@ type stage struct {
 	log          bytes.Buffer
 }
 
-func newStage(t *testing.T) *stage {
+func newSetup(t *testing.T) *setup {
 	t.Helper()
-	s := &stage{}
+	s := &setup{}
 	var err error
 	s.google, err = pushtest.NewFCM(func() time.Time { return time.Now().Add(time.Duration(s.googleOffset.Load())) })
 	if err != nil {
@@ -75,9 +76,10 @@ func wake(t *testing.T, app push.App, token string, a push.Address) push.Notific
 }
 
 func TestWhatGoogleGets(t *testing.T) {
-	s := newStage(t)
+	s := newSetup(t)
 	skald, knock := wake(t, push.Skald, phone, push.DeviceToken), wake(t, push.Agentknock, fid, push.InstallationID)
-	skald.TTL, knock.TTL = 7*24*time.Hour, 100*24*time.Hour
+	skald.TTL = 7 * 24 * time.Hour
+	knock.TTL = 100 * 24 * time.Hour
 	content, _, err := push.SkaldPayload(push.Android, push.SkaldMessage{Nonce: []byte{1}, Ciphertext: []byte("<&>")}, push.Text{})
 	if err != nil {
 		t.Fatal(err)
@@ -101,7 +103,7 @@ func TestWhatGoogleGets(t *testing.T) {
 		}
 	}
 	if s.google.Issued() != 1 || s.google.Conns() != 1 {
-		t.Errorf("%d access tokens, %d connections", s.google.Issued(), s.google.Conns())
+		t.Errorf("%d access tokens, %d connections, want 1 and 1", s.google.Issued(), s.google.Conns())
 	}
 }
 
@@ -151,33 +153,33 @@ func TestAnswers(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			s := newStage(t)
+			s := newSetup(t)
 			s.google.Inject(func() pushtest.Fault { return pushtest.Fault{Status: tt.status, Body: tt.body, Header: tt.header} })
 			err := s.Send(t.Context(), wake(t, push.Skald, phone, push.DeviceToken))
 			if got := push.ResultOf(err); got != tt.want || push.AfterOf(err) < tt.after {
-				t.Errorf("got %s, %v after %v; want %s after %v", got, err, push.AfterOf(err), tt.want, tt.after)
+				t.Errorf("Send = %s, %v after %v; want %s after %v", got, err, push.AfterOf(err), tt.want, tt.after)
 			}
-			if err != nil && strings.Contains(err.Error(), phone) || tt.advice != "" && !strings.Contains(fmt.Sprint(err), tt.advice) {
-				t.Errorf("the error is %v", err)
+			if (err != nil && strings.Contains(err.Error(), phone)) || (tt.advice != "" && !strings.Contains(fmt.Sprint(err), tt.advice)) {
+				t.Errorf("Send = %v, want the advice %q and no device token", err, tt.advice)
 			}
 			s.google.Inject(nil)
 			err = s.Send(t.Context(), wake(t, push.Agentknock, fid, push.InstallationID))
-			if (err != nil) != tt.paused || tt.paused && push.AfterOf(err) <= 0 {
-				t.Errorf("the next push to another phone: %v", err)
+			if (err != nil) != tt.paused || (tt.paused && push.AfterOf(err) <= 0) {
+				t.Errorf("Send to another phone = %v, want paused: %t", err, tt.paused)
 			}
 			wait := push.AfterOf(err) + time.Second
 			s.offset.Add(int64(wait))
 			s.googleOffset.Add(int64(wait))
 			if err := s.Send(t.Context(), wake(t, push.Agentknock, fid, push.InstallationID)); err != nil {
-				t.Errorf("after the pause: %v", err)
+				t.Errorf("after the pause: Send = %v, want nil", err)
 			}
 		})
 	}
 }
 
-// What the stand-in says to targets that it does not know, and to those of the other kind.
+// This test covers unknown targets, and device tokens and installation ids that are sent as the other kind.
 func TestTargets(t *testing.T) {
-	s := newStage(t)
+	s := newSetup(t)
 	s.google.InstallOther("other:token")
 	for _, tt := range []struct {
 		token string
@@ -196,12 +198,12 @@ func TestTargets(t *testing.T) {
 }
 
 func TestAccessTokens(t *testing.T) {
-	s := newStage(t)
+	s := newSetup(t)
 	n := wake(t, push.Skald, phone, push.DeviceToken)
 	send := func(what string) {
 		t.Helper()
 		if err := s.Send(t.Context(), n); err != nil {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: Send = %v, want nil", what, err)
 		}
 	}
 	var all sync.WaitGroup
@@ -210,7 +212,7 @@ func TestAccessTokens(t *testing.T) {
 	}
 	all.Wait()
 	if s.google.Issued() != 1 {
-		t.Errorf("%d access tokens for 50 pushes", s.google.Issued())
+		t.Errorf("%d access tokens for 50 pushes, want 1", s.google.Issued())
 	}
 	for range 6 * 60 {
 		send("every minute")
@@ -218,69 +220,69 @@ func TestAccessTokens(t *testing.T) {
 		s.googleOffset.Add(int64(time.Minute))
 	}
 	if n := s.google.Issued(); n < 6 || n > 8 {
-		t.Errorf("%d access tokens in six hours", n)
+		t.Errorf("%d access tokens in six hours, want 6 to 8", n)
 	}
 	s.google.Revoke()
 	send("after all access tokens were revoked")
 	issued := s.google.Issued()
-	s.google.Life = 0 // its tokens are good for nothing
+	s.google.Life = 0 // new access tokens expire immediately
 	s.google.Revoke()
 	if err := s.Send(t.Context(), n); err == nil || s.google.Issued() != issued+1 {
-		t.Errorf("with a token server that is broken: %v, %d access tokens", err, s.google.Issued()-issued)
+		t.Errorf("with a token server that is broken: %v, %d access tokens, want an error and 1", err, s.google.Issued()-issued)
 	}
 	s.google.Life = time.Hour
 	s.offset.Add(int64(4 * time.Minute)) // the clock of the relay is ahead
 	send("with a clock that is ahead")
 	s.offset.Add(-int64(3 * time.Hour))
 	if err := s.Send(t.Context(), n); push.ResultOf(err) != "refused" || !strings.Contains(err.Error(), "clock") {
-		t.Errorf("with a clock that is 3 hours behind: %v", err)
+		t.Errorf("with a clock that is 3 hours behind: Send = %v, want a refusal that mentions the clock", err)
 	}
 }
 
 func TestConnectionsThatEnd(t *testing.T) {
 	for _, f := range []pushtest.Fault{{Reset: true}, {Reset: true, After: true}, {Cut: true}, {Cut: true, After: true}} {
-		s := newStage(t)
+		s := newSetup(t)
 		s.google.Inject(func() pushtest.Fault { return f })
 		err := s.Send(t.Context(), wake(t, push.Skald, phone, push.DeviceToken))
 		if push.ResultOf(err) != "failed" || strings.Contains(err.Error(), phone) {
-			t.Errorf("%+v: %v", f, err)
+			t.Errorf("%+v: Send = %v, want failed, without the device token", f, err)
 		}
 		s.google.Inject(nil)
 		s.offset.Add(int64(push.AfterOf(err) + time.Millisecond))
 		if err := s.Send(t.Context(), wake(t, push.Skald, phone, push.DeviceToken)); err != nil {
-			t.Errorf("after %+v: %v", f, err)
+			t.Errorf("after %+v: Send = %v, want nil", f, err)
 		}
 	}
 }
 
 func TestCheck(t *testing.T) {
-	s := newStage(t)
+	s := newSetup(t)
 	if err := s.Check(t.Context()); err != nil {
 		t.Error(err)
 	}
 	if sent := s.google.Sent(); len(sent) != 1 || !bytes.Contains(sent[0].Body, []byte(`"validate_only":true`)) {
-		t.Errorf("the check has sent %+v", sent)
+		t.Errorf("the check has sent %+v, want one request with validate_only", sent)
 	}
 	s.google.Inject(func() pushtest.Fault { return pushtest.Fault{Status: 403} })
 	if err := s.Check(t.Context()); push.ResultOf(err) != "refused" {
-		t.Errorf("with an account that may not send: %v", err)
+		t.Errorf("with an account that may not send: Check = %v, want refused", err)
 	}
 }
 
 func TestReadAccount(t *testing.T) {
-	s := newStage(t)
+	s := newSetup(t)
 	good := s.google.Account()
 	for _, text := range []string{
 		"", "{}", `{"type":"authorized_user"}`, strings.Replace(good, "example-project\"", "\"", 1), strings.Replace(good, "BEGIN", "BEGUN", 1), good[:len(good)/2],
 		strings.Replace(good, "https://127", "http://127", 3), strings.Replace(good, "MII", "MXI", 1),
 	} {
 		if _, err := fcm.ReadAccount(text); err == nil || strings.Contains(err.Error(), "MII") {
-			t.Errorf("%.60s: %v", text, err)
+			t.Errorf("%.60s: ReadAccount = %v, want an error that does not quote the key", text, err)
 		}
 	}
 	for form, data := range textfiletest.Forms(good + "\n") {
 		if _, err := fcm.ReadAccount(string(data)); err != nil {
-			t.Errorf("%s: %v", form, err)
+			t.Errorf("%s: ReadAccount = %v, want nil", form, err)
 		}
 	}
 	a, err := fcm.ReadAccount(good)
@@ -288,15 +290,15 @@ func TestReadAccount(t *testing.T) {
 		t.Fatal(err)
 	}
 	if printed := fmt.Sprintf("%v %+v %#v %s", a, a, a, a); strings.Contains(printed, "PRIVATE") || strings.Contains(printed, "iam.gserviceaccount") || len(printed) > 300 {
-		t.Errorf("the account prints as %s", printed)
+		t.Errorf("the account prints as %s, want a short text without credentials", printed)
 	}
 	if !errors.Is(push.ByPlatform(nil).Send(t.Context(), push.Notification{}), push.ErrNotConfigured) {
-		t.Error("no provider is no error")
+		t.Error("Send without a provider did not return ErrNotConfigured")
 	}
 }
 
 func TestABurstAboveTheStreamsOfAConnection(t *testing.T) {
-	s := newStage(t)
+	s := newSetup(t)
 	s.google.Forget()
 	s.google.Inject(func() pushtest.Fault { return pushtest.Fault{Delay: 20 * time.Millisecond} })
 	n := wake(t, push.Skald, phone, push.DeviceToken)
@@ -311,15 +313,15 @@ func TestABurstAboveTheStreamsOfAConnection(t *testing.T) {
 	}
 	all.Wait()
 	if failed.Load() > 0 || s.google.Conns() > 8 {
-		t.Errorf("%d pushes failed, over %d connections", failed.Load(), s.google.Conns())
+		t.Errorf("%d pushes failed, over %d connections, want 0 over at most 8", failed.Load(), s.google.Conns())
 	}
 }
 
 func TestWakesOfAgentknockAreNotThrottled(t *testing.T) {
-	s := newStage(t)
+	s := newSetup(t)
 	for i := range 25 {
 		if err := s.Send(t.Context(), wake(t, push.Agentknock, fid, push.InstallationID)); err != nil {
-			t.Fatalf("wake %d: %v", i+1, err)
+			t.Fatalf("wake %d: Send = %v, want nil", i+1, err)
 		}
 	}
 }
