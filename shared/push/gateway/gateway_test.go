@@ -23,8 +23,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// stage is a relay without keys, and a gateway with a provider.
-type stage struct {
+// setup is the sender of a relay without push keys, connected to a gateway with a mock provider.
+type setup struct {
 	*Sender
 	server *httptest.Server
 	words  []string
@@ -38,21 +38,21 @@ type stage struct {
 
 const bearer = "a-long-and-random-bearer-token"
 
-// Send is the provider of the gateway.
-func (s *stage) provide(n push.Notification) error {
+// provide is the gateway's mock provider. It records each notification.
+func (s *setup) provide(n push.Notification) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.sent = append(s.sent, n)
 	return s.answer
 }
 
-func (s *stage) clock() time.Time {
+func (s *setup) clock() time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.now
 }
 
-func (s *stage) pass(d time.Duration) {
+func (s *setup) pass(d time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.now = s.now.Add(d)
@@ -62,9 +62,9 @@ type senderFunc func(push.Notification) error
 
 func (f senderFunc) Send(_ context.Context, n push.Notification) error { return f(n) }
 
-func newStage(t *testing.T) *stage {
+func newSetup(t *testing.T) *setup {
 	t.Helper()
-	s := &stage{words: []string{"home", bearer, "1000"}, now: time.Date(2026, 5, 1, 22, 0, 0, 0, time.UTC)}
+	s := &setup{words: []string{"home", bearer, "1000"}, now: time.Date(2026, 5, 1, 22, 0, 0, 0, time.UTC)}
 	log := slog.New(slog.NewTextHandler(&s.log, nil))
 	h := NewServer(ServerOptions{
 		Sender: senderFunc(s.provide), Text: push.Text{Title: "Gateway", Body: "Look"}, Table: mem.New(s.clock), Now: s.clock, Log: log,
@@ -97,7 +97,7 @@ func skald(p push.Platform) push.Notification {
 
 // Whatever the relay pushes, the gateway gets a wake and makes its payload itself.
 func TestOnlyWakesGoThrough(t *testing.T) {
-	s := newStage(t)
+	s := newSetup(t)
 	knock := push.Notification{Token: phone, Platform: push.Android, Address: push.InstallationID, Hint: push.Hint{App: push.Agentknock}}
 	for _, n := range []push.Notification{skald(push.IOS), skald(push.Android), knock} {
 		if err := s.Send(t.Context(), n); err != nil {
@@ -114,7 +114,7 @@ func TestOnlyWakesGoThrough(t *testing.T) {
 		}
 	}
 	if !push.WakesOnly(push.ByPlatform{push.IOS: s}, push.IOS) || push.WakesOnly(push.ByPlatform{push.IOS: s}, push.Android) {
-		t.Error("a gateway is not known for what it is")
+		t.Error("WakesOnly must be true only for the platform that uses the gateway")
 	}
 }
 
@@ -133,7 +133,7 @@ func TestResults(t *testing.T) {
 		{failure(push.Suspended, 24*time.Hour), "suspended", 24 * time.Hour}, {failure(push.Invalid, 0), "invalid", 0},
 		{errors.New("anything"), "failed", 0},
 	} {
-		s := newStage(t)
+		s := newSetup(t)
 		s.answer = tt.answer
 		err := s.Send(t.Context(), skald(push.IOS))
 		if push.ResultOf(err) != tt.want || push.AfterOf(err) != tt.after {
@@ -143,41 +143,41 @@ func TestResults(t *testing.T) {
 }
 
 func TestQuotas(t *testing.T) {
-	s := newStage(t)
+	s := newSetup(t)
 	s.words = []string{"home", bearer, "3", "boat", bearer + "-of-the-boat", "1"}
 	for i := range 5 {
 		err := s.Send(t.Context(), skald(push.IOS))
 		if (err == nil) != (i < 3) {
-			t.Errorf("wake %d: %v", i, err)
+			t.Errorf("wake %d: Send = %v, want only the first three to succeed", i, err)
 		}
 		if i >= 3 && (push.AfterOf(err) != 2*time.Hour || push.ResultOf(err) != "failed") {
-			t.Errorf("wake %d: %v, after %v", i, err, push.AfterOf(err))
+			t.Errorf("wake %d: %v, after %v, want failed with a retry after 2h", i, err, push.AfterOf(err))
 		}
 	}
 	other := New(Options{URL: s.server.URL, Token: bearer + "-of-the-boat", Now: s.clock, RootCAs: s.roots()})
 	defer other.CloseIdle()
 	if err := other.Send(t.Context(), skald(push.IOS)); err != nil {
-		t.Errorf("another client: %v", err)
+		t.Errorf("another client: Send = %v, want nil", err)
 	}
 	s.pass(2 * time.Hour)
 	if err := s.Send(t.Context(), skald(push.IOS)); err != nil {
-		t.Errorf("on the next day: %v", err)
+		t.Errorf("on the next day: Send = %v, want nil", err)
 	}
 	if len(s.sent) != 5 {
-		t.Errorf("%d wakes were sent", len(s.sent))
+		t.Errorf("%d wakes were sent, want 5", len(s.sent))
 	}
 }
 
-// A provider that is out of order uses up nobody's quota.
+// Wakes that fail during a provider's outage do not count against the quota.
 func TestQuotasInAnOutage(t *testing.T) {
-	s := newStage(t)
+	s := newSetup(t)
 	s.words = []string{"home", bearer, "3"}
 	for _, cause := range []push.Cause{push.Unavailable, push.Refused} {
 		s.answer = &push.Failure{Cause: cause, Provider: "APNs", Reason: "Shutdown"}
 		for range 10 {
 			err := s.Send(t.Context(), skald(push.IOS))
 			if push.ResultOf(err) != push.ResultOf(s.answer) {
-				t.Fatalf("in the outage: %v", err)
+				t.Fatalf("in the outage: Send = %v, want the provider's result", err)
 			}
 			s.pass(push.AfterOf(err) + time.Millisecond)
 		}
@@ -185,28 +185,27 @@ func TestQuotasInAnOutage(t *testing.T) {
 	s.answer = nil
 	for i := range 5 {
 		if err := s.Send(t.Context(), skald(push.IOS)); (err == nil) != (i < 3) {
-			t.Errorf("wake %d after it: %v", i, err)
+			t.Errorf("wake %d after the outage: Send = %v, want only the first three to succeed", i, err)
 		}
 	}
 }
 
-// What a provider says to the gateway about one phone, or about those of its platform, keeps
-// back no wake of another.
+// A provider's failure for one phone or platform does not delay wakes for another.
 func TestOnePlatformIsOut(t *testing.T) {
 	for _, cause := range []push.Cause{push.Unavailable, push.Refused, push.Suspended, push.Invalid} {
-		s := newStage(t)
+		s := newSetup(t)
 		s.answer = &push.Failure{Cause: cause, Provider: "APNs", Reason: "TooManyRequests", After: time.Hour}
 		if err := s.Send(t.Context(), skald(push.IOS)); push.ResultOf(err) != cause.String() {
-			t.Errorf("got %v", err)
+			t.Errorf("Send = %v, want %v", err, cause)
 		}
 		s.answer = nil
 		if err := s.Send(t.Context(), skald(push.Android)); err != nil {
-			t.Errorf("after %v, the next phone: %v", cause, err)
+			t.Errorf("after %v, the next phone: Send = %v, want nil", cause, err)
 		}
 	}
 }
 
-// What answers in the place of a gateway is not taken for one, and asked less and less often.
+// The sender recognises a server that is not a gateway, and backs off.
 func TestNoGateway(t *testing.T) {
 	for name, answer := range map[string]http.HandlerFunc{
 		"a page":        func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "<html>"+phone) },
@@ -232,46 +231,46 @@ func TestNoGateway(t *testing.T) {
 			for range 2 {
 				err := s.Send(t.Context(), skald(push.IOS))
 				if push.ResultOf(err) != "refused" || !strings.Contains(err.Error(), "push-gateway") || strings.Contains(err.Error(), phone) {
-					t.Errorf("got %v", err)
+					t.Errorf("Send = %v, want a refusal that names push-gateway, without the device token", err)
 				}
 			}
 			if asked != 1 {
-				t.Errorf("asked %d times", asked)
+				t.Errorf("the server got %d requests, want 1", asked)
 			}
 		})
 	}
 }
 
-func (s *stage) roots() *x509.CertPool {
+func (s *setup) roots() *x509.CertPool {
 	roots := x509.NewCertPool()
 	roots.AddCert(s.server.Certificate())
 	return roots
 }
 
 func TestStrangers(t *testing.T) {
-	s := newStage(t)
+	s := newSetup(t)
 	wrong := New(Options{URL: s.server.URL, Token: bearer + "x", Now: s.clock, RootCAs: s.roots()})
 	defer wrong.CloseIdle()
 	for _, err := range []error{wrong.Send(t.Context(), skald(push.IOS)), wrong.Check(t.Context())} {
 		if push.ResultOf(err) != "refused" || !strings.Contains(err.Error(), "push-gateway-token-file") || strings.Contains(err.Error(), bearer) {
-			t.Errorf("with a wrong token: %v", err)
+			t.Errorf("with a wrong token: %v, want a refusal that names push-gateway-token-file, without the token", err)
 		}
 	}
 	if err := s.Check(t.Context()); err != nil {
-		t.Errorf("with the right token: %v", err)
+		t.Errorf("with the right token: Check = %v, want nil", err)
 	}
 	elsewhere := New(Options{URL: s.server.URL + "/elsewhere", Token: bearer, Now: s.clock, RootCAs: s.roots()})
 	defer elsewhere.CloseIdle()
 	if err := elsewhere.Check(t.Context()); push.ResultOf(err) != "refused" {
-		t.Errorf("where there is no gateway: %v", err)
+		t.Errorf("where there is no gateway: Check = %v, want refused", err)
 	}
 	if len(s.sent) != 0 {
-		t.Errorf("%d wakes were sent", len(s.sent))
+		t.Errorf("%d wakes were sent, want 0", len(s.sent))
 	}
 }
 
 func TestMalformedRequests(t *testing.T) {
-	s := newStage(t)
+	s := newSetup(t)
 	good := encode(skald(push.IOS))
 	text, err := json.Marshal(good)
 	if err != nil {
@@ -295,12 +294,12 @@ func TestMalformedRequests(t *testing.T) {
 		got, _ := io.ReadAll(res.Body)
 		res.Body.Close()
 		if res.StatusCode != 400 || string(got) != `{"result":"invalid"}` {
-			t.Errorf("%.80s: %d %s", body, res.StatusCode, got)
+			t.Errorf("POST %.80s = %d %s, want 400 invalid", body, res.StatusCode, got)
 		}
 	}
 	s.server.Client().CloseIdleConnections()
 	if len(s.sent) != 0 {
-		t.Errorf("%d wakes were sent", len(s.sent))
+		t.Errorf("%d wakes were sent, want 0", len(s.sent))
 	}
 }
 
@@ -310,7 +309,7 @@ func TestClients(t *testing.T) {
 		"home " + bearer + " 5 home " + bearer + "2 5", "home " + bearer + " 5 boat " + bearer + " 6",
 	} {
 		if err := CheckClients(strings.Fields(words)); err == nil || strings.Contains(err.Error(), bearer) {
-			t.Errorf("%q: %v", words, err)
+			t.Errorf("%q: CheckClients = %v, want an error without the token", words, err)
 		}
 	}
 	if err := CheckClients(strings.Fields("home " + bearer + " 5\nboat " + bearer + "2 5\n")); err != nil {
@@ -329,12 +328,12 @@ func TestSplitClients(t *testing.T) {
 		"home #" + bearer + " 5":                           "home #" + bearer + " 5",
 	} {
 		if words, err := SplitClients(text); err != nil || strings.Join(words, " ") != want {
-			t.Errorf("%q: %q, %v", text, words, err)
+			t.Errorf("SplitClients(%q) = %q, %v, want %q", text, words, err, want)
 		}
 	}
 	for _, third := range []string{"boat " + bearer + "2", "boat," + bearer + "2,5", "// boat " + bearer + "2 5", home} {
 		if _, err := SplitClients(home + "\n# comment\n" + third); err == nil || !strings.HasPrefix(err.Error(), "line 3: ") || strings.Contains(err.Error(), bearer) {
-			t.Errorf("%q: %v", third, err)
+			t.Errorf("%q: SplitClients = %v, want an error for line 3, without the token", third, err)
 		}
 	}
 }
@@ -344,10 +343,10 @@ func FuzzSplitClients(f *testing.F) {
 	f.Add("home " + bearer + " 5 # comment\nboat\t" + bearer + "2 5")
 	f.Fuzz(func(t *testing.T, text string) {
 		if words, err := SplitClients(text); err == nil && CheckClients(words) != nil {
-			t.Errorf("%q gives %q", text, words)
+			t.Errorf("SplitClients(%q) = %q, which CheckClients rejects", text, words)
 		}
 		if words, err := SplitClients("#" + strings.ReplaceAll(text, "\n", "\n#")); err != nil || len(words) > 0 {
-			t.Errorf("%q commented out gives %q, %v", text, words, err)
+			t.Errorf("%q commented out gives %q, %v, want no clients", text, words, err)
 		}
 	})
 }
