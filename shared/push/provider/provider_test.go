@@ -42,7 +42,7 @@ func TestReloadedKeySigns(t *testing.T) {
 		t.Helper()
 		p.Checks(t.Context(), func(_ string, err error) {
 			if (err == nil) != want {
-				t.Errorf("%s: %v", step, err)
+				t.Errorf("%s: the check returned %v, want success: %t", step, err, want)
 			}
 		})
 	}
@@ -57,7 +57,7 @@ func TestReloadedKeySigns(t *testing.T) {
 	} {
 		file = step.file
 		if changed, err := p.Reloads()[settings.PushAPNsKeyFile.It()](t.Context()); changed != step.changed || (err != nil) != step.failed {
-			t.Errorf("%s: %v, %v", step.name, changed, err)
+			t.Errorf("%s: reload = %v, %v, want changed: %t, failed: %t", step.name, changed, err, step.changed, step.failed)
 		}
 		wantTaken(step.name, step.taken)
 	}
