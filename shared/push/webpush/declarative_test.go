@@ -22,16 +22,16 @@ func TestDeclarativePush(t *testing.T) {
 	const want = `{"web_push":8030,"mutable":true,"notification":{"title":"Blindpost","body":"Open the app","navigate":` + app +
 		`,"mutable":true,"data":{"ns":"ab","wake":true}}}`
 	if got := plaintext(app, wake); string(got) != want {
-		t.Errorf("the push is %s", got)
+		t.Errorf("plaintext = %s, want %s", got, want)
 	}
 
 	for _, unusable := range []string{`null`, `7`, `"app/"`, `"javascript:1"`, `"https://a/` + strings.Repeat("x", maxNavigate) + `"`} {
 		if got := plaintext(unusable, wake); !bytes.Equal(got, wake) {
-			t.Errorf("with %s the push is %s", unusable, got)
+			t.Errorf("with %s the push is %s, want the payload unchanged", unusable, got)
 		}
 	}
 	full := []byte(`{"c":"` + strings.Repeat("A", push.MaxWebPayload-8) + `"}`)
 	if got := plaintext(app, full); !bytes.Equal(got, full) {
-		t.Errorf("a message that only just fits has become %d bytes", len(got))
+		t.Errorf("a message that only just fits has become %d bytes, want it unchanged", len(got))
 	}
 }

@@ -38,7 +38,7 @@ func TestReasons(t *testing.T) {
 		})
 		err := s.Send(t.Context(), to(token(origin)))
 		if f, ok := errors.AsType[*push.Failure](err); !ok || push.ResultOf(err) != c.result || f.Reason != c.reason || f.MaybeSent {
-			t.Errorf("%d %s: %v", c.status, c.body, err)
+			t.Errorf("response %d %s: Send = %v, want %s with reason %q, not MaybeSent", c.status, c.body, err, c.result, c.reason)
 		}
 	}
 }
@@ -53,14 +53,14 @@ func TestARequestWithoutAnAnswerMayHaveBeenSent(t *testing.T) {
 		panic(http.ErrAbortHandler)
 	})
 	if err := s.Send(t.Context(), to(token(origin))); !maybeSent(err) {
-		t.Errorf("after a broken connection: %v", err)
+		t.Errorf("after a broken connection: Send = %v, want MaybeSent", err)
 	}
 	if err := unanswered(expired(t), context.Canceled, true); !maybeSent(err) || !errors.Is(err, context.Canceled) {
-		t.Errorf("after the caller's limit: %v", err)
+		t.Errorf("after the caller's limit: unanswered = %v, want MaybeSent and Canceled", err)
 	}
 	s, _ = offline(nil, "203.0.113.1")
 	if err := s.Send(t.Context(), to(token("https://web.push.apple.com"))); err == nil || maybeSent(err) {
-		t.Errorf("without a connection: %v", err)
+		t.Errorf("without a connection: Send = %v, want an error without MaybeSent", err)
 	}
 }
 
@@ -78,7 +78,7 @@ func TestHeaders(t *testing.T) {
 			t.Fatal(err)
 		}
 		if h := header(n, sub); (h.Get("Topic") != "") != topic || h.Get("TTL") != "1" || h.Get("Urgency") != "low" {
-			t.Errorf("%s: %v", origin, h)
+			t.Errorf("%s: header = %v, want TTL 1, low urgency, and a topic: %t", origin, h, topic)
 		}
 	}
 }
@@ -100,7 +100,7 @@ func TestABrokenIPv6CostsOneFallbackDelay(t *testing.T) {
 		})
 		start := time.Now()
 		if _, err := s.dial(t.Context(), "tcp", "fcm.googleapis.com:443"); err != nil || time.Since(start) != fallbackDelay {
-			t.Errorf("after %v: %v", time.Since(start), err)
+			t.Errorf("after %v: dial = %v, want success after one fallback delay", time.Since(start), err)
 		}
 	})
 }
@@ -123,7 +123,7 @@ func TestASilentHostFailsItsPushesInTimeAndDelaysNoOther(t *testing.T) {
 			err := s.Send(t.Context(), to(token("https://"+host)))
 			// A push that may have been sent is repeated only twice.
 			if f, ok := errors.AsType[*push.Failure](err); !ok || f.Cause != push.Unavailable || f.MaybeSent || time.Since(start) > within {
-				t.Errorf("%s, after %v: %#v", host, time.Since(start), err)
+				t.Errorf("%s, after %v: Send = %#v, want Unavailable and not MaybeSent within %v", host, time.Since(start), err, within)
 			}
 		}
 		var burst sync.WaitGroup
@@ -142,7 +142,7 @@ func TestLocalSubjects(t *testing.T) {
 		"mailto:me@Pi.LOCAL": true, "https://pi.local:8443/x": true, "mailto:me.local@example.org": false, "https://example.org/a.local": false,
 	} {
 		if IsLocalSubject(subject) != want {
-			t.Errorf("%s: want %v", subject, want)
+			t.Errorf("IsLocalSubject(%q) = %v, want %v", subject, !want, want)
 		}
 	}
 }

@@ -53,11 +53,12 @@ func TestTheExampleOfRFC8291(t *testing.T) {
 	}
 	body, err := sub.encrypt([]byte(rfcPlaintext), bytes.NewReader(slices.Concat(decode(rfcSender), decode(rfcSalt))))
 	if got := base64.RawURLEncoding.EncodeToString(body); err != nil || got != rfcBody {
-		t.Errorf("the body is %s, %v", got, err)
+		t.Errorf("encrypt = %s, %v, want %s", got, err, rfcBody)
 	}
 }
 
-// service is a push service on loopback, and a sender for which it is listed.
+// service starts a push service on loopback. It returns a sender that allows that host, and the
+// service's URL.
 func service(t *testing.T, handle http.HandlerFunc) (*Sender, string) {
 	server := httptest.NewTLSServer(handle)
 	t.Cleanup(server.Close)
@@ -77,13 +78,14 @@ func TestARequest(t *testing.T) {
 		w.WriteHeader(http.StatusCreated)
 	})
 	n := to(token(origin))
-	n.Payload, n.Collapse = make([]byte, push.MaxWebPayload), strings.Repeat("ab", 32)
+	n.Payload = make([]byte, push.MaxWebPayload)
+	n.Collapse = strings.Repeat("ab", 32)
 	if err := s.Send(t.Context(), n); err != nil {
 		t.Fatal(err)
 	}
 	if len(body) != 4096 || header.Get("TTL") != "3600" || header.Get("Urgency") != "high" ||
 		header.Get("Content-Encoding") != "aes128gcm" || len(header.Get("Topic")) != 32 {
-		t.Errorf("%d bytes with %v", len(body), header)
+		t.Errorf("the request has %d bytes and %v, want 4096, TTL 3600, high urgency, aes128gcm and a topic", len(body), header)
 	}
 	signed, named, _ := strings.Cut(strings.TrimPrefix(header.Get("Authorization"), "vapid t="), ", k=")
 	if own, err := s.PublicKey(t.Context()); err != nil || !bytes.Equal(own, decode(named)) {
@@ -94,11 +96,11 @@ func TestARequest(t *testing.T) {
 		return ecdsa.ParseUncompressedPublicKey(elliptic.P256(), decode(named))
 	}, jwt.WithValidMethods([]string{"ES256"}), jwt.WithAudience(origin), jwt.WithExpirationRequired())
 	if err != nil || time.Until(claims.ExpiresAt.Time) > 24*time.Hour || !strings.HasPrefix(claims.Subject, "mailto:") {
-		t.Errorf("the token has %+v: %v", claims, err)
+		t.Errorf("the token has %+v: %v, want a valid token for at most a day, with a mailto subject", claims, err)
 	}
 	n.Payload = append(n.Payload, 0)
 	if got := push.ResultOf(s.Send(t.Context(), n)); got != "invalid" {
-		t.Errorf("a byte more is %s", got)
+		t.Errorf("Send of one byte too many = %s, want invalid", got)
 	}
 }
 
@@ -122,7 +124,8 @@ func TestAnswers(t *testing.T) {
 		})
 		err := s.Send(t.Context(), to(token(origin)))
 		if push.ResultOf(err) != c.result || push.AfterOf(err) != c.after || requests != 1 || strings.Contains(fmt.Sprint(err), secretPath) {
-			t.Errorf("%d: %v, after %v and %d requests", c.status, err, push.AfterOf(err), requests)
+			t.Errorf("status %d: Send = %v, retry after %v, %d requests, want %s without the path, %v, 1",
+				c.status, err, push.AfterOf(err), requests, c.result, c.after)
 		}
 	}
 }
@@ -167,12 +170,12 @@ func TestSubscriptionsThatAreRefused(t *testing.T) {
 	} {
 		err := s.Send(t.Context(), to(bad))
 		if !errors.Is(s.CheckSubscription(bad), want) || !errors.Is(err, push.ErrNotConfigured) || len(*dialed) > 0 {
-			t.Errorf("%.60s: %v, dialed %v", bad, err, *dialed)
+			t.Errorf("%.60s: Send = %v, dialed %v, want ErrNotConfigured, no dial, and %v from CheckSubscription", bad, err, *dialed, want)
 		}
 	}
 	for _, origin := range []string{"https://web.push.apple.com", "https://FCM.googleapis.com:443", "https://ntfy.example"} {
 		if err := s.CheckSubscription(token(origin)); err != nil {
-			t.Errorf("%s: %v", origin, err)
+			t.Errorf("%s: CheckSubscription = %v, want nil", origin, err)
 		}
 	}
 }
@@ -182,26 +185,29 @@ func TestNoPrivateAddressUnlessListed(t *testing.T) {
 	n := to(token("https://web.push.apple.com"))
 	s, dialed := offline(nil, private...)
 	if err := s.Send(t.Context(), n); len(*dialed) > 0 || !strings.Contains(fmt.Sprint(err), "private address") {
-		t.Errorf("dialed %v: %v", *dialed, err)
+		t.Errorf("dialed %v: Send = %v, want no dial and an error about a private address", *dialed, err)
 	}
 	s, dialed = offline(nil, append(private, "203.0.113.1")...)
 	if err := s.Send(t.Context(), n); !slices.Equal(*dialed, []string{"203.0.113.1:443"}) || strings.Contains(fmt.Sprint(err), secretPath) {
-		t.Errorf("dialed %v: %v", *dialed, err)
+		t.Errorf("dialed %v: Send = %v, want only the public address, and no path in the error", *dialed, err)
 	}
 	s, dialed = offline([]string{"web.push.apple.com"}, private...)
-	if _ = s.Send(t.Context(), n); !slices.Equal(*dialed, []string{"web.push.apple.com:443"}) {
-		t.Errorf("a listed host: dialed %v", *dialed)
+	_ = s.Send(t.Context(), n)
+	if !slices.Equal(*dialed, []string{"web.push.apple.com:443"}) {
+		t.Errorf("a listed host: dialed %v, want the host by name", *dialed)
 	}
 }
 
 func TestProcessesAgreeOnOneKey(t *testing.T) {
-	shared, keys := mem.New(time.Now), make([][]byte, 8)
+	shared := mem.New(time.Now)
+	keys := make([][]byte, 8)
 	var all sync.WaitGroup
 	for i := range keys {
 		all.Go(func() { keys[i], _ = New(shared, Options{}).PublicKey(t.Context()) })
 	}
 	all.Wait()
-	if keys = slices.CompactFunc(keys, bytes.Equal); len(keys) != 1 || len(keys[0]) != 65 {
-		t.Errorf("%d keys", len(keys))
+	keys = slices.CompactFunc(keys, bytes.Equal)
+	if len(keys) != 1 || len(keys[0]) != 65 {
+		t.Errorf("PublicKey gave %d different keys, want one of 65 bytes", len(keys))
 	}
 }
