@@ -14,7 +14,8 @@ import (
 func BenchmarkSendDelayed(b *testing.B) {
 	q := local.New(local.Options{Handler: func(context.Context, queue.Job) error { return nil }})
 	defer q.Close(context.Background())
-	ctx, at := b.Context(), time.Now().Add(time.Hour)
+	ctx := b.Context()
+	at := time.Now().Add(time.Hour)
 	b.ReportAllocs()
 	for i := range b.N {
 		if err := q.Send(ctx, queue.Job{Kind: "k", At: at.Add(time.Duration(i))}); err != nil {
@@ -33,7 +34,8 @@ func BenchmarkRun(b *testing.B) {
 	}})
 	defer q.Close(context.Background())
 	groups := []string{"", "a", "b", "c"}
-	ctx, body := b.Context(), make([]byte, 64)
+	ctx := b.Context()
+	body := make([]byte, 64)
 	b.ReportAllocs()
 	for i := range b.N {
 		if err := q.Send(ctx, queue.Job{Kind: "k", Group: groups[i%len(groups)], Body: body}); err != nil {

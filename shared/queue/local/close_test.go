@@ -14,7 +14,7 @@ import (
 
 func TestCloseRunsWhatIsDueAndDropsTheRest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDiary()
+		d := newRunLog()
 		q := local.New(local.Options{Workers: 2, Handler: func(_ context.Context, j queue.Job) error {
 			time.Sleep(time.Second)
 			d.note(j.Kind)
@@ -39,7 +39,7 @@ func TestCloseRunsWhatIsDueAndDropsTheRest(t *testing.T) {
 
 func TestCloseFreesTheGroupOfAJobBetweenTwoTries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDiary()
+		d := newRunLog()
 		q := local.New(local.Options{
 			Backoff: func(int) time.Duration { return time.Hour },
 			Handler: func(_ context.Context, j queue.Job) error {
@@ -54,7 +54,7 @@ func TestCloseFreesTheGroupOfAJobBetweenTwoTries(t *testing.T) {
 			queue.Job{Kind: "fails"})
 		synctest.Wait()
 		if s := q.Stats(); s != (local.Stats{Delayed: 2, Waiting: 2}) {
-			t.Errorf("stats: %+v", s)
+			t.Errorf("Stats = %+v, want 2 delayed and 2 waiting", s)
 		}
 		d.want(t, "fails@0", "fails@0")
 		wantClose(t, q)
@@ -80,11 +80,11 @@ func TestSendAfterClose(t *testing.T) {
 		}()
 		wantClose(t, q)
 		if err := <-fromHandler; !errors.Is(err, local.ErrClosed) {
-			t.Errorf("Send of a handler during Close: %v", err)
+			t.Errorf("Send of a handler during Close: %v, want ErrClosed", err)
 		}
 		for _, j := range []queue.Job{{Kind: "a"}, {Kind: "b", Group: "g"}, {Kind: "c", At: after(time.Hour)}} {
 			if err := q.Send(t.Context(), j); !errors.Is(err, local.ErrClosed) {
-				t.Errorf("Send after Close: %v", err)
+				t.Errorf("Send after Close: %v, want ErrClosed", err)
 			}
 		}
 		wantClose(t, q) // again
@@ -93,7 +93,7 @@ func TestSendAfterClose(t *testing.T) {
 
 func TestCloseGivesUpWithItsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDiary()
+		d := newRunLog()
 		q := local.New(local.Options{Workers: 2, Handler: func(ctx context.Context, j queue.Job) error {
 			<-ctx.Done() // a handler that ends only with its context
 			d.note(j.Kind)
@@ -104,11 +104,11 @@ func TestCloseGivesUpWithItsContext(t *testing.T) {
 		defer cancel()
 		err := q.Close(ctx)
 		if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "4 jobs") {
-			t.Errorf("Close: %v", err)
+			t.Errorf("Close = %v, want DeadlineExceeded with a count of 4 jobs", err)
 		}
 		synctest.Wait()
 		if len(d.lines) != 2 {
-			t.Errorf("diary %v: want the two running jobs and no other", d.lines)
+			t.Errorf("runs are %v, want the two running jobs and no other", d.lines)
 		}
 		wantClose(t, q)
 	})

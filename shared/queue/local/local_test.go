@@ -44,32 +44,32 @@ func TestContract(t *testing.T) {
 	})
 }
 
-// diary notes what ran when, as "kind@seconds" since the start.
-type diary struct {
+// runLog records each run as "kind@seconds since the start".
+type runLog struct {
 	mu    sync.Mutex
 	start time.Time
 	lines []string
 }
 
-func newDiary() *diary { return &diary{start: time.Now()} }
+func newRunLog() *runLog { return &runLog{start: time.Now()} }
 
-func (d *diary) note(what string) {
+func (d *runLog) note(what string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.lines = append(d.lines, fmt.Sprintf("%s@%g", what, time.Since(d.start).Seconds()))
 }
 
-func (d *diary) want(t *testing.T, lines ...string) {
+func (d *runLog) want(t *testing.T, lines ...string) {
 	t.Helper()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !slices.Equal(d.lines, lines) {
-		t.Errorf("diary is\n  %s\nwant\n  %s", strings.Join(d.lines, "  "), strings.Join(lines, "  "))
+		t.Errorf("runs are\n  %s\nwant\n  %s", strings.Join(d.lines, "  "), strings.Join(lines, "  "))
 	}
 }
 
 // wantTogether is want for lines in any order.
-func (d *diary) wantTogether(t *testing.T, lines ...string) {
+func (d *runLog) wantTogether(t *testing.T, lines ...string) {
 	t.Helper()
 	d.mu.Lock()
 	slices.Sort(d.lines)
@@ -92,7 +92,7 @@ func wantClose(t *testing.T, q *local.Queue) {
 		t.Errorf("Close: %v", err)
 	}
 	if s := q.Stats(); s.Delayed+s.Waiting+s.Running+s.Workers != 0 {
-		t.Errorf("after Close: %+v", s)
+		t.Errorf("Stats after Close = %+v, want no jobs and no workers", s)
 	}
 }
 
@@ -100,10 +100,10 @@ func after(d time.Duration) time.Time { return time.Now().Add(d) }
 
 func TestDelayedJobsRunAtTheirTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDiary()
+		d := newRunLog()
 		q := local.New(local.Options{Handler: func(_ context.Context, j queue.Job) error {
 			if !j.At.Equal(time.Now()) {
-				t.Errorf("%s says it is due at %v", j.Kind, j.At)
+				t.Errorf("job %s has At = %v, want the current time", j.Kind, j.At)
 			}
 			d.note(j.Kind)
 			return nil
@@ -121,7 +121,7 @@ func TestDelayedJobsRunAtTheirTime(t *testing.T) {
 
 func TestRetriesWithGrowingDelayThenPutsAside(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDiary()
+		d := newRunLog()
 		var seen observer
 		var out bytes.Buffer
 		q := local.New(local.Options{
@@ -144,7 +144,8 @@ func TestRetriesWithGrowingDelayThenPutsAside(t *testing.T) {
 			},
 		})
 		for _, kind := range []string{"fail", "panic", "index", "exit"} {
-			d.lines, d.start = nil, time.Now()
+			d.lines = nil
+			d.start = time.Now()
 			mustSend(t, q,
 				queue.Job{Kind: kind, Group: "g", Body: []byte("body-secret")},
 				queue.Job{Kind: "behind", Group: "g"})
@@ -152,7 +153,7 @@ func TestRetriesWithGrowingDelayThenPutsAside(t *testing.T) {
 			d.want(t, kind+"1@0", kind+"2@0.5", kind+"3@1.5", kind+"4@3.5", "behind1@3.5")
 		}
 		if s := q.Stats(); s != (local.Stats{Dead: 4}) {
-			t.Errorf("stats: %+v", s)
+			t.Errorf("Stats = %+v, want only 4 dead jobs", s)
 		}
 		wantClose(t, q)
 		log := out.String()
@@ -165,11 +166,11 @@ func TestRetriesWithGrowingDelayThenPutsAside(t *testing.T) {
 			}
 		}
 		if !strings.Contains(log, "index out of range") {
-			t.Error("log does not say what the runtime said")
+			t.Error("the log lacks the message of the runtime panic")
 		}
 		want := observer{runs: 20, failed: 16, panics: 8, dead: []string{"fail", "panic", "index", "exit"}}
 		if seen.runs != want.runs || seen.failed != want.failed || seen.panics != want.panics || !slices.Equal(seen.dead, want.dead) {
-			t.Errorf("observer saw %d runs, %d failed, %d panics, dead %v", seen.runs, seen.failed, seen.panics, seen.dead)
+			t.Errorf("observer saw %d runs, %d failed, %d panics, dead %v, want 20, 16, 8 and all four kinds", seen.runs, seen.failed, seen.panics, seen.dead)
 		}
 	})
 }
@@ -206,7 +207,7 @@ func (o *observer) JobDead(kind string) {
 func TestHangingJobsHoldOnlyTheirWorkers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		free := make(chan struct{})
-		d := newDiary()
+		d := newRunLog()
 		q := local.New(local.Options{Workers: 3, Handler: func(_ context.Context, j queue.Job) error {
 			if j.Kind == "hang" {
 				<-free
@@ -222,18 +223,18 @@ func TestHangingJobsHoldOnlyTheirWorkers(t *testing.T) {
 		synctest.Wait()
 		d.want(t, "x@0", "y@0", "z@1")
 		if s := q.Stats(); s != (local.Stats{Waiting: 18, Running: 2, Workers: 2}) {
-			t.Errorf("stats: %+v", s)
+			t.Errorf("Stats = %+v, want 18 waiting, 2 running and 2 workers", s)
 		}
 		// A third group that hangs takes the last worker; now all others wait.
 		mustSend(t, q, queue.Job{Kind: "hang", Group: "c"}, queue.Job{Kind: "late"})
 		synctest.Wait()
 		if s := q.Stats(); s != (local.Stats{Waiting: 19, Running: 3, Workers: 3}) {
-			t.Errorf("stats: %+v", s)
+			t.Errorf("Stats = %+v, want 19 waiting, 3 running and 3 workers", s)
 		}
 		close(free)
 		synctest.Wait()
 		if s := q.Stats(); s != (local.Stats{}) {
-			t.Errorf("stats: %+v", s)
+			t.Errorf("Stats = %+v, want all zero", s)
 		}
 		wantClose(t, q)
 	})
@@ -246,17 +247,17 @@ func TestDelayedJobsAreCheap(t *testing.T) {
 	before := liveHeap()
 	at := after(time.Hour)
 	for i := range n {
-		// Times in no order.
+		// The due times are shuffled.
 		mustSend(t, q, queue.Job{Kind: "challenge_timeout", At: at.Add(time.Duration(i*7919%n) * time.Second)})
 	}
 	perJob := (liveHeap() - before) / n
 	t.Logf("%d bytes per delayed job", perJob)
 	if perJob > 128 {
-		t.Errorf("a delayed job costs %d bytes", perJob)
+		t.Errorf("a delayed job costs %d bytes, want at most 128", perJob)
 	}
 	// Goroutines of earlier tests may still come to their end meanwhile.
 	if more := runtime.NumGoroutine() - goroutines; more > 0 || q.Stats().Workers != 0 {
-		t.Errorf("%d goroutines for delayed jobs, %d of them workers", more, q.Stats().Workers)
+		t.Errorf("%d goroutines for delayed jobs, %d of them workers, want none", more, q.Stats().Workers)
 	}
 	wantClose(t, q)
 }
@@ -268,8 +269,7 @@ func liveHeap() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// A wall clock that is set must not make a job early, and late by a minute at
-// most.
+// A jump of the wall clock must never make a job early, and may delay it by at most a minute.
 func TestClockThatIsSet(t *testing.T) {
 	for _, tt := range []struct {
 		name string
@@ -289,7 +289,7 @@ func TestClockThatIsSet(t *testing.T) {
 					defer clock.Unlock()
 					return time.Now().Add(offset).Round(0)
 				}
-				d := newDiary()
+				d := newRunLog()
 				q := local.New(local.Options{Now: now, Handler: func(_ context.Context, j queue.Job) error {
 					if now().Before(j.At) {
 						t.Errorf("ran %v early", j.At.Sub(now()))
@@ -310,7 +310,8 @@ func TestClockThatIsSet(t *testing.T) {
 	}
 }
 
-// The two clocks are read one after the other, so they never agree. That must not add up.
+// The wall clock and the monotonic clock are read one after the other, so they never agree exactly.
+// The differences must not accumulate.
 func TestBusyQueueRunsNoJobEarly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var reads atomic.Int64
@@ -329,7 +330,7 @@ func TestBusyQueueRunsNoJobEarly(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 		}
 		if late := (<-ran).Sub(at); late < 0 || late > 2*time.Millisecond {
-			t.Errorf("ran %v after its time", late)
+			t.Errorf("ran %v after its time, want 0 to 2ms", late)
 		}
 		wantClose(t, q)
 	})
@@ -337,7 +338,7 @@ func TestBusyQueueRunsNoJobEarly(t *testing.T) {
 
 func TestTimesOutOfRange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDiary()
+		d := newRunLog()
 		q := local.New(local.Options{Handler: func(_ context.Context, j queue.Job) error {
 			d.note(j.Kind)
 			return nil
@@ -348,7 +349,7 @@ func TestTimesOutOfRange(t *testing.T) {
 			queue.Job{Kind: "before", At: time.Date(-5000, 1, 1, 0, 0, 0, 0, time.UTC)})
 		time.Sleep(time.Hour)
 		if s := q.Stats(); s.Delayed != 1 || len(d.lines) != 2 {
-			t.Errorf("stats %+v, diary %v", s, d.lines)
+			t.Errorf("Stats = %+v and runs %v, want 1 delayed job and 2 runs", s, d.lines)
 		}
 		wantClose(t, q)
 	})
@@ -357,7 +358,7 @@ func TestTimesOutOfRange(t *testing.T) {
 func TestNewWithoutHandlerPanics(t *testing.T) {
 	defer func() {
 		if recover() == nil {
-			t.Error("a queue without a handler was made")
+			t.Error("New without a handler did not panic")
 		}
 	}()
 	local.New(local.Options{})

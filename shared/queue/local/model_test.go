@@ -35,7 +35,7 @@ type attempt struct {
 	beside      int // jobs under way at the start, this one included
 }
 
-// model is what a run of some plans left behind.
+// model holds the plans of a run and its recorded results.
 type model struct {
 	plans    []plan // in sending order
 	workers  int
@@ -46,7 +46,7 @@ type model struct {
 
 func backoff(attempt int) time.Duration { return time.Duration(attempt*attempt) * time.Second }
 
-// TestModel sends random jobs and holds what happened against the contract.
+// TestModel sends random jobs and checks the results against the queue's contract.
 func TestModel(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		seconds := func(most int) *rapid.Generator[time.Duration] {
@@ -115,7 +115,7 @@ func (m *model) run(t *testing.T) {
 	wantClose(t, q)
 }
 
-// check returns what the contract forbids.
+// check returns the violations of the contract.
 func (m *model) check() (errs []error) {
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	byJob := map[int][]attempt{}
@@ -169,7 +169,7 @@ func (m *model) check() (errs []error) {
 				bad("group %s: job %d began at %v, before job %d had ended at %v", g, i, as[0].start, jobs[n-1], free)
 			}
 			free = as[len(as)-1].end
-			// With a worker for everybody nothing may be late either.
+			// With a worker for every group, no job may be late either.
 			if n == 0 && m.workers >= 4 && len(groups[""]) == 0 && as[0].start > m.plans[i].due() {
 				bad("group %s: job %d was due at %v and ran at %v", g, i, m.plans[i].due(), as[0].start)
 			}
