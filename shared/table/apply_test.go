@@ -63,16 +63,16 @@ func TestApply(t *testing.T) {
 			}
 			got, err := Apply(c.op, c.old, now)
 			if c.err != nil {
-				if !errors.Is(err, ErrCondition) && !errors.Is(err, c.err) || errors.Is(err, ErrCondition) != (c.err == error(failed)) {
+				if (!errors.Is(err, ErrCondition) && !errors.Is(err, c.err)) || errors.Is(err, ErrCondition) != (c.err == error(failed)) {
 					t.Fatalf("error %v, want %v", err, c.err)
 				}
 				if got != nil {
-					t.Fatal("an item along with the error")
+					t.Fatal("Apply returned an item together with an error")
 				}
 			} else if err != nil {
 				t.Fatal(err)
-			} else if (got == nil) != (c.want == nil) || got != nil && !equalItems(*got, *c.want) {
-				t.Fatalf("got %v, want %v", got, c.want)
+			} else if (got == nil) != (c.want == nil) || (got != nil && !equalItems(*got, *c.want)) {
+				t.Fatalf("Apply = %v, want %v", got, c.want)
 			}
 			if c.old != nil && string(AppendItem(nil, c.old.Attrs, c.old.Expires)) != string(before) {
 				t.Fatal("the old item was changed")
@@ -116,10 +116,10 @@ func TestConditions(t *testing.T) {
 	}
 	for _, c := range cases {
 		if got := holds(&c.cond, it); got != c.present {
-			t.Errorf("%+v with the item: %v", c.cond, got)
+			t.Errorf("%+v with the item = %v, want %v", c.cond, got, c.present)
 		}
 		if got := holds(&c.cond, nil); got != c.without {
-			t.Errorf("%+v without: %v", c.cond, got)
+			t.Errorf("%+v without an item = %v, want %v", c.cond, got, c.without)
 		}
 	}
 }
@@ -129,7 +129,7 @@ func TestEqual(t *testing.T) {
 	for i, v := range values {
 		for j, w := range values {
 			if got, want := v.Equal(w), i == j && i > 0; got != want {
-				t.Errorf("%d and %d: %v", i, j, got)
+				t.Errorf("values[%d].Equal(values[%d]) = %v, want %v", i, j, got, want)
 			}
 		}
 	}

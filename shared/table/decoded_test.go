@@ -17,7 +17,7 @@ func TestDecoded(t *testing.T) {
 		want := Item{Key: k, Attrs: Attrs{"n": Number(int64(n)), "p": String(padding)}, Expires: time.Unix(99, 0).UTC()}
 		it, err := d.Item(k, string(AppendItem(nil, want.Attrs, want.Expires)))
 		if err != nil || !reflect.DeepEqual(it, want) {
-			t.Fatalf("got %v, %v, want %v", it, err, want)
+			t.Fatalf("Item = %v, %v, want %v", it, err, want)
 		}
 		return it
 	}

@@ -58,7 +58,7 @@ func TestEncodingRoundTrip(t *testing.T) {
 			want := Item{Key: someKey, Attrs: c.attrs, Expires: c.expires}
 			b := AppendItem([]byte("before"), c.attrs, c.expires)
 			if !bytes.HasPrefix(b, []byte("before")) {
-				t.Fatal("what was there before is gone")
+				t.Fatal("AppendItem overwrote the existing bytes")
 			}
 			b = b[len("before"):]
 			for _, decode := range []func() (Item, error){
@@ -78,7 +78,7 @@ func TestEncodingRoundTrip(t *testing.T) {
 			}
 			expires, err := DecodeExpires(b)
 			if err != nil || !expires.Equal(c.expires) {
-				t.Fatalf("expires %v, %v", expires, err)
+				t.Fatalf("DecodeExpires = %v, %v, want %v", expires, err, c.expires)
 			}
 			if again := AppendItem(nil, c.attrs, c.expires); !bytes.Equal(again, b) {
 				t.Fatal("encoding depends on the order of the map")
@@ -91,7 +91,7 @@ func TestExpiryIsRoundedUp(t *testing.T) {
 	b := AppendItem(nil, nil, time.Unix(100, 1))
 	got, err := DecodeExpires(b)
 	if err != nil || !got.Equal(time.Unix(101, 0)) {
-		t.Fatalf("got %v, %v", got, err)
+		t.Fatalf("DecodeExpires = %v, %v, want second 101", got, err)
 	}
 }
 
@@ -137,10 +137,10 @@ func TestDecodeCorrupt(t *testing.T) {
 	}
 	for name, b := range cases {
 		if it, err := DecodeItem(someKey, b); err == nil {
-			t.Errorf("%s: decoded to %v", name, it)
+			t.Errorf("%s: decoded to %v, want an error", name, it)
 		}
 		if _, err := DecodeItemString(someKey, string(b)); err == nil {
-			t.Errorf("%s: decoded from a string", name)
+			t.Errorf("%s: decoded from a string, want an error", name)
 		}
 	}
 }
@@ -186,7 +186,7 @@ func FuzzDecodeItem(f *testing.F) {
 		}
 		again, err := DecodeItem(someKey, AppendItem(nil, it.Attrs, it.Expires))
 		if err != nil || !equalItems(again, it) {
-			t.Fatalf("not the same after another round: %v", err)
+			t.Fatalf("the item changed in a round trip: %v", err)
 		}
 	})
 }
@@ -228,18 +228,18 @@ func TestDecodeAllocates(t *testing.T) {
 	str := string(enc)
 	// The map and its table, the text, the raw bytes.
 	if n := testing.AllocsPerRun(100, func() { _, _ = DecodeItem(someKey, enc) }); n > 4 {
-		t.Errorf("DecodeItem allocates %v times", n)
+		t.Errorf("DecodeItem allocates %v times, want at most 4", n)
 	}
 	if n := testing.AllocsPerRun(100, func() { _, _ = DecodeItemString(someKey, str) }); n > 3 {
-		t.Errorf("DecodeItemString allocates %v times", n)
+		t.Errorf("DecodeItemString allocates %v times, want at most 3", n)
 	}
 	if n := testing.AllocsPerRun(100, func() { _, _ = DecodeExpires(enc) }); n > 0 {
-		t.Errorf("DecodeExpires allocates %v times", n)
+		t.Errorf("DecodeExpires allocates %v times, want 0", n)
 	}
 	buf := make([]byte, 0, 1024)
 	attrs := message()
 	if n := testing.AllocsPerRun(100, func() { buf = AppendItem(buf[:0], attrs, time.Time{}) }); n > 0 {
-		t.Errorf("AppendItem allocates %v times", n)
+		t.Errorf("AppendItem allocates %v times, want 0", n)
 	}
 	if !reflect.DeepEqual(attrs, message()) {
 		t.Error("AppendItem changed its input")

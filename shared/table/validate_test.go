@@ -14,7 +14,7 @@ func TestValidateKey(t *testing.T) {
 	}
 	for _, k := range good {
 		if err := k.Validate(); err != nil {
-			t.Errorf("%q: %v", k, err)
+			t.Errorf("%q: Validate = %v, want nil", k, err)
 		}
 	}
 	bad := []string{"", long + "k", "a\x00b", "a\x1f", "a\x7f", "ä\u0085", "\u009f", "\xff", "ab\xc3", "ä\x01"}
@@ -22,10 +22,10 @@ func TestValidateKey(t *testing.T) {
 		for _, k := range []Key{{part, "s"}, {"p", part}} {
 			err := k.Validate()
 			if !errors.Is(err, ErrInvalid) {
-				t.Errorf("%q: %v", k, err)
+				t.Errorf("%q: Validate = %v, want ErrInvalid", k, err)
 			}
 			if err != nil && len(part) > 1 && strings.Contains(err.Error(), part) {
-				t.Errorf("the message tells the key: %v", err)
+				t.Errorf("the error reveals the key: %v", err)
 			}
 		}
 	}
@@ -38,7 +38,7 @@ func TestValidateQuery(t *testing.T) {
 		{Partition: "p", Before: "a\x00"},
 	} {
 		if err := q.Validate(); err != nil {
-			t.Errorf("%+v: %v", q, err)
+			t.Errorf("%+v: Validate = %v, want nil", q, err)
 		}
 	}
 	for _, q := range []Query{
@@ -46,7 +46,7 @@ func TestValidateQuery(t *testing.T) {
 		{Partition: "p", After: "\xff"}, {Partition: "p", Before: "a\xe2\x82"},
 	} {
 		if err := q.Validate(); !errors.Is(err, ErrInvalid) {
-			t.Errorf("%+v: %v", q, err)
+			t.Errorf("%+v: Validate = %v, want ErrInvalid", q, err)
 		}
 	}
 }
@@ -72,10 +72,10 @@ func TestValidateOp(t *testing.T) {
 	for name, op := range good {
 		op.Key = Key{"p", "s"}
 		if err := Validate(op); err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Validate = %v, want nil", name, err)
 		}
 		if err := ValidateWrite(op); (err != nil) != (op.Action == Check) {
-			t.Errorf("%s as a write: %v", name, err)
+			t.Errorf("%s as a write: ValidateWrite = %v, want an error only for a Check", name, err)
 		}
 	}
 	bad := map[string]Op{
@@ -114,12 +114,12 @@ func TestValidateOp(t *testing.T) {
 	for name, op := range bad {
 		op.Key = Key{"p", "s"}
 		if err := Validate(op); !errors.Is(err, ErrInvalid) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Validate = %v, want ErrInvalid", name, err)
 		}
 	}
 	tooLarge := Op{Action: Put, Key: Key{"p", "s"}, Set: Attrs{"a": Bytes(make([]byte, MaxItemSize))}}
 	if err := Validate(tooLarge); !errors.Is(err, ErrTooLarge) {
-		t.Errorf("too large: %v", err)
+		t.Errorf("too large: Validate = %v, want ErrTooLarge", err)
 	}
 }
 
@@ -135,24 +135,24 @@ func TestValidateTransaction(t *testing.T) {
 	for _, n := range []int{0, 1, 8, 9, MaxTransaction} {
 		list := ops(n, 1)
 		if err := ValidateTransaction(list); err != nil {
-			t.Errorf("%d operations: %v", n, err)
+			t.Errorf("%d operations: ValidateTransaction = %v, want nil", n, err)
 		}
 		if n > 1 {
 			list[n-1].Key = list[0].Key
 			if err := ValidateTransaction(list); !errors.Is(err, ErrInvalid) {
-				t.Errorf("%d operations, one key twice: %v", n, err)
+				t.Errorf("%d operations, one key twice: ValidateTransaction = %v, want ErrInvalid", n, err)
 			}
 			list[n-1].Key = Key{}
 			if err := ValidateTransaction(list); !errors.Is(err, ErrInvalid) {
-				t.Errorf("%d operations, one without key: %v", n, err)
+				t.Errorf("%d operations, one without key: ValidateTransaction = %v, want ErrInvalid", n, err)
 			}
 		}
 	}
 	if err := ValidateTransaction(ops(MaxTransaction+1, 1)); !errors.Is(err, ErrInvalid) {
-		t.Errorf("too many operations: %v", err)
+		t.Errorf("too many operations: ValidateTransaction = %v, want ErrInvalid", err)
 	}
 	if err := ValidateTransaction(ops(11, 390<<10)); !errors.Is(err, ErrTooLarge) {
-		t.Errorf("too many bytes: %v", err)
+		t.Errorf("too many bytes: ValidateTransaction = %v, want ErrTooLarge", err)
 	}
 }
 
@@ -164,7 +164,7 @@ func TestEachByteAtEachPlaceOfAKey(t *testing.T) {
 				key := []byte(strings.Repeat(around, 17))
 				key[at] = byte(c)
 				if ok := keyProblem(string(key)) == ""; ok != (c >= ' ' && c <= '~') {
-					t.Fatalf("%q is accepted: %v", key, ok)
+					t.Fatalf("%q is accepted: %v, want only printable ASCII accepted", key, ok)
 				}
 			}
 		}
