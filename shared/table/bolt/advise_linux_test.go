@@ -21,7 +21,8 @@ func TestReleaseUnmapsAndLosesNothing(t *testing.T) {
 		n, _ := strconv.Atoi(string(m[1]))
 		return n
 	}
-	key, value := table.Key{Partition: "p", Sort: "s"}, bytes.Repeat([]byte("abc"), 100<<10)
+	key := table.Key{Partition: "p", Sort: "s"}
+	value := bytes.Repeat([]byte("abc"), 100<<10)
 	if _, err := tbl.Write(t.Context(), table.Op{Action: table.Put, Key: key, Set: table.Attrs{"v": table.Bytes(value)}}); err != nil {
 		t.Fatal(err)
 	}
@@ -32,11 +33,11 @@ func TestReleaseUnmapsAndLosesNothing(t *testing.T) {
 		before := residentKB()
 		tbl.Release()
 		if after := residentKB(); before-after < 200 {
-			t.Errorf("%d KB of the file were resident, and %d are", before, after)
+			t.Errorf("%d KB were resident before Release and %d after, want at least 200 less", before, after)
 		}
 	}
 	if err := tbl.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	tbl.Release() // a calm moment may come during the shutdown
+	tbl.Release() // the relay may become idle, and call Release, during its shutdown
 }

@@ -16,8 +16,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// Each transaction changes two items together. All copies that are made meanwhile have both as they
-// were at one moment, and none says that the file is damaged, whatever Scrub and Compact do.
+// Each transaction changes two items together. Every concurrent backup must be a consistent
+// snapshot and pass Verify, whatever Scrub and Compact do meanwhile.
 func TestBackupBesideWritesScrubAndCompact(t *testing.T) {
 	folder := t.TempDir()
 	b := openWith(t, filepath.Join(folder, "data"), Options{})
@@ -92,16 +92,17 @@ func TestBackupBesideWritesScrubAndCompact(t *testing.T) {
 	}
 }
 
-// slowReader lets a copy begin and then wait.
-type slowReader struct {
+// pausingWriter lets a backup begin, and then blocks it until goOn is closed.
+type pausingWriter struct {
 	began chan struct{}
 	goOn  chan struct{}
 	buf   bytes.Buffer
 	n     int
 }
 
-func (g *slowReader) Write(b []byte) (int, error) {
-	if g.n++; g.n == 3 { // behind the two pages that describe the file
+func (g *pausingWriter) Write(b []byte) (int, error) {
+	g.n++
+	if g.n == 3 { // after the two meta pages
 		close(g.began)
 		<-g.goOn
 	}
@@ -131,7 +132,7 @@ func TestSlowBackup(t *testing.T) {
 			}
 		}
 	}
-	g := &slowReader{began: make(chan struct{}), goOn: make(chan struct{})}
+	g := &pausingWriter{began: make(chan struct{}), goOn: make(chan struct{})}
 	copied := make(chan error, 1)
 	go func() { _, err := b.Backup(ctx, g); copied <- err }()
 	<-g.began
@@ -146,7 +147,7 @@ func TestSlowBackup(t *testing.T) {
 		}
 	}
 	if _, _, err := b.Compact(soon); !errors.Is(err, errCopying) {
-		t.Errorf("compact during a copy: %v", err)
+		t.Errorf("Compact during a backup = %v, want errCopying", err)
 	}
 	close(g.goOn)
 	if err := <-copied; err != nil {
@@ -162,11 +163,11 @@ func TestSlowBackup(t *testing.T) {
 		t.Errorf("what was deleted during the copy is still in the file: %v", err)
 	}
 	if _, _, err := b.Compact(ctx); err != nil {
-		t.Errorf("compact after the copy: %v", err)
+		t.Errorf("Compact after the backup = %v, want nil", err)
 	}
 }
 
-// A copy that is damaged anywhere is found, whether a page is cut off, overwritten or foreign.
+// Verify accepts a complete backup, and rejects a truncated one and a file of another kind.
 func TestVerifyFindsDamage(t *testing.T) {
 	folder := t.TempDir()
 	b := openWith(t, filepath.Join(folder, "data"), Options{})
@@ -194,13 +195,13 @@ func TestVerifyFindsDamage(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n, err := Verify(path); err != nil || n != 300 {
-		t.Errorf("%d items, %v", n, err)
+		t.Errorf("Verify = %d, %v, want 300", n, err)
 	}
 	if err := verify(whole.Bytes()[:whole.Len()/2]); err == nil || !strings.Contains(err.Error(), "cut off") {
-		t.Errorf("half a file: %v", err)
+		t.Errorf("half a file: Verify = %v, want an error that says it is cut off", err)
 	}
 	if err := verify([]byte("something else")); err == nil {
-		t.Error("no database is taken for one")
+		t.Error("Verify accepted a file that is not a database")
 	}
 	if _, err := b.Backup(ctx, io.Discard); err != nil {
 		t.Error(err)

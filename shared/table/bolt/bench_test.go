@@ -11,9 +11,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// BenchmarkTransact is the way of a stored message: raise the counter of a
-// mailbox if it is below its cap, and put the message. Each goroutine has a
-// partition of its own.
+// BenchmarkTransact measures the write for a stored message: increment a mailbox's counter if it is
+// below its cap, and put the message. Each goroutine has its own partition.
 func BenchmarkTransact(b *testing.B) {
 	for _, goroutines := range []int{1, 64, 128, 256} {
 		b.Run(fmt.Sprint(goroutines), func(b *testing.B) {
@@ -76,7 +75,7 @@ func benchmarkGet(b *testing.B, cache int) {
 	}
 	defer closeTable(b, tbl)
 	keys := fill(b, tbl, 100_000)
-	for i := range 20 * len(keys) { // warm
+	for i := range 20 * len(keys) { // warm up the cache
 		if _, err := tbl.Get(ctx, keys[i*7919%len(keys)]); err != nil {
 			b.Fatal(err)
 		}

@@ -35,7 +35,7 @@ func openWith(t testing.TB, path string, o Options) *Table {
 		t.Fatal(err)
 	}
 	if tbl.cache != nil {
-		tbl.cache.admit = 1 // everything that is read
+		tbl.cache.admit = 1 // cache every item that is read
 	}
 	return tbl
 }
@@ -123,7 +123,7 @@ func verifyCache(t testing.TB, c *cache, items *bbolt.Bucket) {
 				t.Error("the cache differs from the file")
 			}
 		}
-		if size != s.size || size > s.max && len(s.entries) > 1 {
+		if size != s.size || (size > s.max && len(s.entries) > 1) {
 			t.Errorf("a shard has %d bytes, counted %d, allowed %d", size, s.size, s.max)
 		}
 		s.mu.Unlock()
@@ -168,7 +168,7 @@ func TestFileIsPrivate(t *testing.T) {
 		t.Fatal(err)
 	}
 	if runtime.GOOS != "windows" && info.Mode().Perm() != 0o600 {
-		t.Errorf("file mode is %v", info.Mode())
+		t.Errorf("file mode is %v, want 0600", info.Mode())
 	}
 }
 
@@ -180,10 +180,10 @@ func TestSecondOpenSaysWhy(t *testing.T) {
 		before := time.Now()
 		_, err := Open(path, Options{LockTimeout: 5 * time.Second})
 		if err == nil || !strings.Contains(err.Error(), "another process is using it") || !strings.Contains(err.Error(), path) {
-			t.Errorf("error %v", err)
+			t.Errorf("second Open = %v, want an error that names the file and says it is in use", err)
 		}
 		if waited := time.Since(before); waited < 4*time.Second || waited > 6*time.Second {
-			t.Errorf("waited %v", waited)
+			t.Errorf("waited %v, want about 5s", waited)
 		}
 		closeTable(t, first)
 		closeTable(t, openWith(t, path, Options{}))
@@ -209,15 +209,14 @@ func TestOpenRefusesOtherFiles(t *testing.T) {
 	for _, path := range []string{garbage, newer, dir, filepath.Join(dir, "none", "table.db")} {
 		if tbl, err := Open(path, Options{}); err == nil {
 			closeTable(t, tbl)
-			t.Errorf("%s: opened", filepath.Base(path))
+			t.Errorf("Open(%s) succeeded, want an error", filepath.Base(path))
 		} else if !strings.Contains(err.Error(), "failed to open") {
-			t.Errorf("%s: %v", filepath.Base(path), err)
+			t.Errorf("%s: Open = %v, want an error that says it failed to open", filepath.Base(path), err)
 		}
 	}
 }
 
-// What is corrupt in the file is an error for those who touch it and for nobody
-// else.
+// A corrupt item fails only the operations that read it.
 func TestCorruptItem(t *testing.T) {
 	tbl := temporary(t, Options{})
 	err := tbl.db.Update(func(tx *bbolt.Tx) error {
@@ -228,22 +227,22 @@ func TestCorruptItem(t *testing.T) {
 	}
 	mustWrite(t, tbl, put(2))
 	if _, err := tbl.Get(ctx, key(1)); err == nil || errors.Is(err, table.ErrNotFound) {
-		t.Errorf("get: %v", err)
+		t.Errorf("Get of a corrupt item = %v, want an error other than ErrNotFound", err)
 	}
 	if _, err := tbl.Query(ctx, table.Query{Partition: "p"}); err == nil {
-		t.Error("query: no error")
+		t.Error("Query over a corrupt item succeeded, want an error")
 	}
 	if _, err := tbl.Write(ctx, table.Op{Action: table.Update, Key: key(1)}); err == nil {
-		t.Error("update: no error")
+		t.Error("Update of a corrupt item succeeded, want an error")
 	}
 	if _, err := tbl.Get(ctx, key(2)); err != nil {
-		t.Errorf("get of another: %v", err)
+		t.Errorf("Get of another item = %v, want nil", err)
 	}
-	if err := tbl.Transact(ctx, []table.Op{put(1)}); err != nil { // the way out
-		t.Errorf("put: %v", err)
+	if err := tbl.Transact(ctx, []table.Op{put(1)}); err != nil { // overwriting the item repairs it
+		t.Errorf("Put over a corrupt item = %v, want nil", err)
 	}
 	if it, err := tbl.Get(ctx, key(1)); err != nil || it.Attrs["i"].Num() != 1 {
-		t.Errorf("get after put: %v", err)
+		t.Errorf("get after put: %v, want the new item", err)
 	}
 }
 
@@ -255,14 +254,14 @@ func TestInBubble(t *testing.T) {
 		mustWrite(t, tbl, op)
 		time.Sleep(time.Minute - 1)
 		if _, err := tbl.Get(ctx, key(1)); err != nil {
-			t.Errorf("before: %v", err)
+			t.Errorf("Get before the expiry = %v, want nil", err)
 		}
 		time.Sleep(time.Nanosecond)
 		if _, err := tbl.Get(ctx, key(1)); !errors.Is(err, table.ErrNotFound) {
-			t.Errorf("after: %v", err)
+			t.Errorf("Get at the expiry = %v, want ErrNotFound", err)
 		}
 		if n, err := tbl.Sweep(ctx, time.Now(), 10); n != 1 || err != nil {
-			t.Errorf("swept %d, %v", n, err)
+			t.Errorf("Sweep = %d, %v, want 1", n, err)
 		}
 		closeTable(t, tbl)
 		synctest.Wait() // the writer is gone, or the bubble would not end

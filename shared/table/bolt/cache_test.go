@@ -21,7 +21,7 @@ func TestCacheProtocol(t *testing.T) {
 		t.Helper()
 		enc, missed := c.get(k)
 		if enc != want {
-			t.Fatalf("got %q, want %q", enc, want)
+			t.Fatalf("get = %q, want %q", enc, want)
 		}
 		return missed
 	}
@@ -134,7 +134,7 @@ func TestCacheProtocol(t *testing.T) {
 			}
 		}
 		if total < 32<<10 {
-			t.Errorf("only %d bytes used", total)
+			t.Errorf("only %d bytes used, want at least half of the cache", total)
 		}
 	})
 }

@@ -17,13 +17,13 @@ const (
 	envFile = "BLINDPOST_BOLT_TEST_FILE"
 )
 
-// roles are what a child can do; its error ends it with status 1.
+// roles are the functions that a child process can run. An error makes it exit with status 1.
 var roles = map[string]func(path string) error{
 	"crash": crashChild,
 	"scrub": scrubChild,
 }
 
-// runChild plays the role that the environment asks for, if any.
+// runChild runs the role that the environment names, and reports whether there was one.
 func runChild() bool {
 	name := os.Getenv(envRole)
 	if name == "" {
@@ -41,7 +41,7 @@ func runChild() bool {
 	return true
 }
 
-// child is a running role.
+// child is a child process that runs a role.
 type child struct {
 	cmd    *exec.Cmd
 	lines  *bufio.Scanner // what it prints

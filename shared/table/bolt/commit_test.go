@@ -15,8 +15,7 @@ import (
 	"blindpost/shared/table"
 )
 
-// gate holds up commits: each waits for one permission. With an error in it the
-// commit fails.
+// gate blocks each commit until it receives a value. A non-nil value fails the commit.
 type gate chan error
 
 func (g gate) install(tbl *Table) {
@@ -28,9 +27,10 @@ func (g gate) install(tbl *Table) {
 	}
 }
 
-// story runs in a bubble with a table whose commits wait at a gate. Its first
-// write is under way when it begins, so that what it asks for is gathered.
-func story(t *testing.T, tell func(t *testing.T, tbl *Table, g gate, later func(func() error) *outcome)) {
+// withGatedCommits runs a test in a synctest bubble, with a table whose commits wait at a gate. A
+// first write is already waiting there, so the test's own requests are batched. later runs a call
+// in the background.
+func withGatedCommits(t *testing.T, test func(t *testing.T, tbl *Table, g gate, later func(func() error) *outcome)) {
 	synctest.Test(t, func(t *testing.T) {
 		tbl := openWith(t, filepath.Join(t.TempDir(), "table.db"), Options{})
 		g := make(gate)
@@ -41,14 +41,15 @@ func story(t *testing.T, tell func(t *testing.T, tbl *Table, g gate, later func(
 				err := do()
 				o.mu.Lock()
 				defer o.mu.Unlock()
-				o.done, o.err = true, err
+				o.done = true
+				o.err = err
 			}()
 			synctest.Wait() // until it is queued
 			return o
 		}
 		first := later(func() error { return tbl.Transact(ctx, []table.Op{put(0)}) })
 		first.wantOpen(t)
-		tell(t, tbl, g, later)
+		test(t, tbl, g, later)
 		synctest.Wait()
 		tbl.mu.Lock()
 		closed := tbl.closed
@@ -73,7 +74,7 @@ func (o *outcome) wantOpen(t *testing.T) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.done {
-		t.Fatalf("already answered: %v", o.err)
+		t.Fatalf("the call returned %v, want it still blocked", o.err)
 	}
 }
 
@@ -82,7 +83,7 @@ func (o *outcome) want(t *testing.T, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if !o.done {
-		t.Fatal("not answered")
+		t.Fatal("the call is still blocked, want it finished")
 	}
 	if !errors.Is(o.err, err) {
 		t.Fatalf("error %v, want %v", o.err, err)
@@ -105,7 +106,7 @@ func wantKeys(t *testing.T, tbl *Table, want ...int) {
 }
 
 func TestGroupCommit(t *testing.T) {
-	story(t, func(t *testing.T, tbl *Table, g gate, later func(func() error) *outcome) {
+	withGatedCommits(t, func(t *testing.T, tbl *Table, g gate, later func(func() error) *outcome) {
 		create := put(1)
 		create.Conds = []table.Cond{table.IfAbsent()}
 		var outcomes []*outcome
@@ -115,7 +116,7 @@ func TestGroupCommit(t *testing.T) {
 		raise := later(func() error {
 			old, err := tbl.Write(ctx, table.Op{Action: table.Update, Key: key(1), Add: map[string]int64{"i": 1}, Conds: []table.Cond{table.IfEqual("i", table.Number(1))}})
 			if old.Attrs["i"].Num() != 1 {
-				t.Errorf("the update saw %v", old.Attrs)
+				t.Errorf("the update saw %v, want i = 1", old.Attrs)
 			}
 			return err
 		})
@@ -148,7 +149,7 @@ func TestGroupCommit(t *testing.T) {
 	})
 }
 
-// Failing needs no trip to the disk.
+// A failed condition, a check and the deletion of an absent item need no commit.
 func TestNothingToCommit(t *testing.T) {
 	tbl := temporary(t, Options{})
 	mustWrite(t, tbl, put(1))
@@ -162,12 +163,12 @@ func TestNothingToCommit(t *testing.T) {
 	}
 	mustWrite(t, tbl, table.Op{Action: table.Delete, Key: key(2)})
 	if n := tbl.commits.Load() - before; n != 0 {
-		t.Errorf("%d commits", n)
+		t.Errorf("%d commits, want 0", n)
 	}
 }
 
 func TestBatchIsBounded(t *testing.T) {
-	story(t, func(t *testing.T, tbl *Table, g gate, later func(func() error) *outcome) {
+	withGatedCommits(t, func(t *testing.T, tbl *Table, g gate, later func(func() error) *outcome) {
 		const each = 100
 		n := maxBatchWrites/each + 1 // one more than fits
 		var outcomes []*outcome
@@ -190,11 +191,11 @@ func TestBatchIsBounded(t *testing.T) {
 }
 
 func TestFailedCommit(t *testing.T) {
-	story(t, func(t *testing.T, tbl *Table, g gate, later func(func() error) *outcome) {
+	withGatedCommits(t, func(t *testing.T, tbl *Table, g gate, later func(func() error) *outcome) {
 		g <- nil
 		synctest.Wait()
 		if it, err := tbl.Get(ctx, key(0)); err != nil || it.Attrs["i"].Num() != 0 { // now it is in the cache
-			t.Fatalf("%v, %v", it, err)
+			t.Fatalf("Get = %v, %v, want i = 0", it, err)
 		}
 
 		full := errors.New("no space left on device")
@@ -203,7 +204,7 @@ func TestFailedCommit(t *testing.T) {
 		b := later(func() error {
 			old, err := tbl.Write(ctx, table.Op{Action: table.Update, Key: key(0), Add: map[string]int64{"i": 5}})
 			if old.Attrs != nil {
-				t.Error("an old item along with the error")
+				t.Error("Write returned an old item together with an error")
 			}
 			return err
 		})
@@ -217,12 +218,12 @@ func TestFailedCommit(t *testing.T) {
 		for _, o := range []*outcome{a, b, c} {
 			o.want(t, full)
 			if errors.Is(o.err, table.ErrCondition) || errors.Is(o.err, table.ErrBusy) {
-				t.Errorf("error %v says more than is known", o.err)
+				t.Errorf("the failed commit returned %v, want neither ErrCondition nor ErrBusy", o.err)
 			}
 		}
 		wantKeys(t, tbl, 0)
 		if it, err := tbl.Get(ctx, key(0)); err != nil || it.Attrs["i"].Num() != 0 {
-			t.Errorf("%v, %v", it, err)
+			t.Errorf("Get after the failed commit = %v, %v, want i = 0", it, err)
 		}
 		verify(t, tbl)
 
@@ -236,7 +237,7 @@ func TestFailedCommit(t *testing.T) {
 }
 
 func TestCloseFinishesWhatIsQueued(t *testing.T) {
-	story(t, func(t *testing.T, tbl *Table, g gate, later func(func() error) *outcome) {
+	withGatedCommits(t, func(t *testing.T, tbl *Table, g gate, later func(func() error) *outcome) {
 		path := tbl.db.Path()
 		a := later(func() error { return tbl.Transact(ctx, []table.Op{put(1)}) })
 		closing := later(func() error { return tbl.Close(ctx) })
@@ -250,7 +251,7 @@ func TestCloseFinishesWhatIsQueued(t *testing.T) {
 		g <- nil
 		synctest.Wait()
 		a.want(t, nil)
-		closing.wantOpen(t) // it overwrites what is free
+		closing.wantOpen(t) // Close is scrubbing the free pages
 		close(g)
 		synctest.Wait()
 		closing.want(t, nil)
@@ -264,7 +265,7 @@ func TestCloseFinishesWhatIsQueued(t *testing.T) {
 }
 
 func TestCloseOutOfTime(t *testing.T) {
-	story(t, func(t *testing.T, tbl *Table, g gate, later func(func() error) *outcome) {
+	withGatedCommits(t, func(t *testing.T, tbl *Table, g gate, later func(func() error) *outcome) {
 		path := tbl.db.Path()
 		a := later(func() error { return tbl.Transact(ctx, []table.Op{put(1)}) })
 		closing := later(func() error {
@@ -274,7 +275,7 @@ func TestCloseOutOfTime(t *testing.T) {
 		})
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
-		closing.wantOpen(t) // a commit is under way and cannot be left alone
+		closing.wantOpen(t) // Close must wait for the running commit
 		g <- nil
 		synctest.Wait()
 		a.want(t, ErrClosed)
@@ -295,7 +296,7 @@ func wantClosed(t *testing.T, tbl *Table) {
 	_, sweep := tbl.Sweep(ctx, time.Now(), 1)
 	for i, err := range []error{get, query, write, sweep, tbl.Transact(ctx, []table.Op{put(1)})} {
 		if !errors.Is(err, ErrClosed) {
-			t.Errorf("call %d after close: %v", i, err)
+			t.Errorf("call %d after close: %v, want ErrClosed", i, err)
 		}
 	}
 	if err := tbl.Close(ctx); err != nil {
@@ -304,7 +305,7 @@ func wantClosed(t *testing.T, tbl *Table) {
 }
 
 func TestContextTakesBack(t *testing.T) {
-	story(t, func(t *testing.T, tbl *Table, g gate, later func(func() error) *outcome) {
+	withGatedCommits(t, func(t *testing.T, tbl *Table, g gate, later func(func() error) *outcome) {
 		limited, cancel := context.WithCancel(ctx)
 		a := later(func() error { return tbl.Transact(limited, []table.Op{put(1)}) })
 		b := later(func() error { return tbl.Transact(ctx, []table.Op{put(2)}) })
@@ -319,7 +320,7 @@ func TestContextTakesBack(t *testing.T) {
 		b.want(t, nil)
 		wantKeys(t, tbl, 0, 2)
 
-		// Once the commit is under way the answer is awaited.
+		// Once the commit has started, the call waits for its result even if it is cancelled.
 		limited, cancel = context.WithCancel(ctx)
 		c := later(func() error { return tbl.Transact(limited, []table.Op{put(3)}) })
 		cancel()
@@ -331,10 +332,10 @@ func TestContextTakesBack(t *testing.T) {
 		wantKeys(t, tbl, 0, 2, 3)
 
 		if err := tbl.Transact(limited, []table.Op{put(4)}); !errors.Is(err, context.Canceled) {
-			t.Errorf("with an ended context: %v", err)
+			t.Errorf("with an ended context: Transact = %v, want Canceled", err)
 		}
 		if _, err := tbl.Get(limited, key(0)); !errors.Is(err, context.Canceled) {
-			t.Errorf("get with an ended context: %v", err)
+			t.Errorf("get with an ended context: %v, want Canceled", err)
 		}
 	})
 }
@@ -357,7 +358,7 @@ func TestCloseAmidWrites(t *testing.T) {
 				}
 				if err != nil {
 					if !errors.Is(err, ErrClosed) {
-						t.Errorf("write: %v", err)
+						t.Errorf("Write = %v, want nil or ErrClosed", err)
 					}
 					return
 				}

@@ -12,8 +12,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// crashWorkers write in the child at the same time, each transaction into three
-// partitions: a message, a receipt for it, and a counter of both.
+// crashWorkers is the number of concurrent writers in the child. Each transaction writes to three
+// partitions: a message, its receipt, and a counter.
 const crashWorkers = 16
 
 func crashOps(worker int, n int64) []table.Op {
@@ -79,7 +79,7 @@ func TestKilled(t *testing.T) {
 		for c.lines.Scan() { // what it had printed before it died
 			readAck(t, c.lines.Text(), acked)
 		}
-		_ = c.cmd.Wait() // it was killed, of course
+		_ = c.cmd.Wait() // fails, because the child was killed
 		if c.stderr.Len() > 0 {
 			t.Fatalf("the child failed: %s", c.stderr.String())
 		}
@@ -96,7 +96,7 @@ func TestKilled(t *testing.T) {
 		sum += n
 	}
 	if sum < 1000 {
-		t.Errorf("only %d transactions in all", sum)
+		t.Errorf("only %d transactions in all, want at least 1000", sum)
 	}
 }
 

@@ -14,9 +14,9 @@ import (
 
 var errDisk = errors.New("input/output error")
 
-// halfway has the first commit fail in its last step, when it is there already,
-// and the next ones, up to count, before they have begun.
-func halfway(tbl *Table, count int) {
+// failCommits makes the first count commits fail: the first one after it has taken effect, and the
+// others before they begin.
+func failCommits(tbl *Table, count int) {
 	commits := 0
 	tbl.commit = func(tx *bbolt.Tx) error {
 		commits++
@@ -44,10 +44,10 @@ func TestCommitFailsInItsLastStep(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				tbl := openWith(t, filepath.Join(t.TempDir(), "table.db"), Options{})
-				halfway(tbl, c.fails)
+				failCommits(tbl, c.fails)
 				began := time.Now()
 				if _, err := tbl.Write(ctx, put(1)); err != nil {
-					t.Fatalf("a write that is there is answered with %v", err)
+					t.Fatalf("Write that took effect = %v, want nil", err)
 				}
 				if took := time.Since(began); took != c.takes {
 					t.Errorf("answered after %v, want %v", took, c.takes)
@@ -70,20 +70,20 @@ func TestCommitThatIsNeverConfirmed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "table.db")
 		tbl := openWith(t, path, Options{})
-		halfway(tbl, 102)
+		failCommits(tbl, 102)
 		if _, err := tbl.Write(ctx, put(1)); !errors.Is(err, ErrBroken) || !errors.Is(err, errDisk) {
-			t.Fatalf("answered with %v", err)
+			t.Fatalf("Write = %v, want ErrBroken and the disk's error", err)
 		}
 		select {
 		case <-tbl.Failed():
 		default:
-			t.Error("the owner is not told")
+			t.Error("the Failed channel is not closed")
 		}
 		if _, err := tbl.Write(ctx, put(2)); !errors.Is(err, ErrBroken) {
-			t.Errorf("a later write is answered with %v", err)
+			t.Errorf("a later write is answered with %v, want ErrBroken", err)
 		}
 		if err := tbl.Transact(ctx, []table.Op{put(3), put(4)}); !errors.Is(err, ErrBroken) {
-			t.Errorf("a later transaction is answered with %v", err)
+			t.Errorf("a later transaction is answered with %v, want ErrBroken", err)
 		}
 		closeTable(t, tbl)
 		tbl = openWith(t, path, Options{})
@@ -93,7 +93,7 @@ func TestCommitThatIsNeverConfirmed(t *testing.T) {
 	})
 }
 
-// A commit that fails before its last step is not there and costs no waiting.
+// A commit that fails before its last step has no effect, and returns immediately.
 func TestCommitFailsEarly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tbl := openWith(t, filepath.Join(t.TempDir(), "table.db"), Options{})
@@ -106,10 +106,10 @@ func TestCommitFailsEarly(t *testing.T) {
 		}
 		began := time.Now()
 		if _, err := tbl.Write(ctx, put(1)); !errors.Is(err, errDisk) || errors.Is(err, ErrBroken) {
-			t.Errorf("answered with %v", err)
+			t.Errorf("Write = %v, want the disk's error and not ErrBroken", err)
 		}
 		if time.Since(began) != 0 {
-			t.Error("it was waited for")
+			t.Error("Write waited, want an immediate failure")
 		}
 		fail = false
 		wantKeys(t, tbl)

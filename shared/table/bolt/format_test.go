@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// fileOfFormat makes a file that says it has a format. Real old files are in proof/upgrade.
+// fileOfFormat creates a file that is labelled with format version n. Real old files are in proof/upgrade.
 func fileOfFormat(t *testing.T, n byte) (path string, wantUnchanged func()) {
 	path = filepath.Join(t.TempDir(), "table.db")
 	tbl := openWith(t, path, Options{})
@@ -35,7 +35,7 @@ func TestNewerFileIsRefusedInOneSentence(t *testing.T) {
 	_, verifying := Verify(path)
 	for _, err := range []error{opening, verifying} {
 		if !errors.Is(err, errNewer) || strings.ContainsAny(strings.ReplaceAll(err.Error(), path, ""), ".\n") || strings.Contains(err.Error(), "damaged") {
-			t.Errorf("the answer is %v", err)
+			t.Errorf("Open or Verify = %v, want errNewer in one sentence that does not mention damage", err)
 		}
 	}
 	wantUnchanged()
@@ -46,18 +46,18 @@ func TestNoUpgradeWithoutACopy(t *testing.T) {
 	kept := path + ".format-1"
 	os.Mkdir(kept, 0o700)
 	if _, err := Open(path, Options{}); err == nil || !strings.Contains(err.Error(), "cannot be kept") {
-		t.Fatalf("with a folder in the way: %v", err)
+		t.Fatalf("with a folder in the way: Open = %v, want an error that says the copy cannot be kept", err)
 	}
 	wantUnchanged()
 	os.Remove(kept)
 	os.WriteFile(kept+".new", []byte("left by a crash"), 0o644)
 	closeTable(t, openWith(t, path, Options{}))
 	if info, err := os.Stat(kept); err != nil || info.Mode().Perm() != fileMode {
-		t.Fatal(info, err)
+		t.Fatalf("Stat of the kept copy = %v, %v, want a private file", info, err)
 	}
 	os.Remove(kept)
 	closeTable(t, openWith(t, path, Options{}))
 	if left, _ := filepath.Glob(path + ".*"); len(left) > 0 {
-		t.Errorf("after a second start: %q", left)
+		t.Errorf("after a second start: %q, want no extra files", left)
 	}
 }

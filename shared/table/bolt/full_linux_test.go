@@ -15,8 +15,8 @@ import (
 
 func init() { roles["full"] = fullChild }
 
-// A file that the system refuses to let grow, or to write beyond a place, is
-// what a full disk looks like from inside.
+// A limit on the file size simulates a full disk: the system refuses to grow the file or to write
+// beyond an offset.
 func TestDiskFull(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "table.db")
 	c := startChild(t, "full", path)
@@ -24,7 +24,7 @@ func TestDiskFull(t *testing.T) {
 		t.Log(c.lines.Text())
 	}
 	if err := c.cmd.Wait(); err != nil {
-		t.Fatalf("%v: %s", err, c.stderr.String())
+		t.Fatalf("the child failed with %v: %s", err, c.stderr.String())
 	}
 	tbl := openWith(t, path, Options{})
 	verify(t, tbl)
@@ -41,8 +41,8 @@ func fullChild(path string) error {
 		return err
 	}
 	want := 0
-	// In turn less than the file has by then, so that single pages cannot be
-	// written, and more, so that it cannot grow.
+	// The limit alternates. Below the file's size, some pages cannot be written. Above it, the file
+	// cannot grow further.
 	for round, size := range []int64{128 << 10, 20 << 20, 256 << 10, 36 << 20, 512 << 10, 52 << 20} {
 		if err := limitFiles(size); err != nil {
 			return err
@@ -57,7 +57,7 @@ func fullChild(path string) error {
 			case strings.Contains(err.Error(), syscall.EFBIG.Error()): // bbolt does not wrap it everywhere
 				failures++
 			default:
-				return fmt.Errorf("another error than that of the system: %w", err)
+				return fmt.Errorf("got %w, want EFBIG", err)
 			}
 			if want > 2000 {
 				return errors.New("the limit was never reached")

@@ -70,7 +70,8 @@ func newSample(t testing.TB) sample {
 	}
 	s.top = order.Uint64(s.bucket(itemsAt))
 	s.branch = child(s.top, 0)
-	s.leaf, s.long = child(s.branch, 1), child(child(s.top, -1), -1)
+	s.leaf = child(s.branch, 1)
+	s.long = child(child(s.top, -1), -1)
 	return s
 }
 
@@ -91,7 +92,7 @@ func (s sample) key(id uint64, i int) []byte { return elementAt(s.page(id), i).k
 
 func (s sample) bucket(i int) []byte { return elementAt(s.page(s.root), i).value(s.page(s.root)) }
 
-// setMeta changes both states, and gives them right checksums.
+// setMeta changes both meta pages and corrects their checksums.
 func (s sample) setMeta(change func(m []byte)) {
 	for id := range uint64(firstDataPage) {
 		m := s.page(id)[pageHeader:]
@@ -111,9 +112,11 @@ func (s sample) write(t testing.TB) string {
 func TestDamagedFileIsRefused(t *testing.T) {
 	whole := newSample(t)
 	if n, err := Verify(whole.write(t)); n != sampleItems || err != nil {
-		t.Fatalf("the whole file has %d items: %v", n, err)
+		t.Fatalf("Verify of the intact file = %d, %v, want %d", n, err, sampleItems)
 	}
-	put16, put32, put64 := order.PutUint16, order.PutUint32, order.PutUint64
+	put16 := order.PutUint16
+	put32 := order.PutUint32
+	put64 := order.PutUint64
 	for name, damage := range map[string]func(s sample){
 		"a branch points to itself":       func(s sample) { put64(s.element(s.top, 0)[8:], s.top) },
 		"a branch points to its parent":   func(s sample) { put64(s.element(s.branch, 0)[8:], s.top) },
@@ -165,12 +168,12 @@ func TestDamagedFileIsRefused(t *testing.T) {
 			visited := Visit(ctx, path, time.Now(), func(table.Item) error { return nil })
 			for _, err := range []error{opened, verified, visited} {
 				if err == nil || !strings.Contains(err.Error(), " damaged") || !strings.Contains(err.Error(), advice) {
-					t.Errorf("the answer is %v", err)
+					t.Errorf("Open, Verify or Visit = %v, want an error about damage, with advice", err)
 				}
 			}
 			now, _ := os.ReadFile(path)
 			if left, _ := filepath.Glob(path + "*"); len(left) != 1 || !bytes.Equal(now, s.bytes) {
-				t.Errorf("the file has changed, or is not alone: %q", left)
+				t.Errorf("the file has changed, or other files were created: %q", left)
 			}
 		})
 	}
@@ -189,7 +192,7 @@ func TestDamagedItem(t *testing.T) {
 	_, queried := tbl.Query(ctx, table.Query{Partition: partition})
 	for _, err := range []error{verified, got, queried, tbl.Scan(ctx, "", func(table.Item) error { return nil })} {
 		if err == nil || !strings.Contains(err.Error(), advice) {
-			t.Errorf("the answer is %v", err)
+			t.Errorf("reading the damaged item gave %v, want an error with advice", err)
 		}
 	}
 	_, err := tbl.Get(ctx, sampleKey(0))
@@ -198,11 +201,11 @@ func TestDamagedItem(t *testing.T) {
 
 func TestEmptyFileIsNoBackup(t *testing.T) {
 	if _, err := Verify(sample{}.write(t)); !errors.Is(err, errNoMeta) {
-		t.Errorf("the answer is %v", err)
+		t.Errorf("Verify = %v, want errNoMeta", err)
 	}
 }
 
-// A crash may tear the first state, which is the one that says where the second is.
+// A crash may tear the first meta page, whose page size locates the second.
 func TestSecondStateIsFoundWithAnyPageSize(t *testing.T) {
 	s := newSample(t)
 	clear(s.page(0)[:samplePage])
@@ -227,7 +230,9 @@ func TestHealthyFilesPass(t *testing.T) {
 				from, n := random.IntN(1000), random.IntN(200)
 				deleting := random.IntN(2) == 0
 				if round%25 == 24 { // all, or nearly all
-					from, n, deleting = random.IntN(3), 1200, true
+					from = random.IntN(3)
+					n = 1200
+					deleting = true
 				}
 				for i := from; i < from+n; i++ {
 					k := fmt.Appendf(nil, "%04d%*s", i, i%7*i%150, "")
@@ -277,7 +282,7 @@ func FuzzDamage(f *testing.F) {
 			return
 		}
 		path := s.write(t)
-		_, _ = Verify(path) // it must return
+		_, _ = Verify(path) // must not hang or panic
 		db, err := openDatabase(path, bbolt.Options{NoSync: true, NoGrowSync: true, NoFreelistSync: true})
 		noError(t, err)
 		defer db.Close()

@@ -54,20 +54,20 @@ func sparseTable(t *testing.T, names renamer) *Table {
 	return tbl
 }
 
-// wantUsable checks that a table reads, writes and holds the lock, and that its file is alone.
+// wantUsable checks that a table can read and write, holds the lock, and has left no temporary files.
 func wantUsable(t *testing.T, tbl *Table, shrunk bool) {
 	t.Helper()
 	mustWrite(t, tbl, put(1))
 	_, err := tbl.Get(ctx, key(0))
 	noError(t, err)
 	if size, err := tbl.Size(); err != nil || size < worthShrinking != shrunk {
-		t.Errorf("the file has %d bytes: %v", size, err)
+		t.Errorf("Size = %d, %v, want shrunk: %t", size, err, shrunk)
 	}
 	if _, err := Open(tbl.path, Options{LockTimeout: 1}); !errors.Is(err, ErrInUse) {
-		t.Errorf("a second Open: %v", err)
+		t.Errorf("a second Open: %v, want ErrInUse", err)
 	}
 	if left, _ := filepath.Glob(tbl.path + ".*"); len(left) > 0 {
-		t.Errorf("left: %q", left)
+		t.Errorf("temporary files left: %q", left)
 	}
 }
 
@@ -93,7 +93,7 @@ func TestShrinkingWhereOpenFilesCannotBeRenamed(t *testing.T) {
 				}
 			})
 			if _, _, err := tbl.Compact(ctx); (err == nil) != c.works {
-				t.Errorf("the answer is %v", err)
+				t.Errorf("Compact = %v, want success: %t", err, c.works)
 			}
 			readers.Wait()
 			wantUsable(t, tbl, c.works)
@@ -114,7 +114,7 @@ func TestShrinkingWhereOpenFilesCannotBeRenamed(t *testing.T) {
 	}
 }
 
-// While the file is closed it has no lock. A table that another process has overtaken must stop.
+// While the file is closed it has no lock. If another process writes to it then, the table must fail.
 func TestFileChangedWhileItWasClosed(t *testing.T) {
 	tbl := sparseTable(t, likeWindows(func(from, to string) error {
 		noError(t, os.Rename(from, to))
@@ -131,11 +131,11 @@ func TestFileChangedWhileItWasClosed(t *testing.T) {
 		t.Error("the table has not failed")
 	}
 	if _, err := tbl.Write(ctx, table.Op{Action: table.Delete, Key: key(0)}); !errors.Is(err, ErrBroken) {
-		t.Errorf("a write: %v", err)
+		t.Errorf("Write = %v, want ErrBroken", err)
 	}
 	closeTable(t, tbl)
 	if n, err := Verify(tbl.path); n != 1 || err != nil {
-		t.Errorf("%d items are left: %v", n, err)
+		t.Errorf("Verify = %d, %v, want 1", n, err)
 	}
 }
 

@@ -18,8 +18,8 @@ func large(i int, size int) table.Op {
 	}
 }
 
-// The file never grows above its ceiling, whoever writes. What does not fit is refused with the
-// error for that, and has changed nothing; deletions go on, and make room.
+// The file never exceeds MaxBytes, even with concurrent writers. A write that does not fit returns
+// ErrFull and changes nothing. Deletions still work, and make room.
 func TestCeilingIsExact(t *testing.T) {
 	const ceiling = 24<<20 + 4096
 	path := filepath.Join(t.TempDir(), "table.db")
@@ -31,7 +31,8 @@ func TestCeilingIsExact(t *testing.T) {
 	for w := range 8 {
 		writers.Go(func() {
 			for i := range 120 {
-				n, size := w*1000+i, []int{200, 60 << 10, 3000, 100 << 10}[i%4]
+				n := w*1000 + i
+				size := []int{200, 60 << 10, 3000, 100 << 10}[i%4]
 				_, err := tbl.Write(t.Context(), large(n, size))
 				mu.Lock()
 				switch {
@@ -40,7 +41,7 @@ func TestCeilingIsExact(t *testing.T) {
 				case errors.Is(err, table.ErrFull):
 					refused++
 				default:
-					t.Errorf("another error: %v", err)
+					t.Errorf("Write = %v, want nil or ErrFull", err)
 				}
 				mu.Unlock()
 			}
@@ -53,10 +54,10 @@ func TestCeilingIsExact(t *testing.T) {
 	}
 	used, most := tbl.Room()
 	if info.Size() > ceiling || used > ceiling || used < ceiling/2 || most >= ceiling {
-		t.Errorf("the file has %d bytes, %d in use, of %d", info.Size(), used, ceiling)
+		t.Errorf("the file has %d bytes, %d in use, of %d, want it at least half full and within the limit", info.Size(), used, ceiling)
 	}
 	if refused == 0 || len(stored) == 0 {
-		t.Fatalf("%d were refused, %d stored", refused, len(stored))
+		t.Fatalf("%d were refused, %d stored, want some of each", refused, len(stored))
 	}
 	for i, size := range stored {
 		it, err := tbl.Get(t.Context(), large(i, size).Key)
@@ -83,12 +84,13 @@ func TestCeilingIsExact(t *testing.T) {
 	closeTable(t, tbl)
 }
 
-// What is told about the partitions is what is in them, also after the file was opened again.
+// The sizes reported to Account match the partitions' contents, also after reopening the file.
 func TestAccount(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "table.db")
 	held := map[string]int64{}
 	o := Options{MaxBytes: 64 << 20, Account: func(partition string, delta int64) {
-		if held[partition] += delta; held[partition] == 0 {
+		held[partition] += delta
+		if held[partition] == 0 {
 			delete(held, partition)
 		}
 	}}
@@ -108,7 +110,7 @@ func TestAccount(t *testing.T) {
 		}
 	}
 	if _, err := tbl.Write(t.Context(), table.Op{Action: table.Put, Key: large(1, 0).Key, Conds: []table.Cond{table.IfAbsent()}}); !errors.Is(err, table.ErrCondition) {
-		t.Fatalf("a condition that fails: %v", err)
+		t.Fatalf("a condition that fails: Write = %v, want ErrCondition", err)
 	}
 	closeTable(t, tbl)
 	before := held
@@ -116,7 +118,7 @@ func TestAccount(t *testing.T) {
 	tbl = openWith(t, path, o)
 	defer closeTable(t, tbl)
 	if len(before) != 7 || fmt.Sprint(before) != fmt.Sprint(held) {
-		t.Errorf("it was told %v, and what is there is %v", before, held)
+		t.Errorf("Account got %v, and %v after reopening, want the same 7 partitions", before, held)
 	}
 }
 

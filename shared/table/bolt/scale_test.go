@@ -29,18 +29,22 @@ func withPartitions(t *testing.T, o Options) *Table {
 	return tbl
 }
 
-// A map never shrinks, and each commit walks over that of the deltas. It once held all partitions.
+// A Go map never shrinks, and each commit iterates over the map of deltas. Opening the file must
+// therefore not put all partitions into it.
 func TestStartKeepsTheMapOfACommitSmall(t *testing.T) {
 	tbl := withPartitions(t, Options{})
 	defer closeTable(t, tbl)
 	told, most := 0, 0
-	tbl.room.account = func(string, int64) { told, most = told+1, max(most, len(tbl.room.deltas)) }
+	tbl.room.account = func(string, int64) {
+		told = told + 1
+		most = max(most, len(tbl.room.deltas))
+	}
 	if err := tbl.openRoom(); err != nil || told != 2000 || most > 1 {
-		t.Errorf("%d partitions were told, %d were in the map: %v", told, most, err)
+		t.Errorf("openRoom reported %d partitions with up to %d in the map (%v), want 2000 and 1", told, most, err)
 	}
 }
 
-// The scrub finds the same free pages as a look at each page, and does not take that look.
+// freePages agrees with an inspection of every page, without doing such an inspection itself.
 func TestFreePagesAreFoundWithoutAWalk(t *testing.T) {
 	tbl := withPartitions(t, Options{})
 	defer closeTable(t, tbl)
@@ -48,13 +52,13 @@ func TestFreePagesAreFoundWithoutAWalk(t *testing.T) {
 		var free []bool
 		// bbolt allocates for each page that it is asked about.
 		if n := testing.AllocsPerRun(5, func() { free, err = tbl.freePages(tx) }); n > 300 {
-			t.Errorf("%v allocations for %d pages", n, len(free))
+			t.Errorf("%v allocations for %d pages, want at most 300", n, len(free))
 		}
 		listed := 0
 		for id, is := range free {
 			p, _ := tx.Page(id)
 			if is != (p == nil || p.Type == "free") {
-				t.Errorf("page %d is %+v, and taken for free: %v", id, p, is)
+				t.Errorf("page %d is %+v, but freePages reports free: %v", id, p, is)
 			}
 			if is && p != nil {
 				listed++

@@ -63,6 +63,6 @@ func TestScan(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := scan(); !errors.Is(err, ErrClosed) {
-		t.Errorf("scan of a closed table: %v", err)
+		t.Errorf("scan of a closed table: %v, want ErrClosed", err)
 	}
 }

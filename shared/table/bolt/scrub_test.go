@@ -17,7 +17,7 @@ import (
 	"blindpost/shared/table"
 )
 
-// marker is in every secret of these tests, marker and a number in one of them.
+// marker is the prefix of every secret in these tests. A number follows it.
 const marker = "SECRET-"
 
 func secret(n, size int) table.Attrs {
@@ -59,8 +59,8 @@ func wantSecrets(t testing.TB, path, when string, want ...int) {
 	}
 }
 
-// What was deleted, replaced or swept is nowhere in the file after a scrub, and after a
-// close; what is there stays. Values are small and large, of a page and of many.
+// After Scrub or Close, no deleted, replaced or swept value remains anywhere in the file, and live
+// values do. The values range from a few bytes to several pages.
 func TestDeletedIsNotInTheFile(t *testing.T) {
 	now := time.Unix(1_000_000, 0)
 	path := filepath.Join(t.TempDir(), "t.db")
@@ -82,7 +82,7 @@ func TestDeletedIsNotInTheFile(t *testing.T) {
 	}
 	now = now.Add(2 * time.Hour)
 	if n, err := tbl.Sweep(ctx, now, 50); n != 200 || err != nil {
-		t.Fatal(n, err)
+		t.Fatalf("Sweep = %d, %v, want 200", n, err)
 	}
 	for i := range 600 {
 		switch i % 3 {
@@ -117,7 +117,7 @@ func TestDeletedIsNotInTheFile(t *testing.T) {
 	tbl = openWith(t, path, o)
 	verify(t, tbl)
 	if it, err := tbl.Get(ctx, key(4)); err != nil || it.Attrs["n"].Num() != 1004 {
-		t.Error(it, err)
+		t.Errorf("Get = %v, %v, want n = 1004", it, err)
 	}
 	closeTable(t, tbl)
 }
@@ -131,8 +131,8 @@ func (d *database) last(t testing.TB) (id int) {
 	return id
 }
 
-// A file whose newer page of state is damaged has the older state. A scrub leaves
-// everything of it in its place.
+// If the newer meta page is damaged, bbolt falls back to the older one. Scrub must preserve every
+// page that the older one uses.
 func TestScrubSparesTheOlderState(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "t.db")
 	tbl := openWith(t, path, Options{})
@@ -145,7 +145,8 @@ func TestScrubSparesTheOlderState(t *testing.T) {
 	if err := tbl.Scrub(ctx); err != nil {
 		t.Fatal(err)
 	}
-	last, page := tbl.db.last(t), tbl.db.Info().PageSize
+	last := tbl.db.last(t)
+	page := tbl.db.Info().PageSize
 	content, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -158,18 +159,18 @@ func TestScrubSparesTheOlderState(t *testing.T) {
 	tbl = openWith(t, path, Options{})
 	verify(t, tbl)
 	for i := range 200 {
-		if it, err := tbl.Get(ctx, key(i)); i >= 100 && (err != nil || it.Attrs["n"].Num() != int64(i)) || i < 100 && !errors.Is(err, table.ErrNotFound) {
-			t.Fatalf("item %d: %v %v", i, it, err)
+		if it, err := tbl.Get(ctx, key(i)); (i >= 100 && (err != nil || it.Attrs["n"].Num() != int64(i))) || (i < 100 && !errors.Is(err, table.ErrNotFound)) {
+			t.Fatalf("Get(%d) = %v, %v, want only the items from 100 on", i, it, err)
 		}
 	}
 	closeTable(t, tbl)
 }
 
-// A reader that has begun before the scrub sees what it saw: the scrub waits for it.
+// Scrub waits for a reader that began before it, so that the reader's snapshot stays intact.
 func TestScrubWaitsForReaders(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "t.db")
 	tbl := openWith(t, path, Options{})
-	for _, action := range []table.Action{table.Put, table.Delete} { // room: a file that grows waits for readers
+	for _, action := range []table.Action{table.Put, table.Delete} { // grow the file now, because growing waits for readers
 		for i := range 5 {
 			op := table.Op{Action: action, Key: key(100 + i)}
 			if action == table.Put {
@@ -196,7 +197,7 @@ func TestScrubWaitsForReaders(t *testing.T) {
 	case <-time.After(50 * time.Millisecond):
 	}
 	if n := tx.Bucket(bucketItems).Stats().KeyN; n != 50 {
-		t.Errorf("the reader sees %d items", n)
+		t.Errorf("the reader sees %d items, want 50", n)
 	}
 	if err := tx.Bucket(bucketItems).ForEach(func(_, v []byte) error {
 		if !bytes.Contains(v, []byte(marker)) {
@@ -227,7 +228,8 @@ func TestFileShrinksInUse(t *testing.T) {
 	for i := 10; i < 400; i++ {
 		mustWrite(t, tbl, table.Op{Action: table.Delete, Key: key(i)})
 	}
-	stop, ended := make(chan struct{}), make(chan error, 2)
+	stop := make(chan struct{})
+	ended := make(chan error, 2)
 	work := func(do func(n int) error) {
 		for n := 0; ; n++ {
 			select {
@@ -260,10 +262,10 @@ func TestFileShrinksInUse(t *testing.T) {
 		}
 	}
 	if info, err := os.Stat(path); err != nil || info.Size() > 4<<20 {
-		t.Errorf("the file has %d bytes, %v", info.Size(), err)
+		t.Errorf("the file has %d bytes, %v, want at most 4 MiB", info.Size(), err)
 	}
 	if _, err := Open(path, Options{LockTimeout: 10 * time.Millisecond}); err == nil {
-		t.Error("a second process opens it")
+		t.Error("a second Open succeeded, want the file locked")
 	}
 	if err := tbl.Scrub(ctx); err != nil {
 		t.Fatal(err)
@@ -296,7 +298,7 @@ func fileThatWasReplaced(t *testing.T) {
 	}
 	closeTable(t, tbl)
 	if err := <-opened; err == nil || !strings.Contains(err.Error(), "another process is using it") {
-		t.Errorf("the second process: %v", err)
+		t.Errorf("the second process: Open = %v, want an error that says the file is in use", err)
 	}
 }
 
@@ -318,8 +320,8 @@ func scrubChild(path string) error {
 			}
 		}
 	}()
-	// The last 20 are kept; now and then all that came before are large, so that the file
-	// is worth shrinking.
+	// The last 20 items are kept. Now and then a few are large, so that the file is worth shrinking
+	// after their deletion.
 	for n := it.Attrs["n"].Num(); ; n++ {
 		size := 300
 		if n%200 < 3 {
@@ -368,7 +370,7 @@ func TestKilledWhileScrubbing(t *testing.T) {
 		for c.lines.Scan() {
 			readAck(t, c.lines.Text(), acked)
 		}
-		_ = c.cmd.Wait() // it was killed, of course
+		_ = c.cmd.Wait() // fails, because the child was killed
 		if c.stderr.Len() > 0 {
 			t.Fatalf("the child failed: %s", c.stderr.String())
 		}

@@ -49,15 +49,15 @@ func TestFileShrinks(t *testing.T) {
 	}
 	large := size()
 	if large < 400*60<<10 {
-		t.Fatalf("the file has %d bytes", large)
+		t.Fatalf("the file has %d bytes, want at least the size of its items", large)
 	}
-	tab = open() // it is full: nothing is done
+	tab = open() // the file is full, so Open does not shrink it
 	if size() != large {
 		t.Errorf("a full file of %d bytes has %d now", large, size())
 	}
 	now = now.Add(2 * time.Hour)
 	if n, err := tab.Sweep(t.Context(), now, 1000); n != 396 || err != nil {
-		t.Fatal(n, err)
+		t.Fatalf("Sweep = %d, %v, want 396", n, err)
 	}
 	var before []table.Item
 	for i := range 4 {
@@ -75,23 +75,23 @@ func TestFileShrinks(t *testing.T) {
 	}
 	tab = open()
 	if small := size(); small > 1<<20 {
-		t.Errorf("the file of %d bytes has %d now", large, small)
+		t.Errorf("the file of %d bytes has %d now, want at most 1 MiB", large, small)
 	}
 	if left, _ := filepath.Glob(path + ".*"); len(left) > 0 {
-		t.Errorf("%v is left", left)
+		t.Errorf("temporary files left: %v", left)
 	}
 	for i, was := range before {
 		if it, err := tab.Get(t.Context(), key(i*100)); err != nil || !reflect.DeepEqual(it, was) {
-			t.Errorf("item %d: %v", i, err)
+			t.Errorf("item %d: Get = %v, want the item unchanged", i, err)
 		}
 	}
 	// It is the same table: it takes writes, is locked, knows what expires, and opens again.
 	if _, err := Open(path, Options{LockTimeout: 10 * time.Millisecond}); err == nil {
-		t.Error("a second process opens it")
+		t.Error("a second Open succeeded, want the file locked")
 	}
 	now = now.Add(200 * time.Hour)
 	if n, err := tab.Sweep(t.Context(), now, 1000); n != 4 || err != nil {
-		t.Errorf("%d have expired, %v", n, err)
+		t.Errorf("Sweep = %d, %v, want 4", n, err)
 	}
 	if _, err := tab.Write(t.Context(), table.Op{Action: table.Put, Key: key(1), Set: table.Attrs{"v": table.Number(7)}}); err != nil {
 		t.Error(err)
@@ -101,7 +101,7 @@ func TestFileShrinks(t *testing.T) {
 	}
 	tab = open()
 	if it, err := tab.Get(t.Context(), key(1)); err != nil || it.Attrs["v"].Num() != 7 {
-		t.Errorf("after another start: %v, %v", it, err)
+		t.Errorf("Get after reopening = %v, %v, want v = 7", it, err)
 	}
 	if err := tab.Close(t.Context()); err != nil {
 		t.Fatal(err)

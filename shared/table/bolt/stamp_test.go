@@ -4,7 +4,8 @@ import "testing"
 
 // Readers of the file may see a commit before its keys are settled.
 func TestNoStampIsCurrentDuringACommit(t *testing.T) {
-	c, k := newCache(1<<20), []byte("k")
+	c := newCache(1 << 20)
+	k := []byte("k")
 	before := c.stamp(k)
 	if !before.Current() {
 		t.Fatal("a new stamp is not current")

@@ -37,8 +37,8 @@ func TestSweep(t *testing.T) {
 		mustWrite(t, tbl, at(i, 50-i)) // 49 expires first
 	}
 	mustWrite(t, tbl, put(50))
-	// Item 45 was to expire in 5 s. It is moved away, 46 is kept forever, 47 is
-	// replaced, 48 deleted; 44 comes sooner.
+	// Item 45 was to expire in 5 s, and is postponed. 46 is kept forever, 47 is replaced, 48 is
+	// deleted, and 44 expires sooner.
 	mustWrite(t, tbl, table.Op{Action: table.Update, Key: key(45), Expires: now.Add(time.Hour)})
 	mustWrite(t, tbl, table.Op{Action: table.Update, Key: key(46), KeepForever: true})
 	mustWrite(t, tbl, put(47))
@@ -46,7 +46,7 @@ func TestSweep(t *testing.T) {
 	mustWrite(t, tbl, at(44, 1))
 	verify(t, tbl)
 	if n := stored(t, tbl); n != 50 {
-		t.Fatalf("%d items", n)
+		t.Fatalf("%d items are stored, want 50", n)
 	}
 
 	sweep := func(now time.Time, limit, want, left int) {
@@ -61,14 +61,14 @@ func TestSweep(t *testing.T) {
 		verify(t, tbl)
 	}
 	start := now
-	sweep(now.Add(time.Hour), 10, 0, 50) // the table's clock has not come there
+	sweep(now.Add(time.Hour), 10, 0, 50) // nothing has expired by the table's clock
 	now = start.Add(5*time.Second - 1)
 	for _, i := range []int{44, 49} { // absent, whether swept or not
 		if _, err := tbl.Get(ctx, key(i)); !errors.Is(err, table.ErrNotFound) {
-			t.Errorf("item %d: %v", i, err)
+			t.Errorf("item %d: Get = %v, want ErrNotFound", i, err)
 		}
 	}
-	sweep(start, 10, 0, 50) // nor has the given one
+	sweep(start, 10, 0, 50) // nothing has expired by the given time
 	sweep(now, 10, 2, 48)   // 44 and 49
 	now = start.Add(10 * time.Second)
 	before := tbl.commits.Load()
@@ -86,13 +86,13 @@ func TestSweep(t *testing.T) {
 	ended, cancel := context.WithCancel(ctx)
 	cancel()
 	if _, err := tbl.Sweep(ended, now, 1); !errors.Is(err, context.Canceled) {
-		t.Errorf("with an ended context: %v", err)
+		t.Errorf("with an ended context: Sweep = %v, want Canceled", err)
 	}
 }
 
-// A sweep in the same batch as the write that saves an item comes after it.
+// A sweep sees an earlier write of the same batch that renews an item.
 func TestSweepSeesTheBatch(t *testing.T) {
-	story(t, func(t *testing.T, tbl *Table, g gate, later func(func() error) *outcome) {
+	withGatedCommits(t, func(t *testing.T, tbl *Table, g gate, later func(func() error) *outcome) {
 		op := put(0)
 		op.Expires = time.Now().Add(time.Minute)
 		expiring := later(func() error { _, err := tbl.Write(ctx, op); return err })
@@ -107,7 +107,7 @@ func TestSweepSeesTheBatch(t *testing.T) {
 		swept := later(func() error {
 			n, err := tbl.Sweep(ctx, time.Now(), 10)
 			if n != 0 {
-				t.Errorf("swept %d", n)
+				t.Errorf("Sweep = %d, want 0", n)
 			}
 			return err
 		})
@@ -121,8 +121,7 @@ func TestSweepSeesTheBatch(t *testing.T) {
 	})
 }
 
-// An entry of the index that is not true, which only a bug could leave, costs
-// no item and does not stay.
+// A wrong entry in the expiry index, which only a bug could leave, is removed without deleting any item.
 func TestSweepDistrustsTheIndex(t *testing.T) {
 	tbl := temporary(t, Options{})
 	mustWrite(t, tbl, put(1))

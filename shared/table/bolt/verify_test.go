@@ -26,12 +26,12 @@ func TestVisit(t *testing.T) {
 			})
 		}
 		if err := visit(); !errors.Is(err, ErrInUse) {
-			t.Errorf("while the table is open: %v", err)
+			t.Errorf("while the table is open: Visit = %v, want ErrInUse", err)
 		}
 		closeTable(t, tbl)
 		before, _ := os.ReadFile(tbl.path)
 		if err := visit(); err != nil || !slices.Equal(seen, []table.Key{key(0), key(2)}) {
-			t.Errorf("visited %v: %v", seen, err)
+			t.Errorf("visited %v: %v, want items 0 and 2", seen, err)
 		}
 		if after, err := os.ReadFile(tbl.path); err != nil || !bytes.Equal(before, after) {
 			t.Errorf("the file has changed: %v", err)

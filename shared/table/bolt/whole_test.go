@@ -18,8 +18,8 @@ const cutEnv = "BLINDPOST_TEST_CUT_FILE"
 // testPage is the size of a page in a file that Open makes.
 var testPage = int64(os.Getpagesize())
 
-// A file that was cut anywhere is an error with a sentence, in a process that lives. What bbolt
-// does with such a file ends the process, so it is opened in a child.
+// Opening a truncated file gives a clear error. bbolt by itself would crash the process, so the
+// file is opened in a child.
 func TestFileThatWasCut(t *testing.T) {
 	if path := os.Getenv(cutEnv); path != "" {
 		tab, err := Open(path, Options{})
@@ -43,18 +43,18 @@ func TestFileThatWasCut(t *testing.T) {
 			continue
 		}
 		_, said, _ := strings.Cut(string(out), "opened: ")
-		if fine := strings.HasPrefix(said, "<nil>"); fine != (size >= need) || !fine && !strings.Contains(said, "put a backup in its place") {
-			t.Errorf("%d bytes of %d: %.300s", size, need, said)
+		if fine := strings.HasPrefix(said, "<nil>"); fine != (size >= need) || (!fine && !strings.Contains(said, "put a backup in its place")) {
+			t.Errorf("Open with %d of %d bytes: %.300s, want an error with advice only if bytes are missing", size, need, said)
 		}
 	}
-	// One damaged state is what a crash may leave.
+	// A crash may leave one damaged meta page.
 	copy(whole[pageHeader+20:], "damaged")
 	if _, err := currentMeta(strings.NewReader(string(whole))); err != nil {
-		t.Errorf("with one state: %v", err)
+		t.Errorf("currentMeta with one intact meta page = %v, want nil", err)
 	}
 	copy(whole[testPage+pageHeader+20:], "damaged")
 	if _, err := currentMeta(strings.NewReader(string(whole))); !errors.Is(err, errNoMeta) {
-		t.Errorf("with none: %v", err)
+		t.Errorf("currentMeta with no intact meta page = %v, want errNoMeta", err)
 	}
 }
 
@@ -72,14 +72,14 @@ func TestFileWithHoles(t *testing.T) {
 			_, verified := Verify(path)
 			for _, err := range []error{opened, verified} {
 				if err == nil || !strings.Contains(err.Error(), advice) {
-					t.Errorf("%#x from byte %d on: %v", filler, from, err)
+					t.Errorf("%#x from byte %d on: %v, want an error with advice", filler, from, err)
 				}
 			}
 		}
 	}
 }
 
-// fileOfItems is a database, and how many of its bytes are in use.
+// fileOfItems returns the contents of a database file, and the number of bytes in use.
 func fileOfItems(t *testing.T) ([]byte, int64) {
 	path := filepath.Join(t.TempDir(), "whole.db")
 	tab, err := Open(path, Options{})
