@@ -23,9 +23,9 @@ import (
 	"blindpost/shared/table"
 )
 
-// These tests are about what the SDK makes of the answers on the wire.
+// These tests use the real SDK client, to check how it interprets HTTP responses.
 
-// wire is an endpoint that answers with what a test tells it to.
+// wire is an HTTP endpoint with scripted responses.
 type wire struct {
 	mu       sync.Mutex
 	answers  []wireAnswer
@@ -133,7 +133,7 @@ func TestReadWithoutAnAnswerIsSentAgain(t *testing.T) {
 	tbl, w := wired(t, wireAnswer{}, fault(500, "InternalServerError", ""), wireAnswer{200, `{"Item":{"pk":{"S":"p"},"sk":{"S":"s"},"b":{"B":""},"n":{"N":"-5"}}}`})
 	it, err := tbl.Get(t.Context(), key("s"))
 	if err != nil || len(it.Attrs) != 2 || it.Attrs["b"].Kind() != table.KindBytes || it.Attrs["n"].Num() != -5 {
-		t.Errorf("item %v, %v", it, err)
+		t.Errorf("Get = %v, %v, want empty bytes in b and n = -5", it, err)
 	}
 	w.want(t, "GetItem GetItem GetItem")
 }
@@ -171,15 +171,15 @@ func TestCancelledOnTheWire(t *testing.T) {
 	_, err := tbl.Write(ctx, addOne)
 	wantError(t, err, ErrUncertain)
 	if !errors.Is(err, context.Canceled) {
-		t.Errorf("error %v does not tell why", err)
+		t.Errorf("Write = %v, want it to wrap Canceled", err)
 	}
 
 	_, err = tbl.Write(ctx, addOne) // not even sent
 	wantError(t, err, context.Canceled)
 }
 
-// early is an HTTP client that answers before it has looked whether the body of the
-// request goes on, as net/http may on a busy machine.
+// early is an HTTP client that responds before it has read the request body to EOF, as net/http may
+// on a busy machine.
 type early struct {
 	body io.ReadCloser
 }
@@ -208,11 +208,11 @@ func wireItem(t *testing.T, m attributes) string {
 	t.Helper()
 	item := map[string]map[string]string{}
 	for name, v := range m {
-		kind := map[byte]string{'"': "S", '0': "B"}[spellValue(v)[0]]
+		kind := map[byte]string{'"': "S", '0': "B"}[renderValue(v)[0]]
 		if kind == "" {
 			kind = "N"
 		}
-		item[name] = map[string]string{kind: strings.Trim(spellValue(v), `"`)}
+		item[name] = map[string]string{kind: strings.Trim(renderValue(v), `"`)}
 	}
 	b, err := json.Marshal(item)
 	if err != nil {
@@ -256,8 +256,7 @@ func TestCancellationsOnTheWire(t *testing.T) {
 	}
 }
 
-// The table counts on the client's options being per call: a client with many
-// retries of its own does not use them.
+// The table turns off the SDK's retries for each call, even if the client is configured with many.
 func TestClientWithRetriesOfItsOwn(t *testing.T) {
 	w := &wire{answers: []wireAnswer{fault(500, "InternalServerError", "")}}
 	server := httptest.NewServer(w)

@@ -24,30 +24,29 @@ const suiteChecks = 100
 
 func TestConformance(t *testing.T) {
 	tabletest.Run(t, func(t *testing.T, now func() time.Time) table.Table {
-		return New(standin, Options{Table: freshTable(t), Now: now})
+		return New(emulator, Options{Table: freshTable(t), Now: now})
 	}, tabletest.Checks(suiteChecks))
 }
 
-// The suite again, with the troubles of a real DynamoDB: it must not be able to
-// tell the difference.
+// The suite must also pass with the transient failures of a real DynamoDB.
 func TestConformanceInTrouble(t *testing.T) {
 	seed := seeds.First(t)
-	troubles := &troubled{API: standin, rand: rand.New(rand.NewPCG(seed, 0))}
+	flaky := &flakyDB{API: emulator, rand: rand.New(rand.NewPCG(seed, 0))}
 	tabletest.Run(t, func(t *testing.T, now func() time.Time) table.Table {
 		// Small random numbers make short pauses.
-		return New(troubles, Options{Table: freshTable(t), Now: now, Rand: func() uint64 { return rand.Uint64() >> 4 }})
+		return New(flaky, Options{Table: freshTable(t), Now: now, Rand: func() uint64 { return rand.Uint64() >> 4 }})
 	}, tabletest.Checks(suiteChecks/4))
 	t.Logf("refused %d, unreachable %d, lost reads %d, lost transactions %d, of which done %d",
-		troubles.refused, troubles.unreachable, troubles.reads, troubles.transactions, troubles.done)
-	if troubles.refused < 100 || troubles.unreachable < 100 || troubles.reads < 100 || troubles.transactions < 100 || troubles.done < 10 {
-		t.Error("there was too little trouble to prove anything")
+		flaky.refused, flaky.unreachable, flaky.reads, flaky.transactions, flaky.done)
+	if flaky.refused < 100 || flaky.unreachable < 100 || flaky.reads < 100 || flaky.transactions < 100 || flaky.done < 10 {
+		t.Error("too few faults were injected for a meaningful test")
 	}
 }
 
-// troubled is a DynamoDB that refuses one request in twenty, cannot be reached for
-// another, and loses the answers to a few more, as far as the table can make up
-// for that: not that to a single write.
-type troubled struct {
+// flakyDB is a DynamoDB that refuses one request in twenty, is unreachable for another, and loses a
+// few responses. It never loses the response to a single write, because the table cannot recover
+// from that.
+type flakyDB struct {
 	API
 
 	mu                                              sync.Mutex
@@ -55,18 +54,18 @@ type troubled struct {
 	refused, unreachable, reads, transactions, done int
 }
 
-// fate is what happens to a request.
-type fate int
+// faultKind is the fault that is injected into a request.
+type faultKind int
 
 const (
-	passes fate = iota
+	passes faultKind = iota
 	refuses
 	cannotBeReached
 	losesRequest
 	losesAnswer
 )
 
-func (c *troubled) fate() fate {
+func (c *flakyDB) nextFault() faultKind {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch c.rand.IntN(40) {
@@ -85,13 +84,13 @@ func (c *troubled) fate() fate {
 }
 
 // pick chooses one of several errors.
-func (c *troubled) pick(errs ...error) error {
+func (c *flakyDB) pick(errs ...error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return errs[c.rand.IntN(len(errs))]
 }
 
-func (c *troubled) lose(counts ...*int) error {
+func (c *flakyDB) lose(counts ...*int) error {
 	c.mu.Lock()
 	for _, n := range counts {
 		*n++
@@ -100,56 +99,56 @@ func (c *troubled) lose(counts ...*int) error {
 	return c.pick(lost(), failure(500, &types.InternalServerError{}), code(503, "ServiceUnavailable"))
 }
 
-// single is the trouble of a request for one item; nil if there is none.
-func (c *troubled) single(reads bool) error {
-	switch fate := c.fate(); {
-	case fate == refuses:
+// single returns the error to inject into a request outside a transaction, or nil.
+func (c *flakyDB) single(reads bool) error {
+	switch kind := c.nextFault(); {
+	case kind == refuses:
 		return c.pick(code(400, "ThrottlingException"), failure(400, &types.ProvisionedThroughputExceededException{}), failure(400, &types.TransactionConflictException{}))
-	case fate == cannotBeReached:
+	case kind == cannotBeReached:
 		return unreachable()
-	case fate != passes && reads:
+	case kind != passes && reads:
 		return c.lose(&c.reads)
 	}
 	return nil
 }
 
-func (c *troubled) GetItem(ctx context.Context, in *dynamodb.GetItemInput, o ...func(*dynamodb.Options)) (*dynamodb.GetItemOutput, error) {
+func (c *flakyDB) GetItem(ctx context.Context, in *dynamodb.GetItemInput, o ...func(*dynamodb.Options)) (*dynamodb.GetItemOutput, error) {
 	if err := c.single(true); err != nil {
 		return nil, err
 	}
 	return c.API.GetItem(ctx, in, o...)
 }
 
-func (c *troubled) Query(ctx context.Context, in *dynamodb.QueryInput, o ...func(*dynamodb.Options)) (*dynamodb.QueryOutput, error) {
+func (c *flakyDB) Query(ctx context.Context, in *dynamodb.QueryInput, o ...func(*dynamodb.Options)) (*dynamodb.QueryOutput, error) {
 	if err := c.single(true); err != nil {
 		return nil, err
 	}
 	return c.API.Query(ctx, in, o...)
 }
 
-func (c *troubled) PutItem(ctx context.Context, in *dynamodb.PutItemInput, o ...func(*dynamodb.Options)) (*dynamodb.PutItemOutput, error) {
+func (c *flakyDB) PutItem(ctx context.Context, in *dynamodb.PutItemInput, o ...func(*dynamodb.Options)) (*dynamodb.PutItemOutput, error) {
 	if err := c.single(false); err != nil {
 		return nil, err
 	}
 	return c.API.PutItem(ctx, in, o...)
 }
 
-func (c *troubled) UpdateItem(ctx context.Context, in *dynamodb.UpdateItemInput, o ...func(*dynamodb.Options)) (*dynamodb.UpdateItemOutput, error) {
+func (c *flakyDB) UpdateItem(ctx context.Context, in *dynamodb.UpdateItemInput, o ...func(*dynamodb.Options)) (*dynamodb.UpdateItemOutput, error) {
 	if err := c.single(false); err != nil {
 		return nil, err
 	}
 	return c.API.UpdateItem(ctx, in, o...)
 }
 
-func (c *troubled) DeleteItem(ctx context.Context, in *dynamodb.DeleteItemInput, o ...func(*dynamodb.Options)) (*dynamodb.DeleteItemOutput, error) {
+func (c *flakyDB) DeleteItem(ctx context.Context, in *dynamodb.DeleteItemInput, o ...func(*dynamodb.Options)) (*dynamodb.DeleteItemOutput, error) {
 	if err := c.single(false); err != nil {
 		return nil, err
 	}
 	return c.API.DeleteItem(ctx, in, o...)
 }
 
-func (c *troubled) TransactWriteItems(ctx context.Context, in *dynamodb.TransactWriteItemsInput, o ...func(*dynamodb.Options)) (*dynamodb.TransactWriteItemsOutput, error) {
-	switch c.fate() {
+func (c *flakyDB) TransactWriteItems(ctx context.Context, in *dynamodb.TransactWriteItemsInput, o ...func(*dynamodb.Options)) (*dynamodb.TransactWriteItemsOutput, error) {
+	switch c.nextFault() {
 	case refuses:
 		reasons := make([]types.CancellationReason, len(in.TransactItems))
 		for i := range reasons {

@@ -19,20 +19,20 @@ import (
 	"blindpost/shared/table/dynamo/layout"
 )
 
-// till adds up what requests cost, by their name.
-type till struct {
+// capacityCounter sums the consumed capacity units by request name.
+type capacityCounter struct {
 	mu    sync.Mutex
 	units map[string]float64
 }
 
-func (c *till) ring(r Consumed) {
+func (c *capacityCounter) add(r Consumed) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.units[r.Request] += r.Units
 }
 
-// take returns what one kind of request has cost and empties the till.
-func (c *till) take(request string) float64 {
+// take returns the units of one kind of request and resets all counts.
+func (c *capacityCounter) take(request string) float64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	units := c.units[request]
@@ -40,19 +40,19 @@ func (c *till) take(request string) float64 {
 	return units
 }
 
-// requestOf is the request that an operation of a kind comes to.
+// requestOf maps a kind of operation to the name of its DynamoDB request.
 var requestOf = map[meter.Kind]string{meter.Get: "GetItem", meter.Query: "Query", meter.Put: "PutItem",
 	meter.Update: "UpdateItem", meter.Delete: "DeleteItem", meter.Transact: "TransactWriteItems"}
 
-// What the meter counts, from the items and AWS's rules, is what DynamoDB says that
-// it took, for each of many random operations that are done. (DynamoDB does not
-// say what one costs that is refused. For those there is meter's own test.)
+// For many random successful operations, the units that the meter computes from AWS's rules equal
+// those that DynamoDB reports. DynamoDB reports none for refused operations, which the meter's own
+// test covers.
 func TestMeterAgreesWithDynamoDB(t *testing.T) {
 	seed := seeds.First(t)
 	r := rand.New(rand.NewPCG(seed, 1))
-	cash := &till{units: map[string]float64{}}
+	consumed := &capacityCounter{units: map[string]float64{}}
 	now := time.Date(2040, 1, 1, 0, 0, 0, 0, time.UTC)
-	under := New(standin, Options{Table: freshTable(t), Now: func() time.Time { return now }, OnConsumed: cash.ring})
+	under := New(emulator, Options{Table: freshTable(t), Now: func() time.Time { return now }, OnConsumed: consumed.add})
 	tbl := meter.New(under)
 
 	attrs := func() table.Attrs {
@@ -95,7 +95,7 @@ func TestMeterAgreesWithDynamoDB(t *testing.T) {
 
 	for i := range 1500 {
 		before := tbl.Usage()
-		cash.take("")
+		consumed.take("")
 		var err error
 		switch r.IntN(6) {
 		case 0:
@@ -118,7 +118,7 @@ func TestMeterAgreesWithDynamoDB(t *testing.T) {
 				continue
 			}
 			request := requestOf[meter.Kind(kind)]
-			if got := cash.take(request); got != float64(c.Read+c.Write) || got == 0 {
+			if got := consumed.take(request); got != float64(c.Read+c.Write) || got == 0 {
 				t.Fatalf("operation %d: the meter counts %d read and %d write units for a %v, DynamoDB %v for %s", i, c.Read, c.Write, meter.Kind(kind), got, request)
 			}
 		}
@@ -127,11 +127,11 @@ func TestMeterAgreesWithDynamoDB(t *testing.T) {
 	t.Logf("%d operations, %d read units, %d write units", total.Calls, total.Read, total.Write)
 }
 
-// What an item weighs beside its content: pk, sk, ttl if it expires, and the marker
-// after an update that only removed something.
+// Besides its content an item stores pk, sk, ttl if it expires, and a marker after an update that
+// only removed something.
 func TestStoredItem(t *testing.T) {
 	name := freshTable(t)
-	tbl := New(standin, Options{Table: name})
+	tbl := New(emulator, Options{Table: name})
 	k := table.Key{Partition: "p", Sort: "s"}
 	for _, c := range []struct {
 		op   table.Op
@@ -145,11 +145,11 @@ func TestStoredItem(t *testing.T) {
 		if _, err := tbl.Write(context.Background(), c.op); err != nil {
 			t.Fatal(err)
 		}
-		out, err := standin.GetItem(context.Background(), &dynamodb.GetItemInput{TableName: &name, Key: encodeKey(k), ConsistentRead: aws.Bool(true)})
+		out, err := emulator.GetItem(context.Background(), &dynamodb.GetItemInput{TableName: &name, Key: encodeKey(k), ConsistentRead: aws.Bool(true)})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := spellItem(out.Item); got != c.want {
+		if got := renderItem(out.Item); got != c.want {
 			t.Errorf("stored is %s, want %s", got, c.want)
 		}
 	}
@@ -157,18 +157,18 @@ func TestStoredItem(t *testing.T) {
 
 func TestCreateTableTurnsOnTimeToLive(t *testing.T) {
 	name := freshTable(t)
-	ttl, err := standin.DescribeTimeToLive(context.Background(), &dynamodb.DescribeTimeToLiveInput{TableName: &name})
+	ttl, err := emulator.DescribeTimeToLive(context.Background(), &dynamodb.DescribeTimeToLiveInput{TableName: &name})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if got := aws.ToString(ttl.TimeToLiveDescription.AttributeName); got != layout.Expires {
-		t.Errorf("time to live is on %q", got)
+		t.Errorf("the TTL attribute is %q, want %q", got, layout.Expires)
 	}
-	desc, err := standin.DescribeTable(context.Background(), &dynamodb.DescribeTableInput{TableName: &name})
+	desc, err := emulator.DescribeTable(context.Background(), &dynamodb.DescribeTableInput{TableName: &name})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if b := desc.Table.BillingModeSummary; b == nil || b.BillingMode != "PAY_PER_REQUEST" {
-		t.Errorf("billing is %+v", b)
+		t.Errorf("billing is %+v, want PAY_PER_REQUEST", b)
 	}
 }

@@ -72,44 +72,44 @@ func TestUpdateOfAnExpiredItem(t *testing.T) {
 				wantError(t, err, c.want)
 				var failed *table.ConditionError
 				if errors.As(err, &failed) && failed.Op != 0 {
-					t.Errorf("operation %d failed", failed.Op)
+					t.Errorf("operation %d failed, want 0", failed.Op)
 				}
 				if (old.Attrs != nil) != c.old {
-					t.Errorf("old item %v", old)
+					t.Errorf("Write returned the old item %v, want one: %t", old, c.old)
 				}
-				wantSpelt(t, s, c.calls)
+				wantRequests(t, s, c.calls)
 			})
 		})
 	}
 }
 
-// wantSpelt compares what was asked for.
-func wantSpelt(t *testing.T, s *script, want []string) {
+// wantRequests checks the requests that were sent. An empty string matches any request.
+func wantRequests(t *testing.T, s *script, want []string) {
 	t.Helper()
 	if len(s.calls) != len(want) {
 		t.Fatalf("the requests were %q, want %d", s.names(), len(want))
 	}
 	for i, c := range s.calls {
-		if got := spellCall(t, c); want[i] != "" && got != want[i] {
+		if got := renderCall(t, c); want[i] != "" && got != want[i] {
 			t.Errorf("request %d asks\n  %s, want\n  %s", i, got, want[i])
 		}
 	}
 }
 
-// The first request after an item turned out to have expired follows at once;
-// what comes after that does not, so that no writer retries without a pause.
+// The first request after finding an item expired follows immediately. Later ones back off, so that
+// no writer retries in a tight loop.
 func TestReplacingIsOneTurnWithoutAPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begin := time.Now()
 		tbl, s := scripted(t, answer{err: refused(gone)}, answer{})
 		if _, err := tbl.Write(t.Context(), addOne); err != nil || time.Since(begin) != 0 {
-			t.Errorf("took %v, %v", time.Since(begin), err)
+			t.Errorf("Write took %v and returned %v, want no delay and nil", time.Since(begin), err)
 		}
 		tbl, _ = scripted(t, answer{err: refused(gone)})
 		_, err := tbl.Write(t.Context(), addOne) // neither request ever succeeds
 		wantError(t, err, table.ErrBusy)
 		if len(s.calls) > maxTries+1 {
-			t.Errorf("%d requests", len(s.calls))
+			t.Errorf("%d requests, want at most %d", len(s.calls), maxTries+1)
 		}
 	})
 }
@@ -118,7 +118,8 @@ func TestTransactionWithExpiredItems(t *testing.T) {
 	none := reason("None")
 	second := table.Op{Action: table.Put, Key: key("t"), Conds: []table.Cond{table.IfAbsent()}}
 	other := `put {pk="p" sk="t"} IF (attribute_not_exists(pk) OR ttl <= 1893553445)`
-	first, again := updated+"; "+other, replaced+"; "+other
+	first := updated + "; " + other
+	again := replaced + "; " + other
 	for _, c := range []struct {
 		name    string
 		answers []answer
@@ -150,7 +151,7 @@ func TestTransactionWithExpiredItems(t *testing.T) {
 				if errors.As(err, &failed) && failed.Op != c.failed {
 					t.Errorf("operation %d failed, want %d", failed.Op, c.failed)
 				}
-				wantSpelt(t, s, c.calls)
+				wantRequests(t, s, c.calls)
 			})
 		})
 	}
@@ -166,7 +167,7 @@ func TestReplacementThatIsTooLarge(t *testing.T) {
 	wantCalls(t, s, "UpdateItem")
 }
 
-// What expires while the answer is on its way is absent already.
+// An item that expires while the response is in transit counts as absent.
 func TestExpiryCountsWhenTheAnswerIsThere(t *testing.T) {
 	expires := start.Truncate(time.Second).Add(time.Second)
 	item := stored("s", table.Attrs{"n": table.Number(1)}, expires)
@@ -184,6 +185,6 @@ func TestExpiryCountsWhenTheAnswerIsThere(t *testing.T) {
 	tbl, _ = late(&dynamodb.QueryOutput{Items: []map[string]types.AttributeValue{item}})
 	page, err := tbl.Query(t.Context(), table.Query{Partition: "p"})
 	if err != nil || len(page.Items) != 0 || page.More {
-		t.Errorf("page %v, %v", page, err)
+		t.Errorf("Query = %v, %v, want an empty last page", page, err)
 	}
 }

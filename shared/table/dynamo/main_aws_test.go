@@ -9,7 +9,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	stop, err := startStandin()
+	stop, err := startEmulator()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)

@@ -49,14 +49,14 @@ func TestKeyConditions(t *testing.T) {
 			tbl, s := scripted(t, answer{})
 			page, err := tbl.Query(t.Context(), c.q)
 			if err != nil || page.Items == nil || len(page.Items) != 0 || page.More || page.Next != "" {
-				t.Fatalf("page %+v, %v", page, err)
+				t.Fatalf("Query = %+v, %v, want an empty last page", page, err)
 			}
 			if c.want == "" {
 				wantCalls(t, s, "")
 				return
 			}
 			in := s.calls[0].in.(*dynamodb.QueryInput)
-			if got := spell(t, in.ExpressionAttributeNames, in.ExpressionAttributeValues, in.KeyConditionExpression); got != c.want {
+			if got := render(t, in.ExpressionAttributeNames, in.ExpressionAttributeValues, in.KeyConditionExpression); got != c.want {
 				t.Errorf("asks for\n  %s, want\n  %s", got, c.want)
 			}
 		})
@@ -86,7 +86,7 @@ func selects(t *rapid.T, in *dynamodb.QueryInput, sort string) bool {
 		}
 		return sort >= low && sort <= high
 	}
-	t.Fatalf("condition %q", condition)
+	t.Fatalf("unknown key condition %q", condition)
 	return false
 }
 
@@ -125,7 +125,7 @@ func TestQueriesReadWhatTheyShouldAndHardlyMore(t *testing.T) {
 			}
 		}
 		if len(read.Items) > len(want)+1 {
-			rt.Fatalf("reads %d items for %d", len(read.Items), len(want))
+			rt.Fatalf("reads %d items for %d, want at most one extra", len(read.Items), len(want))
 		}
 		s.answers[0].out = read
 		page, err := tbl.Query(t.Context(), q)
@@ -153,12 +153,12 @@ func TestFollowing(t *testing.T) {
 		end := prefixEnd(prefix)
 		if end == "" {
 			if strings.Trim(prefix, "\U0010ffff") != "" {
-				t.Fatalf("nothing follows %q", prefix)
+				t.Fatalf("prefixEnd(%q) is empty, want a bound", prefix)
 			}
 			return
 		}
 		if !utf8.ValidString(end) || len(end) > table.MaxKey {
-			t.Fatalf("%q follows, which cannot be sent", end)
+			t.Fatalf("prefixEnd = %q, want valid UTF-8 within MaxKey", end)
 		}
 		if key := prefix + "\U0010ffff\U0010ffff"; key >= end {
 			t.Fatalf("%q does not follow all of prefix %q", end, prefix)
@@ -166,8 +166,8 @@ func TestFollowing(t *testing.T) {
 	})
 }
 
-// page makes an answer of DynamoDB: live items in lower case, expired ones in upper
-// case, and where it stopped reading.
+// pageOf builds a Query response that ends at the key last. Lower-case keys are live items, and
+// upper-case keys are expired ones.
 func pageOf(last string, sorts ...string) *dynamodb.QueryOutput {
 	out := &dynamodb.QueryOutput{}
 	for _, sort := range sorts {
@@ -219,7 +219,7 @@ func TestPages(t *testing.T) {
 	}
 }
 
-// A Next that does not lead on would have the reader go round for ever.
+// A Next that does not advance would make the caller loop for ever.
 func TestPageThatDoesNotLeadOn(t *testing.T) {
 	for name, out := range map[string]*dynamodb.QueryOutput{
 		"same":   pageOf("b"),
@@ -228,8 +228,9 @@ func TestPageThatDoesNotLeadOn(t *testing.T) {
 	} {
 		tbl, _ := scripted(t, answer{out: out})
 		_, err := tbl.Query(t.Context(), table.Query{Partition: "p", After: "b"})
-		if wantError(t, err, errForeign); t.Failed() {
-			t.Fatal(name)
+		wantError(t, err, errForeign)
+		if t.Failed() {
+			t.Fatalf("in the case %q", name)
 		}
 	}
 }
@@ -242,7 +243,7 @@ func TestQueryLimit(t *testing.T) {
 		}
 		in := s.calls[0].in.(*dynamodb.QueryInput)
 		if got := in.Limit; (got == nil) != (want == 0) || (got != nil && *got != want) {
-			t.Errorf("limit %d is sent as %v", limit, got)
+			t.Errorf("limit %d is sent as %v, want %d (nil for 0)", limit, got, want)
 		}
 	}
 }

@@ -59,13 +59,13 @@ func TestRequests(t *testing.T) {
 			if _, err := tbl.Write(t.Context(), c.op); err != nil {
 				t.Fatal(err)
 			}
-			if got := spellCall(t, s.calls[0]); got != c.want {
+			if got := renderCall(t, s.calls[0]); got != c.want {
 				t.Errorf("write asks\n  %s, want\n  %s", got, c.want)
 			}
 			if err := tbl.Transact(t.Context(), []table.Op{c.op}); err != nil {
 				t.Fatal(err)
 			}
-			if got := spellCall(t, s.calls[1]); got != c.want {
+			if got := renderCall(t, s.calls[1]); got != c.want {
 				t.Errorf("a transaction of one operation asks\n  %s, want\n  %s", got, c.want)
 			}
 			other := table.Op{Action: table.Check, Key: key("o"), Conds: []table.Cond{table.IfExists()}}
@@ -73,11 +73,11 @@ func TestRequests(t *testing.T) {
 				t.Fatal(err)
 			}
 			want := `check {pk="p" sk="o"} IF attribute_exists(pk) AND ` + live + "; " + c.want
-			if got := spellCall(t, s.calls[2]); got != want {
+			if got := renderCall(t, s.calls[2]); got != want {
 				t.Errorf("a transaction asks\n  %s, want\n  %s", got, want)
 			}
 			if len(s.calls) != 3 {
-				t.Errorf("%s", s.names())
+				t.Errorf("the requests were %q, want 3", s.names())
 			}
 		})
 	}
@@ -96,8 +96,7 @@ func TestReadsAreStronglyConsistent(t *testing.T) {
 	}
 }
 
-// A transaction of one Check is a look at the item: one read unit, not two write
-// units.
+// A transaction of one Check is sent as GetItem, which costs one read unit instead of two write units.
 func TestSingleCheckIsARead(t *testing.T) {
 	check := table.Op{Action: table.Check, Key: key("s"), Conds: []table.Cond{table.IfEqual("a", table.Number(1))}}
 	for _, c := range []struct {
@@ -126,17 +125,17 @@ func TestSingleCheckIsARead(t *testing.T) {
 func TestNothingIsSentThatBreaksARule(t *testing.T) {
 	tbl, s := scripted(t, answer{})
 	if _, err := tbl.Get(t.Context(), table.Key{}); err == nil {
-		t.Error("get of an empty key")
+		t.Error("Get of an empty key succeeded, want an error")
 	}
 	if _, err := tbl.Query(t.Context(), table.Query{}); err == nil {
-		t.Error("query of no partition")
+		t.Error("Query without a partition succeeded, want an error")
 	}
 	if _, err := tbl.Write(t.Context(), table.Op{Action: table.Check, Key: key("s"), Conds: []table.Cond{table.IfExists()}}); err == nil {
-		t.Error("check outside of a transaction")
+		t.Error("Write of a Check succeeded, want an error")
 	}
 	twice := table.Op{Action: table.Put, Key: key("s")}
 	if err := tbl.Transact(t.Context(), []table.Op{twice, twice}); err == nil {
-		t.Error("transaction with a key twice")
+		t.Error("Transact with a duplicate key succeeded, want an error")
 	}
 	if err := tbl.Transact(t.Context(), nil); err != nil {
 		t.Error(err)
@@ -190,7 +189,7 @@ func TestConsumedIsReported(t *testing.T) {
 	tbl.Write(t.Context(), table.Op{Action: table.Put, Key: key("s")})
 	want := []Consumed{{"GetItem", 1}, {"Query", 2}, {"PutItem", 3}, {"UpdateItem", 4}, {"DeleteItem", 5}, {"TransactWriteItems", 6}, {"PutItem", 0}}
 	if len(got) != len(want) {
-		t.Fatalf("reported %v", got)
+		t.Fatalf("reported %v, want %v", got, want)
 	}
 	for i := range want {
 		if got[i] != want[i] {
@@ -198,11 +197,11 @@ func TestConsumedIsReported(t *testing.T) {
 		}
 	}
 	if c := s.calls[2].in.(*dynamodb.PutItemInput).ReturnConsumedCapacity; c != types.ReturnConsumedCapacityTotal {
-		t.Errorf("asked for %q", c)
+		t.Errorf("ReturnConsumedCapacity = %q, want TOTAL", c)
 	}
 	plainTable, plainScript := scripted(t, answer{})
 	plainTable.Write(t.Context(), table.Op{Action: table.Put, Key: key("s")})
 	if c := plainScript.calls[0].in.(*dynamodb.PutItemInput).ReturnConsumedCapacity; c != types.ReturnConsumedCapacityNone {
-		t.Errorf("asked for %q without anybody to tell", c)
+		t.Errorf("ReturnConsumedCapacity without OnConsumed = %q, want NONE", c)
 	}
 }

@@ -78,8 +78,8 @@ var kinds = []struct {
 	{"transact", func(ctx context.Context, tbl *Table) error { return tbl.Transact(ctx, twoPuts) }},
 }
 
-// everyError is what becomes of each error if it does not go away: how often it is
-// tried, and the error in the end, for reads, single writes and transactions.
+// everyError lists, for each persistent error, the number of attempts and the final error of reads,
+// single writes and transactions.
 var everyError = []struct {
 	name                  string
 	err                   error
@@ -133,18 +133,21 @@ func TestEveryError(t *testing.T) {
 		for _, kind := range kinds {
 			t.Run(c.name+", "+kind.name, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					tries, want := c.writes, c.write
+					tries := c.writes
+					want := c.write
 					switch kind.name {
 					case "get", "query":
-						tries, want = c.reads, c.read
+						tries = c.reads
+						want = c.read
 					case "transact":
-						tries, want = c.transs, c.trans
+						tries = c.transs
+						want = c.trans
 					}
 					tbl, s := scripted(t, answer{err: c.err})
 					begin := time.Now()
 					err := kind.do(t.Context(), tbl)
 					if err == nil {
-						t.Fatal("no error")
+						t.Fatal("the call succeeded, want an error")
 					}
 					wantError(t, err, want)
 					if strings.Contains(err.Error(), secret) {
@@ -154,7 +157,7 @@ func TestEveryError(t *testing.T) {
 						t.Errorf("tried %d times, want %d", len(s.calls), tries)
 					}
 					if took := time.Since(begin); took > 7*time.Second || (tries > 1) != (took > 0) {
-						t.Errorf("took %v", took)
+						t.Errorf("the call took %v, want at most 7s, and a pause only with retries", took)
 					}
 				})
 			})
@@ -162,8 +165,7 @@ func TestEveryError(t *testing.T) {
 	}
 }
 
-// The code of an error is told, and the error itself can be had, but not its
-// message.
+// The error text has the service's code but not its message. The original error can still be unwrapped.
 func TestErrorsOfTheServiceKeepTheirCode(t *testing.T) {
 	tbl, _ := scripted(t, answer{err: code(400, "AccessDeniedException")})
 	_, err := tbl.Get(t.Context(), key("s"))
@@ -214,15 +216,14 @@ func TestTroubleThatPasses(t *testing.T) {
 					wantError(t, err, table.ErrNotFound)
 				}
 				if len(s.calls) != 4 {
-					t.Errorf("the requests were %q", s.names())
+					t.Errorf("the requests were %q, want 4", s.names())
 				}
 			})
 		})
 	}
 }
 
-// With too little time left for the next pause, the answer comes now and not when
-// the time is up.
+// If the next pause would pass the deadline, the call fails immediately.
 func TestGivesUpBeforeTheDeadline(t *testing.T) {
 	for _, kind := range kinds {
 		t.Run(kind.name, func(t *testing.T) {
@@ -251,7 +252,7 @@ func TestCancelledInAPause(t *testing.T) {
 				err := kind.do(ctx, tbl)
 				wantError(t, err, context.Canceled)
 				if took := time.Since(begin); took != 100*time.Millisecond {
-					t.Errorf("returned after %v", took)
+					t.Errorf("returned after %v, want 100ms", took)
 				}
 				for _, c := range s.calls {
 					if c.at.Sub(begin) > 100*time.Millisecond {
@@ -275,7 +276,7 @@ func TestCancelledBefore(t *testing.T) {
 	}
 }
 
-// A write whose context ends under way may be done or not; a read is just over.
+// A write that is cancelled in flight has an uncertain outcome. A read is simply cancelled.
 func TestCancelledUnderWay(t *testing.T) {
 	for _, kind := range kinds {
 		t.Run(kind.name, func(t *testing.T) {
@@ -283,20 +284,20 @@ func TestCancelledUnderWay(t *testing.T) {
 			tbl, s := scripted(t, answer{do: cancel, err: &smithy.CanceledError{Err: context.Canceled}})
 			err := kind.do(ctx, tbl)
 			if !errors.Is(err, context.Canceled) || errors.Is(err, table.ErrBusy) {
-				t.Errorf("error %v", err)
+				t.Errorf("error %v, want Canceled and not ErrBusy", err)
 			}
 			if uncertain := kind.name != "get" && kind.name != "query"; errors.Is(err, ErrUncertain) != uncertain {
 				t.Errorf("error %v, uncertain should be %v", err, uncertain)
 			}
 			if len(s.calls) != 1 {
-				t.Errorf("the requests were %q", s.names())
+				t.Errorf("the requests were %q, want 1", s.names())
 			}
 		})
 	}
 }
 
-// tokens are those of the transactions that were sent, as letters: A for the
-// first, B for the next other one.
+// tokens returns the idempotency tokens of the sent transactions as letters: A for the first token,
+// B for the second distinct one, and so on.
 func (s *script) tokens() string {
 	letters := map[string]string{}
 	var list []string
@@ -309,11 +310,13 @@ func (s *script) tokens() string {
 	return strings.Join(list, "")
 }
 
-// While it is open whether a transaction was done, the same request is sent again
-// under the same token; once it is settled that it was not, the next is a new one.
+// While a transaction's outcome is unknown, the same request is resent with the same token. Once it
+// is known to have failed, the next attempt gets a new token.
 func TestTokens(t *testing.T) {
-	throttled, conflict := answer{err: code(400, "ThrottlingException")}, answer{err: canceled(reason("None"), reason("TransactionConflict"))}
-	open, progress := answer{err: lost()}, answer{err: failure(400, &types.TransactionInProgressException{})}
+	throttled := answer{err: code(400, "ThrottlingException")}
+	conflict := answer{err: canceled(reason("None"), reason("TransactionConflict"))}
+	open := answer{err: lost()}
+	progress := answer{err: failure(400, &types.TransactionInProgressException{})}
 	for _, c := range []struct {
 		name    string
 		answers []answer
@@ -341,7 +344,7 @@ func TestTokens(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				tbl, s := scripted(t, c.answers...)
-				// A clock that moves, so that a new request is seen to be one.
+				// The clock advances, so that a newly built request differs from a repeated one.
 				tbl.now = func() time.Time { return start.Add(time.Duration(len(s.calls)) * time.Second) }
 				ops := []table.Op{{Action: table.Update, Key: key("s"), Add: map[string]int64{"n": 1}}, putOp}
 				ops[1].Key = key("t")
@@ -356,7 +359,7 @@ func TestTokens(t *testing.T) {
 						}
 					}
 					if len(one.token) < 16 || len(one.token) > 36 {
-						t.Errorf("token of %d characters", len(one.token))
+						t.Errorf("token of %d characters, want 16 to 36", len(one.token))
 					}
 				}
 			})

@@ -20,8 +20,7 @@ import (
 	"blindpost/shared/table"
 )
 
-// script is a DynamoDB that answers what a test tells it to. The last answer is
-// repeated.
+// script is a mock DynamoDB with scripted responses. The last response is repeated.
 type script struct {
 	t       *testing.T
 	answers []answer
@@ -134,9 +133,9 @@ func stored(sort string, attrs table.Attrs, expires time.Time) attributes {
 
 var placeholder = regexp.MustCompile(`[#:][0-9]+`)
 
-// spell writes an expression with its names and values in their places. It fails
-// when they are not exactly those that the request has, as AWS would.
-func spell(t *testing.T, names map[string]string, values attributes, expressions ...*string) string {
+// render returns expressions with their placeholders filled in. Like AWS, it rejects undefined and
+// unused placeholders.
+func render(t *testing.T, names map[string]string, values attributes, expressions ...*string) string {
 	t.Helper()
 	used := map[string]bool{}
 	var parts []string
@@ -150,7 +149,7 @@ func spell(t *testing.T, names map[string]string, values attributes, expressions
 				return name
 			}
 			if v, ok := values[p]; ok {
-				return spellValue(v)
+				return renderValue(v)
 			}
 			t.Errorf("placeholder %s is not defined", p)
 			return p
@@ -167,7 +166,7 @@ func spell(t *testing.T, names map[string]string, values attributes, expressions
 	return strings.Join(parts, " IF ")
 }
 
-func spellValue(v types.AttributeValue) string {
+func renderValue(v types.AttributeValue) string {
 	switch v := v.(type) {
 	case *types.AttributeValueMemberS:
 		return `"` + v.Value + `"`
@@ -179,39 +178,39 @@ func spellValue(v types.AttributeValue) string {
 	return "?"
 }
 
-func spellItem(m attributes) string {
+func renderItem(m attributes) string {
 	var parts []string
 	for name, v := range m {
-		parts = append(parts, name+"="+spellValue(v))
+		parts = append(parts, name+"="+renderValue(v))
 	}
 	sort.Strings(parts)
 	return "{" + strings.Join(parts, " ") + "}"
 }
 
-// spellCall writes a single write or the parts of a transaction.
-func spellCall(t *testing.T, c call) string {
+// renderCall formats a single write or the operations of a transaction.
+func renderCall(t *testing.T, c call) string {
 	t.Helper()
 	switch in := c.in.(type) {
 	case *dynamodb.PutItemInput:
-		return "put " + spellItem(in.Item) + spellIf(t, in.ExpressionAttributeNames, in.ExpressionAttributeValues, in.ConditionExpression)
+		return "put " + renderItem(in.Item) + renderIf(t, in.ExpressionAttributeNames, in.ExpressionAttributeValues, in.ConditionExpression)
 	case *dynamodb.UpdateItemInput:
-		return "update " + spellItem(in.Key) + " " + spell(t, in.ExpressionAttributeNames, in.ExpressionAttributeValues, in.UpdateExpression, in.ConditionExpression)
+		return "update " + renderItem(in.Key) + " " + render(t, in.ExpressionAttributeNames, in.ExpressionAttributeValues, in.UpdateExpression, in.ConditionExpression)
 	case *dynamodb.DeleteItemInput:
-		return "delete " + spellItem(in.Key) + spellIf(t, in.ExpressionAttributeNames, in.ExpressionAttributeValues, in.ConditionExpression)
+		return "delete " + renderItem(in.Key) + renderIf(t, in.ExpressionAttributeNames, in.ExpressionAttributeValues, in.ConditionExpression)
 	case *dynamodb.TransactWriteItemsInput:
 		var parts []string
 		for _, it := range in.TransactItems {
 			switch {
 			case it.Put != nil:
-				parts = append(parts, "put "+spellItem(it.Put.Item)+spellIf(t, it.Put.ExpressionAttributeNames, it.Put.ExpressionAttributeValues, it.Put.ConditionExpression))
+				parts = append(parts, "put "+renderItem(it.Put.Item)+renderIf(t, it.Put.ExpressionAttributeNames, it.Put.ExpressionAttributeValues, it.Put.ConditionExpression))
 			case it.Update != nil:
-				parts = append(parts, "update "+spellItem(it.Update.Key)+" "+
-					spell(t, it.Update.ExpressionAttributeNames, it.Update.ExpressionAttributeValues, it.Update.UpdateExpression, it.Update.ConditionExpression))
+				parts = append(parts, "update "+renderItem(it.Update.Key)+" "+
+					render(t, it.Update.ExpressionAttributeNames, it.Update.ExpressionAttributeValues, it.Update.UpdateExpression, it.Update.ConditionExpression))
 			case it.Delete != nil:
-				parts = append(parts, "delete "+spellItem(it.Delete.Key)+spellIf(t, it.Delete.ExpressionAttributeNames, it.Delete.ExpressionAttributeValues, it.Delete.ConditionExpression))
+				parts = append(parts, "delete "+renderItem(it.Delete.Key)+renderIf(t, it.Delete.ExpressionAttributeNames, it.Delete.ExpressionAttributeValues, it.Delete.ConditionExpression))
 			case it.ConditionCheck != nil:
-				parts = append(parts, "check "+spellItem(it.ConditionCheck.Key)+
-					spellIf(t, it.ConditionCheck.ExpressionAttributeNames, it.ConditionCheck.ExpressionAttributeValues, it.ConditionCheck.ConditionExpression))
+				parts = append(parts, "check "+renderItem(it.ConditionCheck.Key)+
+					renderIf(t, it.ConditionCheck.ExpressionAttributeNames, it.ConditionCheck.ExpressionAttributeValues, it.ConditionCheck.ConditionExpression))
 			}
 		}
 		return strings.Join(parts, "; ")
@@ -219,7 +218,7 @@ func spellCall(t *testing.T, c call) string {
 	return c.name
 }
 
-func spellIf(t *testing.T, names map[string]string, values attributes, condition *string) string {
+func renderIf(t *testing.T, names map[string]string, values attributes, condition *string) string {
 	t.Helper()
 	if condition == nil {
 		if names != nil || values != nil {
@@ -227,7 +226,7 @@ func spellIf(t *testing.T, names map[string]string, values attributes, condition
 		}
 		return ""
 	}
-	return " IF " + spell(t, names, values, condition)
+	return " IF " + render(t, names, values, condition)
 }
 
 func wantCalls(t *testing.T, s *script, want string) {
@@ -237,7 +236,7 @@ func wantCalls(t *testing.T, s *script, want string) {
 	}
 }
 
-// errOther is any error that is none of the contract.
+// errOther stands for any error that the table contract does not define.
 var errOther = errors.New("an error that is none of the contract")
 
 func wantError(t *testing.T, err error, want error) {

@@ -21,16 +21,16 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 )
 
-// The tests with the build tag aws need a stand-in for DynamoDB. It is the one at
+// The tests with the build tag aws need an emulator for DynamoDB. It is the one at
 // BLINDPOST_DYNAMO_ENDPOINT, or .ci/standins/dynamo starts one. Without either
 // they fail. (make test-standins has DynamoDB Local there; shared/proof/README.md says in
 // what it differs.)
 //
-// How the stand-in, dynoxide 1.5.0 (crate 3.2.0), differs from AWS as far as it
+// How the emulator, dynoxide 1.5.0 (crate 3.2.0), differs from AWS as far as it
 // matters here:
 //   - It does one request after another, so there are no conflicts between
-//     transactions and no throttling. AWS has both; troubled injects them.
-//   - Its answer to a write never gets lost; troubled loses those of transactions.
+//     transactions and no throttling. AWS has both; flakyDB injects them.
+//   - Its answer to a write never gets lost; flakyDB loses those of transactions.
 //   - It gives a reason for each operation of a cancelled transaction that
 //     fails. AWS documents a reason for each operation, but not that it looks at
 //     all of them.
@@ -41,18 +41,18 @@ import (
 //     faithful puts that right.
 const endpointVariable = "BLINDPOST_DYNAMO_ENDPOINT"
 
-var standin faithful
+var emulator faithful
 
-// startStandin is called by TestMain.
-func startStandin() (stop func(), err error) {
+// startEmulator is called by TestMain.
+func startEmulator() (stop func(), err error) {
 	endpoint := os.Getenv(endpointVariable)
 	stop = func() {}
 	if endpoint == "" {
-		if endpoint, stop, err = serveStandin(); err != nil {
-			return nil, fmt.Errorf("failed to start a stand-in for DynamoDB (%s is not set): %w", endpointVariable, err)
+		if endpoint, stop, err = serveEmulator(); err != nil {
+			return nil, fmt.Errorf("failed to start an emulator for DynamoDB (%s is not set): %w", endpointVariable, err)
 		}
 	}
-	standin = faithful{dynamodb.New(dynamodb.Options{
+	emulator = faithful{dynamodb.New(dynamodb.Options{
 		Region:       "eu-central-1",
 		BaseEndpoint: aws.String(endpoint),
 		Credentials:  credentials.NewStaticCredentialsProvider("test", "test", ""),
@@ -60,14 +60,14 @@ func startStandin() (stop func(), err error) {
 	return stop, nil
 }
 
-func serveStandin() (endpoint string, stop func(), err error) {
+func serveEmulator() (endpoint string, stop func(), err error) {
 	script, err := filepath.Abs("../../../.ci/standins/dynamo")
 	if err != nil {
 		return "", nil, err
 	}
 	cmd := exec.Command(script, "serve")
 	cmd.Stderr = os.Stderr
-	stdin, err := cmd.StdinPipe() // it ends with this process, and the stand-in with it
+	stdin, err := cmd.StdinPipe() // the pipe closes when this process ends, which stops the emulator
 	if err != nil {
 		return "", nil, err
 	}
@@ -96,21 +96,21 @@ var tables atomic.Int64
 func freshTable(t testing.TB) string {
 	t.Helper()
 	name := fmt.Sprintf("blindpost-%d-%d", time.Now().UnixNano(), tables.Add(1))
-	if err := CreateTable(context.Background(), standin, name); err != nil {
+	if err := CreateTable(context.Background(), emulator, name); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if _, err := standin.DeleteTable(context.Background(), &dynamodb.DeleteTableInput{TableName: &name}); err != nil {
+		if _, err := emulator.DeleteTable(context.Background(), &dynamodb.DeleteTableInput{TableName: &name}); err != nil {
 			t.Errorf("failed to delete the table: %v", err)
 		}
 	})
 	return name
 }
 
-// faithful is the stand-in, made to do as AWS does.
+// faithful wraps the emulator's client to make it behave like AWS.
 type faithful struct{ *dynamodb.Client }
 
-// UpdateItem returns no old item if it creates one. The stand-in's answer would be
+// UpdateItem returns no old item if it creates one. The emulator's answer would be
 // the same for an item without attributes, so this finds out with the update
 // itself, in one request for an item that is there and another for one that is not.
 func (c faithful) UpdateItem(ctx context.Context, in *dynamodb.UpdateItemInput, o ...func(*dynamodb.Options)) (*dynamodb.UpdateItemOutput, error) {
