@@ -18,7 +18,7 @@ func TestNamesAreToldApart(t *testing.T) {
 	}
 	for _, ours := range []string{Partition, Sort, Expires, Marker} {
 		if attr, ok := Attr(ours); ok {
-			t.Errorf("%q is taken for the attribute %q", ours, attr)
+			t.Errorf("Attr(%q) = %q, want no attribute for a reserved name", ours, attr)
 		}
 	}
 	names := rapid.OneOf(rapid.String(), rapid.StringMatching(`=*(pk|sk|ttl)?=?`)).Filter(func(s string) bool { return s != "" })
