@@ -63,31 +63,30 @@ func TestSweep(t *testing.T) {
 		}
 	}
 	start := now
-	sweep(start.Add(time.Hour), 0) // the table's clock has not come there
+	sweep(start.Add(time.Hour), 0) // nothing has expired by the table's clock
 	now = start.Add(3 * time.Second)
 	if _, err := tbl.Get(ctx, ops[2].Key); !errors.Is(err, table.ErrNotFound) {
-		t.Errorf("expired and not swept: %v", err)
+		t.Errorf("expired and not swept: Get = %v, want ErrNotFound", err)
 	}
 	sweep(start, 0)
 	sweep(now, 300)
 	if _, err := tbl.Get(ctx, ops[3].Key); err != nil {
-		t.Errorf("not expired: %v", err)
+		t.Errorf("not expired: Get = %v, want nil", err)
 	}
 	now = start.Add(time.Hour)
 	sweep(now, 700)
 	sweep(now, 0)
 	if _, err := tbl.Get(ctx, connection(n, now).Key); err != nil {
-		t.Errorf("without expiry: %v", err)
+		t.Errorf("without expiry: Get = %v, want nil", err)
 	}
 	ended, cancel := context.WithCancel(ctx)
 	cancel()
 	if _, err := tbl.Sweep(ended, now, 7); !errors.Is(err, context.Canceled) {
-		t.Errorf("with an ended context: %v", err)
+		t.Errorf("with an ended context: Sweep = %v, want Canceled", err)
 	}
 }
 
-// Nobody sweeps, items come and expire: what is kept stays in proportion to
-// what is live.
+// Even without calls of Sweep, the number of stored items stays proportional to the number of live ones.
 func TestWritesSweep(t *testing.T) {
 	for _, batch := range []int{1, 50} {
 		t.Run(fmt.Sprint(batch), func(t *testing.T) {
@@ -107,7 +106,7 @@ func TestWritesSweep(t *testing.T) {
 				most = max(most, tbl.Len())
 			}
 			if most > 2*live+live/2 {
-				t.Errorf("up to %d items were kept while %d are live", most, live)
+				t.Errorf("up to %d items were kept while %d are live, want at most 2.5 times as many", most, live)
 			}
 		})
 	}
@@ -137,7 +136,7 @@ func TestMemoryPerItem(t *testing.T) {
 	content := table.Size(connection(0, expires).Key, connection(0, expires).Set)
 	t.Logf("%.0f bytes for each item of %d", perItem, content)
 	if perItem > 2*float64(content)+64 {
-		t.Errorf("an item of %d bytes takes %.0f", content, perItem)
+		t.Errorf("an item of %d bytes takes %.0f, want at most twice its size plus 64", content, perItem)
 	}
 	runtime.KeepAlive(tbl)
 }
