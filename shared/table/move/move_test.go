@@ -53,14 +53,15 @@ func (m meddled) Write(ctx context.Context, op table.Op) (table.Item, error) {
 }
 
 func TestInterruptedCopyGoesOn(t *testing.T) {
-	from, to := source(t), mem.New(now)
+	from := source(t)
+	to := mem.New(now)
 	if _, err := Copy(t.Context(), from, meddled{to, func(*table.Op) error { return table.ErrBusy }}, everything); !errors.Is(err, table.ErrBusy) {
 		t.Fatal(err)
 	}
 	missing := items - to.Len()
 	first, err := Copy(t.Context(), from, to, everything)
 	if err != nil || first.Items != items || first.Copied != missing {
-		t.Fatalf("%+v, %v; %d were missing", first, err, missing)
+		t.Fatalf("Copy = %+v, %v, want all items, %d of them copied", first, err, missing)
 	}
 	for i := range items {
 		want, _ := from.Get(t.Context(), key(i))
@@ -69,7 +70,7 @@ func TestInterruptedCopyGoesOn(t *testing.T) {
 		}
 	}
 	if again, err := Copy(t.Context(), from, to, everything); err != nil || again.Copied != 0 || !bytes.Equal(again.Hash, first.Hash) {
-		t.Errorf("again: %+v, %v", again, err)
+		t.Errorf("second Copy = %+v, %v, want nothing copied and the same hash", again, err)
 	}
 }
 
@@ -82,7 +83,8 @@ func TestTargetInUseIsLeftAlone(t *testing.T) {
 		"the same key with other content": {false, table.Op{Action: table.Put, Key: key(3)}},
 		"another key":                     {false, table.Op{Action: table.Put, Key: key(items)}},
 	} {
-		from, to := source(t), mem.New(now)
+		from := source(t)
+		to := mem.New(now)
 		if c.moved {
 			if _, err := Copy(t.Context(), from, to, everything); err != nil {
 				t.Fatal(err)
@@ -91,7 +93,7 @@ func TestTargetInUseIsLeftAlone(t *testing.T) {
 		write(t, to, c.use)
 		before := to.Len()
 		if _, err := Copy(t.Context(), from, to, everything); !errors.Is(err, ErrInUse) || to.Len() != before {
-			t.Errorf("%s: %v, and %d items have become %d", name, err, before, to.Len())
+			t.Errorf("%s: %v, and %d items have become %d, want ErrInUse and no change", name, err, before, to.Len())
 		}
 	}
 }
@@ -107,7 +109,7 @@ func TestDifferencesAreFound(t *testing.T) {
 		from := source(t)
 		to := meddled{mem.New(now), func(op *table.Op) error { fault(from, op); return nil }}
 		if _, err := Copy(t.Context(), from, to, everything); !errors.Is(err, ErrChanged) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Copy = %v, want ErrChanged", name, err)
 		}
 	}
 }
