@@ -15,8 +15,8 @@ import (
 var prefixes = []string{"c/", "ip/"}
 
 func TestConformance(t *testing.T) {
-	// Partitions of the suite that live in the one table, the other, and
-	// partitions whose key is shorter than a prefix.
+	// The suite runs with partitions in the special table, in the other table, and with keys
+	// shorter than a prefix.
 	for name, prefix := range map[string]string{"special": "ip/", "rest": "ns/", "short": ""} {
 		t.Run(name, func(t *testing.T) {
 			tabletest.Run(t, func(_ *testing.T, now func() time.Time) table.Table {
@@ -46,9 +46,11 @@ func TestRouting(t *testing.T) {
 		if err := tbl.Transact(ctx, []table.Op{{Action: table.Put, Key: k}}); err != nil {
 			t.Fatal(err)
 		}
-		here, there := special, rest
+		here := special
+		there := rest
 		if !c.special {
-			here, there = rest, special
+			here = rest
+			there = special
 		}
 		for _, sort := range []string{"written", "transacted"} {
 			k.Sort = sort
@@ -64,7 +66,7 @@ func TestRouting(t *testing.T) {
 		}
 		p, err := tbl.Query(ctx, table.Query{Partition: c.partition})
 		if err != nil || len(p.Items) != 2 {
-			t.Errorf("%s: query found %d, %v", c.partition, len(p.Items), err)
+			t.Errorf("%s: query found %d, %v, want 2", c.partition, len(p.Items), err)
 		}
 	}
 }
@@ -82,16 +84,16 @@ func TestTransactionOverBoth(t *testing.T) {
 		{op("ns/1"), op("ns/2"), op("ns/3"), op("c/1")},
 	} {
 		if err := tbl.Transact(ctx, ops); !errors.Is(err, table.ErrInvalid) {
-			t.Errorf("error %v", err)
+			t.Errorf("Transact over both tables = %v, want ErrInvalid", err)
 		}
 		if special.Len()+rest.Len() > 0 {
 			t.Fatal("something was written")
 		}
 	}
 	if err := tbl.Transact(ctx, []table.Op{op("c/1"), op("ip/1")}); err != nil {
-		t.Errorf("over two prefixes of one table: %v", err)
+		t.Errorf("over two prefixes of one table: Transact = %v, want nil", err)
 	}
 	if special.Len() != 2 || rest.Len() != 0 {
-		t.Errorf("%d and %d items", special.Len(), rest.Len())
+		t.Errorf("the tables have %d and %d items, want 2 and 0", special.Len(), rest.Len())
 	}
 }
