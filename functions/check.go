@@ -1,5 +1,5 @@
-// Package functions checks the settings of the functions: each function at its start, and the stack before it deploys
-// anything.
+// Package functions validates the settings of the Lambda functions. Each function runs the check
+// when it starts, and the stack runs it before it deploys anything.
 package functions
 
 import (
@@ -11,17 +11,18 @@ import (
 	"blindpost/shared/settings"
 )
 
-// MaxFrame is the largest frame in bytes of which the base64 fits into a message of API Gateway.
+// MaxFrame is the size in bytes of the largest frame whose base64 encoding fits into an API Gateway message.
 const MaxFrame = apigw.MaxMessage / 4 * 3
 
-// Check finds settings that are missing for a function, or contradict each other. What each must be by itself is declared.
+// Check reports settings that a function needs but lacks, and settings that contradict each other.
+// Package settings validates each single value.
 func Check(v settings.Values, function settings.Readers) error {
 	f := &settings.Faults{Values: v}
 	f.Add(
 		skald.CheckSettings(v), agentknock.CheckSettings(v), aelos.CheckSettings(v),
 		provider.CheckSettings(v, settings.PushAPNsKeyARN, settings.PushFCMAccountARN, settings.PushGatewayTokenARN),
 	)
-	// With an ingress queue, functions/disconnect only puts the end of a connection into it.
+	// With an ingress queue, functions/disconnect only enqueues the event, so it needs no table.
 	if function != settings.Disconnect || settings.IngressQueueURL.Of(v) == "" {
 		f.When(settings.Table.Of(v) == "", settings.Table, "it is missing")
 		f.When(settings.JobsQueueURL.Of(v) == "" && settings.IngressQueueURL.Of(v) == "",

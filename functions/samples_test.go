@@ -11,13 +11,12 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 )
 
-// The sample events have the form of real ones: no field that AWS does not send, and
-// those that tell what kind of event it is. What the functions make of them is
-// tested where they are put together.
+// The sample events must look like real ones: they have the fields that identify their kind, and no
+// field that AWS does not send. Package wiring tests how the functions handle them.
 func TestSampleEvents(t *testing.T) {
 	samples, err := filepath.Glob("*/testdata/*.json")
 	if err != nil || len(samples) < 9 {
-		t.Fatalf("samples are %v, %v", samples, err)
+		t.Fatalf("Glob of the sample events = %v, %v, want at least 9 files", samples, err)
 	}
 	for _, name := range samples {
 		raw, err := os.ReadFile(name)
@@ -45,19 +44,19 @@ func TestSampleEvents(t *testing.T) {
 		case strings.HasPrefix(kind.RequestContext.RouteKey, "$"):
 			event = new(events.APIGatewayWebsocketProxyRequest)
 		default:
-			t.Errorf("%s is no event that a function gets", name)
+			t.Errorf("%s is not an event that any function receives", name)
 			continue
 		}
 		d := json.NewDecoder(bytes.NewReader(raw))
 		d.DisallowUnknownFields()
 		if err := d.Decode(event); err != nil {
-			t.Errorf("%s is no %T: %v", name, event, err)
+			t.Errorf("decoding %s as %T: %v", name, event, err)
 		}
 		if h, ok := event.(*events.APIGatewayV2HTTPRequest); ok {
 			path, pattern, _ := strings.Cut(h.RequestContext.RouteKey, " ")
 			pattern = strings.Replace(pattern, "{device_id}", h.PathParameters["device_id"], 1)
 			if path != h.RequestContext.HTTP.Method || pattern != h.RawPath || h.RawPath != h.RequestContext.HTTP.Path {
-				t.Errorf("%s: route %s, path %s and %s", name, h.RouteKey, h.RawPath, h.RequestContext.HTTP.Path)
+				t.Errorf("%s: route %s, path %s and %s, want all three to agree", name, h.RouteKey, h.RawPath, h.RequestContext.HTTP.Path)
 			}
 		}
 	}
