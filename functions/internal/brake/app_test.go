@@ -14,10 +14,10 @@ const household = 0.002
 func (a *account) wantAppClosed() {
 	a.t.Helper()
 	if a.set["app/$default"] != (throttle{}) || a.set["relay/prod"] != usual["relay/prod"] {
-		a.t.Fatalf("%s: the throttles are %v", a.now, a.set)
+		a.t.Fatalf("%s: the throttles are %v, want the app closed and the relay open", a.now, a.set)
 	}
 	if state := a.state(); !state.AppClosed || state.Engaged || state.Failure != "" {
-		a.t.Fatalf("%s: the state is %q", a.now, state)
+		a.t.Fatalf("%s: the state is %q, want only the app closed, and no failure", a.now, state)
 	}
 	if a.brake.Closed() {
 		a.t.Fatal("the alarms are suspended, although computers can check in")
@@ -39,10 +39,10 @@ func TestFloodOfTheAppLeavesTheRelayOpen(t *testing.T) {
 			a.passOf(day-time.Minute, household, 1)
 			a.wantAppClosed()
 			if len(a.mails) != 1 || !strings.Contains(a.mails[0], "paired phones go on working") {
-				t.Errorf("the mails are %q", a.mails)
+				t.Errorf("the mails are %q, want one saying that paired phones go on working", a.mails)
 			}
 			if a.usd > allowance {
-				t.Errorf("the day has cost %.2f USD", a.usd)
+				t.Errorf("the day has cost %.2f USD, want at most %.2f", a.usd, allowance)
 			}
 			a.refused = 0
 			a.pass(time.Minute, 0)
@@ -72,10 +72,10 @@ func TestAllowanceBoundsTheSum(t *testing.T) {
 	}
 	a.want(true)
 	if a.usd < allowance || a.usd > 1.05*allowance {
-		t.Errorf("the relay is closed at %.2f USD", a.usd)
+		t.Errorf("the relay is closed at %.2f USD, want at most 5%% above %.2f", a.usd, allowance)
 	}
 	if !a.brake.Closed() || len(a.mails) != 2 {
-		t.Errorf("the alarms are suspended: %v, and the mails are %q", a.brake.Closed(), a.mails)
+		t.Errorf("the alarms are suspended: %v, and the mails are %q, want true and two mails", a.brake.Closed(), a.mails)
 	}
 }
 

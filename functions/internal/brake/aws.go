@@ -17,18 +17,18 @@ import (
 	"blindpost/shared/settings"
 )
 
-// Metrics is the call of CloudWatch.
+// Metrics is the part of the CloudWatch API that the brake uses.
 type Metrics interface {
 	GetMetricStatistics(context.Context, *cloudwatch.GetMetricStatisticsInput, ...func(*cloudwatch.Options)) (*cloudwatch.GetMetricStatisticsOutput, error)
 }
 
-// Stages are the calls of API Gateway.
+// Stages is the part of the API Gateway API that the brake uses.
 type Stages interface {
 	GetStage(context.Context, *apigatewayv2.GetStageInput, ...func(*apigatewayv2.Options)) (*apigatewayv2.GetStageOutput, error)
 	UpdateStage(context.Context, *apigatewayv2.UpdateStageInput, ...func(*apigatewayv2.Options)) (*apigatewayv2.UpdateStageOutput, error)
 }
 
-// Topics is the call of SNS.
+// Topics is the part of the SNS API that the brake uses.
 type Topics interface {
 	Publish(context.Context, *sns.PublishInput, ...func(*sns.Options)) (*sns.PublishOutput, error)
 }
@@ -115,7 +115,8 @@ func (s stack) Open(ctx context.Context) error {
 	return s.eachStage(func(st stage) error { return s.throttle(ctx, st, st.rate, st.burst) })
 }
 
-// eachStage goes on after a failure, because one closed API is better than none.
+// eachStage calls do for every stage. It continues after a failure, because one closed API is
+// better than none.
 func (s stack) eachStage(do func(stage) error) error {
 	var errs []error
 	for _, st := range []stage{s.relay, s.app, s.http} {
@@ -126,7 +127,8 @@ func (s stack) eachStage(do func(stage) error) error {
 	return errors.Join(errs...)
 }
 
-// throttle looks first, because API Gateway refuses concurrent changes, and a deployment may be making one.
+// throttle sets a stage's throttle, unless it is already set. API Gateway refuses concurrent
+// changes, and a deployment may be making one.
 func (s stack) throttle(ctx context.Context, st stage, rate, burst int64) error {
 	want := gatewaytypes.RouteSettings{
 		ThrottlingRateLimit:  aws.Float64(float64(rate)),
@@ -146,7 +148,8 @@ func (s stack) throttle(ctx context.Context, st stage, rate, burst int64) error 
 	return nil
 }
 
-// sameThrottle tells an absent limit, which lets everything pass, from one of 0.
+// sameThrottle reports whether two throttles are equal. An absent limit lets everything pass, so it
+// differs from 0.
 func sameThrottle(have *gatewaytypes.RouteSettings, want gatewaytypes.RouteSettings) bool {
 	if have == nil || have.ThrottlingRateLimit == nil || have.ThrottlingBurstLimit == nil {
 		return false

@@ -50,7 +50,8 @@ type Brake struct {
 
 const day = 24 * time.Hour
 
-// Run does what is due. The sweeper calls it every minute, also with the brake off, which may have been turned off while engaged.
+// Run counts requests if that is due, and opens or closes the APIs. The sweeper calls it every
+// minute, even with the brake off, because it may have been turned off while engaged.
 func (b *Brake) Run(ctx context.Context) error {
 	if b.idle.Load() {
 		return nil
@@ -98,7 +99,7 @@ func (b *Brake) advance(ctx context.Context, it *item) error {
 	return errors.Join(closeErr, b.mail(ctx, it, closeErr), b.warn(ctx, it, now))
 }
 
-// dueScope is what has to be closed when so much is spent, in all and by the web app.
+// dueScope returns which APIs must be closed, given the total spending and the web app's part of it.
 func dueScope(spent, appSpent, allowance float64) scope {
 	switch {
 	case spent > allowance:
@@ -109,7 +110,8 @@ func dueScope(spent, appSpent, allowance float64) scope {
 	return noAPI
 }
 
-// holds reports whether what is closed stays so. Raising the allowance above what was spent ends that too.
+// holds reports whether the closed APIs must stay closed. Raising the allowance above the spending
+// opens them early.
 func (b *Brake) holds(it item, now time.Time) bool {
 	return b.On && now.Before(it.until) && dueScope(it.spent, it.appSpent, b.Allowance) >= it.closed()
 }
@@ -128,7 +130,7 @@ func (b *Brake) count(ctx context.Context, it *item, now time.Time) error {
 	midnight := now.Truncate(day)
 	from := midnight
 	if it.releasedAt.After(from) {
-		// CloudWatch counts by the minute, and that of the release has requests from before it.
+		// CloudWatch counts by the minute. Skip the minute of the release, which includes earlier requests.
 		from = it.releasedAt.Truncate(time.Minute).Add(time.Minute)
 	}
 	var traffic flood.Traffic

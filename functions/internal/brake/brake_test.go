@@ -143,7 +143,7 @@ func (a *account) want(closed bool) brake.State {
 	}
 	state := a.state()
 	if state.Engaged != closed || state.AppClosed || state.Failure != "" {
-		a.t.Fatalf("%s: the state is %q", a.now, state)
+		a.t.Fatalf("%s: the state is %q, want Engaged = %t, without AppClosed or a failure", a.now, state, closed)
 	}
 	return state
 }
@@ -231,13 +231,13 @@ func TestFloodIsBrakedUntilMidnight(t *testing.T) {
 	a := engaged(t)
 	a.pass(day-time.Hour-time.Minute, 1)
 	if state := a.want(true); !strings.Contains(state.String(), "engaged until 2030-01-03 00:00 UTC") {
-		t.Errorf("the state is %q", state)
+		t.Errorf("the state is %q, want it engaged until midnight", state)
 	}
 	if a.updates != len(usual) {
 		t.Errorf("%d changes of a stage, want one for each", a.updates)
 	}
 	if len(a.mails) != 1 || !strings.Contains(a.mails[0], "until 2030-01-03 00:00 UTC") {
-		t.Errorf("the mails are %q", a.mails)
+		t.Errorf("the mails are %q, want one that names the next midnight", a.mails)
 	}
 	a.pass(time.Minute, 0)
 	a.want(false)
@@ -253,7 +253,7 @@ func TestQuietRelayCountsSeldom(t *testing.T) {
 		t.Errorf("%d reads a day cost %.3f USD a month, more than the model says", a.reads, monthly)
 	}
 	if a.updates != 0 || len(a.mails) != 0 || a.now.Sub(state.CountedAt) > time.Hour {
-		t.Errorf("%d changes, %d mails, and the state %q", a.updates, len(a.mails), state)
+		t.Errorf("%d changes, %d mails, and the state %q, want no change, no mail and a count within the last hour", a.updates, len(a.mails), state)
 	}
 }
 
@@ -276,7 +276,7 @@ func TestNoFloodCostsMoreThanTheModel(t *testing.T) {
 	}
 	t.Logf("the worst day costs %.2f USD, and the model says %.2f", worst, most)
 	if worst > most || worst < allowance {
-		t.Error("the model is wrong")
+		t.Error("the worst day must cost between the allowance and the model's bound")
 	}
 }
 
@@ -287,7 +287,7 @@ func TestDeploymentDoesNotUndoIt(t *testing.T) {
 	a.pass(time.Minute, 1)
 	a.want(true)
 	if len(a.mails) != 1 {
-		t.Errorf("%d mails", len(a.mails))
+		t.Errorf("the brake sent %d mails, want 1", len(a.mails))
 	}
 }
 
@@ -312,12 +312,12 @@ func TestBrakeThatIsOffDoesNothing(t *testing.T) {
 	a.brake = a.newProcess(false, allowance)
 	a.pass(time.Minute, 1)
 	if state := a.want(false); state.String() != "off" {
-		t.Errorf("the state is %q", state)
+		t.Errorf("the state is %q, want off", state)
 	}
 	a.brake.Table = nil // it reads the table once in a process
 	a.pass(time.Hour, 1)
 	if a.reads != 0 || a.updates != 0 {
-		t.Errorf("%d reads of metrics and %d changes", a.reads, a.updates)
+		t.Errorf("%d reads of metrics and %d changes, want none", a.reads, a.updates)
 	}
 }
 
@@ -332,7 +332,7 @@ func TestOwnerReleases(t *testing.T) {
 	a.pass(time.Hour, 1)
 	a.want(true)
 	if len(a.mails) != 2 {
-		t.Errorf("%d mails for two floods", len(a.mails))
+		t.Errorf("%d mails for two floods, want 2", len(a.mails))
 	}
 }
 
@@ -357,16 +357,16 @@ func TestFailuresAreShownAndRetried(t *testing.T) {
 				err = a.minute(1)
 			}
 			if state := a.state(); !errors.Is(err, errDown) || !strings.Contains(state.String(), errDown.Error()) {
-				t.Errorf("the error is %v, and the state %q", err, state)
+				t.Errorf("the error is %v, and the state %q, want %q in both", err, state, errDown)
 			}
 			if call == "stages" && (len(a.mails) != 1 || !strings.Contains(a.mails[0], "may go on")) {
-				t.Errorf("the mails are %q", a.mails)
+				t.Errorf("the mails are %q, want one saying that the flood may go on", a.mails)
 			}
 			a.down[call] = false
 			a.pass(time.Minute, 1)
 			a.want(true)
 			if len(a.mails) != 1 {
-				t.Errorf("%d mails", len(a.mails))
+				t.Errorf("the brake sent %d mails, want 1", len(a.mails))
 			}
 		})
 	}
@@ -377,7 +377,7 @@ func TestFailedReleaseIsRetried(t *testing.T) {
 	a.pass(day-time.Hour-time.Minute, 0)
 	a.down["stages"] = true
 	if err := a.minute(0); !errors.Is(err, errDown) || !a.state().Engaged {
-		t.Errorf("the error is %v, and the state %q", err, a.state())
+		t.Errorf("the error is %v, and the state %q, want %q and the brake still engaged", err, a.state(), errDown)
 	}
 	a.down["stages"] = false
 	a.pass(time.Minute, 0)

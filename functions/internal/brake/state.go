@@ -15,7 +15,7 @@ import (
 type State struct {
 	On        bool      // the setting brake
 	Engaged   bool      // the APIs are throttled to nothing
-	AppClosed bool      // only the web app's API is
+	AppClosed bool      // only the web app's API is throttled
 	Until     time.Time // when either ends by itself
 	Spent     float64   // the most that the counted requests have cost, in US dollars
 	AppSpent  float64   // the same for the web app's requests, with those that were refused

@@ -31,7 +31,7 @@ func TestWarnsOnceADay(t *testing.T) {
 	a.spend(0.02)
 	a.wantWarnings(1)
 	if !strings.Contains(a.warnings[0], "80 % of its daily allowance of 0.65 USD") {
-		t.Error(a.warnings[0])
+		t.Errorf("the warning is %q, want it to name 80 %% of 0.65 USD", a.warnings[0])
 	}
 
 	a.brake = a.newProcess(true, allowance)
