@@ -2,12 +2,11 @@ package costrun
 
 import "time"
 
-// What the run assumes about AWS: how long its services take to answer, as
-// seen from a function in the same region, and what a function needs besides waiting.
-// All of it is on the cautious side.
+// The simulation's assumptions about AWS: the latency of each service from a function in the same
+// region, and a function's own processing time. All are conservative.
 const (
 	initTime = 200 * time.Millisecond // of a new process; charged since August 2025
-	workTime = 10 * time.Millisecond  // processor, at a seventh of one (256 MB); the bill takes it for 512 MB too
+	workTime = 10 * time.Millisecond  // CPU time with a seventh of a CPU (256 MB); the bill uses it for 512 MB too
 
 	readTime     = 5 * time.Millisecond  // DynamoDB: GetItem, Query
 	writeTime    = 8 * time.Millisecond  // DynamoDB: one item

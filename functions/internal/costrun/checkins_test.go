@@ -39,18 +39,18 @@ func (h *household) checkIn(in *inbox.Service) {
 	c := checkIn
 	c.At = time.Now()
 	if kept, err := in.CheckIn(context.Background(), c, inbox.Options{}); err != nil || kept.Silence.ID != 0 {
-		h.t.Errorf("the check-in has found %+v: %v", kept, err)
+		h.t.Errorf("CheckIn = %+v, %v, want no error and no earlier silence", kept, err)
 	}
 }
 
-// checkInsDay runs the day of a computer that does nothing but check in, and returns what it took. Then the computer
-// dies, and its phones must ring.
+// checkInsDay runs the day of a computer that does nothing but check in, and returns its usage.
+// Then the computer dies, and its phones must ring.
 func checkInsDay(t *testing.T) (use cost.Use) {
 	synctest.Test(t, func(t *testing.T) {
 		s := open(t, maxAge, nil)
 		h := s.newHousehold(0, nil)
 		in, stop := h.asInbox()
-		time.Sleep(time.Until(time.Now().Truncate(time.Hour).Add(2*time.Hour + besideClock)))
+		time.Sleep(time.Until(time.Now().Truncate(time.Hour).Add(2*time.Hour + scheduleOffset)))
 		begin := time.Now()
 		before := s.read()
 		for at := begin; at.Before(begin.Add(24 * time.Hour)); at = at.Add(cost.CheckInEvery) {
@@ -65,9 +65,9 @@ func checkInsDay(t *testing.T) (use cost.Use) {
 		inTime := s.read().since(before).Push.Publishes
 		time.Sleep(time.Hour)
 		if all := s.read().since(before).Push.Publishes; early != 0 || inTime != phones || all != phones {
-			t.Errorf("%v pushes within the delay, %v four minutes later, and %v in all", early, inTime, all)
+			t.Errorf("%v pushes within the delay, %v four minutes later, and %v in all, want 0 and then one for each phone", early, inTime, all)
 		}
-		if worst := s.log.worst(); worst != "" {
+		if worst := s.log.problems(); worst != "" {
 			t.Errorf("logged: %s", worst)
 		}
 	})

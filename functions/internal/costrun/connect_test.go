@@ -57,11 +57,12 @@ func measureConnects(t *testing.T, waiting bool, rounds int) (all []connectCost)
 	phone := h.phones[0]
 	for range rounds {
 		if waiting {
-			h.tell(phone, storedBytes, false)
+			h.sendToPhone(phone, storedBytes, false)
 		}
 		// The address's rate window has ended, and the sweeper has just run.
 		time.Sleep(time.Until(time.Now().Truncate(sweepEvery).Add(2*sweepEvery + time.Second)))
-		before, dialled := s.table.Usage(), time.Now()
+		before := s.table.Usage()
+		dialled := time.Now()
 		ctx, closeApp := context.WithCancel(t.Context())
 		ended := make(chan error)
 		go func() { ended <- phone.Run(ctx) }()
@@ -76,6 +77,6 @@ func measureConnects(t *testing.T, waiting bool, rounds int) (all []connectCost)
 		}
 	}
 	h.end()
-	time.Sleep(time.Minute) // what the end of the connections brings about
+	time.Sleep(time.Minute) // let the disconnects be handled
 	return all
 }

@@ -16,8 +16,8 @@ var write = flag.String("write", "", "write the counts of this run to a file")
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// The counts that package cost keeps are what a day takes. If this fails because
-// the relay takes more or less than before, `make cost-keep` keeps the new counts.
+// The counts stored in package cost must match a new run. If the relay's usage has changed on
+// purpose, `make cost-keep` stores the new counts.
 func TestCounts(t *testing.T) {
 	idle := Day(t, 0, maxAge)
 	one := Day(t, 1, maxAge)
@@ -47,13 +47,13 @@ func TestCounts(t *testing.T) {
 	checkEndpoints(t, &kept.Household, 1)
 	checkEndpoints(t, &got.Household, 1)
 	for _, d := range cost.Drift(kept, got, 0.1, 5) {
-		t.Errorf("kept and counted now: %s", d)
+		t.Errorf("the stored and the new count differ: %s", d)
 	}
 }
 
-// checkEndpoints judges the requests for endpoints of SNS, and takes them out of a comparison.
-// Each process asks once for each phone, and chance decides whether one process or two get the
-// pushes before a session.
+// checkEndpoints checks the number of requests for SNS endpoints, and zeroes it for later
+// comparisons. Each process asks once for each phone, and chance decides whether one process or two
+// get the pushes before a session.
 func checkEndpoints(t *testing.T, u *cost.Use, households float64) {
 	t.Helper()
 	if n, most := u.Push.Requests, households*2*phones*sessions; n == 0 || n > most {
@@ -62,8 +62,8 @@ func checkEndpoints(t *testing.T, u *cost.Use, households float64) {
 	u.Push.Requests = 0
 }
 
-// What two households take is what one takes, twice, but for starting processes:
-// those are shared. So a bill for many households is too high rather than too low.
+// Two households use twice as much as one, except for cold starts, which they share. So a bill for
+// many households errs on the high side.
 func TestHouseholdsAddUp(t *testing.T) {
 	idle := Day(t, 0, maxAge)
 	one := Day(t, 1, maxAge).Minus(idle)
@@ -72,32 +72,37 @@ func TestHouseholdsAddUp(t *testing.T) {
 	checkEndpoints(t, &two, 2)
 	for name, f := range one.Functions {
 		g := two.Functions[name]
-		processes, took := 2*f.Cold, 2.1*f.Milliseconds
+		processes := 2 * f.Cold
+		took := 2.1 * f.Milliseconds
 		if name == "sweeper" {
-			// It only looks. Which looks find a phone connected depends on the second of the half
-			// hour that a group has.
+			// The sweeper checks each group at its own offset in the half hour, which decides how
+			// often it finds a phone connected.
 			took += 2 * phones * sessions * float64((postTime + readTime).Milliseconds())
 		}
 		if g.Cold > processes || g.Milliseconds > took {
-			t.Errorf("%s takes %v for one and %v for two", name, f, g)
+			t.Errorf("%s uses %v for one household and %v for two, want at most about double", name, f, g)
 		}
-		f.Cold, f.Milliseconds = 0, 0
-		g.Cold, g.Milliseconds = 0, 0
-		one.Functions[name], two.Functions[name] = f, g
+		f.Cold = 0
+		f.Milliseconds = 0
+		g.Cold = 0
+		g.Milliseconds = 0
+		one.Functions[name] = f
+		two.Functions[name] = g
 	}
-	// What is stored when the day ends depends on which second of the half hour a group has.
-	one.Table.Bytes, two.Table.Bytes = 0, 0
+	// The bytes stored at the end of the day also depend on that offset.
+	one.Table.Bytes = 0
+	two.Table.Bytes = 0
 	for _, d := range cost.Drift(cost.Counts{Household: two}, cost.Counts{Household: one.Plus(one)}, 0.1, 10) {
-		t.Errorf("two, and one twice: %s", d)
+		t.Errorf("two households differ from twice one household: %s", d)
 	}
 }
 
-// A connection that API Gateway ends more often costs more: were it to end those that
-// only ping for ten minutes, an agent would connect 144 times a day.
+// Shorter connections cost more. If API Gateway ended connections that only ping after ten minutes,
+// an agent would connect 144 times a day.
 func TestReconnects(t *testing.T) {
 	few, many := Day(t, 1, maxAge), Day(t, 1, 10*time.Minute)
 	if d := many.API.Connects - few.API.Connects; d < 120 {
-		t.Errorf("only %.0f connects more", d)
+		t.Errorf("ten-minute connections add %.0f connects, want at least 120", d)
 	}
 	prices, err := cost.ListPrices()
 	if err != nil {
@@ -111,9 +116,9 @@ func TestReconnects(t *testing.T) {
 		}
 		usd[i] = b.Total
 	}
-	// What it costs stands in docs/aws-cost.md.
+	// docs/aws-cost.md has this figure.
 	if d := usd[1] - usd[0]; d < 0.01 || d > 0.15 {
-		t.Errorf("that costs %.3f USD a month", d)
+		t.Errorf("the reconnects cost %.3f USD a month, want 0.01 to 0.15", d)
 	} else {
 		t.Logf("144 connects a day instead of 12 cost %.3f USD a month more", d)
 	}

@@ -38,7 +38,7 @@ func (m *metricSums) Write(line []byte) (int, error) {
 func metricsOfASession(t *testing.T, env ...string) *metricSums {
 	m := &metricSums{sums: map[string]float64{}}
 	synctest.Test(t, func(t *testing.T) {
-		h := openBuilt(t, 1, maxAge, nil, build{env: env, jobsQueue: true, metrics: m}).newHousehold(0, nil)
+		h := openVariant(t, 1, maxAge, nil, variant{env: env, jobsQueue: true, metrics: m}).newHousehold(0, nil)
 		h.session(h.phones[0], time.Now().Add(sleepBefore))
 		h.end()
 		time.Sleep(time.Minute)
@@ -56,7 +56,7 @@ func TestDashboardMetrics(t *testing.T) {
 		stackspec.MessagesStored:        storedADay / sessionsADay,
 		stackspec.MessagesDelivered:     storedADay / sessionsADay,
 		stackspec.LiveMessagesDelivered: liveADay / sessionsADay,
-		stackspec.PushMetrics["ok"]:     asleep,
+		stackspec.PushMetrics["ok"]:     storedWhileAsleep,
 	}
 	if !maps.Equal(m.sums, want) {
 		t.Errorf("the functions publish %v, want %v", m.sums, want)

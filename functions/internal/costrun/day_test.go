@@ -18,49 +18,50 @@ import (
 	"blindpost/shared/proof/cost"
 )
 
-// The day of a household. Stored adds up to 200 and live to 2,000.
+// The traffic of a household, which is one agent and its phones. A day has 200 stored and 2,000
+// live messages.
 const (
 	phones   = 2
 	sessions = 10 // of each phone, spread over 15 hours
-	// Before a session the phone sleeps, and is sent so many messages, each with a push.
-	asleep = 6
-	// In a session the phone asks so often, and gets so many answers to each, all live.
+	// Messages sent to the sleeping phone before a session, each with a push.
+	storedWhileAsleep = 6
+	// Live requests from the phone in a session, and live answers to each.
 	questions = 20
 	answers   = 4
-	// And so many stored messages go each way.
-	both = 2
+	// Stored messages in each direction in a session.
+	storedEachWay = 2
 
 	storedBytes = 500 // of the payload, before it is encrypted
 	liveBytes   = 300
 )
 
 const (
-	firstSession  = 8 * time.Hour
-	betweenPhones = 42 * time.Minute
-	betweenEach   = 84 * time.Minute
-	sleepBefore   = 20 * time.Minute
-	betweenAsks   = 36 * time.Second
-	betweenAnswer = 500 * time.Millisecond
-	// The acts of a household do not happen at the moments of the clock, as that would
-	// take a second process each time, or none, by chance.
-	besideClock = 37 * time.Second
+	firstSession    = 8 * time.Hour
+	betweenPhones   = 42 * time.Minute
+	betweenSessions = 84 * time.Minute
+	sleepBefore     = 20 * time.Minute
+	betweenAsks     = 36 * time.Second
+	betweenAnswer   = 500 * time.Millisecond
+	// scheduleOffset keeps a household's traffic apart from the schedule's calls. Otherwise chance
+	// would decide whether Lambda needs a second process.
+	scheduleOffset = 37 * time.Second
 	// No two households do the same at the same moment.
 	betweenHouseholds = 197*time.Second + 300*time.Millisecond
 )
 
-// Stored, live and session minutes of a day.
+// The stored and live messages of a day.
 const (
-	storedADay = phones * sessions * (asleep + 2*both)
+	storedADay = phones * sessions * (storedWhileAsleep + 2*storedEachWay)
 	liveADay   = phones * sessions * questions * (1 + answers)
 )
 
-// day describes it in words.
+// day describes the simulated day in words.
 func day() []string {
 	session := questions * betweenAsks
 	return []string{
 		fmt.Sprintf("an agent that is always connected, and %d phones that are opened %d times a day each, for %.0f minutes", phones, sessions, session.Minutes()),
 		fmt.Sprintf("%d stored messages of %d bytes: %d to each phone while it sleeps, with a push each, and %d each way while it is open, each time",
-			storedADay, storedBytes, asleep, both),
+			storedADay, storedBytes, storedWhileAsleep, storedEachWay),
 		fmt.Sprintf("%d live messages of %d bytes: while it is open, a phone asks every %.0f seconds and gets %d answers, half a second apart",
 			liveADay, liveBytes, betweenAsks.Seconds(), answers),
 		fmt.Sprintf("API Gateway ends each connection after %.0f hours, and the agent connects again", maxAge.Hours()),
@@ -69,19 +70,19 @@ func day() []string {
 	}
 }
 
-// Day runs a day with a number of households and returns what it took.
+// Day simulates a day with a number of households, and returns its usage.
 func Day(t *testing.T, households int, connectionAge time.Duration) cost.Use {
-	return dayOf(t, households, connectionAge, build{})
+	return dayOf(t, households, connectionAge, variant{})
 }
 
-func dayOf(t *testing.T, households int, connectionAge time.Duration, b build) (use cost.Use) {
+func dayOf(t *testing.T, households int, connectionAge time.Duration, b variant) (use cost.Use) {
 	synctest.Test(t, func(t *testing.T) {
-		s := openBuilt(t, 1, connectionAge, nil, b)
+		s := openVariant(t, 1, connectionAge, nil, b)
 		var all []*household
 		for n := range households {
 			all = append(all, s.newHousehold(n, nil))
 		}
-		time.Sleep(time.Until(time.Now().Truncate(time.Hour).Add(2*time.Hour + besideClock)))
+		time.Sleep(time.Until(time.Now().Truncate(time.Hour).Add(2*time.Hour + scheduleOffset)))
 		begin := time.Now()
 		before := s.read()
 		var wg sync.WaitGroup
@@ -95,15 +96,15 @@ func dayOf(t *testing.T, households int, connectionAge time.Duration, b build) (
 		use = s.read().since(before)
 		// Only a peer that acknowledges has this job: one for each backlog, and one for each stored
 		// message that finds it connected.
-		if got, want := s.queues.ackTimeouts.Load(), int64(households*phones*sessions*(1+2*both)); got < want*95/100 {
+		if got, want := s.queues.ackTimeouts.Load(), int64(households*phones*sessions*(1+2*storedEachWay)); got < want*95/100 {
 			t.Errorf("%d jobs have waited for an acknowledgement, want about %d", got, want)
 		}
 		for _, h := range all {
 			h.check()
 			h.end()
 		}
-		time.Sleep(time.Minute) // what the end of the connections brings about
-		if worst := s.log.worst(); worst != "" {
+		time.Sleep(time.Minute) // let the disconnects be handled
+		if worst := s.log.problems(); worst != "" {
 			t.Errorf("logged: %s", worst)
 		}
 		if dead := s.stack.Queues.Dead(s.stack.Ingress); len(dead) > 0 {
@@ -122,19 +123,19 @@ type household struct {
 	ended  chan error
 	stop   context.CancelFunc
 	once   sync.Once
-	// patience is how long a peer may take to connect.
-	patience time.Duration
+	// connectTimeout is how long a peer may take to connect.
+	connectTimeout time.Duration
 
-	stored, live atomic.Int64 // that have come
+	stored, live atomic.Int64 // messages received
 }
 
 // newHousehold pairs household number n. hear, if set, makes the handler of each peer's events.
-func (s *stage) newHousehold(n int, hear func() func(context.Context, sk.Event)) *household {
+func (s *simulation) newHousehold(n int, hear func() func(context.Context, sk.Event)) *household {
 	ctx, cancel := context.WithCancel(context.Background())
-	h := &household{t: s.t, ended: make(chan error, 1), stop: cancel, patience: time.Minute}
+	h := &household{t: s.t, ended: make(chan error, 1), stop: cancel, connectTimeout: time.Minute}
 	transport := s.api.Client().Transport.(*http.Transport)
 	config := func() sk.Config {
-		onEvent := h.hear
+		onEvent := h.onEvent
 		if hear != nil {
 			onEvent = hear()
 		}
@@ -152,21 +153,21 @@ func (s *stage) newHousehold(n int, hear func() func(context.Context, sk.Event))
 	}
 	go func() { h.ended <- h.agent.Run(ctx) }()
 	s.t.Cleanup(h.end)
-	early, give := context.WithTimeout(ctx, 2*time.Minute) // in a bubble nothing else ends the wait
-	defer give()
-	if err := h.agent.WaitConnected(early); err != nil {
-		s.t.Fatalf("the agent does not connect: %v; logged: %s", err, s.log.worst())
+	waitCtx, cancelWait := context.WithTimeout(ctx, 2*time.Minute) // in a bubble nothing else ends the wait
+	defer cancelWait()
+	if err := h.agent.WaitConnected(waitCtx); err != nil {
+		s.t.Fatalf("the agent does not connect: %v; logged: %s", err, s.log.problems())
 	}
 	for i := range phones {
 		c, err := sk.NewClient(sk.ClientConfig{Config: config(), URL: url, DeviceToken: fmt.Sprintf("token-of-%p-%d", h, i)})
 		if err != nil {
 			s.t.Fatal(err)
 		}
-		pairing, err := h.agent.StartPairing(early, time.Minute)
+		pairing, err := h.agent.StartPairing(waitCtx, time.Minute)
 		if err != nil {
 			s.t.Fatal(err)
 		}
-		if err := c.Pair(early, pairing.QR); err != nil {
+		if err := c.Pair(waitCtx, pairing.QR); err != nil {
 			s.t.Fatal(err)
 		}
 		time.Sleep(30 * time.Second) // the agent authorises it
@@ -177,7 +178,7 @@ func (s *stage) newHousehold(n int, hear func() func(context.Context, sk.Event))
 
 func cloneTLS(c *tls.Config) *tls.Config { return c.Clone() }
 
-func (h *household) hear(_ context.Context, e sk.Event) {
+func (h *household) onEvent(_ context.Context, e sk.Event) {
 	switch e := e.(type) {
 	case sk.Message:
 		if e.Live {
@@ -194,7 +195,7 @@ func (h *household) hear(_ context.Context, e sk.Event) {
 func (h *household) phoneDay(i int, begin time.Time) {
 	phone := h.phones[i]
 	for n := range sessions {
-		opens := begin.Add(firstSession + time.Duration(n)*betweenEach + time.Duration(i)*betweenPhones)
+		opens := begin.Add(firstSession + time.Duration(n)*betweenSessions + time.Duration(i)*betweenPhones)
 		h.session(phone, opens)
 	}
 }
@@ -202,30 +203,30 @@ func (h *household) phoneDay(i int, begin time.Time) {
 // session is one time that a phone is opened, with the messages that wake it.
 func (h *household) session(phone *sk.Client, opens time.Time) {
 	time.Sleep(time.Until(opens.Add(-sleepBefore)))
-	for range asleep {
-		h.tell(phone, storedBytes, false)
+	for range storedWhileAsleep {
+		h.sendToPhone(phone, storedBytes, false)
 		time.Sleep(time.Minute)
 	}
 	time.Sleep(time.Until(opens))
 	ctx, closeApp := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- phone.Run(ctx) }()
-	early, give := context.WithTimeout(ctx, h.patience)
-	if err := phone.WaitConnected(early); err != nil {
+	waitCtx, cancelWait := context.WithTimeout(ctx, h.connectTimeout)
+	if err := phone.WaitConnected(waitCtx); err != nil {
 		h.t.Errorf("a phone does not connect: %v", err)
 	}
-	give()
+	cancelWait()
 	for q := range questions {
 		ask := time.Now()
-		h.ask(phone, liveBytes, true)
+		h.sendToAgent(phone, liveBytes, true)
 		time.Sleep(betweenAnswer)
 		for range answers {
-			h.tell(phone, liveBytes, true)
+			h.sendToPhone(phone, liveBytes, true)
 			time.Sleep(betweenAnswer)
 		}
-		if q < both {
-			h.ask(phone, storedBytes, false)
-			h.tell(phone, storedBytes, false)
+		if q < storedEachWay {
+			h.sendToAgent(phone, storedBytes, false)
+			h.sendToPhone(phone, storedBytes, false)
 		}
 		time.Sleep(time.Until(ask.Add(betweenAsks)))
 	}
@@ -235,8 +236,8 @@ func (h *household) session(phone *sk.Client, opens time.Time) {
 	}
 }
 
-// tell has the agent send, ask the phone. A peer that is just connecting sends afterwards.
-func (h *household) tell(phone *sk.Client, size int, live bool) {
+// sendToPhone sends a message from the agent. If the agent is reconnecting, it waits for that.
+func (h *household) sendToPhone(phone *sk.Client, size int, live bool) {
 	h.send(h.agent.WaitConnected, func(ctx context.Context) error {
 		p, err := h.agent.NewPayload(sk.KindInboxUpdate, filled(size))
 		if err != nil {
@@ -246,7 +247,7 @@ func (h *household) tell(phone *sk.Client, size int, live bool) {
 	})
 }
 
-func (h *household) ask(phone *sk.Client, size int, live bool) {
+func (h *household) sendToAgent(phone *sk.Client, size int, live bool) {
 	h.send(phone.WaitConnected, func(ctx context.Context) error {
 		p, err := phone.NewPayload(sk.KindInboxRequest, filled(size))
 		if err != nil {
@@ -257,7 +258,7 @@ func (h *household) ask(phone *sk.Client, size int, live bool) {
 }
 
 func (h *household) send(connected, send func(context.Context) error) {
-	ctx, cancel := context.WithTimeout(context.Background(), h.patience)
+	ctx, cancel := context.WithTimeout(context.Background(), h.connectTimeout)
 	defer cancel()
 	for {
 		err := send(ctx)
@@ -268,7 +269,7 @@ func (h *household) send(connected, send func(context.Context) error) {
 			h.t.Errorf("failed to send: %v", err)
 			return
 		}
-		time.Sleep(time.Second) // a connection that has broken counts as one a little longer
+		time.Sleep(time.Second) // the client takes a moment to notice a broken connection
 		if err := connected(ctx); err != nil {
 			h.t.Errorf("failed to send: %v", err)
 			return
@@ -276,7 +277,7 @@ func (h *household) send(connected, send func(context.Context) error) {
 	}
 }
 
-// filled is a body that makes a payload of so many bytes.
+// filled returns a body for a payload of size bytes.
 func filled(size int) map[string]string {
 	const around = 110 // version, kind, id, time, name and quotes
 	return map[string]string{"text": strings.Repeat("x", size-around)}
@@ -285,13 +286,14 @@ func filled(size int) map[string]string {
 // check expects that the messages have come, so that real work was counted. A live message
 // that is written while API Gateway ends a connection may be lost.
 func (h *household) check() {
-	stored, live := h.stored.Load(), h.live.Load()
+	stored := h.stored.Load()
+	live := h.live.Load()
 	if stored != storedADay || live < liveADay*99/100 || live > liveADay {
 		h.t.Errorf("%d of %d stored and %d of %d live messages have come", stored, storedADay, live, liveADay)
 	}
 }
 
-// end is called once more when the test has ended.
+// end stops the agent. It can be called twice, because the test's cleanup calls it too.
 func (h *household) end() {
 	h.stop()
 	h.once.Do(func() {

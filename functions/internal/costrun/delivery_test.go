@@ -46,7 +46,8 @@ func TestDeliveryUnderFaults(t *testing.T) {
 				t.Errorf("%d violations, first: %q", len(wrong), wrong[:min(len(wrong), 10)])
 			}
 			for _, kind := range slices.Sorted(maps.Keys(v.faults)) {
-				if t.Logf("%5d times %s", v.faults[kind], kind); v.faults[kind] == 0 {
+				t.Logf("%5d times %s", v.faults[kind], kind)
+				if v.faults[kind] == 0 {
 					t.Errorf("it never happened that %s", kind)
 				}
 			}
@@ -57,7 +58,8 @@ func TestDeliveryUnderFaults(t *testing.T) {
 // The same faults lose messages of peers without acknowledgements, so the test above can see a loss.
 func TestFaultsLoseMessagesWithoutAcks(t *testing.T) {
 	v := runDelivery(t, seeds.First(t), 400, true)
-	if t.Logf("%d of %d messages are lost", len(v.lost), v.accepted); len(v.lost) == 0 {
+	t.Logf("%d of %d messages are lost", len(v.lost), v.accepted)
+	if len(v.lost) == 0 {
 		t.Error("want a loss")
 	}
 }
@@ -85,8 +87,8 @@ type numbered struct{ Flow, N int }
 
 // delivery is one run.
 type delivery struct {
-	t     *testing.T
-	stage *stage
+	t   *testing.T
+	sim *simulation
 
 	mu        sync.Mutex
 	flows     []*flow
@@ -103,9 +105,9 @@ func runDelivery(t *testing.T, seed uint64, messages int, disableAcks bool) (v v
 		if disableAcks {
 			limits = []string{"BLINDPOST_MAILBOX_CAP=0", "BLINDPOST_MESSAGES_PER_MINUTE=0"} // only faults lose messages
 		}
-		s := openBuilt(t, seed, maxAge, newQuotas(newAccount()), build{env: limits})
+		s := openVariant(t, seed, maxAge, newQuotas(newAccount()), variant{env: limits})
 		s.disableAcks = disableAcks
-		d := &delivery{t: t, stage: s}
+		d := &delivery{t: t, sim: s}
 		h := s.newHousehold(0, d.peer)
 		d.addFlows(h)
 
@@ -125,14 +127,15 @@ func runDelivery(t *testing.T, seed uint64, messages int, disableAcks bool) (v v
 		// A short run goes on until it has had each kind of fault, so that chance does not fail it.
 		for faulty.Err() == nil {
 			time.Sleep(time.Minute)
-			if v = d.judge(); v.accepted >= messages && (disableAcks || !slices.Contains(slices.Collect(maps.Values(v.faults)), 0)) {
+			v = d.check()
+			if v.accepted >= messages && (disableAcks || !slices.Contains(slices.Collect(maps.Values(v.faults)), 0)) {
 				endFaults()
 			}
 		}
 		senders.Wait()
 		time.Sleep(settleTime)
 		faults := v.faults
-		v = d.judge()
+		v = d.check()
 		v.faults = faults
 		if !disableAcks {
 			d.wantEmptyMailboxes(h)
@@ -179,7 +182,8 @@ func (d *delivery) peer() func(context.Context, sk.Event) {
 		case sk.Throttled:
 			d.throttled++
 		case sk.Dropped:
-			if d.replays++; !errors.Is(e.Err, sk.ErrReplay) {
+			d.replays++
+			if !errors.Is(e.Err, sk.ErrReplay) {
 				d.wrong = append(d.wrong, fmt.Sprint("a message was dropped: ", e.Err))
 			}
 		case sk.Message:
@@ -243,31 +247,34 @@ func (d *delivery) sendBursts(ctx context.Context, random *rand.Rand, index int)
 			n++
 		}
 		if random.IntN(3) > 0 { // else the next burst comes on top
-			_ = last.Wait(ctx) // judge reads the result
+			_ = last.Wait(ctx) // check reads the result
 		}
 	}
 }
 
-// judge compares what has arrived with what the senders were told.
-func (d *delivery) judge() verdict {
+// check compares what has arrived with what the senders were told.
+func (d *delivery) check() verdict {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	v := verdict{wrong: slices.Clone(d.wrong), faults: d.stage.faultCounts()}
+	v := verdict{wrong: slices.Clone(d.wrong), faults: d.sim.faultCounts()}
 	for _, f := range d.flows {
-		v.addFlow(f, d.stage.disableAcks)
+		v.addFlow(f, d.sim.disableAcks)
 	}
-	v.faults["the agent lost its connection"], v.faults["a phone lost its connection"] = d.cut[0], d.cut[1]
-	v.faults["a sender met the rate limit"], v.faults["a message came again"] = d.throttled, d.replays
+	v.faults["the agent lost its connection"] = d.cut[0]
+	v.faults["a phone lost its connection"] = d.cut[1]
+	v.faults["a sender met the rate limit"] = d.throttled
+	v.faults["a message came again"] = d.replays
 	v.faults["a full mailbox refused a message"] = v.refused
 	return v
 }
 
-// addFlow judges one flow. With trustWrites a message that was written counts as accepted, which is
+// addFlow checks one flow. With trustWrites a message that was written counts as accepted, which is
 // all that a sender without acknowledgements can go by.
 func (v *verdict) addFlow(f *flow, trustWrites bool) {
 	arrived := make(map[int]bool, len(f.arrived))
 	for i, n := range f.arrived {
-		if arrived[n] = true; i > 0 && n <= f.arrived[i-1] {
+		arrived[n] = true
+		if i > 0 && n <= f.arrived[i-1] {
 			v.wrong = append(v.wrong, fmt.Sprintf("%s: %d came after %d", f.name, n, f.arrived[i-1]))
 		}
 	}
@@ -281,12 +288,14 @@ func (v *verdict) addFlow(f *flow, trustWrites bool) {
 		err := r.Wait(context.Background())
 		refusal, _ := errors.AsType[*sk.RelayError](err)
 		switch {
-		case err == nil || trustWrites && errors.Is(err, sk.ErrUnconfirmed):
-			if v.accepted++; !arrived[n] {
+		case err == nil || (trustWrites && errors.Is(err, sk.ErrUnconfirmed)):
+			v.accepted++
+			if !arrived[n] {
 				v.lost = append(v.lost, fmt.Sprintf("%s: %d was accepted and has not come", f.name, n))
 			}
 		case refusal != nil && refusal.Code == sk.CodeQueueFull:
-			if v.refused++; arrived[n] {
+			v.refused++
+			if arrived[n] {
 				v.wrong = append(v.wrong, fmt.Sprintf("%s: %d was refused and has come", f.name, n))
 			}
 		case errors.Is(err, sk.ErrNotConnected):

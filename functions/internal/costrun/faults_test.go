@@ -23,8 +23,9 @@ func upTo(random *rand.Rand, d time.Duration) time.Duration {
 	return time.Duration(random.Int64N(int64(d)))
 }
 
-// injectFaults disturbs the stage and the household until ctx ends, and leaves the stage without faults.
-func (s *stage) injectFaults(ctx context.Context, seed uint64, h *household) {
+// injectFaults injects random faults into the simulation and the household until ctx ends, and then
+// turns them off.
+func (s *simulation) injectFaults(ctx context.Context, seed uint64, h *household) {
 	random := rand.New(rand.NewPCG(seed, 1))
 	s.killer.start(seed, killChance)
 	defer s.killer.stop()
@@ -46,8 +47,8 @@ func (s *stage) injectFaults(ctx context.Context, seed uint64, h *household) {
 	}
 }
 
-// faultCounts says how often the stage has had each kind of fault.
-func (s *stage) faultCounts() map[string]int {
+// faultCounts returns how often each kind of fault has occurred.
+func (s *simulation) faultCounts() map[string]int {
 	f := s.api.Faults()
 	counts := map[string]int{
 		"a frame was reordered":   f.Reordered,

@@ -43,7 +43,7 @@ func monthly(t *testing.T, c cost.Counts, bill func(cost.Counts, cost.Prices, in
 	return b.Total
 }
 
-// priceOf is what some use costs once, without what every bill has.
+// priceOf returns the price of u, without the fixed costs.
 func priceOf(t *testing.T, u cost.Use) float64 {
 	t.Helper()
 	return (monthly(t, cost.Counts{Household: u}, cost.NewBill) - monthly(t, cost.Counts{}, cost.NewBill)) / daysAMonth
@@ -52,20 +52,20 @@ func priceOf(t *testing.T, u cost.Use) float64 {
 // The prices of package flood have to cover what each kind of unknown client makes the functions do.
 func TestPricesOfAFlood(t *testing.T) {
 	const clients = 40
-	sends := func(size int) func(*stage, context.Context, int) {
-		return func(s *stage, ctx context.Context, n int) { s.unknownClient(ctx, n, size) }
+	sends := func(size int) func(*simulation, context.Context, int) {
+		return func(s *simulation, ctx context.Context, n int) { s.unknownClient(ctx, n, size) }
 	}
-	for name, client := range map[string]func(*stage, context.Context, int){
+	for name, client := range map[string]func(*simulation, context.Context, int){
 		"silent":        sends(0),
 		"small frame":   sends(10),
 		"largest frame": sends(functions.MaxFrame),
-		"not admitted":  (*stage).refusedAgent,
+		"not admitted":  (*simulation).refusedAgent,
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := openBuilt(t, 1, maxAge, nil, build{env: []string{"BLINDPOST_ADMISSION=ask"}})
+				s := openVariant(t, 1, maxAge, nil, variant{env: []string{"BLINDPOST_ADMISSION=ask"}})
 				const window = 3 * time.Minute
-				time.Sleep(window + besideClock)
+				time.Sleep(window + scheduleOffset)
 				start := s.read()
 				time.Sleep(window)
 				before := s.read()
@@ -79,13 +79,13 @@ func TestPricesOfAFlood(t *testing.T) {
 				after := s.read()
 				use := after.since(before).Minus(before.since(start))
 				if use.API.Connects != clients {
-					t.Fatalf("%v clients have connected", use.API.Connects)
+					t.Fatalf("%v clients have connected, want %d", use.API.Connects, clients)
 				}
 				got := priceOf(t, use)
 				priced := flood.Traffic{Connects: clients, Messages: float64(after.traffic.FramesIn)}.USD()
 				t.Logf("a client costs %.1f micro-dollars, and is priced at %.1f", got/clients*1e6, priced/clients*1e6)
 				if got > priced {
-					t.Error("the price is too low")
+					t.Error("a client costs more than package flood assumes")
 				}
 			})
 		})
@@ -93,19 +93,19 @@ func TestPricesOfAFlood(t *testing.T) {
 }
 
 // dialFrom dials from the address of client number n, so that no limit for an address holds it back.
-func (s *stage) dialFrom(n int) func(ctx context.Context, network, address string) (net.Conn, error) {
+func (s *simulation) dialFrom(n int) func(ctx context.Context, network, address string) (net.Conn, error) {
 	transport := s.api.Client().Transport.(*http.Transport)
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := transport.DialContext(apigwtest.From(ctx, net.IPv4(198, 18, byte(n>>8), byte(n))), network, address)
 		if err != nil {
 			return nil, err
 		}
-		return s.build.internet(conn), nil
+		return s.variant.internet(conn), nil
 	}
 }
 
 // unknownClient connects, sends one frame of a size unless that is 0, and waits until the relay closes the connection.
-func (s *stage) unknownClient(ctx context.Context, n, size int) {
+func (s *simulation) unknownClient(ctx context.Context, n, size int) {
 	transport := s.api.Client().Transport.(*http.Transport).Clone()
 	transport.DialContext = s.dialFrom(n)
 	conn, _, err := websocket.Dial(ctx, s.api.URL()+"/"+apigwtest.Stage, &websocket.DialOptions{HTTPClient: &http.Client{Transport: transport}})
@@ -138,7 +138,7 @@ func writeFragments(ctx context.Context, conn *websocket.Conn, text string) erro
 }
 
 // refusedAgent authenticates once with a new identity.
-func (s *stage) refusedAgent(ctx context.Context, n int) {
+func (s *simulation) refusedAgent(ctx context.Context, n int) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var once sync.Once
@@ -206,10 +206,10 @@ func TestBrakeSuitsAHousehold(t *testing.T) {
 		messages := u.API.In + u.API.Out + 2*u.API.Connects // MessageCount includes each connect and disconnect
 		return flood.Traffic{Connects: u.API.Connects, Messages: messages, AppRequests: appRequests}.USD()
 	}
-	// Both days of the bill on one, with an empty cache at every start of the app.
+	// The busiest day combines both days of the bill, with an empty cache at every start of the app.
 	busiest := counted(counts.Household.Plus(*counts.Prompts), 8*(cost.PromptsADay+phones*sessions))
 	if busiest > allowance/3 {
-		t.Errorf("the busiest day counts as %.2f USD of %.2f", busiest, allowance)
+		t.Errorf("the busiest day counts as %.2f USD of %.2f, want at most a third", busiest, allowance)
 	}
 	usual := counted(counts.Household, 0)
 	households, computers := int(allowance/usual), int(allowance/counted(*counts.CheckIns, 0))
@@ -218,11 +218,11 @@ func TestBrakeSuitsAHousehold(t *testing.T) {
 	}
 	total := monthly(t, counts, cost.NewBill) + throttle.Counting(allowance-usual/2)
 	if total >= 1 {
-		t.Errorf("a household with the brake costs %.3f USD a month", total)
+		t.Errorf("a household with the brake costs %.3f USD a month, want less than 1", total)
 	}
 	flooded := throttle.MonthlyBraked(allowance) + monthly(t, cost.Counts{Idle: counts.Idle}, cost.NewBill)
 	if flooded >= 30 {
-		t.Errorf("a flood costs %.1f USD a month", flooded)
+		t.Errorf("a flood costs %.1f USD a month, want less than 30", flooded)
 	}
 	t.Logf("a day counts as %.3f USD, the busiest as %.3f; a month costs %.3f, and %.1f with a flood", usual, busiest, total, flooded)
 }
@@ -233,9 +233,9 @@ func TestCostOfTheFrameFunction(t *testing.T) {
 		t.Fatal(err)
 	}
 	direct := counts.Idle.Plus(counts.Household)
-	through := dayOf(t, 1, maxAge, build{frameFunction: true})
+	through := dayOf(t, 1, maxAge, variant{frameFunction: true})
 	if calls := through.Functions["disconnect"].Calls; calls < direct.API.In {
-		t.Errorf("%v calls for %v frames", calls, direct.API.In)
+		t.Errorf("%v calls for %v frames, want a call for each frame", calls, direct.API.In)
 	}
 	added := daysAMonth * (priceOf(t, through) - priceOf(t, direct))
 	t.Logf("it adds %.3f USD a month", added)

@@ -28,7 +28,7 @@ func TestGrow(t *testing.T) {
 	}
 	seed := seeds.First(t)
 	oneQueue := model{counts.Household}
-	withJobs := build{jobsQueue: true}
+	withJobs := variant{jobsQueue: true}
 	twoQueues := model{dayOf(t, 1, maxAge, withJobs).Minus(dayOf(t, 0, maxAge, withJobs))}
 	young := newAccount()
 	old := accountWithJobsQueue()
@@ -50,7 +50,7 @@ func TestGrow(t *testing.T) {
 				if c.jobPollers > 0 {
 					m = twoQueues
 				}
-				rows[i] = judge(t, m, runHour(t, seed, c.households, c.account))
+				rows[i] = checkRun(t, m, runHour(t, seed, c.households, c.account))
 			})
 		})
 	}
@@ -64,11 +64,13 @@ func TestGrow(t *testing.T) {
 	}
 }
 
-// judge holds a run against the promises of the relay, and the model against the run.
-func judge(t *testing.T, m model, r *hour) string {
+// checkRun checks a run against the relay's guarantees, and the model against the run. It returns the
+// run's table row.
+func checkRun(t *testing.T, m model, r *hour) string {
 	t.Logf("at most %d functions at a time; throttled: %v; the slowest live message took %v; peers were told: %v", r.most, r.refused, r.all.quantile(1), r.faults)
 	share := float64(r.households) / sessions // of a household's day
-	lostStored, lostLive := r.households*(storedADay/sessions+1)-r.stored, r.households*liveADay/sessions-r.live
+	lostStored := r.households*(storedADay/sessions+1) - r.stored
+	lostLive := r.households*liveADay/sessions - r.live
 	if lostStored != 0 {
 		t.Errorf("%d stored messages have not come", lostStored)
 	}
@@ -102,7 +104,8 @@ func judge(t *testing.T, m model, r *hour) string {
 		}
 		near("wait of 99%", said.quantile(0.99).Seconds(), r.atPeak.quantile(0.99).Seconds(), within)
 	}
-	least, back := m.storm(r.households, r.account), r.back.quantile(1)
+	least := m.storm(r.households, r.account)
+	back := r.back.quantile(1)
 	t.Logf("storm: the model says at least %v, the run %v", least, back)
 	if back < least {
 		t.Error("the storm was over sooner than the model allows")
@@ -167,7 +170,7 @@ func brief(d time.Duration) string {
 	return fmt.Sprintf("%.0f s", d.Seconds())
 }
 
-// rough keeps two digits.
+// rough formats v with two significant digits.
 func rough(v float64) string {
 	unit := max(1, math.Pow(10, math.Floor(math.Log10(v))-1))
 	return commas(int(math.Round(math.Ceil(v)/unit) * unit))

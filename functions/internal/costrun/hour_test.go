@@ -70,7 +70,7 @@ type hour struct {
 
 	mu           sync.Mutex
 	begin        time.Time
-	stored, live int   // that have come
+	stored, live int   // messages received
 	atPeak, all  times // of live messages, from sender to receiver
 	back         times // of peers, from the storm to their next authentication
 	faults       map[string]int
@@ -80,7 +80,7 @@ func runHour(t *testing.T, seed uint64, households int, a account) *hour {
 	r := &hour{households: households, account: a, faults: map[string]int{}}
 	synctest.Test(t, func(t *testing.T) {
 		const apart = 2 * time.Second // pairing is no part of the load
-		r.begin = time.Now().Add(time.Duration(households)*apart + 10*time.Minute + besideClock)
+		r.begin = time.Now().Add(time.Duration(households)*apart + 10*time.Minute + scheduleOffset)
 		until := func(d time.Duration) { time.Sleep(time.Until(r.begin.Add(d))) }
 		s := open(t, maxAge, newQuotas(a))
 		all := make([]*household, households)
@@ -98,12 +98,12 @@ func runHour(t *testing.T, seed uint64, households int, a account) *hour {
 		random := rand.New(rand.NewPCG(seed, 0))
 		order := random.Perm(households * phones)
 		for n, h := range all {
-			h.patience = 10 * time.Minute
+			h.connectTimeout = 10 * time.Minute
 			// One more stored message goes right into the storm.
 			at := stormAt - 5*time.Second + time.Duration(random.Int64N(int64(20*time.Second)))
 			wg.Go(func() {
 				until(at)
-				h.tell(h.phones[0], storedBytes, false)
+				h.sendToPhone(h.phones[0], storedBytes, false)
 			})
 			for i, phone := range h.phones {
 				opens := opensAt((float64(order[n*phones+i])+0.5)/float64(len(order))) + time.Duration(random.Int64N(int64(betweenAsks)))
@@ -131,7 +131,8 @@ func runHour(t *testing.T, seed uint64, households int, a account) *hour {
 		}
 		wg.Wait()
 		s.quotas.mu.Lock()
-		r.most, r.refused = s.quotas.most, maps.Clone(s.quotas.refused)
+		r.most = s.quotas.most
+		r.refused = maps.Clone(s.quotas.refused)
 		s.quotas.mu.Unlock()
 		for _, h := range all {
 			h.end()
@@ -141,14 +142,14 @@ func runHour(t *testing.T, seed uint64, households int, a account) *hour {
 		if dead := s.stack.Queues.Dead(s.stack.Ingress); len(dead) > 0 {
 			t.Errorf("%d dead letters", len(dead))
 		}
-		if worst := s.log.worst(); worst != "" {
+		if worst := s.log.problems(); worst != "" {
 			t.Logf("logged: %s", worst)
 		}
 	})
 	return r
 }
 
-// peer measures what one peer hears.
+// peer returns an event handler that records one peer's measurements.
 func (r *hour) peer() func(context.Context, sk.Event) {
 	cut := false
 	return func(_ context.Context, e sk.Event) {
@@ -157,10 +158,11 @@ func (r *hour) peer() func(context.Context, sk.Event) {
 		now := time.Since(r.begin)
 		switch e := e.(type) {
 		case sk.Disconnected:
-			cut = !e.Final && (cut || e.WasConnected && (now-stormAt).Abs() < time.Second)
+			cut = !e.Final && (cut || (e.WasConnected && (now-stormAt).Abs() < time.Second))
 		case sk.Connected:
 			if cut {
-				r.back, cut = append(r.back, now-stormAt), false
+				r.back = append(r.back, now-stormAt)
+				cut = false
 			}
 		case sk.Dropped:
 			r.faults["a message is dropped"]++

@@ -31,7 +31,9 @@ type killer struct {
 func (k *killer) start(seed uint64, chance float64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.random, k.chance, k.kills = rand.New(rand.NewPCG(seed, 0)), chance, map[step]int{}
+	k.random = rand.New(rand.NewPCG(seed, 0))
+	k.chance = chance
+	k.kills = map[step]int{}
 }
 
 func (k *killer) stop() {
@@ -46,8 +48,8 @@ func (k *killer) killedBefore(s step) int {
 	return k.kills[s]
 }
 
-// strikes may kill a process before a step, and reports whether it has.
-func (k *killer) strikes(p *localstack.Process, before step) bool {
+// maybeKill may kill a process before a step, and reports whether it has.
+func (k *killer) maybeKill(p *localstack.Process, before step) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.chance == 0 || k.random.Float64() >= k.chance {

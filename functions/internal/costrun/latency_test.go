@@ -12,7 +12,7 @@ import (
 	"blindpost/shared/proof/apigwtest"
 )
 
-// What a person waits for besides the functions. AWS charges for none of it, so only the runs of this file have it.
+// Latencies outside the functions. AWS does not charge for them, so only timed variants include them.
 const (
 	roundTrip      = 40 * time.Millisecond // between a client and API Gateway
 	gatewayTime    = 10 * time.Millisecond // from API Gateway to the target of a route
@@ -31,9 +31,9 @@ type waits struct {
 
 // docs/performance.md has the figures that this test logs.
 func TestFastWhenCold(t *testing.T) {
-	untuned := measureWaits(t, build{timed: true, memory: smallMemory, lazy: true, cold: true})
-	notWarm := measureWaits(t, build{timed: true, memory: tunedMemory, cold: true})
-	tuned := measureWaits(t, build{timed: true, memory: tunedMemory})
+	untuned := measureWaits(t, variant{timed: true, memory: smallMemory, lazy: true, cold: true})
+	notWarm := measureWaits(t, variant{timed: true, memory: tunedMemory, cold: true})
+	tuned := measureWaits(t, variant{timed: true, memory: tunedMemory})
 	t.Logf("256 MB, clients on demand, not kept warm: push %v, card %v", untuned.push, untuned.card)
 	t.Logf("the stack, if Lambda has just replaced its processes: push %v, card %v", notWarm.push, notWarm.card)
 	t.Logf("the stack: push %v, card %v", tuned.push, tuned.card)
@@ -46,9 +46,9 @@ func TestFastWhenCold(t *testing.T) {
 }
 
 // measureWaits returns the medians of three rounds, because a round may meet a sweep or the end of a connection.
-func measureWaits(t *testing.T, b build) (median waits) {
+func measureWaits(t *testing.T, b variant) (median waits) {
 	synctest.Test(t, func(t *testing.T) {
-		s := openBuilt(t, 1, 0, nil, b)
+		s := openVariant(t, 1, 0, nil, b)
 		heard := make(chan sk.Message, 16)
 		h := s.newHousehold(0, func() func(context.Context, sk.Event) {
 			return func(_ context.Context, e sk.Event) {
@@ -61,7 +61,7 @@ func measureWaits(t *testing.T, b build) (median waits) {
 		for range 3 {
 			idle()
 			asked := time.Now()
-			h.tell(h.phones[0], promptTitleBytes, false)
+			h.sendToPhone(h.phones[0], promptTitleBytes, false)
 			idle()
 			pushes = append(pushes, s.provider.firstRequestAfter(t, asked).Sub(asked))
 			cards = append(cards, h.openCard(heard))
@@ -71,7 +71,7 @@ func measureWaits(t *testing.T, b build) (median waits) {
 		median = waits{push: pushes[1], card: cards[1]}
 		h.end()
 		time.Sleep(time.Minute)
-		if worst := s.log.worst(); worst != "" {
+		if worst := s.log.problems(); worst != "" {
 			t.Errorf("logged: %s", worst)
 		}
 	})
@@ -80,13 +80,13 @@ func measureWaits(t *testing.T, b build) (median waits) {
 
 // idle waits for idleBefore, and then until the schedule is neither due nor just done.
 func idle() {
-	time.Sleep(time.Until(time.Now().Add(idleBefore).Truncate(sweepEvery).Add(sweepEvery + besideClock)))
+	time.Sleep(time.Until(time.Now().Add(idleBefore).Truncate(sweepEvery).Add(sweepEvery + scheduleOffset)))
 }
 
 // openCard has the first phone connect, get the announcement that waits, and fetch its text.
 func (h *household) openCard(heard <-chan sk.Message) time.Duration {
 	phone := h.phones[0]
-	ctx, closeApp := context.WithTimeout(context.Background(), h.patience)
+	ctx, closeApp := context.WithTimeout(context.Background(), h.connectTimeout)
 	defer closeApp()
 	arrives := func(live bool) {
 		select {
@@ -102,9 +102,9 @@ func (h *household) openCard(heard <-chan sk.Message) time.Duration {
 	ended := make(chan error, 1)
 	go func() { ended <- phone.Run(ctx) }()
 	arrives(false)
-	h.ask(phone, promptReplyBytes, true)
+	h.sendToAgent(phone, promptReplyBytes, true)
 	arrives(true)
-	h.tell(phone, promptBodyBytes, true)
+	h.sendToPhone(phone, promptBodyBytes, true)
 	arrives(true)
 	took := time.Since(dialled)
 	time.Sleep(5 * time.Second)
@@ -115,15 +115,15 @@ func (h *household) openCard(heard <-chan sk.Message) time.Duration {
 	return took
 }
 
-// wait spends a time that only timed runs have.
-func (b build) wait(d time.Duration) {
+// wait sleeps for d if the variant is timed.
+func (b variant) wait(d time.Duration) {
 	if b.timed {
 		time.Sleep(d)
 	}
 }
 
-// route is the way from API Gateway to a function.
-func (b build) route(f apigwtest.Function) apigwtest.Function {
+// route adds the latency between API Gateway and a function.
+func (b variant) route(f apigwtest.Function) apigwtest.Function {
 	return func(ctx context.Context, payload []byte) ([]byte, error) {
 		b.wait(gatewayTime)
 		return f(ctx, payload)
@@ -131,19 +131,19 @@ func (b build) route(f apigwtest.Function) apigwtest.Function {
 }
 
 // internet delays a client's connection by roundTrip, as it does TCP's handshake.
-func (b build) internet(far net.Conn) net.Conn {
+func (b variant) internet(far net.Conn) net.Conn {
 	if !b.timed {
 		return far
 	}
 	time.Sleep(roundTrip)
 	client, near := net.Pipe()
-	go carry(far, near, roundTrip/2)
-	go carry(near, far, roundTrip/2+slowerPost)
+	go copyDelayed(far, near, roundTrip/2)
+	go copyDelayed(near, far, roundTrip/2+slowerPost)
 	return client
 }
 
-// carry copies with a delay, and closes to when from has ended.
-func carry(to, from net.Conn, delay time.Duration) {
+// copyDelayed copies with a delay, and closes to when from has ended.
+func copyDelayed(to, from net.Conn, delay time.Duration) {
 	type packet struct {
 		data    []byte
 		arrival time.Time

@@ -22,7 +22,7 @@ import (
 )
 
 // call is a request of a process to AWS. It takes its time and is metered, unless the process is killed first.
-func (s *stage) call(_ context.Context, c localstack.Call, do func() error) error {
+func (s *simulation) call(_ context.Context, c localstack.Call, do func() error) error {
 	if err := c.CheckKinds(); err != nil {
 		s.t.Error(err)
 	}
@@ -31,7 +31,7 @@ func (s *stage) call(_ context.Context, c localstack.Call, do func() error) erro
 	s.mu.Unlock()
 	processor.request(c.Service)
 	step, takes := classify(c)
-	if s.killer.strikes(c.Process, step) {
+	if s.killer.maybeKill(c.Process, step) {
 		return localstack.ErrKilled
 	}
 	if c.Service == localstack.ServicePush {
@@ -135,29 +135,29 @@ func (p *provider) firstRequestAfter(t *testing.T, since time.Time) time.Time {
 	return p.requested[i]
 }
 
-// logbook counts what is logged, and keeps it to see that nothing went wrong.
-type logbook struct {
-	mu    sync.Mutex
-	bytes int
-	loud  []string // what is worse than info
+// logMeter counts the bytes that the functions log, and keeps their warnings and errors.
+type logMeter struct {
+	mu       sync.Mutex
+	bytes    int
+	warnings []string // lines at the levels WARN and ERROR
 }
 
-func (b *logbook) Write(p []byte) (int, error) {
+func (b *logMeter) Write(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.bytes += len(p) + eventLog
 	if line := string(p); strings.Contains(line, `"level":"WARN"`) || strings.Contains(line, `"level":"ERROR"`) {
-		b.loud = append(b.loud, line)
+		b.warnings = append(b.warnings, line)
 	}
 	return len(p), nil
 }
 
-// worst is the first warning or error, "" if there is none.
-func (b *logbook) worst() string {
+// problems summarizes the logged warnings and errors. It returns "" if there are none.
+func (b *logMeter) problems() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if len(b.loud) == 0 {
+	if len(b.warnings) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%d warnings and errors, first %s", len(b.loud), b.loud[0])
+	return fmt.Sprintf("%d warnings and errors, first %s", len(b.warnings), b.warnings[0])
 }

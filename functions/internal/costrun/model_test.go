@@ -101,10 +101,10 @@ func (m model) pollers(households int) int {
 	return int(math.Ceil(float64(households) * m.records() * (pollTime.Seconds() + m.call(1))))
 }
 
-// limit is something that can bind.
+// limit is a quota or setting that can become the bottleneck.
 type limit struct {
 	name, raise string
-	has, each   float64 // what there is, and what a household takes of it at the peak
+	has, each   float64 // the capacity, and one household's use of it at the peak
 	most        float64 // what has can be raised to; 0 if no bound is known
 	ofAlarms    bool
 }
@@ -176,7 +176,7 @@ func (m model) waits(households, pollers int) (took times) {
 // would have to.
 func (m model) storm(households int, a account) time.Duration {
 	peers := float64(households) * (1 + phones*openAt(stormAt))
-	const acks = phones * sessions * (1 + 2*both) // one for each backlog and each later stored message
+	const acks = phones * sessions * (1 + 2*storedEachWay) // one for each backlog and each later stored message
 	frames := (m.day.API.In - storedADay - liveADay - acks) / m.day.API.Connects
 	return max(sk.DefaultBackoff.Delay(1, 0), seconds(max(
 		peers/regionConnects-1,

@@ -42,12 +42,13 @@ func picturesDay(t *testing.T, pictures int) (use cost.Use) {
 	synctest.Test(t, func(t *testing.T) {
 		s := open(t, maxAge, nil)
 		h := s.newHousehold(0, nil)
-		begin, before := time.Now(), s.read()
+		begin := time.Now()
+		before := s.read()
 		for n := range pictures {
 			time.Sleep(time.Until(begin.Add(time.Minute + time.Duration(n)*betweenPictures)))
 			for _, phone := range h.phones {
-				h.tell(phone, inbox.MaxNotification, false)
-				h.tell(phone, previewBytes, false)
+				h.sendToPhone(phone, inbox.MaxNotification, false)
+				h.sendToPhone(phone, previewBytes, false)
 				time.Sleep(20 * time.Second)
 				ctx, closeApp := context.WithTimeout(t.Context(), 15*time.Second)
 				_ = phone.Run(ctx) // the count below shows whether it has worked

@@ -7,7 +7,7 @@ import (
 	"blindpost/functions/internal/localstack"
 )
 
-// What a process computes, at 256 MB. Lambda allots the processor by memory, and a whole one while a process starts.
+// CPU times at 256 MB. Lambda allots CPU in proportion to memory, but a whole CPU while a process starts.
 const (
 	rootsTime     = 150 * time.Millisecond // parsing the system's root certificates
 	handshakeTime = 25 * time.Millisecond  // TLS, with a service that it has no open connection to
@@ -19,7 +19,7 @@ const (
 	connectionLife = 50 * time.Second
 )
 
-// processor spends the time that a process computes for its requests. nil spends none.
+// processor simulates the CPU time of a process's requests. A nil processor takes no time.
 type processor struct {
 	memory int // MB
 	shared bool
@@ -49,7 +49,7 @@ func (p *processor) request(to localstack.Service) {
 	}
 }
 
-// queue adds to the time of some work the wait for a shared processor.
+// queue returns how long work takes, including the wait for a shared processor.
 func (p *processor) queue(work time.Duration) time.Duration {
 	if !p.shared {
 		return work

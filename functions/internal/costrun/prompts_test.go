@@ -25,8 +25,9 @@ func promptsDay(t *testing.T) (use cost.Use) {
 	synctest.Test(t, func(t *testing.T) {
 		s := open(t, maxAge, nil)
 		h := s.newHousehold(0, nil)
-		time.Sleep(time.Until(time.Now().Truncate(time.Hour).Add(2*time.Hour + besideClock)))
-		begin, before := time.Now(), s.read()
+		time.Sleep(time.Until(time.Now().Truncate(time.Hour).Add(2*time.Hour + scheduleOffset)))
+		begin := time.Now()
+		before := s.read()
 		for n := range cost.PromptsADay {
 			time.Sleep(time.Until(begin.Add(firstSession + time.Duration(n)*betweenPrompts)))
 			h.prompt(h.phones[n%phones])
@@ -40,7 +41,7 @@ func promptsDay(t *testing.T) (use cost.Use) {
 		}
 		h.end()
 		time.Sleep(time.Minute)
-		if worst := s.log.worst(); worst != "" {
+		if worst := s.log.problems(); worst != "" {
 			t.Errorf("logged: %s", worst)
 		}
 	})
@@ -57,23 +58,23 @@ func promptsDay(t *testing.T) (use cost.Use) {
 // prompt rings all phones. One of them opens, gets the list, fetches the text, answers, and hears that its answer counts.
 func (h *household) prompt(phone *sk.Client) {
 	for _, p := range h.phones {
-		h.tell(p, promptTitleBytes, false)
+		h.sendToPhone(p, promptTitleBytes, false)
 	}
 	time.Sleep(20 * time.Second)
 	ctx, closeApp := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- phone.Run(ctx) }()
-	early, give := context.WithTimeout(ctx, h.patience)
-	if err := phone.WaitConnected(early); err != nil {
+	waitCtx, cancelWait := context.WithTimeout(ctx, h.connectTimeout)
+	if err := phone.WaitConnected(waitCtx); err != nil {
 		h.t.Errorf("a phone does not connect: %v", err)
 	}
-	give()
+	cancelWait()
 	for _, step := range []func(){
-		func() { h.tell(phone, promptTitleBytes, true) },
-		func() { h.ask(phone, promptReplyBytes, true) },
-		func() { h.tell(phone, promptBodyBytes, true) },
-		func() { h.ask(phone, promptReplyBytes, false) },
-		func() { h.tell(phone, promptReplyBytes, true) },
+		func() { h.sendToPhone(phone, promptTitleBytes, true) },
+		func() { h.sendToAgent(phone, promptReplyBytes, true) },
+		func() { h.sendToPhone(phone, promptBodyBytes, true) },
+		func() { h.sendToAgent(phone, promptReplyBytes, false) },
+		func() { h.sendToPhone(phone, promptReplyBytes, true) },
 	} {
 		step()
 		time.Sleep(3 * time.Second)

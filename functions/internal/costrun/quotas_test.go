@@ -15,8 +15,8 @@ import (
 	"blindpost/shared/table/mem"
 )
 
-// Default quotas of AWS, in a second. Where regions differ, these are the lowest, but for
-// API Gateway, which has 2,500 in a few.
+// AWS's default quotas per second. Where regions differ these are the lowest, except for API
+// Gateway, which allows only 2,500 in a few.
 const (
 	regionRequests  = 10_000 // API Gateway, with the calls of @connections
 	regionConnects  = 500
@@ -28,7 +28,7 @@ const (
 	tableUnits      = 40_000 // of reads, and of writes
 )
 
-// account is what an operator can raise.
+// account holds the limits that an operator can raise.
 type account struct {
 	functions   int // at a time: Lambda's quota
 	pollers     int // max-concurrency-message
@@ -47,7 +47,7 @@ func newAccount() account {
 
 var errThrottled = errors.New("throttled")
 
-// quotas refuses what an account may not do. nil refuses nothing.
+// quotas throttles requests that exceed an account's quotas. A nil *quotas allows everything.
 type quotas struct {
 	account
 
@@ -87,19 +87,19 @@ func (q *quotas) one(quota, key string, rate float64) bool { return q.take(quota
 
 func (q *quotas) request() bool { return q.one("API Gateway", "", regionRequests) }
 
-// routed is a connect, a frame or a disconnect.
+// routed reports whether API Gateway accepts one more connect, frame or disconnect.
 func (q *quotas) routed() bool {
-	return q == nil || q.request() && q.take("throttle-rate", "", 1, q.rate, q.burst)
+	return q == nil || (q.request() && q.take("throttle-rate", "", 1, q.rate, q.burst))
 }
 
 func (q *quotas) queued(group string) bool {
 	return q.one("message group", group, groupSends) && q.one("FIFO queue", "", fifoSends)
 }
 
-// route is a function behind API Gateway, which tries nothing again.
+// route applies API Gateway's quotas to a function. API Gateway does not retry.
 func (q *quotas) route(connect bool, f apigwtest.Function) apigwtest.Function {
 	return func(ctx context.Context, payload []byte) ([]byte, error) {
-		if !q.routed() || connect && !q.one("new connections", "", regionConnects) {
+		if !q.routed() || (connect && !q.one("new connections", "", regionConnects)) {
 			return nil, errThrottled
 		}
 		return f(ctx, payload)
@@ -149,8 +149,8 @@ func (q *quotas) refusals(quota string) int {
 	return q.refused[quota]
 }
 
-// limitedTable refuses what exceeds a partition or the table. It takes an item for one unit, which
-// the messages of a household are.
+// limitedTable throttles requests above the capacity of a partition or the table. It counts each
+// item as one unit, which is true of a household's messages.
 type limitedTable struct {
 	table.Table
 	q *quotas
@@ -215,7 +215,7 @@ func TestQuotasRefuse(t *testing.T) {
 					n++
 				}
 				if n != want {
-					t.Errorf("%s: %d pass, not %d", name, n, want)
+					t.Errorf("%s: %d requests passed, want %d", name, n, want)
 				}
 				time.Sleep(time.Second)
 			}
@@ -241,9 +241,9 @@ func TestThrottledFrame(t *testing.T) {
 				s := open(t, maxAge, newQuotas(newAccount()))
 				s.disableAcks = c.disableAcks
 				h := s.newHousehold(0, nil)
-				time.Sleep(besideClock)
+				time.Sleep(scheduleOffset)
 				s.quotas.exhaust(time.Second)
-				h.tell(h.phones[0], storedBytes, false)
+				h.sendToPhone(h.phones[0], storedBytes, false)
 				time.Sleep(2 * time.Second)
 				if s.quotas.refusals("message") == 0 {
 					t.Error("the frame was not throttled")
@@ -252,12 +252,12 @@ func TestThrottledFrame(t *testing.T) {
 					s.api.EndAll()
 				}
 				time.Sleep(10 * time.Second)
-				h.tell(h.phones[0], storedBytes, false)
+				h.sendToPhone(h.phones[0], storedBytes, false)
 				time.Sleep(3 * time.Minute)
 				ctx, closeApp := context.WithTimeout(t.Context(), time.Minute)
 				defer closeApp()
 				if err := h.phones[0].Run(ctx); err != nil || h.stored.Load() != c.want {
-					t.Errorf("%d messages have come, not %d: %v", h.stored.Load(), c.want, err)
+					t.Errorf("the phone received %d messages, want %d; Run = %v", h.stored.Load(), c.want, err)
 				}
 				h.end()
 				time.Sleep(time.Minute)

@@ -19,7 +19,7 @@ type reading struct {
 	disconnect int
 }
 
-func (s *stage) read() reading {
+func (s *simulation) read() reading {
 	r := reading{traffic: s.api.Traffic(), usage: s.table.Usage()}
 	s.queues.mu.Lock()
 	r.use.Queues = maps.Clone(s.queues.use)
@@ -54,8 +54,8 @@ func (r reading) since(earlier reading) cost.Use {
 	return u
 }
 
-// sizes knows how much a table holds. It counts what has expired, as DynamoDB does
-// until it has removed it.
+// sizes wraps a table and tracks its stored bytes. Like DynamoDB, it counts expired items until
+// they are removed.
 type sizes struct {
 	table.Table
 	mu    sync.Mutex

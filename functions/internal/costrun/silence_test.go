@@ -27,7 +27,7 @@ func TestGrowAlarms(t *testing.T) {
 		checkInApart = 50 * time.Millisecond
 	)
 	synctest.Test(t, func(t *testing.T) {
-		s := openBuilt(t, 1, maxAge, newQuotas(newAccount()), build{timed: true, memory: smallMemory, sharedProcessor: true})
+		s := openVariant(t, 1, maxAge, newQuotas(newAccount()), variant{timed: true, memory: smallMemory, sharedProcessor: true})
 		begin := time.Now().Add(households*pairingApart + 5*time.Minute).Truncate(sweepEvery).Add(sweepEvery)
 		until := func(d time.Duration) { time.Sleep(time.Until(begin.Add(d))) }
 		var all sync.WaitGroup
@@ -69,14 +69,14 @@ func TestGrowAlarms(t *testing.T) {
 		if inTime != households || rung() != households {
 			t.Errorf("of %d, %v have rung within four minutes, and %v in all", households, inTime, rung())
 		}
-		if worst := s.log.worst(); worst != "" {
+		if worst := s.log.problems(); worst != "" {
 			t.Errorf("logged: %s", worst)
 		}
 	})
 }
 
 // addDueGroups makes deleted namespaces due, and returns the query that finds those which no sweep has looked at.
-func (s *stage) addDueGroups(n int) table.Query {
+func (s *simulation) addDueGroups(n int) table.Query {
 	q := table.Query{Partition: "due", Prefix: fmt.Sprintf("%012d/skald/gone", time.Now().Unix())}
 	for i := range n {
 		_, err := s.table.Write(s.t.Context(), table.Op{

@@ -35,8 +35,8 @@ const (
 // tunedMemory is what the stack gives connect and message, in MB.
 const tunedMemory = 512
 
-// build says how a stage differs from the default stack.
-type build struct {
+// variant says how a simulation differs from the default stack.
+type variant struct {
 	env           []string // settings of the functions
 	frameFunction bool
 	jobsQueue     bool
@@ -50,37 +50,37 @@ type build struct {
 	sharedProcessor bool
 }
 
-// stage is the local stack in the time of a bubble, with meters on all that AWS charges for.
-type stage struct {
+// simulation runs the local stack in a synctest bubble, and meters everything that AWS charges for.
+type simulation struct {
 	t        *testing.T
-	build    build
+	variant  variant
 	stack    *localstack.Stack
 	api      *apigwtest.Emulator
 	queues   *queues
 	table    *meter.Table
 	bytes    *sizes
 	provider *provider
-	log      *logbook
+	log      *logMeter
 	quotas   *quotas // nil for none
 	// disableAcks is for the peers that are made from now on.
 	disableAcks bool
 	killer      killer
 
 	mu         sync.Mutex
-	processors map[*localstack.Process]*processor // only in a timed build
+	processors map[*localstack.Process]*processor // only in a timed variant
 	functions  map[string]cost.Function
 	logged     int // by Lambda itself
-	disconnect int // how many were told
+	disconnect int // counts the $disconnect events
 }
 
-// open builds a stage. connectionAge is when API Gateway ends a connection.
-func open(t *testing.T, connectionAge time.Duration, q *quotas) *stage {
-	return openBuilt(t, 1, connectionAge, q, build{jobsQueue: q != nil && q.jobPollers > 0})
+// open starts a simulation. connectionAge is when API Gateway ends a connection.
+func open(t *testing.T, connectionAge time.Duration, q *quotas) *simulation {
+	return openVariant(t, 1, connectionAge, q, variant{jobsQueue: q != nil && q.jobPollers > 0})
 }
 
-func openBuilt(t *testing.T, seed uint64, connectionAge time.Duration, q *quotas, b build) *stage {
-	s := &stage{
-		t: t, build: b, provider: &provider{}, log: &logbook{}, quotas: q,
+func openVariant(t *testing.T, seed uint64, connectionAge time.Duration, q *quotas, b variant) *simulation {
+	s := &simulation{
+		t: t, variant: b, provider: &provider{}, log: &logMeter{}, quotas: q,
 		processors: map[*localstack.Process]*processor{}, functions: map[string]cost.Function{},
 	}
 	s.bytes = newSizes(mem.New(time.Now))
@@ -109,7 +109,7 @@ func openBuilt(t *testing.T, seed uint64, connectionAge time.Duration, q *quotas
 	return s
 }
 
-func (s *stage) setPollers(q *sqstest.Queue) {
+func (s *simulation) setPollers(q *sqstest.Queue) {
 	switch {
 	case s.quotas == nil:
 		q.Concurrency = 0 // as many as the emulator has
@@ -121,16 +121,16 @@ func (s *stage) setPollers(q *sqstest.Queue) {
 }
 
 // routes adds the quotas and the delays of API Gateway to the stack's routes.
-func (s *stage) routes(seed uint64, connectionAge time.Duration) apigwtest.Config {
+func (s *simulation) routes(seed uint64, connectionAge time.Duration) apigwtest.Config {
 	routes := s.stack.Routes()
 	routes.InMemory = true
 	routes.MaxAge = connectionAge
 	routes.Seed = seed
 	// The run prices a day without faults, and counts on each message that it sends.
 	routes.Dispatch = apigwtest.Dispatch{Ordered: true}
-	routes.Connect = s.quotas.route(true, s.build.route(routes.Connect))
+	routes.Connect = s.quotas.route(true, s.variant.route(routes.Connect))
 	routes.Disconnect = s.quotas.route(false, routes.Disconnect)
-	if s.build.frameFunction {
+	if s.variant.frameFunction {
 		routes.Default = s.quotas.route(false, routes.Default)
 		return routes
 	}
@@ -139,7 +139,7 @@ func (s *stage) routes(seed uint64, connectionAge time.Duration) apigwtest.Confi
 		if !s.quotas.routed() {
 			return errThrottled
 		}
-		s.build.wait(gatewayTime + sendTime)
+		s.variant.wait(gatewayTime + sendTime)
 		if err := s.queues.admit(s.stack.Ingress, form.Get("MessageGroupId"), form.Get("MessageBody")); err != nil {
 			return err
 		}
@@ -148,23 +148,23 @@ func (s *stage) routes(seed uint64, connectionAge time.Duration) apigwtest.Confi
 	return routes
 }
 
-func (s *stage) coldStart(p *localstack.Process, backend *wiring.Backend) {
+func (s *simulation) coldStart(p *localstack.Process, backend *wiring.Backend) {
 	time.Sleep(initTime)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	use := s.functions[string(p.Function)]
 	use.Cold++
 	s.functions[string(p.Function)] = use
-	if s.build.timed {
-		s.processors[p] = &processor{memory: s.build.memory, shared: s.build.sharedProcessor, lastUsed: map[localstack.Service]time.Time{}}
+	if s.variant.timed {
+		s.processors[p] = &processor{memory: s.variant.memory, shared: s.variant.sharedProcessor, lastUsed: map[localstack.Service]time.Time{}}
 	}
-	backend.Metrics = s.build.metrics
-	if !s.build.lazy {
+	backend.Metrics = s.variant.metrics
+	if !s.variant.lazy {
 		backend.LoadRoots = s.processors[p].loadRoots
 	}
 }
 
-func (s *stage) invoke(i *localstack.Invocation) ([]byte, error) {
+func (s *simulation) invoke(i *localstack.Invocation) ([]byte, error) {
 	switch i.Trigger {
 	case localstack.Queue:
 		return s.runBatch(i)
@@ -179,22 +179,22 @@ func (s *stage) invoke(i *localstack.Invocation) ([]byte, error) {
 }
 
 // run adds Lambda's quota, the time of a function's own work, and the bill.
-func (s *stage) run(i *localstack.Invocation) ([]byte, error) {
+func (s *simulation) run(i *localstack.Invocation) ([]byte, error) {
 	leave, ok := s.quotas.enter(string(i.Function))
 	if !ok {
 		return nil, errThrottled
 	}
 	defer leave()
-	s.build.wait(invocationTime)
+	s.variant.wait(invocationTime)
 	begin := time.Now()
 	process := i.Process()
-	memory := cmp.Or(s.build.memory, smallMemory)
+	memory := cmp.Or(s.variant.memory, smallMemory)
 	if onlyKeepsWarm(i) {
 		memory = tunedMemory // the cautious workTime would charge for work that these calls do not do
 	}
 	time.Sleep(scaled(time.Duration(max(1, len(i.Batch)))*workTime, memory))
 	out, err := i.Run()
-	if errors.Is(err, localstack.ErrKilled) || s.killer.strikes(process, stepReturn) {
+	if errors.Is(err, localstack.ErrKilled) || s.killer.maybeKill(process, stepReturn) {
 		return nil, localstack.ErrKilled
 	}
 	s.mu.Lock()
@@ -208,7 +208,7 @@ func (s *stage) run(i *localstack.Invocation) ([]byte, error) {
 }
 
 // runBatch meters an event source, which receives a batch with one request and deletes it with another.
-func (s *stage) runBatch(i *localstack.Invocation) ([]byte, error) {
+func (s *simulation) runBatch(i *localstack.Invocation) ([]byte, error) {
 	queueURL := s.stack.Ingress
 	if i.Function == wiring.Sweeper {
 		queueURL = s.stack.Jobs
@@ -222,7 +222,7 @@ func (s *stage) runBatch(i *localstack.Invocation) ([]byte, error) {
 		time.Sleep(sendTime)
 		defer time.Sleep(sendTime)
 	}
-	s.build.wait(queueTime)
+	s.variant.wait(queueTime)
 	out, err := s.run(i)
 	if err != nil {
 		return nil, err
@@ -241,8 +241,8 @@ func onlyKeepsWarm(i *localstack.Invocation) bool {
 	return i.Trigger == localstack.Schedule && i.Function != wiring.Sweeper
 }
 
-func (s *stage) runOnSchedule(i *localstack.Invocation) ([]byte, error) {
-	if s.build.cold && onlyKeepsWarm(i) {
+func (s *simulation) runOnSchedule(i *localstack.Invocation) ([]byte, error) {
+	if s.variant.cold && onlyKeepsWarm(i) {
 		return nil, nil
 	}
 	out, err := s.run(i)
