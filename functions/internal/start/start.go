@@ -1,5 +1,5 @@
-// Package start runs a function in Lambda. It is apart from package wiring, which the binary uses
-// too: the binary needs no runtime of Lambda.
+// Package start runs a function in Lambda. It is separate from package wiring so that the blindpost
+// binary, which also uses wiring, does not link the Lambda runtime.
 package start
 
 import (
@@ -28,7 +28,7 @@ func Function(f wiring.Function) {
 	lambda.Start(handler{app, f})
 }
 
-// handler is a function as Lambda calls it.
+// handler adapts one function of an App to lambda.Handler.
 type handler struct {
 	app *wiring.App
 	f   wiring.Function
