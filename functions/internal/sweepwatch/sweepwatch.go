@@ -23,11 +23,11 @@ import (
 type Failures struct {
 	Count int64
 	Last  time.Time // when the last of them began
-	Cause string    // of the last
+	Cause string    // why the last one failed
 }
 
-// causeMost is in characters. It keeps the item within one write unit.
-const causeMost = 700
+// maxCauseLength is in characters. It keeps the item within one write unit.
+const maxCauseLength = 700
 
 var errUnfinished = errors.New("the sweep did not finish; the function may have run out of time or memory")
 
@@ -36,7 +36,7 @@ func (f Failures) next(began time.Time, err error) Failures {
 	if err == nil {
 		return Failures{}
 	}
-	return Failures{Count: f.Count + 1, Last: began, Cause: fmt.Sprintf("%.*s", causeMost, causeOf(err))}
+	return Failures{Count: f.Count + 1, Last: began, Cause: fmt.Sprintf("%.*s", maxCauseLength, causeOf(err))}
 }
 
 // causeOf adds the action that IAM has refused, if any. The table's errors leave out AWS's message, which may quote items.

@@ -34,7 +34,7 @@ func TestFailuresAreCountedAcrossProcesses(t *testing.T) {
 	want(t, items, 0, "")
 	for _, w := range []*Watch{&one, &other, &one} {
 		if err := w.Run(t.Context(), items, noon, fail); !errors.Is(err, errDenied) {
-			t.Errorf("the error is %v", err)
+			t.Errorf("Run = %v, want %v", err, errDenied)
 		}
 	}
 	want(t, items, 3, "denied")
