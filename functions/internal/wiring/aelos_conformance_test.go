@@ -11,14 +11,13 @@ import (
 	"blindpost/shared/proof/apigwtest"
 )
 
-// The conformance suite of the Aelos dialect against the functions, by way of what
-// API Gateway is: payloads are base64 in text frames, there are no close codes, and
-// no pings.
+// This runs the Aelos conformance suite against the functions, with API Gateway's limits: payloads
+// are base64 in text frames, and there are no close codes and no pings.
 func TestAelosConformance(t *testing.T) {
 	runAelos(t, false)
 }
 
-// The same with a front in between that carries binary messages.
+// This runs the same suite through a front that carries binary messages.
 func TestAelosConformanceBinaryFront(t *testing.T) {
 	runAelos(t, true)
 }
@@ -37,7 +36,7 @@ func runAelos(t *testing.T, binary bool) {
 			Lacks: []string{
 				// There are no pings.
 				"Section2_LivenessSweep", "Vanish_AViewerWithoutAFIN", "Vanish_ABoatWithoutAFIN", "Vanish_TheLastViewerFreesItsPlace",
-				// It loses no snapshot.
+				// API Gateway does not drop snapshots for a slow reader.
 				"Section4_SlowViewerLosesSnapshots", "Section4_SlowBoatLosesNoCommandInSilence",
 				// There is nothing to restart.
 				"Restart_EverybodyComesBack", "Kill_EverybodyComesBack",
@@ -45,7 +44,7 @@ func runAelos(t *testing.T, binary bool) {
 			// The clean-up of one connection and the admission of the next run in
 			// different processes.
 			Repeats: true,
-			Mute:    func() { h.mute.Store(true) },
+			Mute:    func() { h.dropDisconnects.Store(true) },
 			Log:     h.log.Bytes,
 		}
 	})

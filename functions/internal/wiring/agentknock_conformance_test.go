@@ -14,9 +14,9 @@ import (
 	"blindpost/shared/proof/apigwtest"
 )
 
-// The conformance suite of the Agentknock dialect against the functions: WebSockets
-// by the emulated API Gateway, which has no close codes and no binary messages, and
-// the endpoints by an emulated HTTP API.
+// This runs the Agentknock conformance suite against the functions. WebSockets go through the API
+// Gateway emulator, which has no close codes and no binary messages. The HTTP endpoints go through
+// an emulated HTTP API.
 func TestAgentknockConformance(t *testing.T) {
 	conformance.Run(t, func(t *testing.T, o conformance.Settings) conformance.Target {
 		var (
@@ -32,9 +32,9 @@ func TestAgentknockConformance(t *testing.T) {
 			TLS:        h.Client().Transport.(*http.Transport).TLSClientConfig.Clone(),
 			MaxMessage: apigw.MaxMessage,
 			Lacks: []string{
-				// The front answers what is no POST, and all is text.
+				// API Gateway itself answers methods other than POST, and carries only text.
 				"ClientUpgrade_426_UpgradeRequired", "DeviceHTTP_405_WrongMethod", "ClientClosure_1008_Binary",
-				// 128 KiB.
+				// API Gateway limits a message to 128 KiB.
 				"ClientFrames_LargestFrame", "ClientClosure_1009_TooLarge", "Hostile_StalledDeviceBlocksNoOther",
 				// There are no files, and there is nothing to restart.
 				"DeviceCredentials_OnlyAHashIsStored",
@@ -57,8 +57,7 @@ func TestAgentknockConformance(t *testing.T) {
 	})
 }
 
-// httpAPI is an HTTP API of API Gateway behind CloudFront, with functions/connect
-// behind it.
+// httpAPI starts an emulated HTTP API between CloudFront and functions/connect.
 func (h *stack) httpAPI() *httptest.Server {
 	s := httptest.NewTLSServer(h.EndpointsAPI(edgeSecret))
 	h.t.Cleanup(s.Close)

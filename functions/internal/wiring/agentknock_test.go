@@ -40,7 +40,7 @@ func TestAgentknockThroughUnorderedDispatch(t *testing.T) {
 	must(device.Claim(ctx))
 	must(device.SetAddress(ctx, client.AddressID))
 
-	var mailboxes sync.Map // of what the device gets, by request id
+	var mailboxes sync.Map // channels of the device's incoming messages, by request id
 	mailbox := func(id string) chan agentknock.Incoming {
 		c, _ := mailboxes.LoadOrStore(id, make(chan agentknock.Incoming, 2))
 		return c.(chan agentknock.Incoming)
@@ -86,12 +86,12 @@ func TestAgentknockThroughUnorderedDispatch(t *testing.T) {
 	}
 	must(group.Wait())
 	if f := h.Faults(); f.Refused == 0 || f.Reordered == 0 {
-		t.Errorf("the emulator has done too little: %+v", f)
+		t.Errorf("Faults() = %+v, want refused and reordered frames", f)
 	}
 
 	id := agentknock.NewID(time.Now())
 	_, err := session.Begin(id, []byte(`"`+strings.Repeat("x", apigw.MaxMessage)+`"`)).Response(ctx)
 	if agentknock.CodeOf(err) != 1009 || len(mailbox(id)) != 0 {
-		t.Errorf("a request above the limit ends with %v, and the device has got %d messages", err, len(mailbox(id)))
+		t.Errorf("a request above the limit ends with %v, and the device has got %d messages, want the code 1009 and no message", err, len(mailbox(id)))
 	}
 }

@@ -19,37 +19,38 @@ import (
 	"blindpost/shared/table"
 )
 
-// App is the relay of one process of a function.
+// App holds the state of one Lambda process: its settings, its AWS clients and the relay.
 type App struct {
 	values  settings.Values
 	backend Backend
 	queue   *sqs.Queue
-	// core makes the relay, with its storage, at the first use: functions/disconnect
-	// may never need it.
-	core    func(context.Context) (*core, error)
-	ingress *sqs.Consumer
-	jobs    *sqs.Consumer
-	webApp  func() http.Handler
-	brake   func(context.Context) (*brake.Brake, error)
-	// braked says that the brake keeps everybody from connecting.
+	// loadComponents builds the relay and its storage on first use, because functions/disconnect
+	// may never need them.
+	loadComponents func(context.Context) (*components, error)
+	ingress        *sqs.Consumer
+	jobs           *sqs.Consumer
+	webApp         func() http.Handler
+	brake          func(context.Context) (*brake.Brake, error)
+	// braked is true while the spending brake blocks all connections.
 	braked   atomic.Bool
 	current  invocation
 	sweeps   sweepwatch.Watch
 	counters emf.Counters
 }
 
-// core is the relay with its adapter.
-type core struct {
+// components are the parts of an App that need the table: the relay, and the handlers that pass API
+// Gateway events, HTTP requests and jobs to it.
+type components struct {
 	relay   *relay.Relay
 	table   table.Table
 	adapter *apigw.Adapter
 	// http serves requests other than WebSocket upgrades.
 	http http.Handler
-	// run runs the jobs of both queues.
-	run func(context.Context, sqs.Message) error
+	// runJob runs the jobs of both queues.
+	runJob func(context.Context, sqs.Message) error
 }
 
-// New makes an App. It connects to nothing.
+// New returns an App. It opens no connections.
 func New(v settings.Values, backend Backend) *App {
 	a := &App{values: v}
 	backend.Log = slog.New(requestHandler{backend.Log.Handler(), &a.current})
@@ -65,31 +66,31 @@ func New(v settings.Values, backend Backend) *App {
 	a.jobs = sqs.NewConsumer(backend.SQS, sqs.ConsumerOptions{QueueURL: settings.JobsQueueURL.Of(v), Random: backend.Jitter, Log: backend.Log})
 	a.webApp = sync.OnceValue(func() http.Handler { return newWebApp(v) })
 	a.brake = memoize(a.newBrake)
-	a.core = memoize(func(ctx context.Context) (*core, error) {
+	a.loadComponents = memoize(func(ctx context.Context) (*components, error) {
 		t, err := backend.Table(ctx)
 		if err != nil {
 			return nil, err
 		}
-		return a.newCore(t)
+		return a.newComponents(t)
 	})
 	return a
 }
 
-// Relay is the core with its dialects, for an operator.
+// Relay returns the relay with all protocols registered, for the operator's commands.
 func (a *App) Relay(ctx context.Context) (*relay.Relay, error) {
-	c, err := a.core(ctx)
+	c, err := a.loadComponents(ctx)
 	if err != nil {
 		return nil, err
 	}
 	return c.relay, nil
 }
 
-// sweepAtOnce is how many groups a sweep looks at at a time. A look takes some 66 ms, in
-// which it waits, and writes two items of the partition of what is due: 16 make 480
-// writes a second there, of 1,000 that a partition of DynamoDB takes.
-const sweepAtOnce = 16
+// sweepConcurrency is how many groups a sweep checks concurrently. A check takes about 66 ms, mostly
+// waiting, and writes two items of the partition "due". With 16 that is 480 writes a second, and a
+// DynamoDB partition allows 1,000.
+const sweepConcurrency = 16
 
-func (a *App) newCore(t table.Table) (*core, error) {
+func (a *App) newComponents(t table.Table) (*components, error) {
 	pusher, err := a.pusher()
 	if err != nil {
 		return nil, err
@@ -102,7 +103,7 @@ func (a *App) newCore(t table.Table) (*core, error) {
 		Table: t, Queue: a.queue, Front: front, Pusher: pusher, WebPush: a.webPush(t), Log: a.backend.Log,
 		Now: a.backend.Now, Random: a.backend.Random, NewID: a.backend.NewID,
 		Limits: relay.LimitsFrom(a.values), ConnRecordTTL: settings.ConnRecordTTL.Of(a.values), Distributed: true,
-		SweepAtOnce: sweepAtOnce, Trail: settings.Trail.Of(a.values), Observer: a.observer(),
+		SweepAtOnce: sweepConcurrency, Trail: settings.Trail.Of(a.values), Observer: a.observer(),
 	}
 	skaldOptions := a.skaldOptions()
 	if a.backend.Adjust != nil {
@@ -113,14 +114,14 @@ func (a *App) newCore(t table.Table) (*core, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &core{relay: r, table: t, adapter: apigw.New(a.adapterOptions(r, options)), http: knock}
-	c.run = a.queue.Run(c.adapter.Job(r.Job))
+	c := &components{relay: r, table: t, adapter: apigw.New(a.adapterOptions(r, options)), http: knock}
+	c.runJob = a.queue.Run(c.adapter.Job(r.Job))
 	return c, nil
 }
 
-func (a *App) adapterOptions(r *relay.Relay, ofRelay relay.Options) apigw.Options {
+func (a *App) adapterOptions(r *relay.Relay, relayOptions relay.Options) apigw.Options {
 	o := apigw.Options{
-		Handler: r, Front: ofRelay.Front, Queue: ofRelay.Queue, Log: a.backend.Log, Now: a.backend.Now,
+		Handler: r, Front: relayOptions.Front, Queue: relayOptions.Queue, Log: a.backend.Log, Now: a.backend.Now,
 		Fronts: settings.Fronts.Of(a.values), Callback: settings.APICallbackURL.Of(a.values),
 		DefaultPath: settings.DefaultPath.Of(a.values), PathParameter: settings.PathParameter.Of(a.values),
 		MaxFrame: a.maxFrame(), QueueDeduplicates: settings.IngressQueueURL.Of(a.values) != "",
@@ -134,7 +135,8 @@ func (a *App) adapterOptions(r *relay.Relay, ofRelay relay.Options) apigw.Option
 			Read: func(ctx context.Context) (string, error) { return a.backend.Secret(ctx, arn) },
 			Now:  a.backend.Now, Log: a.backend.Log,
 		})
-		o.OriginHeader, o.Origin = settings.OriginSecretHeader.Of(a.values), origin.Check
+		o.OriginHeader = settings.OriginSecretHeader.Of(a.values)
+		o.Origin = origin.Check
 	}
 	return o
 }

@@ -9,7 +9,7 @@ import (
 	"blindpost/shared/settings"
 )
 
-// Brake is the spending brake of the stack.
+// Brake returns the stack's spending brake.
 func (a *App) Brake(ctx context.Context) (*brake.Brake, error) { return a.brake(ctx) }
 
 func (a *App) newBrake(ctx context.Context) (*brake.Brake, error) {

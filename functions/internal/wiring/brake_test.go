@@ -28,7 +28,8 @@ func (floodedMetrics) GetMetricStatistics(context.Context, *cloudwatch.GetMetric
 	return &cloudwatch.GetMetricStatisticsOutput{Datapoints: []types.Datapoint{{Sum: aws.Float64(1e6)}}}, nil
 }
 
-// The SDK's own client is on the wire, because a limit of 0 that it left out as empty would throttle nothing.
+// The test uses the real SDK client, because a limit of 0 would throttle nothing if the SDK omitted
+// it as empty.
 func TestSweeperBrakes(t *testing.T) {
 	var mu sync.Mutex
 	changes := map[string]string{}

@@ -37,11 +37,11 @@ import (
 	"blindpost/shared/table/dynamo"
 )
 
-// Backend is the AWS services, the clock and the randomness of the functions.
+// Backend holds the external dependencies of the functions: AWS services, the clock and randomness.
 type Backend struct {
-	// Table, SQS and SNS return the same client each time, which they make at the first
-	// call. (Connections is called once for each address.) After a failure they are
-	// called again with the next request.
+	// Table, SQS and SNS create their client on the first call, and return the same one afterwards.
+	// Connections is called once for each endpoint. After a failure, the next request calls them
+	// again.
 	Table       func(ctx context.Context) (table.Table, error)
 	SQS         func(ctx context.Context) (sqs.API, error)
 	SNS         func(ctx context.Context) (sns.API, error)
@@ -50,9 +50,9 @@ type Backend struct {
 	BrakeClients func(ctx context.Context) (brake.Clients, error)
 	// LoadRoots, if set, reads the system's root certificates before the first TLS handshake needs them.
 	LoadRoots func()
-	// Secret reads a secret, each time that it is called.
+	// Secret reads a secret from Secrets Manager, without caching it.
 	Secret func(ctx context.Context, arn string) (string, error)
-	// RootCAs are other certificate authorities for the push providers, for tests.
+	// RootCAs replaces the certificate authorities that are trusted for push providers, in tests.
 	RootCAs *x509.CertPool
 	// Metrics, if set, takes the lines with the dashboard's metrics, which log-level must not filter.
 	Metrics io.Writer
@@ -68,7 +68,7 @@ type Backend struct {
 	Adjust func(*relay.Options, *skald.Options)
 }
 
-// AWS is the backend in Lambda.
+// AWS returns the Backend that the functions use in Lambda.
 func AWS(v settings.Values) Backend {
 	return backendOf(v, memoize(func(ctx context.Context) (aws.Config, error) {
 		cfg, err := config.LoadDefaultConfig(ctx, config.WithHTTPClient(newHTTPClient()))
@@ -79,7 +79,7 @@ func AWS(v settings.Values) Backend {
 	}))
 }
 
-// AWSWith is the backend of an operator, who brings the credentials.
+// AWSWith returns a Backend that uses the given credentials, for the operator's commands.
 func AWSWith(v settings.Values, cfg aws.Config) Backend {
 	return backendOf(v, func(context.Context) (aws.Config, error) { return cfg, nil })
 }
@@ -118,7 +118,7 @@ func backendOf(v settings.Values, load func(context.Context) (aws.Config, error)
 				return "", fmt.Errorf("failed to read a secret: %w", err)
 			}
 			if out.SecretString == nil {
-				return "", errors.New("failed to read a secret: it is no text")
+				return "", errors.New("failed to read a secret: it must be a string, not binary")
 			}
 			return *out.SecretString, nil
 		},
@@ -130,24 +130,23 @@ func backendOf(v settings.Values, load func(context.Context) (aws.Config, error)
 	}
 }
 
-// Timeouts of the HTTP client that all AWS clients share. AWS is next door and answers
-// within milliseconds, and every second counts towards the timeout of a function.
+// Timeouts of the HTTP client that all AWS clients share. Services in the same region answer within
+// milliseconds, and every second counts towards the timeout of a function.
 const (
 	dialTimeout   = 3 * time.Second
 	tlsTimeout    = 3 * time.Second
 	answerTimeout = 10 * time.Second
-	// idleTimeout is how long an unused connection is kept. A frozen
-	// function does not answer on its connections, and AWS or a device on the way drops
-	// them; the first write on such a connection is uncertain (see table/dynamo). It
-	// outlasts the pause between two questions of a person, and is less than the minute that
-	// AWS's own SDK for Java takes.
+	// idleTimeout is how long an unused connection is kept. While Lambda freezes a process, AWS or
+	// a middlebox may drop its connections, and the first write on such a connection has an unknown
+	// outcome (see table/dynamo). The value is longer than the usual pause between a person's
+	// requests, and shorter than the minute that AWS's SDK for Java uses.
 	idleTimeout = 50 * time.Second
 	// pushIdleTimeout is the same for push providers, with the internet in between.
 	pushIdleTimeout = 20 * time.Second
 )
 
-// newHTTPClient makes the HTTP client of all clients of a process, so that they
-// share its connections.
+// newHTTPClient returns the HTTP client that all AWS clients of a process share, so that they reuse
+// its connections.
 func newHTTPClient() *awsclient.BuildableClient {
 	return awsclient.NewBuildableClient().
 		WithDialerOptions(func(d *net.Dialer) { d.Timeout = dialTimeout }).
@@ -158,7 +157,7 @@ func newHTTPClient() *awsclient.BuildableClient {
 		})
 }
 
-// lazyClient makes a client out of the configuration, once.
+// lazyClient returns a function that creates a client from the configuration on first use.
 func lazyClient[T any](load func(context.Context) (aws.Config, error), client func(aws.Config) T) func(context.Context) (T, error) {
 	return memoize(func(ctx context.Context) (T, error) {
 		cfg, err := load(ctx)
@@ -170,7 +169,7 @@ func lazyClient[T any](load func(context.Context) (aws.Config, error), client fu
 	})
 }
 
-// memoize calls f until it has succeeded.
+// memoize returns a function that caches the first successful result of f. Errors are not cached.
 func memoize[T any](f func(context.Context) (T, error)) func(context.Context) (T, error) {
 	var mu sync.Mutex
 	var done bool
@@ -183,13 +182,14 @@ func memoize[T any](f func(context.Context) (T, error)) func(context.Context) (T
 		}
 		got, err := f(ctx)
 		if err == nil {
-			v, done = got, true
+			v = got
+			done = true
 		}
 		return got, err
 	}
 }
 
-// newIDs makes ids out of the id of this process and a counter.
+// newIDs returns a generator of unique ids, each made of a random process id and a counter.
 func newIDs() func() string {
 	var next atomic.Uint64
 	process := ulid.MustNew(ulid.Now(), rand.Reader).String() // rand.Reader never fails

@@ -30,33 +30,33 @@ import (
 	"blindpost/shared/table/dynamo"
 )
 
-// A thawed function does not reuse a connection that has died meanwhile, and none of its
-// calls waits for as long as the function may take.
+// The timeouts keep a thawed process from reusing a dead connection, and a single call from using
+// up the function's time.
 func TestHTTPClient(t *testing.T) {
 	c := newHTTPClient()
 	tr := c.GetTransport()
 	if tr.IdleConnTimeout != 50*time.Second || tr.TLSHandshakeTimeout != 3*time.Second || tr.ResponseHeaderTimeout != 10*time.Second {
-		t.Errorf("idle %v, TLS %v, answer %v", tr.IdleConnTimeout, tr.TLSHandshakeTimeout, tr.ResponseHeaderTimeout)
+		t.Errorf("the timeouts are: idle %v, TLS %v, response %v; want 50s, 3s and 10s", tr.IdleConnTimeout, tr.TLSHandshakeTimeout, tr.ResponseHeaderTimeout)
 	}
 	if d := c.GetDialer(); d.Timeout != 3*time.Second {
-		t.Errorf("dial %v", d.Timeout)
+		t.Errorf("the dial timeout is %v, want 3s", d.Timeout)
 	}
 }
 
-// wire looks at the bodies of the requests and refuses each for good, so that no client
-// tries again.
-type wire struct {
-	sent  int
-	hasty int // bodies that net/http may ask to write themselves
+// rejectingClient is an HTTP client that counts request bodies. It answers with a permanent error, so that the
+// SDK does not retry.
+type rejectingClient struct {
+	sent         int
+	withWriterTo int // bodies that implement io.WriterTo
 }
 
 var errOnPurpose = errors.New("failed on purpose")
 
-func (w *wire) Do(r *http.Request) (*http.Response, error) {
+func (w *rejectingClient) Do(r *http.Request) (*http.Response, error) {
 	if r.Body != nil {
 		w.sent++
 		if _, ok := r.Body.(io.WriterTo); ok {
-			w.hasty++
+			w.withWriterTo++
 		}
 	}
 	return &http.Response{
@@ -65,10 +65,9 @@ func (w *wire) Do(r *http.Request) (*http.Response, error) {
 	}, nil
 }
 
-// All adapters wait for the answers of AWS (see awsclient.Patient), also with clients that
-// were made elsewhere.
+// Every adapter must apply awsclient.Patient, even to a client that was created elsewhere.
 func TestAdaptersArePatient(t *testing.T) {
-	w := new(wire)
+	w := new(rejectingClient)
 	cfg := aws.Config{
 		Region: "eu-central-1", HTTPClient: w, Retryer: func() aws.Retryer { return aws.NopRetryer{} },
 		Credentials: credentials.NewStaticCredentialsProvider("id", "key", ""),
@@ -109,19 +108,19 @@ func TestAdaptersArePatient(t *testing.T) {
 			return pushes.Send(ctx, push.Notification{Platform: push.Android, Token: "t", Payload: []byte("{}")})
 		},
 	} {
-		*w = wire{}
+		*w = rejectingClient{}
 		if err := call(); err == nil {
-			t.Errorf("%s had no error", name)
+			t.Errorf("%s succeeded, want an error", name)
 		}
-		if w.sent == 0 || w.hasty > 0 {
-			t.Errorf("%s sent %d bodies, of which %d write themselves", name, w.sent, w.hasty)
+		if w.sent == 0 || w.withWriterTo > 0 {
+			t.Errorf("%s sent %d bodies, %d of them with WriteTo; want at least one, and none with WriteTo", name, w.sent, w.withWriterTo)
 		}
 	}
-	// The client by itself is not.
-	*w = wire{}
+	// Without Patient, the SDK's body implements io.WriterTo.
+	*w = rejectingClient{}
 	_, _ = awssqs.NewFromConfig(cfg).SendMessage(ctx, &awssqs.SendMessageInput{QueueUrl: aws.String("https://sqs.example/q"), MessageBody: aws.String("x")})
-	if w.hasty != 1 {
-		t.Errorf("the client of AWS sent %d hasty bodies of %d: Patient is no longer needed", w.hasty, w.sent)
+	if w.withWriterTo != 1 {
+		t.Errorf("%d of the plain SDK client's %d bodies have WriteTo, want 1: Patient may no longer be needed", w.withWriterTo, w.sent)
 	}
 }
 
@@ -133,7 +132,7 @@ func TestConnectionsIgnoreEndpointVariants(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			w := new(wire)
+			w := new(rejectingClient)
 			backend := AWSWith(settings.Defaults(), aws.Config{
 				Region: "eu-central-1", HTTPClient: w, ConfigSources: []any{environment},
 				Credentials: credentials.NewStaticCredentialsProvider("id", "key", ""),

@@ -74,7 +74,7 @@ func TestReplacedAgentIsTold(t *testing.T) {
 }
 
 func TestAgentknockPeerLearnsItsCloseCode(t *testing.T) {
-	h := openForCallers(t, false)
+	h := openOrdered(t, false)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	endpoints := httptest.NewTLSServer(h.EndpointsAPI(edgeSecret))

@@ -10,9 +10,8 @@ import (
 	"blindpost/shared/proof/skald/conformance"
 )
 
-// The conformance suite of the Skald dialect against the functions. What carries
-// the frames of its peers is a front with binary messages; behind it all is as with
-// API Gateway.
+// This runs the Skald conformance suite against the functions. The front carries binary messages,
+// and otherwise behaves like API Gateway.
 func TestConformance(t *testing.T) {
 	conformance.Run(t, func(t *testing.T, o conformance.Settings) conformance.Target {
 		h := open(t, true, false, o.Environment()...)
@@ -26,7 +25,7 @@ func TestConformance(t *testing.T) {
 			Lacks: append(conformance.PipeStories(),
 				// There are no pings.
 				"Section8_PingsAndIdleTimeout", "Section8_SilentNetworkIsNoticed",
-				// 128 KiB as base64.
+				// API Gateway limits a message to 128 KiB of base64.
 				"Section5_TooManyKeys", "Section10_LiveSizeBeforeAuth", "Section10_MuchBeforeAuth", "Section10_LiveFrame",
 				"Section10_NoStoredMessageOfLiveSize", "Hostile_StalledReaderBlocksNoOther",
 				// All peers come from one address, and there are no health checks.

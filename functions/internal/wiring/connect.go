@@ -2,12 +2,13 @@ package wiring
 
 import "context"
 
-// connect admits a connection, or serves a request that is no WebSocket.
+// connect handles the $connect route, which admits or refuses a WebSocket connection. It also
+// serves plain HTTP requests.
 func (a *App) connect(ctx context.Context, payload []byte) (any, error) {
 	var e event
 	err := decode(payload, &e)
 	if err == nil && fromSchedule(e.Source) {
-		a.webApp() // the call only keeps this process warm, so nobody waits for it
+		a.webApp() // a keep-warm call: build the web app now, while nobody is waiting
 		return struct{}{}, nil
 	}
 	if err != nil || e.RequestContext.ConnectionID == "" {
@@ -18,7 +19,7 @@ func (a *App) connect(ctx context.Context, payload []byte) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := a.core(ctx)
+	c, err := a.loadComponents(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -8,17 +8,17 @@ import (
 	"blindpost/shared/table"
 )
 
-// The front, or Lambda, has lost the answer to a $connect and asks again: there is one
-// challenge, said once, and the address is counted once.
+// The front or Lambda repeats a $connect whose response was lost. The challenge must stay the same
+// and be sent once, and the address must be counted once.
 func TestSampleConnectAgain(t *testing.T) {
-	d := newDesk(t, wiring.Connect)
+	fx := newFixture(t, wiring.Connect)
 	key := table.Key{Partition: "c/" + sampleConn, Sort: "c"}
 	var first table.Item
 	for n := range 3 {
-		if out, err := d.sample(wiring.Connect, "connect.json"); err != nil || !strings.Contains(out, `"statusCode":200`) {
-			t.Fatalf("%s, %v", out, err)
+		if out, err := fx.sample(wiring.Connect, "connect.json"); err != nil || !strings.Contains(out, `"statusCode":200`) {
+			t.Fatalf("$connect = %s, %v, want status 200", out, err)
 		}
-		it, err := d.table.Get(t.Context(), key)
+		it, err := fx.table.Get(t.Context(), key)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -26,27 +26,26 @@ func TestSampleConnectAgain(t *testing.T) {
 			first = it
 		}
 		if string(it.Attrs["p"].Raw()) != string(first.Attrs["p"].Raw()) || len(first.Attrs["p"].Raw()) == 0 {
-			t.Error("there is another challenge")
+			t.Error("the stored challenge is empty or has changed, want that of the first $connect")
 		}
 	}
-	if said := d.sqs.Bodies(d.ingress); len(said) != 1 {
-		t.Errorf("the challenge is said %d times: %q", len(said), said)
+	if said := fx.sqs.Bodies(fx.ingress); len(said) != 1 {
+		t.Errorf("the challenge was queued %d times, want once: %q", len(said), said)
 	}
-	it, err := d.table.Get(t.Context(), table.Key{Partition: "ip/203.0.113.77", Sort: "n"})
+	it, err := fx.table.Get(t.Context(), table.Key{Partition: "ip/203.0.113.77", Sort: "n"})
 	if err != nil || it.Attrs["n"].Num() != 1 {
-		t.Errorf("the address was counted as %v, %v", it.Attrs, err)
+		t.Errorf("the address was counted as %v, %v, want a count of 1", it.Attrs, err)
 	}
 }
 
-// A device that has connected again meanwhile keeps its new connection, when the $connect
-// of the older one, whose answer was lost, is repeated.
+// A repeated $connect of an older connection must not replace the device's newer connection.
 func TestSampleDeviceReplacedBeforeItIsAskedAgain(t *testing.T) {
-	d := newDesk(t, wiring.Connect, "BLINDPOST_ORIGIN_SECRET_ARN="+secretARN)
-	d.http("http-claim.json", 200, "")
+	fx := newFixture(t, wiring.Connect, "BLINDPOST_ORIGIN_SECRET_ARN="+secretARN)
+	fx.http("http-claim.json", 200, "")
 	const old, newer = "eXv4AdHUFiACJbg=", "bNewer0000000000="
 	connect := func(id string, status string) {
 		t.Helper()
-		if out, err := d.sample(wiring.Connect, "connect-device.json", old, id); err != nil || !strings.Contains(out, `"statusCode":`+status) {
+		if out, err := fx.sample(wiring.Connect, "connect-device.json", old, id); err != nil || !strings.Contains(out, `"statusCode":`+status) {
 			t.Errorf("%s: %s, %v, want %s", id, out, err, status)
 		}
 	}

@@ -13,9 +13,9 @@ import (
 	"blindpost/shared/settings/secret"
 )
 
-// useDialects adds all dialects, and returns the one that serves HTTP too. A function that
-// cannot read the roots of attestation refuses everything: that is noticed at the
-// deployment, while a device without a valid attestation would not be.
+// useDialects registers all protocols with the relay, and returns Agentknock, which also serves
+// HTTP. If the attestation roots cannot be read, the function refuses every request. An operator
+// notices that at deployment, but would not notice a device that was accepted unchecked.
 func (a *App) useDialects(r *relay.Relay, skaldOptions skald.Options) (*agentknock.Dialect, error) {
 	attestation, err := agentknock.AttestationFrom(a.values)
 	if err != nil {
@@ -26,7 +26,7 @@ func (a *App) useDialects(r *relay.Relay, skaldOptions skald.Options) (*agentkno
 	r.Use(pipe.New(r, messages))
 	knock := agentknock.New(r, agentknock.Options{Limits: agentknock.LimitsFrom(a.values), RemoteIP: remoteIP, Attestation: attestation})
 	r.Use(knock)
-	if read := a.secret(settings.AelosSecretARN, settings.AelosSecretFile); read != nil {
+	if read := a.secretReader(settings.AelosSecretARN, settings.AelosSecretFile); read != nil {
 		controller, err := aelos.ControllerFrom(a.values)
 		if err != nil {
 			return nil, err
@@ -47,8 +47,9 @@ func (a *App) skaldOptions() skald.Options {
 	}
 }
 
-// secret reads a secret from Secrets Manager or else from a file; nil if neither is set.
-func (a *App) secret(arn, file settings.Key[string]) func(context.Context) (string, error) {
+// secretReader returns a function that reads a secret from Secrets Manager, or else from a file. It
+// returns nil if neither setting is set.
+func (a *App) secretReader(arn, file settings.Key[string]) func(context.Context) (string, error) {
 	if id := arn.Of(a.values); id != "" {
 		return func(ctx context.Context) (string, error) { return a.backend.Secret(ctx, id) }
 	}
@@ -58,7 +59,7 @@ func (a *App) secret(arn, file settings.Key[string]) func(context.Context) (stri
 	return nil
 }
 
-// maxFrame is the largest frame of any dialect.
+// maxFrame returns the largest frame size that any protocol allows.
 func (a *App) maxFrame() int64 {
 	return max(settings.MaxFrame.Of(a.values), settings.MaxLiveFrame.Of(a.values), settings.AelosMaxFrame.Of(a.values), agentknock.MaxFrame)
 }

@@ -1,7 +1,6 @@
-// Package wiring puts the relay together for Lambda: the settings from the
-// environment, the AWS clients, and the four functions, each of which is one
-// method of [App] in a file of its name.
+// Package wiring assembles the relay for Lambda from the settings in the environment and the AWS
+// clients. Each of the four functions is a method of [App], in a file of the same name.
 //
-// At start a function reads its settings, refuses wrong ones, and calls [App.Prepare].
-// It connects to nothing until a request needs it.
+// At startup a function reads and validates its settings, and calls [App.Prepare]. It opens no
+// connection until a request needs one.
 package wiring

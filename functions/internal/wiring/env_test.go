@@ -30,7 +30,7 @@ func TestWrongSettings(t *testing.T) {
 	for _, tt := range []struct {
 		f    wiring.Function
 		env  string
-		want string // "" is fine
+		want string // part of the error; "" if the settings are valid
 	}{
 		{wiring.Connect, "BLINDPOST_TABEL=x", "BLINDPOST_TABEL: there is no such setting; the nearest is BLINDPOST_TABLE"},
 		{wiring.Connect, "BLINDPOST_TABLE=", "BLINDPOST_TABLE: it is missing"},
@@ -84,7 +84,7 @@ func TestWrongSettings(t *testing.T) {
 		{wiring.Connect, "BLINDPOST_PAIRING_TTL=1500ms", "it must be whole seconds"},
 	} {
 		env := append(slices.Clone(minimal), strings.Split(tt.env, " ")...)
-		// The last one of a name counts, as in a process.
+		// The last value of a variable wins.
 		last := map[string]string{}
 		for _, kv := range env {
 			name, _, _ := strings.Cut(kv, "=")
@@ -96,20 +96,19 @@ func TestWrongSettings(t *testing.T) {
 		}
 		_, err := wiring.Load(env, tt.f)
 		if (tt.want == "") != (err == nil) || (err != nil && !strings.Contains(err.Error(), tt.want)) {
-			t.Errorf("%s, %s: %v", tt.f, tt.env, err)
+			t.Errorf("Load for %s with %s = %v, want %q", tt.f, tt.env, err, tt.want)
 		}
 	}
-	// All that is wrong is said at once.
+	// One error lists every invalid setting.
 	_, err := wiring.Load([]string{"BLINDPOST_MAILBOX_CAP=x", "BLINDPOST_NONE=1"}, wiring.Connect)
 	for _, want := range []string{"MAILBOX_CAP", "NONE", "TABLE", "JOBS_QUEUE_URL"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("nothing about %s: %v", want, err)
+			t.Errorf("the error of Load must mention %s, got %v", want, err)
 		}
 	}
 }
 
-// AWS connects to nothing: the clients can be made without credentials and
-// network.
+// The AWS backend creates its clients without credentials or a network.
 func TestAWSIsLazy(t *testing.T) {
 	for _, name := range []string{"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_PROFILE", "AWS_CONFIG_FILE"} {
 		t.Setenv(name, "")
@@ -129,13 +128,13 @@ func TestAWSIsLazy(t *testing.T) {
 		t.Error("a second client was made")
 	}
 	if x, err := b.Table(t.Context()); err != nil || x == nil {
-		t.Error(x, err)
+		t.Errorf("Table = %v, %v, want a client", x, err)
 	}
 	if x, err := b.SNS(t.Context()); err != nil || x == nil {
-		t.Error(x, err)
+		t.Errorf("SNS = %v, %v, want a client", x, err)
 	}
 	if x, err := b.Connections(t.Context(), "https://a.example/s"); err != nil || x == nil {
-		t.Error(x, err)
+		t.Errorf("Connections = %v, %v, want a client", x, err)
 	}
 	ids := map[string]bool{b.NewID(): true, b.NewID(): true, wiring.AWS(c).NewID(): true}
 	if len(ids) != 3 {
@@ -144,11 +143,11 @@ func TestAWSIsLazy(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if s, err := b.Secret(ctx, "arn:aws:secretsmanager:eu-central-1:000000000000:secret:x"); err == nil {
-		t.Errorf("a secret came from nowhere: %d bytes", len(s))
+		t.Errorf("Secret without credentials returned %d bytes, want an error", len(s))
 	}
 }
 
-// edge is an App whose secret can be changed.
+// edge is the state of a mock backend whose origin secret, which CloudFront sends, can be changed.
 type edge struct {
 	secret string
 	err    error
@@ -183,8 +182,8 @@ func (e *edge) connect(t *testing.T, app *wiring.App, word string) (address stri
 	return address
 }
 
-// A secret is read once and again after five minutes; both values of a rotation
-// count; and when it cannot be read again, the last one still counts.
+// The origin secret is cached for five minutes. Both values are valid during a rotation, and the
+// cached value stays valid if a refresh fails.
 func TestOriginSecret(t *testing.T) {
 	e := &edge{secret: "old", now: sampleTime}
 	e.table = mem.New(func() time.Time { return e.now })
@@ -225,14 +224,16 @@ func TestOriginSecret(t *testing.T) {
 		{time.Minute, "", errors.New("no secrets today"), "new", client, 4},
 		{5 * time.Minute, "  ", nil, "new", cloudFront, 5},
 	} {
-		e.now, e.secret, e.err = e.now.Add(step.after), step.secret, step.err
+		e.now = e.now.Add(step.after)
+		e.secret = step.secret
+		e.err = step.err
 		if got := e.connect(t, app, step.word); got != step.want || e.reads != step.reads {
-			t.Errorf("%+v: taken for %s after %d reads", step, got, e.reads)
+			t.Errorf("step %+v: the client address is %s after %d reads, want %s after %d", step, got, e.reads, step.want, step.reads)
 		}
 	}
 	for _, word := range []string{"old", "new"} {
 		if strings.Contains(e.log.String(), word+" ") || strings.Contains(e.log.String(), "\""+word) {
-			t.Errorf("logged %s", e.log.String())
+			t.Errorf("the log contains a secret: %s", e.log.String())
 		}
 	}
 }

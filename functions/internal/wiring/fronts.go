@@ -9,13 +9,14 @@ import (
 	"blindpost/shared/settings/secret"
 )
 
-// frontClients makes the clients of our own fronts, which share a secret and the
-// connections of one transport.
+// frontClients returns a constructor of callback clients for our own fronts, the servers that hold
+// WebSocket connections in place of API Gateway (`blindpost serve --lambda`). The clients share one
+// secret and one transport. It returns nil if no front is configured.
 func (a *App) frontClients() func(context.Context, string) (apigw.RemoteFront, error) {
 	if len(settings.Fronts.Of(a.values)) == 0 {
 		return nil
 	}
-	shared := secret.New(secret.Options{Read: a.secret(settings.CallbackSecretARN, settings.CallbackSecretFile), Long: true, Now: a.backend.Now, Log: a.backend.Log})
+	shared := secret.New(secret.Options{Read: a.secretReader(settings.CallbackSecretARN, settings.CallbackSecretFile), Long: true, Now: a.backend.Now, Log: a.backend.Log})
 	transport := callback.NewTransport()
 	return func(_ context.Context, address string) (apigw.RemoteFront, error) {
 		return callback.NewClient(address, shared, transport), nil

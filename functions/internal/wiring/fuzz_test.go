@@ -9,7 +9,7 @@ import (
 	"blindpost/functions/internal/wiring"
 )
 
-// Whatever a function is called with: it answers or fails, and does not panic.
+// No payload may make a function panic.
 func FuzzInvoke(f *testing.F) {
 	functions := []wiring.Function{wiring.Connect, wiring.Message, wiring.Disconnect, wiring.Sweeper}
 	for i, fn := range functions {
@@ -26,10 +26,10 @@ func FuzzInvoke(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, n uint8, payload []byte) {
-		d := newDesk(t, wiring.Message)
-		_, _ = d.Invoke(t.Context(), functions[int(n)%len(functions)], payload)
-		if bytes.Contains(d.log.Bytes(), []byte("panicked")) {
-			t.Errorf("%s", d.log.Bytes())
+		fx := newFixture(t, wiring.Message)
+		_, _ = fx.Invoke(t.Context(), functions[int(n)%len(functions)], payload)
+		if bytes.Contains(fx.log.Bytes(), []byte("panicked")) {
+			t.Errorf("Invoke panicked: %s", fx.log.Bytes())
 		}
 	})
 }

@@ -17,7 +17,7 @@ import (
 	"blindpost/shared/table"
 )
 
-// openInBubble builds a stack without sockets, with ordered dispatch for callers.
+// openInBubble builds a stack without sockets, with ordered dispatch.
 func openInBubble(t *testing.T, o localstack.Options) *stack {
 	s, err := localstack.New(o)
 	if err != nil {
@@ -68,7 +68,7 @@ func (o *outage) wait(t *testing.T) {
 }
 
 // messagesSoFar returns the texts of the messages that come before the answer to a new request.
-func (c *caller) messagesSoFar() string {
+func (c *rawPeer) messagesSoFar() string {
 	c.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PresenceRequest{PresenceRequest: &skaldpb.PresenceRequest{}}})
 	var texts []string
 	for f := c.read(); f.GetPresenceList() == nil; f = c.read() {

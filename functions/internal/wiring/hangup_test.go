@@ -12,10 +12,10 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// A phone that sends, hangs up and redials at once, several times. The frames of its
-// connections wait in queues of their own, and all of them arrive in order.
+// A phone sends, hangs up and redials at once, several times. Each connection has its own message
+// group, yet all frames must arrive in order.
 func TestHangUpAndRedial(t *testing.T) {
-	h := openForCallers(t, false)
+	h := openOrdered(t, false)
 	agentKey, phoneKey := newKey(t), newKey(t)
 	agent := h.agent(agentKey)
 	h.pair(agent, phoneKey)
@@ -34,12 +34,11 @@ func TestHangUpAndRedial(t *testing.T) {
 	for next := 0; next < rounds*each; {
 		f := agent.read()
 		if f.GetMessage() == nil {
-			continue // the phone comes and goes
+			continue // a presence event
 		}
 		got := string(f.GetMessage().GetCiphertext())
 		if cut := next/each%2 == 1; cut && got == fmt.Sprintf("message %d", (next/each+1)*each) {
-			// The reset of a socket that is closed without a word throws away what the
-			// front has not read. The front has accepted none of that.
+			// A TCP reset discards what the front has not read yet. Those frames were never accepted.
 			next = (next/each + 1) * each
 		}
 		if want := fmt.Sprintf("message %d", next); got != want {
@@ -49,25 +48,24 @@ func TestHangUpAndRedial(t *testing.T) {
 	}
 }
 
-// The functions are not told of the end of a connection, and no peer writes to it: the
-// schedule finds out.
+// If $disconnect is lost and no peer writes to the connection, the scheduled sweep detects that it has ended.
 func TestScheduleFindsALostDisconnect(t *testing.T) {
-	h := openForCallers(t, false)
+	h := openOrdered(t, false)
 	agentKey, phoneKey := newKey(t), newKey(t)
 	agent := h.agent(agentKey)
 	h.pair(agent, phoneKey)
 	phone := h.client(phoneKey, namespaceOf(agentKey))
 	agent.wantPresence(phoneKey, skaldpb.Status_STATUS_ONLINE)
-	h.mute.Store(true)
+	h.dropDisconnects.Store(true)
 	_ = phone.ws.Close(websocket.StatusNormalClosure, "")
-	h.eventually("API Gateway to know", func() bool { return h.muted.Load() > 0 })
+	h.eventually("API Gateway to know", func() bool { return h.droppedDisconnects.Load() > 0 })
 	payload, err := os.ReadFile("../../sweeper/testdata/schedule.json")
 	if err != nil {
 		t.Fatal(err)
 	}
-	h.ahead.Store(int64(31 * time.Minute)) // the relay looks at each half hour, whenever this runs
+	h.ahead.Store(int64(31 * time.Minute)) // the relay checks a group every half hour
 	if out, err := h.Invoke(wiring.Sweeper, payload); err != nil || string(out) != "{}" {
-		t.Fatalf("got %s, %v", out, err)
+		t.Fatalf("the scheduled sweep = %s, %v, want {}", out, err)
 	}
 	agent.wantPresence(phoneKey, skaldpb.Status_STATUS_OFFLINE)
 }

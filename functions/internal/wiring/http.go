@@ -16,29 +16,28 @@ import (
 	"blindpost/shared/settings"
 )
 
-// maxBody bounds a decoded body. Every endpoint takes less.
+// maxBody is the largest decoded body in bytes. Every endpoint has a lower limit of its own.
 const maxBody = 1 << 20
 
-// httpRequest reads the event of an HTTP API (payload format 2.0); false if it is
-// another event.
+// httpRequest decodes an HTTP API event (payload format 2.0). It returns false for any other event.
 func httpRequest(payload []byte) (events.APIGatewayV2HTTPRequest, bool) {
 	var e events.APIGatewayV2HTTPRequest
 	ok := json.Unmarshal(payload, &e) == nil && e.RequestContext.HTTP.Method != ""
 	return e, ok
 }
 
-// serveHTTP has the web app or the handler of the dialects answer a request.
+// serveHTTP passes a request to the web app or to the protocols' HTTP handler.
 func (a *App) serveHTTP(ctx context.Context, e events.APIGatewayV2HTTPRequest) (any, error) {
-	r, no := requestOf(ctx, e)
-	if no != nil {
-		return *no, nil
+	r, rejection := requestOf(ctx, e)
+	if rejection != nil {
+		return *rejection, nil
 	}
 	w := &recorder{header: make(http.Header), status: http.StatusOK}
 	if forWebApp(e) {
 		a.webApp().ServeHTTP(w, r)
 		return w.response(), nil
 	}
-	c, err := a.core(ctx)
+	c, err := a.loadComponents(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -51,8 +50,8 @@ func (a *App) serveHTTP(ctx context.Context, e events.APIGatewayV2HTTPRequest) (
 	return w.response(), nil
 }
 
-// upgradeRequired is the answer to a plain GET at a path of WebSockets. The HTTP API has
-// no such route; our own front passes unknown requests on.
+// upgradeRequired is the response to a plain GET of a WebSocket path. The HTTP API has no such
+// route, but our own front forwards requests that it does not know.
 var upgradeRequired = events.APIGatewayV2HTTPResponse{
 	StatusCode: http.StatusUpgradeRequired,
 	Headers: map[string]string{
@@ -61,32 +60,32 @@ var upgradeRequired = events.APIGatewayV2HTTPResponse{
 	Body: `{"error":"upgrade_required","message":"This path speaks WebSocket."}`,
 }
 
-// requestOf makes the request, or the answer to an event that is no valid one.
+// requestOf converts an event to a request. For an invalid event it returns an error response instead.
 func requestOf(ctx context.Context, e events.APIGatewayV2HTTPRequest) (*http.Request, *events.APIGatewayV2HTTPResponse) {
-	body, no := bodyOf(e)
-	if no != nil {
-		return nil, no
+	body, rejection := bodyOf(e)
+	if rejection != nil {
+		return nil, rejection
 	}
 	if _, err := http.NewRequest(e.RequestContext.HTTP.Method, "/", nil); err != nil {
-		return nil, mistake(http.StatusMethodNotAllowed, "METHOD_NOT_ALLOWED", "There is no such method.")
+		return nil, errorResponse(http.StatusMethodNotAllowed, "METHOD_NOT_ALLOWED", "The method is invalid.")
 	}
 	u := url.URL{Path: e.RawPath, RawQuery: e.RawQueryString}
 	r, err := http.NewRequestWithContext(ctx, e.RequestContext.HTTP.Method, u.String(), bytes.NewReader(body))
 	if err != nil {
-		return nil, mistake(http.StatusBadRequest, "INVALID_REQUEST", "The path or the query cannot be one.")
+		return nil, errorResponse(http.StatusBadRequest, "INVALID_REQUEST", "The path or the query is invalid.")
 	}
 	for name, values := range e.Headers {
-		// API Gateway joins values with commas. None of the headers that count here may
-		// come twice.
+		// API Gateway joins repeated headers with commas. They need no splitting, because no header
+		// that the relay reads may be repeated.
 		r.Header.Add(name, values)
 	}
 	return r, nil
 }
 
-// bodyOf is the decoded body. A body that is far too long is not decoded.
+// bodyOf returns the decoded body, or an error response. It checks the length before decoding.
 func bodyOf(e events.APIGatewayV2HTTPRequest) ([]byte, *events.APIGatewayV2HTTPResponse) {
 	tooLarge := func() ([]byte, *events.APIGatewayV2HTTPResponse) {
-		return nil, mistake(http.StatusRequestEntityTooLarge, "PAYLOAD_TOO_LARGE", "The body is too large.")
+		return nil, errorResponse(http.StatusRequestEntityTooLarge, "PAYLOAD_TOO_LARGE", "The body is too large.")
 	}
 	if !e.IsBase64Encoded {
 		if len(e.Body) > maxBody {
@@ -99,7 +98,7 @@ func bodyOf(e events.APIGatewayV2HTTPRequest) ([]byte, *events.APIGatewayV2HTTPR
 	}
 	body, err := base64.StdEncoding.DecodeString(e.Body)
 	if err != nil {
-		return nil, mistake(http.StatusBadRequest, "INVALID_REQUEST", "The body is said to be base64 and is not.")
+		return nil, errorResponse(http.StatusBadRequest, "INVALID_REQUEST", "The body is not valid base64.")
 	}
 	if len(body) > maxBody { // the padding hides up to two bytes
 		return tooLarge()
@@ -107,8 +106,8 @@ func bodyOf(e events.APIGatewayV2HTTPRequest) ([]byte, *events.APIGatewayV2HTTPR
 	return body, nil
 }
 
-// mistake is the answer to an invalid request, in the form of the handlers' answers.
-func mistake(status int, code, message string) *events.APIGatewayV2HTTPResponse {
+// errorResponse returns the response to an invalid request, in the JSON format that the handlers use.
+func errorResponse(status int, code, message string) *events.APIGatewayV2HTTPResponse {
 	return &events.APIGatewayV2HTTPResponse{
 		StatusCode: status,
 		Headers:    map[string]string{"Content-Type": "application/json"},
@@ -118,13 +117,13 @@ func mistake(status int, code, message string) *events.APIGatewayV2HTTPResponse 
 
 type remoteIPKey struct{}
 
-// remoteIP is the client's address of a request.
+// remoteIP returns the client address that serveHTTP has stored in the request's context.
 func remoteIP(r *http.Request) netip.Addr {
 	ip, _ := r.Context().Value(remoteIPKey{}).(netip.Addr)
 	return ip
 }
 
-// recorder collects a response.
+// recorder is an http.ResponseWriter that buffers the response for Lambda.
 type recorder struct {
 	header http.Header
 	status int
@@ -140,7 +139,8 @@ func (w *recorder) Write(b []byte) (int, error) { return w.body.Write(b) }
 func (w *recorder) response() events.APIGatewayV2HTTPResponse {
 	out := events.APIGatewayV2HTTPResponse{StatusCode: w.status, Headers: make(map[string]string), Body: w.body.String()}
 	if !utf8.Valid(w.body.Bytes()) { // JSON carries only text
-		out.Body, out.IsBase64Encoded = base64.StdEncoding.EncodeToString(w.body.Bytes()), true
+		out.Body = base64.StdEncoding.EncodeToString(w.body.Bytes())
+		out.IsBase64Encoded = true
 	}
 	for name, values := range w.header {
 		out.Headers[name] = strings.Join(values, ", ")

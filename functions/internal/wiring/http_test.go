@@ -10,8 +10,8 @@ import (
 	"blindpost/functions/internal/wiring"
 )
 
-// What cannot be a request is the client's mistake, and is answered: a function that
-// fails is counted as ours, and is a 502 for the client.
+// A malformed request gets a 4xx response. If the function failed instead, that would count as our
+// error, and the client would see 502.
 func TestRequestsThatAreNone(t *testing.T) {
 	body := func(n int) string {
 		b := make([]byte, n)
@@ -23,22 +23,41 @@ func TestRequestsThatAreNone(t *testing.T) {
 		status int
 		change func(e *events.APIGatewayV2HTTPRequest)
 	}{
-		{"as large as a body may be", 413, func(e *events.APIGatewayV2HTTPRequest) { e.Body, e.IsBase64Encoded = body(1<<20), true }},
-		{"larger", 413, func(e *events.APIGatewayV2HTTPRequest) { e.Body, e.IsBase64Encoded = body(1<<20+1), true }},
+		{"as large as a body may be", 413, func(e *events.APIGatewayV2HTTPRequest) {
+			e.Body = body(1 << 20)
+			e.IsBase64Encoded = true
+		}},
+		{"larger", 413, func(e *events.APIGatewayV2HTTPRequest) {
+			e.Body = body(1<<20 + 1)
+			e.IsBase64Encoded = true
+		}},
 		{"larger, as text", 413, func(e *events.APIGatewayV2HTTPRequest) { e.Body = string(make([]byte, 1<<20+1)) }},
-		{"much larger and no base64", 413, func(e *events.APIGatewayV2HTTPRequest) { e.Body, e.IsBase64Encoded = string(make([]byte, 4<<20)), true }},
-		{"900 KB", 413, func(e *events.APIGatewayV2HTTPRequest) { e.Body, e.IsBase64Encoded = body(900_000), true }},
-		{"no base64", 400, func(e *events.APIGatewayV2HTTPRequest) { e.Body, e.IsBase64Encoded = "{}", true }},
-		{"half a base64", 400, func(e *events.APIGatewayV2HTTPRequest) { e.Body, e.IsBase64Encoded = "e30", true }},
+		{"much larger and no base64", 413, func(e *events.APIGatewayV2HTTPRequest) {
+			e.Body = string(make([]byte, 4<<20))
+			e.IsBase64Encoded = true
+		}},
+		{"900 KB", 413, func(e *events.APIGatewayV2HTTPRequest) {
+			e.Body = body(900_000)
+			e.IsBase64Encoded = true
+		}},
+		{"no base64", 400, func(e *events.APIGatewayV2HTTPRequest) {
+			e.Body = "{}"
+			e.IsBase64Encoded = true
+		}},
+		{"half a base64", 400, func(e *events.APIGatewayV2HTTPRequest) {
+			e.Body = "e30"
+			e.IsBase64Encoded = true
+		}},
 		{"a method that is none", 405, func(e *events.APIGatewayV2HTTPRequest) { e.RequestContext.HTTP.Method = "PO ST" }},
 		{"a method of another alphabet", 405, func(e *events.APIGatewayV2HTTPRequest) { e.RequestContext.HTTP.Method = "GÉT" }},
 		{"a path that is none", 400, func(e *events.APIGatewayV2HTTPRequest) { e.RawPath = "//a:b/v1" }},
 		{"a query that is none", 400, func(e *events.APIGatewayV2HTTPRequest) { e.RawQueryString = "a=\x00" }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			d := newDesk(t, wiring.Connect)
+			fx := newFixture(t, wiring.Connect)
 			var e events.APIGatewayV2HTTPRequest
-			e.RawPath, e.RequestContext.HTTP.Method = "/v1/device/01K5XT7Q2M8V3N6B4C9D0E1F2G/claim", "POST"
+			e.RawPath = "/v1/device/01K5XT7Q2M8V3N6B4C9D0E1F2G/claim"
+			e.RequestContext.HTTP.Method = "POST"
 			e.Headers = map[string]string{"content-type": "application/json"}
 			e.RequestContext.HTTP.SourceIP = "203.0.113.7"
 			c.change(&e)
@@ -46,10 +65,10 @@ func TestRequestsThatAreNone(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			out, err := d.Invoke(t.Context(), wiring.Connect, payload)
+			out, err := fx.Invoke(t.Context(), wiring.Connect, payload)
 			var res events.APIGatewayV2HTTPResponse
 			if err != nil || json.Unmarshal(out, &res) != nil {
-				t.Fatalf("not answered: %v", err)
+				t.Fatalf("Invoke returned no HTTP response: %v", err)
 			}
 			if res.StatusCode != c.status || res.Body == "" || !json.Valid([]byte(res.Body)) {
 				t.Errorf("status %d, %.100s, want %d", res.StatusCode, res.Body, c.status)

@@ -22,8 +22,8 @@ const (
 	Sweeper    Function = "sweeper"
 )
 
-// Invoke handles an event of a function. A panic becomes an error: Lambda would
-// report its value, which may be anything.
+// Invoke handles one event for the function f. It turns a panic into an error, because Lambda would
+// report the panic's value, which may contain secrets.
 func (a *App) Invoke(ctx context.Context, f Function, payload []byte) (out []byte, err error) {
 	a.current.begin(ctx)
 	defer a.flushMetrics(ctx)
@@ -47,7 +47,7 @@ func (a *App) invoke(ctx context.Context, f Function, payload []byte) ([]byte, e
 	case Sweeper:
 		res, err = a.sweeper(ctx, payload)
 	default:
-		err = fmt.Errorf("there is no function %q", f)
+		err = fmt.Errorf("unknown function %q", f)
 	}
 	if err != nil {
 		return nil, err
@@ -55,24 +55,24 @@ func (a *App) invoke(ctx context.Context, f Function, payload []byte) ([]byte, e
 	return json.Marshal(res)
 }
 
-// accepted is the answer to API Gateway on a route that sends the peer no answer.
+// accepted is the success response to API Gateway. The peer does not see it.
 var accepted = events.APIGatewayProxyResponse{StatusCode: 200}
 
-// decode reads an event. The error quotes nothing of it.
+// decode unmarshals an event. Its error never quotes the payload.
 func decode(payload []byte, v any) error {
 	if err := json.Unmarshal(payload, v); err != nil {
-		return errors.New("failed to decode the event: not JSON of the right form")
+		return errors.New("failed to decode the event: invalid JSON or unexpected structure")
 	}
 	return nil
 }
 
-// event is an event of any kind that a function handles, so that it is decoded once.
+// event has the fields of SQS, schedule and WebSocket events, so that a payload is decoded only once.
 type event struct {
-	Records []events.SQSMessage `json:"Records"` // of a queue; otherwise nil
-	Source  string              `json:"source"`  // of a schedule
+	Records []events.SQSMessage `json:"Records"` // nil unless SQS sent the event
+	Source  string              `json:"source"`  // set if the schedule sent the event
 	events.APIGatewayWebsocketProxyRequest
 }
 
-func (e *event) ofQueue() (events.SQSEvent, bool) {
+func (e *event) queueBatch() (events.SQSEvent, bool) {
 	return events.SQSEvent{Records: e.Records}, e.Records != nil
 }

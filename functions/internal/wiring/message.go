@@ -11,8 +11,7 @@ import (
 	"blindpost/shared/queue/sqs"
 )
 
-// message handles what is in the ingress queue, or a frame that the front gives
-// to it directly.
+// message handles a batch from the ingress queue, or a single frame that a front sends directly.
 func (a *App) message(ctx context.Context, payload []byte) (any, error) {
 	var e event
 	if err := decode(payload, &e); err != nil {
@@ -21,27 +20,27 @@ func (a *App) message(ctx context.Context, payload []byte) (any, error) {
 	if fromSchedule(e.Source) {
 		return struct{}{}, a.stayWarm(ctx)
 	}
-	c, err := a.core(ctx)
+	c, err := a.loadComponents(ctx)
 	if err != nil {
 		return nil, err
 	}
-	batch, fromQueue := e.ofQueue()
+	batch, fromQueue := e.queueBatch()
 	if !fromQueue {
-		return a.direct(ctx, c, e.APIGatewayWebsocketProxyRequest)
+		return a.handleDirect(ctx, c, e.APIGatewayWebsocketProxyRequest)
 	}
 	return a.ingress.Consume(ctx, batch, func(ctx context.Context, m sqs.Message) error {
 		return a.fromIngress(ctx, c, m)
 	}), nil
 }
 
-// fromIngress handles a frame, the end of a connection, or a job.
-func (a *App) fromIngress(ctx context.Context, c *core, m sqs.Message) error {
+// fromIngress handles one message of the ingress queue: a frame, a disconnect or a job.
+func (a *App) fromIngress(ctx context.Context, c *components, m sqs.Message) error {
 	r, isRecord, err := record.Parse(m.Body)
 	if err != nil {
 		return err
 	}
 	if !isRecord {
-		return c.run(ctx, m)
+		return c.runJob(ctx, m)
 	}
 	// While the table is down, a job ahead of the disconnect records that a close was ours. That job may not have
 	// succeeded if it is overtaken, or has gone to the dead letters. API Gateway's code must then confirm nothing.
@@ -59,7 +58,7 @@ func (a *App) giveUpFrame(ctx context.Context, m sqs.Message) (bool, error) {
 	if err == nil && (!isRecord || r.Event != record.Message) {
 		return false, nil
 	}
-	c, err := a.core(ctx)
+	c, err := a.loadComponents(ctx)
 	if err != nil {
 		return false, err
 	}
@@ -67,9 +66,9 @@ func (a *App) giveUpFrame(ctx context.Context, m sqs.Message) (bool, error) {
 	return err == nil, err
 }
 
-// direct handles an event of a front that keeps the order of frames itself and
-// does not try again: a frame that fails ends its connection.
-func (a *App) direct(ctx context.Context, c *core, e events.APIGatewayWebsocketProxyRequest) (any, error) {
+// handleDirect handles an event that has bypassed the ingress queue. Its front keeps frames in order and
+// never retries, so a frame that fails closes its connection.
+func (a *App) handleDirect(ctx context.Context, c *components, e events.APIGatewayWebsocketProxyRequest) (any, error) {
 	r, err := apigw.RecordOf(e)
 	if err != nil {
 		return nil, err

@@ -17,7 +17,7 @@ func (a *App) Prepare(ctx context.Context, f Function) {
 	}
 	_, _ = a.backend.SQS(ctx)
 	if f != Disconnect || settings.IngressQueueURL.Of(a.values) == "" {
-		_, _ = a.core(ctx)
+		_, _ = a.loadComponents(ctx)
 	}
 }
 
@@ -27,14 +27,15 @@ func fromSchedule(source string) bool { return source == "aws.events" || source 
 const (
 	// overlapTime is assumed to exceed the time between two targets of the schedule.
 	overlapTime = 80 * time.Millisecond
-	// overlapEvery is in minutes. Lambda is reported to keep an idle process for five or more.
-	overlapEvery = 5
+	// overlapEveryMinutes is how often the keep-warm calls overlap. Lambda is reported to keep an idle
+	// process for five minutes or more.
+	overlapEveryMinutes = 5
 )
 
 // stayWarm answers the schedule in functions/message. A connect queues two jobs at once, so it takes two warm processes.
 // The schedule therefore calls twice, and every few minutes each call lasts long enough that the other cannot reuse its process.
 func (a *App) stayWarm(ctx context.Context) error {
-	if a.backend.Now().Minute()%overlapEvery != 0 {
+	if a.backend.Now().Minute()%overlapEveryMinutes != 0 {
 		return nil
 	}
 	return backoff.Sleep(ctx, overlapTime)

@@ -13,28 +13,29 @@ import (
 	"blindpost/shared/table"
 )
 
-// pusher makes the senders: through SNS where there is a platform application, directly
-// where there are credentials, else through the push gateway.
+// pusher returns the push sender for each platform: SNS if a platform application is configured,
+// otherwise the provider itself if there are credentials, otherwise the push gateway.
 func (a *App) pusher() (push.Sender, error) {
 	v := a.values
-	through := provider.From(v, provider.Sources{
+	senders := provider.From(v, provider.Sources{
 		APNs: a.credential(settings.PushAPNsKeyARN), FCM: a.credential(settings.PushFCMAccountARN), Gateway: a.credential(settings.PushGatewayTokenARN),
 	}, provider.Options{Now: a.backend.Now, Log: a.backend.Log, RootCAs: a.backend.RootCAs, Idle: pushIdleTimeout}).ByPlatform
-	ios, android := settings.SNSIOS.Of(v), settings.SNSAndroid.Of(v)
+	ios := settings.SNSIOS.Of(v)
+	android := settings.SNSAndroid.Of(v)
 	s, err := sns.New(a.backend.SNS, sns.Options{IOS: ios, Android: android, Log: a.backend.Log})
 	if err != nil {
 		return nil, err
 	}
 	if ios != "" {
-		through[push.IOS] = s
+		senders[push.IOS] = s
 	}
 	if android != "" {
-		through[push.Android] = s
+		senders[push.Android] = s
 	}
-	return through, nil
+	return senders, nil
 }
 
-// webPush makes the sender of Web Push, nil if that is off.
+// webPush returns the Web Push sender, or nil if Web Push is off.
 func (a *App) webPush(t table.Table) push.WebSender {
 	o := webpush.OptionsFrom(a.values)
 	if o == nil {
@@ -43,7 +44,9 @@ func (a *App) webPush(t table.Table) push.WebSender {
 	if webpush.IsLocalSubject(o.Subject) {
 		a.backend.Log.Warn("Apple refuses a contact under .local, so iPhones get no push; name a public address", "setting", settings.WebPushSubject.Name)
 	}
-	o.Now, o.RootCAs, o.Idle = a.backend.Now, a.backend.RootCAs, pushIdleTimeout
+	o.Now = a.backend.Now
+	o.RootCAs = a.backend.RootCAs
+	o.Idle = pushIdleTimeout
 	sender := webpush.New(t, *o)
 	if settings.JobsQueueURL.Of(a.values) == "" {
 		return boundedWebPush{sender}
@@ -51,28 +54,29 @@ func (a *App) webPush(t table.Table) push.WebSender {
 	return sender
 }
 
-// sharedQueuePush bounds an attempt of Web Push when jobs share the queue of frames. The attempt occupies one of the few
-// calls of functions/message, and the next frames of the connections in its batch wait for that call to end.
-const sharedQueuePush = 3 * time.Second
+// sharedQueuePushTimeout limits a Web Push attempt when jobs share the ingress queue. The attempt occupies
+// one of the few concurrent invocations of functions/message, and the next frames of the
+// connections in its batch wait for that invocation to end.
+const sharedQueuePushTimeout = 3 * time.Second
 
-// boundedWebPush gives up after sharedQueuePush, with a failure that the relay retries.
+// boundedWebPush gives up after sharedQueuePushTimeout, with a failure that the relay retries.
 type boundedWebPush struct{ push.WebSender }
 
 func (s boundedWebPush) Send(ctx context.Context, n push.Notification) error {
-	short, cancel := context.WithTimeout(ctx, sharedQueuePush)
+	short, cancel := context.WithTimeout(ctx, sharedQueuePushTimeout)
 	defer cancel()
 	err := s.WebSender.Send(short, n)
 	if ctx.Err() == nil && errors.Is(err, context.DeadlineExceeded) {
 		cause, _ := errors.AsType[*push.Failure](err)
 		return &push.Failure{
-			Cause: push.Unavailable, Provider: "Web Push", Reason: "no answer within " + sharedQueuePush.String(),
+			Cause: push.Unavailable, Provider: "Web Push", Reason: "no answer within " + sharedQueuePushTimeout.String(),
 			Advice: "if that goes on, set jobs-queue, with which a push may take longer", MaybeSent: cause != nil && cause.MaybeSent,
 		}
 	}
 	return err
 }
 
-// credential is a credential in Secrets Manager.
+// credential returns a push credential that is read from Secrets Manager, at the ARN in the setting n.
 func (a *App) credential(n settings.Key[string]) provider.Credential {
 	c := provider.Credential{Key: n}
 	if arn := n.Of(a.values); arn != "" {

@@ -16,58 +16,58 @@ const scheduled = "../../sweeper/testdata/schedule.json"
 
 func TestScheduleOnlyKeepsOthersWarm(t *testing.T) {
 	for _, f := range []wiring.Function{wiring.Connect, wiring.Message} {
-		d := newDesk(t, f)
-		if out, err := d.Invoke(t.Context(), f, readEvent(t, scheduled)); err != nil || string(out) != "{}" {
-			t.Errorf("%s answers %s, %v", f, out, err)
+		fx := newFixture(t, f)
+		if out, err := fx.Invoke(t.Context(), f, readEvent(t, scheduled)); err != nil || string(out) != "{}" {
+			t.Errorf("%s answers %s, %v, want {}", f, out, err)
 		}
-		d.wantAsked()
+		fx.wantServices()
 	}
 }
 
 func TestPrepare(t *testing.T) {
-	d := newDesk(t, wiring.Disconnect)
-	d.Prepare(t.Context(), wiring.Disconnect)
-	d.wantAsked("sqs")
+	fx := newFixture(t, wiring.Disconnect)
+	fx.Prepare(t.Context(), wiring.Disconnect)
+	fx.wantServices("sqs")
 
-	d = newDesk(t, wiring.Connect)
-	d.fail["table"] = errors.New("not yet")
-	d.Prepare(t.Context(), wiring.Connect)
-	d.wantAsked("sqs", "table")
-	delete(d.fail, "table")
-	if out, err := d.sample(wiring.Connect, "connect.json"); err != nil || !strings.Contains(out, `"statusCode":200`) {
-		t.Errorf("after a failure at the start, the answer is %s, %v", out, err)
+	fx = newFixture(t, wiring.Connect)
+	fx.fail["table"] = errors.New("not yet")
+	fx.Prepare(t.Context(), wiring.Connect)
+	fx.wantServices("sqs", "table")
+	delete(fx.fail, "table")
+	if out, err := fx.sample(wiring.Connect, "connect.json"); err != nil || !strings.Contains(out, `"statusCode":200`) {
+		t.Errorf("after a failure at the start, the answer is %s, %v, want status 200", out, err)
 	}
 }
 
 // With frame-function, the route $default calls functions/disconnect.
 func TestDisconnectQueuesFrames(t *testing.T) {
-	d := newDesk(t, wiring.Disconnect)
-	if _, err := d.Invoke(t.Context(), wiring.Disconnect, readEvent(t, "../../message/testdata/frame-direct.json")); err != nil {
+	fx := newFixture(t, wiring.Disconnect)
+	if _, err := fx.Invoke(t.Context(), wiring.Disconnect, readEvent(t, "../../message/testdata/frame-direct.json")); err != nil {
 		t.Fatal(err)
 	}
-	bodies := d.sqs.Bodies(d.ingress)
+	bodies := fx.sqs.Bodies(fx.ingress)
 	if len(bodies) != 1 {
-		t.Fatalf("the queue holds %q", bodies)
+		t.Fatalf("the queue holds %q, want one record", bodies)
 	}
 	r, ok, err := record.Parse(bodies[0])
 	if err != nil || !ok {
-		t.Fatalf("%s is no record: %v", bodies[0], err)
+		t.Fatalf("record.Parse(%s) found no record: %v", bodies[0], err)
 	}
 	if text, _ := r.Text(); r.Event != record.Message || r.ConnectionID != sampleID || text != "cgA=" {
-		t.Errorf("the record is %+v", r)
+		t.Errorf("the record is %+v, want the sample frame", r)
 	}
-	d.wantAsked("sqs")
+	fx.wantServices("sqs")
 }
 
 func TestLogLinesHaveTheRequestID(t *testing.T) {
-	d := newDesk(t, wiring.Message)
+	fx := newFixture(t, wiring.Message)
 	// The function logs the first failure, and the queue's consumer the second.
 	for id, event := range map[string]string{"one": "no JSON", "two": `{"Records":[{"body":"no JSON"}]}`} {
-		before := len(d.log.Bytes())
-		d.Invoke(lambdacontext.NewContext(t.Context(), &lambdacontext.LambdaContext{AwsRequestID: id}), wiring.Message, []byte(event))
-		logged := string(d.log.Bytes()[before:])
+		before := len(fx.log.Bytes())
+		fx.Invoke(lambdacontext.NewContext(t.Context(), &lambdacontext.LambdaContext{AwsRequestID: id}), wiring.Message, []byte(event))
+		logged := string(fx.log.Bytes()[before:])
 		if logged == "" || strings.Count(logged, `"requestId":"`+id+`"`) != strings.Count(logged, "\n") {
-			t.Errorf("the request %s has logged %q", id, logged)
+			t.Errorf("the request %s has logged %q, want its id in every line", id, logged)
 		}
 	}
 }

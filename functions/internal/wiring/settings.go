@@ -18,10 +18,11 @@ var readers = map[Function]settings.Readers{
 	Connect: settings.Connect, Message: settings.Message, Disconnect: settings.Disconnect, Sweeper: settings.Sweeper,
 }
 
-// Reader is the function as a reader of settings.
+// Reader returns the value that identifies f in package settings.
 func (f Function) Reader() settings.Readers { return readers[f] }
 
-// Load reads the settings of a function from its environment, as os.Environ lists it. The error names all that is wrong.
+// Load reads the settings of a function from its environment, as os.Environ lists it. The error
+// lists every invalid setting.
 func Load(environ []string, f Function) (settings.Values, error) {
 	v := settings.For(settings.Functions, settings.Variable)
 	if err := errors.Join(v.SetEnviron(effective(environ)), loadAdmitted(v, environ), functions.Check(v.WithoutDefaults(), f.Reader())); err != nil {

@@ -10,7 +10,7 @@ import (
 	"blindpost/shared/settings"
 )
 
-// Environments that a release accepted.
+// Environments that an earlier release accepted must keep their meaning.
 func TestReleasedVariables(t *testing.T) {
 	for env, want := range map[string]map[string]string{
 		"CALLBACK_URL=https://a.example/s":                  {"api-callback-url": "https://a.example/s"},

@@ -32,13 +32,13 @@ type stack struct {
 	fcm *pushtest.FCM // nil without fcmDirectly
 	log *rig.Log
 
-	ahead atomic.Int64 // nanoseconds by which the relay's clock is ahead
-	mute  atomic.Bool  // $disconnect is not told
-	muted atomic.Int64 // how many were not
+	ahead              atomic.Int64 // nanoseconds by which the relay's clock is ahead
+	dropDisconnects    atomic.Bool  // $disconnect does not reach the function
+	droppedDisconnects atomic.Int64 // counts the dropped events
 }
 
-// open builds a stack. env are further settings; direct is without the ingress
-// queue.
+// open builds a stack. With binary the front carries binary messages, and with direct there is no
+// ingress queue. env holds further settings.
 func open(t *testing.T, binary, direct bool, env ...string) *stack {
 	return openWith(t, binary, localstack.Options{Direct: direct, Env: env})
 }
@@ -95,8 +95,8 @@ func (h *stack) addFCM(o *localstack.Options) {
 }
 
 func (h *stack) invoke(i *localstack.Invocation) ([]byte, error) {
-	if i.Trigger == localstack.DisconnectRoute && h.mute.Load() {
-		h.muted.Add(1)
+	if i.Trigger == localstack.DisconnectRoute && h.dropDisconnects.Load() {
+		h.droppedDisconnects.Add(1)
 		return nil, nil
 	}
 	out, err := i.Run()

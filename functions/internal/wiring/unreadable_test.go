@@ -36,40 +36,40 @@ func TestUnreadableFrameEndsItsConnection(t *testing.T) {
 		"half of it":                      good[:len(good)/2],
 	} {
 		t.Run(name, func(t *testing.T) {
-			d := newDesk(t, wiring.Message, "BLINDPOST_INGRESS_ATTEMPTS=3", "BLINDPOST_API_CALLBACK_URL=https://k3v9example.execute-api.eu-central-1.amazonaws.com/prod")
+			fx := newFixture(t, wiring.Message, "BLINDPOST_INGRESS_ATTEMPTS=3", "BLINDPOST_API_CALLBACK_URL=https://k3v9example.execute-api.eu-central-1.amazonaws.com/prod")
 			quoted, err := json.Marshal(body)
 			if err != nil {
 				t.Fatal(err)
 			}
 			deliver := func(attempt, want string) {
 				t.Helper()
-				out, err := d.Invoke(t.Context(), wiring.Message, []byte(`{"Records":[{"messageId":"m","receiptHandle":"r","attributes":{"ApproximateReceiveCount":"`+attempt+
+				out, err := fx.Invoke(t.Context(), wiring.Message, []byte(`{"Records":[{"messageId":"m","receiptHandle":"r","attributes":{"ApproximateReceiveCount":"`+attempt+
 					`","MessageGroupId":"`+sampleID+`"},"body":`+string(quoted)+`}]}`))
 				if err != nil || string(out) != want {
-					t.Errorf("attempt %s: %s, %v", attempt, out, err)
+					t.Errorf("attempt %s: %s, %v, want %s", attempt, out, err, want)
 				}
 			}
 			deliver("1", `{"batchItemFailures":[{"itemIdentifier":"m"}]}`)
-			if len(d.peers.ended) != 0 {
-				t.Errorf("the first failure has ended %q", d.peers.ended)
+			if len(fx.peers.ended) != 0 {
+				t.Errorf("the first failure has ended %q, want no connection closed yet", fx.peers.ended)
 			}
 			deliver("3", `{"batchItemFailures":[]}`)
-			if !slices.Equal(d.peers.ended, []string{sampleID}) {
-				t.Errorf("ended are %q", d.peers.ended)
+			if !slices.Equal(fx.peers.ended, []string{sampleID}) {
+				t.Errorf("closed the connections %q, want only %s", fx.peers.ended, sampleID)
 			}
-			if log := string(d.log.Bytes()); !strings.Contains(log, `"level":"ERROR","msg":"`+apigw.GaveUpMessage) || strings.Contains(log, "AAAA") {
-				t.Errorf("logged %s", log)
+			if log := string(fx.log.Bytes()); !strings.Contains(log, `"level":"ERROR","msg":"`+apigw.GaveUpMessage) || strings.Contains(log, "AAAA") {
+				t.Errorf("logged %s, want the give-up error without the frame's text", log)
 			}
 		})
 	}
 }
 
-// A job that cannot be done says nothing about the connection in whose order it waits.
+// A failing job must not close the connection whose message group it shares.
 func TestJobThatFailsEndsNoConnection(t *testing.T) {
-	d := newDesk(t, wiring.Message, "BLINDPOST_INGRESS_ATTEMPTS=3", "BLINDPOST_API_CALLBACK_URL=https://k3v9example.execute-api.eu-central-1.amazonaws.com/prod")
-	out, err := d.Invoke(t.Context(), wiring.Message, []byte(`{"Records":[{"messageId":"m","receiptHandle":"r","attributes":{"ApproximateReceiveCount":"3","MessageGroupId":"`+sampleID+
+	fx := newFixture(t, wiring.Message, "BLINDPOST_INGRESS_ATTEMPTS=3", "BLINDPOST_API_CALLBACK_URL=https://k3v9example.execute-api.eu-central-1.amazonaws.com/prod")
+	out, err := fx.Invoke(t.Context(), wiring.Message, []byte(`{"Records":[{"messageId":"m","receiptHandle":"r","attributes":{"ApproximateReceiveCount":"3","MessageGroupId":"`+sampleID+
 		`"},"body":"{\"kind\":\"nothing that there is\"}"}]}`))
-	if err != nil || string(out) != `{"batchItemFailures":[{"itemIdentifier":"m"}]}` || len(d.peers.ended) != 0 {
-		t.Errorf("%s, %v, ended %q", out, err, d.peers.ended)
+	if err != nil || string(out) != `{"batchItemFailures":[{"itemIdentifier":"m"}]}` || len(fx.peers.ended) != 0 {
+		t.Errorf("an unknown job returned %s, %v and closed %q, want a batch item failure and no close", out, err, fx.peers.ended)
 	}
 }

@@ -9,12 +9,13 @@ import (
 	"blindpost/functions/internal/wiring"
 )
 
-// A plain GET at a path of WebSockets, which our own front passes on.
+// Our own front forwards a plain GET of a WebSocket path, which must get 426.
 func TestUpgradeRequired(t *testing.T) {
 	h := open(t, false, false)
 	for path, want := range map[string]int{"/v1/ws": 426, "/v1/nothing": 404} {
 		e := events.APIGatewayV2HTTPRequest{Version: "2.0", RawPath: path, RouteKey: "$default"}
-		e.RequestContext.HTTP.Method, e.RequestContext.HTTP.Path = "GET", path
+		e.RequestContext.HTTP.Method = "GET"
+		e.RequestContext.HTTP.Path = path
 		payload, err := json.Marshal(e)
 		if err != nil {
 			t.Fatal(err)
@@ -22,7 +23,7 @@ func TestUpgradeRequired(t *testing.T) {
 		out, err := h.Invoke(wiring.Connect, payload)
 		var res events.APIGatewayV2HTTPResponse
 		if err != nil || json.Unmarshal(out, &res) != nil || res.StatusCode != want {
-			t.Errorf("%s: %v, %s", path, err, out)
+			t.Errorf("GET %s: error %v, response %s, want status %d", path, err, out, want)
 		}
 	}
 }

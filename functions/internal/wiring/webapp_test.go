@@ -25,60 +25,60 @@ const (
 )
 
 // request calls functions/connect as an HTTP API does, and returns the body as the client gets it.
-func (d *desk) request(route, path string, headers map[string]string) (events.APIGatewayV2HTTPResponse, []byte) {
-	d.t.Helper()
+func (fx *fixture) request(route, path string, headers map[string]string) (events.APIGatewayV2HTTPResponse, []byte) {
+	fx.t.Helper()
 	e := events.APIGatewayV2HTTPRequest{RouteKey: route, RawPath: path, Headers: headers}
 	e.RequestContext.HTTP.Method, _, _ = strings.Cut(route, " ")
 	e.RequestContext.HTTP.SourceIP = "203.0.113.7"
 	payload, err := json.Marshal(e)
 	if err != nil {
-		d.t.Fatal(err)
+		fx.t.Fatal(err)
 	}
-	out, err := d.Invoke(d.t.Context(), wiring.Connect, payload)
+	out, err := fx.Invoke(fx.t.Context(), wiring.Connect, payload)
 	var res events.APIGatewayV2HTTPResponse
 	if err != nil || json.Unmarshal(out, &res) != nil {
-		d.t.Fatalf("%s is not answered: %v", path, err)
+		fx.t.Fatalf("%s is not answered: %v", path, err)
 	}
 	body := []byte(res.Body)
 	if res.IsBase64Encoded {
 		if body, err = base64.StdEncoding.DecodeString(res.Body); err != nil {
-			d.t.Fatal(err)
+			fx.t.Fatal(err)
 		}
 	}
 	return res, body
 }
 
 func TestWebApp(t *testing.T) {
-	d := newDesk(t, wiring.Connect, withAPI)
+	fx := newFixture(t, wiring.Connect, withAPI)
 	files, err := browser.AppFiles(browser.AppOptions{Relay: "wss://" + apiHost + "/prod"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	files[""] = files["index.html"]
 	for name, want := range files {
-		res, body := d.request(appRoute, "/app/"+name, nil)
+		res, body := fx.request(appRoute, "/app/"+name, nil)
 		if res.StatusCode != 200 || !bytes.Equal(body, want) {
-			t.Errorf("%q: status %d, %d of %d bytes", name, res.StatusCode, len(body), len(want))
+			t.Errorf("%q: status %d, %d of %d bytes, want status 200 and the whole file", name, res.StatusCode, len(body), len(want))
 		}
 		allowed := "wss://" + apiHost
 		if name == "sw.js" {
 			allowed = "'self'"
 		}
 		if policy := res.Headers["Content-Security-Policy"]; !strings.Contains(policy, "connect-src "+allowed+";") {
-			t.Errorf("%q has the policy %s", name, policy)
+			t.Errorf("%q has the policy %s, want connect-src %s", name, policy, allowed)
 		}
-		if again, _ := d.request(appRoute, "/app/"+name, map[string]string{"if-none-match": res.Headers["Etag"]}); again.StatusCode != 304 {
-			t.Errorf("%q, unchanged: status %d", name, again.StatusCode)
+		if again, _ := fx.request(appRoute, "/app/"+name, map[string]string{"if-none-match": res.Headers["Etag"]}); again.StatusCode != 304 {
+			t.Errorf("%q, unchanged: status %d, want 304", name, again.StatusCode)
 		}
 	}
-	if len(d.asked) > 0 {
-		t.Errorf("static files have needed %v", d.asked)
+	if len(fx.usedServices) > 0 {
+		t.Errorf("static files have needed %v, want no AWS service", fx.usedServices)
 	}
 
-	// Half a character is no text, and JSON would replace it.
+	// A range that ends inside a character is not valid UTF-8, and JSON would corrupt it.
 	for name, content := range files {
 		if i := slices.IndexFunc(content, func(b byte) bool { return b >= utf8.RuneSelf }); i >= 0 {
-			if _, body := d.request(appRoute, "/app/"+name, map[string]string{"range": fmt.Sprintf("bytes=0-%d", i)}); !bytes.Equal(body, content[:i+1]) {
+			if _, body := fx.request(appRoute, "/app/"+name, map[string]string{"range": fmt.Sprintf("bytes=0-%d", i)}); !bytes.Equal(body, content[:i+1]) {
 				t.Errorf("%q: bytes that are no UTF-8 have changed", name)
 			}
 			return
@@ -88,12 +88,12 @@ func TestWebApp(t *testing.T) {
 }
 
 func TestWebAppIsCompressed(t *testing.T) {
-	d := newDesk(t, wiring.Connect, withAPI)
-	_, want := d.request(appRoute, "/app/sw.js", nil)
-	res, packed := d.request(appRoute, "/app/sw.js", map[string]string{"accept-encoding": "gzip,deflate,br"})
+	fx := newFixture(t, wiring.Connect, withAPI)
+	_, want := fx.request(appRoute, "/app/sw.js", nil)
+	res, packed := fx.request(appRoute, "/app/sw.js", map[string]string{"accept-encoding": "gzip,deflate,br"})
 	reader, err := gzip.NewReader(bytes.NewReader(packed))
 	if err != nil || res.Headers["Content-Encoding"] != "gzip" {
-		t.Fatalf("%v, with the headers %v", err, res.Headers)
+		t.Fatalf("gzip.NewReader: %v, with the headers %v, want a gzip response", err, res.Headers)
 	}
 	if got, err := io.ReadAll(reader); err != nil || !bytes.Equal(got, want) || len(packed) > len(want)/2 {
 		t.Errorf("%d bytes unpack to %d of %d: %v", len(packed), len(got), len(want), err)
@@ -101,16 +101,16 @@ func TestWebAppIsCompressed(t *testing.T) {
 }
 
 func TestTheAppsAPIServesNothingElse(t *testing.T) {
-	d := newDesk(t, wiring.Connect, withAPI)
+	fx := newFixture(t, wiring.Connect, withAPI)
 	for _, path := range []string{"/v1/ws", "/try/", "/v1/device/01K5XT7Q2M8V3N6B4C9D0E1F2G/claim", "/app/../v1/ws"} {
-		if res, _ := d.request(appRoute, path, nil); res.StatusCode != 404 || len(d.asked) > 0 {
-			t.Errorf("%s: status %d, with %v", path, res.StatusCode, d.asked)
+		if res, _ := fx.request(appRoute, path, nil); res.StatusCode != 404 || len(fx.usedServices) > 0 {
+			t.Errorf("%s: status %d, with %v, want 404 and no AWS service", path, res.StatusCode, fx.usedServices)
 		}
 	}
-	if res, _ := d.request("GET /other", "/app/", nil); res.StatusCode == 200 {
+	if res, _ := fx.request("GET /other", "/app/", nil); res.StatusCode == 200 {
 		t.Error("another route serves the app")
 	}
-	if res, _ := newDesk(t, wiring.Connect, withAPI, "BLINDPOST_APP=false").request(appRoute, "/app/", nil); res.StatusCode != 404 {
-		t.Errorf("turned off: status %d", res.StatusCode)
+	if res, _ := newFixture(t, wiring.Connect, withAPI, "BLINDPOST_APP=false").request(appRoute, "/app/", nil); res.StatusCode != 404 {
+		t.Errorf("turned off: status %d, want 404", res.StatusCode)
 	}
 }

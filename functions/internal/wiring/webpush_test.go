@@ -40,7 +40,7 @@ func TestWebPushWithOneQueue(t *testing.T) {
 	agentKey, phoneKey := newKey(t), newKey(t)
 	agent := h.agent(agentKey)
 	h.pair(agent, phoneKey)
-	phone := h.call(phoneKey, browserAuth(t, service, agentKey, phoneKey))
+	phone := h.dialAndAuthenticate(phoneKey, browserAuth(t, service, agentKey, phoneKey))
 	agent.wantPresence(phoneKey, skaldpb.Status_STATUS_ONLINE)
 	_ = phone.ws.Close(websocket.StatusNormalClosure, "")
 	agent.wantPresence(phoneKey, skaldpb.Status_STATUS_OFFLINE)
@@ -49,7 +49,7 @@ func TestWebPushWithOneQueue(t *testing.T) {
 	h.eventually("the first attempt", func() bool { return requests.Load() > 0 })
 	agent.message(phoneKey, "meanwhile", true)
 	if f := agent.read(); f.GetPeerOffline() == nil {
-		t.Fatalf("got %v", f)
+		t.Fatalf("got %v, want PeerOffline", f)
 	}
 
 	h.eventually("the second attempt", func() bool { return authorization.Load() != nil })
@@ -68,7 +68,7 @@ func openWithService(t *testing.T, service *httptest.Server) *stack {
 	roots := x509.NewCertPool()
 	roots.AddCert(service.Certificate())
 	h := openWith(t, false, localstack.Options{RootCAs: roots, Env: []string{"BLINDPOST_WEB_PUSH_HOSTS=" + service.Listener.Addr().String()}})
-	h.SetDispatch(apigwtest.Dispatch{Ordered: true}) // see openForCallers
+	h.SetDispatch(apigwtest.Dispatch{Ordered: true}) // see openOrdered
 	return h
 }
 
@@ -96,12 +96,12 @@ func TestADeadSubscriptionIsReported(t *testing.T) {
 	agent := h.agent(agentKey)
 	h.pair(agent, phoneKey)
 	auth := browserAuth(t, service, agentKey, phoneKey)
-	phone := h.call(phoneKey, auth)
+	phone := h.dialAndAuthenticate(phoneKey, auth)
 	agent.wantPresence(phoneKey, skaldpb.Status_STATUS_ONLINE)
 	_ = phone.ws.Close(websocket.StatusNormalClosure, "")
 	agent.wantPresence(phoneKey, skaldpb.Status_STATUS_OFFLINE)
 
-	agent = h.call(agentKey, &skaldpb.Auth{Acks: true, ClientStates: true, Role: &skaldpb.Auth_Agent{Agent: &skaldpb.AuthAgent{AgentEd25519Pub: public(agentKey)}}})
+	agent = h.dialAndAuthenticate(agentKey, &skaldpb.Auth{Acks: true, ClientStates: true, Role: &skaldpb.Auth_Agent{Agent: &skaldpb.AuthAgent{AgentEd25519Pub: public(agentKey)}}})
 	agent.send(&skaldpb.RelayFrame{Envelope: &skaldpb.Envelope{Number: 1, Stream: 1, Entries: []*skaldpb.Entry{{
 		Id: 1, TtlSeconds: 600, Topic: 1 << 63, Urgency: skaldpb.Urgency_URGENCY_LOW,
 		Frame: &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Message{Message: &skaldpb.Message{Ciphertext: []byte("x"), Nonce: make([]byte, 12), Peer: public(phoneKey)}}},
@@ -111,9 +111,9 @@ func TestADeadSubscriptionIsReported(t *testing.T) {
 		report = agent.read().GetClientStates()
 	}
 	if s := report.GetClients()[0]; s.GetPush() != skaldpb.PushState_PUSH_STATE_GONE || s.GetReason() != "status 410" || urgency.Load() != "low" {
-		t.Errorf("the report is %v, after a push of the urgency %v", report, urgency.Load())
+		t.Errorf("the report is %v, after a push of the urgency %v, want PUSH_STATE_GONE with status 410, and low", report, urgency.Load())
 	}
-	if ok := h.call(phoneKey, auth).ok; !ok.GetWebPushGone() {
-		t.Errorf("AuthOk has %v", ok)
+	if ok := h.dialAndAuthenticate(phoneKey, auth).ok; !ok.GetWebPushGone() {
+		t.Errorf("AuthOk has %v, want WebPushGone", ok)
 	}
 }

@@ -27,20 +27,20 @@ import (
 	"blindpost/shared/table"
 )
 
-// openForCallers is open with ordered dispatch: a caller has no acknowledgements, like a published
+// openOrdered is open with ordered dispatch: a rawPeer has no acknowledgements, like a published
 // app, so it loses what API Gateway reorders or refuses.
-func openForCallers(t *testing.T, direct bool, env ...string) *stack {
+func openOrdered(t *testing.T, direct bool, env ...string) *stack {
 	h := open(t, false, direct, env...)
 	h.SetDispatch(apigwtest.Dispatch{Ordered: true})
 	return h
 }
 
-// caller is a Skald peer that speaks base64 in text frames, as API Gateway has it.
-type caller struct {
+// rawPeer is a minimal Skald peer that sends base64 in text frames, as API Gateway requires.
+type rawPeer struct {
 	t   *testing.T
 	ws  *websocket.Conn
 	key ed25519.PrivateKey
-	// presence is what was last heard about others.
+	// presence is the last reported status of each other peer.
 	presence map[string]skaldpb.Status
 	ok       *skaldpb.AuthOk
 }
@@ -62,8 +62,8 @@ func namespaceOf(agent ed25519.PrivateKey) []byte {
 	return sum[:]
 }
 
-// call dials, waits for the challenge and answers it.
-func (h *stack) call(key ed25519.PrivateKey, auth *skaldpb.Auth) *caller {
+// dialAndAuthenticate dials, waits for the challenge and answers it.
+func (h *stack) dialAndAuthenticate(key ed25519.PrivateKey, auth *skaldpb.Auth) *rawPeer {
 	h.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	h.t.Cleanup(cancel)
@@ -73,28 +73,29 @@ func (h *stack) call(key ed25519.PrivateKey, auth *skaldpb.Auth) *caller {
 	}
 	ws.SetReadLimit(-1)
 	h.t.Cleanup(func() { _ = ws.CloseNow() })
-	c := &caller{t: h.t, ws: ws, key: key, presence: map[string]skaldpb.Status{}}
+	c := &rawPeer{t: h.t, ws: ws, key: key, presence: map[string]skaldpb.Status{}}
 	nonce := c.read().GetChallenge().GetNonce()
 	auth.Signature = ed25519.Sign(key, append([]byte("skald-relay-auth-v1\x00"), nonce...))
 	c.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Auth{Auth: auth}})
 	f := c.read()
-	if c.ok = f.GetAuthOk(); c.ok == nil {
-		h.t.Fatalf("not let in: %v", f)
+	c.ok = f.GetAuthOk()
+	if c.ok == nil {
+		h.t.Fatalf("Auth was answered with %v, want AuthOk", f)
 	}
 	return c
 }
 
-func (h *stack) agent(key ed25519.PrivateKey) *caller {
-	return h.call(key, &skaldpb.Auth{Role: &skaldpb.Auth_Agent{Agent: &skaldpb.AuthAgent{AgentEd25519Pub: public(key)}}})
+func (h *stack) agent(key ed25519.PrivateKey) *rawPeer {
+	return h.dialAndAuthenticate(key, &skaldpb.Auth{Role: &skaldpb.Auth_Agent{Agent: &skaldpb.AuthAgent{AgentEd25519Pub: public(key)}}})
 }
 
-func (h *stack) client(key ed25519.PrivateKey, namespace []byte) *caller {
-	return h.call(key, &skaldpb.Auth{Role: &skaldpb.Auth_Client{Client: &skaldpb.AuthClient{
+func (h *stack) client(key ed25519.PrivateKey, namespace []byte) *rawPeer {
+	return h.dialAndAuthenticate(key, &skaldpb.Auth{Role: &skaldpb.Auth_Client{Client: &skaldpb.AuthClient{
 		NamespaceId: namespace, ClientEd25519Pub: public(key), DeviceToken: "the-phones-token", Platform: skaldpb.Platform_PLATFORM_ANDROID,
 	}}})
 }
 
-func (c *caller) send(f *skaldpb.RelayFrame) {
+func (c *rawPeer) send(f *skaldpb.RelayFrame) {
 	c.t.Helper()
 	data, err := proto.Marshal(f)
 	if err != nil {
@@ -103,16 +104,16 @@ func (c *caller) send(f *skaldpb.RelayFrame) {
 	c.sendText(base64.StdEncoding.EncodeToString(data))
 }
 
-func (c *caller) sendText(text string) {
+func (c *rawPeer) sendText(text string) {
 	c.t.Helper()
 	if err := textframes.Write(c.t.Context(), c.ws, []byte(text)); err != nil {
 		c.t.Fatal(err)
 	}
 }
 
-// read reads the next frame. It reads over presence that is no news: several
-// processes may say the same.
-func (c *caller) read() *skaldpb.RelayFrame {
+// read returns the next frame. It skips repeated presence events, because several processes may
+// report the same change.
+func (c *rawPeer) read() *skaldpb.RelayFrame {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
@@ -123,7 +124,7 @@ func (c *caller) read() *skaldpb.RelayFrame {
 	data, err := base64.StdEncoding.DecodeString(string(text))
 	f := new(skaldpb.RelayFrame)
 	if kind != websocket.MessageText || err != nil || proto.Unmarshal(data, f) != nil {
-		c.t.Fatalf("got %.60q", text)
+		c.t.Fatalf("got %.60q, want a Skald frame as base64 text", text)
 	}
 	if e := f.GetPresenceEvent(); e != nil {
 		key := string(e.GetPubkey())
@@ -135,56 +136,55 @@ func (c *caller) read() *skaldpb.RelayFrame {
 	return f
 }
 
-func (c *caller) message(to ed25519.PrivateKey, text string, live bool) {
+func (c *rawPeer) message(to ed25519.PrivateKey, text string, live bool) {
 	c.t.Helper()
 	c.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Message{Message: &skaldpb.Message{
 		Ciphertext: []byte(text), Nonce: make([]byte, 12), Peer: public(to), Live: live,
 	}}})
 }
 
-func (c *caller) wantMessage(from ed25519.PrivateKey, text string) {
+func (c *rawPeer) wantMessage(from ed25519.PrivateKey, text string) {
 	c.t.Helper()
 	if m := c.read().GetMessage(); string(m.GetCiphertext()) != text || !bytes.Equal(m.GetPeer(), public(from)) {
 		c.t.Fatalf("got %.60q, want %q", m.GetCiphertext(), text)
 	}
 }
 
-func (c *caller) wantPresence(of ed25519.PrivateKey, s skaldpb.Status) {
+func (c *rawPeer) wantPresence(of ed25519.PrivateKey, s skaldpb.Status) {
 	c.t.Helper()
 	if e := c.read().GetPresenceEvent(); e.GetStatus() != s || !bytes.Equal(e.GetPubkey(), public(of)) {
 		c.t.Fatalf("got %v, want %v", e, s)
 	}
 }
 
-// pair makes a phone of the agent.
-func (h *stack) pair(agent *caller, phone ed25519.PrivateKey) {
+// pair pairs a phone with the agent and authorizes it.
+func (h *stack) pair(agent *rawPeer, phone ed25519.PrivateKey) {
 	h.t.Helper()
 	token := bytes.Repeat([]byte{7}, 32)
 	agent.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStart{PairingStart: &skaldpb.PairingStart{PairingToken: token, Ttl: 60}}})
 	if f := agent.read(); f.GetPairingReady().GetTtl() != 60 {
-		h.t.Fatalf("got %v", f)
+		h.t.Fatalf("got %v, want PairingReady with a TTL of 60", f)
 	}
-	p := h.call(phone, &skaldpb.Auth{Role: &skaldpb.Auth_Pairing{Pairing: &skaldpb.AuthPairing{
+	p := h.dialAndAuthenticate(phone, &skaldpb.Auth{Role: &skaldpb.Auth_Pairing{Pairing: &skaldpb.AuthPairing{
 		NamespaceId: namespaceOf(agent.key), ClientEd25519Pub: public(phone), ClientX25519Pub: make([]byte, 32),
 		PairingToken: token, DeviceToken: "the-phones-token", Platform: skaldpb.Platform_PLATFORM_ANDROID,
 	}}})
 	_ = p.ws.Close(websocket.StatusNormalClosure, "")
 	if f := agent.read(); !bytes.Equal(f.GetClientPaired().GetClientEd25519Pub(), public(phone)) {
-		h.t.Fatalf("got %v", f)
+		h.t.Fatalf("got %v, want ClientPaired with the phone's key", f)
 	}
 	agent.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Authorize{Authorize: &skaldpb.Authorize{Clients: [][]byte{public(phone)}}}})
 	if f := agent.read(); f.GetAuthorizeOk().GetAuthorized() != 1 {
-		h.t.Fatalf("got %v", f)
+		h.t.Fatalf("got %v, want AuthorizeOk for one client", f)
 	}
 }
 
-// The way of a frame on AWS: connect, the challenge by job, Auth, live and stored
-// messages, a phone that falls asleep, its push, and the mailbox when it is back;
-// with frames by way of the ingress queue, and straight.
+// This follows frames through the stack: connect, challenge, Auth, live and stored messages, a push
+// to a sleeping phone, and its mailbox when it returns. It runs with and without the ingress queue.
 func TestWayOfAFrame(t *testing.T) {
 	for _, direct := range []bool{false, true} {
 		t.Run(map[bool]string{false: "queue", true: "direct"}[direct], func(t *testing.T) {
-			h := openForCallers(t, direct)
+			h := openOrdered(t, direct)
 			agentKey, phoneKey := newKey(t), newKey(t)
 			agent := h.agent(agentKey)
 			h.pair(agent, phoneKey)
@@ -195,12 +195,12 @@ func TestWayOfAFrame(t *testing.T) {
 			phone.message(agentKey, "stored", false)
 			agent.wantMessage(phoneKey, "stored")
 
-			// Noise: text that is no base64, and a frame that API Gateway carries and
-			// the relay does not take.
+			// Bad input: text that is not base64, and a frame that fits API Gateway but is too
+			// large for the relay.
 			phone.sendText(`{"hello":"there"}`)
 			phone.message(agentKey, strings.Repeat("x", 65<<10), false)
 			if f := phone.read(); f.GetError().GetCode() != "payload_too_large" {
-				t.Fatalf("got %v", f)
+				t.Fatalf("got %v, want the error payload_too_large", f)
 			}
 
 			_ = phone.ws.Close(websocket.StatusNormalClosure, "")
@@ -209,7 +209,7 @@ func TestWayOfAFrame(t *testing.T) {
 			agent.message(phoneKey, "and this", false)
 			agent.message(phoneKey, "lost", true)
 			if f := agent.read(); f.GetPeerOffline() == nil {
-				t.Fatalf("got %v", f)
+				t.Fatalf("got %v, want PeerOffline", f)
 			}
 			h.wantPush("the-phones-token", []byte("for later"))
 			phone = h.client(phoneKey, namespaceOf(agentKey))
@@ -240,9 +240,9 @@ func (h *stack) wantPush(token string, ciphertext []byte) {
 	})
 }
 
-// The schedule deletes a namespace whose time is over.
+// The scheduled sweep deletes an expired namespace.
 func TestScheduleSweeps(t *testing.T) {
-	h := openForCallers(t, false, "BLINDPOST_NAMESPACE_TTL=1h")
+	h := openOrdered(t, false, "BLINDPOST_NAMESPACE_TTL=1h")
 	key := newKey(t)
 	agent := h.agent(key)
 	_ = agent.ws.Close(websocket.StatusNormalClosure, "")
@@ -255,31 +255,30 @@ func TestScheduleSweeps(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for ahead := time.Duration(0); ahead <= 2*time.Hour; ahead += 10 * time.Minute { // a longer pause would be the relay's own absence
+	for ahead := time.Duration(0); ahead <= 2*time.Hour; ahead += 10 * time.Minute { // a longer gap would count as relay downtime
 		h.ahead.Store(int64(ahead))
 		if out, err := h.Invoke(wiring.Sweeper, payload); err != nil || string(out) != "{}" {
-			t.Fatalf("got %s, %v", out, err)
+			t.Fatalf("the scheduled sweep = %s, %v, want {}", out, err)
 		}
 		items, err := table.QueryAll(t.Context(), h.Table, table.Query{Partition: group})
 		left := len(items)
-		if err != nil || ahead < time.Hour && left != 2 || ahead == 2*time.Hour && left != 0 { // member and root item
-			t.Errorf("after %v %d items are left, %v", ahead, left, err)
+		if err != nil || (ahead < time.Hour && left != 2) || (ahead == 2*time.Hour && left != 0) { // member and root item
+			t.Errorf("after %v %d items are left, %v, want 2 within the first hour and 0 after two", ahead, left, err)
 		}
 	}
 }
 
-// A connection whose end was never told is found by a post, and its member is
-// offline then.
+// If $disconnect is lost, the next post detects that the connection has ended, and its member goes offline.
 func TestLostDisconnect(t *testing.T) {
-	h := openForCallers(t, false)
+	h := openOrdered(t, false)
 	agentKey, phoneKey := newKey(t), newKey(t)
 	agent := h.agent(agentKey)
 	h.pair(agent, phoneKey)
 	phone := h.client(phoneKey, namespaceOf(agentKey))
 	agent.wantPresence(phoneKey, skaldpb.Status_STATUS_ONLINE)
-	h.mute.Store(true) // the functions never hear of the end
+	h.dropDisconnects.Store(true) // the functions never hear of the end
 	_ = phone.ws.Close(websocket.StatusNormalClosure, "")
-	h.eventually("API Gateway to know", func() bool { return h.muted.Load() > 0 })
+	h.eventually("API Gateway to know", func() bool { return h.droppedDisconnects.Load() > 0 })
 	agent.message(phoneKey, "are you there", false)
 	agent.wantPresence(phoneKey, skaldpb.Status_STATUS_OFFLINE)
 	h.wantPush("the-phones-token", []byte("are you there"))
