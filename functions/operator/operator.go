@@ -1,5 +1,6 @@
-// Package operator opens a deployment on AWS with the caller's credentials, for `blindpost aws`, `blindpost admin`
-// and `blindpost migrate`. It is no function: it runs on the operator's machine.
+// Package operator opens a deployment on AWS with the caller's credentials, for `blindpost aws`,
+// `blindpost admin` and `blindpost migrate`. It is not a Lambda function: it runs on the operator's
+// machine.
 package operator
 
 import (
@@ -19,7 +20,7 @@ import (
 	"blindpost/shared/table/dynamo"
 )
 
-// Table opens a table of DynamoDB.
+// Table opens a DynamoDB table.
 func Table(ctx context.Context, name string, now func() time.Time) (dynamo.Whole, error) {
 	cfg, err := stack.Config(ctx, "")
 	if err != nil {

@@ -18,8 +18,9 @@ import (
 	"blindpost/shared/table/dynamo"
 )
 
-// Stack is the relay of a stack, put together as its functions do, with their settings. So this process is one more
-// handler: it writes to the table, sends jobs and closes connections.
+// Stack is the relay of a deployed stack, assembled locally with the settings of its functions.
+// This process then acts like one more function: it writes to the table, sends jobs and closes
+// connections.
 type Stack struct {
 	values settings.Values
 	app    *wiring.App
@@ -31,7 +32,8 @@ type Stack struct {
 func Open(cfg aws.Config, variables map[string]string, log *slog.Logger) (*Stack, error) {
 	var environ []string
 	for variable, value := range variables {
-		// The roots are a file beside the functions, and no device claims its id here.
+		// Leave out attestation: its roots are a file that is deployed with the functions, and no
+		// device claims its id through this process.
 		if variable != settings.KnockRoots.Variable() && variable != settings.KnockAttestation.Variable() {
 			environ = append(environ, variable+"="+value)
 		}
