@@ -24,7 +24,7 @@ func TestLongListOfAdmittedIDs(t *testing.T) {
 	longest := computers(admitlist.Most)
 	quotas(t, "many computers", synth(t, "many computers", map[string]any{"blindpost:admitted": longest}).template)
 	if _, err := readContext(map[string]any{"blindpost:admitted": computers(admitlist.Most + 1)}); err == nil {
-		t.Error("one more id is taken")
+		t.Error("readContext accepted more than admitlist.Most ids, want an error")
 	}
 
 	root := t.TempDir()

@@ -19,25 +19,24 @@ import (
 	declared "blindpost/shared/settings"
 )
 
-// Ages in seconds at which a message should long have been handled. A job may be
-// sent with a delay of 15 minutes and is tried for 20.
+// Alarm thresholds for the age of a queue's oldest message, in seconds. A job may be delayed for 15
+// minutes and then retried for 20.
 const (
 	ingressAge = 60
 	jobsAge    = 45 * 60
 )
 
-// The alarms of few look at ten metrics: CloudWatch charges by that number, and ten
-// are free in an account. What they leave out shows in them too, but less
-// precisely: frames and jobs that fail or are throttled get old, are given up or go to the dead
-// letters, the sweeper finds a connection whose $disconnect is lost, and requests that
-// fail are errors of functions/connect.
+// onlyWithAll lists the alarms that alarms=few leaves out, so that it stays within the ten metrics
+// that CloudWatch watches for free. Their faults still show, less precisely: frames and jobs that
+// fail or are throttled get old, are given up or become dead letters; the sweeper finds a
+// connection whose $disconnect was lost; and failed HTTP requests are errors of functions/connect.
 var onlyWithAll = map[string]bool{
 	"DisconnectErrors": true,
 	"MessageErrors":    true, "MessageThrottles": true, "DisconnectThrottles": true, "SweeperThrottles": true, "HttpErrors": true,
 }
 
 // newAlarms makes an alarm for each fault that an operator has to look at.
-func (r *relay) newAlarms() {
+func (r *relayStack) newAlarms() {
 	topic := r.alarmTopic()
 	alarm := func(id string, props *awscloudwatch.AlarmProps) awscloudwatch.Alarm {
 		a := awscloudwatch.NewAlarm(r.Stack, str(id), props)
@@ -57,7 +56,7 @@ func (r *relay) newAlarms() {
 			Threshold:          jsii.Number(above),
 			ComparisonOperator: awscloudwatch.ComparisonOperator_GREATER_THAN_THRESHOLD,
 			EvaluationPeriods:  jsii.Number(1),
-			// An idle relay has no metrics, which is no fault.
+			// An idle relay publishes no metrics, which is normal.
 			TreatMissingData: awscloudwatch.TreatMissingData_NOT_BREACHING,
 		})
 	}
@@ -110,7 +109,7 @@ func (r *relay) newAlarms() {
 
 // framesGivenUp counts a line of the log, because such a frame neither fails its invocation nor becomes a dead letter.
 // The metric has no default value, so it is free while no frame is given up.
-func (r *relay) framesGivenUp() awscloudwatch.IMetric {
+func (r *relayStack) framesGivenUp() awscloudwatch.IMetric {
 	const name = "FramesGivenUp"
 	awslogs.NewMetricFilter(r.Stack, str(name+"Filter"), &awslogs.MetricFilterProps{
 		LogGroup:        r.functions["message"].log,
@@ -122,7 +121,7 @@ func (r *relay) framesGivenUp() awscloudwatch.IMetric {
 }
 
 // sweeperAlarm treats missing data as a failure, because each run reports its errors, if only as 0, and one is due every minute.
-func (r *relay) sweeperAlarm() *awscloudwatch.AlarmProps {
+func (r *relayStack) sweeperAlarm() *awscloudwatch.AlarmProps {
 	return &awscloudwatch.AlarmProps{
 		AlarmDescription:   str("Blindpost: functions/sweeper failed or does not run; see its log and its schedule"),
 		Metric:             r.functions["sweeper"].MetricErrors(nil),
@@ -134,7 +133,7 @@ func (r *relay) sweeperAlarm() *awscloudwatch.AlarmProps {
 }
 
 // scheduleAlarm notices a stopped schedule also on a busy relay, whose jobs keep the sweeper's metrics coming.
-func (r *relay) scheduleAlarm() *awscloudwatch.AlarmProps {
+func (r *relayStack) scheduleAlarm() *awscloudwatch.AlarmProps {
 	return &awscloudwatch.AlarmProps{
 		AlarmDescription: str("Blindpost: the schedule does not call functions/sweeper"),
 		Metric: awscloudwatch.NewMetric(&awscloudwatch.MetricProps{
@@ -152,7 +151,7 @@ func (r *relay) scheduleAlarm() *awscloudwatch.AlarmProps {
 }
 
 // alarmTopic is nil without an address or a topic; the console shows the alarms anyway.
-func (r *relay) alarmTopic() awssns.ITopic {
+func (r *relayStack) alarmTopic() awssns.ITopic {
 	switch s := r.settings; {
 	case declared.AlarmTopicARN.Of(s.Values) != "":
 		return awssns.Topic_FromTopicArn(r.Stack, str("AlarmTopic"), str(declared.AlarmTopicARN.Of(s.Values)))
@@ -183,7 +182,7 @@ func age(q awssqs.Queue) awscloudwatch.IMetric {
 }
 
 // apiMetric is one of the metrics that API Gateway has for WebSocket APIs.
-func (r *relay) apiMetric(name, statistic string) awscloudwatch.IMetric {
+func (r *relayStack) apiMetric(name, statistic string) awscloudwatch.IMetric {
 	return awscloudwatch.NewMetric(&awscloudwatch.MetricProps{
 		Namespace:     str("AWS/ApiGateway"),
 		MetricName:    str(name),

@@ -57,7 +57,7 @@ func TestAlarms(t *testing.T) {
 
 // The cases are the metrics of five minutes.
 func TestWhenApiErrorsRings(t *testing.T) {
-	alarm := synth(t, "watched", fronts["watched"]).template.get(t, "ApiErrors", "AWS::CloudWatch::Alarm")
+	alarm := synth(t, "watched", variants["watched"]).template.get(t, "ApiErrors", "AWS::CloudWatch::Alarm")
 	metricOf := map[string]string{} // by its term in the sum
 	for _, m := range list(alarm.value("Metrics")) {
 		item := resource{Properties: m.(map[string]any)}
@@ -79,7 +79,7 @@ func TestWhenApiErrorsRings(t *testing.T) {
 			sum += c.metrics[metricOf[term]]
 		}
 		if rings := sum > 0; rings != c.rings {
-			t.Errorf("%s: the alarm rings: %v", name, rings)
+			t.Errorf("%s: the alarm rings: %v, want %v", name, rings, c.rings)
 		}
 	}
 }
@@ -102,14 +102,14 @@ func TestWhoIsTold(t *testing.T) {
 	subscriptions := full.ofType("AWS::SNS::Subscription")
 	delete(subscriptions, "BrakeSubscription") // TestBrakeMailsTheBudgetAddress
 	if len(subscriptions) != 1 {
-		t.Fatalf("subscriptions are %v", subscriptions)
+		t.Fatalf("subscriptions are %v, want one", subscriptions)
 	}
 	for _, s := range subscriptions {
 		s.want(t, map[string]string{"Protocol": "email", "Endpoint": "someone@example.org", "TopicArn": "${AlarmTopic}"})
 	}
-	given := synth(t, "domain", fronts["domain"]).template
+	given := synth(t, "domain", variants["domain"]).template
 	given.get(t, "JobsDead", "AWS::CloudWatch::Alarm").want(t, map[string]string{"AlarmActions.0": "arn:aws:sns:eu-central-1:123456789012:alarms"})
-	plain := synth(t, "watched", fronts["watched"]).template
+	plain := synth(t, "watched", variants["watched"]).template
 	plain.get(t, "JobsDead", "AWS::CloudWatch::Alarm").want(t, map[string]string{"AlarmActions": ""})
 	for name, tm := range map[string]*template{"domain": given, "watched": plain} {
 		if n := len(tm.ofType("AWS::SNS::Topic")); n != 0 {
@@ -137,21 +137,21 @@ func alarmsOf(tm *template) (alarms, metrics int) {
 // CloudWatch charges by metric, and the documentation counts on these numbers.
 func TestAlarmsAndDashboardByChoice(t *testing.T) {
 	for name, want := range map[string][3]int{"plain": {0, 0, 0}, "watched": {9, 10, 1}, "domain": {9, 10, 0}, "no log": {16, 17, 0}, "binary": {0, 0, 0}, "everything": {17, 18, 1}} {
-		tm := synth(t, name, fronts[name]).template
+		tm := synth(t, name, variants[name]).template
 		alarms, metrics := alarmsOf(tm)
 		got := [3]int{alarms, metrics, len(tm.ofType("AWS::CloudWatch::Dashboard"))}
 		if got != want {
 			t.Errorf("%s has %d alarms on %d metrics and %d dashboards, want %v", name, got[0], got[1], got[2], want)
 		}
 	}
-	few := synth(t, "watched", fronts["watched"]).template
+	few := synth(t, "watched", variants["watched"]).template
 	for _, id := range []string{"ConnectErrors", "SweeperErrors", "ConnectThrottles", "FramesGivenUp", "IngressDead", "JobsDead", "IngressOld", "JobsOld", "ApiErrors"} {
 		few.get(t, id, "AWS::CloudWatch::Alarm")
 	}
 }
 
 func TestDashboardIsSmallEnoughToBeFree(t *testing.T) {
-	body := synth(t, "watched", fronts["watched"]).template.get(t, "Dashboard", "AWS::CloudWatch::Dashboard").at("DashboardBody")
+	body := synth(t, "watched", variants["watched"]).template.get(t, "Dashboard", "AWS::CloudWatch::Dashboard").at("DashboardBody")
 	for _, m := range []string{"ConnectCount", "IntegrationError", "Invocations", "Throttles", "ApproximateAgeOfOldestMessage", "ConsumedWriteCapacityUnits"} {
 		if !strings.Contains(body, m) {
 			t.Errorf("the dashboard does not show %s", m)
@@ -173,7 +173,7 @@ func TestGivenUpFramesAreCounted(t *testing.T) {
 }
 
 func TestDashboardShowsWhatTheFunctionsPublish(t *testing.T) {
-	tm := synth(t, "watched", fronts["watched"]).template
+	tm := synth(t, "watched", variants["watched"]).template
 	body := tm.get(t, "Dashboard", "AWS::CloudWatch::Dashboard").at("DashboardBody")
 	namespace := tm.get(t, "Message", "AWS::Lambda::Function").at("Environment.Variables.BLINDPOST_METRICS_NAMESPACE")
 	for _, name := range []string{"MessagesStored", "MessagesDelivered", "MessagesDropped", "PushesSent", "PushesTokenGone"} {

@@ -20,8 +20,8 @@ import (
 // stageName is the path of the API's own address.
 const stageName = "prod"
 
-// routeSelection names a property that no dialect has in its frames. So every frame
-// goes to $default, also the JSON {"action":"$disconnect"}.
+// routeSelection names a property that no protocol has in its frames. So every frame goes to
+// $default, even the JSON {"action":"$disconnect"}.
 const routeSelection = "$request.body.blindpostRoute"
 
 func newAPI(stack awscdk.Stack) awsapigatewayv2.WebSocketApi {
@@ -31,21 +31,21 @@ func newAPI(stack awscdk.Stack) awsapigatewayv2.WebSocketApi {
 	})
 }
 
-// apiHost is the host name of the API itself. It is spelled out, because the
-// stage must not be there before the functions that know its address.
-func (r *relay) apiHost() string { return r.executeAPI(*r.api.ApiId()) }
+// apiHost returns the API's own host name. It does not refer to the stage, because the stage is
+// created after the functions, which need this address.
+func (r *relayStack) apiHost() string { return r.executeAPI(*r.api.ApiId()) }
 
-func (r *relay) executeAPI(id string) string {
+func (r *relayStack) executeAPI(id string) string {
 	return fmt.Sprintf("%s.execute-api.%s.%s", id, *r.Region(), *r.UrlSuffix())
 }
 
-func (r *relay) apiURL() string { return "wss://" + r.apiHost() + "/" + stageName }
+func (r *relayStack) apiURL() string { return "wss://" + r.apiHost() + "/" + stageName }
 
-// callbackURL is the API's own address also behind a domain: only it serves
-// @connections for all of them.
-func (r *relay) callbackURL() string { return "https://" + r.apiHost() + "/" + stageName }
+// callbackURL returns the address of the @connections API. It is the API's own even with a custom
+// domain, because only that address serves every connection.
+func (r *relayStack) callbackURL() string { return "https://" + r.apiHost() + "/" + stageName }
 
-func (r *relay) newRoutes() {
+func (r *relayStack) newRoutes() {
 	call := func(id, name string) awsapigatewayv2.WebSocketRouteIntegration {
 		return awsapigatewayv2integrations.NewWebSocketLambdaIntegration(str(id), r.functions[name].Function, nil)
 	}
@@ -67,7 +67,7 @@ func (r *relay) newRoutes() {
 // newFrameIntegration puts frames into the ordered queue without a function in
 // between. API Gateway handles the frames of one connection in parallel; the queue
 // keeps the order in which they reach it, which need not be the client's.
-func (r *relay) newFrameIntegration() awsapigatewayv2.WebSocketRouteIntegration {
+func (r *relayStack) newFrameIntegration() awsapigatewayv2.WebSocketRouteIntegration {
 	role := awsiam.NewRole(r.Stack, str("FrameRole"), &awsiam.RoleProps{
 		Description: str("Blindpost: API Gateway puts frames into the queue"),
 		AssumedBy:   awsiam.NewServicePrincipal(str("apigateway.amazonaws.com"), nil),
@@ -89,13 +89,14 @@ func (r *relay) newFrameIntegration() awsapigatewayv2.WebSocketRouteIntegration 
 		})
 }
 
-// accessLogFields is one line for each connect, frame, disconnect and call of @connections. It has
-// no path and no query, where dialects carry tokens, and no address. The log costs by
-// the byte, hence the short names; CloudWatch adds the time.
+// accessLogFields defines the access log, which has one line for each connect, frame, disconnect
+// and call of @connections. It has no path and no query, where protocols carry tokens, and no
+// client address. The log costs by the byte, hence the short names; CloudWatch adds the time.
 //
-// A WebSocket API leaves $context.integration.* empty. $context.error.message is left out, because it may quote a request.
+// A WebSocket API leaves $context.integration.* empty. $context.error.message is left out, because
+// it may quote a request.
 var accessLogFields = map[string]string{
-	"id":    "$context.requestId", // without it there is no access log
+	"id":    "$context.requestId", // API Gateway refuses a format without it
 	"conn":  "$context.connectionId",
 	"event": "$context.eventType",
 	"http":  "$context.status",
@@ -103,7 +104,7 @@ var accessLogFields = map[string]string{
 	"error": "$context.error.responseType",
 }
 
-func (r *relay) newStage() {
+func (r *relayStack) newStage() {
 	s := r.settings
 	r.stage = awsapigatewayv2.NewWebSocketStage(r.Stack, str("Stage"), &awsapigatewayv2.WebSocketStageProps{
 		WebSocketApi: r.api,
@@ -126,7 +127,7 @@ func (r *relay) newStage() {
 
 // delayStageAfter gives a new logging role time to come into force, for which AWS names no bound. CloudFormation has no
 // pause, so the event source and the schedule, which are slow to create, go between the role and the stage.
-func (r *relay) delayStageAfter(account awsapigateway.CfnAccount) {
+func (r *relayStack) delayStageAfter(account awsapigateway.CfnAccount) {
 	r.stage.Node().AddDependency(account)
 	for _, slow := range []constructs.IConstruct{r.ingressSource, r.schedule} {
 		resource := slow.Node().DefaultChild()
@@ -139,7 +140,7 @@ func (r *relay) delayStageAfter(account awsapigateway.CfnAccount) {
 // region of an account, and without it no WebSocket API can have an access log. It
 // stays when the stack is deleted, since other APIs may use it by then, but not when the
 // first deployment fails.
-func (r *relay) newLoggingRole() awsapigateway.CfnAccount {
+func (r *relayStack) newLoggingRole() awsapigateway.CfnAccount {
 	r.loggingRole = awsiam.NewRole(r.Stack, str("ApiLoggingRole"), &awsiam.RoleProps{
 		Description: str("API Gateway writes logs to CloudWatch (for all APIs of the region)"),
 		AssumedBy:   awsiam.NewServicePrincipal(str("apigateway.amazonaws.com"), nil),

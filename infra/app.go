@@ -27,7 +27,7 @@ func newAppAPI(stack awscdk.Stack) awsapigatewayv2.HttpApi {
 }
 
 // newApp adds the routes and the stage of the web app.
-func (r *relay) newApp() {
+func (r *relayStack) newApp() {
 	api := r.app
 	api.AddRoutes(&awsapigatewayv2.AddRoutesOptions{
 		Path:        str(functions.AppRoute),
@@ -54,7 +54,7 @@ func (r *relay) newApp() {
 
 // appRelay is the relay's address for the app, as a shell word. It is API Gateway's own also with an edge or a domain:
 // a phone keeps the address that it has paired with, and only this one outlives every change of settings.
-func (r *relay) appRelay() string {
+func (r *relayStack) appRelay() string {
 	if declared.DefaultPath.Of(r.Values) == skald.Path {
 		return r.apiURL()
 	}

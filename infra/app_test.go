@@ -14,7 +14,7 @@ const (
 	ownAddress = "wss://${Api}.execute-api.${AWS::Region}.${AWS::URLSuffix}/prod"
 )
 
-func TestAppKeepsItsOrigin(t *testing.T) { judge(t, appKeepsItsOrigin) }
+func TestAppKeepsItsOrigin(t *testing.T) { checkAllVariants(t, appKeepsItsOrigin) }
 
 // appKeepsItsOrigin: phones keep their keys under the app's origin, and the relay's address beside them. So with any
 // settings both APIs have their released logical ids and answer at their own addresses. The app's API is throttled,
@@ -50,7 +50,7 @@ func appKeepsItsOrigin(t testing.TB, name string, tm *template) int {
 // TestAppKeepsItsOrigin and TestUpdatesReplaceNothing show that an update keeps the addresses.
 func TestDualStack(t *testing.T) {
 	const addressType = `{"Fn::If":["DualStack","dualstack",{"Ref":"AWS::NoValue"}]}`
-	tm := synth(t, "domain", fronts["domain"]).template
+	tm := synth(t, "domain", variants["domain"]).template
 	for _, id := range []string{"Api", "App"} {
 		tm.get(t, id, "AWS::ApiGatewayV2::Api").want(t, map[string]string{"IpAddressType": addressType})
 	}
@@ -70,11 +70,11 @@ func TestDeploymentEndsWithHowToPair(t *testing.T) {
 		"small":      {appURL, pair, "blindpost admin --aws Blindpost list --asking"},
 		"everything": {"", `blindpost pair --relay "` + ownAddress + `?p=/v1/ws" --app-url https://YOUR-EXPORTED-APP/`, "at your cost"},
 	} {
-		outputs := synth(t, name, fronts[name]).template.outputs
+		outputs := synth(t, name, variants[name]).template.outputs
 		ids := slices.Sorted(maps.Keys(outputs))
 		first, second := outputs[ids[len(ids)-2]], outputs[ids[len(ids)-1]]
 		if outputs["AppUrl"] != want.app || first != want.pair || !strings.Contains(second, want.admission) {
-			t.Errorf("%s: the app is at %q, and the last outputs are\n%s\n%s", name, outputs["AppUrl"], first, second)
+			t.Errorf("%s: the app is at %q, and the last outputs are\n%s\n%s, want %+v", name, outputs["AppUrl"], first, second, want)
 		}
 	}
 }

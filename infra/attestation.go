@@ -10,15 +10,15 @@ import (
 	declared "blindpost/shared/settings"
 )
 
-// The roots of attestations are some kilobytes, more than a function's environment
-// holds, and no secret: they are deployed as a file beside the program of the one
-// function that reads them.
+// The root certificates for Android attestation are public, and too large for a function's
+// environment. They are deployed as a file beside functions/connect, the only function that reads
+// them.
 const (
 	rootsName = "attestation-roots.pem"
 	taskRoot  = "/var/task" // where Lambda unpacks a function
 )
 
-// readAttestation reads the demand, and the roots from a file on this machine.
+// readAttestation parses the attestation mode, and reads the root certificates from a local file.
 func (s *settings) readAttestation() (err error) {
 	if s.attestation, err = attest.ParseDemand(declared.KnockAttestation.Of(s.Values)); err != nil {
 		return s.Values.Wrong(declared.KnockAttestation, "%w", err)
@@ -37,7 +37,7 @@ func (s *settings) readAttestation() (err error) {
 	return nil
 }
 
-// attestationFile is the file of the roots for functions/connect, "" without roots.
+// attestationFile returns the path of the roots inside functions/connect, or "" without roots.
 func (s *settings) attestationFile() string {
 	if s.attestationRoots == nil {
 		return ""
@@ -45,15 +45,16 @@ func (s *settings) attestationFile() string {
 	return taskRoot + "/" + rootsName
 }
 
-// checkAttestation checks what the functions cannot know, see checkFunctions.
-func (s *settings) checkAttestation(c *complaints) {
+// checkAttestation requires an endpoint where devices can claim their ids. The functions' own check
+// (see checkFunctions) cannot know whether there is one.
+func (s *settings) checkAttestation(c *settingErrors) {
 	if s.attestation != attest.Off && !declared.Edge.Of(s.Values) && s.allFronts() == nil {
 		c.add("blindpost:agentknock-attestation needs blindpost:edge, blindpost:binary-front or blindpost:fronts: without any there is no address where a device could claim its id")
 	}
 }
 
-// bundleAttestationRoots puts the roots beside the program of functions/connect, or
-// takes away those of an earlier run.
+// bundleAttestationRoots puts the roots beside the program of functions/connect, or removes those
+// of an earlier run.
 func (s *settings) bundleAttestationRoots(dir string) error {
 	return bundleFile(filepath.Join(dir, rootsName), s.attestationRoots)
 }

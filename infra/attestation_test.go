@@ -16,20 +16,20 @@ import (
 	"blindpost/shared/dialect/agentknock/attest"
 )
 
-// Only functions/connect serves claims, and is told.
+// Only functions/connect serves claims, so only it gets the attestation settings.
 func TestAttestationIsToldToConnect(t *testing.T) {
 	for _, name := range functionNames {
 		told := slices.ContainsFunc(variables(t, synth(t, "everything", everything).template, name), func(v string) bool {
 			return strings.HasPrefix(v, "AGENTKNOCK_ATTESTATION")
 		})
 		if told != (name == "connect") {
-			t.Errorf("%s is told of attestations: %v", name, told)
+			t.Errorf("%s has attestation settings: %v, want them only for connect", name, told)
 		}
 	}
 }
 
-// The roots lie where functions/connect is told that they are: beside its program. What
-// an earlier deployment has left there goes.
+// The roots are written beside functions/connect, where its setting points. A file from an earlier
+// deployment is removed.
 func TestAttestationRootsAreBundled(t *testing.T) {
 	s, err := readContext(map[string]any{
 		"blindpost:edge": true, "blindpost:agentknock-attestation": "check", "blindpost:agentknock-attestation-roots": "testdata/attestation-roots.pem",
@@ -38,9 +38,9 @@ func TestAttestationRootsAreBundled(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	told := s.told("connect", samples)["agentknock-attestation-roots"]
+	told := s.functionSettings("connect", sampleAddresses)["agentknock-attestation-roots"]
 	if path.Dir(told) != "/var/task" {
-		t.Errorf("the function is told %q", told)
+		t.Errorf("the path of the roots is %q, want one in /var/task", told)
 	}
 	name := filepath.Join(dir, path.Base(told))
 	for range 2 {
@@ -49,10 +49,10 @@ func TestAttestationRootsAreBundled(t *testing.T) {
 		}
 		info, err := os.Stat(name)
 		if err != nil || info.Mode().Perm() != 0o644 {
-			t.Fatalf("%v, %v", info, err)
+			t.Fatalf("Stat of the roots = %v, %v, want the mode 0644", info, err)
 		}
 		if b, err := os.ReadFile(name); err != nil || !bytes.Equal(b, s.attestationRoots) {
-			t.Errorf("%d bytes, %v", len(b), err)
+			t.Errorf("ReadFile = %d bytes, %v, want the configured roots", len(b), err)
 		}
 		if _, err := attest.ReadRoots(name); err != nil {
 			t.Error(err)
@@ -74,6 +74,6 @@ func TestAttestationRootsAreBundled(t *testing.T) {
 	}
 	s.attestationRoots = []byte{1}
 	if err := s.bundleAttestationRoots(filepath.Join(dir, "none")); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("no folder: %v", err)
+		t.Errorf("bundleAttestationRoots into a missing folder = %v, want fs.ErrNotExist", err)
 	}
 }

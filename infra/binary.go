@@ -15,7 +15,8 @@ import (
 	declared "blindpost/shared/settings"
 )
 
-// Ports of the binary front. Clients and functions speak TLS to it.
+// Ports of the binary front, an EC2 instance that accepts the binary WebSocket frames which API
+// Gateway refuses (see machine.go). Both use TLS.
 const (
 	clientPort   = 443
 	callbackPort = 8443
@@ -29,7 +30,7 @@ func (s *settings) binaryPaths() []string {
 	return []string{aelos.Path, declared.AelosPath.Of(s.Values), pipewire.Path}
 }
 
-// binaryCallbackURL is where the functions post to.
+// binaryCallbackURL returns the address through which the functions post to the front's connections.
 func (s *settings) binaryCallbackURL() string {
 	return "https://" + declared.BinaryDomain.Of(s.Values) + ":" + strconv.Itoa(callbackPort)
 }
@@ -42,16 +43,16 @@ func (s *settings) allFronts() []string {
 	return append([]string{s.binaryCallbackURL()}, declared.Fronts.Of(s.Values)...)
 }
 
-// newFrontSecret makes the secret that the functions send to binary fronts, so that only
-// they can post to connections. It is made before the functions, which are told its ARN.
+// newFrontSecret makes the secret that the functions send to binary fronts, so that only they can
+// post to connections. It is made before the functions, which need its ARN.
 func newFrontSecret(stack awscdk.Stack) awssecretsmanager.Secret {
 	return newSecret(stack, "FrontSecret", "Blindpost: by this binary fronts know the functions")
 }
 
-// binaryTold are the settings of the front. The functions enforce all limits; those
-// here bound what the front reads.
-func (r *relay) binaryTold() map[string]string {
-	told := map[string]string{
+// binarySettings returns the settings of the binary front. The functions enforce all limits; those here
+// only bound what the front reads.
+func (r *relayStack) binarySettings() map[string]string {
+	values := map[string]string{
 		declared.Listen.Name:            ":" + strconv.Itoa(clientPort),
 		declared.ACMEDomains.Name:       declared.BinaryDomain.Of(r.Values),
 		declared.MetricsListen.Name:     "off",
@@ -66,20 +67,20 @@ func (r *relay) binaryTold() map[string]string {
 	chosen := r.Values.Told(declared.Binary)
 	for _, n := range []declared.Named{declared.LogLevel, declared.MaxFrame, declared.MaxLiveFrame, declared.PathParameter, declared.App} {
 		if r.Values.IsSet(n) {
-			told[n.It().Name] = chosen[n.It().Name]
+			values[n.It().Name] = chosen[n.It().Name]
 		}
 	}
-	return told
+	return values
 }
 
-// invoked are the functions that a front calls.
-var invoked = []string{"connect", "message", "disconnect"}
+// frontFunctions are the functions that a front calls.
+var frontFunctions = []string{"connect", "message", "disconnect"}
 
 // binaryPermissions let the front call the functions in invoked, and no other, and its machine
 // do what packaging/front/boot and the units beside it do.
-func (r *relay) binaryPermissions(program awss3assets.Asset, certificates, log, address string) []permission {
+func (r *relayStack) binaryPermissions(program awss3assets.Asset, certificates, log, address string) []permission {
 	var arns []string
-	for _, name := range invoked {
+	for _, name := range frontFunctions {
 		arns = append(arns, *r.functions[name].FunctionArn())
 	}
 	return []permission{
@@ -89,7 +90,7 @@ func (r *relay) binaryPermissions(program awss3assets.Asset, certificates, log, 
 		{[]string{"s3:ListBucket"}, []string{certificates}},
 		{[]string{"s3:GetObject", "s3:PutObject"}, []string{certificates + "/*"}},
 		{[]string{"logs:CreateLogStream", "logs:PutLogEvents"}, []string{log}},
-		// The address of this stack, to any machine: which one it will be is not known.
+		// Only this stack's Elastic IP, but any instance, because the instance's id is not known in advance.
 		{[]string{"ec2:AssociateAddress"}, []string{
 			r.arn("ec2", "elastic-ip/"+address), r.arn("ec2", "instance/*"), r.arn("ec2", "network-interface/*"),
 		}},

@@ -39,18 +39,18 @@ func TestBinaryEnvironment(t *testing.T) {
 	// The functions call it there.
 	connect := variables(t, tm, "connect")
 	if fronts := "FRONTS=https://frames.example.org:8443,"; !slices.ContainsFunc(connect, func(v string) bool { return strings.HasPrefix(v, fronts) }) {
-		t.Errorf("the functions are told %v", connect)
+		t.Errorf("connect has the variables %v, want one that starts with %s", connect, fronts)
 	}
 }
 
-// resolved stands for what CloudFormation puts in.
+// resolved replaces references by sample values, as CloudFormation would.
 var resolved = strings.NewReplacer("${AWS::Region}", "eu-central-1", "${AWS::URLSuffix}", "amazonaws.com", "${AWS::AccountId}", "123456789012",
-	"${AWS::StackName}", "Blindpost", "${FrontSecret}", samples.frontSecret, "${BinaryAddress.AllocationId}", "eipalloc-0a",
+	"${AWS::StackName}", "Blindpost", "${FrontSecret}", sampleAddresses.frontSecret, "${BinaryAddress.AllocationId}", "eipalloc-0a",
 	"${BinaryCertificates}", "blindpost-certificates", "${BinaryLog}", "Blindpost-BinaryLog-EXAMPLE",
 	"${Connect}", "Blindpost-Connect-EXAMPLE", "${Message}", "Blindpost-Message-EXAMPLE", "${Disconnect}", "Blindpost-Disconnect-EXAMPLE")
 
-// machine is a folder in which user data runs, with stand-ins of the programs that
-// would change this machine, or call AWS. They write down how they were called.
+// machine is a folder in which the user data runs. Programs that would change this computer or call
+// AWS are replaced by mocks, which record their arguments.
 type machine struct{ root, bin, calls string }
 
 func newMachine(t *testing.T) machine {
@@ -114,11 +114,11 @@ func (m machine) boot(t *testing.T, tm *template, fails string) ([]string, error
 
 const nobodyFails = "nobody"
 
-// A new machine takes the address first, its log begins before anything can fail, the
-// certificates are there before the front, and the deployment hears of it last.
+// A new instance first takes the Elastic IP, and starts its log before anything else can fail. It
+// fetches the certificates before it starts the front, and signals CloudFormation last.
 func TestMachineComesUp(t *testing.T) {
 	m := newMachine(t)
-	calls, err := m.boot(t, synth(t, "binary", fronts["binary"]).template, nobodyFails)
+	calls, err := m.boot(t, synth(t, "binary", variants["binary"]).template, nobodyFails)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -158,7 +158,7 @@ func verifyUnits(t *testing.T, root string) {
 	for _, pattern := range []string{"blindpost-*.service", "blindpost-*.timer", "blindpost-*.path"} {
 		found, err := filepath.Glob(filepath.Join(units, pattern))
 		if err != nil || found == nil {
-			t.Fatal(pattern, err)
+			t.Fatalf("Glob(%s) = %v, %v, want at least one unit", pattern, found, err)
 		}
 		for _, f := range found {
 			args = append(args, filepath.Base(f))
@@ -176,7 +176,7 @@ func verifyUnits(t *testing.T, root string) {
 			continue // a unit of this machine
 		}
 		if strings.Contains(line, "is not executable: No such file or directory") {
-			ours++ // it is not this machine
+			ours++ // the program exists only on the instance
 			continue
 		}
 		t.Errorf("systemd says: %s", line)
@@ -184,13 +184,13 @@ func verifyUnits(t *testing.T, root string) {
 	t.Logf("%d units, %d programs that are not on this machine", len(args)-2, ours)
 }
 
-// What fails is told to the deployment, or replaced.
+// An instance that fails to boot signals the failure and powers off, so that it is replaced.
 func TestMachineThatFails(t *testing.T) {
 	for _, fails := range []string{"associate-address", "s3 cp", "create-log-stream", "s3 sync"} {
 		m := newMachine(t)
-		calls, err := m.boot(t, synth(t, "binary", fronts["binary"]).template, fails)
+		calls, err := m.boot(t, synth(t, "binary", variants["binary"]).template, fails)
 		if err == nil {
-			t.Errorf("%s: it came up: %v", fails, calls)
+			t.Errorf("boot succeeded although %s failed, with the calls %v", fails, calls)
 		}
 		end := calls[max(0, len(calls)-3):]
 		want := []string{
@@ -198,18 +198,18 @@ func TestMachineThatFails(t *testing.T) {
 			"sleep 90", "systemctl poweroff",
 		}
 		if !slices.Equal(end, want) {
-			t.Errorf("%s: it ended with %q", fails, end)
+			t.Errorf("%s: the last calls are %q, want %q", fails, end, want)
 		}
 	}
-	// Without a deployment nobody waits for the word.
+	// Outside a deployment the signal fails, which must not stop the instance.
 	m := newMachine(t)
-	if calls, err := m.boot(t, synth(t, "binary", fronts["binary"]).template, "signal-resource"); err != nil || slices.Contains(calls, "systemctl poweroff") {
-		t.Errorf("a machine that replaces another: %v, %v", calls, err)
+	if calls, err := m.boot(t, synth(t, "binary", variants["binary"]).template, "signal-resource"); err != nil || slices.Contains(calls, "systemctl poweroff") {
+		t.Errorf("boot with a failing signal called %v and returned %v, want success without poweroff", calls, err)
 	}
 }
 
-// The binary starts with the settings of the template, and is then what the check of
-// the machine looks for; what does not listen is not.
+// The binary starts with the template's settings. The instance's health check fails before that,
+// and passes afterwards.
 func TestBinaryStarts(t *testing.T) {
 	binary := rig.Build(t)
 	secrets := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -218,15 +218,20 @@ func TestBinaryStarts(t *testing.T) {
 	}))
 	defer secrets.Close()
 	for _, name := range []string{"everything", "binary"} {
-		dir, clients, callbacks := t.TempDir(), port.Reserve(t), port.Reserve(t)
+		dir := t.TempDir()
+		clients := port.Reserve(t)
+		callbacks := port.Reserve(t)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		cmd := exec.CommandContext(ctx, binary, "serve")
 		cmd.Dir = dir
 		var said bytes.Buffer
-		cmd.Stdout, cmd.Stderr = &said, &said
-		env := machineEnv(synth(t, name, fronts[name]).template, "front.env")
-		env["BLINDPOST_LISTEN"], env["BLINDPOST_CALLBACK_LISTEN"] = clients, callbacks // here the ports may be taken
+		cmd.Stdout = &said
+		cmd.Stderr = &said
+		env := machineEnv(synth(t, name, variants[name]).template, "front.env")
+		// Here the ports may be taken.
+		env["BLINDPOST_LISTEN"] = clients
+		env["BLINDPOST_CALLBACK_LISTEN"] = callbacks
 		maps.Copy(env, map[string]string{
 			"HOME": dir, "BLINDPOST_DATA_DIR": dir, "AWS_ACCESS_KEY_ID": "example", "AWS_SECRET_ACCESS_KEY": "example", "AWS_ENDPOINT_URL_SECRETS_MANAGER": secrets.URL,
 		})
@@ -235,7 +240,7 @@ func TestBinaryStarts(t *testing.T) {
 		}
 		answers := answering(t, clients, callbacks)
 		if answers(ctx) {
-			t.Errorf("%s: it answers before it is there", name)
+			t.Errorf("%s: the health check passed before the front was started", name)
 		}
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
@@ -256,7 +261,8 @@ func TestBinaryStarts(t *testing.T) {
 	}
 }
 
-// answering does what blindpost-check.service does, at other ports and without patience.
+// answering returns a function that runs the commands of blindpost-check.service, on other ports
+// and without retries.
 func answering(t *testing.T, clients, callbacks string) func(context.Context) bool {
 	t.Helper()
 	var commands [][]string
@@ -272,7 +278,7 @@ func answering(t *testing.T, clients, callbacks string) func(context.Context) bo
 		}
 	}
 	if len(commands) != 2 || status != "35" {
-		t.Fatalf("the check has %d commands, and takes %q", len(commands), status)
+		t.Fatalf("the check has %d commands and accepts the status %q, want 2 and 35", len(commands), status)
 	}
 	return func(ctx context.Context) bool {
 		for _, c := range commands {
@@ -300,9 +306,9 @@ func TestBinaryNetwork(t *testing.T) {
 	tm.get(t, "BinaryNetwork", "AWS::EC2::VPC").want(t, map[string]string{"CidrBlock": binaryNetwork})
 }
 
-// The name leads to an address that stays when the machine goes.
+// The DNS record points to the Elastic IP, which outlives each instance.
 func TestBinaryName(t *testing.T) {
-	tm := synth(t, "binary", fronts["binary"]).template
+	tm := synth(t, "binary", variants["binary"]).template
 	tm.get(t, "BinaryRecord", "AWS::Route53::RecordSet").want(t, map[string]string{
 		"Name": "frames.example.org.", "Type": "A", "ResourceRecords": `[{"Ref":"` + longID(t, tm, "BinaryAddress") + `"}]`,
 	})
@@ -310,7 +316,7 @@ func TestBinaryName(t *testing.T) {
 	synth(t, "everything", everything).template.get(t, "BinaryMachine", "AWS::EC2::LaunchTemplate").want(t, map[string]string{"LaunchTemplateData.InstanceType": "t4g.small"})
 }
 
-// Without the key there is nothing of it.
+// Without the setting binary-front, the stack has none of its resources.
 func TestNoBinaryFront(t *testing.T) {
 	for id, r := range synth(t, "plain", nil).template.resources {
 		for _, service := range []string{"AWS::AutoScaling::", "AWS::EC2::", "AWS::S3::"} {

@@ -12,7 +12,7 @@ import (
 
 // newBrakeTopic makes the topic through which the sweeper mails budget-email. It has no policy of its own, because only
 // the sweeper's role publishes to it. The sweeper reads the stack's name from the topic's generated name.
-func (r *relay) newBrakeTopic() {
+func (r *relayStack) newBrakeTopic() {
 	r.brakeTopic = awssns.NewCfnTopic(r.Stack, str("BrakeTopic"), nil)
 	awssns.NewCfnSubscription(r.Stack, str("BrakeSubscription"), &awssns.CfnSubscriptionProps{
 		TopicArn: r.brakeTopic.Ref(),
@@ -24,7 +24,7 @@ func (r *relay) newBrakeTopic() {
 
 // brakePermissions are those of the sweeper. It may change the stages also without the brake, because CloudFormation
 // would leave them closed if the brake were turned off while it is engaged.
-func (r *relay) brakePermissions() []permission {
+func (r *relayStack) brakePermissions() []permission {
 	apis := []*string{r.api.ApiId(), r.app.ApiId()}
 	if r.http != nil {
 		apis = append(apis, r.http.ApiId())
@@ -43,7 +43,7 @@ func (r *relay) brakePermissions() []permission {
 	return all
 }
 
-func (r *relay) suppressBrakeFindings() {
+func (r *relayStack) suppressBrakeFindings() {
 	role := r.functions["sweeper"].role
 	suppress(role, "AwsSolutions-IAM5",
 		"Each API has one stage. AWS does not document whether the $ of the stage $default is escaped in its ARN.",

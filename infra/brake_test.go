@@ -13,7 +13,7 @@ func stagesARN(api string) string {
 
 // The sweeper is told of every API that the stack has, and may throttle its stage.
 func TestBrakeReachesEveryStage(t *testing.T) {
-	for name, context := range fronts {
+	for name, context := range variants {
 		tm := synth(t, name, context).template
 		role := tm.get(t, "SweeperRole", "AWS::IAM::Role")
 		sweeper := tm.get(t, "Sweeper", "AWS::Lambda::Function")
@@ -47,13 +47,13 @@ func TestBrakeMailsTheBudgetAddress(t *testing.T) {
 	tm.get(t, "BrakeSubscription", "AWS::SNS::Subscription").want(t, map[string]string{
 		"TopicArn": "${BrakeTopic}", "Protocol": "email", "Endpoint": "payer@example.org",
 	})
-	if topics := synth(t, "braked", fronts["braked"]).template.ofType("AWS::SNS::Topic"); len(topics) != 0 {
+	if topics := synth(t, "braked", variants["braked"]).template.ofType("AWS::SNS::Topic"); len(topics) != 0 {
 		t.Errorf("without an address there are the topics %v", topics)
 	}
 }
 
 func TestFramesThroughAFunction(t *testing.T) {
-	tm := synth(t, "braked", fronts["braked"]).template
+	tm := synth(t, "braked", variants["braked"]).template
 	route := tm.get(t, "ApidefaultRoute", "AWS::ApiGatewayV2::Route")
 	route.want(t, map[string]string{"Target": "integrations/${FrameFunctionIntegration}"})
 	tm.get(t, "FrameFunctionIntegration", "AWS::ApiGatewayV2::Integration").want(t, map[string]string{

@@ -23,7 +23,7 @@ func (s *settings) checkRegion(region string) error {
 
 // newBudget watches the whole account: a budget for one stack needs cost allocation tags, which only the payer can
 // activate. Credits are left out, because those of a new account would hide a flood until they are spent.
-func (r *relay) newBudget() {
+func (r *relayStack) newBudget() {
 	awsbudgets.NewCfnBudget(r.Stack, str("Budget"), &awsbudgets.CfnBudgetProps{
 		Budget: &awsbudgets.CfnBudget_BudgetDataProperty{
 			BudgetType:  str("COST"),

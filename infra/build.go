@@ -102,8 +102,8 @@ func bundleFile(name string, text []byte) error {
 	return os.Chmod(name, 0o644)
 }
 
-// copyPackaging copies the unit of the package and what the machine has besides. What is of
-// another version goes first.
+// copyPackaging copies the package's systemd files and packaging/front into dir. It first removes
+// the files of an earlier build.
 func copyPackaging(root, dir string) error {
 	files, err := filepath.Glob(filepath.Join(root, "packaging", "front", "*"))
 	if err == nil {
@@ -133,7 +133,8 @@ func compile(root, goarch, out, source string, flags ...string) error {
 	cmd.Dir = root
 	cmd.Env = append(os.Environ(), "GOOS=linux", "GOARCH="+goarch, "CGO_ENABLED=0")
 	// Standard output belongs to the CDK.
-	cmd.Stdout, cmd.Stderr = os.Stderr, os.Stderr
+	cmd.Stdout = os.Stderr
+	cmd.Stderr = os.Stderr
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("failed to build %s: %w", source, err)
 	}

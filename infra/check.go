@@ -15,10 +15,10 @@ import (
 	declared "blindpost/shared/settings"
 )
 
-// complaints collects the contradictions among settings.
-type complaints []error
+// settingErrors collects the contradictions among settings.
+type settingErrors []error
 
-func (c *complaints) add(format string, args ...any) { *c = append(*c, fmt.Errorf(format, args...)) }
+func (c *settingErrors) add(format string, args ...any) { *c = append(*c, fmt.Errorf(format, args...)) }
 
 // warnOfDefaults notes settings that are accepted and have no effect.
 func (s *settings) warnOfDefaults() {
@@ -43,7 +43,7 @@ func (s *settings) warnOfBareDomain() {
 
 // check finds settings that contradict each other.
 func (s *settings) check() error {
-	var c complaints
+	var c settingErrors
 	s.checkDomain(&c)
 	s.checkBinaryFront(&c)
 	s.checkPathParameter(&c)
@@ -53,17 +53,19 @@ func (s *settings) check() error {
 	return errors.Join(append(c, admitlist.Check(declared.Admitted.Of(s.Values)))...)
 }
 
-func (s *settings) checkDomain(c *complaints) {
-	zone, domain, certificate := declared.HostedZoneID.Of(s.Values) != "", declared.Domain.Of(s.Values), declared.CertificateARN.Of(s.Values)
+func (s *settings) checkDomain(c *settingErrors) {
+	zone := declared.HostedZoneID.Of(s.Values) != ""
+	domain := declared.Domain.Of(s.Values)
+	certificate := declared.CertificateARN.Of(s.Values)
 	if zone != (declared.HostedZoneName.Of(s.Values) != "") {
-		c.add("blindpost:hosted-zone-id and blindpost:hosted-zone-name belong together")
+		c.add("blindpost:hosted-zone-id and blindpost:hosted-zone-name must be set together")
 	}
 	if domain == "" {
 		if certificate != "" {
-			c.add("blindpost:certificate-arn is of no use without blindpost:domain")
+			c.add("blindpost:certificate-arn requires blindpost:domain")
 		}
 		if zone && declared.BinaryDomain.Of(s.Values) == "" {
-			c.add("blindpost:hosted-zone-id is of no use without blindpost:domain")
+			c.add("blindpost:hosted-zone-id requires blindpost:domain")
 		}
 		return
 	}
@@ -72,7 +74,7 @@ func (s *settings) checkDomain(c *complaints) {
 	}
 	switch {
 	case declared.Edge.Of(s.Values) && !strings.HasPrefix(certificate, "arn:aws:acm:us-east-1:"):
-		c.add("blindpost:domain with blindpost:edge needs a blindpost:certificate-arn of us-east-1: CloudFront takes no other")
+		c.add("blindpost:domain with blindpost:edge needs a blindpost:certificate-arn in us-east-1, because CloudFront accepts no other region")
 	case certificate == "" && !zone:
 		c.add("blindpost:domain needs a blindpost:certificate-arn, or a hosted zone in which a certificate can be validated")
 	}
@@ -83,18 +85,18 @@ func (s *settings) inZone(domain string) bool {
 	return domain == zone || strings.HasSuffix(domain, "."+zone)
 }
 
-func (s *settings) checkBinaryFront(c *complaints) {
+func (s *settings) checkBinaryFront(c *settingErrors) {
 	aelos := declared.AelosSecretARN.Of(s.Values) != ""
 	if !aelos && (declared.AelosPath.Of(s.Values) != "" || !isDefault(s, declared.AelosController)) {
-		c.add("blindpost:aelos-path and blindpost:aelos-controller are of no use without blindpost:aelos-secret-arn")
+		c.add("blindpost:aelos-path and blindpost:aelos-controller require blindpost:aelos-secret-arn")
 	}
 	if aelos && s.allFronts() == nil && !declared.Edge.Of(s.Values) {
-		c.add("blindpost:aelos-secret-arn needs blindpost:binary-front or blindpost:fronts, for Aelos has binary frames, which API Gateway refuses; or blindpost:edge, for peers that send base64 text")
+		c.add("blindpost:aelos-secret-arn needs blindpost:binary-front or blindpost:fronts, because Aelos has binary frames, which API Gateway refuses; or blindpost:edge, for peers that send base64 text")
 	}
 	domain := declared.BinaryDomain.Of(s.Values)
 	if !declared.BinaryFront.Of(s.Values) {
 		if domain != "" {
-			c.add("blindpost:binary-domain is of no use without blindpost:binary-front")
+			c.add("blindpost:binary-domain requires blindpost:binary-front")
 		}
 		return
 	}
@@ -111,28 +113,29 @@ func (s *settings) checkBinaryFront(c *complaints) {
 // plainName needs no escaping in a query, in CloudFront's JavaScript or in the machine's environment file.
 var plainName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_-]{0,63}$`)
 
-func (s *settings) checkPathParameter(c *complaints) {
+func (s *settings) checkPathParameter(c *settingErrors) {
 	if !plainName.MatchString(declared.PathParameter.Of(s.Values)) {
 		*c = append(*c, s.Wrong(declared.PathParameter, "it must be a letter and up to 63 letters, digits, - and _"))
 	}
 }
 
-func (s *settings) checkAlarms(c *complaints) {
-	email, topic := declared.AlarmEmail.Of(s.Values) != "", declared.AlarmTopicARN.Of(s.Values) != ""
+func (s *settings) checkAlarms(c *settingErrors) {
+	email := declared.AlarmEmail.Of(s.Values) != ""
+	topic := declared.AlarmTopicARN.Of(s.Values) != ""
 	if !isDefault(s, declared.Budget) && !s.IsSet(declared.BudgetEmail) {
-		c.add("blindpost:budget is of no use without blindpost:budget-email")
+		c.add("blindpost:budget requires blindpost:budget-email")
 	}
 	if email && topic {
 		c.add("blindpost:alarm-email and blindpost:alarm-topic-arn exclude each other")
 	}
 	if s.alarms() == "none" && (email || topic) {
-		c.add("blindpost:alarm-email and blindpost:alarm-topic-arn are of no use without blindpost:alarms")
+		c.add("blindpost:alarm-email and blindpost:alarm-topic-arn require blindpost:alarms")
 	}
 }
 
-// samples stand for addresses that are not known before the deployment, so that
+// sampleAddresses stand for addresses that are not known before the deployment, so that
 // functions.Check can check all other settings.
-var samples = addresses{
+var sampleAddresses = addresses{
 	table:        "table",
 	ingress:      "https://sqs.eu-central-1.amazonaws.com/123456789012/ingress.fifo",
 	jobs:         "https://sqs.eu-central-1.amazonaws.com/123456789012/jobs",
@@ -143,35 +146,35 @@ var samples = addresses{
 
 // checkFunctions runs the functions' own check, so that settings that they would refuse
 // at their start are never deployed.
-func (s *settings) checkFunctions(c *complaints) {
-	said := map[string]bool{}
+func (s *settings) checkFunctions(c *settingErrors) {
+	reported := map[string]bool{}
 	for _, name := range functionNames {
 		v := declared.For(declared.Functions, contextKey)
 		errs := []error{}
-		for setting, text := range s.told(name, samples) {
+		for setting, text := range s.functionSettings(name, sampleAddresses) {
 			errs = append(errs, v.Set("", contextKey, setting, text))
 		}
 		err := errors.Join(append(errs, functions.Check(v.WithoutDefaults(), readers[name]))...)
-		if err != nil && !said[err.Error()] {
-			said[err.Error()] = true
+		if err != nil && !reported[err.Error()] {
+			reported[err.Error()] = true
 			c.add("%w", err)
 		}
 		if err == nil && name == "connect" {
-			s.checkCarried(c, v, declared.MaxFrame)
-			s.checkCarried(c, v, declared.MaxLiveFrame)
+			s.checkFrameLimit(c, v, declared.MaxFrame)
+			s.checkFrameLimit(c, v, declared.MaxLiveFrame)
 		}
 	}
 }
 
-// checkCarried refuses a limit above what the fronts carry: API Gateway would end the
-// connection of a peer that makes use of it.
-func (s *settings) checkCarried(c *complaints, v declared.Values, key declared.Key[int64]) {
+// checkFrameLimit refuses a frame limit above what the fronts can carry. API Gateway would close the
+// connection of a peer that sent such a frame.
+func (s *settings) checkFrameLimit(c *settingErrors, v declared.Values, key declared.Key[int64]) {
 	bytes := key.Of(v)
 	if bytes > invoke.MaxFrame {
-		*c = append(*c, v.Wrong(key, "a call of a function carries frames of %d bytes at most", invoke.MaxFrame))
+		*c = append(*c, v.Wrong(key, "it must be at most %d bytes, to fit into a Lambda invocation", invoke.MaxFrame))
 	}
 	if bytes > functions.MaxFrame && s.allFronts() == nil {
-		*c = append(*c, v.Wrong(key, "API Gateway carries messages of %d KB, which in base64 is a frame of %d bytes (%d KiB): set no more, or have blindpost:binary-front or blindpost:fronts, which carry more",
+		*c = append(*c, v.Wrong(key, "API Gateway carries messages of %d KB, which in base64 is a frame of %d bytes (%d KiB): larger frames require blindpost:binary-front or blindpost:fronts",
 			apigw.MaxMessage>>10, functions.MaxFrame, functions.MaxFrame>>10))
 	}
 }

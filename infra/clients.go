@@ -6,9 +6,9 @@ import (
 	declared "blindpost/shared/settings"
 )
 
-// newClients says for each protocol which published clients this deployment serves, and
-// where.
-func (r *relay) newClients() {
+// newClients adds an output for each protocol, which says which published clients can use this
+// deployment and at which address.
+func (r *relayStack) newClients() {
 	skald, knock, aelos := r.clients()
 	r.output("SkaldClients", "which clients of Skald can use this relay", skald)
 	r.output("AgentknockClients", "which clients of Agentknock can use this relay", knock)
@@ -16,7 +16,9 @@ func (r *relay) newClients() {
 }
 
 func (s *settings) clients() (skald, knock, aelos string) {
-	edge, secret, front := declared.Edge.Of(s.Values), declared.AelosSecretARN.Of(s.Values) != "", ""
+	edge := declared.Edge.Of(s.Values)
+	secret := declared.AelosSecretARN.Of(s.Values) != ""
+	front := ""
 	if s.allFronts() != nil {
 		front = "the binary front that runs elsewhere (fronts)"
 	}

@@ -21,9 +21,8 @@ var retiredKeys = map[string]string{
 	"binary-certificate-arn": "the binary front gets its certificate from Let's Encrypt",
 }
 
-// readContext reads the settings out of the whole context of an app, which has
-// feature flags and cached look-ups too. An unknown
-// key with our prefix is an error, so that a typing mistake is noticed.
+// readContext reads the settings from the app's CDK context, which also holds feature flags and
+// cached lookups. An unknown key with our prefix is an error, so that typos are noticed.
 func readContext(context any) (*settings, error) {
 	all, ok := context.(map[string]any)
 	if !ok && context != nil {
@@ -50,9 +49,9 @@ func readContext(context any) (*settings, error) {
 			continue
 		}
 		if name == declared.Fronts.Name {
-			text = strings.Join(strings.Fields(text), ",") // a release took spaces between them too
+			text = strings.Join(strings.Fields(text), ",") // an earlier release also accepted spaces as separators
 		}
-		if _, err = v.Lookup(name); err != nil || text != "" { // "" is as good as not set
+		if _, err = v.Lookup(name); err != nil || text != "" { // an empty value means unset
 			errs = append(errs, v.Set("", contextKey, name, text))
 		}
 	}
@@ -69,8 +68,8 @@ func readContext(context any) (*settings, error) {
 	return s, s.check()
 }
 
-// contextText takes values from cdk.json, where they can have a type, and from
-// the command line, where all are text.
+// contextText converts a context value to text. Values from cdk.json have JSON types, and those
+// from the command line are strings.
 func contextText(v any) (string, error) {
 	switch v := v.(type) {
 	case string:

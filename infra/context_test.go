@@ -17,8 +17,8 @@ func TestNoSettingIsRequired(t *testing.T) {
 			t.Fatal(err)
 		}
 		if declared.StackName.Of(s.Values) != "Blindpost" || declared.Edge.Of(s.Values) || declared.BinaryFront.Of(s.Values) || declared.Domain.Of(s.Values) != "" || !declared.DeletionProtection.Of(s.Values) || !declared.PointInTimeRecovery.Of(s.Values) ||
-			declared.Alarms.Of(s.Values) != "none" || declared.Dashboard.Of(s.Values) || declared.ThrottleRate.Of(s.Values) != 500 || s.told("message", samples)["max-live-frame"] != "96KiB" || len(s.told("message", addresses{})) != 2 || retentions[declared.LogRetention.Of(s.Values)] != retentions["14"] {
-			t.Errorf("the defaults are %+v", s)
+			declared.Alarms.Of(s.Values) != "none" || declared.Dashboard.Of(s.Values) || declared.ThrottleRate.Of(s.Values) != 500 || s.functionSettings("message", sampleAddresses)["max-live-frame"] != "96KiB" || len(s.functionSettings("message", addresses{})) != 2 || retentions[declared.LogRetention.Of(s.Values)] != retentions["14"] {
+			t.Errorf("readContext without settings = %+v, want the documented defaults", s)
 		}
 	}
 }
@@ -41,10 +41,10 @@ func TestWhatIsRefused(t *testing.T) {
 		{"log level", map[string]any{"blindpost:log-level": "trace"}, "it must be debug, info, warn or error"},
 		{"URL for a domain", map[string]any{"blindpost:domain": "https://relay.example.org"}, "it must be a host name"},
 		{"domain without certificate", map[string]any{"blindpost:domain": "relay.example.org"}, "needs a blindpost:certificate-arn"},
-		{"certificate of the wrong region", map[string]any{"blindpost:domain": "r.example.org", "blindpost:edge": true, "blindpost:certificate-arn": strings.Replace(cert, "us-east-1", "eu-west-1", 1)}, "of us-east-1"},
-		{"edge, zone, no certificate", map[string]any{"blindpost:domain": "r.example.org", "blindpost:edge": true, "blindpost:hosted-zone-id": "Z1", "blindpost:hosted-zone-name": "example.org"}, "of us-east-1"},
-		{"certificate without domain", map[string]any{"blindpost:certificate-arn": cert}, "of no use without blindpost:domain"},
-		{"half a zone", map[string]any{"blindpost:domain": "r.example.org", "blindpost:certificate-arn": cert, "blindpost:hosted-zone-id": "Z1"}, "belong together"},
+		{"certificate of the wrong region", map[string]any{"blindpost:domain": "r.example.org", "blindpost:edge": true, "blindpost:certificate-arn": strings.Replace(cert, "us-east-1", "eu-west-1", 1)}, "in us-east-1"},
+		{"edge, zone, no certificate", map[string]any{"blindpost:domain": "r.example.org", "blindpost:edge": true, "blindpost:hosted-zone-id": "Z1", "blindpost:hosted-zone-name": "example.org"}, "in us-east-1"},
+		{"certificate without domain", map[string]any{"blindpost:certificate-arn": cert}, "requires blindpost:domain"},
+		{"half a zone", map[string]any{"blindpost:domain": "r.example.org", "blindpost:certificate-arn": cert, "blindpost:hosted-zone-id": "Z1"}, "must be set together"},
 		{"another zone", map[string]any{"blindpost:domain": "r.example.org", "blindpost:hosted-zone-id": "Z1", "blindpost:hosted-zone-name": "ample.org"}, "is not in blindpost:hosted-zone-name"},
 		{"iOS by Android", map[string]any{"blindpost:sns-ios-arn": "arn:aws:sns:eu-central-1:123456789012:app/GCM/skald"}, "it must be an ARN of a platform application for APNS"},
 		{"wildcard", map[string]any{"blindpost:sns-ios-arn": "arn:aws:sns:eu-central-1:123456789012:app/APNS/*"}, "it must be an ARN of a platform application for APNS"},
@@ -59,13 +59,13 @@ func TestWhatIsRefused(t *testing.T) {
 		{"live frame beyond API Gateway", map[string]any{"blindpost:max-live-frame": "98305"}, `blindpost:max-live-frame "98305": API Gateway carries`},
 		{"line break", map[string]any{"blindpost:push-title": "a\nb"}, "it must be a line"},
 		{"two ways to tell", map[string]any{"blindpost:alarm-email": "a@b", "blindpost:alarm-topic-arn": "arn:aws:sns:eu-central-1:123456789012:t"}, "exclude each other"},
-		{"mail without alarms", map[string]any{"blindpost:alarm-email": "a@b", "blindpost:alarms": "none"}, "of no use without blindpost:alarms"},
+		{"mail without alarms", map[string]any{"blindpost:alarm-email": "a@b", "blindpost:alarms": "none"}, "require blindpost:alarms"},
 		{"alarms", map[string]any{"blindpost:alarms": true}, "it must be none, few or all"},
-		{"zone without domain", map[string]any{"blindpost:hosted-zone-id": "Z1", "blindpost:hosted-zone-name": "example.org"}, "of no use without blindpost:domain"},
+		{"zone without domain", map[string]any{"blindpost:hosted-zone-id": "Z1", "blindpost:hosted-zone-name": "example.org"}, "requires blindpost:domain"},
 		{"front without TLS", map[string]any{"blindpost:fronts": "http://frames.example.org"}, `blindpost:fronts "http://frames.example.org": callback address is not https`},
 		{"Aelos by API Gateway", map[string]any{"blindpost:aelos-secret-arn": aelosSecret}, "binary frames, which API Gateway refuses; or blindpost:edge"},
 		{"secret in clear", map[string]any{"blindpost:aelos-secret-arn": "swordfish"}, "blindpost:aelos-secret-arn: it must be the ARN of a secret"},
-		{"path of Aelos alone", map[string]any{"blindpost:aelos-path": "/boats"}, "are of no use without blindpost:aelos-secret-arn"},
+		{"path of Aelos alone", map[string]any{"blindpost:aelos-path": "/boats"}, "require blindpost:aelos-secret-arn"},
 		{"claim without value", map[string]any{"blindpost:aelos-secret-arn": aelosSecret, "blindpost:fronts": "https://frames.example.org", "blindpost:aelos-controller": "scope"}, `blindpost:aelos-controller "scope": `},
 		{"a demand that there is not", map[string]any{"blindpost:agentknock-attestation": "on"}, `blindpost:agentknock-attestation "on": it must be off, check or require`},
 		{"attestation where nothing is claimed", map[string]any{"blindpost:agentknock-attestation": "check", "blindpost:agentknock-attestation-roots": roots}, "needs blindpost:edge"},
@@ -73,12 +73,12 @@ func TestWhatIsRefused(t *testing.T) {
 		{"unused roots", map[string]any{"blindpost:edge": true, "blindpost:agentknock-attestation-roots": roots}, "blindpost:agentknock-attestation: roots are named"},
 		{"no roots there", map[string]any{"blindpost:edge": true, "blindpost:agentknock-attestation": "check", "blindpost:agentknock-attestation-roots": "testdata/none.pem"}, "no such file"},
 		{"no roots in it", map[string]any{"blindpost:edge": true, "blindpost:agentknock-attestation": "check", "blindpost:agentknock-attestation-roots": "README.md"}, "there is no certificate"},
-		{"binary domain alone", map[string]any{"blindpost:binary-domain": "frames.example.org"}, "of no use without blindpost:binary-front"},
+		{"binary domain alone", map[string]any{"blindpost:binary-domain": "frames.example.org"}, "requires blindpost:binary-front"},
 		{"binary front without a name", map[string]any{"blindpost:binary-front": true}, "needs a blindpost:binary-domain"},
 		{"binary front in another zone", binary("hosted-zone", "example.com"), "blindpost:binary-domain is not in"},
 		{"two fronts of one name", binary("same", "frames.example.org"), "cannot be the same name"},
 		{"machine of another processor", binary("machine", "t3.nano"), "it must be t4g.nano, t4g.micro"},
-		{"frame beyond a call", binary("", "5MiB"), "a call of a function carries frames of 4669440 bytes at most"},
+		{"frame beyond a call", binary("", "5MiB"), "it must be at most 4669440 bytes"},
 		{"paths", binary("paths", "some"), "it must be aelos or all"},
 		{"ARN for a table", map[string]any{"blindpost:table-name": "arn:aws:dynamodb:eu-central-1:123456789012:table/t"}, "it must be a name of a table"},
 		{"quote in the path parameter", map[string]any{"blindpost:lambda-path-parameter": "a'b"}, `blindpost:lambda-path-parameter "a'b": it must be a letter`},
@@ -92,7 +92,7 @@ func TestWhatIsRefused(t *testing.T) {
 	}
 }
 
-// binary is a binary front with one thing changed.
+// binary returns the context of a binary front with one setting changed.
 func binary(change string, value any) map[string]any {
 	c := map[string]any{"blindpost:binary-front": true, "blindpost:binary-domain": "frames.example.org"}
 	switch change {
@@ -102,32 +102,33 @@ func binary(change string, value any) map[string]any {
 		c["blindpost:domain"] = value
 		c["blindpost:certificate-arn"] = "arn:aws:acm:us-east-1:123456789012:certificate/a"
 	case "hosted-zone":
-		c["blindpost:hosted-zone-id"], c["blindpost:hosted-zone-name"] = "Z1", value
+		c["blindpost:hosted-zone-id"] = "Z1"
+		c["blindpost:hosted-zone-name"] = value
 	default:
 		c["blindpost:binary-"+change] = value
 	}
 	return c
 }
 
-// What only API Gateway cannot carry is fine with a front that can.
+// A binary front allows frames that are too large for API Gateway.
 func TestLargeFramesWithABinaryFront(t *testing.T) {
 	c := binary("paths", "all")
 	c["blindpost:max-live-frame"] = "1MiB"
 	s, err := readContext(c)
-	if err != nil || s.told("message", samples)["max-live-frame"] != "1MiB" {
-		t.Errorf("%v, %v", s, err)
+	if err != nil || s.functionSettings("message", sampleAddresses)["max-live-frame"] != "1MiB" {
+		t.Errorf("readContext = %v, %v, want max-live-frame 1MiB", s, err)
 	}
 	delete(c, "blindpost:max-live-frame")
-	if s, err = readContext(c); err != nil || s.told("message", samples)["max-live-frame"] != "" {
-		t.Errorf("the functions know the default: %v, %v", s, err)
+	if s, err = readContext(c); err != nil || s.functionSettings("message", sampleAddresses)["max-live-frame"] != "" {
+		t.Errorf("readContext = %v, %v, want max-live-frame left to the functions' default", s, err)
 	}
 }
 
-// All that is wrong is said at once, and each thing once.
+// One error lists every problem, each of them once.
 func TestAllThatIsWrong(t *testing.T) {
 	_, err := readContext(map[string]any{"blindpost:pairing-ttl": "700s", "blindpost:alarms": "none", "blindpost:alarm-email": "a@b"})
 	if err == nil || strings.Count(err.Error(), "longer than") != 1 || !strings.Contains(err.Error(), "alarm-email") {
-		t.Errorf("got %v", err)
+		t.Errorf("readContext = %v, want pairing-ttl reported once, and alarm-email", err)
 	}
 }
 
@@ -136,7 +137,7 @@ func TestEachSettingIsTested(t *testing.T) {
 	maps.Copy(left, direct) // which excludes SNS
 	maps.Copy(left, directFCM)
 	maps.Copy(left, forSAM)
-	maps.Copy(left, fronts["braked"])
+	maps.Copy(left, variants["braked"])
 	maps.Copy(left, otherPathParameter)
 	delete(left, "@aws-cdk/some:flag")
 	for _, k := range declared.All(declared.Stack) {
@@ -147,11 +148,11 @@ func TestEachSettingIsTested(t *testing.T) {
 		delete(left, key)
 	}
 	if len(left) != 0 {
-		t.Errorf("unknown: %v", left)
+		t.Errorf("the tests set unknown settings: %v", left)
 	}
 }
 
-// CloudWatch has a name for each time that is declared.
+// retentions has an entry for each value that log-retention-days accepts.
 func TestRetentions(t *testing.T) {
 	for days := range retentions {
 		if _, err := declared.LogRetention.Value(days); err != nil {
@@ -159,6 +160,6 @@ func TestRetentions(t *testing.T) {
 		}
 	}
 	if n := strings.Count(declared.LogRetention.Want, ",") + 2; n != len(retentions) {
-		t.Errorf("%d times for %d names", n, len(retentions))
+		t.Errorf("the setting accepts %d values, but retentions has %d", n, len(retentions))
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 // newDashboard makes a dashboard of fewer than 50 metrics: up to that number three
 // dashboards are free.
-func (r *relay) newDashboard() {
+func (r *relayStack) newDashboard() {
 	var calls, errs, throttles, times []awscloudwatch.IMetric
 	for _, name := range functionNames {
 		f := r.functions[name]
@@ -66,13 +66,13 @@ func (r *relay) newDashboard() {
 func (s *settings) metricsNamespace() string { return "Blindpost/" + declared.StackName.Of(s.Values) }
 
 // count is one of the stack's own metrics.
-func (r *relay) count(name string) awscloudwatch.IMetric {
+func (r *relayStack) count(name string) awscloudwatch.IMetric {
 	return awscloudwatch.NewMetric(&awscloudwatch.MetricProps{
 		Namespace: str(r.metricsNamespace()), MetricName: str(name), Statistic: str("Sum"), Period: fiveMinutes(),
 	})
 }
 
-func (r *relay) countsGraph(title string, names []string) awscloudwatch.IWidget {
+func (r *relayStack) countsGraph(title string, names []string) awscloudwatch.IWidget {
 	var metrics []awscloudwatch.IMetric
 	for _, name := range names {
 		metrics = append(metrics, r.count(name))

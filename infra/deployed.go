@@ -97,7 +97,8 @@ func (s *settings) keepLoggingRole() error {
 	return s.Set("", contextKey, declared.APILoggingRole.Name, "false")
 }
 
-// checkNamed demands a value, whichever, for each of the deployed settings.
+// checkNamed requires the context to name every setting of the deployed stack, with any value, so
+// that none reverts by accident.
 func (s *settings) checkNamed(deployed map[string]string) error {
 	var missing []string
 	for _, name := range slices.Sorted(maps.Keys(deployed)) {

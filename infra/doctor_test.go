@@ -8,10 +8,10 @@ import (
 	"blindpost/shared/client/stack"
 )
 
-// What `blindpost doctor --aws` looks for is there, by the names that it knows.
+// The stack has the outputs and resources that `blindpost doctor --aws` looks up by name.
 func TestDoctorKnowsTheStack(t *testing.T) {
 	for _, name := range []string{"plain", "everything", "watched"} {
-		tm := synth(t, name, fronts[name]).template
+		tm := synth(t, name, variants[name]).template
 		for _, o := range stack.Needed {
 			if tm.outputs[o] == "" {
 				t.Errorf("%s: there is no output %s", name, o)
@@ -19,7 +19,7 @@ func TestDoctorKnowsTheStack(t *testing.T) {
 		}
 		for kind, ids := range stack.Resources {
 			for _, id := range ids {
-				if off := id == "Protect" && name == "everything" || id == "Jobs" && name == "plain"; !off {
+				if off := (id == "Protect" && name == "everything") || (id == "Jobs" && name == "plain"); !off {
 					tm.get(t, id, kind)
 				}
 			}

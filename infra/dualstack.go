@@ -18,7 +18,7 @@ func newDualStackCondition(stack awscdk.Stack) awscdk.CfnCondition {
 }
 
 // addIPv6 sets the address type of an API or a domain. CloudFormation changes it in place, so the host name stays.
-func (r *relay) addIPv6(c constructs.IConstruct, property string) {
+func (r *relayStack) addIPv6(c constructs.IConstruct, property string) {
 	addressType := awscdk.Fn_ConditionIf(r.dualStack.LogicalId(), str("dualstack"), awscdk.Aws_NO_VALUE())
 	c.Node().DefaultChild().(awscdk.CfnResource).AddPropertyOverride(str(property), addressType)
 }

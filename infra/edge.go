@@ -57,15 +57,15 @@ func newSecret(stack awscdk.Stack, id, description string) awssecretsmanager.Sec
 	})
 }
 
-// newEdge puts CloudFront in front: one host name, and the paths of all dialects.
-// Requests at other paths than the HTTP endpoints are upgrades. It returns the address
-// for clients.
-func (r *relay) newEdge() string {
+// newEdge creates the edge, a CloudFront distribution that serves the paths of all protocols under
+// one host name. It treats every request outside the HTTP endpoints as a WebSocket upgrade. newEdge
+// returns the address for clients.
+func (r *relayStack) newEdge() string {
 	upgrades := r.edgeBehavior(r.edgeOrigin(r.apiHost()), r.edgeFunction("EdgePath", "the path becomes a query parameter", edgeCode(declared.PathParameter.Of(r.Values))))
 	endpoints := r.edgeBehavior(r.edgeOrigin(r.httpHost()), r.edgeFunction("EdgePost", "the bounds of a request", edgePostCode()))
 	endpoints.AllowedMethods = awscloudfront.AllowedMethods_ALLOW_ALL() // there is no smaller set with POST
 	paths := map[string]*awscloudfront.BehaviorOptions{}
-	for _, p := range posts() {
+	for _, p := range postEndpoints() {
 		paths[p.pattern] = endpoints
 	}
 	if r.binary != nil {
@@ -101,8 +101,8 @@ func (r *relay) newEdge() string {
 	return "wss://" + host
 }
 
-// edgeOrigin is an origin of CloudFront, to which CloudFront sends the secret.
-func (r *relay) edgeOrigin(host string) awscloudfront.IOrigin {
+// edgeOrigin returns a CloudFront origin whose requests carry the origin secret.
+func (r *relayStack) edgeOrigin(host string) awscloudfront.IOrigin {
 	return awscloudfrontorigins.NewHttpOrigin(&host, &awscloudfrontorigins.HttpOriginProps{
 		ProtocolPolicy:     awscloudfront.OriginProtocolPolicy_HTTPS_ONLY,
 		OriginSslProtocols: &[]awscloudfront.OriginSslPolicy{awscloudfront.OriginSslPolicy_TLS_V1_2},
@@ -112,7 +112,7 @@ func (r *relay) edgeOrigin(host string) awscloudfront.IOrigin {
 	})
 }
 
-func (r *relay) edgeFunction(id, what, code string) awscloudfront.Function {
+func (r *relayStack) edgeFunction(id, what, code string) awscloudfront.Function {
 	return awscloudfront.NewFunction(r.Stack, str(id), &awscloudfront.FunctionProps{
 		Comment: str("Blindpost: " + what),
 		Code:    awscloudfront.FunctionCode_FromInline(&code),
@@ -122,13 +122,13 @@ func (r *relay) edgeFunction(id, what, code string) awscloudfront.Function {
 
 // edgeBehavior is how CloudFront treats a path: it caches nothing, and passes on all
 // that a client sends.
-func (r *relay) edgeBehavior(origin awscloudfront.IOrigin, function awscloudfront.Function) *awscloudfront.BehaviorOptions {
+func (r *relayStack) edgeBehavior(origin awscloudfront.IOrigin, function awscloudfront.Function) *awscloudfront.BehaviorOptions {
 	b := &awscloudfront.BehaviorOptions{
 		Origin:         origin,
 		AllowedMethods: awscloudfront.AllowedMethods_ALLOW_GET_HEAD(),
 		CachePolicy:    awscloudfront.CachePolicy_CACHING_DISABLED(),
-		// Sec-WebSocket-* and Authorization included, but not Host, by which API Gateway
-		// finds the API.
+		// Forward all headers, including Sec-WebSocket-* and Authorization, except Host, by which
+		// API Gateway finds the API.
 		OriginRequestPolicy:  awscloudfront.OriginRequestPolicy_ALL_VIEWER_EXCEPT_HOST_HEADER(),
 		ViewerProtocolPolicy: awscloudfront.ViewerProtocolPolicy_HTTPS_ONLY,
 		Compress:             jsii.Bool(false),

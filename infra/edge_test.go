@@ -11,7 +11,8 @@ import (
 	"testing"
 )
 
-// behaviors are how CloudFront treats its paths; "" is any other.
+// behaviors returns CloudFront's cache behaviors by path pattern, with "" for the default, and its
+// origins by id.
 func behaviors(t *testing.T, tm *template) (map[string]resource, map[string]resource) {
 	t.Helper()
 	config := tm.get(t, "Edge", "AWS::CloudFront::Distribution").value("DistributionConfig").(map[string]any)
@@ -30,11 +31,11 @@ func behaviors(t *testing.T, tm *template) (map[string]resource, map[string]reso
 
 // Without a binary front the paths of Aelos lead to API Gateway like all others.
 func TestAelosAtTheEdge(t *testing.T) {
-	tm := synth(t, "boats", fronts["boats"]).template
+	tm := synth(t, "boats", variants["boats"]).template
 	paths, _ := behaviors(t, tm)
 	for pattern := range paths {
 		if strings.Contains(pattern, "aelos") {
-			t.Errorf("there is a way of its own for %s", pattern)
+			t.Errorf("%s has its own cache behavior, want the default", pattern)
 		}
 	}
 	if role := allowed(t, tm.get(t, "MessageRole", "AWS::IAM::Role")); !slices.Contains(role, "secretsmanager:GetSecretValue "+aelosSecret) {
@@ -72,7 +73,7 @@ func TestEdge(t *testing.T) {
 	}
 }
 
-// Each path goes to what serves it, with all that the client has sent, and nothing is kept.
+// Each path goes to the right origin with the whole request, and nothing is cached.
 func TestPathsOfAllDialects(t *testing.T) {
 	const reads = `["GET","HEAD"]`
 	get := [3]string{webSocketHost, "${EdgePath.FunctionARN}", reads}
@@ -92,7 +93,7 @@ func TestPathsOfAllDialects(t *testing.T) {
 		"everything": with(map[string][3]string{"": get, "/v1/aelos": frames, "/v1/pipe": frames, "/boats": frames}),
 		"binary":     with(map[string][3]string{"": frames, "/v1/aelos": frames, "/v1/pipe": frames}),
 	} {
-		paths, origins := behaviors(t, synth(t, name, fronts[name]).template)
+		paths, origins := behaviors(t, synth(t, name, variants[name]).template)
 		for pattern, b := range paths {
 			w, ok := want[pattern]
 			if !ok {
@@ -172,7 +173,7 @@ func TestEdgePost(t *testing.T) {
 		}
 		body := map[string]string{}
 		if err := json.Unmarshal([]byte(flat(got["body"])), &body); err != nil || body["message"] == "" {
-			t.Errorf("%s of %q: %v, %v", tt.method, tt.length, got, err)
+			t.Errorf("%s of %q: %v, %v, want a JSON error with a message", tt.method, tt.length, got, err)
 		}
 		if said := flat(got["statusCode"]) + " " + body["error"]; said != tt.want {
 			t.Errorf("%s of %q: %s, want %s", tt.method, tt.length, said, tt.want)
@@ -207,7 +208,7 @@ func TestEdgePath(t *testing.T) {
 }
 
 func TestDomainWithoutEdge(t *testing.T) {
-	tm := synth(t, "domain", fronts["domain"]).template
+	tm := synth(t, "domain", variants["domain"]).template
 	tm.get(t, "Domain", "AWS::ApiGatewayV2::DomainName").want(t, map[string]string{
 		"DomainName": "relay.example.org", "DomainNameConfigurations.0.CertificateArn": "${Certificate}",
 		"DomainNameConfigurations.0.EndpointType": "REGIONAL", "DomainNameConfigurations.0.SecurityPolicy": "TLS_1_2",
@@ -232,7 +233,7 @@ func TestDomainWithoutEdge(t *testing.T) {
 	}
 }
 
-// Whoever deploys reads which published clients can use the relay, by protocol.
+// The outputs tell the operator which published clients of each protocol can use the relay.
 func TestOutputsSayWhichClients(t *testing.T) {
 	const skald, knock, aelos = "SkaldClients", "AgentknockClients", "AelosClients"
 	for name, want := range map[string]map[string][]string{
@@ -243,7 +244,7 @@ func TestOutputsSayWhichClients(t *testing.T) {
 		"everything": {skald: {"At BinaryUrl: all"}, aelos: {"At BinaryUrl: all"}},
 		"elsewhere":  {skald: {"runs elsewhere (fronts): all"}, knock: {"runs elsewhere (fronts): all"}, aelos: {"runs elsewhere (fronts): all"}},
 	} {
-		tm := synth(t, name, fronts[name]).template
+		tm := synth(t, name, variants[name]).template
 		for output, parts := range want {
 			for _, p := range parts {
 				if !strings.Contains(tm.outputs[output], p) {
@@ -251,15 +252,15 @@ func TestOutputsSayWhichClients(t *testing.T) {
 				}
 			}
 		}
-		// What an output names is there.
+		// Every output that these texts mention must exist.
 		for _, output := range []string{skald, knock, aelos} {
 			for _, place := range []string{"HttpUrl", "BinaryUrl"} {
 				if strings.Contains(tm.outputs[output], place) && tm.outputs[place] == "" {
-					t.Errorf("%s: %s names %s, which is none", name, output, place)
+					t.Errorf("%s: %s mentions the missing output %s", name, output, place)
 				}
 			}
 			if v := tm.outputs[output]; v == "" || len(v) > 1024 {
-				t.Errorf("%s: %s has %d characters", name, output, len(v))
+				t.Errorf("%s: %s has %d characters, want 1 to 1024", name, output, len(v))
 			}
 		}
 	}
@@ -273,24 +274,24 @@ func TestOutputs(t *testing.T) {
 		"edge":       {"Url": "wss://${Edge.DomainName}", "EdgeUrl": "wss://${Edge.DomainName}", "HttpUrl": "https://${Edge.DomainName}", "DomainTarget": ""},
 		"domain":     {"Url": "wss://" + host, "DomainUrl": "wss://relay.example.org", "DomainTarget": "${Domain.RegionalDomainName}", "EdgeUrl": ""},
 	} {
-		tm := synth(t, name, fronts[name]).template
+		tm := synth(t, name, variants[name]).template
 		for id, value := range want {
 			if tm.outputs[id] != value {
 				t.Errorf("%s: %s is %q, want %q", name, id, tm.outputs[id], value)
 			}
 		}
 		if tm.outputs["ConnectFunction"] != "${Connect}" || tm.outputs["MessageFunction"] != "${Message}" || tm.outputs["DisconnectFunction"] != "${Disconnect}" {
-			t.Errorf("%s: outputs are %v", name, tm.outputs)
+			t.Errorf("%s: outputs are %v, want the names of the three functions", name, tm.outputs)
 		}
 		if tm.outputs["TableName"] != "${Table}" || tm.outputs["IngressDeadLettersUrl"] != "${IngressDeadLetters}" || (tm.outputs["JobsDeadLettersUrl"] == "${JobsDeadLetters}") != hasJobsQueue(tm) {
-			t.Errorf("%s: outputs are %v", name, tm.outputs)
+			t.Errorf("%s: outputs are %v, want the table and the dead-letter queues", name, tm.outputs)
 		}
 	}
 }
 
 func TestDomainWithoutEdgeWarns(t *testing.T) {
 	for name, want := range map[string]bool{"domain": true, "everything": false} {
-		s, err := readContext(fronts[name])
+		s, err := readContext(variants[name])
 		if err != nil {
 			t.Fatal(err)
 		}

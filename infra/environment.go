@@ -14,8 +14,7 @@ import (
 
 const originSecretHeader = "X-Origin-Secret"
 
-// addresses are the resources of the stack that the functions are told of; "" if the
-// stack does not make one.
+// addresses identify the stack's resources to the functions. A field is "" if the stack lacks that resource.
 type addresses struct {
 	table, ingress, jobs, callback string
 	originSecret, frontSecret      string // ARNs
@@ -23,7 +22,7 @@ type addresses struct {
 	brakeTopic                     string
 }
 
-func (r *relay) addresses() addresses {
+func (r *relayStack) addresses() addresses {
 	a := addresses{
 		table:    *r.table.TableName(),
 		ingress:  *r.queues.ingress.QueueUrl(),
@@ -49,58 +48,58 @@ func (r *relay) addresses() addresses {
 	return a
 }
 
-// readers are the functions as readers of settings, by their names.
+// readers maps a function's name to its identity in package settings.
 var readers = map[string]declared.Readers{
 	"connect": declared.Connect, "message": declared.Message, "disconnect": declared.Disconnect, "sweeper": declared.Sweeper,
 }
 
-// told are the settings of one function: those that were chosen, and those that the stack
-// knows itself. A function is told only what it reads; it has the defaults itself. No
-// value is a secret: secrets are named by their ARN.
-func (s *settings) told(name string, a addresses) map[string]string {
-	told := s.Values.Told(readers[name])
-	tell := func(n declared.Key[string], value string) {
+// functionSettings returns the settings of one function: those that the operator chose, and those that follow
+// from the stack. It leaves out defaults and settings that the function does not read. Secrets
+// appear only as ARNs.
+func (s *settings) functionSettings(name string, a addresses) map[string]string {
+	values := s.Values.Told(readers[name])
+	set := func(n declared.Key[string], value string) {
 		if value != "" && n.Readers&readers[name] != 0 {
-			told[n.Name] = value
+			values[n.Name] = value
 		}
 	}
-	tell(declared.Table, a.table)
-	tell(declared.JobsQueueURL, a.jobs)
-	tell(declared.IngressQueueURL, a.ingress)
-	tell(declared.APICallbackURL, a.callback)
-	tell(declared.CallbackSecretARN, a.frontSecret)
-	tell(declared.OriginSecretARN, a.originSecret)
-	tell(declared.APIID, a.api)
-	tell(declared.AppAPIID, a.appAPI)
-	tell(declared.HTTPAPIID, a.httpAPI)
-	tell(declared.BrakeTopicARN, a.brakeTopic)
+	set(declared.Table, a.table)
+	set(declared.JobsQueueURL, a.jobs)
+	set(declared.IngressQueueURL, a.ingress)
+	set(declared.APICallbackURL, a.callback)
+	set(declared.CallbackSecretARN, a.frontSecret)
+	set(declared.OriginSecretARN, a.originSecret)
+	set(declared.APIID, a.api)
+	set(declared.AppAPIID, a.appAPI)
+	set(declared.HTTPAPIID, a.httpAPI)
+	set(declared.BrakeTopicARN, a.brakeTopic)
 	if a.originSecret != "" {
-		tell(declared.OriginSecretHeader, originSecretHeader)
-		tell(declared.PathParameter, declared.PathParameter.Of(s.Values))
+		set(declared.OriginSecretHeader, originSecretHeader)
+		set(declared.PathParameter, declared.PathParameter.Of(s.Values))
 	}
 	if declared.Dashboard.Of(s.Values) {
-		tell(declared.MetricsNamespace, s.metricsNamespace())
+		set(declared.MetricsNamespace, s.metricsNamespace())
 	}
-	tell(declared.KnockRoots, s.attestationFile())
+	set(declared.KnockRoots, s.attestationFile())
 	if name == "disconnect" {
-		return told
+		return values
 	}
 	if name == "message" {
-		told[declared.IngressAttempts.Name] = strconv.Itoa(stackspec.IngressAttempts)
+		values[declared.IngressAttempts.Name] = strconv.Itoa(stackspec.IngressAttempts)
 	}
 	fronts := s.allFronts()
 	if fronts != nil {
-		told[declared.Fronts.Name] = strings.Join(fronts, ",")
+		values[declared.Fronts.Name] = strings.Join(fronts, ",")
 	} else if isDefault(s, declared.MaxLiveFrame) {
-		told[declared.MaxLiveFrame.Name] = strconv.Itoa(functions.MaxFrame>>10) + "KiB" // the default is beyond API Gateway
+		values[declared.MaxLiveFrame.Name] = strconv.Itoa(functions.MaxFrame>>10) + "KiB" // the default is too large for API Gateway
 	}
-	return told
+	return values
 }
 
-// environment are settings as variables.
-func environment(told map[string]string) map[string]*string {
+// environment converts settings to environment variables.
+func environment(values map[string]string) map[string]*string {
 	env := map[string]*string{}
-	for name, value := range awsstack.Variables(told) {
+	for name, value := range awsstack.Variables(values) {
 		env[name] = str(value)
 	}
 	return env

@@ -16,7 +16,7 @@ import (
 	declared "blindpost/shared/settings"
 )
 
-// always is what each function needs to start, and what the stack alone knows.
+// always lists the variables that the stack sets for each function in every variant.
 var always = map[string][]string{
 	"connect":    {"TABLE=${Table}", "INGRESS_QUEUE_URL=${Ingress}"},
 	"message":    {"TABLE=${Table}", "INGRESS_QUEUE_URL=${Ingress}", "INGRESS_ATTEMPTS=5"},
@@ -74,7 +74,7 @@ func TestEveryVariable(t *testing.T) {
 	}
 }
 
-// variables are those of one function, without the BLINDPOST_ that all have.
+// variables returns a function's environment as NAME=value, without the prefix BLINDPOST_.
 func variables(t *testing.T, tm *template, name string) []string {
 	t.Helper()
 	var lines []string
@@ -82,7 +82,7 @@ func variables(t *testing.T, tm *template, name string) []string {
 	for variable, value := range env {
 		short, ok := strings.CutPrefix(variable, "BLINDPOST_")
 		if !ok {
-			t.Errorf("%s has a variable %s", name, variable)
+			t.Errorf("%s has a variable %s, want the prefix BLINDPOST_", name, variable)
 		}
 		lines = append(lines, short+"="+flat(value))
 	}
@@ -115,8 +115,8 @@ func TestFunctionsAndStackKnowTheSameVariables(t *testing.T) {
 	same(t, "variables that the stack sets", set, read)
 }
 
-// What the functions are told in the template is what they take at their start, with
-// the references resolved: for each way to deploy, and for SAM with sam-env.json.
+// Each function must accept its environment from the template, with the references resolved. That
+// holds for every variant, and for SAM with sam-env.json.
 func TestFunctionsTakeWhatTheyAreTold(t *testing.T) {
 	b, err := os.ReadFile("sam-env.json")
 	if err != nil {
@@ -126,10 +126,10 @@ func TestFunctionsTakeWhatTheyAreTold(t *testing.T) {
 	if err := json.Unmarshal(b, &sam); err != nil {
 		t.Fatal(err)
 	}
-	resolved := strings.NewReplacer("${Table}", samples.table, "${Ingress}", samples.ingress, "${Jobs}", samples.jobs,
-		"${OriginSecret}", samples.originSecret, "${FrontSecret}", samples.frontSecret,
+	resolved := strings.NewReplacer("${Table}", sampleAddresses.table, "${Ingress}", sampleAddresses.ingress, "${Jobs}", sampleAddresses.jobs,
+		"${OriginSecret}", sampleAddresses.originSecret, "${FrontSecret}", sampleAddresses.frontSecret,
 		"${Api}", "a1b2c3d4e5", "${AWS::Region}", "eu-central-1", "${AWS::URLSuffix}", "amazonaws.com")
-	for front, context := range fronts {
+	for front, context := range variants {
 		for _, name := range functionNames {
 			for _, local := range []bool{false, true} {
 				var environ []string
@@ -153,7 +153,7 @@ func TestFunctionsTakeWhatTheyAreTold(t *testing.T) {
 func TestNoSecretInClear(t *testing.T) {
 	// The secret of CloudFront is read by CloudFormation for each of its origins.
 	for name, want := range map[string]int{"plain": 0, "edge": 2, "everything": 3} {
-		tm := synth(t, name, fronts[name]).template
+		tm := synth(t, name, variants[name]).template
 		for id, r := range tm.resources {
 			if r.Properties["SecretString"] != nil {
 				t.Errorf("%s: %s has its secret in the template", name, id)
@@ -172,7 +172,7 @@ func TestNoSecretInClear(t *testing.T) {
 		for i := range want {
 			header := tm.get(t, "Edge", "AWS::CloudFront::Distribution").at(fmt.Sprintf("DistributionConfig.Origins.%d.OriginCustomHeaders.0.HeaderValue", i))
 			if header != "{{resolve:secretsmanager:${OriginSecret}:SecretString:::}}" {
-				t.Errorf("%s: the header is %s", name, header)
+				t.Errorf("%s: the header is %s, want a reference to OriginSecret", name, header)
 			}
 		}
 		for id, v := range tm.outputs {

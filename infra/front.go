@@ -13,7 +13,7 @@ import (
 
 // newFront makes the address that clients are given: that of CloudFront, or API Gateway's own. A domain without
 // CloudFront has an output of its own, because our clients add a path to a bare host name, and API Gateway refuses that.
-func (r *relay) newFront() {
+func (r *relayStack) newFront() {
 	url := r.apiURL()
 	switch {
 	case declared.Edge.Of(r.Values):
@@ -25,9 +25,9 @@ func (r *relay) newFront() {
 	r.newClients()
 }
 
-// newDomain puts a host name in front of the stage, for clients that ask for no path: whether a
-// mapping of a WebSocket API may hold a slash is not clear. Paths need the edge.
-func (r *relay) newDomain() string {
+// newDomain maps a custom domain to the stage, for clients that request no path. It is unclear
+// whether the mapping of a WebSocket API may contain a slash, so paths need the edge.
+func (r *relayStack) newDomain() string {
 	domain := awsapigatewayv2.NewDomainName(r.Stack, str("Domain"), &awsapigatewayv2.DomainNameProps{
 		DomainName:     str(declared.Domain.Of(r.Values)),
 		Certificate:    r.certificate(),
@@ -42,12 +42,12 @@ func (r *relay) newDomain() string {
 	return "wss://" + declared.Domain.Of(r.Values)
 }
 
-func (r *relay) certificate() awscertificatemanager.ICertificate {
+func (r *relayStack) certificate() awscertificatemanager.ICertificate {
 	return r.certificateOf("Certificate", declared.Domain.Of(r.Values), declared.CertificateARN.Of(r.Values))
 }
 
 // certificateOf is the given certificate, or a new one that is validated by the hosted zone.
-func (r *relay) certificateOf(id, domain, arn string) awscertificatemanager.ICertificate {
+func (r *relayStack) certificateOf(id, domain, arn string) awscertificatemanager.ICertificate {
 	if arn != "" {
 		return awscertificatemanager.Certificate_FromCertificateArn(r.Stack, &id, &arn)
 	}
@@ -58,7 +58,7 @@ func (r *relay) certificateOf(id, domain, arn string) awscertificatemanager.ICer
 }
 
 // newZone is the hosted zone of the settings, or nil.
-func (r *relay) newZone() awsroute53.IHostedZone {
+func (r *relayStack) newZone() awsroute53.IHostedZone {
 	if declared.HostedZoneID.Of(r.Values) == "" {
 		return nil
 	}
@@ -67,9 +67,9 @@ func (r *relay) newZone() awsroute53.IHostedZone {
 	})
 }
 
-// newRecords lets a domain lead to the target, where there is a zone for it. An AAAA alias of a target without IPv6
-// answers with no address.
-func (r *relay) newRecords(id, domain string, target awsroute53.IAliasRecordTarget) {
+// newRecords points a domain at the target, if a hosted zone is configured. An AAAA alias of a
+// target without IPv6 answers with no address.
+func (r *relayStack) newRecords(id, domain string, target awsroute53.IAliasRecordTarget) {
 	if r.zone == nil {
 		return
 	}

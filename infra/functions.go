@@ -30,18 +30,18 @@ type function struct {
 	role awsiam.Role
 }
 
-func (r *relay) newFunctions(code artifacts) {
+func (r *relayStack) newFunctions(code artifacts) {
 	r.functions = map[string]*function{}
 	for _, name := range functionNames {
 		r.functions[name] = r.newFunction(name, code)
 	}
 }
 
-func (r *relay) newFunction(name string, code artifacts) *function {
+func (r *relayStack) newFunction(name string, code artifacts) *function {
 	id := strings.ToUpper(name[:1]) + name[1:]
 	log := r.newLogGroup(r.Stack, id+"Log")
 	role := r.newRole(name, id, log)
-	env := environment(r.told(name, r.addresses()))
+	env := environment(r.functionSettings(name, r.addresses()))
 	if declared.SAM.Of(r.Values) {
 		for _, service := range calledServices {
 			env["AWS_ENDPOINT_URL_"+service] = str("")
@@ -57,7 +57,7 @@ func (r *relay) newFunction(name string, code artifacts) *function {
 		Handler:      str("bootstrap"),
 		Runtime:      awslambda.Runtime_PROVIDED_AL2023(),
 		Architecture: architecture,
-		MemorySize:   jsii.Number(r.chosen(declared.Memory, name)),
+		MemorySize:   jsii.Number(r.perFunction(declared.Memory, name)),
 		Timeout:      awscdk.Duration_Seconds(jsii.Number(stackspec.Timeout(name).Seconds())),
 		Environment:  &env,
 		Role:         role,
@@ -71,13 +71,13 @@ func (r *relay) newFunction(name string, code artifacts) *function {
 	if code.bundled {
 		props.Handler = str(name)
 	}
-	if n := r.chosen(declared.Reserved, name); n != 0 {
+	if n := r.perFunction(declared.Reserved, name); n != 0 {
 		props.ReservedConcurrentExecutions = jsii.Number(n)
 	}
 	if name == "message" || name == "sweeper" {
-		// Both answer a message of a queue with the next one: a long queue of a phone
-		// is sent in pieces, a timer sets the next. Lambda takes such a chain for a
-		// mistake and stops it after 16 calls, unless loops are allowed.
+		// Both functions queue further messages for themselves: a long mailbox is sent in pieces,
+		// and a timer sets the next one. Unless loops are allowed, Lambda stops such a chain after
+		// 16 invocations.
 		props.RecursiveLoop = awslambda.RecursiveLoop_ALLOW
 	}
 	f := awslambda.NewFunction(r.Stack, str(id), props)
@@ -87,14 +87,14 @@ func (r *relay) newFunction(name string, code artifacts) *function {
 }
 
 // newEvents lets the queues and the schedule call functions.
-func (r *relay) newEvents() {
+func (r *relayStack) newEvents() {
 	r.ingressSource = r.newSource("message", "IngressSource", r.queues.ingress)
 	if r.jobsQueue() {
 		r.newSource("sweeper", "JobsSource", r.queues.jobs)
 	}
 	var targets []awsevents.IRuleTarget
 	for _, name := range stackspec.ScheduleTargets() {
-		// The next round comes by itself: an event that could not be handled is not repeated.
+		// A failed event needs no retry, because the schedule soon sends the next one.
 		targets = append(targets, awseventstargets.NewLambdaFunction(r.functions[name].Function, &awseventstargets.LambdaFunctionProps{
 			RetryAttempts: jsii.Number(0),
 			MaxEventAge:   awscdk.Duration_Minutes(jsii.Number(1)),
@@ -112,15 +112,16 @@ func (r *relay) newEvents() {
 	})
 }
 
-// newSource is the bare event source: the L2 one would widen the role.
-func (r *relay) newSource(name, id string, q awssqs.Queue) awslambda.EventSourceMapping {
+// newSource connects a queue to a function with a plain event source mapping. The CDK's
+// SqsEventSource would add permissions to the role.
+func (r *relayStack) newSource(name, id string, q awssqs.Queue) awslambda.EventSourceMapping {
 	props := &awslambda.EventSourceMappingProps{
 		Target:                  r.functions[name].Function,
 		EventSourceArn:          q.QueueArn(),
 		BatchSize:               jsii.Number(stackspec.BatchSize),
 		ReportBatchItemFailures: jsii.Bool(true),
 	}
-	if n := r.chosen(declared.MaxConcurrency, name); n != 0 {
+	if n := r.perFunction(declared.MaxConcurrency, name); n != 0 {
 		props.MaxConcurrency = jsii.Number(n)
 	}
 	return awslambda.NewEventSourceMapping(r.Stack, str(id), props)

@@ -32,7 +32,7 @@ func TestSettingsForManyHouseholds(t *testing.T) {
 }
 
 func TestThrottleMayExceedTheDefaultQuota(t *testing.T) {
-	told := readKeys(t, map[string]string{"throttle-rate": "250000", "throttle-burst": "125000"}).told("sweeper", samples)
+	told := readKeys(t, map[string]string{"throttle-rate": "250000", "throttle-burst": "125000"}).functionSettings("sweeper", sampleAddresses)
 	if told["throttle-rate"] != "250000" || told["throttle-burst"] != "125000" {
 		t.Errorf("the sweeper is told %v, want a throttle of 250000 and 125000", told)
 	}

@@ -13,21 +13,19 @@ import (
 	declared "blindpost/shared/settings"
 )
 
-// A post is one HTTP endpoint of Agentknock: the route of the HTTP API, and the
-// pattern by which CloudFront knows its path.
-type post struct{ route, pattern string }
+// postEndpoint is one HTTP endpoint of Agentknock: its route in the HTTP API, and its path pattern in CloudFront.
+type postEndpoint struct{ route, pattern string }
 
-func posts() []post {
-	var all []post
+func postEndpoints() []postEndpoint {
+	var all []postEndpoint
 	for _, verb := range []string{"claim", "address", "pairing", "push", "delete", "review"} {
-		all = append(all, post{"/v1/device/{device_id}/" + verb, "/v1/device/*/" + verb})
+		all = append(all, postEndpoint{"/v1/device/{device_id}/" + verb, "/v1/device/*/" + verb})
 	}
-	return append(all, post{"/v1/device/{device_id}/subscription/{action}", "/v1/device/*/subscription/*"})
+	return append(all, postEndpoint{"/v1/device/{device_id}/subscription/{action}", "/v1/device/*/subscription/*"})
 }
 
-// newHTTPAPI makes the API for plain HTTP requests: a device claims its name and sets its
-// push endpoint. It is reached by the paths of CloudFront only, and handled by
-// the function that admits connections.
+// newHTTPAPI creates the API for Agentknock's plain HTTP requests, such as claiming a device id and
+// registering for pushes. Clients reach it through CloudFront, and functions/connect handles it.
 func newHTTPAPI(stack awscdk.Stack) awsapigatewayv2.HttpApi {
 	return awsapigatewayv2.NewHttpApi(stack, str("Http"), &awsapigatewayv2.HttpApiProps{
 		Description:        str("Blindpost, the HTTP endpoints of Agentknock"),
@@ -36,9 +34,9 @@ func newHTTPAPI(stack awscdk.Stack) awsapigatewayv2.HttpApi {
 }
 
 // newHTTP adds the routes and the stage of that API.
-func (r *relay) newHTTP() {
+func (r *relayStack) newHTTP() {
 	integration := r.httpIntegration("PostIntegration")
-	for _, p := range posts() {
+	for _, p := range postEndpoints() {
 		r.http.AddRoutes(&awsapigatewayv2.AddRoutesOptions{
 			Path: str(p.route), Methods: &[]awsapigatewayv2.HttpMethod{awsapigatewayv2.HttpMethod_POST}, Integration: integration,
 		})
@@ -59,7 +57,7 @@ func (r *relay) newHTTP() {
 }
 
 // httpIntegration lets one HTTP API call functions/connect.
-func (r *relay) httpIntegration(id string) awsapigatewayv2.HttpRouteIntegration {
+func (r *relayStack) httpIntegration(id string) awsapigatewayv2.HttpRouteIntegration {
 	return awsapigatewayv2integrations.NewHttpLambdaIntegration(str(id), r.functions["connect"].Function,
 		&awsapigatewayv2integrations.HttpLambdaIntegrationProps{
 			PayloadFormatVersion: awsapigatewayv2.PayloadFormatVersion_VERSION_2_0(),
@@ -68,8 +66,8 @@ func (r *relay) httpIntegration(id string) awsapigatewayv2.HttpRouteIntegration 
 		})
 }
 
-// httpLogFields is one line for each request. The route stands for the path, which
-// names a device.
+// httpLogFields defines the HTTP API's access log. It has the route instead of the path, because
+// the path contains a device id.
 var httpLogFields = map[string]string{
 	"requestId":          "$context.requestId",
 	"route":              "$context.routeKey",
@@ -81,10 +79,10 @@ var httpLogFields = map[string]string{
 	"errorResponseType":  "$context.error.responseType",
 }
 
-func (r *relay) accessLogSettings(id string, fields map[string]string) *awsapigatewayv2.CfnStage_AccessLogSettingsProperty {
+func (r *relayStack) accessLogSettings(id string, fields map[string]string) *awsapigatewayv2.CfnStage_AccessLogSettingsProperty {
 	format, err := json.Marshal(fields)
 	if err != nil {
-		panic(err) // a map of texts has a JSON form
+		panic(err) // a map of strings always marshals
 	}
 	return &awsapigatewayv2.CfnStage_AccessLogSettingsProperty{
 		DestinationArn: str(r.arn("logs", "log-group:"+*r.newLogGroup(r.Stack, id).LogGroupName())),
@@ -93,4 +91,4 @@ func (r *relay) accessLogSettings(id string, fields map[string]string) *awsapiga
 }
 
 // httpHost is the host name of the HTTP API.
-func (r *relay) httpHost() string { return r.executeAPI(*r.http.ApiId()) }
+func (r *relayStack) httpHost() string { return r.executeAPI(*r.http.ApiId()) }

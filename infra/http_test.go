@@ -10,7 +10,7 @@ import (
 
 // The HTTP API has one route for each endpoint, and each goes to functions/connect.
 func TestHTTP(t *testing.T) {
-	tm := synth(t, "edge", fronts["edge"]).template
+	tm := synth(t, "edge", variants["edge"]).template
 	tm.get(t, "Http", "AWS::ApiGatewayV2::Api").want(t, map[string]string{
 		"ProtocolType": "HTTP", "CorsConfiguration": "", "DisableExecuteApiEndpoint": "", "Target": "",
 	})
@@ -34,7 +34,7 @@ func TestHTTP(t *testing.T) {
 }
 
 func TestHTTPStage(t *testing.T) {
-	stage := synth(t, "edge", fronts["edge"]).template.get(t, "HttpStage", "AWS::ApiGatewayV2::Stage")
+	stage := synth(t, "edge", variants["edge"]).template.get(t, "HttpStage", "AWS::ApiGatewayV2::Stage")
 	stage.want(t, map[string]string{
 		"ApiId": "${Http}", "StageName": "$default", "AutoDeploy": "true",
 		"DefaultRouteSettings.ThrottlingRateLimit": "500", "DefaultRouteSettings.ThrottlingBurstLimit": "1000",
@@ -47,12 +47,12 @@ func TestHTTPStage(t *testing.T) {
 		}
 	}
 	if !json.Valid([]byte(format)) || !strings.Contains(format, "$context.routeKey") {
-		t.Errorf("the access log has %s", format)
+		t.Errorf("the access log has %s, want JSON with $context.routeKey", format)
 	}
 	synth(t, "everything", everything).template.get(t, "HttpStage", "AWS::ApiGatewayV2::Stage").want(t, map[string]string{
 		"DefaultRouteSettings.ThrottlingRateLimit": "50", "DefaultRouteSettings.ThrottlingBurstLimit": "60",
 	})
-	synth(t, "no log", fronts["no log"]).template.get(t, "HttpStage", "AWS::ApiGatewayV2::Stage").want(t, map[string]string{"AccessLogSettings": ""})
+	synth(t, "no log", variants["no log"]).template.get(t, "HttpStage", "AWS::ApiGatewayV2::Stage").want(t, map[string]string{"AccessLogSettings": ""})
 	for id, a := range synth(t, "plain", nil).template.ofType("AWS::ApiGatewayV2::Api") {
 		if a.at("ProtocolType") != "WEBSOCKET" && id != "App" {
 			t.Errorf("there is an API %s that no path of Agentknock leads to", id)

@@ -22,16 +22,16 @@ func withoutJobsQueue(resources map[string]any) {
 	})
 }
 
-// Each queue that is polled costs, idle or not.
+// A polled queue costs money even while it is idle.
 func TestPolledQueues(t *testing.T) {
 	for name, want := range map[string]int{"plain": 1, "small": 1, "binary": 1, "restored": 2, "watched": 2, "direct": 2} {
-		if n := len(synth(t, name, fronts[name]).template.ofType("AWS::Lambda::EventSourceMapping")); n != want {
+		if n := len(synth(t, name, variants[name]).template.ofType("AWS::Lambda::EventSourceMapping")); n != want {
 			t.Errorf("%s: %d queues are polled, want %d", name, n, want)
 		}
 	}
 }
 
-func TestJobsAmongFrames(t *testing.T) { judge(t, jobsAmongFrames) }
+func TestJobsAmongFrames(t *testing.T) { checkAllVariants(t, jobsAmongFrames) }
 
 // ofTheBrake are the variables that the sweeper reads on the schedule, and for no job.
 var ofTheBrake = []string{"BLINDPOST_BRAKE", "BLINDPOST_API_ID", "BLINDPOST_APP_API_ID", "BLINDPOST_HTTP_API_ID"}
@@ -58,7 +58,7 @@ func jobsAmongFrames(t testing.TB, name string, tm *template) int {
 		t.Errorf("%s: Lambda deletes a job that waits", name)
 	}
 	if q := tm.resources["Ingress"]; q.at("RedrivePolicy.maxReceiveCount") != "100" || q.at("MessageRetentionPeriod") != "345600" {
-		t.Errorf("%s: a job has not the deliveries and the days of a queue of its own", name)
+		t.Errorf("%s: the ingress queue must allow 100 receives and four days, like a separate jobs queue", name)
 	}
 	return 1
 }

@@ -24,29 +24,30 @@ import (
 
 const (
 	binaryNetwork = "10.91.0.0/24"
-	// binaryGroup is the name of the group in the template; its machine sends it there.
+	// binaryGroup is the logical id of the Auto Scaling group. The instance names it when it
+	// signals CloudFormation.
 	binaryGroup = "BinaryGroup"
-	// binarySystem is the newest Amazon Linux 2023 for arm64 when a machine is made. It has
-	// the AWS CLI, Python and curl, so a machine of 512 MB has to install nothing.
-	binarySystem = "resolve:ssm:/aws/service/ami-amazon-linux-latest/al2023-ami-kernel-default-arm64"
-	// binaryDisk is the least that this image takes, in GB.
+	// binaryImage resolves at launch to the newest Amazon Linux 2023 for arm64. It includes the
+	// AWS CLI, Python and curl, so an instance with 512 MB need not install anything.
+	binaryImage = "resolve:ssm:/aws/service/ami-amazon-linux-latest/al2023-ami-kernel-default-arm64"
+	// binaryDisk is the smallest disk that this image allows, in GB.
 	binaryDisk = 8
-	// binaryLife is after how many days a machine is replaced by one with a newer system.
-	binaryLife = 30
+	// binaryLifetimeDays is the age at which an instance is replaced, to pick up a newer image.
+	binaryLifetimeDays = 30
 )
 
-// newBinaryFront makes one small machine with `blindpost serve --lambda`: a WebSocket front
-// that carries what API Gateway refuses, with the same functions behind it.
+// newBinaryFront creates one small EC2 instance that runs `blindpost serve --lambda`. It accepts
+// the WebSocket frames that API Gateway refuses, and passes them to the same functions.
+// packaging/front has the files that run on it.
 //
-// It is one machine, never two: a connection lives in it, and the functions reach it by
-// one name. The name leads to an address that the stack keeps, and each machine takes that
-// address when it starts. A machine that does not work ends itself, and its group makes
-// another. (packaging/front has what runs on it.) Certificates wait in a bucket, because Let's
-// Encrypt gives five a week for a name.
-func (r *relay) newBinaryFront(program string) {
+// There is never a second instance, because the instance holds the connections and the functions
+// reach it by one host name. That name points to an Elastic IP, which each new instance takes over.
+// An unhealthy instance shuts down, and its Auto Scaling group replaces it. Certificates are kept
+// in a bucket, because Let's Encrypt issues only five a week for a name.
+func (r *relayStack) newBinaryFront(program string) {
 	vpc := awsec2.NewVpc(r.Stack, str("BinaryNetwork"), &awsec2.VpcProps{
 		IpAddresses: awsec2.IpAddresses_Cidr(str(binaryNetwork)),
-		MaxAzs:      jsii.Number(2), // it goes to the other when one is down
+		MaxAzs:      jsii.Number(2), // the group uses the other zone if one is down
 		// The machine reaches AWS by its public address: a NAT gateway would cost more than
 		// the front itself.
 		NatGateways: jsii.Number(0),
@@ -64,7 +65,7 @@ func (r *relay) newBinaryFront(program string) {
 		RemovalPolicy:     awscdk.RemovalPolicy_RETAIN_ON_UPDATE_OR_DELETE,
 	})
 	address := awsec2.NewCfnEIP(r.Stack, str("BinaryAddress"), &awsec2.CfnEIPProps{Domain: str("vpc")})
-	address.Node().AddDependency(vpc) // its way to the internet
+	address.Node().AddDependency(vpc) // it needs the internet gateway
 
 	role := awsiam.NewRole(r.Stack, str("BinaryRole"), &awsiam.RoleProps{
 		Description: str("Blindpost: the binary front"),
@@ -72,16 +73,16 @@ func (r *relay) newBinaryFront(program string) {
 		InlinePolicies: &map[string]awsiam.PolicyDocument{"permissions": document(
 			r.binaryPermissions(asset, *certificates.BucketArn(), *log.LogGroupArn(), *address.AttrAllocationId()))},
 	})
-	machine := machineTold{
+	machine := machineVariables{
 		"STACK": *r.StackName(), "GROUP": binaryGroup, "ADDRESS": *address.AttrAllocationId(), "PROGRAM": *asset.S3ObjectUrl(),
 		"CERTIFICATES": *certificates.BucketName(), "LOG_GROUP": *log.LogGroupName(), "AWS_DEFAULT_REGION": *r.Region(),
 	}
-	template := r.newMachine(vpc, role, userData(program, machine, r.binaryTold()))
+	template := r.newMachine(vpc, role, userData(program, machine, r.binarySettings()))
 	r.newMachineGroup(vpc, template)
 	r.newBinaryName(*address.Ref())
 }
 
-func (r *relay) newMachine(vpc awsec2.Vpc, role awsiam.Role, userData string) awsec2.CfnLaunchTemplate {
+func (r *relayStack) newMachine(vpc awsec2.Vpc, role awsiam.Role, userData string) awsec2.CfnLaunchTemplate {
 	group := awsec2.NewSecurityGroup(r.Stack, str("BinaryMachineGroup"), &awsec2.SecurityGroupProps{
 		Vpc: vpc, Description: str("Blindpost: the binary front"), AllowAllOutbound: jsii.Bool(false),
 	})
@@ -92,7 +93,7 @@ func (r *relay) newMachine(vpc awsec2.Vpc, role awsiam.Role, userData string) aw
 	profile := awsiam.NewCfnInstanceProfile(r.Stack, str("BinaryProfile"), &awsiam.CfnInstanceProfileProps{Roles: &[]any{role.RoleName()}})
 	return awsec2.NewCfnLaunchTemplate(r.Stack, str("BinaryMachine"), &awsec2.CfnLaunchTemplateProps{
 		LaunchTemplateData: &awsec2.CfnLaunchTemplate_LaunchTemplateDataProperty{
-			ImageId:      str(binarySystem),
+			ImageId:      str(binaryImage),
 			InstanceType: str(declared.BinaryMachine.Of(r.Values)),
 			// In standard mode a T4g instance starts without CPU credits, and would boot at its baseline.
 			CreditSpecification: &awsec2.CfnLaunchTemplate_CreditSpecificationProperty{CpuCredits: str("unlimited")},
@@ -101,7 +102,7 @@ func (r *relay) newMachine(vpc awsec2.Vpc, role awsiam.Role, userData string) aw
 				HttpTokens: str("required"), HttpPutResponseHopLimit: jsii.Number(1),
 			},
 			Monitoring: &awsec2.CfnLaunchTemplate_MonitoringProperty{Enabled: jsii.Bool(false)},
-			// It has an address of its own only until it takes that of the stack.
+			// The instance uses this public address only until it takes the Elastic IP.
 			NetworkInterfaces: &[]*awsec2.CfnLaunchTemplate_NetworkInterfaceProperty{{
 				DeviceIndex: jsii.Number(0), AssociatePublicIpAddress: jsii.Bool(true), DeleteOnTermination: jsii.Bool(true),
 				Groups: &[]*string{group.SecurityGroupId()},
@@ -117,10 +118,10 @@ func (r *relay) newMachine(vpc awsec2.Vpc, role awsiam.Role, userData string) aw
 	})
 }
 
-// newMachineGroup makes the group of one. A deployment ends the old machine before the new one
-// starts, and waits until that one says that its front answers.
-func (r *relay) newMachineGroup(vpc awsec2.Vpc, template awsec2.CfnLaunchTemplate) {
-	const patience = "PT10M"
+// newMachineGroup creates an Auto Scaling group of one instance. A deployment terminates the old
+// instance first, and then waits for the new one to signal that its front is up.
+func (r *relayStack) newMachineGroup(vpc awsec2.Vpc, template awsec2.CfnLaunchTemplate) {
+	const signalTimeout = "PT10M"
 	var subnets []any
 	for _, id := range *vpc.SelectSubnets(nil).SubnetIds {
 		subnets = append(subnets, *id)
@@ -131,7 +132,7 @@ func (r *relay) newMachineGroup(vpc awsec2.Vpc, template awsec2.CfnLaunchTemplat
 		LaunchTemplate: &awsautoscaling.CfnAutoScalingGroup_LaunchTemplateSpecificationProperty{
 			LaunchTemplateId: template.Ref(), Version: template.AttrLatestVersionNumber(),
 		},
-		MaxInstanceLifetime: jsii.Number(binaryLife * 86_400),
+		MaxInstanceLifetime: jsii.Number(binaryLifetimeDays * 86_400),
 		MetricsCollection: &[]*awsautoscaling.CfnAutoScalingGroup_MetricsCollectionProperty{{
 			Granularity: str("1Minute"), Metrics: jsii.Strings("GroupInServiceInstances"),
 		}},
@@ -139,18 +140,18 @@ func (r *relay) newMachineGroup(vpc awsec2.Vpc, template awsec2.CfnLaunchTemplat
 			Key: str("Name"), Value: r.StackName(), PropagateAtLaunch: jsii.Bool(true),
 		}},
 	})
-	group.CfnOptions().SetCreationPolicy(&awscdk.CfnCreationPolicy{ResourceSignal: &awscdk.CfnResourceSignal{Count: jsii.Number(1), Timeout: str(patience)}})
+	group.CfnOptions().SetCreationPolicy(&awscdk.CfnCreationPolicy{ResourceSignal: &awscdk.CfnResourceSignal{Count: jsii.Number(1), Timeout: str(signalTimeout)}})
 	group.CfnOptions().SetUpdatePolicy(&awscdk.CfnUpdatePolicy{AutoScalingRollingUpdate: &awscdk.CfnAutoScalingRollingUpdate{
 		MaxBatchSize: jsii.Number(1), MinInstancesInService: jsii.Number(0),
-		PauseTime: str(patience), WaitOnResourceSignals: jsii.Bool(true),
+		PauseTime: str(signalTimeout), WaitOnResourceSignals: jsii.Bool(true),
 		SuspendProcesses: jsii.Strings("HealthCheck", "ReplaceUnhealthy", "AZRebalance", "AlarmNotification", "ScheduledActions", "InstanceRefresh"),
 	}})
 	group.Node().AddDependency(vpc)
 	r.binary = group
 }
 
-// newBinaryName lets the name lead to the address, which stays when the machine goes.
-func (r *relay) newBinaryName(address string) {
+// newBinaryName points the front's domain at the Elastic IP, which outlives each instance.
+func (r *relayStack) newBinaryName(address string) {
 	if r.zone != nil {
 		awsroute53.NewARecord(r.Stack, str("BinaryRecord"), &awsroute53.ARecordProps{
 			Zone: r.zone, RecordName: str(declared.BinaryDomain.Of(r.Values)), Target: awsroute53.RecordTarget_FromIpAddresses(&address),
@@ -160,12 +161,12 @@ func (r *relay) newBinaryName(address string) {
 	r.output("BinaryTarget", "the address that an A record of the binary domain has to name", address)
 }
 
-// machineTold are the variables of packaging/front/boot and of the units beside it.
-type machineTold map[string]string
+// machineVariables are the variables of packaging/front/boot and of the units beside it.
+type machineVariables map[string]string
 
-// userData is what a machine runs when it starts for the first time: it writes down what it is
-// told, and boots.
-func userData(program string, machine machineTold, front map[string]string) string {
+// userData returns the script of an instance's first boot. It writes two environment files, and
+// then runs packaging/front/boot.
+func userData(program string, machine machineVariables, front map[string]string) string {
 	boot, err := os.ReadFile(filepath.Join(program, "boot"))
 	if err != nil {
 		panic(err) // build has put it there
@@ -189,7 +190,7 @@ func userData(program string, machine machineTold, front map[string]string) stri
 	return b.String()
 }
 
-func (r *relay) suppressBinaryFindings() {
+func (r *relayStack) suppressBinaryFindings() {
 	child := func(id string) constructs.IConstruct { return r.Node().FindChild(&id) }
 	suppress(child("BinaryNetwork"), "AwsSolutions-VPC7", "A flow log holds the addresses of all clients. There is one machine in this network, and it has a log.")
 	suppress(child("BinaryMachineGroup"), "AwsSolutions-EC23", "Clients come from anywhere. So do functions, which belong to no network and show a secret.")

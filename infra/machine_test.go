@@ -15,10 +15,10 @@ import (
 	"time"
 )
 
-// onMachine is what runs on the machine of the binary front.
+// onMachine is the folder with the files that run on the binary front's instance.
 const onMachine = "../packaging/front"
 
-// machineEnv reads what the user data tells the machine, or its front.
+// machineEnv parses one of the environment files that the user data writes.
 func machineEnv(tm *template, file string) map[string]string {
 	text := tm.resources["BinaryMachine"].at("LaunchTemplateData.UserData")
 	_, text, _ = strings.Cut(text, "/etc/blindpost/"+file+"\" <<'END'\n")
@@ -31,17 +31,18 @@ func machineEnv(tm *template, file string) map[string]string {
 	return env
 }
 
-func TestMachineBoots(t *testing.T) { judge(t, machineBoots) }
+func TestMachineBoots(t *testing.T) { checkAllVariants(t, machineBoots) }
 
-// variable is how scripts, units and Python name what the machine is told.
+// variable matches the use of an environment variable in a script, a unit or Python.
 var variable = regexp.MustCompile(`\$\{?([A-Z][A-Z_]+)|environ\["([A-Z_]+)"\]`)
 
-// machineBoots: what EC2 takes as user data and runs, on a machine of the right kind.
+// machineBoots checks that EC2 accepts and can run the user data, and that the instance type fits
+// the program.
 func machineBoots(t testing.TB, name string, tm *template) (looked int) {
 	for id, m := range tm.ofType("AWS::EC2::LaunchTemplate") {
 		looked++
 		data := m.at("LaunchTemplateData.UserData")
-		if n := len(reference20.ReplaceAllString(data, strings.Repeat("x", 60))); n > 16<<10 {
+		if n := len(anyReference.ReplaceAllString(data, strings.Repeat("x", 60))); n > 16<<10 {
 			t.Errorf("%s: %s: its user data has %d bytes, and EC2 takes 16 KB", name, id, n)
 		}
 		if !strings.HasPrefix(data, "#!/bin/bash\n") {
@@ -52,7 +53,7 @@ func machineBoots(t testing.TB, name string, tm *template) (looked int) {
 		if out, err := script.CombinedOutput(); err != nil {
 			t.Errorf("%s: %s: its user data is no script: %v: %s", name, id, err, out)
 		}
-		// A g behind the number of a family is a processor of Arm, for which the program is built.
+		// A "g" after the generation's number means Arm, for which the program is built.
 		if kind := m.at("LaunchTemplateData.InstanceType"); !regexp.MustCompile(`^[a-z]+\d+g[a-z]*\.`).MatchString(kind) || !strings.HasSuffix(m.at("LaunchTemplateData.ImageId"), "-arm64") {
 			t.Errorf("%s: %s: %s with %s is no machine for arm64", name, id, kind, m.at("LaunchTemplateData.ImageId"))
 		}
@@ -75,7 +76,9 @@ func machineBoots(t testing.TB, name string, tm *template) (looked int) {
 				t.Errorf("%s: %s is %q, which a shell does not take as it is", name, line, value)
 			}
 		}
-		told["MACHINE"], told["ROOT"], told["MAINPID"] = "by boot", "of tests", "of systemd"
+		told["MACHINE"] = "by boot"
+		told["ROOT"] = "of tests"
+		told["MAINPID"] = "of systemd"
 		for file, text := range machineFiles(t) {
 			for _, v := range variable.FindAllStringSubmatch(text, -1) {
 				if word := v[1] + v[2]; told[word] == "" {
@@ -87,7 +90,7 @@ func machineBoots(t testing.TB, name string, tm *template) (looked int) {
 	return looked
 }
 
-func TestMachineHasCredits(t *testing.T) { judge(t, machineHasCredits) }
+func TestMachineHasCredits(t *testing.T) { checkAllVariants(t, machineHasCredits) }
 
 // machineHasCredits: a T4g instance gets no launch credits in standard mode, so a nano would boot
 // on 5 % of its processors. The mode is named, because an account can change the default.
@@ -118,10 +121,10 @@ func machineFiles(t testing.TB) map[string]string {
 	return all
 }
 
-func TestOneMachine(t *testing.T) { judge(t, oneMachine) }
+func TestOneMachine(t *testing.T) { checkAllVariants(t, oneMachine) }
 
-// oneMachine: never two, since the functions reach it by one name; and what CloudFormation and
-// the group ask of each other.
+// oneMachine checks that the group never has two instances, because the functions reach the front
+// by one name. It also checks the signals between the group and CloudFormation.
 func oneMachine(t testing.TB, name string, tm *template) (looked int) {
 	for id, g := range tm.ofType("AWS::AutoScaling::AutoScalingGroup") {
 		looked++
@@ -142,12 +145,12 @@ func oneMachine(t testing.TB, name string, tm *template) (looked int) {
 			}
 		}
 		created := resource{Properties: g.CreationPolicy}
-		for what, patience := range map[string]string{
+		for what, timeout := range map[string]string{
 			"an update": update.at("AutoScalingRollingUpdate.PauseTime"), "the creation": created.at("ResourceSignal.Timeout"),
 		} {
-			d, err := time.ParseDuration(strings.ToLower(strings.TrimPrefix(patience, "PT")))
+			d, err := time.ParseDuration(strings.ToLower(strings.TrimPrefix(timeout, "PT")))
 			if err != nil || d < 5*time.Minute || d > time.Hour {
-				t.Errorf("%s: %s: %s waits for %q, want five minutes to an hour", name, id, what, patience)
+				t.Errorf("%s: %s: %s waits for %q, want five minutes to an hour", name, id, what, timeout)
 			}
 		}
 		if update.at("AutoScalingRollingUpdate.WaitOnResourceSignals") != "true" || created.at("ResourceSignal.Count") != "1" {
@@ -156,8 +159,8 @@ func oneMachine(t testing.TB, name string, tm *template) (looked int) {
 		if to := machineEnv(tm, "machine.env")["GROUP"]; to != longID(t, tm, id) {
 			t.Errorf("%s: the machine says to %q that it is there, and %s waits", name, to, longID(t, tm, id))
 		}
-		// Without its way to the internet a machine can say nothing, and an address cannot be made.
-		before := needs(t, tm)
+		// Both the instance's signal and the Elastic IP need the route to the internet.
+		before := dependencies(t, tm)
 		for kind, waits := range map[string][]string{
 			"AWS::EC2::VPCGatewayAttachment": {id, "BinaryAddress"}, "AWS::EC2::Route": {id}, "AWS::EC2::SubnetRouteTableAssociation": {id},
 		} {
@@ -173,7 +176,7 @@ func oneMachine(t testing.TB, name string, tm *template) (looked int) {
 	return looked
 }
 
-// machineCalls are the commands of the AWS CLI on the machine, as what IAM asks for.
+// machineCalls maps each AWS CLI command of the instance to the IAM actions and resources that it needs.
 func machineCalls(tm *template) map[string][][2]string {
 	told := machineEnv(tm, "machine.env")
 	bucket := "${BinaryCertificates.Arn}"
@@ -187,17 +190,18 @@ func machineCalls(tm *template) map[string][][2]string {
 	}
 }
 
-func TestMachineMayCallWhatItCalls(t *testing.T) { judge(t, machineMayCallWhatItCalls) }
+func TestMachineMayCallWhatItCalls(t *testing.T) { checkAllVariants(t, machineMayCallWhatItCalls) }
 
 var cli = regexp.MustCompile(`\baws ([a-z0-9]+ [a-z-]+)`)
 
-// machineMayCallWhatItCalls: each command of the AWS CLI in the files of the machine, by its
-// role and the policy of the bucket.
+// machineMayCallWhatItCalls checks that the role and the bucket policy allow every AWS CLI command
+// in the instance's files.
 func machineMayCallWhatItCalls(t testing.TB, name string, tm *template) (looked int) {
 	if len(tm.ofType("AWS::EC2::LaunchTemplate")) == 0 {
 		return 0
 	}
-	role, calls := tm.get(t, "BinaryRole", "AWS::IAM::Role"), machineCalls(tm)
+	role := tm.get(t, "BinaryRole", "AWS::IAM::Role")
+	calls := machineCalls(tm)
 	made := map[string]bool{}
 	for _, text := range machineFiles(t) {
 		for _, m := range cli.FindAllStringSubmatch(strings.ReplaceAll(text, `", "`, " "), -1) {
@@ -215,10 +219,10 @@ func machineMayCallWhatItCalls(t testing.TB, name string, tm *template) (looked 
 				t.Errorf("%s: the machine may not %s at %s, which aws %s does", name, call[0], call[1], command)
 			}
 			if strings.HasPrefix(call[1], "${BinaryCertificates") {
-				if asked(t, statements, caller{account: account}, call[0], call[1]).denied {
+				if evaluatePolicy(t, statements, caller{account: account}, call[0], call[1]).denied {
 					t.Errorf("%s: the bucket refuses its machine %s", name, call[0])
 				}
-				if !asked(t, statements, caller{account: account, plain: true}, call[0], call[1]).denied {
+				if !evaluatePolicy(t, statements, caller{account: account, plain: true}, call[0], call[1]).denied {
 					t.Errorf("%s: the bucket takes %s without TLS", name, call[0])
 				}
 			}

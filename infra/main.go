@@ -36,7 +36,7 @@ func run() error {
 	if err != nil {
 		return err
 	}
-	// Not as annotations: `cdk synth --strict` fails on those.
+	// Warnings are printed, because `cdk synth --strict` would fail on annotations.
 	for _, warning := range settings.warnings {
 		fmt.Fprintln(os.Stderr, "blindpost: warning:", warning)
 	}

@@ -157,15 +157,15 @@ type synthesis struct {
 	findings []string
 }
 
-var made = map[string]*synthesis{}
+var synthCache = map[string]*synthesis{}
 
 func synth(t *testing.T, name string, context map[string]any) *synthesis {
 	t.Helper()
-	if s, ok := made[name]; ok {
+	if s, ok := synthCache[name]; ok {
 		return s
 	}
-	made[name] = synthIn(t, nil, context)
-	return made[name]
+	synthCache[name] = synthIn(t, nil, context)
+	return synthCache[name]
 }
 
 // synthIn makes a stack for one account and region, or for any if env is nil.

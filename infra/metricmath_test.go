@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// The type of a value in metric math: a number, a series of values over time, an array of
-// such series, a text.
+// mathType is the type of a value in CloudWatch metric math. This file type-checks the expressions
+// of the alarms and the dashboard.
 type mathType string
 
 const (
@@ -23,8 +23,8 @@ const (
 	word   mathType = "a word" // AVG, DESC, REPEAT and the like as arguments
 )
 
-// mathFunctions says what each function makes of what, as CloudWatch documents it; call
-// handles IF and other special cases. Functions that the stack does not use are left out.
+// mathFunctions lists the signatures that CloudWatch documents for each function; call handles IF
+// and other special cases. Functions that the stack does not use are left out.
 var mathFunctions = map[string][]struct {
 	takes []mathType
 	makes mathType
@@ -68,7 +68,8 @@ func mathOf(expression string, ids func(string) (mathType, error)) (t mathType, 
 	p := &mathParser{rest: expression, ids: ids}
 	defer func() {
 		if v := recover(); v != nil {
-			t, err = "", fmt.Errorf("%s: %v", expression, v)
+			t = ""
+			err = fmt.Errorf("%s: %v", expression, v)
 		}
 	}()
 	p.next()
@@ -80,7 +81,8 @@ func mathOf(expression string, ids func(string) (mathType, error)) (t mathType, 
 }
 
 func (p *mathParser) next() {
-	if p.rest = strings.TrimSpace(p.rest); p.rest == "" {
+	p.rest = strings.TrimSpace(p.rest)
+	if p.rest == "" {
 		p.token = ""
 		return
 	}
@@ -88,7 +90,8 @@ func (p *mathParser) next() {
 	if m == nil {
 		panic("cannot be read: " + p.rest)
 	}
-	p.token, p.rest = strings.TrimSpace(p.rest[:m[1]]), p.rest[m[1]:]
+	p.token = strings.TrimSpace(p.rest[:m[1]])
+	p.rest = p.rest[m[1]:]
 }
 
 func (p *mathParser) expect(token string) {
@@ -98,7 +101,7 @@ func (p *mathParser) expect(token string) {
 	p.next()
 }
 
-// operators by how tightly they bind.
+// operators are grouped by increasing precedence.
 var operators = [][]string{{"||", "OR"}, {"&&", "AND"}, {"==", "!=", "<", ">", "<=", ">="}, {"+", "-"}, {"*", "/"}, {"^"}}
 
 func (p *mathParser) binary(level int) mathType {
@@ -119,7 +122,7 @@ func (p *mathParser) binary(level int) mathType {
 func combine(operator string, logic bool, a, b mathType) mathType {
 	rank := []mathType{scalar, series, array}
 	i, j := slices.Index(rank, a), slices.Index(rank, b)
-	if i < 0 || j < 0 || i == 2 && j == 2 || logic && max(i, j) == 2 {
+	if i < 0 || j < 0 || (i == 2 && j == 2) || (logic && max(i, j) == 2) {
 		panic(fmt.Sprintf("%s between %s and %s", operator, a, b))
 	}
 	return rank[max(i, j)]
@@ -196,15 +199,16 @@ type mathItem struct{ id, expression string }
 
 var mathID = regexp.MustCompile(`^[a-z][a-zA-Z0-9_]*$`)
 
-// checkMath finds what is wrong with all that is calculated together.
+// checkMath returns the errors in a set of metrics and expressions that may refer to each other.
 func checkMath(items []mathItem) map[string]error {
-	byID, wrong := map[string]mathItem{}, map[string]error{}
+	byID := map[string]mathItem{}
+	wrong := map[string]error{}
 	for _, it := range items {
 		if it.id == "" {
 			continue
 		}
 		if _, twice := byID[it.id]; twice || !mathID.MatchString(it.id) {
-			wrong[it.id] = fmt.Errorf("the id %q is there twice, or is none", it.id)
+			wrong[it.id] = fmt.Errorf("the id %q is repeated or invalid", it.id)
 		}
 		byID[it.id] = it
 	}
@@ -236,7 +240,8 @@ func checkMath(items []mathItem) map[string]error {
 	return wrong
 }
 
-// alarmItems are those of an alarm: exactly one of them is what the alarm looks at.
+// alarmItems returns an alarm's metrics and expressions, and checks that the alarm watches exactly
+// one of them.
 func alarmItems(t testing.TB, id string, alarm resource) []mathItem {
 	t.Helper()
 	var items []mathItem
@@ -256,7 +261,7 @@ func alarmItems(t testing.TB, id string, alarm resource) []mathItem {
 				t.Errorf("%s looks at %s (%v), and not at one series", id, et, err)
 			}
 		}
-		// They act differently in an alarm, which asks for more values than it looks at.
+		// Aggregates behave differently in an alarm, which fetches more data points than it evaluates.
 		if aggregateOfOne.MatchString(it.at("Expression")) {
 			t.Errorf("%s: %s is not for alarms", id, it.at("Expression"))
 		}
@@ -269,7 +274,7 @@ func alarmItems(t testing.TB, id string, alarm resource) []mathItem {
 
 var aggregateOfOne = regexp.MustCompile(`\b(AVG|MAX|MIN|STDDEV|SUM|DATAPOINT_COUNT|RUNNING_SUM|REMOVE_EMPTY)\((\w+)\)`)
 
-// graphs are what the widgets of a dashboard calculate, each for itself.
+// graphs returns the metrics and expressions of each widget of a dashboard.
 func graphs(t testing.TB, dashboard resource) [][]mathItem {
 	t.Helper()
 	var body struct {
@@ -296,7 +301,7 @@ func graphs(t testing.TB, dashboard resource) [][]mathItem {
 	return all
 }
 
-func TestMetricMath(t *testing.T) { judge(t, metricMath) }
+func TestMetricMath(t *testing.T) { checkAllVariants(t, metricMath) }
 
 func metricMath(t testing.TB, name string, tm *template) (expressions int) {
 	sets := map[string][]mathItem{}
@@ -328,7 +333,7 @@ func TestMathThatCloudWatchRefuses(t *testing.T) {
 		"IF(a >= 30 AND (b < 2 || a != b), 1, 0)", "SUM(100/[a, b])", "a / PERIOD(a)", "TIME_SERIES(MAX(a))", "IF(a, b)", "MAX(both)",
 	} {
 		if wrong := checkMath(append(metrics, mathItem{"e", good})); len(wrong) != 0 {
-			t.Errorf("%s: %v", good, wrong)
+			t.Errorf("checkMath(%s) = %v, want no error", good, wrong)
 		}
 	}
 	for _, bad := range []string{
@@ -336,7 +341,7 @@ func TestMathThatCloudWatchRefuses(t *testing.T) {
 		"IF(a > b)", "IF(both, 1, 0)", "FILL(a)", "FILL(0, a)", "a +", "(a", "a b", "[a, b", "SUM(a, b)", "a $ b", `"a"`, "PERIOD([a, b])",
 	} {
 		if wrong := checkMath(append(metrics, mathItem{"e", bad})); len(wrong) == 0 {
-			t.Errorf("%s was taken", bad)
+			t.Errorf("checkMath accepted %s, want an error", bad)
 		}
 	}
 	for name, items := range map[string][]mathItem{
@@ -346,7 +351,7 @@ func TestMathThatCloudWatchRefuses(t *testing.T) {
 		"far away": {{"a", ""}, {"x", "MAX([y, 0])"}, {"y", "a"}},
 	} {
 		if len(checkMath(items)) == 0 {
-			t.Errorf("%s was taken", name)
+			t.Errorf("checkMath accepted the case %q, want an error", name)
 		}
 	}
 }

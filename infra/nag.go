@@ -12,7 +12,7 @@ import (
 
 // suppressFindings suppresses the findings of cdk-nag that are intended, each with its
 // reason. Wildcards are suppressed one form at a time, so that a new one is still found.
-func (r *relay) suppressFindings() {
+func (r *relayStack) suppressFindings() {
 	s := r.settings
 	for _, route := range []string{"$connect", "$default", "$disconnect"} {
 		suppress(r.api.Node().FindChild(str(route+"-Route")), "AwsSolutions-APIG4",
@@ -52,7 +52,7 @@ func (r *relay) suppressFindings() {
 	}
 }
 
-func (r *relay) suppressEdgeFindings() {
+func (r *relayStack) suppressEdgeFindings() {
 	suppress(r.http, "AwsSolutions-APIG4",
 		"A device shows its token to functions/connect, which knows a hash of it. Only a claim comes without: it is what fixes the token.")
 	suppress(r.origin, "AwsSolutions-SMG4",

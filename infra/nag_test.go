@@ -11,8 +11,8 @@ import (
 	"github.com/aws/jsii-runtime-go"
 )
 
-// fronts are the ways to reach the relay, each with something that can be found.
-var fronts = map[string]map[string]any{
+// variants are the CDK contexts of the stacks that the tests synthesize, by name.
+var variants = map[string]map[string]any{
 	"plain":      nil,
 	"watched":    {"blindpost:alarms": "few", "blindpost:dashboard": true},
 	"everything": everything,
@@ -36,7 +36,7 @@ var fronts = map[string]map[string]any{
 }
 
 func TestNagFindsNothing(t *testing.T) {
-	for name, context := range fronts {
+	for name, context := range variants {
 		for _, f := range synth(t, name, context).findings {
 			t.Errorf("%s: %s", name, f)
 		}
@@ -46,7 +46,7 @@ func TestNagFindsNothing(t *testing.T) {
 func TestNagFindsNothingWithAnExplicitEnvironment(t *testing.T) {
 	env := &awscdk.Environment{Account: jsii.String("123456789012"), Region: jsii.String("eu-central-1")}
 	for _, name := range []string{"plain", "everything"} {
-		s := synthIn(t, env, fronts[name])
+		s := synthIn(t, env, variants[name])
 		if want := ":execute-api:eu-central-1:123456789012:"; !strings.Contains(s.template.text, want) {
 			t.Errorf("%s: the template lacks %q", name, want)
 		}
@@ -56,7 +56,7 @@ func TestNagFindsNothingWithAnExplicitEnvironment(t *testing.T) {
 	}
 }
 
-// The tests above prove something only if something would be found.
+// This shows that cdk-nag is active, so that the tests above can fail.
 func TestNagFinds(t *testing.T) {
 	app := awscdk.NewApp(&awscdk.AppProps{Outdir: jsii.String(t.TempDir())})
 	stack := awscdk.NewStack(app, jsii.String("S"), nil)
@@ -68,7 +68,7 @@ func TestNagFinds(t *testing.T) {
 }
 
 func TestEachSuppressionHasItsReason(t *testing.T) {
-	for name, context := range fronts {
+	for name, context := range variants {
 		tm := synth(t, name, context).template
 		if strings.Count(tm.text, `"rules_to_suppress"`) == 0 {
 			t.Errorf("%s: no suppression was found", name)

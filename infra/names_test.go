@@ -85,13 +85,13 @@ var textFormats = map[string]textFormat{
 // namesText matches the paths of the properties that are names or descriptions.
 var namesText = regexp.MustCompile(`(Name|Description|Comment|Label|Sid|\.Id|Tags\.Key|Tags\.Value)$`)
 
-func TestCharacterSets(t *testing.T) { judge(t, characterSets) }
+func TestCharacterSets(t *testing.T) { checkAllVariants(t, characterSets) }
 
 // characterSets: each name, description and tag has only characters that its service accepts, and
 // is not too long. One without an entry in textFormats is an error, so that a new one is looked up.
 func characterSets(t testing.TB, name string, tm *template) (looked int) {
 	check := func(id, kind, path, text string) {
-		if whole.MatchString(text) {
+		if onlyReference.MatchString(text) {
 			return // a name that AWS has chosen
 		}
 		looked++
@@ -106,7 +106,7 @@ func characterSets(t testing.TB, name string, tm *template) (looked int) {
 			return
 		}
 		// No region, account or generated id is longer.
-		resolved := reference20.ReplaceAllString(text, strings.Repeat("x", 20))
+		resolved := anyReference.ReplaceAllString(text, strings.Repeat("x", 20))
 		if !f.pattern.MatchString(resolved) {
 			t.Errorf("%s: %s: %s is %q, which has a character outside %s", name, id, path, text, f.pattern)
 		}

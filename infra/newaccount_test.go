@@ -6,11 +6,11 @@ import "testing"
 
 // Some new accounts refuse a function with more than 512 MB. The functions that the CDK adds count too.
 func TestFunctionsFitANewAccount(t *testing.T) {
-	judge(t, func(t testing.TB, name string, tm *template) int {
+	checkAllVariants(t, func(t testing.TB, name string, tm *template) int {
 		functions := tm.ofType("AWS::Lambda::Function")
 		for id, f := range functions {
 			if memory, _ := f.value("MemorySize").(float64); memory < 128 || memory > 512 {
-				t.Errorf("%s: %s has %v MB", name, id, f.value("MemorySize"))
+				t.Errorf("%s: %s has %v MB, want 128 to 512", name, id, f.value("MemorySize"))
 			}
 		}
 		return len(functions)
@@ -19,7 +19,7 @@ func TestFunctionsFitANewAccount(t *testing.T) {
 
 func TestLoggingRoleGetsTimeBeforeTheStage(t *testing.T) {
 	tm := synth(t, "plain", nil).template
-	before := needs(t, tm)
+	before := dependencies(t, tm)
 	for _, name := range []string{"IngressSource", "Schedule"} {
 		slow := longID(t, tm, name)
 		if !before[slow][longID(t, tm, "ApiAccount")] || !before[longID(t, tm, "Stage")][slow] {

@@ -131,9 +131,9 @@ func TestPersonalStack(t *testing.T) {
 		t.Errorf("the template records %+v, want the settings %v", record, want)
 	}
 	if record.Version != sampleVersion {
-		t.Errorf("the template records the version %q", record.Version)
+		t.Errorf("the template records the version %q, want %q", record.Version, sampleVersion)
 	}
-	if before := needs(t, tm)[longID(t, tm, "ApiAccount")]; !before[longID(t, tm, "Api")] {
+	if before := dependencies(t, tm)[longID(t, tm, "ApiAccount")]; !before[longID(t, tm, "Api")] {
 		t.Error("the logging role may be set before the account has an API")
 	}
 }
@@ -155,11 +155,11 @@ func TestDowngradeIsRefused(t *testing.T) {
 		t.Errorf("the app has the version %q, and a release %q (%v)", version, out, err)
 	}
 	if err := checkVersion("v999.0.0", version); err == nil || !strings.Contains(err.Error(), downgradeKey) {
-		t.Errorf("a downgrade: %v", err)
+		t.Errorf("checkVersion of a downgrade = %v, want an error that names %s", err, downgradeKey)
 	}
 	for _, deployed := range []string{"", "devel", "v0.0.1", version} {
 		if err := checkVersion(deployed, version); err != nil {
-			t.Errorf("from %q: %v", deployed, err)
+			t.Errorf("checkVersion from %q = %v, want nil", deployed, err)
 		}
 	}
 }
@@ -178,13 +178,13 @@ func TestLoggingRoleOfTheRegionIsKept(t *testing.T) {
 	} {
 		s := readKeys(t, c.context)
 		if looks := s.mayReplaceLoggingRole(awsstack.Record{Settings: c.deployed}, c.deployed != nil); looks != c.looks {
-			t.Errorf("%s: looks for a role: %v", name, looks)
+			t.Errorf("%s: mayReplaceLoggingRole = %v, want %v", name, looks, c.looks)
 		}
 		if !c.looks {
 			continue
 		}
 		if err := errors.Join(s.keepLoggingRole(), s.checkNamed(c.deployed)); err != nil || awsstack.Chosen(s.Values)["api-logging-role"] != "false" {
-			t.Errorf("%s: the settings are %v (%v)", name, awsstack.Chosen(s.Values), err)
+			t.Errorf("%s: the settings are %v (%v), want api-logging-role=false", name, awsstack.Chosen(s.Values), err)
 		}
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// A caller is a service of AWS, or a role of this account, with what a request says of
-// itself.
+// A caller is the principal of a request, an AWS service or a role, with the request's context for
+// IAM conditions.
 type caller struct {
 	service string // "" is a role
 	account string
@@ -20,16 +20,16 @@ type caller struct {
 
 const account = "${AWS::AccountId}"
 
-// verdict is what policies say to a request: whether one denies it, one allows it.
+// verdict says whether any statement denies a request, and whether any allows it.
 type verdict struct{ denied, allowed bool }
 
-// asked reads the statements of a resource's policy, as IAM does.
-func asked(t testing.TB, statements []any, who caller, action, resource string) (v verdict) {
+// evaluatePolicy evaluates a resource policy for one request, as IAM does.
+func evaluatePolicy(t testing.TB, statements []any, who caller, action, resource string) (v verdict) {
 	t.Helper()
 	for _, s := range statements {
 		st := s.(map[string]any)
 		if st["NotAction"] != nil || st["NotResource"] != nil || st["NotPrincipal"] != nil {
-			t.Fatalf("a statement says what it is not about: %v", st)
+			t.Fatalf("this test does not support NotAction, NotResource or NotPrincipal: %v", st)
 		}
 		if !principal(st["Principal"], who) || !oneOf(st["Action"], action) || !oneOf(st["Resource"], resource) || !conditions(t, st["Condition"], who) {
 			continue
@@ -115,16 +115,17 @@ func policyOf(tm *template, kind, property, reference string) (statements []any,
 	for _, p := range tm.ofType(kind) {
 		for _, of := range list(p.value(property)) {
 			if flat(of) == reference {
-				statements, own = append(statements, list(p.value("PolicyDocument.Statement"))...), true
+				statements = append(statements, list(p.value("PolicyDocument.Statement"))...)
+				own = true
 			}
 		}
 	}
 	return statements, own
 }
 
-// CloudWatch publishes to the topic of each alarm; without a policy of its own a topic
-// lets the whole account do so, with one only whom that names.
-func TestAlarmsReachTheirTopic(t *testing.T) { judge(t, alarmsReachTheirTopic) }
+// CloudWatch must be able to publish to each alarm's topic. A topic's default policy allows the
+// whole account, but an explicit policy allows only those whom it names.
+func TestAlarmsReachTheirTopic(t *testing.T) { checkAllVariants(t, alarmsReachTheirTopic) }
 
 func alarmsReachTheirTopic(t testing.TB, name string, tm *template) (told int) {
 	for id, alarm := range tm.ofType("AWS::CloudWatch::Alarm") {
@@ -149,8 +150,8 @@ func publishes(t testing.TB, tm *template, name, id, topic string) {
 		t.Errorf("%s: may CloudWatch use the key %s of %s?", name, key, topic)
 	}
 	cloudwatch := caller{service: "cloudwatch.amazonaws.com", account: account, source: "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:" + account + ":alarm:" + id}
-	ask := func(who caller) verdict { return asked(t, statements, who, "sns:Publish", topic) }
-	if v := ask(cloudwatch); v.denied || own && !v.allowed {
+	ask := func(who caller) verdict { return evaluatePolicy(t, statements, who, "sns:Publish", topic) }
+	if v := ask(cloudwatch); v.denied || (own && !v.allowed) {
 		t.Errorf("%s: %s may not publish to %s", name, id, topic)
 	}
 	for what, who := range map[string]caller{
@@ -169,10 +170,9 @@ func publishes(t testing.TB, tm *template, name, id, topic string) {
 	}
 }
 
-// What a role may do with a queue, the policy of the queue does not take away; and the services
-// that read or write for the stack have roles that may: API Gateway for frames, Lambda for
-// the functions that queues call.
-func TestQueuesAreOpenToTheirUsers(t *testing.T) { judge(t, queuesAreOpenToTheirUsers) }
+// A queue's policy must not deny what a role allows. API Gateway's role must allow sending frames,
+// and the role of each function with an event source must allow receiving.
+func TestQueuesAreOpenToTheirUsers(t *testing.T) { checkAllVariants(t, queuesAreOpenToTheirUsers) }
 
 func queuesAreOpenToTheirUsers(t testing.TB, name string, tm *template) int {
 	for id := range tm.ofType("AWS::SQS::Queue") {
@@ -194,7 +194,7 @@ func queuesAreOpenToTheirUsers(t testing.TB, name string, tm *template) int {
 			if statements == nil {
 				t.Errorf("%s: %s has no policy that refuses plain HTTP", name, queue)
 			}
-			if asked(t, statements, caller{account: account}, action, queue).denied {
+			if evaluatePolicy(t, statements, caller{account: account}, action, queue).denied {
 				t.Errorf("%s: %s may %s, and the queue says no", name, id, line)
 			}
 		}
@@ -214,11 +214,11 @@ func queuesAreOpenToTheirUsers(t testing.TB, name string, tm *template) int {
 	return len(tm.ofType("AWS::SQS::Queue"))
 }
 
-// mayAll expects that a service may take on a role, and that the role may do all that.
+// mayAll checks that a service may assume a role, and that the role allows all these actions.
 func mayAll(t testing.TB, tm *template, what, roleARN, service, resource string, actions []string) {
 	t.Helper()
 	role := tm.get(t, strings.TrimSuffix(strings.TrimPrefix(roleARN, "${"), ".Arn}"), "AWS::IAM::Role")
-	if v := asked(t, list(role.value("AssumeRolePolicyDocument.Statement")), caller{service: service, account: account}, "sts:AssumeRole", ""); v.denied || !v.allowed {
+	if v := evaluatePolicy(t, list(role.value("AssumeRolePolicyDocument.Statement")), caller{service: service, account: account}, "sts:AssumeRole", ""); v.denied || !v.allowed {
 		t.Errorf("%s: %s may not take on its role", what, service)
 	}
 	lines := allowed(t, role)
@@ -229,8 +229,10 @@ func mayAll(t testing.TB, tm *template, what, roleARN, service, resource string,
 	}
 }
 
-// Each caller of a function has a permission for it: each route of an API, the clock.
-func TestFunctionsAreOpenToTheirCallers(t *testing.T) { judge(t, functionsAreOpenToTheirCallers) }
+// Each caller of a function has a permission for it: each route of an API, and the schedule.
+func TestFunctionsAreOpenToTheirCallers(t *testing.T) {
+	checkAllVariants(t, functionsAreOpenToTheirCallers)
+}
 
 func functionsAreOpenToTheirCallers(t testing.TB, name string, tm *template) int {
 	var permissions []any
@@ -246,11 +248,11 @@ func functionsAreOpenToTheirCallers(t testing.TB, name string, tm *template) int
 	calls := func(what, service, source, function string) {
 		t.Helper()
 		who := caller{service: service, account: account, source: source}
-		if v := asked(t, permissions, who, "lambda:InvokeFunction", function); v.denied || !v.allowed {
+		if v := evaluatePolicy(t, permissions, who, "lambda:InvokeFunction", function); v.denied || !v.allowed {
 			t.Errorf("%s: %s may not call %s", name, what, function)
 		}
 		who.source = "arn:aws:another:source"
-		if asked(t, permissions, who, "lambda:InvokeFunction", function).allowed {
+		if evaluatePolicy(t, permissions, who, "lambda:InvokeFunction", function).allowed {
 			t.Errorf("%s: %s may call %s for any source", name, service, function)
 		}
 	}
@@ -278,12 +280,12 @@ func functionsAreOpenToTheirCallers(t testing.TB, name string, tm *template) int
 // anything else is not checked by any test.
 func TestNoOtherPolicies(t *testing.T) {
 	looked := []string{"AWS::SNS::TopicPolicy", "AWS::SQS::QueuePolicy", "AWS::S3::BucketPolicy", "AWS::Lambda::Permission", "AWS::IAM::Role"}
-	for name, context := range fronts {
+	for name, context := range variants {
 		for id, r := range synth(t, name, context).template.resources {
 			if slices.Contains(looked, r.Type) {
 				continue
 			}
-			if r.Type == "AWS::KMS::Key" || strings.HasSuffix(r.Type, "Policy") && r.Type != "AWS::CloudFront::OriginRequestPolicy" || strings.Contains(flat(r.Properties), `"Principal"`) {
+			if r.Type == "AWS::KMS::Key" || (strings.HasSuffix(r.Type, "Policy") && r.Type != "AWS::CloudFront::OriginRequestPolicy") || strings.Contains(flat(r.Properties), `"Principal"`) {
 				t.Errorf("%s: %s, a %s, has a policy that no test checks", name, id, r.Type)
 			}
 		}

@@ -15,10 +15,10 @@ import (
 // deployment. A table that is made with it could not be deleted when the first deployment
 // fails and is rolled back: it would be left behind, or the rollback would fail too.
 //
-// It is a call of DynamoDB by a function of the CDK, which runs at no other time. When the
-// stack is deleted, or no longer wants the protection, the function turns it off; the
-// deletion policy then keeps the table.
-func (r *relay) newProtection(own awsdynamodb.Table) {
+// A custom resource makes the call, and its function runs only during deployments. When the stack
+// is deleted, or no longer wants the protection, the function turns it off; the deletion policy
+// then keeps the table.
+func (r *relayStack) newProtection(own awsdynamodb.Table) {
 	before := *r.Node().Children()
 	log := r.newLogGroup(r.Stack, "ProtectLog")
 	role := awsiam.NewRole(r.Stack, str("ProtectRole"), &awsiam.RoleProps{

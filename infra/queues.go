@@ -10,26 +10,25 @@ import (
 	"blindpost/internal/stackspec"
 )
 
-// jobsDays is how long a queue keeps a job that nobody takes.
-const jobsDays = 4
+// jobRetentionDays is how long a queue keeps a job that nobody takes.
+const jobRetentionDays = 4
 
 type queues struct {
-	// ingress carries all that happens to a connection, one connection after another
-	// within its group, and the jobs that belong in that order.
+	// ingress is a FIFO queue with one message group for each connection. It carries the
+	// connection's events, and the jobs that must stay in order with them.
 	ingress, ingressDead awssqs.Queue
-	// jobs carries what may happen in any order, and what happens later. Both are nil if
-	// ingress carries that too.
+	// jobs carries unordered and delayed jobs. Both fields are nil if ingress carries those too.
 	jobs, jobsDead awssqs.Queue
 }
 
-// newQueues makes one queue or two, which Lambda polls, and their dead letters, which it
-// does not: each polled queue costs some 650,000 requests a month, idle or not.
+// newQueues creates one or two queues that Lambda polls, each with a dead-letter queue that nobody
+// polls. Polling a queue costs about 650,000 requests a month, even while it is idle.
 func newQueues(stack awscdk.Stack, forJobs bool) *queues {
 	var q queues
 	receives := stackspec.IngressReceives(forJobs)
 	days := 1
 	if !forJobs {
-		days = jobsDays // a job is given up no sooner than in its own queue
+		days = jobRetentionDays // a job is given up no sooner than in its own queue
 	}
 	q.ingressDead = newQueue(stack, "IngressDeadLetters", &awssqs.QueueProps{
 		Fifo:            jsii.Bool(true),
@@ -38,7 +37,8 @@ func newQueues(stack awscdk.Stack, forJobs bool) *queues {
 	q.ingress = newQueue(stack, "Ingress", &awssqs.QueueProps{
 		Fifo:                      jsii.Bool(true),
 		ContentBasedDeduplication: jsii.Bool(false),
-		// Together: no limit for the queue as a whole, only one for each connection.
+		// These two select high-throughput mode, whose limit applies to each connection instead of
+		// the whole queue.
 		DeduplicationScope:  awssqs.DeduplicationScope_MESSAGE_GROUP,
 		FifoThroughputLimit: awssqs.FifoThroughputLimit_PER_MESSAGE_GROUP_ID,
 		VisibilityTimeout:   visibility("message"),
@@ -48,20 +48,20 @@ func newQueues(stack awscdk.Stack, forJobs bool) *queues {
 	if !forJobs {
 		return &q
 	}
-	// In a standard queue a dead letter keeps its age, so this one has to keep longer
-	// than the queue before it.
+	// A dead letter from a standard queue keeps its age, so this queue needs a longer retention
+	// than its source.
 	q.jobsDead = newQueue(stack, "JobsDeadLetters", &awssqs.QueueProps{
 		RetentionPeriod: awscdk.Duration_Days(jsii.Number(14)),
 	})
 	q.jobs = newQueue(stack, "Jobs", &awssqs.QueueProps{
 		VisibilityTimeout: visibility("sweeper"),
-		RetentionPeriod:   awscdk.Duration_Days(jsii.Number(jobsDays)),
+		RetentionPeriod:   awscdk.Duration_Days(jsii.Number(jobRetentionDays)),
 		DeadLetterQueue:   &awssqs.DeadLetterQueue{Queue: q.jobsDead, MaxReceiveCount: jsii.Number(stackspec.JobsReceives)},
 	})
 	return &q
 }
 
-// visibility is how long a message stays hidden when the function that reads it does not say.
+// visibility returns the visibility timeout of the queue that a function reads.
 func visibility(function string) awscdk.Duration {
 	return awscdk.Duration_Seconds(jsii.Number(stackspec.Visibility(function).Seconds()))
 }

@@ -40,7 +40,7 @@ func TestBudgetInEveryRegion(t *testing.T) {
 			t.Errorf("%s: the brake mails nobody", region)
 		}
 		if err := readKeys(t, chosen).checkRegion(region); (err == nil) != want {
-			t.Errorf("%s: the CDK app says %v", region, err)
+			t.Errorf("checkRegion(%s) = %v, want an error only where there are no budgets", region, err)
 		}
 		if err := readKeys(t, nil).checkRegion(region); err != nil {
 			t.Errorf("%s: a stack without a budget is refused: %v", region, err)

@@ -64,8 +64,8 @@ func TestKeysOfTheFirstRelease(t *testing.T) {
 		}
 	}
 	same(t, "warnings", warned, []string{"blindpost:binary-certificate-arn", "blindpost:binary-cpu", "blindpost:binary-memory"})
-	if got := s.told("message", samples)["push-wake-interval"]; got != "45s" {
-		t.Errorf("agentknock-wake-interval reaches the functions as %q", got)
+	if got := s.functionSettings("message", sampleAddresses)["push-wake-interval"]; got != "45s" {
+		t.Errorf("agentknock-wake-interval reaches the functions as %q, want 45s", got)
 	}
 	if n := len(s.allFronts()); n != 4 {
 		t.Errorf("%d fronts, want three elsewhere and that of the stack", n)
@@ -76,7 +76,7 @@ func TestKeysOfTheFirstRelease(t *testing.T) {
 func TestAlarmDestinationImpliesAlarms(t *testing.T) {
 	for key, value := range map[string]string{"alarm-email": "someone@example.org", "alarm-topic-arn": "arn:aws:sns:eu-central-1:123456789012:alarms"} {
 		alarms := synth(t, key+" alone", map[string]any{contextKey(key): value}).template.ofType("AWS::CloudWatch::Alarm")
-		few := synth(t, "watched", fronts["watched"]).template.ofType("AWS::CloudWatch::Alarm")
+		few := synth(t, "watched", variants["watched"]).template.ofType("AWS::CloudWatch::Alarm")
 		same(t, key, slices.Collect(maps.Keys(alarms)), slices.Collect(maps.Keys(few)))
 		for id, a := range alarms {
 			if a.at("AlarmActions.0") == "" {
@@ -94,9 +94,9 @@ func TestDefaultsMayBeWrittenOut(t *testing.T) {
 	}
 	s := readKeys(t, all)
 	if len(s.warnings) != 2 || !strings.Contains(s.warnings[0], "aelos-controller") || !strings.Contains(s.warnings[1], "max-live-frame") {
-		t.Errorf("warnings: %q", s.warnings)
+		t.Errorf("warnings: %q, want one for aelos-controller and one for max-live-frame", s.warnings)
 	}
-	if got := s.told("message", samples)["max-live-frame"]; got != "96KiB" {
+	if got := s.functionSettings("message", sampleAddresses)["max-live-frame"]; got != "96KiB" {
 		t.Errorf("max-live-frame is %q, which API Gateway does not carry", got)
 	}
 	if w := readKeys(t, nil).warnings; w != nil {
@@ -109,15 +109,15 @@ var otherPathParameter = map[string]any{"blindpost:path-parameter": "route"}
 // CloudFront, the binary front and functions/connect have to agree on it.
 func TestPathParameter(t *testing.T) {
 	for name, keys := range map[string]map[string]any{"its name": otherPathParameter, "its alias": {"blindpost:lambda-path-parameter": "route"}} {
-		context := maps.Clone(fronts["binary"])
+		context := maps.Clone(variants["binary"])
 		maps.Copy(context, keys)
 		tm := synth(t, "path parameter by "+name, context).template
 		tm.get(t, "Connect", "AWS::Lambda::Function").want(t, map[string]string{"Environment.Variables.BLINDPOST_PATH_PARAMETER": "route"})
 		if got := machineEnv(tm, "front.env")["BLINDPOST_PATH_PARAMETER"]; got != "route" {
-			t.Errorf("%s: the binary front is told %q", name, got)
+			t.Errorf("%s: the binary front's path parameter is %q, want route", name, got)
 		}
 		if code := tm.get(t, "EdgePath", "AWS::CloudFront::Function").at("FunctionCode"); !strings.Contains(code, "querystring['route']") {
-			t.Errorf("%s: CloudFront runs\n%s", name, code)
+			t.Errorf("%s: want querystring['route'] in the CloudFront function:\n%s", name, code)
 		}
 	}
 }

@@ -27,8 +27,9 @@ var (
 )
 
 // permissions is what one function may do, beyond writing its own log and pushing.
-func (r *relay) permissions(name string) []permission {
-	table, ingress := *r.table.TableArn(), *r.queues.ingress.QueueArn()
+func (r *relayStack) permissions(name string) []permission {
+	table := *r.table.TableArn()
+	ingress := *r.queues.ingress.QueueArn()
 	queues := []string{ingress}
 	if r.jobsQueue() {
 		queues = append(queues, *r.queues.jobs.QueueArn())
@@ -36,8 +37,8 @@ func (r *relay) permissions(name string) []permission {
 	all := append(append([]string{}, tableRead...), tableWrite...)
 	switch name {
 	case "connect":
-		// Agentknock authenticates by the header of the upgrade, and a device claims its
-		// name, replaces its connection and deletes itself here.
+		// Agentknock authenticates with a header of the upgrade. This function also handles a
+		// device's claim, its deletion and the replacement of its connection.
 		p := []permission{
 			{all, []string{table}},
 			{[]string{"execute-api:ManageConnections"}, r.connections("DELETE")},
@@ -50,14 +51,14 @@ func (r *relay) permissions(name string) []permission {
 	case "message":
 		p := []permission{
 			{all, []string{table}},
-			// It asks for a connection before it gives it up: an older one of an Agentknock
-			// client, one of too many Aelos viewers.
+			// GET checks whether a connection is still open before the relay gives it up: an
+			// Agentknock client's older connection, or a surplus Aelos viewer.
 			{[]string{"execute-api:ManageConnections"}, r.connections("POST", "DELETE", "GET")},
 			{receive, []string{ingress}},
 			{[]string{"sqs:SendMessage"}, queues},
 		}
 		if s := declared.AelosSecretARN.Of(r.Values); s != "" {
-			// A token of Aelos is in the first frame.
+			// An Aelos peer sends its token in the first frame.
 			p = append(p, permission{[]string{"secretsmanager:GetSecretValue"}, []string{s}})
 		}
 		return append(p, r.frontPermissions()...)
@@ -77,16 +78,16 @@ func (r *relay) permissions(name string) []permission {
 }
 
 // frontPermissions let a function post to the connections of binary fronts.
-func (r *relay) frontPermissions() []permission {
+func (r *relayStack) frontPermissions() []permission {
 	if r.frontSecret == nil {
 		return nil
 	}
 	return []permission{{[]string{"secretsmanager:GetSecretValue"}, []string{*r.frontSecret.SecretArn()}}}
 }
 
-// pushPermissions is for one platform application or two, and for the credentials of what
-// is not sent through SNS.
-func (r *relay) pushPermissions() []permission {
+// pushPermissions allow pushing through the SNS platform applications, and reading the credentials
+// for direct pushes.
+func (r *relayStack) pushPermissions() []permission {
 	var all []permission
 	if secrets := r.pushSecrets(); len(secrets) > 0 {
 		all = append(all, permission{[]string{"secretsmanager:GetSecretValue"}, secrets})
@@ -110,7 +111,7 @@ func (r *relay) pushPermissions() []permission {
 }
 
 // connections are the ARNs of all connections of the API, for these methods.
-func (r *relay) connections(methods ...string) []string {
+func (r *relayStack) connections(methods ...string) []string {
 	var arns []string
 	for _, m := range methods {
 		arns = append(arns, r.arn("execute-api", *r.api.ApiId()+"/"+stageName+"/"+m+"/@connections/*"))
@@ -118,9 +119,9 @@ func (r *relay) connections(methods ...string) []string {
 	return arns
 }
 
-// newRole puts the policy into the role itself: so it exists before the role is used,
-// and the CDK attaches nothing later.
-func (r *relay) newRole(name, id string, log awslogs.LogGroup) awsiam.Role {
+// newRole creates a function's role with an inline policy, so that the policy exists before the
+// role is used and the CDK attaches nothing later.
+func (r *relayStack) newRole(name, id string, log awslogs.LogGroup) awsiam.Role {
 	p := append(r.permissions(name), permission{
 		[]string{"logs:CreateLogStream", "logs:PutLogEvents"}, []string{*log.LogGroupArn()},
 	})

@@ -96,7 +96,7 @@ func TestEveryPermission(t *testing.T) {
 				continue
 			}
 			if _, ok := want[id]; !ok {
-				t.Errorf("there is a role %s", id)
+				t.Errorf("unexpected role %s", id)
 			}
 			if m := role.value("ManagedPolicyArns"); m != nil {
 				t.Errorf("%s has managed policies: %v", id, m)
@@ -141,7 +141,7 @@ func TestEveryPermission(t *testing.T) {
 }
 
 func TestWhoMayCallTheFunctions(t *testing.T) {
-	tm := synth(t, "edge", fronts["edge"]).template
+	tm := synth(t, "edge", variants["edge"]).template
 	var got []string
 	for _, p := range tm.ofType("AWS::Lambda::Permission") {
 		got = append(got, p.at("Action")+" "+p.at("FunctionName")+" by "+p.at("Principal")+" from "+p.at("SourceArn"))
@@ -159,7 +159,7 @@ func TestWhoMayCallTheFunctions(t *testing.T) {
 }
 
 func TestQueuesOpenNothing(t *testing.T) {
-	tm := synth(t, "watched", fronts["watched"]).template
+	tm := synth(t, "watched", variants["watched"]).template
 	policies := tm.ofType("AWS::SQS::QueuePolicy")
 	if len(policies) != 4 {
 		t.Errorf("%d queue policies, want one for each of four queues", len(policies))
@@ -168,7 +168,7 @@ func TestQueuesOpenNothing(t *testing.T) {
 		for _, s := range list(p.value("PolicyDocument.Statement")) {
 			statement := s.(map[string]any)
 			if statement["Effect"] != "Deny" || flat(statement["Condition"]) != `{"Bool":{"aws:SecureTransport":"false"}}` {
-				t.Errorf("%s says %v", id, statement)
+				t.Errorf("%s says %v, want only a denial of plain HTTP", id, statement)
 			}
 		}
 	}

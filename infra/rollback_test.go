@@ -11,10 +11,10 @@ import (
 	"testing"
 )
 
-// When the first deployment fails, CloudFormation deletes what it has made so far. What it
-// would keep, and what cannot be deleted, is in the way of the next one, or forgotten.
+// When the first deployment fails, CloudFormation deletes what it has created. A retained or
+// protected resource would block the next attempt, or be forgotten.
 func TestFailedFirstDeploymentLeavesNothing(t *testing.T) {
-	judge(t, failedFirstDeploymentLeavesNothing)
+	checkAllVariants(t, failedFirstDeploymentLeavesNothing)
 }
 
 func failedFirstDeploymentLeavesNothing(t testing.TB, name string, tm *template) int {
@@ -31,7 +31,7 @@ func failedFirstDeploymentLeavesNothing(t testing.TB, name string, tm *template)
 	return len(tm.resources)
 }
 
-// protected is how services spell that something cannot be deleted.
+// protected matches the deletion protection properties of the services.
 var protected = regexp.MustCompile(`(?i)"[a-z]*(deletion|termination)_?-?protect(ion|ed)[a-z]*":\s*("?true|"ENABLED)|"(deletion_protection\.enabled)","Value":"true"`)
 
 func TestProtectedIsFound(t *testing.T) {
@@ -41,7 +41,7 @@ func TestProtectedIsFound(t *testing.T) {
 		`{"DeletionProtectionEnabled":false}`:                  false, `{"Key":"deletion_protection.enabled","Value":"false"}`: false,
 	} {
 		if protected.MatchString(text) != want {
-			t.Errorf("%s: want %v", text, want)
+			t.Errorf("protected.MatchString(%s) must be %v", text, want)
 		}
 	}
 }
@@ -49,7 +49,7 @@ func TestProtectedIsFound(t *testing.T) {
 // The table is protected when all else is there, so nothing is left that could fail
 // and be rolled back.
 func TestProtectionComesLast(t *testing.T) {
-	for name, context := range fronts {
+	for name, context := range variants {
 		tm := synth(t, name, context).template
 		found := tm.ofType("Custom::AWS")
 		if on, set := context["blindpost:deletion-protection"].(bool); set && !on {
@@ -70,7 +70,7 @@ func TestProtectionComesLast(t *testing.T) {
 				}
 			}
 		}
-		before := needs(t, tm)
+		before := dependencies(t, tm)
 		last := longID(t, tm, "Protect")
 		for id := range before {
 			if id != last && !before[last][id] {
@@ -83,9 +83,8 @@ func TestProtectionComesLast(t *testing.T) {
 	}
 }
 
-// needs is what has to be there before each resource is made, directly or not, by the
-// names of the template.
-func needs(t testing.TB, tm *template) map[string]map[string]bool {
+// dependencies returns each resource's transitive dependencies, by logical id.
+func dependencies(t testing.TB, tm *template) map[string]map[string]bool {
 	t.Helper()
 	var raw struct {
 		Resources map[string]struct{ Properties, DependsOn any }
@@ -117,7 +116,8 @@ func needs(t testing.TB, tm *template) map[string]map[string]bool {
 			for via := range maps.Clone(direct) {
 				for id := range all[via] {
 					if !direct[id] {
-						direct[id], changed = true, true
+						direct[id] = true
+						changed = true
 					}
 				}
 			}
@@ -128,8 +128,8 @@ func needs(t testing.TB, tm *template) map[string]map[string]bool {
 
 var reference = regexp.MustCompile(`(?:"Ref":|"Fn::GetAtt":\[)"([A-Za-z0-9]+)"`)
 
-// What has a name that is given cannot be there twice, and so not be made again where
-// it was left behind. CloudFormation invents the others.
+// CloudFormation should generate resource names. A fixed name must be unique, so a leftover
+// resource would block the next deployment.
 func TestNamesAreInvented(t *testing.T) {
 	reasons := map[string]string{
 		"AWS::ApiGatewayV2::Api Name":                     "not unique",
@@ -140,14 +140,14 @@ func TestNamesAreInvented(t *testing.T) {
 		"AWS::CloudWatch::Alarm MetricName":               "of what it looks at",
 		"AWS::CloudFront::Function Name":                  "has to be given: region, stack and a hash; it goes with a rollback",
 	}
-	judge(t, func(t testing.TB, name string, tm *template) (named int) {
+	checkAllVariants(t, func(t testing.TB, name string, tm *template) (named int) {
 		for id, r := range tm.resources {
 			for _, property := range slices.Sorted(maps.Keys(r.Properties)) {
 				if property != "Name" && property != "Family" && !strings.HasSuffix(property, "Name") {
 					continue
 				}
 				value := r.at(property)
-				if whole.MatchString(value) { // of another resource
+				if onlyReference.MatchString(value) { // of another resource
 					continue
 				}
 				named++
@@ -160,4 +160,4 @@ func TestNamesAreInvented(t *testing.T) {
 	})
 }
 
-var whole = regexp.MustCompile(`^\$\{[^}]+\}$`)
+var onlyReference = regexp.MustCompile(`^\$\{[^}]+\}$`)

@@ -17,7 +17,7 @@ import (
 	"blindpost/shared/table/dynamo"
 )
 
-func TestRequestTemplates(t *testing.T) { judge(t, requestTemplates) }
+func TestRequestTemplates(t *testing.T) { checkAllVariants(t, requestTemplates) }
 
 // utilCall is a call of $util with the beginning of its argument.
 var utilCall = regexp.MustCompile(`\$util\.[A-Za-z0-9]+\(([^)]*)`)
@@ -44,7 +44,7 @@ func requestTemplates(t testing.TB, name string, tm *template) (looked int) {
 	return looked
 }
 
-func TestMappingKeys(t *testing.T) { judge(t, mappingKeys) }
+func TestMappingKeys(t *testing.T) { checkAllVariants(t, mappingKeys) }
 
 // mappingKeys: letters, digits and a few more. The pages of API Gateway contradict each
 // other about a slash in the key of a WebSocket API.
@@ -58,12 +58,12 @@ func mappingKeys(t testing.TB, name string, tm *template) (looked int) {
 	return looked
 }
 
-// needed are the calls of the clients that the functions have, as actions of IAM.
+// needed maps each method of the functions' AWS clients to the IAM actions that it requires.
 var needed = map[reflect.Type]map[string][]string{
 	reflect.TypeFor[dynamo.API](): {
 		"GetItem": {"dynamodb:GetItem"}, "Query": {"dynamodb:Query"}, "PutItem": {"dynamodb:PutItem"},
 		"UpdateItem": {"dynamodb:UpdateItem"}, "DeleteItem": {"dynamodb:DeleteItem"},
-		// A transaction needs what is in it.
+		// A transaction needs the actions of its operations.
 		"TransactWriteItems": {"dynamodb:PutItem", "dynamodb:UpdateItem", "dynamodb:DeleteItem", "dynamodb:ConditionCheckItem"},
 	},
 	// A batch needs what a single call needs.
@@ -78,18 +78,18 @@ var needed = map[reflect.Type]map[string][]string{
 	},
 }
 
-// use is a client that a function has, with what it is pointed at.
-type use struct {
+// clientUse says that a function uses a client on a resource.
+type clientUse struct {
 	function string
 	client   reflect.Type
 	at       string
-	but      []string // calls that the function does not make there
+	except   []string // calls that the function does not make there
 }
 
-func uses(tm *template) []use {
+func uses(tm *template) []clientUse {
 	connection := connectionsARN + "METHOD/@connections/id"
-	sends := []string{"ChangeMessageVisibilityBatch"} // of whom reads no queue
-	all := []use{
+	sends := []string{"ChangeMessageVisibilityBatch"} // not called by a function that only sends
+	all := []clientUse{
 		{"Connect", reflect.TypeFor[apigw.API](), connection, []string{"PostToConnection", "GetConnection"}},
 		{"Message", reflect.TypeFor[apigw.API](), connection, nil},
 		{"Sweeper", reflect.TypeFor[apigw.API](), connection, nil},
@@ -104,23 +104,23 @@ func uses(tm *template) []use {
 	pusher := "Sweeper"
 	if !hasJobsQueue(tm) {
 		pusher = "Message"
-		all = slices.DeleteFunc(all, func(u use) bool { return u.at == "${Jobs.Arn}" })
+		all = slices.DeleteFunc(all, func(u clientUse) bool { return u.at == "${Jobs.Arn}" })
 	}
 	for _, function := range []string{"Connect", "Message", "Sweeper"} {
 		table := tm.resources[function].at("Environment.Variables.BLINDPOST_TABLE")
-		if whole.MatchString(table) {
+		if onlyReference.MatchString(table) {
 			table = strings.TrimSuffix(table, "}") + ".Arn}"
 		} else {
 			table = "arn:${AWS::Partition}:dynamodb:${AWS::Region}:" + account + ":table/" + table
 		}
-		all = append(all, use{function, reflect.TypeFor[dynamo.API](), table, nil})
+		all = append(all, clientUse{function, reflect.TypeFor[dynamo.API](), table, nil})
 	}
 	for _, variable := range []string{"BLINDPOST_SNS_IOS_ARN", "BLINDPOST_SNS_ANDROID_ARN"} {
 		if app := tm.resources["Sweeper"].at("Environment.Variables." + variable); app != "" {
 			all = append(all,
 				// IAM has no resource type for an endpoint: SNS may authorize against either ARN.
-				use{pusher, reflect.TypeFor[sns.API](), app, nil},
-				use{pusher, reflect.TypeFor[sns.API](), strings.Replace(app, ":app/", ":endpoint/", 1) + "/some-id", []string{"CreatePlatformEndpoint"}})
+				clientUse{pusher, reflect.TypeFor[sns.API](), app, nil},
+				clientUse{pusher, reflect.TypeFor[sns.API](), strings.Replace(app, ":app/", ":endpoint/", 1) + "/some-id", []string{"CreatePlatformEndpoint"}})
 		}
 	}
 	return all
@@ -134,7 +134,9 @@ func may(t testing.TB, role resource, action, resource string) bool {
 	})
 }
 
-func TestFunctionsMayCallWhatTheyCall(t *testing.T) { judge(t, functionsMayCallWhatTheyCall) }
+func TestFunctionsMayCallWhatTheyCall(t *testing.T) {
+	checkAllVariants(t, functionsMayCallWhatTheyCall)
+}
 
 // functionsMayCallWhatTheyCall: each call that a client of a function can make is allowed. A
 // call that is new in an interface has to be named in needed.
@@ -142,7 +144,7 @@ func functionsMayCallWhatTheyCall(t testing.TB, name string, tm *template) (call
 	for _, u := range uses(tm) {
 		role := tm.get(t, u.function+"Role", "AWS::IAM::Role")
 		for m := range u.client.Methods() {
-			if slices.Contains(u.but, m.Name) {
+			if slices.Contains(u.except, m.Name) {
 				continue
 			}
 			actions := needed[u.client][m.Name]
@@ -164,7 +166,7 @@ func functionsMayCallWhatTheyCall(t testing.TB, name string, tm *template) (call
 		for variable, v := range variables {
 			if arn := flat(v); strings.HasSuffix(variable, "_ARN") && (strings.Contains(arn, ":secretsmanager:") || strings.HasSuffix(arn, "Secret}")) {
 				if variable == "BLINDPOST_AELOS_SECRET_ARN" && id != "Message" {
-					continue // a token comes with a frame; the others are told that there is Aelos
+					continue // tokens arrive in frames; for the other functions the setting only enables Aelos
 				}
 				calls++
 				if !may(t, tm.get(t, id+"Role", "AWS::IAM::Role"), "secretsmanager:GetSecretValue", arn) {
@@ -176,7 +178,7 @@ func functionsMayCallWhatTheyCall(t testing.TB, name string, tm *template) (call
 	return calls
 }
 
-// forbidden are calls that no role of ours may make, whatever it is for, but those named.
+// forbidden are calls that no role may make, except the roles listed in the field but.
 var forbidden = []struct {
 	action, at string
 	but        []string
@@ -205,7 +207,7 @@ var forbidden = []struct {
 	{"dynamodb:GetItem", tableARN, []string{"ConnectRole", "MessageRole", "SweeperRole"}},
 }
 
-func TestNobodyMayMore(t *testing.T) { judge(t, nobodyMayMore) }
+func TestNobodyMayMore(t *testing.T) { checkAllVariants(t, nobodyMayMore) }
 
 func nobodyMayMore(t testing.TB, name string, tm *template) (looked int) {
 	for id, role := range tm.ofType("AWS::IAM::Role") {
@@ -222,9 +224,9 @@ func nobodyMayMore(t testing.TB, name string, tm *template) (looked int) {
 	return looked
 }
 
-func TestQuotas(t *testing.T) { judge(t, quotas) }
+func TestQuotas(t *testing.T) { checkAllVariants(t, quotas) }
 
-// quotas: what services refuse at the deployment, or cut off later.
+// quotas checks the service limits that fail a deployment or cut something off at run time.
 func quotas(t testing.TB, name string, tm *template) (looked int) {
 	number := func(r resource, path string) int {
 		n, _ := strconv.Atoi(r.at(path))
@@ -237,11 +239,12 @@ func quotas(t testing.TB, name string, tm *template) (looked int) {
 		}
 	}
 	for id, f := range tm.ofType("AWS::Lambda::Function") {
-		variables, size := f.value("Environment.Variables"), 0
+		variables := f.value("Environment.Variables")
+		size := 0
 		if m, ok := variables.(map[string]any); ok {
 			for k, v := range m {
 				// A reference is longer once it is resolved.
-				size += len(k) + len(reference20.ReplaceAllString(flat(v), strings.Repeat("x", 20)))
+				size += len(k) + len(anyReference.ReplaceAllString(flat(v), strings.Repeat("x", 20)))
 			}
 		}
 		most(id, "its environment, which Lambda lets have 4 KB,", size, 4<<10)
@@ -281,12 +284,12 @@ func quotas(t testing.TB, name string, tm *template) (looked int) {
 	return looked
 }
 
-var reference20 = regexp.MustCompile(`\$\{[^}]+\}`)
+var anyReference = regexp.MustCompile(`\$\{[^}]+\}`)
 
-func TestUpdatesReplaceNothing(t *testing.T) { judge(t, updatesReplaceNothing) }
+func TestUpdatesReplaceNothing(t *testing.T) { checkAllVariants(t, updatesReplaceNothing) }
 
-// fixed are the properties that cannot change without the resource being replaced, of what
-// must stay: it has messages, connections, or an address that people know.
+// fixed lists the properties whose change replaces a resource, for the resources that hold
+// messages, connections or a published address.
 var fixed = map[string][]string{
 	"AWS::DynamoDB::Table":        {"TableName", "KeySchema", "AttributeDefinitions", "LocalSecondaryIndexes"},
 	"AWS::SQS::Queue":             {"QueueName", "FifoQueue"},
@@ -299,7 +302,7 @@ var fixed = map[string][]string{
 // properties. (DomainNames and mappings may go: they are not the address of an API.)
 func updatesReplaceNothing(t testing.TB, name string, tm *template) (looked int) {
 	test, ok := t.(*testing.T)
-	if w, is := t.(*witness); is {
+	if w, is := t.(*failureRecorder); is {
 		test, ok = w.TB.(*testing.T)
 	}
 	if !ok {
@@ -319,7 +322,7 @@ func updatesReplaceNothing(t testing.TB, name string, tm *template) (looked int)
 					t.Errorf("%s: %s is replaced: its %s was %q and is %q", name, id, p, before.at(p), after.at(p))
 				}
 			}
-			protect, set := fronts[name]["blindpost:deletion-protection"].(bool)
+			protect, set := variants[name]["blindpost:deletion-protection"].(bool)
 			if kind == "AWS::DynamoDB::Table" && after.UpdateReplacePolicy != "Retain" && (protect || !set) {
 				t.Errorf("%s: %s is deleted when it is replaced", name, id)
 			}

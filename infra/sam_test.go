@@ -22,11 +22,11 @@ func TestTemplateForSAM(t *testing.T) {
 	for _, name := range functionNames {
 		f := tm.get(t, title(name), "AWS::Lambda::Function")
 		if got, _ := f.value("Architectures").([]any); len(got) != 1 || got[0] != "x86_64" {
-			t.Errorf("%s is for %v", name, got)
+			t.Errorf("%s is for %v, want x86_64", name, got)
 		}
 		// Empty is as good as not set, should somebody deploy it.
 		if got := f.value("Environment.Variables.AWS_ENDPOINT_URL_DYNAMODB"); got != "" {
-			t.Errorf("%s has the endpoint %v", name, got)
+			t.Errorf("%s has the endpoint %v, want an empty one", name, got)
 		}
 	}
 }
@@ -43,7 +43,7 @@ func TestOfflineVariablesForSAM(t *testing.T) {
 	}
 	for _, service := range calledServices {
 		if got := file.Parameters["AWS_ENDPOINT_URL_"+service]; !strings.HasPrefix(got, "http://127.0.0.1:") {
-			t.Errorf("%s has the endpoint %q", service, got)
+			t.Errorf("%s has the endpoint %q, want one on loopback", service, got)
 		}
 	}
 	tm := synth(t, "front for SAM", map[string]any{"blindpost:fronts": "https://front.example.org"}).template // as .ci/sam has it

@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// The journal goes to CloudWatch whole and once, in calls of the size that it takes; what
-// failed is sent the next time.
+// send-log sends each journal entry to CloudWatch once, in batches within the size limit. It
+// retries a failed batch on the next run.
 func TestSendLog(t *testing.T) {
 	dir := t.TempDir()
 	var journal strings.Builder
@@ -58,7 +58,7 @@ cp "${last#file://}" sent.$n
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}
-		// It is asked to end once it listens to that, and sends before it ends.
+		// Wait until the script has installed its SIGTERM handler. It flushes before it exits.
 		for {
 			b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", cmd.Process.Pid))
 			if err != nil {
@@ -100,7 +100,7 @@ cp "${last#file://}" sent.$n
 	for _, name := range sent {
 		b, err := os.ReadFile(name)
 		if err != nil || len(b) > 1<<20 {
-			t.Fatal(len(b), err)
+			t.Fatalf("ReadFile(%s) = %d bytes, %v, want at most 1 MiB", name, len(b), err)
 		}
 		var some []struct {
 			Timestamp int64
@@ -115,16 +115,16 @@ cp "${last#file://}" sent.$n
 		t.Fatalf("%d events were sent of %d", len(events), entries)
 	}
 	if e := events[0]; e.Timestamp != 1_796_148_267_001 || e.Message != `{"msg":"line 1","quote":"\"ü"}` {
-		t.Errorf("the first is %+v", e)
+		t.Errorf("the first event is %+v, want line 1 with its time in milliseconds", e)
 	}
 	if e := events[6]; e.Message != "a\ufffd" {
-		t.Errorf("bytes that are no text are %q", e.Message)
+		t.Errorf("invalid UTF-8 was sent as %q, want a replacement character", e.Message)
 	}
 	if n := len(events[7].Message); n != 100_000 {
-		t.Errorf("a long line has %d bytes", n)
+		t.Errorf("a long line has %d bytes, want 100000", n)
 	}
 	b, err := os.ReadFile(filepath.Join(dir, "args"))
 	if err != nil || !strings.HasPrefix(string(b), "logs put-log-events --log-group-name group --log-stream-name i-0a\n") {
-		t.Errorf("%s, %v", b, err)
+		t.Errorf("the arguments of aws are %s (%v), want put-log-events for the group and the instance", b, err)
 	}
 }

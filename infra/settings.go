@@ -22,7 +22,7 @@ type settings struct {
 	warnings []string // about keys that are accepted, but may not do what their author expects
 }
 
-// retentions are the useful ones of the times that CloudWatch offers.
+// retentions maps each value of log-retention-days to CloudWatch's retention period.
 var retentions = map[string]awslogs.RetentionDays{
 	"1": awslogs.RetentionDays_ONE_DAY, "3": awslogs.RetentionDays_THREE_DAYS, "5": awslogs.RetentionDays_FIVE_DAYS,
 	"7": awslogs.RetentionDays_ONE_WEEK, "14": awslogs.RetentionDays_TWO_WEEKS, "30": awslogs.RetentionDays_ONE_MONTH,
@@ -30,8 +30,8 @@ var retentions = map[string]awslogs.RetentionDays{
 	"150": awslogs.RetentionDays_FIVE_MONTHS, "180": awslogs.RetentionDays_SIX_MONTHS, "365": awslogs.RetentionDays_ONE_YEAR,
 }
 
-// chosen is the number that a setting has for a function, 0 if it has none.
-func (s *settings) chosen(keys map[string]declared.Key[int64], function string) int64 {
+// perFunction returns a function's value of a per-function setting, or 0 if it has no such setting.
+func (s *settings) perFunction(keys map[string]declared.Key[int64], function string) int64 {
 	key, ok := keys[function]
 	if !ok {
 		return 0
@@ -72,16 +72,16 @@ func (s *settings) pushSecrets() []string {
 }
 
 // jobsQueue reports whether jobs have a queue of their own. Alarms and the dashboard need one,
-// because a job that waits among the frames looks like an old frame. A push provider outside
-// AWS needs one, because it may hang, and because its key is not for the function that reads
-// the frames of strangers. Web Push does not: the functions bound its attempts, and its key
-// is in the table.
+// because a job that waits among the frames looks like an old frame. A push provider outside AWS
+// needs one, because it may hang, and because its key must be kept from the function that parses
+// untrusted frames. Web Push does not: the functions bound its attempts, and its key is in the
+// table.
 func (s *settings) jobsQueue() bool {
 	return declared.JobsQueue.Of(s.Values) || s.alarms() != "none" || declared.Dashboard.Of(s.Values) ||
 		len(s.pushSecrets()) > 0 || s.Values.IsSet(declared.PushGateway)
 }
 
-// pusher is the function that runs the jobs which push.
+// pusher returns the name of the function that runs the push jobs.
 func (s *settings) pusher() string {
 	if s.jobsQueue() {
 		return "sweeper"

@@ -25,8 +25,8 @@ import (
 	declared "blindpost/shared/settings"
 )
 
-// relay is all of one deployment, in the order in which it is made.
-type relay struct {
+// relayStack holds the settings and resources of one deployment, in the order of their creation.
+type relayStack struct {
 	awscdk.Stack
 	*settings
 
@@ -52,12 +52,12 @@ type relay struct {
 	zone        awsroute53.IHostedZone             // nil without a hosted zone
 }
 
-// newStack makes the stack below scope, for any account and region: a deployment decides.
+// newStack creates the stack in scope. The account and the region are chosen at deployment.
 func newStack(scope constructs.Construct, s *settings, code artifacts) awscdk.Stack {
 	stack := awscdk.NewStack(scope, str(declared.StackName.Of(s.Values)), &awscdk.StackProps{
 		Description: str("Blindpost, a relay that cannot read what it carries"),
 	})
-	r := &relay{Stack: stack, settings: s}
+	r := &relayStack{Stack: stack, settings: s}
 	own := newTable(stack, s)
 	r.table = own
 	if name := declared.TableInUse.Of(s.Values); name != "" {
@@ -107,7 +107,7 @@ func newStack(scope constructs.Construct, s *settings, code artifacts) awscdk.St
 	r.output("FloodCost", "what a flood can cost", awsstack.WorstCase(s.Values))
 	stack.AddMetadata(str(awsstack.RecordKey), map[string]any{"Settings": awsstack.Chosen(s.Values), "Version": code.version})
 	r.output("CallbackUrl", "where the functions post to connections", r.callbackURL())
-	for _, name := range invoked {
+	for _, name := range frontFunctions {
 		r.output(strings.ToUpper(name[:1])+name[1:]+"Function", "name of functions/"+name+", for blindpost serve --lambda", *r.functions[name].FunctionName())
 	}
 	r.output("TableName", "the DynamoDB table", *r.table.TableName())
@@ -125,18 +125,18 @@ func newStack(scope constructs.Construct, s *settings, code artifacts) awscdk.St
 	return stack
 }
 
-func (r *relay) output(id, description, value string) {
+func (r *relayStack) output(id, description, value string) {
 	awscdk.NewCfnOutput(r.Stack, str(id), &awscdk.CfnOutputProps{Description: str(description), Value: str(value)})
 }
 
 // arn is an ARN of this account in this region.
-func (r *relay) arn(service, resource string) string {
+func (r *relayStack) arn(service, resource string) string {
 	return fmt.Sprintf("arn:%s:%s:%s:%s:%s", *r.Partition(), service, *r.Region(), *r.Account(), resource)
 }
 
 // newLogGroup makes a log group that is deleted with the stack. Logs are encrypted by
 // CloudWatch's own key.
-func (r *relay) newLogGroup(scope constructs.Construct, id string) awslogs.LogGroup {
+func (r *relayStack) newLogGroup(scope constructs.Construct, id string) awslogs.LogGroup {
 	return awslogs.NewLogGroup(scope, str(id), &awslogs.LogGroupProps{
 		Retention:     retentions[declared.LogRetention.Of(r.Values)],
 		RemovalPolicy: awscdk.RemovalPolicy_DESTROY,

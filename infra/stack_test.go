@@ -27,7 +27,7 @@ func TestTable(t *testing.T) {
 		"SSESpecification": "", // the key that DynamoDB owns: free
 	})
 	if plain.DeletionPolicy != "RetainExceptOnCreate" || plain.UpdateReplacePolicy != "Retain" {
-		t.Errorf("a protected table is to stay, got %s", plain.DeletionPolicy)
+		t.Errorf("a protected table has the deletion policy %s, want it retained on deletion and replacement", plain.DeletionPolicy)
 	}
 	bare := synth(t, "everything", everything).template.get(t, "Table", "AWS::DynamoDB::Table")
 	bare.want(t, map[string]string{
@@ -35,14 +35,14 @@ func TestTable(t *testing.T) {
 		"PointInTimeRecoverySpecification.PointInTimeRecoveryEnabled": "false",
 	})
 	if bare.DeletionPolicy != "Delete" {
-		t.Errorf("an unprotected table is to go with the stack, got %s", bare.DeletionPolicy)
+		t.Errorf("an unprotected table has the deletion policy %s, want Delete", bare.DeletionPolicy)
 	}
 }
 
 // After a restore the functions use another table, and may use that one only. The
 // one of the stack stays.
 func TestTableFromABackup(t *testing.T) {
-	tm := synth(t, "restored", fronts["restored"]).template
+	tm := synth(t, "restored", variants["restored"]).template
 	own := tm.get(t, "Table", "AWS::DynamoDB::Table")
 	if own.DeletionPolicy != "RetainExceptOnCreate" {
 		t.Error("the table of the stack would go")
@@ -63,12 +63,12 @@ func TestTableFromABackup(t *testing.T) {
 		}
 	}
 	if tm.outputs["TableName"] != "Blindpost-Restored" {
-		t.Errorf("the output is %s", tm.outputs["TableName"])
+		t.Errorf("the output TableName is %s, want Blindpost-Restored", tm.outputs["TableName"])
 	}
 }
 
 func TestQueues(t *testing.T) {
-	tm := synth(t, "watched", fronts["watched"]).template
+	tm := synth(t, "watched", variants["watched"]).template
 	for id, want := range map[string]map[string]string{
 		"Ingress": {
 			"FifoQueue": "true", "ContentBasedDeduplication": "false", "DeduplicationScope": "messageGroup", "FifoThroughputLimit": "perMessageGroupId",
@@ -98,7 +98,8 @@ func TestFunctions(t *testing.T) {
 			want["Runtime"] = "provided.al2023"
 			want["Role"] = "${" + title(name) + "Role.Arn}"
 			want["LoggingConfig.LogGroup"] = "${" + title(name) + "Log}"
-			want["LoggingConfig.LogFormat"], want["LoggingConfig.SystemLogLevel"] = "JSON", "WARN"
+			want["LoggingConfig.LogFormat"] = "JSON"
+			want["LoggingConfig.SystemLogLevel"] = "WARN"
 			want["ReservedConcurrentExecutions"] = ""
 			plain := synth(t, "plain", nil).template
 			plain.get(t, title(name), "AWS::Lambda::Function").want(t, want)
@@ -112,14 +113,14 @@ func TestFunctions(t *testing.T) {
 		})
 	}
 	for name, want := range map[string]int{"everything": 4, "plain": 5} { // one protects the table
-		if n := len(synth(t, name, fronts[name]).template.ofType("AWS::Lambda::Function")); n != want {
-			t.Errorf("%s: there are %d functions: what else runs here?", name, n)
+		if n := len(synth(t, name, variants[name]).template.ofType("AWS::Lambda::Function")); n != want {
+			t.Errorf("%s: there are %d functions, want %d", name, n, want)
 		}
 	}
 }
 
 func TestWhatCallsTheFunctions(t *testing.T) {
-	plain, full := synth(t, "watched", fronts["watched"]).template, synth(t, "everything", everything).template
+	plain, full := synth(t, "watched", variants["watched"]).template, synth(t, "everything", everything).template
 	for id, want := range map[string]map[string]string{
 		"IngressSource": {"EventSourceArn": "${Ingress.Arn}", "FunctionName": "${Message}"},
 		"JobsSource":    {"EventSourceArn": "${Jobs.Arn}", "FunctionName": "${Sweeper}"},
@@ -130,7 +131,7 @@ func TestWhatCallsTheFunctions(t *testing.T) {
 		plain.get(t, id, "AWS::Lambda::EventSourceMapping").want(t, want)
 	}
 	if n := len(full.ofType("AWS::Lambda::EventSourceMapping")); n != 2 {
-		t.Errorf("%d queues are polled; each costs, idle or not", n)
+		t.Errorf("%d queues are polled, want 2", n)
 	}
 	full.get(t, "IngressSource", "AWS::Lambda::EventSourceMapping").want(t, map[string]string{"ScalingConfig.MaximumConcurrency": "15"})
 	full.get(t, "JobsSource", "AWS::Lambda::EventSourceMapping").want(t, map[string]string{"ScalingConfig.MaximumConcurrency": "16"})
@@ -147,10 +148,10 @@ func TestWhatCallsTheFunctions(t *testing.T) {
 	})
 }
 
-// Lambda asks for six times the timeout. A message that Lambda throttles counts as received:
-// one that may be received a few times only reaches the dead letters unseen, so the queue
-// has many, and a source has a maximum, because a new account runs 10 functions at a time.
-func TestQueuesBearThrottling(t *testing.T) { judge(t, queuesBearThrottling) }
+// Lambda recommends a visibility timeout of six times the function's timeout. A throttled message
+// counts as received, so a low receive limit would make it a dead letter unhandled. Each event
+// source also needs a maximum concurrency, because a new account runs only 10 functions at a time.
+func TestQueuesBearThrottling(t *testing.T) { checkAllVariants(t, queuesBearThrottling) }
 
 func queuesBearThrottling(t testing.TB, name string, tm *template) (sources int) {
 	number := func(id string, r resource, path string) int {
@@ -163,7 +164,8 @@ func queuesBearThrottling(t testing.TB, name string, tm *template) (sources int)
 	all := 0
 	for id, source := range tm.ofType("AWS::Lambda::EventSourceMapping") {
 		sources++
-		queueID, functionID := strings.TrimSuffix(strings.TrimPrefix(source.at("EventSourceArn"), "${"), ".Arn}"), strings.Trim(source.at("FunctionName"), "${}")
+		queueID := strings.TrimSuffix(strings.TrimPrefix(source.at("EventSourceArn"), "${"), ".Arn}")
+		functionID := strings.Trim(source.at("FunctionName"), "${}")
 		queue, function := tm.get(t, queueID, "AWS::SQS::Queue"), tm.get(t, functionID, "AWS::Lambda::Function")
 		hidden, timeout := number(queueID, queue, "VisibilityTimeout"), number(functionID, function, "Timeout")
 		if hidden < 6*timeout {
@@ -191,7 +193,7 @@ func queuesBearThrottling(t testing.TB, name string, tm *template) (sources int)
 		if reserved := function.at("ReservedConcurrentExecutions"); reserved == "" {
 			all += most
 		} else if n := number(functionID, function, "ReservedConcurrentExecutions"); n < most && n < 2 {
-			t.Errorf("%s: %s: %d reserved", name, functionID, n)
+			t.Errorf("%s: %s: %d reserved, want at least 2", name, functionID, n)
 		}
 		if batch := number(id, source, "BatchSize"); batch > 10 && queue.at("FifoQueue") == "true" {
 			t.Errorf("%s: %s: a batch of a FIFO queue has 10 messages at most, not %d", name, id, batch)
@@ -221,7 +223,7 @@ func TestRoutes(t *testing.T) {
 		targets[r.at("RouteKey")] = tm.get(t, id, "AWS::ApiGatewayV2::Integration")
 	}
 	if len(targets) != 3 {
-		t.Fatalf("routes are %v", targets)
+		t.Fatalf("routes are %v, want three", targets)
 	}
 	for route, function := range map[string]string{"$connect": "Connect", "$disconnect": "Disconnect"} {
 		targets[route].want(t, map[string]string{
@@ -252,18 +254,18 @@ func TestStage(t *testing.T) {
 	stage.want(t, map[string]string{
 		"StageName": "prod", "AutoDeploy": "true",
 		"DefaultRouteSettings.ThrottlingRateLimit": "500", "DefaultRouteSettings.ThrottlingBurstLimit": "1000",
-		// Neither would be without the content of frames.
+		// Either would log the content of frames.
 		"DefaultRouteSettings.DataTraceEnabled": "", "DefaultRouteSettings.LoggingLevel": "",
 		"AccessLogSettings.DestinationArn": "arn:${AWS::Partition}:logs:${AWS::Region}:${AWS::AccountId}:log-group:${AccessLog}",
 	})
 	if format := stage.at("AccessLogSettings.Format"); !strings.Contains(format, "$context.connectionId") ||
 		strings.Contains(strings.ToLower(format), "querystring") || strings.Contains(format, "path") || strings.Contains(format, "authorizer") ||
 		strings.Contains(format, "identity") || !json.Valid([]byte(format)) {
-		t.Errorf("the access log has %s", format)
+		t.Errorf("the access log has %s, want JSON with the connection id and without query, path, authorizer or identity", format)
 	}
 	// Without the role of the region an access log cannot be turned on.
 	if depends := list(stage.DependsOn); !strings.Contains(flat(depends), "ApiAccount") {
-		t.Errorf("the stage depends on %v", depends)
+		t.Errorf("the stage depends on %v, want ApiAccount among them", depends)
 	}
 	plain.get(t, "ApiAccount", "AWS::ApiGateway::Account").want(t, map[string]string{"CloudWatchRoleArn": "${ApiLoggingRole.Arn}"})
 
@@ -274,16 +276,16 @@ func TestStage(t *testing.T) {
 	if len(full.ofType("AWS::ApiGateway::Account")) != 0 {
 		t.Error("the region's logging role was to be left alone")
 	}
-	small := synth(t, "small", fronts["small"]).template
+	small := synth(t, "small", variants["small"]).template
 	small.get(t, "Stage", "AWS::ApiGatewayV2::Stage").want(t, map[string]string{"AccessLogSettings": ""})
 	if len(small.ofType("AWS::ApiGateway::Account")) != 0 {
 		t.Error("the logging role was made without an access log")
 	}
 }
 
-// What API Gateway documents for access logs; without the id of the request it refuses
-// a format. It keeps a variable that it does not know as it is, which is found here.
-func TestAccessLogFormats(t *testing.T) { judge(t, accessLogFormats) }
+// An access log format must have the request id, or API Gateway refuses it. It must use only
+// documented variables, because API Gateway logs an unknown one literally.
+func TestAccessLogFormats(t *testing.T) { checkAllVariants(t, accessLogFormats) }
 
 func accessLogFormats(t testing.TB, name string, tm *template) (logs int) {
 	both := "requestId extendedRequestId requestTime requestTimeEpoch routeKey stage status apiId domainName error.message error.messageString error.responseType"
@@ -318,7 +320,7 @@ func accessLogFormats(t testing.TB, name string, tm *template) (logs int) {
 
 func TestNothingCostsWhileIdle(t *testing.T) {
 	rented := []string{"AWS::EC2::VPC", "AWS::EC2::EIP", "AWS::AutoScaling::AutoScalingGroup", "AWS::S3::Bucket"}
-	for name, context := range fronts {
+	for name, context := range variants {
 		for id, r := range synth(t, name, context).template.resources {
 			switch r.Type {
 			case "AWS::KMS::Key", "AWS::EC2::NatGateway", "AWS::ElasticLoadBalancingV2::LoadBalancer", "AWS::Lambda::Version", "AWS::CloudWatch::InsightRule", "AWS::EC2::VPCEndpoint":

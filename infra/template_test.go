@@ -13,8 +13,8 @@ import (
 	"testing"
 )
 
-// template is what CloudFormation would get. References are shown as text in the
-// way of Fn::Sub, without the hash that the CDK puts behind names: ${Table.Arn}.
+// template is a parsed CloudFormation template. References appear in the notation of Fn::Sub,
+// without the CDK's hash suffix: ${Table.Arn}.
 type template struct {
 	text      string
 	resources map[string]resource
@@ -37,7 +37,7 @@ type resource struct {
 	}
 }
 
-// suppression is how cdk-nag notes one in the template.
+// suppression is a cdk-nag suppression in a resource's metadata.
 type suppression struct {
 	ID        string `json:"id"`
 	Reason    string `json:"reason"`
@@ -165,7 +165,7 @@ func (r resource) want(t testing.TB, values map[string]string) {
 	}
 }
 
-// list takes one value or many.
+// list returns v if it is a list, and otherwise a list with only v.
 func list(v any) []any {
 	if l, ok := v.([]any); ok {
 		return l
@@ -175,10 +175,11 @@ func list(v any) []any {
 
 func same(t testing.TB, what string, got, want []string) {
 	t.Helper()
-	got, want = slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(want))
+	got = slices.Sorted(slices.Values(got))
+	want = slices.Sorted(slices.Values(want))
 	for _, g := range got {
 		if !slices.Contains(want, g) {
-			t.Errorf("%s: %s is too much", what, g)
+			t.Errorf("%s: %s is unexpected", what, g)
 		}
 	}
 	for _, w := range want {

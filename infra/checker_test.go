@@ -11,23 +11,23 @@ import (
 	"testing"
 )
 
-// A rule is what a service checks, and the schema of CloudFormation does not. It complains
-// about a template, and says how much it has looked at.
+// A rule checks a requirement that an AWS service enforces but CloudFormation's schema does not. It
+// reports violations to t, and returns how many items it has checked.
 type rule func(t testing.TB, name string, tm *template) (looked int)
 
-// judge holds all variants of the stack to a rule.
-func judge(t *testing.T, r rule) {
+// checkAllVariants applies a rule to every variant of the stack.
+func checkAllVariants(t *testing.T, r rule) {
 	t.Helper()
 	looked := 0
-	for _, name := range slices.Sorted(maps.Keys(fronts)) {
-		looked += r(t, name, synth(t, name, fronts[name]).template)
+	for _, name := range slices.Sorted(maps.Keys(variants)) {
+		looked += r(t, name, synth(t, name, variants[name]).template)
 	}
 	if looked == 0 {
-		t.Error("nothing was looked at")
+		t.Error("the rule found nothing to check in any variant")
 	}
 }
 
-// rules are all of them, with the kinds of resources that they judge.
+// rules lists every rule, with the resource types that it checks.
 var rules = map[string]struct {
 	rule  rule
 	kinds []string
@@ -54,8 +54,8 @@ var rules = map[string]struct {
 	"updatesReplaceNothing":              {updatesReplaceNothing, []string{"AWS::DynamoDB::Table", "AWS::SQS::Queue", "AWS::ApiGatewayV2::Api", "AWS::SecretsManager::Secret"}},
 }
 
-// enough says why the schema, cdk-nag and the tests of the stack are enough for a kind.
-var enough = map[string]string{
+// needsNoRule says, for each resource type without a rule, why the schema, cdk-nag and the other tests suffice.
+var needsNoRule = map[string]string{
 	"AWS::ApiGateway::Account":              "one property, the role, whose policy AWS manages; TestStage looks at it",
 	"AWS::ApiGatewayV2::DomainName":         "a name and a certificate that are settings; context.go reads both",
 	"AWS::CertificateManager::Certificate":  "a name that is a setting, validated in the zone that is checked to be its own",
@@ -77,70 +77,70 @@ var enough = map[string]string{
 }
 
 // Every kind of resource has rules, or a sentence why it needs none.
-func TestEachKindIsJudged(t *testing.T) {
-	judged, there := map[string]bool{}, map[string]bool{}
+func TestEachKindIsChecked(t *testing.T) {
+	covered, there := map[string]bool{}, map[string]bool{}
 	for _, r := range rules {
 		for _, kind := range r.kinds {
-			judged[kind] = true
+			covered[kind] = true
 		}
 	}
-	for name, context := range fronts {
+	for name, context := range variants {
 		for id, r := range synth(t, name, context).template.resources {
 			there[r.Type] = true
-			if !judged[r.Type] && enough[r.Type] == "" {
-				t.Errorf("%s: %s is a %s, which no rule judges: write one, or say why the schema is enough", name, id, r.Type)
+			if !covered[r.Type] && needsNoRule[r.Type] == "" {
+				t.Errorf("%s: %s is a %s, which no rule checks: write one, or say why the schema is enough", name, id, r.Type)
 			}
 		}
 	}
-	for kind := range enough {
-		if judged[kind] {
-			t.Errorf("%s has rules: the sentence is too much", kind)
+	for kind := range needsNoRule {
+		if covered[kind] {
+			t.Errorf("%s has rules, so remove it from needsNoRule", kind)
 		}
-		judged[kind] = true
+		covered[kind] = true
 	}
-	for kind := range judged {
+	for kind := range covered {
 		if !there[kind] {
 			t.Errorf("there is no %s in any variant", kind)
 		}
 	}
-	t.Logf("%d kinds, %d with rules", len(there), len(there)-len(enough))
+	t.Logf("%d kinds, %d with rules", len(there), len(there)-len(needsNoRule))
 }
 
-// witness hears what a rule complains about.
-type witness struct {
+// failureRecorder is a testing.TB that collects a rule's failures instead of failing the test.
+type failureRecorder struct {
 	testing.TB
-	said []string
+	failures []string
 }
 
-// stopped is thrown where a test would stop.
+// stopped is the panic value with which Fatal ends a rule.
 type stopped struct{}
 
-func (*witness) Helper()          {}
-func (w *witness) Error(a ...any) { w.said = append(w.said, fmt.Sprint(a...)) }
-func (w *witness) Errorf(format string, a ...any) {
-	w.said = append(w.said, fmt.Sprintf(format, a...))
+func (*failureRecorder) Helper()          {}
+func (w *failureRecorder) Error(a ...any) { w.failures = append(w.failures, fmt.Sprint(a...)) }
+func (w *failureRecorder) Errorf(format string, a ...any) {
+	w.failures = append(w.failures, fmt.Sprintf(format, a...))
 }
 
-func (w *witness) Fatalf(format string, a ...any) {
+func (w *failureRecorder) Fatalf(format string, a ...any) {
 	w.Errorf(format, a...)
 	panic(stopped{})
 }
 
-func (w *witness) Fatal(a ...any) {
+func (w *failureRecorder) Fatal(a ...any) {
 	w.Error(a...)
 	panic(stopped{})
 }
 
-func hear(t *testing.T, r rule, name string, tm *template) (said []string) {
-	w := &witness{TB: t}
+func failuresOf(t *testing.T, r rule, name string, tm *template) (said []string) {
+	w := &failureRecorder{TB: t}
 	defer func() {
 		if v := recover(); v != nil && v != (stopped{}) {
 			panic(v)
 		}
-		said = w.said
+		said = w.failures
 	}()
 	r(w, name, tm)
-	return w.said
+	return w.failures
 }
 
 // each calls f with the properties of all resources of a kind.
@@ -152,10 +152,10 @@ func each(resources map[string]any, kind string, f func(id string, properties ma
 	}
 }
 
-// The faults that a reader found in a template of which no checker had complained. The
-// looks at all households at once are found by TestAllHouseholdsAreLookedAtInTheirHalfHour
-// of shared/relay, single frames above 32 KB by TestLongestFrameAndMessage of
-// shared/proof/apigwtest: they were not in the template.
+// planted lists template faults that the rules must detect. The numbered ones once passed every
+// checker. Two related faults are outside the template: TestAllHouseholdsAreLookedAtInTheirHalfHour
+// in shared/relay covers sweeping all households at once, and TestLongestFrameAndMessage in
+// shared/proof/apigwtest covers single frames above 32 KB.
 var planted = []struct {
 	fault, variant, rule, says string
 	plant                      func(resources map[string]any)
@@ -243,7 +243,7 @@ var planted = []struct {
 	{"an edge that turns the APIs' own addresses off", "edge", "appKeepsItsOrigin", "its own address", func(r map[string]any) {
 		each(r, "AWS::ApiGatewayV2::Api", func(_ string, p map[string]any) { p["DisableExecuteApiEndpoint"] = true })
 	}},
-	{"an app whose API takes every request", "plain", "appKeepsItsOrigin", "$default is too much", func(r map[string]any) {
+	{"an app whose API takes every request", "plain", "appKeepsItsOrigin", "$default is unexpected", func(r map[string]any) {
 		each(r, "AWS::ApiGatewayV2::Route", func(_ string, p map[string]any) { p["RouteKey"] = "$default" })
 	}},
 	{"a function that may not delete an item", "plain", "functionsMayCallWhatTheyCall", "dynamodb:DeleteItem", func(r map[string]any) { withoutAction(r, "dynamodb:DeleteItem") }},
@@ -341,9 +341,9 @@ func withoutAction(resources map[string]any, action string) {
 func TestPlantedFaultsAreFound(t *testing.T) {
 	for _, f := range planted {
 		t.Run(f.fault, func(t *testing.T) {
-			whole := synth(t, f.variant, fronts[f.variant]).template
+			whole := synth(t, f.variant, variants[f.variant]).template
 			r := rules[f.rule].rule
-			if said := hear(t, r, f.variant, whole); len(said) > 0 {
+			if said := failuresOf(t, r, f.variant, whole); len(said) > 0 {
 				t.Fatalf("it complains without a fault: %v", said)
 			}
 			var raw map[string]any
@@ -355,9 +355,9 @@ func TestPlantedFaultsAreFound(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			said := hear(t, r, f.variant, parseTemplate(t, b))
+			said := failuresOf(t, r, f.variant, parseTemplate(t, b))
 			if !slices.ContainsFunc(said, func(s string) bool { return strings.Contains(s, f.says) }) {
-				t.Errorf("%s says %q, nothing about %q", f.rule, said, f.says)
+				t.Errorf("%s reported %q, want a failure with %q", f.rule, said, f.says)
 			}
 		})
 	}
