@@ -114,7 +114,7 @@ func (e *emulator) recordVersion(t *testing.T, name, version string) {
 		o.MinDelay = time.Second
 		o.MaxDelay = time.Second
 	})
-	must(t, waiter.Wait(t.Context(), &cloudformation.DescribeStacksInput{StackName: &name}, patience))
+	must(t, waiter.Wait(t.Context(), &cloudformation.DescribeStacksInput{StackName: &name}, waitTimeout))
 }
 
 // countFlood has CloudWatch report so many requests to an API for today. It first waits out midnight, at which the brake starts anew.

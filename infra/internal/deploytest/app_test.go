@@ -32,10 +32,10 @@ func webApp(t *testing.T, e *emulator, outputs map[string]string) {
 			allowed = "connect-src 'self';" // the worker fills its cache from its own origin
 		}
 		if status, policy, body := get(app + name); status != http.StatusOK || !bytes.Equal(body, want) || !strings.Contains(policy, allowed) {
-			t.Errorf("%q: status %d, %d of %d bytes, policy %q", name, status, len(body), len(want), policy)
+			t.Errorf("%q: status %d, %d of %d bytes, policy %q, want 200, the whole file and %q", name, status, len(body), len(want), policy, allowed)
 		}
 	}
 	if status, _, _ := get(strings.TrimSuffix(app, "/app/") + "/v1/ws"); status != http.StatusNotFound {
-		t.Errorf("a path outside the app: status %d", status)
+		t.Errorf("a path outside the app: status %d, want 404", status)
 	}
 }

@@ -17,7 +17,8 @@ import (
 // withCDK follows the manual's way for the CDK, with the CDK's own command.
 func withCDK(t *testing.T, e *emulator) {
 	const stack = "WithCDK"
-	c, p := newComputer(t, e), newPhone(t, e)
+	c := newComputer(t, e)
+	p := newPhone(t, e)
 	env := append(e.clientEnvironment(owner), toolEnvironment(t, c.home)...)
 	out := t.TempDir()
 	tool := func(status int, program string, args ...string) *harness.Process {
@@ -47,7 +48,7 @@ func withCDK(t *testing.T, e *emulator) {
 	tool(0, *cdk, "bootstrap", "aws://"+account+"/"+e.config.Region, "--no-notices")
 	repair := e.inject(t, stack, "route", "role")
 	deploy(2).Shows("FAILED authentication", "add this to its ARGS: -c blindpost:frame-function=true")
-	verifyTimeout = patience
+	verifyTimeout = waitTimeout
 	deploy(0, "frame-function=true").Shows("FloodCost = A flood at the throttle of 20", allIsWell)
 	repair()
 	wantRunnableByAll(t, out)

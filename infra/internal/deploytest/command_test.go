@@ -14,7 +14,8 @@ import (
 // policy, its account is new, and its region has no budgets in CloudFormation.
 func withSetup(t *testing.T, e *emulator) {
 	const stack = "Blindpost"
-	c, p := newComputer(t, e), newPhone(t, e)
+	c := newComputer(t, e)
+	p := newPhone(t, e)
 	run := c.aws(stack)
 	c.signIn(e, e.newUser(t, "deployer", c.run(0, "aws", "policy").Output.String()))
 	e.inject(t, stack, "new-account", "")
@@ -30,7 +31,7 @@ func withSetup(t *testing.T, e *emulator) {
 	setup.Shows("has not accepted the access log yet")
 	setup.Lacks("credentials lack", "The spending brake is off")
 	if got := e.budget(t, stack); got != "5 you@example.org" {
-		t.Errorf("the budget is %q", got)
+		t.Errorf("the budget is %q, want 5 you@example.org", got)
 	}
 	c.ask(p, "Before the update?")
 	outputs := e.outputs(t, stack)
@@ -40,7 +41,7 @@ func withSetup(t *testing.T, e *emulator) {
 	run(1, "deploy", "--set", "memory-sweeper=1024").Shows("less than or equal to 512", "The relay runs as it did before")
 	run(0, "deploy", "--set", "budget=7", "--set", "mailbox-cap=150", "--budget-email", "me@example.org").Shows("mailbox-cap: 150", "Updating the stack:", allIsWell)
 	if got := e.budget(t, stack); got != "7 me@example.org" {
-		t.Errorf("after the update the budget is %q", got)
+		t.Errorf("after the update the budget is %q, want 7 me@example.org", got)
 	}
 	run(0, "status").Shows("UPDATE_COMPLETE", "version v", "admitted: skald/", "mailbox-cap: 150", "web-push-hosts: "+p.pushes.Host)
 	c.ask(p, "After the update?")
@@ -142,7 +143,7 @@ func undelivered(t *testing.T, e *emulator) {
 	theirs := e.setLoggingRole(t)
 
 	startPolling := e.inject(t, stack, "poller", "")
-	late := c.start("aws", "deploy", "--stack", stack, "--yes", "--verify-timeout", patience.String())
+	late := c.start("aws", "deploy", "--stack", stack, "--yes", "--verify-timeout", waitTimeout.String())
 	late.Line(`The check "challenge" has not passed yet`)
 	startPolling()
 	late.Ends(0)

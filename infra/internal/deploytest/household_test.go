@@ -85,7 +85,7 @@ func newPhone(t *testing.T, e *emulator) *phone {
 	cert, err := e.server.GetCertificate(&tls.ClientHelloInfo{})
 	must(t, err)
 	pushes := harness.NewPushService(t, *cert)
-	return &phone{harness.NewPhone(t, harness.PhoneOptions{TLS: e.client, Subscription: pushes.Subscribe(phoneName), Patience: patience}), pushes}
+	return &phone{harness.NewPhone(t, harness.PhoneOptions{TLS: e.client, Subscription: pushes.Subscribe(phoneName), Patience: waitTimeout}), pushes}
 }
 
 // approve waits for a push, says yes to the request with this title, and goes back to sleep when the command has ended.

@@ -12,8 +12,8 @@ import (
 	"blindpost/internal/harness"
 )
 
-// patience bounds each wait. Only a test that fails waits that long.
-const patience = 10 * time.Minute
+// waitTimeout bounds each wait. Only a test that fails waits that long.
+const waitTimeout = 10 * time.Minute
 
 // start runs a program with no other variables than env. At the end of the test it is killed with all its children.
 func start(t *testing.T, env []string, program string, args ...string) *harness.Process {
@@ -24,7 +24,7 @@ func start(t *testing.T, env []string, program string, args ...string) *harness.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	cmd.WaitDelay = time.Second
 	p := harness.StartMerged(t, cmd)
-	p.Patience = patience
+	p.Patience = waitTimeout
 	t.Cleanup(func() {
 		if !p.Ended() { // otherwise its id may belong to another process by now
 			_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)

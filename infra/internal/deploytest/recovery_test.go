@@ -34,7 +34,8 @@ func (e *emulator) throughEdge(r *http.Request) *http.Request {
 // and brings it back from its table.
 func recovery(t *testing.T, e *emulator) {
 	const stack = "Deleted"
-	c, p := newComputer(t, e), newPhone(t, e)
+	c := newComputer(t, e)
+	p := newPhone(t, e)
 	run := c.aws(stack)
 	pushHosts := "web-push-hosts=" + p.pushes.Host
 	repair := e.inject(t, stack, "route", "template silently")
