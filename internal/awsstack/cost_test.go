@@ -23,10 +23,10 @@ func TestWhatAFloodCosts(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := WorstCase(v); !strings.Contains(got, c.worst) {
-			t.Errorf("%v: %s", c.chosen, got)
+			t.Errorf("WorstCase(%v) = %q, want it to contain %q", c.chosen, got, c.worst)
 		}
 		if got := BrakeAdvice(v); !strings.Contains(got, c.advice) || (got == "") != (c.advice == "") {
-			t.Errorf("%v: %q", c.chosen, got)
+			t.Errorf("BrakeAdvice(%v) = %q, want %q", c.chosen, got, c.advice)
 		}
 	}
 }

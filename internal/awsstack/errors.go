@@ -7,7 +7,7 @@ import (
 	"github.com/aws/smithy-go"
 )
 
-// Failure words an error of AWS without the ids of its request. It is nil for nil.
+// Failure wraps an AWS error as "failed to <what>", without its request ids. It returns nil if err is nil.
 func Failure(what string, err error) error {
 	if err == nil {
 		return nil

@@ -15,7 +15,7 @@ import (
 	"blindpost/shared/settings"
 )
 
-// RecordKey is where the Metadata of a template has the Record.
+// RecordKey is the key of the Record in a template's Metadata.
 const RecordKey = "Blindpost"
 
 // Record says how a stack was deployed. It is part of the template, so it lasts as long as the stack, and a rollback

@@ -15,7 +15,7 @@ import (
 	"blindpost/shared/settings"
 )
 
-// defaults are those that the setting personal selects, or none.
+// defaults returns the defaults of a personal relay, or no values if personal is false.
 func defaults(personal bool) settings.Values {
 	v := settings.For(settings.Stack, settings.Line)
 	if personal {
@@ -39,7 +39,7 @@ func Effective(v settings.Values) settings.Values {
 	return v.Under(defaults(true).Under(v)) // the outer one keeps how v spells names in errors
 }
 
-// Chosen are those of a stack's effective settings that would change if they were left out.
+// Chosen returns the effective settings that differ from their defaults.
 func Chosen(v settings.Values) map[string]string {
 	changed := v.Differences(defaults(settings.Personal.Of(v)))
 	chosen := v.Told(settings.Stack)
@@ -85,7 +85,7 @@ func Parse(chosen map[string]string) (settings.Values, error) {
 	return v, errors.Join(admitlist.Check(settings.Admitted.Of(v)), checkFunctions(v))
 }
 
-// Variables returns the environment of a function that is told these settings.
+// Variables returns the environment variables that pass these settings to a function.
 func Variables(told map[string]string) map[string]string {
 	variables := map[string]string{}
 	for name, text := range told {

@@ -122,12 +122,12 @@ func TestSignIn(t *testing.T) {
 		account, err := SignIn(t.Context(), Login{Profile: c.profile, Region: c.region, MFACode: Prompt(strings.NewReader(c.input), &asked)})
 		switch {
 		case c.want == "" && (err != nil || account.ID != "123456789012"):
-			t.Errorf("%+v: account %q, %v", c, account.ID, err)
+			t.Errorf("SignIn for %+v = account %q, %v, want 123456789012", c, account.ID, err)
 		case c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)):
-			t.Errorf("%+v: %v", c, err)
+			t.Errorf("SignIn for %+v = %v, want an error with %q", c, err, c.want)
 		}
 		if once := strings.Count(asked.String(), "mfa/me") == 1; once != (c.profile == "mfa") {
-			t.Errorf("%+v: it has asked %q", c, &asked)
+			t.Errorf("SignIn for %+v asked %q, want one question for the profile mfa, and otherwise none", c, &asked)
 		}
 	}
 }
@@ -141,7 +141,7 @@ func TestIsDowngrade(t *testing.T) {
 		{"", "v0.1.0", false}, {"v0.2.0", "devel", false},
 	} {
 		if got := IsDowngrade(c.deployed, c.next); got != c.want {
-			t.Errorf("%+v: got %v", c, got)
+			t.Errorf("IsDowngrade(%q, %q) = %v, want %v", c.deployed, c.next, got, c.want)
 		}
 	}
 }

@@ -26,8 +26,8 @@ type Target struct {
 	Version string // of the program
 }
 
-// templateMost is below the 51,200 bytes that CloudFormation takes in a request, because an update may add a time stamp.
-const templateMost = 51_000
+// maxTemplateBytes is below the 51,200 bytes that CloudFormation takes in a request, because an update may add a time stamp.
+const maxTemplateBytes = 51_000
 
 // object is a JSON object of a template.
 type object = map[string]any
@@ -73,8 +73,8 @@ func Render(v settings.Values, code Code, target Target) (string, error) {
 	at(t, "Outputs", "FloodCost")["Value"] = WorstCase(v)
 	t["Metadata"] = object{RecordKey: Record{ByCommand: true, Settings: Chosen(v), Version: target.Version}}
 	b, err := json.Marshal(t)
-	if len(b) > templateMost {
-		return "", fmt.Errorf("the settings must be shorter: the template would have %d bytes, and the limit is %d", len(b), templateMost)
+	if len(b) > maxTemplateBytes {
+		return "", fmt.Errorf("the settings must be shorter: the template would have %d bytes, and the limit is %d", len(b), maxTemplateBytes)
 	}
 	return string(b), err
 }
