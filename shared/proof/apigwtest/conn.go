@@ -23,12 +23,12 @@ const (
 	maxQueued = 1 << 20
 )
 
-// conn is one connection.
+// conn is one WebSocket connection of the emulator.
 type conn struct {
 	e    *Emulator
 	id   string
 	from *http.Request
-	ws   *websocket.Conn // set under mu when the peer has its answer
+	ws   *websocket.Conn // set under mu once the upgrade is complete
 	at   time.Time
 
 	// Owned by the read loop.
@@ -64,7 +64,7 @@ func (e *Emulator) upgrade(w http.ResponseWriter, r *http.Request) {
 	if p := res.Headers["Sec-WebSocket-Protocol"]; p != "" {
 		o.Subprotocols = []string{p}
 	}
-	// It takes posts before the peer has its answer.
+	// Like API Gateway, accept posts before the peer has received the upgrade response.
 	e.mu.Lock()
 	if e.ending {
 		e.mu.Unlock()
@@ -128,7 +128,7 @@ func (e *Emulator) connect(w http.ResponseWriter, c *conn) (res events.APIGatewa
 	return res, true
 }
 
-// read takes what the peer sends, one message after the other, until the end.
+// read dispatches the peer's messages until the connection ends, and then calls $disconnect.
 func (c *conn) read(ctx context.Context) {
 	defer c.inFlight.Wait()
 	code, reason := c.frames(ctx)
@@ -136,13 +136,15 @@ func (c *conn) read(ctx context.Context) {
 	if !c.open && code == int64(websocket.StatusAbnormalClosure) {
 		code = int64(websocket.StatusNormalClosure) // the worst case after DELETE: 1000 although the peer has not answered
 	}
-	c.open, c.ending = false, true
+	c.open = false
+	c.ending = true
 	told := !c.vanished
 	if c.idle != nil {
 		c.idle.Stop()
 	}
 	if c.timedOut {
-		code, reason = int64(websocket.StatusGoingAway), goingAway
+		code = int64(websocket.StatusGoingAway)
+		reason = goingAway
 	}
 	c.mu.Unlock()
 	c.signal()
@@ -171,7 +173,7 @@ func (c *conn) frames(ctx context.Context) (code int64, reason string) {
 		if kind == websocket.MessageBinary && c.e.cfg.Binary {
 			data = base64.StdEncoding.AppendEncode(nil, data)
 		} else if len(data) == 0 && c.e.cfg.Binary {
-			data = []byte(" ") // no text would be an empty binary message
+			data = []byte(" ") // an empty text would be mistaken for an empty binary message
 		} else if kind == websocket.MessageBinary {
 			_ = c.ws.Close(websocket.StatusUnsupportedData, "")
 			return 1003, ""
@@ -248,14 +250,17 @@ func (c *conn) signal() {
 func (c *conn) write(stopReading func()) {
 	for {
 		c.mu.Lock()
-		out, ending := c.out, c.ending
+		out := c.out
+		ending := c.ending
 		timedOut := c.timedOut
-		c.out, c.queued = nil, 0
+		c.out = nil
+		c.queued = 0
 		c.mu.Unlock()
 		for _, m := range out {
 			kind := websocket.MessageText
 			if raw, err := base64.StdEncoding.AppendDecode(nil, m); err == nil && c.e.cfg.Binary {
-				kind, m = websocket.MessageBinary, raw
+				kind = websocket.MessageBinary
+				m = raw
 			}
 			if c.ws.Write(context.Background(), kind, m) != nil {
 				return
@@ -281,7 +286,8 @@ func (c *conn) write(stopReading func()) {
 // end is DELETE: what was posted is sent, then the connection is closed.
 func (c *conn) end() {
 	c.mu.Lock()
-	c.open, c.ending = false, true
+	c.open = false
+	c.ending = true
 	c.mu.Unlock()
 	c.signal()
 }
@@ -315,7 +321,8 @@ func (c *conn) known() bool {
 }
 
 func (c *conn) context(route, event string) events.APIGatewayWebsocketProxyRequestContext {
-	now, id := c.e.cfg.Now(), newID(shortID)
+	now := c.e.cfg.Now()
+	id := newID(shortID)
 	rc := events.APIGatewayWebsocketProxyRequestContext{
 		RouteKey: route, EventType: event, ConnectionID: c.id, Stage: Stage, APIID: "emulated",
 		DomainName: c.e.host, RequestID: id, ExtendedRequestID: id, MessageDirection: "IN",

@@ -20,7 +20,8 @@ func isConnectionID(id string) bool {
 // find begins a call of @connections. It returns the connection, or else the status with which the call fails.
 func (e *Emulator) find(method, id string) (*conn, int) {
 	e.mu.Lock()
-	c, fault := e.conns[id], e.fault
+	c := e.conns[id]
+	fault := e.fault
 	e.traffic.Calls++
 	e.mu.Unlock()
 	if fault != nil {

@@ -36,7 +36,7 @@ func TestConnectionsAnswersAsAWSDoes(t *testing.T) {
 	frame := <-frames
 	id := frame.ConnectionID
 	if len(id) != 20 || !strings.HasSuffix(id, "==") || len(frame.MessageID.(string)) != 20 || len(frame.RequestID) != 16 {
-		t.Errorf("the ids are %s, %s and %s", id, frame.MessageID, frame.RequestID)
+		t.Errorf("the ids are %s, %s and %s, want 20 characters ending in ==, 20 characters and 16", id, frame.MessageID, frame.RequestID)
 	}
 
 	calls := []struct {
@@ -66,12 +66,12 @@ func TestConnectionsAnswersAsAWSDoes(t *testing.T) {
 		}
 	}
 	if _, text, err := ws.Read(t.Context()); string(text) != "a\uFFFDb" {
-		t.Errorf("the peer got %q, %v", text, err)
+		t.Errorf("the peer got %q, %v, want the invalid byte replaced by U+FFFD", text, err)
 	}
 	if _, _, err := ws.Read(t.Context()); websocket.CloseStatus(err) != websocket.StatusNormalClosure {
-		t.Errorf("closed with %v", err)
+		t.Errorf("closed with %v, want the code 1000", err)
 	}
 	if got := e.Traffic().Calls; got != int64(len(calls)) {
-		t.Errorf("%d calls were counted", got)
+		t.Errorf("%d calls were counted, want %d", got, len(calls))
 	}
 }

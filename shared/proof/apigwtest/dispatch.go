@@ -38,7 +38,7 @@ func (e *Emulator) SetDispatch(d Dispatch) {
 	e.dispatch = d
 }
 
-// Faults is what there has been so far.
+// Faults returns the counts so far.
 func (e *Emulator) Faults() Faults {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -70,16 +70,20 @@ const (
 
 // dispatch takes a frame from the read loop.
 func (c *conn) dispatch(text string) {
-	d, ev := c.e.dispatching(), c.messageEvent(text)
+	d := c.e.dispatching()
+	ev := c.messageEvent(text)
 	if d.Ordered {
-		c.inFlight.Wait() // of before SetDispatch
+		c.inFlight.Wait() // frames from before SetDispatch
 		if c.route(ev) != nil {
 			c.postError(failed)
 		}
 		return
 	}
 	c.received++
-	number, delay, refused, how := c.received, d.delay(c.random), c.random.Float64() < d.Refuse, c.random.IntN(4)
+	number := c.received
+	delay := d.delay(c.random)
+	refused := c.random.Float64() < d.Refuse
+	how := c.random.IntN(4)
 	c.inFlight.Go(func() {
 		time.Sleep(delay)
 		if refused {

@@ -54,7 +54,7 @@ func burst(t *testing.T, cfg Config) (routed []int, errorFrames int, faults Faul
 			}
 			var f struct{ Message, ConnectionID, RequestID string }
 			if err != nil || json.Unmarshal(data, &f) != nil || f.Message == "" || f.ConnectionID == "" || f.RequestID == "" {
-				t.Fatalf("got %q, %v", data, err)
+				t.Fatalf("got %q, %v, want an API Gateway error frame", data, err)
 			}
 			errorFrames++
 		}
@@ -78,13 +78,13 @@ func TestDispatch(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			routed, errorFrames, faults := burst(t, c.cfg)
 			if slices.IsSorted(routed) != c.sorted || (faults.Reordered == 0) != c.sorted {
-				t.Errorf("in order: %t, with %+v", slices.IsSorted(routed), faults)
+				t.Errorf("in order: %t, with %+v, want in order: %t", slices.IsSorted(routed), faults, c.sorted)
 			}
 			if errorFrames < c.least || errorFrames > c.most || errorFrames != faults.Refused {
-				t.Errorf("%d error frames, with %+v", errorFrames, faults)
+				t.Errorf("%d error frames, with %+v, want %d to %d, all counted as refused", errorFrames, faults, c.least, c.most)
 			}
 			if lost := burstSize - len(routed); lost > errorFrames || (lost == 0) != (errorFrames == 0) {
-				t.Errorf("%d frames are lost, and there are %d error frames", lost, errorFrames)
+				t.Errorf("%d frames are lost, and there are %d error frames, want an error frame for every loss, and some loss if there are any", lost, errorFrames)
 			}
 		})
 	}

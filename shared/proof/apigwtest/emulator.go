@@ -1,10 +1,9 @@
-// Package apigwtest stands in for the WebSocket API of API Gateway in tests: real
-// WebSocket connections come in, functions are called with the events of API
-// Gateway, and @connections takes the calls of the AWS client.
+// Package apigwtest emulates API Gateway's WebSocket API for tests: real WebSocket connections come
+// in, functions are called with the events of API Gateway, and @connections takes the calls of the
+// AWS client.
 //
-// Like API Gateway it dispatches the frames of one connection concurrently and
-// refuses some; see [Dispatch]. Its limits are those of API Gateway: 128 KB a
-// message, 32 KB a frame.
+// Like API Gateway it dispatches the frames of one connection concurrently and refuses some; see
+// [Dispatch]. Its limits are those of API Gateway: 128 KB a message, 32 KB a frame.
 //
 // This package is test infrastructure of Blindpost, and is not meant for users.
 package apigwtest
@@ -32,15 +31,15 @@ import (
 // Stage is the stage of the API.
 const Stage = "prod"
 
-// Function is a Lambda function: it takes and gives JSON.
+// Function is a Lambda function, whose event and result are JSON.
 type Function func(ctx context.Context, payload []byte) ([]byte, error)
 
 // Config says what is behind the routes.
 type Config struct {
 	Connect    Function
 	Disconnect Function
-	// Default is the function of the $default route. Integration, if set, stands
-	// there instead: it gets the form that record.FrameTemplate makes.
+	// Default is the function of the $default route. Integration, if set, replaces it, and receives
+	// the SQS form that record.FrameTemplate produces.
 	Default     Function
 	Integration func(ctx context.Context, form url.Values) error
 
@@ -60,8 +59,8 @@ type Config struct {
 	// MaxAge is when a connection is closed, whatever happens on it; API Gateway
 	// has two hours. 0 is never.
 	MaxAge time.Duration
-	// InMemory has no network: peers dial through Client alone, and the whole runs
-	// in a testing/synctest bubble.
+	// InMemory replaces the network, so that the emulator can run in a testing/synctest bubble.
+	// Peers must dial through Client.
 	InMemory bool
 
 	// IdleTimeout is when a connection is closed whose peer has sent neither a message nor a ping; API Gateway has ten
@@ -157,8 +156,8 @@ func (e *Emulator) Client() *http.Client { return e.server.Client() }
 // Callback is the callback address of all connections.
 func (e *Emulator) Callback() string { return "https://" + e.host + "/" + Stage }
 
-// Fail has all calls of @connections answered with the status that f returns, 0
-// for none. Nil ends that.
+// Fail makes each @connections call fail with the status that f returns, unless that is 0. A nil f
+// ends the failures.
 func (e *Emulator) Fail(f func(method string) int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

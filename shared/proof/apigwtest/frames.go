@@ -14,7 +14,7 @@ const maxFrame = 32 << 10
 
 var errFrameTooLong = errors.New("a single frame above 32 KB")
 
-// hijacked hands out a connection that looks at the frames of its peer.
+// hijacked is a ResponseWriter whose hijacked connection enforces maxFrame.
 type hijacked struct {
 	http.ResponseWriter
 }
@@ -25,21 +25,21 @@ func (h hijacked) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	f := &framed{Conn: nc, in: rw.Reader}
+	f := &frameLimiter{Conn: nc, in: rw.Reader}
 	return f, bufio.NewReadWriter(bufio.NewReader(f), rw.Writer), nil
 }
 
-// framed fails at a frame that is too long, once; then it goes on behind that frame, so
-// that the closing handshake can follow.
-type framed struct {
+// frameLimiter returns one read error for each frame that is too long. It then skips that frame, so that
+// the closing handshake can follow.
+type frameLimiter struct {
 	net.Conn
 	in   *bufio.Reader
-	head []byte // what is to be handed out of the header of a frame
+	head []byte // the unread part of the frame's header
 	left uint64 // bytes of the frame's payload that follow
-	skip bool   // they are left out
+	skip bool   // the payload is discarded
 }
 
-func (f *framed) Read(p []byte) (int, error) {
+func (f *frameLimiter) Read(p []byte) (int, error) {
 	for f.skip && f.left > 0 {
 		n, err := f.in.Discard(int(min(f.left, 4<<10)))
 		f.left -= uint64(n)
@@ -63,12 +63,13 @@ func (f *framed) Read(p []byte) (int, error) {
 }
 
 // next reads the header of a frame.
-func (f *framed) next() error {
+func (f *frameLimiter) next() error {
 	head, err := f.in.Peek(2)
 	if err != nil {
 		return err
 	}
-	size, length := 2, uint64(head[1]&0x7f)
+	size := 2
+	length := uint64(head[1] & 0x7f)
 	switch length {
 	case 126:
 		size += 2
@@ -87,7 +88,8 @@ func (f *framed) next() error {
 	case 127:
 		length = binary.BigEndian.Uint64(head[2:])
 	}
-	f.left, f.skip = length, uint64(size)+length > maxFrame
+	f.left = length
+	f.skip = uint64(size)+length > maxFrame
 	if !f.skip {
 		f.head = append([]byte(nil), head...)
 	}

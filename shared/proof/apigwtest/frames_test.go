@@ -12,7 +12,7 @@ import (
 	"blindpost/shared/base/textframes"
 )
 
-// A frame counts by itself, and a message by all its frames.
+// One limit applies to each frame, and another to the whole message.
 func TestLongestFrameAndMessage(t *testing.T) {
 	const header = 8 // of a masked frame of this size
 	for name, c := range map[string]struct {
@@ -28,7 +28,8 @@ func TestLongestFrameAndMessage(t *testing.T) {
 		"a message that is one frame of ours": {size: textframes.Max, parts: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got, ended := make(chan int, 1), make(chan int64, 1)
+			got := make(chan int, 1)
+			ended := make(chan int64, 1)
 			e := Start(t, Config{
 				Dispatch: Dispatch{Refuse: -1},
 				Connect:  func(context.Context, []byte) ([]byte, error) { return []byte(`{"statusCode":200}`), nil },
@@ -58,15 +59,15 @@ func TestLongestFrameAndMessage(t *testing.T) {
 			}
 			if c.want == 0 {
 				if n := <-got; err != nil || n != c.size {
-					t.Errorf("%d bytes arrived, %v", n, err)
+					t.Errorf("%d bytes arrived, %v, want %d", n, err, c.size)
 				}
 				return
 			}
 			if _, _, err := ws.Read(t.Context()); websocket.CloseStatus(err) != c.want {
-				t.Errorf("closed with %v", err)
+				t.Errorf("closed with %v, want %v", err, c.want)
 			}
 			if code := <-ended; code != int64(c.want) || len(got) > 0 {
-				t.Errorf("$disconnect has %d, and %d messages arrived", code, len(got))
+				t.Errorf("$disconnect has %d, and %d messages arrived, want %d and none", code, len(got), c.want)
 			}
 		})
 	}

@@ -8,16 +8,15 @@ import (
 	"strings"
 )
 
-// The words of VTL that our template uses. A reference in double quotes becomes a
-// string; with "!", null becomes an empty one.
+// The subset of the Velocity Template Language (VTL) that our template uses. A reference in double
+// quotes becomes a string; with "!", null becomes an empty one.
 var (
 	reference = regexp.MustCompile(`\$util\.urlEncode\((?:\$util\.base64Encode\("\$!input\.body"\)|"\$context\.[a-zA-Z]+")\)`)
 	call      = regexp.MustCompile(`^\$util\.(urlEncode|base64Encode)\((.*)\)$`)
 )
 
-// Render does what API Gateway does with a request template, for the few words of
-// VTL that ours uses, and reads the outcome as the form that SQS gets. It panics
-// if the template has any others.
+// Render expands a request template as API Gateway does, and parses the result as the form that SQS
+// receives. It supports only the VTL that our template uses, and panics on anything else.
 func Render(template string, context map[string]string, body string) url.Values {
 	var value func(expr string) string
 	value = func(expr string) string {
@@ -38,7 +37,7 @@ func Render(template string, context map[string]string, body string) url.Values 
 	}
 	out := reference.ReplaceAllStringFunc(template, value)
 	if strings.ContainsAny(out, "$#\n") {
-		panic("template has words that are not known here: " + out)
+		panic("template uses unsupported VTL: " + out)
 	}
 	form, err := url.ParseQuery(out)
 	if err != nil {

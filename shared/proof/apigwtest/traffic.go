@@ -7,11 +7,10 @@ const unit = 32 << 10
 
 // Traffic is what API Gateway charges for.
 type Traffic struct {
-	// Connects are connections that were let in, Open is how long all of them
-	// together have been open.
+	// Connects counts the accepted connections, and Open is their total duration.
 	Connects int64
 	Open     time.Duration
-	// In and Out are messages from and to peers, each begun 32 KB as one.
+	// In and Out count the messages from and to peers in units of 32 KB, rounded up.
 	In, Out           int64
 	BytesIn, BytesOut int64
 	// FramesIn are the messages from peers, whatever their size.
@@ -31,7 +30,7 @@ func (t Traffic) Since(earlier Traffic) Traffic {
 	}
 }
 
-// Traffic is what there has been so far, connections that are open included.
+// Traffic returns the totals so far, including open connections.
 func (e *Emulator) Traffic() Traffic {
 	e.mu.Lock()
 	defer e.mu.Unlock()
