@@ -1,9 +1,9 @@
 //go:build velocity
 
-// Package velocity renders the request template with Apache Velocity, the engine behind
-// the template language of API Gateway. Which version runs there, and of which type a
-// value is, AWS does not say: so two versions do it here, with each value as each type
-// that it may have. It needs a JDK and what `.ci/infra install` fetches.
+// Package velocity renders the request template with Apache Velocity, the engine behind the
+// template language of API Gateway. AWS documents neither its version nor the types of the
+// variables, so the tests run two versions with every plausible type. It needs a JDK and what
+// `.ci/infra install` fetches.
 package velocity
 
 import (
@@ -36,8 +36,8 @@ func versions(t *testing.T) []string {
 	return folders
 }
 
-// A value is what a variable has, and of which type. A request is all of them, the
-// body of the frame included.
+// A value is a template variable with its Java type. A request holds all variables, including the
+// frame's body.
 type (
 	value   struct{ kind, text string }
 	request map[string]value
@@ -60,7 +60,8 @@ func render(t *testing.T, version, template string, requests []request) []string
 	}
 	cmd := exec.CommandContext(t.Context(), "java", "-cp", filepath.Join(jars, version, "*"), "Render.java", file, version)
 	var stderr bytes.Buffer
-	cmd.Stdin, cmd.Stderr = strings.NewReader(in.String()), &stderr
+	cmd.Stdin = strings.NewReader(in.String())
+	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("java failed: %v\n%s", err, stderr.Bytes())
@@ -141,7 +142,7 @@ func TestTemplateMakesARecord(t *testing.T) {
 			if *got != want {
 				t.Errorf("%s: got %+v, want %+v", version, *got, want)
 			}
-			// Our own stand-in, with which all else is tested, does the same.
+			// apigwtest.Render, on which all other tests rely, must give the same result.
 			if r["requestTimeEpoch"].kind == "Double" {
 				continue // it has no types, only texts
 			}
@@ -150,14 +151,14 @@ func TestTemplateMakesARecord(t *testing.T) {
 				context[name] = v.text
 			}
 			if own := apigwtest.Render(record.FrameTemplate, context, r["body"].text).Encode(); own != form.Encode() {
-				t.Errorf("%s: the stand-in makes %.300s", version, own)
+				t.Errorf("%s: apigwtest.Render = %.300s, want %.300s", version, own, form.Encode())
 			}
 		}
 	}
 }
 
-// The test above proves something only if a version of Velocity leaves alone what it
-// cannot match: 1.7 does, 2 makes a string of it.
+// The test above is meaningful only if some version leaves a call with a mismatched type
+// unexpanded. Velocity 1.7 does, while 2 converts the argument to a string.
 func TestACallThatTakesOnlyStrings(t *testing.T) {
 	const call = "$util.urlEncode($context.requestTimeEpoch)"
 	of := func(kind string) request {
@@ -169,9 +170,9 @@ func TestACallThatTakesOnlyStrings(t *testing.T) {
 	for _, version := range versions(t) {
 		got := render(t, version, call, []request{of("String"), of("Node"), of("Long")})
 		if got[0] != epoch {
-			t.Errorf("%s makes %q", version, got)
+			t.Errorf("%s makes %q, want %s first", version, got, epoch)
 		}
-		left = left || got[1] == call && got[2] == call
+		left = left || (got[1] == call && got[2] == call)
 	}
 	if !left {
 		t.Error("no version leaves a call alone")
