@@ -11,7 +11,7 @@ import (
 // Line is one line of a bill.
 type Line struct {
 	Name string `json:"name"`
-	// Units a month, and what one is.
+	// Units is the monthly quantity, and Unit names what it counts.
 	Units float64 `json:"units"`
 	Unit  string  `json:"unit"`
 	USD   float64 `json:"usd"`
@@ -23,8 +23,8 @@ type Bill struct {
 	// Lines are what the relay needs. Their sum is Total.
 	Lines []Line  `json:"lines"`
 	Total float64 `json:"usd"`
-	// Watching are a few alarms and the dashboard, which are off by default, and the queue of
-	// jobs that they bring. They cost the same for any number of households.
+	// Watching is the cost of monitoring, which is off by default: a few alarms, the dashboard, and
+	// the jobs queue that comes with them. It does not depend on the number of households.
 	Watching []Line `json:"watching"`
 	// Edge is what CloudFront in front adds, which is off by default.
 	Edge []Line `json:"edge"`
@@ -32,7 +32,7 @@ type Bill struct {
 	Front []Line `json:"front"`
 }
 
-// Each is what Total is for each household.
+// Each returns the cost per household.
 func (b Bill) Each() float64 { return b.Total / float64(b.Households) }
 
 // Sum adds lines up.
@@ -97,7 +97,7 @@ func newBill(c Counts, p Prices, households int, appStarts float64) (Bill, error
 			}
 		}
 	}
-	w := &writer{prices: p.Prices, counts: c, households: float64(households)}
+	w := &billBuilder{prices: p.Prices, counts: c, households: float64(households)}
 	b := Bill{Households: households}
 	b.Lines = append(w.relay(), w.web(appStarts)...)
 	b.Total = Sum(b.Lines)
@@ -117,14 +117,14 @@ func newBill(c Counts, p Prices, households int, appStarts float64) (Bill, error
 	return b, nil
 }
 
-type writer struct {
+type billBuilder struct {
 	prices     map[string]Price
 	counts     Counts
 	households float64
 	missing    []string
 }
 
-func (w *writer) line(name, price string, units float64) Line {
+func (w *billBuilder) line(name, price string, units float64) Line {
 	p, ok := w.prices[price]
 	if !ok {
 		w.missing = append(w.missing, price)
@@ -132,21 +132,21 @@ func (w *writer) line(name, price string, units float64) Line {
 	return Line{Name: name, Units: units, Unit: p.Unit, USD: p.of(units)}
 }
 
-// month is what a number of a day is in a month, for all households.
-func (w *writer) month(of func(Use) float64) float64 {
+// month returns a quantity's monthly total for all households.
+func (w *billBuilder) month(of func(Use) float64) float64 {
 	return daysAMonth * w.day(of)
 }
 
-func (w *writer) day(of func(Use) float64) float64 {
+func (w *billBuilder) day(of func(Use) float64) float64 {
 	return of(w.counts.Idle) + w.households*of(w.counts.Household)
 }
 
 // queue is the traffic of a queue; polling is a line of its own.
-func (w *writer) queue(name string) float64 {
+func (w *billBuilder) queue(name string) float64 {
 	return w.month(func(u Use) float64 { return u.Queues[name].Requests() })
 }
 
-func (w *writer) relay() []Line {
+func (w *billBuilder) relay() []Line {
 	functions := func(of func(name string, f Function) float64) float64 {
 		return w.month(func(u Use) float64 {
 			sum := 0.0
@@ -156,7 +156,7 @@ func (w *writer) relay() []Line {
 			return sum
 		})
 	}
-	// What is stored is there all the month.
+	// Storage is billed by size, so it is not multiplied by the days.
 	stored := w.day(func(u Use) float64 { return u.Table.Bytes }) / gigabyte
 	functionLogs := w.month(func(u Use) float64 { return u.Logs.Functions }) / gigabyte
 	accessLogs := w.month(func(u Use) float64 { return u.Logs.Access }) / gigabyte
@@ -184,7 +184,7 @@ func (w *writer) relay() []Line {
 
 // edge is what CloudFront adds. What goes from AWS to CloudFront is free, so the bytes
 // are paid there instead of at API Gateway.
-func (w *writer) edge() []Line {
+func (w *billBuilder) edge() []Line {
 	connects := w.month(func(u Use) float64 { return u.API.Connects })
 	bytes := w.month(bytesOut) / gigabyte
 	saved := w.line("Data to the internet, not from API Gateway", "transfer_out", bytes)
@@ -201,7 +201,7 @@ func (w *writer) edge() []Line {
 
 // front is the machine that carries binary frames. What goes through it does not go through API
 // Gateway; the bill counts that as if it did.
-func (w *writer) front() []Line {
+func (w *billBuilder) front() []Line {
 	return []Line{
 		w.line("EC2, machine", "machine_nano", hoursAMonth),
 		w.line("EC2, public address", "public_address", hoursAMonth),

@@ -85,7 +85,7 @@ func TestBill(t *testing.T) {
 			t.Errorf("the total is %v, the lines are %v", b.Total, sum)
 		}
 		if w := Sum(b.Watching); !near(w, 7.56) { // alarms on ten metrics, a dashboard with its own eleven, and a queue
-			t.Errorf("watching costs %v", w)
+			t.Errorf("watching costs %v, want 7.56", w)
 		}
 		edge := 0.40 + 8760*5e-6 + n*month*(2*1.1e-6-(0.09-0.085)*(1<<20+1000)/(1<<30))
 		if got := Sum(b.Edge); !near(got, edge) {
@@ -98,7 +98,7 @@ func TestBill(t *testing.T) {
 	}
 }
 
-// What is large falls into the cheaper tiers.
+// The cost per household falls as volume reaches the cheaper tiers.
 func TestManyAreCheaper(t *testing.T) {
 	c, err := Embedded()
 	if err != nil {
@@ -115,13 +115,13 @@ func TestManyAreCheaper(t *testing.T) {
 			t.Fatal(err)
 		}
 		if b.Each() >= 1 {
-			t.Errorf("each of %d pays %v, and is to pay less than a dollar", n, b.Each())
+			t.Errorf("each of %d households pays %v USD, want less than 1", n, b.Each())
 		}
 		if n >= 1000 && b.Each() >= 0.5 {
-			t.Errorf("each of %d pays %v, and is to pay less than half a dollar", n, b.Each())
+			t.Errorf("each of %d households pays %v USD, want less than 0.5", n, b.Each())
 		}
 		if b.Each() >= last {
-			t.Errorf("each of %d pays %v, of fewer %v", n, b.Each(), last)
+			t.Errorf("each of %d households pays %v USD, want less than the %v of fewer households", n, b.Each(), last)
 		}
 		last = b.Each()
 	}
@@ -133,7 +133,9 @@ func TestBillsThatCannotBeMade(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]string{"no household": "0 households", "function": `no function "other"`, "queue": `no queue "other"`, "price": "lacks [sns_push]"} {
-		c, p, n := day, prices, 1
+		c := day
+		p := prices
+		n := 1
 		switch name {
 		case "no household":
 			n = 0
@@ -150,7 +152,7 @@ func TestBillsThatCannotBeMade(t *testing.T) {
 			}
 		}
 		if _, err := NewBill(c, p, n); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: NewBill = %v, want an error with %q", name, err, want)
 		}
 	}
 }
@@ -165,7 +167,7 @@ func TestPriceListsThatMakeNoSense(t *testing.T) {
 		`{"region":"r","prices":{"x":{"unit":"u","tiers":[{"usd":1}]}}}`,
 	} {
 		if _, err := parsePrices([]byte(s)); err == nil {
-			t.Errorf("taken: %s", s)
+			t.Errorf("parsePrices(%s) succeeded, want an error", s)
 		}
 	}
 }
@@ -175,7 +177,7 @@ func TestCountsThatMakeNoSense(t *testing.T) {
 		"", "[]", "{}", `{"date":"d","others":1}`, `{"date":"d","idle_day":{"table":{"read_units":-1}}}`, `{"date":"d","idle_day":{"functions":{"message":{"calls":-1}}}}`,
 	} {
 		if _, err := ParseCounts([]byte(s)); err == nil {
-			t.Errorf("taken: %s", s)
+			t.Errorf("ParseCounts(%s) succeeded, want an error", s)
 		}
 	}
 }
@@ -186,13 +188,13 @@ func TestDrift(t *testing.T) {
 	other.Household.Functions["connect"] = Function{Calls: 20}
 	got := Drift(day, other, 0.1, 3)
 	if want := []string{"household_day.api.messages_in: 100 and 120", "household_day.functions.connect.calls: 0 and 20"}; !slices.Equal(got, want) {
-		t.Errorf("drift is %q", got)
+		t.Errorf("Drift = %q, want %q", got, want)
 	}
 	if d := Drift(day, day, 0, 0); len(d) > 0 {
-		t.Errorf("drift is %q", d)
+		t.Errorf("Drift of equal counts = %q, want none", d)
 	}
 	back := other.Household.Minus(day.Household)
 	if back.API.In != 20 || back.Push.Publishes != 2 || back.Functions["connect"].Calls != 20 || back.Table.ReadUnits != 0 {
-		t.Errorf("the difference is %+v", back)
+		t.Errorf("Minus = %+v, want only what was added", back)
 	}
 }

@@ -11,18 +11,17 @@ import (
 	"slices"
 )
 
-// Counts are what a run has counted.
+// Counts are the AWS usage that a simulation has measured.
 type Counts struct {
 	// Date is the day of the run.
 	Date string `json:"date"`
-	// Day says in words what the household does, Assumed what the run takes for
-	// granted, each with its number.
+	// Day describes the household's traffic in words and figures, and Assumed the simulation's assumptions.
 	Day     []string `json:"day"`
 	Assumed []string `json:"assumed"`
 	// Idle is what a day costs without any household, Household what each one adds.
 	Idle      Use `json:"idle_day"`
 	Household Use `json:"household_day"`
-	// Prompts is what a household adds instead that only answers [PromptsADay] prompts; nil in older counts.
+	// Prompts replaces Household for one that only answers [PromptsADay] prompts. It is nil in older counts.
 	Prompts *Use `json:"prompts_day,omitempty"`
 	// CheckIns is what a computer adds that only checks in, every [CheckInEvery]; nil in older counts.
 	CheckIns *Use `json:"check_ins_day,omitempty"`
@@ -69,7 +68,7 @@ type Queue struct {
 	Postpones float64 `json:"postpones"`
 }
 
-// Requests is the sum.
+// Requests returns the total number of requests.
 func (q Queue) Requests() float64 { return q.Sends + q.Receives + q.Deletes + q.Postpones }
 
 // Table is the use of DynamoDB.
@@ -82,7 +81,7 @@ type Table struct {
 
 // Push is the use of SNS.
 type Push struct {
-	// Requests are all but publishes.
+	// Requests counts all requests except publishes.
 	Requests  float64 `json:"requests"`
 	Publishes float64 `json:"publishes"`
 }
@@ -96,7 +95,7 @@ type Logs struct {
 //go:embed counts.json
 var embedded []byte
 
-// Embedded are the counts of the run that was kept last.
+// Embedded returns the counts in counts.json.
 func Embedded() (Counts, error) { return ParseCounts(embedded) }
 
 // ParseCounts reads counts as JSON.
@@ -118,7 +117,7 @@ func ParseCounts(data []byte) (Counts, error) {
 	return c, nil
 }
 
-// Flat are all numbers by their path, such as "household_day.api.messages_in".
+// Flat returns all numbers by their path, such as "household_day.api.messages_in".
 func (c Counts) Flat() map[string]float64 {
 	out := make(map[string]float64)
 	days := map[string]Use{"idle_day": c.Idle, "household_day": c.Household}
@@ -146,26 +145,31 @@ func (u Use) flat() map[string]float64 {
 	}
 	for name, f := range u.Functions {
 		p := "functions." + name
-		out[p+".calls"], out[p+".cold_starts"], out[p+".milliseconds"] = f.Calls, f.Cold, f.Milliseconds
+		out[p+".calls"] = f.Calls
+		out[p+".cold_starts"] = f.Cold
+		out[p+".milliseconds"] = f.Milliseconds
 	}
 	for name, q := range u.Queues {
 		p := "queues." + name
-		out[p+".sends"], out[p+".receives"], out[p+".deletes"], out[p+".postpones"] = q.Sends, q.Receives, q.Deletes, q.Postpones
+		out[p+".sends"] = q.Sends
+		out[p+".receives"] = q.Receives
+		out[p+".deletes"] = q.Deletes
+		out[p+".postpones"] = q.Postpones
 	}
 	return out
 }
 
-// Minus is what u has more than v, nothing where it has less.
+// Minus returns u-v for each quantity, or 0 where that would be negative.
 func (u Use) Minus(v Use) Use {
-	return u.with(v, func(a, b float64) float64 { return max(0, a-b) })
+	return u.combine(v, func(a, b float64) float64 { return max(0, a-b) })
 }
 
-// Plus is both together.
+// Plus returns u+v for each quantity.
 func (u Use) Plus(v Use) Use {
-	return u.with(v, func(a, b float64) float64 { return a + b })
+	return u.combine(v, func(a, b float64) float64 { return a + b })
 }
 
-func (u Use) with(v Use, f func(a, b float64) float64) Use {
+func (u Use) combine(v Use, f func(a, b float64) float64) Use {
 	out := Use{
 		API: API{
 			f(u.API.Connects, v.API.Connects), f(u.API.In, v.API.In), f(u.API.Out, v.API.Out),
@@ -180,13 +184,15 @@ func (u Use) with(v Use, f func(a, b float64) float64) Use {
 	}
 	for _, names := range []map[string]Function{u.Functions, v.Functions} {
 		for name := range names {
-			g, h := u.Functions[name], v.Functions[name]
+			g := u.Functions[name]
+			h := v.Functions[name]
 			out.Functions[name] = Function{f(g.Calls, h.Calls), f(g.Cold, h.Cold), f(g.Milliseconds, h.Milliseconds)}
 		}
 	}
 	for _, names := range []map[string]Queue{u.Queues, v.Queues} {
 		for name := range names {
-			g, h := u.Queues[name], v.Queues[name]
+			g := u.Queues[name]
+			h := v.Queues[name]
 			out.Queues[name] = Queue{
 				f(g.Sends, h.Sends), f(g.Receives, h.Receives), f(g.Deletes, h.Deletes), f(g.Postpones, h.Postpones),
 			}
@@ -195,10 +201,11 @@ func (u Use) with(v Use, f func(a, b float64) float64) Use {
 	return out
 }
 
-// Drift lists the numbers of two counts that differ by more than a part of the
-// larger one, and by more than slack, which is for the small ones.
+// Drift lists the quantities that differ between a and b by more than both tolerances: part is
+// relative to the larger value, and slack is absolute.
 func Drift(a, b Counts, part, slack float64) []string {
-	x, y := a.Flat(), b.Flat()
+	x := a.Flat()
+	y := b.Flat()
 	names := slices.Collect(maps.Keys(x))
 	for name := range y {
 		if _, ok := x[name]; !ok {

@@ -10,20 +10,20 @@ import (
 
 // Prices is a price list.
 type Prices struct {
-	// Date is the month that the prices are of.
+	// Date is the month in which the prices applied.
 	Date   string           `json:"date"`
 	Region string           `json:"region"`
 	Note   string           `json:"note"`
 	Prices map[string]Price `json:"prices"`
 }
 
-// Price is what a unit costs, by how many a month there are.
+// Price is the cost of a unit, in tiers by monthly volume.
 type Price struct {
 	Unit  string `json:"unit"`
 	Tiers []Tier `json:"tiers"`
 }
 
-// Tier ends at UpTo units a month; the last one has 0 there, and no end.
+// Tier is a unit price for up to UpTo units a month. The last tier is unlimited, and its UpTo is 0.
 type Tier struct {
 	UpTo float64 `json:"up_to,omitempty"`
 	USD  float64 `json:"usd"`
@@ -61,14 +61,14 @@ func (p Price) check() error {
 	for i, t := range p.Tiers {
 		last := i == len(p.Tiers)-1
 		if t.USD <= 0 || (t.UpTo == 0) != last || (!last && t.UpTo <= begin) {
-			return fmt.Errorf("tier %d makes no sense", i+1)
+			return fmt.Errorf("tier %d has an invalid price or upper bound", i+1)
 		}
 		begin = t.UpTo
 	}
 	return nil
 }
 
-// of is what so many units a month cost.
+// of returns the cost of a monthly quantity.
 func (p Price) of(units float64) float64 {
 	sum, begin := 0.0, 0.0
 	for _, t := range p.Tiers {

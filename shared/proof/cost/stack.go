@@ -1,12 +1,13 @@
 package cost
 
-// How the stack is built, as far as it costs. A test compares this with infra/.
+// The parts of the stack's configuration that affect the bill. A test compares them with infra/.
 const (
 	// pollsAMonth are the requests by which Lambda polls a queue, whether something
 	// is in it or not: five pollers that wait for 20 seconds each. (With little
 	// traffic Lambda may make do with two on a standard queue; it need not.)
 	pollsAMonth = 650_000
-	// alarmMetrics are what a few alarms look at, and dashboards how many there are. Both are off by default.
+	// alarmMetrics counts the metrics that the small set of alarms watches. Alarms and the
+	// dashboard are off by default.
 	alarmMetrics = 10
 	dashboards   = 1
 	// dashboardMetrics are the counts of messages and pushes. Each is charged only for the hours in which it has a value.
@@ -15,7 +16,7 @@ const (
 	logDays = 14
 )
 
-// memoryMB is what the functions get.
+// memoryMB is each function's memory.
 var memoryMB = map[string]float64{"connect": 512, "message": 512, "disconnect": 128, "sweeper": 256}
 
 const (
@@ -25,10 +26,10 @@ const (
 	// secretReads is how often functions/connect reads the secret of the edge a month:
 	// every five minutes, in a process that is never idle.
 	secretReads = 8760
-	// frontReaders are who reads the secret of the binary front: itself, and three functions.
+	// frontReaders counts the readers of the binary front's secret: the front and three functions.
 	frontReaders = 4
 	// frontDisk is the disk of its machine, in GB.
 	frontDisk = 8
-	// upgradeBytes is what an upgrade answers.
+	// upgradeBytes is the size of the response to a WebSocket upgrade.
 	upgradeBytes = 500
 )

@@ -13,7 +13,7 @@ import (
 	"blindpost/shared/settings"
 )
 
-// What the bill takes for granted about the stack is how the stack is built.
+// The bill's assumptions must match the stack.
 func TestStackIsAsItIsBuilt(t *testing.T) {
 	numbers := func(file, pattern string) []float64 {
 		t.Helper()
@@ -55,7 +55,7 @@ func TestStackIsAsItIsBuilt(t *testing.T) {
 	}
 	for _, on := range []settings.Key[bool]{settings.PointInTimeRecovery, settings.AccessLog} {
 		if !on.Of(defaults) {
-			t.Errorf("%s is not on by default, and the bill says so", on.Name)
+			t.Errorf("%s is off by default, but the bill assumes that it is on", on.Name)
 		}
 	}
 	if n := numbers("machine.go", `binaryDisk = (\d+)\n`); n[0] != frontDisk || settings.BinaryMachine.Of(defaults) != "t4g.nano" {

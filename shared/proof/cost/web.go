@@ -6,15 +6,19 @@ import "fmt"
 const (
 	// appStarts is how often a household opens the app in a day. Of those, appUncachedStarts find the browser's cache
 	// empty or a new release.
-	appStarts, appUncachedStarts = 20, 2
+	appStarts         = 20
+	appUncachedStarts = 2
 	// What one start fetches: more than docs/app-hosting.md measures, with 6 KB for a TLS handshake. The cached
 	// start has room for the daily check of icon and manifest, and for some phones with Firefox.
-	appUncachedRequests, appUncachedBytes = 40, 192 << 10
-	appCachedRequests, appCachedBytes     = 4, 12 << 10
+	appUncachedRequests = 40
+	appUncachedBytes    = 192 << 10
+	appCachedRequests   = 4
+	appCachedBytes      = 12 << 10
 	// appMilliseconds is for each request, and allows for a new process when requests come side by side.
 	appMilliseconds = 60
 	// Both include a TLS handshake for each push.
-	webPushMilliseconds, webPushBytes = 500, 6 << 10
+	webPushMilliseconds = 500
+	webPushBytes        = 6 << 10
 )
 
 // Estimated says in words what a bill has beyond the counts of a run.
@@ -27,7 +31,7 @@ func Estimated() []string {
 }
 
 // web is what the web app and Web Push add. Push services charge nothing.
-func (w *writer) web(starts float64) []Line {
+func (w *billBuilder) web(starts float64) []Line {
 	uncached := daysAMonth * w.households * appUncachedStarts
 	cached := daysAMonth * w.households * (starts - appUncachedStarts)
 	requests := uncached*appUncachedRequests + cached*appCachedRequests
