@@ -7,28 +7,31 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// harbour is the household of Aelos: a boat, its twin, and one viewer more than there are seats.
-type harbour struct {
+// aelosWorkload is the Aelos workload: a boat, a twin with the same token, and one viewer more than the
+// relay admits. A seat is one of a boat's viewer slots.
+type aelosWorkload struct {
 	h          *History
 	boat, twin *boat
 	viewers    []*viewer
 	guest      *viewer // whose token is about to expire
 	visits     []*visit
-	shakes     map[string]*shake // by the e of hs1
-	parcels    []*parcel         // by their counter
-	since      moment            // each viewer wants a snapshot that is newer, if not 0
+	handshakes map[string]*handshake // by the e of hs1
+	payloads   []*payloadFrame       // by their counter
+	since      moment                // if not 0, each viewer waits for a snapshot sent after this
 }
 
-func ticket(life time.Duration, claims jwt.MapClaims) string {
-	claims["org"], claims["exp"] = "club", time.Now().Add(life).Unix()
+func signToken(life time.Duration, claims jwt.MapClaims) string {
+	claims["org"] = "club"
+	claims["exp"] = time.Now().Add(life).Unix()
 	signed, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(AelosSecret)) // cannot fail with bytes
 	return signed
 }
 
-func newHarbour(h *History) household {
-	a := &harbour{h: h, shakes: map[string]*shake{}}
-	boat := ticket(24*time.Hour, jwt.MapClaims{"sub": "ada", "role": "boat"})
-	a.boat, a.twin = a.newBoat("boat", boat), a.newBoat("twin", boat)
+func newAelosWorkload(h *History) workload {
+	a := &aelosWorkload{h: h, handshakes: map[string]*handshake{}}
+	boat := signToken(24*time.Hour, jwt.MapClaims{"sub": "ada", "role": "boat"})
+	a.boat = a.newBoat("boat", boat)
+	a.twin = a.newBoat("twin", boat)
 	a.twin.asleep = 1
 	a.boat.connect()
 	for i := range Seats + 1 {
@@ -37,14 +40,14 @@ func newHarbour(h *History) household {
 		if h.OneUser {
 			user = "ada"
 		}
-		v := a.newViewer(name, i > 0, ticket(24*time.Hour, jwt.MapClaims{"sub": user, "boat": "ada", "role": "viewer", "ctl": i > 0}))
+		v := a.newViewer(name, i > 0, signToken(24*time.Hour, jwt.MapClaims{"sub": user, "boat": "ada", "role": "viewer", "ctl": i > 0}))
 		a.viewers = append(a.viewers, v)
 		v.connect()
 	}
 	return a
 }
 
-func (a *harbour) victim(s Step) *peer {
+func (a *aelosWorkload) victim(s Step) *peer {
 	switch {
 	case s.Do == "twin":
 		return a.twin.peer
@@ -54,7 +57,7 @@ func (a *harbour) victim(s Step) *peer {
 	return a.viewers[s.Who%len(a.viewers)].peer
 }
 
-func (a *harbour) do(s Step) {
+func (a *aelosWorkload) do(s Step) {
 	v := a.viewers[s.Who%len(a.viewers)]
 	v.connect() // a user who looks at the app does not wait for its backoff
 	for range 1 + s.N%3 {
@@ -78,7 +81,7 @@ func (a *harbour) do(s Step) {
 	}
 }
 
-func (a *harbour) finale() []func() {
+func (a *aelosWorkload) finalActions() []func() {
 	var stream func()
 	stream = func() {
 		a.boat.publish()
@@ -92,7 +95,7 @@ func (a *harbour) finale() []func() {
 		a.boat.sleep,
 		func() {
 			for _, v := range a.viewers {
-				v.callInVain()
+				v.sendToAbsentBoat()
 			}
 		},
 		a.boat.wake,
@@ -102,15 +105,17 @@ func (a *harbour) finale() []func() {
 			}
 		},
 		func() {
-			a.guest = a.newViewer("guest", false, ticket(2*time.Second, jwt.MapClaims{"sub": "guest", "boat": "ada", "role": "viewer"}))
+			a.guest = a.newViewer("guest", false, signToken(2*time.Second, jwt.MapClaims{"sub": "guest", "boat": "ada", "role": "viewer"}))
 			a.guest.connect()
 			a.guest.asleep = 1
 		},
 	}
 }
 
-func (a *harbour) wish() string {
-	b, seated, awake := a.boat, 0, 0
+func (a *aelosWorkload) waitingFor() string {
+	b := a.boat
+	seated := 0
+	awake := 0
 	if a.guest != nil && a.guest.sock != nil {
 		return "a viewer outlives its token"
 	}
@@ -119,24 +124,24 @@ func (a *harbour) wish() string {
 			if v.visit != nil && v.online {
 				return v.who + " believes that the boat is online"
 			}
-			if v.sock.sound() && (v.visit.wantsResult || v.visit.wantsOffline) {
+			if v.sock.healthy() && (v.visit.wantsResult || v.visit.wantsOffline) {
 				return v.who + " is not told that its frame has not reached the boat"
 			}
 		}
 		return ""
 	}
-	if !b.sock.sound() || !b.welcome {
+	if !b.sock.healthy() || !b.welcome {
 		return "the boat is not connected"
 	}
 	for _, v := range a.viewers {
 		if v.asleep == 0 {
 			awake++
 		}
-		if !v.sock.sound() || v.visit.verdict != "welcome" {
+		if !v.sock.healthy() || v.visit.verdict != "welcome" {
 			continue
 		}
 		switch seated++; {
-		case v.shake == nil || !v.shake.done || b.sessions[v.visit.tag] != v.shake:
+		case v.handshake == nil || !v.handshake.done || b.sessions[v.visit.tag] != v.handshake:
 			return v.who + " has no session with the boat"
 		case !b.roster[v.visit.tag]:
 			return "the boat was not told of " + v.who
@@ -150,8 +155,8 @@ func (a *harbour) wish() string {
 	if b.watchers != seated || len(b.roster) != seated {
 		return fmt.Sprintf("the boat counts %d viewers and knows %d, but there are %d", b.watchers, len(b.roster), seated)
 	}
-	for _, p := range a.parcels {
-		if a.h.calm() && !p.forbidden && p.arrivals == 0 && p.shake.visit.sound() && p.shake.boat.sound() {
+	for _, p := range a.payloads {
+		if a.h.calm() && !p.forbidden && p.arrivals == 0 && p.handshake.visit.healthy() && p.handshake.boat.healthy() {
 			return fmt.Sprintf("payload %d has not arrived", p.n)
 		}
 	}
@@ -165,11 +170,11 @@ type seats struct {
 	unsure        int // hellos without an answer
 }
 
-func (a *harbour) check() {
+func (a *aelosWorkload) check() {
 	var ops []op[seats]
 	for _, v := range a.visits {
 		a.checkSeat(v)
-		if v.verdict == "" || v.verdict == "limit" && a.h.repeats() { // a refused hello may be handled again
+		if v.verdict == "" || (v.verdict == "limit" && a.h.repeats()) { // a refused hello may be handled again
 			at := max(v.call, v.done+1)
 			ops = append(ops, op[seats]{at, at, v.name + " may sit down", func(s seats) []seats {
 				s.unsure++
@@ -184,7 +189,8 @@ func (a *harbour) check() {
 		case "welcome":
 			ops = append(ops, op[seats]{v.call, v.done, v.name + " sits down", func(s seats) []seats {
 				free := s.taken < Seats
-				if s.fading = min(s.fading, Seats-1-s.taken); v.alive == 0 {
+				s.fading = min(s.fading, Seats-1-s.taken)
+				if v.alive == 0 {
 					s.fading++
 				} else {
 					s.taken++
@@ -201,9 +207,10 @@ func (a *harbour) check() {
 	linearize(a.h, "seats", "the boat", seats{}, ops)
 }
 
-// checkSeat: a viewer that answers keeps its seat, and a silent one gives it up for its own user.
-func (a *harbour) checkSeat(v *visit) {
-	if !a.h.calm() || a.h.House == Process || a.guest != nil && v.peer == a.guest.peer {
+// checkSeat checks that a responsive viewer keeps its seat, and that a silent one yields it to
+// another viewer of the same user.
+func (a *aelosWorkload) checkSeat(v *visit) {
+	if !a.h.calm() || a.h.House == Process || (a.guest != nil && v.peer == a.guest.peer) {
 		return
 	}
 	if v.verdict == "welcome" && v.dismissed && v.struck == 0 {

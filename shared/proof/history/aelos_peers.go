@@ -42,39 +42,40 @@ type visit struct {
 	tag        string
 	alive      moment // when the last frame was sent that got through, in either direction
 
-	wantsResult, wantsOffline bool // see callInVain
+	wantsResult, wantsOffline bool // see sendToAbsentBoat
 }
 
-// shake is a handshake. It stands for the keys of a session.
-type shake struct {
+// handshake is one hs1/hs2 exchange. It represents the keys of a session.
+type handshake struct {
 	visit  *visit
 	boat   *socket
 	sent   moment
 	done   bool
-	newest map[*socket]int // payload of each sender
+	newest map[*socket]int // the newest payload of each sender
 	// crossed says that the answer to an older handshake came after this one had begun.
 	crossed bool
 }
 
-// parcel is a payload frame.
-type parcel struct {
+// payloadFrame records one binary Aelos frame from sending to arrival.
+type payloadFrame struct {
 	n         int
-	shake     *shake
+	handshake *handshake
 	from      *socket
 	sent      moment
-	given     moment // to the front
-	expected  []byte // by the receiver
+	given     moment // when the front received it
+	expected  []byte // the bytes that the receiver must get
 	forbidden bool
 	arrivals  int
 }
 
-func (a *harbour) send(s *socket, kind byte, k *shake) *parcel {
-	p := &parcel{n: len(a.parcels), shake: k, from: s, sent: a.h.now()}
-	a.parcels = append(a.parcels, p)
+func (a *aelosWorkload) send(s *socket, kind byte, k *handshake) *payloadFrame {
+	p := &payloadFrame{n: len(a.payloads), handshake: k, from: s, sent: a.h.now()}
+	a.payloads = append(a.payloads, p)
 	tag, _ := hex.DecodeString(k.visit.tag)
-	rest := append(binary.BigEndian.AppendUint64(nil, uint64(p.n)), a.h.bytes(sealed)...)
+	rest := append(binary.BigEndian.AppendUint64(nil, uint64(p.n)), a.h.bytes(ciphertextSize)...)
 	frame := slices.Concat([]byte{kind}, tag, rest)
-	if p.expected = slices.Concat([]byte{kind}, rest); s == k.visit.socket {
+	p.expected = slices.Concat([]byte{kind}, rest)
+	if s == k.visit.socket {
 		frame, p.expected = p.expected, frame
 	}
 	a.h.note(s.name, "> payload %d of type %d, %v", p.n, kind, k.visit)
@@ -83,16 +84,16 @@ func (a *harbour) send(s *socket, kind byte, k *shake) *parcel {
 	return p
 }
 
-// sealed is the length of a ciphertext.
-const sealed = 24
+// ciphertextSize is the length of a ciphertext.
+const ciphertextSize = 24
 
-func (a *harbour) arrived(s *socket, data []byte) *parcel {
-	i := slices.IndexFunc(a.parcels, func(p *parcel) bool { return bytes.Equal(p.expected, data) })
-	if i < 0 || (data[0] == snapshot || data[0] == result) && a.parcels[i].shake.visit.socket != s {
+func (a *aelosWorkload) arrived(s *socket, data []byte) *payloadFrame {
+	i := slices.IndexFunc(a.payloads, func(p *payloadFrame) bool { return bytes.Equal(p.expected, data) })
+	if i < 0 || ((data[0] == snapshot || data[0] == result) && a.payloads[i].handshake.visit.socket != s) {
 		a.h.fail("bytes", "%v gets a payload that nobody has sent to it", s)
 		return nil
 	}
-	p := a.parcels[i]
+	p := a.payloads[i]
 	a.h.note(s.name, "< payload %d", i)
 	a.h.Counts["payloads arrived"]++
 	switch p.arrivals++; {
@@ -100,37 +101,43 @@ func (a *harbour) arrived(s *socket, data []byte) *parcel {
 		a.h.fail("refused", "%v gets a command of a viewer that is no controller", s)
 	case p.arrivals > 1 && !a.h.repeats():
 		a.h.fail("duplicate", "%v gets payload %d again", s, i)
-	case p.arrivals > 1 || p.from == p.shake.visit.socket && s != p.shake.boat: // the receiver cannot open it
+	case p.arrivals > 1 || (p.from == p.handshake.visit.socket && s != p.handshake.boat): // the receiver cannot open it
 		return nil
-	case i < p.shake.newest[p.from]:
-		newer := a.parcels[p.shake.newest[p.from]]
+	case i < p.handshake.newest[p.from]:
+		newer := a.payloads[p.handshake.newest[p.from]]
 		a.h.failUnless(a.h.unordered() && newer.given-p.given < DispatchJitter+time.Millisecond, swapped,
 			"order", "%v gets payload %d after %d", s, i, newer.n)
 		return nil // the receiver drops it for its counter
 	}
-	p.shake.newest[p.from], p.shake.visit.alive = i, max(p.shake.visit.alive, p.sent)
+	p.handshake.newest[p.from] = i
+	p.handshake.visit.alive = max(p.handshake.visit.alive, p.sent)
 	return p
 }
 
-// boat forgets its sessions with each connection.
+// boat simulates an Aelos boat. It forgets its sessions whenever it reconnects.
 type boat struct {
 	*peer
-	a        *harbour
+	a        *aelosWorkload
 	welcome  bool
 	watchers int
 	roster   map[string]bool
-	sessions map[string]*shake
+	sessions map[string]*handshake
 }
 
-func (a *harbour) newBoat(name, ticket string) *boat {
+func (a *aelosWorkload) newBoat(name, ticket string) *boat {
 	b := &boat{a: a}
 	b.peer = &peer{h: a.h, who: name, path: "/v1/aelos", onFrame: b.got}
 	b.onOpen = func(s *socket) {
-		b.roster, b.sessions = map[string]bool{}, map[string]*shake{}
+		b.roster = map[string]bool{}
+		b.sessions = map[string]*handshake{}
 		s.json(control{T: "hello", Proto: 2, Role: "boat", Token: ticket})
 		s.expect("welcome", func() bool { return b.welcome })
 	}
-	b.onEnd = func(*socket) { b.welcome, b.watchers, b.sessions = false, 0, nil }
+	b.onEnd = func(*socket) {
+		b.welcome = false
+		b.watchers = 0
+		b.sessions = nil
+	}
 	return b
 }
 
@@ -143,17 +150,19 @@ func (b *boat) publish() {
 func (b *boat) got(s *socket, data []byte, text bool) {
 	if !text {
 		if p := b.a.arrived(s, data); p != nil && data[0] == command {
-			b.a.send(s, result, p.shake)
+			b.a.send(s, result, p.handshake)
 		}
 		return
 	}
 	var f control
-	if s.parse(data, &f); !b.welcome && f.T != "welcome" && f.T != "error" {
+	s.parse(data, &f)
+	if !b.welcome && f.T != "welcome" && f.T != "error" {
 		b.h.fail("protocol", "%v gets %s before welcome", s, f.T)
 	}
 	switch f.T {
 	case "welcome":
-		b.welcome, b.failures = true, 0
+		b.welcome = true
+		b.failures = 0
 	case "ping":
 		s.json(control{T: "pong"})
 	case "viewers":
@@ -164,17 +173,21 @@ func (b *boat) got(s *socket, data []byte, text bool) {
 			delete(b.roster, tag)
 			delete(b.sessions, tag)
 		}
-		if b.watchers = f.Count; f.Count > Seats || f.Count != len(b.roster) {
+		b.watchers = f.Count
+		if f.Count > Seats || f.Count != len(b.roster) {
 			b.h.failUnless(b.h.leaseBroken(s) && f.Count <= Seats, lateWord,
 				"roster", "%v is told a count of %d, and the deltas make %d", s, f.Count, len(b.roster))
 		}
 	case "hs1":
-		k := b.a.shakes[f.E]
+		k := b.a.handshakes[f.E]
 		if k == nil || slices.ContainsFunc(b.a.visits, func(v *visit) bool { return v.tag != "" && (v.tag == f.VS) != (v == k.visit) }) {
 			b.h.fail("bytes", "%v gets a handshake that the viewer with tag %s has not sent", s, f.VS)
 			return
 		}
-		k.boat, k.visit.tag, k.visit.alive, b.sessions[f.VS] = s, f.VS, max(k.visit.alive, k.sent), k
+		k.boat = s
+		k.visit.tag = f.VS
+		k.visit.alive = max(k.visit.alive, k.sent)
+		b.sessions[f.VS] = k
 		s.json(control{T: "hs2", VS: f.VS, E: f.E, S: f.E})
 	}
 }
@@ -182,15 +195,15 @@ func (b *boat) got(s *socket, data []byte, text bool) {
 // viewer shakes hands when it hears that the boat is online, and again if the boat does not answer.
 type viewer struct {
 	*peer
-	a          *harbour
+	a          *aelosWorkload
 	controller bool
 	visit      *visit
 	online     bool
-	shake      *shake
+	handshake  *handshake
 	fresh      moment // when the boat sent the last payload that it could open
 }
 
-func (a *harbour) newViewer(name string, controller bool, ticket string) *viewer {
+func (a *aelosWorkload) newViewer(name string, controller bool, ticket string) *viewer {
 	v := &viewer{a: a, controller: controller}
 	v.peer = &peer{h: a.h, who: name, path: "/v1/aelos", onFrame: v.got}
 	v.onOpen = func(s *socket) {
@@ -199,13 +212,19 @@ func (a *harbour) newViewer(name string, controller bool, ticket string) *viewer
 		s.json(control{T: "hello", Proto: 2, Role: "viewer", Token: ticket})
 		s.expect("welcome", func() bool { return v.visit.verdict != "" })
 	}
-	v.onEnd = func(*socket) { v.visit, v.online, v.shake = nil, false, nil }
+	v.onEnd = func(*socket) {
+		v.visit = nil
+		v.online = false
+		v.handshake = nil
+	}
 	return v
 }
 
-func (v *viewer) hs1() *shake {
-	k, e := &shake{visit: v.visit, sent: v.h.now(), newest: map[*socket]int{}}, base64.StdEncoding.EncodeToString(v.h.bytes(72))
-	v.shake, v.a.shakes[e] = k, k
+func (v *viewer) hs1() *handshake {
+	k := &handshake{visit: v.visit, sent: v.h.now(), newest: map[*socket]int{}}
+	e := base64.StdEncoding.EncodeToString(v.h.bytes(72))
+	v.handshake = k
+	v.a.handshakes[e] = k
 	v.sock.json(control{T: "hs1", VS: "00000000", E: e})
 	return k
 }
@@ -216,7 +235,7 @@ func (v *viewer) greet() {
 	}
 	k := v.hs1()
 	v.h.after(10*time.Second, func() {
-		if v.shake == k && !k.done {
+		if v.handshake == k && !k.done {
 			v.greet()
 		}
 	})
@@ -224,40 +243,41 @@ func (v *viewer) greet() {
 
 // answered takes the answer to a handshake. The boat keeps the session of the hs1 that it got last. API
 // Gateway may reorder both hs1 and hs2, so after two handshakes have overlapped only a third one is certain.
-func (v *viewer) answered(k *shake) {
+func (v *viewer) answered(k *handshake) {
 	repeated := k.done
 	k.done = true
-	if repeated || v.shake == nil {
+	if repeated || v.handshake == nil {
 		return
 	}
-	if k == v.shake {
+	if k == v.handshake {
 		v.a.send(v.sock, identify, k)
 	} else {
-		v.shake.crossed = true
+		v.handshake.crossed = true
 	}
-	if v.shake.done && v.shake.crossed && v.h.unordered() {
+	if v.handshake.done && v.handshake.crossed && v.h.unordered() {
 		v.greet()
 	}
 }
 
 func (v *viewer) command() {
-	if v.shake != nil && v.shake.done {
-		v.a.send(v.sock, command, v.shake).forbidden = !v.controller
+	if v.handshake != nil && v.handshake.done {
+		v.a.send(v.sock, command, v.handshake).forbidden = !v.controller
 	}
 }
 
-// callInVain sends a handshake and a command to a boat that is away. The relay must answer both.
-func (v *viewer) callInVain() {
-	if !v.sock.sound() || v.visit.verdict != "welcome" || v.online || !v.h.calm() || v.h.House == Process {
+// sendToAbsentBoat sends a handshake and a command to a boat that is away. The relay must answer both.
+func (v *viewer) sendToAbsentBoat() {
+	if !v.sock.healthy() || v.visit.verdict != "welcome" || v.online || !v.h.calm() || v.h.House == Process {
 		return
 	}
-	v.visit.wantsOffline, v.visit.wantsResult = true, true
+	v.visit.wantsOffline = true
+	v.visit.wantsResult = true
 	v.a.send(v.sock, command, v.hs1())
 }
 
 func (v *viewer) got(s *socket, data []byte, text bool) {
 	if !text {
-		if p := v.a.arrived(s, data); p != nil && p.shake == v.shake {
+		if p := v.a.arrived(s, data); p != nil && p.handshake == v.handshake {
 			v.fresh = p.sent
 		}
 		return
@@ -266,10 +286,13 @@ func (v *viewer) got(s *socket, data []byte, text bool) {
 	s.parse(data, &f)
 	switch first := v.visit.verdict == ""; {
 	case first && f.T == "welcome":
-		v.visit.verdict, v.visit.done, v.failures = f.T, v.h.now(), 0
+		v.visit.verdict = f.T
+		v.visit.done = v.h.now()
+		v.failures = 0
 	case first && f.T == "error":
 		if f.Code == "limit" {
-			v.visit.verdict, v.visit.done = f.Code, v.h.now()
+			v.visit.verdict = f.Code
+			v.visit.done = v.h.now()
 		}
 		s.close()
 	case first:
@@ -283,10 +306,11 @@ func (v *viewer) got(s *socket, data []byte, text bool) {
 	case f.T == "ping":
 		s.json(control{T: "pong"})
 	case f.T == "boat-status" && f.Online != v.online:
-		v.online, v.shake = f.Online, nil
+		v.online = f.Online
+		v.handshake = nil
 		v.greet()
 	case f.T == "hs2":
-		if k := v.a.shakes[f.E]; k != nil && k.visit == v.visit && f.S == f.E {
+		if k := v.a.handshakes[f.E]; k != nil && k.visit == v.visit && f.S == f.E {
 			v.answered(k)
 		} else {
 			v.h.fail("bytes", "%v gets the answer to a handshake that it has not sent", s)

@@ -12,9 +12,9 @@ import (
 // loneViewer is a viewer behind API Gateway whose frames stay in its socket's channel.
 func loneViewer() *viewer {
 	h := &History{Plan: Plan{House: Cloud}, began: time.Now(), rand: rand.New(rand.NewPCG(1, 1))}
-	a := &harbour{h: h, shakes: map[string]*shake{}}
+	a := &aelosWorkload{h: h, handshakes: map[string]*handshake{}}
 	v := a.newViewer("viewer", true, "")
-	v.sock = &socket{peer: v.peer, up: way{h: h, latency: time.Millisecond}, out: make(chan ws.Frame, 16)}
+	v.sock = &socket{peer: v.peer, up: simplexLink{h: h, latency: time.Millisecond}, out: make(chan ws.Frame, 16)}
 	v.visit = &visit{socket: v.sock}
 	v.online = true
 	return v
@@ -25,10 +25,10 @@ func loneViewer() *viewer {
 func TestPayloadIsTimedWhenTheFrontGetsIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := loneViewer()
-		var p *parcel
+		var p *payloadFrame
 		v.h.do(func() {
 			v.sock.up.stalled = 5 * second
-			p = v.a.send(v.sock, command, &shake{visit: v.visit})
+			p = v.a.send(v.sock, command, &handshake{visit: v.visit})
 		})
 		time.Sleep(second)
 		v.h.do(func() {
@@ -50,12 +50,12 @@ func TestViewerShakesHandsAgainAfterAnOverlap(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			v := loneViewer()
 			v.h.do(func() {
-				both := []*shake{v.hs1(), v.hs1()}
+				both := []*handshake{v.hs1(), v.hs1()}
 				v.answered(both[first])
 				v.answered(both[1-first])
-				v.answered(v.shake)
-				if len(v.a.shakes) != 3 {
-					t.Errorf("answer %d comes first: %d handshakes, want 3", first, len(v.a.shakes))
+				v.answered(v.handshake)
+				if len(v.a.handshakes) != 3 {
+					t.Errorf("answer %d comes first: %d handshakes, want 3", first, len(v.a.handshakes))
 				}
 			})
 		})

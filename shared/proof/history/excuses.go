@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// The limits of the relay that the checkers accept. README.md names each of them, and
-// a run counts how often it has used them.
+// Excuses are the known limits of the guarantees, which the checkers accept. README.md lists them,
+// and a run counts how often each applies.
 const (
 	signOfLife   = "lost behind a sign of life"
 	fullMailbox  = "unconfirmed in a full mailbox"
@@ -24,7 +24,7 @@ const functionTime = 15 * time.Second
 
 func (h *History) excuse(why string) { h.Counts["excused: "+why]++ }
 
-// failUnless is fail, but for what a known limit explains.
+// failUnless records a finding, or counts the excuse why if excused is true.
 func (h *History) failUnless(excused bool, why, rule, format string, args ...any) {
 	if excused {
 		h.excuse(why)
@@ -33,8 +33,8 @@ func (h *History) failUnless(excused bool, why, rule, format string, args ...any
 	}
 }
 
-// presumed says why the functions may count a letter that they have posted as delivered, or is "".
-// API Gateway shows no pongs.
+// presumed returns the excuse under which the functions may treat a posted letter as delivered, or
+// "". They have to infer delivery, because API Gateway does not report pongs.
 func (n *namespace) presumed(l *letter) string {
 	if n.h.House != Cloud || n.h.unordered() || len(l.posts) == 0 {
 		return ""
@@ -44,8 +44,11 @@ func (n *namespace) presumed(l *letter) string {
 			return signOfLife
 		}
 	}
-	// Only what waits for a sign of the present connection makes room. That ends with the next one.
-	others, later, until := 0, false, never
+	// A full mailbox drops only letters that await a sign of life on the current connection, so
+	// this ends when the recipient reconnects.
+	others := 0
+	later := false
+	until := never
 	for _, s := range n.sessions {
 		if s.me == l.to && s.verdict == "ok" && s.call > l.posts[len(l.posts)-1].at {
 			until = min(until, s.done)
@@ -73,10 +76,12 @@ func (p post) outlived() bool {
 // a post. If it is set ahead under a handler that posts there, that is the post itself. If it is set
 // back, it is an older sign of this connection, until the clock has made up for the jump.
 func (p post) misdated() bool {
-	h, began, end := p.to.h, p.at-functionTime, max(p.at, p.to.posted)+functionTime
+	h := p.to.h
+	began := p.at - functionTime
+	end := max(p.at, p.to.posted) + functionTime
 	return slices.ContainsFunc(h.jumps(p.to.dialled, end), func(j jump) bool {
 		_, back := h.shifted(j.first, end)
-		return j.last > began || j.by < 0 && j.last+back > began
+		return j.last > began || (j.by < 0 && j.last+back > began)
 	})
 }
 
@@ -126,11 +131,11 @@ func (n *namespace) revived(l *letter) (count int) {
 // of a newer connection arrived. A duplicate ends no function.
 func (n *namespace) abandoned(l *letter, newer *session, arrived moment) bool {
 	return n.h.House == Cloud && l.done == never && l.on != newer && !l.live &&
-		n.h.suffered(l.call, arrived, Kill, LostAnswers, Throttling, Frozen, FailedPosts)
+		n.h.hadFault(l.call, arrived, Kill, LostAnswers, Throttling, Frozen, FailedPosts)
 }
 
-// denied reports that API Gateway may have said of a living connection that it is gone.
-func (s *socket) denied() bool { return s.h.suffered(s.dialled, s.h.now(), FalseGone) }
+// denied reports whether API Gateway may have answered 410 for this connection while it was open.
+func (s *socket) denied() bool { return s.h.hadFault(s.dialled, s.h.now(), FalseGone) }
 
 // leaseBroken reports that two functions may have told a boat of its viewers at once. They take
 // turns by a lease, which seems to be over when the clock jumps while a function holds it.
@@ -145,7 +150,7 @@ func (h *History) leaseBroken(boat *socket) bool {
 // same recipient, and that a function can have taken longer than that to post l.
 func (n *namespace) outwaited(l *letter, newer *session, arrived moment) bool {
 	i := slices.IndexFunc(n.letters, func(o *letter) bool { return o.on == newer && o.to == l.to && len(o.posts) > 0 })
-	return n.h.suffered(l.call, arrived, Frozen, FailedPosts) && l.done == never && l.on != newer &&
+	return n.h.hadFault(l.call, arrived, Frozen, FailedPosts) && l.done == never && l.on != newer &&
 		i >= 0 && n.letters[i].posts[0].at > n.letters[i].call+3*time.Second
 }
 
@@ -153,7 +158,7 @@ func (n *namespace) outwaited(l *letter, newer *session, arrived moment) bool {
 // the clock was set back between its sending and a post. Nothing records a live message, so only the clock
 // tells the relay that a connection is newer than the envelope.
 func (n *namespace) repeatedBehindTheClock(l *letter, p post) bool {
-	repeated := n.h.suffered(l.call, p.at, Kill, Duplicates, LostAnswers, Frozen)
+	repeated := n.h.hadFault(l.call, p.at, Kill, Duplicates, LostAnswers, Frozen)
 	setBack := slices.ContainsFunc(n.h.jumps(l.call, p.at), func(j jump) bool { return j.by < 0 })
 	return n.h.unordered() && repeated && setBack
 }

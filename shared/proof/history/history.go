@@ -14,15 +14,15 @@ type moment = time.Duration
 
 const never moment = math.MaxInt64 / 2
 
-// household is the peers of one protocol, and what they have seen.
-type household interface {
+// workload is the simulated peers of one protocol, with everything that they have observed.
+type workload interface {
 	do(Step)
-	// victim is the peer that a mishap strikes.
+	// victim returns the peer that a peer fault hits.
 	victim(Step) *peer
-	// wish names something that a peer still waits for, or is "".
-	wish() string
-	// finale are the last deeds, on a relay without faults.
-	finale() []func()
+	// waitingFor describes something that a peer still waits for, or returns "".
+	waitingFor() string
+	// finalActions returns the last actions, which run after all faults have ended.
+	finalActions() []func()
 	check()
 }
 
@@ -30,28 +30,28 @@ type household interface {
 // all events have one order.
 type History struct {
 	Plan
-	// Counts says how often things happened, to show that the checkers had something to judge.
+	// Counts says how often things happened, to show that the checkers had something to check.
 	Counts map[string]int
-	// Recovery is the longest wait for the wishes after the last fault.
+	// Recovery is the longest time that peers had to wait for progress after the last fault.
 	Recovery time.Duration
 
 	relay   Relay
 	began   time.Time
 	running sync.WaitGroup
 
-	mu       sync.Mutex
-	rand     *rand.Rand
-	last     moment
-	ready    moment // when the household was set up
-	absent   []*peer
-	resting  bool
-	pushes   int // that the peers wish for
-	over     bool
-	home     household
-	sockets  []*socket
-	spells   []*spell
-	events   []event
-	findings []Finding
+	mu           sync.Mutex
+	rand         *rand.Rand
+	last         moment
+	ready        moment // when the workload was set up
+	absent       []*peer
+	faultsEnded  bool
+	pushes       int // how many the peers expect
+	over         bool
+	workload     workload
+	sockets      []*socket
+	faultPeriods []*faultPeriod
+	events       []event
+	findings     []Finding
 }
 
 type event struct {
@@ -65,16 +65,17 @@ func Run(p Plan, r Relay) *History {
 	h := &History{Plan: p, Counts: map[string]int{}, relay: r, began: time.Now(), rand: rand.New(rand.NewPCG(p.Seed, 2))}
 	defer h.end()
 	h.do(func() {
-		h.home = map[string]func(*History) household{Skald: newNamespace, Agentknock: newKnocks, Aelos: newHarbour}[p.Protocol](h)
+		h.workload = map[string]func(*History) workload{Skald: newNamespace, Agentknock: newKnockWorkload, Aelos: newAelosWorkload}[p.Protocol](h)
 	})
 	if !h.settle() {
 		return h
 	}
 	h.do(func() { h.ready = h.now() })
 	h.nemesis()
-	for _, deed := range append([]func(){h.rest, h.comeBack}, h.home.finale()...) {
+	for _, action := range append([]func(){h.endFaults, h.comeBack}, h.workload.finalActions()...) {
 		from := time.Now()
-		if h.do(deed); !h.settle() {
+		h.do(action)
+		if !h.settle() {
 			break
 		}
 		h.Recovery = max(h.Recovery, time.Since(from))
@@ -82,7 +83,8 @@ func Run(p Plan, r Relay) *History {
 	return h
 }
 
-// nemesis does the steps, and returns when the last one is over.
+// nemesis runs the plan's steps, and returns when the last one is over. The name is Jepsen's for a
+// fault injector.
 func (h *History) nemesis() {
 	var steps sync.WaitGroup
 	from := time.Now()
@@ -93,12 +95,12 @@ func (h *History) nemesis() {
 			switch {
 			case slices.Contains(faults[h.House], s.Do):
 				h.Counts["fault: "+s.Do]++
-				steps.Go(h.suffer(s))
-			case slices.Contains(mishaps, s.Do):
+				steps.Go(h.beginFault(s))
+			case slices.Contains(peerFaults, s.Do):
 				h.Counts["mishaps"]++
-				h.home.victim(s).suffer(s)
+				h.workload.victim(s).injectFault(s)
 			default:
-				h.home.do(s)
+				h.workload.do(s)
 			}
 		})
 		steps.Go(func() { time.Sleep(s.For + time.Millisecond) })
@@ -106,9 +108,9 @@ func (h *History) nemesis() {
 	steps.Wait()
 }
 
-func (h *History) rest() {
+func (h *History) endFaults() {
 	h.note("nemesis", "rests")
-	h.resting = true
+	h.faultsEnded = true
 	for _, s := range h.sockets {
 		if h.Brief && s.down.dead {
 			s.cut()
@@ -116,7 +118,7 @@ func (h *History) rest() {
 	}
 }
 
-// leave keeps a peer away until the wishes of the others are fulfilled.
+// leave keeps a peer offline until the others have nothing left to wait for.
 func (h *History) leave(p *peer) {
 	h.absent = append(h.absent, p)
 	p.sleep()
@@ -128,26 +130,29 @@ func (h *History) comeBack() {
 	}
 }
 
-// settle waits until no wish is open.
+// settle waits until no peer waits for anything. After Patience it records a liveness finding and
+// returns false.
 func (h *History) settle() bool {
 	for from := time.Now(); ; {
 		time.Sleep(min(200*time.Millisecond+time.Since(from)/4, 10*time.Second))
-		wish, late := "", time.Since(from) > h.Patience()
+		awaited := ""
+		late := time.Since(from) > h.Patience()
 		h.do(func() {
-			if wish = h.home.wish(); wish == "" && h.relay.Pushes() < h.pushes {
-				wish = "a phone that sleeps is not woken"
+			awaited = h.workload.waitingFor()
+			if awaited == "" && h.relay.Pushes() < h.pushes {
+				awaited = "a phone that sleeps is not woken"
 			}
-			if wish != "" && late {
-				h.fail("liveness", "after %v without a fault, %s", h.Patience(), wish)
+			if awaited != "" && late {
+				h.fail("liveness", "after %v without a fault, %s", h.Patience(), awaited)
 			}
 		})
-		if wish == "" || late {
-			return wish == ""
+		if awaited == "" || late {
+			return awaited == ""
 		}
 	}
 }
 
-// wantPush wishes for one more push than there were before.
+// wantPush makes settle wait for one more push than before.
 func (h *History) wantPush(before int) {
 	if h.House != Process {
 		h.pushes = before + 1

@@ -14,7 +14,7 @@ func TestImportsNothingOfTheRelay(t *testing.T) {
 	}
 	for _, path := range p.Imports {
 		if strings.Contains(path, "/shared/") {
-			t.Errorf("the judge imports %s", path)
+			t.Errorf("the checker imports %s, want nothing of the relay", path)
 		}
 	}
 }
@@ -24,34 +24,37 @@ func TestShrinkKeepsWhatFails(t *testing.T) {
 	want := []Step{p.Steps[2], p.Steps[11]}
 	got := Shrink(p, func(p Plan) bool { return slices.Contains(p.Steps, want[0]) && slices.Contains(p.Steps, want[1]) })
 	if !slices.Equal(got.Steps, want) {
-		t.Errorf("shrunk to %v", got.Steps)
+		t.Errorf("Shrink left %v, want %v", got.Steps, want)
 	}
 }
 
-func TestTokenOpensOneDoor(t *testing.T) {
+func TestTokenPairsOnePhone(t *testing.T) {
 	for verdict, findings := range map[string]int{"pairing_closed": 0, "": 0, "ok": 1} {
-		h, w := &History{Counts: map[string]int{}, last: 9}, &window{n: 1, ttl: week}
+		h := &History{Counts: map[string]int{}, last: 9}
+		w := &window{n: 1, ttl: week}
 		on := &socket{peer: &peer{h: h}}
-		first, second := &session{socket: on, me: 1, window: w, verdict: "ok"}, &session{socket: on, me: 2, window: w, verdict: verdict}
-		linearize(h, "", "", door{window: 1}, []op[door]{{2, 4, "first", first.pair(true)}, {1, 3, "second", second.pair(verdict != "pairing_closed")}})
+		first := &session{socket: on, me: 1, window: w, verdict: "ok"}
+		second := &session{socket: on, me: 2, window: w, verdict: verdict}
+		linearize(h, "", "", accessState{window: 1}, []op[accessState]{{2, 4, "first", first.pair(true)}, {1, 3, "second", second.pair(verdict != "pairing_closed")}})
 		if len(h.findings) != findings {
-			t.Errorf("the second phone hears %q: %v", verdict, h.findings)
+			t.Errorf("the second phone hears %q: %v, want %d findings", verdict, h.findings, findings)
 		}
 	}
 }
 
-// A burst of upgrades overlaps a suspension. One that is accepted after it is found, and in time.
+// A burst of upgrades overlaps a suspension. The checker must find an upgrade that was accepted
+// afterwards, without timing out.
 func TestUpgradesOfABurstAreDecided(t *testing.T) {
 	for status, findings := range map[int]int{403: 0, 0: 1} {
 		h := &History{Counts: map[string]int{}, last: 1000}
-		c := &client{sets: []*setting{{state: "active", call: 1, done: 2}, {state: "suspended", call: 100, done: 101}}}
+		c := &client{sets: []*stateChange{{state: "active", call: 1, done: 2}, {state: "suspended", call: 100, done: 101}}}
 		for i := range moment(60) {
 			c.upgrades = append(c.upgrades, upgrade{call: 10 + i, done: 900 - i})
 		}
 		c.upgrades = append(c.upgrades, upgrade{call: 200, done: 201, status: status})
-		(&knocks{h: h, clients: []*client{c}}).check()
+		(&knockWorkload{h: h, clients: []*client{c}}).check()
 		if len(h.findings) != findings || h.Counts[Undecided] > 0 {
-			t.Errorf("status %d: %v, %v", status, h.findings, h.Counts)
+			t.Errorf("status %d: %v, %v, want %d findings and nothing undecided", status, h.findings, h.Counts, findings)
 		}
 	}
 }

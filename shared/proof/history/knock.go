@@ -14,8 +14,8 @@ import (
 	"github.com/oklog/ulid/v2"
 )
 
-// knock is a frame of Agentknock.
-type knock struct {
+// knockFrame is a frame of Agentknock.
+type knockFrame struct {
 	Type       string          `json:"type"`
 	Kind       string          `json:"kind,omitempty"`
 	Client     string          `json:"client_id,omitempty"`
@@ -45,8 +45,8 @@ func (s *socket) parse(data []byte, v any) {
 	}
 }
 
-// knocks is the household of Agentknock.
-type knocks struct {
+// knockWorkload is the Agentknock workload: a device, a twin with the same token, and their clients.
+type knockWorkload struct {
 	h            *History
 	id, address  string
 	device, twin *device
@@ -55,20 +55,22 @@ type knocks struct {
 	byID         map[string]*exchange
 }
 
-// client is a workstation, and what the device thinks of it.
+// client is a workstation. wanted is the state that the device wants for it, and told the state
+// that the relay has confirmed.
 type client struct {
 	id, token    string
 	wanted, told string
 	enrolled     bool
 	upgrades     []upgrade
-	sets         []*setting
+	sets         []*stateChange
 }
 
-func newKnocks(h *History) household {
-	k := &knocks{h: h, address: hex.EncodeToString(h.bytes(16)), byID: map[string]*exchange{}}
+func newKnockWorkload(h *History) workload {
+	k := &knockWorkload{h: h, address: hex.EncodeToString(h.bytes(16)), byID: map[string]*exchange{}}
 	k.id = k.newID()
 	token := k.newToken()
-	k.device, k.twin = k.newDevice("device", token), k.newDevice("twin", token)
+	k.device = k.newDevice("device", token)
+	k.twin = k.newDevice("twin", token)
 	k.twin.asleep = 1
 	h.running.Go(func() {
 		err := k.post("claim", token, fmt.Sprintf(`{"device_token":%q}`, token))
@@ -91,7 +93,7 @@ func newKnocks(h *History) household {
 }
 
 // post repeats a call that has no answer: on a busy machine the relay's timeouts may end it.
-func (k *knocks) post(path, token, body string) (err error) {
+func (k *knockWorkload) post(path, token, body string) (err error) {
 	for range 5 {
 		if err = k.postOnce(path, token, body); err == nil || errors.Is(err, errRefused) || k.h.House != Process {
 			break
@@ -102,7 +104,7 @@ func (k *knocks) post(path, token, body string) (err error) {
 
 var errRefused = errors.New("refused")
 
-func (k *knocks) postOnce(path, token, body string) error {
+func (k *knockWorkload) postOnce(path, token, body string) error {
 	conn, err := k.h.relay.Dial()
 	if err != nil {
 		return err
@@ -118,25 +120,25 @@ func (k *knocks) postOnce(path, token, body string) error {
 	return err
 }
 
-func (k *knocks) newID() string {
+func (k *knockWorkload) newID() string {
 	id := ulid.ULID(k.h.bytes(16))
 	id.SetTime(ulid.Now())
 	return id.String()
 }
 
-func (k *knocks) newToken() string { return base64.RawURLEncoding.EncodeToString(k.h.bytes(32)) }
+func (k *knockWorkload) newToken() string { return base64.RawURLEncoding.EncodeToString(k.h.bytes(32)) }
 
-func (k *knocks) pair() *exchange {
+func (k *knockWorkload) pair() *exchange {
 	c := &client{id: k.newID(), token: k.newToken()}
 	k.clients = append(k.clients, c)
 	return k.begin(c, c.id, "/v1/address/"+k.address+"/request/"+c.id)
 }
 
-func (k *knocks) ask(c *client) *exchange {
+func (k *knockWorkload) ask(c *client) *exchange {
 	return k.begin(c, k.newID(), "/v1/device/"+k.id+"/client/"+c.id)
 }
 
-func (k *knocks) victim(s Step) *peer {
+func (k *knockWorkload) victim(s Step) *peer {
 	if s.Do == "twin" {
 		return k.twin.peer
 	}
@@ -146,21 +148,21 @@ func (k *knocks) victim(s Step) *peer {
 	return k.device.peer
 }
 
-func (k *knocks) do(s Step) {
+func (k *knockWorkload) do(s Step) {
 	c := k.clients[s.Who%len(k.clients)]
 	if !c.enrolled {
 		c = k.clients[0]
 	}
 	switch s.Do {
 	case "ask":
-		k.ask(c).thought = s.For / 10
+		k.ask(c).thinkTime = s.For / 10
 	case "abort":
 		e := k.ask(c)
-		e.thought = s.For / 10
+		e.thinkTime = s.For / 10
 		k.h.after(between(k.h.rand, s.For/20, s.For/5), e.complete)
-	case "cross": // the client gives up while the device answers, and the device looks what came of it
+	case "cross": // the client aborts while the device answers, and the device then asks for the state
 		e := k.ask(c)
-		k.h.within(4*slowest, e.complete)
+		k.h.within(4*maxLatency, e.complete)
 		k.h.within(3*time.Second, func() { k.device.look(e) })
 	case "ask the absent":
 		k.h.leave(k.device.peer)
@@ -170,7 +172,7 @@ func (k *knocks) do(s Step) {
 	case "burst":
 		count := 2
 		if s.N%60 == 0 {
-			count = inbox + 6
+			count = inboxSize + 6
 		}
 		for i := range count {
 			k.ask(k.clients[i%2])
@@ -186,7 +188,7 @@ func (k *knocks) do(s Step) {
 		k.h.after(s.For, func() { k.device.want(c, "active") })
 	case "waver": // the device takes a suspension back on its next connection
 		k.device.want(c, "suspended")
-		k.h.after(2*slowest, func() {
+		k.h.after(2*maxLatency, func() {
 			k.device.redial()
 			k.device.want(c, "active")
 		})
@@ -198,7 +200,7 @@ func (k *knocks) do(s Step) {
 	}
 }
 
-func (k *knocks) finale() []func() {
+func (k *knockWorkload) finalActions() []func() {
 	return []func(){func() {
 		k.device.look(k.exchanges[k.h.rand.IntN(len(k.exchanges))])
 		k.ask(k.clients[1])
@@ -208,11 +210,11 @@ func (k *knocks) finale() []func() {
 	}, k.device.wake}
 }
 
-func (k *knocks) wish() string {
+func (k *knockWorkload) waitingFor() string {
 	if k.device.asleep > 0 {
 		return ""
 	}
-	if !k.device.sock.sound() || !k.device.caughtUp {
+	if !k.device.sock.healthy() || !k.device.caughtUp {
 		return "the device has not caught up"
 	}
 	for _, c := range k.clients {

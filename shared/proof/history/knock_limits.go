@@ -3,7 +3,7 @@ package history
 import "time"
 
 // begun is called when a client has the ack of its request.
-func (k *knocks) begun(e *exchange) {
+func (k *knockWorkload) begun(e *exchange) {
 	k.h.pushes = max(k.h.pushes, e.pushes)
 	open := 0
 	for _, o := range k.exchanges {
@@ -16,9 +16,9 @@ func (k *knocks) begun(e *exchange) {
 	}
 }
 
-// pairingOff lets a stranger pair while the device sleeps. The device turns pairing off before it
-// connects. That must end the pairing, and the next one must be refused.
-func (k *knocks) pairingOff() {
+// pairingOff lets an unknown client pair while the device sleeps. The device turns pairing off
+// before it connects. That must end the pairing, and the next one must be refused.
+func (k *knockWorkload) pairingOff() {
 	h := k.h
 	k.device.sleep()
 	k.pair().unwanted = true

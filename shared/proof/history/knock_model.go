@@ -44,20 +44,26 @@ func (p progress) after(move moves) progress {
 	}
 	switch {
 	case move == publish<<request && p.exchange == "":
-		p.exchange, m[request] = "open", accepted
+		p.exchange = "open"
+		m[request] = accepted
 	case move == publish<<response && p.exchange == "open" && m[response] == absent:
-		m[request], m[response] = delivered, accepted
+		m[request] = delivered
+		m[response] = accepted
 	case move == publish<<response && p.exchange == "closing" && m[response] == absent:
-		m[request], m[response] = delivered, discarded
+		m[request] = delivered
+		m[response] = discarded
 	case move == publish<<completion && p.exchange == "open":
 		discard(response)
-		p.exchange, m[completion] = "closing", accepted
+		p.exchange = "closing"
+		m[completion] = accepted
 	case move == accept<<request && m[request] == accepted:
 		m[request] = delivered
 	case move == accept<<response && m[response] == accepted:
 		m[response] = delivered
 	case move == accept<<completion && p.exchange == "closing":
-		p.exchange, m[request], m[completion] = "settled", delivered, delivered
+		p.exchange = "settled"
+		m[request] = delivered
+		m[completion] = delivered
 	case move == expire && (p.exchange == "open" || p.exchange == "closing"):
 		discard(request, response, completion)
 		p.exchange = "expired"
@@ -65,7 +71,8 @@ func (p progress) after(move moves) progress {
 	return p
 }
 
-// seen is the step to all states that the offered moves lead to, and that fit.
+// seen returns the model step for an observation: all states that the offered moves can reach and
+// that satisfy fits.
 func seen(fits func(progress) bool) func(progress) []progress {
 	return func(p progress) []progress {
 		all := []progress{p}
@@ -89,19 +96,23 @@ func offer(at moment, move moves) op[progress] {
 
 func (e *exchange) offer(move moves) {
 	if e.offered&move == 0 {
-		e.offered, e.ops = e.offered|move, append(e.ops, offer(e.h.now(), move))
+		e.offered = e.offered | move
+		e.ops = append(e.ops, offer(e.h.now(), move))
 	}
 }
 
 // observe notes what a frame of the relay says about the exchange.
-func (e *exchange) observe(s *socket, f knock) {
-	kind, l, call := max(0, slices.Index(kinds, f.Kind)), e.leg(s), s.dialled
+func (e *exchange) observe(s *socket, f knockFrame) {
+	kind := max(0, slices.Index(kinds, f.Kind))
+	l := e.leg(s)
+	call := s.dialled
 	var fits func(progress) bool
 	switch f.Type {
 	case "ack":
-		e.acked[kind], call = true, l.sent[kind]
+		e.acked[kind] = true
+		call = l.sent[kind]
 		fits = func(p progress) bool {
-			return p.message[kind] != absent || kind == completion && p.exchange == "expired"
+			return p.message[kind] != absent || (kind == completion && p.exchange == "expired")
 		}
 	case "receipt":
 		if l.sent[kind] != 0 && !e.acked[kind] && len(e.payloads[kind]) == 1 {
@@ -119,7 +130,8 @@ func (e *exchange) observe(s *socket, f knock) {
 		}
 		fits = func(p progress) bool { return p.message[kind] == accepted }
 	case "state":
-		l.answered, call = true, max(call, l.resumed)
+		l.answered = true
+		call = max(call, l.resumed)
 		sure := l.sure(s)
 		fits = func(p progress) bool {
 			for kind, state := range p.message {
@@ -130,9 +142,10 @@ func (e *exchange) observe(s *socket, f knock) {
 			return p.exchange == f.Exchange && p.message == [3]string{f.Request, f.Response, f.Completion}
 		}
 	case "inactive":
-		l.answered, e.acked[response] = true, true
+		l.answered = true
+		e.acked[response] = true
 		fits = func(p progress) bool {
-			return p.exchange != "open" && (p.offered&expire != 0 || kind == response && p.exchange != "")
+			return p.exchange != "open" && (p.offered&expire != 0 || (kind == response && p.exchange != ""))
 		}
 	default:
 		return
@@ -141,8 +154,8 @@ func (e *exchange) observe(s *socket, f knock) {
 	e.ops = append(e.ops, op[progress]{call, e.h.now(), text, seen(fits)})
 }
 
-// standing is the model of a client's state.
-type standing struct {
+// clientState is the model of a client's state.
+type clientState struct {
 	state string
 	since moment // when the device asked for it: what it asked earlier must not undo it
 }
@@ -161,7 +174,7 @@ func (e *exchange) admitted(s *socket) {
 	}
 }
 
-func (u upgrade) step(c standing) []standing {
+func (u upgrade) step(c clientState) []clientState {
 	if c.state == "suspended" {
 		return only(u.status == http.StatusForbidden, c)
 	}
@@ -174,30 +187,30 @@ func (u upgrade) impliedBy(other upgrade) bool {
 	return other.status == u.status && other.call > u.call && other.done < u.done
 }
 
-func (s *setting) step(c standing) (next []standing) {
+func (s *stateChange) step(c clientState) (next []clientState) {
 	if s.done == never {
 		next = append(next, c)
 	}
 	if s.call > c.since {
-		next = append(next, standing{s.state, s.call})
+		next = append(next, clientState{s.state, s.call})
 	}
 	return next
 }
 
-func (k *knocks) check() {
+func (k *knockWorkload) check() {
 	for _, c := range k.clients {
-		var ops []op[standing]
+		var ops []op[clientState]
 		for _, u := range c.upgrades {
 			if !slices.ContainsFunc(c.upgrades, u.impliedBy) {
-				ops = append(ops, op[standing]{u.call, u.done, fmt.Sprintf("%s status %d", u.socket, u.status), u.step})
+				ops = append(ops, op[clientState]{u.call, u.done, fmt.Sprintf("%s status %d", u.socket, u.status), u.step})
 			}
 		}
 		over := never
 		for _, s := range slices.Backward(c.sets) {
 			over = min(over, s.done)
-			ops = append(ops, op[standing]{s.call, over, "set " + s.state, s.step})
+			ops = append(ops, op[clientState]{s.call, over, "set " + s.state, s.step})
 		}
-		linearize(k.h, "client states", c.id, standing{state: "pending"}, ops)
+		linearize(k.h, "client states", c.id, clientState{state: "pending"}, ops)
 	}
 	for _, e := range k.exchanges {
 		if e.unwanted {
@@ -207,7 +220,8 @@ func (k *knocks) check() {
 			if s.state != "revoked" {
 				continue
 			}
-			if e.ops = append(e.ops, offer(s.call, expire)); s.done != never {
+			e.ops = append(e.ops, offer(s.call, expire))
+			if s.done != never {
 				e.ops = append(e.ops, op[progress]{s.call, s.done, "revoked", seen(func(p progress) bool { return p.after(expire) == p })})
 			}
 		}

@@ -20,12 +20,12 @@ var kinds = []string{"request", "response", "completion"}
 // of its own.
 type exchange struct {
 	*peer
-	k        *knocks
-	client   *client
-	id       string
-	thought  time.Duration // that the user of the device takes
-	pushes   int           // that are due once the request is accepted
-	unwanted bool          // the device turns pairing off before it has seen this one
+	k         *knockWorkload
+	client    *client
+	id        string
+	thinkTime time.Duration // how long the device's user takes to answer
+	pushes    int           // how many are due once the request is accepted
+	unwanted  bool          // the device turns pairing off before it has seen this one
 
 	completing, finished bool
 	decided              bool    // the device has a response
@@ -39,7 +39,7 @@ type exchange struct {
 	ops      []op[progress]
 }
 
-// leg is what was said about an exchange on one socket.
+// leg records an exchange's frames on one socket.
 type leg struct {
 	sent     [3]moment
 	resumed  moment
@@ -47,11 +47,12 @@ type leg struct {
 	answered bool
 }
 
-// sure are the acks that the relay has got before the first resume.
+// sure returns the acks that the relay certainly received before the first resume.
 func (l *leg) sure(s *socket) (acks moves) {
 	before := l.resumed
 	if s.h.unordered() {
-		if before -= DispatchJitter + time.Millisecond; s.struck != 0 { // a stall brings frames together
+		before -= DispatchJitter + time.Millisecond
+		if s.struck != 0 { // a stall brings frames together
 			return 0
 		}
 	}
@@ -70,10 +71,11 @@ func (e *exchange) leg(s *socket) *leg {
 	return e.legs[s]
 }
 
-func (k *knocks) begin(c *client, id, path string) *exchange {
+func (k *knockWorkload) begin(c *client, id, path string) *exchange {
 	e := &exchange{k: k, client: c, id: id, legs: map[*socket]*leg{}}
 	e.peer = &peer{h: k.h, who: fmt.Sprint("ask", len(k.exchanges)), path: path, token: c.token, onOpen: e.opened, onFrame: e.got, onEnd: e.ended}
-	k.exchanges, k.byID[id] = append(k.exchanges, e), e
+	k.exchanges = append(k.exchanges, e)
+	k.byID[id] = e
 	e.connect()
 	return e
 }
@@ -83,9 +85,10 @@ func (e *exchange) publish(s *socket, kind int) {
 		return
 	}
 	payload := fmt.Sprintf(`"<%x>"`, e.h.bytes(6))
-	e.payloads[kind], e.leg(s).sent[kind] = append(e.payloads[kind], payload), e.h.now()
+	e.payloads[kind] = append(e.payloads[kind], payload)
+	e.leg(s).sent[kind] = e.h.now()
 	e.offer(publish << kind)
-	s.json(knock{Type: "message", Kind: kinds[kind], Client: e.client.id, ID: e.id, Payload: []byte(payload)})
+	s.json(knockFrame{Type: "message", Kind: kinds[kind], Client: e.client.id, ID: e.id, Payload: []byte(payload)})
 	s.expect("ack", func() bool { return e.acked[kind] })
 }
 
@@ -94,7 +97,7 @@ func (e *exchange) ack(s *socket, kind int) {
 	if l := e.leg(s); l.acked[kind] == 0 {
 		l.acked[kind] = e.h.now()
 	}
-	s.json(knock{Type: "ack", Kind: kinds[kind], Client: e.client.id, ID: e.id})
+	s.json(knockFrame{Type: "ack", Kind: kinds[kind], Client: e.client.id, ID: e.id})
 }
 
 func (e *exchange) resume(s *socket) {
@@ -102,7 +105,7 @@ func (e *exchange) resume(s *socket) {
 	if l.resumed == 0 {
 		l.resumed = e.h.now()
 	}
-	s.json(knock{Type: "resume", Client: e.client.id, ID: e.id})
+	s.json(knockFrame{Type: "resume", Client: e.client.id, ID: e.id})
 	s.expect("state", func() bool { return l.answered })
 }
 
@@ -138,18 +141,21 @@ func (e *exchange) giveUp(why string, byClock bool) {
 }
 
 func (e *exchange) complete() {
-	if e.completing = true; e.acked[request] && e.sock != nil && e.sock.opened != 0 {
+	e.completing = true
+	if e.acked[request] && e.sock != nil && e.sock.opened != 0 {
 		e.publish(e.sock, completion)
 	}
 }
 
 func (e *exchange) got(s *socket, data []byte, _ bool) {
-	var f knock
-	if s.parse(data, &f); f.ID != e.id && f.Type != "error" {
+	var f knockFrame
+	s.parse(data, &f)
+	if f.ID != e.id && f.Type != "error" {
 		e.h.fail("bytes", "%v gets a frame of another exchange", s)
 		return
 	}
-	if e.observe(s, f); f.Type == "ack" && f.Kind == kinds[request] {
+	e.observe(s, f)
+	if f.Type == "ack" && f.Kind == kinds[request] {
 		e.k.begun(e)
 	}
 	switch {
@@ -173,38 +179,40 @@ func (e *exchange) got(s *socket, data []byte, _ bool) {
 	}
 }
 
-// inbox is how many events the app keeps. It cancels its socket when one more arrives.
-const inbox = 64
+// inboxSize is how many events the app keeps. It cancels its socket when one more arrives.
+const inboxSize = 64
 
 // device is the app on the phone.
 type device struct {
 	*peer
-	k        *knocks
-	events   way
+	k        *knockWorkload
+	events   simplexLink
 	caughtUp bool
-	setting  *setting // without an answer yet
+	setting  *stateChange // without an answer yet
 }
 
-// setting is a set_client_state.
-type setting struct {
+// stateChange records one set_client_state request.
+type stateChange struct {
 	client     *client
 	state      string
 	call, done moment
 }
 
-func (k *knocks) newDevice(name, token string) *device {
-	d := &device{k: k, events: way{h: k.h}}
+func (k *knockWorkload) newDevice(name, token string) *device {
+	d := &device{k: k, events: simplexLink{h: k.h}}
 	d.peer = &peer{h: k.h, who: name, path: "/v1/device/" + k.id, token: token, onOpen: d.opened, onFrame: d.got, onEnd: d.ended}
 	return d
 }
 
 func (d *device) opened(s *socket) {
 	s.expect("caught_up", func() bool { return d.caughtUp })
-	d.speak()
+	d.sendPending()
 }
 
 func (d *device) ended(s *socket) {
-	if d.caughtUp, d.setting = false, nil; s.status/100 == 4 && s.status != http.StatusTooManyRequests {
+	d.caughtUp = false
+	d.setting = nil
+	if s.status/100 == 4 && s.status != http.StatusTooManyRequests {
 		d.h.fail("refused", "%v is refused with status %d", s, s.status)
 	}
 }
@@ -212,27 +220,29 @@ func (d *device) ended(s *socket) {
 func (d *device) want(c *client, state string) {
 	if c.wanted != "revoked" {
 		c.wanted = state
-		d.speak()
+		d.sendPending()
 	}
 }
 
 func (d *device) look(e *exchange) {
-	if d.sock.sound() && e.handled[request] {
+	if d.sock.healthy() && e.handled[request] {
 		e.resume(d.sock)
 	}
 }
 
-// speak sends all that the relay has not answered yet. Only the first phone manages clients.
-func (d *device) speak() {
+// sendPending sends all that the relay has not answered yet. Only the first phone manages clients.
+func (d *device) sendPending() {
 	s := d.sock
 	if s == nil || s.opened == 0 {
 		return
 	}
 	for _, c := range d.k.clients {
 		if c.wanted != c.told && d.setting == nil && d == d.k.device {
-			set := &setting{c, c.wanted, d.h.now(), never}
-			d.setting, c.told, c.sets = set, "", append(c.sets, set)
-			s.json(knock{Type: "set_client_state", Client: c.id, State: c.wanted})
+			set := &stateChange{c, c.wanted, d.h.now(), never}
+			d.setting = set
+			c.told = ""
+			c.sets = append(c.sets, set)
+			s.json(knockFrame{Type: "set_client_state", Client: c.id, State: c.wanted})
 			s.expect("client_state", func() bool { return set.done != never })
 		}
 	}
@@ -246,7 +256,7 @@ func (d *device) speak() {
 }
 
 func (d *device) got(s *socket, data []byte, _ bool) {
-	var f knock
+	var f knockFrame
 	s.parse(data, &f)
 	e := d.k.byID[f.ID]
 	if e != nil {
@@ -255,7 +265,7 @@ func (d *device) got(s *socket, data []byte, _ bool) {
 		d.h.fail("bytes", "%v gets a frame of an exchange that nobody has begun", s)
 		return
 	}
-	if len(d.events.waiting) == inbox {
+	if len(d.events.waiting) == inboxSize {
 		if d.h.calm() && d.h.House != Process && s.struck == 0 {
 			d.h.fail("pace", "%v is sent more than its inbox holds", s)
 		}
@@ -266,18 +276,22 @@ func (d *device) got(s *socket, data []byte, _ bool) {
 	d.events.carry(func() {
 		if s.ended == 0 {
 			d.handle(s, e, f)
-			d.speak()
+			d.sendPending()
 		}
 	})
 }
 
-func (d *device) handle(s *socket, e *exchange, f knock) {
+func (d *device) handle(s *socket, e *exchange, f knockFrame) {
 	switch f.Type {
 	case "caught_up":
-		d.caughtUp, d.failures = true, 0
+		d.caughtUp = true
+		d.failures = 0
 	case "client_state":
 		if set := d.setting; set != nil && set.client.id == f.Client && set.state == f.State {
-			set.done, set.client.told, set.client.enrolled, d.setting = d.h.now(), f.State, true, nil
+			set.done = d.h.now()
+			set.client.told = f.State
+			set.client.enrolled = true
+			d.setting = nil
 		}
 	case "error":
 		if !f.Retryable {
@@ -292,14 +306,15 @@ func (d *device) handle(s *socket, e *exchange, f knock) {
 		if kind == completion && !e.handled[request] {
 			d.h.fail("order", "%v gets the completion of %s before its request", s, e.id)
 		}
-		if e.ack(s, kind); kind == request && !e.handled[request] {
+		e.ack(s, kind)
+		if kind == request && !e.handled[request] {
 			if e.id == e.client.id {
 				d.k.device.want(e.client, "active")
 			}
-			d.h.after(e.thought, func() {
+			d.h.after(e.thinkTime, func() {
 				e.decided = true
-				d.k.device.speak()
-				d.k.twin.speak()
+				d.k.device.sendPending()
+				d.k.twin.sendPending()
 			})
 		}
 		e.handled[kind] = true

@@ -13,7 +13,7 @@ const (
 	pingEvery    = 30 * time.Second
 	pongWithin   = 10 * time.Second
 	answerWithin = 35 * time.Second
-	slowest      = 60 * time.Millisecond // of the networks
+	maxLatency   = 60 * time.Millisecond // of any simulated network
 )
 
 // peer is an app that keeps one connection: it backs off, sleeps and changes its network.
@@ -29,13 +29,13 @@ type peer struct {
 	// onRefused, if set, takes API Gateway's error frame. Other peers connect again.
 	onRefused func(*socket)
 
-	sock     *socket
-	network  uint16
-	asleep   int // reasons not to connect
-	failures int
-	dials    int
-	fuse     int // frames until the next mishap
-	blast    func()
+	sock             *socket
+	network          uint16
+	asleep           int // reasons not to connect
+	failures         int
+	dials            int
+	framesUntilFault int // counts down to pendingFault
+	pendingFault     func()
 }
 
 func forwarded(network uint16) string {
@@ -51,11 +51,13 @@ func (p *peer) connect() {
 	p.network = cmp.Or(p.network, uint16(h.rand.Uint32()))
 	ctx, release := context.WithCancel(context.Background())
 	s := &socket{peer: p, name: fmt.Sprintf("%s/%d", p.who, p.dials), dialled: h.now(), release: release, out: make(chan ws.Frame, 64+2*h.Cap)}
-	s.up = way{h: h, latency: between(h.rand, 200*time.Microsecond, slowest)}
+	s.up = simplexLink{h: h, latency: between(h.rand, 200*time.Microsecond, maxLatency)}
 	s.down = s.up
-	p.sock, h.sockets = s, append(h.sockets, s)
+	p.sock = s
+	h.sockets = append(h.sockets, s)
 	h.Counts["connections"]++
-	path, header := p.path, forwarded(p.network)
+	path := p.path
+	header := forwarded(p.network)
 	if p.token != "" {
 		header += "Authorization: Bearer " + p.token + "\r\n"
 	}
@@ -79,7 +81,8 @@ func (p *peer) backOff() {
 }
 
 func (p *peer) sleep() {
-	if p.asleep++; p.sock != nil {
+	p.asleep++
+	if p.sock != nil {
 		p.sock.close()
 	}
 }
@@ -94,9 +97,9 @@ func (p *peer) redial() {
 	p.wake()
 }
 
-// suffer does a mishap. Half of those of the network wait for one of the next frames, so that
-// they strike between a question and its answer.
-func (p *peer) suffer(s Step) {
+// injectFault applies a peer fault. Half of the network faults wait for one of the next frames, so that
+// they hit between a request and its answer.
+func (p *peer) injectFault(s Step) {
 	switch {
 	case s.Do == "twin": // p is a second phone with a copy of the app's state
 		p.wake()
@@ -110,20 +113,22 @@ func (p *peer) suffer(s Step) {
 	case s.N%2 == 0 || s.Do == "overlap":
 		p.strike(s)
 	default:
-		p.fuse, p.blast = 1+s.N%7, func() { p.strike(s) }
+		p.framesUntilFault = 1 + s.N%7
+		p.pendingFault = func() { p.strike(s) }
 	}
 }
 
-// count counts a frame towards a mishap that waits.
+// count counts one frame towards the pending fault.
 func (p *peer) count() {
-	if p.fuse--; p.fuse == 0 && p.sock != nil {
-		p.h.after(between(p.h.rand, p.sock.up.latency/2, 3*p.sock.up.latency), p.blast)
+	p.framesUntilFault--
+	if p.framesUntilFault == 0 && p.sock != nil {
+		p.h.after(between(p.h.rand, p.sock.up.latency/2, 3*p.sock.up.latency), p.pendingFault)
 	}
 }
 
 func (p *peer) strike(step Step) {
 	s := p.sock
-	if s == nil || p.h.resting {
+	if s == nil || p.h.faultsEnded {
 		return
 	}
 	p.h.note(s.name, "mishap: %s", step.Do)
@@ -132,7 +137,8 @@ func (p *peer) strike(step Step) {
 	case "cut":
 		s.cut()
 	case "hole", "vanish":
-		s.up.dead, s.down.dead = true, true
+		s.up.dead = true
+		s.down.dead = true
 	case "deaf":
 		s.down.dead = true
 	case "stall":
@@ -141,9 +147,11 @@ func (p *peer) strike(step Step) {
 	case "overlap": // the old connection ends at about the time when the new one is admitted
 		s.end("is left behind")
 		p.connect()
-		p.h.after(2*p.sock.up.latency+between(p.h.rand, time.Millisecond, slowest), s.release)
+		p.h.after(2*p.sock.up.latency+between(p.h.rand, time.Millisecond, maxLatency), s.release)
 	case "roam": // what the old network still carries arrives late, or never
-		s.up.stalled, s.up.dead, s.down.dead = p.h.now()+step.For/100, s.up.dead || step.N%3 == 0, true
+		s.up.stalled = p.h.now() + step.For/100
+		s.up.dead = s.up.dead || step.N%3 == 0
+		s.down.dead = true
 		s.end("is left behind")
 		p.network = 0
 		p.connect()

@@ -1,5 +1,6 @@
-// Package history judges a relay from outside. Peers of one protocol follow a plan while a
-// nemesis breaks their networks and the relay. Checkers then read what the peers saw.
+// Package history tests a relay as a black box. Simulated peers of one protocol follow a random
+// plan, while faults are injected into their networks and the relay. Checkers then verify the
+// history, the record of what the peers observed.
 //
 // The package follows the specifications and the delivery properties of the design, and imports
 // nothing of Blindpost, so that it does not share the relay's mistakes. Package rig starts the
@@ -21,16 +22,16 @@ import (
 type Relay interface {
 	// Dial opens a connection that speaks plain HTTP, as from a trusted proxy.
 	Dial() (net.Conn, error)
-	// Suffer does a fault to the relay, and returns when the fault is over.
+	// Suffer injects a fault into the relay, and returns when the fault is over.
 	Suffer(Step)
 	// Pushes counts the pushes that were sent so far. A Process has no provider.
 	Pushes() int
 }
 
-// House is a way to run the relay.
+// House is the environment in which the relay runs.
 type House string
 
-// The houses. Memory and Cloud run in a testing/synctest bubble.
+// The environments. Memory and Cloud run in a testing/synctest bubble.
 const (
 	Process House = "process" // the binary, over real sockets
 	Memory  House = "memory"  // the binary's relay, over pipes
@@ -44,7 +45,7 @@ const (
 	Aelos      = "aelos"
 )
 
-// What the relay of a history must be set to.
+// Settings that the relay under test must have.
 const (
 	Seats       = 3 // viewers of one boat
 	AelosSecret = "Qm7xV2pLk9TzR4wYc8NfH3dJs6GbA1eU5oXi0MvK"
@@ -86,17 +87,17 @@ var faults = map[House][]string{
 	Cloud:   {Kill, Clock, Duplicates, Delays, LostAnswers, LostEnds, FalseGone, Throttling, Frozen, FailedPosts, Hiccups, Outage},
 }
 
-// mishaps happen to one peer, see peer.suffer.
-var mishaps = []string{"sleep", "vanish", "roam", "cut", "hole", "deaf", "stall", "twin", "redial", "overlap"}
+// peerFaults are the faults that hit one peer; see peer.injectFault.
+var peerFaults = []string{"sleep", "vanish", "roam", "cut", "hole", "deaf", "stall", "twin", "redial", "overlap"}
 
-// deeds are what the users of a protocol do. The first one is in every plan.
-var deeds = map[string][]string{
+// userActions are what the users of a protocol do. The first one is in every plan.
+var userActions = map[string][]string{
 	Skald:      {"send", "send", "burst", "crowd", "chat", "live", "look", "pair", "race", "close window", "revoke"},
 	Agentknock: {"ask", "abort", "look", "suspend", "revoke", "pair", "burst"},
 	Aelos:      {"publish", "command", "rekey", "ping"},
 }
 
-// Step is a deed, a mishap or a fault.
+// Step is a user action, a peer fault or a relay fault.
 type Step struct {
 	At, For time.Duration
 	Do      string
@@ -123,20 +124,21 @@ type Plan struct {
 	Idle     time.Duration // after which a namespace expires
 	Rate     int           // of Skald's control frames in a minute; 0: none
 	Open     int           // exchanges of a device at most
-	OneUser  bool          // has all viewers
+	OneUser  bool          // all viewers belong to one user
 	Tidy     bool          // no connection ends in silence, so nothing has to wait for the sweeper
 	Steps    []Step
 	// Ordered has API Gateway keep the order of a connection's frames, and refuse none. It is for
 	// Skald's published apps: they have no acknowledgements, and lose messages otherwise.
 	Ordered bool
-	// Brief says that peers hardly back off, and that black holes end when the nemesis rests.
+	// Brief shortens the peers' backoff, and resets black-holed connections when the faults end.
 	Brief bool
 }
 
 const week = 7 * 24 * time.Hour
 
-// NewPlan draws a plan. In a bubble, half of the plans are narrow. A broad one leaves out about
-// half of the kinds of steps, so that the others meet more often.
+// NewPlan draws a plan. In a bubble, half of the plans are narrow: they follow one theme (see
+// themes.go). The others are broad, and leave out about half of the kinds of steps, so that the
+// rest coincide more often.
 func NewPlan(seed uint64, house House, protocol string) Plan {
 	r := rand.New(rand.NewPCG(seed, 1))
 	p := Plan{Seed: seed, House: house, Protocol: protocol, Cap: 4 + r.IntN(12), TTL: week, Idle: week, Open: 256}
@@ -154,7 +156,8 @@ func NewPlan(seed uint64, house House, protocol string) Plan {
 		kept := slices.DeleteFunc(slices.Clone(all), func(string) bool { return r.IntN(2) == 0 })
 		return append(kept, all[r.IntN(len(all))])
 	}
-	work, bad := append(some(deeds[protocol]), deeds[protocol][0]), some(mishaps)
+	work := append(some(userActions[protocol]), userActions[protocol][0])
+	bad := some(peerFaults)
 	kinds := [][]string{work, work, work, bad, bad}
 	if house == Process || r.IntN(4) > 0 {
 		kinds = append(kinds, some(faults[house]))
@@ -178,11 +181,13 @@ func NewPlan(seed uint64, house House, protocol string) Plan {
 	return p
 }
 
-// Briefly is the same plan in a few seconds.
+// Briefly returns the same plan compressed into a few seconds.
 func (p Plan) Briefly() Plan {
-	p.Brief, p.Steps = true, slices.Clone(p.Steps)
+	p.Brief = true
+	p.Steps = slices.Clone(p.Steps)
 	for i, s := range p.Steps {
-		p.Steps[i].At, p.Steps[i].For = s.At/15, min(s.For/10, time.Second)
+		p.Steps[i].At = s.At / 15
+		p.Steps[i].For = min(s.For/10, time.Second)
 	}
 	return p
 }
@@ -193,7 +198,7 @@ func (p Plan) Calmly() Plan {
 	return p
 }
 
-// Patience is the time after the last fault within which every wish must be fulfilled.
+// Patience is the time after the last fault within which every peer must get what it waits for.
 func (p Plan) Patience() time.Duration {
 	d := 4 * time.Minute // 120 s to notice a silence, 60 s of backoff, and a minute
 	if p.House == Cloud && !p.Tidy {
@@ -217,15 +222,16 @@ func (p Plan) has(kinds ...string) bool {
 // unordered reports that the front reorders and refuses frames, so Skald's peers acknowledge.
 func (p Plan) unordered() bool { return p.House == Cloud && !p.Ordered }
 
-// calm reports that only the peers and their networks suffer.
+// calm reports whether the plan has no relay faults.
 func (p Plan) calm() bool { return p.calmBut("") }
 
 func (p Plan) calmBut(fault string) bool {
 	return !slices.ContainsFunc(p.Steps, func(s Step) bool { return s.Do != fault && slices.Contains(faults[p.House], s.Do) })
 }
 
-// steady is calm, but the clock of one process may be set: it measures its waits with another.
-func (p Plan) steady() bool { return p.calm() || p.House == Memory && p.calmBut(Clock) }
+// steady is like calm, but allows clock jumps in Memory, where the relay measures its waits with a
+// separate clock.
+func (p Plan) steady() bool { return p.calm() || (p.House == Memory && p.calmBut(Clock)) }
 
 // repeats reports that the relay may handle a frame twice, or post twice.
 func (p Plan) repeats() bool {

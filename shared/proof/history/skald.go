@@ -27,20 +27,20 @@ func (s set) String() string {
 	return fmt.Sprint(all)
 }
 
-// namespace is the household of Skald.
+// namespace is the Skald workload: an agent and its phones.
 type namespace struct {
 	h      *History
 	id     []byte
 	keys   [members]ed25519.PrivateKey
 	apps   []*app // one for each member, then the twin of phone 1
-	guests []*app // that pair
+	guests []*app // connections that pair
 
-	list    set                  // that the agent wants
-	heard   [members][]arrival   // of ClientPaired
-	notices [members]post        // and the last that has left the relay
-	thought time.Duration        // that the agent's user takes to accept a phone
-	expired moment               // when the namespace had expired for certain
-	served  map[*socket][]moment // when frames left the relay that only a member gets
+	list      set                  // the phones that the agent wants authorised
+	heard     [members][]arrival   // each ClientPaired that the agent received
+	notices   [members]post        // the last ClientPaired that left the relay
+	thinkTime time.Duration        // how long the agent's user takes to accept a phone
+	expired   moment               // when the namespace had expired for certain
+	served    map[*socket][]moment // when frames left the relay that only a member gets
 
 	sessions  []*session
 	questions []*question
@@ -49,7 +49,7 @@ type namespace struct {
 	sightings []sighting
 }
 
-// window is a pairing token.
+// window is a pairing window with its token.
 type window struct {
 	n            int // from 1
 	token        []byte
@@ -57,7 +57,7 @@ type window struct {
 	asked, ready moment
 }
 
-func newNamespace(h *History) household {
+func newNamespace(h *History) workload {
 	n := &namespace{h: h, served: map[*socket][]moment{}}
 	for m := range members {
 		n.keys[m] = ed25519.NewKeyFromSeed(h.bytes(32))
@@ -94,10 +94,13 @@ func (n *namespace) victim(s Step) *peer {
 }
 
 func (n *namespace) do(s Step) {
-	agent, phone := n.apps[0], []int{1, 1, 1, 2, 3}[s.Who%5]
-	from, to := agent, phone
+	agent := n.apps[0]
+	phone := []int{1, 1, 1, 2, 3}[s.Who%5]
+	from := agent
+	to := phone
 	if s.Who%3 == 0 {
-		from, to = n.apps[phone], 0
+		from = n.apps[phone]
+		to = 0
 	}
 	switch s.Do {
 	case "send":
@@ -113,7 +116,7 @@ func (n *namespace) do(s Step) {
 			}
 		}
 	case "crowd": // all phones fill the mailbox of the agent at once
-		agent.suffer(Step{Do: "sleep", For: s.For})
+		agent.injectFault(Step{Do: "sleep", For: s.For})
 		for _, a := range n.apps[1:members] {
 			a.send(0, 1+n.h.Cap/2, 0)
 		}
@@ -121,7 +124,7 @@ func (n *namespace) do(s Step) {
 		for range 4 {
 			from.send(to, 2, s.N/2%3)
 		}
-		[]*app{from, n.apps[to]}[s.N%2].suffer(Step{Do: "roam", For: s.For, N: 2})
+		[]*app{from, n.apps[to]}[s.N%2].injectFault(Step{Do: "roam", For: s.For, N: 2})
 	case "look":
 		from.send(to, 0, 0)
 	case "pair":
@@ -133,7 +136,7 @@ func (n *namespace) do(s Step) {
 	case "revoke":
 		n.revoke(1<<(1+s.Who%3), nil)
 	default:
-		n.scene(s)
+		n.scenario(s)
 	}
 }
 
@@ -145,14 +148,15 @@ func (n *namespace) invite(ttl, delay time.Duration, then func(), phones ...int)
 		w.ready = n.h.now()
 		for _, m := range phones {
 			g := n.newApp(fmt.Sprintf("pair%d.%d", m, w.n), m)
-			g.window, g.then = w, then
+			g.window = w
+			g.then = then
 			n.guests = append(n.guests, g)
 			n.h.after(delay, g.connect)
 		}
 	}})
 }
 
-func (n *namespace) finale() []func() {
+func (n *namespace) finalActions() []func() {
 	return []func(){
 		func() {
 			for m := 1; m < members; m++ {
@@ -177,7 +181,7 @@ func (n *namespace) finale() []func() {
 	}
 }
 
-func (n *namespace) wish() string {
+func (n *namespace) waitingFor() string {
 	for _, g := range n.guests {
 		if g.window != nil {
 			return g.who + " has no answer to its token"
@@ -190,7 +194,8 @@ func (n *namespace) wish() string {
 	}
 	var online set
 	for m, a := range n.apps[:members] {
-		in, welcome := a.sock.sound() && a.session.verdict == "ok", m == 0 || n.list.has(m)
+		in := a.sock.healthy() && a.session.verdict == "ok"
+		welcome := m == 0 || n.list.has(m)
 		switch {
 		case in && !welcome:
 			return a.who + " is revoked and still connected"
@@ -220,8 +225,8 @@ func (n *namespace) heardSince(member int, since moment) bool {
 }
 
 // shutOut reports that the relay refuses a phone of the agent's list, and may be right: the agent
-// has revoked the phone while it paired, or has not heard of that.
-// The model of the list judges the refusal.
+// has revoked the phone while it paired, or has not heard of that. The model of the list checks the
+// refusal.
 func (n *namespace) shutOut(a *app) bool {
 	var paired, listed moment
 	for _, s := range n.sessions {

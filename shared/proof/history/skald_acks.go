@@ -63,27 +63,32 @@ func (a *app) dropAfterPairing() {
 
 // sendEnvelope sends what is held, and the open question behind it.
 func (a *app) sendEnvelope() {
-	s, env := a.session, &envelope{}
+	s := a.session
+	env := &envelope{}
 	if s.inFlight != nil {
 		return
 	}
 	var entries []byte
 	var after [members]uint64
 	for _, l := range a.held {
-		if len(env.letters) == maxEntries-1 || l.live && after[l.to] != 0 {
+		if len(env.letters) == maxEntries-1 || (l.live && after[l.to] != 0) {
 			break
 		}
 		entry := field(1, a.n.message(l))
 		if !l.live {
 			id := uint64(l.n) + 1
-			entry, after[l.to] = slices.Concat(entry, number(2, id), number(3, after[l.to])), id
+			entry = slices.Concat(entry, number(2, id), number(3, after[l.to]))
+			after[l.to] = id
 		}
-		l.on, l.sends = s, l.sends+1
-		env.letters, entries = append(env.letters, l), append(entries, field(3, entry)...)
+		l.on = s
+		l.sends = l.sends + 1
+		env.letters = append(env.letters, l)
+		entries = append(entries, field(3, entry)...)
 	}
 	if q := a.open; q != nil && len(env.letters) == len(a.held) {
 		q.sends++
-		env.command, entries = q, append(entries, field(3, field(1, a.n.command(q)))...)
+		env.command = q
+		entries = append(entries, field(3, field(1, a.n.command(q)))...)
 	}
 	if entries == nil {
 		return
@@ -131,7 +136,8 @@ func (a *app) gotAcked(data []byte) {
 }
 
 func (a *app) gotResults(all fields) {
-	s, results := a.session, all.messages(2)
+	s := a.session
+	results := all.messages(2)
 	env := s.inFlight
 	if env == nil || all.number(1) != s.numbered {
 		return // of an envelope that was sent again
@@ -176,13 +182,15 @@ func (a *app) settleLetter(l *letter, r fields) {
 	}
 	a.h.note(l.on.name, "< result of %v %v", l, l.refusals)
 	a.h.Counts["letters with a result"]++
-	l.done, a.held = a.h.now(), slices.DeleteFunc(a.held, func(o *letter) bool { return o == l })
+	l.done = a.h.now()
+	a.held = slices.DeleteFunc(a.held, func(o *letter) bool { return o == l })
 }
 
 func (a *app) gotDelivery(d delivery) {
 	s := a.session
 	a.h.note(s.name, "< delivery %d after %d", d.number, d.after)
-	if s.early = append(s.early, d); d.after > s.last {
+	s.early = append(s.early, d)
+	if d.after > s.last {
 		a.h.Counts["deliveries behind a gap"]++
 		a.h.after(gapFor, func() {
 			if s.ended == 0 && d.after > s.last {
@@ -201,10 +209,12 @@ func (a *app) gotDelivery(d delivery) {
 			return
 		}
 		next := s.early[i]
-		if s.early = slices.Delete(s.early, i, i+1); next.number != 0 && next.number <= s.last {
+		s.early = slices.Delete(s.early, i, i+1)
+		if next.number != 0 && next.number <= s.last {
 			continue
 		}
-		if s.last = max(s.last, next.number); parseProto(next.frame).kind != fDelivery {
+		s.last = max(s.last, next.number)
+		if parseProto(next.frame).kind != fDelivery {
 			a.handle(next.frame)
 		}
 	}

@@ -17,6 +17,6 @@ func TestPhoneDropsWhatItSentBeforeItPairedAgain(t *testing.T) {
 	a := &app{n: n, me: 1, held: []*letter{before, unsent, after}}
 	a.dropAfterPairing()
 	if !slices.Equal(a.held, []*letter{unsent, after}) {
-		t.Errorf("the phone holds %v", a.held)
+		t.Errorf("the phone holds %v, want only the unsent letter and the one sent after the pairing", a.held)
 	}
 }

@@ -22,7 +22,7 @@ type app struct {
 	open    *question
 	view    set    // who it believes to be online
 	told    set    // whose presence has changed while the question was open
-	refused moment // when it last sent an Auth in vain
+	refused moment // when it sent the last Auth that was refused
 
 	// With acknowledgements.
 	stream uint64
@@ -42,8 +42,8 @@ type session struct {
 	online     [members]bool // by the last event about each
 }
 
-// question is a frame with an answer. A PresenceRequest is also the barrier behind letters:
-// the relay has accepted those that it has not refused before it answers.
+// question is a request frame that the relay answers. A PresenceRequest also serves as a barrier
+// after letters: by its answer, the relay has accepted every letter that it has not refused.
 type question struct {
 	kind             protowire.Number
 	window           *window
@@ -63,7 +63,8 @@ func (n *namespace) newApp(name string, member int) *app {
 	a := &app{n: n, me: member}
 	a.peer = &peer{h: n.h, who: name, path: "/v1/ws", onOpen: a.opened, onFrame: a.got, onEnd: a.ended, onWire: n.posted}
 	if n.h.unordered() {
-		a.stream, a.onRefused = n.h.rand.Uint64(), a.gatewayRefused
+		a.stream = n.h.rand.Uint64()
+		a.onRefused = a.gatewayRefused
 	}
 	return a
 }
@@ -78,7 +79,8 @@ func (a *app) ended(*socket) {
 	if q := a.open; q != nil && (q.kind == fPairingStart || q.kind == fPairingStop) {
 		a.todo = slices.Insert(a.todo, 0, question{kind: q.kind, window: q.window, then: q.then})
 	}
-	a.open, a.session = nil, nil
+	a.open = nil
+	a.session = nil
 }
 
 func (a *app) send(to, count, lives int) {
@@ -96,8 +98,14 @@ func (a *app) ask() {
 		return
 	}
 	q := new(a.todo[0])
-	q.on, q.call, q.done, q.list = s, a.h.now(), never, a.n.list
-	a.todo, a.open, a.told, a.n.questions = a.todo[1:], q, 0, append(a.n.questions, q)
+	q.on = s
+	q.call = a.h.now()
+	q.done = never
+	q.list = a.n.list
+	a.todo = a.todo[1:]
+	a.open = q
+	a.told = 0
+	a.n.questions = append(a.n.questions, q)
 	if s.acking != nil {
 		a.hold(q)
 		a.sendEnvelope()
@@ -152,7 +160,11 @@ func (a *app) got(_ *socket, data []byte, _ bool) {
 }
 
 func (a *app) handle(data []byte) {
-	h, n, s, q, f := a.h, a.n, a.session, a.open, parseProto(data)
+	h := a.h
+	n := a.n
+	s := a.session
+	q := a.open
+	f := parseProto(data)
 	if s.verdict == "" && f.kind > fAuthError && f.kind != fError {
 		h.fail("protocol", "%v gets frame %d before AuthOk", s, f.kind)
 	}
@@ -161,7 +173,8 @@ func (a *app) handle(data []byte) {
 		a.authenticate(f.bytes[1])
 	case fAuthOk:
 		if s.verdict == "" && s.window == nil && h.unordered() {
-			if s.acking = new(acking); f.numbers[0] != 1 {
+			s.acking = new(acking)
+			if f.numbers[0] != 1 {
 				h.fail("protocol", "%v is not granted acknowledgements", s)
 			}
 		}
@@ -173,11 +186,13 @@ func (a *app) handle(data []byte) {
 	case fClientPaired:
 		m := n.member(f.bytes[1])
 		h.note(s.name, "< ClientPaired %d", m)
-		n.heard[m], n.list = append(n.heard[m], arrival{s, h.now()}), n.list|1<<m
-		h.after(n.thought, func() { a.want(question{kind: fAuthorize}) })
-		h.after(n.thought+300*time.Millisecond, n.apps[m].connect)
+		n.heard[m] = append(n.heard[m], arrival{s, h.now()})
+		n.list = n.list | 1<<m
+		h.after(n.thinkTime, func() { a.want(question{kind: fAuthorize}) })
+		h.after(n.thinkTime+300*time.Millisecond, n.apps[m].connect)
 	case fPresenceEvent:
-		m, online := n.member(f.bytes[1]), f.numbers[2] == 1
+		m := n.member(f.bytes[1])
+		online := f.numbers[2] == 1
 		h.note(s.name, "< PresenceEvent %d online %v", m, online)
 		n.checkChange(s, m, online)
 		since := s.call
@@ -185,7 +200,9 @@ func (a *app) handle(data []byte) {
 			since -= functionTime // a function tells what it has read, and corrects it afterwards
 		}
 		n.sightings = append(n.sightings, sighting{s, m, online, since, h.now()})
-		if a.told, a.view = a.told|1<<m, a.view&^(1<<m); online {
+		a.told = a.told | 1<<m
+		a.view = a.view &^ (1 << m)
+		if online {
 			a.view |= 1 << m
 		}
 	case fPeerOffline:
@@ -204,7 +221,8 @@ func (a *app) handle(data []byte) {
 }
 
 func (a *app) authenticate(nonce []byte) {
-	n, s := a.n, a.session
+	n := a.n
+	s := a.session
 	if s.call != 0 {
 		return
 	}
@@ -217,7 +235,8 @@ func (a *app) authenticate(nonce []byte) {
 	if a.h.unordered() && s.window == nil {
 		role = append(role, number(fAcks, 1)...)
 	}
-	s.call, n.sessions = a.h.now(), append(n.sessions, s)
+	s.call = a.h.now()
+	n.sessions = append(n.sessions, s)
 	a.h.note(s.name, "> Auth")
 	s.binary(field(fAuth, role, field(4, ed25519.Sign(n.keys[a.me], append([]byte("skald-relay-auth-v1\x00"), nonce...)))))
 }
@@ -235,11 +254,13 @@ func (a *app) admitted(verdict string) {
 		s.close()
 		return
 	}
-	s.verdict, s.done = verdict, a.h.now()
+	s.verdict = verdict
+	s.done = a.h.now()
 	switch {
 	case s.window != nil:
 		a.window = nil
-		if a.sleep(); a.then != nil {
+		a.sleep()
+		if a.then != nil {
 			a.then()
 		}
 	case verdict != "ok":
@@ -283,9 +304,11 @@ func (a *app) answered(q *question, f proto) {
 	a.h.note(q.on.name, "< answer %d %v", f.numbers[1], online)
 	q.on.alive = q.call
 	if a.h.has(FalseGone) { // a connection that was taken for lost gets one more answer
-		q.on.alive, q.on.asked = q.on.asked, q.call
+		q.on.alive = q.on.asked
+		q.on.asked = q.call
 	}
-	if q.answer = &f; f.kind == fPresenceList {
+	q.answer = &f
+	if f.kind == fPresenceList {
 		a.view = a.view&a.told | online&^a.told // an event may be newer than the list behind it
 		for m := range members {
 			a.n.sightings = append(a.n.sightings, sighting{q.on, m, online.has(m), q.call, a.h.now()})
@@ -297,7 +320,9 @@ func (a *app) answered(q *question, f proto) {
 }
 
 func (a *app) finish(q *question) {
-	if q.done, a.open = a.h.now(), nil; q.then != nil {
+	q.done = a.h.now()
+	a.open = nil
+	if q.then != nil {
 		q.then()
 	}
 	a.ask()

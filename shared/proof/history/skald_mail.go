@@ -8,12 +8,12 @@ import (
 	"time"
 )
 
-// letter is one Message of Skald. Its nonce has its number.
+// letter records one Skald Message from sending to arrival. Its nonce contains its number n.
 type letter struct {
 	*question
 	n           int
 	live        bool
-	retry       bool // a result has said so, which is final for a live letter
+	retry       bool // the relay's result was "retry", which is final for a live letter
 	body, nonce []byte
 	posts       []post
 	arrivals    []arrival
@@ -43,7 +43,7 @@ func (l *letter) accepted() bool {
 // may be the late answer to an earlier letter. And "unauthorized" may answer the barrier behind it.
 func (l *letter) refused() bool {
 	unsure := slices.Contains(l.refusals, "offline") || slices.Contains(l.refusals, "unauthorized") ||
-		l.sends > 1 && slices.Contains(l.refusals, "not_found") // an earlier copy may have been accepted
+		(l.sends > 1 && slices.Contains(l.refusals, "not_found")) // an earlier copy may have been accepted
 	return len(l.refusals) >= l.count && !unsure && !l.on.h.repeats()
 }
 
@@ -61,7 +61,8 @@ func (l *letter) before(other *letter) bool {
 func (n *namespace) write(q *question, live bool) []byte {
 	l := &letter{question: q, n: len(n.letters), live: live, body: n.h.bytes(16 + n.h.rand.IntN(200))}
 	l.nonce = binary.BigEndian.AppendUint64(n.h.bytes(4), uint64(l.n))
-	n.letters, q.letters = append(n.letters, l), append(q.letters, l)
+	n.letters = append(n.letters, l)
+	q.letters = append(q.letters, l)
 	return n.message(l)
 }
 
@@ -141,7 +142,7 @@ func (n *namespace) passedAt(l *letter) moment {
 // owed reports that a letter has not arrived, and that no rule allows the relay to drop it.
 func (n *namespace) owed(l *letter) bool {
 	switch {
-	case len(l.arrivals) > 0 || !l.accepted() && !n.lastWord(l) || n.purged(l.to, l.call, n.passedAt(l)) || n.purged(l.on.me, l.call, l.done):
+	case len(l.arrivals) > 0 || (!l.accepted() && !n.lastWord(l)) || n.purged(l.to, l.call, n.passedAt(l)) || n.purged(l.on.me, l.call, l.done):
 		return false
 	case l.live || n.h.TTL < week: // only to a recipient that was there all the time
 		s := n.apps[l.to].session

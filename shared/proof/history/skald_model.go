@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// door is the model of the pairing window and the authorised list.
-type door struct {
+// accessState is the model of the pairing window and the authorised list.
+type accessState struct {
 	pending, authorised set
 	window, usedBy      int
 	// When the agent asked for the list and for the window that are in force. What it asked
@@ -20,9 +20,9 @@ func (n *namespace) check() {
 	n.checkMail()
 	n.checkToldOnce(1)
 	n.checkToldOnce(2)
-	var ops []op[door]
+	var ops []op[accessState]
 	if n.expired != 0 {
-		ops = append(ops, op[door]{n.expired, n.expired, "expired", func(door) []door { return []door{{}} }})
+		ops = append(ops, op[accessState]{n.expired, n.expired, "expired", func(accessState) []accessState { return []accessState{{}} }})
 	}
 	for _, q := range n.questions {
 		ops = append(ops, n.opsOf(q)...)
@@ -31,18 +31,19 @@ func (n *namespace) check() {
 		n.checkSilence(s)
 		text := fmt.Sprintf("%v Auth: %s", s, s.verdict)
 		if s.window != nil {
-			ops = append(ops, op[door]{s.call, s.done, text, s.pair(n.mayHavePaired(s))})
+			ops = append(ops, op[accessState]{s.call, s.done, text, s.pair(n.mayHavePaired(s))})
 		} else if s.me != 0 && s.verdict != "" {
-			ops = append(ops, op[door]{s.call, s.done, text, func(d door) []door { return only(d.authorised.has(s.me) == (s.verdict == "ok"), d) }})
+			ops = append(ops, op[accessState]{s.call, s.done, text, func(d accessState) []accessState { return only(d.authorised.has(s.me) == (s.verdict == "ok"), d) }})
 		}
 	}
-	linearize(n.h, "tokens and list", "the namespace", door{}, ops)
+	linearize(n.h, "tokens and list", "the namespace", accessState{}, ops)
 	for m := range members {
 		n.checkPresence(m)
 	}
 }
 
-// overBy is when a question can have no more effect: at its answer, or at that of its repeat.
+// overBy returns the time after which a question can have no effect: that of its answer, or of the
+// answer to its repeat.
 func (n *namespace) overBy(q *question) moment {
 	if q.done == never {
 		for _, later := range n.questions {
@@ -54,21 +55,21 @@ func (n *namespace) overBy(q *question) moment {
 	return q.done
 }
 
-func (n *namespace) opsOf(q *question) (ops []op[door]) {
+func (n *namespace) opsOf(q *question) (ops []op[accessState]) {
 	text := fmt.Sprint(q.on, " ", q, q.refusals)
 	if q.kind == fPresenceRequest {
 		if q.count == 0 || q.to == 0 || q.done == never {
 			return nil
 		}
-		return []op[door]{{q.call, q.done, text, func(d door) []door {
+		return []op[accessState]{{q.call, q.done, text, func(d accessState) []accessState {
 			return only(d.authorised.has(q.to) != slices.Contains(q.refusals, "not_found"), d)
 		}}}
 	}
 	if q.done == never || n.h.repeats() || q.sends > 1 {
-		ops = append(ops, op[door]{q.call, n.overBy(q), "perhaps " + text, func(d door) []door { return []door{q.apply(d), d} }})
+		ops = append(ops, op[accessState]{q.call, n.overBy(q), "perhaps " + text, func(d accessState) []accessState { return []accessState{q.apply(d), d} }})
 	}
 	if q.done != never {
-		ops = append(ops, op[door]{q.call, q.done, fmt.Sprint(text, ": ", q.answer.numbers[1]), func(d door) []door {
+		ops = append(ops, op[accessState]{q.call, q.done, fmt.Sprint(text, ": ", q.answer.numbers[1]), func(d accessState) []accessState {
 			next := q.apply(d)
 			return only(q.kind != fAuthorize || int(q.answer.numbers[1]) == bits.OnesCount8(uint8(next.authorised)), next)
 		}})
@@ -76,36 +77,45 @@ func (n *namespace) opsOf(q *question) (ops []op[door]) {
 	return ops
 }
 
-func (q *question) apply(d door) door {
+func (q *question) apply(d accessState) accessState {
 	switch {
 	case q.kind == fAuthorize && q.call >= d.listOf:
-		d.authorised, d.pending, d.listOf = (d.authorised|d.pending)&q.list, d.pending&^q.list, q.call
+		d.authorised = (d.authorised | d.pending) & q.list
+		d.pending = d.pending &^ q.list
+		d.listOf = q.call
 	case q.kind == fPairingStart && q.call >= d.windowOf:
-		if d.windowOf = q.call; d.window != q.window.n {
-			d.window, d.usedBy = q.window.n, 0
+		d.windowOf = q.call
+		if d.window != q.window.n {
+			d.window = q.window.n
+			d.usedBy = 0
 		}
 	case q.kind == fPairingStop && q.call >= d.windowOf:
-		d.window, d.usedBy, d.windowOf = 0, 0, q.call
+		d.window = 0
+		d.usedBy = 0
+		d.windowOf = q.call
 	}
 	return d
 }
 
-// pair is the step of an Auth with a token.
-func (s *session) pair(mayHavePaired bool) func(door) []door {
-	return func(d door) []door { return s.afterPairing(d, mayHavePaired) }
+// pair returns the model step of an Auth with a pairing token.
+func (s *session) pair(mayHavePaired bool) func(accessState) []accessState {
+	return func(d accessState) []accessState { return s.afterPairing(d, mayHavePaired) }
 }
 
-func (s *session) afterPairing(d door, mayHavePaired bool) (next []door) {
-	w, shifted := s.window, s.h.has(Clock)
+func (s *session) afterPairing(d accessState, mayHavePaired bool) (next []accessState) {
+	w := s.window
+	shifted := s.h.has(Clock)
 	mayBeOver := shifted || s.done > w.asked+w.ttl-time.Second
 	isOver := !shifted && s.call > w.ready+w.ttl+time.Second
 	open := d.window == w.n && !isOver
 	again := d.window == w.n && d.usedBy == s.me // the phone has lost the first answer
-	if s.verdict == "" || again || s.verdict != "ok" && (!open || d.usedBy != 0 || mayBeOver) {
+	if s.verdict == "" || again || (s.verdict != "ok" && (!open || d.usedBy != 0 || mayBeOver)) {
 		next = append(next, d)
 	}
 	if mayHavePaired && open && (d.usedBy == 0 || again) {
-		d.usedBy, d.pending, d.authorised = s.me, d.pending|1<<s.me, d.authorised&^(1<<s.me)
+		d.usedBy = s.me
+		d.pending = d.pending | 1<<s.me
+		d.authorised = d.authorised &^ (1 << s.me)
 		next = append(next, d)
 	}
 	return next
@@ -132,17 +142,18 @@ func (n *namespace) checkPresence(member int) {
 	for _, s := range n.sessions {
 		switch {
 		case s.me != member || s.window != nil:
-		case s.verdict == "" || s.verdict != "ok" && n.h.repeats(): // a refused Auth may be handled again
+		case s.verdict == "" || (s.verdict != "ok" && n.h.repeats()): // a refused Auth may be handled again
 			ops = append(ops, op[presence]{s.call, s.call, s.name + " may join", func(p presence) []presence {
 				p.unsure++
 				return []presence{p}
 			}})
 		case s.verdict == "ok":
 			ops = append(ops, op[presence]{s.call, s.done, s.name + " joins", func(p presence) []presence {
-				p.on, p.fading = s, s.alive == 0
+				p.on = s
+				p.fading = s.alive == 0
 				return []presence{p}
 			}})
-			if s.alive != 0 && !s.sound() {
+			if s.alive != 0 && !s.healthy() {
 				ops = append(ops, op[presence]{s.alive, s.alive, s.name + " may end", func(p presence) []presence {
 					p.fading = p.fading || p.on == s
 					return []presence{p}

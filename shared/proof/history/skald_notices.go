@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// checkSilence: after AuthorizeOk nothing more reaches a revoked phone, but a refusal, and its
-// connection is closed.
+// checkSilence checks that after AuthorizeOk a revoked phone receives nothing except a refusal, and
+// that its connection is closed.
 func (n *namespace) checkSilence(s *session) {
 	if s.me == 0 || s.window != nil || n.h.House == Process { // a frame may wait in a real socket
 		return
@@ -82,7 +82,8 @@ func (n *namespace) checkToldOnce(member int) {
 // only if it cannot know that it has said so: after a fault, or an admission that did not end.
 func (n *namespace) checkChange(s *session, member int, online bool) {
 	twice := online && s.online[member]
-	if s.online[member] = online; !twice || n.h.House != Memory || !n.h.calmBut(Hiccups) {
+	s.online[member] = online
+	if !twice || n.h.House != Memory || !n.h.calmBut(Hiccups) {
 		return
 	}
 	// All of the member's connections but the newest must have worked, back to one that did so
@@ -95,7 +96,8 @@ func (n *namespace) checkChange(s *session, member int, online bool) {
 		if !newest && o.alive == 0 {
 			return
 		}
-		if newest = false; o.done < s.call {
+		newest = false
+		if o.done < s.call {
 			break
 		}
 	}

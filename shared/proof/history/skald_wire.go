@@ -59,7 +59,8 @@ func parseProto(b []byte) (p proto) {
 		if tag < 0 || int(at) >= len(p.bytes) {
 			return proto{}
 		}
-		if b = b[tag:]; typ == protowire.VarintType {
+		b = b[tag:]
+		if typ == protowire.VarintType {
 			p.numbers[at], n = protowire.ConsumeVarint(b)
 		} else {
 			p.bytes[at], n = protowire.ConsumeBytes(b)

@@ -15,8 +15,8 @@ import (
 	"github.com/gobwas/ws"
 )
 
-// way is one direction of a connection. Like TCP it keeps the order.
-type way struct {
+// simplexLink is one direction of a simulated network connection. Like TCP, it keeps the order.
+type simplexLink struct {
 	h       *History
 	latency time.Duration
 	stalled moment // until when
@@ -24,14 +24,14 @@ type way struct {
 	waiting []func()
 }
 
-func (w *way) carry(arrive func()) {
+func (w *simplexLink) carry(arrive func()) {
 	w.waiting = append(w.waiting, arrive)
 	w.h.after(w.latency, w.next)
 }
 
 // withLast calls f at the moment when what was carried last arrives. If f were carried on its own, a stall
 // could come between the two.
-func (w *way) withLast(f func()) {
+func (w *simplexLink) withLast(f func()) {
 	last := len(w.waiting) - 1
 	arrive := w.waiting[last]
 	w.waiting[last] = func() {
@@ -40,13 +40,14 @@ func (w *way) withLast(f func()) {
 	}
 }
 
-func (w *way) next() {
+func (w *simplexLink) next() {
 	if wait := w.stalled - w.h.now(); wait > 0 {
 		w.h.after(wait, w.next)
 		return
 	}
 	arrive := w.waiting[0]
-	if w.waiting = w.waiting[1:]; !w.dead {
+	w.waiting = w.waiting[1:]
+	if !w.dead {
 		arrive()
 	}
 }
@@ -55,7 +56,7 @@ func (w *way) next() {
 type socket struct {
 	*peer
 	name     string
-	up, down way
+	up, down simplexLink
 	out      chan ws.Frame
 	release  func() // closes the real connection
 
@@ -67,16 +68,16 @@ type socket struct {
 	pongs                  []moment // that the peer sent
 
 	// What only the network knows.
-	struck moment // by the first mishap
+	struck moment // when the first peer fault hit it
 	spoke  moment // when the relay was last given a frame
-	bye    moment // and when the peer's own close
+	bye    moment // when the relay was given the peer's close frame
 	posted moment // when the last message left the relay
 }
 
 func (s *socket) String() string { return s.name }
 
-// sound reports that the connection is open, and that its network works.
-func (s *socket) sound() bool { return s != nil && s.opened != 0 && s.ended == 0 && !s.down.dead }
+// healthy reports that the connection is open, and that its network works.
+func (s *socket) healthy() bool { return s != nil && s.opened != 0 && s.ended == 0 && !s.down.dead }
 
 // run upgrades the connection and reads it until it ends.
 func (s *socket) run(ctx context.Context, path, header string) {
@@ -122,7 +123,8 @@ func (s *socket) read(ctx context.Context, path, header string) error {
 				return
 			}
 			if f.Header.OpCode.IsData() {
-				if s.posted = s.h.now(); s.onWire != nil {
+				s.posted = s.h.now()
+				if s.onWire != nil {
 					s.onWire(s, f.Payload)
 				}
 			}
@@ -141,7 +143,8 @@ func (s *socket) refused() {
 		if s.ended != 0 {
 			return
 		}
-		if s.h.note(s.name, "< error of API Gateway"); s.onRefused != nil {
+		s.h.note(s.name, "< error of API Gateway")
+		if s.onRefused != nil {
 			s.onRefused(s)
 		} else {
 			s.close()
@@ -212,7 +215,8 @@ func (s *socket) frame(f ws.Frame) {
 	s.up.carry(func() {
 		select {
 		case s.out <- f:
-			if s.spoke = s.h.now(); f.Header.OpCode == ws.OpClose && !s.dismissed {
+			s.spoke = s.h.now()
+			if f.Header.OpCode == ws.OpClose && !s.dismissed {
 				s.bye = s.spoke
 			}
 		default: // the relay does not read, and the peer's buffer is full
@@ -264,7 +268,8 @@ func (s *socket) cancel(why string) {
 
 // cut resets the connection: both sides notice, and what was under way is lost.
 func (s *socket) cut() {
-	s.up.dead, s.down.dead = true, true
+	s.up.dead = true
+	s.down.dead = true
 	s.release()
 	s.end("is cut")
 }

@@ -6,16 +6,16 @@ import (
 	"time"
 )
 
-// A theme makes narrow plans: a few kinds of steps come again and again. In a broad plan they
-// seldom meet, and the next reconnect mends what a step has broken.
+// A theme describes a narrow plan, which repeats a few kinds of steps. In a broad plan those steps
+// seldom coincide, and the next reconnect repairs what one has broken.
 type theme struct {
 	name    string
-	house   House         // "" is both houses in a bubble
-	steps   []string      // nil: two deeds, a mishap and a lasting fault, by chance
+	house   House         // "" means both Memory and Cloud
+	steps   []string      // nil draws two user actions, a peer fault and a lasting relay fault
 	lasting string        // a fault that lasts from the first step to the last
 	during  string        // a fault that begins faultAfter into each step, and lasts for half of it
-	last    string        // a deed that comes once, at the end
-	apart   time.Duration // that a step takes at least
+	last    string        // a user action that runs once, at the end
+	apart   time.Duration // the least time between two steps
 	set     func(*Plan)
 }
 
@@ -28,7 +28,10 @@ var themes = map[string][]theme{
 		{name: "long lists", house: Cloud, steps: []string{"evict all"}, lasting: Hiccups, apart: 20 * time.Second},
 		{name: "redials", house: Memory, steps: []string{"redial", "redial", "overlap", "overlap", "chat"}, lasting: Hiccups, apart: time.Second},
 		{name: "late frames", house: Cloud, steps: []string{"chat"}, lasting: Delays, apart: 6 * time.Second},
-		{name: "last words", house: Cloud, steps: []string{"look"}, last: "last words", set: func(p *Plan) { p.Cap, p.Ordered = 200, true }},
+		{name: "last words", house: Cloud, steps: []string{"look"}, last: "last words", set: func(p *Plan) {
+			p.Cap = 200
+			p.Ordered = true
+		}},
 		{name: "failed posts", house: Cloud, steps: []string{"send", "live"}, lasting: FailedPosts},
 		{name: "lost ends", house: Cloud, steps: []string{"look"}, last: "leave", lasting: LostEnds},
 		{name: "given-up frames", house: Cloud, steps: []string{"send and vanish"}, during: Outage, apart: 2 * time.Minute, set: func(p *Plan) { p.Ordered = true }},
@@ -64,9 +67,11 @@ var themes = map[string][]theme{
 func (p Plan) narrow(r *rand.Rand) Plan {
 	t := oneOf(r, slices.DeleteFunc(slices.Clone(themes[p.Protocol]), func(t theme) bool { return t.house != "" && t.house != p.House }))
 	if t.steps == nil {
-		t.steps, t.lasting = []string{oneOf(r, deeds[p.Protocol]), oneOf(r, deeds[p.Protocol]), oneOf(r, mishaps)}, oneOf(r, faults[p.House])
+		t.steps = []string{oneOf(r, userActions[p.Protocol]), oneOf(r, userActions[p.Protocol]), oneOf(r, peerFaults)}
+		t.lasting = oneOf(r, faults[p.House])
 	}
-	if p.Theme = t.name; t.set != nil {
+	p.Theme = t.name
+	if t.set != nil {
 		t.set(&p)
 	}
 	var at time.Duration
@@ -83,7 +88,8 @@ func (p Plan) narrow(r *rand.Rand) Plan {
 	for i, count := 0, 4+r.IntN(12); i < count && (i < 2 || at < 90*time.Second); i++ {
 		add(oneOf(r, t.steps), t.apart+between(r, 200*time.Millisecond, 10*time.Second))
 	}
-	if at += 3 * time.Second; t.last != "" {
+	at += 3 * time.Second
+	if t.last != "" {
 		add(t.last, 3*time.Minute)
 	}
 	if t.lasting != "" {

@@ -26,9 +26,10 @@ const Undecided = "undecided by Porcupine"
 
 const searchFor = 10 * time.Second
 
-// Check judges the history. Call it once, outside the bubble: its search needs a real clock.
+// Check returns the rules that the history violates. Call it once, outside the bubble: its search
+// needs a real clock.
 func (h *History) Check() []Finding {
-	h.home.check()
+	h.workload.check()
 	return h.findings
 }
 
@@ -103,7 +104,8 @@ func Shrink(p Plan, fails func(Plan) bool) Plan {
 	for n := (len(p.Steps) + 1) / 2; n > 0; n /= 2 {
 		for end := len(p.Steps); end > 0; end -= n {
 			less := p
-			if less.Steps = slices.Concat(p.Steps[:max(0, end-n)], p.Steps[end:]); fails(less) {
+			less.Steps = slices.Concat(p.Steps[:max(0, end-n)], p.Steps[end:])
+			if fails(less) {
 				p = less
 			}
 		}
@@ -135,9 +137,11 @@ func (h *History) Draw(name string) error {
 	for i, o := range f.ops {
 		row := slices.IndexFunc(rows, func(until int64) bool { return until < o.Call })
 		if row < 0 {
-			row, rows = len(rows), append(rows, 0)
+			row = len(rows)
+			rows = append(rows, 0)
 		}
-		f.ops[i].ClientId, rows[row] = row, o.Return
+		f.ops[i].ClientId = row
+		rows[row] = o.Return
 	}
 	_, info := porcupine.CheckOperationsVerbose(f.model, f.ops, searchFor)
 	info.AddAnnotations(notes)

@@ -5,25 +5,25 @@ import (
 	"time"
 )
 
-// spell is a fault as it has happened. On a busy machine that is later than the plan says.
-type spell struct {
+// faultPeriod records when a relay fault actually began and ended. On a busy machine that is later than planned.
+type faultPeriod struct {
 	Step
 	from, to moment
 }
 
-// suffer notes that a fault begins. The function that it returns does the fault, without the lock.
-func (h *History) suffer(s Step) func() {
-	f := &spell{s, h.now(), never}
-	h.spells = append(h.spells, f)
+// beginFault records the start of a relay fault. The returned function injects it, and must run without the lock.
+func (h *History) beginFault(s Step) func() {
+	f := &faultPeriod{s, h.now(), never}
+	h.faultPeriods = append(h.faultPeriods, f)
 	return func() {
 		h.relay.Suffer(s)
 		h.do(func() { f.to = h.now() })
 	}
 }
 
-// suffered reports that a fault of one of the kinds has lasted at some time between two moments.
-func (h *History) suffered(from, to moment, kinds ...string) bool {
-	return slices.ContainsFunc(h.spells, func(f *spell) bool {
+// hadFault reports whether a fault of one of the kinds was active at any time between from and to.
+func (h *History) hadFault(from, to moment, kinds ...string) bool {
+	return slices.ContainsFunc(h.faultPeriods, func(f *faultPeriod) bool {
 		end := f.to
 		if f.Do == FailedPosts {
 			end += PostsFailFor
@@ -32,15 +32,15 @@ func (h *History) suffered(from, to moment, kinds ...string) bool {
 	})
 }
 
-// jump says that the clock was set, not before one moment and not after another.
+// jump is a change of the clock that happened between the moments first and last.
 type jump struct {
 	first, last moment
 	by          time.Duration
 }
 
-// jumps are those that may lie between two moments.
+// jumps returns the clock changes that may have happened between from and to.
 func (h *History) jumps(from, to moment) (all []jump) {
-	for _, f := range h.spells {
+	for _, f := range h.faultPeriods {
 		if f.Do == Clock {
 			// The millisecond is for moments, which run ahead of the time when many events share it.
 			all = append(all, jump{f.from - time.Millisecond, f.to - f.For + time.Millisecond, f.Shift()},
@@ -53,7 +53,8 @@ func (h *History) jumps(from, to moment) (all []jump) {
 // shifted is how far the clock may have been set between two moments, in each direction.
 func (h *History) shifted(from, to moment) (ahead, back time.Duration) {
 	for _, j := range h.jumps(from, to) {
-		ahead, back = ahead+max(j.by, 0), back+max(-j.by, 0)
+		ahead = ahead + max(j.by, 0)
+		back = back + max(-j.by, 0)
 	}
 	return ahead, back
 }

@@ -2,9 +2,12 @@ package history
 
 import "time"
 
-// scene does a deed of a theme, in which several peers act at about the same moment.
-func (n *namespace) scene(s Step) {
-	h, agent, phone, other := n.h, n.apps[0], n.apps[1+s.Who%2], n.apps[2-s.Who%2]
+// scenario runs an action of a theme, in which several peers act at about the same moment.
+func (n *namespace) scenario(s Step) {
+	h := n.h
+	agent := n.apps[0]
+	phone := n.apps[1+s.Who%2]
+	other := n.apps[2-s.Who%2]
 	switch s.Do {
 	case "list":
 		agent.want(question{kind: fAuthorize})
@@ -18,12 +21,12 @@ func (n *namespace) scene(s Step) {
 		}
 		h.within(200*time.Millisecond, func() {
 			n.revoke(1<<phone.me, func() {
-				agent.suffer(Step{Do: "sleep", For: 2 * time.Second})
+				agent.injectFault(Step{Do: "sleep", For: 2 * time.Second})
 				other.send(0, 1, 0)
 				n.inviteEach(phone.me)
 			})
 		})
-	case "evict all": // the phones try the door until the list is answered
+	case "evict all": // the phones keep reconnecting until the Authorize is answered
 		answered := false
 		n.revoke(n.list, func() {
 			answered = true
@@ -31,14 +34,14 @@ func (n *namespace) scene(s Step) {
 		})
 		for i := range 30 {
 			h.after(time.Duration(i)*60*time.Millisecond, func() {
-				if a := n.apps[1+i%3]; !answered && (a.sock == nil || a.session != nil && a.session.verdict != "") {
+				if a := n.apps[1+i%3]; !answered && (a.sock == nil || (a.session != nil && a.session.verdict != "")) {
 					a.redial()
 				}
 			})
 		}
 	case "last words": // an app sends, closes without waiting, and is opened again
 		phone.send(0, 20, 0)
-		phone.suffer(Step{Do: "sleep", For: slowest})
+		phone.injectFault(Step{Do: "sleep", For: maxLatency})
 		phone.send(0, 1, 0)
 	case "tunnel": // a phone loses its network in the middle of a stream, and the stream goes on
 		for range 3 {
@@ -46,13 +49,13 @@ func (n *namespace) scene(s Step) {
 		}
 		h.within(200*time.Millisecond, func() {
 			phone.strike(Step{Do: "deaf"})
-			h.after(slowest, func() { phone.suffer(Step{Do: "vanish", For: 3 * time.Minute}) })
+			h.after(maxLatency, func() { phone.injectFault(Step{Do: "vanish", For: 3 * time.Minute}) })
 		})
 		h.within(2*time.Minute, func() { agent.send(phone.me, 1, 1) })
 	case "send and vanish": // a phone misses a message, sends into a fault, and loses its network
 		phone.strike(Step{Do: "deaf"})
 		agent.send(phone.me, 1, 0)
-		h.after(faultAfter+slowest, func() {
+		h.after(faultAfter+maxLatency, func() {
 			if s.N%2 == 0 {
 				phone.send(0, 2, 0)
 			} else if phone.sock != nil {
@@ -60,14 +63,14 @@ func (n *namespace) scene(s Step) {
 				phone.sock.binary(field(fPresenceRequest, nil))
 			}
 		})
-		h.after(faultAfter+3*slowest, func() { phone.suffer(Step{Do: "vanish", For: s.For - 20*time.Second}) })
+		h.after(faultAfter+3*maxLatency, func() { phone.injectFault(Step{Do: "vanish", For: s.For - 20*time.Second}) })
 	case "doze": // a phone reads late, and connects again
 		phone.strike(Step{Do: "stall", For: s.For / 4})
 		agent.send(phone.me, 1, 0)
-		h.after(s.For/4+4*slowest, func() { phone.send(0, 0, 0) })
+		h.after(s.For/4+4*maxLatency, func() { phone.send(0, 0, 0) })
 		h.after(s.For+time.Second, phone.redial)
 	case "pair slowly": // the agent connects again while its user thinks about the phone
-		n.thought = 5 * time.Second
+		n.thinkTime = 5 * time.Second
 		n.invite(time.Minute, 0, func() {
 			h.after(time.Second, func() { agent.want(question{kind: fPresenceRequest, then: agent.redial}) })
 		}, phone.me)
@@ -78,14 +81,14 @@ func (n *namespace) scene(s Step) {
 		}, phone.me)
 		h.after(time.Second, func() { agent.strike(Step{Do: "deaf"}) })
 	case "pair under a list": // the list keeps the phone and revokes the other, which shows when it came into force
-		n.thought = 3 * time.Second
+		n.thinkTime = 3 * time.Second
 		n.invite(time.Minute, 0, other.redial, phone.me)
 		n.revoke(1<<other.me, func() {
 			agent.send(phone.me, 1, 0)
 			h.after(2*time.Second, func() { n.inviteEach(other.me) })
 		})
 	case "pair both": // the same with a list that lets the other in
-		n.thought = 4 * time.Second
+		n.thinkTime = 4 * time.Second
 		n.invite(time.Minute, 0, func() {
 			n.invite(time.Minute, 0, other.redial, phone.me)
 			agent.want(question{kind: fAuthorize})
