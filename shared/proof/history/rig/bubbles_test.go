@@ -12,13 +12,13 @@ import (
 
 func TestBubbles(t *testing.T) {
 	if *bubbles == 0 {
-		t.Fatal("nothing to judge: make histories gives the arguments")
+		t.Fatal("-bubbles is required: run make histories")
 	}
 	t.Parallel()
 	reach.Count(t, "histories", func() uint64 {
 		all := plans(t, *bubbles, history.Memory, history.Cloud)
-		judgeAll(t, all, runtime.GOMAXPROCS(0), func(t *testing.T, p history.Plan) *history.History {
-			return inBubble(t, p, nothing)
+		checkAll(t, all, runtime.GOMAXPROCS(0), func(t *testing.T, p history.Plan) *history.History {
+			return inBubble(t, p, noMutation)
 		})
 		return uint64(len(all))
 	})

@@ -22,7 +22,7 @@ func TestLaterRevocationExcusesNoLoss(t *testing.T) {
 		{At: time.Second, Do: "send", Who: 1, N: 2}, // three messages to phone 1
 		{At: 5 * time.Second, Do: "revoke", Who: 0},
 	}}
-	if found := inBubble(t, p, nothing).Check(); len(found) > 0 {
+	if found := inBubble(t, p, noMutation).Check(); len(found) > 0 {
 		t.Fatalf("without the fault: %v", found)
 	}
 	var lost atomic.Bool

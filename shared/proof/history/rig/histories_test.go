@@ -24,11 +24,12 @@ var (
 	bubbles  = flag.Int("bubbles", 0, "how many histories in bubbles")
 	drawings = flag.String("drawings", "../../../../bin/histories", "folder for the drawings of failed histories")
 	theme    = flag.String("theme", "", "leave out the plans whose theme does not match this regular expression")
-	house    = flag.String("house", "", "leave out the plans of all other houses: memory or cloud")
+	house    = flag.String("house", "", "leave out the plans of all other environments: memory or cloud")
 	shrink   = flag.Duration("shrink", 20*time.Second, "time for shrinking a failed history")
 )
 
-// plans are n new ones, or n times that of SEED: a seed fixes the plan, but not the schedule.
+// plans returns n new plans, or n copies of the plan of SEED. A seed fixes the plan, but not the
+// goroutine schedule.
 func plans(t *testing.T, n int, houses ...history.House) (all []history.Plan) {
 	first := seeds.First(t)
 	for i := range uint64(n) {
@@ -48,7 +49,7 @@ func leftOut(p history.Plan) bool {
 
 func inBubble(t *testing.T, p history.Plan, plant Plant) (h *history.History) {
 	synctest.Test(t, func(t *testing.T) {
-		t.Cleanup(func() { time.Sleep(time.Hour) }) // lets all that sleeps come to its end
+		t.Cleanup(func() { time.Sleep(time.Hour) }) // lets sleeping goroutines end
 		start := Memory
 		if p.House == history.Cloud {
 			start = Cloud
@@ -58,11 +59,11 @@ func inBubble(t *testing.T, p history.Plan, plant Plant) (h *history.History) {
 	return h
 }
 
-func nothing(*relay.Options, func() *relay.Relay) {}
+func noMutation(*relay.Options, func() *relay.Relay) {}
 
 type runner func(*testing.T, history.Plan) *history.History
 
-func judgeAll(t *testing.T, all []history.Plan, atOnce int, run runner) {
+func checkAll(t *testing.T, all []history.Plan, atOnce int, run runner) {
 	var (
 		mu       sync.Mutex
 		counts   = map[string]int{}
@@ -97,7 +98,7 @@ func judgeAll(t *testing.T, all []history.Plan, atOnce int, run runner) {
 	for _, name := range slices.Sorted(maps.Keys(counts)) {
 		t.Logf("%8d %s", counts[name], name)
 	}
-	t.Logf("longest wait for the wishes: %v", recovery)
+	t.Logf("longest recovery after the last fault: %v", recovery)
 	if n := counts[history.Undecided]; n > 1+len(all)/100 {
 		t.Errorf("Porcupine has not decided %d checks", n)
 	}
@@ -110,7 +111,8 @@ func explain(t *testing.T, p history.Plan, h *history.History, f history.Finding
 		for try := 0; try < 4 && time.Since(from) < *shrink; try++ {
 			again := run(t, less)
 			if found := again.Check(); len(found) > 0 && found[0].Rule == f.Rule {
-				h, f = again, found[0]
+				h = again
+				f = found[0]
 				return true
 			}
 			less.Seed++ // the same steps with other delays

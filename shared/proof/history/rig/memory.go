@@ -26,14 +26,14 @@ type memory struct {
 	plant   Plant
 	portion int
 	down    atomic.Bool
-	life    atomic.Pointer[life]
+	current atomic.Pointer[instance]
 }
 
-// life stands for one process.
-type life struct {
+// instance is one run of the relay between restarts. It represents a process.
+type instance struct {
 	*weather.Pipes
-	node *standalone.Node
-	fuse atomic.Int64 // calls of the table until it is killed
+	node           *standalone.Node
+	callsUntilKill atomic.Int64 // calls of the table until it is killed
 }
 
 // Memory starts a relay in the bubble of t.
@@ -45,12 +45,13 @@ func Memory(t *testing.T, p history.Plan, plant Plant) history.Relay {
 		Aelos: standalone.Aelos{Secrets: secrets}, Now: m.Now, Pusher: &m.Provider,
 	}
 	m.start()
-	t.Cleanup(func() { m.life.Load().kill() })
+	t.Cleanup(func() { m.current.Load().kill() })
 	return m
 }
 
 func (m *memory) start() {
-	l, cfg := &life{Pipes: weather.NewPipes()}, m.cfg
+	l := &instance{Pipes: weather.NewPipes()}
+	cfg := m.cfg
 	var serving atomic.Bool
 	var front gateway.Front
 	cfg.WrapCore = func(o *relay.Options) {
@@ -69,12 +70,13 @@ func (m *memory) start() {
 			if l.Power.Err() != nil {
 				return errKilled
 			}
-			if l.fuse.Add(-1) == 0 {
+			if l.callsUntilKill.Add(-1) == 0 {
 				l.Pull()
 			}
 			return call()
 		}}
-		o.Front, o.DrainFrames = slowFront{o.Front, m.Weather}, m.portion
+		o.Front = slowFront{o.Front, m.Weather}
+		o.DrainFrames = m.portion
 		m.plant(o, func() *relay.Relay { return l.node.Relay })
 		front = o.Front
 	}
@@ -87,7 +89,7 @@ func (m *memory) start() {
 	}
 	serving.Store(true)
 	go l.node.Serve(context.Background(), l)
-	m.life.Store(l)
+	m.current.Store(l)
 }
 
 // interceptor is a planted front that also changes the events on their way to the core.
@@ -105,20 +107,20 @@ func (f slowFront) Post(ctx context.Context, c gateway.Conn, m gateway.Message) 
 	return f.Front.Post(ctx, c, m)
 }
 
-// kill ends the process. What it still does while it is cleared away reaches neither a peer nor the file.
-func (l *life) kill() {
+// kill simulates a crash. Nothing that the relay does during its cleanup reaches a peer or the database file.
+func (l *instance) kill() {
 	l.Pull()
 	_ = l.node.Database().Close(context.Background())
 	l.shutDown(0)
 }
 
-func (l *life) shutDown(spread time.Duration) {
+func (l *instance) shutDown(spread time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	_ = l.node.Shutdown(ctx, spread) // the history shows whether that did harm
 }
 
-func (m *memory) Dial() (net.Conn, error) { return m.life.Load().Dial() }
+func (m *memory) Dial() (net.Conn, error) { return m.current.Load().Dial() }
 
 func (m *memory) Suffer(s history.Step) {
 	if s.Do != history.Kill && s.Do != history.Upgrade {
@@ -129,12 +131,12 @@ func (m *memory) Suffer(s history.Step) {
 		return
 	}
 	defer m.down.Store(false)
-	if l := m.life.Load(); s.Do == history.Upgrade {
+	if l := m.current.Load(); s.Do == history.Upgrade {
 		l.shutDown(s.For / 20)
 		l.Pull()
 		_ = l.node.Database().Close(context.Background())
 	} else {
-		l.fuse.Store(int64(1 + s.N%20))
+		l.callsUntilKill.Store(int64(1 + s.N%20))
 		select {
 		case <-l.Power.Done():
 		case <-time.After(s.For):

@@ -25,8 +25,8 @@ var mutations = map[string][]engine.Mutation{
 	history.Skald: skald.Mutations(), history.Agentknock: agentknock.Mutations(), history.Aelos: aelos.Mutations(),
 }
 
-// hunt runs histories until one fails with the mutation, and its plan passes without.
-func hunt(t *testing.T, protocol string, m engine.Mutation, first uint64, most int) (int, history.Plan, history.Finding) {
+// searchForFailure runs histories until one fails with the mutation, and its plan passes without.
+func searchForFailure(t *testing.T, protocol string, m engine.Mutation, first uint64, most int) (int, history.Plan, history.Finding) {
 	for i := range most {
 		p := history.NewPlan(first+uint64(i), []history.House{history.Memory, history.Cloud}[i%2], protocol)
 		if leftOut(p) {
@@ -42,21 +42,21 @@ func hunt(t *testing.T, protocol string, m engine.Mutation, first uint64, most i
 // passes tries several schedules, so that no mutation gets the credit for a fault of the relay.
 func passes(t *testing.T, p history.Plan) bool {
 	for range 4 {
-		if len(inBubble(t, p, nothing).Check()) > 0 {
+		if len(inBubble(t, p, noMutation).Check()) > 0 {
 			return false
 		}
 	}
 	return true
 }
 
-// The judge finds a plain mistake in each protocol, and draws the history.
+// The checkers find a simple mutation in each protocol, and the history can be drawn.
 func TestJudgeSees(t *testing.T) {
 	first := seeds.First(t)
 	for protocol, name := range map[string]string{history.Skald: "never-offline", history.Agentknock: "payload-encoded-again", history.Aelos: "silent-zero"} {
 		m := mutations[protocol][slices.IndexFunc(mutations[protocol], func(m engine.Mutation) bool { return m.Name == name })]
 		p := history.NewPlan(first, history.Memory, protocol)
 		p.Steps = nil
-		if found := inBubble(t, p, nothing).Check(); len(found) > 0 {
+		if found := inBubble(t, p, noMutation).Check(); len(found) > 0 {
 			t.Fatalf("without %s: %v", name, found)
 		}
 		h := inBubble(t, p, plant(m))

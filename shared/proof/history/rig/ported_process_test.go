@@ -14,9 +14,10 @@ import (
 	"blindpost/shared/settings"
 )
 
-// These are the mutations that the engine makes in its own front, queue and processes.
+// This file ports the mutations that the simulation engine makes in its own front, queue and processes.
 
-// calledBy stands for the engine's knowledge of which handler is at work.
+// calledBy reports whether a function is on the call stack. It replaces the engine's knowledge of
+// which handler is running.
 func calledBy(function string) bool {
 	var callers [64]uintptr
 	for frames := runtime.CallersFrames(callers[:runtime.Callers(2, callers[:])]); ; {
@@ -49,21 +50,22 @@ func (f *eagerFront) Post(ctx context.Context, c gateway.Conn, m gateway.Message
 
 func (f *eagerFront) Confirmed(ctx context.Context, e gateway.ConfirmedEvent) error {
 	f.mu.Lock()
-	e.Marks, f.posted[e.Conn] = f.posted[e.Conn], nil
+	e.Marks = f.posted[e.Conn]
+	f.posted[e.Conn] = nil
 	f.mu.Unlock()
 	return f.Handler.Confirmed(ctx, e)
 }
 
-// lonelyFront gives each frame to a core of its own, which shares no lock.
-type lonelyFront struct {
+// unlockedFront gives each frame to a core of its own, which shares no lock.
+type unlockedFront struct {
 	gateway.Front
 	gateway.Handler
 	options relay.Options
 }
 
-func (f *lonelyFront) intercept(h gateway.Handler) gateway.Handler { f.Handler = h; return f }
+func (f *unlockedFront) intercept(h gateway.Handler) gateway.Handler { f.Handler = h; return f }
 
-func (f *lonelyFront) Frame(ctx context.Context, e gateway.FrameEvent) (gateway.FrameResult, error) {
+func (f *unlockedFront) Frame(ctx context.Context, e gateway.FrameEvent) (gateway.FrameResult, error) {
 	o := f.options
 	o.Locks = 1
 	r := relay.New(o)
@@ -85,10 +87,10 @@ func (q lateQueue) Send(ctx context.Context, j queue.Job) error {
 	return q.Queue.Send(ctx, j)
 }
 
-// believedQueue hides that the report of a lost connection was not sent.
-type believedQueue struct{ queue.Queue }
+// errorHidingQueue hides that the report of a lost connection was not sent.
+type errorHidingQueue struct{ queue.Queue }
 
-func (q believedQueue) Send(ctx context.Context, j queue.Job) error {
+func (q errorHidingQueue) Send(ctx context.Context, j queue.Job) error {
 	if err := q.Queue.Send(ctx, j); err != nil && !calledBy("ReportLost") && !calledBy("EndLost") {
 		return err
 	}

@@ -17,7 +17,8 @@ import (
 	"blindpost/shared/table/mem"
 )
 
-// ported makes the same mistake as a mutation that asks the engine for its sockets or its tasks.
+// ported returns the equivalent of a mutation that needs the simulation engine's sockets or tasks,
+// which histories lack. It returns nil for any other mutation.
 func ported(name string) Plant {
 	switch name {
 	case "skip-the-ping":
@@ -78,16 +79,18 @@ func ported(name string) Plant {
 	case "pong-for-all":
 		return inOneProcess(func(o *relay.Options) { o.Front = &eagerFront{Front: o.Front, posted: map[gateway.Conn][]uint64{}} })
 	case "no-hold":
-		return inOneProcess(func(o *relay.Options) { o.Front = &lonelyFront{Front: o.Front, options: *o} })
+		return inOneProcess(func(o *relay.Options) { o.Front = &unlockedFront{Front: o.Front, options: *o} })
 	case "late-queue":
 		return inOneProcess(func(o *relay.Options) { o.Queue = lateQueue{o.Queue, o.Now} })
 	case "lost-without-a-job":
-		return func(o *relay.Options, _ func() *relay.Relay) { o.Queue = believedQueue{o.Queue} }
+		return func(o *relay.Options, _ func() *relay.Relay) { o.Queue = errorHidingQueue{o.Queue} }
 	case "wake-ahead":
 		return func(o *relay.Options, _ func() *relay.Relay) {
 			onMember(o, func(a table.Attrs) {
 				if now := o.Now().UnixMilli(); a["wk"].Num() > now {
-					a["wk"], a["ww"] = table.Number(now+1000), table.Number(1) // time passes in a handler here
+					// Time passes in a handler here.
+					a["wk"] = table.Number(now + 1000)
+					a["ww"] = table.Number(1)
 				}
 			})
 		}
@@ -158,7 +161,7 @@ func deleteBeforePost(o *relay.Options, core func() *relay.Relay) {
 	})
 }
 
-// misdirect posts some frames where the last of their kind belonged.
+// misdirect posts each selected frame to the recipient of the previous one.
 func misdirect(which func(gateway.Message) bool) Plant {
 	var last atomic.Value
 	return func(o *relay.Options, _ func() *relay.Relay) {

@@ -21,11 +21,12 @@ import (
 	relays "blindpost/shared/proof/rig"
 )
 
-// Build compiles the binary for tests: the nemesis can shift its clock and slow its disk. The
-// changes are an overlay, so that no build tag can put them into a release.
+// Build compiles the binary for tests: a fault can shift its clock and slow its disk. The changes
+// are an overlay, so that no build tag can put them into a release.
 func Build(t *testing.T) string {
 	dir := t.TempDir()
-	const main, open = "../../../../cmd/blindpost", "standalone.Open(cfg)"
+	const main = "../../../../cmd/blindpost"
+	const open = "standalone.Open(cfg)"
 	const pkg = main + "/internal/operator/serve"
 	serve, err := os.ReadFile(pkg + "/serve.go")
 	if bytes.Count(serve, []byte(open)) != 1 {
@@ -49,7 +50,7 @@ type process struct {
 	address, knobs, binary string
 	log                    relays.Log
 
-	turn sync.Mutex // of the faults that need the process to stay the same
+	turn sync.Mutex // serializes the faults that need the process to stay the same
 	run  relays.Process
 	pid  int
 }
@@ -142,7 +143,7 @@ func (p *process) Suffer(s history.Step) {
 	}
 }
 
-// turnKnobs tells the weather to testdata/rigged.go.
+// turnKnobs passes the current clock shift and disk delay to testdata/rigged.go in the relay's process.
 func (p *process) turnKnobs(s history.Step, by int) {
 	p.Change(s, by)
 	p.Report(history.DiskSlow, func(shift time.Duration, slow int) {

@@ -16,12 +16,12 @@ var (
 
 func TestProcesses(t *testing.T) {
 	if *processes == 0 {
-		t.Fatal("nothing to judge: make histories gives the arguments")
+		t.Fatal("-processes is required: run make histories")
 	}
 	t.Parallel()
 	binary := Build(t)
 	// They mostly wait, so many run side by side.
-	judgeAll(t, plans(t, *processes, history.Process), 100, func(t *testing.T, p history.Plan) *history.History {
+	checkAll(t, plans(t, *processes, history.Process), 100, func(t *testing.T, p history.Plan) *history.History {
 		if testing.Short() {
 			p = p.Briefly()
 		}

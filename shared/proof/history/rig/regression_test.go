@@ -34,6 +34,6 @@ func TestResumedDrainThatFails(t *testing.T) {
 		})
 	}).Check()
 	if !failed.Load() || len(found) > 0 {
-		t.Errorf("a post has failed: %t; %v", failed.Load(), found)
+		t.Errorf("a post failed: %t, with the findings %v; want true and none", failed.Load(), found)
 	}
 }

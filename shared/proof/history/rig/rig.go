@@ -1,4 +1,4 @@
-// Package rig starts the relays that package history judges, and does the faults to them.
+// Package rig starts the relays that package history checks, and injects their faults.
 //
 // This package is test infrastructure of Blindpost, and is not meant for users.
 package rig
@@ -15,8 +15,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// Plant changes the table, the queue or the front of a relay. It is called for each process.
-// core gives the relay, once it runs.
+// Plant plants a bug by changing a relay's table, queue or front. It is called for each process.
+// core returns the relay once it is running.
 type Plant func(o *relay.Options, core func() *relay.Relay)
 
 func values(t *testing.T, p history.Plan) settings.Values {

@@ -15,7 +15,7 @@ var invisible = map[string]bool{"chatty-error": true, "revoke-without-purge": tr
 // It takes too long for CI, which has TestJudgeSees.
 func TestMutants(t *testing.T) {
 	if *mutants == 0 {
-		t.Fatal("nothing to judge: make histories-mutants gives the arguments")
+		t.Fatal("-mutants is required: run make histories-mutants")
 	}
 	first := seeds.First(t)
 	for protocol, all := range mutations {
@@ -24,7 +24,7 @@ func TestMutants(t *testing.T) {
 				t.Parallel()
 				if invisible[m.Name] {
 					t.Logf("%s %s: peers cannot see it", protocol, m.Name)
-				} else if runs, p, f := hunt(t, protocol, m, first, *mutants); runs > 0 {
+				} else if runs, p, f := searchForFailure(t, protocol, m, first, *mutants); runs > 0 {
 					t.Logf("%s %s: caught in run %d, in %s, theme %q, %v", protocol, m.Name, runs, p.House, p.Theme, f)
 				} else {
 					t.Errorf("%s %s: not caught in %d runs", protocol, m.Name, *mutants)
