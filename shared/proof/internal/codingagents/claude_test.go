@@ -31,7 +31,8 @@ func (c *computer) delegated(work call) *task {
 func TestClaudeAway(t *testing.T) {
 	isolate(t, func(c *computer) {
 		c.setUpClaude(longIdle)
-		term, p := c.claude(), c.phone
+		term := c.claude()
+		p := c.phone
 		c.blindpost("away")
 
 		c.step("approve, reject, allow always, and the end of the turn")
@@ -71,7 +72,8 @@ func TestClaudeAway(t *testing.T) {
 		c.told("teal, plum")
 		c.told("enormous")
 		p.notice("Write: large.txt")
-		if c.notRun("large.txt"); c.read("limits.txt") != "retries = 30\n" {
+		c.notRun("large.txt")
+		if c.read("limits.txt") != "retries = 30\n" {
 			c.fail("the file is %q", c.read("limits.txt"))
 		}
 		term.dismiss(claudeDialog, "Escape")
@@ -123,7 +125,8 @@ func TestClaudeAway(t *testing.T) {
 func TestClaudeAtTheDesk(t *testing.T) {
 	isolate(t, func(c *computer) {
 		c.setUpClaude(longIdle, "--replies")
-		term, p := c.claude(), c.phone
+		term := c.claude()
+		p := c.phone
 
 		c.step("the phone hears nothing, and a key brings up a subagent's prompt")
 		p.silentDuring(func() {
@@ -149,7 +152,8 @@ func TestClaudeAtTheDesk(t *testing.T) {
 		c.ran("held")
 
 		c.step("a reply starts the next turn")
-		k, next := term.start(c.model.task()), c.claudeTask(bash("touch replied"))
+		k := term.start(c.model.task())
+		next := c.claudeTask(bash("touch replied"))
 		p.answer(p.card(k.done()), answers([]string{"do " + next.name}), inbox.Passed)
 		p.answer(p.card("touch replied"), yes, inbox.Taken)
 		c.ran("replied")

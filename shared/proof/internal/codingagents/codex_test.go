@@ -37,7 +37,8 @@ func codexScript(code string) []call {
 func TestCodex(t *testing.T) {
 	isolate(t, func(c *computer) {
 		c.setUpCodex(longIdle, "--replies")
-		term, p := c.codex(), c.phone
+		term := c.codex()
+		p := c.phone
 
 		c.step("at the desk the prompt comes at once, and the phone hears nothing")
 		p.silentDuring(func() {
@@ -109,7 +110,8 @@ func TestCodex(t *testing.T) {
 func TestCodexLeftAlone(t *testing.T) {
 	isolate(t, func(c *computer) {
 		c.setUpCodex(impatient...)
-		term, p := c.codex(), c.phone
+		term := c.codex()
+		p := c.phone
 
 		c.step("a prompt that stays untouched at the desk rings")
 		stop := c.keepTyping()

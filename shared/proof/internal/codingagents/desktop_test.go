@@ -66,7 +66,8 @@ func TestClaudeOnALinuxDesktop(t *testing.T) {
 	isolate(t, func(c *computer) {
 		d := c.startDesktop()
 		c.setUpClaude("--headless=off", "--idle=5s", "--finished-after=5s")
-		term, p := c.claude(), c.phone
+		term := c.claude()
+		p := c.phone
 
 		c.step("work in another window keeps the phone silent, and a locked screen ends that")
 		k := c.model.task()

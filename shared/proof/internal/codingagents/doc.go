@@ -1,6 +1,6 @@
-// Package codingagents tests `blindpost hook` and `blindpost mcp` under the real Claude Code, Codex and OpenCode,
-// with a scripted model and a scripted phone: `make test-agents`.
+// Package codingagents tests `blindpost hook` and `blindpost mcp` under the real Claude Code, Codex
+// and OpenCode, with a scripted model and a scripted phone: `make test-agents`.
 //
-// Each test runs in namespaces of its own, with only loopback, an empty environment, a fresh home and a dummy key.
-// It judges by whether a call has really run.
+// Each test runs in namespaces of its own, with only loopback, an empty environment, a fresh home
+// and a dummy key. It checks whether each tool call has really run.
 package codingagents

@@ -23,7 +23,8 @@ type call struct {
 	input any
 }
 
-// task is what the model does when a conversation names it: each round of calls, and then it says done().
+// task is a script for the mock model. When a conversation mentions its name, the model makes each
+// round of calls and then replies with done().
 type task struct {
 	name   string
 	rounds [][]call
@@ -89,10 +90,10 @@ func (m *model) next(body string) reply {
 		return r
 	}
 	if !strings.Contains(body, `"tools":[{`) {
-		return r // agents also have their sessions named
+		return r // a request for a session title
 	}
 	for _, k := range slices.Backward(m.tasks) {
-		if !strings.Contains(body, k.name) || k.parent != nil && strings.Contains(body, k.parent.name) {
+		if !strings.Contains(body, k.name) || (k.parent != nil && strings.Contains(body, k.parent.name)) {
 			continue
 		}
 		for i, calls := range k.rounds {
@@ -100,7 +101,9 @@ func (m *model) next(body string) reply {
 				return reply{id: id, calls: calls, gate: k.gate}
 			}
 		}
-		r.text, r.refusal, r.gate = k.done(), k.refusal, k.gate
+		r.text = k.done()
+		r.refusal = k.refusal
+		r.gate = k.gate
 		break
 	}
 	return r
@@ -160,7 +163,8 @@ func responses(r reply, send func(string, object)) {
 			item = object{"type": "custom_tool_call", "call_id": item["call_id"], "name": c.tool, "input": text}
 		}
 		if namespace, name, ok := strings.Cut(c.tool, "."); ok {
-			item["namespace"], item["name"] = namespace, name
+			item["namespace"] = namespace
+			item["name"] = name
 		}
 		send("response.output_item.done", object{"item": item})
 	}

@@ -15,7 +15,8 @@ func shell(line string) call { return call{"bash", object{"command": line}} }
 func TestOpenCode(t *testing.T) {
 	isolate(t, func(c *computer) {
 		c.setUpOpenCode(longIdle, "--replies")
-		term, p := c.openCode(), c.phone
+		term := c.openCode()
+		p := c.phone
 
 		c.step("at the desk the phone hears nothing")
 		p.silentDuring(func() {

@@ -13,14 +13,14 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// phone has the scenarios' questions to the phone. Its failures show the terminals too.
+// phone adds the scenarios' assertions to the test phone. Their failures also print the terminals.
 type phone struct {
 	*harness.Phone
 	c *computer
 }
 
 func pairPhone(c *computer) {
-	c.phone = &phone{harness.NewPhone(c, harness.PhoneOptions{TLS: c.relay.TLS(), Patience: patience}), c}
+	c.phone = &phone{harness.NewPhone(c, harness.PhoneOptions{TLS: c.relay.TLS(), Patience: waitTimeout}), c}
 	c.phone.Pair(c.start(*blindpost, "pair", "--relay", "wss://"+c.relay.Address+"/v1/ws", "--insecure", "--yes", "--name", "pocket"))
 }
 

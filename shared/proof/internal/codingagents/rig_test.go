@@ -25,15 +25,15 @@ var (
 )
 
 const (
-	// patience is how long a test waits for what must happen. Only tests that fail wait so long.
-	patience = 3 * time.Minute
-	dummyKey = "dummy-key-for-a-scripted-model"
+	// waitTimeout is how long a test waits for what must happen. Only tests that fail wait so long.
+	waitTimeout = 3 * time.Minute
+	dummyKey    = "dummy-key-for-a-scripted-model"
 	// shortIdle is --idle where a test waits for it. With longIdle the user stays at the desk until `blindpost away`.
 	shortIdle = 5 * time.Second
 	longIdle  = "--idle=1h"
 )
 
-// impatient are the flags with which all that stays untouched for shortIdle rings.
+// impatient are the hook flags with which the phone rings for anything that is left alone for shortIdle.
 var impatient = []string{"--idle=" + shortIdle.String(), "--finished-after=" + shortIdle.String()}
 
 // isolation gives a test a network with only loopback, its own processes, which end with it, and its own
@@ -71,7 +71,8 @@ func isolate(t *testing.T, scenario func(*computer)) {
 		must(os.Executable()), "-test.run=^"+t.Name()+"$", "-test.v", "-root", root, "-blindpost", *blindpost, "-agents", *agentsDir)
 	cmd.Env = []string{"PATH=/usr/bin:/bin:/usr/sbin:/sbin"}
 	out, err := cmd.CombinedOutput()
-	if t.Logf("%s", out); err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
+	t.Logf("%s", out)
+	if err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
 		t.Fatalf("in its namespaces: %v", err)
 	}
 }
@@ -112,14 +113,15 @@ func (c *computer) step(what string) {
 
 func (c *computer) command(args ...string) *exec.Cmd {
 	cmd := exec.Command("env", args...) // which looks the program up in the computer's PATH
-	cmd.Env, cmd.Dir = c.env, c.project
+	cmd.Env = c.env
+	cmd.Dir = c.project
 	return cmd
 }
 
 // start runs a command without a terminal and without input.
 func (c *computer) start(args ...string) *harness.Process {
 	p := harness.StartMerged(c, c.command(args...)).Input("")
-	p.Patience = patience
+	p.Patience = waitTimeout
 	return p
 }
 
@@ -200,9 +202,9 @@ func (c *computer) quiet() {
 
 func (c *computer) await(what string, holds func() bool) {
 	c.Helper()
-	for deadline := time.Now().Add(patience); !holds(); time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); !holds(); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			c.fail("waited in vain for %s", what)
+			c.fail("timed out waiting for %s", what)
 		}
 	}
 }

@@ -68,10 +68,10 @@ func (t *terminal) shows(text string) {
 // keys has what a terminal sends for the keys and events that have a name.
 var keys = map[string]string{"Enter": "\r", "Escape": "\x1b", "BSpace": "\x7f", "BTab": "\x1b[Z", "FocusOut": "\x1b[O"}
 
-// press is a person who presses a key or types a text.
+// press sends a key or a text as a person at the keyboard would.
 func (t *terminal) press(key string) { must(t.keyboard.WriteString(cmp.Or(keys[key], key))) }
 
-// script is a program that sends a key.
+// script sends a key as a program would, through tmux.
 func (t *terminal) script(key string) { t.run(t.tmux("send-keys", "-t", t.name, key)...) }
 
 // pressUntil repeats a key until it has an effect: agents ignore keys that come right after a dialog or a text.
@@ -113,7 +113,8 @@ func (t *terminal) kill() {
 
 // keepTyping types into another terminal until stop is called.
 func (c *computer) keepTyping() (stop func()) {
-	other, done := c.open("cat"), make(chan struct{})
+	other := c.open("cat")
+	done := make(chan struct{})
 	var typing sync.WaitGroup
 	typing.Go(func() {
 		for {

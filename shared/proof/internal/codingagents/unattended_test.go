@@ -151,7 +151,8 @@ func TestCodexReviewer(t *testing.T) {
 		c.addLab("codex")
 		config := c.home + "/.codex/config.toml"
 		c.write(config, "approvals_reviewer = \"auto_review\"\n"+string(must(os.ReadFile(config))))
-		term, p := c.codex(), c.phone
+		term := c.codex()
+		p := c.phone
 		c.blindpost("away")
 
 		c.step("the phone hears only of the end of the turn")

@@ -19,7 +19,8 @@ func TestClaudeEndsOfTurns(t *testing.T) {
 	isolate(t, func(c *computer) {
 		c.setUpClaude("--headless=off")
 		c.projectHooks(map[string]string{"Stop": sendBackFourTimes})
-		term, p := c.claude(), c.phone
+		term := c.claude()
+		p := c.phone
 		c.blindpost("away")
 
 		c.step("another hook sends the agent back four times")
@@ -57,7 +58,8 @@ func TestClaudeOtherDialogs(t *testing.T) {
 			"permissions": object{"allow": []string{"mcp__lab", "Bash"}},
 			"sandbox":     object{"enabled": true, "enableWeakerNestedSandbox": true},
 		}))
-		term, p := c.claude(), c.phone
+		term := c.claude()
+		p := c.phone
 		c.blindpost("away")
 
 		c.step("an MCP server wants a URL opened")
@@ -85,7 +87,8 @@ func TestClaudeOtherDialogs(t *testing.T) {
 func TestClaudeWorkday(t *testing.T) {
 	isolate(t, func(c *computer) {
 		c.setUpClaude("--headless=off", "--idle=5s", "--finished-after=20s")
-		term, p := c.claude(), c.phone
+		term := c.claude()
+		p := c.phone
 
 		c.step("eight turns, each read for longer than --idle, with scripts in the background")
 		p.silentDuring(func() {
@@ -132,7 +135,8 @@ func TestCodexJustLeft(t *testing.T) {
 		other := object{"hooks": []object{{"type": "command", "command": sendBackFourTimes}}}
 		hooks := c.home + "/.codex/hooks.json"
 		c.write(hooks, strings.Replace(string(must(os.ReadFile(hooks))), `"Stop": [`, fmt.Sprintf(`"Stop": [%s,`, encode(other)), 1))
-		term, p := c.codex(), c.phone
+		term := c.codex()
+		p := c.phone
 
 		c.step("patches and MCP calls show at the terminal at once, and the phone can answer them")
 		k := term.start(c.model.task(patch("first", "second"), c.codexLab("refused"), c.codexLab("called")))
