@@ -28,7 +28,7 @@ import (
 	"blindpost/shared/proof/suite"
 )
 
-// sample is an event in the form in which API Gateway sends it, as if it came now.
+// sample reads a sample API Gateway event, and sets its timestamps to now.
 func sample(t *testing.T, name string) []byte {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join(root, "functions", name))
@@ -40,7 +40,8 @@ func sample(t *testing.T, name string) []byte {
 		t.Fatal(err)
 	}
 	rc := e["requestContext"].(map[string]any)
-	rc["connectedAt"], rc["requestTimeEpoch"] = time.Now().UnixMilli(), time.Now().UnixMilli()
+	rc["connectedAt"] = time.Now().UnixMilli()
+	rc["requestTimeEpoch"] = time.Now().UnixMilli()
 	if b, err = json.Marshal(e); err != nil {
 		t.Fatal(err)
 	}
@@ -53,8 +54,7 @@ type call struct {
 	body               []byte
 }
 
-// apiGateway is the stack behind API Gateway: events of its form go in, @connections is
-// written down.
+// apiGateway feeds API Gateway events to the stack, and records its @connections calls.
 type apiGateway struct {
 	*front
 	calls chan call
@@ -68,7 +68,7 @@ func openAPIGateway(t *testing.T) *apiGateway {
 	}))
 	t.Cleanup(server.Close)
 	a.front = open(t, plan{stack: localaws.Options{
-		Env: append([]string{"AWS_ENDPOINT_URL_APIGATEWAYMANAGEMENTAPI=" + server.URL}, roomy...),
+		Env: append([]string{"AWS_ENDPOINT_URL_APIGATEWAYMANAGEMENTAPI=" + server.URL}, highLimits...),
 	}})
 	return a
 }
@@ -90,13 +90,13 @@ func (a *apiGateway) posted() *skaldpb.RelayFrame {
 		f := &skaldpb.RelayFrame{}
 		raw, err := base64.StdEncoding.DecodeString(string(c.body))
 		if err != nil || proto.Unmarshal(raw, f) != nil {
-			a.t.Fatalf("%s %s: %q", c.method, c.path, c.body)
+			a.t.Fatalf("%s %s: %q, want a Skald frame in base64", c.method, c.path, c.body)
 		}
 		if c.method != "POST" || c.path != "/@connections/"+connectionID || !strings.HasPrefix(c.auth, "AWS4-HMAC-SHA256 ") {
-			a.t.Fatalf("%s %s, %.20s", c.method, c.path, c.auth)
+			a.t.Fatalf("%s %s, %.20s, want a signed POST to the sample connection", c.method, c.path, c.auth)
 		}
 		return f
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		a.t.Fatal("nothing was posted")
 		return nil
 	}
@@ -119,7 +119,9 @@ func (a *apiGateway) ingress(f *skaldpb.RelayFrame, messageID string) {
 		"connectionId": connectionID, "domainName": domain, "stage": "prod", "messageId": messageID, "requestId": "request-" + messageID,
 		"requestTimeEpoch": fmt.Sprint(time.Now().UnixMilli()),
 	}, base64.StdEncoding.EncodeToString(raw))
-	group, id, body := form.Get("MessageGroupId"), form.Get("MessageDeduplicationId"), form.Get("MessageBody")
+	group := form.Get("MessageGroupId")
+	id := form.Get("MessageDeduplicationId")
+	body := form.Get("MessageBody")
 	if _, err := a.Queues.SendMessage(a.t.Context(), &awssqs.SendMessageInput{
 		QueueUrl: &a.Ingress, MessageGroupId: &group, MessageDeduplicationId: &id, MessageBody: &body,
 	}); err != nil {
@@ -133,11 +135,11 @@ func TestAPIGateway(t *testing.T) {
 	a := openAPIGateway(t)
 	var res events.APIGatewayProxyResponse
 	if out := a.invoke("Connect", sample(t, "connect/testdata/connect.json")); json.Unmarshal(out, &res) != nil || res.StatusCode != 200 {
-		t.Fatalf("connect: %s", out)
+		t.Fatalf("connect: %s, want status 200", out)
 	}
 	challenge := a.posted().GetChallenge()
 	if challenge == nil {
-		t.Fatal("the first word is no challenge")
+		t.Fatal("the first frame is not a Challenge")
 	}
 	id, err := skald.GenerateIdentity(rand.Reader)
 	if err != nil {
@@ -151,22 +153,22 @@ func TestAPIGateway(t *testing.T) {
 	if ok := a.posted().GetAuthOk(); ok == nil {
 		t.Fatal("the agent is not admitted")
 	}
-	a.ingress(auth, "message-1=") // API Gateway, or the queue, says it twice: it is one frame
+	a.ingress(auth, "message-1=") // a duplicate from API Gateway or SQS, which must count once
 	a.ingress(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PresenceRequest{PresenceRequest: &skaldpb.PresenceRequest{}}}, "message-2=")
 	if list := a.posted().GetPresenceList(); list == nil {
 		t.Fatal("the presence list is not answered")
 	}
 	a.invoke("Disconnect", sample(t, "disconnect/testdata/disconnect.json"))
-	suite.Eventually(t, patience, "the disconnect to be handled", func() bool { return a.Queues.Len(a.Ingress) == 0 })
+	suite.Eventually(t, waitTimeout, "the disconnect to be handled", func() bool { return a.Queues.Len(a.Ingress) == 0 })
 	if dead := a.Queues.Dead(a.Ingress); len(dead) != 0 {
-		t.Errorf("%d messages were put aside", len(dead))
+		t.Errorf("the queue has %d dead letters, want none", len(dead))
 	}
 	if err := a.Sweep(t.Context()); err != nil {
 		t.Error(err)
 	}
 }
 
-// The sample events of the queues and of the schedule are taken by the binaries.
+// The compiled functions accept the sample events of the queue and the schedule.
 func TestSampleEvents(t *testing.T) {
 	a := openAPIGateway(t)
 	for function, name := range map[string]string{
@@ -177,15 +179,15 @@ func TestSampleEvents(t *testing.T) {
 			t.Fatal(err)
 		}
 		if out := a.invoke(function, b); !json.Valid(out) {
-			t.Errorf("%s: %s", name, out)
+			t.Errorf("%s returned %s, want JSON", name, out)
 		}
 	}
-	// What is no event is an error, and nothing worse.
+	// An invalid event is an error, and does not crash the process.
 	for function := range localaws.Names {
 		for _, event := range []string{`{}`, `[]`, `"x"`, `{"Records":7}`, `{"requestContext":{"eventType":"MESSAGE"}}`} {
 			res, err := a.Lambda.Invoke(t.Context(), function, []byte(event))
 			if err != nil || res.Error == "" || strings.Contains(string(res.Payload), "Exit") {
-				t.Errorf("%s of %s: %v, %q, %s", function, event, err, res.Error, res.Payload)
+				t.Errorf("Invoke(%s, %s) = %v, %q, %s, want a function error without an exit", function, event, err, res.Error, res.Payload)
 			}
 		}
 	}

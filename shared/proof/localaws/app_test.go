@@ -14,9 +14,10 @@ import (
 	"blindpost/shared/proof/rig"
 )
 
-// The main story of shared/proof/browser/app.test.mjs, with the queues of the default stack.
+// This runs the main scenario of shared/proof/browser/app.test.mjs, with the queues of the default stack.
 func TestAppInFirefox(t *testing.T) {
-	cert, pushService := rig.NewCertificate(t), port.Reserve(t)
+	cert := rig.NewCertificate(t)
+	pushService := port.Reserve(t)
 	f := open(t, plan{
 		ingress: true,
 		stack:   localaws.Options{Env: []string{"BLINDPOST_WEB_PUSH_HOSTS=" + pushService, "SSL_CERT_FILE=" + cert.Cert}},
@@ -26,11 +27,12 @@ func TestAppInFirefox(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	story := exec.CommandContext(t.Context(), "node", "--test-reporter=spec", filepath.Join(tree, "shared/proof/browser/app.test.mjs"), "firefox-esr")
-	story.Env = append(os.Environ(), "APP_TEST_RELAY="+f.Address, "APP_TEST_PUSH_PORT="+pushPort,
+	scenario := exec.CommandContext(t.Context(), "node", "--test-reporter=spec", filepath.Join(tree, "shared/proof/browser/app.test.mjs"), "firefox-esr")
+	scenario.Env = append(os.Environ(), "APP_TEST_RELAY="+f.Address, "APP_TEST_PUSH_PORT="+pushPort,
 		"APP_TEST_CERT="+cert.Cert, "APP_TEST_KEY="+cert.Key, "APP_TEST_BINARY="+filepath.Join(binaries, "blindpost"))
-	output, err := story.CombinedOutput()
-	if t.Logf("%s", output); err != nil {
+	output, err := scenario.CombinedOutput()
+	t.Logf("%s", output)
+	if err != nil {
 		t.Fatal(err)
 	}
 }

@@ -9,8 +9,7 @@ import (
 	"path/filepath"
 )
 
-// Names are the functions, by the names that they have in the stack, and their folders
-// below functions/.
+// Names maps each function's logical id in the stack to its folder below functions/.
 var Names = map[string]string{"Connect": "connect", "Message": "message", "Disconnect": "disconnect", "Sweeper": "sweeper"}
 
 // Build compiles the four functions into dir, as they are compiled for AWS:

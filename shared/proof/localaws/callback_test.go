@@ -18,29 +18,30 @@ import (
 	"blindpost/shared/proof/suite"
 )
 
-// wire is between the functions and the front: it can answer in its stead.
-type wire struct {
+// callbackProxy sits between the functions and the front's callback API, and can fail calls instead of
+// forwarding them.
+type callbackProxy struct {
 	proxy *httputil.ReverseProxy
 	stop  chan struct{}
 
 	mu    sync.Mutex
-	ids   []string // connections, in the order in which they were first called about
+	ids   []string // connection ids, in order of first appearance
 	fault func(id string) int
-	calls atomic.Int64 // that were answered in its stead
+	calls atomic.Int64 // counts the failed calls
 }
 
 // hang is the status of a call that gets no answer.
 const hang = -1
 
-func newWire(t *testing.T, front string) *wire {
+func newCallbackProxy(t *testing.T, front string) *callbackProxy {
 	u, err := url.Parse(front)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &wire{stop: make(chan struct{}), proxy: &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(u) }}}
+	return &callbackProxy{stop: make(chan struct{}), proxy: &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(u) }}}
 }
 
-func (w *wire) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
+func (w *callbackProxy) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	_, id, _ := strings.Cut(r.URL.Path, "/@connections/")
 	w.mu.Lock()
 	known := false
@@ -72,23 +73,23 @@ func (w *wire) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// last is the connection that was first called about last.
-func (w *wire) last() string {
+// last returns the newest connection id.
+func (w *callbackProxy) last() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.ids[len(w.ids)-1]
 }
 
-func (w *wire) set(fault func(id string) int) {
+func (w *callbackProxy) set(fault func(id string) int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.fault = fault
 }
 
-func openWired(t *testing.T, p plan) (*front, *wire) {
-	var w *wire
+func openProxied(t *testing.T, p plan) (*front, *callbackProxy) {
+	var w *callbackProxy
 	p.through = func(t *testing.T, front string) string {
-		w = newWire(t, front)
+		w = newCallbackProxy(t, front)
 		s := httptest.NewServer(w)
 		t.Cleanup(func() {
 			close(w.stop)
@@ -100,12 +101,12 @@ func openWired(t *testing.T, p plan) (*front, *wire) {
 	return open(t, p), w
 }
 
-// Whatever @connections answers about the phone, its letters arrive, in order.
+// The phone's messages arrive in order, however its @connections calls fail.
 func TestConnectionsThatFail(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		status  int
-		calls   int64 // that fail so, before it gets better; 0: until it comes back
+		calls   int64 // how many calls fail; 0 means all until the phone reconnects
 		offline bool  // the phone counts as gone
 	}{
 		"429 for a moment": {status: 429, calls: 3},
@@ -117,7 +118,7 @@ func TestConnectionsThatFail(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f, w := openWired(t, plan{ingress: true, stack: localaws.Options{Env: roomy, IngressAttempts: 10}})
+			f, w := openProxied(t, plan{ingress: true, stack: localaws.Options{Env: highLimits, IngressAttempts: 10}})
 			h, agent := f.household()
 			phone := h.dialPhone()
 			id := w.last()
@@ -135,13 +136,13 @@ func TestConnectionsThatFail(t *testing.T) {
 			if tt.offline {
 				agent.barrier()
 				// The function that drains the mailbox may be another than the one that answered.
-				suite.Eventually(t, patience, "a push to the phone", func() bool { return len(f.Pushes()) > 0 })
+				suite.Eventually(t, waitTimeout, "a push to the phone", func() bool { return len(f.Pushes()) > 0 })
 				phone = h.dialPhone() // another connection
 			}
 			// A call that was given up may have got through.
 			phone.wantLetters(1, 20, true)
 			if w.calls.Load() == 0 {
-				t.Error("nothing went wrong")
+				t.Error("no fault was injected")
 			}
 			wantNothingDead(t, f)
 		})
@@ -156,7 +157,7 @@ func TestTwoFronts(t *testing.T) {
 	for _, ingress := range []bool{false, true} {
 		t.Run(fmt.Sprintf("ingress=%t", ingress), func(t *testing.T) {
 			t.Parallel()
-			f := open(t, plan{ingress: ingress, stack: localaws.Options{Env: roomy}})
+			f := open(t, plan{ingress: ingress, stack: localaws.Options{Env: highLimits}})
 			h, agent := f.household()
 			other := f.another()
 			away := *h
@@ -174,24 +175,23 @@ func TestTwoFronts(t *testing.T) {
 				agent.send(h.letter(n))
 			}
 			agent.barrier()
-			suite.Eventually(t, patience, "a push to the phone", func() bool { return len(f.Pushes()) > 0 })
+			suite.Eventually(t, waitTimeout, "a push to the phone", func() bool { return len(f.Pushes()) > 0 })
 			h.dialPhone().wantLetters(20, 39, true)
 			wantNothingDead(t, f)
 		})
 	}
 }
 
-// What the front logs, and what the functions log, holds neither the secret nor what
-// is sent.
+// The logs of the front and the functions contain no secret, payload or token.
 func TestNoSecretInTheLog(t *testing.T) {
-	f := open(t, plan{stack: localaws.Options{Env: roomy}})
+	f := open(t, plan{stack: localaws.Options{Env: highLimits}})
 	h, agent := f.household()
 	phone := h.dialPhone()
 	agent.send(h.letter(0))
 	phone.wantLetters(0, 0, false)
 	log := string(f.Log.Bytes())
 	if len(log) < 100 {
-		t.Fatalf("the log has %d bytes", len(log))
+		t.Fatalf("the log has %d bytes, want at least 100", len(log))
 	}
 	for _, secret := range []string{"the-secret-of-the-fronts", "letter 0 of a test", "device-token-of-the-phone"} {
 		if strings.Contains(log, secret) {

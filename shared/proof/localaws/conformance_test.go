@@ -38,8 +38,8 @@ func target(t *testing.T, o conformance.Settings, ingress bool) conformance.Targ
 	flag("max-live-frame", o.MaxLiveFrame, o.MaxLiveFrame != 0)
 	stack := localaws.Options{Env: o.Environment()}
 	if strings.HasSuffix(t.Name(), "/Section10_MessagesPerConnection") {
-		// The story wants the exact limit. That holds while no other process takes over, which chance
-		// would decide; TestShortcut_RateLimit in shared/relay covers a takeover.
+		// The scenario needs the exact limit. That holds while no other process takes over, which
+		// chance would decide; TestShortcut_RateLimit in shared/relay covers a takeover.
 		stack.Processes = 1
 	}
 	f := open(t, plan{ingress: ingress, args: args, stack: stack})

@@ -28,7 +28,7 @@ func TestConformanceAelos(t *testing.T) {
 			t.Fatal(err)
 		}
 		env := append(o.Environment(), "BLINDPOST_AELOS_SECRET_FILE="+secret, "BLINDPOST_AELOS_CLOCK_LEEWAY=0s")
-		// Through the functions a flood takes longer than a reader may stand still.
+		// Through the functions, a flood takes longer than the usual write timeout.
 		args := []string{"--write-timeout", max(o.WriteTimeout, time.Minute).String()}
 		if o.PingInterval != 0 {
 			args = append(args, "--ping-interval", o.PingInterval.String())
@@ -45,8 +45,8 @@ func TestConformanceAelos(t *testing.T) {
 			Repeats: true,
 			Log:     f.Log.Bytes,
 		}
-		// No Kill: it is the relay that has to die for those stories. When this front does,
-		// the functions find out with their next word to each connection.
+		// Kill is not set, because those scenarios need the relay itself to die. When only the
+		// front dies, the functions notice at their next post to each connection.
 		c.Restart = f.Restart
 		return c
 	})

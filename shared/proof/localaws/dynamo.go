@@ -20,21 +20,21 @@ import (
 	"sync"
 )
 
-// Dynamo is a running dynoxide.
+// Dynamo is a running dynoxide, an emulator of DynamoDB.
 type Dynamo struct {
 	URL  string
 	stop func()
 }
 
-// StartDynamo starts dynoxide by way of .ci/standins/dynamo, which builds it if need be,
-// or takes the one that the variable names.
+// StartDynamo starts dynoxide through .ci/standins/dynamo, which builds it if necessary. If
+// BLINDPOST_DYNAMO_ENDPOINT is set, it uses that server instead.
 func StartDynamo(root string) (*Dynamo, error) {
 	if u := os.Getenv("BLINDPOST_DYNAMO_ENDPOINT"); u != "" {
 		return &Dynamo{u, func() {}}, nil
 	}
 	cmd := exec.Command(filepath.Join(root, ".ci/standins/dynamo"), "serve")
 	cmd.Stderr = os.Stderr
-	stdin, err := cmd.StdinPipe() // it ends with this process, and the stand-in with it
+	stdin, err := cmd.StdinPipe() // closes when this process ends, which stops the emulator
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func StartDynamo(root string) (*Dynamo, error) {
 	line, err := bufio.NewReader(stdout).ReadString('\n')
 	if err != nil {
 		d.stop()
-		return nil, fmt.Errorf("failed to start the stand-in for DynamoDB: %w", err)
+		return nil, fmt.Errorf("failed to start the DynamoDB emulator: %w", err)
 	}
 	d.URL = strings.TrimSpace(line)
 	return d, nil
@@ -61,8 +61,8 @@ func StartDynamo(root string) (*Dynamo, error) {
 // Close ends it, if it was started here.
 func (d *Dynamo) Close() { d.stop() }
 
-// tableProxy is between the functions and dynoxide: it puts right in what dynoxide is
-// unlike DynamoDB, and fails as DynamoDB can.
+// tableProxy sits between the functions and dynoxide. It corrects dynoxide's differences from
+// DynamoDB, and injects DynamoDB's failures.
 type tableProxy struct {
 	proxy *httputil.ReverseProxy
 
@@ -73,12 +73,12 @@ type tableProxy struct {
 // TableFault is what goes wrong with one request to the table.
 type TableFault int
 
-// The faults.
+// The faults. TableSound means none.
 const (
 	TableSound TableFault = iota
-	// TableThrottled refuses it.
+	// TableThrottled refuses the request.
 	TableThrottled
-	// TableSilent does it and loses the answer.
+	// TableSilent executes the request and loses the response.
 	TableSilent
 )
 
@@ -90,7 +90,7 @@ func newTableProxy(target string) (*tableProxy, error) {
 	p := &tableProxy{}
 	p.proxy = &httputil.ReverseProxy{
 		Rewrite:        func(r *httputil.ProxyRequest) { r.SetURL(u) },
-		ModifyResponse: faithful,
+		ModifyResponse: fixUpdateResponse,
 		Transport:      &http.Transport{MaxIdleConnsPerHost: 256},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) {
 			awsError(w, http.StatusInternalServerError, "com.amazonaws.dynamodb.v20120810#InternalServerError")
@@ -118,19 +118,19 @@ func (p *tableProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case TableThrottled:
 		awsError(w, http.StatusBadRequest, "com.amazonaws.dynamodb.v20120810#ThrottlingException")
 	case TableSilent:
-		p.proxy.ServeHTTP(&deaf{header: http.Header{}}, r)
+		p.proxy.ServeHTTP(&discardWriter{header: http.Header{}}, r)
 		panic(http.ErrAbortHandler) // the connection breaks
 	default:
 		p.proxy.ServeHTTP(w, r)
 	}
 }
 
-// deaf takes an answer that nobody gets.
-type deaf struct{ header http.Header }
+// discardWriter is an http.ResponseWriter that discards the response.
+type discardWriter struct{ header http.Header }
 
-func (d *deaf) Header() http.Header         { return d.header }
-func (d *deaf) Write(b []byte) (int, error) { return len(b), nil }
-func (d *deaf) WriteHeader(int)             {}
+func (d *discardWriter) Header() http.Header         { return d.header }
+func (d *discardWriter) Write(b []byte) (int, error) { return len(b), nil }
+func (d *discardWriter) WriteHeader(int)             {}
 
 func (p *tableProxy) fail(f func(operation string, body []byte) TableFault) {
 	p.mu.Lock()
@@ -138,9 +138,9 @@ func (p *tableProxy) fail(f func(operation string, body []byte) TableFault) {
 	p.fault = f
 }
 
-// faithful takes the old item out of the answer to an UpdateItem that has created one:
-// dynoxide says there was one with nothing but its key.
-func faithful(r *http.Response) error {
+// fixUpdateResponse removes the old item from the response to an UpdateItem that created the item. dynoxide
+// wrongly reports an old item that has only its key.
+func fixUpdateResponse(r *http.Response) error {
 	if !strings.HasSuffix(r.Request.Header.Get("X-Amz-Target"), ".UpdateItem") || r.StatusCode != http.StatusOK {
 		return nil
 	}
@@ -151,7 +151,7 @@ func faithful(r *http.Response) error {
 	}
 	var out map[string]json.RawMessage
 	if err := json.Unmarshal(body, &out); err != nil {
-		return errors.New("answer of the stand-in is not JSON")
+		return errors.New("the emulator's response is not JSON")
 	}
 	var item map[string]json.RawMessage
 	if json.Unmarshal(out["Attributes"], &item) == nil && len(item) > 0 && onlyKeys(item) {

@@ -14,9 +14,9 @@ import (
 	"blindpost/shared/proof/localaws"
 )
 
-// dice decides what goes wrong, and counts.
-type dice struct {
-	thrown, hit atomic.Int64
+// faultChance decides at random when to inject a fault, and counts the faults.
+type faultChance struct {
+	trials, hit atomic.Int64
 	suspended   atomic.Bool
 }
 
@@ -26,7 +26,7 @@ type dice struct {
 const sparedDelivery = 4
 
 // failCalls sets the faults of function calls, and suspends all faults while a message is spared.
-func (d *dice) failCalls(f *front, fault func(name string) localaws.Fault) {
+func (d *faultChance) failCalls(f *front, fault func(name string) localaws.Fault) {
 	f.Lambda.Fail(func(name string, _ []byte) localaws.Fault {
 		d.suspended.Store(max(f.Queues.MostReceives(f.Ingress), f.Queues.MostReceives(f.Jobs)) >= sparedDelivery)
 		return fault(name)
@@ -34,24 +34,24 @@ func (d *dice) failCalls(f *front, fault func(name string) localaws.Fault) {
 }
 
 // oneIn is true once in n times on average, and at the nth time if it has never been.
-func (d *dice) oneIn(n int) bool {
-	overdue := d.thrown.Add(1) >= int64(n) && d.hit.Load() == 0
-	if d.suspended.Load() || !overdue && rand.IntN(n) != 0 {
+func (d *faultChance) oneIn(n int) bool {
+	overdue := d.trials.Add(1) >= int64(n) && d.hit.Load() == 0
+	if d.suspended.Load() || (!overdue && rand.IntN(n) != 0) {
 		return false
 	}
 	d.hit.Add(1)
 	return true
 }
 
-// Every fault is one that AWS makes: what was accepted arrives all the same, in order,
-// and nothing is put aside.
+// Under each fault that AWS can have, accepted messages still arrive in order, and none becomes a
+// dead letter.
 func TestFaults(t *testing.T) {
 	t.Parallel()
 	quick := localaws.Options{
-		Env: roomy, Repeat: 0.3, IngressVisibility: 4 * time.Second, JobsVisibility: 4 * time.Second, IngressAttempts: 20, JobsAttempts: 20,
+		Env: highLimits, Repeat: 0.3, IngressVisibility: 4 * time.Second, JobsVisibility: 4 * time.Second, IngressAttempts: 20, JobsAttempts: 20,
 	}
-	for name, disturb := range map[string]func(*front, *dice){
-		"a throttled table": func(f *front, d *dice) {
+	for name, disturb := range map[string]func(*front, *faultChance){
+		"a throttled table": func(f *front, d *faultChance) {
 			f.FailTable(func(string, []byte) localaws.TableFault {
 				if d.oneIn(5) {
 					return localaws.TableThrottled
@@ -59,7 +59,7 @@ func TestFaults(t *testing.T) {
 				return localaws.TableSound
 			})
 		},
-		"a table whose answers get lost": func(f *front, d *dice) {
+		"a table whose answers get lost": func(f *front, d *faultChance) {
 			f.FailTable(func(string, []byte) localaws.TableFault {
 				if d.oneIn(10) {
 					return localaws.TableSilent
@@ -67,7 +67,7 @@ func TestFaults(t *testing.T) {
 				return localaws.TableSound
 			})
 		},
-		"functions killed in the middle": func(f *front, d *dice) {
+		"functions killed in the middle": func(f *front, d *faultChance) {
 			d.failCalls(f, func(name string) localaws.Fault {
 				if (name == "Message" || name == "Sweeper") && d.oneIn(4) {
 					return localaws.Fault{Kill: time.Duration(rand.IntN(40)) * time.Millisecond}
@@ -75,10 +75,10 @@ func TestFaults(t *testing.T) {
 				return localaws.Sound
 			})
 		},
-		"functions that are throttled": func(f *front, d *dice) {
+		"functions that are throttled": func(f *front, d *faultChance) {
 			d.failCalls(f, func(string) localaws.Fault { return localaws.Fault{Throttle: d.oneIn(4), Kill: -1} })
 		},
-		"queues that do not answer": func(f *front, d *dice) {
+		"queues that do not answer": func(f *front, d *faultChance) {
 			f.FailQueues(func(string) bool { return d.oneIn(4) })
 		},
 	} {
@@ -89,47 +89,47 @@ func TestFaults(t *testing.T) {
 			f := open(t, plan{ingress: true, stack: stack})
 			h, agent := f.household()
 			const letters = 60
-			d := &dice{}
+			d := &faultChance{}
 			d.failCalls(f, func(string) localaws.Fault { return localaws.Sound })
 			disturb(f, d)
-			phone := h.dialPhonePatiently()
+			phone := h.dialPhoneRetrying()
 			for n := range letters / 2 {
 				agent.send(h.letter(n))
 			}
-			phone = h.readPatiently(phone, 0, letters/2-1)
+			phone = h.readReconnecting(phone, 0, letters/2-1)
 			phone.Close()
 			for n := letters / 2; n < letters; n++ {
 				agent.send(h.letter(n))
 			}
-			h.readPatiently(h.dialPhonePatiently(), letters/2, letters-1)
-			f.calm()
+			h.readReconnecting(h.dialPhoneRetrying(), letters/2, letters-1)
+			f.clearFaults()
 			if d.hit.Load() == 0 {
-				t.Errorf("nothing went wrong in %d cases", d.thrown.Load())
+				t.Errorf("no fault was injected in %d trials", d.trials.Load())
 			}
-			t.Logf("%d of %d went wrong", d.hit.Load(), d.thrown.Load())
+			t.Logf("%d of %d went wrong", d.hit.Load(), d.trials.Load())
 			wantNothingDead(t, f)
 		})
 	}
 }
 
-// readPatiently reads the letters from first to last. A connection that is closed
-// meanwhile is opened again. What a function has posted before it died, and could not
-// note any more, comes again; but no letter comes before all that were sent before it.
-func (h *household) readPatiently(m *member, first, last int) *member {
+// readReconnecting reads the messages numbered first to last, and reconnects if the connection is
+// closed. A message may repeat if a function died after posting it, but none may overtake an
+// earlier one.
+func (h *household) readReconnecting(m *member, first, last int) *member {
 	h.t.Helper()
-	high := first - 1 // has come, on whatever connection
-	for end := time.Now().Add(patience); high < last; {
+	high := first - 1 // the highest number received on any connection
+	for end := time.Now().Add(waitTimeout); high < last; {
 		f, err := m.receive()
 		if err != nil {
 			if time.Now().After(end) {
 				h.t.Fatalf("letters after %d do not come: %v", high, err)
 			}
-			m = h.dialPhonePatiently()
+			m = h.dialPhoneRetrying()
 			continue
 		}
 		n, ok := number(f)
 		if !ok || n < first {
-			continue // of before
+			continue // not one of these messages
 		}
 		if n > high+1 {
 			h.t.Fatalf("got letter %d, up to %d have come before", n, high)
@@ -139,17 +139,17 @@ func (h *household) readPatiently(m *member, first, last int) *member {
 	return m
 }
 
-// calm ends all faults.
-func (f *front) calm() {
+// clearFaults ends all faults.
+func (f *front) clearFaults() {
 	f.FailTable(nil)
 	f.FailQueues(nil)
 	f.Lambda.Fail(nil)
 }
 
-// dialPhonePatiently dials until it is let in: while AWS fails, connections may.
-func (h *household) dialPhonePatiently() *member {
+// dialPhoneRetrying dials until the phone is admitted, because the faults can also fail a connect.
+func (h *household) dialPhoneRetrying() *member {
 	h.t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(200 * time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); ; time.Sleep(200 * time.Millisecond) {
 		m, err := h.f.dial(h.phoneAuth())
 		if err == nil {
 			return m
@@ -165,11 +165,12 @@ func (h *household) dialPhonePatiently() *member {
 func TestPoison(t *testing.T) {
 	t.Parallel() // it mostly waits
 	f := open(t, plan{ingress: true, stack: localaws.Options{
-		Env: roomy, IngressVisibility: 40 * time.Second, JobsVisibility: 40 * time.Second, IngressAttempts: 2,
+		Env: highLimits, IngressVisibility: 40 * time.Second, JobsVisibility: 40 * time.Second, IngressAttempts: 2,
 	}})
 	h, agent := f.household()
 	other, otherAgent := f.household()
-	phone, otherPhone := h.dialPhone(), other.dialPhone()
+	phone := h.dialPhone()
+	otherPhone := other.dialPhone()
 	agent.send(h.letter(0))
 	phone.wantLetters(0, 0, false)
 
@@ -192,7 +193,7 @@ func TestPoison(t *testing.T) {
 	if tries.Load() == 0 {
 		t.Fatal("the poison was never seen")
 	}
-	if _, _, err := f.Log.Await(apigw.GaveUpMessage, 0, nil, patience); err != nil {
+	if _, _, err := f.Log.Await(apigw.GaveUpMessage, 0, nil, waitTimeout); err != nil {
 		t.Fatalf("no function has logged the frame that was given up: %v", err)
 	}
 	again := h.dialAgent()

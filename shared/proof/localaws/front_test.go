@@ -23,7 +23,7 @@ type front struct {
 	next string // callback address of another front
 }
 
-// plan says what a test needs to be different.
+// plan holds a test's options for the stack and its front.
 type plan struct {
 	stack localaws.Options
 	args  []string
@@ -31,8 +31,8 @@ type plan struct {
 	cert *rig.Certificate
 	// ingress puts frames into the queue; they go to the function otherwise.
 	ingress bool
-	// callback is the address that the functions call, if it is not that of the front;
-	// through gets the address of the front.
+	// through, if set, puts a proxy before the front's callback address, and returns the address
+	// that the functions call instead.
 	through func(t *testing.T, front string) (callback string)
 }
 
@@ -46,12 +46,13 @@ func open(t *testing.T, p plan) *front {
 		Relay: &rig.Relay{Address: port.Reserve(t), Roots: cert.Roots, Dir: t.TempDir(), Log: &rig.Log{}},
 		t:     t, next: port.Reserve(t),
 	}
-	// One of its own: with each transaction it looks at all those of the last ten minutes.
-	standin, err := localaws.StartDynamo(tree)
+	// Each test gets its own dynoxide, because every transaction there scans all those of the last
+	// ten minutes.
+	dynamo, err := localaws.StartDynamo(tree)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(standin.Close)
+	t.Cleanup(dynamo.Close)
 	callback := port.Reserve(t)
 	secret := filepath.Join(f.Dir, "callback-secret")
 	url := "http://" + callback
@@ -59,8 +60,11 @@ func open(t *testing.T, p plan) *front {
 		url = p.through(t, url)
 	}
 	o := p.stack
-	o.Dynamo, o.Binaries, o.Log = standin, binaries, f.Log
-	o.Fronts, o.SecretFile = url+",http://"+f.next, secret
+	o.Dynamo = dynamo
+	o.Binaries = binaries
+	o.Log = f.Log
+	o.Fronts = url + ",http://" + f.next
+	o.SecretFile = secret
 	stack, err := localaws.Open(o)
 	if err != nil {
 		t.Fatal(err)

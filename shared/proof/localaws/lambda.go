@@ -22,15 +22,15 @@ type FunctionSpec struct {
 	Binary  string
 	Env     []string
 	Timeout time.Duration
-	// Processes is how many there are at most. A call more waits for one to be free,
-	// unless Throttle is set: then it is refused, as by Lambda.
+	// Processes limits the number of processes. A further call waits for a free one, or is refused
+	// as by Lambda if Throttle is set.
 	Processes int
 	Throttle  bool
 	// Elsewhere, if set, takes the calls, and the function has no processes here.
 	Elsewhere func(ctx context.Context, name string, payload []byte) (Result, error)
 }
 
-// Lambda is the Invoke API and the Runtime API.
+// Lambda emulates Lambda's Invoke API and Runtime API.
 type Lambda struct {
 	URL string
 
@@ -49,14 +49,13 @@ type Lambda struct {
 
 // Fault is what goes wrong with one call.
 type Fault struct {
-	// Throttle refuses it.
+	// Throttle refuses the call.
 	Throttle bool
-	// Kill kills the process with SIGKILL so long after it has got the event; negative
-	// never.
+	// Kill is the delay between delivering the event and sending SIGKILL. Negative means never.
 	Kill time.Duration
 }
 
-// Sound is the Fault of a call with which nothing is wrong.
+// Sound is the Fault value that injects no fault.
 var Sound = Fault{Kill: -1}
 
 // function is a function with its processes.
@@ -70,8 +69,7 @@ type function struct {
 	calls   int
 }
 
-// Result is what a call comes to. Error is "" or what Lambda says in
-// X-Amz-Function-Error.
+// Result is the outcome of a call. Error is the value of X-Amz-Function-Error, or "".
 type Result struct {
 	Payload []byte
 	Error   string
@@ -80,8 +78,8 @@ type Result struct {
 // ErrThrottled says that the function has no process free.
 var ErrThrottled = errors.New("function is throttled")
 
-// NewLambda starts a Lambda without functions at an address. With freeze, a process
-// stands still between two calls. log gets what the processes write.
+// NewLambda starts a Lambda without functions at an address. With freeze, a process is suspended
+// between two calls. log gets what the processes write.
 func NewLambda(address string, log io.Writer, freeze bool) (*Lambda, error) {
 	l := &Lambda{log: log, freeze: freeze, functions: map[string]*function{}, sandboxes: map[string]*sandbox{}}
 	listener, err := net.Listen("tcp", address)
@@ -107,14 +105,15 @@ func (l *Lambda) Add(s FunctionSpec) {
 	l.functions[s.Name] = &function{FunctionSpec: s}
 }
 
-// Fail has calls go wrong as f says; nil ends that.
+// Fail injects into each call the fault that f returns. A nil f ends the faults.
 func (l *Lambda) Fail(f func(name string, payload []byte) Fault) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.fault = f
 }
 
-// Inits lists how long the starts of a function have taken, until it asked for work.
+// Inits returns how long each of a function's processes took from its start to its first request
+// for an event.
 func (l *Lambda) Inits(name string) []time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -211,7 +210,7 @@ func (l *Lambda) acquire(ctx context.Context, f *function) (*sandbox, error) {
 	}
 }
 
-// wakeLocked tells one who waits that there may be a process.
+// wakeLocked wakes one waiting call, because a process may be free.
 func (f *function) wakeLocked() {
 	if len(f.waiting) > 0 {
 		close(f.waiting[0])
@@ -251,7 +250,7 @@ func (l *Lambda) serveInvoke(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(res.Payload)
 }
 
-// nameOf takes the name out of an ARN, and the version off.
+// nameOf returns the bare function name of an ARN or a qualified name.
 func nameOf(name string) string {
 	if rest, ok := strings.CutPrefix(name, "arn:"); ok {
 		if parts := strings.Split(rest, ":"); len(parts) > 5 {

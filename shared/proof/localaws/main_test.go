@@ -11,11 +11,11 @@ import (
 	"blindpost/shared/proof/localaws"
 )
 
-// root is the tree.
+// root is the relative path of the repository.
 const root = "../../.."
 
-// tree is the same, and binaries where the functions and the front are built: all tests
-// share them.
+// tree is the absolute path of the repository. binaries is the folder with the compiled functions
+// and front, which all tests share.
 var tree, binaries string
 
 func TestMain(m *testing.M) {

@@ -20,9 +20,10 @@ import (
 	"blindpost/shared/proof/rig"
 )
 
-// describe answers what CloudFormation and Lambda say of the stack.
+// describe mocks the CloudFormation and Lambda calls that describe the stack.
 func (f *front) describe(w http.ResponseWriter, r *http.Request) {
-	action, result := r.FormValue("Action"), ""
+	action := r.FormValue("Action")
+	result := ""
 	switch action {
 	case "DescribeStacks":
 		if r.FormValue("StackName") == "Blindpost" {
@@ -111,7 +112,7 @@ func TestAdminOverTheTable(t *testing.T) {
 	f.admin("There are no namespaces", "list")
 }
 
-func TestAdminOpensADoor(t *testing.T) {
+func TestAdminAdmitsAnAgent(t *testing.T) {
 	t.Parallel()
 	f := open(t, plan{stack: localaws.Options{Env: []string{"BLINDPOST_ADMISSION=ask", "BLINDPOST_QUOTA=members=0"}}})
 	agent, err := skald.GenerateIdentity(rand.Reader)
@@ -136,7 +137,8 @@ func TestMigrate(t *testing.T) {
 	t.Parallel()
 	const letters = 24
 	binary := filepath.Join(binaries, "blindpost")
-	first, aws := &front{t: t, Relay: rig.Binary(t, binary)}, open(t, plan{stack: localaws.Options{SweepEvery: time.Hour}})
+	first := &front{t: t, Relay: rig.Binary(t, binary)}
+	aws := open(t, plan{stack: localaws.Options{SweepEvery: time.Hour}})
 	h, agent := first.householdWith("", skald.PlatformAndroid) // no push is under way at a move
 	for n := 1; n < letters; n++ {
 		l := h.letter(n)

@@ -12,7 +12,7 @@ import (
 // recipient is there when they are sent.
 func TestOrderThroughTheIngress(t *testing.T) {
 	const letters = 500
-	f := open(t, plan{ingress: true, stack: localaws.Options{Env: roomy, Repeat: 0.2}})
+	f := open(t, plan{ingress: true, stack: localaws.Options{Env: highLimits, Repeat: 0.2}})
 	h, agent := f.household()
 	phone := h.dialPhone()
 	for n := range letters {
@@ -20,7 +20,7 @@ func TestOrderThroughTheIngress(t *testing.T) {
 	}
 	phone.wantLetters(0, letters-1, false)
 	if n := f.Lambda.Calls("Message"); n < letters/10 {
-		t.Errorf("the function message was called %d times for %d frames", n, letters)
+		t.Errorf("the function message was called %d times for %d frames, want at least one call for every ten", n, letters)
 	}
 	phone.Close()
 	for n := range 150 { // they wait in the mailbox
@@ -31,8 +31,8 @@ func TestOrderThroughTheIngress(t *testing.T) {
 	wantNothingDead(t, f)
 }
 
-// roomy are settings under which a test may do as much as it likes.
-var roomy = []string{
+// highLimits are settings that keep rate limits and the mailbox cap out of a test's way.
+var highLimits = []string{
 	"BLINDPOST_MESSAGES_PER_MINUTE=0", "BLINDPOST_CONTROL_FRAMES_PER_MINUTE=0", "BLINDPOST_CONNECTIONS_PER_IP=0",
 	"BLINDPOST_MAILBOX_CAP=1000",
 }
@@ -40,9 +40,9 @@ var roomy = []string{
 func wantNothingDead(t *testing.T, f *front) {
 	t.Helper()
 	if dead := f.Queues.Dead(f.Ingress); len(dead) != 0 {
-		t.Errorf("%d messages of the ingress queue were put aside", len(dead))
+		t.Errorf("the ingress queue has %d dead letters, want none", len(dead))
 	}
 	if dead := f.Queues.Dead(f.Jobs); len(dead) != 0 {
-		t.Errorf("%d jobs were put aside", len(dead))
+		t.Errorf("the jobs queue has %d dead letters, want none", len(dead))
 	}
 }

@@ -16,8 +16,8 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// patience is how long anything may take.
-const patience = 90 * time.Second
+// waitTimeout bounds each wait.
+const waitTimeout = 90 * time.Second
 
 // household is an agent and a phone that it has authorised.
 type household struct {
@@ -30,14 +30,14 @@ type household struct {
 	platform skald.Platform
 }
 
-// member is one connection of one of them.
+// member is a connection of the agent or the phone.
 type member struct {
 	t *testing.T
 	*skald.Conn
 }
 
 func (f *front) dial(auth skald.AuthFunc) (*member, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	c, err := skald.Dial(ctx, f.url(), skald.DialOptions{TLSConfig: f.TLS()})
 	if err != nil {
@@ -98,7 +98,7 @@ func (h *household) phoneAuth() skald.AuthFunc {
 func (h *household) dialPhone() *member { return h.f.mustDial(h.phoneAuth()) }
 
 func (m *member) trySend(f *skaldpb.RelayFrame) error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	return m.Send(ctx, f)
 }
@@ -111,7 +111,7 @@ func (m *member) send(f *skaldpb.RelayFrame) {
 }
 
 func (m *member) receive() (*skaldpb.RelayFrame, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	return m.Receive(ctx)
 }
@@ -140,7 +140,7 @@ func (m *member) barrier() {
 	m.await("PresenceList", func(f *skaldpb.RelayFrame) bool { return f.GetPresenceList() != nil })
 }
 
-// letter is the message with a number.
+// letter returns a stored message that carries the number n.
 func letter(to skald.PublicKey, n int) *skaldpb.RelayFrame {
 	s := skald.Sealed{Ciphertext: fmt.Appendf(nil, "letter %d of a test that is not secret, padded as if it were", n)}
 	_, _ = rand.Read(s.Nonce[:]) // never fails
@@ -149,7 +149,7 @@ func letter(to skald.PublicKey, n int) *skaldpb.RelayFrame {
 
 func (h *household) letter(n int) *skaldpb.RelayFrame { return letter(h.phone.PublicKey(), n) }
 
-// number is that of a letter.
+// number returns the number in a message that letter has made.
 func number(f *skaldpb.RelayFrame) (int, bool) {
 	text, ok := strings.CutPrefix(string(f.GetMessage().GetCiphertext()), "letter ")
 	if !ok {

@@ -22,7 +22,7 @@ const (
 	fcmARN  = "arn:aws:secretsmanager:" + localaws.Region + ":000000000000:secret:fcm"
 )
 
-// providers are stand-ins of APNs and FCM, which the functions call themselves.
+// providers are mocks of APNs and FCM, which the functions call directly.
 type providers struct {
 	apple  *pushtest.APNs
 	google *pushtest.FCM
@@ -50,7 +50,8 @@ func direct(t *testing.T, o localaws.Options) (*providers, localaws.Options) {
 	if err := os.WriteFile(roots, slices.Concat(p.apple.PEM(), p.google.PEM()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	o.NoSNS, o.Secrets = true, map[string]string{apnsARN: key, fcmARN: p.google.Account()}
+	o.NoSNS = true
+	o.Secrets = map[string]string{apnsARN: key, fcmARN: p.google.Account()}
 	o.Env = append(slices.Clone(o.Env), "SSL_CERT_FILE="+roots,
 		"BLINDPOST_PUSH_APNS_KEY_ARN="+apnsARN, "BLINDPOST_PUSH_APNS_KEY_ID="+p.apple.KeyID, "BLINDPOST_PUSH_APNS_TEAM_ID="+p.apple.TeamID,
 		"BLINDPOST_PUSH_APNS_TOPIC="+p.apple.Topic, "BLINDPOST_PUSH_APNS_URL="+p.apple.URL(),
@@ -59,9 +60,9 @@ func direct(t *testing.T, o localaws.Options) (*providers, localaws.Options) {
 }
 
 // The compiled functions wake an absent iPhone and an absent Android phone through APNs and FCM
-// themselves. The first time, the provider is out of order.
+// themselves. The first attempt gets a 503.
 func TestDirectPush(t *testing.T) {
-	p, o := direct(t, localaws.Options{Env: roomy})
+	p, o := direct(t, localaws.Options{Env: highLimits})
 	f := open(t, plan{stack: o})
 	const android = "registration:token-of-the-android-phone"
 	ios := strings.Repeat("0a1b2c3d", 8)
@@ -82,15 +83,15 @@ func TestDirectPush(t *testing.T) {
 		h, agent := f.householdWith(tt.token, tt.platform)
 		agent.send(h.letter(0))
 		agent.barrier()
-		suite.Eventually(t, patience, "the provider to be asked", refused.Load)
+		suite.Eventually(t, waitTimeout, "the provider to be asked", refused.Load)
 		tt.inject(nil)
 		var got []pushtest.Sent
-		suite.Eventually(t, patience, "a push to "+tt.token, func() bool {
+		suite.Eventually(t, waitTimeout, "a push to "+tt.token, func() bool {
 			got = append(got, tt.sent()...)
 			return len(got) > 0
 		})
 		if s := got[0]; s.Status != 200 || s.Target != tt.token || s.Proto != "HTTP/2.0" || !bytes.Contains(s.Body, []byte(tt.content)) {
-			t.Errorf("%s got %d for %s over %s: %s", tt.token, s.Status, s.Target, s.Proto, s.Body)
+			t.Errorf("%s got %d for %s over %s: %s, want 200 over HTTP/2.0 with %s", tt.token, s.Status, s.Target, s.Proto, s.Body, tt.content)
 		}
 		h.dialPhone().wantLetters(0, 0, false) // a push takes nothing out of the mailbox
 	}

@@ -61,7 +61,7 @@ func NewSAM(root, address string) (*SAM, error) {
 	return nil, errors.Join(errors.New("failed to find the address of Docker's bridge"), err)
 }
 
-// anyPort is an address for a stand-in that the functions reach.
+// anyPort returns a listen address at which the functions can reach an emulator.
 func (o Options) anyPort() string {
 	if o.SAM != nil {
 		return o.SAM.Listen + ":0"
@@ -69,8 +69,8 @@ func (o Options) anyPort() string {
 	return "127.0.0.1:0"
 }
 
-// withSecretByARN puts the secret of the fronts where the stack has it: a container sees no file
-// of this machine.
+// withSecretByARN moves the fronts' secret into Secrets Manager, because a container cannot read
+// this machine's files.
 func (o Options) withSecretByARN() (Options, error) {
 	word, err := os.ReadFile(o.SecretFile)
 	secrets := map[string]string{frontSecretARN: string(word)}

@@ -54,7 +54,8 @@ func (l *Lambda) startLocked(f *function) (*sandbox, error) {
 		"AWS_REGION=" + Region, "AWS_DEFAULT_REGION=" + Region, "_HANDLER=bootstrap",
 		"AWS_ACCESS_KEY_ID=local", "AWS_SECRET_ACCESS_KEY=local", "AWS_SESSION_TOKEN=local",
 	}, f.Env...)
-	s.cmd.Stdout, s.cmd.Stderr = l.log, l.log
+	s.cmd.Stdout = l.log
+	s.cmd.Stderr = l.log
 	if err := s.cmd.Start(); err != nil {
 		return nil, fmt.Errorf("failed to start the function %s: %w", f.Name, err)
 	}
@@ -101,7 +102,7 @@ func failure(kind, message string) Result {
 	return Result{Payload: b, Error: "Unhandled"}
 }
 
-// kill ends the process as Lambda does: without a word.
+// kill ends the process without warning, as Lambda does.
 func (s *sandbox) kill() { _ = s.cmd.Process.Kill() }
 
 // initTimeout is how long a process may take to ask for work.
@@ -151,8 +152,8 @@ func (s *sandbox) thaw() {
 	}
 }
 
-// rest puts the process among those that are free.
-func (s *sandbox) rest() {
+// markIdle freezes the process, if that is on, and adds it to the idle list.
+func (s *sandbox) markIdle() {
 	s.mu.Lock()
 	if s.ended {
 		s.mu.Unlock()
@@ -195,7 +196,7 @@ func (s *sandbox) serveNext(w http.ResponseWriter, r *http.Request) {
 		s.f.inits = append(s.f.inits, time.Since(s.start))
 		s.l.mu.Unlock()
 	} else {
-		s.rest()
+		s.markIdle()
 	}
 	var c *call
 	select {

@@ -66,7 +66,7 @@ func (s *sqsServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// errUnavailable is for sqstest.Server.Fail: SQS does not answer as it should.
+// errUnavailable is the injected failure that the server answers with 503.
 var errUnavailable = errors.New("service is unavailable")
 
 func (s *sqsServer) known(url string) *string {

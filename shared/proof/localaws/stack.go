@@ -25,8 +25,7 @@ import (
 	"blindpost/shared/table/dynamo"
 )
 
-// Options say what a stack is like. Dynamo, Binaries, Fronts and SecretFile are
-// required.
+// Options configure a stack. Dynamo, Binaries, Fronts and SecretFile are required.
 type Options struct {
 	Dynamo *Dynamo
 	// Binaries is the folder that Build has built into.
@@ -39,11 +38,11 @@ type Options struct {
 	Env []string
 	// Secrets are the secrets in Secrets Manager, by their ARN.
 	Secrets map[string]string
-	// NoSNS leaves pushes to what Env says.
+	// NoSNS leaves out the SNS applications, so that Env can configure direct pushes.
 	NoSNS bool
 	// LambdaAddress is where the Invoke API listens; default is any port.
 	LambdaAddress string
-	// Direct is without the ingress queue.
+	// Direct leaves out the ingress queue.
 	Direct bool
 	// JobsQueue gives jobs a queue of their own, as the setting jobs-queue does. Direct and
 	// NoSNS bring it anyway.
@@ -67,7 +66,7 @@ type Options struct {
 	Log io.Writer
 }
 
-// Stack is a running set of functions with all that is around them.
+// Stack is the running functions with the emulators around them.
 type Stack struct {
 	Lambda *Lambda
 	Queues *sqstest.Server
@@ -76,7 +75,7 @@ type Stack struct {
 	// Table is the name of the table.
 	Table string
 
-	// Environment is what the functions are told.
+	// Environment holds the functions' environment variables.
 	Environment []string
 
 	o       Options
@@ -193,8 +192,7 @@ func (h *Stack) Close() {
 	}
 }
 
-// FailTable has requests to the table go wrong as f says, which gets the operation and
-// the request; nil ends that.
+// FailTable injects into each table request the fault that f returns. A nil f ends the faults.
 func (h *Stack) FailTable(f func(operation string, request []byte) TableFault) { h.table.fail(f) }
 
 // FailQueues has the queues answer with 503 where f is true; nil ends that.
@@ -211,10 +209,10 @@ func (h *Stack) FailQueues(f func(action string) bool) {
 	})
 }
 
-// Pushes are what was pushed so far.
+// Pushes returns the pushes sent so far.
 func (h *Stack) Pushes() []Push { return h.sns.all() }
 
-// Sweep is one event of the schedule.
+// Sweep invokes the sweeper once, as the schedule does.
 func (h *Stack) Sweep(ctx context.Context) error {
 	event := events.CloudWatchEvent{
 		Version: "0", ID: "sweep", DetailType: "Scheduled Event", Source: "aws.events", AccountID: account, Region: Region,
@@ -231,7 +229,7 @@ func (h *Stack) Sweep(ctx context.Context) error {
 	return err
 }
 
-// environment is what the functions are told, all the same.
+// environment returns the environment variables, which are the same for all functions.
 func (h *Stack) environment(tableURL string) []string {
 	env := []string{
 		"AWS_ENDPOINT_URL_DYNAMODB=" + tableURL, "AWS_ENDPOINT_URL_SQS=" + h.url, "AWS_ENDPOINT_URL_SNS=" + h.url + "/sns",
@@ -276,7 +274,7 @@ func (h *Stack) serve(handler http.Handler) (string, error) {
 	return "http://" + l.Addr().String(), nil
 }
 
-// source makes a function of a queue. Lambda waits longer than the function may take.
+// source makes a queue the event source of a function. Its timeout is longer than any function's.
 func (h *Stack) source(ctx context.Context, queue, function string) {
 	h.sources.Go(func() {
 		h.Queues.Poll(ctx, queue, 10*time.Minute, func(ctx context.Context, e events.SQSEvent) (out events.SQSEventResponse, err error) {

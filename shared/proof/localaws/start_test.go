@@ -47,7 +47,7 @@ func TestColdStart(t *testing.T) {
 			t.Logf("%s: %.1f MB zipped", folder, float64(size)/(1<<20))
 		}
 	}
-	f := open(t, plan{stack: localaws.Options{Env: roomy}})
+	f := open(t, plan{stack: localaws.Options{Env: highLimits}})
 	const starts = 5
 	var first []time.Duration
 	for range starts {
@@ -69,7 +69,7 @@ func TestColdStart(t *testing.T) {
 		inits := f.Lambda.Inits(name)
 		slices.Sort(inits)
 		if len(inits) < starts || inits[len(inits)/2] > maxInit {
-			t.Errorf("%s: starts took %v", name, inits)
+			t.Errorf("%s: starts took %v, want at least %d starts with a median within %v", name, inits, starts, maxInit)
 			continue
 		}
 		t.Logf("%s: asks for work after %v (median of %d)", name, inits[len(inits)/2].Round(time.Millisecond), len(inits))
@@ -115,16 +115,16 @@ func TestRuntimeInterfaceEmulator(t *testing.T) {
 	if _, err := os.Stat(emulator); err != nil {
 		t.Fatalf("%v: make test-aws installs it", err)
 	}
-	f := open(t, plan{stack: localaws.Options{Env: roomy}})
+	f := open(t, plan{stack: localaws.Options{Env: highLimits}})
 	call := emulate(t, emulator, f, "connect")
 	event := sample(t, "connect/testdata/connect.json")
 	out := call(event)
 	var res events.APIGatewayProxyResponse
 	if err := json.Unmarshal(out.Payload, &res); err != nil || out.FunctionError != nil || res.StatusCode != 200 {
-		t.Errorf("%v: %s", err, out.Payload)
+		t.Errorf("$connect: %v: %s, want status 200", err, out.Payload)
 	}
 	if out := call([]byte(`{"requestContext":7}`)); out.FunctionError == nil && !strings.Contains(string(out.Payload), "errorMessage") {
-		t.Errorf("an event that is none: %s", out.Payload)
+		t.Errorf("an invalid event returned %s, want an error", out.Payload)
 	}
 }
 
@@ -136,7 +136,8 @@ func emulate(t *testing.T, emulator string, f *front, folder string) func(payloa
 		filepath.Join(binaries, folder, "bootstrap"))
 	cmd.Env = append(slices.Clone(f.Environment), "AWS_REGION="+localaws.Region, "AWS_ACCESS_KEY_ID=local", "AWS_SECRET_ACCESS_KEY=local",
 		"AWS_LAMBDA_FUNCTION_TIMEOUT=15", "HOME="+t.TempDir(), "PATH="+os.Getenv("PATH"))
-	cmd.Stdout, cmd.Stderr = f.Log, f.Log
+	cmd.Stdout = f.Log
+	cmd.Stderr = f.Log
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -146,7 +147,7 @@ func emulate(t *testing.T, emulator string, f *front, folder string) func(payloa
 		_ = cmd.Wait()
 		gone.Stop()
 	})
-	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); ; time.Sleep(50 * time.Millisecond) {
 		res, err := http.Get("http://" + address)
 		if err == nil {
 			_ = res.Body.Close()
