@@ -24,13 +24,13 @@ import (
 
 var (
 	mutated = []string{"./shared/internal/...", "./shared/relay/...", "./shared/dialect/...", "./shared/table/..."}
-	// The tests of these packages judge, beside those of the mutated ones.
-	judges = []string{"proof/skald/stories", "proof/agentknock/stories", "proof/aelos/stories"}
-	// Each simulation judges with so many tests of five schedules, always the same ones.
+	// The tests of these packages run against the mutants, besides those of the mutated packages.
+	scenarioPackages = []string{"proof/skald/stories", "proof/agentknock/stories", "proof/aelos/stories"}
+	// simulations says how many tests each simulation contributes. A test runs five fixed seeds.
 	simulations = map[string]int{"proof/skald/sim": 60, "proof/agentknock/sim": 15, "proof/aelos/sim": 15}
 )
 
-// test is one test function, one story of a conformance suite, or a few schedules.
+// test is one test function, one scenario of a conformance suite, or a few schedules.
 type test struct {
 	pkg, name string
 	start     int    // the first seed
@@ -47,7 +47,8 @@ func compile() (all []*mutant, tests []*test) {
 	if packages.PrintErrors(loaded) > 0 {
 		os.Exit(1)
 	}
-	shared, replace := must(filepath.Abs("shared")), map[string]string{}
+	shared := must(filepath.Abs("shared"))
+	replace := map[string]string{}
 	for _, p := range loaded {
 		tests = append(tests, testsOf(must(filepath.Rel(shared, p.Dir)))...)
 		for _, f := range p.Syntax {
@@ -62,7 +63,7 @@ func compile() (all []*mutant, tests []*test) {
 	if len(all) >= mutating.Most {
 		log.Fatal("too many mutants: raise mutating.Most")
 	}
-	for _, pkg := range judges {
+	for _, pkg := range scenarioPackages {
 		tests = append(tests, testsOf(pkg)...)
 	}
 	for pkg, n := range simulations {
@@ -98,26 +99,27 @@ func testsOf(pkg string) (tests []*test) {
 	return tests
 }
 
-var storyName = regexp.MustCompile(`Name:\s+"(\w+_\w+)"`)
+var scenarioName = regexp.MustCompile(`Name:\s+"(\w+_\w+)"`)
 
-// parts are the stories of a conformance suite, which is too slow as a whole, or else the test itself.
+// parts splits a conformance suite, which is too slow as a whole, into its scenarios. Any other
+// test stays whole.
 func (t *test) parts() (parts []*test) {
-	if !slices.Contains(judges, t.pkg) || !strings.HasSuffix(t.name, "Conformance") {
+	if !slices.Contains(scenarioPackages, t.pkg) || !strings.HasSuffix(t.name, "Conformance") {
 		return []*test{t}
 	}
 	for _, file := range must(filepath.Glob(filepath.Join("shared", t.pkg, "../conformance/*.go"))) {
 		src := string(must(os.ReadFile(file)))
-		for _, match := range storyName.FindAllStringSubmatch(src, -1) {
+		for _, match := range scenarioName.FindAllStringSubmatch(src, -1) {
 			parts = append(parts, &test{t.pkg, t.name + "/" + match[1], 1, hash(match[1] + src)})
 		}
 	}
 	if len(parts) == 0 {
-		log.Fatal("found no story of ", t.name)
+		log.Fatal("found no scenario of ", t.name)
 	}
 	return parts
 }
 
-// write replaces a file in the work folder at once, and returns its path.
+// write replaces a file in the work folder atomically, and returns its path.
 func write(name string, data []byte) string {
 	path := filepath.Join(work, name)
 	check(os.MkdirAll(filepath.Dir(path), 0o755))

@@ -1,7 +1,8 @@
 //go:build unix
 
-// Command mutants makes small changes in the core, the dialects and the tables, and lists those that
-// no fast test notices. It runs in the root of the repository. See shared/proof/README.md.
+// Command mutants does mutation testing: it makes small changes in the core, the protocols and the
+// tables, and lists those that no fast test notices. It runs in the root of the repository. See
+// shared/proof/README.md.
 package main
 
 import (
@@ -28,18 +29,19 @@ func main() {
 	reasons := must(readReasons(string(must(os.ReadFile(reasonsFile)))))
 
 	all, tests := compile()
-	h := newHunt(*budget)
+	h := newCampaign(*budget)
 	h.measure(all, tests)
 	chosen := slices.DeleteFunc(slices.Clone(all), func(m *mutant) bool { return !wanted.MatchString(m.key()) })
 	if len(chosen) == 0 {
 		log.Fatal("no mutant has such a name")
 	}
 	for _, m := range chosen {
-		if m.allowance = *most; m.strict() && reasons[m.key()] == "" {
+		m.allowance = *most
+		if m.strict() && reasons[m.key()] == "" {
 			m.allowance = *mostInCore
 		}
 	}
-	// Most mutants die in a cheap test, so all get those before any gets the dear ones.
+	// Most mutants die in a cheap test, so all get those before any gets the expensive ones.
 	for depth := 10 * time.Millisecond; depth < allTests && h.left > 0; depth *= 2 {
 		each(h, chosen, func(m *mutant) {
 			if *with != "" {

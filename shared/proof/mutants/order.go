@@ -10,9 +10,10 @@ import (
 	"time"
 )
 
-// The order of the tests decides what a mutant costs, and which tests it meets below its cap.
+// This file ranks the tests for a mutant. Their order decides how soon it is killed, and which
+// tests fit into its time cap.
 
-// place is a test with a line, a function, a file, or all the code.
+// place pairs a test with a scope: a line, a function, a file or all the code.
 type place struct {
 	test           uint64
 	file, function string
@@ -28,7 +29,7 @@ func around(test uint64, m *mutant) [4]place {
 	return [...]place{{test, "", "", 0}, {test, m.file, "", 0}, {test, m.file, m.function, 0}, {test, m.file, m.function, m.line}}
 }
 
-func (h *hunt) note(test uint64, m *mutant, more record) {
+func (h *campaign) note(test uint64, m *mutant, more record) {
 	for _, p := range around(test, m) {
 		r := h.records[p]
 		h.records[p] = record{r.kills + more.kills, r.misses + more.misses, r.share + more.share}
@@ -37,7 +38,7 @@ func (h *hunt) note(test uint64, m *mutant, more record) {
 
 // learn notes a kill, and the tests that have missed that mutant. A miss of a living mutant says
 // nothing about a test: perhaps none can kill it.
-func (h *hunt) learn(m *mutant) {
+func (h *campaign) learn(m *mutant) {
 	h.note(h.Verdicts[m.id].Killer, m, record{kills: 1})
 	for _, id := range h.Verdicts[m.id].Passed {
 		h.note(id, m, record{misses: 1})
@@ -45,7 +46,7 @@ func (h *hunt) learn(m *mutant) {
 }
 
 // recall notes what the cache knows of a mutant.
-func (h *hunt) recall(m *mutant) {
+func (h *campaign) recall(m *mutant) {
 	if h.killer(m) != nil {
 		h.learn(m)
 	}
@@ -54,35 +55,38 @@ func (h *hunt) recall(m *mutant) {
 	}
 }
 
-// promise weighs the chance that a test kills a mutant against its cost. The rate of its kills in
-// one place is the first guess for the next narrower one.
-func (h *hunt) promise(t *test, m *mutant) float64 {
-	chance, share := 0.3, 0.0
+// priority weighs the chance that a test kills a mutant against the test's cost. Its kill rate in
+// one scope is the prior for the next narrower scope.
+func (h *campaign) priority(t *test, m *mutant) float64 {
+	chance := 0.3
+	share := 0.0
 	for _, p := range around(t.id, m) {
 		r := h.records[p]
-		chance, share = (r.kills+4*chance)/(r.kills+r.misses+4), share/8+r.share
+		chance = (r.kills + 4*chance) / (r.kills + r.misses + 4)
+		share = share/8 + r.share
 	}
 	b := h.Baselines[t.id]
 	focus := math.Sqrt(share / float64(len(b.Reaches)))
 	return focus * (chance + 0.1) / (b.Cost + b.Idle/4).Seconds()
 }
 
-// untried are the tests that reach a mutant and have not met it.
-func (h *hunt) untried(m *mutant) []*test {
+// untried returns the tests that reach a mutant and have not yet run against it.
+func (h *campaign) untried(m *mutant) []*test {
 	passed := h.Verdicts[m.id].Passed
 	return slices.DeleteFunc(slices.Clone(h.reaching[m.id]), func(t *test) bool { return slices.Contains(passed, t.id) })
 }
 
 // next are the most promising tests for a mutant, which cost about depth together.
-func (h *hunt) next(m *mutant, depth time.Duration, names *regexp.Regexp) []*test {
+func (h *campaign) next(m *mutant, depth time.Duration, names *regexp.Regexp) []*test {
 	tests := slices.DeleteFunc(h.untried(m), func(t *test) bool { return !names.MatchString(t.name) })
-	promises := map[*test]float64{}
+	priorities := map[*test]float64{}
 	for _, t := range tests {
-		promises[t] = h.promise(t, m)
+		priorities[t] = h.priority(t, m)
 	}
-	slices.SortFunc(tests, func(a, b *test) int { return cmp.Compare(promises[b], promises[a]) })
+	slices.SortFunc(tests, func(a, b *test) int { return cmp.Compare(priorities[b], priorities[a]) })
 	for i, t := range tests {
-		if depth -= h.Baselines[t.id].Cost; depth <= 0 {
+		depth -= h.Baselines[t.id].Cost
+		if depth <= 0 {
 			return tests[:i+1]
 		}
 	}

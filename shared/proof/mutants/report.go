@@ -40,10 +40,14 @@ func readReasons(text string) (map[string]string, error) {
 
 // report lists the mutants that are alive by file, and sums by package. It returns where reasonsFile
 // is wrong.
-func (h *hunt) report(w io.Writer, all, chosen []*mutant, reasons map[string]string) (faults []string) {
-	sums, file, unlisted := map[string]map[string]int{}, "", 0
+func (h *campaign) report(w io.Writer, all, chosen []*mutant, reasons map[string]string) (faults []string) {
+	sums := map[string]map[string]int{}
+	file := ""
+	unlisted := 0
 	for _, m := range chosen {
-		pkg, reason, killer := path.Dir(m.file), reasons[m.key()], h.killer(m)
+		pkg := path.Dir(m.file)
+		reason := reasons[m.key()]
+		killer := h.killer(m)
 		if sums[pkg] == nil {
 			sums[pkg] = map[string]int{}
 		}
@@ -55,7 +59,9 @@ func (h *hunt) report(w io.Writer, all, chosen []*mutant, reasons map[string]str
 			}
 			continue
 		}
-		state, tests, untried := "survived", len(h.reaching[m.id]), len(h.untried(m))
+		state := "survived"
+		tests := len(h.reaching[m.id])
+		untried := len(h.untried(m))
 		switch {
 		case reason != "":
 			state = "harmless"

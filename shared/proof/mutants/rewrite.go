@@ -51,10 +51,13 @@ type rewriter struct {
 
 // rewrite returns the new text. Every line keeps its number.
 func (r *rewriter) rewrite(f *ast.File) string {
-	r.seen, r.commas = map[string]int{}, map[token.Pos]token.Token{}
-	r.opens, r.closes = map[token.Pos]string{}, map[token.Pos]string{}
+	r.seen = map[string]int{}
+	r.commas = map[token.Pos]token.Token{}
+	r.opens = map[token.Pos]string{}
+	r.closes = map[token.Pos]string{}
 	for _, d := range f.Decls {
-		if r.fn, _ = d.(*ast.FuncDecl); r.fn != nil && r.fn.Body != nil {
+		r.fn, _ = d.(*ast.FuncDecl)
+		if r.fn != nil && r.fn.Body != nil {
 			ast.Inspect(r.fn.Body, r.visit)
 		}
 	}
@@ -84,7 +87,8 @@ func (r *rewriter) text(n ast.Node) string {
 
 func (r *rewriter) add(n ast.Node, change string) int {
 	m := &mutant{number: len(*r.all) + 1, file: r.name, line: r.file.Line(n.Pos()), function: r.fn.Name.Name, change: change}
-	if r.seen[m.key()]++; r.seen[m.key()] > 1 {
+	r.seen[m.key()]++
+	if r.seen[m.key()] > 1 {
 		m.change += fmt.Sprint(" #", r.seen[m.key()])
 	}
 	m.id = hash(m.key() + r.text(r.fn))
@@ -103,8 +107,8 @@ func (r *rewriter) flip(number int, all ...ast.Expr) {
 	}
 }
 
-// spared are calls that get no mutants: log lines, capacities, and mutexes, which the race detector
-// judges. The compiler needs a panic.
+// spared matches the calls that get no mutants: logging, make, mutexes (the race detector covers
+// those) and panic (the compiler needs it).
 var spared = regexp.MustCompile(`^(panic|make)$|(?i:\blog)(\(\))?\.\w+$|\bmu\.R?(Lock|Unlock)$`)
 
 func isSpared(n ast.Node) bool {
@@ -113,7 +117,7 @@ func isSpared(n ast.Node) bool {
 }
 
 func (r *rewriter) visit(n ast.Node) bool {
-	if e, ok := n.(ast.Expr); ok && r.info.Types[e].Value != nil || isSpared(n) {
+	if e, ok := n.(ast.Expr); (ok && r.info.Types[e].Value != nil) || isSpared(n) {
 		return false
 	}
 	switch n := n.(type) {

@@ -20,8 +20,11 @@ import (
 	"time"
 )
 
-// A fast test passes within so much processor time, and so much idle time.
-const fast, fastIdle = time.Second, 500 * time.Millisecond
+// A test counts as fast if it passes within these limits of CPU time and idle time.
+const (
+	fast     = time.Second
+	fastIdle = 500 * time.Millisecond
+)
 
 // baseline is what a test does without a mutant.
 type baseline struct {
@@ -37,8 +40,8 @@ type verdict struct {
 	Spent  time.Duration
 }
 
-// hunt is one run of the tool. Its exported fields are the cache.
-type hunt struct {
+// campaign is one run of the tool. Its exported fields are the cache.
+type campaign struct {
 	Baselines map[uint64]baseline
 	Verdicts  map[uint64]verdict
 
@@ -49,8 +52,8 @@ type hunt struct {
 	records  map[place]record
 }
 
-func newHunt(budget time.Duration) *hunt {
-	h := &hunt{
+func newCampaign(budget time.Duration) *campaign {
+	h := &campaign{
 		Baselines: map[uint64]baseline{}, Verdicts: map[uint64]verdict{},
 		left: budget, reaching: map[uint64][]*test{}, records: map[place]record{},
 	}
@@ -60,7 +63,7 @@ func newHunt(budget time.Duration) *hunt {
 	return h
 }
 
-func (h *hunt) save() {
+func (h *campaign) save() {
 	var b bytes.Buffer
 	check(gob.NewEncoder(&b).Encode(h))
 	write("cache", b.Bytes())
@@ -68,7 +71,7 @@ func (h *hunt) save() {
 }
 
 // each calls f on all processors, with h.mu held.
-func each[T any](h *hunt, all []T, f func(T)) {
+func each[T any](h *campaign, all []T, f func(T)) {
 	var running sync.WaitGroup
 	for range 2 * runtime.GOMAXPROCS(0) { // some tests sleep, and some mutants hang
 		running.Go(func() {
@@ -77,7 +80,8 @@ func each[T any](h *hunt, all []T, f func(T)) {
 			for len(all) > 0 {
 				next := all[0]
 				all = all[1:]
-				if f(next); time.Since(h.saved) > 30*time.Second {
+				f(next)
+				if time.Since(h.saved) > 30*time.Second {
 					h.save()
 				}
 			}
@@ -88,7 +92,7 @@ func each[T any](h *hunt, all []T, f func(T)) {
 }
 
 // run runs tests of one package in one process.
-func (h *hunt) run(tests []*test, limit, idle time.Duration, env string) (b baseline, output string) {
+func (h *campaign) run(tests []*test, limit, idle time.Duration, env string) (b baseline, output string) {
 	h.mu.Unlock()
 	defer func() { h.mu.Lock(); h.left -= b.Cost }()
 	var names []string
@@ -103,9 +107,12 @@ func (h *hunt) run(tests []*test, limit, idle time.Duration, env string) (b base
 		env, "MUTANT_LIMIT=" + limit.String(), "TMPDIR=" + tmp, "GOMAXPROCS=1", "GOGC=400", fmt.Sprint("START=", tests[0].start), "SEEDS=5",
 		"RAPID_SEED=1", "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=1ms",
 	}
-	cmd.Dir, cmd.WaitDelay, cmd.SysProcAttr = "shared/"+tests[0].pkg, time.Second, &syscall.SysProcAttr{Setpgid: true}
+	cmd.Dir = "shared/" + tests[0].pkg
+	cmd.WaitDelay = time.Second
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	var out strings.Builder
-	cmd.Stdout, cmd.Stderr = &out, &out
+	cmd.Stdout = &out
+	cmd.Stderr = &out
 	check(cmd.Start())
 	idle, err := await(cmd, idle)
 	syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // what the test has started
@@ -139,7 +146,7 @@ func runnable(thread string) bool {
 }
 
 // measure finds the fast tests and the mutants that each one reaches.
-func (h *hunt) measure(all []*mutant, tests []*test) {
+func (h *campaign) measure(all []*mutant, tests []*test) {
 	exists := map[uint64]bool{}
 	for _, m := range all {
 		exists[m.id] = true
@@ -151,7 +158,8 @@ func (h *hunt) measure(all []*mutant, tests []*test) {
 		if !known || failed || slices.ContainsFunc(b.Reaches, func(id uint64) bool { return !exists[id] }) {
 			path := write(fmt.Sprint("reached", t.id), nil)
 			defer os.Remove(path)
-			if b, _ = h.run([]*test{t}, fast, fastIdle, "MUTANT_REACHED="+path); b.Passes {
+			b, _ = h.run([]*test{t}, fast, fastIdle, "MUTANT_REACHED="+path)
+			if b.Passes {
 				for number := range strings.FieldsSeq(string(must(os.ReadFile(path)))) {
 					b.Reaches = append(b.Reaches, all[must(strconv.Atoi(number))-1].id)
 				}
@@ -165,14 +173,14 @@ func (h *hunt) measure(all []*mutant, tests []*test) {
 			h.reaching[id] = append(h.reaching[id], t)
 		}
 	})
-	log.Printf("%d mutants, %d tests; %d are slow or fail here, and do not judge: %s", len(all), len(tests), len(unused), write("unused.txt", []byte(strings.Join(unused, ""))))
+	log.Printf("%d mutants, %d tests; %d are slow or fail here, and are not used: %s", len(all), len(tests), len(unused), write("unused.txt", []byte(strings.Join(unused, ""))))
 	for _, m := range all {
 		h.recall(m)
 	}
 }
 
 // killer is the test that has killed a mutant, nil if none has.
-func (h *hunt) killer(m *mutant) *test {
+func (h *campaign) killer(m *mutant) *test {
 	for _, t := range h.reaching[m.id] {
 		if t.id == h.Verdicts[m.id].Killer {
 			return t
@@ -181,8 +189,8 @@ func (h *hunt) killer(m *mutant) *test {
 	return nil
 }
 
-// try sets tests on a mutant until one kills it.
-func (h *hunt) try(m *mutant, depth time.Duration, names *regexp.Regexp) {
+// try runs tests against a mutant until one kills it.
+func (h *campaign) try(m *mutant, depth time.Duration, names *regexp.Regexp) {
 	if h.left <= 0 || depth <= 0 || h.killer(m) != nil {
 		return
 	}
@@ -209,11 +217,15 @@ func (h *hunt) try(m *mutant, depth time.Duration, names *regexp.Regexp) {
 	}
 }
 
-func (h *hunt) passes(m *mutant, tests ...*test) (bool, string) {
-	limit, idle, v := 150*time.Millisecond, time.Second, h.Verdicts[m.id]
+func (h *campaign) passes(m *mutant, tests ...*test) (bool, string) {
+	limit := 150 * time.Millisecond
+	idle := time.Second
+	v := h.Verdicts[m.id]
 	for _, t := range tests {
 		b := h.Baselines[t.id]
-		limit, idle, v.Passed = limit+3*b.Cost, idle+3*b.Idle+5*b.Cost, append(v.Passed, t.id)
+		limit = limit + 3*b.Cost
+		idle = idle + 3*b.Idle + 5*b.Cost
+		v.Passed = append(v.Passed, t.id)
 	}
 	b, out := h.run(tests, limit, idle, fmt.Sprint("MUTANT=", m.number))
 	if b.Passes {
