@@ -1,8 +1,8 @@
 //go:build unix
 
-// Package mutating is what the rewritten code calls. MUTANT is the number of the mutant that is on.
-// MUTANT_REACHED is a file for the numbers of those that would have changed something. MUTANT_LIMIT
-// is the processor time after which the process ends.
+// Package mutating is the runtime of the code that command mutants has rewritten. MUTANT is the
+// number of the mutant that is active. MUTANT_REACHED is a file for the numbers of those that would
+// have changed something. MUTANT_LIMIT is the processor time after which the process ends.
 //
 // This package is test infrastructure of Blindpost, and is not meant for users.
 package mutating
@@ -18,7 +18,7 @@ import (
 	"time"
 )
 
-// Most is above the number of every mutant.
+// Most is an exclusive upper bound for mutant numbers.
 const Most = 1 << 16
 
 const maxMemory = 1 << 30

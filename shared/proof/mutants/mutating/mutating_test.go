@@ -7,11 +7,13 @@ import "testing"
 func TestJunctionBecomesTheOther(t *testing.T) {
 	chosen = 1
 	for i := range 4 {
-		a, b := i&1 != 0, i&2 != 0
+		a := i&1 != 0
+		b := i&2 != 0
 		for n, want := range map[int][2]bool{1: {a || b, a && b}, 2: {a && b, a || b}} {
-			x, y := a != Is(n), b != Is(n)
+			x := a != Is(n)
+			y := b != Is(n)
 			if got := [2]bool{Junction(n, true, x && y), Junction(n, false, x || y)}; got != want {
-				t.Error(n, a, b, got)
+				t.Errorf("Junction(%d) of %t and %t = %v, want %v", n, a, b, got, want)
 			}
 		}
 	}
@@ -24,6 +26,6 @@ func TestOnlyTheChosenMutantIsOn(t *testing.T) {
 		Sum(2, true, 5, 2), Sum(2, false, 5, 2), Compare(2, -1, 4, 4),
 	}
 	if got != [...]int{3, 7, -1, 1, 7, 3, 0} {
-		t.Error(got)
+		t.Errorf("Sum and Compare gave %v, want [3 7 -1 1 7 3 0]", got)
 	}
 }
