@@ -1,6 +1,7 @@
-// Package reach counts how often the statements of package sometimes are true, and which writes
-// lose their answer. Its tests check that no rare branch lacks a statement, and report the counts.
-// See ../README.md.
+// Package reach shows that the simulations reach the relay's rare branches. It counts how often
+// each statement, a named condition in a call of sometimes.True, is true, and which writes lose
+// their answer. Its tests check that no rare branch lacks a statement, and report the counts. See
+// ../README.md.
 //
 // This package is test infrastructure of Blindpost, and is not meant for users.
 package reach
@@ -44,9 +45,9 @@ func since(before map[string]uint64) map[string]uint64 {
 	return more
 }
 
-// Want fails a test unless the statements are true between now and its end. The report finds these
-// calls in the tests of the core and the dialects. For a statement in exempt.txt it takes the test in
-// the place of a schedule. The test must not be parallel.
+// Want fails a test unless each statement is true at least once before the test ends. The report
+// finds these calls in the tests of the core and the protocols, and accepts such a test instead of
+// a simulation for the statements in exempt.txt. The test must not be parallel.
 func Want(t testing.TB, statements ...string) {
 	before := since(nil)
 	t.Cleanup(func() {
@@ -58,7 +59,7 @@ func Want(t testing.TB, statements ...string) {
 	})
 }
 
-// tally is the file of one run.
+// tally holds the counts of one run, as stored in its file. Judge is the checker's name.
 type tally struct {
 	Judge     string
 	Schedules uint64
@@ -66,12 +67,12 @@ type tally struct {
 }
 
 // Count counts while run runs, which returns its number of schedules. If SOMETIMES is the absolute
-// path of a folder, the counts go into a new file there. judge names a column of the report. No other
-// relay may run in this process meanwhile, least of all one with a planted fault.
-func Count(t testing.TB, judge string, run func() (schedules uint64)) {
+// path of a folder, the counts go into a new file there. checker names a column of the report. No
+// other relay may run in this process meanwhile, least of all one with a planted fault.
+func Count(t testing.TB, checker string, run func() (schedules uint64)) {
 	t.Helper()
 	before := since(nil)
-	y := tally{judge, run(), since(before)}
+	y := tally{checker, run(), since(before)}
 	t.Logf("%d statements were sometimes true", len(y.True))
 	if dir := os.Getenv("SOMETIMES"); dir != "" {
 		if err := y.save(dir); err != nil {

@@ -15,10 +15,10 @@ import (
 	"blindpost/shared/base/sometimes"
 )
 
-var folder = flag.String("report", "", "the folder with the counts to judge")
+var folder = flag.String("report", "", "the folder with the counts to check")
 
-// enough is the number of schedules in which every statement has to be true.
-const enough = 100_000
+// requiredSchedules is the number of schedules in which every statement has to be true.
+const requiredSchedules = 100_000
 
 //go:embed exempt.txt
 var exemptions string
@@ -26,15 +26,16 @@ var exemptions string
 // exempt are the statements that only their tests have to reach.
 func exempt() (names []string) {
 	for line := range strings.Lines(exemptions) {
-		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+		line = strings.TrimSpace(line)
+		if line != "" && line[0] != '#' {
 			names = append(names, line)
 		}
 	}
 	return names
 }
 
-// unfounded says which exemptions name no statement, or have no test in the place of a schedule.
-func (s source) unfounded(exempt []string) (faults []string) {
+// invalidExemptions says which exemptions name no statement, or have no test in the place of a schedule.
+func (s source) invalidExemptions(exempt []string) (faults []string) {
 	for _, name := range exempt {
 		if !slices.Contains(s.statements, name) {
 			faults = append(faults, "in exempt.txt, and no statement: "+name)
@@ -45,13 +46,14 @@ func (s source) unfounded(exempt []string) (faults []string) {
 	return faults
 }
 
-// report sums the runs in a folder. It returns a table with a column for each judge, and what fails.
-// An exemption that was not needed is named below the table. It does not fail: one lucky schedule
-// does not show that the next report can do without it.
+// report sums the runs in a folder. It returns a table with a column for each checker, and what
+// fails. An exemption that was not needed is named below the table. It does not fail: one lucky
+// schedule does not show that the next report can do without it.
 func report(t *testing.T, dir string, s source, exempt []string) (table string, faults []string) {
-	faults = s.unfounded(exempt)
+	faults = s.invalidExemptions(exempt)
 	const schedules = "schedules"
-	sums, all := map[string]map[string]uint64{}, map[string]uint64{}
+	sums := map[string]map[string]uint64{}
+	all := map[string]uint64{}
 	paths, _ := filepath.Glob(filepath.Join(dir, "*.json"))
 	for _, path := range paths {
 		var y tally
@@ -72,14 +74,14 @@ func report(t *testing.T, dir string, s source, exempt []string) (table string, 
 		}
 	}
 	var out strings.Builder
-	judges := slices.Sorted(maps.Keys(sums))
-	for _, judge := range judges {
-		fmt.Fprintf(&out, "%11s", judge)
+	checkers := slices.Sorted(maps.Keys(sums))
+	for _, checker := range checkers {
+		fmt.Fprintf(&out, "%11s", checker)
 	}
 	for _, name := range append([]string{schedules}, s.statements...) {
 		out.WriteString("\n")
-		for _, judge := range judges {
-			fmt.Fprintf(&out, "%11d", sums[judge][name])
+		for _, checker := range checkers {
+			fmt.Fprintf(&out, "%11d", sums[checker][name])
 		}
 		out.WriteString("  " + name)
 		if test := s.tests[name]; test != "" {
@@ -94,8 +96,8 @@ func report(t *testing.T, dir string, s source, exempt []string) (table string, 
 			fmt.Fprintf(&out, "\nsuperfluous in exempt.txt, true %d times: %s", all[name], name)
 		}
 	}
-	if all[schedules] < enough {
-		faults = append(faults, fmt.Sprintf("%d schedules are fewer than %d", all[schedules], enough))
+	if all[schedules] < requiredSchedules {
+		faults = append(faults, fmt.Sprintf("%d schedules are fewer than %d", all[schedules], requiredSchedules))
 	}
 	return out.String(), faults
 }
@@ -110,11 +112,11 @@ func TestRunsAreSummedAndJudged(t *testing.T) {
 		Count(t, "judge", func() uint64 {
 			sometimes.True(true, "a")
 			sometimes.True(false, "b")
-			return enough / 2
+			return requiredSchedules / 2
 		})
 		table, faults := report(t, dir, s, []string{"a", "c"})
 		if !slices.Equal(faults, want) || !strings.Contains(table, fmt.Sprintf(" %d  a (TestA)\n", run+1)) {
-			t.Errorf("%q\n%s", faults, table)
+			t.Errorf("report found %q, want %q and a count for a in:\n%s", faults, want, table)
 		}
 		if !strings.HasSuffix(table, fmt.Sprintf("(TestC)\nsuperfluous in exempt.txt, true %d times: a", run+1)) {
 			t.Errorf("only a is superfluous:\n%s", table)
@@ -123,11 +125,11 @@ func TestRunsAreSummedAndJudged(t *testing.T) {
 }
 
 func TestEachExemptionHasItsTest(t *testing.T) {
-	for _, fault := range readSource(t).unfounded(exempt()) {
+	for _, fault := range readSource(t).invalidExemptions(exempt()) {
 		t.Error(fault)
 	}
 	s := source{statements: []string{"a", "b"}, tests: map[string]string{"a": "TestA", "gone": "TestGone"}}
-	if faults := s.unfounded([]string{"a", "b", "gone"}); len(faults) != 2 {
+	if faults := s.invalidExemptions([]string{"a", "b", "gone"}); len(faults) != 2 {
 		t.Errorf("b has no test, and gone is no statement: %q", faults)
 	}
 }

@@ -14,16 +14,16 @@ import (
 	"testing"
 )
 
-// source is what the code of the core and the dialects says.
+// source is what a scan of the core's and the protocols' Go files has found.
 type source struct {
 	statements []string
 	tests      map[string]string // statements, and the tests that reach them
 	faults     []string
 }
 
-// signs are the names by which code learns of a failed condition, or of an earlier run whose outcome
+// rareBranchMarkers are the names by which code learns of a failed condition, or of an earlier run whose outcome
 // was unknown.
-var signs = []string{"ErrCondition", "ConditionError", "ErrReplaced", "Again", "WasDone"}
+var rareBranchMarkers = []string{"ErrCondition", "ConditionError", "ErrReplaced", "Again", "WasDone"}
 
 func readSource(t *testing.T) (s source) {
 	s.tests = map[string]string{}
@@ -59,7 +59,7 @@ func (s *source) read(t *testing.T, path string, text any) {
 	}
 	for _, d := range f.Decls {
 		fn, ok := d.(*ast.FuncDecl)
-		if !ok || fn.Body == nil || f.Name.Name == "core" && fn.Name.Name == "Done" { // it asks only to keep a set
+		if !ok || fn.Body == nil || (f.Name.Name == "core" && fn.Name.Name == "Done") { // it asks only to keep a set
 			continue
 		}
 		if strings.HasSuffix(path, "_test.go") {
@@ -71,12 +71,12 @@ func (s *source) read(t *testing.T, path string, text any) {
 			switch n := n.(type) {
 			case *ast.CallExpr:
 				name := callee(n)
-				writes = writes || len(n.Args) == 2 && (strings.HasSuffix(name, ".Write") || strings.HasSuffix(name, ".Transact"))
+				writes = writes || (len(n.Args) == 2 && (strings.HasSuffix(name, ".Write") || strings.HasSuffix(name, ".Transact")))
 				if name == "sometimes.True" {
 					state(n, literal(n.Args[1]))
 				}
 			case *ast.Ident:
-				if slices.Contains(signs, n.Name) && !covered(above) {
+				if slices.Contains(rareBranchMarkers, n.Name) && !covered(above) {
 					fault(n, "a branch on "+n.Name+" needs sometimes.True around it")
 				}
 			}
@@ -98,7 +98,7 @@ func (s *source) readTest(fn *ast.FuncDecl) {
 	}
 }
 
-// covered reports whether a sign is inside a statement, or is an error that is only returned.
+// covered reports whether a marker is inside a statement, or is an error that is only returned.
 func covered(above []ast.Node) bool {
 	if slices.ContainsFunc(above, func(n ast.Node) bool { return callee(n) == "sometimes.True" }) {
 		return true
@@ -130,7 +130,7 @@ func TestEveryRareBranchHasAStatement(t *testing.T) {
 		t.Error(fault)
 	}
 	if len(s.statements) < 100 {
-		t.Errorf("only %d statements were seen", len(s.statements))
+		t.Errorf("only %d statements were seen, want at least 100", len(s.statements))
 	}
 }
 
@@ -148,8 +148,9 @@ func TestABranchWithoutAStatementIsFound(t *testing.T) {
 		`return cmp.Or(err, table.ErrCondition)`:                        0,
 	} {
 		var s source
-		if s.read(t, "p.go", "package p; func f() { "+body+" }"); len(s.faults) != faults {
-			t.Errorf("%s: %q", body, s.faults)
+		s.read(t, "p.go", "package p; func f() { "+body+" }")
+		if len(s.faults) != faults {
+			t.Errorf("%s has the faults %q, want %d", body, s.faults, faults)
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 func TestReport(t *testing.T) {
 	if *folder == "" {
-		t.Fatal("nothing to judge: make sometimes gives the arguments")
+		t.Fatal("-report is required: run make sometimes")
 	}
 	s := readSource(t)
 	table, faults := report(t, *folder, s, exempt())
