@@ -51,8 +51,8 @@ func isTestInfrastructure(path string) bool {
 	return slices.ContainsFunc(testInfrastructure, func(folder string) bool { return strings.HasPrefix(path+"/", folder+"/") })
 }
 
-// mayProve lists the test infrastructure that the commands bench and cost may import.
-var mayProve = map[string][]string{
+// allowedTestImports lists the test infrastructure that the commands bench and cost may import.
+var allowedTestImports = map[string][]string{
 	"cmd/blindpost/internal/try/bench/":     {proof + "/bench", proof + "/port"},
 	"cmd/blindpost/internal/operator/cost/": {proof + "/cost"},
 }
@@ -66,7 +66,7 @@ func TestImportsPointDown(t *testing.T) {
 		}
 		name := filepath.ToSlash(strings.TrimPrefix(path, root+"/"))
 		switch {
-		case e.IsDir() && (strings.HasPrefix(e.Name(), ".") && path != root || e.Name() == "testdata" || slices.Contains(buildOutput, name) || e.Name() == "cdk.out"):
+		case e.IsDir() && ((strings.HasPrefix(e.Name(), ".") && path != root) || e.Name() == "testdata" || slices.Contains(buildOutput, name) || e.Name() == "cdk.out"):
 			return fs.SkipDir
 		case e.IsDir() || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go"):
 			return nil
@@ -80,7 +80,7 @@ func TestImportsPointDown(t *testing.T) {
 			target, _ := strconv.Unquote(i.Path.Value)
 			if target, ok := strings.CutPrefix(target, module+"/"); ok {
 				imports++
-				if why := wrong(name, target); why != "" {
+				if why := importViolation(name, target); why != "" {
 					t.Errorf("%s imports %s: %s", name, target, why)
 				}
 			}
@@ -95,13 +95,13 @@ func TestImportsPointDown(t *testing.T) {
 	}
 }
 
-// wrong says what is wrong with a file that imports a package; "" if nothing is.
-func wrong(file, target string) string {
+// importViolation returns why file must not import target, or "" if it may.
+func importViolation(file, target string) string {
 	if isTestInfrastructure(file) {
 		return ""
 	}
 	if isTestInfrastructure(target) {
-		for prefix, allowed := range mayProve {
+		for prefix, allowed := range allowedTestImports {
 			if strings.HasPrefix(file, prefix) && slices.Contains(allowed, target) {
 				return ""
 			}
@@ -126,7 +126,8 @@ func groupOf(path string) (group string, layer int) {
 	for i, groups := range layers {
 		for _, r := range groups {
 			if (path == r || strings.HasPrefix(path, r+"/")) && len(r) > len(group) {
-				group, layer = r, i
+				group = r
+				layer = i
 			}
 		}
 	}
@@ -146,7 +147,7 @@ func modulePath(t *testing.T) string {
 	return words[i+1]
 }
 
-// The rules say no where they should.
+// The rules reject the imports that they should.
 func TestWhatIsWrong(t *testing.T) {
 	for _, c := range []struct {
 		file, target string
@@ -178,8 +179,8 @@ func TestWhatIsWrong(t *testing.T) {
 		{"shared/table/bolt/cache.go", "shared/internal/retry", true},
 		{"shared/new/new.go", "shared/relay", true},
 	} {
-		if got := wrong(c.file, c.target); (got != "") != c.wrong {
-			t.Errorf("%s imports %s: %q", c.file, c.target, got)
+		if got := importViolation(c.file, c.target); (got != "") != c.wrong {
+			t.Errorf("importViolation(%s, %s) = %q, want a violation: %t", c.file, c.target, got, c.wrong)
 		}
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// The table of what a peer may send again, in repeats.md, has a row for each command
-// that the dialects know, and names stories that there are.
+// repeats.md says what happens when a peer repeats a command. It must have a row for every command
+// of each protocol, and name only scenarios that exist.
 func TestRepeatsAreListed(t *testing.T) {
 	read := func(pattern string) string {
 		files, err := filepath.Glob(filepath.Join(root, pattern))
@@ -35,7 +35,7 @@ func TestRepeatsAreListed(t *testing.T) {
 	}
 	section := read("shared/proof/shape/repeats.md")
 	for dialect, known := range map[string][]string{
-		// The frames that the dialect handles; a message has a way of its own.
+		// The frames that the protocol handles. Message is dispatched separately.
 		"Skald": append(find(read("shared/dialect/skald/frame.go"), `case \*skaldpb\.RelayFrame_(\w+):`), "Message"),
 		// The types that a role may send, and the endpoints.
 		"Agentknock": slices.Concat(
@@ -59,23 +59,23 @@ func TestRepeatsAreListed(t *testing.T) {
 				t.Errorf("%s: no row says what happens when %s is sent again", dialect, command)
 			}
 		}
-		stories := find(read("shared/proof/"+strings.ToLower(dialect)+"/conformance/*.go"), `Name: +"(\w+)"`)
+		scenarios := find(read("shared/proof/"+strings.ToLower(dialect)+"/conformance/*.go"), `Name: +"(\w+)"`)
 		for _, row := range rows {
 			cells := strings.Split(row, "|")
 			named := find(cells[len(cells)-2], "`(\\w+)`")
 			if len(named) == 0 {
-				t.Errorf("no story sends it again: %s", row)
+				t.Errorf("no scenario sends it again: %s", row)
 			}
 			for _, name := range named {
-				if !slices.Contains(stories, name) {
-					t.Errorf("there is no story %s in the suite of %s", name, dialect)
+				if !slices.Contains(scenarios, name) {
+					t.Errorf("there is no scenario %s in the suite of %s", name, dialect)
 				}
 			}
 		}
 	}
 }
 
-// typesOf are the values of constants.
+// typesOf returns the string values of the named constants in code.
 func typesOf(names []string, code string) (all []string) {
 	for _, name := range names {
 		if m := regexp.MustCompile(name + ` += "(\w+)"`).FindStringSubmatch(code); m != nil {
