@@ -1,9 +1,8 @@
-// Package sqstest is SQS in memory for tests, together with the event source that
-// Lambda puts on a queue. It keeps to the words of the service and no more: a
-// standard queue delivers in any order and, if told so, more than once; a FIFO
-// queue delivers the messages of a group in order, and none of them while one is
-// in flight. Time is the clock of the process, so that it runs in a
-// testing/synctest bubble too.
+// Package sqstest is SQS in memory for tests, together with the event source that Lambda puts on a
+// queue. It guarantees only what SQS documents: a standard queue delivers in any order and, if told
+// so, more than once; a FIFO queue delivers the messages of a group in order, and none of them
+// while one is in flight. Time is the clock of the process, so that it runs in a testing/synctest
+// bubble too.
 //
 // This package is test infrastructure of Blindpost, and is not meant for users.
 package sqstest
@@ -29,12 +28,12 @@ import (
 type Queue struct {
 	Name       string
 	Visibility time.Duration // default 30 s
-	// MaxReceive is after how many deliveries a message is put aside; 0 never.
+	// MaxReceive is the number of deliveries after which a message becomes a dead letter. 0 means never.
 	MaxReceive int
 	// Repeat is the share of deliveries on a standard queue after which the message
 	// comes again although it was deleted, in [0, 1].
 	Repeat float64
-	// Late is the longest time by which a message comes later than it could.
+	// Late is the longest random delay before a new message becomes visible.
 	Late time.Duration
 	// Concurrency is how many calls its event source makes at a time; default 200.
 	Concurrency int
@@ -46,7 +45,7 @@ type Queue struct {
 type Server struct {
 	mu     sync.Mutex
 	random *rand.Rand
-	queues map[string]*fifoOrNot
+	queues map[string]*queueState
 	ids    int
 	fault  func(action string) error
 }
@@ -55,14 +54,14 @@ var _ sqs.API = (*Server)(nil)
 
 // NewServer makes a server without queues.
 func NewServer(seed uint64) *Server {
-	return &Server{random: rand.New(rand.NewPCG(seed, 1)), queues: make(map[string]*fifoOrNot)}
+	return &Server{random: rand.New(rand.NewPCG(seed, 1)), queues: make(map[string]*queueState)}
 }
 
-// Client is the API as this package's users want it.
+// Client returns the server, with the signature of a lazy client constructor.
 func (s *Server) Client(context.Context) (sqs.API, error) { return s, nil }
 
-// fifoOrNot is one queue. All is guarded by the mutex of the server.
-type fifoOrNot struct {
+// queueState is one standard or FIFO queue. The server's mutex guards it.
+type queueState struct {
 	Queue
 	fifo     bool
 	messages []*message // in the order of sending
@@ -92,21 +91,21 @@ func (s *Server) Create(q Queue) string {
 	url := "https://sqs.example/000000000000/" + q.Name
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.queues[url] = &fifoOrNot{
+	s.queues[url] = &queueState{
 		Queue: q, fifo: strings.HasSuffix(q.Name, ".fifo"),
 		seen: make(map[string]time.Time), wake: make(chan struct{}, 1),
 	}
 	return url
 }
 
-// Fail has actions answered with the error that f returns, if any.
+// Fail makes each action fail with the error that f returns, if any.
 func (s *Server) Fail(f func(action string) error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.fault = f
 }
 
-// Dead lists what was put aside.
+// Dead returns a queue's dead letters.
 func (s *Server) Dead(url string) []Dead {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -149,7 +148,7 @@ func (s *Server) Bodies(url string) []string {
 	return out
 }
 
-func (s *Server) find(ctx context.Context, action string, url *string) (*fifoOrNot, error) {
+func (s *Server) find(ctx context.Context, action string, url *string) (*queueState, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
@@ -202,14 +201,14 @@ func (s *Server) SendMessage(ctx context.Context, in *awssqs.SendMessageInput, _
 }
 
 // check refuses what SQS refuses.
-func (q *fifoOrNot) check(in *awssqs.SendMessageInput) error {
+func (q *queueState) check(in *awssqs.SendMessageInput) error {
 	switch {
 	case in.MessageBody == nil || *in.MessageBody == "":
 		return errors.New("MissingParameter: MessageBody")
 	case len(*in.MessageBody) > 1<<20:
 		return errors.New("InvalidParameterValue: one or more parameters are invalid: message too long")
 	case strings.ContainsFunc(*in.MessageBody, func(r rune) bool {
-		return r < ' ' && r != '\t' && r != '\n' && r != '\r' || r == 0xFFFE || r == 0xFFFF
+		return (r < ' ' && r != '\t' && r != '\n' && r != '\r') || r == 0xFFFE || r == 0xFFFF
 	}):
 		return &types.InvalidMessageContents{}
 	case in.DelaySeconds < 0 || in.DelaySeconds > 900:
@@ -254,7 +253,7 @@ func (s *Server) ChangeMessageVisibilityBatch(ctx context.Context, in *awssqs.Ch
 	return out, nil
 }
 
-func (q *fifoOrNot) signal() {
+func (q *queueState) signal() {
 	select {
 	case q.wake <- struct{}{}:
 	default:

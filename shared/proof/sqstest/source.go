@@ -13,7 +13,7 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 )
 
-// Function is what a queue is the event source of.
+// Function is a Lambda function that handles batches from a queue.
 type Function func(ctx context.Context, e events.SQSEvent) (events.SQSEventResponse, error)
 
 const (
@@ -62,7 +62,7 @@ func (s *Server) poll(ctx context.Context, url string, timeout time.Duration, f 
 }
 
 // receive waits for messages.
-func (s *Server) receive(ctx context.Context, q *fifoOrNot) []delivery {
+func (s *Server) receive(ctx context.Context, q *queueState) []delivery {
 	for {
 		s.mu.Lock()
 		batch, next := s.take(q, time.Now())
@@ -92,7 +92,7 @@ type delivery struct {
 }
 
 // take receives a batch of what is visible, and says when to look again.
-func (s *Server) take(q *fifoOrNot, now time.Time) (batch []delivery, next time.Duration) {
+func (s *Server) take(q *queueState, now time.Time) (batch []delivery, next time.Duration) {
 	q.redrive(now)
 	next = time.Hour
 	blocked := make(map[string]bool) // groups that have a message which is not visible
@@ -101,7 +101,7 @@ func (s *Server) take(q *fifoOrNot, now time.Time) (batch []delivery, next time.
 		s.random.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
 	} else {
 		for _, m := range order {
-			blocked[m.group] = blocked[m.group] || m.receipt != "" && m.visible.After(now)
+			blocked[m.group] = blocked[m.group] || (m.receipt != "" && m.visible.After(now))
 		}
 	}
 	for _, m := range order {
@@ -121,8 +121,8 @@ func (s *Server) take(q *fifoOrNot, now time.Time) (batch []delivery, next time.
 	return batch, next
 }
 
-// redrive puts aside what was received as often as it may.
-func (q *fifoOrNot) redrive(now time.Time) {
+// redrive moves the messages that have reached MaxReceive to the dead letters.
+func (q *queueState) redrive(now time.Time) {
 	if q.MaxReceive == 0 {
 		return
 	}
@@ -135,7 +135,7 @@ func (q *fifoOrNot) redrive(now time.Time) {
 	})
 }
 
-func (s *Server) invoke(ctx context.Context, q *fifoOrNot, batch []delivery, timeout time.Duration, f Function) {
+func (s *Server) invoke(ctx context.Context, q *queueState, batch []delivery, timeout time.Duration, f Function) {
 	var e events.SQSEvent
 	for _, d := range batch {
 		r := events.SQSMessage{
@@ -170,7 +170,7 @@ func call(ctx context.Context, f Function, e events.SQSEvent) (res events.SQSEve
 }
 
 // settle deletes what was handled.
-func (s *Server) settle(q *fifoOrNot, batch []delivery, res events.SQSEventResponse) {
+func (s *Server) settle(q *queueState, batch []delivery, res events.SQSEventResponse) {
 	failed := make(map[string]bool)
 	for _, item := range res.BatchItemFailures {
 		failed[item.ItemIdentifier] = true
