@@ -153,7 +153,8 @@ func undoMoves(old, now api, compared *types.Package) (restore func()) {
 	}
 	// The compared package comes first, in case two old types have become one.
 	for _, path := range slices.Concat([]string{compared.Path()}, slices.Sorted(maps.Keys(old.reached))) {
-		before, p := old.reached[path], now.reached[path]
+		before := old.reached[path]
+		p := now.reached[path]
 		if before == nil {
 			continue
 		}

@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// Each command and flag in the help of a release is still taken.
+// Each command and flag in a release's help is still accepted.
 func TestCompatCommands(t *testing.T) {
 	eachRelease(t, func(t *testing.T, _ release, old tree) {
 		commands := commandsOf(t, old.binary(t))
@@ -152,7 +152,8 @@ func TestCompatOutputPlanted(t *testing.T) {
 
 // invoke runs command lines one after another, beside a relay of the same binary.
 func invoke(t *testing.T, binary string, lines []string) map[string]outcome {
-	s, silence := newSite(t), ""
+	s := newSite(t)
+	silence := ""
 	s.serve(t, binary)
 	s.peers(t).skaldBefore()
 	if strings.Contains(execute(s.dir, nil, binary, "doctor", "--help").stdout, "--silence") {
@@ -213,7 +214,7 @@ func jsonShape(text string) (shape []string) {
 	return shape
 }
 
-// missing is what was there before and is not there now, sorted.
+// missing returns the sorted elements of before that now lacks.
 func missing(before, now []string) []string {
 	gone := slices.DeleteFunc(slices.Clone(before), func(s string) bool { return slices.Contains(now, s) })
 	slices.Sort(gone)

@@ -33,7 +33,8 @@ var unneededFields = map[string]string{
 // Every kind of job that a release declares is handled, and every field of its body is still decoded.
 func TestCompatJobs(t *testing.T) {
 	eachRelease(t, func(t *testing.T, _ release, old tree) {
-		kinds, jobs := jobKinds(old), recordedJobs(t, old)
+		kinds := jobKinds(old)
+		jobs := recordedJobs(t, old)
 		atLeast(t, 10, len(kinds), "kinds of jobs")
 		if missing := unrecorded(kinds, jobs); missing != nil {
 			t.Errorf("no job of the kinds %q is recorded", missing)
@@ -155,7 +156,8 @@ func Record(j Job) Job {
 // recordJobs runs the tests of a release, with a recorder around each job that is sent, until it has seen
 // all kinds. It returns one job for each kind and set of fields.
 func recordJobs(t *testing.T, old tree) []recordedJob {
-	dir, overlay := t.TempDir(), map[string]string{}
+	dir := t.TempDir()
+	overlay := map[string]string{}
 	write := func(name, content string) string {
 		check(os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
 		return filepath.Join(dir, name)
@@ -170,7 +172,8 @@ func recordJobs(t *testing.T, old tree) []recordedJob {
 	}
 	overlayFile := write("overlay.json", string(must(json.Marshal(map[string]any{"Replace": overlay}))))
 
-	kinds, byShape := jobKinds(old), map[string]recordedJob{}
+	kinds := jobKinds(old)
+	byShape := map[string]recordedJob{}
 	var jobs []recordedJob
 	packages := strings.Fields(must(old.run("go", "list", "./shared/...")))
 	for _, step := range []struct{ packages, tests string }{
@@ -181,7 +184,8 @@ func recordJobs(t *testing.T, old tree) []recordedJob {
 				continue
 			}
 			cmd := exec.Command("go", "test", "-overlay", overlayFile, "-vet=off", "-short", "-count=1", "-run", step.tests, pkg)
-			cmd.Dir, cmd.Env = old.dir, append(os.Environ(), "START=1", "SEEDS=60")
+			cmd.Dir = old.dir
+			cmd.Env = append(os.Environ(), "START=1", "SEEDS=60")
 			if out, err := cmd.CombinedOutput(); err != nil {
 				t.Logf("%s: %v\n%.1000s", pkg, err, out) // its jobs count all the same
 			}

@@ -40,7 +40,7 @@ func TestCompatOutbox(t *testing.T) {
 				c.start("notify", "--queue", "--timeout=100ms", "Not queued").Ends(4, "later version")
 				c.switchTo(now)
 				if after := c.outboxFiles(); after != before {
-					c.Errorf("the release has made\n%s\nof\n%s", after, before)
+					c.Errorf("the release changed the outbox to\n%s\nwant it unchanged:\n%s", after, before)
 				}
 			}
 
@@ -53,7 +53,7 @@ func TestCompatOutbox(t *testing.T) {
 			c.switchTo(old)
 			c.wantJSON(c.start("notify", "--queue", "--json", "After the rollback"), `{"status":"queued"}`)
 			if n := p.NextNote(); n.Body != "After the rollback" || int(n.Number) != len(want)+1 {
-				c.Errorf("the phone has %s", n.JSON)
+				c.Errorf("the phone has %s, want the notification after the rollback with the number %d", n.JSON, len(want)+1)
 			}
 		}))
 	})
@@ -81,7 +81,7 @@ func TestCompatOutboxWithAJournal(t *testing.T) {
 			c.start("phones").Ends(0)
 			c.switchTo(now)
 			if files := c.outboxFiles(); strings.Contains(files, ".journal: ") || strings.Contains(files, ".damaged: ") {
-				c.Errorf("the migration has left\n%s", files)
+				c.Errorf("the migration must leave no journal or damaged file, but left\n%s", files)
 			}
 			c.site.serve(c, now)
 			p.AwaitConnection()
@@ -162,6 +162,6 @@ func (c *computer) wantNotes(p *harness.Phone, texts ...string) {
 	}
 	harness.Eventually(c, "an outbox without texts", func() bool { return !strings.Contains(c.outboxFiles(), `"body"`) })
 	if p.Lost() != 0 {
-		c.Errorf("the phone counts %d as lost", p.Lost())
+		c.Errorf("the phone counts %d as lost, want 0", p.Lost())
 	}
 }

@@ -29,11 +29,11 @@ func TestCompatPictures(t *testing.T) {
 			c.binary = now
 			c.start("notify", "--queue", "--picture", door, "At the door").Ends(0, "the picture was left out", "older version")
 			if got := p.NextNote().Body; got != "At the door\n\n(A picture was left out.)" {
-				c.Errorf("the notification is %q", got)
+				c.Errorf("the notification is %q, want its text and a remark that the picture was left out", got)
 			}
 			c.start("ask", "--picture", door, "Open?").Ends(4, "older version")
 			if got := p.NextNote().Body; !strings.Contains(got, "could not be shown") {
-				c.Errorf("the notice is %q", got)
+				c.Errorf("the notice is %q, want it to say that the request could not be shown", got)
 			}
 		}))
 	})

@@ -100,8 +100,10 @@ func TestCompatAskMixes(t *testing.T) {
 			if !r.allMixes && !slices.Contains(selectedMixes, mix) {
 				continue
 			}
-			relay, commands := mix&1, mix>>1&1
-			daemon, phone := mix>>2&1, mix>>3
+			relay := mix & 1
+			commands := mix >> 1 & 1
+			daemon := mix >> 2 & 1
+			phone := mix >> 3
 			t.Run(fmt.Sprintf("relay=%s,commands=%s,daemon=%s,phone=%s", names[relay], names[commands], names[daemon], names[phone]), func(t *testing.T) {
 				t.Parallel()
 				v := harness.Versions{Relay: binaries[relay], Command: binaries[commands], Daemon: binaries[daemon], Phone: phones[phone], Oldest: r.version}

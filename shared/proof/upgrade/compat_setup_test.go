@@ -71,7 +71,7 @@ func setupBreaks(t *testing.T, old, now string, restart func(*desktop)) []string
 		c.start("notify", "--timeout", "1m", "Sent after.").Ends(0)
 		p.Wake()
 		if first, second := p.NextNote(), p.NextNote(); first.Body != "Sent before." || second.Body != "Sent after." {
-			c.Error(p)
+			c.Errorf("the phone got %q and %q, want the notifications from before and after: %v", first.Body, second.Body, p)
 		}
 	})
 }

@@ -17,8 +17,9 @@ import (
 	"testing"
 )
 
-// releases are the commits that users could take, oldest first. docs/compatibility.md says what
-// the tests named TestCompat* hold this tree to.
+// releases are the released commits, oldest first. The tests named TestCompat* check this tree
+// against each, as docs/compatibility.md describes. They call an incompatibility a break. A test
+// named *Planted introduces one on purpose, to show that the check can fail.
 var releases = []release{
 	{commit: "6d87cb1", version: "v0.0.1", stackChanged: true, packages: []string{"shared/skaldclient", "shared/dialect/agentknock/peer", "shared/dialect/aelos/peer", "shared/standalone"}},
 	{commit: "4ea5228", version: "v0.1.0"},
@@ -84,7 +85,8 @@ func eachRelease(t *testing.T, test func(t *testing.T, r release, old tree)) {
 func (tr tree) run(program string, args ...string) (string, error) {
 	cmd := exec.Command(program, args...)
 	var stderr bytes.Buffer
-	cmd.Dir, cmd.Stderr = tr.dir, &stderr
+	cmd.Dir = tr.dir
+	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
 		return "", fmt.Errorf("%s: %s %s: %w\n%s%s", tr.name, program, strings.Join(args, " "), err, out, &stderr)

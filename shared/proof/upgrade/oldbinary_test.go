@@ -19,11 +19,11 @@ import (
 	"blindpost/shared/table/bolt"
 )
 
-// An old binary writes a file. It refuses that file after the upgrade, and goes on with the copy. The
-// file goes into testdata if it is not there yet.
+// An old binary writes a database. After the upgrade it must refuse that file, and still work with
+// the backup copy. The database is added to testdata if it is not there yet.
 func TestOldBinary(t *testing.T) {
 	if *binary == "" {
-		t.Fatal("nothing to judge: make test-upgrade gives the arguments")
+		t.Fatal("-binary is required: run make test-upgrade")
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -35,7 +35,8 @@ func TestOldBinary(t *testing.T) {
 	p := peers{t, ctx, &knock.Relay{URL: "wss://" + r.Address, TLS: r.TLS()}, time.Now().Truncate(time.Second)}
 	var packed bytes.Buffer
 	z := gzip.NewWriter(&packed)
-	z.ModTime, z.Comment = p.at, "skald"
+	z.ModTime = p.at
+	z.Comment = "skald"
 	p.skaldBefore()
 	knocks := bytes.Contains(must(os.ReadFile(*binary)), []byte("dialect/agentknock"))
 	if knocks {
@@ -49,7 +50,8 @@ func TestOldBinary(t *testing.T) {
 
 	check(must(bolt.Open(file, bolt.Options{})).Close(ctx))
 	out, err := exec.CommandContext(ctx, *binary, args...).CombinedOutput()
-	if t.Logf("it says: %s", out); err == nil || ctx.Err() != nil || bytes.Count(out, []byte("\n")) != 1 || !bytes.Contains(out, []byte(" version")) {
+	t.Logf("it says: %s", out)
+	if err == nil || ctx.Err() != nil || bytes.Count(out, []byte("\n")) != 1 || !bytes.Contains(out, []byte(" version")) {
 		t.Fatalf("the newer file is not refused in one sentence: %v", err)
 	}
 	check(os.Rename(keptCopy(t, file), file))

@@ -12,12 +12,13 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// peers live with the old binary and come back to the new one. Their keys and ids follow from
-// numbers and from the time of the file. Aelos has never kept anything in the file.
+// peers use the old binary first and the new one afterwards. Their keys and ids are derived from
+// small numbers and from the database's timestamp, so a later run can recreate them. Aelos has
+// never stored anything in the database.
 type peers struct {
 	testing.TB
 	ctx   context.Context
-	relay *knock.Relay // where it is, for both protocols
+	relay *knock.Relay // the relay's address, for both protocols
 	at    time.Time
 }
 
@@ -36,7 +37,10 @@ func identity(n byte) *skald.Identity { return must(skald.NewIdentity(skald.Seed
 
 var agent, phone, revoked, late = identity(1), identity(2), identity(3), identity(4)
 
-const pushToken, ios = "the-push-token-of-the-phone", skaldpb.Platform_PLATFORM_IOS
+const (
+	pushToken = "the-push-token-of-the-phone"
+	ios       = skaldpb.Platform_PLATFORM_IOS
+)
 
 func key(id *skald.Identity) []byte { k := id.PublicKey(); return k[:] }
 
@@ -61,7 +65,8 @@ func (p peers) tell(c *skald.Conn, frames ...*skaldpb.RelayFrame) (heard string)
 		if f.GetError() != nil {
 			p.Fatal(f)
 		}
-		if heard += strings.TrimSpace(string(f.GetMessage().GetCiphertext())); f.GetPresenceList() != nil {
+		heard += strings.TrimSpace(string(f.GetMessage().GetCiphertext()))
+		if f.GetPresenceList() != nil {
 			return heard
 		}
 	}
@@ -101,7 +106,7 @@ func (p peers) skaldAfter() {
 	a := must(p.dial(skald.AgentAuth(agent)))
 	p.tell(a, letter(phone, "3"))
 	if heard := p.tell(must(p.dial(client(phone))), letter(agent, "4")) + p.tell(a); heard != "1234" {
-		p.Errorf("phone and agent hear %q", heard)
+		p.Errorf("phone and agent hear %q, want 1234", heard)
 	}
 	p.pair(late)
 }
@@ -133,11 +138,12 @@ func (p peers) frame(typ string, client, exchange int, kind string) knock.Frame 
 	return f
 }
 
-// await passes over other frames, but over no error and no other message.
+// await reads frames until want arrives. It fails on an error frame or any other message.
 func (p peers) await(c *knock.Conn, want knock.Frame) {
 	for {
 		f := must(c.Next(p.ctx))
-		if f.AddressID = ""; string(f.Encode()) == string(want.Encode()) {
+		f.AddressID = ""
+		if string(f.Encode()) == string(want.Encode()) {
 			return
 		}
 		if f.Type == knock.Error || f.Type == knock.Message {

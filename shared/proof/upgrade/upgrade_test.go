@@ -1,6 +1,7 @@
-// Package upgrade has only tests: that this version goes on with the files of earlier ones. Each database
-// in testdata was written by the binary of the commit that it is named after, which was then killed.
-// Its gzip header has the time and the protocols. The files compat_*_test.go are `make test-compat`.
+// Package upgrade tests that this version can use the files of earlier ones. Each database in
+// testdata was written by the binary of the commit that it is named after, which was then killed.
+// Its gzip header has the time and the protocols. The files compat_*_test.go are `make
+// test-compat`.
 package upgrade
 
 import (
@@ -31,7 +32,7 @@ var binary = flag.String("binary", "", "an old binary, named after its commit")
 func TestOldFilesAreRead(t *testing.T) {
 	paths := must(filepath.Glob("testdata/*.db.gz"))
 	if len(paths) == 0 {
-		t.Fatal("no files")
+		t.Fatal("testdata has no databases")
 	}
 	for _, path := range paths {
 		t.Run(filepath.Base(path), func(t *testing.T) {
@@ -76,14 +77,15 @@ func TestOldFilesAreRead(t *testing.T) {
 func keptCopy(t *testing.T, file string) string {
 	kept := must(filepath.Glob(file + ".format-*"))
 	if len(kept) != 1 {
-		t.Fatalf("the copies are %q", kept)
+		t.Fatalf("the copies are %q, want exactly one", kept)
 	}
 	return kept[0]
 }
 
 // content is what all buckets of a file hold.
 func content(path string) map[string]string {
-	db, all := must(bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true})), map[string]string{}
+	db := must(bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true}))
+	all := map[string]string{}
 	defer db.Close()
 	check(db.View(func(tx *bbolt.Tx) error {
 		return tx.ForEach(func(name []byte, b *bbolt.Bucket) error {
