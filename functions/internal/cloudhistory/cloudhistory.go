@@ -13,7 +13,7 @@ import (
 
 	"blindpost/functions/internal/localstack"
 	"blindpost/functions/internal/wiring"
-	"blindpost/internal/harness/weather"
+	"blindpost/internal/harness/faultinjector"
 	"blindpost/shared/dialect/skald"
 	"blindpost/shared/proof/apigwtest"
 	"blindpost/shared/proof/history"
@@ -37,8 +37,8 @@ type Planted struct {
 
 // cloud is the relay of one history.
 type cloud struct {
-	*weather.Weather
-	*weather.Pipes
+	*faultinjector.Injector
+	*faultinjector.Pipes
 	plan    history.Plan
 	planted Planted
 	random  *seeded
@@ -55,7 +55,7 @@ func Start(t *testing.T, p history.Plan, planted Planted) history.Relay {
 		planted.Run = (*localstack.Invocation).Run
 	}
 	c := &cloud{
-		Weather: weather.New(p), Pipes: weather.NewPipes(), plan: p, planted: planted, random: newSeeded(p.Seed),
+		Injector: faultinjector.New(p), Pipes: faultinjector.NewPipes(), plan: p, planted: planted, random: newSeeded(p.Seed),
 		outages: map[history.Step]bool{}, postsFail: map[string]time.Time{},
 	}
 	var err error
@@ -70,7 +70,7 @@ func Start(t *testing.T, p history.Plan, planted Planted) history.Relay {
 	api := c.newGateway()
 	t.Cleanup(func() {
 		c.stack.Close()
-		c.Pull()
+		c.Crash()
 		api.Close()
 	})
 	if err := c.stack.Start(api.Callback(), api.Connections()); err != nil {
@@ -85,7 +85,7 @@ func Start(t *testing.T, p history.Plan, planted Planted) history.Relay {
 }
 
 func environment(p history.Plan) (env []string) {
-	chosen := weather.Settings(p)
+	chosen := faultinjector.Settings(p)
 	delete(chosen, settings.BehindProxy.Name) // only the binary has it
 	chosen[settings.AelosSecretARN.Name] = aelosSecretARN
 	for name, value := range chosen {
@@ -100,7 +100,7 @@ func (c *cloud) newGateway() *apigwtest.Emulator {
 	config.Seed = c.plan.Seed
 	config.Dispatch = apigwtest.Dispatch{Ordered: c.plan.Ordered, Jitter: history.DispatchJitter}
 	config.IdleTimeout = 10 * time.Minute
-	config.CloseWait = c.UpTo(time.Second)
+	config.CloseWait = c.RandomDuration(time.Second)
 	config.PingsAreActivity = c.OneIn(2)
 	config.PostsAreNoActivity = c.OneIn(2)
 	return apigwtest.New("localhost", config)
@@ -109,8 +109,8 @@ func (c *cloud) newGateway() *apigwtest.Emulator {
 func (c *cloud) coldStart(p *localstack.Process, backend *wiring.Backend) {
 	backend.Jitter = c.random.Float64
 	backend.Adjust = func(o *relay.Options, s *skald.Options) {
-		o.DrainFrames = weather.Portion(c.plan)
-		s.Step = weather.Portion(c.plan)
+		o.DrainFrames = faultinjector.BatchSize(c.plan)
+		s.Step = faultinjector.BatchSize(c.plan)
 		if c.plan.Protocol == history.Agentknock {
 			o.Pusher = &c.Provider // SNS cannot address its devices, and FCM would need a socket
 		}
@@ -125,4 +125,4 @@ func (c *cloud) coldStart(p *localstack.Process, backend *wiring.Backend) {
 }
 
 // Pushes implements history.Relay.
-func (c *cloud) Pushes() int { return c.Weather.Pushes() + len(c.stack.SNS.Pushes()) }
+func (c *cloud) Pushes() int { return c.Injector.Pushes() + len(c.stack.SNS.Pushes()) }

@@ -24,19 +24,19 @@ var errLost = errors.New("the answer was lost")
 
 // invoke does the faults of Lambda and its triggers.
 func (c *cloud) invoke(i *localstack.Invocation) ([]byte, error) {
-	if i.Trigger == localstack.DisconnectRoute && c.Strikes(history.LostEnds, 2) {
+	if i.Trigger == localstack.DisconnectRoute && c.ShouldInject(history.LostEnds, 2) {
 		return nil, errLost
 	}
 	if i.Trigger != localstack.Queue {
 		return c.planted.Run(i)
 	}
-	wait := c.UpTo(20 * time.Millisecond)
-	if c.Strikes(history.Delays, 3) {
-		wait = c.UpTo(8 * time.Second)
+	wait := c.RandomDuration(20 * time.Millisecond)
+	if c.ShouldInject(history.Delays, 3) {
+		wait = c.RandomDuration(8 * time.Second)
 	}
 	time.Sleep(wait)
 	out, err := c.planted.Run(i)
-	if err == nil && c.Strikes(history.Duplicates, 3) {
+	if err == nil && c.ShouldInject(history.Duplicates, 3) {
 		return nil, errors.Join(errLost, c.redeliverSoon(i.Batch))
 	}
 	return out, err
@@ -59,11 +59,11 @@ func (c *cloud) redeliverSoon(batch []events.SQSMessage) error {
 
 // call does the faults of one request to AWS.
 func (c *cloud) call(_ context.Context, call localstack.Call, do func() error) error {
-	if c.Strikes(history.Kill, 40) {
+	if c.ShouldInject(history.Kill, 40) {
 		call.Process.Kill()
 		return localstack.ErrKilled
 	}
-	c.Hiccup()
+	c.MaybeStall()
 	time.Sleep(c.latency())
 	if err := c.refusal(call); err != nil {
 		return err
@@ -72,7 +72,7 @@ func (c *cloud) call(_ context.Context, call localstack.Call, do func() error) e
 	if _, closes := call.Input.(*api.DeleteConnectionInput); closes && err == nil {
 		c.endOutagesAtClose()
 	}
-	if !c.Strikes(history.LostAnswers, 12) {
+	if !c.ShouldInject(history.LostAnswers, 12) {
 		return err
 	}
 	if err == nil && call.Writes() != nil {
@@ -83,17 +83,17 @@ func (c *cloud) call(_ context.Context, call localstack.Call, do func() error) e
 
 func (c *cloud) latency() time.Duration {
 	switch {
-	case c.Strikes(history.Frozen, 25):
-		return c.UpTo(stackspec.Timeout(string(wiring.Message)))
-	case c.Strikes(history.Delays, 4):
-		return c.UpTo(500 * time.Millisecond)
+	case c.ShouldInject(history.Frozen, 25):
+		return c.RandomDuration(stackspec.Timeout(string(wiring.Message)))
+	case c.ShouldInject(history.Delays, 4):
+		return c.RandomDuration(500 * time.Millisecond)
 	}
-	return c.UpTo(8 * time.Millisecond)
+	return c.RandomDuration(8 * time.Millisecond)
 }
 
 // refusal returns the error of a request that has no effect, or nil.
 func (c *cloud) refusal(call localstack.Call) error {
-	throttled := c.Strikes(history.Throttling, 8)
+	throttled := c.ShouldInject(history.Throttling, 8)
 	switch {
 	case call.Service == localstack.ServiceTable && (throttled || c.inOutage(call)):
 		return table.ErrBusy
@@ -104,7 +104,7 @@ func (c *cloud) refusal(call localstack.Call) error {
 	}
 	post, posts := call.Input.(*api.PostToConnectionInput)
 	_, gets := call.Input.(*api.GetConnectionInput)
-	if (posts || gets) && c.Strikes(history.FalseGone, 6) {
+	if (posts || gets) && c.ShouldInject(history.FalseGone, 6) {
 		return &types.GoneException{}
 	}
 	if posts && c.postFails(*post.ConnectionId) {
@@ -119,7 +119,7 @@ func (c *cloud) postFails(connection string) bool {
 	if time.Now().Before(c.postsFail[connection]) {
 		return true
 	}
-	if !c.Strikes(history.FailedPosts, 15) {
+	if !c.ShouldInject(history.FailedPosts, 15) {
 		return false
 	}
 	c.postsFail[connection] = time.Now().Add(history.PostsFailFor)

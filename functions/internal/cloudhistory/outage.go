@@ -25,7 +25,7 @@ func (c *cloud) Suffer(s history.Step) {
 		c.outages[s] = true
 		c.mu.Unlock()
 	}
-	c.Weather.Suffer(s)
+	c.Injector.Suffer(s)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.outages, s)

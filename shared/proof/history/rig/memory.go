@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/harness/weather"
+	"blindpost/internal/harness/faultinjector"
 	"blindpost/shared/gateway"
 	"blindpost/shared/gateway/server"
 	"blindpost/shared/proof/history"
@@ -20,18 +20,18 @@ import (
 
 // memory is the relay of the binary, with its front and its database file, in a bubble.
 type memory struct {
-	*weather.Weather
-	t       *testing.T
-	cfg     standalone.Config
-	plant   Plant
-	portion int
-	down    atomic.Bool
-	current atomic.Pointer[instance]
+	*faultinjector.Injector
+	t         *testing.T
+	cfg       standalone.Config
+	plant     Plant
+	batchSize int
+	down      atomic.Bool
+	current   atomic.Pointer[instance]
 }
 
 // instance is one run of the relay between restarts. It represents a process.
 type instance struct {
-	*weather.Pipes
+	*faultinjector.Pipes
 	node           *standalone.Node
 	callsUntilKill atomic.Int64 // calls of the table until it is killed
 }
@@ -39,7 +39,7 @@ type instance struct {
 // Memory starts a relay in the bubble of t.
 func Memory(t *testing.T, p history.Plan, plant Plant) history.Relay {
 	v := values(t, p)
-	m := &memory{Weather: weather.New(p), t: t, plant: plant, portion: weather.Portion(p)}
+	m := &memory{Injector: faultinjector.New(p), t: t, plant: plant, batchSize: faultinjector.BatchSize(p)}
 	m.cfg = standalone.Config{
 		DataDir: relays.DataDir(t), Limits: standalone.LimitsFrom(v), Transport: server.TransportFrom(v),
 		Aelos: standalone.Aelos{Secrets: secrets}, Now: m.Now, Pusher: &m.Provider,
@@ -50,33 +50,33 @@ func Memory(t *testing.T, p history.Plan, plant Plant) history.Relay {
 }
 
 func (m *memory) start() {
-	l := &instance{Pipes: weather.NewPipes()}
+	l := &instance{Pipes: faultinjector.NewPipes()}
 	cfg := m.cfg
 	var serving atomic.Bool
 	var front gateway.Front
 	cfg.WrapCore = func(o *relay.Options) {
 		disk := gated{o.Table, func(_ context.Context, writes bool, call func() error) error {
-			if writes && m.Strikes(history.DiskSlow, 1) {
-				time.Sleep(m.UpTo(2 * time.Second))
+			if writes && m.ShouldInject(history.DiskSlow, 1) {
+				time.Sleep(m.RandomDuration(2 * time.Second))
 			}
-			if writes && serving.Load() && m.Strikes(history.DiskFull, 1) {
+			if writes && serving.Load() && m.ShouldInject(history.DiskFull, 1) {
 				return syscall.ENOSPC
 			}
 			return call()
 		}}
 		o.Table = gated{route.New(o.Table, standalone.InMemory(), disk), func(_ context.Context, _ bool, call func() error) error {
-			time.Sleep(m.UpTo(2 * time.Millisecond)) // lets other handlers in between
-			m.Hiccup()
-			if l.Power.Err() != nil {
+			time.Sleep(m.RandomDuration(2 * time.Millisecond)) // lets other handlers in between
+			m.MaybeStall()
+			if l.Alive.Err() != nil {
 				return errKilled
 			}
 			if l.callsUntilKill.Add(-1) == 0 {
-				l.Pull()
+				l.Crash()
 			}
 			return call()
 		}}
-		o.Front = slowFront{o.Front, m.Weather}
-		o.DrainFrames = m.portion
+		o.Front = slowFront{o.Front, m.Injector}
+		o.DrainFrames = m.batchSize
 		m.plant(o, func() *relay.Relay { return l.node.Relay })
 		front = o.Front
 	}
@@ -99,17 +99,17 @@ type interceptor interface {
 
 type slowFront struct {
 	gateway.Front
-	*weather.Weather
+	*faultinjector.Injector
 }
 
 func (f slowFront) Post(ctx context.Context, c gateway.Conn, m gateway.Message) (gateway.Outcome, error) {
-	f.Hiccup()
+	f.MaybeStall()
 	return f.Front.Post(ctx, c, m)
 }
 
 // kill simulates a crash. Nothing that the relay does during its cleanup reaches a peer or the database file.
 func (l *instance) kill() {
-	l.Pull()
+	l.Crash()
 	_ = l.node.Database().Close(context.Background())
 	l.shutDown(0)
 }
@@ -124,7 +124,7 @@ func (m *memory) Dial() (net.Conn, error) { return m.current.Load().Dial() }
 
 func (m *memory) Suffer(s history.Step) {
 	if s.Do != history.Kill && s.Do != history.Upgrade {
-		m.Weather.Suffer(s)
+		m.Injector.Suffer(s)
 		return
 	}
 	if m.down.Swap(true) {
@@ -133,12 +133,12 @@ func (m *memory) Suffer(s history.Step) {
 	defer m.down.Store(false)
 	if l := m.current.Load(); s.Do == history.Upgrade {
 		l.shutDown(s.For / 20)
-		l.Pull()
+		l.Crash()
 		_ = l.node.Database().Close(context.Background())
 	} else {
 		l.callsUntilKill.Store(int64(1 + s.N%20))
 		select {
-		case <-l.Power.Done():
+		case <-l.Alive.Done():
 		case <-time.After(s.For):
 		}
 		l.kill()

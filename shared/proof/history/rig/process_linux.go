@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"blindpost/internal/harness/weather"
+	"blindpost/internal/harness/faultinjector"
 	"blindpost/shared/proof/history"
 	"blindpost/shared/proof/port"
 	relays "blindpost/shared/proof/rig"
@@ -45,7 +45,7 @@ func Build(t *testing.T) string {
 
 // process is `blindpost serve`.
 type process struct {
-	*weather.Weather
+	*faultinjector.Injector
 	t                      *testing.T
 	address, knobs, binary string
 	log                    relays.Log
@@ -57,14 +57,14 @@ type process struct {
 
 // Process starts the binary. If there is an older one, a plan with an upgrade begins with that.
 func Process(t *testing.T, plan history.Plan, binary, older string) history.Relay {
-	p := &process{Weather: weather.New(plan), t: t, address: port.Reserve(t), knobs: relays.DataDir(t), binary: binary}
+	p := &process{Injector: faultinjector.New(plan), t: t, address: port.Reserve(t), knobs: relays.DataDir(t), binary: binary}
 	secret := filepath.Join(p.knobs, "secret")
 	p.must(os.WriteFile(secret, []byte(history.AelosSecret), 0o600))
 	p.run = relays.Process{Binary: binary, Output: &p.log, Env: []string{"KNOBS=" + p.knobs}, Args: []string{
 		"serve", "--listen", p.address, "--data-dir", relays.DataDir(t), "--metrics-listen", "off",
 		"--shutdown-spread", "200ms", "--aelos-secret-file", secret,
 	}}
-	for name, text := range weather.Settings(plan) {
+	for name, text := range faultinjector.Settings(plan) {
 		p.run.Args = append(p.run.Args, "--"+name, text)
 	}
 	for _, s := range plan.Steps {

@@ -8,7 +8,7 @@ import (
 	"errors"
 	"testing"
 
-	"blindpost/internal/harness/weather"
+	"blindpost/internal/harness/faultinjector"
 	"blindpost/shared/proof/history"
 	"blindpost/shared/relay"
 	"blindpost/shared/settings"
@@ -21,7 +21,7 @@ type Plant func(o *relay.Options, core func() *relay.Relay)
 
 func values(t *testing.T, p history.Plan) settings.Values {
 	v := settings.Defaults()
-	for name, text := range weather.Settings(p) {
+	for name, text := range faultinjector.Settings(p) {
 		if err := v.Set("", settings.Line, name, text); err != nil {
 			t.Fatal(err)
 		}

@@ -1,4 +1,4 @@
-package weather
+package faultinjector
 
 import (
 	"fmt"
@@ -6,7 +6,7 @@ import (
 	"blindpost/shared/proof/history"
 )
 
-// Settings are the settings of a plan. Most rates are off: the checkers do not model them.
+// Settings returns the relay's settings for a plan. Most rate limits are off, because the checkers do not model them.
 func Settings(p history.Plan) map[string]string {
 	all := map[string]string{
 		"mailbox-cap": fmt.Sprint(p.Cap), "message-ttl": p.TTL.String(), "aelos-max-viewers": fmt.Sprint(history.Seats),
@@ -22,9 +22,9 @@ func Settings(p history.Plan) map[string]string {
 	return all
 }
 
-// Portion is how many frames a drain posts before it pauses, and how many operations a step of a
-// list has. Narrow plans make it small, so that three phones have long mailboxes and long lists.
-func Portion(p history.Plan) int {
+// BatchSize is how many frames a drain posts before it pauses, and how many operations one step of an
+// Authorize has. Narrow plans make it small, so that three phones have long mailboxes and long lists.
+func BatchSize(p history.Plan) int {
 	if p.Theme == "" {
 		return 0 // the default
 	}

@@ -1,4 +1,4 @@
-package weather
+package faultinjector
 
 import (
 	"context"
@@ -6,24 +6,31 @@ import (
 	"syscall"
 )
 
-// Pipes is a listener in memory. Its connections end with Power, which Pull cancels.
+// Pipes is an in-memory net.Listener for a testing/synctest bubble.
 type Pipes struct {
-	conns       chan net.Conn
-	Power, open context.Context
-	Pull, shut  func()
+	conns chan net.Conn
+
+	// Alive ends when Crash is called, which closes the listener and breaks all of its connections.
+	Alive context.Context
+	Crash func()
+
+	// open also ends with Close, which leaves the connections alone.
+	open context.Context
+	shut func()
 }
 
 // NewPipes makes a listener.
 func NewPipes() *Pipes {
 	l := &Pipes{conns: make(chan net.Conn)}
-	l.Power, l.Pull = context.WithCancel(context.Background())
-	l.open, l.shut = context.WithCancel(l.Power)
+	l.Alive, l.Crash = context.WithCancel(context.Background())
+	l.open, l.shut = context.WithCancel(l.Alive)
 	return l
 }
 
+// Dial connects to the listener, and waits until it accepts or closes.
 func (l *Pipes) Dial() (net.Conn, error) {
 	near, far := net.Pipe()
-	context.AfterFunc(l.Power, func() { far.Close() })
+	context.AfterFunc(l.Alive, func() { far.Close() })
 	select {
 	case l.conns <- pipe{far, l}:
 		return near, nil
@@ -53,7 +60,7 @@ type pipe struct {
 func (p pipe) RemoteAddr() net.Addr { return p.of.Addr() }
 
 func (p pipe) Write(b []byte) (int, error) {
-	if p.of.Power.Err() != nil {
+	if p.of.Alive.Err() != nil {
 		return 0, net.ErrClosed
 	}
 	return p.Conn.Write(b)
