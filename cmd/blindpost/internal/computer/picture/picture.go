@@ -44,11 +44,12 @@ type limits struct {
 	refusesAnimation bool
 }
 
-// A notification's picture leaves about 1 kB of its message for text. That of a request leaves 64 KiB of its card, and
-// may have the pixels of a 5K screen at half its resolution.
+// A notification's picture leaves about 1 kB of its message for text. That of a request loads within a minute at 56 kbit/s,
+// also behind API Gateway, where it is encoded in base64 three times. It may have the pixels of a 5K screen at half
+// its resolution.
 var (
 	notificationLimits = limits{pixels: 1280 * 960, bytes: 47_000}
-	requestLimits      = limits{pixels: 2560 * 1440, bytes: 192 << 10, refusesAnimation: true}
+	requestLimits      = limits{pixels: 2560 * 1440, bytes: 160 << 10, refusesAnimation: true}
 )
 
 // ForNotification converts a file into the picture of a notification. Of an animation it takes the still image.
