@@ -63,7 +63,7 @@ type admission struct{ where, command string }
 func waysToAdmit(relay, id string) []admission {
 	computer := admission{"On the computer where `blindpost setup` made the relay", "blindpost admin admit " + id}
 	server := admission{"On a server with the package", "sudo blindpost admin admit " + id + " --data-dir /var/lib/blindpost"}
-	aws := admission{"For a relay on AWS, where you have its credentials", "blindpost aws deploy --admit " + id}
+	aws := admission{"For a relay on AWS, with its credentials (add --stack if you have named it)", "blindpost aws deploy --admit " + id}
 	var host string
 	if u, err := url.Parse(relay); err == nil {
 		host = u.Hostname()

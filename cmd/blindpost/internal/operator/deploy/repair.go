@@ -34,7 +34,7 @@ func recoveryAdvice(s types.StackStatus) string {
 	const skip = " If a resource stays stuck, add --skip-stuck."
 	switch {
 	case s == types.StackStatusDeleteFailed:
-		return "Fix the cause. Then `blindpost aws destroy` finishes the removal, and `blindpost aws deploy` replaces the stack." + skip
+		return "Fix the cause. Then destroy the stack again to finish the removal, or deploy it again to replace it." + skip
 	case s == types.StackStatusRollbackFailed:
 		return "Fix the cause and deploy again, which replaces the stack." + skip
 	case onlyDeletable(s):
