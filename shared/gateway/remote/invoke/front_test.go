@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"reflect"
 	"strings"
 	"testing"
@@ -298,7 +299,11 @@ func TestQueueThatFails(t *testing.T) {
 func TestForgedCallback(t *testing.T) {
 	rec := gatewaytest.NewRecorder()
 	r := open(t, rec, false, nil)
-	for _, address := range []string{"http://169.254.169.254", r.callback + "/", "https://front.example", "file:///etc"} {
+	unlisted := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		t.Error("a front that is not listed got a request, want none")
+	}))
+	defer unlisted.Close()
+	for _, address := range []string{unlisted.URL, r.callback + "/", "https://" + unlisted.Listener.Addr().String(), "file:///etc"} {
 		e := events.APIGatewayWebsocketProxyRequest{StageVariables: map[string]string{"blindpostCallback": address}}
 		e.RequestContext.ConnectionID = "abc"
 		e.RequestContext.EventType = "MESSAGE"
