@@ -47,7 +47,6 @@ linters:
             - "!**/shared/proof/localaws/**"
             - "!**/shared/proof/apigwtest/**"
             - "!**/shared/proof/sqstest/**"
-            - "!**/shared/proof/history/rig/**"
             - "!**/shared/proof/skald/sim/dynamo_test.go"
             - "!**/functions/**"
             - "!**/infra/**"
@@ -85,6 +84,7 @@ linters:
             - "!**/shared/proof/**"
             - "!**/functions/internal/localstack/**"
             - "!**/functions/internal/cloudhistory/**"
+            - "!**/functions/historyrig/**"
             - "!**/cmd/blindpost/internal/try/bench/**"
             - "!**/cmd/blindpost/internal/operator/cost/**"
             - "!$test"
@@ -140,6 +140,7 @@ linters:
             - "!**/shared/client/**"
             - "!**/internal/harness/**"
             - "!**/functions/internal/cloudhistory/**"
+            - "!**/functions/historyrig/**"
           deny:
             - pkg: testing
               desc: only tests and suites of tests are tests

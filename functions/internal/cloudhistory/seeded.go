@@ -12,7 +12,7 @@ type seeded struct {
 	rand *rand.Rand
 }
 
-func newSeeded(seed uint64) *seeded { return &seeded{rand: rand.New(rand.NewPCG(seed, 5))} }
+func newSeeded(seed uint64) *seeded { return &seeded{rand: rand.New(rand.NewPCG(seed, 5))} } //nolint:gosec // a seed must repeat its history
 
 // Read implements io.Reader.
 func (s *seeded) Read(b []byte) (int, error) {

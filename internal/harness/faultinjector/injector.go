@@ -25,7 +25,7 @@ type Injector struct {
 
 // New returns an Injector with the plan's seed and no active fault.
 func New(p history.Plan) *Injector {
-	return &Injector{rand: rand.New(rand.NewPCG(p.Seed, 3)), faults: map[string]int{}}
+	return &Injector{rand: rand.New(rand.NewPCG(p.Seed, 3)), faults: map[string]int{}} //nolint:gosec // a seed must repeat its history
 }
 
 // Change begins a fault with +1 and ends it with -1.

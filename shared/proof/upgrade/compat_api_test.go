@@ -20,7 +20,9 @@ import (
 
 // newPackages are importable packages that no release has offered yet. Each is a promise for good,
 // so a package that is not meant for users goes under internal/ instead.
-var newPackages []string
+var newPackages = []string{
+	"functions/historyrig", // the released rig.Cloud can reach the local stack only through it
+}
 
 func TestCompatAPI(t *testing.T) {
 	eachRelease(t, func(t *testing.T, r release, old tree) {
