@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"syscall"
@@ -87,14 +88,27 @@ func run(ctx context.Context, o options) error {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
+	state := filepath.Join(dir, "ask.json")
+	defer stopBackgroundProcess(o.blindpost, state)
 	trust := ""
 	if s.endpoint.certFile != "" {
 		trust = " --ca " + shellquote.Word(s.endpoint.certFile)
 	}
-	s.trace.printf(banner, s.relayURL(), s.appURL(), shellquote.Word(o.blindpost), shellquote.Word(filepath.Join(dir, "ask.json")), trust)
+	s.trace.printf(banner, s.relayURL(), s.appURL(), shellquote.Word(o.blindpost), shellquote.Word(state), trust)
 	if o.control {
 		return s.obey(ctx, o.stdin)
 	}
 	<-ctx.Done()
 	return nil
+}
+
+// stopBackgroundProcess stops the process that the printed commands have started. If it outlived its state, it would
+// create the folder again to save its outbox.
+func stopBackgroundProcess(blindpost, state string) {
+	if _, err := os.Stat(state); err != nil {
+		return
+	}
+	stop := exec.Command(blindpost, "daemon", "stop", "--state", state) //nolint:gosec // the user has named the program
+	// After a failure, the process still ends when it notices that its socket is gone.
+	_ = stop.Run()
 }
