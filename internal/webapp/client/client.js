@@ -116,6 +116,7 @@ export class Client {
    */
   async #whileRunning(work) {
     await this.#turn;
+    if (this.status === "replaced") throw new ClientError("replaced", "Another client has taken over this pairing. Call connect to take it back.");
     if (!this.#runner?.isRunning) throw notRunning();
     await work(this.#runner);
   }

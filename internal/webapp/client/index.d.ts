@@ -45,7 +45,7 @@ export type ErrorCode =
   | "pairing_failed"
   /** The client is not running, or has stopped during the call. */
   | "closed"
-  /** Another client has written to the store, so this one has sent nothing and has stopped. */
+  /** Another client has taken over, so this one has sent nothing and has stopped. */
   | "replaced"
   /** The store has failed or holds something else, so the client has sent nothing and has stopped. */
   | "storage"

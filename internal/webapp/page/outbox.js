@@ -74,7 +74,7 @@ export class Outbox {
    * @throws {Error} If the outbox cannot take the message.
    */
   check(message) {
-    if (!this.#fits(message)) throw new Error("This message is too large, so the phone has not sent it.");
+    if (!this.#fits(message)) throw new Error(`This message is too large, so the phone has not sent it. The limit is ${this.#maxCiphertext} bytes.`);
     if (this.#queue.length >= MAX_HELD) throw new Error(`${MAX_HELD} messages are waiting for the relay, so the phone has not sent this one.`);
   }
 

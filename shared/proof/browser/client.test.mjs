@@ -63,7 +63,7 @@ test("of two clients on one store, the one whose write loses sends nothing", asy
   const newer = await connect();
   answerWith(newer.socket, results.accepted);
   await Promise.all([assert.rejects(older.client.send("lost"), { code: "replaced" }), newer.client.send("won")]);
-  await assert.rejects(older.client.send("late"), { code: "closed" });
+  await assert.rejects(older.client.send("late"), { code: "replaced" });
   assert.deepEqual([older.client.status, older.socket.open, entriesOf(older.socket)], ["replaced", false, []]);
 
   const again = await connect(older.client);
