@@ -77,7 +77,7 @@ func releaseName(list *daemon.HostList, r OutstandingRemoval, paired []daemon.Ph
 	markFinished(list, func(key skald.PublicKey) bool { return slices.Contains(r.keys, key) })
 	for _, p := range paired {
 		if p.Name == r.Name {
-			list.Namesakes = slices.DeleteFunc(list.Namesakes, func(key skald.PublicKey) bool { return key == p.Key })
+			removeNamesake(list, p.Key)
 		}
 	}
 }

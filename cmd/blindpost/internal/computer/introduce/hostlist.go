@@ -140,6 +140,10 @@ func addNamesake(list *daemon.HostList, named namedPhone) {
 	}
 }
 
+func removeNamesake(list *daemon.HostList, key skald.PublicKey) {
+	list.Namesakes = slices.DeleteFunc(list.Namesakes, func(other skald.PublicKey) bool { return other == key })
+}
+
 // entryFor returns the list's entry for a host, without any phones.
 func (in *introducer) entryFor(h *host) daemon.KnownHost {
 	entry := daemon.KnownHost{Name: h.title(), Flag: "--ssh", Value: h.argument, ID: h.id, Phones: []skald.PublicKey{}}

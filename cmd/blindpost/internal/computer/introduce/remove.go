@@ -117,9 +117,12 @@ func (in *introducer) recordOutstanding(name string) (named namedPhone, err erro
 		return named, err
 	}
 	err = in.store.UpdateHostList(func(list *daemon.HostList) {
+		in.list = *list
+		wasNameFree := in.resolve(name).namesake == nil
 		in.resumeUnanswered(list, name)
 		in.list = *list
 		named = in.resolve(name)
+		named.isNamesakeProvisional = wasNameFree && named.namesake != nil
 		addNamesake(list, named)
 		list.Unfinished = append(slices.DeleteFunc(list.Unfinished, named.includes), named.keys...)
 		for _, key := range named.keys {

@@ -29,6 +29,8 @@ type namedPhone struct {
 	keys []skald.PublicKey
 	// namesake is a paired phone that has the name now, but is not meant.
 	namesake *daemon.Phone
+	// isNamesakeProvisional says that the namesake is left alone only because of a host that has never answered.
+	isNamesakeProvisional bool
 }
 
 func (n namedPhone) includes(key skald.PublicKey) bool { return slices.Contains(n.keys, key) }
