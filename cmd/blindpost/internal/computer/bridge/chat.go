@@ -22,6 +22,9 @@ var (
 	}
 )
 
+// slackEscapes decodes the three characters that Slack requires its senders to escape.
+var slackEscapes = strings.NewReplacer("&amp;", "&", "&lt;", "<", "&gt;", ">")
+
 // maxChatDepth bounds the recursion. Deeper values are shown as JSON.
 const maxChatDepth = 12
 
@@ -41,10 +44,15 @@ func (o *object) takeChatText() string {
 			if len(value) < keptBytes { // as in writeLines
 				chat.add(name, value, 0)
 			}
-			if chat.hasText {
-				lines = append(lines, chat.lines...)
+			if !chat.hasText {
+				return false
 			}
-			return chat.hasText
+			text := strings.Join(chat.lines, "\n")
+			if isFromSlack := name != "embeds"; isFromSlack {
+				text = slackEscapes.Replace(text)
+			}
+			lines = append(lines, text)
+			return true
 		})
 	}
 	return strings.Join(lines, "\n")

@@ -37,6 +37,7 @@ func TestJSONToATopic(t *testing.T) {
 		{"", `{"text":"a","attachments":[{"fallback":"b","text":"b","fields":[{"title":"Used","value":95,"short":true}]}]}`, n{Body: "a\nb\nUsed: 95"}},
 		{"", `{"blocks":[{"type":"section","text":{"type":"mrkdwn","text":"a"},"fields":[{"text":"b"}]},{"type":"divider"}]}`, n{Body: "a\nb"}},
 		{"", `{"username":"u","embeds":[{"color":1,"url":"http://a/","fields":[{"name":"Pool","value":"tank"}]}]}`, n{Body: "url: http://a/\nPool: tank\n\nusername: u"}},
+		{"", `{"attachments":[{"text":"R&amp;D &gt; 9"}],"embeds":[{"title":"&amp;"}]}`, n{Body: "R&D > 9\n&amp;"}},
 		{"", `{"blocks":[{"id":1}]}`, n{Body: `{"blocks":[{"id":1}]}`}},
 		{"", `payload=%7B%22text%22%3A%22tank+l%C3%A4uft%22%7D`, n{Body: "tank läuft"}},
 		{"", `channel=ops&payload={"attachments":[{"text":"a"}]}`, n{Body: "a\n\nchannel: ops"}},
