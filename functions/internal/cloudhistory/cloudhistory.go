@@ -86,7 +86,11 @@ func Start(t *testing.T, p history.Plan, planted Planted) history.Relay {
 
 func environment(p history.Plan) (env []string) {
 	chosen := faultinjector.Settings(p)
-	delete(chosen, settings.BehindProxy.Name) // only the binary has it
+	for _, setting := range settings.All(settings.Binary) {
+		if setting.Readers&settings.Functions == 0 {
+			delete(chosen, setting.Name)
+		}
+	}
 	chosen[settings.AelosSecretARN.Name] = aelosSecretARN
 	for name, value := range chosen {
 		env = append(env, settings.Variable(name)+"="+value)
