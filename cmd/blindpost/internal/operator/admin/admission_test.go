@@ -65,6 +65,8 @@ func TestOverviewNamesWhoWaitsAndSaysThatPushIsOff(t *testing.T) {
 	r.want(0, `"push": { "web": true, "ios": false, "android": true }`, "overview", "--json")
 }
 
+// "cafe" is both the label of an admitted id and the prefix of an id that waits for admission. admit must refuse the
+// ambiguous name, or a client could get in by choosing its id.
 func TestAnUnknownClientIsNotAdmittedInPlaceOfALabel(t *testing.T) {
 	r := startRelay(t, nil, "admission=ask")
 	r.want(0, "done", "admit", skaldID("11"), "--label", "cafe")
@@ -91,6 +93,7 @@ func (do yesAfter) Read(p []byte) (int, error) {
 	return copy(p, "yes\n"), io.EOF
 }
 
+// If a label moves to another id while the confirmation prompt is open, the command must act on the id that it showed.
 func TestACommandHitsWhatWasConfirmed(t *testing.T) {
 	r := startRelay(t, nil)
 	first, second := skaldID("11"), skaldID("22")

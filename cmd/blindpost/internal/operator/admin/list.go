@@ -12,6 +12,8 @@ import (
 	"blindpost/shared/relay/admin/socket"
 )
 
+// adminList is `blindpost admin list`. By default it prints the groups (Skald namespaces, Agentknock devices and Aelos
+// boats), followed by the admitted ids that have no group yet.
 func adminList(ctx context.Context, call adminCall) error {
 	switch {
 	case call.asking:

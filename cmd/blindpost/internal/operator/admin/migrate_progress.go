@@ -19,6 +19,7 @@ type progress struct {
 	began, updated, printed time.Time
 }
 
+// show records that done of total items of a step are finished. A total of 0 means that the total is unknown.
 func (p *progress) show(step string, done, total int) {
 	if step != p.step {
 		p.end()

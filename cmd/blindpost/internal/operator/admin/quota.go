@@ -8,6 +8,7 @@ import (
 	"blindpost/shared/relay/admin"
 )
 
+// printQuotas prints the quota rules, or the usage and limits of one id if the command named one.
 func printQuotas(call adminCall, q admin.Quotas) error {
 	if q.ID == "" {
 		return call.table(

@@ -25,7 +25,7 @@ type testRelay struct {
 	folder string
 	node   *standalone.Node
 	log    *slog.Logger // whose warnings the overview shows
-	// closeSocket leaves the relay running, stop does not. Both can be called again.
+	// closeSocket closes only the admin socket, and stop also shuts the relay down. Both may be called repeatedly.
 	closeSocket, stop func()
 }
 

@@ -9,6 +9,7 @@ import (
 	"blindpost/shared/relay/admin"
 )
 
+// printTrail prints the delivery log (the "trail"), which records what happened to each stored message.
 func printTrail(call adminCall, t admin.Trail) error {
 	call.say("%s since %s UTC", t.ID, t.Since.Format(time.DateTime))
 	if len(t.Entries) == 0 {

@@ -14,7 +14,8 @@ import (
 	"blindpost/shared/table/mem"
 )
 
-// Every subscription is bound to the VAPID key, so phones stop ringing if it is left behind.
+// Web Push subscriptions are bound to the relay's VAPID key. Restore and migrate must preserve it, or phones get no
+// pushes.
 func TestTheVAPIDKeyIsCarried(t *testing.T) {
 	must := func(err error) {
 		t.Helper()

@@ -16,6 +16,8 @@ func (c connectionTo) LocalAddr() net.Addr {
 	return net.TCPAddrFromAddrPort(netip.MustParseAddrPort(c.address))
 }
 
+// A client that dials an IP address sends no server name, so the connection's local address selects the certificate. An
+// ACME authority asks for the same certificate by the address's reverse DNS name.
 func TestAnAddressIsFoundWithoutItsName(t *testing.T) {
 	a := &acmeCertificates{domains: []*domain{{name: "relay.example"}}}
 	if d := a.findUnnamed(nil); d != nil {
@@ -31,7 +33,7 @@ func TestAnAddressIsFoundWithoutItsName(t *testing.T) {
 		"[fd00::5]:443":          "2001:db8::1f",
 	} {
 		if d := a.findUnnamed(connectionTo{address: local}); d == nil || d.name != want {
-			t.Errorf("at %s: %+v, want %s", local, d, want)
+			t.Errorf("findUnnamed for the local address %s = %+v, want %s", local, d, want)
 		}
 	}
 	for name, want := range map[string]string{
@@ -39,7 +41,7 @@ func TestAnAddressIsFoundWithoutItsName(t *testing.T) {
 		"F.1.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.8.B.D.0.1.0.0.2.ip6.arpa.": "2001:db8::1f",
 	} {
 		if d := a.find(name); d == nil || d.name != want {
-			t.Errorf("%s: %+v, want %s", name, d, want)
+			t.Errorf("find(%s) = %+v, want %s", name, d, want)
 		}
 	}
 }

@@ -33,9 +33,9 @@ const (
 
 // schedule is what decides about the next order of a domain.
 type schedule struct {
-	failures   int       // orders in a row
+	failures   int       // the number of consecutive failed orders
 	notBefore  time.Time // no order is placed earlier
-	challenge  int       // selects the type; a failed validation moves it on
+	challenge  int       // selects the challenge type; a failed validation increments it
 	keyRefused bool
 	unsaved    bool // the certificate is in memory only
 

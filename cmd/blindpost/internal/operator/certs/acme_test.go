@@ -109,13 +109,15 @@ func rsaOnly(name string) *tls.ClientHelloInfo {
 	return &tls.ClientHelloInfo{ServerName: name, CipherSuites: []uint16{tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256}}
 }
 
+// Failed orders are retried on a fixed schedule, which neither handshakes nor reloads speed up. The lists give the
+// minutes after the first order at which validations fail, without and with HTTP-01 as a second challenge type.
 func TestOrdersFollowOneBackOffWhoeverConnects(t *testing.T) {
 	for http01, want := range map[bool]string{false: "[0 2 7 17 37 77 137]", true: "[0 0 5 15 35 75 135]"} {
 		testACME(t, mockBehaviour{blocked: []string{relayName}}, func(t *testing.T, r *acmeRelay) {
 			r.start(relayName+",well.example", http01)
 			for range 3 * 60 * 2 {
 				if _, err := r.TLS.GetCertificate(rsaOnly(relayName)); err == nil {
-					t.Fatal("there is a certificate")
+					t.Fatal("GetCertificate for the unreachable domain succeeded, want an error")
 				}
 				if _, err := r.Reread(); err != nil {
 					t.Fatal(err)
@@ -240,6 +242,8 @@ func TestRevocationForKeyCompromise(t *testing.T) {
 	})
 }
 
+// The metrics report the certificate that expires first. One with a lifetime of 6 days expires "soon" in its last
+// quarter.
 func TestEarliestEndCountsRelativeToTheLifetime(t *testing.T) {
 	testACME(t, mockBehaviour{life: 6 * day}, func(t *testing.T, r *acmeRelay) {
 		r.start(relayName+",last.example", false)

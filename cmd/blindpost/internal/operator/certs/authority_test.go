@@ -52,11 +52,11 @@ type mockRecords struct {
 type mockBehaviour struct {
 	life         time.Duration
 	blocked      []string                                       // challenge types and domains that do not reach the relay
-	window       func(*x509.Certificate) (start, end time.Time) // nil: no ARI, which is fixed at the first request
-	retryAfter   string                                         // not empty: orders are refused for their rate
+	window       func(*x509.Certificate) (start, end time.Time) // the suggested renewal window; nil at the first request turns ARI off
+	retryAfter   string                                         // if set, orders are refused with status 429 and this Retry-After
 	noReplacing  bool
-	compromised  []byte // a public key
-	issueAnother bool   // name than was ordered
+	compromised  []byte // a public key for which no certificate is issued
+	issueAnother bool   // issue the certificate for a name that was not ordered
 }
 
 type mockOrder struct {
@@ -268,7 +268,7 @@ func issue(t *testing.T, name string, public any, from time.Time, life time.Dura
 	return c
 }
 
-// reaching is how the authority finds the answers of a relay.
+// reaching returns a function for mockAuthority.reach, which validates a challenge by calling the relay's handlers.
 func reaching(get func(*tls.ClientHelloInfo) (*tls.Certificate, error), answerHTTP http.HandlerFunc) func(domain, challenge string) bool {
 	return func(domain, challenge string) bool {
 		if challenge == acme.ChallengeTypeTLSALPN01 {

@@ -11,7 +11,8 @@ import (
 	"blindpost/cmd/blindpost/internal/operator/config"
 )
 
-// The relay starts with the environment that compose.yaml makes of the user's.
+// compose.yaml passes the shell's MAIL on as a fallback for the ACME contact address. Shells often set MAIL to the path
+// of a mailbox, which the relay must ignore.
 func TestComposeTakesMAILOnlyIfItIsAnAddress(t *testing.T) {
 	text, err := os.ReadFile("../../../../../compose.yaml")
 	check(t, err)

@@ -64,8 +64,8 @@ func TestFilesAreReadAgainWhenTheyChange(t *testing.T) {
 	writePair(t, certFile, keyFile, "two.example.org", at.Add(time.Second))
 	want("two.example.org", 0)
 
-	// Half a renewal: the new certificate does not fit the old key. It is said
-	// once, and used when the key has come.
+	// In a half-finished renewal, the new certificate does not match the old key. That is logged once, and the previous
+	// certificate stays in use until both files match.
 	writePair(t, certFile, "", "three.example.org", at.Add(2*time.Second))
 	want("two.example.org", 1)
 	if err := os.Remove(keyFile); err != nil {

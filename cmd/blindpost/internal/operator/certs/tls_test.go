@@ -100,7 +100,7 @@ func TestSelfSignedServesEveryName(t *testing.T) {
 		t.Error("the certificate is good for any name")
 	}
 	if err := handshake(t, c.TLS, &tls.Config{RootCAs: roots, ServerName: "localhost", MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11}); err == nil {
-		t.Error("TLS 1.1 is spoken")
+		t.Error("a TLS 1.1 handshake succeeded, want an error")
 	}
 	for suite, fine := range map[uint16]bool{
 		tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256: true, tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256: true,
@@ -291,7 +291,7 @@ func TestWriteFileLeavesTheOldOneOnError(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := writeFile(name, []byte("x"), 0o600); err == nil {
-		t.Fatal("a folder was replaced")
+		t.Fatal("writeFile over a folder succeeded, want an error")
 	}
 	entries, err := os.ReadDir(dir)
 	if err != nil || len(entries) != 1 {

@@ -11,7 +11,8 @@ import (
 	"blindpost/shared/metrics"
 )
 
-// A certificate that ends is one line a day, with what to do, from the last days on.
+// In a certificate's last week, Watch logs one warning a day that says what to do. After the expiry it logs one error a
+// day.
 func TestCertificateThatEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leaf := &x509.Certificate{NotBefore: time.Now().Add(-80 * day), NotAfter: time.Now().Add(10*day - time.Hour)}

@@ -12,8 +12,7 @@ import (
 	"blindpost/shared/proof/attesttest"
 )
 
-// The roots are read at the start: a relay that could not tell a good attestation does
-// not start.
+// The root certificates for Agentknock's key attestation are read at startup. A missing or damaged file is an error.
 func TestAttestationRoots(t *testing.T) {
 	good := attesttest.NewMaker(t, time.Now()).PEM()
 	for name, tt := range map[string]struct {

@@ -37,8 +37,8 @@ func checkSettings(v settings.Values) error {
 // unused is a setting that differs from its default while the setting that turns its group on is not set.
 type unused struct{ setting, needs *settings.Setting }
 
-// needTheirSwitch are the settings that stop the start when they are unused: most likely the switch was forgotten. The
-// others of their groups only get a warning, because a release accepted them.
+// needTheirSwitch lists the settings that prevent startup if their switch, the setting that turns their group on, is
+// not set. The other settings of those groups only cause a warning, because an earlier release accepted them.
 var needTheirSwitch = []*settings.Setting{
 	settings.AelosPath.It(), settings.LambdaIngress.It(), settings.CallbackURL.It(),
 	settings.LambdaConnect.It(), settings.LambdaMessage.It(), settings.LambdaDisconnect.It(),

@@ -35,11 +35,13 @@ func Parse(args []string, out io.Writer) (settings.Values, error) {
 	return v, nil
 }
 
-// errBlankFile comes with the settings that a blank file leaves.
+// errBlankFile reports an empty settings file. It is returned together with the values from the flags and the
+// environment.
 var errBlankFile = errors.New("the settings file is empty; if it is meant to be, write a comment into it")
 
-// Reparse returns what reads the settings again for a [Reloader]. It does not take a blank settings file for a wish to
-// reset everything, admission included: a full disk or a mistaken redirection leaves one.
+// Reparse returns the function with which a [Reloader] reads the settings again. That function rejects an empty
+// settings file, which a full disk or a mistaken redirection can leave, because it would reset everything, including
+// admission.
 func Reparse(args []string) func() (settings.Values, error) {
 	return func() (settings.Values, error) {
 		flags, err := readFlags(args, io.Discard)

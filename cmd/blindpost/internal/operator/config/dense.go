@@ -11,19 +11,21 @@ import (
 	"blindpost/shared/settings"
 )
 
-// The YAML library returns only whole documents, and takes 300 bytes for each value, also for one of a single letter.
-// So a file with very many values is checked in prefixes of doubling length, and its first mistake costs only what precedes it.
+// This file limits the memory that a huge, invalid settings file can use. The YAML library parses only whole documents,
+// and needs about 300 bytes for each value. A "dense" file, one with very many values, is therefore first checked in
+// prefixes of doubling length. The number of values is estimated by counting "marks", the bytes that can separate them.
 
 const (
 	// denseMarks is how many marks make a file dense. Fewer take at most 100 MB, and 100,000 admitted ids have fewer.
 	denseMarks = 250_000
 	// firstMarks is how many marks the first prefix has.
 	firstMarks = 4000
-	// maxOpenBrackets is deeper than a list of a merged map in JSON.
+	// maxOpenBrackets is the most brackets that are closed at the end of a prefix. Ordinary settings nest less deeply.
 	maxOpenBrackets = 5
 )
 
-// isNodeMark reports whether a byte can separate two values. No two lack one between them.
+// isNodeMark reports whether a byte can separate two YAML values. There is at least one such byte between any two
+// values.
 func isNodeMark(c byte) bool { return strings.IndexByte(",:\n[{", c) >= 0 }
 
 // endsEntry reports whether a file can be cut behind a byte. A colon at the end would turn a value into a name.

@@ -11,7 +11,7 @@ import (
 	"blindpost/shared/settings"
 )
 
-// The short help is for two screens, the long one has everything.
+// --help lists the common settings in at most 60 lines, and --help-all lists every setting.
 func TestHelp(t *testing.T) {
 	helps := map[bool]string{}
 	for _, args := range [][]string{{"--mailbox-cap=5", "--help"}, {"--help-all"}} {

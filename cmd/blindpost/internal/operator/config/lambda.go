@@ -15,6 +15,8 @@ import (
 	"blindpost/shared/settings"
 )
 
+// checkLambda validates the settings of `serve --lambda`. In that mode this process holds the WebSocket connections and
+// invokes the Lambda functions, which send frames through its callback listener and authenticate with a shared secret.
 func (c *faults) checkLambda() {
 	listen, cert := settings.CallbackListen.Of(c.Values), settings.CallbackTLSCert.Of(c.Values) != ""
 	c.When(!cert && !CallbackByACME(c.Values) && !isPrivateAddress(listen) && len(settings.BehindProxy.Of(c.Values)) == 0, settings.CallbackListen,

@@ -57,6 +57,7 @@ func BenchmarkWrongFiles(b *testing.B) {
 	}
 }
 
+// Huge files are checked prefix by prefix, so checkBeginning must accept a valid file wherever it is cut.
 func TestNoBeginningOfARightFileIsWrong(t *testing.T) {
 	for _, file := range []string{
 		everything,

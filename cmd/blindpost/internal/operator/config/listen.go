@@ -17,8 +17,8 @@ func Listen(v settings.Values, n settings.Key[string]) (net.Listener, error) {
 	address := n.Of(v)
 	var config net.ListenConfig
 	if n.It().Name == settings.Listen.It().Name {
-		// The front pings, and bounds every silence. TCP's own probes would add four system
-		// calls to each accept.
+		// The WebSocket server detects dead connections with its own pings and timeouts. TCP keep-alive would only add
+		// four system calls to each accept.
 		config.KeepAlive = -1
 	}
 	l, err := config.Listen(context.Background(), "tcp", address)

@@ -7,8 +7,7 @@ import (
 	"blindpost/shared/settings"
 )
 
-// TestSettingsFile takes the comments off each setting with a default and reads the file: it says
-// the defaults.
+// TestSettingsFile uncomments every default in the output of Print, and checks that the result parses to the defaults.
 func TestSettingsFile(t *testing.T) {
 	var out strings.Builder
 	Print(&out)

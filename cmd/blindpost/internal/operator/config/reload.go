@@ -178,8 +178,8 @@ func changeOf(s *settings.Setting, before, after settings.Values) admin.Change {
 	return c
 }
 
-// summarize is a short list itself. Of a long one it gives the length, and the entries that
-// other lacks.
+// summarize formats a list. It shows a short list in full, and for a long one its length and the entries that other
+// lacks.
 func summarize(list, other []string) string {
 	if len(list) <= maxShown {
 		return strings.Join(list, ",")

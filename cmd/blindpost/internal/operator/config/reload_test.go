@@ -91,7 +91,7 @@ func TestReloadKeepsLimitsOnAnyError(t *testing.T) {
 	r := NewReloader(start, func() (settings.Values, error) { return settings.Values{}, errors.New("no") },
 		func(settings.Values) { t.Error("limits were applied") }, slog.New(slog.DiscardHandler))
 	if len(r.Reload(t.Context()).Failed) == 0 {
-		t.Error("Reload says that it went well")
+		t.Error("Reload with unreadable settings reported no failure, want one")
 	}
 }
 
@@ -108,8 +108,8 @@ func TestReloadDoesMore(t *testing.T) {
 	}
 }
 
-// Each setting that is declared to change with a reload changes one limit, and no other.
-// There is a setting for each limit.
+// Reloadable settings and the fields of standalone.Limits correspond one to one. A reload after a change of any other
+// setting changes no limit, and asks for a restart.
 func TestReloadIsAsDeclared(t *testing.T) {
 	said, base := lines(t), with(t)
 	changed := map[string]string{}
@@ -153,7 +153,7 @@ func TestReloadIsAsDeclared(t *testing.T) {
 	}
 }
 
-// differ names the fields in which two structs differ, or all if there is one only.
+// differ appends the names of the fields in which the structs x and y differ. If y is the zero Value, it appends all.
 func differ(names *[]string, path string, x, y reflect.Value) {
 	for i := range x.NumField() {
 		name, f, g := path+"."+x.Type().Field(i).Name, x.Field(i), y

@@ -1,4 +1,5 @@
-// Package cost is `blindpost cost`, which prints the monthly price of the AWS deployment.
+// Package cost is `blindpost cost`, which prints the monthly price of the AWS deployment. Prices are given for a number
+// of households. A household is the computer and phones whose simulated day shared/proof/cost describes.
 package cost
 
 import (
@@ -104,7 +105,8 @@ func printCost(w io.Writer, s costSettings) error {
 	return printCostTable(w, counts, prices, bills, other)
 }
 
-// otherUses are the prices of what differs from the usual household; see costObject. Older counts have none.
+// otherUses holds the monthly prices, in USD, of two other usage patterns: see Prompts and CheckIns in costObject. They
+// are empty for a counts file from an earlier release.
 type otherUses struct {
 	prompts  map[string]float64
 	checkIns float64

@@ -90,9 +90,9 @@ func TestCostOfOtherCounts(t *testing.T) {
 	if err := json.Unmarshal([]byte(out), &got); err != nil {
 		t.Fatal(err)
 	}
-	const app = 0.00896 // for each household, whatever the counts
+	const app = 0.00896 // the monthly cost of serving the web app to one household, in USD
 	if want := 0.325 + 10*(365.0/12*0.625+app); math.Abs(got.Monthly["10"]-want) > 1e-3 || got.Counted != "2030-01-02" {
-		t.Errorf("%v of %s, want %v", got.Monthly, got.Counted, want)
+		t.Errorf("cost --counts gave the totals %v for the date %s, want %v for 2030-01-02", got.Monthly, got.Counted, want)
 	}
 }
 

@@ -10,7 +10,8 @@ import (
 	"blindpost/shared/settings"
 )
 
-// release lifts the spending brake, including that of a stack deployed with the CDK.
+// release is `blindpost aws release`. It lifts the spending brake, which throttles the APIs once the stack's usage has
+// exceeded its allowance. It also works for a stack deployed with the CDK.
 func (t *target) release(ctx context.Context) error {
 	d, err := t.find(ctx)
 	if err != nil {
@@ -40,7 +41,8 @@ func (t *target) release(ctx context.Context) error {
 	return nil
 }
 
-// brakeStatus is a line and perhaps a paragraph for `aws status`, which still works with credentials that may not read the table.
+// brakeStatus returns the brake's line for `aws status`, and advice if the brake is engaged. A read error becomes part
+// of the line, so that the command still works with credentials that may not read the table.
 func (t *target) brakeStatus(ctx context.Context, d *deployed, relay *doctor.Stack) (line, advice string) {
 	if d.Settings[settings.Brake.Name] == "" {
 		return "off", ""

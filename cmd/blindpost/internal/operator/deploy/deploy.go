@@ -79,6 +79,8 @@ func (t *target) deployAndVerify(ctx context.Context, o Options, code functionCo
 	return result, err
 }
 
+// deployFrameFunction updates the stack so that a Lambda function puts incoming frames into the queue. That is the
+// fallback for an account in which API Gateway's direct SQS integration loses them.
 func (t *target) deployFrameFunction(ctx context.Context, code functionCode) (*deployed, error) {
 	p, err := t.makePlan(ctx, Options{Settings: []string{frameFunctionOn}})
 	if err != nil {
@@ -142,7 +144,8 @@ func (t *target) finish(ctx context.Context, p *plan, code functionCode) error {
 	return failure("delete older code from the bucket", t.deleteCode(ctx, code.Key))
 }
 
-// remove runs after the update, because a computer that is still admitted would come straight back.
+// remove deletes the computers named by --remove from the relay. It runs after the update, because a computer that is
+// still admitted could simply reconnect.
 func (t *target) remove(ctx context.Context, p *plan) error {
 	relay := doctor.OpenStack(t.login, t.name)
 	for _, id := range p.remove {

@@ -14,6 +14,8 @@ import (
 	"blindpost/shared/settings"
 )
 
+// destroy is `blindpost aws destroy`. After confirmation it deletes the budget, the stack and the code bucket. The
+// table with the relay's data is kept unless deleteTable is set.
 func (t *target) destroy(ctx context.Context, deleteTable bool) error {
 	d, err := t.findOurs(ctx)
 	if err != nil {

@@ -24,7 +24,8 @@ const (
 	clockMargin = 30 * time.Second
 )
 
-// printLogs prints the lines since a time that tell of a failure, and reports whether a function has written any.
+// printLogs prints the failures that the stack's log groups have recorded since the given time. It reports whether the
+// message function has logged an error of its own, as defined by isFunctionFault.
 func (t *target) printLogs(ctx context.Context, since time.Time) (functionsFail bool) {
 	resources, err := t.resources(ctx)
 	if err != nil {
@@ -85,8 +86,8 @@ func failuresIn(ctx context.Context, logs *cloudwatchlogs.Client, group string, 
 // logError matches our own errors, and those of Lambda's runtime.
 var logError = regexp.MustCompile(`\bERROR\b|errorMessage|errorType|panic:|timed out|"status": ?"(timeout|error|failure)"`)
 
-// isFunctionFault is true of an error that another route for frames would not cure. A frame that was given up does not
-// count, because the route may have damaged it.
+// isFunctionFault reports whether a log line shows a failure of the function itself, and not of the API Gateway route
+// that feeds it. A frame that the function has given up on does not count, because the route may have damaged it.
 func isFunctionFault(line string) bool {
 	return logError.MatchString(line) && !strings.Contains(line, apigw.GaveUpMessage)
 }

@@ -13,7 +13,8 @@ import (
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 )
 
-// progress is a line that a terminal rewrites in place. Elsewhere it is repeated now and then.
+// progress shows the state of a stack change. In a terminal it rewrites one line in place. In a file or pipe it prints
+// a line when the activity changes, and otherwise once per progressInterval.
 type progress struct {
 	out     io.Writer
 	inPlace bool

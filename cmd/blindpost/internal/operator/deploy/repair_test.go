@@ -16,7 +16,8 @@ import (
 	"blindpost/cmd/blindpost/internal/cli"
 )
 
-// The list of states is the SDK's, so a state that CloudFormation adds fails this test.
+// For every final state of a stack, deploy either takes the right first step or tells the user what to do. The list of
+// states comes from the SDK, so a state that CloudFormation adds fails this test.
 func TestEveryStateHasAWayForward(t *testing.T) {
 	const update = "update"
 	want := map[types.StackStatus]string{

@@ -71,7 +71,7 @@ func TestWhichLogLinesTellOfAFailure(t *testing.T) {
 		`START RequestId: 1 Version: $LATEST`:                                        false,
 	} {
 		if got := failureKind(line) != ""; got != want {
-			t.Errorf("%s: got %v", line, got)
+			t.Errorf("failureKind(%s) reports a failure: %v, want the opposite", line, got)
 		}
 	}
 }

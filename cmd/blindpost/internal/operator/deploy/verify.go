@@ -103,7 +103,8 @@ func (p *plan) changesRoute() bool {
 
 var frameFunctionOn = settings.FrameFunction.Name + "=true"
 
-// offerFrameFunction reports whether the user wants the other route now. --yes does not agree to its cost.
+// offerFrameFunction offers to redeploy with a Lambda function between API Gateway and SQS, and reports whether the
+// user has accepted. That costs more, so --yes alone does not accept it.
 func (t *target) offerFrameFunction(d *deployed) bool {
 	if d.Settings[settings.FrameFunction.Name] != "" {
 		return false

@@ -81,7 +81,7 @@ func fetchApp(ctx context.Context, s doctorSettings, address string) (files int,
 	return len(names), nil
 }
 
-// fetchAppFile calls the file by name in its errors.
+// fetchAppFile downloads one file and checks its status and media type. name describes the file in errors.
 func fetchAppFile(ctx context.Context, client *http.Client, u *url.URL, name string) (string, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {

@@ -90,6 +90,7 @@ var (
 	errPastFailure = errors.New("a frame or a job has failed earlier")
 )
 
+// checkSweeper checks the sweeper, the scheduled Lambda function that fires alarms and operates the spending brake.
 func (x *examination) checkSweeper(ctx context.Context) check {
 	if len(x.deployment.Addresses()) == 0 || x.deployment.Resource("Schedule") == "" {
 		return skipped(becauseOfAbove)
@@ -99,6 +100,7 @@ func (x *examination) checkSweeper(ctx context.Context) check {
 	return x.deployment.readSweeper(ctx).check()
 }
 
+// checkBrake checks the spending brake, which throttles the APIs once the stack's usage has exceeded its allowance.
 func (x *examination) checkBrake(ctx context.Context) check {
 	if len(x.deployment.Addresses()) == 0 {
 		return skipped(becauseOfAbove)
@@ -165,8 +167,8 @@ func (x *examination) use(ctx context.Context) error {
 	return nil
 }
 
-// checkEndpoints asks whether the HTTP endpoints of Agentknock are there: they refuse what is no
-// request of theirs.
+// checkEndpoints checks that Agentknock's HTTP endpoints are reachable. It sends an empty request, and expects a 4xx
+// status other than 403.
 func checkEndpoints(ctx context.Context, limit time.Duration, u string) (c check) {
 	const name = "HTTP endpoints"
 	defer func() { c.Name = name }()

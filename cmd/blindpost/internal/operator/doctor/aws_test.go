@@ -24,8 +24,8 @@ import (
 	"blindpost/shared/standalone"
 )
 
-// deployed is a deployment in a test: what the look at the account finds is in
-// shared/client/stack, the relay behind its address is real.
+// deployed is a mock of an AWS deployment. It returns fixed findings, but its addresses lead to servers that the test
+// runs.
 type deployed struct {
 	findings  []stack.Finding
 	addresses []string
@@ -94,6 +94,7 @@ func (d *diagnosis) outcomes(s checkStatus) string {
 	return strings.Join(names, ", ")
 }
 
+// outside lists the checks that the doctor runs against each address before those of delivery.
 const outside = "address, name, TCP, TLS, HTTP, clock, WebSocket, challenge, authentication, round trip, silence, "
 
 func TestDoctorOfADeployment(t *testing.T) {
@@ -127,7 +128,7 @@ func TestDoctorOfADeployment(t *testing.T) {
 	}
 }
 
-// A part of the account that is wrong is red, and the rest is looked at.
+// A failed finding about the account fails the run, but does not stop the checks of the relay itself.
 func TestDoctorOfADeploymentThatIsIll(t *testing.T) {
 	a := newTestAuthority(t)
 	full := startDoctorRelay(t, func(c *standalone.Config) { c.Transport.TLS, c.Limits.Relay.MailboxCap = a.good(), storedMessages-1 })

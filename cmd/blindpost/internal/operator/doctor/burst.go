@@ -39,8 +39,8 @@ type burstResult struct {
 	limited   int // by the relay's rate limit, which is no fault of the front
 }
 
-// checkBurst measures the front itself. It sends live messages back to back as plain frames, which
-// nobody acknowledges or resends, as a published client does.
+// checkBurst measures whether the front, which holds the WebSocket connections, reorders or loses frames. It sends live
+// messages back to back without acknowledgements or retries, as third-party Skald clients do.
 func (d *doctor) checkBurst(ctx context.Context, p *connectedPair) check {
 	r, err := d.burst(ctx, p)
 	if err != nil {
@@ -152,8 +152,8 @@ func (r *burstResult) arrive(n int) {
 
 func (r *burstResult) unaccounted() int { return burstSize - r.arrived - r.refused - r.limited }
 
-// check is a warning where API Gateway has done what it may, and a failure where our own front has,
-// or where nothing gets through.
+// check turns the counts into a result. Reordering and loss are a warning on API Gateway, which promises neither order
+// nor delivery. They are a failure on our own WebSocket server, or if no message has arrived.
 func (r *burstResult) check() check {
 	var faults []string
 	for _, f := range []struct {

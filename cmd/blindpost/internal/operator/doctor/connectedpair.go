@@ -11,8 +11,8 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// connectedPair is an agent and its client, on connections that resend nothing. Two checks share it, because the relay
-// limits how many connections an address may open in a minute.
+// connectedPair is a Skald agent and its client, on connections that resend nothing. The reachability and burst checks
+// share one pair, because the relay limits how many connections an address may open in a minute.
 type connectedPair struct {
 	agent, client   *skald.Conn
 	clientKey       skald.PublicKey

@@ -147,8 +147,8 @@ func (w *deliveryCheck) store(ctx context.Context) (string, error) {
 			return "", fmt.Errorf("message %d of %d was not accepted: %w", i+1, storedMessages, err)
 		}
 	}
-	// A relay without acknowledged delivery answers this behind the messages. Otherwise the client
-	// could connect first, and nothing would have waited.
+	// A relay without acknowledged delivery does not confirm the messages, but it answers this request only after them.
+	// Without this wait the client could connect first, and storage would not be tested.
 	if _, err := w.agent.Presence(ctx); err != nil {
 		return "", fmt.Errorf("the relay stopped responding after the messages: %w", err)
 	}

@@ -39,6 +39,7 @@ type diagnosis struct {
 	Checks []check `json:"checks"`
 }
 
+// consult runs `blindpost doctor --json` with args, and decodes its output.
 func consult(ctx context.Context, t *testing.T, args ...string) *diagnosis {
 	t.Helper()
 	return consultWith(ctx, t, nil, args...)
@@ -261,7 +262,7 @@ func TestDoctorThroughAProxy(t *testing.T) {
 	})
 }
 
-// Something on the way cuts what is silent for a moment.
+// The proxy in this test closes connections that are idle for three seconds, which the silence check must detect.
 func TestDoctorFindsAProxyThatCuts(t *testing.T) {
 	a := newTestAuthority(t)
 	r := startDoctorRelay(t, func(c *standalone.Config) { c.Transport.TLS = a.good() })

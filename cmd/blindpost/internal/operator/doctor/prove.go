@@ -17,7 +17,7 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// Verdict is the outcome of a proof.
+// Verdict is the outcome of [Prove], the end-to-end verification of a deployed stack.
 type Verdict int
 
 // The verdicts.
@@ -37,7 +37,8 @@ type Proof struct {
 
 const (
 	proofWidth = 80
-	// proofLabel tells the operator what an admission is, if a killed command has left it.
+	// proofLabel labels the admission of the throwaway identity, so that an operator recognises one that a killed
+	// command left.
 	proofLabel = "deployment check"
 	retryPause = 5 * time.Second
 )
@@ -130,6 +131,7 @@ func (p prover) remove(ctx context.Context, id string) {
 // settledChecks fail for reasons that waiting does not change.
 var settledChecks = []string{"stack", "outputs", "dead letters", "quota", "alarms", "alarm topic", "clock"}
 
+// mayBeLate reports whether a failed check may still pass once the stack has finished starting.
 func mayBeLate(c check) bool {
 	return isFault(c) && !slices.Contains(settledChecks, c.Name) && !errors.Is(c.cause, errScheduleStopped)
 }

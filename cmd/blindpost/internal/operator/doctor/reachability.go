@@ -14,8 +14,8 @@ import (
 const reachabilityAdvice = "On AWS, functions/message calls GetConnection for this. Its role needs execute-api:ManageConnections " +
 	"for the method GET, and its log has the error. Without that call, a phone that has lost its network gets no push."
 
-// checkReachability makes the relay ask its front about the connected client. No other check causes that call, and
-// making it with the operator's credentials would say nothing about the function's role.
+// checkReachability verifies that the relay can ask its front, normally API Gateway, whether a client is connected. It
+// triggers that call through the relay, because the operator's credentials would say nothing about the function's role.
 func (p *connectedPair) checkReachability(ctx context.Context) check {
 	if !p.hasClientStates {
 		return skipped("the relay is too old to report the states of clients")

@@ -34,7 +34,7 @@ func (d *doctor) checkHTTP(ctx context.Context) check {
 	begin := d.now()
 	resp, err := d.get(ctx, page)
 	if err == nil && resp.StatusCode == http.StatusNotFound && page != healthPath {
-		// Or it has a rule for each of the two.
+		// The proxy may instead forward the health page without the prefix.
 		if top, err := d.get(ctx, healthPath); err == nil {
 			defer top.Body.Close()
 			if top.StatusCode == http.StatusOK {

@@ -132,7 +132,7 @@ func startDoctorRelay(t *testing.T, change func(*standalone.Config)) *doctorRela
 	return r
 }
 
-// script is one side of a conversation with a WebSocket client.
+// script is the server's end of a WebSocket connection, with which a test plays a misbehaving relay.
 type script struct {
 	t *testing.T
 	c net.Conn

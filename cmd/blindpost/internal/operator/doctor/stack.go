@@ -21,7 +21,7 @@ type deployment interface {
 	Resource(name string) string
 	Brake(ctx context.Context) (operator.BrakeState, error)
 	readSweeper(ctx context.Context) sweeperFacts
-	// Only a proof calls these two.
+	// Admit and Forget change the deployment. Prove calls them, and `doctor --aws` does not.
 	Admit(ctx context.Context, id, label string) error
 	Forget(ctx context.Context, id string) error
 }
@@ -33,7 +33,7 @@ type Stack struct {
 	relay   *operator.Stack // nil until it is needed
 }
 
-// OpenStack makes no request.
+// OpenStack returns a handle for the named stack. It makes no request.
 func OpenStack(account awsstack.Account, name string) *Stack {
 	return &Stack{Deployment: stack.New(stack.NewClients(account.Config), name), account: account}
 }

@@ -25,7 +25,8 @@ const (
 	failingSweeps = 3
 )
 
-// sweeperFacts are what the account tells of the sweeper.
+// sweeperFacts is what AWS reports about the sweeper, the Lambda function that runs every minute to fire alarms and
+// operate the spending brake. Each run is a sweep. Its heartbeat is a timestamp that it writes to the table.
 type sweeperFacts struct {
 	schedule     awsstack.Schedule
 	scheduleErr  error
@@ -92,7 +93,8 @@ func (s *Stack) SweeperStatus(ctx context.Context) (line, advice, command string
 	return "dead: " + c.Detail, advice, command
 }
 
-// check fails only on evidence, because credentials that sufficed for earlier releases may not read all facts.
+// check turns the facts into a result. A fact that cannot be read is not a failure, because credentials that sufficed
+// for earlier releases may lack the permission.
 func (f sweeperFacts) check() check {
 	switch {
 	case f.schedule.Disabled:

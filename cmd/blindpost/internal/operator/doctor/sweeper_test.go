@@ -12,7 +12,8 @@ import (
 	"blindpost/internal/awsstack"
 )
 
-// liveSweeper was deployed long ago, and its heartbeat is as old as that of a live one gets.
+// liveSweeper returns the facts of a healthy sweeper, the stack's scheduled function. Its heartbeat is 6.5 minutes old,
+// which is about the most that a healthy one reaches.
 func liveSweeper() sweeperFacts {
 	now := time.Date(2030, 1, 2, 12, 0, 0, 0, time.UTC)
 	return sweeperFacts{

@@ -67,7 +67,8 @@ type authority struct {
 	kill             context.CancelFunc
 }
 
-// newAuthority starts one. Without alpn it asks for TLS-ALPN-01 where nothing listens.
+// newAuthority starts pebble. If alpn is false, it validates TLS-ALPN-01 at a closed port, so that this challenge
+// fails.
 func newAuthority(t *testing.T, alpn bool) *authority {
 	t.Helper()
 	return newAuthorityWith(t, alpn, nil)
@@ -331,7 +332,7 @@ func TestAuthority(t *testing.T) {
 		waitFor(t, log, "failed to get an ACME certificate")
 		for _, suites := range [][]uint16{nil, {tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256}} {
 			if _, err := a.leaf("relay.example", suites...); err == nil {
-				t.Error("there is a certificate")
+				t.Error("the handshake succeeded although no certificate was issued, want an error")
 			}
 		}
 		a.wantLogged(t, "Added order", 1)

@@ -11,7 +11,7 @@ import (
 	"blindpost/shared/settings"
 )
 
-// withApp adds the web app, unless it is off, to a wrapper of the relay's HTTP handler. That may be nil.
+// withApp returns middleware that serves the web app, if it is on, and passes other requests to wrap. wrap may be nil.
 func withApp(v settings.Values, wrap func(http.Handler) http.Handler) func(http.Handler) http.Handler {
 	if !settings.App.Of(v) {
 		return wrap

@@ -111,6 +111,7 @@ func (c *checked) checkFiles(ctx context.Context, v settings.Values) error {
 			errs = append(errs, v.Wrong(settings.CallbackSecretFile, "%w", err))
 		}
 	}
+	// List the files that this mode uses. With --lambda, the process is only the WebSocket front of the functions.
 	for _, s := range settings.All(settings.Binary) {
 		ofFront := s.Group == settings.Lambda.Group
 		ofBoth := s == settings.Config.It() || s.Group == settings.TLSCert.Group || s.Group == settings.ACMERoots.Group

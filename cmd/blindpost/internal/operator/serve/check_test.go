@@ -104,7 +104,7 @@ func TestAnErrorQuotesAPercentSign(t *testing.T) {
 	}
 }
 
-// What is applied, but probably not as it was meant, reaches who asked for the reload.
+// A reload returns a warning for content that is valid but probably a mistake, and the warning never quotes a secret.
 func TestAReloadReturnsItsWarnings(t *testing.T) {
 	t.Chdir(t.TempDir())
 	a, b := strings.Repeat("a", 32), strings.Repeat("b", 32)

@@ -11,8 +11,8 @@ import (
 // connections over the limit, which are accepted only to be refused.
 const keptDescriptors = 96
 
-// fitDescriptors bounds the sockets by the limit of open files (0: unknown), so that the process
-// never runs out of them, and those of one address to a part of that.
+// fitDescriptors lowers the connection limit to fit files, the process's limit on open files (0 if unknown). It also
+// lowers any per-address limit to a quarter of all connections.
 func fitDescriptors(t *server.Transport, files uint64, log *slog.Logger) {
 	if files > 0 && files < 1<<30 {
 		room := int(files) - keptDescriptors

@@ -29,7 +29,7 @@ func TestFitDescriptors(t *testing.T) {
 		tr := server.Transport{MaxConns: c.conns, MaxConnsPerIP: c.perIP}
 		fitDescriptors(&tr, c.files, textLog(&out))
 		if tr.MaxConns != c.wantConns || tr.MaxConnsPerIP != c.wantIP {
-			t.Errorf("%s: %d, %d for one address, want %d, %d", c.name, tr.MaxConns, tr.MaxConnsPerIP, c.wantConns, c.wantIP)
+			t.Errorf("%s: fitDescriptors allows %d connections and %d per address, want %d and %d", c.name, tr.MaxConns, tr.MaxConnsPerIP, c.wantConns, c.wantIP)
 		}
 		if warned := strings.Contains(out.String(), "ulimit -n"); warned != c.warns {
 			t.Errorf("%s: fitDescriptors logged %q; want a warning: %v", c.name, out.String(), c.warns)

@@ -10,20 +10,20 @@ import (
 	"time"
 )
 
-// A relay is idle most of the time and holds thousands of connections while it
-// is. What a burst leaves behind (garbage, and stacks that have grown) stays
-// with the process until the next garbage collection, which an idle process
-// puts off for minutes. memoryKeeper brings it forward to a moment of calm.
+// A relay is mostly idle while it holds thousands of connections. After a burst, garbage and grown stacks stay
+// allocated until the next garbage collection, which an idle process puts off for minutes. keepMemoryLow therefore
+// samples the heap every memoryEvery, and returns memory to the system as soon as the burst is over.
 
 const (
 	memoryEvery = time.Second
-	// memoryIdleEvery replaces it after memoryGap samples in a row that found less than memoryIdle new bytes.
+	// memoryIdleEvery is the sampling interval after more than memoryGap samples in a row with under memoryIdle new
+	// bytes.
 	memoryIdleEvery = 20 * time.Second
 	memoryIdle      = 128 << 10
 	// memoryGap is the least number of samples between two times that memory is given back.
 	memoryGap = 10
-	// memoryWorth is how much must have been allocated since the last time,
-	// in bytes, and as a part of the live heap.
+	// Memory is returned only after at least memoryWorth bytes, and at least 1/memoryWorthPart of the live heap, have
+	// been allocated since the last time.
 	memoryWorth     = 1 << 20
 	memoryWorthPart = 8
 )
@@ -32,8 +32,8 @@ const (
 // also where nobody can ask for a profile.
 var stopHeapSamples = sync.OnceFunc(func() { runtime.MemProfileRate = 0 })
 
-// startPercent is GOGC during the start, which decodes every member and keeps few. With a million
-// namespaces the peak is about 150 MB, and a third more at 300.
+// startPercent is GOGC during startup, which decodes every stored member and keeps few. With a million namespaces,
+// memory peaks at about 150 MB. GOGC=300 would need a third more.
 const startPercent = 200
 
 // starting keeps the relays of one process from restoring each other's setting.
@@ -42,9 +42,8 @@ var starting sync.Mutex
 // startWorth is how much a start must have allocated, in bytes, for a collection at its end.
 const startWorth = 32 << 20
 
-// collectRarely trades memory for time until restore is called, unless the operator has set GOGC.
-// restore gives that memory back. memoryKeeper would wait for a calm moment, and after a start all
-// clients connect at once.
+// collectRarely raises GOGC to speed up startup, unless the operator has set it. restore resets it and frees the
+// garbage at once, because all clients reconnect after a start, and keepMemoryLow would wait for that burst to end.
 func collectRarely() (restore func()) {
 	if os.Getenv("GOGC") != "" {
 		return func() {}

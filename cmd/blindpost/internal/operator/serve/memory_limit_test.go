@@ -40,7 +40,7 @@ func TestMemoryLimit(t *testing.T) {
 			}
 		}
 		if got := memoryLimit(root); got != c.want {
-			t.Errorf("%s: %d, want %d", name, got, c.want)
+			t.Errorf("%s: memoryLimit = %d, want %d", name, got, c.want)
 		}
 	}
 	set := server.Transport{MaxUnsent: 5}

@@ -18,10 +18,12 @@ func TestLargeStartGivesItsMemoryBack(t *testing.T) {
 	before := forced()
 	restore()
 	if forced() == before {
-		t.Error("the garbage of the start waits for a later collection")
+		t.Error("restore after a large allocation forced no garbage collection, want one")
 	}
 }
 
+// Memory is returned to the system only after a calm sample, one with no garbage collection and little allocation since
+// the previous sample, and only if enough has been allocated since it was last returned.
 func TestMemoryKeeperWaitsForCalm(t *testing.T) {
 	const mb = 1 << 20
 	k := memoryKeeper{last: memoryUse{cycles: 3}}
@@ -60,7 +62,7 @@ func TestMemoryKeeperWaitsForCalm(t *testing.T) {
 		looks++
 	}
 	if looks != memoryGap {
-		t.Errorf("gave memory back again after %d looks, want %d", looks, memoryGap)
+		t.Errorf("observe returned true again after %d samples, want %d", looks, memoryGap)
 	}
 }
 

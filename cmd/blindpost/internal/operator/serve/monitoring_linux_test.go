@@ -95,6 +95,7 @@ func TestMonitoringUsesRealNames(t *testing.T) {
 		return found
 	}
 	for _, file := range []string{"packaging/monitoring/dashboard.json", "packaging/monitoring/alerts.yaml"} {
+		// The pattern matches a metric in PromQL: m[1] is its "by" clause, m[2] its name and m[3] its label selector.
 		for _, m := range find(file, `(?:by (\(.*?\)) \((?:rate\()?)?\b((?:blindpost|process|go)_\w+)(\{.*?\})?`) {
 			want(file, m[2], "")
 			for _, label := range each(`[({,] ?(\w+)`, m[1]+m[3]) {

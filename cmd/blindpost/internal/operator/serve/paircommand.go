@@ -50,8 +50,8 @@ func isReachedAsLocalhost(ip netip.Addr) bool {
 	return ip.IsUnspecified() || ip == netip.IPv6Loopback() || ip.String() == "127.0.0.1"
 }
 
-// trialPairCommand gives the trial a state of its own if this computer already uses another relay. Otherwise pair
-// would refuse, because a state has only one relay.
+// trialPairCommand returns the pair command for a relay that is only being tried out. If this computer already uses
+// another relay, the command names a separate state file, because a state file holds only one relay.
 func trialPairCommand(v settings.Values, relay string, trust ...string) string {
 	args := append([]string{"pair", "--relay", relay}, trust...)
 	if stored := storedRelay(); stored != "" && !dial.SameRelay(stored, relay) {

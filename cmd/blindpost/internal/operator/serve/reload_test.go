@@ -60,7 +60,7 @@ type running struct {
 	tls   *tls.Config
 }
 
-// version is a content of a file, and how it shows when it is in force.
+// version is one content of a file, and what the case's inForce function returns once that content has been applied.
 type version struct{ content, shows string }
 
 // Every file that a reload reads goes through the same edits. What it says is in force

@@ -33,8 +33,7 @@ import (
 	"blindpost/shared/standalone"
 )
 
-// shutdownGrace is how long handlers and connections get to end after the spread
-// of a shutdown.
+// shutdownGrace is how long a shutdown may take beyond shutdown-spread, the period over which connections are closed.
 const shutdownGrace = 20 * time.Second
 
 // Run runs the relay until ctx ends.

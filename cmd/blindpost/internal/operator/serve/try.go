@@ -34,8 +34,8 @@ func tryURL(v settings.Values, at addresses) string {
 	return pageURL(v, at.main, browser.Path)
 }
 
-// tryPage puts the page before the relay's other HTTP; nil if it is off. Its agent dials the
-// relay's own listener, so admission control and limits apply to it too.
+// tryPage returns middleware that serves the demo page /try/, or nil if that is off. The page's demo agent connects to
+// the relay's own listener, so admission control and limits apply to it too.
 func tryPage(ctx context.Context, v settings.Values, at addresses) func(http.Handler) http.Handler {
 	listening := at.main
 	own, err := netip.ParseAddrPort(listening.String())

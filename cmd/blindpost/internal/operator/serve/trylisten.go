@@ -19,8 +19,8 @@ type addresses struct {
 	trial *trylisten.Listener // nil if try-listen is off or unavailable
 }
 
-// listenForTrial opens the listener of try-listen, or returns nil. A failure is only a warning, because the relay
-// works without it.
+// listenForTrial opens the listener of try-listen, a loopback port without TLS for trying the relay without a trusted
+// certificate. It returns nil if that is off or fails. A failure is only a warning, because the relay works without it.
 func listenForTrial(v settings.Values, log *slog.Logger) *trylisten.Listener {
 	address := settings.TryListen.Of(v)
 	if address == "" {

@@ -30,6 +30,8 @@ func TestChoices(t *testing.T) {
 	}
 }
 
+// choose picks the HTTPS port for `tailscale serve`. It keeps the relay's current or previous port, and otherwise
+// avoids ports that Tailscale already uses (config) or on which another program listens (listening).
 func TestChoosePort(t *testing.T) {
 	const ours = `{"TCP": {"443": {"HTTPS": true}, "8443": {"HTTPS": true}}, "Web": {"desk.ts.net:8443": {"Handlers": {"/": {"Proxy": "http://127.0.0.1:18443"}}}}}`
 	for _, c := range []struct {

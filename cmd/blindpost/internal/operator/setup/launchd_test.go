@@ -45,6 +45,8 @@ func (d *launchd) run(args []string) outcome {
 	return outcome{}
 }
 
+// Installing the service loads it into exactly one launchd domain, and reloads it only if the domain or the program has
+// changed. A reload takes two bootstraps, because the mock refuses the first while the old process is ending.
 func TestLaunchd(t *testing.T) {
 	m := newMachine(t, rig.NewCertificate(t))
 	d := new(launchd)

@@ -10,7 +10,8 @@ import (
 	"blindpost/internal/shellquote"
 )
 
-// offerLinger lets the relay outlast a logout and start at boot. The relay works without it, so nothing here fails.
+// offerLinger offers to enable systemd's lingering, which starts the user's services at boot and keeps them running
+// after logout. The relay works without it, so a failure is only a warning.
 func (s *setup) offerLinger(ctx context.Context) {
 	if !localrelay.NeedsLinger(ctx, s.env) {
 		return

@@ -44,8 +44,8 @@ type setup struct {
 	onPath bool   // a shell finds it as `blindpost`
 	home   string // the user's home folder, set by serviceFor
 
-	place      daemon.Place
-	id         string // the id by which a relay admits this computer
+	place      daemon.Place // this computer's state file
+	id         string       // the id by which a relay admits this computer
 	stored     daemon.Settings
 	phones     []string          // the phones that were paired before this run
 	lastRecord localrelay.Record // saved by the last run that reached the relay on this computer
