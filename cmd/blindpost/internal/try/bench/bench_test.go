@@ -232,7 +232,7 @@ func TestBenchRelayDiesWithItsParent(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, ok := processUsage(pid); !ok {
-		t.Fatal("there is no relay")
+		t.Fatal("processUsage finds no relay process before its parent is killed, want one")
 	}
 	if err := parent.Process.Kill(); err != nil {
 		t.Fatal(err)
@@ -318,7 +318,7 @@ bytes per idle connection, 5,000 of them, TLS terminated          10,500  goal: 
 func TestCommas(t *testing.T) {
 	for v, want := range map[float64]string{0: "0", 999.4: "999", 1000: "1,000", 12345678: "12,345,678", -1234: "-1,234", -123: "-123"} {
 		if got := terminal.Commas(v); got != want {
-			t.Errorf("%v: got %s, want %s", v, got, want)
+			t.Errorf("Commas(%v) = %s, want %s", v, got, want)
 		}
 	}
 }

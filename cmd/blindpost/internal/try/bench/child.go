@@ -66,8 +66,8 @@ type benchChild struct {
 
 var _ bench.Relay = (*benchChild)(nil)
 
-// start is a bench.Launcher. The relay dies with ctx and, where the system can do
-// that, with this process.
+// start is a bench.Launcher. The relay dies with ctx and, where the system can do that, with this process. With plain
+// it serves no TLS. database, unless it is "", is a file that becomes the relay's database.
 func (l benchLauncher) start(ctx context.Context, plain bool, database string) (bench.Relay, error) {
 	c := &benchChild{profile: l.profile, output: &tailBuffer{}, exited: make(chan struct{})}
 	if err := c.start(ctx, l, plain, database); err != nil {

@@ -19,7 +19,7 @@ AnonHugePages:         0 kB
 `
 	got, ok := usageFrom([]byte(rollup))
 	if want := (bench.Usage{Resident: 21240 << 10, Anonymous: 12345 << 10}); !ok || got != want {
-		t.Errorf("got %+v, %v, want %+v", got, ok, want)
+		t.Errorf("usageFrom = %+v, %v, want %+v", got, ok, want)
 	}
 	for _, bad := range []string{"", "Rss: 1 kB\n", "Rss: x kB\nAnonymous: 1 kB\n", "Rss:\nAnonymous:\n"} {
 		if _, ok := usageFrom([]byte(bad)); ok {
@@ -31,7 +31,7 @@ AnonHugePages:         0 kB
 func TestCPUFrom(t *testing.T) {
 	const stat = "4711 (a) strange) name) S 1 4711 4711 0 -1 4194560 1 2 3 4 150 50 7 8 20 0 9 0 12345"
 	if got, ok := cpuFrom([]byte(stat)); !ok || got != 2*time.Second {
-		t.Errorf("got %v, %v, want 2s", got, ok)
+		t.Errorf("cpuFrom = %v, %v, want 2s", got, ok)
 	}
 	for _, bad := range []string{"", "1 (x) S 1", "1 x S 1 2 3 4 5 6 7 8 9 10 11 12 13", "1 (x) S 1 1 1 1 1 1 1 1 1 1 a b 1"} {
 		if _, ok := cpuFrom([]byte(bad)); ok {
@@ -76,7 +76,7 @@ func TestRaiseFileLimit(t *testing.T) {
 
 func TestInMemory(t *testing.T) {
 	if _, err := os.Stat("/dev/shm"); err == nil && !inMemory("/dev/shm") {
-		t.Error("/dev/shm is not in memory")
+		t.Error("inMemory(/dev/shm) = false, want true")
 	}
 	if inMemory("/does/not/exist") {
 		t.Error("inMemory of a missing folder = true, want false")

@@ -120,6 +120,8 @@ func (a *app) list() []approval {
 	return list.Approvals
 }
 
+// A Skald app does not show the digits of the key fingerprint when it pairs, so the agent sends them in an approval
+// request (a "card"). Rejecting that card revokes the app.
 func TestSkaldAppIsConfirmedByACard(t *testing.T) {
 	t.Parallel()
 	h := newFixture(t)
@@ -147,7 +149,7 @@ func TestSkaldAppIsConfirmedByACard(t *testing.T) {
 	wantTimes(t, agent, 1, "has approved the card")
 }
 
-// The page has shown the digits while it paired.
+// A browser shows the fingerprint itself while it pairs, so it needs no card.
 func TestBrowserGetsNoCard(t *testing.T) {
 	t.Parallel()
 	h := newFixture(t)

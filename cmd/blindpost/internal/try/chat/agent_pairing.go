@@ -102,7 +102,8 @@ func (a *agentChat) checkReportedKeys(key skald.PublicKey, f skald.Fingerprint) 
 	}
 }
 
-// ask asks the user the first question, if there is one.
+// ask prints the first open pairing request. The user must compare its "digits", the fingerprint of both ends' keys,
+// with those on the client, which detects a relay that has substituted its own keys.
 func (a *agentChat) ask() {
 	if len(a.questions) == 0 {
 		return

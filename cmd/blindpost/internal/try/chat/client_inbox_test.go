@@ -7,6 +7,7 @@ import (
 	"blindpost/cmd/blindpost/internal/cli/escape"
 )
 
+// A carriage return changes what a shell command does, so the user must see each one before approving the command.
 func TestARequestShowsItsCarriageReturns(t *testing.T) {
 	const command = "echo \\\r\nrm x \\\r"
 	shown := escape.Lines(listText([]openRequest{{title: command, more: []string{command}}}))

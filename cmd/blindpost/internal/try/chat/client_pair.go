@@ -70,13 +70,14 @@ func parseCode(text string) (skald.PairingQR, error) {
 	return qr, err
 }
 
-// errNoCode is true if the user has given up pairing.
+// errNoCode reports that the user has given up pairing.
 var errNoCode = errors.New("no pairing code was entered")
 
 // enteredCode waits for a pairing code to be entered. The code may span several lines, because some
 // terminals add line breaks when a long line is copied. An empty line ends an incomplete code.
 func (c *clientChat) enteredCode(ctx context.Context) (skald.PairingQR, error) {
 	var code strings.Builder
+	// n counts the lines read so far, and width is the length of the longest.
 	for n, width := 0, 0; ; {
 		var l line
 		var more bool

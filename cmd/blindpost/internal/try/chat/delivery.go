@@ -181,9 +181,9 @@ func (t *chatLoop) throttle(e skald.Throttled) {
 	t.stuckSince = time.Time{}
 }
 
-// giveUpTimer goes off when the relay has been unreachable for too long; nil if the chat waits without
-// a limit. The limit holds only if nothing else can happen, so `tail -F` as the input outlasts an
-// outage. A connection that brings no result does not renew it.
+// giveUpTimer returns a channel that fires when --connect-timeout expires, or nil if no timeout applies. It applies
+// only while lines are waiting and no more input can be read, so a piped `tail -F` survives an outage. Reconnecting
+// does not restart the timeout; only a message's result or a rate-limit response does.
 func (t *chatLoop) giveUpTimer() <-chan time.Time {
 	stuck := t.waiting() > 0 && (t.finishing() || (t.full() && !t.interactive && !t.stay))
 	if !stuck || t.connectTimeout == 0 || t.awaitsPermission {

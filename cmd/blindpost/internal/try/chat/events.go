@@ -32,7 +32,7 @@ func (t *chatLoop) event(ctx context.Context, e skald.Event) {
 		}
 		t.party.event(ctx, e)
 	case skald.PeerOffline:
-		if !t.sentLive { // a list or the request for one, which is repeated when the peer is back
+		if !t.sentLive { // the undelivered message was an automatic one, which is sent again when the peer returns
 			t.event(ctx, skald.PresenceChange{Peer: e.Peer})
 			return
 		}

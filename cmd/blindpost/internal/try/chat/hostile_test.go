@@ -109,7 +109,7 @@ func TestCommandsShowThatTheRelaySwapsKeys(t *testing.T) {
 	h.attacker.SwapKeys(true)
 	agent, phone := h.begin("agent"), h.begin("phone")
 	if h.join(agent, phone) {
-		t.Error("both show the same digits")
+		t.Error("both ends show the same digits after a key swap, want different ones")
 	}
 	agent.Enter("n")
 	agent.Line("is turned away")
@@ -193,7 +193,7 @@ func chatOverHostileRelay(t *testing.T, seed uint64) {
 		name := []string{"agent", "phone"}[h.rng.IntN(2)]
 		p := ends[name]
 		if p.Ended() {
-			// It has given up: the relay is true if it was replaced or revoked.
+			// The command has exited because the relay claimed that it was replaced or revoked. Restart it.
 			shown[name].WriteString(p.Output.String())
 			ends[name] = h.begin(name)
 			continue

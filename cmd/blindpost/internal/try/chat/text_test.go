@@ -59,7 +59,7 @@ func TestReadLinesEndsWithItsContext(t *testing.T) {
 		n++
 	}
 	if n > 1 {
-		t.Errorf("%d lines came after the end", n)
+		t.Errorf("readLines gave %d lines after its context was cancelled, want at most 1", n)
 	}
 }
 

@@ -13,6 +13,7 @@ func TestAelosDemo(t *testing.T) {
 	demoPasses(t, "aelos", "A viewer", "The anchor watch", "A guest", "What the relay knows")
 }
 
+// Each case breaks the relay in one way, and names the check of the demo that must then fail.
 func TestAelosDemoFindsFaults(t *testing.T) {
 	demoFinds(t, "aelos", 2*time.Second, []demoFault{
 		{

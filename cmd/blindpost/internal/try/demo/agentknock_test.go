@@ -15,6 +15,7 @@ func TestDemoAgentknock(t *testing.T) {
 	}
 }
 
+// Each case breaks the relay in one way, and names the check of the demo that must then fail.
 func TestDemoAgentknockFindsFaults(t *testing.T) {
 	demoFinds(t, "agentknock", 2*time.Second, []demoFault{
 		{

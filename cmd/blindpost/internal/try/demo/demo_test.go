@@ -25,6 +25,7 @@ func TestDemo(t *testing.T) {
 	demoPasses(t, "skald", "Pairing", "Messages", "Who is online", "A sleeping phone", "A phone in a lift", "A lost phone", "What the relay knows")
 }
 
+// Each case breaks the relay in one way, and names the checks of the demo that must then fail.
 func TestDemoFindsFaults(t *testing.T) {
 	demoFinds(t, "skald", defaultDemo().stepTimeout, []demoFault{
 		{

@@ -24,8 +24,8 @@ import (
 	"blindpost/shared/settings/secret"
 )
 
-// The functions of the synthesized template run in SAM's containers, behind our front.
-// `make test-sam` makes what this needs.
+// TestSAM runs the Lambda functions of the synthesized template in AWS SAM's containers. SAM has no WebSockets, so
+// `blindpost serve --lambda` (the "front") holds the connections. `make test-sam` builds what this needs.
 func TestSAM(t *testing.T) {
 	s := openSAM(t)
 	t.Run("Doctor", func(t *testing.T) { s.doctor(t, s.front(t)) })
@@ -82,7 +82,7 @@ func openSAM(t *testing.T) *samStack {
 	return s
 }
 
-// front runs until t ends. All fronts have one callback address, so there is one at a time.
+// front starts a front that runs until t ends. All fronts share one callback address, so only one can run at a time.
 func (s *samStack) front(t *testing.T, args ...string) *rig.Relay {
 	cert := rig.NewCertificate(t)
 	r := &rig.Relay{Address: port.Reserve(t), Roots: cert.Roots, Dir: t.TempDir(), Log: s.log}

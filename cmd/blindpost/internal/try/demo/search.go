@@ -21,6 +21,7 @@ func encodings(b []byte) [][]byte {
 	// Base64 encodes three bytes as four characters, so the encoding of b depends on its offset modulo 3.
 	for before := range 3 {
 		text := base64.RawStdEncoding.EncodeToString(append(make([]byte, before), b...))
+		// Keep only the characters whose six bits all come from b.
 		first := (before*8 + 5) / 6
 		last := (before + len(b)) * 8 / 6
 		whole := text[first:last]

@@ -18,7 +18,7 @@ import (
 // streamProxy is what the published agent calls a pipe that leads to its web page.
 const streamProxy = "http-local-proxy"
 
-// pipe has Ana's phone fetch a page that only the agent's machine serves.
+// pipe has Ana's phone fetch a page from the agent's machine through a pipe, an encrypted byte stream via the relay.
 func (d *skaldDemo) pipe(ctx context.Context) error {
 	d.chapter("A page through the relay",
 		"The agent's machine has a web page that nobody outside can reach. Ana's phone opens a pipe to the agent, and speaks HTTP through it. The relay passes ciphertext from one socket to the other.")
