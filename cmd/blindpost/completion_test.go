@@ -46,7 +46,8 @@ func TestSubcommandsArePrinted(t *testing.T) {
 	}
 }
 
-// helpStatus is the exit status of a command's --help. For ask and notify 0 is an answer, so it is not that.
+// helpStatus returns the exit status of a command's --help. For ask and notify it is 2, because a script would take 0
+// to mean that the request was approved or the notification sent.
 func helpStatus(command string) int {
 	if command == "ask" || command == "notify" {
 		return 2

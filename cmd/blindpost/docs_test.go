@@ -33,7 +33,7 @@ func readInTree(t *testing.T, name string) string {
 
 type mention struct{ page, text string }
 
-// mentions are the lines of all shell blocks in the docs, and the code in their running text.
+// mentions returns the lines of all shell blocks in the docs, and the inline code spans of their prose.
 func mentions(t *testing.T) (lines, inText []mention) {
 	top, _ := filepath.Glob(treeRoot + "/*.md")
 	below, _ := filepath.Glob(treeRoot + "/[a-z]*/*.md")
@@ -88,7 +88,7 @@ func matchesAny(patterns []commandPattern, line string) bool {
 	return slices.ContainsFunc(patterns, func(p commandPattern) bool { return p.re.MatchString(line) })
 }
 
-// guideSection is the end of commandList, which alone excuses an example of the user guide from a script.
+// guideSection returns the last section of commandList. It lists the examples of the user guide that need no script.
 func guideSection(t *testing.T) string {
 	_, section, _ := strings.Cut(readInTree(t, commandList), "\n## In the user guide\n")
 	return section
@@ -109,6 +109,7 @@ func TestEachCommandInTheDocsIsAccountedFor(t *testing.T) {
 	}
 }
 
+// Every make target, blindpost command and flag that the docs mention must exist.
 func TestCommandsInTheDocsExist(t *testing.T) {
 	makefile, helps := readInTree(t, "Makefile"), map[string]string{}
 	included, _ := filepath.Glob(treeRoot + "/mk/*.mk")

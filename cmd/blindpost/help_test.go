@@ -9,11 +9,11 @@ import (
 func TestFirstScreenFitsATerminal(t *testing.T) {
 	lines := strings.Split(output(t, "--help"), "\n")
 	if len(lines) > 24 {
-		t.Errorf("it has %d lines", len(lines))
+		t.Errorf("--help prints %d lines, want at most 24", len(lines))
 	}
 	for _, line := range lines {
 		if len(line) > 80 {
-			t.Errorf("%d columns: %s", len(line), line)
+			t.Errorf("a line of --help has %d columns, want at most 80: %s", len(line), line)
 		}
 	}
 }
@@ -22,7 +22,7 @@ func TestFullHelpListsEveryCommand(t *testing.T) {
 	help := output(t, "--help-all")
 	for _, c := range commands() {
 		if !strings.Contains(help, "\n  "+c.Name+" ") {
-			t.Errorf("it lacks %s", c.Name)
+			t.Errorf("--help-all does not list the command %s", c.Name)
 		}
 	}
 }

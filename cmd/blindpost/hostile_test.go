@@ -20,7 +20,7 @@ import (
 	"blindpost/shared/proof/skald/hostile"
 )
 
-// serveHostile returns the URL and the certificate of a relay that lies when it is told to.
+// serveHostile serves lies, a mock of a malicious relay, over TLS. It returns the relay's URL and certificate.
 func serveHostile(t *testing.T, lies *hostile.Relay) (string, *x509.Certificate) {
 	server := httptest.NewTLSServer(lies)
 	var stepping sync.WaitGroup
@@ -44,6 +44,8 @@ func serveHostile(t *testing.T, lies *hostile.Relay) (string, *x509.Certificate)
 	return "wss" + strings.TrimPrefix(server.URL, "https") + skald.DefaultPath, server.Certificate()
 }
 
+// In an introduction, a paired computer ("desk") pairs its phone with a second computer, the host. A malicious relay
+// must not be able to substitute its own keys for the phone's or the host's, or to read the marker text.
 func TestAHostileRelaySwapsNoKeysOfAnIntroduction(t *testing.T) {
 	t.Parallel()
 	const marker = "for-the-phone-alone"
@@ -76,13 +78,13 @@ func TestAHostileRelaySwapsNoKeysOfAnIntroduction(t *testing.T) {
 		return pair, pairing, request
 	}
 
-	// The phone's keys: the relay reports its own, and the host lets nobody in.
+	// First the relay substitutes its own keys for the phone's. The host must notice, and pair no phone.
 	lies.SwapKeys(true)
 	pair, _, request := introduce()
 	pair.Ends(1, "the relay reported keys that do not match")
 	run("notify", "--state", "host.json", marker).Ends(4, "no phone is paired")
 
-	// The host's keys: even a relay that knows them finds them in no frame that it could change, and reads nothing.
+	// Then the relay is given the host's public keys. It must still find no frame in which it could replace them.
 	code := skald.PairingQR{}
 	host := request.Card.Computers[0]
 	if code.AgentKey.UnmarshalText([]byte(host.Key)) != nil || code.AgentExchange.UnmarshalText([]byte(host.Exchange)) != nil {
@@ -103,6 +105,6 @@ func TestAHostileRelaySwapsNoKeysOfAnIntroduction(t *testing.T) {
 	pairing.Approve(marker)
 	ask.Ends(0)
 	if broken := lies.Broken(); len(broken) > 0 {
-		t.Errorf("against the relay: %q", broken)
+		t.Errorf("the hostile relay found the violations %q, want none", broken)
 	}
 }

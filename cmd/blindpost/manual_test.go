@@ -20,7 +20,7 @@ func output(t *testing.T, args ...string) string {
 	}
 	var out bytes.Buffer
 	if status := commands().Run(t.Context(), cli.Env{Stdout: &out, Stderr: io.Discard}, args); status != want {
-		t.Fatalf("%v ended with %d", args, status)
+		t.Fatalf("blindpost %v exited with the unexpected status %d", args, status)
 	}
 	return out.String()
 }

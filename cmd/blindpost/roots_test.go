@@ -32,7 +32,7 @@ func TestFallbackRootsAreSkippedOnlyBesideRealOnes(t *testing.T) {
 		{"a system with other files", "freebsd", nil, []string{good}, true},
 	} {
 		if got := needsFallbackRoots(tt.system, func(name string) string { return tt.env[name] }, tt.files); got != tt.want {
-			t.Errorf("%s: got %v", tt.name, got)
+			t.Errorf("%s: needsFallbackRoots = %v, want the opposite", tt.name, got)
 		}
 	}
 }
@@ -45,7 +45,7 @@ func TestFallbackHasEveryRoot(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := cert.Verify(x509.VerifyOptions{Roots: pool, CurrentTime: cert.NotBefore, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}); err != nil {
-			t.Errorf("%s: %v", cert.Subject, err)
+			t.Errorf("Verify(%s) with the fallback roots = %v, want nil", cert.Subject, err)
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"blindpost/shared/proof/port"
 )
 
-// TestRealSSH introduces hosts through OpenSSH. Its server has keys, a configuration and a port on loopback of its own.
+// TestRealSSH pairs a phone with other hosts through real OpenSSH. The script starts its own sshd on a loopback port.
 func TestRealSSH(t *testing.T) {
 	if os.Geteuid() == 0 { // its service would make this directory
 		if err := os.MkdirAll("/run/sshd", 0o755); err != nil {

@@ -11,8 +11,9 @@ import (
 	"testing"
 )
 
-// Every hook event pays for the start of a command. These bounds are a little above what it allocates, in bytes and
-// without the ballast. Before you raise one, move the work out of its initialiser with sync.OnceValue.
+// A coding agent starts this program for every hook event, so startup must be cheap. These limits are slightly above
+// the bytes that all package initialisers, and ours alone, allocate. They exclude the ballast, the unused block that
+// postpones garbage collection. Before you raise one, move the work out of its initialiser with sync.OnceValue.
 const (
 	maxStartBytes    = 9_300_000
 	maxOwnStartBytes = 450_000
@@ -30,7 +31,7 @@ func traceStart(t *testing.T) string {
 	cmd.Env = append(os.Environ(), "GODEBUG=inittrace=1,gctrace=1,gcstoptheworld=1", "GOGC=", "GOMEMLIMIT=")
 	said, err := cmd.CombinedOutput()
 	if err != nil {
-		t.Fatalf("%v: %s", err, said)
+		t.Fatalf("blindpost version failed: %v: %s", err, said)
 	}
 	return string(said)
 }
@@ -61,6 +62,6 @@ func TestAStartCollectsOnceAndAllocatesLittle(t *testing.T) {
 	}
 	t.Logf("the initialisers allocate %d bytes, and ours %d of them", all, own)
 	if own == 0 || own > maxOwnStartBytes || all > maxStartBytes {
-		t.Errorf("the bounds are %d and %d; `GODEBUG=inittrace=1 blindpost version` shows each package", maxStartBytes, maxOwnStartBytes)
+		t.Errorf("want the initialisers to allocate at most %d bytes, and ours 1 to %d; `GODEBUG=inittrace=1 blindpost version` shows each package", maxStartBytes, maxOwnStartBytes)
 	}
 }

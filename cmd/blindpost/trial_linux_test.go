@@ -80,6 +80,8 @@ func TestPairCommandOfServeShowsACode(t *testing.T) {
 	}
 }
 
+// After starting a relay, a new user needs only the pair command that serve prints and the ask command that pair
+// prints.
 func TestTrialTakesTwoPastedCommands(t *testing.T) {
 	t.Parallel()
 	n := newNewcomer(t)
@@ -102,6 +104,8 @@ func TestTrialTakesTwoPastedCommands(t *testing.T) {
 	n.paste(n.program+" phones").Ends(0, "Pixel")
 }
 
+// The listener of --try-listen has no TLS, so it serves only what the web app and the demo page need, and only to
+// localhost.
 func TestWhatTheTrialListenerServes(t *testing.T) {
 	t.Parallel()
 	relay, pair := newNewcomer(t).serve("--try --try-listen 127.0.0.1:0")

@@ -8,8 +8,8 @@ import (
 	"strconv"
 )
 
-// StateFile is where a command keeps its state by default; "" if the system does not say where a user's settings
-// are. Without HOME, or with another user's as `su` and `sudo -E` leave it, that is in the home of the user's account.
+// StateFile returns the default path of a command's state file, or "" if the user's configuration folder is unknown. If
+// HOME is unset or belongs to another user, as after `su` or `sudo -E`, it uses the home folder from the user database.
 func (e Env) StateFile(command string) string {
 	dir := e.Variable("XDG_CONFIG_HOME")
 	if !filepath.IsAbs(dir) {

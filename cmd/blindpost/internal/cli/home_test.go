@@ -11,6 +11,7 @@ import (
 	"testing"
 )
 
+// StateFile follows HOME, unless HOME is empty or is the home folder of another account.
 func TestTheStateIsInTheUsersOwnHome(t *testing.T) {
 	own := ""
 	if account, err := user.LookupId(strconv.Itoa(os.Geteuid())); err == nil {

@@ -66,7 +66,7 @@ func manualSettings(w io.Writer) {
 	}
 }
 
-// roff is text in a manual page.
+// roff escapes text for a manual page.
 func roff(s string) string {
 	s = strings.NewReplacer(`\`, `\e`, "-", `\-`).Replace(s)
 	if strings.HasPrefix(s, ".") || strings.HasPrefix(s, "'") {

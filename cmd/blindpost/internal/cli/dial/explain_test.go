@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// What is wrong with a certificate and cannot be helped by --ca is said.
+// Explain names what is wrong with a certificate, and suggests --ca only if that flag would help.
 func TestWordsAboutCertificates(t *testing.T) {
 	now := time.Now()
 	ended := &x509.Certificate{NotBefore: now.Add(-48 * time.Hour), NotAfter: now.Add(-24 * time.Hour), DNSNames: []string{"other.example.org"}}

@@ -34,7 +34,8 @@ func (q *Events) Left() []any {
 	return slices.Clone(q.waiting)
 }
 
-// TakeEvent removes and returns the first event of a type that fits.
+// TakeEvent removes and returns the first event of type E that fits accepts; a nil fits accepts any. If there is no
+// such event, it returns a channel that is closed when the next event is queued.
 func TakeEvent[E any](q *Events, fits func(E) bool) (found E, ok bool, changed <-chan struct{}) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -47,7 +48,7 @@ func TakeEvent[E any](q *Events, fits func(E) bool) (found E, ok bool, changed <
 	return found, false, q.changed
 }
 
-// Await waits for the first event of a type that fits.
+// Await is like TakeEvent, but waits for the event until ctx ends. what describes the event in the error.
 func Await[E any](ctx context.Context, q *Events, what string, fits func(E) bool) (E, error) {
 	for {
 		e, ok, changed := TakeEvent(q, fits)
@@ -62,7 +63,7 @@ func Await[E any](ctx context.Context, q *Events, what string, fits func(E) bool
 	}
 }
 
-// Take is an OnEvent function.
+// Take queues an event. It has the signature of the OnEvent callback of a Skald agent or client.
 func (q *Events) Take(_ context.Context, e skald.Event) { q.Put(e) }
 
 // Complaints returns what should not have happened: messages that were refused

@@ -37,7 +37,7 @@ func (r *Run) Stop() {
 	<-r.Done
 }
 
-// RefusedWith turns "was refused with this code" into success.
+// RefusedWith returns nil if err is a relay error with the given code, and otherwise an error that says what happened.
 func RefusedWith(err error, code string) error {
 	switch {
 	case err == nil:

@@ -26,6 +26,6 @@ func TestWrapKeepsCommandsWhole(t *testing.T) {
 	got := Wrap("Run (`tailscale set --accept-dns`) now, with a ` that is alone", 12)
 	want := []string{"Run", "(`tailscale set --accept-dns`)", "now, with a", "` that is", "alone"}
 	if !slices.Equal(got, want) {
-		t.Errorf("commandLine gave %q, want %q", got, want)
+		t.Errorf("Wrap = %q, want %q", got, want)
 	}
 }

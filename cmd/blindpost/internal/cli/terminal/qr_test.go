@@ -14,7 +14,7 @@ var pairingCode = `{"v":1,"relay_url":"wss://relay.example.org/v1/ws","namespace
 	`","agent_ed25519_pub":"` + strings.Repeat("01", 32) + `","agent_x25519_pub":"` + strings.Repeat("9f", 32) +
 	`","pairing_token":"` + strings.Repeat("7c", 32) + `"}`
 
-// modules reads a drawing back: true is dark.
+// modules parses the output of drawQR into rows of modules, the squares of a QR code. True means dark.
 func modules(t *testing.T, lines []string, ansi bool) [][]bool {
 	t.Helper()
 	var rows [][]bool
@@ -29,6 +29,7 @@ func modules(t *testing.T, lines []string, ansi bool) [][]bool {
 		var upper, lower []bool
 		darkGround := true
 		for _, r := range l {
+			// Bit 0 of i says that the glyph fills the upper half of its cell, and bit 1 the lower half.
 			i := slices.Index([]rune(" ▀▄█"), r)
 			switch {
 			case r == 'L' || r == 'D':

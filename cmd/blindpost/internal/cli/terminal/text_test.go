@@ -23,7 +23,7 @@ func TestForeignTextCannotTouchTheScreen(t *testing.T) {
 		{"", ""},
 	} {
 		if got := Sanitize(c.text); got != c.want {
-			t.Errorf("foreign(%q) is %q, want %q", c.text, got, c.want)
+			t.Errorf("Sanitize(%q) = %q, want %q", c.text, got, c.want)
 		}
 	}
 	long := Sanitize(strings.Repeat("x", maxShown+500))
