@@ -64,6 +64,7 @@ func (t *streamQueue) send(r *http.Request, body io.ReadCloser) (*http.Response,
 	r = r.WithContext(httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{WroteHeaders: unlock}))
 	r.Body = body
 	if r.GetBody != nil {
+		// net/http calls GetBody just before it retries. Failing there hands the retry to RoundTrip.
 		r.GetBody = func() (io.ReadCloser, error) { return nil, errResend }
 	}
 	return t.Transport.RoundTrip(r)

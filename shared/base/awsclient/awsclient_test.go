@@ -28,6 +28,7 @@ func (h closedBody) WriteTo(io.Writer) (int64, error) {
 }
 func (closedBody) Close() error { return nil }
 
+// WithoutWriteTo must keep net/http from calling a request body's WriteTo, so that the whole response can be read.
 func TestAnswersAreHeardOut(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(w, r.Body)

@@ -75,6 +75,7 @@ func TestWhoWaits(t *testing.T) {
 	})
 }
 
+// Cancelling a waiter just as the lock is released to it must not leak the lock. If it does, the last Lock hangs.
 func TestGivingUpAsTheTurnComes(t *testing.T) {
 	locks := New(1, bytes.NewReader(make([]byte, 8)))
 	for range 2000 {

@@ -242,6 +242,8 @@ func TestPausesGrow(t *testing.T) {
 	}
 }
 
+// APNs says when a device token became invalid. If the phone has registered the token after that, it is kept
+// ("suspended").
 func TestADeadTokenAgainstItsTime(t *testing.T) {
 	s := newSetup(t)
 	died := time.Now().Add(-time.Hour)
@@ -432,6 +434,8 @@ func TestProviderTokens(t *testing.T) {
 	}
 }
 
+// A provider token that is first used just before its 30-minute period ends is kept for 20 minutes, because APNs
+// rejects an earlier renewal.
 func TestATokenStaysAfterItsFirstUse(t *testing.T) {
 	var c clock
 	c.set(time.Until(time.Date(2030, 1, 1, 10, 34, 0, 0, time.UTC)))
@@ -638,7 +642,7 @@ func TestReadKey(t *testing.T) {
 		}
 	}
 	if _, err := apns.New(apns.Options{}); err == nil {
-		t.Error("made a sender without a key")
+		t.Error("New without a key succeeded, want an error")
 	}
 }
 

@@ -95,7 +95,8 @@ func skald(p push.Platform) push.Notification {
 	}
 }
 
-// Whatever the relay pushes, the gateway gets a wake and makes its payload itself.
+// Whatever the relay pushes, the gateway gets a wake and makes its payload itself. A wake is a push without content,
+// which only tells the app to connect.
 func TestOnlyWakesGoThrough(t *testing.T) {
 	s := newSetup(t)
 	knock := push.Notification{Token: phone, Platform: push.Android, Address: push.InstallationID, Hint: push.Hint{App: push.Agentknock}}

@@ -36,7 +36,8 @@ type Options struct {
 	Log  *slog.Logger
 }
 
-// Sender sends wakes through a gateway. A push with content becomes a wake.
+// Sender sends pushes through a gateway, another relay that has the app's push keys. Every push is reduced to a wake,
+// which has no content and only tells the app to connect.
 type Sender struct {
 	o        Options
 	client   *http.Client

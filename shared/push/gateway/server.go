@@ -32,7 +32,8 @@ type ServerOptions struct {
 	Observe func(push.Notification, error)
 }
 
-// Server is a push gateway: an http.Handler for Path.
+// Server is a push gateway, an http.Handler for Path. It sends wakes (pushes without content) on behalf of its clients,
+// which are relays that lack the app's push keys. Each client has a daily quota.
 type Server struct {
 	o ServerOptions
 

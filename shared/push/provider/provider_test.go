@@ -11,7 +11,7 @@ import (
 	"blindpost/shared/settings"
 )
 
-// The key that signs is the last usable one.
+// After a reload, the sender signs with the new APNs key. If the file holds no valid key, it keeps the previous one.
 func TestReloadedKeySigns(t *testing.T) {
 	known, public, err := pushtest.APNsKey()
 	if err != nil {

@@ -14,8 +14,8 @@ import (
 	"blindpost/shared/push"
 )
 
-// withoutWriteTo makes the client read the whole response: a push that was published and
-// seems to have failed would be published again.
+// withoutWriteTo works around an SDK race that can make a successful call seem to fail (see
+// [awsclient.WithoutWriteTo]). The push would then be published twice.
 func withoutWriteTo(o *awssns.Options) { o.HTTPClient = awsclient.WithoutWriteTo(o.HTTPClient) }
 
 // delivery holds the state of one push while it is being sent.

@@ -17,9 +17,9 @@ import (
 	"blindpost/shared/push/sns"
 )
 
-// The life of an endpoint in an SNS that is not ours: moto's, at BLINDPOST_SNS_ENDPOINT
-// (make test-standins). The answers of TestLifeOfAnEndpoint are from AWS's pages; here
-// another reader of these pages gives them.
+// TestOverMoto checks how the sender repairs and deletes endpoints against moto, an independent SNS emulator at
+// BLINDPOST_SNS_ENDPOINT (make test-standins). That cross-checks TestLifeOfAnEndpoint, whose responses we wrote from
+// AWS's documentation.
 //
 // moto differs from AWS in that it checks neither tokens nor payloads: any text is a token.
 func TestOverMoto(t *testing.T) {
@@ -32,10 +32,10 @@ func TestOverMoto(t *testing.T) {
 	})
 	for _, tt := range []struct {
 		name string
-		// before is done to what a first push has made.
+		// before changes the endpoint that the first push has created, before the second push.
 		before func(t *testing.T, s *elsewhere)
 		gone   bool
-		made   bool // another endpoint than the first
+		made   bool // the second push must create a new endpoint
 	}{
 		{"again", func(*testing.T, *elsewhere) {}, false, false},
 		{"deleted", func(t *testing.T, s *elsewhere) { s.remove(t) }, false, true},
@@ -98,13 +98,14 @@ func letters(r rune) rune {
 	return '-'
 }
 
+// elsewhere is a Sender that uses moto, with helpers that inspect and change its endpoints behind its back.
 type elsewhere struct {
 	*sns.Sender
 	client *awssns.Client
 	app    string
 }
 
-// restart forgets what a process remembers.
+// restart replaces the Sender with a new one, whose endpoint cache is empty.
 func (s *elsewhere) restart(t *testing.T) {
 	t.Helper()
 	var err error

@@ -29,8 +29,8 @@ const (
 	arnB       = "arn:aws:sns:eu-central-1:000000000000:endpoint/GCM/blindpost/b"
 )
 
-// answers is SNS by script: each line is an expected call and its answer, such as
-// "create -> arn" or "publish A -> EndpointDisabled".
+// answers is a scripted mock of SNS. Each line is an expected call and its response, such as "create -> ARN". A
+// response of the form "Code!message" is an error. A and B stand for the endpoints arnA and arnB.
 type answers struct {
 	t       *testing.T
 	lines   []string
@@ -125,8 +125,7 @@ func android() push.Notification {
 
 const exists = "InvalidParameter!Invalid parameter: Token Reason: Endpoint " + arnB + " already exists with the same Token, but different attributes."
 
-// another is what SNS says when a newer token has taken the place of ours; in which capitals is
-// not known.
+// another is SNS's error when a newer token has replaced ours. Its exact capitalisation is undocumented.
 const another = "InvalidParameter!Invalid parameter: This endpoint is already registered with a different token."
 
 // What the operator is told to do.
@@ -316,7 +315,7 @@ func TestApplicationsAreChecked(t *testing.T) {
 	}
 }
 
-// Many tokens do not fill the memory.
+// The endpoint cache is bounded: after 5,000 tokens, an early token's endpoint has to be looked up again.
 func TestEndpointsAreForgotten(t *testing.T) {
 	a := &anything{}
 	s, err := sns.New(func(context.Context) (sns.API, error) { return a, nil }, sns.Options{Android: androidApp})

@@ -8,6 +8,8 @@ import (
 	"blindpost/shared/push"
 )
 
+// If a subscription names a valid app URL in "navigate", the payload is wrapped as a Declarative Web Push, which a
+// browser can show without its service worker. A payload that would become too large stays unwrapped.
 func TestDeclarativePush(t *testing.T) {
 	plaintext := func(navigate string, payload []byte) []byte {
 		t.Helper()

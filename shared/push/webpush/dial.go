@@ -69,6 +69,7 @@ func (s *Sender) dialFirst(ctx context.Context, network string, targets []string
 	results := make(chan result)
 	done := make(chan struct{})
 	defer close(done)
+	// Each round starts the next dial, and waits for a result or for fallbackDelay.
 	for started, failed := 0, 0; ; {
 		var fallback <-chan time.Time
 		if started < len(targets) {

@@ -82,6 +82,7 @@ func isBrowserHost(host, port string) bool {
 	})
 }
 
+// listed reports whether the operator has allowed a host in the setting web-push-hosts.
 func (s *Sender) listed(host, port string) bool {
 	return slices.ContainsFunc(s.o.Hosts, func(entry string) bool {
 		return strings.EqualFold(entry, net.JoinHostPort(host, port)) || (port == httpsPort && strings.EqualFold(strings.Trim(entry, "[]"), host))

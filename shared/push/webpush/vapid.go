@@ -39,6 +39,7 @@ func IsLocalSubject(subject string) bool {
 	return err == nil && strings.HasSuffix(strings.TrimSuffix(u.Hostname(), "."), ".local")
 }
 
+// vapid signs the tokens with which the relay identifies itself to push services (VAPID, RFC 8292).
 type vapid struct {
 	table   table.Table
 	subject string
