@@ -1,6 +1,8 @@
-// Package aelos speaks the Aelos relay protocol, versions 1 and 2, on top of the core: admission
-// tokens, the control frames, and payload frames that it forwards by a tag of four bytes. What the
-// comments call "section" is a section of the protocol's specification.
+// Package aelos implements the Aelos relay protocol, versions 1 and 2, on top of the core. A boat
+// streams encrypted snapshots of its state to viewers, and some viewers may send commands back. Both
+// authenticate with a signed token. Each viewer's connection gets a tag, a random id of four bytes by
+// which payload frames are routed. What the comments call "section" is a section of the protocol's
+// specification.
 //
 // # The roster
 //
@@ -65,8 +67,9 @@ type Limits struct {
 	// HelloTimeout is how long a connection may take to say hello.
 	HelloTimeout time.Duration
 	// PingEvery is the ping interval of a new connection, and IdleAfter is how long its peer may be
-	// silent. They apply only if the front sends pings; 0 means the front's default. For that long,
-	// a boat that has lost its network still seems online, and such a viewer keeps its seat.
+	// silent. They apply only if the front sends pings; 0 means the front's default. Until IdleAfter
+	// has passed, a boat that has lost its network still seems online, and such a viewer still counts
+	// against MaxViewers.
 	PingEvery, IdleAfter time.Duration
 	// Leeway is how long a token is accepted after it has expired, and before it is valid, for
 	// token issuers whose clock is off.
@@ -80,7 +83,8 @@ type Limits struct {
 	// CommandBytes is how many bytes of commands and identifies one user may send to a
 	// boat in a minute; 0: no limit.
 	CommandBytes int64
-	// MaxHandshake is the largest hs1 or hs2 in bytes; 0: MaxFrame.
+	// MaxHandshake is the largest handshake frame in bytes, either a viewer's request (hs1) or the
+	// boat's reply (hs2). 0 means MaxFrame.
 	MaxHandshake int64
 	// Handshakes is the number of hs1 that reach a boat per minute, from all viewers together; one
 	// user may send a quarter of them. The boat's hs2 replies do not count against BoatFrames. 0:
@@ -167,7 +171,7 @@ func CheckPath(path string) error {
 const (
 	jobHello  = "hello"  // closes a connection that has not sent hello in time
 	jobExpiry = "expiry" // closes a connection whose token has expired
-	jobSeat   = "seat"   // checks whether a seat has become free for a waiting viewer
+	jobSeat   = "seat"   // checks whether a full boat now has room for a waiting viewer
 	jobSettle = "settle" // brings all peers up to date, in case a handler has died
 )
 

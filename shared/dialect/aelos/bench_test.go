@@ -112,7 +112,8 @@ func BenchmarkCommand(b *testing.B) {
 	}
 }
 
-// The splice by itself allocates nothing and copies nothing on the way to the viewer.
+// BenchmarkSplice measures only the removal of the viewer's tag from a frame ("out", which copies
+// nothing) and its insertion ("in").
 func BenchmarkSplice(b *testing.B) {
 	for _, size := range []int{1 << 10, 64 << 10} {
 		data := make([]byte, size)

@@ -9,7 +9,8 @@ import (
 	"blindpost/shared/internal/core"
 )
 
-// fromBoat handles a frame of a boat.
+// fromBoat handles a frame of a boat. A payload frame goes to the viewer whose tag (connection id) it
+// carries. The returned string is the frame's kind, for metrics.
 func (ro *router) fromBoat(ctx context.Context, c *core.Conn, sess session, r *roster, e gateway.FrameEvent) (string, error) {
 	switch {
 	case r.Boat == nil:

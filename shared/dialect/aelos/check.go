@@ -6,7 +6,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// check verifies that each roster is consistent in itself and with the connection records.
+// check is the consistency check of stored data. It verifies that each roster (the list of a boat's
+// connection and its viewers) has no duplicates and agrees with the connection records.
 type check struct {
 	d       *Dialect
 	rosters []table.Item

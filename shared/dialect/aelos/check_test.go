@@ -9,6 +9,8 @@ import (
 	"blindpost/shared/table/mem"
 )
 
+// The consistency check reports exactly one fault for each way of corrupting a roster, and none for an
+// intact one. Each key is a part of the expected message.
 func TestCheckOfRosters(t *testing.T) {
 	for say, spoil := range map[string]func(*roster){
 		"":               func(*roster) {},

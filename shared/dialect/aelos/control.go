@@ -26,13 +26,13 @@ const (
 
 // control is a control frame from a peer. Only the fields of its type are set.
 type control struct {
-	t     string
+	t     string // the frame's type
 	proto int
 	role  string
 	token string
-	vs    string
-	// e and s are JSON strings, still encoded as they arrived. The relay does not read them, and
-	// re-encoding might make them longer.
+	vs    string // the tag that identifies a viewer's connection, in the handshake frames hs1 and hs2
+	// e and s are the handshake's key material, as JSON strings that are still encoded as they
+	// arrived. The relay does not read them, and re-encoding might make them longer.
 	e string
 	s string
 }
@@ -57,6 +57,7 @@ func parseControl(data []byte) (control, error) {
 		}
 		return v
 	}
+	// written returns a string field without decoding it.
 	written := func(name string) string {
 		str(name) // sets err if the field is not a string
 		if err != nil {

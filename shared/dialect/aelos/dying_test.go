@@ -31,6 +31,7 @@ func (l *peerLink) deliver(e gateway.FrameEvent) {
 func TestDyingWhileAViewerComes(t *testing.T) {
 	for _, after := range []string{"again", "disconnect", "nothing"} {
 		for _, done := range []bool{false, true} {
+			// Fail the n-th write, until n exceeds the number of writes that the handler makes.
 			for n := 1; ; n++ {
 				died := false
 				t.Run(fmt.Sprintf("%s/done=%v/%d", after, done, n), func(t *testing.T) {
@@ -79,6 +80,7 @@ func TestDyingWhileAViewerComes(t *testing.T) {
 }
 
 // A process dies at each write in turn while a boat connects, replaces its connection or disconnects.
+// After the event is redelivered, the viewer must know the boat's true status.
 func TestDyingWhileABoatComesOrGoes(t *testing.T) {
 	for _, what := range []string{"come", "take over", "go"} {
 		for _, done := range []bool{false, true} {

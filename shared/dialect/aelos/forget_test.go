@@ -10,10 +10,11 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// A boat keeps its tags over several connections, so it must be told to forget every tag
-// that it was told of.
+// A boat remembers the tags (ids) of its viewers across reconnects, so it must be told to forget every
+// viewer that has left.
 
-// All peers were away: a boat that comes back is told to forget the tags of before.
+// A viewer leaves while the boat is offline. The boat is told so when it reconnects, even though no
+// peer was connected in between.
 func TestBoatLearnsWhichViewersLeftMeanwhile(t *testing.T) {
 	for _, alone := range []bool{true, false} {
 		t.Run(fmt.Sprint(alone), func(t *testing.T) {

@@ -8,10 +8,11 @@ import (
 	"time"
 )
 
-// A boat keeps its tags over several connections, and a frame that was posted to a lost connection
-// may never have arrived. So the roster keeps a tag after the boat was told to forget it, and each
-// new connection of the boat is told so again. The kept tags are limited in number and in age. A
-// boat that was away for longer relies on the viewer count.
+// A boat knows each viewer by a tag, a four-byte id, and is told to forget the tag when the viewer
+// leaves. That frame can be lost with the boat's connection, while the boat remembers its tags across
+// reconnects. So the roster (the stored state of a boat and its viewers) retains such tags, and each
+// new connection of the boat is told again to forget them. The retained tags are limited in number and
+// in age. A boat that was away for longer relies on the viewer count.
 
 const (
 	maxForgotten = 128            // the latest tags are kept
@@ -22,15 +23,16 @@ const (
 // connected.
 type forgotten struct {
 	Tag tag
-	At  int64 // in seconds
+	At  int64 // when the tag was added, in Unix seconds
 }
 
 // keptTags are forgotten tags, the oldest first. They are stored as bytes to save space.
 type keptTags []forgotten
 
+// keptSize is the stored size of one entry in bytes: the tag and a 64-bit time.
 const keptSize = tagSize + 8
 
-// MarshalJSON and UnmarshalJSON are for the roster.
+// MarshalJSON encodes all entries as one base64 string.
 func (k keptTags) MarshalJSON() ([]byte, error) {
 	b := make([]byte, 0, len(k)*keptSize)
 	for _, f := range k {
@@ -76,8 +78,8 @@ func (r *roster) trim(now time.Time) {
 		r.keep(r.Told, now)
 		r.Told = nil
 	}
-	// The boat may be unreachable for long: bound the tags that it is still to be told
-	// to forget.
+	// Told grows while viewers leave and the boat is unreachable. Count the tags of viewers that have
+	// left, and drop the oldest of them beyond maxForgotten.
 	owed := 0
 	for _, t := range r.Told {
 		if r.byTag(t) == nil {

@@ -27,6 +27,8 @@ func (d *Dialect) Frame(ctx context.Context, c *core.Conn, e gateway.FrameEvent)
 	return gateway.FrameResult{ReadLimit: d.lim().MaxFrame}, err
 }
 
+// frame dispatches a frame, and returns its kind for metrics. The first frame of a connection, and any
+// redelivery of it, is handled as the hello.
 func (d *Dialect) frame(ctx context.Context, c *core.Conn, e gateway.FrameEvent) (string, error) {
 	sess, admitted := sessionOf(c)
 	if !admitted || (e.ID != "" && e.ID == sess.hello) {

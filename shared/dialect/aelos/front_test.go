@@ -107,8 +107,8 @@ func (f *front) Gone(gateway.Conn) bool { return false }
 type flaky struct {
 	table.Table
 	mu   sync.Mutex
-	left int // writes until the failure; 0 means never
-	done bool
+	left int  // writes until the failure; 0 means never, and -1 that it has happened
+	done bool // whether the failing write takes effect
 }
 
 var errDied = errors.New("the process has died")

@@ -20,6 +20,10 @@ import (
 	"blindpost/shared/relay"
 )
 
+// These tests cover the Lambda deployment, where several processes share a boat's roster (its stored
+// state). One handler at a time may post updates to the peers, under a lease that expires. The first
+// argument of w.boat and w.viewer is the protocol version, and the second selects the process.
+
 // Viewers join and leave concurrently in all processes, and each post takes a random time. The boat
 // must still learn of the changes in order.
 func TestViewersComeInOrder(t *testing.T) {

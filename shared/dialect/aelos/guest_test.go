@@ -25,6 +25,7 @@ func (w *world) guest(sub string, node ...int) *peerLink {
 	return l
 }
 
+// A handshake frame of 4 KiB is forwarded. A larger one is not, and its sender is disconnected.
 func TestLargeHandshakesEndWithTheirSender(t *testing.T) {
 	const large = `{"t":"error","code":"limit","msg":"the handshake is larger than allowed"}`
 	runScenario(t, func(w *world) {
@@ -71,7 +72,7 @@ func TestHandshakesOfAllViewersTogether(t *testing.T) {
 			g.wantOpen()
 			g.hangUp()
 		}
-		if heard != 10 {
+		if heard != 10 { // one user gets a quarter of the limit of 40
 			t.Errorf("the boat received %d handshakes, want 10", heard)
 		}
 		boat.wantOpen()
@@ -114,6 +115,7 @@ func TestHandshakesOfAllViewersTogether(t *testing.T) {
 	})
 }
 
+// Commands and identify frames share one limit of bytes per minute for each user.
 func TestBytesOfCommands(t *testing.T) {
 	runScenario(t, func(w *world) {
 		boat := w.boat(2)
@@ -171,6 +173,7 @@ func TestEndlessCommands(t *testing.T) {
 	}, func(o *worldOptions) { o.limits = func(l *Limits) { l.Commands = 5 } })
 }
 
+// A user cannot exceed MaxViewersPerSub, but closed connections do not count, nor do other users.
 func TestViewersOfOneSub(t *testing.T) {
 	runScenario(t, func(w *world) {
 		w.boat(2)

@@ -15,7 +15,9 @@ import (
 	"blindpost/shared/table"
 )
 
-// attacher handles hello: it puts a boat or a viewer into the roster, and frees seats for viewers.
+// attacher handles hello, the first frame of a connection. It checks the token, adds the peer to the
+// roster (the stored state of a boat and its viewers), and settles the roster, which means telling all
+// peers of the change. A viewer needs a seat, one of the boat's limited viewer slots.
 type attacher struct {
 	*base
 	rosters *rosterStore
@@ -109,7 +111,8 @@ func (ah *attacher) saveSession(ctx context.Context, c *core.Conn, sess session)
 // errViewerWaits causes a frame to be retried, because an earlier post to its viewer has failed.
 var errViewerWaits = fmt.Errorf("failed to bring a viewer up to date: %w", table.ErrBusy)
 
-// finishAttach brings a peer that is in the roster up to date, and counts it.
+// finishAttach posts the welcome and the current state to a peer that is in the roster. It then logs
+// the connection and counts it in the metrics, unless an earlier run has done so.
 func (ah *attacher) finishAttach(ctx context.Context, c *core.Conn, sess session) error {
 	if err := ah.settler.settleFor(ctx, sess.group, c.ID); err != nil {
 		return err
@@ -122,7 +125,8 @@ func (ah *attacher) finishAttach(ctx context.Context, c *core.Conn, sess session
 		return errViewerWaits
 	}
 	if r.Boat != nil && r.Boat.Conn == c.ID && !r.Boat.Welcome {
-		// The posts to viewers took so long that the lease was over before the boat's turn.
+		// The posts to viewers used up this handler's time for posting (see lease), so the boat has no
+		// welcome yet.
 		return fmt.Errorf("failed to bring a boat up to date: %w", table.ErrBusy)
 	}
 	if sess.counted {
@@ -171,7 +175,9 @@ func (ah *attacher) attachBoat(ctx context.Context, c *core.Conn, sess session, 
 
 const replacedText = "replaced by a newer connection"
 
-// attachViewer gives a viewer a tag.
+// attachViewer adds a viewer to the roster and welcomes it. If the boat is full, it first removes dead
+// connections, and then pings the same user's other viewers to find one to evict. In that case a job
+// sends the answer later.
 func (ah *attacher) attachViewer(ctx context.Context, c *core.Conn, sess session) error {
 	full, err := ah.addViewer(ctx, c, sess, seatProbe{})
 	if err == nil && full != "" {
@@ -243,7 +249,7 @@ func (ah *attacher) addViewer(ctx context.Context, c *core.Conn, sess session, o
 	return full, errors.Join(err, failed)
 }
 
-// newTag makes a tag that the roster does not hold.
+// newTag returns a random viewer id that is neither in use nor remembered by the boat.
 func (ah *attacher) newTag(r *roster) (tag, error) {
 	for {
 		var t tag

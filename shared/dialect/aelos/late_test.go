@@ -16,6 +16,10 @@ import (
 	"blindpost/shared/gateway"
 )
 
+// One handler at a time may post updates to a boat and its viewers, under a lease that expires. These
+// tests cover posts that are so slow that they arrive after the lease has expired. A tag is the id by
+// which the boat knows a viewer.
+
 // slowOnce delays the first post that contains text. The post still arrives. If lost is set, it is
 // nevertheless reported as failed.
 func (l *peerLink) slowOnce(text string, took time.Duration, lost bool) {
@@ -47,7 +51,7 @@ func TestLateWordUnderTheNextLease(t *testing.T) {
 					wg.Go(func() {
 						if l.sendErr(data, true) != nil {
 							time.Sleep(10 * time.Second)
-							l.frame--
+							l.frame-- // reuse the frame's id, as a redelivery does
 							l.deliver(l.event(data, true))
 						}
 					})
@@ -128,7 +132,7 @@ func TestViewerThatTakesTheTurnOfTheBoat(t *testing.T) {
 				_, err := w.nodes[0].core.Frame(context.Background(), hello)
 				got := boat.got()
 				if err == nil && len(got) == 0 {
-					t.Error("the hello is handled, and the boat has no welcome")
+					t.Error("Frame(hello) = nil and the boat received nothing, want a welcome or an error")
 				}
 				if _, err = w.nodes[0].core.Frame(context.Background(), hello); err != nil {
 					t.Error(err)

@@ -9,8 +9,8 @@ import (
 	"blindpost/shared/table/mem"
 )
 
-// After a boat and a viewer have left, only the viewer's tag stays stored, for a day, so that it is
-// not reused. A boat that had no viewer leaves nothing behind.
+// After a boat and a viewer have left, only the viewer's tag (its id towards the boat) stays stored,
+// for a day, so that it is not reused. A boat that had no viewer leaves nothing behind.
 func TestWhatStaysOfABoat(t *testing.T) {
 	for name, c := range map[string]struct {
 		watched bool

@@ -33,7 +33,7 @@ type peerLink struct {
 	slow      bool // droppable messages are dropped
 	alive     bool // the peer answers WebSocket pings, which pongCount counts
 	pongCount int64
-	broken    error
+	broken    error                 // returned by each post
 	arrives   bool                  // posts arrive even though they return the error in broken
 	stuck     error                 // returned by each attempt to close the connection
 	denied    bool                  // the front wrongly reports the connection as gone
@@ -90,6 +90,7 @@ func (l *peerLink) send(data []byte) {
 	}
 }
 
+// say sends a formatted text frame, whereas send sends a binary one.
 func (l *peerLink) say(format string, args ...any) {
 	l.w.t.Helper()
 	if err := l.sendErr(fmt.Appendf(nil, format, args...), true); err != nil {
@@ -113,6 +114,7 @@ func (l *peerLink) hangUp() {
 	}
 }
 
+// end ends the connection without telling the relay.
 func (l *peerLink) end(code gateway.CloseCode) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -64,7 +64,8 @@ func TestViewerThatWasToldWithoutAnAnswer(t *testing.T) {
 	}, functions)
 }
 
-// If a handler's lease has expired and its posts are reported as failed, the boat is sent the state again.
+// A post outlasts its handler's lease (the time-limited right to post updates) and is then reported as
+// failed. The boat must be sent the state again.
 func TestSlowTellerWithoutAnAnswer(t *testing.T) {
 	runScenario(t, func(w *world) {
 		boat := w.boat(2)
@@ -148,14 +149,14 @@ func TestWelcomeIsNotForgotten(t *testing.T) {
 	}
 }
 
-// A viewer may send before the relay knows that its welcome arrived: the post seemed to fail, or a
-// job has only just given it a seat.
+// A viewer may send before its welcome has been posted, for example because that post failed. Its
+// frames must be handled only after the welcome.
 func TestFramesWaitForTheWelcome(t *testing.T) {
 	early := func(w *world, frame string) *peerLink {
 		l := w.dial()
 		l.failOnce(typeWelcome)
 		if l.sendErr(fmt.Appendf(nil, `{"t":"hello","proto":2,"role":"viewer","token":%q}`, mint(t, secretA, viewerClaims("org", "boat"))), true) == nil {
-			t.Fatal("the welcome has not failed")
+			t.Fatal("Frame(hello) = nil although the welcome could not be posted, want an error")
 		}
 		l.deliver(l.event([]byte(frame), true))
 		return l

@@ -41,7 +41,8 @@ func (d *Dialect) Locate(id string) (key table.Key, complete bool) {
 	return rosterKey(strings.ToLower(id)), err == nil && len(bare) == hex.EncodedLen(sha256.Size)
 }
 
-// Peers are the boat and its viewers. A viewer is named by its tag.
+// Peers returns the boat and its viewers. A viewer's id is its tag, which the relay assigned to its
+// connection.
 func (d *Dialect) Peers(ctx context.Context, group string) ([]core.Peer, error) {
 	r, err := d.rosters.loadShared(ctx, group)
 	if err != nil {

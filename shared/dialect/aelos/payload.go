@@ -25,12 +25,12 @@ const (
 	minUntagged = 1 + counterSize
 )
 
-// tag names one connection of a viewer to the boat.
+// tag is the random id of one viewer connection. The boat uses it to address that viewer.
 type tag [tagSize]byte
 
 func (t tag) String() string { return hex.EncodeToString(t[:]) }
 
-// MarshalText and UnmarshalText are for the roster.
+// MarshalText encodes the tag in hexadecimal, as it is stored in the roster.
 func (t tag) MarshalText() ([]byte, error) { return []byte(t.String()), nil }
 
 func (t *tag) UnmarshalText(b []byte) error {

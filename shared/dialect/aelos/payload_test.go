@@ -13,6 +13,10 @@ import (
 	"blindpost/shared/gateway"
 )
 
+// Payload frames are written in hex here. The first byte is the type: 01 snapshot, 02 command, 03
+// result, 04 identify. Between relay and boat, the viewer's tag (a four-byte id) follows. Then come an
+// eight-byte counter and the ciphertext.
+
 func TestKinds(t *testing.T) {
 	long := strings.Repeat("x", 12)
 	for _, tt := range []struct {
@@ -166,6 +170,7 @@ func TestFramesThatAreDropped(t *testing.T) {
 	})
 }
 
+// A frame of 64 KiB is forwarded, and a larger one closes its sender's connection.
 func TestLargeFrames(t *testing.T) {
 	runScenario(t, func(w *world) {
 		boat := w.boat(2)
@@ -329,6 +334,8 @@ func TestBoatOverItsRateLosesSnapshotsOnly(t *testing.T) {
 	}, func(o *worldOptions) { o.limits = func(l *Limits) { l.BoatFrames = 5 } })
 }
 
+// Beyond their rate limits, commands are refused and snapshots are dropped. Results and pings close
+// the sender's connection.
 func TestRates(t *testing.T) {
 	limits := func(o *worldOptions) {
 		o.limits = func(l *Limits) {
@@ -441,7 +448,7 @@ func TestFrontThatFails(t *testing.T) {
 		boat.send(unhex(t, "01"+a+"0000000000000001"))
 		w.wantDropped(dropLost, 1)
 		if err := boat.sendErr(unhex(t, "03"+a+"0000000000000001"), false); err == nil {
-			t.Error("a result is lost silently")
+			t.Error("Frame(result) = nil although the post failed, want an error")
 		}
 		v.mu.Lock()
 		v.broken = gateway.ErrTooLarge

@@ -12,13 +12,13 @@ import (
 type session struct {
 	role    string
 	proto   int
-	group   string
-	sub     string
-	ctl     bool
+	group   string // identifies the boat; see groupOf
+	sub     string // identifies the user; see subOf
+	ctl     bool   // whether the viewer may send commands
 	expires time.Time
 	// hello is the id of the frame that admitted it, which may be delivered again.
 	hello string
-	// counted says that the connection is counted as joined.
+	// counted says that the metrics already include this connection.
 	counted bool
 	// org is the value for roster.Org. It is not stored with the connection, so only the handler of
 	// the hello has it.
@@ -34,6 +34,7 @@ const (
 	flagCounted
 )
 
+// Offsets and lengths in the stored form, in bytes. A group ends in a SHA-256 hash of 64 hex digits.
 const (
 	expiresAt = 2
 	groupAt   = expiresAt + 8

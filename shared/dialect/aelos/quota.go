@@ -42,8 +42,8 @@ func (r *roster) users() int64 {
 // allTaken is the reason that noSeat gives when a viewer limit of the protocol is reached.
 const allTaken = "seats"
 
-// noSeat says why there is no seat for another viewer of a user: allTaken, or the name of a quota.
-// It is "" if there is a seat.
+// noSeat returns the reason why the boat has no seat (viewer slot) for another viewer of the user sub:
+// allTaken, or the name of a quota. It returns "" if there is room.
 func (ah *attacher) noSeat(r *roster, q core.Quota, sub string) string {
 	switch {
 	case ah.full(r, sub):

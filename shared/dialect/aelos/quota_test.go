@@ -25,8 +25,10 @@ func withQuota(t *testing.T, rules string, test func(w *world)) {
 	}
 }
 
+// The quota "members" limits a boat's distinct users, and "connections" its viewers.
 func TestQuotaOfViewers(t *testing.T) {
 	withQuota(t, "members=1,fleet:members=2,connections=3", func(w *world) {
+		// comes connects a viewer. usedUp names the quota that must refuse it, or is "" if none must.
 		comes := func(user, usedUp string) *peerLink {
 			w.t.Helper()
 			claims := viewerClaims("org", "boat")

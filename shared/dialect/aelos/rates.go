@@ -20,10 +20,10 @@ type rateKind byte
 const (
 	rateFrames    rateKind = iota // frames of a connection that no other kind counts
 	rateSnapshots                 // snapshots of a boat, by connection
-	rateHs2                       // hs2 of a boat, by connection
+	rateHs2                       // handshake replies (hs2) of a boat, by connection
 	rateCommands                  // commands of a connection, refused ones included
 	rateBytes                     // bytes of commands, by user and boat
-	rateSeats                     // rounds of seat probes, by user and boat
+	rateSeats                     // attempts to evict a silent viewer from a full boat, by user and boat
 	rateHs1OfSub                  // handshakes of a user with a boat
 	rateHs1                       // handshakes of all users with a boat
 )
@@ -45,9 +45,9 @@ func (rl *rateLimiter) allow(what rateKind, of string, limit int64) bool {
 	return rl.rates.Take(rateKey{what, of}, rl.deps.Now(), 1, limit)
 }
 
-// hs2PerHs1 is how many hs2 a boat may send for each hs1 that may reach it. It is more
-// than one because the windows of the two do not begin together, and because a process
-// may see more of the one than of the other.
+// hs2PerHs1 is the limit on a boat's handshake replies (hs2), as a multiple of the limit on viewers'
+// requests (hs1). It is above one because the two rate windows do not begin together, and because one
+// process may see more replies than requests.
 const hs2PerHs1 = 4
 
 // takeHandshake counts an hs1 and reports whether it may reach the boat. One user gets a

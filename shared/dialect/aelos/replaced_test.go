@@ -115,9 +115,9 @@ func TestReplacedConnectionSaysHelloAgain(t *testing.T) {
 	}, functions)
 }
 
-// A handler whose lease has run out does not know whether the boat was told of a viewer. By
-// then the boat has a newer connection, which was told only of others: it is told of that
-// viewer all the same.
+// A slow handler fails to announce a viewer to the boat's old connection. Meanwhile the boat has
+// reconnected, and has been sent a list without that viewer. The new connection must still be told of
+// it.
 func TestLateWordToAReplacedBoat(t *testing.T) {
 	stays := tag{1}
 	late := tag{2}
@@ -143,7 +143,7 @@ func TestFailedCloseThatNobodyRepeats(t *testing.T) {
 		boat := w.boat(2)
 		boat.failCloses(errors.New("throttled"))
 		if boat.sendErr([]byte(`{"t":"welcome"}`), true) == nil {
-			t.Fatal("the close has not failed")
+			t.Fatal("Frame = nil although the connection could not be closed, want an error")
 		}
 		boat.failCloses(nil)
 		time.Sleep(time.Minute)

@@ -15,23 +15,26 @@ import (
 	"blindpost/shared/table"
 )
 
-// roster is the authoritative state of a boat and its viewers. It is stored as one item.
+// roster is the authoritative state of a boat and its viewers. It is stored as one item. It records
+// who is connected and what each peer has been told, so that any handler can post the missing updates
+// ("settle" the roster). The boat knows each viewer by a tag, a random four-byte id.
 type roster struct {
 	Boat    *boat    `json:"b,omitempty"`
 	Viewers []viewer `json:"v,omitempty"`
 	// Told are the tags that the boat was told of, over any connection, and not yet told
 	// to forget.
 	Told []tag `json:"t,omitempty"`
-	// Forgotten are the tags that an earlier connection may not have been told to
-	// forget.
+	// Forgotten are the tags of viewers that have left. Each new connection of the boat is told to
+	// forget them, in case the earlier notice was lost.
 	Forgotten keptTags `json:"f,omitempty"`
 	// Replaced are connections of the boat that a newer one has replaced and that are
 	// still to be closed.
 	Replaced []gateway.Conn `json:"x,omitempty"`
-	// Silent are connections of viewers that have lost their seats, and that are still to be
-	// closed.
+	// Silent are the connections of viewers that were evicted for not answering a ping, and that are
+	// still to be closed.
 	Silent []gateway.Conn `json:"y,omitempty"`
-	Lease  *lease         `json:"l,omitempty"`
+	// Lease is set while a handler has the exclusive right to post updates; see settle.go.
+	Lease *lease `json:"l,omitempty"`
 	// Org is the id of the organisation; see orgForQuota.
 	Org string `json:"o,omitempty"`
 
@@ -155,7 +158,7 @@ func (r *roster) remove(c gateway.Conn) bool {
 	return changed || size() != n
 }
 
-// free reports whether no viewer has a tag and no boat may remember it.
+// free reports whether t may be assigned: no viewer has it, and the boat cannot still remember it.
 func (r *roster) free(t tag) bool {
 	return r.byTag(t) == nil && !slices.Contains(r.Told, t) && !r.Forgotten.has(t)
 }

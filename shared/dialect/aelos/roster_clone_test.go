@@ -22,6 +22,7 @@ func TestCloneOfARoster(t *testing.T) {
 	wantApart(t, "roster", reflect.ValueOf(r).Elem(), reflect.ValueOf(c).Elem())
 }
 
+// wantApart checks recursively that a and b share no memory.
 func wantApart(t *testing.T, what string, a, b reflect.Value) {
 	t.Helper()
 	switch a.Kind() {

@@ -9,6 +9,10 @@ import (
 	"blindpost/shared/gateway"
 )
 
+// In these scenarios, the argument of w.boat and w.viewer is the protocol version, and a tag is the id
+// by which the boat knows a viewer. Binary frames are written in hex, and begin with their type: 01
+// snapshot, 02 command, 03 result, 04 identify.
+
 // This is the normal case: a boat connects, viewers join and leave, and frames of every kind are forwarded.
 func TestBoatAndItsViewers(t *testing.T) {
 	runScenario(t, func(w *world) {
@@ -218,6 +222,7 @@ func TestConnectionEndsWithItsToken(t *testing.T) {
 	})
 }
 
+// A connection whose first frame is not a valid hello gets a protocol error and is closed.
 func TestFirstFrame(t *testing.T) {
 	token := func(w *world) string { return mint(w.t, secretA, viewerClaims("org", "boat")) }
 	for name, tt := range map[string]struct {
@@ -250,6 +255,8 @@ func TestFirstFrame(t *testing.T) {
 	}
 }
 
+// A peer is closed if it sends a malformed control frame, or a frame that its role or protocol version
+// does not allow. The other side learns only that it has left.
 func TestFramesOnTheWrongLeg(t *testing.T) {
 	payload := func(first string) string { return first + strings.Repeat("00", 20) }
 	for _, tt := range []struct {

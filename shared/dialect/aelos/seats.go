@@ -39,7 +39,7 @@ const (
 type waitingViewer struct {
 	Conn  gateway.Conn `json:"c"`
 	Seats []seatProbe  `json:"s"`
-	Looks int          `json:"n"`
+	Looks int          `json:"n"` // how many polls have found no free seat
 }
 
 // seatProbe is one probe of one viewer. After the viewer has replied, another new viewer may probe

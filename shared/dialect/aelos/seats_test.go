@@ -12,6 +12,9 @@ import (
 	"blindpost/shared/gateway"
 )
 
+// A boat has eight seats (viewer slots). If all are taken when a user connects, the relay probes that
+// user's other viewers with a ping, and evicts one that does not answer.
+
 const (
 	asks    = `{"t":"ping"}`
 	refusal = `{"t":"error","code":"limit","msg":"the boat already has the maximum number of viewers"}`
@@ -103,6 +106,7 @@ func TestOlderStaleViewerGoesFirst(t *testing.T) {
 	})
 }
 
+// Viewers that answer the probe stay connected, and the new viewer is refused.
 func TestTheLivingKeepTheirSeats(t *testing.T) {
 	withFullBoat(t, func(w *world, boat *peerLink, seats [2]*peerLink) {
 		seats[0].answer()
@@ -173,6 +177,7 @@ func TestSeatsOfOthersAreNotAsked(t *testing.T) {
 	})
 }
 
+// A waiting viewer gets a seat at the next poll after another viewer leaves.
 func TestSeatThatBecomesFree(t *testing.T) {
 	withFullBoat(t, func(w *world, _ *peerLink, seats [2]*peerLink) {
 		time.AfterFunc(1500*time.Millisecond, func() { seats[1].hangUp() })

@@ -26,12 +26,13 @@ import (
 // holder. It notices this when it returns the lease, and marks the peers to be told again. If the
 // next holder is still at work, that happens after it has finished; see lease.Mixed.
 
-// lease is the right to post what the roster says.
+// lease is one handler's exclusive, time-limited right to post updates to the peers.
 type lease struct {
 	ID    string `json:"i"`
-	Until int64  `json:"u"` // milliseconds
-	// Tags are those that the boat may be told of under the lease for the first time;
-	// Viewers are the tags of the viewers that may be told about the boat.
+	Until int64  `json:"u"` // when it expires, in Unix milliseconds
+	// Tags and Viewers record what the holder may post, in case it dies. Both hold tags, the ids of
+	// viewer connections. Tags are the viewers that the boat has not been told of yet, and Viewers are
+	// those that need the boat's status.
 	Tags    []tag `json:"t,omitempty"`
 	Viewers []tag `json:"v,omitempty"`
 	// Mixed says that posts under an earlier lease may have arrived between those under
@@ -147,6 +148,8 @@ func (st *settler) settle(ctx context.Context, group string) error {
 	}
 	defer release()
 	deadline := st.deps.Now().Add(settleWait)
+	// Take the lease, post, and record the result, until nothing is left to post. While another
+	// handler holds the lease, poll with exponential backoff.
 	for pause := 5 * time.Millisecond; ; {
 		r, free, err := st.takeLease(ctx, group)
 		if err != nil || r == nil {
@@ -178,6 +181,7 @@ func (st *settler) takeLease(ctx context.Context, group string) (*roster, bool, 
 	free := false
 	r, _, err := st.rosters.change(ctx, group, func(r *roster) bool {
 		now := st.deps.Now()
+		// A lease that ends implausibly far ahead dates from before the clock was set back.
 		free = r.Lease == nil || now.UnixMilli() >= r.Lease.Until || r.Lease.Until > now.Add(2*leaseTime).UnixMilli()
 		if r.settled(now) || r.empty() || !free {
 			return false
@@ -228,7 +232,9 @@ func (r *roster) addTold(tags []tag) {
 	}
 }
 
-// returnLease writes what was posted into the roster, and ends the lease.
+// returnLease writes what was posted into the roster, and ends the lease. leased is the roster as it
+// was when the lease was taken. A peer whose last received update is uncertain is marked to be told
+// again.
 func (st *settler) returnLease(ctx context.Context, leased *roster, sent *announcements) error {
 	for _, c := range leased.conns() {
 		if slices.Contains(sent.gone, c) && !slices.Contains(leased.Replaced, c) {
@@ -259,7 +265,7 @@ func (st *settler) returnLease(ctx context.Context, leased *roster, sent *announ
 				v.Said = s
 				v.NotBefore = 0
 				if s == saidOnline && r.Boat != nil && r.Boat.Conn != leased.Boat.Conn {
-					v.markUncertain()
+					v.markUncertain() // the boat has reconnected since that post
 				}
 			} else if sometimes.True(sent.failedTo(v.Conn), "aelos: a post to a viewer may have arrived") {
 				v.NotBefore = st.deps.Now().Add(retryAfter).UnixMilli()
@@ -271,7 +277,7 @@ func (st *settler) returnLease(ctx context.Context, leased *roster, sent *announ
 			r.Boat.Listed = false // it is unknown which tags it got, so send the whole list again
 		}
 		switch {
-		case sent.boat == "":
+		case sent.boat == "": // the boat was not updated
 		case r.Boat != nil && r.Boat.Conn == sent.boat:
 			detached := slices.DeleteFunc(r.Told, func(t tag) bool { return slices.Contains(sent.tags, t) })
 			r.keep(detached, st.deps.Now())
@@ -309,8 +315,7 @@ func (sent *announcements) markUncertain(r *roster) bool {
 	return changed
 }
 
-// settleOthers is settle for a handler that waits for no connection: a job tries again
-// what fails.
+// settleOthers is like settle, but leaves all failed posts to a job instead of returning an error.
 func (st *settler) settleOthers(ctx context.Context, group string) error {
 	return st.settleFor(ctx, group, "")
 }
@@ -336,6 +341,8 @@ func (st *settler) settleJob(ctx context.Context, group string) error {
 	return st.retryOthers(ctx, group, "", err)
 }
 
+// retryOthers handles an error of settle. It schedules a job for failed posts to connections other
+// than self, and returns err unless those were the only failures.
 func (st *settler) retryOthers(ctx context.Context, group string, self gateway.Conn, err error) error {
 	var failed *postError
 	if !errors.As(err, &failed) {

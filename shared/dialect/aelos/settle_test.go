@@ -31,12 +31,15 @@ func TestViewerThatFailsWithItsBoat(t *testing.T) {
 		first := w.boat(2)
 		v := w.viewer(2)
 		second := w.dial()
+		// Hold the group's lock, so that the hello's handler is still waiting when its fallback job
+		// starts.
 		release, err := w.nodes[0].core.Hold(context.Background(), groupOf("org", "boat"), "")
 		if err != nil {
 			t.Fatal(err)
 		}
 		time.AfterFunc(settleAfter+time.Second, release)
 		v.failOnce(`"online":false`)
+		// The first post to the new connection fails, and the second finds it closed.
 		second.posted = func(gateway.Message) {
 			second.mu.Lock()
 			defer second.mu.Unlock()
@@ -47,7 +50,7 @@ func TestViewerThatFailsWithItsBoat(t *testing.T) {
 		}
 		hello := fmt.Appendf(nil, `{"t":"hello","proto":2,"role":"boat","token":%q}`, mint(t, secretA, boatClaims("org", "boat")))
 		if err := second.sendErr(hello, true); err == nil {
-			t.Fatal("the boat is admitted though it has no welcome")
+			t.Fatal("Frame(hello) = nil although the welcome could not be posted, want an error")
 		}
 		time.Sleep(time.Second)
 		second.hangUp()

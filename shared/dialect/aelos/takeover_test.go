@@ -8,7 +8,8 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// A boat leaves and is back before anybody has told the viewers.
+// A boat leaves and is back before anybody has told the viewers. They must still see it go offline and
+// online, so that they repeat their handshakes.
 func TestBoatIsBackBeforeItWasMissed(t *testing.T) {
 	runScenario(t, func(w *world) {
 		boat := w.boat(2)

@@ -9,14 +9,19 @@ import (
 	"blindpost/shared/gateway"
 )
 
+// This file posts status updates: viewers learn whether the boat is online, and the boat learns the
+// tags (ids) of the viewers that have joined or left. The roster is the stored state from which the
+// updates are derived. The caller holds its lease, the exclusive and time-limited right to post them;
+// see settle.go.
+
 // announcements are what was posted under a lease, and which connections were found gone
 // or were closed.
 type announcements struct {
 	mu      sync.Mutex
-	viewers map[gateway.Conn]said
+	viewers map[gateway.Conn]said // the status that each viewer was sent
 	gone    []gateway.Conn
-	boat    gateway.Conn // "" if it was not told
-	tags    []tag        // the tags that it knows now
+	boat    gateway.Conn // the boat's connection, or "" if the boat was not updated
+	tags    []tag        // the tags that the boat knows now
 	failed  *postError
 	// welcomed are the connections whose welcome was posted, whether or not the posts
 	// after it have failed.
@@ -117,7 +122,7 @@ func (st *settler) tellViewers(ctx context.Context, r *roster, sent *announcemen
 	wg.Wait()
 }
 
-// closeOld closes a connection that was replaced or has lost its seat.
+// closeOld closes a boat's replaced connection, or that of an evicted viewer.
 func (st *settler) closeOld(ctx context.Context, c gateway.Conn, code gateway.CloseCode, reason string, sent *announcements) {
 	ctx, cancel := context.WithTimeout(ctx, postTime)
 	defer cancel()

@@ -21,7 +21,7 @@ const MinSecret = sha256.Size
 // maxToken bounds what is parsed before its signature is checked.
 const maxToken = 8 << 10
 
-// maxExpiry is the end of the year 9999.
+// maxExpiry is the end of the year 9999, in Unix seconds.
 const maxExpiry = 253402300800
 
 // errRefused says that a token does not admit its bearer. It never says why, because a
@@ -36,7 +36,7 @@ type admission struct {
 	group   string
 	org     string // the organisation, as the operator knows it
 	sub     string // the user, see subOf
-	ctl     bool
+	ctl     bool   // whether the viewer may send commands
 	expires time.Time
 }
 

@@ -226,6 +226,7 @@ func TestSecrets(t *testing.T) {
 	}
 }
 
+// errAny stands for any error other than errRefused in the table of TestSecrets.
 var errAny = errors.New("any")
 
 // One address has reached its limit of concurrent token checks. Its next hello is told to retry
@@ -256,7 +257,7 @@ func TestTokensOfOneAddress(t *testing.T) {
 				t.Error(err)
 			}
 		default:
-			t.Error("a token from elsewhere waits for all of the others")
+			t.Error("admit for a third address is still waiting after three checks, want it finished")
 		}
 		end()
 		w.boat(2).want(welcome2, `{"t":"viewers","count":0}`)

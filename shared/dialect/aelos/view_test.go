@@ -10,10 +10,10 @@ import (
 
 // view is a boat's picture of its viewers, built from the frames that it has received.
 type view struct {
-	tags    []string
-	count   int
-	frames  int
-	welcome int
+	tags    []string // the ids of the attached viewers
+	count   int      // the count in the last viewers frame, or -1
+	frames  int      // number of viewers frames
+	welcome int      // number of welcome frames
 }
 
 // replayFrames builds a view from the frames that a boat received. If strict is set, a repeated
@@ -58,7 +58,8 @@ func replayFrames(t *testing.T, got []string, strict bool) (v view) {
 	return v
 }
 
-// wantMatchesRoster checks that the boat's view matches the stored roster, and that the roster is settled.
+// wantMatchesRoster checks that the boat's view matches the stored roster, and that the roster is
+// settled: no update remains to be posted.
 func (w *world) wantMatchesRoster(v view) {
 	w.t.Helper()
 	var tags []string

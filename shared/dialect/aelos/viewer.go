@@ -10,7 +10,9 @@ import (
 	"blindpost/shared/internal/core"
 )
 
-// fromViewer handles a frame of a viewer.
+// fromViewer handles a frame of a viewer. A command or identify frame that passes the limits is
+// forwarded to the boat with the viewer's tag, the id by which the boat knows it. The returned string
+// is the frame's kind, for metrics.
 func (ro *router) fromViewer(ctx context.Context, c *core.Conn, sess session, r *roster, e gateway.FrameEvent) (string, error) {
 	r, err := ro.afterWelcome(ctx, r, c.ID)
 	if err != nil {
@@ -20,7 +22,7 @@ func (ro *router) fromViewer(ctx context.Context, c *core.Conn, sess session, r 
 	if v == nil {
 		return kindUnexpected, ro.close(ctx, c.ID, gateway.CloseGoingAway, lostText)
 	}
-	if v.Asked != "" {
+	if v.Asked != "" { // the relay has pinged this viewer, and any frame shows that it is alive
 		if err := ro.attacher.recordProbeReply(ctx, r, c.ID); err != nil {
 			return kindUnexpected, err
 		}
@@ -77,9 +79,9 @@ func (ro *router) fromViewer(ctx context.Context, c *core.Conn, sess session, r 
 	return kind, nil
 }
 
-// afterWelcome makes sure that a viewer has had its welcome, and returns the current roster. If a
-// job gave the viewer its seat, its frames can arrive before that. No reply may overtake the
-// welcome, and the boat does not know the viewer until then.
+// afterWelcome makes sure that a viewer has had its welcome, and returns the current roster. A viewer
+// that had to wait for room is added by a job, so its frames can arrive before the welcome is posted.
+// No reply may overtake the welcome, and the boat does not know the viewer until then.
 func (ro *router) afterWelcome(ctx context.Context, r *roster, c gateway.Conn) (*roster, error) {
 	early := func() bool { v := r.byConn(c); return v != nil && v.Said == saidNothing }
 	if !early() {
