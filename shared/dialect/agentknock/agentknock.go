@@ -81,7 +81,7 @@ const (
 	replacedText  = "replaced by a newer connection"
 )
 
-// ReplacedCode is 1000.
+// ReplacedCode returns the close code for a replaced device connection, 1000 (normal closure).
 func (d *Dialect) ReplacedCode() gateway.CloseCode { return closeReplaced }
 
 // CloseNotice makes the frame that names a close code.

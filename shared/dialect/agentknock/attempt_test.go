@@ -16,6 +16,10 @@ import (
 	twotables "blindpost/shared/table/route"
 )
 
+// A pairing attempt binds a request id to a client's token and a device's address for
+// Limits.PairingTTL. Its first request creates the client, which is pending until the device accepts
+// it. The boolean argument of newScenario selects the Lambda mode.
+
 // Once another pairing attempt has taken the id of an expired one, the expired attempt cannot
 // continue on its old connection.
 func TestAttemptOfAnother(t *testing.T) {

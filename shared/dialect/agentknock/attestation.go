@@ -11,8 +11,9 @@ import (
 	"blindpost/shared/dialect/agentknock/attest"
 )
 
-// attestation is the proof that a device sends with its claim. The specification lists no
-// types, so only the chain is checked.
+// attestation is the Android key attestation that a device sends with its claim, the request that
+// registers its id. The specification lists no attestation types, so only the certificate chain is
+// checked.
 type attestation struct {
 	chain []string
 }

@@ -40,6 +40,8 @@ func attested(chain []string) map[string]any {
 	return map[string]any{"type": "android", "certificate_chain": chain}
 }
 
+// A claim registers a device. Under the policy Check it needs no attestation, and under Require it
+// does. Both refuse an invalid one, and a refused claim stores nothing.
 func TestClaimsUnderADemand(t *testing.T) {
 	maker, other := attesttest.NewMaker(t, simStart), attesttest.NewMaker(t, simStart)
 	token := peer.NewToken()

@@ -3,7 +3,7 @@ package agentknock
 // The attribute names of stored items. Existing installations have them in their tables, so the
 // meaning of a name must never change.
 
-// Attributes of the member of a device.
+// Attributes of a device's core.Member. An epoch numbers the device's successive connections.
 const (
 	attrGreeted = "greet"   // epoch of the connection that was sent push_registration
 	attrTakes   = "open"    // epoch of the connection that gets messages as they arrive
@@ -38,7 +38,7 @@ const (
 const (
 	attrOpen   = "no" // open exchanges
 	attrBytes  = "nb" // bytes that wait for delivery
-	attrBegan  = "nw" // exchanges in the window
+	attrBegan  = "nw" // exchanges begun in the current rate-limit window
 	attrWindow = "w"  // when the window has begun, in Unix milliseconds
 	attrSeq    = "q"  // the number of the last exchange (devices only)
 	attrChange = "ch" // how often the counters were changed
@@ -48,7 +48,8 @@ const (
 	attrPairFrom  = "pn" // hashes of the network addresses that they came from
 )
 
-// Attributes of an exchange.
+// Attributes of an exchange, which is one request with its response and completion. The type record
+// explains them.
 const (
 	exchangeClient      = "c"  // the id of the client
 	exchangeSeq         = "q"  // its place in the order of acceptance
@@ -67,7 +68,7 @@ const (
 	exchangeConnAt      = "ca" // when its newest connection was opened, in Unix milliseconds
 	exchangeDeadline    = "dl" // when it expires, in Unix milliseconds
 	exchangeEnded       = "en" // when it was settled or has expired, in Unix milliseconds
-	exchangeFence       = "fe" // in a fence: when the front received the resume, in Unix milliseconds
+	exchangeFence       = "fe" // only in a record that blocks late requests (see writeFence): the resume's time, in Unix milliseconds
 	exchangeSize        = "z." // prefix of the size of a payload, before its kind
 )
 
@@ -84,7 +85,7 @@ const (
 	openDeadline = "dl" // when it expires, in Unix milliseconds
 	openAddress  = "a"  // of an initial pairing: the address
 	openNetwork  = "w"  // and the network address from which it came
-	openBehind   = "h"  // 1: it comes after the others
+	openBehind   = "h"  // 1 if the exchange is delivered last, because the device did not ack in time
 )
 
 // payloadBody is the attribute of a payload item: the payload.

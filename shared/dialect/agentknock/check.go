@@ -66,6 +66,7 @@ func (c *check) Finish(all *core.Check) {
 			held[keys.key(countersSort)] = nil
 		}
 	}
+	// Each index entry must match its exchange.
 	for k, e := range c.entries {
 		keys := devices[k.Partition]
 		for _, counter := range []table.Key{keys.key(countersSort), keys.clientKey(e.client)} {
@@ -78,11 +79,13 @@ func (c *check) Finish(all *core.Check) {
 			fail(k, "has an exchange with a number that was never assigned")
 		}
 	}
+	// The counters of each device and client must cover at least their index entries.
 	for k, entries := range held {
 		if u, ok := c.counters[k]; !ok || u.Open < int64(len(entries)) || u.Bytes < totals(entries).Bytes {
 			fail(k, "counts less than is stored, in item "+k.Sort[:min(len(k.Sort), 10)])
 		}
 	}
+	// Each live exchange must have its index entry and its payloads.
 	for k, x := range c.exchanges {
 		keys := devices[k.Partition]
 		if c.entries[keys.openKey(x.Seq)].id != x.ID {

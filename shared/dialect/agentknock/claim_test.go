@@ -23,6 +23,7 @@ func claimed(t *testing.T) (s *sim, token string) {
 	return s, token
 }
 
+// sweepAfter advances the clock by d, and runs the sweeper and all due jobs.
 func (s *sim) sweepAfter(d time.Duration) {
 	s.t.Helper()
 	s.now = s.now.Add(d)
@@ -98,6 +99,7 @@ func TestUnusedClaimForEver(t *testing.T) {
 // and stays, or is told that it is gone.
 func TestUnusedClaimThatIsUsedAtLast(t *testing.T) {
 	came := map[int]int{} // how often each status occurred
+	// Connect before each of the sweeper's reads in turn.
 	for reads := 1; ; reads++ {
 		s, token := claimed(t)
 		s.now = s.now.Add(6 * 24 * time.Hour)
@@ -139,6 +141,7 @@ func TestUnusedClaimThatIsUsedAtLast(t *testing.T) {
 // The relay's downtime does not count towards the expiry of an unused claim.
 func TestUnusedClaimOutlivesTheRelaysAbsence(t *testing.T) {
 	s, _ := claimed(t)
+	// beat records that the relay is running.
 	beat := func() {
 		t.Helper()
 		if err := s.relay.Beat(t.Context()); err != nil {
@@ -147,7 +150,7 @@ func TestUnusedClaimOutlivesTheRelaysAbsence(t *testing.T) {
 	}
 	days := func(n int) {
 		t.Helper()
-		for range n * 144 {
+		for range n * 144 { // a day has 144 intervals of ten minutes
 			s.now = s.now.Add(10 * time.Minute)
 			beat()
 		}

@@ -9,7 +9,13 @@ import (
 	"blindpost/shared/internal/core"
 )
 
-// clientFrame handles a client's frame, which the front received at at. The device is locked.
+// In an exchange, a client sends a request, the device responds, and the client ends it with a
+// completion. The sender of each message gets an ack once the relay has stored it (Accepted), and a
+// receipt once the recipient has acknowledged it (Delivered). After reconnecting, a client sends a
+// resume to ask for the exchange's state.
+
+// clientFrame handles a client's frame. The parameter at is the time when the front received it. The
+// caller holds the device's lock.
 func (fh *frameHandler) clientFrame(ctx context.Context, c *core.Conn, s *session, f frame, at time.Time) error {
 	keys := s.keys()
 	device, client, err := fh.checkClient(ctx, c, s, f.scope)
@@ -74,8 +80,9 @@ func addressFor(s *session, client *clientRecord, request string) string {
 	return ""
 }
 
-// checkClient checks that the device exists and that the client may be connected. If not,
-// it closes the connection and returns nil as the device, and the client if its state is the reason.
+// checkClient returns the device and the client's record, if the client may still be connected.
+// Otherwise it closes the connection and returns a nil device. The record is then returned only if the
+// client is suspended or revoked.
 func (fh *frameHandler) checkClient(ctx context.Context, c *core.Conn, s *session, sc scope) (*core.Member, *clientRecord, error) {
 	inactive := &fault{code: codeClientInactive, message: "the pairing is not active"}
 	keys := s.keys()

@@ -27,7 +27,7 @@ type clientRecord struct {
 	Address string
 	// Changed is the id of the frame that has set the state last, see core.Conn.FrameID.
 	Changed string
-	// Epoch is the epoch of the device connection on which that frame arrived.
+	// Epoch is the sequence number of the device connection on which that frame arrived.
 	Epoch int64
 	usage
 	// isNew says that the record is not stored yet.
@@ -37,7 +37,7 @@ type clientRecord struct {
 // usage holds the counters of a client or of a device. Only a device has Seq, the number
 // of its last exchange.
 type usage struct {
-	Open, Bytes int64
+	Open, Bytes int64       // open exchanges, and bytes of stored payloads
 	Began       rate.Window // the rate window for new exchanges
 	Seq         int64
 	// Pairings counts the initial pairings within Began. Only a device has it.

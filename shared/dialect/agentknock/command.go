@@ -9,7 +9,8 @@ import (
 	"blindpost/shared/internal/core"
 )
 
-// command is what a frame asks of an exchange.
+// command is the operation that a frame requests on an exchange (one request with its response and
+// completion).
 type command struct {
 	scope
 	event Event
@@ -23,7 +24,8 @@ type command struct {
 	connAt time.Time
 	// at is when the front received a client's frame.
 	at time.Time
-	// fence is the fence that this attempt found under the exchange's key, if any; see writeFence.
+	// fence is the placeholder that an earlier resume stored under the exchange's key to block a late
+	// request, or nil; see writeFence.
 	fence *record
 	// deviceItem is the device's member. It is set only for a client's frame.
 	deviceItem *core.Member
@@ -43,7 +45,7 @@ type command struct {
 	pairing *attempt
 }
 
-// outcome is the outcome of a command.
+// outcome is the result of applying a command, from which the caller decides what to post.
 type outcome struct {
 	// x is the exchange after the command, nil if there is none.
 	x       *record
@@ -96,6 +98,8 @@ func (ex *exchanges) decide(cmd command, x *record) (outcome, *step) {
 	changed := after.Exchange != x.Exchange
 	accepted := cmd.payload != nil && after.of(cmd.Kind) == Accepted && x.of(cmd.Kind) != Accepted
 	out := outcome{x: after, verdict: verdict, redelivered: cmd.frame != "" && sometimes.True(cmd.frame == *x.frame(cmd.fromDevice), "agentknock: an earlier run made the move")}
+	// elsewhere means that the client is not using the exchange's latest connection, and moved that
+	// this connection is new to the exchange.
 	elsewhere := cmd.conn != "" && after.Live() && (len(x.Conns) == 0 || cmd.conn != x.Conns[0])
 	moved := elsewhere && !slices.Contains(x.Conns, cmd.conn)
 	if moved {
@@ -108,6 +112,7 @@ func (ex *exchanges) decide(cmd command, x *record) (outcome, *step) {
 		s.payload = cmd.payload
 		out.payload = cmd.payload
 	}
+	// Track whether the client has asked for the state since its last message.
 	switch {
 	case cmd.fromDevice:
 	case cmd.resume:
@@ -115,6 +120,8 @@ func (ex *exchanges) decide(cmd command, x *record) (outcome, *step) {
 	case accepted || moved:
 		after.Heard = false
 	}
+	// A client that resumes, or repeats a message on another connection, may be waiting for a message
+	// that was never posted to the device.
 	if verdict == Repeated && (elsewhere || cmd.resume) {
 		out.remind = out.redelivered || after.remind(cmd.deviceItem)
 	}
@@ -129,9 +136,9 @@ func (ex *exchanges) decide(cmd command, x *record) (outcome, *step) {
 	if changed || (moved && after.Reminded != x.Reminded) {
 		*after.frame(cmd.fromDevice) = cmd.frame
 	}
-	// A client's resume renews the deadline, except in a pairing, which anyone can begin. A
-	// device's does not: the app resumes every open exchange on every connection. The renewal is
-	// written about once a minute, so that most resumes only read.
+	// A client's resume renews the deadline, except in a pairing, which anyone can begin. A device's
+	// does not: the app resumes every open exchange on every connection. The renewal is written only
+	// if it gains at least 1/1024 of ExchangeTTL, so that most resumes only read.
 	deadline := now.Add(lim.ExchangeTTL)
 	resumed := cmd.resume && !cmd.fromDevice && x.Address == "" && deadline.Sub(x.Deadline) >= lim.ExchangeTTL/1024
 	if after.Live() && (changed || resumed) {

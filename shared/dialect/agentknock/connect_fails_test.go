@@ -14,6 +14,7 @@ import (
 // step in turn. The message must not wait for a connection that never opens: it is posted to the
 // previous connection, or the device gets a push.
 func TestConnectThatFails(t *testing.T) {
+	// Operation n fails, either before or after it takes effect. The loop ends when Connect succeeds.
 	for _, after := range []bool{false, true} {
 		for n := 1; ; n++ {
 			x := &testExchange{}

@@ -151,7 +151,8 @@ func TestSocketsOfOneClient(t *testing.T) {
 	}
 }
 
-// A resume that changes nothing writes nothing.
+// A resume (a client's query for an exchange's state) causes no write if it changes nothing. Resumes
+// that are far apart still extend the exchange's deadline.
 func TestResumeIsARead(t *testing.T) {
 	x := &testExchange{}
 	c := newScenario(t, false, x)

@@ -59,6 +59,8 @@ func TestCrashAtEveryStep(t *testing.T) {
 	}
 }
 
+// crashAtEveryStep reruns a scenario with a crash at operation 1, 2 and so on, until a run finishes
+// before the crash.
 func crashAtEveryStep(t *testing.T, functions, after bool, setUp func(t testing.TB, functions bool) *scenario) {
 	for n := 1; ; n++ {
 		c := setUp(t, functions)

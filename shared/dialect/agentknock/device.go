@@ -10,6 +10,10 @@ import (
 	"blindpost/shared/internal/quota"
 )
 
+// In an exchange, a client sends a request, the device responds, and the client ends it with a
+// completion. When one side acks a message, its sender gets a receipt. A resume asks for an exchange's
+// state. Draining is the delivery of the backlog to a device that has just connected.
+
 // deviceFrame handles a device's frame; the core has locked the device. A frame on a replaced connection
 // is handled and the connection closed, since the replacing handler may have died before closing it.
 func (fh *frameHandler) deviceFrame(ctx context.Context, c *core.Conn, s *session, f frame) error {
@@ -33,6 +37,8 @@ func (fh *frameHandler) deviceFrame(ctx context.Context, c *core.Conn, s *sessio
 	return fh.dispatchDevice(ctx, c, s, f)
 }
 
+// dispatchDevice applies a device's frame to its exchange and answers it. An ack or a response also
+// frees room in the flow-control window, so waiting frames are posted afterwards.
 func (fh *frameHandler) dispatchDevice(ctx context.Context, c *core.Conn, s *session, f frame) (result error) {
 	keys := s.keys()
 	if f.Type == typeSetClientState {

@@ -1,6 +1,8 @@
 // Package agentknock speaks Agentknock v1 on top of the core: the upgrade paths of clients and of
-// devices, their frames, the HTTP endpoints of a device, and the rules between them. Its
-// specification is the client-relay protocol, and for devices the page about the device.
+// devices, their frames, the HTTP endpoints of a device, and the rules between them. Its specification
+// is the client-relay protocol, and for devices the page about the device. A client (a computer) talks
+// to a device (a phone) in exchanges of up to three messages: the client's request, the device's
+// response, and the client's completion.
 //
 // # What it promises
 //

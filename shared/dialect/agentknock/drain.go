@@ -13,6 +13,10 @@ import (
 	"blindpost/shared/table"
 )
 
+// Posts to a device are flow-controlled by a window (window.go). Each frame occupies a slot in it
+// until the device is known to have handled the frame. A message is late if the device has not acked
+// it in time. Late messages and initial pairings have a lower priority than the others.
+
 // When a device connects, a job drains its backlog: push_registration, the waiting messages in the
 // order of acceptance, then caught_up. Acks and timers continue the drain when the window is full,
 // see flush. Until it ends, a new request is only stored; a completion is posted as soon as
@@ -37,10 +41,10 @@ func (d *Dialect) Drain(ctx context.Context, c *core.Conn) error {
 	return d.outbox.flush(ctx, c, s)
 }
 
-// greet posts push_registration to a connection once; the first frame and the job both
-// call it. It reports true if the connection is gone. From then on completions and
-// receipts are posted to the device; earlier messages are found by the drain, which reads
-// after greet has written. The device is locked.
+// greet posts the push_registration frame, which must be the first on a device's connection. Both the
+// drain job and the handler of a device's frame call it, with the device locked, and only the first
+// call posts. It reports true if the connection is gone. After the greeting, completions and receipts
+// are posted directly. The drain reads after that write, so it finds every earlier message.
 func (ob *outbox) greet(ctx context.Context, c *core.Conn, s *session) (gone bool, err error) {
 	if s.Drain.Greeted {
 		return false, nil
@@ -94,6 +98,8 @@ func (ob *outbox) queueControl(ctx context.Context, c gateway.Conn, f core.Frame
 	full := false
 	err := ob.updateWindow(ctx, c, func(w *window) bool {
 		frame := string(f.Data)
+		// A second queued answer shows that the device sends without waiting for answers; see
+		// probe.go.
 		w.Pipelines = w.Pipelines || (isAnswer(frame) && slices.ContainsFunc(w.Queued, isAnswer))
 		w.Queued = append(w.Queued, frame)
 		ready = w.take()
@@ -175,6 +181,9 @@ func (ob *outbox) flush(ctx context.Context, c *core.Conn, s *session) error {
 	known := make(revocations)
 	posted := make(map[scope]bool)
 	timer := c.DrainDue
+	// Each round reads the state, reserves slots, saves the window and posts. The loop ends when a
+	// round has nothing to post, unless a new exchange arrived just before the switch to live
+	// delivery.
 	for {
 		m, err := ob.store.loadDevice(ctx, keys)
 		if err != nil || m == nil || m.Conn != c.ID {
@@ -276,6 +285,7 @@ func (ob *outbox) persistLate(ctx context.Context, keys deviceKeys, w *window, e
 func (ob *outbox) selectBatch(ctx context.Context, keys deviceKeys, w *window, entries []entry, known revocations, posted map[scope]bool) (batch [][]outgoing, _ error) {
 	w.NormalBlocked = len(w.Queued) > 0
 	w.OthersBlocked = false
+	// Take the exchanges of normal priority first, and the deprioritized ones in a second pass.
 	for _, late := range []bool{false, true} {
 		for _, e := range entries {
 			if e.behind != late {
@@ -308,6 +318,8 @@ func (ob *outbox) selectMessages(ctx context.Context, keys deviceKeys, w *window
 		messages = append(messages, outgoing{scope: of, address: e.address})
 	}
 	first := w.find(e.id, all[0])
+	// fresh means that the message has not been posted on this connection, or may not have been. Other
+	// messages are posted only if a repetition was requested.
 	fresh := first == nil || sometimes.True(first.Unsure, "agentknock: a message may not have been posted")
 	if (fresh && w.NormalBlocked) || (!fresh && !w.repeatRequested(e.id, all)) {
 		return nil, nil

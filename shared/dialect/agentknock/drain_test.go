@@ -40,8 +40,9 @@ func TestWhileADeviceConnects(t *testing.T) {
 	}
 }
 
-// A client sends its completion again while the drain of the device is still to run, and its function
-// stops at some step. The drain must not count on that function.
+// A client repeats its completion before the backlog has been sent to a newly connected device, and
+// that handler crashes at each step in turn. The device must still get the completion before
+// caught_up, which marks the end of the backlog.
 func TestCaughtUpFollowsARepeatedCompletion(t *testing.T) {
 	for n, crashed := 1, true; crashed; n++ {
 		x := &testExchange{}

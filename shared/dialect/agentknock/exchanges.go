@@ -15,7 +15,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// exchanges applies commands to exchanges, within the limits of their client and device.
+// exchanges applies commands to exchanges, within the limits of their client and device. An exchange
+// is one request with its response and completion.
 type exchanges struct {
 	deps   *deps
 	limits *atomic.Pointer[Limits]
@@ -61,6 +62,8 @@ func (ex *exchanges) applyOrRefuse(ctx context.Context, keys deviceKeys, cmd com
 	return outcome{}, fmt.Errorf("update an exchange of device %s: %w", short(keys.device), table.ErrBusy)
 }
 
+// tryApply makes one attempt to read the exchange, apply the command and write the result. It returns
+// table.ErrCondition if the caller must try again.
 func (ex *exchanges) tryApply(ctx context.Context, keys deviceKeys, cmd command) (outcome, error) {
 	client := cmd.client
 	var err error
@@ -73,6 +76,8 @@ func (ex *exchanges) tryApply(ctx context.Context, keys deviceKeys, cmd command)
 	if err != nil {
 		return outcome{}, err
 	}
+	// A fence is not an exchange. It is a placeholder that blocks a request which its own resume has
+	// overtaken; see writeFence.
 	if x != nil && !x.Fence.IsZero() {
 		cmd.fence = x
 		x = nil

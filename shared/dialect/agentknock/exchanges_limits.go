@@ -16,6 +16,7 @@ func (ex *exchanges) checkRates(ctx context.Context, keys deviceKeys, cmd comman
 	if err != nil {
 		return usage{}, err
 	}
+	// Count on copies. The stored counters change only when the exchange is committed.
 	ofClient := client.usage
 	ofDevice := u
 	if wait := ofClient.begin(now, lim.ClientExchangesPerMinute); wait > 0 {

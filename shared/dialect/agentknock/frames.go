@@ -37,6 +37,8 @@ const (
 	kindFlood       = "rate_limited"
 )
 
+// handle validates a frame and dispatches it by the sender's role. It returns the frame's metric
+// label.
 func (fh *frameHandler) handle(ctx context.Context, c *core.Conn, e gateway.FrameEvent) (string, error) {
 	s, err := sessionOf(c)
 	if err != nil {

@@ -11,9 +11,9 @@ import (
 	"blindpost/shared/table"
 )
 
-// A caller of an endpoint that tries a token, or asks for an address, learns whether the
-// token is right or the address taken. Such guesses are limited per network address,
-// together with its new connections, and per device.
+// The HTTP endpoints reveal whether a token is right, and whether a pairing address is taken, so they
+// could be used to guess either. Such calls are rate-limited for each device, and for each IP address,
+// where they share the limit on new connections.
 
 // guesses describes a per-device rate limit: the sort key of its counter, and its limit.
 type guesses struct {

@@ -337,7 +337,8 @@ func (api *httpAPI) servePush(c *call) (answer, error) {
 	if !has || fid == "" || len(fid) > maxFID {
 		return errBody, nil
 	}
-	// It may cause a wake, as the end of a connection does, so it counts as a connection.
+	// Registering may trigger a push, as a disconnect can, so it shares the device's rate limit on
+	// connections.
 	if perMinute := api.limits.Load().ConnectionsPerMinute; perMinute > 0 {
 		if within, err := api.deps.Counters.Take(c.Context(), limit.KnownCounter(name, c.device), perMinute); err != nil || !within {
 			return tooMany(rate.Length), err

@@ -30,6 +30,7 @@ func (s *sim) ask(method, path, token, media, body string) (int, map[string]any,
 
 const jsonType = "application/json; charset=utf-8"
 
+// The cases run in order against one relay, and later ones depend on earlier ones.
 func TestEndpoints(t *testing.T) {
 	s := newSim(t, false)
 	const other = "01KJME0000DEV1CE0000000001"

@@ -21,7 +21,8 @@ const (
 
 const zeroID = "00000000000000000000000000"
 
-// validID reports whether s is a ULID in the form of the protocol.
+// validID reports whether s is a canonical (upper-case), non-zero ULID. A first character above 7
+// would overflow 128 bits.
 func validID(s string) bool {
 	return len(s) == ulid.EncodedSize && s[0] <= '7' && s != zeroID && strings.Trim(s, ulid.Encoding) == ""
 }

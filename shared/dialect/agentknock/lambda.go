@@ -16,9 +16,10 @@ import (
 
 // This file holds what only Lambda needs, where the handlers of one device run concurrently.
 
-// A client's resume can overtake its request. The client gives up at inactive, so the request must
-// not begin an exchange afterwards. The resume therefore stores a fence, a void record with Fence set,
-// under the exchange's key. It blocks the requests that the front received before the resume.
+// A client's resume (its query for an exchange's state) can overtake its request. The relay then
+// answers "inactive" and the client gives up, so the request must not begin an exchange afterwards.
+// The resume therefore stores a fence, a placeholder record with Fence set, under the exchange's key.
+// It blocks the requests that the front received before the resume.
 
 // fenceTTL is longer than a queue keeps retrying a frame.
 const fenceTTL = time.Hour
@@ -62,8 +63,9 @@ func (ex *exchanges) writeFence(ctx context.Context, keys deviceKeys, cmd comman
 	return nil
 }
 
-// A device must get the ack of a response before its receipt, but the function that posts the ack may
-// be slow. So the window records posted acks, and a receipt without one is preceded by another ack.
+// For each response, a device must get the ack ("stored") before the receipt ("delivered"), but the
+// function that posts the ack may be slow. So the connection's flow-control window records the posted
+// acks. If a receipt's ack is not recorded, the ack is posted again first.
 
 // The prefixes of an ack and of its receipt. The rest of the two frames is identical.
 const (

@@ -8,6 +8,9 @@ import (
 	peer "blindpost/shared/client/agentknock"
 )
 
+// The usage counters of a client and a device only grow. When one reaches its limit, a recount
+// recomputes it from the exchanges that are really open.
+
 // An expired exchange is subtracted from the counters once: by a recount, and not again when
 // the exchange is read.
 func TestExpiredIsCountedOutOnce(t *testing.T) {
@@ -123,7 +126,7 @@ func TestConnectionThatSeemsOlderAndIsDenied(t *testing.T) {
 		p.says(peer.Message, peer.Response, x.client, x.id)
 		p.later(time.Minute)
 		if !conn.closed && p.count(id, peer.Response) == 0 {
-			t.Errorf("step %d: the client waits for ever, after %s", n, conn.inbox)
+			t.Errorf("step %d: the client received only %s, want the response or a closed connection", n, conn.inbox)
 		}
 	}
 }

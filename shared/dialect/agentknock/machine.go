@@ -1,6 +1,9 @@
 package agentknock
 
-// Phase is the phase of an exchange, as in the specification.
+// Phase is the phase of an exchange, which consists of a client's request, the device's response and
+// the client's completion. An exchange is open from the request on, closing once the completion is
+// accepted, and settled once the device has acknowledged the completion. It is expired if it ends in
+// any other way.
 type Phase uint8
 
 // The phases. All but Void are values of the state frame.
@@ -20,7 +23,8 @@ func (p Phase) String() string { return phaseNames[p] }
 // Delivery is the state of one message.
 type Delivery uint8
 
-// The states of a message.
+// The states of a message. Accepted means that the relay has stored it, and Delivered that the
+// recipient has acknowledged it.
 const (
 	Absent Delivery = iota
 	Accepted

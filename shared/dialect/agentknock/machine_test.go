@@ -34,7 +34,7 @@ func checkState(x Exchange) error {
 	return nil
 }
 
-// checkStep checks what must hold of each single step.
+// checkStep checks the invariants of one transition: event e has taken state x to y, with verdict v.
 func checkStep(x Exchange, e Event, y Exchange, v Verdict) error {
 	if err := checkState(y); err != nil {
 		return err
@@ -102,7 +102,7 @@ func TestExchangeEverywhere(t *testing.T) {
 	}
 }
 
-// Whatever happens in whatever order: no message is delivered with two payloads.
+// For any sequence of events, each message is delivered with at most one payload.
 func TestExchangeOnePayload(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		x := Begun()

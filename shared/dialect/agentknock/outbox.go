@@ -75,9 +75,9 @@ type outgoing struct {
 	besideDrain bool
 }
 
-// answerMark asks the front for an answer to what is posted to a device, so that the core can tell
-// whether its connection is silent. The answer does not confirm the message; only the device's ack
-// does.
+// answerMark is the gateway.Message.Mark of messages to a device. A mark makes our own front follow
+// the message with a ping, so that the core can detect a dead connection. The pong does not confirm
+// the message; only the device's ack does.
 const answerMark = 1
 
 // postPayload posts a message. The outcome is 0 if its payload is no longer stored, or if
@@ -126,6 +126,8 @@ func (ob *outbox) deliverFrom(ctx context.Context, keys deviceKeys, before *core
 	return ob.deliverTo(ctx, keys, m, x, p)
 }
 
+// deliverTo posts a stored message to the device m, or requests a push if m is offline. A job retries
+// a failed post, and a second failure closes the connection.
 func (ob *outbox) deliverTo(ctx context.Context, keys deviceKeys, m *core.Member, x *record, p outgoing) error {
 	if m.Conn == "" || ob.deps.Front.Gone(m.Conn) {
 		ob.deps.Observer.Message(core.ClassStored, core.Stored)

@@ -33,9 +33,10 @@ func networkOf(ip netip.Addr) string {
 	return limit.AddressKey(ip)
 }
 
-// makeRoom evicts an older pairing if a new one (open is 1) or a further message does not fit. It
-// returns table.ErrCondition after an eviction, so that the caller reads again, and errFull if there is
-// nothing to evict. The caller writes on condition that the counters it read before are unchanged.
+// makeRoom evicts another pairing if x does not fit within the limits. open is the number of exchanges
+// that x adds (0 or 1), and bytes the size of its new payload. It returns table.ErrCondition after an
+// eviction, so that the caller reads again, and errFull if there is nothing to evict. The caller
+// writes on condition that the counters it read before are unchanged.
 func (ex *exchanges) makeRoom(ctx context.Context, keys deviceKeys, x *record, open, bytes int64) error {
 	all, err := ex.store.listOpen(ctx, keys)
 	if err != nil {
@@ -44,7 +45,7 @@ func (ex *exchanges) makeRoom(ctx context.Context, keys deviceKeys, x *record, o
 	lim := ex.limits.Load()
 	have := totals(all)
 	pairs := usage{}
-	held := map[string]int64{x.Network: open}
+	held := map[string]int64{x.Network: open} // open pairings for each network address
 	var others []entry
 	for _, e := range all {
 		if e.address == "" {
@@ -67,6 +68,7 @@ func (ex *exchanges) makeRoom(ctx context.Context, keys deviceKeys, x *record, o
 		return errFull
 	}
 	trueFirst := func(a, b bool) int { return cmp.Compare(boolToInt(b), boolToInt(a)) }
+	// The criteria for eviction are in order of precedence. The last one picks the oldest.
 	victim := slices.MinFunc(others, func(a, b entry) int {
 		return cmp.Or(
 			trueFirst(tooManyFromNetwork && a.network == x.Network, tooManyFromNetwork && b.network == x.Network),
@@ -167,7 +169,8 @@ func (ex *exchanges) attemptConditions(ctx context.Context, keys deviceKeys, cmd
 	}}, nil
 }
 
-// pairingRate counts the initial pairings of a device in the window of its exchanges.
+// pairingRate counts a device's initial pairings in the current rate-limit window. It stores addresses
+// as tags, which are short hashes of five characters; see pairingTag.
 type pairingRate struct {
 	n    int64
 	via  string // the tag of the address that they came through

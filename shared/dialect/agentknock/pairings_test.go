@@ -237,10 +237,11 @@ func TestPairingOffWhileARequestComes(t *testing.T) {
 			t.Errorf("pairing was turned off at read %d, and %d exchanges are open, want 0", at, open)
 		}
 	}
-	t.Error("the request has too many reads")
+	t.Error("handling the request made at least 39 reads, want fewer")
 }
 
-// A resume of a pairing keeps nothing open; one of an enrolled client does.
+// A resume (a query for the state) extends the deadline of an enrolled client's exchange, but not that
+// of a pairing.
 func TestResumeOfAPairingIsNoActivity(t *testing.T) {
 	for _, pairing := range []bool{true, false} {
 		x := &testExchange{pairing: pairing}

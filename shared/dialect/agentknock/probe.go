@@ -6,6 +6,10 @@ import (
 	"time"
 )
 
+// A device never acks the relay's answers to its operations, but each answer occupies a slot in the
+// flow-control window (window.go). This file infers when those slots can be released, by holding one
+// answer back for a short time. That is called a probe.
+
 // The current app has one operation (response, resume or change of a client's state) outstanding
 // at a time, so each operation shows that it has handled the answer to the one before. An older app
 // pipelines its operations and handles nothing meanwhile. Both send the same frames, and the older
@@ -21,8 +25,8 @@ import (
 const (
 	// minProbeTime is the least time for which a probe is held back.
 	minProbeTime = 100 * time.Millisecond
-	// probeIntervals is that time in mean intervals between the device's operations, so that a
-	// slow burst is recognized too.
+	// probeIntervals extends the hold to this multiple of the mean interval between the device's
+	// operations, so that a slow burst is recognized too.
 	probeIntervals = 3
 )
 

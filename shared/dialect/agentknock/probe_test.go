@@ -8,12 +8,19 @@ import (
 	peer "blindpost/shared/client/agentknock"
 )
 
+// The relay's answers to a device occupy slots in its flow-control window. When the window is full,
+// the next answer is held back briefly, which is called a probe. If the device sends nothing
+// meanwhile, it is waiting for that answer, so it must have handled the earlier ones and their slots
+// are freed.
+
+// resumes makes the device ask repeatedly for the state of an exchange.
 func (p *phone) resumes(id string, times int) {
 	for range times {
 		p.says(peer.Resume, "", p.exchanges[0].client, id)
 	}
 }
 
+// A device's resume does not extend the deadline of an exchange.
 func TestResumeOfADeviceIsNoActivity(t *testing.T) {
 	inBothModes(t, func(t *testing.T, functions bool) {
 		p := newPhone(t, functions)
@@ -92,8 +99,9 @@ func TestProbe(t *testing.T) {
 	})
 }
 
-// The app's resumes can be handled before the drain. With room for a request but not for its
-// completion, caught_up still comes after both.
+// The app's resumes can be handled before its backlog is sent, and their answers nearly fill the
+// window. Even if that leaves room for a request but not for its completion, caught_up comes after
+// both.
 func TestResumeBeforeTheDrain(t *testing.T) {
 	inBothModes(t, func(t *testing.T, functions bool) {
 		p := newPhone(t, functions)

@@ -57,6 +57,7 @@ func (c *chaos) read(a *actor) {
 	}
 }
 
+// look checks one received frame against the earlier ones, and records it.
 func (c *chaos) look(a *actor, f peer.Frame) {
 	identity := f.RequestID + " " + f.Kind
 	switch f.Type {
@@ -172,9 +173,8 @@ func (c *chaos) count() {
 	}
 }
 
-// Whatever both sides do, at whatever time, and wherever the relay dies: every state
-// is a valid one, no message is delivered with two payloads, nothing that has ended is
-// alive again, and what is counted is there.
+// Under random frames, disconnects, delays and crashes, every state is valid, no message is delivered
+// with two payloads, no ended exchange reopens, and the usage counters are never too low.
 func TestAnythingGoes(t *testing.T) { synctest.Test(t, anythingGoes) }
 
 func anythingGoes(t *testing.T) {
@@ -217,7 +217,7 @@ func anythingGoes(t *testing.T) {
 				c.crashAt = rapid.IntRange(1, 12).Draw(rt, "at")
 				c.afterEffect = rapid.Bool().Draw(rt, "after its effect")
 			},
-			"": func(*rapid.T) {
+			"": func(*rapid.T) { // rapid runs this after every action
 				if c.ops >= c.crashAt {
 					c.crashAt = 0
 				}

@@ -11,6 +11,9 @@ import (
 	"blindpost/shared/table"
 )
 
+// These tests cover lost answers: a write takes effect, but returns an error. reach.Want fails a test
+// that never causes one in the named function.
+
 // Each operation of claim, address and delete in turn takes effect but reports an error, and the
 // device retries.
 func TestEachRequestLosesAnAnswer(t *testing.T) {
@@ -40,6 +43,8 @@ func TestEachRequestLosesAnAnswer(t *testing.T) {
 	}
 }
 
+// An error while a closed connection is removed from the list must not count as room for a new one,
+// and the open connection must stay listed.
 func TestLostAnswerWhileAnEndedConnectionIsUnlisted(t *testing.T) {
 	reach.Want(t, "agentknock: lost answer in moreSocketsThan")
 	c := newScenario(t, true, &testExchange{})
@@ -64,6 +69,7 @@ func TestLostAnswerWhileAnEndedConnectionIsUnlisted(t *testing.T) {
 	}
 }
 
+// A recount of the usage counters that fails at any step gives the right result when it is repeated.
 func TestRecountLosesItsAnswer(t *testing.T) {
 	reach.Want(t, "agentknock: lost answer in setUsage")
 	for n, failed := 1, true; failed; n++ {

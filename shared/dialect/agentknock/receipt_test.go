@@ -8,7 +8,8 @@ import (
 )
 
 // A function has stored a response, and stalls before any of its later steps. Meanwhile the client
-// resumes in another function, gets the response and acks it.
+// resumes in another function, gets the response and acks it. The device must still get the ack
+// ("stored") for its response before the receipt ("delivered").
 func TestAckOfAResponseBeforeItsReceipt(t *testing.T) {
 	for n, stalled := 1, true; stalled; n++ {
 		p := newPhone(t, true)

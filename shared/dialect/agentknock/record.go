@@ -22,7 +22,8 @@ const (
 	SocketPartition = "aks/"
 )
 
-// deviceKeys says where the data of one generation of a device is stored.
+// deviceKeys says where the data of one generation of a device is stored. A device that is deleted and
+// claimed again gets a new generation, so it never sees the old data.
 type deviceKeys struct {
 	device     string
 	generation string
@@ -64,7 +65,7 @@ func (keys deviceKeys) payloadKey(id string, k kind) table.Key {
 	return keys.key(payloadSort + id + "/" + string(k))
 }
 
-// record is an exchange as it is stored.
+// record is the stored form of an exchange: one request with its response and completion.
 type record struct {
 	Exchange
 	ID     string
@@ -97,12 +98,12 @@ type record struct {
 	// Deadline is when a live exchange expires; Ended is when it was settled or expired.
 	Deadline time.Time
 	Ended    time.Time
-	// Fence is set if the record is a fence instead of an exchange. It is the time of the resume;
-	// see writeFence.
+	// Fence is set if the record is only a placeholder that blocks a request which was overtaken by
+	// its resume. It is the time of that resume; see writeFence.
 	Fence time.Time
 
-	// counted says that a recount would count it. It does not count an exchange after its
-	// deadline, because the entry in the order of acceptance has expired.
+	// counted says that the exchange still has an entry in the index of live exchanges, from which the
+	// usage counters are recomputed. The entry expires at the deadline.
 	counted bool
 	// stale says that the exchange has expired since the item was written.
 	stale bool

@@ -16,7 +16,10 @@ import (
 	"blindpost/shared/table"
 )
 
-// registry owns the life cycle of devices, addresses and clients, and decides who may connect.
+// registry owns the life cycle of devices, addresses and clients, and decides who may connect. A
+// device registers itself by claiming an id with a token. Its address is a separate id at which new
+// clients can pair with it. Each new claim of an id starts a new generation, which keeps its data
+// apart from that of a deleted predecessor.
 type registry struct {
 	deps      *deps
 	limits    *atomic.Pointer[Limits]
@@ -44,7 +47,7 @@ func (d *Dialect) SweepGroup(ctx context.Context, group string) (time.Time, erro
 	if err != nil {
 		return time.Time{}, err
 	}
-	unused := func(m *core.Member) bool { return m.Epoch == 0 }
+	unused := func(m *core.Member) bool { return m.Epoch == 0 } // Epoch counts the device's connections
 	over := false
 	if m != nil && ttl > 0 && unused(m) {
 		if over, _, err = d.deps.Uptime.Absent(ctx, m.Seen, ttl); err != nil {
@@ -311,9 +314,9 @@ func (d *Dialect) Purge(ctx context.Context, m *core.Member, _ core.Purge) error
 	return d.store.purgeStored(ctx, deviceKeys{deviceOf(m.Group), m.Generation})
 }
 
-// setPush registers a push address. If the device is offline and messages are waiting, it is woken,
-// because their wake had no address or an old one. The device is locked, so that no message comes
-// in between.
+// setPush registers a push token (a Firebase installation id). If the device is offline and messages
+// are waiting, it gets a push, because any earlier one had no token or an old one. The device is
+// locked, so that no message arrives in between.
 func (rg *registry) setPush(ctx context.Context, m *core.Member, fid string) error {
 	keys := deviceKeys{deviceOf(m.Group), m.Generation}
 	release, err := rg.store.lockDevice(ctx, keys)

@@ -202,6 +202,9 @@ func (rg *registry) admitPairing(ctx context.Context, c *core.Conn, e gateway.Co
 	return refused, err
 }
 
+// tryPairing makes one attempt to admit a pairing connection. r.first is the device's pairing address,
+// and r.second is the request id, which also becomes the client's id. The first connection stores the
+// attempt, and later ones must present the same address and token.
 func (rg *registry) tryPairing(ctx context.Context, c *core.Conn, e gateway.ConnectEvent, r route, token []byte) (*refusal, error) {
 	keys, a, err := rg.store.loadAttempt(ctx, r.second)
 	if err != nil {

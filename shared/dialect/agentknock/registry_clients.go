@@ -20,8 +20,9 @@ var transitions = map[string][]string{
 	stateRevoked:   {stateRevoked},
 }
 
-// setClientState changes a client's state, and reports false if the transition is not allowed. id and
-// epoch are those of the device's frame, if any.
+// setClientState changes a client's state, and reports false if the transition is not allowed. id
+// identifies the device's frame, and epoch is the sequence number of its connection. Both are zero if
+// the operator makes the change.
 func (rg *registry) setClientState(ctx context.Context, keys deviceKeys, client, state, id string, epoch int64) (bool, error) {
 	ok, err := rg.writeState(ctx, keys, client, state, id, epoch)
 	if err != nil || !ok {

@@ -26,7 +26,7 @@ func (d *Dialect) wakeJob(ctx context.Context, b jobBody) error {
 	return d.deps.Waker.PushPaced(ctx, m)
 }
 
-// drainJob asks for a drain of the connection.
+// drainJob schedules the delivery of the backlog to a device's connection.
 func (d *Dialect) drainJob(ctx context.Context, j queue.Job, b jobBody) error {
 	var opened struct {
 		At time.Time `json:"a"`

@@ -75,6 +75,7 @@ func (x *testExchange) frame(typ, kind string) peer.Frame {
 	return f
 }
 
+// simID returns a deterministic ULID with the timestamp at and the serial number n.
 func simID(n int, at time.Time) string {
 	var id ulid.ULID
 	_ = id.SetTime(ulid.Timestamp(at))

@@ -11,7 +11,12 @@ import (
 	"blindpost/shared/queue"
 )
 
-// One step of a request fails. Before the retry, replies to resumes fill the device's window.
+// These tests check that retries respect a device's flow-control window, the limit on frames that it
+// has not handled yet. A resume asks for an exchange's state, and its reply takes a slot. A drain is
+// the job that sends the backlog to a device.
+
+// One step of a request fails. Before the retry, replies to resumes fill the device's window. The
+// device must still get the request.
 func TestSecondTryFindsTheWindowFull(t *testing.T) {
 	for n, failed := 1, true; failed; n++ {
 		p := newPhone(t, true)
@@ -93,8 +98,9 @@ func TestRepeatedMessageWaitsWithoutWork(t *testing.T) {
 	p.wants("when there is room", x.id)
 }
 
-// A function fails between storing a request and its ack. The queue brings the frame again after
-// 90 s, and the device comes before that.
+// A function fails between storing a request and sending its ack, and the device fetches the request
+// before the queue redelivers the frame (after 90 s). The client must still get an ack before the
+// receipt.
 func TestAckBeforeTheReceiptOfAnOldRequest(t *testing.T) {
 	for n, failed := 1, true; failed; n++ {
 		p := newPhone(t, true)
@@ -117,6 +123,7 @@ func TestAckBeforeTheReceiptOfAnOldRequest(t *testing.T) {
 }
 
 // The clock is set back while a request waits for room, so the job that continues delivery runs early.
+// The request must still be delivered.
 func TestTimerOfTheWindowComesEarly(t *testing.T) {
 	inBothModes(t, func(t *testing.T, functions bool) {
 		for _, by := range []time.Duration{time.Millisecond, 3 * time.Second, time.Minute, time.Hour} {
@@ -153,7 +160,7 @@ func returning(t *testing.T) (p *phone, waiting []string) {
 }
 
 // A second function drains a device at each step of the first one's drain. It cannot know what the
-// first has posted.
+// first has posted. Together they must not exceed the window.
 func TestTwoDrainsShareTheWindow(t *testing.T) {
 	for n, stalled := 1, true; stalled; n++ {
 		p, _ := returning(t)
@@ -173,7 +180,8 @@ func TestTwoDrainsShareTheWindow(t *testing.T) {
 	}
 }
 
-// A drain fails at each of its steps. What it has left comes in order, as the device makes room.
+// A drain fails at each of its steps in turn. The remaining messages must arrive in order as the
+// device acks.
 func TestSecondDrainKeepsTheOrder(t *testing.T) {
 	for n, failed := 1, true; failed; n++ {
 		p, want := returning(t)

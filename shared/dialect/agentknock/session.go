@@ -19,7 +19,8 @@ type session struct {
 	Drain drainProgress `json:"s,omitzero"`
 }
 
-// drainProgress records which of the frames that open and close a drain were sent; see drain.go.
+// drainProgress tracks the drain, the delivery of the backlog to a device that has just connected. It
+// records whether the frames before and after the backlog were sent.
 type drainProgress struct {
 	Greeted  bool `json:"g,omitempty"` // push_registration
 	CaughtUp bool `json:"c,omitempty"` // caught_up

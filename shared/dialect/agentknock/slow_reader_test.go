@@ -10,8 +10,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// API Gateway refuses posts to a peer that does not read. That must cost the client its
-// connection, and its device nothing.
+// wantsOnlyClosed checks that the slow client was closed and its device was not. A slow client is one
+// that does not read, so that API Gateway refuses posts to it.
 
 func (p *phone) wantsOnlyClosed(slow *simConn) {
 	p.t.Helper()
@@ -44,7 +44,8 @@ func TestSlowClientDoesNotFailAnAck(t *testing.T) {
 	p.wantsOnlyClosed(slow)
 }
 
-// The response gets a second try. More of them would cost a job every two seconds.
+// A response to a slow client is retried once, because further retries would cost a job every two
+// seconds. The client is then closed, and gets the response after it reconnects.
 func TestSlowClientResumesForItsResponse(t *testing.T) {
 	p := newPhone(t, true)
 	slow := p.conns[p.client]
@@ -87,6 +88,7 @@ func (u unreadPayloads) Get(ctx context.Context, k table.Key) (table.Item, error
 	return u.Table.Get(ctx, k)
 }
 
+// A retry that fails because the table cannot be read must not be blamed on the device.
 func TestFailedReadClosesNoDevice(t *testing.T) {
 	p := newPhone(t, true)
 	device := p.conns[p.conn]
@@ -97,6 +99,6 @@ func TestFailedReadClosesNoDevice(t *testing.T) {
 	p.relay, p.knock = p.process()
 	p.later(3 * time.Second)
 	if device.closed {
-		t.Error("the device is closed, and no second post has failed")
+		t.Error("the device was closed after one failed post and a failed read, want it open")
 	}
 }

@@ -14,18 +14,20 @@ import (
 	"blindpost/shared/table"
 )
 
-// step is one change of an exchange, to be written in one transaction.
+// step is one change of an exchange (a request with its response and completion), to be written in one
+// transaction together with its payloads, index entry and usage counters.
 type step struct {
 	deviceKeys
 	before, after *record       // before is nil for a new exchange
 	client        *clientRecord // nil if it has expired
-	fence         *record       // the fence that a new exchange replaces, or nil
+	fence         *record       // the placeholder record that a new exchange replaces, or nil; see writeFence
 	// begins are the counters of the device as they were read, if the exchange is new.
 	begins *usage
 	// room holds the device's counters at the time when makeRoom found room for a pairing. The
 	// write requires that they are unchanged.
 	room *usage
-	// attempt checks that the attempt is as it was read, for a step that creates the client.
+	// attempt holds the conditions that the pairing attempt is still valid, for a step that creates
+	// the client.
 	attempt []table.Op
 	// kind and payload are those of the accepted message; payload is nil if there is none.
 	kind    kind
@@ -93,6 +95,8 @@ func (s *step) exchangeOp(lim *Limits) table.Op {
 	return op
 }
 
+// appendOpenOp updates the exchange's entry in the index of live exchanges, or deletes it if the
+// exchange has ended.
 func (s *step) appendOpenOp(ops []table.Op) []table.Op {
 	switch {
 	case s.after.Live():
@@ -105,6 +109,8 @@ func (s *step) appendOpenOp(ops []table.Op) []table.Op {
 	return ops
 }
 
+// appendPayloadOps stores a new payload, extends the expiry of those that still wait, and deletes the
+// others.
 func (s *step) appendPayloadOps(ops []table.Op) []table.Op {
 	for _, k := range kinds {
 		keep := s.after.has(k)
@@ -153,6 +159,7 @@ func (st *store) counterOps(s *step) []table.Op {
 	if s.room != nil {
 		device.Conds = append(device.Conds, s.room.unchanged()...)
 	}
+	// A new exchange takes the next sequence number, and counts against the rate limits.
 	if u := s.begins; u != nil {
 		device.Conds = append(device.Conds, table.IfEqual(attrSeq, table.Number(u.Seq)))
 		u.setBegan(&device, st.deps.Now(), lim.DeviceExchangesPerMinute)
@@ -277,7 +284,7 @@ func (s *step) removalReason(k kind) (what, why string) {
 	switch {
 	case s.after.of(k) == Delivered:
 		return trail.Confirmed, ""
-	case s.before.stale && s.before.counted:
+	case s.before.stale && s.before.counted: // it ended before its deadline, because the client was revoked
 		return trail.Dropped, string(core.PurgeRemoved)
 	case s.before.stale:
 		return trail.Expired, ""

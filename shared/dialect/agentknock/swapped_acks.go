@@ -6,10 +6,10 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// A drain posts a request and its completion together, and API Gateway may swap the device's two
-// acks. The exchange cannot accept the completion's ack first, because a request waits for its own
-// ack. So the window, which that ack writes anyway, keeps it, and the handler of the request's ack
-// applies it.
+// A device that connects may be sent a request and its completion together, and API Gateway may swap
+// its two acks. The state machine ignores a completion's ack that precedes the request's. So the early
+// ack is noted in the connection's flow-control window, which is written anyway, and the handler of
+// the request's ack applies it.
 
 // keepEarlyAck records the ack of a posted completion whose request has not been acked yet.
 func (w *window) keepEarlyAck(id string) {
@@ -18,9 +18,9 @@ func (w *window) keepEarlyAck(id string) {
 	}
 }
 
-// applyEarlyAck settles an exchange if its completion was acked before cmd, which has delivered its
-// request with the outcome out. It must run before the request's slot is freed, so that a crash
-// loses nothing.
+// applyEarlyAck applies a noted ack of the completion, which ends the exchange. cmd is the command
+// that has just confirmed the request, and out is its outcome. It must run before the request is
+// removed from the window, so that a crash loses nothing.
 func (fh *frameHandler) applyEarlyAck(ctx context.Context, c gateway.Conn, keys deviceKeys, cmd command, out outcome) (outcome, error) {
 	if !fh.deps.Distributed || !out.requestTaken || out.x.Completion != Accepted {
 		return out, nil

@@ -15,7 +15,8 @@ func (p *phone) aborted() *testExchange {
 	return x
 }
 
-// API Gateway swaps the two acks, and a function dies after any step of either. Both acks count.
+// The device acks a request and its completion, and API Gateway swaps the two acks. Even if a function
+// dies after any step, the exchange must finish ("settled") and the client must get both receipts.
 func TestAckOfACompletionOvertakesThatOfItsRequest(t *testing.T) {
 	for step, crashed := 1, true; crashed; step++ {
 		p := newPhone(t, true)

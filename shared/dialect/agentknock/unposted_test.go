@@ -52,7 +52,8 @@ func TestStoredMessageOfASuspendedClientIsPosted(t *testing.T) {
 	}
 }
 
-// The frame of a request is given up after any step. The client connects again, and aborts without a resume.
+// A request's handler dies after any step, and the frame is never retried. The client reconnects and
+// sends only the completion. If the request was stored, it must be posted to the device.
 func TestCompletionOnANewConnectionPostsItsRequest(t *testing.T) {
 	for step := 1; ; step++ {
 		p := newPhone(t, true)

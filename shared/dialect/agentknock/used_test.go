@@ -70,8 +70,9 @@ func TestExpiredExchangeOfWhichAPartIsBack(t *testing.T) {
 	}
 }
 
-// A resume on a new connection may be handled before the request of an older one. The client stops
-// at inactive, so that request must begin nothing. One that is sent afterwards does.
+// A resume (a query for the state) on a new connection may be handled before the request from an older
+// one. The client gives up when it is answered "inactive", so that request must not begin an exchange.
+// A request that is sent afterwards does.
 func TestResumeThatOvertakesItsRequest(t *testing.T) {
 	for _, earlier := range []time.Duration{0, time.Second} {
 		x := &testExchange{}

@@ -38,9 +38,8 @@ func (ob *outbox) wakeOffline(ctx context.Context, keys deviceKeys) error {
 	return ob.wake(ctx, m)
 }
 
-// MemberLeft asks for a push if messages wait for a device that has left: those that were
-// posted to it may not have arrived, and its drain may not have been complete. A device that was
-// woken because its connection was silent knows already.
+// MemberLeft requests a push if unacknowledged messages remain for a device that has disconnected. It
+// does not if the device already got a push when this connection stopped answering pings.
 func (d *Dialect) MemberLeft(ctx context.Context, m *core.Member) error {
 	if d.deps.Waker.PushedWhileSilent(m.Conn) != 0 {
 		return nil

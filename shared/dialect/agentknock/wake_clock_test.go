@@ -7,8 +7,8 @@ import (
 	"blindpost/shared/relay"
 )
 
-// The job for a delayed wake is lost with the process. The next process starts with a wrong clock,
-// which is corrected before the wake is due.
+// The job for a delayed push is lost with the process. The next process starts with a wrong clock,
+// which is corrected before the push is due. A later request must still cause exactly one push.
 func TestWakeAfterAStartWithAWrongClock(t *testing.T) {
 	for _, wrong := range []time.Duration{-20 * time.Second, time.Minute} {
 		p := newPhone(t, false)

@@ -11,8 +11,8 @@ import (
 	"blindpost/shared/queue"
 )
 
-// The job for a push dies with the process. The push is sent all the same: until it is due,
-// no handler asks for another one.
+// The job for a delayed push is lost in a crash. The push must still be sent, because later requests
+// rely on it and do not schedule another.
 func TestPushThatWasToComeSurvives(t *testing.T) {
 	x := &testExchange{}
 	y := &testExchange{}
@@ -98,8 +98,8 @@ func TestPushForADeviceThatIsGoneBeforeItHasCaughtUp(t *testing.T) {
 	}
 }
 
-// A device that is found gone by the post of a reminder, or of what it has resumed, gets a
-// push too.
+// A device also gets a push if the relay finds its connection gone while posting a request again,
+// after the client repeated it or the device resumed it.
 func TestPushForADeviceThatIsGoneWhenItIsReminded(t *testing.T) {
 	for _, resumes := range []bool{false, true} {
 		x := &testExchange{}
@@ -168,7 +168,7 @@ func TestRegistrationsHaveARate(t *testing.T) {
 }
 
 // A function dies at some step of a request. Its client is back on a new connection before the queue
-// brings the frame again.
+// brings the frame again. The offline device must still get a push.
 func TestPushForARequestWhoseClientHasReconnected(t *testing.T) {
 	for _, resumes := range []bool{false, true} {
 		for n, crashed := 1, true; crashed; n++ {
@@ -200,7 +200,8 @@ func TestPushForARequestWhoseClientHasReconnected(t *testing.T) {
 }
 
 // A device hangs up before it has acked a request. The function for that dies at some step, and API
-// Gateway does not report the end again.
+// Gateway does not report the end again. The device must still get a push, from the sweeper if
+// necessary.
 func TestPushAfterADisconnectThatDies(t *testing.T) {
 	for n, crashed := 1, true; crashed; n++ {
 		x := &testExchange{}

@@ -31,7 +31,7 @@ type class uint8
 const (
 	classNormal  class = iota
 	classPairing       // of an initial pairing
-	classLate          // a message that was late before
+	classLate          // a message that the device once failed to ack in time
 	classes
 )
 
@@ -75,7 +75,8 @@ type window struct {
 	Timer    int64 `json:"j,omitempty"`
 	// PostedAcks are checksums of the acks that were posted, until their receipts are; see lambda.go.
 	PostedAcks []uint32 `json:"k,omitempty"`
-	// ProbeEnd is when the running probe ends, in Unix milliseconds; see probe.go.
+	// ProbeEnd is when a device that keeps waiting for a queued answer is assumed to have handled the
+	// earlier ones, in Unix milliseconds, or 0; see probe.go.
 	ProbeEnd int64 `json:"q,omitempty"`
 	// Pipelines is set once the device has sent an operation while it waited for an answer; see probe.go.
 	Pipelines bool `json:"s,omitempty"`
@@ -83,8 +84,8 @@ type window struct {
 	// Not stored; set by loadWindow.
 	conn   gateway.Conn
 	shared bool  // handlers in other processes post too
-	limit  int64 // 0: none
-	now    int64
+	limit  int64 // number of slots; 0 means no limit
+	now    int64 // in Unix milliseconds
 
 	// What the windowStore has loaded.
 	original any    // in memory
@@ -184,8 +185,9 @@ func (w *window) add(o outstanding) {
 	w.Frames = append(w.Frames, o)
 }
 
-// offer reserves a slot for a message or marks its class as blocked, and reports whether to post it. A
-// repeated message counts as a control frame.
+// offer reserves a slot for a message, and reports whether to post it now. If it does not fit, its
+// class is marked as blocked. A message that already has a slot is posted only if again is set, and
+// the copy then takes the slot of a control frame.
 func (w *window) offer(o outstanding, again bool) bool {
 	switch placed := w.find(o.ID, o.Kind); {
 	case placed != nil && !again:
@@ -208,10 +210,10 @@ func (w *window) repeatRequested(id string, kinds []kind) bool {
 	return slices.ContainsFunc(kinds, func(k kind) bool { o := w.find(id, k); return o != nil && o.Repeat })
 }
 
-// repeat reports whether there is room to post messages of an exchange once more, and counts them.
-// Without room for all of them they wait. A quarter of the window, which messages always leave
-// free, counts as enough room. Otherwise, in a very small window, two messages would wait for the
-// slots that they hold themselves.
+// repeat reserves slots for second copies of an exchange's messages, and reports whether there was
+// room for all of them. It never requires more than a quarter of the window, the part that messages
+// leave free. Otherwise, in a very small window, the copies would wait for ever for the slots of their
+// originals.
 func (w *window) repeat(id string, kinds ...kind) bool {
 	if len(w.Queued) > 0 || !w.hasRoom(min(len(kinds), int(w.limit/4))) {
 		w.OthersBlocked = true
@@ -283,7 +285,8 @@ func (w *window) due() int64 {
 	return at
 }
 
-// scheduleFlush enqueues a drain job for when the window is due, or for also if that is earlier.
+// scheduleFlush schedules a job that posts waiting frames. It runs at w.due(), or at the time also if
+// that is set and earlier. Nothing is scheduled if an earlier job is pending.
 func (ob *outbox) scheduleFlush(ctx context.Context, w *window, also time.Time) error {
 	at := w.due()
 	if !also.IsZero() {

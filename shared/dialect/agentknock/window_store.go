@@ -13,7 +13,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// windowStore keeps the windows of device connections.
+// windowStore keeps the flow-control window of each device connection, which lists the frames that the
+// device is not yet known to have handled.
 type windowStore interface {
 	// load returns a window that the caller may change, nil if there is none.
 	load(ctx context.Context, c gateway.Conn) (*window, error)
@@ -31,7 +32,8 @@ func newWindowStore(d *deps) windowStore {
 	return tableWindows{d.Env}
 }
 
-// loadWindow reads the window of a connection. A new one starts with push_registration.
+// loadWindow reads the window of a connection. A new one starts with one slot taken, for the
+// push_registration frame that opens every connection.
 func (ob *outbox) loadWindow(ctx context.Context, c gateway.Conn) (*window, error) {
 	w, err := ob.windows.load(ctx, c)
 	if err != nil {

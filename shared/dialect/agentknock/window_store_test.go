@@ -7,6 +7,9 @@ import (
 	"blindpost/shared/table"
 )
 
+// A window is the flow-control state of a device's connection. It lists the frames that the device has
+// not acknowledged, and is kept in memory or, on Lambda, in the table.
+
 func mustLoadWindow(t *testing.T, p *phone) *window {
 	t.Helper()
 	w, err := p.knock.outbox.windows.load(t.Context(), p.conn)

@@ -10,12 +10,16 @@ import (
 	"blindpost/shared/gateway"
 )
 
+// These tests cover flow control. A device's connection has a window of 32 slots by default, and each
+// frame holds a slot until it is acknowledged or times out. Messages may use 24 slots, and the rest is
+// reserved for other frames, called control frames.
+
 // phone is a scenario in which the test sends the device's frames itself, and so decides what is acked.
 type phone struct {
 	*scenario
 	conn   gateway.Conn
 	client gateway.Conn
-	n      int
+	n      int // number of exchanges begun so far
 }
 
 // newPhone returns a connected device with one client. The limits on rates and on the client's open
@@ -52,6 +56,7 @@ func (p *phone) asks(n int) (ids []string) {
 	return ids
 }
 
+// says sends a frame from the device.
 func (p *phone) says(typ, kind, client, id string) {
 	f := peer.Frame{Type: typ, ClientID: client, RequestID: id, Kind: kind}
 	if typ == peer.Message {
@@ -84,6 +89,7 @@ func (p *phone) read() (all []string) {
 	return all
 }
 
+// wants checks that read returns exactly want. what labels the failure.
 func (p *phone) wants(what string, want ...string) {
 	p.t.Helper()
 	if got := p.read(); fmt.Sprint(got) != fmt.Sprint(want) {
@@ -215,7 +221,7 @@ func TestLateMessageGoesBehind(t *testing.T) {
 		p := newPhone(t, functions)
 		p.read()
 		ids := p.asks(60)
-		poison := ids[:messagesAtOnce-1]
+		poison := ids[:messagesAtOnce-1] // the messages that the device skips
 		rest := ids[messagesAtOnce-1:]
 		p.read()
 		p.acks(rest[0])

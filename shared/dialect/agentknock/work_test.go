@@ -14,7 +14,8 @@ import (
 type tally struct {
 	table.Table
 	reads, writes, transactions, items int
-	// expiries counts the entries that an index of expiries gains and loses by transactions.
+	// expiries counts the insertions and deletions that the transactions would cause in an index of
+	// expiry times.
 	expiries int
 	expires  map[table.Key]int64
 }
@@ -88,8 +89,10 @@ func runExchanges(t testing.TB, functions bool, more func() bool) map[string]flo
 	}
 }
 
-// The work includes a recount every 64 exchanges. Functions also keep the window and count frames in
-// the table, and read the device again after a frame of a client, see reloadDevice.
+// The average number of table operations and posts for one exchange must stay within these budgets.
+// The fractions come from a recount of the usage counters every 64 exchanges. Lambda needs more,
+// because it keeps flow control and frame counts in the table, and rereads the device after a client's
+// frame.
 func TestWorkOfAnExchange(t *testing.T) {
 	for functions, most := range map[bool]map[string]float64{
 		false: {"reads": 27.2, "writes": 0.1, "transactions": 6, "items": 24, "expiries": 11, "posts": 9},

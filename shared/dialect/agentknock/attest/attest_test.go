@@ -67,6 +67,9 @@ func endEntity(c *x509.Certificate) {
 	c.KeyUsage = x509.KeyUsageDigitalSignature
 }
 
+// Each case changes one property of a valid chain. Certificate 0 is the leaf, 1 is the device's
+// attestation key, 2 is an intermediate and 3 is the root. "Fetched" means that the attestation key
+// was provisioned remotely, and not at the factory.
 func TestVerify(t *testing.T) {
 	maker := attesttest.NewMaker(t, now)
 	roots := rootsOf(t, attesttest.NewMaker(t, now), maker)
@@ -302,6 +305,7 @@ func TestEncodings(t *testing.T) {
 	good := encode(base64.StdEncoding)
 	first := func(text string) []string { return append([]string{text}, good[1:]...) }
 	body := strings.TrimRight(good[0], "=")
+	// loose sets one of the unused bits in the last base64 digit.
 	loose := body[:len(body)-1] + string(body[len(body)-1]+1) + good[0][len(body):]
 	for name, tt := range map[string]struct {
 		chain []string

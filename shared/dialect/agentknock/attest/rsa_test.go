@@ -61,7 +61,7 @@ func TestRSA(t *testing.T) {
 	for _, tt := range []struct {
 		primes int
 		want   error
-	}{{5, nil}, {19, nil}, {20, attest.ErrSignature}} {
+	}{{5, nil}, {19, nil}, {20, attest.ErrSignature}} { // 20 primes of 420 bits exceed the limit of 8192 bits
 		key := newManyPrimes(t, tt.primes)
 		chain := maker.Make(t, attesttest.Chain{
 			Description: attesttest.Of(want).Encode(t), Keys: []crypto.Signer{attesttest.NewKey(t), key, attesttest.NewKey(t)},
