@@ -212,6 +212,7 @@ type ForceCloser interface {
 	ForceClose(ctx context.Context, c Conn, code CloseCode, reason string) error
 }
 
-// MaxHandlerTime is the longest timeout of a function. The core relies on it to tell its own posts
-// from a sign of life of a peer.
+// MaxHandlerTime is the longest timeout of a Lambda function, and so the longest that a handler can
+// keep posting. The core needs this bound because a front may count the relay's own posts as activity
+// of the peer.
 const MaxHandlerTime = time.Minute

@@ -5,9 +5,10 @@ import (
 	"errors"
 )
 
-// Side describes one end of a pipe, as authenticated by the handler of its connection. A front
-// joins two connections whose sides have the same Group and ID and name each other: the Peer of
-// each is the Self of the other. All four fields hold text.
+// Side describes one end of a pipe, which is a pair of connections between which the front forwards
+// data directly. The connection's handler has authenticated these values. A front joins two
+// connections whose sides have the same Group and ID and name each other: the Peer of each is the Self
+// of the other. All four fields hold text.
 type Side struct {
 	// Group is the owner against whose limits the pipe counts.
 	Group string `json:"group"`

@@ -21,8 +21,8 @@ type Options struct {
 	// Now is the clock. Default is time.Now.
 	Now func() time.Time
 
-	// Fronts are the callback addresses of our own fronts; see CheckFront. An event with
-	// another callback address is an error.
+	// Fronts are the callback addresses of our own WebSocket servers that invoke the same functions
+	// (package invoke). An event with another callback address is an error.
 	Fronts []string
 
 	// Callback is the address of @connections; see CheckEndpoint. If it is empty, the
@@ -44,8 +44,9 @@ type Options struct {
 	// Gateway's own; a larger one is an Oversize event.
 	MaxFrame int64
 
-	// FirstWanted reports whether the first messages are still needed: the handler
-	// knows the connection, and the peer has not answered them yet. Nil means always.
+	// FirstWanted reports whether a connection's opening messages (ConnectResult.First) are still
+	// needed: the handler knows the connection, and the peer has not answered them yet. Nil means
+	// always.
 	FirstWanted func(ctx context.Context, c gateway.Conn) (bool, error)
 	// QueueDeduplicates says that Queue deduplicates the jobs that are sent with Once, as a FIFO
 	// queue does. Then FirstWanted is asked only before a retry.

@@ -74,6 +74,8 @@ func connectEvent() events.APIGatewayWebsocketProxyRequest {
 	return e
 }
 
+// Connect extracts the path, query, headers and client address from an event. It trusts
+// X-Forwarded-For only if the request carries the secret of CloudFront ("the edge").
 func TestConnectEvent(t *testing.T) {
 	const secret = "s3cret of the edge"
 	type want struct {
@@ -268,6 +270,8 @@ func messageEvent(body string) events.APIGatewayWebsocketProxyRequest {
 	return e
 }
 
+// Text that is strict base64 reaches the handler as a binary frame, and other text unchanged. A frame
+// over MaxFrame is reported without its data, and closes the connection.
 func TestFrames(t *testing.T) {
 	long := strings.Repeat("AAAA", 8) // 24 bytes
 	for _, tt := range []struct {
@@ -434,12 +438,12 @@ func TestDisconnect(t *testing.T) {
 func TestRecordOfRefuses(t *testing.T) {
 	e := connectEvent()
 	if r, err := apigw.RecordOf(e); err == nil {
-		t.Errorf("a $connect became %v", r)
+		t.Errorf("RecordOf($connect) = %v, want an error", r)
 	}
 	e.RequestContext.EventType = "MESSAGE"
 	e.RequestContext.ConnectionID = ""
 	if r, err := apigw.RecordOf(e); err == nil {
-		t.Errorf("an event without a connection became %v", r)
+		t.Errorf("RecordOf(event without a connection) = %v, want an error", r)
 	}
 	a := apigw.New(apigw.Options{Handler: &handler{}})
 	for _, r := range []record.Record{
@@ -447,7 +451,7 @@ func TestRecordOfRefuses(t *testing.T) {
 		{Event: "OTHER", ConnectionID: "c", DomainName: "d", Stage: "s"},
 	} {
 		if err := a.Handle(t.Context(), &r, ""); err == nil {
-			t.Errorf("%+v was handled", r)
+			t.Errorf("Handle(%+v) = nil, want an error", r)
 		}
 	}
 }
@@ -467,6 +471,9 @@ func firstJob(t *testing.T, at time.Time) queue.Job {
 	return q.taken[0]
 }
 
+// JobFirst posts a connection's opening messages. API Gateway reports a connection that is not open
+// yet as gone, so the job retries briefly while the connection is young. want lists every attempted
+// post, and "/wA=" is the first message in base64.
 func TestFirstWords(t *testing.T) {
 	gone := answer(410, &types.GoneException{})
 	busy := answer(403, &types.ForbiddenException{})
@@ -537,7 +544,7 @@ func TestFirstWordsThatCannotBeRead(t *testing.T) {
 	run := a.Job(nil)
 	for _, body := range []string{"", "{", `{"m":[{"d":"?"}]}`} {
 		if err := run(t.Context(), queue.Job{Kind: apigw.JobFirst, Body: []byte(body)}); err == nil {
-			t.Errorf("%q was read", body)
+			t.Errorf("JobFirst with the body %q = nil, want an error", body)
 		}
 	}
 	// A malformed connection counts as gone, and the job is too old to be retried.

@@ -47,7 +47,8 @@ func (a *Adapter) Connect(ctx context.Context, e events.APIGatewayWebsocketProxy
 	return out, nil
 }
 
-// PipeHeader tells a front of our own that the connection becomes a side of a pipe.
+// PipeHeader tells our own WebSocket server that the connection will be joined directly to another
+// one; see gateway.Piper.
 const PipeHeader = "Blindpost-Pipe"
 
 func refusal(res gateway.ConnectResult) events.APIGatewayProxyResponse {

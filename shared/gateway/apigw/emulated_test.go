@@ -12,7 +12,8 @@ import (
 	"blindpost/shared/proof/gatewaytest"
 )
 
-// The errors of @connections as the AWS client reads them off the wire.
+// HTTP errors from API Gateway's @connections API pass through the real AWS client here. Permanent
+// ones must map to the right errors of package gateway, and 429 and 5xx must be retried.
 func TestErrorsOverTheWire(t *testing.T) {
 	rec := gatewaytest.NewRecorder()
 	r := newRig(t, rec, true)

@@ -25,7 +25,8 @@ func (e *apiError) Error() string {
 	return fmt.Sprintf("API Gateway answered with status %d, %s", e.status, e.code)
 }
 
-// classify implements target.
+// classify implements target. It maps an SDK error to an error of package gateway where one fits, and
+// reports whether a retry may help.
 func (apiTarget) classify(_ context.Context, err error) (again bool, _ error) {
 	for _, final := range []error{context.Canceled, context.DeadlineExceeded, gateway.ErrTooLarge, errNotUTF8} {
 		if errors.Is(err, final) {

@@ -62,6 +62,7 @@ func (a *Adapter) first(ctx context.Context, j queue.Job) error {
 	if err := json.Unmarshal(j.Body, &b); err != nil {
 		return errors.New("failed to decode the first messages")
 	}
+	// The first attempt of a deduplicated job cannot be a repetition, so it skips the check.
 	if only := a.o.QueueDeduplicates && j.Attempt == 1; a.o.FirstWanted != nil && !only {
 		ok, err := a.o.FirstWanted(ctx, b.Conn)
 		if err != nil || !ok {

@@ -114,7 +114,7 @@ func (f *Front) Stat(ctx context.Context, c gateway.Conn) (s gateway.Stat, _ err
 	return s, nil
 }
 
-// Pipes implements gateway.Piper: API Gateway joins nothing, our own fronts do.
+// Pipes implements gateway.Piper. Only our own fronts can join two connections; API Gateway cannot.
 func (f *Front) Pipes(c gateway.Conn) bool {
 	_, _, remote := splitRemote(c)
 	return remote

@@ -217,11 +217,12 @@ func TestWhatIsPosted(t *testing.T) {
 			t.Errorf("%.20q was posted as %q; want %q", tt.m.Data, s.data[0], tt.want)
 		}
 		if err != nil && len(s.data) != 0 {
-			t.Errorf("%.20q was posted", tt.m.Data)
+			t.Errorf("Post(%.20q) failed but called the API, want no call", tt.m.Data)
 		}
 	}
 }
 
+// A malformed connection id is reported as ErrGone without any call of the API.
 func TestConnectionsOfOtherFronts(t *testing.T) {
 	var asked []string
 	s := &script{}
@@ -231,7 +232,7 @@ func TestConnectionsOfOtherFronts(t *testing.T) {
 			t.Errorf("Post: %q: %v; want ErrGone", c, err)
 		}
 		if f.Gone(c) {
-			t.Errorf("%q is known to be gone", c)
+			t.Errorf("Gone(%q) = true, want false", c)
 		}
 	}
 	if len(s.times)+len(asked) != 0 {
@@ -269,7 +270,7 @@ func TestGroupID(t *testing.T) {
 	}
 }
 
-// A droppable message is tried once: the boat that sends it must not wait for a viewer that API
+// A droppable message is tried only once, so that its sender does not wait for a recipient that API
 // Gateway cannot reach now.
 func TestDroppableIsTriedOnce(t *testing.T) {
 	busy := answer(429, &types.LimitExceededException{})

@@ -37,6 +37,8 @@ func (a *Adapter) frame(ctx context.Context, c gateway.Conn, r *record.Record, i
 	if e.ID == "" {
 		e.ID = id
 	}
+	// Only our own fronts set Callback, and they state the frame's type. From API Gateway, text that
+	// is valid base64 counts as a binary frame.
 	if r.Callback != "" {
 		e.Data = []byte(text)
 		e.Text = !r.Binary

@@ -22,7 +22,8 @@ import (
 
 const ours = "https://front.example:8444"
 
-// scriptedFront is a front of our own that does what it is told.
+// scriptedFront mocks the callback API of our own WebSocket server ("our own front"), which can invoke
+// the Lambda functions in place of API Gateway.
 type scriptedFront struct {
 	posts  []gateway.Message
 	code   gateway.CloseCode
@@ -64,7 +65,8 @@ func (f *scriptedFront) Pipe(ctx context.Context, _ string, s gateway.Side) erro
 	return f.next(ctx)
 }
 
-// withOwn is a front of the functions that knows one front of our own, and API Gateway.
+// withOwn returns an apigw.Front that uses own for connections at the address ours, and other for
+// those of API Gateway.
 func withOwn(own *scriptedFront, other apigw.API) *apigw.Front {
 	return apigw.NewFront(apigw.FrontOptions{
 		NewClient: func(context.Context, string) (apigw.API, error) { return other, nil },
@@ -87,7 +89,7 @@ func TestOwnFront(t *testing.T) {
 		t.Errorf("Post: %v, %v; want Sent", outcome, err)
 	}
 	if len(own.posts) != 1 || len(own.posts[0].Data) != len(large) || own.posts[0].Text {
-		t.Error("the message is not as it was")
+		t.Error("Post did not pass the message on unchanged, want one binary message of 512 KiB")
 	}
 	side := gateway.Side{Group: "g", ID: "i", Self: "s", Peer: "p"}
 	if err := f.Pipe(ctx, remoteConn, side); err != nil || own.side != side || !f.Pipes(remoteConn) {
@@ -160,7 +162,7 @@ func TestAllow(t *testing.T) {
 	}
 	only := apigw.AllowEndpoints("https://relay.example.org/prod")
 	if !only("https://relay.example.org/prod") || only("https://k3v9.execute-api.eu-central-1.amazonaws.com/prod") {
-		t.Error("an address that is set is not the only one")
+		t.Error("AllowEndpoints(url) rejects url or allows another endpoint, want only url allowed")
 	}
 }
 

@@ -2,8 +2,8 @@ package server
 
 import "fmt"
 
-// check verifies that the server's various counts of open connections agree. It is exact only while
-// no connection opens or ends.
+// check verifies that the registry, the admission counter (gate) and the keep-alive timer (wheel)
+// agree on the number of open connections. It is exact only while no connection opens or ends.
 func (s *Server) check() error {
 	registered := len(s.conns.all())
 	s.gate.mu.Lock()

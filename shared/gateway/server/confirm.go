@@ -9,6 +9,10 @@ import (
 	"blindpost/shared/gateway"
 )
 
+// Delivery is confirmed with WebSocket pings. A sender that wants a confirmation gives its message a
+// mark, a number of its choice. The server queues a numbered ping after the message. The matching pong
+// proves that the peer has read that far, and the marks are then reported to the handler.
+
 // maxMarks bounds the marks that wait for a pong: a peer that reads but never
 // answers a ping would otherwise make them grow for ever.
 const maxMarks = 64 << 10

@@ -29,7 +29,7 @@ type conn struct {
 	// set once, before the connection is shared
 	srv            *Server
 	id             gateway.Conn
-	side           *pipeSide       // nil unless the connection becomes a side of a pipe; set by accept
+	side           *pipeSide       // nil unless it will be joined to another connection (pipe.go); set by accept
 	keepAliveTimes *keepAliveTimes // set by accept
 
 	frames FrameObserver // set once, before the connection is shared
@@ -48,7 +48,7 @@ type conn struct {
 	// owned by the read goroutine
 	in input
 
-	// guarded by wheel.mu
+	// The connection's place in the keep-alive timing wheel, guarded by wheel.mu.
 	next, prev *conn
 	slot       int32
 	inWheel    bool
@@ -60,7 +60,7 @@ type conn struct {
 	mu         sync.Mutex
 	stateVal   atomic.Uint32 // written under mu, read by all
 	nc         net.Conn      // set once by start, safe to read after that
-	parkable   *socket       // set with nc; nil if the read loop never parks
+	parkable   *socket       // set with nc; nil if the read goroutine cannot be released while idle
 	writing    bool          // a write goroutine runs
 	peerDone   bool          // the peer's close frame has come
 	out        *block        // whole frames that wait for the write goroutine
@@ -72,11 +72,11 @@ type conn struct {
 	heldPing   uint64        // the ping at the end of the held bytes, 0 for none
 	lastChunk  bool          // the last chunk of what is held is being written
 	drained    chan struct{} // closed when the write goroutine ends, if someone waits
-	cutTimer   *time.Timer   // runs while closing
+	cutTimer   *time.Timer   // cuts the transport if the close handshake takes too long
 	// closeWait bounds the flush before a close frame, and the wait for an answer
 	closeWait time.Duration
 	cause     cause // the first reason for the end
-	marks     marks
+	marks     marks // messages that await a delivery confirmation; see confirm.go
 }
 
 // cause is why a connection ends.

@@ -26,13 +26,14 @@ type connLimiter struct {
 
 	mu          sync.Mutex
 	n           int
-	numbers     int64
+	numbers     int64                               // the last socketSlot.number that was assigned
 	subscribers map[netip.Prefix]*subscriberSockets // by subscriber
 	sites       map[netip.Prefix]int                // sockets by IPv6 site
 	reserves    map[netip.Prefix]int                // by subscriber, see Server.Reserve
 }
 
-// subscriberSockets are the sockets of one subscriber.
+// subscriberSockets are the sockets of one subscriber, which is an IPv4 address or an IPv6 /64. A site
+// is an IPv6 /48.
 type subscriberSockets struct {
 	sockets    []*socketSlot
 	webSockets int // WebSockets among them
@@ -62,7 +63,7 @@ type socketSlot struct {
 
 	// guarded by connLimiter.mu
 	gone      bool
-	at        netip.Prefix
+	at        netip.Prefix // the subscriber for which it is counted
 	site      netip.Prefix
 	index     int   // in the sockets of at
 	number    int64 // increases with each socket, so a lower number is older

@@ -176,7 +176,7 @@ func TestWebSocketsYield(t *testing.T) {
 	}
 }
 
-// A trusted proxy has no cap, and those behind it have theirs.
+// MaxConnsPerIP does not apply to a trusted proxy, but does apply to each client behind it.
 func TestClientsBehindAProxy(t *testing.T) {
 	s := newServer(t, gatewaytest.NewRecorder(), func(o *Options) { o.MaxConnsPerIP = 3 })
 	addr := serve(t, s)

@@ -10,7 +10,7 @@ import (
 // batch and writes them together.
 type corkConn struct {
 	net.Conn
-	turn turn // the handshake's turn, held until the first write
+	turn turn // the permit to compute a TLS handshake, held until the first write; see handshakes
 
 	// mu keeps the records in the order in which they were encrypted: TLS also
 	// writes from the read side (a key update), while a batch is being flushed.

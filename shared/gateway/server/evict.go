@@ -23,6 +23,7 @@ func (s *Server) Reserve(ip netip.Addr) {
 	if !ip.IsValid() || c.reserves[at] > 0 {
 		return
 	}
+	// If the map is full, forget an arbitrary address.
 	for other := range c.reserves {
 		if len(c.reserves) < maxReserves {
 			break
@@ -43,8 +44,9 @@ func (c *connLimiter) evictWebSocket(ip netip.Addr) bool {
 	return true
 }
 
-// evictionCandidate is the newest WebSocket of the address with the most above its reserve, if that has at
-// least two more than the newcomer's; otherwise nil.
+// evictionCandidate returns the newest WebSocket of the address that has the most, not counting
+// reserved slots. It returns nil unless that address has at least two more than the newcomer's, so
+// that two addresses do not keep evicting each other.
 func (c *connLimiter) evictionCandidate(newcomer netip.Prefix) *conn {
 	c.mu.Lock()
 	defer c.mu.Unlock()

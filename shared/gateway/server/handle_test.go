@@ -84,6 +84,8 @@ func (c *counting) Confirmed(n int, d time.Duration) {
 	c.do(func() { c.confirmed += n; c.latency = d })
 }
 
+// A panic in any handler ends only its own connection or request. It is counted and logged with its
+// location, but without its value, which may hold a peer's data.
 func TestPanics(t *testing.T) {
 	const secret = "the content of a message"
 	var log transcript.Log

@@ -91,7 +91,7 @@ func (h *handshakes) begin(ctx context.Context, k *corkConn) error {
 	return nil
 }
 
-// turn is the turn of one connection's handshake.
+// turn is one connection's permit to compute its handshake.
 type turn struct {
 	mu      sync.Mutex
 	release func() // gives the turn back; nil if the connection holds none

@@ -14,6 +14,9 @@ import (
 	"blindpost/shared/proof/gatewaytest"
 )
 
+// The server limits how many TLS handshakes compute at once. A turn is the permit for one handshake.
+// It ends when the server writes its reply, the connection closes, or maxWait passes.
+
 // turnsOf returns a limiter for n concurrent TLS handshakes. One address may have up to most of
 // them running or waiting.
 func turnsOf(n, most int) *handshakes {
@@ -54,10 +57,10 @@ func wantTurn(t *testing.T, who string, done chan error, want error) {
 	select {
 	case err := <-done:
 		if err != want {
-			t.Errorf("%s: %v, want %v", who, err, want)
+			t.Errorf("%s: begin = %v, want %v", who, err, want)
 		}
 	default:
-		t.Errorf("%s still waits", who)
+		t.Errorf("%s: begin is still blocked, want it to have returned", who)
 	}
 }
 
@@ -66,7 +69,7 @@ func wantWaiting(t *testing.T, who string, done chan error) {
 	synctest.Wait()
 	select {
 	case err := <-done:
-		t.Errorf("%s does not wait: %v", who, err)
+		t.Errorf("%s: begin = %v, want it still blocked", who, err)
 	default:
 	}
 }

@@ -30,8 +30,9 @@ func (l *lateConn) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// A peer that has confirmed a window can be sent the next one at once, even if the write of the
-// first has not returned. Confirmed bytes no longer count as buffered.
+// A peer that has confirmed a large message with a pong can be sent the next one at once, even if the
+// write of the first has not returned. Two of these messages would exceed MaxBuffered, so the
+// confirmed bytes must no longer count.
 func TestConfirmedIsNotBufferedAnyMore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := gatewaytest.NewRecorder()

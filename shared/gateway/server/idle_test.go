@@ -23,13 +23,14 @@ import (
 
 // These tests measure the memory of an idle connection. They run a server in a child process, and
 // compare its resident memory before and after opening many connections. Like an authenticating
-// client, each connection sends one message and gets a marked reply.
+// client, each connection sends one message and gets a marked reply. A marked message asks for a
+// delivery confirmation, so a ping follows it.
 
 const idleChildEnv = "BLINDPOST_TEST_IDLE_CHILD"
 
 const (
 	idleConns = 2000
-	// idleMessage and idleAnswer are about the size of Auth and AuthOk.
+	// idleMessage and idleAnswer are about the sizes in bytes of Skald's Auth and AuthOk frames.
 	idleMessage, idleAnswer = 160, 100
 )
 
@@ -183,7 +184,8 @@ func measureIdle(t testing.TB, mode string) (atOnce, settled footprint) {
 			(f.stack - before.stack) / idleConns, (f.goroutines - before.goroutines),
 		}
 	}
-	// The workers end within a tick. What stays is the wheel and the poller.
+	// Idle workers end at the next tick. Only the keep-alive timer and the poller keep their
+	// goroutines.
 	for start := time.Now(); ; time.Sleep(10 * time.Millisecond) {
 		atOnce = each(ask("now"))
 		if atOnce.goroutines <= 3 {

@@ -10,10 +10,10 @@ import (
 const (
 	// readBlock is the buffer of a connection with traffic.
 	readBlock = 16 << 10
-	// idleBytes is the buffer of an idle connection that cannot park. It is part of its
-	// struct, and large enough for a pong that confirms (6 bytes of header, 8 of
-	// payload). A longer message costs a second read when it comes alone: that was 5 %
-	// of the CPU time of BenchmarkEchoRoundTrip, and nothing for pipelined messages.
+	// idleBytes is the buffer size of an idle connection whose goroutine blocks in Read (see park.go).
+	// The buffer is part of the struct, and holds a delivery confirmation's pong (6 bytes of header, 8
+	// of payload). A longer message costs a second read when it comes alone: that was 5 % of the CPU
+	// time of BenchmarkEchoRoundTrip, and nothing for pipelined messages.
 	idleBytes = 16
 )
 
@@ -108,7 +108,8 @@ func (in *input) moveTo(b *block) {
 	in.buf = whole
 }
 
-// forPipe makes room for parts of a pipe, and for a header before each.
+// forPipe prepares the buffer for forwarding to another connection. It enlarges the buffer, and leaves
+// room before the data so that the outgoing frame header can be written in place.
 func (in *input) forPipe() {
 	if len(in.buf) < pipeBlock {
 		in.grow(pipeBlock)

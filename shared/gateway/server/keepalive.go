@@ -158,8 +158,9 @@ func (w *wheel) run(stop chan struct{}) {
 	}
 }
 
-// nextPause is the time until the next tick. It is longer than one tick only while nothing is due,
-// and no connection would be harmed if the suspend detector missed a suspension during the pause.
+// nextPause returns the time until the next tick. The ticks also serve to detect that the machine was
+// suspended, and a long pause can hide a short suspension. So the pause exceeds one tick only while
+// nothing is due and no connection is near a deadline.
 func (w *wheel) nextPause(stop chan struct{}) time.Duration {
 	w.slow.Store(true) // before the connections are looked at, so that no call of wake is missed
 	conns, ticks := w.idleTicks()
@@ -221,6 +222,8 @@ func (w *wheel) advance(stop chan struct{}) {
 	}
 	target := int64(now / tick)
 	w.current = max(w.current, target-slots)
+	// Empty each slot in turn, and reinsert its connections for their next due time. The lock is
+	// released during each visit, so the connection may be removed meanwhile.
 	for w.stop == stop && w.current < target {
 		w.current++
 		for head := &w.heads[w.current%slots]; w.stop == stop && *head != nil; {
@@ -243,7 +246,7 @@ func (c *conn) keepAlive(now time.Duration) time.Duration {
 	if since := time.Duration(c.waiting.Load()); since != 0 {
 		silentSince = since
 	}
-	if c.side != nil {
+	if c.side != nil { // it is one end of a pipe, a pair of joined connections
 		// The ping may be queued behind a lot of data that the peer has yet to read.
 		silentSince = max(silentSince, time.Duration(c.side.taken.Load()))
 	}

@@ -19,7 +19,7 @@ type Observer interface {
 	// posted; bytes is the payload.
 	FrameIn(bytes int)
 	FrameOut(bytes int)
-	// Confirmed says how many marks were confirmed, and how long after their ping was
+	// Confirmed reports how many messages a pong has confirmed, and how long after its ping was
 	// queued.
 	Confirmed(marks int, latency time.Duration)
 	// SlowReader is a connection closed because its peer read too slowly.

@@ -7,9 +7,10 @@ import (
 	"syscall"
 )
 
-// A connection parks between two frames, when the socket and crypto/tls have nothing more to read:
-// its read loop returns, and the poller starts it again when bytes come. All state of the loop is
-// in conn.in. Within a frame the loop blocks, as it always does on a connection that cannot park.
+// Parking saves the goroutine of an idle connection. A connection parks between two frames, when the
+// socket and crypto/tls have nothing more to read: its read loop returns, and the poller starts it
+// again when bytes arrive. All state of the loop is in conn.in. Within a frame the loop blocks, as it
+// always does on a connection that cannot park.
 
 // errWouldBlock is the result of a read that would have to wait. It is temporary, so crypto/tls keeps
 // a partial record and goes on with it later.

@@ -15,7 +15,8 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// These tests need the kernel's sockets, and so the real clock. They wait for states, not times.
+// An idle connection is parked: it gives up its goroutine until epoll reports input. These tests need
+// the kernel's sockets, and so the real clock. They wait for states, not times.
 
 func awaitState(t *testing.T, what string, reached func() bool) {
 	t.Helper()
@@ -189,7 +190,8 @@ func TestParkingKeepsPartsOfFramesAndRecords(t *testing.T) {
 	})
 }
 
-// The kernel has no event for what crypto/tls has read ahead.
+// A connection must handle all buffered input before it parks, because epoll does not report bytes
+// that crypto/tls has already read.
 func TestParkingLeavesNothingUnread(t *testing.T) {
 	withParking(t, func(_ *testing.T, dial func() parkedConn) {
 		p := dial()
@@ -205,6 +207,7 @@ func TestParkingLeavesNothingUnread(t *testing.T) {
 	})
 }
 
+// A spurious wake must not restart the idle timeout.
 func TestWakeWithoutBytesDoesNotEndTheSilence(t *testing.T) {
 	withParking(t, func(t *testing.T, dial func() parkedConn) {
 		p := dial()
@@ -228,6 +231,8 @@ func (a afterRead) Control(f func(uintptr)) error {
 	return a.RawConn.Control(f)
 }
 
+// The socket is closed between an empty read and the attempt to park. The read loop must notice, and
+// end the connection. The test runs that loop itself.
 func TestWakeJustBeforeParkingIsNotLost(t *testing.T) {
 	withParking(t, func(t *testing.T, dial func() parkedConn) {
 		p := dial()

@@ -13,6 +13,10 @@ import (
 	"blindpost/shared/settings"
 )
 
+// A pipe joins two connections, its sides, so that the server forwards data between them without
+// calling the handler. The handler sees only the first message of each, authenticates it and calls
+// Pipe. This file matches the sides and ends the pipe; splice.go forwards the data.
+
 // PipeEnd is the reason why a pipe has ended. It is a metric label.
 type PipeEnd string
 

@@ -11,8 +11,8 @@ import (
 	"github.com/gobwas/ws"
 )
 
-// BenchmarkPipe is one way through a pipe, with TLS on both sides and everything in this
-// process. One op is a message of 64 KiB.
+// BenchmarkPipe measures one-way throughput through a pipe (two connections that the server joins),
+// with TLS on both sides and everything in this process. One op is a message of 64 KiB.
 func BenchmarkPipe(b *testing.B) {
 	serverTLS, clientTLS := testCert()
 	h := &pipeHandler{}

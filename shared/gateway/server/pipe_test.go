@@ -22,6 +22,10 @@ import (
 	"blindpost/shared/proof/wire"
 )
 
+// A pipe is a pair of connections, its sides, between which the server forwards binary messages. The
+// tests rely on the default limits: 30 s for the second side to arrive, 120 s without traffic, 8 pipes
+// for each group, and 1 MiB for a message.
+
 // pipeHandler turns each connection whose first message is "GROUP ID SELF PEER" into one side of a pipe.
 type pipeHandler struct {
 	gateway.Handler

@@ -11,6 +11,10 @@ import (
 	"blindpost/shared/gateway"
 )
 
+// A pipe is a pair of joined connections, its sides. A receipt is the number of messages that a peer
+// has read, which it reports in a pong or a close frame. To linger is to stay open beyond the usual
+// close timeout.
+
 // When a side of a pipe closes, megabytes of its data may still be in the socket buffers on the way
 // to the other side. Closing that socket would lose them: the next byte from the peer, a pong for
 // instance, resets the connection. So the other side lingers until it has read them, and a side
@@ -28,8 +32,8 @@ type delivery struct {
 	settle  func()
 
 	// guarded by conn.mu
-	lingering bool // our close frame is behind unconfirmed messages
-	probed    bool // and so is a ping whose pong confirms them
+	lingering bool // our close frame is queued behind unconfirmed messages
+	probed    bool // a ping was queued after those messages, so that its pong confirms them
 	deferred  bool // the peer's close frame has come, and our answer waits for the other side
 }
 
@@ -92,7 +96,9 @@ func (c *conn) endedByItself() bool {
 	return c.cause.byPeer || c.cause.code == gateway.CloseAbnormal
 }
 
-// closeAfter closes c because the other side has ended by itself.
+// closeAfter closes c because the other side has ended by itself. If c has not confirmed all messages,
+// it lingers. If only the other side uses receipts, c gets a ping that carries the message count, so
+// that its ordinary pong serves as a receipt.
 func (c *conn) closeAfter(other *conn, code gateway.CloseCode, reason string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

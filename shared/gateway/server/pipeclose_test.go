@@ -15,6 +15,10 @@ import (
 	"blindpost/shared/gateway"
 )
 
+// A pipe joins two connections. When the writer closes, the server keeps the reader open ("lingers")
+// so that it can read the remaining data. A receipt, such as "received 1", tells the writer how many
+// messages arrived. Published apps do not ask for receipts. "\x03\xe8" is the close code 1000.
+
 // withUnconfirmedTail runs a test with a pipe from a to b, in which b has read one message but not
 // confirmed it. If receipts is set, only a has asked for receipts.
 func withUnconfirmedTail(t *testing.T, receipts bool, test func(t *testing.T, s *Server, a, b *rawPeer)) {

@@ -12,9 +12,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// poller wakes parked connections. A socket is added to its epoll once, edge-triggered, and the
-// kernel takes it out when it is closed: parking and waking change nothing there. The epoll, its
-// goroutine and the worker pool exist only while there are connections.
+// poller restarts the read loop of a parked connection (an idle one without a goroutine) when data
+// arrives. A socket is added to the epoll once, edge-triggered, and the kernel removes it when it is
+// closed, so parking and waking need no epoll_ctl call. The epoll, its goroutine and the worker pool
+// exist only while there are connections.
 type poller struct {
 	mu         sync.Mutex
 	epoll      *os.File // nil while n is 0
@@ -24,7 +25,7 @@ type poller struct {
 	conns      []*conn // by descriptor
 }
 
-// add sets c.parks if the socket can be watched. Otherwise the connection keeps its goroutine.
+// add sets c.parkable if the socket can be watched. Otherwise the connection keeps its goroutine.
 func (p *poller) add(c *conn, s *socket) {
 	tcp, ok := s.Conn.(*net.TCPConn) // a wrapper may hold bytes of which the kernel knows nothing
 	if !ok {

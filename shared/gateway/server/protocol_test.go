@@ -173,7 +173,8 @@ func TestWellFormed(t *testing.T) {
 	})
 }
 
-// TestTruncated cuts the transport at each byte of a message.
+// TestTruncated cuts the transport at several offsets in a frame. No partial message may reach the
+// handler.
 func TestTruncated(t *testing.T) {
 	_, rec, dial := startEcho(t)
 	whole := masked(0x82, []byte(repeat(200)))
@@ -191,8 +192,8 @@ func TestTruncated(t *testing.T) {
 	}
 }
 
-// TestOversizeByAnnouncement announces too much in a fragment of
-// which nothing follows.
+// TestOversizeByAnnouncement checks that a message is refused as soon as a fragment's header exceeds
+// the read limit, before its payload arrives.
 func TestOversizeByAnnouncement(t *testing.T) {
 	_, rec, dial := startEcho(t, func(o *Options) { o.ReadLimit = 1000 })
 	p := dial()

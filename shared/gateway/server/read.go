@@ -16,7 +16,8 @@ import (
 // errPeerClosed ends reading: the peer's close frame has come.
 var errPeerClosed = errors.New("peer has closed")
 
-// run is the read loop: it handles the peer's frames until the connection parks or ends.
+// run is the read loop. It handles the peer's frames until the connection ends, or until it is idle
+// and gives up its goroutine ("parks"; see park.go).
 func (c *conn) run() {
 	if err := c.readFrames(); !errors.Is(err, errWouldBlock) {
 		c.finish(c.endReading(err))
@@ -84,6 +85,8 @@ func (c *conn) discard() {
 
 func (c *conn) readFrames() error {
 	for {
+		// On one end of a pipe, every message after the first goes to the other end and not to the
+		// handler.
 		piped := c.side != nil && c.side.firstHandled
 		switch {
 		case piped:

@@ -21,7 +21,7 @@ type sendBudget struct {
 	total atomic.Int64
 
 	mu         sync.Mutex
-	backlogged map[*conn]struct{} // those with more than one chunk waiting
+	backlogged map[*conn]struct{} // connections with more than writeChunk bytes unsent
 }
 
 const (

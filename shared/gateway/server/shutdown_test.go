@@ -113,7 +113,7 @@ func TestShutdownWaitsForHandlers(t *testing.T) {
 	}
 }
 
-// TestShutdownDuringConnect accepts a connection that the shutdown has not seen.
+// A connection whose Connect is still running when Shutdown begins must be closed too.
 func TestShutdownDuringConnect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := gatewaytest.NewRecorder()

@@ -10,9 +10,9 @@ import (
 // without a close frame, all after the same time of silence.
 
 const (
-	cutsToWarn = 8 // matching disconnects before the warning; too many to be chance
-	cutSpread  = time.Second
-	cutAtLeast = 3 * time.Second
+	cutsToWarn = 8               // matching disconnects before the warning; too many to be chance
+	cutSpread  = time.Second     // how much matching silences may differ, and the least time between two that count
+	cutAtLeast = 3 * time.Second // shorter silences are ignored
 )
 
 // cutDetector looks for that symptom.

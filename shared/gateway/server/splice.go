@@ -10,10 +10,11 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// A pipe has no queue. The read goroutine of one side writes each part of a message to the other
-// side, as a fragment, and continues reading once the write has returned. So a side that reads
-// slowly slows the other down, and a pipe holds at most a part in each direction, in the buffer
-// that it was read into. A part that is waiting counts against the sendBudget.
+// A pipe joins two connections, its sides, and has no queue. The read goroutine of one side writes
+// each part of a message (the bytes read so far) to the other side, as a fragment, and continues
+// reading once the write has returned. So a side that reads slowly slows the other down, and a pipe
+// holds at most one part in each direction, in the buffer that it was read into. A part that is
+// waiting counts against the sendBudget.
 
 const (
 	// pipeBlock is the size of that buffer, and of a pipe's read-ahead buffer under TLS.
@@ -53,6 +54,7 @@ func (c *conn) forwardFrame(h ws.Header) error {
 	}
 	e.size += h.Length
 	to := c.awaitOther()
+	// Unmask and forward the payload in parts as it arrives. An empty frame still makes one pass.
 	for left, done := h.Length, 0; ; {
 		if left > 0 && in.r == in.w {
 			in.forPipe()

@@ -13,8 +13,8 @@ import (
 // maxDelay is how late a tick must be to count as a suspension. Load alone does not delay one that long.
 const maxDelay = 2 * tick
 
-// suspendDetector detects suspensions by missed heartbeats. The wheel calls beat as long as there
-// are connections.
+// suspendDetector detects suspensions by missed heartbeats. The keep-alive timer (wheel) calls beat on
+// each tick while there are connections. All times are durations since Server.base.
 type suspendDetector struct {
 	due     atomic.Int64 // the time of the next beat, or 0 while the wheel is stopped
 	resumed atomic.Int64

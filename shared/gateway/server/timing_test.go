@@ -54,6 +54,8 @@ func TestPaceOfAHandler(t *testing.T) {
 		var want gateway.ConnectResult
 		rec.OnConnect = func(context.Context, gateway.ConnectEvent) (gateway.ConnectResult, error) { return want, nil }
 		_, dial := bubble(t, rec)
+		// keepAliveTimes connects a silent peer, and expects a ping at each of the times but the last,
+		// and a close frame at the last.
 		keepAliveTimes := func(want ...time.Duration) {
 			t.Helper()
 			p := dial()
@@ -188,8 +190,8 @@ func TestPeerStopsReading(t *testing.T) {
 	})
 }
 
-// TestSlowButSteady takes much longer than the write timeout for all that it has
-// to read, and is not cut for it.
+// A peer that reads slowly but steadily may take much longer than the write timeout in total (second
+// connection). After Close, however, the time for the whole flush is bounded (first connection).
 func TestSlowButSteady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := gatewaytest.NewRecorder()
@@ -271,7 +273,8 @@ func TestUnansweredClose(t *testing.T) {
 }
 
 // TestConfirmationPings covers the whole confirmation protocol: pings are coalesced, and only the
-// matching pong confirms.
+// matching pong confirms. A mark is the number by which a posted message is reported as received, and
+// 0 asks for no report.
 func TestConfirmationPings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := gatewaytest.NewRecorder()

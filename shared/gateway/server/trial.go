@@ -18,7 +18,9 @@ func listenerContext(l net.Listener) context.Context {
 	return context.Background()
 }
 
-// trialListenerOf returns the listener of the setting try-listen if the request has arrived there, and otherwise nil.
+// trialListenerOf returns the listener of the setting try-listen if the request has arrived there, and
+// otherwise nil. That listener serves local trials on loopback, and is the only one that needs neither
+// TLS nor a proxy.
 func trialListenerOf(r *http.Request) *trylisten.Listener {
 	l, _ := r.Context().Value(listenerKey{}).(*trylisten.Listener)
 	return l

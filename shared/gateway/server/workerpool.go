@@ -2,8 +2,9 @@ package server
 
 import "sync"
 
-// workerPool runs the read and write loops of the connections that park. A new goroutine for each
-// run would grow its stack each time, which costs more than most messages do.
+// workerPool runs the read and write loops of connections that have no goroutine while idle (see
+// park.go). A new goroutine for each run would grow its stack each time, which costs more than most
+// messages do.
 //
 // The worker pool has no limit, and no task waits for the end of another: while tasks are queued,
 // one worker has always been woken to take them. So there are about as many workers as blocked
@@ -30,6 +31,7 @@ func (w *workerPool) do(run func(*conn), c *conn) {
 	w.callLocked()
 }
 
+// callLocked wakes or starts a worker, unless the queue is empty or one has already been woken.
 func (w *workerPool) callLocked() {
 	if w.called || len(w.tasks) == 0 {
 		return
@@ -44,6 +46,7 @@ func (w *workerPool) callLocked() {
 	w.idle = w.idle[:last]
 }
 
+// takeLocked dequeues a task, and compacts the slice once half of it is consumed.
 func (w *workerPool) takeLocked() task {
 	t := w.tasks[w.next]
 	w.next++
@@ -56,6 +59,7 @@ func (w *workerPool) takeLocked() task {
 	return t
 }
 
+// work runs tasks until the queue is empty, and then sleeps until it is woken or ended.
 func (w *workerPool) work() {
 	call := make(chan bool, 1)
 	for called := true; called; called = <-call {

@@ -6,7 +6,8 @@ import (
 	"testing/synctest"
 )
 
-// synctest fails the test if a worker is still running at its end.
+// Every task must start even while all earlier ones block, and idle workers must be reused. synctest
+// fails the test if a worker is still running at its end.
 func TestWorkerPoolRunsTasksBehindBlockedOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const n = 100

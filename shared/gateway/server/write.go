@@ -15,13 +15,12 @@ import (
 // peer that reads a long queue slowly but steadily is not cut.
 const writeChunk = 64 << 10
 
-// maxDroppable is how many bytes may wait for a peer before droppable messages to it
-// are dropped: several frames of the largest size of that kind, or some minutes of
-// usual ones.
+// maxDroppable is the backlog in bytes above which droppable messages to a peer are dropped. It holds
+// about four Aelos snapshots of the default maximum size, or some minutes of typical ones.
 const maxDroppable = 256 << 10
 
-// maxBuffered returns the limit on the bytes that wait to be written. A side of a pipe needs only
-// one part and a few control frames.
+// maxBuffered returns the limit on the bytes that wait to be written. One end of a pipe (two joined
+// connections) needs room only for one forwarded block and a few control frames.
 func (c *conn) maxBuffered() int {
 	if c.side != nil {
 		return min(c.srv.o.MaxBuffered, 2*pipeBlock)
@@ -72,6 +71,8 @@ func (c *conn) queue(m gateway.Message) (gateway.Outcome, error) {
 	return gateway.Pending, nil
 }
 
+// appendMessageLocked queues a message. A message with a Mark asks for a delivery confirmation, which
+// the pong to a later ping provides. Long queues get such pings at intervals; see confirm.go.
 func (c *conn) appendMessageLocked(m gateway.Message) {
 	op := ws.OpBinary
 	if m.Text {
@@ -144,8 +145,8 @@ func (c *conn) startWriteLocked() {
 	}
 }
 
-// removeLocked hands everything that waits to the write goroutine. final says that
-// it ends with the close frame.
+// takeLocked hands everything that waits to the write goroutine. final says that it ends with the
+// close frame.
 func (c *conn) takeLocked() (b *block, final bool) {
 	if c.state() == stateDead {
 		return nil, false
@@ -234,6 +235,8 @@ func (c *conn) writeAll(b []byte) error {
 	return nil
 }
 
+// writeOnce writes b within the write timeout. Under TLS it first collects all encrypted records
+// ("corks" the transport), so that they go out in one write.
 func (c *conn) writeOnce(b []byte) error {
 	cork, corked := rawConn(c.nc).(*corkConn)
 	if corked {

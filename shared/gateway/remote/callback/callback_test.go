@@ -253,6 +253,8 @@ func TestHandlerRefuses(t *testing.T) {
 	}
 }
 
+// Without our extra header and parameters, POST sends text and DELETE closes normally, as on API
+// Gateway.
 func TestPlainDeleteAndPostAreThoseOfAPIGateway(t *testing.T) {
 	s := open(t, callback.HandlerOptions{})
 	for method, want := range map[string]int{"POST": 200, "DELETE": 204} {
@@ -299,6 +301,8 @@ func TestTooMuchAtOnce(t *testing.T) {
 	}
 }
 
+// After a 403 the client reloads its secret. The error is retryable only if a reload may give a new
+// one.
 func TestSecretThatWasRotated(t *testing.T) {
 	s := open(t, callback.HandlerOptions{})
 	now := time.Unix(1e9, 0)

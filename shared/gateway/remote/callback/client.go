@@ -118,7 +118,7 @@ func (c *Client) Close(ctx context.Context, id string, code gateway.CloseCode, r
 	return err
 }
 
-// Pipe makes the connection a side of a pipe.
+// Pipe asks the front to join the connection directly to another one; see gateway.Piper.
 func (c *Client) Pipe(ctx context.Context, id string, s gateway.Side) error {
 	body, err := json.Marshal(s)
 	if err != nil {

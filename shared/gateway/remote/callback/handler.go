@@ -36,7 +36,8 @@ type HandlerOptions struct {
 	Log       *slog.Logger
 }
 
-// Handler serves @connections for a front.
+// Handler serves an equivalent of API Gateway's @connections API, through which the Lambda functions
+// post to, inspect and close the connections of our own WebSocket server.
 type Handler struct {
 	o    HandlerOptions
 	held atomic.Int64
@@ -219,6 +220,7 @@ func (h *Handler) delete(r *http.Request, c gateway.Conn) answer {
 // maxSide is the size limit of a PUT body, which holds a gateway.Side.
 const maxSide = 4 << 10
 
+// put joins the connection to another one; see gateway.Piper. Like delete, it answers 204 on success.
 func (h *Handler) put(w http.ResponseWriter, r *http.Request, c gateway.Conn) answer {
 	front, ok := h.o.Front.(gateway.Piper)
 	if !ok {

@@ -26,6 +26,9 @@ import (
 	"blindpost/shared/proof/gatewaytest"
 )
 
+// In these tests the Lambda functions are named "c" (connect), "m" (message) and "d" (disconnect). The
+// boolean argument of open sends frames through a queue instead of invoking "m" directly.
+
 const testTimeout = 20 * time.Second
 
 func dial(t *testing.T, url string, more http.Header) (*websocket.Conn, *http.Response, error) {
@@ -136,6 +139,8 @@ func answer(payload string) (*lambda.InvokeOutput, error) {
 	return &lambda.InvokeOutput{StatusCode: 200, Payload: []byte(payload)}, nil
 }
 
+// If the connect function fails or refuses, the upgrade gets the matching HTTP status. Only a timeout
+// is followed by a disconnect event, because the function may have accepted the connection.
 func TestConnectThatCannotBeAsked(t *testing.T) {
 	hang := make(chan struct{})
 	defer close(hang)

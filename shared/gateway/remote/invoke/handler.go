@@ -137,7 +137,8 @@ func (h *handler) awaitClose(ctx context.Context, c gateway.Conn) {
 	}
 }
 
-// Confirmed is never called, as nothing is posted with a mark.
+// Confirmed is never called, because the functions cannot request delivery confirmations from this
+// front.
 func (h *handler) Confirmed(context.Context, gateway.ConfirmedEvent) error { return nil }
 
 // Disconnect tells functions/disconnect.

@@ -13,6 +13,8 @@ import (
 	"blindpost/shared/proof/gatewaytest"
 )
 
+// Plain HTTP requests under /v1/ go to the connect function (named "c" here) as HTTP API events, and
+// its response goes back to the client. Other paths invoke nothing.
 func TestPlainHTTP(t *testing.T) {
 	r := open(t, gatewaytest.NewRecorder(), false, nil)
 	var got events.APIGatewayV2HTTPRequest

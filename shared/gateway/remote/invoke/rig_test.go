@@ -67,6 +67,8 @@ func shared(w string) *secret.Rotating {
 	return secret.New(secret.Options{Read: func(context.Context) (string, error) { return w, nil }})
 }
 
+// open starts a rig around h. If ingress is set, frames pass through an emulated FIFO queue. The
+// connect, message and disconnect functions are named "c", "m" and "d".
 func open(t *testing.T, h gateway.Handler, ingress bool, change func(*invoke.Options)) *rig {
 	r := &rig{t: t, groups: map[string]chan record.Record{}}
 	clients, callbacks := listen(t), listen(t)
