@@ -128,7 +128,7 @@ func TestApproveAndExchangeAcrossARestart(t *testing.T) {
 	check(file.Save(state))
 	memory := skaldclient.NewMemoryStore(must(file.Load()))
 	if got := must(memory.Load()).Home; *got != want || memory.Saves() != 1 {
-		t.Errorf("Home is %+v after %d saves", got, memory.Saves())
+		t.Errorf("Home is %+v after %d saves, want it unchanged after 1", got, memory.Saves())
 	}
 	update := must(agent.NewPayload(skaldclient.KindInboxUpdate, map[string]int{"badge": 1}))
 	check(agent.Send(w.ctx, key, update, false))

@@ -22,15 +22,15 @@ type BoatConfig struct {
 	Proto int
 	// Keys are its static keys.
 	Keys KeyPair
-	// Apps are the static keys of the viewers that may watch, from the introducer.
+	// Apps are the static keys of the viewers that may watch. The boat learns them when it is paired.
 	Apps []PublicKey
 	// Random is the source of keys and nonces.
 	Random io.Reader
 }
 
-// Boat is the boat's end of the protocol. It is not safe for concurrent use: the messages
-// that it returns must be sent in order. It outlives its connections; each begins with
-// [Boat.Hello].
+// Boat is the publishing end of Aelos. It has one encrypted session with each viewer, which it identifies by the
+// [Tag] that the relay assigned. A Boat outlives its connections; each begins with [Boat.Hello]. It is not safe
+// for concurrent use, because the messages that it returns must be sent in order.
 type Boat struct {
 	common
 	cfg BoatConfig
@@ -132,7 +132,8 @@ func (b *Boat) viewers(c Viewers) (Event, error) {
 	return e, nil
 }
 
-// respond answers a handshake of the app whose key opens it.
+// respond answers hs1, the first frame of a viewer's handshake. The frame does not name the viewer's key, so
+// respond tries each paired key until one decrypts it.
 func (b *Boat) respond(c Hs1) ([]Message, Event, error) {
 	tag, err := ParseTag(c.VS)
 	if err != nil {

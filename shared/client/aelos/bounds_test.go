@@ -11,7 +11,7 @@ import (
 	"github.com/coder/websocket"
 )
 
-// The largest frame that a relay can be set to is 1 MiB, which is a third more as base64.
+// A Line accepts a relay's largest frame (1 MiB, or about 1,400 KiB as base64), and refuses a message over 2 MiB.
 func TestLineBoundsAMessage(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ws, err := websocket.Accept(w, r, nil)
@@ -31,7 +31,7 @@ func TestLineBoundsAMessage(t *testing.T) {
 	}
 	defer l.Abort()
 	if m, err := l.Receive(t.Context()); err != nil || len(m.Data) < 1<<20 {
-		t.Errorf("the largest frame: %d bytes, %v", len(m.Data), err)
+		t.Errorf("Receive of the largest frame = %d bytes, %v, want at least 1 MiB", len(m.Data), err)
 	}
 	if m, err := l.Receive(t.Context()); err == nil {
 		t.Errorf("Receive returned %d bytes, want an error", len(m.Data))

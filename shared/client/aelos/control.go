@@ -9,7 +9,7 @@ import (
 	"blindpost/internal/gatewayerror"
 )
 
-// Control is a control frame (section 3), one of the types below.
+// Control is one of the JSON control frames below. Section 3 of the Aelos specification defines them.
 type Control interface{ kind() string }
 
 // The control frames.
@@ -39,12 +39,13 @@ type (
 	BoatStatus struct {
 		Online bool `json:"online"`
 	}
-	// Hs1 opens a handshake.
+	// Hs1 begins a handshake. VS is the tag by which the relay identifies the viewer, and E is the viewer's
+	// encrypted ephemeral key.
 	Hs1 struct {
 		VS string `json:"vs"`
 		E  string `json:"e"`
 	}
-	// Hs2 answers it.
+	// Hs2 answers Hs1. E is the boat's encrypted ephemeral key, and S is the encrypted seed of the session keys.
 	Hs2 struct {
 		VS string `json:"vs"`
 		E  string `json:"e"`

@@ -79,7 +79,7 @@ func opened(s *Session, tag Tag, t Type, counter uint64, ciphertext []byte) Even
 // PingMessage asks the relay for a pong.
 func PingMessage() Message { return control(Ping{}) }
 
-// common is the common part of both ends.
+// common holds the connection state that both Boat and Viewer need.
 type common struct {
 	proto    int
 	welcomed bool

@@ -18,8 +18,8 @@ func TestGatewayErrorIsNoFaultOfTheRelay(t *testing.T) {
 	}
 }
 
-// The boat keeps the session of the hs1 that it gets last. However two handshakes cross, both ends
-// have the same session afterwards.
+// A handshake is the viewer's hs1 frame and the boat's hs2 answer. The boat keeps the session of the last hs1 that
+// it receives. In whichever order two handshakes arrive, both ends must end up with the same session.
 func TestHandshakesThatCross(t *testing.T) {
 	for _, swapped := range []bool{false, true} {
 		m := newHostileRelay(t, 1)
@@ -55,6 +55,8 @@ func TestHandshakesThatCross(t *testing.T) {
 func TestHandshakesInEveryOrder(t *testing.T) {
 	orders := [][]int{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0, 1}, {2, 1, 0}}
 	for _, repeated := range []bool{false, true} {
+		// up is the order in which three hs1 reach the boat, and down the order in which its answers reach the
+		// viewer.
 		for _, up := range orders {
 			for _, down := range orders {
 				m := newHostileRelay(t, 1)
@@ -71,7 +73,7 @@ func TestHandshakesInEveryOrder(t *testing.T) {
 				m.deliver(m.publish("may be lost")...)
 				_, e, err := m.viewers[0].Receive(m.publish("depth")[0])
 				if _, ok := e.(Received); !ok {
-					t.Errorf("repeated: %t, hs1 in the order %v, hs2 in %v: %v, %v", repeated, up, down, e, err)
+					t.Errorf("repeated: %t, hs1 in the order %v, hs2 in %v: Receive of the second snapshot = %v, %v, want Received", repeated, up, down, e, err)
 				}
 			}
 		}
@@ -91,7 +93,7 @@ func (m *hostileRelay) deliver(queue ...Message) {
 	for i := 0; i < len(queue); i++ {
 		replies, _, err := m.viewers[0].Receive(queue[i])
 		if err != nil || i > 10 {
-			m.t.Fatalf("message %d for the viewer: %v", i, err)
+			m.t.Fatalf("the viewer's Receive of message %d = %v, want nil and at most 11 messages", i, err)
 		}
 		for _, r := range replies {
 			c, err := ParseControl(r.Data)

@@ -22,7 +22,7 @@ type Initiator struct {
 	boat              PublicKey
 }
 
-// Initiate begins a handshake with a boat. e is for hs1.
+// Initiate begins a handshake with a boat. e is the app's encrypted ephemeral key, to be sent in [Hs1].
 func Initiate(random io.Reader, static KeyPair, boat PublicKey) (i *Initiator, e string, err error) {
 	i = &Initiator{static: static, boat: boat}
 	if i.ephemeral, err = GenerateKeyPair(random); err != nil {
@@ -34,7 +34,8 @@ func Initiate(random io.Reader, static KeyPair, boat PublicKey) (i *Initiator, e
 	return i, e, nil
 }
 
-// Finish handles the values of hs2. It fails with [ErrBox] if another boat answered.
+// Finish derives the session from the boat's [Hs2], in which e is its encrypted ephemeral key and s the encrypted
+// seed. It fails with [ErrBox] if another boat answered.
 func (i *Initiator) Finish(e, s string) (*Session, error) {
 	boatEphemeral, err := openBox(e, i.boat, i.static)
 	if err != nil {

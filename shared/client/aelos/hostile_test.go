@@ -69,7 +69,7 @@ func wantReply[E Event](m *hostileRelay, to receiver, message Message) (e E, rep
 	replies, got, err := to.Receive(message)
 	e, ok := got.(E)
 	if err != nil || !ok {
-		m.t.Fatalf("got %#v, %v, want %T", got, err, e)
+		m.t.Fatalf("Receive = %#v, %v, want a %T event", got, err, e)
 	}
 	if len(replies) > 0 {
 		reply = replies[0]
@@ -81,7 +81,7 @@ func wantReply[E Event](m *hostileRelay, to receiver, message Message) (e E, rep
 func (m *hostileRelay) wantForged(to receiver, message Message) {
 	m.t.Helper()
 	if e := wantEvent[Rejected](m, to, message); !errors.Is(e.Err, ErrForged) {
-		m.t.Fatalf("refused for another reason: %v", e.Err)
+		m.t.Fatalf("Receive rejected the message with %v, want ErrForged", e.Err)
 	}
 }
 
@@ -99,10 +99,12 @@ func (m *hostileRelay) publish(text string) []Message {
 	return all
 }
 
+// strip removes the tag, the four bytes that identify a viewer, as a relay does before it forwards a boat's frame.
 func (m *hostileRelay) strip(from Message) Message {
 	return Message{Data: append([]byte{from.Data[0]}, from.Data[5:]...)}
 }
 
+// splice inserts a tag into a viewer's frame, as a relay does before it forwards the frame to the boat.
 func (m *hostileRelay) splice(from Message, tag Tag) Message {
 	return Message{Data: append(append([]byte{from.Data[0]}, tag[:]...), from.Data[1:]...)}
 }
@@ -118,7 +120,7 @@ func must(m Message, err error) Message {
 	return m
 }
 
-// Many times, so that luck would show.
+// often is how many frames a test tampers with, so that it cannot pass by chance.
 const often = 500
 
 // A type byte changed on the way fails at the AEAD, in both directions, and the original frame
@@ -149,7 +151,7 @@ func TestRelabelledType(t *testing.T) {
 	}
 }
 
-// A type of the other direction, or none at all, is not even tried.
+// A payload whose type is unknown, or belongs to the other direction, is a protocol error.
 func TestTypeOfTheWrongLeg(t *testing.T) {
 	m := newHostileRelay(t, 1)
 	snapshot := m.publish("x")[0]
@@ -157,12 +159,12 @@ func TestTypeOfTheWrongLeg(t *testing.T) {
 	for b := range 256 {
 		if ty := Type(b); !ty.fromBoat() {
 			if _, e, err := m.viewers[0].Receive(relabelled(snapshot, ty)); err == nil {
-				t.Errorf("the viewer makes %#v of type %d", e, b)
+				t.Errorf("the viewer's Receive = %#v for type %d, want an error", e, b)
 			}
 		}
 		if ty := Type(b); !ty.fromViewer() {
 			if _, e, err := m.boat.Receive(relabelled(command, ty)); err == nil {
-				t.Errorf("the boat makes %#v of type %d", e, b)
+				t.Errorf("the boat's Receive = %#v for type %d, want an error", e, b)
 			}
 		}
 	}
@@ -170,8 +172,7 @@ func TestTypeOfTheWrongLeg(t *testing.T) {
 	wantEvent[Received](m, m.boat, command)
 }
 
-// A frame under another viewer's tag opens for nobody: neither what goes to the
-// boat, nor what comes from it.
+// The boat rejects a command that carries the tag of another viewer, or an unknown tag.
 func TestForgedTag(t *testing.T) {
 	m := newHostileRelay(t, 3)
 	for i := range often {
@@ -180,14 +181,14 @@ func TestForgedTag(t *testing.T) {
 		m.wantForged(m.boat, m.splice(command, m.tags[1]))
 		m.wantForged(m.boat, m.splice(command, m.tags[2]))
 		if e := wantEvent[Received](m, m.boat, m.splice(command, m.tags[0])); e.Tag != m.tags[0] {
-			t.Fatal("it is taken for another viewer's")
+			t.Fatal("the boat attributed the command to another viewer, want its sender")
 		}
 	}
 	stranger := m.splice(must(m.viewers[0].Command(nil)), Tag{1, 2, 3, 4})
 	wantEvent[Rejected](m, m.boat, stranger)
 }
 
-// The viewers get each other's frames.
+// A viewer rejects frames that were encrypted for another viewer.
 func TestSwappedViewer(t *testing.T) {
 	m := newHostileRelay(t, 3)
 	for i := range often {
@@ -227,14 +228,14 @@ func TestAnyBitTurned(t *testing.T) {
 			turned.Data[bit/8] ^= 1 << (bit % 8)
 			if _, e, _ := c.to.Receive(turned); e != nil {
 				if _, ok := e.(Rejected); !ok {
-					t.Fatalf("%s with bit %d turned is %#v", c.name, bit, e)
+					t.Fatalf("Receive of the %s with bit %d flipped = %#v, want Rejected", c.name, bit, e)
 				}
 			}
 		}
 		for cut := range len(c.frame.Data) {
 			if _, e, _ := c.to.Receive(Message{Data: c.frame.Data[:cut]}); e != nil {
 				if _, ok := e.(Rejected); !ok {
-					t.Fatalf("%s cut to %d bytes is %#v", c.name, cut, e)
+					t.Fatalf("Receive of the %s cut to %d bytes = %#v, want Rejected", c.name, cut, e)
 				}
 			}
 		}
@@ -245,8 +246,8 @@ func TestAnyBitTurned(t *testing.T) {
 	}
 }
 
-// What a viewer has sent may be under way while the boat is told that it has left: that
-// is no fault of the relay, opens no session and is not answered.
+// A viewer's handshake may still be in transit when the boat learns that the viewer has left. The boat must reject
+// it without an answer, and must not blame the relay.
 func TestHandshakeOfAViewerThatHasLeft(t *testing.T) {
 	m := newHostileRelay(t, 2)
 	tag := m.tags[0].String()
@@ -256,7 +257,7 @@ func TestHandshakeOfAViewerThatHasLeft(t *testing.T) {
 		t.Errorf("the boat answers %s, want no answer", reply.Data)
 	}
 	if got := m.boat.Secured(); len(got) != 1 || got[0] != m.tags[1] {
-		t.Errorf("the boat has sessions with %v", got)
+		t.Errorf("Secured = %v, want only the remaining viewer", got)
 	}
 }
 
@@ -307,7 +308,7 @@ func TestHandshakeInTheMiddle(t *testing.T) {
 	}
 }
 
-// An ephemeral key of an earlier handshake makes a dead session.
+// A viewer accepts only the answer to its latest handshake.
 func TestSplicedEphemeral(t *testing.T) {
 	m := newHostileRelay(t, 1)
 	tag := m.tags[0].String()
@@ -369,7 +370,7 @@ func TestBoatComesBack(t *testing.T) {
 	m := newHostileRelay(t, 2)
 	m.boat.Hello("")
 	if m.boat.Watchers() != 0 {
-		t.Error("it counts viewers before it was told")
+		t.Error("Watchers is not 0 after Hello, want 0 until the relay lists the viewers")
 	}
 	wantEvent[Welcomed](m, m.boat, control(Welcome{2}))
 	e := wantEvent[Watched](m, m.boat, control(Viewers{Count: 1, Attach: []string{m.tags[1].String()}}))

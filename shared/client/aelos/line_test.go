@@ -12,15 +12,15 @@ import (
 	"github.com/coder/websocket"
 )
 
-// A line carries both kinds of messages both ways, as they are or, where there are
-// no binary messages, as text; what is neither is an error.
+// A Line sends and receives control frames as text, and payloads as binary or, with Base64, as encoded text. With
+// Base64, a binary message or invalid base64 is an error.
 func TestLine(t *testing.T) {
 	type raw struct {
 		kind websocket.MessageType
 		data string
 	}
 	got := make(chan raw, 9)
-	// The server says what it hears, and begins with what the query names.
+	// The server echoes each message. If the URL has a query, it first sends an invalid message of that kind.
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ws, err := websocket.Accept(w, r, nil)
 		if err != nil {

@@ -16,7 +16,7 @@ func newKeys(t *testing.T) KeyPair {
 	return k
 }
 
-// sessions makes both ends of one.
+// sessions runs a handshake and returns both ends of the session.
 func sessions(t *testing.T) (app, boat *Session) {
 	t.Helper()
 	a, b := newKeys(t), newKeys(t)
@@ -34,7 +34,7 @@ func sessions(t *testing.T) (app, boat *Session) {
 	return app, boat
 }
 
-// The counter rules of section 5, row by row.
+// Counters must increase, as section 5 of the Aelos specification requires. A repeated or lower one is a replay.
 func TestCounters(t *testing.T) {
 	app, boat := sessions(t)
 	seal := func(counter uint64) []byte {
@@ -56,7 +56,7 @@ func TestCounters(t *testing.T) {
 	wantOpen(1, first, ErrReplayed)
 	wantOpen(0, first, ErrReplayed)
 
-	// Gaps are allowed, and what was skipped comes too late.
+	// Gaps are allowed, but a skipped counter is refused afterwards.
 	second, ninth := seal(2), seal(9)
 	wantOpen(9, ninth, nil)
 	wantOpen(2, second, ErrReplayed)
@@ -67,24 +67,24 @@ func TestCounters(t *testing.T) {
 	wantOpen(10, append([]byte{tenth[0] ^ 1}, tenth[1:]...), ErrForged)
 	wantOpen(10, tenth, nil)
 
-	// Nor does a sender use one twice or go back.
+	// A sender refuses to reuse a counter or to go back.
 	for _, counter := range []uint64{10, 9, 0} {
 		if _, err := boat.sealAt(nil, Outcome, counter, nil); err == nil {
-			t.Fatalf("counter %d is used after 10", counter)
+			t.Fatalf("sealAt with counter %d after 10 succeeded, want an error", counter)
 		}
 	}
 	// Types share the sequence.
 	_, counter, err := boat.Seal(nil, Outcome, nil)
 	if err != nil || counter != 11 {
-		t.Fatalf("the next counter is %d, %v", counter, err)
+		t.Fatalf("Seal used counter %d, %v, want 11", counter, err)
 	}
 	seal(math.MaxUint64)
 	if _, _, err := boat.Seal(nil, Snapshot, nil); err == nil {
-		t.Fatal("the counter has wrapped")
+		t.Fatal("Seal after the highest counter succeeded, want an error")
 	}
 }
 
-// No key is used by both ends.
+// Each direction has its own key, so an end cannot decrypt its own frames.
 func TestDirections(t *testing.T) {
 	app, boat := sessions(t)
 	sealed, counter, err := boat.Seal(nil, Snapshot, []byte("x"))
@@ -92,7 +92,7 @@ func TestDirections(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := boat.Open(nil, Snapshot, counter, sealed); !errors.Is(err, ErrForged) {
-		t.Errorf("the boat opens what it has sealed: %v", err)
+		t.Errorf("Open of the boat's own frame = %v, want ErrForged", err)
 	}
 	if _, err := app.Open(nil, Snapshot, counter, sealed); err != nil {
 		t.Error(err)

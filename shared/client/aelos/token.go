@@ -8,7 +8,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// Claims are the claims of a token.
+// Claims are the claims of the JWT with which a boat or a viewer authenticates to the relay.
 type Claims map[string]any
 
 // BoatClaims are the claims of a boat (section 6).
@@ -39,7 +39,7 @@ func (c Claims) With(name string, value any) Claims {
 	return out
 }
 
-// Mint makes a token as the minter does: HS256 with the shared secret.
+// Mint signs a JWT as the operator's token service does: with HS256 and the secret that it shares with the relay.
 func Mint(secret []byte, c Claims) (string, error) {
 	return MintWith(jwt.SigningMethodHS256, secret, c)
 }

@@ -111,7 +111,7 @@ func TestSessionVectors(t *testing.T) {
 		t.Helper()
 		k, err := GenerateKeyPair(drawn(t, secret))
 		if err != nil || !bytes.Equal(k.Public[:], unhex(t, public)) {
-			t.Fatalf("the public key is %x, %v", k.Public, err)
+			t.Fatalf("GenerateKeyPair gave the public key %x, %v, want the recorded key", k.Public, err)
 		}
 		return k
 	}
@@ -151,7 +151,7 @@ func TestSessionVectors(t *testing.T) {
 		}
 		sealed, err := from.sealAt(nil, f.Type, f.Counter, unhex(t, f.Plaintext))
 		if err != nil || !bytes.Equal(sealed, unhex(t, f.Ciphertext)) {
-			t.Errorf("type %d is sealed as %x, %v", f.Type, sealed, err)
+			t.Errorf("sealAt for type %d = %x, %v, want the recorded ciphertext", f.Type, sealed, err)
 		}
 		if got, err := to.Open(nil, f.Type, f.Counter, sealed); err != nil || !bytes.Equal(got, unhex(t, f.Plaintext)) {
 			t.Errorf("type %d opens as %q, %v, want the recorded plaintext", f.Type, got, err)

@@ -10,7 +10,7 @@ import (
 type ViewerConfig struct {
 	// Proto is the version of the protocol, 1 or 2; 0 is 2.
 	Proto int
-	// Keys are its static keys; Boat is the static key of the boat, from the introducer.
+	// Keys are the viewer's static keys. Boat is the boat's static key, which the viewer learns when it is paired.
 	Keys KeyPair
 	Boat PublicKey
 	// Random is the source of keys and nonces.
@@ -27,9 +27,10 @@ type Viewer struct {
 	session *Session
 	// superseded counts the handshakes that a newer one has replaced before their answer came.
 	superseded int
-	// strayAnswer says that the boat has answered another hs1, or the same one twice, since the last
-	// handshake began. The boat keeps the session of the hs1 that it got last. If a front reorders or
-	// repeats frames, the order of the answers does not tell which that was, but the next payload does.
+	// strayAnswer is set if, since the last handshake began, the boat has answered a different handshake request
+	// (hs1) or the same one twice. The boat keeps only the session of the last request that it received. A gateway
+	// may reorder or repeat frames, so the viewer learns whether their sessions match only when it tries to
+	// decrypt the next payload.
 	strayAnswer bool
 }
 
@@ -80,7 +81,7 @@ func (v *Viewer) Receive(m Message) (replies []Message, e Event, err error) {
 		return nil, BoatIs(c), nil
 	case Hs2:
 		if v.pending == nil && v.superseded > 0 {
-			// A front has reordered two handshakes, and the boat may have the older session.
+			// A gateway has reordered two handshakes, so the boat may have kept the older session. Start again.
 			v.superseded = 0
 			m, err := v.Begin()
 			return []Message{m}, Rejected{Err: errors.New("the answer is to an older handshake")}, err

@@ -78,6 +78,7 @@ func TestRedialsBackOffWithJitter(t *testing.T) {
 	}
 }
 
+// Eight dials fail, and the ninth connection lasts 20 s. The next pause must be the initial 50 ms plus jitter.
 func TestBackOffRestartsAfterAWorkingConnection(t *testing.T) {
 	var n atomic.Int64
 	gaps := redials(t, func(c net.Conn) {
@@ -93,7 +94,7 @@ func TestBackOffRestartsAfterAWorkingConnection(t *testing.T) {
 
 func TestDialGivesUpOnASilentRelay(t *testing.T) {
 	if gaps := redials(t, discard); len(gaps) == 0 {
-		t.Error("it waits for ever")
+		t.Error("the device did not redial a silent relay within ten minutes, want a dial timeout")
 	}
 }
 
@@ -126,7 +127,7 @@ func TestHugeMessageIsNotRead(t *testing.T) {
 		<-k.Done()
 		synctest.Wait()
 		if _, ok := errors.AsType[*Fault](k.Err()); !ok || taken.Load() > 2<<20 {
-			t.Errorf("it read %d bytes, and ended with %v", taken.Load(), k.Err())
+			t.Errorf("the device read %d bytes and ended with %v, want at most 2 MiB and a Fault", taken.Load(), k.Err())
 		}
 	})
 }
@@ -154,7 +155,7 @@ func TestFramesThatWaitAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, sent := flood(t, Options{})
 		if sent.Load() == frames {
-			t.Error("it has read all of them")
+			t.Error("the Conn read all frames without a call of Next, want it to stop at its limit")
 		}
 		for i := range frames {
 			if _, err := c.Next(t.Context()); errors.Is(err, ErrClosed) {
@@ -164,11 +165,12 @@ func TestFramesThatWaitAreBounded(t *testing.T) {
 		flood(t, Options{}) // Drop does not wait for room
 		c, sent = flood(t, Options{OnFrame: func(Frame) {}})
 		if sent.Load() != frames || len(c.Waiting()) >= frames {
-			t.Errorf("with OnFrame, %d faults were read and %d wait", sent.Load(), len(c.Waiting()))
+			t.Errorf("with OnFrame, %d faults were read and %d wait, want all read and only some kept", sent.Load(), len(c.Waiting()))
 		}
 	})
 }
 
+// A Desk (a running device) ignores a duplicate of a recent message, but does not remember messages for ever.
 func TestDeskForgetsOldMessages(t *testing.T) {
 	var taken int
 	d := NewDevice(inMemory(discard), time.Now()).Start(t.Context(), DeskOptions{OnMessage: func(Incoming) { taken++ }})
@@ -180,7 +182,7 @@ func TestDeskForgetsOldMessages(t *testing.T) {
 		accept(max(0, n-8000))
 	}
 	if taken != messages {
-		t.Errorf("%d of %d messages were taken", taken, messages)
+		t.Errorf("OnMessage was called %d times, want %d", taken, messages)
 	}
 	accept(0)
 	if taken == messages {
@@ -199,20 +201,22 @@ func TestDeskForgetsResponses(t *testing.T) {
 	respond(0, Receipt)
 	respond(1, Inactive)
 	if len(d.out) != 0 {
-		t.Errorf("it keeps %d responses that have ended", len(d.out))
+		t.Errorf("the desk keeps %d finished responses, want 0", len(d.out))
 	}
 	unacknowledged, first := respond(2, CaughtUp), respond(3, Ack)
 	for n := range 2000 {
 		respond(4+n, Ack)
 	}
 	if len(d.out) > 1100 || d.out[0] != unacknowledged.o || d.out[1].frame.Payload != nil {
-		t.Errorf("it keeps %d responses, or the wrong ones, or their payloads", len(d.out))
+		t.Errorf("the desk keeps %d responses, want at most 1100, with the unacknowledged one first and no acknowledged payloads", len(d.out))
 	}
 	if err := first.Received(t.Context()); err == nil || !strings.Contains(err.Error(), "receipt is no longer awaited") {
 		t.Errorf("Received for a forgotten response = %v, want errForgotten", err)
 	}
 }
 
+// A session forgets old idle exchanges, but keeps request 0, which the relay never answers. A forgotten exchange
+// can still be completed.
 func TestSessionForgetsExchanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := (&Client{ID: aClient, Relay: inMemory(func(c net.Conn) {
@@ -253,7 +257,7 @@ func TestSessionForgetsExchanges(t *testing.T) {
 		}
 		synctest.Wait()
 		if len(s.exchanges) > 150 || len(s.order) > 150 || s.order[0] != waiting {
-			t.Errorf("it keeps %d and %d exchanges, or not the one that waits", len(s.exchanges), len(s.order))
+			t.Errorf("the session has %d exchanges in its map and %d in its list, want at most 150, with the unanswered one first", len(s.exchanges), len(s.order))
 		}
 		if err := all[0].Complete(soon(t), json.RawMessage(`2`)); err != nil {
 			t.Errorf("late Complete = %v, want nil", err)

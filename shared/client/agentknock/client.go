@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Client is the identity of a client.
+// Client holds the credentials of an Agentknock client: a program that sends requests to a [Device].
 type Client struct {
 	Relay *Relay
 	// AddressID is the address at which it pairs, DeviceID the device it is paired with.
@@ -21,7 +21,8 @@ func NewClient(r *Relay, addressID string, at time.Time) *Client {
 	return &Client{Relay: r, AddressID: addressID, ID: NewID(at), Token: NewToken()}
 }
 
-// PairingPath is the path of the pairing: its exchange has the id of the client.
+// PairingPath returns the URL path for the initial pairing. The pairing request uses the client's id as its
+// request id.
 func (c *Client) PairingPath() string { return "/v1/address/" + c.AddressID + "/request/" + c.ID }
 
 // Path is the path of a paired client.
@@ -37,7 +38,7 @@ func (c *Client) Dial(ctx context.Context, o Options) (*Conn, error) {
 	return c.Relay.Dial(ctx, ClientRole, c.Path(), c.Token, o)
 }
 
-// Device is the identity of a device.
+// Device holds the credentials of an Agentknock device: the phone that answers the requests of its clients.
 type Device struct {
 	Relay *Relay
 	ID    string

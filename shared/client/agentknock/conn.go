@@ -82,7 +82,9 @@ type Conn struct {
 	pings atomic.Int64
 	deaf  atomic.Bool
 
-	mu     sync.Mutex
+	mu sync.Mutex
+	// inbox holds the arrivals that Next has not returned yet. It is separate from the simulated [Inbox], which is
+	// waiting.
 	inbox  []arrival
 	grown  chan struct{} // closed and replaced when the inbox has grown
 	unread int           // the size of inbox
@@ -112,6 +114,8 @@ func newConn(role Role, o Options, in Inbox) *Conn {
 	return c
 }
 
+// start begins to read. With a simulated Inbox, a second goroutine takes the arrivals from waiting at the app's
+// pace.
 func (c *Conn) start(ws *websocket.Conn) {
 	c.ws = ws
 	ws.SetReadLimit(readLimit)

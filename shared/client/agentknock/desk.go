@@ -43,8 +43,8 @@ type DeskOptions struct {
 	Impatient bool
 }
 
-// Desk runs a device: it remembers accepted messages over any number of connections, and
-// repeats its own messages until the relay has them.
+// Desk runs an Agentknock device, the phone that answers requests. Across reconnects it ignores duplicates of the
+// messages that it has accepted, and resends its responses until the relay has them.
 type Desk struct {
 	reconnector
 	device *Device
@@ -61,6 +61,7 @@ type Desk struct {
 // messageID identifies a message.
 type messageID struct{ client, request, kind string }
 
+// outgoing tracks one response. acked means that the relay has it, and received that the client has it.
 type outgoing struct {
 	frame           Frame
 	acked, received bool
@@ -118,7 +119,7 @@ func (d *Desk) onFrame(c *Conn, f Frame) {
 	d.mu.Unlock()
 }
 
-// accept accepts a message once.
+// accept passes a message to OnMessage unless it is a duplicate.
 func (d *Desk) accept(f Frame) {
 	id := messageID{f.ClientID, f.RequestID, f.Kind}
 	d.mu.Lock()
@@ -171,7 +172,7 @@ func (d *Desk) forget() {
 	d.out = slices.DeleteFunc(d.out, func(o *outgoing) bool { return o.err != nil || o.received })
 }
 
-// settle ends the first matching change.
+// settle completes the oldest pending change for which fits returns true. SetClientState then returns err.
 func (d *Desk) settle(fits func(*change) bool, err error) {
 	if i := slices.IndexFunc(d.changes, fits); i >= 0 {
 		d.changes[i].done = true
@@ -180,8 +181,9 @@ func (d *Desk) settle(fits func(*change) bool, err error) {
 	}
 }
 
-// refused ends the first change with an error. A change that was also requested on an
-// earlier connection counts as done: it may have happened then and cannot happen twice.
+// refused fails the oldest pending change with the relay's error. The exception is INVALID_CLIENT_STATE for a
+// change that was resent after a reconnect. That counts as success, because the first attempt may have taken
+// effect.
 func (d *Desk) refused(f Frame) {
 	var err error
 	if len(d.changes) > 0 && !(d.changes[0].again && f.Code == "INVALID_CLIENT_STATE") {

@@ -7,6 +7,8 @@ import (
 	"time"
 )
 
+// open starts a Desk (a running device) against a mock relay. Each step scripts one connection, which is dropped
+// when the step returns.
 func open(t *testing.T, take func(Incoming), acts ...step) *Desk {
 	d := &Device{Relay: run(t, acts...), ID: aRequest, Token: NewToken()}
 	k := d.Start(t.Context(), DeskOptions{OnMessage: take, Pause: time.Millisecond})
@@ -73,12 +75,13 @@ func TestDeskIsToldThatItIsTooLate(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := k.Respond(aClient, aRequest, json.RawMessage(`"response"`)).Accepted(soon(t)); !errors.Is(err, ErrInactive) {
-			t.Errorf("after %s it ends with %v", f, err)
+			t.Errorf("after the frame %s, Accepted = %v, want ErrInactive", f, err)
 		}
 	}
 }
 
-// A state that was asked for on a lost connection may be set already.
+// SetClientState is resent after a reconnect. INVALID_CLIENT_STATE then counts as success, because the first
+// attempt may have taken effect.
 func TestDeskSetsClientStates(t *testing.T) {
 	ask := Frame{Type: SetClientState, ClientID: aClient, State: "active"}
 	no := Frame{Type: Error, Code: "INVALID_CLIENT_STATE", Text: "no"}

@@ -185,7 +185,8 @@ func (r *reader) value(name string, required bool) json.RawMessage {
 	return v
 }
 
-// read decodes a member into to; its JSON must begin with first.
+// read decodes a member into to. Its JSON text must begin with one of the characters in first, which rules out
+// null.
 func (r *reader) read(name string, required bool, first string, to any) {
 	v := r.value(name, required)
 	if v == nil {

@@ -13,7 +13,7 @@ const (
 	ids      = `"client_id":"01K2ENXDTW1P3XAR4J7V7C9D0H","request_id":"01K2EP16NWNAGJYF8J1Q2V6P3X"`
 )
 
-// What the specification lets the relay send, and what it does not.
+// Decode accepts exactly the frames that the specification lets a relay send to each role.
 func TestDecode(t *testing.T) {
 	for _, c := range []struct {
 		role  Role
@@ -97,12 +97,12 @@ func TestEncodeIsDecoded(t *testing.T) {
 	}
 	secret := Frame{Type: Message, Payload: json.RawMessage(`"secret"`)}
 	if strings.Contains(secret.String(), "secret") {
-		t.Error("a frame tells its payload to people")
+		t.Error("Frame.String contains the payload, want it hidden")
 	}
 }
 
-// The four rows of the specification have 4, 4, 3 and 8 combinations: a response that
-// is not absent implies that the request is delivered.
+// For each state of an exchange, count the valid combinations of the states of its three messages. The expected
+// counts come from the specification's table, and its rule that a response requires a delivered request.
 func TestValidSnapshots(t *testing.T) {
 	want := map[string]int{"open": 4, "closing": 4, "settled": 3, "expired": 8}
 	states := []string{"absent", "accepted", "delivered", "discarded"}
@@ -142,6 +142,6 @@ func TestIdentities(t *testing.T) {
 		t.Errorf("NewID = %s, want a valid id", id)
 	}
 	if first, second := NewToken(), NewToken(); len(first) != 43 || first == second || len(NewAddress()) != 32 {
-		t.Error("tokens or addresses are wrong")
+		t.Error("NewToken or NewAddress gave a bad value, want distinct tokens of 43 characters and an address of 32")
 	}
 }

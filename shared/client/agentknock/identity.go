@@ -38,7 +38,7 @@ func TokenOf(n int) string {
 	return base64.RawURLEncoding.EncodeToString(b)
 }
 
-// AddressID is the discovery alias of the words of a pairing address.
+// AddressID derives, from the words of a pairing address, the id under which clients find a device at the relay.
 func AddressID(words ...string) string {
 	key, err := hkdf.Key(sha256.New, []byte(strings.Join(words, "-")), []byte("agentknock-v1"), "agentknock-v1 address", 16)
 	if err != nil {

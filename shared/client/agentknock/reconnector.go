@@ -198,8 +198,8 @@ func (k *reconnector) until(ctx context.Context, what string, ok func() (bool, e
 	}
 }
 
-// send sends a frame if there is a connection. If not, or if the connection is lost, recover
-// returns the frame for the next one.
+// send sends a frame if there is a connection. It ignores failures, because framesToResend returns every
+// unconfirmed frame for the next connection.
 func (k *reconnector) send(f Frame) {
 	if c := k.conn.Load(); c != nil {
 		_ = c.Send(context.Background(), f)

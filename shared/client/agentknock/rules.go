@@ -65,6 +65,8 @@ var rules = [...]map[string]rule{
 	},
 }
 
+// read copies the JSON members that this rule expects into f. The reader records the first missing or mistyped
+// one.
 func (u rule) read(r *reader, f *Frame) {
 	f.ClientID = r.text("client_id", u.scope == client || u.scope == exchange)
 	f.RequestID = r.text("request_id", u.scope == exchange)
@@ -113,7 +115,8 @@ func (u rule) check(f Frame) error {
 	return nil
 }
 
-// combinations are the valid states of an exchange and its three messages.
+// combinations maps each state of an exchange to the states that its request, response and completion may have, in
+// that order.
 var combinations = map[string][3][]string{
 	"open":    {{"accepted", "delivered"}, {"absent", "accepted", "delivered"}, {"absent"}},
 	"closing": {{"accepted", "delivered"}, {"absent", "delivered", "discarded"}, {"accepted"}},

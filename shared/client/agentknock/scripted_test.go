@@ -87,7 +87,7 @@ func (s *relayConn) expect(want Frame) {
 	defer cancel()
 	_, data, err := s.ws.Read(ctx)
 	if err != nil || string(data) != string(want.Encode()) {
-		s.t.Errorf("heard %s, %v, not %s", data, err, want.Encode())
+		s.t.Errorf("the relay read %s, %v, want %s", data, err, want.Encode())
 	}
 }
 
@@ -102,13 +102,15 @@ func (s *relayConn) drain() {
 
 func (s *relayConn) close(code int) { _ = s.ws.Close(websocket.StatusCode(code), "") }
 
+// soon returns a context that times out, so that a broken test does not hang.
 func soon(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// The frames of the only exchange there is.
+// frameOf returns a frame of type kind for the tests' single exchange. of is the kind of message that it refers
+// to.
 func frameOf(kind, of string) Frame {
 	return Frame{Type: kind, ClientID: aClient, RequestID: aRequest, Kind: of}
 }

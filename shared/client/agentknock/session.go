@@ -29,8 +29,8 @@ type SessionOptions struct {
 	Impatient bool
 }
 
-// Session runs a client: it carries exchanges over any number of connections, by the rules
-// for reconnection and recovery.
+// Session runs an Agentknock client. It reconnects when the connection is lost, and then resends or resumes each
+// unfinished [Exchange].
 type Session struct {
 	reconnector
 	client *Client
@@ -57,7 +57,8 @@ func (c *Client) Start(ctx context.Context, o SessionOptions) *Session {
 	return s
 }
 
-// Exchange is one exchange of a session.
+// Exchange is one sequence of three messages: the client's request, the device's response, and the client's
+// completion.
 type Exchange struct {
 	s  *Session
 	id string

@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// start lets a client work against a script.
+// start runs a client against a mock relay. Each step scripts one connection, which is dropped when the step
+// returns.
 func start(t *testing.T, acts ...step) *Session {
 	c := &Client{Relay: run(t, acts...), DeviceID: aRequest, ID: aClient, Token: NewToken()}
 	s := c.Start(t.Context(), SessionOptions{Pause: time.Millisecond})
@@ -22,7 +23,7 @@ func (s *Session) ask() *Exchange { return s.Begin(aRequest, json.RawMessage(`"r
 // late refuses the first upgrade, so that Begin is called without a connection and must send on the next one.
 var late = step{status: http.StatusServiceUnavailable}
 
-// A whole exchange, broken off at every point where the table of recovery has a row.
+// An exchange completes although the connection is lost at each of its stages.
 func TestSessionRecovers(t *testing.T) {
 	s := start(t, late,
 		step{run: func(r *relayConn) { r.expect(messageOf(Request)) }}, // no acknowledgement: resend
@@ -60,7 +61,7 @@ func TestSessionRecovers(t *testing.T) {
 		t.Fatal(err)
 	}
 	if payload, err := x.Response(soon(t)); err != nil || string(payload) != `"response"` {
-		t.Errorf("afterwards the response is %s, %v", payload, err)
+		t.Errorf("Response after Complete = %s, %v, want the first response", payload, err)
 	}
 }
 
@@ -128,7 +129,7 @@ func TestSessionFailures(t *testing.T) {
 	}
 }
 
-// An end that is told to wait waits, then goes on as after any lost connection.
+// After a retryable error, the session waits as long as the relay asks, then reconnects and resends.
 func TestSessionHonoursRetryAfter(t *testing.T) {
 	const pause = 150 * time.Millisecond
 	var told time.Time
@@ -164,6 +165,6 @@ func TestSessionWaitsEnd(t *testing.T) {
 	}
 	s.Stop()
 	if err := s.ask().Accepted(t.Context()); !errors.Is(err, context.Canceled) {
-		t.Errorf("after the end it ends with %v", err)
+		t.Errorf("Accepted after Stop = %v, want Canceled", err)
 	}
 }

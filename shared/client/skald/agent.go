@@ -41,11 +41,12 @@ type Agent struct {
 	pairing chan struct{}
 
 	mu monitor // notified when version, declared or declaredOn changes
-	// version counts the changes of the authorised list; declared is the version that
-	// the relay has accepted on the link declaredOn.
+	// The agent declares its list of authorised clients by sending the whole list to the relay. version counts the
+	// changes to the list. declared is the last version that the relay has accepted, on the connection declaredOn.
 	version, declared uint64
 	declaredOn        *link
-	deciding          map[PublicKey]bool
+	// deciding holds the clients about which the Policy is being asked.
+	deciding map[PublicKey]bool
 
 	// windowChanged wakes watchWindow. It has a buffer of one.
 	windowChanged chan struct{}
@@ -82,7 +83,7 @@ func NewAgent(cfg AgentConfig) (*Agent, error) {
 	}
 	m.role = a
 	m.reportPushes = cfg.ReportPushes
-	// The agent did not watch an open window while it was not running.
+	// A client may have used an open pairing window while the agent was not running, so expect a late report.
 	if err := a.markWindowMissed(); err != nil {
 		return nil, err
 	}
@@ -215,7 +216,8 @@ func (a *Agent) Forget(client PublicKey) error {
 		p.Former = ""
 		p.ForgottenAt = now
 		s.Peers = slices.DeleteFunc(s.Peers, func(p PeerState) bool {
-			// A message may have had a date in the future.
+			// Counters are kept for twice Freshness, because a message may have been dated up to Freshness in the
+			// future.
 			return p.Status == statusForgotten && (p.unused() || now.Sub(p.ForgottenAt)/2 > a.member.cfg.Freshness)
 		})
 		if s.Window != nil && s.Window.UsedBy == client {

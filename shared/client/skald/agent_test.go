@@ -36,7 +36,7 @@ func TestPairAndTalk(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := time.Until(window.Expires); got != 2*time.Minute {
-			t.Errorf("window is open for %v", got)
+			t.Errorf("StartPairing opened a window for %v, want 2m", got)
 		}
 		doc, err := window.QR.Marshal()
 		if err != nil {
@@ -67,7 +67,7 @@ func TestPairAndTalk(t *testing.T) {
 			t.Errorf("got PresenceChange %+v, want the client online", got)
 		}
 		if p, ok := client.Agent(); !ok || p.Key != agent.Identity().PublicKey() {
-			t.Errorf("client's agent is %v, %v", p.Key, ok)
+			t.Errorf("Client.Agent = %v, %v, want the agent's key and true", p.Key, ok)
 		}
 
 		var last uint64
@@ -152,6 +152,7 @@ func TestSendToAnAbsentPeer(t *testing.T) {
 	})
 }
 
+// Without a policy, a client stays pending and keeps retrying until Approve is called.
 func TestAskingPolicy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)
@@ -175,7 +176,7 @@ func TestAskingPolicy(t *testing.T) {
 			}
 		}
 		if err := agent.Send(t.Context(), key, note(t, "x"), false); !errors.Is(err, ErrUnknownPeer) {
-			t.Errorf("sent to a pending client: %v", err)
+			t.Errorf("Send to a pending client = %v, want ErrUnknownPeer", err)
 		}
 
 		// A pending client is reported again after each reconnect.
@@ -237,7 +238,7 @@ func TestDenyingPolicy(t *testing.T) {
 		}
 		client.start(client.Run)
 		if err := client.result(); !IsCode(err, CodeUnauthorized) {
-			t.Errorf("denied client ended with %v", err)
+			t.Errorf("Run of a denied client = %v, want unauthorized", err)
 		}
 		// With a new window, the policy is asked again.
 		decision = AllowUncompared
@@ -262,10 +263,10 @@ func TestRevoke(t *testing.T) {
 			t.Errorf("declared %v clients, want 1 in the last list", got)
 		}
 		if err := client.result(); !errors.Is(err, ErrRevoked) {
-			t.Errorf("revoked client ended with %v", err)
+			t.Errorf("Run of a revoked client = %v, want ErrRevoked", err)
 		}
 		if err := agent.Send(t.Context(), key, note(t, "x"), false); !errors.Is(err, ErrUnknownPeer) {
-			t.Errorf("sent to a revoked client: %v", err)
+			t.Errorf("Send to a revoked client = %v, want ErrUnknownPeer", err)
 		}
 		if err := agent.Send(t.Context(), other.Identity().PublicKey(), note(t, "still here"), false); err != nil {
 			t.Fatal(err)
@@ -305,7 +306,7 @@ func TestRevokeWhileAway(t *testing.T) {
 
 		r.agent(t, func(c *AgentConfig) { c.Store = store })
 		if err := client.result(); !errors.Is(err, ErrRevoked) {
-			t.Errorf("revoked client ended with %v", err)
+			t.Errorf("Run of a revoked client = %v, want ErrRevoked", err)
 		}
 	})
 }
@@ -420,7 +421,8 @@ func TestUnexpectedClients(t *testing.T) {
 		}
 		unexpected(mustIdentity(t, 7))
 
-		// Keys that are nonsense, and a known name with another exchange key.
+		// A known client with a different exchange key is refused, and so are an invalid key and the agent's own
+		// key.
 		for _, c := range []struct {
 			id       *Identity
 			exchange ExchangeKey
@@ -476,8 +478,8 @@ func TestSlowPolicyIsAskedOnce(t *testing.T) {
 	})
 }
 
-// A phone that scans again, though it is authorised, is pending at the relay
-// until it is declared again.
+// The relay treats an authorised client that pairs again as pending. The agent must resend its list of authorised
+// clients, without asking the policy again.
 func TestAuthorizedClientPairsAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)
@@ -568,7 +570,7 @@ func TestLateApprovalLeavesTheNextWindowOpen(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got := time.Until(window.Expires); got != time.Minute {
-				t.Errorf("window is open for %v", got)
+				t.Errorf("StartPairing opened a window for %v, want the 1m that the relay granted", got)
 			}
 			if c == two {
 				if err := agent.ApproveUncompared(t.Context(), one.Identity().PublicKey()); err != nil {
@@ -592,7 +594,7 @@ func TestPairingWindows(t *testing.T) {
 		next[Connected](t, agent.recorder)
 		for _, bad := range []time.Duration{-1, MaxPairingTTL + 1} {
 			if _, err := agent.StartPairing(t.Context(), bad); err == nil {
-				t.Errorf("opened a window for %v", bad)
+				t.Errorf("StartPairing(%v) succeeded, want an error", bad)
 			}
 		}
 		first, err := agent.StartPairing(t.Context(), time.Minute)
@@ -723,7 +725,7 @@ func TestCountingAndWritingAreOneStep(t *testing.T) {
 		sent := send()
 		synctest.Wait()
 		if len(sent) > 0 || agent.ledger.used[key] != 0 {
-			t.Fatalf("did not wait for its turn: counter %d", agent.ledger.used[key])
+			t.Fatalf("Send went ahead while the write lock was held (counter %d), want it blocked with counter 0", agent.ledger.used[key])
 		}
 		// A sender that gives up waiting has used no counter either.
 		ctx, cancel := context.WithCancel(t.Context())
@@ -736,7 +738,7 @@ func TestCountingAndWritingAreOneStep(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := next[Message](t, client.recorder); got.Counter != agent.ledger.used[key] {
-			t.Errorf("counter %d, the only one used is %d", got.Counter, agent.ledger.used[key])
+			t.Errorf("the message has counter %d, want %d, the only one allocated", got.Counter, agent.ledger.used[key])
 		}
 	})
 }

@@ -16,7 +16,7 @@ const maxPeers = 1000
 
 var errTooManyPeers = fmt.Errorf("no room for more than %d clients: forget some", maxPeers)
 
-// Pairing is an open pairing window.
+// Pairing is an open pairing window: a limited time in which one client can pair by presenting the code.
 type Pairing struct {
 	// QR is the code that the phone scans.
 	QR PairingQR
@@ -139,8 +139,9 @@ func (a *Agent) withPairingLock(ctx context.Context, f func(*link) error) error 
 	return f(l)
 }
 
-// clientPaired stores a client that the relay reports, and starts the decision about it. A known
-// client that has used a window starts over, but keeps its exchange key.
+// clientPaired handles the relay's report that a client has paired. It stores the client and asks the policy about
+// it. The relay is not trusted, so a new client is stored only if this agent opened a window for it. The exchange
+// key of a known client may change only if the client is not authorised and has never exchanged a message.
 func (a *Agent) clientPaired(l *link, f *skaldpb.ClientPaired) error {
 	key, err := ParsePublicKey(f.GetClientEd25519Pub())
 	if err != nil {
@@ -197,7 +198,7 @@ func (a *Agent) clientPaired(l *link, f *skaldpb.ClientPaired) error {
 			p.Status = StatusPending
 		}
 		if former == StatusDenied || former == StatusRevoked {
-			p.Former = former // for the next report, which finds it pending
+			p.Former = former // remembered, because a repeated report will see only StatusPending
 		}
 		p.Platform = f.GetPlatform()
 		if expected {

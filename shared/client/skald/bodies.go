@@ -128,6 +128,6 @@ type ElicitationResponse struct {
 type ResponseAck struct {
 	// RefID is the id of the response's payload.
 	RefID string `json:"ref_id"`
-	// Accepted is an extension: this response is the one that settled the request.
+	// Accepted is an extension: it is true if this response became the answer to the request.
 	Accepted bool `json:"accepted"`
 }

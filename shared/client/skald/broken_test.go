@@ -19,7 +19,7 @@ func TestSendAgainAfterAFailedWrite(t *testing.T) {
 		for {
 			tries++
 			if tries > 10 {
-				t.Fatal("it is sent again and again on the connection that has failed")
+				t.Fatal("Send failed ten times, want WaitConnected to wait for a new connection")
 			}
 			err := agent.Send(t.Context(), client.Identity().PublicKey(), note(t, "x"), false)
 			if err == nil {

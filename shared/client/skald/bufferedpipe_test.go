@@ -20,7 +20,8 @@ func bufferedDial(dial func(context.Context, string, string) (net.Conn, error)) 
 	}
 }
 
-// pump carries bytes until either end is closed, and closes both.
+// pump copies bytes until either end is closed, and then closes both. One goroutine reads into a buffer and
+// another writes from it, so a blocked write never stops the reading.
 func pump(to, from net.Conn) {
 	var mu sync.Mutex
 	var held []byte

@@ -121,7 +121,8 @@ func (c *Client) dialPairing(ctx context.Context, relayURL string, auth AuthFunc
 		if w, a, answered, err = c.dial(ctx, relayURL, auth); err == nil {
 			return w, a, false, nil
 		}
-		// A gateway may also report an error for a frame that the relay has handled.
+		// The outcome is unknown if our Auth frame was sent (answered) and no verdict came back. That includes a
+		// gateway error, because a gateway may report one for a frame that the relay has handled.
 		refused := errors.Is(err, errGateway)
 		unsure = unsure || (answered && refusedWith(err) == "" && (refused || !errors.Is(err, ErrProtocol)))
 		dropped := refused || refusedWith(err) == CodeChallengeTimeout || (answered && errors.Is(err, context.DeadlineExceeded))
@@ -247,6 +248,8 @@ func (c *Client) acceptsFrom(peer PublicKey) bool {
 // clientPaired is for agents only.
 func (c *Client) clientPaired(*link, *skaldpb.ClientPaired) error { return nil }
 
+// fatalError decides whether Run gives up. The relay says "unauthorized" both before the agent's approval and
+// after a revocation, so the client tells them apart by whether it has ever been admitted.
 func (c *Client) fatalError(err error) error {
 	if refusedWith(err) != CodeUnauthorized {
 		return finalError(err)

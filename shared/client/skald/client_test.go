@@ -9,7 +9,8 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// A namespace that the relay has lost comes back with its agent.
+// A client keeps retrying after not_found, because the agent recreates a lost namespace when it reconnects. pair
+// fails the test unless the client connects in the end.
 func TestClientWaitsForItsNamespace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)
@@ -79,8 +80,8 @@ func TestDeviceToken(t *testing.T) {
 	})
 }
 
-// The relay's answer to a pairing may get lost, though the token is used up.
-// The client tries whether it worked; a client that has an agent keeps it.
+// If the relay's answer to a pairing is lost, the pairing may have succeeded. An unpaired client therefore stores
+// the agent and tries to connect. A client that is already paired keeps its agent.
 func TestPairingWithoutAnAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)
@@ -104,7 +105,7 @@ func TestPairingWithoutAnAnswer(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, ok := client.Agent(); ok {
-			t.Error("remembers an agent after a refusal")
+			t.Error("the client stored an agent after a refused Pair, want none")
 		}
 		// A relay that drops the connection instead has given none.
 		cut = false
@@ -128,7 +129,7 @@ func TestPairingWithoutAnAnswer(t *testing.T) {
 			t.Fatal("Pair succeeded, want an error")
 		}
 		if p, _ := client.Agent(); p.Key != agent.Identity().PublicKey() {
-			t.Error("gave its agent up for an uncertain one")
+			t.Error("an unconfirmed Pair replaced the client's agent, want the old one kept")
 		}
 	})
 }

@@ -169,8 +169,8 @@ func TestConnInboxIsBounded(t *testing.T) {
 	})
 }
 
-// A front that cannot carry binary messages speaks base64 text, and the client
-// answers alike: in frames of at most 32 KB, in messages of at most 128 KB.
+// If the relay sends base64 text, as it must behind API Gateway, the client does too. It keeps to the gateway's
+// limits of 32 KB for a WebSocket frame and 128 KB for a message.
 func TestBase64Text(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		id := mustIdentity(t, 1)
@@ -202,7 +202,7 @@ func TestBase64Text(t *testing.T) {
 				t.Error("signature is not valid")
 			}
 			say(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_AuthOk{AuthOk: &skaldpb.AuthOk{NamespaceId: ns[:]}}})
-			// As a failing integration of API Gateway does.
+			// API Gateway sends this when the function behind it fails.
 			_ = ws.Write(ctx, websocket.MessageText, []byte(`{"message": "Internal server error"}`))
 			if f := hear(); !proto.Equal(f, big) {
 				t.Errorf("the large frame arrived as %d bytes, want it unchanged", proto.Size(f))
@@ -226,17 +226,17 @@ func TestBase64Text(t *testing.T) {
 		}
 		for _, n := range counted.frames(t) {
 			if n > 32<<10 {
-				t.Errorf("sent a WebSocket frame of %d bytes", n)
+				t.Errorf("sent a WebSocket frame of %d bytes, want at most 32 KB", n)
 			}
 		}
 		if len(counted.frames(t)) < 5 {
 			t.Errorf("frames of %v bytes, want at least 5 frames", counted.frames(t))
 		}
 		if err := c.SendBytes(t.Context(), make([]byte, 100_000)); !errors.Is(err, ErrTooLarge) {
-			t.Errorf("sent more than a message may hold: %v", err)
+			t.Errorf("SendBytes of an oversized message = %v, want ErrTooLarge", err)
 		}
 		if c.Err() != nil {
-			t.Errorf("which ended the connection: %v", c.Err())
+			t.Errorf("Err after the oversized message = %v, want the connection still open", c.Err())
 		}
 	})
 }
@@ -296,7 +296,7 @@ func TestHandshakeIsStrict(t *testing.T) {
 
 func isProtocol(err error) bool { return errors.Is(err, ErrProtocol) }
 
-// The same over TCP and TLS, with a certificate that only TLSConfig knows.
+// Pairing and messaging work over real TCP and TLS, with a certificate that only TLSConfig trusts.
 func TestOverTLS(t *testing.T) {
 	r := newPipeRelay(t)
 	s := httptest.NewUnstartedServer(r)
@@ -321,7 +321,7 @@ func TestOverTLS(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := Dial(t.Context(), r.url, DialOptions{}); err == nil {
-		t.Error("an unknown certificate was taken")
+		t.Error("Dial accepted an untrusted certificate, want an error")
 	}
 	if _, err := Dial(t.Context(), r.url+"/elsewhere", r.dial); err == nil || !strings.Contains(err.Error(), "404") {
 		t.Errorf("Dial of an unknown path = %v, want status 404", err)

@@ -65,7 +65,7 @@ func TestBackoffWhileTheRelayIsDown(t *testing.T) {
 		}
 		// 7 attempts within 63 s, then one a minute.
 		if attempts < 65 || attempts > 67 {
-			t.Errorf("%d attempts in an hour", attempts)
+			t.Errorf("Run dialled %d times in an hour, want 65 to 67", attempts)
 		}
 		// The app knows that the network is back.
 		a.Reconnect()
@@ -75,7 +75,7 @@ func TestBackoffWhileTheRelayIsDown(t *testing.T) {
 			t.Errorf("Reconnect waited %v, want no wait", time.Since(before))
 		}
 		if got := next[Disconnected](t, rec); got.RetryIn != 2*time.Second {
-			t.Errorf("backoff did not start again: %v", got.RetryIn)
+			t.Errorf("the second RetryIn after Reconnect = %v, want 2s from a restarted backoff", got.RetryIn)
 		}
 	})
 }
@@ -195,7 +195,7 @@ func TestSilence(t *testing.T) {
 		agent.rest()
 		time.Sleep(10 * time.Minute)
 		if got := ofType[Disconnected](agent.rest()); len(got) > 0 {
-			t.Fatalf("gave up a quiet relay: %+v", got)
+			t.Fatalf("got %+v, want no disconnect from an idle relay that answers pings", got)
 		}
 		began := time.Now()
 		if err := agent.Send(t.Context(), client.Identity().PublicKey(), note(t, "x"), false); err != nil {
@@ -265,7 +265,7 @@ func TestBusyUserWhilePonging(t *testing.T) {
 				}
 				record(ctx, e)
 			}
-			// The relay has to get rid of its pong, though the client does not read it.
+			// Buffer the connection, so that the relay can write its pong while the client is not reading.
 			c.Dial.DialContext = bufferedDial(c.Dial.DialContext)
 		})
 		slow := r.peer(client.Identity().PublicKey())
@@ -276,6 +276,7 @@ func TestBusyUserWhilePonging(t *testing.T) {
 			return false
 		}})
 		synctest.Wait()
+		// Wait until just before the client's keep-alive ping, which is due after 45 s.
 		time.Sleep(44*time.Second + 500*time.Millisecond)
 		if err := client.Send(t.Context(), note(t, "slows the relay down"), false); err != nil {
 			t.Fatal(err)
@@ -322,7 +323,7 @@ func TestStopHandsOutWhatWaits(t *testing.T) {
 		client.cancel()
 		time.Sleep(time.Minute)
 		if len(client.stopped) > 0 {
-			t.Error("Run returned while the user was busy")
+			t.Error("Run returned while OnEvent was blocked, want it to wait")
 		}
 		close(busy)
 		if err := client.result(); err != nil {
@@ -410,7 +411,7 @@ func TestErrorsAreNotBlamedOnTheWrongRequest(t *testing.T) {
 			}
 			return false
 		}})
-		// The error is the message's, though the request waits when it comes.
+		// This error belongs to the message, although a request is waiting when it arrives.
 		if err := agent.Send(t.Context(), client.Identity().PublicKey(), note(t, "x"), false); err != nil {
 			t.Fatal(err)
 		}
@@ -420,7 +421,7 @@ func TestErrorsAreNotBlamedOnTheWrongRequest(t *testing.T) {
 		if got := next[Fault](t, agent.recorder); !IsCode(got.Err, CodeQueueFull) {
 			t.Errorf("got Fault %+v, want queue_full", got)
 		}
-		// With nothing else under way it is the request's, at once.
+		// With no message outstanding, an error fails the request immediately.
 		hold = true
 		began := time.Now()
 		if _, err := agent.Presence(t.Context()); !IsCode(err, CodeBadRequest) || time.Since(began) > time.Second {
@@ -436,8 +437,8 @@ func TestErrorsAreNotBlamedOnTheWrongRequest(t *testing.T) {
 	})
 }
 
-// A caller that does not want to wait leaves the request behind, and its answer
-// is not taken for that of the next.
+// The late answer to a cancelled request is not mistaken for the answer to the next. The second request here waits
+// the remaining 4 s of the first, and then its own 5 s.
 func TestAbandonedRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)
@@ -580,7 +581,7 @@ func TestFlush(t *testing.T) {
 			t.Errorf("Flush = %v, want DeadlineExceeded", err)
 		}
 		if err := agent.Flush(t.Context()); err != nil || faults != 3 {
-			t.Errorf("%d faults were handed out: %v", faults, err)
+			t.Errorf("OnEvent had handled %d faults when Flush returned %v, want 3 and nil", faults, err)
 		}
 		agent.stop()
 		if err := agent.Flush(t.Context()); err != nil {

@@ -52,6 +52,7 @@ func (d *countedDial) frames(t *testing.T) []int {
 	for len(rest) > 0 {
 		size := int(rest[1] & 0x7f)
 		header := 2 + 4 // with the mask
+		// In RFC 6455, the lengths 126 and 127 mean that the real length follows in 2 or 8 bytes.
 		switch size {
 		case 126:
 			size = int(binary.BigEndian.Uint16(rest[2:]))

@@ -7,9 +7,12 @@ import (
 	"time"
 )
 
-// counting is a process that uses counters as fast as it can and prints them.
+// counting is the environment variable that makes the test binary run countForever on the state file that it
+// names.
 const counting = "BLINDPOST_TEST_COUNTING"
 
+// countForever allocates and prints send counters until it is killed. TestCountersSurviveKill runs it in child
+// processes, to check that no counter is ever used twice.
 func countForever(path string) {
 	f, err := OpenFileStore(path)
 	if err == nil {

@@ -18,7 +18,8 @@ func TestApproveHoldsForTheKeysThatWereCompared(t *testing.T) {
 		t.Fatal(err)
 	}
 	seen, _ := agent.Fingerprint(key)
-	// report is what clientPaired does.
+	// report changes a pending client's exchange key, as a new report from the relay would. A goroutine keeps
+	// switching the key while Approve is called with the fingerprint of the good one.
 	report := func(exchange ExchangeKey) {
 		_ = agent.ledger.update(func(s *State) error {
 			if p := s.peer(key); p.Status == StatusPending {
@@ -53,7 +54,7 @@ func TestApproveHoldsForTheKeysThatWereCompared(t *testing.T) {
 		}
 		approved++
 		if p.Exchange != good {
-			t.Fatal("a key was authorised that nobody has compared")
+			t.Fatal("Approve authorised the substituted key, want only the key whose fingerprint was compared")
 		}
 		if _, err := agent.setStatus(key, StatusPending, func(Peer) error { return nil }); err != nil {
 			t.Fatal(err)

@@ -62,10 +62,11 @@ func (l *link) deliver(f *skaldpb.RelayFrame) error {
 	return nil
 }
 
-// next removes and returns the frame that is next in order, or nil if there is none. An unnumbered
-// (live) frame was posted before every frame whose number is greater than that of its predecessor.
-// It therefore goes first, even if the predecessor has left the mailbox and will never arrive.
+// next removes and returns the buffered frame that is next in order, or nil if all must wait. A stored message has
+// a Number; a live frame, which the relay forwards without storing, has Number 0. After is the number of the
+// stored message that precedes the frame.
 func (d *deliveries) next() *skaldpb.RelayFrame {
+	// Find the lowest-numbered frame that is a duplicate or whose predecessor has been handled.
 	first := -1
 	for i, f := range d.early {
 		if f.GetDelivery().GetAfter() > d.last && !d.isCopy(f) {
@@ -78,6 +79,8 @@ func (d *deliveries) next() *skaldpb.RelayFrame {
 	if first < 0 {
 		return nil
 	}
+	// A live frame whose predecessor has a lower number than that frame was sent earlier, so the earliest such
+	// frame goes first. This holds even if its predecessor has left the mailbox and will never arrive.
 	below := d.early[first].GetDelivery().GetNumber()
 	for i, f := range d.early {
 		if held := f.GetDelivery(); held.GetNumber() == 0 && held.GetAfter() < below {

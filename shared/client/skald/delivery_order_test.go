@@ -8,6 +8,9 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
+// deliveries.next releases buffered frames in the order in which the relay sent them. Each case lists frames as
+// {number, after}. A stored message has a number, and a live (unstored) frame has 0. after is the number of the
+// stored message that precedes the frame.
 func TestDeliveriesInOrder(t *testing.T) {
 	type delivery struct{ number, after uint64 }
 	for name, c := range map[string]struct{ waiting, want []delivery }{
@@ -34,7 +37,9 @@ func TestDeliveriesInOrder(t *testing.T) {
 	}
 }
 
-// The late acknowledgement of an earlier connection can empty the mailbox, and live frames then have no Delivery.
+// A live frame without ordering information (Delivery) must not overtake a buffered live frame. The relay sends
+// such frames once the mailbox is empty. It need not wait for a probe, an empty frame that only asks for an
+// acknowledgement.
 func TestALiveFrameWaitsBehindAHeldOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)
@@ -51,7 +56,7 @@ func TestALiveFrameWaitsBehindAHeldOne(t *testing.T) {
 		out <- &skaldpb.RelayFrame{Delivery: &skaldpb.Delivery{After: 1}}
 		out <- presence(skaldpb.Status_STATUS_OFFLINE, nil)
 		if got := ofType[PresenceChange](client.rest()); len(got) != 1 {
-			t.Errorf("behind a probe, the client got %v", got)
+			t.Errorf("behind a probe, the client got %v, want one presence change at once", got)
 		}
 
 		out <- presence(skaldpb.Status_STATUS_ONLINE, &skaldpb.Delivery{After: 1})

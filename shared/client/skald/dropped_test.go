@@ -45,8 +45,8 @@ func TestFormerAgentIsNotHeard(t *testing.T) {
 	})
 }
 
-// What a relay has held back for too long is dropped by the library, also when it comes for
-// the first time; the limit is a setting.
+// A message whose timestamp differs from the clock by more than Config.Freshness is dropped, even if it is no
+// replay. A limit of 0 means the default of seven days.
 func TestStaleMessagesAreDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, c := range []struct {

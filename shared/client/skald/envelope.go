@@ -9,7 +9,7 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// Limits of the extension, see docs/skald-extension.md.
+// Limits of one envelope; see docs/skald-extension.md. All but maxEntries are in bytes.
 const (
 	maxEntries   = 64
 	maxEnvelope  = 24 << 10
@@ -42,6 +42,8 @@ type cursor struct {
 }
 
 // take returns the next message of the queue that may be sent now and fits, nil if there is none.
+// after is the id of the stored message that precedes it. While paused is set, no stored message may be sent. room
+// is the space left in the envelope, in bytes. A live message is one that the relay forwards without storing it.
 func (c *cursor) take(paused bool, room int) (o *outgoing, after uint64) {
 	for ; c.next < len(c.q.items); c.next++ {
 		o = c.q.items[c.next]
@@ -76,6 +78,7 @@ func (b *outbox) fillLocked(f *flight, paused bool, reserved int) {
 	for i, q := range b.ring {
 		cursors[i].q = q
 	}
+	// Each round takes at most one message from each recipient, until a round adds nothing.
 	for before := -1; before < len(f.items); {
 		before = len(f.items)
 		for i := range cursors {
@@ -116,6 +119,7 @@ func (b *outbox) fillLocked(f *flight, paused bool, reserved int) {
 
 // nextFlightLocked makes the next envelope, nil if nothing may be sent now.
 func (s *sender) nextFlightLocked(now time.Time) *flight {
+	// Text frames mean API Gateway, which may reorder frames, so only one envelope is in flight at a time.
 	if s.l.w.text.Load() && len(s.flights) > 0 {
 		return nil
 	}
@@ -148,9 +152,9 @@ func (s *sender) nextFlightLocked(now time.Time) *flight {
 	return f
 }
 
-// mayAskLocked reports whether a command may be sent now. Callers of Presence rely on its answer
-// coming after the relay has handled their earlier messages, so it waits for those, but not for the
-// rate limit: a revocation may be waiting behind it.
+// mayAskLocked reports whether a command may be sent now. Only a presence request ever waits: its callers rely on
+// the relay having handled their earlier messages first. It does not wait while the rate limit has paused sending,
+// because commands run one at a time and it could delay a revocation.
 func (s *sender) mayAskLocked(c *command, paused bool) bool {
 	if c.want != replyPresenceList || paused {
 		return true

@@ -170,7 +170,8 @@ func refusedWith(err error) string {
 	return ""
 }
 
-// alarmError is the [ErrOpen] of an alarm, which has a key of its own and which only the web app shows.
+// alarmError is the [ErrOpen] for an alarm, a message that the relay delivers when a computer fails to check in.
+// Alarms are encrypted with a separate key, so the session cannot decrypt them.
 type alarmError struct{ sealed Sealed }
 
 func (e *alarmError) Error() string { return ErrOpen.Error() + ": it has the nonce of an alarm" }

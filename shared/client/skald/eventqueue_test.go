@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 )
 
+// A full queue blocks waitRoom, which the connection's reader calls, but never blocks push.
 func TestEventQueueStopsTheReaderNotTheWriter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := &eventQueue{limit: 2}
@@ -24,24 +25,25 @@ func TestEventQueueStopsTheReaderNotTheWriter(t *testing.T) {
 		}
 		q.push(Fault{}, 0)
 		if !room() {
-			t.Error("no room behind one event")
+			t.Error("waitRoom blocked with 1 of 2 events queued, want it to return")
 		}
 		q.push(Fault{}, 0)
 		if room() {
-			t.Error("room behind two events")
+			t.Error("waitRoom returned with 2 of 2 events queued, want it to block")
 		}
 		q.push(Fault{}, 0) // may go over the bound
 
-		// A call waits for an answer that comes behind all this.
+		// While a request awaits its answer, the limit is queueGrowth times as high, so that the answer can be
+		// read.
 		q.addRequests(1)
 		if !room() {
-			t.Error("no room for an answer")
+			t.Error("waitRoom blocked while a request was waiting, want a higher limit")
 		}
 		for range 2*queueGrowth - 3 {
 			q.push(Fault{}, 0)
 		}
 		if room() {
-			t.Error("no bound at all while an answer is due")
+			t.Error("waitRoom returned at the higher limit, want it to block")
 		}
 		q.addRequests(-1)
 
@@ -56,10 +58,10 @@ func TestEventQueueStopsTheReaderNotTheWriter(t *testing.T) {
 		}
 		q.close()
 		if _, ok := q.pop(); !ok {
-			t.Error("close lost an event")
+			t.Error("pop after close returned nothing, want the queued event")
 		}
 		if _, ok := q.pop(); ok {
-			t.Error("an event too many")
+			t.Error("pop of a closed, empty queue returned an event, want none")
 		}
 	})
 }

@@ -70,7 +70,7 @@ func Example_agent() {
 	}
 }
 
-// A phone without the rest of the library: one connection, one message.
+// This example sends one message as a phone, using only the low-level Conn and Session.
 func Example_conn() {
 	ctx := context.Background()
 	agent, err := skald.NewIdentity(skald.Seed{1})

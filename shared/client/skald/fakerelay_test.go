@@ -49,7 +49,8 @@ type hooks struct {
 	exchange ExchangeKey
 	// pinged, if set, is called before the pong to each ping.
 	pinged func()
-	// acks confirms acknowledged delivery to clients, whose deliveries the test then has to make.
+	// acks makes the relay agree to acknowledged delivery with clients. The test must send the numbered frames
+	// itself.
 	acks bool
 }
 
@@ -225,7 +226,8 @@ func (p *fakePeer) serve() (websocket.StatusCode, string) {
 	}
 }
 
-// admit checks an Auth and, if it is good, announces the peer.
+// admit authenticates a peer and returns an error code, or "". It reports a pairing client to the agent. Any other
+// peer replaces its older connection, receives its stored messages and is announced as online.
 func (p *fakePeer) admit(auth *skaldpb.Auth, nonce []byte) string {
 	var key, id []byte
 	switch {

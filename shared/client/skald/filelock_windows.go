@@ -30,6 +30,7 @@ func claim(path string) (*os.File, error) {
 // claimNext closes the new file, which could not be renamed otherwise.
 func claimNext(next *os.File, _ string) error { return next.Close() }
 
+// handOver returns the file that holds the lock after a save. On Windows that is always the separate lock file.
 func handOver(held, _ *os.File) (*os.File, error) { return held, nil }
 
 func checkHeld(*os.File, string) error { return nil }

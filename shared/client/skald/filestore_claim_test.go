@@ -67,7 +67,7 @@ func TestStateIsOpenedOnceByWhateverPath(t *testing.T) {
 				}
 				mustDo(t, f.Save(someState(128)))
 				if _, err := OpenFileStore(order[1]); !errors.Is(err, ErrLocked) {
-					t.Errorf("opened twice after it was saved: %v", err)
+					t.Errorf("second OpenFileStore after a Save = %v, want ErrLocked", err)
 				}
 				mustDo(t, f.Close())
 			}
@@ -207,6 +207,7 @@ func TestCountersSurviveKill(t *testing.T) {
 		out, err := cmd.StdoutPipe()
 		mustDo(t, err)
 		mustDo(t, cmd.Start())
+		// The child prints each counter that it allocates. Each round kills it at a different point.
 		lines := bufio.NewScanner(out)
 		for n := 0; lines.Scan(); n++ {
 			if used[lines.Text()] {
@@ -215,7 +216,7 @@ func TestCountersSurviveKill(t *testing.T) {
 			used[lines.Text()] = true
 			if n == 10*round {
 				if _, err := OpenFileStore(path); !errors.Is(err, ErrLocked) {
-					t.Errorf("opened beside the process: %v", err)
+					t.Errorf("OpenFileStore while the child process runs = %v, want ErrLocked", err)
 				}
 			}
 			if n == 10*round+500 {

@@ -51,7 +51,7 @@ func TestFileStore(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "made", "state.json")
 	f := openStore(t, path)
 	if _, err := f.Load(); !errors.Is(err, ErrNoState) {
-		t.Fatalf("before the first save: %v", err)
+		t.Fatalf("Load before the first Save = %v, want ErrNoState", err)
 	}
 	want := someState(64)
 	if err := f.Save(want); err != nil {
@@ -110,7 +110,7 @@ func TestFileStoreSurvivesACrashAtEachStep(t *testing.T) {
 			t.Errorf("%s: next save: %v, want nil", c.step, err)
 		}
 		if got, err := f.Load(); err != nil || got.Peers[0].SendReserved != 192 {
-			t.Errorf("%s: after the next save loaded %+v: %v", c.step, got, err)
+			t.Errorf("%s: Load after the next Save = %+v, %v, want SendReserved 192", c.step, got, err)
 		}
 	}
 }

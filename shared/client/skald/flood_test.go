@@ -12,8 +12,8 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// Whatever a relay sends, and however busy the reader of the events is, an end holds little
-// more than the 8 MiB that it promises, also while a request waits for its answer.
+// An agent's memory stays bounded when the relay floods it while OnEvent is blocked. The bound is that of the
+// event queue: 8 MiB, or queueGrowth times that while a request awaits its answer.
 func TestFloodsAreBounded(t *testing.T) {
 	long := strings.Repeat("x", 900_000)
 	for name, f := range map[string]*skaldpb.RelayFrame{
@@ -35,6 +35,8 @@ func TestFloodsAreBounded(t *testing.T) {
 	}
 }
 
+// flood sends f 110 times, which is about 100 MB for the large frames. If asking is set, a request is pending
+// meanwhile.
 func flood(t *testing.T, f *skaldpb.RelayFrame, asking bool) {
 	r := newPipeRelay(t)
 	r.misbehave(hooks{intercept: func(_ *fakePeer, f *skaldpb.RelayFrame) bool { return f.GetPairingStop() != nil }})
@@ -66,7 +68,7 @@ func flood(t *testing.T, f *skaldpb.RelayFrame, asking bool) {
 		p.out <- f
 	}
 	synctest.Wait()
-	// The frame that is sent again and again is the test's own, and one is being read.
+	// Allow 8 MiB extra for the test's own frame and the one that is being read.
 	limit := uint64(queueBytes + 8<<20)
 	if asking {
 		limit = queueGrowth*queueBytes + 8<<20
@@ -80,7 +82,7 @@ func flood(t *testing.T, f *skaldpb.RelayFrame, asking bool) {
 	if !asking {
 		synctest.Wait()
 		if agent.current() == nil {
-			t.Error("the connection is gone")
+			t.Error("the agent is disconnected after the flood, want it connected")
 		}
 	}
 	agent.stop()

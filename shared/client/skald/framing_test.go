@@ -92,7 +92,7 @@ func TestUnframe(t *testing.T) {
 	}
 }
 
-// 16 MiB of zeros fit into a stored message many times. They must not be unpacked.
+// Unframe refuses a small compressed message that would expand to 16 MiB.
 func TestZipBomb(t *testing.T) {
 	bomb := append([]byte{1, 1}, zlibbed(t, make([]byte, 16<<20))...)
 	if len(bomb) > MaxStoredCiphertext-TagSize {
@@ -105,10 +105,9 @@ func TestZipBomb(t *testing.T) {
 	if !errors.Is(err, ErrFraming) || !errors.Is(err, ErrTooLarge) {
 		t.Errorf("Unframe = %v, want ErrFraming and ErrTooLarge", err)
 	}
-	// io.ReadAll grows its buffer in steps, which add up to several times the
-	// limit but not to the bomb.
+	// io.ReadAll grows its buffer in steps, so its allocations add up to several times MaxPlaintext.
 	if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 8*MaxPlaintext {
-		t.Errorf("allocated %d bytes for it", allocated)
+		t.Errorf("Unframe allocated %d bytes, want at most 8 times MaxPlaintext", allocated)
 	}
 }
 
@@ -135,7 +134,7 @@ func FuzzUnframe(f *testing.F) {
 			t.Fatal(err)
 		}
 		if back, err := Unframe(again); err != nil || !bytes.Equal(back, plaintext) {
-			t.Fatalf("framed again, %d bytes came back: %v", len(back), err)
+			t.Fatalf("Unframe after Frame = %d bytes, %v, want the original plaintext", len(back), err)
 		}
 	})
 }

@@ -100,8 +100,9 @@ type frameCarrier interface {
 	Send(ctx context.Context, f *skaldpb.RelayFrame) error
 }
 
-// offeringAcks wraps auth so that it offers acknowledged delivery and close notices. If reports is
-// set, it also requests client states and alarms.
+// offeringAcks wraps auth so that it offers two extensions: acknowledged delivery, and close notices (a frame that
+// carries the close code). If reports is set, it also asks for reports on whether clients can be reached, and for
+// alarms. docs/skald-extension.md specifies them.
 func offeringAcks(auth AuthFunc, reports bool) AuthFunc {
 	return func(nonce []byte) (*skaldpb.RelayFrame, error) {
 		f, err := auth(nonce)

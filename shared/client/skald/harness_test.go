@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 // waitLimit is how long a test waits for an expected event. In a synctest bubble it is fake time.
 const waitLimit = 5 * time.Minute
 
-// recorder keeps the events of one Agent or Client, and its Run.
+// recorder collects the events of one Agent or Client, and starts and stops its Run.
 type recorder struct {
 	t       *testing.T
 	events  chan Event
@@ -83,7 +83,7 @@ func next[E Event](t *testing.T, r *recorder) E {
 	}
 }
 
-// rest returns the events that have come and were not looked at.
+// rest waits until all goroutines are idle, and then drains and returns the unread events.
 func (r *recorder) rest() []Event {
 	synctest.Wait()
 	var all []Event

@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// A relay that forwards a client's name with an exchange key of its own shares the session
-// with the agent. Both ends show what the comparison covers, and Approve insists on it.
+// A relay that substitutes its own exchange key for a client's could read the agent's messages. The two ends then
+// show different fingerprints, and Approve must refuse.
 func TestExchangeKeyOfTheRelayIsNotApproved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)
@@ -35,7 +35,7 @@ func TestExchangeKeyOfTheRelayIsNotApproved(t *testing.T) {
 		}
 		request := next[PairingRequested](t, agent.recorder)
 		if request.Peer.Key != client.Identity().PublicKey() || request.Peer.Exchange != relay.ExchangeKey() {
-			t.Fatalf("the relay did not lie: %+v", request.Peer)
+			t.Fatalf("the pairing request is for %+v, want the client with the substituted exchange key", request.Peer)
 		}
 		seen, ok := client.Fingerprint()
 		if !ok || seen == request.Fingerprint {
@@ -196,7 +196,7 @@ func TestForget(t *testing.T) {
 		next[Message](t, agent.recorder)
 		before := r.messages()[0]
 		if err := agent.Forget(key); err == nil {
-			t.Error("forgot an authorised client")
+			t.Error("Forget of an authorised client succeeded, want an error")
 		}
 		if err := agent.Revoke(t.Context(), key); err != nil {
 			t.Fatal(err)
@@ -237,12 +237,14 @@ func TestForgottenClientsAreForgottenAtLast(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		// Only the second client has sent anything, so only its entry outlives Forget, until the last call removes
+		// it.
 		for i, want := range []int{2, 2, 0} {
 			if err := a.Forget(PublicKey{byte(i + 1)}); err != nil {
 				t.Fatal(err)
 			}
 			if got := len(a.ledger.view().Peers); got != want {
-				t.Errorf("%d entries after %d, want %d", got, i+1, want)
+				t.Errorf("the state has %d peers after Forget of client %d, want %d", got, i+1, want)
 			}
 			if i == 1 {
 				time.Sleep(2*Freshness + time.Minute)
@@ -289,9 +291,8 @@ func TestTrueKeyAfterASwappedOne(t *testing.T) {
 	})
 }
 
-// A window that nobody has used ends with its time: whether the agent was connected then,
-// is started later, or comes back from a break. A relay cannot use it weeks later for a
-// client that was revoked.
+// An unused pairing window expires, whether the agent stays connected, restarts or is offline. A relay cannot use
+// it later to bring back a revoked client.
 func TestUnusedWindowsEnd(t *testing.T) {
 	for name, between := range map[string]func(t *testing.T, agent testAgent) testAgent{
 		"connected": func(t *testing.T, agent testAgent) testAgent { time.Sleep(time.Hour); return agent },
@@ -333,7 +334,7 @@ func TestUnusedWindowsEnd(t *testing.T) {
 				r.report(agent, key, client.Identity().ExchangeKey())
 				time.Sleep(time.Minute)
 				if p, _ := agent.ledger.peer(key); p.Status != StatusRevoked {
-					t.Errorf("the revoked client is %s", p.Status)
+					t.Errorf("the revoked client is %s, want it still revoked", p.Status)
 				}
 				if w := agent.ledger.view().Window; w.open() && !strings.Contains(name, "longer") {
 					t.Errorf("the window is still there: %+v", w)
@@ -382,7 +383,7 @@ func TestRevokedClientsAreAskedAbout(t *testing.T) {
 			}
 			time.Sleep(time.Minute)
 			if p, _ := agent.ledger.peer(key); p.Status != StatusPending {
-				t.Fatalf("report %d: the revoked client is %s", report, p.Status)
+				t.Fatalf("report %d: the revoked client is %s, want pending", report, p.Status)
 			}
 			wantAllInTheFile(t, agent.ledger.view())
 		}

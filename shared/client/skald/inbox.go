@@ -46,6 +46,7 @@ type Inbox struct {
 	ran     atomic.Bool
 }
 
+// holder lets other packages of this module reach the service through inbox.Of, without an exported field.
 type holder = inbox.Holder
 
 // NewInbox makes an inbox and its agent. It does not connect: see Run.
@@ -139,10 +140,11 @@ func (e *NotifyError) Error() string { return fmt.Sprintf("not accepted for %v: 
 
 func (e *NotifyError) Unwrap() error { return e.Err }
 
-// Notify sends a notification to all phones. It returns nil only if the relay has accepted it for each
-// of them. Once it was sent, the error joins a [NotifyError] for each phone that may miss it. That wraps
-// [ErrUnconfirmed] if the notification may still arrive, as it always may with a relay that does not acknowledge.
-// Otherwise it never will: what has not left when ctx ends is not sent. An empty title is the Label.
+// Notify sends a notification to all phones. An empty title defaults to the Label. It returns nil only if the
+// relay has accepted the notification for every phone. If sending has begun, the error joins one [NotifyError] for
+// each phone that may miss it. A NotifyError wraps [ErrUnconfirmed] if the notification may still arrive, which is
+// always so with a relay that does not acknowledge. After any other error it will never arrive, because unsent
+// messages are discarded when ctx ends.
 func (in *Inbox) Notify(ctx context.Context, n Notification) error {
 	err := in.service.Notify(ctx, inbox.Notification{Title: n.Title, Body: n.Body}, inbox.Options{})
 	var errs []error

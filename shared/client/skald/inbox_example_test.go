@@ -9,7 +9,7 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// The state is that of an agent with a paired phone.
+// This example asks a phone for approval. agent.json must hold the state of an agent that has paired with a phone.
 func Example_ask() {
 	store, err := skald.OpenFileStore("agent.json")
 	if err != nil {

@@ -71,7 +71,7 @@ func (a *asked) ended() bool {
 	}
 }
 
-// bodiesOf returns the bodies of one kind that have come since the last look.
+// bodiesOf drains a client's events, and returns the bodies of its messages of one kind.
 func bodiesOf[T any](t *testing.T, c testClient, kind Kind) (bodies []T) {
 	t.Helper()
 	for _, m := range ofType[Message](c.rest()) {
@@ -87,11 +87,12 @@ func bodiesOf[T any](t *testing.T, c testClient, kind Kind) (bodies []T) {
 	return bodies
 }
 
+// lastList returns the newest list of open requests that a phone has received. Its Badge is their number.
 func lastList(t *testing.T, c testClient) InboxUpdate {
 	t.Helper()
 	lists := bodiesOf[InboxUpdate](t, c, KindInboxUpdate)
 	if len(lists) == 0 {
-		t.Fatal("no list has come")
+		t.Fatal("the phone received no inbox update, want at least one")
 	}
 	return lists[len(lists)-1]
 }
@@ -106,6 +107,7 @@ func respond(t *testing.T, c testClient, id, decision string) Payload {
 	return p
 }
 
+// Twenty requests to two phones are all answered, and the inbox never exceeds Skald's 60 messages a minute.
 func TestTwentyRequestsStayWithinTheRateLimit(t *testing.T) {
 	for _, gap := range []time.Duration{0, 300 * time.Millisecond, 1500 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
@@ -130,7 +132,7 @@ func TestTwentyRequestsStayWithinTheRateLimit(t *testing.T) {
 			time.Sleep(6 * time.Second)
 			list := lastList(t, phone)
 			if list.Badge != 20 || list.Approvals[0].Summary != "19" {
-				t.Fatalf("%d cards, the first is %q", list.Badge, list.Approvals[0].Summary)
+				t.Fatalf("the list has %d requests and begins with %q, want 20, beginning with 19", list.Badge, list.Approvals[0].Summary)
 			}
 			for i, card := range list.Approvals {
 				respond(t, phone, card.RequestID, DecisionApproved)
@@ -141,19 +143,21 @@ func TestTwentyRequestsStayWithinTheRateLimit(t *testing.T) {
 			}
 			time.Sleep(time.Minute)
 			if left := lastList(t, other).Badge; left != 0 {
-				t.Errorf("the other phone still has %d cards", left)
+				t.Errorf("the other phone still has %d cards, want 0", left)
 			}
 			mu.Lock()
 			defer mu.Unlock()
 			for i := 60; i < len(sent); i++ {
 				if sent[i].Sub(sent[i-60]) <= time.Minute {
-					t.Fatalf("%v apart: 61 messages in %v", gap, sent[i].Sub(sent[i-60]))
+					t.Fatalf("with requests %v apart, the inbox sent 61 messages in %v, want at most 60 a minute", gap, sent[i].Sub(sent[i-60]))
 				}
 			}
 		})
 	}
 }
 
+// The list of open requests must fit into one message of 65,000 bytes. That holds two large requests, so a third
+// waits until one has ended.
 func TestRequestsWaitForRoomInTheList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)
@@ -169,18 +173,18 @@ func TestRequestsWaitForRoomInTheList(t *testing.T) {
 		}
 		time.Sleep(2 * time.Minute)
 		if list := lastList(t, phone); list.Badge != 2 || !errors.Is(impatient.err, ErrInboxFull) {
-			t.Fatalf("%d cards, and the request without room has ended with %v", list.Badge, impatient.err)
+			t.Fatalf("the list has %d requests, and Ask without room = %v, want 2 and ErrInboxFull", list.Badge, impatient.err)
 		}
 		first.cancel()
 		if card := lastList(t, phone).Approvals[0]; card.Summary != "third" || card.Detail != large.Detail || card.Cut {
-			t.Errorf("the newest card is %q with %d bytes", card.Summary, len(card.Detail))
+			t.Errorf("the newest card is %q with %d bytes, want the third request, uncut", card.Summary, len(card.Detail))
 		}
 		largest := 0
 		for _, m := range r.messages() {
 			largest = max(largest, len(m.GetCiphertext()))
 		}
 		if largest > MaxStoredCiphertext || largest < 64_000 { // compressed it would be a few thousand
-			t.Errorf("the largest list had %d bytes", largest)
+			t.Errorf("the largest list had %d bytes, want 64,000 to MaxStoredCiphertext", largest)
 		}
 	})
 }
@@ -192,6 +196,8 @@ func TestAnEmptyListHasNoNull(t *testing.T) {
 	}
 }
 
+// The inbox resends an acknowledgement that the rate limit has blocked. It acknowledges a duplicate response like
+// the original, and a different response to the same request as not accepted.
 func TestAnAckIsRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)
@@ -211,20 +217,21 @@ func TestAnAckIsRepeated(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		want := ResponseAck{RefID: yes.ID, Accepted: true}
 		if acks := bodiesOf[ResponseAck](t, phone, KindAck); len(acks) != 1 || acks[0] != want {
-			t.Fatalf("after the rate limit: %v", acks)
+			t.Fatalf("acknowledgements after the rate limit = %v, want one that accepts the response", acks)
 		}
 		if err := phone.Send(t.Context(), yes, false); err != nil {
 			t.Fatal(err)
 		}
 		again := respond(t, phone, id, DecisionApproved)
 		if acks := bodiesOf[ResponseAck](t, phone, KindAck); len(acks) != 2 || acks[0] != want || acks[1] != (ResponseAck{RefID: again.ID}) {
-			t.Errorf("for a copy and for a second yes: %v", acks)
+			t.Errorf("acknowledgements for a duplicate and a second approval = %v, want accepted and not accepted", acks)
 		}
 	})
 }
 
-// The relay holds back, repeats, reflects and misattributes. Callers give up, the inbox restarts, and a phone
-// is revoked. An answer must be one that an authorised phone has given to that request, before it ended.
+// Ask must return only an answer that an authorised phone gave to that request before it ended. That holds
+// although the relay delays and repeats messages, returns them to their sender or changes their sender, and
+// although callers give up, the inbox restarts and a phone is revoked.
 func TestAskReturnsOnlyWhatAPhoneHasSaid(t *testing.T) {
 	first := seeds.First(t)
 	approvals := 0
@@ -232,10 +239,11 @@ func TestAskReturnsOnlyWhatAPhoneHasSaid(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) { approvals += askAmongLies(t, seed) })
 	}
 	if approvals < 10 {
-		t.Errorf("only %d requests were approved", approvals)
+		t.Errorf("only %d requests were approved, want at least 10 for a meaningful test", approvals)
 	}
 }
 
+// askAmongLies runs one random scenario with a dishonest relay, and returns how many requests were approved.
 func askAmongLies(t *testing.T, seed uint64) (approvals int) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	r := newPipeRelay(t)
@@ -258,6 +266,7 @@ func askAmongLies(t *testing.T, seed uint64) (approvals int) {
 		}
 		return p.key != p.ns.agent
 	}})
+	// deliver gives the agent the newest captured message, or else a random one whose sender may be forged.
 	deliver := func(newest bool) {
 		synctest.Wait()
 		mu.Lock()
@@ -286,6 +295,8 @@ func askAmongLies(t *testing.T, seed uint64) (approvals int) {
 	revoked := PublicKey{}
 	deadlines := map[int]time.Time{}
 	abandoned := map[int]bool{}
+	// Each step does one random thing, and then checks the calls that have ended against counts, the valid answers
+	// that phones have given.
 	for range 80 {
 		pick := len(calls) - 1 - rng.IntN(min(len(calls), 3)+1)
 		switch n := rng.IntN(20); {
@@ -333,7 +344,7 @@ func askAmongLies(t *testing.T, seed uint64) (approvals int) {
 			checked[i] = true
 			a := c.answer
 			if (c.err != nil && a != (Answer{})) || (c.err == nil && (!counts[said{i, a.From, a.Approved}] || a.From == revoked || abandoned[i] || !time.Now().Before(deadlines[i]))) {
-				t.Errorf("seed %d: request %d has ended with %+v, %v", seed, i, a, c.err)
+				t.Errorf("seed %d: Ask %d = %+v, %v, want an error alone, or a timely answer of an authorised phone", seed, i, a, c.err)
 			}
 			if a.Approved {
 				approvals++
@@ -356,7 +367,7 @@ func TestOnlyWhatWouldNotFitIsCompressed(t *testing.T) {
 			}
 			got := len(textOf(next[Message](t, c.recorder).Payload))
 			if sent := len(r.messages()[i].GetCiphertext()); got != tt.size || sent > tt.size != tt.plain {
-				t.Errorf("%d bytes went as %d and came as %d", tt.size, sent, got)
+				t.Errorf("Send of %d bytes wrote %d and delivered %d, want all delivered, and compression only above the size limit", tt.size, sent, got)
 			}
 		}
 	})

@@ -35,7 +35,8 @@ type alarmLabel struct {
 	WithinMs int64  `json:"within_ms"`
 	AgeMs    int64  `json:"age_ms,omitempty"`
 	RepeatMs int64  `json:"repeat_ms,omitempty"`
-	// The rest is the [inbox.Audience], with the key prefixes of each list joined.
+	// The remaining fields store the [inbox.Audience], which says which phones the alarm is for. Each list of
+	// phones is stored as the concatenated prefixes of their keys.
 	Phones   []byte `json:"phones,omitempty"`
 	LeftOut  []byte `json:"left_out,omitempty"`
 	Chosen   bool   `json:"chosen,omitempty"`
@@ -147,7 +148,8 @@ func (t transport) alarmCommand(ctx context.Context, command *skaldpb.AlarmComma
 	return f.GetAlarms(), err
 }
 
-// alarmID is keyed, so that the relay cannot guess the name from it.
+// alarmID derives the id under which the relay stores an alarm. It depends on the secret seed, so that the relay
+// cannot guess the name from it.
 func (id *Identity) alarmID(name string) ([]byte, error) {
 	key, err := derive(id.seed[:], alarmSalt, "id\x00"+name)
 	if err != nil {
@@ -160,6 +162,8 @@ func (id *Identity) labelCipher() (cipher.AEAD, error) {
 	return deriveAEAD(id.seed[:], alarmSalt, "label")
 }
 
+// sealAlarm builds the alarm for the relay, with an encrypted label and one encrypted copy of its message for each
+// phone.
 func (t transport) sealAlarm(a inbox.NewAlarm) (*skaldpb.Alarm, error) {
 	id, err := t.a.id.alarmID(a.Name)
 	if err != nil {
@@ -251,6 +255,8 @@ func openLabel(aead cipher.AEAD, a *skaldpb.Alarm) (label alarmLabel, ok bool) {
 	return label, err == nil
 }
 
+// openAlarms decrypts the labels of the alarms that the relay lists, and combines them with the relay's timing
+// data.
 func (t transport) openAlarms(answer *skaldpb.Alarms) ([]inbox.Alarm, error) {
 	aead, err := t.a.id.labelCipher()
 	if err != nil {
@@ -270,7 +276,8 @@ func (t transport) openAlarms(answer *skaldpb.Alarms) ([]inbox.Alarm, error) {
 		within := time.Duration(label.WithinMs) * time.Millisecond
 		delay := time.Duration(a.GetDelaySeconds()) * time.Second
 		age := time.Duration(label.AgeMs) * time.Millisecond
-		// If a check-in was held up, its delay was shortened by that time.
+		// heldUp is the time between the check-in and its arrival at the relay. The sender shortened the alarm's
+		// delay by that time.
 		heldUp := max(within-delay, age)
 		setAt := time.UnixMilli(int64(a.GetSetAtMs()))
 		kept := inbox.Alarm{

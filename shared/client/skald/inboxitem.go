@@ -35,7 +35,7 @@ type Request struct {
 // IsQuestion reports whether the answer is a text, and not a yes or no.
 func (r Request) IsQuestion() bool { return r.FreeText || len(r.Choices) > 0 }
 
-// Answer is the response that has settled a request.
+// Answer is the phone's response that decided a request.
 type Answer struct {
 	// Approved is true for a yes to an approval, and never for a question.
 	Approved bool

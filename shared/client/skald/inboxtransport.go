@@ -53,6 +53,8 @@ var pushProblems = map[skaldpb.PushState]inbox.Problem{
 	skaldpb.PushState_PUSH_STATE_FAILING:     inbox.PushFailing,
 }
 
+// readReport converts the relay's report on which phones are online and whether pushes reach them. It treats an
+// implausible timestamp as unknown, and truncates the relay's untrusted reason text.
 func readReport(states *skaldpb.ClientStates) inbox.Report {
 	date := func(ms uint64) time.Time {
 		if ms == 0 || ms > maxClock*1000 {
@@ -90,6 +92,7 @@ func (t transport) Phones() (keys []inbox.Key) {
 
 func (t transport) NewID() (string, error) { return NewUUID(t.a.rand) }
 
+// Prepare reserves send counters before a call begins, so that a state that cannot be saved is noticed early.
 func (t transport) Prepare(ctx context.Context) error {
 	t.a.retryIfDown()
 	_ = t.a.ledger.awaitSlot(ctx)
@@ -108,6 +111,9 @@ func (t transport) Send(ctx context.Context, m *inbox.Message) {
 // lastResultWait is how long to wait for the result of a message that was cancelled after it was written.
 const lastResultWait = 300 * time.Millisecond
 
+// Submit sends a message for the relay to store, and returns a function that waits for the result. If ctx ends
+// first, that function withdraws the message. The result is Unknown if it had already been written and the relay
+// has not answered.
 func (t transport) Submit(ctx context.Context, m *inbox.Message) func() inbox.Result {
 	r := t.a.newReceipt(t.hints(m))
 	p, err := t.a.NewPayload(Kind(m.Kind), m.Body)
@@ -134,6 +140,8 @@ func (t transport) Submit(ctx context.Context, m *inbox.Message) func() inbox.Re
 	}
 }
 
+// hints tells the relay how to store and push m. Every inbox message is expendable, which means that a full
+// mailbox may drop it to make room for a newer one. entryHints describes the other fields.
 func (t transport) hints(m *inbox.Message) entryHints {
 	h := entryHints{expendable: true, transient: m.Transient, urgency: map[inbox.Urgency]skaldpb.Urgency{
 		inbox.UrgencyNone: skaldpb.Urgency_URGENCY_NONE, inbox.UrgencyLow: skaldpb.Urgency_URGENCY_LOW}[m.Urgency]}
@@ -147,7 +155,8 @@ func (t transport) hints(m *inbox.Message) entryHints {
 		h.ttlSeconds = uint32(min((m.TTL+time.Second-1)/time.Second, math.MaxUint32))
 	}
 	if m.Topic != "" {
-		// Keyed, so that the relay cannot guess the key of a notification from its topic.
+		// The topic is sent as a keyed hash, so that the relay cannot guess its text. The lowest bit is set
+		// because 0 means no topic.
 		seed := t.a.id.Seed()
 		mac := hmac.New(sha256.New, seed[:])
 		mac.Write([]byte("blindpost topic\x00" + m.Topic))

@@ -64,6 +64,8 @@ func (l *link) keepAlive() {
 		if l.ctx.Err() != nil {
 			return
 		}
+		// A missing pong counts only if the reader was never blocked by OnEvent, and nothing else arrived
+		// meanwhile.
 		if again, _ := l.q.stalled(); err != nil && again == stalls && l.w.idle() >= time.Since(began) {
 			l.fail(fmt.Errorf("%w: no pong within %v", ErrSilent, limit))
 			return

@@ -13,7 +13,8 @@ import (
 	"blindpost/shared/base/backoff"
 )
 
-// reserveBlock is how many send counters one save reserves. Receivers tolerate gaps.
+// Each message carries a counter, which is part of its nonce and must never be reused. reserveBlock is how many
+// send counters one save reserves, so that not every message needs a save. Receivers tolerate gaps.
 const reserveBlock = 64
 
 // Send counters follow the clock, in nanoseconds since 1970, so that a state restored from an old
@@ -32,7 +33,7 @@ const (
 	maxCounterJump = 1 << 32
 )
 
-// staleBlock is how far counters may fall behind the clock in a ledger with byClock.
+// staleBlock is how many nanoseconds the send counters may fall behind the clock when ledger.byClock is set.
 const staleBlock = uint64(time.Second)
 
 // maxCounter is the highest counter: Skald's published apps keep counters as signed numbers.
@@ -154,8 +155,8 @@ func (l *ledger) updateLocked(change func(*State) error) error {
 	return nil
 }
 
-// countLocked is updateLocked for a change of counters. safe means that losing the change at a
-// restart does no harm.
+// countLocked is updateLocked for a change of counters. If the save fails, a ledger with byClock still applies the
+// change in memory, provided that safe is set. safe means that losing the change at a restart does no harm.
 func (l *ledger) countLocked(safe bool, change func(*State)) error {
 	err := l.updateLocked(func(s *State) error {
 		change(s)
@@ -187,8 +188,9 @@ func (l *ledger) prepare() error {
 	return l.updateLocked(func(*State) error { return nil })
 }
 
-// endBlocks makes the next counters follow the clock again. A copy of the state may have used higher ones than ours
-// while we were not connected, even in this very slot, so with byClock it waits for the next.
+// endBlocks discards the unused rest of each block that is behind the clock. It is called after connecting,
+// because a copy of the state may have used higher counters meanwhile. The copy may even have used the current
+// slot, so a ledger with byClock first waits for the next one.
 func (l *ledger) endBlocks(ctx context.Context) {
 	if l.byClock {
 		_ = backoff.Sleep(ctx, time.Duration(1<<slotBits-l.now().UnixNano()&(1<<slotBits-1)))
@@ -241,7 +243,8 @@ func (l *ledger) next(key PublicKey, dated bool) (uint64, error) {
 		if next > maxCounter-reserveBlock {
 			return 0, errors.New("failed to count: counters are used up")
 		}
-		// A block within the clock's slot is below all that a later process reserves, also if it was not saved.
+		// A block within the current slot is safe even if it cannot be saved, because a later process starts in a
+		// later slot.
 		inSlot := clock > 0 && (next+reserveBlock)>>slotBits == clock>>slotBits
 		if err := l.countLocked(inSlot, func(s *State) { s.peer(key).SendReserved = next + reserveBlock - 1 }); err != nil {
 			return 0, err

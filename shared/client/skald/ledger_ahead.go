@@ -1,7 +1,9 @@
 package skald
 
-// With Config.AtLeastOnce a counter is stored only after OnEvent has returned. Until then the ledger
-// refuses replays by a copy of the peer's counters that runs ahead of the store.
+// The ledger rejects a replayed message by comparing its counter with the last one received. With
+// Config.AtLeastOnce that counter is saved only after OnEvent has returned. Until then, replays are checked
+// against an in-memory copy of the peer's counters, which also covers the messages that still wait in the event
+// queue.
 
 // ahead is a peer's state as it will be when all its messages in the event queue are handled.
 type ahead struct {

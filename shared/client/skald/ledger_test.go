@@ -11,7 +11,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// counterHistory is a state with everything that was ever saved and sent, for one peer.
+// counterHistory records every saved state and every send counter for one peer, across simulated restarts. A
+// counter is part of a nonce, so it must never be used twice.
 type counterHistory struct {
 	store *failingStore
 	clock time.Time
@@ -20,15 +21,15 @@ type counterHistory struct {
 }
 
 func newHistory() *counterHistory {
-	// A clock that counters follow.
+	// Counters are derived from the clock, so it must show a plausible date.
 	h := &counterHistory{store: &failingStore{}, clock: time.Unix(1_800_000_000, 0), sent: map[uint64]bool{}}
 	h.store.saved = func(s State) { h.saved = append(h.saved, s) }
 	_ = h.store.Save(someState(0))
 	return h
 }
 
-// load starts a process with the state that is in the store. The process waits for its
-// slot, as send does.
+// load simulates a restart from the stored state. Like a real sender, it then waits for the next slot, the 17 ms
+// interval of the clock from which counters are drawn.
 func (h *counterHistory) load(t *rapid.T) *ledger {
 	s, err := h.store.Load()
 	if err != nil {
@@ -101,7 +102,7 @@ func TestCountersSurviveCrashesRestoresAndClocks(t *testing.T) {
 					last = n
 					h.sent[n] = true
 				}
-				t.Fatal("counted on without saving")
+				t.Fatal("nextSend went past its reserved block with a failing store, want errDisk")
 			},
 			"crash": func(t *rapid.T) { l = h.load(t) },
 			"restore an old state": func(t *rapid.T) {
@@ -157,6 +158,7 @@ func TestCopiesRarelyOverlap(t *testing.T) {
 	}
 }
 
+// One save reserves 64 counters, so 1000 counters need 16 saves.
 func TestReservingIsRare(t *testing.T) {
 	store := NewMemoryStore(someState(0))
 	l := newLedger(store, someState(0), rand.Reader)
@@ -212,7 +214,8 @@ func TestCountersDoNotWrap(t *testing.T) {
 	}
 }
 
-// Two copies of a state hear the same counter from a phone, which a third with a fast clock has used.
+// A phone reports the same high counter to two copies of a state. Both must continue above it, at different
+// counters.
 func TestCopiesDoNotContinueAtTheSameCounter(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		h := newHistory()

@@ -27,7 +27,7 @@ const (
 // closes a connection with acknowledged delivery.
 const stopGrace = 5 * time.Second
 
-// link is one admitted connection of an Agent or Client.
+// link is one authenticated connection of an Agent or Client to the relay.
 type link struct {
 	m *member
 	w *wire
@@ -100,6 +100,7 @@ func (l *link) serve(ctx context.Context) error {
 	return context.Cause(l.ctx)
 }
 
+// finish gives outstanding results and acknowledgements up to stopGrace to complete before a deliberate close.
 func (l *link) finish() {
 	if l.sender == nil {
 		return
@@ -115,7 +116,7 @@ func (l *link) finish() {
 	l.sender.finish(ctx)
 }
 
-// flush writes the held messages that may be sent now. The caller holds writeSlot.
+// flush writes the messages of the outbox that may be sent now. The caller holds writeSlot.
 func (l *link) flush() error {
 	if l.sender != nil {
 		return l.sender.flush()

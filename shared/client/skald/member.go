@@ -269,7 +269,7 @@ func (m *member) connect(ctx context.Context, q *eventQueue) (connected bool, la
 	return true, time.Since(since), err
 }
 
-// dial opens a connection and authenticates. answered is as in handshake.
+// dial opens a connection and authenticates. answered reports whether our Auth frame may have reached the relay.
 func (m *member) dial(ctx context.Context, relayURL string, auth AuthFunc) (w *wire, a admission, answered bool, err error) {
 	dialCtx, cancel := context.WithTimeout(ctx, m.timeLimit(m.cfg.DialTimeout, urgentAttempt))
 	defer cancel()

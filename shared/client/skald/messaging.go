@@ -25,7 +25,8 @@ func (m *member) NewPayload(kind Kind, body any) (Payload, error) {
 	return NewPayload(m.rand, time.Now(), kind, body)
 }
 
-// send seals a payload for an authorised peer and sends it. r may be nil.
+// send encrypts a payload for an authorised peer and sends it. The relay forwards a live message only if the peer
+// is online, and stores any other. r receives the result, and may be nil.
 func (m *member) send(ctx context.Context, to PublicKey, p Payload, live bool, r *Receipt) error {
 	if p.ID == "" {
 		id, err := NewUUID(m.rand)
@@ -48,7 +49,8 @@ func (m *member) send(ctx context.Context, to PublicKey, p Payload, live bool, r
 	return m.sendFramed(ctx, to, framed, live, r)
 }
 
-// plainLimit is the largest ciphertext in bytes that is known to fit.
+// plainLimit returns the largest ciphertext, in bytes, that the relay accepts. A larger payload must be
+// compressed.
 func (m *member) plainLimit(live bool) int {
 	if !live {
 		return MaxStoredCiphertext
@@ -138,6 +140,8 @@ func (m *member) transmitNow(to PublicKey, live bool, r *Receipt, seal func() (S
 	if err != nil {
 		return err
 	}
+	// Bypass the outbox if nobody wants a receipt and no earlier message waits, provided that the message needs no
+	// envelope: either the relay does not acknowledge, or this is a live message on a binary connection.
 	if r == nil && !held && (l.sender == nil || (live && !l.w.text.Load())) {
 		return l.writeMessage(MessageFrame(to, s, live))
 	}

@@ -73,7 +73,7 @@ func TestReplaysAndForgeriesAreDropped(t *testing.T) {
 				t.Errorf("%s: %v, want %v", c.name, got.Err, c.want)
 			}
 		}
-		// A forged counter has moved nothing: the next one is taken.
+		// The forged counter was not recorded, so the next genuine message is accepted.
 		doc, err := Payload{Kind: KindHello, ID: someID, TS: time.Now().UnixMilli()}.Marshal()
 		if err != nil {
 			t.Fatal(err)
@@ -158,8 +158,7 @@ func TestCountersSurviveARestart(t *testing.T) {
 	})
 }
 
-// A counter that cannot be stored must not be used: no message leaves, and one
-// that arrives is left to the relay.
+// While the store fails, Send fails too. An incoming message ends the connection, so that the relay keeps it.
 func TestStoreThatFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)
@@ -170,7 +169,7 @@ func TestStoreThatFails(t *testing.T) {
 			t.Errorf("Send = %v, want errDisk", err)
 		}
 		if n := len(r.messages()); n != 0 {
-			t.Errorf("%d messages reached the relay", n)
+			t.Errorf("%d messages reached the relay, want 0", n)
 		}
 		client.rest()
 		if err := agent.Send(t.Context(), client.Identity().PublicKey(), note(t, "x"), false); err != nil {
@@ -179,7 +178,7 @@ func TestStoreThatFails(t *testing.T) {
 		if got := next[Disconnected](t, client.recorder); !errors.Is(got.Err, errDisk) || got.Final {
 			t.Errorf("got Disconnected %+v, want a non-final errDisk", got)
 		}
-		// It comes again when the disk has room: here, as the same frame.
+		// Once the store works again, the redelivered message is accepted.
 		store.err = nil
 		next[Connected](t, client.recorder)
 		r.peer(client.Identity().PublicKey()).out <- &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Message{
@@ -225,7 +224,7 @@ func TestSizes(t *testing.T) {
 			}
 			if c.ok {
 				if got := next[Message](t, agent.recorder); textOf(got.Payload) != c.text {
-					t.Errorf("%d bytes, live %v: came as %d", len(c.text), c.live, len(textOf(got.Payload)))
+					t.Errorf("Send of %d bytes, live %v, delivered %d bytes, want the same text", len(c.text), c.live, len(textOf(got.Payload)))
 				}
 			}
 		}
@@ -241,17 +240,17 @@ func TestSizes(t *testing.T) {
 		} {
 			err := client.SendSealed(t.Context(), agent.Identity().PublicKey(), Sealed{Ciphertext: noise[:c.size]}, c.live)
 			if (err == nil) != c.ok || (!c.ok && !errors.Is(err, ErrTooLarge)) {
-				t.Errorf("%d bytes of ciphertext, live %v: %v", c.size, c.live, err)
+				t.Errorf("SendSealed of %d bytes, live %v = %v, want nil within the limit and ErrTooLarge above it", c.size, c.live, err)
 			}
 		}
-		// The relay's limits are for frames.
+		// The largest ciphertexts must fit the relay's limits, which apply to the whole frame.
 		b, err := EncodeMessage(PublicKey{1}, Sealed{Ciphertext: noise[:MaxStoredCiphertext]}, true)
 		if err != nil || len(b) > 64<<10 {
-			t.Errorf("stored frame of %d bytes: %v", len(b), err)
+			t.Errorf("EncodeMessage of the largest stored message = %d bytes, %v, want at most 64 KiB", len(b), err)
 		}
 		b, err = EncodeMessage(PublicKey{1}, Sealed{Ciphertext: noise[:MaxLiveCiphertext]}, true)
 		if err != nil || len(b) > 512<<10 {
-			t.Errorf("live frame of %d bytes: %v", len(b), err)
+			t.Errorf("EncodeMessage of the largest live message = %d bytes, %v, want at most 512 KiB", len(b), err)
 		}
 	})
 }

@@ -21,7 +21,9 @@ const (
 // outbox holds messages until the relay has given a final result for them. It outlives
 // connections, but not Run. Messages are added under writeSlot, so in the order of their counters.
 type outbox struct {
-	mu     monitor // also guards the sender of the link; notified when a message leaves
+	mu monitor // also guards the sender of the link; notified when a message leaves
+	// stream is a random id of this outbox, and lastID numbers its messages. The relay detects duplicates by the
+	// two.
 	stream uint64
 	lastID uint64
 	queues map[PublicKey]*sendQueue
@@ -45,13 +47,14 @@ type outgoing struct {
 	id      uint64
 	frame   *skaldpb.RelayFrame
 	size    int
-	receipt *Receipt // nil after Send
+	receipt *Receipt // nil if the caller does not want the result
 	// inFlight is set while the message is in an envelope that awaits its results.
 	inFlight bool
 	// written is set once the message has been sent, unless the relay has answered that it had no effect.
 	written bool
 }
 
+// live reports whether the relay forwards the message without storing it. Such a message is never resent.
 func (o *outgoing) live() bool { return o.frame.GetMessage().GetLive() }
 
 func newOutgoing(to PublicKey, s Sealed, live bool, r *Receipt) *outgoing {
@@ -142,7 +145,7 @@ func (b *outbox) withdraw(o *outgoing, err error, evenIfWritten bool) bool {
 	return true
 }
 
-// drop settles the messages that match, and returns how many of them had no receipt.
+// drop removes the matching messages and fails their receipts with err. It returns how many had no receipt.
 func (b *outbox) drop(err error, match func(*outgoing) bool) (unreported int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -111,6 +111,7 @@ func FuzzParsePairingQR(f *testing.F) {
 	})
 }
 
+// No formatting verb and no logger reveals a seed, a token, a whole key or a payload.
 func TestSecretsHide(t *testing.T) {
 	id := mustIdentity(t, 0xab)
 	seed := id.Seed()
@@ -138,7 +139,7 @@ func TestSecretsHide(t *testing.T) {
 		}
 	}
 	if !strings.Contains(got, "hidden") {
-		t.Error("nothing is hidden")
+		t.Error("the output lacks the placeholder 'hidden', want it in place of the secrets")
 	}
 }
 

@@ -17,7 +17,8 @@ const (
 	tokenDomain = "blindpost-pairing-token-v1"
 )
 
-// withDerivedHalf replaces the second half of a token by one that follows from the first.
+// withDerivedHalf replaces the second half of a token with a hash of the first, so that a short link needs to
+// carry only the first half.
 func (t PairingToken) withDerivedHalf() PairingToken {
 	sum := sha256.Sum256(slices.Concat([]byte(tokenDomain), []byte{0}, t[:shortSecretSize]))
 	copy(t[shortSecretSize:], sum[:])

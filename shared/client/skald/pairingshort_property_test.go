@@ -11,7 +11,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The link is read here as the web app reads it, which accepts 190 to 900 digits.
+// A short pairing link is one decimal number. Its bytes must be the format (1), the agent's two keys, the first
+// half of the token, the computer's name and a checksum byte. The web app accepts 190 to 900 digits.
 func TestAShortLinkHoldsItsCode(t *testing.T) {
 	const app = "https://relay.example/app/"
 	rapid.Check(t, func(t *rapid.T) {

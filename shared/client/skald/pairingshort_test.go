@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// shared/proof/browser/pairing.test.mjs has the web app pair with a short link.
+// A short pairing link carries only the first half of the token, so ShortLink requires a token whose second half
+// is derived from the first. Only the web app reads such links; shared/proof/browser/pairing.test.mjs tests that.
 func TestShortLink(t *testing.T) {
 	id, err := GenerateIdentity(rand.Reader)
 	if err != nil {
@@ -14,7 +15,7 @@ func TestShortLink(t *testing.T) {
 	}
 	q := PairingQR{RelayURL: "wss://relay.example/v1/ws", Namespace: id.Namespace(), AgentKey: id.PublicKey(), AgentExchange: id.ExchangeKey(), Token: PairingToken{1, 2, 3}}
 	if _, err := q.ShortLink("https://relay.example/app/", ""); err == nil {
-		t.Error("there is a short link that leaves out half of a token")
+		t.Error("ShortLink with an ordinary token succeeded, want an error")
 	}
 	q.Token = q.Token.withDerivedHalf()
 	link, err := q.ShortLink("https://relay.example/app/", "")

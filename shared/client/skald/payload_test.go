@@ -73,7 +73,7 @@ func TestParsePayload(t *testing.T) {
 		}
 		again, err := ParsePayload(doc)
 		if err != nil || again.String() != p.String() || !bytes.Equal(again.Body, p.Body) {
-			t.Errorf("%s: came back as %v with %s: %v", c.name, again, again.Body, err)
+			t.Errorf("%s: ParsePayload after Marshal = %v with body %s, %v, want the original payload", c.name, again, again.Body, err)
 		}
 	}
 }
@@ -130,7 +130,7 @@ func TestAck(t *testing.T) {
 	}
 	p.Kind = KindHello
 	if _, ok := p.AckedID(); ok {
-		t.Error("a hello acknowledges something")
+		t.Error("AckedID of a hello = true, want false")
 	}
 }
 

@@ -36,12 +36,13 @@ func TestPipeEndpoint(t *testing.T) {
 		}
 	}
 	if _, err := pipeEndpoint("ws://r.example/v1/ws"); err == nil {
-		t.Error("a pipe without TLS")
+		t.Error("pipeEndpoint accepted a remote URL without TLS, want an error")
 	}
 }
 
-// pipeToRelay is the initiator's end of a pipe to a relay that the test scripts, and the cipher of
-// the responder, derived independently of the library.
+// pipeToRelay opens a pipe (an encrypted byte stream) as the initiator, through a mock relay that runs the
+// function relay. That function gets seal, which encrypts a message independently of the library. Direction 3 is
+// from the initiator, and 4 from the responder.
 func pipeToRelay(t *testing.T, relay func(ctx context.Context, ws *websocket.Conn, seal func(direction, counter byte, s string) []byte)) *Pipe {
 	t.Helper()
 	peerKey, err := ecdh.X25519().GenerateKey(rand.Reader)
@@ -106,7 +107,7 @@ func TestPipeSuite(t *testing.T) {
 	p := pipeToRelay(t, func(ctx context.Context, ws *websocket.Conn, seal func(byte, byte, string) []byte) {
 		_, b, _ := ws.Read(ctx)
 		if string(b) != string(seal(3, 1, "hello")) {
-			t.Error("the first message is not sealed as the published one")
+			t.Error("Write sent an unexpected first message, want hello encrypted with direction 3 and counter 1")
 		}
 		_ = ws.Write(ctx, websocket.MessageBinary, seal(4, 1, "wor"))
 		_ = ws.Write(ctx, websocket.MessageBinary, seal(4, 2, "ld"))
@@ -204,7 +205,7 @@ func TestPipeDeadlines(t *testing.T) {
 		t.Error(err)
 	}
 	if err := <-done; !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("a read ended with %v", err)
+		t.Errorf("Read = %v, want ErrDeadlineExceeded", err)
 	}
 	_ = p.Close()
 	if err := <-heard; err == nil || websocket.CloseStatus(err) == websocket.StatusNormalClosure {
@@ -220,10 +221,10 @@ func TestPipeDeadlines(t *testing.T) {
 		_, err = p.Write(make([]byte, 1<<20))
 	}
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("a write ended with %v", err)
+		t.Errorf("Write = %v, want ErrDeadlineExceeded", err)
 	}
 	if err := p.SetDeadline(time.Time{}); !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("it goes on after its deadline: %v", err)
+		t.Errorf("SetDeadline after the deadline = %v, want ErrDeadlineExceeded", err)
 	}
 
 	// A deadline that is cleared in time has no effect.
@@ -265,18 +266,18 @@ func TestPipeCloseDuringAWrite(t *testing.T) {
 		t.Errorf("Close took %v, want at most 2s", d)
 	}
 	if err := <-done; err == nil {
-		t.Error("the write has succeeded")
+		t.Error("Write succeeded although Close interrupted it, want an error")
 	}
 	close(goOn)
 	if err := <-heard; websocket.CloseStatus(err) == websocket.StatusNormalClosure {
 		t.Errorf("the relay's read returned %v, want an abnormal close", err)
 	}
 	if _, err := p.Write([]byte("x")); err == nil {
-		t.Error("a write after Close")
+		t.Error("Write after Close succeeded, want an error")
 	}
 }
 
-// Invites that wait count as what they take in memory.
+// Queued invitations count towards the event queue's limit with their size in memory.
 func TestPipeInvitesAreBounded(t *testing.T) {
 	headers := make(map[string]string)
 	for i := range 64 {

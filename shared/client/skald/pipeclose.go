@@ -33,11 +33,11 @@ var ErrPipeUnconfirmed = errors.New("the peer has not confirmed all that was wri
 // Write is going on or has failed, or if a deadline has passed: the peer then knows that the stream
 // is incomplete.
 //
-// Received means that the peer's library has the bytes; this package buffers up to 1 MiB ahead of
-// Read. Two cases are weaker. A peer with another library that closes first does not say what it
-// has read, so nil means that the relay has written everything to it. With the published relay,
-// which has no receipts, nil means only that the relay has read everything, or has ended the pipe
-// without naming an error.
+// Received means that the peer's library has the bytes; this package buffers up to 1 MiB ahead of Read. The peer
+// confirms that with a receipt, which counts the messages that it has received. In two cases nil promises less. If
+// a peer with another library closes first, it means that the relay has written everything to that peer. With
+// Skald's published relay, which has no receipts, it means only that the relay has read everything, or has ended
+// the pipe without an error.
 func (p *Pipe) Close() error {
 	if !p.closeCalled.Swap(true) {
 		if err := p.close(); err != nil {

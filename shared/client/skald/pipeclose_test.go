@@ -16,7 +16,8 @@ import (
 	"github.com/gobwas/ws/wsutil"
 )
 
-// A relay without receipts can only show that it has read everything itself.
+// Some relays send no receipts, which say how much the peer has received. Close then succeeds if the relay ends
+// the connection cleanly, and otherwise returns ErrPipeUnconfirmed.
 func TestPipeCloseWithoutReceipts(t *testing.T) {
 	for name, c := range map[string]struct {
 		end  func(ctx context.Context, ws *websocket.Conn)
@@ -42,7 +43,8 @@ func TestPipeCloseWithoutReceipts(t *testing.T) {
 	}
 }
 
-// The published relay answers a ping, and then drops the connection at the close frame.
+// Skald's published relay drops the connection instead of answering a close frame. Close must still succeed,
+// because the pong to its last ping shows that the relay has read everything.
 func TestPipeCloseConfirmedByAPong(t *testing.T) {
 	near, far := net.Pipe()
 	p := &Pipe{
@@ -96,6 +98,6 @@ func TestPipeRefusesBadFrames(t *testing.T) {
 	}
 	s := &pipeSocket{in: bufio.NewReader(strings.NewReader("\x82\x05abc"))}
 	if _, _, err := s.read(); !errors.Is(err, io.ErrUnexpectedEOF) {
-		t.Errorf("a frame that is cut: %v", err)
+		t.Errorf("read of a truncated frame = %v, want ErrUnexpectedEOF", err)
 	}
 }

@@ -105,8 +105,8 @@ func (p *Pipe) receive() bool {
 	return p.receiving
 }
 
-// finish ends the connection. It answers a close frame before Read returns the end, because a
-// program may exit then, and the answer is the peer's receipt.
+// finish ends the connection. It answers a close frame before Read reports the end, because the program may exit
+// then, and the answer tells the peer how many of its messages have arrived.
 func (p *Pipe) finish(cause error) {
 	if closed, ok := errors.AsType[*CloseError](cause); ok {
 		cut := time.AfterFunc(pipeAnswerWait, p.socket.abort)

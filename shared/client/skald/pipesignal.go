@@ -106,7 +106,8 @@ func (m *member) setInvite(id [KeySize]byte, i *pipeInvite) {
 	}
 }
 
-// sendSignal seals a signal and sends it as a live message, because a late signal is useless.
+// sendSignal encrypts and sends a signal: an invitation to a pipe, or its acceptance or rejection. The relay does
+// not store it for an offline peer, because a late signal is useless.
 func (m *member) sendSignal(ctx context.Context, to PublicKey, s pipewire.Signal) error {
 	b, err := pipewire.Encode(s)
 	if errors.Is(err, pipewire.ErrBounds) {

@@ -27,7 +27,7 @@ import (
 // answered within 5 s. Under backpressure each of these can take minutes.
 type pipeSocket struct {
 	transport io.ReadWriteCloser
-	receipts  bool // the relay supports receipts; see package pipereceipt
+	receipts  bool // the relay supports receipts, which count the messages received; see package pipereceipt
 	made      time.Time
 	lastRead  atomic.Int64 // when the last frame arrived, as a duration since made
 	flushed   atomic.Bool  // the ping of flush was answered
@@ -221,6 +221,7 @@ func (s *pipeSocket) pong(kind int, payload string) {
 	}
 }
 
+// writePongs writes the pending pongs, and returns once it finds none.
 func (s *pipeSocket) writePongs() {
 	for more := true; more; {
 		s.mu.Lock()

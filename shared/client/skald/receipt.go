@@ -36,11 +36,14 @@ type Receipt struct {
 
 // entryHints tell the relay how to keep and push a stored message.
 type entryHints struct {
+	// A full mailbox may drop an expendable message to make room for a newer one. It may drop a transient one even
+	// earlier, because the sender can tell the recipient again.
 	expendable, transient bool
 	ttlSeconds            uint32
-	topic                 uint64
-	urgency               skaldpb.Urgency
-	priority              skaldpb.Priority
+	// A later message with the same non-zero topic supersedes this one, so a full mailbox may drop it.
+	topic    uint64
+	urgency  skaldpb.Urgency
+	priority skaldpb.Priority
 }
 
 func hintsOf(options []SubmitOption) entryHints {

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// publishedPhone is a phone that counts from 1, and again from 1 after each pairing, as the
-// published apps do. Its keys are those of client.
+// publishedPhone imitates Skald's published apps, whose message counter restarts at 1 after each pairing. It uses
+// the keys and the connection of testClient.
 type publishedPhone struct {
 	testClient
 	t       *testing.T
@@ -38,9 +38,9 @@ func (p *publishedPhone) send(text string) Sealed {
 	return sealed
 }
 
-// A phone that pairs again forgets its counters: the agent takes what it sends from 1 on. It
-// does so once for each window that it has opened, whatever a relay reports, and its own
-// counters go on, because the key of the two is the same.
+// When a known phone pairs again, the agent accepts its counters from 1 again. That happens only once for each
+// pairing window that the agent has opened, whatever the relay reports. The agent's own counters keep rising,
+// because the session key is unchanged.
 func TestKnownPhonePairsAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)
@@ -56,7 +56,7 @@ func TestKnownPhonePairsAgain(t *testing.T) {
 			t.Helper()
 			phone.send(text)
 			if got := next[Message](t, agent.recorder); textOf(got.Payload) != text || got.Counter != phone.counter {
-				t.Errorf("%+v, wanted is %q", got, text)
+				t.Errorf("the agent got %+v, want the text %q with the phone's counter", got, text)
 			}
 		}
 		refuses := func(text string) {
@@ -106,7 +106,7 @@ func TestKnownPhonePairsAgain(t *testing.T) {
 			hears("after")
 			says()
 		}
-		// A report that the agent has not asked for, or one that comes again, is no pairing.
+		// A report of a pairing does not reset the counter while no window is open.
 		r.report(agent, key, client.Identity().ExchangeKey())
 		synctest.Wait()
 		phone.counter = 0
@@ -166,13 +166,13 @@ func TestPairingIsReportedTwice(t *testing.T) {
 		}
 		r.report(agent, key, exchange)
 		if n := seen(); n != 5 {
-			t.Errorf("%d was seen, the second report is not a second pairing", n)
+			t.Errorf("last seen counter after the second report = %d, want 5", n)
 		}
 	})
 }
 
-// A published agent counts from 1 after each pairing. What our own agent has sent before is not
-// taken again.
+// After pairing again, a client accepts counters from 1, as Skald's published agent needs. It still refuses the
+// clock-based counters (firstDated and above) that it saw before.
 func TestClientPairsAgainWithAPublishedAgent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)

@@ -41,7 +41,8 @@ func replyOf(f *skaldpb.RelayFrame) reply {
 	return 0
 }
 
-// request is a frame that waits for its answer.
+// request is a command to the relay that awaits its answer. Plain Skald has no request ids, so a connection has
+// only one outstanding request at a time.
 type request struct {
 	want reply
 	// sentBefore is how many messages were written before it.
@@ -179,6 +180,8 @@ func (l *link) failPending(e *RelayError) {
 	}
 }
 
+// settleLocked completes a request. Its answer also shows that the relay has handled all messages written before
+// it.
 func (l *link) settleLocked(r *request, a answer) {
 	l.pending = nil
 	l.handledUpTo = r.sentBefore

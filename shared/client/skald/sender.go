@@ -27,7 +27,9 @@ const (
 	ackEvery = 32
 )
 
-// sender writes the envelopes and acknowledgements of a link with acknowledged delivery.
+// sender is the writing half of a connection with acknowledged delivery. It sends the outbox's messages in
+// batches, called envelopes, and resends them until the relay returns a result for each. An envelope that awaits
+// its results is called a flight. The sender also acknowledges the messages that this side has received.
 type sender struct {
 	l    *link
 	box  *outbox
@@ -49,6 +51,7 @@ type sender struct {
 	refusals  int
 	roundTrip time.Duration
 
+	// ack is the number of the last delivery that was handled, and ackSent the last number reported to the relay.
 	ack, ackSent uint64
 	ackDue       time.Time // zero if none is to be sent
 }
@@ -131,6 +134,8 @@ func (s *sender) nextFrame(now time.Time) *skaldpb.RelayFrame {
 	return f
 }
 
+// armLocked sets the deadline for results. The wait doubles with each timeout, and ends when RequestTimeout is
+// used up.
 func (s *sender) armLocked(now time.Time) {
 	limit := s.l.m.cfg.RequestTimeout
 	s.wait = min(backoff.After(s.timeouts+1, max(resendAfter, 2*s.roundTrip), max(limit, resendAfter)), limit-s.silent)
@@ -284,8 +289,9 @@ func (s *sender) results(r *skaldpb.Results) {
 	})
 }
 
-// answeredLocked settles the command. A rate-limited command fails, because waiting to retry it
-// would hold up a revocation for a minute, and the relay never limits those.
+// answeredLocked passes the relay's answer to the outstanding command. A rate-limited command fails instead of
+// being retried. Commands run one at a time, so a retry could delay a revocation, which is never rate-limited, by
+// a minute.
 func (s *sender) answeredLocked(r *skaldpb.Result) {
 	c := s.command
 	a := answer{frame: r.GetAnswer()}
@@ -302,6 +308,8 @@ func (s *sender) answeredLocked(r *skaldpb.Result) {
 	c.answered <- a
 }
 
+// resultLocked applies the relay's result for one message. It keeps a stored message that the relay wants resent,
+// and removes any other from the outbox.
 func (s *sender) resultLocked(o *outgoing, sent *skaldpb.Entry, r *skaldpb.Result, now time.Time) {
 	if r.GetRetry() && !o.live() {
 		o.inFlight = false

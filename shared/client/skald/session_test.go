@@ -56,11 +56,11 @@ func TestSealOpens(t *testing.T) {
 		}
 		gotCounter, got, err := to.Open(s.Nonce[:], s.Ciphertext)
 		if err != nil || gotCounter != counter || !bytes.Equal(got, plaintext) {
-			t.Fatalf("opened to counter %d, %d bytes: %v", gotCounter, len(got), err)
+			t.Fatalf("Open = counter %d, %d bytes, %v, want the sealed counter and plaintext", gotCounter, len(got), err)
 		}
 		// The sender cannot have its own message played back to it.
 		if _, _, err := from.Open(s.Nonce[:], s.Ciphertext); !errors.Is(err, ErrOpen) {
-			t.Fatalf("sender opened its own message: %v", err)
+			t.Fatalf("Open of the sender's own message = %v, want ErrOpen", err)
 		}
 	})
 }
@@ -77,11 +77,11 @@ func TestAnyFlippedBitFailsToOpen(t *testing.T) {
 		bit := rapid.IntRange(0, 8*len(all)-1).Draw(t, "bit")
 		all[bit/8] ^= 1 << (bit % 8)
 		if _, _, err := atClient.Open(all[:NonceSize], all[NonceSize:]); !errors.Is(err, ErrOpen) {
-			t.Fatalf("opened with bit %d flipped: %v", bit, err)
+			t.Fatalf("Open with bit %d flipped = %v, want ErrOpen", bit, err)
 		}
 		cut := rapid.IntRange(0, len(s.Ciphertext)-1).Draw(t, "cut")
 		if _, _, err := atClient.Open(s.Nonce[:], s.Ciphertext[:cut]); !errors.Is(err, ErrOpen) {
-			t.Fatalf("opened when cut to %d bytes: %v", cut, err)
+			t.Fatalf("Open of a ciphertext cut to %d bytes = %v, want ErrOpen", cut, err)
 		}
 	})
 }
@@ -100,10 +100,10 @@ func TestWrongAADFailsToOpen(t *testing.T) {
 		other := *atClient
 		other.receiveAAD[i] ^= 1
 		if _, _, err := other.Open(s.Nonce[:], s.Ciphertext); !errors.Is(err, ErrOpen) {
-			t.Fatalf("opened with byte %d of the additional data changed: %v", i, err)
+			t.Fatalf("Open with byte %d of the additional data changed = %v, want ErrOpen", i, err)
 		}
 	}
-	// The same with names: the client's exchange key under another name.
+	// A session with the client's exchange key but another public key must fail too.
 	renamed, err := NewSession(agent, RoleAgent, mustIdentity(t, 3).PublicKey(), client.ExchangeKey())
 	if err != nil {
 		t.Fatal(err)
@@ -113,7 +113,7 @@ func TestWrongAADFailsToOpen(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, _, err := renamed.Open(s.Nonce[:], s.Ciphertext); !errors.Is(err, ErrOpen) {
-		t.Fatalf("opened under another sender's name: %v", err)
+		t.Fatalf("Open with another sender's public key = %v, want ErrOpen", err)
 	}
 }
 
@@ -128,7 +128,7 @@ func TestWrongDirectionFailsToOpen(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, _, err := atClient.Open(s.Nonce[:], s.Ciphertext); !errors.Is(err, ErrOpen) {
-		t.Fatalf("opened with the other direction's nonce: %v", err)
+		t.Fatalf("Open with the other direction's nonce = %v, want ErrOpen", err)
 	}
 }
 
@@ -183,7 +183,7 @@ func TestChallengeNonceHasOneLength(t *testing.T) {
 	id := mustIdentity(t, 1)
 	for _, n := range []int{0, 31, 33, 64} {
 		if _, err := id.SignChallenge(make([]byte, n)); !errors.Is(err, ErrProtocol) {
-			t.Errorf("signed a nonce of %d bytes: %v", n, err)
+			t.Errorf("SignChallenge with a nonce of %d bytes = %v, want ErrProtocol", n, err)
 		}
 	}
 }
@@ -218,6 +218,6 @@ func TestGeneratedIdentitiesDiffer(t *testing.T) {
 		t.Error("two identities share a key")
 	}
 	if _, err := GenerateIdentity(bytes.NewReader(make([]byte, 31))); err == nil {
-		t.Error("made an identity of 31 bytes")
+		t.Error("GenerateIdentity with 31 random bytes succeeded, want an error")
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"blindpost/shared/dialect/skald/pipewire"
 )
 
-// someInvite is a signal that asks for a pipe.
+// someInvite returns a signal (a control message) that invites a peer to a pipe (an encrypted byte stream).
 func someInvite() pipewire.Signal {
 	return pipewire.Signal{Invite: &pipewire.Invite{
 		ConnectionID: make([]byte, KeySize), Suite: pipewire.SuiteX25519Sealed, Handshake: slices.Repeat([]byte{9}, KeySize),
@@ -18,7 +18,8 @@ func someInvite() pipewire.Signal {
 	}}
 }
 
-// A signal has no timestamp, but our own clients' counters are timestamps. The published apps count from 1.
+// An invitation older than seven days is dropped. It has no timestamp, so its age is read from its counter, which
+// this library derives from the clock. The published apps count from 1, so their invitations never count as old.
 func TestOldInvitesAreDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)
@@ -64,7 +65,8 @@ func TestOldInvitesAreDropped(t *testing.T) {
 	})
 }
 
-// The block of counters may be old; a signal takes a counter of its own time.
+// Counters are reserved in blocks, which may be old. An invitation must get a counter of the current time, or it
+// would be dropped as stale.
 func TestInvitesHaveTheCounterOfTheirTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)

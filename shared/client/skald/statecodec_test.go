@@ -13,12 +13,13 @@ func stateWithPeers(peers string) []byte {
 	return fmt.Appendf(nil, `{"v":1,"role":"agent","seed":"%064x","peers":[%s]}`, 1, peers)
 }
 
+// ParseState stops at the first invalid peer, so a long damaged list costs at most ten times its size in memory.
 func TestADamagedListOfPeersIsRefusedEarly(t *testing.T) {
 	for _, unit := range []string{"0", "{}", "null"} {
 		doc := stateWithPeers(strings.Repeat(unit+",", 100_000) + unit)
 		alloctest.AtMost(t, 10*len(doc), func() {
 			if _, err := ParseState(doc); !errors.Is(err, ErrState) {
-				t.Errorf("a list of %s gives %v", unit, err)
+				t.Errorf("ParseState with a list of %s as peers = %v, want ErrState", unit, err)
 			}
 		})
 	}

@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// stopping is a variable with the URL of the relay of an agent that runs in a process of its
-// own, to be stopped now and then.
+// stopping is the environment variable that makes the test binary run an agent and print its events. Its value is
+// the relay's URL. The test suspends that child process with SIGSTOP.
 const stopping = "BLINDPOST_TEST_STOPPED_AGENT"
 
 const stoppedPong = time.Second
@@ -57,7 +57,7 @@ func TestProcessThatIsStopped(t *testing.T) {
 	r.misbehave(hooks{pinged: func() {
 		select {
 		case pings <- struct{}{}:
-			<-stopped // and until then the agent reads nothing
+			<-stopped // hold back the pong until the agent is suspended
 		default:
 		}
 	}})
@@ -73,7 +73,7 @@ func TestProcessThatIsStopped(t *testing.T) {
 	}()
 	for range 3 {
 		<-pings
-		time.Sleep(stoppedPong / 10) // its write is over
+		time.Sleep(stoppedPong / 10) // let the agent finish writing its ping
 		_ = cmd.Process.Signal(syscall.SIGSTOP)
 		stopped <- struct{}{}
 		time.Sleep(2 * stoppedPong)
@@ -88,7 +88,7 @@ func TestProcessThatIsStopped(t *testing.T) {
 		case "skald.Connected":
 			connected++
 		case "skald.Disconnected":
-			t.Errorf("gave up a relay that has answered: %s", about)
+			t.Errorf("the agent disconnected after it was resumed: %s, want it to stay connected", about)
 		}
 	}
 	if connected != 1 {

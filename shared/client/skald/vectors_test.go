@@ -41,6 +41,7 @@ func loadVectors(t *testing.T) map[string][]byte {
 	return vectors
 }
 
+// The derived keys, nonces, ciphertexts and signature must equal the test vectors V1 to V18.
 func TestVectors(t *testing.T) {
 	v := loadVectors(t)
 	identity := func(name string) *Identity {
@@ -120,8 +121,7 @@ func TestVectors(t *testing.T) {
 		t.Errorf("%d vectors were looked at, want 18", len(seen))
 	}
 
-	// What the vectors seal opens, and its payload comes out of Marshal as it
-	// went in.
+	// The vectors' ciphertexts decrypt, and their payloads survive parsing and marshalling unchanged.
 	for _, c := range []struct {
 		by     *Session
 		sealed Sealed

@@ -2,7 +2,7 @@ package skald
 
 import "time"
 
-// Lifetimes of a pairing window.
+// Lifetimes of a pairing window, the time in which one new client may pair with the agent.
 const (
 	DefaultPairingTTL = 5 * time.Minute
 	MaxPairingTTL     = 10 * time.Minute
@@ -31,7 +31,8 @@ func (w *Window) end(since time.Time) time.Time {
 	return end.Add(windowGrace)
 }
 
-// admits reports whether the window was opened for this client.
+// admits reports whether the relay's report that this client has paired is expected. It is if the window is unused
+// and has not ended, or if the same client has already used it.
 func (w *Window) admits(client PublicKey, now, since time.Time) bool {
 	switch {
 	case w == nil:

@@ -24,8 +24,8 @@ import (
 // margin.
 const readLimit = 1 << 20
 
-// textMessageMax is the largest message in bytes that API Gateway takes, the front that
-// carries base64 text.
+// textMessageMax is the largest message, in bytes, that API Gateway accepts. Frames pass through it as base64
+// text.
 const textMessageMax = 128 << 10
 
 // closeWait bounds how long a close waits for the relay's close frame.

@@ -31,6 +31,8 @@ func (d *Deployment) alarms(ctx context.Context) ([]cloudwatchtypes.MetricAlarm,
 	return out.MetricAlarms, nil
 }
 
+// checkAlarms fails if a CloudWatch alarm is firing or has its notifications disabled. Alarms that fire only
+// because of an earlier failure, or because they are too new to have data, are reported separately.
 func (d *Deployment) checkAlarms(ctx context.Context) Finding {
 	all, err := d.alarms(ctx)
 	switch {

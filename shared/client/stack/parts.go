@@ -82,6 +82,9 @@ func (d *Deployment) attributes(ctx context.Context, url string) (map[string]int
 // queue counts as one.
 const maxInFlight = 120_000
 
+// checkQueues checks that each queue has an enabled consumer, and a visibility timeout of at least six times that
+// function's timeout, as AWS recommends. If jobs share the ingress queue, it also fails above a tenth of
+// maxInFlight.
 func (d *Deployment) checkQueues(ctx context.Context) Finding {
 	waiting := 0
 	_, hasJobsQueue := d.resources["Jobs"]
@@ -154,6 +157,8 @@ func (d *Deployment) checkDeadLetters(ctx context.Context) Finding {
 // newAccountConcurrency is the Lambda concurrency quota of a new AWS account.
 const newAccountConcurrency = 10
 
+// checkQuota checks that the queue consumers cannot use up the account's Lambda concurrency, which would leave
+// none for new connections.
 func (d *Deployment) checkQuota(ctx context.Context) Finding {
 	out, err := d.Functions.GetAccountSettings(ctx, &lambda.GetAccountSettingsInput{})
 	if err != nil {

@@ -167,7 +167,8 @@ func (d *Deployment) checkOutputs(context.Context) Finding {
 	return ok("clients connect to %s", strings.Join(d.Addresses(), " and "))
 }
 
-// Addresses returns the URLs to which clients connect, including that of the binary front if there is one.
+// Addresses returns the URLs to which clients connect, including the optional one for clients that send binary
+// frames.
 func (d *Deployment) Addresses() []string {
 	return slices.DeleteFunc([]string{d.outputs["Url"], d.outputs["BinaryUrl"]}, func(s string) bool { return s == "" })
 }

@@ -75,7 +75,7 @@ func healthy() *account {
 	return a
 }
 
-// oneQueue takes the queue of jobs away.
+// oneQueue removes the optional Jobs queue from the deployment.
 func (a *account) oneQueue() {
 	delete(a.resources, "Jobs0A1B2C3D")
 	delete(a.outputs, "JobsDeadLettersUrl")
@@ -261,7 +261,7 @@ func TestNotAskedFor(t *testing.T) {
 	}
 }
 
-// The policy that a topic has by itself lets the services of its account publish.
+// allowsCloudWatch accepts a topic's default policy (the first case), and one that lets CloudWatch publish.
 func TestPublishes(t *testing.T) {
 	for policy, want := range map[string]bool{
 		`{"Statement":[{"Effect":"Allow","Principal":{"AWS":"*"},"Action":["SNS:Publish","SNS:Subscribe"],"Condition":{"StringEquals":{"AWS:SourceOwner":"123456789012"}}}]}`: true,
@@ -271,7 +271,7 @@ func TestPublishes(t *testing.T) {
 		``: false,
 	} {
 		if allowsCloudWatch(policy) != want {
-			t.Errorf("%s: want %v", policy, want)
+			t.Errorf("allowsCloudWatch(%s) gave the wrong result, want %v", policy, want)
 		}
 	}
 }
@@ -299,6 +299,7 @@ func TestNewAlarmWaitsForItsData(t *testing.T) {
 	}
 }
 
+// A finding is marked Past only if all its causes are earlier failures. Each case turns on one more alarm.
 func TestPastFailures(t *testing.T) {
 	a := healthy()
 	a.queues["https://IngressDeadLettersUrl"]["ApproximateNumberOfMessages"] = "1"

@@ -22,8 +22,8 @@ import (
 // AppPath is where the web app is.
 const AppPath = "/app/"
 
-// appPolicy is the app's Content-Security-Policy, as far as a meta element can state it. Its
-// parameter is the relay. The one Trusted Types policy names the service worker's script.
+// appPolicy is the part of the app's Content-Security-Policy that a meta element can state. %s stands for the
+// relay's origin. The only Trusted Types policy, "worker", is for the URL of the service worker's script.
 const appPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; manifest-src 'self'; " +
 	"worker-src 'self'; connect-src %s; base-uri 'none'; form-action 'none'; " +
 	"require-trusted-types-for 'script'; trusted-types worker"
@@ -150,6 +150,8 @@ func AppFiles(o AppOptions) (map[string][]byte, error) {
 	return all, err
 }
 
+// buildApp returns the app's files by path, and its Content-Security-Policy. It fills in the placeholders of the
+// embedded sources and links the modules, which means bundling them into a few files (see link.go).
 func buildApp(o AppOptions) (all map[string][]byte, policy string, err error) {
 	source, err := relaySource(o.Relay)
 	if err != nil {
@@ -183,9 +185,9 @@ func buildApp(o AppOptions) (all map[string][]byte, policy string, err error) {
 	return all, policy, err
 }
 
-// addRelease puts the linked modules and the styles into a folder that is named after them and after index.html,
-// and returns that name with a slash. The originals stay for pages and workers that still name them. It also
-// links the service worker, which imports from that folder.
+// addRelease puts the linked modules and the styles into a folder whose name is a hash of those files and
+// index.html. It returns that name with a trailing slash. The original files stay for older pages and workers that
+// refer to them. It also links the service worker, which imports from the new folder.
 func addRelease(all map[string][]byte) (string, error) {
 	common, err := linkLibrary(all, commonModules, bootModule, workerModule)
 	if err != nil {
@@ -205,7 +207,8 @@ func addRelease(all map[string][]byte) (string, error) {
 			files[name] = compactStyles(content)
 		}
 	}
-	// A cached page knows by this name alone that it is outdated.
+	// The hash covers index.html too, because a cached page detects an update only by a change of the folder's
+	// name.
 	sums := fmt.Appendf(nil, "%x index.html\n", sha256.Sum256(all["index.html"]))
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		sums = fmt.Appendf(sums, "%x %s\n", sha256.Sum256(files[name]), name)

@@ -12,7 +12,8 @@ import (
 	"testing"
 )
 
-// releaseFolder is the form that page/app/platform/store.js removes from its own URL to find the keys.
+// releaseFolder matches the folder that holds the app's code, which is named after a hash of its content. The
+// app's store.js strips this pattern from its own URL, so that it finds its stored keys again after an update.
 var releaseFolder = regexp.MustCompile(`release-[0-9a-f]{24}/`)
 
 func appFiles(t *testing.T) (all map[string][]byte, release string) {
@@ -77,7 +78,7 @@ func TestAppLoadsCodeFromOneRelease(t *testing.T) {
 	code := regexp.MustCompile(`"(?:\./)?([^" ]+\.(?:js|css))"`)
 	links := code.FindAllSubmatch(all["index.html"], -1)
 	if len(links) < 2 {
-		t.Errorf("index.html has %d links to code", len(links))
+		t.Errorf("index.html has %d links to code, want at least 2", len(links))
 	}
 	for _, link := range links {
 		if target := string(link[1]); !strings.HasPrefix(target, release) && target != "start-1.js" {
@@ -109,7 +110,7 @@ func TestReleaseChangesWithEachOfItsFiles(t *testing.T) {
 	}
 	unchanged := releaseOf(originals)
 	if again := releaseOf(originals); again != unchanged {
-		t.Errorf("the same files are both %s and %s", unchanged, again)
+		t.Errorf("addRelease named the same files %s and %s, want one name", unchanged, again)
 	}
 	for name, inRelease := range map[string]bool{
 		"index.html": true, "seal.js": true, "app/main.js": true, "app/style.css": true, "sw.js": false, "manifest.json": false,
@@ -117,7 +118,7 @@ func TestReleaseChangesWithEachOfItsFiles(t *testing.T) {
 		changed := maps.Clone(originals)
 		changed[name] = append(bytes.Clone(originals[name]), ';')
 		if isNew := releaseOf(changed) != unchanged; isNew != inRelease {
-			t.Errorf("%s: in the release %t, but a change makes a new one %t", name, inRelease, isNew)
+			t.Errorf("after a change to %s, want a new release name: %t, got: %t", name, inRelease, isNew)
 		}
 	}
 }

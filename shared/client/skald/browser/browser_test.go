@@ -59,7 +59,7 @@ func TestRequestsThatStartNoAgent(t *testing.T) {
 		}
 	}
 	if p.agent.run != nil {
-		t.Error("there is an agent")
+		t.Error("the requests started the demo agent, want it not started")
 	}
 }
 
@@ -115,6 +115,7 @@ func (s *fixture) code() *httptest.ResponseRecorder {
 	return request(s.page, "POST", "https://"+s.relay.Address+"/try/pairing", "")
 }
 
+// visitor is a phone that has paired with the demo agent.
 type visitor struct {
 	*fixture
 	client *skald.Client
@@ -183,7 +184,7 @@ func TestOnlyAVisitorsFirstAnswerToItsOwnRequestCounts(t *testing.T) {
 	v.says(skald.KindApprovalResponse, fmt.Sprintf(answer, foreign, "approved"))
 	v.says(skald.KindApprovalResponse, fmt.Sprintf(answer, own, "rejected"))
 	v.says(skald.KindApprovalResponse, fmt.Sprintf(answer, own, "approved"))
-	// The agent hears one phone in order, but the two in any.
+	// Messages of different phones may be handled in any order, so wait until the first phone's has been refused.
 	v.waitForText(`"accepted":false`)
 	other.says(skald.KindApprovalResponse, fmt.Sprintf(answer, foreign, "rejected"))
 	for _, each := range []visitor{v, other} {
@@ -203,7 +204,7 @@ func TestOnePhoneTooManyRevokesTheOldest(t *testing.T) {
 	}
 	first.isRevoked()
 	if n := len(s.page.agent.conversation.inbox.Agent().Peers()); n != maxPhones {
-		t.Errorf("the agent knows %d phones", n)
+		t.Errorf("the agent knows %d phones, want maxPhones", n)
 	}
 }
 
@@ -214,7 +215,7 @@ func TestAgentThatCannotConnectSaysWhyAndRests(t *testing.T) {
 		t.Fatalf("status %d: %s, want 503 with the dial error", w.Code, w.Body)
 	}
 	if s.page.agent.run.Err() == nil {
-		t.Error("the agent goes on")
+		t.Error("the agent still runs after a failed dial, want it stopped")
 	}
 	s.down.Store(false)
 	s.visit()

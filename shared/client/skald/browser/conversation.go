@@ -83,14 +83,14 @@ func (s *conversation) approve(ctx context.Context, r skald.PairingRequest) {
 	}
 	p := &phone{key: r.Peer.Key, digits: r.Fingerprint.String(), presenceChanged: make(chan struct{}, 1), received: make(chan struct{}, 1)}
 	s.phones = append(s.phones, p)
-	_ = s.inbox.Agent().ApproveUncompared(ctx, p.key) // after an error, the next connection declares it
+	_ = s.inbox.Agent().ApproveUncompared(ctx, p.key) // after an error, the next connection tells the relay
 	s.begin(p)
 }
 
 func (s *conversation) remove(ctx context.Context, p *phone) {
 	p.stop()
 	s.phones = slices.DeleteFunc(s.phones, func(q *phone) bool { return q == p })
-	_ = s.inbox.Agent().Revoke(ctx, p.key) // after an error, the next connection declares it
+	_ = s.inbox.Agent().Revoke(ctx, p.key) // after an error, the next connection tells the relay
 	_ = s.inbox.Agent().Forget(p.key)      // fails only for a client that is unknown or authorised
 }
 

@@ -28,7 +28,7 @@ func TestIconsArePNGOfTheStatedSize(t *testing.T) {
 		}
 		// iOS fills what is transparent with black, and Android draws a badge from its transparency alone.
 		if _, _, _, alpha := picture.At(0, 0).RGBA(); (alpha == 0) != (name == "badge.png") {
-			t.Errorf("the corner of %s has the alpha %d", name, alpha)
+			t.Errorf("the corner of %s has the alpha %d, want 0 for the badge only", name, alpha)
 		}
 	}
 }

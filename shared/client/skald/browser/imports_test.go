@@ -18,7 +18,7 @@ var layers = []string{
 
 func layerOf(module string) int {
 	if module == workerModule {
-		return slices.Index(layers, "app/notifications") // it has no page to draw on
+		return slices.Index(layers, "app/notifications") // the service worker has no DOM, so it must not import the layers that draw
 	}
 	return slices.Index(layers, path.Dir(module))
 }

@@ -70,7 +70,8 @@ func linkLibrary(sources map[string][]byte, name, first, second string) (library
 type linker struct {
 	sources map[string][]byte
 	entry   string
-	// variables names the variable with each module's exports. It is empty while the module is translated.
+	// variables maps each module to the JavaScript variable that holds its exports. A module's value is "" while
+	// it is being translated, which is how define detects an import cycle.
 	variables map[string]string
 	out       strings.Builder
 }

@@ -57,7 +57,7 @@ func TestPageAndWorkerShareTheirModules(t *testing.T) {
 		}
 	}
 	if !seen["seal.js"] {
-		t.Errorf("the files have only the modules %v", seen)
+		t.Errorf("the files have only the modules %v, want seal.js among them", seen)
 	}
 }
 
@@ -83,6 +83,7 @@ func TestEveryImportedNameIsLinked(t *testing.T) {
 	all, release := appFiles(t)
 	for _, name := range []string{release + bootModule, "sw.js"} {
 		code := string(all[release+commonModules]) + string(all[name])
+		// Collect the names that each linked module returns, then check every destructuring import against them.
 		exports := map[string]string{}
 		for _, m := range regexp.MustCompile(`(?s)const (module\$\d+)=\(\(\)=>\{.*?\nreturn\{([^}]*)\};\n\}\)\(\);\n`).FindAllStringSubmatch(code, -1) {
 			exports[m[1]] = " " + strings.ReplaceAll(m[2], ",", " ") + " "
@@ -120,7 +121,7 @@ func TestAppIsCompressedForClientsThatAcceptIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	if content, err := io.ReadAll(reader); err != nil || !bytes.Equal(content, all[name]) {
-		t.Errorf("it unpacks to %d of %d bytes: %v", len(content), len(all[name]), err)
+		t.Errorf("the gzip response decompresses to %d bytes, want the file's %d (error: %v)", len(content), len(all[name]), err)
 	}
 	if h := packed.Header(); h.Get("Content-Encoding") != "gzip" || h.Get("Vary") != "Accept-Encoding" {
 		t.Errorf("the headers are %v, want gzip and Vary: Accept-Encoding", h)
@@ -143,7 +144,7 @@ func TestAppIsCompressedForClientsThatAcceptIt(t *testing.T) {
 func TestWorkerMayFetchTheApp(t *testing.T) {
 	app := App(AppOptions{Relay: "wss://relay.example/prod"})
 	if policy := fetch(app, "GET", AppPath+"sw.js", "").Header().Get("Content-Security-Policy"); !strings.Contains(policy, "connect-src 'self';") {
-		t.Errorf("the worker has the policy %s", policy)
+		t.Errorf("the worker has the policy %s, want connect-src 'self'", policy)
 	}
 }
 
