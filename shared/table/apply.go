@@ -174,7 +174,8 @@ func wholeSeconds(t time.Time) int64 {
 	return sec
 }
 
-// AtOp sets the operation of a ConditionError in err.
+// AtOp records in a ConditionError the index of the transaction's operation that failed. It returns err, and
+// leaves other errors unchanged.
 func AtOp(err error, op int) error {
 	var condition *ConditionError
 	if errors.As(err, &condition) {

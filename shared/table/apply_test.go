@@ -85,7 +85,7 @@ func TestConditions(t *testing.T) {
 	it := &Item{Key: someKey, Attrs: Attrs{"n": Number(5), "s": String("5"), "b": Bytes([]byte("5")), "e": String("")}}
 	cases := []struct {
 		cond             Cond
-		present, without bool // with the item, without any
+		present, without bool // whether the condition holds with the item, and with no item
 	}{
 		{IfExists(), true, false},
 		{IfAbsent(), false, true},
@@ -134,6 +134,6 @@ func TestEqual(t *testing.T) {
 		}
 	}
 	if !Bytes(nil).Equal(Bytes([]byte{})) {
-		t.Error("empty bytes differ")
+		t.Error("Bytes(nil).Equal(Bytes([]byte{})) = false, want true")
 	}
 }

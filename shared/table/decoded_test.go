@@ -9,6 +9,8 @@ import (
 	"time"
 )
 
+// Decoded caches small items that are read often, until the next garbage collection or until it is full. The test
+// recognises a cache hit by two results sharing one Attrs map. It turns automatic collection off.
 func TestDecoded(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	var d Decoded
@@ -31,15 +33,15 @@ func TestDecoded(t *testing.T) {
 
 	kept := often("")
 	if !same(kept, read(Key{"another", "key"}, 0, "")) {
-		t.Error("an item that is read often is decoded again")
+		t.Error("Item decoded a frequently read item again, want it cached")
 	}
 	read(someKey, 1, "") // it has changed
 	if large := strings.Repeat("x", decodedItem); same(often(large), often(large)) {
-		t.Error("a large item is kept")
+		t.Error("Item cached an item over the size limit, want it decoded each time")
 	}
 	runtime.GC()
 	if same(kept, read(someKey, 0, "")) {
-		t.Error("an item outlives a collection while nobody reads")
+		t.Error("an item is still cached after a garbage collection, want it dropped")
 	}
 	kept = often("")
 	for n := range decodedBytes / (8 * decodedAttr) {
@@ -47,11 +49,11 @@ func TestDecoded(t *testing.T) {
 		read(someKey, n+1, "")
 	}
 	if same(kept, read(someKey, 0, "")) {
-		t.Error("more is kept than the bound allows")
+		t.Error("an item is still cached after the cache overflowed, want it dropped")
 	}
 	for range 2 * decodedAdmit {
 		if _, err := d.Item(someKey, "damaged"); err == nil {
-			t.Fatal("a damaged item is decoded")
+			t.Fatal("Item of a damaged encoding succeeded, want an error")
 		}
 	}
 }

@@ -73,7 +73,7 @@ func TestEncodingRoundTrip(t *testing.T) {
 					t.Fatalf("got %v, want %v", got, want)
 				}
 				if got.Attrs == nil {
-					t.Fatal("an item without attributes looks like no item")
+					t.Fatal("the decoded item has nil Attrs, which means absent; want an empty map")
 				}
 			}
 			expires, err := DecodeExpires(b)
@@ -101,7 +101,7 @@ func TestDecodeCorrupt(t *testing.T) {
 	good := AppendItem(nil, message(), time.Unix(1_900_000_000, 0))
 	for n := range good {
 		if _, err := DecodeItem(someKey, good[:n]); err == nil {
-			t.Fatalf("accepted the first %d of %d bytes", n, len(good))
+			t.Fatalf("DecodeItem accepted the first %d of %d bytes, want an error", n, len(good))
 		}
 	}
 	for i := range good {
@@ -226,7 +226,7 @@ func BenchmarkAppendItem(b *testing.B) {
 func TestDecodeAllocates(t *testing.T) {
 	enc := AppendItem(nil, message(), time.Unix(1_900_000_000, 0))
 	str := string(enc)
-	// The map and its table, the text, the raw bytes.
+	// The four allocations are the map, its table, the text and the raw bytes.
 	if n := testing.AllocsPerRun(100, func() { _, _ = DecodeItem(someKey, enc) }); n > 4 {
 		t.Errorf("DecodeItem allocates %v times, want at most 4", n)
 	}

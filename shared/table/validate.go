@@ -263,6 +263,8 @@ func keyProblem(s string) string {
 // read validates its key.
 func printable(w uint64) bool {
 	const each = 0x0101010101010101
+	// The top bit of a byte is set in w if it is not ASCII, in the sum if it is 0x7f, and in the difference if it
+	// is below ' '.
 	return (w|(w+each)|(w-' '*each))&(0x80*each) == 0
 }
 

@@ -79,7 +79,7 @@ func TestBackupBesideWritesScrubAndCompact(t *testing.T) {
 			n[i] = it.Attrs["n"].Num()
 		}
 		if n[0] != n[1] {
-			t.Fatalf("copy %d has halves of a transaction: %v", i, n)
+			t.Fatalf("backup %d has the counters %v, want them equal", i, n)
 		}
 		_ = again.Close(ctx)
 		_ = os.Remove(path)
@@ -121,7 +121,7 @@ func TestSlowBackup(t *testing.T) {
 	if _, err := b.Write(ctx, table.Op{Action: table.Put, Key: key, Set: table.Attrs{"x": table.Bytes(secret)}}); err != nil {
 		t.Fatal(err)
 	}
-	for _, action := range []table.Action{table.Put, table.Delete} { // room, so that the file need not grow meanwhile
+	for _, action := range []table.Action{table.Put, table.Delete} { // create free pages now, because growing the file would wait for the backup
 		for i := range 300 {
 			op := table.Op{Action: action, Key: table.Key{Partition: "q", Sort: fmt.Sprint(i)}}
 			if action == table.Put {

@@ -61,7 +61,7 @@ func mailbox(g int) table.Key {
 	return table.Key{Partition: fmt.Sprintf("mbox/%064x/%d", g*7919, g), Sort: "head"}
 }
 
-// BenchmarkGet reads items of 400 bytes out of 100,000.
+// BenchmarkGet reads items of 400 bytes out of 100,000. The prime stride 7919 scatters the reads over all keys.
 func BenchmarkGet(b *testing.B) {
 	for _, cache := range []int{-1, 32 << 20, 128 << 20} {
 		b.Run(fmt.Sprintf("cache=%dMB", cache>>20), func(b *testing.B) { benchmarkGet(b, cache) })

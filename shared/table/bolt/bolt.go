@@ -112,13 +112,13 @@ type Table struct {
 	spare    []*request        // the buffer that is swapped with queue
 	touched  map[string][]byte // what the batch changes: storage key to new encoding
 	closeErr error             // readable when done is closed
-	broken   bool              // see doubt.go
+	broken   bool              // all writes fail with ErrBroken; see doubt.go
 	stale    bool              // free pages may hold what was deleted, see scrub.go
 	scrubAt  int               // the page at which the next step of Scrub begins
 
 	failed chan struct{} // closed by the writer when the table is broken
 
-	room room // see room.go
+	room room // how much of the file is in use
 
 	ended   atomic.Bool           // the file is closed
 	commit  func(*bbolt.Tx) error // (*bbolt.Tx).Commit, except in tests

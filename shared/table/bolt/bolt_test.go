@@ -172,7 +172,8 @@ func TestFileIsPrivate(t *testing.T) {
 	}
 }
 
-// Another process holds the lock exactly like another table in this one.
+// Opening a locked file fails after LockTimeout, and says why. A second table in this process stands in for
+// another process.
 func TestSecondOpenSaysWhy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "table.db")

@@ -10,6 +10,9 @@ import (
 	"blindpost/shared/table"
 )
 
+// The cache never returns a value older than the last commit. A reader that misses gets a ticket, which it passes
+// to insert with the value from the file. The writer calls block on a key before its commit, and settle with the
+// new value afterwards.
 func TestCacheProtocol(t *testing.T) {
 	k := []byte("k")
 	newOne := func() *cache {
@@ -25,6 +28,7 @@ func TestCacheProtocol(t *testing.T) {
 		}
 		return missed
 	}
+	// writeOthers writes enough other keys to evict any key that is cached only because it was written recently.
 	writeOthers := func(c *cache) {
 		for i := range 10 * cacheShards * cacheWritten {
 			c.block(fmt.Append(nil, i))
@@ -139,8 +143,8 @@ func TestCacheProtocol(t *testing.T) {
 	})
 }
 
-// Readers never see a value go back, whichever way they read: Query goes to the
-// file and Get mostly to the cache.
+// Writers increment counters while readers check that no counter ever decreases or lags behind a finished write.
+// They read both with Query, which uses the file, and with Get, which mostly uses the cache.
 func TestCacheNeverGoesBack(t *testing.T) {
 	for _, bytes := range []int{1 << 20, 64 * 100} { // the second holds an item or none per shard
 		t.Run(fmt.Sprint(bytes), func(t *testing.T) {
@@ -175,7 +179,7 @@ func TestCacheNeverGoesBack(t *testing.T) {
 					var last [keys]int64
 					see := func(how string, i int, n, atLeast int64) {
 						if n < last[i] || n < atLeast {
-							t.Errorf("%s of item %d: %d; seen before %d, written before %d", how, i, n, last[i], atLeast)
+							t.Errorf("%s of item %d = %d, want at least %d (read earlier) and %d (already written)", how, i, n, last[i], atLeast)
 							stop.Store(true)
 						}
 						last[i] = n

@@ -72,7 +72,8 @@ func (t *Table) abandoned() bool {
 	return t.abandon
 }
 
-// batchLength is how many of the pending requests go into one commit.
+// batchLength returns how many of the pending requests go into the next commit. A scrub request, which overwrites
+// free pages or compacts the file, always runs alone.
 func batchLength(pending []*request) int {
 	writes := 0
 	size := 0
@@ -89,7 +90,7 @@ func batchLength(pending []*request) int {
 	return len(pending)
 }
 
-// answer fails requests whose commit has not begun with err.
+// answer completes each request that is still queued with the error err.
 func answer(requests []*request, err error) {
 	for _, r := range requests {
 		if r.state.CompareAndSwap(stateQueued, stateTaken) {
@@ -211,7 +212,8 @@ type buckets struct {
 	scratch       []byte
 }
 
-// touch notes the new encoding of an item, nil for none.
+// touch records the new encoding of an item, or nil for a deletion. Reads of the key bypass the cache until
+// execute updates it with cache.settle after the commit.
 func (b *buckets) touch(key, enc []byte) {
 	b.dirty = true
 	b.cache.block(key)

@@ -69,6 +69,7 @@ type outcome struct {
 	err  error
 }
 
+// wantOpen checks that the call has not returned yet.
 func (o *outcome) wantOpen(t *testing.T) {
 	t.Helper()
 	o.mu.Lock()
@@ -105,6 +106,8 @@ func wantKeys(t *testing.T, tbl *Table, want ...int) {
 	}
 }
 
+// Queued requests share one commit. Each sees the effects of those before it, and a failed condition affects only
+// its own request.
 func TestGroupCommit(t *testing.T) {
 	withGatedCommits(t, func(t *testing.T, tbl *Table, g gate, later func(func() error) *outcome) {
 		create := put(1)
@@ -300,10 +303,11 @@ func wantClosed(t *testing.T, tbl *Table) {
 		}
 	}
 	if err := tbl.Close(ctx); err != nil {
-		t.Errorf("another close: %v", err)
+		t.Errorf("second Close = %v, want nil", err)
 	}
 }
 
+// Cancelling the context withdraws a write that is still queued.
 func TestContextTakesBack(t *testing.T) {
 	withGatedCommits(t, func(t *testing.T, tbl *Table, g gate, later func(func() error) *outcome) {
 		limited, cancel := context.WithCancel(ctx)
@@ -380,6 +384,6 @@ func TestCloseAmidWrites(t *testing.T) {
 		found[it.Attrs["i"].Num()/1_000_000]++
 	}
 	if fmt.Sprint(found) != fmt.Sprint(acked) {
-		t.Errorf("found %v, acknowledged %v", found, acked)
+		t.Errorf("items per worker after reopening = %v, want the acknowledged %v", found, acked)
 	}
 }

@@ -67,7 +67,7 @@ func crashChild(path string) error {
 // transaction is there in part.
 func TestKilled(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "table.db")
-	acked := make([]int64, crashWorkers) // one beyond the last
+	acked := make([]int64, crashWorkers) // for each worker, the number after its last acknowledged transaction
 	for round := range 6 {
 		c := startChild(t, "crash", path)
 		for lines := 0; lines < 100+250*round && c.lines.Scan(); lines++ {
@@ -105,10 +105,10 @@ func readAck(t *testing.T, line string, acked []int64) {
 	var worker int
 	var n int64
 	if _, err := fmt.Sscanf(line, "%d %d", &worker, &n); err != nil {
-		t.Fatalf("line %q: %v", line, err)
+		t.Fatalf("failed to parse the child's line %q: %v", line, err)
 	}
 	if n < acked[worker] { // it may jump forward, over what was written and not printed
-		t.Fatalf("worker %d acknowledged %d after %d", worker, n, acked[worker]-1)
+		t.Fatalf("worker %d acknowledged %d after %d, want increasing numbers", worker, n, acked[worker]-1)
 	}
 	acked[worker] = n + 1
 }
@@ -123,7 +123,7 @@ func verifyCrashed(t *testing.T, tbl *Table, worker int, acked int64) {
 	}
 	counted := it.Attrs["n"].Num()
 	if counted < acked {
-		t.Errorf("worker %d: %d acknowledged, %d in the file", worker, acked, counted)
+		t.Errorf("worker %d: %d acknowledged, %d in the file, want none lost", worker, acked, counted)
 	}
 	for _, kind := range []string{"message", "receipt"} {
 		items, err := table.QueryAll(ctx, tbl, table.Query{Partition: fmt.Sprintf("%s/%d", kind, worker)})
@@ -131,7 +131,7 @@ func verifyCrashed(t *testing.T, tbl *Table, worker int, acked int64) {
 			t.Fatal(err)
 		}
 		if int64(len(items)) != counted {
-			t.Errorf("worker %d: counter %d, but %d %ss", worker, counted, len(items), kind)
+			t.Errorf("worker %d: counter %d, but %d %ss, want equal numbers", worker, counted, len(items), kind)
 		}
 		for i, it := range items {
 			if it.Key.Sort != fmt.Sprintf("%08d", i) || (kind == "message" && (it.Attrs["n"].Num() != int64(i) || len(it.Attrs["b"].Raw()) != 300)) {

@@ -31,6 +31,8 @@ func failCommits(tbl *Table, count int) {
 	}
 }
 
+// A commit may report an error although it has taken effect. The writer then tries an empty commit every 100 ms
+// for 10 s, 101 times in all. If one succeeds, the data is durable and the write must succeed.
 func TestCommitFailsInItsLastStep(t *testing.T) {
 	for _, c := range []struct {
 		name  string

@@ -232,7 +232,7 @@ func countOf(node []byte) int   { return int(order.Uint16(node[10:])) }
 
 // element is an entry in the table of a node.
 type element struct {
-	at, keyEnd, end uint64 // of its key and value in the node
+	at, keyEnd, end uint64 // offsets in the node: the key is [at, keyEnd) and the value [keyEnd, end)
 	flags           uint32 // in a leaf
 	child           uint64 // in a branch
 }

@@ -23,7 +23,8 @@ import (
 type sample struct {
 	bytes []byte
 	meta
-	// Pages of the bucket of the items; long is a leaf with overflow.
+	// These are page ids in the items bucket: its root, a branch below that, a leaf, and a leaf with overflow
+	// pages.
 	top, branch, leaf, long uint64
 }
 
@@ -109,6 +110,9 @@ func (s sample) write(t testing.TB) string {
 	return path
 }
 
+// Open, Verify and Visit refuse each kind of damage, and leave the file unchanged. The offsets follow bbolt's
+// layout. A page header has its kind at 8, its count at 10 and its overflow at 12. A branch element has its child
+// at 8. A leaf element has its position at 4, its key size at 8 and its value size at 12.
 func TestDamagedFileIsRefused(t *testing.T) {
 	whole := newSample(t)
 	if n, err := Verify(whole.write(t)); n != sampleItems || err != nil {
@@ -222,6 +226,7 @@ func TestHealthyFilesPass(t *testing.T) {
 			PageSize: samplePage, NoSync: true, NoGrowSync: true, NoFreelistSync: seed%2 == 0,
 		})
 		noError(t, err)
+		// Each round puts or deletes a random range of keys of varied sizes, and then checks the file.
 		for round := range 50 {
 			noError(t, db.Update(func(tx *bbolt.Tx) error {
 				b, err := tx.CreateBucketIfNotExists(bucketItems)
@@ -247,7 +252,7 @@ func TestHealthyFilesPass(t *testing.T) {
 			m, err := checkLength(db.file)
 			noError(t, err)
 			if err := checkPages(db.file, m); err != nil {
-				t.Fatalf("seed %d, round %d: %v", seed, round, err)
+				t.Fatalf("seed %d, round %d: checkPages = %v, want nil", seed, round, err)
 			}
 		}
 		noError(t, db.Close())

@@ -13,8 +13,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// pageSize is the most bytes that a query reads, including those of expired items, so
-// that it keeps old pages of the file alive for a bounded time.
+// pageSize limits the bytes that one query reads, including expired items. It keeps the read transaction short,
+// because bbolt cannot reuse freed pages while an older transaction is open.
 const pageSize = 1 << 20
 
 // begin starts a read transaction, which end ends. It sees every commit that was answered.

@@ -87,7 +87,7 @@ func TestShrinkingWhereOpenFilesCannotBeRenamed(t *testing.T) {
 			readers.Go(func() {
 				for range 500 {
 					if _, err := tbl.Get(ctx, key(0)); err != nil {
-						t.Errorf("a read meanwhile: %v", err)
+						t.Errorf("Get during Compact = %v, want nil", err)
 						return
 					}
 				}
@@ -123,12 +123,12 @@ func TestFileChangedWhileItWasClosed(t *testing.T) {
 		return errors.Join(other.Update(func(*bbolt.Tx) error { return nil }), other.Close())
 	}))
 	if _, _, err := tbl.Compact(ctx); err == nil {
-		t.Error("Compact reports success")
+		t.Error("Compact succeeded although the file was changed, want an error")
 	}
 	select {
 	case <-tbl.Failed():
 	default:
-		t.Error("the table has not failed")
+		t.Error("the Failed channel is open, want it closed")
 	}
 	if _, err := tbl.Write(ctx, table.Op{Action: table.Delete, Key: key(0)}); !errors.Is(err, ErrBroken) {
 		t.Errorf("Write = %v, want ErrBroken", err)

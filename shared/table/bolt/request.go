@@ -16,7 +16,7 @@ type request struct {
 	wantOld bool      // keep the old item of the only write
 	sweep   int       // remove up to this many expired items
 	sweepAt time.Time // that have expired by this time
-	scrub   bool      // a step of Scrub; it has a batch of its own
+	scrub   bool      // run one step of Scrub, which zeroes free pages, in a batch of its own
 	compact bool      // with scrub: run Compact instead of that step
 
 	state atomic.Int32

@@ -69,7 +69,8 @@ func setAllocSize(db *bbolt.DB) {
 func (t *Table) openRoom() error {
 	if t.room.account != nil {
 		err := t.db.View(func(tx *bbolt.Tx) error {
-			// This bypasses deltas, because a map never shrinks, and every commit iterates over that one.
+			// Keys are sorted by partition, so the inner loop sums one partition. The sums bypass deltas, because
+			// a Go map never shrinks and every commit iterates over that one.
 			c := tx.Bucket(bucketItems).Cursor()
 			for k, v := c.First(); k != nil; {
 				partition := partitionOf(k)

@@ -62,23 +62,24 @@ func TestCeilingIsExact(t *testing.T) {
 	for i, size := range stored {
 		it, err := tbl.Get(t.Context(), large(i, size).Key)
 		if err != nil || len(it.Attrs["v"].Raw()) != size {
-			t.Fatalf("item %d of %d bytes: %v", i, size, err)
+			t.Fatalf("Get of item %d did not return its %d bytes: %v", i, size, err)
 		}
 	}
 	for i := range stored {
 		op := large(i, 0)
 		if _, err := tbl.Write(t.Context(), table.Op{Action: table.Delete, Key: op.Key}); err != nil {
-			t.Fatalf("a deletion: %v", err)
+			t.Fatalf("Delete in a full file = %v, want nil", err)
 		}
 	}
 	if now, _ := tbl.Room(); now > used/4 {
-		t.Errorf("%d bytes are in use, and all is deleted", now)
+		t.Errorf("Room reports %d bytes in use after deleting everything, want at most a quarter of the earlier use", now)
 	}
+	// After running out of space, the table refuses some large writes without trying them, so retry.
 	for i := range 3 * refusals {
 		if _, err := tbl.Write(t.Context(), large(i, 60<<10)); err == nil {
 			break
 		} else if i > 2*refusals {
-			t.Fatalf("there is room, and a write fails: %v", err)
+			t.Fatalf("Write after deleting everything = %v, want nil", err)
 		}
 	}
 	closeTable(t, tbl)
@@ -100,7 +101,7 @@ func TestAccount(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for i := range 20 { // larger, smaller, gone
+	for i := range 20 { // shrink, grow or delete existing items
 		op := large(i, []int{10, 2000}[i%2])
 		if i%5 == 0 {
 			op = table.Op{Action: table.Delete, Key: op.Key}
@@ -122,7 +123,7 @@ func TestAccount(t *testing.T) {
 	}
 }
 
-// Half of a free disk, the default ceiling, is more than an int of 32 bits holds.
+// On a 32-bit system the size limit is lowered to 1 GiB, because the whole file must fit into the address space.
 func TestCeilingFitsTheAddresses(t *testing.T) {
 	for _, tt := range []struct {
 		bits          int

@@ -378,13 +378,13 @@ func TestKilledWhileScrubbing(t *testing.T) {
 		verify(t, tbl)
 		it, err := tbl.Get(ctx, crashCounter(0))
 		if err != nil || it.Attrs["n"].Num() < acked[0] {
-			t.Fatalf("%d acknowledged, in the file is %v, %v", acked[0], it, err)
+			t.Fatalf("%d writes were acknowledged, but Get of the counter = %v, %v, want at least that many", acked[0], it, err)
 		}
 		n := int(it.Attrs["n"].Num())
 		var want []int
 		for i := max(0, n-20); i < n; i++ {
 			if it, err := tbl.Get(ctx, key(i)); err != nil || it.Attrs["n"].Num() != int64(i) {
-				t.Fatalf("item %d of %d: %v", i, n, err)
+				t.Fatalf("Get of item %d of %d did not return what was written: %v", i, n, err)
 			}
 			want = append(want, i)
 		}

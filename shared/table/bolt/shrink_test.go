@@ -53,7 +53,7 @@ func TestFileShrinks(t *testing.T) {
 	}
 	tab = open() // the file is full, so Open does not shrink it
 	if size() != large {
-		t.Errorf("a full file of %d bytes has %d now", large, size())
+		t.Errorf("Open changed a full file from %d to %d bytes, want no change", large, size())
 	}
 	now = now.Add(2 * time.Hour)
 	if n, err := tab.Sweep(t.Context(), now, 1000); n != 396 || err != nil {

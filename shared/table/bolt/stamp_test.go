@@ -2,7 +2,8 @@ package bolt
 
 import "testing"
 
-// Readers of the file may see a commit before its keys are settled.
+// A stamp is current as long as its item is known to be unchanged. A commit may become visible at any moment
+// between block and settle, which the writer calls before and after it, so no stamp may be current in that time.
 func TestNoStampIsCurrentDuringACommit(t *testing.T) {
 	c := newCache(1 << 20)
 	k := []byte("k")

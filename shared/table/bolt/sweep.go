@@ -10,6 +10,7 @@ import (
 
 // sweep removes up to limit expired items, the oldest first, and returns how many
 // entries of the index it removed.
+// The index is the expiry bucket. Each of its keys is an expiry time in Unix seconds, followed by the item's key.
 func (b *buckets) sweep(now time.Time, limit int) (int, error) {
 	var due [][]byte
 	cursor := b.expiry.Cursor()

@@ -58,7 +58,7 @@ func TestFileThatWasCut(t *testing.T) {
 	}
 }
 
-// An interrupted copy may have its full length, with zeros or old bytes where nothing came.
+// An interrupted copy may have its full length, but end in zeros or garbage. Open and Verify must refuse it.
 func TestFileWithHoles(t *testing.T) {
 	whole, need := fileOfItems(t)
 	for _, filler := range []byte{0, 0xa5} {
@@ -102,7 +102,7 @@ func fileOfItems(t *testing.T) ([]byte, int64) {
 	m, err := currentMeta(bytes.NewReader(whole))
 	need := m.size()
 	if err != nil || need > int64(len(whole)) || need < 300*4000 {
-		t.Fatalf("the file of %d bytes needs %d, %v", len(whole), need, err)
+		t.Fatalf("currentMeta says that the file of %d bytes needs %d (%v), want between the size of the items and that of the file", len(whole), need, err)
 	}
 	return whole, need
 }

@@ -10,6 +10,7 @@ func (t *Table) capacity() types.ReturnConsumedCapacity {
 	return types.ReturnConsumedCapacityTotal
 }
 
+// consumed passes the total capacity units of one request to Options.OnConsumed, if that is set.
 func (t *Table) consumed(request string, reports ...*types.ConsumedCapacity) {
 	if t.onConsumed == nil {
 		return

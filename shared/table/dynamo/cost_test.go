@@ -55,6 +55,7 @@ func TestMeterAgreesWithDynamoDB(t *testing.T) {
 	under := New(emulator, Options{Table: freshTable(t), Now: func() time.Time { return now }, OnConsumed: consumed.add})
 	tbl := meter.New(under)
 
+	// Some sizes lie just below a multiple of 1 KB or 4 KB, where DynamoDB rounds write and read units up.
 	attrs := func() table.Attrs {
 		size := []int{r.IntN(300), r.IntN(3000), r.IntN(30_000), 1024*(1+r.IntN(5)) - 60 + r.IntN(60), 4096*(1+r.IntN(3)) - 60 + r.IntN(60)}[r.IntN(5)]
 		return table.Attrs{

@@ -110,9 +110,8 @@ func freshTable(t testing.TB) string {
 // faithful wraps the emulator's client to make it behave like AWS.
 type faithful struct{ *dynamodb.Client }
 
-// UpdateItem returns no old item if it creates one. The emulator's answer would be
-// the same for an item without attributes, so this finds out with the update
-// itself, in one request for an item that is there and another for one that is not.
+// UpdateItem returns no old item if it creates one. The emulator's response does not show whether it did, so the
+// update is tried first on the condition that the item exists, and then on the condition that it does not.
 func (c faithful) UpdateItem(ctx context.Context, in *dynamodb.UpdateItemInput, o ...func(*dynamodb.Options)) (*dynamodb.UpdateItemOutput, error) {
 	and := func(condition string) *dynamodb.UpdateItemInput {
 		narrowed := *in

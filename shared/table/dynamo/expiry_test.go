@@ -24,16 +24,21 @@ func refusedReason(item attributes) types.CancellationReason {
 }
 
 var (
+	// gone has expired but is still stored, because DynamoDB deletes expired items late. fresh has not expired.
 	gone   = stored("s", table.Attrs{"n": table.Number(7), "x": table.String("old")}, start.Truncate(time.Second))
 	fresh  = stored("s", table.Attrs{"n": table.Number(7)}, start.Add(time.Minute))
 	addOne = table.Op{Action: table.Update, Key: key("s"), Add: map[string]int64{"n": 1}}
 )
 
 const (
+	// These are the requests for addOne, as an update and as the Put that replaces it. 1893553445 is the test's
+	// clock.
 	updated  = `update {pk="p" sk="s"} ADD n 1 IF (attribute_not_exists(n) OR n <= 9223372036854775806) AND ` + live
 	replaced = `put {n=1 pk="p" sk="s"} IF (attribute_not_exists(pk) OR ttl <= 1893553445)`
 )
 
+// An update that finds an expired item is resent as a Put, so that no old attribute survives. In the cases named
+// "or not", the condition fails for another reason, and no Put may follow.
 func TestUpdateOfAnExpiredItem(t *testing.T) {
 	capped := addOne
 	capped.Conds = []table.Cond{table.IfLess("n", 100)}
@@ -157,7 +162,7 @@ func TestTransactionWithExpiredItems(t *testing.T) {
 	}
 }
 
-// A replacement can be too large where the update would not have been sent.
+// The size of the replacing Put is checked before it is sent. Here the added attribute takes it over the limit.
 func TestReplacementThatIsTooLarge(t *testing.T) {
 	big := table.Op{Action: table.Update, Key: key("s"), Add: map[string]int64{strings.Repeat("n", table.MaxName): 1},
 		Set: table.Attrs{"b": table.Bytes(make([]byte, table.MaxItemSize-10))}}

@@ -131,6 +131,8 @@ func (e *expression) update(op table.Op) *string {
 	case !op.Expires.IsZero():
 		set = append(set, e.name(layout.Expires)+" = "+e.value(seconds(table.RoundExpires(op.Expires))))
 	}
+	// An update must create an absent item, which DynamoDB does not promise for REMOVE alone. So set a dummy
+	// attribute.
 	if len(set) == 0 && len(add) == 0 {
 		set = append(set, e.name(layout.Marker)+" = "+e.value(text("")))
 	}

@@ -93,6 +93,7 @@ func selects(t *rapid.T, in *dynamodb.QueryInput, sort string) bool {
 // boundParts make keys and bounds that are near each other.
 var boundParts = []string{"", "a", "b", " ", "/", "~", "0", "é", "\ud7ff", "\ue000", "\ufffd", "\U0010ffff", "\U0010fffe"}
 
+// For random keys and bounds, Query returns exactly the matching keys, and makes DynamoDB read at most one more.
 func TestQueriesReadWhatTheyShouldAndHardlyMore(t *testing.T) {
 	part := rapid.SampledFrom(boundParts)
 	bound := rapid.Map(rapid.SliceOfN(part, 0, 3), func(parts []string) string { return strings.Join(parts, "") })
@@ -114,7 +115,7 @@ func TestQueriesReadWhatTheyShouldAndHardlyMore(t *testing.T) {
 		}
 		if len(s.calls) == 0 {
 			if len(want) > 0 {
-				rt.Fatalf("no request, but there is %q", want)
+				rt.Fatalf("Query sent no request, want it to find %q", want)
 			}
 			return
 		}
@@ -141,6 +142,7 @@ func TestQueriesReadWhatTheyShouldAndHardlyMore(t *testing.T) {
 	})
 }
 
+// prefixEnd returns a valid bound that is greater than every key with the prefix.
 func TestFollowing(t *testing.T) {
 	strange := rapid.Map(rapid.SliceOfN(rapid.SampledFrom(boundParts), 0, 4), func(parts []string) string { return strings.Join(parts, "") })
 	rapid.Check(t, func(t *rapid.T) {
@@ -161,7 +163,7 @@ func TestFollowing(t *testing.T) {
 			t.Fatalf("prefixEnd = %q, want valid UTF-8 within MaxKey", end)
 		}
 		if key := prefix + "\U0010ffff\U0010ffff"; key >= end {
-			t.Fatalf("%q does not follow all of prefix %q", end, prefix)
+			t.Fatalf("prefixEnd = %q, want a bound above all keys with the prefix %q", end, prefix)
 		}
 	})
 }

@@ -11,11 +11,12 @@ import (
 	"blindpost/shared/table"
 )
 
-// live is the guard of an item that must not have expired at the start.
+// live is the condition that an item has not expired. 1893553445 is the test's clock in Unix seconds.
 const live = "(attribute_not_exists(ttl) OR ttl > 1893553445)"
 
-// requests are operations and what they ask of DynamoDB, with names and values in
-// the place of their placeholders.
+// requests lists operations and the DynamoDB requests that they must produce, with the placeholders filled in. A
+// reserved attribute name is stored with the prefix "=", and "=" alone is a dummy attribute. The huge bounds keep
+// a sum within 64 bits.
 var requests = []struct {
 	name string
 	op   table.Op

@@ -27,7 +27,8 @@ type tries struct {
 
 func (t *Table) tries() tries { return tries{rand: t.rand} }
 
-// replaceNow reports whether to retry without a pause: once, if an item has expired.
+// replaceNow reports whether to retry without a pause. That is allowed once per call, when an update has found an
+// expired item that DynamoDB still stores, and must be resent as a Put that replaces it.
 func (r *tries) replaceNow(v verdict) bool {
 	if v != expired || r.replaced {
 		return false

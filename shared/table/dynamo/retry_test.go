@@ -234,7 +234,7 @@ func TestGivesUpBeforeTheDeadline(t *testing.T) {
 				err := kind.do(ctx, tbl)
 				wantError(t, err, table.ErrBusy)
 				if ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded) {
-					t.Errorf("the deadline passed: %v", err)
+					t.Errorf("the call returned %v at or after its deadline, want ErrBusy before it", err)
 				}
 			})
 		})
@@ -256,7 +256,7 @@ func TestCancelledInAPause(t *testing.T) {
 				}
 				for _, c := range s.calls {
 					if c.at.Sub(begin) > 100*time.Millisecond {
-						t.Errorf("a request after the end: %q", s.names())
+						t.Errorf("a request was sent after the cancellation, want none: %q", s.names())
 					}
 				}
 			})
@@ -355,7 +355,7 @@ func TestTokens(t *testing.T) {
 				for i, one := range s.calls {
 					for _, other := range s.calls[:i] {
 						if (one.token == other.token) != reflect.DeepEqual(items(one), items(other)) {
-							t.Error("requests and tokens do not match")
+							t.Error("two requests share only their token or only their content, want both or neither")
 						}
 					}
 					if len(one.token) < 16 || len(one.token) > 36 {

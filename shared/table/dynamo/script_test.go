@@ -161,7 +161,7 @@ func render(t *testing.T, names map[string]string, values attributes, expression
 		}
 	}
 	if (names != nil && len(names) == 0) || (values != nil && len(values) == 0) {
-		t.Error("names or values are there, but empty")
+		t.Error("the request has an empty map of names or values, want nil")
 	}
 	return strings.Join(parts, " IF ")
 }

@@ -13,9 +13,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// Transact implements table.Table. A transaction of one operation is done as a single
-// write or read, which costs half as much. It then has no token: see ErrUncertain in the
-// package documentation.
+// Transact implements table.Table. A transaction of one operation is done as a single write or read, which costs
+// half as much. A single write has no idempotency token, so it fails with ErrUncertain if its response is lost.
 func (t *Table) Transact(ctx context.Context, ops []table.Op) error {
 	if err := table.ValidateTransaction(ops); err != nil {
 		return err
@@ -48,7 +47,8 @@ func (t *Table) check(ctx context.Context, op table.Op) error {
 
 func (t *Table) transact(ctx context.Context, ops []table.Op) error {
 	tries := t.tries()
-	// replace marks updates whose stored item has expired, as in write.
+	// replace marks the updates that found an expired item still stored. They are resent as Puts, so that none of
+	// its attributes survive.
 	replace := make([]bool, len(ops))
 	// in is the request with its token. While its outcome is uncertain, the same request
 	// is sent again: DynamoDB carries out the requests of one token once. It is nil when
@@ -79,8 +79,9 @@ func (t *Table) transact(ctx context.Context, ops []table.Op) error {
 			if err != nil {
 				return err
 			}
-			// A conflict says nothing about an earlier try of the same request. A checked
-			// condition does: that try was not done.
+			// If DynamoDB evaluated a condition (v is not unchanged), no earlier attempt with this token took
+			// effect, and a new request may be built. A mere conflict does not prove that, so an uncertain request
+			// is resent as it is.
 			if v != unchanged || !uncertain {
 				in = nil
 				uncertain = false
@@ -183,10 +184,10 @@ func (t *Table) transactItem(op table.Op, now time.Time) types.TransactWriteItem
 	}
 }
 
-// classifyCancellation evaluates the cancellation reasons of a transaction, one for each operation. It
-// returns the error of the first operation that failed, unless one before it could not be
-// checked: then only the next try can tell which is the first. Otherwise it marks in
-// replace the updates that the next try must replace.
+// classifyCancellation interprets the reasons for a cancelled transaction, one for each operation. It returns the
+// error of the first operation that has failed for good. It stops without an error at a conflict or throttling,
+// because only a retry can show whether that operation would fail first. It also marks in replace the updates that
+// found an expired item.
 func classifyCancellation(ops []table.Op, replace []bool, reasons []types.CancellationReason, now time.Time) (verdict, error) {
 	all := unchanged
 	for i := range min(len(ops), len(reasons)) {

@@ -22,7 +22,8 @@ func (t *Table) Write(ctx context.Context, op table.Op) (table.Item, error) {
 
 func (t *Table) write(ctx context.Context, op table.Op) (table.Item, error) {
 	tries := t.tries()
-	// replace: the stored item has expired, and the update must replace it.
+	// DynamoDB deletes expired items late. replace is set when an update has found one, and must be resent as a
+	// Put so that none of the old attributes survive.
 	replace := false
 	for {
 		if err := ctx.Err(); err != nil {

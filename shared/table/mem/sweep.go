@@ -7,10 +7,9 @@ import (
 	"blindpost/shared/table"
 )
 
-// The table finds expired items by walking over all items, again and again, a few steps
-// for each write. That needs no memory for an index. A write walks over sweepRatio items,
-// so a full round takes at most len/sweepRatio writes, and the expired items that are
-// still there are at most half as many as the items that are live and were written since.
+// The table has no index of expiry times, which saves memory. Instead, each write advances a cyclic walk over all
+// items by sweepRatio items, and the walk removes those that have expired. A full cycle over n items takes about
+// n/sweepRatio writes, which bounds how many expired items can pile up.
 const (
 	sweepRatio = 2
 	// sweepChunk is how many items one walk visits: enough to outweigh the search for
@@ -24,7 +23,7 @@ type sweeper struct {
 	cursor string // storage key where the next walk begins
 }
 
-// sweepSome is called with the number of writes; the work comes in chunks.
+// sweepSome accounts for a number of writes, and advances the walk whenever a whole chunk of items is due.
 func (t *Table) sweepSome(now time.Time, writes int) {
 	s := &t.sweeper
 	s.debt += writes * sweepRatio

@@ -87,6 +87,8 @@ func Copy(ctx context.Context, from, to Store, o Options) (Result, error) {
 	return r, err
 }
 
+// mayFill returns ErrInUse unless every item of the target (have) equals one of the source (want). It also refuses
+// to add items to the target of a completed move.
 func mayFill(ctx context.Context, to Store, want, have sums) error {
 	foreign := 0
 	for k, sum := range have {

@@ -55,7 +55,8 @@ func (t *Table) Get(ctx context.Context, k table.Key) (table.Item, error) {
 
 var _ version.Source = (*Table)(nil)
 
-// Stamp lets the relay keep an item that it has read until the item is written.
+// Stamp returns a version stamp that stops being current when the item is written, so the relay can cache the item
+// until then. If asked, the table that the caller uses, is not t itself, the stamp is never current.
 func (t *Table) Stamp(asked any, partition, sort string) version.Stamp {
 	if asked != t {
 		return version.Stamp{}

@@ -55,13 +55,13 @@ func TestRouting(t *testing.T) {
 		for _, sort := range []string{"written", "transacted"} {
 			k.Sort = sort
 			if _, err := here.Get(ctx, k); err != nil {
-				t.Errorf("%s %s: not where it belongs: %v", c.partition, sort, err)
+				t.Errorf("%s %s: Get from the table for this prefix = %v, want nil", c.partition, sort, err)
 			}
 			if _, err := there.Get(ctx, k); !errors.Is(err, table.ErrNotFound) {
-				t.Errorf("%s %s: in the other table: %v", c.partition, sort, err)
+				t.Errorf("%s %s: Get from the other table = %v, want ErrNotFound", c.partition, sort, err)
 			}
 			if _, err := tbl.Get(ctx, k); err != nil {
-				t.Errorf("%s %s: get: %v", c.partition, sort, err)
+				t.Errorf("%s %s: Get through the router = %v, want nil", c.partition, sort, err)
 			}
 		}
 		p, err := tbl.Query(ctx, table.Query{Partition: c.partition})
@@ -87,7 +87,7 @@ func TestTransactionOverBoth(t *testing.T) {
 			t.Errorf("Transact over both tables = %v, want ErrInvalid", err)
 		}
 		if special.Len()+rest.Len() > 0 {
-			t.Fatal("something was written")
+			t.Fatal("the refused transaction wrote items, want none")
 		}
 	}
 	if err := tbl.Transact(ctx, []table.Op{op("c/1"), op("ip/1")}); err != nil {

@@ -25,7 +25,7 @@ func TestNamesAreToldApart(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := names.Draw(t, "a"), names.Draw(t, "b")
 		if got, ok := Attr(Name(a)); !ok || got != a {
-			t.Fatalf("%q comes back as %q, %v", a, got, ok)
+			t.Fatalf("Attr(Name(%q)) = %q, %v, want the original name", a, got, ok)
 		}
 		if a != b && Name(a) == Name(b) {
 			t.Fatalf("%q and %q are both stored as %q", a, b, Name(a))
