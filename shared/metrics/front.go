@@ -7,7 +7,7 @@ import (
 	"blindpost/shared/gateway/server"
 )
 
-// Front is the observer of our own WebSocket server.
+// Front records the metrics of the built-in WebSocket server, which the relay calls its front.
 type Front struct{ m *Metrics }
 
 // Front returns the observer for a server.
@@ -34,7 +34,7 @@ func (f Front) FrameIn(bytes int) { f.m.traffic.with(other).FrameIn(bytes) }
 // FrameOut counts a frame to a peer of an unknown dialect, and its payload bytes.
 func (f Front) FrameOut(bytes int) { f.m.traffic.with(other).FrameOut(bytes) }
 
-// Confirmed notes how long after its ping a message was confirmed.
+// Confirmed records the time from the ping that follows a delivered message to the pong that confirms it.
 func (f Front) Confirmed(_ int, latency time.Duration) {
 	f.m.confirmSeconds.Observe(latency.Seconds())
 }
@@ -55,7 +55,7 @@ func (f Front) Limited(limit string) { f.m.frontLimits.with(limit).Inc() }
 // Buffered notes a change of the bytes that wait to be written.
 func (f Front) Buffered(delta int) { f.m.sendBuffers.Add(float64(delta)) }
 
-// PipeOpened counts a pipe when its first side connects.
+// PipeOpened counts a pipe, a relayed byte stream between two peers, when its first side connects.
 func (f Front) PipeOpened() { f.m.pipes.Inc() }
 
 // PipeEnded counts the end of a pipe.

@@ -6,9 +6,9 @@ import (
 	"blindpost/shared/relay"
 )
 
-// startAtZero makes the series of the label combinations that can occur. Prometheus's rate and
-// increase miss the first event of a counter that appears with the value 1. A combination that is
-// missing here is still counted, from its first event on.
+// startAtZero creates a time series with the value 0 for each label combination that can occur. Otherwise a
+// counter would first appear with the value 1, and Prometheus's rate and increase would miss that event. A
+// combination that is missing here is still counted, from its first event on.
 func (m *Metrics) startAtZero(dialects []relay.Labels, jobs *set) {
 	m.upgrades.family.createAll()
 	m.closes.family.createAll()
@@ -47,7 +47,7 @@ func (m *Metrics) startAtZero(dialects []relay.Labels, jobs *set) {
 		// A histogram costs ten series per frame kind, so only the first kind is created in advance.
 		m.frameSeconds.create(name, d.Frames[:min(1, len(d.Frames))])
 	}
-	if len(dialects) == 0 { // a front for the functions counts its frames as other
+	if len(dialects) == 0 { // a server that only forwards to Lambda knows no protocol, and labels its frames "other"
 		m.Frames(other)
 		m.frameSeconds.with(other, other)
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Invoke is the observer of the front that invokes the AWS functions (package
-// gateway/remote/invoke). Its series exist only after a call of [Metrics.Invoke].
+// Invoke records the metrics of a front: a WebSocket server that forwards its events to the Lambda functions
+// (package gateway/remote/invoke). These metrics exist only after a call of [Metrics.Invoke].
 type Invoke struct {
 	calls        *family[prometheus.Counter]
 	seconds      *family[prometheus.Observer]

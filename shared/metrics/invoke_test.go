@@ -9,6 +9,7 @@ import (
 	"blindpost/shared/metrics"
 )
 
+// The metrics of Lambda invocations exist only after Invoke, and count unknown label values as "other".
 func TestInvoke(t *testing.T) {
 	m := metrics.New(metrics.Options{})
 	scrape := func() string {
@@ -17,7 +18,7 @@ func TestInvoke(t *testing.T) {
 		return w.Body.String()
 	}
 	if strings.Contains(scrape(), "blindpost_invocations_total") {
-		t.Error("a relay that invokes nothing has series for it")
+		t.Error("/metrics lists invocations before Invoke was called, want none")
 	}
 	i := m.Invoke()
 	i.Invoked("message", "throttled", 20*time.Millisecond)
@@ -34,7 +35,7 @@ func TestInvoke(t *testing.T) {
 		`blindpost_callback_seconds_count{method="POST"} 1`,
 	} {
 		if !strings.Contains(got, want+"\n") {
-			t.Errorf("no series %s", want)
+			t.Errorf("/metrics lacks the line %s", want)
 		}
 	}
 }

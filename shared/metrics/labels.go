@@ -38,7 +38,7 @@ var (
 	refusals = newSet("rate_limited", "not_tls", "not_websocket", "not_found", "bad_request",
 		"unauthorized", "forbidden", "conflict", "too_many_connections", "shutting_down", "dialect", "not_admitted", "quota", "internal")
 
-	// frontLimits are the limits of our own front.
+	// frontLimits name the limits that the built-in WebSocket server enforces.
 	frontLimits = newSet("origin", "pings", "sockets", "sockets_per_ip", "unsent", "handshakes")
 
 	// outcomes are the outcomes of sending a message.

@@ -30,7 +30,7 @@ var (
 
 var withSkald = Options{Dialects: []relay.Labels{skald.Labels()}}
 
-// scrape returns what a scrape answers: series to value.
+// scrape requests /metrics and returns the value of each series, which is a metric's name with its labels.
 func scrape(t testing.TB, m *Metrics) map[string]float64 {
 	t.Helper()
 	rec := httptest.NewRecorder()
@@ -66,7 +66,7 @@ func changed(before, after map[string]float64) map[string]float64 {
 	return diff
 }
 
-// Each limit of the front has a series of its own.
+// The label values must list every limit that the WebSocket server (the front) enforces.
 func TestFrontLimits(t *testing.T) {
 	if got, want := frontLimits.values, server.Limits(); !slices.Equal(got[:len(want)], want) {
 		t.Errorf("there are series for %v, want %v", got, want)
@@ -156,7 +156,7 @@ func TestEveryMethodMovesItsSeries(t *testing.T) {
 				want["blindpost_"+k] = v
 			}
 			if got := changed(before, scrape(t, m)); !maps.Equal(got, want) {
-				t.Errorf("moved %v\nwant  %v", got, want)
+				t.Errorf("the metrics changed by %v\nwant %v", got, want)
 			}
 		})
 	}
@@ -214,7 +214,7 @@ func TestOptionsNameWhatIsServed(t *testing.T) {
 	}
 }
 
-// Whatever the callers say, none of it becomes a label, and every event is counted.
+// Arbitrary arguments never become label values, and their events are still counted.
 func TestNoCallerMakesALabel(t *testing.T) {
 	m := New(withSkald)
 	rapid.Check(t, func(t *rapid.T) {
@@ -244,7 +244,7 @@ func TestNoCallerMakesALabel(t *testing.T) {
 	after := scrape(t, m)
 	for series := range after {
 		if strings.Contains(series, "made up") {
-			t.Errorf("a caller has made %s", series)
+			t.Errorf("the series %s has a caller's text as a label, want 'other'", series)
 		}
 	}
 	var authentications, runs float64
@@ -257,7 +257,7 @@ func TestNoCallerMakesALabel(t *testing.T) {
 		}
 	}
 	if authentications == 0 || authentications != runs {
-		t.Errorf("%v authentications and %v jobs were counted, one each per round", authentications, runs)
+		t.Errorf("counted %v authentications and %v jobs, want equal numbers above 0", authentications, runs)
 	}
 }
 

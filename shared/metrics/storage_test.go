@@ -50,7 +50,7 @@ func TestOldestIsSearchedOnDemand(t *testing.T) {
 			time.Sleep(time.Hour)
 			synctest.Wait()
 			if got, known := scrape(t, m)["blindpost_oldest_waiting_message_seconds"]; got != want || known != (want > 0) || searches.Load() != int64(i) {
-				t.Errorf("scrape %d: %v (known: %v) after %d searches", i, got, known, searches.Load())
+				t.Errorf("scrape %d: age = %v (known: %v) after %d searches, want one search per earlier scrape, and a value (3600) only in scrape 1", i, got, known, searches.Load())
 			}
 		}
 	})

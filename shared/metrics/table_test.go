@@ -13,7 +13,7 @@ import (
 	"blindpost/shared/table"
 )
 
-// slowTable answers after a while, always the same.
+// slowTable is a mock table whose calls all sleep for took and then return err.
 type slowTable struct {
 	took time.Duration
 	err  error
@@ -93,7 +93,7 @@ func TestTableTimesAndChangesNothing(t *testing.T) {
 					want[`blindpost_table_operation_seconds_sum`+labels] = 3
 				}
 				if got := changed(before, scrape(t, m)); !maps.Equal(got, want) {
-					t.Errorf("moved %v\nwant  %v", got, want)
+					t.Errorf("the metrics changed by %v\nwant %v", got, want)
 				}
 			})
 		})

@@ -47,7 +47,8 @@ func TestFailedRecoveryClosesTheQueues(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// A device with a push token that was connected: the recovery asks for a push.
+	// Store a device that has a push token and still seems connected. The next Open then queues a push for it,
+	// which fails on the broken queue.
 	_, err = n.bolt.Write(t.Context(), table.Op{
 		Action: table.Put, Key: table.Key{Partition: relay.GroupPrefix + "agentknock/device", Sort: "m/device"},
 		Set: table.Attrs{"tok": table.String("token"), "conn": table.String("lost")},
@@ -65,7 +66,7 @@ func TestFailedRecoveryClosesTheQueues(t *testing.T) {
 	}
 	for _, kind := range []string{relay.JobPush, "gone"} {
 		if err := jobs.Send(t.Context(), queue.Job{Kind: kind, At: time.Now().Add(time.Hour)}); !errors.Is(err, local.ErrClosed) {
-			t.Errorf("the queue for %q answers %v", kind, err)
+			t.Errorf("Send of a %q job after the failed Open = %v, want ErrClosed", kind, err)
 		}
 	}
 }

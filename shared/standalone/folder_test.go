@@ -36,7 +36,7 @@ func TestDataThatOthersMayUse(t *testing.T) {
 	refused := func(say string) {
 		t.Helper()
 		if err := open(); err == nil || !strings.Contains(err.Error(), say) {
-			t.Errorf("%v; want %q", err, say)
+			t.Errorf("Open = %v, want an error with %q", err, say)
 		}
 	}
 	must := func(err error) {
@@ -71,18 +71,18 @@ func TestDataThatOthersMayUse(t *testing.T) {
 		must(open())
 		mode(file, 0o600)
 		if !strings.Contains(log.String(), "other users could access the database file") {
-			t.Errorf("nothing is said about %v: %s", m, &log)
+			t.Errorf("Open with file mode %v logged %s, want a warning about other users", m, &log)
 		}
 	}
 	must(open())
 	if strings.Contains(log.String(), "other users could access") {
-		t.Errorf("something is said about nothing: %s", &log)
+		t.Errorf("Open with a private file logged %s, want no warning about other users", &log)
 	}
 
 	must(os.Truncate(file, 0))
 	must(open())
 	if !strings.Contains(log.String(), "the database file is empty") {
-		t.Errorf("nothing is said about a file without a byte: %s", &log)
+		t.Errorf("Open with an empty file logged %s, want a warning that it is empty", &log)
 	}
 
 	must(os.Link(file, filepath.Join(folder, "copy")))

@@ -17,7 +17,7 @@ func TestHealthAsksTheDiskOnlyNowAndThen(t *testing.T) {
 	at := func(after time.Duration) error { return h.check(t.Context(), start.Add(after), probe) }
 
 	if err := at(0); err != nil || probes != 1 {
-		t.Fatalf("at first: %v after %d probes", err, probes)
+		t.Fatalf("first check = %v after %d probes, want nil after 1", err, probes)
 	}
 	answer = broken
 	if err := at(healthCacheTTL - time.Second); err != nil || probes != 1 {
@@ -28,6 +28,6 @@ func TestHealthAsksTheDiskOnlyNowAndThen(t *testing.T) {
 	}
 	answer = nil
 	if err := at(2 * healthCacheTTL); err != nil {
-		t.Errorf("when the disk is well again: %v", err)
+		t.Errorf("check after the disk has recovered = %v, want nil", err)
 	}
 }

@@ -16,7 +16,8 @@ func (n *Node) Memory() *mem.Table { return n.mem }
 // Sweep immediately runs the cleanup that otherwise runs once a minute.
 func (n *Node) Sweep(ctx context.Context) error { return n.sweepOnce(ctx) }
 
-// StopSweep ends the sweeps, and the heartbeat with them. Tests use it, because expiry must not depend on sweeps.
+// StopSweep stops the periodic cleanup, which also records that the relay is up. Tests use it to show that items
+// expire without the cleanup.
 func (n *Node) StopSweep() {
 	n.stop()
 	<-n.swept

@@ -52,7 +52,7 @@ func TestFramesAreCountedByDialect(t *testing.T) {
 		`frames_sent_total{dialect="agentknock"} 2`, // push_registration, caught_up
 	} {
 		if !strings.Contains(scrape.Body.String(), "blindpost_"+want+"\n") {
-			t.Errorf("no %s", want)
+			t.Errorf("/metrics lacks the line %s", want)
 		}
 	}
 }

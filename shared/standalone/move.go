@@ -71,8 +71,8 @@ func (m Move) copy(ctx context.Context, from, to move.Store) (move.Result, error
 	if err != nil {
 		return r, err
 	}
-	// Even an unused destination has a heartbeat. Replace it with the source's, so that the
-	// downtime does not count towards the expiry of any group.
+	// The heartbeat item records when the relay was last up, so that downtime does not count towards the expiry of
+	// any group. Even an unused destination has one, so it is left out of the copy above and overwritten here.
 	beat, err := from.Get(ctx, relay.HeartbeatKey)
 	if errors.Is(err, table.ErrNotFound) {
 		return r, nil
@@ -83,9 +83,9 @@ func (m Move) copy(ctx context.Context, from, to move.Store) (move.Result, error
 	return r, err
 }
 
-// moves reports whether an item is copied. It excludes the items of a process and its connections,
-// the list of clients that await admission, and the heartbeat's partition, which also holds a
-// stack's spending brake.
+// moves reports whether an item is copied. It excludes the items of a process and its connections, and the list of
+// clients that await admission. It also excludes the heartbeat's partition, where an AWS deployment keeps the
+// state of its spending limit too.
 func moves(k table.Key) bool {
 	return k != runningKey && k.Partition != relay.HeartbeatKey.Partition && k != relay.AskingKey &&
 		!slices.ContainsFunc(inMemory, func(p string) bool { return strings.HasPrefix(k.Partition, p) })

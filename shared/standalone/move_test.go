@@ -7,7 +7,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// A stack with the spending brake has this item before anybody has used it, and has to be a valid target all the same.
+// An AWS deployment with a spending limit (the brake) stores that limit's state even before its first use. A move
+// of the relay's data must ignore this item, or it would refuse the deployment as a target that is not empty.
 func TestStateOfTheBrakeDoesNotMove(t *testing.T) {
 	if moves(table.Key{Partition: relay.HeartbeatKey.Partition, Sort: "brake"}) {
 		t.Error("moves(brake item) = true, want false")

@@ -34,8 +34,8 @@ const (
 	runningProbe = "probe" // the last check of the disk
 )
 
-// recover continues after the previous process: it counts the stored messages, and after
-// an unclean end it pushes to the members that the previous process may not have woken.
+// recover runs at startup. It marks the database as in use and counts the stored messages. After an unclean
+// shutdown it also repeats the push notifications that the previous process may have lost.
 func (n *Node) recover(m *metrics.Metrics) error {
 	ctx := context.Background()
 	old, err := n.bolt.Write(ctx, table.Op{
@@ -45,7 +45,8 @@ func (n *Node) recover(m *metrics.Metrics) error {
 	if err != nil {
 		return fmt.Errorf("failed to mark the database as in use: %w", err)
 	}
-	// The first sweep is too late for this: a peer that connects before it could find its group expired.
+	// Record that the relay is up again, so that the downtime does not count towards the expiry of groups. This
+	// cannot wait for the first sweep, because a peer that connects earlier could find its group expired.
 	if err := n.Relay.Beat(ctx); err != nil {
 		n.log.ErrorContext(ctx, "failed to record the start", "error", err) // each sweep tries again
 	}
@@ -113,8 +114,8 @@ func sweepTable(ctx context.Context, t interface {
 	return err
 }
 
-// pushWorkers is how many pushes are under way at once. A provider answers in a tenth of a
-// second, or in many seconds.
+// pushWorkers is how many pushes may be in progress at once. It is high because a push provider that usually
+// answers in a tenth of a second can take many seconds.
 const pushWorkers = 256
 
 // pushRouter is the relay's job queue. It routes pushes to a separate queue, so that no other job waits
