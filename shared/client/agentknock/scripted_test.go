@@ -16,8 +16,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// scripted is a mock relay that runs one step for each upgrade, in order. The test fails if a peer
-// connects more often than there are steps.
+// scripted is a mock relay that runs one step for each upgrade, in order. After the last step it answers with
+// status 410, which makes the peer give up.
 type scripted struct {
 	t    *testing.T
 	acts []step
