@@ -9,6 +9,10 @@ import (
 	"time"
 )
 
+// An alarm is a dead man's switch. Each check-in leaves an encrypted message at the relay, which delivers it to the
+// phones unless another check-in replaces it in time. The alarm has then "rung", and the time without check-ins is a
+// "silence". The next check-in tells the phones that the watched job is back.
+
 // The bounds of an alarm's delay, which are also the relay's.
 const (
 	MinWithin = time.Minute
@@ -121,7 +125,7 @@ type NewAlarm struct {
 	unlessWatching bool
 }
 
-// Body returns that of the payload "alarm".
+// Body returns the body of the "alarm" payload, which a phone receives when the alarm rings.
 func (a NewAlarm) Body() any {
 	n := Notification{Title: "Silent: " + strings.TrimSpace(a.Name), Body: a.Text, Source: a.Source, Priority: PriorityHigh}
 	return alarmBody{Notification: n, Name: a.Name, WithinMs: a.Within.Milliseconds(), Remind: a.Repeat > 0}

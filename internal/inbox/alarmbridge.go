@@ -6,6 +6,9 @@ import (
 	"strings"
 )
 
+// The bridge (`blindpost bridge`) lets other programs set alarms through this computer. Its alarms have separate names
+// and their own limit, so that they can neither replace nor crowd out the user's.
+
 // MaxBridged is how many alarms the bridge may have. It is half of what a relay keeps for a computer.
 const MaxBridged = 25
 
@@ -26,7 +29,8 @@ func CutBridged(shown string) (name string, ok bool) {
 
 func isBridged(name string) bool { return strings.HasSuffix(name, bridgedSuffix) }
 
-// checkBridgeHasRoom is for the command of withAlarms that sets the alarm, so that no other comes in between.
+// checkBridgeHasRoom returns ErrBridgeFull if name would be one bridge alarm too many. It must run in the same
+// withAlarms command that sets the alarm, so that no other alarm is added in between.
 func (s *Service) checkBridgeHasRoom(ctx context.Context, t AlarmTransport, name string) error {
 	if _, exists := s.alarms.lookUp(name); exists || !isBridged(name) {
 		return nil

@@ -10,6 +10,9 @@ import (
 	"time"
 )
 
+// An alarm is a dead man's switch: the relay rings the phones unless a check-in renews the alarm in time. A "silence" is
+// a gap between check-ins that was long enough to ring it.
+
 // CheckIn replaces an alarm. If the last one has rung, it tells the phones that the silence is over, and the result has
 // that Silence. Of the options it takes Phones, ConnectTimeout and Warn.
 func (s *Service) CheckIn(ctx context.Context, c CheckIn, o Options) (Alarm, error) {
@@ -34,7 +37,8 @@ func (s *Service) CheckIn(ctx context.Context, c CheckIn, o Options) (Alarm, err
 	return kept, nil
 }
 
-// EnsureAlarm is [Service.CheckIn] for the start of a job: it returns an alarm that [Alarm.IsWatching] unchanged.
+// EnsureAlarm is called when a job starts. It sets the alarm, unless one of that name has already rung or is going to
+// ring ([Alarm.IsWatching]), which it returns unchanged.
 func (s *Service) EnsureAlarm(ctx context.Context, c CheckIn, o Options) (Alarm, error) {
 	return s.setAlarm(ctx, NewAlarm{CheckIn: c, unlessWatching: true}, o)
 }
@@ -94,7 +98,7 @@ func (s *Service) setAlarm(ctx context.Context, next NewAlarm, o Options) (kept 
 
 // awaitFeatures gives a phone that has just been updated the time to say so, before it causes a warning or an error.
 func (s *Service) awaitFeatures(ctx context.Context, c CheckIn, o Options) {
-	t := s.transport.(AlarmTransport) // there has been a list
+	t := s.transport.(AlarmTransport) // listAlarmsOnce has already checked the type
 	for end := time.Now().Add(featureWait); ctx.Err() == nil && time.Now().Before(end); {
 		choice := choosePhones(s.alarmPhones(t), o.Phones, c.Repeat)
 		last, _ := s.alarms.lookUp(c.Name)

@@ -36,6 +36,8 @@ func (a *oneAlarm) Alarms(context.Context) ([]inbox.Alarm, error) {
 	return []inbox.Alarm{{Name: "nas", Silence: a.silence}}, nil
 }
 
+// When an alarm has rung (it has a Silence), the next check-in tells the phones with a push, and cancelling it tells
+// them without one. Cancelling an alarm that has not rung sends nothing.
 func TestPhonesAreToldWhichAlarmIsOver(t *testing.T) {
 	checkIn := func(ctx context.Context, s *inbox.Service) error {
 		c := inbox.CheckIn{Name: "nas", Within: time.Hour, At: time.Now()}

@@ -9,8 +9,10 @@ import (
 	"blindpost/internal/inbox"
 )
 
-// Each letter is a phone. Those up to "c" were paired before the check-in, and the others after it, in their order.
-// A capital letter is a phone that has not named the feature "alarms".
+// When a phone is replaced, its alarms are set again ("carried over") for the new phone. In the table each letter is a
+// phone: "a" to "c" were paired before the alarm was set, and the others afterwards, in order. A capital letter lacks
+// the feature "alarms". copies are the phones for which the relay still holds the alarm, and want is empty if nothing
+// must change.
 func TestWhichPhonesAnAlarmIsCarriedTo(t *testing.T) {
 	heard := time.Unix(1e9, 0)
 	keys := func(letters string) (all []inbox.Key) {
@@ -72,7 +74,7 @@ func TestWhichPhonesAnAlarmIsCarriedTo(t *testing.T) {
 			continue
 		}
 		if next.Delay != 40*time.Minute || next.Age != 20*time.Minute || !next.At.Equal(heard) {
-			t.Errorf("%s: it has the delay %v at the age of %v", name, next.Delay, next.Age)
+			t.Errorf("%s: it has the delay %v at the age of %v, want 40m and 20m", name, next.Delay, next.Age)
 		}
 		if next.Repeat != a.RequestedRepeat || !slices.Equal(next.RingOnce, next.Phones) { // none has the feature
 			t.Errorf("%s: it repeats every %v, except on %d phones, want the requested interval, with all phones excepted", name, next.Repeat, len(next.RingOnce))
@@ -90,7 +92,7 @@ func TestWhichPhonesAnAlarmIsCarriedTo(t *testing.T) {
 func TestAnAlarmThatIsBeingDeliveredIsWatching(t *testing.T) {
 	a := inbox.Alarm{SetAt: time.UnixMilli(7), Silence: inbox.Silence{ID: 7}}
 	if !a.IsWatching() {
-		t.Error("the start of a job would renew it")
+		t.Error("IsWatching() = false for an alarm that is being delivered, want true")
 	}
 	a.Silence.ID = 6 // of an earlier check-in
 	if a.IsWatching() {

@@ -5,6 +5,9 @@ import (
 	"time"
 )
 
+// The relay can repeat an alarm's push until the app is opened. If the relay or an app is too old for that, the alarm
+// rings once. Only the first check-in (renewal of the alarm) that finds this warns of it, because cron mails any output.
+
 // featureAlarmRepeats is named by a phone that rings for each push of an alarm, also while it shows the first.
 const featureAlarmRepeats = "alarms.repeat"
 

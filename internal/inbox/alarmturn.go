@@ -8,6 +8,8 @@ import (
 	"time"
 )
 
+// This file runs the commands that list, set and cancel alarms at the relay one at a time, and retries them.
+
 const (
 	// A command whose connection has ended is tried again, after a pause that doubles. The machine hears of that end a
 	// moment later, and until then takes the connection for open.
@@ -19,10 +21,10 @@ const (
 
 // alarmState is what a service holds for its calls about alarms.
 type alarmState struct {
-	// turn holds one while a command runs. The relay allows an identity one connection, so nothing but the passing of
-	// time changes an alarm between a list and a set of the same turn.
+	// turn is a semaphore that is held while a command runs. The relay allows an identity only one connection, so nobody
+	// else can change an alarm between the holder's listing and setting it.
 	turn chan struct{}
-	// phonesChanged holds one if the alarms may have to be carried over.
+	// phonesChanged is signalled when the alarms may have to be set again for other phones.
 	phonesChanged chan struct{}
 	// endedSilence has, by the name of an alarm, the last Silence.ID whose end a check-in has undertaken to report.
 	endedSilence sync.Map
@@ -58,7 +60,7 @@ func (a *alarmState) hasListed() bool {
 	return a.known != nil
 }
 
-// listAlarms is for a command of withAlarms.
+// listAlarms fetches the alarms from the relay and refreshes the cache. It must be called inside withAlarms.
 func (s *Service) listAlarms(ctx context.Context, t AlarmTransport) ([]Alarm, error) {
 	all, err := t.Alarms(ctx)
 	if err != nil {
@@ -78,14 +80,15 @@ func (s *Service) listAlarmsOnce(ctx context.Context, o Options) error {
 		return nil
 	}
 	return s.withAlarms(ctx, o, func(t AlarmTransport) (err error) {
-		if !s.alarms.hasListed() { // a call ahead of this one may have
+		if !s.alarms.hasListed() { // a call ahead of this one may have listed them meanwhile
 			_, err = s.listAlarms(ctx, t)
 		}
 		return err
 	})
 }
 
-// withAlarms runs a command in its turn once there is a connection, and again if that ends under it.
+// withAlarms waits for a connection and for earlier commands, and then runs command. It retries if the connection is
+// lost meanwhile.
 func (s *Service) withAlarms(ctx context.Context, o Options, command func(AlarmTransport) error) error {
 	t, ok := s.transport.(AlarmTransport)
 	if !ok {

@@ -9,6 +9,10 @@ import (
 	"blindpost/internal/passkey"
 )
 
+// This file decides what a phone's answer does to a request, and queues the acknowledgement that tells the phone.
+// Acknowledgements are live messages, which the relay forwards without storing, so they can be lost. An introduction is
+// a request that the phone pair with further computers.
+
 const (
 	// livePause is how long live messages rest after the relay has refused or lost one. The relay does not say
 	// which, so the acknowledgements that are not older than that are sent again, at most ackTries times.
@@ -69,7 +73,8 @@ func (m *Machine) receiveAnswer(now time.Time, p *phone, in Payload) {
 	p.acks = append(p.acks[max(0, len(p.acks)-maxAcks+1):], k)
 	i := slices.IndexFunc(m.calls, func(c *Call) bool { return c.request != nil && c.request.id == a.RequestID })
 	if i < 0 {
-		// Any state may have been copied. If another process has asked, this may be a copy of the answer that it took.
+		// The request is not open here. Another process with a copy of this identity may have asked it and accepted this
+		// very answer, so the answer is only called late if we know the request.
 		if !slices.Contains(m.finished, a.RequestID) && !slices.Contains(m.undecided, a.RequestID) {
 			k.outcome = Unknown
 		}
@@ -120,6 +125,7 @@ func (m *Machine) outcomeOf(now time.Time, c *Call, p *phone, a answer) verdict 
 		return verdict{outcome: Late}
 	}
 	r := c.request
+	// An answer counts only if the phone was sent the whole request, in the form that it answers.
 	sawAll := func(t *target) bool {
 		if a.plainFor != "" {
 			return t.shownPlain && a.plainFor == r.card.Type

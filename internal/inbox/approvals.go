@@ -6,6 +6,9 @@ import (
 	"slices"
 )
 
+// A request can demand approvals from several phones, or a passkey's signature (Verify). This file counts the approvals,
+// and detects when too few phones are left to give them. A target is one phone's part in a call.
+
 // ErrTooFewPhones says that a request needs more approvals than it has phones.
 var ErrTooFewPhones = errors.New("too few phones")
 
@@ -44,7 +47,7 @@ func (m *Machine) checkApprovals(c *Call) error {
 	return nil
 }
 
-// approvals counts the yeses that a request would have if the chosen targets said yes too.
+// approvals counts the distinct voters among the targets that have approved and those for which chosen returns true.
 func (c *Call) approvals(chosen func(*target) bool) int {
 	voters := map[string]bool{}
 	for _, t := range c.targets {

@@ -12,7 +12,7 @@ import (
 	"blindpost/internal/passkey/passkeytest"
 )
 
-// guardScenario is a connected computer with two open web apps of today.
+// guardScenario simulates a connected computer with two open web apps that support multiple approvals and passkeys.
 func guardScenario(t *testing.T) (w *world, ann, bob *device) {
 	w = newWorld(1, t.Fatalf)
 	ann = w.addGuardPhone()
@@ -35,7 +35,7 @@ func TestARequestEndsWhenTooFewPhonesAreLeft(t *testing.T) {
 	w.computer(w.setPhones)
 	w.run(time.Second)
 	if _, ok := errors.AsType[*inbox.UnapprovableError](c.Err); !ok || ann.cards.Outcome(yes) != "lapsed" {
-		t.Errorf("it has ended with %v, and the phone is told %q", c.Err, ann.cards.Outcome(yes))
+		t.Errorf("the request ended with %v, and the phone is told %q, want an UnapprovableError and lapsed", c.Err, ann.cards.Outcome(yes))
 	}
 }
 
@@ -55,7 +55,7 @@ func TestOlderAppsAreNotAskedForOneOfSeveralApprovals(t *testing.T) {
 	w.run(time.Second)
 	e, ok := errors.AsType[*inbox.UnapprovableError](c.Err)
 	if !ok || len(e.Obstacles) != 2 || len(c.rung) > 0 {
-		t.Errorf("it has ended with %+v, and has rung on %d phones", c.Err, len(c.rung))
+		t.Errorf("the request ended with %+v and rang %d phones, want an UnapprovableError with 2 obstacles and no ring", c.Err, len(c.rung))
 	}
 }
 
@@ -69,7 +69,7 @@ func TestTheSecondPhoneRingsAgainAlthoughTheFirstHasAnswered(t *testing.T) {
 	w.setPage(ann, closed)
 	w.run(10 * time.Minute)
 	if ann.pushes != 0 || bob.pushes != 2 {
-		t.Errorf("the first phone has %d pushes, and the second %d", ann.pushes, bob.pushes)
+		t.Errorf("the first phone has %d pushes, and the second %d, want 0 and 2", ann.pushes, bob.pushes)
 	}
 }
 

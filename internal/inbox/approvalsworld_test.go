@@ -43,6 +43,8 @@ func (w *world) addGuardPhone() *device {
 	return d
 }
 
+// simulateApprovals runs three minutes of random requests, answers and faults. It then reconnects every phone, and
+// checks that each was told the true outcome of its answers.
 func (w *world) simulateApprovals(total *tally) {
 	e := &election{world: w, total: total, votes: map[string]*vote{}, pinned: map[*device]*passkeytest.Authenticator{}}
 	w.received = e.check
@@ -68,6 +70,7 @@ func (w *world) simulateApprovals(total *tally) {
 	}
 }
 
+// act performs one random event; n is a percentile. Those below 30 are skipped while the computer sleeps.
 func (e *election) act(d *device) {
 	n := e.rng.IntN(100)
 	if e.now.Before(e.awake) && n < 30 {

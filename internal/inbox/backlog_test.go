@@ -21,6 +21,8 @@ func acceptAll(m *Machine, now time.Time) (notes []sentNote) {
 	return notes
 }
 
+// A notification whose caller waits must overtake queued ones, unless they fit into its message or are a few urgent
+// ones. wantAhead is how many queued notifications are sent before it or with it.
 func TestACallerGoesBeforeABacklog(t *testing.T) {
 	for name, tt := range map[string]struct {
 		queued           Notification

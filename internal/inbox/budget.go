@@ -34,9 +34,12 @@ type budget struct {
 
 func newBudget(limit int) budget { return budget{limit: cmp.Or(limit, skaldLimit)} }
 
-// next returns when a message may leave that keeps the given share of the limit free for more urgent ones.
+// next returns the earliest time at which a message may be sent, while share (0 to 1) of the limit stays free for more
+// urgent messages.
 func (b *budget) next(phones int, share float64) (at time.Time) {
 	perSecond := min(float64(phones)/turn.Seconds(), float64(b.limit)/2/window.Seconds())
+	// Each earlier message starts a window, and room is what that window has left after the new message. Wait until the
+	// rest of the window is so short that the trickle of perSecond messages fits into that room.
 	for i, sent := range b.sent {
 		room := float64(b.limit)*(1-share) - float64(len(b.sent)-i+1)
 		at = latest(at, sent.Add(window-time.Duration(max(room, 0)/perSecond*float64(time.Second))))
@@ -44,11 +47,13 @@ func (b *budget) next(phones int, share float64) (at time.Time) {
 	return at
 }
 
-// nextList returns when an announcement or list may leave that keeps so many tokens for others.
+// nextList returns the earliest time at which a message that announces or lists requests may be sent, while reserve
+// tokens stay in the bucket.
 func (b *budget) nextList(phones, reserve int) time.Time {
 	return b.listsFull.Add(-time.Duration(max(listBurst, 2*phones)-1-reserve) * b.listInterval())
 }
 
+// listInterval is the time in which the bucket gains one token: a minute divided by two thirds of the limit.
 func (b *budget) listInterval() time.Duration { return 3 * time.Minute / 2 / time.Duration(b.limit) }
 
 func (b *budget) spend(now time.Time, list bool) {

@@ -42,14 +42,15 @@ type target struct {
 	message *Message
 	// result is nil until the transport has said what became of the message.
 	result *Result
-	// checkAt is when to ask the relay about the push, if no report has come. settled says that no more is to be
-	// learned about it.
+	// checkAt is when to ask the relay about the push, if it has not reported by then. settled is true once the outcome
+	// of the push is known or no longer matters.
 	checkAt time.Time
 	settled bool
 
-	// previewed says that the relay has a long notification. The fields above are then about its preview.
+	// previewed is true once the relay has stored a notification that is too long for a push. The fields above then
+	// track its preview, a shortened copy that is pushed instead.
 	previewed bool
-	// number is the place of a notification in the phone's series, and 0 until it has first left.
+	// number is the notification's sequence number for this phone, or 0 until it is first sent.
 	number uint64
 	// isRepeat says that an earlier call has sent the notification with that number.
 	isRepeat bool
@@ -69,7 +70,8 @@ type target struct {
 	opened, approved bool
 }
 
-// stored reports whether the relay has the message, or may have it and never tells.
+// stored reports whether the relay has accepted the message. With a relay that never acknowledges, a sent message counts
+// too.
 func (t *target) stored() bool {
 	return t.result != nil && (t.result.Err == nil || t.result.Unacknowledged)
 }
@@ -231,6 +233,7 @@ func (m *Machine) end(c *Call, err error) {
 	m.takeBack(c)
 }
 
+// takeBack cancels the call's messages that are still in flight, unless another open call shares them.
 func (m *Machine) takeBack(c *Call) {
 	// A preview stays, because its notification has left and would otherwise never ring.
 	needed := func(t *target) bool { return t.previewed || t.call.isOpen() }

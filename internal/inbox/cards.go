@@ -6,6 +6,10 @@ import (
 	"time"
 )
 
+// This file builds the payloads that bring requests to the web app. A request's body is its card (what the phone
+// displays) as JSON. A small announcement, which the relay stores and pushes, names new requests. The connected phone
+// then gets the list of open requests and the remaining bodies in live messages, which are not stored.
+
 // The payloads of docs/cards.md.
 const (
 	featureCards = "cards"
@@ -87,6 +91,7 @@ type cardAck struct {
 	Tokens  []string `json:"tokens,omitempty"`
 }
 
+// want is a phone's request for a body, from a byte offset on.
 type want struct {
 	ID     string `json:"id"`
 	Offset int    `json:"offset"`
@@ -186,6 +191,7 @@ func (m *Machine) cardState(now time.Time, p *phone) (s state) {
 	for _, a := range p.takeAcks(now, acksAtOnce) {
 		s.Acks = append(s.Acks, cardAck{RefID: a.ref, Outcome: a.outcome, Tokens: a.tokens})
 	}
+	// Fill the rest of the message with the requested bodies. Base64 turns 3 bytes into 4.
 	const partOverhead = 100 // its id, its offset and the padding
 	for room := maxLive - len(encode(s)); len(p.wants) > 0 && room > 2*partOverhead; {
 		w := &p.wants[0]

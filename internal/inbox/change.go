@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Change leads from one [Snapshot] to the next, and its size does not depend on how many notifications wait. Its JSON
-// is stored.
+// Change is the difference between two values of [Snapshot], the inbox's saved state. It is appended to the outbox file
+// as JSON, so that a save need not rewrite every waiting notification.
 type Change struct {
 	// Snapshot has only those of Queued and Reminders that are new or differ, and its other members whole. A
 	// notification whose text is known comes without it.
@@ -21,7 +21,7 @@ type Change struct {
 // timeSlack is how far a saved time may be off. Each snapshot derives its times from the clock anew.
 const timeSlack = time.Second
 
-// ChangeTo returns what [Snapshot.Apply] needs to arrive at next, and whether that is anything.
+// ChangeTo returns the change that [Snapshot.Apply] needs to turn s into next, and whether the two differ.
 func (s Snapshot) ChangeTo(next Snapshot) (c Change, differs bool) {
 	c.Snapshot = next
 	c.Queued, c.EndedNotes = diff(s.Queued, next.Queued)
@@ -43,13 +43,14 @@ func (s Snapshot) Apply(c Change) Snapshot {
 // entry is an element of a list in a snapshot.
 type entry[T any] interface {
 	key() string
-	// since returns what a change must have of the entry, and whether it needs it at all.
+	// since returns the entry without the text that old already has, and whether the two differ.
 	since(old T) (_ T, differs bool)
-	// over undoes since.
+	// over restores from old what since has left out.
 	over(old T) T
 }
 
-// diff keeps the order of the list. An entry that has moved is ended, and put again.
+// diff returns the new or changed entries, and the keys of the removed ones. To preserve the order, an entry that has
+// moved is removed and added again.
 func diff[T entry[T]](old, next []T) (put []T, ended []string) {
 	for _, e := range old {
 		if len(next) == 0 || next[0].key() != e.key() {

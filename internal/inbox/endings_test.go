@@ -11,6 +11,8 @@ import (
 	"blindpost/internal/inbox/inboxtest"
 )
 
+// A notification of high priority overtakes others, but not an earlier one with its Replace key. That one would
+// otherwise arrive later and replace it on the phone.
 func TestAnAlarmDoesNotOvertakeTheProgressThatItReplaces(t *testing.T) {
 	w, app, _ := scenario(t)
 	w.setPage(app, closed)
@@ -42,7 +44,7 @@ func TestRequirePushFailsIfTheTimeEndsBeforeTheReport(t *testing.T) {
 		c := w.notify(size, 2*latency+time.Millisecond, inbox.Options{RequirePush: true, Phones: []inbox.Key{app.key}})
 		w.run(time.Minute)
 		if !c.stored[app] || !errors.Is(c.Err, inbox.ErrCannotRing) {
-			t.Errorf("%d bytes: stored %v, and it has ended with %v", size, c.stored[app], c.Err)
+			t.Errorf("%d bytes: stored %v, error %v; want it stored, and ErrCannotRing", size, c.stored[app], c.Err)
 		}
 	}
 }
@@ -83,6 +85,6 @@ func TestALostConnectionIsNotCalledARefusal(t *testing.T) {
 	c := w.notify(10, time.Minute, inbox.Options{Phones: []inbox.Key{app.key}})
 	w.computer(func() { w.settle(w.held[0], inbox.Result{Err: inbox.ErrNotConnected, Unknown: true}) })
 	if !errors.Is(c.Err, inbox.ErrUnknown) || len(c.Warnings) > 0 {
-		t.Errorf("it has ended with %v, and the warnings %+v", c.Err, c.Warnings)
+		t.Errorf("Notify ended with %v and the warnings %+v, want ErrUnknown and no warning", c.Err, c.Warnings)
 	}
 }

@@ -5,6 +5,9 @@ import (
 	"time"
 )
 
+// A notification with Options.Repeat rings again until it is opened; a reminder tracks that for one phone. This file
+// stops the repeats when a later notification on the same subject, such as "resolved", makes them obsolete.
+
 // sequenceKey is the same in notifications about one subject, and "" if the caller has named none. Those with one key
 // reach a phone in their order, and each ends the repeats of the earlier ones.
 func (c *Call) sequenceKey() string { return cmp.Or(c.note.Replace, c.options.RepeatGroup) }

@@ -8,6 +8,8 @@ import (
 	"blindpost/internal/inbox"
 )
 
+// A repeating notification stops when the same phone is sent a later one with its Replace key or RepeatGroup, even after
+// a restart. want is the number that still repeat.
 func TestALaterNotificationEndsTheRepeatsOfItsKey(t *testing.T) {
 	for name, tt := range map[string]struct {
 		replace, group, body string
@@ -41,6 +43,7 @@ func TestALaterNotificationEndsTheRepeatsOfItsKey(t *testing.T) {
 	}
 }
 
+// The urgent "Firing" must not overtake the queued "Resolved" of its group, which would then end its repeats.
 func TestAProblemThatComesBackRepeatsAlthoughItsEndWaitsInTheOutbox(t *testing.T) {
 	w, _ := lockedPhone(t)
 	w.queue(routine, inbox.Options{})

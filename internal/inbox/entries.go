@@ -31,8 +31,9 @@ func (c *Change) Add(e Entry) {
 	}
 }
 
-// Salvaged returns what can be used of a snapshot that was read from a damaged file. It drops the notifications whose
-// texts are lost. If the series is lost, the others get new numbers in newSeries.
+// Salvaged returns the usable part of a snapshot that was read from a damaged file. It drops the notifications whose
+// texts are lost. Sequence numbers are valid only with the id of their series, so if that id is lost, numbering restarts
+// with the id newSeries.
 func (s Snapshot) Salvaged(newSeries string) Snapshot {
 	s.Queued = slices.DeleteFunc(slices.Clone(s.Queued), func(n savedNote) bool {
 		return n.Notification == Notification{} || n.ID == ""

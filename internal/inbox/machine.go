@@ -23,7 +23,9 @@ type Config struct {
 	Shared bool
 }
 
-// Machine is the state of an inbox. It is not safe for concurrent use. After any of its other methods, call Step.
+// Machine is the state machine that delivers calls (requests and notifications) to phones. It does no I/O: after any
+// other method, call Step to learn what to send. The relay keeps a stored message until the phone has it, but forwards a
+// live message only to a connected phone. A Machine is not safe for concurrent use.
 type Machine struct {
 	// congested is set by the [Service] while too many live messages wait for the transport.
 	congested bool
@@ -48,7 +50,8 @@ type Machine struct {
 	// flushing says that the process is about to end, so notifications no longer wait for a batch.
 	flushing bool
 
-	// notes counts the notifications of this machine, and series names their numbers.
+	// notes counts this machine's notifications, to make their ids. series identifies the run of sequence numbers in
+	// which phones look for gaps.
 	notes     int
 	series    string
 	reminders []*reminder

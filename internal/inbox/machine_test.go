@@ -53,7 +53,7 @@ func TestAYesAfterTheDeadlineIsLateWhenTheComputerHasSlept(t *testing.T) {
 	id := w.approve(app, 0)
 	w.run(time.Hour + time.Minute)
 	if !errors.Is(c.Err, inbox.ErrUnanswered) || app.cards.Outcome(id) != "late" {
-		t.Errorf("the call has ended with %v, and the phone was told %q", c.Err, app.cards.Outcome(id))
+		t.Errorf("the call has ended with %v, and the phone was told %q, want ErrUnanswered and late", c.Err, app.cards.Outcome(id))
 	}
 }
 
@@ -99,14 +99,14 @@ func TestAPhoneThatCannotShowARequestGetsANotice(t *testing.T) {
 	w.approvePlain(plain, c.id)
 	w.run(time.Second)
 	if c.Done || len(plain.list) > 0 || !slices.Equal(problems(c), []inbox.Problem{inbox.CannotShow}) {
-		t.Fatalf("done: %v, with %v; the Skald app has %d cards", c.Done, c.Warnings, len(plain.list))
+		t.Fatalf("done: %v, with %v; the Skald app has %d cards; want an open request, CannotShow and no cards", c.Done, c.Warnings, len(plain.list))
 	}
 	if shown := app.cards.Cards()[0].Card; shown.Title != text || shown.Cut {
 		t.Errorf("the web app shows %d bytes, want all %d, uncut", len(shown.Title), len(text))
 	}
 	alone := w.asked(inbox.PlainRequest{Text: text}, inbox.Options{Phones: []inbox.Key{plain.key}})
 	if !errors.Is(alone.Err, inbox.ErrCannotShow) || !errors.Is(alone.Err, inbox.ErrTooLarge) {
-		t.Errorf("without a phone that can show it: %v", alone.Err)
+		t.Errorf("without a phone that can show it, Ask gave %v, want ErrCannotShow and ErrTooLarge", alone.Err)
 	}
 
 	t.Log("A web app of today does not know the card of tomorrow.")
@@ -204,11 +204,12 @@ func TestThePhoneIsToldWhyARequestHasEnded(t *testing.T) {
 		}
 		w.run(time.Minute)
 		if app.cards.Ended(c.id) != want || len(app.cards.Cards()) > 0 {
-			t.Errorf("want %s, got %q", want, app.cards.Ended(c.id))
+			t.Errorf("the phone was given the reason %q, want %q and no cards left", app.cards.Ended(c.id), want)
 		}
 	}
 }
 
+// With RequirePush, a call fails unless the phone is connected or the relay reports that it can push to it.
 func TestRequirePush(t *testing.T) {
 	w, app, plain := scenario(t)
 	required := inbox.Options{RequirePush: true, Phones: []inbox.Key{app.key}}
@@ -236,7 +237,7 @@ func TestRequirePush(t *testing.T) {
 	w.outage(0)
 	w.run(time.Minute)
 	if c := w.asked(inbox.PlainRequest{Text: "Run?"}, required); !errors.Is(c.Err, inbox.ErrCannotRing) {
-		t.Errorf("with a relay that does not report: %v", c.Err)
+		t.Errorf("with a relay that does not report, Ask gave %v, want ErrCannotRing", c.Err)
 	}
 }
 
@@ -271,6 +272,6 @@ func TestChecksAreAnsweredAtOnceUntilTheyWouldMeetTheLimit(t *testing.T) {
 		}
 	}
 	if took := w.now.Sub(began); quick < 10 || took < time.Minute {
-		t.Errorf("40 checks took %v, and %d were answered at once", took, quick)
+		t.Errorf("40 checks took %v, and %d were answered at once, want at least a minute and at least 10", took, quick)
 	}
 }

@@ -6,6 +6,10 @@ import (
 	"time"
 )
 
+// This file chooses which waiting notifications a phone is sent next, and batches them into one message. A notification
+// either has a caller that waits for the result, or is queued in the outbox. Its key (sequenceKey) names its subject. A
+// message that is too long for a push is followed by a preview, a short copy that rings for it.
+
 const (
 	// featureNotes is named by a phone that drops copies of notifications, counts their losses, and reads batches.
 	featureNotes = "notes"
@@ -53,7 +57,8 @@ type sentNote struct {
 // sentNoteOverhead bounds what sentNote adds to a Notification as JSON, in bytes.
 const sentNoteOverhead = 200
 
-// numbered is a place in the series of a phone's notifications.
+// numbered is a notification's sequence number, by which a phone detects losses. Series changes when the numbering
+// restarts.
 type numbered struct {
 	Series string `json:"series,omitempty"`
 	Number uint64 `json:"number,omitempty"`

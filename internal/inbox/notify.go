@@ -11,6 +11,9 @@ import (
 	"time"
 )
 
+// This file begins and ends the call for a notification, which has one target for each phone. A text that is too long
+// for a push is stored without one, and a shortened preview is pushed after it.
+
 // cancelWait is how long a cancelled notification waits to hear whether it had left.
 const cancelWait = 500 * time.Millisecond
 
@@ -66,7 +69,8 @@ func (m *Machine) noteStored(now time.Time, p *phone, msg *Message, r Result) {
 	p.preview = msg.preview
 }
 
-// receiveReceipt settles the notifications that a phone has stored, which therefore need no push.
+// receiveReceipt handles a phone's confirmation that it has stored notifications. Their calls stop waiting for a push to
+// it.
 func (m *Machine) receiveReceipt(p *phone, in Payload) {
 	var received struct {
 		Notes []string `json:"notes"`
@@ -113,8 +117,11 @@ func (m *Machine) warnOfOpenPush(t *target) {
 	}
 }
 
+// endNote ends a notification's call, which succeeds only if the relay has accepted it for every phone. An error matches
+// ErrUnknown if the notification may still arrive.
 func (m *Machine) endNote(c *Call) {
 	var errs []error
+	// left becomes true if the notification was sent to the relay for any phone.
 	left := false
 	for _, t := range c.targets {
 		var err error

@@ -2,7 +2,7 @@ package inbox
 
 import "slices"
 
-// A phone counts each number of its series that never arrives as a lost notification. So a notification keeps its
+// A phone counts each sequence number that never arrives as a lost notification. So a notification keeps its
 // number when it is sent again: a queued one in the outbox, and any other by the id with which its caller repeats it.
 
 // maxUnconfirmed bounds a phone's unconfirmed numbers, some of whose callers never come back. It leaves room for the
@@ -38,7 +38,7 @@ func (m *Machine) nextNumber(p *phone) uint64 {
 	return p.number
 }
 
-// forgetNumber is for a number that no later call will need.
+// forgetNumber removes the target's entry from the unconfirmed numbers, once its caller has no reason to retry.
 func (m *Machine) forgetNumber(t *target) {
 	p := t.phone
 	if i := slices.IndexFunc(p.unconfirmed, func(u unconfirmedNumber) bool { return u.ID == t.call.note.id }); i >= 0 {
@@ -47,9 +47,9 @@ func (m *Machine) forgetNumber(t *target) {
 	}
 }
 
-// returnNumbers takes back the numbers of a message that the relay has certainly not stored. Its callers hear of the
-// failure, so the phone must not count it as a loss. The outbox sends its own again, under the same numbers. The
-// number of a repeat stays used, because the first copy may have arrived with it.
+// returnNumbers frees the numbers of a message that the relay has certainly not stored. Its callers get an error, so the
+// phone must not also count a loss. Queued notifications keep their numbers, because they will be sent again. So does a
+// retried call, because its first attempt may have arrived.
 func (m *Machine) returnNumbers(p *phone, msg *Message) {
 	for _, t := range slices.Backward(msg.targets) {
 		isLatest := t.number != 0 && t.number == p.number

@@ -115,6 +115,7 @@ func evictionsFor(c *Call, queued []*Call) (evicted []*Call, fits bool) {
 	if !isFull() {
 		return nil, true
 	}
+	// The lowest worth is evicted first. A notification that is stored for some phone ranks below all that are not.
 	worth := func(old *Call) int {
 		if old.any((*target).stored) {
 			return rank(old.note.Priority) - rank(PriorityHigh) - 1
@@ -133,7 +134,8 @@ func evictionsFor(c *Call, queued []*Call) (evicted []*Call, fits bool) {
 	return evicted, !isFull()
 }
 
-// giveUp ends a queued notification as lost. It uses up a number of each phone that misses it, so that they count it.
+// giveUp drops a queued notification as lost. It skips a sequence number for each phone that misses it, so that the
+// phone sees a gap and counts the loss.
 func (m *Machine) giveUp(now time.Time, c *Call) {
 	for _, t := range c.targets {
 		if !t.stored() && t.number == 0 && t.phone.has(featureNotes) {

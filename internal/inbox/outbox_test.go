@@ -12,6 +12,10 @@ import (
 	"blindpost/internal/inbox/inboxtest"
 )
 
+// These tests run the outbox, the queue of notifications on disk, in the simulation of world_test.go. w.run advances
+// time, and w.kill restarts the process without a network for the given time. A phone counts gaps in the sequence
+// numbers as lost notifications. "Alarm" here means a notification of high priority.
+
 var (
 	routine = inbox.Notification{Body: "routine"}
 	low     = inbox.Notification{Body: "low", Priority: inbox.PriorityLow}
@@ -54,7 +58,7 @@ func TestABurstSharesMessagesAndAnAlarmOvertakesIt(t *testing.T) {
 		}
 	}
 	if got := w.open(d); len(got) != 301 || d.cards.Lost() != 0 {
-		t.Errorf("the phone has %d, and counts %d as lost", len(got), d.cards.Lost())
+		t.Errorf("the phone has %d, and counts %d as lost; want 301 and 0", len(got), d.cards.Lost())
 	}
 }
 
@@ -98,7 +102,7 @@ func TestThePhoneCountsWhatItsMailboxHasDropped(t *testing.T) {
 	w.run(10 * time.Second)
 	got := w.open(d)
 	if len(got) != 200 || got[0].Priority != inbox.PriorityHigh || d.cards.Lost() != 31 {
-		t.Errorf("the phone has %d, the first of priority %q, and counts %d as lost", len(got), got[0].Priority, d.cards.Lost())
+		t.Errorf("the phone has %d, the first of priority %q, and counts %d as lost; want 200, high and 31", len(got), got[0].Priority, d.cards.Lost())
 	}
 	w.kill(0)
 	w.run(time.Minute)
@@ -135,7 +139,7 @@ func TestAFullOutboxGivesUpLowPriorityFirst(t *testing.T) {
 	w.run(2 * time.Hour)
 	got := w.open(d)
 	if len(got) != room || d.cards.Lost() != 3 || slices.ContainsFunc(got, func(n inboxtest.Note) bool { return n.Priority != inbox.PriorityHigh }) {
-		t.Errorf("the phone has %d, and counts %d as lost", len(got), d.cards.Lost())
+		t.Errorf("the phone has %d, and counts %d as lost; want as many as the outbox holds, all urgent, and 3", len(got), d.cards.Lost())
 	}
 }
 
@@ -150,7 +154,7 @@ func TestAPhoneThatTheRelayRefusesDoesNotBlockTheOthers(t *testing.T) {
 		w.run(time.Minute)
 	}
 	if s := w.m.Outbox(w.now); len(w.open(d)) != 80 || s.Lost.Count == 0 || s.Refusal != errRefused.Error() {
-		t.Errorf("the phone has %d, and the outbox is %+v", len(d.cards.Notes()), s)
+		t.Errorf("the phone has %d notifications, and the outbox is %+v; want 80, with losses and a refusal for the other phone", len(d.cards.Notes()), s)
 	}
 }
 
@@ -163,7 +167,7 @@ func TestTheOutboxKeepsTheOriginalTimeForSevenDays(t *testing.T) {
 	w.run(6*24*time.Hour + time.Minute)
 	got := w.open(d)
 	if len(got) != 1 || got[0].CreatedAt != kept.began.UnixMilli() || d.cards.Lost() != 1 || w.m.Outbox(w.now).Lost.Count != 1 {
-		t.Errorf("the phone has %+v, and counts %d as lost", got, d.cards.Lost())
+		t.Errorf("the phone has %+v, and counts %d as lost; want only the newer one, with its original time, and 1", got, d.cards.Lost())
 	}
 }
 
@@ -175,7 +179,7 @@ func TestProgressIsReplacedInTheOutbox(t *testing.T) {
 	}
 	w.run(2 * time.Minute)
 	if got := w.open(d); len(got) != 1 || !strings.HasSuffix(got[0].Body, "done") || d.cards.Lost() != 0 {
-		t.Errorf("the phone has %+v, and counts %d as lost", got, d.cards.Lost())
+		t.Errorf("the phone has %+v, and counts %d as lost; want only the last one, and 0", got, d.cards.Lost())
 	}
 }
 
@@ -188,7 +192,7 @@ func TestAFailureThatTheCallerHearsOfIsNoLoss(t *testing.T) {
 	w.notify(10, time.Minute, inbox.Options{})
 	w.run(time.Second)
 	if got := w.open(d); !errors.Is(refused.Err, errRefused) || len(got) != 1 || d.cards.Lost() != 0 {
-		t.Errorf("%v; the phone has %d, and counts %d as lost", refused.Err, len(got), d.cards.Lost())
+		t.Errorf("the first Notify gave %v; the phone has %d and lost %d; want errRefused, 1 and 0", refused.Err, len(got), d.cards.Lost())
 	}
 }
 
@@ -205,7 +209,7 @@ func TestARepeatedNotificationKeepsItsNumber(t *testing.T) {
 	w.killedOnItsWay(true)
 	w.run(time.Minute)
 	if got := w.open(d); len(got) != 1 || got[0].Number != 1 || d.cards.Lost() != 0 {
-		t.Errorf("the phone has %+v, and counts %d as lost", got, d.cards.Lost())
+		t.Errorf("the phone has %+v, and counts %d as lost; want only number 1, and 0", got, d.cards.Lost())
 	}
 	if saved := string(must(json.Marshal(w.m.Snapshot(w.now)))); strings.Contains(saved, "id0") {
 		t.Errorf("the id is still kept: %s", saved)
@@ -221,7 +225,7 @@ func TestTheNumberOfALostNotificationIsNotUsedAgain(t *testing.T) {
 	w.notifyWithID(inbox.Options{})
 	w.run(time.Minute)
 	if got := w.open(d); len(got) != 1 || got[0].Number != 2 || d.cards.Lost() != 1 {
-		t.Errorf("the phone has %+v, and counts %d as lost", got, d.cards.Lost())
+		t.Errorf("the phone has %+v, and counts %d as lost; want only number 2, and 1", got, d.cards.Lost())
 	}
 }
 
@@ -236,7 +240,7 @@ func TestARefusedRepeatDoesNotPassItsNumberOn(t *testing.T) {
 	w.notifyWithID(inbox.Options{})
 	w.run(time.Minute)
 	if got := w.open(d); refused.Err == nil || len(got) != 2 || got[1].Number != 2 || d.cards.Lost() != 0 {
-		t.Errorf("%v; the phone has %+v, and counts %d as lost", refused.Err, got, d.cards.Lost())
+		t.Errorf("the retried Notify gave %v; the phone has %+v and lost %d; want an error, numbers 1 and 2, and no loss", refused.Err, got, d.cards.Lost())
 	}
 }
 

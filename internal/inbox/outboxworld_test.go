@@ -12,7 +12,7 @@ import (
 	"blindpost/internal/inbox/inboxtest"
 )
 
-// The computer's disk and its kills, and the relay's full mailboxes.
+// This file adds the computer's disk, process crashes and full mailboxes to the simulation of world_test.go.
 
 func (w *world) addNotesPhone() *device {
 	d := w.addPhone(true)
@@ -152,6 +152,7 @@ func (w *world) simulateOutbox(total *tally) {
 	}
 }
 
+// actOnOutbox performs one random event; n is a percentile.
 func (w *world) actOnOutbox() {
 	d := w.phones[w.rng.IntN(len(w.phones))]
 	queue := func() {

@@ -72,6 +72,8 @@ type plainList struct {
 	Elicitations   []item `json:"elicitations"`
 }
 
+// newPlainItem converts a request's card to the plain text that a Skald app shows. If that exceeds maxPlain, it cuts the
+// last block where the caller allows it. The result has err set if the request cannot be shown.
 func newPlainItem(r *request, label string) *plainItem {
 	c := r.whole
 	if c.IsGuarded() {
@@ -150,6 +152,7 @@ func plainBlock(b card.Block) string {
 	return b.Label + ":\n  " + strings.ReplaceAll(text, "\n", "\n  ")
 }
 
+// plainList builds the list of open requests for a phone, and records that the phone was sent them.
 func (m *Machine) plainList(p *phone, live bool) plainList {
 	list := plainList{Approvals: []item{}, Clarifications: []item{}, Elicitations: []item{}}
 	for _, t := range m.listSent(p, live) {

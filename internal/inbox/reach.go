@@ -7,6 +7,10 @@ import (
 	"time"
 )
 
+// This file finds out whether each phone of a call was reached, and warns the caller if not. The relay reports after
+// each push, and the machine queries it when a report is missing. A target (one phone's part in a call) is "settled"
+// once the outcome of its push is known. A "check" is a call that only asks for the phones' state.
+
 const (
 	// delayedAfter is how long the relay may lack a message before its caller is warned.
 	delayedAfter = 10 * time.Second
@@ -112,9 +116,9 @@ func (m *Machine) Pushed(now time.Time, r Report) {
 		}
 		p.learn(s)
 		p.forgetOldPushes(now)
-		// A report does not name its message. A failure counts for all that have left. A success counts for one
-		// notification; a request still asks the relay later. A caller that requires a push is satisfied only when
-		// there was a report for each message.
+		// A report does not say which message was pushed. So a failure is applied to all sent messages, and a success
+		// only to the oldest notification; for a request, the relay is queried later. With RequirePush, a success counts
+		// only when every pushed message has had a report.
 		p.unreported = p.unreported[min(1, len(p.unreported)):]
 		var oldest *Message
 		for t := range m.targetsOf(p) {

@@ -6,6 +6,9 @@ import (
 	"time"
 )
 
+// This file rings a phone again for what nobody has opened: once for a request, and up to Repeats times for a
+// notification with Options.Repeat. These messages are Transient, so a full mailbox drops them first.
+
 const (
 	// featureReminders is named by a phone that says when a person has opened something.
 	featureReminders = "reminders"

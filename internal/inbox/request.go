@@ -173,9 +173,11 @@ func (m *Machine) formFor(r *request, p *phone) form {
 	return formPlain
 }
 
-// admit lists the waiting requests for which their phones' lists have room, oldest first.
+// admit adds waiting requests to each phone's list of open requests, oldest first, as far as maxListSize allows.
 func (m *Machine) admit() {
 	used := map[*phone]int{}
+	// The first pass adds up the requests that are already listed, so that they keep their place. The second adds
+	// others.
 	for _, listed := range []bool{true, false} {
 		for _, c := range m.calls {
 			for _, t := range c.targets {
@@ -195,6 +197,8 @@ func (m *Machine) admit() {
 	}
 }
 
+// reviewRequest ends a request that was cancelled or can no longer be answered, with the most specific error that
+// applies. Otherwise it updates the request's warnings.
 func (m *Machine) reviewRequest(now time.Time, c *Call) {
 	shows := func(t *target) bool { return t.form != formNotice }
 	// A phone that has asked for the list can have a request whose announcement is still waiting.

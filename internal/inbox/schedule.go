@@ -5,6 +5,10 @@ import (
 	"time"
 )
 
+// This file chooses the next messages within the budget, which is the relay's rate limit. An announcement tells a phone
+// of new requests, a withdrawal tells it of ended ones, and a preview is the pushed excerpt of a long notification. Live
+// messages reach only a connected phone; the relay stores the others.
+
 // class is a kind of message, as far as the budget tells them apart.
 type class int
 
@@ -28,6 +32,7 @@ const (
 // Within each class the phone that has waited longest goes first.
 func (m *Machine) schedule(now time.Time) {
 	for _, next := range []func(time.Time, *phone) *Message{m.nextUrgent, m.nextWithdrawal, m.nextNotification, m.nextReminder} {
+		// Each round gives every phone at most one message, until a round sends nothing.
 		for sent := true; sent; {
 			sent = false
 			for _, p := range slices.SortedStableFunc(slices.Values(m.phones), func(a, b *phone) int { return a.lastServed.Compare(b.lastServed) }) {
@@ -85,6 +90,7 @@ func (m *Machine) earliest(c class) time.Time {
 	}
 }
 
+// nextUrgent returns a reply or an announcement. It alternates between them, so that neither starves the other.
 func (m *Machine) nextUrgent(now time.Time, p *phone) *Message {
 	order := []func(time.Time, *phone) *Message{m.nextReply, m.nextAnnouncement}
 	if p.repliedLast {

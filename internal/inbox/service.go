@@ -43,7 +43,7 @@ type Service struct {
 	// sending ends when Run returns.
 	sending     context.Context
 	stopSending context.CancelFunc
-	wake        chan struct{} // holds one if Run must look again
+	wake        chan struct{} // signalled when Run must look again
 	alarms      alarmState
 
 	mu      sync.Mutex
@@ -61,7 +61,7 @@ type Service struct {
 // caller is the goroutine that waits for a call.
 type caller struct {
 	ctx     context.Context
-	changed chan struct{} // holds one if the call has ended or has new warnings
+	changed chan struct{} // signalled when the call has ended or has new warnings
 }
 
 // NewService makes a service. Calls wait until Run is running.
@@ -93,6 +93,7 @@ func (s *Service) Update(event func(m *Machine, now time.Time)) {
 	s.applyLocked(s.machine.Step(now), now)
 }
 
+// applyLocked carries out the machine's output. It queues the I/O as jobs for Run, so that none blocks under the lock.
 func (s *Service) applyLocked(out Output, now time.Time) {
 	for key, seen := range out.Seen {
 		s.transport.SkipCounters(key, seen)
@@ -287,6 +288,8 @@ func (s *Service) Check(ctx context.Context, connectTimeout time.Duration) (stat
 	return status, nil
 }
 
+// call starts a call with begin and waits for its end. Meanwhile it passes each new warning to warn, in the caller's
+// goroutine.
 func (s *Service) call(ctx context.Context, warn func(Warning), begin func(m *Machine, now, deadline time.Time) (*Call, error)) (Answer, error) {
 	if ctx.Err() != nil {
 		return Answer{}, context.Cause(ctx)

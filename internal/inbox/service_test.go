@@ -33,7 +33,7 @@ func (*accepting) Submit(context.Context, *inbox.Message) func() inbox.Result {
 	return func() inbox.Result { return inbox.Result{} }
 }
 
-// An answer is decrypted, and waits in the agent's queue of events while something else happens.
+// An answer must not count if its phone was removed, or its caller gave up, while it waited to be handled.
 func TestAQueuedAnswer(t *testing.T) {
 	for name, tt := range map[string]struct {
 		meanwhile func(*accepting, context.CancelFunc)

@@ -29,8 +29,9 @@ type store struct {
 	retry      *time.Timer
 }
 
-// Keep continues from a snapshot, and has write called for each later one. A message leaves after the snapshot with
-// its numbers was written, or has failed to be: a full disk must not hold back the alarm about it.
+// Keep restores the last saved snapshot, and has write called to save each later one. A message is sent only after the
+// attempt to save its sequence numbers. It is sent even if that fails, because it may be the warning about the full
+// disk.
 func (s *Service) Keep(last Snapshot, write func(Snapshot) error) {
 	s.Update(func(m *Machine, now time.Time) {
 		s.store.write = write

@@ -10,6 +10,8 @@ import (
 	"blindpost/internal/inbox"
 )
 
+// If the disk is full when a queued notification is sent, the saved outbox still lists it (a stale backlog). The service
+// must retry the save by itself, or a restart would send the notification again.
 func TestABacklogThatWasSentLeavesTheDiskOnceThereIsRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var isFull, isOnDisk atomic.Bool

@@ -19,7 +19,8 @@ import (
 // ringsWithin is the promise: after so long with a working network, a phone has rung or the caller was told.
 const ringsWithin = 15 * time.Second
 
-// TestSimulation runs SEEDS schedules of five minutes, or that of SEED.
+// TestSimulation runs random scenarios ("schedules") in simulated time, and checks the promises in the package's
+// documentation. The variable SEEDS sets their number, and SEED replays one.
 func TestSimulation(t *testing.T) {
 	first := seeds.First(t)
 	n := seeds.Env("SEEDS", 100)
@@ -56,7 +57,7 @@ func simulateSeed(t *testing.T, seed uint64, total *tally) {
 	w.simulateApprovals(total)
 }
 
-// tally counts what the schedules have reached.
+// tally counts the outcomes that the scenarios have produced, so that the test fails if one is hardly exercised.
 type tally struct{ rung, told, approved, unknown, lost, copies, seconded, lapsed, overruled, verified int }
 
 func (w *world) simulate(total *tally) {
@@ -81,6 +82,7 @@ func (w *world) simulate(total *tally) {
 	}
 }
 
+// act performs one random event; n is a percentile. Those below 40 are skipped while the computer sleeps.
 func (w *world) act(total *tally) {
 	d := w.phones[w.rng.IntN(len(w.phones))]
 	n := w.rng.IntN(100)
@@ -221,7 +223,8 @@ func (c *call) warned(d *device, is func(inbox.Problem) bool) bool {
 	return slices.ContainsFunc(c.Warnings, func(w inbox.Warning) bool { return w.Phone == d.key && is(w.Problem) })
 }
 
-// settledBy checks the first promise: no false yes.
+// settledBy checks that the answer which has ended a request was valid: in time, from a chosen phone, and for what it
+// was shown.
 func (w *world) settledBy(c *call, d *device, in inbox.Payload) {
 	var a struct {
 		RequestID string `json:"request_id"`
@@ -265,6 +268,8 @@ func (w *world) checkRung(c *call, due time.Time, total *tally) {
 	}
 }
 
+// plainBytes estimates the size of a Skald app's list of requests, with 300 bytes of overhead each. A request of 24,000
+// bytes or more is never listed.
 func (w *world) plainBytes(d *device) (n int) {
 	for _, c := range w.calls {
 		if c.card != nil && c.isFor(d) && w.now.Sub(c.deadline) < ringsWithin && len(c.text) < 24_000 {
@@ -276,6 +281,7 @@ func (w *world) plainBytes(d *device) (n int) {
 
 // checkLists checks that a page that has been connected for a while shows what is open, whatever its clock says.
 func (w *world) checkLists() {
+	// calm is the time without changes after which a phone's list must be up to date.
 	const calm = 50 * time.Second
 	for _, d := range w.phones {
 		if d.page != visible || d.removed || w.now.Sub(latest(d.since, w.workingSince)) < calm {

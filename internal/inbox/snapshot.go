@@ -10,6 +10,7 @@ import (
 // Snapshot is what a machine keeps across restarts: the outbox, the reminders, and the numbers of notifications.
 // Its JSON is stored, so its members must keep their names and their meanings. Phones are named by their keys in hex.
 type Snapshot struct {
+	// Series identifies the current run of sequence numbers, in which phones look for gaps to count lost notifications.
 	Series    string                `json:"series"`
 	Phones    map[string]savedPhone `json:"phones,omitempty"`
 	Queued    []savedNote           `json:"queued,omitempty"`

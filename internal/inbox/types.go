@@ -256,7 +256,8 @@ type Payload struct {
 	Body json.RawMessage
 }
 
-// Message is a payload for one phone.
+// Message is a payload for one phone. If Live is set, the relay forwards it only to a connected phone. Otherwise the
+// relay stores it in the phone's mailbox, which drops Transient messages first when it is full.
 type Message struct {
 	To   Key
 	Kind string

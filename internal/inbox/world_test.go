@@ -43,8 +43,9 @@ type world struct {
 	// lossy loses some reports of pushes. reports is false for a relay that makes none.
 	lossy, reports bool
 
-	// The network does not work before workingSince, and the computer sleeps until awake. epoch counts the connections,
-	// and the outages that have killed one. The computer believes in its connection until it has noticed.
+	// The network is down until workingSince, and the computer sleeps until awake. epoch grows with each outage, which
+	// discards what is in transit. alive is true while the connection works, and believed until the computer notices its
+	// loss.
 	workingSince, awake time.Time
 	epoch               int
 	alive, believed     bool
@@ -56,7 +57,7 @@ type world struct {
 	inWindow    int
 	mailboxCap  int
 
-	// disk has the last snapshot that was written, and runs counts the kills.
+	// disk is the last snapshot that was written. runs counts how often the process was killed and restarted.
 	disk    inbox.Snapshot
 	unsaved bool
 	runs    int
@@ -65,6 +66,7 @@ type world struct {
 	received func(in inbox.Payload, open []*call)
 }
 
+// held is a message for a phone's mailbox, with its progress through the transport and the relay.
 type held struct {
 	*inbox.Message
 	body []byte
@@ -91,6 +93,7 @@ type call struct {
 	answeredBy string
 }
 
+// page is the state of the app on a phone.
 type page int
 
 const (
@@ -356,7 +359,7 @@ func (w *world) about(h *held) (calls []*call) {
 	return calls
 }
 
-// count is the relay's fixed window.
+// count charges one message to the relay's rate limit per minute, and fails the test if that is exceeded.
 func (w *world) count() bool {
 	for w.now.Sub(w.windowStart) >= time.Minute {
 		w.windowStart = w.windowStart.Add(time.Minute)
@@ -386,6 +389,7 @@ func (w *world) write(h *held) {
 	})
 }
 
+// settle gives the machine the result of a held message, unless it already has one.
 func (w *world) settle(h *held, r inbox.Result) {
 	if i := slices.Index(w.held, h); i >= 0 {
 		w.held = slices.Delete(w.held, i, i+1)

@@ -36,6 +36,7 @@ func ReadNotes(kind string, body []byte) ([]Note, error) {
 	return in.Notes, err
 }
 
+// place is a notification's sequence number. Series changes when the computer restarts its numbering.
 type place struct {
 	Series string
 	Number uint64
@@ -58,7 +59,7 @@ func (h *history) see(at place) {
 	h.highest[at.Series] = max(h.highest[at.Series], at.Number)
 }
 
-// receiveNotes keeps what is no copy, and returns the receipt that is due, if any.
+// receiveNotes stores the notifications that are not duplicates, and returns a receipt if any asks for one.
 func (p *Phone) receiveNotes(notes []Note) []Payload {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -91,7 +92,7 @@ func (p *Phone) Notes() []Note {
 	return slices.Clone(p.history.notes)
 }
 
-// Lost counts the numbers that are used up and have not arrived.
+// Lost counts the gaps in the sequence numbers, each of which is a notification that has not arrived.
 func (p *Phone) Lost() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
