@@ -14,8 +14,8 @@ func claim(*os.File) bool { return true }
 
 func readyToMove(f *os.File) error { return f.Close() }
 
-// probeWriter does not call a process that it finds active, because its pid may have been used again. Windows
-// refuses to remove a file that is open.
+// probeWriter looks for the process that wrote a temporary file. If the pid exists, the result is writerUnknown, because
+// pids are reused. That is safe, since Windows refuses to remove an open file.
 func probeWriter(_ string, pid int) (_ writerState, release func()) {
 	p, err := os.FindProcess(pid)
 	switch {

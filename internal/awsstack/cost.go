@@ -17,6 +17,8 @@ func throttleOf(v settings.Values) flood.Throttle {
 	return flood.Throttle{Rate: settings.ThrottleRate.Of(v), Burst: settings.ThrottleBurst.Of(v), Edge: settings.Edge.Of(v)}
 }
 
+// allowanceOf returns, in USD, the daily spending above which the spending brake blocks traffic. The setting is in
+// cents.
 func allowanceOf(v settings.Values) float64 { return float64(settings.BrakeAllowance.Of(v)) / 100 }
 
 // WorstCase says what a flood can cost with these effective settings.

@@ -31,12 +31,13 @@ func defaults(personal bool) settings.Values {
 	return v
 }
 
-// Effective adds the defaults of a personal relay to a stack's settings, if they ask for that.
+// Effective returns v with the defaults of a personal relay (a lower throttle, and admission on request) filled in, if
+// the setting personal is on.
 func Effective(v settings.Values) settings.Values {
 	if !settings.Personal.Of(v) {
 		return v
 	}
-	return v.Under(defaults(true).Under(v)) // the outer one keeps how v spells names in errors
+	return v.Under(defaults(true).Under(v)) // the outer Under keeps v's spelling of names in errors
 }
 
 // Chosen returns the effective settings that differ from their defaults.

@@ -105,7 +105,8 @@ func setBudget(resources object, v settings.Values, region string) {
 	at(subscribers[0])["Address"] = settings.BudgetEmail.Of(v)
 }
 
-// setBrake removes what the settings do not need from the generated template, which has the brake with its mail.
+// setBrake configures the spending brake, which blocks traffic above a daily cost. The generated template includes the
+// brake and its mail topic, so this removes whichever the settings do not ask for.
 func setBrake(resources object, v settings.Values) {
 	sweeper := at(resources, "Sweeper", "Properties")
 	variables := at(sweeper, "Environment", "Variables")

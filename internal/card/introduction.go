@@ -2,6 +2,9 @@ package card
 
 import "encoding/hex"
 
+// An introduction is a card (a request shown on a phone) that asks the phone to pair with several other computers at
+// once.
+
 // MaxComputers bounds the computers of one introduction.
 const MaxComputers = 64
 
@@ -19,7 +22,8 @@ type PhoneKeys struct {
 	Paired bool
 }
 
-// PhoneKeys reads a yes to an introduction. It returns nil if that is malformed.
+// PhoneKeys parses a yes to an introduction. Answers has three strings for each computer: the phone's signing key and
+// exchange key in hex, and "new" or "paired". It returns nil if any is malformed.
 func (r Response) PhoneKeys() (all []PhoneKeys) {
 	for _, answer := range r.Answers {
 		if len(answer) != 3 || (answer[2] != "new" && answer[2] != "paired") {

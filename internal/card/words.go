@@ -96,7 +96,7 @@ func splitParts(text string, words []string, changed []bool) (parts []string) {
 			kept += len(word)
 		}
 	}
-	// Marks on nearly all of a line would say no more than its sign.
+	// If less than a quarter of the line is unchanged, highlighting words adds nothing to its + or - sign.
 	if 4*kept < visible {
 		return []string{text}
 	}

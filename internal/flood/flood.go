@@ -5,6 +5,9 @@ package flood
 
 import "time"
 
+// The spending brake periodically prices the day's requests from CloudWatch's metrics, and blocks all traffic once they
+// exceed a daily allowance.
+
 // The throttle of the web app's API, in requests. One start of the app makes up to 8.
 const (
 	AppRate  = 5
@@ -41,8 +44,8 @@ type Throttle struct {
 	Edge  bool // the HTTP endpoints exist, with the same throttle
 }
 
-// passes is the most traffic within a time. AWS does not say whether the routes of a stage share one token bucket, so
-// connects and frames each get their own.
+// passes returns the most traffic that the throttle lets through in d. AWS does not say whether the routes of a stage
+// share one token bucket, so this assumes one for connects and one for frames.
 func (t Throttle) passes(d time.Duration) Traffic {
 	each := float64(t.Burst) + float64(t.Rate)*d.Seconds()
 	most := Traffic{Connects: each, Messages: each, AppRequests: AppBurst + AppRate*d.Seconds()}

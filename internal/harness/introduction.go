@@ -9,7 +9,7 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// Introduction is one that a phone has said yes to.
+// Introduction is a request to pair with further computers, which the test phone has accepted.
 type Introduction struct {
 	phone  *Phone
 	answer string
@@ -40,7 +40,8 @@ func (p *Phone) AcceptIntroduction(r Request, known ...*Phone) *Introduction {
 	return in
 }
 
-// Present waits for the tokens, and presents each one. It returns the pairings that have done so, which are asleep.
+// Present waits for the pairing tokens in the computer's acknowledgement, and pairs with each. It returns the new
+// pairings, which are not connected yet.
 func (in *Introduction) Present() (presented []*Phone) {
 	t := in.phone.t
 	t.Helper()

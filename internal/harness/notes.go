@@ -45,10 +45,10 @@ func (p *Phone) unread() []Note {
 	return slices.Clone(p.notes[p.read:])
 }
 
-// Lost counts the notifications whose numbers the computer has used up, and which have not arrived.
+// Lost counts the gaps in the sequence numbers, each of which is a notification that has not arrived.
 func (p *Phone) Lost() int { return p.cards.Lost() }
 
-// keepNotes needs the mutex.
+// keepNotes decodes and records notifications. The caller must hold p.mu.
 func (p *Phone) keepNotes(bodies ...json.RawMessage) error {
 	for _, body := range bodies {
 		n := Note{JSON: string(body)}
@@ -67,7 +67,8 @@ func (p *Phone) keepNote(n Note) {
 	}
 }
 
-// receiveAlarm opens what the client library drops, because only the web app shows alarms.
+// receiveAlarm decrypts and records an alarm. Alarms have their own key, which the Go client library does not use, so it
+// reports them as dropped messages.
 func (p *Phone) receiveAlarm(dropped skald.Dropped) error {
 	var alarm interface{ SealedAlarm() skald.Sealed }
 	if !errors.As(dropped.Err, &alarm) || !slices.Contains(p.features(), "alarms") {

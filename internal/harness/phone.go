@@ -43,7 +43,7 @@ type PhoneOptions struct {
 	Patience time.Duration
 }
 
-// Phone is a client that keeps what the computer has sent.
+// Phone simulates a paired phone in tests. It connects to a real relay, and records what the computer sends it.
 type Phone struct {
 	Client *skald.Client
 	// Passkey is the credential in its authenticator.
@@ -127,7 +127,8 @@ func (p *Phone) Wake() {
 	p.AwaitConnection()
 }
 
-// AwaitConnection spares a phone that is awake the pauses between its attempts.
+// AwaitConnection waits until the phone is connected. It forces reconnects, so that tests need not wait for the client's
+// backoff.
 func (p *Phone) AwaitConnection() {
 	p.t.Helper()
 	attempt := 500 * time.Millisecond

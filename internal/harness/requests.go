@@ -22,7 +22,8 @@ var (
 	No  = card.Response{}
 )
 
-// Request is an open request. One from Skald's list has no hash, its item as the body, and a card that is made of that.
+// Request is an open request. For a plain Skald app, Hash is empty, Body is the list item as JSON, and Card is derived
+// from that item.
 type Request = inboxtest.Request
 
 // Requests returns the open requests that the phone can show.
@@ -85,7 +86,8 @@ func (p *Phone) RequestWhere(what string, fits func(Request) bool) Request {
 	return shown[i]
 }
 
-// hasSettled keeps a request that is about to leave the list apart from the next one with the same title.
+// hasSettled reports whether the phone has given an answer that ends r, or may yet end it. Such a request stays listed
+// for a moment, and must not be mistaken for the next one with the same title.
 func (p *Phone) hasSettled(r Request) bool {
 	p.mu.Lock()
 	answer, answered := p.answers[r.ID]

@@ -47,7 +47,8 @@ func Run(t *testing.T, dir string, v Versions) {
 	testscript.Run(t, p)
 }
 
-// Params lacks only the scripts.
+// Params returns the testscript parameters with this package's commands. The caller must add the scripts, in Dir or
+// Files.
 func Params(v Versions) testscript.Params {
 	commands := map[string]func(*testscript.TestScript, bool, []string){}
 	for name, c := range scriptCommands {

@@ -35,6 +35,7 @@ func (c *client) quit() {
 	c.Wait()
 }
 
+// act performs a script's "phone NAME VERB" command, by typing into the client and waiting for its output.
 func (c *client) act(verb string, args []string) {
 	switch verb {
 	case "sleep":

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// http stands for curl, which `make test` does not require.
+// http implements the script command "http STATUS METHOD URL ...", so that `make test` does not need curl.
 func (w *world) http(args []string) {
 	want := w.number(args[0])
 	method := args[1]

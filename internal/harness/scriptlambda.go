@@ -8,8 +8,8 @@ import (
 	"blindpost/shared/settings"
 )
 
-// startOnLambda starts a script's relay as the local stack. Its table is in memory, so the process lasts for the whole
-// script, and is only unreachable while the relay is stopped.
+// startOnLambda starts a script's relay as the Lambda functions over emulated AWS services. Their data is in memory, so
+// the process runs for the whole script, and "relay stop" only makes it unreachable.
 func (w *world) startOnLambda(r *scriptRelay) {
 	env := append(w.lambdaSettings(r.flags), "BLINDPOST_LISTEN="+r.address, "BLINDPOST_WEB_PUSH_HOSTS="+w.pushes.Host, "BLINDPOST_LOG_LEVEL=debug")
 	switch {

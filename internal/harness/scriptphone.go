@@ -16,7 +16,9 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// scriptPhone is a [Phone], or with Versions.Phone a client.
+// This file implements the script command "phone NAME VERB ...", whose verbs doc.go lists.
+
+// scriptPhone is a phone of a script: a simulated [Phone], or a `blindpost client` process if Versions.Phone is set.
 type scriptPhone struct {
 	*Phone
 	client       *client
@@ -108,7 +110,8 @@ func (w *world) pair(name string, args []string) {
 	_, _ = w.ts.Stderr().Write(command.Stderr.Bytes())
 }
 
-// holdDaemon opens a request, because a command replaces a background process of another version that has none.
+// holdDaemon keeps a request open for the rest of the script. Otherwise the next command would replace the idle
+// background process, because that is of another version.
 func (w *world) holdDaemon(phone string) {
 	const title = "Does the background process stay?"
 	w.holder = Start(w, w.command(w.versions.Daemon, "ask", title))

@@ -8,6 +8,7 @@ import (
 	"blindpost/internal/picturetest"
 )
 
+// picture implements the script command "picture FILE WIDTH HEIGHT", which generates an image file.
 func (w *world) picture(args []string) {
 	width, err := strconv.Atoi(args[1])
 	check(w, err)

@@ -13,6 +13,8 @@ import (
 	"time"
 )
 
+// This file implements the script commands that run programs and check their output. doc.go lists their arguments.
+
 func (w *world) number(text string) int {
 	n, err := strconv.Atoi(text)
 	check(w, err)
@@ -78,8 +80,8 @@ func (w *world) until(args []string) {
 	})
 }
 
-// command has the script's variables and folder. Only a program that testscript runs gets to see those, so env tells
-// them, and also finds the program in the script's PATH.
+// command returns a command with the script's environment and directory. testscript does not expose the whole
+// environment, so we have it run env(1) to dump it. Starting the program through env also finds it in the script's PATH.
 func (w *world) command(args ...string) *exec.Cmd {
 	const env = "/usr/bin/env"
 	check(w, w.ts.Exec("/bin/sh", "-c", env+` -0 >"$WORK/.environ"`))

@@ -21,6 +21,8 @@ import (
 	"blindpost/shared/standalone"
 )
 
+// This file implements the script commands "relay" and "push", whose arguments doc.go lists.
+
 // scriptRelay keeps its address, its folder and its flags over all its starts.
 type scriptRelay struct {
 	address, dir string
@@ -151,6 +153,7 @@ func (w *world) startInProcess(r *scriptRelay) {
 	}
 }
 
+// pass advances the relay's clock, and runs its periodic sweep, which fires alarms, for each minute.
 func (w *world) pass(r *scriptRelay, duration string) {
 	left, err := time.ParseDuration(duration)
 	check(w, err)

@@ -170,7 +170,7 @@ func TestKeyForms(t *testing.T) {
 	} {
 		key, err := must(Parse("", []byte(text))).PrivateKey()
 		if err != nil || !certifies(&x509.Certificate{PublicKey: want}, key) {
-			t.Errorf("%T: %v", want, err)
+			t.Errorf("PrivateKey for a %T gave the error %v or another key, want the original key", want, err)
 		}
 	}
 }
@@ -186,7 +186,7 @@ func TestRootsReportWhatTheySkip(t *testing.T) {
 			t.Errorf("Roots = %d roots, skipped %v, %v, want one root and the block in line 1 skipped", len(certs), skipped, err)
 		}
 		if _, err := f.Certificates(); err == nil {
-			t.Error("Certificates leaves one out")
+			t.Error("Certificates succeeded despite an unusable certificate, want an error")
 		}
 		if _, _, err := must(Parse("", []byte(odd))).Roots(); err == nil {
 			t.Error("a bundle without a usable root is accepted")

@@ -12,7 +12,7 @@ func TestTheCommandLineIsExact(t *testing.T) {
 		`ls $'a\342\200\256b\302\240'`:       {"ls", "a\u202eb\u00a0"},
 	} {
 		if got := VisibleLine(argv); got != want {
-			t.Errorf("got %s, want %s", got, want)
+			t.Errorf("VisibleLine(%q) = %s, want %s", argv, got, want)
 		}
 	}
 }

@@ -11,8 +11,8 @@ import (
 // BatchSize is how many messages a function gets at a time. A batch of frames is at most 10 x 256 KB.
 const BatchSize = 10
 
-// IngressAttempts is the delivery from which a frame that fails ends its connection. It is far below the queue's own
-// limit, because an invocation that Lambda throttles counts as a delivery although no handler has seen the message.
+// IngressAttempts is how often SQS may deliver a failing frame before the relay gives up and closes its connection. It
+// is far below the queue's own limit, because a throttled invocation counts as a delivery although no handler has run.
 const IngressAttempts = 5
 
 // JobsReceives is how often SQS delivers a job before it moves the job to the dead-letter queue.

@@ -57,6 +57,7 @@ func sha256In(line string) (string, bool) {
 	return hex.EncodeToString(sum), err == nil && len(sum) == sha256.Size
 }
 
+// namesFile reports whether line contains name as a whole file name, and not as part of a longer one.
 func namesFile(line, name string) bool {
 	const around = " \t\n*()/\\\""
 	line = " " + line + " "

@@ -88,7 +88,7 @@ func (endless) Read(p []byte) (int, error) { return len(p), nil }
 
 func TestEndlessInputStopsAtTheLimit(t *testing.T) {
 	if _, err := ReadAll(endless{}, MaxSecret); err == nil || err.Error() != "file is too large: the limit is 64 KiB" {
-		t.Error(err)
+		t.Errorf("ReadAll of endless input = %v, want an error that names the limit of 64 KiB", err)
 	}
 }
 

@@ -15,6 +15,9 @@ import (
 	"blindpost/shared/table/route"
 )
 
+// A stamp records an item's version. It must stop being current as soon as the item is written, because readers use it
+// to validate their cached copies.
+
 // eachTable runs a test for an item in memory and one in the file, behind the wrappers of the binary.
 func eachTable(t *testing.T, test func(*testing.T, table.Table, table.Key)) {
 	for _, partition := range []string{"memory", "file"} {

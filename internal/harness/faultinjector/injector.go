@@ -13,6 +13,8 @@ import (
 	"blindpost/shared/push"
 )
 
+// A plan is the seeded schedule of a randomized test: a list of steps, some of which turn on a fault for a time.
+
 // Injector tracks the faults that are active, and the shift of the clock. A rig asks it whether to fail or delay
 // each operation. It is safe for concurrent use.
 type Injector struct {

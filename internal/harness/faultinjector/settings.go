@@ -22,8 +22,9 @@ func Settings(p history.Plan) map[string]string {
 	return all
 }
 
-// BatchSize is how many frames a drain posts before it pauses, and how many operations one step of an
-// Authorize has. Narrow plans make it small, so that three phones have long mailboxes and long lists.
+// BatchSize returns how many stored messages the relay sends before it pauses, and how many operations one transaction
+// of Skald's Authorize has. A test plan with a Theme gets 3, so that even a few phones and messages need several
+// batches.
 func BatchSize(p history.Plan) int {
 	if p.Theme == "" {
 		return 0 // the default
