@@ -12,7 +12,8 @@ import (
 	"blindpost/shared/relay"
 )
 
-// Start starts the deployed functions in the bubble of t. plant may change the options of each process's relay.
+// Start runs the Lambda handlers in t's synctest bubble, for the randomized test plan p. plant, if set, injects a
+// deliberate bug by changing each process's relay options.
 func Start(t *testing.T, p history.Plan, plant func(*relay.Options, func() *relay.Relay)) history.Relay {
 	return cloudhistory.Start(t, p, cloudhistory.Planted{Relay: plant})
 }

@@ -8,6 +8,9 @@ import (
 	"blindpost/internal/flood"
 )
 
+// When requests for the web app use half of the daily allowance, the spending brake must close only the app's API and
+// leave the relay open. a.passOf(d, relay, app) simulates d of traffic, at those fractions of the two throttles.
+
 // household is the share of the relay's throttle that counts as 9 cents a day.
 const household = 0.002
 

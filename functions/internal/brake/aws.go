@@ -17,6 +17,9 @@ import (
 	"blindpost/shared/settings"
 )
 
+// The spending brake reads request counts from CloudWatch, and stops a flood by setting the throttles of the stack's API
+// Gateway stages to zero. This file makes those calls.
+
 // Metrics is the part of the CloudWatch API that the brake uses.
 type Metrics interface {
 	GetMetricStatistics(context.Context, *cloudwatch.GetMetricStatisticsInput, ...func(*cloudwatch.Options)) (*cloudwatch.GetMetricStatisticsOutput, error)

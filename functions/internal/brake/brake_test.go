@@ -23,6 +23,9 @@ import (
 	"blindpost/shared/table/mem"
 )
 
+// The spending brake must throttle all APIs to zero when a day's requests cost more than the allowance (in USD), and
+// reopen them at midnight UTC.
+
 const (
 	topic     = "arn:aws:sns:eu-west-1:123456789012:Home-Relay-BrakeTopic-a1B2c3D4e5F6"
 	allowance = 0.65
@@ -116,6 +119,7 @@ func (a *account) minuteOf(relayShare, appShare float64) error {
 	return a.brake.Run(a.t.Context())
 }
 
+// pass simulates d of traffic at a share of the throttles: 0 is none, and 1 is a full flood.
 func (a *account) pass(d time.Duration, share float64) {
 	a.t.Helper()
 	a.passOf(d, share, share)
@@ -130,6 +134,7 @@ func (a *account) passOf(d time.Duration, relayShare, appShare float64) {
 	}
 }
 
+// want checks that all APIs are closed, or that all are open, and that the brake's state agrees.
 func (a *account) want(closed bool) brake.State {
 	a.t.Helper()
 	for stage, open := range usual {

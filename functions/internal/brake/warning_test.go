@@ -24,6 +24,8 @@ func (a *account) wantWarnings(n int) {
 	}
 }
 
+// The spending brake mails a warning at 80 % of the daily allowance. It does so once a day, even after a restart or a
+// release.
 func TestWarnsOnceADay(t *testing.T) {
 	a := newAccount(t)
 	a.spend(0.79)

@@ -21,13 +21,16 @@ import (
 	"blindpost/shared/settings"
 )
 
+// A history is the record of one randomized run of clients and faults, which package history checks against the delivery
+// guarantees. Its plan is the seeded schedule of that run.
+
 const (
 	aelosSecretARN = "arn:aws:secretsmanager:eu-central-1:000000000000:secret:aelos"
 	// edge puts CloudFront in front of the API, because Agentknock and Aelos need paths.
 	edge = "the header that CloudFront adds"
 )
 
-// Planted is a bug that the checkers have to find. The zero value is none.
+// Planted is a deliberate bug, with which a test proves that the checkers can find it. The zero value is no bug.
 type Planted struct {
 	// Relay changes the table, the queue or the front of each process. core returns its relay, once that runs.
 	Relay func(o *relay.Options, core func() *relay.Relay)

@@ -22,7 +22,8 @@ import (
 
 var errLost = errors.New("the answer was lost")
 
-// invoke does the faults of Lambda and its triggers.
+// invoke runs a Lambda invocation under the active faults. It may drop a $disconnect event, delay an SQS batch, or have
+// the batch delivered twice.
 func (c *cloud) invoke(i *localstack.Invocation) ([]byte, error) {
 	if i.Trigger == localstack.DisconnectRoute && c.ShouldInject(history.LostEnds, 2) {
 		return nil, errLost
@@ -57,7 +58,8 @@ func (c *cloud) redeliverSoon(batch []events.SQSMessage) error {
 	return err
 }
 
-// call does the faults of one request to AWS.
+// call performs one request to AWS under the active faults. It may kill the process, delay or refuse the request, or
+// lose its response. ShouldInject(fault, n) is true for one call in n while that fault is active.
 func (c *cloud) call(_ context.Context, call localstack.Call, do func() error) error {
 	if c.ShouldInject(history.Kill, 40) {
 		call.Process.Kill()

@@ -24,7 +24,9 @@ import (
 	"blindpost/shared/table"
 )
 
-// The histories in which frames are given up pass, and fail with either of the bugs that v0.6.0 had there.
+// The relay gives up a frame that keeps failing, and closes its connection. That must neither lose nor reorder messages.
+// The test runs eight randomized scenarios, which must pass. It then reintroduces each of two bugs of v0.6.0, which at
+// least one scenario must detect.
 func TestGivenUpFrames(t *testing.T) {
 	var plans []history.Plan
 	for seed := uint64(1); len(plans) < 8; seed++ {
@@ -70,7 +72,8 @@ func check(t *testing.T, p history.Plan, planted Planted) []history.Finding {
 
 var givesUp = regexp.MustCompile(`\.(GiveUp|closedJob)\(`)
 
-// forgetOwnCloses does not mark the close after a given-up frame as the relay's own.
+// forgetOwnCloses is the first bug. It clears the flag "cl", which records that the relay itself closed the connection,
+// so the close is mistaken for the peer's confirmation of delivery.
 func forgetOwnCloses(o *relay.Options, _ func() *relay.Relay) {
 	o.Table = &engine.MutantTable{Table: o.Table, OnWrite: func(_ context.Context, op table.Op) (table.Op, bool) {
 		if strings.HasPrefix(op.Key.Partition, relay.ConnPartition) && op.Set["cl"].Num() == 1 && givesUp.Match(debug.Stack()) {

@@ -11,11 +11,13 @@ import (
 	"blindpost/shared/table"
 )
 
+// This file simulates DynamoDB outages in a randomized test. The number N of the plan's step selects the variant.
+
 // sparesConnections reports whether an outage leaves the connection records alone, as a hot partition does.
 func sparesConnections(outage history.Step) bool { return outage.N%2 == 0 }
 
-// endsAtClose reports whether an outage ends as soon as the relay closes a connection. That is the worst moment,
-// because all that waits behind the frame that was given up then succeeds.
+// endsAtClose reports whether an outage ends as soon as the relay closes a connection. That is the hardest case for
+// ordering: the relay has just abandoned a failing frame, and the frames queued behind it now succeed.
 func endsAtClose(outage history.Step) bool { return outage.N%3 != 0 }
 
 // Suffer implements history.Relay.

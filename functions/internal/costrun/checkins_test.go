@@ -12,6 +12,9 @@ import (
 	"blindpost/shared/proof/cost"
 )
 
+// A check-in renews an alarm, which is a dead man's switch: the relay rings the phones if no further check-in comes in
+// time. A household is one simulated computer (the agent) with its phones.
+
 var checkIn = inbox.CheckIn{Name: "nas", Within: 15 * time.Minute, Text: "The NAS is silent"}
 
 // asInbox replaces the household's agent by the inbox of a background process, whose phones can show alarms.

@@ -20,8 +20,9 @@ type connectCost struct {
 	wait time.Duration
 }
 
-// A person waits for this after each push. The counts include the job that checks the challenge's
-// timeout and, with a message, its acknowledgement and the job that waits for that.
+// This pins the DynamoDB reads and writes of one phone's connect, because a person waits for it after each push. The
+// counts include the job that checks the challenge's timeout and, with a message, its acknowledgement and that one's
+// timeout job.
 func TestPhoneConnects(t *testing.T) {
 	for name, c := range map[string]struct {
 		waiting       bool

@@ -12,6 +12,9 @@ import (
 	"blindpost/shared/proof/cost"
 )
 
+// A household is one computer with two phones. Day simulates 24 hours of households, and counts what AWS would charge
+// for.
+
 var write = flag.String("write", "", "write the counts of this run to a file")
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

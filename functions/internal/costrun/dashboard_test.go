@@ -46,6 +46,8 @@ func metricsOfASession(t *testing.T, env ...string) *metricSums {
 	return m
 }
 
+// The functions publish metrics only if a namespace is set. The metrics must then match the simulated traffic, and their
+// log lines cost at most a cent a month.
 func TestDashboardMetrics(t *testing.T) {
 	if m := metricsOfASession(t); m.bytes != 0 {
 		t.Errorf("without the dashboard the functions publish %v, want nothing", m.sums)
@@ -61,6 +63,7 @@ func TestDashboardMetrics(t *testing.T) {
 	if !maps.Equal(m.sums, want) {
 		t.Errorf("the functions publish %v, want %v", m.sums, want)
 	}
+	// CloudWatch Logs charges 0.50 USD for each GB ingested.
 	const usdPerByte = 0.50 / (1 << 30)
 	if usd := float64(m.bytes*sessionsADay) * 365 / 12 * usdPerByte; usd > 0.01 {
 		t.Errorf("a household's lines cost %.4f USD a month, want at most 0.01 as in docs/aws-cost.md", usd)

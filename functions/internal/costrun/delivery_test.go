@@ -60,7 +60,7 @@ func TestFaultsLoseMessagesWithoutAcks(t *testing.T) {
 	v := runDelivery(t, seeds.First(t), 400, true)
 	t.Logf("%d of %d messages are lost", len(v.lost), v.accepted)
 	if len(v.lost) == 0 {
-		t.Error("want a loss")
+		t.Error("no message was lost without acknowledgements, want at least one")
 	}
 }
 
@@ -99,6 +99,8 @@ type delivery struct {
 	wrong     []string
 }
 
+// runDelivery sends under random faults until the relay has accepted the given number of messages. It then lets the
+// relay recover, and checks what has arrived.
 func runDelivery(t *testing.T, seed uint64, messages int, disableAcks bool) (v verdict) {
 	synctest.Test(t, func(t *testing.T) {
 		limits := []string{"BLINDPOST_MAILBOX_CAP=60"} // which a sleeping phone reaches
@@ -144,7 +146,7 @@ func runDelivery(t *testing.T, seed uint64, messages int, disableAcks bool) (v v
 		h.end()
 		time.Sleep(time.Minute)
 		if dead := s.stack.Queues.Dead(s.stack.Ingress); len(dead) > 0 {
-			t.Errorf("%d dead letters", len(dead))
+			t.Errorf("the ingress queue has %d dead letters, want none", len(dead))
 		}
 	})
 	return v

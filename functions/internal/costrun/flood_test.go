@@ -191,6 +191,8 @@ func TestPriceOfARequestToTheApp(t *testing.T) {
 	}
 }
 
+// The spending brake blocks traffic above a daily allowance. The default allowance must leave ample room for a household
+// (a computer and two phones), and keep a month of flooding below 30 USD.
 func TestBrakeSuitsAHousehold(t *testing.T) {
 	counts, err := cost.Embedded()
 	if err != nil {
@@ -227,6 +229,8 @@ func TestBrakeSuitsAHousehold(t *testing.T) {
 	t.Logf("a day counts as %.3f USD, the busiest as %.3f; a month costs %.3f, and %.1f with a flood", usual, busiest, total, flooded)
 }
 
+// The setting frame-function passes each frame through one more Lambda call. The cost that we quote for it must match a
+// simulated day.
 func TestCostOfTheFrameFunction(t *testing.T) {
 	counts, err := cost.Embedded()
 	if err != nil {

@@ -21,6 +21,9 @@ var keep = flag.Bool("keep", false, "write the tables into README.md")
 
 const page = "README.md"
 
+// TestGrow checks the scaling model against simulated busy hours, and prints its tables. A household is a computer with
+// two phones, and the storm is the moment when API Gateway drops all connections. young has a new AWS account's Lambda
+// quota, and old has the usual 1,000 and a separate queue for jobs.
 func TestGrow(t *testing.T) {
 	counts, err := cost.Embedded()
 	if err != nil {

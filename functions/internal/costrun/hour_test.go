@@ -29,7 +29,8 @@ const (
 	stormAt     = peakAt + peakTime/2 + time.Minute
 )
 
-// opensAt is when that share of the phones has been opened.
+// opensAt returns the time by which a share (0 to 1) of the phones has been opened. It is the inverse CDF of the
+// triangular distribution.
 func opensAt(share float64) time.Duration {
 	x := math.Sqrt(share / 2)
 	if share > 0.5 {
@@ -76,6 +77,8 @@ type hour struct {
 	faults       map[string]int
 }
 
+// runHour simulates the busy hour for a number of households (a computer and its phones) under an account's quotas. The
+// "storm" is the wave of reconnects after all connections are dropped.
 func runHour(t *testing.T, seed uint64, households int, a account) *hour {
 	r := &hour{households: households, account: a, faults: map[string]int{}}
 	synctest.Test(t, func(t *testing.T) {
@@ -140,7 +143,7 @@ func runHour(t *testing.T, seed uint64, households int, a account) *hour {
 		}
 		time.Sleep(time.Minute)
 		if dead := s.stack.Queues.Dead(s.stack.Ingress); len(dead) > 0 {
-			t.Errorf("%d dead letters", len(dead))
+			t.Errorf("the ingress queue has %d dead letters, want none", len(dead))
 		}
 		if worst := s.log.problems(); worst != "" {
 			t.Logf("logged: %s", worst)

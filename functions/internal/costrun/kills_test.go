@@ -7,7 +7,7 @@ import (
 	"blindpost/functions/internal/localstack"
 )
 
-// step is something that a process does to the world outside.
+// step is a point at which the simulation may kill a Lambda process: before a request to AWS, or before it returns.
 type step string
 
 const (

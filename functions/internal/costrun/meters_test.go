@@ -91,6 +91,7 @@ func (q *queues) count(url string, add func(*cost.Queue)) {
 	q.use[q.names[url]] = u
 }
 
+// requests returns how many requests SQS bills for a payload: one for each started 64 KiB.
 func requests(bytes int) float64 { return float64(max(1, (bytes+64<<10-1)/(64<<10))) }
 
 // admit counts a message that is about to be sent, unless a quota refuses it.
@@ -123,7 +124,8 @@ func (p *provider) count(c localstack.Call) {
 	}
 }
 
-// firstRequestAfter is when a push leaves. Web Push makes one request, so that for an endpoint of SNS stands for it.
+// firstRequestAfter returns the time of the first SNS request after since. It stands for the moment a push is sent, even
+// if it only looks up an endpoint, because Web Push needs just one request.
 func (p *provider) firstRequestAfter(t *testing.T, since time.Time) time.Time {
 	t.Helper()
 	p.mu.Lock()

@@ -13,8 +13,9 @@ import (
 	"blindpost/shared/proof/cost"
 )
 
-// model says what the busy hour takes, from the counts of one household's day. It knows nothing
-// of the runs against which it is checked.
+// model predicts the load of the busy hour from the usage of one household (a computer and its phones) in a day. It is
+// independent of the simulated runs that check it. A record is an SQS message, a poller is one concurrent consumer of a
+// queue, and a look is the sweeper's periodic check of a household.
 type model struct{ day cost.Use }
 
 const (
@@ -149,8 +150,8 @@ func (m model) limits(a account, sweeperMemory int) []limit {
 	return all
 }
 
-// waits is how long live messages take at the peak: records come by chance, and the poller that
-// is free first takes up to a batch of those that wait.
+// waits samples the latency of live messages at the peak with a queueing model. Records arrive as a Poisson process, and
+// the first free poller takes up to a batch of them.
 func (m model) waits(households, pollers int) (took times) {
 	random := rand.New(rand.NewPCG(1, 1)) // a calculation, which gives the same table each time
 	rate := float64(households) * m.records()
@@ -172,8 +173,8 @@ func (m model) waits(households, pollers int) (took times) {
 	return took
 }
 
-// storm is the least time in which all peers are back. A peer that is refused waits longer than it
-// would have to.
+// storm returns a lower bound for the time that all peers need to reconnect after losing their connections at once. It
+// is set by the tightest of four limits: new connections, the stage's throttle, Lambda's concurrency and the pollers.
 func (m model) storm(households int, a account) time.Duration {
 	peers := float64(households) * (1 + phones*openAt(stormAt))
 	const acks = phones * sessions * (1 + 2*storedEachWay) // one for each backlog and each later stored message

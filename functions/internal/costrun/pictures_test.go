@@ -17,7 +17,7 @@ const (
 	previewBytes    = 300
 )
 
-// docs/aws-cost.md has this figure.
+// Twenty pictures a day must add to the monthly AWS bill what docs/aws-cost.md says, in USD.
 func TestADayOfPictures(t *testing.T) {
 	const documented = 0.30
 	prices, err := cost.ListPrices()

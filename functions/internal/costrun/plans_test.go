@@ -13,6 +13,8 @@ import (
 	"blindpost/shared/settings"
 )
 
+// A plan is a file of recommended stack settings for a number of households, each a computer with its phones.
+
 const (
 	// mostHouseholds is the size of the largest plan, which has no alarms.
 	mostHouseholds = 200_000

@@ -20,7 +20,8 @@ const (
 	betweenPrompts = 4 * time.Minute
 )
 
-// promptsDay runs the day of a household whose phones take turns to answer prompts, and returns what it took.
+// promptsDay simulates a day in which a computer's phones take turns to answer a coding agent's permission prompts, and
+// returns its AWS usage.
 func promptsDay(t *testing.T) (use cost.Use) {
 	synctest.Test(t, func(t *testing.T) {
 		s := open(t, maxAge, nil)

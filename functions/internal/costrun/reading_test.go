@@ -11,7 +11,7 @@ import (
 	"blindpost/shared/table"
 )
 
-// reading is what all meters show at one time.
+// reading is a snapshot of the simulation's counters of billable AWS usage.
 type reading struct {
 	use        cost.Use
 	traffic    apigwtest.Traffic
@@ -64,6 +64,7 @@ type sizes struct {
 
 func newSizes(under table.Table) *sizes { return &sizes{Table: under, items: map[table.Key]int{}} }
 
+// note reads the items back after a write, and records their sizes.
 func (s *sizes) note(ctx context.Context, keys ...table.Key) {
 	for _, k := range keys {
 		it, err := s.Table.Get(context.WithoutCancel(ctx), k)

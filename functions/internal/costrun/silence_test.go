@@ -15,7 +15,9 @@ import (
 	"blindpost/shared/table"
 )
 
-// The alarms of many households are due together, as after a power cut, in a new account with the default settings.
+// An alarm rings the phones when a computer stops checking in. Here 1,000 computers stop together, as after a power cut,
+// in a new AWS account with the default settings. Each alarm must ring once, at most four minutes late, and the periodic
+// sweep that fires them must still do its other work.
 func TestGrowAlarms(t *testing.T) {
 	const (
 		households = 1000
@@ -67,7 +69,7 @@ func TestGrowAlarms(t *testing.T) {
 		inTime := rung()
 		time.Sleep(10 * time.Minute)
 		if inTime != households || rung() != households {
-			t.Errorf("of %d, %v have rung within four minutes, and %v in all", households, inTime, rung())
+			t.Errorf("of %d alarms, %v rang within four minutes and %v in all, want each once and in time", households, inTime, rung())
 		}
 		if worst := s.log.problems(); worst != "" {
 			t.Errorf("logged: %s", worst)

@@ -113,7 +113,9 @@ func (s *Stack) invoke(i *Invocation) ([]byte, error) {
 	return out, err
 }
 
-// takeIdle returns nil if the invocation needs a cold start.
+// takeIdle returns an idle process, or nil if the invocation needs a cold start. With IdleLife it takes the most
+// recently used one. Otherwise it takes the oldest and never the only one, so that consecutive invocations share no
+// memory.
 func (s *Stack) takeIdle(f wiring.Function) *Process {
 	s.mu.Lock()
 	defer s.mu.Unlock()

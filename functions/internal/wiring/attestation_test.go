@@ -37,6 +37,7 @@ func TestAttestation(t *testing.T) {
 	}
 	good := maker.Attest(t, sampleDevice, sampleToken)
 	bad := other.Attest(t, sampleDevice, sampleToken)
+	// For each mode, want has the HTTP status of a claim with no chain, an untrusted chain and a trusted one.
 	for demand, want := range map[string][3]int{"": {200, 200, 200}, "off": {200, 200, 200}, "check": {200, 403, 200}, "require": {403, 403, 200}} {
 		env := []string{"BLINDPOST_AGENTKNOCK_ATTESTATION=" + demand}
 		if want[1] == 403 {

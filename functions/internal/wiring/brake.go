@@ -9,7 +9,7 @@ import (
 	"blindpost/shared/settings"
 )
 
-// Brake returns the stack's spending brake.
+// Brake returns the stack's spending brake, which blocks all traffic once a day's requests cost more than the allowance.
 func (a *App) Brake(ctx context.Context) (*brake.Brake, error) { return a.brake(ctx) }
 
 func (a *App) newBrake(ctx context.Context) (*brake.Brake, error) {

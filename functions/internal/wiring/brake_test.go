@@ -28,8 +28,8 @@ func (floodedMetrics) GetMetricStatistics(context.Context, *cloudwatch.GetMetric
 	return &cloudwatch.GetMetricStatisticsOutput{Datapoints: []types.Datapoint{{Sum: aws.Float64(1e6)}}}, nil
 }
 
-// The test uses the real SDK client, because a limit of 0 would throttle nothing if the SDK omitted
-// it as empty.
+// When the metrics show a flood, a scheduled sweep must engage the spending brake, which sets every API's throttle to 0.
+// Releasing the brake restores them. The test uses the real SDK client, because it might omit a limit of 0 as empty.
 func TestSweeperBrakes(t *testing.T) {
 	var mu sync.Mutex
 	changes := map[string]string{}
@@ -75,7 +75,8 @@ func TestSweeperBrakes(t *testing.T) {
 		}
 	}
 
-	// An alarm waits, whose clock must stand still while nobody can check in.
+	// Add a pending alarm, which rings if a computer fails to check in. The alarms' clock must stop while the brake
+	// blocks all check-ins.
 	clock := table.Key{Partition: "alarms", Sort: "clock"}
 	err = items.Transact(t.Context(), []table.Op{
 		{Action: table.Put, Key: clock, Set: table.Attrs{"at": table.Number(sampleTime.Add(-time.Minute).UnixMilli())}},

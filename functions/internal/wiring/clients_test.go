@@ -65,7 +65,8 @@ func (w *rejectingClient) Do(r *http.Request) (*http.Response, error) {
 	}, nil
 }
 
-// Every adapter must apply awsclient.Patient, even to a client that was created elsewhere.
+// Every adapter must apply awsclient.Patient, even to a client that was created elsewhere. The test recognizes that
+// option by its effect: request bodies do not implement io.WriterTo.
 func TestAdaptersArePatient(t *testing.T) {
 	w := new(rejectingClient)
 	cfg := aws.Config{

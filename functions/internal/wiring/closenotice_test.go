@@ -22,6 +22,9 @@ func must(t *testing.T, err error) {
 	}
 }
 
+// API Gateway turns every close code into 1000, so the relay first sends the real one in a "close notice" to peers that
+// ask for it. An agent must stop with ErrReplaced when a newer connection takes its identity. If an older connection
+// merely authenticates late, the agent must reconnect.
 func TestReplacedAgentIsTold(t *testing.T) {
 	for _, tt := range []struct {
 		name string

@@ -158,6 +158,8 @@ type edge struct {
 	table  *mem.Table
 }
 
+// connect sends a $connect with word as the origin secret, and returns the address that the relay has counted: the
+// client's if it accepts the secret, and otherwise CloudFront's.
 func (e *edge) connect(t *testing.T, app *wiring.App, word string) (address string) {
 	t.Helper()
 	payload, err := os.ReadFile("../../connect/testdata/connect-edge.json")

@@ -79,7 +79,9 @@ func (c *rawPeer) messagesSoFar() string {
 	return strings.Join(texts, " ")
 }
 
-// A phone that has lost its network reads nothing more. Its first frame is given up, and $disconnect reports 1000.
+// During a table outage a phone's first frame keeps failing, so the relay gives it up and closes the connection. That
+// frame must not arrive after later ones. API Gateway reports the close as clean (1000), but this must not confirm a
+// message that the phone has never read.
 func TestGivenUpFrame(t *testing.T) {
 	for _, tt := range []struct {
 		name   string

@@ -42,7 +42,7 @@ func TestHangUpAndRedial(t *testing.T) {
 			next = (next/each + 1) * each
 		}
 		if want := fmt.Sprintf("message %d", next); got != want {
-			t.Fatalf("got %q, want %q", got, want)
+			t.Fatalf("the agent received %q, want %q", got, want)
 		}
 		next++
 	}

@@ -42,8 +42,9 @@ func (a *App) fromIngress(ctx context.Context, c *components, m sqs.Message) err
 	if !isRecord {
 		return c.runJob(ctx, m)
 	}
-	// While the table is down, a job ahead of the disconnect records that a close was ours. That job may not have
-	// succeeded if it is overtaken, or has gone to the dead letters. API Gateway's code must then confirm nothing.
+	// The relay takes a peer's clean close as proof that it has read its messages. But API Gateway reports the same code
+	// when the relay closes. If the table is down at that time, a job ahead of the disconnect records who closed. A
+	// disconnect that overtakes that job, or is redelivered, cannot rely on it, so its close code is discarded.
 	outOfOrder := m.Overtakes || m.Attempt > 1
 	if r.Event == record.Disconnect && r.Callback == "" && outOfOrder {
 		r.Code = 0
@@ -66,8 +67,8 @@ func (a *App) giveUpFrame(ctx context.Context, m sqs.Message) (bool, error) {
 	return err == nil, err
 }
 
-// handleDirect handles an event that has bypassed the ingress queue. Its front keeps frames in order and
-// never retries, so a frame that fails closes its connection.
+// handleDirect handles an event that has bypassed the ingress queue. Its front (the server that holds the WebSocket)
+// keeps frames in order and never retries, so a frame that fails closes its connection.
 func (a *App) handleDirect(ctx context.Context, c *components, e events.APIGatewayWebsocketProxyRequest) (any, error) {
 	r, err := apigw.RecordOf(e)
 	if err != nil {

@@ -25,15 +25,16 @@ func (a *App) Prepare(ctx context.Context, f Function) {
 func fromSchedule(source string) bool { return source == "aws.events" || source == "aws.scheduler" }
 
 const (
-	// overlapTime is assumed to exceed the time between two targets of the schedule.
+	// overlapTime is how long a keep-warm call sleeps. It is assumed to exceed the gap between the schedule's two calls.
 	overlapTime = 80 * time.Millisecond
 	// overlapEveryMinutes is how often the keep-warm calls overlap. Lambda is reported to keep an idle
 	// process for five minutes or more.
 	overlapEveryMinutes = 5
 )
 
-// stayWarm answers the schedule in functions/message. A connect queues two jobs at once, so it takes two warm processes.
-// The schedule therefore calls twice, and every few minutes each call lasts long enough that the other cannot reuse its process.
+// stayWarm handles a scheduled keep-warm call of functions/message. A new connection queues two jobs at once, so two
+// processes must be warm. The schedule therefore calls twice. Every few minutes both calls sleep, so that they overlap
+// and Lambda has to use two processes.
 func (a *App) stayWarm(ctx context.Context) error {
 	if a.backend.Now().Minute()%overlapEveryMinutes != 0 {
 		return nil

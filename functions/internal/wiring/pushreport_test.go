@@ -13,6 +13,8 @@ import (
 	"blindpost/shared/client/skald"
 )
 
+// An agent that sets ReportPushes is told the outcome of the push for each message to an offline phone: accepted, no
+// token, or refused by SNS.
 func TestAgentLearnsThatAPushHasFailed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var refused atomic.Bool

@@ -224,7 +224,7 @@ func TestSampleConnectByTheEdge(t *testing.T) {
 	fx = newFixture(t, wiring.Connect, "BLINDPOST_ORIGIN_SECRET_ARN="+secretARN)
 	fx.fail["secret"] = errors.New("no secrets today")
 	if _, err := fx.sample(wiring.Connect, "connect-edge.json"); err != nil {
-		t.Errorf("without the secret: %v", err)
+		t.Errorf("$connect with an unreadable origin secret = %v, want no error", err)
 	}
 	if _, err := fx.table.Get(t.Context(), table.Key{Partition: "ip/130.176.0.1", Sort: "n"}); err != nil {
 		t.Errorf("no address was counted: %v", err)
@@ -357,6 +357,7 @@ func TestSampleSchedule(t *testing.T) {
 	fx.wantServices("table")
 }
 
+// A malformed event must give an error, and a malformed SQS message must be reported as a failed batch item.
 func TestEventsThatAreNone(t *testing.T) {
 	fx := newFixture(t, wiring.Message)
 	for _, f := range []wiring.Function{wiring.Connect, wiring.Message, wiring.Disconnect, wiring.Sweeper, "other"} {

@@ -146,14 +146,14 @@ func (c *rawPeer) message(to ed25519.PrivateKey, text string, live bool) {
 func (c *rawPeer) wantMessage(from ed25519.PrivateKey, text string) {
 	c.t.Helper()
 	if m := c.read().GetMessage(); string(m.GetCiphertext()) != text || !bytes.Equal(m.GetPeer(), public(from)) {
-		c.t.Fatalf("got %.60q, want %q", m.GetCiphertext(), text)
+		c.t.Fatalf("received the message %.60q, want %q from the given sender", m.GetCiphertext(), text)
 	}
 }
 
 func (c *rawPeer) wantPresence(of ed25519.PrivateKey, s skaldpb.Status) {
 	c.t.Helper()
 	if e := c.read().GetPresenceEvent(); e.GetStatus() != s || !bytes.Equal(e.GetPubkey(), public(of)) {
-		c.t.Fatalf("got %v, want %v", e, s)
+		c.t.Fatalf("the presence event is %v, want the status %v for the given peer", e, s)
 	}
 }
 

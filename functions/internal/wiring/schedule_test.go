@@ -24,6 +24,7 @@ func TestScheduleOnlyKeepsOthersWarm(t *testing.T) {
 	}
 }
 
+// Prepare creates only the AWS clients that the function needs. If that fails, the first request tries again.
 func TestPrepare(t *testing.T) {
 	fx := newFixture(t, wiring.Disconnect)
 	fx.Prepare(t.Context(), wiring.Disconnect)

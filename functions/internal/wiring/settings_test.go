@@ -30,7 +30,7 @@ func TestReleasedVariables(t *testing.T) {
 		for _, f := range []wiring.Function{wiring.Connect, wiring.Message, wiring.Disconnect, wiring.Sweeper} {
 			v, err := wiring.Load(environ, f)
 			if err != nil {
-				t.Errorf("%s, %s: %v", f, env, err)
+				t.Errorf("Load for %s with %s = %v, want no error", f, env, err)
 				continue
 			}
 			got := v.Told(settings.Functions)
@@ -38,7 +38,7 @@ func TestReleasedVariables(t *testing.T) {
 				delete(got, name)
 			}
 			if !maps.Equal(got, want) {
-				t.Errorf("%s, %s: got %v, want %v", f, env, got, want)
+				t.Errorf("Load for %s with %s = %v, want %v", f, env, got, want)
 			}
 		}
 	}

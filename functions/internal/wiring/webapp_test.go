@@ -96,7 +96,7 @@ func TestWebAppIsCompressed(t *testing.T) {
 		t.Fatalf("gzip.NewReader: %v, with the headers %v, want a gzip response", err, res.Headers)
 	}
 	if got, err := io.ReadAll(reader); err != nil || !bytes.Equal(got, want) || len(packed) > len(want)/2 {
-		t.Errorf("%d bytes unpack to %d of %d: %v", len(packed), len(got), len(want), err)
+		t.Errorf("%d bytes unpack to %d of %d (%v), want the whole file, compressed to at most half", len(packed), len(got), len(want), err)
 	}
 }
 

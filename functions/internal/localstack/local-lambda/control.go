@@ -55,7 +55,8 @@ func (s *server) command(ctx context.Context, line string) error {
 	}
 }
 
-// pass advances the clock of the functions, with the sweeps that the schedule would run in that time.
+// pass advances the functions' clock by d, with the sweeps that the schedule would run in that time. Before each step it
+// waits until the queue is idle.
 func (s *server) pass(ctx context.Context, d time.Duration) error {
 	const quiet = 10 * time.Millisecond // twice the longest delay of a frame in the emulator
 	for ; d > 0; d -= stackspec.ScheduleEvery {
