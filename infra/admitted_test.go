@@ -20,6 +20,8 @@ func computers(n int) string {
 	return strings.Join(ids, ",")
 }
 
+// A list of admitted computers that is too long for a Lambda variable is bundled as a file. The longest allowed list
+// must stay within AWS's limits, and a longer one must be refused.
 func TestLongListOfAdmittedIDs(t *testing.T) {
 	longest := computers(admitlist.Most)
 	quotas(t, "many computers", synth(t, "many computers", map[string]any{"blindpost:admitted": longest}).template)

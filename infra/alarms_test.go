@@ -51,11 +51,12 @@ func TestAlarms(t *testing.T) {
 		}
 	}
 	if strings.Contains(api, "SEARCH") || strings.Contains(api, "SELECT") {
-		t.Error("an expression that searches costs by what it finds")
+		t.Error("ApiErrors uses SEARCH or SELECT, want neither, because they are billed for each metric found")
 	}
 }
 
-// The cases are the metrics of five minutes.
+// The alarm ApiErrors must fire for failures behind the API, but not for refused clients. Each case gives the metrics of
+// one five-minute period.
 func TestWhenApiErrorsRings(t *testing.T) {
 	alarm := synth(t, "watched", variants["watched"]).template.get(t, "ApiErrors", "AWS::CloudWatch::Alarm")
 	metricOf := map[string]string{} // by its term in the sum
@@ -84,6 +85,7 @@ func TestWhenApiErrorsRings(t *testing.T) {
 	}
 }
 
+// longID returns a resource's full logical id, with the hash suffix that the CDK adds.
 func longID(t testing.TB, tm *template, id string) string {
 	t.Helper()
 	for _, m := range strings.Split(tm.text, `"`) {

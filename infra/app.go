@@ -17,8 +17,9 @@ import (
 	declared "blindpost/shared/settings"
 )
 
-// newAppAPI makes the origin of the web app. Browsers keep the phones' keys under it, so no setting changes this API: with
-// app off it stays, and the function answers 404. It is apart from Agentknock's API, which comes and goes with the edge.
+// newAppAPI creates the HTTP API whose address is the web app's origin. Browsers store the phones' keys by origin, so no
+// setting may replace or remove it: with the setting app off, it stays and answers 404. It is separate from Agentknock's
+// API, which exists only with CloudFront (the setting edge).
 func newAppAPI(stack awscdk.Stack) awsapigatewayv2.HttpApi {
 	return awsapigatewayv2.NewHttpApi(stack, str("App"), &awsapigatewayv2.HttpApiProps{
 		Description:        str("Blindpost, the web app. Paired phones keep their keys under this address"),

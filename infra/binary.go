@@ -76,8 +76,8 @@ func (r *relayStack) binarySettings() map[string]string {
 // frontFunctions are the functions that a front calls.
 var frontFunctions = []string{"connect", "message", "disconnect"}
 
-// binaryPermissions let the front call the functions in invoked, and no other, and its machine
-// do what packaging/front/boot and the units beside it do.
+// binaryPermissions let the front invoke frontFunctions, and let its instance make the AWS calls of packaging/front/boot
+// and the systemd units beside it.
 func (r *relayStack) binaryPermissions(program awss3assets.Asset, certificates, log, address string) []permission {
 	var arns []string
 	for _, name := range frontFunctions {

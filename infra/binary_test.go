@@ -22,6 +22,8 @@ import (
 	"blindpost/shared/proof/rig"
 )
 
+// The "binary front" is an optional EC2 instance that accepts the binary WebSocket frames which API Gateway refuses.
+
 func TestBinaryEnvironment(t *testing.T) {
 	tm := synth(t, "everything", everything).template
 	var lines []string

@@ -10,6 +10,9 @@ import (
 	declared "blindpost/shared/settings"
 )
 
+// The spending brake runs in the sweeper function. When a day's requests cost more than the allowance, it sets the
+// throttles of the API stages to zero and mails the owner.
+
 // newBrakeTopic makes the topic through which the sweeper mails budget-email. It has no policy of its own, because only
 // the sweeper's role publishes to it. The sweeper reads the stack's name from the topic's generated name.
 func (r *relayStack) newBrakeTopic() {

@@ -11,7 +11,8 @@ func stagesARN(api string) string {
 	return "arn:${AWS::Partition}:apigateway:${AWS::Region}::/apis/${" + api + "}/stages/"
 }
 
-// The sweeper is told of every API that the stack has, and may throttle its stage.
+// The spending brake stops a flood by throttling the APIs to zero. So the sweeper, which runs it, must know every API
+// and be allowed to change its stage.
 func TestBrakeReachesEveryStage(t *testing.T) {
 	for name, context := range variants {
 		tm := synth(t, name, context).template

@@ -15,6 +15,9 @@ import (
 	declared "blindpost/shared/settings"
 )
 
+// This file rejects contradictory settings before anything is deployed. The "edge" is a CloudFront distribution before
+// the APIs. A "binary front" is our own WebSocket server, for the binary frames that API Gateway refuses.
+
 // settingErrors collects the contradictions among settings.
 type settingErrors []error
 

@@ -338,13 +338,15 @@ func withoutAction(resources map[string]any, action string) {
 	})
 }
 
+// This tests the rules themselves: each must accept the real template, and report a fault that is deliberately added to
+// it.
 func TestPlantedFaultsAreFound(t *testing.T) {
 	for _, f := range planted {
 		t.Run(f.fault, func(t *testing.T) {
 			whole := synth(t, f.variant, variants[f.variant]).template
 			r := rules[f.rule].rule
 			if said := failuresOf(t, r, f.variant, whole); len(said) > 0 {
-				t.Fatalf("it complains without a fault: %v", said)
+				t.Fatalf("the rule reported %v for the unchanged template, want no failure", said)
 			}
 			var raw map[string]any
 			if err := json.Unmarshal([]byte(whole.text), &raw); err != nil {

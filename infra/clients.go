@@ -15,6 +15,8 @@ func (r *relayStack) newClients() {
 	r.output("AelosClients", "which peers of Aelos can use this relay", aelos)
 }
 
+// clients returns the output text for each protocol. It depends on the edge (CloudFront), which adds URL paths, and on a
+// binary front (our own WebSocket server), which accepts the binary frames that API Gateway refuses.
 func (s *settings) clients() (skald, knock, aelos string) {
 	edge := declared.Edge.Of(s.Values)
 	secret := declared.AelosSecretARN.Of(s.Values) != ""

@@ -86,7 +86,7 @@ func TestWhatIsRefused(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if _, err := readContext(tt.context); err == nil || !strings.Contains(err.Error(), tt.want) {
-				t.Errorf("got %v\nwant %s", err, tt.want)
+				t.Errorf("readContext = %v\nwant an error with %s", err, tt.want)
 			}
 		})
 	}
@@ -156,7 +156,7 @@ func TestEachSettingIsTested(t *testing.T) {
 func TestRetentions(t *testing.T) {
 	for days := range retentions {
 		if _, err := declared.LogRetention.Value(days); err != nil {
-			t.Errorf("%s: %v", days, err)
+			t.Errorf("LogRetention.Value(%s) = %v, want no error", days, err)
 		}
 	}
 	if n := strings.Count(declared.LogRetention.Want, ",") + 2; n != len(retentions) {

@@ -81,7 +81,8 @@ func checkVersion(deployed, next string) error {
 	return fmt.Errorf(`the stack runs %s, and this is the older %s. To downgrade it: make deploy ARGS="-c %s=true"`, deployed, next, downgradeKey)
 }
 
-// mayReplaceLoggingRole reports whether this deployment would set the region's logging role by default, and for the first time.
+// mayReplaceLoggingRole reports whether this deployment would set API Gateway's logging role for the first time, without
+// the operator having asked for it. All APIs of a region share that role, so an existing one must be kept.
 func (s *settings) mayReplaceLoggingRole(deployed awsstack.Record, exists bool) bool {
 	if slices.Contains(s.named, declared.APILoggingRole.Name) || !declared.AccessLog.Of(s.Values) {
 		return false

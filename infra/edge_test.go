@@ -11,6 +11,8 @@ import (
 	"testing"
 )
 
+// The "edge" is the optional CloudFront distribution that serves the URL paths of all protocols under one host name.
+
 // behaviors returns CloudFront's cache behaviors by path pattern, with "" for the default, and its
 // origins by id.
 func behaviors(t *testing.T, tm *template) (map[string]resource, map[string]resource) {
@@ -201,7 +203,7 @@ func TestEdgePath(t *testing.T) {
 			q, _ := json.Marshal(got["querystring"])
 			want, _ := json.Marshal(tt.want)
 			if got["uri"] != "/prod" || got["method"] != "GET" || string(q) != string(want) {
-				t.Errorf("got %s, %s\nwant /prod, %s", got["uri"], q, want)
+				t.Errorf("the CloudFront function returned %s, %s\nwant /prod, %s", got["uri"], q, want)
 			}
 		})
 	}
@@ -220,7 +222,7 @@ func TestDomainWithoutEdge(t *testing.T) {
 		"ApiId": "${Api}", "DomainName": "${Domain}", "Stage": "prod", "ApiMappingKey": "",
 	})
 	if n := len(tm.ofType("AWS::ApiGatewayV2::ApiMapping")); n != 1 {
-		t.Errorf("%d mappings: a key with a slash may be refused", n)
+		t.Errorf("the stack has %d API mappings, want 1, because a key with a slash may be refused", n)
 	}
 	if d := flat(tm.get(t, "DomainMapping", "AWS::ApiGatewayV2::ApiMapping").DependsOn); !strings.Contains(d, "Stage") {
 		t.Errorf("the mapping can be made before its stage: it depends on %q", d)
@@ -229,7 +231,7 @@ func TestDomainWithoutEdge(t *testing.T) {
 		"Name": "relay.example.org.", "Type": "A", "AliasTarget.DNSName": "${Domain.RegionalDomainName}",
 	})
 	if len(tm.ofType("AWS::CloudFront::Distribution"))+len(tm.ofType("AWS::SecretsManager::Secret"))+len(tm.ofType("AWS::CloudFront::Function")) != 0 {
-		t.Error("the edge was not asked for")
+		t.Error("the stack has CloudFront resources or a secret, want none without the setting edge")
 	}
 }
 

@@ -143,7 +143,7 @@ func TestFunctionsTakeWhatTheyAreTold(t *testing.T) {
 				}
 				v := declared.For(declared.Functions, declared.Variable)
 				if err := errors.Join(v.SetEnviron(environ), functions.Check(v, readers[name])); err != nil {
-					t.Errorf("%s, %s, sam %v: %v", front, name, local, err)
+					t.Errorf("%s: the environment of %s (SAM: %v) is refused with %v, want it accepted", front, name, local, err)
 				}
 			}
 		}

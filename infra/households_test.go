@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// TestGrow in functions/internal/costrun checks the same files against the scaling model.
+// households/*.json are the recommended settings for large relays. Each must give a stack without cdk-nag findings, and
+// with its throttle and concurrency. TestGrow in functions/internal/costrun checks them against the scaling model.
 func TestSettingsForManyHouseholds(t *testing.T) {
 	files, err := filepath.Glob("households/*.json")
 	if err != nil || len(files) != 2 {

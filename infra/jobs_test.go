@@ -33,17 +33,18 @@ func TestPolledQueues(t *testing.T) {
 
 func TestJobsAmongFrames(t *testing.T) { checkAllVariants(t, jobsAmongFrames) }
 
-// ofTheBrake are the variables that the sweeper reads on the schedule, and for no job.
+// ofTheBrake are the variables of the spending brake. No job reads them, so only the sweeper needs them.
 var ofTheBrake = []string{"BLINDPOST_BRAKE", "BLINDPOST_API_ID", "BLINDPOST_APP_API_ID", "BLINDPOST_HTTP_API_ID"}
 
-// jobsAmongFrames: without a queue of their own, jobs wait hidden in the queue of frames, and
-// functions/message runs them.
+// jobsAmongFrames checks a stack without a separate jobs queue. Its delayed jobs wait as invisible messages in the
+// ingress queue, and functions/message runs them. So that function needs the sweeper's settings, and nothing may monitor
+// the queue's age.
 func jobsAmongFrames(t testing.TB, name string, tm *template) int {
 	if hasJobsQueue(tm) {
 		return 0
 	}
 	if strings.Contains(tm.text, "ApproximateAgeOfOldestMessage") {
-		t.Errorf("%s: CloudWatch takes a job that waits for an old frame", name)
+		t.Errorf("%s: the queue's age is monitored, so a delayed job would look like an old frame", name)
 	}
 	message := tm.get(t, "Message", "AWS::Lambda::Function")
 	for variable, v := range tm.resources["Sweeper"].value("Environment.Variables").(map[string]any) {
@@ -52,10 +53,10 @@ func jobsAmongFrames(t testing.TB, name string, tm *template) int {
 		}
 	}
 	if message.at("RecursiveLoop") != "Allow" {
-		t.Errorf("%s: Lambda stops a chain of jobs after 16", name)
+		t.Errorf("%s: RecursiveLoop must be Allow, or Lambda stops a chain of jobs after 16", name)
 	}
 	if !strings.Contains(tm.resources["IngressSource"].at("FunctionResponseTypes"), "ReportBatchItemFailures") {
-		t.Errorf("%s: Lambda deletes a job that waits", name)
+		t.Errorf("%s: IngressSource must have ReportBatchItemFailures, or Lambda deletes delayed jobs", name)
 	}
 	if q := tm.resources["Ingress"]; q.at("RedrivePolicy.maxReceiveCount") != "100" || q.at("MessageRetentionPeriod") != "345600" {
 		t.Errorf("%s: the ingress queue must allow 100 receives and four days, like a separate jobs queue", name)

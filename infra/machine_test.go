@@ -15,6 +15,9 @@ import (
 	"time"
 )
 
+// The "machine" is the EC2 instance of the binary front, our own server for the binary WebSocket frames that API Gateway
+// refuses. Each check returns how many items it has examined, so that checkAllVariants notices one that examines none.
+
 // onMachine is the folder with the files that run on the binary front's instance.
 const onMachine = "../packaging/front"
 
@@ -157,7 +160,7 @@ func oneMachine(t testing.TB, name string, tm *template) (looked int) {
 			t.Errorf("%s: %s: a deployment does not wait for its machine", name, id)
 		}
 		if to := machineEnv(tm, "machine.env")["GROUP"]; to != longID(t, tm, id) {
-			t.Errorf("%s: the machine says to %q that it is there, and %s waits", name, to, longID(t, tm, id))
+			t.Errorf("%s: the instance signals the resource %q, want %s", name, to, longID(t, tm, id))
 		}
 		// Both the instance's signal and the Elastic IP need the route to the internet.
 		before := dependencies(t, tm)
@@ -211,7 +214,7 @@ func machineMayCallWhatItCalls(t testing.TB, name string, tm *template) (looked 
 	statements, _ := policyOf(tm, "AWS::S3::BucketPolicy", "Bucket", "${BinaryCertificates}")
 	for _, command := range slices.Sorted(maps.Keys(made)) {
 		if calls[command] == nil {
-			t.Errorf("%s: which action does aws %s need?", name, command)
+			t.Errorf("%s: machineCalls lacks the IAM actions of aws %s", name, command)
 		}
 		for _, call := range calls[command] {
 			looked++

@@ -46,8 +46,8 @@ func pushSecret(name string) string {
 	return "arn:aws:secretsmanager:eu-central-1:123456789012:secret:" + name + "-AbCdEf"
 }
 
-// everything sets each setting that can be set together with the others. The
-// other front, a domain without the edge, has cases of its own.
+// everything has every setting that can be combined with the others. A custom domain without CloudFront is tested
+// separately.
 var everything = map[string]any{
 	"blindpost:stack-name":                             "Relay",
 	"blindpost:edge":                                   "true",
@@ -159,6 +159,7 @@ type synthesis struct {
 
 var synthCache = map[string]*synthesis{}
 
+// synth returns the stack for a CDK context. It caches by name, so a name must always be used with the same context.
 func synth(t *testing.T, name string, context map[string]any) *synthesis {
 	t.Helper()
 	if s, ok := synthCache[name]; ok {

@@ -17,6 +17,8 @@ func TestFunctionsFitANewAccount(t *testing.T) {
 	})
 }
 
+// A new IAM role takes time to propagate, and CloudFormation cannot pause. So two slow resources must be created between
+// the logging role and the stage that needs it.
 func TestLoggingRoleGetsTimeBeforeTheStage(t *testing.T) {
 	tm := synth(t, "plain", nil).template
 	before := dependencies(t, tm)

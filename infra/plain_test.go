@@ -28,8 +28,9 @@ const plainFile = "../internal/awsstack/template.json"
 
 var sampleCode = awsstack.Code{Bucket: "code-bucket", Key: "code.zip", Architecture: "arm64"}
 
-// plainTemplate is the personal stack in a form that needs no bootstrap: the code is in a bucket that exists, and the
-// custom resource, which would be a second asset, is left to the command.
+// plainTemplate returns the template for `blindpost aws deploy`, which must work without `cdk bootstrap` and so can have
+// no assets. The code comes from an existing bucket, and the command itself replaces the custom resource that protects
+// the table.
 func plainTemplate(t *testing.T, chosen map[string]string) map[string]any {
 	t.Helper()
 	context := map[string]any{contextKey("personal"): true}
@@ -138,6 +139,7 @@ func TestPersonalStack(t *testing.T) {
 	}
 }
 
+// A deployment must name every setting that the deployed stack has, so that none reverts to its default by accident.
 func TestDeployedSettingsMustBeNamed(t *testing.T) {
 	deployed := map[string]string{"admission": "ask", "table-name": "Restored", "push-wake-interval": "45s", "retired": "1"}
 	err := readKeys(t, map[string]string{"agentknock-wake-interval": "45s"}).checkNamed(deployed)

@@ -147,7 +147,7 @@ func publishes(t testing.TB, tm *template, name, id, topic string) {
 	t.Helper()
 	statements, own := policyOf(tm, "AWS::SNS::TopicPolicy", "Topics", topic)
 	if key := tm.get(t, strings.Trim(topic, "${}"), "AWS::SNS::Topic").at("KmsMasterKeyId"); key != "" {
-		t.Errorf("%s: may CloudWatch use the key %s of %s?", name, key, topic)
+		t.Errorf("%s: found the KMS key %s on %s, want none, because this test cannot check access to it", name, key, topic)
 	}
 	cloudwatch := caller{service: "cloudwatch.amazonaws.com", account: account, source: "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:" + account + ":alarm:" + id}
 	ask := func(who caller) verdict { return evaluatePolicy(t, statements, who, "sns:Publish", topic) }
@@ -178,10 +178,10 @@ func queuesAreOpenToTheirUsers(t testing.TB, name string, tm *template) int {
 	for id := range tm.ofType("AWS::SQS::Queue") {
 		queue := tm.get(t, id, "AWS::SQS::Queue")
 		if key := queue.at("KmsMasterKeyId"); key != "" {
-			t.Errorf("%s: who may use the key %s of %s?", name, key, id)
+			t.Errorf("%s: found the KMS key %s on %s, want none, because this test cannot check access to it", name, key, id)
 		}
 		if queue.at("RedriveAllowPolicy") != "" {
-			t.Errorf("%s: may the queue before %s move letters there?", name, id)
+			t.Errorf("%s: %s has a RedriveAllowPolicy, want none, because this test cannot evaluate it", name, id)
 		}
 	}
 	for id, role := range tm.ofType("AWS::IAM::Role") {
@@ -195,7 +195,7 @@ func queuesAreOpenToTheirUsers(t testing.TB, name string, tm *template) int {
 				t.Errorf("%s: %s has no policy that refuses plain HTTP", name, queue)
 			}
 			if evaluatePolicy(t, statements, caller{account: account}, action, queue).denied {
-				t.Errorf("%s: %s may %s, and the queue says no", name, id, line)
+				t.Errorf("%s: %s may %s, but the queue's policy denies it", name, id, line)
 			}
 		}
 	}

@@ -11,7 +11,8 @@ import (
 	declared "blindpost/shared/settings"
 )
 
-// firstRelease has each key of 6d87cb1 but alarm-topic-arn, which excludes alarm-email, with a value that it took.
+// firstRelease has every CDK context key of the first release (commit 6d87cb1), with a value that was valid then. All
+// must still be accepted. Only alarm-topic-arn is missing, because it excludes alarm-email.
 var firstRelease = map[string]string{
 	"stack-name": "Relay", "edge": "1", "default-path": "/v1/ws", "domain": "relay.example.org",
 	"certificate-arn": "arn:aws:acm:us-east-1:123456789012:certificate/a", "hosted-zone-id": "Z1", "hosted-zone-name": "example.org",
@@ -106,7 +107,8 @@ func TestDefaultsMayBeWrittenOut(t *testing.T) {
 
 var otherPathParameter = map[string]any{"blindpost:path-parameter": "route"}
 
-// CloudFront, the binary front and functions/connect have to agree on it.
+// A WebSocket API has no paths, so the path travels in a query parameter. CloudFront, the binary front and
+// functions/connect must agree on its name.
 func TestPathParameter(t *testing.T) {
 	for name, keys := range map[string]map[string]any{"its name": otherPathParameter, "its alias": {"blindpost:lambda-path-parameter": "route"}} {
 		context := maps.Clone(variants["binary"])

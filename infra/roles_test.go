@@ -64,6 +64,7 @@ var programHash = regexp.MustCompile(`[0-9a-f]{64}\.zip`)
 
 func lineList(s string) []string { return strings.Split(strings.TrimSuffix(s, "|"), "|") }
 
+// Each role must have exactly the expected permissions, which are written as "ACTION RESOURCE" and separated by "|".
 func TestEveryPermission(t *testing.T) {
 	plain := map[string]string{
 		"ConnectRole":    ownLog("Connect") + both + wholeItem + closing,

@@ -110,6 +110,7 @@ func dependencies(t testing.TB, tm *template) map[string]map[string]bool {
 			}
 		}
 	}
+	// Compute the transitive closure: add the dependencies of each dependency until nothing changes.
 	for changed := true; changed; {
 		changed = false
 		for _, direct := range all {
@@ -152,7 +153,7 @@ func TestNamesAreInvented(t *testing.T) {
 				}
 				named++
 				if reasons[r.Type+" "+property] == "" {
-					t.Errorf("%s: %s, a %s, has the %s %s", name, id, r.Type, property, value)
+					t.Errorf("%s: %s, a %s, has the %s %s, want a generated name or an entry in reasons", name, id, r.Type, property, value)
 				}
 			}
 		}

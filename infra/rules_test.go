@@ -17,6 +17,9 @@ import (
 	"blindpost/shared/table/dynamo"
 )
 
+// These rules check requirements of AWS that CloudFormation's schema does not. Each runs on every variant of the stack,
+// and returns how many items it has examined.
+
 func TestRequestTemplates(t *testing.T) { checkAllVariants(t, requestTemplates) }
 
 // utilCall is a call of $util with the beginning of its argument.
@@ -46,8 +49,8 @@ func requestTemplates(t testing.TB, name string, tm *template) (looked int) {
 
 func TestMappingKeys(t *testing.T) { checkAllVariants(t, mappingKeys) }
 
-// mappingKeys: letters, digits and a few more. The pages of API Gateway contradict each
-// other about a slash in the key of a WebSocket API.
+// mappingKeys checks that the keys of API mappings have only safe characters. A slash is excluded, because AWS's
+// documentation is contradictory about it for WebSocket APIs.
 func mappingKeys(t testing.TB, name string, tm *template) (looked int) {
 	for id, m := range tm.ofType("AWS::ApiGatewayV2::ApiMapping") {
 		looked++
@@ -149,7 +152,7 @@ func functionsMayCallWhatTheyCall(t testing.TB, name string, tm *template) (call
 			}
 			actions := needed[u.client][m.Name]
 			if actions == nil {
-				t.Errorf("which action does %s of %v need?", m.Name, u.client)
+				t.Errorf("the map needed lacks the IAM actions of %s in %v", m.Name, u.client)
 			}
 			for _, action := range actions {
 				calls++
@@ -297,9 +300,8 @@ var fixed = map[string][]string{
 	"AWS::SecretsManager::Secret": {"Name"},
 }
 
-// updatesReplaceNothing: from the plain stack to any variant, with other settings, nothing
-// that must stay is replaced: it has the same name in the template, and the same fixed
-// properties. (DomainNames and mappings may go: they are not the address of an API.)
+// updatesReplaceNothing checks that an update from the default stack to any variant replaces no resource listed in
+// fixed. Each must keep its logical id and those properties. Custom domains and their mappings may change.
 func updatesReplaceNothing(t testing.TB, name string, tm *template) (looked int) {
 	test, ok := t.(*testing.T)
 	if w, is := t.(*failureRecorder); is {
@@ -313,7 +315,7 @@ func updatesReplaceNothing(t testing.TB, name string, tm *template) (looked int)
 		for id, before := range plain.ofType(kind) {
 			after, ok := tm.resources[id]
 			if !ok || after.Type != kind || longID(test, plain, id) != longID(test, tm, id) {
-				t.Errorf("%s: %s, a %s, is not what it was", name, id, kind)
+				t.Errorf("%s: %s, a %s, is missing or has another logical id than in the default stack", name, id, kind)
 				continue
 			}
 			for _, p := range properties {

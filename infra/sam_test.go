@@ -55,7 +55,7 @@ func TestOfflineVariablesForSAM(t *testing.T) {
 		}
 		v := declared.For(declared.Functions, declared.Variable)
 		if err := errors.Join(v.SetEnviron(environ), functions.Check(v, readers[name])); err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s refuses the variables of sam-offline.json with %v, want them accepted", name, err)
 		}
 	}
 }

@@ -45,7 +45,7 @@ func TestTableFromABackup(t *testing.T) {
 	tm := synth(t, "restored", variants["restored"]).template
 	own := tm.get(t, "Table", "AWS::DynamoDB::Table")
 	if own.DeletionPolicy != "RetainExceptOnCreate" {
-		t.Error("the table of the stack would go")
+		t.Error("the stack's own table lacks the deletion policy RetainExceptOnCreate")
 	}
 	const arn = "arn:${AWS::Partition}:dynamodb:${AWS::Region}:${AWS::AccountId}:table/Blindpost-Restored"
 	for _, name := range []string{"connect", "message", "sweeper"} {
@@ -54,7 +54,7 @@ func TestTableFromABackup(t *testing.T) {
 		for _, line := range allowed(t, tm.get(t, title(name)+"Role", "AWS::IAM::Role")) {
 			action, resource, _ := strings.Cut(line, " ")
 			if strings.HasPrefix(action, "dynamodb:") && resource != arn {
-				t.Errorf("%s may do %s", name, line)
+				t.Errorf("%s may do %s, want access only to the restored table", name, line)
 			}
 			reaches = reaches || line == "dynamodb:PutItem "+arn
 		}
@@ -184,7 +184,7 @@ func queuesBearThrottling(t testing.TB, name string, tm *template) (sources int)
 		if d := tm.get(t, dead, "AWS::SQS::Queue"); number(dead, d, "MessageRetentionPeriod") <= number(queueID, queue, "MessageRetentionPeriod") {
 			t.Errorf("%s: %s keeps a letter no longer than %s", name, dead, queueID)
 		} else if d.at("FifoQueue") != queue.at("FifoQueue") {
-			t.Errorf("%s: %s and its dead letters %s are of two kinds", name, queueID, dead)
+			t.Errorf("%s: %s and its dead letters %s must both be FIFO or both standard", name, queueID, dead)
 		}
 		most := number(id, source, "ScalingConfig.MaximumConcurrency")
 		if most < 2 || most > 1000 {
@@ -324,7 +324,7 @@ func TestNothingCostsWhileIdle(t *testing.T) {
 		for id, r := range synth(t, name, context).template.resources {
 			switch r.Type {
 			case "AWS::KMS::Key", "AWS::EC2::NatGateway", "AWS::ElasticLoadBalancingV2::LoadBalancer", "AWS::Lambda::Version", "AWS::CloudWatch::InsightRule", "AWS::EC2::VPCEndpoint":
-				t.Errorf("%s: %s is a %s", name, id, r.Type)
+				t.Errorf("%s: %s is a %s, want no resource that is billed while idle", name, id, r.Type)
 			}
 			if front, _ := context["blindpost:binary-front"].(bool); !front && slices.Contains(rented, r.Type) {
 				t.Errorf("%s: %s is a %s, and the binary front was not asked for", name, id, r.Type)

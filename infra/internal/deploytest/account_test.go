@@ -33,6 +33,9 @@ import (
 	"blindpost/shared/client/stack"
 )
 
+// These helpers inspect and change the emulated AWS account. The "brake" is the spending brake, which counts the day's
+// requests in CloudWatch and blocks traffic above an allowance.
+
 // newUser makes a user who has only this policy.
 func (e *emulator) newUser(t *testing.T, name, policy string) aws.Credentials {
 	t.Helper()

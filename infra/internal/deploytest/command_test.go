@@ -10,6 +10,9 @@ import (
 	"blindpost/internal/harness"
 )
 
+// These scenarios run the release binary against an AWS emulator. The first argument of run is the expected exit status.
+// e.inject turns on a fault, and returns the function that turns it off.
+
 // withSetup goes from the archive to an approval, and on to an update and the removal. Its user has only the published
 // policy, its account is new, and its region has no budgets in CloudFormation.
 func withSetup(t *testing.T, e *emulator) {

@@ -9,7 +9,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
 )
 
-// degraded has faults with which a relay still delivers: a refused logging role, a dead letter, and a denied GetConnection.
+// degraded checks how the commands report faults that do not stop delivery: a refused logging role, a dead letter, and a
+// denied GetConnection.
 func degraded(t *testing.T, e *emulator) {
 	const stack = "Degraded"
 	c := newComputer(t, e)

@@ -30,8 +30,8 @@ func (e *emulator) throughEdge(r *http.Request) *http.Request {
 	return out
 }
 
-// recovery follows the advice of a setup whose frames are lost. Then it pairs a phone through a domain, deletes the stack,
-// and brings it back from its table.
+// recovery checks that a pairing through a custom domain survives deleting the stack and deploying a new one over the
+// retained table. It begins with a setup whose route to SQS is broken, and applies the fix that setup advises.
 func recovery(t *testing.T, e *emulator) {
 	const stack = "Deleted"
 	c := newComputer(t, e)

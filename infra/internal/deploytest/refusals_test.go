@@ -30,7 +30,9 @@ func otherComputers(n int) string {
 	return strings.Join(ids, ",")
 }
 
-// refusals has AWS refuse a region, the access log, and more than 4 KB of variables. Its user has only the published policy.
+// refusals checks that the commands explain or work around three refusals by AWS: a forbidden region, the access log,
+// and a list of admitted ids beyond Lambda's 4 KB of variables. Its IAM user has only the policy that `aws policy`
+// prints.
 func refusals(t *testing.T, e *emulator) {
 	const stack = "Fleet"
 	c := newComputer(t, e)

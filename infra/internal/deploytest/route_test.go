@@ -9,9 +9,10 @@ import (
 	"blindpost/internal/harness"
 )
 
-// brokenRoute breaks the route from $default to SQS in each way that seems possible, because no recording of AWS shows it.
-// With "silently" the client gets no error frame. One more way, "dropped", is in the scenario undelivered: SQS takes only
-// the first frame of a connection.
+// brokenRoute checks that `aws verify` detects a broken route from $default to SQS, names the cause, and advises
+// frame-function, which sends frames through a Lambda function instead. We have no recording of such a failure on AWS,
+// so it tries each plausible one. With "silently" the client gets no error frame. The scenario undelivered covers one
+// more, "dropped".
 func brokenRoute(t *testing.T, e *emulator) {
 	const stack = "Route"
 	run := newComputer(t, e).aws(stack)
