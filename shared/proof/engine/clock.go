@@ -2,6 +2,9 @@ package engine
 
 import "time"
 
+// This file simulates the relay's wall clock. It is the fake time of testing/synctest plus an offset, which a
+// schedule (one simulated run) may change. A "front" is the WebSocket gateway.
+
 // Now returns the time on the relay's clock, which a schedule may set forward or back.
 func (e *Engine) Now() time.Time { return time.Now().Add(time.Duration(e.skew.Load())).UTC() }
 
@@ -87,7 +90,8 @@ type Record struct {
 // NewRecord returns the Record of a connection that is dialed now.
 func NewRecord(e *Engine) Record { return Record{expires: e.Now().Add(RecordTTL)} }
 
-// ClockSet is called when the relay's clock was set. The record may not be written yet.
+// ClockSet is called when the relay's clock has jumped from before to now. The relay may write the record only
+// after the jump, so the earlier of the two possible expiry times is kept.
 func (r *Record) ClockSet(before, now time.Time) {
 	r.expired = r.expired || !before.Before(r.expires) || !now.Before(r.expires)
 	if end := now.Add(RecordTTL); end.Before(r.expires) {

@@ -6,6 +6,9 @@ import (
 	"blindpost/shared/gateway"
 )
 
+// This file simulates a fault of API Gateway, the "front": for a while it answers 410 Gone for a connection
+// that is still open. That is called a denial.
+
 // Denied reports whether the front has ever denied the connection, that is, reported it as gone
 // while it was open.
 func (k *Socket) Denied() bool { return k.denied }

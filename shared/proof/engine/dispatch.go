@@ -6,10 +6,10 @@ import (
 	"slices"
 )
 
-// Dispatch says how a front of functions treats the frames of one connection. API Gateway
-// dispatches them concurrently, so they reach the queue in any order; the queue then has them
-// handled one at a time. The numbers are permille, and the zero value is a serial front.
-// None of this counts among [Engine.Faults], and none of it happens in a calm world.
+// Dispatch says how the simulated API Gateway (the "front") treats the frames of one connection. It dispatches
+// them concurrently, so they reach the queue in any order; the queue then has them handled one at a time. The
+// numbers are probabilities in permille, and the zero value keeps every frame in order. None of this counts
+// among [Engine.Faults], and none of it happens while fault injection is off.
 type Dispatch struct {
 	// Reorder is how often a frame overtakes some of those that no handler has seen yet.
 	Reorder int

@@ -34,7 +34,7 @@ func TestDispatchReachesEveryOrder(t *testing.T) {
 		order := [3]any(k.Waiting())
 		orders[order] = true
 		if k.Overtook() == (order == [3]any{0, 1, 2}) {
-			t.Fatalf("seed %d: the order is %v, and Overtook says %t", seed, order, k.Overtook())
+			t.Fatalf("seed %d: the order is %v, and Overtook says %t; want true exactly if the order has changed", seed, order, k.Overtook())
 		}
 	}
 	if len(orders) != 6 {

@@ -15,8 +15,9 @@ import (
 	"blindpost/shared/table/mem"
 )
 
-// Engine runs one schedule. Its state is owned by the scheduler's goroutine, or by the one task
-// that the scheduler has released.
+// Engine runs one schedule, that is, one simulated run of the relay in which a seed decides every event. Its
+// state is owned by the scheduler's goroutine, or by the one task (a running handler) that the scheduler has
+// released. The package documentation explains the other terms.
 type Engine struct {
 	Seed uint64
 	Plan Plan
@@ -204,7 +205,7 @@ func (e *Engine) pause() {
 // hashDecision adds a decision to the fingerprint of the schedule.
 func (e *Engine) hashDecision(kind choiceKind, id int, v verdict) {
 	for _, n := range [...]uint64{uint64(kind), uint64(id), uint64(v)} {
-		e.hash = (e.hash ^ n) * 1099511628211
+		e.hash = (e.hash ^ n) * 1099511628211 // the 64-bit FNV prime
 	}
 }
 
@@ -297,6 +298,7 @@ func (e *Engine) Rest(d time.Duration) {
 		if e.failure != nil || !now.Before(end) {
 			return
 		}
+		// Nothing can happen now. Skip to the next job or retry, but by at most a minute.
 		next := now.Add(min(time.Minute, end.Sub(now)))
 		for _, j := range e.jobs {
 			if j.at.After(now) && j.at.Before(next) {

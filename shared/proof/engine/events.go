@@ -11,6 +11,9 @@ import (
 	"blindpost/shared/gateway"
 )
 
+// This file starts a handler of the relay for each event of a connection. When the handler ends, it does what
+// the real gateway (the "front") and its queue would do: go on, retry, or close.
+
 // maxAttempts is how often an event or a job is tried. The plan has fewer faults, so one that fails
 // this often has hit a bug.
 const maxAttempts = 20
@@ -154,6 +157,8 @@ func (e *Engine) handle(k *Socket) {
 	t.begin(func(ctx context.Context) (any, error) { return p.relay.Frame(ctx, f) })
 }
 
+// eventEnded is called when the handler of a frame or a pong has ended. On Lambda a failed event is retried,
+// and a successful one may be delivered twice. The single process closes the connection after a failure.
 func (e *Engine) eventEnded(t *Task, failed bool) {
 	k := t.Socket
 	ev := t.ev

@@ -8,7 +8,8 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// stepFront is the simulated front. Each of its calls waits for the scheduler.
+// stepFront is the simulated WebSocket gateway. Each of its calls blocks until the scheduler releases it, so
+// the scheduler decides the order of the calls and which of them fail.
 type stepFront struct{ e *Engine }
 
 var _ gateway.Front = stepFront{}
@@ -37,6 +38,7 @@ func (f stepFront) Close(ctx context.Context, c gateway.Conn, code gateway.Close
 	})
 }
 
+// triedToClose records a task's attempt to close c, and whether the connection stayed open.
 func (e *Engine) triedToClose(t *Task, c gateway.Conn) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -85,7 +87,8 @@ func (e *Engine) post(t *Task, c gateway.Conn, m gateway.Message) (gateway.Outco
 	if taken && k.attached && !k.vanished {
 		k.outbound = append(k.outbound, Frame{Data: m.Data, Text: m.Text, Mark: m.Mark, Step: e.Step})
 	}
-	// Handlers here may be slower than Lambda lets them be. A real one would not have posted.
+	// Some gateways count a post as activity of the connection. A simulated handler can outlive Lambda's timeout,
+	// which a real one cannot, so such a late post does not count.
 	if taken && e.Plan.Counts && e.Plan.Mode == Functions && time.Since(t.Begun) <= gateway.MaxHandlerTime {
 		k.activeAt = e.Now()
 	}

@@ -84,7 +84,8 @@ func (e *Engine) due(i int) bool {
 	return true
 }
 
-// afterFrames reports whether frames come before a job that belongs to a connection.
+// afterFrames reports whether a connection's job must wait for frames that were queued before it. On AWS the
+// jobs and frames of a connection share one FIFO group.
 func (e *Engine) afterFrames(j *job) bool {
 	k := e.socks[gateway.Conn(j.Group)]
 	if e.Plan.Mode == OneProcess || e.Plan.Loose || k == nil {

@@ -11,7 +11,7 @@ type Memo[T any] struct {
 
 // Of returns the result for key, and computes it if it is not known. An error is not kept.
 func (m *Memo[T]) Of(key []byte, compute func() (T, error)) (T, error) {
-	const most, longest = 8192, 1024
+	const most, longest = 8192, 1024 // cached entries, and bytes of a key
 	if len(key) > longest {
 		return compute()
 	}

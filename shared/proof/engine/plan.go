@@ -22,7 +22,7 @@ func (m Mode) String() string {
 	return "one process"
 }
 
-// Plan is what a seed decides about a schedule before it begins.
+// Plan holds the parameters of one simulated run (a "schedule"), which are drawn from its seed.
 type Plan struct {
 	Mode   Mode
 	Steps  int
@@ -75,6 +75,8 @@ type Faults struct {
 // clock jumps, open connections reported as gone, stalled handlers, and many faults.
 const Harsh = 9_000_000_000_000_000_000
 
+// drawPlan returns the plan of a seed. The second argument of each NewPCG in this file is an arbitrary
+// constant that selects an independent random stream, so that a new parameter does not change the others.
 func drawPlan(seed uint64) Plan {
 	p := drawUsual(seed)
 	if seed < Harsh {
@@ -101,6 +103,7 @@ func drawPlan(seed uint64) Plan {
 	return p
 }
 
+// drawUsual adds clock jumps, gateway behaviour and the rarer faults to the base plan.
 func drawUsual(seed uint64) Plan {
 	p := drawBase(seed)
 	drains := rand.New(rand.NewPCG(seed, 0x647261696e))
@@ -132,6 +135,7 @@ func drawUsual(seed uint64) Plan {
 	return p
 }
 
+// drawBase draws the mode, the length of the run and the common faults.
 func drawBase(seed uint64) Plan {
 	r := rand.New(rand.NewPCG(seed, 0x656e67696e65))
 	one := func(n int) bool { return r.IntN(n) == 0 }

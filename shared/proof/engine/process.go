@@ -31,8 +31,8 @@ type Instance struct {
 	Dialect relay.Dialect
 }
 
-// functionLocks is how many locks a function's relay has. It serves one handler at a
-// time, nobody waits for them, and a new relay is made for each new process.
+// functionLocks is the size of the lock table in a simulated Lambda instance. It is small because an instance
+// runs one handler at a time, and because the simulation creates many instances.
 const functionLocks = 8
 
 // RecordTTL is how long the functions keep the record of a connection.
@@ -86,6 +86,7 @@ var _ io.Reader = randomReader{}
 func (d randomReader) Read(b []byte) (int, error) {
 	var word [8]byte
 	for n := 0; n < len(b); n += 8 {
+		// SplitMix64 turns the counter into bytes that look random.
 		x := d.p.draw() * 0x9e3779b97f4a7c15
 		x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
 		x = (x ^ x>>27) * 0x94d049bb133111eb

@@ -6,21 +6,24 @@ import (
 	"time"
 )
 
+// This file is the scheduler. In each turn it lists what can happen next, picks one choice at random by
+// weight, and decides whether to inject a fault. No faults are injected while the engine is "calm".
+
 type choiceKind uint8
 
 const (
-	doOp choiceKind = iota + 1
-	doHandle
-	doRead
-	doPong
-	doNotice
-	doLeave
-	doJob
-	doAct
-	doWait
-	doSweep
-	doSoon
-	doClock
+	doOp     choiceKind = iota + 1 // release a handler's blocked operation
+	doHandle                       // start a handler for a connection's next event
+	doRead                         // a peer reads a frame
+	doPong                         // a peer answers a ping
+	doNotice                       // the gateway notices that a peer's network is gone
+	doLeave                        // deliver a Disconnect event
+	doJob                          // run a queued job
+	doAct                          // a peer starts an action
+	doWait                         // let time pass
+	doSweep                        // run the sweeper
+	doSoon                         // call a function that was given to Engine.Soon
+	doClock                        // make the relay's clock jump
 )
 
 // choice is one thing that can happen next.

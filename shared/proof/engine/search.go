@@ -8,6 +8,9 @@ import (
 	"testing/synctest"
 )
 
+// This file is a bounded model checker. Instead of drawing random schedules (orders of events), it explores
+// all of them. A "move" is one scheduling decision, and a "walk" is one execution of the relay.
+
 // Bound says which schedules a search runs.
 type Bound struct {
 	// Preemptions is how often a runnable handler may be interrupted. A switch after a handler has
@@ -281,9 +284,10 @@ func (s *Search) arrive(at *state, running sum, left int) {
 	}
 }
 
-// after returns where a move leads, if that is known or follows from the other order: if b has led
-// here and commutes with a, then a leads to where b leads after a. The search still goes on from
-// there. Sleep sets would not, and so they lose schedules under a bound on preemptions.
+// after returns the state to which move a leads from st, or nil if the move has to be run to find out. Let b
+// be the move that led from the parent to st. If a and b commute, then "b, a" ends in the same state as "a,
+// b", which may be known already. Unlike with sleep sets, the search still continues from that state, because
+// stopping would lose schedules under a bound on preemptions.
 func (st *state) after(a sum) (*state, touch) {
 	e := st.edge(a)
 	if e.to != nil || e.name != a || st.parent == nil {

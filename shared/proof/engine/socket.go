@@ -9,7 +9,8 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// Socket simulates one WebSocket connection: both the front's end and the peer's.
+// Socket simulates both ends of one WebSocket connection: that of the gateway (the "front") and that of the
+// peer. A "mark" is a number by which the front confirms to the relay that a frame was read.
 type Socket struct {
 	ID   gateway.Conn
 	Path string
@@ -219,8 +220,8 @@ func (k *Socket) processDied() {
 // unfinished reports whether an event waits to be handled again.
 func (k *Socket) unfinished() bool { return len(k.inbound) > 0 && k.inbound[0].attempts > 0 }
 
-// pending reports whether a front of functions has something to do with the connection
-// before hours may pass: end it, report its end, or have the sweeper find it.
+// pending reports whether the simulation must not skip hours yet, because the Lambda functions have still to
+// learn of this connection's end. If its Disconnect was lost, the sweeper gets 40 minutes to find it.
 func (k *Socket) pending() bool {
 	if k.engine.Plan.Mode != Functions || !k.open || k.disconnected {
 		return false

@@ -13,8 +13,8 @@ import (
 // This file hashes the state of a world for a search. The hash includes no global counter of steps
 // or handlers, because two orders with the same effects must give the same hash.
 
-// local stands for the variables of a handler, which cannot be read. They follow from its event
-// and from all that it was given or could see since.
+// local represents a handler's local variables in the hash. They cannot be read directly, but they are
+// determined by the handler's event and by the results that it has seen since, so those are hashed instead.
 type local struct {
 	idSource *idSource
 	past     sum
@@ -37,7 +37,7 @@ func recordResult[T any](t *Task, answer T) {
 	}
 }
 
-// memory is what handlers share without an operation.
+// memory holds hashes of the in-process state that handlers can read without going through the scheduler.
 type memory struct {
 	seen  sum // the clock, the fields of the single process, and which connections are gone
 	locks sum
@@ -158,6 +158,8 @@ func (a touch) commutes(b touch) bool {
 	return a.changed&(b.read|b.changed) == 0 && b.changed&a.read == 0
 }
 
+// add records the keys that o reads and writes. Each key is hashed to one of the 62 bits above the two flags.
+// A write also sets the bit of its whole partition, so that it conflicts with queries.
 func (a *touch) add(o *op) {
 	bit := func(partition, sort string) uint64 { return 4 << (sumText(partition).and(sumText(sort)) % 62) }
 	switch o.name {

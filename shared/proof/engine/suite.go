@@ -15,7 +15,8 @@ import (
 	"blindpost/shared/proof/seeds"
 )
 
-// Suite provides the standard tests of a world.
+// Suite provides the standard tests of a World, the simulated peers and model of one protocol. A schedule is
+// one run from one seed, a mutation is a deliberate bug, and an excuse is a tolerated known limit.
 type Suite struct {
 	World func(*Engine) World
 	// Dialect is the name that `make sim` knows the world by.

@@ -22,10 +22,10 @@ func TestSumOfSharedPointers(t *testing.T) {
 	want := sumOf(graph(1))
 	for range 20 {
 		if sumOf(graph(1)) != want {
-			t.Fatal("equal graphs have different sums")
+			t.Fatal("sumOf gave different hashes for equal graphs, want the same")
 		}
 	}
 	if sumOf(graph(2)) == want {
-		t.Error("different graphs have the same sum")
+		t.Error("sumOf gave the same hash for graphs whose deepest values differ, want different hashes")
 	}
 }

@@ -35,7 +35,9 @@ const (
 	SearchEnds   = "the search ends"
 )
 
-// walk is one schedule of a search.
+// walk is one execution of the relay during an exhaustive Search. The search chooses each move, where an
+// ordinary run would draw it at random. Moves, handlers and jobs are identified by hashes, called names, which
+// do not depend on the order of earlier moves. That lets the search recognise a state that it has seen.
 type walk struct {
 	*Engine
 	scripts  []Script
@@ -203,6 +205,7 @@ func (w *walk) make(m move, known *state) {
 	w.reap()
 	w.react()
 
+	// Record what the move has changed, from which the search derives which moves commute.
 	if known != nil {
 		w.shared = known.shared
 	} else {
@@ -261,8 +264,8 @@ func (w *walk) adopt() {
 	}
 }
 
-// nameOps names the operations that have come to the gate. Their handlers have run during the
-// move, and may have looked at the memory.
+// nameOps gives a name to each operation that has begun to wait for the scheduler during this move. Its
+// handler may have read shared memory meanwhile, so that memory becomes part of the handler's hash.
 func (w *walk) nameOps(before memory, drawn bool) {
 	for _, o := range w.gate {
 		if o.name != 0 {

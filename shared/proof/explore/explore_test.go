@@ -18,6 +18,9 @@ import (
 	skald "blindpost/shared/proof/skald/sim"
 )
 
+// These tests run every order of events in a few tiny scenarios ("worlds"), up to a bound on how often a
+// handler is interrupted. The flag -form selects how much is searched.
+
 var (
 	form  = flag.String("form", "least", "least, short (make explore-short) or long (make explore)")
 	limit = flag.Duration("time", time.Minute, "for all worlds of the long form")
@@ -121,7 +124,8 @@ func searchAllWorlds(t *testing.T, schedules *atomic.Uint64) {
 	})
 }
 
-// With the reductions and without them, a search reaches the same states, and the same final ones.
+// The search saves work by two reductions: it stops at a known state (the "cut"), and skips one order of moves
+// that commute. It must reach the same states, and the same final ones, with and without them.
 func TestReductions(t *testing.T) {
 	eachWorld(t, func(t *testing.T, s engine.Search, _ int) {
 		s.NoFinish = true
@@ -139,7 +143,7 @@ func TestReductions(t *testing.T) {
 				t.Error("the reductions change which states are reached")
 			}
 			if reduced.Cut == 0 || len(final) < 2 {
-				t.Error("the bound is too small to show anything")
+				t.Errorf("the search cut %d schedules and reached %d final states, want at least 1 and 2", reduced.Cut, len(final))
 			}
 			return reduced
 		}
@@ -158,7 +162,7 @@ func TestReductions(t *testing.T) {
 				b.Preemptions = 2
 			}
 			if compare(b, false).Commuted == 0 {
-				t.Error("no moves have commuted")
+				t.Error("Search.Commuted = 0, want some moves to be skipped")
 			}
 		}
 	})

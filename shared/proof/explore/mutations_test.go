@@ -15,7 +15,8 @@ import (
 
 var budget = flag.Int("budget", 900, "schedules for a mutation in each world: in the functions, and a third in one process")
 
-// TestMutations shows that the search can fail. The long form prints a table of all mutations.
+// TestMutations shows that the exhaustive search can fail: it must find a deliberate bug (a mutation) in each
+// protocol. With -form=long it tries all mutations, and prints a table of the results.
 func TestMutations(t *testing.T) {
 	table := "\n| mutation | schedules | found in | bound |\n| --- | --- | --- | --- |\n"
 	for _, d := range []struct {
@@ -48,7 +49,7 @@ func TestMutations(t *testing.T) {
 				t.Logf("%d schedules: %s: %.200s", n, f.Property, f.Detail)
 				before, _, again := strings.Cut(strings.Join(f.Trace, "\n"), "VIOLATION")
 				if f.Property == engine.NotRepeated || !again {
-					t.Fatal("the schedule cannot be run again")
+					t.Fatal("replaying the failing schedule gave another result, want the same violation")
 				}
 				by := b.String()
 				if !strings.Contains(before, engine.SearchBegins) {

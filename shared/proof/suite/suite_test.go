@@ -32,7 +32,7 @@ var table = []Story[fakeTarget, int, *fakeRelay]{
 	{Name: "Pushed", Tell: emptyScenario, Needs: needPushes}, {Name: "PushedAgain", Tell: emptyScenario, Needs: needPushes},
 }
 
-// The omitted scenarios must be exactly those that the binding names.
+// A test that runs the suite must declare in Omissions exactly the scenarios that are left out.
 func TestOmissions(t *testing.T) {
 	twice := append(table[:len(table):len(table)], table[0])
 	cases := []struct {
