@@ -7,8 +7,9 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// aelosWorkload is the Aelos workload: a boat, a twin with the same token, and one viewer more than the
-// relay admits. A seat is one of a boat's viewer slots.
+// aelosWorkload drives and checks the Aelos protocol, in which a boat streams snapshots to viewers. It has a
+// boat, a second boat with the same token (the twin), and one viewer more than the relay admits. A seat is one
+// of a boat's viewer slots. A plan is "calm" if it injects no fault into the relay.
 type aelosWorkload struct {
 	h          *History
 	boat, twin *boat
@@ -163,13 +164,14 @@ func (a *aelosWorkload) waitingFor() string {
 	return ""
 }
 
-// seats is the model of a boat's viewers. No answer tells when the relay frees a seat, so it
-// may do so at any time after the seat has last worked.
+// seats is the model of a boat's viewer slots. The relay does not announce when it frees one, so it may do so
+// at any time after the viewer's last frame got through.
 type seats struct {
-	taken, fading int
+	taken, fading int // seats that are certainly occupied, and seats that may have been freed
 	unsure        int // hellos without an answer
 }
 
+// check verifies that some order of the hellos and departures explains each welcome and each refusal.
 func (a *aelosWorkload) check() {
 	var ops []op[seats]
 	for _, v := range a.visits {
@@ -221,7 +223,8 @@ func (a *aelosWorkload) checkSeat(v *visit) {
 	}
 	living, newcomers := 0, 0
 	for _, o := range a.visits {
-		// An earlier newcomer waits for 5 s, and gets its seat without being asked.
+		// A viewer may rightly hold a seat if it has just sent a frame, or has just arrived: a newcomer waits 5 s for
+		// a silent viewer's seat, and the relay does not probe it meanwhile.
 		if o.call < v.done && o.verdict != "limit" && (o.spoke > v.call-time.Second || o.call > v.call-7*time.Second) {
 			living++
 		}
@@ -229,7 +232,7 @@ func (a *aelosWorkload) checkSeat(v *visit) {
 			newcomers++
 		}
 	}
-	if living < Seats && newcomers <= 20 { // the relay asks the seats of a user 20 times a minute
+	if living < Seats && newcomers <= 20 { // the relay probes a user's viewers at most 20 times a minute
 		a.h.fail("seats", "%v finds no seat, and only %d viewers of its user answer", v, living)
 	}
 }

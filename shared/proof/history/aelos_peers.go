@@ -10,6 +10,10 @@ import (
 	"time"
 )
 
+// This file simulates the peers of Aelos: a boat, which publishes snapshots, and its viewers, which send
+// commands. A viewer opens a session with the frame hs1, and the boat answers with hs2. The relay identifies
+// each viewer's connection to the boat by a tag.
+
 // control is a text frame of Aelos.
 type control struct {
 	T      string   `json:"t"`
@@ -37,7 +41,7 @@ const (
 // visit is what happened on one socket of a viewer.
 type visit struct {
 	*socket
-	call, done moment // of hello
+	call, done moment // when hello was sent, and when it was answered
 	verdict    string // "welcome", the code of an error, or ""
 	tag        string
 	alive      moment // when the last frame was sent that got through, in either direction
@@ -68,6 +72,8 @@ type payloadFrame struct {
 	arrivals  int
 }
 
+// send sends a numbered payload and records what must arrive. Only the boat's side of the relay carries the
+// tag: the relay removes it on the way to a viewer, and inserts it on the way to the boat.
 func (a *aelosWorkload) send(s *socket, kind byte, k *handshake) *payloadFrame {
 	p := &payloadFrame{n: len(a.payloads), handshake: k, from: s, sent: a.h.now()}
 	a.payloads = append(a.payloads, p)
@@ -87,6 +93,8 @@ func (a *aelosWorkload) send(s *socket, kind byte, k *handshake) *payloadFrame {
 // ciphertextSize is the length of a ciphertext.
 const ciphertextSize = 24
 
+// arrived checks a received payload's bytes, permission, uniqueness and order. It returns nil if a real
+// receiver would drop the payload.
 func (a *aelosWorkload) arrived(s *socket, data []byte) *payloadFrame {
 	i := slices.IndexFunc(a.payloads, func(p *payloadFrame) bool { return bytes.Equal(p.expected, data) })
 	if i < 0 || ((data[0] == snapshot || data[0] == result) && a.payloads[i].handshake.visit.socket != s) {
@@ -229,6 +237,7 @@ func (v *viewer) hs1() *handshake {
 	return k
 }
 
+// greet starts a handshake, and starts another every 10 s until the boat answers.
 func (v *viewer) greet() {
 	if !v.online {
 		return

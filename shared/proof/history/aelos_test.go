@@ -20,8 +20,8 @@ func loneViewer() *viewer {
 	return v
 }
 
-// A short stall ends a long one, so that frames wait for the timers of later ones. The checker compares
-// the times at which API Gateway got two payloads, and must not be misled by that.
+// A payload's recorded time must be when it really reaches the gateway, because the order check compares these
+// times. Here a 5 s network stall is lifted early, so the timer of a later frame delivers the payload.
 func TestPayloadIsTimedWhenTheFrontGetsIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := loneViewer()
@@ -44,7 +44,8 @@ func TestPayloadIsTimedWhenTheFrontGetsIt(t *testing.T) {
 	})
 }
 
-// The order of two answers does not tell which handshake the boat has got last.
+// After two overlapping handshakes the viewer must start a third, because the order of the answers does not
+// tell which of the two the boat received last.
 func TestViewerShakesHandsAgainAfterAnOverlap(t *testing.T) {
 	for _, first := range []int{0, 1} {
 		synctest.Test(t, func(t *testing.T) {

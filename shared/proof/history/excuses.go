@@ -5,8 +5,10 @@ import (
 	"time"
 )
 
-// Excuses are the known limits of the guarantees, which the checkers accept. README.md lists them,
-// and a run counts how often each applies.
+// Excuses are the known limits of the guarantees, which the checkers accept. README.md lists them, and a run
+// counts how often each applies. In this file a letter is a Skald message, and a post is a frame that the
+// relay has handed to the gateway. A sign of life is later activity of the recipient, from which the Lambda
+// functions infer that a post has arrived.
 const (
 	signOfLife   = "lost behind a sign of life"
 	fullMailbox  = "unconfirmed in a full mailbox"
@@ -72,9 +74,9 @@ func (p post) outlived() bool {
 	return p.to.h.House == Cloud && (p.to.spoke > p.at+2*time.Second-time.Millisecond || p.misdated())
 }
 
-// misdated reports that a jump of the clock can make something else look like a sign of life after
-// a post. If it is set ahead under a handler that posts there, that is the post itself. If it is set
-// back, it is an older sign of this connection, until the clock has made up for the jump.
+// misdated reports whether a clock jump can make the relay see a sign of life that did not follow the post.
+// After a jump forward during a handler, the relay's own post looks like later activity. After a jump back,
+// earlier activity looks later, until as much time has passed as the clock went back.
 func (p post) misdated() bool {
 	h := p.to.h
 	began := p.at - functionTime
@@ -106,8 +108,8 @@ func (n *namespace) mayHavePaired(s *session) bool {
 	return n.h.repeats() && (slices.ContainsFunc(n.sessions, again) || slices.ContainsFunc(n.questions, revokes))
 }
 
-// revives reports that a letter may have expired by one moment, and that the clock was then set
-// back by another.
+// revives reports whether l may have expired by the time expired, and a backward jump of the clock may have
+// made it valid again by the time back.
 func (n *namespace) revives(l *letter, expired, back moment) bool {
 	return !l.live && slices.ContainsFunc(n.h.jumps(l.call, back), func(j jump) bool {
 		at := min(j.last, expired)
@@ -127,8 +129,8 @@ func (n *namespace) revived(l *letter) (count int) {
 	return count
 }
 
-// abandoned reports that a function may have ended between storing and posting l, before a letter
-// of a newer connection arrived. A duplicate ends no function.
+// abandoned reports whether a fault may have ended a function between storing and posting l, before a letter
+// from the sender's newer connection arrived. The fault Duplicates does not count, since it aborts nothing.
 func (n *namespace) abandoned(l *letter, newer *session, arrived moment) bool {
 	return n.h.House == Cloud && l.done == never && l.on != newer && !l.live &&
 		n.h.hadFault(l.call, arrived, Kill, LostAnswers, Throttling, Frozen, FailedPosts)
@@ -146,8 +148,8 @@ func (h *History) leaseBroken(boat *socket) bool {
 	})
 }
 
-// outwaited reports that a newer connection has waited its 3 s for l with its first letter to the
-// same recipient, and that a function can have taken longer than that to post l.
+// outwaited reports whether the relay gave up waiting for l. It holds the first letter of the sender's newer
+// connection back for 3 s, and a frozen or retrying function can take longer than that to post l.
 func (n *namespace) outwaited(l *letter, newer *session, arrived moment) bool {
 	i := slices.IndexFunc(n.letters, func(o *letter) bool { return o.on == newer && o.to == l.to && len(o.posts) > 0 })
 	return n.h.hadFault(l.call, arrived, Frozen, FailedPosts) && l.done == never && l.on != newer &&

@@ -42,7 +42,8 @@ type jump struct {
 func (h *History) jumps(from, to moment) (all []jump) {
 	for _, f := range h.faultPeriods {
 		if f.Do == Clock {
-			// The millisecond is for moments, which run ahead of the time when many events share it.
+			// A Clock fault makes two jumps: one at its start, and the reverse at its end. The margin of 1 ms is needed
+			// because simultaneous events get distinct timestamps, which run slightly ahead of the clock.
 			all = append(all, jump{f.from - time.Millisecond, f.to - f.For + time.Millisecond, f.Shift()},
 				jump{f.from + f.For - time.Millisecond, f.to + time.Millisecond, -f.Shift()})
 		}

@@ -60,7 +60,8 @@ type event struct {
 	args        []any
 }
 
-// Run lets peers follow a plan.
+// Run executes a plan against a relay, and returns the record of what the simulated peers observed. It sets
+// the peers up, runs the plan's actions and faults, and then waits for the relay to recover.
 func Run(p Plan, r Relay) *History {
 	h := &History{Plan: p, Counts: map[string]int{}, relay: r, began: time.Now(), rand: rand.New(rand.NewPCG(p.Seed, 2))}
 	defer h.end()
@@ -169,6 +170,7 @@ func (h *History) end() {
 	h.running.Wait()
 }
 
+// do runs f under the history's lock, unless the history has ended.
 func (h *History) do(f func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -179,6 +181,7 @@ func (h *History) do(f func()) {
 
 func (h *History) after(d time.Duration, f func()) { time.AfterFunc(d, func() { h.do(f) }) }
 
+// within runs f after a random delay of less than d.
 func (h *History) within(d time.Duration, f func()) {
 	h.after(time.Duration(h.rand.Int64N(int64(d))), f)
 }

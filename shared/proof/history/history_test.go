@@ -28,6 +28,8 @@ func TestShrinkKeepsWhatFails(t *testing.T) {
 	}
 }
 
+// Two phones race for one pairing token, and the first is accepted. The checker must report a violation only
+// if the second is accepted too. An empty verdict means that it got no answer.
 func TestTokenPairsOnePhone(t *testing.T) {
 	for verdict, findings := range map[string]int{"pairing_closed": 0, "": 0, "ok": 1} {
 		h := &History{Counts: map[string]int{}, last: 9}
@@ -42,8 +44,8 @@ func TestTokenPairsOnePhone(t *testing.T) {
 	}
 }
 
-// A burst of upgrades overlaps a suspension. The checker must find an upgrade that was accepted
-// afterwards, without timing out.
+// Sixty WebSocket upgrades overlap the suspension of a client, and one more follows it. The checker must
+// report that last one if it was accepted (status 0), and must not time out on the many possible orders.
 func TestUpgradesOfABurstAreDecided(t *testing.T) {
 	for status, findings := range map[int]int{403: 0, 0: 1} {
 		h := &History{Counts: map[string]int{}, last: 1000}

@@ -45,7 +45,8 @@ func (s *socket) parse(data []byte, v any) {
 	}
 }
 
-// knockWorkload is the Agentknock workload: a device, a twin with the same token, and their clients.
+// knockWorkload drives the Agentknock protocol, in which clients send requests to a device (a phone). The twin
+// is a second device with the same token. An exchange is a request with its response and completion.
 type knockWorkload struct {
 	h            *History
 	id, address  string
@@ -148,6 +149,7 @@ func (k *knockWorkload) victim(s Step) *peer {
 	return k.device.peer
 }
 
+// do performs a user action of the plan. s.Who and s.N are random numbers that select the client and variant.
 func (k *knockWorkload) do(s Step) {
 	c := k.clients[s.Who%len(k.clients)]
 	if !c.enrolled {

@@ -2,7 +2,8 @@ package history
 
 import "time"
 
-// begun is called when a client has the ack of its request.
+// begun is called when the relay has acknowledged an Agentknock request. It records the push that is now due,
+// and checks that the device has no more open exchanges than the configured limit.
 func (k *knockWorkload) begun(e *exchange) {
 	k.h.pushes = max(k.h.pushes, e.pushes)
 	open := 0

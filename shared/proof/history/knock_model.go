@@ -7,9 +7,12 @@ import (
 	"slices"
 )
 
-// moves are the changes of an exchange. Peers repeat them, and acks have no answer. So the
-// model lets the relay make a move at any time after a peer has first offered it, and the
-// relay's frames say which moves it must have made by then.
+// This file has the two models against which Agentknock histories are checked for linearizability: the state
+// of an exchange (a request, its response and its completion), and the state of a client.
+
+// moves is a bit set of an exchange's state transitions. A peer "offers" a move by sending the frame that asks
+// for it. Peers repeat frames, and acks get no answer, so the model lets the relay make a move at any time
+// after its first offer. The relay's frames show which moves it must have made by then.
 type moves uint8
 
 const (
@@ -33,6 +36,7 @@ type progress struct {
 	offered  moves
 }
 
+// after returns the state after one move. A move that is not possible in p changes nothing.
 func (p progress) after(move moves) progress {
 	m := &p.message
 	discard := func(kinds ...int) {
@@ -205,6 +209,7 @@ func (k *knockWorkload) check() {
 				ops = append(ops, op[clientState]{u.call, u.done, fmt.Sprintf("%s status %d", u.socket, u.status), u.step})
 			}
 		}
+		// An unanswered change can take effect only until a later change is answered.
 		over := never
 		for _, s := range slices.Backward(c.sets) {
 			over = min(over, s.done)

@@ -7,6 +7,9 @@ import (
 	"time"
 )
 
+// This file simulates the peers of Agentknock. A client sends a request, the device (a phone) sends a
+// response, and the client ends the exchange with a completion. Arrays of three are indexed by these kinds.
+
 // The kinds of messages.
 const (
 	request = iota
@@ -132,6 +135,8 @@ func (e *exchange) ended(s *socket) {
 	}
 }
 
+// giveUp ends an exchange that the relay has refused. That is a violation unless the client was revoked,
+// pairing was turned off, or byClock says that a clock fault of the plan can explain it.
 func (e *exchange) giveUp(why string, byClock bool) {
 	if e.client.wanted != "revoked" && !e.unwanted && !(byClock && e.h.has(Clock)) {
 		e.h.fail("refused", "%s (%s) ends with %s", e.who, e.id, why)
@@ -224,6 +229,7 @@ func (d *device) want(c *client, state string) {
 	}
 }
 
+// look asks the relay for the state of an exchange whose request the device has handled.
 func (d *device) look(e *exchange) {
 	if d.sock.healthy() && e.handled[request] {
 		e.resume(d.sock)
@@ -272,6 +278,7 @@ func (d *device) got(s *socket, data []byte, _ bool) {
 		s.cancel("has a full inbox")
 		return
 	}
+	// The app handles its events in order, and takes 10 ms for each.
 	d.events.latency = time.Duration(1+len(d.events.waiting)) * 10 * time.Millisecond
 	d.events.carry(func() {
 		if s.ended == 0 {

@@ -38,6 +38,7 @@ type peer struct {
 	pendingFault     func()
 }
 
+// forwarded returns the headers of a TLS proxy, with a distinct client address for each simulated network.
 func forwarded(network uint16) string {
 	return fmt.Sprintf("X-Forwarded-Proto: https\r\nX-Forwarded-For: 198.18.%d.%d\r\n", network>>8, network&255)
 }
@@ -126,6 +127,8 @@ func (p *peer) count() {
 	}
 }
 
+// strike applies a network fault to the current connection. "cut" resets it, "hole" and "vanish" silently drop
+// both directions, "deaf" drops only what the relay sends, and "stall" delays both directions.
 func (p *peer) strike(step Step) {
 	s := p.sock
 	if s == nil || p.h.faultsEnded {

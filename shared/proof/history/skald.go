@@ -27,7 +27,9 @@ func (s set) String() string {
 	return fmt.Sprint(all)
 }
 
-// namespace is the Skald workload: an agent and its phones.
+// namespace drives the Skald protocol with one agent and its phones, and records what they observe. A letter
+// is a Message frame, and a question is a request that the relay answers. The twin is a second phone with the
+// key of phone 1.
 type namespace struct {
 	h      *History
 	id     []byte
@@ -93,6 +95,7 @@ func (n *namespace) victim(s Step) *peer {
 	return n.apps[[]int{0, 0, 1, 1, 2}[s.Who%5]].peer
 }
 
+// do performs a user action of the plan. s.Who and s.N are random numbers that select the peers and variant.
 func (n *namespace) do(s Step) {
 	agent := n.apps[0]
 	phone := []int{1, 1, 1, 2, 3}[s.Who%5]
@@ -181,6 +184,8 @@ func (n *namespace) finalActions() []func() {
 	}
 }
 
+// waitingFor describes the first pairing, connection, letter or presence update that is still outstanding, or
+// returns "".
 func (n *namespace) waitingFor() string {
 	for _, g := range n.guests {
 		if g.window != nil {

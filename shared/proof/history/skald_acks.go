@@ -22,7 +22,7 @@ const (
 
 const (
 	maxEntries = 64
-	gapFor     = 10 * time.Second
+	gapFor     = 10 * time.Second // how long a peer waits for a missing delivery before it reconnects
 )
 
 // acking is what a session with acknowledgements keeps.
@@ -33,17 +33,21 @@ type acking struct {
 	early    []delivery
 }
 
+// envelope is a numbered batch of messages ("letters"). The relay answers it with one result for each entry.
 type envelope struct {
 	letters []*letter
 	command *question // the last entry, if there is one
 }
 
+// delivery is a frame from the relay that may be handled only after the delivery numbered after. A live
+// message, which the relay does not store, has the number 0.
 type delivery struct {
 	number, after uint64
 	frame         []byte
 }
 
-// hold writes the letters of a question. Each has a result, and so a question, of its own.
+// hold creates the letters that q asks for, and queues them for the next envelope. Each gets its own question
+// record, because the relay reports a separate result for each.
 func (a *app) hold(q *question) {
 	for i := range q.count {
 		own := &question{kind: q.kind, to: q.to, count: 1, on: q.on, call: a.h.now(), done: never}
@@ -102,7 +106,8 @@ func (a *app) sendEnvelope() {
 	s.expect("results", func() bool { return s.inFlight != env })
 }
 
-// gatewayRefused does not know which frame was refused, so it repeats both kinds.
+// gatewayRefused handles API Gateway's error frame. That does not say which frame was refused, so the app
+// repeats both its acknowledgement and its envelope.
 func (a *app) gatewayRefused(*socket) {
 	s := a.session
 	if s.acking == nil {
@@ -169,6 +174,7 @@ func (a *app) gotResults(all fields) {
 	}
 }
 
+// settleLetter records the relay's result for l. Field 2 asks for a retry, and field 1 holds a refusal.
 func (a *app) settleLetter(l *letter, r fields) {
 	if r.number(2) != 0 {
 		a.h.note(l.on.name, "< retry %v", l)
@@ -186,6 +192,8 @@ func (a *app) settleLetter(l *letter, r fields) {
 	a.held = slices.DeleteFunc(a.held, func(o *letter) bool { return o == l })
 }
 
+// gotDelivery buffers d, handles all buffered deliveries whose predecessor has been handled, and acknowledges
+// them.
 func (a *app) gotDelivery(d delivery) {
 	s := a.session
 	a.h.note(s.name, "< delivery %d after %d", d.number, d.after)

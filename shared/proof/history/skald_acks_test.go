@@ -5,6 +5,8 @@ import (
 	"testing"
 )
 
+// After pairing again, a simulated phone must not resend messages that it sent before, because the relay would
+// no longer recognise them as copies. Here phone 1 pairs again at second 20.
 func TestPhoneDropsWhatItSentBeforeItPairedAgain(t *testing.T) {
 	n := byHand()
 	on := n.connected(1, 1)

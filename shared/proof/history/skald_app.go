@@ -9,7 +9,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// app is an agent or a phone of Skald. It asks one question at a time, because answers have no ids.
+// app simulates a Skald agent (member 0) or phone. It sends messages ("letters") and requests that the relay
+// answers ("questions"). Only one question is open at a time, because answers have no ids.
 type app struct {
 	*peer
 	n      *namespace
@@ -35,7 +36,7 @@ type session struct {
 	*acking    // nil without acknowledgements
 	me         int
 	window     *window
-	call, done moment // of Auth
+	call, done moment // when Auth was sent, and when it was answered
 	verdict    string // "ok", the code of AuthError, or "" without an answer
 	alive      moment // when the last question that got an answer was asked
 	asked      moment
@@ -92,6 +93,7 @@ func (a *app) want(q question) {
 	a.ask()
 }
 
+// ask sends the next queued question, preceded by its letters, if the app is authenticated and none is open.
 func (a *app) ask() {
 	s := a.session
 	if s == nil || s.verdict != "ok" || a.open != nil || len(a.todo) == 0 {
@@ -210,7 +212,7 @@ func (a *app) handle(data []byte) {
 	case fError:
 		a.refusal(string(f.bytes[1]))
 	case fAuthorizeOk, fPairingReady, fPairingStopOk, fPresenceList:
-		if q != nil && q.answer == nil && f.kind == q.kind+1 {
+		if q != nil && q.answer == nil && f.kind == q.kind+1 { // an answer's field number follows its request's
 			a.answered(q, f)
 		} else if !h.repeats() {
 			h.fail("protocol", "%v gets answer %d without a question", s, f.kind)
@@ -220,6 +222,8 @@ func (a *app) handle(data []byte) {
 	}
 }
 
+// authenticate answers the challenge in the role of an agent (field 1), a paired phone (2) or a pairing phone
+// (3).
 func (a *app) authenticate(nonce []byte) {
 	n := a.n
 	s := a.session
@@ -277,6 +281,7 @@ func (a *app) admitted(verdict string) {
 	}
 }
 
+// refusal records an Error or PeerOffline. bad_request may be the end marker that ask has provoked.
 func (a *app) refusal(code string) {
 	q := a.open
 	if code == "bad_request" && a.h.repeats() && !a.h.unordered() {

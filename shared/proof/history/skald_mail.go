@@ -8,6 +8,11 @@ import (
 	"time"
 )
 
+// This file checks Skald's delivery guarantees: no loss, order, no needless duplicates, and the mailbox cap.
+// Plain Skald does not confirm a message, so the sender follows its messages with a request, the "barrier",
+// whose answer shows that they were handled. The fields call and done are the times of a request and of its
+// answer. A live message is forwarded but never stored.
+
 // letter records one Skald Message from sending to arrival. Its nonce contains its number n.
 type letter struct {
 	*question
@@ -151,8 +156,9 @@ func (n *namespace) owed(l *letter) bool {
 	return n.presumed(l) == ""
 }
 
-// lastWord reports that a letter counts without a barrier: API Gateway took it and the close
-// behind it before the sender connected again, and nothing gave a reason to refuse it.
+// lastWord reports whether l must be delivered although its sender closed without waiting for the barrier.
+// That holds if API Gateway received l and the close before the sender reconnected, and the relay had no
+// reason to refuse l.
 func (n *namespace) lastWord(l *letter) bool {
 	on := l.on
 	if n.h.House != Cloud || n.h.unordered() || !n.h.calm() || l.live || l.to != 0 || on.bye == 0 || len(n.letters) > min(n.h.Cap, 50) {
@@ -207,6 +213,7 @@ func (n *namespace) checkMail() {
 	}
 }
 
+// checkPost checks that the relay was allowed to post l: it was not refused, expired, confirmed or purged.
 func (n *namespace) checkPost(l *letter, p post, earlier []post) {
 	h := n.h
 	switch {
@@ -247,6 +254,7 @@ func (n *namespace) checkOnePlace(l *letter) {
 	}
 }
 
+// checkOrder checks that no later letter of the same sender arrived before l, unless a known limit excuses it.
 func (n *namespace) checkOrder(l *letter) {
 	mine := l.arrivals[0]
 	for _, later := range n.letters[l.n+1:] {

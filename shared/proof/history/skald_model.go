@@ -7,6 +7,10 @@ import (
 	"time"
 )
 
+// This file has the models against which Skald histories are checked for linearizability: who may connect, and
+// who is online. Each operation takes effect between its request (call) and its answer (done). Its step
+// function returns the possible next states, or none if the answer contradicts the state.
+
 // accessState is the model of the pairing window and the authorised list.
 type accessState struct {
 	pending, authorised set
@@ -55,6 +59,8 @@ func (n *namespace) overBy(q *question) moment {
 	return q.done
 }
 
+// opsOf returns the model's operations for a request. An unanswered or repeated request may or may not take
+// effect.
 func (n *namespace) opsOf(q *question) (ops []op[accessState]) {
 	text := fmt.Sprint(q.on, " ", q, q.refusals)
 	if q.kind == fPresenceRequest {
@@ -102,6 +108,8 @@ func (s *session) pair(mayHavePaired bool) func(accessState) []accessState {
 	return func(d accessState) []accessState { return s.afterPairing(d, mayHavePaired) }
 }
 
+// afterPairing returns the states that can follow a pairing attempt: d itself if the attempt may have had no
+// effect, and the state with a used token if it may have succeeded. Expiry has a tolerance of one second.
 func (s *session) afterPairing(d accessState, mayHavePaired bool) (next []accessState) {
 	w := s.window
 	shifted := s.h.has(Clock)
@@ -133,8 +141,8 @@ type sighting struct {
 // connection, so the end may come at any time after the connection has last worked.
 type presence struct {
 	on     *session // nil: offline
-	fading bool
-	unsure int // Auths without an answer
+	fading bool     // the relay may have noticed the end of that connection
+	unsure int      // Auths without an answer
 }
 
 func (n *namespace) checkPresence(member int) {

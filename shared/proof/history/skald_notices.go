@@ -6,6 +6,10 @@ import (
 	"time"
 )
 
+// This file checks Skald histories for the rules on revocation, pairing notices and presence events. Member 0
+// is the agent. The fields call and done are the times of a request and of its answer, and calmBut(Hiccups)
+// means that the relay suffered no fault other than short delays.
+
 // checkSilence checks that after AuthorizeOk a revoked phone receives nothing except a refusal, and
 // that its connection is closed.
 func (n *namespace) checkSilence(s *session) {
@@ -18,6 +22,7 @@ func (n *namespace) checkSilence(s *session) {
 			n.h.fail("revoked", "%v stays open after the answer to %v", s, q)
 		}
 	}
+	// For each frame posted to the phone, look for a revocation that was answered by then and not undone.
 	for _, at := range n.served[s.socket] {
 		var without *question
 		for _, q := range n.questions {
@@ -36,8 +41,9 @@ func (n *namespace) checkSilence(s *session) {
 	}
 }
 
-// checkStoredInTime: nothing of a revoked phone is stored for the agent. A drain goes oldest
-// first, so it shows a letter that was stored after one that was sent after AuthorizeOk.
+// checkStoredInTime checks that the relay did not store l after it had confirmed the revocation of l's sender.
+// A mailbox is delivered oldest first, so l was stored too late if it is delivered after a message that was
+// sent after AuthorizeOk.
 func (n *namespace) checkStoredInTime(l *letter) {
 	if l.to != 0 || l.live || len(l.posts) == 0 || !n.h.calmBut(Hiccups) {
 		return
@@ -55,9 +61,9 @@ func (n *namespace) checkStoredInTime(l *letter) {
 	}
 }
 
-// checkToldOnce: the ClientPaired of a phone that pairs again never comes after it was confirmed.
-// That of a new phone comes as long as the phone is pending, so this is only for one that has
-// been on the list since the beginning.
+// checkToldOnce checks that the agent does not receive a ClientPaired again after confirming it. The relay
+// repeats that notice while a phone awaits authorisation, so only a phone that has always been on the agent's
+// list is checked.
 func (n *namespace) checkToldOnce(member int) {
 	all := n.heard[member]
 	for _, a := range all {
@@ -78,8 +84,8 @@ func (n *namespace) checkToldOnce(member int) {
 	}
 }
 
-// checkChange: presence changes only from no connection to one. The relay may say ONLINE again
-// only if it cannot know that it has said so: after a fault, or an admission that did not end.
+// checkChange checks that s is not told twice in a row that a member is online. The relay may repeat itself
+// only after a fault or an unfinished authentication, when it cannot know what it has announced.
 func (n *namespace) checkChange(s *session, member int, online bool) {
 	twice := online && s.online[member]
 	s.online[member] = online

@@ -2,7 +2,9 @@ package history
 
 import "time"
 
-// scenario runs an action of a theme, in which several peers act at about the same moment.
+// scenario runs a scripted race between a Skald agent and its phones, which random steps would rarely produce.
+// The "list" is the set of phones in the agent's Authorize. send takes the recipient (0 is the agent), the
+// number of messages, and a bit mask of those that are live. peer.go defines the network faults.
 func (n *namespace) scenario(s Step) {
 	h := n.h
 	agent := n.apps[0]

@@ -6,6 +6,9 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
+// This file encodes and decodes Skald's protobuf frames without the generated code, so that the checker shares
+// nothing with the relay.
+
 // The fields of RelayFrame.
 const (
 	fChallenge protowire.Number = iota + 1
@@ -43,6 +46,8 @@ type proto struct {
 	list    [][]byte // all fields of bytes
 }
 
+// parseProto decodes the first field of a RelayFrame. The extension fields of AuthOk have numbers too large
+// for proto's arrays, so fAcks is stored at index 0 and fMessageLimit at index 2.
 func parseProto(b []byte) (p proto) {
 	kind, typ, n := protowire.ConsumeTag(b)
 	if n < 0 || typ != protowire.BytesType {

@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// A theme describes a narrow plan, which repeats a few kinds of steps. In a broad plan those steps
-// seldom coincide, and the next reconnect repairs what one has broken.
+// A theme is a recipe for a "narrow" test plan, which repeats a few kinds of actions and faults to provoke one
+// race. In a fully random plan those steps seldom coincide, and the next reconnect hides the damage. The
+// workloads' do methods, namespace.scenario and peer.injectFault define the names of the steps.
 type theme struct {
 	name    string
 	house   House         // "" means both Memory and Cloud
@@ -85,6 +86,7 @@ func (p Plan) narrow(r *rand.Rand) Plan {
 	if t.lasting != "" {
 		add(t.lasting, 0)
 	}
+	// Add 4 to 15 steps, but stop after 90 s once there are two.
 	for i, count := 0, 4+r.IntN(12); i < count && (i < 2 || at < 90*time.Second); i++ {
 		add(oneOf(r, t.steps), t.apart+between(r, 200*time.Millisecond, 10*time.Second))
 	}

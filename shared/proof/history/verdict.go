@@ -49,7 +49,8 @@ func only[S any](fits bool, s S) []S {
 	return nil
 }
 
-// linearize asks Porcupine for an order of ops that explains all answers.
+// linearize asks Porcupine, a linearizability checker, for an order of ops that explains all answers. If there
+// is none, it records a finding.
 func linearize[S comparable](h *History, rule, subject string, first S, ops []op[S]) {
 	model := (&porcupine.NondeterministicModel{
 		Init: func() []any { return []any{first} },
@@ -82,6 +83,7 @@ func linearize[S comparable](h *History, rule, subject string, first S, ops []op
 		h.Counts[Undecided]++
 		h.Counts[fmt.Sprintf("undecided: %s of SEED=%d", rule, h.Seed)]++
 	case porcupine.Illegal:
+		// Blame the earliest answer that the longest valid order leaves out.
 		_, info := porcupine.CheckOperationsVerbose(model, all, searchFor)
 		var longest []int
 		for _, order := range info.PartialLinearizations()[0] {

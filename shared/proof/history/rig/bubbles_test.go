@@ -10,6 +10,8 @@ import (
 	"blindpost/shared/proof/reach"
 )
 
+// TestBubbles runs random plans of actions and faults against the standalone relay and the Lambda functions,
+// and checks what the peers observed. Each plan runs on fake time, in a testing/synctest bubble.
 func TestBubbles(t *testing.T) {
 	if *bubbles == 0 {
 		t.Fatal("-bubbles is required: run make histories")

@@ -15,15 +15,15 @@ import (
 	"blindpost/shared/relay"
 )
 
-// A relay loses one message, delivers younger ones, and then the phone is revoked. The revocation
-// cannot have dropped that message.
+// A relay loses one message, delivers younger ones, and then the phone is revoked. The revocation cannot have
+// dropped that message. The checker must therefore report the loss.
 func TestLaterRevocationExcusesNoLoss(t *testing.T) {
 	p := history.Plan{Seed: 1, House: history.Memory, Protocol: history.Skald, Cap: 10, TTL: 7 * 24 * time.Hour, Idle: 7 * 24 * time.Hour, Steps: []history.Step{
 		{At: time.Second, Do: "send", Who: 1, N: 2}, // three messages to phone 1
 		{At: 5 * time.Second, Do: "revoke", Who: 0},
 	}}
 	if found := inBubble(t, p, noMutation).Check(); len(found) > 0 {
-		t.Fatalf("without the fault: %v", found)
+		t.Fatalf("Check without the lost message = %v, want no findings", found)
 	}
 	var lost atomic.Bool
 	found := inBubble(t, p, func(o *relay.Options, _ func() *relay.Relay) {
@@ -36,6 +36,6 @@ func TestLaterRevocationExcusesNoLoss(t *testing.T) {
 		})
 	}).Check()
 	if len(found) == 0 || !strings.Contains(found[0].Text, "letter 0 (0 to 1) was accepted and has not arrived") {
-		t.Errorf("the loss is not found: %v", found)
+		t.Errorf("Check = %v, want the loss of letter 0 as the first finding", found)
 	}
 }

@@ -20,6 +20,9 @@ import (
 	"blindpost/shared/relay"
 )
 
+// This file has the helpers that run and check histories. A plan is a random list of user actions and faults,
+// and a history is the record of what the peers observed while it ran.
+
 var (
 	bubbles  = flag.Int("bubbles", 0, "how many histories in bubbles")
 	drawings = flag.String("drawings", "../../../../bin/histories", "folder for the drawings of failed histories")
@@ -47,6 +50,7 @@ func leftOut(p history.Plan) bool {
 	return !regexp.MustCompile(*theme).MatchString(p.Theme)
 }
 
+// inBubble runs a plan on fake time, in a testing/synctest bubble. plant may inject a deliberate bug.
 func inBubble(t *testing.T, p history.Plan, plant Plant) (h *history.History) {
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(time.Hour) }) // lets sleeping goroutines end
@@ -63,6 +67,8 @@ func noMutation(*relay.Options, func() *relay.Relay) {}
 
 type runner func(*testing.T, history.Plan) *history.History
 
+// checkAll runs and checks the plans, atOnce at a time, and explains the first three failures of each kind. It
+// also fails if Porcupine, the linearizability checker, times out more than about once in 100 plans.
 func checkAll(t *testing.T, all []history.Plan, atOnce int, run runner) {
 	var (
 		mu       sync.Mutex
@@ -100,11 +106,12 @@ func checkAll(t *testing.T, all []history.Plan, atOnce int, run runner) {
 	}
 	t.Logf("longest recovery after the last fault: %v", recovery)
 	if n := counts[history.Undecided]; n > 1+len(all)/100 {
-		t.Errorf("Porcupine has not decided %d checks", n)
+		t.Errorf("Porcupine timed out on %d checks, want at most %d", n, 1+len(all)/100)
 	}
 }
 
-// explain shrinks and draws a failed history.
+// explain reduces a failing plan to fewer steps, writes its timeline to files, and returns the failure
+// message.
 func explain(t *testing.T, p history.Plan, h *history.History, f history.Finding, run runner) string {
 	from := time.Now()
 	fails := func(less history.Plan) bool {

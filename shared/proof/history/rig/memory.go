@@ -18,7 +18,8 @@ import (
 	"blindpost/shared/table/route"
 )
 
-// memory is the relay of the binary, with its front and its database file, in a bubble.
+// memory runs the standalone relay, with its real WebSocket server and database file, inside a
+// testing/synctest bubble. Peers reach it through in-memory pipes.
 type memory struct {
 	*faultinjector.Injector
 	t         *testing.T
@@ -49,6 +50,8 @@ func Memory(t *testing.T, p history.Plan, plant Plant) history.Relay {
 	return m
 }
 
+// start opens a new instance on the same data directory. Its table gets two wrappers: the inner one injects
+// disk faults into durable writes, and the outer one injects delays and the crash into all calls.
 func (m *memory) start() {
 	l := &instance{Pipes: faultinjector.NewPipes()}
 	cfg := m.cfg
@@ -92,7 +95,7 @@ func (m *memory) start() {
 	m.current.Store(l)
 }
 
-// interceptor is a planted front that also changes the events on their way to the core.
+// interceptor is a gateway with a deliberate bug that also alters the events on their way to the relay.
 type interceptor interface {
 	intercept(gateway.Handler) gateway.Handler
 }
@@ -122,6 +125,8 @@ func (l *instance) shutDown(spread time.Duration) {
 
 func (m *memory) Dial() (net.Conn, error) { return m.current.Load().Dial() }
 
+// Suffer injects a fault. Upgrade restarts the relay gracefully. Kill crashes it at one of its next 20 table
+// calls, or after s.For at the latest, and then restarts it.
 func (m *memory) Suffer(s history.Step) {
 	if s.Do != history.Kill && s.Do != history.Upgrade {
 		m.Injector.Suffer(s)

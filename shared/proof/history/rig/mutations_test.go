@@ -19,6 +19,9 @@ import (
 	"blindpost/shared/relay"
 )
 
+// A mutation is a deliberate bug in the relay. This file reuses the simulator's mutations to show that the
+// black-box checkers of package history can fail.
+
 var mutants = flag.Int("mutants", 0, "how many histories for each mutation at most")
 
 var mutations = map[string][]engine.Mutation{
@@ -57,11 +60,11 @@ func TestJudgeSees(t *testing.T) {
 		p := history.NewPlan(first, history.Memory, protocol)
 		p.Steps = nil
 		if found := inBubble(t, p, noMutation).Check(); len(found) > 0 {
-			t.Fatalf("without %s: %v", name, found)
+			t.Fatalf("Check without the mutation %s = %v, want no findings", name, found)
 		}
 		h := inBubble(t, p, plant(m))
 		if len(h.Check()) == 0 {
-			t.Fatalf("%s is not caught", name)
+			t.Fatalf("Check with the mutation %s found nothing, want a finding", name)
 		}
 		if err := h.Draw(filepath.Join(t.TempDir(), name)); err != nil {
 			t.Error(err)
@@ -69,6 +72,7 @@ func TestJudgeSees(t *testing.T) {
 	}
 }
 
+// plant returns the function that applies m to a relay's table, gateway and queue.
 func plant(m engine.Mutation) Plant {
 	if port := ported(m.Name); port != nil {
 		return port

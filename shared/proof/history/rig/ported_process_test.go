@@ -14,7 +14,7 @@ import (
 	"blindpost/shared/settings"
 )
 
-// This file ports the mutations that the simulation engine makes in its own front, queue and processes.
+// Each type here is a deliberate bug (a mutation) in the gateway or queue, which the history checkers must find.
 
 // calledBy reports whether a function is on the call stack. It replaces the engine's knowledge of
 // which handler is running.
@@ -28,7 +28,7 @@ func calledBy(function string) bool {
 	}
 }
 
-// eagerFront lets a pong confirm all that was posted so far.
+// eagerFront wrongly treats a pong as confirming every frame posted so far, even those sent after the ping.
 type eagerFront struct {
 	gateway.Front
 	gateway.Handler

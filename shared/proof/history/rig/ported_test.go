@@ -17,6 +17,9 @@ import (
 	"blindpost/shared/table/mem"
 )
 
+// A mutation is a deliberate bug that the checkers must find. The packages shared/proof/*/sim describe each by
+// name. Most work by falsifying table items: the sort keys "m/..." are a group's members.
+
 // ported returns the equivalent of a mutation that needs the simulation engine's sockets or tasks,
 // which histories lack. It returns nil for any other mutation.
 func ported(name string) Plant {
@@ -24,7 +27,7 @@ func ported(name string) Plant {
 	case "skip-the-ping":
 		return confirmAtOnce(func([]byte) bool { return true })
 	case "pairing-told-once":
-		return confirmAtOnce(func(frame []byte) bool { return frame[0]>>3 == 11 })
+		return confirmAtOnce(func(frame []byte) bool { return frame[0]>>3 == 11 }) // protobuf field 11 is ClientPaired
 	case "delete-before-post":
 		return deleteBeforePost
 	case "wrong-viewer":
@@ -138,6 +141,8 @@ func onQuery(prefix string, change func(table.Page) table.Page) Plant {
 	}
 }
 
+// confirmAtOnce reports the selected frames as delivered as soon as they are posted, without waiting for a
+// pong.
 func confirmAtOnce(which func(frame []byte) bool) Plant {
 	return func(o *relay.Options, core func() *relay.Relay) {
 		onPost(o, func(ctx context.Context, next gateway.Front, c gateway.Conn, m gateway.Message) (gateway.Outcome, error) {
@@ -150,6 +155,7 @@ func confirmAtOnce(which func(frame []byte) bool) Plant {
 	}
 }
 
+// deleteBeforePost deletes a stored message from its mailbox before it is posted.
 func deleteBeforePost(o *relay.Options, core func() *relay.Relay) {
 	onPost(o, func(ctx context.Context, next gateway.Front, id gateway.Conn, m gateway.Message) (gateway.Outcome, error) {
 		if m.Mark != 0 {
@@ -217,6 +223,8 @@ func onMember(o *relay.Options, change func(table.Attrs)) {
 	}}
 }
 
+// settledByList deletes a phone's stored ClientPaired when the phone is authorised, even if the agent has not
+// read it.
 func settledByList() Plant {
 	var notices sync.Map // the key of the ClientPaired, by that of its phone
 	return onTransact(func(ops []table.Op) []table.Op {
@@ -231,6 +239,7 @@ func settledByList() Plant {
 	})
 }
 
+// noGeneration lets the members of an expired namespace survive into its next generation.
 func noGeneration() Plant {
 	var newest atomic.Value
 	return func(o *relay.Options, _ func() *relay.Relay) {
@@ -249,9 +258,10 @@ func noGeneration() Plant {
 	}
 }
 
+// authorizeRefused applies the rate limit to Authorize, which must be exempt from it.
 func authorizeRefused() Plant {
-	const authorizeOk, rateLimited = 6, "\x8a\x01\x0e\x0a\x0crate_limited"
-	var lists sync.Map // how many each connection has sent
+	const authorizeOk, rateLimited = 6, "\x8a\x01\x0e\x0a\x0crate_limited" // a field number, and an encoded Error frame
+	var lists sync.Map                                                     // how many each connection has sent
 	return func(o *relay.Options, _ func() *relay.Relay) {
 		onPost(o, func(ctx context.Context, next gateway.Front, c gateway.Conn, m gateway.Message) (gateway.Outcome, error) {
 			if rate := o.Limits.ControlPerMinute; rate > 0 && m.Data[0]>>3 == authorizeOk {

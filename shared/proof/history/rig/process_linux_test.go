@@ -14,6 +14,8 @@ var (
 	older     = flag.String("older", "", "the binary that runs before an upgrade")
 )
 
+// TestProcesses runs random plans of actions and faults against real `blindpost serve` processes, and checks
+// what the peers observed.
 func TestProcesses(t *testing.T) {
 	if *processes == 0 {
 		t.Fatal("-processes is required: run make histories")

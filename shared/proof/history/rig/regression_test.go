@@ -15,8 +15,9 @@ import (
 	"blindpost/shared/relay"
 )
 
-// An acknowledgement resumes a paused drain, and the next post fails. The second delivery of that
-// frame has to go on with the drain: nothing else would while the connection lasts.
+// The relay delivers a mailbox in batches (a "drain"), and an acknowledgement starts the next batch. If the
+// first post of that batch fails, the retry of the acknowledgement must continue the drain, because nothing
+// else would while the connection lasts.
 func TestResumedDrainThatFails(t *testing.T) {
 	const week = 7 * 24 * time.Hour
 	p := history.Plan{Seed: 1, House: history.Cloud, Protocol: history.Skald, Cap: 6, TTL: week, Idle: week, Theme: "a drain pauses after three", Steps: []history.Step{

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Each hand-made mutation has a row in mutations.md, and each row has a mutation.
+// The table in mutations.md must list exactly the mutations (deliberate bugs) that the simulators define.
 func TestMutationsAreListed(t *testing.T) {
 	doc, err := os.ReadFile("mutations.md")
 	if err != nil {
@@ -29,6 +29,6 @@ func TestMutationsAreListed(t *testing.T) {
 		}
 	}
 	for name := range rows {
-		t.Errorf("%s has a row, and is no mutation", name)
+		t.Errorf("%s has a row in mutations.md, but no such mutation exists", name)
 	}
 }

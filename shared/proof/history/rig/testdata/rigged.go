@@ -15,13 +15,15 @@ import (
 	tableroute "blindpost/shared/table/route"
 )
 
-// knob is a time that the nemesis sets. It is the target of a symbolic link, which changes in one step.
+// knob reads a duration, in nanoseconds, that the test sets from outside the process. The value is stored as
+// the target of a symbolic link, which can be replaced atomically.
 func knob(name string) time.Duration {
 	text, _ := os.Readlink(os.Getenv("KNOBS") + "/" + name)
 	n, _ := strconv.ParseInt(text, 10, 64)
 	return time.Duration(n)
 }
 
+// rigged lets the test shift the relay's clock and delay its disk writes.
 func rigged(cfg standalone.Config) standalone.Config {
 	cfg.Now = func() time.Time { return time.Now().Round(0).Add(knob("clock")) }
 	cfg.WrapCore = func(o *relay.Options) { o.Table = tableroute.New(o.Table, standalone.InMemory(), slowDisk{o.Table}) }
