@@ -10,7 +10,9 @@ import (
 	"blindpost/internal/harness"
 )
 
-// Alarms work with each part of a release that has them. `run --expect-end` needs only the computer to be upgraded.
+// Alarms (`blindpost expect`) must keep working when the relay, the background process or the commands are
+// still those of an earlier release. release.guards selects the releases that have alarms. `run --expect-end`
+// needs only the computer to be upgraded.
 func TestCompatAskAlarms(t *testing.T) {
 	eachUpgrade(t, func(r release) bool { return r.guards }, func(t *testing.T, r release, old, now string) {
 		run := func(name, script string, v harness.Versions) {

@@ -24,12 +24,14 @@ var newPackages = []string{
 	"functions/historyrig", // the released rig.Cloud can reach the local stack only through it
 }
 
+// The exported Go API must have no incompatible change (a "break") since any release.
 func TestCompatAPI(t *testing.T) {
 	eachRelease(t, func(t *testing.T, r release, old tree) {
 		wantNone(t, apiBreaks(t, loadAPI(t, old, r.packages), loadAPI(t, current, nil)))
 	})
 }
 
+// Every importable package must have been released, or be listed in newPackages.
 func TestCompatAPINewPackages(t *testing.T) {
 	t.Parallel()
 	offered := slices.Clone(newPackages)
@@ -221,6 +223,8 @@ func mentions(old *types.Package, o *types.TypeName) bool {
 	})
 }
 
+// The check must report deliberate incompatibilities between two small modules, and accept a move with an
+// alias.
 func TestCompatAPIPlanted(t *testing.T) {
 	t.Parallel()
 	const mod = "module example.org/m\ngo 1.26\n"

@@ -10,7 +10,8 @@ import (
 	"blindpost/internal/harness"
 )
 
-// A text that a background process or phone of 5df036dc would cut gets no yes, whichever of them is old.
+// The release 5df036dc truncates long questions. If the background process or the phone is of that release,
+// `ask` must not report approval of a text whose end the phone has not shown.
 func TestCompatAskLongText(t *testing.T) {
 	cuts := func(r release) bool { return r.commit == "5df036dc" }
 	eachUpgrade(t, cuts, func(t *testing.T, _ release, old, now string) {
@@ -25,20 +26,22 @@ func TestCompatAskLongText(t *testing.T) {
 	})
 }
 
-// 5df036dc by itself has the fault.
+// The check must fail when all parts are of 5df036dc, which has the bug.
 func TestCompatAskLongTextPlanted(t *testing.T) {
 	t.Parallel()
 	old := release{commit: "5df036dc"}.checkout(t).binary(t)
 	wantBreaks(t, longTextBreaks(t, old, old, old, old, "1m"), "has not shown its end")
 }
 
+// longTextBreaks asks a 27 kB question with the given binaries while the phone keeps approving, and returns
+// the failures.
 func longTextBreaks(t *testing.T, relay, commands, daemon, phone, timeout string) []string {
 	return computerBreaks(t, relay, daemon, func(c *computer) {
 		pair := c.startPairing()
 		dir := c.TempDir()
 		p := startChat(c, c.site, phone, "client", dir, "--pair", pair.Expect(harness.LinkPattern))
 		pair.Ends(0)
-		quit(p) // it would find out only at its next attempt, after seconds
+		quit(p) // restart it, or it would take seconds to notice that it is authorised
 		p = startChat(c, c.site, phone, "client", dir)
 		c.start("ask", "--text", "Still there?") // keeps the background process, and takes no /approve
 		p.Line("- Still there?")

@@ -13,6 +13,9 @@ import (
 	"testing"
 )
 
+// These tests compare the command line of each release with today's. A "break" describes one incompatibility.
+// Each test named Planted introduces some on purpose, to show that the check reports them.
+
 // Each command and flag in a release's help is still accepted.
 func TestCompatCommands(t *testing.T) {
 	eachRelease(t, func(t *testing.T, _ release, old tree) {

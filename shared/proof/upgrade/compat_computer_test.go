@@ -11,6 +11,9 @@ import (
 	"blindpost/internal/harness"
 )
 
+// This file has helpers for tests that mix a release's commands with today's. The first three select releases
+// by feature: those with `ask`, those with `setup`, and those with `ask` but without alarms.
+
 func asks(r release) bool   { return r.asks }
 func setsUp(r release) bool { return r.setsUp }
 
@@ -37,7 +40,8 @@ type computer struct {
 	binary string // of the commands
 }
 
-// computerBreaks runs a scenario beside a relay. The relay does not limit the rate, so that no scenario waits for it.
+// computerBreaks starts the binary relay, runs a scenario with the binary commands, and returns the scenario's
+// failures instead of failing t. The rate limit is off, so that no scenario waits for it.
 func computerBreaks(t *testing.T, relay, commands string, scenario func(*computer)) []string {
 	return computerBreaksAt(t, newSite(t), commands, func(c *computer) {
 		c.site.serve(c, relay, "--messages-per-minute", "0")

@@ -18,6 +18,7 @@ func TestCompatHooks(t *testing.T) {
 	eachUpgrade(t, setsUp, func(t *testing.T, _ release, old, now string) { wantNone(t, hookBreaks(t, old, now)) })
 }
 
+// The check must fail for a binary that deliberately rejects a flag of the installed hooks.
 func TestCompatHooksPlanted(t *testing.T) {
 	t.Parallel()
 	withoutFlag := planted(t, `case "$*" in hook*--replies*) exit 1 ;; esac`)
@@ -31,6 +32,8 @@ const (
 	openCodePlugin = ".config/opencode/plugins/blindpost.js"
 )
 
+// hookBreaks installs the coding agents' hooks with the binary old, uses and removes them with the binary now,
+// and returns the failures.
 func hookBreaks(t *testing.T, old, now string) []string {
 	return computerBreaks(t, old, old, func(c *computer) {
 		home := tree{"home", c.home}

@@ -16,7 +16,10 @@ import (
 	"blindpost/shared/proof/port"
 )
 
-// Each request that a release answers with something else than "not here" gets the same status.
+// These tests compare the HTTP routes and metrics of each release with today's. A "break" describes one
+// incompatibility. Each test named Planted introduces some on purpose, to show that the check reports them.
+
+// Each request that a release answers with a status other than 404 or 405 still gets the same status.
 func TestCompatRoutes(t *testing.T) {
 	eachRelease(t, func(t *testing.T, _ release, old tree) {
 		paths := routesOf(old)
@@ -104,7 +107,8 @@ func routeBreaks(before, after map[string]int) (breaks []string) {
 	return breaks
 }
 
-// Queries keep finding their metrics: at the start, after traffic, and at the front of the functions.
+// A release's Prometheus metrics and labels still exist: at startup, after traffic, and under `serve
+// --lambda`.
 func TestCompatMetrics(t *testing.T) {
 	eachRelease(t, func(t *testing.T, _ release, old tree) {
 		before, after := scrapes(t, old.binary(t)), scrapes(t, current.binary(t))
@@ -126,7 +130,7 @@ func TestCompatMetricsPlanted(t *testing.T) {
 		"blindpost_a has the label dialect", "blindpost_b gauge", "blindpost_c gauge", `blindpost_c has dialect="skald"`)
 }
 
-// neverAtFront matches metrics that 6d87cb1 showed there at 0, although only the functions see their events.
+// neverAtFront matches metrics that 6d87cb1 exported under `serve --lambda`, where they were always 0.
 var neverAtFront = regexp.MustCompile(`(?m)^(# TYPE )?blindpost_(authentications_total|connections|connects_refused_total)[{ ].*$`)
 
 func scrapes(t *testing.T, binary string) map[string]string {

@@ -13,7 +13,8 @@ import (
 
 const storedIntroductions = "testdata/scripts/introductions-stored.txtar"
 
-// Today's binary uses what a release has stored about introductions, and works with a release at the other end.
+// Today's binary uses what a release has stored about introductions, and works with a release at the other
+// end. An introduction passes this computer's paired phones on to another host over SSH.
 func TestCompatIntroductions(t *testing.T) {
 	introduces := func(r release) bool { return semver.Compare(r.version, "v0.5.0") >= 0 }
 	eachUpgrade(t, introduces, func(t *testing.T, r release, old, now string) {
@@ -39,6 +40,7 @@ func TestCompatIntroductions(t *testing.T) {
 	})
 }
 
+// The script must fail at the expected command if the upgraded binary deliberately loses what was stored.
 func TestCompatIntroductionsPlanted(t *testing.T) {
 	t.Parallel()
 	for fault, want := range map[string]string{

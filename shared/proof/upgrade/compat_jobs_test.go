@@ -30,7 +30,8 @@ var unneededFields = map[string]string{
 	"agentknock.evict": "o",
 }
 
-// Every kind of job that a release declares is handled, and every field of its body is still decoded.
+// Jobs that a release has queued may still be waiting after an upgrade. Today's relay must handle every kind
+// that the release declares, and still decode every field of their bodies.
 func TestCompatJobs(t *testing.T) {
 	eachRelease(t, func(t *testing.T, _ release, old tree) {
 		kinds := jobKinds(old)
@@ -43,6 +44,7 @@ func TestCompatJobs(t *testing.T) {
 	})
 }
 
+// The check must report a deliberately renamed field and a deliberately unknown kind of job.
 func TestCompatJobsPlanted(t *testing.T) {
 	t.Parallel()
 	jobs := []recordedJob{
@@ -63,6 +65,7 @@ func jobHandler(t *testing.T) queue.Handler {
 	return apigw.New(apigw.Options{Front: node.Relay.Front()}).Job(node.Relay.Job)
 }
 
+// jobBreaks runs the recorded jobs through handle, and describes each incompatibility.
 func jobBreaks(ctx context.Context, jobs []recordedJob, handle queue.Handler) (breaks []string) {
 	for _, j := range jobs {
 		run := func(body []byte) error {
@@ -176,6 +179,7 @@ func recordJobs(t *testing.T, old tree) []recordedJob {
 	byShape := map[string]recordedJob{}
 	var jobs []recordedJob
 	packages := strings.Fields(must(old.run("go", "list", "./shared/...")))
+	// Run one test package after another, and collect its jobs, until every kind has been recorded.
 	for _, step := range []struct{ packages, tests string }{
 		{`/sim(/aelos|/agentknock)?$`, "^TestSimulation$"}, {`/apigw$`, "."}, {`/dialect/(skald|agentknock|aelos)$`, "."}, {`/relay$`, "."}, {`/stories$`, "."},
 	} {

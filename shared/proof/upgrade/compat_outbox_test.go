@@ -18,7 +18,9 @@ import (
 
 func hasOutbox(r release) bool { return r.guards }
 
-// A backlog that a release has written arrives whole, and the release loses nothing of today's backlog.
+// The outbox is the file in which `notify --queue` keeps notifications while the relay is down. After an
+// upgrade all that a release has queued must arrive, and a rollback must lose nothing that today's binary has
+// queued.
 func TestCompatOutbox(t *testing.T) {
 	eachUpgrade(t, hasOutbox, func(t *testing.T, r release, old, now string) {
 		wantNone(t, computerBreaks(t, now, old, func(c *computer) {
@@ -91,7 +93,8 @@ func TestCompatOutboxWithAJournal(t *testing.T) {
 	})
 }
 
-// The bridge keeps the outbox of a secret beside its token.
+// A bridge that runs with BLINDPOST_SECRET keeps its outbox beside its token file. That outbox must survive an
+// upgrade too.
 func TestCompatOutboxOfASecret(t *testing.T) {
 	eachUpgrade(t, hasOutbox, func(t *testing.T, _ release, old, now string) {
 		wantNone(t, computerBreaks(t, now, old, func(c *computer) {

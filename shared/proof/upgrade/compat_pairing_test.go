@@ -9,7 +9,8 @@ import (
 	"blindpost/internal/harness"
 )
 
-// The lists of an agent omit the clients that a person has not decided about. That rejects none of them.
+// After a reconnect, a released agent sends a list of authorised clients that omits those whom its user has
+// not yet accepted. Today's relay must keep these pending, so that the user can still accept them.
 func TestCompatPairingWhileTheAgentReconnects(t *testing.T) {
 	eachUpgrade(t, func(release) bool { return true }, func(t *testing.T, _ release, old, now string) {
 		s := newSite(t)
@@ -40,6 +41,7 @@ func TestCompatPairingWhileTheAgentReconnects(t *testing.T) {
 	})
 }
 
+// A release's `blindpost pair` must still pair the phone if today's relay restarts twice during the prompt.
 func TestCompatPairingWhileTheComputerReconnects(t *testing.T) {
 	eachUpgrade(t, asks, func(t *testing.T, _ release, old, now string) {
 		wantNone(t, computerBreaks(t, now, old, func(c *computer) {

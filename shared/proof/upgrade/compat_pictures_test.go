@@ -39,6 +39,7 @@ func TestCompatPictures(t *testing.T) {
 	})
 }
 
+// Today's binary must take over the pictures, repeating alarms and phone removals that a release has stored.
 func TestCompatStoredPicturesRepeatsAndRemovals(t *testing.T) {
 	storesThem := func(r release) bool { return semver.Compare(r.version, "v0.6.0") >= 0 }
 	eachUpgrade(t, storesThem, func(t *testing.T, r release, old, now string) {

@@ -16,6 +16,9 @@ import (
 	"blindpost/internal/harness"
 )
 
+// These tests run testscript files with mixes of released binaries and today's. A "break" describes one
+// incompatibility. Each test named Planted introduces a fault on purpose, to show that the check reports it.
+
 // promises is the folder, in each tree, of the scripts that later releases must pass.
 const promises = "cmd/blindpost/testdata/promises"
 
@@ -30,7 +33,8 @@ func (tr tree) promises() string {
 
 func (tr tree) promise(name string) string { return filepath.Join(tr.promises(), name+".txtar") }
 
-// phone is the binary that plays the phones beside a release, or "" if it has cards.
+// phone returns the binary that acts as the phone in a release's scripts. It returns "", which selects the
+// harness's own phone, if the release can send cards (structured requests).
 func (r release) phone(binary string) string {
 	if r.setsUp {
 		return ""
@@ -113,7 +117,8 @@ func TestCompatAskMixes(t *testing.T) {
 	})
 }
 
-// An old part refuses what it would have to ignore.
+// A relay, background process or phone that is too old for a feature must cause an error, and not ignore the
+// feature.
 func TestCompatAskOldParts(t *testing.T) {
 	eachUpgrade(t, lacksGuards, func(t *testing.T, _ release, old, now string) {
 		for _, c := range []struct {

@@ -32,6 +32,7 @@ func TestCompatSetup(t *testing.T) {
 	})
 }
 
+// The check must fail if the relay is not restarted, or if the user's setting is deliberately removed.
 func TestCompatSetupPlanted(t *testing.T) {
 	t.Parallel()
 	now := current.binary(t)
@@ -49,6 +50,8 @@ const (
 	usersSetting  = "mailbox-cap: 77\n"
 )
 
+// setupBreaks runs `setup` with the binary old, installs the binary now, calls restart, and returns the
+// failures.
 func setupBreaks(t *testing.T, old, now string, restart func(*desktop)) []string {
 	return computerBreaks(t, old, old, func(c *computer) {
 		d := newDesktop(c)

@@ -19,6 +19,7 @@ func TestCompatVersions(t *testing.T) {
 	wantNone(t, versionBreaks(current))
 }
 
+// The check must report a changelog in which two version headings were deliberately spoiled.
 func TestCompatVersionsPlanted(t *testing.T) {
 	t.Parallel()
 	changelog := strings.NewReplacer("## "+current.version(), "## Unreleased", "## v0.2.0", "## Commit 5df036dc").Replace(current.read("CHANGELOG.md"))

@@ -52,7 +52,7 @@ func TestOldBinary(t *testing.T) {
 	out, err := exec.CommandContext(ctx, *binary, args...).CombinedOutput()
 	t.Logf("it says: %s", out)
 	if err == nil || ctx.Err() != nil || bytes.Count(out, []byte("\n")) != 1 || !bytes.Contains(out, []byte(" version")) {
-		t.Fatalf("the newer file is not refused in one sentence: %v", err)
+		t.Fatalf("the old binary's serve on the migrated file = %v, want a prompt failure with one line about the version", err)
 	}
 	check(os.Rename(keptCopy(t, file), file))
 	r.Kill(t) // starts it again

@@ -63,7 +63,7 @@ func (p peers) tell(c *skald.Conn, frames ...*skaldpb.RelayFrame) (heard string)
 	for {
 		f := must(c.Receive(p.ctx))
 		if f.GetError() != nil {
-			p.Fatal(f)
+			p.Fatalf("Receive = %v, want no Error frame", f)
 		}
 		heard += strings.TrimSpace(string(f.GetMessage().GetCiphertext()))
 		if f.GetPresenceList() != nil {
@@ -99,9 +99,10 @@ func (p peers) skaldBefore() {
 	p.tell(a, authorize(key(phone), key(revoked)), letter(revoked, "x"), authorize(key(phone)), letter(phone, "1"), letter(phone, "2"), window(late))
 }
 
+// skaldAfter checks that the state which skaldBefore has left is still in force.
 func (p peers) skaldAfter() {
 	if _, err := p.dial(client(revoked)); err == nil {
-		p.Error("the revoked phone gets in")
+		p.Error("Authenticate of the revoked phone succeeded, want a refusal")
 	}
 	a := must(p.dial(skald.AgentAuth(agent)))
 	p.tell(a, letter(phone, "3"))
@@ -152,11 +153,13 @@ func (p peers) await(c *knock.Conn, want knock.Frame) {
 	}
 }
 
+// give sends an Agentknock message, and waits for the relay's ack.
 func (p peers) give(c *knock.Conn, client, exchange int, kind string) {
 	check(c.Send(p.ctx, p.frame(knock.Message, client, exchange, kind)))
 	p.await(c, p.frame(knock.Ack, client, exchange, kind))
 }
 
+// take waits for an Agentknock message, and acknowledges it.
 func (p peers) take(c *knock.Conn, client, exchange int, kind string) {
 	p.await(c, p.frame(knock.Message, client, exchange, kind))
 	check(c.Send(p.ctx, p.frame(knock.Ack, client, exchange, kind)))
@@ -181,6 +184,7 @@ func (p peers) knockBefore() {
 	p.give(p.open(p.caller(4).DialPairing), 4, 4, knock.Request)
 }
 
+// knockAfter continues the exchanges that knockBefore has left open, and begins a new pairing.
 func (p peers) knockAfter() {
 	d, c := p.open(p.device().Dial), p.open(p.caller(1).Dial)
 	p.take(d, 1, 3, knock.Request)

@@ -29,6 +29,8 @@ import (
 
 var binary = flag.String("binary", "", "an old binary, named after its commit")
 
+// Today's relay must migrate each old database, keep an unchanged backup of it, and serve its peers and
+// messages.
 func TestOldFilesAreRead(t *testing.T) {
 	paths := must(filepath.Glob("testdata/*.db.gz"))
 	if len(paths) == 0 {
