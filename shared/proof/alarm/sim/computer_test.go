@@ -9,6 +9,10 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
+// An alarm is a dead man's switch: the relay rings the phones unless the agent renews it in time. This file
+// simulates the two cases in which the agent first lists its alarms and then decides what to send: the start
+// of a job, and the replacement of a phone. The decisions are those of the real package inbox.
+
 // paired returns the two phones that the agent uses.
 func (w *world) paired() []*peer {
 	if w.replaced {
@@ -76,7 +80,8 @@ func (w *world) startHangingJobs() {
 	}
 }
 
-// carry carries an alarm over to the phone that replaces the second one.
+// carry sets an alarm again for the phone that has replaced the second one. It checks that the alarm keeps its
+// remaining time, and does not ring a phone twice.
 func (w *world) carry(name int) {
 	var phones []inbox.AlarmPhone
 	for i, p := range w.paired() {

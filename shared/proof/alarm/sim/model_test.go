@@ -16,12 +16,17 @@ import (
 	"blindpost/shared/table"
 )
 
+// This file checks the guarantees of alarms. An alarm is a dead man's switch: each "check-in" of the agent
+// sets it anew, with one encrypted message (a "copy") for each phone. If no check-in follows in time, the
+// alarm fires, and the relay stores the copies in the mailboxes. The next check-in is told of that "silence".
+
 // The model measures with the bubble's clock, which nobody sets. All that it knows of the relay's
 // storage is where mailboxes and alarms are kept.
 const (
 	alarmItems = "x/alarm/"
 	messageTTL = 7 * 24 * time.Hour
-	// A clock that is set ahead by no more than smallJump cannot be told from a late sweep, and gains at most maxGain.
+	// The relay cannot distinguish a forward clock jump of up to smallJump from a late sweep. Such a jump makes an
+	// alarm fire at most maxGain early.
 	smallJump = 150 * time.Second
 	maxGain   = 90 * time.Second
 )
@@ -103,6 +108,8 @@ func (w *world) sent(c *command) {
 	}
 }
 
+// settle marks the commands whose silence need not be reported any more: all but a latest check-in that has
+// not fired.
 func (a *alarm) settle() {
 	for _, c := range a.commands {
 		c.settled = c.settled || c.copies == nil || c != a.commands[len(a.commands)-1] || c.fired()
@@ -165,6 +172,8 @@ func (w *world) wantNoCopyFor(p *peer) {
 	}
 }
 
+// Wrote watches for messages that are put into a mailbox (the partitions "l/..."), which is how an alarm
+// fires.
 func (w *world) Wrote(t *engine.Task, ops []table.Op) {
 	if w.forgotten && ops[0].Key.Sort == "clock" {
 		t.LoseAnswer() // the next write deletes an entry

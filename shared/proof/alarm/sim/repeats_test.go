@@ -13,6 +13,9 @@ import (
 	"blindpost/shared/proof/engine"
 )
 
+// An alarm that has fired may repeat its push at an interval until the phone fetches the message. This file
+// checks the number and timing of those repeats. A "copy" is the alarm's message for one phone.
+
 // repeatHistory is what the model knows about the repeats of one copy.
 type repeatHistory struct {
 	// firedAt is when the sweep began that stored the copy, and repeatedAt when each repeat was pushed.
@@ -29,7 +32,8 @@ const (
 	rounding = 20 * time.Millisecond
 )
 
-// hasRepeats reports whether, in this schedule, most alarms repeat, and the first phone never connects.
+// hasRepeats reports whether, in this schedule, most alarms repeat, and the first phone never connects. That
+// is the case for 2 seeds in 11.
 func hasRepeats(e *engine.Engine) bool { return e.Seed%11 > 8 }
 
 func (w *world) anyInterval() time.Duration {

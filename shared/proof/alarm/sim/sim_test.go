@@ -25,6 +25,8 @@ func TestASeedIsASchedule(t *testing.T) { suite.Repeat(t) }
 
 func TestMutations(t *testing.T) { suite.Find(t) }
 
+// mutations are deliberate bugs that the simulation must detect. Most remove or falsify one attribute of a
+// table write.
 var mutations = []engine.Mutation{
 	engine.NoWake(),
 	onAlarms("no-revision", "a check-in and the sweeper may both win", func(o table.Op) table.Op { return engine.Without(o, "rev") }),

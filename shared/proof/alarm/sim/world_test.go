@@ -15,7 +15,9 @@ import (
 	"blindpost/shared/relay"
 )
 
-// world has one namespace with two phones, of which the second may be revoked. With hasComputer a third is its successor.
+// world simulates the users of alarms, which are dead man's switches that the agent renews by "checking in".
+// It has one namespace with two phones, of which the second may be revoked or replaced by a third. Remainders
+// of the seed select the variants, so that each gets a fixed share of the runs.
 type world struct {
 	e      *engine.Engine
 	agent  *peer
@@ -240,7 +242,7 @@ func (w *world) passAMinute() {
 func (w *world) Finish() {
 	w.calmSince = time.Now()
 	w.e.Settle()
-	minutes := 3 + 4
+	minutes := 3 + 4 // the longest delay, and the allowed lateness
 	if w.everSuspended {
 		w.suspend(false)
 		w.e.Rest(0)

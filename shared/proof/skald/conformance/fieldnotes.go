@@ -10,8 +10,8 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// fieldNotes are the statements of skald-notes.md under "Relay behaviour that
-// clients in the field rely on", one by one, in their order.
+// fieldNotes tests behaviour that the Skald specification does not state, but on which published clients rely.
+// In each scenario h is a namespace, ph a phone and p its connection.
 var fieldNotes = []scenario{
 	{Name: "FieldNotes_ClientPairedAgainOnAgentAuth", Tell: notesPaired},
 	{Name: "FieldNotes_OrderOnConnect", Tell: notesOrder},
@@ -42,6 +42,7 @@ func notesPaired(t *testing.T, r *relay) {
 		pending[string(ph.key)] = ph
 	}
 	agent.confirmByActivity()
+	// Reconnect, expect a notice for each pending phone, and authorise one of them, until none is pending.
 	for len(pending) > 0 {
 		old := agent
 		agent = h.dialAgent()

@@ -96,6 +96,7 @@ func pipeArrays(t *testing.T, r *relay) {
 // uint8Number makes MessagePack encode a slice as an array of numbers, where []byte would be binary.
 type uint8Number uint16
 
+// Data that one side sends before the other has connected is kept for it.
 func pipeEarly(t *testing.T, r *relay) {
 	h, ph := r.pipeNamespace(t)
 	id := r.pipeID()
@@ -138,6 +139,7 @@ func pipeEnds(t *testing.T, r *relay) {
 	}
 }
 
+// A frame may have 1 MiB. A larger one closes its sender with 1009 (message too big).
 func pipeLargest(t *testing.T, r *relay) {
 	h, ph := r.pipeNamespace(t)
 	a, b := r.pipe(t, h, ph, r.pipeID())
@@ -149,6 +151,7 @@ func pipeLargest(t *testing.T, r *relay) {
 	b.wantEnd(1001)
 }
 
+// A namespace may have eight pipes. A ninth is closed with 1013 (try again later) until one has ended.
 func pipeEight(t *testing.T, r *relay) {
 	h, ph := r.pipeNamespace(t)
 	first, other := r.pipe(t, h, ph, r.pipeID())

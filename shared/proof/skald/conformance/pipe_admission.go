@@ -9,6 +9,8 @@ import (
 
 // These scenarios test who may open a pipe: the first frame, membership, and the matching of the two sides.
 
+// A pipe joins two members' WebSocket connections. A malformed first frame closes the connection with 1003
+// (unsupported data), 1008 (policy violation) or 1009 (message too big).
 func pipeFirstFrame(t *testing.T, r *relay) {
 	h, ph := r.pipeNamespace(t)
 	change := func(name string, v any) func(*pipeSide, map[string]any) {
@@ -136,6 +138,7 @@ func pipeMembers(t *testing.T, r *relay) {
 	b.want([]byte("x"))
 }
 
+// The two sides must name each other as their destination. Otherwise both are closed.
 func pipeCross(t *testing.T, r *relay) {
 	h := r.namespace(t)
 	agent := h.dialAgent()
@@ -175,6 +178,7 @@ func pipeTwice(t *testing.T, r *relay) {
 	r.pipe(t, h, ph, id) // and afterwards it is free
 }
 
+// A third connection to a joined pipe is refused, and does not disturb the pipe.
 func pipeThird(t *testing.T, r *relay) {
 	h := r.namespace(t)
 	agent := h.dialAgent()

@@ -251,6 +251,7 @@ func propertyRevoked(t *testing.T, r *relay) {
 		p := victim.dial()
 		var wg sync.WaitGroup
 		revoked := make(chan struct{})
+		// Each sender keeps writing until it has sent five messages after the revocation was confirmed.
 		for _, q := range writing {
 			wg.Go(func() {
 				for n, after := 0, 0; after < 5; n++ {

@@ -205,9 +205,9 @@ func (p *peer) awaitOutcome() (refused bool, err error) {
 	}
 }
 
-// Property 2 and 1: twenty senders write without a break, live and stored
-// mixed, while the recipient reconnects a hundred times in every way there is.
-// From one sender nothing overtakes, and nothing stored is lost.
+// propertyOrder checks that no stored message is lost, and that none overtakes another of the same sender.
+// Twenty senders write live and stored messages without a pause, while the recipient reconnects a hundred
+// times.
 func propertyOrder(toAgent bool) func(t *testing.T, r *relay) {
 	return func(t *testing.T, r *relay) {
 		const senders = 20
@@ -282,6 +282,7 @@ func propertyOrder(toAgent bool) func(t *testing.T, r *relay) {
 		count := 0
 		missing := 0
 		deadline := time.Now().Add(waitTimeout)
+		// Every accepted message must arrive. That is required only of a relay that confirms delivery by pings.
 		for id, numbers := range stored {
 			for _, n := range numbers {
 				count++

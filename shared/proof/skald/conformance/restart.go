@@ -97,9 +97,9 @@ func killReading(t *testing.T, r *relay) {
 	}
 }
 
-// nextRound returns the checker of a round, and the number of its first message. Numbers grow from
-// round to round: a function outlives the front that is killed, so its message may come too late
-// for a sign of life, and then comes again in the next round.
+// nextRound returns the checker of a round, and the number of its first message. Rounds use distinct numbers,
+// because a Lambda function survives the killed gateway: it may post a message too late to be confirmed, which
+// is then delivered again in the next round.
 func (r *relay) nextRound(round int, senders []*phone) (checker *orderChecker, first int) {
 	checker = newOrderChecker()
 	first = round*10_000 + 1
@@ -215,8 +215,8 @@ func killPairing(t *testing.T, r *relay) {
 	pending.dial()
 }
 
-// Property 5: kill -9 in the middle of a list that revokes many. It is in force for all of them
-// or for none, before anybody else speaks.
+// Property 5: if the relay is killed during an Authorize that revokes many clients, then after the restart
+// either all of them are revoked or none.
 func killLongList(t *testing.T, r *relay) {
 	random := seeded(t, 0)
 	for range rounds(3) {

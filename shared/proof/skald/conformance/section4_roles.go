@@ -9,6 +9,8 @@ import (
 // closeReplaced is the close code of a connection that a newer one has replaced.
 const closeReplaced websocket.StatusCode = 4001
 
+// section4Roles tests sections 4.1 to 4.3 of the Skald specification: authentication as an agent, as a pairing
+// phone and as an authorised phone. In each scenario h is a namespace, ph a phone and p its connection.
 var section4Roles = []scenario{
 	{Name: "Section4_1_NamespaceIsMadeByTheAgent", Tell: section41Namespace},
 	{Name: "Section4_1_OneAgentConnection", Tell: section41Replaced},

@@ -7,6 +7,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
+// section5 tests Authorize, with which the agent declares its complete list of clients (section 5 of the Skald
+// specification). In each scenario h is a namespace, ph a phone and p its connection.
 var section5 = []scenario{
 	{Name: "Section5_ListReplacesList", Tell: section5Replace},
 	{Name: "Section5_PendingBecomesAuthorised", Tell: section5Pending},
@@ -51,6 +53,7 @@ func section5Pending(t *testing.T, r *relay) {
 	second.dialSeen(agent)
 }
 
+// AuthorizeOk counts only distinct keys that have paired in this namespace.
 func section5Counts(t *testing.T, r *relay) {
 	h := r.namespace(t)
 	other := r.namespace(t)

@@ -2,6 +2,9 @@ package conformance
 
 import "testing"
 
+// section6Live tests live messages, which the relay forwards to a connected recipient but never stores
+// (sections 6.4 and 6.5 of the Skald specification). In each scenario h is a namespace, ph a phone and p its
+// connection.
 var section6Live = []scenario{
 	{Name: "Section6_4_LiveIsRoutedToWhoIsThere", Tell: section64Routed},
 	{Name: "Section6_4_LiveFailsForWhoIsNot", Tell: section64Offline},

@@ -5,6 +5,9 @@ import (
 	"time"
 )
 
+// section6Mailbox tests the storing of messages for offline recipients (section 6.3 of the Skald
+// specification). wantNothing makes a round trip, which shows that earlier frames were handled and that
+// nothing else has arrived.
 var section6Mailbox = []scenario{
 	{Name: "Section6_3_StoredForClientInOrder", Tell: section63Client},
 	{Name: "Section6_3_StoredForAgentInOrder", Tell: section63Agent},

@@ -104,8 +104,8 @@ func section6PushAway(t *testing.T, r *relay) {
 	}
 }
 
-// No push for live messages, for a client that is connected, for one without
-// token, for the agent.
+// No push is sent for a live message, to a connected client, or to the agent, which has no token. The witness
+// is an offline phone that gets the last message: once its push has come, any wrong one would have too.
 func section6PushNone(t *testing.T, r *relay) {
 	h := r.namespace(t)
 	agent := h.dialAgent()

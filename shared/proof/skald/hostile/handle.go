@@ -12,6 +12,9 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
+// This file has the malicious relay's responses to frames. At each step of the protocol it either behaves
+// honestly or, with a probability that depends on r.malice, picks an attack.
+
 // Step handles what the endpoints have sent since the last step.
 func (r *Relay) Step() {
 	r.mu.Lock()

@@ -191,6 +191,7 @@ func (w *world) compareFingerprints() {
 	}
 }
 
+// act performs one random action of the users. The case bounds are cumulative percentages.
 func (w *world) act(ctx context.Context) {
 	ends := w.all()
 	e := ends[w.rng.IntN(len(ends))]
@@ -331,7 +332,7 @@ func TestEndsAndAHostileRelay(t *testing.T) {
 		"hold back", "redirect", "rename", "repeat", "http redirect", "flood", "fake answer", "many challenges",
 	} {
 		if counts[what] == 0 {
-			t.Errorf("no %q in %d runs", what, n)
+			t.Errorf("the event %q never occurred in %d runs, want at least once", what, n)
 		}
 	}
 }

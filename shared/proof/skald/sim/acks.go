@@ -9,7 +9,9 @@ import (
 	"blindpost/shared/table"
 )
 
-// The checks of acknowledged delivery.
+// This file checks acknowledged delivery, the Skald extension in which a sender gets a result for each entry
+// of an envelope, and a recipient acknowledges each delivery. t is one run of a relay handler, k a connection,
+// and a lane is the stored form of a mailbox.
 
 // pushSilence is how long an acknowledgement may be missing before it causes a push.
 const pushSilence = 10 * time.Second
@@ -30,6 +32,7 @@ func (w *world) ackedBegan(t *engine.Task, s *sentFrame) {
 			m.attempts++
 			factsOf(t).about(m).free = w.isStored(m)
 		}
+		// Count the entry towards the rate limit, unless it is a copy of a message that is already stored.
 		if m == nil || !factsOf(t).about(m).free {
 			k.handled++
 		}

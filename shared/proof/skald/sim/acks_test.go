@@ -78,6 +78,8 @@ func forgetsEnvelopes(is func(*sentFrame) bool) func(*engine.Engine, table.Table
 	})
 }
 
+// Each case injects one deliberate bug into acknowledged delivery, by falsifying what the relay reads or
+// posts. Some simulated run must then fail with the text that follows the case.
 func TestFaultsOfAcknowledgedDelivery(t *testing.T) {
 	findPlanted(t, allAcknowledge, []planted{
 		{engine.Mutation{Name: "accepted-although-full", Front: onResult(func(r *skaldpb.Result) {
@@ -182,7 +184,9 @@ func play(t *testing.T, scenario func(w *world, agent, phone *peer)) {
 	}
 }
 
-// An acknowledgement is lost, and its timeout fires before a slow drain has recorded that it waits for it.
+// The relay pauses a drain (the delivery of a mailbox) until the phone acknowledges. Here the acknowledgement
+// is lost, and its timeout fires before the slow drain has recorded the pause. The second message must still
+// arrive.
 func TestLostAckDuringASlowDrain(t *testing.T) {
 	play(t, func(w *world, agent, phone *peer) {
 		agent.connection.sendMessage(phone, false)

@@ -8,6 +8,10 @@ import (
 	"blindpost/shared/proof/engine"
 )
 
+// This file checks that the relay's answers are true. Handlers run concurrently, so a refusal is justified if
+// its reason held at any step of the handler t. The saw* fields of factsOf(t) record that. A lane is a
+// mailbox, and a "denied" connection is an open one that the gateway has wrongly reported as gone.
+
 // pairingStopped checks that the window is really closed when the relay answers PairingStopOk.
 func (w *world) pairingStopped(t *engine.Task) {
 	for _, win := range connectionOf(t).peer.space.windows {
@@ -118,6 +122,7 @@ func (w *world) authorizeOkPosted(t *engine.Task, f *skaldpb.AuthorizeOk) {
 			}
 		}
 	}
+	// The count must be exact, but may be too high if a pairing or a revocation happened during this handler.
 	if w.e.Plan.Mode == engine.OneProcess && w.model.members[w.model.group(ns.group).root] != nil && f.GetAuthorized() != authorised &&
 		(f.GetAuthorized() < authorised || (ns.pairings == factsOf(t).pairings && ns.revocations == factsOf(t).revocations)) {
 		// (A client that has paired again meanwhile is pending, one that the operator has revoked is gone.)

@@ -9,6 +9,11 @@ import (
 	"blindpost/shared/table"
 )
 
+// This file checks each write of the relay to a member's item as it takes effect. t is the handler that
+// writes, and a lane is a mailbox. A member's epoch grows with each connection. A "fence" (the attribute "f."
+// plus a sender's lane) is the newest epoch from which a recipient has got a message; older ones are then
+// refused. connState is 1 while the mailbox is being delivered, and 2 afterwards.
+
 // Wrote applies a task's writes to the model and checks them. Members come first, because the
 // checks of a lane use the member's new state.
 func (w *world) Wrote(t *engine.Task, ops []table.Op) {
@@ -263,6 +268,8 @@ func (w *world) checkTurnOfConn(t *engine.Task) {
 	if w.e.Plan.Mode == engine.OneProcess || w.e.Plan.Loose || time.Since(k.joinedAt) >= turnWait {
 		return
 	}
+	// Look for an older connection of the same peer that was replaced less than turnWait ago and still has a
+	// queued message.
 	for _, o := range w.connections {
 		if o.peer != k.peer || o.lane != k.lane || o.epoch >= k.epoch || time.Since(w.replacedAt(o)) >= turnWait {
 			continue

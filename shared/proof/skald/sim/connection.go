@@ -12,7 +12,8 @@ import (
 	"blindpost/shared/proof/engine"
 )
 
-// connection holds what the simulated peer and the model know about one connection.
+// connection holds what the simulated peer and the model know about one connection. A lane is a mailbox, the
+// front is the WebSocket gateway, and a connection "joins" when the relay makes it a member's current one.
 type connection struct {
 	world *world
 	sock  *engine.Socket
@@ -134,7 +135,7 @@ type messageFacts struct {
 	stored, posted    bool // what happened to it
 	offline           bool // PeerOffline was answered
 	stale             bool // a newer connection of the sender had spoken
-	sawFull, sawUnfit bool // at some step the recipient's lane was full; it could not be sent to
+	sawFull, sawUnfit bool // at some step the recipient's mailbox was full; at some step it was no valid recipient
 	sawNoRoom         bool // at some step it was full, and no message in it had to give way
 	sawOffline        bool
 	free              bool // it is a copy of what is stored, and costs no rate budget

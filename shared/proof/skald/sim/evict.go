@@ -10,7 +10,10 @@ import (
 
 // The model of a full mailbox, written from "A full mailbox" in docs/skald-extension.md.
 
-// hints are what a sender says about a stored message. The hints about pushes are not simulated.
+// hints tell the relay which of a sender's stored messages it may evict from a full mailbox. An expendable
+// message makes room for a newer expendable or transient one, lowest priority first. A transient message makes
+// room for any newer one. A message with a topic is replaced by a newer one of the same topic. The hints about
+// pushes are not simulated.
 type hints struct {
 	expendable, transient bool
 	topic                 uint64

@@ -10,7 +10,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// allGiveHints is allAcknowledge with hints and a small mailbox in every schedule.
+// allGiveHints returns a world with mailboxes of at most three messages, in which all senders attach hints.
+// Hints (such as a priority or a topic) say which messages the relay may evict from a full mailbox.
 func allGiveHints(e *engine.Engine) engine.World {
 	w := allAcknowledge(e).(*world)
 	w.plan.hints = e.Rand
@@ -50,6 +51,7 @@ func misreadsEntries(change func(table.Attrs)) func(*engine.Engine, table.Table)
 	}
 }
 
+// Each case makes the relay misread one stored hint. Some simulated run must then fail with the given text.
 func TestFaultsOfAFullMailbox(t *testing.T) {
 	findPlanted(t, allGiveHints, []planted{
 		{engine.Mutation{Name: "no-priorities", Table: misreadsEntries(func(a table.Attrs) { delete(a, "pr") })}, "has not been delivered"},

@@ -9,8 +9,8 @@ import (
 	"blindpost/shared/relay"
 )
 
-// The known limits by which a message or a push may be lost. Each has an exact condition here or at
-// its check, and a bound on how often it is needed in sim_test.go.
+// An excuse names a known limit of the relay, for which the model tolerates a lost message or push. Each has
+// an exact condition here or at its check, and sim_test.go bounds how often it may be needed.
 const (
 	excuseAtCap    = "posted, and dropped from a full mailbox"
 	excuseClock    = "posted, and confirmed by a clock that was set"
@@ -22,8 +22,9 @@ const (
 	excuseOvertake = "two connections of a sender were handled at once"
 )
 
-// misdated reports whether a clock jump can make the relay believe that the peer was active after e
-// was posted, although it was not.
+// misdated reports whether a clock jump can make the relay believe that the peer was active after e was
+// posted, although it was not. On Lambda the relay takes such activity as proof of delivery, and deletes the
+// mailbox entry e.
 func (w *world) misdated(e *entry) bool {
 	return e.misdated || slices.ContainsFunc(w.connections, func(k *connection) bool {
 		return k.ownPostLooksLate && slices.Contains(e.handed, k.sock.ID)

@@ -12,8 +12,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// planted is a mutation that needs access to the world, so package history cannot reuse it as it
-// does Mutations.
+// planted is a deliberate bug (a mutation) with the failure that it must cause. These bugs need access to the
+// simulated world, so package history cannot reuse them as it does Mutations.
 type planted struct {
 	engine.Mutation
 	want string // a substring of the expected failure
@@ -113,8 +113,9 @@ func TestExceptionsHideNoFault(t *testing.T) {
 	})
 }
 
-// A relay that often loses the record of a sender closes that sender, which each single schedule
-// excuses. Only the bound shows it.
+// The model tolerates ("excuses") a message that is lost because the relay closed its sender. A bug that
+// causes this often therefore passes each single run, and must be caught by the bound on the share of such
+// runs.
 func TestExcusesAreBounded(t *testing.T) {
 	m := engine.Mutation{Table: func(_ *engine.Engine, next table.Table) table.Table {
 		return &engine.MutantTable{Table: next, OnGet: func(ctx context.Context, k table.Key, it table.Item, err error) (table.Item, error) {

@@ -6,8 +6,8 @@ import (
 	"blindpost/shared/proof/engine"
 )
 
-// Finish brings the schedule to its end: the faults have stopped, everybody comes back,
-// every mailbox is emptied.
+// Finish ends a simulated run. With the faults off, it reconnects all peers, and checks that every accepted
+// message has arrived. Remainders of the seed select a share of the runs for further scripted races.
 func (w *world) Finish() {
 	w.e.Rest(0)
 	w.e.Quickly(w.finish)
@@ -94,7 +94,7 @@ func (w *world) checkQuiet() {
 		if k == nil || k.sock.Closed() || !k.sock.Attached() || k.sock.MayBeStranded() {
 			continue
 		}
-		if m.connState != 2 {
+		if m.connState != 2 { // 2 means that the mailbox has been drained
 			w.e.Violate(propStuck, "%v is connected by %v and at rest, but its mailbox is not open and nobody empties it", p, k)
 			return
 		}
@@ -105,6 +105,7 @@ func (w *world) checkQuiet() {
 			w.e.Violate(propStuck, "%v is connected by %v and at rest, but %s waits in its mailbox", p, k, e.describe())
 			return
 		}
+		// The last presence event about each other member must match that member's real state.
 		for other, want := range k.want {
 			was, told := k.view[other]
 			if told && was == want {
@@ -187,6 +188,7 @@ func (w *world) reconnectAll() {
 			return
 		}
 	}
+	// Each connected member now sends a message to every other, and all of these must arrive.
 	before := len(w.messages)
 	for _, p := range w.peers {
 		// An Authorize that has failed after its write, without AuthorizeOk, leaves the close to the next

@@ -11,6 +11,11 @@ import (
 	"blindpost/shared/table"
 )
 
+// This file checks the relay's writes to a mailbox, which the core calls a lane. It holds three kinds of
+// entries: stored messages, which count towards the cap; "transient" frames, which are bound to one connection
+// (the attribute "c"); and ClientPaired notices ("o"). An entry is "revived" if it expired and the clock then
+// went back.
+
 // entryPut checks a frame that is put into a mailbox.
 func (w *world) entryPut(t *engine.Task, l *lane, o *table.Op) {
 	seq := laneSeq(o.Key)

@@ -15,7 +15,9 @@ import (
 	"blindpost/shared/table"
 )
 
-// Mutations returns the deliberate bugs that the simulation must detect.
+// Mutations returns the deliberate bugs that the simulation must detect. Each wraps the table, gateway or
+// queue so that the correct relay misbehaves as its What says. A lane is a mailbox, and a mark identifies a
+// posted frame in its confirmation.
 func Mutations() []engine.Mutation {
 	return slices.Concat([]engine.Mutation{engine.NoWake()}, mailboxMutations(), presenceMutations(), admissionMutations(), frontMutations(), pairingMutations())
 }

@@ -14,7 +14,10 @@ import (
 	"blindpost/shared/table"
 )
 
-// mailboxMutations returns bugs in storing, draining and confirming messages.
+// mailboxMutations returns deliberate bugs in storing, delivering ("draining") and confirming messages, which
+// the simulation must detect. Most alter operations on a member's item: "tail" is its last entry's number, "n"
+// and "tn" count its entries, "conn" is its connection, and "cs" is 2 once the drain has ended. A fence
+// ("f.*") makes the relay refuse messages from a sender's older connections.
 func mailboxMutations() []engine.Mutation {
 	return []engine.Mutation{
 		{

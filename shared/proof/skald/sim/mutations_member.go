@@ -12,6 +12,10 @@ import (
 	"blindpost/shared/table"
 )
 
+// A mutation is a deliberate bug that the simulation must detect. Each one here alters the relay's table
+// operations or gateway calls so that the relay misbehaves as What says. The short strings are attribute
+// names; model.readMember maps those of a member to readable fields.
+
 // presenceMutations returns bugs in tracking and replacing connections.
 func presenceMutations() []engine.Mutation {
 	return []engine.Mutation{

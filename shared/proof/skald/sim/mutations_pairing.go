@@ -13,7 +13,9 @@ import (
 	"blindpost/shared/table"
 )
 
-// pairingMutations returns bugs in applying an Authorize and in announcing paired phones.
+// pairingMutations returns deliberate bugs in applying an Authorize and in announcing paired phones, which the
+// simulation must detect. A "list" is the set of clients in an Authorize. The relay stores a long one in the
+// attribute "x.list", and applies it in several transactions. "x.again" marks a phone that has paired again.
 func pairingMutations() []engine.Mutation {
 	return []engine.Mutation{
 		{

@@ -15,6 +15,10 @@ import (
 	"blindpost/shared/table"
 )
 
+// This file observes each running handler t of the relay. It records what t could have read, and checks every
+// frame and push that t sends. k is a connection, and a lane is a mailbox. A mark is the number with which a
+// mailbox entry is posted, and by which its delivery is confirmed.
+
 // The high bits of a mark give the kind of a mailbox entry, and the rest is its number.
 const (
 	transientMark = 1 << 62 // a frame that is bound to a connection
@@ -74,6 +78,7 @@ func (w *world) seeRecipient(k *connection, m *message, facts *messageFacts) {
 			facts.stale = true
 		}
 		rk := w.connection(r.conn)
+		// PeerOffline is also allowed during a drain, if too many live frames are queued or this one is too large.
 		if rk == nil || rk.sock.Closed() || rk.sock.Denied() || (r.connState == 1 && (r.transientCount >= 64 || len(m.ciphertext) > 60<<10)) {
 			facts.sawOffline = true
 		}

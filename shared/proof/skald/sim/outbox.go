@@ -89,7 +89,9 @@ func (k *connection) pump() {
 	}
 }
 
-// nextEntries chooses the entries of the next envelope.
+// nextEntries chooses the entries of the next envelope. Only the oldest command may be under way. A live
+// message waits for the results of earlier stored ones to its recipient, and later messages to that recipient
+// wait behind it.
 func (k *connection) nextEntries() (items []*item, entries []*skaldpb.Entry) {
 	last := map[*peer]uint64{}
 	blocked := map[*peer]bool{}

@@ -12,6 +12,10 @@ import (
 	"blindpost/shared/table"
 )
 
+// This file checks pairing and authorisation. t is one run of a relay handler. Each pairing gives a phone a
+// new mailbox (a "lane"). A "list" is the set of clients in an Authorize; the relay stores a long one first,
+// and then applies it in several transactions.
+
 // pairs reports whether t handles the pairing Auth of p.
 func pairs(t *engine.Task, p *peer) bool {
 	return frameOf(t) != nil && frameOf(t).window != nil && connectionOf(t).role == asPairing && connectionOf(t).peer == p

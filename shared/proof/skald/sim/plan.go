@@ -9,7 +9,7 @@ import (
 	"blindpost/shared/proof/engine"
 )
 
-// plan is what a seed decides on top of the engine's plan.
+// plan holds the Skald parameters of one simulated run (a "schedule"), which are drawn from its seed.
 type plan struct {
 	namespaces int
 	phones     int // per namespace
@@ -22,7 +22,7 @@ type plan struct {
 	perMinute int64
 	perIP     int64
 	large     bool // frames are so large that a drain has to pause
-	step      int  // operations of one step of a list
+	step      int  // table operations in one transaction of a long Authorize; 0 for the default
 
 	pairing, revoking int  // weights of what peers do
 	expiry            bool // at the end, namespaces expire
@@ -32,7 +32,7 @@ type plan struct {
 	// With upgrades the others may begin to, at a later connection.
 	acks     uint32
 	upgrades bool
-	silence  time.Duration // before a push
+	silence  time.Duration // how long an acknowledgement may be missing before the relay sends a push
 	proxy    int           // permille of the frames of a text connection that are dropped, late or repeated
 	// hints chooses the hints of stored messages; nil if they have none. It is a source of its own, so
 	// that a seed keeps its schedule until a mailbox evicts.

@@ -8,6 +8,11 @@ import (
 	"blindpost/shared/proof/engine"
 )
 
+// The relay announces a pending phone with ClientPaired on each connection of the agent, until the agent
+// accepts or rejects it. Skald has no frame for a rejection. The relay infers one when a connection without
+// acknowledged delivery has received the announcement, and then omits the phone from an Authorize (a "list")
+// other than its first. This file checks that rule.
+
 // announcement is a ClientPaired, with the number of the phone's latest pairing at that time.
 type announcement struct {
 	phone *peer

@@ -32,6 +32,9 @@ func onListed(change func(table.Attrs)) func(*engine.Engine, table.Table) table.
 	}
 }
 
+// The relay stops announcing a pending phone once the agent has heard of it and omitted it from a later
+// Authorize. Each case breaks that rule by falsifying one attribute, and some simulated run must then fail
+// with the given text.
 func TestFaultsOfRejection(t *testing.T) {
 	findPlanted(t, func(e *engine.Engine) engine.World { return newWorld(e, false) }, []planted{
 		{engine.Mutation{Name: "first-list-rejects", Table: onRecord(func(read table.Attrs) {

@@ -10,8 +10,8 @@ import (
 	"blindpost/shared/proof/engine"
 )
 
-// Harsh schedules of the functions end with scripted races, called scenes, which package history
-// first found. Each stalls one handler at the critical point, and the seed decides the rest.
+// Runs of the Lambda functions with a fault-heavy ("harsh") seed end with scripted races, called scenes, which
+// package history first found. Each stalls one handler at the critical point, and the seed decides the rest.
 
 func (w *world) harsh() bool { return w.e.Seed >= engine.Harsh }
 
@@ -38,8 +38,9 @@ func (w *world) releaseHeld() {
 	w.e.Rest(5 * time.Second)
 }
 
-// lateFrame has the last message of a connection handled so late that the next connection has
-// stopped waiting. Its handler passes the fence and is slow to post. The next message has to wait.
+// lateFrame delays the last message of a phone's old connection until the new connection has stopped waiting
+// for it. The message is then accepted, but posted slowly. The new connection's first message must not
+// overtake it.
 func (w *world) lateFrame(agent *connection, phone *peer) {
 	if w.e.Plan.Loose {
 		return // without a queue the end of a connection does not wait for its frames

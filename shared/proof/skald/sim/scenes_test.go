@@ -9,7 +9,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// Each scene passes, and fails if the table hides from the relay what its fix relies on.
+// A scene is a scripted race that reproduces a past bug (see scenes.go). Each must pass with the real relay,
+// and must fail when the table hides the attribute on which the fix relies.
 func TestScenes(t *testing.T) {
 	// Without the random part a schedule is cheap, and only a scene can find the fault.
 	scenesOnly := func(e *engine.Engine) engine.World {

@@ -11,7 +11,8 @@ func TestMain(m *testing.M) { engine.Main(m) }
 var suite = engine.Suite{
 	World: World, Dialect: "skald", Seeds: 1000, File: 100, Again: 60, Kept: kept,
 	Mutations: Mutations(), Budget: 10_000, // the rarest shows in about one schedule of 1,200
-	// Each bound is at least twice the measured rate.
+	// Excuses are known limits that the model tolerates. Each bound is in permille of the runs, and at least twice
+	// the measured rate.
 	Excuses: map[string]int{
 		excuseAtCap: 45, excuseClock: 2, excuseNoJob: 2, excuseStale: 25, excuseClosed: 55, excusePastEnd: 50, excuseOvertake: 2, excuseGap: 2,
 	},
@@ -25,7 +26,8 @@ func TestKeptSeeds(t *testing.T) { suite.Keep(t) }
 
 func TestASeedIsASchedule(t *testing.T) { suite.Repeat(t) }
 
-// The mutations are about plain frames, so they are found sooner where all peers send those.
+// The simulation must detect each deliberate bug. These bugs show sooner when no peer uses acknowledged
+// delivery.
 func TestMutations(t *testing.T) {
 	plain := suite
 	plain.World = func(e *engine.Engine) engine.World { return newWorld(e, false) }

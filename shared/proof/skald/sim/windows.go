@@ -7,7 +7,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// windowWritten checks what happens to a pairing window.
+// windowWritten checks handler t's write to a pairing window, the period in which one token may pair one
+// phone. A Put opens the window, a Delete closes it, and an Update uses up its token.
 func (w *world) windowWritten(t *engine.Task, group string, o *table.Op) {
 	ns := w.spaceOf(group)
 	if ns == nil {
@@ -25,7 +26,8 @@ func (w *world) windowWritten(t *engine.Task, group string, o *table.Op) {
 			if ttl == 0 {
 				ttl = 300 * time.Second
 			}
-			// A handler may have looked at the clock some time ago.
+			// The handler read the clock at some time between its start and now, so the expiry lies between soonest and
+			// expires.
 			win.open = true
 			win.used = false
 			win.connection = connectionOf(t)

@@ -14,6 +14,9 @@ import (
 	"blindpost/shared/standalone"
 )
 
+// These tests run the Go client library against a real relay on fake time. They cover acknowledged delivery,
+// in which Submit returns a receipt that resolves when the relay has accepted or refused the message.
+
 // endpoint records what an agent or a client of the library receives.
 type endpoint struct {
 	w     *world
@@ -202,6 +205,7 @@ func TestLibraryThroughALossyProxy(t *testing.T) {
 				accepted := 0
 				for i, phone := range phones {
 					got := phone.got()
+					// Expect the stored messages whose receipt succeeded, and any of the live ones, in the order of sending.
 					phone.wantIDs(slices.DeleteFunc(sent[i], func(id string) bool {
 						if receipts[id] == nil {
 							return !slices.Contains(got, id)
@@ -251,7 +255,7 @@ func TestOnePhoneHoldsUpNoOtherAndNoRevocation(t *testing.T) {
 		agent := w.libAgent(w.lossyProxy(1).text())
 		busy := agent.phone()
 		other := agent.phone()
-		_, backlog := agent.submit(busy, "", 60+256)
+		_, backlog := agent.submit(busy, "", 60+256) // one minute's rate limit, and a full outbox
 		if _, err := agent.Submit(w.within(time.Second), busy.key, note("one more")); !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatalf("Submit to a full outbox = %v, want DeadlineExceeded", err)
 		}

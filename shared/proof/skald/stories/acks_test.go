@@ -10,7 +10,8 @@ import (
 	"blindpost/shared/standalone"
 )
 
-// ackingPeer is a connection with acknowledged delivery.
+// ackingPeer is a connection with acknowledged delivery. In this extension of Skald a sender wraps its frames
+// in numbered envelopes and gets a result for each entry, and a recipient acknowledges numbered deliveries.
 type ackingPeer struct {
 	*peer
 	envelopes uint64
@@ -109,6 +110,8 @@ func (w *world) wantPushCount(n int) {
 	}
 }
 
+// A resent message is recognised by its id, even on a new connection. It is not stored, rate-limited or pushed
+// again.
 func TestACopyTakesNoPlaceNoBudgetAndNoPush(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		h, agent := w.ackingNamespace(1)
@@ -150,6 +153,7 @@ func TestNothingOvertakesAMessageThatMetTheRateLimit(t *testing.T) {
 	}, func(c *standalone.Config) { c.Limits.Relay.MessagesPerMinute = 2 })
 }
 
+// A late copy of a refused message is not stored, even if the mailbox has room by then.
 func TestARefusalIsFinal(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		h, agent := w.ackingNamespace(1)
@@ -195,6 +199,8 @@ func TestAnOldCommandHasNoEffect(t *testing.T) {
 	})
 }
 
+// A pong does not confirm a delivery. After 10 s without an acknowledgement the relay pushes, and asks for one
+// with a probe, which is an empty delivery.
 func TestOnlyAnAcknowledgementEmptiesTheMailbox(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		h, agent := w.namespaceWith(1)
@@ -266,6 +272,7 @@ func TestALiveMessageNamesWhatItMustNotOvertake(t *testing.T) {
 	})
 }
 
+// The relay delivers 128 stored messages, and continues only when the last of them is acknowledged.
 func TestABacklogWaitsForAcknowledgements(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		h, agent := w.namespaceWith(1)

@@ -52,6 +52,8 @@ func (w *world) caseFor(name string) (r admin.Request, done func() bool) {
 	}
 }
 
+// A crash at any step of an admin command must leave the database consistent, and repeating the command must
+// complete it.
 func TestAdmin_Killed(t *testing.T) {
 	for name, c := range writeCommands {
 		t.Run(name, func(t *testing.T) {
@@ -60,7 +62,7 @@ func TestAdmin_Killed(t *testing.T) {
 					r, done := w.caseFor(name)
 					return r, func() {
 						if !done() {
-							t.Error("the command has not had its effect")
+							t.Errorf("Show does not reflect admin %s after the crash and the retry, want its effect", name)
 						}
 					}
 				})

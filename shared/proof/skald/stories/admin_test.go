@@ -74,7 +74,7 @@ func TestAdmin_Sees(t *testing.T) {
 			}
 		}
 		if g, err = w.operator().Show(t.Context(), admin.Request{ID: id(h)}); err != nil || len(g.Who[0].Addresses) > 0 {
-			t.Errorf("addresses are shown that nobody has asked for: %v", err)
+			t.Errorf("Show without Addresses = %+v, %v, want no addresses", g, err)
 		}
 		if _, err := w.operator().Show(t.Context(), admin.Request{ID: "skald/"}); !errors.Is(err, admin.ErrNobody) {
 			t.Errorf("Show of a bare protocol name = %v, want ErrNobody", err)

@@ -10,7 +10,8 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// These are 200 commands, and the relay allows 60 in a minute. Each call has the default timeout of `expect`.
+// Alarm calls that exceed the relay's rate limit must wait instead of failing. The check-ins and cancellations
+// here make 200 commands, and the relay allows 60 in a minute. Each call has the default timeout of `expect`.
 func TestAlarm_CallsWaitForTheirTurn(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		d := w.computer(w.binary(), &skald.MemoryStore{})

@@ -11,6 +11,10 @@ import (
 	"blindpost/shared/table"
 )
 
+// An alarm is a dead man's switch: unless the agent renews it in time, the relay's sweep, which runs each
+// minute, stores a message for each phone and pushes it. These tests cover alarms that repeat that push up to
+// ten times.
+
 const repeatInterval = 5 * time.Minute
 
 // repeatingAlarm returns an alarm that first fires at the third sweep.
@@ -70,7 +74,7 @@ func TestAlarm_RepeatsTenTimesAtItsInterval(t *testing.T) {
 func TestAlarm_WhatEndsTheRepeatsOfTwoPhones(t *testing.T) {
 	for name, c := range map[string]struct {
 		do   func(*world, *namespace)
-		left int
+		left int // how many phones still get repeats afterwards
 	}{
 		"one opens the app": {left: 1, do: func(w *world, h *namespace) {
 			phone := h.phones[0].connect()
@@ -114,6 +118,8 @@ func TestAlarm_WhatEndsTheRepeatsOfTwoPhones(t *testing.T) {
 	}
 }
 
+// A phone that is listed in RingOnce gets no repeats, and one with a full mailbox gets no push. Neither stops
+// the first phone's repeats.
 func TestAlarm_RepeatsBesideAnOldAppAndAFullMailbox(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
 		h, agent := w.ackingNamespace(3)
@@ -139,7 +145,8 @@ func TestAlarm_EachRepeatCountsAsAMessage(t *testing.T) {
 	})
 }
 
-// The repeats are due three seconds before the sweep, and the other alarm only one second before it.
+// A sweep fires new alarms before it repeats old ones, even if the repeats were due earlier. Here the repeat
+// is due three seconds before the sweep, and the other alarm one second before it.
 func TestAlarm_AFirstRingGoesBeforeEarlierRepeats(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		h, agent := w.ackingNamespace(1)

@@ -6,6 +6,8 @@ import (
 	"time"
 )
 
+// An alarm pushes to a phone unless the computer renews it within its delay. The relay looks for due alarms
+// once a minute, but must also fire them on time if it is restarted every 40 s.
 func TestAlarm_FiresInARelayThatNeverRunsForAMinute(t *testing.T) {
 	const delay, life = 10 * time.Minute, 40 * time.Second
 	for name, end := range map[string]func(*world){
@@ -27,7 +29,7 @@ func TestAlarm_FiresInARelayThatNeverRunsForAMinute(t *testing.T) {
 				w.wantPushCount(0)
 				restartFor(alarmLateness)
 				if len(w.Pushes.Take()) == 0 { // each start after a crash pushes again
-					w.T.Error("the alarm has not rung")
+					w.T.Error("got no push by the alarm's delay plus alarmLateness, want at least one")
 				}
 			})
 		})
@@ -54,6 +56,8 @@ func TestAlarm_DoesNotFireRightAfterAStart(t *testing.T) {
 	}
 }
 
+// After two minutes of downtime a short delay starts again, because the computer could not renew the alarm
+// meanwhile.
 func TestAlarm_TwoMinutesOfDowntimeAreAnOutage(t *testing.T) {
 	const delay = 10 * time.Minute
 	inBubble(t, func(_ *testing.T, w *world) {

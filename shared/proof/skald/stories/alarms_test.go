@@ -23,7 +23,11 @@ import (
 	"blindpost/shared/table/mem"
 )
 
-// alarmLateness is how long after its delay an alarm has fired, by docs/alarms-reference.md.
+// An alarm is a dead man's switch. The agent sets it with a delay and one encrypted message (a "copy") for
+// each phone, and renews it by setting it again (a "check-in"). If the delay passes, the relay stores and
+// pushes the copies.
+
+// alarmLateness is the longest that an alarm may take to fire after its delay; see docs/alarms-reference.md.
 const alarmLateness = 4 * time.Minute
 
 func newAlarm(name int, delay time.Duration, m message, phones ...*member) *skaldpb.Alarm {
@@ -134,7 +138,8 @@ func TestAlarm_SurvivesABackupAndAMove(t *testing.T) {
 	})
 }
 
-// During a deployment, the sweeper of a release may still run, and it takes the entry for that of a deleted namespace.
+// During a deployment an older release's sweeper may delete the item that schedules the alarms, mistaking it
+// for that of a deleted namespace. The next check-in must recreate it.
 func TestAlarm_ACheckInRestoresTheSweepersEntry(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		h, _ := w.namespaceWithAlarm(time.Hour)
@@ -152,12 +157,12 @@ func TestAlarm_KeepsItsNamespace(t *testing.T) {
 		w.wantRingAfter(10 * shortDay)
 		w.Sleep(6 * shortDay)
 		if g, err := w.operator().Show(t.Context(), admin.Request{ID: id(h)}); err != nil || g.Waiting != 1 {
-			t.Fatalf("the namespace has not outlived its alarm: %+v, %v", g, err)
+			t.Fatalf("Show after the alarm fired = %+v, %v, want the namespace with one waiting message", g, err)
 		}
 		w.Sleep(2 * shortDay)
 		w.Shutdown(0)
 		if left := w.Stored(); slices.ContainsFunc(left, func(key string) bool { return !strings.Contains(key, "alarms") }) || len(left) != 2 {
-			t.Errorf("more than the alarm clock is left: %q", left)
+			t.Errorf("the stored keys after the namespace expired are %q, want only the two global items of the alarms", left)
 		}
 	})
 }

@@ -15,6 +15,9 @@ import (
 	"blindpost/shared/standalone"
 )
 
+// An agent can ask the relay for "client states": whether each phone is online, and whether pushes reach it.
+// It then also gets an unsolicited report on the outcome of each push.
+
 const (
 	ready   = skaldpb.PushState_PUSH_STATE_READY
 	noToken = skaldpb.PushState_PUSH_STATE_NO_TOKEN

@@ -21,6 +21,8 @@ func (m *member) askToForget(change func(*skaldpb.Auth)) string {
 	return p.want("AuthError").GetAuthError().GetCode()
 }
 
+// An Auth with Forget deletes the namespace of the key that signed it, unless that is suspended. A phone's own
+// key names no namespace, so it is answered with "forgotten" and nothing is deleted.
 func TestAnAgentDeletesItsOwnNamespaceOnly(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		h, agent := w.namespaceWith(1)

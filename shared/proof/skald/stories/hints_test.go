@@ -13,7 +13,10 @@ import (
 	"blindpost/shared/standalone"
 )
 
-// hint sets a delivery hint on an envelope entry.
+// hint sets a delivery hint on an envelope entry. In a full mailbox, an expendable message makes room for a
+// newer expendable one, a transient message for any newer one, and a message with a topic for a newer one of
+// that topic. quiet suppresses the push, and ttl limits how long it is tried. A message "rings" when it is
+// pushed.
 type hint func(*skaldpb.Entry)
 
 func expendable(e *skaldpb.Entry) { e.Expendable = true }
@@ -225,7 +228,8 @@ func TestAPushWithoutAnAnswerIsRepeatedTwice(t *testing.T) {
 }
 
 func TestWhatLeavesAFullMailboxFirst(t *testing.T) {
-	// The mailbox holds these, oldest first. Each further message evicts the next of leaving.
+	// held lists the hints of the messages in the full mailbox, oldest first. leaving has their indexes in the
+	// order of eviction.
 	held := [][]hint{
 		{ttl(1)}, {expendable}, {transient}, {transient}, {expendable, topic(1 << 63)}, {expendable, ttl(1)}, {expendable, topic(1 << 63)},
 	}

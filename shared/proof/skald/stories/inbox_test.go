@@ -19,6 +19,9 @@ import (
 	"blindpost/shared/push"
 )
 
+// These tests run skald.Inbox, the computer's side of `ask` and `notify`, against a real relay and a simulated
+// phone on fake time. A card is a request as the phone shows it, and a message "rings" when it is pushed.
+
 // computer is an agent with an inbox, whose network can change silently.
 type computer struct {
 	*skald.Inbox
@@ -316,6 +319,7 @@ func TestASilentChangeOfNetwork(t *testing.T) {
 	})
 }
 
+// A burst of notifications that exceeds the rate limit of 60 a minute must not hold up a question.
 func TestAQuestionOvertakes65Notifications(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		d := w.computer(w.binary(), &skald.MemoryStore{})
@@ -358,7 +362,8 @@ func TestANotificationOutlasts200ExpiredPrompts(t *testing.T) {
 	})
 }
 
-// The computer does not notice that it was replaced, and seals its next message before it connects again.
+// The computer does not notice that it was replaced, and seals its next message before it connects again. The
+// phone must still accept every notification, although the copy has used later message counters.
 func TestACopyOfTheStateIsUsedElsewhere(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		d := w.computer(w.binary(), &skald.MemoryStore{})

@@ -114,8 +114,8 @@ func (p *lossyProxy) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 				return
 			}
 			delay := time.Duration(p.intN(5000)) * time.Microsecond
-			if n < 2 {
-				delay = 0 // a message before AuthOk only costs a connection
+			if n < 2 { // Challenge and AuthOk
+				delay = 0 // if a message overtook AuthOk, the client would only reconnect
 			}
 			down(base64.StdEncoding.AppendEncode(nil, data), delay+time.Duration(min(n, 2)))
 		}

@@ -157,7 +157,7 @@ func (p *peer) wantPaired(m *member) {
 	exchange := m.ExchangeKey()
 	c := p.want("ClientPaired").GetClientPaired()
 	if !bytes.Equal(c.GetClientEd25519Pub(), m.key) || !bytes.Equal(c.GetClientX25519Pub(), exchange[:]) || c.GetPlatform() != m.platform {
-		p.w.T.Fatalf("%s was not told of %s", p.name, m.name)
+		p.w.T.Fatalf("%s got the ClientPaired %v, want the keys and platform of %s", p.name, c, m.name)
 	}
 }
 

@@ -32,6 +32,7 @@ func upgrades(t *testing.T, w *bubble.World, ip, path string, limit int) int {
 	return limit
 }
 
+// use opens the given number of pipes one after another, sends a byte through each, and closes it.
 func (e *pipeEnds) use(pipes int) {
 	e.t.Helper()
 	for range pipes {
@@ -42,7 +43,9 @@ func (e *pipeEnds) use(pipes int) {
 	}
 }
 
-// The iPhone app opens a pipe for each TCP connection of a web page.
+// A pipe is a byte stream between two members, made of two connections to /v1/pipe. Authenticated pipes must
+// not use up an address's 30 connections a minute, because the iPhone app opens one for each TCP connection of
+// a web page.
 func TestPipesOfMembersHaveTheirOwnBudget(t *testing.T) {
 	bubble.In(t, func(t *testing.T, w *bubble.World) {
 		ip := w.NewIP()
@@ -61,7 +64,8 @@ func TestPipesOfMembersHaveTheirOwnBudget(t *testing.T) {
 	})
 }
 
-// Anybody can be the agent of a namespace, so members are limited too.
+// Members get 20 times the address's limit, and then use up the ordinary one. They need a limit because
+// anybody can create a namespace.
 func TestPipeBudgetOfMembersEnds(t *testing.T) {
 	bubble.In(t, func(t *testing.T, w *bubble.World) {
 		ip := w.NewIP()
@@ -73,6 +77,8 @@ func TestPipeBudgetOfMembersEnds(t *testing.T) {
 	}, func(c *standalone.Config) { c.Limits.Relay.ConnectionsPerIP = 3 })
 }
 
+// Unauthenticated pipe connections are limited to 4 for each /64 and 10 for the whole site, separately from
+// /v1/ws.
 func TestPipeBudgetOfAnIPv6Site(t *testing.T) {
 	bubble.In(t, func(t *testing.T, w *bubble.World) {
 		e, _ := pipeEndsIn(t, w, "2001:db8:0:ff::1")
@@ -83,7 +89,7 @@ func TestPipeBudgetOfAnIPv6Site(t *testing.T) {
 			}
 		}
 		if n := upgrades(t, w, "2001:db8::1", "/v1/ws", 1); n != 1 {
-			t.Error("/v1/ws is locked out")
+			t.Error("the upgrade at /v1/ws got 429 after the pipe limit was used up, want it accepted")
 		}
 	}, func(c *standalone.Config) {
 		c.Limits.Relay.ConnectionsPerIP = 4

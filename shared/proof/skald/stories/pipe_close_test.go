@@ -50,6 +50,7 @@ func (n *tcpLike) dial(context.Context, string, string) (net.Conn, error) {
 	near, middle := net.Pipe()
 	reset := func() { _, _ = far.Close(), middle.Close() }
 	context.AfterFunc(n.over, reset)
+	// Each direction has one goroutine that fills a buffer of 128 chunks of 16 KiB, and one that empties it.
 	for _, way := range [][2]net.Conn{{middle, far}, {far, middle}} {
 		buffer := make(chan []byte, 128)
 		n.pumps.Go(func() {
@@ -115,6 +116,8 @@ func readSlowly(r io.Reader, pause time.Duration) ([]byte, error) {
 	}
 }
 
+// Data that is still buffered when the writer closes a pipe (its "tail") must arrive, however slowly it is
+// read.
 func TestPipeDeliversItsTail(t *testing.T) {
 	for name, c := range map[string]struct {
 		rate  int64

@@ -15,6 +15,9 @@ import (
 	"blindpost/shared/push"
 )
 
+// expendableWith lets the relay evict a message from a full mailbox, and sets its priority. Messages that a
+// newer one of their topic has replaced are evicted first, then transient ones, and then the rest by rising
+// priority.
 func expendableWith(p skaldpb.Priority) hint {
 	return func(e *skaldpb.Entry) {
 		e.Expendable = true
@@ -29,7 +32,8 @@ var (
 
 func TestLowPriorityLeavesAFullMailboxFirstAndHighLast(t *testing.T) {
 	notExpendable := func(e *skaldpb.Entry) { e.Expendable = false }
-	// The mailbox holds these, oldest first. Each further message evicts the next of leaving.
+	// held lists the hints of the messages in the full mailbox, oldest first. leaving has their indexes in the
+	// order of eviction.
 	held := [][]hint{
 		0: {lowPriority, notExpendable},
 		1: {highPriority, ttl(1)},
@@ -65,6 +69,8 @@ func TestLowPriorityLeavesAFullMailboxFirstAndHighLast(t *testing.T) {
 	}
 }
 
+// In a mailbox full of high-priority messages, the first ordinary message evicts the oldest. Each further one
+// evicts the previous ordinary message, so only one high-priority message is lost. All are still pushed.
 func TestRoutineMessagesRingAndTakeOnePlaceAmongAlarms(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
 		h, agent := w.ackingNamespace(1)
@@ -85,6 +91,8 @@ func TestRoutineMessagesRingAndTakeOnePlaceAmongAlarms(t *testing.T) {
 	}, mailboxOf(3))
 }
 
+// The mailbox holds 200 messages. Of these 231, the one of low priority and the 30 oldest ordinary ones are
+// evicted.
 func TestAnAlarmOutlasts230RoutineNotifications(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		d := w.computer(w.binary(), &skald.MemoryStore{})

@@ -200,6 +200,8 @@ func TestThousandFaultsOfPush(t *testing.T) {
 		}
 		var woken []string
 		crashes := 0
+		// Each round may send a message, empty a mailbox, crash the relay, revoke its FCM access token or set its
+		// clock.
 		for round := 0; p.injected() < manyFaults; round++ {
 			if round > 5000 {
 				t.Fatalf("only %d faults were injected in 5000 rounds, want %d", p.injected(), manyFaults)
@@ -243,7 +245,7 @@ func TestThousandFaultsOfPush(t *testing.T) {
 				at, target, _ := strings.Cut(s, " ")
 				return target == token && at >= fmt.Sprint(since.UnixNano())
 			}) {
-				t.Errorf("nobody has woken %.20s for what came at %v", token, since)
+				t.Errorf("no push to %.20s was accepted after its message of %v, want at least one", token, since)
 			}
 		}
 		t.Logf("%d faults, %d crashes, %d pushes taken, %d phones waiting at the end", p.injected(), crashes, len(woken), len(waits))

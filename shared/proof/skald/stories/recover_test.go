@@ -156,12 +156,12 @@ func TestCrash_InTheMiddleOfADrain(t *testing.T) {
 		seen := 0
 		for a := phone.next(); a != nil; a = phone.next() {
 			if find(ms, a.frame.GetMessage().GetCiphertext()) != seen {
-				t.Fatalf("message %d is not in its place", seen)
+				t.Fatalf("delivery %d is message %d, want the order of sending", seen, find(ms, a.frame.GetMessage().GetCiphertext()))
 			}
 			seen++
 		}
 		if seen == 0 || seen == len(ms) {
-			t.Fatalf("%d messages before the crash: not in the middle", seen)
+			t.Fatalf("the phone got %d messages before the crash, want some but not all", seen)
 		}
 
 		w.Open()
@@ -279,7 +279,7 @@ func TestCrash_RunningItem(t *testing.T) {
 
 		// A second process on the same file does no harm.
 		if _, err := standalone.Open(w.Cfg); err == nil {
-			t.Fatal("a second process has opened the file")
+			t.Fatal("a second Open of the same data directory succeeded, want an error")
 		}
 		running(true)
 		w.Shutdown(0)

@@ -10,6 +10,10 @@ import (
 	"blindpost/shared/client/skald"
 )
 
+// The relay announces a paired but unauthorised phone with ClientPaired on each connection of the agent. Skald
+// has no frame for rejecting it. The relay infers a rejection when a connection has confirmed the
+// announcement, and omits the phone from an Authorize (a "list") other than its first.
+
 // pendingPhone pairs a phone about which the agent has not decided.
 func (h *namespace) pendingPhone(agent *peer) *member {
 	h.w.T.Helper()

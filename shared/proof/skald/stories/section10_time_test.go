@@ -107,7 +107,7 @@ func TestSection10_AuthorizeIsDelayed(t *testing.T) {
 		// Frames that withdraw a permission are always handled.
 		agent.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStop{PairingStop: &skaldpb.PairingStop{}}})
 		if f := agent.want("PairingStopOk"); f.GetPairingStopOk() == nil {
-			t.Fatalf("the window stays open: %s", describe(f))
+			t.Fatalf("PairingStop over the rate limit got %s, want PairingStopOk", describe(f))
 		}
 		w.Sleep(time.Second)
 		began := time.Now()

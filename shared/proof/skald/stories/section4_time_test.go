@@ -68,7 +68,7 @@ func TestSection4_TimedOutPeerIsCutOff(t *testing.T) {
 		w.Sleep(40 * time.Second)
 		p.wantRefusal("challenge_timeout")
 		if err := p.put(ws.NewPingFrame(nil)); err == nil {
-			t.Error("the transport is still open")
+			t.Error("a write 10 s after the challenge timeout succeeded, want a closed connection")
 		}
 	})
 }

@@ -130,7 +130,7 @@ func TestSection6_VanishedPhone(t *testing.T) {
 			t.Fatalf("%d pushes when the connection was closed, want 1", len(got))
 		}
 		if got[0].Token != h.phones[0].token {
-			t.Error("the push has another token")
+			t.Error("the push went to another token, want that of the vanished phone")
 		}
 		after := w.messages(3, 100)
 		for _, m := range after {
@@ -235,6 +235,7 @@ func TestSection6_DrainIsInterrupted(t *testing.T) {
 			phone := h.phones[0].connect(dialOptions{pace: pace{64 << 10, time.Second}})
 			w.Sleep(10 * time.Second)
 			phone.Drop()
+			// A connection may begin with messages that were already seen, but must continue without a gap.
 			for first := true; ; first = false {
 				a := phone.next()
 				if a == nil {

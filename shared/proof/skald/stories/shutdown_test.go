@@ -128,6 +128,7 @@ func TestShutdown(t *testing.T) {
 		if got := w.Pushes.Take(); len(got) != 0 {
 			t.Errorf("got %d pushes after a clean shutdown, want none", len(got))
 		}
+		// Over its old connection and a new one together, each phone must get every message once and in order.
 		for _, m := range h.phones {
 			var got []message
 			for _, p := range []*peer{conns[m], m.connect()} {

@@ -174,6 +174,8 @@ func TestWebPushLeaksNeitherSubscriptionNorKey(t *testing.T) {
 	}, withWebPush)
 }
 
+// An expendable message may be evicted from a full mailbox by a newer one, so all 501 are accepted and pushed.
+// The mailbox of 200 keeps the one ordinary message and the newest 199.
 func TestExpendableMessagesAlwaysRing(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		h, agent := w.ackingNamespace(1)
