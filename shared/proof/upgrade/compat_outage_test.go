@@ -27,7 +27,7 @@ func TestCompatOutageOfPastedHook(t *testing.T) {
 func TestCompatOutageOfPastedHookPlanted(t *testing.T) {
 	t.Parallel()
 	old := release{commit: "b1686414"}.checkout(t).binary(t)
-	wantBreaks(t, pastedHookBreaks(t, old, 12*time.Second), "no end within 12s")
+	wantBreaks(t, pastedHookBreaks(t, old, 12*time.Second), "timed out after 12s")
 }
 
 // pastedHookBreaks kills the relay, and returns a failure unless the hook exits with status 0 and no output
