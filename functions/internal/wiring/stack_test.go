@@ -53,7 +53,12 @@ func openWith(t *testing.T, binary bool, o localstack.Options) *stack {
 	o.NoSchedule = true
 	o.Now = func() time.Time { return time.Now().Add(time.Duration(h.ahead.Load())) }
 	o.Log = slog.New(slog.NewJSONHandler(h.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	o.OnQueue = func(q *sqstest.Queue) { q.Repeat = 0.2 }
+	o.OnQueue = func(q *sqstest.Queue) {
+		q.Repeat = 0.2
+		// The suites drop many connections as soon as they open, and each occupies an invocation that waits for it
+		// (gateway.UntilOpen). Such a load needs a higher max-concurrency-message than the default for a household.
+		q.Concurrency = 200
+	}
 	o.OnInvoke = h.invoke
 	o.OnCall = func(_ context.Context, c localstack.Call, do func() error) error {
 		if err := c.CheckKinds(); err != nil {
