@@ -110,9 +110,12 @@ func TestWrongSettings(t *testing.T) {
 
 // The AWS backend creates its clients without credentials or a network.
 func TestAWSIsLazy(t *testing.T) {
-	for _, name := range []string{"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_PROFILE", "AWS_CONFIG_FILE"} {
+	for _, name := range []string{"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_PROFILE"} {
 		t.Setenv(name, "")
 	}
+	// An empty value would select the developer's own files.
+	t.Setenv("AWS_CONFIG_FILE", t.TempDir()+"/none")
+	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", t.TempDir()+"/none")
 	t.Setenv("AWS_REGION", "eu-central-1")
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
 	c, err := wiring.Load(minimal, wiring.Message)
