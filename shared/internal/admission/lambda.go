@@ -60,6 +60,7 @@ func (s storedRequests) change(ctx context.Context, f func([]Request) ([]Request
 	})
 }
 
+// add moves a refused request to the head of the stored list, unless that would exceed a limit on writes.
 func (s storedRequests) add(ctx context.Context, id, from string) {
 	now := s.env.Now().UTC().Truncate(time.Second)
 	within := func(x Request, d time.Duration) bool { return now.Sub(x.Last).Abs() < d } // clocks differ

@@ -3,15 +3,15 @@ package core
 // Attribute names of stored items. Every installation has them in its table, so a name must never
 // change its meaning.
 
-// AttrGeneration tells apart groups that were created under the same name at different times. An
-// item with another generation than its group is left over from a deleted group.
+// AttrGeneration tells apart groups that were created under the same name at different times. An item whose
+// generation differs from that of its group is left over from a deleted group.
 const AttrGeneration = "gen"
 
 // Attributes of a member item. A removal item has some of them too.
 const (
 	attrRole      = "role" // the member's role in its protocol, as used in logs and metrics
 	attrState     = "st"   // the state that the dialect has given the member
-	attrLane      = "lane" // the name of the member's lane: another one for each incarnation
+	attrLane      = "lane" // the id of the member's message queue; a recreated member gets a new one
 	attrEpoch     = "ep"   // how many connections the member has had
 	attrCame      = "came" // on Lambda: attrEpoch when the member last came online
 	attrConn      = "conn" // the current connection; none while the member is offline

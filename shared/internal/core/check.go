@@ -14,6 +14,7 @@ import (
 // Check verifies that the stored groups, members and connections are consistent. It gets all items,
 // as they are while no handler runs, and writes nothing. Package mailbox adds checks of the stored
 // messages.
+// A member is identified by its lane, which is the id of its message queue.
 type Check struct {
 	members map[string]*Member // by lane
 	roots   map[string]table.Item

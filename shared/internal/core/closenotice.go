@@ -29,7 +29,8 @@ func (cs *Conns) postCloseNotice(ctx context.Context, c *Conn, code gateway.Clos
 	}
 }
 
-// closeNoticeDue reports whether a close calls for more than a reconnect.
+// closeNoticeDue reports whether the peer needs to know the close code, because simply reconnecting would be
+// the wrong reaction to it.
 func (cs *Conns) closeNoticeDue(ctx context.Context, c *Conn, code gateway.CloseCode) (bool, error) {
 	switch code {
 	case gateway.ClosePolicy, gateway.CloseTooLarge, gateway.CloseSuspended, gateway.CloseRevoked, gateway.CloseService:

@@ -25,7 +25,8 @@ type Conn struct {
 	Dialect string
 	At      time.Time
 
-	// Stored, and set by Join.
+	// Stored, and set by Join. Epoch numbers the member's connections from 1, and lane is the id of its message
+	// queue.
 	Group  string
 	Member string
 	Epoch  int64
@@ -44,7 +45,7 @@ type Conn struct {
 	// Private is opaque data that the core stores for the protocol. Skald keeps its challenge here,
 	// so a Skald connection with a non-nil Private has not authenticated yet.
 	Private []byte
-	// Drain is stored for the keeper; see [Conns.SaveDrain].
+	// Drain is stored for the keeper, the part of the protocol that stores messages; see [Conns.SaveDrain].
 	Drain Drain
 	// Marked is a flag for the protocol's own use. [Conns.SaveDone] stores it, so only later frames see it.
 	Marked bool

@@ -15,7 +15,7 @@ import (
 	"blindpost/shared/table"
 )
 
-// Conns owns the connection records.
+// Conns reads and writes the table's record of each connection, and enforces the rate limits of a connection.
 type Conns struct {
 	// Set once.
 	env       *Env

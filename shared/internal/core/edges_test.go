@@ -55,6 +55,8 @@ func TestRecordKeepsWhatItIsGiven(t *testing.T) {
 	same(t, "the record", connFrom("c", table.Item{Attrs: c.kept}), c)
 }
 
+// Each case holds the member's current connection, the one with which it last went offline, and the
+// predecessor that the joining connection "c" must wait for. "noted" means that the predecessor is unchanged.
 func TestJoinWaitsForTheConnectionBefore(t *testing.T) {
 	for _, x := range [][3]gateway.Conn{{"old", "older", "old"}, {"", "old", "old"}, {"", "c", "noted"}, {"c", "older", "noted"}} {
 		c := &Conn{ID: "c", predecessor: "noted", memberLeft: true, Drain: Drain{1, 1}}

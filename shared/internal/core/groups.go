@@ -14,6 +14,8 @@ import (
 )
 
 // Groups removes members, and suspends, expires and deletes groups.
+// A group exists as long as its root, the member that owns it. A group that is created again under the same
+// name gets a new generation, which tells its items apart from leftovers.
 type Groups struct {
 	env         *Env
 	protocols   *Protocols

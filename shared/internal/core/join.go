@@ -10,6 +10,11 @@ import (
 	"blindpost/shared/table"
 )
 
+// Joining makes an authenticated connection the current connection of a member. Each join increases the
+// member's epoch by one. The connection starts in the state draining, in which it gets the member's stored
+// messages before any new ones. A member that is deleted and created again is a new incarnation, with a new
+// lane (queue id).
+
 // Joining says which member joins with a connection, and on which conditions.
 type Joining struct {
 	// Member is the member as the protocol has read and authenticated it. Its epoch and incarnation

@@ -12,8 +12,9 @@ import (
 // recipient. To save one round trip and one read, a process caches the record from the previous
 // frame and reads both members at once. Members are never cached: their items still decide.
 //
-// The cached record is valid if the sender's item names the connection as open, and nothing waits
-// for a sign of life. Otherwise, or if the rate counter is to be written, the record is read too.
+// The cached record is valid if the sender's item names the connection as open, and no frame posted to it
+// awaits a sign of life (later activity of the peer, which confirms delivery). Otherwise, or if the rate
+// counter is to be written, the record is read too.
 
 // maxCachedRecords bounds the memory: a record takes about 1 KB, or 4 KB while it awaits a sign of
 // life.

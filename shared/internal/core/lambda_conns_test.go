@@ -83,7 +83,7 @@ func TestOneProcessCountsExactlyAndWritesSeldom(t *testing.T) {
 	}
 }
 
-// A frame that is no message counts by itself.
+// Messages and control frames have separate rate limits.
 func TestWindowsAreApart(t *testing.T) {
 	now := func() time.Time { return time.Unix(1000, 0) }
 	tbl := connTable(t, now)
@@ -110,6 +110,7 @@ func TestWindowsAreApart(t *testing.T) {
 	}
 }
 
+// Each additional process may let saveEvery-1 extra messages pass. Limits below batchFrom are exact.
 func TestProcessesTogetherCountNearly(t *testing.T) {
 	now := func() time.Time { return time.Unix(1000, 0) }
 	const processes = 4

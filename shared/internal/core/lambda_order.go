@@ -11,10 +11,11 @@ import (
 	"blindpost/shared/table"
 )
 
-// A client that sends, closes and reconnects at once has frames of two connections in flight. Each
-// connection has its own queue, so the newer frames could be handled first. They would raise the
-// fences, and the remaining older frames would be refused. So a connection waits until the record of
-// its predecessor is deleted: the Disconnect, or the job in its place, runs behind the last frame.
+// A client that sends, closes and reconnects at once has frames of two connections in flight. Each connection
+// has its own queue, so the newer frames could be handled first. A recipient records the newest connection of
+// each sender (its fence) and refuses frames from older ones, so the remaining older frames would be lost. A
+// connection therefore waits until the record of its predecessor is deleted. That happens only after the
+// predecessor's last frame, because the Disconnect, or the job that replaces it, is queued behind that frame.
 
 const (
 	// predecessorWait bounds that wait, so that a lost Disconnect does not block the member. A

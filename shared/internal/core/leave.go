@@ -64,8 +64,8 @@ func (s *Sessions) end(ctx context.Context, e gateway.DisconnectEvent, resumed b
 	return nil
 }
 
-// confirmByHangUp treats a close by the peer as a sign of life. API Gateway reports the same code
-// for a close by us, which says nothing about the peer.
+// confirmByHangUp treats a clean close by the peer as evidence that the peer has received earlier frames. API
+// Gateway reports the same close code when the relay closes the connection, so c.closed excludes that case.
 func (s *Sessions) confirmByHangUp(ctx context.Context, c *Conn, e gateway.DisconnectEvent) error {
 	byPeer := e.Code == gateway.CloseNormal || e.Code == gateway.CloseNoStatus
 	if !byPeer || c.closed || !s.runtime.AwaitsSign(c) {
@@ -94,7 +94,7 @@ func (s *Sessions) leave(ctx context.Context, c *Conn, resumed bool) error {
 		return s.leaveRemoved(ctx, c)
 	}
 	left := m.attrs[attrLeft].Str() == string(c.ID)
-	offlineSince := m.attrs[attrCame].Num() > c.Epoch // after c, or after a later connection
+	offlineSince := m.attrs[attrCame].Num() > c.Epoch // the member has been offline at some time since c joined
 	switch {
 	case sometimes.True(left && m.Conn == "", "relay: an earlier run left"):
 		m.Conn = c.ID // as it was before that attempt

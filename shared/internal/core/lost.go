@@ -9,6 +9,11 @@ import (
 	"blindpost/shared/table"
 )
 
+// A connection is lost when the front (the WebSocket server) reports it as gone, but no Disconnect event has
+// been handled. Two jobs replace that event: lostJob takes the member offline, and endJob closes the socket
+// and deletes the connection's record. In both, resumed means that an earlier attempt of the job may have
+// stopped halfway.
+
 // ReportLost queues a job that takes m offline, after a post has found its connection gone. A job
 // is needed because the caller holds another member's lock.
 func (s *Sessions) ReportLost(ctx context.Context, m *Member) {
@@ -85,7 +90,7 @@ func (s *Sessions) endJob(ctx context.Context, b JobBody, attempt int) error {
 	case err != nil:
 		return err
 	case c != nil:
-	case b.Tries > 0: // a check after its end
+	case b.Tries > 0: // this is a recheck, which closes an ended connection again in case it is still open
 	case b.Member != "":
 		return s.lostJob(ctx, b, attempt)
 	case resumed: // the earlier attempt may have deleted the record, and died

@@ -10,8 +10,8 @@ import (
 
 // States of a member's connection.
 const (
-	connDraining = 1 // joined; the lane is being posted, others only append
-	connOpen     = 2 // others append and post
+	connDraining = 1 // the backlog is being posted, so senders only append to the queue
+	connOpen     = 2 // senders append their frames to the queue and post them at once
 )
 
 // Member is the stored state of one member of a group. Every decision about delivery to it is based
@@ -30,7 +30,7 @@ type Member struct {
 	// has its own.
 	Lane string
 
-	// Conn is the current connection, "" when offline.
+	// Conn is the current connection, "" when offline. Epoch counts the connections that the member has had.
 	Conn  gateway.Conn
 	Epoch int64
 	// Seen is when the member went offline. It is meaningful only while the member is offline.

@@ -12,6 +12,8 @@ import (
 )
 
 // Members reads, creates and locks member items.
+// A member's lane is the id of its message queue. A member that is deleted and created again (a new
+// incarnation) gets a new lane.
 type Members struct {
 	env        *Env
 	locks      *keylock.Set

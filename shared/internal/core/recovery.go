@@ -50,7 +50,7 @@ func (y *Recovery) Visit(ctx context.Context, it table.Item) error {
 		return nil
 	case isRemoval(it.Key):
 		m = removedFrom(group, it)
-		m.Conn = "" // its end is part of the removal
+		m.Conn = "" // finishing the removal will close and announce this connection
 		y.note(group, !announced(it))
 	case strings.HasPrefix(it.Key.Sort, memberSort):
 		m = memberFrom(group, it)

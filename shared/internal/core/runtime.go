@@ -16,7 +16,8 @@ import (
 // event may be delivered again, frames wait in a queue per connection, and API Gateway may omit a
 // Disconnect or call a live connection gone.
 type Runtime interface {
-	// AwaitsSign reports whether something that was posted to c waits for a sign of life.
+	// AwaitsSign reports whether a frame that was posted to c awaits a sign of life: later activity of the peer,
+	// from which the relay infers that the frame has arrived.
 	AwaitsSign(c *Conn) bool
 	// EndLost closes and ends a connection that the front calls gone, and that has no member to take
 	// offline; for one that has, see [Sessions.ReportLost].

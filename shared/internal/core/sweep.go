@@ -46,6 +46,8 @@ func (g *Groups) Sweep(ctx context.Context) error {
 	return report.join(err)
 }
 
+// eachDue calls f for each due entry. The bound of the query ends in "0", which sorts just after the separator
+// "/", so that the entries of the current second are included.
 func (g *Groups) eachDue(ctx context.Context, f func(table.Item)) error {
 	end, bounded := ctx.Deadline()
 	q := table.Query{Partition: duePartition, Before: dueSort(g.env.Now()) + "0", Limit: 100}

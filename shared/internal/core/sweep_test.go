@@ -185,7 +185,7 @@ func TestSweepGoesOnWhereTheLastHasStopped(t *testing.T) {
 		if len(p.looks) != households {
 			t.Errorf("%d of %d households were looked at", len(p.looks), households)
 		}
-		again := -households // those whose own second has come meanwhile
+		again := -households // counts second visits, to groups that became due again meanwhile
 		for _, looks := range p.looks {
 			again += len(looks)
 		}

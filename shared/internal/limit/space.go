@@ -135,6 +135,8 @@ func (s *Space) free() (free, usable int64, ok bool) {
 	return max(usable-used, 0), usable, usable > 0
 }
 
+// allowNew reports whether the address at may create something new. It logs a warning when the table becomes
+// nearly full.
 func (s *Space) allowNew(at netip.Prefix) bool {
 	free, usable, ok := s.free()
 	if !ok {

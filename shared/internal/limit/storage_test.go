@@ -22,6 +22,9 @@ func (acceptAll) Connect(context.Context, *core.Conn, gateway.ConnectEvent) (gat
 	return gateway.ConnectResult{}, nil
 }
 
+// A group, together with the other groups of its address, may use a quarter of the free space, or half once it
+// is established. With 400 bytes free, that is 100 or 200 bytes. fits checks that exactly size more bytes are
+// allowed.
 func TestSharesAreExact(t *testing.T) {
 	s := NewSpace(nil)
 	ctx := t.Context()

@@ -19,7 +19,8 @@ type activityLiveness struct {
 	conns     *core.Conns
 }
 
-// ScheduleSignCheck schedules a job in which the connection's Confirmer looks for a sign of life.
+// ScheduleSignCheck schedules a job that checks whether the peer has been active since frames were posted to
+// c. waited is the pause before that check, from which the next pause is computed.
 func (w *Waker) ScheduleSignCheck(ctx context.Context, c *core.Conn, at time.Time, waited time.Duration) error {
 	return w.jobs.Send(ctx, core.JobSilent, core.JobBody{Group: c.Group, Member: c.Member, Conn: c.ID, Wait: waited}, at)
 }

@@ -46,6 +46,8 @@ func (p *pongLiveness) silentSince(ctx context.Context, id gateway.Conn) (time.T
 	return s.Unanswered, err
 }
 
+// watch schedules a job that checks for a pong after frame seq was posted, unless the connection already has
+// such a job.
 func (p *pongLiveness) watch(ctx context.Context, m *core.Member, seq int64) {
 	limit := p.env.Limits().Silence
 	if limit == 0 || m.Token == "" {

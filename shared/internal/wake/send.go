@@ -14,6 +14,10 @@ import (
 	"blindpost/shared/push"
 )
 
+// A push either has content (the encrypted message) or is a wake, which only tells the phone to connect. Wakes
+// are paced: those for one member are at least Limits.WakeInterval apart. Hints are a sender's optional
+// instructions for a message, such as the urgency and lifetime of its push.
+
 const (
 	// The pause after a failed push doubles from firstRetry to lastRetry.
 	firstRetry = 500 * time.Millisecond

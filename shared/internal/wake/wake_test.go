@@ -29,6 +29,8 @@ func newWaker() (*Waker, *countingQueue) {
 	return New(core.New(env, core.Options{Queue: q}), Options{}), q
 }
 
+// A connection gets one liveness job, however many frames are posted. Periods without a pong (silences) whose
+// starts are less than a second apart count as the same one, and so cause one push.
 func TestOneWatchAndOnePushForASilence(t *testing.T) {
 	w, q := newWaker()
 	for seq := range int64(2) {
