@@ -11,6 +11,9 @@ import (
 	"blindpost/shared/table"
 )
 
+// An alarm is a dead man's switch: the relay delivers its message if the agent does not check in within the
+// alarm's delay. An agent cannot check in while the relay is down, so delays are measured in uptime.
+
 // alarmClock measures how long the relay has been up, and is the clock by which alarms are timed.
 // Each sweep advances it by the time since the last one, unless that looks like an outage or a
 // clock that was set. So neither makes an alarm early, and a clock that is set back does not delay

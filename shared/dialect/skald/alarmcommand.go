@@ -20,6 +20,10 @@ import (
 	"blindpost/shared/table"
 )
 
+// An alarm is a dead man's switch. The agent leaves a message with the relay, as one encrypted copy for each
+// client, and checks in by setting the alarm again. If its delay passes without a check-in, the relay delivers
+// the copies.
+
 // Limits on alarms. They ensure that a list of alarms fits into one API Gateway message.
 const (
 	maxAlarms      = 50

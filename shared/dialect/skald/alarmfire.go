@@ -13,6 +13,9 @@ import (
 	"blindpost/shared/table"
 )
 
+// An alarm is a dead man's switch, which fires when its agent has not checked in on time. It holds one
+// encrypted copy of its message for each client, under the client's lane (the id of its mailbox).
+
 // holdTime is how long an alarm is postponed if it cannot be delivered now.
 const holdTime = 5 * time.Minute
 
@@ -43,6 +46,8 @@ func (al *alarms) fire(ctx context.Context, clock alarmClock, entry table.Item) 
 
 // fireStep rereads the alarm and takes the next step of firing it. It reports whether this sweep is
 // done with the alarm.
+// A step serves one client: it stores the client's copy, or restarts the delivery of a copy that an
+// interrupted sweep has stored.
 func (al *alarms) fireStep(ctx context.Context, f firing) (done bool, _ error) {
 	a, err := al.find(ctx, f.entry.Attrs[entryGroup].Str(), f.entry.Attrs[entryAlarm].Str())
 	if err != nil {

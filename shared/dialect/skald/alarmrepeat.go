@@ -14,6 +14,9 @@ import (
 	"blindpost/shared/table"
 )
 
+// An alarm is a message that the relay delivers when its agent has not checked in on time. A repeat is a
+// further push for that message, which rings the phone again while the message is still in its mailbox.
+
 // Each client's next repeat is an entry in the same schedule as the alarms. So a sweep needs no further read to learn
 // that none is due, and the sweeper of a release without repeats deletes the entry as that of a replaced alarm.
 

@@ -11,6 +11,9 @@ import (
 	"blindpost/shared/table"
 )
 
+// An alarm is a message that the relay delivers when its agent has not checked in on time. The schedule has
+// two kinds of entries: a first ring delivers the message, and a repeat sends another push for it.
+
 const (
 	// fireTime is the share of a sweep that alarms may take. The rest of them stay due.
 	fireTime = 30 * time.Second

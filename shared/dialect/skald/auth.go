@@ -229,7 +229,7 @@ func (au *authenticator) authClient(ctx context.Context, c *core.Conn, auth *ska
 	}
 	defer release()
 	for range au.deps.attempts(ctx) {
-		if !isAuthorised(root, m) { // not read yet, or before settleFor
+		if !isAuthorised(root, m) { // m is nil, or was read before settleFor may have authorised it
 			if m, err = au.deps.Members.Get(ctx, group, key); err != nil {
 				return false, err
 			}

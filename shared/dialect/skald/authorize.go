@@ -19,7 +19,7 @@ import (
 // clientLists applies an agent's list of authorised clients.
 type clientLists struct {
 	*base
-	step int // see Options.Step
+	step int // the most operations in one transaction; see Options.Step
 }
 
 // authorize replaces the list of authorised clients (section 5). Pending clients on the list become

@@ -23,7 +23,7 @@ import (
 	"blindpost/shared/table/mem"
 )
 
-// countedReads is a table with stamps.
+// countedReads counts reads. It passes on the table's version stamps, which the relay needs to cache items.
 type countedReads struct {
 	*mem.Table
 	gets int
@@ -80,8 +80,9 @@ func (d *testRelay) live(from, to *testPeer) string {
 	return strings.Join(effects, ", ")
 }
 
-// The testRelay keeps taking frames and posts on a connection that the relay has closed, as a front may
-// for a moment. So only the items decide here.
+// Every change to a member must affect the next live message, whether or not the relay caches items. The
+// testRelay still carries frames on a connection that the relay has closed, so the test cannot pass merely
+// because of a close.
 func TestChangesTakeEffectAtTheNextLiveMessage(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // the collector may drop the cache
 	must := func(err error) {

@@ -16,7 +16,9 @@ import (
 	"blindpost/shared/relay/mailbox"
 )
 
-// The relay's side of acknowledged delivery, which docs/skald-extension.md specifies.
+// This file is the relay's side of acknowledged delivery, which docs/skald-extension.md specifies. A peer
+// sends numbered envelopes, whose entries are messages or commands, and gets one result for each entry. It
+// sends again what has got no result, so the relay has to detect duplicates (copies).
 
 const (
 	maxEntries = 64
@@ -150,6 +152,8 @@ type batch struct {
 }
 
 // seriesFor returns the series of the current entry, which is a live message for the recipient to.
+// A series tracks the envelope's live messages to one recipient, so that they stay in order if the envelope is
+// handled twice. It also needs to know the next stored message for that recipient.
 func (b *batch) seriesFor(to string) *mailbox.Series {
 	if b.series == nil {
 		b.series = map[string]*mailbox.Series{}

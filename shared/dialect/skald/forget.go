@@ -9,8 +9,9 @@ import (
 	"blindpost/shared/internal/core"
 )
 
-// codeForgotten answers an Auth with forget. It is our extension, for agents that exist only for a
-// check. The agent gains no power by it: it can revoke all its clients anyway.
+// codeForgotten answers an Auth with the flag forget, by which an agent deletes its own namespace. This
+// extension lets a temporary agent clean up after a health check. It gives the agent no new power, because an
+// agent can revoke all its clients anyway.
 const codeForgotten = "forgotten"
 
 var namespaceDeleted = core.Removal{Code: gateway.ClosePolicy, Reason: "the namespace was deleted", Rule: core.PurgeGroup}

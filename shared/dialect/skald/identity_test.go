@@ -87,7 +87,7 @@ func TestVerifyRefusesForgeriesWithSmallOrderKeys(t *testing.T) {
 	signature := append(bytes.Clone(identity), make([]byte, 32)...)
 	msg := append([]byte(authDomain+"\x00"), nonce...)
 	if !ed25519.Verify(identity, msg, signature) {
-		t.Fatal("the forgery is no longer one; this test has lost its meaning")
+		t.Fatal("ed25519.Verify rejected the forgery; the test needs one that it accepts")
 	}
 	if Verify(identity, challengeText(nonce), signature) {
 		t.Error("accepted a forgery with the identity as key")
@@ -134,7 +134,7 @@ func TestVerifyRefusesAForgeryWithAnOrdinaryNoncePoint(t *testing.T) {
 	base := append([]byte{0x58}, bytes.Repeat([]byte{0x66}, 31)...)
 	signature := append(bytes.Clone(base), one...)
 	if !ed25519.Verify(one, nil, signature) {
-		t.Fatal("the forgery is no longer one; this test has lost its meaning")
+		t.Fatal("ed25519.Verify rejected the forgery; the test needs one that it accepts")
 	}
 	if Verify(one, nil, signature) || Verify(nil, nil, signature) || Verify(base, nil, nil) {
 		t.Error("accepted a forgery, or a missing key or signature")

@@ -11,9 +11,10 @@ import (
 	"blindpost/shared/internal/core"
 )
 
-// finishLate completes the pairing that an earlier run of a frame has registered, if there is one. A queue
-// repeats the frame of a killed function only after the challenge has timed out. The token is used by then,
-// and a phone that paired again stays locked out until the agent hears of it.
+// finishLate completes a pairing whose Lambda function died after it had registered the client, and does
+// nothing for any other frame. The queue redelivers the Auth frame only after the challenge has timed out, so
+// the frame is refused. But the pairing token is already used, and a phone that has paired again would stay
+// locked out unless the agent is notified.
 //
 // No signature is checked: the client's item names the frame, so the earlier run has done that.
 func (pr *pairer) finishLate(ctx context.Context, c *core.Conn, frame []byte) error {

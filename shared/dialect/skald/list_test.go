@@ -49,9 +49,9 @@ func (m *crashingTable) Transact(ctx context.Context, ops []table.Op) error {
 	return m.write(func() error { return m.Table.Transact(ctx, ops) })
 }
 
-// A function dies at every write that there is while it applies a long list that revokes all.
-// The list is in force for all of its clients or for none, before the frame comes again. After
-// that it is in force, and the agent hears how many are authorised.
+// An Authorize that needs several transactions (a long list) must be atomic. The test revokes all clients and
+// crashes the handler at write n, for every n, both before and after that write takes effect. Then either all
+// clients or none must be able to connect. After the frame is redelivered, the revocation must be complete.
 func TestFunctionDiesDuringALongList(t *testing.T) {
 	for _, done := range []bool{false, true} {
 		none := 0
@@ -140,7 +140,7 @@ func TestLongListLetsInWhenItShutsOut(t *testing.T) {
 			return d.got[w.conn][0].GetAuthOk() != nil
 		}
 		if old := getsIn(d.phone); old == getsIn(pending) {
-			t.Errorf("write %d: the old phone gets in: %t, and the same goes for the new one", n, old)
+			t.Errorf("crash at write %d: Auth succeeded = %t for both phones; want exactly one to succeed", n, old)
 		}
 	}
 }

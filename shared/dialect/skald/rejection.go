@@ -11,7 +11,9 @@ import (
 	"blindpost/shared/table"
 )
 
-// isAnnounced reports whether each new connection of the agent gets a ClientPaired for m.
+// isAnnounced reports whether m is a client that has paired for the first time and awaits the agent's
+// decision. Each new connection of the agent gets a ClientPaired frame for such a client. The agent decides by
+// sending its list of authorised clients.
 func isAnnounced(m *core.Member) bool {
 	return m.State == statePending && !pairedAgain(m) && m.Attr(attrRejected).Num() == 0
 }
@@ -20,9 +22,9 @@ func isAnnounced(m *core.Member) bool {
 // reject a client, and the published agent would admit one that is announced while its pairing dialog is open. The
 // client stays pending, so a later list still admits it.
 //
-// The first list of a connection rejects nobody, because agents send it before they read, and without the clients
-// that await a decision. c is marked once it has had that list. A later one rejects only the clients whose ClientPaired
-// c has confirmed.
+// The first list on a connection rejects nobody, because agents send it before they read any frame, and leave
+// out the clients that await a decision. c.Marked is set once that list has been handled. A later list rejects
+// only the clients whose ClientPaired the agent is known to have received on c.
 //
 // No list rejects on a connection with acknowledged delivery, which records no confirmed notices. There a first
 // list that is sent again looks like a second, and the Go library, which remembers its own rejections, relies on
@@ -39,7 +41,7 @@ func (cl *clientLists) rejectOmitted(ctx context.Context, c *core.Conn, members 
 		_, err := cl.deps.Table.Write(ctx, core.UpdateOp(m.Group, m.Key, rejected, m.IfLane(), core.IfState(statePending)))
 		switch {
 		case sometimes.True(errors.Is(err, table.ErrCondition), "skald: a client changed while it was rejected"):
-		case limit.IsFull(err): // a list is never refused, because it makes room
+		case limit.IsFull(err): // a full table must not fail an Authorize, because revocations free space
 		case err != nil:
 			return fmt.Errorf("failed to record the rejection of a client: %w", err)
 		}

@@ -10,8 +10,9 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// An envelope is handled twice because the post of its results fails, and its recipient connects again
-// after any post of the first run. The new connection gets no message for the first time after a later one.
+// An envelope (a batch of messages) is handled twice, because posting its results fails. The recipient
+// reconnects during the first run. Ignoring duplicates, its new connection must receive the messages in order.
+// Each message is identified by the length of its ciphertext.
 func TestRepeatedEnvelopeKeepsItsOrder(t *testing.T) {
 	for name, c := range map[string]struct {
 		live           []bool

@@ -26,7 +26,7 @@ func FuzzDecodeAuth(f *testing.F) {
 		}
 		again, err := Decode[Auth](out)
 		if err != nil || !bytes.Equal(again.Signature, a.Signature) || !bytes.Equal(again.PublicKey, a.PublicKey) {
-			t.Errorf("it reads otherwise when it is written again: %v", err)
+			t.Errorf("Decode(Encode(auth)) differs from auth (error %v); want the same value", err)
 		}
 	})
 }
@@ -59,7 +59,7 @@ func FuzzDecodeSignal(f *testing.F) {
 		}
 		again, err := Decode[Signal](out)
 		if err != nil || (again.Invite == nil) != (s.Invite == nil) || (again.Reject == nil) != (s.Reject == nil) {
-			t.Errorf("it reads otherwise when it is written again: %v", err)
+			t.Errorf("Decode(Encode(signal)) differs from signal (error %v); want the same kind of signal", err)
 		}
 	})
 }
