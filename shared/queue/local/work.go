@@ -40,8 +40,9 @@ func (q *Queue) enter(now time.Duration, e entry) {
 	q.admit(e)
 }
 
-// admit gives a due job to the workers, or puts it into its lane if its group is busy. A
-// retried job of a group still holds its lane.
+// admit gives a due job to the workers. If another job of its group is in progress, it appends the job to the
+// group's lane, which is the list of its waiting jobs. A retried job bypasses the lane, because it is itself
+// the job in progress.
 func (q *Queue) admit(e entry) {
 	if e.group != "" && e.attempt == 1 {
 		if lane, busy := q.lanes[e.group]; busy {

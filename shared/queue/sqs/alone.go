@@ -9,6 +9,10 @@ import (
 	"blindpost/shared/queue"
 )
 
+// Without a standard queue, delayed jobs and jobs without a group travel through the FIFO queue, each alone in
+// its own message group. A FIFO queue cannot delay a single message. So a delayed job is delivered at once,
+// and the consumer hides it until it is due by setting its visibility timeout.
+
 const (
 	// alonePrefix starts the name of a FIFO message group that holds a single job. Such a job
 	// blocks no other while it waits or fails.
@@ -31,8 +35,8 @@ func pauseOf(err error) time.Duration {
 // alone reports whether m is the only job in its message group.
 func (m Message) alone() bool { return strings.HasPrefix(m.Group, alonePrefix) }
 
-// sendAlone puts a job into the FIFO queue, in a message group of its own. The job is due left
-// after since, which is an SQS timestamp, or left from now if since is zero.
+// sendAlone puts a job into the FIFO queue, in a message group of its own. The parameter left is the job's
+// remaining delay. It counts from the SQS timestamp since, or from now if that is zero.
 func (q *Queue) sendAlone(ctx context.Context, j queue.Job, left time.Duration, since time.Time) error {
 	body, err := encodeJob(j, left, since)
 	if err != nil {
@@ -42,7 +46,8 @@ func (q *Queue) sendAlone(ctx context.Context, j queue.Job, left time.Duration, 
 	return q.sendOrdered(ctx, alonePrefix+id, id, body)
 }
 
-// waitAlone postpones a job that is not due yet. left counts from when its message was sent.
+// waitAlone postpones a job that is not due yet. wait is the delay that remains now, and left is the delay
+// that remained when m was sent.
 //
 // A message is hidden only once. If it arrives early again, either the wait is long, or Lambda
 // throttled the first delivery, or our clock was set back. Sending a new message handles all three

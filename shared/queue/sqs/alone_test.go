@@ -24,7 +24,8 @@ func TestContractWithOneQueue(t *testing.T) {
 	})
 }
 
-// A job keeps its time. Waiting uses up no attempts and is no failure.
+// With only a FIFO queue, a delayed job is hidden by its visibility timeout. It must never run early, and at
+// most c.late after it is due. Waiting must neither use up attempts nor be logged as a failure.
 func TestWaitingWithOneQueue(t *testing.T) {
 	const visibility = 30 * time.Second // of sqstest
 	for name, c := range map[string]struct {
@@ -69,7 +70,7 @@ func TestWaitingWithOneQueue(t *testing.T) {
 								t.Errorf("%v after its time ran %+v; want the job unchanged, and not early", time.Since(at), j)
 							}
 						case <-time.After(wait + c.late):
-							t.Fatal("it is late")
+							t.Fatal("the job did not run within the allowed time after it was due")
 						}
 						synctest.Wait()
 						if n := s.server.Len(s.fifo) + len(s.server.Dead(s.fifo)); n != 0 || (!c.hidingFails && log.String() != "") {

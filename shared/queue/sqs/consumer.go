@@ -214,6 +214,7 @@ func (c *Consumer) attempt(ctx context.Context, m Message, handle func(context.C
 // postpone makes SQS deliver failed messages again after their pause. All messages of a
 // group get the pause of the first, because SQS delivers none of a group while one of
 // them is in flight. If postpone fails, they come back after the visibility timeout.
+// SQS accepts at most 10 messages in one call.
 func (c *Consumer) postpone(ctx context.Context, failed []Message) {
 	if c.o.QueueURL == "" || len(failed) == 0 {
 		return

@@ -41,6 +41,8 @@ func batch(names ...string) events.SQSEvent {
 	return e
 }
 
+// In fails, "a1" makes the handler return an error for that message, "!a1" makes it panic, and "^a1" makes it
+// call runtime.Goexit.
 func TestConsume(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
@@ -181,7 +183,7 @@ func TestLastDeliveryIsShared(t *testing.T) {
 		if fmt.Sprint(res.BatchItemFailures) != "[{a1} {a2} {a3}]" {
 			t.Errorf("Consume: reported %v; want a1, a2 and a3", res.BatchItemFailures)
 		}
-		// Two in four parts of 28 s, and two short pauses.
+		// a1 and a2 each hang for a quarter of the 28 s, and a3 pauses for 250 ms and 500 ms.
 		if d := time.Since(start); d != 14*time.Second+750*time.Millisecond {
 			t.Errorf("Consume: it took %v; want 14.75s", d)
 		}

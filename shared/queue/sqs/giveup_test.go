@@ -12,6 +12,8 @@ import (
 	"blindpost/shared/queue/sqs"
 )
 
+// Message a1 always fails, and a2 follows it in the same group. "5:a1" is a1 on its fifth delivery, from which
+// on GiveUp is called. Its result (givenUp, err) decides which messages run, and which are reported as failed.
 func TestGiveUp(t *testing.T) {
 	failures := map[string]func(context.Context) error{
 		"an error": func(context.Context) error { return errors.New("failed on purpose") },

@@ -120,8 +120,8 @@ func (q *Queue) send(ctx context.Context, in *awssqs.SendMessageInput) error {
 	return nil
 }
 
-// withoutWriteTo makes the client read the whole response: a job that was sent and seems
-// to have failed would be sent twice.
+// withoutWriteTo applies [awsclient.WithoutWriteTo], so that the client reads the whole response. Otherwise a
+// successful send could appear to fail, and the job would be sent twice.
 func withoutWriteTo(o *awssqs.Options) { o.HTTPClient = awsclient.WithoutWriteTo(o.HTTPClient) }
 
 // Run returns a message handler for a Consumer. It passes jobs that are due to next, and postpones

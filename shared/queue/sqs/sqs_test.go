@@ -225,7 +225,10 @@ func TestSendFailures(t *testing.T) {
 
 func TestJobsThatCannotBeRead(t *testing.T) {
 	q := sqs.New(nil, sqs.Options{})
-	run := q.Run(func(context.Context, queue.Job) error { t.Error("it ran"); return nil })
+	run := q.Run(func(context.Context, queue.Job) error {
+		t.Error("Run called the handler for a malformed job; want no call")
+		return nil
+	})
 	for _, body := range []string{"", "x", "{}", `{"kind":7}`, `{"kind":"k","body":"?secret?"}`} {
 		if err := run(t.Context(), sqs.Message{Body: body}); err == nil || strings.Contains(err.Error(), "secret") {
 			t.Errorf("Run: %q: %v; want an error that does not quote the body", body, err)
