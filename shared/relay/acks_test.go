@@ -21,8 +21,8 @@ func (s *testRelay) connectAcking(i int) *testConn {
 	return l
 }
 
-// An acknowledgement would cover a message that the front cannot carry, so it is dropped by name, and
-// the next one does not wait for it.
+// A message that is too large for the WebSocket front is dropped explicitly, because the next cumulative
+// acknowledgement would otherwise count it as delivered. The next message must not name it as its predecessor.
 func TestTooLargeForTheFrontOfAPeerThatAcknowledges(t *testing.T) {
 	reach.Want(t, "mailbox: a frame that is too large went before it was dropped")
 	for _, expires := range []bool{false, true} {

@@ -10,6 +10,8 @@ import (
 )
 
 // Many processes list newcomers in one item, whose size and writes are bounded.
+// An id is written once an hour, at most 5 ids are written in a minute, and the list holds 50. Each of the
+// first 241 refusals costs one read, and each of the two processes also reads the list once an hour.
 func TestAskingOfManyProcesses(t *testing.T) {
 	s := begin(t, distributed, func(o *relay.Options) { o.Limits.Admission.Modes = "ask,aelos=list" })
 	a := s.process()

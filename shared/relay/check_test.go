@@ -11,6 +11,9 @@ import (
 )
 
 // Many tests rely on the check, so each fault that it can report is triggered once here.
+// A damage is a list of changes of the form item.attribute=value, with the stored names from attributes.go in
+// packages core and mailbox. It maps to a part of the expected report, or to "" if the data is still
+// consistent.
 func TestCheckFindsEachDamage(t *testing.T) {
 	h := newPairedRelay(t)
 	h.sendStored(h.agent, 1, "waits")

@@ -36,7 +36,7 @@ func TestComputeGoesRoundByAddress(t *testing.T) {
 				ran := false
 				ok, err := r.Compute(ctx, netip.MustParseAddr(ip), known, func() { ran = true })
 				if ran != ok {
-					t.Error("it does not say whether it has run")
+					t.Error("the result of Compute differs from whether it ran the work")
 				}
 				done <- result{ok, err}
 			}()
@@ -52,7 +52,7 @@ func TestComputeGoesRoundByAddress(t *testing.T) {
 			}
 		}
 		if got := <-ask(t.Context(), "64:ff9b::c000:201", nil); got.ok {
-			t.Error("the flood by a translator is let in")
+			t.Error("Compute accepted the NAT64 form of the flooding address; want a refusal")
 		}
 		impatient, cancel := context.WithCancel(t.Context())
 		gone := ask(impatient, home, nil)

@@ -9,8 +9,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// For a second, other functions always write to a lane first. The one that loses does not use up its
-// tries in that time.
+// For one second, every write to the recipient's item fails with a conflict. The sender must back off, so that
+// it has attempts left afterwards and the message is delivered.
 func TestSenderThatKeepsLosingStandsBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := begin(t, distributed)

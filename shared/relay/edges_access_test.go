@@ -9,7 +9,9 @@ import (
 	"blindpost/shared/table"
 )
 
-// Who gets into a namespace, at the edges that `make mutants` has found untested in Skald.
+// These tests cover edge cases of access to a Skald namespace. Actor 0 is the agent, 1 an authorised phone and
+// 2 a pending phone. A long list is an Authorize that needs several transactions, and so is first stored in
+// the agent's item.
 
 func TestWindowOfAnEarlierNamespaceAdmitsNobody(t *testing.T) {
 	h := newPairedRelay(t)

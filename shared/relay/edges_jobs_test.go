@@ -16,7 +16,11 @@ import (
 	"blindpost/shared/table"
 )
 
-// The edges of jobs and pushes that `make mutants` has found untested.
+// These tests cover edge cases of jobs and pushes. They name jobs by their stored kinds: "gone" takes the
+// member of a lost connection offline, "end" closes the connection and deletes its record, "pump" posts
+// (drains) a backlog, and "silent" checks whether a peer is still active. That check is called a look on
+// Lambda, and a watch in one process. A wake is a push without content; the attribute "wk" is its due time,
+// and "ww" says that it is pending.
 
 // localPairedRelay is a pairedRelay in single-process mode.
 func localPairedRelay(t *testing.T) *pairedRelay {

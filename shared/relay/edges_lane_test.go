@@ -15,7 +15,9 @@ import (
 	"blindpost/shared/table"
 )
 
-// The edges of drains and full lanes that `make mutants` has found untested.
+// These tests cover edge cases of a member's message queue (its lane) and of the drain that posts its backlog.
+// A letter is a mailbox.Message. A note is the record of a post, which lists the posted entries by their marks
+// (numbers) until later activity of the peer, a sign of life, confirms them.
 
 // itemFull is the largest frame that takes one item.
 const itemFull = 390 << 10

@@ -16,7 +16,10 @@ import (
 	"blindpost/shared/table"
 )
 
-// The edges of mailboxes that `make mutants` has found untested.
+// These tests cover edge cases of mailboxes. Actor 0 is the agent and 1 the phone. A lane is a member's queue,
+// and a drain (the job "pump") posts its backlog. A note records a post until later activity of the peer, a
+// sign of life, confirms it. A fence makes a recipient refuse frames from a sender's older connections. The
+// short attribute names are explained in mailbox/attributes.go.
 
 // stall makes a post fail, so that the phone is draining until the jobs run.
 func (h *pairedRelay) stall() {
@@ -55,10 +58,13 @@ func (h *pairedRelay) jobsOf(do func() error) string {
 	return strings.Join(kinds, " ")
 }
 
+// letter sends a frame of the given size from the agent to the phone, directly through the mailbox.
 func (h *pairedRelay) letter(class relay.Class, size int) relay.Result {
 	return okOf(h.boxes().Send(h.ctx, &mailbox.Letter{Sender: h.conn(h.agent), To: keyOf(1), Class: class, Frame: relay.Frame{Data: make([]byte, size), Text: true}}))
 }
 
+// At most 64 live frames wait behind a backlog. One above 64 KiB is accepted only while fewer than 8 wait, and
+// none may exceed two items of 390 KiB. Each case sends tries frames, of which taken must be queued.
 func TestLiveFramesThatWaitAreBounded(t *testing.T) {
 	h := newPairedRelay(t)
 	h.stall()

@@ -15,8 +15,12 @@ import (
 	"blindpost/shared/table"
 )
 
-// The edges of members and groups that `make mutants` has found untested.
+// These tests cover edge cases of members and groups. Actor 0 is the agent and 1 the phone. A sign of life is
+// activity of a peer that confirms earlier posts, and a look (the job "silent") checks for it. The short
+// attribute names are explained in attributes.go of packages core and mailbox.
 
+// Each pair holds the minutes that pass before a call of Beat, and the total number of writes expected after
+// it.
 func TestBeatIsWrittenEveryFiveMinutes(t *testing.T) {
 	s := begin(t)
 	_, writes := s.countSteps()

@@ -14,7 +14,9 @@ import (
 	"blindpost/shared/table"
 )
 
-// A handler finds nothing where something was a moment ago.
+// In most of these tests a group, member or connection is deleted while a handler is using it. The handler
+// must neither crash nor leave inconsistent items. Actor 0 is the agent and 1 the phone, and h.rival runs a
+// function in another process just before a chosen table operation.
 
 func TestGroupGoesBeforeEachRead(t *testing.T) {
 	for _, name := range []string{"wake", "sign of life", "full mailbox"} {
@@ -138,7 +140,9 @@ func TestJoinReportsARecordThatItCannotPutBack(t *testing.T) {
 	h.expires(connItem(l))
 }
 
-// Before its admission is complete nobody holds the member. After it has left, it was woken already.
+// A frame confirms no earlier message if its connection has not finished authenticating ("ok" is 0), because
+// the member is not locked yet. Nor does it if the member has gone offline ("lf" is 1), because a push was
+// already requested.
 func TestFrameOutsideAMembershipIsNoSignOfLife(t *testing.T) {
 	for attr, v := range map[string]int64{"ok": 0, "lf": 1} {
 		h := newPairedRelay(t)
@@ -150,6 +154,8 @@ func TestFrameOutsideAMembershipIsNoSignOfLife(t *testing.T) {
 	}
 }
 
+// Six writes in a row conflict. Lambda makes four attempts at once and then backs off. A single process never
+// pauses.
 func TestOnlyAFunctionStandsBackAfterFourTries(t *testing.T) {
 	for name, send := range map[string]func(*pairedRelay){
 		"live": func(h *pairedRelay) { h.letter(relay.ClassLive, 1) },

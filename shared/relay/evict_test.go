@@ -8,6 +8,7 @@ import (
 )
 
 // expendableEnvelope is the envelope of one expendable message for the phone, with the same number and id.
+// Expendable means that a full mailbox may evict the message for a newer one.
 func expendableEnvelope(id uint64, words string) *skaldpb.RelayFrame {
 	entry := &skaldpb.Entry{Id: id, Expendable: true, Frame: message(actors[1].pub, []byte(words), false)}
 	return &skaldpb.RelayFrame{Envelope: &skaldpb.Envelope{Number: id, Stream: 1, Entries: []*skaldpb.Entry{entry}}}

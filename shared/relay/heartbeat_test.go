@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// Each case lists when the relay was up, in days since a group's last connection. A gap of a day or
-// less is filled with heartbeats.
+// Absent must report true only once the relay has been up for seven days since a group's last connection. Each
+// case lists the times of heartbeats, in days since that connection. The test fills a gap of up to a day with
+// more heartbeats, so only a longer gap is an outage.
 func TestAbsence(t *testing.T) {
 	const day, ttl = 24 * time.Hour, 7 * 24 * time.Hour
 	for _, tt := range []struct {

@@ -39,6 +39,7 @@ func inBothModes(t *testing.T, tell func(t *testing.T, s *testRelay)) {
 }
 
 // begin makes a testRelay, and checks its consistency when the test ends.
+// With any settings, the mock front behaves like API Gateway: it confirms no post, and gives each frame an id.
 func begin(t *testing.T, settings ...func(*relay.Options)) *testRelay {
 	s := newTestRelay(settings...)
 	s.reset()

@@ -82,8 +82,8 @@ func TestRevokedBeforeAnOlderConnectionEnds(t *testing.T) {
 	})
 }
 
-// The same when a post has found the connection gone, and the Disconnect comes later:
-// OFFLINE is told once.
+// A post finds the connection gone, and its Disconnect arrives later. The agent must be told OFFLINE only
+// once.
 func TestLostConnectionThatIsReportedLater(t *testing.T) {
 	inBothModes(t, func(t *testing.T, s *testRelay) {
 		agent, phone := s.bothOnline()

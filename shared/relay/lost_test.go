@@ -43,7 +43,7 @@ func TestLostConnectionThatSpeaks(t *testing.T) {
 		s.sendStored(phone, 0, "here I am")
 		wantReceived(t, agent, "here I am")
 		if !phone.closed {
-			t.Error("the relay listens to a connection that it tells nothing")
+			t.Error("the lost connection is still open after its frame; want it closed")
 		}
 		s.disconnect(phone)
 		s.sendStored(agent, 1, "welcome back")
@@ -63,7 +63,7 @@ func TestLostConnectionThatListens(t *testing.T) {
 				s.front.denies = ""
 				s.later(35 * time.Minute)
 				if !phone.closed {
-					t.Error("the phone listens for ever to a connection that it is told nothing on")
+					t.Error("the lost connection is still open after 35 minutes; want it closed")
 				}
 			})
 		})
@@ -98,7 +98,7 @@ func TestDeniedWithoutARecord(t *testing.T) {
 	s.front.denies = ""
 	s.later(time.Minute)
 	if !phone.closed {
-		t.Error("the phone stays on a connection to which nothing comes")
+		t.Error("the lost connection is still open after a minute; want it closed")
 	}
 }
 
@@ -145,7 +145,7 @@ func TestLostConnectionWithoutAJob(t *testing.T) {
 	s.onceBefore(func(relay.Step) bool { return true }, func() error { return errTrouble })
 	s.r.EndLost(t.Context(), l.id)
 	if !l.closed {
-		t.Error("the peer listens for ever")
+		t.Error("EndLost left the connection open; want it closed")
 	}
 }
 
@@ -156,12 +156,12 @@ func TestLostMemberWithoutAJob(t *testing.T) {
 	s.refused = "gone"
 	s.r.ReportLost(t.Context(), s.member(t, 1))
 	if !phone.closed {
-		t.Error("the phone goes on as if it had missed nothing")
+		t.Error("ReportLost left the connection open although it could not queue its job; want it closed")
 	}
 }
 
-// The job that ends a denied connection dies when it has deleted the record. Its second run still
-// has somebody look for the connection later.
+// The job that ends a denied connection fails just after it has deleted the record. Its retry must still
+// schedule a later attempt to close the connection.
 func TestJobDiesWhileItEndsADeniedConnection(t *testing.T) {
 	s := begin(t, distributed)
 	_, phone := s.bothOnline()
@@ -184,7 +184,7 @@ func TestJobDiesWhileItEndsADeniedConnection(t *testing.T) {
 	s.front.denies = ""
 	s.later(time.Minute)
 	if !phone.closed {
-		t.Error("the phone stays on a connection to which nothing comes")
+		t.Error("the lost connection is still open after the job's retry; want it closed")
 	}
 }
 
@@ -198,6 +198,6 @@ func TestDeniedWhileTheTableFails(t *testing.T) {
 	s.front.denies = ""
 	s.later(time.Minute)
 	if !phone.closed {
-		t.Error("the peer listens for ever")
+		t.Error("the connection is still open a minute after EndLost; want it closed")
 	}
 }

@@ -9,8 +9,10 @@ import (
 	"blindpost/shared/table"
 )
 
-// The network of a phone has vanished, and the front counts our posts as its activity. One
-// more message comes just when the relay looks for a sign of life. It confirms nothing.
+// API Gateway may report the relay's own posts as activity of a phone whose network has vanished. Such
+// activity must not confirm a message. Each case races a post, or the write that records it (the note),
+// against the job that checks for activity (the look). Both messages must be delivered again on the next
+// connection.
 func TestOwnPostDuringALookIsNoSignOfLife(t *testing.T) {
 	ofRecord := func(l *testConn, read bool) func(relay.Step) bool {
 		return func(step relay.Step) bool {

@@ -56,8 +56,8 @@ func TestAuthorizeThatCrossesAPairing(t *testing.T) {
 	}
 }
 
-// A phone pairs again. Its function is slow to say OFFLINE, the phone is back first, and the
-// function dies before it looks again.
+// A phone pairs again. The handler announces OFFLINE only after the phone has reconnected, and dies before it
+// can correct that. When the frame is redelivered, the agent must be told ONLINE.
 func TestLastWordOfAPairingThatDies(t *testing.T) {
 	h := newPairedRelay(t)
 	h.frame(h.agent, marshal(pairingStart(pairingToken(9), 300)), false)
@@ -84,8 +84,9 @@ func TestLastWordOfAPairingThatDies(t *testing.T) {
 	wantPresence(t, h.agent, 1, online)
 }
 
-// A frame of a replaced connection is late. Its recipient has got a younger one, and has paired
-// again since, so the item with that fence is gone.
+// A frame from a replaced connection arrives after its recipient has received a newer frame and has then
+// paired again. Pairing replaces the recipient's item, which recorded the sender's newest connection (the
+// fence). The late frame must still be refused.
 func TestLateFrameIsRefusedAfterAPairing(t *testing.T) {
 	for _, revoked := range []bool{false, true} {
 		s := begin(t)

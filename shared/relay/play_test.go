@@ -42,7 +42,7 @@ func (p *play) line() *testConn {
 	return all[len(all)-1-p.pick(len(all))]
 }
 
-// Steps of a scenario.
+// Each step on the tape is one of these opcodes, followed by its arguments, which the comments name.
 const (
 	stepConnect = iota // and authenticate: actor, role
 	stepFrame          // connection, frame
@@ -59,8 +59,8 @@ const (
 	stepSweep
 	stepProvider
 	stepSilentPeer // connects and says nothing
-	stepWrite      // connection, frame: is on its way
-	stepHandle     // connection: what is on its way
+	stepWrite      // connection, recipient: sends a message that the relay does not handle yet
+	stepHandle     // connection: the relay handles the messages from stepWrite
 	steps
 )
 
@@ -218,7 +218,8 @@ func (p *play) any(l *testConn) *skaldpb.RelayFrame {
 	}
 }
 
-// Frames as bytes of a tape.
+// These are argument bytes for the tapes below. A frame is kind + 8*parameter (see play.any), an Auth is actor
+// + 3*role, and a burst is recipient + 3*size, plus 12*3 if its messages are live.
 const (
 	open       = 4              // PairingStart with token 0, ttl 0
 	allow1     = 3 + 8*1        // Authorize actor 1
@@ -235,7 +236,7 @@ const (
 	liveTo1    = 1 + 3*1 + 12*3 // burst of live ones
 )
 
-// household pairs both phones: the agent's connection is then the newest but two.
+// household is a tape that pairs and authorises both phones. Afterwards only the agent is connected.
 var household = []byte{
 	0,
 	stepConnect, asAgent, stepFrame, 0, open,

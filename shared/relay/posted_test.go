@@ -10,11 +10,12 @@ import (
 	"blindpost/shared/relay"
 )
 
-// API Gateway takes frames for a phone whose network has vanished. So what was posted waits
-// for a sign of life of the connection.
+// API Gateway accepts frames even for a phone whose network has vanished. So a posted message stays in the
+// mailbox until later activity on the connection, a sign of life, confirms it. The relay records (notes) each
+// post, and two minutes later runs an activity check, which is the job of kind "silent". If the check finds no
+// activity, the phone gets a push. Actor 0 is the agent, and actor 1 is the phone.
 
-// answersPings has the relay look for a sign of life, and find that a peer has answered the
-// pings of its own client since it was posted to.
+// answersPings advances the clock by two minutes, marks the peer as active, and runs the activity check.
 func (s *testRelay) answersPings(l *testConn) {
 	s.now = s.now.Add(2 * time.Minute)
 	l.active = s.now
@@ -52,7 +53,7 @@ func TestPostedIntoNothing(t *testing.T) {
 		s.sendStored(agent, 1, words)
 	}
 	if n := s.checks(phone); n != 1 {
-		t.Errorf("%d looks for one burst; want 1", n)
+		t.Errorf("%d activity checks are queued for one burst; want 1", n)
 	}
 	s.later(90 * time.Second)
 	if s.pushes != 0 {
@@ -72,7 +73,7 @@ func TestPostedIntoNothing(t *testing.T) {
 	wantReceived(t, s.connectAs(1), said...)
 }
 
-// What comes after the push is a reason for another one.
+// A message that is posted after the first push causes a second push.
 func TestPostedIntoNothing_MoreComes(t *testing.T) {
 	s := begin(t, distributed)
 	agent, phone := s.bothOnline()
@@ -83,7 +84,7 @@ func TestPostedIntoNothing_MoreComes(t *testing.T) {
 	if s.pushes != 2 {
 		t.Errorf("%d pushes; want 2", s.pushes)
 	}
-	phone.closed = true // 410, late
+	phone.closed = true // API Gateway now answers 410 Gone
 	s.sendLive(agent, 1, "are you there?")
 	s.later(time.Second)
 	if s.pushes != 2 || s.member(t, 1).Conn != "" {
@@ -93,8 +94,7 @@ func TestPostedIntoNothing_MoreComes(t *testing.T) {
 	wantReceived(t, s.connectAs(1), "one", "two")
 }
 
-// A phone that is woken, gets everything, and vanishes again within seconds is not woken for
-// ever.
+// A phone that keeps reconnecting without confirming a message gets only one push for that message.
 func TestWokenPhoneThatGivesNoSign(t *testing.T) {
 	s := begin(t, distributed)
 	agent, _ := s.bothOnline()
@@ -164,8 +164,8 @@ func TestCheckFindsASignOfLife(t *testing.T) {
 	wantReceived(t, s.connectAs(1))
 }
 
-// Our own posts may count as activity there. Live messages that go on and on are no sign of
-// life, nor is an answer to a frame.
+// API Gateway may report the relay's own posts as activity. A stream of live messages to the phone must
+// therefore not confirm a stored message.
 func TestOwnPostsAreNoSignOfLife(t *testing.T) {
 	s := begin(t, distributed)
 	agent, phone := s.bothOnline()
@@ -186,7 +186,7 @@ func TestOwnPostsAreNoSignOfLife(t *testing.T) {
 	}
 }
 
-// Nor is what the relay tells an agent that has a notice to confirm.
+// The relay's own posts do not confirm an agent's pairing notices either.
 func TestOwnPostsAreNoSignOfLife_Notice(t *testing.T) {
 	s := begin(t, distributed)
 	agent, phone := s.bothOnline()
@@ -207,7 +207,8 @@ func TestOwnPostsAreNoSignOfLife_Notice(t *testing.T) {
 	}
 }
 
-// Something is posted while the check finds nothing left to look for: it is looked for too.
+// A message is posted just as an activity check finishes and clears its flag "ck". Another check must be
+// scheduled for that message.
 func TestPostedWhileTheCheckEnds(t *testing.T) {
 	s := begin(t, distributed)
 	agent, phone := s.bothOnline()
@@ -222,7 +223,7 @@ func TestPostedWhileTheCheckEnds(t *testing.T) {
 	})
 	s.runJobs()
 	if n := s.checks(phone); n == 0 {
-		t.Error("nobody looks for a sign of life")
+		t.Error("no activity check is queued; want one for the second message")
 	}
 	s.later(3 * time.Minute)
 	if s.pushes != 1 {
@@ -230,7 +231,7 @@ func TestPostedWhileTheCheckEnds(t *testing.T) {
 	}
 }
 
-// A mailbox that is full of what has expired has room: what was posted waits for a sign of life.
+// Expired messages do not count against the cap, so no unconfirmed message is evicted because of them.
 func TestUnconfirmedBesideWhatHasExpired(t *testing.T) {
 	s := begin(t, distributed)
 	limits := s.r.Limits()
@@ -255,8 +256,8 @@ func TestUnconfirmedBesideWhatHasExpired(t *testing.T) {
 	wantReceived(t, s.connectAs(1), "late", "last")
 }
 
-// What has no sign of life takes its place in the mailbox. When that is full, the oldest
-// counts as delivered, and no sender is refused.
+// Unconfirmed messages count against the cap. When the mailbox is full, the oldest of them is evicted, and the
+// sender is not refused.
 func TestUnconfirmedAtTheCap(t *testing.T) {
 	s := begin(t, distributed)
 	limits := s.r.Limits()
@@ -293,8 +294,7 @@ func TestRoomIsMadeOnce(t *testing.T) {
 	wantReceived(t, s.connectAs(1), said[1:]...)
 }
 
-// A notice of a pairing takes no place in the mailbox: it waits on, and what makes room is a
-// message.
+// Pairing notices do not count against the cap, and a full mailbox evicts only messages.
 func TestUnconfirmedNoticeAtTheCap(t *testing.T) {
 	s := begin(t, distributed)
 	limits := s.r.Limits()
@@ -302,7 +302,7 @@ func TestUnconfirmedNoticeAtTheCap(t *testing.T) {
 	s.r.SetLimits(limits)
 	agent, phone := s.bothOnline()
 	if n := s.checks(agent); n != 1 {
-		t.Errorf("%d looks for one burst of notices; want 1", n)
+		t.Errorf("%d activity checks are queued for one burst of notices; want 1", n)
 	}
 	s.now = s.now.Add(time.Second)
 	said := numbered(5)
@@ -356,7 +356,7 @@ func TestPostedAndNotNoted(t *testing.T) {
 	said := message(actors[1].pub, []byte("one"), false)
 	s.onceBefore(writes(connItem(phone)), fails)
 	if err := s.deliver(agent, said, "said"); err == nil {
-		t.Fatal("the note was written")
+		t.Fatal("Frame succeeded; want an error from the write that records the post")
 	}
 	s.handled("the message again", s.deliver(agent, said, "said"))
 	wantReceived(t, phone, "one", "one")
@@ -366,8 +366,8 @@ func TestPostedAndNotNoted(t *testing.T) {
 	}
 }
 
-// The record of a connection is written by its own frames while others note what they have
-// posted to it.
+// A handler that saves a connection's record must not erase a post that another process has just recorded
+// there.
 func TestNoteIsNotOverwritten(t *testing.T) {
 	s := begin(t, distributed)
 	agent, phone := s.bothOnline()

@@ -12,6 +12,10 @@ import (
 	"blindpost/shared/relay"
 )
 
+// The last presence event that a peer receives about a member (the last word) must be true, even if handlers
+// race or die. An admission is the handling of an Auth frame. Actor 0 is the agent, and actors 1 and 2 are
+// phones.
+
 // A member is revoked while the others are being told that it is online, or offline: the
 // last that they are told is offline.
 func TestLastWordAboutARevokedMember(t *testing.T) {
@@ -90,8 +94,9 @@ func TestAdmissionThatDiesAndIsReplaced(t *testing.T) {
 	}
 }
 
-// stale delays the next presence of the phone on its way to the agent: before it arrives,
-// meanwhile runs in another process. The handler that has sent it dies before it looks again.
+// stale makes the next presence event for the agent out of date. It runs the function meanwhile in another
+// process just before the event is posted, and kills the posting handler before it can reread the member and
+// correct the event.
 func (s *testRelay) stale(agent *testConn, meanwhile func()) {
 	s.front.before = func(to gateway.Conn) error {
 		if to != agent.id {

@@ -60,13 +60,13 @@ func TestLongMailboxIsEmptiedInParts(t *testing.T) {
 				t.Errorf("got %d messages before the handler ended; want %d to %d", n, c.least, c.most)
 			}
 			if n := s.pumpJobs(); n != 1 {
-				t.Errorf("%d jobs go on; want 1", n)
+				t.Errorf("%d drain jobs are queued; want 1", n)
 			}
 			s.sendStored(agent, 1, "one more")
 			before := len(phone.received())
 			for parts := 0; s.pumpJobs() > 0; parts++ {
 				if parts > 10 {
-					t.Fatal("it does not end")
+					t.Fatal("drain jobs are still queued after 10 rounds; want the drain to finish")
 				}
 				jobs := s.jobs
 				s.jobs = nil
@@ -96,7 +96,7 @@ func TestPumpWritesItsOwnPartOfTheRecord(t *testing.T) {
 	phone = s.connectAs(1)
 	i := slices.IndexFunc(s.jobs, func(j queue.Job) bool { return j.Kind == "pump" })
 	if i < 0 {
-		t.Fatal("no job goes on")
+		t.Fatal("no drain job is queued; want one for the rest of the mailbox")
 	}
 	j := s.jobs[i]
 	s.jobs = nil
@@ -152,9 +152,8 @@ func TestTooLargeForTheFront(t *testing.T) {
 	wantReceived(t, s.connectAs(1), "large")
 }
 
-// The clock is set forward while a mailbox is emptied, so that the relay has forgotten the
-// connection when it wants to go on: the peer is told to come back, and does not wait for
-// what nobody brings.
+// The clock jumps forward during a drain, so the connection's record expires and the drain cannot continue.
+// The phone must not be left connected and waiting for the rest of its messages.
 func TestClockThatIsSetWhileAMailboxIsEmptied(t *testing.T) {
 	s := newTestRelay(distributed) // in the end there are members whose connections have no record
 	s.reset()

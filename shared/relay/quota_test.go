@@ -47,7 +47,7 @@ func TestNoQuotaCostsNothing(t *testing.T) {
 		t.Errorf("%d reads and %d writes; want the message allowed without any", *reads, *writes)
 	}
 	if s.r.ChangeQuotas(t.Context(), "members=1") == nil {
-		t.Error("a rule is taken that no process will read")
+		t.Error("ChangeQuotas succeeded while quotas are disabled; want an error")
 	}
 }
 
@@ -68,12 +68,12 @@ func TestDayOfManyProcesses(t *testing.T) {
 	s.handled("a label", s.r.Admit(t.Context(), "skald/a", "free"))
 	s.now = s.now.Add(time.Minute)
 	if !spends(t, all[0]) {
-		t.Error("the label does not hold")
+		t.Error("MaySend refused a group with the label free; want no limit")
 	}
 	s.handled("a rule", s.r.ChangeQuotas(t.Context(), "free:messages-per-day=9"))
 	s.now = s.now.Add(time.Minute)
 	if spends(t, all[0]) {
-		t.Error("the rule does not hold")
+		t.Error("MaySend allowed a message over the new limit; want a refusal")
 	}
 }
 

@@ -25,6 +25,8 @@ func (*piper) Pipes(gateway.Conn) bool { return true }
 
 func (p *piper) Pipe(context.Context, gateway.Conn, gateway.Side) error { p.sides++; return nil }
 
+// The Connect, Auth and Disconnect of a pipe are each delivered twice. The challenge must stay the same, the
+// connection must join the pipe once, and no item may be left afterwards.
 func TestPipeWhoseEventsComeAgain(t *testing.T) {
 	reach.Want(t, "pipe: a Connect comes again", "pipe: lost answer in write", "pipe: lost answer in drop")
 	p := &piper{}

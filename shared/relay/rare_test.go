@@ -16,7 +16,10 @@ import (
 	"blindpost/shared/table"
 )
 
-// These tests reach what the simulations reach seldom or never.
+// These tests force failures and races that the random simulations rarely reach. A scene (see scenes_test.go)
+// prepares one call, act, and a function, done, that reports whether the call has taken effect. A write loses
+// its answer when it takes effect but returns an error. reach.Want fails the test unless the named branches
+// have run.
 
 // atEachStep runs a scene once for each read, or each write, that its act makes. play gets a
 // predicate, at, that matches that step. Each run ends with a consistency check of the table.

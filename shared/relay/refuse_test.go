@@ -127,7 +127,8 @@ func TestStoredMessageOfAnOldConnectionThatComesAgain(t *testing.T) {
 	})
 }
 
-// A recipient that is not connected gets the message in its place, and is woken.
+// If the recipient is offline, the refused redelivery leaves the stored message in the queue, where it is
+// still in order, and requests a push.
 func TestStoredMessageThatComesAgainAndStandsInItsPlace(t *testing.T) {
 	reach.Want(t, "mailbox: a refused frame stays and wakes")
 	synctest.Test(t, func(t *testing.T) {

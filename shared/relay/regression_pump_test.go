@@ -9,6 +9,9 @@ import (
 	"blindpost/shared/relay"
 )
 
+// The pump is the drain that posts a member's queue (its lane) after it connects. It pauses when a window of 1
+// MiB is unconfirmed.
+
 // The pump of a connection that was just replaced does not take entries that wait for the
 // newer one.
 func TestPumpOfAReplacedConnection(t *testing.T) {
@@ -46,7 +49,7 @@ func TestPumpDoesNotWaitForWhatIsNotConfirmed(t *testing.T) {
 	s := begin(t)
 	agent, phone := s.bothOnline()
 	s.disconnect(phone)
-	const window = 17 // as many of these messages
+	const window = 17 // the number of 60,000-byte messages that fit into 1 MiB
 	send := func(n int) {
 		for range n {
 			s.sendStored(agent, 1, strings.Repeat(".", 60_000))

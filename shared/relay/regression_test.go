@@ -297,8 +297,8 @@ func TestLiveMessagesOfAReplacedConnection(t *testing.T) {
 	}
 }
 
-// Two handlers send for one sender: that of the older connection does not lower the fence
-// that the newer one has raised.
+// A recipient's fence records the newest connection from which a sender has sent. A handler of an older
+// connection must not lower the fence, and its message must be refused.
 func TestFenceIsNotLowered(t *testing.T) {
 	s := begin(t, distributed)
 	agent, old := s.bothOnline()

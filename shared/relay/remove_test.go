@@ -14,6 +14,8 @@ import (
 )
 
 // knows returns the fences in an actor's item, by the sender's lane.
+// A fence is the lowest connection number (epoch) from which a sender's frames are accepted, and a lane is a
+// member's queue id. Revoking a sender closes its fence by setting it to math.MaxInt64.
 func (s *testRelay) knows(t *testing.T, i int) map[string]int64 {
 	it, _ := s.item(t, memberItem(i))
 	known := map[string]int64{}
@@ -101,8 +103,8 @@ func TestRevokedSenderIsForgotten(t *testing.T) {
 	})
 }
 
-// The next Authorize does it too: one machine sweeps a group only when it is about
-// to expire.
+// The next Authorize also deletes the fences of revoked senders. That is needed because a single process
+// sweeps a group only when it is about to expire.
 func TestRevokedSenderIsForgottenByTheNextAuthorize(t *testing.T) {
 	s := begin(t)
 	agent, phone := s.bothOnline()
@@ -174,8 +176,8 @@ func (s *testRelay) wantRemoved(t *testing.T, agent, phone *testConn, lane strin
 	}
 }
 
-// A phone is revoked just when the sweeper has looked for removals: it must not take for
-// done what it has not done.
+// A phone is revoked just after the sweeper has listed the unfinished removals. The sweeper must not mark that
+// new removal as finished.
 func TestRemovalWhileTheSweeperLooks(t *testing.T) {
 	inBothModes(t, func(t *testing.T, s *testRelay) {
 		agent, phone := s.bothOnline()

@@ -45,7 +45,7 @@ func TestReplacedConnectionIsClosed_FrontFails(t *testing.T) {
 	s.connectAs(1)
 	i := slices.IndexFunc(s.jobs, func(j queue.Job) bool { return j.Kind == "end" })
 	if i < 0 {
-		t.Fatal("nobody will try again")
+		t.Fatal("no end job is queued; want one that retries the close")
 	}
 	if err := s.r.Job(context.Background(), s.jobs[i]); !errors.Is(err, errTrouble) {
 		t.Errorf("the job ends with %v; want errTrouble", err)
@@ -66,13 +66,13 @@ func TestReplacedConnectionIsClosed_FrontFailsForLong(t *testing.T) {
 	for range 3 {
 		i := slices.IndexFunc(s.jobs, func(j queue.Job) bool { return j.Kind == "end" })
 		if i < 0 {
-			t.Fatal("nobody will try again")
+			t.Fatal("no end job is queued; want one that retries the close")
 		}
 		j := s.jobs[i]
 		s.jobs = slices.Delete(s.jobs, i, i+1)
 		for j.Attempt = 1; s.r.Job(context.Background(), j) != nil; j.Attempt++ {
 			if j.Attempt == 5 {
-				t.Fatal("the queue gives up")
+				t.Fatal("the end job failed 5 times; want it to queue a new job before that")
 			}
 		}
 	}
@@ -81,7 +81,8 @@ func TestReplacedConnectionIsClosed_FrontFailsForLong(t *testing.T) {
 	ends(t, s, old)
 }
 
-// The storage fails behind the write that joins, in one process, where nobody comes again.
+// A read fails just after the join was written. A single process never redelivers the frame, so the old
+// connection must already be closed by then.
 func TestReplacedConnectionIsClosed_OneProcess(t *testing.T) {
 	s := begin(t)
 	_, old := s.bothOnline()
@@ -162,7 +163,7 @@ func TestConnectionThatWasNotReplacedStays(t *testing.T) {
 	})
 }
 
-// If nobody can be asked to try again, the join fails: the phone dials again.
+// If the job that retries the close cannot be queued, the join fails, so that the phone reconnects.
 func TestReplacedConnectionIsClosed_NoJob(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		down := false

@@ -87,6 +87,9 @@ func okOf[T any](v T, err error) T {
 // scene prepares one call of a handler or of the operator. done says whether it has had its effect.
 type scene func(h *pairedRelay) (act func() error, done func() bool)
 
+// scenes are the calls into which rare_test.go injects a failure or a race at each table operation. Actor 0 is
+// the agent, 1 the connected phone and 2 a pending phone. The partitions "g/" hold groups, "l/" mailboxes, and
+// "door" admissions.
 var scenes = map[string]scene{
 	"admit": func(h *pairedRelay) (func() error, func() bool) {
 		return func() error { return h.r.Admit(h.ctx, "skald/a", "ana") }, func() bool { return okOf(h.r.Label(h.ctx, "skald/a")) == "ana" }

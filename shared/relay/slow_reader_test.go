@@ -10,8 +10,8 @@ import (
 	"blindpost/shared/queue"
 )
 
-// API Gateway refuses posts to a phone that does not read. A frame of the agent that fails for
-// that would come again and again, and keep all its frames to other phones waiting.
+// API Gateway refuses posts to a phone that does not read. That must not fail the agent's frame, because its
+// redeliveries would block the agent's frames to other phones. The message is queued and posted later.
 func TestSlowReaderDoesNotFailALiveMessage(t *testing.T) {
 	s := begin(t, distributed)
 	agent, phone := s.bothOnline()

@@ -10,8 +10,8 @@ import (
 	"blindpost/shared/relay"
 )
 
-// A dialect may join during Connect, before the front can tell the connection from one
-// that is gone. The sweeper does not take it for lost; one that stays gone it does.
+// A protocol may join a member during Connect, while the front still reports the connection as gone. The
+// sweeper must leave such a new connection alone, and end it only if it is still gone at a later sweep.
 func TestSweepLeavesAConnectionThatOpens(t *testing.T) {
 	for name, stays := range map[string]bool{"opens": true, "never opens": false} {
 		t.Run(name, func(t *testing.T) {
@@ -44,9 +44,8 @@ func TestSweepLeavesAConnectionThatOpens(t *testing.T) {
 	}
 }
 
-// A sweeper that has asked the front while a connection was opening, and was held up
-// before it went on, does not take for lost what has opened since. Nor does one that
-// looks while a Connect takes long: our own front waits for it.
+// The sweeper finds a connection gone because it is still opening, and then stalls for a minute, during which
+// the connection opens. The sweeper must not end the connection on that outdated answer.
 func TestSweepThatIsHeldUpLeavesAConnectionThatOpens(t *testing.T) {
 	inBothModes(t, func(t *testing.T, s *testRelay) {
 		_, phone := s.bothOnline()
@@ -80,8 +79,8 @@ func TestSweepThatIsHeldUpLeavesAConnectionThatOpens(t *testing.T) {
 	})
 }
 
-// The clock is set back while a connection opens: nobody waits for it until the clock is
-// where it was.
+// A connection that is reported as gone may still open only if its Connect began recently. A start far in the
+// future, after the clock was set back, does not count as recent.
 func TestOpeningWhenTheClockIsSetBack(t *testing.T) {
 	s := distributedRelay(0)
 	for ahead, want := range map[time.Duration]bool{0: true, -20 * time.Second: true, -time.Minute: false, time.Second: true, time.Hour: false} {

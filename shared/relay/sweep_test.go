@@ -78,8 +78,8 @@ func TestSweepBoundsItsReport(t *testing.T) {
 	}
 }
 
-// When a group could not be looked at, its other members are looked at all the same
-// the next time: the note for the sweeper is there before the join.
+// The group's next sweep is scheduled (the step "note") before the join is written. Otherwise a crash in
+// between could leave a connection that the sweeper never checks.
 func TestJoinIsNotedBeforeItIsDone(t *testing.T) {
 	s := begin(t, distributed)
 	_, phone := s.bothOnline()

@@ -27,6 +27,7 @@ type front struct {
 }
 
 // testConn is one connection of the mock front.
+// Its field over is set once the connection has ended.
 type testConn struct {
 	id     gateway.Conn
 	nonce  []byte

@@ -293,8 +293,8 @@ func (s *testRelay) frame(l *testConn, data []byte, text bool) {
 	s.handled("a frame", err)
 }
 
-// write puts a message on its way, to be handled before the next frame of the
-// connection, or never. A live message counts from then.
+// write buffers a frame as if it were still in transit. The relay handles it at the next flush, which also
+// precedes the connection's next frame.
 func (s *testRelay) write(l *testConn, f *skaldpb.RelayFrame) {
 	if l != nil && !l.over {
 		l.wire = append(l.wire, marshal(f))

@@ -10,9 +10,10 @@ import (
 	"blindpost/shared/relay"
 )
 
-// redials is a phone that sends three messages, closes and connects again at once. The
-// functions have handled none of them when the new connection sends, in a handler of its
-// own, which reports on the channel when it ends.
+// redials sets up a phone that sends three messages, closes and reconnects at once. The relay has handled none
+// of them when the new connection sends a fourth, in its own goroutine. To keep the order, that handler waits
+// up to three seconds for the old connection to end. The channel spoke receives the time that the handler
+// took.
 func redials(t *testing.T) (s *testRelay, agent, first, second *testConn, spoke chan time.Duration) {
 	// Without a limit nothing else is written with each message.
 	s = begin(t, distributed, func(o *relay.Options) { o.Limits.MessagesPerMinute = 0 })
@@ -173,8 +174,9 @@ func TestNoOtherProcessWaitsInVainAgain(t *testing.T) {
 	})
 }
 
-// The queue brings a frame of the old connection so late that the new one has stopped waiting.
-// Its function has passed the fence, and is slow to post.
+// A frame of the old connection is handled after the new connection has stopped waiting. It has passed the
+// fence (the recipient's check for frames from replaced connections), but is slow to be posted. The next frame
+// of the new connection must not overtake it.
 func TestLateFrameIsNotOvertaken(t *testing.T) {
 	for _, c := range []struct{ oldLive, newLive, ends bool }{
 		{true, true, true}, {true, false, true}, {false, true, true}, {false, false, true}, {true, true, false},

@@ -10,7 +10,8 @@ import (
 	"blindpost/shared/queue"
 )
 
-// Without a FIFO queue two jobs may drain one connection at once.
+// Without a FIFO queue, two jobs may drain one connection at once, that is, post the same backlog. A repeated
+// message is harmless, but a repeated presence event (a notice, in these tests) may be out of date.
 
 // backlog has the posts to a connection fail during fill, so that they wait in its lane. It
 // returns the job that drains it.
@@ -26,8 +27,8 @@ func (s *testRelay) backlog(l *testConn, fill func()) queue.Job {
 	return s.jobs[slices.IndexFunc(s.jobs, func(j queue.Job) bool { return j.Group == string(l.id) })]
 }
 
-// The slower drain posts an old ONLINE after the other has posted OFFLINE. The agent has to come
-// again, and ask.
+// The slower drain posts an old ONLINE after the other has posted OFFLINE. The relay must close the agent's
+// connection, so that the agent reconnects and asks for the current presence.
 func TestTwoDrainsLeaveNoOldPresence(t *testing.T) {
 	s := begin(t, distributed)
 	agent, phone := s.bothOnline()

@@ -48,8 +48,8 @@ func fitsAdmitted(id, typed string) bool {
 	return begins(id, typed)
 }
 
-// matches returns the groups and admitted ids that have this label, or whose id begins like this. A whole id stands for
-// itself alone, so there is always a way to name one.
+// matches returns the groups and admitted ids whose label equals typed, or whose id begins with it. If typed
+// is a complete id, only that id is returned, so the operator can always resolve an ambiguity.
 func (a *Admin) matches(ctx context.Context, typed string) ([]match, error) {
 	if typed == "" {
 		return nil, nil
@@ -120,7 +120,7 @@ func (a *Admin) resolve(ctx context.Context, typed string) (match, error) {
 	return only(all)
 }
 
-// pointOut adds to the error about an id that it has an invisible character, if it has.
+// pointOut adds a hint to err if the typed id contains an invisible character.
 func pointOut(err error, typed string) error {
 	if where := textfile.Invisible(typed); where != "" {
 		return fmt.Errorf("%s, so type the id instead of pasting it: %w", where, err)

@@ -12,9 +12,10 @@ import (
 	"blindpost/shared/table"
 )
 
-// Delivery to a member that acknowledges. Each entry of its queue is posted with its number and the
-// number of the one before, so the peer can restore their order and see a gap. Entries are posted
-// without a mark and without a post record: only Acknowledge deletes them.
+// This file delivers to members that acknowledge what they receive. Each entry of the queue is posted with its
+// number and that of its predecessor, so the peer can restore the order and detect a gap. Neither a pong nor
+// other activity confirms such an entry: only Acknowledge does. A member is open once its backlog has been
+// posted (drained), and the tail is the newest number in its queue.
 
 // Numberer is a Dialect whose peers may acknowledge.
 type Numberer interface {
@@ -87,7 +88,8 @@ func (b *Mailbox) Acknowledge(ctx context.Context, c *core.Conn, through int64) 
 	return b.Drain(ctx, c)
 }
 
-// postForAcks is postEntries for a member that acknowledges.
+// postForAcks posts a page of the backlog until the pacer is full, and schedules one acknowledgement timeout
+// for it. gone reports that c has been closed or replaced.
 func (b *Mailbox) postForAcks(ctx context.Context, c *core.Conn, m recipient, entries []*entry, pace *pacer) (gone bool, failed error) {
 	var w ackWatch
 	for _, e := range entries {

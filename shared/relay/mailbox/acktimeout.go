@@ -13,8 +13,9 @@ import (
 	"blindpost/shared/queue"
 )
 
-// A message for a member that is connected and acknowledges gets its push only if the acknowledgement
-// fails to come. Exactly one of these asks for it, unless they race:
+// A message for a connected member that acknowledges gets a push only if its acknowledgement does not arrive
+// in time. The member's overdue number is the highest queue number for which that has happened. Exactly one of
+// the following requests the push, unless they race:
 //
 //   - the sender's handler, if an earlier message is overdue already;
 //   - the message's own timeout job, which also raises the member's overdue number;
@@ -24,7 +25,8 @@ import (
 const JobAckTimeout = "ack_timeout"
 
 const (
-	// firstProbe is when a missing acknowledgement is asked for if the operator wants no push for it.
+	// firstProbe is the delay before the first probe if Limits.Silence is 0. A probe is an empty frame that asks
+	// the peer to send a missing acknowledgement.
 	firstProbe = 10 * time.Second
 	// lastProbe bounds the doubling pause between probes.
 	lastProbe = 10 * time.Minute
@@ -107,6 +109,8 @@ func (b *Mailbox) AckTimeout(ctx context.Context, j queue.Job) error {
 	return b.probe(ctx, m, w)
 }
 
+// pushIfUnacknowledged requests the push for entry w.Stored if it is still unacknowledged, unless the handler
+// of a disconnect is responsible for that push.
 func (b *Mailbox) pushIfUnacknowledged(ctx context.Context, m recipient, w ackWatch) error {
 	// The end of a connection leaves out the pushes up to the overdue number. Their jobs may not have
 	// run yet, or may have died after they raised it.

@@ -30,7 +30,8 @@ import (
 // Awaits reports whether anything that was posted to a connection waits for activity.
 func (b *Mailbox) Awaits(c *core.Conn) bool { return len(postRecordsOf(c)) > 0 }
 
-// Silent reports whether that activity is overdue. Call it only if Awaits reports true.
+// Silent reports whether the oldest unconfirmed post has waited for activity for at least activityTimeout.
+// Call it only if Awaits reports true.
 func (b *Mailbox) Silent(c *core.Conn) bool {
 	return postRecordsOf(c).age(b.deps.Now()) >= activityTimeout
 }

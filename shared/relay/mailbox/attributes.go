@@ -7,11 +7,11 @@ package mailbox
 const (
 	attrTail      = "tail" // the last number given out in the queue
 	attrStored    = "n"    // how many stored frames are in the queue, expired ones included
-	attrEphemeral = "tn"   // how many ephemeral entries are in the queue
+	attrEphemeral = "tn"   // how many entries are valid for one connection only (live messages, presence)
 	attrNotices   = "on"   // how many notices are in the queue
 	attrConfirmed = "cf"   // the number of the stored frame that was confirmed last
 
-	attrFence     = "f." // prefix of a sender's fence; the sender's lane follows
+	attrFence     = "f." // followed by a sender's lane (queue id): the epoch of its newest connection that has sent
 	attrLastFrame = "i." // prefix of the id of the last frame that a sender has put into the queue, or of its Order
 	attrLastSeq   = "q." // prefix of the number of that frame
 )
@@ -33,7 +33,7 @@ const (
 	entEpoch      = "e"  // the epoch of that connection
 	entLive       = "l"  // 1 if the sender is told when the entry is dropped
 	entNotice     = "o"  // 1 in a notice, see Owed
-	entExpendable = "x"  // 1 in a stored frame that is expendable
+	entExpendable = "x"  // 1 if a full mailbox may evict the frame; see Message.Expendable
 	entPushTTL    = "pt" // Hints.PushTTL in milliseconds
 	entTransient  = "r"  // 1 for Hints.Transient
 	entTopic      = "tp" // Hints.Topic

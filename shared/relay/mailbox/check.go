@@ -60,6 +60,9 @@ func (c *Check) Faults(exact, records bool) []string {
 	return c.Check.Faults(records)
 }
 
+// checkQueue checks the numbering of a member's entries, and that its counters match them. An ephemeral entry
+// is valid for one connection only, and must not outlive it. An epoch numbers a member's connections, and a
+// fence is the highest epoch seen from a sender, so it cannot exceed that sender's own epoch.
 func (c *Check) checkQueue(m recipient, exact bool) {
 	name := m.Name()
 	var stored, ephemeral, last int64

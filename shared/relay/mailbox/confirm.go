@@ -13,6 +13,7 @@ import (
 )
 
 // confirm deletes confirmed entries from a queue. A second confirmation is harmless.
+// Each entry is named by its mark: its number in the queue, with flags for its kind (see entry.mark).
 func (qs *queueStore) confirm(ctx context.Context, group, key, queueID string, marks []uint64) error {
 	_, err := qs.remove(ctx, trail.Entry{Group: group, To: key, What: trail.Confirmed}, queueID, marks)
 	return err

@@ -20,7 +20,8 @@ type Reserver interface {
 }
 
 // Deposit stores a frame that the relay has kept for a sender, who need not be connected, and starts its delivery.
-// The frame is expendable and of high priority. No quota refuses it, because it was counted while it was kept.
+// A full mailbox may later evict the frame, but only after the sender's evictable frames of lower priority. No
+// quota refuses the frame, because it was counted while it was kept.
 //
 // mark makes an operation for the same transaction, which records that the frame is stored under seq. After
 // table.ErrCondition the caller reads again. A caller that finds its mark after any other error calls [Mailbox.Redispatch].

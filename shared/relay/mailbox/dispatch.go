@@ -10,6 +10,8 @@ import (
 
 // dispatch starts the delivery of an entry that has been appended for m: a post, a push, or nothing
 // if a drain will find it. m is the recipient as it was just before the append.
+// A connected member is either draining, which means that its backlog is still being posted, or open, which
+// means that senders post their new entries themselves.
 func (po *poster) dispatch(ctx context.Context, m recipient, e *entry) (res core.Result, err error) {
 	switch {
 	case m.Conn == "":

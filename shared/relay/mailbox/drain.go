@@ -13,6 +13,11 @@ import (
 	"blindpost/shared/table"
 )
 
+// A member that has just connected is draining: its backlog is posted in order, while senders only append to
+// the queue. Afterwards it is open, and senders post their frames themselves. Besides stored messages, the
+// queue may hold ephemeral entries (live messages and presence events), which are valid only for the
+// connection in entry.conn.
+
 // tooLargeForFront is the rule under which a frame is counted that the recipient's front cannot carry.
 const tooLargeForFront = "too_large_for_front"
 

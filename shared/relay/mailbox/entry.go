@@ -26,16 +26,16 @@ const (
 	// phone may need an hour for a long mailbox.
 	ephemeralTTL = 24 * time.Hour
 
-	// ephemeralMark is set in the mark of an ephemeral entry: its confirmation
-	// lowers another counter. splitMark is set in the mark of an entry that takes
-	// two numbers, its own and the one before. noticeMark is set in the mark of a notice,
-	// which no counter counts.
+	// These flags are added to an entry's number to form its mark, which identifies it in a confirmation.
+	// ephemeralMark and noticeMark select the counter that the confirmation decreases. splitMark says that the
+	// entry takes two items: that of its number and the one before.
 	ephemeralMark = 1 << 62
 	splitMark     = 1 << 61
 	noticeMark    = 1 << 60
 )
 
-// entry is one frame in a queue.
+// entry is one frame in a member's queue. It is a stored message, a notice from the relay, or an ephemeral
+// entry: a live message or presence event that waits behind the backlog and is valid for one connection only.
 type entry struct {
 	seq    int64
 	frame  core.Frame
@@ -49,7 +49,7 @@ type entry struct {
 	// notice says that it is a notice of the relay itself, which waits until it is confirmed,
 	// however long, and counts against no cap.
 	notice bool
-	// expendable: see Message.
+	// expendable says that the sender allows a full mailbox to evict the entry; see Message.Expendable.
 	expendable bool
 	hints      Hints
 	// deferred is the epoch of the recipient if it was connected and acknowledging when the entry was

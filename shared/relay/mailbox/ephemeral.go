@@ -8,6 +8,7 @@ import (
 
 // dropAllEphemeral takes the entries out of the queue of m that are bound to the
 // connection with which m has left, or to an earlier one.
+// These ephemeral entries are live messages and presence events, which a later connection must not receive.
 func (b *Mailbox) dropAllEphemeral(ctx context.Context, m recipient) error {
 	entries, err := b.queues.readAll(ctx, m.Lane)
 	if err != nil {

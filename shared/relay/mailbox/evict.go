@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// superseded is the rule under which a stored frame is evicted for a newer one of its sender.
+// superseded is the reason, in metrics and the delivery log, for evicting a frame in favour of a newer one
+// from its sender.
 const superseded = "superseded"
 
 // makeRoom frees a place in a full mailbox. It reports false if there is none to free; otherwise the
@@ -35,12 +36,15 @@ func (ac *acceptor) makeRoom(ctx context.Context, m recipient, msg *Message) (bo
 	return true, err
 }
 
-// evictionCandidate picks the entry to evict for msg, or nil if there is none. A sender evicts only
-// its own messages: the oldest of the first class below that has any.
+// evictionCandidate picks the entry to evict for msg, or nil if there is none. A sender evicts only its own
+// messages, and only those that it has flagged: as transient (it can send the information again), as
+// expendable (it prefers losing the message to having a newer one refused), or with a topic (a newer message
+// on that topic replaces it). The classes below are tried in order, and the oldest entry of the first
+// non-empty class is chosen.
 //
-// The priority of msg itself does not count. Refusing it would also cancel its push, so a mailbox
-// full of old alarms would silence a phone that never connects. All later messages of lower
-// priority share the one place that the first has taken.
+// The priority of msg itself is ignored. Refusing msg would also cancel its push, so a mailbox full of old
+// high-priority alarms would silence a phone that never connects. A run of lower-priority messages still costs
+// only one alarm: the first evicts an alarm, and each later one evicts its predecessor.
 func evictionCandidate(entries []*entry, msg *Message, now time.Time) *entry {
 	own := slices.DeleteFunc(slices.Clone(entries), func(e *entry) bool { return !e.stored() || e.sender != msg.Sender.Member })
 	newest := map[uint64]*entry{} // by topic

@@ -12,6 +12,9 @@ import (
 	"blindpost/shared/table"
 )
 
+// Fences keep a sender's messages in order across reconnects. An epoch numbers the connections of a member
+// from 1, and a lane is the id of a member's queue.
+
 // fence returns the name of the recipient's attribute that holds a sender's fence: the highest
 // connection epoch from which that sender has sent to it. Frames from a lower epoch are refused,
 // because they would arrive out of order. A sender is identified by its lane, since a new

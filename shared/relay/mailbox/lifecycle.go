@@ -32,7 +32,8 @@ func (b *Mailbox) Confirmed(ctx context.Context, c *core.Conn, marks []uint64) e
 // Unconfirmed reports whether a member has anything to confirm.
 func (b *Mailbox) Unconfirmed(m *core.Member) bool { return recipient{m}.unconfirmed() }
 
-// MemberLeft drops what was meant for the connection, and asks for a push if frames wait.
+// MemberLeft drops the entries that were valid only for the ended connection. It requests a push if stored
+// messages remain, unless one was already sent for the newest of them (the tail).
 func (b *Mailbox) MemberLeft(ctx context.Context, left *core.Member) error {
 	m := recipient{left}
 	if m.ephemeral() > 0 {

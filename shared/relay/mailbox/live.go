@@ -12,7 +12,10 @@ import (
 	"blindpost/shared/table"
 )
 
-// sendLive posts a live message to an open recipient, and queues it for one that is draining.
+// sendLive delivers a live message, which is never kept for an offline recipient. It posts the message
+// directly if the recipient is open, and queues it if the recipient's backlog is still being posted
+// (draining). The first message from a new connection also raises the sender's fence, so that frames from its
+// older connections are refused.
 func (ac *acceptor) sendLive(ctx context.Context, msg *Message) (core.Result, error) {
 	for range ac.deps.Retry.Attempts(ctx) {
 		m, res, err := ac.readRecipient(ctx, msg)

@@ -20,7 +20,7 @@ type Message struct {
 	Admit func(*core.Member) bool
 	// Order is set for a stored message that its sender may send again.
 	Order *Order
-	// Series is set for a live message whose frame may be handled again.
+	// Series keeps the live messages of one envelope in order. It is set if the envelope may be handled twice.
 	Series *Series
 	// Expendable lets a stored message take the place of another expendable one of its sender in a full mailbox.
 	Expendable bool

@@ -10,8 +10,8 @@ import (
 	"blindpost/shared/table/mem"
 )
 
-// The names of attributes that contain a queue must differ from those of other senders and
-// from those of the member itself.
+// A recipient's item has three attributes for each sender, whose names contain the sender's queue id. These
+// names must collide neither with each other nor with the member's own attributes.
 func TestNamesOfSenderAttributes(t *testing.T) {
 	r := relay.New(relay.Options{Now: fixedTime, NewID: func() string { return "lane" }, Random: strings.NewReader("")})
 	own := r.CreateOp("skald/ns", "key", relay.NewMember{

@@ -13,6 +13,8 @@ import (
 )
 
 // poster posts a frame to a connected member, and arranges a drain or a push if it cannot.
+// A drain posts the member's queue in order, while new frames are only appended. A member that is not draining
+// is open, and gets new frames directly.
 type poster struct {
 	deps     deps
 	dialect  Dialect

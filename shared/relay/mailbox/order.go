@@ -69,17 +69,18 @@ func (m recipient) lastInStream(sender *core.Conn, o *Order) uint64 {
 
 func (msg *Message) isCopy() bool { return msg.Order != nil && msg.Order.Stored != 0 }
 
-// takesOlderCopy reports whether the fence of m lets a copy of a numbered message from an older
-// connection pass.
+// takesOlderCopy reports whether m would still accept a duplicate of msg from one of the sender's older
+// connections, because it has not yet recorded the current one (see fence).
 func (m recipient) takesOlderCopy(msg *Message) bool {
 	return msg.Order != nil && m.fenceOf(msg.Sender) < msg.Sender.Epoch
 }
 
 func dispatchKey(m recipient, msg *Message) string { return m.Lane + " " + msg.Sender.Lane() }
 
-// finishCopy dispatches the original of a copy, whose handler may have died after it stored it. That
-// can only be the last of its stream. A process does so at most once for a message, so copies, which
-// are free, cannot multiply pushes.
+// finishCopy restarts the delivery of the stored message that msg duplicates, because the handler that stored
+// it may have died before delivering it. Only the last message of a stream can be affected. A process does
+// this at most once for each message: duplicates do not count against the rate limit, so they must not each
+// cause a push.
 func (ac *acceptor) finishCopy(ctx context.Context, m recipient, msg *Message) error {
 	seq := m.Kept(lastSeq(msg.Sender.Lane())).Num()
 	if msg.Order.ID != msg.Order.Stored || seq == 0 || ac.dispatched.Get(dispatchKey(m, msg)) == seq {

@@ -19,7 +19,8 @@ const (
 	paceTime   = 5 * time.Second
 )
 
-// pacer says when a drain pauses.
+// pacer is the flow control of a drain, which posts a member's backlog. It is full when the drain has to
+// pause.
 type pacer struct {
 	now       func() time.Time
 	began     time.Time

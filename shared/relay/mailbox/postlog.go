@@ -28,7 +28,9 @@ const (
 	ownPostInterval = 15 * time.Second
 )
 
-// postRecord is what was posted to a connection at one time.
+// postRecord lists the queue entries that were posted to a connection at one time, by their marks (an entry's
+// number and flags). It is stored as an attribute of the connection's record: the time and the marks, in base
+// 36.
 type postRecord struct {
 	name  string // its attribute in the record
 	at    time.Time

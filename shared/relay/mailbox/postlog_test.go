@@ -11,6 +11,9 @@ import (
 	"blindpost/shared/table/mem"
 )
 
+// A note, in these tests, is a postRecord: an attribute of a connection's record that lists unconfirmed posts
+// by their marks (entry numbers).
+
 // withRecord makes mailboxes and the record of the connection "c", which has attributes of ours.
 // load reads it.
 func withRecord(t *testing.T, set table.Attrs) (_ *Mailbox, load func() *relay.Conn) {
@@ -61,7 +64,7 @@ func TestOneMarkLeavesItsNote(t *testing.T) {
 func TestNoteOfAPostCoversItsTime(t *testing.T) {
 	at := fixedTime()
 	if !recordCovers(at, at.Add(ownPostInterval-1)) || recordCovers(at, at.Add(ownPostInterval)) || recordCovers(time.Time{}, at) {
-		t.Error("the process relies on its note for another time")
+		t.Error("recordCovers gave a wrong result; want true only within ownPostInterval of a recorded post")
 	}
 	_, load := withRecord(t, table.Attrs{recOwnPost: table.Number(at.UnixMilli())})
 	if got := lastPost(load()); !got.Equal(at.Add(ownPostInterval)) {

@@ -53,9 +53,10 @@ func (po *poster) logPushError(ctx context.Context, err error) {
 	}
 }
 
-// pushUnacknowledged asks for the pushes that were deferred for the connection with which m has left.
-// If there are none, the newest message that it has left unacknowledged gets one as a reminder. Entries
-// up to the overdue number have had theirs.
+// pushUnacknowledged runs when m has disconnected. It requests the pushes that were held back (deferred)
+// because m was expected to acknowledge their messages. If there are none, the newest unacknowledged message
+// gets a push as a reminder. Entries up to m.AckOverdue are skipped, because their timeouts have requested
+// their pushes.
 func (b *Mailbox) pushUnacknowledged(ctx context.Context, m recipient) error {
 	if m.AckOverdue() == m.tail() {
 		return nil

@@ -23,6 +23,8 @@ type queueStore struct {
 // append puts an entry into the queue of m under the next number, on condition
 // that queue, tail, connection and fence of m are as they were read.
 // table.ErrCondition means: read again. On success e.seq is set.
+// The tail is the last number given out. The fence is the newest connection from which the sender has sent to
+// m.
 func (qs *queueStore) append(ctx context.Context, m recipient, e *entry, msg *Message) error {
 	if err := qs.deps.Table.Transact(ctx, qs.appendOps(m, e, msg)); err != nil {
 		return fmt.Errorf("failed to append to a queue: %w", err)

@@ -107,7 +107,7 @@ func TestRecovery(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			woken := each // the pointer alone says that something was not confirmed
+			woken := each // connected members with messages get a push even after a clean shutdown
 			if unclean {
 				woken = 2 * each
 			}

@@ -13,6 +13,9 @@ import (
 	"blindpost/shared/table"
 )
 
+// A repeat is a further push for a message that the relay itself has put into a mailbox with Deposit, such as
+// an alarm. It rings the phone again while the message is undelivered.
+
 // repeatTTL is how long the relay and the push service try to deliver a repeat. It is short, so that repeats do not
 // pile up while the queue, the push service or the phone is unavailable.
 const repeatTTL = time.Minute

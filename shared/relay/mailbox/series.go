@@ -10,10 +10,10 @@ import (
 // redeliveryDelay is the least time after which a queue delivers a frame again.
 const redeliveryDelay = time.Second
 
-// Series is the live messages that one frame has for one recipient, where that frame may be handled
-// twice. Nothing records a live message, so the second run posts it again. If the recipient has connected
-// in between, that copy is the first that it gets. It could come after later messages, or long after the
-// sender was told that the recipient is offline.
+// Series keeps the live messages that one frame (an envelope) has for one recipient in order, even if the
+// queue delivers that frame twice. Live messages are not recorded, so the second run of the handler posts them
+// again. If the recipient has connected between the runs, it sees them for the first time then. They could
+// arrive after newer messages, or long after the sender was told that the recipient is offline.
 //
 // Three rules prevent that without a write. A live message is not posted
 //
@@ -31,8 +31,9 @@ type Series struct {
 	tried  gateway.Conn // the connection that was last read for the current message
 }
 
-// admit returns the result of a message that must not go on to m, or "". core.Stale leaves open whether
-// an earlier run has posted it. A nil Series admits everything.
+// admit applies the three rules. It returns "" if msg may be posted to m, and otherwise the result for the
+// sender. core.Stale means that this run has not posted the message, although an earlier run may have. A nil
+// Series admits everything.
 func (s *Series) admit(m recipient, msg *Message, now func() time.Time) core.Result {
 	if s == nil {
 		return ""

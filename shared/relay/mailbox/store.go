@@ -15,6 +15,8 @@ import (
 // storeSteps decide about a stored message for a recipient that exists, in this order. All of them look
 // at one read of the recipient's item, and the append fails if that item has changed since. So what a
 // step has found still holds when the message is stored. The numbers are those of docs/guarantees.md.
+// A copy is a message that its sender has sent again. Raising the fence records the sender's current
+// connection in the recipient's item, so that frames from its older connections are refused.
 var storeSteps = [...]func(*acceptor, context.Context, recipient, *Message) (decision, error){
 	(*acceptor).checkOrder,       // 2: a message follows its predecessor, and a copy is not stored again
 	(*acceptor).fenceIfRefusable, // 4: no older connection can store what is refused below
@@ -110,7 +112,7 @@ func (ac *acceptor) refuseUnknownRecipient(ctx context.Context, m recipient, msg
 
 // refuseReplacedSender is for a connection whose successor has written to the recipient (guarantee 4).
 func (ac *acceptor) refuseReplacedSender(ctx context.Context, m recipient, msg *Message) (decision, error) {
-	if msg.Order != nil { // if an earlier run has stored it, its copy from the newer connection counts on that
+	if msg.Order != nil { // keep what an earlier run has stored: the newer connection may have been told that it is accepted
 		return refusedAs(core.Stale), nil
 	}
 	return refusedAs(core.Stale), ac.withdraw(ctx, m, msg)

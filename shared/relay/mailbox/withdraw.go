@@ -24,8 +24,9 @@ func (ac *acceptor) withdrawUnread(ctx context.Context, msg *Message) error {
 	return ac.withdraw(ctx, m, msg)
 }
 
-// withdraw takes a message out of the queue of m, if an earlier run has stored it without posting
-// it and m is open. If m is not open, the message is in its place and stays.
+// withdraw takes a message out of the queue of m, if an earlier run has stored it without posting it and m is
+// open (its backlog has been posted). Otherwise the message stays, because it will be posted in order with the
+// backlog.
 func (ac *acceptor) withdraw(ctx context.Context, m recipient, msg *Message) error {
 	if msg.Sender.EventID() == "" || msg.Class == core.ClassLive || m.stored() == 0 {
 		return nil

@@ -70,7 +70,7 @@ func TestSocketIsItsOwnersOnly(t *testing.T) {
 	c := socket.NewClient(filepath.Join(folder, "x"))
 	var o admin.Overview
 	if err := c.Do(t.Context(), "overview", admin.Request{}, &o); err == nil {
-		t.Error("a file answers")
+		t.Error("Do(overview) succeeded on a regular file; want an error")
 	}
 	stop, err := socket.Serve(filepath.Join(folder, "x"), n.Admin(nil), slog.New(slog.DiscardHandler))
 	if err != nil {
