@@ -9,7 +9,8 @@ import (
 	wire "blindpost/shared/client/aelos"
 )
 
-// boat is a boat of an organisation, with whatever viewers it has.
+// boat identifies one boat of an organisation. Its methods open connections as that boat, which
+// publishes data, or as viewers, which receive it.
 type boat struct {
 	t       *testing.T
 	r       *relay
@@ -24,7 +25,7 @@ func (r *relay) boat(t *testing.T) *boat {
 
 func inAnHour() time.Time { return time.Now().Add(time.Hour) }
 
-// mint makes a token.
+// mint signs a token with these claims, and registers it as a secret that must not appear in the log.
 func (b *boat) mint(c wire.Claims) string {
 	b.t.Helper()
 	token, err := wire.Mint(b.r.Secret, c)
@@ -74,7 +75,8 @@ func (b *boat) dialAloneProto(proto int, opts ...dialOptions) *peer {
 	return p
 }
 
-// syncRoster reads viewers frames up to a pong.
+// syncRoster sends a ping, and applies every viewers frame before the pong to the boat's list of
+// viewers.
 func (p *peer) syncRoster() {
 	p.t.Helper()
 	p.send(wire.Ping{})
@@ -116,7 +118,8 @@ func (b *boat) controllerProto(proto int, opts ...dialOptions) *peer {
 	return p
 }
 
-// watched connects the boat and a controller that watches it.
+// watched connects the boat and a controller that watches it. tag is the four-byte id that the relay
+// has assigned to the controller's connection.
 func (b *boat) watched() (boatConn, controller *peer, tag wire.Tag) {
 	b.t.Helper()
 	boatConn = b.dialAlone()

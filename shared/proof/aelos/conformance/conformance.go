@@ -34,7 +34,8 @@ type Settings struct {
 	WriteTimeout time.Duration // default 10 s
 }
 
-// Target is a running relay.
+// Target describes a running relay and the capabilities of its front, which is the WebSocket server
+// that holds the connections: our own, or API Gateway.
 type Target struct {
 	// URL is the endpoint, wss://host:port/v1/aelos.
 	URL string
@@ -46,8 +47,7 @@ type Target struct {
 	// Base64 says that the front carries no binary messages: payloads are base64
 	// in text messages.
 	Base64 bool
-	// Pings says that the front sends pings of its own accord, and closes who
-	// does not answer.
+	// Pings says that the front sends WebSocket pings, and closes connections that do not answer.
 	Pings bool
 	// CloseCodes says that the front carries close codes.
 	CloseCodes bool
@@ -67,7 +67,7 @@ type Target struct {
 	// Restart, if not nil, stops the relay and starts it again over the same
 	// data and at the same URL, and returns when it serves.
 	Restart func(t *testing.T)
-	// Kill is Restart for a relay that gets no chance to say goodbye.
+	// Kill is like Restart, but ends the relay without a graceful shutdown.
 	Kill func(t *testing.T)
 	// Mute, if not nil, keeps the front from telling the relay that a connection has
 	// ended, from now on.

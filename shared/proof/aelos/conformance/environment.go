@@ -1,7 +1,7 @@
 package conformance
 
-// Environment returns the settings as environment variables of the Lambda functions. It omits the
-// timeouts, which belong to the front.
+// Environment returns the settings as environment variables of the Lambda functions. A limit of 0
+// means no limit. It omits the timeouts, because API Gateway enforces those.
 func (o Settings) Environment() (env []string) {
 	if o.Plenty {
 		for _, name := range []string{

@@ -6,6 +6,7 @@ import (
 	wire "blindpost/shared/client/aelos"
 )
 
+// neighbours lists the scenarios that check that boats on one relay are isolated from each other.
 var neighbours = []scenario{
 	{Name: "Neighbours_NeverMix", Tell: neighboursMany},
 	{Name: "Neighbours_TwoOrgsOneBoatID", Tell: neighboursOrgs},
@@ -53,7 +54,8 @@ func neighboursAlike(t *testing.T, r *relay) {
 		{"a", "\u00e9", "a", "e\u0301"},
 	} {
 		wantIsolated(t, r, func(mine, other *boat) {
-			// The number keeps runs apart: it is the same for both.
+			// The unique id keeps the cases apart. It goes on the outside of both pairs of names, so
+			// they still collide when they are joined.
 			n := mine.id
 			mine.org = n + c.org
 			mine.id = c.id + n
@@ -70,7 +72,7 @@ func wantIsolated(t *testing.T, r *relay, name func(mine, other *boat)) {
 	name(mine, other)
 	boatConn, v, tag := mine.watched()
 	waiting := other.controller()
-	waiting.wantStatus(false) // my boat is not theirs
+	waiting.wantStatus(false) // the first boat's connection does not count for the other boat
 	theirs := other.dial()
 	theirs.viewers()
 	waiting.wantStatus(true)
@@ -78,7 +80,7 @@ func wantIsolated(t *testing.T, r *relay, name func(mine, other *boat)) {
 		t.Fatalf("the other boat is told of %d viewers, want 1", len(theirs.roster))
 	}
 	v.wantNothing()
-	boatConn.wantNothing() // nobody has taken its place
+	boatConn.wantNothing() // the other boat has not replaced this connection
 	body, theirBody := r.randomPayload(60), r.randomPayload(60)
 	boatConn.sendPayload(tagged(wire.Snapshot, tag, 1, body))
 	boatConn.sendPayload(tagged(wire.Snapshot, theirs.roster[0], 1, body))

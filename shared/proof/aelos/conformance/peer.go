@@ -32,7 +32,7 @@ type peer struct {
 
 	repeats repeatFilter // owned by the read goroutine
 
-	role atomic.Value // string, since it has said hello
+	role atomic.Value // the role that the peer sent in its hello, as a string
 
 	mu        sync.Mutex
 	inbox     []event
@@ -42,7 +42,7 @@ type peer struct {
 // event is a frame, or the end of the connection.
 type event struct {
 	message wire.Message
-	control wire.Control // of a text message
+	control wire.Control // the parsed frame, if the message is text
 	fault   error        // why the frame is against the schema
 	end     error
 }

@@ -32,6 +32,8 @@ func (h *repeatFilter) withoutRepeats(c wire.Control) (wire.Control, bool) {
 	return c, true
 }
 
+// viewers removes from c the attaches and detaches that the boat has already applied. A tag identifies
+// one viewer's connection.
 func (h *repeatFilter) viewers(c wire.Viewers) (wire.Control, bool) {
 	known := func(tag string) bool { return slices.Contains(h.tags, tag) }
 	c.Attach = slices.DeleteFunc(c.Attach, known)

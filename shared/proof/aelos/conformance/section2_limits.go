@@ -24,7 +24,7 @@ var section2 = []scenario{
 	{Name: "Section2_LivenessSweep", Tell: section2Sweep, Own: &shortTimeouts, Needs: pings},
 }
 
-// A peer says hello within 5 s of connect; after that it may stay.
+// The relay closes a connection that sends no hello within 5 s. One that has sent hello stays open.
 func section2Hello(t *testing.T, r *relay) {
 	boatConn := r.boat(t).dialAlone()
 	began := time.Now()
@@ -50,6 +50,7 @@ func section2Boat(t *testing.T, r *relay) {
 	v.wantNothing()
 }
 
+// An oversized payload from a viewer closes the viewer's connection, but not the boat's.
 func section2Viewer(t *testing.T, r *relay) {
 	b := r.boat(t)
 	boatConn, v, tag := b.watched()
@@ -93,7 +94,7 @@ func section2Eight(t *testing.T, r *relay) {
 }
 
 // Of twenty viewers that connect at once, exactly eight are admitted. See seats.go for a user who
-// already has a seat.
+// reconnects while all eight slots are taken.
 func section2Race(t *testing.T, r *relay) {
 	b := r.boat(t)
 	boatConn := b.dialAlone()
@@ -138,8 +139,8 @@ func section2Race(t *testing.T, r *relay) {
 	}
 }
 
-// Pings come of their own accord. A peer that answers stays although it says nothing
-// else; one that does not is gone, and the other side is told.
+// The relay sends WebSocket pings periodically. An idle peer that answers them stays connected. One
+// that does not is disconnected, and the other side is told.
 func section2Sweep(t *testing.T, r *relay) {
 	b := r.boat(t)
 	boatConn := b.dialAlone()

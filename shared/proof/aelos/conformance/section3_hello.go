@@ -14,7 +14,8 @@ var section3Hello = []scenario{
 	{Name: "Section3_MalformedControlFrames", Tell: malformed},
 }
 
-// A peer that says proto 1 is welcomed to proto 1, boat and viewer, in any mixture.
+// The relay welcomes each peer with the protocol version that the peer asked for. Handshakes (hs1 and
+// hs2) and snapshots pass between a boat and a viewer in every combination of versions.
 func helloProtos(t *testing.T, r *relay) {
 	for _, boatProto := range []int{1, 2} {
 		for _, viewerProto := range []int{1, 2} {

@@ -8,6 +8,7 @@ var section3Status = []scenario{
 	{Name: "Section3_StatusOfABoatThatBreaksOff", Tell: statusDropped},
 }
 
+// A viewer is told whether its boat is online right after the welcome, and again at every change.
 func statusChanges(t *testing.T, r *relay) {
 	b := r.boat(t)
 	v := b.viewer()
@@ -27,6 +28,7 @@ func statusChanges(t *testing.T, r *relay) {
 	v.wantNothing()
 }
 
+// A change of a boat's status reaches all of its viewers, and no viewer of another boat.
 func statusAll(t *testing.T, r *relay) {
 	b, o := r.boat(t), r.boat(t)
 	var all []*peer
@@ -49,6 +51,7 @@ func statusAll(t *testing.T, r *relay) {
 	others.wantNothing()
 }
 
+// A boat whose connection ends without a close frame is reported as offline.
 func statusDropped(t *testing.T, r *relay) {
 	b := r.boat(t)
 	boatConn, v, _ := b.watched()

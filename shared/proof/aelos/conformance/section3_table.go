@@ -16,8 +16,8 @@ type senderRole struct {
 	takes map[string]bool
 }
 
-// The first two columns of the table of who may send what. The other two are
-// checked with every frame that the relay sends, see [peer.mayHear].
+// senderRoles are the table's columns for what boats and viewers may send. Its other two columns say
+// what the relay may send to them, which [peer.mayHear] checks for every frame.
 var senderRoles = []senderRole{
 	{"boat", map[string]bool{"hello": true, "hs2": true, "ping": true, "pong": true}},
 	{"viewer", map[string]bool{"hello": true, "hs1": true, "ping": true, "pong": true}},
@@ -100,5 +100,5 @@ func checkTableCell(t *testing.T, r *relay, l senderRole, row, proto int) {
 	if l.takes[c.name] {
 		sender.wantNothing()
 	}
-	other.wantNothing() // nothing of it has come through
+	other.wantNothing() // no other frame was forwarded
 }

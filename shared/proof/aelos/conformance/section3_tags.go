@@ -7,6 +7,9 @@ import (
 	wire "blindpost/shared/client/aelos"
 )
 
+// section3Tags lists the scenarios about tags and handshakes. A tag is the id that the relay assigns
+// to a viewer's connection. A handshake is an hs1 frame from the viewer and an hs2 frame from the
+// boat. Their field vs holds the tag, and e and s are opaque to the relay.
 var section3Tags = []scenario{
 	{Name: "Section3_TagsAreRandom", Tell: tagsRandom},
 	{Name: "Section3_Hs1IsGivenItsSendersTag", Tell: tagsHs1},
@@ -40,8 +43,7 @@ func tagsRandom(t *testing.T, r *relay) {
 	}
 }
 
-// Whatever a viewer writes into vs: the boat reads the tag that the relay gave
-// it.
+// The relay overwrites the vs field of an hs1 with the sender's real tag.
 func tagsHs1(t *testing.T, r *relay) {
 	b := r.boat(t)
 	boatConn := b.dialAlone()
@@ -109,7 +111,7 @@ func tagsBlobs(t *testing.T, r *relay) {
 	}
 }
 
-// hs1 while the boat is away: the viewer is told, stays, and can try again.
+// An hs1 to an offline boat is answered with an error. The viewer stays connected and can try again.
 func tagsAway(t *testing.T, r *relay) {
 	b := r.boat(t)
 	v := b.viewer()

@@ -6,6 +6,8 @@ import (
 	wire "blindpost/shared/client/aelos"
 )
 
+// section3Viewers lists the scenarios about the viewers frame, which tells a boat who is watching. The
+// frame names each viewer's connection by a tag, an id that the relay assigns.
 var section3Viewers = []scenario{
 	{Name: "Section3_ViewersOnEveryChange", Tell: viewersChanges},
 	{Name: "Section3_ViewersWithoutAGoodbye", Tell: viewersDropped},
@@ -57,7 +59,7 @@ func viewersDropped(t *testing.T, r *relay) {
 	stays.wantNothing()
 }
 
-// A boat that comes later is told of those who wait.
+// A boat that connects after its viewers is told of all of them.
 func viewersFirst(t *testing.T, r *relay) {
 	b := r.boat(t)
 	var all []*peer
@@ -75,7 +77,7 @@ func viewersFirst(t *testing.T, r *relay) {
 		body := r.randomPayload(40)
 		boatConn.sendPayload(tagged(wire.Snapshot, boatConn.roster[i], 1, body))
 	}
-	// Each gets one of them, whichever; nobody gets two.
+	// The test does not know which tag is whose, but each viewer must get exactly one snapshot.
 	for _, v := range all {
 		if e := v.frame("a snapshot"); e.message.Text {
 			v.failUnexpected("a snapshot", e)
@@ -87,8 +89,7 @@ func viewersFirst(t *testing.T, r *relay) {
 	}
 }
 
-// A boat that was away is told of exactly those who are still there, by the tags
-// that they had.
+// A boat that reconnects is told of exactly the current viewers. Those that stayed keep their tags.
 func viewersLeft(t *testing.T, r *relay) {
 	b := r.boat(t)
 	boatConn := b.dialAlone()
@@ -115,8 +116,8 @@ func viewersLeft(t *testing.T, r *relay) {
 	d.wantNothing()
 }
 
-// A boat that missed how the last viewer left is told that there is none:
-// silence is never a signal.
+// If the last viewer left while the boat was offline, the boat gets an explicit count of 0 when it
+// reconnects.
 func viewersNone(t *testing.T, r *relay) {
 	b := r.boat(t)
 	boatConn, v, _ := b.watched()

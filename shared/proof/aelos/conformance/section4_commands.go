@@ -88,7 +88,7 @@ func commandAway(t *testing.T, r *relay) {
 	boatConn := b.dial()
 	boatConn.viewers()
 	v.wantStatus(true)
-	boatConn.wantNothing() // they were not kept for it
+	boatConn.wantNothing() // the commands were not stored for the boat
 	boatConn.close()
 	v.wantStatus(false)
 	v.sendPayload(untagged(wire.Command, 2, r.randomPayload(60)))
@@ -138,8 +138,8 @@ func commandFromProto1(t *testing.T, r *relay) {
 	boatConn.wantNothing()
 }
 
-// Many commands of several viewers: each arrives, in its sender's order, under its
-// sender's tag.
+// When several viewers send many commands, each viewer's commands arrive in order, and carry the tag
+// that identifies its connection.
 func commandMany(t *testing.T, r *relay) {
 	b := r.boat(t)
 	boatConn := b.dialAlone()

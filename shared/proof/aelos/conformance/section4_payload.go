@@ -18,8 +18,8 @@ var section4 = []scenario{
 	{Name: "Section4_ShortFrames", Tell: payloadShort},
 }
 
-// Four types, two layouts: the relay edits the tag and nothing else, whatever
-// follows it.
+// A tag identifies a viewer's connection. The relay strips it from a boat's payload frames, inserts it
+// into a viewer's, and changes no other byte.
 func payloadTags(t *testing.T, r *relay) {
 	b := r.boat(t)
 	boatConn, v, tag := b.watched()
@@ -40,7 +40,7 @@ func payloadTags(t *testing.T, r *relay) {
 	v.wantNothing()
 }
 
-// The tag says on which socket a copy belongs.
+// A boat's frame reaches only the viewer whose tag it carries.
 func payloadCopies(t *testing.T, r *relay) {
 	b := r.boat(t)
 	boatConn := b.dialAlone()
@@ -171,8 +171,8 @@ func payloadNoViewer(t *testing.T, r *relay) {
 	}
 }
 
-// payloadRefused lets a boat, or a viewer who may send commands, send a frame of
-// which nothing must reach the other end.
+// payloadRefused sends a frame from a boat or a controller, and checks that it does not reach the
+// other side. refused checks what the sender is told.
 func payloadRefused(t *testing.T, r *relay, fromBoat bool, refused func(*peer), frame func(tag wire.Tag) []byte) {
 	t.Helper()
 	b := r.boat(t)
@@ -215,7 +215,7 @@ func protoErrorOrNothing(p *peer) {
 	p.failUnexpected("pong or a protocol error", e)
 }
 
-// A frame on the wrong leg is a protocol error.
+// It is a protocol error for a boat to send a viewer's payload type, or the reverse.
 func payloadWrongLeg(t *testing.T, r *relay) {
 	for _, ty := range []wire.Type{wire.Command, wire.Identify} {
 		payloadRefused(t, r, true, protoError, func(tag wire.Tag) []byte { return tagged(ty, tag, 1, r.randomPayload(50)) })

@@ -18,9 +18,9 @@ const (
 	floodFrames = 800
 )
 
-// A viewer that reads nothing loses snapshots. It does not slow down the boat nor
-// another viewer, which loses none, and it does not lose a result without being
-// told: when it reads again, the result is there.
+// The relay drops snapshots for a viewer that has stopped reading, so that the boat and other viewers
+// are not slowed down. It must not drop the outcome of a command, which the viewer receives when it
+// reads again.
 func slowViewer(t *testing.T, r *relay) {
 	b := r.boat(t)
 	boatConn := b.dialAlone()
@@ -80,9 +80,9 @@ func slowViewer(t *testing.T, r *relay) {
 	boatConn.wantNothing()
 }
 
-// A viewer sends commands to a boat that reads nothing, until there is no room. Each of
-// them arrives later, or is answered by the relay, or the boat is given up, and
-// the viewer is told so.
+// A viewer sends commands to a boat that has stopped reading, until the buffers overflow. No command
+// may be lost silently: it arrives later, or the relay answers it with a failure, or the relay
+// disconnects the boat and tells the viewer.
 func slowBoat(t *testing.T, r *relay) {
 	b := r.boat(t)
 	proxy := r.proxy(t)

@@ -97,7 +97,8 @@ func (p *peer) mustSend(all ...wire.Message) {
 	}
 }
 
-// step gives the next message to an end and sends what it answers.
+// step passes p's next message to end, the protocol state machine of a boat or viewer. It sends the
+// replies and returns the event that end reports.
 func step(p *peer, end interface {
 	Receive(wire.Message) ([]wire.Message, wire.Event, error)
 }) wire.Event {
@@ -155,7 +156,7 @@ func (c *sessionGroup) read(text []byte) {
 	}
 }
 
-// command sends one and wants the boat to read it and the viewer to read the
+// command sends a command from w, and checks that the boat decrypts it and that w decrypts the
 // outcome.
 func (c *sessionGroup) command(w *sessionViewer, text []byte) {
 	c.t.Helper()
@@ -206,7 +207,7 @@ func sessionThrough(t *testing.T, r *relay) {
 	c.command(c.viewers[1], r.plain("and a command to %s", c.id))
 }
 
-// The count is the only thing that makes a boat publish.
+// A boat stops publishing when the relay reports that it has no viewers.
 func sessionWatched(t *testing.T, r *relay) {
 	c := r.boat(t).newSessionGroup(1)
 	c.publish(r.plain("somebody watches %s", c.id))
@@ -219,8 +220,7 @@ func sessionWatched(t *testing.T, r *relay) {
 	}
 }
 
-// An app that the boat does not know gets no session, and neither does an app
-// that was told another key of the boat's.
+// An app whose key the boat does not know gets no session, and so no snapshots.
 func sessionWrongKeys(t *testing.T, r *relay) {
 	c := r.boat(t).newSessionGroup(1)
 	unknown := wire.NewViewer(wire.ViewerConfig{Keys: newKeys(t), Boat: c.keys.Public, Random: rand.Reader})

@@ -118,8 +118,8 @@ func (b *boat) badTokens() (all []badToken) {
 	return all
 }
 
-// Whatever is wrong with a token: the answer is the same, to the byte, and nobody
-// else hears of it.
+// Every invalid token gets exactly the same error frame and close code, so the answer does not reveal
+// the defect. Connected peers are unaffected.
 func tokensBad(t *testing.T, r *relay) {
 	b := r.boat(t)
 	boatConn, v, tag := b.watched()
@@ -150,8 +150,7 @@ func tokensBad(t *testing.T, r *relay) {
 	v.wantNothing()
 }
 
-// What is not forbidden is allowed: claims that we do not know, ids of whatever
-// characters, times as numbers with a fraction.
+// A token may have unknown claims, ids with any characters, and a fractional expiry time.
 func tokensGood(t *testing.T, r *relay) {
 	for _, id := range []string{"plain", "with/slash", "with#hash and space", "ünï⛵", strings.Repeat("x", 200), "a\x00b", `quote"s`} {
 		b := r.boat(t)
@@ -171,8 +170,7 @@ func tokensGood(t *testing.T, r *relay) {
 	}
 }
 
-// Revocation is bounded by the lifetime of a token: when it is over, so is the
-// connection. The other side is told as always.
+// The relay closes a connection when its token expires, and tells the other side.
 func tokensExpire(t *testing.T, r *relay) {
 	b := r.boat(t)
 	boatConn := b.dialAlone()

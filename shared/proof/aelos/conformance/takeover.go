@@ -44,6 +44,7 @@ func (p *peer) wantTakeover() {
 	p.wantStatus(true)
 }
 
+// Twenty takeovers in a row leave the viewer connected, with the same tag (its connection's id).
 func takeoverOften(t *testing.T, r *relay) {
 	b := r.boat(t)
 	boatConn, v, tag := b.watched()
@@ -87,7 +88,7 @@ func takeoverOld(t *testing.T, r *relay) {
 	again.wantNothing()
 }
 
-// Everybody who stayed shakes hands again, and the new sessions are good.
+// After a takeover all viewers repeat their handshakes, and the new sessions work.
 func takeoverSessions(t *testing.T, r *relay) {
 	c := r.boat(t).newSessionGroup(2)
 	c.publish(r.plain("before, on %s", c.id))

@@ -7,6 +7,7 @@ import (
 	wire "blindpost/shared/client/aelos"
 )
 
+// vanishing lists the scenarios in which a connection ends without the relay being notified.
 var vanishing = []scenario{
 	{Name: "Vanish_AViewerWithoutAFIN", Tell: vanishViewer, Own: &shortTimeouts, Needs: pings},
 	{Name: "Vanish_ABoatWithoutAFIN", Tell: vanishBoat, Own: &shortTimeouts, Needs: pings},
@@ -31,7 +32,8 @@ func vanishViewer(t *testing.T, r *relay) {
 	boatConn.wantNothing()
 }
 
-// The same for a boat: its viewers are told, at once if it has come back meanwhile.
+// When a boat silently loses its network, its viewers are told after the idle timeout, or as soon as
+// the boat reconnects.
 func vanishBoat(t *testing.T, r *relay) {
 	b := r.boat(t)
 	proxy := r.proxy(t)
@@ -55,14 +57,15 @@ func vanishBoat(t *testing.T, r *relay) {
 	w.wantNothing()
 }
 
-// If the front never reports the end of a connection, the relay notices it at the next post, and
-// then tells the other side.
+// If the WebSocket server never reports the end of a connection, the relay notices it when it next
+// sends a frame to that connection, and then tells the other side.
 func vanishUntold(t *testing.T, r *relay) {
 	b, o := r.boat(t), r.boat(t)
 	boatConn, gone, tag := b.watched()
 	boat, v, _ := o.watched()
 	r.Mute()
 	gone.drop()
+	// Send snapshots to the lost viewer until the boat is told that it has detached.
 	for deadline := time.Now().Add(stepTimeout); len(boatConn.roster) > 0; {
 		if time.Now().After(deadline) {
 			t.Fatal("the boat is not told that its viewer has gone")
@@ -71,6 +74,8 @@ func vanishUntold(t *testing.T, r *relay) {
 		boatConn.syncRoster()
 	}
 	boat.drop()
+	// Send handshakes to the lost boat until one is refused. The pong marks the end of each attempt's
+	// answers.
 	for deadline := time.Now().Add(stepTimeout); ; {
 		if time.Now().After(deadline) {
 			t.Fatal("the viewer is not told that the boat has gone")
@@ -105,7 +110,7 @@ func vanishUntold(t *testing.T, r *relay) {
 	v.wantResult()
 }
 
-// The seats of viewers that have lost their network become free.
+// Viewers that have lost their network stop counting towards the boat's limit of viewers.
 func vanishPlace(t *testing.T, r *relay) {
 	b := r.boat(t)
 	boatConn := b.dialAlone()

@@ -101,8 +101,8 @@ func (p *peer) wantEnd() {
 	}
 }
 
-// wantNothing is the barrier: the relay has handled what this peer sent, and has
-// sent it nothing that the scenario has not asked for yet.
+// wantNothing checks that no unread frame was sent to this peer, by expecting a pong as the next frame
+// after a ping. The pong also shows that the relay has handled the peer's earlier frames.
 func (p *peer) wantNothing() {
 	p.t.Helper()
 	p.send(wire.Ping{})
@@ -124,7 +124,8 @@ func (p *peer) viewers() wire.Viewers {
 	return c
 }
 
-// apply brings the roster up to date and checks count against names.
+// apply updates the roster, the boat's list of viewer ids (tags), from a viewers frame. It checks that
+// the frame's count equals the length of the list.
 func (p *peer) apply(c wire.Viewers) {
 	p.t.Helper()
 	for _, s := range c.Attach {
@@ -177,7 +178,7 @@ func (p *peer) wantDetach(tag wire.Tag, count int) {
 	}
 }
 
-// wantRoster wants to be told of exactly these, in whatever order.
+// wantRoster reads viewers frames, and expects them to list exactly these tags, in any order.
 func (p *peer) wantRoster(tags ...wire.Tag) {
 	p.t.Helper()
 	p.viewers()

@@ -4,14 +4,13 @@
 //
 // # The model
 //
-// The roster, which is the stored list of a boat's connections (roster.go), is watched as it is
-// written: there are never more viewers than allowed, and a tag belongs to one connection for ever.
-// The wire (wire.go) looks at every frame as it is posted: a tag is always that of the sender,
-// nothing reaches another viewer, boat or organisation, nobody without the role commands, what a
-// boat is told adds up, a viewer hears welcome first, payloads pass as they are, refusals have a
-// reason, and between two connections nothing overtakes. finish.go says what must be true when the
-// faults have stopped: boats and viewers have a correct view of each other, no peer outlasts its
-// token, sessions carry their frames, and the sender of an undeliverable frame is told.
+// roster.go checks every write to a roster, which is the stored list of a boat's connections. A boat
+// never has too many viewers, and a tag, the id of a viewer's connection, is never reused. wire.go
+// checks every frame that the relay sends. Frames carry their sender's tag, reach only their
+// recipient, and arrive unchanged and in order. Only controllers send commands, viewer counts match
+// the listed tags, welcome comes first, and every refusal is justified. finish.go checks the state
+// after the faults have stopped: boats and viewers have a correct view of each other, no peer outlasts
+// its token, sessions carry their frames, and the sender of an undeliverable frame is told.
 //
 // roster.go and the mutations are the only files that know how the dialect lays out its item.
 //

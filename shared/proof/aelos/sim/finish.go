@@ -10,13 +10,19 @@ import (
 	"blindpost/shared/proof/engine"
 )
 
+// This file holds the checks at the end of a simulation run, after fault injection has stopped. The
+// front is the simulated WebSocket gateway. It "denies" a connection when it wrongly reports it as
+// gone. The sweeper is the periodic job that finds connections whose end was never reported. A
+// connection is "forgotten" if its record in the table may have expired, and a roster is the stored
+// list of a boat's connections.
+
 // Finish lets pending work end, and checks each peer's view against the real state. Then all peers
 // reconnect, exchange frames and leave.
 func (w *world) Finish() {
 	if w.e.Plan.Mode == engine.OneProcess {
 		w.rest()
 	}
-	w.e.Rest(35 * time.Minute) // the sweeper has been by, and a denied peer was looked for again
+	w.e.Rest(35 * time.Minute) // long enough for a sweep, and for the retry that closes a denied connection
 	w.awaitLateSweeper()
 	w.checkPeerViews()
 	forgotten := false
@@ -34,6 +40,7 @@ func (w *world) Finish() {
 		w.checkHellos() // must come last: it sets the clock back, which delays the sweeper
 	}
 	w.wellBehaved = true
+	// Give every peer a usable connection, in up to three attempts.
 	for range 3 {
 		for _, p := range w.peers() {
 			conn := p.newest()
@@ -62,9 +69,9 @@ func (w *world) Finish() {
 	}
 }
 
-// awaitLateSweeper waits until the clock is where it was, if a roster still has a connection whose
-// end the functions have missed. Only the sweeper finds that, and a clock that is set back makes it
-// late by as much.
+// awaitLateSweeper handles a run in which the clock was set back, which delays the sweeper by the same
+// amount. If a roster still lists a closed connection, it closes all connections and waits until the
+// clock has caught up and the sweeper has run.
 func (w *world) awaitLateSweeper() {
 	if w.e.Plan.Mode != engine.Functions || !w.e.SetBack() {
 		return
@@ -129,7 +136,8 @@ func (w *world) checkPeerViews() {
 	}
 	for _, p := range w.peers() {
 		for _, conn := range p.conns {
-			// A peer that was denied was taken out of the roster, and the front may deny each close too.
+			// A denied connection may stay open, because the front may also deny every attempt to
+			// close it.
 			if conn.open() && conn.welcomed && !conn.sock.Denied() && !w.e.Now().Before(conn.expires) {
 				w.e.Violate(propTokens, "the token of %v has expired at %v", conn, conn.expires)
 			}

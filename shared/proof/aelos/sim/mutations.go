@@ -16,12 +16,15 @@ import (
 	"blindpost/shared/table"
 )
 
-// Mutations returns the deliberate bugs that the simulation must detect.
+// Mutations returns the deliberate bugs that the simulation must detect. Each wraps the table, the job
+// queue or the front (the WebSocket gateway), so that the unchanged relay behaves as if it had the
+// bug.
 func Mutations() []engine.Mutation {
 	return slices.Concat([]engine.Mutation{engine.LateQueue()}, rosterMutations(), frontMutations())
 }
 
-// onRoster changes the roster as it is written.
+// onRoster returns a table wrapper that edits the JSON of each roster, the stored list of a boat's
+// connections, as it is written. The type roster explains most of the one-letter keys.
 func onRoster(change func(r map[string]json.RawMessage)) func(*engine.Engine, table.Table) table.Table {
 	return onRosterOp(func(o table.Op) table.Op {
 		var r map[string]json.RawMessage
@@ -166,13 +169,14 @@ func rosterMutations() []engine.Mutation {
 					return p
 				}}
 			},
-			// A connection that was taken for lost is looked at again later.
+			// Also drop the delayed job that rechecks a connection which was reported as gone.
 			Send: func(_ *engine.Engine, j queue.Job) bool { return j.Kind != "end" || j.At.IsZero() },
 		},
 	}
 }
 
-// onPost changes what is posted.
+// onPost returns a front wrapper that lets change redirect or edit each outgoing frame. If change
+// returns false, the frame is dropped but reported as sent.
 func onPost(change func(e *engine.Engine, c gateway.Conn, m gateway.Message) (gateway.Conn, gateway.Message, bool)) func(*engine.Engine, gateway.Front) gateway.Front {
 	return func(e *engine.Engine, next gateway.Front) gateway.Front {
 		return &engine.MutantFront{Front: next, OnPost: func(ctx context.Context, c gateway.Conn, m gateway.Message) (gateway.Outcome, error) {
@@ -293,7 +297,8 @@ func frontMutations() []engine.Mutation {
 			What: "the role of a viewer is not looked at",
 			Table: func(_ *engine.Engine, next table.Table) table.Table {
 				return &engine.MutantTable{Table: next, OnGet: func(_ context.Context, _ table.Key, it table.Item, err error) (table.Item, error) {
-					// The first byte of the dialect's part of a record are flags: 2 is the role.
+					// The dialect's part of a connection record starts with flags: 1 marks a viewer, 2
+					// a controller.
 					if p := it.Attrs["p"].Raw(); err == nil && it.Attrs["d"].Str() == "aelos" && len(p) > 0 && p[0]&1 != 0 {
 						p = bytes.Clone(p)
 						p[0] |= 2

@@ -35,7 +35,8 @@ type peer struct {
 
 func (p *peer) String() string { return p.name }
 
-// connection is what the model knows about one connection of a peer.
+// connection is what the model knows about one connection of a peer. A step is the engine's logical
+// time, and a tag is the id that the relay assigns to a viewer's connection.
 type connection struct {
 	world     *world
 	peer      *peer
@@ -43,7 +44,7 @@ type connection struct {
 	n         int // its number
 	seq       int // the sequence number of its last frame
 	sentHello bool
-	// handled are the numbers of what it has sent, in the order in which handlers have got them.
+	// handled lists the sequence numbers of its frames, in the order in which handlers received them.
 	handled []int
 	// misbehaved says that it has sent what it must not.
 	misbehaved bool
@@ -54,7 +55,7 @@ type connection struct {
 	spoke      int  // the step at which its last successful handler began
 	ponged     int  // the step at which the front got its last pong
 	dialed     time.Time
-	// clockSet says that the relay's clock was set since then.
+	// clockSet says that the relay's clock has jumped since the dial.
 	clockSet bool
 	record   engine.Record
 	// expires is when its token expires.
@@ -82,7 +83,7 @@ type connection struct {
 
 func connectionOf(socket *engine.Socket) *connection { return socket.Owner.(*connection) }
 
-// forgotten reports whether the functions may have forgotten it.
+// forgotten reports whether the connection's record in the table may have expired.
 func (conn *connection) forgotten() bool { return conn.record.Forgotten(conn.world.e, 0) }
 
 func (conn *connection) String() string { return conn.sock.String() }
@@ -177,7 +178,7 @@ func (conn *connection) handlingOrder(seq int) int {
 	return slices.Index(conn.handled, seq) + 1
 }
 
-// readMark takes a ciphertext apart.
+// readMark parses a ciphertext that mark has made.
 func (w *world) readMark(s string) (from *connection, seq int, to string, ok bool) {
 	parts := strings.Split(strings.TrimPrefix(s, cipherMark+" "), " ")
 	if len(parts) != 4 || parts[3] != "." {
@@ -193,7 +194,8 @@ func (w *world) readMark(s string) (from *connection, seq int, to string, ok boo
 	return nil, 0, "", false
 }
 
-// payload makes a payload frame. Its counter says of which type it is.
+// payload makes a payload frame. kind is 1 for a snapshot, 2 for a command, 3 for an outcome and 4 for
+// an identify. The counter is derived from kind, so that a changed type byte can be detected.
 func payload(kind byte, tag []byte, text string) []byte {
 	b := append([]byte{kind}, tag...)
 	return append(binary.BigEndian.AppendUint64(b, counterOf(kind)), text...)

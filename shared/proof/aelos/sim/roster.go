@@ -11,7 +11,10 @@ import (
 	"blindpost/shared/table"
 )
 
-// roster is the item as the dialect writes it.
+// roster mirrors the JSON in which the relay stores a boat's connections and what each has been told.
+// Each viewer occupies one of a limited number of seats, and has an id called its tag. Told lists the
+// tags that the boat knows. Replaced and Silent list connections that must still be closed. Lease is
+// set while a handler is sending the pending notifications.
 type roster struct {
 	Boat *struct {
 		Conn    gateway.Conn `json:"c"`
@@ -21,7 +24,7 @@ type roster struct {
 	Viewers []struct {
 		Tag  string       `json:"t"`
 		Conn gateway.Conn `json:"c"`
-		Said int          `json:"s"` // 0 nothing, 1 that the boat is away, 2 that it is there
+		Said int          `json:"s"` // the last status sent: 0 none, 1 offline, 2 online
 	} `json:"v"`
 	Told     []string        `json:"t"`
 	Replaced []gateway.Conn  `json:"x"`
@@ -58,7 +61,7 @@ type store struct {
 	rosters map[string]*roster // by partition
 	boats   map[string]*boat   // the owner of each partition
 	expires map[string]time.Time
-	// tagOf and connOf are all tags that there ever were.
+	// tagOf and connOf map between viewer connections and tags. Entries are never removed.
 	tagOf  map[gateway.Conn]string
 	connOf map[string]gateway.Conn
 	// attached is the step at which a connection became that of its boat.
@@ -99,7 +102,7 @@ func (s *store) rosterOf(b *boat) *roster {
 	return &roster{}
 }
 
-// written looks at a roster that was written.
+// written checks the roster that handler t has just written under k, and records it in the model.
 func (s *store) written(t *engine.Task, k table.Key) {
 	e := s.w.e
 	before := s.rosters[k.Partition]
@@ -192,6 +195,8 @@ func (s *store) noteDropped(t *engine.Task, before, now *roster) {
 	}
 }
 
+// checkDropped checks that a successful handler has arranged to close each viewer that noteDropped
+// recorded.
 func (w *world) checkDropped(t *engine.Task) {
 	dropped, _ := t.Owned.([]*connection)
 	for _, conn := range dropped {
@@ -233,8 +238,8 @@ func (s *store) noteOvertaken(t *engine.Task) {
 	}
 }
 
-// endIsDue says that the end of a connection in a roster is still to be handled, which does what
-// is owed then. One process hears of each end.
+// endIsDue reports whether a connection in r has a disconnect event pending, whose handler will do the
+// roster's pending work. Only the single process is sure to receive every such event.
 func (s *store) endIsDue(r *roster) bool {
 	if s.w.e.Plan.Mode != engine.OneProcess {
 		return false

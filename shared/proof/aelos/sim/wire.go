@@ -11,7 +11,8 @@ import (
 	"blindpost/shared/proof/engine"
 )
 
-// Posted checks each frame at the moment at which it is posted.
+// Posted checks each frame that handler t sends to a peer. taken says that the gateway accepted it. In
+// this file a tag is the id of a viewer's connection, and a seat is one of a boat's viewer slots.
 func (w *world) Posted(t *engine.Task, socket *engine.Socket, m gateway.Message, taken bool) {
 	if socket == nil {
 		w.e.Violate(propFrames, "%v posts to a connection that was never there", t)
@@ -77,7 +78,7 @@ func parseControl(data []byte) (wire.Control, error) {
 	return controls.Of(data, func() (wire.Control, error) { return wire.ParseControl(data) })
 }
 
-// mayRepeat says that what a handler has told may have come late, or be told again.
+// mayRepeat reports whether a slow or failed handler may have caused late or duplicate notifications.
 func (w *world) mayRepeat() bool { return w.slow || w.e.Troubled(quickEnough) }
 
 // postedViewers checks that a viewers frame is consistent with earlier ones, and names only the
@@ -124,7 +125,8 @@ func (w *world) postedStatus(t *engine.Task, conn *connection, c wire.BoatStatus
 	conn.toldAt = w.e.Step
 }
 
-// postedPayload takes a payload frame apart as its recipient would.
+// postedPayload checks a binary frame. Its header is a type byte, a tag of 4 bytes if it goes to a
+// boat, and a counter of 8 bytes. The types are 1 snapshot, 2 command, 3 outcome and 4 identify.
 func (w *world) postedPayload(t *engine.Task, conn *connection, b []byte) {
 	if !conn.welcomePosted {
 		w.e.Violate(propFrames, "%v posts a payload to %v before welcome", t, conn)
@@ -228,9 +230,11 @@ func (w *world) checkStaleSeats(t *engine.Task, conn *connection) {
 		return
 	}
 	asked := t.Start
-	if t.Socket == nil { // a job, long after the hello that has asked
+	if t.Socket == nil { // t is a job; the pings were sent earlier, by the handler of the hello
 		asked = conn.began
 	}
+	// Look for a connection of the same user that had ended, with no frame in flight, before the
+	// pings.
 	for _, v := range w.store.rosterOf(conn.peer.boat).Viewers {
 		x := w.connection(v.Conn)
 		if x.peer.user == conn.peer.user && x.welcomePosted && x.admitted < asked && x.endedAt > 0 && x.endedAt < asked && x.busy < asked && x.sock.Queued() == 0 {
@@ -251,13 +255,15 @@ func (w *world) checkError(t *engine.Task, conn *connection, c wire.Error) {
 		}
 		w.checkStaleSeats(t, conn)
 	case "boat-offline":
-		// (A peer that was denied meanwhile is not in the roster any more, and reaches no boat.)
+		// A viewer that the gateway wrongly reported as gone has left the roster, so it reaches no
+		// boat.
 		if away, known := s.wasAway[b]; !conn.sock.Denied() && s.rosterOf(b).Boat != nil && known && away < t.Start {
 			w.e.Violate(propAnswers, "%v tells %v that the boat is not there, which is", t, conn)
 		}
 	case "proto":
 		late := (!conn.welcomePosted || t.Start <= conn.admitted) && (conn.clockSet || w.e.Now().Sub(conn.dialed) >= aelos.DefaultLimits().HelloTimeout)
-		// A peer that does not wait for welcome: the front has put its next frame before the hello.
+		// The gateway may reorder or drop the hello of a peer that sends on without waiting for
+		// welcome.
 		early := !conn.welcomePosted && (conn.sock.Overtook() || conn.refused) && t.What == "frame" && !bytes.Contains(t.Data, []byte(`"hello"`))
 		if !conn.misbehaved && !late && !early {
 			w.e.Violate(propAnswers, "%v finds fault with what %v has sent", t, conn)

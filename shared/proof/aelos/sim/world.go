@@ -19,7 +19,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// The properties, as failures name them.
+// These are the invariants that the simulation checks, as its failures name them. A seat is one of a
+// boat's viewer slots, and a tag is the id of a viewer's connection.
 const (
 	propViewers    = "at most as many viewers as there are seats"
 	propSeats      = "only a stale connection loses its seat, and only to its own user"
@@ -56,8 +57,7 @@ type world struct {
 	boats    []*boat
 	store    store
 	serial   int
-	// slow says that a handler has taken so long, or has met such a fault, that what it
-	// has told may be told again.
+	// slow says that a handler was slow or met a fault, so notifications may legitimately be repeated.
 	slow bool
 	// wellBehaved peers only do what finish.go asks of them.
 	wellBehaved bool
@@ -66,12 +66,12 @@ type world struct {
 // plan is what a seed decides on top of the engine's plan.
 type plan struct {
 	boats, viewers int
-	frames         int // weight of frames
-	odd            int // weight of frames at odds with the protocol
+	frames         int // the relative frequency of valid frames among a peer's actions
+	odd            int // the same for frames that violate the protocol
 	late           int // permille: a hello that comes late, or never
 	rests          bool
-	seats          int // of each boat
-	users          int // of each boat; 0: each viewer is one
+	seats          int // the maximum number of viewers of each boat
+	users          int // the number of users among a boat's viewers; 0 gives each viewer its own
 }
 
 var _ engine.World = (*world)(nil)
@@ -112,6 +112,7 @@ func (w *world) Volatile() []string { return []string{aelos.Partition} }
 // Groups returns nil, because the dialect has no members.
 func (w *world) Groups() []string { return nil }
 
+// Text checks that a text from the relay leaks no secret. "eyJ" is how every JWT begins.
 func (w *world) Text(where, text string) {
 	for _, s := range []string{secret, cipherMark, "eyJ"} {
 		if strings.Contains(text, s) {
@@ -134,6 +135,8 @@ func (w *world) Pushed(t *engine.Task, _ push.Notification) {
 	w.e.Violate(propFrames, "%v pushes", t)
 }
 
+// TaskEnded records what later checks need to know about a finished handler: the order in which frames
+// were handled, when a viewer last showed that it is alive, and whether the handler was slow.
 func (w *world) TaskEnded(t *engine.Task) {
 	w.checkDropped(t)
 	w.store.noteOvertaken(t)
@@ -151,7 +154,7 @@ func (w *world) TaskEnded(t *engine.Task) {
 			conn.began = t.Start
 		}
 		if t.What == "confirmed" {
-			conn.ponged = t.Ponged() // a pong that came before the question is no answer, however late it is handled
+			conn.ponged = t.Ponged() // a pong that arrived before the ping does not answer it, however late it is handled
 		} else if t.Err == nil && !t.Killed && !strings.Contains(string(t.Data), `"hello"`) { // that may come again
 			conn.spoke = t.Start
 		}
@@ -164,8 +167,8 @@ func (w *world) TaskEnded(t *engine.Task) {
 	}
 }
 
-// ClockSet excuses a hello that counts as late now. A running handler may lose its lease, and what
-// it has told is told again.
+// ClockSet records a jump of the relay's clock. A jump can make a hello count as late, expire a stored
+// roster, or end a handler's lease on one, so that its notifications are repeated.
 func (w *world) ClockSet(before time.Time) {
 	w.slow = w.slow || !w.e.Quiet()
 	for partition, r := range w.store.rosters {
@@ -264,7 +267,8 @@ func (w *world) Ended(socket *engine.Socket) { connectionOf(socket).ended() }
 
 func (w *world) Received(socket *engine.Socket, f engine.Frame) {
 	if f.GatewayError {
-		// It is no frame of the protocol. Our peers dial again; what others do is not specified.
+		// This is an error frame of the gateway. The protocol does not cover it, so half of the peers
+		// hang up.
 		if socket.Attached() && w.e.Chance(500) {
 			socket.HangUp()
 		}

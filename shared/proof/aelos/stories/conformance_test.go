@@ -21,7 +21,7 @@ func TestAelosConformance(t *testing.T) {
 	conformance.Run(t, openAelosInProcess)
 }
 
-// And against the binary, which can be killed.
+// The same suite runs against the compiled binary, which adds the scenario that kills the relay.
 func TestAelosConformanceBinary(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds the binary")
@@ -46,8 +46,8 @@ func standaloneTarget(r *rig.Relay) conformance.Target {
 	}
 }
 
-// aelosLimits are the defaults where o does not say otherwise, but for the leeway:
-// the clock of the tests is that of the relay.
+// aelosLimits returns the default limits with o applied. Token expiry gets no leeway, because the
+// tests and the relay share one clock.
 func aelosLimits(o conformance.Settings) standalone.Limits {
 	l := standalone.DefaultLimits()
 	l.Aelos.Leeway = 0
