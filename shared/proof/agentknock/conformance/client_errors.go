@@ -97,6 +97,7 @@ func errorInactive(t *testing.T, r *relay) {
 	}
 }
 
+// A binary message closes the connection with 1008, and its content has no effect.
 func closureBinary(t *testing.T, r *relay) {
 	h, deviceConn, client, clientConn := r.connectedPair(t)
 	x := client.newExchange()
@@ -175,6 +176,7 @@ func closureRevoked(t *testing.T, r *relay) {
 	deviceConn.wantNoMoreFrames()
 }
 
+// The relay answers WebSocket pings, and a client can reconnect after a normal close.
 func closureGoodbye(t *testing.T, r *relay) {
 	_, deviceConn, client, clientConn := r.connectedPair(t)
 	must(t, clientConn.conn.Ping(stepContext(t))) // clients in the field give up without a pong

@@ -6,8 +6,10 @@ import (
 	peer "blindpost/shared/client/agentknock"
 )
 
-// clientExchanges are the statements of "Observable exchange behavior" and of the
-// frames' own sections, one by one.
+// clientExchanges covers the specification's section "Observable exchange behavior". An exchange is a
+// client's request, the device's response and the client's completion. The relay sends an ack when it
+// has stored a message, and a receipt when the recipient has acknowledged it. A state frame lists the
+// states of the exchange and of its three messages, in that order.
 var clientExchanges = []scenario{
 	{Name: "ClientExchange_FirstRequestOpensIt", Tell: exchangeFirst},
 	{Name: "ClientExchange_DuplicateRequest", Tell: exchangeDuplicate},
@@ -107,6 +109,7 @@ func exchangeImplied(t *testing.T, r *relay) {
 	h.open() // nothing waits for the device
 }
 
+// A repeated response is acknowledged again, and does not change the exchange.
 func exchangeDuplicateResponse(t *testing.T, r *relay) {
 	_, deviceConn, client, clientConn := r.connectedPair(t)
 	x := client.newExchange()
@@ -128,6 +131,7 @@ func exchangeDuplicateResponse(t *testing.T, r *relay) {
 	clientConn.wantNoMoreFrames()
 }
 
+// A completion discards a response that the client has not received yet.
 func exchangeDiscards(t *testing.T, r *relay) {
 	h, deviceConn, client, clientConn := r.connectedPair(t)
 	x := client.newExchange()
@@ -224,6 +228,7 @@ func exchangeReordered(t *testing.T, r *relay) {
 	h.open()
 }
 
+// A client may disconnect once its completion is acknowledged. The device still gets both messages.
 func exchangeStops(t *testing.T, r *relay) {
 	h, client, clientConn, x := r.waitingRequest(t)
 	x.complete(clientConn)
@@ -236,7 +241,7 @@ func exchangeStops(t *testing.T, r *relay) {
 	clientConn.want(x.state("settled", "delivered", "absent", "delivered"))
 }
 
-// If both are pending, the request comes first; and the oldest exchange first.
+// Waiting messages are delivered oldest exchange first, and a request before its completion.
 func exchangeOrder(t *testing.T, r *relay) {
 	h := r.newDeviceGroup(t)
 	deviceConn := h.open()
@@ -289,6 +294,7 @@ func exchangeAcks(t *testing.T, r *relay) {
 	h.open()
 }
 
+// Twenty exchanges can be open on one connection, and be answered in any order.
 func exchangeMany(t *testing.T, r *relay) {
 	_, deviceConn, client, clientConn := r.connectedPair(t)
 	var all []*testExchange

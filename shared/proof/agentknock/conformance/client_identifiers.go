@@ -11,7 +11,8 @@ import (
 	peer "blindpost/shared/client/agentknock"
 )
 
-// clientIdentifiers are the rows of "Identifiers", and the token.
+// clientIdentifiers checks that the relay refuses ids and tokens that violate the specification's
+// section "Identifiers".
 var clientIdentifiers = []scenario{
 	{Name: "ClientIdentifiers_AddressID", Tell: identifierAddress},
 	{Name: "ClientIdentifiers_DeviceID", Tell: identifierDevice},
@@ -51,6 +52,7 @@ func (r *relay) wantRefused(t *testing.T, what string, c *peer.Conn, err error, 
 	return r.wantRefusal(t, what, err, r.RefusalBodies, statuses...)
 }
 
+// wantRefusal checks that err is an HTTP refusal with one of these statuses that leaks no secret.
 func (r *relay) wantRefusal(t *testing.T, what string, err error, hasBody bool, statuses ...int) *peer.Refusal {
 	t.Helper()
 	var refusal *peer.Refusal
@@ -146,7 +148,7 @@ func identifierRequest(t *testing.T, r *relay) {
 	h.open() // nothing was stored for the device
 }
 
-// A request is new for 24 hours, and clocks may differ by 5 minutes.
+// The timestamp in a request id may be at most 24 hours old, and at most 5 minutes in the future.
 func identifierTime(t *testing.T, r *relay) {
 	h, deviceConn, client, clientConn := r.connectedPair(t)
 	for _, ago := range []time.Duration{0, time.Hour, 24*time.Hour - time.Minute, -4 * time.Minute} {

@@ -49,7 +49,7 @@ func kindResponse(t *testing.T, r *relay) {
 	h.open()
 }
 
-// A completion may come after a response, before one, and before anything.
+// A client may complete an exchange after the response, or abort it by completing it earlier.
 func kindCompletion(t *testing.T, r *relay) {
 	_, deviceConn, client, clientConn := r.connectedPair(t)
 	client.newExchange().runAllSteps(clientConn, deviceConn)
@@ -76,6 +76,7 @@ func forbidden(x *testExchange, role peer.Role) []peer.Frame {
 	return append(all, x.message(peer.Request), x.message(peer.Completion), x.ack(peer.Response))
 }
 
+// The relay rejects frames that a client must not send, and they do not change the exchange.
 func kindForbidden(t *testing.T, r *relay) {
 	_, deviceConn, client, clientConn := r.connectedPair(t)
 	x := client.newExchange()
@@ -181,7 +182,7 @@ func framesUnknownMembers(t *testing.T, r *relay) {
 	clientConn.want(x.state("open", "delivered", "delivered", "absent"))
 }
 
-// The presence of payload is significant, its value is not.
+// A null payload is valid, but a message without a payload member is rejected.
 func framesNull(t *testing.T, r *relay) {
 	_, deviceConn, client, clientConn := r.connectedPair(t)
 	x := client.newExchange()

@@ -7,8 +7,9 @@ import (
 	peer "blindpost/shared/client/agentknock"
 )
 
-// clientPairing are the statements of "Initial-pairing connection" and
-// "Authenticated client connection".
+// clientPairing covers the specification's sections "Initial-pairing connection" and "Authenticated
+// client connection". A new client dials the device's public address and sends one request. It is
+// pending until the device makes it active.
 var clientPairing = []scenario{
 	{Name: "ClientPairing_WholeStory", Tell: pairingWhole},
 	{Name: "ClientPairing_OneExchangeOnly", Tell: pairingOnly},
@@ -29,7 +30,7 @@ func pairingWhole(t *testing.T, r *relay) {
 	client.newExchange().runAllSteps(client.dial(), deviceConn)
 }
 
-// Every frame uses client_id = request_id.
+// A pairing connection carries only the one exchange whose request id equals the client id.
 func pairingOnly(t *testing.T, r *relay) {
 	h := r.newDeviceGroup(t)
 	deviceConn := h.open()
@@ -49,6 +50,7 @@ func pairingOnly(t *testing.T, r *relay) {
 	deviceConn.wantNoMoreFrames()
 }
 
+// A pairing continues on a new connection after the client has lost the old one.
 func pairingResumed(t *testing.T, r *relay) {
 	h := r.newDeviceGroup(t)
 	deviceConn := h.open()
@@ -76,6 +78,7 @@ func pairingResumed(t *testing.T, r *relay) {
 	clientConn.want(x.state("settled", "delivered", "delivered", "delivered"))
 }
 
+// An attempt that was refused while pairing was off leaves nothing behind.
 func pairingRefused(t *testing.T, r *relay) {
 	h := r.newDeviceGroup(t)
 	deviceConn := h.open()
@@ -142,6 +145,7 @@ func pairingAborted(t *testing.T, r *relay) {
 	clientConn.want(x.state("settled", "delivered", "absent", "delivered"))
 }
 
+// After pairing, only the token that the client paired with authenticates it.
 func pairingToken(t *testing.T, r *relay) {
 	h := r.newDeviceGroup(t)
 	deviceConn := h.open()

@@ -9,7 +9,8 @@ import (
 	peer "blindpost/shared/client/agentknock"
 )
 
-// clientRecovery are the rows of "Reconnection and recovery".
+// clientRecovery covers the specification's section "Reconnection and recovery". A connection is
+// associated with an exchange, and so receives its frames, once it has published or resumed it.
 var clientRecovery = []scenario{
 	{Name: "ClientRecovery_NoAcknowledgement", Tell: recoveryUnacked},
 	{Name: "ClientRecovery_AcknowledgementNoReceipt", Tell: recoveryAcked},
@@ -73,6 +74,7 @@ func recoveryReceipt(t *testing.T, r *relay) {
 	x.finish(deviceConn, clientConn)
 }
 
+// Resuming an unknown exchange is answered with inactive, and creates nothing.
 func recoveryInactive(t *testing.T, r *relay) {
 	h, deviceConn, client, clientConn := r.connectedPair(t)
 	x := client.newExchange()
@@ -182,8 +184,8 @@ func (client *testClient) describeState(ctx context.Context, x *testExchange) st
 	return f.String()
 }
 
-// Peers that keep to the rules get every exchange through, whatever happens to their
-// connections.
+// The client library completes every exchange although both sides keep losing their connections.
+// session is its reconnecting client, and desk its reconnecting device.
 func recoveryPeers(t *testing.T, r *relay) {
 	h := r.newDeviceGroup(t)
 	deviceConn := h.open()

@@ -18,13 +18,16 @@ var clientStates = []scenario{
 	{Name: "ClientState_Inactive", Tell: stateInactive},
 }
 
-// wantState resumes the exchange and checks the state that the relay reports.
+// wantState resumes x, and checks the reported states of the exchange and of its three messages. A
+// message is accepted once the relay has stored it, and delivered once its recipient has acknowledged
+// it.
 func (e *peerConn) wantState(x *testExchange, exchange, request, response, completion string) {
 	e.t.Helper()
 	e.send(x.resume())
 	e.want(x.state(exchange, request, response, completion))
 }
 
+// An exchange is open until the client sends its completion.
 func stateOpen(t *testing.T, r *relay) {
 	h, client, clientConn, x := r.waitingRequest(t)
 	clientConn.wantState(x, "open", "accepted", "absent", "absent")
@@ -44,6 +47,7 @@ func stateOpen(t *testing.T, r *relay) {
 	deviceConn.wantState(x, "open", "delivered", "delivered", "absent")
 }
 
+// An exchange is closing while its completion waits for the device.
 func stateClosing(t *testing.T, r *relay) {
 	h, deviceConn, client, clientConn := r.connectedPair(t)
 
@@ -76,6 +80,7 @@ func stateClosing(t *testing.T, r *relay) {
 	deviceConn.wantState(answered, "closing", "delivered", "delivered", "accepted")
 }
 
+// An exchange is settled once the device has acknowledged its completion.
 func stateSettled(t *testing.T, r *relay) {
 	h, deviceConn, client, clientConn := r.connectedPair(t)
 	answered := client.newExchange()
@@ -98,7 +103,7 @@ func stateSettled(t *testing.T, r *relay) {
 	deviceConn.mayGet(discarded.inactive(peer.Response))
 	discarded.finish(deviceConn, clientConn)
 	clientConn.wantState(discarded, "settled", "delivered", "discarded", "delivered")
-	// A completion that reaches the device says that it had the request.
+	// The device receives the request and the completion together, and never responds.
 	deviceConn.close()
 	clientConn.close()
 	clientConn = client.dial()
@@ -111,7 +116,8 @@ func stateSettled(t *testing.T, r *relay) {
 	clientConn.wantState(silent, "settled", "delivered", "absent", "delivered")
 }
 
-// Revoking a client ends its exchanges: expired, or no more state at all.
+// Revoking a client ends its exchanges, which are then reported as expired or inactive. The comments
+// below give the expected final states of request, response and completion.
 func stateExpired(t *testing.T, r *relay) {
 	h, deviceConn, client, clientConn := r.connectedPair(t)
 	delivered := client.newExchange() // delivered, absent

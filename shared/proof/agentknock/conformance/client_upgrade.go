@@ -7,8 +7,8 @@ import (
 	peer "blindpost/shared/client/agentknock"
 )
 
-// clientUpgrades are the rows of "Upgrade failures". 500 cannot be provoked from outside; 429 needs
-// a relay with a low limit.
+// clientUpgrades covers the HTTP statuses with which the relay refuses a WebSocket upgrade (section
+// "Upgrade failures" of the specification). 500 cannot be provoked from outside.
 var clientUpgrades = []scenario{
 	{Name: "ClientUpgrade_400_BadRequest", Tell: upgradeMalformed},
 	{Name: "ClientUpgrade_401_Unauthorized", Tell: clientToken},
@@ -78,7 +78,7 @@ func upgradeNotFound(t *testing.T, r *relay) {
 	r.wantDialRefused(t, "a device without a token", peer.DeviceRole, h.device.Path(), "", http.StatusUnauthorized)
 }
 
-// The first admission fixes address, client, token and device.
+// Once a pairing attempt is admitted, its client id cannot be used with another token or address.
 func upgradeConflict(t *testing.T, r *relay) {
 	h := r.newDeviceGroup(t)
 	deviceConn := h.open()

@@ -50,7 +50,8 @@ type Push struct {
 	Payload []byte
 }
 
-// Target is a running relay.
+// Target describes a running relay and the capabilities of its front, which is the WebSocket server
+// that holds the connections: our own, or API Gateway.
 type Target struct {
 	// URL is wss://host:port, HTTP https://host:port if the endpoints are elsewhere.
 	URL, HTTP string
@@ -83,7 +84,7 @@ type Target struct {
 	// Restart, if not nil, stops the relay and starts it again over the same data and
 	// at the same URL, and returns when it serves.
 	Restart func(t *testing.T)
-	// Kill is Restart for a relay that gets no chance to say goodbye: kill -9.
+	// Kill is like Restart, but ends the relay with SIGKILL.
 	Kill func(t *testing.T)
 	// Pushes, if not nil, returns what has been pushed so far, oldest first.
 	Pushes func() []Push

@@ -19,7 +19,7 @@ type peerConn struct {
 	name string
 	role peer.Role
 	conn *peer.Conn
-	// seen are frames that may come again.
+	// seen holds the frames received so far, by keyOf. The protocol allows repeats, which are skipped.
 	seen map[string]bool
 	// optional lists frames that the relay may send. They are skipped.
 	optional []peer.Frame
@@ -52,7 +52,7 @@ func (e *peerConn) send(fs ...peer.Frame) {
 // no failure: the scenario goes on to say what the relay answers.
 func (e *peerConn) sendText(text string) { _ = e.conn.SendText(stepContext(e.t), []byte(text)) }
 
-// keyOf tells frames apart.
+// keyOf returns a frame's encoding, by which frames are compared.
 func keyOf(f peer.Frame) string { return string(f.Encode()) }
 
 func (e *peerConn) repeats(f peer.Frame) bool {

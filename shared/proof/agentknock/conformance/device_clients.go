@@ -15,7 +15,8 @@ var deviceClients = []scenario{
 	{Name: "DeviceClients_Unknown", Tell: clientUnknown},
 }
 
-// clientStatesAll goes through every pair of states.
+// clientStatesAll tries every transition between client states. allowed lists the legal targets of
+// each state, and way the steps that lead to it from pending. An illegal transition must be refused.
 func clientStatesAll(t *testing.T, r *relay) {
 	allowed := map[string][]string{
 		"pending": {"active", "revoked"}, "active": {"suspended", "revoked", "active"},
@@ -72,8 +73,7 @@ func clientPending(t *testing.T, r *relay) {
 	r.wantDialRefused(t, "a client that was never active", peer.ClientRole, client.Path(), client.Token, 401, 403, 404)
 }
 
-// A suspended client has its sockets closed. Its exchanges stay what they are, and
-// go on when it is active again.
+// Suspending a client closes its connections. It can work again after it is reactivated.
 func clientSuspended(t *testing.T, r *relay) {
 	h, deviceConn, client, clientConn := r.connectedPair(t)
 	unseen, taken := client.newExchange(), client.newExchange()

@@ -9,8 +9,8 @@ import (
 	"blindpost/shared/proof/agentknock/internal/android"
 )
 
-// deviceFrames are the rows of the table of a device's frames, deviceConnects what
-// happens on connect.
+// deviceFrames covers each frame type that a device sends or receives. deviceConnects covers a new
+// connection, on which the relay sends push_registration, all waiting messages, and then caught_up.
 var (
 	deviceFrames = []scenario{
 		{Name: "DeviceFrame_MessageOfInitialPairingNamesAddress", Tell: frameAddress},
@@ -197,6 +197,7 @@ func (e *peerConn) wantForeign(n int) {
 	}
 }
 
+// A request is delivered again on every new connection until the device acknowledges it.
 func connectUndelivered(t *testing.T, r *relay) {
 	h, deviceConn, client, clientConn := r.connectedPair(t)
 	x, y := client.newExchange(), client.newExchange()
@@ -227,7 +228,7 @@ func connectNewest(t *testing.T, r *relay) {
 	deviceConn.wantNoMoreFrames()
 }
 
-// What a client sends while the device drains comes after what waited.
+// Requests that arrive while the device receives its backlog are delivered after the backlog.
 func connectOrder(t *testing.T, r *relay) {
 	h := r.newDeviceGroup(t)
 	deviceConn := h.open()
@@ -265,8 +266,8 @@ func connectOrder(t *testing.T, r *relay) {
 	}
 }
 
-// More waits for a device than it has room for, and more comes while it is busy. It receives
-// everything on one connection.
+// A backlog of 70 requests exceeds the app's buffer of 64 frames, and 30 more arrive meanwhile. The
+// relay must pace them, so that the device receives all of them on one connection.
 func connectMuch(t *testing.T, r *relay) {
 	h, client, clientConn, x := r.waitingRequest(t)
 	all := []*testExchange{x}
@@ -345,6 +346,7 @@ func receipts(all []*testExchange) (fs []peer.Frame) {
 	return fs
 }
 
+// A device and its clients receive no frames of another device's exchanges.
 func connectOthers(t *testing.T, r *relay) {
 	h, deviceConn, client, clientConn := r.connectedPair(t)
 	_, dv2, m2, c2 := r.connectedPair(t)

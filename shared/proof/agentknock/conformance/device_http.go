@@ -92,7 +92,8 @@ func jsonString(object []byte, name string) string {
 
 const jsonType = "application/json"
 
-// The same id with the same token succeeds again; with another it is a conflict.
+// A claim registers a device id with its token. Repeating it succeeds, but another token is a
+// conflict.
 func endpointClaim(t *testing.T, r *relay) {
 	d := r.newDevice(r.at)
 	for range 3 {
@@ -138,6 +139,7 @@ func endpointAttestation(t *testing.T, r *relay) {
 	}
 }
 
+// An address, at which new clients find a device, belongs to one device at a time.
 func endpointAddress(t *testing.T, r *relay) {
 	h := r.newDeviceGroup(t)
 	other := r.newDeviceGroup(t)
@@ -280,6 +282,7 @@ func credentialsToken(t *testing.T, r *relay) {
 	h.open()
 }
 
+// The relay's files hold no device token or client token in the clear.
 func credentialsStored(t *testing.T, r *relay) {
 	_, deviceConn, client, clientConn := r.connectedPair(t)
 	client.newExchange().runAllSteps(clientConn, deviceConn)

@@ -43,8 +43,8 @@ func (h *deviceGroup) wantWake(before int) {
 	}
 }
 
-// isWake reports whether a push is an FCM data message with {"type":"wake"}, in
-// whatever envelope, and nothing else that is data.
+// isWake reports whether a push has exactly one data object, {"type":"wake"}, at any depth, and no
+// notification. A valid data object counts 1 and anything forbidden counts 2, so the sum must be 1.
 func isWake(payload []byte) bool {
 	var v any
 	if json.Unmarshal(payload, &v) != nil {
@@ -80,6 +80,7 @@ func isWake(payload []byte) bool {
 	return found == 1
 }
 
+// A device is woken again each time that it has gone offline and a request arrives.
 func pushWakes(t *testing.T, r *relay) {
 	h := r.newDeviceGroup(t)
 	h.registerPush()
@@ -100,6 +101,7 @@ func pushWakes(t *testing.T, r *relay) {
 		x.publish(clientConn)
 		h.wantWake(before)
 		deviceConn = h.dial()
+		// Acknowledge the backlog, so that the next round starts with nothing waiting.
 		for {
 			f := deviceConn.next("caught_up")
 			if f.Type == peer.CaughtUp {
@@ -117,6 +119,7 @@ func pushWakes(t *testing.T, r *relay) {
 	}
 }
 
+// A push contains no id, address, token or payload.
 func pushBare(t *testing.T, r *relay) {
 	h := r.newDeviceGroup(t)
 	h.registerPush()
@@ -146,7 +149,7 @@ func pushConnected(t *testing.T, r *relay) {
 	for range 5 {
 		client.newExchange().runAllSteps(clientConn, deviceConn)
 	}
-	// Another device's push comes after any of this one's.
+	// Wait for a later push to another device, by which time a push to this one would have arrived.
 	other := r.newDeviceGroup(t)
 	other.registerPush()
 	om := other.newClient()

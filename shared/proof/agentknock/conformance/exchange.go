@@ -7,7 +7,9 @@ import (
 	peer "blindpost/shared/client/agentknock"
 )
 
-// testExchange builds the frames of one exchange, and performs its steps.
+// testExchange builds the frames of one exchange, and performs its steps. An exchange is a client's
+// request, the device's response and the client's completion. The sender of each gets an ack when the
+// relay has stored it, and a receipt when the recipient has acknowledged it.
 type testExchange struct {
 	client   *testClient
 	id       string
@@ -83,7 +85,7 @@ func (x *testExchange) inactive(kind string) peer.Frame {
 	return f
 }
 
-// state is a snapshot.
+// state is the relay's answer to a resume, with the states of the exchange and its three messages.
 func (x *testExchange) state(exchange, request, response, completion string) peer.Frame {
 	f := x.frame("")
 	f.Type = peer.State

@@ -65,7 +65,7 @@ func (h *deviceGroup) dial(over ...*tcpproxy.Proxy) *peerConn {
 	return h.r.newPeerConn(h.t, h.name, peer.DeviceRole, conn)
 }
 
-// open connects the device and wants what waits for it: these frames and no others.
+// open connects the device, and expects exactly these waiting frames before caught_up.
 func (h *deviceGroup) open(waiting ...peer.Frame) *peerConn {
 	h.t.Helper()
 	deviceConn := h.dial()

@@ -52,7 +52,7 @@ func limitRate(t *testing.T, r *relay) {
 	if refusal.RetryAfter > 2*time.Minute {
 		t.Errorf("the retry delay is %v, want at most 2 minutes", refusal.RetryAfter)
 	}
-	if n := len(accepted); n < 3 || n > 2*fewNew.NewExchanges { // the minute may be over
+	if n := len(accepted); n < 3 || n > 2*fewNew.NewExchanges { // the requests may span two one-minute windows
 		t.Errorf("%d requests were accepted, want 3 to %d", n, 2*fewNew.NewExchanges)
 	}
 	clientConn.drop() // as a refused client should

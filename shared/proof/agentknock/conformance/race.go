@@ -20,6 +20,7 @@ var races = []scenario{
 	{Name: "Race_CompletionNeverOvertakes", Tell: raceOrder},
 }
 
+// Of eight devices that ask for one address at once, exactly one gets it.
 func raceAddress(t *testing.T, r *relay) {
 	for range 4 {
 		address := peer.NewAddress()
@@ -56,6 +57,7 @@ func raceAddress(t *testing.T, r *relay) {
 	}
 }
 
+// Of six devices that register one id at once, exactly one succeeds.
 func raceClaim(t *testing.T, r *relay) {
 	for range 5 {
 		id := newID()
@@ -185,8 +187,8 @@ func raceCompletion(t *testing.T, r *relay) {
 	h.open()
 }
 
-// After client_state revoked, nothing of the client reaches the device any more, but
-// for what was in flight; and nothing waits for it.
+// A client is revoked while it sends requests. After the confirmation the device gets none of them,
+// except those that another process was already sending, and none stays stored.
 func raceRevoked(t *testing.T, r *relay) {
 	h := r.newDeviceGroup(t)
 	deviceConn := h.open()
@@ -217,8 +219,7 @@ func raceRevoked(t *testing.T, r *relay) {
 	}
 }
 
-// The device comes and goes while requests come in: none is lost, each is accepted
-// once it has been acknowledged.
+// No request is lost while the device keeps reconnecting.
 func raceDevices(t *testing.T, r *relay) {
 	h := r.newDeviceGroup(t)
 	deviceConn := h.open()
@@ -241,6 +242,8 @@ func raceDevices(t *testing.T, r *relay) {
 		done <- nil
 	}()
 	seen := make(map[string]bool)
+	// Read a varying number of frames on each connection. Then drop it, close it, or let the next
+	// replace it.
 	for i := 0; len(seen) < n; i++ {
 		e := h.dial()
 		for range 5 + i%9 {
@@ -271,9 +274,8 @@ func raceDevices(t *testing.T, r *relay) {
 	}
 }
 
-// Requests and their completions come in while the device comes and goes: on no
-// connection is there a completion before its request, unless the device has
-// acknowledged that.
+// Requests and their completions arrive while the device keeps reconnecting. On each connection a
+// completion must follow its request, unless the device has acknowledged the request earlier.
 func raceOrder(t *testing.T, r *relay) {
 	h := r.newDeviceGroup(t)
 	deviceConn := h.open()
@@ -302,6 +304,7 @@ func raceOrder(t *testing.T, r *relay) {
 	}()
 	acked := make(map[string]bool)
 	done := make(map[string]bool)
+	// Read a varying number of frames on each connection. here holds the requests seen on this one.
 	for i := 0; len(done) < n; i++ {
 		e := h.dial()
 		here := make(map[string]bool)

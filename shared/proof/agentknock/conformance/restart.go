@@ -47,7 +47,7 @@ func restartState(t *testing.T, r *relay) {
 	h.dial().want(peer.Frame{Type: peer.PushRegistration, State: "registered"})
 }
 
-// kill -9 right after each acknowledgement of an exchange.
+// Each step of an exchange survives a kill -9 right after the relay has acknowledged it.
 func killStored(t *testing.T, r *relay) {
 	h, client, _, x := r.waitingRequest(t)
 	r.Kill(t)
@@ -175,8 +175,8 @@ func killHTTP(t *testing.T, r *relay) {
 	must(t, other.device.SetAddress(stepContext(t), h.address))
 }
 
-// Peers that keep to the rules get their exchanges through while the relay dies
-// again and again.
+// The library's reconnecting client (session) and device (desk) complete every exchange although the
+// relay is killed four times.
 func killWorking(t *testing.T, r *relay) {
 	h := r.newDeviceGroup(t)
 	deviceConn := h.open()

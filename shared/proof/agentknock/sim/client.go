@@ -11,7 +11,9 @@ import (
 	peer "blindpost/shared/client/agentknock"
 )
 
-// client is a simulated Agentknock client of one device.
+// client is a simulated Agentknock client of one device. It first pairs at the device's address, and
+// is enrolled once the device has made it active. Then it runs exchanges, each of which is a request,
+// the device's response and a completion.
 type client struct {
 	world     *world
 	device    *device
@@ -53,6 +55,8 @@ func (c *client) dial() {
 	conn.sock = w.e.Dial(conn, c.name, path, http.Header{"Authorization": {"Bearer " + c.token}}, network)
 }
 
+// connected handles the result of a dial, and checks that an active client is not refused without
+// reason.
 func (c *client) connected(conn *connection, accepted bool, status int) {
 	if !accepted {
 		// A client that was suspended for a moment meanwhile may be refused for that.
@@ -126,7 +130,7 @@ func (c *client) recover(conn *connection) {
 	}
 }
 
-// proceed does the next thing in an exchange.
+// proceed sends the frames that come next in x, given what the client has received so far.
 func (c *client) proceed(conn *connection, x *peerExchange) {
 	switch {
 	case x.completionOnly:

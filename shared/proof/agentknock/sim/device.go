@@ -26,13 +26,13 @@ type device struct {
 	token   string
 	address string
 	conns   []*connection
-	newest  *connection // that was admitted last, as far as it knows
+	newest  *connection // the connection that it last saw admitted
 	pushed  int         // step of the last push
 	push    bool        // it is registered
 	pushBad bool        // the provider has refused its token
 	moved   []time.Time // when it has asked for an address
 	counted int64       // its connections and push registrations, which share a rate
-	calling int         // calls of its endpoints that are not answered
+	calling int         // the number of its HTTP calls in flight
 	// wants holds the state that the device has requested for each client, and told the state that
 	// the relay last reported, by client id. The device repeats its request while they differ,
 	// because an answer can be lost.
@@ -59,6 +59,7 @@ func (d *device) dial() {
 	conn.sock = d.world.e.Dial(conn, d.name, "/v1/device/"+d.id, header, 1)
 }
 
+// connected handles the result of a dial. Like the app, the device then resumes its open exchanges.
 func (d *device) connected(conn *connection, accepted bool, status int) {
 	if !accepted {
 		tooOften := status == http.StatusTooManyRequests && d.counted > d.world.limits.ConnectionsPerMinute
@@ -101,7 +102,8 @@ func (d *device) isConnected() bool {
 	return slices.ContainsFunc(d.conns, func(conn *connection) bool { return conn.sock.Open() && conn.sock.Attached() })
 }
 
-// send sends a frame on the newest connection, when it is its turn.
+// send sends a frame on the newest connection. The app may first wait for the answer to an earlier
+// one.
 func (d *device) send(f peer.Frame) {
 	if conn := d.currentConn(); conn != nil {
 		d.write(conn, conn.ops.Submit(f))
@@ -258,7 +260,7 @@ func (d *device) misbehave(x *peerExchange) {
 	}
 }
 
-// change changes a client, or the device itself.
+// change randomly changes a client's state, or the device's push token, pairing mode or address.
 func (d *device) change() {
 	w := d.world
 	c := w.clients[w.e.Rand.IntN(len(w.clients))]

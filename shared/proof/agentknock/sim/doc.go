@@ -5,13 +5,12 @@
 //
 // # The model
 //
-// The store (store.go) looks at every item of a device as it is written: exchanges go from one
-// valid state to another and never back, the first payload wins, what is listed as open is open,
-// counters are never too low, nothing is brought back. The wire (wire.go) looks at every frame as
-// it is posted, and the peers (client.go, device.go) at what they read: an ack means stored, an ack
-// comes before its receipt, a request before its completion, everything that waits before
-// caught_up, nothing that is another client's, nothing after a revocation. finish.go says what must
-// be true when the faults have stopped and everybody has come back.
+// store.go checks every write to a device's items. Exchanges only move forward through valid states,
+// the first payload wins, the index of open exchanges is accurate, and counters are never too low.
+// wire.go checks every frame that the relay sends, and client.go and device.go what the peers read. An
+// acknowledged message is stored. An ack precedes its receipt, a request its completion, and the
+// backlog precedes caught_up. No frame reaches the wrong client or follows a revocation. finish.go
+// checks the state after the faults have stopped and all peers have reconnected.
 //
 // store.go and the mutations are the only files that know how the dialect lays out its items.
 //

@@ -10,7 +10,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// sweeperWait is long enough for the sweeper to visit each device that is recorded as connected.
+// sweeperWait is long enough for the sweeper, the periodic job that finds connections whose end was
+// never reported, to visit each device that is recorded as connected.
 const sweeperWait = 45 * time.Minute
 
 // Finish lets pending work end, reconnects all peers, and runs the final checks.
@@ -21,7 +22,7 @@ func (w *world) Finish() {
 		}
 	}
 	w.e.Rest(sweeperWait)
-	for range w.devices { // the front may have ended a connection in that time, for its age
+	for range w.devices { // meanwhile the gateway may have closed a connection that reached its maximum age
 		if !w.e.Failed() && slices.ContainsFunc(w.devices, w.awaitsSweeper) {
 			w.e.Rest(sweeperWait)
 		}
@@ -45,6 +46,7 @@ func (w *world) Finish() {
 	for _, d := range w.devices {
 		d.call("pairing", `{"enabled":true}`)
 	}
+	// Let the peers finish their exchanges. Each round outlasts the window of the per-minute limits.
 	for range 8 {
 		w.comeBack()
 		w.e.Rest(70 * time.Second)
@@ -66,8 +68,9 @@ func (w *world) Finish() {
 	}
 }
 
-// awaitsSweeper says that the connection of d has ended, and that a jump of the clock may have
-// expired its record before. Then its Disconnect has found nothing.
+// awaitsSweeper reports whether d is still recorded on a closed connection whose record may have
+// expired in a clock jump. The disconnect handler then found no record, so only the sweeper can clean
+// up.
 func (w *world) awaitsSweeper(d *device) bool {
 	it, _ := w.e.Peek(memberKey(d))
 	socket := w.e.Socket(gateway.Conn(it.Attrs["conn"].Str()))
@@ -120,7 +123,7 @@ func (w *world) checkSleeping() {
 		}
 		it, _ := w.e.Peek(memberKey(d))
 		if it.Attrs["tok"].Str() == "" {
-			continue // the provider has refused it
+			continue // the push provider has rejected the device's token
 		}
 		// Only the sweeper finds an end that was not reported, or whose report found no record
 		// after a jump of the clock. A clock that is set back makes the sweeper late.
@@ -299,7 +302,7 @@ func (w *world) checkLimits() {
 			}
 		}
 		if lapsed {
-			continue // they may count or not
+			continue // after a clock jump, the relay may or may not count expired exchanges
 		}
 		before := len(w.order)
 		for range 4 {

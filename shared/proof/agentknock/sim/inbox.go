@@ -12,7 +12,9 @@ import (
 )
 
 // A device handles its frames one at a time, and each takes a while. The published app buffers 64
-// frames and disconnects at the next one. The simulation reports an overflow as a violation.
+// frames and disconnects at the next one. The simulation reports an overflow as a violation. To avoid
+// one, the relay keeps a flow-control window for each connection: a limited list of frames that the
+// device may not have handled yet. The drain is the job that sends a device its backlog.
 
 const (
 	// handlingTime is how long a device takes for one frame.
@@ -25,7 +27,7 @@ const (
 // received is a frame that a device has not handled.
 type received struct {
 	frame  peer.Frame
-	posted time.Time // or a little earlier
+	posted time.Time // when the handler that sent the frame began
 }
 
 // inboxLimit returns how many recent frames may wait for a device. It allows two more than the

@@ -1,7 +1,10 @@
 package sim
 
-// kept are seeds that once failed, each with the bug that it found. The schedule of a
-// seed changes with the relay's code, so each bug also has a test of its own.
+// kept lists the seeds that once failed, which TestKeptSeeds runs again. Each comment describes the
+// failure. The schedule of a seed changes with the relay's code, so each bug also has a test of its
+// own. The drain sends a device its backlog, and the window limits its unhandled frames. The sweeper
+// is the periodic job that finds closed connections. The front (the gateway) "denies" a connection
+// when it wrongly reports it as gone.
 var kept = []uint64{
 	179816046400038, // the record of a replaced connection expires before a job has closed it
 	179815803800426, // a response crosses its request, which comes again on a new connection
@@ -21,7 +24,7 @@ var kept = []uint64{
 	1798364857309782, // a Disconnect dies between the leave and the wake, and does not come again
 	1798364857573659, // caught_up overtakes a completion that a client has sent again
 
-	// In these the model was wrong.
+	// In most of these the simulation's checks (the model) were wrong, or met a known limit.
 	50192,               // a resume had looked before the call that ended its pairing
 	1796088934585,       // a client was suspended for a moment while it dialed
 	1796108202485,       // a device that had never connected was deleted after a week, as it should be

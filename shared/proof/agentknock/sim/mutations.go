@@ -17,7 +17,9 @@ import (
 	"blindpost/shared/table"
 )
 
-// Mutations returns the deliberate bugs that the simulation must detect.
+// Mutations returns the deliberate bugs that the simulation must detect. Each wraps the table, the job
+// queue or the front (the WebSocket gateway), so that the unchanged relay behaves as if it had the
+// bug.
 func Mutations() []engine.Mutation {
 	return slices.Concat([]engine.Mutation{engine.NoWake(), engine.WakeAhead(), engine.LateQueue()}, storeMutations(), connectionMutations(), paceMutations(), frontMutations())
 }
@@ -67,6 +69,9 @@ func onItem(sort string, change func(a table.Attrs)) func(*engine.Engine, table.
 	}
 }
 
+// storeMutations returns the bugs in storage. engine.Without removes a write's conditions on the named
+// attributes. "v" is an exchange's version, "st" a client's state, and "no" the count of open
+// exchanges.
 func storeMutations() []engine.Mutation {
 	return []engine.Mutation{
 		{
@@ -226,8 +231,9 @@ func connectionMutations() []engine.Mutation {
 // drainJob is the kind of the job in which a device is sent what waits for it.
 const drainJob = "pump"
 
-// onWindow replaces text in the JSON of the windows of devices: in the item that a function reads, and
-// in the memory of one process when a handler reads the device, which it does before it uses the window.
+// onWindow replaces text in the JSON of a device's flow-control window. On Lambda it edits the
+// window's item as it is read. The single process keeps the window in memory, so there it is edited
+// when a handler reads the device's item, which precedes every use of the window.
 func onWindow(old, by string) func(*engine.Engine, table.Table) table.Table {
 	replace := func(body []byte) []byte { return bytes.ReplaceAll(body, []byte(old), []byte(by)) }
 	return func(e *engine.Engine, next table.Table) table.Table {
@@ -287,7 +293,7 @@ func paceMutations() []engine.Mutation {
 
 func frontMutations() []engine.Mutation {
 	lost := engine.LostIsLeftAlone
-	lost.Harsh = true // devices mostly speak, so only one ordinary schedule in thousands shows it
+	lost.Harsh = true // only one ordinary schedule in thousands exposes it, because devices are rarely idle
 	return []engine.Mutation{
 		lost,
 		{

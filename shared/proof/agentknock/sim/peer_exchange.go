@@ -8,7 +8,8 @@ import (
 	peer "blindpost/shared/client/agentknock"
 )
 
-// peerExchange is one exchange, as its client and its device know it.
+// peerExchange is one exchange (a request, its response and its completion), as the simulated client
+// and device know it. Its maps are keyed by those three kinds of message.
 type peerExchange struct {
 	id     string
 	client *client
@@ -58,8 +59,8 @@ func (w *world) newExchange(c *client, id string) *peerExchange {
 
 func (x *peerExchange) String() string { return fmt.Sprintf("%s of %v", x.id, x.client) }
 
-// frame makes a frame about the exchange. A message has the payload that it had the
-// first time, or now and then another one.
+// frame makes a frame about the exchange. A repeated message usually keeps its last payload. One in
+// five gets a new one, to test that the relay keeps the first.
 func (x *peerExchange) frame(typ, kind string) peer.Frame {
 	f := peer.Frame{Type: typ, ClientID: x.clientID, RequestID: x.id, Kind: kind}
 	if typ != peer.Message {

@@ -27,6 +27,7 @@ func (w *world) oneExchange() []engine.Script {
 	c := newClient(w, d, 0)
 	w.devices = []*device{d}
 	w.clients = []*client{c}
+	// Register the device and pair the client, letting each step finish before the next.
 	for _, do := range []func(){
 		func() { d.call("claim", fmt.Sprintf(`{"device_token":%q}`, d.token)) },
 		func() { d.call("address", fmt.Sprintf(`{"address_id":%q}`, d.address)) },

@@ -13,7 +13,9 @@ import (
 	"blindpost/shared/table"
 )
 
-// How the dialect and the core lay out their items.
+// These are the key prefixes of the relay's items. A device's partition holds its counters, clients,
+// exchanges, an index of the open exchanges, and payloads. The member item records its current
+// connection.
 const (
 	devicePartition = "ak/"
 	windowPartition = "aks/w/"
@@ -28,7 +30,7 @@ const (
 // store is the model of what is stored.
 type store struct {
 	w *world
-	// exchanges is the latest of each, by id; it stays when its item expires.
+	// exchanges holds the latest state of each exchange, by id, even after its item has expired.
 	exchanges  map[string]*storedExchange
 	payloads   map[table.Key][]byte // first accepted
 	states     map[string]string    // of clients
@@ -50,7 +52,7 @@ func (s *store) init(w *world) {
 
 func (s *store) clientState(c *client) string { return s.states[c.id] }
 
-// Wrote looks at each item that was written, as it is now.
+// Wrote checks each item that handler t has just written, and then each partition as a whole.
 func (w *world) Wrote(t *engine.Task, ops []table.Op) {
 	s := &w.store
 	partitions := map[string]bool{}
@@ -111,6 +113,8 @@ func (s *store) payloadWritten(t *engine.Task, k table.Key) {
 	}
 }
 
+// clientWritten checks that a client's change of state is allowed, and that revoking it removes its
+// token.
 func (s *store) clientWritten(t *engine.Task, k table.Key) {
 	e := s.w.e
 	it, ok := e.Peek(k)
@@ -152,7 +156,8 @@ func (s *store) checkNewestState(t *engine.Task, client, state string) {
 	s.setOn[client] = joined
 }
 
-// memberWritten watches the pointer of a device to its connection.
+// memberWritten records a device's current connection, and checks that the device is not marked
+// offline while that connection is open.
 func (s *store) memberWritten(t *engine.Task, k table.Key) {
 	e := s.w.e
 	it, ok := e.Peek(k)
@@ -183,6 +188,7 @@ func (s *store) checkPartition(t *engine.Task, partition string) {
 	var openAll, bytesAll int64
 	openOf, bytesOf := map[string]int64{}, map[string]int64{}
 	listed := map[string]bool{}
+	// Each index entry must match its exchange ("x"), client ("c"), waiting messages and size ("b").
 	for _, it := range e.PeekAll(partition, openSort) {
 		x := s.exchanges[it.Attrs["x"].Str()]
 		if x == nil || !x.live() || x.client != it.Attrs["c"].Str() {
@@ -212,6 +218,7 @@ func (s *store) checkPartition(t *engine.Task, partition string) {
 			}
 		}
 	}
+	// Conversely, each open exchange must be in the index.
 	for _, x := range s.exchanges {
 		if c := s.client(x.client); x.lasts(now) && !listed[x.id] && c != nil && s.partitionOf(c.device) == partition {
 			e.Violate(propStates, "%v: %v is open and not listed", t, x)
@@ -223,8 +230,8 @@ func (s *store) checkPartition(t *engine.Task, partition string) {
 	}
 }
 
-// checkCounters checks the counters in item k. They may be too high, since exchanges expire by
-// themselves, but never too low.
+// checkCounters checks the counts of open exchanges ("no") and stored bytes ("nb") in item k. They may
+// be too high, since exchanges expire without a write, but never too low.
 func (s *store) checkCounters(t *engine.Task, k table.Key, open, bytes int64) {
 	it, ok := s.w.e.Peek(k)
 	if !ok {

@@ -38,6 +38,9 @@ type storedExchange struct {
 	lateUntil int
 }
 
+// The first group are the stored phases of an exchange. It is closing once the client has sent its
+// completion, and settled once the device has acknowledged that. The second group are the states of
+// one message, which is accepted while it waits in the relay.
 const (
 	open    = 1
 	closing = 2
@@ -112,7 +115,7 @@ func (s *store) exchangeWritten(t *engine.Task, o *table.Op) {
 		e.Violate(propStates, "%v deletes an exchange", t)
 		return
 	}
-	if _, fence := a["fe"]; fence { // a resume has found no exchange
+	if _, fence := a["fe"]; fence { // a fence is a placeholder, written by a resume that found no exchange
 		if x := s.exchanges[strings.TrimPrefix(k.Sort, exchangeSort)]; x != nil && x.lasts(e.Now()) {
 			e.Violate(propStates, "%v puts a fence in the place of %v", t, x)
 		}
@@ -163,6 +166,7 @@ func (s *store) exchangeWritten(t *engine.Task, o *table.Op) {
 	if before.late {
 		x.lateUntil = e.Step
 	}
+	// From here on, check that the write only moves the exchange forward.
 	for _, kind := range kinds {
 		if before.stateOf[kind] == accepted && x.stateOf[kind] == accepted {
 			x.since[kind] = before.since[kind]

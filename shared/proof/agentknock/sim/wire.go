@@ -10,7 +10,8 @@ import (
 	"blindpost/shared/proof/engine"
 )
 
-// Posted checks each frame at the moment at which it is posted.
+// Posted checks each frame that handler t sends to a peer. taken says that the front, the simulated
+// WebSocket gateway, accepted the frame.
 func (w *world) Posted(t *engine.Task, socket *engine.Socket, m gateway.Message, taken bool) {
 	if socket == nil {
 		w.e.Violate(propFrames, "%v posts to a connection that was never there", t)
@@ -44,8 +45,8 @@ func (w *world) Posted(t *engine.Task, socket *engine.Socket, m gateway.Message,
 	}
 }
 
-// decode decodes a frame to a peer, the same bytes only once: most frames are seen twice,
-// and many are posted again.
+// decode decodes a frame to a peer. It caches the result, because most frames are decoded several
+// times.
 func (w *world) decode(conn *connection, data []byte) (peer.Frame, error) {
 	role := peer.ClientRole
 	if conn.client == nil {
@@ -61,6 +62,8 @@ func (w *world) decode(conn *connection, data []byte) (peer.Frame, error) {
 	return f, err
 }
 
+// postedToClient checks a frame against the stored exchange: an ack requires a stored message, and a
+// receipt requires a delivered one and must follow the ack.
 func (w *world) postedToClient(t *engine.Task, conn *connection, f peer.Frame) {
 	w.checkRevoked(t, conn, f)
 	x := w.store.exchanges[f.RequestID]
@@ -93,6 +96,7 @@ func (w *world) postedToClient(t *engine.Task, conn *connection, f peer.Frame) {
 	w.checkSnapshot(t, conn, f, x)
 }
 
+// postedToDevice makes the corresponding checks for a frame to a device.
 func (w *world) postedToDevice(t *engine.Task, conn *connection, f peer.Frame) {
 	x := w.store.exchanges[f.RequestID]
 	switch f.Type {
@@ -110,8 +114,8 @@ func (w *world) postedToDevice(t *engine.Task, conn *connection, f peer.Frame) {
 		}
 	case peer.Ack:
 		conn.acked[identity(f)] = true
-		// By a jump of the clock it may be forgotten since the handler read it, or while the ack has
-		// waited for room.
+		// A clock jump may have expired the response after the handler read it, or while flow control
+		// delayed the ack.
 		if x == nil || (x.stateOf[peer.Response] == absent && !(x.lapsed && x.answered)) {
 			w.e.Violate(propStored, "%v acks a response that is not stored: %s", t, f)
 		}
@@ -134,8 +138,8 @@ func (w *world) postedToDevice(t *engine.Task, conn *connection, f peer.Frame) {
 	w.checkSnapshot(t, conn, f, x)
 }
 
-// ofOtherClient says that t handles a frame of another client than that of f. It then posts f only
-// because f has waited for room ahead of its own frame.
+// ofOtherClient reports whether t handles a frame of a different client than f's. Such a handler sends
+// f only because flow control had queued f ahead of the handler's own frame.
 func ofOtherClient(t *engine.Task, f peer.Frame) bool {
 	if t.Socket == nil {
 		return false
@@ -216,8 +220,9 @@ func (w *world) requestedSince(t *engine.Task, conn *connection, x *storedExchan
 	return conn.client != nil && x.began >= t.Start && w.exchanges[x.id].requested > asked
 }
 
-// checkCaughtUp checks that everything that was waiting when the device connected has been posted,
-// or waits no more. For unpaired clients, and for what was late before, the relay waits a moment only.
+// checkCaughtUp checks that every message that was waiting when the device connected, and still is,
+// was sent before caught_up. The relay delays caught_up only briefly for messages of unpaired clients
+// and for those that it has marked as late.
 func (w *world) checkCaughtUp(t *engine.Task, conn *connection) {
 	if w.e.Beside(t, conn.sock) {
 		return // a concurrent handler may be about to post a message

@@ -21,7 +21,7 @@ import (
 	"blindpost/shared/relay"
 )
 
-// The properties, as failures name them.
+// These are the invariants that the simulation checks, as its failures name them.
 const (
 	propStored    = "ack means stored"
 	propFirst     = "the first accepted payload wins"
@@ -65,9 +65,9 @@ type plan struct {
 	devices, clients int
 	exchanges        int
 	large            bool
-	changing         int  // weight of what a device does to its clients and itself
+	changing         int  // the relative frequency with which a device changes its clients or settings
 	abort            int  // permille of exchanges that are aborted
-	odd              int  // weight of frames at odds with the protocol
+	odd              int  // the relative frequency of frames that violate the protocol
 	lazy             int  // permille of messages that a device does not ack at once
 	pipelined        bool // devices are the older app, which does not wait for answers
 }
@@ -110,7 +110,7 @@ func newWorld(e *engine.Engine) *world {
 }
 
 func (w *world) Dialect(r *relay.Relay, _ push.Sender) relay.Dialect {
-	if w.e.Plan.Jumps { // elsewhere a device is woken for each message, so that a push that is missing shows
+	if w.e.Plan.Jumps { // otherwise every message causes a push, which makes a missing one easy to detect
 		r.SetLimits(relay.Limits{WakeInterval: 30 * time.Second})
 	}
 	d := agentknock.New(r, agentknock.Options{Limits: w.limits})
@@ -129,7 +129,8 @@ func (w *world) Groups() []string {
 	return all
 }
 
-// connection is what the model knows about a connection.
+// connection is what the model knows about a connection. A step is the engine's logical time. Messages
+// are keyed by identity, and exchanges by request id.
 type connection struct {
 	device *device // the device itself, or the client's device
 	client *client // nil for a device
@@ -147,10 +148,10 @@ type connection struct {
 	refused map[string]bool // acks that the front did not take, since it said that the connection is gone
 	posted  map[string]bool // messages that were posted
 	snaps   map[string]peer.Snapshot
-	ended   map[string]int // exchanges that were called inactive, and the step at which
+	ended   map[string]int // the step at which each exchange was first reported as inactive
 
-	// inbox are the frames that a device has not handled; it handles the next one at next.
-	// postedAt are the times of those that it has not read.
+	// inbox holds the frames that a device has received but not handled, and next is when it handles
+	// the first. postedAt holds the send times of the frames that are still in transit.
 	inbox    []received
 	next     time.Time
 	postedAt []time.Time
@@ -212,6 +213,7 @@ func (w *world) newPayload() []byte {
 	return fmt.Appendf(nil, `{ "p":"%s %d", "x":1e2,"x":1, "pad":"%s"}`, payloadMark, w.next(), strings.Repeat("<", size))
 }
 
+// Text checks that a text from the relay leaks no secret. "VE9LRU4t" is "TOKEN-" in base64.
 func (w *world) Text(where, text string) {
 	for _, secret := range []string{payloadMark, "VE9LRU4t", "TOKEN-", fidMark} {
 		if strings.Contains(text, secret) {
@@ -236,7 +238,8 @@ func (w *world) Describe(data []byte, _ bool) string {
 
 func (w *world) Received(socket *engine.Socket, f engine.Frame) {
 	if f.GatewayError {
-		// It is no frame of the protocol. Our peers dial again; what others do is not specified.
+		// This is an error frame of the gateway. The protocol does not cover it, so half of the peers
+		// hang up.
 		if socket.Attached() && w.e.Chance(500) {
 			socket.HangUp()
 		}

@@ -10,7 +10,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// waiting makes a device that is away, with two requests of one client.
+// waiting makes an offline device with two waiting requests, and returns an admin request that names
+// the device and its client.
 func (w *world) waiting() admin.Request {
 	device, deviceConn, m := w.pair()
 	deviceConn.Close()
@@ -31,6 +32,7 @@ func (w *world) itemsOfDevices() (all []table.Item) {
 	return all
 }
 
+// An admin command that is killed at any step takes full effect when it is run again.
 func TestAdmin_Killed(t *testing.T) {
 	for name, c := range map[string]struct {
 		do   bubble.Command
@@ -64,7 +66,8 @@ func TestAdmin_CheckFinds(t *testing.T) {
 			_, err := w.Node.Database().Write(t.Context(), op)
 			w.must(err)
 		}
-		// The counters still include the pairing. They get what a recount would give them.
+		// The counters of open exchanges ("no") and bytes ("nb") still include the finished pairing.
+		// Make them exact, so that subtracting 1 makes them too low.
 		var open, bytes int64
 		for _, it := range w.itemsOfDevices() {
 			if strings.HasPrefix(it.Key.Sort, "o/") {
@@ -77,6 +80,8 @@ func TestAdmin_CheckFinds(t *testing.T) {
 				write(table.Op{Action: table.Update, Key: it.Key, Set: table.Attrs{"no": table.Number(open), "nb": table.Number(bytes)}})
 			}
 		}
+		// Each case damages the items whose sort key starts with sort: it decrements the attribute
+		// lower, or else deletes them. Check must report say. The items are then restored.
 		for _, c := range []struct{ sort, lower, say string }{
 			{"n", "no", "counts less than is stored, in item n"},
 			{"c/", "nb", "counts less than is stored, in item c/"},

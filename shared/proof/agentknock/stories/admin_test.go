@@ -21,8 +21,8 @@ func (w *world) operate(do func(*admin.Admin) (admin.Done, error), count int) {
 	}
 }
 
-// A device whose service is suspended, and its clients, are closed with 4004 and refused, and come
-// back with what waited when it is resumed.
+// Suspending a device closes its and its clients' connections with 4004, and refuses new ones, even
+// after a restart. Waiting messages are delivered after the operator resumes it.
 func TestAdmin_Suspends(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		device, deviceConn, m := w.pair()
@@ -42,7 +42,7 @@ func TestAdmin_Suspends(t *testing.T) {
 			t.Helper()
 			_, err := m.Dial(w.stepContext(), knockpeer.Options{})
 			_, also := device.peer.Dial(w.stepContext(), knockpeer.Options{})
-			for _, err := range []error{err, also, device.peer.Delete(w.stepContext())} { // it could claim its id again
+			for _, err := range []error{err, also, device.peer.Delete(w.stepContext())} { // deleting itself would let the device register again
 				if refusal, ok := errors.AsType[*knockpeer.Refusal](err); !ok || refusal.Status != 403 {
 					t.Errorf("refused with %v, want 403", err)
 				}

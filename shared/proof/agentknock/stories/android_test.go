@@ -66,6 +66,7 @@ func TestKnockAppResumesRenewNothing(t *testing.T) {
 	}))
 }
 
+// manyExchanges lifts the limits that would keep a client from opening 200 exchanges at once.
 var manyExchanges = withLimits(func(l *agentknock.Limits) {
 	l.ClientExchangesPerMinute = 0
 	l.ClientOpenExchanges = 0

@@ -38,7 +38,7 @@ func TestKnockAttestation(t *testing.T) {
 
 		w.Shutdown(0)
 		time.Sleep(3 * 365 * 24 * time.Hour)
-		w.Loud = true // the relay warns that it was away
+		w.Loud = true // allow the warning that the relay logs after a long downtime
 		w.Open()
 		w.must(device.claim(chain))
 		device.open()
@@ -68,6 +68,8 @@ func TestKnockAttestationsOfOneAddress(t *testing.T) {
 		attested := func(device *testDevice) error {
 			return device.claim(maker.Attest(t, device.peer.ID, device.peer.Token))
 		}
+		// Crowd fills the queue of checks from this address. next lets one check finish, and end all
+		// of them.
 		const flood = "192.0.2.1"
 		next, end := suite.Crowd(t, w.Node.Relay, most, flood)
 		second := from(flood)

@@ -66,7 +66,7 @@ func (env *pairedRelay) newClient() *knockpeer.Client {
 	return c
 }
 
-// pair brings a client as far as being active, and its pairing to its end.
+// pair runs c's whole initial pairing, which leaves c active and both sides offline.
 func (env *pairedRelay) pair(c *knockpeer.Client) {
 	env.T.Helper()
 	cc := env.open(c.DialPairing(env.T.Context(), knockpeer.Options{}))

@@ -9,8 +9,9 @@ import (
 	"blindpost/shared/standalone"
 )
 
-// The clock of the relay is set back while a device sleeps. It is woken for what comes then,
-// and not only when the clock has caught up.
+// The relay sends an offline device at most one push in 30 s. After the relay's clock is set back, a
+// new request must still cause a push within that interval, although the last push seems to be in the
+// future.
 func TestKnockWakeWhenTheClockIsSetBack(t *testing.T) {
 	for _, back := range []time.Duration{time.Second, 20 * time.Second, time.Minute, time.Hour, 30 * 24 * time.Hour} {
 		for _, wakes := range []int{1, 2} {

@@ -17,7 +17,7 @@ import (
 	"blindpost/shared/standalone"
 )
 
-// testDevice is a device in a bubble, with what is needed to talk to it.
+// testDevice is an Agentknock device that talks to a relay in a synctest bubble, on a fake clock.
 type testDevice struct {
 	w     *world
 	relay *knockpeer.Relay
@@ -120,7 +120,7 @@ func (device *testDevice) wrapConn(name string, c *knockpeer.Conn, err error) *p
 	return &peerConn{device.w, name, c}
 }
 
-// open connects the device and takes what comes up to caught_up.
+// open connects the device, and returns the backlog that the relay sends before caught_up.
 func (device *testDevice) open() (deviceConn *peerConn, waited []knockpeer.Frame) {
 	device.w.T.Helper()
 	c, err := device.peer.Dial(device.w.stepContext(), knockpeer.Options{})
@@ -274,6 +274,7 @@ func withLimits(change func(*agentknock.Limits)) func(*standalone.Config) {
 	return func(c *standalone.Config) { change(&c.Limits.Agentknock) }
 }
 
+// A request and its response pass through the relay with these helpers, and the payload is unchanged.
 func TestKnockBubble(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
 		device, deviceConn, m := w.pair()

@@ -12,8 +12,9 @@ import (
 	"blindpost/shared/standalone"
 )
 
-// A device that comes back to more than a front may buffer for it gets all of it in
-// order, without being taken for a slow reader; what arrives meanwhile comes after.
+// A device reconnects to a backlog of 8 MB, although the server buffers only 2 MiB. The relay must
+// pace the delivery, so that the device gets everything in order and is not closed as a slow reader. A
+// request that arrives meanwhile follows the backlog.
 func TestKnockDrainIsPaced(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
 		device, deviceConn, m := w.pair()
@@ -77,7 +78,7 @@ func TestKnockDrainIsPaced(t *testing.T) {
 	})
 }
 
-// A device that acks nothing is not sent more than it has room for, though it answers pings.
+// Flow control stops after 24 messages to a device that acknowledges none, even if it answers pings.
 func TestKnockDrainWaits(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
 		device, deviceConn, m := w.pair()
@@ -101,7 +102,7 @@ func TestKnockDrainWaits(t *testing.T) {
 	}))
 }
 
-// Suspending closes what is open and keeps the exchanges; revoking ends them.
+// Suspending a client closes its connections and keeps its exchanges. Revoking it ends them.
 func TestKnockClientStates(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
 		device, deviceConn, m := w.pair()
@@ -145,7 +146,7 @@ func TestKnockClientStates(t *testing.T) {
 	})
 }
 
-// The newest connection of a device wins, and what the older one still says counts.
+// A device's new connection replaces the old one, and receives the unacknowledged request again.
 func TestKnockNewestDeviceWins(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
 		device, deviceConn, m := w.pair()

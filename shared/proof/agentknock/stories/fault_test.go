@@ -10,8 +10,8 @@ import (
 	knockpeer "blindpost/shared/client/agentknock"
 )
 
-// A relay whose database is gone says so in the ways that the specification has for
-// it, and acknowledges nothing.
+// A relay whose database fails acknowledges nothing. It closes connections with 1011 and answers new
+// requests with status 500.
 func TestAgentknockFaultOfTheRelay(t *testing.T) {
 	withPairedRelay(t, func(t *testing.T, env *pairedRelay) {
 		env.Loud = true

@@ -34,15 +34,19 @@ func TestAgentknockWhatStaysOfAHousehold(t *testing.T) {
 		env.Settle()
 		began := time.Now()
 
+		// These items stay as long as the device: its group, address, client and counters, and the
+		// "due" marker that schedules the group's cleanup. Each stage lists the additional items.
 		const device = "g/agentknock/DEVICE m/device, g/agentknock/DEVICE x/root, aka/ADDRESS a, ak/DEVICE c/CLIENT, ak/DEVICE n, due"
 		for _, stage := range []struct {
 			after time.Duration
 			what  string
 		}{
-			// All exchanges with what waits, the pairing attempt, and counters of the network address until their minute is over.
+			// The pairing attempt (akp/), all exchanges (e/), and the waiting one's index entry (o/)
+			// and payload (p/).
 			{2 * time.Minute, ", akp/CLIENT a, ak/DEVICE e/CLIENT, ak/DEVICE e/SETTLED, ak/DEVICE e/WAITING, ak/DEVICE o/, ak/DEVICE p/WAITING/request"},
 			{knockLimits.PairingTTL + 2*time.Minute, ", ak/DEVICE e/CLIENT, ak/DEVICE e/SETTLED, ak/DEVICE e/WAITING, ak/DEVICE o/, ak/DEVICE p/WAITING/request"},
-			// Settled exchanges are forgotten. What waited has expired, and only that is known.
+			// Finished exchanges are deleted. Of the waiting one, only the record of its expiry
+			// remains.
 			{knockLimits.ExchangeTTL + 2*time.Minute, ", ak/DEVICE e/WAITING"},
 			{knockLimits.ExchangeTTL + knockLimits.RecoveryTTL + 2*time.Minute, ""},
 		} {

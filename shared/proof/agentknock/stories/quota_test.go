@@ -24,7 +24,8 @@ func (device *testDevice) dialPairing() (*peerConn, string) {
 	return device.wrapConn("stranger", c, err), m.ID
 }
 
-// Pending and revoked clients do not count. A device at its quota can neither pair nor activate a client.
+// The members quota limits a device's clients, not counting pending and revoked ones. A device at its
+// quota can neither pair nor activate a client.
 func TestQuota_Members(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
 		w.SetQuota("members=2")
@@ -45,7 +46,7 @@ func TestQuota_Members(t *testing.T) {
 	})
 }
 
-// The clients of a device share its connections. Unpaired clients take none of them.
+// The connections quota is shared by a device's clients. Pairing connections do not count towards it.
 func TestQuota_Connections(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
 		device, deviceConn, a := w.pair()

@@ -14,8 +14,9 @@ import (
 
 var knockLimits = agentknock.DefaultLimits()
 
-// An exchange that nothing happens to expires: what waits is discarded, its state can
-// be asked for a while, and then it is gone.
+// An idle exchange expires after ExchangeTTL, and its waiting messages are discarded. Its state can be
+// queried for another RecoveryTTL. A snapshot lists the states of the exchange, request, response and
+// completion.
 func TestAgentknockRequestExpires(t *testing.T) {
 	withPairedRelay(t, func(t *testing.T, env *pairedRelay) {
 		c := env.dialClient()
@@ -98,7 +99,8 @@ func TestAgentknockActivityProlongs(t *testing.T) {
 	})
 }
 
-// When the state is gone, the id is too old to be used for anything else.
+// A used request id never starts a new exchange: the relay remembers it until its timestamp is too old
+// to be accepted.
 func TestAgentknockUsedIDStaysUsed(t *testing.T) {
 	withPairedRelay(t, func(t *testing.T, env *pairedRelay) {
 		began := time.Now()

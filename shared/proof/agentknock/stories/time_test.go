@@ -12,8 +12,9 @@ import (
 	"blindpost/shared/proof/bubble"
 )
 
-// An exchange stays open for a day without activity, and its state can be asked for
-// another day. No sweeper has a part in it.
+// An exchange expires after a day without activity, and its state can be queried for another day. A
+// client's resume counts as activity. wantState lists the states of the exchange, request, response
+// and completion.
 func TestKnockExpiry(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
 		device, deviceConn, m := w.pair()
@@ -28,7 +29,7 @@ func TestKnockExpiry(t *testing.T) {
 		deviceConn = device.reopen(deviceConn)
 		c.send(resume(m.ID, active))
 		c.wantState(active, "open accepted absent absent")
-		deviceConn.wantMessage(active, knockpeer.Request) // once more, to be sure
+		deviceConn.wantMessage(active, knockpeer.Request) // the resume delivers the request again
 		w.Sleep(2 * time.Minute)
 
 		c.send(resume(m.ID, quiet))
@@ -54,7 +55,8 @@ func TestKnockExpiry(t *testing.T) {
 		c = device.dial(m)
 		c.send(resume(m.ID, quiet))
 		c.want(knockpeer.Inactive)
-		// Nobody remembers it any more, but its id tells its age.
+		// The relay has deleted the exchange, and refuses its id because the timestamp in it is too
+		// old.
 		c.send(message(m.ID, quiet, knockpeer.Request, `2`))
 		c.wantError("INVALID_REQUEST_ID")
 		w.Sleep(bubble.Day)
@@ -72,7 +74,8 @@ func (device *testDevice) reopen(deviceConn *peerConn) *peerConn {
 	return deviceConn
 }
 
-// With retention shorter than the life of an id, an id that is used stays used.
+// A used request id cannot start a new exchange, even if exchanges are kept for much less time than an
+// id is valid.
 func TestKnockIDsStayUsed(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
 		device, deviceConn, m := w.pair()
@@ -208,7 +211,7 @@ func TestKnockLimits(t *testing.T) {
 		w.Sleep(time.Minute)
 		begin(oc, other, "")
 		begin(oc, other, "CAPACITY_EXCEEDED") // six of the device
-		// What has expired counts no more, though nobody has looked at it.
+		// Expired exchanges stop counting, even if nothing has accessed them since.
 		w.Sleep(bubble.Day)
 		c = device.dial(m)
 		oc = device.dial(other)

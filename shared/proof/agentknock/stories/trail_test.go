@@ -9,13 +9,14 @@ import (
 	"blindpost/shared/relay/admin"
 )
 
-// The delivery log follows each message of an exchange, and names the rule that has ended one.
+// The delivery log (the trail) records each step of each message, and why a message was dropped.
 func TestTrail(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		device, _, m := w.pair()
 		w.Settle()
 		w.Restart() // the trail begins here
 		var want []string
+		// then appends the expected log entries of one message to want.
 		then := func(kind, id string, whats ...string) {
 			t.Helper()
 			for _, what := range whats {

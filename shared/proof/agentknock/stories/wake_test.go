@@ -11,6 +11,9 @@ import (
 	"blindpost/shared/standalone"
 )
 
+// A wake is a push without content that makes the Android app connect. A device is silent if its
+// connection is still open but its network drops all data.
+
 const wakePayload = `{"fcmV1Message":{"message":{"data":{"type":"wake"},"android":{"priority":"high"}}}}`
 
 func (device *testDevice) wantPushes(n int) {
@@ -162,7 +165,7 @@ func TestKnockWakeOfASilentDevice(t *testing.T) {
 		w.Secrets.Add("a token", []byte("the-fid-of-the-phone"))
 		w.must(device.peer.SetPush(w.stepContext(), "the-fid-of-the-phone"))
 		c := device.dial(m)
-		// It answers pings, and has not handled the message: it is there.
+		// A device that answers pings gets no push, even while it has not acknowledged the message.
 		first, second := newID(), newID()
 		c.publish(m.ID, first)
 		deviceConn.wantMessage(first, knockpeer.Request)
@@ -188,8 +191,8 @@ func TestKnockWakeOfASilentDevice(t *testing.T) {
 	})
 }
 
-// A message that arrives after a silent device was woken causes another push when the connection
-// times out, even if the message did not fit into the window.
+// A message that arrives after a silent device was woken causes another push when the connection times
+// out, even if flow control held it back behind 24 unacknowledged messages.
 func TestKnockWakeOfASilentDeviceThatGetsMore(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
 		device, _, m := w.pair()
