@@ -24,9 +24,10 @@ const (
 	libraryWindow = 128
 )
 
-// BenchmarkAcks compares the library with and without acknowledged delivery, at both ends of one relay
-// in this process. An iteration is one round of each, and they take turns at being first, so that other
-// load on the machine meets both alike. A ratio is the median over the iterations of with to without.
+// BenchmarkAcks measures the cost of acknowledged delivery in the client library, against a relay in
+// this process. Each iteration runs one round with acknowledgements and one without, in alternating
+// order, so that other load on the machine affects both alike. Each ratio is the median of
+// with/without.
 func BenchmarkAcks(b *testing.B) {
 	b.Run("live", func(b *testing.B) { compareAcks(b, true, 1000) })
 	b.Run("stored", func(b *testing.B) { compareAcks(b, false, 250) })
@@ -120,7 +121,7 @@ type libraryPair struct {
 	agent   *sk.Agent
 	phone   sk.PublicKey
 	payload sk.Payload
-	// arrived has one for each message that the phone has handled and send has not counted.
+	// arrived receives a value for each message that the phone has handled.
 	arrived chan struct{}
 }
 

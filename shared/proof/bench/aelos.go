@@ -21,7 +21,7 @@ type benchBoat struct {
 	clock   time.Time // origin of all durations
 	conn    *conn
 	viewers []*benchViewer
-	// arrived has a token when a viewer has got something.
+	// arrived is signalled whenever a viewer receives a snapshot.
 	arrived chan struct{}
 
 	// owned by the publishing goroutine
@@ -37,8 +37,8 @@ type benchBoat struct {
 type benchViewer struct {
 	boat       *benchBoat
 	conn       *conn
-	end        *peer.Viewer // the reader's
-	plain      []byte       // the reader's
+	end        *peer.Viewer // owned by the read goroutine
+	plain      []byte       // its reusable decryption buffer
 	recordFrom *atomic.Int64
 	received   atomic.Uint64
 
@@ -110,7 +110,8 @@ func (pool *connPool) connectAelos(end aelosMachine, hello func(token string) pe
 	return c, err
 }
 
-// newBoat connects a boat with n viewers. Its snapshots have size bytes.
+// newBoat connects a boat with n viewers. Its snapshots have size bytes. Latency is recorded only for
+// snapshots that are scheduled at or after recordFrom, in nanoseconds since clock.
 func (pool *connPool) newBoat(clock time.Time, name string, n, size int, recordFrom *atomic.Int64) (*benchBoat, error) {
 	keys, err := peer.GenerateKeyPair(rand.Reader)
 	if err != nil {
@@ -178,7 +179,8 @@ func unexpectedControl(data []byte) error {
 	return errors.Join(fmt.Errorf("received an unexpected frame (%T)", c), err)
 }
 
-// publish sends n snapshots at once, each to every viewer.
+// publish sends n snapshots at once, each to every viewer (identified by its tag). A snapshot begins
+// with its sequence number and due, the scheduled send time from which latency is measured.
 func (v *benchBoat) publish(n int, due time.Duration) error {
 	v.out = v.out[:0]
 	for range n {

@@ -11,10 +11,9 @@ import (
 )
 
 const (
-	// snapshotsInFlight and bytesInFlight bound what is on its way to one viewer
-	// while the throughput is measured. Twice of it must be less than what a relay
-	// keeps for a reader before it drops snapshots, 256 KiB: the relay counts what it
-	// writes in one go until all of it is written, when much of it has been read.
+	// snapshotsInFlight and bytesInFlight limit the data in flight to one viewer while throughput is
+	// measured. The relay drops snapshots once it buffers 256 KiB for a viewer. It counts a batch
+	// until all of it is written, so it may count up to twice bytesInFlight.
 	snapshotsInFlight = 64
 	bytesInFlight     = 100 << 10
 	// publishBytes is how much a boat writes at once, about.
@@ -140,8 +139,8 @@ func (s *partRun) manyBoats() error {
 // publishInterval is how often a boat publishes.
 const publishInterval = time.Second
 
-// tick has each boat publish once a second, from a random moment in the first one
-// on, until all that was due before the end is sent, however late it is by then.
+// tick makes each boat publish once a second between begin and end, at a random offset within the
+// second. A snapshot that is behind schedule is still sent.
 func (pool *connPool) tick(clock time.Time, boats []*benchBoat, begin, end time.Duration) error {
 	type phase struct {
 		at   time.Duration

@@ -39,11 +39,10 @@ func (pool *connPool) leaveAll(conns []*conn) error {
 
 var errNotResumed = errors.New("the relay has not resumed a TLS session")
 
-// authRate measures connections that are opened and authenticated per second: TCP,
-// TLS if the relay has it, upgrade, challenge, signature, AuthOk. The agents are
-// known to the relay. They all connect, one round; they all leave, which is not
-// measured; and again, until the rounds have taken as long as is to be measured.
-// With resume, each agent resumes the TLS session of its last connection.
+// authRate measures how fast known agents can connect and authenticate: TCP, TLS if the relay has it,
+// upgrade, challenge, signature and AuthOk. In each round all agents connect, which is timed, and then
+// disconnect, which is not. Rounds repeat until their times add up to measure. It returns the number
+// of connections and the time taken. With resume, each agent resumes its last TLS session.
 func (pool *connPool) authRate(relay Relay, what string, agents int, resume bool, measure time.Duration) (n uint64, l lap, err error) {
 	ids, err := pool.agents(agents)
 	if err != nil {

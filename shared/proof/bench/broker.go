@@ -22,11 +22,13 @@ type Broker struct {
 	// Publish returns a message between two clients, which contains the payload unchanged. If the
 	// broker stores it, it gets one [Answer] when it is durable.
 	Publish func(from, to int, payload []byte) []byte
-	// Split takes the first event off what the server has sent, whatever the frames were. The size
-	// is 0 if the event is incomplete. A refusal by the server is an error.
+	// Split parses the first event in the received bytes, regardless of WebSocket frame boundaries.
+	// size is the number of bytes consumed, or 0 if the event is incomplete. A refusal by the server
+	// is an error.
 	Split func(stream []byte) (e Event, size int, err error)
-	// CreateStore and Fetch are requests of client n to a broker that stores: for room for all
-	// messages, and for the delivery of its own. Each gets one [Answer].
+	// CreateStore and Fetch are requests of client n to a broker with durable storage. CreateStore
+	// sets up the storage for all clients, and Fetch asks for n's stored messages. Each gets one
+	// [Answer].
 	CreateStore, Fetch func(n int) []byte
 }
 

@@ -10,12 +10,12 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// A million pairings would take an hour. So a large database is made of copies of what the relay
-// has written for some real pairs. A copy differs in the second eight digits of its namespace.
-// It therefore sorts beside its original: the file is written in the order of its keys, and the
-// real pairs lie far apart in it.
+// This file builds large databases for benchmarks. A million real pairings would take an hour, so it
+// copies the items of a few real namespaces (an agent and its phone). A copy differs only in hex
+// digits 9 to 16 of the namespace id. It therefore sorts beside its original, so the file is written
+// nearly in key order and the real namespaces are spread across it.
 
-// namespaceInKey finds the first digits of a namespace, in the name of a group or of a lane.
+// namespaceInKey matches the first 16 hex digits of a namespace id in the key of a group or a mailbox.
 var namespaceInKey = regexp.MustCompile(`(?:skald/|~)([0-9a-f]{16})`)
 
 const (

@@ -7,8 +7,8 @@ import (
 	"github.com/gobwas/ws"
 )
 
-// drain connects all clients and measures how long it takes until each has all
-// that waited for it, in order, and the relay has taken note.
+// drain measures the delivery of stored messages. It connects all clients, and times how long it takes
+// until each has received its messages in order and the relay has processed the confirmations.
 func (r *storedRun) drain(relay Relay, what string) (n uint64, l lap, err error) {
 	for _, b := range r.boxes {
 		r.pool.watch("storing agent", b.agentConn)
@@ -87,7 +87,7 @@ func (d *drainer) ask() error {
 	return d.conn.send(presenceRequest())
 }
 
-// other takes a frame that is no message and reports whether it is the answer.
+// other handles a frame that is not a message, and reports whether it is the answer to ask.
 func (d *drainer) other(b []byte) (bool, error) {
 	f, err := decode(b)
 	switch {

@@ -41,7 +41,8 @@ func (k *exchangeClient) message(requestID, kind string) peer.Frame {
 	return peer.Frame{Type: peer.Message, ClientID: k.client.ID, RequestID: requestID, Kind: kind, Payload: k.run.payload}
 }
 
-// begin starts an exchange that was due at some time of the run.
+// begin starts an exchange. due is its scheduled start, relative to run.clock, from which latency is
+// measured.
 func (k *exchangeClient) begin(due time.Duration) error {
 	id := peer.NewID(time.Now())
 	k.mu.Lock()
@@ -58,6 +59,8 @@ func (k *exchangeClient) onFrame(f peer.Frame) {
 	}
 }
 
+// take checks that f is the next step of its exchange, and replies to a response with an ack and the
+// completion.
 func (k *exchangeClient) take(f peer.Frame) error {
 	k.mu.Lock()
 	x := k.open[f.RequestID]
@@ -139,7 +142,9 @@ func (a *exchangeDevice) take(f peer.Frame) error {
 	return nil
 }
 
-// exchangeRun is a number of devices with clients that ask them.
+// exchangeRun is the Agentknock benchmark's set of devices and clients. While looping is set, each
+// finished exchange starts another. Latency is recorded only for exchanges that were due at or after
+// recordFrom.
 type exchangeRun struct {
 	pool    *connPool
 	payload json.RawMessage
@@ -256,7 +261,7 @@ func (r *exchangeRun) missingDeviceFrames(n uint64) (missing uint64) {
 	}
 	for _, got := range []uint64{requests, acks, receipts, completions} {
 		if got > n {
-			return got - n // too many: some came twice, and this never ends
+			return got - n // duplicates, which make settle time out
 		}
 		missing += n - got
 	}

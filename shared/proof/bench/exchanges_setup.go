@@ -41,7 +41,8 @@ func openExchanges(pool *connPool, n, size int) (*exchangeRun, error) {
 	return r, err
 }
 
-// openDevice makes one device and its clients.
+// openDevice registers device i and pairs its clients, using the library's device loop (a Desk). It
+// then replaces those connections with plain ones for the measurement.
 func (r *exchangeRun) openDevice(at *peer.Relay, i int) error {
 	ctx, cancel := context.WithTimeout(r.pool.ctx, callTime)
 	defer cancel()

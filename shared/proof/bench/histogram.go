@@ -5,9 +5,8 @@ import (
 	"time"
 )
 
-// A histogram counts durations in buckets that are as wide as 1/32 of what they
-// hold, or a microsecond (of 1,024 ns), whichever is more: about 3 % of error for
-// 4 KB, and no allocation while measuring.
+// A histogram counts durations in log-linear buckets. A bucket is 1,024 ns wide or at most 1/32 of its
+// value, so the error is about 3 %. It needs under 4 KB and does not allocate while measuring.
 type histogram struct {
 	counts [histogramBuckets]uint32
 	n      uint64
@@ -21,8 +20,7 @@ const (
 	histogramBuckets = (26-histogramSteps)<<histogramSteps + 1<<histogramSteps
 )
 
-// bucketOf is the bucket of a duration. What is negative counts as nothing, what
-// is longer than a minute as a minute.
+// bucketOf returns the index of d's bucket. It clamps d to the range from 0 to about 69 s.
 func bucketOf(d time.Duration) int {
 	v := min(uint64(max(d, 0))>>histogramUnit, histogramMax)
 	e := max(bits.Len64(v)-histogramSteps-1, 0)

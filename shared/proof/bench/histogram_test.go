@@ -8,6 +8,7 @@ import (
 	"time"
 )
 
+// The buckets cover all durations up to a minute without gaps, and none is too wide.
 func TestBucketsAreSeamless(t *testing.T) {
 	if got := bucketOf(math.MaxInt64); got != histogramBuckets-1 {
 		t.Errorf("the longest duration is in bucket %d, want the last, %d", got, histogramBuckets-1)
@@ -19,7 +20,7 @@ func TestBucketsAreSeamless(t *testing.T) {
 	for i := range histogramBuckets {
 		end := bucketEnd(i)
 		if bucketOf(begin) != i || bucketOf(end-1) != i {
-			t.Fatalf("bucket %d: %v and %v are in %d and %d", i, begin, end-1, bucketOf(begin), bucketOf(end-1))
+			t.Fatalf("want bucket %d for %v and %v, but bucketOf gives %d and %d", i, begin, end-1, bucketOf(begin), bucketOf(end-1))
 		}
 		if width := end - begin; width > 1024 && float64(width) > float64(begin)/32 {
 			t.Fatalf("bucket %d from %v to %v is too wide", i, begin, end)

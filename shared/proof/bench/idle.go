@@ -24,9 +24,9 @@ const (
 
 var errNoUsage = errors.New("failed to measure memory: this system does not report the resource usage of a process")
 
-// idle measures what n idle connections cost: agents, each in a namespace of its
-// own that is new. The relay has just been started. Nothing makes it tidy up; it
-// is given time to fall quiet, patience at most.
+// idle measures the memory per connection of a freshly started relay with n idle agents, each in a new
+// namespace. It forces no garbage collection, but waits up to patience for the relay's memory to
+// stabilize.
 func (pool *connPool) idle(relay Relay, what string, n int, patience time.Duration) (idleResult, error) {
 	before, ok := relay.Usage()
 	if !ok {
@@ -40,7 +40,7 @@ func (pool *connPool) idle(relay Relay, what string, n int, patience time.Durati
 		return idleResult{}, err
 	}
 	relay.Measuring(what, 0)()
-	if err := context.Cause(pool.ctx); err != nil { // its memory would be missing
+	if err := context.Cause(pool.ctx); err != nil { // a lost connection would make the result too low
 		return idleResult{}, fmt.Errorf("an idle connection has ended: %w", err)
 	}
 	per := func(a, b int64) float64 { return float64(a-b) / float64(n) }

@@ -10,9 +10,8 @@ import (
 )
 
 const (
-	// inFlight is how many messages are on their way at most while the
-	// throughput is measured, in all pairs together; a pair has its share of
-	// that, but within bounds.
+	// inFlight is the total number of messages in flight while throughput is measured. Each pair gets
+	// an equal share, clamped to minPairInFlight and maxPairInFlight.
 	inFlight        = 4096
 	maxPairInFlight = 64
 	minPairInFlight = 4
@@ -21,7 +20,8 @@ const (
 // pairWindow is how many messages each of n pairs has in flight.
 func pairWindow(n int) int { return min(max(inFlight/n, minPairInFlight), maxPairInFlight) }
 
-// pair sends live messages from an agent to its client.
+// pair sends live messages, which the relay forwards without storing, from an agent to its client. A
+// message's due time is its scheduled send time, from which latency is measured.
 type pair struct {
 	// set once
 	agent, client *conn
@@ -61,8 +61,8 @@ func (p *pair) sendLocked(n int, due time.Duration) error {
 	return p.agent.write(p.out)
 }
 
-// arrived sends as many messages as have arrived, a quarter of the window at a
-// time.
+// arrived credits the sender with n delivered messages, and refills the window once a quarter of it is
+// free.
 func (p *pair) arrived(n int) error {
 	p.sendMu.Lock()
 	defer p.sendMu.Unlock()
@@ -213,6 +213,7 @@ func (r *liveRun) throughput(relay Relay, what string, warmup, measure time.Dura
 	return n, l, r.settle()
 }
 
+// measureNothing is a value for recordFrom that no due time reaches, so that no latency is recorded.
 const measureNothing = time.Duration(1<<63 - 1)
 
 // settle waits until all that was sent has arrived.

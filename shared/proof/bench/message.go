@@ -13,8 +13,8 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// stampSize is what a message carries at the start of its ciphertext, which is
-// random otherwise: its number and when it was due.
+// stampSize is the length in bytes of the stamp at the start of each fake ciphertext: a sequence
+// number and the scheduled send time. The rest is random.
 const stampSize = 16
 
 // messageTemplate makes the messages of one sender to one recipient. They are encoded

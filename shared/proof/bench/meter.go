@@ -4,8 +4,8 @@ import "time"
 
 // Usage is what a process uses.
 type Usage struct {
-	// Resident is its resident memory in bytes; Anonymous the part of it that
-	// is no file, such as the database, mapped into memory.
+	// Resident is its resident memory in bytes. Anonymous is the part of that which is not backed by a
+	// file, so it excludes the memory-mapped database.
 	Resident, Anonymous int64
 	// CPU is the processor time since its start.
 	CPU time.Duration
@@ -14,11 +14,11 @@ type Usage struct {
 // Relay is a relay that was started to be measured.
 type Relay interface {
 	Target() Target
-	// Usage tells what the relay's process uses; ok is false where nobody can
-	// know.
+	// Usage returns the resource usage of the relay's process. ok is false if the system does not
+	// report it.
 	Usage() (u Usage, ok bool)
-	// Measuring is called when something is being measured that takes about
-	// expect, and done when it is over.
+	// Measuring announces a measurement named what, with its expected duration. The caller calls done
+	// at its end.
 	Measuring(what string, expect time.Duration) (done func())
 	// Halt ends the relay, in good order or as kill -9 does, and returns its data folder. That
 	// stays until Stop.
@@ -46,7 +46,7 @@ func start(r Relay, what string, expect time.Duration) *stopwatch {
 	return (&stopwatch{relay: r, done: r.Measuring(what, expect)}).begin()
 }
 
-// startPart begins to measure a part of what is being measured.
+// startPart is like start, but does not announce a new measurement to the relay.
 func startPart(r Relay) *stopwatch {
 	return (&stopwatch{relay: r, done: func() {}}).begin()
 }

@@ -45,8 +45,8 @@ func (r *liveRun) latencies() (all histogram) {
 	return all
 }
 
-// pace sends one burst after another until all that was due before the end is
-// sent, however late it is by then.
+// pace sends bursts from random pairs between at and end, on average gap nanoseconds apart. A burst
+// that is behind schedule is still sent, and its latency counts from the scheduled time.
 func (r *liveRun) pace(pairs []*pair, at, end time.Duration, gap float64, burst int) error {
 	for at := range sendTimes(at, time.Duration(r.recordFrom.Load()), end, gap) {
 		if wait := at - time.Since(r.clock); wait > 0 {

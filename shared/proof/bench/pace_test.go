@@ -52,8 +52,8 @@ func gatedProxy(t *testing.T, addr string) (proxy string, gate *sync.RWMutex) {
 	return l.Addr().String(), gate
 }
 
-// Whatever the relay does, all that was due is sent and counted, with the time
-// that it has waited: a stall shows in as many messages as were due meanwhile.
+// Latency counts from the scheduled send time, so a stall of the network shows in every message that
+// was due during it (no coordinated omission).
 func TestLatencyTellsOfAStall(t *testing.T) {
 	h := &launcher{t: t}
 	relay, err := h.launch(t.Context(), true, "")
@@ -84,7 +84,8 @@ func TestLatencyTellsOfAStall(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// A Poisson process of 300 bursts: 5 standard deviations.
+	// 300 bursts of 2 messages are expected. 87 bursts are 5 standard deviations of that Poisson
+	// count.
 	if n := int(got.n); n%burst != 0 || n < 600-2*87 || n > 600+2*87 {
 		t.Errorf("%d messages were counted, want about 600", n)
 	}
@@ -128,7 +129,8 @@ func TestLatencyLeavesTheWarmUpOut(t *testing.T) {
 	}
 }
 
-// A busy machine has a low rate. Its latency was reported as 0, because nothing was due in time.
+// Even at a very low rate, at least one message is scheduled after the warm-up. Otherwise the latency
+// would be reported as 0.
 func TestEveryMeasurementHasASample(t *testing.T) {
 	const from, end = time.Second, 2 * time.Second
 	for _, gap := range []time.Duration{time.Millisecond, time.Second, time.Hour} {

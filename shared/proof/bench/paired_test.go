@@ -18,6 +18,8 @@ func TestDurableStoresAndReadsBack(t *testing.T) {
 	}
 }
 
+// The client for third-party brokers reports a lost or duplicated message. 0x82 begins a binary
+// WebSocket frame, and 0x88 a close frame.
 func TestBrokerDeliveriesAreChecked(t *testing.T) {
 	// In this protocol every stampSize bytes are a delivery.
 	broker := &Broker{Split: func(stream []byte) (Event, int, error) {

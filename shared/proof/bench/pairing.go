@@ -9,8 +9,7 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// pair is an agent with one client, paired with it over the relay. Each has a
-// namespace and keys that nobody else has.
+// pairedAgent is a Skald agent and its one paired client, with their own keys and namespace.
 type pairedAgent struct {
 	agent, client *skald.Identity
 	deviceToken   string

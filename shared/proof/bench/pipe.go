@@ -74,8 +74,9 @@ func (s *stream) take() error {
 	}
 }
 
-// pipes measures how fast one pipe is, how fast a bare proxy is that does nothing but TLS,
-// and what many busy pipes do to the live messages of others.
+// pipes benchmarks Skald pipes, which are byte streams that the relay copies between two connections.
+// It measures the throughput of one pipe, that of a minimal TLS proxy for comparison, and the latency
+// of other peers' live messages while many pipes are busy.
 func (s *partRun) pipes() error {
 	paired, err := s.pool.pairUpAll((s.cfg.Pipes + pipesPerNamespace - 1) / pipesPerNamespace)
 	if err != nil {

@@ -177,7 +177,8 @@ func (pool *connPool) pause(d time.Duration) error {
 	return nil
 }
 
-// settle waits until missing, which says what has not arrived, reports nothing.
+// settle polls missing until it returns nil, which means that everything sent has arrived. It gives up
+// after settleTime.
 func (pool *connPool) settle(missing func() error) error {
 	for end := time.Now().Add(settleTime); ; {
 		err := missing()

@@ -8,7 +8,8 @@ type Report map[Key]float64
 // Key names a number. Its unit is in its name.
 type Key string
 
-// LiveKeys are the numbers of live messages. CPU is what the relay spends on one.
+// LiveKeys name the results for live messages. Rate is the throughput, LatencyRate the load at which
+// the latencies P50, P99 and Most (the maximum) were measured, and CPU the relay's time per message.
 type LiveKeys struct{ Rate, LatencyRate, P50, P99, Most, CPU Key }
 
 // AuthKeys are the numbers of connections and authentications.
@@ -83,7 +84,8 @@ const (
 // PipeOthers are live messages beside many busy pipes.
 var PipeOthers = struct{ P50, P99, Most Key }{"pipe_others_p50_ms", "pipe_others_p99_ms", "pipe_others_max_ms"}
 
-// Keys of starts: after kill -9, and in good order with many namespaces.
+// These keys name the start-up results: after kill -9, and after a clean shutdown with many
+// namespaces.
 const (
 	RestartTime Key = "restart_first_auth_ms"
 	RestartCPU  Key = "restart_relay_cpu_ms"
@@ -103,9 +105,9 @@ var (
 	ScaleConnect = scaleKeys("connect")
 	ScaleStore   = scaleKeys("store")
 	ScaleRush    = scaleKeys("rush_relay_cpu") // connect, store and leave, many at a time
-	ScaleSweep   = scaleKeys("sweep")          // a namespace that is due and stays
-	ScaleExpiry  = scaleKeys("expiry")         // one that is deleted
-	ScaleUpkeep  = scaleKeys("upkeep")         // the other work of each minute
+	ScaleSweep   = scaleKeys("sweep")          // checking a namespace for expiry, and keeping it
+	ScaleExpiry  = scaleKeys("expiry")         // deleting an expired namespace
+	ScaleUpkeep  = scaleKeys("upkeep")         // the rest of the relay's once-a-minute maintenance
 )
 
 // Goal is what we want a number to be.

@@ -13,8 +13,8 @@ import (
 // RestartWaiting is how many messages wait in each pair at the restart.
 const RestartWaiting = 4
 
-// originals makes the real pairs. They close their pairing windows, or those of all copies
-// would expire in the same minute.
+// originals pairs the real agents and phones whose data is cloned into a large database. It closes
+// their pairing windows, because those of all copies would otherwise expire in the same minute.
 func (s *partRun) originals() (*storedRun, error) {
 	r, err := openStored(s.pool, s.cfg.Households, s.cfg.MessageBytes)
 	if err != nil {
@@ -57,8 +57,9 @@ func (s *partRun) launchCloned(dir string, times int, plain bool) (Relay, time.T
 	return relay, began, err
 }
 
-// restart measures the hardest start. The relay was killed while every member was online, and no
-// phone had confirmed its messages. So each member has to leave, and each phone has to be woken.
+// restart measures the time to the first authentication after a worst-case crash: every member was
+// online, and no phone had confirmed its messages. The relay must mark all members offline and push to
+// all phones.
 func (s *partRun) restart() (err error) {
 	r, err := s.originals()
 	if err != nil {

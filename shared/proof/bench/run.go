@@ -110,7 +110,7 @@ func (c Config) Check() error {
 // ended TLS. It moves the file database into its data folder; with "" it begins empty.
 type Launcher func(ctx context.Context, plain bool, database string) (Relay, error)
 
-// part is what runs against one relay.
+// part is one benchmark, which gets a fresh relay. plain means without TLS.
 type part struct {
 	name  string
 	plain bool

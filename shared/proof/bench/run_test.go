@@ -242,7 +242,7 @@ func TestRunMeasuresAll(t *testing.T) {
 func TestRunMeasuresOnlyWhatIsWanted(t *testing.T) {
 	for _, c := range []struct {
 		only  []string
-		plain []string // of the parts
+		plain []string // the names of the parts that must be selected
 	}{
 		{[]string{"auth"}, []string{"auth-plain", "auth-tls", "auth-resumed"}},
 		{[]string{"aelos"}, []string{"aelos-small", "aelos-large", "aelos-fleet"}},
@@ -322,7 +322,7 @@ func TestRunFailsWithTheRelay(t *testing.T) {
 			h := &launcher{t: t, limits: c.limits, usage: counting()}
 			_, err := Run(t.Context(), cfg, h.launch)
 			if err == nil || !strings.Contains(err.Error(), c.want) {
-				t.Errorf("got %v, want %s", err, c.want)
+				t.Errorf("Run = %v, want an error containing %q", err, c.want)
 			}
 		})
 	}
@@ -403,7 +403,7 @@ func TestCheck(t *testing.T) {
 		c.change(&cfg)
 		err := cfg.Check()
 		if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
-			t.Errorf("%s: got %v, want %q", c.name, err, c.want)
+			t.Errorf("%s: Check = %v, want %q", c.name, err, c.want)
 		}
 	}
 }

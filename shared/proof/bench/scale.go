@@ -8,8 +8,9 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// scale compares two relays. The same real pairs use both, and the second has many more
-// namespaces that rest. The relays take turns, so other work on the machine disturbs both alike.
+// scale measures how the cost of an operation grows with the size of the database. The same agents use
+// two relays, of which the second also stores many inactive namespaces. The relays are measured
+// alternately, so that other load on the machine affects both alike.
 func (s *partRun) scale() (err error) {
 	r, err := s.originals()
 	if err != nil {

@@ -17,7 +17,8 @@ func TestFullHandshakeDoesNotPassForResumed(t *testing.T) {
 	}
 }
 
-// The relay takes the copies for namespaces of their own, each with its members and messages.
+// In a database made by cloneDatabase, the relay sees each copy as a separate namespace, with its own
+// members and messages.
 func TestClonesAreWholeNamespaces(t *testing.T) {
 	cfg := tiny()
 	h := &launcher{t: t}
@@ -46,7 +47,7 @@ func TestClonesAreWholeNamespaces(t *testing.T) {
 			return nil
 		})
 		if frames < RestartWaiting*n {
-			t.Errorf("%d frames: the copies share their mailboxes", frames)
+			t.Errorf("the mailboxes hold %d frames, want at least %d", frames, RestartWaiting*n)
 		}
 		return r, err
 	})

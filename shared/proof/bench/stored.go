@@ -47,7 +47,8 @@ func openStored(pool *connPool, n, size int) (*storedRun, error) {
 	return r, nil
 }
 
-// store writes until it is told to stop and all is confirmed.
+// store sends batches until r.stop is set and all are confirmed. Each batch is followed by a presence
+// request, whose answer shows that the relay has stored the batch.
 func (r *storedRun) store(b *mailbox) error {
 	var batch []byte
 	waiting := 0

@@ -14,12 +14,14 @@ import (
 	"blindpost/shared/table"
 )
 
-// sweepRounds is how many sweeps are measured of each kind. In each, a tenth of the number of real
-// pairs is due. A relay with a million namespaces that live for a week has that in a minute.
+// sweepRounds is how many sweeps of each kind are measured. With the default 1,000 real pairs, each
+// handles 100 namespaces. That many expire per minute on a relay with a million that each live for a
+// week.
 const sweepRounds = 9
 
-// sweeps measures the sweep on the databases of both relays. Nothing outside a relay can begin a
-// sweep or see its end. So this opens the files in this process, and measures this binary.
+// sweeps measures the sweep, the periodic job that deletes expired namespaces, on the small and the
+// large database. It first sweeps namespaces that stay, and then expired ones. A sweep cannot be
+// triggered from outside, so this opens the files in this process, and measures this binary.
 func (s *partRun) sweeps(sides [2]side, boxes []*mailbox) (err error) {
 	ctx := s.pool.ctx
 	limits := standalone.DefaultLimits()
@@ -64,7 +66,8 @@ func (s *partRun) sweeps(sides [2]side, boxes []*mailbox) (err error) {
 	return nil
 }
 
-// sweepOnce makes groups due and sweeps them. rest is what else the relay does once a minute.
+// sweepOnce schedules groups for the next sweep, runs it, and checks the result. took is the sweep's
+// duration, and rest that of the relay's other once-a-minute maintenance.
 func sweepOnce(ctx context.Context, n *standalone.Node, groups []string, expire bool) (took, rest time.Duration, _ error) {
 	var ops []table.Op
 	for _, g := range groups {

@@ -19,8 +19,8 @@ type Target struct {
 	// Host is what the relay is called: in the request and, unless TLS names
 	// another, in its certificate.
 	Host string
-	// TLS is nil for a relay that is reached as by a proxy which has ended TLS:
-	// without it, and with X-Forwarded-Proto.
+	// TLS is nil for a relay behind a TLS-terminating proxy. The client then acts as that proxy: it
+	// uses plain TCP and sends X-Forwarded-Proto.
 	TLS *tls.Config
 	// AelosSecret signs the tokens of Aelos peers.
 	AelosSecret []byte

@@ -2,8 +2,9 @@ package bench
 
 import "time"
 
-// wave lets many connections fall silent. Then some agents each send a live message at the same
-// moment. Every wait counts from that moment, so it includes the time that the generator needs.
+// wave measures latency when many connections have been idle and some of their agents each send a live
+// message at once. All latencies count from the same moment, so they include the load generator's own
+// delay.
 func (s *partRun) wave() error {
 	pool := s.pool
 	r, err := openLive(pool, s.cfg.Speakers, s.cfg.MessageBytes)

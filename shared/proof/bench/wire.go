@@ -23,8 +23,8 @@ const (
 	callTime = 20 * time.Second
 )
 
-// conn is a WebSocket connection to a relay. One goroutine reads; any may write,
-// as each write is one call of the transport, which keeps calls apart.
+// conn is a minimal WebSocket client connection. One goroutine reads. Any may write, because each
+// write is a single call of net.Conn.Write, and those do not interleave.
 type conn struct {
 	nc net.Conn
 
@@ -228,8 +228,8 @@ func (c *conn) setTimeout(d time.Duration) {
 	_ = c.nc.SetDeadline(t) // what follows fails if this did
 }
 
-// close sends a close frame and waits for the relay to end the connection, as a client should: TCP
-// then leaves no port behind on this side.
+// close sends a close frame with code 1000 and waits for the relay to close the TCP connection first,
+// so that no local port stays in TIME_WAIT.
 func (c *conn) close() {
 	c.setTimeout(callTime)
 	if c.write(appendFrame(nil, ws.OpClose, []byte{0x03, 0xe8})) == nil {

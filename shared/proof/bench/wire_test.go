@@ -132,7 +132,7 @@ func TestReadRefuses(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			conn := &conn{nc: &readerConn{r: bytes.NewReader(c.data)}, buf: make([]byte, initialReadBuffer)}
 			if _, err := conn.next(); err == nil || !strings.Contains(err.Error(), c.want) {
-				t.Errorf("got %v, want %q", err, c.want)
+				t.Errorf("next = %v, want an error containing %q", err, c.want)
 			}
 		})
 	}
@@ -146,7 +146,7 @@ func TestPendingSeesWholeFramesOnly(t *testing.T) {
 		t.Fatal(err)
 	}
 	if c.pending() {
-		t.Error("half a frame is pending")
+		t.Error("pending = true for an incomplete frame, want false")
 	}
 	nc.r = bytes.NewReader(data[len(data)-1:])
 	if got, err := c.next(); err != nil || string(got) != "two" {
@@ -167,7 +167,7 @@ func TestCheckAnswer(t *testing.T) {
 	} {
 		err := checkAnswer([]byte(c.head), key)
 		if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
-			t.Errorf("%s: got %v, want %q", c.name, err, c.want)
+			t.Errorf("%s: checkAnswer = %v, want %q", c.name, err, c.want)
 		}
 	}
 }
@@ -260,7 +260,7 @@ func TestReaderNoticesWhatGoesWrong(t *testing.T) {
 			}
 		}
 		if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
-			t.Errorf("%s: got %v, want %q", c.name, err, c.want)
+			t.Errorf("%s: take = %v, want %q", c.name, err, c.want)
 		}
 	}
 }
@@ -269,15 +269,15 @@ func TestParseMessageRefusesOthers(t *testing.T) {
 	l, _ := newTestTemplate(t, 64)
 	whole := unmask(t, l.append(nil, 0))
 	if _, ok := parseMessage(whole); !ok {
-		t.Fatal("a message is refused")
+		t.Fatal("parseMessage rejected a valid message")
 	}
 	for n := range whole {
 		if _, ok := parseMessage(whole[:n]); ok {
-			t.Errorf("the first %d bytes of a message pass for one", n)
+			t.Errorf("parseMessage accepted a message truncated to %d bytes", n)
 		}
 	}
 	if _, ok := parseMessage(append(append([]byte(nil), whole...), 0)); ok {
-		t.Error("a message with something behind it passes for one")
+		t.Error("parseMessage accepted a message with a trailing byte")
 	}
 }
 

@@ -11,6 +11,8 @@ import (
 	"blindpost/shared/proof/bench"
 )
 
+// compare fails if a figure is missing or more than 10 % worse. ends is the expected end of its
+// output.
 func TestMarks(t *testing.T) {
 	for _, c := range []struct {
 		key, before, after, ends string
@@ -41,11 +43,11 @@ func TestMarks(t *testing.T) {
 		}
 	}
 	if compare(io.Discard, nil, nil) == nil {
-		t.Error("two empty results pass")
+		t.Error("compare of two empty results succeeded, want an error")
 	}
 }
 
-// The name of a figure says which way is better, and its goal says the same.
+// compare infers from a figure's name whether more is better. That must agree with bench.Goals.
 func TestDirectionsAreThoseOfTheGoals(t *testing.T) {
 	for k, g := range bench.Goals {
 		less, more := map[string]any{string(k): 1.0}, map[string]any{string(k): 2.0}

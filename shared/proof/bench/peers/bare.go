@@ -37,6 +37,8 @@ func bare(kind string) command {
 // releaseDelay is how long after the last connection the forwarder gives memory back, as the relay does.
 const releaseDelay = 250 * time.Millisecond
 
+// serveBare runs a reference server of one kind. "auth" only authenticates, "forward" passes frames
+// between pairs of clients, and "keep" also stores each frame first.
 func serveBare(kind, port, pem string) error {
 	debug.SetGCPercent(200) // its heap is so small that the collector would run all the time
 	l, err := (&net.ListenConfig{KeepAlive: -1}).Listen(context.Background(), "tcp", "127.0.0.1:"+port)
@@ -124,7 +126,7 @@ const (
 	acknowledged = 1
 )
 
-// ack is about as long as that of Agentknock.
+// ack is a filler frame of about the size of an Agentknock ack.
 var ack = frame(0, make([]byte, 110))
 
 func frame(kind byte, payload []byte) []byte {
@@ -133,8 +135,8 @@ func frame(kind byte, payload []byte) []byte {
 
 var clients [1 << 16]atomic.Pointer[net.Conn]
 
-// forward passes the frames of client n on to client n^1. Frames that were read together are
-// written together. With a frameStore each frame is durable first.
+// forward reads a client's two-byte number n, and then passes its frames on to client n^1. Frames that
+// were read together are written together. If k is not nil, each frame is stored first.
 func forward(c net.Conn, k frameStore) error {
 	first := make([]byte, 2)
 	if _, err := io.ReadFull(c, first); err != nil {

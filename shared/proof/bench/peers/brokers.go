@@ -48,6 +48,8 @@ var mosquitto = broker{
 	},
 }
 
+// mqtt builds an MQTT packet. kind is 0x10 for CONNECT, 0x20 for CONNACK, 0x82 for SUBSCRIBE and 0x90
+// for SUBACK.
 func mqtt(kind byte, format string, args ...any) []byte {
 	body := fmt.Sprintf(format, args...)
 	return append(binary.AppendUvarint([]byte{kind}, uint64(len(body))), body...)

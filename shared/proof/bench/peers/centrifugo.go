@@ -15,8 +15,9 @@ import (
 	"blindpost/shared/proof/bench"
 )
 
-// centrifugoServer has its memory engine and its default settings, but lets anybody publish and
-// subscribe. It would report usage unless told not to. No run lasts until its first ping.
+// centrifugoServer returns the command line of Centrifugo, a message broker that the relay is compared
+// with. It keeps the defaults, but allows anonymous clients, turns usage reporting off, and delays
+// pings beyond the end of a run.
 func centrifugoServer(p workspace, port string) ([]string, error) {
 	conf := fmt.Appendf(nil, `{
   "usage_stats": {"disabled": true},

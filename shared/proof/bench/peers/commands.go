@@ -20,7 +20,7 @@ import (
 	"blindpost/shared/proof/bench"
 )
 
-// The figures of what a user meets at a computer or a phone.
+// These keys name the benchmark results for the commands and the web app.
 const (
 	startCPU      bench.Key = "start_cpu_ms"
 	hookCPU       bench.Key = "hook_cpu_ms"
@@ -84,7 +84,8 @@ func inHome(ctx context.Context, home string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// commandCPU measures the median CPU time of a command. It must leave no file, as a background process would.
+// commandCPU measures the median CPU time of 41 runs of a command. It fails if the command leaves a
+// file in its home folder, which would suggest that it started a background process.
 func commandCPU(key bench.Key, input string, args ...string) measurement {
 	return func(ctx context.Context, p workspace) (bench.Report, error) {
 		home, err := os.MkdirTemp(p.dir, "home-")
@@ -106,13 +107,14 @@ func commandCPU(key bench.Key, input string, args ...string) measurement {
 
 func milliseconds(d time.Duration) float64 { return d.Seconds() * 1000 }
 
-// countWakeUps counts how often the threads of a relay and of its one client go to sleep in a minute.
+// countWakeUps returns the voluntary context switches per minute of two processes, given by their ids.
+// It subtracts a first reading from one taken two minutes later.
 func countWakeUps(ctx context.Context, relay, client int) (bench.Report, error) {
 	r := bench.Report{}
 	for _, step := range []struct {
 		wait time.Duration
 		sign float64
-	}{{30 * time.Second, -1}, {2 * time.Minute, 1}} { // they settle, and then Go forces one garbage collection
+	}{{30 * time.Second, -1}, {2 * time.Minute, 1}} { // two minutes include one of Go's periodic garbage collections
 		if err := backoff.Sleep(ctx, step.wait); err != nil {
 			return nil, err
 		}

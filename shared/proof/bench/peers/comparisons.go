@@ -15,7 +15,7 @@ import (
 	"blindpost/shared/proof/bench"
 )
 
-// sizes are the same for all servers.
+// sizes is the load configuration, which is the same for all servers.
 var sizes = func() bench.Config {
 	c := bench.Short()
 	// The relay returns memory only after some calm seconds.
@@ -36,7 +36,8 @@ const (
 // release is the commit that this tree is compared with.
 const release = "5df036dc"
 
-// comparisons are the rows of the table. binary is Blindpost, and released is that of the release.
+// comparisons lists the benchmarks that compare Blindpost with other programs, its peers. binary is
+// the path of the current build, and released that of the build of release.
 func comparisons(binary, released string) []comparison {
 	// of measures both binaries in the same way, and the peers.
 	of := func(name string, rows []row, measure func(command) measurement, peers ...contender) comparison {
@@ -85,7 +86,8 @@ func comparisons(binary, released string) []comparison {
 
 const slowDiskRow = "durable, fsync of 2 ms, messages/s"
 
-// goal returns the range in which the ratio of a line should lie, and false if it has none.
+// goal returns the target range for the ratio of Blindpost's figure to the peer's, or false if there
+// is none.
 func (l line) goal() (least, most float64, ok bool) {
 	most, ok = map[[2]string]float64{
 		{string(startCPU), "ntfy"}: 0.5, {string(hookCPU), "version"}: 1.2,

@@ -8,8 +8,9 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// frameStore makes frames durable with the least that bbolt allows: one item for an exchange, which
-// each of its frames overwrites. It has no index, reads nothing, and shares commits.
+// frameStore is the storage of the minimal reference server, which gives a lower bound for the cost of
+// an Agentknock exchange. It keeps one bbolt item for each exchange, which every frame overwrites. It
+// has no index, reads nothing, and batches concurrent writes into one commit.
 type frameStore chan storeRequest
 
 type storeRequest struct {
@@ -44,7 +45,8 @@ func newFrameStore(path string) (frameStore, error) {
 	return k, nil
 }
 
-// store returns when a frame of a client is on the disk. Each side has three frames in an exchange.
+// store returns when a frame is on disk. Clients 2n and 2n+1 form a pair, and each sends three frames
+// in an exchange, so client/2 and number/3 identify the exchange.
 func (k frameStore) store(client uint16, number uint32, frame []byte) error {
 	w := storeRequest{binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint16(nil, client/2), number/3), frame, make(chan error, 1)}
 	k <- w

@@ -104,7 +104,7 @@ func bareTraffic(kind string, key bench.Key, pairs int, w work) measurement {
 	}
 }
 
-// stream is the live load of 64 pairs: 64 messages under way, sent 16 at a time.
+// stream is one pair's live load. It keeps 64 messages in flight, and sends them 16 at a time.
 func stream(from, to loadClient, until time.Time) (done int, _ error) {
 	const batches, each = 4, 16
 	message := frame(0, make([]byte, sizes.MessageBytes))

@@ -120,6 +120,7 @@ bare Go      does the I/O alone; WebSocket and a signature only for authenticati
              item for each frame of an exchange
 `
 
+// fsync returns the median time that it takes to write and sync 4 KiB in dir.
 func fsync(dir string) (time.Duration, error) {
 	f, err := os.Create(filepath.Join(dir, "fsync"))
 	if err != nil {

@@ -69,6 +69,8 @@ func natsRequest(subject string, from int, payload []byte) []byte {
 	return natsPub(fmt.Sprintf("%s inbox.%d", subject, from), payload)
 }
 
+// natsSplit parses one line of the NATS text protocol, with its payload. It implements
+// bench.Broker.Split.
 func natsSplit(stream []byte) (bench.Event, int, error) {
 	const crlf = "\r\n"
 	head, body, complete := bytes.Cut(stream, []byte(crlf))

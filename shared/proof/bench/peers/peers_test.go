@@ -25,6 +25,8 @@ func TestMedian(t *testing.T) {
 	}
 }
 
+// The servers take turns at going first, and the table shows the median of the ratios within each
+// round.
 func TestRoundsAlternateAndRatiosArePaired(t *testing.T) {
 	var order string
 	server := func(name string, figures ...float64) measurement {
@@ -57,7 +59,7 @@ func TestVerdicts(t *testing.T) {
 		"":                    {row{key: bench.StoredCPU}, "JetStream", []float64{9}, []float64{1}},
 	} {
 		if got := l.verdict(); got != want {
-			t.Errorf("%v: got %q, want %q", l, got, want)
+			t.Errorf("verdict of %v = %q, want %q", l, got, want)
 		}
 	}
 }

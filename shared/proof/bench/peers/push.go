@@ -23,7 +23,7 @@ import (
 type pushService struct {
 	*httptest.Server
 	count atomic.Int64
-	// arrivals has the times of the first pushes that nobody has taken.
+	// arrivals buffers the arrival times of pushes. Times are dropped while it is full.
 	arrivals chan time.Time
 }
 
@@ -47,7 +47,7 @@ func (p workspace) newPushService() (*pushService, error) {
 	s.EnableHTTP2 = true
 	s.TLS = &tls.Config{Certificates: []tls.Certificate{cert}}
 	s.Config.HTTP2 = &http.HTTP2Config{MaxConcurrentStreams: 1000} // as at APNs
-	s.Config.ErrorLog = log.New(io.Discard, "", 0)                 // a relay hangs up the connections that it has dialled in vain
+	s.Config.ErrorLog = log.New(io.Discard, "", 0)                 // the relay closes surplus connections, which would be logged
 	s.StartTLS()
 	return s, nil
 }

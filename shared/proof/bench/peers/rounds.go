@@ -31,7 +31,8 @@ type row struct {
 	text string
 }
 
-// comparison is one load on Blindpost and on its peers.
+// comparison is one workload that is run on Blindpost and on its peers, the programs that it is
+// compared with.
 type comparison struct {
 	name  string
 	rows  []row
@@ -48,8 +49,8 @@ type line struct {
 	ours, theirs []float64
 }
 
-// run measures each server once in a round. Each round begins with the next one, so that none
-// always follows the same.
+// run measures every contender once in each round. It rotates the order, so that a different one goes
+// first.
 func (c comparison) run(ctx context.Context, p workspace, rounds int, progress io.Writer) ([]line, error) {
 	all := append([]contender{{"Blindpost", c.ours}}, c.peers...)
 	figures := make([]map[bench.Key][]float64, len(all))

@@ -57,8 +57,8 @@ func passOnFileLimit() error {
 	return syscall.Setrlimit(syscall.RLIMIT_NOFILE, &l)
 }
 
-// command is the command line of a server on a port of 127.0.0.1. p.dir is empty and its own.
-// Without p.pem it has no TLS.
+// command returns the command line of a server that listens on a port of 127.0.0.1. p.dir is an empty
+// folder for that server. If p.pem is empty, the server must not use TLS.
 type command func(p workspace, port string) ([]string, error)
 
 // server is a process that is measured. It is a bench.Relay that cannot be restarted.
@@ -68,6 +68,7 @@ type server struct {
 	release func()
 }
 
+// start runs a server, without TLS if plain is set, and waits up to ten seconds until it listens.
 func (p workspace) start(ctx context.Context, c command, plain bool) (*server, error) {
 	addr, releasePort, err := port.Hold()
 	if err != nil {
