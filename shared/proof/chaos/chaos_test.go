@@ -18,6 +18,7 @@ var (
 	binaryFlag = flag.String("binary", "", "path of a prebuilt relay binary")
 )
 
+// TestMain also serves as the launcher of a relay whose disk calls are intercepted; see runHeld.
 func TestMain(m *testing.M) {
 	if runHeld() {
 		return
@@ -34,7 +35,8 @@ type run struct {
 	secrets *suite.Secrets
 }
 
-// TestChaos runs the scenarios.
+// TestChaos injects crashes, disk faults and network faults into the real relay binary, and checks
+// that no accepted message is lost and no secret is logged.
 func TestChaos(t *testing.T) {
 	if !*chaosFlag {
 		t.Skip("only with -chaos; make chaos does it")

@@ -28,7 +28,7 @@ type mailboxFiller struct {
 // errNoRoom says that the mailboxes of the phones are full, not the disk.
 var errNoRoom = errors.New("all mailboxes are full")
 
-// fill stores messages until the relay fails to.
+// fill stores up to most messages of 60 KiB, and stops at the first failure.
 func (h *mailboxFiller) fill(most int) (stored int, err error) {
 	if h.agent, err = h.s.connect(h.s.t.Context(), h.group.agent, dialOptions{}); err != nil {
 		return 0, err
@@ -56,7 +56,7 @@ func (h *mailboxFiller) fill(most int) (stored int, err error) {
 	return stored, nil
 }
 
-// collect lets the phones take what is theirs.
+// collect connects each phone until it has received its stored messages.
 func (h *mailboxFiller) collect() {
 	h.s.t.Helper()
 	for _, phone := range h.group.phones {
@@ -153,8 +153,8 @@ type disk struct {
 	refused error // why the mount failed, if it did
 }
 
-// newDisk mounts one of 24 MB and unmounts it again at once: it lives on through a
-// file descriptor, and so ends with this process, however that ends.
+// newDisk mounts a tmpfs of 24 MB and detaches it at once. An open file descriptor keeps it alive, so
+// it disappears with this process, even after a crash.
 func newDisk(t *testing.T) *disk {
 	t.Helper()
 	d := &disk{t: t, folder: t.TempDir()}
@@ -253,13 +253,14 @@ func testBadDisk(t *testing.T, u *run) {
 	h.set(nil)
 	s.relay.wantNoErrors()
 	if accepted < int(waits)/2 {
-		t.Errorf("only %d messages were accepted in %d waits for the disk, two a commit: they do not share them", accepted, waits)
+		t.Errorf("only %d messages were accepted in %d syncs, want at least one for each commit of two syncs", accepted, waits)
 	}
 	report("slow disk", began, "%d waits of %v to %v and one of %v, a kill in the middle; %d messages accepted, %.1f a commit, %.0f/s; bystanders: live %v, login %v",
 		waits, least, most, hang, accepted, 2*float64(accepted)/float64(waits), float64(accepted)/took.Seconds(), live, login)
 
 	began = time.Now()
 	notReady := 0
+	// now is the fault while the relay runs, and start the fault during its restart, which must fail.
 	for _, bad := range []struct{ now, start rule }{{full, full}, {broken(0.5), broken(1)}} {
 		fail := func() {
 			fails.Store(true)

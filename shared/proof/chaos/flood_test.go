@@ -17,10 +17,10 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// One address opens connections as fast as it can: bare TCP, TLS, upgrades, and
-// upgrades with a wrong Auth. Hundreds more, from other addresses, are opened and
-// say nothing. Others, with addresses of their own, work on. Then everything
-// is as before.
+// One address opens connections as fast as it can: bare TCP, and WebSocket upgrades with a wrong
+// signature. Other addresses open 300 connections that send nothing. Legitimate clients (the probe)
+// must keep working, and afterwards the relay's file descriptors and goroutines must return to their
+// earlier numbers.
 func testFlood(t *testing.T, u *run) {
 	began := time.Now()
 	if ownAddress(&member{}).from == nil {
@@ -52,7 +52,8 @@ func testFlood(t *testing.T, u *run) {
 		})
 	}
 
-	// No deadline: it would end dials a moment before it ends the context.
+	// A context deadline would fail dials just before ctx.Err reports it, and they would count as
+	// broken.
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	time.AfterFunc(shortOrFull(3*time.Second, 10*time.Second), stop)
@@ -176,7 +177,8 @@ func (f *flood) upgrade(ctx context.Context) {
 	w.abort()
 }
 
-// openOnly connects and says nothing, or nothing that makes sense.
+// openOnly opens a TCP connection, sends plain HTTP in place of a TLS handshake, and resets it after
+// hold.
 func (f *flood) openOnly(ctx context.Context, hold time.Duration) {
 	nc, err := dialTCP(ctx, f.s.relay.address, dialOptions{from: f.from})
 	if err != nil {

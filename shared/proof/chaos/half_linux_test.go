@@ -23,7 +23,7 @@ func testHalfCommit(t *testing.T, u *run) {
 	for range rounds {
 		agent := s.mustConnect(g.agent, dialOptions{})
 		if _, err := agent.barrier(); err != nil { // waits for the writes of the login
-			t.Fatalf("%s: %v", g.agent, err)
+			t.Fatalf("%s: waiting for the login to finish: %v", g.agent, err)
 		}
 		s.eventually("everything is confirmed", func() bool { return s.unconfirmed.Load() == 0 })
 		var waits atomic.Int64
@@ -35,7 +35,7 @@ func testHalfCommit(t *testing.T, u *run) {
 		})
 		half := s.ledger.write(g.agent.id, g.phones[0].id, false)
 		if err := agent.post(300, half); err != nil {
-			t.Fatalf("%s: %v", g.agent, err)
+			t.Fatalf("%s: sending the first message: %v", g.agent, err)
 		}
 		if _, err := agent.barrier(); err != nil {
 			t.Fatalf("a commit that has half failed is answered with %v, want no error", err)
@@ -44,10 +44,10 @@ func testHalfCommit(t *testing.T, u *run) {
 		h.set(nil)
 		next := s.ledger.write(g.agent.id, g.phones[0].id, false)
 		if err := agent.post(300, next); err != nil {
-			t.Fatalf("%s: %v", g.agent, err)
+			t.Fatalf("%s: sending the second message: %v", g.agent, err)
 		}
 		if _, err := agent.barrier(); err != nil {
-			t.Fatalf("%s: %v", g.agent, err)
+			t.Fatalf("%s: waiting for the second message to be stored: %v", g.agent, err)
 		}
 		s.ledger.accept(next)
 		agent.leave()
@@ -60,7 +60,7 @@ func testHalfCommit(t *testing.T, u *run) {
 	phone = s.mustConnect(g.phones[0], dialOptions{})
 	t.Cleanup(phone.w.abort)
 	if _, err := phone.barrier(); err != nil {
-		t.Errorf("%s: %v", g.phones[0], err)
+		t.Errorf("%s: round trip after reconnecting: %v", g.phones[0], err)
 	}
 	sum := s.wantAudit()
 	s.wantGauge()

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// The relay is killed with SIGKILL again and again while everybody talks, and
-// started again at once: same port, same data. Whatever was accepted arrives.
+// The relay is repeatedly killed with SIGKILL under load, and restarted on the same port and data.
+// Every message that it accepted must arrive, which the ledger checks.
 func testKill(t *testing.T, u *run) {
 	began := time.Now()
 	s := u.newScenario(t, t.TempDir())
@@ -88,7 +88,7 @@ func (s *scenario) wantEmptyMailboxes(c *traffic, groups []*group) {
 		for _, m := range append([]*member{h.agent}, h.phones...) {
 			p := s.mustConnect(m, dialOptions{})
 			if _, err := p.barrier(); err != nil {
-				s.t.Errorf("%s: %v", m, err)
+				s.t.Errorf("%s: round trip after reconnecting: %v", m, err)
 			}
 			p.leave()
 		}
@@ -106,8 +106,8 @@ func (s *scenario) wantGauge() {
 	}
 }
 
-// wantExactCap fills the mailbox of a phone that is away: counters that a crash
-// has left wrong would show.
+// wantExactCap checks that an offline phone's mailbox accepts exactly mailboxCap messages, which fails
+// if a crash has left its counter wrong.
 func (s *scenario) wantExactCap(h *group, mailboxCap int) {
 	s.t.Helper()
 	agent := s.mustConnect(h.agent, dialOptions{})
@@ -119,7 +119,7 @@ func (s *scenario) wantExactCap(h *group, mailboxCap int) {
 		messages = append(messages, s.ledger.write(h.agent.id, phone.id, false))
 	}
 	if err := agent.post(100, messages...); err != nil {
-		s.t.Fatalf("%s: %v", h.agent, err)
+		s.t.Fatalf("%s: filling the mailbox: %v", h.agent, err)
 	}
 	refused, err := agent.barrier()
 	if err != nil || refused != more {

@@ -43,7 +43,9 @@ type account struct {
 	connID, last uint32
 }
 
-// mark is what is known about one message.
+// mark holds the flags of one message. A live message is forwarded without being stored. A stored one
+// is accepted once the relay has stored it, and confirmed once the relay knows that its recipient has
+// it.
 type mark uint8
 
 const (
@@ -57,7 +59,7 @@ const maxFaults = 20
 
 func newLedger() *ledger { return &ledger{accounts: make(map[route]*account)} }
 
-// write gives out the next message on a route.
+// write registers and returns the next numbered message from one member to another.
 func (b *ledger) write(from, to uint32, live bool) message {
 	b.mu.Lock()
 	defer b.mu.Unlock()

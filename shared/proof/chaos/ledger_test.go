@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// What the ledger calls a fault, and what it does not.
+// The ledger reports lost, reordered and invented messages. It allows a stored message to be repeated
+// on a new connection until it is confirmed. The first argument of arrive numbers the connection.
 func TestLedger(t *testing.T) {
 	const from, to = 1, 2
 	stored := func(n uint32) message { return message{from: from, to: to, n: n} }
@@ -13,7 +14,7 @@ func TestLedger(t *testing.T) {
 	cases := []struct {
 		name string
 		tell func(b *ledger) // after 1, 2 and 4 were written as stored and 3 as live
-		want string          // in the only fault; none if empty
+		want string          // text of the one expected fault; empty if none is expected
 	}{
 		{"all is well", func(b *ledger) {
 			b.accept(stored(1), stored(2))

@@ -9,10 +9,9 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// lifecycle is an agent whose phones come and go: each round it pairs a new
-// phone, authorises it, talks to it, and revokes it. Each step is tried again
-// until the relay has said that it is done; from then on it holds, whatever
-// happens to the relay.
+// lifecycle is an agent that in each round pairs a new phone, authorises it, sends it messages and
+// revokes it. Each step is retried until the relay confirms it. The later steps check that a confirmed
+// change survives any crash of the relay.
 type lifecycle struct {
 	s     *scenario
 	agent *member
@@ -63,8 +62,7 @@ func (h *lifecycle) visit(ctx context.Context, phone *member) error {
 		return err
 	}
 	defer p.leave()
-	// Until the mailbox is empty, the relay answers each ping with more; the
-	// barrier is then behind all of it.
+	// The relay sends a mailbox in batches, so one round trip (a barrier) may not cover all of it.
 	for {
 		before := h.s.ledger.arrivals.Load()
 		if _, err := p.barrier(); err != nil {
@@ -82,7 +80,7 @@ func (h *lifecycle) visit(ctx context.Context, phone *member) error {
 	}
 }
 
-// round does all of it once. It reports false when ctx has ended before.
+// round takes one new phone from pairing to revocation. It reports false if ctx ends first.
 func (h *lifecycle) round(ctx context.Context) bool {
 	phone := h.s.register(h.s.members.newPhone(h.agent))
 	wasRevoked := false

@@ -25,10 +25,10 @@ func (l message) String() string {
 	return fmt.Sprintf("%s message %d from %d to %d", class, l.n, l.from, l.to)
 }
 
-// The ciphertext of a message begins with a canary, which is a random marker, and a header. All of
-// it follows from the header, so that whoever gets it can tell whether a single bit has changed;
-// and the canary comes again every canaryEvery bytes, so that a search finds any longer piece that
-// leaks.
+// A message's fake ciphertext begins with a canary, which is a random marker, and a header: sender,
+// recipient, number, size and the live flag. The rest is derived from the header, so the recipient can
+// detect any changed bit. The canary repeats every canaryEvery bytes, so a search of the logs finds
+// any longer fragment.
 const (
 	canarySize     = 16
 	canaryEvery    = 64

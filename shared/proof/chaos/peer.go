@@ -15,9 +15,10 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// peer is one connection of a member. Its reader records arriving messages in the ledger and
-// answers pings. After a ping that asks for a confirmation, it finds out when the relay has handled
-// the pong.
+// peer is one connection of an agent or a phone. Its reader records arriving messages in the ledger,
+// which checks for loss and order. The relay follows stored messages with a numbered ping, and the
+// pong confirms them. The relay handles frames in order, so the answer to a PresenceRequest shows that
+// it has handled the pong and all other earlier frames.
 type peer struct {
 	s      *scenario
 	m      *member
@@ -26,15 +27,16 @@ type peer struct {
 	// arrived, if set, hears of every message, in the reader's goroutine.
 	arrived func(message)
 
-	asking sync.Mutex // held while a question is noted and sent, for their order
+	asking sync.Mutex // keeps asked in the order in which the requests are sent
 	mu     sync.Mutex
-	asked  []func() // what to do with the next PresenceLists
+	asked  []func() // a callback for each unanswered PresenceRequest
 	calls  []*call
 	// Since the beginning of the connection:
 	refused int // Errors queue_full
 	offline int // PeerOffline
 
-	// Owned by the reader.
+	// Owned by the reader. Stored messages move from unpinged to pinged when a pong has been sent for
+	// them.
 	unpinged, pinged []message
 	confirming       bool
 	unconfirmed      int64 // messages that have come and are not confirmed
@@ -261,8 +263,8 @@ func (p *peer) message(m *skaldpb.Message) {
 	}
 }
 
-// answer gives a frame to whoever waits for it. An error that nobody can have
-// caused ends the connection.
+// answer passes a frame to the first call that waits for it. An Error without a waiting call is
+// recorded as a fault.
 func (p *peer) answer(f *skaldpb.RelayFrame) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

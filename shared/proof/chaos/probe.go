@@ -45,7 +45,8 @@ func (l latencies) String() string {
 	return fmt.Sprintf("p50 %s, p99 %s, most %s ms", at(0.5), at(0.99), at(1))
 }
 
-// visitorAddress lets a phone that comes again and again come from many addresses.
+// visitorAddress returns the source address of the n-th login. It changes every 20 logins, to stay
+// below the per-address limit.
 func visitorAddress(n int) dialOptions {
 	return ownAddress(&member{id: 250<<16 | uint32(n/20)})
 }

@@ -28,12 +28,12 @@ func testSlowReader(t *testing.T, u *run) {
 	for i, h := range groups {
 		slow, err := s.login(t.Context(), h.phones[0], dialOptions{smallBuffer: true})
 		if err != nil {
-			t.Fatalf("%s: %v", h.phones[0], err)
+			t.Fatalf("%s: login: %v", h.phones[0], err)
 		}
 		heard := make(chan message, 1)
 		good, err := s.login(t.Context(), h.phones[1], dialOptions{})
 		if err != nil {
-			t.Fatalf("%s: %v", h.phones[1], err)
+			t.Fatalf("%s: login: %v", h.phones[1], err)
 		}
 		good.arrived = func(l message) { heard <- l }
 		good.listen()
@@ -43,6 +43,7 @@ func testSlowReader(t *testing.T, u *run) {
 
 		// Every second reader gets only enough to fill the kernel's buffers, and hits the write timeout.
 		patient := i%2 == 1
+		// Send to both phones until the relay reports the slow one as offline.
 		for closed := false; !closed; {
 			posted++
 			if posted > 1000*n {
@@ -50,15 +51,15 @@ func testSlowReader(t *testing.T, u *run) {
 			}
 			start := time.Now()
 			if err := agent.post(200<<10, s.ledger.write(h.agent.id, h.phones[0].id, true)); err != nil {
-				t.Fatalf("%s: %v", h.agent, err)
+				t.Fatalf("%s: sending to the slow phone: %v", h.agent, err)
 			}
 			if _, err := agent.barrier(); err != nil {
-				t.Fatalf("%s: %v", h.agent, err)
+				t.Fatalf("%s: round trip after a live message: %v", h.agent, err)
 			}
 			toSlow = append(toSlow, time.Since(start))
 			start = time.Now()
 			if err := agent.post(200, s.ledger.write(h.agent.id, h.phones[1].id, true)); err != nil {
-				t.Fatalf("%s: %v", h.agent, err)
+				t.Fatalf("%s: sending to the other phone: %v", h.agent, err)
 			}
 			select {
 			case <-heard:
@@ -81,10 +82,10 @@ func testSlowReader(t *testing.T, u *run) {
 			stored = append(stored, s.ledger.write(h.agent.id, h.phones[0].id, false))
 		}
 		if err := agent.post(300, stored...); err != nil {
-			t.Fatalf("%s: %v", h.agent, err)
+			t.Fatalf("%s: sending stored messages: %v", h.agent, err)
 		}
 		if _, err := agent.barrier(); err != nil {
-			t.Fatalf("%s: %v", h.agent, err)
+			t.Fatalf("%s: round trip after the stored messages: %v", h.agent, err)
 		}
 		s.ledger.accept(stored...)
 

@@ -187,10 +187,10 @@ func (r *relay) wantNoErrors() {
 	}
 }
 
-// metrics are series by name with labels, as they are written.
+// metrics maps each Prometheus time series, written as name{labels}, to its value.
 type metrics map[string]float64
 
-// scrape reads the metrics, and keeps them to be searched.
+// scrape reads the metrics, and saves them in a file that is later searched for leaked secrets.
 func (r *relay) scrape() metrics {
 	r.t.Helper()
 	b := r.get("/metrics")

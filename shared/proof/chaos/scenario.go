@@ -18,7 +18,8 @@ import (
 	"blindpost/shared/proof/suite"
 )
 
-// scenario holds the state of one chaos test: a relay, its members and the ledger.
+// scenario holds the state of one chaos test: a relay, its members (agents and phones), and the
+// ledger, which tracks every message to detect loss and reordering.
 type scenario struct {
 	t       *testing.T
 	relay   *relay
@@ -26,7 +27,7 @@ type scenario struct {
 	codec   *payloadCodec
 	secrets *suite.Secrets
 	members memberFactory
-	dialAs  func(*member) dialOptions // if set, says who comes from where
+	dialAs  func(*member) dialOptions // if set, chooses each member's source address
 	window  uint32                    // seconds that a pairing window is open; 60 if not set
 
 	// unconfirmed counts the stored messages that have arrived on open connections, and whose

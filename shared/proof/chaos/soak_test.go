@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-// Traffic without a pause: everybody connects, pairs, is authorised, gets messages,
-// leaves, is revoked, again and again. Between two rounds everybody leaves; what the relay
-// holds then must not grow.
+// testSoak looks for resource leaks. In each round members keep connecting, pairing, sending and being
+// revoked. Then all disconnect and the relay's resources are measured. They must not grow over the
+// rounds.
 func testSoak(t *testing.T, u *run) {
 	began := time.Now()
-	// Timers that last longer would grow in number over the first rounds. So would a longer
-	// trail, until it is full.
+	// Short timeouts and a small delivery log (--trail) keep pending timers and log entries from
+	// looking like a leak.
 	s := u.newScenario(t, t.TempDir(), "--challenge-timeout", "1s", "--push-silence", "1s", "--trail", "100", "--connections-per-ip", "1000000")
 	s.window = 3
 	s.relay.serve()
@@ -34,8 +34,8 @@ func testSoak(t *testing.T, u *run) {
 	}
 	s.relay.stop()
 	s.relay.wantNoErrors()
-	// A busy group: a phone looks in every four minutes, and its agent reconnects
-	// twice an hour; in two hours that makes 34.
+	// A busy household makes 34 connections in two hours: its phone one every four minutes, its agent
+	// two an hour.
 	report("soak", began, "%.0f connections, as of %.0f busy households in two hours; %d phones paired, authorised, revoked; %d messages; first: %v; last: %v",
 		connections, connections/34, phones, sum.sent, held[0], held[len(held)-1])
 }

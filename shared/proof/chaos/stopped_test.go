@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// The relay is stopped for longer than the idle timeout, as by the lid of a laptop, several
-// times. Nobody has left meanwhile, so nobody's connection ends, and what was sent into the
-// stopped relay arrives.
+// The relay's process is suspended for longer than the idle timeout, as when a laptop sleeps. When it
+// resumes it must not close its connections as idle, and messages that were sent meanwhile must
+// arrive.
 func testStopped(t *testing.T, u *run) {
 	s := u.newScenario(t, t.TempDir(), "--ping-interval", "1s", "--idle-timeout", "5s")
 	s.relay.serve()

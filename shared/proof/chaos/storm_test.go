@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// perAddress sets the limit of new connections, where addresses can tell clients
-// apart.
+// perAddress returns the flags that limit new connections per address. The limit is off outside Linux,
+// where all clients share one loopback address.
 func perAddress(limit string) []string {
 	if runtime.GOOS != "linux" {
 		limit = "0"

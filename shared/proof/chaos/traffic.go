@@ -13,9 +13,9 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// worker keeps one member connected and sending, whatever happens to the relay. It sends batches,
-// each followed by a barrier that shows whether the batch was accepted. Sometimes it disconnects on
-// purpose.
+// worker keeps one agent or phone connected and sending, whatever happens to the relay. Each batch is
+// followed by a barrier, a request whose answer shows that the relay has handled the batch. Sometimes
+// the worker disconnects on purpose.
 type worker struct {
 	s      *scenario
 	m      *member
@@ -31,8 +31,7 @@ type workload struct {
 	leaving   float64       // probability of disconnecting after a batch
 	away      time.Duration // longest time offline
 	liveShare float64       // the share of live messages
-	// failing says that the relay may have failures of its own, so that 1011 is
-	// no fault.
+	// failing reports whether a fault is being injected that excuses close code 1011 (internal error).
 	failing func() bool
 }
 

@@ -28,10 +28,10 @@ func (u usage) String() string {
 // measure collects garbage and looks at what is left.
 func (s *scenario) measure() usage {
 	s.t.Helper()
-	time.Sleep(1100 * time.Millisecond) // timers of a second
+	time.Sleep(1100 * time.Millisecond) // let the relay's one-second timers expire
 	s.relay.get("/debug/pprof/heap?gc=1")
-	// What pools hold survives the first collection. The text profile ends with figures from just after
-	// the second. The metrics would include the garbage of the profile, which grows with its samples.
+	// Objects in a sync.Pool survive one collection, so collect again. Read the heap figures from the
+	// profile, because the metrics would include the garbage that writing the profile creates.
 	profile := s.relay.get("/debug/pprof/heap?gc=1&debug=1")
 	stat := func(name string) (v float64) {
 		_, rest, _ := strings.Cut(string(profile), "\n# "+name+" = ")
@@ -77,8 +77,9 @@ func growth(rounds []usage) (grown []string) {
 		of      func(usage) float64
 		allowed float64
 	}{
-		// A leak of one object per connection shows in the full run, where there are
-		// thousands. In the short run the number of pending timers still grows.
+		// The allowances grow by 50 bytes and half an object for each new connection, so a full run
+		// detects a leak of one object per connection. The short run allows more, because its pending
+		// timers still grow.
 		{"heap", func(u usage) float64 { return u.heap }, 1<<19 + 50*fresh},
 		{"objects in the heap", func(u usage) float64 { return u.objects }, float64(shortOrFull(6000, 1500)) + 0.5*fresh},
 		{"goroutines", func(u usage) float64 { return u.goroutines }, 3},

@@ -7,10 +7,10 @@ import (
 	"blindpost/shared/proof/tcpproxy"
 )
 
-// 200 phones vanish: their packets are dropped, and nobody is told; first those to the relay, so
-// that it hears of nothing that arrives, then all. What is sent to them meanwhile does not arrive.
-// Half of them come back from elsewhere while the relay still believes in their old connections,
-// the others when it has given these up. Each finds everything, in order.
+// 200 phones silently lose their network, first towards the relay and then in both directions. Half of
+// them reconnect while the relay still holds their old connections, and the rest after those have
+// timed out. Every phone must receive all stored messages in order, with only the unconfirmed ones
+// repeated.
 func testVanish(t *testing.T, u *run) {
 	began := time.Now()
 	s := u.newScenario(t, t.TempDir(), "--ping-interval", "1s", "--idle-timeout", "5s")
@@ -63,7 +63,7 @@ func testVanish(t *testing.T, u *run) {
 		t.Errorf("the relay has %v connections, want %d", sockets, groupsN*(1+phonesN))
 	}
 
-	// What comes now arrives, but the relay does not hear of it.
+	// The next messages reach the phones, but their confirmations do not reach the relay.
 	network.FreezeUp()
 	silence := time.Now()
 	send(true)
@@ -73,7 +73,7 @@ func testVanish(t *testing.T, u *run) {
 	if n := waiting(); n != groupsN*phonesN*each*2 {
 		t.Errorf("%v messages wait for the phones that have vanished, want %d", n, groupsN*phonesN*each*2)
 	}
-	// The new connections of the first half; the relay replaces the old ones.
+	// comeBack reconnects every second phone, starting at index first.
 	comeBack := func(first int) {
 		t.Helper()
 		err := s.each(groupsN, func(i int) error {
