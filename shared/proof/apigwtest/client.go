@@ -10,7 +10,8 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 )
 
-// Connections is a client of @connections that needs neither a network nor a signature. Its errors are the SDK's.
+// Connections is an in-process client of @connections, API Gateway's management API for WebSocket
+// connections. It needs neither a network nor a signature, and returns the same errors as the AWS SDK.
 type Connections struct{ e *Emulator }
 
 // Connections returns a client of the emulator's @connections.

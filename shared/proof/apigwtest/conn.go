@@ -50,6 +50,8 @@ type conn struct {
 	ending   bool // close when all is written
 }
 
+// upgrade calls the $connect function and, if that accepts, opens the WebSocket and starts its reader
+// and writer.
 func (e *Emulator) upgrade(w http.ResponseWriter, r *http.Request) {
 	c := &conn{e: e, id: newID(longID), from: r, at: e.cfg.Now(), active: e.cfg.Now(), wake: make(chan struct{}, 1), open: true}
 	res, ok := e.connect(w, c)
@@ -156,6 +158,8 @@ func (c *conn) read(ctx context.Context) {
 	_, _ = c.e.invoke(c.e.cfg.Disconnect, c.disconnectEvent(code, reason))
 }
 
+// frames dispatches messages until the connection ends, and returns the close code and reason for
+// $disconnect.
 func (c *conn) frames(ctx context.Context) (code int64, reason string) {
 	for {
 		kind, data, err := c.ws.Read(ctx)
@@ -283,7 +287,7 @@ func (c *conn) write(stopReading func()) {
 	}
 }
 
-// end is DELETE: what was posted is sent, then the connection is closed.
+// end implements DELETE on the @connections API: it closes the connection after the queued messages.
 func (c *conn) end() {
 	c.mu.Lock()
 	c.open = false
@@ -292,6 +296,7 @@ func (c *conn) end() {
 	c.signal()
 }
 
+// vanish simulates a lost network. No $disconnect follows, and posts still succeed but are discarded.
 func (c *conn) vanish() {
 	c.mu.Lock()
 	c.vanished = true

@@ -38,7 +38,8 @@ func (e *Emulator) find(method, id string) (*conn, int) {
 	return c, http.StatusOK
 }
 
-// serveConnections is the @connections API.
+// serveConnections implements @connections, API Gateway's HTTP API that posts to, describes or closes
+// a connection.
 func (e *Emulator) serveConnections(w http.ResponseWriter, r *http.Request, escapedID string) {
 	id, _ := url.PathUnescape(escapedID) // find refuses the empty result of a failure
 	c, status := e.find(r.Method, id)

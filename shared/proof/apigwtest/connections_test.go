@@ -12,7 +12,7 @@ import (
 	"github.com/coder/websocket"
 )
 
-// These are the answers that a real account was recorded to give.
+// The emulator's id formats, statuses and error types match those recorded from a real AWS account.
 func TestConnectionsAnswersAsAWSDoes(t *testing.T) {
 	frames := make(chan events.APIGatewayWebsocketProxyRequestContext, 1)
 	e := Start(t, Config{

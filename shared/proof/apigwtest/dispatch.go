@@ -68,7 +68,8 @@ const (
 	failed    = "Internal server error"
 )
 
-// dispatch takes a frame from the read loop.
+// dispatch hands a frame to the $default route. Of the refused frames, half are throttled, a quarter
+// fail, and a quarter reach the route although the peer is told that they failed.
 func (c *conn) dispatch(text string) {
 	d := c.e.dispatching()
 	ev := c.messageEvent(text)

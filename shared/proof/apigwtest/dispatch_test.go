@@ -63,6 +63,7 @@ func burst(t *testing.T, cfg Config) (routed []int, errorFrames int, faults Faul
 	return routed, errorFrames, faults
 }
 
+// The emulator reorders and refuses frames as configured, and loses none without an error frame.
 func TestDispatch(t *testing.T) {
 	for name, c := range map[string]struct {
 		cfg         Config

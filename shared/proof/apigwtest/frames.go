@@ -62,7 +62,8 @@ func (f *frameLimiter) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// next reads the header of a frame.
+// next reads the header of a frame. The lengths 126 and 127 announce a length of 2 or 8 bytes (RFC
+// 6455).
 func (f *frameLimiter) next() error {
 	head, err := f.in.Peek(2)
 	if err != nil {

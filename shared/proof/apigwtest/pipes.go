@@ -40,7 +40,7 @@ func (l *pipes) Addr() net.Addr { return listenAddr }
 
 type fromKey struct{}
 
-// From gives an address to a connection in memory that is dialled with the context.
+// From returns a context that makes an in-memory connection, when dialled with it, come from address.
 func From(ctx context.Context, address net.IP) context.Context {
 	return context.WithValue(ctx, fromKey{}, address)
 }

@@ -18,8 +18,8 @@ func TestSocketIsAConn(t *testing.T) {
 	})
 }
 
-// Both ends of a closing connection write a TLS alert that nobody reads. Without a buffer each
-// waits five seconds for the other, and a peer takes its last frames for unanswered.
+// A close must reach the peer without delay. Both ends of a closing connection write a TLS alert that
+// nobody reads, so on an unbuffered pipe each would block for five seconds.
 func TestPeerSeesTheEndOfAConnectionAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ok := func(context.Context, []byte) ([]byte, error) { return []byte(`{"statusCode":200}`), nil }

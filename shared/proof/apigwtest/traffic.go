@@ -19,7 +19,7 @@ type Traffic struct {
 	Calls int64
 }
 
-// Since is what has been added to an earlier Traffic.
+// Since returns the difference between t and an earlier reading.
 func (t Traffic) Since(earlier Traffic) Traffic {
 	return Traffic{
 		Connects: t.Connects - earlier.Connects, Open: t.Open - earlier.Open,

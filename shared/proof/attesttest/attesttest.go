@@ -21,7 +21,8 @@ import (
 	"time"
 )
 
-// The extensions of a chain.
+// These are the OIDs of Android's X.509 extensions for the key description and the provisioning
+// information.
 var (
 	Description  = asn1.ObjectIdentifier{1, 3, 6, 1, 4, 1, 11129, 2, 1, 17}
 	Provisioning = asn1.ObjectIdentifier{1, 3, 6, 1, 4, 1, 11129, 2, 1, 30}
@@ -34,7 +35,9 @@ const (
 	StrongBox asn1.Enumerated = 2
 )
 
-// KeyDescription is what the extension holds, with its lists as they are encoded.
+// KeyDescription is the content of Android's attestation extension. AttestedBy and KeptBy are the
+// security levels of the attestation and of the key store. BySoftware and ByHardware are the
+// DER-encoded authorization lists.
 type KeyDescription struct {
 	Version     int
 	AttestedBy  asn1.Enumerated
@@ -46,8 +49,8 @@ type KeyDescription struct {
 	ByHardware  asn1.RawValue
 }
 
-// Of describes a key in a TEE, with something in the lists that Android puts there: the
-// time of its making under tag 701 and an origin under tag 702.
+// Of describes a key in a trusted execution environment (TEE). As on Android, the authorization lists
+// hold a creation time (ASN.1 tag 701) and an origin (tag 702).
 func Of(challenge []byte) KeyDescription {
 	return KeyDescription{
 		Version: 300, AttestedBy: TEE, KeptVersion: 300, KeptBy: TEE, Challenge: challenge, ID: []byte{},
@@ -150,7 +153,7 @@ type Chain struct {
 	Keys []crypto.Signer
 }
 
-// Make makes a chain, DER.
+// Make returns the four DER certificates of a chain, leaf first.
 func (m *Maker) Make(t testing.TB, o Chain) [][]byte {
 	t.Helper()
 	keys := o.Keys

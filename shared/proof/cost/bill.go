@@ -17,7 +17,7 @@ type Line struct {
 	USD   float64 `json:"usd"`
 }
 
-// Bill is what a month costs.
+// Bill is the estimated AWS bill for one month. A household is one agent with its phones.
 type Bill struct {
 	Households int `json:"households"`
 	// Lines are what the relay needs. Their sum is Total.
@@ -199,8 +199,8 @@ func (w *billBuilder) edge() []Line {
 	}
 }
 
-// front is the machine that carries binary frames. What goes through it does not go through API
-// Gateway; the bill counts that as if it did.
+// front prices the optional EC2 machine that accepts binary WebSocket frames, which API Gateway cannot
+// carry. Its traffic bypasses API Gateway, but the bill does not deduct that.
 func (w *billBuilder) front() []Line {
 	return []Line{
 		w.line("EC2, machine", "machine_nano", hoursAMonth),

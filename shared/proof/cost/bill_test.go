@@ -35,6 +35,8 @@ var day = Counts{
 	},
 }
 
+// Each line of the bill for n households matches a calculation by hand, whose last factor is the AWS
+// list price in USD. The web app's quantities come from the constants in web.go.
 func TestBill(t *testing.T) {
 	prices, err := ListPrices()
 	if err != nil {

@@ -18,7 +18,7 @@ type Counts struct {
 	// Day describes the household's traffic in words and figures, and Assumed the simulation's assumptions.
 	Day     []string `json:"day"`
 	Assumed []string `json:"assumed"`
-	// Idle is what a day costs without any household, Household what each one adds.
+	// Idle is the daily usage of an unused stack. Household is what each agent with its phones adds.
 	Idle      Use `json:"idle_day"`
 	Household Use `json:"household_day"`
 	// Prompts replaces Household for one that only answers [PromptsADay] prompts. It is nil in older counts.

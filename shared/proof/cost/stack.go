@@ -2,9 +2,8 @@ package cost
 
 // The parts of the stack's configuration that affect the bill. A test compares them with infra/.
 const (
-	// pollsAMonth are the requests by which Lambda polls a queue, whether something
-	// is in it or not: five pollers that wait for 20 seconds each. (With little
-	// traffic Lambda may make do with two on a standard queue; it need not.)
+	// pollsAMonth is how many requests Lambda makes to poll a queue, even an empty one: five pollers,
+	// each with a long poll of 20 seconds. Lambda may reduce that to two on a quiet standard queue.
 	pollsAMonth = 650_000
 	// alarmMetrics counts the metrics that the small set of alarms watches. Alarms and the
 	// dashboard are off by default.
@@ -23,10 +22,11 @@ const (
 	daysAMonth  = 365.0 / 12
 	hoursAMonth = 24 * daysAMonth
 	gigabyte    = 1 << 30
-	// secretReads is how often functions/connect reads the secret of the edge a month:
-	// every five minutes, in a process that is never idle.
+	// secretReads is how often in a month functions/connect reads the secret that it shares with
+	// CloudFront, at one read every five minutes.
 	secretReads = 8760
-	// frontReaders counts the readers of the binary front's secret: the front and three functions.
+	// frontReaders counts the readers of the secret of the binary front, the optional EC2 machine that
+	// carries binary WebSocket frames: that machine and three functions.
 	frontReaders = 4
 	// frontDisk is the disk of its machine, in GB.
 	frontDisk = 8

@@ -42,7 +42,7 @@ func TestStackIsAsItIsBuilt(t *testing.T) {
 		}
 	}
 	if got := settings.Alarms.Help; settings.Alarms.Of(defaults) != "none" || !strings.Contains(got, fmt.Sprintf(" %d metrics", alarmMetrics)) {
-		t.Errorf("a few alarms do not look at %v metrics, or are on by default: %s", alarmMetrics, got)
+		t.Errorf("want alarms off by default, and help that names %v metrics; the help is: %s", alarmMetrics, got)
 	}
 	if got := len(stackspec.MessageMetrics()) + len(stackspec.PushMetrics); got != dashboardMetrics {
 		t.Errorf("the functions publish %d metrics, want %d as in the bill", got, dashboardMetrics)

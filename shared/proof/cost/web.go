@@ -2,7 +2,8 @@ package cost
 
 import "fmt"
 
-// What the web app and Web Push use. No run counts this: the numbers are estimates on the high side.
+// These constants estimate the usage of the web app and Web Push, which the simulation does not
+// measure. They err on the high side.
 const (
 	// appStarts is how often a household opens the app in a day. Of those, appUncachedStarts find the browser's cache
 	// empty or a new release.
@@ -14,14 +15,14 @@ const (
 	appUncachedBytes    = 192 << 10
 	appCachedRequests   = 4
 	appCachedBytes      = 12 << 10
-	// appMilliseconds is for each request, and allows for a new process when requests come side by side.
+	// appMilliseconds is the Lambda time of one request, with a margin for cold starts.
 	appMilliseconds = 60
 	// Both include a TLS handshake for each push.
 	webPushMilliseconds = 500
 	webPushBytes        = 6 << 10
 )
 
-// Estimated says in words what a bill has beyond the counts of a run.
+// Estimated describes the parts of a bill that are estimated and not measured.
 func Estimated() []string {
 	return []string{
 		fmt.Sprintf("the web app starts %d times a day, with %d requests and %d KB in all, but %d of these times with an empty cache, %d requests and %d KB; a request takes %d ms",

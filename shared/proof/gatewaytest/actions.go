@@ -10,6 +10,9 @@ import (
 	"blindpost/shared/gateway"
 )
 
+// This file tests the calls that the relay makes on a front, the WebSocket server that holds its
+// connections: Post, Close, Stat and Gone. Run, in suite.go, names the rule that each test checks.
+
 // post posts a message, and fails the test on an error.
 func (s *suite) post(id gateway.Conn, m gateway.Message) gateway.Outcome {
 	s.Helper()
@@ -113,6 +116,7 @@ func testPostContent(s *suite) {
 	p.want(true, "grüße, 世界")
 }
 
+// testPostCopies checks that the caller may reuse its buffer as soon as Post returns.
 func testPostCopies(s *suite) {
 	p, id := s.dial("/")
 	data := []byte("original")
@@ -163,8 +167,8 @@ func testCloseFlushes(s *suite) {
 	}
 }
 
-// wantGone expects that every action on a connection answers ErrGone. (What Gone
-// says is another matter: it waits for Disconnect.)
+// wantGone expects Post, Close and Stat to return ErrGone. It does not check Gone, which becomes true
+// only after Disconnect.
 func (s *suite) wantGone(id gateway.Conn) {
 	s.Helper()
 	if _, err := s.Front.Post(s.Context(), id, binary("x")); !errors.Is(err, gateway.ErrGone) {
@@ -276,7 +280,7 @@ func testCloseWhileHandling(s *suite) {
 	}
 }
 
-// testCloseFromHandler also shows that frames after a close are not handled.
+// testCloseFromHandler checks that a frame's handler can post to and close its own connection.
 func testCloseFromHandler(s *suite) {
 	s.rec.OnFrame = func(ctx context.Context, e gateway.FrameEvent) (gateway.FrameResult, error) {
 		if _, err := s.Front.Post(ctx, e.Conn, binary("bye")); err != nil {

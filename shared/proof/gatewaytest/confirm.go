@@ -9,6 +9,10 @@ import (
 	"blindpost/shared/gateway"
 )
 
+// This file tests delivery confirmation. A mark is a number that the caller attaches to a posted
+// message. A front (a WebSocket server) that confirms follows the message with a ping, and reports the
+// mark in a Confirmed event when the pong arrives.
+
 func decode(b []byte) []byte {
 	out, _ := base64.StdEncoding.AppendDecode(nil, b) // invalid input fails the caller's comparison
 	return out
@@ -18,6 +22,7 @@ func marked(s string, mark uint64) gateway.Message {
 	return gateway.Message{Data: []byte(s), Mark: mark}
 }
 
+// testOutcome checks that Post returns Pending on a front that confirms, and Sent on any other.
 func testOutcome(s *suite) {
 	p, id := s.dial("/")
 	want := gateway.Sent
@@ -39,7 +44,8 @@ func (s *suite) confirmedSoFar(id gateway.Conn) []uint64 {
 	return s.rec.WaitMarks(s.T, id, 0)
 }
 
-// testConfirmed relies on the client answering pings only while it reads.
+// testConfirmed checks that a mark is confirmed only after the peer has read the message. The client
+// answers pings only while it reads.
 func testConfirmed(s *suite) {
 	s.needs(s.Confirms)
 	p, id := s.dial("/")
@@ -95,8 +101,8 @@ func testUnconfirmed(s *suite) {
 	}
 }
 
-// testConfirmedSerial mixes frames and confirmations; the recorder complains
-// about two at once.
+// testConfirmedSerial checks that a connection's Frame and Confirmed events never run concurrently.
+// The recorder fails the test if they do.
 func testConfirmedSerial(s *suite) {
 	s.needs(s.Confirms)
 	s.rec.OnFrame = func(ctx context.Context, e gateway.FrameEvent) (gateway.FrameResult, error) {

@@ -14,6 +14,9 @@ import (
 	"blindpost/shared/gateway"
 )
 
+// This file tests the events that a front, the WebSocket server that holds the relay's connections,
+// passes to its handler. s.rec is that handler: it records the events and checks their order.
+
 func testConnectEvent(s *suite) {
 	before := time.Now()
 	if s.Header == nil {
@@ -156,8 +159,8 @@ func testFrameContent(s *suite) {
 	}
 }
 
-// testParallel blocks one connection in its handler until another one has been
-// served. That the second frame of the first waits is watched by the recorder.
+// testParallel checks that a blocked handler delays the next frame of its own connection, but no other
+// connection.
 func testParallel(s *suite) {
 	release := make(chan struct{})
 	s.rec.OnFrame = func(_ context.Context, e gateway.FrameEvent) (gateway.FrameResult, error) {

@@ -31,6 +31,8 @@ func (s *suite) wantOversize(p *peer, id gateway.Conn, f gateway.FrameEvent, siz
 	}
 }
 
+// testReadLimit checks that the front (the WebSocket server under test) reports a message above the
+// read limit without its data, lets the handler answer, and then closes the connection.
 func testReadLimit(s *suite) {
 	s.needs(s.ReadLimits)
 	s.limited(1000)

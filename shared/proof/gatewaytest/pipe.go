@@ -10,8 +10,9 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// pipes makes every connection a side of the pipe "id" at its first message, which names the side.
-// The two sides are "a" and "b".
+// pipes sets up a handler that joins two connections into a pipe, in which the front (the WebSocket
+// server under test) forwards their messages directly. A connection's first message names its side,
+// "a" or "b".
 func (s *suite) pipes() gateway.Piper {
 	front, ok := s.Front.(gateway.Piper)
 	s.needs(ok)
@@ -28,6 +29,7 @@ func (s *suite) pipes() gateway.Piper {
 	return front
 }
 
+// testPipe checks that messages cross a pipe in both directions without reaching the handler.
 func testPipe(s *suite) {
 	front := s.pipes()
 	a, idA := s.dial("/")

@@ -23,9 +23,9 @@ type Event struct {
 	Disconnect *gateway.DisconnectEvent
 }
 
-// Recorder is a handler that remembers its events and watches that they come in
-// the order that the contract promises. The functions, if set, decide what is
-// answered; they are called after the event has been noted.
+// Recorder is a gateway.Handler that records its events, and checks that those of one connection come
+// one at a time, from Connect to Disconnect. The On functions, if set, supply the results. They are
+// called after the event has been recorded.
 type Recorder struct {
 	OnConnect    func(context.Context, gateway.ConnectEvent) (gateway.ConnectResult, error)
 	OnFrame      func(context.Context, gateway.FrameEvent) (gateway.FrameResult, error)
@@ -209,8 +209,8 @@ func (r *Recorder) WaitFrames(t testing.TB, c gateway.Conn, n int) []gateway.Fra
 	return frames
 }
 
-// WaitMarks waits until n marks of a connection are confirmed, and returns them
-// in the order in which that was said.
+// WaitMarks waits until n posted messages of a connection are confirmed as delivered, and returns
+// their marks (gateway.Message.Mark) in the order of confirmation.
 func (r *Recorder) WaitMarks(t testing.TB, c gateway.Conn, n int) []uint64 {
 	t.Helper()
 	var marks []uint64

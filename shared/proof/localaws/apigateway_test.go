@@ -129,8 +129,8 @@ func (a *apiGateway) ingress(f *skaldpb.RelayFrame, messageID string) {
 	}
 }
 
-// The life of an agent's connection through API Gateway: $connect, the challenge that a
-// job posts, frames by way of the queue, one of them twice, $disconnect.
+// The compiled functions handle an agent's whole connection from API Gateway events: $connect, the
+// authentication challenge, frames through the SQS queue (one of them duplicated), and $disconnect.
 func TestAPIGateway(t *testing.T) {
 	a := openAPIGateway(t)
 	var res events.APIGatewayProxyResponse

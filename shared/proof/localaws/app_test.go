@@ -14,7 +14,8 @@ import (
 	"blindpost/shared/proof/rig"
 )
 
-// This runs the main scenario of shared/proof/browser/app.test.mjs, with the queues of the default stack.
+// The web app works in Firefox against the compiled Lambda functions, with frames passing through SQS.
+// The scenario is in shared/proof/browser/app.test.mjs.
 func TestAppInFirefox(t *testing.T) {
 	cert := rig.NewCertificate(t)
 	pushService := port.Reserve(t)

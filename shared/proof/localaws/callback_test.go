@@ -18,8 +18,8 @@ import (
 	"blindpost/shared/proof/suite"
 )
 
-// callbackProxy sits between the functions and the front's callback API, and can fail calls instead of
-// forwarding them.
+// callbackProxy injects failures into the @connections calls with which the Lambda functions send to
+// peers. It sits before the front, the process that holds the WebSockets in place of API Gateway.
 type callbackProxy struct {
 	proxy *httputil.ReverseProxy
 	stop  chan struct{}
@@ -101,7 +101,7 @@ func openProxied(t *testing.T, p plan) (*front, *callbackProxy) {
 	return open(t, p), w
 }
 
-// The phone's messages arrive in order, however its @connections calls fail.
+// The phone's numbered messages (letters) arrive in order, however its @connections calls fail.
 func TestConnectionsThatFail(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -149,9 +149,8 @@ func TestConnectionsThatFail(t *testing.T) {
 	}
 }
 
-// Two fronts share the functions, and the members of a household are at different
-// ones. When one front crashes, its members are offline, and nothing that was sent to
-// them is lost.
+// Two fronts share the functions, with the agent on one and its phone on the other. When the phone's
+// front crashes, the phone gets a push, and no message to it is lost.
 func TestTwoFronts(t *testing.T) {
 	t.Parallel()
 	for _, ingress := range []bool{false, true} {

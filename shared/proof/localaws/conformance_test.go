@@ -25,6 +25,8 @@ func TestConformanceIngress(t *testing.T) {
 // and with its event it fits into 256 KiB, well within the 1 MiB that SQS takes.
 const maxQueued = 190_000
 
+// target starts the functions and their WebSocket server with the settings o, and describes them to
+// the suite.
 func target(t *testing.T, o conformance.Settings, ingress bool) conformance.Target {
 	var args []string
 	flag := func(name string, v any, given bool) {
@@ -38,8 +40,8 @@ func target(t *testing.T, o conformance.Settings, ingress bool) conformance.Targ
 	flag("max-live-frame", o.MaxLiveFrame, o.MaxLiveFrame != 0)
 	stack := localaws.Options{Env: o.Environment()}
 	if strings.HasSuffix(t.Name(), "/Section10_MessagesPerConnection") {
-		// The scenario needs the exact limit. That holds while no other process takes over, which
-		// chance would decide; TestShortcut_RateLimit in shared/relay covers a takeover.
+		// The scenario needs an exact rate limit, which holds only while one process handles all
+		// frames. TestShortcut_RateLimit in shared/relay covers a change of process.
 		stack.Processes = 1
 	}
 	f := open(t, plan{ingress: ingress, args: args, stack: stack})

@@ -19,8 +19,8 @@ import (
 
 const aelosSecret = "what-the-relay-and-the-minter-of-tokens-share-and-nobody-else"
 
-// The conformance suite of the Aelos dialect through the compiled functions: its frames
-// are binary, and need this front.
+// The Aelos conformance suite runs against the compiled functions. The front that holds the WebSockets
+// is `blindpost serve --lambda`, because API Gateway cannot carry Aelos's binary frames.
 func TestConformanceAelos(t *testing.T) {
 	aelosconformance.Run(t, func(t *testing.T, o aelosconformance.Settings) aelosconformance.Target {
 		secret := filepath.Join(t.TempDir(), "aelos-secret")

@@ -20,9 +20,9 @@ type faultChance struct {
 	suspended   atomic.Bool
 }
 
-// sparedDelivery is the delivery of a message that meets no fault. SQS counts a delivery for all of
-// a batch, so a run of bad luck would otherwise reach pauses of minutes, and close the sender's
-// connection. TestPoison covers a frame that keeps failing.
+// sparedDelivery is the SQS receive count at which fault injection pauses, so that the message gets
+// through. A failure raises the count of a whole batch, so bad luck could otherwise cause backoffs of
+// minutes and close the sender's connection. TestPoison covers a frame that keeps failing.
 const sparedDelivery = 4
 
 // failCalls sets the faults of function calls, and suspends all faults while a message is spared.
@@ -160,8 +160,8 @@ func (h *household) dialPhoneRetrying() *member {
 	}
 }
 
-// A frame that can never be handled is tried ingress-attempts times, then given
-// up; its peer is told by the end of the connection, and nobody else notices.
+// A frame that always fails is dropped after IngressAttempts tries. The relay closes its sender's
+// connection, and other agents are unaffected.
 func TestPoison(t *testing.T) {
 	t.Parallel() // it mostly waits
 	f := open(t, plan{ingress: true, stack: localaws.Options{
@@ -191,7 +191,7 @@ func TestPoison(t *testing.T) {
 	otherPhone.wantLetters(0, 19, false)
 	agent.wantClosed()
 	if tries.Load() == 0 {
-		t.Fatal("the poison was never seen")
+		t.Fatal("no table request contained the failing frame, want at least one")
 	}
 	if _, _, err := f.Log.Await(apigw.GaveUpMessage, 0, nil, waitTimeout); err != nil {
 		t.Fatalf("no function has logged the frame that was given up: %v", err)
@@ -204,8 +204,7 @@ func TestPoison(t *testing.T) {
 	}
 }
 
-// containsFrame reports whether a request to the table carries some bytes, in base64
-// with whatever comes before them.
+// containsFrame reports whether any base64 string in a DynamoDB request contains want once decoded.
 func containsFrame(request, want []byte) bool {
 	for _, field := range bytes.Split(request, []byte{'"'}) {
 		if raw, err := base64.StdEncoding.AppendDecode(nil, field); err == nil && bytes.Contains(raw, want) {

@@ -14,7 +14,9 @@ import (
 	"blindpost/shared/proof/rig"
 )
 
-// front is a stack with `blindpost serve --lambda` in front of it.
+// front is a local stack of Lambda functions and emulators, with `blindpost serve --lambda` in place
+// of API Gateway. That process holds the WebSockets, and the functions send to them through its
+// callback address.
 type front struct {
 	*localaws.Stack
 	*rig.Relay
@@ -46,8 +48,8 @@ func open(t *testing.T, p plan) *front {
 		Relay: &rig.Relay{Address: port.Reserve(t), Roots: cert.Roots, Dir: t.TempDir(), Log: &rig.Log{}},
 		t:     t, next: port.Reserve(t),
 	}
-	// Each test gets its own dynoxide, because every transaction there scans all those of the last
-	// ten minutes.
+	// Each test gets its own DynamoDB emulator (dynoxide). A shared one would slow down, because each
+	// transaction there scans all those of the last ten minutes.
 	dynamo, err := localaws.StartDynamo(tree)
 	if err != nil {
 		t.Fatal(err)

@@ -26,7 +26,7 @@ type FunctionSpec struct {
 	// as by Lambda if Throttle is set.
 	Processes int
 	Throttle  bool
-	// Elsewhere, if set, takes the calls, and the function has no processes here.
+	// Elsewhere, if set, handles the invocations in place of local processes.
 	Elsewhere func(ctx context.Context, name string, payload []byte) (Result, error)
 }
 
@@ -203,7 +203,7 @@ func (l *Lambda) acquire(ctx context.Context, f *function) (*sandbox, error) {
 		case <-free:
 		case <-ctx.Done():
 			l.mu.Lock()
-			f.wakeLocked() // the process may have been meant for us
+			f.wakeLocked() // pass on a wake-up that this call may have consumed
 			l.mu.Unlock()
 			return nil, ctx.Err()
 		}

@@ -69,6 +69,7 @@ func (f *front) admin(want string, args ...string) {
 	f.operate(0, want, append([]string{"admin", "--aws", "Blindpost", "--yes"}, args...)...)
 }
 
+// The subcommands of `blindpost admin --aws` work on a running stack, through its DynamoDB table.
 func TestAdminOverTheTable(t *testing.T) {
 	t.Parallel()
 	f := open(t, plan{})
@@ -112,6 +113,7 @@ func TestAdminOverTheTable(t *testing.T) {
 	f.admin("There are no namespaces", "list")
 }
 
+// With admission set to ask, a new agent is refused until the operator admits it.
 func TestAdminAdmitsAnAgent(t *testing.T) {
 	t.Parallel()
 	f := open(t, plan{stack: localaws.Options{Env: []string{"BLINDPOST_ADMISSION=ask", "BLINDPOST_QUOTA=members=0"}}})
@@ -120,7 +122,7 @@ func TestAdminAdmitsAnAgent(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := f.dial(skald.AgentAuth(agent)); err == nil {
-		t.Fatal("a newcomer came in")
+		t.Fatal("an agent connected before it was admitted, want a refusal")
 	}
 	id := agent.Namespace().Hex()
 	f.admin(id, "list", "--asking")
@@ -131,15 +133,15 @@ func TestAdminAdmitsAnAgent(t *testing.T) {
 	f.admin(`"limit": 77`, "quota", id, "--json")
 }
 
-// A household moves from one binary to the functions, and on to another binary. Its mailbox is
-// larger than a page of a scan.
+// `blindpost migrate` moves an agent and its phone from a standalone relay to DynamoDB, and on to
+// another standalone relay, without losing a message. The mailbox exceeds one page of a DynamoDB scan.
 func TestMigrate(t *testing.T) {
 	t.Parallel()
 	const letters = 24
 	binary := filepath.Join(binaries, "blindpost")
 	first := &front{t: t, Relay: rig.Binary(t, binary)}
 	aws := open(t, plan{stack: localaws.Options{SweepEvery: time.Hour}})
-	h, agent := first.householdWith("", skald.PlatformAndroid) // no push is under way at a move
+	h, agent := first.householdWith("", skald.PlatformAndroid) // without a push token, no push is pending during a migration
 	for n := 1; n < letters; n++ {
 		l := h.letter(n)
 		l.GetMessage().Ciphertext = append(l.GetMessage().Ciphertext, make([]byte, 60<<10)...)

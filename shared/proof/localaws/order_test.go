@@ -8,8 +8,8 @@ import (
 	"blindpost/shared/proof/localaws"
 )
 
-// Many frames, back to back on one connection, arrive in order, whether or not the
-// recipient is there when they are sent.
+// Numbered messages (letters) that are sent back to back keep their order through the SQS ingress
+// queue, whether or not the recipient is online.
 func TestOrderThroughTheIngress(t *testing.T) {
 	const letters = 500
 	f := open(t, plan{ingress: true, stack: localaws.Options{Env: highLimits, Repeat: 0.2}})

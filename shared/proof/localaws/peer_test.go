@@ -159,7 +159,8 @@ func number(f *skaldpb.RelayFrame) (int, bool) {
 	return n, err == nil
 }
 
-// wantLetters reads the letters from first to last, in order, each once unless repeats.
+// wantLetters expects the messages numbered first to last, in order. If repeats is set, it skips
+// duplicates.
 func (m *member) wantLetters(first, last int, repeats bool) {
 	m.t.Helper()
 	for next := first; next <= last; {

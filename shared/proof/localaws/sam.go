@@ -22,7 +22,8 @@ import (
 	"blindpost/shared/proof/rig"
 )
 
-// SAM is `sam local start-lambda` on the template and the image that .ci/sam has made.
+// SAM runs the functions in Docker containers with the AWS SAM CLI (`sam local start-lambda`), using
+// the template and the image that .ci/sam has made.
 type SAM struct {
 	// Host is this machine as containers see it.
 	Host string
@@ -80,7 +81,8 @@ func (o Options) withSecretByARN() (Options, error) {
 	return o, err
 }
 
-// startSAM returns when SAM takes calls. SAM has no event sources, so ours call it.
+// startSAM starts SAM and waits until every function answers. SAM does not poll queues, so our Lambda
+// emulator keeps receiving the invocations and forwards them.
 func (h *Stack) startSAM() error {
 	s := h.o.SAM
 	host, port, err := net.SplitHostPort(s.address)

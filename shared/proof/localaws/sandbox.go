@@ -108,7 +108,8 @@ func (s *sandbox) kill() { _ = s.cmd.Process.Kill() }
 // initTimeout is how long a process may take to ask for work.
 const initTimeout = 30 * time.Second
 
-// call runs one event. The process is ours alone. killAfter is negative for never.
+// call runs one event on a sandbox that the caller has acquired. Unless killAfter is negative, the
+// process is killed if it is still handling the event after that time.
 func (s *sandbox) call(id string, payload []byte, killAfter time.Duration) Result {
 	c := &call{id: id, payload: payload, done: make(chan Result, 1)}
 	s.thaw()
@@ -186,6 +187,8 @@ func (l *Lambda) inSandbox(serve func(*sandbox, http.ResponseWriter, *http.Reque
 	}
 }
 
+// serveNext implements the Runtime API's long poll for the next event. A process's first poll ends its
+// cold start, and each later one shows that it is idle.
 func (s *sandbox) serveNext(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	first := !s.asked

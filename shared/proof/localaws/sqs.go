@@ -69,6 +69,7 @@ func (s *sqsServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // errUnavailable is the injected failure that the server answers with 503.
 var errUnavailable = errors.New("service is unavailable")
 
+// known translates a client's queue URL into sqstest's URL for the queue of the same name.
 func (s *sqsServer) known(url string) *string {
 	return aws.String(s.url[url[strings.LastIndex(url, "/")+1:]])
 }

@@ -30,8 +30,8 @@ type Options struct {
 	Dynamo *Dynamo
 	// Binaries is the folder that Build has built into.
 	Binaries string
-	// Fronts are the callback addresses of the fronts, separated by commas, and
-	// SecretFile the file with the secret that they want.
+	// Fronts lists, separated by commas, the callback URLs of the processes that hold the WebSockets
+	// in place of API Gateway. SecretFile holds the secret that authenticates the functions to them.
 	Fronts     string
 	SecretFile string
 	// Env are further settings of the functions.
@@ -42,7 +42,8 @@ type Options struct {
 	NoSNS bool
 	// LambdaAddress is where the Invoke API listens; default is any port.
 	LambdaAddress string
-	// Direct leaves out the ingress queue.
+	// Direct leaves out the ingress queue, the FIFO queue through which peers' frames reach the
+	// functions.
 	Direct bool
 	// JobsQueue gives jobs a queue of their own, as the setting jobs-queue does. Direct and
 	// NoSNS bring it anyway.

@@ -28,13 +28,13 @@ const (
 	// maxZip is the largest package of a function, in bytes: what Lambda has to fetch at
 	// a cold start.
 	maxZip = 15 << 20
-	// maxInit is how long a process may take until it asks for work. It takes a hundredth of
-	// that; Lambda gives ten seconds.
+	// maxInit bounds the time from a process's start to its first request for an event. The usual time
+	// is about 50 ms, and Lambda allows ten seconds.
 	maxInit = 5 * time.Second
 )
 
-// What a cold start costs: how large the packages are, and how long a process takes until
-// it asks for work, and then for its first event.
+// Cold starts stay cheap: each function's package is within maxZip, and its median start within
+// maxInit.
 func TestColdStart(t *testing.T) {
 	dir := t.TempDir()
 	if err := localaws.Build(tree, dir, "GOOS=linux", "GOARCH=arm64"); err != nil { // as deployed
@@ -105,8 +105,8 @@ type counter struct{ n *int }
 
 func (c counter) Write(p []byte) (int, error) { *c.n += len(p); return len(p), nil }
 
-// The binaries run under the emulator that SAM uses, and our client of Lambda talks to
-// it.
+// The connect function also works under AWS's own Runtime Interface Emulator, called by our Lambda
+// client.
 func TestRuntimeInterfaceEmulator(t *testing.T) {
 	emulator, err := filepath.Abs(filepath.Join(root, ".tools/aws-lambda-rie"))
 	if err != nil {

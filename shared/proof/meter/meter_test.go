@@ -46,7 +46,8 @@ type seed struct {
 func read(n int64) Units  { return Units{Read: n} }
 func write(n int64) Units { return Units{Write: n} }
 
-// prices are operations and what AWS's rules say they cost, worked out by hand.
+// prices lists operations with their DynamoDB request units, calculated from AWS's rules: one read
+// unit for each 4 KB and one write unit for each KB, rounded up, and double in a transaction.
 var prices = []struct {
 	name  string
 	seeds []seed

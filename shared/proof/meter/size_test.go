@@ -14,11 +14,13 @@ func TestNumberSize(t *testing.T) {
 		1_800_000_000: 2, 1_812_345_678: 6, math.MaxInt64: 11, math.MinInt64: 12,
 	} {
 		if got := numberSize(n); got != want {
-			t.Errorf("%d counts %d bytes, want %d", n, got, want)
+			t.Errorf("numberSize(%d) = %d, want %d", n, got, want)
 		}
 	}
 }
 
+// An item's size is the sum of its names and values. The key counts 4 bytes for the names pk and sk,
+// and 5 for their values here.
 func TestSize(t *testing.T) {
 	k := table.Key{Partition: "pp", Sort: "sss"}
 	for _, c := range []struct {
@@ -33,7 +35,7 @@ func TestSize(t *testing.T) {
 		{"escaped name", table.Item{Key: k, Attrs: table.Attrs{"ttl": table.Number(0)}}, 4 + 5 + 5},
 	} {
 		if got := Size(c.it); got != c.want {
-			t.Errorf("%s: %d bytes, want %d", c.name, got, c.want)
+			t.Errorf("%s: Size = %d, want %d", c.name, got, c.want)
 		}
 	}
 }

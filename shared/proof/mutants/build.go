@@ -30,7 +30,8 @@ var (
 	simulations = map[string]int{"proof/skald/sim": 60, "proof/agentknock/sim": 15, "proof/aelos/sim": 15}
 )
 
-// test is one test function, one scenario of a conformance suite, or a few schedules.
+// test is the unit that is run against a mutant: one test function, one scenario of a conformance
+// suite, or five seeds of a simulation.
 type test struct {
 	pkg, name string
 	start     int    // the first seed
@@ -41,7 +42,8 @@ func (t *test) binary() string {
 	return filepath.Join(work, strings.ReplaceAll(t.pkg, "/", "-")+".test")
 }
 
-// compile builds the tests over the rewritten code. The files of the repository stay as they are.
+// compile rewrites the mutated packages so that they contain every mutant behind a run-time switch,
+// and builds their test binaries. It uses a build overlay, so the repository's files stay unchanged.
 func compile() (all []*mutant, tests []*test) {
 	loaded := must(packages.Load(&packages.Config{Mode: packages.LoadSyntax}, mutated...))
 	if packages.PrintErrors(loaded) > 0 {

@@ -41,7 +41,8 @@ func main() {
 			m.allowance = *mostInCore
 		}
 	}
-	// Most mutants die in a cheap test, so all get those before any gets the expensive ones.
+	// Most mutants are caught by a cheap test. So the CPU time for each mutant (depth) starts small
+	// and doubles with every pass over all of them.
 	for depth := 10 * time.Millisecond; depth < allTests && h.left > 0; depth *= 2 {
 		each(h, chosen, func(m *mutant) {
 			if *with != "" {

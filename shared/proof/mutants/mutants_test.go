@@ -26,6 +26,7 @@ func mutantsOf(src string) (all []*mutant, text string) {
 
 const sample = "package p\nfunc f(a int, b bool) { if a-2*3 <= 1+1 && b { a++ } }\n"
 
+// The rewriter puts each mutant, a small change of the code, behind a numbered run-time switch.
 func TestRewrite(t *testing.T) {
 	all, text := mutantsOf(sample)
 	const want = "if Junction(1, true, ((((Compare(3, 1, Sum(4, false, a,2*3) , 1+1) <= 0) != On(2))) != Is(1)) && ((b) != Is(1))) { if !On(5) { a++ } }"
@@ -39,6 +40,8 @@ func TestRewrite(t *testing.T) {
 	}
 }
 
+// The report says why no test caught a mutant: all passed (survived), its time ran out (capped), some
+// have not run yet (unfinished), or none executes it (unreached).
 func TestReportSaysWhyAMutantLives(t *testing.T) {
 	all, _ := mutantsOf(sample)
 	m := all[0]
@@ -56,6 +59,8 @@ func TestReportSaysWhyAMutantLives(t *testing.T) {
 	}
 }
 
+// The report fails if the list of accepted survivors names a killed or missing mutant, or omits a
+// living one.
 func TestReasonsAreChecked(t *testing.T) {
 	all, _ := mutantsOf(sample)
 	h := &campaign{Verdicts: map[uint64]verdict{all[0].id: {Killer: 1}}, reaching: map[uint64][]*test{all[0].id: {{name: "TestF", id: 1}}}}

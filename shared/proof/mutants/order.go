@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// This file ranks the tests for a mutant. Their order decides how soon it is killed, and which
-// tests fit into its time cap.
+// This file ranks the tests for a mutant, a small change of the code. A test kills the mutant if it
+// fails, and misses it if it passes. Running likely killers first saves time.
 
 // place pairs a test with a scope: a line, a function, a file or all the code.
 type place struct {
@@ -20,8 +20,8 @@ type place struct {
 	line           int
 }
 
-// record is what a test has done in a place. share grows with the mutants there that few other
-// tests reach: then the test was probably written for that code.
+// record holds a test's results for the mutants in one scope. share adds 1/n for each mutant that it
+// is one of n tests to reach, so a high share suggests that the test was written for that code.
 type record struct{ kills, misses, share float64 }
 
 // around are the places of a mutant, the widest first.
@@ -55,8 +55,9 @@ func (h *campaign) recall(m *mutant) {
 	}
 }
 
-// priority weighs the chance that a test kills a mutant against the test's cost. Its kill rate in
-// one scope is the prior for the next narrower scope.
+// priority weighs the chance that a test kills a mutant against the test's cost. Its kill rate in one
+// scope is the prior for the next narrower one, with the weight of four observations. focus favours
+// tests that reach little other code. The constants are heuristic.
 func (h *campaign) priority(t *test, m *mutant) float64 {
 	chance := 0.3
 	share := 0.0

@@ -13,7 +13,8 @@ import (
 
 const reasonsFile = "shared/proof/mutants/survivors.txt"
 
-// strict reports whether a mutant has to be in reasonsFile if it lives.
+// strict reports whether m is in a package where each mutant that no test catches must be justified in
+// reasonsFile.
 func (m *mutant) strict() bool {
 	return slices.Contains([]string{
 		"internal/admission", "internal/core", "internal/limit", "internal/quota", "internal/retry", "internal/trail", "internal/wake", "relay/mailbox",
@@ -38,8 +39,8 @@ func readReasons(text string) (map[string]string, error) {
 	return reasons, nil
 }
 
-// report lists the mutants that are alive by file, and sums by package. It returns where reasonsFile
-// is wrong.
+// report prints the mutants that no test has caught, by file, and the totals of each package. It
+// returns a message for stale or missing entries in reasonsFile.
 func (h *campaign) report(w io.Writer, all, chosen []*mutant, reasons map[string]string) (faults []string) {
 	sums := map[string]map[string]int{}
 	file := ""

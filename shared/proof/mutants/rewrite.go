@@ -44,7 +44,8 @@ type rewriter struct {
 
 	fn   *ast.FuncDecl
 	seen map[string]int
-	// The edits, by their position: an outer one opens first and closes last.
+	// opens and closes hold the text to insert before and after nodes, and commas the operators to
+	// replace by a comma when an expression becomes a call. All are keyed by source position.
 	opens, closes map[token.Pos]string
 	commas        map[token.Pos]token.Token
 }
@@ -85,6 +86,7 @@ func (r *rewriter) text(n ast.Node) string {
 	return statement.ReplaceAllString(strings.Join(strings.Fields(text), " "), "$1")
 }
 
+// add registers a mutant at n, and returns the number of its switch.
 func (r *rewriter) add(n ast.Node, change string) int {
 	m := &mutant{number: len(*r.all) + 1, file: r.name, line: r.file.Line(n.Pos()), function: r.fn.Name.Name, change: change}
 	r.seen[m.key()]++
@@ -101,6 +103,7 @@ func (r *rewriter) wrap(n ast.Node, before, after string) {
 	r.closes[n.End()] = after + r.closes[n.End()]
 }
 
+// flip wraps each boolean expression so that it is negated while the mutant is active.
 func (r *rewriter) flip(number int, all ...ast.Expr) {
 	for _, e := range all {
 		r.wrap(e, "((", fmt.Sprintf(") != mutating.On(%d))", number))
@@ -137,7 +140,8 @@ func (r *rewriter) visit(n ast.Node) bool {
 	return true
 }
 
-// drop leaves out calls, counts and assignments to fields and elements.
+// drop adds a mutant that skips the statement for each call, increment, decrement and assignment to a
+// field or element.
 func (r *rewriter) drop(list []ast.Stmt) {
 	for _, s := range list {
 		switch s := s.(type) {

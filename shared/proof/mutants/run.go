@@ -26,14 +26,16 @@ const (
 	fastIdle = 500 * time.Millisecond
 )
 
-// baseline is what a test does without a mutant.
+// baseline is the result of a test on unchanged code. Cost is its CPU time, and Reaches lists the ids
+// of the mutants whose code it executes.
 type baseline struct {
 	Passes     bool
 	Cost, Idle time.Duration
 	Reaches    []uint64
 }
 
-// verdict is what the tests have said about a mutant so far.
+// verdict holds a mutant's results so far: the id of the test that killed it by failing, the ids of
+// those that passed, and the CPU time that they used.
 type verdict struct {
 	Killer uint64
 	Passed []uint64
@@ -154,7 +156,7 @@ func (h *campaign) measure(all []*mutant, tests []*test) {
 	var unused []string
 	each(h, tests, func(t *test) {
 		b, known := h.Baselines[t.id]
-		failed := !b.Passes && b.Cost < fast/2 && b.Idle <= fastIdle // and may have been mended since
+		failed := !b.Passes && b.Cost < fast/2 && b.Idle <= fastIdle // a real failure, not a timeout, so it may have been fixed since
 		if !known || failed || slices.ContainsFunc(b.Reaches, func(id uint64) bool { return !exists[id] }) {
 			path := write(fmt.Sprint("reached", t.id), nil)
 			defer os.Remove(path)
@@ -189,7 +191,7 @@ func (h *campaign) killer(m *mutant) *test {
 	return nil
 }
 
-// try runs tests against a mutant until one kills it.
+// try runs the most promising tests against m, for about depth of CPU time, until one fails.
 func (h *campaign) try(m *mutant, depth time.Duration, names *regexp.Regexp) {
 	if h.left <= 0 || depth <= 0 || h.killer(m) != nil {
 		return
@@ -217,6 +219,8 @@ func (h *campaign) try(m *mutant, depth time.Duration, names *regexp.Regexp) {
 	}
 }
 
+// passes runs tests with m active. Their time limits are multiples of their baselines, so a hang
+// counts as a failure.
 func (h *campaign) passes(m *mutant, tests ...*test) (bool, string) {
 	limit := 150 * time.Millisecond
 	idle := time.Second

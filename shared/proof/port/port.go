@@ -4,9 +4,9 @@
 // This package is test infrastructure of Blindpost, and is not meant for users.
 package port
 
-// Hold returns an address with a port that the system has chosen. Until it is released the
-// system gives it to nobody else, and a process that asks for it gets it, also when it
-// is started again. (Where the system cannot do that, the port is only free right now.)
+// Hold reserves a free loopback port and returns its address. Until release is called, Linux does not
+// assign the port automatically, but a process can listen on it explicitly, any number of times. On
+// other systems the port is only known to be free at the time of the call.
 func Hold() (address string, release func(), err error) { return reserve() }
 
 // Test is what Reserve needs of a testing.TB. The binary must not import package testing.

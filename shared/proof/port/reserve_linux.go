@@ -6,9 +6,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// reserve binds a socket and does not listen. Linux gives its port to no connection and to
-// no listener that lets it choose; one that names the port and sets SO_REUSEADDR, as those
-// of net do, shares it.
+// reserve binds a socket without listening on it. Linux then does not use its port for outgoing
+// connections or for listeners on port 0. A listener that names the port and sets SO_REUSEADDR, as
+// package net does, can still bind it.
 func reserve() (address string, release func(), err error) {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {

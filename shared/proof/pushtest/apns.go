@@ -159,7 +159,8 @@ func (a *APNs) checkPush(r *http.Request, token string, body []byte) reply {
 	return reply{status: 200}
 }
 
-// checkCredentials checks the provider token.
+// checkCredentials checks the provider token, the JWT that authenticates the sender. It refuses a
+// token that is over an hour old, or that replaces another within 20 minutes.
 func (a *APNs) checkCredentials(r *http.Request) *reply {
 	no := func(status int, reason string) *reply { b := refuse(status, reason); return &b }
 	scheme, text, ok := strings.Cut(r.Header.Get("Authorization"), " ")

@@ -182,8 +182,8 @@ const (
 	fcmError   = "type.googleapis.com/google.firebase.fcm.v1.FcmError"
 )
 
-// Refusal is an answer of FCM in Google's form; code is that of FcmError, and field that
-// of a BadRequest.
+// Refusal returns the JSON body of an FCM error. word is the status name, such as NOT_FOUND, and text
+// the message. code and field, if set, add an FcmError and a BadRequest detail.
 func Refusal(status int, word, text, code, field string) string {
 	b, _ := json.Marshal(refusal(status, word, text, code, field).body)
 	return string(b)
@@ -269,7 +269,8 @@ func reservedKey(key string) bool {
 		strings.HasPrefix(key, "google") || strings.HasPrefix(key, "gcm")
 }
 
-// takeCollapsible counts a message with a collapse key: a phone has 20, and one more every 3 minutes.
+// takeCollapsible reports whether a message with a collapse key is within FCM's rate limit, a token
+// bucket for each phone that holds 20 and gains one every 3 minutes.
 func (f *FCM) takeCollapsible(phone string) bool {
 	const burst, refill = 20, 3 * time.Minute
 	f.mu.Lock()

@@ -202,7 +202,8 @@ type reply struct {
 	body   any
 }
 
-// answer answers a request with what right returns, or with the next fault.
+// answer applies the injected fault, if any. Unless the fault prevents it, answer calls right for the
+// normal reply and the push's target, and records the push.
 func (s *server) answer(w http.ResponseWriter, r *http.Request, right func() (reply, string)) {
 	s.mu.Lock()
 	var f Fault

@@ -45,9 +45,9 @@ func since(before map[string]uint64) map[string]uint64 {
 	return more
 }
 
-// Want fails a test unless each statement is true at least once before the test ends. The report
-// finds these calls in the tests of the core and the protocols, and accepts such a test instead of
-// a simulation for the statements in exempt.txt. The test must not be parallel.
+// Want fails the test unless each named statement is true at least once before the test ends. A
+// statement in exempt.txt, which the simulations need not reach, must have such a test. The counters
+// are global, so the test must not be parallel.
 func Want(t testing.TB, statements ...string) {
 	before := since(nil)
 	t.Cleanup(func() {
@@ -66,9 +66,9 @@ type tally struct {
 	True      map[string]uint64
 }
 
-// Count counts while run runs, which returns its number of schedules. If SOMETIMES is the absolute
-// path of a folder, the counts go into a new file there. checker names a column of the report. No
-// other relay may run in this process meanwhile, least of all one with a planted fault.
+// Count records which statements are true during run, which returns the number of simulated schedules.
+// If SOMETIMES is the absolute path of a folder, the counts go into a new file there. checker names a
+// column of the report. The counters are global, so no other relay may run in this process meanwhile.
 func Count(t testing.TB, checker string, run func() (schedules uint64)) {
 	t.Helper()
 	before := since(nil)
@@ -98,8 +98,8 @@ func (y tally) save(dir string) error {
 // writer finds the package and the declared function in a function's name as the runtime gives it.
 var writer = regexp.MustCompile(`/shared/((?:internal|relay|dialect)[\w/]*)\.(?:.*?\.)??(\w+)(?:\.func\d+|\.\d+|-range\d+)*$`)
 
-// LostAnswer is for a table that has done a write and will report a failure. It counts that for the
-// function of the core or of a dialect that has called the table.
+// LostAnswer is called by a test table that has applied a write but will report a failure. It finds
+// the relay function that made the write on the call stack, and counts the event for it.
 func LostAnswer() {
 	var pcs [32]uintptr
 	frames := runtime.CallersFrames(pcs[:runtime.Callers(2, pcs[:])])

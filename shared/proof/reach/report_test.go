@@ -15,9 +15,13 @@ import (
 	"blindpost/shared/base/sometimes"
 )
 
+// This file reports how well the simulations cover the relay's rare branches. A statement is a named
+// condition in a call of sometimes.True, and a schedule is one simulated run. Each statement must be
+// true in some schedule, or be listed in exempt.txt and have a test of its own.
+
 var folder = flag.String("report", "", "the folder with the counts to check")
 
-// requiredSchedules is the number of schedules in which every statement has to be true.
+// requiredSchedules is the least number of schedules on which a report may be based.
 const requiredSchedules = 100_000
 
 //go:embed exempt.txt
@@ -46,9 +50,9 @@ func (s source) invalidExemptions(exempt []string) (faults []string) {
 	return faults
 }
 
-// report sums the runs in a folder. It returns a table with a column for each checker, and what
-// fails. An exemption that was not needed is named below the table. It does not fail: one lucky
-// schedule does not show that the next report can do without it.
+// report sums the counts in dir. It returns a table with a column for each checker, and the
+// violations. An exemption that was not needed is only noted, because the next run may not reach that
+// statement.
 func report(t *testing.T, dir string, s source, exempt []string) (table string, faults []string) {
 	faults = s.invalidExemptions(exempt)
 	const schedules = "schedules"
@@ -119,7 +123,7 @@ func TestRunsAreSummedAndJudged(t *testing.T) {
 			t.Errorf("report found %q, want %q and a count for a in:\n%s", faults, want, table)
 		}
 		if !strings.HasSuffix(table, fmt.Sprintf("(TestC)\nsuperfluous in exempt.txt, true %d times: a", run+1)) {
-			t.Errorf("only a is superfluous:\n%s", table)
+			t.Errorf("want the report to call only the exemption a superfluous, got:\n%s", table)
 		}
 	}
 }
@@ -130,6 +134,6 @@ func TestEachExemptionHasItsTest(t *testing.T) {
 	}
 	s := source{statements: []string{"a", "b"}, tests: map[string]string{"a": "TestA", "gone": "TestGone"}}
 	if faults := s.invalidExemptions([]string{"a", "b", "gone"}); len(faults) != 2 {
-		t.Errorf("b has no test, and gone is no statement: %q", faults)
+		t.Errorf("invalidExemptions = %q, want two faults: b has no test, and gone is not a statement", faults)
 	}
 }

@@ -14,6 +14,9 @@ import (
 	"testing"
 )
 
+// These tests check that each rare branch of the relay is wrapped in sometimes.True(cond, name), so
+// that the simulations can count whether they reach it. Such a named condition is called a statement.
+
 // source is what a scan of the core's and the protocols' Go files has found.
 type source struct {
 	statements []string
@@ -42,6 +45,8 @@ func readSource(t *testing.T) (s source) {
 	return s
 }
 
+// read collects the statements of one file, and reports rare branches that lack one. A function that
+// writes to the table also gets an implicit statement, for a write whose response is lost.
 func (s *source) read(t *testing.T, path string, text any) {
 	files := token.NewFileSet()
 	f, err := parser.ParseFile(files, path, text, parser.SkipObjectResolution)

@@ -6,6 +6,8 @@ import (
 	"testing"
 )
 
+// TestReport reads the counts that `make sometimes` has collected. It fails for each condition in a
+// call of sometimes.True that no simulation made true, unless exempt.txt lists it.
 func TestReport(t *testing.T) {
 	if *folder == "" {
 		t.Fatal("-report is required: run make sometimes")

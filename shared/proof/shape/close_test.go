@@ -10,8 +10,9 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// A close that bypasses Conns.closeConn is not recorded, and on API Gateway its report then
-// confirms messages that the peer never had.
+// Only Conns.closeConn may close a connection at the gateway, because it records that the relay
+// started the close. Without that record, API Gateway's disconnect event would look like a clean close
+// by the peer, which confirms messages that the peer may never have received.
 func TestOneFunctionClosesConnections(t *testing.T) {
 	loaded, err := packages.Load(&packages.Config{Mode: packages.LoadSyntax, Dir: root}, "./shared/internal/...", "./shared/relay/...", "./shared/dialect/...")
 	if err != nil || packages.PrintErrors(loaded) > 0 {

@@ -1,5 +1,5 @@
-// Package shape has only tests of the structure of the tree. Linters see who imports whom with
-// some build tags; these tests read every file.
+// Package shape tests the structure of the source tree. Linters check imports only under some build
+// tags, whereas these tests read every file.
 package shape
 
 import (

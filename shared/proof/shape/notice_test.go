@@ -16,6 +16,8 @@ const (
 	releasedProofPackages = 37
 )
 
+// Every importable package under shared/proof must carry the notice. Their number is fixed, because a
+// released package becomes public API.
 func TestInfrastructureIsMarkedAndDoesNotGrow(t *testing.T) {
 	importable := 0
 	err := filepath.WalkDir(filepath.Join(root, proof), func(dir string, e fs.DirEntry, err error) error {

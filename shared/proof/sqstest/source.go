@@ -21,9 +21,8 @@ const (
 	invocations = 200 // at a time
 )
 
-// Serve puts an event source with ReportBatchItemFailures on a queue, until the
-// test ends. The function has timeout for each invocation; one that takes longer,
-// fails or panics has handled nothing.
+// Serve emulates Lambda's SQS event source mapping, with ReportBatchItemFailures, until the test ends.
+// If an invocation of f exceeds timeout, fails or panics, its whole batch is delivered again.
 func (s *Server) Serve(t testing.TB, url string, timeout time.Duration, f Function) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
@@ -91,7 +90,8 @@ type delivery struct {
 	receives int
 }
 
-// take receives a batch of what is visible, and says when to look again.
+// take marks a batch of visible messages as in flight and returns it, with the time until the next
+// message becomes visible. On a FIFO queue it skips groups that have a message in flight.
 func (s *Server) take(q *queueState, now time.Time) (batch []delivery, next time.Duration) {
 	q.redrive(now)
 	next = time.Hour
@@ -169,7 +169,7 @@ func call(ctx context.Context, f Function, e events.SQSEvent) (res events.SQSEve
 	return f(ctx, e)
 }
 
-// settle deletes what was handled.
+// settle deletes the messages of a batch that the function did not report as failed.
 func (s *Server) settle(q *queueState, batch []delivery, res events.SQSEventResponse) {
 	failed := make(map[string]bool)
 	for _, item := range res.BatchItemFailures {
@@ -183,7 +183,7 @@ func (s *Server) settle(q *queueState, batch []delivery, res events.SQSEventResp
 		}
 		d.message.receipt = ""
 		if !q.fifo && s.random.Float64() < q.Repeat {
-			d.repeated = true // a copy that has missed the deletion
+			d.repeated = true // simulate at-least-once delivery
 			d.visible = time.Now().Add(time.Duration(s.random.Int64N(int64(2 * time.Second))))
 			continue
 		}

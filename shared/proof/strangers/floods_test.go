@@ -84,7 +84,7 @@ func bare(ctx context.Context, s *floodClient) error {
 	return readUntilClosed(nc, time.Minute)
 }
 
-// slowHello sends a handshake byte by byte.
+// slowHello sends the start of a TLS ClientHello, one byte a second.
 func slowHello(ctx context.Context, s *floodClient) error {
 	nc, err := s.tcp(ctx)
 	if err != nil {
@@ -140,7 +140,7 @@ func halfOpen(ctx context.Context, s *floodClient) error {
 	return readUntilClosed(c, 2*time.Minute)
 }
 
-// pipes waits for the other side of a pipe that nobody knows.
+// pipes opens a connection to Skald's pipe endpoint, and never authenticates.
 func pipes(ctx context.Context, s *floodClient) error {
 	c, _, err := s.upgrade(ctx, "/v1/pipe")
 	if err != nil {
@@ -199,7 +199,7 @@ func (s *floodClient) raw(ctx context.Context, write func(*tls.Conn) error, ever
 	}
 }
 
-// claims claims devices.
+// claims registers a new Agentknock device.
 func claims(ctx context.Context, s *floodClient) error { return s.knockDevice().Claim(ctx) }
 
 // slowClaims sends a claim whose body never ends. posts does the same to an unknown path.
@@ -222,12 +222,12 @@ func (s *floodClient) slowPost(ctx context.Context, path string) error {
 	return drip(ctx, c, make([]byte, 300), time.Second)
 }
 
-// viewers watch boats, with good tokens, and never read.
+// viewers connects as an Aelos viewer with a valid token, and never reads.
 func viewers(ctx context.Context, s *floodClient) error {
 	return s.aelos(ctx, "viewer", aelos.ViewerClaims("org", "user", "boat", time.Now().Add(time.Hour)), time.Minute)
 }
 
-// boats take over from each other.
+// boats connects as one and the same Aelos boat, so each connection replaces the previous one.
 func boats(ctx context.Context, s *floodClient) error {
 	return s.aelos(ctx, "boat", aelos.BoatClaims("org", "boat", time.Now().Add(time.Hour)), 5*time.Second)
 }

@@ -24,8 +24,9 @@ const (
 	resumeEach = 50 * time.Millisecond // the default frame rate of a connection
 )
 
-// TestGreedyClient measures what the other clients of a device notice of one that opens as many
-// connections as it gets, and asks on all of them for the state of an exchange.
+// TestGreedyClient checks that the relay limits the connections of one Agentknock client, and that the
+// device's other clients keep working. The greedy client sends resume frames at the maximum rate on
+// each connection. The test prints the others' latency with and without it.
 func TestGreedyClient(t *testing.T) {
 	r := open(t, binary(t))
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
@@ -105,7 +106,8 @@ func TestGreedyClient(t *testing.T) {
 	}
 }
 
-// occupy opens as many connections as a client gets, and asks on each as often as it may.
+// occupy tries to open wantsOpen connections for c, and keeps resuming a finished exchange on each
+// until end is called.
 func occupy(ctx context.Context, t *testing.T, c *agentknock.Client) (open, refused int, end func()) {
 	t.Helper()
 	session := c.Start(ctx, agentknock.SessionOptions{})

@@ -17,8 +17,9 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// group is an agent with two phones, at an address of its own. One phone stays and gets live
-// messages, the other comes and goes and gets stored ones.
+// group is a legitimate agent with two phones, which must keep working during the floods. It has its
+// own IP address. onlinePhone stays connected and gets live messages, and roamingPhone keeps
+// reconnecting and gets stored ones.
 type group struct {
 	relay        *relay
 	from         net.IP

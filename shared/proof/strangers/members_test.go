@@ -23,6 +23,9 @@ import (
 	"blindpost/shared/proof/wire"
 )
 
+// These floods speak the protocols correctly, as anybody can who generates a key. They try to exhaust
+// the relay's storage and memory.
+
 func newIdentity() *skald.Identity {
 	id, err := skald.GenerateIdentity(rand.Reader)
 	if err != nil {
@@ -154,7 +157,8 @@ func (f *pairedAgent) post(ctx context.Context, size int, live bool) error {
 	}}})
 }
 
-// fill stores as much as it may, for a phone that never comes.
+// fill stores large messages for a phone that never connects. The PairingStop after each one only
+// serves as a round trip that reveals a refusal.
 func fill(ctx context.Context, s *floodClient) error {
 	f, ok := s.state.(*pairedAgent)
 	if !ok {
@@ -205,7 +209,7 @@ func stalledReader(ctx context.Context, s *floodClient) error {
 	return nil
 }
 
-// lists declares two thousand clients that nobody knows, again and again.
+// lists sends an Authorize frame with 1,900 random keys every second.
 func lists(ctx context.Context, s *floodClient) error {
 	c, err := s.skald(ctx)
 	if err != nil {

@@ -96,7 +96,9 @@ func (r *relay) dial(ctx context.Context, from net.IP) (net.Conn, error) {
 	return d.DialContext(ctx, "tcp", r.address)
 }
 
-// usage is the relay's peak use of resources.
+// usage is the relay's peak use of resources. files counts open descriptors. file is the size of the
+// database file in bytes, inUse and usable are its used and usable bytes, and ceiling is the most that
+// file may reach.
 type usage struct {
 	files                  int
 	resident, file         int64

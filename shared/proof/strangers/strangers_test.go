@@ -29,7 +29,8 @@ const (
 	stepTimeout = 90 * time.Second
 )
 
-// TestStrangers runs all floods at once, and checks that legitimate clients lose nothing.
+// TestStrangers floods a relay with abusive traffic from unknown clients. Legitimate clients must lose
+// no message, and the relay must stay within its limits of descriptors, memory and disk.
 func TestStrangers(t *testing.T) {
 	r := open(t, binary(t))
 	groups := newGroups(t, r, groupCount)

@@ -6,6 +6,8 @@ import (
 	"blindpost/shared/table"
 )
 
+// expiryCases check that an item counts as absent from its expiry time on, whether or not it has been
+// deleted yet.
 var expiryCases = []testCase{
 	{"present until just before, absent from the very moment", func(f *fixture) {
 		expires := f.inSeconds(10)
@@ -124,7 +126,7 @@ var expiryCases = []testCase{
 	}},
 	{"pages go on over expired items", func(f *fixture) {
 		expires := f.inSeconds(10)
-		live := map[rune]bool{'Z': true, '[': true, 'i': true} // the first after 1.5 MB
+		live := map[rune]bool{'Z': true, '[': true, 'i': true} // Z comes after 1.5 MB of expired items, which is more than a page
 		for sort := 'A'; sort < 'A'+45; sort++ {
 			if live[sort] {
 				f.put(string(sort), nil)

@@ -10,9 +10,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// model is a table that is obviously right and shares no code with the real
-// ones. Values are kept in the form of describeValue, which differs when the
-// values do.
+// model is a simple reference implementation of a table, which shares no code with the real ones. It
+// stores values as the strings that describeValue returns, such as "n5" for the number 5.
 type model struct {
 	items map[table.Key]modelItem
 }

@@ -16,6 +16,7 @@ func (f *fixture) distinctPuts(n int) []table.Op {
 	return ops
 }
 
+// transactCases check that a transaction is atomic, and that its limits are enforced.
 var transactCases = []testCase{
 	{"does all of it", func(f *fixture) {
 		other := table.Key{Partition: f.suite.freshPartition(), Sort: "s"}

@@ -79,8 +79,7 @@ var conditionStates = []state{
 	{"number -5", table.Attrs{"a": table.Number(-5)}},
 }
 
-// conditions are a table of the tests: holds lists the states, by their index
-// above, in which the condition holds.
+// conditions lists each condition with the indexes of the conditionStates in which it holds.
 var conditions = []struct {
 	name  string
 	cond  table.Cond

@@ -115,7 +115,8 @@ func wantSilence(t *testing.T, c *net.TCPConn) []byte {
 	return got
 }
 
-// Nothing arrives and nobody is told; when it thaws, everything does, in order.
+// A frozen proxy holds data back without closing the connection. After Thaw all of it arrives in
+// order.
 func TestFreezeAndThaw(t *testing.T) {
 	x, connect := network(t)
 	p := connect()
@@ -230,7 +231,7 @@ func TestServerThatBreaks(t *testing.T) {
 	}
 }
 
-// A target that is away, as a relay is while it starts again.
+// If the target is not listening, the proxy closes the peer's connection.
 func TestNoServer(t *testing.T) {
 	x := New(t, port.Reserve(t))
 	for range 2 {

@@ -20,9 +20,9 @@ import (
 
 var measure = flag.Bool("wakes", false, "measure wakes a second, for twelve seconds")
 
-// TestWakesPerSecond measures a relay that wakes phones through a provider which takes 100 ms
-// to answer. Agent, relay and provider share this process and its processors. It says how
-// many wakes were taken in a second, and how much memory all of them have used at most.
+// TestWakesPerSecond measures how many pushes a second the relay sends to a mock APNs that takes 100
+// ms to answer, and the peak heap size. 100 agents offer 1,500 messages a second in total. Agents,
+// relay and mock share this process.
 func TestWakesPerSecond(t *testing.T) {
 	if !*measure {
 		t.Skip("make bench measures it")

@@ -56,7 +56,7 @@ func TestPublishedLibraries(t *testing.T) {
 	if got, want := len(ours.apple)+len(ours.google), len(pushes); got != want {
 		t.Fatalf("the mock providers received %d of %d pushes", got, want)
 	}
-	apple.ForgetToken() // another process with the same key signs at another time
+	apple.ForgetToken() // the libraries sign a new token, which the mock would refuse within 20 minutes
 	theirs := sendWith(t, *python, roots, pushes, text, apple, google)
 	if len(theirs.apple) != len(ours.apple) || len(theirs.google) != len(ours.google) {
 		t.Fatalf("the libraries have sent %d and %d pushes, we %d and %d", len(theirs.apple), len(theirs.google), len(ours.apple), len(ours.google))
@@ -198,8 +198,8 @@ func sameJSON(t *testing.T, what string, a, b []byte) {
 	}
 }
 
-// sameAPNs compares everything that APNs looks at. The libraries' id of a push is their own,
-// and the expiration is when it was sent.
+// sameAPNs compares two requests to APNs. It ignores Apns-Id, which each sender chooses, and allows
+// Apns-Expiration to differ slightly, because it depends on the time of sending.
 func sameAPNs(t *testing.T, ours, theirs pushtest.Sent) {
 	t.Helper()
 	if ours.Path != theirs.Path || ours.Status != 200 || theirs.Status != 200 || theirs.Proto != ours.Proto {

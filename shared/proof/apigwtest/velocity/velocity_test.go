@@ -115,6 +115,8 @@ func requests() []request {
 	return all
 }
 
+// Every request renders to an SQS SendMessage form from which the relay parses the original frame and
+// ids.
 func TestTemplateMakesARecord(t *testing.T) {
 	for _, version := range versions(t) {
 		requests := requests()
@@ -122,7 +124,7 @@ func TestTemplateMakesARecord(t *testing.T) {
 			r := requests[i]
 			form, err := url.ParseQuery(text)
 			if err != nil || form.Get("Action") != "SendMessage" || form.Get("MessageGroupId") != r["connectionId"].text || form.Get("MessageDeduplicationId") != r["requestId"].text {
-				t.Errorf("%s: %.200v made %.300s (%v)", version, r, text, err)
+				t.Errorf("%s: %.200v rendered as %.300s (%v), want a SendMessage form with the connection and request ids", version, r, text, err)
 				continue
 			}
 			got, ok, err := record.Parse(form.Get("MessageBody"))
@@ -175,6 +177,6 @@ func TestACallThatTakesOnlyStrings(t *testing.T) {
 		left = left || (got[1] == call && got[2] == call)
 	}
 	if !left {
-		t.Error("no version leaves a call alone")
+		t.Error("every version expands a call with a mismatched type, want one that does not")
 	}
 }

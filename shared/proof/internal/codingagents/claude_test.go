@@ -28,6 +28,9 @@ func (c *computer) delegated(work call) *task {
 	return sub.parent
 }
 
+// While the user is away, the real Claude Code's prompts become cards (requests in the phone's app),
+// and the phone's answer decides whether each tool call runs. Most calls create a file, which ran and
+// notRun check.
 func TestClaudeAway(t *testing.T) {
 	isolate(t, func(c *computer) {
 		c.setUpClaude(longIdle)
@@ -122,6 +125,7 @@ func TestClaudeAway(t *testing.T) {
 	})
 }
 
+// While the user is at the keyboard, prompts stay in the terminal and the phone gets nothing.
 func TestClaudeAtTheDesk(t *testing.T) {
 	isolate(t, func(c *computer) {
 		c.setUpClaude(longIdle, "--replies")
@@ -168,6 +172,8 @@ func TestClaudeAtTheDesk(t *testing.T) {
 	})
 }
 
+// Without `blindpost away`, the phone is still asked in a headless run, and about prompts that stay
+// unanswered.
 func TestClaudeLeftAlone(t *testing.T) {
 	isolate(t, func(c *computer) {
 		c.setUpClaude(impatient...)

@@ -29,11 +29,14 @@ func patch(files ...string) []call {
 	return codexScript("text(await Promise.allSettled([" + strings.Join(each, ",") + "]))")
 }
 
-// codexScript keeps Codex from handing a call back to the model after 30 s.
+// codexScript returns a call that runs JavaScript in Codex. The long yield time keeps Codex from
+// returning to the model after 30 s, while a prompt is still open.
 func codexScript(code string) []call {
 	return []call{{"functions.exec", "// @exec: {\"yield_time_ms\": 600000}\n" + code}}
 }
 
+// The real Codex's prompts stay in the terminal while the user is at the keyboard. After `blindpost
+// away` they also become cards (requests in the phone's app), and either side can answer them.
 func TestCodex(t *testing.T) {
 	isolate(t, func(c *computer) {
 		c.setUpCodex(longIdle, "--replies")
@@ -107,6 +110,7 @@ func TestCodex(t *testing.T) {
 	})
 }
 
+// Without `blindpost away`, the phone is told of a prompt that stays unanswered for the idle time.
 func TestCodexLeftAlone(t *testing.T) {
 	isolate(t, func(c *computer) {
 		c.setUpCodex(impatient...)

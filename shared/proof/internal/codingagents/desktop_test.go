@@ -14,7 +14,8 @@ import (
 	"blindpost/internal/inbox"
 )
 
-// desktop is a mock of logind and GNOME, on a real bus that serves as both the system's and the session's.
+// desktop mocks the screen lock of logind and the idle monitor of GNOME, on a real D-Bus daemon that
+// serves as both the system bus and the session bus.
 type desktop struct {
 	locked atomic.Bool
 	// left is when the user gave their last input, in Unix milliseconds. It is 0 while they keep moving the mouse.
@@ -62,6 +63,7 @@ func (c *computer) startDesktop() *desktop {
 	return d
 }
 
+// The hook uses the desktop's idle time and screen lock to decide whether the user is present.
 func TestClaudeOnALinuxDesktop(t *testing.T) {
 	isolate(t, func(c *computer) {
 		d := c.startDesktop()
@@ -73,7 +75,7 @@ func TestClaudeOnALinuxDesktop(t *testing.T) {
 		k := c.model.task()
 		p.silentDuring(func() {
 			term.shows(term.start(k).done())
-			time.Sleep(shortIdle + 9*time.Second) // by the terminals alone, the user has left now
+			time.Sleep(shortIdle + 9*time.Second) // long enough that terminal input alone would count the user as away
 		})
 		d.locked.Store(true)
 		p.notice(k.done())

@@ -23,6 +23,8 @@ func (c *computer) addLab(agent string) {
 	c.run(agent, "mcp", "add", "lab", "--", must(os.Executable()), labArgument)
 }
 
+// serveLab speaks MCP on standard input and output. It answers a call of "login" only after the client
+// has replied to the request to open the URL. That reply is the message without a method.
 func serveLab() {
 	out := json.NewEncoder(os.Stdout)
 	reply := func(id any, result object) { must(0, out.Encode(object{"jsonrpc": "2.0", "id": id, "result": result})) }

@@ -79,7 +79,8 @@ type reply struct {
 	gate              chan struct{}
 }
 
-// next continues the newest task of a conversation.
+// next returns the reply to a request, whose body holds the whole conversation. It finds the newest
+// task that the body names, and returns the first round whose call ids are not in the body yet.
 func (m *model) next(body string) reply {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -135,6 +136,7 @@ func (m *model) handle(api func(reply, func(kind string, event object))) http.Ha
 
 func encode(v any) string { return string(must(json.Marshal(v))) }
 
+// messages streams r in the format of Anthropic's Messages API.
 func messages(r reply, send func(string, object)) {
 	usage := object{"input_tokens": 1, "output_tokens": 1}
 	send("message_start", object{"message": object{"id": "msg_" + r.id, "type": "message", "role": "assistant", "model": "scripted", "content": []any{}, "usage": usage}})
@@ -155,6 +157,7 @@ func messages(r reply, send func(string, object)) {
 	send("message_stop", object{})
 }
 
+// responses streams r in the format of OpenAI's Responses API.
 func responses(r reply, send func(string, object)) {
 	send("response.created", object{"response": object{"id": r.id}})
 	for i, c := range r.calls {

@@ -12,6 +12,9 @@ const openCodeDialog = "Permission required"
 
 func shell(line string) call { return call{"bash", object{"command": line}} }
 
+// The real OpenCode's prompts stay in the terminal while the user is at the keyboard. After `blindpost
+// away` they also become cards (requests in the phone's app), and the answer decides whether a tool
+// call runs. Each call creates a file, which ran and notRun check.
 func TestOpenCode(t *testing.T) {
 	isolate(t, func(c *computer) {
 		c.setUpOpenCode(longIdle, "--replies")

@@ -24,7 +24,7 @@ func pairPhone(c *computer) {
 	c.phone.Pair(c.start(*blindpost, "pair", "--relay", "wss://"+c.relay.Address+"/v1/ws", "--insecure", "--yes", "--name", "pocket"))
 }
 
-// card waits for the card that has all of these texts.
+// card waits for an open request on the phone that contains all of these texts.
 func (p *phone) card(texts ...string) (found harness.Request) {
 	p.c.Helper()
 	p.c.await(fmt.Sprintf("a card with %q", texts), func() bool {
@@ -92,8 +92,9 @@ func (p *phone) silentDuring(do func()) {
 	p.ringsDuring(0, do)
 }
 
-// ringsDuring fails unless the phone rings so often while do runs. A notification before and after it shows that all
-// has arrived.
+// ringsDuring checks that the phone gets exactly want stored messages, the kind that makes it ring,
+// while do runs. A marker notification before and after ensures that all have arrived, and is not
+// counted.
 func (p *phone) ringsDuring(want int, do func()) {
 	p.c.Helper()
 	rings := func() int {

@@ -36,8 +36,9 @@ const (
 // impatient are the hook flags with which the phone rings for anything that is left alone for shortIdle.
 var impatient = []string{"--idle=" + shortIdle.String(), "--finished-after=" + shortIdle.String()}
 
-// isolation gives a test a network with only loopback, its own processes, which end with it, and its own
-// terminals, so that one test's keys are not another's.
+// isolation is the shell script that prepares a test's Linux namespaces. It brings up loopback, and
+// mounts private pseudoterminals so that one test's keystrokes do not count as user activity in
+// another.
 const isolation = `set -e
 ip link set lo up
 mount -t devpts -o newinstance,ptmxmode=0666 devpts /dev/pts
@@ -52,7 +53,8 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// isolate runs the test again in namespaces, and only there calls scenario.
+// isolate re-executes the current test in new user, network and PID namespaces, and calls scenario
+// there. The flag -root marks the inner run.
 func isolate(t *testing.T, scenario func(*computer)) {
 	if *rootDir != "" {
 		if all := must(net.Interfaces()); len(all) != 1 || all[0].Flags&net.FlagLoopback == 0 {
@@ -73,7 +75,7 @@ func isolate(t *testing.T, scenario func(*computer)) {
 	out, err := cmd.CombinedOutput()
 	t.Logf("%s", out)
 	if err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
-		t.Fatalf("in its namespaces: %v", err)
+		t.Fatalf("the isolated run did not pass (exit error: %v); see its output above", err)
 	}
 }
 

@@ -24,7 +24,7 @@ func (c *computer) tmux(args ...string) []string {
 type terminal struct {
 	*computer
 	name string
-	// keyboard is the far end of the person's own terminal.
+	// keyboard is the master side of the user's pseudoterminal. Writing to it simulates typing.
 	keyboard *os.File
 }
 
@@ -134,6 +134,6 @@ func (t *terminal) startAndLeave(k *task) {
 	t.Helper()
 	k.gate = make(chan struct{})
 	t.start(k)
-	time.Sleep(shortIdle + 8*time.Second) // Linux knows the time of a key only to 8 s
+	time.Sleep(shortIdle + 8*time.Second) // Linux updates a terminal's access time only every 8 s
 	close(k.gate)
 }

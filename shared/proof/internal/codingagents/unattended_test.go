@@ -33,6 +33,8 @@ func (c *computer) untilFile(name string) string {
 
 func (c *computer) touch(name string) { c.write(c.project+"/"+name, "") }
 
+// With --headless=off, a coding agent that a script runs does not ask the phone. The variable
+// BLINDPOST_HOOK turns the hook on or off for one run.
 func TestScripts(t *testing.T) {
 	isolate(t, func(c *computer) {
 		c.setUpClaude("--headless=off")
@@ -97,6 +99,8 @@ func TestScripts(t *testing.T) {
 	})
 }
 
+// When the relay is unreachable, a headless run ends with an explanation, and the unapproved command
+// does not run.
 func TestScriptWithoutRelay(t *testing.T) {
 	isolate(t, func(c *computer) {
 		c.setUpClaude()
@@ -128,6 +132,7 @@ func TestScriptWithoutRelay(t *testing.T) {
 	})
 }
 
+// An invalid value of BLINDPOST_HOOK is reported to the user, and does not stop the coding agent.
 func TestUnknownSwitch(t *testing.T) {
 	isolate(t, func(c *computer) {
 		c.setUpClaude("--headless=off")
@@ -145,6 +150,7 @@ func TestUnknownSwitch(t *testing.T) {
 	})
 }
 
+// Prompts that Codex's automatic reviewer approves are not sent to the phone.
 func TestCodexReviewer(t *testing.T) {
 	isolate(t, func(c *computer) {
 		c.setUpCodex()
@@ -210,6 +216,7 @@ func (h host) allow() {
 	fmt.Fprintln(h.in, encode(object{"type": "control_response", "response": response}))
 }
 
+// When another program or terminal answers a prompt, the request on the phone (its card) is withdrawn.
 func TestClaudeOthersAnswer(t *testing.T) {
 	isolate(t, func(c *computer) {
 		c.setUpClaude("--headless=off")
@@ -217,7 +224,8 @@ func TestClaudeOthersAnswer(t *testing.T) {
 		c.blindpost("away")
 		// long makes a file, and goes on running until the test lets it end.
 		long := func(name string) call { return bash("touch " + name + "; " + c.untilFile(name+".end")) }
-		// allowedElsewhere checks that a card is withdrawn while its call runs, and that a no is called late.
+		// allowedElsewhere checks that the card is withdrawn while the call still runs, and that the
+		// phone's rejection is then reported as too late.
 		allowedElsewhere := func(name string, allow func()) {
 			c.Helper()
 			r := p.card("touch " + name)

@@ -15,6 +15,8 @@ import (
 // sendBackFourTimes is a Stop hook that lets a turn end only at its fifth try.
 const sendBackFourTimes = `echo >>tries; [ $(wc -l <tries) -gt 4 ] || { sleep 1; echo '{"decision":"block","reason":"Check it again"}'; }`
 
+// The phone rings once when a turn really ends, and not for attempts that another hook blocks or for
+// scheduled turns.
 func TestClaudeEndsOfTurns(t *testing.T) {
 	isolate(t, func(c *computer) {
 		c.setUpClaude("--headless=off")
@@ -49,6 +51,8 @@ func TestClaudeEndsOfTurns(t *testing.T) {
 	})
 }
 
+// A dialog that the phone cannot answer causes a notification. A prompt that it can answer (a card)
+// causes no extra one.
 func TestClaudeOtherDialogs(t *testing.T) {
 	isolate(t, func(c *computer) {
 		c.setUpClaude("--headless=off")
@@ -83,7 +87,8 @@ func TestClaudeOtherDialogs(t *testing.T) {
 	})
 }
 
-// TestClaudeWorkday is work at the desk, with shorter times. The hook's own tests simulate a whole hour with the real ones.
+// TestClaudeWorkday checks that the phone stays silent while the user works at the terminal, and rings
+// after they leave. It uses short timeouts. The hook's own tests simulate an hour with the real ones.
 func TestClaudeWorkday(t *testing.T) {
 	isolate(t, func(c *computer) {
 		c.setUpClaude("--headless=off", "--idle=5s", "--finished-after=20s")
@@ -114,7 +119,7 @@ func TestClaudeWorkday(t *testing.T) {
 		term.shows(k.done())
 		time.Sleep(2 * time.Second)
 		term.press("FocusOut")
-		time.Sleep(11 * time.Second) // Linux knows the time of the user's last input only to 8 s
+		time.Sleep(11 * time.Second) // Linux updates a terminal's access time only every 8 s
 		c.await("the notice", func() bool {
 			term.script("BSpace")
 			time.Sleep(time.Second)
@@ -128,6 +133,7 @@ func TestClaudeWorkday(t *testing.T) {
 	})
 }
 
+// A prompt that Codex shows just after the user's last keystroke can still be answered from the phone.
 func TestCodexJustLeft(t *testing.T) {
 	isolate(t, func(c *computer) {
 		c.setUpCodex("--headless=off", "--idle=5s")

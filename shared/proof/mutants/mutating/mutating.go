@@ -35,8 +35,9 @@ func init() {
 	}
 }
 
-// watch ends a mutant that loops. It goes by processor time, so a busy machine kills none. It keeps
-// no goroutine, because some tests look for those.
+// watch exits the process once it exceeds limit or maxMemory, as a mutant with an endless loop does.
+// It measures CPU time, so a busy machine causes no false result. It uses timers, because some tests
+// check for leaked goroutines.
 func watch(limit time.Duration) {
 	memory := []metrics.Sample{{Name: "/memory/classes/total:bytes"}}
 	time.AfterFunc(50*time.Millisecond, func() {
@@ -51,7 +52,7 @@ func watch(limit time.Duration) {
 	})
 }
 
-// On reports whether a mutant is on.
+// On reports whether mutant n is active, and records that the test has reached it.
 func On(n int) bool {
 	if reached != nil {
 		note(n)
@@ -62,8 +63,9 @@ func On(n int) bool {
 // Is is On for a place that does not count as reached.
 func Is(n int) bool { return n == chosen }
 
-// Junction finishes a && or a || whose operands the mutant has negated, by De Morgan. A && that is
-// true and a || that is false have equal operands, so the mutant would have changed nothing.
+// Junction implements the mutant that swaps && and ||. When mutant n is active, the rewritten code
+// negates both operands and Junction negates the result (De Morgan's law). and says that the original
+// operator is &&. A true && or a false || does not count as reaching the mutant.
 func Junction(n int, and, result bool) bool {
 	if result != and {
 		On(n)
@@ -77,7 +79,8 @@ func note(n int) {
 	}
 }
 
-// Compare is cmp.Compare, but the mutant gives tie for equal values. That moves a boundary by one.
+// Compare is like cmp.Compare, but returns tie for equal values when mutant n is active. That turns <
+// into <=, for example.
 func Compare[T cmp.Ordered](n, tie int, a, b T) int {
 	if a == b && On(n) {
 		return tie

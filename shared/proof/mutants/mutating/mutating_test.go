@@ -4,6 +4,7 @@ package mutating
 
 import "testing"
 
+// Junction swaps && and || for the active mutant (1), and leaves them alone for an inactive one (2).
 func TestJunctionBecomesTheOther(t *testing.T) {
 	chosen = 1
 	for i := range 4 {
