@@ -21,7 +21,7 @@ import (
 // result is how a command has ended.
 type result struct {
 	status int
-	// signal has ended it, unless it is 0.
+	// signal is the signal that killed the command, or 0.
 	signal syscall.Signal
 	// err says why it did not start, or why its output was lost.
 	err     error
@@ -82,7 +82,8 @@ func execute(child *exec.Cmd, e cli.Env, signals chan os.Signal, mayReadBack boo
 	return r
 }
 
-// start returns the command that it has started. As env does, it gives the shell an executable file without "#!".
+// start starts the command and returns it. Like env(1), it runs an executable text file without "#!" through /bin/sh,
+// and then returns that command instead.
 func start(child *exec.Cmd) (*exec.Cmd, error) {
 	err := child.Start()
 	if !errors.Is(err, syscall.ENOEXEC) || !isText(child.Path) {
@@ -107,8 +108,9 @@ func isText(path string) bool {
 	return !slices.Contains(firstLine, 0)
 }
 
-// awaitOutput waits until the output of an ended command has been read, which a pager may put off for ever. A signal
-// to end shortens the wait to a few seconds, and not to none: it may be the one that has ended the command.
+// awaitOutput waits until all output of an ended command has been passed on, which a pager can delay for ever. SIGINT,
+// SIGTERM and SIGQUIT limit the wait to three more seconds. They do not end it at once, because the signal may have
+// been meant for the command.
 func awaitOutput(copying *errgroup.Group, signals <-chan os.Signal) error {
 	done := make(chan error, 1)
 	go func() { done <- copying.Wait() }()

@@ -9,6 +9,10 @@ import (
 	"blindpost/internal/inbox"
 )
 
+// This file implements --expect and --expect-end, which are a dead man's switch. The relay keeps an alarm that rings
+// the phones when its time runs out, and each check-in restarts that time. --expect checks in when the job starts, and
+// --expect-end when it ends.
+
 // checkInTime bounds how long the command waits for its check-in, which the background process then takes over.
 const checkInTime = 15 * time.Second
 
@@ -28,7 +32,8 @@ func (c *command) checkExpect() error {
 	return daemon.CheckAlarmName(c.title)
 }
 
-// expectAtStart checks in for --expect, and sets a missing alarm for --expect-end. The command runs also if that fails.
+// expectAtStart checks in for --expect. For --expect-end it only creates the alarm if there is none yet, so that a
+// first run that hangs is noticed too. The job runs even if this fails.
 func (c *command) expectAtStart(ctx context.Context) {
 	if c.expect == 0 && c.expectEnd == 0 {
 		return

@@ -8,6 +8,8 @@ import (
 	"time"
 )
 
+// After the job has ended, a new SIGINT cancels the report at once, and the first SIGTERM cancels it five seconds
+// later. A SIGINT that was already pending is ignored, and so is SIGHUP.
 func TestSignalsAfterTheJobsEnd(t *testing.T) {
 	const never = time.Hour
 	for _, c := range []struct {

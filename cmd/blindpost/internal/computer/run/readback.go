@@ -11,6 +11,10 @@ import (
 	"unicode/utf8"
 )
 
+// When a job's output is redirected to a file, the job writes to it directly, and run never sees that output. To put
+// the last lines into the report, run notes the file's position before the job starts, and reads the new part back
+// afterwards.
+
 const (
 	// readBackBytes is how much of a file's end is read. It is far more than a report holds, because colours and
 	// progress bars can be most of it.

@@ -9,6 +9,9 @@ import (
 	"blindpost/internal/inbox"
 )
 
+// With --repeat, the report of a failure rings again at an interval until somebody opens it, up to a limit. The job's
+// next run ends these repeats, because its result supersedes the failure.
+
 func repeatUsage() string {
 	return fmt.Sprintf("`time` after which the report of a failure, or the alarm, rings again until it is opened, at most %d times", inbox.Repeats)
 }

@@ -14,13 +14,14 @@ const (
 	defaultSource = "run"
 	// defaultTail is the default of --tail.
 	defaultTail = 20
-	// lastBytes bounds up to that many lines, so that the report fits into a push.
+	// lastBytes is the size limit for up to defaultTail lines of output, so that the report fits into a push.
 	lastBytes = 2000
 
 	undeliveredWarning = "some output was not delivered, because the reader of its pipe had gone"
 )
 
-// notification is the report of a result, with tail lines of output. doubt is that of [readable.Decode] about them.
+// notification builds the report for the phone, with the last tail lines of output. doubt says why those lines may have
+// been decoded wrongly, and is usually empty.
 func (r result) notification(name, source string, tail int) (n inbox.Notification, doubt string) {
 	n = inbox.Notification{Title: "Failed: " + name, Source: source, Priority: inbox.PriorityHigh}
 	took := r.took.Round(time.Second)

@@ -50,7 +50,7 @@ type command struct {
 	tail              int
 	argv              []string
 	expect, expectEnd time.Duration
-	// client serves all calls, because the file of a secret may be a pipe.
+	// client is created only once, because it may read its credentials from a pipe.
 	client daemon.Client
 }
 
@@ -187,8 +187,8 @@ func (c *command) approval(ctx context.Context) error {
 	}
 }
 
-// checkSetUp says before the first failure that none could be reported. It also resumes the outbox, because after a
-// reboot this may be the only command that runs.
+// checkSetUp runs after a success that is not reported, and warns if a later failure could not reach the phones. It
+// also resumes sending queued notifications, because after a reboot this may be the only command that runs.
 func (c *command) checkSetUp(ctx context.Context) {
 	if err := c.client.CheckSetUp(c.Options().Phones); err != nil {
 		c.Note("warning: a failure could not be reported: %v", err)

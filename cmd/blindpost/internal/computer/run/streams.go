@@ -95,6 +95,7 @@ func (s *streams) readBack() {
 	}
 }
 
+// belongsToJob reports whether the job should write to the file directly, instead of through a pipe to run.
 func belongsToJob(file *os.File) bool {
 	info := stat(file)
 	if info == nil || isPipe(file) {

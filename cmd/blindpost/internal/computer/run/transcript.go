@@ -46,7 +46,7 @@ func (t *transcript) recorderOf(streams ...io.Writer) io.Writer {
 
 // excerpt is the last lines of a stream, unless they are binary data.
 type excerpt struct {
-	// doubt is that of [readable.Decode].
+	// doubt says why the text may have been decoded wrongly, and is usually empty.
 	text, doubt string
 	isBinary    bool
 }
