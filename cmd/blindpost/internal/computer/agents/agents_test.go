@@ -61,7 +61,7 @@ func TestCardsShowEveryMember(t *testing.T) {
 		}
 	}
 	if got := shown(request(t, "Write", `{"file_path":`+string(Encode(existing))+`,"content":"a\nc\n"}`, "").Card); !strings.HasSuffix(got, "= a\n-b\n+c") {
-		t.Errorf("a write over a file is shown as %q", got)
+		t.Errorf("a write over a file is shown as %q, want a diff against the file's content", got)
 	}
 }
 

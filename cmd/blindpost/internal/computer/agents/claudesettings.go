@@ -63,8 +63,9 @@ func claudeContested(e cli.Env, o origin, t Terminal) bool {
 	return hooks > 1
 }
 
-// lastingRules returns the suggestions that only allow this tool, and their terms in words. Those that set a mode or
-// add a directory grant much more. Each is built anew from what the terms show.
+// lastingRules returns the rules that "Allow always" would store, and their description for the card. It takes only
+// those of Claude Code's suggestions that allow this one tool, because a mode or a directory grants much more. Each
+// rule is rebuilt from the described fields, so that nothing unseen is granted.
 func lastingRules(o origin, in Input) (updates []object, terms string) {
 	var lines []string
 	tool := in.Text("tool_name")

@@ -76,8 +76,9 @@ func readCodex(s Setting, in Input) Event {
 	return endings(o, in)
 }
 
-// patchNote says that a call has the id under which the app server will ask about it. The server names a patch only
-// by this id, and a PermissionRequest only by its text. The note with the empty id says that there is such a note.
+// patchNote records the id of a patch for later hooks. Codex's app server names a patch only by its id, and a
+// PermissionRequest only by its text, so the note links the two. A second note with an empty id lets a hook check for
+// the link without knowing the id.
 func patchNote(o origin, in Input, id string) Note { return Note{Key: o.key(callOf(in)), Text: id} }
 
 // codexAnnouncement reads a PreToolUse.

@@ -11,6 +11,9 @@ import (
 	"blindpost/internal/card"
 )
 
+// Codex's app server sends each approval request to all its clients, and takes the first answer. This file recognises
+// the request that belongs to the hook's tool call, makes a card of it, and sends the phone's answer back.
+
 // serverWait is how long the hook waits for the app server to act on what it was sent. The server drops what a
 // client has sent just before it left.
 const serverWait = 10 * time.Second

@@ -180,6 +180,9 @@ type strayRequest struct {
 	due time.Time
 }
 
+// Await waits for the server's request about the hook's tool call. Other requests, the strays, normally belong to other
+// hooks. If one stays open and unclaimed for strayAfter, Await returns a notice for it, so that the user still hears of
+// it.
 func (s *codexServer) Await(ctx context.Context, tryClaim func(id string) bool) (*Prompt, error) {
 	var strays []strayRequest
 	for {

@@ -27,8 +27,8 @@ func hookOrigin(agent string, in Input) origin {
 // toolInput returns nothing if the input is no object.
 func toolInput(in Input) Object { return in.object("tool_input") }
 
-// callOf names a call alike before and after it has run, because a prompt has no id. It ignores the description,
-// which Codex drops in between.
+// callOf returns a string that identifies a tool call both at its prompt and after it has run. A prompt has no id, so
+// the tool's name and input are used, without the description, which Codex drops in between.
 func callOf(in Input) string {
 	tool := in.Text("tool_name")
 	if tool == askUserQuestion || tool == exitPlanMode {

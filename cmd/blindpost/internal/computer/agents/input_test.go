@@ -139,7 +139,7 @@ func TestEveryPromptGetsACardOrANotice(t *testing.T) {
 			}
 			_ = json.Unmarshal(Encode(p.Answer(card.Response{Text: "allow"}).JSON), &answer)
 			if p.Card.Check() != nil || answer.HookSpecificOutput.Decision.Behavior != "deny" {
-				t.Fatalf("the card is %+v, and a no is %+v", p.Card, answer)
+				t.Fatalf("the card is %+v, and a no is %+v, want a valid card and a denial", p.Card, answer)
 			}
 			if members["tool_name"] == "mcp__a__b" {
 				wantEveryMember(t, *p.Card, toolInput(in))

@@ -47,6 +47,7 @@ func (l largeInput) prompt(t testing.TB) *Prompt {
 	return l.read(noNotes, in).Prompt
 }
 
+// An adapter's allocations must stay proportional to the size of its input, at 250 bytes for each byte at most.
 func TestMemoryFollowsTheInput(t *testing.T) {
 	// An input is pruned to 1.6 MB a member, and most of this is garbage at once. The bound finds what is not linear.
 	const size = 50_000

@@ -6,8 +6,8 @@ import (
 	"blindpost/cmd/blindpost/internal/cli"
 )
 
-// PastedHook serves the configuration of `hook --print-config`, which names no coding agent and passes on only a
-// yes or a no.
+// PastedHook describes a hook that the user has pasted from `hook --print-config` into a coding agent's settings. Its
+// command line names no coding agent, so that is recognised from the input. It passes on only a yes or a no.
 type PastedHook struct {
 	// Where says where to paste it.
 	Where string

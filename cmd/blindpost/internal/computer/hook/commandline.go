@@ -41,7 +41,8 @@ func installedLine(words []string) (line string, inPowerShell bool) {
 	return posixLine(slices.Concat(posixGuard, words)), false
 }
 
-// pastedLine returns the line for a pasted entry, whose shell on Windows may be either kind.
+// pastedLine returns the shell line that --print-config prints for the user to paste. On Windows, a line that needs no
+// quotes works in any shell, and any other line is written for PowerShell.
 func pastedLine(words []string) (line string, inPowerShell bool) {
 	if runtime.GOOS != "windows" {
 		return posixLine(words), false

@@ -43,6 +43,8 @@ func (c *command) handOver(j job) error {
 	return errors.Join(json.NewEncoder(stdin).Encode(j), stdin.Close(), cmd.Process.Release())
 }
 
+// takeOver runs in the detached copy. It reads the job from standard input, and waits until the prompt is over. If the
+// coding agent has a server that accepts answers, the phone answers through that.
 func (c *command) takeOver(ctx context.Context) error {
 	agent, err := findAgent(c.agent)
 	if err != nil {

@@ -42,8 +42,8 @@ const (
 	off = "off"
 )
 
-// command is one run of `blindpost hook`. The defaults of its flags are the behaviour of the entries that releases
-// have installed, so install writes out each newer flag.
+// command is one run of `blindpost hook`. Entries that older releases have installed lack the newer flags, so the
+// defaults keep the old behaviour, and install writes the newer flags explicitly.
 type command struct {
 	*askcmd.Command
 	args []string

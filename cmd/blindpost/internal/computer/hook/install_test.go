@@ -103,6 +103,8 @@ func TestInstallKeepsAllElse(t *testing.T) {
 	}
 }
 
+// install replaces a hook that the user has pasted from --print-config. It keeps that hook's --state, and the hooks of
+// other programs.
 func TestInstallReplacesAPastedHook(t *testing.T) {
 	h := newHome(t)
 	h.write(".codex/hooks.json", `{"hooks":{"PermissionRequest":[{"hooks":[{"command":"'/my tools/blindpost' hook --state '/it'\\''s.json' --wait 5s"},{"command":"log"}]}]}}`)
@@ -164,7 +166,7 @@ func TestInstallThePlugin(t *testing.T) {
 	}
 	h.hook(0, "", "uninstall", "opencode")
 	if h.read(plugin) != "" {
-		t.Error("the plugin is still there")
+		t.Error("the plugin is still there, want uninstall to remove it")
 	}
 }
 
@@ -210,7 +212,7 @@ func TestReadOnlySettingsGetAConfigurationToPaste(t *testing.T) {
 		t.Errorf("install printed %s, want it to say read-only and print the configuration", out)
 	}
 	if h.read("store/settings.json") != theirs || h.read(".claude/settings.json"+backupSuffix) != "" {
-		t.Error("it has written a file")
+		t.Error("it has written a file, want install to leave read-only settings unchanged, without a backup")
 	}
 }
 

@@ -12,6 +12,10 @@ import (
 	"blindpost/internal/inbox"
 )
 
+// The coding agent starts one hook process for each event. A process that waits for the user creates a marker file, and
+// the process of a later event removes that file to end the wait. A run is headless if nobody sees its prompts, and
+// hosted if another program, such as an editor, shows them.
+
 // installed serves the entries that `hook install` has written.
 func (c *command) installed(ctx context.Context) error {
 	agent, err := findAgent(c.agent)

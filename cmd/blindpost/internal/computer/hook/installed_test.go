@@ -145,6 +145,8 @@ func TestLaterEventsEndAWait(t *testing.T) {
 	}
 }
 
+// Two identical tool calls can wait at once. When the one that the phone has allowed finishes, the other must keep
+// waiting. Only the second PostToolUse ends that wait.
 func TestACallThatThePhoneAllowedEndsNoEqualWait(t *testing.T) {
 	h := newHome(t)
 	m, key := h.waitFor(`"tool_input":{"command":"a"}`)

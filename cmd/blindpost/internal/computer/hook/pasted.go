@@ -14,6 +14,10 @@ import (
 	"blindpost/internal/inbox"
 )
 
+// A pasted hook is one that the user has copied from `hook --print-config` into a coding agent's settings. Unlike the
+// one that `hook install` writes, it has no --agent flag, handles only permission prompts, and ignores whether the user
+// is at the computer.
+
 // pasted serves a configuration from --print-config: each permission prompt rings at once.
 func (c *command) pasted(ctx context.Context) error {
 	deadline := time.Now().Add(c.wait)

@@ -12,10 +12,14 @@ import (
 	"blindpost/shared/base/backoff"
 )
 
+// A prompt reaches the phone either as a card, which the user can answer, or as a notice, which is a plain
+// notification. A headless run is a coding agent that a script has started, so that nobody sees its prompts.
+
 const (
 	// noticeWait bounds a notice for which the coding agent waits.
 	noticeWait = 10 * time.Second
-	// pastedConnectWait is how long a pasted hook waits for the relay. It may be blocking the prompt meanwhile.
+	// pastedConnectWait is how long a hook from --print-config waits for the relay. It is short, because the terminal
+	// may not show the prompt until the hook has ended.
 	pastedConnectWait = 10 * time.Second
 	// headlessConnectWait is how long a script is kept waiting for the relay.
 	headlessConnectWait = time.Minute

@@ -30,7 +30,8 @@ func (c *command) remark(a agents.Agent, j job, key agents.Key, text string) {
 
 func (c *command) attributed(text string) string { return c.Name() + ": " + escape.Lines(text) }
 
-// giveUp says why a headless run gets no answer from the phone.
+// giveUp tells the user why the phone has not answered a prompt of a headless run, which is one without a terminal.
+// Where the call would be rejected anyway, it may also reject it with that reason.
 func (c *command) giveUp(a agents.Agent, p *agents.Prompt, j job, cause error) {
 	text := fmt.Sprintf("the run goes on without the phone: %v", cause)
 	// Without an answer the coding agent rejects the call anyway, unless another hook allows it.

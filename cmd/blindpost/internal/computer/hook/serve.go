@@ -72,7 +72,7 @@ type delivery struct {
 	*command
 	prompt   *agents.Prompt
 	terminal agents.Terminal
-	// claim is [waiter.claimForAnswer].
+	// claim reserves the prompt for the phone's answer, and returns inbox.Late if the prompt is already over.
 	claim func() inbox.Outcome
 	// verdict receives a plugin's second line. It is nil without a plugin.
 	verdict chan string
@@ -90,7 +90,8 @@ func (d *delivery) listenToPlugin(ended func()) {
 	}()
 }
 
-// deliver returns what the phone is told. An answer that comes after the end of the prompt is not passed on.
+// deliver passes an answer to the coding agent, unless the prompt is over. It returns what the phone is told: Taken if
+// the answer has decided the prompt, Passed if its effect is uncertain, and Late if it had none.
 func (d *delivery) deliver(ctx context.Context, r card.Response) inbox.Outcome {
 	outcome := d.claim()
 	if outcome == inbox.Late {

@@ -17,7 +17,7 @@ import (
 type Installation struct {
 	Agent string `json:"agent"`
 	File  string `json:"file"`
-	// Pasted says that it is from --print-config, and serves permission prompts alone.
+	// Pasted says that the user has copied the hook from --print-config. Such a hook handles only permission prompts.
 	Pasted  bool `json:"pasted,omitempty"`
 	Replies bool `json:"replies,omitempty"`
 	// HeadlessOff says that it leaves headless runs alone.

@@ -11,20 +11,26 @@ import (
 	"blindpost/internal/inbox"
 )
 
+// A prompt is either a dialog or the end of a turn, when the coding agent has finished its work. It reaches the phone
+// as a card, which can be answered, or as a plain notice. The terminal does not show a blocking prompt while the hook
+// runs, so when the user comes back, the hook hands the wait over to a detached process and ends.
+
 const (
 	// lookEvery is how often a waiting hook looks at files. No system reports a change of a terminal's access time.
 	lookEvery = 250 * time.Millisecond
 	// contestWait lets a program that may answer a prompt do so before the phone rings.
 	contestWait = time.Second
-	// leavingTime is how long input elsewhere does not release a held prompt. It takes input to lock a screen.
+	// leavingTime is how long input in other windows is ignored after a blocking prompt has arrived. The user may be
+	// locking the screen in order to leave.
 	leavingTime = 5 * time.Second
-	// keyUpTime is leavingTime where only such input shows a key. It covers the release of the last key.
+	// keyUpTime replaces leavingTime without --hold, or if keys in the coding agent's terminal cannot be detected. It
+	// only covers the release of the last key.
 	keyUpTime = time.Second
 	// maxPendingTurn bounds the wait for a sign that a turn has really ended, in case that sign never comes.
 	maxPendingTurn = 10 * time.Minute
 )
 
-// desk is a [blindpost/cmd/blindpost/internal/computer/presence.Watch].
+// desk reports whether the user is at the computer. presence.Watch implements it, and documents its methods.
 type desk interface {
 	Away(idle time.Duration) bool
 	Idle(idle time.Duration) (is, known bool)
@@ -246,8 +252,8 @@ func (w *waiter) over() error {
 	return nil
 }
 
-// claimForAnswer settles the prompt for the phone's answer, and returns what that answer will do. It is taken only if
-// nothing else can have decided.
+// claimForAnswer reserves the prompt for the phone's answer, so that the card can no longer be withdrawn. It returns
+// Late if the prompt is already over, Taken if nothing else can have answered it, and otherwise Passed.
 func (w *waiter) claimForAnswer() inbox.Outcome {
 	switch {
 	case w.over() != nil || w.settled.Swap(true):

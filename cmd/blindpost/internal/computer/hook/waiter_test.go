@@ -17,7 +17,8 @@ import (
 	"blindpost/internal/inbox"
 )
 
-// scene is what happens around a prompt, in seconds after it. Zero is never.
+// scene scripts the user and the coding agent around one prompt. Its times are seconds after the prompt, and 0 means
+// never. forced stands for `blindpost away`, and unknown for a system that cannot detect the user.
 type scene struct {
 	// current gives the hook the flags that install writes. Otherwise it has those of a release.
 	current bool
@@ -95,7 +96,8 @@ func (s *scene) waiter(p agents.Prompt) *waiter {
 	return w
 }
 
-// play returns what the hook does, and when.
+// play runs the scene and returns its log. "30 card, 40 taken" means that the card was sent after 30 seconds, and that
+// the phone's answer decided the prompt after 40.
 func (s *scene) play(p agents.Prompt) string {
 	var log []string
 	w := s.waiter(p)
@@ -194,7 +196,7 @@ func TestWhenThePhoneRings(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				if got := c.scene.play(c.prompt); got != c.want {
-					t.Errorf("got %q, want %q", got, c.want)
+					t.Errorf("the log of the waiter is %q, want %q", got, c.want)
 				}
 			})
 		})
@@ -221,7 +223,7 @@ func TestAnHourAtTheDesk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for seed := range uint64(10) {
 			if now, released := ringsInAnHour(seed, true), ringsInAnHour(seed, false); now > 0 || released == 0 {
-				t.Errorf("with seed %d the phone rings %d times, and %d times with the flags of a release", seed, now, released)
+				t.Errorf("with seed %d the phone rings %d times, and %d times with the flags of a release, want 0 and at least 1", seed, now, released)
 			}
 		}
 	})
@@ -249,7 +251,7 @@ func TestALateAnswerIsNotPassedOn(t *testing.T) {
 			d.State = t.TempDir() + "/state"
 			time.Sleep(time.Second)
 			if got := d.deliver(t.Context(), card.Response{Yes: true}); got != c.want || (out.Len() == 0) != (got == inbox.Late) {
-				t.Errorf("%s: the outcome is %s, and the agent is told %q", name, got, &out)
+				t.Errorf("%s: the outcome is %s, and the agent is told %q, want an answer passed on only if it is in time, and otherwise the outcome late", name, got, &out)
 			}
 		})
 	}

@@ -87,7 +87,8 @@ func Start(e cli.Env, dir string, agent Processes) *Watch {
 // Close releases the connections to the desktop.
 func (w *Watch) Close() { w.desktop.close() }
 
-// arm prepares for the next input on a terminal. A time of change within grace is no sign of input.
+// arm sets a terminal's access time back, so that the next key changes it, and records the terminal's times. This also
+// moves its ctime, so a ctime within grace from now does not count as input.
 func (w *Watch) arm(terminal string, grace time.Duration) {
 	if !expectKey(terminal) {
 		w.exact = false

@@ -56,14 +56,14 @@ func TestAKeyRightAfterAnotherIsSeen(t *testing.T) {
 	press()
 	w := watchOnly(t, path, direct, desktopState{})
 	if !w.Untouched() || !w.Key().IsZero() || w.Ended() {
-		t.Fatalf("at the start it sees keys: %v, the last at %v", w.SeesKeys(), w.Key())
+		t.Fatalf("at the start it sees keys: %v, the last at %v, want no input seen yet", w.SeesKeys(), w.Key())
 	}
 	if idle, known := w.Idle(time.Hour); idle || !known {
 		t.Errorf("Idle = %v, %v, want false, true", idle, known)
 	}
 	press()
 	if w.Key().IsZero() || w.Returned() {
-		t.Errorf("after one read the key is at %v, and returned is %v", w.Key(), w.Returned())
+		t.Errorf("after one read the key is at %v, and returned is %v, want a time and false", w.Key(), w.Returned())
 	}
 	w.lastKey = w.lastKey.Add(-burst)
 	press()
@@ -160,15 +160,15 @@ func TestAnAgentHasEndedBeforeItsParentWaitsForIt(t *testing.T) {
 
 	signal(unix.SIGSTOP, unix.WSTOPPED)
 	if w.Ended() {
-		t.Error("a suspended agent has ended")
+		t.Error("a suspended agent has ended, want Ended to be false")
 	}
 	signal(unix.SIGKILL, unix.WEXITED)
 	if !w.Ended() {
-		t.Error("a zombie has not ended")
+		t.Error("a zombie has not ended, want Ended to be true")
 	}
 	_ = agent.Wait()
 	if !w.Ended() {
-		t.Error("an agent that is gone has not ended")
+		t.Error("an agent that is gone has not ended, want Ended to be true")
 	}
 }
 
@@ -183,7 +183,7 @@ func TestAwayAndBack(t *testing.T) {
 		away   bool
 	}{{RunAway, "soon", 2, false}, {RunAway, "", 0, true}, {RunBack, "", 0, false}, {RunAway, "1d", 0, true}, {RunAway, "0s", 2, true}} {
 		if got := c.run(t.Context(), e, append(strings.Fields(c.args), "--state", state)); got != c.status || w.Away(time.Hour) != c.away {
-			t.Errorf("after %q the status is %d, and away is %v", c.args, got, w.Away(time.Hour))
+			t.Errorf("after %q the status is %d, and away is %v, want %d and %v", c.args, got, w.Away(time.Hour), c.status, c.away)
 		}
 	}
 	if readOverride(Dir(state)).isAway(time.Now().Add(25 * time.Hour)) {

@@ -19,7 +19,8 @@ const (
 	relayed
 )
 
-// relays are the programs whose terminals are relayed.
+// relays are the programs, such as terminal multiplexers, that feed input to terminals of their own. They have nothing
+// to do with Blindpost's relay server.
 var relays = []string{"tmux", "screen", "zellij", "abduco", "dtach", "expect", "script"}
 
 func isRelay(p Process) bool {
