@@ -13,6 +13,10 @@ import (
 	"blindpost/internal/inbox"
 )
 
+// An alarm is a dead man's switch: the relay rings the phones unless a check-in renews the alarm in time. This file has
+// the client's calls, and checkins.go has their handlers. Bridged alarms are those that `blindpost bridge` sets for its
+// HTTP clients.
+
 // The bounds of an alarm's name and text, in bytes. With them it fits into a push.
 const (
 	maxAlarmName = 200

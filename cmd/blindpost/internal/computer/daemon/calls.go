@@ -70,6 +70,8 @@ func (s *server) check(ctx context.Context, n *session, call *checkCall) (wireRe
 	return r, err
 }
 
+// options converts the delivery settings of a call for the inbox. It resolves phone names, and forwards warnings to the
+// caller.
 func (s *server) options(c caller, n *session, d delivery) (inbox.Options, error) {
 	o := inbox.Options{ConnectTimeout: d.ConnectTimeout, RequirePush: d.RequirePush}
 	for _, name := range d.Phones {
@@ -141,7 +143,8 @@ func (s *server) ask(ctx context.Context, c caller, n *session, call *askCall) (
 	return reply, nil
 }
 
-// outcome waits for the caller to say what an answer did. One that leaves without a word may have used it.
+// outcome waits for the caller to report what effect the phone's answer had. If the caller disconnects first, the
+// result is empty, because it may or may not have used the answer.
 func (c caller) outcome(ctx context.Context) wireVerdict {
 	var v wireVerdict
 	select {

@@ -16,6 +16,9 @@ import (
 	"blindpost/shared/client/skald"
 )
 
+// This file handles the calls about alarms in the background process. An alarm is a dead man's switch at the relay, and
+// a check-in restarts its timer.
+
 // checkInPause is the time between two attempts of a check-in that the relay has not taken.
 const checkInPause = 10 * time.Second
 
@@ -139,7 +142,7 @@ func (s *server) alarms(ctx context.Context, c caller, n *session, call *alarmsC
 	return r, nil
 }
 
-// listAlarms does not show an alarm without a phone while that is about to be mended.
+// listAlarms first transfers the alarms of replaced phones to the current ones, so that the list is up to date.
 func (s *server) listAlarms(ctx context.Context, n *session, o inbox.Options) ([]inbox.Alarm, error) {
 	if err := s.carryAlarms(ctx, n, o); isTransient(err) {
 		return nil, err
@@ -181,7 +184,8 @@ func (s *server) ensureAlarm(ctx context.Context, n *session, c inbox.CheckIn, o
 // alarmSetter is [inbox.Service.CheckIn] or [inbox.Service.EnsureAlarm].
 type alarmSetter func(*inbox.Service, context.Context, inbox.CheckIn, inbox.Options) (inbox.Alarm, error)
 
-// endOrRetry takes the result of a call's first attempt, and returns the error for its caller.
+// endOrRetry takes the result of a check-in's first attempt. After a temporary failure it starts retrying in the
+// background, and says so in the error that it returns.
 func (s *server) endOrRetry(turn *alarmTurn, set alarmSetter, c inbox.CheckIn, phones []inbox.Key, err error) error {
 	if !isTransient(err) || errors.Is(err, skald.ErrReplaced) {
 		s.checkIns.end(c.Name, turn)
@@ -210,6 +214,7 @@ func (s *server) endOrRetry(turn *alarmTurn, set alarmSetter, c inbox.CheckIn, p
 	return &f
 }
 
+// isTransient reports whether a retry may succeed, because the relay was unavailable or has limited the rate.
 func isTransient(err error) bool {
 	if err == nil {
 		return false
@@ -218,7 +223,7 @@ func isTransient(err error) bool {
 	return f.Unavailable || f.RateLimited
 }
 
-// retryCheckIn gives up when the check-in's own time is over, because it then says nothing about the present.
+// retryCheckIn retries until the relay answers, or until the next check-in would be overdue anyway.
 func (s *server) retryCheckIn(ctx context.Context, set alarmSetter, c inbox.CheckIn, phones []inbox.Key) {
 	for backoff.Sleep(ctx, checkInPause) == nil && c.Left(time.Now()) > 0 {
 		n, err := s.currentSession()

@@ -35,7 +35,8 @@ type heard struct {
 	verdicts []wireVerdict
 }
 
-// serveLines plays a background process by a script.
+// serveLines starts a mock background process, which answers each call with the lines that script returns. The channel
+// receives each finished call.
 func serveLines(t *testing.T, p Place, script func(wireCall) []wireReply) <-chan heard {
 	check(t, p.prepare())
 	l, err := p.listen()
@@ -76,7 +77,7 @@ func TestWarningsAndTheVerdict(t *testing.T) {
 	answer, err := p.client(nil).AskCard(t.Context(), approval, options, func(Answer) inbox.Outcome { return inbox.Passed })
 	check(t, err)
 	if h := <-calls; answer.Decision != Approved || warned != "muted" || !h.wireCall.(*askCall).Confirm || len(h.verdicts) != 1 || h.verdicts[0].Outcome != inbox.Passed {
-		t.Errorf("the answer is %+v, the warning %q, and the process has heard %+v", answer, warned, h)
+		t.Errorf("the answer is %+v, the warning %q, and the process has heard %+v, want an approval, the warning muted, and one verdict Passed", answer, warned, h)
 	}
 }
 
@@ -158,6 +159,8 @@ func sendingCalls(ctx context.Context, c Client) map[string]func() error {
 	}
 }
 
+// If the first attempt may have sent its message, the final error must say so, even though the second attempt has sent
+// nothing.
 func TestARepeatedCallStaysUnknown(t *testing.T) {
 	p := newPlace(t)
 	attempts := 0
@@ -174,7 +177,7 @@ func TestARepeatedCallStaysUnknown(t *testing.T) {
 		}
 	}
 	if _, err := p.client(nil).Alarms(t.Context(), Options{}); err == nil || errors.Is(err, ErrUnknown) {
-		t.Errorf("a call that sends nothing has the error %v", err)
+		t.Errorf("a call that sends nothing has the error %v, want an error other than ErrUnknown", err)
 	}
 }
 
@@ -324,7 +327,7 @@ func TestAnOlderProcessGetsOnlyWhatItUnderstands(t *testing.T) {
 	}
 	check(t, do(&askCall{Request: inbox.PlainRequest{Text: strings.Repeat("x", 27_000)}}))
 	if !(<-served).(*askCall).Request.Whole {
-		t.Error("a long text may be cut")
+		t.Error("a long text may be cut, want Whole set so that the older process does not cut it")
 	}
 	err := do(&askCall{Card: &card.Card{Type: card.Form, Title: "Which?"}})
 	if !errors.Is(err, ErrCannotShow) || !strings.HasSuffix((<-served).(*notifyCall).Notification.Body, "has failed: Which?") {
@@ -351,10 +354,10 @@ func TestAMoveDoesNotWaitAfterARefusal(t *testing.T) {
 		})
 		checkRelay := func(wait time.Duration) (Report, error) { return p.client(nil).Check(t.Context(), wait) }
 		if _, err := unlessRefused(checkRelay); err == nil || int(checks.Load()) != want {
-			t.Errorf("after %#v it has checked %d times, and returns %v", failure, checks.Load(), err)
+			t.Errorf("after %#v it has checked %d times, and returns %v, want an error, after one check for a refusal and otherwise two", failure, checks.Load(), err)
 		}
 	}
 	if !unreachable(&net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}).Refused {
-		t.Error("a refused connection is no refusal")
+		t.Error("a refused connection is no refusal, want unreachable to set Refused for ECONNREFUSED")
 	}
 }

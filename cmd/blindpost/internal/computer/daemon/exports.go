@@ -12,6 +12,9 @@ import (
 	"blindpost/shared/client/skald"
 )
 
+// `blindpost export` packs a state, which is a computer's keys and paired phones, into a secret for a CI job. This file
+// records whether that has happened, because the secret goes out of date when the phones change.
+
 // Exposure says whether a secret may exist that holds a state's keys.
 type Exposure string
 

@@ -25,6 +25,8 @@ func (c pausedConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// A caller gives up five seconds after a reply was due. If it was suspended during that time, the five seconds begin
+// again when it resumes.
 func TestACallerThatWakesLateWaitsAnew(t *testing.T) {
 	// The times are seconds, and the reply is due at 15.
 	for _, tt := range []struct{ from, until, givesUp time.Duration }{{0, 0, 20}, {1, 10, 20}, {1, 19, 24}, {1, 22, 27}, {18, 60, 65}} {
@@ -47,7 +49,7 @@ func TestACallerThatWakesLateReportsWhatTheProcessHasDecided(t *testing.T) {
 		serveLines(t, p, func(wireCall) []wireReply { return []wireReply{hello, decision} })
 		_, err := p.client(nil).do(t.Context(), &askCall{callHeader: within(-7 * time.Second), Card: &approval})
 		if !errors.Is(err, want) || errors.Is(err, ErrUnknown) {
-			t.Errorf("got %v, want %v", err, want)
+			t.Errorf("do after the deadline = %v, want %v", err, want)
 		}
 	}
 }

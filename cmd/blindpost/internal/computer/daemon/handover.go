@@ -54,8 +54,8 @@ func (s *server) handOver(c caller, call *handOverCall, later *json.Decoder) {
 	s.stop(errHandOver)
 }
 
-// confirmCutOff reports whether the process fails to reach the relay between two successes of the caller. Neither
-// the end nor the beginning of an outage looks like that.
+// confirmCutOff reports whether this process cannot reach the relay although its caller can. The caller must succeed
+// both before and after this process's own failed attempt, which rules out an outage that has just begun or ended.
 func (s *server) confirmCutOff(c caller, call *handOverCall, later *json.Decoder) bool {
 	if s.offlineHint() != relayUnreachable || call.Network == nil {
 		return false

@@ -25,7 +25,7 @@ type link struct {
 	mu sync.Mutex
 	// dialingSince is zero between attempts.
 	dialingSince time.Time
-	// hasFailed is about the last attempt, and wasReached about all of them.
+	// hasFailed says that the last attempt got no HTTP response, and wasReached that at least one attempt got one.
 	hasFailed, wasReached bool
 	// downCause is why the last attempt has made no connection, or nil.
 	downCause error

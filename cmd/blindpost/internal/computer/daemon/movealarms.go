@@ -12,7 +12,10 @@ import (
 	"blindpost/internal/inbox"
 )
 
-// cancelTime lets each cancellation of a move wait for the relay's next minute.
+// When `blindpost move` switches to another relay, the alarms at the old one get no more check-ins, and would ring
+// falsely. This file cancels them, unless both addresses lead to the same relay.
+
+// cancelTime is the timeout for cancelling one alarm. It outlasts the one-minute window of the relay's rate limit.
 const cancelTime = 90 * time.Second
 
 // MovedAlarms names the alarms of a move.

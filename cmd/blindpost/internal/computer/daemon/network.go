@@ -179,6 +179,8 @@ type router struct {
 	tls    *tls.Config
 }
 
+// RoundTrip tries each set of proxy and certificate settings until one gets a response. An attempt that a new caller
+// has aborted does not count as failed.
 func (t router) RoundTrip(req *http.Request) (*http.Response, error) {
 	for failed := map[Network]error{}; req.Context().Err() == nil; {
 		// A connection that was upgraded no longer depends on the context of its request.

@@ -18,8 +18,8 @@ const firstProtocol = 1
 // secondProtocol adds cards, warnings and the choice of phones.
 const secondProtocol = 2
 
-// secondCall is all that a process of the second protocol understands; it ignores other members. This type must
-// never gain one.
+// secondCall lists every member that a process of the second protocol understands. Such a process silently ignores any
+// other, so calls are checked against this type. Never add a member to it.
 type secondCall struct {
 	Protocol, Build, Op, Deadline, Network       any
 	Phones, ConnectTimeout, RequirePush, Confirm any

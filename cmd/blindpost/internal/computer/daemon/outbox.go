@@ -14,7 +14,10 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// outboxPath returns the file of the outbox. That of a secret is in dir, and without one it has none.
+// The outbox is the file in which queued notifications wait until the relay has accepted them.
+
+// outboxPath returns the path of the outbox, which is beside the state file. An exported secret has no state file, so
+// its outbox is in dir. If dir is empty too, the result is "".
 func (p Place) outboxPath(dir string) string {
 	if p.secret == nil {
 		return p.state + ".outbox"
@@ -28,7 +31,8 @@ func (p Place) outboxPath(dir string) string {
 	return filepath.Join(dir, fmt.Sprintf("secret-%x.outbox", name[:8]))
 }
 
-// keepOutbox makes an inbox continue from the file of the outbox, if there is a place for one and it has not yet.
+// keepOutbox loads the outbox into the session, and has the session save its changes there. It does nothing if that has
+// already happened, or if there is no path for an outbox.
 func (s *server) keepOutbox(n *session, dir string) {
 	s.outboxMu.Lock()
 	defer s.outboxMu.Unlock()

@@ -12,6 +12,9 @@ import (
 	"blindpost/internal/inbox/inboxtest"
 )
 
+// The test flips one bit in each byte of the header and the records, for a full and for an emptied outbox. The damage
+// must be detected, and only a notification on the damaged line may be lost. The series, which identifies the numbering
+// of the notifications, must never be empty.
 func TestAWrongBitCostsOnlyItsOwnNotification(t *testing.T) {
 	s := newSpooler(t, outboxIn(t), inboxtest.NoteFeatures)
 	for _, id := range []string{"a", "b", "c", "d"} {
@@ -31,7 +34,7 @@ func TestAWrongBitCostsOnlyItsOwnNotification(t *testing.T) {
 				damaged[offset] ^= 1 << (offset % 8)
 				file := readBack(t, path, damaged)
 				if !file.isDamaged || len(file.saved.Queued) != want || file.saved.Series == "" {
-					t.Fatalf("at %d, damaged is %v, and the outbox is %+v", offset, file.isDamaged, file.saved)
+					t.Fatalf("at %d, damaged is %v, and the outbox is %+v, want the damage detected, a series, and the notifications of all other lines", offset, file.isDamaged, file.saved)
 				}
 				for _, n := range file.saved.Queued {
 					if !strings.Contains(all, jsonOf(t, n)) {

@@ -111,6 +111,8 @@ func filesWith(t *testing.T, path, text string) (names []string) {
 	return names
 }
 
+// The bytes written must grow in proportion to the number of notifications, and no text may stay on disk after all are
+// sent.
 func TestTheOutboxWritesWhatItStores(t *testing.T) {
 	for name, tt := range map[string]struct {
 		count, size int
@@ -133,7 +135,7 @@ func TestTheOutboxWritesWhatItStores(t *testing.T) {
 		few, many := written(tt.count), written(10*tt.count)
 		t.Logf("%s: %d bytes for %d, and %d for %d", name, few, tt.count, many, 10*tt.count)
 		if many > 20*few {
-			t.Errorf("%s: ten times as many write %d times the bytes", name, many/few)
+			t.Errorf("%s: ten times as many write %d times the bytes, want at most 20 times", name, many/few)
 		}
 	}
 }
@@ -168,6 +170,8 @@ func readBack(t *testing.T, path string, doc []byte) *outboxFile {
 	return file
 }
 
+// A crash can interrupt an append at any byte. The file must then read as undamaged, with either the three earlier
+// notifications or all four.
 func TestACrashLeavesTheLastSnapshotOrTheNext(t *testing.T) {
 	s := withBacklog(t)
 	old := contentOf(t, s.file.path)
@@ -176,7 +180,7 @@ func TestACrashLeavesTheLastSnapshotOrTheNext(t *testing.T) {
 	end := int(s.file.recordsEnd)
 	appended := contentOf(t, s.file.path)[start:]
 	if !bytes.HasPrefix(appended, []byte(recordStart)) || s.file.snapshotEnd >= int64(start) {
-		t.Fatal("the file was written anew")
+		t.Fatal("the file was written anew, want the change appended")
 	}
 	path := outboxIn(t)
 	for n := range len(appended) + 1 {
@@ -186,7 +190,7 @@ func TestACrashLeavesTheLastSnapshotOrTheNext(t *testing.T) {
 		}
 		short := slices.Concat(old[:start], appended[:n], old[min(start+n, len(old)):])
 		if file := readBack(t, path, short); file.isDamaged || len(file.saved.Queued) != want {
-			t.Fatalf("after %d bytes, %d are kept, and damaged is %v", n, len(file.saved.Queued), file.isDamaged)
+			t.Fatalf("after %d bytes, %d are kept, and damaged is %v, want no damage, and 3 kept until the append is complete, then 4", n, len(file.saved.Queued), file.isDamaged)
 		}
 	}
 	for name, tt := range map[string]struct {
@@ -287,7 +291,7 @@ func TestAFullOutboxOfFormat1OpensWhole(t *testing.T) {
 	check(t, err)
 	migrated := newSpooler(t, path, nil).file
 	if _, differs := migrated.saved.ChangeTo(old.machine.Snapshot(old.now)); differs || migrated.format != recordFormat {
-		t.Errorf("the migrated outbox has %d notifications, and the format %d", len(migrated.saved.Queued), migrated.format)
+		t.Errorf("the migrated outbox has %d notifications, and the format %d, want all notifications in the current format", len(migrated.saved.Queued), migrated.format)
 	}
 }
 

@@ -37,7 +37,8 @@ const (
 	outboxTrailer  = "null]}\n"
 )
 
-// outboxRecord is a change without its notifications and reminders, or one of these, which follow it.
+// outboxRecord is one line of the file. A change is written as one record with Change, followed by one record with
+// Entry for each of its notifications and reminders.
 type outboxRecord struct {
 	Change *inbox.Change `json:"change,omitempty"`
 	Entry  *inbox.Entry  `json:"entry,omitempty"`

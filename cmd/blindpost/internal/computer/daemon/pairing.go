@@ -40,6 +40,7 @@ func (s *server) pair(ctx context.Context, c caller, call *pairCall) (wireReply,
 	if _, taken := s.byName(n, call.Name); taken && call.Name != "" {
 		return wireReply{}, fmt.Errorf("a phone is called %q already: choose another name, or give --replace instead of --name", call.Name)
 	}
+	// Discard the events that earlier pairings have left.
 	for len(n.pairings) > 0 {
 		<-n.pairings
 	}
@@ -50,6 +51,7 @@ func (s *server) pair(ctx context.Context, c caller, call *pairCall) (wireReply,
 	if err != nil {
 		return wireReply{}, err
 	}
+	// If the phone has no name yet, wait for its hello message, which supplies one, but for helloWait at most.
 	for timeout := time.After(helloWait); !s.named(key); {
 		select {
 		case <-n.hellos:

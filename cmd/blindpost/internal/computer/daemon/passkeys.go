@@ -19,6 +19,9 @@ import (
 	"blindpost/shared/client/skald"
 )
 
+// A passkey lets a phone sign its approvals after a face, fingerprint or screen-lock check. To pin a passkey is to
+// store its public key in this computer's settings, so that --verify accepts no other key from that phone.
+
 // Passkey is a phone's passkey, as the settings store it. It holds no secret.
 type Passkey struct {
 	passkey.Key

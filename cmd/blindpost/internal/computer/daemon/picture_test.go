@@ -30,11 +30,11 @@ func TestAPictureNeverCutsTheTextOfANotification(t *testing.T) {
 			t.Errorf("%d: the picture has changed the text", length)
 		}
 		if got.Picture.IsZero() == hasRoom || warned == hasRoom {
-			t.Errorf("%d: the picture has %d bytes, and warned is %v", length, got.Picture.Size(), warned)
+			t.Errorf("%d: the picture has %d bytes, and warned is %v, want a picture if there is room, and otherwise a warning", length, got.Picture.Size(), warned)
 		}
 		got.Title = strings.Repeat("😀", MaxName)
 		if got.Size() > inbox.MaxNotification {
-			t.Errorf("%d: with the computer's name it takes %d bytes", length, got.Size())
+			t.Errorf("%d: with the computer's name it takes %d bytes, want at most inbox.MaxNotification", length, got.Size())
 		}
 	}
 }
@@ -45,7 +45,7 @@ func TestAPictureTakesTheRoomThatACardHasLeft(t *testing.T) {
 	got, err := withPicture(long, photo)
 	check(t, err)
 	if got.Size() > card.MaxSize || got.Blocks[0].Picture == photo {
-		t.Errorf("with a picture of %d bytes the card has %d", photo.Size(), got.Size())
+		t.Errorf("with a picture of %d bytes the card has %d, want a smaller picture and at most card.MaxSize", photo.Size(), got.Size())
 	}
 	long.Title += "x"
 	if _, err := withPicture(long, photo); !errors.Is(err, ErrTooLarge) {

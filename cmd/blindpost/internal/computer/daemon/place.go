@@ -13,7 +13,8 @@ import (
 // STATE.run with the socket, the lock for starting and the log.
 type Place struct {
 	state string // absolute and without links, so that all names of a state lead to one process
-	// secret takes the place of both files. The state is then only a name for the directory.
+	// secret is set if the keys and settings come from `blindpost export` instead of the two files. state then only
+	// determines the name of the run directory.
 	secret *secret
 }
 

@@ -72,7 +72,7 @@ func TestACallerDoesNotTrustAnotherUsersSocket(t *testing.T) {
 	_, err := p.client(nil).do(t.Context(), &askCall{callHeader: within(time.Minute)})
 	wantError(t, err, want)
 	if len(calls) > 0 {
-		t.Error("the call was made")
+		t.Error("the call was made, want no call through a socket that another user could control")
 	}
 }
 

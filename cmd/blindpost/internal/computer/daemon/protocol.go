@@ -22,7 +22,8 @@ import (
 // process refuses a call with a member that it does not know.
 const protocolVersion = 3
 
-// wireVerdict is a later line of a caller.
+// wireVerdict is a line that a caller sends after its call, to pass on a decision of the user or the effect of an
+// answer.
 type wireVerdict struct {
 	// Allow answers wireReply.Pairing and wireReply.Enrolment.
 	Allow bool

@@ -11,6 +11,10 @@ import (
 	"blindpost/shared/base/backoff"
 )
 
+// This file retries a call whose background process has ended. One cause is a crash. The other is that the process was
+// displaced: the relay allows one connection for each identity, and another copy of the state, such as a parallel CI
+// job, has connected.
+
 const (
 	// maxRepeats bounds how often a call is repeated in a row, because each new card rings. After an attempt
 	// that has lasted for longAttempt, the count begins again.
@@ -89,8 +93,8 @@ func sends(call wireCall) bool {
 	return call.op() == opAsk || call.op() == opNotify
 }
 
-// isLeftInDoubtBy reports whether a process has ended under the call when its message may have left. Only for a
-// notification does every release say whether that is so.
+// isLeftInDoubtBy reports whether the background process has ended after it may have sent the call's message. Older
+// processes report that only for notifications, so it is assumed for the other calls that send something.
 func isLeftInDoubtBy(call wireCall, f *Failure) bool {
 	if f == nil || !f.Again || !sends(call) {
 		return false

@@ -7,6 +7,8 @@ import (
 	"time"
 )
 
+// A request is displaced when another copy of the state takes over the connection to the relay. It must be retried with
+// growing pauses until its deadline, without using up the retries that are meant for crashes.
 func TestADisplacedAskAsksUntilItsTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		call := &askCall{callHeader: within(time.Hour)}

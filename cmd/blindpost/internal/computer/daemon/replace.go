@@ -111,8 +111,9 @@ func (c Client) replaceIfCutOff(ctx context.Context, call wireCall) error {
 	return c.resumeWork(resuming, work)
 }
 
-// probe reports whether the caller reaches the relay. After a slow failure, hurried callers in the same surroundings
-// do not try for a while, so that queueing stays fast in an outage.
+// probe reports whether the caller itself reaches the relay. isHurried is set for a queued notification, which must
+// stay fast in an outage. It skips the probe if one has recently failed slowly with the same network namespace, cgroup
+// and proxy.
 func (c Client) probe(ctx context.Context, p Place, settings Settings, isHurried bool) bool {
 	network := networkOf(c.environ)
 	namespace, _ := os.Readlink("/proc/self/ns/net") // only Linux has these two

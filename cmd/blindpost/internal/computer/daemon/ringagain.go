@@ -13,6 +13,8 @@ import (
 )
 
 // This file has the client's side of --repeat. repeat.go is about repeating a call that has failed.
+// With --repeat, a notification rings again until somebody opens it. A repeat group identifies one job or alert, so
+// that its next notification ends the repeats of the earlier ones.
 
 const olderProcessRingsOnce = "rings only once, because the background process is of an older version: `blindpost daemon stop` ends it"
 

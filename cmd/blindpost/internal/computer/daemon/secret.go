@@ -32,9 +32,9 @@ const (
 	fromStdin = "-"
 )
 
-// secret is a state with its settings in one value: JSON, compressed with a checksum, in base64. It is never
-// written to a file. Each process begins with the counters of the export, and is kept from repeating a nonce
-// only by the clock, which the counters follow.
+// secret is the value that `blindpost export` prints for a CI job: a state with its settings, as JSON, compressed with
+// a checksum, in base64. It is never written to a file, so each process begins with the nonce counters of the export.
+// Nonces do not repeat only because the counters also advance with the clock.
 type secret struct {
 	State    json.RawMessage `json:"state"`
 	Config   config          `json:"conf"`

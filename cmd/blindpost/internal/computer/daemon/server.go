@@ -358,6 +358,7 @@ func (s *server) end() {
 // hasWork reports whether the process has something to send for callers that have left.
 func (s *server) hasWork() bool { return s.outboxHasWork() || s.checkIns.pending() }
 
+// stayLocked keeps the process from ending for idleness before the given time. The caller holds s.mu.
 func (s *server) stayLocked(until time.Time) {
 	if until.After(s.until) {
 		s.until = until

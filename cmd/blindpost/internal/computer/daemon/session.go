@@ -155,7 +155,8 @@ func (s *server) sessionFor(ctx context.Context, settings Settings) (*session, e
 	return nil, err
 }
 
-// adopt stores the settings of a new session if its first attempt succeeds: a typing error should not take long.
+// adopt stores the settings of a new session if its first attempt to connect succeeds. It waits for no retry, so that a
+// mistyped address fails quickly.
 func (s *server) adopt(ctx context.Context, n *session, settings Settings) error {
 	var attempt error
 	select {

@@ -15,6 +15,7 @@ var errStateChanged = &Failure{Text: "the state or its settings changed while th
 // copy of the same state in the file's place. Any other change is left to the next process.
 type heldState struct {
 	path string
+	// lost is called when the file no longer holds this process's state.
 	lost func()
 
 	mu   sync.Mutex

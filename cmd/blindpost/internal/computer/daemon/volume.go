@@ -10,9 +10,9 @@ import (
 	"blindpost/internal/dirmode"
 )
 
-// RepairVolume is for a service on a volume whose files a group gets access to at each mount, as with fsGroup in
-// Kubernetes. With a secret it takes that access from the outbox, and from the caller's own files. A state is not
-// repaired, because it may have been read or changed, so the error says why it is refused.
+// RepairVolume is for volumes that give a group access to all files at each mount, as fsGroup does in Kubernetes. If
+// the keys come from an exported secret, it removes that access from the outbox and from the files in own. A state file
+// is refused instead, because the group may have read or changed its keys.
 func (c Client) RepairVolume(own ...string) error {
 	p, err := c.place()
 	if err != nil {

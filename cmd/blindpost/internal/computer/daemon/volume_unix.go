@@ -12,6 +12,10 @@ import (
 	"time"
 )
 
+// Kubernetes can give a group access to a whole volume at each mount. That includes the run directory, which holds the
+// socket of the background process, and whoever listens there can forge an approval. This file makes that directory
+// private again.
+
 // reclaimWait outlasts the background process of a secret that has nothing to do.
 const reclaimWait = secretIdle + 3*time.Second
 

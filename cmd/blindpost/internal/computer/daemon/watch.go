@@ -10,8 +10,9 @@ import (
 	"github.com/fsnotify/fsnotify"
 )
 
-// lookEvery is how often the process looks at its files while calls are open. It is below lockWait, because a
-// process that the system does not tell of changes looks that often when it is idle, too.
+// lookEvery is how often the process checks its socket, state and settings while it is busy, and also while it is idle
+// if the system reports no file changes. It is shorter than lockWait, so that the state is released before a successor
+// gives up.
 const lookEvery = 5 * time.Second
 
 var errUnreachable = &Failure{Text: "the socket of the background process was removed", Again: true}
