@@ -14,6 +14,9 @@ import (
 	"blindpost/cmd/blindpost/internal/operator/localrelay"
 )
 
+// A relay may accept only computers that its operator has admitted. This file gets the hosts, which are the computers
+// named by --ssh or --via, admitted before phones are paired with them.
+
 // probeWait bounds the check of whether this computer manages the relay.
 const probeWait = 30 * time.Second
 

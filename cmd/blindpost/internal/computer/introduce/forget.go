@@ -10,6 +10,10 @@ import (
 	"blindpost/shared/client/skald"
 )
 
+// This file implements `phones remove --forget-host`. This computer keeps a list of the hosts, which are the computers
+// that it has paired its phones with. Forgetting one that no longer exists ends the warnings about phones that it may
+// still have.
+
 // ForgetHost deletes a host from the list without contacting it. host is its name, or the value of its --ssh or --via.
 // The result has the names of the removed phones that the host may still have.
 func ForgetHost(store Store, host string) (abandoned []string, _ error) {

@@ -13,7 +13,7 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// host is a target together with what this command has learned about it.
+// host is another computer, named by --ssh or --via, together with what this command has learned about it.
 type host struct {
 	// These members do not change once the phones have been asked.
 	Target

@@ -8,6 +8,10 @@ import (
 	"blindpost/shared/client/skald"
 )
 
+// The host list records which other computers, the hosts, may have which of this computer's phones. A removal is
+// outstanding while a host may still have the removed phone. A namesake is a new phone that has since taken the removed
+// one's name.
+
 // Store is the part of a [daemon.Place] that holds the introducer's phones and its list of hosts.
 type Store interface {
 	StoredPhones() (paired []daemon.Phone, removed []skald.PublicKey, _ error)

@@ -32,6 +32,8 @@ type userCommand struct {
 	named []skald.PublicKey
 }
 
+// The test runs random pairings, replacements and removals on three hosts, with outages and killed commands. A host may
+// gain only the chosen phone and lose only the named one, and repeating a finished command must change nothing.
 func TestNoHostGainsOrLosesTheWrongPhone(t *testing.T) {
 	seen := map[string]int{}
 	for seed := range uint64(20) {

@@ -10,6 +10,9 @@ import (
 	"blindpost/shared/base/backoff"
 )
 
+// A host is a computer named by --ssh or --via. This file logs in to each host and asks it to join, which means to
+// connect to this computer's relay and to describe its phones.
+
 const (
 	// joinsPerMinute leaves room below a relay's default of 30 new connections, because hosts often share an address.
 	joinsPerMinute = 20

@@ -18,8 +18,9 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// model is a household in memory, against which the real introducer runs. Unlike the introducer, the model knows which
-// device is behind each key. A device is identified by its key at the introducer.
+// model simulates phones and other computers, the hosts, in memory. The real introducer, which pairs its phones with
+// the hosts, runs against it. Unlike the introducer, the model knows which device is behind each key. A device is
+// identified by its key at the introducer.
 type model struct {
 	mu      sync.Mutex
 	lastKey uint32

@@ -15,6 +15,10 @@ import (
 	"blindpost/shared/client/skald"
 )
 
+// This file pairs phones with other computers, the hosts. A phone is shown a card that lists the hosts, and answers
+// with public keys for each. Each host opens a pairing window for those keys and returns a token, with which the phone
+// then pairs through the relay.
+
 // busyHostWait is how long a phone that has answered waits for hosts at which another phone makes no progress.
 const busyHostWait = 20 * time.Second
 

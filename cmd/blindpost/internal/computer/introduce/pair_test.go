@@ -56,7 +56,7 @@ func TestASlowHostKeepsItsTimeAndGetsAFurtherCard(t *testing.T) {
 			t.Fatalf("the error is %v, after %q, want both phones paired with nas", err, m.log)
 		}
 		if delay := m.host("pi").pairingOf(bob.Key).pairedAt.Sub(bob.PairedAt); delay > replyWait {
-			t.Errorf("bob has waited %v for the other host", delay)
+			t.Errorf("bob has waited %v for the other host, want at most replyWait", delay)
 		}
 	})
 }
@@ -71,7 +71,7 @@ func TestAFrozenHostLeavesOnlyItsOwnRemovalOutstanding(t *testing.T) {
 		m.host("nas").freezesAt = func(r request) bool { return r.Remove != nil }
 		results, err := m.introducer(m.hosts).remove(t.Context(), "ann")
 		if err == nil || !slices.Equal(results.Hosts, []HostResult{{"nas", "failed"}, {"pi", "removed"}}) {
-			t.Errorf("the results are %v, and the error is %v", results, err)
+			t.Errorf("the results are %v, and the error is %v, want an error, with nas failed and pi removed", results, err)
 		}
 		if hosts := (scenario{model: m}).outstanding("ann"); !slices.Equal(hosts, []string{"nas"}) {
 			t.Errorf("the removal is outstanding on %q, want only nas", hosts)
@@ -79,6 +79,8 @@ func TestAFrozenHostLeavesOnlyItsOwnRemovalOutstanding(t *testing.T) {
 	})
 }
 
+// --replace may remove a phone that it knows only by name, but running it again must not remove a second phone of that
+// name.
 func TestANameAloneMatchesOnlyOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newModel("nas")
@@ -89,7 +91,7 @@ func TestANameAloneMatchesOnlyOnce(t *testing.T) {
 			in := m.introducer(m.hosts)
 			in.Replace = "Android"
 			if err := in.pair(t.Context()); err != nil || len(nas.phones) != wantPhones {
-				t.Fatalf("the host has %v, and the error is %v", nas.phones, err)
+				t.Fatalf("the host has %v, and the error is %v, want no error, and only the first Android removed", nas.phones, err)
 			}
 		}
 	})

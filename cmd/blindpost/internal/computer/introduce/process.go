@@ -43,7 +43,8 @@ var (
 		"give ssh -T, which overrides RequestTTY, or leave out -t")
 )
 
-// process is the host's end, as the introducer sees it.
+// process is the command, usually ssh, that runs `blindpost pair` on another computer. Requests and replies are lines
+// of JSON on its standard input and output.
 type process struct {
 	input io.WriteCloser
 	// lines is closed when the process has ended. failure then says why.

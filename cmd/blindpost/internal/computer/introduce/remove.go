@@ -13,6 +13,10 @@ import (
 	"blindpost/cmd/blindpost/internal/computer/daemon"
 )
 
+// This file removes a phone from this computer and from the hosts, which are the computers named by --ssh or --via. The
+// user may repeat the command after a failure, and by then a new phone may have the same name. That phone, the
+// namesake, must stay paired.
+
 // Removal says what [Remove] has done. `phones remove --json` prints it.
 type Removal struct {
 	Hosts []HostResult `json:"hosts"`

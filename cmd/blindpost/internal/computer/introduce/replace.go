@@ -10,6 +10,10 @@ import (
 	"blindpost/shared/client/skald"
 )
 
+// This file implements --replace on other computers, the hosts. A host's phone normally matches by the record that the
+// host made when the phone was introduced. One that was paired there by QR code has no record, and can match by name
+// alone.
+
 // planReplacement finds the phones that --replace means on each host, and has the user agree before any phone is asked.
 func (in *introducer) planReplacement(ctx context.Context) (err error) {
 	if in.Replace == "" || len(in.connectedHosts()) == 0 {

@@ -10,6 +10,10 @@ import (
 	"blindpost/shared/client/skald"
 )
 
+// This computer, the introducer, pairs its phones with other computers, the hosts. A phone has different keys on each
+// computer, and names are reused, so these rules decide which of a host's phones the user means. A host's record links
+// one of its phones to the key by which the introducer knows it.
+
 // household is what the introducer knows when it decides which phone is which. The functions in this file have no
 // side effects.
 type household struct {

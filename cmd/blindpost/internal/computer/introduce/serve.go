@@ -25,7 +25,8 @@ var (
 	errRelaySilent   = errors.New("it gets no answer from the relay")
 )
 
-// hostEnd answers an introducer.
+// hostEnd runs on a host, and answers the requests of the introducer, which is the computer where the user has run
+// `pair --ssh` or `phones remove --ssh`.
 type hostEnd struct {
 	env    cli.Env
 	state  string
