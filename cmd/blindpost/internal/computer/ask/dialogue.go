@@ -16,8 +16,8 @@ type dialogue struct {
 	typed  <-chan typedLine
 }
 
-// answer returns the next line that was typed after a question was asked, in lower case and without spaces.
-// It warns with early, unless that is empty, of each line from before.
+// answer returns the next line that was typed after the time asked, in lower case and without spaces. It discards
+// earlier lines, and prints the warning early for each, unless that is empty.
 func (d dialogue) answer(ctx context.Context, asked time.Time, early string) (text string, ok bool) {
 	for {
 		select {

@@ -20,7 +20,7 @@ func (c *computer) export() string {
 	return strings.TrimSpace(p.Ends(0, "Whoever has it", "export again").Stdout.String())
 }
 
-// runner is another machine, which has only these variables.
+// runner returns another machine, such as a CI runner, which has these further variables and no state file.
 func (c *computer) runner(variables ...string) *computer {
 	r := c.with(append(variables, "TMPDIR="+c.t.TempDir())...)
 	r.config = c.t.TempDir()
@@ -81,6 +81,8 @@ func TestRunnersThatShareASecretTakeTurns(t *testing.T) {
 	}
 }
 
+// The relay allows one connection for each identity, so a second job with the same secret disconnects the first. The
+// first job must then ask again with a new card.
 func TestADisplacedAskAsksAgain(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)

@@ -107,6 +107,6 @@ func TestBridgesTogetherTakeHalfOfTheAlarms(t *testing.T) {
 	set, refused := slices.Index(statuses, http.StatusOK), slices.Index(statuses, http.StatusTooManyRequests)
 	got := []int{send(http.MethodPost, set), send(http.MethodPost, refused), send(http.MethodDelete, set), send(http.MethodPost, refused)}
 	if !slices.Equal(got, []int{200, 429, 200, 200}) {
-		t.Errorf("a renewal, a new alarm, a delete and a new alarm give %v", got)
+		t.Errorf("a renewal, a new alarm, a delete and a new alarm give %v, want [200 429 200 200]", got)
 	}
 }

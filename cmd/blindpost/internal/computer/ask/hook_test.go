@@ -86,7 +86,7 @@ func TestHookLeavesTheRestToTheTerminal(t *testing.T) {
 	harness.Eventually(t, "a notice for each", func() bool { return len(p.Notes()) == 6 })
 	p.Settle()
 	if slices.ContainsFunc(p.Messages(), func(m skald.Message) bool { return m.Payload.Kind == skald.KindInboxUpdate && !m.Live }) {
-		t.Error("a card has come")
+		t.Error("a card has come, want only notifications for input that cannot be shown")
 	}
 	c.start("hook", "--wait=1s").Input(bash).Ends(0).WantStdout("")
 }

@@ -13,6 +13,9 @@ import (
 	"blindpost/internal/inbox"
 )
 
+// Hosts are the other computers to which this one has introduced its phones, with `pair --ssh` or --via. When a phone
+// is added or removed here, this file tells the user which command does the same there.
+
 // problemRemovalOutstanding says that an introduced computer may still have a phone that this one has removed.
 const problemRemovalOutstanding inbox.Problem = "removal_outstanding"
 

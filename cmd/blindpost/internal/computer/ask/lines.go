@@ -102,7 +102,8 @@ func skipFile(reader *bufio.Reader) inputLine {
 	return inputLine{fileKind: kind, fileSize: size, err: cmp.Or(err, io.EOF)}
 }
 
-// skip is the end of a command that has nothing to send. A set-up that could not have sent anything is still named.
+// skip ends a command that has nothing to send. It still warns if sending would have failed, for example because no
+// phone is paired.
 func (c *notifyCommand) skip(client daemon.Client) int {
 	if err := client.CheckSetUp(c.Options().Phones); err != nil {
 		c.Warn(daemon.Warning{Problem: problemCheckFailed, Text: "sending a text would have failed: " + err.Error()})

@@ -84,7 +84,8 @@ func (c *notifyCommand) send(ctx context.Context, client daemon.Client) int {
 	receipt, err := client.Notify(ctx, c.notification, c.Options())
 	if err != nil {
 		status := failureStatus(ctx, err)
-		if status == statusTimedOut { // which says that nobody has answered
+		if status == statusTimedOut {
+			// The status for a timeout is reserved for unanswered requests.
 			status = statusFailed
 		}
 		return c.failed(status, askcmd.SuggestQueue(err, c.Options()))

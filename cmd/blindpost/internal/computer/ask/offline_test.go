@@ -108,7 +108,7 @@ func TestAProcessInASandboxIsReplaced(t *testing.T) {
 	copies(t, p, "Queued inside")
 	p.Settle()
 	if notes := p.Notes(); len(notes) != 6 || p.Lost() != 0 {
-		t.Errorf("the phone has %d notifications, and counts %d as lost", len(notes), p.Lost())
+		t.Errorf("the phone has %d notifications, and counts %d as lost, want 6 and 0", len(notes), p.Lost())
 	}
 	outside.start("expect", "--list").Ends(0, "job")
 

@@ -58,7 +58,8 @@ func (r *statusReport) addOutbox(reply daemon.Report) {
 	}
 }
 
-// outboxReason says why notifications wait where no problem does.
+// outboxReason names the rate limit as the reason why notifications wait, unless a missing connection or a refusal
+// explains it.
 func (r *statusReport) outboxReason() string {
 	refused := slices.ContainsFunc(r.Problems, func(w daemon.Warning) bool { return w.Problem == inbox.NotAccepted })
 	if r.Outbox.Waiting == 0 || !r.Connected || refused {

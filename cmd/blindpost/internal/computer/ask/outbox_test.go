@@ -75,12 +75,12 @@ func TestQueuedAlarmsOutlastAnOutageAndAReboot(t *testing.T) {
 		t.Errorf("the phone has %+v, and then %+v, want the failure report before the routine notification", report, routine)
 	}
 	if created := time.UnixMilli(app.Notes()[1].CreatedAt); created.Before(began) || created.After(queued) {
-		t.Errorf("it was queued from %v to %v, and is dated %v", began, queued, created)
+		t.Errorf("it was queued from %v to %v, and is dated %v, want a date in that range", began, queued, created)
 	}
 	harness.Eventually(t, "an empty outbox", func() bool { return c.outbox().Waiting == 0 })
 	app.Settle()
 	if app.Lost() != 0 || len(app.Notes()) != 2 {
-		t.Errorf("the phone has %d, and counts %d as lost", len(app.Notes()), app.Lost())
+		t.Errorf("the phone has %d, and counts %d as lost, want 2 notifications and none lost", len(app.Notes()), app.Lost())
 	}
 }
 
@@ -145,7 +145,7 @@ func TestKillsCauseNoCopiesAndNoLosses(t *testing.T) {
 	}
 	slices.Sort(got)
 	if !slices.Equal(got, want) || app.Lost() != 0 {
-		t.Errorf("the phone has %q, and counts %d as lost", got, app.Lost())
+		t.Errorf("the phone has %q, and counts %d as lost, want each notification once and none lost", got, app.Lost())
 	}
 	harness.Eventually(t, "a disk without the texts", func() bool { return !c.hasOnDisk("alarm ") })
 }
@@ -166,7 +166,7 @@ func TestDeletingTheOutboxDiscardsABacklog(t *testing.T) {
 	app.AwaitConnection()
 	c.start("notify", "Next").Ends(0)
 	if got := nextNotification(app); got.Body != "Next" || app.Lost() != 0 {
-		t.Errorf("the phone has %+v, and counts %d as lost", got, app.Lost())
+		t.Errorf("the phone has %+v, and counts %d as lost, want the notification Next and none lost", got, app.Lost())
 	}
 }
 
@@ -255,7 +255,7 @@ func TestWithASecretTheCommandWaitsInsteadOfQueueing(t *testing.T) {
 	c.relay.Restart(t)
 	app.AwaitConnection()
 	if o, got := printedOutcome(t, waiting.Ends(0)), nextNotification(app); o.Status != "accepted" || got.Body != "Waited" {
-		t.Errorf("the outcome is %+v, and the phone has %+v", o, got)
+		t.Errorf("the outcome is %+v, and the phone has %+v, want accepted and the notification Waited", o, got)
 	}
 }
 

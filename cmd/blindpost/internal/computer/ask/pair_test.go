@@ -58,7 +58,7 @@ func TestAppOf(t *testing.T) {
 		"ws://localhost:1/v1/ws":            "http://localhost:1/app/",
 	} {
 		if got := appOf(relay); got != want {
-			t.Errorf("%s: %s, want %s", relay, got, want)
+			t.Errorf("appOf(%s) = %s, want %s", relay, got, want)
 		}
 	}
 }

@@ -18,6 +18,10 @@ import (
 	"blindpost/shared/client/skald"
 )
 
+// This file shows the pairing code, which is the data that a phone needs in order to pair. It is printed as a link to
+// the web app, or with --code as JSON, and drawn as a QR code. A short link makes a smaller QR code, but not every app
+// can read it.
+
 const (
 	// appProbeTimeout is how long the code waits for the app's page. It allows for a cold start of Lambda.
 	appProbeTimeout = 10 * time.Second

@@ -51,7 +51,7 @@ func TestWarningOfAnAddressThatMayChange(t *testing.T) {
 	} {
 		got := strings.Join(pairingWarnings(relay, daemon.Settings{}), "\n")
 		if !strings.Contains(got, want) || (want == "" && got != "") {
-			t.Errorf("%s: %q, want %q", relay, got, want)
+			t.Errorf("pairingWarnings(%s) = %q, want %q", relay, got, want)
 		}
 	}
 }

@@ -56,7 +56,7 @@ func TestLargePictures(t *testing.T) {
 		ask.Ends(0)
 		fmt.Fprintf(t.Output(), "peak memory of ask with %s: %d MB\n", name, peak)
 		if peak > 150 {
-			t.Error("the limit is 150 MB")
+			t.Errorf("ask with %s used %d MB at its peak, want at most 150", name, peak)
 		}
 	}
 }

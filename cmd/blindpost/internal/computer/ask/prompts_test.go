@@ -110,7 +110,7 @@ func TestPromptsToPush(t *testing.T) {
 		case p := <-s.pushes:
 			times = append(times, p.at.Sub(began).Round(100*time.Microsecond))
 			if !strings.Contains(s.text(p, a.Client), title) || len(p.body) > 3000 {
-				t.Errorf("the push for %q has %d bytes, and says %q", title, len(p.body), s.text(p, a.Client))
+				t.Errorf("the push for %q has %d bytes, and says %q, want the title within 3000 bytes", title, len(p.body), s.text(p, a.Client))
 			}
 		case <-time.After(harness.Patience):
 			t.Fatalf("no push came: %v", ask)

@@ -29,7 +29,8 @@ import (
 	"blindpost/shared/proof/seeds"
 )
 
-// liar stands between the computer and an honest relay. The zero value passes everything on.
+// liar is a proxy between the computer and the relay that plays a malicious relay, by injecting replayed and altered
+// messages. The zero value passes everything on unchanged.
 type liar struct {
 	// noAcks hides the offer of acknowledged delivery, as a published relay ignores it.
 	noAcks bool
@@ -138,7 +139,8 @@ func TestARelayWithoutAcknowledgements(t *testing.T) {
 	ask.Ends(0)
 }
 
-// Every request has the same text, so that only its id tells it from the others. Its detail names its caller.
+// ask must exit with 0 only after a yes to its own request, despite replayed answers, forged messages and killed
+// processes. All requests have the same title, and the test tells them apart by their detail.
 func TestAskExitsZeroOnlyAfterAYesToThatRequest(t *testing.T) {
 	t.Parallel()
 	seed := seeds.First(t)

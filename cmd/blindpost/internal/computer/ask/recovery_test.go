@@ -59,7 +59,7 @@ func copies(t *testing.T, p *harness.Phone, body string) (n int) {
 type tunnel struct {
 	variable string
 	opened   atomic.Int32
-	// era changes when the network does. The connections of earlier ones carry nothing and never end.
+	// Incrementing era simulates a change of network: the existing connections stay open, but drop all data.
 	era atomic.Int32
 }
 
@@ -171,7 +171,7 @@ func TestANotificationKeepsItsNumberAcrossAKill(t *testing.T) {
 	notify.Ends(0)
 	c.start("notify", "Next").Ends(0)
 	if first, next := p.NextNote(), p.NextNote(); first.Number != 1 || next.Number != 2 || p.Lost() != 0 {
-		t.Errorf("the phone has %s and %s, and counts %d as lost", first.JSON, next.JSON, p.Lost())
+		t.Errorf("the phone has %s and %s, and counts %d as lost, want the numbers 1 and 2, and none lost", first.JSON, next.JSON, p.Lost())
 	}
 }
 
@@ -242,7 +242,7 @@ func TestTheCallersProxyIsUsed(t *testing.T) {
 	office := c.newTunnel()
 	c.with(office.variable).start("notify", "From the office").Ends(0)
 	if office.opened.Load() == 0 {
-		t.Error("the first caller's proxy was used")
+		t.Error("the first caller's proxy was used, want the proxy of the latest caller")
 	}
 	for _, hangs := range []bool{false, true} {
 		c.stopDaemon()

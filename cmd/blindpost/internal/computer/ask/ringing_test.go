@@ -41,7 +41,7 @@ func TestStatusNamesTheWrongClock(t *testing.T) {
 	}
 }
 
-// The inbox's simulation bounds the time that this takes.
+// An answer must arrive even if the connection has died without being closed. Package inbox tests how long that takes.
 func TestTheNetworkChangesInSilence(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)
@@ -54,6 +54,8 @@ func TestTheNetworkChangesInSilence(t *testing.T) {
 	ask.Ends(0)
 }
 
+// A copy of the state advances the message counter that the phone has seen. The original's later notifications must
+// still arrive, and not be dropped as replays.
 func TestACopyOfTheStateIsUsedElsewhere(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)

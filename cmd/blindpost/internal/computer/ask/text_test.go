@@ -58,7 +58,7 @@ func TestNotifyTakesTextAsProgramsWriteIt(t *testing.T) {
 		c.start("notify", "--json", "-").Input(log.String()).Ends(0).WantStdout(`{"status":"accepted","cut":true}` + "\n")
 		first, last, _ := strings.Cut(nextNotification(app).Body, readable.CutMark)
 		if len(first) < 25_000 || len(last) < 25_000 || !strings.HasPrefix(log.String(), first+"\n") || !strings.HasSuffix(log.String(), "\n"+last+"\n") {
-			t.Errorf("of %d lines the phone has %d and %d bytes", lines, len(first), len(last))
+			t.Errorf("of %d lines the phone has %d and %d bytes, want at least 25000 bytes of whole lines from each end", lines, len(first), len(last))
 		}
 	}
 }
