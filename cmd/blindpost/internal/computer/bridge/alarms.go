@@ -45,7 +45,8 @@ func readDelay(text string, now time.Time) (time.Duration, *refusal) {
 	return delay, nil
 }
 
-// readWatchdog reads the webhook of an alert that always fires. Its own text describes that, and not the silence.
+// readWatchdog reads the webhook of an alert that always fires, such as Prometheus's Watchdog. The alarm rings when
+// that alert stops arriving, so the alert's own text would mislead, and is not used.
 func (m *message) readWatchdog(p parameters, body string) *refusal {
 	if refused := (parameters{}).readAlerts(body); refused != nil {
 		return refused

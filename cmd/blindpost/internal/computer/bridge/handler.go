@@ -20,7 +20,7 @@ import (
 	"blindpost/internal/inbox"
 )
 
-// retryAfter is when the relay's budget has room again, in seconds.
+// retryAfter is the Retry-After value, in seconds, for a message that could not be passed on to the relay.
 const retryAfter = 30
 
 // notifier is [daemon.Client.Notify].

@@ -25,6 +25,8 @@ func wantSent(t *testing.T, cases map[string]inbox.Notification) {
 	}
 }
 
+// A request's title and message must reach the phone even if it also has a part that the bridge cannot forward, such as
+// a file or an action button.
 func TestAnExtraPartNeverCostsTheWords(t *testing.T) {
 	picture := "\xff\xd8\xff\xe0\x00" + strings.Repeat("\x00\x01", 1<<20)
 	log := "first\n" + strings.Repeat("a line of the log\n", 180_000) + "last"
@@ -49,7 +51,7 @@ func TestAnExtraPartNeverCostsTheWords(t *testing.T) {
 			t.Fatalf("posting a log of 3 MB gave status %d, want 200", w.Code)
 		}
 		if got := b.sent[0].Body; !strings.HasPrefix(got, "first\n") || !strings.HasSuffix(got, "\nlast") || !strings.Contains(got, readable.CutMark) {
-			t.Errorf("a log of 3 MB has become %d bytes", len(got))
+			t.Errorf("a log of 3 MB has become %d bytes, want both ends with a cut mark between them", len(got))
 		}
 	}
 }

@@ -145,6 +145,8 @@ func (p pipes) publish(pieces int, piece string, pause time.Duration) *publisher
 	return pub
 }
 
+// Long bodies share a memory budget. When slow senders have used it up, a short message must still pass at once, and a
+// long one must wait without timing out.
 func TestPublishersTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		accept := func(context.Context, inbox.Notification, daemon.Options) (daemon.Receipt, error) {

@@ -7,9 +7,9 @@ import (
 	"blindpost/internal/inbox"
 )
 
-// readBody takes the body as the message. A file counts too if it is text and there is no other message: that is
-// how Apprise sends a long one. Any other file but a picture with --pictures is left out, and never costs the words that
-// come with it.
+// readBody takes the body as the message. An uploaded text file counts too if there is no other message, because
+// Apprise sends long messages that way. Other files, except pictures with --pictures, are left out, and the title and
+// message are still sent.
 func (m *message) readBody(p parameters, body *body) *refusal {
 	start, err := body.readStart()
 	if err != nil {

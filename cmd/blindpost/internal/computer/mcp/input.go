@@ -20,7 +20,8 @@ import (
 const (
 	// maxUnread is how many values a message keeps of the members that this server does not read.
 	maxUnread = 1000
-	// maxArguments is more values than a valid call has: fewer different choices fill a card.
+	// maxArguments limits the JSON values in a tool call. No valid call has as many, because its choices would not fit
+	// into a card.
 	maxArguments = 100_000
 	// maxReadDepth is the depth of params._meta.clientInfo.name.
 	maxReadDepth = 4

@@ -32,6 +32,8 @@ func flatten(picture *image.RGBA) {
 // more transparent one count, because a filled area hides the background.
 func backgroundFor(picture *image.RGBA) int {
 	const darkBelow, lightAbove, negligible = 0x60, 0xc0, 50
+	// Add up the dark and the light pixels on edges, weighted by the step in opacity. One kind is ignored if it has at
+	// most a fiftieth of the other's weight.
 	var dark, light int64
 	for y := range picture.Rect.Dy() {
 		for x := range picture.Rect.Dx() {

@@ -99,7 +99,7 @@ func TestARefusalNamesItsCause(t *testing.T) {
 		{picturetest.Animated(screen), ErrAnimated, ""},
 	} {
 		if _, err := ForRequest(bytes.NewReader(c.file)); !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.words) {
-			t.Errorf("got %v, want %v with %q", err, c.want, c.words)
+			t.Errorf("ForRequest = %v, want %v with %q", err, c.want, c.words)
 		}
 	}
 	broken := io.MultiReader(bytes.NewReader(photo[:end-9]), iotest.ErrReader(io.ErrClosedPipe))

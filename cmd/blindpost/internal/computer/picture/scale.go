@@ -36,6 +36,8 @@ func scale(original image.Image, size image.Point) *image.RGBA {
 	sums := make([]uint32, len(row.Pix))
 	nextRow := 0
 	unused := 0 // units of the current row
+	// For each row of the copy, add up the original rows that it covers, weighted by their overlap. narrowRow then does
+	// the same for the columns.
 	for y := range size.Y {
 		clear(sums)
 		for needed := from.Y; needed > 0; {

@@ -16,9 +16,9 @@ import (
 const CutMark = "\n[… the middle is left out …]\n"
 
 const (
-	// reserved is for the computer's name, which is the title of a notification without one.
+	// reserved is the number of bytes kept free for the computer's name, which is the default title.
 	reserved = 400
-	// maxTitle is what a title keeps of a notification that is too long.
+	// maxTitle is the number of bytes to which the title is cut if the notification is too long.
 	maxTitle = 1000
 	// nearby is how many bytes a cut gives up to fall between two lines, or outside a combined character.
 	nearby = 200

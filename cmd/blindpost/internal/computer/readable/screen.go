@@ -130,7 +130,8 @@ func (s *screen) eraseAhead() {
 	}
 }
 
-// control applies a control sequence.
+// control applies a control sequence. A and F move the cursor up, B and E down, D left and G to a column, and K erases
+// within the line. Any other sequence is dropped.
 func (s *screen) control(parameter, final string) {
 	n, err := strconv.ParseUint(parameter, 10, 16)
 	if err != nil && parameter != "" {

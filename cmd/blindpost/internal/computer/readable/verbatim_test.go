@@ -31,6 +31,8 @@ func TestADiffLosesOnlyItsOwnColours(t *testing.T) {
 	}
 }
 
+// The original script must be recoverable from the text that Verbatim returns. Otherwise two different scripts could
+// look the same to the person who approves one.
 func TestTheCardOfAScriptDeterminesTheScript(t *testing.T) {
 	lines := rapid.SliceOfN(rapid.SampledFrom([]string{"mv a b", " ", "#", ";", "\\", "\r", "\x1b[0m", "\x1b[0;m", "\x1b[1;31m"}), 1, 5)
 	rapid.Check(t, func(t *rapid.T) {
