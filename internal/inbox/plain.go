@@ -102,7 +102,7 @@ func newPlainItem(r *request, label string) *plainItem {
 		p.ChoicesOnly = !c.FreeText
 		detail = &p.Context
 	default:
-		return &plainItem{err: errors.New("Skald does not support this type of card")}
+		return &plainItem{err: errors.New("the Skald protocol does not support this type of card")}
 	}
 	cuttable := 0
 	for i, b := range c.Blocks {

@@ -25,7 +25,7 @@ import (
 // guarantees. Its plan is the seeded schedule of that run.
 
 const (
-	aelosSecretARN = "arn:aws:secretsmanager:eu-central-1:000000000000:secret:aelos"
+	aelosSecretARN = "arn:aws:secretsmanager:eu-central-1:000000000000:secret:aelos" //nolint:gosec // it names a secret of the emulator
 	// edge puts CloudFront in front of the API, because Agentknock and Aelos need paths.
 	edge = "the header that CloudFront adds"
 )

@@ -2,7 +2,7 @@
 // counts them, and so shows which ones no simulation has reached.
 package sometimes
 
-// Count, if set, is called with the name of each call of True whose condition holds. It is nil in
+// Count is called, if set, with the name of each call of True whose condition holds. It is nil in
 // the product. Only an init function may set it.
 var Count func(name string)
 

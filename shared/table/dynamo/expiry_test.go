@@ -106,11 +106,11 @@ func wantRequests(t *testing.T, s *script, want []string) {
 func TestReplacingIsOneTurnWithoutAPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begin := time.Now()
-		tbl, s := scripted(t, answer{err: refused(gone)}, answer{})
+		tbl, _ := scripted(t, answer{err: refused(gone)}, answer{})
 		if _, err := tbl.Write(t.Context(), addOne); err != nil || time.Since(begin) != 0 {
 			t.Errorf("Write took %v and returned %v, want no delay and nil", time.Since(begin), err)
 		}
-		tbl, s = scripted(t, answer{err: refused(gone)})
+		tbl, s := scripted(t, answer{err: refused(gone)})
 		_, err := tbl.Write(t.Context(), addOne) // neither request ever succeeds
 		wantError(t, err, table.ErrBusy)
 		if len(s.calls) > maxTries+1 {

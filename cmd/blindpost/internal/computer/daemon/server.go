@@ -99,7 +99,7 @@ func (p Place) Serve(ctx context.Context, idle time.Duration) error {
 	}
 	if s.store, err = s.hold(ctx); err != nil {
 		if ctx.Err() != nil {
-			return nil //nolint:nilerr // a signal is no failure, and the caller starts another process
+			return nil // a signal is no failure, and the caller starts another process
 		}
 		return err
 	}
