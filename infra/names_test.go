@@ -78,6 +78,8 @@ var textFormats = map[string]textFormat{
 	"AWS::Lambda::Function Description":           printable(256),
 	"AWS::Lambda::Function Environment.Variables": format(`[a-zA-Z][a-zA-Z0-9_]+`, 4096), // their names
 
+	"AWS::Logs::MetricFilter MetricTransformations.MetricName": format(`[^:*$]*`, 255),
+
 	"AWS::SecretsManager::Secret Description":            printable(2048),
 	"AWS::SNS::TopicPolicy PolicyDocument.Statement.Sid": statementID,
 }
