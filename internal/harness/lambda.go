@@ -31,13 +31,8 @@ func BuildLambda(t testing.TB) string {
 	return binary
 }
 
-// StartLambda starts a local stack on a free port. It serves cert, and trusts a push service that has the same one. env
+// startLambda starts a local stack on a free port. It serves cert, and trusts a push service that has the same one. env
 // has settings of the functions. The test fails if they write a kind of item that functions/README.md lacks.
-func StartLambda(t testing.TB, binary string, cert rig.Certificate, env []string, flags ...string) *Lambda {
-	t.Helper()
-	return startLambda(t, binary, cert, env, flags, io.Discard)
-}
-
 func startLambda(t testing.TB, binary string, cert rig.Certificate, env, flags []string, log io.Writer) *Lambda {
 	t.Helper()
 	cmd := exec.Command(binary, flags...) //nolint:gosec // the binary under test
