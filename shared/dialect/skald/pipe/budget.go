@@ -14,6 +14,7 @@ import (
 	"blindpost/shared/table"
 )
 
+// This file rate-limits the WebSocket upgrades of pipes, which are byte streams between two members.
 // Upgrades of pipes have their own counters, so they never use up the budget of /v1/ws. The peer's
 // identity is known only after the upgrade, so each upgrade counts against the usual limit of its
 // address, and each that then authenticates as a member earns a credit that raises this limit by
@@ -43,19 +44,19 @@ func (d *Dialect) budgets(ip netip.Addr) (all []budget) {
 	return all
 }
 
-func (d *Dialect) upgrades(b budget) table.Key {
+func (d *Dialect) upgradeCounter(b budget) table.Key {
 	return limit.KnownCounter(d.Name(), b.network.String())
 }
 
-// credits returns the counter of the credits of the current minute; false if none has begun.
-func (d *Dialect) credits(ctx context.Context, b budget) (table.Key, bool, error) {
-	window, ok, err := d.deps.Find(ctx, d.upgrades(b), "the pipe connections of an address")
+// creditCounter returns the counter of the credits of the current minute; false if none has begun.
+func (d *Dialect) creditCounter(ctx context.Context, b budget) (table.Key, bool, error) {
+	window, ok, err := d.deps.Find(ctx, d.upgradeCounter(b), "the pipe connections of an address")
 	return limit.KnownCounter(d.Name(), b.network.String()+"/"+strconv.FormatInt(window.Expires.Unix(), 10)), ok, err
 }
 
 // allowance is the limit of a budget with its credits.
 func (d *Dialect) allowance(ctx context.Context, b budget) (int64, error) {
-	key, ok, err := d.credits(ctx, b)
+	key, ok, err := d.creditCounter(ctx, b)
 	if err != nil || !ok {
 		return b.limit, err
 	}
@@ -66,10 +67,10 @@ func (d *Dialect) allowance(ctx context.Context, b budget) (int64, error) {
 	return b.limit + earned, err
 }
 
-// credit notes that a connection from an address has authenticated as a member.
-func (d *Dialect) credit(ctx context.Context, ip netip.Addr) error {
+// addCredit notes that a connection from an address has authenticated as a member.
+func (d *Dialect) addCredit(ctx context.Context, ip netip.Addr) error {
 	for _, b := range d.budgets(ip) {
-		key, ok, err := d.credits(ctx, b)
+		key, ok, err := d.creditCounter(ctx, b)
 		if err == nil && ok {
 			_, err = d.deps.Counters.Take(ctx, key, math.MaxInt64)
 		}
@@ -85,17 +86,19 @@ func (d *Dialect) Precheck(gateway.ConnectEvent) (gateway.ConnectResult, bool) {
 	return gateway.ConnectResult{}, true
 }
 
-// Known implements core.Gatekeeper. The core counts at one key only, so an address is counted here
-// where its site has a limit too. An address over its limit does not count against its site.
+// Known implements core.Gatekeeper. It returns the counter that the core charges for this upgrade, and that
+// counter's limit. The core charges only one counter. So if the address's IPv6 site has a budget too, Known
+// charges the address itself and returns the site's counter. An address over its limit does not count against
+// its site.
 func (d *Dialect) Known(ctx context.Context, e gateway.ConnectEvent) (table.Key, int64, error) {
 	all := d.budgets(e.RemoteIP)
 	for i, b := range all {
-		most, err := d.allowance(ctx, b)
+		allowed, err := d.allowance(ctx, b)
 		if err != nil || i == len(all)-1 {
-			return d.upgrades(b), most, err
+			return d.upgradeCounter(b), allowed, err
 		}
-		if ok, err := d.deps.Counters.Take(ctx, d.upgrades(b), most); err != nil || !ok {
-			return d.upgrades(b), most, err
+		if ok, err := d.deps.Counters.Take(ctx, d.upgradeCounter(b), allowed); err != nil || !ok {
+			return d.upgradeCounter(b), allowed, err
 		}
 	}
 	return table.Key{}, 0, nil // the core has no limit for this address either

@@ -118,7 +118,7 @@ func (d *Dialect) auth(ctx context.Context, c *core.Conn, e gateway.FrameEvent) 
 		write := func() error { return d.write(ctx, c, n) }
 		if _, again := sideItemOf(c); again {
 			err = write() // already counted against the quota
-		} else if err = d.credit(ctx, addressOf(c)); err == nil {
+		} else if err = d.addCredit(ctx, addressOf(c)); err == nil {
 			err = d.skald.AddPipe(ctx, n.group, n.member, write)
 		}
 		if err == nil {
