@@ -63,9 +63,9 @@ func (c alarmClock) putOp(cond table.Cond) table.Op {
 	}}
 }
 
-// after returns the reading at which a delay that starts now is certain to have passed. It adds
+// deadlineAfter returns the reading at which a delay that starts now is certain to have passed. It adds
 // maxTick because the next tick may include time from before now.
-func (c alarmClock) after(delay time.Duration) time.Duration { return c.up + maxTick + delay }
+func (c alarmClock) deadlineAfter(delay time.Duration) time.Duration { return c.up + maxTick + delay }
 
 // readingAt returns the reading at a time during the sweep that has made the last tick.
 func (c alarmClock) readingAt(now time.Time) time.Duration {

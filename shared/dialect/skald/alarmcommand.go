@@ -158,7 +158,7 @@ func (d *Dialect) setAlarm(ctx context.Context, ns namespaceView, set *skaldpb.A
 		if err != nil {
 			return err
 		}
-		entry := next.schedule(put, clock.after(next.delay()))
+		entry := next.schedule(put, clock.deadlineAfter(next.delay()))
 		return d.deps.Table.Transact(ctx, slices.Concat([]table.Op{put, entry, markAlarmUser(ns.conn)}, old.unscheduleAll(), checks))
 	})
 	if errors.Is(err, errTooManyAlarms) {
@@ -251,7 +251,7 @@ func (d *Dialect) alarmsAnswer(ns namespaceView, all ...alarm) outcome {
 			Label:         a.attrs[alarmLabel].Raw(),
 			SilentSinceMs: uint64(a.attrs[alarmSilent].Num()),
 			SetAtMs:       uint64(a.attrs[alarmSetAt].Num()),
-			Waiting:       a.waits(),
+			Waiting:       a.isArmed(),
 			RepeatSeconds: uint32(a.attrs[alarmInterval].Num()),
 		}
 		for _, client := range ns.clients {

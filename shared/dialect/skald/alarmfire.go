@@ -16,8 +16,8 @@ import (
 // An alarm is a dead man's switch, which fires when its agent has not checked in on time. It holds one
 // encrypted copy of its message for each client, under the client's lane (the id of its mailbox).
 
-// holdTime is how long an alarm is postponed if it cannot be delivered now.
-const holdTime = 5 * time.Minute
+// fullMailboxDelay is how long an alarm is postponed if it cannot be delivered now.
+const fullMailboxDelay = 5 * time.Minute
 
 // firing is one sweep's work on one alarm.
 type firing struct {
@@ -53,7 +53,7 @@ func (al *alarms) fireStep(ctx context.Context, f firing) (done bool, _ error) {
 	if err != nil {
 		return false, err
 	}
-	if a.attrs[alarmEntry].Str() != f.entry.Key.Sort { // it was replaced just now, or has gone with its namespace
+	if a.attrs[alarmEntry].Str() != f.entry.Key.Sort { // a stale entry: the alarm was replaced or deleted
 		_, err := al.deps.Table.Write(ctx, table.Op{Action: table.Delete, Key: f.entry.Key})
 		return true, err
 	}
@@ -70,7 +70,7 @@ func (al *alarms) fireStep(ctx context.Context, f firing) (done bool, _ error) {
 	}
 	agent := members[i]
 	if agent.Suspended { // it cannot check in
-		return true, al.postpone(ctx, a, f.clock.after(maxGrace), al.write(a, table.Update))
+		return true, al.postpone(ctx, a, f.clock.deadlineAfter(maxGrace), al.write(a, table.Update))
 	}
 	hasFullMailbox := false
 	for _, m := range members {
@@ -117,7 +117,7 @@ func (al *alarms) awaitRoom(ctx context.Context, a alarm, clock alarmClock) erro
 	op := al.write(a, table.Update)
 	op.Remove = a.names(alarmStored)
 	repeats := a.scheduleFirstRepeats(op, clock.readingAt(al.deps.Now()))
-	return al.postpone(ctx, a, clock.up+holdTime, op, repeats...)
+	return al.postpone(ctx, a, clock.up+fullMailboxDelay, op, repeats...)
 }
 
 // endFiring reduces a fired alarm to what its agent is told on reconnecting, and schedules its repeats.

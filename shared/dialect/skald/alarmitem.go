@@ -41,12 +41,13 @@ func (a alarm) key() table.Key { return core.GroupItem(a.group, alarmItem+a.id) 
 
 func (a alarm) exists() bool { return a.attrs != nil }
 
-func (a alarm) waits() bool { return a.attrs[alarmEntry].Str() != "" }
+// isArmed reports whether the alarm has an entry in the schedule, the index of alarms by due time.
+func (a alarm) isArmed() bool { return a.attrs[alarmEntry].Str() != "" }
 
 func (a alarm) delay() time.Duration { return time.Duration(a.attrs[alarmDelay].Num()) * time.Second }
 
-// copyFor returns the frame that waits for a client, nil if there is none. It is kept under the client's lane, so a
-// client that has paired again does not get it.
+// copyFor returns the alarm's message as encrypted for one client, or nil if there is none. Copies are keyed
+// by lane, the id of the client's mailbox. A client that pairs again gets a new lane, and so loses its copy.
 func (a alarm) copyFor(client *core.Member) []byte { return a.attrs[alarmCopy+client.Lane].Raw() }
 
 // names returns the names of the attributes with a prefix, in order.
@@ -79,7 +80,7 @@ func (a alarm) op(action table.Action) table.Op {
 
 // unschedule makes the operations that delete the alarm's entry in the schedule, if it has one.
 func (a alarm) unschedule() []table.Op {
-	if !a.waits() {
+	if !a.isArmed() {
 		return nil
 	}
 	return []table.Op{a.deleteEntry(alarmEntry)}
@@ -178,7 +179,7 @@ func (d *Dialect) Reserved(ctx context.Context, sender *core.Member) (int64, err
 func (d *Dialect) LastUse(ctx context.Context, agent *core.Member) (last time.Time, _ error) {
 	all, err := d.alarms.listOf(ctx, agent)
 	for _, a := range all {
-		if a.waits() {
+		if a.isArmed() {
 			return d.deps.Now(), nil
 		}
 		if fired := time.UnixMilli(a.attrs[alarmFiredAt].Num()); fired.After(last) {

@@ -24,19 +24,19 @@ const (
 	maxRepeats        = 10
 	minRepeatInterval = time.Minute
 	maxRepeatInterval = 12 * time.Hour
-	// repeatLead is how long before its time a sweep may take up a repeat, whose push job then waits for the rest.
-	// Sweeps are a minute apart, so an interval of whole minutes would otherwise just miss its sweep every time.
-	repeatLead = 3 * time.Second
+	// repeatLookahead is how early a sweep may handle a repeat. The push is then delayed until it is due. Sweeps
+	// are a minute apart, so an interval of whole minutes would otherwise just miss its sweep every time.
+	repeatLookahead = 3 * time.Second
 )
 
 // alarmRepeat is the next repeat of an alarm for one client.
 type alarmRepeat struct {
-	// lane and seq locate the client's copy in its mailbox.
+	// lane is the id of the client's mailbox, and seq the sequence number of the alarm's message there.
 	lane string
 	seq  int64
 	// number counts the client's repeats from 1.
 	number int64
-	// due is a reading of the alarm clock.
+	// due is the relay's uptime at which to push; see alarmClock.
 	due time.Duration
 }
 
@@ -87,9 +87,10 @@ func (a alarm) scheduleFirstRepeats(write table.Op, now time.Duration) (entries 
 	return entries
 }
 
-// scheduleRepeat makes the operation that enters a repeat in the schedule, and names that entry in write.
+// scheduleRepeat returns the operation that adds r to the schedule. It also records the new entry's key in
+// write, the caller's update of the alarm.
 func (a alarm) scheduleRepeat(write table.Op, r alarmRepeat) table.Op {
-	sort := entrySort(r.due-repeatLead) + "/" + write.Set[alarmRevision].Str() + "/" + r.lane
+	sort := entrySort(r.due-repeatLookahead) + "/" + write.Set[alarmRevision].Str() + "/" + r.lane
 	write.Set[alarmRepeatEntry+r.lane] = table.String(sort)
 	return table.Op{
 		Action: table.Put,
@@ -114,7 +115,7 @@ func (al *alarms) repeat(ctx context.Context, clock alarmClock, entry table.Item
 		return err
 	}
 	deleteEntry := table.Op{Action: table.Delete, Key: entry.Key}
-	if a.attrs[alarmRepeatEntry+r.lane].Str() != entry.Key.Sort { // it was replaced just now, or has gone with its namespace
+	if a.attrs[alarmRepeatEntry+r.lane].Str() != entry.Key.Sort { // a stale entry: the alarm was replaced or deleted
 		_, err := al.deps.Table.Write(ctx, deleteEntry)
 		return err
 	}

@@ -18,7 +18,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// authenticator checks an Auth frame, and joins its connection to a member.
+// authenticator checks an Auth frame, and joins its connection to a member. In this file, root is the
+// member of the agent that owns the namespace, and a "section" is one of the Skald specification.
 type authenticator struct {
 	*base
 	mail   *mailbox.Mailbox
@@ -113,7 +114,7 @@ func (au *authenticator) authAgent(ctx context.Context, c *core.Conn, auth *skal
 		}
 		if root != nil && hasUnfinishedList(root) {
 			// Finish the stored list first, so that any list from this connection is applied after it.
-			if err := au.lists.settle(ctx, root); err != nil {
+			if err := au.lists.completeList(ctx, root); err != nil {
 				return false, err
 			}
 			continue
@@ -220,7 +221,7 @@ func (au *authenticator) authClient(ctx context.Context, c *core.Conn, auth *ska
 	if root.Suspended {
 		return false, au.refuse(ctx, c, roleClient, codeRateLimited, suspendedText)
 	}
-	if err := au.lists.settleFor(ctx, root, key); err != nil {
+	if err := au.lists.completeListIfPending(ctx, root, key); err != nil {
 		return false, err
 	}
 	release, err := au.deps.Members.Lock(ctx, group, key)
@@ -229,7 +230,7 @@ func (au *authenticator) authClient(ctx context.Context, c *core.Conn, auth *ska
 	}
 	defer release()
 	for range au.deps.attempts(ctx) {
-		if !isAuthorised(root, m) { // m is nil, or was read before settleFor may have authorised it
+		if !isAuthorised(root, m) { // m is nil, or was read before completeListIfPending may have authorised it
 			if m, err = au.deps.Members.Get(ctx, group, key); err != nil {
 				return false, err
 			}
@@ -240,7 +241,7 @@ func (au *authenticator) authClient(ctx context.Context, c *core.Conn, auth *ska
 		joined, err := au.quota.joinClient(ctx, c, core.Joining{
 			Member: m,
 			Conds:  []table.Cond{core.IfState(stateAuthorised)},
-			Change: au.endpoint(m, a),
+			Change: au.pushTokenChange(m, a),
 
 			Acknowledges: auth.GetAcks(),
 		})
@@ -366,9 +367,9 @@ func authOk(namespace []byte) *skaldpb.RelayFrame {
 	}}
 }
 
-// endpoint returns the change that stores a client's push token. A phone may connect before it has
+// pushTokenChange returns the change that stores a client's push token. A phone may connect before it has
 // a token, and the stored one is then kept.
-func (au *authenticator) endpoint(m *core.Member, a *skaldpb.AuthClient) core.MemberChange {
+func (au *authenticator) pushTokenChange(m *core.Member, a *skaldpb.AuthClient) core.MemberChange {
 	token := au.usableToken(m, a.GetDeviceToken())
 	platform := int64(a.GetPlatform())
 	if token == "" {

@@ -19,7 +19,7 @@ import (
 // clientLists applies an agent's list of authorised clients.
 type clientLists struct {
 	*base
-	step int // the most operations in one transaction; see Options.Step
+	maxOps int // the most operations in one transaction; see Options.Step
 }
 
 // authorize replaces the list of authorised clients (section 5). Pending clients on the list become
@@ -40,7 +40,7 @@ func (cl *clientLists) authorize(ctx context.Context, c *core.Conn, a *skaldpb.A
 			return outcome{}, err // replaced: an old list must not override a newer one
 		}
 		if hasUnfinishedList(self) { // left by an earlier Authorize, or by an earlier attempt of this one
-			if err := cl.finishList(ctx, self); err != nil {
+			if err := cl.applyStoredList(ctx, self); err != nil {
 				return outcome{}, err
 			}
 			continue
@@ -58,15 +58,15 @@ func (cl *clientLists) authorize(ctx context.Context, c *core.Conn, a *skaldpb.A
 			}
 		}
 		plan := planAuthorize(members, wanted)
-		fits := plan.operations() < cl.step
+		fits := plan.operations() < cl.maxOps
 		if fits {
-			err = cl.apply(ctx, listGuard(c, self), plan)
+			err = cl.apply(ctx, agentUnchangedOp(c, self), plan)
 		} else {
 			err = cl.storeList(ctx, c, self, plan)
 		}
 		if limit.IsFull(err) { // the table is full, but revoking clients frees space
-			plan.cut(cl.step)
-			err = cl.apply(ctx, listGuard(c, self), plan)
+			plan.truncate(cl.maxOps)
+			err = cl.apply(ctx, agentUnchangedOp(c, self), plan)
 		}
 		if sometimes.True(errors.Is(err, table.ErrCondition), "skald: a member changed during Authorize") || (err == nil && !fits) {
 			continue
@@ -84,15 +84,15 @@ func (cl *clientLists) authorize(ctx context.Context, c *core.Conn, a *skaldpb.A
 		}
 		removals := finished.Without(core.PurgeRepaired)
 		return outcome{removals: &removals, answer: &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_AuthorizeOk{
-			AuthorizeOk: &skaldpb.AuthorizeOk{Authorized: uint32(len(plan.stay))},
+			AuthorizeOk: &skaldpb.AuthorizeOk{Authorized: uint32(len(plan.authorisedKeys))},
 		}}}, nil
 	}
 	return outcome{}, fmt.Errorf("failed to authorise: %w", table.ErrBusy)
 }
 
-// listGuard returns an operation that fails if c is no longer the agent's connection, or if a
+// agentUnchangedOp returns an operation that fails if c is no longer the agent's connection, or if a
 // client has paired since the agent was read. A list would miss that client.
-func listGuard(c *core.Conn, agent *core.Member) table.Op {
+func agentUnchangedOp(c *core.Conn, agent *core.Member) table.Op {
 	op := core.StillCurrent(c)
 	same := core.IfNoAttr(attrPaired)
 	if last := agent.Attr(attrPaired); last.Kind() != 0 {
@@ -105,7 +105,7 @@ func listGuard(c *core.Conn, agent *core.Member) table.Op {
 // authorizePlan is what one Authorize changes.
 type authorizePlan struct {
 	revoke, promote []*core.Member
-	stay            []string // the keys of all that are authorised afterwards
+	authorisedKeys  []string // the keys of all that are authorised afterwards
 }
 
 func planAuthorize(members []*core.Member, wanted map[string]bool) authorizePlan {
@@ -116,7 +116,7 @@ func planAuthorize(members []*core.Member, wanted map[string]bool) authorizePlan
 		}
 		switch {
 		case wanted[m.Key]:
-			p.stay = append(p.stay, m.Key)
+			p.authorisedKeys = append(p.authorisedKeys, m.Key)
 			if m.State == statePending {
 				p.promote = append(p.promote, m)
 			}
@@ -130,13 +130,13 @@ func planAuthorize(members []*core.Member, wanted map[string]bool) authorizePlan
 // operations returns the number of table operations that the plan needs, not counting the one on the agent.
 func (p authorizePlan) operations() int { return 2*len(p.revoke) + len(p.promote) }
 
-// cut trims the plan to one transaction, revocations first. It reports whether the whole plan fitted.
-func (p *authorizePlan) cut(step int) bool {
-	if p.operations() < step {
+// truncate trims the plan to one transaction, revocations first. It reports whether the whole plan fitted.
+func (p *authorizePlan) truncate(maxOps int) bool {
+	if p.operations() < maxOps {
 		return true
 	}
-	p.revoke = p.revoke[:min(len(p.revoke), (step-1)/2)]
-	p.promote = p.promote[:min(len(p.promote), step-1-2*len(p.revoke))]
+	p.revoke = p.revoke[:min(len(p.revoke), (maxOps-1)/2)]
+	p.promote = p.promote[:min(len(p.promote), maxOps-1-2*len(p.revoke))]
 	return false
 }
 

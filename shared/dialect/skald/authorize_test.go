@@ -11,13 +11,13 @@ import (
 )
 
 func TestPlanAuthorize(t *testing.T) {
-	household := []*relay.Member{
+	members := []*relay.Member{
 		{Key: "agent", Role: roleAgent},
 		{Key: "old", Role: roleClient, State: stateAuthorised},
 		{Key: "new", Role: roleClient, State: statePending},
 		{Key: "other", Role: roleClient, State: stateAuthorised},
 	}
-	for i, m := range household {
+	for i, m := range members {
 		m.Group = "skald/ns"
 		m.Lane = fmt.Sprint("lane", i)
 		m.Epoch = int64(i)
@@ -40,15 +40,15 @@ func TestPlanAuthorize(t *testing.T) {
 		for _, k := range c.wanted {
 			wanted[k] = true
 		}
-		p := planAuthorize(household, wanted)
+		p := planAuthorize(members, wanted)
 		keys := func(ms []*relay.Member) (keys []string) {
 			for _, m := range ms {
 				keys = append(keys, m.Key)
 			}
 			return keys
 		}
-		if !slices.Equal(keys(p.revoke), c.revoke) || !slices.Equal(keys(p.promote), c.promote) || len(p.stay) != c.count {
-			t.Errorf("%s: revokes %v, promotes %v, leaves %v; want %v, %v and %d clients", c.name, keys(p.revoke), keys(p.promote), p.stay, c.revoke, c.promote, c.count)
+		if !slices.Equal(keys(p.revoke), c.revoke) || !slices.Equal(keys(p.promote), c.promote) || len(p.authorisedKeys) != c.count {
+			t.Errorf("%s: revokes %v, promotes %v, leaves %v; want %v, %v and %d clients", c.name, keys(p.revoke), keys(p.promote), p.authorisedKeys, c.revoke, c.promote, c.count)
 		}
 	}
 }
@@ -70,7 +70,7 @@ func TestCutPlan(t *testing.T) {
 		{1, 98, 1, 97, false},
 	} {
 		p := authorizePlan{revoke: make([]*relay.Member, c.revoke), promote: make([]*relay.Member, c.promote)}
-		all := p.cut(table.MaxTransaction)
+		all := p.truncate(table.MaxTransaction)
 		if all != c.all || len(p.revoke) != c.wantR || len(p.promote) != c.wantP || p.operations() >= table.MaxTransaction {
 			t.Errorf("cut: of %d and %d, %d and %d are left (all: %t); want %d and %d (all: %t)", c.revoke, c.promote, len(p.revoke), len(p.promote), all, c.wantR, c.wantP, c.all)
 		}

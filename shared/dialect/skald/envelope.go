@@ -18,7 +18,8 @@ import (
 
 // This file is the relay's side of acknowledged delivery, which docs/skald-extension.md specifies. A peer
 // sends numbered envelopes, whose entries are messages or commands, and gets one result for each entry. It
-// sends again what has got no result, so the relay has to detect duplicates (copies).
+// sends again what has got no result, so the relay has to detect duplicates (copies). A stored
+// message waits in the recipient's mailbox, whereas a live message reaches only a connected recipient.
 
 const (
 	maxEntries = 64

@@ -33,11 +33,11 @@ func (pr *pairer) finishLate(ctx context.Context, c *core.Conn, frame []byte) er
 		return err
 	}
 	defer release()
-	p, err := pr.registeredByFrame(ctx, c, root, key)
+	p, err := pr.findRegistrationByFrame(ctx, c, root, key)
 	if err != nil || p == nil {
 		return err
 	}
-	err = pr.paired(ctx, group, p, func() error { return nil })
+	err = pr.finishPairing(ctx, group, p, func() error { return nil })
 	if p.wasMember && p.hasConnected { // as in authPairing
 		err = errors.Join(err, pr.deps.Sessions.Announce(ctx, group, key))
 	}

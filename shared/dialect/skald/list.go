@@ -12,24 +12,27 @@ import (
 	"blindpost/shared/table"
 )
 
-// An Authorize whose changes do not fit into one transaction first stores its list in the agent's
-// item, in a single write. From then on the list is in force, and any handler that finds it applies
-// the rest, one transaction at a time. That may be the handler of the Authorize or of its
-// redelivery, the next Authorize, an agent or client that connects, a job, or the recovery after a
-// crash. No other decision about a client is made before that.
+// An agent (the computer that owns a namespace) sends an Authorize frame with the full list of clients that
+// may connect. Applying the list authorises the pending clients on it, and revokes the authorised clients that
+// it omits. This file handles a list whose changes do not fit into one transaction.
+//
+// Such a list is first stored in the agent's item, like a write-ahead log, and is in force from that write on.
+// It is then applied one transaction at a time, and the last transaction deletes it. If the handler dies, the
+// work is finished by whichever finds the stored list first: a redelivered or later Authorize, an agent or
+// client that connects, a job, or crash recovery.
 
 const (
 	jobList = "list"
-	// listAfter is the delay of the job that finishes a list whose handler died. It is longer than
+	// listJobDelay is the delay of the job that finishes a list whose handler died. It is longer than
 	// a handler runs.
-	listAfter = time.Minute
+	listJobDelay = time.Minute
 )
 
-// hasUnfinishedList reports whether a list is being applied.
+// hasUnfinishedList reports whether the agent's item holds a client list that is not fully applied.
 func hasUnfinishedList(agent *core.Member) bool { return agent.Attr(attrListID).Kind() != 0 }
 
-// listed are the clients on the list that is being applied.
-func listed(agent *core.Member) map[string]bool {
+// storedListKeys returns the public keys, in hex, of the clients on the agent's stored list.
+func storedListKeys(agent *core.Member) map[string]bool {
 	raw := agent.Attr(attrList).Raw()
 	keys := make(map[string]bool, len(raw)/keySize)
 	for ; len(raw) >= keySize; raw = raw[keySize:] {
@@ -38,37 +41,36 @@ func listed(agent *core.Member) map[string]bool {
 	return keys
 }
 
-// isAuthorised reports whether m is a client of the agent that is authorised, and stays so if
-// a list is being applied.
+// isAuthorised reports whether m is an authorised client of the agent, and no stored list is about to revoke
+// m. A member with another Generation is left over from a deleted namespace.
 func isAuthorised(agent, m *core.Member) bool {
 	return m != nil && m.Generation == agent.Generation && m.State == stateAuthorised &&
-		(!hasUnfinishedList(agent) || listed(agent)[m.Key])
+		(!hasUnfinishedList(agent) || storedListKeys(agent)[m.Key])
 }
 
 // storeList stores the plan's list in the agent's item. The list does not cover clients that pair later.
 func (cl *clientLists) storeList(ctx context.Context, c *core.Conn, agent *core.Member, p authorizePlan) error {
 	var list []byte
-	for _, key := range p.stay {
+	for _, key := range p.authorisedKeys {
 		raw, err := hex.DecodeString(key)
 		if err != nil {
 			return err
 		}
 		list = append(list, raw...)
 	}
-	// The job is sent first: it runs even if we die in between.
-	if err := cl.deps.Jobs.Schedule(ctx, cl, jobList, []byte(c.Group), cl.deps.Now().Add(listAfter)); err != nil {
+	// Schedule the job before the write, so that a crash cannot leave a stored list without a job.
+	if err := cl.deps.Jobs.Schedule(ctx, cl, jobList, []byte(c.Group), cl.deps.Now().Add(listJobDelay)); err != nil {
 		return err
 	}
 	ch := core.MemberChange{Attrs: map[string]table.Value{attrList: table.Bytes(list), attrListID: table.String(cl.deps.NewID())}}
-	_, err := cl.deps.Table.Write(ctx, core.UpdateOp(c.Group, c.Member, ch, append(listGuard(c, agent).Conds, core.IfNoAttr(attrListID))...))
+	_, err := cl.deps.Table.Write(ctx, core.UpdateOp(c.Group, c.Member, ch, append(agentUnchangedOp(c, agent).Conds, core.IfNoAttr(attrListID))...))
 	return err
 }
 
-// finishList applies the rest of the list that is stored in agent. When it returns nil, the member
-// items are up to date, but removals may still need finishing. Other handlers may run it
-// concurrently.
-func (cl *clientLists) finishList(ctx context.Context, agent *core.Member) error {
-	wanted := listed(agent)
+// applyStoredList applies the rest of the agent's stored list to the clients' items. It does not disconnect
+// the revoked clients; see completeList. Several handlers may run it concurrently.
+func (cl *clientLists) applyStoredList(ctx context.Context, agent *core.Member) error {
+	wanted := storedListKeys(agent)
 	for {
 		if done, err := cl.applyListStep(ctx, agent, wanted); done || err != nil {
 			return err
@@ -85,10 +87,10 @@ func (cl *clientLists) applyListStep(ctx context.Context, agent *core.Member, wa
 		}
 		plan := planAuthorize(members, wanted)
 		guard := agent.CheckOp(core.IfAttr(attrListID, agent.Attr(attrListID)))
-		last := plan.cut(cl.step)
+		last := plan.truncate(cl.maxOps)
 		if last {
-			done := core.MemberChange{Attrs: map[string]table.Value{attrList: {}, attrListID: {}}}
-			guard = core.UpdateOp(agent.Group, agent.Key, done, guard.Conds...)
+			deleteList := core.MemberChange{Attrs: map[string]table.Value{attrList: {}, attrListID: {}}}
+			guard = core.UpdateOp(agent.Group, agent.Key, deleteList, guard.Conds...)
 		}
 		switch err := cl.apply(ctx, guard, plan); {
 		case err == nil:
@@ -96,38 +98,41 @@ func (cl *clientLists) applyListStep(ctx context.Context, agent *core.Member, wa
 		case !sometimes.True(errors.Is(err, table.ErrCondition), "skald: a member changed during a long list"):
 			return false, fmt.Errorf("failed to apply a list: %w", err)
 		}
-		// Another handler has applied a part of it, or all, or a client has just connected.
-		now, err := cl.deps.Members.Get(ctx, agent.Group, agent.Key)
-		if err != nil || now == nil || now.Attr(attrListID).Str() != agent.Attr(attrListID).Str() {
+		// The transaction conflicted with another handler of the list, or with a client that has just connected. Retry
+		// only if the same list is still stored.
+		reloaded, err := cl.deps.Members.Get(ctx, agent.Group, agent.Key)
+		if err != nil || reloaded == nil || reloaded.Attr(attrListID).Str() != agent.Attr(attrListID).Str() {
 			return true, err
 		}
 	}
 	return false, fmt.Errorf("failed to apply a list: %w", table.ErrBusy)
 }
 
-// settle applies the rest of the agent's stored list, and then finishes and announces the removals.
-func (cl *clientLists) settle(ctx context.Context, agent *core.Member) error {
-	if err := cl.finishList(ctx, agent); err != nil {
+// completeList applies the rest of the agent's stored list. It then disconnects the revoked clients, purges
+// their mailboxes, and tells the other members that those clients are offline.
+func (cl *clientLists) completeList(ctx context.Context, agent *core.Member) error {
+	if err := cl.applyStoredList(ctx, agent); err != nil {
 		return err
 	}
 	finished, err := cl.deps.Groups.FinishRemovals(ctx, agent.Group)
 	return errors.Join(err, cl.deps.Groups.AnnounceRemovals(ctx, finished))
 }
 
-// settleFor finishes a list that names a client and has not promoted it yet. That list already
-// shuts others out, so this client must not be refused.
-func (cl *clientLists) settleFor(ctx context.Context, agent *core.Member, key string) error {
-	if !hasUnfinishedList(agent) || !listed(agent)[key] {
+// completeListIfPending calls completeList if the connecting client with the given key is on the stored list
+// but still pending. The list is already in force, so the client must not be refused.
+func (cl *clientLists) completeListIfPending(ctx context.Context, agent *core.Member, key string) error {
+	if !hasUnfinishedList(agent) || !storedListKeys(agent)[key] {
 		return nil
 	}
 	m, err := cl.deps.Members.Get(ctx, agent.Group, key)
 	if err != nil || m == nil || m.State != statePending {
 		return err
 	}
-	return cl.settle(ctx, agent)
+	return cl.completeList(ctx, agent)
 }
 
-// Undone implements core.Resumer, with Resume.
+// Undone implements core.Resumer. It reports whether m has an unfinished list, for which crash recovery must
+// call Resume.
 func (d *Dialect) Undone(m *core.Member) bool { return hasUnfinishedList(m) }
 
 // Resume finishes the list of a namespace, if one is being applied.
@@ -136,9 +141,9 @@ func (d *Dialect) Resume(ctx context.Context, group string) error {
 }
 
 func (cl *clientLists) resume(ctx context.Context, group string) error {
-	root, err := cl.deps.Members.Root(ctx, group)
-	if err != nil || root == nil || !hasUnfinishedList(root) {
+	agent, err := cl.deps.Members.Root(ctx, group)
+	if err != nil || agent == nil || !hasUnfinishedList(agent) {
 		return err
 	}
-	return cl.settle(ctx, root)
+	return cl.completeList(ctx, agent)
 }

@@ -30,7 +30,7 @@ func wantAsDecoded(t *testing.T, frame []byte) {
 	}
 	var f skaldpb.RelayFrame
 	if err := proto.Unmarshal(frame, &f); err != nil {
-		t.Fatalf("%x: %v", frame, err)
+		t.Fatalf("canonicalLive accepted %x, but Unmarshal = %v, want nil", frame, err)
 	}
 	m := f.GetMessage()
 	if code, _ := messageFault(m, 0, 0); code != "" || !m.GetLive() || !bytes.Equal(m.GetPeer(), peer[:]) {

@@ -61,7 +61,7 @@ func (d *Dialect) Revoke(ctx context.Context, group, peer string) error {
 			return core.ErrUnknown
 		}
 		if hasUnfinishedList(root) {
-			if err := d.lists.settle(ctx, root); err != nil {
+			if err := d.lists.completeList(ctx, root); err != nil {
 				return err
 			}
 			continue

@@ -18,7 +18,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// pairer opens and closes pairing windows, and registers the clients that pair.
+// pairer opens and closes pairing windows, and registers the clients that pair. A pairing window is a limited
+// time in which one client may join the agent's namespace by presenting a one-time token.
 type pairer struct {
 	*base
 	mail  *mailbox.Mailbox
@@ -167,7 +168,7 @@ func (pr *pairer) authPairing(ctx context.Context, c *core.Conn, a *skaldpb.Auth
 	pr.deps.Observer.Authenticated(pr.Name(), rolePairing, "ok")
 	pr.deps.LogState(ctx, group, key, "paired")
 	answer := func() error { return pr.post(ctx, c, authOk(a.GetNamespaceId())) }
-	if err := pr.paired(ctx, group, pairing, answer); err != nil {
+	if err := pr.finishPairing(ctx, group, pairing, answer); err != nil {
 		return err
 	}
 	if pairing.wasMember && pairing.hasConnected {
@@ -180,7 +181,7 @@ func (pr *pairer) authPairing(ctx context.Context, c *core.Conn, a *skaldpb.Auth
 	if err := pr.deps.Jobs.Schedule(ctx, pr, jobLinger, []byte(c.ID), pr.deps.Now().Add(pairingLinger)); err != nil {
 		return err
 	}
-	// Clear the challenge last, for the same reason as in welcome.
+	// Clear the challenge last, so that an Auth that is redelivered after a crash is handled again.
 	c.Private = nil
 	c.Role = rolePairing
 	c.Done()
@@ -193,13 +194,13 @@ func (pr *pairer) windowOpen(window table.Item) bool {
 	return now.Before(clock.Bounded(time.UnixMilli(window.Attrs[windowEnd].Num()), now, pr.lim().PairingTTLMax))
 }
 
-// paired completes a registration. It cuts off the client's earlier incarnation, if there was one,
-// notifies the agent, and calls answer to reply to the client. It is idempotent.
-func (pr *pairer) paired(ctx context.Context, group string, p *registered, answer func() error) error {
+// finishPairing notifies the agent of a registration, and calls answer to reply to the client. If the client
+// was a member before, its old connection is closed and its old mailbox purged. It is idempotent.
+func (pr *pairer) finishPairing(ctx context.Context, group string, p *registration, answer func() error) error {
 	// One failed step must not prevent the others, because not every front redelivers a frame.
 	var notifyErr error
-	if p.owed != nil {
-		notifyErr = pr.mail.PayOwed(ctx, p.owed)
+	if p.notice != nil {
+		notifyErr = pr.mail.PayOwed(ctx, p.notice)
 	}
 	if !p.wasMember {
 		return errors.Join(notifyErr, answer())
@@ -222,7 +223,7 @@ func (pr *pairer) resendPaired(ctx context.Context, c *core.Conn, agent *core.Me
 		return err
 	}
 	for _, m := range members {
-		if !isAnnounced(m) {
+		if !awaitsDecision(m) {
 			continue
 		}
 		if owed, err := pr.mail.FindOwed(ctx, agent, m.Attr(attrPaired).Num()); err != nil {

@@ -25,11 +25,11 @@ func (d *Dialect) Use(ctx context.Context, group string) (limit, used core.Quota
 			used.Members++
 		}
 	}
-	kept, err := d.alarms.list(ctx, group)
+	allAlarms, err := d.alarms.list(ctx, group)
 	if err != nil {
 		return limit, used, err
 	}
-	used.Stored += sizeOf(kept)
+	used.Stored += sizeOf(allAlarms)
 	if used.Connections, err = d.quota.connections(ctx, group); err != nil {
 		return limit, used, err
 	}
@@ -70,9 +70,9 @@ func (d *Dialect) AddPipe(ctx context.Context, group, key string, add func() err
 	}, add)
 }
 
-// withinConnections calls add, unless the namespace is at its connection quota and counts reports
+// withinConnections calls add, unless the namespace is at its connection quota and addsConnection reports
 // that add would use one more connection.
-func (cq *clientQuota) withinConnections(ctx context.Context, group string, counts func() (bool, error), add func() error) error {
+func (cq *clientQuota) withinConnections(ctx context.Context, group string, addsConnection func() (bool, error), add func() error) error {
 	q, err := cq.deps.Quotas.Of(ctx, group, "")
 	if err != nil {
 		return err
@@ -90,10 +90,10 @@ func (cq *clientQuota) withinConnections(ctx context.Context, group string, coun
 		return err
 	}
 	if n >= q.Connections {
-		switch one, err := counts(); {
+		switch adds, err := addsConnection(); {
 		case err != nil:
 			return err
-		case one:
+		case adds:
 			return cq.deps.Quotas.Exceeded(group, settings.QuotaConnections)
 		}
 	}

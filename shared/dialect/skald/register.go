@@ -17,10 +17,15 @@ import (
 	"blindpost/shared/table"
 )
 
-// registered is the result of registering a client as pending.
-type registered struct {
-	// owed is the ClientPaired for the agent; nil if it is confirmed already.
-	owed *mailbox.Owed
+// A client (a phone) pairs by presenting the one-time token of a pairing window, which the agent has opened
+// for a limited time. The client is then pending until the agent authorises it. The agent is the root member
+// of its namespace. On Lambda a frame can be redelivered, so an earlier run of the same frame may already have
+// registered the client.
+
+// registration is the result of registering a client as pending.
+type registration struct {
+	// notice is the ClientPaired frame that is queued for the agent, or nil if the agent has received it.
+	notice *mailbox.Owed
 	// wasMember says that the client was a member before.
 	wasMember bool
 	// hasConnected says that the client has connected since an earlier run registered it.
@@ -33,7 +38,7 @@ type registered struct {
 //
 // A client that was a member starts over, even if it was authorised: its connection ends, and its
 // stored messages are dropped. They were encrypted with counters that both ends now reset.
-func (pr *pairer) register(ctx context.Context, c *core.Conn, agent *core.Member, key string, a *skaldpb.AuthPairing) (*registered, error) {
+func (pr *pairer) register(ctx context.Context, c *core.Conn, agent *core.Member, key string, a *skaldpb.AuthPairing) (*registration, error) {
 	for range pr.deps.attempts(ctx) {
 		p, err := pr.tryRegister(ctx, c, agent, key, a)
 		switch {
@@ -58,7 +63,7 @@ func pairedAgain(m *core.Member) bool {
 
 var errUnfinishedList = errors.New("a list is being applied")
 
-func (pr *pairer) tryRegister(ctx context.Context, c *core.Conn, agent *core.Member, key string, a *skaldpb.AuthPairing) (*registered, error) {
+func (pr *pairer) tryRegister(ctx context.Context, c *core.Conn, agent *core.Member, key string, a *skaldpb.AuthPairing) (*registration, error) {
 	// The lock only keeps handlers of this process from failing each other's conditions.
 	unlock, err := pr.mail.LockLane(ctx, agent.Group, agent.Key)
 	if err != nil {
@@ -78,18 +83,18 @@ func (pr *pairer) tryRegister(ctx context.Context, c *core.Conn, agent *core.Mem
 	if err != nil {
 		return nil, err
 	}
-	used := it.Attrs[windowUsed].Str()
+	usedByConn := it.Attrs[windowUsed].Str()
 	open := ok && it.Attrs[core.AttrGeneration].Str() == root.Generation && pr.windowOpen(it)
-	if !open || (used != "" && used != string(c.ID)) ||
+	if !open || (usedByConn != "" && usedByConn != string(c.ID)) ||
 		subtle.ConstantTimeCompare(it.Attrs[windowHash].Raw(), hash[:]) != 1 {
-		return pr.registeredByFrame(ctx, c, root, key)
+		return pr.findRegistrationByFrame(ctx, c, root, key)
 	}
 	m, err := pr.deps.Members.Get(ctx, root.Group, key)
 	if err != nil {
 		return nil, err
 	}
-	if sometimes.True(used != "", "skald: an earlier run used the token") {
-		return pr.registeredBefore(ctx, root, m)
+	if sometimes.True(usedByConn != "", "skald: an earlier run used the token") {
+		return pr.restoreRegistration(ctx, root, m)
 	}
 	p, ops, err := pr.registerOps(root, m, key, c.FrameID(), a)
 	if err != nil {
@@ -114,9 +119,9 @@ func (pr *pairer) tryRegister(ctx context.Context, c *core.Conn, agent *core.Mem
 	}))
 }
 
-// registeredByFrame handles a frame that finds no open window. It returns the registration that an
+// findRegistrationByFrame handles a frame that finds no open window. It returns the registration that an
 // earlier run of the same frame made before the window closed, or nil if there is none.
-func (pr *pairer) registeredByFrame(ctx context.Context, c *core.Conn, agent *core.Member, key string) (*registered, error) {
+func (pr *pairer) findRegistrationByFrame(ctx context.Context, c *core.Conn, agent *core.Member, key string) (*registration, error) {
 	if c.FrameID() == "" {
 		return nil, nil
 	}
@@ -125,31 +130,32 @@ func (pr *pairer) registeredByFrame(ctx context.Context, c *core.Conn, agent *co
 		!sometimes.True(m.Attr(attrBy).Str() == c.FrameID(), "skald: a pairing comes again after its window") {
 		return nil, err
 	}
-	return pr.registeredBefore(ctx, agent, m)
+	return pr.restoreRegistration(ctx, agent, m)
 }
 
-// registeredBefore reconstructs the result of register for a redelivered frame. m is the client,
+// restoreRegistration reconstructs the result of register for a redelivered frame. m is the client,
 // which may have paired again since.
-func (pr *pairer) registeredBefore(ctx context.Context, agent, m *core.Member) (*registered, error) {
+func (pr *pairer) restoreRegistration(ctx context.Context, agent, m *core.Member) (*registration, error) {
 	if m == nil {
-		return &registered{}, nil
+		return &registration{}, nil
 	}
-	owed, err := pr.mail.FindOwed(ctx, agent, m.Attr(attrPaired).Num())
-	return &registered{owed, m.Attr(attrAgain).Num() == 1, m.Epoch > 0}, err
+	notice, err := pr.mail.FindOwed(ctx, agent, m.Attr(attrPaired).Num())
+	return &registration{notice, m.Attr(attrAgain).Num() == 1, m.Epoch > 0}, err
 }
 
-// registerOps makes the operations that record the client, in the place of m if it was a
-// member.
-func (pr *pairer) registerOps(root, m *core.Member, key, frame string, a *skaldpb.AuthPairing) (*registered, []table.Op, error) {
+// registerOps returns the operations that queue the agent's notice and store the client as pending. m is the
+// client's existing item, which is replaced, or nil. frame is the id of the Auth frame.
+func (pr *pairer) registerOps(root, m *core.Member, key, frame string, a *skaldpb.AuthPairing) (*registration, []table.Op, error) {
 	f, err := encode(clientPaired(a.GetClientEd25519Pub(), a.GetClientX25519Pub(), a.GetPlatform()))
 	if err != nil {
 		return nil, nil, err
 	}
-	owed, ops := pr.mail.Owe(root, f)
+	// ops[0] updates the agent's item, so further conditions and changes for the agent are merged into it.
+	notice, ops := pr.mail.Owe(root, f)
 	ops[0].Conds = append(ops[0].Conds, core.IfNoAttr(attrListID))
-	last := core.MemberChange{Attrs: map[string]table.Value{attrPaired: table.Number(owed.Seq())}}
-	maps.Copy(ops[0].Set, core.UpdateOp(root.Group, root.Key, last).Set) // see listGuard
-	p := &registered{owed: owed}
+	latestPairing := core.MemberChange{Attrs: map[string]table.Value{attrPaired: table.Number(notice.Seq())}}
+	maps.Copy(ops[0].Set, core.UpdateOp(root.Group, root.Key, latestPairing).Set) // see agentUnchangedOp
+	p := &registration{notice: notice}
 	client := core.NewMember{
 		Generation: root.Generation,
 		Role:       roleClient,
@@ -159,7 +165,7 @@ func (pr *pairer) registerOps(root, m *core.Member, key, frame string, a *skaldp
 		Platform:   int64(a.GetPlatform()),
 		Attrs: map[string]table.Value{
 			attrX25519: table.Bytes(a.GetClientX25519Pub()),
-			attrPaired: table.Number(owed.Seq()),
+			attrPaired: table.Number(notice.Seq()),
 		},
 	}
 	if frame != "" {
@@ -175,12 +181,13 @@ func (pr *pairer) registerOps(root, m *core.Member, key, frame string, a *skaldp
 	if p.wasMember {
 		earlier = m
 		client.Attrs[attrAgain] = table.Number(1)
-		if client.Token == "" { // see endpoint
+		if client.Token == "" { // the phone has sent no usable push token, so keep the old one
 			client.Token = m.Token
 			client.TokenAt = m.TokenAt
 			client.Platform = m.Platform
 		}
 		if m.State == stateAuthorised {
+			// Block the frames that are still in flight from the client's earlier pairing.
 			ops[0] = mailbox.CloseFences(ops[0], m)
 			ops = append(ops, core.RemovalOp(m, core.Removal{Code: gateway.ClosePolicy, Reason: "paired again", Rule: core.PurgeRepaired}))
 		}

@@ -11,10 +11,10 @@ import (
 	"blindpost/shared/table"
 )
 
-// isAnnounced reports whether m is a client that has paired for the first time and awaits the agent's
+// awaitsDecision reports whether m is a client that has paired for the first time and awaits the agent's
 // decision. Each new connection of the agent gets a ClientPaired frame for such a client. The agent decides by
 // sending its list of authorised clients.
-func isAnnounced(m *core.Member) bool {
+func awaitsDecision(m *core.Member) bool {
 	return m.State == statePending && !pairedAgain(m) && m.Attr(attrRejected).Num() == 0
 }
 
@@ -35,7 +35,7 @@ func (cl *clientLists) rejectOmitted(ctx context.Context, c *core.Conn, members 
 	}
 	rejected := core.MemberChange{Attrs: map[string]table.Value{attrRejected: table.Number(1)}}
 	for _, m := range members {
-		if !isAnnounced(m) || wanted[m.Key] || !c.HasConfirmed(m.Attr(attrPaired).Num()) {
+		if !awaitsDecision(m) || wanted[m.Key] || !c.HasConfirmed(m.Attr(attrPaired).Num()) {
 			continue
 		}
 		_, err := cl.deps.Table.Write(ctx, core.UpdateOp(m.Group, m.Key, rejected, m.IfLane(), core.IfState(statePending)))

@@ -65,13 +65,13 @@ func (b *bench) sleepingPhone(seed int64) (gateway.Conn, ed25519.PublicKey) {
 // BenchmarkStored is the way of a stored message and its push through dialect and core, to one of 512
 // sleeping phones. The table is in memory, so that the disk does not hide a change.
 func BenchmarkStored(b *testing.B) {
-	const households = 512
+	const namespaces = 512
 	items := mem.New(time.Now)
 	items.Decoded = new(table.Decoded) // as in the binary
 	pushes := new(pushJobs)
 	s := newBenchOver(b, relay.Options{Table: items, Front: &sink{}, Queue: queueOf{pushes}, Pusher: providerOf{pushes}})
-	var agents [households]gateway.Conn
-	var frames [households][]byte
+	var agents [namespaces]gateway.Conn
+	var frames [namespaces][]byte
 	for i := range agents {
 		agent, phone := s.sleepingPhone(int64(i))
 		agents[i] = agent
@@ -80,7 +80,7 @@ func BenchmarkStored(b *testing.B) {
 	b.ReportAllocs()
 	stored := 0
 	for b.Loop() {
-		s.frame(agents[stored%households], frames[stored%households])
+		s.frame(agents[stored%namespaces], frames[stored%namespaces])
 		stored++
 		for _, j := range pushes.waiting {
 			if err := s.r.Job(b.Context(), j); err != nil {
