@@ -10,7 +10,11 @@ import (
 	"blindpost/shared/table"
 )
 
-// States of a client.
+// This file defines the stored form of a client (a computer that is paired with a device, a phone), and the
+// usage counters by which both are limited. An exchange is one request with its response and completion. An
+// initial pairing is the exchange in which a new client asks the device to accept it.
+
+// States of a client. A client starts as pending, until its device activates or revokes it.
 const (
 	statePending   = "pending"
 	stateActive    = "active"
@@ -24,32 +28,32 @@ type clientRecord struct {
 	ID      string
 	State   string
 	Token   []byte // hashed; nil when revoked
-	Address string
-	// Changed is the id of the frame that has set the state last, see core.Conn.FrameID.
+	Address string // the pairing address at which the client found the device; not an IP address
+	// Changed is the id of the device's frame that last set State, by which a redelivery is detected.
 	Changed string
-	// Epoch is the sequence number of the device connection on which that frame arrived.
+	// Epoch is the sequence number of the device connection on which that frame arrived. A late frame
+	// from an older connection may only revoke the client.
 	Epoch int64
 	usage
 	// isNew says that the record is not stored yet.
 	isNew bool
 }
 
-// usage holds the counters of a client or of a device. Only a device has Seq, the number
-// of its last exchange.
+// usage holds the counters that are checked against the limits of a client or of a device.
 type usage struct {
 	Open, Bytes int64       // open exchanges, and bytes of stored payloads
-	Began       rate.Window // the rate window for new exchanges
-	Seq         int64
-	// Pairings counts the initial pairings within Began. Only a device has it.
+	Began       rate.Window // the number of exchanges begun in the current rate-limit window, and its start
+	Seq         int64       // the sequence number of the latest exchange; devices only
+	// Pairings counts the initial pairings in the same rate-limit window; devices only.
 	Pairings pairingRate
-	// Changes counts the updates of the counters. A recount is written only if it has not changed
-	// since it was read.
+	// Changes is a version number for optimistic locking. It keeps store.recount, which recomputes Open and Bytes,
+	// from overwriting a concurrent increment.
 	Changes int64
 }
 
 func usageFrom(a table.Attrs) usage {
 	return usage{
-		Began: rate.Window{Start: time.UnixMilli(a[attrWindow].Num()), N: a[attrBegan].Num()},
+		Began: rate.Window{Start: time.UnixMilli(a[attrRateStart].Num()), N: a[attrRateCount].Num()},
 		Open:  a[attrOpen].Num(), Bytes: a[attrBytes].Num(), Seq: a[attrSeq].Num(),
 		Changes: a[attrChange].Num(), Pairings: pairingRateFrom(a),
 	}
@@ -57,20 +61,20 @@ func usageFrom(a table.Attrs) usage {
 
 func (u usage) attrs() table.Attrs {
 	return table.Attrs{
-		attrOpen: table.Number(u.Open), attrBytes: table.Number(u.Bytes), attrBegan: table.Number(u.Began.N),
-		attrWindow: table.Number(u.Began.Start.UnixMilli()), attrSeq: table.Number(u.Seq),
+		attrOpen: table.Number(u.Open), attrBytes: table.Number(u.Bytes), attrRateCount: table.Number(u.Began.N),
+		attrRateStart: table.Number(u.Began.Start.UnixMilli()), attrSeq: table.Number(u.Seq),
 		attrChange: table.Number(u.Changes),
 	}
 }
 
-// unchanged is the condition that the counters are as they were read.
-func (u usage) unchanged() []table.Cond {
+// ifUnchanged is the condition that the counters are as they were read.
+func (u usage) ifUnchanged() []table.Cond {
 	return []table.Cond{table.IfEqual(attrChange, table.Number(u.Changes))}
 }
 
-// begin counts a new exchange in its window; if there are too many, it returns how long
-// to wait.
-func (u *usage) begin(now time.Time, limit int64) (wait time.Duration) {
+// countExchange counts a new exchange against a per-minute limit, where 0 means no limit. It returns 0 if the
+// exchange is allowed, and otherwise the time until the rate-limit window ends.
+func (u *usage) countExchange(now time.Time, limit int64) (wait time.Duration) {
 	if u.Began.Over(now) {
 		u.Pairings = pairingRate{}
 	}

@@ -88,7 +88,7 @@ func verdictOfUnknown(cmd command) Verdict {
 func (ex *exchanges) decide(cmd command, x *record) (outcome, *step) {
 	now := ex.deps.Now()
 	lim := ex.limits.Load()
-	after := x.next()
+	after := x.nextVersion()
 	verdict := Repeated
 	if !cmd.resume {
 		after.Exchange, verdict = x.Next(cmd.event)
@@ -97,12 +97,10 @@ func (ex *exchanges) decide(cmd command, x *record) (outcome, *step) {
 	}
 	changed := after.Exchange != x.Exchange
 	accepted := cmd.payload != nil && after.of(cmd.Kind) == Accepted && x.of(cmd.Kind) != Accepted
-	out := outcome{x: after, verdict: verdict, redelivered: cmd.frame != "" && sometimes.True(cmd.frame == *x.frame(cmd.fromDevice), "agentknock: an earlier run made the move")}
-	// elsewhere means that the client is not using the exchange's latest connection, and moved that
-	// this connection is new to the exchange.
-	elsewhere := cmd.conn != "" && after.Live() && (len(x.Conns) == 0 || cmd.conn != x.Conns[0])
-	moved := elsewhere && !slices.Contains(x.Conns, cmd.conn)
-	if moved {
+	out := outcome{x: after, verdict: verdict, redelivered: cmd.frame != "" && sometimes.True(cmd.frame == *x.lastFrameID(cmd.fromDevice), "agentknock: an earlier run made the move")}
+	notLatestConn := cmd.conn != "" && after.Live() && (len(x.Conns) == 0 || cmd.conn != x.Conns[0])
+	newConn := notLatestConn && !slices.Contains(x.Conns, cmd.conn)
+	if newConn {
 		after.associate(cmd.conn, cmd.connAt, ex.deps.Front.Gone)
 	}
 	out.requestTaken = after.Request == Delivered && (x.Request != Delivered || out.redelivered)
@@ -117,24 +115,24 @@ func (ex *exchanges) decide(cmd command, x *record) (outcome, *step) {
 	case cmd.fromDevice:
 	case cmd.resume:
 		after.Heard = x.Heard || after.Live()
-	case accepted || moved:
+	case accepted || newConn:
 		after.Heard = false
 	}
 	// A client that resumes, or repeats a message on another connection, may be waiting for a message
 	// that was never posted to the device.
-	if verdict == Repeated && (elsewhere || cmd.resume) {
-		out.remind = out.redelivered || after.remind(cmd.deviceItem)
+	if verdict == Repeated && (notLatestConn || cmd.resume) {
+		out.remind = out.redelivered || after.claimRepost(cmd.deviceItem)
 	}
-	if ex.deps.Distributed && accepted && moved && after.Request == Accepted { // an abort on a new connection
-		out.remind = after.remind(cmd.deviceItem)
+	if ex.deps.Distributed && accepted && newConn && after.Request == Accepted { // an abort on a new connection
+		out.remind = after.claimRepost(cmd.deviceItem)
 	}
 	if changed {
 		after.Behind = false
 	}
 	// A new connection alone must not replace the id of the frame that has stored a message. If that frame's
 	// handler has died, only its redelivery wakes the device.
-	if changed || (moved && after.Reminded != x.Reminded) {
-		*after.frame(cmd.fromDevice) = cmd.frame
+	if changed || (newConn && after.Reminded != x.Reminded) {
+		*after.lastFrameID(cmd.fromDevice) = cmd.frame
 	}
 	// A client's resume renews the deadline, except in a pairing, which anyone can begin. A device's
 	// does not: the app resumes every open exchange on every connection. The renewal is written only
@@ -152,7 +150,7 @@ func (ex *exchanges) decide(cmd command, x *record) (outcome, *step) {
 		out.x = x
 		return out, nil // it has expired, and is there only because the table rounds to seconds
 	}
-	unchanged := !changed && !x.stale && !moved &&
+	unchanged := !changed && !x.stale && !newConn &&
 		after.Reminded == x.Reminded && after.Heard == x.Heard && after.Deadline.Equal(x.Deadline)
 	if unchanged {
 		out.x = x

@@ -45,7 +45,7 @@ func TestConnectThatFails(t *testing.T) {
 			}
 			c.conns[id].closed = true
 			c.settle()
-			for c.pass() {
+			for c.advanceToNextJob() {
 				c.settle()
 			}
 			if sent := c.count(first, peer.Request); sent == 0 && len(c.pushes) == 0 {

@@ -31,7 +31,7 @@ func TestDeletedWhileAClientConnects(t *testing.T) {
 			t.Errorf("functions %t: %d payloads and %d exchanges are left", functions, payloads, exchanges)
 		}
 		c.conns[opening].open = true
-		for c.work() || c.pass() {
+		for c.work() || c.advanceToNextJob() {
 			if c.now.Sub(simStart) > 2*purgeAfter {
 				break
 			}

@@ -102,7 +102,7 @@ func (ob *outbox) queueControl(ctx context.Context, c gateway.Conn, f core.Frame
 		// probe.go.
 		w.Pipelines = w.Pipelines || (isAnswer(frame) && slices.ContainsFunc(w.Queued, isAnswer))
 		w.Queued = append(w.Queued, frame)
-		ready = w.take()
+		ready = w.dequeueControl()
 		full = len(w.Queued) > maxQueued
 		if isAnswer(frame) {
 			w.startProbe()
@@ -154,7 +154,7 @@ func (ob *outbox) recordAck(ctx context.Context, c gateway.Conn, id string, k ki
 func (ob *outbox) reserve(ctx context.Context, c gateway.Conn, x *record, p outgoing) (post bool, err error) {
 	slot := outstanding{ID: x.ID, Kind: p.Kind, Class: classOf(x.Address, x.Behind), Size: int(x.Sizes[p.Kind]), Unsure: p.besideDrain}
 	err = ob.updateWindow(ctx, c, func(w *window) bool {
-		post = w.offer(slot, p.again)
+		post = w.tryReserve(slot, p.again)
 		// Force a write, so that a concurrent flush conflicts and finds the waiting message.
 		return !post
 	})
@@ -209,7 +209,7 @@ func (ob *outbox) flush(ctx context.Context, c *core.Conn, s *session) error {
 			return err
 		}
 		w.finishProbe()
-		queued := w.take()
+		queued := w.dequeueControl()
 		batch, err := ob.selectBatch(ctx, keys, w, entries, known, posted)
 		if err != nil {
 			return err
@@ -328,7 +328,7 @@ func (ob *outbox) selectMessages(ctx context.Context, keys deviceKeys, w *window
 		return nil, err
 	}
 	if first != nil {
-		if !w.repeat(e.id, all...) {
+		if !w.reserveRepeat(e.id, all...) {
 			w.NormalBlocked = w.NormalBlocked || fresh // no message may overtake one that the device may not have received
 			return nil, nil
 		}
@@ -374,7 +374,7 @@ func (ob *outbox) deprioritize(ctx context.Context, keys deviceKeys, id string, 
 		if err != nil || x == nil || !x.Live() || x.of(k) != Accepted || x.Behind {
 			return err
 		}
-		after := x.next()
+		after := x.nextVersion()
 		after.Behind = true
 		return ob.store.commit(ctx, &step{deviceKeys: keys, before: x, after: after})
 	})

@@ -34,21 +34,21 @@ func (ex *exchanges) apply(ctx context.Context, keys deviceKeys, cmd command) (o
 }
 
 func (ex *exchanges) applyOrRefuse(ctx context.Context, keys deviceKeys, cmd command) (outcome, error) {
-	counted := false
+	countersAccurate := false
 	for n := range ex.deps.attempts(ctx) {
 		out, err := ex.tryApply(ctx, keys, cmd)
 		cmd.clientRead = false
 		cmd.checkPayloads = n > 2
-		if errors.Is(err, errFull) && !counted {
+		if errors.Is(err, errFull) && !countersAccurate {
 			// The counters still include exchanges that have ended since the last recount. Refuse
 			// only once they are known to be accurate.
-			if counted, err = ex.store.recount(ctx, keys, cmd.Client); err == nil {
+			if countersAccurate, err = ex.store.recount(ctx, keys, cmd.Client); err == nil {
 				continue
 			}
 		}
 		switch {
 		case sometimes.True(errors.Is(err, table.ErrCondition), "agentknock: another handler wrote the exchange"):
-			counted = false
+			countersAccurate = false
 			continue
 		case limit.IsFull(err):
 			return outcome{}, &fault{codeCapacityExceeded, "the relay is out of storage space", capacityRetry}
@@ -102,7 +102,7 @@ func (ex *exchanges) tryApply(ctx context.Context, keys deviceKeys, cmd command)
 	case x == nil && cmd.resume && !cmd.fromDevice:
 		return outcome{verdict: Dead}, ex.writeFence(ctx, keys, cmd)
 	case x == nil && cmd.event == RequestSent && !cmd.resume:
-		if cmd.fence.fences(cmd) {
+		if cmd.fence.blocks(cmd) {
 			return outcome{verdict: Dead}, nil
 		}
 		return ex.begin(ctx, keys, cmd, client, checks)
@@ -126,7 +126,7 @@ func (ex *exchanges) tryApply(ctx context.Context, keys deviceKeys, cmd command)
 			return outcome{}, err
 		}
 		if s.isPairing() && s.kind != response { // a device's response counts only against the overall limit, not the share of pairings
-			s.room = &u
+			s.usageAtRoomCheck = &u
 			if err := ex.makeRoom(ctx, keys, x, 0, bytes); err != nil {
 				return outcome{}, err
 			}
@@ -181,11 +181,11 @@ func (ex *exchanges) begin(ctx context.Context, keys deviceKeys, cmd command, cl
 		Seq: u.Seq + 1, Sizes: map[kind]int64{request: size},
 		Conns: []gateway.Conn{cmd.conn}, ConnAt: cmd.connAt, ClientFrame: cmd.frame, Deadline: now.Add(ex.limits.Load().ExchangeTTL),
 	}
-	s := &step{deviceKeys: keys, after: x, client: client, begins: &u, fence: cmd.fence, attempt: checks, kind: request, payload: cmd.payload}
+	s := &step{deviceKeys: keys, after: x, client: client, usageAtBegin: &u, fence: cmd.fence, pairingChecks: checks, kind: request, payload: cmd.payload}
 	if cmd.pairing != nil {
 		x.Address = cmd.pairing.Address
 		x.Network = cmd.pairing.Network
-		s.room = &u
+		s.usageAtRoomCheck = &u
 		if err := ex.makeRoom(ctx, keys, x, 1, size); err != nil {
 			return outcome{}, err
 		}
@@ -214,11 +214,11 @@ func (ex *exchanges) markUsed(ctx context.Context, keys deviceKeys, cmd command,
 	case timeOf(cmd.Request).After(now.Add(maxAge)):
 		return outcome{}, faultOfID
 	}
-	counting := client
-	if counting == nil {
-		counting = &clientRecord{ID: cmd.Client}
+	chargedClient := client
+	if chargedClient == nil {
+		chargedClient = &clientRecord{ID: cmd.Client}
 	}
-	u, err := ex.checkRates(ctx, keys, cmd, counting)
+	u, err := ex.checkRates(ctx, keys, cmd, chargedClient)
 	if err != nil {
 		return outcome{}, err
 	}
@@ -227,7 +227,7 @@ func (ex *exchanges) markUsed(ctx context.Context, keys deviceKeys, cmd command,
 		x.Address = cmd.pairing.Address
 		x.Network = cmd.pairing.Network
 	}
-	s := &step{deviceKeys: keys, after: x, client: client, begins: &u, fence: cmd.fence, attempt: checks}
+	s := &step{deviceKeys: keys, after: x, client: client, usageAtBegin: &u, fence: cmd.fence, pairingChecks: checks}
 	if err := ex.store.commit(ctx, s); err != nil {
 		return outcome{}, err
 	}
@@ -235,7 +235,7 @@ func (ex *exchanges) markUsed(ctx context.Context, keys deviceKeys, cmd command,
 }
 
 // endExchanges expires a client's open exchanges, deletes their payloads and returns their number. If it
-// is interrupted, those of a revoked client expire on read, see record.age.
+// is interrupted, those of a revoked client expire on read, see record.applyExpiry.
 func (ex *exchanges) endExchanges(ctx context.Context, keys deviceKeys, client string) (n int, _ error) {
 	entries, err := ex.store.listOpen(ctx, keys)
 	if err != nil {

@@ -19,10 +19,10 @@ func (ex *exchanges) checkRates(ctx context.Context, keys deviceKeys, cmd comman
 	// Count on copies. The stored counters change only when the exchange is committed.
 	ofClient := client.usage
 	ofDevice := u
-	if wait := ofClient.begin(now, lim.ClientExchangesPerMinute); wait > 0 {
+	if wait := ofClient.countExchange(now, lim.ClientExchangesPerMinute); wait > 0 {
 		return usage{}, &fault{codeRateLimited, "the client created too many new exchanges", wait}
 	}
-	wait := ofDevice.begin(now, lim.DeviceExchangesPerMinute)
+	wait := ofDevice.countExchange(now, lim.DeviceExchangesPerMinute)
 	if p := cmd.pairing; p != nil && !ofDevice.Pairings.take(p.Address, p.Network, lim.DeviceExchangesPerMinute) {
 		wait = ofDevice.Began.Left(now)
 	}

@@ -24,9 +24,9 @@ import (
 // fenceTTL is longer than a queue keeps retrying a frame.
 const fenceTTL = time.Hour
 
-// fences reports whether cmd was sent before the resume that left the fence x, which may be nil.
+// blocks reports whether cmd was sent before the resume that left the fence x, which may be nil.
 // Within the same millisecond, only frames on the resume's connection count as later.
-func (x *record) fences(cmd command) bool {
+func (x *record) blocks(cmd command) bool {
 	if x == nil || x.Client != cmd.Client {
 		return false
 	}
@@ -50,7 +50,7 @@ func (ex *exchanges) writeFence(ctx context.Context, keys deviceKeys, cmd comman
 		return nil // frames are handled as they come, or no exchange can begin with this id
 	}
 	x := &record{ID: cmd.Request, Client: cmd.Client, Fence: cmd.at, Conns: []gateway.Conn{cmd.conn}}
-	if cmd.fence.fences(cmd) {
+	if cmd.fence.blocks(cmd) {
 		x.Fence = cmd.fence.Fence
 		x.Conns = nil
 	}
@@ -99,17 +99,17 @@ func (ob *outbox) recordPostedAcks(ctx context.Context, c gateway.Conn, posted [
 	if !ob.deps.Distributed {
 		return nil
 	}
-	var notes []uint32
+	var checksums []uint32
 	for _, text := range posted {
 		if rest, ok := strings.CutPrefix(text, ackPrefix); ok && !slices.Contains(posted, receiptPrefix+rest) {
-			notes = append(notes, ackChecksum(text))
+			checksums = append(checksums, ackChecksum(text))
 		}
 	}
-	if len(notes) == 0 {
+	if len(checksums) == 0 {
 		return nil
 	}
 	return ob.updateWindow(ctx, c, func(w *window) bool {
-		w.PostedAcks = append(w.PostedAcks, notes...)
+		w.PostedAcks = append(w.PostedAcks, checksums...)
 		w.PostedAcks = w.PostedAcks[max(0, len(w.PostedAcks)-maxPostedAcks):]
 		return false
 	})
@@ -152,9 +152,9 @@ func (ob *outbox) reloadDevice(ctx context.Context, keys deviceKeys, before *cor
 	return ob.store.loadDevice(ctx, keys)
 }
 
-// finishForSuspended follows the refusal of a client's frame. An earlier run may have applied that frame
-// before the client was suspended, and died before it told the device. Nothing else would tell a device that
-// stays connected. client may be nil.
+// finishForSuspended is called after a client's frame was refused. If the frame is a redelivery, an earlier
+// run may have applied it before the client was suspended, and died before notifying the device. So the
+// notification is repeated here, because a device that stays connected would never get it. client may be nil.
 func (fh *frameHandler) finishForSuspended(ctx context.Context, c *core.Conn, keys deviceKeys, client *clientRecord, f frame) error {
 	if !fh.deps.Distributed || client == nil || client.State != stateSuspended {
 		return nil
@@ -183,8 +183,9 @@ const (
 	fallbackSendTime = 500 * time.Millisecond
 )
 
-// scheduleFallback sends a job that posts a client's message if it still waits then. It follows a failed run
-// of that message's frame. A frame that keeps failing is given up, and a client that has its ack does not repeat it.
+// scheduleFallback is called when handling a client's message has failed. It schedules a job that posts the
+// message if it is stored but undelivered. Retries are not enough: the queue gives up on a frame that keeps
+// failing, and a client that has received the ack does not resend.
 func (ob *outbox) scheduleFallback(ctx context.Context, keys deviceKeys, s scope) error {
 	if !ob.deps.Distributed {
 		return nil

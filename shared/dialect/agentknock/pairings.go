@@ -17,6 +17,9 @@ import (
 	"blindpost/shared/table"
 )
 
+// A pairing is the first exchange of a new client with a device. In this file, "address" alone is the id at
+// which clients find the device, and "network address" is the IP address or IPv6 site of a client.
+//
 // Any client that knows a device's address can begin a pairing. So pairings may use only part of
 // the device's limits (see pairingShare), and one network address may have only a few open. A new
 // pairing from another network address always gets in, by evicting an older one.
@@ -43,24 +46,24 @@ func (ex *exchanges) makeRoom(ctx context.Context, keys deviceKeys, x *record, o
 		return err
 	}
 	lim := ex.limits.Load()
-	have := totals(all)
-	pairs := usage{}
-	held := map[string]int64{x.Network: open} // open pairings for each network address
+	total := totals(all)
+	pairingUsage := usage{}
+	openByNetwork := map[string]int64{x.Network: open} // open pairings for each network address
 	var others []entry
 	for _, e := range all {
 		if e.address == "" {
 			continue
 		}
-		pairs.Open = pairs.Open + 1
-		pairs.Bytes = pairs.Bytes + e.bytes
-		held[e.network]++
+		pairingUsage.Open = pairingUsage.Open + 1
+		pairingUsage.Bytes = pairingUsage.Bytes + e.bytes
+		openByNetwork[e.network]++
 		if e.id != x.ID {
 			others = append(others, e)
 		}
 	}
-	tooManyFromNetwork := held[x.Network] > pairingsPerNetwork
-	tooManyBytes := exceeds(have.Bytes, bytes, lim.DeviceStoredBytes) || exceeds(pairs.Bytes, bytes, pairingShare(lim.DeviceStoredBytes, MaxFrame))
-	tooManyOpen := exceeds(have.Open, open, lim.DeviceOpenExchanges) || exceeds(pairs.Open, open, pairingShare(lim.DeviceOpenExchanges, minPairings))
+	tooManyFromNetwork := openByNetwork[x.Network] > pairingsPerNetwork
+	tooManyBytes := exceeds(total.Bytes, bytes, lim.DeviceStoredBytes) || exceeds(pairingUsage.Bytes, bytes, pairingShare(lim.DeviceStoredBytes, MaxFrame))
+	tooManyOpen := exceeds(total.Open, open, lim.DeviceOpenExchanges) || exceeds(pairingUsage.Open, open, pairingShare(lim.DeviceOpenExchanges, minPairings))
 	if !tooManyFromNetwork && !tooManyBytes && !tooManyOpen {
 		return nil
 	}
@@ -72,7 +75,7 @@ func (ex *exchanges) makeRoom(ctx context.Context, keys deviceKeys, x *record, o
 	victim := slices.MinFunc(others, func(a, b entry) int {
 		return cmp.Or(
 			trueFirst(tooManyFromNetwork && a.network == x.Network, tooManyFromNetwork && b.network == x.Network),
-			cmp.Compare(held[b.network], held[a.network]), // the network with the most gives one up
+			cmp.Compare(openByNetwork[b.network], openByNetwork[a.network]), // the network with the most gives one up
 			trueFirst(a.network == x.Network, b.network == x.Network),
 			trueFirst(a.request, b.request), // the device has not acknowledged it
 			trueFirst(tooManyBytes && a.bytes > b.bytes, tooManyBytes && b.bytes > a.bytes),
@@ -143,13 +146,13 @@ func (ex *exchanges) attemptConditions(ctx context.Context, keys deviceKeys, cmd
 		}
 		return nil, nil
 	}
-	at, kept, err := ex.store.loadAttempt(ctx, cmd.Client)
+	storedKeys, stored, err := ex.store.loadAttempt(ctx, cmd.Client)
 	switch {
 	case err != nil:
 		return nil, err
-	case kept == nil:
+	case stored == nil:
 		return nil, errAttemptOver
-	case at != keys || kept.Address != a.Address || !bytes.Equal(kept.Token, a.Token):
+	case storedKeys != keys || stored.Address != a.Address || !bytes.Equal(stored.Token, a.Token):
 		return nil, errOtherAttempt
 	}
 	device, err := ex.store.loadDevice(ctx, keys)
@@ -161,8 +164,8 @@ func (ex *exchanges) attemptConditions(ctx context.Context, keys deviceKeys, cmd
 	case a.checkDevice(device) != nil:
 		return nil, errAttemptOver
 	}
-	wanted := device.CheckOp(core.IfAttr(attrPairing, table.Number(1)), core.IfAttr(attrAddress, table.String(a.Address)))
-	return []table.Op{wanted, {
+	acceptsPairing := device.CheckOp(core.IfAttr(attrPairing, table.Number(1)), core.IfAttr(attrAddress, table.String(a.Address)))
+	return []table.Op{acceptsPairing, {
 		Action: table.Check, Key: attemptKey(cmd.Client),
 		Conds: append(keys.ifStored(),
 			table.IfEqual(attemptToken, table.Bytes(a.Token)), table.IfEqual(attemptAddress, table.String(a.Address))),
@@ -172,12 +175,12 @@ func (ex *exchanges) attemptConditions(ctx context.Context, keys deviceKeys, cmd
 // pairingRate counts a device's initial pairings in the current rate-limit window. It stores addresses
 // as tags, which are short hashes of five characters; see pairingTag.
 type pairingRate struct {
-	n    int64
-	via  string // the tag of the address that they came through
-	from string // the tags of the network addresses that they came from
+	n           int64
+	addressTag  string // the tag of the address that they came through
+	networkTags string // the tags of the network addresses that they came from
 }
 
-// maxPairingTags bounds pairingRate.from, in bytes: 128 network addresses.
+// maxPairingTags bounds pairingRate.networkTags, in bytes: 128 network addresses.
 const maxPairingTags = 128 * 5
 
 // take counts a pairing, and reports whether it may begin. limit is that of all exchanges; 0 is none.
@@ -187,16 +190,16 @@ const maxPairingTags = 128 * 5
 // count restarts when the device changes its address, because those clients do not know the new
 // one.
 func (r *pairingRate) take(address, network string, limit int64) bool {
-	if via := pairingTag(address); via != r.via {
-		*r = pairingRate{via: via}
+	if addressTag := pairingTag(address); addressTag != r.addressTag {
+		*r = pairingRate{addressTag: addressTag}
 	}
-	most := pairingShare(limit, minPairings)
-	if from := pairingTag(network); !strings.Contains(r.from, from) && len(r.from) < maxPairingTags {
-		r.from += from
-		most = max(most, limit/2)
+	allowed := pairingShare(limit, minPairings)
+	if networkTag := pairingTag(network); !strings.Contains(r.networkTags, networkTag) && len(r.networkTags) < maxPairingTags {
+		r.networkTags += networkTag
+		allowed = max(allowed, limit/2)
 	}
 	r.n++
-	return limit == 0 || r.n <= most
+	return limit == 0 || r.n <= allowed
 }
 
 func pairingTag(s string) string {
@@ -210,6 +213,6 @@ func pairingRateFrom(a table.Attrs) pairingRate {
 
 func (r pairingRate) put(a table.Attrs) {
 	a[attrPairBegan] = table.Number(r.n)
-	a[attrPairVia] = table.String(r.via)
-	a[attrPairFrom] = table.String(r.from)
+	a[attrPairVia] = table.String(r.addressTag)
+	a[attrPairFrom] = table.String(r.networkTags)
 }

@@ -31,18 +31,18 @@ func (s *pairingClient) frame(typ, kind string, size int) string {
 	return string(f.Encode())
 }
 
-// begins sends the pairing request of s from an IP address, and returns the reply.
-func (c *scenario) begins(s *pairingClient, from string, size int) string {
+// requestPairing sends the pairing request of s from an IP address, and returns the reply.
+func (c *scenario) requestPairing(s *pairingClient, from string, size int) string {
 	s.conn = c.dialFrom(from, s.path(), s.token)
 	c.frame(s.conn, s.frame(peer.Message, peer.Request, size))
 	return c.last(s.conn)
 }
 
-// pairs begins a pairing with a new client, and checks that the relay accepts it.
-func (c *scenario) pairs(n int, from string) *pairingClient {
+// mustBeginPairing begins a pairing with a new client, and checks that the relay accepts it.
+func (c *scenario) mustBeginPairing(n int, from string) *pairingClient {
 	c.t.Helper()
 	s := c.newPairingClient(n)
-	if got := c.begins(s, from, 1); !strings.Contains(got, `"ack"`) {
+	if got := c.requestPairing(s, from, 1); !strings.Contains(got, `"ack"`) {
 		c.t.Fatalf("unknown client %d from %s received %s, want an ack", n, from, got)
 	}
 	return s
@@ -91,7 +91,7 @@ func TestPairingsOfOneNetwork(t *testing.T) {
 			if strings.Contains(from, "%") { // all /64s of one site count as one address
 				at = fmt.Sprintf(from, n)
 			}
-			all = append(all, c.pairs(n+1, at))
+			all = append(all, c.mustBeginPairing(n+1, at))
 			if n == 0 {
 				c.frame(device, all[0].frame(peer.Ack, peer.Request, 0))
 			}
@@ -130,16 +130,16 @@ func TestNewestNetworkFindsAPlace(t *testing.T) {
 			c.knock.SetLimits(lim)
 			device := c.dial(c.device.path, c.device.token)
 			c.settle()
-			quiet := c.pairs(1, "198.51.100.77") // alone behind its address
+			quiet := c.mustBeginPairing(1, "198.51.100.77") // alone behind its address
 			for n := range 30 {
 				s := c.newPairingClient(n + 2)
-				c.begins(s, fmt.Sprintf("203.0.113.%d", n%5), k.size)
+				c.requestPairing(s, fmt.Sprintf("203.0.113.%d", n%5), k.size)
 				if k.acked {
 					c.frame(device, s.frame(peer.Ack, peer.Request, 0))
 				}
 			}
 			owner := c.newPairingClient(100)
-			if got := c.begins(owner, "192.0.2.1", k.size); !strings.Contains(got, `"ack"`) {
+			if got := c.requestPairing(owner, "192.0.2.1", k.size); !strings.Contains(got, `"ack"`) {
 				t.Errorf("a pairing from a new network address received %s, want an ack", got)
 			}
 			if !c.isOpen(owner) || !c.isOpen(quiet) {
@@ -163,8 +163,8 @@ func TestPairingOffEndsWhatWaits(t *testing.T) {
 				c := newScenario(t, functions, x)
 				device := c.dial(c.device.path, c.device.token)
 				c.settle()
-				taken := c.pairs(10, "203.0.113.1")
-				waits := c.pairs(11, "203.0.113.2")
+				taken := c.mustBeginPairing(10, "203.0.113.1")
+				waits := c.mustBeginPairing(11, "203.0.113.2")
 				late := c.newPairingClient(12)
 				late.conn = c.dialFrom("203.0.113.3", late.path(), late.token) // admitted, and says nothing yet
 				c.frame(device, taken.frame(peer.Ack, peer.Request, 0))
@@ -188,7 +188,7 @@ func TestPairingOffEndsWhatWaits(t *testing.T) {
 				if status := c.connectStatus("203.0.113.3", late.path(), late.token); status != refuses.status {
 					t.Errorf("the late client's next Connect = %d, want %d", status, refuses.status)
 				}
-				if _, open, u := c.recounted(); open != 2 || u.Open != 2 {
+				if _, open, u := c.usageAfterRecount(); open != 2 || u.Open != 2 {
 					t.Errorf("%d exchanges are open, counted %d, want those of the client and of the first pairing", open, u.Open)
 				}
 				// With pairing turned on, the current address accepts pairings again.
@@ -197,7 +197,7 @@ func TestPairingOffEndsWhatWaits(t *testing.T) {
 				if name == "new address" {
 					again.address = moved
 				}
-				if got := c.begins(again, "203.0.113.2", 1); !strings.Contains(got, `"ack"`) {
+				if got := c.requestPairing(again, "203.0.113.2", 1); !strings.Contains(got, `"ack"`) {
 					t.Errorf("a new pairing received %s, want an ack", got)
 				}
 			})
@@ -270,16 +270,16 @@ func TestRateOfPairingsKeepsNobodyElseOut(t *testing.T) {
 	quarter := int(pairingShare(DefaultLimits().DeviceExchangesPerMinute, minPairings))
 	refused := func(n int, from string) {
 		t.Helper()
-		if got := c.begins(c.newPairingClient(n), from, 1); !strings.Contains(got, codeRateLimited) {
+		if got := c.requestPairing(c.newPairingClient(n), from, 1); !strings.Contains(got, codeRateLimited) {
 			t.Fatalf("unknown client %d from %s received %s, want a rate limit error", n, from, got)
 		}
 	}
 	for n := range quarter {
-		c.pairs(1000+n, fmt.Sprint("203.0.113.", n%3))
+		c.mustBeginPairing(1000+n, fmt.Sprint("203.0.113.", n%3))
 	}
 	refused(3000, "203.0.113.1")
 	for n := range quarter {
-		c.pairs(2000+n, fmt.Sprint("198.51.100.", n))
+		c.mustBeginPairing(2000+n, fmt.Sprint("198.51.100.", n))
 		if n == 0 {
 			refused(3001, "198.51.100.0")
 		}
@@ -289,7 +289,7 @@ func TestRateOfPairingsKeepsNobodyElseOut(t *testing.T) {
 	owner := c.newPairingClient(3003)
 	owner.address = strings.Repeat("c", len(simAddress))
 	c.mustAsk("address", `{"address_id":"`+owner.address+`"}`)
-	if got := c.begins(owner, "192.0.2.1", 1); !strings.Contains(got, `"ack"`) {
+	if got := c.requestPairing(owner, "192.0.2.1", 1); !strings.Contains(got, `"ack"`) {
 		t.Errorf("at the new address the owner received %s, want an ack", got)
 	}
 }

@@ -5,8 +5,8 @@ import "strings"
 // route is the parsed path of an upgrade.
 type route struct {
 	role   string // as it is logged and counted
-	first  string // the address, or the device
-	second string // the request, or the client; "" for a device
+	first  string // the device's id, or for a pairing the device's address
+	second string // the client's id, which for a pairing is also the request id; "" for a device
 }
 
 // Roles.

@@ -83,7 +83,7 @@ type record struct {
 	Conns  []gateway.Conn
 	ConnAt time.Time
 	// Reminded says which message was last posted to the device again, and on which
-	// connection, see remind; 0 if none was.
+	// connection, see claimRepost; 0 if none was.
 	Reminded int64
 	// Heard says that the client has asked for the state since it sent its last message,
 	// so it needs no ack to know that this was accepted.
@@ -102,9 +102,9 @@ type record struct {
 	// its resume. It is the time of that resume; see writeFence.
 	Fence time.Time
 
-	// counted says that the exchange still has an entry in the index of live exchanges, from which the
+	// indexed says that the exchange still has an entry in the index of live exchanges, from which the
 	// usage counters are recomputed. The entry expires at the deadline.
-	counted bool
+	indexed bool
 	// stale says that the exchange has expired since the item was written.
 	stale bool
 }
@@ -124,8 +124,8 @@ func (x Exchange) of(k kind) Delivery {
 	}
 }
 
-// frame is the id of the frame of one side that has changed the exchange last.
-func (x *record) frame(device bool) *string {
+// lastFrameID is the id of the frame of one side that has changed the exchange last.
+func (x *record) lastFrameID(device bool) *string {
 	if device {
 		return &x.DeviceFrame
 	}
@@ -232,7 +232,7 @@ func recordFrom(id string, a table.Attrs) *record {
 			x.Conns = append(x.Conns, gateway.Conn(v.Str()))
 		}
 	}
-	x.counted = x.Live()
+	x.indexed = x.Live()
 	return x
 }
 
@@ -243,11 +243,11 @@ func timeFrom(v table.Value) time.Time {
 	return time.UnixMilli(v.Num())
 }
 
-// age brings a stored exchange up to date: since it was written it may have expired, by its
+// applyExpiry brings a stored exchange up to date: since it was written it may have expired, by its
 // deadline or because its client was revoked, and its state may have been forgotten.
-func (x *record) age(now time.Time, revoked bool, lim *Limits) {
+func (x *record) applyExpiry(now time.Time, revoked bool, lim *Limits) {
 	if x.Live() && (revoked || !now.Before(x.Deadline)) {
-		x.counted = now.Before(x.Deadline)
+		x.indexed = now.Before(x.Deadline)
 		x.Exchange, _ = x.Next(End)
 		x.Ended = x.Deadline
 		x.stale = true
@@ -355,14 +355,15 @@ func (x *record) associate(c gateway.Conn, at time.Time, gone func(gateway.Conn)
 	}
 }
 
-// remind reports whether the message that the device has not acked is to be posted again,
+// claimRepost reports whether the message that the device has not acked is to be posted again,
 // and notes that it was. That happens once per message and connection of the device:
 // otherwise a client could cause any number of posts.
-func (x *record) remind(device *core.Member) bool {
+func (x *record) claimRepost(device *core.Member) bool {
 	if device == nil || device.Conn == "" || !x.Live() {
 		return false
 	}
-	// The mark is twice the epoch for a request, and one more for a completion.
+	// One number encodes both the device's connection (its epoch, a sequence number) and the message: twice the
+	// epoch for a request, and one more for a completion.
 	mark := 2 * device.Epoch
 	switch {
 	case x.Request == Accepted && takesMessages(device):

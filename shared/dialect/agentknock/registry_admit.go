@@ -74,20 +74,20 @@ func (d *Dialect) Known(ctx context.Context, e gateway.ConnectEvent) (table.Key,
 	if err != nil || m == nil {
 		return table.Key{}, 0, err
 	}
-	who := r.first
+	peerID := r.first
 	want := m.Attr(attrToken).Raw()
 	if r.role == roleClient {
 		client, err := d.store.loadClient(ctx, deviceKeys{r.first, m.Generation}, r.second)
 		if err != nil || client == nil || client.State != stateActive {
 			return table.Key{}, 0, err
 		}
-		who = r.first + "/" + r.second
+		peerID = r.first + "/" + r.second
 		want = client.Token
 	}
 	if !sameToken(want, token) {
 		return table.Key{}, 0, nil
 	}
-	return limit.KnownCounter(name, who), d.limits.Load().ConnectionsPerMinute, nil
+	return limit.KnownCounter(name, peerID), d.limits.Load().ConnectionsPerMinute, nil
 }
 
 // RateLimited is the answer to an address that opens too many connections.
@@ -161,14 +161,14 @@ func (rg *registry) admitClient(ctx context.Context, c *core.Conn, r route, toke
 // registerConn lists a client's connection and then reads the client again. A suspension writes the
 // client and then reads the list, so at least one of the two sees the other's write.
 func (rg *registry) registerConn(ctx context.Context, c *core.Conn, s *session, check func(*clientRecord) *refusal) (*refusal, error) {
-	look := func() (*refusal, error) {
+	loadAndCheck := func() (*refusal, error) {
 		client, err := rg.store.loadClient(ctx, s.keys(), s.Client)
 		if err != nil {
 			return nil, err
 		}
 		return check(client), nil
 	}
-	if refused, err := look(); err != nil || refused != nil {
+	if refused, err := loadAndCheck(); err != nil || refused != nil {
 		return refused, err // refused before anything is written
 	}
 	if err := s.put(c); err != nil {
@@ -177,11 +177,11 @@ func (rg *registry) registerConn(ctx context.Context, c *core.Conn, s *session, 
 	if err := rg.sockets.addWithinQuota(ctx, c, s); err != nil {
 		return nil, err
 	}
-	refused, err := look()
+	refused, err := loadAndCheck()
 	if err == nil && refused == nil {
-		var many bool
-		many, err = rg.sockets.overLimit(ctx, c, s)
-		if many {
+		var overLimit bool
+		overLimit, err = rg.sockets.overLimit(ctx, c, s)
+		if overLimit {
 			refused = &refuseSockets
 		}
 	}

@@ -319,7 +319,7 @@ func (c *scenario) play() {
 		if c.done() {
 			return
 		}
-		if !c.pass() {
+		if !c.advanceToNextJob() {
 			c.t.Fatalf("the scenario is stuck: client %+v, device %+v, exchange %+v", c.client, c.device, c.exchanges[0])
 		}
 	}
@@ -334,7 +334,7 @@ func (c *scenario) check() {
 	if _, _, u := c.stored(); u.Open != int64(len(c.exchanges)) {
 		c.t.Errorf("%d exchanges were counted as %d", len(c.exchanges), u.Open)
 	}
-	payloads, open, u := c.recounted()
+	payloads, open, u := c.usageAfterRecount()
 	if payloads != 0 || open != 0 || u.Open != 0 || u.Bytes != 0 {
 		c.t.Errorf("%d payloads and %d open exchanges are left, the counters are %+v, want all zero", payloads, open, u)
 	}
@@ -390,8 +390,8 @@ func (s *sim) stored() (payloads, open int, u usage) {
 	return payloads, open, u
 }
 
-// recounted is like stored, but runs a recount first.
-func (s *sim) recounted() (payloads, open int, u usage) {
+// usageAfterRecount is like stored, but runs a recount first.
+func (s *sim) usageAfterRecount() (payloads, open int, u usage) {
 	_, h, err := s.knock.store.deviceOfGroup(s.t.Context(), groupOf(simDevice))
 	if err == nil {
 		_, err = s.knock.store.recount(s.t.Context(), h, zeroID)

@@ -71,7 +71,7 @@ type simConn struct {
 	code         gateway.CloseCode
 	inbox        []string
 	// lasts, if not 0, is the number of posts after which the connection ends without a Disconnect event.
-	lasts int
+	closeAfterPosts int
 	// full says that its peer does not read, so the front refuses every post.
 	full bool
 }
@@ -293,8 +293,8 @@ func (s *sim) work() bool {
 	return true
 }
 
-// pass advances the clock to the next job, and reports whether there is one.
-func (s *sim) pass() bool {
+// advanceToNextJob advances the clock to the next job, and reports whether there is one.
+func (s *sim) advanceToNextJob() bool {
 	var next time.Time
 	for _, j := range s.jobs {
 		if next.IsZero() || j.At.Before(next) {
@@ -364,7 +364,7 @@ func (f simFront) Post(ctx context.Context, id gateway.Conn, m gateway.Message) 
 			return errors.New("a binary message")
 		}
 		c.inbox = append(c.inbox, string(m.Data))
-		c.closed = len(c.inbox) == c.lasts
+		c.closed = len(c.inbox) == c.closeAfterPosts
 		return nil
 	})
 	return gateway.Sent, err

@@ -104,7 +104,7 @@ func (st *store) loadExchange(ctx context.Context, keys deviceKeys, id string, r
 		return nil, err
 	}
 	x := recordFrom(id, it.Attrs)
-	x.age(st.deps.Now(), revoked, st.limits.Load())
+	x.applyExpiry(st.deps.Now(), revoked, st.limits.Load())
 	return x, nil
 }
 
@@ -123,7 +123,7 @@ func (st *store) expireIfPayloadMissing(ctx context.Context, keys deviceKeys, x 
 			x.Exchange, _ = x.Next(End)
 			x.Ended = st.deps.Now()
 			x.stale = true
-			x.counted = false
+			x.indexed = false
 		}
 	}
 	return nil
@@ -207,17 +207,17 @@ func (st *store) recount(ctx context.Context, keys deviceKeys, client string) (a
 		return accurate, err
 	}
 	own := slices.DeleteFunc(entries, func(e entry) bool { return e.client != client })
-	also, err := st.setUsage(ctx, keys.clientKey(client), c.usage, totals(own))
-	return accurate && also, err
+	clientAccurate, err := st.setUsage(ctx, keys.clientKey(client), c.usage, totals(own))
+	return accurate && clientAccurate, err
 }
 
-func (st *store) setUsage(ctx context.Context, key table.Key, was, is usage) (accurate bool, _ error) {
-	if was.Open == is.Open && was.Bytes == is.Bytes {
+func (st *store) setUsage(ctx context.Context, key table.Key, stored, actual usage) (accurate bool, _ error) {
+	if stored.Open == actual.Open && stored.Bytes == actual.Bytes {
 		return true, nil
 	}
 	_, err := st.deps.Table.Write(ctx, table.Op{
-		Action: table.Update, Key: key, Conds: was.unchanged(),
-		Set: table.Attrs{attrOpen: table.Number(is.Open), attrBytes: table.Number(is.Bytes)},
+		Action: table.Update, Key: key, Conds: stored.ifUnchanged(),
+		Set: table.Attrs{attrOpen: table.Number(actual.Open), attrBytes: table.Number(actual.Bytes)},
 	})
 	if err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "agentknock: the usage changed during a recount") {
 		return false, fmt.Errorf("write the recounted usage: %w", err)

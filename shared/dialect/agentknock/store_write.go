@@ -21,14 +21,14 @@ type step struct {
 	before, after *record       // before is nil for a new exchange
 	client        *clientRecord // nil if it has expired
 	fence         *record       // the placeholder record that a new exchange replaces, or nil; see writeFence
-	// begins are the counters of the device as they were read, if the exchange is new.
-	begins *usage
-	// room holds the device's counters at the time when makeRoom found room for a pairing. The
+	// usageAtBegin are the counters of the device as they were read, if the exchange is new.
+	usageAtBegin *usage
+	// usageAtRoomCheck holds the device's counters at the time when makeRoom found room for a pairing. The
 	// write requires that they are unchanged.
-	room *usage
-	// attempt holds the conditions that the pairing attempt is still valid, for a step that creates
+	usageAtRoomCheck *usage
+	// pairingChecks holds the conditions that the pairing attempt is still valid, for a step that creates
 	// the client.
-	attempt []table.Op
+	pairingChecks []table.Op
 	// kind and payload are those of the accepted message; payload is nil if there is none.
 	kind    kind
 	payload []byte
@@ -36,8 +36,8 @@ type step struct {
 	quota core.Quota
 }
 
-// next makes the record that follows x.
-func (x *record) next() *record {
+// nextVersion returns a copy of x with Version incremented.
+func (x *record) nextVersion() *record {
 	after := *x
 	after.Sizes = maps.Clone(x.Sizes)
 	after.Version++
@@ -53,7 +53,8 @@ func (x *record) dropSizes() {
 	}
 }
 
-// growth is what a step adds to the counters. Only a recount takes something away.
+// growth returns how many open exchanges and stored bytes a step adds to the usage counters. Neither is ever
+// negative: only store.recount lowers the counters.
 func (s *step) growth() (open, bytes int64) {
 	switch {
 	case !s.after.Live():
@@ -75,7 +76,7 @@ func (st *store) commit(ctx context.Context, s *step) error {
 	ops = s.appendOpenOp(ops)
 	ops = s.appendPayloadOps(ops)
 	ops = append(ops, st.counterOps(s)...)
-	ops = append(ops, s.attempt...)
+	ops = append(ops, s.pairingChecks...)
 	if err := st.deps.Table.Transact(ctx, ops); err != nil {
 		return fmt.Errorf("write an exchange of device %s: %w", short(s.device), err)
 	}
@@ -147,8 +148,8 @@ func (x *record) has(k kind) bool {
 // they stay within their limits.
 func (st *store) counterOps(s *step) []table.Op {
 	open, bytes := s.growth()
-	if open == 0 && bytes == 0 && s.begins == nil {
-		return st.keepOps(s)
+	if open == 0 && bytes == 0 && s.usageAtBegin == nil {
+		return st.extendPendingOps(s)
 	}
 	lim := st.limits.Load()
 	stored := lim.DeviceStoredBytes
@@ -156,21 +157,21 @@ func (st *store) counterOps(s *step) []table.Op {
 		stored = q
 	}
 	device := growOp(s.key(countersSort), open, bytes, lim.DeviceOpenExchanges, stored)
-	if s.room != nil {
-		device.Conds = append(device.Conds, s.room.unchanged()...)
+	if s.usageAtRoomCheck != nil {
+		device.Conds = append(device.Conds, s.usageAtRoomCheck.ifUnchanged()...)
 	}
 	// A new exchange takes the next sequence number, and counts against the rate limits.
-	if u := s.begins; u != nil {
+	if u := s.usageAtBegin; u != nil {
 		device.Conds = append(device.Conds, table.IfEqual(attrSeq, table.Number(u.Seq)))
-		u.setBegan(&device, st.deps.Now(), lim.DeviceExchangesPerMinute)
+		u.addRateUpdate(&device, st.deps.Now(), lim.DeviceExchangesPerMinute)
 		device.Set[attrSeq] = table.Number(u.Seq + 1)
-		began := *u
-		began.begin(st.deps.Now(), 0)
+		updated := *u
+		updated.countExchange(st.deps.Now(), 0)
 		if s.isPairing() {
-			began.Pairings.take(s.after.Address, s.after.Network, 0)
+			updated.Pairings.take(s.after.Address, s.after.Network, 0)
 		}
-		if began.Pairings != u.Pairings {
-			began.Pairings.put(device.Set)
+		if updated.Pairings != u.Pairings {
+			updated.Pairings.put(device.Set)
 		}
 	}
 	c := s.client
@@ -181,7 +182,7 @@ func (st *store) counterOps(s *step) []table.Op {
 		fresh := *c
 		fresh.Open = open
 		fresh.Bytes = bytes
-		fresh.begin(st.deps.Now(), 0)
+		fresh.countExchange(st.deps.Now(), 0)
 		return []table.Op{device, {
 			Action: table.Put, Key: s.clientKey(c.ID), Set: fresh.attrs(), Expires: st.deps.Now().Add(st.pendingTTL()),
 			Conds: []table.Cond{table.IfAbsent()},
@@ -189,8 +190,8 @@ func (st *store) counterOps(s *step) []table.Op {
 	}
 	client := growOp(s.clientKey(c.ID), open, bytes, lim.ClientOpenExchanges, lim.ClientStoredBytes)
 	client.Conds = append(client.Conds, c.ifState())
-	if s.begins != nil {
-		c.setBegan(&client, st.deps.Now(), lim.ClientExchangesPerMinute)
+	if s.usageAtBegin != nil {
+		c.addRateUpdate(&client, st.deps.Now(), lim.ClientExchangesPerMinute)
 	}
 	if c.State == statePending {
 		client.Expires = st.deps.Now().Add(st.pendingTTL())
@@ -202,10 +203,10 @@ func (st *store) counterOps(s *step) []table.Op {
 // of a client needs it, because the state decides whether the record expires.
 func (c *clientRecord) ifState() table.Cond { return table.IfEqual(clientState, table.String(c.State)) }
 
-// keepOps extends the expiry of a pending client along with its exchange's, when no counter changes.
-func (st *store) keepOps(s *step) []table.Op {
+// extendPendingOps extends the expiry of a pending client along with its exchange's, when no counter changes.
+func (st *store) extendPendingOps(s *step) []table.Op {
 	c := s.client
-	if c == nil || c.isNew || c.State != statePending || !s.before.counted {
+	if c == nil || c.isNew || c.State != statePending || !s.before.indexed {
 		return nil
 	}
 	return []table.Op{{
@@ -238,14 +239,14 @@ func growOp(key table.Key, open, bytes, maxOpen, maxBytes int64) table.Op {
 	return op
 }
 
-// setBegan makes op count a new exchange, on condition that the rate window is unchanged since it was read.
-func (u usage) setBegan(op *table.Op, now time.Time, limit int64) {
+// addRateUpdate makes op count a new exchange, on condition that the rate window is unchanged since it was read.
+func (u usage) addRateUpdate(op *table.Op, now time.Time, limit int64) {
 	op.Conds = append(op.Conds,
-		table.IfEqual(attrBegan, table.Number(u.Began.N)),
-		table.IfEqual(attrWindow, table.Number(u.Began.Start.UnixMilli())))
-	u.begin(now, limit) // u is a copy
-	op.Set[attrBegan] = table.Number(u.Began.N)
-	op.Set[attrWindow] = table.Number(u.Began.Start.UnixMilli())
+		table.IfEqual(attrRateCount, table.Number(u.Began.N)),
+		table.IfEqual(attrRateStart, table.Number(u.Began.Start.UnixMilli())))
+	u.countExchange(now, limit) // u is a copy
+	op.Set[attrRateCount] = table.Number(u.Began.N)
+	op.Set[attrRateStart] = table.Number(u.Began.Start.UnixMilli())
 }
 
 // trace returns the delivery log entry for a message. It keeps the end of the id, because a ULID
@@ -284,7 +285,7 @@ func (s *step) removalReason(k kind) (what, why string) {
 	switch {
 	case s.after.of(k) == Delivered:
 		return trail.Confirmed, ""
-	case s.before.stale && s.before.counted: // it ended before its deadline, because the client was revoked
+	case s.before.stale && s.before.indexed: // it ended before its deadline, because the client was revoked
 		return trail.Dropped, string(core.PurgeRemoved)
 	case s.before.stale:
 		return trail.Expired, ""

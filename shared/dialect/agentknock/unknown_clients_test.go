@@ -12,6 +12,13 @@ import (
 	"blindpost/shared/gateway"
 )
 
+// These tests check that an untrusted client cannot exhaust the limits of a device (a phone). An enrolled
+// client is one that the device has accepted. An unknown client has only the device's pairing address, with
+// which anybody can begin a pairing. An exchange is one request with its response and completion.
+//
+// newScenario simulates a relay with one device and one client. Its second argument selects Lambda's
+// behaviour, and its field knock is the Dialect under test.
+
 // settle handles all pending disconnects and due jobs.
 func (s *sim) settle() {
 	for s.work() {
@@ -38,15 +45,15 @@ func (s *sim) count(c gateway.Conn, kind string) (n int) {
 	return n
 }
 
-// Clients that know the address begin pairings. They hold a part of each limit, and enrolled
-// clients are not affected.
-func TestStrangersLeaveRoom(t *testing.T) {
+// Pairings from unknown clients may use only a share of each device limit: a quarter, but at least eight
+// exchanges. An enrolled client can therefore still send a request.
+func TestUnknownClientsLeaveRoom(t *testing.T) {
 	for _, k := range []struct {
-		name   string
-		size   int
-		limits func(*Limits)
-		open   int
-		code   string // of the first refusal
+		name         string
+		payloadSize  int
+		limits       func(*Limits)
+		wantOpen     int    // pairings that remain open after 20 requests
+		allowedError string // the error code of a refusal; "" if every request must be acked
 	}{
 		{"open exchanges", 1, func(l *Limits) {
 			l.DeviceOpenExchanges = 40
@@ -69,13 +76,13 @@ func TestStrangersLeaveRoom(t *testing.T) {
 			k.limits(&lim)
 			c.knock.SetLimits(lim)
 			for n := range 20 {
-				answer := c.begins(c.newPairingClient(n+1), fmt.Sprintf("203.0.113.%d", n%4), k.size)
-				if !strings.Contains(answer, `"ack"`) && (k.code == "" || !strings.Contains(answer, k.code)) {
+				answer := c.requestPairing(c.newPairingClient(n+1), fmt.Sprintf("203.0.113.%d", n%4), k.payloadSize)
+				if !strings.Contains(answer, `"ack"`) && (k.allowedError == "" || !strings.Contains(answer, k.allowedError)) {
 					t.Errorf("unknown client %d received %s, want an ack or the expected refusal", n, answer)
 				}
 			}
-			if _, open, u := c.recounted(); open != k.open || u.Open != int64(k.open) {
-				t.Errorf("%d pairings are open, counted %d, want %d", open, u.Open, k.open)
+			if _, open, u := c.usageAfterRecount(); open != k.wantOpen || u.Open != int64(k.wantOpen) {
+				t.Errorf("%d pairings are open, counted %d, want %d", open, u.Open, k.wantOpen)
 			}
 			x.id = simID(100, c.now)
 			client := c.dial(c.client.path, c.client.token)
@@ -85,7 +92,7 @@ func TestStrangersLeaveRoom(t *testing.T) {
 			}
 			// Expired pairings no longer count against the limits.
 			c.now = c.now.Add(lim.ExchangeTTL + time.Second)
-			c.pairs(150, "203.0.113.9")
+			c.mustBeginPairing(150, "203.0.113.9")
 			if _, open, _ := c.stored(); open != 1 {
 				t.Errorf("a day later %d exchanges are open, want 1", open)
 			}
@@ -104,7 +111,7 @@ func TestNoRoomForAPairing(t *testing.T) {
 	for _, x := range c.exchanges {
 		c.frame(client, string(x.frame(peer.Message, peer.Request).Encode()))
 	}
-	if got := c.begins(c.newPairingClient(50), "203.0.113.9", 1); !strings.Contains(got, codeCapacityExceeded) {
+	if got := c.requestPairing(c.newPairingClient(50), "203.0.113.9", 1); !strings.Contains(got, codeCapacityExceeded) {
 		t.Errorf("a pairing received %s, want a capacity error", got)
 	}
 	if _, open, _ := c.stored(); open != 2 {
@@ -113,7 +120,7 @@ func TestNoRoomForAPairing(t *testing.T) {
 }
 
 // The device can answer a pairing even when unknown clients have used up the share of pairings.
-func TestStrangersDoNotSilenceTheDevice(t *testing.T) {
+func TestDeviceCanRespondWhenPairingShareIsFull(t *testing.T) {
 	c := newScenario(t, true, &testExchange{})
 	lim := DefaultLimits()
 	lim.DeviceStoredBytes = 1 << 20
@@ -123,7 +130,7 @@ func TestStrangersDoNotSilenceTheDevice(t *testing.T) {
 	var last *pairingClient
 	for n := range 6 {
 		last = c.newPairingClient(n + 1)
-		c.begins(last, "203.0.113.9", 100<<10)
+		c.requestPairing(last, "203.0.113.9", 100<<10)
 	}
 	c.frame(device, last.frame(peer.Message, peer.Response, 200<<10))
 	if got := c.last(device); !strings.Contains(got, `"ack"`) {
@@ -131,19 +138,19 @@ func TestStrangersDoNotSilenceTheDevice(t *testing.T) {
 	}
 }
 
-// Two connections of one client take turns to resume and to repeat a message. The device is sent an
-// unacknowledged message only once more, and not each time.
+// A client repeats a message and asks for its state (a resume), alternating between two connections. The relay
+// redelivers the unacknowledged message only once, so the device receives it twice in all.
 func TestDeviceIsNotFlooded(t *testing.T) {
-	for _, functions := range []bool{false, true} {
+	for _, onLambda := range []bool{false, true} {
 		for _, pairing := range []bool{false, true} {
 			x := &testExchange{pairing: pairing}
-			c := newScenario(t, functions, x)
+			c := newScenario(t, onLambda, x)
 			device := c.dial(c.device.path, c.device.token)
 			c.settle()
-			two := [2]gateway.Conn{c.dial(c.client.path, c.client.token), c.dial(c.client.path, c.client.token)}
+			clientConns := [2]gateway.Conn{c.dial(c.client.path, c.client.token), c.dial(c.client.path, c.client.token)}
 			flood := func(f ...peer.Frame) {
 				for range 10 {
-					for _, conn := range two {
+					for _, conn := range clientConns {
 						for _, f := range f {
 							c.frame(conn, string(f.Encode()))
 						}
@@ -152,12 +159,12 @@ func TestDeviceIsNotFlooded(t *testing.T) {
 			}
 			flood(x.frame(peer.Message, peer.Request), x.frame(peer.Resume, ""))
 			if n := c.count(device, peer.Request); n != 2 {
-				t.Errorf("functions=%t pairing=%t: the device is sent its request %d times, want 2", functions, pairing, n)
+				t.Errorf("lambda=%t pairing=%t: the device is sent its request %d times, want 2", onLambda, pairing, n)
 			}
 			c.frame(device, string(x.frame(peer.Ack, peer.Request).Encode()))
 			flood(x.frame(peer.Message, peer.Completion))
 			if n := c.count(device, peer.Completion); n != 2 {
-				t.Errorf("functions=%t pairing=%t: the device is sent its completion %d times, want 2", functions, pairing, n)
+				t.Errorf("lambda=%t pairing=%t: the device is sent its completion %d times, want 2", onLambda, pairing, n)
 			}
 		}
 	}
@@ -207,7 +214,7 @@ func TestTooLargeWithTheAddress(t *testing.T) {
 // Guesses of addresses and tokens are rate-limited, and other calls do not count as guesses.
 func TestGuessesAreLimited(t *testing.T) {
 	c := newScenario(t, true, &testExchange{})
-	ask := func(verb, token, body string) (int, float64) {
+	post := func(verb, token, body string) (int, float64) {
 		t.Helper()
 		status, got, header := c.ask("POST", simDevice+"/"+verb, token, jsonType, body)
 		wait, _ := got["retry_after_ms"].(float64)
@@ -218,30 +225,30 @@ func TestGuessesAreLimited(t *testing.T) {
 	}
 	address := func(n int) string { return fmt.Sprintf(`{"address_id":"%032x"}`, n) }
 	for n := range 10 {
-		if status, _ := ask("address", c.device.token, address(n)); status != 200 {
+		if status, _ := post("address", c.device.token, address(n)); status != 200 {
 			t.Fatalf("address %d: %d, want 200", n, status)
 		}
 	}
 	c.now = c.now.Add(20 * time.Second)
-	if status, wait := ask("address", c.device.token, address(10)); status != 429 || wait != 40000 {
+	if status, wait := post("address", c.device.token, address(10)); status != 429 || wait != 40000 {
 		t.Errorf("one more address: status %d, retry after %v ms, want 429 and 40000", status, wait)
 	}
-	if status, _ := ask("address", c.device.token, address(9)); status != 200 {
+	if status, _ := post("address", c.device.token, address(9)); status != 200 {
 		t.Errorf("its own address: %d, want 200", status)
 	}
 	for n := range 30 {
-		if status, _ := ask("push", peer.NewToken(), `{"fid":"f"}`); status != 401 {
+		if status, _ := post("push", peer.NewToken(), `{"fid":"f"}`); status != 401 {
 			t.Fatalf("wrong token %d: %d, want 401", n, status)
 		}
 	}
-	if status, wait := ask("push", peer.NewToken(), `{"fid":"f"}`); status != 429 || wait != 60000 {
+	if status, wait := post("push", peer.NewToken(), `{"fid":"f"}`); status != 429 || wait != 60000 {
 		t.Errorf("one more wrong token: status %d, retry after %v ms, want 429 and 60000", status, wait)
 	}
-	if status, _ := ask("push", c.device.token, `{"fid":"f"}`); status != 200 {
+	if status, _ := post("push", c.device.token, `{"fid":"f"}`); status != 200 {
 		t.Errorf("the device itself: %d, want 200", status)
 	}
 	c.now = c.now.Add(time.Minute)
-	if status, _ := ask("address", c.device.token, address(11)); status != 200 {
+	if status, _ := post("address", c.device.token, address(11)); status != 200 {
 		t.Errorf("a minute later: %d, want 200", status)
 	}
 }

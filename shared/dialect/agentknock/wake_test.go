@@ -31,7 +31,7 @@ func TestPushThatWasToComeSurvives(t *testing.T) {
 	client = c.dial(c.client.path, c.client.token)
 	c.frame(client, string(z.frame(peer.Message, peer.Request).Encode()))
 	c.settle()
-	for c.pass() {
+	for c.advanceToNextJob() {
 		c.settle()
 	}
 	if n := len(c.pushes) - before; n == 0 {
@@ -66,7 +66,7 @@ func TestPushForWhatComesBeforeTheDeviceIsOffline(t *testing.T) {
 	c.frame(client, string(x.frame(peer.Message, peer.Completion).Encode()))
 	c.jobs = append(c.jobs, gone)
 	c.settle()
-	for c.pass() {
+	for c.advanceToNextJob() {
 		c.settle()
 	}
 	if n := len(c.pushes); n != 2 {
@@ -77,7 +77,7 @@ func TestPushForWhatComesBeforeTheDeviceIsOffline(t *testing.T) {
 // A device is gone before it got all messages that wait for it, or its connection never
 // opens, and neither is reported. It gets a push soon, without the sweeper.
 func TestPushForADeviceThatIsGoneBeforeItHasCaughtUp(t *testing.T) {
-	for lasts := range 3 { // the posts are push_registration, the request and caught_up
+	for closeAfterPosts := range 3 { // the posts are push_registration, the request and caught_up
 		synctest.Test(t, func(t *testing.T) {
 			x := &testExchange{}
 			c := newScenario(t, true, x)
@@ -85,8 +85,8 @@ func TestPushForADeviceThatIsGoneBeforeItHasCaughtUp(t *testing.T) {
 			c.frame(client, string(x.frame(peer.Message, peer.Request).Encode()))
 			c.settle()
 			device := c.upgrade(c.device.path, c.device.token)
-			c.conns[device].open = lasts > 0
-			c.conns[device].lasts = lasts
+			c.conns[device].open = closeAfterPosts > 0
+			c.conns[device].closeAfterPosts = closeAfterPosts
 			for range 60 {
 				c.settle()
 				c.now = c.now.Add(time.Second)
@@ -117,7 +117,7 @@ func TestPushForADeviceThatIsGoneWhenItIsReminded(t *testing.T) {
 		} else {
 			c.frame(c.dial(c.client.path, c.client.token), request)
 		}
-		for c.settle(); c.pass(); c.settle() {
+		for c.settle(); c.advanceToNextJob(); c.settle() {
 			continue
 		}
 		if len(c.pushes) == 0 {

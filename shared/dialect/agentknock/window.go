@@ -93,8 +93,9 @@ type window struct {
 	read     []byte // in the table
 }
 
-// age applies timeouts. A time in the future, after the clock was set back, counts as now.
-func (w *window) age() {
+// applyTimeouts drops the control frames that have timed out, and marks overdue messages as late.
+// A time in the future, after the clock was set back, counts as now.
+func (w *window) applyTimeouts() {
 	for _, at := range []*int64{&w.Acked, &w.TimedOut} {
 		*at = min(*at, w.now)
 	}
@@ -130,13 +131,13 @@ func (w *window) lateAt(o *outstanding) int64 {
 	return never
 }
 
-// use is how much of a window is used.
-type use struct {
+// occupancy is how much of a window is used.
+type occupancy struct {
 	frames, messages, bytes int64
-	of                      [classes]int64
+	byClass                 [classes]int64
 }
 
-func (w *window) use() (u use) {
+func (w *window) occupancy() (u occupancy) {
 	for _, o := range w.Frames {
 		if o.Late {
 			continue
@@ -145,14 +146,14 @@ func (w *window) use() (u use) {
 		if o.ID != "" {
 			u.messages = u.messages + 1
 			u.bytes = u.bytes + int64(o.Size)
-			u.of[o.Class]++
+			u.byClass[o.Class]++
 		}
 	}
 	return u
 }
 
 // hasRoom reports whether n control frames fit.
-func (w *window) hasRoom(n int) bool { return w.limit == 0 || w.use().frames+int64(n) <= w.limit }
+func (w *window) hasRoom(n int) bool { return w.limit == 0 || w.occupancy().frames+int64(n) <= w.limit }
 
 // fits reports whether n messages of a class and total size fit. A quarter of the window is reserved for
 // control frames; classPairing and classLate may each use a quarter.
@@ -160,12 +161,12 @@ func (w *window) fits(n int64, c class, size int64) bool {
 	if w.limit == 0 {
 		return true
 	}
-	u := w.use()
+	u := w.occupancy()
 	quarter := w.limit / 4
 	switch {
 	case u.messages > 0 && u.bytes+size > windowBytes:
 		return false
-	case c != classNormal && u.of[c]+n > max(quarter, n):
+	case c != classNormal && u.byClass[c]+n > max(quarter, n):
 		return false
 	}
 	return u.frames+n <= w.limit && u.messages+n <= w.limit-quarter
@@ -185,15 +186,15 @@ func (w *window) add(o outstanding) {
 	w.Frames = append(w.Frames, o)
 }
 
-// offer reserves a slot for a message, and reports whether to post it now. If it does not fit, its
+// tryReserve reserves a slot for a message, and reports whether to post it now. If it does not fit, its
 // class is marked as blocked. A message that already has a slot is posted only if again is set, and
 // the copy then takes the slot of a control frame.
-func (w *window) offer(o outstanding, again bool) bool {
-	switch placed := w.find(o.ID, o.Kind); {
-	case placed != nil && !again:
-	case placed != nil:
-		placed.Repeat = true
-		return w.repeat(o.ID, o.Kind)
+func (w *window) tryReserve(o outstanding, again bool) bool {
+	switch existing := w.find(o.ID, o.Kind); {
+	case existing != nil && !again:
+	case existing != nil:
+		existing.Repeat = true
+		return w.reserveRepeat(o.ID, o.Kind)
 	case len(w.Queued) == 0 && !w.NormalBlocked && (o.Class == classNormal || !w.OthersBlocked) && w.fits(1, o.Class, int64(o.Size)):
 		w.add(o)
 		return true
@@ -210,11 +211,11 @@ func (w *window) repeatRequested(id string, kinds []kind) bool {
 	return slices.ContainsFunc(kinds, func(k kind) bool { o := w.find(id, k); return o != nil && o.Repeat })
 }
 
-// repeat reserves slots for second copies of an exchange's messages, and reports whether there was
+// reserveRepeat reserves slots for second copies of an exchange's messages, and reports whether there was
 // room for all of them. It never requires more than a quarter of the window, the part that messages
 // leave free. Otherwise, in a very small window, the copies would wait for ever for the slots of their
 // originals.
-func (w *window) repeat(id string, kinds ...kind) bool {
+func (w *window) reserveRepeat(id string, kinds ...kind) bool {
 	if len(w.Queued) > 0 || !w.hasRoom(min(len(kinds), int(w.limit/4))) {
 		w.OthersBlocked = true
 		return false
@@ -250,8 +251,8 @@ func (w *window) release(i int) {
 	w.Frames = kept
 }
 
-// take dequeues the control frames that fit, and reserves their slots.
-func (w *window) take() (ready []string) {
+// dequeueControl dequeues the control frames that fit, and reserves their slots.
+func (w *window) dequeueControl() (ready []string) {
 	for len(w.Queued) > 0 && w.hasRoom(1) {
 		waiting := len(w.Queued)
 		frame := w.nextQueued(ready)
@@ -268,8 +269,8 @@ func (w *window) take() (ready []string) {
 // blocked reports whether something waits for room.
 func (w *window) blocked() bool { return w.NormalBlocked || w.OthersBlocked || len(w.Queued) > 0 }
 
-// due is when the next flush has work: a slot times out, a probe ends, or a late message is unsaved.
-func (w *window) due() int64 {
+// nextFlushAt is when the next flush has work: a slot times out, a probe ends, or a late message is unsaved.
+func (w *window) nextFlushAt() int64 {
 	at := cmp.Or(w.ProbeEnd, never)
 	for i := range w.Frames {
 		switch o := &w.Frames[i]; {
@@ -285,12 +286,12 @@ func (w *window) due() int64 {
 	return at
 }
 
-// scheduleFlush schedules a job that posts waiting frames. It runs at w.due(), or at the time also if
+// scheduleFlush schedules a job that posts waiting frames. It runs at w.nextFlushAt(), or at the time latest if
 // that is set and earlier. Nothing is scheduled if an earlier job is pending.
-func (ob *outbox) scheduleFlush(ctx context.Context, w *window, also time.Time) error {
-	at := w.due()
-	if !also.IsZero() {
-		at = min(at, also.UnixMilli())
+func (ob *outbox) scheduleFlush(ctx context.Context, w *window, latest time.Time) error {
+	at := w.nextFlushAt()
+	if !latest.IsZero() {
+		at = min(at, latest.UnixMilli())
 	}
 	if at == never || (w.Timer > w.now && w.Timer <= at) {
 		return nil

@@ -47,7 +47,7 @@ func (ob *outbox) loadWindow(ctx context.Context, c gateway.Conn) (*window, erro
 	w.shared = ob.deps.Distributed
 	w.limit = ob.limits.Load().DeviceOutstanding
 	w.now = now
-	w.age()
+	w.applyTimeouts()
 	return w, nil
 }
 

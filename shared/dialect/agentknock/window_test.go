@@ -193,12 +193,12 @@ func TestAnswersArePaced(t *testing.T) {
 }
 
 // Initial pairings take at most eight slots, so that unknown clients cannot block an owner who ignores them.
-func TestStrangersArePaced(t *testing.T) {
+func TestUnknownClientsArePaced(t *testing.T) {
 	inBothModes(t, func(t *testing.T, functions bool) {
 		p := newPhone(t, functions)
 		p.read()
 		for n := range 20 {
-			p.pairs(100+n, fmt.Sprintf("203.0.%d.1", n))
+			p.mustBeginPairing(100+n, fmt.Sprintf("203.0.%d.1", n))
 		}
 		if got := p.read(); len(got) != 8 {
 			t.Errorf("the device received %d of 20 pairing requests, want 8", len(got))
