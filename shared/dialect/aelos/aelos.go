@@ -195,11 +195,11 @@ func (d *Dialect) Job(ctx context.Context, j queue.Job) error {
 		return d.settler.settleJob(ctx, string(j.Body))
 	}
 	if ok && kind == jobSeat {
-		var n waitingViewer
-		if err := json.Unmarshal(j.Body, &n); err != nil {
+		var waiter waitingViewer
+		if err := json.Unmarshal(j.Body, &waiter); err != nil {
 			return fmt.Errorf("failed to decode a waiting viewer: %w", err)
 		}
-		return d.attacher.pollForSeat(ctx, n)
+		return d.attacher.pollForSeat(ctx, waiter)
 	}
 	c, err := d.deps.Conns.Load(ctx, gateway.Conn(j.Body))
 	switch {

@@ -130,7 +130,7 @@ func (ro *router) notForwarded(ctx context.Context, r *roster, v *viewer, err er
 	switch {
 	case errors.Is(err, gateway.ErrGone):
 		ro.drop(dropLost)
-		return ro.settler.lost(ctx, r.group, v.Conn)
+		return ro.settler.removeLost(ctx, r.group, v.Conn)
 	case errors.Is(err, gateway.ErrTooLarge):
 		ro.drop(dropTooLarge)
 	case snapshot:

@@ -57,8 +57,8 @@ func parseControl(data []byte) (control, error) {
 		}
 		return v
 	}
-	// written returns a string field without decoding it.
-	written := func(name string) string {
+	// rawStr returns a string field without decoding it.
+	rawStr := func(name string) string {
 		str(name) // sets err if the field is not a string
 		if err != nil {
 			return ""
@@ -83,11 +83,11 @@ func parseControl(data []byte) (control, error) {
 	case typeHs1:
 		// The relay sets vs itself, so any string will do here.
 		c.vs = str("vs")
-		c.e = written("e")
+		c.e = rawStr("e")
 	case typeHs2:
 		c.vs = str("vs")
-		c.e = written("e")
-		c.s = written("s")
+		c.e = rawStr("e")
+		c.s = rawStr("s")
 	case typeWelcome, typeError, typeViewers, typeBoatStatus, typeRelayResult, typePing, typePong:
 	default:
 		return control{}, errControl

@@ -105,7 +105,7 @@ func TestWhatIsKeptForABoat(t *testing.T) {
 			t.Fatalf("the roster retains %d tags, want %d in a stored roster without connections", len(r.Forgotten), maxForgotten)
 		}
 		for _, f := range r.Forgotten {
-			if r.free(f.Tag) {
+			if r.tagAvailable(f.Tag) {
 				t.Errorf("free(%v) = true for a retained tag, want false", f.Tag)
 			}
 		}

@@ -26,15 +26,15 @@ type forgotten struct {
 	At  int64 // when the tag was added, in Unix seconds
 }
 
-// keptTags are forgotten tags, the oldest first. They are stored as bytes to save space.
-type keptTags []forgotten
+// forgottenTags are forgotten tags, the oldest first. They are stored as bytes to save space.
+type forgottenTags []forgotten
 
-// keptSize is the stored size of one entry in bytes: the tag and a 64-bit time.
-const keptSize = tagSize + 8
+// forgottenEntrySize is the stored size of one entry in bytes: the tag and a 64-bit time.
+const forgottenEntrySize = tagSize + 8
 
 // MarshalJSON encodes all entries as one base64 string.
-func (k keptTags) MarshalJSON() ([]byte, error) {
-	b := make([]byte, 0, len(k)*keptSize)
+func (k forgottenTags) MarshalJSON() ([]byte, error) {
+	b := make([]byte, 0, len(k)*forgottenEntrySize)
 	for _, f := range k {
 		b = append(b, f.Tag[:]...)
 		b = binary.BigEndian.AppendUint64(b, uint64(f.At))
@@ -42,27 +42,27 @@ func (k keptTags) MarshalJSON() ([]byte, error) {
 	return json.Marshal(b)
 }
 
-func (k *keptTags) UnmarshalJSON(data []byte) error {
+func (k *forgottenTags) UnmarshalJSON(data []byte) error {
 	var b []byte
 	if err := json.Unmarshal(data, &b); err != nil {
 		return err
 	}
-	if len(b)%keptSize != 0 {
+	if len(b)%forgottenEntrySize != 0 {
 		return errors.New("the kept tags are truncated")
 	}
 	*k = nil
-	for one := range slices.Chunk(b, keptSize) {
+	for one := range slices.Chunk(b, forgottenEntrySize) {
 		*k = append(*k, forgotten{tag(one), int64(binary.BigEndian.Uint64(one[tagSize:]))})
 	}
 	return nil
 }
 
-func (k keptTags) has(t tag) bool {
+func (k forgottenTags) has(t tag) bool {
 	return slices.ContainsFunc(k, func(f forgotten) bool { return f.Tag == t })
 }
 
-// keep adds tags to those that each new connection of the boat is told to forget.
-func (r *roster) keep(tags []tag, now time.Time) {
+// addForgotten adds tags to those that each new connection of the boat is told to forget.
+func (r *roster) addForgotten(tags []tag, now time.Time) {
 	for _, t := range tags {
 		if !r.Forgotten.has(t) {
 			r.Forgotten = append(r.Forgotten, forgotten{t, now.Unix()})
@@ -75,21 +75,21 @@ func (r *roster) keep(tags []tag, now time.Time) {
 func (r *roster) trim(now time.Time) {
 	if r.empty() {
 		r.endLease()
-		r.keep(r.Told, now)
+		r.addForgotten(r.Told, now)
 		r.Told = nil
 	}
 	// Told grows while viewers leave and the boat is unreachable. Count the tags of viewers that have
 	// left, and drop the oldest of them beyond maxForgotten.
-	owed := 0
+	departed := 0
 	for _, t := range r.Told {
 		if r.byTag(t) == nil {
-			owed++
+			departed++
 		}
 	}
 	r.Told = slices.DeleteFunc(r.Told, func(t tag) bool {
-		old := owed > maxForgotten && r.byTag(t) == nil
+		old := departed > maxForgotten && r.byTag(t) == nil
 		if old {
-			owed--
+			departed--
 		}
 		return old
 	})
@@ -101,8 +101,8 @@ func (r *roster) trim(now time.Time) {
 	}
 }
 
-// keptUntil is when the last forgotten tag need not be kept any longer.
-func (r *roster) keptUntil() time.Time {
+// retentionEnd is when the last forgotten tag need not be kept any longer.
+func (r *roster) retentionEnd() time.Time {
 	var last int64
 	for _, f := range r.Forgotten {
 		last = max(last, f.At)

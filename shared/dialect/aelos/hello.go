@@ -61,8 +61,8 @@ func (ah *attacher) hello(ctx context.Context, c *core.Conn, e gateway.FrameEven
 	case err != nil:
 		return err
 	}
-	before, again := sessionOf(c)
-	if !sometimes.True(again, "aelos: a hello comes again") {
+	before, redelivered := sessionOf(c)
+	if !sometimes.True(redelivered, "aelos: a hello comes again") {
 		switch allowed, err := ah.deps.Admission.AllowNewGroup(ctx, orgID(a.org), ah.deps.Conns.Address(c.ID)); {
 		case err != nil:
 			return err
@@ -86,7 +86,7 @@ func (ah *attacher) hello(ctx context.Context, c *core.Conn, e gateway.FrameEven
 		return err
 	}
 	if sess.role == roleBoat {
-		return ah.attachBoat(ctx, c, sess, again)
+		return ah.attachBoat(ctx, c, sess, redelivered)
 	}
 	return ah.attachViewer(ctx, c, sess)
 }
@@ -121,7 +121,7 @@ func (ah *attacher) finishAttach(ctx context.Context, c *core.Conn, sess session
 	if err != nil {
 		return err
 	}
-	if v := r.byConn(c.ID); v != nil && (v.Said == saidNothing || v.waits(ah.deps.Now())) {
+	if v := r.byConn(c.ID); v != nil && (v.Said == saidNothing || v.inBackoff(ah.deps.Now())) {
 		return errViewerWaits
 	}
 	if r.Boat != nil && r.Boat.Conn == c.ID && !r.Boat.Welcome {
@@ -142,13 +142,13 @@ func (ah *attacher) finishAttach(ctx context.Context, c *core.Conn, sess session
 
 // attachBoat makes c the boat's current connection. Viewers that were told of an earlier connection
 // must be told again, because the boat may have lost its session keys along with it.
-func (ah *attacher) attachBoat(ctx context.Context, c *core.Conn, sess session, again bool) error {
+func (ah *attacher) attachBoat(ctx context.Context, c *core.Conn, sess session, redelivered bool) error {
 	replaced := false
 	_, _, err := ah.rosters.change(ctx, sess.group, func(r *roster) bool {
 		before := r.Boat
 		// A hello that is delivered again may come after a newer connection.
 		replaced = slices.Contains(r.Replaced, c.ID) ||
-			(again && before != nil && before.Conn != c.ID && before.At > c.At.UnixMilli())
+			(redelivered && before != nil && before.Conn != c.ID && before.At > c.At.UnixMilli())
 		if replaced || (before != nil && before.Conn == c.ID) {
 			return false
 		}
@@ -179,44 +179,43 @@ const replacedText = "replaced by a newer connection"
 // connections, and then pings the same user's other viewers to find one to evict. In that case a job
 // sends the answer later.
 func (ah *attacher) attachViewer(ctx context.Context, c *core.Conn, sess session) error {
-	full, err := ah.addViewer(ctx, c, sess, seatProbe{})
-	if err == nil && full != "" {
+	refusal, err := ah.addViewer(ctx, c, sess, seatProbe{})
+	if err == nil && refusal != "" {
 		// Some viewers may have lost their connections without the front reporting it.
 		if err = ah.settler.prune(ctx, sess.group); err == nil {
-			full, err = ah.addViewer(ctx, c, sess, seatProbe{})
+			refusal, err = ah.addViewer(ctx, c, sess, seatProbe{})
 		}
 	}
-	if err == nil && full != "" {
-		var asked bool
-		asked, err = ah.waitForSeat(ctx, c, sess)
-		if asked {
+	if err == nil && refusal != "" {
+		var waiting bool
+		waiting, err = ah.waitForSeat(ctx, c, sess)
+		if waiting {
 			return err
 		}
 	}
 	if err != nil {
 		return err
 	}
-	return ah.welcomeOrRefuse(ctx, c, sess, full)
+	return ah.welcomeOrRefuse(ctx, c, sess, refusal)
 }
 
 // welcomeOrRefuse welcomes a viewer that has a seat, and refuses one that has not.
-func (ah *attacher) welcomeOrRefuse(ctx context.Context, c *core.Conn, sess session, full string) error {
-	switch full {
+func (ah *attacher) welcomeOrRefuse(ctx context.Context, c *core.Conn, sess session, refusal string) error {
+	switch refusal {
 	case "":
 		return ah.finishAttach(ctx, c, sess)
-	case allTaken:
+	case viewerLimitReached:
 		return ah.respond.refuse(ctx, c, sess.role, codeLimit, "the boat already has the maximum number of viewers")
 	}
-	return ah.respond.refuse(ctx, c, sess.role, codeLimit, ah.deps.Quotas.Exceeded(sess.group, full).Error())
+	return ah.respond.refuse(ctx, c, sess.role, codeLimit, ah.deps.Quotas.Exceeded(sess.group, refusal).Error())
 }
 
-// addViewer adds a viewer to the roster. If no seat is free, it evicts the viewer old, provided
-// that old has not answered its probe. If there is still no seat, full gives the reason; see
-// noSeat.
-func (ah *attacher) addViewer(ctx context.Context, c *core.Conn, sess session, old seatProbe) (full string, err error) {
+// addViewer adds a viewer to the roster. If no seat is free, it evicts the viewer that probe has pinged,
+// unless that viewer has replied. A zero probe evicts nobody. refusal is "" on success; see noSeatReason.
+func (ah *attacher) addViewer(ctx context.Context, c *core.Conn, sess session, probe seatProbe) (refusal string, err error) {
 	var failed error
 	_, _, err = ah.rosters.change(ctx, sess.group, func(r *roster) bool {
-		full = ""
+		refusal = ""
 		if r.byConn(c.ID) != nil {
 			return false
 		}
@@ -226,15 +225,15 @@ func (ah *attacher) addViewer(ctx context.Context, c *core.Conn, sess session, o
 		if failed != nil {
 			return false
 		}
-		full = ah.noSeat(r, q, sess.sub)
-		if full != "" {
-			if v := r.byConn(old.Conn); v == nil || v.Asked != old.Asked {
+		refusal = ah.noSeatReason(r, q, sess.sub)
+		if refusal != "" {
+			if v := r.byConn(probe.Conn); v == nil || v.Asked != probe.Asked {
 				return false
 			}
-			r.remove(old.Conn)
-			r.Silent = append(r.Silent, old.Conn)
-			full = ah.noSeat(r, q, sess.sub)
-			if full != "" { // the limit was lowered
+			r.remove(probe.Conn)
+			r.Silent = append(r.Silent, probe.Conn)
+			refusal = ah.noSeatReason(r, q, sess.sub)
+			if refusal != "" { // the limit was lowered
 				return false
 			}
 		}
@@ -246,7 +245,7 @@ func (ah *attacher) addViewer(ctx context.Context, c *core.Conn, sess session, o
 		r.Viewers = append(r.Viewers, viewer{Tag: t, Conn: c.ID, Proto: sess.proto, Sub: sess.sub})
 		return true
 	})
-	return full, errors.Join(err, failed)
+	return refusal, errors.Join(err, failed)
 }
 
 // newTag returns a random viewer id that is neither in use nor remembered by the boat.
@@ -256,7 +255,7 @@ func (ah *attacher) newTag(r *roster) (tag, error) {
 		if err := ah.deps.Random(t[:]); err != nil {
 			return tag{}, err
 		}
-		if r.free(t) {
+		if r.tagAvailable(t) {
 			return t, nil
 		}
 	}

@@ -106,7 +106,7 @@ func TestLateWordToABoatUnderTheNextLease(t *testing.T) {
 func TestTagThatIsForgottenAndPresent(t *testing.T) {
 	present := tag{1}
 	r := &roster{Boat: &boat{Conn: "boat", Proto: 2}, Viewers: []viewer{{Tag: present, Said: saidOnline}}}
-	r.keep([]tag{present}, time.Now())
+	r.addForgotten([]tag{present}, time.Now())
 	if attach, detach := r.deltas(r.welcomed()); !slices.Equal(attach, []tag{present}) || len(detach) > 0 {
 		t.Errorf("the boat is told to attach %v and to detach %v, want only the connected viewer attached", attach, detach)
 	}

@@ -39,15 +39,15 @@ func (r *roster) users() int64 {
 	return int64(len(subs))
 }
 
-// allTaken is the reason that noSeat gives when a viewer limit of the protocol is reached.
-const allTaken = "seats"
+// viewerLimitReached is the reason that noSeatReason gives when a viewer limit of the protocol is reached.
+const viewerLimitReached = "seats"
 
-// noSeat returns the reason why the boat has no seat (viewer slot) for another viewer of the user sub:
-// allTaken, or the name of a quota. It returns "" if there is room.
-func (ah *attacher) noSeat(r *roster, q core.Quota, sub string) string {
+// noSeatReason returns the reason why the boat has no seat (viewer slot) for another viewer of the user sub:
+// viewerLimitReached, or the name of a quota. It returns "" if there is room.
+func (ah *attacher) noSeatReason(r *roster, q core.Quota, sub string) string {
 	switch {
-	case ah.full(r, sub):
-		return allTaken
+	case ah.atViewerLimit(r, sub):
+		return viewerLimitReached
 	case q.Connections > 0 && int64(len(r.Viewers)) >= q.Connections:
 		return settings.QuotaConnections
 	case q.Members > 0 && r.viewersOf(sub) == 0 && r.users() >= q.Members:

@@ -26,7 +26,7 @@ type roster struct {
 	Told []tag `json:"t,omitempty"`
 	// Forgotten are the tags of viewers that have left. Each new connection of the boat is told to
 	// forget them, in case the earlier notice was lost.
-	Forgotten keptTags `json:"f,omitempty"`
+	Forgotten forgottenTags `json:"f,omitempty"`
 	// Replaced are connections of the boat that a newer one has replaced and that are
 	// still to be closed.
 	Replaced []gateway.Conn `json:"x,omitempty"`
@@ -158,8 +158,8 @@ func (r *roster) remove(c gateway.Conn) bool {
 	return changed || size() != n
 }
 
-// free reports whether t may be assigned: no viewer has it, and the boat cannot still remember it.
-func (r *roster) free(t tag) bool {
+// tagAvailable reports whether t may be assigned: no viewer has it, and the boat cannot still remember it.
+func (r *roster) tagAvailable(t tag) bool {
 	return r.byTag(t) == nil && !slices.Contains(r.Told, t) && !r.Forgotten.has(t)
 }
 
@@ -270,7 +270,7 @@ func (rs *rosterStore) store(ctx context.Context, r *roster) error {
 	ttl := rs.deps.ConnRecordTTL
 	switch {
 	case r.empty():
-		op.Expires = r.keptUntil()
+		op.Expires = r.retentionEnd()
 	case ttl > 0:
 		op.Expires = rs.deps.Now().Add(ttl)
 	}
@@ -356,15 +356,15 @@ func (st *settler) prune(ctx context.Context, group string) error {
 		if _, err := st.deps.Front.Stat(ctx, c); !errors.Is(err, gateway.ErrGone) {
 			continue // alive, or we cannot tell
 		}
-		if err := st.lost(ctx, group, c); err != nil {
+		if err := st.removeLost(ctx, group, c); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// lost removes a peer whose connection the front reports as gone.
-func (st *settler) lost(ctx context.Context, group string, c gateway.Conn) error {
+// removeLost removes a peer whose connection the front reports as gone.
+func (st *settler) removeLost(ctx context.Context, group string, c gateway.Conn) error {
 	st.deps.Runtime.EndLost(ctx, c)
 	return st.leave(ctx, group, c)
 }

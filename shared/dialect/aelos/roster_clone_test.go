@@ -12,7 +12,7 @@ import (
 func TestCloneOfARoster(t *testing.T) {
 	r := &roster{
 		Boat: &boat{Conn: "b"}, Viewers: []viewer{{Conn: "v"}}, Told: []tag{{1}},
-		Forgotten: keptTags{{Tag: tag{2}}}, Replaced: []gateway.Conn{"x"}, Silent: []gateway.Conn{"y"},
+		Forgotten: forgottenTags{{Tag: tag{2}}}, Replaced: []gateway.Conn{"x"}, Silent: []gateway.Conn{"y"},
 		Lease: &lease{ID: "l", Tags: []tag{{3}}, Viewers: []tag{{4}}}, group: "g", version: "1", wasEmpty: true,
 	}
 	c := r.clone()

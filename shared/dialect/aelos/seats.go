@@ -18,10 +18,10 @@ import (
 // the relay probes that user's viewers with the protocol's own ping. The new viewer gets the seat
 // of the first one that stays silent.
 //
-// What counts as a reply depends on the front. Our own front sends a WebSocket ping after a marked
-// message, and its Stat shows whether anything has been read since. Other fronts do not report
-// pongs, and their Stat may count their own posts as activity. With them only a frame counts, such
-// as the protocol's pong.
+// What counts as a reply depends on the front, the server that holds the WebSocket connections. Our own front
+// sends a WebSocket ping after a message that has Mark set, and its Stat shows whether anything has been read
+// since. Other fronts do not report pongs, and their Stat may count their own posts as activity. With them
+// only a frame counts, such as the protocol's pong.
 
 // The new viewer waits in a job, not in its handler. Where frames arrive in batches, a waiting
 // handler would hold up the rest of its batch, including the replies to the probes.
@@ -63,8 +63,8 @@ func (ah *attacher) waitForSeat(ctx context.Context, c *core.Conn, sess session)
 	return true, ah.scheduleSeatPoll(ctx, waitingViewer{Conn: c.ID, Seats: all})
 }
 
-func (ah *attacher) scheduleSeatPoll(ctx context.Context, n waitingViewer) error {
-	body, err := json.Marshal(n)
+func (ah *attacher) scheduleSeatPoll(ctx context.Context, waiter waitingViewer) error {
+	body, err := json.Marshal(waiter)
 	if err != nil {
 		return fmt.Errorf("failed to encode a waiting viewer: %w", err)
 	}
@@ -73,35 +73,35 @@ func (ah *attacher) scheduleSeatPoll(ctx context.Context, n waitingViewer) error
 
 // pollForSeat gives a waiting viewer a seat that has become free or, after probeTimeout, that of a
 // viewer that is still silent. If all have replied, it refuses the waiting viewer.
-func (ah *attacher) pollForSeat(ctx context.Context, n waitingViewer) error {
-	c, err := ah.deps.Conns.Load(ctx, n.Conn)
+func (ah *attacher) pollForSeat(ctx context.Context, waiter waitingViewer) error {
+	c, err := ah.deps.Conns.Load(ctx, waiter.Conn)
 	if err != nil || c == nil {
 		return err // it has left
 	}
 	sess, _ := sessionOf(c)
-	full, err := ah.addViewer(ctx, c, sess, seatProbe{})
+	refusal, err := ah.addViewer(ctx, c, sess, seatProbe{})
 	if err != nil {
 		return err
 	}
-	if full != "" {
-		silent, err := ah.silentSeats(ctx, sess, n.Seats)
+	if refusal != "" {
+		silent, err := ah.silentSeats(ctx, sess, waiter.Seats)
 		if err != nil {
 			return err
 		}
-		n.Looks++
-		if len(silent) > 0 && time.Duration(n.Looks)*seatPollInterval < probeTimeout {
-			return ah.scheduleSeatPoll(ctx, n)
+		waiter.Looks++
+		if len(silent) > 0 && time.Duration(waiter.Looks)*seatPollInterval < probeTimeout {
+			return ah.scheduleSeatPoll(ctx, waiter)
 		}
-		for _, old := range silent {
-			if full, err = ah.addViewer(ctx, c, sess, old); err != nil {
+		for _, probe := range silent {
+			if refusal, err = ah.addViewer(ctx, c, sess, probe); err != nil {
 				return err
 			}
-			if full == "" {
+			if refusal == "" {
 				break
 			}
 		}
 	}
-	return ah.welcomeOrRefuse(ctx, c, sess, full)
+	return ah.welcomeOrRefuse(ctx, c, sess, refusal)
 }
 
 // probeSeats pings all viewers of a user.
@@ -128,7 +128,7 @@ func (ah *attacher) probeSeats(ctx context.Context, sess session) (all []seatPro
 		wg.Go(func() {
 			last, failed := ah.probeSeat(ctx, v.Conn)
 			if errors.Is(failed, gateway.ErrGone) {
-				failed = ah.settler.lost(ctx, sess.group, v.Conn)
+				failed = ah.settler.removeLost(ctx, sess.group, v.Conn)
 			} else if failed == nil {
 				mu.Lock()
 				defer mu.Unlock()
@@ -173,20 +173,20 @@ func (ah *attacher) silentSeats(ctx context.Context, sess session, all []seatPro
 	}
 	for i := range r.Viewers {
 		v := &r.Viewers[i]
-		n := slices.IndexFunc(all, func(s seatProbe) bool { return s.Conn == v.Conn })
-		if n < 0 || v.Asked != all[n].Asked {
+		j := slices.IndexFunc(all, func(s seatProbe) bool { return s.Conn == v.Conn })
+		if j < 0 || v.Asked != all[j].Asked {
 			continue
 		}
-		if last := all[n].Last; last != nil {
-			now, err := ah.deps.Front.Stat(ctx, v.Conn)
-			if err == nil && !now.LastActiveAt.Equal(*last) {
+		if last := all[j].Last; last != nil {
+			stat, err := ah.deps.Front.Stat(ctx, v.Conn)
+			if err == nil && !stat.LastActiveAt.Equal(*last) {
 				continue
 			}
 			if err != nil && !errors.Is(err, gateway.ErrGone) {
 				return nil, err
 			}
 		}
-		silent = append(silent, all[n])
+		silent = append(silent, all[j])
 	}
 	return silent, nil
 }
@@ -204,8 +204,8 @@ func (ah *attacher) recordProbeReply(ctx context.Context, r *roster, c gateway.C
 	return err
 }
 
-// full reports whether there is no seat for one more viewer of a user.
-func (ah *attacher) full(r *roster, sub string) bool {
+// atViewerLimit reports whether there is no seat for one more viewer of a user.
+func (ah *attacher) atViewerLimit(r *roster, sub string) bool {
 	l := ah.lim()
 	return int64(len(r.Viewers)) >= l.MaxViewers || (l.MaxViewersPerSub > 0 && r.viewersOf(sub) >= l.MaxViewersPerSub)
 }

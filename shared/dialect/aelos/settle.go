@@ -13,11 +13,13 @@ import (
 	"blindpost/shared/table"
 )
 
-// Settling brings the peers up to date. The roster says what each connection should know and what
-// it has been told. One handler at a time posts the difference, so that the posts have one order.
-// That handler holds a lease, which is also stored in the roster. Other handlers wait for it,
-// because it posts their changes too. It also closes the boat's replaced connections and those of
-// silent viewers, which is retried until it succeeds.
+// A boat must be told which viewers are connected, and the viewers whether the boat is online. Posting these
+// updates is called settling. The roster is the stored state of one boat and its viewers.
+//
+// The roster says what each connection should know and what it has been told. One handler at a time posts the
+// difference, so that the posts have one order. That handler holds a lease, which is also stored in the
+// roster. Other handlers wait for it, because it posts their changes too. It also closes the boat's replaced
+// connections and those of silent viewers, which is retried until it succeeds.
 //
 // If the holder dies, nobody knows what it has posted, so the next handler posts everything again
 // once the lease has expired.
@@ -68,7 +70,7 @@ func (r *roster) settled(now time.Time) bool {
 		return false
 	}
 	for i := range r.Viewers {
-		if r.due(&r.Viewers[i], now) {
+		if r.needsStatus(&r.Viewers[i], now) {
 			return false
 		}
 	}
@@ -79,15 +81,15 @@ func (r *roster) settled(now time.Time) bool {
 	return r.Boat.Welcome && r.Boat.Listed && len(attach) == 0 && len(detach) == 0
 }
 
-// due reports whether a viewer is to be told about the boat.
-func (r *roster) due(v *viewer, now time.Time) bool {
-	return v.Said != r.status() && !v.waits(now)
+// needsStatus reports whether a viewer is to be told about the boat.
+func (r *roster) needsStatus(v *viewer, now time.Time) bool {
+	return v.Said != r.status() && !v.inBackoff(now)
 }
 
-// waits reports whether a post to a viewer has failed and the time of the retry has not come. A
+// inBackoff reports whether a post to a viewer has failed and the time of the retry has not come. A
 // retry time more than retryAfter ahead is ignored, because it dates from before the clock was set
 // back.
-func (v *viewer) waits(now time.Time) bool {
+func (v *viewer) inBackoff(now time.Time) bool {
 	left := v.NotBefore - now.UnixMilli()
 	return left > 0 && left <= retryAfter.Milliseconds()
 }
@@ -151,11 +153,11 @@ func (st *settler) settle(ctx context.Context, group string) error {
 	// Take the lease, post, and record the result, until nothing is left to post. While another
 	// handler holds the lease, poll with exponential backoff.
 	for pause := 5 * time.Millisecond; ; {
-		r, free, err := st.takeLease(ctx, group)
+		r, acquired, err := st.takeLease(ctx, group)
 		if err != nil || r == nil {
 			return err
 		}
-		if !free {
+		if !acquired {
 			if !st.deps.Now().Before(deadline) {
 				return fmt.Errorf("failed to bring the peers of a boat up to date: %w", table.ErrBusy)
 			}
@@ -178,12 +180,12 @@ func (st *settler) settle(ctx context.Context, group string) error {
 // takeLease takes the lease. It returns nil if there is nothing to post, and false if
 // another handler has the lease.
 func (st *settler) takeLease(ctx context.Context, group string) (*roster, bool, error) {
-	free := false
+	acquired := false
 	r, _, err := st.rosters.change(ctx, group, func(r *roster) bool {
 		now := st.deps.Now()
 		// A lease that ends implausibly far ahead dates from before the clock was set back.
-		free = r.Lease == nil || now.UnixMilli() >= r.Lease.Until || r.Lease.Until > now.Add(2*leaseTime).UnixMilli()
-		if r.settled(now) || r.empty() || !free {
+		acquired = r.Lease == nil || now.UnixMilli() >= r.Lease.Until || r.Lease.Until > now.Add(2*leaseTime).UnixMilli()
+		if r.settled(now) || r.empty() || !acquired {
 			return false
 		}
 		r.endLease()
@@ -193,7 +195,7 @@ func (st *settler) takeLease(ctx context.Context, group string) (*roster, bool, 
 			if r.Boat != nil && !slices.Contains(r.Told, v.Tag) {
 				r.Lease.Tags = append(r.Lease.Tags, v.Tag)
 			}
-			if r.due(v, now) {
+			if r.needsStatus(v, now) {
 				r.Lease.Viewers = append(r.Lease.Viewers, v.Tag)
 			}
 		}
@@ -202,7 +204,7 @@ func (st *settler) takeLease(ctx context.Context, group string) (*roster, bool, 
 	if err != nil || r.settled(st.deps.Now()) || r.empty() {
 		return nil, false, err
 	}
-	return r, free, nil
+	return r, acquired, nil
 }
 
 // endLease ends a lease that has run out: what may have been posted under it is to be
@@ -280,7 +282,7 @@ func (st *settler) returnLease(ctx context.Context, leased *roster, sent *announ
 		case sent.boat == "": // the boat was not updated
 		case r.Boat != nil && r.Boat.Conn == sent.boat:
 			detached := slices.DeleteFunc(r.Told, func(t tag) bool { return slices.Contains(sent.tags, t) })
-			r.keep(detached, st.deps.Now())
+			r.addForgotten(detached, st.deps.Now())
 			r.Boat.Welcome = true
 			r.Boat.Listed = true
 			r.Told = sent.tags
@@ -293,8 +295,8 @@ func (st *settler) returnLease(ctx context.Context, leased *roster, sent *announ
 	return err
 }
 
-// markUncertain is returnLease for a handler whose lease has run out: its posts may have
-// arrived after those of the next one, so that all its peers are to be told again.
+// markUncertain marks every peer that was posted to under an expired lease as needing another update, because
+// those posts may have arrived after the next holder's. It reports whether it has changed r.
 func (sent *announcements) markUncertain(r *roster) bool {
 	changed := sent.noteWelcomes(r)
 	for i := range r.Viewers {

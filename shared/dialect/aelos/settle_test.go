@@ -17,8 +17,8 @@ func TestViewerThatWaitsWhenTheClockIsSetBack(t *testing.T) {
 	now := time.Now()
 	v := viewer{NotBefore: now.Add(retryAfter).UnixMilli()}
 	for later, want := range map[time.Duration]bool{0: true, retryAfter: false, -time.Hour: false} {
-		if got := v.waits(now.Add(later)); got != want {
-			t.Errorf("waits(now + %v) = %t, want %t", later, got, want)
+		if got := v.inBackoff(now.Add(later)); got != want {
+			t.Errorf("inBackoff(now + %v) = %t, want %t", later, got, want)
 		}
 	}
 }

@@ -197,7 +197,7 @@ func (ro *router) toBoat(ctx context.Context, r *roster, c *core.Conn, proto int
 				return "", err
 			}
 			// Lost, or replaced since the roster was read.
-			err = ro.settler.lost(ctx, r.group, r.Boat.Conn)
+			err = ro.settler.removeLost(ctx, r.group, r.Boat.Conn)
 		} else {
 			// The boat must know the tag before it gets frames with it.
 			err = ro.settler.settleFor(ctx, r.group, r.Boat.Conn)
