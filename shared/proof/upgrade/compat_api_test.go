@@ -103,7 +103,7 @@ func loadAPI(t *testing.T, tr tree, names []string) api {
 	}
 	for _, p := range loaded {
 		if len(p.Errors) > 0 {
-			t.Fatalf("%s: %s: %v", tr.name, p.ID, p.Errors)
+			t.Fatalf("%s: failed to load package %s: %v", tr.name, p.ID, p.Errors)
 		}
 		a.packages[strings.TrimPrefix(p.PkgPath, p.Module.Path+"/")] = p.Types
 		reach(p.Types)

@@ -19,7 +19,8 @@ func setsUp(r release) bool { return r.setsUp }
 
 func lacksGuards(r release) bool { return r.asks && !r.guards }
 
-// eachUpgrade runs a parallel subtest with the binary of each release that has a feature.
+// eachUpgrade runs a parallel subtest for each release for which has returns true. old is the path of that
+// release's binary, and now the path of the working tree's.
 func eachUpgrade(t *testing.T, has func(release) bool, test func(t *testing.T, r release, old, now string)) {
 	t.Parallel()
 	for _, r := range chosenReleases(t) {

@@ -15,24 +15,28 @@ import (
 	"blindpost/internal/picturetest"
 )
 
-// An older background process sends the text of a notification without its picture, and only a notice for a request.
+// After an upgrade, the new commands may still talk to the daemon of a release that cannot send pictures.
+// `notify --picture` must then deliver the text alone, with a warning. `ask --picture` must exit with status 4,
+// and the phone gets only a notice that the request could not be shown.
 func TestCompatPictures(t *testing.T) {
 	lacksPictures := func(r release) bool { return r.asks && semver.Compare(r.version, "v0.6.0") < 0 }
-	eachUpgrade(t, lacksPictures, func(t *testing.T, r release, old, now string) {
-		door := filepath.Join(t.TempDir(), "door.jpg")
-		check(os.WriteFile(door, picturetest.JPEG(picturetest.Photo(160, 120)), 0o600))
-		wantNone(t, computerBreaks(t, now, old, func(c *computer) {
+	eachUpgrade(t, lacksPictures, func(t *testing.T, r release, oldBinary, newBinary string) {
+		photo := filepath.Join(t.TempDir(), "door.jpg")
+		check(os.WriteFile(photo, picturetest.JPEG(picturetest.Photo(160, 120)), 0o600))
+		// The relay is new, and the computer starts with the old commands.
+		wantNone(t, computerBreaks(t, newBinary, oldBinary, func(c *computer) {
+			// Before v0.3.0 there were no cards, so the phone must use the older list of requests.
 			lacksCards := semver.Compare(r.version, "v0.3.0") < 0
-			p := c.pair(harness.PhoneOptions{List: lacksCards})
-			c.start("ask", "Still there?") // keeps the background process
-			p.Request("Still there?")
-			c.binary = now
-			c.start("notify", "--queue", "--picture", door, "At the door").Ends(0, "the picture was left out", "older version")
-			if got := p.NextNote().Body; got != "At the door\n\n(A picture was left out.)" {
+			testPhone := c.pair(harness.PhoneOptions{List: lacksCards})
+			c.start("ask", "Still there?") // an open request keeps the old daemon from being replaced
+			testPhone.Request("Still there?")
+			c.binary = newBinary // upgrade the commands
+			c.start("notify", "--queue", "--picture", photo, "At the door").Ends(0, "the picture was left out", "older version")
+			if got := testPhone.NextNote().Body; got != "At the door\n\n(A picture was left out.)" {
 				c.Errorf("the notification is %q, want its text and a remark that the picture was left out", got)
 			}
-			c.start("ask", "--picture", door, "Open?").Ends(4, "older version")
-			if got := p.NextNote().Body; !strings.Contains(got, "could not be shown") {
+			c.start("ask", "--picture", photo, "Open?").Ends(4, "older version")
+			if got := testPhone.NextNote().Body; !strings.Contains(got, "could not be shown") {
 				c.Errorf("the notice is %q, want it to say that the request could not be shown", got)
 			}
 		}))
@@ -42,8 +46,8 @@ func TestCompatPictures(t *testing.T) {
 // Today's binary must take over the pictures, repeating alarms and phone removals that a release has stored.
 func TestCompatStoredPicturesRepeatsAndRemovals(t *testing.T) {
 	storesThem := func(r release) bool { return semver.Compare(r.version, "v0.6.0") >= 0 }
-	eachUpgrade(t, storesThem, func(t *testing.T, r release, old, now string) {
-		versions := harness.Versions{Command: old, Upgrade: now, Oldest: r.version}
+	eachUpgrade(t, storesThem, func(t *testing.T, r release, oldBinary, newBinary string) {
+		versions := harness.Versions{Command: oldBinary, Upgrade: newBinary, Oldest: r.version}
 		testscript.Run(t, scriptParams("testdata/scripts/stored-pictures-repeats-removals.txtar", versions, ""))
 	})
 }

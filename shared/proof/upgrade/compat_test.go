@@ -102,7 +102,8 @@ func wantNone(t *testing.T, breaks []string) {
 	}
 }
 
-// wantBreaks is for planted breaks: each of want is part of exactly one break, and there is no other.
+// wantBreaks checks the result of a deliberate incompatibility. Each string in want must occur in exactly one
+// of breaks, and there must be no further breaks.
 func wantBreaks(t *testing.T, breaks []string, want ...string) {
 	t.Helper()
 	ok := len(breaks) == len(want)

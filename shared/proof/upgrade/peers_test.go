@@ -35,7 +35,7 @@ func check(err error) {
 
 func identity(n byte) *skald.Identity { return must(skald.NewIdentity(skald.Seed{n})) }
 
-var agent, phone, revoked, late = identity(1), identity(2), identity(3), identity(4)
+var agent, phone, revoked, latePhone = identity(1), identity(2), identity(3), identity(4)
 
 const (
 	pushToken = "the-push-token-of-the-phone"
@@ -55,8 +55,8 @@ func client(id *skald.Identity) skald.AuthFunc {
 	return skald.ClientAuth(id, agent.Namespace(), pushToken, ios)
 }
 
-// tell sends frames, waits until they are handled, and returns the messages that have come.
-func (p peers) tell(c *skald.Conn, frames ...*skaldpb.RelayFrame) (heard string) {
+// roundTrip sends frames, waits until they are handled, and returns the messages that have come.
+func (p peers) roundTrip(c *skald.Conn, frames ...*skaldpb.RelayFrame) (received string) {
 	for _, f := range append(frames, &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PresenceRequest{PresenceRequest: &skaldpb.PresenceRequest{}}}) {
 		check(c.Send(p.ctx, f))
 	}
@@ -65,14 +65,14 @@ func (p peers) tell(c *skald.Conn, frames ...*skaldpb.RelayFrame) (heard string)
 		if f.GetError() != nil {
 			p.Fatalf("Receive = %v, want no Error frame", f)
 		}
-		heard += strings.TrimSpace(string(f.GetMessage().GetCiphertext()))
+		received += strings.TrimSpace(string(f.GetMessage().GetCiphertext()))
 		if f.GetPresenceList() != nil {
-			return heard
+			return received
 		}
 	}
 }
 
-func letter(to *skald.Identity, text string) *skaldpb.RelayFrame {
+func messageTo(to *skald.Identity, text string) *skaldpb.RelayFrame {
 	return &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Message{Message: &skaldpb.Message{
 		Peer: key(to), Nonce: make([]byte, 12), Ciphertext: fmt.Appendf(nil, "%32s", text)}}}
 }
@@ -81,7 +81,7 @@ func authorize(keys ...[]byte) *skaldpb.RelayFrame {
 	return &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Authorize{Authorize: &skaldpb.Authorize{Clients: keys}}}
 }
 
-func window(id *skald.Identity) *skaldpb.RelayFrame {
+func pairingStart(id *skald.Identity) *skaldpb.RelayFrame {
 	return &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStart{PairingStart: &skaldpb.PairingStart{PairingToken: key(id), Ttl: 300}}}
 }
 
@@ -93,10 +93,10 @@ func (p peers) pair(id *skald.Identity) {
 func (p peers) skaldBefore() {
 	a := must(p.dial(skald.AgentAuth(agent)))
 	for _, id := range []*skald.Identity{phone, revoked} {
-		p.tell(a, window(id))
+		p.roundTrip(a, pairingStart(id))
 		p.pair(id)
 	}
-	p.tell(a, authorize(key(phone), key(revoked)), letter(revoked, "x"), authorize(key(phone)), letter(phone, "1"), letter(phone, "2"), window(late))
+	p.roundTrip(a, authorize(key(phone), key(revoked)), messageTo(revoked, "x"), authorize(key(phone)), messageTo(phone, "1"), messageTo(phone, "2"), pairingStart(latePhone))
 }
 
 // skaldAfter checks that the state which skaldBefore has left is still in force.
@@ -105,11 +105,11 @@ func (p peers) skaldAfter() {
 		p.Error("Authenticate of the revoked phone succeeded, want a refusal")
 	}
 	a := must(p.dial(skald.AgentAuth(agent)))
-	p.tell(a, letter(phone, "3"))
-	if heard := p.tell(must(p.dial(client(phone))), letter(agent, "4")) + p.tell(a); heard != "1234" {
-		p.Errorf("phone and agent hear %q, want 1234", heard)
+	p.roundTrip(a, messageTo(phone, "3"))
+	if received := p.roundTrip(must(p.dial(client(phone))), messageTo(agent, "4")) + p.roundTrip(a); received != "1234" {
+		p.Errorf("phone and agent hear %q, want 1234", received)
 	}
-	p.pair(late)
+	p.pair(latePhone)
 }
 
 // id is a ULID of the time of the file.
@@ -153,14 +153,14 @@ func (p peers) await(c *knock.Conn, want knock.Frame) {
 	}
 }
 
-// give sends an Agentknock message, and waits for the relay's ack.
-func (p peers) give(c *knock.Conn, client, exchange int, kind string) {
+// sendAcked sends an Agentknock message, and waits for the relay's ack.
+func (p peers) sendAcked(c *knock.Conn, client, exchange int, kind string) {
 	check(c.Send(p.ctx, p.frame(knock.Message, client, exchange, kind)))
 	p.await(c, p.frame(knock.Ack, client, exchange, kind))
 }
 
-// take waits for an Agentknock message, and acknowledges it.
-func (p peers) take(c *knock.Conn, client, exchange int, kind string) {
+// receiveAndAck waits for an Agentknock message, and acknowledges it.
+func (p peers) receiveAndAck(c *knock.Conn, client, exchange int, kind string) {
 	p.await(c, p.frame(knock.Message, client, exchange, kind))
 	check(c.Send(p.ctx, p.frame(knock.Ack, client, exchange, kind)))
 }
@@ -171,30 +171,30 @@ func (p peers) knockBefore() {
 	check(p.device().Claim(p.ctx))
 	check(p.device().SetAddress(p.ctx, address))
 	d := p.open(p.device().Dial)
-	p.give(p.open(p.caller(1).DialPairing), 1, 1, knock.Request)
-	p.take(d, 1, 1, knock.Request)
+	p.sendAcked(p.open(p.caller(1).DialPairing), 1, 1, knock.Request)
+	p.receiveAndAck(d, 1, 1, knock.Request)
 	check(d.Send(p.ctx, knock.Frame{Type: knock.SetClientState, ClientID: p.id(1), State: "active"}))
 	p.await(d, knock.Frame{Type: knock.ClientState, ClientID: p.id(1), State: "active"})
 	c := p.open(p.caller(1).Dial)
-	p.give(c, 1, 2, knock.Request)
-	p.take(d, 1, 2, knock.Request)
-	p.give(d, 1, 2, knock.Response)
+	p.sendAcked(c, 1, 2, knock.Request)
+	p.receiveAndAck(d, 1, 2, knock.Request)
+	p.sendAcked(d, 1, 2, knock.Response)
 	p.await(c, p.frame(knock.Message, 1, 2, knock.Response))
-	p.give(c, 1, 3, knock.Request)
-	p.give(p.open(p.caller(4).DialPairing), 4, 4, knock.Request)
+	p.sendAcked(c, 1, 3, knock.Request)
+	p.sendAcked(p.open(p.caller(4).DialPairing), 4, 4, knock.Request)
 }
 
 // knockAfter continues the exchanges that knockBefore has left open, and begins a new pairing.
 func (p peers) knockAfter() {
 	d, c := p.open(p.device().Dial), p.open(p.caller(1).Dial)
-	p.take(d, 1, 3, knock.Request)
-	p.take(d, 4, 4, knock.Request)
+	p.receiveAndAck(d, 1, 3, knock.Request)
+	p.receiveAndAck(d, 4, 4, knock.Request)
 	check(c.Send(p.ctx, p.frame(knock.Resume, 1, 2, "")))
-	p.take(c, 1, 2, knock.Response)
-	p.give(c, 1, 2, knock.Completion)
-	p.take(d, 1, 2, knock.Completion)
-	p.give(p.open(p.caller(4).DialPairing), 4, 4, knock.Completion)
-	p.take(d, 4, 4, knock.Completion)
-	p.give(p.open(p.caller(5).DialPairing), 5, 5, knock.Request)
-	p.take(d, 5, 5, knock.Request)
+	p.receiveAndAck(c, 1, 2, knock.Response)
+	p.sendAcked(c, 1, 2, knock.Completion)
+	p.receiveAndAck(d, 1, 2, knock.Completion)
+	p.sendAcked(p.open(p.caller(4).DialPairing), 4, 4, knock.Completion)
+	p.receiveAndAck(d, 4, 4, knock.Completion)
+	p.sendAcked(p.open(p.caller(5).DialPairing), 5, 5, knock.Request)
+	p.receiveAndAck(d, 5, 5, knock.Request)
 }
