@@ -62,7 +62,7 @@ func (s Suite[T, S, R]) Run(t *testing.T, open func(t *testing.T, settings S) T)
 	shared := s.Enter(t, target)
 	chosen, left, err := choose(s.Stories, target, s.Omits(target))
 	if err != nil {
-		t.Fatalf("the stories that are left out are not those that the binding names:\n%v", err)
+		t.Fatalf("the scenarios that are left out are not those that the binding names:\n%v", err)
 	}
 	if left != "" {
 		t.Logf("%d stories run; left out %s", len(chosen), left)
@@ -92,7 +92,7 @@ func noSkip(t *testing.T) {
 }
 
 // choose returns the scenarios to run and a description of the others, or an error if o is inaccurate.
-func choose[T, S, R any](stories []Story[T, S, R], target T, o Omissions) (chosen []Story[T, S, R], left string, err error) {
+func choose[T, S, R any](scenarios []Story[T, S, R], target T, o Omissions) (chosen []Story[T, S, R], left string, err error) {
 	var wrong []string
 	known := make(map[string]bool)
 	because := make(map[string][]string) // scenario names by reason
@@ -103,7 +103,7 @@ func choose[T, S, R any](stories []Story[T, S, R], target T, o Omissions) (chose
 		}
 		unseen[name] = true
 	}
-	for _, s := range stories {
+	for _, s := range scenarios {
 		if s.Name == "" || s.Tell == nil || known[s.Name] {
 			wrong = append(wrong, fmt.Sprintf("%q is no story with a name of its own", s.Name))
 		}

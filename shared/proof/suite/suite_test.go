@@ -37,7 +37,7 @@ func TestOmissions(t *testing.T) {
 	twice := append(table[:len(table):len(table)], table[0])
 	cases := []struct {
 		name       string
-		stories    []Story[fakeTarget, int, *fakeRelay]
+		scenarios  []Story[fakeTarget, int, *fakeRelay]
 		fakeTarget fakeTarget
 		o          Omissions
 		runs, left string
@@ -63,7 +63,7 @@ func TestOmissions(t *testing.T) {
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			chosen, left, err := choose(c.stories, c.fakeTarget, c.o)
+			chosen, left, err := choose(c.scenarios, c.fakeTarget, c.o)
 			var names []string
 			for _, s := range chosen {
 				names = append(names, s.Name)
@@ -114,17 +114,17 @@ const badRun = "SUITE_TEST_BAD_RUN"
 // TestBadRun is what TestRunsThatFail runs.
 func TestBadRun(t *testing.T) {
 	kind := os.Getenv(badRun)
-	stories := []Story[fakeTarget, int, *fakeRelay]{{Name: "Good", Tell: emptyScenario}}
+	scenarios := []Story[fakeTarget, int, *fakeRelay]{{Name: "Good", Tell: emptyScenario}}
 	switch kind {
 	case "":
 		return
 	case "skips itself":
-		stories = append(stories, Story[fakeTarget, int, *fakeRelay]{Name: "Bad", Tell: func(t *testing.T, _ *fakeRelay) { t.SkipNow() }})
+		scenarios = append(scenarios, Story[fakeTarget, int, *fakeRelay]{Name: "Bad", Tell: func(t *testing.T, _ *fakeRelay) { t.SkipNow() }})
 	case "cannot run":
-		stories = append(stories, Story[fakeTarget, int, *fakeRelay]{Name: "Bad", Tell: emptyScenario, Needs: needPings})
+		scenarios = append(scenarios, Story[fakeTarget, int, *fakeRelay]{Name: "Bad", Tell: emptyScenario, Needs: needPings})
 	}
 	Suite[fakeTarget, int, *fakeRelay]{
-		Stories: stories,
+		Stories: scenarios,
 		Enter:   func(_ *testing.T, f fakeTarget) *fakeRelay { return &fakeRelay{f} },
 		Omits:   func(f fakeTarget) Omissions { return f.omits },
 	}.Run(t, func(*testing.T, int) fakeTarget { return fakeTarget{} })
