@@ -75,7 +75,7 @@ func pairPipeEnds(t *testing.T, url string, dial skald.DialOptions) *pipeEnds {
 	must := func(what string, err error) {
 		t.Helper()
 		if err != nil {
-			t.Fatalf("%s: %v", what, err)
+			t.Fatalf("failed to %s: %v", what, err)
 		}
 	}
 	soon, stop := context.WithTimeout(ctx, 20*time.Second)

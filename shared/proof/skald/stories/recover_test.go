@@ -79,7 +79,7 @@ func TestCrash_WakesOnceMore(t *testing.T) {
 		h, agent := w.namespaceWith(4)
 		waiting := h.phones[0]
 		busy := h.phones[1]
-		empty := h.phones[2]
+		// h.phones[2] has an empty mailbox, so it must not be woken.
 		connected := h.phones[3]
 		noToken := h.phone()
 		noToken.token = "" // it has never given one
@@ -94,7 +94,6 @@ func TestCrash_WakesOnceMore(t *testing.T) {
 		agent.post(connected, w.message(10)) // confirmed
 		b.want("a message")
 		p.want("a message")
-		_ = empty
 		w.Pushes.Take()
 
 		wakes := func() map[string]int {
