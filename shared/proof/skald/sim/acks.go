@@ -107,7 +107,7 @@ func (w *world) messageAnswered(m *message, r *skaldpb.Result) {
 	}
 	m.refused = true
 	// If its recipient was removed since it was stored, it has gone with that mailbox.
-	if i := slices.IndexFunc(m.entries, func(e *entry) bool { return e.lane.dead == "" }); i >= 0 && !w.longIdle(m.to.space) {
+	if i := slices.IndexFunc(m.entries, func(e *entry) bool { return e.lane.dead == "" }); i >= 0 && !w.mayHaveExpired(m.to.space) {
 		w.e.Violate(propAnswer, "%v is told that %v is refused (%s), and it is stored", m.from, m, w.describe(r.GetAnswer()))
 	}
 }

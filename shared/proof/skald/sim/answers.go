@@ -54,7 +54,7 @@ func (w *world) checkError(t *engine.Task, s *sentFrame, code string) {
 		w.e.Violate(propCap, "%v answers queue_full, but the mailbox was not full", t)
 	case code == "queue_full" && !facts.sawNoRoom:
 		w.e.Violate(propCap, "%v answers queue_full, but a message had to give way", t)
-	case code == "not_found" && !facts.sawUnfit:
+	case code == "not_found" && !facts.sawInvalidRecipient:
 		w.e.Violate(propAnswer, "%v answers not_found, but the recipient was there all the time", t)
 	case code == "rate_limited" && s.list && !s.invalid:
 		w.e.Violate(propAnswer, "%v is refused by a rate: the agent believes that its list is in force", t)
@@ -90,7 +90,7 @@ func (w *world) authOkPosted(t *engine.Task, k *connection) {
 	w.checkResumed(t, k)
 	switch k.role {
 	case asPairing:
-		w.checkStartedOver(t, k.peer)
+		w.checkOldPairingRemoved(t, k.peer)
 		switch win := k.token; {
 		case !win.admitted[k]:
 			w.e.Violate(propPairing, "%v lets %v in without having used its token", t, k)
@@ -132,12 +132,12 @@ func (w *world) authorizeOkPosted(t *engine.Task, f *skaldpb.AuthorizeOk) {
 		if l.dead != "revoked" || l.peer.space != ns || frameOf(t).listed[l.peer] {
 			continue
 		}
-		w.checkSilenced(t, l)
+		w.checkRevocationComplete(t, l)
 	}
 }
 
-// checkSilenced checks, when a revocation is confirmed, that the mailbox is empty and the connection closed.
-func (w *world) checkSilenced(t *engine.Task, l *lane) {
+// checkRevocationComplete checks, when a revocation is confirmed, that the mailbox is empty and the connection closed.
+func (w *world) checkRevocationComplete(t *engine.Task, l *lane) {
 	l.silent = cmp.Or(l.silent, w.e.Step)
 	for _, e := range l.entries {
 		if !e.expired() {

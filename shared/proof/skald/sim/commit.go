@@ -107,7 +107,7 @@ func (w *world) memberWritten(t *engine.Task, o *table.Op) {
 			if was := l.fences[id]; was > v.Num() {
 				w.e.Violate(propOrder, "%v: the fence of %v for lane %s goes back from %d to %d", t, now.peer, id, was, v.Num())
 			} else if was < v.Num() && connectionOf(t) != nil && id == connectionOf(t).lane {
-				w.checkTurnOfConn(t)
+				w.checkWaitedForOlderConn(t)
 			}
 			l.fences[id] = v.Num()
 		}
@@ -161,7 +161,7 @@ func (w *world) memberGone(t *engine.Task, m *member) {
 		if m.conn != "" {
 			gr.outlived = later(gr.outlived, w.e.Now())
 		}
-	case gr.recorded != nil && !gr.recorded.stay[m.peer] && m.status == "authorised":
+	case gr.recorded != nil && !gr.recorded.allowed[m.peer] && m.status == "authorised":
 		l.dead = "revoked"
 	case m.status == "authorised" && pairs(t, m.peer):
 		l.dead = "re-paired"
@@ -233,21 +233,21 @@ func (w *world) memberChanged(t *engine.Task, l *lane, old, now *member) {
 	if gr := w.model.group(now.group); !w.e.Leapt(namespaceTTL) && (now.gen != gr.gen || w.model.members[gr.root] == nil) {
 		w.e.Violate(propExpiry, "%v lets %v into a namespace that is gone", t, now.peer)
 	}
-	w.checkNoted(t, now)
+	w.checkNotRevokedByList(t, now)
 	k.lane = now.lane
 	k.epoch = now.epoch
 	k.joinedAt = time.Now()
 	k.joins++
 	if old.conn == "" {
-		w.checkAlive(t, now)
+		w.checkNamespaceNotExpired(t, now)
 	}
 	if old.conn == "" || w.e.Gone(old.conn) {
 		w.presenceChanged(t, now.peer, now, true)
 	}
 }
 
-// turnWait is how long the frames of a connection wait for those of the one before.
-const turnWait = 3 * time.Second
+// olderConnWait is how long the frames of a connection wait for those of the one before.
+const olderConnWait = 3 * time.Second
 
 // replacedAt returns when the peer's next connection joined. From then on, newer connections wait
 // for the remaining frames of o.
@@ -261,17 +261,17 @@ func (w *world) replacedAt(o *connection) time.Time {
 	return at
 }
 
-// checkTurnOfConn checks a connection's first message to a member. From then on the relay refuses
+// checkWaitedForOlderConn checks a connection's first message to a member. From then on the relay refuses
 // the queued messages of the sender's older connections, so it must have waited for them.
-func (w *world) checkTurnOfConn(t *engine.Task) {
+func (w *world) checkWaitedForOlderConn(t *engine.Task) {
 	k := connectionOf(t)
-	if w.e.Plan.Mode == engine.OneProcess || w.e.Plan.Loose || time.Since(k.joinedAt) >= turnWait {
+	if w.e.Plan.Mode == engine.OneProcess || w.e.Plan.Loose || time.Since(k.joinedAt) >= olderConnWait {
 		return
 	}
-	// Look for an older connection of the same peer that was replaced less than turnWait ago and still has a
+	// Look for an older connection of the same peer that was replaced less than olderConnWait ago and still has a
 	// queued message.
 	for _, o := range w.connections {
-		if o.peer != k.peer || o.lane != k.lane || o.epoch >= k.epoch || time.Since(w.replacedAt(o)) >= turnWait {
+		if o.peer != k.peer || o.lane != k.lane || o.epoch >= k.epoch || time.Since(w.replacedAt(o)) >= olderConnWait {
 			continue
 		}
 		if o.sock.Denied() {
@@ -290,8 +290,8 @@ func (w *world) checkTurnOfConn(t *engine.Task) {
 	}
 }
 
-// checkAlive checks that a member is not admitted to an expired namespace.
-func (w *world) checkAlive(t *engine.Task, m *member) {
+// checkNamespaceNotExpired checks that a member is not admitted to an expired namespace.
+func (w *world) checkNamespaceNotExpired(t *engine.Task, m *member) {
 	gr := w.model.group(m.group)
 	if root := w.model.members[gr.root]; root != nil && root.suspended {
 		return // it does not expire
@@ -320,7 +320,7 @@ func later(a, b time.Time) time.Time {
 
 // authorised checks that the agent has asked to authorise a client.
 func (w *world) authorised(t *engine.Task, m *member) {
-	if n := w.model.group(m.group).recorded; n != nil && n.stay[m.peer] {
+	if n := w.model.group(m.group).recorded; n != nil && n.allowed[m.peer] {
 		return
 	}
 	if frameOf(t) == nil || !frameOf(t).list || !frameOf(t).listed[m.peer] || connectionOf(t).peer != m.peer.space.agent {

@@ -49,8 +49,8 @@ type connection struct {
 	// joinedAt is when it joined last.
 	joinedAt       time.Time
 	admissionBegan time.Time
-	// peak is the highest that the relay's clock was before it was set, since the dial.
-	peak time.Time
+	// maxClock is the highest that the relay's clock was before it was set, since the dial.
+	maxClock time.Time
 	// ownPostLooksLate says that the front may show a post to it as activity of the peer.
 	ownPostLooksLate bool
 	// reopened says that its mailbox has had to be emptied again.
@@ -132,13 +132,13 @@ type facts struct {
 
 // messageFacts are what the checks want to know about one message of a task.
 type messageFacts struct {
-	stored, posted    bool // what happened to it
-	offline           bool // PeerOffline was answered
-	stale             bool // a newer connection of the sender had spoken
-	sawFull, sawUnfit bool // at some step the recipient's mailbox was full; at some step it was no valid recipient
-	sawNoRoom         bool // at some step it was full, and no message in it had to give way
-	sawOffline        bool
-	free              bool // it is a copy of what is stored, and costs no rate budget
+	stored, posted               bool // what happened to it
+	offline                      bool // PeerOffline was answered
+	stale                        bool // a newer connection of the sender had spoken
+	sawFull, sawInvalidRecipient bool // at some step the recipient's mailbox was full; at some step it was no valid recipient
+	sawNoRoom                    bool // at some step it was full, and no message in it had to give way
+	sawOffline                   bool
+	free                         bool // it is a copy of what is stored, and costs no rate budget
 }
 
 func (f *facts) about(m *message) *messageFacts {

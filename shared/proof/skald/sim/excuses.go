@@ -31,13 +31,13 @@ func (w *world) misdated(e *entry) bool {
 	})
 }
 
-// datePost records the clock jumps around a post to k. e is its entry, if it has one.
-func (w *world) datePost(t *engine.Task, k *connection, e *entry) {
+// recordPostClock records the clock jumps around a post to k. e is its entry, if it has one.
+func (w *world) recordPostClock(t *engine.Task, k *connection, e *entry) {
 	if w.e.OwnPostsLookLater() && w.e.SetSince(t.Start) {
 		k.ownPostLooksLate = true // the handler recorded the time of this post before the jump
 	}
 	if e != nil {
-		e.misdated = e.misdated || k.peak.After(w.e.Now())
+		e.misdated = e.misdated || k.maxClock.After(w.e.Now())
 		e.posters = append(e.posters, t)
 	}
 }
@@ -45,7 +45,7 @@ func (w *world) datePost(t *engine.Task, k *connection, e *entry) {
 // clockSet marks the entries that had expired before a clock jump, and those that the jump misdates.
 func (w *world) clockSet(before time.Time) {
 	for _, k := range w.connections {
-		k.peak = later(k.peak, before)
+		k.maxClock = later(k.maxClock, before)
 	}
 	atWork := func(t *engine.Task) bool { return !factsOf(t).ended }
 	for _, e := range w.model.entries {

@@ -13,11 +13,11 @@ func (w *world) Finish() {
 	w.e.Quickly(w.finish)
 	switch {
 	case w.plan.expiry || w.e.Failed():
-	case w.plan.acks != 0: // the scenes are about plain frames
+	case w.plan.acks != 0: // the scripted races assume no acknowledged delivery
 	case w.e.Seed%16 == 1:
-		w.crossPairing()
+		w.racePairingWithList()
 	case w.harsh():
-		w.playScenes()
+		w.runScriptedRaces()
 	}
 	if w.plan.expiry || w.e.Failed() {
 		return
@@ -32,8 +32,8 @@ func (w *world) finish() {
 	w.e.Settle()
 	w.settleAcks()
 	if w.e.Plan.Mode == engine.Functions && !w.e.Failed() {
-		// By then the sweeper looks for lost connections, and a job is due that was put
-		// off before the clock was set back.
+		// Wait for the sweeper to find lost connections, and for the jobs that were
+		// scheduled before the clock was set back.
 		w.e.Pass(35*time.Minute + max(0, w.e.Latest().Sub(w.e.Now())))
 		w.e.Settle()
 	}
@@ -268,10 +268,10 @@ func (w *world) sendToVanishedPhone() {
 	}
 }
 
-// crossPairing has an agent change its list and its window while a phone pairs. In the functions
+// racePairingWithList has an agent change its list and its window while a phone pairs. In the functions
 // the answer to the write of that pairing is lost. Chance alone gets here in one schedule of
 // thousands.
-func (w *world) crossPairing() {
+func (w *world) racePairingWithList() {
 	ns := w.spaces[0]
 	agent := ns.agent
 	phone := ns.phones[0]

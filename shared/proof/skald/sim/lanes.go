@@ -37,7 +37,7 @@ func (w *world) entryPut(t *engine.Task, l *lane, o *table.Op) {
 	l.entries[seq] = e
 	w.model.entries = append(w.model.entries, e)
 	if o.Set["o"].Num() == 1 {
-		w.pairingOwed(t, e, data)
+		w.checkStoredClientPaired(t, e, data)
 		return
 	}
 	if e.conn != "" {
@@ -60,7 +60,7 @@ func (w *world) entryPut(t *engine.Task, l *lane, o *table.Op) {
 	if !bytes.Contains(data, msg.ciphertext) || !bytes.Contains(data, msg.nonce) {
 		w.e.Violate(propBytes, "%v has stored %v changed", t, msg)
 	}
-	// A removed sender is remembered for an hour by the clock, which may leap under a handler.
+	// The relay remembers a removed sender for an hour, so a clock jump during t may make it forget.
 	fenced := l.peer.agent && !(w.e.SetSince(t.Start) && w.e.Leapt(time.Hour))
 	if from := w.model.lanes[connectionOf(t).lane]; from != nil && (from.dead == "revoked" || from.dead == "re-paired") && fenced {
 		w.e.Violate(propRevoked, "%v has stored %v for the agent, whose sender is %s", t, msg, from.dead)

@@ -71,10 +71,10 @@ func newMessage(id int, from, to *peer, live bool, size int) *message {
 	return m
 }
 
-// takeTurn fixes the position of m in its sender's order when a handler first sees it. The relay
+// fixSendOrder fixes the position of m in its sender's order when a handler first sees it. The relay
 // cannot undo what the front has reordered or dropped, so it only has to keep the order of the
 // queue.
-func (w *world) takeTurn(m *message) {
+func (w *world) fixSendOrder(m *message) {
 	for _, o := range slices.Backward(w.messages) {
 		if o.sock == m.sock && o.to == m.to && o.begun == 0 && o.seq < m.seq {
 			o.seq, m.seq = m.seq, o.seq

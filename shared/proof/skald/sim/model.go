@@ -98,7 +98,7 @@ type group struct {
 
 // recordedList is an Authorize that the relay has stored and is still applying.
 type recordedList struct {
-	stay    map[*peer]bool
+	allowed map[*peer]bool
 	step    int // when it was stored
 	crashes int // how many there were before
 }
@@ -174,8 +174,8 @@ func (l *lane) depth() int64 {
 	return n
 }
 
-// mayDepth is like depth, but also counts expired frames that setting the clock back may have revived.
-func (l *lane) mayDepth() int64 {
+// maxDepth is like depth, but also counts expired frames that setting the clock back may have revived.
+func (l *lane) maxDepth() int64 {
 	var n int64
 	for _, e := range l.entries {
 		if e.stored() && (!e.expired() || l.world().e.Now().Before(e.expires)) {

@@ -43,7 +43,7 @@ func presenceMutations() []engine.Mutation {
 			Name: "always-first",
 			What: "every admission announces ONLINE, a replacement too",
 			Table: func(e *engine.Engine, next table.Table) table.Table {
-				return &forgetful{next}
+				return &hidePreviousConn{next}
 			},
 		},
 		{
@@ -104,10 +104,10 @@ func presenceMutations() []engine.Mutation {
 	}
 }
 
-// forgetful is a table that hides the previous connection from the result of a join.
-type forgetful struct{ table.Table }
+// hidePreviousConn is a table that hides the previous connection from the result of a join.
+type hidePreviousConn struct{ table.Table }
 
-func (f *forgetful) Write(ctx context.Context, o table.Op) (table.Item, error) {
+func (f *hidePreviousConn) Write(ctx context.Context, o table.Op) (table.Item, error) {
 	old, err := f.Table.Write(ctx, o)
 	if isJoin(o) {
 		delete(old.Attrs, "conn")

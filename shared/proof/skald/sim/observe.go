@@ -47,7 +47,7 @@ func (w *world) Step(t *engine.Task) {
 		facts.sawClosedWindow = true
 	}
 	gr := w.model.groups[ns.group]
-	if gr == nil || w.model.members[gr.root] == nil || w.longIdle(ns) {
+	if gr == nil || w.model.members[gr.root] == nil || w.mayHaveExpired(ns) {
 		facts.sawNoGroup = true
 	}
 	if m := w.model.memberOf(k.peer); m == nil || gr == nil || m.gen != gr.gen || !w.mustAdmit(gr, m) {
@@ -63,14 +63,14 @@ func (w *world) seeRecipient(k *connection, m *message, facts *messageFacts) {
 	}
 	r := w.model.memberOf(m.to)
 	if m.to.space != k.peer.space {
-		facts.sawUnfit = true
+		facts.sawInvalidRecipient = true
 		return
 	}
 	if r == nil || (r.role == "client" && r.status != "authorised") {
-		facts.sawUnfit = true
+		facts.sawInvalidRecipient = true
 		facts.sawOffline = true
 	} else if l := w.model.lanes[r.lane]; l != nil {
-		if w.plan.cap > 0 && l.mayDepth() >= w.plan.cap {
+		if w.plan.cap > 0 && l.maxDepth() >= w.plan.cap {
 			facts.sawFull = true
 			facts.sawNoRoom = facts.sawNoRoom || !l.hasEvictable(m)
 		}
@@ -92,11 +92,11 @@ func (w *world) mustAdmit(gr *group, m *member) bool {
 	if gr.recorded == nil {
 		return m.status == "authorised"
 	}
-	return gr.recorded.stay[m.peer] && (m.status == "authorised" || w.harsh())
+	return gr.recorded.allowed[m.peer] && (m.status == "authorised" || w.harsh())
 }
 
-// longIdle reports whether a namespace may count as expired.
-func (w *world) longIdle(ns *namespace) bool {
+// mayHaveExpired reports whether a namespace may count as expired.
+func (w *world) mayHaveExpired(ns *namespace) bool {
 	gr := w.model.groups[ns.group]
 	if gr == nil {
 		return false
@@ -159,7 +159,7 @@ func (w *world) Posted(t *engine.Task, sock *engine.Socket, d gateway.Message, t
 		w.findEntry(t, k, d, taken)
 	}
 	if taken && k != nil {
-		w.datePost(t, k, k.marked[d.Mark])
+		w.recordPostClock(t, k, k.marked[d.Mark])
 	}
 	own := sock != nil && sock == t.Socket
 	facts := factsOf(t)
@@ -194,12 +194,12 @@ func (w *world) Posted(t *engine.Task, sock *engine.Socket, d gateway.Message, t
 			k.announced = append(k.announced, announcementOf(w.peerOf(f.ClientPaired.GetClientEd25519Pub())))
 		}
 		if k != nil && k.isRepeat(t, d.Mark) {
-			w.pairedRepeated(t, f.ClientPaired)
+			w.checkRepeatedClientPaired(t, f.ClientPaired)
 			w.checkNotRejected(t, f.ClientPaired)
 		}
 	}
 	if d.Mark == 0 && !own && k != nil {
-		w.checkTurn(t, k, &f)
+		w.checkDirectPost(t, k, &f)
 	}
 	if !taken || k == nil || k.lane == "" {
 		return
@@ -214,9 +214,9 @@ func (w *world) Posted(t *engine.Task, sock *engine.Socket, d gateway.Message, t
 	}
 }
 
-// checkTurn checks a frame that another handler posts directly, bypassing the mailbox. The order
+// checkDirectPost checks a frame that another handler posts directly, bypassing the mailbox. The order
 // must be AuthOk, then the mailbox, then new traffic.
-func (w *world) checkTurn(t *engine.Task, k *connection, f *skaldpb.RelayFrame) {
+func (w *world) checkDirectPost(t *engine.Task, k *connection, f *skaldpb.RelayFrame) {
 	m := w.model.memberOf(k.peer)
 	if m == nil || m.conn != k.sock.ID || m.connState != 1 || k.joins > 1 || k.reopened {
 		return
@@ -273,9 +273,10 @@ func (w *world) messagePosted(t *engine.Task, k *connection, f *skaldpb.Message,
 	k.posts[m]++
 	most := 1
 	if w.e.Plan.Mode == engine.Functions && w.e.Leapt(4*time.Minute) {
-		most = 2 // the sweeper takes a handler that is still at work for dead, and drains beside it
+		most = 2 // after the jump the sweeper presumes a running handler dead, and drains the mailbox too
 	}
-	// A peer that acknowledges drops a copy by its number. One process knows each copy of an envelope.
+	// With acknowledged delivery a mailbox entry may be posted twice, because the peer drops duplicates.
+	// The single process recognises a repeated envelope, so it must not post its live messages again.
 	once := m.attempts <= 1 || (m.live && m.numbered && w.e.Plan.Mode == engine.OneProcess)
 	if k.posts[m] > most && once && (!k.acks || (m.live && !m.queued)) && w.handlerFaults == 0 && w.e.Faults() == 0 {
 		w.e.Violate(propTwice, "%v posts %v to %v for the second time", t, m, k)

@@ -56,7 +56,7 @@ func (w *world) revoke(p *peer) {
 		return nil, in.Dialect.(relay.Operated).Revoke(ctx, p.space.group, p.ident.hex)
 	}, func(t *engine.Task) {
 		if l := factsOf(t).revoked; l != nil && !t.Killed && t.Err == nil {
-			w.checkSilenced(t, l)
+			w.checkRevocationComplete(t, l)
 		}
 	})
 }

@@ -27,8 +27,8 @@ func (w *world) stillPairedBy(k *connection) bool {
 	return m != nil && w.model.lane(m.lane).by == k && m.gen == w.model.group(m.group).gen
 }
 
-// pairingOwed checks a ClientPaired that is stored in the agent's mailbox.
-func (w *world) pairingOwed(t *engine.Task, e *entry, data []byte) {
+// checkStoredClientPaired checks a ClientPaired that is stored in the agent's mailbox.
+func (w *world) checkStoredClientPaired(t *engine.Task, e *entry, data []byte) {
 	var f skaldpb.RelayFrame
 	if proto.Unmarshal(data, &f) == nil {
 		e.paired = w.peerOf(f.GetClientPaired().GetClientEd25519Pub())
@@ -40,11 +40,10 @@ func (w *world) pairingOwed(t *engine.Task, e *entry, data []byte) {
 	e.nth = e.paired.pairings
 }
 
-// pairedRepeated checks a ClientPaired that the relay repeats because the client is still pending.
-// With each one the agent resets its counters. If the client pairs again while the agent joins,
-// this one may be about its earlier pairing, and the notice of the new one follows from the
-// mailbox.
-func (w *world) pairedRepeated(t *engine.Task, f *skaldpb.ClientPaired) {
+// checkRepeatedClientPaired checks that the relay does not repeat ClientPaired for a phone that has paired
+// again, because each notice resets the agent's counters. The exception is a phone that paired while t was
+// running: the repeat may then be about its earlier pairing.
+func (w *world) checkRepeatedClientPaired(t *engine.Task, f *skaldpb.ClientPaired) {
 	if p := w.peerOf(f.GetClientEd25519Pub()); p != nil && w.e.Plan.Mode == engine.OneProcess {
 		if m := w.model.memberOf(p); m != nil && m.again && w.model.lane(m.lane).paired < t.Start {
 			w.e.Violate(propTwice, "%v tells the agent once more that %v has paired again", t, p)
@@ -52,8 +51,8 @@ func (w *world) pairedRepeated(t *engine.Task, f *skaldpb.ClientPaired) {
 	}
 }
 
-// checkStartedOver checks that a phone which has paired again has lost its old mailbox and connection.
-func (w *world) checkStartedOver(t *engine.Task, p *peer) {
+// checkOldPairingRemoved checks that a phone which has paired again has lost its old mailbox and connection.
+func (w *world) checkOldPairingRemoved(t *engine.Task, p *peer) {
 	for _, l := range w.model.lanes {
 		if l.dead != "re-paired" || l.peer != p {
 			continue
@@ -82,10 +81,10 @@ func (p *peer) readClientPaired(client *peer, e *entry) {
 	}
 }
 
-// checkHeard checks a message of a phone to its agent: what the phone has sent before it paired
-// comes before ClientPaired, what it has sent since comes behind it. Otherwise the agent would
-// take its counter for one of the other pairing.
-func (p *peer) checkHeard(k *connection, m *message) {
+// checkPairingOrder checks that the agent reads a phone's messages from an earlier pairing before ClientPaired,
+// and those from the new pairing after it. Otherwise the agent would compare a message's counter with that of
+// the wrong pairing.
+func (p *peer) checkPairingOrder(k *connection, m *message) {
 	w := p.world
 	l := w.model.lanes[m.sock.lane]
 	if !p.agent || l == nil || w.e.Plan.Mode != engine.OneProcess {
@@ -107,14 +106,14 @@ func (w *world) listWritten(t *engine.Task, o *table.Op, agent *member) {
 		w.e.Violate(propRevoked, "%v notes a list that nobody has sent, or over another one", t)
 		return
 	}
-	gr.recorded = &recordedList{stay: make(map[*peer]bool), step: w.e.Step, crashes: w.crashes}
+	gr.recorded = &recordedList{allowed: make(map[*peer]bool), step: w.e.Step, crashes: w.crashes}
 	for keys := raw.Raw(); len(keys) >= 32; keys = keys[32:] {
-		gr.recorded.stay[w.peerOfHex(hex.EncodeToString(keys[:32]))] = true
+		gr.recorded.allowed[w.peerOfHex(hex.EncodeToString(keys[:32]))] = true
 	}
 }
 
-// checkWholeList checks the write with which a list takes effect: it misses nobody who is on it and
-// has paired by then.
+// checkWholeList checks that the write which stores or applies a list includes every listed phone that has
+// paired by then.
 func (w *world) checkWholeList(t *engine.Task, ops []table.Op) {
 	if s := frameOf(t); s == nil || !s.list {
 		return
@@ -127,7 +126,7 @@ func (w *world) checkWholeList(t *engine.Task, ops []table.Op) {
 	})
 	for _, p := range ns.phones {
 		m := w.model.memberOf(p)
-		if m != nil && m.gen == gr.gen && frameOf(t).listed[p] && ((notes && !gr.recorded.stay[p]) || (applies && m.status != "authorised")) {
+		if m != nil && m.gen == gr.gen && frameOf(t).listed[p] && ((notes && !gr.recorded.allowed[p]) || (applies && m.status != "authorised")) {
 			w.e.Violate(propRevoked, "%v misses %v, which is on the list and has paired", t, p)
 		}
 	}
@@ -146,18 +145,18 @@ func (w *world) checkLists(t *engine.Task) {
 		}
 		for _, p := range ns.phones {
 			m := w.model.memberOf(p)
-			if root == nil || m == nil || m.gen != gr.gen || (m.status == "authorised") == gr.recorded.stay[p] {
+			if root == nil || m == nil || m.gen != gr.gen || (m.status == "authorised") == gr.recorded.allowed[p] {
 				continue
 			}
-			w.e.Violate(propRevoked, "%v takes the list away, but %v is %s (on the list: %t)", t, p, m.status, gr.recorded.stay[p])
+			w.e.Violate(propRevoked, "%v takes the list away, but %v is %s (on the list: %t)", t, p, m.status, gr.recorded.allowed[p])
 		}
 		gr.recorded = nil
 	}
 }
 
-// checkNoted checks that a joining phone is not revoked by a list that was stored earlier.
-func (w *world) checkNoted(t *engine.Task, m *member) {
-	if n := w.model.group(m.group).recorded; n != nil && m.role == "client" && !n.stay[m.peer] && n.step < t.Start {
+// checkNotRevokedByList checks that a joining phone is not revoked by a list that was stored earlier.
+func (w *world) checkNotRevokedByList(t *engine.Task, m *member) {
+	if n := w.model.group(m.group).recorded; n != nil && m.role == "client" && !n.allowed[m.peer] && n.step < t.Start {
 		w.e.Violate(propRevoked, "%v lets %v in, which a list revokes", t, m.peer)
 	}
 }

@@ -139,10 +139,10 @@ func (p *peer) gotMessage(k *connection, f *skaldpb.Message) {
 		return // whether it may come twice was decided when it was posted
 	}
 	m.received = true
-	p.checkHeard(k, m)
+	p.checkPairingOrder(k, m)
 	if m.seq <= p.seen[m.from] {
-		// A live message whose sender has gone on without it is dropped for its counter. So is one
-		// that the functions handle again, as they write nothing for it.
+		// A live message may arrive late if its sender stopped waiting for the result, or if Lambda
+		// handled its envelope twice. A real recipient drops it, because its counter is too low.
 		if m.givenUp || (m.live && m.numbered && m.attempts > 1 && w.e.Plan.Mode == engine.Functions) {
 			return
 		}
@@ -165,10 +165,8 @@ func (w *world) overtaker(m *message) *message {
 	return nil
 }
 
-// mayOvertake reports whether the order of two messages is one that was not
-// promised. Functions cannot keep it when a sender uses two connections at once,
-// whose handlers run at the same time in processes that know nothing of each
-// other. In one process nothing overtakes.
+// mayOvertake reports whether the guarantees allow young to arrive before old. The main case is on Lambda,
+// when separate processes handle two connections of one sender at the same time.
 func (w *world) mayOvertake(old, young *message) bool {
 	if w.e.SetBack() && slices.ContainsFunc(old.entries, (*entry).expired) {
 		return true // it had expired, and the clock has brought it back

@@ -116,7 +116,7 @@ func (w *world) rejectAPhone() {
 	declare()
 	agent.connection.sendPairingStart(0)
 	w.e.Rest(0)
-	w.pairUnderAList(phone)
+	w.pairDuringAuthorize(phone)
 	if w.e.Chance(500) { // the decision follows a repeated announcement
 		agent.connection.sendPresenceRequest() // confirms the first
 		w.e.Rest(0)
@@ -139,8 +139,8 @@ func (w *world) rejectAPhone() {
 	w.admit(phone, asClient)
 }
 
-// pairUnderAList pairs a phone with the newest token. In the functions a list omits it before its ClientPaired is posted.
-func (w *world) pairUnderAList(phone *peer) {
+// pairDuringAuthorize pairs a phone with the newest token. In the functions a list omits it before its ClientPaired is posted.
+func (w *world) pairDuringAuthorize(phone *peer) {
 	agent := phone.space.agent
 	phone.pairing = w.dial(phone, asPairing)
 	phone.pairing.token = phone.space.windows[len(phone.space.windows)-1]

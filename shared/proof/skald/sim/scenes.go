@@ -18,7 +18,7 @@ func (w *world) harsh() bool { return w.e.Seed >= engine.Harsh }
 // connected reports whether a peer has a connection on which it was admitted.
 func (p *peer) connected() bool { return p.connection != nil && p.connection.authed }
 
-func (w *world) playScenes() {
+func (w *world) runScriptedRaces() {
 	if w.e.Plan.Mode != engine.Functions {
 		return
 	}
@@ -58,7 +58,7 @@ func (w *world) lateFrame(agent *connection, phone *peer) {
 	next := phone.connection
 	next.sendPresenceRequest() // its wait for the old connection times out
 	w.e.Rest(0)
-	until := time.Now().Add(turnWait - time.Second)
+	until := time.Now().Add(olderConnWait - time.Second)
 	w.e.Hold(func(t *engine.Task, post []byte) bool {
 		return connectionOf(t) == old && post != nil && time.Now().Before(until)
 	})

@@ -45,7 +45,7 @@ type world struct {
 	crashes       int
 	operated      int // how often the operator has acted
 	model         model
-	onMembers     func(*engine.Task) // is called when a handler has read the members; see crossPairing
+	onMembers     func(*engine.Task) // is called when a handler has read the members; see racePairingWithList
 	names         *strings.Replacer  // for traces
 }
 
@@ -65,10 +65,10 @@ var (
 // World makes the world of one schedule.
 func World(e *engine.Engine) engine.World { return newWorld(e, !e.Serial()) }
 
-// newWorld creates a world. It calls plan.drawExtensions only if later is set.
-func newWorld(e *engine.Engine, later bool) *world {
+// newWorld creates a world. It calls plan.drawExtensions only if extensions is set.
+func newWorld(e *engine.Engine, extensions bool) *world {
 	w := &world{e: e, plan: drawPlan(e.Seed, &e.Plan)}
-	if later {
+	if extensions {
 		w.plan.drawExtensions(e)
 	}
 	w.model.init(w)
@@ -241,7 +241,7 @@ func (w *world) Began(t *engine.Task) {
 		m.attempts++
 		if m.begun == 0 {
 			m.begun = w.e.Step
-			w.takeTurn(m)
+			w.fixSendOrder(m)
 		}
 		m.ended = 0
 	}
@@ -276,14 +276,14 @@ func (w *world) Faulty(t *engine.Task, f engine.Fault) {
 		return
 	}
 	for _, p := range factsOf(t).touched {
-		w.excuse(p)
+		w.forgetPresenceOf(p)
 	}
 }
 
-func (w *world) Unreported(k *engine.Socket) { w.excuse(k.Owner.(*connection).peer) }
+func (w *world) Unreported(k *engine.Socket) { w.forgetPresenceOf(k.Owner.(*connection).peer) }
 
-// excuse stops expecting presence events about p.
-func (w *world) excuse(p *peer) {
+// forgetPresenceOf stops expecting presence events about p.
+func (w *world) forgetPresenceOf(p *peer) {
 	for _, k := range w.connections {
 		delete(k.want, p)
 	}
