@@ -130,7 +130,7 @@ func (r *relay) dial(t *testing.T, name string, options ...dialOptions) *peer {
 	}
 	p, _, err := r.tryDial(t, name, l)
 	if err != nil {
-		t.Fatalf("%s: %v", name, err)
+		t.Fatalf("failed to connect %s: %v", name, err)
 	}
 	p.wantChallenge()
 	return p

@@ -119,7 +119,7 @@ func (p *peer) settle() {
 	for {
 		frames, err := p.skipToBarrier()
 		if err != nil {
-			p.t.Fatalf("%s: %v", p.name, err)
+			p.t.Fatalf("%s failed to read up to the barrier: %v", p.name, err)
 		}
 		p.mu.Lock()
 		confirmed := !p.awaitsPing || !p.r.KnowsDelivery
@@ -133,7 +133,7 @@ func (p *peer) settle() {
 		time.Sleep(confirmDelay)
 	}
 	if _, err := p.skipToBarrier(); err != nil {
-		p.t.Fatalf("%s: %v", p.name, err)
+		p.t.Fatalf("%s failed to read up to the barrier: %v", p.name, err)
 	}
 }
 

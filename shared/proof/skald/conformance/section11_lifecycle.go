@@ -30,8 +30,7 @@ func section11Idle(t *testing.T, r *relay) {
 // the list. The agent gets the same id and no clients; devices must pair again.
 // A connection keeps it, however old.
 func section11Deleted(t *testing.T, r *relay) {
-	kept, agent, _, p := r.pairOnline(t)
-	_ = kept
+	_, agent, _, p := r.pairOnline(t) // this namespace stays connected, so it must survive
 	h := r.namespace(t)
 	leaving := h.dialAgent()
 	both := h.phones(leaving, 2)
