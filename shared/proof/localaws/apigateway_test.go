@@ -77,7 +77,7 @@ func (a *apiGateway) invoke(function string, event []byte) []byte {
 	a.t.Helper()
 	res, err := a.Lambda.Invoke(a.t.Context(), function, event)
 	if err != nil || res.Error != "" {
-		a.t.Fatalf("%s: %v: %s", function, err, res.Payload)
+		a.t.Fatalf("Invoke(%s) = error %v, payload %s; want success", function, err, res.Payload)
 	}
 	return res.Payload
 }
