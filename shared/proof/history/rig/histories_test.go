@@ -27,24 +27,24 @@ var (
 	bubbles  = flag.Int("bubbles", 0, "how many histories in bubbles")
 	drawings = flag.String("drawings", "../../../../bin/histories", "folder for the drawings of failed histories")
 	theme    = flag.String("theme", "", "leave out the plans whose theme does not match this regular expression")
-	house    = flag.String("house", "", "leave out the plans of all other environments: memory or cloud")
+	onlyEnv  = flag.String("house", "", "leave out the plans of all other environments: memory or cloud")
 	shrink   = flag.Duration("shrink", 20*time.Second, "time for shrinking a failed history")
 )
 
 // plans returns n new plans, or n copies of the plan of SEED. A seed fixes the plan, but not the
 // goroutine schedule.
-func plans(t *testing.T, n int, houses ...history.House) (all []history.Plan) {
+func plans(t *testing.T, n int, envs ...history.House) (all []history.Plan) {
 	first := seeds.First(t)
 	for i := range uint64(n) {
 		seed := seeds.Env("SEED", first+i)
 		protocol := []string{history.Skald, history.Agentknock, history.Aelos}[seed%3]
-		all = append(all, history.NewPlan(seed, houses[seed%uint64(len(houses))], protocol))
+		all = append(all, history.NewPlan(seed, envs[seed%uint64(len(envs))], protocol))
 	}
 	return slices.DeleteFunc(all, leftOut)
 }
 
 func leftOut(p history.Plan) bool {
-	if *house != "" && history.House(*house) != p.House {
+	if *onlyEnv != "" && history.House(*onlyEnv) != p.House {
 		return true
 	}
 	return !regexp.MustCompile(*theme).MatchString(p.Theme)

@@ -50,9 +50,9 @@ type process struct {
 	address, knobs, binary string
 	log                    relays.Log
 
-	turn sync.Mutex // serializes the faults that need the process to stay the same
-	run  relays.Process
-	pid  int
+	faultMu sync.Mutex // serializes the faults that need the process to stay the same
+	run     relays.Process
+	pid     int
 }
 
 // Process starts the binary. If there is an older one, a plan with an upgrade begins with that.
@@ -114,13 +114,13 @@ func (p *process) Dial() (net.Conn, error) { return net.Dial("tcp", p.address) }
 
 func (p *process) Suffer(s history.Step) {
 	if s.Do == history.Clock || s.Do == history.DiskSlow {
-		p.turnKnobs(s, +1)
+		p.writeFaultSettings(s, +1)
 		time.Sleep(s.For)
-		p.turnKnobs(s, -1)
+		p.writeFaultSettings(s, -1)
 		return
 	}
-	p.turn.Lock()
-	defer p.turn.Unlock()
+	p.faultMu.Lock()
+	defer p.faultMu.Unlock()
 	switch s.Do {
 	case history.Kill:
 		p.end(os.Kill)
@@ -143,8 +143,8 @@ func (p *process) Suffer(s history.Step) {
 	}
 }
 
-// turnKnobs passes the current clock shift and disk delay to testdata/rigged.go in the relay's process.
-func (p *process) turnKnobs(s history.Step, by int) {
+// writeFaultSettings passes the current clock shift and disk delay to testdata/rigged.go in the relay's process.
+func (p *process) writeFaultSettings(s history.Step, by int) {
 	p.Change(s, by)
 	p.Report(history.DiskSlow, func(shift time.Duration, slow int) {
 		for name, d := range map[string]time.Duration{"clock": shift, "disk": time.Duration(slow) * time.Second} {
