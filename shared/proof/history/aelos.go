@@ -73,7 +73,7 @@ func (a *aelosWorkload) do(s Step) {
 		case "boat leaves":
 			a.h.leave(a.boat.peer)
 		case "rekey":
-			v.greet()
+			v.startHandshake()
 		case "ping":
 			if v.online {
 				v.sock.json(control{T: "ping"})
@@ -167,8 +167,8 @@ func (a *aelosWorkload) waitingFor() string {
 // seats is the model of a boat's viewer slots. The relay does not announce when it frees one, so it may do so
 // at any time after the viewer's last frame got through.
 type seats struct {
-	taken, fading int // seats that are certainly occupied, and seats that may have been freed
-	unsure        int // hellos without an answer
+	taken, maybeGone int // seats that are certainly occupied, and seats that may have been freed
+	unsure           int // hellos without an answer
 }
 
 // check verifies that some order of the hellos and departures explains each welcome and each refusal.
@@ -186,14 +186,14 @@ func (a *aelosWorkload) check() {
 		switch v.verdict {
 		case "limit":
 			ops = append(ops, op[seats]{v.call, v.done, v.name + " finds no seat", func(s seats) []seats {
-				return only(s.taken+s.fading+s.unsure >= Seats, s)
+				return only(s.taken+s.maybeGone+s.unsure >= Seats, s)
 			}})
 		case "welcome":
 			ops = append(ops, op[seats]{v.call, v.done, v.name + " sits down", func(s seats) []seats {
 				free := s.taken < Seats
-				s.fading = min(s.fading, Seats-1-s.taken)
+				s.maybeGone = min(s.maybeGone, Seats-1-s.taken)
 				if v.alive == 0 {
-					s.fading++
+					s.maybeGone++
 				} else {
 					s.taken++
 				}
@@ -201,7 +201,7 @@ func (a *aelosWorkload) check() {
 			}})
 			if v.alive != 0 {
 				ops = append(ops, op[seats]{v.alive, v.alive, v.name + " may leave", func(s seats) []seats {
-					return []seats{{s.taken - 1, s.fading + 1, s.unsure}}
+					return []seats{{s.taken - 1, s.maybeGone + 1, s.unsure}}
 				}})
 			}
 		}
@@ -215,7 +215,7 @@ func (a *aelosWorkload) checkSeat(v *visit) {
 	if !a.h.calm() || a.h.House == Process || (a.guest != nil && v.peer == a.guest.peer) {
 		return
 	}
-	if v.verdict == "welcome" && v.dismissed && v.struck == 0 {
+	if v.verdict == "welcome" && v.dismissed && v.faultAt == 0 {
 		a.h.fail("seats", "%v loses its seat, and nothing is broken", v)
 	}
 	if v.verdict != "limit" || !a.h.OneUser {
@@ -225,7 +225,7 @@ func (a *aelosWorkload) checkSeat(v *visit) {
 	for _, o := range a.visits {
 		// A viewer may rightly hold a seat if it has just sent a frame, or has just arrived: a newcomer waits 5 s for
 		// a silent viewer's seat, and the relay does not probe it meanwhile.
-		if o.call < v.done && o.verdict != "limit" && (o.spoke > v.call-time.Second || o.call > v.call-7*time.Second) {
+		if o.call < v.done && o.verdict != "limit" && (o.lastSentAt > v.call-time.Second || o.call > v.call-7*time.Second) {
 			living++
 		}
 		if o.call < v.done && o.call > v.call-2*time.Minute {

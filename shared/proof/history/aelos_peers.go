@@ -86,7 +86,7 @@ func (a *aelosWorkload) send(s *socket, kind byte, k *handshake) *payloadFrame {
 	}
 	a.h.note(s.name, "> payload %d of type %d, %v", p.n, kind, k.visit)
 	s.binary(frame)
-	s.up.withLast(func() { p.given = a.h.now() })
+	s.up.onLastArrival(func() { p.given = a.h.now() })
 	return p
 }
 
@@ -237,15 +237,15 @@ func (v *viewer) hs1() *handshake {
 	return k
 }
 
-// greet starts a handshake, and starts another every 10 s until the boat answers.
-func (v *viewer) greet() {
+// startHandshake starts a handshake, and starts another every 10 s until the boat answers.
+func (v *viewer) startHandshake() {
 	if !v.online {
 		return
 	}
 	k := v.hs1()
 	v.h.after(10*time.Second, func() {
 		if v.handshake == k && !k.done {
-			v.greet()
+			v.startHandshake()
 		}
 	})
 }
@@ -264,7 +264,7 @@ func (v *viewer) answered(k *handshake) {
 		v.handshake.crossed = true
 	}
 	if v.handshake.done && v.handshake.crossed && v.h.unordered() {
-		v.greet()
+		v.startHandshake()
 	}
 }
 
@@ -317,7 +317,7 @@ func (v *viewer) got(s *socket, data []byte, text bool) {
 	case f.T == "boat-status" && f.Online != v.online:
 		v.online = f.Online
 		v.handshake = nil
-		v.greet()
+		v.startHandshake()
 	case f.T == "hs2":
 		if k := v.a.handshakes[f.E]; k != nil && k.visit == v.visit && f.S == f.E {
 			v.answered(k)

@@ -35,14 +35,14 @@ func (h *History) failUnless(excused bool, why, rule, format string, args ...any
 	}
 }
 
-// presumed returns the excuse under which the functions may treat a posted letter as delivered, or
+// deliveryExcuse returns the excuse under which the functions may treat a posted letter as delivered, or
 // "". They have to infer delivery, because API Gateway does not report pongs.
-func (n *namespace) presumed(l *letter) string {
+func (n *namespace) deliveryExcuse(l *letter) string {
 	if n.h.House != Cloud || n.h.unordered() || len(l.posts) == 0 {
 		return ""
 	}
 	for _, p := range l.posts {
-		if p.outlived() {
+		if p.followedByActivity() {
 			return signOfLife
 		}
 	}
@@ -68,10 +68,10 @@ func (n *namespace) presumed(l *letter) string {
 	return ""
 }
 
-// outlived reports that API Gateway has seen a sign of life two seconds after a post, or may
+// followedByActivity reports that API Gateway has seen a sign of life two seconds after a post, or may
 // believe so because its clock was set.
-func (p post) outlived() bool {
-	return p.to.h.House == Cloud && (p.to.spoke > p.at+2*time.Second-time.Millisecond || p.misdated())
+func (p post) followedByActivity() bool {
+	return p.to.h.House == Cloud && (p.to.lastSentAt > p.at+2*time.Second-time.Millisecond || p.misdated())
 }
 
 // misdated reports whether a clock jump can make the relay see a sign of life that did not follow the post.
@@ -87,10 +87,11 @@ func (p post) misdated() bool {
 	})
 }
 
-// noticeLost reports that the last ClientPaired about a member was lost behind a sign of life.
+// noticeLost reports whether the last ClientPaired about a member never arrived, although the relay may have
+// inferred its delivery from the agent's later activity.
 func (n *namespace) noticeLost(member int) bool {
 	p := n.notices[member]
-	return p.at != 0 && !n.h.unordered() && !n.heardSince(member, p.at) && p.outlived()
+	return p.at != 0 && !n.h.unordered() && !n.heardSince(member, p.at) && p.followedByActivity()
 }
 
 // mayHavePaired reports that a token may have worked. A function that handles the Auth again
@@ -103,7 +104,7 @@ func (n *namespace) mayHavePaired(s *session) bool {
 		return o != s && o.me == s.me && o.window != nil && o.call < s.done && o.done > s.call
 	}
 	revokes := func(q *question) bool {
-		return q.kind == fAuthorize && !q.list.has(s.me) && q.call < s.done && n.overBy(q) > s.call
+		return q.kind == fAuthorize && !q.list.has(s.me) && q.call < s.done && n.latestEffect(q) > s.call
 	}
 	return n.h.repeats() && (slices.ContainsFunc(n.sessions, again) || slices.ContainsFunc(n.questions, revokes))
 }
@@ -148,9 +149,9 @@ func (h *History) leaseBroken(boat *socket) bool {
 	})
 }
 
-// outwaited reports whether the relay gave up waiting for l. It holds the first letter of the sender's newer
+// waitTimedOut reports whether the relay gave up waiting for l. It holds the first letter of the sender's newer
 // connection back for 3 s, and a frozen or retrying function can take longer than that to post l.
-func (n *namespace) outwaited(l *letter, newer *session, arrived moment) bool {
+func (n *namespace) waitTimedOut(l *letter, newer *session, arrived moment) bool {
 	i := slices.IndexFunc(n.letters, func(o *letter) bool { return o.on == newer && o.to == l.to && len(o.posts) > 0 })
 	return n.h.hadFault(l.call, arrived, Frozen, FailedPosts) && l.done == never && l.on != newer &&
 		i >= 0 && n.letters[i].posts[0].at > n.letters[i].call+3*time.Second

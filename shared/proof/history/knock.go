@@ -165,7 +165,7 @@ func (k *knockWorkload) do(s Step) {
 	case "cross": // the client aborts while the device answers, and the device then asks for the state
 		e := k.ask(c)
 		k.h.within(4*maxLatency, e.complete)
-		k.h.within(3*time.Second, func() { k.device.look(e) })
+		k.h.within(3*time.Second, func() { k.device.queryState(e) })
 	case "ask the absent":
 		k.h.leave(k.device.peer)
 		k.ask(c).pushes = k.h.relay.Pushes() + 1
@@ -180,7 +180,7 @@ func (k *knockWorkload) do(s Step) {
 			k.ask(k.clients[i%2])
 		}
 	case "look":
-		k.device.look(k.exchanges[max(0, len(k.exchanges)-1-s.N%4)])
+		k.device.queryState(k.exchanges[max(0, len(k.exchanges)-1-s.N%4)])
 	case "pair":
 		if len(k.clients) < 4 {
 			k.pair()
@@ -204,7 +204,7 @@ func (k *knockWorkload) do(s Step) {
 
 func (k *knockWorkload) finalActions() []func() {
 	return []func(){func() {
-		k.device.look(k.exchanges[k.h.rand.IntN(len(k.exchanges))])
+		k.device.queryState(k.exchanges[k.h.rand.IntN(len(k.exchanges))])
 		k.ask(k.clients[1])
 	}, k.device.sleep, func() {
 		k.h.wantPush(k.h.relay.Pushes())

@@ -2,9 +2,9 @@ package history
 
 import "time"
 
-// begun is called when the relay has acknowledged an Agentknock request. It records the push that is now due,
+// requestAcked is called when the relay has acknowledged an Agentknock request. It records the push that is now due,
 // and checks that the device has no more open exchanges than the configured limit.
-func (k *knockWorkload) begun(e *exchange) {
+func (k *knockWorkload) requestAcked(e *exchange) {
 	k.h.pushes = max(k.h.pushes, e.pushes)
 	open := 0
 	for _, o := range k.exchanges {

@@ -105,10 +105,10 @@ func (e *exchange) offer(move moves) {
 	}
 }
 
-// observe notes what a frame of the relay says about the exchange.
+// observe records a frame from the relay as a constraint on the exchange's state, for the linearizability check.
 func (e *exchange) observe(s *socket, f knockFrame) {
 	kind := max(0, slices.Index(kinds, f.Kind))
-	l := e.leg(s)
+	l := e.socketLog(s)
 	call := s.dialled
 	var fits func(progress) bool
 	switch f.Type {
@@ -136,10 +136,10 @@ func (e *exchange) observe(s *socket, f knockFrame) {
 	case "state":
 		l.answered = true
 		call = max(call, l.resumed)
-		sure := l.sure(s)
+		acksBeforeResume := l.acksBeforeResume(s)
 		fits = func(p progress) bool {
 			for kind, state := range p.message {
-				if state == accepted && sure&(accept<<kind) != 0 {
+				if state == accepted && acksBeforeResume&(accept<<kind) != 0 {
 					return false
 				}
 			}

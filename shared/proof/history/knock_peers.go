@@ -35,27 +35,27 @@ type exchange struct {
 	acked                [3]bool // the origin need not send it again
 	handled              [3]bool // by the device
 
-	payloads [3][]string // each repeat has another, to show that the first one wins
-	winner   [3]string
-	legs     map[*socket]*leg
-	offered  moves
-	ops      []op[progress]
+	payloads   [3][]string // each repeat has another, to show that the first one wins
+	winner     [3]string
+	socketLogs map[*socket]*socketLog
+	offered    moves
+	ops        []op[progress]
 }
 
-// leg records an exchange's frames on one socket.
-type leg struct {
+// socketLog records an exchange's frames on one socket.
+type socketLog struct {
 	sent     [3]moment
 	resumed  moment
 	acked    [3]moment
 	answered bool
 }
 
-// sure returns the acks that the relay certainly received before the first resume.
-func (l *leg) sure(s *socket) (acks moves) {
+// acksBeforeResume returns the acks that the relay certainly received before the first resume.
+func (l *socketLog) acksBeforeResume(s *socket) (acks moves) {
 	before := l.resumed
 	if s.h.unordered() {
 		before -= DispatchJitter + time.Millisecond
-		if s.struck != 0 { // a stall brings frames together
+		if s.faultAt != 0 { // a stall brings frames together
 			return 0
 		}
 	}
@@ -67,15 +67,15 @@ func (l *leg) sure(s *socket) (acks moves) {
 	return acks
 }
 
-func (e *exchange) leg(s *socket) *leg {
-	if e.legs[s] == nil {
-		e.legs[s] = &leg{}
+func (e *exchange) socketLog(s *socket) *socketLog {
+	if e.socketLogs[s] == nil {
+		e.socketLogs[s] = &socketLog{}
 	}
-	return e.legs[s]
+	return e.socketLogs[s]
 }
 
 func (k *knockWorkload) begin(c *client, id, path string) *exchange {
-	e := &exchange{k: k, client: c, id: id, legs: map[*socket]*leg{}}
+	e := &exchange{k: k, client: c, id: id, socketLogs: map[*socket]*socketLog{}}
 	e.peer = &peer{h: k.h, who: fmt.Sprint("ask", len(k.exchanges)), path: path, token: c.token, onOpen: e.opened, onFrame: e.got, onEnd: e.ended}
 	k.exchanges = append(k.exchanges, e)
 	k.byID[id] = e
@@ -84,12 +84,12 @@ func (k *knockWorkload) begin(c *client, id, path string) *exchange {
 }
 
 func (e *exchange) publish(s *socket, kind int) {
-	if e.leg(s).sent[kind] != 0 {
+	if e.socketLog(s).sent[kind] != 0 {
 		return
 	}
 	payload := fmt.Sprintf(`"<%x>"`, e.h.bytes(6))
 	e.payloads[kind] = append(e.payloads[kind], payload)
-	e.leg(s).sent[kind] = e.h.now()
+	e.socketLog(s).sent[kind] = e.h.now()
 	e.offer(publish << kind)
 	s.json(knockFrame{Type: "message", Kind: kinds[kind], Client: e.client.id, ID: e.id, Payload: []byte(payload)})
 	s.expect("ack", func() bool { return e.acked[kind] })
@@ -97,14 +97,14 @@ func (e *exchange) publish(s *socket, kind int) {
 
 func (e *exchange) ack(s *socket, kind int) {
 	e.offer(accept << kind)
-	if l := e.leg(s); l.acked[kind] == 0 {
+	if l := e.socketLog(s); l.acked[kind] == 0 {
 		l.acked[kind] = e.h.now()
 	}
 	s.json(knockFrame{Type: "ack", Kind: kinds[kind], Client: e.client.id, ID: e.id})
 }
 
 func (e *exchange) resume(s *socket) {
-	l := e.leg(s)
+	l := e.socketLog(s)
 	if l.resumed == 0 {
 		l.resumed = e.h.now()
 	}
@@ -161,7 +161,7 @@ func (e *exchange) got(s *socket, data []byte, _ bool) {
 	}
 	e.observe(s, f)
 	if f.Type == "ack" && f.Kind == kinds[request] {
-		e.k.begun(e)
+		e.k.requestAcked(e)
 	}
 	switch {
 	case f.Error == "CAPACITY_EXCEEDED":
@@ -229,8 +229,8 @@ func (d *device) want(c *client, state string) {
 	}
 }
 
-// look asks the relay for the state of an exchange whose request the device has handled.
-func (d *device) look(e *exchange) {
+// queryState asks the relay for the state of an exchange whose request the device has handled.
+func (d *device) queryState(e *exchange) {
 	if d.sock.healthy() && e.handled[request] {
 		e.resume(d.sock)
 	}
@@ -272,7 +272,7 @@ func (d *device) got(s *socket, data []byte, _ bool) {
 		return
 	}
 	if len(d.events.waiting) == inboxSize {
-		if d.h.calm() && d.h.House != Process && s.struck == 0 {
+		if d.h.calm() && d.h.House != Process && s.faultAt == 0 {
 			d.h.fail("pace", "%v is sent more than its inbox holds", s)
 		}
 		s.cancel("has a full inbox")
@@ -280,7 +280,7 @@ func (d *device) got(s *socket, data []byte, _ bool) {
 	}
 	// The app handles its events in order, and takes 10 ms for each.
 	d.events.latency = time.Duration(1+len(d.events.waiting)) * 10 * time.Millisecond
-	d.events.carry(func() {
+	d.events.transmit(func() {
 		if s.ended == 0 {
 			d.handle(s, e, f)
 			d.sendPending()

@@ -106,16 +106,16 @@ func (p *peer) injectFault(s Step) {
 		p.wake()
 		p.h.after(min(s.For, 5*time.Second), p.sleep)
 	case s.Do == "sleep" || s.Do == "vanish":
-		p.strike(s)
+		p.breakNetwork(s)
 		p.sleep()
 		p.h.after(s.For, p.wake)
 	case s.Do == "redial":
 		p.redial()
 	case s.N%2 == 0 || s.Do == "overlap":
-		p.strike(s)
+		p.breakNetwork(s)
 	default:
 		p.framesUntilFault = 1 + s.N%7
-		p.pendingFault = func() { p.strike(s) }
+		p.pendingFault = func() { p.breakNetwork(s) }
 	}
 }
 
@@ -127,15 +127,15 @@ func (p *peer) count() {
 	}
 }
 
-// strike applies a network fault to the current connection. "cut" resets it, "hole" and "vanish" silently drop
+// breakNetwork applies a network fault to the current connection. "cut" resets it, "hole" and "vanish" silently drop
 // both directions, "deaf" drops only what the relay sends, and "stall" delays both directions.
-func (p *peer) strike(step Step) {
+func (p *peer) breakNetwork(step Step) {
 	s := p.sock
 	if s == nil || p.h.faultsEnded {
 		return
 	}
 	p.h.note(s.name, "mishap: %s", step.Do)
-	s.struck = cmp.Or(s.struck, p.h.now())
+	s.faultAt = cmp.Or(s.faultAt, p.h.now())
 	switch step.Do {
 	case "cut":
 		s.cut()

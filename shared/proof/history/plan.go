@@ -139,11 +139,11 @@ const week = 7 * 24 * time.Hour
 // NewPlan draws a plan. In a bubble, half of the plans are narrow: they follow one theme (see
 // themes.go). The others are broad, and leave out about half of the kinds of steps, so that the
 // rest coincide more often.
-func NewPlan(seed uint64, house House, protocol string) Plan {
+func NewPlan(seed uint64, env House, protocol string) Plan {
 	r := rand.New(rand.NewPCG(seed, 1))
-	p := Plan{Seed: seed, House: house, Protocol: protocol, Cap: 4 + r.IntN(12), TTL: week, Idle: week, Open: 256}
-	p.Ordered = house == Cloud && protocol == Skald && rand.New(rand.NewPCG(seed, 4)).IntN(3) == 0
-	if house != Process && r.IntN(2) == 0 {
+	p := Plan{Seed: seed, House: env, Protocol: protocol, Cap: 4 + r.IntN(12), TTL: week, Idle: week, Open: 256}
+	p.Ordered = env == Cloud && protocol == Skald && rand.New(rand.NewPCG(seed, 4)).IntN(3) == 0
+	if env != Process && r.IntN(2) == 0 {
 		return p.narrow(r)
 	}
 	if r.IntN(100) == 0 {
@@ -159,8 +159,8 @@ func NewPlan(seed uint64, house House, protocol string) Plan {
 	work := append(some(userActions[protocol]), userActions[protocol][0])
 	bad := some(peerFaults)
 	kinds := [][]string{work, work, work, bad, bad}
-	if house == Process || r.IntN(4) > 0 {
-		kinds = append(kinds, some(faults[house]))
+	if env == Process || r.IntN(4) > 0 {
+		kinds = append(kinds, some(faults[env]))
 	}
 	var at time.Duration
 	for range 15 + r.IntN(25) {
@@ -173,7 +173,7 @@ func NewPlan(seed uint64, house House, protocol string) Plan {
 		if s.Do == Outage {
 			s.For += shortestOutage
 		}
-		if s.Do == "sleep" && s.N%40 == 0 && house != Process {
+		if s.Do == "sleep" && s.N%40 == 0 && env != Process {
 			s.For = 15 * time.Minute
 		}
 		p.Steps = append(p.Steps, s)

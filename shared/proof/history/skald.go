@@ -208,7 +208,7 @@ func (n *namespace) waitingFor() string {
 			return a.who + " waits for an answer"
 		case in:
 			online |= 1 << m
-		case welcome && a.asleep == 0 && !n.shutOut(a):
+		case welcome && a.asleep == 0 && !n.mayBeRefused(a):
 			return a.who + " is not connected"
 		}
 	}
@@ -229,10 +229,10 @@ func (n *namespace) heardSince(member int, since moment) bool {
 	return slices.ContainsFunc(n.heard[member], func(a arrival) bool { return a.at > since })
 }
 
-// shutOut reports that the relay refuses a phone of the agent's list, and may be right: the agent
-// has revoked the phone while it paired, or has not heard of that. The model of the list checks the
-// refusal.
-func (n *namespace) shutOut(a *app) bool {
+// mayBeRefused reports whether the relay has refused a phone on the agent's list for a possibly valid reason:
+// the agent revoked the phone during its pairing, or never received ClientPaired. The accessState model checks
+// the refusal itself.
+func (n *namespace) mayBeRefused(a *app) bool {
 	var paired, listed moment
 	for _, s := range n.sessions {
 		if s.me == a.me && s.window != nil && s.verdict == "ok" {

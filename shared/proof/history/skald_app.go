@@ -196,7 +196,7 @@ func (a *app) handle(data []byte) {
 		m := n.member(f.bytes[1])
 		online := f.numbers[2] == 1
 		h.note(s.name, "< PresenceEvent %d online %v", m, online)
-		n.checkChange(s, m, online)
+		n.checkRepeatedOnline(s, m, online)
 		since := s.call
 		if h.House == Cloud {
 			since -= functionTime // a function tells what it has read, and corrects it afterwards

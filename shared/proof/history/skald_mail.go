@@ -63,6 +63,7 @@ func (l *letter) before(other *letter) bool {
 	return l.to == other.to && l.on.me == other.on.me && l.n < other.n && (l.on.peer == other.on.peer || l.done < other.call)
 }
 
+// write creates and records a letter for q, and returns its encoded frame.
 func (n *namespace) write(q *question, live bool) []byte {
 	l := &letter{question: q, n: len(n.letters), live: live, body: n.h.bytes(16 + n.h.rand.IntN(200))}
 	l.nonce = binary.BigEndian.AppendUint64(n.h.bytes(4), uint64(l.n))
@@ -117,7 +118,7 @@ func (n *namespace) arrived(s *session, f proto) {
 // revoked reports that a list without the member may have come into force between two moments.
 func (n *namespace) revoked(member int, from, to moment) bool {
 	return member != 0 && slices.ContainsFunc(n.questions, func(q *question) bool {
-		return q.kind == fAuthorize && !q.list.has(member) && q.call < to && n.overBy(q) > from
+		return q.kind == fAuthorize && !q.list.has(member) && q.call < to && n.latestEffect(q) > from
 	})
 }
 
@@ -132,9 +133,9 @@ func (n *namespace) pairedAgain(member int, from, to moment) bool {
 	})
 }
 
-// passedAt is when a younger letter first arrived, or never. Nothing overtakes, so what purges the
-// mailbox after that cannot explain why l is missing.
-func (n *namespace) passedAt(l *letter) moment {
+// overtakenAt returns when a later letter of the same sender first arrived, or never. Delivery is in order, so a
+// purge of the mailbox after that time cannot explain why l is missing.
+func (n *namespace) overtakenAt(l *letter) moment {
 	at := never
 	for _, later := range n.letters[l.n+1:] {
 		if len(later.arrivals) > 0 && l.before(later) {
@@ -147,19 +148,19 @@ func (n *namespace) passedAt(l *letter) moment {
 // owed reports that a letter has not arrived, and that no rule allows the relay to drop it.
 func (n *namespace) owed(l *letter) bool {
 	switch {
-	case len(l.arrivals) > 0 || (!l.accepted() && !n.lastWord(l)) || n.purged(l.to, l.call, n.passedAt(l)) || n.purged(l.on.me, l.call, l.done):
+	case len(l.arrivals) > 0 || (!l.accepted() && !n.sentBeforeClose(l)) || n.purged(l.to, l.call, n.overtakenAt(l)) || n.purged(l.on.me, l.call, l.done):
 		return false
 	case l.live || n.h.TTL < week: // only to a recipient that was there all the time
 		s := n.apps[l.to].session
-		return s != nil && s.done < l.call && s.struck == 0 && n.h.calm()
+		return s != nil && s.done < l.call && s.faultAt == 0 && n.h.calm()
 	}
-	return n.presumed(l) == ""
+	return n.deliveryExcuse(l) == ""
 }
 
-// lastWord reports whether l must be delivered although its sender closed without waiting for the barrier.
+// sentBeforeClose reports whether l must be delivered although its sender closed without waiting for the barrier.
 // That holds if API Gateway received l and the close before the sender reconnected, and the relay had no
 // reason to refuse l.
-func (n *namespace) lastWord(l *letter) bool {
+func (n *namespace) sentBeforeClose(l *letter) bool {
 	on := l.on
 	if n.h.House != Cloud || n.h.unordered() || !n.h.calm() || l.live || l.to != 0 || on.bye == 0 || len(n.letters) > min(n.h.Cap, 50) {
 		return false
@@ -202,8 +203,8 @@ func (n *namespace) checkMail() {
 		if len(l.arrivals) > 0 {
 			n.checkOrder(l)
 			n.checkCap(l)
-			n.checkOnePlace(l)
-		} else if why := n.presumed(l); why != "" && l.accepted() && !l.live && !n.purged(l.to, l.call, n.passedAt(l)) {
+			n.checkStoredOnce(l)
+		} else if why := n.deliveryExcuse(l); why != "" && l.accepted() && !l.live && !n.purged(l.to, l.call, n.overtakenAt(l)) {
 			n.h.excuse(why)
 		}
 		n.checkStoredInTime(l)
@@ -244,9 +245,9 @@ func (n *namespace) checkPost(l *letter, p post, earlier []post) {
 	}
 }
 
-// checkOnePlace: a peer that acknowledges drops a copy for its number, so it gets a stored letter
-// twice on one connection only if the letter has taken two places in the mailbox.
-func (n *namespace) checkOnePlace(l *letter) {
+// checkStoredOnce checks that l was not stored twice. With acknowledged delivery the recipient drops a repeated
+// delivery number, so two arrivals on one connection mean two mailbox entries.
+func (n *namespace) checkStoredOnce(l *letter) {
 	for i, a := range l.arrivals {
 		if !l.live && a.on.acking != nil && slices.ContainsFunc(l.arrivals[:i], func(e arrival) bool { return e.on == a.on }) {
 			n.h.fail("duplicate", "%v gets %v twice", a.on, l)
@@ -267,7 +268,7 @@ func (n *namespace) checkOrder(l *letter) {
 			n.h.excuse(cameBack)
 		case l.givenUp(): // its envelope came late
 			n.h.excuse(swapped)
-		case n.outwaited(l, later.on, at):
+		case n.waitTimedOut(l, later.on, at):
 			n.h.excuse(slowPost)
 		default:
 			n.h.failUnless(n.abandoned(l, later.on, at), neverPosted, "order", "%v overtakes %v", later, l)
@@ -275,7 +276,8 @@ func (n *namespace) checkOrder(l *letter) {
 	}
 }
 
-// checkCap counts the letters that waited for certain when the relay had accepted l.
+// checkCap checks that the mailbox did not exceed its cap when l was accepted. It counts only the letters
+// that were certainly stored then.
 func (n *namespace) checkCap(l *letter) {
 	waiting := 0
 	for _, o := range n.letters {
@@ -288,7 +290,7 @@ func (n *namespace) checkCap(l *letter) {
 	}
 }
 
-// checkFull counts the letters that may have waited when the relay refused l.
+// checkFull checks that the mailbox can have been full when l was refused with queue_full.
 func (n *namespace) checkFull(l *letter) {
 	n.h.Counts["full mailboxes"]++
 	waiting := 0

@@ -22,8 +22,8 @@ type accessState struct {
 
 func (n *namespace) check() {
 	n.checkMail()
-	n.checkToldOnce(1)
-	n.checkToldOnce(2)
+	n.checkPairedNoticeOnce(1)
+	n.checkPairedNoticeOnce(2)
 	var ops []op[accessState]
 	if n.expired != 0 {
 		ops = append(ops, op[accessState]{n.expired, n.expired, "expired", func(accessState) []accessState { return []accessState{{}} }})
@@ -46,9 +46,9 @@ func (n *namespace) check() {
 	}
 }
 
-// overBy returns the time after which a question can have no effect: that of its answer, or of the
+// latestEffect returns the time after which a question can have no effect: that of its answer, or of the
 // answer to its repeat.
-func (n *namespace) overBy(q *question) moment {
+func (n *namespace) latestEffect(q *question) moment {
 	if q.done == never {
 		for _, later := range n.questions {
 			if later.call > q.call && later.kind == q.kind && later.done != never {
@@ -72,7 +72,7 @@ func (n *namespace) opsOf(q *question) (ops []op[accessState]) {
 		}}}
 	}
 	if q.done == never || n.h.repeats() || q.sends > 1 {
-		ops = append(ops, op[accessState]{q.call, n.overBy(q), "perhaps " + text, func(d accessState) []accessState { return []accessState{q.apply(d), d} }})
+		ops = append(ops, op[accessState]{q.call, n.latestEffect(q), "perhaps " + text, func(d accessState) []accessState { return []accessState{q.apply(d), d} }})
 	}
 	if q.done != never {
 		ops = append(ops, op[accessState]{q.call, q.done, fmt.Sprint(text, ": ", q.answer.numbers[1]), func(d accessState) []accessState {
@@ -140,9 +140,9 @@ type sighting struct {
 // presence is the model of one member. No answer tells when the relay sees the end of a
 // connection, so the end may come at any time after the connection has last worked.
 type presence struct {
-	on     *session // nil: offline
-	fading bool     // the relay may have noticed the end of that connection
-	unsure int      // Auths without an answer
+	on        *session // nil: offline
+	maybeGone bool     // the relay may have noticed the end of that connection
+	unsure    int      // Auths without an answer
 }
 
 func (n *namespace) checkPresence(member int) {
@@ -158,12 +158,12 @@ func (n *namespace) checkPresence(member int) {
 		case s.verdict == "ok":
 			ops = append(ops, op[presence]{s.call, s.done, s.name + " joins", func(p presence) []presence {
 				p.on = s
-				p.fading = s.alive == 0
+				p.maybeGone = s.alive == 0
 				return []presence{p}
 			}})
 			if s.alive != 0 && !s.healthy() {
 				ops = append(ops, op[presence]{s.alive, s.alive, s.name + " may end", func(p presence) []presence {
-					p.fading = p.fading || p.on == s
+					p.maybeGone = p.maybeGone || p.on == s
 					return []presence{p}
 				}})
 			}
@@ -182,7 +182,7 @@ func (s sighting) step(p presence) []presence {
 	case s.online == (p.on != nil):
 		return []presence{p}
 	case s.online:
-		return only(p.unsure > 0, presence{on: s.by, fading: true, unsure: p.unsure - 1})
+		return only(p.unsure > 0, presence{on: s.by, maybeGone: true, unsure: p.unsure - 1})
 	}
-	return only(p.fading, presence{unsure: p.unsure})
+	return only(p.maybeGone, presence{unsure: p.unsure})
 }

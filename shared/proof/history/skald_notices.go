@@ -17,7 +17,7 @@ func (n *namespace) checkSilence(s *session) {
 		return
 	}
 	for _, q := range n.questions {
-		if q.kind == fAuthorize && !q.list.has(s.me) && s.verdict == "ok" && s.done < q.done && s.struck == 0 &&
+		if q.kind == fAuthorize && !q.list.has(s.me) && s.verdict == "ok" && s.done < q.done && s.faultAt == 0 &&
 			cmp.Or(s.ended, n.h.last) > q.done+2*time.Second && n.h.calmBut(Hiccups) {
 			n.h.fail("revoked", "%v stays open after the answer to %v", s, q)
 		}
@@ -61,10 +61,10 @@ func (n *namespace) checkStoredInTime(l *letter) {
 	}
 }
 
-// checkToldOnce checks that the agent does not receive a ClientPaired again after confirming it. The relay
+// checkPairedNoticeOnce checks that the agent does not receive a ClientPaired again after confirming it. The relay
 // repeats that notice while a phone awaits authorisation, so only a phone that has always been on the agent's
 // list is checked.
-func (n *namespace) checkToldOnce(member int) {
+func (n *namespace) checkPairedNoticeOnce(member int) {
 	all := n.heard[member]
 	for _, a := range all {
 		owed := 0
@@ -84,9 +84,9 @@ func (n *namespace) checkToldOnce(member int) {
 	}
 }
 
-// checkChange checks that s is not told twice in a row that a member is online. The relay may repeat itself
+// checkRepeatedOnline checks that s is not told twice in a row that a member is online. The relay may repeat itself
 // only after a fault or an unfinished authentication, when it cannot know what it has announced.
-func (n *namespace) checkChange(s *session, member int, online bool) {
+func (n *namespace) checkRepeatedOnline(s *session, member int, online bool) {
 	twice := online && s.online[member]
 	s.online[member] = online
 	if !twice || n.h.House != Memory || !n.h.calmBut(Hiccups) {

@@ -50,12 +50,12 @@ func (n *namespace) scenario(s Step) {
 			agent.send(phone.me, 1, 0)
 		}
 		h.within(200*time.Millisecond, func() {
-			phone.strike(Step{Do: "deaf"})
+			phone.breakNetwork(Step{Do: "deaf"})
 			h.after(maxLatency, func() { phone.injectFault(Step{Do: "vanish", For: 3 * time.Minute}) })
 		})
 		h.within(2*time.Minute, func() { agent.send(phone.me, 1, 1) })
 	case "send and vanish": // a phone misses a message, sends into a fault, and loses its network
-		phone.strike(Step{Do: "deaf"})
+		phone.breakNetwork(Step{Do: "deaf"})
 		agent.send(phone.me, 1, 0)
 		h.after(faultAfter+maxLatency, func() {
 			if s.N%2 == 0 {
@@ -67,7 +67,7 @@ func (n *namespace) scenario(s Step) {
 		})
 		h.after(faultAfter+3*maxLatency, func() { phone.injectFault(Step{Do: "vanish", For: s.For - 20*time.Second}) })
 	case "doze": // a phone reads late, and connects again
-		phone.strike(Step{Do: "stall", For: s.For / 4})
+		phone.breakNetwork(Step{Do: "stall", For: s.For / 4})
 		agent.send(phone.me, 1, 0)
 		h.after(s.For/4+4*maxLatency, func() { phone.send(0, 0, 0) })
 		h.after(s.For+time.Second, phone.redial)
@@ -81,7 +81,7 @@ func (n *namespace) scenario(s Step) {
 			agent.want(question{kind: fAuthorize})
 			h.after(time.Second, agent.redial)
 		}, phone.me)
-		h.after(time.Second, func() { agent.strike(Step{Do: "deaf"}) })
+		h.after(time.Second, func() { agent.breakNetwork(Step{Do: "deaf"}) })
 	case "pair under a list": // the list keeps the phone and revokes the other, which shows when it came into force
 		n.thinkTime = 3 * time.Second
 		n.invite(time.Minute, 0, other.redial, phone.me)

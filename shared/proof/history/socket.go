@@ -24,14 +24,15 @@ type simplexLink struct {
 	waiting []func()
 }
 
-func (w *simplexLink) carry(arrive func()) {
+// transmit calls arrive after the link's latency and any stall, unless the link is dead by then.
+func (w *simplexLink) transmit(arrive func()) {
 	w.waiting = append(w.waiting, arrive)
 	w.h.after(w.latency, w.next)
 }
 
-// withLast calls f at the moment when what was carried last arrives. If f were carried on its own, a stall
+// onLastArrival calls f at the moment when the last transmitted item arrives. If f were sent on its own, a stall
 // could come between the two.
-func (w *simplexLink) withLast(f func()) {
+func (w *simplexLink) onLastArrival(f func()) {
 	last := len(w.waiting) - 1
 	arrive := w.waiting[last]
 	w.waiting[last] = func() {
@@ -68,10 +69,10 @@ type socket struct {
 	pongs                  []moment // that the peer sent
 
 	// What only the network knows.
-	struck moment // when the first peer fault hit it
-	spoke  moment // when the relay was last given a frame
-	bye    moment // when the relay was given the peer's close frame
-	posted moment // when the last message left the relay
+	faultAt    moment // when the first peer fault hit it
+	lastSentAt moment // when the relay was last given a frame
+	bye        moment // when the relay was given the peer's close frame
+	posted     moment // when the last message left the relay
 }
 
 func (s *socket) String() string { return s.name }
@@ -85,7 +86,7 @@ func (s *socket) run(ctx context.Context, path, header string) {
 	errors.As(s.read(ctx, path, header), &refused)
 	s.release()
 	s.h.do(func() {
-		s.down.carry(func() {
+		s.down.transmit(func() {
 			s.status = int(refused)
 			s.end("is closed")
 		})
@@ -106,7 +107,7 @@ func (s *socket) read(ctx context.Context, path, header string) error {
 		in = bufio.NewReaderSize(conn, 512)
 	}
 	s.h.running.Go(func() { s.write(ctx, conn) })
-	s.h.do(func() { s.down.carry(s.open) })
+	s.h.do(func() { s.down.transmit(s.open) })
 	for {
 		f, err := ReadFrame(in)
 		if err != nil {
@@ -128,7 +129,7 @@ func (s *socket) read(ctx context.Context, path, header string) error {
 					s.onWire(s, f.Payload)
 				}
 			}
-			s.down.carry(func() { s.receive(f) })
+			s.down.transmit(func() { s.receive(f) })
 		})
 	}
 }
@@ -137,9 +138,9 @@ func (s *socket) read(ctx context.Context, path, header string) error {
 func (s *socket) refused() {
 	s.h.Counts["frames refused by API Gateway"]++
 	if s.onRefused == nil { // the protocol cannot repeat the frame on this connection
-		s.struck = cmp.Or(s.struck, s.h.now())
+		s.faultAt = cmp.Or(s.faultAt, s.h.now())
 	}
-	s.down.carry(func() {
+	s.down.transmit(func() {
 		if s.ended != 0 {
 			return
 		}
@@ -212,12 +213,12 @@ func (s *socket) frame(f ws.Frame) {
 	if s.ended != 0 {
 		return
 	}
-	s.up.carry(func() {
+	s.up.transmit(func() {
 		select {
 		case s.out <- f:
-			s.spoke = s.h.now()
+			s.lastSentAt = s.h.now()
 			if f.Header.OpCode == ws.OpClose && !s.dismissed {
-				s.bye = s.spoke
+				s.bye = s.lastSentAt
 			}
 		default: // the relay does not read, and the peer's buffer is full
 			s.cut()
@@ -246,7 +247,7 @@ func (s *socket) expect(what string, came func() bool) {
 		if s.ended != 0 || came() {
 			return
 		}
-		if s.struck == 0 && s.h.steady() && s.h.House != Process {
+		if s.faultAt == 0 && s.h.steady() && s.h.House != Process {
 			s.h.fail("answer", "%v gets no %s, and nothing is broken", s, what)
 		}
 		s.cancel("gets no " + what)
@@ -256,13 +257,13 @@ func (s *socket) expect(what string, came func() bool) {
 // close ends the connection in good order.
 func (s *socket) close() {
 	s.frame(ws.NewCloseFrame(ws.NewCloseFrameBody(ws.StatusNormalClosure, "")))
-	s.h.after(10*time.Millisecond, func() { s.up.carry(s.release) })
+	s.h.after(10*time.Millisecond, func() { s.up.transmit(s.release) })
 	s.end("closes")
 }
 
 // cancel ends the connection without a close frame.
 func (s *socket) cancel(why string) {
-	s.up.carry(s.release)
+	s.up.transmit(s.release)
 	s.end(why)
 }
 

@@ -11,7 +11,7 @@ import (
 // workloads' do methods, namespace.scenario and peer.injectFault define the names of the steps.
 type theme struct {
 	name    string
-	house   House         // "" means both Memory and Cloud
+	env     House         // "" means both Memory and Cloud
 	steps   []string      // nil draws two user actions, a peer fault and a lasting relay fault
 	lasting string        // a fault that lasts from the first step to the last
 	during  string        // a fault that begins faultAfter into each step, and lasts for half of it
@@ -26,22 +26,22 @@ var themes = map[string][]theme{
 	Skald: {
 		{name: "chance"},
 		{name: "evictions", steps: []string{"evict"}, lasting: Hiccups, apart: 8 * time.Second},
-		{name: "long lists", house: Cloud, steps: []string{"evict all"}, lasting: Hiccups, apart: 20 * time.Second},
-		{name: "redials", house: Memory, steps: []string{"redial", "redial", "overlap", "overlap", "chat"}, lasting: Hiccups, apart: time.Second},
-		{name: "late frames", house: Cloud, steps: []string{"chat"}, lasting: Delays, apart: 6 * time.Second},
-		{name: "last words", house: Cloud, steps: []string{"look"}, last: "last words", set: func(p *Plan) {
+		{name: "long lists", env: Cloud, steps: []string{"evict all"}, lasting: Hiccups, apart: 20 * time.Second},
+		{name: "redials", env: Memory, steps: []string{"redial", "redial", "overlap", "overlap", "chat"}, lasting: Hiccups, apart: time.Second},
+		{name: "late frames", env: Cloud, steps: []string{"chat"}, lasting: Delays, apart: 6 * time.Second},
+		{name: "last words", env: Cloud, steps: []string{"look"}, last: "last words", set: func(p *Plan) {
 			p.Cap = 200
 			p.Ordered = true
 		}},
-		{name: "failed posts", house: Cloud, steps: []string{"send", "live"}, lasting: FailedPosts},
-		{name: "lost ends", house: Cloud, steps: []string{"look"}, last: "leave", lasting: LostEnds},
-		{name: "given-up frames", house: Cloud, steps: []string{"send and vanish"}, during: Outage, apart: 2 * time.Minute, set: func(p *Plan) { p.Ordered = true }},
+		{name: "failed posts", env: Cloud, steps: []string{"send", "live"}, lasting: FailedPosts},
+		{name: "lost ends", env: Cloud, steps: []string{"look"}, last: "leave", lasting: LostEnds},
+		{name: "given-up frames", env: Cloud, steps: []string{"send and vanish"}, during: Outage, apart: 2 * time.Minute, set: func(p *Plan) { p.Ordered = true }},
 		{name: "tunnels", steps: []string{"tunnel"}, apart: 4 * time.Minute},
-		{name: "second pairings", house: Memory, steps: []string{"pair slowly", "pair unheard"}, apart: 8 * time.Second},
-		{name: "crossed lists", house: Cloud, steps: []string{"pair under a list", "pair both"}, lasting: Hiccups, apart: 12 * time.Second},
-		{name: "short windows", house: Cloud, steps: []string{"pair just in time"}, lasting: LostAnswers, apart: 8 * time.Second},
-		{name: "denials", house: Cloud, steps: []string{"send", "sleep", Throttling}, lasting: FalseGone, set: func(p *Plan) { p.Tidy = true }},
-		{name: "expiry", house: Memory, steps: []string{"doze", Clock}, set: func(p *Plan) { p.TTL = 20 * time.Second }},
+		{name: "second pairings", env: Memory, steps: []string{"pair slowly", "pair unheard"}, apart: 8 * time.Second},
+		{name: "crossed lists", env: Cloud, steps: []string{"pair under a list", "pair both"}, lasting: Hiccups, apart: 12 * time.Second},
+		{name: "short windows", env: Cloud, steps: []string{"pair just in time"}, lasting: LostAnswers, apart: 8 * time.Second},
+		{name: "denials", env: Cloud, steps: []string{"send", "sleep", Throttling}, lasting: FalseGone, set: func(p *Plan) { p.Tidy = true }},
+		{name: "expiry", env: Memory, steps: []string{"doze", Clock}, set: func(p *Plan) { p.TTL = 20 * time.Second }},
 		{name: "rate", steps: []string{"list", "list", "send", "revoke"}, set: func(p *Plan) { p.Rate = 5 }},
 		{name: "abandoned", steps: []string{"send"}, last: "abandon", set: func(p *Plan) { p.Idle = time.Minute }},
 	},
@@ -49,24 +49,24 @@ var themes = map[string][]theme{
 		{name: "chance"},
 		{name: "crossings", steps: []string{"cross"}, lasting: Hiccups},
 		{name: "capacity", steps: []string{"ask", "abort", "sleep"}, set: func(p *Plan) { p.Open = 2 }},
-		{name: "wakes", house: Memory, steps: []string{"ask the absent"}, lasting: Clock},
-		{name: "rare wakes", house: Memory, steps: []string{"ask the absent"}, lasting: Clock, apart: time.Minute},
-		{name: "second thoughts", house: Cloud, steps: []string{"waver"}, lasting: Delays, apart: 12 * time.Second},
+		{name: "wakes", env: Memory, steps: []string{"ask the absent"}, lasting: Clock},
+		{name: "rare wakes", env: Memory, steps: []string{"ask the absent"}, lasting: Clock, apart: time.Minute},
+		{name: "second thoughts", env: Cloud, steps: []string{"waver"}, lasting: Delays, apart: 12 * time.Second},
 		{name: "pairing off", steps: []string{"ask"}, last: "pairing off"},
 	},
 	Aelos: {
 		{name: "chance"},
 		{name: "one user", steps: []string{"roam", "vanish", "publish"}, apart: 3 * time.Second, set: func(p *Plan) { p.OneUser = true }},
-		{name: "one user and the clock", house: Memory, steps: []string{"roam", "ping", Clock}, set: func(p *Plan) { p.OneUser = true }},
-		{name: "failed posts", house: Cloud, steps: []string{"redial", "redial", "leave"}, lasting: FailedPosts},
-		{name: "denials", house: Cloud, steps: []string{"publish", "publish", Throttling}, lasting: FalseGone},
-		{name: "the boat leaves", house: Cloud, steps: []string{"publish", "leave"}, last: "boat leaves", lasting: FailedPosts, set: func(p *Plan) { p.Tidy = true }},
+		{name: "one user and the clock", env: Memory, steps: []string{"roam", "ping", Clock}, set: func(p *Plan) { p.OneUser = true }},
+		{name: "failed posts", env: Cloud, steps: []string{"redial", "redial", "leave"}, lasting: FailedPosts},
+		{name: "denials", env: Cloud, steps: []string{"publish", "publish", Throttling}, lasting: FalseGone},
+		{name: "the boat leaves", env: Cloud, steps: []string{"publish", "leave"}, last: "boat leaves", lasting: FailedPosts, set: func(p *Plan) { p.Tidy = true }},
 	},
 }
 
 // narrow gives a plan the steps of one of its themes.
 func (p Plan) narrow(r *rand.Rand) Plan {
-	t := oneOf(r, slices.DeleteFunc(slices.Clone(themes[p.Protocol]), func(t theme) bool { return t.house != "" && t.house != p.House }))
+	t := oneOf(r, slices.DeleteFunc(slices.Clone(themes[p.Protocol]), func(t theme) bool { return t.env != "" && t.env != p.House }))
 	if t.steps == nil {
 		t.steps = []string{oneOf(r, userActions[p.Protocol]), oneOf(r, userActions[p.Protocol]), oneOf(r, peerFaults)}
 		t.lasting = oneOf(r, faults[p.House])
