@@ -78,7 +78,7 @@ func (e *Engine) wait(d time.Duration) {
 	time.Sleep(d)
 	e.mu.Lock()
 	e.pause()
-	e.closeOld()
+	e.closeAtMaxAge()
 }
 
 // Record models when the functions' record of a connection expires, on the relay's clock.

@@ -73,7 +73,7 @@ func TestDisconnectOvertakesAFrame(t *testing.T) {
 	e.list = []*Socket{k}
 	k.HangUp()
 	e.calm = true
-	for _, want := range []choiceKind{doLeave, doHandle} {
+	for _, want := range []choiceKind{doDisconnect, doHandle} {
 		e.listChoices()
 		if len(e.choices) != 1 || e.choices[0].kind != want {
 			t.Fatalf("the choices are %+v, want one of kind %d", e.choices, want)

@@ -223,7 +223,7 @@ func (e *Engine) run() {
 	e.world.Begin()
 	e.calm = false
 	for end := e.Step + e.Plan.Steps; e.failure == nil && e.Step < end; {
-		e.turn()
+		e.runStep()
 	}
 	e.calm = true
 	if e.failure == nil {
@@ -291,7 +291,7 @@ func (e *Engine) Rest(d time.Duration) {
 			e.Violate("at rest", "the world does not come to rest")
 			return
 		}
-		if e.turn() {
+		if e.runStep() {
 			continue
 		}
 		now := e.Now()
@@ -320,7 +320,7 @@ func (e *Engine) Rest(d time.Duration) {
 func (e *Engine) Settle() {
 	for range 40 {
 		e.Rest(0)
-		if e.failure != nil || !e.soonBusy() {
+		if e.failure != nil || !e.hasWorkSoon() {
 			return
 		}
 		before := e.calm
@@ -331,8 +331,8 @@ func (e *Engine) Settle() {
 	e.Violate("at rest", "the relay does not come to rest")
 }
 
-// soonBusy reports whether something will happen in the next minutes.
-func (e *Engine) soonBusy() bool {
+// hasWorkSoon reports whether something will happen in the next minutes.
+func (e *Engine) hasWorkSoon() bool {
 	return e.sweepDue ||
 		slices.ContainsFunc(e.list, func(k *Socket) bool {
 			return (k.vanished && k.Open()) || k.canDisconnect() || (k.open && len(k.inbound) > 0)
@@ -366,7 +366,7 @@ func (e *Engine) Beside(t *Task, k *Socket) bool {
 
 // Quiet reports whether no handler is running and no event awaits a retry.
 func (e *Engine) Quiet() bool {
-	return len(e.tasks) == 0 && !slices.ContainsFunc(e.list, (*Socket).unfinished)
+	return len(e.tasks) == 0 && !slices.ContainsFunc(e.list, (*Socket).awaitsRetry)
 }
 
 // Queued reports whether such a job is in the queue, due or not.

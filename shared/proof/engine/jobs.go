@@ -73,7 +73,7 @@ func (e *Engine) due(i int) bool {
 	if j.Group == "" {
 		return true
 	}
-	if e.afterFrames(j) {
+	if e.waitsForFrames(j) {
 		return false
 	}
 	for _, before := range e.jobs[:i] {
@@ -84,9 +84,9 @@ func (e *Engine) due(i int) bool {
 	return true
 }
 
-// afterFrames reports whether a connection's job must wait for frames that were queued before it. On AWS the
+// waitsForFrames reports whether a connection's job must wait for frames that were queued before it. On AWS the
 // jobs and frames of a connection share one FIFO group.
-func (e *Engine) afterFrames(j *job) bool {
+func (e *Engine) waitsForFrames(j *job) bool {
 	k := e.socks[gateway.Conn(j.Group)]
 	if e.Plan.Mode == OneProcess || e.Plan.Loose || k == nil {
 		return false

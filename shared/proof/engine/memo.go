@@ -11,8 +11,8 @@ type Memo[T any] struct {
 
 // Of returns the result for key, and computes it if it is not known. An error is not kept.
 func (m *Memo[T]) Of(key []byte, compute func() (T, error)) (T, error) {
-	const most, longest = 8192, 1024 // cached entries, and bytes of a key
-	if len(key) > longest {
+	const maxEntries, maxKeyBytes = 8192, 1024
+	if len(key) > maxKeyBytes {
 		return compute()
 	}
 	m.mu.Lock()
@@ -27,7 +27,7 @@ func (m *Memo[T]) Of(key []byte, compute func() (T, error)) (T, error) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.known == nil || len(m.known) >= most {
+	if m.known == nil || len(m.known) >= maxEntries {
 		m.known = make(map[string]T)
 	}
 	m.known[string(key)] = v

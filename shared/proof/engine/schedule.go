@@ -6,24 +6,24 @@ import (
 	"time"
 )
 
-// This file is the scheduler. In each turn it lists what can happen next, picks one choice at random by
+// This file is the scheduler. In each step it lists what can happen next, picks one choice at random by
 // weight, and decides whether to inject a fault. No faults are injected while the engine is "calm".
 
 type choiceKind uint8
 
 const (
-	doOp     choiceKind = iota + 1 // release a handler's blocked operation
-	doHandle                       // start a handler for a connection's next event
-	doRead                         // a peer reads a frame
-	doPong                         // a peer answers a ping
-	doNotice                       // the gateway notices that a peer's network is gone
-	doLeave                        // deliver a Disconnect event
-	doJob                          // run a queued job
-	doAct                          // a peer starts an action
-	doWait                         // let time pass
-	doSweep                        // run the sweeper
-	doSoon                         // call a function that was given to Engine.Soon
-	doClock                        // make the relay's clock jump
+	doOp         choiceKind = iota + 1 // release a handler's blocked operation
+	doHandle                           // start a handler for a connection's next event
+	doRead                             // a peer reads a frame
+	doPong                             // a peer answers a ping
+	doNotice                           // the gateway notices that a peer's network is gone
+	doDisconnect                       // deliver a Disconnect event
+	doJob                              // run a queued job
+	doAct                              // a peer starts an action
+	doWait                             // let time pass
+	doSweep                            // run the sweeper
+	doSoon                             // call a function that was given to Engine.Soon
+	doClock                            // make the relay's clock jump
 )
 
 // choice is one thing that can happen next.
@@ -45,9 +45,9 @@ func (e *Engine) fault(permille int) bool {
 	return true
 }
 
-// turn makes one scheduling decision and carries it out. It returns false if nothing can happen.
-func (e *Engine) turn() bool {
-	if e.started { // a task was started between two turns
+// runStep makes one scheduling decision and carries it out. It returns false if nothing can happen.
+func (e *Engine) runStep() bool {
+	if e.started { // a task was started between two steps
 		e.pause()
 	}
 	e.reap()
@@ -84,7 +84,7 @@ func (e *Engine) choose() (choice, bool) {
 			return e.choose()
 		}
 		if slices.ContainsFunc(e.tasks, e.free) {
-			return e.chooseLater()
+			return e.waitForTimer()
 		}
 		return choice{}, false
 	}
@@ -160,16 +160,16 @@ func (e *Engine) listSocket(k *Socket, add func(choice)) {
 	if len(k.read) > 0 && !k.vanished && !k.closed {
 		add(choice{kind: doPong, weight: 5, sock: k})
 	}
-	if k.noticeable() {
+	if k.idleTimedOut() {
 		add(choice{kind: doNotice, weight: 5, sock: k})
 	}
 	if k.canDisconnect() {
-		add(choice{kind: doLeave, weight: 5, sock: k})
+		add(choice{kind: doDisconnect, weight: 5, sock: k})
 	}
 }
 
-// chooseLater lets time pass for a task that waits for a timer.
-func (e *Engine) chooseLater() (choice, bool) {
+// waitForTimer lets time pass for a task that waits for a timer.
+func (e *Engine) waitForTimer() (choice, bool) {
 	e.waited++
 	if e.waited > 60 {
 		e.Violate("stuck", "%v waits for ever", e.tasks[0])
@@ -197,7 +197,7 @@ func (e *Engine) do(c choice) {
 		e.tracef("%v: the front notices that the peer is gone", c.sock)
 		c.sock.shut()
 		c.sock.end()
-	case doLeave:
+	case doDisconnect:
 		e.disconnect(c.sock)
 	case doJob:
 		e.runJob(c.job)
@@ -357,12 +357,12 @@ func (e *Engine) verdict(w *waiting) verdict {
 func (e *Engine) letTimePass() {
 	d := time.Duration(1+e.Rand.IntN(5)) * time.Second
 	p, own := e.world.(Passer)
-	switch idle := len(e.tasks) == 0 && !slices.ContainsFunc(e.list, (*Socket).unfinished); {
+	switch idle := len(e.tasks) == 0 && !slices.ContainsFunc(e.list, (*Socket).awaitsRetry); {
 	case idle && own:
 		d = p.Pass()
 		e.sweepDue = true
 	case idle:
-		long := e.Plan.Long && !slices.ContainsFunc(e.list, (*Socket).pending)
+		long := e.Plan.Long && !slices.ContainsFunc(e.list, (*Socket).blocksLongWait)
 		switch n := e.Rand.IntN(10); {
 		case n < 3:
 			d = 31 * time.Second

@@ -57,17 +57,17 @@ type Search struct {
 	first  *state
 	states map[sum]*state
 	bound  Bound
-	todo   []step
-	left   map[arrival]int // the most preemptions that were left on an arrival
+	todo   []transition
+	budget map[arrival]int // the most preemptions that were left on an arrival
 }
 
 // state is a node of the graph.
 type state struct {
-	hash   sum
-	shared memory
-	edges  []edge
-	parent *state // from which it was reached first,
-	by     int    // by this edge
+	hash      sum
+	shared    memory
+	edges     []edge
+	parent    *state // the state from which this one was first reached
+	edgeIndex int    // the index of that move in parent.edges
 }
 
 // edge is a move between two states. touched and to are set once the move's result is known.
@@ -85,10 +85,10 @@ type arrival struct {
 	running sum
 }
 
-// step is an edge to follow, with the preemptions that are left after it.
-type step struct {
-	from     *state
-	by, left int
+// transition is an edge to follow. budget is the number of preemptions that are still allowed afterwards.
+type transition struct {
+	from              *state
+	edgeIndex, budget int
 }
 
 // States returns the hashes of all states that were seen and of the final ones, sorted.
@@ -110,12 +110,12 @@ func (s *Search) Complete(t *testing.T, b Bound, stop func() bool) bool {
 	t.Helper()
 	if s.first == nil {
 		s.states = map[sum]*state{}
-		s.run(t, func(w *walk) step {
+		s.run(t, func(w *walk) transition {
 			if !w.Failed() {
 				w.shared = w.sumMemory()
-				s.first, _ = s.reach(w, step{})
+				s.first, _ = s.recordState(w, transition{})
 			}
-			return step{}
+			return transition{}
 		})
 	}
 	if s.Failure != nil {
@@ -123,24 +123,24 @@ func (s *Search) Complete(t *testing.T, b Bound, stop func() bool) bool {
 	}
 	s.bound = b
 	s.todo = nil
-	s.left = map[arrival]int{}
-	s.arrive(s.first, 0, b.Preemptions)
+	s.budget = map[arrival]int{}
+	s.queueEdges(s.first, 0, b.Preemptions)
 	for s.Failure == nil {
-		next, ok := s.unknown()
+		next, ok := s.nextUnexplored()
 		if !ok {
 			return true
 		}
 		if stop() {
 			break
 		}
-		s.run(t, func(w *walk) step { return s.extend(w, next) })
+		s.run(t, func(w *walk) transition { return s.extend(w, next) })
 	}
 	return false
 }
 
-// run runs one schedule. do returns its last step, so that a failure can be run again for a trace.
-func (s *Search) run(t *testing.T, do func(*walk) step) {
-	var last step
+// run runs one schedule. do returns its last transition, so that a failure can be run again for a trace.
+func (s *Search) run(t *testing.T, do func(*walk) transition) {
+	var last transition
 	s.Schedules++
 	synctest.Test(t, func(*testing.T) {
 		s.walk(nil, func(w *walk) {
@@ -153,8 +153,8 @@ func (s *Search) run(t *testing.T, do func(*walk) step) {
 	}
 	synctest.Test(t, func(*testing.T) {
 		s.walk(&trace{}, func(w *walk) {
-			if last.from != nil && w.repeat(last.from) {
-				w.make(w.moves()[last.by], nil)
+			if last.from != nil && w.replayTo(last.from) {
+				w.apply(w.moves()[last.edgeIndex], nil)
 				if !w.Failed() && len(w.moves()) == 0 {
 					w.finish()
 				}
@@ -169,26 +169,26 @@ func (s *Search) run(t *testing.T, do func(*walk) step) {
 // led to another state.
 const NotRepeated = "the moves decide the state"
 
-// repeat replays the moves that led to a state. It reports whether all of them were still possible.
-func (w *walk) repeat(to *state) bool {
+// replayTo replays the moves that led to a state. It reports whether all of them were still possible.
+func (w *walk) replayTo(to *state) bool {
 	if to.parent == nil {
 		w.shared = to.shared
 		return true
 	}
-	if !w.repeat(to.parent) {
+	if !w.replayTo(to.parent) {
 		return false
 	}
 	moves := w.moves()
-	if to.by >= len(moves) || moves[to.by].name != to.parent.edges[to.by].name {
+	if to.edgeIndex >= len(moves) || moves[to.edgeIndex].name != to.parent.edges[to.edgeIndex].name {
 		return false
 	}
-	w.make(moves[to.by], to)
+	w.apply(moves[to.edgeIndex], to)
 	return true
 }
 
 // extend follows an unknown edge, and goes on for as long as the states are new.
-func (s *Search) extend(w *walk, at step) step {
-	repeated := w.repeat(at.from)
+func (s *Search) extend(w *walk, at transition) transition {
+	repeated := w.replayTo(at.from)
 	moves := w.moves()
 	w.shared = w.sumMemory()
 	if !repeated || w.sumState() != at.from.hash {
@@ -196,14 +196,14 @@ func (s *Search) extend(w *walk, at step) step {
 		return at
 	}
 	for {
-		w.make(moves[at.by], nil)
-		e := &at.from.edges[at.by]
+		w.apply(moves[at.edgeIndex], nil)
+		e := &at.from.edges[at.edgeIndex]
 		e.touched = w.touched
-		e.to, moves = s.reach(w, at)
+		e.to, moves = s.recordState(w, at)
 		if len(moves) == 0 || w.Failed() {
 			return at
 		}
-		next, ok := s.unknown()
+		next, ok := s.nextUnexplored()
 		if !ok || next.from != e.to {
 			return at
 		}
@@ -214,8 +214,9 @@ func (s *Search) extend(w *walk, at step) step {
 // maxSearchSteps is more steps than a small world needs.
 const maxSearchSteps = 5000
 
-// reach finds the state that a walk is in. It returns the moves of a new one.
-func (s *Search) reach(w *walk, by step) (*state, []move) {
+// recordState returns the node for the walk's current state. If the state is new, it adds the node to the graph
+// and also returns the possible moves.
+func (s *Search) recordState(w *walk, via transition) (*state, []move) {
 	w.world.Acts(func(int, func()) {}) // some models check each state in Acts
 	if w.Step > maxSearchSteps {
 		w.Violate("at rest", "the world does not come to rest")
@@ -226,7 +227,7 @@ func (s *Search) reach(w *walk, by step) (*state, []move) {
 		s.Cut++
 		return known, nil
 	}
-	st := &state{hash: hash, shared: w.shared, parent: by.from, by: by.by, edges: make([]edge, len(moves))}
+	st := &state{hash: hash, shared: w.shared, parent: via.from, edgeIndex: via.edgeIndex, edges: make([]edge, len(moves))}
 	for i, m := range moves {
 		st.edges[i] = edge{name: m.name, handler: m.handler, kind: m.kind, fault: m.fault != 0}
 	}
@@ -237,64 +238,64 @@ func (s *Search) reach(w *walk, by step) (*state, []move) {
 	return st, moves
 }
 
-// unknown goes through the graph, depth first, up to the next edge that has to be run.
-func (s *Search) unknown() (step, bool) {
+// nextUnexplored goes through the graph, depth first, up to the next edge that has to be run.
+func (s *Search) nextUnexplored() (transition, bool) {
 	for n := len(s.todo); n > 0; n = len(s.todo) {
 		next := s.todo[n-1]
-		e := &next.from.edges[next.by]
+		e := &next.from.edges[next.edgeIndex]
 		if e.to == nil {
 			if s.NoCommute {
 				return next, true
 			}
-			e.to, e.touched = next.from.after(e.name)
+			e.to, e.touched = next.from.inferTarget(e.name)
 			if e.to == nil {
 				return next, true
 			}
 			s.Commuted++
 		}
 		s.todo = s.todo[:n-1]
-		s.arrive(e.to, e.handler, next.left)
+		s.queueEdges(e.to, e.handler, next.budget)
 	}
-	return step{}, false
+	return transition{}, false
 }
 
-// arrive queues the edges of a state that the bound allows. A state is revisited if more
+// queueEdges queues the edges of a state that the bound allows. A state is revisited if more
 // preemptions are left than before, because pruning it would lose schedules.
-func (s *Search) arrive(at *state, running sum, left int) {
-	usual := slices.IndexFunc(at.edges, func(e edge) bool { return e.kind == doOp && e.handler == running })
-	if usual < 0 {
-		usual = 0
+func (s *Search) queueEdges(at *state, running sum, budget int) {
+	defaultEdge := slices.IndexFunc(at.edges, func(e edge) bool { return e.kind == doOp && e.handler == running })
+	if defaultEdge < 0 {
+		defaultEdge = 0
 		running = 0
 	}
-	if before, ok := s.left[arrival{at, running}]; ok && before >= left {
+	if before, ok := s.budget[arrival{at, running}]; ok && before >= budget {
 		return
 	}
-	s.left[arrival{at, running}] = left
+	s.budget[arrival{at, running}] = budget
 	for i, e := range slices.Backward(at.edges) {
-		rest := left
+		rest := budget
 		if s.bound.Narrow || (running != 0 && e.handler != running) || e.kind == doWait {
 			rest--
 		}
-		if i != usual && rest >= 0 && (s.bound.Fault || !e.fault) {
-			s.todo = append(s.todo, step{at, i, rest})
+		if i != defaultEdge && rest >= 0 && (s.bound.Fault || !e.fault) {
+			s.todo = append(s.todo, transition{at, i, rest})
 		}
 	}
 	if len(at.edges) > 0 {
-		s.todo = append(s.todo, step{at, usual, left})
+		s.todo = append(s.todo, transition{at, defaultEdge, budget})
 	}
 }
 
-// after returns the state to which move a leads from st, or nil if the move has to be run to find out. Let b
+// inferTarget returns the state to which move a leads from st, or nil if the move has to be run to find out. Let b
 // be the move that led from the parent to st. If a and b commute, then "b, a" ends in the same state as "a,
 // b", which may be known already. Unlike with sleep sets, the search still continues from that state, because
 // stopping would lose schedules under a bound on preemptions.
-func (st *state) after(a sum) (*state, touch) {
+func (st *state) inferTarget(a sum) (*state, touch) {
 	e := st.edge(a)
 	if e.to != nil || e.name != a || st.parent == nil {
 		return e.to, e.touched
 	}
-	b := st.parent.edges[st.by]
-	other, touched := st.parent.after(a)
+	b := st.parent.edges[st.edgeIndex]
+	other, touched := st.parent.inferTarget(a)
 	if other == nil || b.handler == e.handler || !touched.commutes(b.touched) {
 		return nil, touch{}
 	}

@@ -187,7 +187,7 @@ func (k *Socket) Lose() {
 	k.cutAt = time.Now()
 	if n := len(k.inbound); n > 0 { // only some of the peer's frames have arrived
 		keep := e.Rand.IntN(n + 1)
-		if keep == 0 && k.unfinished() {
+		if keep == 0 && k.awaitsRetry() {
 			keep = 1 // a handler has seen it: it has arrived
 		}
 		k.keepInbound(keep)
@@ -217,12 +217,12 @@ func (k *Socket) processDied() {
 	k.detach()
 }
 
-// unfinished reports whether an event waits to be handled again.
-func (k *Socket) unfinished() bool { return len(k.inbound) > 0 && k.inbound[0].attempts > 0 }
+// awaitsRetry reports whether an event waits to be handled again.
+func (k *Socket) awaitsRetry() bool { return len(k.inbound) > 0 && k.inbound[0].attempts > 0 }
 
-// pending reports whether the simulation must not skip hours yet, because the Lambda functions have still to
+// blocksLongWait reports whether the simulation must not skip hours yet, because the Lambda functions have still to
 // learn of this connection's end. If its Disconnect was lost, the sweeper gets 40 minutes to find it.
-func (k *Socket) pending() bool {
+func (k *Socket) blocksLongWait() bool {
 	if k.engine.Plan.Mode != Functions || !k.open || k.disconnected {
 		return false
 	}
@@ -252,15 +252,15 @@ func (k *Socket) idleLimit() time.Duration {
 	return k.engine.idleLimit()
 }
 
-// noticeable reports whether the network is gone and it is time for the front to
+// idleTimedOut reports whether the network is gone and it is time for the front to
 // notice.
-func (k *Socket) noticeable() bool {
+func (k *Socket) idleTimedOut() bool {
 	return k.vanished && k.open && !k.closed && k.busy == nil && len(k.inbound) == 0 &&
 		time.Since(k.cutAt) >= k.idleLimit()
 }
 
-// closeOld ends the connections that have reached their maximum age.
-func (e *Engine) closeOld() {
+// closeAtMaxAge ends the connections that have reached their maximum age.
+func (e *Engine) closeAtMaxAge() {
 	for _, k := range e.list {
 		if !k.closed && k.Lapses(0) {
 			e.tracef("%v has lasted as long as it may", k)
@@ -310,7 +310,7 @@ func (k *Socket) closeByRelay(code gateway.CloseCode) {
 // dropInbound discards the events that no handler has seen.
 func (k *Socket) dropInbound() {
 	keep := 0
-	if k.unfinished() {
+	if k.awaitsRetry() {
 		keep = 1
 	}
 	k.keepInbound(keep)

@@ -129,7 +129,7 @@ func (w *walk) moves() (all []move) {
 			if k.busy == nil && len(k.inbound) == 0 {
 				begins(c, sumOf(c.kind, k.ID, k.read[0].Mark))
 			}
-		case doLeave, doNotice:
+		case doDisconnect, doNotice:
 			begins(c, sumOf(c.kind, k.ID))
 		case doJob:
 			begins(c, c.job.name.and(sum(c.job.attempt)))
@@ -176,8 +176,8 @@ func (w *walk) faultsOf(kind opKind) []verdict {
 	return []verdict{0, doAndDie, doAndFail}
 }
 
-// make performs a move. known is the state to which the move led before, which saves hashing, or nil.
-func (w *walk) make(m move, known *state) {
+// apply performs a move. known is the state to which the move led before, which saves hashing, or nil.
+func (w *walk) apply(m move, known *state) {
 	w.Step++
 	w.idSource = &idSource{name: m.handler}
 	w.touched = touch{read: touchMemory}
@@ -192,7 +192,7 @@ func (w *walk) make(m move, known *state) {
 	drawn := w.idSource.drawn.Load()
 	switch m.kind {
 	case doOp:
-		w.operate(m.op, m.fault)
+		w.runOp(m.op, m.fault)
 	case doWait:
 		w.wake()
 	case doPong:
@@ -201,9 +201,9 @@ func (w *walk) make(m move, known *state) {
 	default:
 		w.do(m.choice)
 	}
-	w.adopt()
+	w.nameNewHandler()
 	w.reap()
-	w.react()
+	w.runPeers()
 
 	// Record what the move has changed, from which the search derives which moves commute.
 	if known != nil {
@@ -224,8 +224,8 @@ func (w *walk) make(m move, known *state) {
 	}
 }
 
-// operate lets an operation happen, and its handler run up to the next one.
-func (w *walk) operate(o *waiting, fault verdict) {
+// runOp lets an operation happen, and its handler run up to the next one.
+func (w *walk) runOp(o *waiting, fault verdict) {
 	l := &o.task.local
 	l.past = l.past.and(o.name, sum(fault), w.shared.seen)
 	l.moved = w.Step
@@ -250,9 +250,9 @@ func (w *walk) operate(o *waiting, fault verdict) {
 	}
 }
 
-// adopt names the handler that the move has started. If it begins with a read, that belongs to the
+// nameNewHandler names the handler that the move has started. If it begins with a read, that belongs to the
 // move: interrupting it before the read is equivalent to starting it later.
-func (w *walk) adopt() {
+func (w *walk) nameNewHandler() {
 	if !w.started {
 		return
 	}
@@ -260,7 +260,7 @@ func (w *walk) adopt() {
 	t := w.tasks[len(w.tasks)-1]
 	t.local = local{idSource: w.idSource, past: t.local.past.and(w.shared.seen), moved: w.Step}
 	if n := len(w.gate); n > 0 && w.gate[n-1].task == t && w.gate[n-1].op.kind == opRead {
-		w.operate(w.gate[n-1], 0)
+		w.runOp(w.gate[n-1], 0)
 	}
 }
 
@@ -285,9 +285,9 @@ func (w *walk) nameOps(before memory, drawn bool) {
 	}
 }
 
-// react has the peers read and answer at once. The search decides when an answer is handled, and
-// when what has failed is tried again. After a second failure the real retry delay applies.
-func (w *walk) react() {
+// runPeers makes the peers read and answer all pending frames. It also removes the delay before the first retry
+// of an event or job, so that the search decides when that happens. Later retries keep their delay.
+func (w *walk) runPeers() {
 	for _, k := range w.list {
 		if len(k.inbound) == 0 || k.inbound[0].attempts < 2 {
 			k.retryAt = time.Time{}
