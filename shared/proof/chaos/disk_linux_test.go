@@ -63,7 +63,7 @@ func (h *mailboxFiller) collect() {
 		p := h.s.mustConnect(phone, dialOptions{})
 		h.s.eventually("a phone gets what was stored", func() bool { return h.s.ledger.arrivedAt(phone.id) })
 		if _, err := p.barrier(); err != nil {
-			h.s.t.Errorf("%s: %v", phone, err)
+			h.s.t.Errorf("the barrier of %s failed: %v", phone, err)
 		}
 		p.leave()
 	}

@@ -202,7 +202,7 @@ func (h *lifecycle) end() {
 		h.conn = nil
 	}
 	if err := h.visit(h.s.t.Context(), h.stay); err != nil {
-		h.s.t.Errorf("%s: %v", h.stay, err)
+		h.s.t.Errorf("the visit of %s failed: %v", h.stay, err)
 	}
 }
 

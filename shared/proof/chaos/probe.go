@@ -72,7 +72,7 @@ func (s *scenario) probe(h *group) *probe {
 	p.agent = s.mustConnect(h.agent, s.dialOptionsOf(h.agent))
 	phone, err := s.login(s.t.Context(), h.phones[0], s.dialOptionsOf(h.phones[0]))
 	if err != nil {
-		s.t.Fatalf("%s: %v", h.phones[0], err)
+		s.t.Fatalf("failed to log in as %s: %v", h.phones[0], err)
 	}
 	phone.arrived = p.arrived
 	phone.listen()
@@ -170,7 +170,7 @@ func (s *scenario) converse(h *group) (once func()) {
 	for _, m := range []*member{h.agent, h.phones[0]} {
 		p, err := s.login(s.t.Context(), m, dialOptions{})
 		if err != nil {
-			s.t.Fatalf("%s: %v", m, err)
+			s.t.Fatalf("failed to log in as %s: %v", m, err)
 		}
 		p.arrived = func(l message) { heard <- l }
 		p.listen()
@@ -182,7 +182,7 @@ func (s *scenario) converse(h *group) (once func()) {
 		for i, from := range ends {
 			l := s.ledger.write(from.m.id, ends[1-i].m.id, true)
 			if err := from.post(300, l); err != nil {
-				s.t.Errorf("%s: %v", from.m, err)
+				s.t.Errorf("failed to send from %s: %v", from.m, err)
 				return
 			}
 			select {
