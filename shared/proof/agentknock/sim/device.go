@@ -399,10 +399,10 @@ func (d *device) handleMessage(x *peerExchange, f peer.Frame) {
 	if f.Kind == peer.Completion && x.received[peer.Request] == nil {
 		w.e.Violate(propOrder, "the completion of %v comes before its request", x)
 	}
-	if has := f.AddressID != ""; has != x.pairing && (has || !x.mayBeginAgain()) {
+	if has := f.AddressID != ""; has != x.pairing && (has || !x.idMayBeReused()) {
 		w.e.Violate(propFrames, "the %s of %v has the address %q", f.Kind, x, f.AddressID)
 	}
-	if f.Kind == peer.Request && x.begunAgain && x.received[peer.Request] == nil {
+	if f.Kind == peer.Request && x.idReused && x.received[peer.Request] == nil {
 		x.answered = false // what the relay has said about a response was about the earlier exchange
 	}
 	x.received[f.Kind] = f.Payload

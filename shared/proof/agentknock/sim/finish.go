@@ -30,8 +30,8 @@ func (w *world) Finish() {
 	if w.e.Failed() {
 		return
 	}
-	w.checkNewest()
-	w.checkFlowing()
+	w.checkReplacedClosed()
+	w.checkNoStalledWindow()
 	w.checkSleeping()
 	for _, socket := range w.e.Sockets() {
 		if socket.Attached() && w.e.Chance(700) {
@@ -48,14 +48,14 @@ func (w *world) Finish() {
 	}
 	// Let the peers finish their exchanges. Each round outlasts the window of the per-minute limits.
 	for range 8 {
-		w.comeBack()
+		w.reconnectAll()
 		w.e.Rest(70 * time.Second)
 		if w.e.Failed() {
 			return
 		}
 	}
 	w.checkConnections()
-	w.checkTold()
+	w.checkStatesReported()
 	w.checkExchanges()
 	if w.e.Plan.Jumps {
 		w.checkWakes()
@@ -77,8 +77,8 @@ func (w *world) awaitsSweeper(d *device) bool {
 	return socket != nil && socket.Closed() && connectionOf(socket).record.Forgotten(w.e, 0)
 }
 
-// comeBack reconnects the offline peers, and makes all peers continue their exchanges.
-func (w *world) comeBack() {
+// reconnectAll reconnects the offline peers, and makes all peers continue their exchanges.
+func (w *world) reconnectAll() {
 	for _, socket := range w.e.Sockets() {
 		if socket.Attached() && connectionOf(socket).record.Forgotten(w.e, 2*time.Minute) {
 			socket.HangUp() // the functions would close it with its next frame
@@ -196,14 +196,13 @@ func (w *world) waiting(d *device) []*storedExchange {
 	return all
 }
 
-// checkNewest checks that a device's only open connection is the one that the relay has recorded.
-// One that could not be closed at once, because the front failed or whoever had replaced it died,
-// is closed later, even if it sends nothing.
-func (w *world) checkNewest() {
+// checkReplacedClosed checks that a device's only open connection is the one that the relay has recorded. If
+// the first attempt to close a replaced connection fails, the relay must close it later, even if it is idle.
+func (w *world) checkReplacedClosed() {
 	for _, socket := range w.e.Sockets() {
 		conn := connectionOf(socket)
 		if (conn.clockSet && conn.record.Forgotten(w.e, 0)) || socket.MayBeStranded() {
-			continue // without its record, or a job, it is closed when it speaks
+			continue // with no record or job left, the relay closes it only at its next frame
 		}
 		if it, _ := w.e.Peek(memberKey(conn.device)); conn.client == nil && !conn.clockSetInUpgrade && socket.Open() && socket.Attached() && string(socket.ID) != it.Attrs["conn"].Str() {
 			w.e.Violate(propNewest, "%v is open, and the relay speaks to %q", socket, it.Attrs["conn"].Str())
@@ -225,8 +224,8 @@ func memberKey(d *device) table.Key {
 	return table.Key{Partition: "g/agentknock/" + d.id, Sort: memberSort}
 }
 
-// checkTold checks that a device has been told of each state of a client that it has asked for.
-func (w *world) checkTold() {
+// checkStatesReported checks that a device has been told of each state of a client that it has asked for.
+func (w *world) checkStatesReported() {
 	for _, c := range w.clients {
 		d := c.device
 		if want := d.wants[c]; want != "" && w.store.clientState(c) == want && d.told[c.id] != want && !w.e.Failed() {
@@ -257,7 +256,7 @@ func (w *world) checkExchanges() {
 		if !x.completed {
 			w.e.Violate(propLost, "the client of %v waits for ever: %+v, stored: %v", x, x, s)
 		}
-		if s.live() && !x.mayBeginAgain() {
+		if s.live() && !x.idMayBeReused() {
 			w.e.Violate(propLost, "%v is still open: %+v, stored: %v", x, x, s)
 		}
 		if s.stateOf[peer.Response] == delivered && x.response == nil {

@@ -102,13 +102,13 @@ func (w *world) windowWritten(t *engine.Task, o *table.Op) {
 		return
 	}
 	last := window.Frames[len(window.Frames)-1]
-	connectionOf(socket).takenByOlder[last.ID+"/"+last.Kind] = true
+	connectionOf(socket).postedByOlderConn[last.ID+"/"+last.Kind] = true
 }
 
-// checkFlowing checks that no frame waits for room in a window unless a job is scheduled to send
+// checkNoStalledWindow checks that no frame waits for room in a window unless a job is scheduled to send
 // it. This is checked before the peers speak again, because any frame of theirs would restart the
 // delivery.
-func (w *world) checkFlowing() {
+func (w *world) checkNoStalledWindow() {
 	for _, socket := range w.e.Sockets() {
 		conn := connectionOf(socket)
 		if conn.client != nil || conn.clockSetInUpgrade || !socket.Open() || !socket.Attached() || socket.MayBeStranded() || conn.record.Forgotten(w.e, 0) {

@@ -26,10 +26,10 @@ type peerExchange struct {
 	// sentOn are the connections on which a message was sent.
 	sentOn map[string][]*connection
 
-	// firstResponse is the response that the relay has stored. begunAgain says that the relay has forgotten
-	// the exchange and begun another one with its id; see mayBeginAgain.
+	// firstResponse is the response that the relay has stored. idReused says that the relay has forgotten
+	// the exchange and begun another one with its id; see idMayBeReused.
 	firstResponse []byte
-	begunAgain    bool
+	idReused      bool
 
 	// The client's view.
 	requested        int // the step at which it has sent the request last
@@ -66,7 +66,7 @@ func (x *peerExchange) frame(typ, kind string) peer.Frame {
 	if typ != peer.Message {
 		return f
 	}
-	if kind == peer.Response && x.begunAgain && x.firstResponse != nil {
+	if kind == peer.Response && x.idReused && x.firstResponse != nil {
 		f.Payload = x.firstResponse // the client may have that one, and the relay no longer knows it
 		return f
 	}
@@ -89,10 +89,10 @@ func (x *peerExchange) wasSent(kind string, payload []byte) bool {
 	return false
 }
 
-// mayBeginAgain says that the relay may have forgotten the exchange, and that a clock which was set
+// idMayBeReused says that the relay may have forgotten the exchange, and that a clock which was set
 // back has made its id fresh again. A request that is repeated then begins an ordinary exchange,
 // which nobody finishes.
-func (x *peerExchange) mayBeginAgain() bool {
+func (x *peerExchange) idMayBeReused() bool {
 	e := x.client.world.e
 	return e.SetBack() && e.Latest().Sub(x.began) > 24*time.Hour
 }

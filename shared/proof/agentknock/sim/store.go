@@ -37,8 +37,8 @@ type store struct {
 	changes    map[string]int       // the number of state changes of each client
 	pastStates map[string]bool      // keyed by client id and state
 	conns      map[string]gateway.Conn
-	// told is the step at which the device was told that a client is revoked.
-	told map[string]int
+	// revocationReported is the step at which the device was told that a client is revoked.
+	revocationReported map[string]int
 	// setOn holds, for each client, the join step of the device connection that last set its state.
 	setOn map[string]int
 }
@@ -46,7 +46,7 @@ type store struct {
 func (s *store) init(w *world) {
 	*s = store{
 		w: w, exchanges: map[string]*storedExchange{}, payloads: map[table.Key][]byte{}, states: map[string]string{}, changes: map[string]int{}, pastStates: map[string]bool{},
-		conns: map[string]gateway.Conn{}, told: map[string]int{}, setOn: map[string]int{},
+		conns: map[string]gateway.Conn{}, revocationReported: map[string]int{}, setOn: map[string]int{},
 	}
 }
 
@@ -131,11 +131,11 @@ func (s *store) clientWritten(t *engine.Task, k table.Key) {
 		s.changes[id]++
 		s.checkNewestState(t, id, now)
 	}
-	may := map[string]string{
+	allowedNext := map[string]string{
 		"": "pending", "pending": "pending active revoked", "active": "active suspended revoked",
 		"suspended": "suspended active revoked", "revoked": "revoked",
 	}
-	if !strings.Contains(" "+may[before]+" ", " "+now+" ") {
+	if !strings.Contains(" "+allowedNext[before]+" ", " "+now+" ") {
 		e.Violate(propStates, "%v: a client goes from %q to %q", t, before, now)
 	}
 	if _, has := it.Attrs["t"]; has && now == "revoked" {

@@ -171,16 +171,16 @@ func (s *store) exchangeWritten(t *engine.Task, o *table.Op) {
 		if before.stateOf[kind] == accepted && x.stateOf[kind] == accepted {
 			x.since[kind] = before.since[kind]
 		}
-		back := x.stateOf[kind] < before.stateOf[kind] || (before.stateOf[kind] == delivered && x.stateOf[kind] != delivered)
-		if x.phase != 0 && back {
+		regressed := x.stateOf[kind] < before.stateOf[kind] || (before.stateOf[kind] == delivered && x.stateOf[kind] != delivered)
+		if x.phase != 0 && regressed {
 			e.Violate(propStates, "%v: the %s goes back: %v, then %v", t, kind, before, x)
 		}
 	}
-	still := before.phase == x.phase && maps.Equal(before.stateOf, x.stateOf)
+	unchanged := before.phase == x.phase && maps.Equal(before.stateOf, x.stateOf)
 	switch {
-	case x.address != "" && still && x.deadline.After(before.deadline):
+	case x.address != "" && unchanged && x.deadline.After(before.deadline):
 		e.Violate(propStates, "%v keeps a pairing open in which nothing has happened: %v", t, x)
-	case still && x.deadline.After(before.deadline) && t.Socket != nil && connectionOf(t.Socket).client == nil:
+	case unchanged && x.deadline.After(before.deadline) && t.Socket != nil && connectionOf(t.Socket).client == nil:
 		e.Violate(propStates, "%v renews an exchange for a device that has changed nothing: %v", t, x)
 	case x.client != before.client || x.seq != before.seq:
 		e.Violate(propStates, "%v begins an exchange again: %v, then %v", t, before, x)
@@ -204,5 +204,5 @@ func (s *store) forget(id string) {
 	}
 	x := s.w.exchanges[id]
 	clear(x.received)
-	x.begunAgain = true
+	x.idReused = true
 }

@@ -121,8 +121,8 @@ func (w *world) postedToDevice(t *engine.Task, conn *connection, f peer.Frame) {
 		}
 	case peer.ClientState:
 		if f.State == "revoked" && w.store.states[f.ClientID] == "revoked" {
-			if _, known := w.store.told[f.ClientID]; !known {
-				w.store.told[f.ClientID] = w.e.Step
+			if _, known := w.store.revocationReported[f.ClientID]; !known {
+				w.store.revocationReported[f.ClientID] = w.e.Step
 			}
 		}
 		// It may have changed since: the answer may have waited, and another one comes behind it.
@@ -152,7 +152,7 @@ func ofOtherClient(t *engine.Task, f peer.Frame) bool {
 // exchanges reaches either side. On Lambda that holds only for handlers that start later, because
 // one that has already read the state cannot be stopped.
 func (w *world) checkRevoked(t *engine.Task, conn *connection, f peer.Frame) {
-	at, revoked := w.store.told[f.ClientID]
+	at, revoked := w.store.revocationReported[f.ClientID]
 	if !revoked || f.Type == peer.Error || f.Type == peer.Inactive {
 		return
 	}
@@ -210,8 +210,8 @@ func (w *world) checkSnapshot(t *engine.Task, conn *connection, f peer.Frame, x 
 	}
 }
 
-// requestedSince reports that an exchange has begun while a handler ran, and that its request was
-// sent again after the frame which that handler answers. Then inactive was true for that frame.
+// requestedSince reports whether x was created while t was running, and its request was resent after the frame
+// that t answers. In that case "inactive" was the correct answer to that frame.
 func (w *world) requestedSince(t *engine.Task, conn *connection, x *storedExchange) bool {
 	asked := conn.sent[x.id+"/"+peer.Request]
 	if bytes.Contains(t.Data, []byte(`"type":"resume"`)) {
@@ -239,7 +239,7 @@ func (w *world) checkCaughtUp(t *engine.Task, conn *connection) {
 				continue
 			}
 			name := x.id + "/" + kind
-			if x.waits(kind, now) && x.since[kind] < conn.sock.Dialed && !conn.posted[name] && !conn.takenByOlder[name] {
+			if x.waits(kind, now) && x.since[kind] < conn.sock.Dialed && !conn.posted[name] && !conn.postedByOlderConn[name] {
 				w.e.Violate(propCaughtUp, "%v has not posted the %s of %v", t, kind, x)
 			}
 		}

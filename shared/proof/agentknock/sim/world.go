@@ -159,9 +159,9 @@ type connection struct {
 	ops android.Operations
 	// confirmed are the messages that the device has acknowledged or answered on it.
 	confirmed map[string]bool
-	// takenByOlder are those that a handler of an older connection is to post, see windowWritten.
-	takenByOlder map[string]bool
-	dialed       time.Time
+	// postedByOlderConn are those that a handler of an older connection is to post, see windowWritten.
+	postedByOlderConn map[string]bool
+	dialed            time.Time
 	// clockSet says that the relay's clock was set since the dial. clockSetInUpgrade says that this
 	// happened before the upgrade was answered, so the functions may consider the connection lost.
 	clockSet, clockSetInUpgrade bool
@@ -171,7 +171,7 @@ type connection struct {
 
 func newConnection(d *device, c *client) *connection {
 	return &connection{
-		confirmed: map[string]bool{}, takenByOlder: map[string]bool{}, ops: android.Operations{Pipelined: d.world.plan.pipelined},
+		confirmed: map[string]bool{}, postedByOlderConn: map[string]bool{}, ops: android.Operations{Pipelined: d.world.plan.pipelined},
 		device: d, client: c, dialed: time.Now(), record: engine.NewRecord(d.world.e),
 		sent: map[string]int{}, resumed: map[string]int{}, acked: map[string]bool{}, refused: map[string]bool{},
 		posted: map[string]bool{}, snaps: map[string]peer.Snapshot{}, ended: map[string]int{},
