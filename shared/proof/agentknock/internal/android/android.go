@@ -1,5 +1,5 @@
 // Package android models how the published Android app synchronizes with a relay, for the
-// conformance suite, the stories and the simulation. The app's 64-event buffer is modelled by
+// conformance suite, the scenario tests and the simulation. The app's 64-event buffer is modelled by
 // the connection, see [peer.Published].
 package android
 
