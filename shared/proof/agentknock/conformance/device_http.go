@@ -57,7 +57,7 @@ func (h *deviceGroup) call(method, path, token, kind, body string) (int, []byte,
 	}
 	resp, answer, err := h.r.at.Call(stepContext(h.t), method, path, header, strings.NewReader(body))
 	if err != nil {
-		h.t.Fatalf("%s: %v", path, err)
+		h.t.Fatalf("the request to %s failed: %v", path, err)
 	}
 	if found := h.r.secrets.In(answer); found != "" {
 		h.t.Errorf("the answer of %s leaks %s", path, found)

@@ -60,7 +60,7 @@ func (h *deviceGroup) dial(over ...*tcpproxy.Proxy) *peerConn {
 	}
 	conn, err := device.Dial(stepContext(h.t), peer.Options{})
 	if err != nil {
-		h.t.Fatalf("%s: %v", h.name, err)
+		h.t.Fatalf("failed to connect device %s: %v", h.name, err)
 	}
 	return h.r.newPeerConn(h.t, h.name, peer.DeviceRole, conn)
 }
@@ -103,7 +103,7 @@ func (h *deviceGroup) newClient() *testClient {
 func (client *testClient) wrapConn(conn *peer.Conn, err error) *peerConn {
 	client.group.t.Helper()
 	if err != nil {
-		client.group.t.Fatalf("%s: %v", client.name, err)
+		client.group.t.Fatalf("failed to connect client %s: %v", client.name, err)
 	}
 	e := client.group.r.newPeerConn(client.group.t, client.name, peer.ClientRole, conn)
 	e.barrier.ClientID = client.ID
