@@ -44,10 +44,10 @@ func (w *world) Finish() {
 	for range 3 {
 		for _, p := range w.peers() {
 			conn := p.newest()
-			if conn != nil && !conn.stays() {
+			if conn != nil && !conn.survivesSessionCheck() {
 				conn.sock.HangUp()
 			}
-			if conn == nil || !conn.stays() {
+			if conn == nil || !conn.survivesSessionCheck() {
 				p.dial()
 			}
 		}
@@ -116,14 +116,14 @@ func (w *world) checkHellos() {
 	}
 }
 
-// stays reports whether the connection has said hello, and will outlast the check of the sessions.
+// survivesSessionCheck reports whether the connection has said hello, and will outlast the check of the sessions.
 // Otherwise its token or its front could legitimately end it during that check.
-func (conn *connection) stays() bool {
-	const looked = 5 * time.Minute
+func (conn *connection) survivesSessionCheck() bool {
+	const checkDuration = 5 * time.Minute
 	if conn.sock.MayBeStranded() {
 		return false // its peer waits in vain, and redials
 	}
-	return conn.sentHello && !conn.forgotten() && conn.world.e.Now().Add(looked).Before(conn.expires) && !conn.sock.Lapses(looked)
+	return conn.sentHello && !conn.forgotten() && conn.world.e.Now().Add(checkDuration).Before(conn.expires) && !conn.sock.Lapses(checkDuration)
 }
 
 // checkPeerViews checks that each boat knows its viewers, that each viewer knows whether its boat
@@ -150,13 +150,13 @@ func (w *world) checkPeerViews() {
 			continue
 		}
 		boat := b.currentConn()
-		there := map[string]bool{}
+		connectedTags := map[string]bool{}
 		for _, v := range b.viewers {
 			for _, conn := range v.conns {
 				if !conn.open() || !conn.welcomed {
 					continue
 				}
-				there[w.store.tagOf[conn.sock.ID]] = true
+				connectedTags[w.store.tagOf[conn.sock.ID]] = true
 				if conn.online != (boat != nil) {
 					w.e.Violate(propStatus, "%v has the boat status online=%t, but the boat's connection is %v", conn, conn.online, boat)
 				}
@@ -165,16 +165,16 @@ func (w *world) checkPeerViews() {
 				}
 			}
 		}
-		if len(there) > w.plan.seats {
-			w.e.Violate(propViewers, "%v has %d viewers", b, len(there))
+		if len(connectedTags) > w.plan.seats {
+			w.e.Violate(propViewers, "%v has %d viewers", b, len(connectedTags))
 		}
 		if boat == nil {
 			continue
 		}
-		if boat.viewers.count != len(there) || len(boat.viewers.tags) != len(there) {
-			w.e.Violate(propViewerList, "%v believes in %d viewers, %v, there are %v", boat, boat.viewers.count, boat.viewers.tags, there)
+		if boat.viewers.count != len(connectedTags) || len(boat.viewers.tags) != len(connectedTags) {
+			w.e.Violate(propViewerList, "%v believes in %d viewers, %v, there are %v", boat, boat.viewers.count, boat.viewers.tags, connectedTags)
 		}
-		for t := range there {
+		for t := range connectedTags {
 			if !boat.viewers.tags[t] {
 				w.e.Violate(propViewerList, "%v does not know of %s", boat, t)
 			}
@@ -218,7 +218,7 @@ func (w *world) checkSessions() {
 		}
 		sent := map[*connection][]string{}
 		refused := map[*connection]int{} // each viewer's earlier refusals
-		say := func(to, from *connection, data func(mark string) []byte, text bool, name string) {
+		send := func(to, from *connection, data func(mark string) []byte, text bool, name string) {
 			m := from.mark(name)
 			from.sock.Send(data(m), text)
 			sent[to] = append(sent[to], m)
@@ -234,20 +234,20 @@ func (w *world) checkSessions() {
 				w.e.Violate(propTags, "%v has the tag %q", conn, tag)
 				continue
 			}
-			say(boat, conn, func(m string) []byte { return marshal(map[string]any{"t": "hs1", "vs": "", "e": m}) }, true, "boat")
+			send(boat, conn, func(m string) []byte { return marshal(map[string]any{"t": "hs1", "vs": "", "e": m}) }, true, "boat")
 			if v.proto == 2 && b.proto == 2 { // any viewer may send identify
-				say(boat, conn, func(m string) []byte { return payload(4, nil, m) }, false, "boat")
+				send(boat, conn, func(m string) []byte { return payload(4, nil, m) }, false, "boat")
 			}
 			switch {
 			case v.ctl && v.proto == 2 && b.proto == 2:
-				say(boat, conn, func(m string) []byte { return payload(2, nil, m) }, false, "boat")
-				say(conn, boat, func(m string) []byte { return payload(3, raw[:], m) }, false, tag)
+				send(boat, conn, func(m string) []byte { return payload(2, nil, m) }, false, "boat")
+				send(conn, boat, func(m string) []byte { return payload(3, raw[:], m) }, false, tag)
 			case v.proto == 2:
 				conn.sock.Send(payload(2, nil, conn.mark("boat")), false)
 				refused[conn] = conn.answers["result"]
 			}
-			say(conn, boat, func(m string) []byte { return payload(1, raw[:], m) }, false, tag)
-			say(conn, boat, func(m string) []byte { return marshal(map[string]any{"t": "hs2", "vs": tag, "e": m, "s": "s"}) }, true, tag)
+			send(conn, boat, func(m string) []byte { return payload(1, raw[:], m) }, false, tag)
+			send(conn, boat, func(m string) []byte { return marshal(map[string]any{"t": "hs2", "vs": tag, "e": m, "s": "s"}) }, true, tag)
 		}
 		w.e.Rest(10 * time.Second)
 		for to, marks := range sent {

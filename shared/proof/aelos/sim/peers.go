@@ -47,14 +47,14 @@ type connection struct {
 	// handled lists the sequence numbers of its frames, in the order in which handlers received them.
 	handled []int
 	// misbehaved says that it has sent what it must not.
-	misbehaved bool
-	refused    bool // the front has dropped a frame of it
-	endedAt    int  // the step at which its peer has gone, 0 before
-	busy       int  // the step at which a handler of its frames last ended
-	began      int  // the step at which the handler of its hello began
-	spoke      int  // the step at which its last successful handler began
-	ponged     int  // the step at which the front got its last pong
-	dialed     time.Time
+	misbehaved      bool
+	refused         bool // the front has dropped a frame of it
+	endedAt         int  // the step at which its peer has gone, 0 before
+	lastHandledStep int  // the step at which a handler of its frames last ended
+	helloStep       int  // the step at which the handler of its hello began
+	activeStep      int  // the step at which its last successful handler began
+	pongStep        int  // the step at which the front got its last pong
+	dialed          time.Time
 	// clockSet says that the relay's clock has jumped since the dial.
 	clockSet bool
 	record   engine.Record
@@ -71,7 +71,7 @@ type connection struct {
 	posts         int
 	welcomePosted bool                // welcome was posted
 	admitted      int                 // the step of the first welcome
-	asked         int                 // the step of the last ping
+	pingStep      int                 // the step of the last ping
 	answers       map[string]int      // counts of errors and results, by kind
 	posted        viewerList          // of viewers
 	forgets       map[string]int      // tags that a boat was told to forget, with the step

@@ -32,9 +32,9 @@ type roster struct {
 	Lease    json.RawMessage `json:"l"`
 }
 
-// owes reports whether somebody is still to be told something, or a connection to be
+// hasPendingWork reports whether somebody is still to be told something, or a connection to be
 // closed.
-func (r *roster) owes() bool {
+func (r *roster) hasPendingWork() bool {
 	if r.Boat == nil && len(r.Viewers) == 0 && len(r.Replaced)+len(r.Silent) == 0 {
 		return false
 	}
@@ -66,21 +66,21 @@ type store struct {
 	connOf map[string]gateway.Conn
 	// attached is the step at which a connection became that of its boat.
 	attached map[gateway.Conn]int
-	// wasFull and wasAway are the last steps at which a boat had as many viewers as it
+	// wasFull and wasOffline are the last steps at which a boat had as many viewers as it
 	// may, or was not there.
-	wasFull, wasAway map[*boat]int
+	wasFull, wasOffline map[*boat]int
 	// writers are the handlers that have written a roster since it last owed nothing.
 	writers map[string][]*engine.Task
-	// overtaken are handlers that have failed after the time of their job; see noteOvertaken.
-	overtaken map[*engine.Task]bool
+	// lateFailures are handlers that have failed after the time of their job; see recordLateFailure.
+	lateFailures map[*engine.Task]bool
 }
 
 func (s *store) init(w *world) {
 	*s = store{
 		w: w, rosters: map[string]*roster{}, expires: map[string]time.Time{}, boats: map[string]*boat{},
 		tagOf: map[gateway.Conn]string{}, connOf: map[string]gateway.Conn{}, attached: map[gateway.Conn]int{},
-		wasFull: map[*boat]int{}, wasAway: map[*boat]int{},
-		writers: map[string][]*engine.Task{}, overtaken: map[*engine.Task]bool{},
+		wasFull: map[*boat]int{}, wasOffline: map[*boat]int{},
+		writers: map[string][]*engine.Task{}, lateFailures: map[*engine.Task]bool{},
 	}
 }
 
@@ -107,7 +107,7 @@ func (s *store) written(t *engine.Task, k table.Key) {
 	e := s.w.e
 	before := s.rosters[k.Partition]
 	if b := s.boats[k.Partition]; b != nil {
-		s.note(b, cmp.Or(before, &roster{})) // one that has expired was empty until now
+		s.recordOccupancy(b, cmp.Or(before, &roster{})) // one that has expired was empty until now
 	}
 	it, ok := e.Peek(k)
 	r := &roster{}
@@ -120,7 +120,7 @@ func (s *store) written(t *engine.Task, k table.Key) {
 	s.rosters[k.Partition] = r
 	s.expires[k.Partition] = it.Expires
 	s.writers[k.Partition] = append(s.writers[k.Partition], t)
-	if !r.owes() {
+	if !r.hasPendingWork() {
 		delete(s.writers, k.Partition)
 	}
 	if r.Boat != nil {
@@ -153,7 +153,7 @@ func (s *store) written(t *engine.Task, k table.Key) {
 		s.tagOf[v.Conn] = v.Tag
 	}
 	if b := s.boats[k.Partition]; b != nil {
-		s.note(b, r)
+		s.recordOccupancy(b, r)
 	}
 }
 
@@ -176,8 +176,8 @@ func (s *store) checkEvictions(t *engine.Task, before, now *roster) {
 		for _, v := range before.Viewers {
 			x := s.w.connection(v.Conn)
 			// The job asks the front for pongs before it writes, and one may come in between.
-			answered := x.spoke > x.asked || (x.ponged > x.asked && x.ponged < t.Start)
-			if !now.has(v.Conn) && !x.forgotten() && (x.peer.user != s.w.connection(n.Conn).peer.user || x.asked == 0 || answered) {
+			answered := x.activeStep > x.pingStep || (x.pongStep > x.pingStep && x.pongStep < t.Start)
+			if !now.has(v.Conn) && !x.forgotten() && (x.peer.user != s.w.connection(n.Conn).peer.user || x.pingStep == 0 || answered) {
 				s.w.e.Violate(propSeats, "%v gives away the seat of %v", t, x)
 			}
 		}
@@ -206,9 +206,9 @@ func (w *world) checkDropped(t *engine.Task) {
 	}
 }
 
-// checkOwed checks that, when no handler is running, a job is queued for each roster with pending
+// checkPendingWork checks that, when no handler is running, a job is queued for each roster with pending
 // work. A post may have failed, or a handler may have died, and the sweeper comes much later.
-func (s *store) checkOwed() {
+func (s *store) checkPendingWork() {
 	e := s.w.e
 	if !e.Quiet() {
 		return
@@ -217,30 +217,30 @@ func (s *store) checkOwed() {
 		if at := s.expires[partition]; !at.IsZero() && !e.Now().Before(at) {
 			continue // the clock was set forward, and the records of its connections have expired with it
 		}
-		if slices.ContainsFunc(s.writers[partition], func(t *engine.Task) bool { return s.overtaken[t] }) {
+		if slices.ContainsFunc(s.writers[partition], func(t *engine.Task) bool { return s.lateFailures[t] }) {
 			continue
 		}
 		if slices.ContainsFunc(s.writers[partition], (*engine.Task).Requeued) {
 			continue // its next attempt does the rest
 		}
-		if r.owes() && !e.Queued("aelos.settle", partition) && !s.endIsDue(r) {
+		if r.hasPendingWork() && !e.Queued("aelos.settle", partition) && !s.disconnectPending(r) {
 			e.Violate(propOwed, "nobody will do what is still to be done for %v", s.boats[partition].name)
 		}
 	}
 }
 
-// noteOvertaken records a handler that failed after its recovery job was due. A handler sends its
-// job first, for 20 s later. No real function runs so long, but a clock that is set forward runs
-// the job at once. If the handler fails after that, the sweeper does what is left.
-func (s *store) noteOvertaken(t *engine.Task) {
+// recordLateFailure records a handler that failed after its recovery job was due. A handler first queues that
+// job with a delay of 20 s. No real function runs so long, but a forward jump of the clock makes the job run
+// early. If the handler fails afterwards, only the sweeper finishes its work.
+func (s *store) recordLateFailure(t *engine.Task) {
 	if t.Redo() && (t.Killed || t.Err != nil) && (s.w.e.SetSince(t.Start) || time.Since(t.Begun) >= 20*time.Second) {
-		s.overtaken[t] = true
+		s.lateFailures[t] = true
 	}
 }
 
-// endIsDue reports whether a connection in r has a disconnect event pending, whose handler will do the
+// disconnectPending reports whether a connection in r has a disconnect event pending, whose handler will do the
 // roster's pending work. Only the single process is sure to receive every such event.
-func (s *store) endIsDue(r *roster) bool {
+func (s *store) disconnectPending(r *roster) bool {
 	if s.w.e.Plan.Mode != engine.OneProcess {
 		return false
 	}
@@ -252,13 +252,13 @@ func (s *store) endIsDue(r *roster) bool {
 	return r.Boat != nil && s.w.e.Ending(s.w.connection(r.Boat.Conn).sock)
 }
 
-// note records whether the boat is full or offline at this step.
-func (s *store) note(b *boat, r *roster) {
+// recordOccupancy records whether the boat is full or offline at this step.
+func (s *store) recordOccupancy(b *boat, r *roster) {
 	if s.full(r) {
 		s.wasFull[b] = s.w.e.Step
 	}
 	if r.Boat == nil {
-		s.wasAway[b] = s.w.e.Step
+		s.wasOffline[b] = s.w.e.Step
 	}
 }
 

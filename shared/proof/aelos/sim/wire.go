@@ -66,7 +66,7 @@ func (w *world) Posted(t *engine.Task, socket *engine.Socket, m gateway.Message,
 		}
 	case wire.Pong:
 	case wire.Ping:
-		conn.asked = w.e.Step
+		conn.pingStep = w.e.Step
 	default:
 		w.e.Violate(propFrames, "%v posts %s to %v", t, m.Data, conn)
 	}
@@ -79,7 +79,7 @@ func parseControl(data []byte) (wire.Control, error) {
 }
 
 // mayRepeat reports whether a slow or failed handler may have caused late or duplicate notifications.
-func (w *world) mayRepeat() bool { return w.slow || w.e.Troubled(quickEnough) }
+func (w *world) mayRepeat() bool { return w.slow || w.e.Troubled(slowHandlerTime) }
 
 // postedViewers checks that a viewers frame is consistent with earlier ones, and names only the
 // boat's own viewers.
@@ -171,16 +171,15 @@ func (w *world) postedToBoat(t *engine.Task, conn *connection, tag, text string)
 		w.e.Violate(propOthers, "%v posts something of %v to %v", t, from, conn)
 	case w.store.tagOf[from.sock.ID] != tag:
 		w.e.Violate(propSender, "%v posts something of %v with the tag %s, it has %s", t, from, tag, w.store.tagOf[from.sock.ID])
-	case !conn.posted.tags[tag] && !w.underWay(t, conn, tag) && !w.mayRepeat():
+	case !conn.posted.tags[tag] && !w.detachedDuring(t, conn, tag) && !w.mayRepeat():
 		w.e.Violate(propViewerList, "%v: %v hears from %s, and does not know it", t, conn, tag)
 	}
 	w.checkOrder(t, conn, from, seq, text)
 }
 
-// underWay reports whether a tag was detached after t, which forwards a frame of that tag, had
-// begun. Two handlers do that at the same time, and nothing orders their posts; the boat drops what
-// comes of a tag that it has forgotten. A handler that begins later has no such excuse.
-func (w *world) underWay(t *engine.Task, conn *connection, tag string) bool {
+// detachedDuring reports whether the boat was told to detach tag after t had begun to forward a frame from that
+// viewer. The two handlers post in any order, which is harmless: the boat drops frames from an unknown tag.
+func (w *world) detachedDuring(t *engine.Task, conn *connection, tag string) bool {
 	step, forgotten := conn.forgets[tag]
 	return forgotten && t.Start <= step
 }
@@ -203,10 +202,10 @@ func (w *world) postedToViewer(t *engine.Task, conn *connection, vs, text string
 // the frames of the sender, the relay keeps the order in which it has got them.
 func (w *world) checkOrder(t *engine.Task, conn, from *connection, seq int, text string) {
 	last := conn.last[from]
-	place := from.handlingOrder(seq)
+	position := from.handlingOrder(seq)
 	overtaken := seq < last
 	if from.sock.Overtook() && last != 0 {
-		overtaken = place < from.handlingOrder(last)
+		overtaken = position < from.handlingOrder(last)
 	}
 	if overtaken || (seq == last && w.e.Plan.Mode == engine.OneProcess) {
 		w.e.Violate(propOrder, "%v posts number %d of %v to %v after number %d", t, seq, from, conn, last)
@@ -215,8 +214,8 @@ func (w *world) checkOrder(t *engine.Task, conn, from *connection, seq int, text
 	conn.got[text] = true
 }
 
-// seatsAsked is how many times a minute the relay pings a user's viewers to find a stale seat.
-const seatsAsked = 20
+// seatProbesPerMinute is how many times a minute the relay pings a user's viewers to find a stale seat.
+const seatProbesPerMinute = 20
 
 // checkStaleSeats checks that a viewer is not refused while a dead connection of its user holds a seat.
 func (w *world) checkStaleSeats(t *engine.Task, conn *connection) {
@@ -226,18 +225,18 @@ func (w *world) checkStaleSeats(t *engine.Task, conn *connection) {
 			newcomers += v.dials
 		}
 	}
-	if conn.posts > 1 || w.mayRepeat() || newcomers > seatsAsked {
+	if conn.posts > 1 || w.mayRepeat() || newcomers > seatProbesPerMinute {
 		return
 	}
-	asked := t.Start
+	pingStep := t.Start
 	if t.Socket == nil { // t is a job; the pings were sent earlier, by the handler of the hello
-		asked = conn.began
+		pingStep = conn.helloStep
 	}
 	// Look for a connection of the same user that had ended, with no frame in flight, before the
 	// pings.
 	for _, v := range w.store.rosterOf(conn.peer.boat).Viewers {
 		x := w.connection(v.Conn)
-		if x.peer.user == conn.peer.user && x.welcomePosted && x.admitted < asked && x.endedAt > 0 && x.endedAt < asked && x.busy < asked && x.sock.Queued() == 0 {
+		if x.peer.user == conn.peer.user && x.welcomePosted && x.admitted < pingStep && x.endedAt > 0 && x.endedAt < pingStep && x.lastHandledStep < pingStep && x.sock.Queued() == 0 {
 			w.e.Violate(propSeats, "%v refuses %v, and %v has a seat", t, conn, x)
 		}
 	}
@@ -257,7 +256,7 @@ func (w *world) checkError(t *engine.Task, conn *connection, c wire.Error) {
 	case "boat-offline":
 		// A viewer that the gateway wrongly reported as gone has left the roster, so it reaches no
 		// boat.
-		if away, known := s.wasAway[b]; !conn.sock.Denied() && s.rosterOf(b).Boat != nil && known && away < t.Start {
+		if away, known := s.wasOffline[b]; !conn.sock.Denied() && s.rosterOf(b).Boat != nil && known && away < t.Start {
 			w.e.Violate(propAnswers, "%v tells %v that the boat is not there, which is", t, conn)
 		}
 	case "proto":

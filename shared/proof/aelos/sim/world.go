@@ -42,9 +42,9 @@ const (
 )
 
 const (
-	secret      = "the-minter-of-the-simulation-shares-this-with-the-relay"
-	cipherMark  = "CIPHERTEXT-OF-THE-SIMULATION"
-	quickEnough = 4 * time.Second
+	secret          = "the-minter-of-the-simulation-shares-this-with-the-relay"
+	cipherMark      = "CIPHERTEXT-OF-THE-SIMULATION"
+	slowHandlerTime = 4 * time.Second
 	// seatTime is the extra time that a handler may spend waiting for a seat.
 	seatTime = 6 * time.Second
 )
@@ -139,24 +139,24 @@ func (w *world) Pushed(t *engine.Task, _ push.Notification) {
 // were handled, when a viewer last showed that it is alive, and whether the handler was slow.
 func (w *world) TaskEnded(t *engine.Task) {
 	w.checkDropped(t)
-	w.store.noteOvertaken(t)
+	w.store.recordLateFailure(t)
 	if i := bytes.Index(t.Data, []byte(cipherMark)); t.What == "frame" && i >= 0 {
 		mark, _, _ := strings.Cut(string(t.Data[i:]), `"`)
 		if from, seq, _, ok := w.readMark(mark); ok {
 			from.handlingOrder(seq)
 		}
 	}
-	limit := quickEnough
+	limit := slowHandlerTime
 	if (t.What == "frame" || t.What == "confirmed") && connectionOf(t.Socket).peer.viewer {
 		conn := connectionOf(t.Socket)
-		conn.busy = w.e.Step
-		if conn.began == 0 {
-			conn.began = t.Start
+		conn.lastHandledStep = w.e.Step
+		if conn.helloStep == 0 {
+			conn.helloStep = t.Start
 		}
 		if t.What == "confirmed" {
-			conn.ponged = t.Ponged() // a pong that arrived before the ping does not answer it, however late it is handled
+			conn.pongStep = t.Ponged() // a pong that arrived before the ping does not answer it, however late it is handled
 		} else if t.Err == nil && !t.Killed && !strings.Contains(string(t.Data), `"hello"`) { // that may come again
-			conn.spoke = t.Start
+			conn.activeStep = t.Start
 		}
 		if w.plan.users > 0 {
 			limit += seatTime
@@ -174,7 +174,7 @@ func (w *world) ClockSet(before time.Time) {
 	for partition, r := range w.store.rosters {
 		w.slow = w.slow || r.Lease != nil
 		if at := w.store.expires[partition]; !at.IsZero() && !(before.Before(at) && w.e.Now().Before(at)) {
-			w.store.note(w.store.boats[partition], r)
+			w.store.recordOccupancy(w.store.boats[partition], r)
 			delete(w.store.rosters, partition) // it has expired, and may be back or not
 		}
 	}
@@ -235,7 +235,7 @@ func (w *world) peers() []*peer {
 }
 
 func (w *world) Acts(add func(weight int, do func())) {
-	w.store.checkOwed()
+	w.store.checkPendingWork()
 	for _, p := range w.peers() {
 		p.acts(add)
 	}
