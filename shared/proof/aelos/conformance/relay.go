@@ -81,7 +81,7 @@ func (r *relay) connect(t *testing.T, name string, l dialOptions) *peer {
 		OnPing: func() bool { p.pings.Add(1); return !l.ignorePings },
 	})
 	if err != nil {
-		t.Fatalf("%s: %v", name, err)
+		t.Fatalf("failed to connect %s: %v", name, err)
 	}
 	p.start(conn)
 	return p
