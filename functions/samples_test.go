@@ -30,7 +30,7 @@ func TestSampleEvents(t *testing.T) {
 			RequestContext struct{ RouteKey string } `json:"requestContext"`
 		}
 		if err := json.Unmarshal(raw, &kind); err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("failed to decode the sample %s: %v", name, err)
 			continue
 		}
 		var event any
