@@ -239,7 +239,7 @@ func (d *delivery) sendBursts(ctx context.Context, random *rand.Rand, index int)
 			}
 			if err != nil {
 				if ctx.Err() == nil {
-					d.t.Errorf("%s: %v", f.name, err)
+					d.t.Errorf("flow %s failed to send a message: %v", f.name, err)
 				}
 				return
 			}
