@@ -140,7 +140,7 @@ func runAtEdge(t *testing.T, code string, request map[string]any) map[string]any
 	cmd.Stdin = strings.NewReader(code + "\nconsole.log(JSON.stringify(handler(" + string(event) + ")));")
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("node failed to run the edge function: %v: %s", err, out)
 	}
 	var got map[string]any
 	if err := json.Unmarshal(out, &got); err != nil {

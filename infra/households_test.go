@@ -20,7 +20,7 @@ func TestSettingsForManyHouseholds(t *testing.T) {
 		setting := func(name string) string { return fmt.Sprint(context[contextKey(name)]) }
 		s := synth(t, file, context)
 		for _, f := range s.findings {
-			t.Errorf("%s: %s", file, f)
+			t.Errorf("%s: cdk-nag reports %s; want no findings", file, f)
 		}
 		s.template.get(t, "Stage", "AWS::ApiGatewayV2::Stage").want(t, map[string]string{
 			"DefaultRouteSettings.ThrottlingRateLimit":  setting("throttle-rate"),

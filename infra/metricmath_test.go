@@ -315,7 +315,7 @@ func metricMath(t testing.TB, name string, tm *template) (expressions int) {
 	}
 	for where, items := range sets {
 		for what, err := range checkMath(items) {
-			t.Errorf("%s: %s: %s: %v", name, where, what, err)
+			t.Errorf("%s: %s: invalid metric math in %s: %v", name, where, what, err)
 		}
 		for _, it := range items {
 			if it.expression != "" {

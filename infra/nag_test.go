@@ -38,7 +38,7 @@ var variants = map[string]map[string]any{
 func TestNagFindsNothing(t *testing.T) {
 	for name, context := range variants {
 		for _, f := range synth(t, name, context).findings {
-			t.Errorf("%s: %s", name, f)
+			t.Errorf("%s: cdk-nag reports %s; want no findings", name, f)
 		}
 	}
 }
@@ -51,7 +51,7 @@ func TestNagFindsNothingWithAnExplicitEnvironment(t *testing.T) {
 			t.Errorf("%s: the template lacks %q", name, want)
 		}
 		for _, f := range s.findings {
-			t.Errorf("%s: %s", name, f)
+			t.Errorf("%s: cdk-nag reports %s; want no findings", name, f)
 		}
 	}
 }
