@@ -63,7 +63,7 @@ func (a *Adapter) first(ctx context.Context, j queue.Job) error {
 		return errors.New("failed to decode the first messages")
 	}
 	// The first attempt of a deduplicated job cannot be a repetition, so it skips the check.
-	if only := a.o.QueueDeduplicates && j.Attempt == 1; a.o.FirstWanted != nil && !only {
+	if cannotBeRepeat := a.o.QueueDeduplicates && j.Attempt == 1; a.o.FirstWanted != nil && !cannotBeRepeat {
 		ok, err := a.o.FirstWanted(ctx, b.Conn)
 		if err != nil || !ok {
 			return err
