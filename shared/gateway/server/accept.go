@@ -14,8 +14,8 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// restTime limits how long the unread rest of a body is drained after the response.
-const restTime = time.Second
+// bodyDrainTimeout limits how long the unread rest of a body is drained after the response.
+const bodyDrainTimeout = time.Second
 
 // ServeHTTP implements http.Handler: health checks, upgrades, and the rest.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -31,7 +31,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if r.ContentLength != 0 {
 		// When the handler has answered, net/http reads what it has left of the body.
-		defer func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(restTime)) }()
+		defer func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyDrainTimeout)) }()
 	}
 	if trial := trialListenerOf(r); trial != nil && !trial.Allows(w, r) {
 		s.o.Observer.Refused(http.StatusForbidden)

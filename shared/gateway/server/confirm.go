@@ -88,7 +88,7 @@ func (c *conn) unanswered() (time.Duration, bool) {
 // pong confirms the messages that were sent before the ping that it answers. It reports false
 // for a pong that confirms nothing.
 func (c *conn) pong(payload []byte) bool {
-	confirmed := c.answered(payload)
+	confirmed := c.takeConfirmedMarks(payload)
 	if len(confirmed) == 0 {
 		return false
 	}
@@ -99,9 +99,9 @@ func (c *conn) pong(payload []byte) bool {
 	return true
 }
 
-// answered removes and returns the marks of the ping with this payload, and of all
+// takeConfirmedMarks removes and returns the marks of the ping with this payload, and of all
 // before it: a peer may answer only the latest ping.
-func (c *conn) answered(payload []byte) []uint64 {
+func (c *conn) takeConfirmedMarks(payload []byte) []uint64 {
 	if len(payload) != 8 {
 		return nil
 	}

@@ -66,8 +66,8 @@ type conn struct {
 	out        *block        // whole frames that wait for the write goroutine
 	answer     int           // bytes of the HTTP answer at the start of out
 	queued     int           // bytes in out and held
-	backlogged bool          // it is in sendBudget.backlogged
-	held       int           // bytes that the write goroutine has, until it or a pong says that they are written
+	backlogged bool          // the connection is in sendBudget.backlogged
+	held       int           // bytes that are being written; reset when the write returns or a pong confirms them
 	lastPing   uint64        // the ping at the end of out, 0 for none
 	heldPing   uint64        // the ping at the end of the held bytes, 0 for none
 	lastChunk  bool          // the last chunk of what is held is being written

@@ -50,14 +50,14 @@ func (c *connLimiter) evictWebSocket(ip netip.Addr) bool {
 func (c *connLimiter) evictionCandidate(newcomer netip.Prefix) *conn {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	most := 2 - c.reserves[newcomer]
+	threshold := 2 - c.reserves[newcomer]
 	if subscriber := c.subscribers[newcomer]; subscriber != nil {
-		most += subscriber.webSockets
+		threshold += subscriber.webSockets
 	}
 	var sockets []*socketSlot
 	for from, subscriber := range c.subscribers {
-		if n := subscriber.webSockets - c.reserves[from]; subscriber.webSockets > 0 && n >= most {
-			most = n + 1
+		if n := subscriber.webSockets - c.reserves[from]; subscriber.webSockets > 0 && n >= threshold {
+			threshold = n + 1
 			sockets = subscriber.sockets
 		}
 	}

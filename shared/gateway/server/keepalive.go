@@ -256,7 +256,7 @@ func (c *conn) keepAlive(now time.Duration) time.Duration {
 	}
 	switch {
 	case now < c.nextPing:
-	case c.side != nil && c.side.isSide():
+	case c.side != nil && c.side.hasPipe():
 		c.nextPing = c.pingSide(now)
 	default:
 		c.control(ws.OpPing, nil)
@@ -264,7 +264,7 @@ func (c *conn) keepAlive(now time.Duration) time.Duration {
 	}
 	due := min(c.nextPing, silentSince+c.keepAliveTimes.idleAfter)
 	if c.side != nil {
-		if at, waits := c.side.sideDue(c); waits && now >= at {
+		if at, waits := c.side.joinDeadline(c); waits && now >= at {
 			_ = c.close(gateway.ClosePolicy, "not admitted in time")
 		} else if waits {
 			due = min(due, at)

@@ -190,7 +190,7 @@ func (ps *pipes) run(p *pipe) {
 	for _, c := range []*conn{p.first, second} {
 		switch {
 		case c == nil:
-		case closedSide != nil && closedSide.endedByItself():
+		case closedSide != nil && closedSide.endedByPeer():
 			c.closeAfter(closedSide, code, reason)
 		default:
 			_ = c.close(code, reason) // fails only if this side is closed already
@@ -227,15 +227,15 @@ func (ps *pipes) await(p *pipe) (PipeEnd, *conn) {
 	}
 }
 
-// sideDue returns the deadline by which the connection must join a pipe. It reports false if it has
+// joinDeadline returns the deadline by which the connection must join a pipe. It reports false if it has
 // joined one.
-func (e *pipeSide) sideDue(c *conn) (time.Duration, bool) {
-	return c.srv.sinceResume(time.Duration(c.openedAt.Load())) + c.srv.o.Pipes.HalfOpen, !e.isSide()
+func (e *pipeSide) joinDeadline(c *conn) (time.Duration, bool) {
+	return c.srv.sinceResume(time.Duration(c.openedAt.Load())) + c.srv.o.Pipes.HalfOpen, !e.hasPipe()
 }
 
-// isSide reports whether the connection is a side already. Then nothing is posted to it: it
-// would come in the middle of what the other side sends.
-func (e *pipeSide) isSide() bool {
+// hasPipe reports whether the connection has been added to a pipe. From then on Post refuses messages for it,
+// because they could land between the fragments of a forwarded message.
+func (e *pipeSide) hasPipe() bool {
 	select {
 	case <-e.ready:
 		return true

@@ -24,8 +24,8 @@ import (
 type delivery struct {
 	receipts bool // the peer has asked for them; set before the connection starts
 
-	passed   atomic.Uint64 // messages whose last part has gone to the transport
-	received atomic.Uint64 // those that the peer has confirmed; written under conn.mu
+	forwarded atomic.Uint64 // messages whose last part has gone to the transport
+	received  atomic.Uint64 // those that the peer has confirmed; written under conn.mu
 
 	// settled is closed, by settle, when received is final.
 	settled chan struct{}
@@ -42,13 +42,13 @@ func (d *delivery) init() {
 	d.settle = sync.OnceFunc(func() { close(d.settled) })
 }
 
-func (d *delivery) unconfirmed() bool { return d.received.Load() < d.passed.Load() }
+func (d *delivery) unconfirmed() bool { return d.received.Load() < d.forwarded.Load() }
 
 func (d *delivery) receipt() string { return pipereceipt.Format(d.received.Load()) }
 
 // confirm records a receipt from the peer, and reports whether it confirms anything new.
 func (d *delivery) confirm(n uint64) bool {
-	n = min(n, d.passed.Load())
+	n = min(n, d.forwarded.Load())
 	if n <= d.received.Load() {
 		return false
 	}
@@ -89,8 +89,8 @@ func (c *conn) pipePong(payload []byte) bool {
 	return true
 }
 
-// endedByItself reports whether the peer or its network has ended c, and not the relay.
-func (c *conn) endedByItself() bool {
+// endedByPeer reports whether the peer or its network has ended c, and not the relay.
+func (c *conn) endedByPeer() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.cause.byPeer || c.cause.code == gateway.CloseAbnormal
@@ -105,17 +105,17 @@ func (c *conn) closeAfter(other *conn, code gateway.CloseCode, reason string) {
 	if c.state() != stateOpen {
 		return
 	}
-	e := c.side
-	whole := code == gateway.CloseNormal
-	if whole && e.receipts {
+	side := c.side
+	cleanClose := code == gateway.CloseNormal
+	if cleanClose && side.receipts {
 		reason = other.side.receipt()
 	}
-	if e.unconfirmed() {
-		e.lingering = true
+	if side.unconfirmed() {
+		side.lingering = true
 		c.closeWait = max(c.closeWait, c.srv.o.Pipes.Idle)
-		e.probed = whole && other.side.receipts && !e.receipts
-		if e.probed {
-			c.appendLocked(ws.OpPing, []byte(pipereceipt.Format(e.passed.Load())))
+		side.probed = cleanClose && other.side.receipts && !side.receipts
+		if side.probed {
+			c.appendLocked(ws.OpPing, []byte(pipereceipt.Format(side.forwarded.Load())))
 		}
 	}
 	c.closeLocked(code, reason)
@@ -139,18 +139,18 @@ func (c *conn) restartCutLocked() {
 // finalReceiptLocked takes the peer's close frame as its last receipt. A peer that has no receipts
 // and was not probed does not say what it has read, so it counts as having read everything.
 func (c *conn) finalReceiptLocked(code gateway.CloseCode, reason string) {
-	e := c.side
-	if n, ok := pipereceipt.Parse(reason); ok && e.receipts {
-		e.confirm(n)
-	} else if orderly(code) && !e.probed {
-		e.confirm(e.passed.Load())
+	side := c.side
+	if n, ok := pipereceipt.Parse(reason); ok && side.receipts {
+		side.confirm(n)
+	} else if orderly(code) && !side.probed {
+		side.confirm(side.forwarded.Load())
 	}
-	e.settle()
+	side.settle()
 }
 
 // answerCloseLocked answers the close frame of a side, or leaves that to answerDeferred.
 func (c *conn) answerCloseLocked(code gateway.CloseCode) {
-	other := c.joined()
+	other := c.otherSide()
 	switch {
 	case !c.side.receipts || other == nil || !orderly(code) || c.cause.midMessage:
 		c.sendCloseLocked(code, "")
@@ -168,7 +168,7 @@ func (c *conn) answerDeferred() {
 	if c.side == nil || !c.side.deferred { // only this goroutine writes it
 		return
 	}
-	other := c.joined()
+	other := c.otherSide()
 	<-other.side.settled
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -178,9 +178,9 @@ func (c *conn) answerDeferred() {
 	}
 }
 
-// joined is the other side of c, or nil if there is none yet.
-func (c *conn) joined() *conn {
-	if !c.side.isSide() {
+// otherSide is the other side of c, or nil if there is none yet.
+func (c *conn) otherSide() *conn {
+	if !c.side.hasPipe() {
 		return nil
 	}
 	select {

@@ -32,7 +32,7 @@ var errUnsupported = &protocolError{code: gateway.CloseUnsupported, reason: "a p
 // forwardFrame forwards one of the peer's data frames to the other side.
 func (c *conn) forwardFrame(h ws.Header) error {
 	in := &c.in
-	e := c.side
+	side := c.side
 	in.fragmented = !h.Fin
 	if h.Length == 0 {
 		if err := c.idleFrame(); err != nil {
@@ -41,18 +41,18 @@ func (c *conn) forwardFrame(h ws.Header) error {
 	}
 	op := h.OpCode
 	if op != ws.OpContinuation {
-		e.size = 0
+		side.size = 0
 	}
 	switch {
 	case c.state() != stateOpen:
 		return c.skip(h.Length)
 	case op == ws.OpText:
 		return errUnsupported
-	case h.Length > c.srv.o.Pipes.MaxFrame-e.size:
+	case h.Length > c.srv.o.Pipes.MaxFrame-side.size:
 		_ = c.close(gateway.CloseTooLarge, "message is too large")
 		return c.skip(h.Length)
 	}
-	e.size += h.Length
+	side.size += h.Length
 	to := c.awaitOther()
 	// Unmask and forward the payload in parts as it arrives. An empty frame still makes one pass.
 	for left, done := h.Length, 0; ; {
@@ -99,16 +99,16 @@ func (c *conn) fillMore(left int64) {
 
 // awaitOther waits for the other side; it returns nil if this one closes before.
 func (c *conn) awaitOther() *conn {
-	e := c.side
+	side := c.side
 	select {
-	case <-e.ready:
-	case <-e.ctx.Done():
+	case <-side.ready:
+	case <-side.ctx.Done():
 		return nil
 	}
 	select {
-	case <-e.pipe.joined:
-		return e.pipe.other(c)
-	case <-e.ctx.Done():
+	case <-side.pipe.joined:
+		return side.pipe.other(c)
+	case <-side.ctx.Done():
 		return nil
 	}
 }
@@ -116,9 +116,9 @@ func (c *conn) awaitOther() *conn {
 // forwardPart writes a part, which has room for a header before it, to the other side. It reports
 // false if the pipe has ended.
 func (c *conn) forwardPart(to *conn, op ws.OpCode, fin bool, part []byte) bool {
-	e := c.side
+	side := c.side
 	n := len(part) - pipeHeader
-	if e.rate != nil && e.rate.WaitN(e.ctx, n) != nil {
+	if side.rate != nil && side.rate.WaitN(side.ctx, n) != nil {
 		return false
 	}
 	part = withHeader(part, op, fin)
@@ -163,7 +163,7 @@ func withHeader(b []byte, op ws.OpCode, fin bool) []byte {
 
 // pipeActive notes that the pipe of a connection is in use.
 func (c *conn) pipeActive() {
-	if c.side != nil && c.side.isSide() {
+	if c.side != nil && c.side.hasPipe() {
 		c.side.pipe.active.Store(int64(c.srv.now()))
 	}
 }
@@ -177,7 +177,7 @@ func (c *conn) writePart(frame []byte, fin bool) error {
 		return gateway.ErrGone
 	}
 	if fin {
-		c.side.passed.Add(1) // before the write, which the peer's receipt may overtake
+		c.side.forwarded.Add(1) // before the write, which the peer's receipt may overtake
 	}
 	err := c.writeOnce(frame)
 	if err == nil {

@@ -56,7 +56,7 @@ func (c *conn) queue(m gateway.Message) (gateway.Outcome, error) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.state() != stateOpen || (c.side != nil && c.side.isSide()) {
+	if c.state() != stateOpen || (c.side != nil && c.side.hasPipe()) {
 		return 0, gateway.ErrGone
 	}
 	if m.Droppable && c.queued > 0 && c.queued+size > c.srv.droppable() {
