@@ -12,7 +12,7 @@ import (
 // A connection is closed in two steps: its record is marked as closed by the relay, and then the front (the
 // WebSocket server) closes the socket. The mark is needed because API Gateway reports code 1000 no matter
 // which side has closed, and a close by the peer counts as proof that the peer has received the frames posted
-// to it (see confirmByHangUp). So the mark must be written before the Disconnect event is handled.
+// to it (see confirmByPeerClose). So the mark must be written before the Disconnect event is handled.
 
 // ifUnrecorded says what a close does if it cannot write the record.
 type ifUnrecorded int

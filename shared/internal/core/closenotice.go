@@ -36,15 +36,15 @@ func (cs *Conns) closeNoticeDue(ctx context.Context, c *Conn, code gateway.Close
 	case gateway.ClosePolicy, gateway.CloseTooLarge, gateway.CloseSuspended, gateway.CloseRevoked, gateway.CloseService:
 		return true, nil
 	case gateway.CloseReplaced:
-		return cs.hasYoungerSuccessor(ctx, c)
+		return cs.hasNewerConnection(ctx, c)
 	}
 	return false, nil
 }
 
-// hasYoungerSuccessor reports whether the member of c has a connection that was opened after c. A peer that
+// hasNewerConnection reports whether the member of c has a connection that was opened after c. A peer that
 // hears "replaced" stops for good. That must not happen because the Auth of a connection that the same peer
 // has abandoned was handled late, or because the front has wrongly called c gone.
-func (cs *Conns) hasYoungerSuccessor(ctx context.Context, c *Conn) (bool, error) {
+func (cs *Conns) hasNewerConnection(ctx context.Context, c *Conn) (bool, error) {
 	if !c.Joined() {
 		return false, nil
 	}

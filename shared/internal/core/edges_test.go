@@ -60,7 +60,7 @@ func TestRecordKeepsWhatItIsGiven(t *testing.T) {
 func TestJoinWaitsForTheConnectionBefore(t *testing.T) {
 	for _, x := range [][3]gateway.Conn{{"old", "older", "old"}, {"", "old", "old"}, {"", "c", "noted"}, {"c", "older", "noted"}} {
 		c := &Conn{ID: "c", predecessor: "noted", memberLeft: true, Drain: Drain{1, 1}}
-		c.joins(&Member{Conn: x[0], attrs: table.Attrs{attrLeft: table.String(string(x[1]))}})
+		c.bindTo(&Member{Conn: x[0], attrs: table.Attrs{attrLeft: table.String(string(x[1]))}})
 		same(t, fmt.Sprint(x), c, &Conn{ID: "c", predecessor: x[2], Epoch: 1})
 	}
 }

@@ -65,7 +65,7 @@ func (g *Groups) Expired(ctx context.Context, root *Member, ttl time.Duration) (
 		if m.Conn != "" {
 			return false, now.Add(ttl), nil
 		}
-		last = slices.MaxFunc([]time.Time{last, m.Seen, m.outlived()}, time.Time.Compare)
+		last = slices.MaxFunc([]time.Time{last, m.Seen, m.removedLastSeen()}, time.Time.Compare)
 	}
 	return g.uptime.Absent(ctx, last, ttl)
 }
@@ -155,7 +155,7 @@ func (g *Groups) Clean(ctx context.Context, group string) error {
 	if err != nil {
 		return fmt.Errorf("read group %s: %w", ShortGroup(group), err)
 	}
-	if slices.ContainsFunc(items, hasToClose) {
+	if slices.ContainsFunc(items, isUnclosedRemoval) {
 		if _, err := g.FinishRemovals(ctx, group); err != nil {
 			return err // the removal items must stay: they name the connections to close
 		}

@@ -58,7 +58,7 @@ func (s *Sessions) Join(ctx context.Context, c *Conn, j Joining) (Joined, error)
 		return Joined{}, err
 	}
 	unjoined := *c
-	c.joins(m)
+	c.bindTo(m)
 	c.acks = j.Acknowledges
 	// The record comes first. If we die in between, the end of the connection finds the member, and
 	// takes it offline only if its item names c.
@@ -125,8 +125,8 @@ func (j Joining) op(id gateway.Conn) table.Op {
 	return op
 }
 
-// joins makes c the next connection of m.
-func (c *Conn) joins(m *Member) {
+// bindTo makes c the next connection of m.
+func (c *Conn) bindTo(m *Member) {
 	switch left := gateway.Conn(m.attrs[attrLeft].Str()); {
 	case m.Conn != "" && m.Conn != c.ID:
 		c.predecessor = m.Conn

@@ -17,7 +17,7 @@ import (
 //
 // API Gateway may call a live connection gone. Its member then goes offline and gets no more posts,
 // so the connection is closed to make the peer reconnect: by the job that ends it, after its next
-// frame and, if the front still denies it, by later checks.
+// frame and, if it is still reported as gone, by later checks.
 type lambda struct {
 	// Set once.
 	env       *Env
@@ -100,7 +100,7 @@ func (l *lambda) CloseIfOpen(ctx context.Context, id gateway.Conn) error {
 	return l.conns.closeLost(ctx, id)
 }
 
-// recheckAfter are the delays of the checks after the end of a connection.
+// recheckAfter holds the delays of the further attempts to close an ended connection, in case it is still open.
 var recheckAfter = [...]time.Duration{time.Minute, 30 * time.Minute}
 
 func (l *lambda) recheckEnded(ctx context.Context, b JobBody) error {
@@ -129,8 +129,8 @@ const livenessEvery = 30 * time.Minute
 func nextLivenessCheck(now time.Time, group string) time.Time {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(group)) // never fails
-	own := time.Duration(h.Sum64()%uint64(livenessEvery/time.Second)) * time.Second
-	return now.Add(-own).Truncate(livenessEvery).Add(livenessEvery + own)
+	offset := time.Duration(h.Sum64()%uint64(livenessEvery/time.Second)) * time.Second
+	return now.Add(-offset).Truncate(livenessEvery).Add(livenessEvery + offset)
 }
 
 func (l *lambda) nextSweep(group string, at time.Time) time.Time {

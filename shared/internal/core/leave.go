@@ -42,7 +42,7 @@ func (s *Sessions) end(ctx context.Context, e gateway.DisconnectEvent, resumed b
 	}
 	c.EndCode = e.Code
 	if c.Joined() && (!c.memberLeft || resumed) {
-		if err := s.confirmByHangUp(ctx, c, e); err != nil {
+		if err := s.confirmByPeerClose(ctx, c, e); err != nil {
 			return err
 		}
 		if err := s.leave(ctx, c, resumed); err != nil {
@@ -64,9 +64,9 @@ func (s *Sessions) end(ctx context.Context, e gateway.DisconnectEvent, resumed b
 	return nil
 }
 
-// confirmByHangUp treats a clean close by the peer as evidence that the peer has received earlier frames. API
+// confirmByPeerClose treats a clean close by the peer as evidence that the peer has received earlier frames. API
 // Gateway reports the same close code when the relay closes the connection, so c.closed excludes that case.
-func (s *Sessions) confirmByHangUp(ctx context.Context, c *Conn, e gateway.DisconnectEvent) error {
+func (s *Sessions) confirmByPeerClose(ctx context.Context, c *Conn, e gateway.DisconnectEvent) error {
 	byPeer := e.Code == gateway.CloseNormal || e.Code == gateway.CloseNoStatus
 	if !byPeer || c.closed || !s.runtime.AwaitsSign(c) {
 		return nil
@@ -94,12 +94,12 @@ func (s *Sessions) leave(ctx context.Context, c *Conn, resumed bool) error {
 		return s.leaveRemoved(ctx, c)
 	}
 	left := m.attrs[attrLeft].Str() == string(c.ID)
-	offlineSince := m.attrs[attrCame].Num() > c.Epoch // the member has been offline at some time since c joined
+	wasOffline := m.attrs[attrCame].Num() > c.Epoch // the member has been offline at some time since c joined
 	switch {
 	case sometimes.True(left && m.Conn == "", "relay: an earlier run left"):
 		m.Conn = c.ID // as it was before that attempt
 		return s.afterLeave(ctx, m)
-	case sometimes.True(left || offlineSince || resumed, "relay: an earlier run may have left before a newer join"):
+	case sometimes.True(left || wasOffline || resumed, "relay: an earlier run may have left before a newer join"):
 		// The earlier attempt may have announced "offline" after the newer connection's "online",
 		// and died before it noticed.
 		return s.Announce(ctx, c.Group, c.Member)

@@ -141,7 +141,7 @@ func (s *sender) slot(key string) *atomic.Pointer[cachedMember] {
 		return &s.self
 	}
 	for i := range s.recipients {
-		if kept := s.recipients[i].Load(); kept == nil || kept.member.Key == key {
+		if cached := s.recipients[i].Load(); cached == nil || cached.member.Key == key {
 			return &s.recipients[i]
 		}
 	}
@@ -155,8 +155,8 @@ func (ms *Members) GetFor(ctx context.Context, c *Conn, key string) (*Member, er
 		return ms.Get(ctx, c.Group, key)
 	}
 	slot := c.sender.slot(key)
-	if kept := slot.Load(); kept != nil && kept.member.Key == key && kept.stamp.Current() {
-		return kept.member, nil
+	if cached := slot.Load(); cached != nil && cached.member.Key == key && cached.stamp.Current() {
+		return cached.member, nil
 	}
 	stamp := ms.env.stamp(memberKey(c.Group, key))
 	m, err := ms.Get(ctx, c.Group, key)

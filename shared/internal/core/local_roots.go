@@ -13,7 +13,9 @@ const (
 	maxCachedRootSize = 1 << 10
 )
 
-// cachedRoot is the root of a group, with the stamps of the two items that it was read from.
+// cachedRoot caches the root of a group, which is the member that owns it. Finding the root takes two reads: of
+// the item that holds its key, and of its member item. Each has a version stamp, which stays current until the
+// item is written.
 type cachedRoot struct {
 	key      string
 	keyStamp version.Stamp // of the item that names the root

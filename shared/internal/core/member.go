@@ -92,7 +92,8 @@ func (m *Member) Name() string { return memberName(m.Group, m.Key) }
 
 func memberName(group, key string) string { return ShortGroup(group) + " " + Short(key) }
 
-func (m *Member) outlived() time.Time { return time.UnixMilli(m.attrs[attrOutlived].Num()) }
+// removedLastSeen returns, for the root (owner) of a group, the time that [Members.OutliveOp] has recorded.
+func (m *Member) removedLastSeen() time.Time { return time.UnixMilli(m.attrs[attrOutlived].Num()) }
 
 // ConnectedAt is when the current connection of a member was made, on Lambda. It is an earlier time if a
 // release that does not write it has handled the join.

@@ -201,6 +201,6 @@ func (ms *Members) RootOp(group, generation, key string) table.Op {
 // root may be offline. It records when that member was last connected, so that the group's expiry
 // still counts from then.
 func (ms *Members) OutliveOp(root, removed *Member, conds ...table.Cond) table.Op {
-	last := max(root.outlived().UnixMilli(), removed.lastConnected(ms.env.Now()).UnixMilli())
+	last := max(root.removedLastSeen().UnixMilli(), removed.lastConnected(ms.env.Now()).UnixMilli())
 	return root.WriteOp(table.Attrs{attrOutlived: table.Number(last)}, append(conds, root.IfLane())...)
 }

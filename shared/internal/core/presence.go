@@ -14,17 +14,17 @@ type presence struct {
 	members   *Members
 }
 
-// announce broadcasts whether a member is online, unless that is what the group last heard (nil: it
-// has heard nothing). It then reads the member again and repeats until nothing has changed, so that
-// the last announcement is true.
-func (p *presence) announce(ctx context.Context, group, key string, heard *Member) error {
-	_, err := p.announceAndRead(ctx, group, key, heard)
+// announce broadcasts whether a member is online, unless that agrees with lastAnnounced, which is the member as
+// the group last saw it, or nil if unknown. Another handler may change the member meanwhile, so announce reads it
+// again and repeats until the last broadcast is true.
+func (p *presence) announce(ctx context.Context, group, key string, lastAnnounced *Member) error {
+	_, err := p.announceAndRead(ctx, group, key, lastAnnounced)
 	return err
 }
 
 // announceAndRead is announce, and returns the member as it was read last; nil if there is none, or
 // it was not read.
-func (p *presence) announceAndRead(ctx context.Context, group, key string, heard *Member) (*Member, error) {
+func (p *presence) announceAndRead(ctx context.Context, group, key string, lastAnnounced *Member) (*Member, error) {
 	d := p.protocols.Of(group).Announcer
 	if d == nil {
 		return nil, nil
@@ -37,18 +37,18 @@ func (p *presence) announceAndRead(ctx context.Context, group, key string, heard
 	m := named(all, key)
 	for range retry.MaxAttempts { // no pause: the group has wrong information meanwhile
 		switch {
-		case m == nil && (heard == nil || heard.Conn == ""):
+		case m == nil && (lastAnnounced == nil || lastAnnounced.Conn == ""):
 			return nil, nil
 		case m == nil: // removed since it was announced as online
-			m = heard
+			m = lastAnnounced
 			m.Conn = ""
-		case heard != nil && (m.Conn != "") == (heard.Conn != ""):
+		case lastAnnounced != nil && (m.Conn != "") == (lastAnnounced.Conn != ""):
 			return m, nil
 		}
 		if err := p.broadcast(ctx, d, m, all); err != nil {
 			return nil, err
 		}
-		heard = m
+		lastAnnounced = m
 		all = nil
 		if m, err = p.members.Get(ctx, group, key); err != nil {
 			return nil, err

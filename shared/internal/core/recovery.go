@@ -27,14 +27,14 @@ type Recovery struct {
 	unclean bool
 
 	// Owned by the caller of Visit and Finish.
-	writing []chan error // results of the transactions in flight, the oldest first
-	ops     []table.Op
-	undone  map[string]bool // groups with unfinished work
+	inFlight   []chan error // results of the transactions in flight, the oldest first
+	ops        []table.Op
+	unfinished map[string]bool // groups with unfinished work
 }
 
 // NewRecovery begins a recovery. unclean says that the previous process has crashed.
 func (g *Groups) NewRecovery(unclean bool) *Recovery {
-	return &Recovery{groups: g, unclean: unclean, undone: make(map[string]bool)}
+	return &Recovery{groups: g, unclean: unclean, unfinished: make(map[string]bool)}
 }
 
 // Visit looks at an item of a group. The caller gives it all items, then calls Finish.
@@ -51,11 +51,11 @@ func (y *Recovery) Visit(ctx context.Context, it table.Item) error {
 	case isRemoval(it.Key):
 		m = removedFrom(group, it)
 		m.Conn = "" // finishing the removal will close and announce this connection
-		y.note(group, !announced(it))
+		y.markUnfinished(group, !announced(it))
 	case strings.HasPrefix(it.Key.Sort, memberSort):
 		m = memberFrom(group, it)
 		d := y.groups.protocols.Of(group).Resumer
-		y.note(group, d != nil && d.Undone(m))
+		y.markUnfinished(group, d != nil && d.Undone(m))
 	default:
 		return nil
 	}
@@ -80,9 +80,9 @@ func (y *Recovery) Visit(ctx context.Context, it table.Item) error {
 	return y.flush(ctx)
 }
 
-func (y *Recovery) note(group string, undone bool) {
-	if undone {
-		y.undone[group] = true
+func (y *Recovery) markUnfinished(group string, unfinished bool) {
+	if unfinished {
+		y.unfinished[group] = true
 	}
 }
 
@@ -91,7 +91,7 @@ func (y *Recovery) Finish(ctx context.Context) error {
 	if err := errors.Join(y.flush(ctx), y.await(0)); err != nil {
 		return err
 	}
-	for _, group := range slices.Sorted(maps.Keys(y.undone)) {
+	for _, group := range slices.Sorted(maps.Keys(y.unfinished)) {
 		if d := y.groups.protocols.Of(group).Resumer; d != nil {
 			if err := d.Resume(ctx, group); err != nil {
 				return err
@@ -111,7 +111,7 @@ func (y *Recovery) flush(ctx context.Context) error {
 	ops := y.ops
 	answer := make(chan error, 1)
 	y.ops = make([]table.Op, 0, len(ops))
-	y.writing = append(y.writing, answer)
+	y.inFlight = append(y.inFlight, answer)
 	transact := func() { answer <- y.groups.env.Table.Transact(ctx, ops) }
 	if y.AtOnce == 0 {
 		transact()
@@ -123,9 +123,9 @@ func (y *Recovery) flush(ctx context.Context) error {
 
 // await waits until no more than most transactions are in flight.
 func (y *Recovery) await(most int) error {
-	for len(y.writing) > most {
-		err := <-y.writing[0]
-		y.writing = y.writing[1:]
+	for len(y.inFlight) > most {
+		err := <-y.inFlight[0]
+		y.inFlight = y.inFlight[1:]
 		if err != nil {
 			return fmt.Errorf("take members offline: %w", err)
 		}

@@ -18,7 +18,7 @@ import (
 //
 //  1. RemoveOps, in the protocol's transaction, deletes the member item, and with it the current
 //     connection and the push token, and writes the removal item.
-//  2. FinishRemovals closes the connection and purges the lane.
+//  2. FinishRemovals closes the connection and purges the member's message queue (its lane).
 //  3. AnnounceRemovals tells the group.
 //  4. AnnounceRemovals deletes the removal item, forgetAfter later. Until then frames of the member
 //     may be in flight, so the others keep what they know about it; see Forgetter.
@@ -84,8 +84,8 @@ func isRemoval(k table.Key) bool { return strings.HasPrefix(k.Sort, removalKey("
 
 func announced(removal table.Item) bool { return removal.Attrs[attrAnnounced].Kind() != 0 }
 
-// hasToClose reports whether an item is a removal whose connections may still be open.
-func hasToClose(it table.Item) bool {
+// isUnclosedRemoval reports whether an item is a removal whose connections may still be open.
+func isUnclosedRemoval(it table.Item) bool {
 	return isRemoval(it.Key) && !announced(it) && it.Attrs[attrCloseCode].Num() != 0
 }
 

@@ -71,8 +71,8 @@ type Runtime interface {
 	findUnposted(ctx context.Context, m *Member) error
 }
 
-// connState is the part of the runtime below Conns: what a process knows about connections beyond
-// their records.
+// connState is the part of the runtime that Conns uses. It holds what a process knows about connections in
+// addition to their records in the table, such as addresses and unsaved rate counters.
 type connState interface {
 	// opened notes the address of a new connection, and forget drops all that is known of one.
 	opened(id gateway.Conn, ip netip.Addr)
@@ -86,7 +86,8 @@ type connState interface {
 	// saveOp adapts the Put of a whole record, and saved follows its success.
 	saveOp(put table.Op) table.Op
 	saved(id gateway.Conn)
-	// cacheEnvelope reports whether it has kept a number, so that no write is needed.
+	// cacheEnvelope remembers the number of the last handled envelope (a batch of frames). It reports true
+	// if the caller need not write that number to the table.
 	cacheEnvelope(id gateway.Conn, number int64) bool
 	// recordClose marks a close as ours, if the front cannot tell. It returns the connection that it has marked, or nil.
 	recordClose(ctx context.Context, cs *Conns, id gateway.Conn) (*Conn, error)
