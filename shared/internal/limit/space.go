@@ -71,7 +71,7 @@ func (s *Space) Measure(room func() (used, usable int64)) { s.capacity = room }
 // laneMark separates the id of a lane from the name of its owner.
 const laneMark = "~"
 
-// LaneSuffix returns the suffix for the names of a group's lanes, so that their items are charged
+// LaneSuffix returns the suffix for the ids of a group's message queues (lanes), so that their items are charged
 // to the group.
 func LaneSuffix(group string) string { return laneMark + ownerOf(core.GroupPrefix+group) }
 

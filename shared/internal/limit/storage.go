@@ -35,7 +35,8 @@ func (st *Storage) Created(group string, ip netip.Addr) { st.space.setOrigin(gro
 // CreatedOn is Created for the peer of a connection.
 func (st *Storage) CreatedOn(group string, c *core.Conn) { st.Created(group, st.conns.Address(c.ID)) }
 
-// AllowStore returns table.ErrFull if c may not store size more bytes for its group.
+// AllowStore returns table.ErrFull if size more bytes would take the group, or all groups created from the same IP
+// address, over their share of the free space. Established (older) groups have a larger share.
 func (st *Storage) AllowStore(ctx context.Context, group string, c gateway.Conn, size int) error {
 	s := st.space
 	free, _, ok := s.free()
