@@ -40,7 +40,7 @@ func (s activityLiveness) silentJob(ctx context.Context, b core.JobBody, _ int) 
 	return nil
 }
 
-func (s activityLiveness) answers(ctx context.Context, m *core.Member) (bool, error) {
+func (s activityLiveness) isResponsive(ctx context.Context, m *core.Member) (bool, error) {
 	c, err := s.conns.Load(ctx, m.Conn)
 	if c == nil {
 		return true, err

@@ -27,7 +27,7 @@ type silence struct {
 	seq   int64 // the frame that the push was for, or 0 if more frames have been posted since
 }
 
-func (p *pongLiveness) answers(ctx context.Context, m *core.Member) (bool, error) {
+func (p *pongLiveness) isResponsive(ctx context.Context, m *core.Member) (bool, error) {
 	limit := p.env.Limits().Silence
 	if limit == 0 {
 		return true, nil

@@ -107,7 +107,7 @@ func (w *Waker) Reachable(ctx context.Context, m *core.Member) (bool, error) {
 		return false, err
 	}
 	if !m.Acknowledges() {
-		return w.liveness.answers(ctx, m)
+		return w.liveness.isResponsive(ctx, m)
 	}
 	keeper := w.protocols.Of(m.Group).AckKeeper
 	if keeper == nil || m.AckOverdue() == 0 {

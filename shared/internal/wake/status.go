@@ -162,8 +162,8 @@ func (w *Waker) saveStatus(ctx context.Context, m *core.Member, s core.PushStatu
 
 // reportCurrent reports on a member whose token was replaced or deleted during an attempt.
 func (w *Waker) reportCurrent(ctx context.Context, m *core.Member, online bool) {
-	if now, err := w.members.Get(ctx, m.Group, m.Key); err == nil && now != nil {
-		w.report(ctx, now, online, w.Status(now))
+	if latest, err := w.members.Get(ctx, m.Group, m.Key); err == nil && latest != nil {
+		w.report(ctx, latest, online, w.Status(latest))
 	}
 }
 

@@ -59,7 +59,7 @@ type Waker struct {
 // liveness tells whether a member that is connected still answers, for peers that do not acknowledge.
 // A phone whose network has vanished seems connected until its front gives up on it.
 type liveness interface {
-	answers(ctx context.Context, m *core.Member) (bool, error)
+	isResponsive(ctx context.Context, m *core.Member) (bool, error)
 	// silentJob handles core.JobSilent.
 	silentJob(ctx context.Context, b core.JobBody, attempt int) error
 	// watch and pushedWhileSilent implement Waker.WatchAnswer and Waker.PushedWhileSilent.
