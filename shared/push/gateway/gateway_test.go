@@ -248,7 +248,7 @@ func (s *setup) roots() *x509.CertPool {
 	return roots
 }
 
-func TestStrangers(t *testing.T) {
+func TestWrongTokenOrURLIsRefused(t *testing.T) {
 	s := newSetup(t)
 	wrong := New(Options{URL: s.server.URL, Token: bearer + "x", Now: s.clock, RootCAs: s.roots()})
 	defer wrong.CloseIdle()
