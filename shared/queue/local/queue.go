@@ -106,17 +106,17 @@ type Queue struct {
 	lag       time.Duration // how far the wall clock has fallen behind the monotonic one
 	delayed   delayHeap
 	runnable  fifo[entry]
-	// lanes has a key for every group with a job that is running, runnable or between two
+	// backlogs has a key for every group with a job that is running, runnable or between two
 	// tries; the value holds the jobs behind it, nil for none.
-	lanes    map[string]*fifo[entry]
-	behind   int // jobs in all lanes
-	workers  int // goroutines
-	busy     int // workers that are in a handler
-	dead     uint64
-	closed   bool
-	finished bool // drained is closed
-	timer    *time.Timer
-	armedFor time.Duration // due time that the timer was set for, idle if none
+	backlogs   map[string]*fifo[entry]
+	backlogged int // jobs in all backlogs
+	workers    int // goroutines
+	busy       int // workers that are in a handler
+	dead       uint64
+	closed     bool
+	finished   bool // drained is closed
+	timer      *time.Timer
+	armedFor   time.Duration // due time that the timer was set for, idle if none
 }
 
 // idle is the value of armedFor when the timer is not set.
@@ -138,7 +138,7 @@ func New(o Options) *Queue {
 		log:         o.Log,
 		observer:    o.Observer,
 		drained:     make(chan struct{}),
-		lanes:       map[string]*fifo[entry]{},
+		backlogs:    map[string]*fifo[entry]{},
 		armedFor:    idle,
 	}
 	q.ctx, q.cancel = context.WithCancel(context.Background())
@@ -184,7 +184,7 @@ func (q *Queue) Send(ctx context.Context, j queue.Job) error {
 	if !j.At.IsZero() {
 		e.due = after(now, j.At.Sub(q.wall))
 	}
-	q.enter(now, e)
+	q.enqueue(now, e)
 	q.schedule(now)
 	return nil
 }
@@ -195,7 +195,7 @@ func (q *Queue) Stats() Stats {
 	defer q.mu.Unlock()
 	return Stats{
 		Delayed: len(q.delayed),
-		Waiting: q.runnable.len() + q.behind,
+		Waiting: q.runnable.len() + q.backlogged,
 		Running: q.busy,
 		Workers: q.workers,
 		Dead:    q.dead,
@@ -236,7 +236,7 @@ func (q *Queue) shut() {
 	q.delayed = nil
 	for _, e := range future {
 		if e.attempt > 1 {
-			q.release(e.group)
+			q.advanceGroup(e.group)
 		}
 	}
 	if len(future) > 0 {
@@ -250,10 +250,10 @@ func (q *Queue) shut() {
 func (q *Queue) abandon() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	n := q.runnable.len() + q.behind + q.busy
+	n := q.runnable.len() + q.backlogged + q.busy
 	q.runnable = fifo[entry]{}
-	clear(q.lanes)
-	q.behind = 0
+	clear(q.backlogs)
+	q.backlogged = 0
 	q.cancel()
 	q.checkDrained()
 	return n

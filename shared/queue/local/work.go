@@ -29,53 +29,52 @@ func (q *Queue) now() time.Duration {
 	return q.elapsed
 }
 
-// enter adds a job: to the heap if it is not due yet, otherwise to the due ones.
-func (q *Queue) enter(now time.Duration, e entry) {
+// enqueue adds a job: to the heap if it is not due yet, otherwise to the due ones.
+func (q *Queue) enqueue(now time.Duration, e entry) {
 	q.seq++
 	e.seq = q.seq
 	if e.due > now {
 		q.delayed.push(e)
 		return
 	}
-	q.admit(e)
+	q.dispatch(e)
 }
 
-// admit gives a due job to the workers. If another job of its group is in progress, it appends the job to the
-// group's lane, which is the list of its waiting jobs. A retried job bypasses the lane, because it is itself
-// the job in progress.
-func (q *Queue) admit(e entry) {
+// dispatch gives a due job to the workers. If another job of its group is in progress, the job waits in the
+// group's backlog instead. A retried job bypasses the backlog, because it is itself the job in progress.
+func (q *Queue) dispatch(e entry) {
 	if e.group != "" && e.attempt == 1 {
-		if lane, busy := q.lanes[e.group]; busy {
-			if lane == nil {
-				lane = new(fifo[entry])
-				q.lanes[e.group] = lane
+		if backlog, busy := q.backlogs[e.group]; busy {
+			if backlog == nil {
+				backlog = new(fifo[entry])
+				q.backlogs[e.group] = backlog
 			}
-			lane.push(e)
-			q.behind++
+			backlog.push(e)
+			q.backlogged++
 			return
 		}
-		q.lanes[e.group] = nil
+		q.backlogs[e.group] = nil
 	}
 	q.runnable.push(e)
 }
 
-// release gives the lane of a group to the next job in it.
-func (q *Queue) release(group string) {
-	lane, busy := q.lanes[group]
+// advanceGroup makes the next job in a group's backlog runnable, or marks the group as idle if there is none.
+func (q *Queue) advanceGroup(group string) {
+	backlog, busy := q.backlogs[group]
 	switch {
 	case !busy: // no group, or abandoned
-	case lane == nil || lane.len() == 0:
-		delete(q.lanes, group)
+	case backlog == nil || backlog.len() == 0:
+		delete(q.backlogs, group)
 	default:
-		q.behind--
-		q.runnable.push(lane.pop())
+		q.backlogged--
+		q.runnable.push(backlog.pop())
 	}
 }
 
-// promote admits the jobs that have become due.
+// promote dispatches the jobs that have become due.
 func (q *Queue) promote(now time.Duration) {
 	for len(q.delayed) > 0 && q.delayed[0].due <= now {
-		q.admit(q.delayed.pop())
+		q.dispatch(q.delayed.pop())
 	}
 }
 
@@ -188,7 +187,7 @@ func (q *Queue) finish(e entry, failed bool) {
 		q.settle(e, true)
 	default:
 		delay := max(0, q.backoff(int(e.attempt)))
-		if q.repeat(e, delay) {
+		if q.scheduleRetry(e, delay) {
 			q.log.Debug("job failed", "kind", e.kind, "attempt", e.attempt, "again_in", delay)
 		} else {
 			q.log.Info("queue closed before the next attempt of a job", "kind", e.kind, "attempts", e.attempt)
@@ -204,12 +203,12 @@ func (q *Queue) settle(e entry, dead bool) {
 	if dead {
 		q.dead++
 	}
-	q.release(e.group)
+	q.advanceGroup(e.group)
 	q.schedule(q.now())
 }
 
-// repeat adds a job for another attempt, unless the queue is closed.
-func (q *Queue) repeat(e entry, delay time.Duration) bool {
+// scheduleRetry adds a job for another attempt, unless the queue is closed.
+func (q *Queue) scheduleRetry(e entry, delay time.Duration) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.busy--
@@ -218,9 +217,9 @@ func (q *Queue) repeat(e entry, delay time.Duration) bool {
 	if again {
 		e.attempt++
 		e.due = after(now, delay)
-		q.enter(now, e)
+		q.enqueue(now, e)
 	} else {
-		q.release(e.group)
+		q.advanceGroup(e.group)
 	}
 	q.schedule(now)
 	return again
