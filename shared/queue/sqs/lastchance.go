@@ -22,7 +22,7 @@ const (
 // messages of its group that must still run, including itself. They share the remaining
 // time, so that none is given up without a run because another hangs.
 func (c *Consumer) lastChance(ctx context.Context, m Message, left int, handle func(context.Context, Message) error) error {
-	ctx, cancel := share(ctx, left)
+	ctx, cancel := withTimeShare(ctx, left)
 	defer cancel()
 	pause := lastPause
 	for n := 1; ; n++ {
@@ -31,7 +31,7 @@ func (c *Consumer) lastChance(ctx context.Context, m Message, left int, handle f
 		if m.Last {
 			parts = 1
 		}
-		run, stop := share(ctx, parts)
+		run, stop := withTimeShare(ctx, parts)
 		err := c.attempt(run, m, handle)
 		stop()
 		if err == nil || m.Last || ctx.Err() != nil {
@@ -60,8 +60,8 @@ func (c *Consumer) giveUp(ctx context.Context, m Message) (givenUp bool, err err
 	return c.o.GiveUp(ctx, m)
 }
 
-// share is a context with one n-th of the remaining time.
-func share(ctx context.Context, n int) (context.Context, context.CancelFunc) {
+// withTimeShare is a context with one n-th of the remaining time.
+func withTimeShare(ctx context.Context, n int) (context.Context, context.CancelFunc) {
 	end, ok := ctx.Deadline()
 	if !ok || n <= 1 {
 		return context.WithCancel(ctx)
