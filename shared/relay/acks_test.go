@@ -49,8 +49,8 @@ func TestTooLargeForTheFrontOfAPeerThatAcknowledges(t *testing.T) {
 		phone = s.connectAcking(1)
 		wantReceived(t, phone, "small")
 		d := phone.got[len(phone.got)-1].GetDelivery()
-		if d.GetAfter() != 0 || s.waits(t, 1) != 1 {
-			t.Errorf("it comes with %v, and %d wait; want no predecessor, and 1 waiting", d, s.waits(t, 1))
+		if d.GetAfter() != 0 || s.mailboxLen(t, 1) != 1 {
+			t.Errorf("it comes with %v, and %d wait; want no predecessor, and 1 waiting", d, s.mailboxLen(t, 1))
 		}
 		s.frame(phone, marshal(&skaldpb.RelayFrame{Ack: d.GetNumber()}), false)
 		s.disconnect(phone)
@@ -113,7 +113,7 @@ func TestADisconnectDiesBeforeItAsksForThePush(t *testing.T) {
 			s.sendStored(agent, 1, "unanswered")
 			read := s.member(t, 1)
 			s.onceAfter(writes(memberItem(1)), func() error { panic("killed") })
-			s.dies(t, func() { _ = s.end(phone) })
+			s.wantCrash(t, func() { _ = s.tryDisconnect(phone) })
 			if timeoutHasRead {
 				s.jobs = nil
 				s.handled("the timeout", parts.Of(s.r).Waker.PushForUnacked(t.Context(), read, 1, nil))

@@ -30,7 +30,7 @@ func TestCounterWhenTheClockIsSetBack(t *testing.T) {
 
 // The agent has been away for long, and a phone is connected. The clock leaps while the relay
 // reads the members. The namespace stays.
-func TestClockLeapsWhileAGroupIsJudged(t *testing.T) {
+func TestClockJumpsDuringAnExpiryCheck(t *testing.T) {
 	const month = 30 * 24 * time.Hour
 	s := begin(t)
 	agent, _ := s.bothOnline()

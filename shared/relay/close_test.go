@@ -49,7 +49,7 @@ func TestCloseByTheRelayConfirmsNothing(t *testing.T) {
 			}
 			s.hangsUp(phone)
 			s.runJobs()
-			if n := s.waits(t, 1); n != 1 || s.pushes != 1 {
+			if n := s.mailboxLen(t, 1); n != 1 || s.pushes != 1 {
 				t.Errorf("%d messages wait, %d pushes; want 1 and 1", n, s.pushes)
 			}
 		})

@@ -11,7 +11,7 @@ import (
 
 // For one second, every write to the recipient's item fails with a conflict. The sender must back off, so that
 // it has attempts left afterwards and the message is delivered.
-func TestSenderThatKeepsLosingStandsBack(t *testing.T) {
+func TestSenderBacksOffAfterConflicts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := begin(t, distributed)
 		agent, phone := s.bothOnline()

@@ -57,7 +57,7 @@ func TestLifeOfMessagesIsCounted(t *testing.T) {
 	c.want(t, "confirmed 2")
 	h.stall()
 	h.sendLive(h.agent, 1, "live")
-	h.asleep(0)
+	h.takePhoneOffline(0)
 	h.later(2 * time.Minute)
 	c.want(t, "left client", "dropped connection_lost 1", "pushed")
 	h.sendStored(h.agent, 1, "two")
@@ -168,7 +168,7 @@ func TestNoWarningWithoutAFailure(t *testing.T) {
 	want(t, "jobs", len(h.jobs), 0)
 	want(t, "a warning", strings.Contains(h.log.String(), "WARN"), false)
 	h.down = true
-	h.asleep(1)
+	h.takePhoneOffline(1)
 	h.runJobs()
 	want(t, "warnings of a push", strings.Count(h.log.String(), "failed to push"), 1)
 }
@@ -184,7 +184,7 @@ func TestDayCountsWhatWasAccepted(t *testing.T) {
 	sent("delivered", 1)
 	h.stall()
 	sent("queued", 2)
-	h.asleep(1)
+	h.takePhoneOffline(1)
 	sent("stored", 3)
 	h.sendLive(h.agent, 1, "offline")
 	h.sendStored(h.agent, 2, "not authorised")

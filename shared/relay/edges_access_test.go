@@ -21,7 +21,7 @@ func TestWindowOfAnEarlierNamespaceAdmitsNobody(t *testing.T) {
 
 func TestExpiredNamespaceAdmitsNoPhoneBeforeTheSweeperComes(t *testing.T) {
 	h := newPairedRelay(t)
-	h.asleep(0)
+	h.takePhoneOffline(0)
 	h.disconnect(h.agent)
 	h.later(400 * 24 * time.Hour)
 	want(t, "the answer", h.connectAs(1).got[0].GetAuthError().GetCode(), "not_found")
@@ -35,15 +35,15 @@ func TestFramesOfADeletedAgentChangeNothing(t *testing.T) {
 	want(t, "items", h.count("g/"), 0)
 }
 
-// listBegins notes a long list that names one phone, and has not been applied yet.
-func (h *pairedRelay) listBegins(phone int) {
+// storeLongList stores a long list that names one phone, without applying it.
+func (h *pairedRelay) storeLongList(phone int) {
 	h.set(memberItem(0), "x.list", table.Bytes(actors[phone].pub))
 	h.set(memberItem(0), "x.list.id", table.String("long"))
 }
 
 func TestLongListDoesNotAuthoriseALaterPairing(t *testing.T) {
 	h := newPairedRelay(t)
-	h.rival(writes(memberItem(2)), func() error { h.listBegins(2); return nil })
+	h.raceBefore(writes(memberItem(2)), func() error { h.storeLongList(2); return nil })
 	want(t, "paired", h.canPair(0), true)
 	h.handled("the list", h.operator().(relay.Resumer).Resume(h.ctx, group))
 	want(t, "the answer", h.connectAs(2).got[0].GetAuthError().GetCode(), "unauthorized")
@@ -51,7 +51,7 @@ func TestLongListDoesNotAuthoriseALaterPairing(t *testing.T) {
 
 func TestLongListRevokesInSpiteOfAConflict(t *testing.T) {
 	h := newPairedRelay(t)
-	h.listBegins(2)
+	h.storeLongList(2)
 	h.onceBefore(writes(memberItem(1)), func() error { return table.ErrCondition })
 	h.handled("the list", h.operator().(relay.Resumer).Resume(h.ctx, group))
 	want(t, "revoked and closed", h.member(t, 1) == nil && h.phone.closed, true)
@@ -60,7 +60,7 @@ func TestLongListRevokesInSpiteOfAConflict(t *testing.T) {
 
 func TestFrameUnderWayStopsWhenItsSenderPairsAgain(t *testing.T) {
 	h := newPairedRelay(t)
-	h.rival(writes(memberItem(0)), func() error {
+	h.raceBefore(writes(memberItem(0)), func() error {
 		l := h.connect()
 		return h.deliver(l, actors[1].auth(2, l.nonce, pairingToken(0)), "pairs")
 	})

@@ -30,7 +30,7 @@ func localPairedRelay(t *testing.T) *pairedRelay {
 	return h
 }
 
-func (h *pairedRelay) expires(k table.Key) {
+func (h *pairedRelay) deleteItem(k table.Key) {
 	okOf(h.table.Write(h.ctx, table.Op{Action: table.Delete, Key: k}))
 }
 
@@ -43,7 +43,7 @@ func TestCloseGetsANewJobBeforeTheQueueGivesUp(t *testing.T) {
 	want(t, "jobs of the third", h.jobsOf(end), "end")
 }
 
-func TestJobsForAnEndedConnectionBegetNone(t *testing.T) {
+func TestJobsForAnEndedConnectionQueueNoMore(t *testing.T) {
 	h := newPairedRelay(t)
 	h.r.EndLost(h.ctx, h.phone.id)
 	h.r.ReportLost(h.ctx, h.member(t, 1))
@@ -81,7 +81,7 @@ func TestDrainWithoutARecordClosesItsConnection(t *testing.T) {
 	h := newPairedRelay(t)
 	for code, at := range map[gateway.CloseCode]time.Time{gateway.CloseInternal: {}, gateway.CloseReplaced: h.start} {
 		l := h.connect()
-		h.expires(connItem(l))
+		h.deleteItem(connItem(l))
 		h.handled("the job", h.r.DrainLater(h.ctx, &relay.Conn{ID: l.id, Dialect: "skald", At: at}, time.Time{}))
 		drain := h.job("pump")
 		h.handled("the drain and its duplicate", errors.Join(drain(), drain()))
@@ -100,7 +100,7 @@ func TestLookAsksTheFrontOnlyIfSomethingWaits(t *testing.T) {
 
 func TestPhoneThatWakesAndVanishesIsWokenOnceMore(t *testing.T) {
 	h := newPairedRelay(t)
-	h.asleep(1)
+	h.takePhoneOffline(1)
 	h.runJobs()
 	h.connectAs(1)
 	h.later(2 * time.Minute)
@@ -127,7 +127,7 @@ func TestWatchOutlastsEachSilenceByAMinute(t *testing.T) {
 func TestRecoveredContentThatBecomesAWakeTakesItsTurn(t *testing.T) {
 	h := newPairedRelay(t)
 	h.limit(func(l *relay.Limits) { l.WakeInterval = time.Hour })
-	h.asleep(1)
+	h.takePhoneOffline(1)
 	h.set(memberItem(1), "wk", table.Number(h.now.UnixMilli()))
 	h.jobs = nil
 	h.down = true
@@ -149,7 +149,7 @@ func TestRecoveryRepeatsAContentOnce(t *testing.T) {
 			o.Pusher = &p
 			o.Limits.WakeInterval = time.Minute
 		})
-		h.asleep(1)
+		h.takePhoneOffline(1)
 		h.set(memberItem(1), "wk", table.Number(h.now.Add(due).UnixMilli()))
 		h.set(memberItem(1), "ww", table.Number(1))
 		h.jobs = nil
@@ -179,14 +179,14 @@ func TestRemovalThatIsLeftOutIsNotAnnounced(t *testing.T) {
 func TestLateEndDoesNotRepeatWhatARemovalHasTold(t *testing.T) {
 	h := newPairedRelay(t)
 	h.onceAfter(writes(memberItem(1)), fails)
-	h.end(h.phone)
+	h.tryDisconnect(h.phone)
 	h.connectAs(1)
 	h.frame(h.agent, marshal(authorize()), false)
 	h.later(time.Second)
 	wantPresence(t, h.agent, 1, online, offline)
 }
 
-func TestRefusedStrangerReadsNoGroup(t *testing.T) {
+func TestRefusedUnknownClientReadsNoGroup(t *testing.T) {
 	h := newPairedRelay(t)
 	h.onceBefore(func(s relay.Step) bool { return strings.HasPrefix(s.Key.Partition, relay.GroupPrefix) }, fails)
 	h.handled("the frame", h.deliver(h.connect(), presenceRequest(), "first"))
@@ -203,7 +203,7 @@ func TestExpiredGroupHasNoRemovalToFinish(t *testing.T) {
 
 func TestFailedPushWaitsAtLeastItsPause(t *testing.T) {
 	h := newPairedRelay(t)
-	h.asleep(1)
+	h.takePhoneOffline(1)
 	h.down = true
 	h.jobsOf(h.job("push"))
 	want(t, "the pause without its jitter", h.jobs[0].At.Sub(h.now).Truncate(250*time.Millisecond), 500*time.Millisecond)
@@ -219,13 +219,13 @@ func TestConnectedPhoneWithNothingToConfirmGetsNoPush(t *testing.T) {
 
 func TestDrainAsksForALook(t *testing.T) {
 	h := newPairedRelay(t)
-	h.asleep(1)
+	h.takePhoneOffline(1)
 	want(t, "looks", h.checks(h.connectAs(1)), 1)
 }
 
 func TestSweeperFindsALostMemberWithoutARecord(t *testing.T) {
 	h := newPairedRelay(t)
-	h.expires(connItem(h.phone))
+	h.deleteItem(connItem(h.phone))
 	h.phone.closed = true
 	h.handled("a sweep", h.sweeps()())
 	h.runJobs()

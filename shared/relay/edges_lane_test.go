@@ -37,7 +37,7 @@ func TestDrainSkipsWhatWasPostedAndTakesWhatComesLast(t *testing.T) {
 	h := newPairedRelay(t)
 	h.sendStored(h.agent, 1, "posted")
 	drain := h.draining()
-	h.rival(writes(memberItem(1)), h.sends(h.agent, message(actors[1].pub, []byte("last"), false)))
+	h.raceBefore(writes(memberItem(1)), h.sends(h.agent, message(actors[1].pub, []byte("last"), false)))
 	drain()
 	wantReceived(t, h.phone, "posted", "last")
 }
@@ -45,8 +45,8 @@ func TestDrainSkipsWhatWasPostedAndTakesWhatComesLast(t *testing.T) {
 func TestDrainEndsBesideHalfAFrame(t *testing.T) {
 	h := newPairedRelay(t)
 	drain := h.draining()
-	h.letter(relay.ClassLive, itemFull+1)
-	h.expires(okOf(h.table.Everything(h.ctx, "l/"))[0].Key)
+	h.sendOfSize(relay.ClassLive, itemFull+1)
+	h.deleteItem(okOf(h.table.Everything(h.ctx, "l/"))[0].Key)
 	drain()
 }
 
@@ -56,7 +56,7 @@ func TestDrainOfLiveFramesAwaitsNoSignOfLife(t *testing.T) {
 		drain := h.draining()
 		h.sendLive(h.agent, 1, "live")
 		drain()
-		want(t, "looks and the last noted post", []any{h.checks(h.phone), h.noted(h.phone), h.conn(h.phone).Kept("tl").Kind() != 0}, []any{0, []string(nil), false})
+		want(t, "looks and the last noted post", []any{h.checks(h.phone), h.unconfirmedMarks(h.phone), h.conn(h.phone).Kept("tl").Kind() != 0}, []any{0, []string(nil), false})
 	}
 }
 
@@ -65,9 +65,9 @@ func TestNoteGoesOnlyWithItsFrame(t *testing.T) {
 		h := newPairedRelay(t, func(o *relay.Options) { o.Limits.MailboxCap = 2 })
 		h.sendStored(h.agent, 1, "one")
 		h.sendStored(h.agent, 1, "two")
-		h.rival(writes(memberItem(1)), func() error { return h.boxes().Confirmed(h.ctx, h.conn(h.phone), []uint64{confirmed}) })
+		h.raceBefore(writes(memberItem(1)), func() error { return h.boxes().Confirmed(h.ctx, h.conn(h.phone), []uint64{confirmed}) })
 		h.sendStored(h.agent, 1, "three")
-		want(t, "the note of the oldest stays", slices.Contains(h.noted(h.phone), "1"), stays)
+		want(t, "the note of the oldest stays", slices.Contains(h.unconfirmedMarks(h.phone), "1"), stays)
 	}
 }
 
@@ -92,7 +92,7 @@ func (e expiredFirst) Query(ctx context.Context, q table.Query) (table.Page, err
 
 func TestLaneGoesOnAfterAnEmptyPage(t *testing.T) {
 	h := newPairedRelay(t, func(o *relay.Options) { o.Table = expiredFirst{o.Table} })
-	h.asleep(2)
+	h.takePhoneOffline(2)
 	wantReceived(t, h.connectAs(1), numbered(2)...)
 	h.frame(h.agent, marshal(authorize()), false)
 	want(t, "entries after the purge", h.count("l/"), 0)
@@ -102,7 +102,7 @@ func TestOnlyAQuotaOfBytesMakesAGroupTakeTurns(t *testing.T) {
 	for rules, waits := range map[string]bool{"": false, "stored-bytes=1000": true} {
 		synctest.Test(t, func(t *testing.T) {
 			h := newPairedRelay(t, quota(rules), func(o *relay.Options) { o.Locks = 4096 })
-			h.asleep(0)
+			h.takePhoneOffline(0)
 			ctx, cancel := context.WithTimeout(h.ctx, time.Second)
 			defer cancel()
 			var err error
@@ -150,5 +150,5 @@ func TestFrameThatFillsAnItemKeepsItsMark(t *testing.T) {
 	over := len(marshal(message(actors[0].pub, make([]byte, itemFull), false))) - itemFull
 	send := h.sends(h.agent, message(actors[0].pub, make([]byte, itemFull-over), false))
 	h.handled("the frame and its duplicate", errors.Join(send(), send()))
-	want(t, "marks", h.noted(h.phone), []string{"1"})
+	want(t, "marks", h.unconfirmedMarks(h.phone), []string{"1"})
 }

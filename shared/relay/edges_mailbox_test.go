@@ -29,15 +29,15 @@ func (h *pairedRelay) stall() {
 
 func (h *pairedRelay) boxes() *mailbox.Mailbox { return h.operator().(*skald.Dialect).Mailbox }
 
-// noted are the marks that wait for a sign of life of a connection, in base 36 and sorted.
-func (h *pairedRelay) noted(l *testConn) (marks []string) {
+// unconfirmedMarks are the marks that wait for a sign of life of a connection, in base 36 and sorted.
+func (h *pairedRelay) unconfirmedMarks(l *testConn) (marks []string) {
 	h.conn(l).EachKept("u.", func(_ string, v table.Value) { marks = append(marks, strings.Fields(v.Str())[1:]...) })
 	slices.Sort(marks)
 	return marks
 }
 
-// toldNow reports whether a post to a connection was noted at this moment.
-func (h *pairedRelay) toldNow(l *testConn) bool {
+// ownPostRecordedNow reports whether a post to a connection was noted at this moment.
+func (h *pairedRelay) ownPostRecordedNow(l *testConn) bool {
 	return h.conn(l).Kept("tl").Num() == h.now.UnixMilli()
 }
 
@@ -58,8 +58,8 @@ func (h *pairedRelay) jobsOf(do func() error) string {
 	return strings.Join(kinds, " ")
 }
 
-// letter sends a frame of the given size from the agent to the phone, directly through the mailbox.
-func (h *pairedRelay) letter(class relay.Class, size int) relay.Result {
+// sendOfSize sends a frame of the given size from the agent to the phone, directly through the mailbox.
+func (h *pairedRelay) sendOfSize(class relay.Class, size int) relay.Result {
 	return okOf(h.boxes().Send(h.ctx, &mailbox.Letter{Sender: h.conn(h.agent), To: keyOf(1), Class: class, Frame: relay.Frame{Data: make([]byte, size), Text: true}}))
 }
 
@@ -71,7 +71,7 @@ func TestLiveFramesThatWaitAreBounded(t *testing.T) {
 	const large, part = 64 << 10, 390 << 10
 	for _, x := range []struct{ size, tries, taken int }{{2*part + 1, 1, 0}, {2 * part, 1, 1}, {part, 1, 1}, {large + 1, 7, 6}, {large, 1, 1}, {1, 56, 55}} {
 		for i := range x.tries {
-			want(t, fmt.Sprint("frame ", i, " of ", x.size), h.letter(relay.ClassLive, x.size) == relay.Queued, i < x.taken)
+			want(t, fmt.Sprint("frame ", i, " of ", x.size), h.sendOfSize(relay.ClassLive, x.size) == relay.Queued, i < x.taken)
 		}
 	}
 	items := okOf(h.table.Everything(h.ctx, "l/"+h.member(t, 1).Lane))
@@ -83,14 +83,14 @@ func TestLiveFramesThatWaitAreBounded(t *testing.T) {
 
 func TestFenceNeverFalls(t *testing.T) {
 	h := newPairedRelay(t)
-	h.asleep(0)
+	h.takePhoneOffline(0)
 	fence := "f." + h.member(t, 0).Lane
-	h.rival(writes(memberItem(1)), func() error {
+	h.raceBefore(writes(memberItem(1)), func() error {
 		h.connectAs(0)
 		h.set(memberItem(1), fence, table.Number(2)) // as its live frame does, which leaves the tail alone
 		return nil
 	})
-	want(t, "the frame of the old connection", h.letter(relay.ClassStored, 1), relay.Stale)
+	want(t, "the frame of the old connection", h.sendOfSize(relay.ClassStored, 1), relay.Stale)
 }
 
 func TestNoLetterCrossesIncarnations(t *testing.T) {
@@ -98,7 +98,7 @@ func TestNoLetterCrossesIncarnations(t *testing.T) {
 	old := h.conn(h.phone)
 	generation := h.member(t, 1).Generation
 	h.set(memberItem(1), "gen", table.String("earlier"))
-	want(t, "to another generation", h.letter(relay.ClassStored, 1), relay.NotFound)
+	want(t, "to another generation", h.sendOfSize(relay.ClassStored, 1), relay.NotFound)
 	h.set(memberItem(1), "gen", table.String(generation))
 	h.frame(h.agent, marshal(authorize()), false)
 	want(t, "a removed member", okOf(h.r.Self(h.ctx, old)), nil)
@@ -136,14 +136,14 @@ func TestDrainNotesPostsThatNoNoteCovers(t *testing.T) {
 		}
 		h.now = h.now.Add(20 * time.Second)
 		want(t, "jobs of the drain", strings.Contains(h.jobsOf(h.job("pump")), "pump"), false)
-		want(t, before, h.toldNow(h.phone), noted)
+		want(t, before, h.ownPostRecordedNow(h.phone), noted)
 	}
 }
 
 func TestDrainNotesEachStoredFrame(t *testing.T) {
 	h := newPairedRelay(t)
-	h.asleep(2)
-	want(t, "marks", h.noted(h.connectAs(1)), []string{"1", "2"})
+	h.takePhoneOffline(2)
+	want(t, "marks", h.unconfirmedMarks(h.connectAs(1)), []string{"1", "2"})
 }
 
 func TestDrainReportsALostConnectionOnce(t *testing.T) {
@@ -190,7 +190,7 @@ func TestPushLivesNoLongerThanItsMessage(t *testing.T) {
 			o.Pusher = &p
 			o.Limits.MessageTTL = time.Hour
 		})
-		h.asleep(1)
+		h.takePhoneOffline(1)
 		h.limit(func(l *relay.Limits) { l.MessageTTL = ttl })
 		h.runJobs()
 		want(t, "its life", p.TTL.Truncate(time.Second), min(ttl, time.Hour))
@@ -202,7 +202,7 @@ func TestQuotaReadsOnlyWhatIsNewInALane(t *testing.T) {
 	h := newPairedRelay(t, quota("stored-bytes=100000"))
 	queries := 0
 	h.sendStored(h.phone, 0, "waits")
-	h.asleep(1)
+	h.takePhoneOffline(1)
 	lane := "l/" + h.member(t, 0).Lane
 	h.onceBefore(func(s relay.Step) bool { return s.Key.Partition == lane }, func() error { queries++; return nil })
 	h.sendStored(h.agent, 1, "more")
@@ -224,7 +224,7 @@ func TestDrainWatchesAPhoneForAnAnswer(t *testing.T) {
 
 func TestDrainRecountsWhatIsWrong(t *testing.T) {
 	h := newPairedRelay(t)
-	h.asleep(0)
+	h.takePhoneOffline(0)
 	h.set(memberItem(1), "n", table.Number(1)) // as when both have expired
 	h.set(memberItem(1), "tn", table.Number(1))
 	h.phone = h.connectAs(1)
@@ -244,5 +244,5 @@ func TestRefusalWithdrawsNoEarlierMessage(t *testing.T) {
 	frame := okOf(h.table.Everything(h.ctx, "l/"))[0].Attrs["f"].Raw()
 	// Without the id of an event, no earlier run has stored this letter.
 	h.boxes().Send(h.ctx, &mailbox.Letter{Sender: h.conn(h.phone), To: keyOf(0), Frame: relay.Frame{Data: frame}})
-	want(t, "messages", h.waits(t, 0), 1)
+	want(t, "messages", h.mailboxLen(t, 0), 1)
 }

@@ -35,7 +35,7 @@ func TestBeatIsWrittenEveryFiveMinutes(t *testing.T) {
 
 func TestJoinChangesAllOrNothing(t *testing.T) {
 	h := newPairedRelay(t)
-	h.asleep(0)
+	h.takePhoneOffline(0)
 	stale := h.member(t, 1)
 	c := h.conn(h.connect())
 	okOf(h.r.Join(h.ctx, c, relay.Joining{Member: stale, Change: relay.MemberChange{Token: new("new")}}))
@@ -56,13 +56,13 @@ func TestOnlyALaterFrameIsASignOfLife(t *testing.T) {
 	h.sendStored(h.agent, 1, "one")
 	asks := func(at time.Time) int {
 		okOf(h.r.Frame(h.ctx, gateway.FrameEvent{Conn: h.phone.id, Data: marshal(presenceRequest()), At: at}))
-		return h.waits(t, 1)
+		return h.mailboxLen(t, 1)
 	}
 	want(t, "after a frame from the future", asks(h.now.Add(time.Hour)), 1)
-	want(t, "its answer is noted", h.toldNow(h.phone), true)
+	want(t, "its answer is noted", h.ownPostRecordedNow(h.phone), true)
 	h.now = h.now.Add(20 * time.Second)
 	want(t, "after a later frame", asks(h.now), 0)
-	want(t, "its answer is noted", h.toldNow(h.phone), false)
+	want(t, "its answer is noted", h.ownPostRecordedNow(h.phone), false)
 }
 
 func TestLookGoesOnForAYoungerPost(t *testing.T) {
@@ -83,7 +83,7 @@ func TestLookGoesOnForAYoungerPost(t *testing.T) {
 func TestPostAtTheEndOfALookGetsAnother(t *testing.T) {
 	h := newPairedRelay(t)
 	look, _ := scenes["sign of life"](h)
-	h.rival(func(s relay.Step) bool { return !s.Read && slices.Contains(s.Ops[0].Remove, "ck") }, func() error {
+	h.raceBefore(func(s relay.Step) bool { return !s.Read && slices.Contains(s.Ops[0].Remove, "ck") }, func() error {
 		note := table.String(strconv.FormatInt(h.now.UnixMilli(), 36) + " 2")
 		return errOf(h.r.ChangeConn(h.ctx, h.phone.id, table.Op{Set: table.Attrs{"u.2": note}}))
 	})
@@ -92,7 +92,7 @@ func TestPostAtTheEndOfALookGetsAnother(t *testing.T) {
 
 func TestRecoveryFinishesARemoval(t *testing.T) {
 	h := newPairedRelay(t)
-	h.asleep(1)
+	h.takePhoneOffline(1)
 	h.handled("the first step", h.table.Transact(h.ctx, relay.RemoveOps(h.member(t, 1), relay.Removal{})))
 	okOf(h.recovers())
 	want(t, "messages", h.count("l/"), 0)
@@ -155,7 +155,7 @@ func TestCleaningSparesWhatLives(t *testing.T) {
 	h.set(memberItem(1), "gen", table.String("next"))
 	okOf(h.table.Write(h.ctx, table.Op{Action: table.Delete, Key: memberItem(0)}))
 	h.handled("a group without its root", h.r.CleanGroup(h.ctx, group))
-	want(t, "messages of the next generation", h.waits(t, 1), 1)
+	want(t, "messages of the next generation", h.mailboxLen(t, 1), 1)
 	h.set(memberItem(1), "gen", table.String(generation))
 	okOf(h.table.Write(h.ctx, h.r.RootOp(group, generation, keyOf(0))))
 	h.handled("a member that is still connected", h.r.CleanGroup(h.ctx, group))
@@ -204,7 +204,7 @@ func TestSweepOfTwoAtOnce(t *testing.T) {
 	})
 }
 
-func TestOwnLabelComesBeforeThatOfTheDoor(t *testing.T) {
+func TestOwnLabelOverridesThatOfTheOrganisation(t *testing.T) {
 	s := begin(t, quota("own:connections=1"))
 	ctx := t.Context()
 	s.handled("labels", errors.Join(s.r.Admit(ctx, "d/group", "own"), s.r.Admit(ctx, "d/organisation", "other")))
@@ -221,7 +221,7 @@ func TestOwnLabelComesBeforeThatOfTheDoor(t *testing.T) {
 func TestTwoBeginOneWindow(t *testing.T) {
 	h := newPairedRelay(t)
 	key := relay.KnownCounter("d", "who")
-	h.rival(func(s relay.Step) bool { return s.Ops[0].Action == table.Put }, func() error { return errOf(h.r.CountAt(h.ctx, key, 1)) })
+	h.raceBefore(func(s relay.Step) bool { return s.Ops[0].Action == table.Put }, func() error { return errOf(h.r.CountAt(h.ctx, key, 1)) })
 	want(t, "within the limit", okOf(h.r.CountAt(h.ctx, key, 1)), false)
 }
 

@@ -15,13 +15,13 @@ import (
 )
 
 // In most of these tests a group, member or connection is deleted while a handler is using it. The handler
-// must neither crash nor leave inconsistent items. Actor 0 is the agent and 1 the phone, and h.rival runs a
+// must neither crash nor leave inconsistent items. Actor 0 is the agent and 1 the phone, and h.raceBefore runs a
 // function in another process just before a chosen table operation.
 
 func TestGroupGoesBeforeEachRead(t *testing.T) {
 	for _, name := range []string{"wake", "sign of life", "full mailbox"} {
 		atEachStep(t, name, true, func(h *pairedRelay, at func(relay.Step) bool, act func() error, _ func() bool) {
-			h.rival(at, func() error { defer h.reap(); return h.operator().ForgetGroup(h.ctx, group) })
+			h.raceBefore(at, func() error { defer h.reap(); return h.operator().ForgetGroup(h.ctx, group) })
 			h.handled("the call", act())
 		})
 	}
@@ -53,7 +53,7 @@ func TestRecordGoesUnderASecondConnect(t *testing.T) {
 func TestRootGoesBeforeARemovedMemberLeaves(t *testing.T) {
 	h := newPairedRelay(t)
 	h.onceAfter(writes(memberItem(1)), fails)
-	h.end(h.phone)
+	h.tryDisconnect(h.phone)
 	h.frame(h.agent, marshal(authorize()), false)
 	okOf(h.table.Write(h.ctx, table.Op{Action: table.Delete, Key: memberItem(0)}))
 	h.later(time.Second)
@@ -105,7 +105,7 @@ func TestFailedReadIsNoAbsence(t *testing.T) {
 
 func TestConnectionEndsBeforeItsMemberIsHeld(t *testing.T) {
 	h := localPairedRelay(t)
-	h.onceAfter(func(s relay.Step) bool { return s.Touches(connItem(h.phone)) }, func() error { return h.end(h.phone) })
+	h.onceAfter(func(s relay.Step) bool { return s.Touches(connItem(h.phone)) }, func() error { return h.tryDisconnect(h.phone) })
 	h.sendStored(h.phone, 0, "late")
 	wantReceived(t, h.agent)
 }
@@ -113,7 +113,7 @@ func TestConnectionEndsBeforeItsMemberIsHeld(t *testing.T) {
 func TestConnectionEndsWhileItWaitsForItsTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, agent, first, second, spoke := redials(t)
-		s.elsewhere(func() { s.disconnect(first); s.disconnect(second) })
+		s.inOtherProcess(func() { s.disconnect(first); s.disconnect(second) })
 		<-spoke
 		wantReceived(t, agent)
 	})
@@ -137,7 +137,7 @@ func TestJoinReportsARecordThatItCannotPutBack(t *testing.T) {
 	})
 	l := h.connect()
 	want(t, "reported", errors.Is(errOf(h.r.Join(h.ctx, h.conn(l), relay.Joining{Member: h.member(t, 1)})), errTrouble), true)
-	h.expires(connItem(l))
+	h.deleteItem(connItem(l))
 }
 
 // A frame confirms no earlier message if its connection has not finished authenticating ("ok" is 0), because
@@ -150,15 +150,15 @@ func TestFrameOutsideAMembershipIsNoSignOfLife(t *testing.T) {
 		h.set(connItem(h.phone), attr, table.Number(v))
 		h.now = h.now.Add(3 * time.Second)
 		h.frame(h.phone, marshal(presenceRequest()), false)
-		want(t, attr, h.waits(t, 1), 1)
+		want(t, attr, h.mailboxLen(t, 1), 1)
 	}
 }
 
 // Six writes in a row conflict. Lambda makes four attempts at once and then backs off. A single process never
 // pauses.
-func TestOnlyAFunctionStandsBackAfterFourTries(t *testing.T) {
+func TestOnlyLambdaBacksOffAfterFourTries(t *testing.T) {
 	for name, send := range map[string]func(*pairedRelay){
-		"live": func(h *pairedRelay) { h.letter(relay.ClassLive, 1) },
+		"live": func(h *pairedRelay) { h.sendOfSize(relay.ClassLive, 1) },
 		"notice": func(h *pairedRelay) {
 			h.handled("a notice", h.boxes().Notify(h.ctx, h.member(h.t, 1), relay.Frame{Data: []byte("x")}))
 		},

@@ -28,7 +28,7 @@ func TestALateCopyEvictsNothing(t *testing.T) {
 			old := s.connectAcking(0)
 			s.frame(old, marshal(expendableEnvelope(1, "first")), false)
 			s.onceBefore(readsALane, func() error {
-				s.elsewhere(func() {
+				s.inOtherProcess(func() {
 					next := s.connectAcking(0)
 					s.disconnect(old)
 					s.frame(next, marshal(expendableEnvelope(2, "second")), false)

@@ -11,7 +11,7 @@ import (
 // soon after, and that of no other.
 func TestPushServiceForgetsRevokedClients(t *testing.T) {
 	s := begin(t, distributed)
-	agent, _, pairing := s.household()
+	agent, _, pairing := s.connectAllRoles()
 	s.disconnect(pairing)
 	s.frame(agent, marshal(authorize(actors[1].pub, actors[2].pub)), false)
 	s.connectAs(2)

@@ -49,7 +49,7 @@ func FuzzFrame(f *testing.F) {
 
 // oneFrame returns what the relay does wrong with one frame.
 func (s *testRelay) oneFrame(from int, text bool, data []byte) error {
-	agent, client, pairing := s.household()
+	agent, client, pairing := s.connectAllRoles()
 	target := [senders]*testConn{fromAgent: agent, fromClient: client, fromPairing: pairing}[from]
 	if target == nil {
 		target = s.connect()
@@ -96,8 +96,8 @@ func (s *testRelay) oneFrame(from int, text bool, data []byte) error {
 	return nil
 }
 
-// household connects an agent, an authorised client and a client that has just paired.
-func (s *testRelay) household() (agent, client, pairing *testConn) {
+// connectAllRoles connects an agent, an authorised client and a client that has just paired.
+func (s *testRelay) connectAllRoles() (agent, client, pairing *testConn) {
 	pair := func(i int) *testConn {
 		token := pairingToken(i)
 		s.frame(agent, marshal(pairingStart(token, 300)), false)
@@ -250,7 +250,7 @@ func (p *play) reconnectAll() {
 	}
 	s.reap()
 	s.runJobs()
-	for _, l := range s.lines() {
+	for _, l := range s.openConns() {
 		s.confirmAll(l)
 	}
 	left, err := s.table.Everything(context.Background(), "l/")
@@ -287,14 +287,14 @@ func (s *testRelay) confirmAll(l *testConn) {
 	}
 }
 
-// TestRandomStories runs scenarios that start with two paired phones and continue at random. They
+// TestRandomScenarios runs scenarios that start with two paired phones and continue at random. They
 // reach interesting states more often than the fuzzer does.
-func TestRandomStories(t *testing.T) {
+func TestRandomScenarios(t *testing.T) {
 	s := newTestRelay()
 	first := seeds.First(t)
 	for seed := first; seed < first+randomScenarios; seed++ {
 		random := mathrand.New(mathrand.NewPCG(seed, 0))
-		tape := slices.Clone(household)
+		tape := slices.Clone(pairBothPhones)
 		tape[0] = byte(seed) // what the front can do
 		for range 100 + random.IntN(400) {
 			tape = append(tape, byte(random.UintN(256)))

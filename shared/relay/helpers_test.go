@@ -18,11 +18,16 @@ import (
 	"blindpost/shared/table"
 )
 
-// Helpers for the tests that use a testRelay.
+// These helpers drive a testRelay: a relay for the Skald protocol with a fake clock, and with mocks of its
+// WebSocket server (the front) and job queue. Its peers are the actors, which tests name by index: 0 is the agent
+// (the computer), and 1 and 2 are phones. A relay.Step is one read or write of the relay's table, and tests inject
+// failures and races through hooks that run before or after each step.
 
 var (
+	// errTrouble is the error that tests inject.
 	errTrouble = errors.New("trouble")
 
+	// group is the relay's id for the namespace that the actors share.
 	group = "skald/" + hex.EncodeToString(namespace)
 )
 
@@ -33,9 +38,9 @@ func distributed(o *relay.Options) {
 }
 
 // inBothModes runs a test against the single binary, and against Lambda, whose front cannot confirm delivery.
-func inBothModes(t *testing.T, tell func(t *testing.T, s *testRelay)) {
-	t.Run("one process", func(t *testing.T) { tell(t, begin(t)) })
-	t.Run("functions", func(t *testing.T) { tell(t, begin(t, distributed)) })
+func inBothModes(t *testing.T, test func(t *testing.T, s *testRelay)) {
+	t.Run("one process", func(t *testing.T) { test(t, begin(t)) })
+	t.Run("functions", func(t *testing.T) { test(t, begin(t, distributed)) })
 }
 
 // begin makes a testRelay, and checks its consistency when the test ends.
@@ -59,7 +64,7 @@ func begin(t *testing.T, settings ...func(*relay.Options)) *testRelay {
 
 // bothOnline connects an agent and a paired phone.
 func (s *testRelay) bothOnline() (agent, phone *testConn) {
-	agent, phone, pairing := s.household()
+	agent, phone, pairing := s.connectAllRoles()
 	s.disconnect(pairing)
 	s.reap()
 	return agent, phone
@@ -67,34 +72,35 @@ func (s *testRelay) bothOnline() (agent, phone *testConn) {
 
 // connectAs connects and authenticates an actor: 0 is the agent, and the others are phones.
 func (s *testRelay) connectAs(i int) *testConn {
-	l := s.connect()
-	s.frame(l, marshal(actors[i].auth(min(i, 1), l.nonce, nil)), false)
-	return l
+	conn := s.connect()
+	s.frame(conn, marshal(actors[i].auth(min(i, 1), conn.nonce, nil)), false)
+	return conn
 }
 
-// sendStored sends a stored message to an actor.
-func (s *testRelay) sendStored(l *testConn, to int, words string) {
-	s.frame(l, marshal(message(actors[to].pub, []byte(words), false)), false)
+// sendStored sends an actor a message that the relay keeps until it is delivered.
+func (s *testRelay) sendStored(conn *testConn, to int, text string) {
+	s.frame(conn, marshal(message(actors[to].pub, []byte(text), false)), false)
 }
 
-func (s *testRelay) sendLive(l *testConn, to int, words string) {
-	s.frame(l, marshal(message(actors[to].pub, []byte(words), true)), false)
+// sendLive sends an actor a message that the relay drops if the actor is offline.
+func (s *testRelay) sendLive(conn *testConn, to int, text string) {
+	s.frame(conn, marshal(message(actors[to].pub, []byte(text), true)), false)
 }
 
 // received returns the messages that have arrived on a connection.
-func (l *testConn) received() (words []string) {
-	for _, f := range l.got {
+func (conn *testConn) received() (texts []string) {
+	for _, f := range conn.got {
 		if m := f.GetMessage(); m != nil {
-			words = append(words, string(m.GetCiphertext()))
+			texts = append(texts, string(m.GetCiphertext()))
 		}
 	}
-	return words
+	return texts
 }
 
-// presence is what a connection was told about an actor.
-func (l *testConn) presence(of int) (all []skaldpb.Status) {
-	for _, f := range l.got {
-		if p := f.GetPresenceEvent(); p != nil && bytes.Equal(p.GetPubkey(), actors[of].pub) {
+// presence returns the online and offline events that the connection has received about an actor.
+func (conn *testConn) presence(actorIndex int) (all []skaldpb.Status) {
+	for _, f := range conn.got {
+		if p := f.GetPresenceEvent(); p != nil && bytes.Equal(p.GetPubkey(), actors[actorIndex].pub) {
 			all = append(all, p.GetStatus())
 		}
 	}
@@ -106,59 +112,61 @@ const (
 	offline = skaldpb.Status_STATUS_OFFLINE
 )
 
-func wantReceived(t *testing.T, l *testConn, want ...string) {
+func wantReceived(t *testing.T, conn *testConn, want ...string) {
 	t.Helper()
-	if got := l.received(); !slices.Equal(got, want) {
-		t.Errorf("%s has got %q, want %q", l.id, got, want)
+	if got := conn.received(); !slices.Equal(got, want) {
+		t.Errorf("connection %s received %q, want %q", conn.id, got, want)
 	}
 }
 
 // wantPresence checks the latest presence events about an actor.
-func wantPresence(t *testing.T, l *testConn, of int, want ...skaldpb.Status) {
+func wantPresence(t *testing.T, conn *testConn, actorIndex int, want ...skaldpb.Status) {
 	t.Helper()
-	got := l.presence(of)
+	got := conn.presence(actorIndex)
 	if n := len(got); n > len(want) {
 		got = got[n-len(want):]
 	}
 	if !slices.Equal(got, want) {
-		t.Errorf("%s was told %v, want %v", l.id, l.presence(of), want)
+		t.Errorf("connection %s received the presence events %v, want them to end with %v", conn.id, conn.presence(actorIndex), want)
 	}
 }
 
-// elsewhere runs do in another process, where no member is held.
-func (s *testRelay) elsewhere(do func()) {
-	here := s.r
+// inOtherProcess runs do against a second relay instance, which shares the table and the mocks but no locks or
+// caches, like another Lambda invocation.
+func (s *testRelay) inOtherProcess(do func()) {
+	original := s.r
 	s.r = s.process()
-	defer func() { s.r = here }()
+	defer func() { s.r = original }()
 	do()
 }
 
-// dies runs a handler that dies in the middle of its work.
-func (s *testRelay) dies(t *testing.T, handler func()) {
+// wantCrash calls handler and expects a hook to panic in it, which simulates a killed process. It then removes the
+// hooks.
+func (s *testRelay) wantCrash(t *testing.T, handler func()) {
 	t.Helper()
 	defer func() {
 		s.front.before = nil
 		s.table.Before = nil
 		s.table.After = nil
 		if recover() == nil {
-			t.Error("the handler does not die")
+			t.Error("the handler returned normally; want a panic")
 		}
 	}()
 	handler()
 }
 
-// answered reports whether the last frame on a connection is of a kind.
-func (l *testConn) answered(is func(*skaldpb.RelayFrame) bool) bool {
-	return len(l.got) > 0 && is(l.got[len(l.got)-1])
+// lastFrameIs reports whether the last frame that the connection has received satisfies matches.
+func (conn *testConn) lastFrameIs(matches func(*skaldpb.RelayFrame) bool) bool {
+	return len(conn.got) > 0 && matches(conn.got[len(conn.got)-1])
 }
 
-// later lets time pass and runs what is due then.
+// later advances the clock by d and runs the jobs that are due.
 func (s *testRelay) later(d time.Duration) {
 	s.now = s.now.Add(d)
 	s.runJobs()
 }
 
-// member is the item of an actor, nil if there is none.
+// member reads the stored state of actor i, or returns nil if it is not a member.
 func (s *testRelay) member(t *testing.T, i int) *relay.Member {
 	t.Helper()
 	m, err := s.r.GetMember(context.Background(), group, hex.EncodeToString(actors[i].pub))
@@ -172,8 +180,8 @@ func memberItem(i int) table.Key {
 	return table.Key{Partition: relay.GroupPrefix + group, Sort: "m/" + hex.EncodeToString(actors[i].pub)}
 }
 
-func connItem(l *testConn) table.Key {
-	return table.Key{Partition: relay.ConnPartition + string(l.id), Sort: "c"}
+func connItem(conn *testConn) table.Key {
+	return table.Key{Partition: relay.ConnPartition + string(conn.id), Sort: "c"}
 }
 
 // item reads an item without the hooks of the test.
@@ -197,26 +205,29 @@ func (s *testRelay) item(t *testing.T, k table.Key) (table.Item, bool) {
 	return it, true
 }
 
-// onceBefore does something, once, before the first step of a kind; onceAfter
-// after it.
-func (s *testRelay) onceBefore(is func(relay.Step) bool, do func() error) {
-	s.table.Before = once(func() { s.table.Before = nil }, is, do)
+// onceBefore runs do before the first table operation that matches. If do returns an error, the operation fails
+// without taking effect.
+func (s *testRelay) onceBefore(matches func(relay.Step) bool, do func() error) {
+	s.table.Before = once(func() { s.table.Before = nil }, matches, do)
 }
 
-func (s *testRelay) onceAfter(is func(relay.Step) bool, do func() error) {
-	s.table.After = once(func() { s.table.After = nil }, is, do)
+// onceAfter runs do after the first successful table operation that matches. If do returns an error, the relay
+// sees a failure although the operation has taken effect, as if the response were lost.
+func (s *testRelay) onceAfter(matches func(relay.Step) bool, do func() error) {
+	s.table.After = once(func() { s.table.After = nil }, matches, do)
 }
 
-func once(end func(), is func(relay.Step) bool, do func() error) func(relay.Step) error {
+func once(uninstall func(), matches func(relay.Step) bool, do func() error) func(relay.Step) error {
 	return func(step relay.Step) error {
-		if !is(step) {
+		if !matches(step) {
 			return nil
 		}
-		end()
+		uninstall()
 		return do()
 	}
 }
 
+// fails is the action for onceBefore and onceAfter that injects an error.
 func fails() error { return errTrouble }
 
 // writes returns a predicate that matches the steps that write an item.
@@ -226,18 +237,18 @@ func writes(k table.Key) func(relay.Step) bool {
 
 // deliver delivers a frame with the given id, so that a test can redeliver it, and returns the
 // handler's error.
-func (s *testRelay) deliver(l *testConn, f *skaldpb.RelayFrame, id string) error {
+func (s *testRelay) deliver(conn *testConn, f *skaldpb.RelayFrame, id string) error {
 	data, err := proto.Marshal(f)
 	if err != nil {
 		return err
 	}
-	_, err = s.r.Frame(context.Background(), gateway.FrameEvent{Conn: l.id, ID: id, Data: data, At: s.now})
+	_, err = s.r.Frame(context.Background(), gateway.FrameEvent{Conn: conn.id, ID: id, Data: data, At: s.now})
 	return err
 }
 
-func numbered(n int) (words []string) {
+func numbered(n int) (texts []string) {
 	for i := range n {
-		words = append(words, fmt.Sprint("number ", i))
+		texts = append(texts, fmt.Sprint("number ", i))
 	}
-	return words
+	return texts
 }

@@ -9,8 +9,8 @@ import (
 	"blindpost/shared/relay"
 )
 
-// end delivers a Disconnect whose handler may fail.
-func (s *testRelay) end(l *testConn) error {
+// tryDisconnect delivers a Disconnect whose handler may fail.
+func (s *testRelay) tryDisconnect(l *testConn) error {
 	l.closed = true
 	err := s.r.Disconnect(context.Background(), gateway.DisconnectEvent{Conn: l.id, At: s.now})
 	l.over = true
@@ -23,7 +23,7 @@ func TestDisconnectThatFails(t *testing.T) {
 	inBothModes(t, func(t *testing.T, s *testRelay) {
 		agent, phone := s.bothOnline()
 		s.onceBefore(writes(memberItem(1)), fails)
-		if s.end(phone) == nil {
+		if s.tryDisconnect(phone) == nil {
 			t.Fatal("the failure is not reported")
 		}
 		wantPresence(t, agent, 1, online)
@@ -42,7 +42,7 @@ func TestDisconnectThatIsDoneButReportedAsFailed(t *testing.T) {
 		agent, phone := s.bothOnline()
 		phone.marks = nil
 		s.onceAfter(writes(memberItem(1)), fails)
-		if s.end(phone) == nil {
+		if s.tryDisconnect(phone) == nil {
 			t.Fatal("the failure is not reported")
 		}
 		s.later(time.Minute)
@@ -58,7 +58,7 @@ func TestRevokedWhileItLeaves(t *testing.T) {
 	inBothModes(t, func(t *testing.T, s *testRelay) {
 		agent, phone := s.bothOnline()
 		s.onceAfter(writes(memberItem(1)), fails)
-		if s.end(phone) == nil {
+		if s.tryDisconnect(phone) == nil {
 			t.Fatal("the failure is not reported")
 		}
 		s.frame(agent, marshal(authorize()), false)
@@ -185,7 +185,7 @@ func TestNextMessageFindsALostConnection(t *testing.T) {
 		s := begin(t)
 		agent, phone := s.bothOnline()
 		s.onceBefore(writes(memberItem(1)), fails)
-		if s.end(phone) == nil {
+		if s.tryDisconnect(phone) == nil {
 			t.Fatal("the failure is not reported")
 		}
 		s.jobs = nil
@@ -209,7 +209,7 @@ func TestLeavesWhileAMessageIsStored(t *testing.T) {
 			if trouble {
 				s.onceBefore(writes(memberItem(1)), fails)
 			}
-			if err := s.end(phone); (err != nil) != trouble {
+			if err := s.tryDisconnect(phone); (err != nil) != trouble {
 				t.Errorf("the end of the connection: %v; want an error: %t", err, trouble)
 			}
 			return nil

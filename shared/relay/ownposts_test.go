@@ -24,14 +24,14 @@ func TestOwnPostDuringALookIsNoSignOfLife(t *testing.T) {
 			s.front.before = func(gateway.Conn) error {
 				s.front.before = nil
 				phone.active = s.now
-				s.elsewhere(s.runJobs)
+				s.inOtherProcess(s.runJobs)
 				return nil
 			}
 			s.sendStored(agent, 1, "two")
 		},
 		"the post comes after the look has read the notes": func(s *testRelay, agent, phone *testConn) {
 			s.onceAfter(ofRecord(phone, true), func() error {
-				s.elsewhere(func() { s.sendStored(agent, 1, "two") })
+				s.inOtherProcess(func() { s.sendStored(agent, 1, "two") })
 				phone.active = s.now
 				return nil
 			})
@@ -70,7 +70,7 @@ func TestPostOfASlowHandlerIsNoSignOfLife(t *testing.T) {
 	agent, phone := s.bothOnline()
 	s.front.before = func(gateway.Conn) error {
 		s.front.before = nil
-		s.elsewhere(func() { s.sendStored(agent, 1, "one") })
+		s.inOtherProcess(func() { s.sendStored(agent, 1, "one") })
 		s.now = s.now.Add(gateway.MaxHandlerTime)
 		phone.active = s.now
 		return nil

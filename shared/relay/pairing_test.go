@@ -34,7 +34,7 @@ func TestPairingThatComesAgainAfterItsWindow(t *testing.T) {
 	if err := pairs(); err != nil || l.got[0].GetAuthOk() == nil {
 		t.Errorf("the phone hears %v: %v; want AuthOk", l.got, err)
 	}
-	if !h.agent.answered(func(f *skaldpb.RelayFrame) bool { return f.GetClientPaired() != nil }) {
+	if !h.agent.lastFrameIs(func(f *skaldpb.RelayFrame) bool { return f.GetClientPaired() != nil }) {
 		t.Error("the agent does not hear of the phone")
 	}
 }
@@ -71,16 +71,16 @@ func TestLastWordOfAPairingThatDies(t *testing.T) {
 			return nil
 		}
 		h.front.before = nil
-		h.elsewhere(func() {
+		h.inOtherProcess(func() {
 			h.frame(h.agent, marshal(authorize(actors[1].pub)), false)
 			h.connectAs(1)
 		})
 		h.table.Before = func(relay.Step) error { panic("out of time") }
 		return nil
 	}
-	h.dies(t, pair)
+	h.wantCrash(t, pair)
 	wantPresence(t, h.agent, 1, online, offline)
-	h.elsewhere(pair)
+	h.inOtherProcess(pair)
 	wantPresence(t, h.agent, 1, online)
 }
 

@@ -13,10 +13,10 @@ import (
 // play runs a sequence of steps that is encoded in tape, the fuzzer's input.
 type play struct {
 	*testRelay
-	tape  []byte
-	token []byte         // of the window that was opened last
-	bulk  int            // bytes of messages so far
-	spoke map[string]int // by sender, the number of the newest connection that it has used
+	tape       []byte
+	token      []byte         // of the window that was opened last
+	bulk       int            // bytes of messages so far
+	newestConn map[string]int // by sender, the number of the newest connection that it has used
 }
 
 // next reads a byte, 0 after the end.
@@ -32,9 +32,9 @@ func (p *play) next() byte {
 // pick chooses one of n.
 func (p *play) pick(n int) int { return int(p.next()) % n }
 
-// line chooses a connection.
-func (p *play) line() *testConn {
-	all := p.lines()
+// pickConn chooses a connection.
+func (p *play) pickConn() *testConn {
+	all := p.openConns()
 	if len(all) == 0 {
 		return p.connect()
 	}
@@ -46,7 +46,7 @@ func (p *play) line() *testConn {
 const (
 	stepConnect = iota // and authenticate: actor, role
 	stepFrame          // connection, frame
-	stepSpoilt         // the same, with bytes changed
+	stepCorrupt        // the same, with bytes changed
 	stepRaw            // connection, length, bytes
 	stepText
 	stepOversize
@@ -71,7 +71,7 @@ const (
 )
 
 func (p *play) run() {
-	p.spoke = map[string]int{}
+	p.newestConn = map[string]int{}
 	if p.next()%4 == 3 {
 		p.front.outcome = gateway.Sent
 	}
@@ -90,10 +90,10 @@ func (p *play) step() {
 		x := p.next()
 		p.send(l, actors[x%3].auth(int(x/3), l.nonce, p.token))
 	case stepFrame:
-		l := p.line()
+		l := p.pickConn()
 		p.send(l, p.any(l))
-	case stepSpoilt:
-		l := p.line()
+	case stepCorrupt:
+		l := p.pickConn()
 		b := marshal(p.any(l))
 		for range 1 + p.pick(3) {
 			if len(b) > 0 {
@@ -102,19 +102,19 @@ func (p *play) step() {
 		}
 		p.frame(l, b, false)
 	case stepRaw:
-		l := p.line()
+		l := p.pickConn()
 		n := min(p.pick(64), len(p.tape))
 		b := p.tape[:n]
 		p.tape = p.tape[n:]
 		p.secret(b)
 		p.frame(l, bytes.Clone(b), false)
 	case stepText:
-		p.frame(p.line(), []byte("hello"), true)
+		p.frame(p.pickConn(), []byte("hello"), true)
 	case stepOversize:
 		x := p.next()
-		p.oversize(p.line(), x%2 == 1)
+		p.oversize(p.pickConn(), x%2 == 1)
 	case stepBurst:
-		l := p.line()
+		l := p.pickConn()
 		x := p.next()
 		for range 1 + p.pick(80) {
 			if p.bulk > maxBulk {
@@ -123,10 +123,10 @@ func (p *play) step() {
 			p.send(l, p.message(l, actors[x%3].pub, int(x/3)%4, x/12%4 == 3))
 		}
 	case stepConfirm:
-		l := p.line()
+		l := p.pickConn()
 		p.confirm(l, 1+int(p.next()))
 	case stepDisconnect:
-		p.disconnect(p.line())
+		p.disconnect(p.pickConn())
 		p.inspect()
 	case stepReap:
 		p.reap()
@@ -151,11 +151,11 @@ func (p *play) step() {
 			p.connect()
 		}
 	case stepWrite:
-		l := p.line()
+		l := p.pickConn()
 		x := p.next()
 		p.write(l, p.message(l, actors[x%3].pub, int(x/3)%3, false))
 	case stepHandle:
-		p.flush(p.line())
+		p.flush(p.pickConn())
 	}
 }
 
@@ -173,8 +173,8 @@ func (p *play) message(l *testConn, to []byte, size int, live bool) *skaldpb.Rel
 	ciphertext := bytes.Repeat([]byte{0xa5}, []int{4, 40, 4000, 60_000}[size])
 	_, _ = p.random.Read(ciphertext[:min(len(ciphertext), 40)])
 	p.bulk += max(len(ciphertext), 8<<10)
-	if l.who != "" && l.number >= p.spoke[l.who] {
-		p.spoke[l.who] = l.number
+	if l.who != "" && l.number >= p.newestConn[l.who] {
+		p.newestConn[l.who] = l.number
 		p.label(ciphertext)
 	}
 	p.secret(ciphertext[:min(len(ciphertext), 40)])
@@ -236,15 +236,15 @@ const (
 	liveTo1    = 1 + 3*1 + 12*3 // burst of live ones
 )
 
-// household is a tape that pairs and authorises both phones. Afterwards only the agent is connected.
-var household = []byte{
+// pairBothPhones is a tape that pairs and authorises both phones. Afterwards only the agent is connected.
+var pairBothPhones = []byte{
 	0,
 	stepConnect, asAgent, stepFrame, 0, open,
 	stepConnect, pairPhone1, stepDisconnect, 0, stepFrame, 0, open,
 	stepConnect, pairPhone2, stepDisconnect, 0, stepFrame, 0, allowBoth,
 }
 
-func tell(parts ...[]byte) (all []byte) {
+func concat(parts ...[]byte) (all []byte) {
 	for _, p := range parts {
 		all = append(all, p...)
 	}
@@ -253,36 +253,36 @@ func tell(parts ...[]byte) (all []byte) {
 
 // scenarios are the fuzzer's seed corpus.
 var scenarios = [][]byte{
-	household,
+	pairBothPhones,
 	// a phone comes, goes without confirming, comes again
-	tell(household, []byte{stepBurst, 0, toPhone1, 10, stepConnect, asPhone1, stepConfirm, 0, 4, stepDisconnect, 0,
+	concat(pairBothPhones, []byte{stepBurst, 0, toPhone1, 10, stepConnect, asPhone1, stepConfirm, 0, 4, stepDisconnect, 0,
 		stepJobs, stepConnect, asPhone1, stepConfirm, 0, 255}),
 	// a long mailbox: the pump waits; live messages meanwhile; then a newer connection
-	tell(household, []byte{stepBurst, 0, largeTo1, 30, stepConnect, asPhone1, stepBurst, 1, liveTo1, 5, stepConfirm, 0, 3,
+	concat(pairBothPhones, []byte{stepBurst, 0, largeTo1, 30, stepConnect, asPhone1, stepBurst, 1, liveTo1, 5, stepConfirm, 0, 3,
 		stepConnect, asPhone1, stepReap, stepConfirm, 0, 255, stepConfirm, 0, 255}),
 	// a full mailbox of which the phone confirms a part, and one that expires
-	tell(household, []byte{stepBurst, 0, toPhone1, 79, stepBurst, 0, toPhone1, 79, stepConnect, asPhone1, stepConfirm, 0, 99,
+	concat(pairBothPhones, []byte{stepBurst, 0, toPhone1, 79, stepBurst, 0, toPhone1, 79, stepConnect, asPhone1, stepConfirm, 0, 99,
 		stepTime, 3, stepBurst, 1, toPhone1, 79, stepTime, 7, stepSweep}),
 	// revoked while it waits, paired again
-	tell(household, []byte{stepConnect, asPhone1, stepBurst, 1, toPhone1, 5, stepFrame, 1, allow2, stepReap, stepJobs,
+	concat(pairBothPhones, []byte{stepConnect, asPhone1, stepBurst, 1, toPhone1, 5, stepFrame, 1, allow2, stepReap, stepJobs,
 		stepFrame, 0, open, stepConnect, pairPhone1, stepFrame, 1, allowBoth, stepConnect, asPhone1}),
 	// all peers disconnect, the namespace expires
-	tell(household, []byte{stepConnect, asPhone2, stepBurst, 1, toPhone1, 5, stepDisconnect, 0, stepDisconnect, 0, stepJobs,
+	concat(pairBothPhones, []byte{stepConnect, asPhone2, stepBurst, 1, toPhone1, 5, stepDisconnect, 0, stepDisconnect, 0, stepJobs,
 		stepTime, 7, stepTime, 6, stepSweep, stepConnect, asPhone2, stepConnect, asAgent}),
 	// a front that confirms nothing, a provider that fails
-	tell([]byte{3}, household[1:], []byte{stepProvider, 1, stepBurst, 0, toPhone1, 3, stepJobs, stepProvider, 3,
+	concat([]byte{3}, pairBothPhones[1:], []byte{stepProvider, 1, stepBurst, 0, toPhone1, 3, stepJobs, stepProvider, 3,
 		stepBurst, 0, toPhone1 + 1, 3, stepJobs, stepTime, 1, stepJobs, stepConnect, asPhone1, stepConnect, asPhone1, stepReap}),
 	// what is on its way on an old connection comes after newer messages
-	tell(household, []byte{stepConnect, asPhone1, stepWrite, 1, toPhone1, stepWrite, 1, toPhone1, stepConnect, asAgent,
+	concat(pairBothPhones, []byte{stepConnect, asPhone1, stepWrite, 1, toPhone1, stepWrite, 1, toPhone1, stepConnect, asAgent,
 		stepBurst, 0, toPhone1, 2, stepHandle, 2, stepReap, stepConfirm, 0, 255}),
 	// the pump waits, and goes on, with newer messages of both kinds behind it
-	tell(household, []byte{stepBurst, 0, largeTo1, 60, stepConnect, asPhone1, stepBurst, 1, liveTo1, 2, stepBurst, 1, toPhone1, 2,
+	concat(pairBothPhones, []byte{stepBurst, 0, largeTo1, 60, stepConnect, asPhone1, stepBurst, 1, liveTo1, 2, stepBurst, 1, toPhone1, 2,
 		stepBurst, 1, liveTo1, 2, stepConfirm, 0, 255, stepConfirm, 0, 255, stepBurst, 1, liveTo1, 2, stepConfirm, 0, 255,
 		stepConfirm, 0, 255, stepConfirm, 0, 255, stepBurst, 1, liveTo1, 2}),
 	// a phone goes twice while it drains, with live messages waiting
-	tell(household, []byte{stepBurst, 0, largeTo1, 60, stepConnect, asPhone1, stepBurst, 1, liveTo1, 5, stepConnect, asPhone1,
+	concat(pairBothPhones, []byte{stepBurst, 0, largeTo1, 60, stepConnect, asPhone1, stepBurst, 1, liveTo1, 5, stepConnect, asPhone1,
 		stepReap, stepBurst, 1, liveTo1, 5, stepDisconnect, 0, stepJobs, stepConnect, asPhone1, stepConfirm, 0, 255}),
 	// rubbish of all kinds
-	tell(household, []byte{stepSpoilt, 0, 8, 2, 0, 5, 77, 0, 9, 1, stepRaw, 0, 5, 1, 2, 3, 4, 5, stepText, 0, stepSilentPeer, stepText, 0,
+	concat(pairBothPhones, []byte{stepCorrupt, 0, 8, 2, 0, 5, 77, 0, 9, 1, stepRaw, 0, 5, 1, 2, 3, 4, 5, stepText, 0, stepSilentPeer, stepText, 0,
 		stepSilentPeer, stepRaw, 0, 3, 10, 1, 1, stepOversize, 1, 0, stepReap, stepTime, 2, stepJobs}),
 }

@@ -22,8 +22,8 @@ func (s *testRelay) answersPings(l *testConn) {
 	s.runJobs()
 }
 
-// waits is how many messages are in the mailbox of an actor.
-func (s *testRelay) waits(t *testing.T, i int) int {
+// mailboxLen is how many messages are in the mailbox of an actor.
+func (s *testRelay) mailboxLen(t *testing.T, i int) int {
 	t.Helper()
 	left, err := s.table.Everything(context.Background(), "l/"+s.member(t, i).Lane)
 	if err != nil {
@@ -123,7 +123,7 @@ func TestFrameIsASignOfLife(t *testing.T) {
 	s.sendStored(agent, 1, "two")
 	s.now = s.now.Add(time.Second)
 	s.sendStored(phone, 0, "thanks for one")
-	if n := s.waits(t, 1); n != 1 {
+	if n := s.mailboxLen(t, 1); n != 1 {
 		t.Errorf("%d messages wait; want 1", n)
 	}
 	s.disconnect(phone)
@@ -142,7 +142,7 @@ func TestFrameOfBefore(t *testing.T) {
 	s.now = sent // for the time of the frame
 	s.sendStored(phone, 0, "sent long ago")
 	s.now = now
-	if n := s.waits(t, 1); n != 1 {
+	if n := s.mailboxLen(t, 1); n != 1 {
 		t.Errorf("%d messages wait; want 1", n)
 	}
 }
@@ -156,7 +156,7 @@ func TestCheckFindsASignOfLife(t *testing.T) {
 		s.sendStored(agent, 1, "one")
 		s.sendStored(agent, 1, "two")
 		s.answersPings(phone)
-		if n := s.waits(t, 1); n != 0 || s.pushes != 0 || s.checks(phone) != 0 {
+		if n := s.mailboxLen(t, 1); n != 0 || s.pushes != 0 || s.checks(phone) != 0 {
 			t.Errorf("%d messages wait, %d pushes, %d checks to come; want 0 of each", n, s.pushes, s.checks(phone))
 		}
 	}
@@ -175,13 +175,13 @@ func TestOwnPostsAreNoSignOfLife(t *testing.T) {
 		s.sendLive(agent, 1, "and on")
 		phone.active = s.now // API Gateway counts the post
 	}
-	if n := s.waits(t, 1); n != 1 || s.pushes != 1 {
+	if n := s.mailboxLen(t, 1); n != 1 || s.pushes != 1 {
 		t.Errorf("%d messages wait, %d pushes; want 1 and 1", n, s.pushes)
 	}
 	s.later(90 * time.Second)
 	phone.active = s.now // that was the phone
 	s.later(time.Hour)
-	if n := s.waits(t, 1); n != 0 {
+	if n := s.mailboxLen(t, 1); n != 0 {
 		t.Errorf("%d messages wait; want 0", n)
 	}
 }
@@ -190,19 +190,19 @@ func TestOwnPostsAreNoSignOfLife(t *testing.T) {
 func TestOwnPostsAreNoSignOfLife_Notice(t *testing.T) {
 	s := begin(t, distributed)
 	agent, phone := s.bothOnline()
-	owed := s.waits(t, 0)
+	owed := s.mailboxLen(t, 0)
 	for range 30 {
 		s.later(10 * time.Second)
 		s.sendLive(phone, 0, "and on")
 		agent.active = s.now // API Gateway counts the post
 	}
-	if n := s.waits(t, 0); owed == 0 || n != owed {
+	if n := s.mailboxLen(t, 0); owed == 0 || n != owed {
 		t.Errorf("%d notices wait, then %d; want the same number, above 0", owed, n)
 	}
 	s.later(90 * time.Second)
 	agent.active = s.now // that was the agent
 	s.later(time.Hour)
-	if n := s.waits(t, 0); n != 0 {
+	if n := s.mailboxLen(t, 0); n != 0 {
 		t.Errorf("%d notices wait; want 0", n)
 	}
 }
@@ -218,7 +218,7 @@ func TestPostedWhileTheCheckEnds(t *testing.T) {
 	s.onceBefore(func(step relay.Step) bool {
 		return !step.Read && step.Touches(connItem(phone)) && slices.Equal(step.Ops[0].Remove, []string{"ck"})
 	}, func() error {
-		s.elsewhere(func() { s.sendStored(agent, 1, "two") })
+		s.inOtherProcess(func() { s.sendStored(agent, 1, "two") })
 		return nil
 	})
 	s.runJobs()
@@ -286,7 +286,7 @@ func TestRoomIsMadeOnce(t *testing.T) {
 	s.sendStored(agent, 1, said[1])
 	s.sendStored(agent, 1, said[2])
 	s.onceBefore(func(step relay.Step) bool { return step.Read && step.Touches(connItem(phone)) }, func() error {
-		s.elsewhere(func() { s.sendStored(phone, 0, "I have the first one") })
+		s.inOtherProcess(func() { s.sendStored(phone, 0, "I have the first one") })
 		return nil
 	})
 	s.sendStored(agent, 1, said[3])
@@ -343,7 +343,7 @@ func TestHangUpIsASignOfLife(t *testing.T) {
 		if byPeer == (s.pushes > 0) {
 			t.Errorf("by the peer: %t, %d pushes; want a push only after the relay's close", byPeer, s.pushes)
 		}
-		if n := s.waits(t, 1); byPeer == (n > 0) {
+		if n := s.mailboxLen(t, 1); byPeer == (n > 0) {
 			t.Errorf("by the peer: %t, %d messages wait; want a message only after the relay's close", byPeer, n)
 		}
 	}
@@ -361,7 +361,7 @@ func TestPostedAndNotNoted(t *testing.T) {
 	s.handled("the message again", s.deliver(agent, said, "said"))
 	wantReceived(t, phone, "one", "one")
 	s.answersPings(phone)
-	if n := s.waits(t, 1); n != 0 {
+	if n := s.mailboxLen(t, 1); n != 0 {
 		t.Errorf("%d messages wait; want 0", n)
 	}
 }
@@ -375,12 +375,12 @@ func TestNoteIsNotOverwritten(t *testing.T) {
 	limits.MessagesPerMinute = 10 // each is counted in the record
 	s.r.SetLimits(limits)
 	s.onceBefore(writes(connItem(phone)), func() error {
-		s.elsewhere(func() { s.sendStored(agent, 1, "one") })
+		s.inOtherProcess(func() { s.sendStored(agent, 1, "one") })
 		return nil
 	})
 	s.sendStored(phone, 0, "at the same time")
 	s.answersPings(phone)
-	if n := s.waits(t, 1); n != 0 || s.pushes != 0 {
+	if n := s.mailboxLen(t, 1); n != 0 || s.pushes != 0 {
 		t.Errorf("%d messages wait, %d pushes; want 0 and 0", n, s.pushes)
 	}
 }

@@ -77,7 +77,7 @@ func TestAdmissionThatDiesAndIsReplaced(t *testing.T) {
 				}
 				return nil
 			}
-			s.dies(t, func() { _ = s.deliver(first, auth, "auth") })
+			s.wantCrash(t, func() { _ = s.deliver(first, auth, "auth") })
 			wantPresence(t, agent, 1, online, offline)
 			s.later(c.after)
 			if c.again && c.after > 0 {
@@ -94,16 +94,16 @@ func TestAdmissionThatDiesAndIsReplaced(t *testing.T) {
 	}
 }
 
-// stale makes the next presence event for the agent out of date. It runs the function meanwhile in another
+// makePresenceStale makes the next presence event for the agent out of date. It runs the function meanwhile in another
 // process just before the event is posted, and kills the posting handler before it can reread the member and
 // correct the event.
-func (s *testRelay) stale(agent *testConn, meanwhile func()) {
+func (s *testRelay) makePresenceStale(agent *testConn, meanwhile func()) {
 	s.front.before = func(to gateway.Conn) error {
 		if to != agent.id {
 			return nil
 		}
 		s.front.before = nil
-		s.elsewhere(meanwhile)
+		s.inOtherProcess(meanwhile)
 		s.table.Before = func(step relay.Step) error {
 			if step.Read && step.Touches(memberItem(1)) {
 				panic("the handler dies")
@@ -120,8 +120,8 @@ func TestLastWordOfWhoDies(t *testing.T) {
 	t.Run("a disconnect", func(t *testing.T) {
 		s := begin(t, distributed)
 		agent, phone := s.bothOnline()
-		s.stale(agent, func() { s.connectAs(1) })
-		s.dies(t, func() { s.disconnect(phone) })
+		s.makePresenceStale(agent, func() { s.connectAs(1) })
+		s.wantCrash(t, func() { s.disconnect(phone) })
 		wantPresence(t, agent, 1, online, offline)
 		s.disconnect(phone)
 		wantPresence(t, agent, 1, offline, online)
@@ -134,13 +134,13 @@ func TestLastWordOfWhoDies(t *testing.T) {
 			s.sendLive(agent, 1, "are you there?")
 			job := s.jobs[len(s.jobs)-1]
 			job.Attempt = 1
-			s.stale(agent, func() {
+			s.makePresenceStale(agent, func() {
 				if reported {
 					s.disconnect(phone)
 				}
 				s.connectAs(1)
 			})
-			s.dies(t, func() { _ = s.r.Job(context.Background(), job) })
+			s.wantCrash(t, func() { _ = s.r.Job(context.Background(), job) })
 			wantPresence(t, agent, 1, online, offline)
 			job.Attempt = 2
 			s.handled("the job again", s.r.Job(context.Background(), job))
@@ -151,11 +151,11 @@ func TestLastWordOfWhoDies(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) { // an end waits for that of the connection before
 			s := begin(t, distributed)
 			agent, phone := s.bothOnline()
-			s.stale(agent, func() {
+			s.makePresenceStale(agent, func() {
 				s.disconnect(s.connectAs(1))
 				s.connectAs(1)
 			})
-			s.dies(t, func() { s.disconnect(phone) })
+			s.wantCrash(t, func() { s.disconnect(phone) })
 			wantPresence(t, agent, 1, online, offline)
 			s.disconnect(phone)
 			wantPresence(t, agent, 1, offline, online)
@@ -182,8 +182,8 @@ func TestLastWordOfWhoDies(t *testing.T) {
 			s.disconnect(phone)
 			first := s.connect()
 			auth := actors[1].auth(1, first.nonce, nil)
-			s.stale(agent, func() { c.meanwhile(s, agent) })
-			s.dies(t, func() { _ = s.deliver(first, auth, "auth") })
+			s.makePresenceStale(agent, func() { c.meanwhile(s, agent) })
+			s.wantCrash(t, func() { _ = s.deliver(first, auth, "auth") })
 			wantPresence(t, agent, 1, offline, online)
 			s.later(c.after)
 			s.handled("the admission again", s.deliver(first, auth, "auth"))
@@ -198,7 +198,7 @@ func TestLastWordOfWhoDies(t *testing.T) {
 // it was offline: the last that they are told is online.
 func TestLastWordAboutAMemberThatIsPairedAgain(t *testing.T) {
 	s := begin(t, distributed)
-	agent, phone, pairing := s.household()
+	agent, phone, pairing := s.connectAllRoles()
 	s.disconnect(pairing)
 	s.frame(agent, marshal(authorize(actors[1].pub, actors[2].pub)), false)
 	other := s.connectAs(2)
@@ -207,7 +207,7 @@ func TestLastWordAboutAMemberThatIsPairedAgain(t *testing.T) {
 			return nil
 		}
 		s.front.before = nil
-		s.elsewhere(func() {
+		s.inOtherProcess(func() {
 			s.disconnect(phone)
 			s.disconnect(agent)
 			agent = s.connectAs(0)
@@ -231,7 +231,7 @@ func TestLastWordAboutAMemberThatIsPairedAgain(t *testing.T) {
 // A front fails to post what a member is to be told of another one: it is told later, and
 // nothing overtakes it.
 func TestNoticeThatCannotBePosted(t *testing.T) {
-	tell := func(t *testing.T, s *testRelay) {
+	test := func(t *testing.T, s *testRelay) {
 		agent, phone := s.bothOnline()
 		s.frame(agent, marshal(authorize(actors[1].pub, actors[2].pub)), false)
 		failsOnce := func() {
@@ -260,7 +260,7 @@ func TestNoticeThatCannotBePosted(t *testing.T) {
 			t.Error("no post has failed")
 		}
 	}
-	inBothModes(t, tell)
+	inBothModes(t, test)
 }
 
 // One member cannot be told: the others are, and the handler fails, so that it or the end

@@ -27,8 +27,8 @@ func (s *testRelay) countSteps() (reads, writes *int) {
 	return reads, writes
 }
 
-// spends sends a message of a group if its quota allows that.
-func spends(t *testing.T, r *relay.Relay) bool {
+// trySend sends a message of a group if its quota allows that.
+func trySend(t *testing.T, r *relay.Relay) bool {
 	t.Helper()
 	q, err := r.QuotaOf(t.Context(), "skald/a", "")
 	if err != nil {
@@ -43,7 +43,7 @@ func spends(t *testing.T, r *relay.Relay) bool {
 
 func TestNoQuotaCostsNothing(t *testing.T) {
 	s := begin(t, distributed)
-	if reads, writes := s.countSteps(); !spends(t, s.r) || *reads+*writes > 0 {
+	if reads, writes := s.countSteps(); !trySend(t, s.r) || *reads+*writes > 0 {
 		t.Errorf("%d reads and %d writes; want the message allowed without any", *reads, *writes)
 	}
 	if s.r.ChangeQuotas(t.Context(), "members=1") == nil {
@@ -58,7 +58,7 @@ func TestDayOfManyProcesses(t *testing.T) {
 	reads, writes := s.countSteps()
 	sent := 0
 	for i := range 5000 {
-		if spends(t, all[i%4]) {
+		if trySend(t, all[i%4]) {
 			sent++
 		}
 	}
@@ -67,12 +67,12 @@ func TestDayOfManyProcesses(t *testing.T) {
 	}
 	s.handled("a label", s.r.Admit(t.Context(), "skald/a", "free"))
 	s.now = s.now.Add(time.Minute)
-	if !spends(t, all[0]) {
+	if !trySend(t, all[0]) {
 		t.Error("MaySend refused a group with the label free; want no limit")
 	}
 	s.handled("a rule", s.r.ChangeQuotas(t.Context(), "free:messages-per-day=9"))
 	s.now = s.now.Add(time.Minute)
-	if spends(t, all[0]) {
+	if trySend(t, all[0]) {
 		t.Error("MaySend allowed a message over the new limit; want a refusal")
 	}
 }
@@ -80,7 +80,7 @@ func TestDayOfManyProcesses(t *testing.T) {
 // Another process stores for the same recipient between the count and the write.
 func TestStoredBytesOfOneRecipientInManyProcesses(t *testing.T) {
 	s := begin(t, distributed, quota("stored-bytes=1500"))
-	agent, phone, pairing := s.household()
+	agent, phone, pairing := s.connectAllRoles()
 	s.disconnect(pairing)
 	s.frame(agent, marshal(authorize(actors[1].pub, actors[2].pub)), false)
 	s.onceBefore(func(step relay.Step) bool { return !step.Read && step.Touches(memberItem(2)) }, func() error {

@@ -88,11 +88,11 @@ func TestEachWriteLosesItsAnswer(t *testing.T) {
 	}
 }
 
-// rival has another process act before a step.
-func (h *pairedRelay) rival(at func(relay.Step) bool, act func() error) {
+// raceBefore runs act in another process, just before the first table operation that at matches.
+func (h *pairedRelay) raceBefore(at func(relay.Step) bool, act func() error) {
 	limits := h.r.Limits()
 	h.onceBefore(at, func() error {
-		h.elsewhere(func() { h.r.SetLimits(limits); h.handled("the rival", act()) })
+		h.inOtherProcess(func() { h.r.SetLimits(limits); h.handled("the rival", act()) })
 		return nil
 	})
 }
@@ -104,7 +104,7 @@ func TestAnotherProcessDoesTheSame(t *testing.T) {
 		"mailbox: a frame went before the operator dropped it", "mailbox: another handler made room", "mailbox: a fence changed before it was raised")
 	for _, name := range []string{"rule", "beat", "forget", "revoke", "purge", "full mailbox", "live"} {
 		atEachStep(t, name, false, func(h *pairedRelay, at func(relay.Step) bool, act func() error, done func() bool) {
-			h.rival(at, act)
+			h.raceBefore(at, act)
 			if err := act(); err != nil || !done() {
 				h.t.Errorf("not done: %v; want the call to take effect", err)
 			}
@@ -120,7 +120,7 @@ func TestGroupGoesBeforeEachWrite(t *testing.T) {
 		"skald: a client changed while it was rejected")
 	for _, name := range []string{"suspend", "revoke", "reject", "push into silence", "second wake", "sign of life", "end a removal"} {
 		atEachStep(t, name, false, func(h *pairedRelay, at func(relay.Step) bool, act func() error, _ func() bool) {
-			h.rival(at, func() error { defer h.reap(); return h.operator().ForgetGroup(h.ctx, group) })
+			h.raceBefore(at, func() error { defer h.reap(); return h.operator().ForgetGroup(h.ctx, group) })
 			err := act()
 			if left := h.count("g/") + h.count("l/") + h.count("c/"); (err != nil && !errors.Is(err, relay.ErrUnknown)) || (h.table.Before == nil && left > 0) {
 				h.t.Errorf("%d items are left: %v; want none", left, err)
@@ -132,7 +132,7 @@ func TestGroupGoesBeforeEachWrite(t *testing.T) {
 func TestAgentComesAsItsGroupExpires(t *testing.T) {
 	reach.Want(t, "relay: an expired group came back")
 	h := newPairedRelay(t)
-	h.asleep(0)
+	h.takePhoneOffline(0)
 	h.disconnect(h.agent)
 	root := h.member(t, 0)
 	h.disconnect(h.connectAs(0))
@@ -145,7 +145,7 @@ func TestNewTokenOutlivesTheRefusalOfTheOld(t *testing.T) {
 	reach.Want(t, "relay: a refused token was replaced")
 	h := newPairedRelay(t)
 	act, _ := scenes["dead token"](h)
-	h.rival(writes(memberItem(1)), func() error {
+	h.raceBefore(writes(memberItem(1)), func() error {
 		phone := actors[1]
 		l := h.connect()
 		phone.token = "a new token"
@@ -175,7 +175,7 @@ func TestAlarmCancelledDuringARevocationStaysCancelled(t *testing.T) {
 	h := newPairedRelay(t)
 	alarm := relay.GroupItem(group, "alarm/00")
 	okOf(h.table.Write(h.ctx, table.Op{Action: table.Put, Key: alarm, Set: table.Attrs{"c." + h.member(t, 1).Lane: table.Bytes([]byte("a copy"))}}))
-	h.rival(writes(alarm), func() error {
+	h.raceBefore(writes(alarm), func() error {
 		_, err := h.table.Write(h.ctx, table.Op{Action: table.Delete, Key: alarm})
 		return err
 	})
@@ -189,7 +189,7 @@ func TestAdmissionThatNeverJoinedClosesNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newPairedRelay(t)
 		h.onceBefore(writes(memberItem(1)), fails)
-		l, _ := h.admits(1)
+		l, _ := h.tryConnectAs(1)
 		h.disconnect(l)
 		h.later(time.Minute)
 		want(t, "the connection before is closed", h.phone.closed, false)
@@ -212,7 +212,7 @@ func (d joiner) Connect(ctx context.Context, c *relay.Conn, _ gateway.ConnectEve
 func TestConnectOfAReplacedConnectionComesAgain(t *testing.T) {
 	reach.Want(t, "relay: a replaced Connect comes again")
 	h := newPairedRelay(t)
-	h.asleep(0)
+	h.takePhoneOffline(0)
 	h.r.Use(joiner{h: h})
 	e := gateway.ConnectEvent{Conn: "old", Path: "/joiner"}
 	okOf(h.r.Connect(h.ctx, e))

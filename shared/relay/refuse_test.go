@@ -26,7 +26,7 @@ func TestStoredMessageOfARevokedSenderThatComesAgain(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := begin(t, distributed)
-			agent, phone, pairing := s.household()
+			agent, phone, pairing := s.connectAllRoles()
 			s.disconnect(pairing)
 			s.frame(agent, marshal(authorize(actors[1].pub, actors[2].pub)), false)
 			to := agent
@@ -56,7 +56,7 @@ func TestStoredMessageOfARevokedSenderThatComesAgain(t *testing.T) {
 // and has to stay until the recipient gives a sign of life.
 func TestPostedMessageOfARevokedSenderThatComesAgain(t *testing.T) {
 	s := begin(t, distributed)
-	agent, phone, pairing := s.household()
+	agent, phone, pairing := s.connectAllRoles()
 	s.disconnect(pairing)
 	said := message(actors[0].pub, []byte("said once"), false)
 	s.handled("the message", s.deliver(phone, said, "said"))
@@ -70,7 +70,7 @@ func TestPostedMessageOfARevokedSenderThatComesAgain(t *testing.T) {
 // A numbered message may have been accepted, so its copy takes nothing back.
 func TestCopyOfAnAcceptedMessageOfARevokedSender(t *testing.T) {
 	s := begin(t, distributed)
-	agent, _, pairing := s.household()
+	agent, _, pairing := s.connectAllRoles()
 	s.disconnect(pairing)
 	phone := s.connectAcking(1)
 	s.reap()
@@ -91,7 +91,7 @@ func TestCopyOfAnAcceptedMessageOfARevokedSender(t *testing.T) {
 func TestLateCopyOfAMessageToAPendingPhone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := begin(t, distributed)
-		s.household()
+		s.connectAllRoles()
 		entry := &skaldpb.Entry{Frame: message(actors[2].pub, []byte("too early"), false), Id: 1}
 		said := &skaldpb.RelayFrame{Envelope: &skaldpb.Envelope{Number: 1, Stream: 1, Entries: []*skaldpb.Entry{entry}}}
 		old := s.connectAcking(0)

@@ -38,7 +38,7 @@ func TestPumpOfAReplacedConnection(t *testing.T) {
 	s.handled("the pump of the newer one", s.r.Job(context.Background(), pumpJob(second)))
 	s.disconnect(first)
 	wantReceived(t, second, "live")
-	if agent.answered(func(f *skaldpb.RelayFrame) bool { return f.GetPeerOffline() != nil }) {
+	if agent.lastFrameIs(func(f *skaldpb.RelayFrame) bool { return f.GetPeerOffline() != nil }) {
 		t.Error("the agent is told that the phone is offline")
 	}
 }

@@ -16,7 +16,7 @@ import (
 // Bugs that the simulation, the restart tests or a review have found, each as its shortest
 // sequence of steps.
 
-// pairs pairs a phone, authorises it and lets it go.
+// pairs pairs phone i, closes its pairing connection and authorises it.
 func (s *testRelay) pairs(agent *testConn, i int) {
 	token := pairingToken(i)
 	s.frame(agent, marshal(pairingStart(token, 300)), false)
@@ -132,11 +132,11 @@ func TestLiveMessageMeetsAReplacement(t *testing.T) {
 			s.confirmAll(newer)
 		})
 		// The front looks whether the connection is there before it takes time.
-		s.front.lookAgain = true
+		s.front.recheckClosed = true
 		s.sendLive(agent, 1, "live")
 		wantReceived(t, phone)
 		wantReceived(t, newer, "live")
-		if agent.answered(func(f *skaldpb.RelayFrame) bool { return f.GetPeerOffline() != nil }) {
+		if agent.lastFrameIs(func(f *skaldpb.RelayFrame) bool { return f.GetPeerOffline() != nil }) {
 			t.Error("the agent is told that the phone is offline")
 		}
 	})
@@ -217,7 +217,7 @@ func TestStoredFrameThatComesAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantReceived(t, phone, "once")
-	if agent.answered(func(f *skaldpb.RelayFrame) bool { return f.GetError() != nil }) {
+	if agent.lastFrameIs(func(f *skaldpb.RelayFrame) bool { return f.GetError() != nil }) {
 		t.Error("the frame is refused")
 	}
 }
@@ -260,7 +260,7 @@ func TestPairingStartThatComesAgain(t *testing.T) {
 	if err := s.deliver(agent, start, "start"); err != nil {
 		t.Fatal(err)
 	}
-	if l := pair(2); !l.answered(func(f *skaldpb.RelayFrame) bool { return f.GetAuthError().GetCode() == "pairing_closed" }) {
+	if l := pair(2); !l.lastFrameIs(func(f *skaldpb.RelayFrame) bool { return f.GetAuthError().GetCode() == "pairing_closed" }) {
 		t.Error("the pairing token worked twice")
 	}
 }
@@ -343,7 +343,7 @@ func TestDeletionClosesALateComer(t *testing.T) {
 	var late *testConn
 	s.onceBefore(writes(memberItem(0)), func() error {
 		s.now = end.Add(-time.Second) // when its handler looked
-		s.elsewhere(func() { late = s.connectAs(1) })
+		s.inOtherProcess(func() { late = s.connectAs(1) })
 		return nil
 	})
 	s.handled("the sweep", s.sweepGroup(t))

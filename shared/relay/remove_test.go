@@ -13,10 +13,10 @@ import (
 	"blindpost/shared/table"
 )
 
-// knows returns the fences in an actor's item, by the sender's lane.
+// fences returns the fences in an actor's item, by the sender's lane.
 // A fence is the lowest connection number (epoch) from which a sender's frames are accepted, and a lane is a
 // member's queue id. Revoking a sender closes its fence by setting it to math.MaxInt64.
-func (s *testRelay) knows(t *testing.T, i int) map[string]int64 {
+func (s *testRelay) fences(t *testing.T, i int) map[string]int64 {
 	it, _ := s.item(t, memberItem(i))
 	known := map[string]int64{}
 	for name, v := range it.Attrs {
@@ -38,7 +38,7 @@ func TestFrameUnderWayOfARevokedClient(t *testing.T) {
 		s.sendStored(phone, 0, "before")
 		s.onceBefore(func(step relay.Step) bool { return !step.Read && len(step.Ops) == 2 }, func() error {
 			s.frame(agent, marshal(authorize()), false)
-			if !agent.answered(func(f *skaldpb.RelayFrame) bool { return f.GetPresenceEvent() != nil }) {
+			if !agent.lastFrameIs(func(f *skaldpb.RelayFrame) bool { return f.GetPresenceEvent() != nil }) {
 				t.Error("the list is not confirmed")
 			}
 			return nil
@@ -49,7 +49,7 @@ func TestFrameUnderWayOfARevokedClient(t *testing.T) {
 		s.confirmAll(agent)
 		s.answersPings(agent)
 		wantReceived(t, s.connectAs(0))
-		for _, epoch := range s.knows(t, 0) {
+		for _, epoch := range s.fences(t, 0) {
 			if epoch != math.MaxInt64 {
 				t.Errorf("the agent knows a sender with epoch %d; want a closed fence", epoch)
 			}
@@ -61,7 +61,7 @@ func TestFrameUnderWayOfARevokedClient(t *testing.T) {
 // for ever.
 func TestRevokedSenderIsForgotten(t *testing.T) {
 	inBothModes(t, func(t *testing.T, s *testRelay) {
-		agent, phone, pairing := s.household()
+		agent, phone, pairing := s.connectAllRoles()
 		s.disconnect(pairing)
 		s.frame(agent, marshal(authorize(actors[1].pub, actors[2].pub)), false)
 		other := s.connectAs(2)
@@ -83,17 +83,17 @@ func TestRevokedSenderIsForgotten(t *testing.T) {
 		}
 		s.later(10 * time.Minute)
 		sweep()
-		if s.knows(t, 0)[lane] != math.MaxInt64 {
+		if s.fences(t, 0)[lane] != math.MaxInt64 {
 			t.Error("the agent has forgotten a sender of which something may be under way")
 		}
 		s.later(time.Hour)
 		sweep()
 		for i := range actors {
-			if _, ok := s.knows(t, i)[lane]; ok {
+			if _, ok := s.fences(t, i)[lane]; ok {
 				t.Errorf("actor %d still knows the revoked client as a sender", i)
 			}
 		}
-		if n := len(s.knows(t, 0)); n != 1 {
+		if n := len(s.fences(t, 0)); n != 1 {
 			t.Errorf("the agent knows %d senders, want the other phone", n)
 		}
 		items, err := table.QueryAll(context.Background(), s.table, table.Query{Partition: relay.GroupPrefix + group, Prefix: "x/gone/"})
@@ -112,11 +112,11 @@ func TestRevokedSenderIsForgottenByTheNextAuthorize(t *testing.T) {
 	s.frame(agent, marshal(authorize()), false)
 	s.reap()
 	s.later(2 * time.Hour)
-	if len(s.knows(t, 0)) != 1 {
+	if len(s.fences(t, 0)) != 1 {
 		t.Error("the agent has forgotten already")
 	}
 	s.frame(agent, marshal(authorize()), false)
-	if n := len(s.knows(t, 0)); n != 0 {
+	if n := len(s.fences(t, 0)); n != 0 {
 		t.Errorf("the agent knows %d senders; want 0", n)
 	}
 }
@@ -133,7 +133,7 @@ func TestRevocationClosesTheReplacedConnectionToo(t *testing.T) {
 		}
 		s.front.closeFails = ""
 		s.frame(agent, marshal(authorize()), false)
-		if !agent.answered(func(f *skaldpb.RelayFrame) bool { return f.GetPresenceEvent() != nil }) {
+		if !agent.lastFrameIs(func(f *skaldpb.RelayFrame) bool { return f.GetPresenceEvent() != nil }) {
 			t.Error("the list is not confirmed")
 		}
 		if !old.closed {

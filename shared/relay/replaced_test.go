@@ -15,14 +15,14 @@ import (
 // A phone that only listens does not notice that its connection was replaced, unless the
 // relay closes it. In each of these scenarios the first try does not succeed.
 
-// admits authenticates an actor on a new connection, and returns the handler's error.
-func (s *testRelay) admits(i int) (*testConn, error) {
+// tryConnectAs authenticates an actor on a new connection, and returns the handler's error.
+func (s *testRelay) tryConnectAs(i int) (*testConn, error) {
 	l := s.connect()
 	return l, s.deliver(l, actors[i].auth(min(i, 1), l.nonce, nil), "auth of "+string(l.id))
 }
 
-// ends advances the clock, and checks that the relay's jobs alone have closed the replaced connection.
-func ends(t *testing.T, s *testRelay, old *testConn) {
+// wantClosedByJobs advances the clock, and checks that the relay's jobs alone have closed the replaced connection.
+func wantClosedByJobs(t *testing.T, s *testRelay, old *testConn) {
 	t.Helper()
 	for range 4 {
 		s.later(time.Second)
@@ -54,7 +54,7 @@ func TestReplacedConnectionIsClosed_FrontFails(t *testing.T) {
 		t.Fatal("the old connection is closed already")
 	}
 	s.front.closeFails = ""
-	ends(t, s, old)
+	wantClosedByJobs(t, s, old)
 }
 
 // The front fails for longer than a queue tries: the job is sent again.
@@ -78,7 +78,7 @@ func TestReplacedConnectionIsClosed_FrontFailsForLong(t *testing.T) {
 	}
 	s.front.closeFails = ""
 	s.now = s.now.Add(time.Minute)
-	ends(t, s, old)
+	wantClosedByJobs(t, s, old)
 }
 
 // A read fails just after the join was written. A single process never redelivers the frame, so the old
@@ -87,7 +87,7 @@ func TestReplacedConnectionIsClosed_OneProcess(t *testing.T) {
 	s := begin(t)
 	_, old := s.bothOnline()
 	s.onceBefore(func(step relay.Step) bool { return step.Read && step.Touches(connItem(old)) }, fails)
-	second, err := s.admits(1)
+	second, err := s.tryConnectAs(1)
 	if !errors.Is(err, errTrouble) {
 		t.Fatalf("the join ends with %v; want errTrouble", err)
 	}
@@ -105,13 +105,13 @@ func TestReplacedConnectionIsClosed_JoinSeemsToFail(t *testing.T) {
 		s := begin(t, distributed)
 		_, old := s.bothOnline()
 		s.onceAfter(writes(memberItem(1)), fails)
-		second, err := s.admits(1)
+		second, err := s.tryConnectAs(1)
 		if !errors.Is(err, errTrouble) || s.member(t, 1).Conn != second.id {
 			t.Fatalf("the join ends with %v; want errTrouble, after the member was written", err)
 		}
 		s.connectAs(1)
 		second.over = true
-		ends(t, s, old)
+		wantClosedByJobs(t, s, old)
 	})
 }
 
@@ -123,7 +123,7 @@ func TestReplacedConnectionIsClosed_NoNewConnection(t *testing.T) {
 			s := begin(t, distributed)
 			agent, old := s.bothOnline()
 			s.onceAfter(writes(memberItem(1)), fails)
-			second, err := s.admits(1)
+			second, err := s.tryConnectAs(1)
 			if !errors.Is(err, errTrouble) {
 				t.Fatalf("the join ends with %v; want errTrouble", err)
 			}
@@ -137,7 +137,7 @@ func TestReplacedConnectionIsClosed_NoNewConnection(t *testing.T) {
 			} else {
 				s.sendLive(agent, 1, "are you there?")
 			}
-			ends(t, s, old)
+			wantClosedByJobs(t, s, old)
 		})
 	}
 }
@@ -149,7 +149,7 @@ func TestConnectionThatWasNotReplacedStays(t *testing.T) {
 		s := begin(t, distributed)
 		agent, phone := s.bothOnline()
 		s.onceBefore(writes(memberItem(1)), fails)
-		second, err := s.admits(1)
+		second, err := s.tryConnectAs(1)
 		if !errors.Is(err, errTrouble) {
 			t.Fatalf("the join ends with %v; want errTrouble", err)
 		}
@@ -167,11 +167,11 @@ func TestConnectionThatWasNotReplacedStays(t *testing.T) {
 func TestReplacedConnectionIsClosed_NoJob(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		down := false
-		s := begin(t, distributed, func(o *relay.Options) { o.Queue = fallible{o.Queue, &down} })
+		s := begin(t, distributed, func(o *relay.Options) { o.Queue = failingQueue{o.Queue, &down} })
 		_, old := s.bothOnline()
 		s.onceAfter(writes(memberItem(1)), func() error { down = true; return nil })
 		s.front.closeFails = old.id
-		second, err := s.admits(1)
+		second, err := s.tryConnectAs(1)
 		if !errors.Is(err, errTrouble) {
 			t.Fatalf("the join ends with %v; want errTrouble", err)
 		}
@@ -179,17 +179,17 @@ func TestReplacedConnectionIsClosed_NoJob(t *testing.T) {
 		down = false
 		s.connectAs(1)
 		second.over = true
-		ends(t, s, old)
+		wantClosedByJobs(t, s, old)
 	})
 }
 
-// fallible is a queue that takes no job while it is down.
-type fallible struct {
+// failingQueue is a queue that takes no job while it is down.
+type failingQueue struct {
 	queue.Queue
 	down *bool
 }
 
-func (q fallible) Send(ctx context.Context, j queue.Job) error {
+func (q failingQueue) Send(ctx context.Context, j queue.Job) error {
 	if *q.down {
 		return errTrouble
 	}

@@ -38,7 +38,8 @@ func (h *pairedRelay) count(prefix string) int {
 	return len(all)
 }
 
-// job takes the first job of a kind out of the queue, and moves the clock to its time.
+// job takes the first job of a kind out of the queue, and moves the clock to its time. Each call of the returned
+// function runs one attempt of the job.
 func (h *pairedRelay) job(kind string) func() error {
 	i := slices.IndexFunc(h.jobs, func(j queue.Job) bool { return j.Kind == kind })
 	j := h.jobs[i]
@@ -49,18 +50,20 @@ func (h *pairedRelay) job(kind string) func() error {
 	return func() error { j.Attempt++; return h.r.Job(h.ctx, j) }
 }
 
+// sends returns a function that delivers f, with the same id each time, so that a second call is a redelivery.
 func (h *pairedRelay) sends(l *testConn, f *skaldpb.RelayFrame) func() error {
 	return func() error { return h.deliver(l, f, "the frame") }
 }
 
+// sweeps makes the group due for a sweep, and returns a function that runs the sweep.
 func (h *pairedRelay) sweeps() func() error {
 	_, err := h.table.Write(h.ctx, relay.DueOp(h.now, group))
 	h.handled("a look", err)
 	return func() error { return h.r.Sweep(h.ctx) }
 }
 
-// asleep disconnects the phone, and then stores n messages for it.
-func (h *pairedRelay) asleep(n int) {
+// takePhoneOffline disconnects the phone, and then stores n messages for it.
+func (h *pairedRelay) takePhoneOffline(n int) {
 	h.disconnect(h.phone)
 	for _, words := range numbered(n) {
 		h.sendStored(h.agent, 1, words)
@@ -109,8 +112,8 @@ var scenes = map[string]scene{
 		return func() error { return h.r.Suspend(h.ctx, group, true) }, func() bool { return h.member(h.t, 0).Suspended && h.agent.closed && h.phone.closed }
 	},
 	"purge": func(h *pairedRelay) (func() error, func() bool) {
-		h.asleep(2)
-		return func() error { return errOf(h.operator().DropWaiting(h.ctx, group, keyOf(1))) }, func() bool { return h.waits(h.t, 1) == 0 }
+		h.takePhoneOffline(2)
+		return func() error { return errOf(h.operator().DropWaiting(h.ctx, group, keyOf(1))) }, func() bool { return h.mailboxLen(h.t, 1) == 0 }
 	},
 	"revoke": func(h *pairedRelay) (func() error, func() bool) {
 		h.sendStored(h.agent, 1, "waits")
@@ -128,7 +131,7 @@ var scenes = map[string]scene{
 		return func() error { return h.operator().ForgetGroup(h.ctx, group) }, func() bool { return h.phone.closed && h.count("g/")+h.count("l/") == 0 }
 	},
 	"expire": func(h *pairedRelay) (func() error, func() bool) {
-		h.asleep(0)
+		h.takePhoneOffline(0)
 		h.disconnect(h.agent)
 		h.later(400 * 24 * time.Hour)
 		return h.sweeps(), func() bool { return h.count("g/") == 0 }
@@ -138,7 +141,7 @@ var scenes = map[string]scene{
 		h.frame(h.agent, marshal(authorize()), false)
 		h.reap()
 		h.later(time.Hour)
-		return h.sweeps(), func() bool { return len(h.knows(h.t, 0)) == 0 }
+		return h.sweeps(), func() bool { return len(h.fences(h.t, 0)) == 0 }
 	},
 	"pair": func(h *pairedRelay) (func() error, func() bool) {
 		l := h.connect()
@@ -160,7 +163,7 @@ var scenes = map[string]scene{
 	},
 	"second post": func(h *pairedRelay) (func() error, func() bool) {
 		h.sendStored(h.agent, 1, "one")
-		return h.sends(h.agent, message(actors[1].pub, []byte("two"), false)), func() bool { return len(h.noted(h.phone)) == 2 }
+		return h.sends(h.agent, message(actors[1].pub, []byte("two"), false)), func() bool { return len(h.unconfirmedMarks(h.phone)) == 2 }
 	},
 	"list": func(h *pairedRelay) (func() error, func() bool) {
 		return h.sends(h.agent, authorize()), func() bool { return h.phone.closed && h.member(h.t, 1) == nil }
@@ -181,16 +184,16 @@ var scenes = map[string]scene{
 	"full mailbox": func(h *pairedRelay) (func() error, func() bool) {
 		h.limit(func(l *relay.Limits) { l.MailboxCap = 1 })
 		h.sendStored(h.agent, 1, "one")
-		return h.sends(h.agent, message(actors[1].pub, []byte("two"), false)), func() bool { return slices.Contains(h.phone.received(), "two") && h.waits(h.t, 1) == 1 }
+		return h.sends(h.agent, message(actors[1].pub, []byte("two"), false)), func() bool { return slices.Contains(h.phone.received(), "two") && h.mailboxLen(h.t, 1) == 1 }
 	},
 	"expired mailbox": func(h *pairedRelay) (func() error, func() bool) {
 		h.limit(func(l *relay.Limits) {
 			l.MailboxCap = 1
 			l.MessageTTL = time.Minute
 		})
-		h.asleep(1)
+		h.takePhoneOffline(1)
 		h.now = h.now.Add(2 * time.Minute)
-		return h.sends(h.agent, message(actors[1].pub, []byte("two"), false)), func() bool { return h.waits(h.t, 1) == 1 }
+		return h.sends(h.agent, message(actors[1].pub, []byte("two"), false)), func() bool { return h.mailboxLen(h.t, 1) == 1 }
 	},
 	"confirm twice": func(h *pairedRelay) (func() error, func() bool) {
 		h.front.outcome = gateway.Pending
@@ -198,12 +201,12 @@ var scenes = map[string]scene{
 		h.sendStored(h.agent, 1, "two")
 		e := gateway.ConfirmedEvent{Conn: h.phone.id, Marks: h.phone.marks}
 		h.confirm(h.phone, 1)
-		return func() error { return h.r.Confirmed(h.ctx, e) }, func() bool { return h.waits(h.t, 1) == 0 }
+		return func() error { return h.r.Confirmed(h.ctx, e) }, func() bool { return h.mailboxLen(h.t, 1) == 0 }
 	},
 	"sign of life": func(h *pairedRelay) (func() error, func() bool) {
 		h.sendStored(h.agent, 1, "one")
 		h.phone.active = h.now.Add(90 * time.Second)
-		return h.job("silent"), func() bool { return h.waits(h.t, 1) == 0 }
+		return h.job("silent"), func() bool { return h.mailboxLen(h.t, 1) == 0 }
 	},
 	"silence": func(h *pairedRelay) (func() error, func() bool) {
 		h.sendStored(h.agent, 1, "one")
@@ -215,18 +218,18 @@ var scenes = map[string]scene{
 		return h.job("push"), func() bool { return h.pushes > 0 }
 	},
 	"dead token": func(h *pairedRelay) (func() error, func() bool) {
-		h.asleep(1)
+		h.takePhoneOffline(1)
 		h.dead[actors[1].token] = true
 		return h.job("push"), func() bool { return h.member(h.t, 1).Token == "" }
 	},
 	"wake": func(h *pairedRelay) (func() error, func() bool) {
-		h.asleep(0)
+		h.takePhoneOffline(0)
 		h.sendStored(h.agent, 1, tooLongForAPush)
 		return h.job("push"), func() bool { return h.pushes > 0 }
 	},
 	"second wake": func(h *pairedRelay) (func() error, func() bool) {
 		h.limit(func(l *relay.Limits) { l.WakeInterval = time.Minute })
-		h.asleep(0)
+		h.takePhoneOffline(0)
 		for range 2 {
 			h.sendStored(h.agent, 1, tooLongForAPush)
 			h.runJobs()

@@ -8,9 +8,9 @@ import (
 	"blindpost/shared/relay"
 )
 
-// remembers returns a testRelay whose process has cached the record of the phone's connection. The
+// withCachedRecord returns a testRelay whose process has cached the record of the phone's connection. The
 // tests call that the shortcut; see lambda_cache.go in package core.
-func remembers(t *testing.T) (s *testRelay, agent, phone *testConn) {
+func withCachedRecord(t *testing.T) (s *testRelay, agent, phone *testConn) {
 	t.Helper()
 	s = begin(t, distributed)
 	agent, phone = s.bothOnline()
@@ -27,18 +27,18 @@ func remembers(t *testing.T) (s *testRelay, agent, phone *testConn) {
 }
 
 func TestShortcut_FrameConfirmsWhatAnotherProcessHasPosted(t *testing.T) {
-	s, agent, phone := remembers(t)
-	s.elsewhere(func() { s.sendStored(agent, 1, "stored") })
+	s, agent, phone := withCachedRecord(t)
+	s.inOtherProcess(func() { s.sendStored(agent, 1, "stored") })
 	s.now = s.now.Add(3 * time.Second)
 	s.sendLive(phone, 0, "three")
-	if n := s.waits(t, 1); n != 0 {
+	if n := s.mailboxLen(t, 1); n != 0 {
 		t.Errorf("%d messages still wait for a sign of life; want 0", n)
 	}
 }
 
 func TestShortcut_RevokedByAnotherProcess(t *testing.T) {
-	s, agent, phone := remembers(t)
-	s.elsewhere(func() {
+	s, agent, phone := withCachedRecord(t)
+	s.inOtherProcess(func() {
 		s.frame(agent, marshal(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Authorize{Authorize: &skaldpb.Authorize{}}}), false)
 	})
 	s.handled("a late frame", s.deliver(phone, message(actors[0].pub, []byte("late"), true), "late"))
@@ -46,8 +46,8 @@ func TestShortcut_RevokedByAnotherProcess(t *testing.T) {
 }
 
 func TestShortcut_EndedInAnotherProcess(t *testing.T) {
-	s, agent, phone := remembers(t)
-	s.elsewhere(func() { s.disconnect(phone) })
+	s, agent, phone := withCachedRecord(t)
+	s.inOtherProcess(func() { s.disconnect(phone) })
 	s.handled("a late frame", s.deliver(phone, message(actors[0].pub, []byte("late"), true), "late"))
 	wantReceived(t, agent, "one", "two")
 }
@@ -82,14 +82,14 @@ func TestShortcut_RateLimit(t *testing.T) {
 }
 
 func TestShortcut_ReplacedAndEndedInAnotherProcess(t *testing.T) {
-	s, agent, phone := remembers(t)
-	s.elsewhere(func() { s.connectAs(1); s.disconnect(phone) })
+	s, agent, phone := withCachedRecord(t)
+	s.inOtherProcess(func() { s.connectAs(1); s.disconnect(phone) })
 	s.handled("a late frame", s.deliver(phone, message(actors[0].pub, []byte("late"), true), "late"))
 	wantReceived(t, agent, "one", "two")
 }
 
 func TestShortcut_FailedReadIsReported(t *testing.T) {
-	s, _, phone := remembers(t)
+	s, _, phone := withCachedRecord(t)
 	s.onceBefore(func(relay.Step) bool { return true }, fails)
 	want(t, "it fails", s.deliver(phone, message(actors[0].pub, []byte("three"), true), "three") != nil, true)
 }

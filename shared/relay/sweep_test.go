@@ -107,7 +107,7 @@ func TestJoinIsNotedBeforeItIsDone(t *testing.T) {
 func TestCleaningClosesWhatADeletionLeftOpen(t *testing.T) {
 	for name, cleans := range map[string]func(*pairedRelay) error{
 		"the sweeper":     func(h *pairedRelay) error { return errOf(h.r.SweepMembers(h.ctx, group, 0)) },
-		"a new namespace": func(h *pairedRelay) error { return errOf(h.admits(0)) },
+		"a new namespace": func(h *pairedRelay) error { return errOf(h.tryConnectAs(0)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newPairedRelay(t)

@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// front is a mock front. It records all posts, and produces an event only when the test asks for one.
+// front is a mock of the WebSocket server. It records the frames that the relay posts (sends) to each connection,
+// and produces an event only when the test asks for one.
 type front struct {
 	s       *testRelay
 	conns   map[gateway.Conn]*testConn
@@ -18,8 +19,8 @@ type front struct {
 	outcome gateway.Outcome
 	// before is called before a post; it may take time, or fail.
 	before func(id gateway.Conn) error
-	// lookAgain has a post find out that the connection was closed meanwhile.
-	lookAgain bool
+	// recheckClosed makes a post fail if the hook before has closed the connection.
+	recheckClosed bool
 	// closeFails is a connection that cannot be closed.
 	closeFails gateway.Conn
 	// denies is a live connection that the front wrongly reports as gone.
@@ -32,13 +33,13 @@ type testConn struct {
 	id     gateway.Conn
 	nonce  []byte
 	closed bool              // by the relay; its Disconnect is still to come
-	code   gateway.CloseCode // with which
+	code   gateway.CloseCode // of the relay's close
 	over   bool
 	got    []*skaldpb.RelayFrame
 	active time.Time // when the front has heard of the peer last
-	marks  []uint64  // not confirmed
+	marks  []uint64  // of the posted messages that are not confirmed yet
 	number int
-	who    string         // the key behind it; "" before Auth
+	who    string         // the peer's public key; "" before Auth
 	wire   [][]byte       // what the peer has sent and the relay has not handled
 	last   map[string]int // number of the last message, by sender
 	// unanswered is since when the front waits for an answer.
@@ -56,7 +57,7 @@ func (f *front) Post(_ context.Context, id gateway.Conn, m gateway.Message) (gat
 		if err := f.before(id); err != nil {
 			return 0, err
 		}
-		if f.lookAgain && l.closed {
+		if f.recheckClosed && l.closed {
 			return 0, gateway.ErrGone
 		}
 	}
@@ -69,29 +70,29 @@ func (f *front) Post(_ context.Context, id gateway.Conn, m gateway.Message) (gat
 		f.s.fault("the relay sent a frame that %w", err)
 	}
 	l.got = append(l.got, frame)
-	f.s.arrives(l, frame.GetMessage())
+	f.s.checkArrival(l, frame.GetMessage())
 	if m.Mark != 0 && f.outcome == gateway.Pending {
 		l.marks = append(l.marks, m.Mark)
 	}
 	return f.outcome, nil
 }
 
-// letter is a message that was sent.
-type letter struct {
+// sentMessage is a message that was sent.
+type sentMessage struct {
 	ciphertext []byte
 	conns      int // how many connections there had been
 }
 
-// label begins a ciphertext with a number, for arrives.
+// label writes a sequence number into the start of a ciphertext, by which checkArrival recognises the message.
 func (s *testRelay) label(ciphertext []byte) {
 	binary.BigEndian.PutUint32(ciphertext, uint32(len(s.sent)))
-	s.sent = append(s.sent, letter{ciphertext, s.front.n})
+	s.sent = append(s.sent, sentMessage{ciphertext, s.front.n})
 }
 
-// arrives checks that on one connection the messages of one sender come in the
+// checkArrival checks that on one connection the messages of one sender come in the
 // order in which they were sent, and that a live one does not come on a connection
 // that was made after it was handled.
-func (s *testRelay) arrives(l *testConn, m *skaldpb.Message) {
+func (s *testRelay) checkArrival(l *testConn, m *skaldpb.Message) {
 	if len(m.GetCiphertext()) < 4 {
 		return
 	}

@@ -39,7 +39,7 @@ type testRelay struct {
 	front   *front
 	jobs    []queue.Job
 	dead    map[string]bool // tokens that the provider does not know
-	down    bool            // the provider
+	down    bool            // the push provider fails
 	refused string          // a kind of jobs that the queue does not take
 	pushes  int
 	forgot  []string // tokens that the push service was told to forget
@@ -48,11 +48,11 @@ type testRelay struct {
 	random  *mathrand.ChaCha8
 	ids     int
 	frames  int
-	// frameIDs says that the front delivers frames again, and names them.
+	// frameIDs gives each frame an id, as a front does that may redeliver frames.
 	frameIDs bool
 	log      bytes.Buffer
 
-	sent    []letter // messages by the number that they begin with
+	sent    []sentMessage // messages by the number that they begin with
 	secrets [][]byte
 	faults  []error
 }
@@ -163,7 +163,7 @@ func (s *testRelay) fault(format string, args ...any) {
 	s.faults = append(s.faults, fmt.Errorf(format, args...))
 }
 
-// handled checks the result of a handler: whatever a peer sends must not be an error.
+// handled records err, if it is not nil, as a test failure that check will report. what names the call.
 func (s *testRelay) handled(what string, err error) {
 	if err != nil {
 		s.fault("%s is not handled: %w", what, err)
@@ -245,15 +245,15 @@ func (s *testRelay) check() error {
 	return err
 }
 
-// secret notes what must not be logged; a few bytes are no secret, nor is what the
-// relay might say itself.
+// secret registers bytes that must not appear in the log. It ignores short values, which could appear there by
+// chance.
 func (s *testRelay) secret(b []byte) {
-	if len(b) >= 12 && !words.Match(b) {
+	if len(b) >= 12 && !shortText.Match(b) {
 		s.secrets = append(s.secrets, bytes.Clone(b))
 	}
 }
 
-var words = regexp.MustCompile(`^[ -~]{0,20}$`)
+var shortText = regexp.MustCompile(`^[ -~]{0,20}$`)
 
 // connect opens a connection and takes the challenge.
 func (s *testRelay) connect() *testConn {
@@ -353,8 +353,8 @@ func (s *testRelay) reap() {
 	}
 }
 
-// lines are the connections that are not over, oldest first.
-func (s *testRelay) lines() (open []*testConn) {
+// openConns returns the connections that have not ended, oldest first.
+func (s *testRelay) openConns() (open []*testConn) {
 	for i := 1; i <= s.front.n; i++ {
 		if l := s.front.conns[gateway.Conn(fmt.Sprint("c", i))]; l != nil && !l.over {
 			open = append(open, l)

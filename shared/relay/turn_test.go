@@ -169,7 +169,7 @@ func TestNoOtherProcessWaitsInVainAgain(t *testing.T) {
 		s, _, _, second, spoke := redials(t)
 		<-spoke
 		began := time.Now()
-		s.elsewhere(func() { s.sendStored(second, 0, "five") })
+		s.inOtherProcess(func() { s.sendStored(second, 0, "five") })
 		want(t, "the wait", time.Since(began), 0)
 	})
 }
@@ -227,7 +227,7 @@ func TestLiveFrameThatLosesItsFenceIsRefused(t *testing.T) {
 		second := s.connectAs(1)
 		key := s.member(t, 0).WriteOp(nil).Key
 		s.onceBefore(func(step relay.Step) bool { return !step.Read && step.Touches(key) }, func() error {
-			s.elsewhere(func() { s.sendLive(second, 0, "new") })
+			s.inOtherProcess(func() { s.sendLive(second, 0, "new") })
 			return nil
 		})
 		s.sendLive(first, 0, "old")

@@ -38,7 +38,7 @@ func TestTwoDrainsLeaveNoOldPresence(t *testing.T) {
 	s.front.before = func(gateway.Conn) error {
 		switch posts++; posts {
 		case 1:
-			s.elsewhere(func() { s.handled("the faster drain", s.r.Job(t.Context(), drain)) })
+			s.inOtherProcess(func() { s.handled("the faster drain", s.r.Job(t.Context(), drain)) })
 		case 4:
 			return errTrouble // the slower one does not get as far as OFFLINE
 		}
@@ -57,7 +57,7 @@ func TestTwoDrainsMayRepeatAMessage(t *testing.T) {
 	s := begin(t, distributed)
 	agent, phone := s.bothOnline()
 	drain := s.backlog(agent, func() { s.sendLive(phone, 0, "one") })
-	s.front.before = oncePost(func() { s.elsewhere(func() { s.handled("the faster drain", s.r.Job(t.Context(), drain)) }) })
+	s.front.before = oncePost(func() { s.inOtherProcess(func() { s.handled("the faster drain", s.r.Job(t.Context(), drain)) }) })
 	s.handled("the slower drain", s.r.Job(t.Context(), drain))
 	wantReceived(t, agent, "one", "one")
 	want(t, "closed", agent.closed, false)
@@ -73,7 +73,7 @@ func TestNoticeThatGoesWithItsConnectionClosesNothing(t *testing.T) {
 		s := begin(t, distributed)
 		agent, phone := s.bothOnline()
 		drain := s.backlog(phone, func() { s.disconnect(agent); agent = s.connectAs(0) })
-		s.front.before = oncePost(func() { s.elsewhere(func() { meanwhile(s, agent, phone) }) })
+		s.front.before = oncePost(func() { s.inOtherProcess(func() { meanwhile(s, agent, phone) }) })
 		s.handled(name, s.r.Job(t.Context(), drain))
 		want(t, name+": a warning", strings.Contains(s.log.String(), "FIFO"), false)
 	}
@@ -85,6 +85,6 @@ func TestNoticeForTheConnectionBeforeClosesNothing(t *testing.T) {
 	h.backlog(h.phone, func() { h.disconnect(h.agent) })
 	notice := okOf(h.table.Everything(h.ctx, "l/"))[0].Key
 	before := h.member(t, 1)
-	h.rival(writes(notice), func() error { return h.boxes().MemberLeft(h.ctx, before) })
+	h.raceBefore(writes(notice), func() error { return h.boxes().MemberLeft(h.ctx, before) })
 	want(t, "closed", h.connectAs(1).closed, false)
 }

@@ -11,8 +11,8 @@ import (
 
 // The sweeper finds stored messages of a connected member that no handler is going to post.
 
-// sweepsFor lets the sweeper run for an hour.
-func (s *testRelay) sweepsFor() {
+// sweepForAnHour lets the sweeper run for an hour.
+func (s *testRelay) sweepForAnHour() {
 	for range 12 {
 		s.later(5 * time.Minute)
 		s.handled("a sweep", s.r.Sweep(context.Background()))
@@ -28,8 +28,8 @@ func TestStoredAndNeverPosted(t *testing.T) {
 	agent, phone := s.bothOnline()
 	s.sendStored(agent, 1, "posted")
 	s.front.before = func(gateway.Conn) error { panic("the handler dies") }
-	s.dies(t, func() { s.sendStored(agent, 1, "stored") })
-	s.sweepsFor()
+	s.wantCrash(t, func() { s.sendStored(agent, 1, "stored") })
+	s.sweepForAnHour()
 	wantReceived(t, phone, "posted", "stored")
 	s.sendStored(agent, 1, "open")
 	wantReceived(t, phone, "posted", "stored", "open")
@@ -43,7 +43,7 @@ func TestDeniedDrainGoesOn(t *testing.T) {
 	s.disconnect(phone)
 	s.sendStored(agent, 1, "one")
 	s.front.before = func(gateway.Conn) error { panic("the handler dies") }
-	s.dies(t, func() { s.connectAs(1) })
+	s.wantCrash(t, func() { s.connectAs(1) })
 	s.sendLive(agent, 1, "for an earlier connection")
 	s.sendStored(agent, 1, "two")
 	s.refused = "gone"
@@ -60,10 +60,10 @@ func TestDeniedDrainGoesOn(t *testing.T) {
 	s.front.denies = ""
 	s.refused = ""
 	s.reap()
-	if n := s.waits(t, 1); n != 2 {
+	if n := s.mailboxLen(t, 1); n != 2 {
 		t.Errorf("%d entries wait, the live message of an earlier connection among them; want 2", n)
 	}
-	s.sweepsFor()
+	s.sweepForAnHour()
 	wantReceived(t, phone, "one", "two")
 	s.sendStored(agent, 1, "open")
 	wantReceived(t, phone, "one", "two", "open")
