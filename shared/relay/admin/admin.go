@@ -183,8 +183,8 @@ func (a *Admin) Forget(ctx context.Context, r Request) (Done, error) {
 	}
 	admitted, err := a.relay().Admission.Unadmit(ctx, m.id)
 	switch {
-	case m.d != nil:
-		err = errors.Join(err, m.d.ForgetGroup(ctx, m.id))
+	case m.protocol != nil:
+		err = errors.Join(err, m.protocol.ForgetGroup(ctx, m.id))
 	case err == nil && !admitted:
 		err = fmt.Errorf("%w: it is in the setting admitted, so remove it there", noGroupError{m.id})
 	}

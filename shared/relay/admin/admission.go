@@ -51,7 +51,7 @@ func (a *Admin) Admit(ctx context.Context, r Request) (Done, error) {
 	if n := utf8.RuneCountInString(r.Label); n > MaxLabel {
 		return Done{}, fmt.Errorf("%w, and this one has %d", ErrLabel, n)
 	}
-	id, err := a.toAdmit(ctx, r.ID)
+	id, err := a.resolveAdmissionID(ctx, r.ID)
 	if err != nil {
 		return Done{}, err
 	}
@@ -63,10 +63,10 @@ func (a *Admin) Admit(ctx context.Context, r Request) (Done, error) {
 	return Done{ID: id}, a.relay().Admission.Admit(ctx, id, r.Label)
 }
 
-// toAdmit resolves what the operator typed to the id to admit. A pending request takes precedence
+// resolveAdmissionID resolves what the operator typed to the id to admit. A pending request takes precedence
 // over a group with the same prefix, but not over a label. Otherwise anybody could request
 // admission with an id that starts like a label, and be admitted in its place.
-func (a *Admin) toAdmit(ctx context.Context, typed string) (string, error) {
+func (a *Admin) resolveAdmissionID(ctx context.Context, typed string) (string, error) {
 	id := settings.NormalizeID(typed)
 	// With an invisible character it has to be an id that the relay has seen.
 	if settings.IsID(id) && textfile.Invisible(id) == "" {
@@ -80,16 +80,16 @@ func (a *Admin) toAdmit(ctx context.Context, typed string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	asking = slices.DeleteFunc(asking, func(x admission.Request) bool { return !fitsAdmitted(x.ID, id) })
+	asking = slices.DeleteFunc(asking, func(x admission.Request) bool { return !matchesAdmissionID(x.ID, id) })
 	if len(asking) > 0 {
 		all = slices.DeleteFunc(all, func(m match) bool { return m.label != typed })
 	}
 	for _, x := range asking {
 		all = append(all, match{id: x.ID})
 	}
-	m, err := only(all)
+	m, err := uniqueMatch(all)
 	if errors.Is(err, ErrNobody) {
-		err = pointOut(ErrForm, typed)
+		err = withInvisibleHint(ErrForm, typed)
 	}
 	return m.id, err
 }

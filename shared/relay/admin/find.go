@@ -12,6 +12,10 @@ import (
 	"blindpost/shared/settings"
 )
 
+// This file resolves what the operator has typed (an id, a prefix of one, or a label) to a group of peers: a Skald
+// namespace, an Agentknock device or an Aelos boat. An admitted id is one that is allowed to use the relay, and
+// may have no group yet. Aelos admits whole organisations, each of which owns boats.
+
 // organisationPrefix begins the id of an Aelos organisation, and that of a boat.
 const organisationPrefix = "aelos/"
 
@@ -21,17 +25,17 @@ const maxCandidates = 10
 // match is an id that fits what the operator has typed.
 type match struct {
 	id, label string
-	whole     bool          // the whole id was typed, with its protocol
-	d         core.Operated // nil if the id has no group: it was only admitted, or asks to be
+	exact     bool          // the whole id was typed, with its protocol
+	protocol  core.Operated // nil if the id has no group: it was only admitted, or asks to be
 }
 
 func hasPrefixFold(s, prefix string) bool {
 	return len(s) >= len(prefix) && strings.EqualFold(s[:len(prefix)], prefix)
 }
 
-// begins reports whether an id begins as typed, in either case, with or without its protocol. The protocol alone
+// hasIDPrefix reports whether an id begins as typed, in either case, with or without its protocol. The protocol alone
 // names nobody.
-func begins(id, typed string) bool {
+func hasIDPrefix(id, typed string) bool {
 	protocol, bare, _ := strings.Cut(id, "/")
 	if before, after, ok := strings.Cut(typed, "/"); ok && strings.EqualFold(before, protocol) {
 		typed = after
@@ -39,13 +43,13 @@ func begins(id, typed string) bool {
 	return typed != "" && hasPrefixFold(bare, typed)
 }
 
-// fitsAdmitted is begins for an id that can be admitted. An organisation's name must be whole and in its own case,
+// matchesAdmissionID is hasIDPrefix for an id that can be admitted. An organisation's name must be whole and in its own case,
 // because anything else is the name of another organisation.
-func fitsAdmitted(id, typed string) bool {
+func matchesAdmissionID(id, typed string) bool {
 	if name, ok := strings.CutPrefix(id, organisationPrefix); ok {
 		return typed == name || typed == id
 	}
-	return begins(id, typed)
+	return hasIDPrefix(id, typed)
 }
 
 // matches returns the groups and admitted ids whose label equals typed, or whose id begins with it. If typed
@@ -55,7 +59,7 @@ func (a *Admin) matches(ctx context.Context, typed string) ([]match, error) {
 		return nil, nil
 	}
 	id := settings.NormalizeID(typed)
-	all, complete, err := a.lookUp(ctx, id)
+	all, complete, err := a.lookUpByKey(ctx, id)
 	if err != nil || all != nil {
 		return all, err
 	}
@@ -64,12 +68,12 @@ func (a *Admin) matches(ctx context.Context, typed string) ([]match, error) {
 		return nil, err
 	}
 	consider := func(g string, d core.Operated) error {
-		m := match{id: g, label: admitted[g].Label, whole: strings.EqualFold(g, id), d: d}
+		m := match{id: g, label: admitted[g].Label, exact: strings.EqualFold(g, id), protocol: d}
 		delete(admitted, g)
 		n, named := d.(core.Namer)
 		named = named && n.IsNamed(g, id)
-		m.whole = m.whole || (named && strings.HasPrefix(id, organisationPrefix))
-		if named || begins(g, id) || m.label == typed {
+		m.exact = m.exact || (named && strings.HasPrefix(id, organisationPrefix))
+		if named || hasIDPrefix(g, id) || m.label == typed {
 			all = append(all, m)
 		}
 		return nil
@@ -78,18 +82,18 @@ func (a *Admin) matches(ctx context.Context, typed string) ([]match, error) {
 		err = a.groups(ctx, consider)
 	}
 	for _, x := range admitted {
-		if fitsAdmitted(x.ID, id) || x.Label == typed {
-			all = append(all, match{id: x.ID, label: x.Label, whole: x.ID == id})
+		if matchesAdmissionID(x.ID, id) || x.Label == typed {
+			all = append(all, match{id: x.ID, label: x.Label, exact: x.ID == id})
 		}
 	}
-	if i := slices.IndexFunc(all, func(m match) bool { return m.whole }); i >= 0 {
+	if i := slices.IndexFunc(all, func(m match) bool { return m.exact }); i >= 0 {
 		all = all[i : i+1]
 	}
 	return all, err
 }
 
-// only returns the only match. An ambiguous name is never guessed.
-func only(all []match) (match, error) {
+// uniqueMatch returns the only match. An ambiguous name is never guessed.
+func uniqueMatch(all []match) (match, error) {
 	slices.SortStableFunc(all, func(a, b match) int { return cmp.Compare(a.id, b.id) })
 	all = slices.CompactFunc(all, func(a, b match) bool { return a.id == b.id })
 	switch len(all) {
@@ -115,20 +119,20 @@ func (a *Admin) resolve(ctx context.Context, typed string) (match, error) {
 		return match{}, err
 	}
 	if len(all) == 0 {
-		return match{}, pointOut(ErrNobody, typed)
+		return match{}, withInvisibleHint(ErrNobody, typed)
 	}
-	return only(all)
+	return uniqueMatch(all)
 }
 
-// pointOut adds a hint to err if the typed id contains an invisible character.
-func pointOut(err error, typed string) error {
+// withInvisibleHint adds a hint to err if the typed id contains an invisible character.
+func withInvisibleHint(err error, typed string) error {
 	if where := textfile.Invisible(typed); where != "" {
 		return fmt.Errorf("%s, so type the id instead of pasting it: %w", where, err)
 	}
 	return err
 }
 
-// noGroupError is the ErrNobody of an id that is admitted.
+// noGroupError says that an id is admitted but has no group. It wraps ErrNobody.
 type noGroupError struct{ id string }
 
 func (e noGroupError) Error() string {
@@ -140,7 +144,7 @@ func (e noGroupError) Error() string {
 
 func (noGroupError) Unwrap() error { return ErrNobody }
 
-// find is the group and the peer of a request.
+// find resolves a request to its group, the group's protocol, and the peer if the request names one.
 func (a *Admin) find(ctx context.Context, r Request) (group string, d core.Operated, peer core.Peer, _ error) {
 	m, err := a.resolve(ctx, r.ID)
 	if err == nil {
@@ -149,18 +153,18 @@ func (a *Admin) find(ctx context.Context, r Request) (group string, d core.Opera
 	if err != nil {
 		return "", nil, peer, err
 	}
-	return m.id, m.d, peer, nil
+	return m.id, m.protocol, peer, nil
 }
 
 // peer returns the peer whose id begins as typed; the zero Peer for "". It fails if m has no group.
 func (m match) peer(ctx context.Context, typed string) (core.Peer, error) {
-	if m.d == nil {
+	if m.protocol == nil {
 		return core.Peer{}, noGroupError{m.id}
 	}
 	if typed == "" {
 		return core.Peer{}, nil
 	}
-	peers, err := m.d.Peers(ctx, m.id)
+	peers, err := m.protocol.Peers(ctx, m.id)
 	if err != nil {
 		return core.Peer{}, err
 	}
@@ -175,18 +179,18 @@ func (m match) peer(ctx context.Context, typed string) (core.Peer, error) {
 			byID[p.ID] = p
 		}
 	}
-	found, err := only(all)
+	found, err := uniqueMatch(all)
 	return byID[found.id], err
 }
 
-// Found is whom a request is about, with whole ids.
+// Found holds the full ids of the group and the peer that a request names.
 type Found struct {
 	ID    string `json:"id"`
 	Label string `json:"label,omitempty"`
 	Peer  string `json:"peer,omitempty"`
 }
 
-// Find says whom a request is about, and changes nothing. A command shows that before it destroys something.
+// Find resolves the target of a request and changes nothing. Commands show the result before they delete anything.
 func (a *Admin) Find(ctx context.Context, r Request) (Found, error) {
 	m, err := a.resolve(ctx, r.ID)
 	var p core.Peer

@@ -10,49 +10,55 @@ import (
 	"blindpost/shared/table"
 )
 
-// locator is a dialect that keeps its groups in items of its own.
+// A group is a set of peers that can reach each other, such as a Skald namespace. Operators name a group by its id
+// ("skald/" and 64 hexadecimal digits, for example), by a prefix of the id, or by a label. Prefixes and labels
+// need a search, which scans the whole table on AWS. This file is the fast path for complete ids.
+
+// locator is implemented by a protocol, such as Aelos, that stores its groups under keys of its own.
 type locator interface {
 	Locate(id string) (key table.Key, complete bool)
 }
 
-// keyOf returns the key of the item that stands for a group, if the id is complete.
-func keyOf(d core.Operated, id string) (key table.Key, complete bool) {
-	if l, ok := d.(locator); ok {
+// groupKey returns the key of the table item that represents the group with this id. The key is valid only if
+// complete is true, which means that id is a full id and not a prefix.
+func groupKey(protocol core.Operated, id string) (key table.Key, complete bool) {
+	if l, ok := protocol.(locator); ok {
 		return l.Locate(id)
 	}
 	return core.GroupItem(id, "root"), settings.IsID(id)
 }
 
-// lookUp reads a group by its key, because a search scans the whole table on AWS. It finds nothing if the id is
-// incomplete, or has no group.
-func (a *Admin) lookUp(ctx context.Context, id string) (found []match, complete bool, _ error) {
-	d, ok := a.relay().Protocols.Operated(id)
+// lookUpByKey reads the group with this id directly, and returns at most one match. If there is no match, complete
+// tells the two reasons apart: true means that no group has this full id, and false means that the caller has to
+// search.
+func (a *Admin) lookUpByKey(ctx context.Context, id string) (found []match, complete bool, _ error) {
+	protocol, ok := a.relay().Protocols.Operated(id)
 	if !ok {
 		return nil, false, nil
 	}
-	key, complete := keyOf(d, id)
+	key, complete := groupKey(protocol, id)
 	if !complete {
 		return nil, false, nil
 	}
-	it, err := a.relay().Table.Get(ctx, key)
+	item, err := a.relay().Table.Get(ctx, key)
 	if errors.Is(err, table.ErrNotFound) {
 		return nil, true, nil
 	}
 	if err != nil {
 		return nil, true, fmt.Errorf("failed to read a group: %w", err)
 	}
-	group, ok := d.GroupOf(it)
+	group, ok := protocol.GroupOf(item)
 	if !ok {
 		return nil, false, nil
 	}
 	label, err := a.relay().Admission.Label(ctx, group)
-	return []match{{id: group, label: label, whole: true, d: d}}, true, err
+	return []match{{id: group, label: label, exact: true, protocol: protocol}}, true, err
 }
 
-// isLabel reports whether an admitted id has this label.
+// isLabel reports whether the operator has given this label to any of the admitted (allowed) ids.
 func isLabel(admitted map[string]Admitted, label string) bool {
-	for _, x := range admitted {
-		if x.Label == label {
+	for _, entry := range admitted {
+		if entry.Label == label {
 			return true
 		}
 	}

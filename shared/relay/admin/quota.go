@@ -41,9 +41,9 @@ func (a *Admin) Quota(ctx context.Context, r Request) (q Quotas, err error) {
 		}
 		a.relay().Log.InfoContext(ctx, "the operator has acted", "act", "quota")
 	}
-	kept, err := a.relay().Quotas.Load(ctx, a.relay().Table)
+	operatorRules, err := a.relay().Quotas.Load(ctx, a.relay().Table)
 	q.Settings = quota.SplitRules(a.relay().Limits().Quota)
-	q.Operator = quota.SplitRules(kept)
+	q.Operator = quota.SplitRules(operatorRules)
 	if err != nil || r.ID == "" {
 		return q, err
 	}
