@@ -39,8 +39,9 @@ func (m recipient) lastUnacked() int64 {
 	return 0
 }
 
-// behindQueue keeps a frame that bypasses the queue from overtaking what was posted from there.
-func (po *poster) behindQueue(m recipient, f core.Frame) gateway.Message {
+// withPredecessor prepares a frame that bypasses the queue. For a peer that acknowledges, the frame names the last
+// unacknowledged entry as its predecessor, so that the peer handles that entry first.
+func (po *poster) withPredecessor(m recipient, f core.Frame) gateway.Message {
 	if after := m.lastUnacked(); after != 0 && m.Acknowledges() {
 		f = po.numberer.Numbered(f, 0, after)
 	}
@@ -95,7 +96,7 @@ func (b *Mailbox) postForAcks(ctx context.Context, c *core.Conn, m recipient, en
 	for _, e := range entries {
 		gone = e.epoch > c.Epoch
 		if gone || !pace.fits(len(e.frame.Data)) {
-			break // gone: it is bound to a newer connection
+			break // the entry belongs to a newer connection, or the drain has to pause
 		}
 		var err error
 		expired := e.conn != "" && e.conn != m.Conn
@@ -135,8 +136,8 @@ func (b *Mailbox) postForAcks(ctx context.Context, c *core.Conn, m recipient, en
 	return false, errors.Join(failed, b.poster.watchAck(ctx, m, w))
 }
 
-// discard drops an entry that this connection will never get: it is bound to an earlier one, or too
-// large for the front. It cannot stay, because the next acknowledgement would cover it.
+// discard deletes an entry that belongs to an earlier connection, or is too large for the WebSocket server.
+// Acknowledgements are cumulative, so the next one would otherwise count the entry as delivered.
 func (b *Mailbox) discard(ctx context.Context, m recipient, e *entry) error {
 	if !e.stored() {
 		if err := b.dropEphemeral(ctx, m, e); err != nil {

@@ -48,6 +48,7 @@ type ackWatch struct {
 	Waited time.Duration `json:"w,omitempty"`
 }
 
+// watchAck schedules the timeout job w for the current connection of m.
 func (po *poster) watchAck(ctx context.Context, m recipient, w ackWatch) error {
 	w.Group = m.Group
 	w.Member = m.Key
@@ -114,17 +115,17 @@ func (b *Mailbox) AckTimeout(ctx context.Context, j queue.Job) error {
 func (b *Mailbox) pushIfUnacknowledged(ctx context.Context, m recipient, w ackWatch) error {
 	// The end of a connection leaves out the pushes up to the overdue number. Their jobs may not have
 	// run yet, or may have died after they raised it.
-	skippedAtEnd := w.Stored <= m.AckOverdue()
-	if w.Stored == 0 || (m.Conn != w.Conn && w.Epoch == 0 && !skippedAtEnd) {
+	skippedByDisconnect := w.Stored <= m.AckOverdue()
+	if w.Stored == 0 || (m.Conn != w.Conn && w.Epoch == 0 && !skippedByDisconnect) {
 		return nil
 	}
-	if waits, err := b.Unacknowledged(ctx, m.Member, w.Stored); err != nil || !waits {
+	if unacked, err := b.Unacknowledged(ctx, m.Member, w.Stored); err != nil || !unacked {
 		return err
 	}
 	if m.Acknowledges() { // on the same connection, or on one that has replaced it
 		return b.deps.Waker.PushForUnacked(ctx, m.Member, w.Stored, w.Message)
 	}
-	if m.Epoch == w.Epoch && !skippedAtEnd {
+	if m.Epoch == w.Epoch && !skippedByDisconnect {
 		// The handler of the disconnect requests the push, unless the entry was evicted first.
 		if held, err := b.Holds(ctx, m.Member, w.Stored); err != nil {
 			return err

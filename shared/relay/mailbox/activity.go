@@ -54,14 +54,14 @@ func (b *Mailbox) Heard(ctx context.Context, c *core.Conn, at time.Time) error {
 	}
 	var marks []uint64
 	var names []string
-	for _, n := range postRecordsOf(c) {
-		if n.at.Add(maxTransit).Before(at) {
-			for _, mark := range n.marks {
+	for _, post := range postRecordsOf(c) {
+		if post.at.Add(maxTransit).Before(at) {
+			for _, mark := range post.marks {
 				if !slices.Contains(marks, mark) { // it was posted twice
 					marks = append(marks, mark)
 				}
 			}
-			names = append(names, n.name)
+			names = append(names, post.name)
 		}
 	}
 	if len(names) == 0 {

@@ -23,9 +23,9 @@ type Reserver interface {
 // A full mailbox may later evict the frame, but only after the sender's evictable frames of lower priority. No
 // quota refuses the frame, because it was counted while it was kept.
 //
-// mark makes an operation for the same transaction, which records that the frame is stored under seq. After
-// table.ErrCondition the caller reads again. A caller that finds its mark after any other error calls [Mailbox.Redispatch].
-func (b *Mailbox) Deposit(ctx context.Context, sender, to *core.Member, f core.Frame, mark func(seq int64) table.Op) error {
+// recordOp makes an operation for the same transaction, which records that the frame is stored under seq. After
+// table.ErrCondition the caller reads again. A caller that finds that record after any other error calls [Mailbox.Redispatch].
+func (b *Mailbox) Deposit(ctx context.Context, sender, to *core.Member, f core.Frame, recordOp func(seq int64) table.Op) error {
 	m := recipient{to}
 	msg := &Message{Sender: &core.Conn{Group: sender.Group, Member: sender.Key}, Frame: f, Expendable: true, Hints: Hints{Priority: PriorityHigh}}
 	if b.acceptor.isFull(m) {
@@ -40,7 +40,7 @@ func (b *Mailbox) Deposit(ctx context.Context, sender, to *core.Member, f core.F
 	}
 	e := b.acceptor.newEntry(m, msg)
 	ops := b.queues.appendOps(m, e, nil)
-	if err := b.deps.Table.Transact(ctx, append(ops, mark(e.seq))); err != nil {
+	if err := b.deps.Table.Transact(ctx, append(ops, recordOp(e.seq))); err != nil {
 		return fmt.Errorf("failed to deposit a frame: %w", err)
 	}
 	b.deps.Observer.Message(core.ClassStored, core.Stored)

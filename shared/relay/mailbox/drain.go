@@ -50,7 +50,7 @@ func (b *Mailbox) DrainFrom(ctx context.Context, c *core.Conn, current *core.Mem
 		if err != nil {
 			return err
 		}
-		if c.Drain.Posted == 0 && m.miscounts(entries) {
+		if c.Drain.Posted == 0 && m.hasWrongCounts(entries) {
 			if again, err := b.queues.recount(ctx, m); err != nil {
 				return err
 			} else if again {
@@ -85,10 +85,10 @@ func (b *Mailbox) DrainFrom(ctx context.Context, c *core.Conn, current *core.Mem
 	}
 }
 
-// miscounts reports whether the first page of m's queue shows that its counters are wrong. Either
+// hasWrongCounts reports whether the first page of m's queue shows that its counters are wrong. Either
 // the page is empty because the frames have expired, or it has more entries than were counted; see
 // recount.
-func (m recipient) miscounts(first []*entry) bool {
+func (m recipient) hasWrongCounts(first []*entry) bool {
 	var stored, ephemeral int64
 	for _, e := range first {
 		switch {
@@ -121,7 +121,7 @@ func (b *Mailbox) postEntries(ctx context.Context, c *core.Conn, m recipient, en
 	var sent []uint64
 	var drop []*entry
 	var failed error
-	waits := m.unconfirmed()
+	hasUnconfirmed := m.unconfirmed()
 	recorded := postRecordsOf(c).marks()
 	for _, e := range entries {
 		if slices.Contains(recorded, e.mark()) {
@@ -135,8 +135,8 @@ func (b *Mailbox) postEntries(ctx context.Context, c *core.Conn, m recipient, en
 		if !pace.fits(len(e.frame.Data)) {
 			break
 		}
-		waits = waits || e.conn == ""
-		if (waits && e.conn != "") || len(recorded) > 0 {
+		hasUnconfirmed = hasUnconfirmed || e.conn == ""
+		if (hasUnconfirmed && e.conn != "") || len(recorded) > 0 {
 			failed = b.postLog.recordOwnPost(ctx, m.Conn)
 			if failed != nil {
 				break
@@ -187,8 +187,8 @@ func (b *Mailbox) deleteEphemeral(ctx context.Context, m recipient, entries []*e
 		return err
 	}
 	// The entries of a member that has left or was removed are gone too. Others close its connection.
-	now, unread := b.queues.find(ctx, m.Group, m.Key)
-	if unread == nil && (now.Member == nil || now.Conn != m.Conn) {
+	latest, readErr := b.queues.find(ctx, m.Group, m.Key)
+	if readErr == nil && (latest.Member == nil || latest.Conn != m.Conn) {
 		return err
 	}
 	b.deps.Log.WarnContext(ctx, "two jobs have drained one connection at once, so it is closed; a FIFO queue prevents that", "conn", m.Conn)

@@ -49,17 +49,18 @@ func (m recipient) ifFence(sender *core.Conn) table.Cond {
 	return table.IfNone(name)
 }
 
-// lastOf is the number of a frame, if it is the last that a sender has put into the queue,
+// seqIfLastFrame is the number of a frame, if it is the last that a sender has put into the queue,
 // and 0 otherwise.
-func (m recipient) lastOf(senderID, id string) int64 {
+func (m recipient) seqIfLastFrame(senderID, id string) int64 {
 	if id == "" || m.Kept(lastFrame(senderID)).Str() != id {
 		return 0
 	}
 	return m.Kept(lastSeq(senderID)).Num()
 }
 
-// mayOvertake reports that a frame of an older connection of the sender may have passed the fence
-// and still be on its way. Without a fence none has: the first frame writes one.
+// mayOvertake reports whether a frame from sender could overtake one from the same member's previous connection,
+// whose handler has passed the fence check and may still be running. That is impossible while m has no fence for
+// the member, because the member's first frame writes one.
 func (m recipient) mayOvertake(sender *core.Conn) bool {
 	return sender.OutOfTurn() && m.fenceOf(sender) > 0 && m.fenceOf(sender) < sender.Epoch
 }

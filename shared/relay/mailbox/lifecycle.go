@@ -8,7 +8,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// Confirmed takes frames that the peer has received out of its mailbox.
+// Confirmed deletes the queue entries that the peer has received. Each mark identifies one entry. If the delivery
+// of the backlog (the drain) has paused for one of them, Confirmed resumes it.
 func (b *Mailbox) Confirmed(ctx context.Context, c *core.Conn, marks []uint64) error {
 	// A replaced connection may still confirm what it got: it is the same device. It
 	// confirms in the queue with which it has joined, not in that of a later incarnation.
@@ -59,7 +60,8 @@ func (b *Mailbox) MemberLeft(ctx context.Context, left *core.Member) error {
 	return nil
 }
 
-// Recovered counts what waits for a member, and asks for a push that may be lost.
+// Recovered is called for each member when the relay starts. It counts the stored messages, and requests a push
+// for them if the member was connected, or if the relay crashed (unclean) and so lost its push jobs.
 func (b *Mailbox) Recovered(ctx context.Context, found *core.Member, unclean bool) (core.Recovered, error) {
 	m := recipient{found}
 	if m.Removed {

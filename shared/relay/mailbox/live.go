@@ -54,7 +54,7 @@ func (ac *acceptor) sendLive(ctx context.Context, msg *Message) (core.Result, er
 		if err := ac.postLog.beforePost(ctx, m); err != nil {
 			return "", err
 		}
-		_, err = ac.deps.Front.Post(ctx, m.Conn, ac.poster.behindQueue(m, msg.Frame))
+		_, err = ac.deps.Front.Post(ctx, m.Conn, ac.poster.withPredecessor(m, msg.Frame))
 		switch {
 		case err == nil:
 			return core.Delivered, nil

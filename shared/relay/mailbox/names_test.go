@@ -64,7 +64,7 @@ func TestAlreadyStored(t *testing.T) {
 		{"a front that never delivers twice", "lane-a", "", 0},
 		{"the same, and nothing stored", "lane-c", "", 0},
 	} {
-		if seq := m.lastOf(c.queueID, c.frame); seq != c.want {
+		if seq := m.seqIfLastFrame(c.queueID, c.frame); seq != c.want {
 			t.Errorf("%s: taken for number %d, want %d", c.name, seq, c.want)
 		}
 	}

@@ -50,8 +50,9 @@ func (b *Mailbox) FindOwed(ctx context.Context, to *core.Member, seq int64) (*Ow
 	return &Owed{recipient{to}, e}, nil
 }
 
-// RepeatNotice posts a notice that has left the queue to a later connection, and returns the error of the front.
-// A peer that does not acknowledge confirms it like the first; see [core.Conn.HasConfirmed].
+// RepeatNotice posts a notice that is no longer queued to a later connection of its member, and returns the error
+// of the post. Unless the peer uses acknowledgements, the frame carries a mark (the notice's number with a flag),
+// so that its delivery is confirmed and [core.Conn.HasConfirmed] reports it.
 func (b *Mailbox) RepeatNotice(ctx context.Context, c *core.Conn, seq int64, f core.Frame) error {
 	if c.Acknowledges() {
 		_, err := b.deps.Front.Post(ctx, c.ID, f.Message(0))

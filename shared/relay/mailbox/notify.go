@@ -60,7 +60,7 @@ func (po *poster) notify(ctx context.Context, m recipient, f core.Frame) (again 
 		return false, err
 	}
 	if err = po.postLog.beforePost(ctx, m); err == nil {
-		_, err = po.deps.Front.Post(ctx, m.Conn, po.behindQueue(m, f))
+		_, err = po.deps.Front.Post(ctx, m.Conn, po.withPredecessor(m, f))
 	}
 	switch {
 	case err == nil:
@@ -75,7 +75,8 @@ func (po *poster) notify(ctx context.Context, m recipient, f core.Frame) (again 
 	return true, po.drainAgain(ctx, m)
 }
 
-// beforePost comes before each post to an open member, see recordOwnPost.
+// beforePost must be called before each direct post to m. If m has frames that only later activity can confirm, it
+// records the post, which could otherwise be mistaken for such activity.
 func (pl *postLog) beforePost(ctx context.Context, m recipient) error {
 	if !m.unconfirmed() || m.Acknowledges() {
 		return nil
@@ -94,11 +95,11 @@ func (po *poster) reportLostAgain(ctx context.Context, m recipient) {
 // lostOrReplaced is called when a post has found the connection of m gone. It reports
 // whether the member has another one by now; otherwise the connection is lost.
 func (po *poster) lostOrReplaced(ctx context.Context, m recipient) (bool, error) {
-	now, err := po.deps.Members.Get(ctx, m.Group, m.Key)
+	latest, err := po.deps.Members.Get(ctx, m.Group, m.Key)
 	if err != nil {
 		return false, err
 	}
-	if now != nil && now.Conn != "" && now.Conn != m.Conn {
+	if latest != nil && latest.Conn != "" && latest.Conn != m.Conn {
 		return true, nil
 	}
 	po.deps.Sessions.ReportLost(ctx, m.Member)
@@ -117,8 +118,8 @@ func (po *poster) drainAgain(ctx context.Context, m recipient) error {
 	return po.deps.Jobs.ScheduleDrain(ctx, &core.Conn{ID: m.Conn}, time.Time{})
 }
 
-// drainSoon is drainAgain for a frame that is not in the queue yet. A job at once might find the
-// queue empty, and open the member before it.
+// drainSoon is like drainAgain, but schedules only the delayed job. It is for a frame that is not queued yet: an
+// immediate job could find the queue empty and end the drain before the frame is appended.
 func (po *poster) drainSoon(ctx context.Context, m recipient) error {
 	// The job is sent before the write: it runs even if we die in between.
 	if err := po.deps.Jobs.ScheduleDrain(ctx, &core.Conn{ID: m.Conn}, po.deps.Now().Add(drainAgainAfter)); err != nil {

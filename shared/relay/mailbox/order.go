@@ -27,12 +27,12 @@ type Order struct {
 // ErrOutOfOrder says that the predecessor of a message is not stored.
 var ErrOutOfOrder = errors.New("an earlier message is missing")
 
-// orderMark is the prefix of an Order in the attribute lastFrame. No frame id from a front starts with it.
-const orderMark = "#"
+// orderIDPrefix is the prefix of an Order in the attribute lastFrame. No frame id from a front starts with it.
+const orderIDPrefix = "#"
 
-func isOrder(id string) bool { return strings.HasPrefix(id, orderMark) }
+func isOrder(id string) bool { return strings.HasPrefix(id, orderIDPrefix) }
 
-func (o *Order) prefix() string { return orderMark + strconv.FormatUint(o.Stream, 36) + "." }
+func (o *Order) prefix() string { return orderIDPrefix + strconv.FormatUint(o.Stream, 36) + "." }
 
 func (o *Order) String() string { return o.prefix() + strconv.FormatUint(o.ID, 36) }
 
@@ -45,9 +45,9 @@ func (o *Order) charge() error {
 	return charge()
 }
 
-// recordedAs is the id under which the recipient's item records a message, "" for none. A live
+// dedupID is the id under which the recipient's item records a message, "" for none. A live
 // message must not replace the record of a stream.
-func (msg *Message) recordedAs() string {
+func (msg *Message) dedupID() string {
 	switch {
 	case msg.Order != nil:
 		return msg.Order.String()
@@ -69,19 +69,19 @@ func (m recipient) lastInStream(sender *core.Conn, o *Order) uint64 {
 
 func (msg *Message) isCopy() bool { return msg.Order != nil && msg.Order.Stored != 0 }
 
-// takesOlderCopy reports whether m would still accept a duplicate of msg from one of the sender's older
+// acceptsOlderCopy reports whether m would still accept a duplicate of msg from one of the sender's older
 // connections, because it has not yet recorded the current one (see fence).
-func (m recipient) takesOlderCopy(msg *Message) bool {
+func (m recipient) acceptsOlderCopy(msg *Message) bool {
 	return msg.Order != nil && m.fenceOf(msg.Sender) < msg.Sender.Epoch
 }
 
 func dispatchKey(m recipient, msg *Message) string { return m.Lane + " " + msg.Sender.Lane() }
 
-// finishCopy restarts the delivery of the stored message that msg duplicates, because the handler that stored
+// redispatchOriginal restarts the delivery of the stored message that msg duplicates, because the handler that stored
 // it may have died before delivering it. Only the last message of a stream can be affected. A process does
 // this at most once for each message: duplicates do not count against the rate limit, so they must not each
 // cause a push.
-func (ac *acceptor) finishCopy(ctx context.Context, m recipient, msg *Message) error {
+func (ac *acceptor) redispatchOriginal(ctx context.Context, m recipient, msg *Message) error {
 	seq := m.Kept(lastSeq(msg.Sender.Lane())).Num()
 	if msg.Order.ID != msg.Order.Stored || seq == 0 || ac.dispatched.Get(dispatchKey(m, msg)) == seq {
 		return nil

@@ -26,8 +26,8 @@ func (e *entry) wantsPush(now time.Time) bool {
 	return e.stored() && e.hints.Urgency != UrgencyNone && !e.pushExpired(now)
 }
 
-// messagePush is what the push job of an entry carries. It is nil for an entry without hints, which
-// is never superseded, so its job can read it from the queue.
+// messagePush returns the data that the push job needs in case the entry is evicted before the job runs. It
+// returns nil if the sender has set neither hints nor Expendable; the job then reads the entry from the queue.
 func (e *entry) messagePush(m recipient) *core.MessagePush {
 	if !e.expendable && e.hints == (Hints{}) {
 		return nil
@@ -84,7 +84,7 @@ func (b *Mailbox) PushMessage(ctx context.Context, m *core.Member, seq int64, p 
 	if left <= 0 || p.Lane != m.Lane {
 		return push.Notification{}, false, nil
 	}
-	if waits, err := b.Unacknowledged(ctx, m, seq); err != nil || !waits {
+	if unacked, err := b.Unacknowledged(ctx, m, seq); err != nil || !unacked {
 		return push.Notification{}, false, err
 	}
 	if p.Repeat != 0 {
@@ -98,8 +98,8 @@ func (b *Mailbox) PushMessage(ctx context.Context, m *core.Member, seq int64, p 
 	return n, ok, nil
 }
 
-// Push makes the push for the frame with a number. If that is gone or wants none, it makes a wake for
-// another one that waits.
+// Push builds the push for the stored message numbered seq. If that message is gone or needs no push, but another
+// one does, Push builds a wake: a push without content, which only tells the phone to connect.
 func (b *Mailbox) Push(ctx context.Context, offline *core.Member, seq int64) (push.Notification, bool, error) {
 	m := recipient{offline}
 	if m.stored() == 0 {

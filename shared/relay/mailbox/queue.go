@@ -54,7 +54,7 @@ func (qs *queueStore) appendOps(m recipient, e *entry, msg *Message) []table.Op 
 		// sender may have raised it since, and it must not fall.
 		update.Conds = append(update.Conds, m.ifFence(sender))
 		update.Set[fence(sender.Lane())] = table.Number(sender.Epoch)
-		if id := msg.recordedAs(); id != "" {
+		if id := msg.dedupID(); id != "" {
 			update.Set[lastFrame(sender.Lane())] = table.String(id)
 			update.Set[lastSeq(sender.Lane())] = table.Number(e.seq)
 		}

@@ -63,7 +63,8 @@ func (qs *queueStore) reservedBytes(ctx context.Context, members []*core.Member)
 	return sum, nil
 }
 
-// storedBytes returns the stored bytes of a member, or more than that unless exact.
+// storedBytes returns the size of the messages stored for m. Unless exact is set, it reads only the entries that
+// are newer than the cached bound, so the result may include messages that have since been deleted.
 func (qs *queueStore) storedBytes(ctx context.Context, m recipient, exact bool) (int64, error) {
 	if m.stored() == 0 {
 		return 0, nil

@@ -17,7 +17,7 @@ type acceptor struct {
 	queues     *queueStore
 	postLog    *postLog
 	poster     *poster
-	dispatched memo.Map[int64] // the last numbered message that this process has dispatched; see finishCopy
+	dispatched memo.Map[int64] // the last numbered message that this process has dispatched; see redispatchOriginal
 }
 
 // Send delivers a message according to its class. The caller holds the sender's lock. The error is
@@ -29,7 +29,7 @@ func (b *Mailbox) Send(ctx context.Context, msg *Message) (core.Result, error) {
 		return "", err
 	}
 	if msg.senderItem == nil {
-		if err := b.acceptor.withdrawUnread(ctx, msg); err != nil {
+		if err := b.acceptor.withdrawOfRemovedSender(ctx, msg); err != nil {
 			return "", err
 		}
 		return "", ErrRemoved

@@ -54,7 +54,7 @@ func (ac *acceptor) sendStored(ctx context.Context, msg *Message) (core.Result, 
 		ac.queues.logRefusal(ctx, msg, d.refusal, err)
 		return d.refusal, err
 	case d.kind == duplicate:
-		return core.Stored, ac.finishCopy(ctx, m, msg)
+		return core.Stored, ac.redispatchOriginal(ctx, m, msg)
 	}
 	res, err := ac.poster.dispatch(ctx, m, d.entry)
 	if err == nil && msg.Order != nil {
@@ -101,7 +101,7 @@ func (ac *acceptor) tryStore(ctx context.Context, msg *Message) (m recipient, d 
 
 // refuseUnknownRecipient keeps a revoked or pending member from getting anything (guarantee 5).
 func (ac *acceptor) refuseUnknownRecipient(ctx context.Context, m recipient, msg *Message) (decision, error) {
-	if m.Member != nil && m.takesOlderCopy(msg) { // it may be admitted before that copy comes
+	if m.Member != nil && m.acceptsOlderCopy(msg) { // it may be admitted before that copy comes
 		return ac.fenceOlderCopies(ctx, m, msg)
 	}
 	if err := msg.Order.charge(); err != nil {
@@ -137,7 +137,7 @@ func (ac *acceptor) checkOrder(_ context.Context, m recipient, msg *Message) (de
 // copy from an older connection could still be stored, and the refusal would not be true.
 func (ac *acceptor) fenceIfRefusable(ctx context.Context, m recipient, msg *Message) (decision, error) {
 	hasQuota := msg.quota.Stored > 0 || msg.quota.Messages > 0 || msg.quota.Bytes > 0
-	if m.takesOlderCopy(msg) && (hasQuota || ac.isFull(m)) {
+	if m.acceptsOlderCopy(msg) && (hasQuota || ac.isFull(m)) {
 		return ac.fenceOlderCopies(ctx, m, msg)
 	}
 	return decision{}, nil
@@ -220,7 +220,7 @@ func (ac *acceptor) newEntry(m recipient, msg *Message) *entry {
 // alreadyStored returns the entry of a message that an earlier run has stored: the front
 // delivers its frame again, because that run has not finished. nil if there was none.
 func (m recipient) alreadyStored(msg *Message) *entry {
-	seq := m.lastOf(msg.Sender.Lane(), msg.Sender.EventID())
+	seq := m.seqIfLastFrame(msg.Sender.Lane(), msg.Sender.EventID())
 	if seq == 0 {
 		return nil
 	}

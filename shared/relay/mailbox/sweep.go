@@ -9,6 +9,10 @@ import (
 	"blindpost/shared/internal/core"
 )
 
+// A connected member is either draining, while its backlog is being posted (sent to its connection), or open, when
+// each sender's handler posts its own message. The periodic sweep restarts a delivery that has stalled in either
+// state.
+
 // maxHandlingTime is the time after which a frame or a drain is neither being handled nor going to
 // be retried. A wrong clock only causes a duplicate frame or an extra check.
 const maxHandlingTime = 5 * time.Minute

@@ -15,8 +15,8 @@ import (
 // the frame is refused. Then it must not stay in the queue of a recipient that is open: it would be
 // posted only to the next connection, behind newer frames.
 
-// withdrawUnread reads the recipient and calls withdraw, for a message whose sender was removed.
-func (ac *acceptor) withdrawUnread(ctx context.Context, msg *Message) error {
+// withdrawOfRemovedSender reads the recipient and calls withdraw, for a message whose sender was removed.
+func (ac *acceptor) withdrawOfRemovedSender(ctx context.Context, msg *Message) error {
 	m, err := ac.queues.find(ctx, msg.Sender.Group, msg.To)
 	if err != nil || m.Member == nil {
 		return err
@@ -45,7 +45,7 @@ func (ac *acceptor) withdraw(ctx context.Context, m recipient, msg *Message) err
 			return ac.poster.drainAgain(ctx, m)
 		}
 		if m.Open() {
-			if stays, err := ac.staysInPlace(ctx, m, e); err != nil || stays {
+			if stays, err := ac.isStillInOrder(ctx, m, e); err != nil || stays {
 				return err
 			}
 		}
@@ -62,9 +62,9 @@ func (ac *acceptor) withdraw(ctx context.Context, m recipient, msg *Message) err
 	return nil
 }
 
-// staysInPlace reports whether an entry of an open member was posted and waits for activity, or
+// isStillInOrder reports whether an entry of an open member was posted and waits for activity, or
 // the connection has ended since m was read. Either way no newer frame has overtaken it.
-func (ac *acceptor) staysInPlace(ctx context.Context, m recipient, e *entry) (bool, error) {
+func (ac *acceptor) isStillInOrder(ctx context.Context, m recipient, e *entry) (bool, error) {
 	c, err := ac.deps.Conns.Load(ctx, m.Conn)
 	if err != nil {
 		return false, err
