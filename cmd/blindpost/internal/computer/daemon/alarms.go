@@ -86,20 +86,20 @@ func (c Client) setAlarm(ctx context.Context, in *inbox.CheckIn, call wireAlarms
 	if len(in.Text) > MaxAlarmText {
 		return Alarm{}, invalid(fmt.Sprintf("the text of an alarm must be at most %d bytes, so that it fits into a push", MaxAlarmText))
 	}
-	kept, err := c.setWithRepeatIfPossible(ctx, in, call, o)
+	alarms, err := c.setWithRepeatIfPossible(ctx, in, call, o)
 	if err != nil {
 		return Alarm{}, err
 	}
-	if len(kept) != 1 {
+	if len(alarms) != 1 {
 		return Alarm{}, errUnexpectedReply
 	}
 	// Only the first check-in says it, because cron mails any output.
-	if kept[0].IsNew && o.Warn != nil {
+	if alarms[0].IsNew && o.Warn != nil {
 		if w, isHere := c.SameComputerWarning(ctx); isHere {
 			o.Warn(w)
 		}
 	}
-	return kept[0], nil
+	return alarms[0], nil
 }
 
 // CancelAlarm deletes an alarm by the name that is shown for it, or returns an [ErrNoSuchAlarm].

@@ -16,7 +16,8 @@ func (s *server) names(keys []inbox.Key) (names []string) {
 	return names
 }
 
-// askFailure words the errors of a request that name phones. approvers are those that had said yes.
+// askFailure adds the names of phones and the next step to the error of a request. approvers are the phones that had
+// said yes, and needed is how many had to.
 func (s *server) askFailure(err error, approvers []inbox.Key, needed int) error {
 	if e, ok := errors.AsType[*inbox.UnapprovableError](err); ok {
 		texts := []string{e.Error()}

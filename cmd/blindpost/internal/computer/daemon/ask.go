@@ -97,7 +97,8 @@ func (c Client) AskCard(ctx context.Context, shown card.Card, o Options, deliver
 	return c.ask(ctx, call, shown, deliver)
 }
 
-// askCall leaves out what a plain yes satisfies, so that an older process can serve such a call.
+// askCall builds the call for a request. It omits the default of one approval, so that an older process accepts the
+// call.
 func (o Options) askCall() *askCall {
 	call := &askCall{callHeader: o.header(AnswerTime), delivery: o.delivery()}
 	call.Verify = o.Verify

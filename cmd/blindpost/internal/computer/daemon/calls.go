@@ -27,55 +27,55 @@ func (s *server) dispatch(ctx context.Context, c caller, call wireCall) (wireRep
 	if call, ok := call.(*pairCall); ok { // the first pairing has no session yet
 		return s.pair(ctx, c, call)
 	}
-	n, err := s.currentSession()
+	sess, err := s.currentSession()
 	if err != nil {
 		return wireReply{}, err
 	}
-	s.keepOutbox(n, h.OutboxDir)
+	s.attachOutbox(sess, h.OutboxDir)
 	switch call := call.(type) {
 	case *askCall:
-		return s.ask(ctx, c, n, call)
+		return s.ask(ctx, c, sess, call)
 	case *notifyCall:
-		return s.notify(ctx, c, n, call)
+		return s.notify(ctx, c, sess, call)
 	case *endRepeatsCall:
-		n.inbox.EndRepeats(call.RepeatGroup)
+		sess.inbox.EndRepeats(call.RepeatGroup)
 		return wireReply{}, nil
 	case *alarmsCall:
-		return s.alarms(ctx, c, n, call)
+		return s.alarms(ctx, c, sess, call)
 	case *phonesCall:
-		return s.list(n), nil
+		return s.list(sess), nil
 	case *checkCall:
-		return s.check(ctx, n, call)
+		return s.check(ctx, sess, call)
 	case *removeCall:
 		if call.Key != nil {
-			return s.removeByKey(ctx, n, *call.Key)
+			return s.removeByKey(ctx, sess, *call.Key)
 		}
-		return s.remove(ctx, n, call.Name)
+		return s.remove(ctx, sess, call.Name)
 	case *addPasskeyCall:
-		return s.addPasskey(ctx, c, n, call)
+		return s.addPasskey(ctx, c, sess, call)
 	case *removePasskeyCall:
-		return wireReply{}, s.removePasskey(n, call.PasskeyOf)
+		return wireReply{}, s.removePasskey(sess, call.PasskeyOf)
 	}
 	return wireReply{}, fmt.Errorf("the background process does not support the operation %q", h.Op)
 }
 
-func (s *server) list(n *session) wireReply {
-	return wireReply{Phones: s.phones(n), Outbox: s.outbox(n)}
+func (s *server) list(sess *session) wireReply {
+	return wireReply{Phones: s.phones(sess), Outbox: s.outbox(sess)}
 }
 
-func (s *server) check(ctx context.Context, n *session, call *checkCall) (wireReply, error) {
-	status, err := n.inbox.Check(ctx, call.ConnectTimeout)
-	r := s.list(n)
+func (s *server) check(ctx context.Context, sess *session, call *checkCall) (wireReply, error) {
+	status, err := sess.inbox.Check(ctx, call.ConnectTimeout)
+	r := s.list(sess)
 	r.Check = &status
 	return r, err
 }
 
 // options converts the delivery settings of a call for the inbox. It resolves phone names, and forwards warnings to the
 // caller.
-func (s *server) options(c caller, n *session, d delivery) (inbox.Options, error) {
+func (s *server) options(c caller, sess *session, d delivery) (inbox.Options, error) {
 	o := inbox.Options{ConnectTimeout: d.ConnectTimeout, RequirePush: d.RequirePush}
 	for _, name := range d.Phones {
-		p, ok := s.byName(n, name)
+		p, ok := s.byName(sess, name)
 		if !ok {
 			return o, fmt.Errorf("no phone is called %q: `blindpost phones` lists them", name)
 		}
@@ -95,7 +95,7 @@ func (s *server) options(c caller, n *session, d delivery) (inbox.Options, error
 				return
 			}
 			unknown[w.Phone] = true
-			if outdated, is := s.place.OutdatedSecretWarning(len(unknown), len(n.skald.Phones())); is {
+			if outdated, is := s.place.OutdatedSecretWarning(len(unknown), len(sess.skald.Phones())); is {
 				c.reply(wireReply{Warning: &outdated})
 			}
 		}
@@ -103,7 +103,7 @@ func (s *server) options(c caller, n *session, d delivery) (inbox.Options, error
 	return o, nil
 }
 
-func (s *server) ask(ctx context.Context, c caller, n *session, call *askCall) (wireReply, error) {
+func (s *server) ask(ctx context.Context, c caller, sess *session, call *askCall) (wireReply, error) {
 	r, err := inbox.FromPlain(call.Request)
 	if call.Card != nil {
 		r = inbox.Request{Card: *call.Card}
@@ -111,7 +111,7 @@ func (s *server) ask(ctx context.Context, c caller, n *session, call *askCall) (
 	if err != nil {
 		return wireReply{}, err
 	}
-	r.Options, err = s.options(c, n, call.delivery)
+	r.Options, err = s.options(c, sess, call.delivery)
 	if err != nil {
 		return wireReply{}, err
 	}
@@ -119,8 +119,8 @@ func (s *server) ask(ctx context.Context, c caller, n *session, call *askCall) (
 	r.Confirm = call.Confirm
 	r.Card.Approvals = max(r.Card.Approvals, call.Approvals)
 	r.Card.Verify = r.Card.Verify || call.Verify
-	a, err := n.inbox.Ask(ctx, r)
-	hasOthers := len(n.skald.Phones()) > 1 && (err == nil || len(a.Approvers) > 0)
+	a, err := sess.inbox.Ask(ctx, r)
+	hasOthers := len(sess.skald.Phones()) > 1 && (err == nil || len(a.Approvers) > 0)
 	if errors.Is(err, skald.ErrUnanswered) || hasOthers {
 		// A phone that slept has the card until its expiry, and must find somebody who says that it is gone.
 		s.mu.Lock()
@@ -135,9 +135,9 @@ func (s *server) ask(ctx context.Context, c caller, n *session, call *askCall) (
 		reply.after = func(ctx context.Context) {
 			v := c.outcome(ctx)
 			if v.Tokens != nil {
-				n.inbox.Update(func(m *inbox.Machine, _ time.Time) { m.SetTokens(a, v.Tokens) })
+				sess.inbox.Update(func(m *inbox.Machine, _ time.Time) { m.SetTokens(a, v.Tokens) })
 			}
-			n.inbox.Confirm(a, v.Outcome)
+			sess.inbox.Confirm(a, v.Outcome)
 		}
 	}
 	return reply, nil
@@ -161,8 +161,8 @@ func (c caller) outcome(ctx context.Context) wireVerdict {
 	return v
 }
 
-func (s *server) notify(ctx context.Context, c caller, n *session, call *notifyCall) (wireReply, error) {
-	options, err := s.options(c, n, call.delivery)
+func (s *server) notify(ctx context.Context, c caller, sess *session, call *notifyCall) (wireReply, error) {
+	options, err := s.options(c, sess, call.delivery)
 	if err != nil {
 		return wireReply{}, err
 	}
@@ -171,13 +171,13 @@ func (s *server) notify(ctx context.Context, c caller, n *session, call *notifyC
 	options.RepeatGroup = call.RepeatGroup
 	var r wireReply
 	if call.Queue {
-		r.Queued, err = n.inbox.Queue(ctx, call.Notification, options)
+		r.Queued, err = sess.inbox.Queue(ctx, call.Notification, options)
 		if r.Queued {
-			s.awaitFirstSending(ctx, n)
-			s.warnIfStalled(c, call.Network, n.inbox.Outbox())
+			s.awaitFirstSending(ctx, sess)
+			s.warnIfStalled(c, call.Network, sess.inbox.Outbox())
 		}
 	} else {
-		err = n.inbox.Notify(ctx, call.Notification, options)
+		err = sess.inbox.Notify(ctx, call.Notification, options)
 	}
 	if errors.Is(err, skald.ErrReplaced) {
 		s.stop(errDisplaced)
@@ -211,14 +211,14 @@ func (s *server) notifyFailure(err error) error {
 
 // rememberFeatures keeps what the phones understand in the settings, so that the first request of the next process
 // reaches a sleeping phone in the right form.
-func (s *server) rememberFeatures(n *session) {
+func (s *server) rememberFeatures(sess *session) {
 	known := map[inbox.Key][]string{}
 	s.mu.Lock()
 	for key, features := range s.config.Features {
 		known[key] = features
 	}
 	s.mu.Unlock()
-	n.inbox.Remember(known, func(key inbox.Key, features []string) {
+	sess.inbox.Remember(known, func(key inbox.Key, features []string) {
 		err := s.changeConfig(func(c *config) {
 			all := map[skald.PublicKey][]string{}
 			maps.Copy(all, c.Features)

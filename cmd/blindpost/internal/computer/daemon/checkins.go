@@ -26,11 +26,11 @@ const checkInPause = 10 * time.Second
 // a later call replaces it. Otherwise an outage at the moment of a nightly job would cause a false alarm.
 type checkIns struct {
 	mu     sync.Mutex
-	latest map[string]*alarmTurn // by name
+	latest map[string]*alarmUpdate // by name
 }
 
-// alarmTurn is one call for an alarm.
-type alarmTurn struct {
+// alarmUpdate is one call that sets or cancels an alarm.
+type alarmUpdate struct {
 	// stop is set while the check-in is tried again, and returns when that has ended.
 	stop func()
 	// change and phones are what a successor of this process would have to repeat. They are set before stop.
@@ -39,52 +39,52 @@ type alarmTurn struct {
 }
 
 // begin makes a call the latest for its alarm, and reports whether that has ended the attempts of an earlier one.
-func (c *checkIns) begin(name string) (_ *alarmTurn, stopped bool) {
-	turn := new(alarmTurn)
+func (c *checkIns) begin(name string) (_ *alarmUpdate, stopped bool) {
+	update := new(alarmUpdate)
 	c.mu.Lock()
 	if c.latest == nil {
-		c.latest = map[string]*alarmTurn{}
+		c.latest = map[string]*alarmUpdate{}
 	}
 	earlier := c.latest[name]
-	c.latest[name] = turn
+	c.latest[name] = update
 	c.mu.Unlock()
 	if earlier == nil || earlier.stop == nil {
-		return turn, false
+		return update, false
 	}
 	earlier.stop()
-	return turn, true
+	return update, true
 }
 
 // beginIfIdle is begin for a call that must not replace another. It returns nil if there is one.
-func (c *checkIns) beginIfIdle(name string) *alarmTurn {
+func (c *checkIns) beginIfIdle(name string) *alarmUpdate {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.latest[name] != nil {
 		return nil
 	}
 	if c.latest == nil {
-		c.latest = map[string]*alarmTurn{}
+		c.latest = map[string]*alarmUpdate{}
 	}
-	c.latest[name] = new(alarmTurn)
+	c.latest[name] = new(alarmUpdate)
 	return c.latest[name]
 }
 
-func (c *checkIns) end(name string, turn *alarmTurn) {
+func (c *checkIns) end(name string, update *alarmUpdate) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.latest[name] == turn {
+	if c.latest[name] == update {
 		delete(c.latest, name)
 	}
 }
 
-// keep lets a call go on in the background, unless a later one has come.
-func (c *checkIns) keep(name string, turn *alarmTurn, stop func()) bool {
+// markRetrying records that an update is retried in the background. It reports false if a later one has replaced it.
+func (c *checkIns) markRetrying(name string, update *alarmUpdate, stop func()) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.latest[name] != turn {
+	if c.latest[name] != update {
 		return false
 	}
-	turn.stop = stop
+	update.stop = stop
 	return true
 }
 
@@ -99,8 +99,8 @@ func (c *checkIns) pending() bool {
 func (c *checkIns) retrying() (names []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for name, turn := range c.latest {
-		if turn.stop != nil {
+	for name, update := range c.latest {
+		if update.stop != nil {
 			names = append(names, name)
 		}
 	}
@@ -108,8 +108,8 @@ func (c *checkIns) retrying() (names []string) {
 	return names
 }
 
-func (s *server) alarms(ctx context.Context, c caller, n *session, call *alarmsCall) (wireReply, error) {
-	o, err := s.options(c, n, call.delivery)
+func (s *server) alarms(ctx context.Context, c caller, sess *session, call *alarmsCall) (wireReply, error) {
+	o, err := s.options(c, sess, call.delivery)
 	if err != nil {
 		return wireReply{}, err
 	}
@@ -119,14 +119,14 @@ func (s *server) alarms(ctx context.Context, c caller, n *session, call *alarmsC
 		return wireReply{}, errors.New("the call must specify an alarm operation")
 	case call.Alarms.CheckIn != nil:
 		all = make([]inbox.Alarm, 1)
-		all[0], err = s.checkIn(ctx, n, *call.Alarms.CheckIn, o)
+		all[0], err = s.checkIn(ctx, sess, *call.Alarms.CheckIn, o)
 	case call.Alarms.Ensure != nil:
 		all = make([]inbox.Alarm, 1)
-		all[0], err = s.ensureAlarm(ctx, n, *call.Alarms.Ensure, o)
+		all[0], err = s.ensureAlarm(ctx, sess, *call.Alarms.Ensure, o)
 	case call.Alarms.Cancel != "":
-		err = s.cancelAlarm(ctx, n, call.Alarms.Cancel, o)
+		err = s.cancelAlarm(ctx, sess, call.Alarms.Cancel, o)
 	default:
-		all, err = s.listAlarms(ctx, n, o)
+		all, err = s.listAlarms(ctx, sess, o)
 	}
 	if err != nil {
 		return wireReply{}, s.alarmFailure(err)
@@ -143,17 +143,17 @@ func (s *server) alarms(ctx context.Context, c caller, n *session, call *alarmsC
 }
 
 // listAlarms first transfers the alarms of replaced phones to the current ones, so that the list is up to date.
-func (s *server) listAlarms(ctx context.Context, n *session, o inbox.Options) ([]inbox.Alarm, error) {
-	if err := s.carryAlarms(ctx, n, o); isTransient(err) {
+func (s *server) listAlarms(ctx context.Context, sess *session, o inbox.Options) ([]inbox.Alarm, error) {
+	if err := s.transferAlarms(ctx, sess, o); isTransient(err) {
 		return nil, err
 	}
-	return n.inbox.Alarms(ctx, o)
+	return sess.inbox.Alarms(ctx, o)
 }
 
-func (s *server) cancelAlarm(ctx context.Context, n *session, name string, o inbox.Options) error {
-	turn, wasPending := s.checkIns.begin(name)
-	defer s.checkIns.end(name, turn)
-	err := n.inbox.CancelAlarm(ctx, name, o)
+func (s *server) cancelAlarm(ctx context.Context, sess *session, name string, o inbox.Options) error {
+	update, wasPending := s.checkIns.begin(name)
+	defer s.checkIns.end(name, update)
+	err := sess.inbox.CancelAlarm(ctx, name, o)
 	switch {
 	case !errors.Is(err, inbox.ErrNoAlarm):
 		return err
@@ -163,22 +163,22 @@ func (s *server) cancelAlarm(ctx context.Context, n *session, name string, o inb
 	return &Failure{Text: fmt.Sprintf("no alarm is called %q: `blindpost expect --list` lists them", strings.TrimSpace(name)), NoSuchAlarm: true}
 }
 
-func (s *server) checkIn(ctx context.Context, n *session, c inbox.CheckIn, o inbox.Options) (inbox.Alarm, error) {
-	turn, _ := s.checkIns.begin(c.Name)
-	kept, err := n.inbox.CheckIn(ctx, c, o)
-	turn.change.CheckIn = &c
-	return kept, s.endOrRetry(turn, (*inbox.Service).CheckIn, c, o.Phones, err)
+func (s *server) checkIn(ctx context.Context, sess *session, c inbox.CheckIn, o inbox.Options) (inbox.Alarm, error) {
+	update, _ := s.checkIns.begin(c.Name)
+	alarm, err := sess.inbox.CheckIn(ctx, c, o)
+	update.change.CheckIn = &c
+	return alarm, s.endOrRetry(update, (*inbox.Service).CheckIn, c, o.Phones, err)
 }
 
 // ensureAlarm leaves an earlier call that waits for the relay in place, because that counts from an earlier time.
-func (s *server) ensureAlarm(ctx context.Context, n *session, c inbox.CheckIn, o inbox.Options) (inbox.Alarm, error) {
-	turn := s.checkIns.beginIfIdle(c.Name)
-	kept, err := n.inbox.EnsureAlarm(ctx, c, o)
-	if turn == nil {
-		return kept, err
+func (s *server) ensureAlarm(ctx context.Context, sess *session, c inbox.CheckIn, o inbox.Options) (inbox.Alarm, error) {
+	update := s.checkIns.beginIfIdle(c.Name)
+	alarm, err := sess.inbox.EnsureAlarm(ctx, c, o)
+	if update == nil {
+		return alarm, err
 	}
-	turn.change.Ensure = &c
-	return kept, s.endOrRetry(turn, (*inbox.Service).EnsureAlarm, c, o.Phones, err)
+	update.change.Ensure = &c
+	return alarm, s.endOrRetry(update, (*inbox.Service).EnsureAlarm, c, o.Phones, err)
 }
 
 // alarmSetter is [inbox.Service.CheckIn] or [inbox.Service.EnsureAlarm].
@@ -186,26 +186,26 @@ type alarmSetter func(*inbox.Service, context.Context, inbox.CheckIn, inbox.Opti
 
 // endOrRetry takes the result of a check-in's first attempt. After a temporary failure it starts retrying in the
 // background, and says so in the error that it returns.
-func (s *server) endOrRetry(turn *alarmTurn, set alarmSetter, c inbox.CheckIn, phones []inbox.Key, err error) error {
+func (s *server) endOrRetry(update *alarmUpdate, set alarmSetter, c inbox.CheckIn, phones []inbox.Key, err error) error {
 	if !isTransient(err) || errors.Is(err, skald.ErrReplaced) {
-		s.checkIns.end(c.Name, turn)
+		s.checkIns.end(c.Name, update)
 		return err
 	}
-	turn.phones = phones
+	update.phones = phones
 	background, cancel := context.WithCancel(s.ctx)
 	ended := make(chan struct{})
 	stop := func() {
 		cancel()
 		<-ended
 	}
-	if !s.checkIns.keep(c.Name, turn, stop) {
+	if !s.checkIns.markRetrying(c.Name, update, stop) {
 		cancel()
 		return err
 	}
 	s.tasks.Go(func() {
 		defer close(ended)
 		defer cancel()
-		defer s.checkIns.end(c.Name, turn)
+		defer s.checkIns.end(c.Name, update)
 		s.retryCheckIn(background, set, c, phones)
 	})
 	f := *failure(s.alarmFailure(err))
@@ -226,12 +226,12 @@ func isTransient(err error) bool {
 // retryCheckIn retries until the relay answers, or until the next check-in would be overdue anyway.
 func (s *server) retryCheckIn(ctx context.Context, set alarmSetter, c inbox.CheckIn, phones []inbox.Key) {
 	for backoff.Sleep(ctx, checkInPause) == nil && c.Left(time.Now()) > 0 {
-		n, err := s.currentSession()
+		sess, err := s.currentSession()
 		// Without a connection it makes no call, which would hurry the attempts to connect for hours.
-		if err != nil || !n.skald.Agent().Acknowledged() {
+		if err != nil || !sess.skald.Agent().Acknowledged() {
 			continue
 		}
-		_, err = set(n.inbox, ctx, c, inbox.Options{Phones: phones})
+		_, err = set(sess.inbox, ctx, c, inbox.Options{Phones: phones})
 		if isTransient(err) {
 			continue
 		}

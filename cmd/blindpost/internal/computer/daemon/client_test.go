@@ -301,8 +301,8 @@ func TestAnInterruptedCallSaysWhatItKnows(t *testing.T) {
 func TestACallIsNotRepeatedForEver(t *testing.T) {
 	p := newPlace(t)
 	calls := serveLines(t, p, func(wireCall) []wireReply { return []wireReply{hello} })
-	if _, err := p.client(nil).do(t.Context(), &askCall{}); !errors.Is(err, errEnded) || len(calls) != 1+maxRepeats {
-		t.Errorf("do = %v after %d calls, want errEnded after %d", err, len(calls), 1+maxRepeats)
+	if _, err := p.client(nil).do(t.Context(), &askCall{}); !errors.Is(err, errEnded) || len(calls) != 1+maxRetries {
+		t.Errorf("do = %v after %d calls, want errEnded after %d", err, len(calls), 1+maxRetries)
 	}
 }
 
@@ -353,7 +353,7 @@ func TestAMoveDoesNotWaitAfterARefusal(t *testing.T) {
 			return []wireReply{hello, {Failure: failure}}
 		})
 		checkRelay := func(wait time.Duration) (Report, error) { return p.client(nil).Check(t.Context(), wait) }
-		if _, err := unlessRefused(checkRelay); err == nil || int(checks.Load()) != want {
+		if _, err := retryUnlessRefused(checkRelay); err == nil || int(checks.Load()) != want {
 			t.Errorf("after %#v it has checked %d times, and returns %v, want an error, after one check for a refusal and otherwise two", failure, checks.Load(), err)
 		}
 	}

@@ -26,7 +26,8 @@ const (
 // errEnded is the end of a connection without a last line: the process was killed.
 var errEnded = &Failure{Text: "the background process has ended", Again: true, Unknown: true}
 
-// connection is a call in progress.
+// connection is a command's socket to the background process, for one call. The process replies in lines of JSON, of
+// which the last has the result.
 type connection struct {
 	ctx     context.Context
 	conn    *net.UnixConn
@@ -95,7 +96,7 @@ func (c Client) open(ctx context.Context, call wireCall) (*connection, error) {
 	}
 }
 
-// nobodyListens reports whether a failed dial could be helped by a new background process.
+// nobodyListens reports whether a dial has failed in a way that starting a background process could fix.
 func nobodyListens(err error) bool {
 	final := errors.Is(err, errLongPath) || errors.Is(err, fs.ErrPermission) || errors.Is(err, errForeignPeer)
 	return err != nil && !final

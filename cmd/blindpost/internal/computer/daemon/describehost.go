@@ -9,7 +9,8 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// Host is a computer's description of itself for one introducer.
+// Host describes a computer and its phones to an introducer, which is another computer that pairs its own phones with
+// this one through `blindpost pair --ssh` or --via. The host keeps a record of each phone that was introduced.
 type Host struct {
 	Key      skald.PublicKey
 	Exchange skald.ExchangeKey

@@ -59,7 +59,8 @@ func (e invalid) Error() string { return string(e) }
 
 func (invalid) Is(target error) bool { return target == ErrInvalid }
 
-// sayIfUnknown adds the words of [ErrUnknown] to an error that is marked with it.
+// sayIfUnknown appends the text of [ErrUnknown] to an error that matches it, so that the user learns that the message
+// may still arrive.
 func sayIfUnknown(err error) error {
 	if errors.Is(err, ErrUnknown) {
 		return fmt.Errorf("%w; %w", err, ErrUnknown)
@@ -130,7 +131,7 @@ func (f *Failure) Is(target error) bool {
 	return false
 }
 
-// failure words an error of the background process for its caller.
+// failure converts an error of the background process into the Failure that is sent to the command.
 func failure(err error) *Failure {
 	var f *Failure
 	switch {

@@ -7,7 +7,9 @@ import (
 	"time"
 )
 
-// This file is the background process's side of a replacement; replace.go has the caller's.
+// A background process that was started in a sandbox may be unable to reach the relay. A command that can reach the
+// relay then asks the process to hand over its work and exit, and starts a successor. This file is the process's side,
+// and replace.go is the command's.
 
 // spawnedVariable is set for a process that a command has started. Any other runs in the foreground, where a person
 // or a service manager has chosen its surroundings, and is never replaced.
@@ -32,7 +34,8 @@ type handedOver struct {
 	CheckIns []*alarmsCall
 }
 
-// offlineHint tells callers whether to look for the relay themselves.
+// offlineHint tells a caller whether to probe the relay in order to replace this process. A foreground process always
+// reports relayReached.
 func (s *server) offlineHint() reachability {
 	if os.Getenv(spawnedVariable) == "" {
 		return relayReached
@@ -72,8 +75,8 @@ func (s *server) confirmCutOff(c caller, call *handOverCall, later *json.Decoder
 
 func (s *server) remainingWork() *handedOver {
 	work := new(handedOver)
-	for _, turn := range s.checkIns.retriedTurns() {
-		work.CheckIns = append(work.CheckIns, &alarmsCall{Alarms: &turn.change, delivery: delivery{Phones: s.names(turn.phones)}})
+	for _, update := range s.checkIns.retriedUpdates() {
+		work.CheckIns = append(work.CheckIns, &alarmsCall{Alarms: &update.change, delivery: delivery{Phones: s.names(update.phones)}})
 	}
 	s.outboxMu.Lock()
 	defer s.outboxMu.Unlock()
@@ -83,14 +86,14 @@ func (s *server) remainingWork() *handedOver {
 	return work
 }
 
-// retriedTurns returns the calls that are tried again in the background.
-func (c *checkIns) retriedTurns() (turns []*alarmTurn) {
+// retriedUpdates returns the calls that are tried again in the background.
+func (c *checkIns) retriedUpdates() (updates []*alarmUpdate) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, turn := range c.latest {
-		if turn.stop != nil {
-			turns = append(turns, turn)
+	for _, update := range c.latest {
+		if update.stop != nil {
+			updates = append(updates, update)
 		}
 	}
-	return turns
+	return updates
 }

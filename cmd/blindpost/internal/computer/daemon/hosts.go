@@ -15,9 +15,9 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// HostList is what an introducer remembers about the computers that it has introduced. Package introduce has the
-// rules for its contents. It has a file of its own, because commands write it, and only the background process may
-// write the settings.
+// HostList records the hosts, which are the computers with which this one, the introducer, has paired its phones
+// through `blindpost pair --ssh` or --via. Package introduce has the rules for its contents. It has its own file,
+// because commands write it, and only the background process may write the settings.
 type HostList struct {
 	// Namespace identifies the introducer, so that the list does not apply to a later state at the same path.
 	Namespace string      `json:"id"`

@@ -28,7 +28,7 @@ func (p Place) createIdentity(ctx context.Context) error {
 	if err := p.client(nil).Stop(ctx); err != nil {
 		return err
 	}
-	store, err := p.claim(ctx)
+	store, err := p.lockState(ctx)
 	if err != nil {
 		return err
 	}

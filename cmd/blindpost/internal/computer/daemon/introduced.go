@@ -12,6 +12,10 @@ import (
 	"blindpost/shared/client/skald"
 )
 
+// This file runs on a host, which is a computer that another one has named in `blindpost pair --ssh` or --via. The
+// other computer, the introducer, passes on the public keys of its phone, so that the phone pairs with the host without
+// a QR code.
+
 const (
 	// firstMessageWait is how long an introduced phone may take to connect. The app limits its connections per minute,
 	// so with many hosts that takes a while.
@@ -71,12 +75,12 @@ func (c Client) PairIntroduced(ctx context.Context, in Introduction, opened func
 	}
 }
 
-func (s *server) pairIntroduced(ctx context.Context, c caller, n *session, in Introduction) (wireReply, error) {
+func (s *server) pairIntroduced(ctx context.Context, c caller, sess *session, in Introduction) (wireReply, error) {
 	var err error
 	if !in.IsAlreadyPaired {
-		err = s.admitIntroduced(ctx, c, n, in)
-	} else if slices.ContainsFunc(n.skald.Phones(), in.hasKeysOf) {
-		err = s.recordIntroduction(ctx, n, in)
+		err = s.admitIntroduced(ctx, c, sess, in)
+	} else if slices.ContainsFunc(sess.skald.Phones(), in.hasKeysOf) {
+		err = s.recordIntroduction(ctx, sess, in)
 	} else {
 		err = errors.New("no phone with these keys is paired")
 	}
@@ -86,13 +90,13 @@ func (s *server) pairIntroduced(ctx context.Context, c caller, n *session, in In
 	if err := s.awaitFirstMessage(ctx, in.Key); err != nil {
 		return wireReply{}, err
 	}
-	s.carryAlarmsSoon(ctx, n)
-	if !n.hasPhone(in.Replaces) || in.Replaces == in.Key {
+	s.tryTransferAlarms(ctx, sess)
+	if !sess.hasPhone(in.Replaces) || in.Replaces == in.Key {
 		return wireReply{}, nil
 	}
 	name := s.name(in.Replaces)
-	_, err = s.removeByKey(ctx, n, in.Replaces)
-	if n.hasPhone(in.Replaces) {
+	_, err = s.removeByKey(ctx, sess, in.Replaces)
+	if sess.hasPhone(in.Replaces) {
 		return wireReply{}, err
 	}
 	return wireReply{}, errors.Join(err, s.changeConfig(func(c *config) { c.Names[in.Key] = name }))
@@ -103,11 +107,11 @@ func (in Introduction) hasKeysOf(p skald.Peer) bool {
 }
 
 // admitIntroduced opens a pairing window, and approves the phone that uses it only if it has the introduced keys.
-func (s *server) admitIntroduced(ctx context.Context, c caller, n *session, in Introduction) (err error) {
-	for len(n.pairings) > 0 {
-		<-n.pairings
+func (s *server) admitIntroduced(ctx context.Context, c caller, sess *session, in Introduction) (err error) {
+	for len(sess.pairings) > 0 {
+		<-sess.pairings
 	}
-	agent := n.skald.Agent()
+	agent := sess.skald.Agent()
 	window, err := agent.StartPairing(ctx, skald.MaxPairingTTL)
 	if err != nil {
 		return err
@@ -120,7 +124,7 @@ func (s *server) admitIntroduced(ctx context.Context, c caller, n *session, in I
 	}()
 	c.reply(wireReply{Code: hex.EncodeToString(window.QR.Token[:])})
 	select {
-	case r = <-n.pairings:
+	case r = <-sess.pairings:
 	case <-time.After(time.Until(window.Expires)):
 		return errors.New("the phone did not connect in time: keep the app open until it has paired")
 	case <-ctx.Done():
@@ -132,10 +136,10 @@ func (s *server) admitIntroduced(ctx context.Context, c caller, n *session, in I
 	if r.Peer.Status != skald.StatusPending || r.Former != "" {
 		return errors.New("the phone offered keys that were used here before, so it was not paired")
 	}
-	if err := s.recordIntroduction(ctx, n, in); err != nil {
+	if err := s.recordIntroduction(ctx, sess, in); err != nil {
 		return err
 	}
-	name := s.freeName(n, in.Key, in.NameAtIntroducer)
+	name := s.freeName(sess, in.Key, in.NameAtIntroducer)
 	if err := s.changeConfig(func(c *config) { c.Names[in.Key] = name }); err != nil {
 		return err
 	}
@@ -149,7 +153,7 @@ func (s *server) admitIntroduced(ctx context.Context, c caller, n *session, in I
 
 // recordIntroduction stores the record of an introduction. It first removes any other pairing of the same phone,
 // because the phone would otherwise count twice for --approvals.
-func (s *server) recordIntroduction(ctx context.Context, n *session, in Introduction) error {
+func (s *server) recordIntroduction(ctx context.Context, sess *session, in Introduction) error {
 	s.mu.Lock()
 	records := s.config.Introduced
 	s.mu.Unlock()
@@ -158,7 +162,7 @@ func (s *server) recordIntroduction(ctx context.Context, n *session, in Introduc
 		if !isSamePhone || r.Key == in.Key {
 			continue
 		}
-		if _, err := s.removeByKey(ctx, n, r.Key); err != nil {
+		if _, err := s.removeByKey(ctx, sess, r.Key); err != nil {
 			return fmt.Errorf("failed to remove the phone's earlier pairing: %w", err)
 		}
 	}

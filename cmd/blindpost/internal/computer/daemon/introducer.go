@@ -8,9 +8,9 @@ import (
 	"blindpost/internal/inbox"
 )
 
-// Introduce shows an introduction on one phone, and waits for the answer. The caller must then call acknowledge, with
-// a pairing token or "" for each computer of the card. Unlike [Client.AskCard] it does not repeat the
-// card if the background process ends.
+// Introduce shows one phone a card that asks it to pair with other computers, the hosts, and waits for the answer. The
+// caller must then call acknowledge with each host's pairing token, or "" for a host without one. Unlike
+// [Client.AskCard], Introduce does not retry if the background process exits.
 func (c Client) Introduce(ctx context.Context, shown card.Card, o Options) (_ Answer, acknowledge func(tokens []string), _ error) {
 	call := o.askCall()
 	call.Card = &shown

@@ -45,7 +45,7 @@ func (c Client) Move(ctx context.Context, settings Settings) (Moved, error) {
 	if err := c.replaceSettings(ctx, p, settings); err != nil {
 		return Moved{}, err
 	}
-	report, err := unlessRefused(func(wait time.Duration) (Report, error) { return c.Check(ctx, wait) })
+	report, err := retryUnlessRefused(func(wait time.Duration) (Report, error) { return c.Check(ctx, wait) })
 	if f, ok := errors.AsType[*Failure](err); ok {
 		f.adviseTrustFlags()
 	}
@@ -56,8 +56,9 @@ func (c Client) Move(ctx context.Context, settings Settings) (Moved, error) {
 	return Moved{Report: report, Alarms: alarms}, err
 }
 
-// unlessRefused makes a call that waits for a slow relay, but not for one that has said no.
-func unlessRefused[T any](call func(wait time.Duration) (T, error)) (T, error) {
+// retryUnlessRefused makes a call with a short timeout, and after a failure other than a refusal retries it with a long
+// one.
+func retryUnlessRefused[T any](call func(wait time.Duration) (T, error)) (T, error) {
 	result, err := call(refusalWait)
 	f, isFailure := errors.AsType[*Failure](err)
 	isRefusal := isFailure && (f.Refused || f.NotAdmitted || f.NoAlarms)
@@ -92,12 +93,12 @@ func (p Place) Forget(ctx context.Context) error {
 	})
 }
 
-// whileStopped ends the background process, and holds the state in its place while the settings are changed.
+// whileStopped stops the background process, locks the state file, calls change and saves the settings.
 func (c Client) whileStopped(ctx context.Context, p Place, change func(skald.Store, *config) error) error {
 	if err := c.Stop(ctx); err != nil {
 		return err
 	}
-	store, err := p.claim(ctx)
+	store, err := p.lockState(ctx)
 	if err != nil {
 		return err
 	}

@@ -40,7 +40,7 @@ type alarmMove struct {
 }
 
 func (m *alarmMove) list(ctx context.Context) (names []string, _ error) {
-	all, err := unlessRefused(func(wait time.Duration) ([]Alarm, error) {
+	all, err := retryUnlessRefused(func(wait time.Duration) ([]Alarm, error) {
 		return m.client.Alarms(ctx, Options{ConnectTimeout: wait})
 	})
 	if errors.Is(err, ErrNoAlarms) {
@@ -52,14 +52,15 @@ func (m *alarmMove) list(ctx context.Context) (names []string, _ error) {
 	return names, err
 }
 
-// listOld comes before the settings change.
+// listOld records the alarms at the old relay. Call it before the settings change.
 func (m *alarmMove) listOld(ctx context.Context) {
 	if !dial.SameRelay(m.from.Relay, m.to.Relay) {
 		m.old, m.listErr = m.list(ctx)
 	}
 }
 
-// finish comes after the new address has answered. Its error says that the state has the old settings.
+// finish cancels the alarms at the old relay, once the new address has answered. It returns an error only if it has
+// failed to switch back to the new settings.
 func (m *alarmMove) finish(ctx context.Context) (r MovedAlarms, _ error) {
 	if len(m.old) == 0 && m.listErr == nil {
 		return r, nil

@@ -81,7 +81,8 @@ func checkProxyAnswer(_ context.Context, proxy *url.URL, _ *http.Request, answer
 	return nil
 }
 
-// transport does what Go does with these variables, which it reads only once in a process.
+// transport returns an HTTP transport with these proxy and certificate settings. The standard library would read them
+// from the environment, and only once in a process.
 func (n Network) transport(base *tls.Config) *http.Transport {
 	t := &http.Transport{
 		Proxy:                  func(r *http.Request) (*url.URL, error) { return n.proxy(r.URL) },
@@ -117,9 +118,10 @@ func (n Network) transport(base *tls.Config) *http.Transport {
 // the other open calls follow, so that one caller's wrong proxy cuts nobody else off.
 type routes struct {
 	mu sync.Mutex
-	// worked has made the last connection, and own is the environment of the process.
-	latest, worked, own Network
-	open                []Network
+	// latest is from the latest caller, lastWorking made the last connection, and own is from this process's
+	// environment.
+	latest, lastWorking, own Network
+	open                     []Network
 	// proxy is the host through which the last connection went, if any.
 	proxy string
 	// abort ends the attempt that is under way.
@@ -127,7 +129,7 @@ type routes struct {
 }
 
 func newRoutes(own Network) *routes {
-	return &routes{latest: own, worked: own, own: own, abort: func() {}}
+	return &routes{latest: own, lastWorking: own, own: own, abort: func() {}}
 }
 
 // enter adds the settings of a call, and reports whether they differ from those of the call before.
@@ -165,7 +167,7 @@ func (r *routes) next(failed map[Network]error, abort context.CancelFunc) (left 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.abort = abort
-	for _, n := range slices.Backward(slices.Concat([]Network{r.own, r.worked}, r.open, []Network{r.latest})) {
+	for _, n := range slices.Backward(slices.Concat([]Network{r.own, r.lastWorking}, r.open, []Network{r.latest})) {
 		if failed[n] == nil && !slices.Contains(left, n) {
 			left = append(left, n)
 		}
@@ -200,7 +202,7 @@ func (t router) RoundTrip(req *http.Request) (*http.Response, error) {
 		proxy := left[0].proxyFor(req.URL.String())
 		if err == nil {
 			t.routes.mu.Lock()
-			t.routes.worked = left[0]
+			t.routes.lastWorking = left[0]
 			t.routes.proxy = proxy
 			t.routes.mu.Unlock()
 			return resp, nil

@@ -61,7 +61,7 @@ func (c Client) Notify(ctx context.Context, n inbox.Notification, o Options) (Re
 	if errors.Is(err, ErrOlderProcess) && call.Queue {
 		call.warn(Warning{Problem: inbox.NotQueued, Text: describe(inbox.Warning{Problem: inbox.NotQueued, Reason: "the background process is of an older version"}, "")})
 		call.Queue = false
-		call.mayHaveLeft = errors.Is(err, ErrUnknown)
+		call.mayHaveBeenSent = errors.Is(err, ErrUnknown)
 		call.ConnectTimeout = time.Until(call.Deadline)
 		r, err = c.do(ctx, call)
 	}

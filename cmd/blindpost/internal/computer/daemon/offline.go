@@ -13,8 +13,8 @@ import (
 	"blindpost/internal/inbox"
 )
 
-// This file tells callers why nothing reaches the relay. The times that must outlast the process are those of empty
-// files in its directory, which need no room on a full disk.
+// This file warns commands when the background process cannot reach the relay, and names the cause. Timestamps that
+// must survive a restart are stored as the modification times of empty files, which need no space on a full disk.
 
 const (
 	// proxyMissing says that the caller has no proxy, although the last connection went through one.
@@ -29,8 +29,8 @@ const (
 	warnEvery = 24 * time.Hour
 )
 
-// stalledFile is as old as the first notification that was queued since the last connection. The outbox cannot say
-// that, because a notification may replace an earlier one.
+// stalledFile returns the file whose time says when the first notification was queued since the last connection. The
+// outbox cannot supply that time, because a notification may replace an earlier one.
 func (p Place) stalledFile() string { return filepath.Join(p.runDir(), "stalled") }
 
 // noteConnected records a new connection, and the proxy through which it goes, if any.

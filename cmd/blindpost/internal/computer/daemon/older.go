@@ -11,8 +11,10 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// firstProtocol has plain requests and notifications, and no warnings. After an upgrade, a process that serves only
-// an older protocol stays for as long as it has open requests.
+// After an upgrade, a command may find a background process of an older release. This file rewrites calls for the older
+// versions of the protocol on that process's socket.
+
+// firstProtocol has plain requests and notifications, and no warnings.
 const firstProtocol = 1
 
 // secondProtocol adds cards, warnings and the choice of phones.

@@ -48,8 +48,8 @@ type callHeader struct {
 
 	// warnings, if set, is called for each warning when it comes.
 	warnings func(Warning)
-	// mayHaveLeft says that the message of an earlier attempt may still arrive.
-	mayHaveLeft bool
+	// mayHaveBeenSent says that the message of an earlier attempt may still arrive.
+	mayHaveBeenSent bool
 }
 
 // within returns the header of a call that must end within a timeout.

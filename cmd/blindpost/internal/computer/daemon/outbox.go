@@ -31,16 +31,16 @@ func (p Place) outboxPath(dir string) string {
 	return filepath.Join(dir, fmt.Sprintf("secret-%x.outbox", name[:8]))
 }
 
-// keepOutbox loads the outbox into the session, and has the session save its changes there. It does nothing if that has
+// attachOutbox loads the outbox into the session, and has the session save its changes there. It does nothing if that has
 // already happened, or if there is no path for an outbox.
-func (s *server) keepOutbox(n *session, dir string) {
+func (s *server) attachOutbox(sess *session, dir string) {
 	s.outboxMu.Lock()
 	defer s.outboxMu.Unlock()
 	path := s.place.outboxPath(dir)
-	if path == "" || s.outboxOf == n {
+	if path == "" || s.outboxOf == sess {
 		return
 	}
-	s.outboxOf = n
+	s.outboxOf = sess
 	s.outboxPath = path
 	file, wasDamaged, err := openOutbox(path)
 	if wasDamaged {
@@ -48,10 +48,10 @@ func (s *server) keepOutbox(n *session, dir string) {
 	}
 	s.outboxErr = err
 	if err != nil {
-		n.inbox.Keep(inbox.Snapshot{}, func(inbox.Snapshot) error { return err })
+		sess.inbox.Keep(inbox.Snapshot{}, func(inbox.Snapshot) error { return err })
 		return
 	}
-	n.inbox.Keep(file.saved, file.write)
+	sess.inbox.Keep(file.saved, file.write)
 }
 
 // firstSendingWait bounds [server.awaitFirstSending].
@@ -60,13 +60,13 @@ const firstSendingWait = 3 * time.Second
 // awaitFirstSending holds back the reply to the first queued notification of a process until it has left. That caller
 // has probably started the process, and systemd or a container may end both together. The notification would then wait
 // for the next command, although the relay can be reached.
-func (s *server) awaitFirstSending(ctx context.Context, n *session) {
+func (s *server) awaitFirstSending(ctx context.Context, sess *session) {
 	if s.hasQueued.Swap(true) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, firstSendingWait)
 	defer cancel()
-	for n.inbox.Outbox().Waiting > 0 {
+	for sess.inbox.Outbox().Waiting > 0 {
 		if backoff.Sleep(ctx, 10*time.Millisecond) != nil {
 			return
 		}
@@ -95,8 +95,8 @@ type Outbox struct {
 	CheckIns []string `json:",omitempty"`
 }
 
-func (s *server) outbox(n *session) *Outbox {
-	o := &Outbox{OutboxStatus: n.inbox.Outbox(), CheckIns: s.checkIns.retrying()}
+func (s *server) outbox(sess *session) *Outbox {
+	o := &Outbox{OutboxStatus: sess.inbox.Outbox(), CheckIns: s.checkIns.retrying()}
 	s.outboxMu.Lock()
 	defer s.outboxMu.Unlock()
 	if s.outboxErr != nil {

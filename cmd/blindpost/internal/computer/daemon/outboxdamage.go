@@ -13,6 +13,9 @@ import (
 	"blindpost/internal/inbox"
 )
 
+// The outbox is the file in which queued notifications wait for the relay. If it is corrupt, the background process
+// backs it up for the user to inspect, and warns the next command that sends something.
+
 // OutboxFault says that the file of the outbox was damaged, or cannot be used.
 const OutboxFault inbox.Problem = "outbox_fault"
 
@@ -24,17 +27,17 @@ const (
 	unreportedSuffix = ".unreported"
 )
 
-// keepDamaged copies the files of a damaged outbox. They also stay in place until their intact entries are written
+// backUpDamaged copies the files of a damaged outbox. They also stay in place until their intact entries are written
 // anew, so that a crash in between loses none.
-func keepDamaged(path string) error {
+func backUpDamaged(path string) error {
 	_ = os.WriteFile(path+unreportedSuffix, nil, 0o600) // status names the damage without it
-	err := errors.Join(keepCopy(path), keepCopy(path+journalSuffix))
+	err := errors.Join(backUpFile(path), backUpFile(path+journalSuffix))
 	atomicfile.SyncDirectory(filepath.Dir(path))
 	return err
 }
 
-// keepCopy gives a file, if it exists, a second name that ends in damagedSuffix. It replaces no earlier copy.
-func keepCopy(path string) error {
+// backUpFile gives a file, if it exists, a second name that ends in damagedSuffix. It replaces no earlier copy.
+func backUpFile(path string) error {
 	if isMissing(path) {
 		return nil
 	}
@@ -63,22 +66,22 @@ func haveSameContent(a, b string) bool {
 
 // damageFault names the damaged files that were kept of an outbox, or is empty.
 func damageFault(path string) string {
-	var kept []string
+	var backups []string
 	entries, _ := os.ReadDir(filepath.Dir(path)) // without the directory there is no outbox
 	for _, entry := range entries {
 		rest, isOfOutbox := strings.CutPrefix(entry.Name(), filepath.Base(path))
 		if isOfOutbox && strings.HasSuffix(rest, damagedSuffix) {
-			kept = append(kept, path+rest)
+			backups = append(backups, path+rest)
 		}
 	}
 	const lead = "the outbox was damaged, so some of its notifications may be lost: read "
-	switch len(kept) {
+	switch len(backups) {
 	case 0:
 		return ""
 	case 1:
-		return lead + kept[0] + ", and remove it"
+		return lead + backups[0] + ", and remove it"
 	}
-	return lead + strings.Join(kept, " and ") + ", and remove them"
+	return lead + strings.Join(backups, " and ") + ", and remove them"
 }
 
 // warnOfDamage tells a caller of damage to the outbox that no caller has heard of.

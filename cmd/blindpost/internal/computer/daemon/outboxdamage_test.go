@@ -100,7 +100,7 @@ func TestEachDamagedFileIsKeptOnce(t *testing.T) {
 	path := outboxIn(t)
 	for _, text := range []string{"private 1", "private 2"} {
 		check(t, os.WriteFile(path, []byte(text), 0o600))
-		check(t, keepDamaged(path)) // by a process that is then killed
+		check(t, backUpDamaged(path)) // by a process that is then killed
 		_, _, err := openOutbox(path)
 		check(t, err)
 	}

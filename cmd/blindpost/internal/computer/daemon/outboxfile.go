@@ -128,7 +128,7 @@ func openOutbox(path string) (f *outboxFile, wasDamaged bool, _ error) {
 		f.removeJournal()
 	}
 	if f.isDamaged {
-		if err := keepDamaged(path); err != nil {
+		if err := backUpDamaged(path); err != nil {
 			return f, true, err
 		}
 		_ = f.rewrite(f.saved) // the next write tries again

@@ -10,23 +10,28 @@ import (
 	"blindpost/shared/client/skald"
 )
 
+// This file is the background process's side of `blindpost pair`. The process opens a pairing window, a limited time in
+// which the relay lets one new phone connect, and sends the pairing code to the caller, which is the waiting command.
+// The phone scans the code, the user compares the digits of a fingerprint on both screens, and the caller sends back
+// the user's decision as a wireVerdict.
+
 const (
-	// helloWait is how long a pairing without a name waits for the phone to say its own.
+	// helloWait is how long a pairing without --name waits for the hello message, in which the phone sends its name.
 	helloWait = 5 * time.Second
-	// cleanupWait bounds what a pairing that has failed still tells the relay.
+	// cleanupWait is the timeout for telling the relay that a pairing has failed.
 	cleanupWait = 5 * time.Second
 )
 
-// pair opens a pairing window, and lets in the phone that uses it if the caller says so.
+// pair connects to the relay with the call's settings, pairs one phone, and replies with the phone's name.
 func (s *server) pair(ctx context.Context, c caller, call *pairCall) (wireReply, error) {
 	if !s.setPairing(true) {
 		return wireReply{}, errors.New("another `blindpost pair` is waiting for a phone: end it first")
 	}
 	defer s.setPairing(false)
-	if err := s.keepAppURL(call.Settings); err != nil {
+	if err := s.saveAppURL(call.Settings); err != nil {
 		return wireReply{}, err
 	}
-	n, err := s.sessionFor(ctx, call.Settings)
+	sess, err := s.sessionFor(ctx, call.Settings)
 	if err != nil {
 		return wireReply{}, err
 	}
@@ -35,42 +40,42 @@ func (s *server) pair(ctx context.Context, c caller, call *pairCall) (wireReply,
 		return wireReply{}, nil
 	}
 	if call.Introduction != nil {
-		return s.pairIntroduced(ctx, c, n, *call.Introduction)
+		return s.pairIntroduced(ctx, c, sess, *call.Introduction)
 	}
-	if _, taken := s.byName(n, call.Name); taken && call.Name != "" {
+	if _, taken := s.byName(sess, call.Name); taken && call.Name != "" {
 		return wireReply{}, fmt.Errorf("a phone is called %q already: choose another name, or give --replace instead of --name", call.Name)
 	}
 	// Discard the events that earlier pairings have left.
-	for len(n.pairings) > 0 {
-		<-n.pairings
+	for len(sess.pairings) > 0 {
+		<-sess.pairings
 	}
-	for len(n.hellos) > 0 {
-		<-n.hellos
+	for len(sess.hellos) > 0 {
+		<-sess.hellos
 	}
-	key, err := s.admit(ctx, c, n, call.Name)
+	key, err := s.pairByCode(ctx, c, sess, call.Name)
 	if err != nil {
 		return wireReply{}, err
 	}
 	// If the phone has no name yet, wait for its hello message, which supplies one, but for helloWait at most.
-	for timeout := time.After(helloWait); !s.named(key); {
+	for timeout := time.After(helloWait); !s.hasName(key); {
 		select {
-		case <-n.hellos:
+		case <-sess.hellos:
 			continue
 		case <-timeout:
 		case <-ctx.Done():
 		}
 		break
 	}
-	s.carryAlarmsSoon(ctx, n)
+	s.tryTransferAlarms(ctx, sess)
 	if call.Replacing {
-		err = s.offerReplacement(ctx, c, n, key, call.Name == "")
+		err = s.offerReplacement(ctx, c, sess, key, call.Name == "")
 	}
 	return wireReply{Phone: s.name(key)}, err
 }
 
-// keepAppURL stores the app's address if nothing else differs. That needs no new connection, so it also works
-// while requests are open.
-func (s *server) keepAppURL(settings Settings) error {
+// saveAppURL stores the web app's URL if no other setting has changed. The URL needs no new connection, so it can
+// change while requests are open.
+func (s *server) saveAppURL(settings Settings) error {
 	s.mu.Lock()
 	stored := s.config.Settings
 	s.mu.Unlock()
@@ -82,10 +87,11 @@ func (s *server) keepAppURL(settings Settings) error {
 	return s.changeConfig(func(c *config) { c.Settings = settings })
 }
 
-// offerReplacement removes the phone that the caller names as the predecessor of a new one. A phone that has
-// lost its storage has new keys, so only a person can tell that it is the same.
-func (s *server) offerReplacement(ctx context.Context, c caller, n *session, key skald.PublicKey, takeName bool) error {
-	others := slices.DeleteFunc(s.phones(n), func(p Phone) bool { return p.Key == key })
+// offerReplacement asks the user whether the new phone replaces a paired one, and removes the chosen phone. With
+// takeName, the new phone inherits the name. A phone that has lost its storage has new keys, so only the user can
+// recognise it.
+func (s *server) offerReplacement(ctx context.Context, c caller, sess *session, key skald.PublicKey, takeName bool) error {
+	others := slices.DeleteFunc(s.phones(sess), func(p Phone) bool { return p.Key == key })
 	if len(others) == 0 {
 		return nil
 	}
@@ -100,25 +106,26 @@ func (s *server) offerReplacement(ctx context.Context, c caller, n *session, key
 	if !slices.ContainsFunc(others, func(p Phone) bool { return p.Name == old }) {
 		return nil
 	}
-	_, err := s.remove(ctx, n, old)
-	if _, still := s.byName(n, old); still || !takeName {
+	_, err := s.remove(ctx, sess, old)
+	if _, isStillPaired := s.byName(sess, old); isStillPaired || !takeName {
 		return err
 	}
 	return errors.Join(err, s.changeConfig(func(c *config) { c.Names[key] = old }))
 }
 
-// setPairing reports whether it has changed anything.
-func (s *server) setPairing(to bool) bool {
+// setPairing records whether a pairing is in progress, and reports whether the value has changed.
+func (s *server) setPairing(inProgress bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	was := s.pairing
-	s.pairing = to
-	return was != to
+	s.pairing = inProgress
+	return was != inProgress
 }
 
-// admit shows a code and returns the phone that has come in with it.
-func (s *server) admit(ctx context.Context, c caller, n *session, name string) (key skald.PublicKey, err error) {
-	agent := n.skald.Agent()
+// pairByCode sends the caller a pairing code, waits for a phone to use it, and returns the phone's key. The user must
+// confirm the digits unless the phone is authorised already.
+func (s *server) pairByCode(ctx context.Context, c caller, sess *session, name string) (key skald.PublicKey, err error) {
+	agent := sess.skald.Agent()
 	window, err := agent.StartShortPairing(ctx, 0)
 	if err != nil {
 		return key, err
@@ -135,7 +142,7 @@ func (s *server) admit(ctx context.Context, c caller, n *session, name string) (
 	}
 	c.reply(wireReply{Code: string(code), Expires: window.Expires})
 	select {
-	case r = <-n.pairings:
+	case r = <-sess.pairings:
 	case <-time.After(time.Until(window.Expires)):
 		return key, errors.New("the code has expired")
 	case <-ctx.Done():
@@ -143,32 +150,33 @@ func (s *server) admit(ctx context.Context, c caller, n *session, name string) (
 	}
 	key = r.Peer.Key
 	if r.Peer.Status != skald.StatusAuthorized {
-		if err := c.confirm(ctx, r); err != nil {
+		if err := c.confirmDigits(ctx, r); err != nil {
 			return key, err
 		}
 		// A phone that has logged out has left its passkey in the settings.
-		if err := s.pin(n, key, nil); err != nil {
+		if err := s.pin(sess, key, nil); err != nil {
 			return key, err
 		}
 	}
-	if name != "" { // first, because the hello may come at once
+	if name != "" { // before Approve, after which the phone's hello could set another name
 		if err := s.changeConfig(func(c *config) { c.Names[key] = name }); err != nil {
 			return key, err
 		}
 	}
-	// It fails if the relay has reported other keys while the person compared.
+	// Approve fails if the relay has reported other keys while the user was comparing the digits.
 	err = agent.Approve(ctx, key, r.Fingerprint)
 	if errors.Is(err, skald.ErrNotConnected) {
 		err = &Failure{Text: "the phone is authorised here, but the connection broke before the relay confirmed it; the relay will be told on the next connection"}
 	}
+	// The relay has deleted the alarms of a phone that pairs again with its old key.
 	if r.Peer.Status == skald.StatusAuthorized || r.Former == skald.StatusRevoked {
-		s.restoreAlarmCopies(n)
+		s.restoreAlarmCopies(sess)
 	}
 	return key, err
 }
 
-// abandonPairing turns away a phone that waits, and closes the window. Both are stored first, so they hold even if the
-// relay does not hear of them.
+// abandonPairing rejects the waiting phone, if any, and closes the pairing window. Both changes are saved locally
+// first, so they apply even if the relay is unreachable.
 func (s *server) abandonPairing(agent *skald.Agent, r skald.PairingRequest) {
 	ctx, cancel := context.WithTimeout(s.ctx, cleanupWait)
 	defer cancel()
@@ -178,7 +186,8 @@ func (s *server) abandonPairing(agent *skald.Agent, r skald.PairingRequest) {
 	_ = agent.StopPairing(ctx)
 }
 
-func (c caller) confirm(ctx context.Context, r skald.PairingRequest) error {
+// confirmDigits has the caller show the fingerprint's digits, and returns an error unless the user accepts them.
+func (c caller) confirmDigits(ctx context.Context, r skald.PairingRequest) error {
 	p := &Pairing{Digits: r.Fingerprint.String()}
 	if r.Former == skald.StatusDenied || r.Former == skald.StatusRevoked {
 		p.Former = r.Former

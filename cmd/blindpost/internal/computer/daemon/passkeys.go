@@ -76,8 +76,8 @@ func (c Client) RemovePasskey(ctx context.Context, phone string) error {
 	return err
 }
 
-func (s *server) addPasskey(ctx context.Context, c caller, n *session, call *addPasskeyCall) (wireReply, error) {
-	options, err := s.options(c, n, call.delivery)
+func (s *server) addPasskey(ctx context.Context, c caller, sess *session, call *addPasskeyCall) (wireReply, error) {
+	options, err := s.options(c, sess, call.delivery)
 	if err != nil {
 		return wireReply{}, err
 	}
@@ -88,23 +88,23 @@ func (s *server) addPasskey(ctx context.Context, c caller, n *session, call *add
 		return wireReply{}, err
 	}
 	c.reply(wireReply{Phone: call.PasskeyOf})
-	a, err := n.inbox.Ask(ctx, inbox.Request{Options: options, Card: enrolmentCard, Confirm: true})
+	a, err := sess.inbox.Ask(ctx, inbox.Request{Options: options, Card: enrolmentCard, Confirm: true})
 	if err != nil {
 		return wireReply{}, err
 	}
 	if !a.Yes {
-		n.inbox.Confirm(a, inbox.Taken)
+		sess.inbox.Confirm(a, inbox.Taken)
 		return wireReply{}, fmt.Errorf("declined on %s", call.PasskeyOf)
 	}
 	err = c.confirmPasskey(ctx, Enrolment{Digits: a.Passkey.Digits(), Origin: a.Passkey.Origin, Replaces: s.passkey(a.From) != nil})
 	if err == nil {
-		err = s.pin(n, a.From, &Passkey{Key: *a.Passkey, AddedAt: time.Now().UTC().Truncate(time.Second)})
+		err = s.pin(sess, a.From, &Passkey{Key: *a.Passkey, AddedAt: time.Now().UTC().Truncate(time.Second)})
 	}
 	if err != nil {
-		n.inbox.Confirm(a, inbox.Late)
+		sess.inbox.Confirm(a, inbox.Late)
 		return wireReply{}, err
 	}
-	n.inbox.Confirm(a, inbox.Taken)
+	sess.inbox.Confirm(a, inbox.Taken)
 	return wireReply{}, nil
 }
 
@@ -133,15 +133,15 @@ func (c caller) confirmPasskey(ctx context.Context, e Enrolment) error {
 	return errors.New("the digits were not confirmed, so the passkey is not added")
 }
 
-func (s *server) removePasskey(n *session, name string) error {
-	p, ok := s.byName(n, name)
+func (s *server) removePasskey(sess *session, name string) error {
+	p, ok := s.byName(sess, name)
 	switch {
 	case !ok:
 		return fmt.Errorf("no phone is called %q: `blindpost phones` lists them", name)
 	case p.Passkey == nil:
 		return fmt.Errorf("%s has no passkey", name)
 	}
-	return s.pin(n, p.Key, nil)
+	return s.pin(sess, p.Key, nil)
 }
 
 // passkey returns nil for a phone that has none.
@@ -152,14 +152,14 @@ func (s *server) passkey(phone skald.PublicKey) *Passkey {
 }
 
 // pin stores a phone's passkey, or removes it if pinned is nil, and then tells the inbox.
-func (s *server) pin(n *session, phone skald.PublicKey, pinned *Passkey) error {
+func (s *server) pin(sess *session, phone skald.PublicKey, pinned *Passkey) error {
 	s.passkeysMu.Lock()
 	defer s.passkeysMu.Unlock()
 	if pinned == nil && s.passkey(phone) == nil {
 		return nil
 	}
 	if pinned != nil {
-		if err := s.checkOwner(n, phone, pinned.Key); err != nil {
+		if err := s.checkOwner(sess, phone, pinned.Key); err != nil {
 			return err
 		}
 	}
@@ -170,14 +170,14 @@ func (s *server) pin(n *session, phone skald.PublicKey, pinned *Passkey) error {
 		maps.DeleteFunc(all, func(_ skald.PublicKey, p *Passkey) bool { return p == nil })
 		c.Passkeys = all
 	})
-	s.loadPasskeys(n)
+	s.loadPasskeys(sess)
 	return err
 }
 
 // checkOwner refuses a passkey whose phone has been removed meanwhile, or that another phone has too.
-func (s *server) checkOwner(n *session, phone skald.PublicKey, key passkey.Key) error {
+func (s *server) checkOwner(sess *session, phone skald.PublicKey, key passkey.Key) error {
 	isPaired := false
-	for _, p := range s.phones(n) {
+	for _, p := range s.phones(sess) {
 		if p.Key == phone {
 			isPaired = true
 		} else if p.Passkey != nil && bytes.Equal(p.Passkey.PublicKey, key.PublicKey) {
@@ -191,9 +191,9 @@ func (s *server) checkOwner(n *session, phone skald.PublicKey, key passkey.Key) 
 }
 
 // loadPasskeys gives the inbox the passkeys of the settings.
-func (s *server) loadPasskeys(n *session) {
-	phones := s.phones(n)
-	n.inbox.Update(func(m *inbox.Machine, _ time.Time) {
+func (s *server) loadPasskeys(sess *session) {
+	phones := s.phones(sess)
+	sess.inbox.Update(func(m *inbox.Machine, _ time.Time) {
 		for _, p := range phones {
 			if p.Passkey == nil {
 				m.SetPasskey(p.Key, nil)

@@ -31,7 +31,7 @@ func (s *server) changeConfig(change func(*config)) error {
 	return nil
 }
 
-func (s *server) named(key skald.PublicKey) bool {
+func (s *server) hasName(key skald.PublicKey) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.config.Names[key] != ""
@@ -47,38 +47,38 @@ func (s *server) name(key skald.PublicKey) string {
 func (c config) name(key skald.PublicKey) string { return cmp.Or(c.Names[key], "phone-"+key.Hex()[:8]) }
 
 // nameByHello names a phone that has no name yet. A phone can neither rename itself nor take another's name.
-func (s *server) nameByHello(n *session, key skald.PublicKey, d skald.DeviceInfo) {
-	if s.named(key) {
+func (s *server) nameByHello(sess *session, key skald.PublicKey, d skald.DeviceInfo) {
+	if s.hasName(key) {
 		return
 	}
-	name := s.freeName(n, key, cmp.Or(terminal.SanitizeLine(d.Name), d.Model))
+	name := s.freeName(sess, key, cmp.Or(terminal.SanitizeLine(d.Name), d.Model))
 	if err := s.changeConfig(func(c *config) { c.Names[key] = name }); err != nil {
 		slog.Warn("failed to save a phone's name", "error", err)
 	}
 }
 
 // freeName returns a name like the wanted one that no other phone has.
-func (s *server) freeName(n *session, key skald.PublicKey, wanted string) string {
+func (s *server) freeName(sess *session, key skald.PublicKey, wanted string) string {
 	own := []rune(cmp.Or(terminal.SanitizeLine(wanted), "phone"))
 	base := strings.TrimSpace(string(own[:min(len(own), MaxName)]))
 	name := base
 	for suffix := 2; ; suffix++ {
-		if p, taken := s.byName(n, name); !taken || p.Key == key {
+		if p, taken := s.byName(sess, name); !taken || p.Key == key {
 			return name
 		}
 		name = fmt.Sprintf("%s %d", base, suffix)
 	}
 }
 
-func (s *server) phones(n *session) (phones []Phone) {
-	for _, p := range n.skald.Phones() {
+func (s *server) phones(sess *session) (phones []Phone) {
+	for _, p := range sess.skald.Phones() {
 		phones = append(phones, Phone{Name: s.name(p.Key), Key: p.Key, PairedAt: p.PairedAt, Passkey: s.passkey(p.Key)})
 	}
 	return phones
 }
 
-func (s *server) byName(n *session, name string) (Phone, bool) {
-	phones := s.phones(n)
+func (s *server) byName(sess *session, name string) (Phone, bool) {
+	phones := s.phones(sess)
 	if i := slices.IndexFunc(phones, func(p Phone) bool { return p.Name == name }); i >= 0 {
 		return phones[i], true
 	}
@@ -86,35 +86,35 @@ func (s *server) byName(n *session, name string) (Phone, bool) {
 }
 
 // remove is removeByKey for the phone that has this name now.
-func (s *server) remove(ctx context.Context, n *session, name string) (wireReply, error) {
-	p, ok := s.byName(n, name)
+func (s *server) remove(ctx context.Context, sess *session, name string) (wireReply, error) {
+	p, ok := s.byName(sess, name)
 	if !ok {
 		return wireReply{}, fmt.Errorf("no phone is called %q: `blindpost phones` lists them", name)
 	}
-	return s.removeByKey(ctx, n, p.Key)
+	return s.removeByKey(ctx, sess, p.Key)
 }
 
 // removeByKey revokes a phone here at once, and then waits for the relay to confirm it. It does nothing if the phone
 // is not paired.
-func (s *server) removeByKey(ctx context.Context, n *session, key skald.PublicKey) (wireReply, error) {
-	if !n.hasPhone(key) {
+func (s *server) removeByKey(ctx context.Context, sess *session, key skald.PublicKey) (wireReply, error) {
+	if !sess.hasPhone(key) {
 		return wireReply{}, nil
 	}
 	name := s.name(key)
-	err := n.skald.Agent().Revoke(ctx, key)
-	if n.hasPhone(key) {
+	err := sess.skald.Agent().Revoke(ctx, key)
+	if sess.hasPhone(key) {
 		return wireReply{}, err
 	}
-	defer s.carryAlarmsSoon(ctx, n)
-	if err := s.pin(n, key, nil); err != nil {
+	defer s.tryTransferAlarms(ctx, sess)
+	if err := s.pin(sess, key, nil); err != nil {
 		return wireReply{}, err
 	}
 	if err := s.changeConfig(func(c *config) { delete(c.Names, key) }); err != nil {
 		return wireReply{}, err
 	}
 	if err != nil {
-		if err = n.skald.Connect(ctx); err == nil {
-			err = n.skald.Agent().Revoke(ctx, key)
+		if err = sess.skald.Connect(ctx); err == nil {
+			err = sess.skald.Agent().Revoke(ctx, key)
 		}
 	}
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 )
 
-// Place is a state file and what lies beside it: STATE.conf with the settings, and the private directory
-// STATE.run with the socket, the lock for starting and the log.
+// Place locates a state, which is a computer's keys and paired phones. Next to the state file STATE are STATE.conf with
+// the settings, and the private run directory STATE.run with the background process's socket, start lock and log.
 type Place struct {
 	state string // absolute and without links, so that all names of a state lead to one process
 	// secret is set if the keys and settings come from `blindpost export` instead of the two files. state then only
@@ -49,7 +49,8 @@ const socketName = "socket"
 // maxSocketPath is what sun_path holds on every system, in bytes.
 const maxSocketPath = 103
 
-// prepare makes the run directory. Callers check it too: whoever listens there can say "approved".
+// prepare creates the run directory, and checks that it is private. Commands call it too, because whoever can listen on
+// the socket there can forge an approval.
 func (p Place) prepare() error {
 	if err := p.checkOwners(os.Geteuid()); err != nil { // first: a directory of root's would lock the owner out
 		return err
@@ -65,8 +66,7 @@ func (p Place) prepare() error {
 	return checkPrivate(p.runDir(), os.Geteuid())
 }
 
-// withSocketPath calls f with a path of the socket that fits into sun_path: if need be, through a link that
-// exists only meanwhile.
+// withSocketPath calls f with a path to the socket that fits into sun_path, using a temporary symlink if necessary.
 func (p Place) withSocketPath(f func(path string) error) error {
 	if len(p.socket()) <= maxSocketPath {
 		return f(p.socket())

@@ -57,6 +57,6 @@ func IsRemoved(err error) bool {
 	return err == nil || (isFailure && f.Removed)
 }
 
-func (n *session) hasPhone(key skald.PublicKey) bool {
-	return slices.ContainsFunc(n.skald.Phones(), func(p skald.Peer) bool { return p.Key == key })
+func (sess *session) hasPhone(key skald.PublicKey) bool {
+	return slices.ContainsFunc(sess.skald.Phones(), func(p skald.Peer) bool { return p.Key == key })
 }

@@ -12,9 +12,8 @@ import (
 	"blindpost/internal/inbox"
 )
 
-// This file has the client's side of --repeat. repeat.go is about repeating a call that has failed.
-// With --repeat, a notification rings again until somebody opens it. A repeat group identifies one job or alert, so
-// that its next notification ends the repeats of the earlier ones.
+// This file has the client's side of --repeat, with which a notification rings again until somebody opens it. A repeat
+// group identifies one job or alert, so that its next notification ends the repeats of the earlier ones.
 
 const olderProcessRingsOnce = "rings only once, because the background process is of an older version: `blindpost daemon stop` ends it"
 
@@ -55,9 +54,9 @@ func (call *notifyCall) dropRepeats() {
 // setWithRepeatIfPossible makes a call that points to a check-in. If an older process refuses its Repeat, it sets the
 // alarm without that, and warns once for each alarm. That process cannot record the warning, so an empty file does.
 func (c Client) setWithRepeatIfPossible(ctx context.Context, in *inbox.CheckIn, call wireAlarms, o Options) ([]Alarm, error) {
-	kept, err := c.alarmCall(ctx, call, o)
+	alarms, err := c.alarmCall(ctx, call, o)
 	if in.Repeat == 0 {
-		return kept, err
+		return alarms, err
 	}
 	place, placeErr := c.place()
 	if placeErr != nil {
@@ -68,14 +67,14 @@ func (c Client) setWithRepeatIfPossible(ctx context.Context, in *inbox.CheckIn, 
 		_ = os.Remove(warnedFile) // there is seldom one
 	}
 	if !isFromOlderProcess(err) {
-		return kept, err
+		return alarms, err
 	}
 	in.Repeat = 0
-	kept, err = c.alarmCall(ctx, call, o)
+	alarms, err = c.alarmCall(ctx, call, o)
 	if err == nil && o.Warn != nil && !existedBeforeCreating(warnedFile) {
 		o.Warn(Warning{Problem: inbox.CannotRepeat, Text: "the alarm is set, but " + olderProcessRingsOnce})
 	}
-	return kept, err
+	return alarms, err
 }
 
 // existedBeforeCreating creates an empty file if it can, and reports whether the file was there already.

@@ -45,6 +45,8 @@ type stateStore interface {
 	io.Closer
 }
 
+// server is the background process. It owns the state, which is this computer's keys and paired phones, and serves the
+// calls that commands make over a Unix socket.
 type server struct {
 	place Place
 	build string
@@ -79,12 +81,12 @@ type server struct {
 	config   config
 	session  *session // nil before the first pairing
 	calls    int
-	until    time.Time // it is not idle before
-	outdated bool      // a caller of another build has come: it ends with its last call
+	until    time.Time // the earliest time at which the process may exit for idleness
+	outdated bool      // a caller has another build, so the process exits after its last call
 	pairing  bool
 	// switching says that a pairing tries other settings, which other calls must not use.
 	switching bool
-	stoppers  []net.Conn // are closed last
+	stoppers  []net.Conn // closed after the state is unlocked, which tells them that the process has stopped
 }
 
 // Serve is the background process. It ends when it has been idle with an empty outbox for so long (0 is never), when
@@ -97,7 +99,7 @@ func (p Place) Serve(ctx context.Context, idle time.Duration) error {
 	if err != nil {
 		return err
 	}
-	if s.store, err = s.hold(ctx); err != nil {
+	if s.store, err = s.openState(ctx); err != nil {
 		if ctx.Err() != nil {
 			return nil // a signal is no failure, and the caller starts another process
 		}
@@ -144,16 +146,16 @@ func (p Place) Serve(ctx context.Context, idle time.Duration) error {
 	return nil
 }
 
-func (s *server) hold(ctx context.Context) (stateStore, error) {
+func (s *server) openState(ctx context.Context) (stateStore, error) {
 	if s.place.secret != nil {
 		return s.place.claimSecret(ctx)
 	}
-	file, err := s.place.claim(ctx)
+	file, err := s.place.lockState(ctx)
 	return &heldState{path: s.place.state, file: file, lost: func() { s.stop(errStateChanged) }}, err
 }
 
-// claim opens the state. It waits for a predecessor that no longer listens.
-func (p Place) claim(ctx context.Context) (*skald.FileStore, error) {
+// lockState opens and locks the state file. It waits for a process that is exiting, and fails if one still listens.
+func (p Place) lockState(ctx context.Context) (*skald.FileStore, error) {
 	if err := p.checkNotEmptied(); err != nil {
 		return nil, err
 	}
@@ -241,7 +243,7 @@ func (s *server) serve(conn *net.UnixConn) {
 	}
 	defer s.end()
 	if h.Network != nil {
-		s.route(*h.Network)
+		s.useNetwork(*h.Network)
 		defer s.routes.leave(*h.Network)
 	}
 	c.reply(wireReply{Protocol: protocolVersion, Offline: s.offlineHint()})
@@ -258,7 +260,7 @@ func (s *server) serve(conn *net.UnixConn) {
 		s.stop(errDisplaced)
 	}
 	if err != nil && lifetime.Err() != nil {
-		err = s.ended(call, err)
+		err = s.shutdownFailure(call, err)
 	}
 	if err != nil {
 		c.reply(wireReply{Failure: s.explainOffline(c, call, *failure(err))})
@@ -286,8 +288,8 @@ func (c caller) readVerdicts(lines *json.Decoder, cancel context.CancelCauseFunc
 	}
 }
 
-// route makes the process use a caller's network settings. A connection that other calls use stays.
-func (s *server) route(n Network) {
+// useNetwork makes the process use a caller's network settings. A connection that other calls use stays.
+func (s *server) useNetwork(n Network) {
 	differs := s.routes.enter(n)
 	s.mu.Lock()
 	session := s.session
@@ -298,8 +300,8 @@ func (s *server) route(n Network) {
 	}
 }
 
-// ended is the failure of a call that the end of the process has cut short.
-func (s *server) ended(call wireCall, err error) *Failure {
+// shutdownFailure is the failure of a call that the end of the process has cut short.
+func (s *server) shutdownFailure(call wireCall, err error) *Failure {
 	f := *failure(context.Cause(s.lifetimeOf(call.op())))
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -323,7 +325,8 @@ func (s *server) control(c caller, op operation) {
 	s.stop(errStopped)
 }
 
-// begin counts a call, unless the process is ending. After an upgrade it ends as soon as that cuts no call short.
+// begin counts a new call, and reports false if the process is exiting. A call from another build of the program makes
+// the process exit as soon as no call is open.
 func (s *server) begin(h *callHeader) bool {
 	s.checkFiles()
 	s.mu.Lock()
@@ -343,7 +346,7 @@ func (s *server) begin(h *callHeader) bool {
 }
 
 func (s *server) end() {
-	// Nobody would start a successor for the outbox. The next caller does.
+	// An outdated process stays while it has something to send, because only a new caller would start a successor.
 	hasWork := s.hasWork()
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -11,21 +11,24 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// session is a running inbox, for one set of settings.
+// session is the background process's client of the relay, for one set of settings. It reconnects by itself, and is
+// replaced only when `blindpost pair` changes the settings.
 type session struct {
-	// inbox takes the calls. skald runs it, and has its connection and its phones.
+	// inbox sends requests and notifications. skald is the protocol client below it, which owns the connection and the
+	// list of paired phones.
 	inbox *inbox.Service
 	skald *skald.Inbox
 
-	stop     func() // returns when the state is unused
+	stop     func() // returns when the session no longer uses the state file
 	pairings chan skald.PairingRequest
 	hellos   chan skald.PublicKey
 	// attempts has the result of the first attempt to connect.
 	attempts chan error
-	// sameKeyPairings counts how often a phone has paired again with its old key; see carry.go.
+	// sameKeyPairings counts how often a phone has paired again with its old key; see alarmtransfer.go.
 	sameKeyPairings atomic.Int64
 }
 
+// connect starts a session, which connects to the relay in the background.
 func (s *server) connect(settings Settings) (*session, error) {
 	dial, err := settings.dial()
 	if err != nil {
@@ -33,57 +36,57 @@ func (s *server) connect(settings Settings) (*session, error) {
 	}
 	transport := ownRelayFirst{settings.Relay, router{s.routes, dial.TLSConfig}}
 	dial = skald.DialOptions{HTTPClient: &http.Client{Transport: trackedTransport{&s.link, transport}}}
-	n := &session{pairings: make(chan skald.PairingRequest, 16), hellos: make(chan skald.PublicKey, 16), attempts: make(chan error, 1)}
-	n.skald, err = skald.NewInbox(skald.InboxConfig{Label: settings.Computer, AgentConfig: skald.AgentConfig{
+	sess := &session{pairings: make(chan skald.PairingRequest, 16), hellos: make(chan skald.PublicKey, 16), attempts: make(chan error, 1)}
+	sess.skald, err = skald.NewInbox(skald.InboxConfig{Label: settings.Computer, AgentConfig: skald.AgentConfig{
 		SharedIdentity: s.place.secret != nil,
 		URL:            settings.Relay, PublicURL: settings.PublicURL,
-		Config: skald.Config{Store: s.store, Dial: dial, OnEvent: func(_ context.Context, e skald.Event) { s.handle(n, e) }},
+		Config: skald.Config{Store: s.store, Dial: dial, OnEvent: func(_ context.Context, e skald.Event) { s.handle(sess, e) }},
 	}})
 	if err != nil {
 		return nil, err
 	}
-	n.inbox = inbox.Of(n.skald)
-	s.rememberFeatures(n)
-	s.loadPasskeys(n)
-	s.keepOutbox(n, "")
+	sess.inbox = inbox.Of(sess.skald)
+	s.rememberFeatures(sess)
+	s.loadPasskeys(sess)
+	s.attachOutbox(sess, "")
 	ctx, cancel := context.WithCancel(s.ctx)
 	ended := make(chan struct{})
-	n.stop = func() {
+	sess.stop = func() {
 		cancel()
 		<-ended
 	}
-	s.tasks.Go(func() { s.carryAlarmsInBackground(ctx, n) })
+	s.tasks.Go(func() { s.transferAlarmsInBackground(ctx, sess) })
 	s.tasks.Go(func() {
 		defer close(ended)
-		if err := n.skald.Run(ctx); errors.Is(err, skald.ErrReplaced) {
+		if err := sess.skald.Run(ctx); errors.Is(err, skald.ErrReplaced) {
 			s.stop(errDisplaced)
 		} else if err != nil {
 			s.stop(err) // the next caller starts afresh
 		}
 	})
-	return n, nil
+	return sess, nil
 }
 
-func (s *server) handle(n *session, e skald.Event) {
+func (s *server) handle(sess *session, e skald.Event) {
 	switch e := e.(type) {
 	case skald.Connected:
 		s.noteConnected()
-		offer(n.attempts, nil)
-		n.inbox.RequestCarryOver()
+		offer(sess.attempts, nil)
+		sess.inbox.RequestCarryOver()
 	case skald.Disconnected:
 		if !e.WasConnected {
 			s.link.setDownCause(e.Err)
 		}
-		offer(n.attempts, cmp.Or[error](e.Err, errStopped))
+		offer(sess.attempts, cmp.Or[error](e.Err, errStopped))
 	case skald.PairingRequested:
 		if e.Expected {
-			offer(n.pairings, e.PairingRequest)
+			offer(sess.pairings, e.PairingRequest)
 		}
 	case skald.Message:
 		var h skald.Hello
 		if e.Payload.Kind == skald.KindHello && e.Payload.Decode(&h) == nil {
-			s.nameByHello(n, e.From, h.Device)
-			offer(n.hellos, e.From)
+			s.nameByHello(sess, e.From, h.Device)
+			offer(sess.hellos, e.From)
 		}
 	}
 }
@@ -124,11 +127,11 @@ func (s *server) sessionFor(ctx context.Context, settings Settings) (*session, e
 	if !alone {
 		return nil, errors.New("the settings cannot change while requests are open")
 	}
-	n := old
+	sess := old
 	defer func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.session = n
+		s.session = sess
 		s.switching = false
 	}()
 	if old != nil {
@@ -137,17 +140,17 @@ func (s *server) sessionFor(ctx context.Context, settings Settings) (*session, e
 		}
 		old.stop()
 	}
-	n, err := s.connect(settings)
+	sess, err := s.connect(settings)
 	if err == nil {
-		if err = s.adopt(ctx, n, settings); err == nil {
-			return n, nil
+		if err = s.saveIfConnected(ctx, sess, settings); err == nil {
+			return sess, nil
 		}
-		n.stop()
+		sess.stop()
 	}
-	n = nil
+	sess = nil
 	if old != nil {
 		var again error
-		n, again = s.connect(stored)
+		sess, again = s.connect(stored)
 		if again != nil {
 			s.stop(again)
 		}
@@ -155,12 +158,12 @@ func (s *server) sessionFor(ctx context.Context, settings Settings) (*session, e
 	return nil, err
 }
 
-// adopt stores the settings of a new session if its first attempt to connect succeeds. It waits for no retry, so that a
-// mistyped address fails quickly.
-func (s *server) adopt(ctx context.Context, n *session, settings Settings) error {
+// saveIfConnected stores the settings of a new session if its first attempt to connect succeeds. It waits for no retry,
+// so that a mistyped address fails quickly.
+func (s *server) saveIfConnected(ctx context.Context, sess *session, settings Settings) error {
 	var attempt error
 	select {
-	case attempt = <-n.attempts:
+	case attempt = <-sess.attempts:
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
@@ -171,7 +174,7 @@ func (s *server) adopt(ctx context.Context, n *session, settings Settings) error
 		})
 	}
 	f := unreachable(attempt)
-	if f.NotAdmitted && len(n.skald.Phones()) == 0 {
+	if f.NotAdmitted && len(sess.skald.Phones()) == 0 {
 		_ = s.changeConfig(func(c *config) { c.RefusedBy = settings.Relay }) // it only improves later messages
 	}
 	return f

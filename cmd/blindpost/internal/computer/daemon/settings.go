@@ -55,8 +55,8 @@ type config struct {
 	Features map[skald.PublicKey][]string `json:"features,omitempty"`
 	// Passkeys has the pinned ones. An older process drops them when it writes the file, and requests with Verify then fail.
 	Passkeys map[skald.PublicKey]*Passkey `json:"passkeys,omitempty"`
-	// AlarmPhonesDigest identifies the phones to which the alarms were last carried over. It is empty if they never
-	// were, and carryOverPending if they must be although the phones are the same.
+	// AlarmPhonesDigest identifies the phones to which the alarms were last transferred. It is empty if they never
+	// were, and transferPending if they must be although the phones are the same.
 	AlarmPhonesDigest string `json:"alarms_carried_to,omitempty"`
 	// Introduced has a record for each introduced phone. A process before v0.5.0 drops them when it writes the file.
 	Introduced []introductionRecord `json:"introduced,omitempty"`

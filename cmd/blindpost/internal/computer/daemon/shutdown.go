@@ -40,8 +40,8 @@ func (s *server) shutDownAfter(signalled <-chan struct{}) {
 	s.stopInteractive(errSignalled)
 	ctx, cancel := context.WithTimeout(s.ctx, flushTime)
 	defer cancel()
-	if n, err := s.currentSession(); err == nil {
-		n.inbox.Flush(ctx)
+	if sess, err := s.currentSession(); err == nil {
+		sess.inbox.Flush(ctx)
 	}
 	for ctx.Err() == nil {
 		s.stopIfFlushed()

@@ -13,7 +13,7 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// checkProcess returns why a call would find no background process, and could start none.
+// checkProcess returns an error if no background process of this build is running and none could be started.
 func (c Client) checkProcess(p Place) error {
 	if err := p.prepare(); err != nil {
 		return err
@@ -57,7 +57,8 @@ func (p Place) checkStartable() error {
 	})
 }
 
-// checkStateOpens may hold the state for a moment, which a starting process waits for.
+// checkStateOpens checks that the state file can be opened. It locks the file briefly, which only delays a process that
+// is starting.
 func (p Place) checkStateOpens() error {
 	if p.secret != nil {
 		return nil

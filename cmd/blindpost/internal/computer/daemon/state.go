@@ -11,8 +11,9 @@ import (
 
 var errStateChanged = &Failure{Text: "the state or its settings changed while the background process was running", Again: true}
 
-// heldState is the state file of a running process. It carries on when a backup or a tool for dotfiles puts a
-// copy of the same state in the file's place. Any other change is left to the next process.
+// heldState is the file with this computer's keys and phones, while the background process has it locked. If a backup
+// or dotfile tool replaces the file with a copy of the same state, it reopens the file. After any other change it calls
+// lost, which stops the process.
 type heldState struct {
 	path string
 	// lost is called when the file no longer holds this process's state.
@@ -96,7 +97,8 @@ func (h *heldState) reopenLocked() bool {
 	return true
 }
 
-// isCopyOf reports whether a state has the identity and the phones of another, and no counter that is higher.
+// isCopyOf reports whether found has the same identity and phones as own. A higher message counter in found means that
+// another process has used it, so it is no longer a copy.
 func isCopyOf(found, own skald.State) bool {
 	return found.Seed == own.Seed && slices.EqualFunc(found.Peers, own.Peers, func(a, b skald.PeerState) bool {
 		return a.Key == b.Key && a.Exchange == b.Exchange && a.Status == b.Status &&

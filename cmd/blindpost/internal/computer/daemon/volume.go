@@ -10,13 +10,14 @@ import (
 	"blindpost/internal/dirmode"
 )
 
-// RepairVolume is for volumes that give a group access to all files at each mount, as fsGroup does in Kubernetes. If
-// the keys come from an exported secret, it removes that access from the outbox and from the files in own. A state file
-// is refused instead, because the group may have read or changed its keys.
-func (c Client) RepairVolume(own ...string) error {
+// RepairVolume undoes the group access that a container's volume may give to all its files at each mount, as fsGroup
+// does in Kubernetes. If this computer's keys come from a secret made by `blindpost export`, it removes the group's
+// access to the given files and to the outbox, which stores queued notifications. If the keys are in a state file, it
+// changes nothing, and fails if others may have read or changed them.
+func (c Client) RepairVolume(files ...string) error {
 	p, err := c.place()
 	if err != nil {
-		return nil //nolint:nilerr // every call reports it
+		return nil //nolint:nilerr // the next call to the background process returns the same error
 	}
 	if p.secret == nil {
 		if err := p.checkModes(); err != nil {
@@ -25,16 +26,17 @@ func (c Client) RepairVolume(own ...string) error {
 		}
 		return nil
 	}
+	// The outbox's journal and backups have names that begin with the outbox's name.
 	if outbox := p.outboxPath(c.outboxDir); outbox != "" {
 		dir, name := filepath.Split(outbox)
 		entries, _ := os.ReadDir(dir) // without the directory there is no outbox
 		for _, entry := range entries {
 			if strings.HasPrefix(entry.Name(), name) {
-				own = append(own, filepath.Join(dir, entry.Name()))
+				files = append(files, filepath.Join(dir, entry.Name()))
 			}
 		}
 	}
-	for _, file := range own {
+	for _, file := range files {
 		err = errors.Join(err, dirmode.ExcludeGroup(file))
 	}
 	return err

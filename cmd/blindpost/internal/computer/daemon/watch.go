@@ -17,8 +17,9 @@ const lookEvery = 5 * time.Second
 
 var errUnreachable = &Failure{Text: "the socket of the background process was removed", Again: true}
 
-// watch returns when the process is to end. It stops one that is idle, that no caller can reach, or whose state
-// is gone. While it is idle, nothing wakes it but a change in its directory and the end of its time.
+// watch runs until the background process stops. It stops the process after the idle time, or when its socket or state
+// file is gone. While the process is idle, watch waits for file notifications instead of polling, if the system has
+// them.
 func (s *server) watch(socket os.FileInfo) {
 	var changes <-chan fsnotify.Event
 	var missed <-chan error
@@ -29,7 +30,7 @@ func (s *server) watch(socket os.FileInfo) {
 			missed = w.Errors
 		}
 	}
-	var gc collector
+	var gc gcSettings
 	defer gc.pause(false)
 	for s.ctx.Err() == nil {
 		if now, err := os.Lstat(s.place.socket()); err != nil || !os.SameFile(socket, now) {
@@ -39,15 +40,15 @@ func (s *server) watch(socket os.FileInfo) {
 		hasWork := s.hasWork()
 		s.mu.Lock()
 		busy := s.calls > 0 || hasWork
-		rest := s.until.Sub(time.Now().Round(0))
-		mustPoll := changes == nil && (s.idle == 0 || rest > lookEvery)
+		untilIdleExit := s.until.Sub(time.Now().Round(0))
+		mustPoll := changes == nil && (s.idle == 0 || untilIdleExit > lookEvery)
 		switch {
-		case !busy && s.idle > 0 && rest <= 0:
+		case !busy && s.idle > 0 && untilIdleExit <= 0:
 			s.stop(errStopped)
 		case busy || mustPoll:
 			due = time.After(lookEvery)
 		case s.idle > 0:
-			due = time.After(rest)
+			due = time.After(untilIdleExit)
 		}
 		s.mu.Unlock()
 		gc.pause(!busy)
@@ -66,8 +67,8 @@ func (s *server) watch(socket os.FileInfo) {
 // idleHeap is the memory at which garbage is collected also while no call is open, in bytes.
 const idleHeap = 64 << 20
 
-// collector has the runtime's settings while they are replaced.
-type collector struct {
+// gcSettings saves the garbage collector's settings while collection is paused.
+type gcSettings struct {
 	paused  bool
 	percent int
 	limit   int64
@@ -75,7 +76,7 @@ type collector struct {
 
 // pause turns off the collection that the runtime forces every two minutes, which would be most of an idle
 // process's wake-ups.
-func (c *collector) pause(on bool) {
+func (c *gcSettings) pause(on bool) {
 	switch {
 	case on && !c.paused:
 		c.limit = debug.SetMemoryLimit(idleHeap)

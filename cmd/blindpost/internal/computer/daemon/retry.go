@@ -16,12 +16,12 @@ import (
 // job, has connected.
 
 const (
-	// maxRepeats bounds how often a call is repeated in a row, because each new card rings. After an attempt
+	// maxRetries bounds how often a call is repeated in a row, because each new card rings. After an attempt
 	// that has lasted for longAttempt, the count begins again.
-	maxRepeats  = 3
+	maxRetries  = 3
 	longAttempt = 5 * time.Minute
-	// maxTurns replaces maxRepeats for a displaced call that is not a request, and so only waits for its turn.
-	maxTurns = 40
+	// maxDisplacedRetries replaces maxRetries for a displaced call that is not a request, and so only waits for its turn.
+	maxDisplacedRetries = 40
 	// A displaced request is repeated until its deadline. Its first pause is long enough for the other copy to finish a
 	// notification, and the last attempt gets at least shortestAsk.
 	firstAskPause   = 2 * time.Second
@@ -34,42 +34,42 @@ const (
 // still arrive, the error says so and matches [ErrUnknown].
 func (c Client) do(ctx context.Context, call wireCall) (wireReply, error) {
 	h := call.header()
-	var repeats repeatCount
+	var retries retryCount
 	for {
 		began := time.Now()
 		r, err := c.attempt(ctx, call)
 		if time.Since(began) > longAttempt {
-			repeats = repeatCount{}
+			retries = retryCount{}
 		}
 		f, _ := errors.AsType[*Failure](err)
-		firstDoubt := !h.mayHaveLeft && isLeftInDoubtBy(call, f)
-		h.mayHaveLeft = h.mayHaveLeft || firstDoubt
-		pause, again := nextAttempt(call, f, repeats)
+		becameUnknown := !h.mayHaveBeenSent && isOutcomeUnknown(call, f)
+		h.mayHaveBeenSent = h.mayHaveBeenSent || becameUnknown
+		pause, again := nextAttempt(call, f, retries)
 		isDisplacedAsk := f != nil && f.Displaced && call.op() == opAsk
 		if isDisplacedAsk && !again {
 			return r, awaitTimeout(ctx, call)
 		}
 		if !again || ctx.Err() != nil {
-			return r, withDoubt(call, err)
+			return r, withUnknownOutcome(call, err)
 		}
-		repeats.add(f)
+		retries.add(f)
 		if isDisplacedAsk {
 			h.warn(Warning{Problem: Repeated, Text: f.Text + "; asking again with a new card. Jobs that ask at the same time need a state each"})
 		} else if call.op() == opAsk {
 			h.warn(Warning{Problem: Repeated, Text: f.Text + "; asking again with a new card"})
-		} else if call.op() == opNotify && firstDoubt {
+		} else if call.op() == opNotify && becameUnknown {
 			h.warn(Warning{Problem: Repeated, Text: f.Text + "; the notification is sent again, and may arrive twice"})
 		}
 		if backoff.Sleep(ctx, pause) != nil {
-			return r, withDoubt(call, context.Cause(ctx))
+			return r, withUnknownOutcome(call, context.Cause(ctx))
 		}
 	}
 }
 
-// repeatCount counts the repetitions of a call by their cause, so that taking turns does not use up those for crashes.
-type repeatCount struct{ displaced, ended int }
+// retryCount counts the repetitions of a call by their cause, so that taking turns does not use up those for crashes.
+type retryCount struct{ displaced, ended int }
 
-func (r *repeatCount) add(f *Failure) {
+func (r *retryCount) add(f *Failure) {
 	if f.Displaced {
 		r.displaced++
 	} else {
@@ -80,7 +80,7 @@ func (r *repeatCount) add(f *Failure) {
 // awaitTimeout ends a request that has no time left for another card.
 func awaitTimeout(ctx context.Context, call wireCall) error {
 	if backoff.Sleep(ctx, time.Until(call.header().Deadline)) != nil {
-		return withDoubt(call, context.Cause(ctx))
+		return withUnknownOutcome(call, context.Cause(ctx))
 	}
 	return &Failure{Text: ErrTimeout.Error(), TimedOut: true}
 }
@@ -93,31 +93,31 @@ func sends(call wireCall) bool {
 	return call.op() == opAsk || call.op() == opNotify
 }
 
-// isLeftInDoubtBy reports whether the background process has ended after it may have sent the call's message. Older
+// isOutcomeUnknown reports whether the background process has ended after it may have sent the call's message. Older
 // processes report that only for notifications, so it is assumed for the other calls that send something.
-func isLeftInDoubtBy(call wireCall, f *Failure) bool {
+func isOutcomeUnknown(call wireCall, f *Failure) bool {
 	if f == nil || !f.Again || !sends(call) {
 		return false
 	}
 	return f.Unknown || call.op() != opNotify
 }
 
-// withDoubt completes the error of a call whose message may still arrive.
-func withDoubt(call wireCall, err error) error {
+// withUnknownOutcome completes the error of a call whose message may still arrive.
+func withUnknownOutcome(call wireCall, err error) error {
 	f, isFailure := errors.AsType[*Failure](err)
 	saysSo := isFailure && f.Unknown && !f.Again && call.op() == opAlarms // the process keeps trying
 	hasExpired := errors.Is(err, ErrTimeout)                              // so have the cards of earlier attempts
 	if err == nil || !sends(call) || saysSo || hasExpired {
 		return err
 	}
-	if call.header().mayHaveLeft {
+	if call.header().mayHaveBeenSent {
 		err = inbox.MarkUnknown(err)
 	}
 	return sayIfUnknown(err)
 }
 
 // nextAttempt reports whether a call that has failed is made again, and after what pause.
-func nextAttempt(call wireCall, f *Failure, repeats repeatCount) (pause time.Duration, again bool) {
+func nextAttempt(call wireCall, f *Failure, retries retryCount) (pause time.Duration, again bool) {
 	repeatable := call.op() != opRemove && call.op().startsProcess()
 	if f == nil || !f.Again || !repeatable {
 		return 0, false
@@ -128,17 +128,17 @@ func nextAttempt(call wireCall, f *Failure, repeats repeatCount) (pause time.Dur
 	}
 	switch {
 	case !f.Displaced:
-		return 0, repeats.ended < maxRepeats && left > 0
+		return 0, retries.ended < maxRetries && left > 0
 	case call.op() == opAsk:
-		pause = spread(min(firstAskPause<<min(repeats.displaced, 10), longestAskPause))
+		pause = withJitter(min(firstAskPause<<min(retries.displaced, 10), longestAskPause))
 		return min(pause, left/2), left >= 2*shortestAsk
 	}
-	pause = spread(500 * time.Millisecond << min(repeats.displaced, 4))
-	return pause, repeats.displaced < maxTurns && left > pause
+	pause = withJitter(500 * time.Millisecond << min(retries.displaced, 4))
+	return pause, retries.displaced < maxDisplacedRetries && left > pause
 }
 
-// spread varies a pause, so that the copies of a state do not come back together.
-func spread(pause time.Duration) time.Duration {
+// withJitter varies a pause, so that the copies of a state do not come back together.
+func withJitter(pause time.Duration) time.Duration {
 	return pause/2 + rand.N(pause+1) //nolint:gosec // it need not be secret
 }
 

@@ -12,7 +12,7 @@ import (
 func TestADisplacedAskAsksUntilItsTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		call := &askCall{callHeader: within(time.Hour)}
-		var repeats repeatCount
+		var repeats retryCount
 		var longest time.Duration
 		for {
 			pause, again := nextAttempt(call, errDisplaced, repeats)
