@@ -144,7 +144,7 @@ func TestAWriteThroughALinkNamesItsTarget(t *testing.T) {
 func TestAlwaysInAWorktreeNamesTheMainCheckout(t *testing.T) {
 	worktree := t.TempDir()
 	check(t, os.WriteFile(worktree+"/.git", []byte("gitdir: /src/shop/.git/worktrees/fix\n"), 0o600))
-	if got := rulePlace(newOrigin("", "", worktree+"/cart"), "localSettings"); !strings.Contains(got, "/src/shop/.claude/settings.local.json") {
+	if got := describeDestination(newOrigin("", "", worktree+"/cart"), "localSettings"); !strings.Contains(got, "/src/shop/.claude/settings.local.json") {
 		t.Errorf("the rule is %s, want it stored in the main checkout", got)
 	}
 }

@@ -12,7 +12,10 @@ import (
 	"blindpost/internal/rawjson"
 )
 
-// withCard gives a prompt its card, unless the input is unfit or the card too large. The notice then says why.
+// A coding agent's prompt reaches the phone as a card, which the user can answer, or as a notice, which is a plain
+// notification. This file builds the parts of cards that all adapters share.
+
+// withCard sets a prompt's card. If the input cannot be shown exactly, it appends the reason to the notice instead.
 func (o origin) withCard(p *Prompt, in Input, build func() (card.Card, error)) *Prompt {
 	c, err := o.buildCard(in, build)
 	if err != nil {

@@ -25,7 +25,7 @@ func claude() Agent {
 		NextStep:   "Restart the sessions that are running.",
 		Hooks:      claudeHooks,
 		PowerShell: object{"shell": "powershell"},
-		Obstacle:   claudeObstacle,
+		Obstacle:   whyClaudeHookIsDisabled,
 		Pasted:     &PastedHook{Where: "~/.claude/settings.json for Claude Code", Mark: "prompt_id", Read: readPastedClaude},
 
 		MessageEvents: []string{"UserPromptSubmit", "Stop"},
@@ -64,10 +64,11 @@ func claudeOrigin(e cli.Env, in Input) origin {
 func readPastedClaude(e cli.Env, in Input) *Prompt {
 	o := claudeOrigin(e, in)
 	p := pastedPrompt(o, in)
-	p.Contested = func(t Terminal) bool { return claudeContested(e, o, t) }
+	p.Contested = func(t Terminal) bool { return claudeHasOtherResponder(e, o, t) }
 	return p
 }
 
+// readClaude translates a hook input of Claude Code. A turn is the work that follows one instruction of the user.
 func readClaude(s Setting, in Input) Event {
 	if in.borrowsClaudeSettings() {
 		return Event{}
@@ -79,7 +80,7 @@ func readClaude(s Setting, in Input) Event {
 	case PermissionRequest:
 		p := claudePrompt(o, in)
 		p.Blocking = o.subagent != "" // the main agent's dialog runs beside the hook
-		p.Contested = func(t Terminal) bool { return claudeContested(s.Env, o, t) }
+		p.Contested = func(t Terminal) bool { return claudeHasOtherResponder(s.Env, o, t) }
 		p.Observe = func(t Terminal) func() Stage { return observeClaudeCall(s.Env, o, in, t, p.Blocking) }
 		return Event{Ends: []Key{o.turnKey()}, Prompt: p}
 	case "Notification":
@@ -104,7 +105,7 @@ func readClaude(s Setting, in Input) Event {
 		event.Notes = []Note{handled}
 		return event
 	}
-	return endings(o, in)
+	return readEndEvent(o, in)
 }
 
 func claudeFailure(in Input) string {
@@ -112,7 +113,8 @@ func claudeFailure(in Input) string {
 	return strings.Join(slices.DeleteFunc(lines, func(line string) bool { return line == "" }), "\n")
 }
 
-// claudeStop reads the end of a reply, which need not be the end of the work.
+// claudeStop translates the event Stop, which comes when the model has finished a reply. Background tasks or scheduled
+// runs may still follow.
 func claudeStop(s Setting, o origin, in Input) Event {
 	tasks, _ := in.objects("background_tasks")
 	crons, _ := in.objects("session_crons")
@@ -156,6 +158,7 @@ func planText(input Object) string {
 	return strings.TrimSpace("It has a plan.\n" + input.Text("plan"))
 }
 
+// claudeLayout records which file a tool changes, and shows Edit and Write as a diff.
 func claudeLayout(c *toolCall) {
 	input := c.rest
 	switch c.tool {
@@ -168,7 +171,7 @@ func claudeLayout(c *toolCall) {
 	case "Write":
 		c.writes("file_path")
 		if c.hasTexts("file_path", "content") {
-			diff := func() card.Block { return written(input.Text("file_path"), input.Text("content")) }
+			diff := func() card.Block { return fileWriteDiff(input.Text("file_path"), input.Text("content")) }
 			c.showChange(diff, "file_path", "content")
 		}
 	case "NotebookEdit":
@@ -184,7 +187,7 @@ func claudePrompt(o origin, in Input) *Prompt {
 		return claudePlan(o, in)
 	}
 	p := permission(o, in, claudeLayout)
-	if updates, terms := lastingRules(o, in); p.Card != nil && len(updates) > 0 {
+	if updates, terms := allowAlwaysRules(o, in); p.Card != nil && len(updates) > 0 {
 		p.Card.Options = allowAlways(terms)
 		p.Answer = func(r card.Response) Output {
 			if r.Option == "" {

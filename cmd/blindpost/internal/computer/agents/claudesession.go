@@ -15,8 +15,9 @@ import (
 	"blindpost/cmd/blindpost/internal/computer/presence"
 )
 
-// This file finds out what a session of Claude Code is doing. It relies on two variables and a status file that are
-// not documented. Without them the hook goes by keys and by later events.
+// This file finds out whether a session of Claude Code is working or waiting for the user. It relies on two environment
+// variables and a status file that are not documented. Without them, the hook has only keystrokes and later events to
+// tell that a prompt was answered.
 
 // claudeStatus is a session's file in ~/.claude/sessions.
 type claudeStatus struct {
@@ -41,6 +42,7 @@ func claudeStatusAt(e cli.Env, t Terminal) claudeStatus {
 	return readClaudeStatus(e, strconv.Itoa(t.Processes[0].PID))
 }
 
+// locateClaude finds Claude Code among the hook's ancestor processes, and decides whether anybody sees its prompts.
 func locateClaude(e cli.Env, _ Input, _, ancestry presence.Processes) (t Terminal) {
 	i := slices.IndexFunc(ancestry, func(p presence.Process) bool { return strconv.Itoa(p.PID) == e.Variable("CLAUDE_PID") })
 	if i < 0 {
@@ -59,8 +61,9 @@ func locateClaude(e cli.Env, _ Input, _, ancestry presence.Processes) (t Termina
 	return t
 }
 
-// observeClaudeDialog follows a dialog. Claude Code does not end a hook when somebody else says yes, and its next
-// event comes only when the call has finished.
+// observeClaudeDialog returns a function that polls the status file for the stage of a dialog. Polling is needed
+// because Claude Code does not stop the hook after an approval at the terminal, and sends no event until the tool has
+// finished.
 func observeClaudeDialog(e cli.Env, t Terminal) func() Stage {
 	var wasShown atomic.Bool
 	return func() Stage {
@@ -85,7 +88,7 @@ func observeClaudeCall(e cli.Env, o origin, in Input, t Terminal, blocking bool)
 		dialog = func() Stage { return Unknown }
 	}
 	command := toolInput(in).Text("command")
-	if command == "" || len(t.Processes) == 0 || !claudeContested(e, o, t) {
+	if command == "" || len(t.Processes) == 0 || !claudeHasOtherResponder(e, o, t) {
 		return dialog
 	}
 	hasStarted := watchForShell(t.Processes[0].PID, command)

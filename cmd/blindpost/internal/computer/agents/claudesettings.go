@@ -11,6 +11,10 @@ import (
 	"blindpost/cmd/blindpost/internal/computer/presence"
 )
 
+// Claude Code runs `blindpost hook` at a permission prompt, so that the user can answer on the phone. This file reads
+// Claude Code's settings to find out whether the hook is disabled, and whether another program may answer too. It also
+// builds the permission rules behind the phone's button "Allow always".
+
 // claudeSettingsFiles lists the files that apply in a project. A later one overrides an earlier one.
 func claudeSettingsFiles(e cli.Env, project string) []string {
 	managed := "/etc/claude-code"
@@ -28,28 +32,28 @@ func claudeSettingsFiles(e cli.Env, project string) []string {
 	})
 }
 
-// claudeObstacle also reads the settings of the project in the working directory.
-func claudeObstacle(e cli.Env, _ []Entry) (obstacle string) {
+// whyClaudeHookIsDisabled names the setting that keeps our hook from running in the current project, or returns "".
+func whyClaudeHookIsDisabled(e cli.Env, _ []Entry) (reason string) {
 	dir, _ := os.Getwd()
 	for _, file := range claudeSettingsFiles(e, projectOf(dir)) {
 		settings := readSettings(file)
 		switch {
 		case settings.isTrue("disableAllHooks"):
-			obstacle = "disableAllHooks in " + file + " turns it off"
+			reason = "disableAllHooks in " + file + " turns it off"
 		case settings.isTrue("allowManagedHooksOnly"):
-			obstacle = "allowManagedHooksOnly in " + file + " turns it off"
-		case settings.hasAny("disableAllHooks"):
-			obstacle = ""
+			reason = "allowManagedHooksOnly in " + file + " turns it off"
+		case settings.hasAny("disableAllHooks"): // an explicit false overrides the earlier files
+			reason = ""
 		}
 	}
-	return obstacle
+	return reason
 }
 
-// claudeContested reports whether a host, a plugin or another hook may answer a prompt. Claude Code takes the first
-// answer, and does not tell the hooks that have lost.
-func claudeContested(e cli.Env, o origin, t Terminal) bool {
-	bringsHooks := func(p presence.Process) bool { return hasArgument(p, "--settings", "--plugin-dir", "--input-format") }
-	if t.Hosted || slices.ContainsFunc(t.Processes, bringsHooks) {
+// claudeHasOtherResponder reports whether a plugin, another hook or a program that embeds Claude Code may answer a
+// prompt. Claude Code takes the first answer, and does not tell the other hooks that theirs were ignored.
+func claudeHasOtherResponder(e cli.Env, o origin, t Terminal) bool {
+	mayAddHooks := func(p presence.Process) bool { return hasArgument(p, "--settings", "--plugin-dir", "--input-format") }
+	if t.Hosted || slices.ContainsFunc(t.Processes, mayAddHooks) {
 		return true
 	}
 	hooks := 0
@@ -60,13 +64,14 @@ func claudeContested(e cli.Env, o origin, t Terminal) bool {
 			return true
 		}
 	}
-	return hooks > 1
+	return hooks > 1 // one of them is ours
 }
 
-// lastingRules returns the rules that "Allow always" would store, and their description for the card. It takes only
-// those of Claude Code's suggestions that allow this one tool, because a mode or a directory grants much more. Each
-// rule is rebuilt from the described fields, so that nothing unseen is granted.
-func lastingRules(o origin, in Input) (updates []object, terms string) {
+// allowAlwaysRules returns the permission rules that "Allow always" would store, and their description for the phone.
+// Claude Code suggests changes with each prompt. Only rules that allow the prompt's tool are used, because a new
+// permission mode or working directory would grant much more. Each rule is rebuilt from the described fields, so the
+// user grants only what the phone has shown.
+func allowAlwaysRules(o origin, in Input) (updates []object, description string) {
 	var lines []string
 	tool := in.Text("tool_name")
 	suggestions, _ := in.objects("permission_suggestions")
@@ -77,8 +82,8 @@ func lastingRules(o origin, in Input) (updates []object, terms string) {
 		if !allows || forOtherTools {
 			continue
 		}
-		place := rulePlace(o, s.Text("destination"))
-		if place == "" {
+		destination := describeDestination(o, s.Text("destination"))
+		if destination == "" {
 			continue
 		}
 		var rules []object
@@ -92,14 +97,14 @@ func lastingRules(o origin, in Input) (updates []object, terms string) {
 			rules = append(rules, rule)
 			lines = append(lines, line)
 		}
-		lines = append(lines, place)
+		lines = append(lines, destination)
 		updates = append(updates, object{"type": "addRules", "behavior": "allow", "destination": s.Text("destination"), "rules": rules})
 	}
 	return updates, strings.Join(lines, "\n")
 }
 
-// rulePlace says where Claude Code stores a rule, and returns "" for a destination that we do not know.
-func rulePlace(o origin, destination string) string {
+// describeDestination says where Claude Code stores a rule, and returns "" for a destination that we do not know.
+func describeDestination(o origin, destination string) string {
 	switch destination {
 	case "session":
 		return "for this session"

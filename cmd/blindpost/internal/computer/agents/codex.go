@@ -27,7 +27,7 @@ func codex() Agent {
 		Dir: codexDir, File: codexHooksFile,
 		NextStep: "Start Codex and trust the hooks when it asks, or with /hooks. Until then they do not run.",
 		Hooks:    codexHooks,
-		Obstacle: codexObstacle,
+		Obstacle: whyCodexHookIsDisabled,
 		Pasted:   &PastedHook{Where: "~/.codex/hooks.json for Codex and trust it there with /hooks", Mark: "turn_id", Read: readPastedCodex},
 
 		MessageEvents: []string{"UserPromptSubmit"},
@@ -46,7 +46,7 @@ func codexHooks(bool) []Hook {
 	}
 }
 
-// codexOrigin takes the project from the rollout, because the input's directory is that of the command.
+// codexOrigin takes the project from Codex's session log, because the input has only the command's directory.
 func codexOrigin(in Input) origin {
 	o := hookOrigin(codexName, in)
 	if dir := sessionDir(in.Text("transcript_path")); dir != "" {
@@ -59,7 +59,7 @@ func readPastedCodex(e cli.Env, in Input) *Prompt {
 	o := codexOrigin(in)
 	p := pastedPrompt(o, in)
 	p.Blocking = true
-	p.Contested = func(Terminal) bool { return codexContested(e, o) }
+	p.Contested = func(Terminal) bool { return codexHasOtherResponder(e, o) }
 	return p
 }
 
@@ -69,11 +69,11 @@ func readCodex(s Setting, in Input) Event {
 	case PermissionRequest:
 		return Event{Ends: []Key{o.turnKey()}, Prompt: codexPrompt(s, o, in)}
 	case "PreToolUse":
-		return codexAnnouncement(o, in)
+		return readCodexPreToolUse(o, in)
 	case "Stop":
 		return codexStop(s, o, in)
 	}
-	return endings(o, in)
+	return readEndEvent(o, in)
 }
 
 // patchNote records the id of a patch for later hooks. Codex's app server names a patch only by its id, and a
@@ -81,8 +81,8 @@ func readCodex(s Setting, in Input) Event {
 // the link without knowing the id.
 func patchNote(o origin, in Input, id string) Note { return Note{Key: o.key(callOf(in)), Text: id} }
 
-// codexAnnouncement reads a PreToolUse.
-func codexAnnouncement(o origin, in Input) Event {
+// readCodexPreToolUse records the id of a patch, or returns a notification about a question.
+func readCodexPreToolUse(o origin, in Input) Event {
 	tool := in.Text("tool_name")
 	switch tool {
 	case codexPatch:
@@ -103,7 +103,7 @@ func codexPrompt(s Setting, o origin, in Input) *Prompt {
 	p.Blocking = true
 	p.Reject = func(reason string) any { return permissionDecision(object{"behavior": "deny", "message": reason}) }
 	p.Reviewed = hasReviewer(in.Text("transcript_path"), in.Text("turn_id"))
-	p.Contested = func(Terminal) bool { return codexContested(s.Env, o) }
+	p.Contested = func(Terminal) bool { return codexHasOtherResponder(s.Env, o) }
 
 	tool := in.Text("tool_name")
 	announcedPatch := tool == codexPatch && s.HasNote(patchNote(o, in, ""))
@@ -129,6 +129,7 @@ func codexStop(s Setting, o origin, in Input) Event {
 	return event
 }
 
+// codexLayout shows a call of apply_patch as a diff, and records which files it writes.
 func codexLayout(c *toolCall) {
 	if c.tool != codexPatch || !c.hasTexts("command") {
 		return

@@ -18,8 +18,8 @@ const (
 	codexConfigFile = "config.toml"
 )
 
-// codexContested reports whether another hook may answer a prompt. Codex waits for all hooks, and a no wins.
-func codexContested(e cli.Env, o origin) bool {
+// codexHasOtherResponder reports whether another hook may answer a prompt. Codex waits for all hooks, and a no wins.
+func codexHasOtherResponder(e cli.Env, o origin) bool {
 	hooks := 0
 	for _, dir := range slices.Compact([]string{codexDir(e), filepath.Join(o.project, ".codex")}) {
 		hooks += countPermissionHooks(readSettings(filepath.Join(dir, codexHooksFile)))
@@ -29,9 +29,10 @@ func codexContested(e cli.Env, o origin) bool {
 	return hooks > 1 || bytes.Count(config, []byte(":permission_request:")) > 1
 }
 
-// codexObstacle looks for the tables in which Codex records its trust. It reads them as Codex writes them, which
-// spares us a parser for TOML.
-func codexObstacle(e cli.Env, installed []Entry) string {
+// whyCodexHookIsDisabled says why Codex would not run the installed hooks, or returns "". Codex runs a hook only after
+// the user has trusted it, and records that in a table of config.toml. The tables are matched as text in the form that
+// Codex writes, which avoids a TOML parser.
+func whyCodexHookIsDisabled(e cli.Env, installed []Entry) string {
 	file := filepath.Join(codexDir(e), codexConfigFile)
 	config, _ := os.ReadFile(file)
 	tables := strings.Split("\n"+string(config), "\n[")

@@ -7,7 +7,8 @@ import (
 	"blindpost/internal/inbox"
 )
 
-// Key names what waits: a session, its main agent or a subagent, and a call. Empty members at the end match anything.
+// Key identifies a prompt or a note by its session, its main agent or subagent, and its tool call. Empty fields at the
+// end are wildcards.
 type Key struct{ Session, Agent, Call string }
 
 // Note is a fact that one event leaves for later ones. It lasts until an event ends its key.
@@ -29,7 +30,9 @@ type Event struct {
 	Prompt *Prompt
 }
 
-// Prompt is a reason for which a coding agent waits for the user: a dialog, or the end of a turn.
+// Prompt is a reason for which a coding agent waits for the user: a dialog, or the end of a turn, which is the work on
+// one instruction. It reaches the phone as a card, which the user can answer, or as a notice, which is a plain
+// notification.
 type Prompt struct {
 	Key Key
 	// Turn says that the coding agent has finished or failed, and shows no dialog.

@@ -37,8 +37,8 @@ func callOf(in Input) string {
 	return "call " + tool + canonical(toolInput(in).Without("description").Encode())
 }
 
-// endings reads the events that only say that something is over.
-func endings(o origin, in Input) Event {
+// readEndEvent reads the events that only say that something is over.
+func readEndEvent(o origin, in Input) Event {
 	switch in.Event() {
 	case "PostToolUse", "PostToolUseFailure":
 		// A call after the end of a turn shows that another hook has sent the coding agent back to work.
@@ -55,7 +55,7 @@ func endings(o origin, in Input) Event {
 	return Event{}
 }
 
-// decide answers a PermissionRequest. more is added to a yes.
+// decide turns the phone's response into the answer to a PermissionRequest. An approval also gets the members in more.
 func decide(r card.Response, more object) Output {
 	decision := object{"behavior": "deny", "message": rejection(r)}
 	if r.Yes {

@@ -31,8 +31,8 @@ func openCode() Agent {
 	}
 }
 
-// openCodeCaution warns of a download that OpenCode starts in any case, and waits for as soon as there is a plugin.
-// Ours does not use the package, but only a forged package-lock.json would keep OpenCode from fetching it.
+// openCodeCaution warns that OpenCode waits at startup for a download from npm once any plugin is installed. Our plugin
+// does not use that package, but only a forged package-lock.json would prevent the download.
 func openCodeCaution(e cli.Env) string {
 	if _, err := os.Stat(filepath.Join(openCodeDir(e), "node_modules", "@opencode-ai", "plugin")); err == nil {
 		return ""

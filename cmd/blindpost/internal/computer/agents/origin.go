@@ -13,12 +13,13 @@ import (
 // maxNotice keeps a notice within a notification even if each character takes an escape.
 const maxNotice = 8000
 
-// origin is the session from which an event comes.
+// origin describes the session of a coding agent from which a hook event comes. Its methods build the event's keys and
+// the messages for the phone.
 type origin struct {
 	agent, session string
 	// dir is the working directory. project is the same for a whole session, and paths are shown relative to it.
 	dir, project string
-	// subagent is the id of one, and empty for the main agent.
+	// subagent is the subagent's id, or empty for the main agent.
 	subagent string
 }
 
@@ -40,8 +41,8 @@ func projectOf(dir string) string {
 	return dir
 }
 
-// source names the coding agent, the project and the session. The app groups by it, so a subagent has the source of
-// its session. Ids may begin with the time, so their ends tell them apart.
+// source returns the sender's label on the phone: the coding agent, the project and the end of the session id, whose
+// beginning may be a timestamp. The app groups messages by this label, so a subagent shares its session's.
 func (o origin) source() string {
 	parts := []string{o.agent}
 	if o.project != "" {

@@ -5,17 +5,17 @@ package agents
 // IsForeign reports whether an input is from Copilot CLI, which also runs a project's hooks for Claude Code.
 func (in Input) IsForeign() bool {
 	copilot := in.hasAny("hookName", "sessionId") || (in.hasAny("timestamp") && in.hasAny("stop_reason"))
-	return copilot && !in.isFamiliar()
+	return copilot && !in.isFromClaudeOrCodex()
 }
 
 // borrowsClaudeSettings reports whether an input is from Copilot CLI, Gemini CLI or Cursor.
 func (in Input) borrowsClaudeSettings() bool {
-	return in.hasAny("timestamp", "cursor_version") && !in.isFamiliar()
+	return in.hasAny("timestamp", "cursor_version") && !in.isFromClaudeOrCodex()
 }
 
-// isFamiliar reports whether an input has a member that only Claude Code or Codex sends. It outweighs the marks of
-// the others, which these two may adopt in any version.
-func (in Input) isFamiliar() bool {
+// isFromClaudeOrCodex reports whether an input has a member that only these two send. It takes precedence over the
+// members that identify other coding agents, because a later Claude Code or Codex may send those too.
+func (in Input) isFromClaudeOrCodex() bool {
 	return in.hasAny("prompt_id", "turn_id", "permission_mode") || in.Event() == PermissionRequest
 }
 

@@ -37,7 +37,7 @@ type toolCall struct {
 	hidesDir bool
 }
 
-// layout is an adapter's knowledge of its coding agent's tools. It leaves other calls as they are.
+// layout adapts the card for the tools that one coding agent has built in, for example to show an edit as a diff.
 type layout func(*toolCall)
 
 func newToolCall(o origin, tool string, input json.RawMessage, layout layout) *toolCall {
@@ -127,8 +127,8 @@ func (c *toolCall) card() (card.Card, error) {
 	return card.Card{Type: card.Approval, Tool: c.tool, Title: c.title(), Blocks: blocks}, nil
 }
 
-// written shows the new content of a file, against the present one where that can be read.
-func written(path, content string) card.Block {
+// fileWriteDiff shows the new content of a file, against the present one where that can be read.
+func fileWriteDiff(path, content string) card.Block {
 	if _, err := os.Stat(path); filepath.IsAbs(path) && errors.Is(err, os.ErrNotExist) {
 		return card.CompareFiles("new file", "", content)
 	}
