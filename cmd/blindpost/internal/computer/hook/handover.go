@@ -12,8 +12,8 @@ import (
 	"blindpost/cmd/blindpost/internal/computer/daemon"
 )
 
-// A coding agent may stand still while its hook runs. If it has to go on, the hook hands its prompt over to a
-// detached copy of this program, and ends.
+// Some coding agents are blocked while their hook runs. To unblock one and still ring the phone later, the hook passes
+// its prompt to a detached copy of this program, and exits.
 
 // takeOverWord is the argument of that copy.
 const takeOverWord = "take-over"
@@ -63,7 +63,8 @@ func (c *command) takeOver(ctx context.Context) error {
 		return errors.New("there is nothing to wait for")
 	}
 	p.Blocking = false
-	// Only the hook itself could have answered a dialog. A host would wait for a hook that asks for a reply.
+	// Send only a notification for a dialog, which only the original hook could have answered. The same goes for a
+	// session inside another program, such as an editor, which would be blocked by a hook that asks for a reply.
 	if !p.Turn || j.Terminal.Hosted {
 		p.Card = nil
 	}

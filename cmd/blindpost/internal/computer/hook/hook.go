@@ -183,15 +183,15 @@ func (c *command) read(ctx context.Context, stdin io.Reader) (_ agents.Input, ok
 	}
 	switch {
 	case errors.Is(r.err, agents.ErrLongInput):
-		return r.in, false, c.undecided(r.err)
+		return r.in, false, c.leaveToTerminal(r.err)
 	case r.err != nil:
 		return r.in, false, r.err
 	}
 	return r.in, !r.in.IsForeign() || needsDenial(r.in), nil
 }
 
-// undecided leaves the decision to the terminal. The cause of a failure goes to standard error, which decides nothing.
-func (c *command) undecided(err error) error {
+// leaveToTerminal leaves the decision to the terminal. The cause of a failure goes to standard error, which decides nothing.
+func (c *command) leaveToTerminal(err error) error {
 	if err != nil && !errors.Is(err, daemon.ErrTimeout) {
 		c.Note("the terminal decides: %v", err)
 	}

@@ -50,12 +50,12 @@ func (c *command) installed(ctx context.Context) error {
 	// The marker comes first, because the call may be running already, and its end must find the marker.
 	marker, err := c.markers().add(event.Prompt.Key)
 	if err != nil {
-		return c.undecided(err)
+		return c.leaveToTerminal(err)
 	}
 	all := presence.List()
 	terminal := agent.Locate(c.Env, in, all, all.Ancestry(os.Getppid()))
 	if terminal.Hosted && !c.Given("headless") {
-		terminal.Headless = true // the entries of releases ring at once for a host
+		terminal.Headless = true // hooks that older releases installed keep ringing at once for a hosted run
 	}
 	j := job{Terminal: terminal, Marker: marker, Input: in}
 	return c.finish(agent, event.Prompt, j, c.begin(ctx, event.Prompt, j))
@@ -110,7 +110,7 @@ func (c *command) finish(a agents.Agent, p *agents.Prompt, j job, err error) err
 		c.giveUp(a, p, j, err)
 		return nil
 	}
-	return c.undecided(err)
+	return c.leaveToTerminal(err)
 }
 
 // isCovered reports whether the phone has heard of a prompt already, or will through another hook.

@@ -33,13 +33,13 @@ func (c *command) pasted(ctx context.Context) error {
 	}
 	p := agents.ReadPasted(c.Env, in)
 	if p.Card == nil {
-		return c.undecided(errors.Join(p.Why, c.notify(ctx, p, min(c.wait, noticeWait))))
+		return c.leaveToTerminal(errors.Join(p.Why, c.notify(ctx, p, min(c.wait, noticeWait))))
 	}
 	outcome := inbox.Passed // the terminal or another hook may have been faster
 	if p.Blocking && !isContested(p, agents.Terminal{}) {
 		outcome = inbox.Taken
 	}
-	return c.undecided(c.ask(ctx, p, deadline, pastedConnectWait, func(r card.Response) inbox.Outcome {
+	return c.leaveToTerminal(c.ask(ctx, p, deadline, pastedConnectWait, func(r card.Response) inbox.Outcome {
 		if askcmd.PrintJSON(c.Env.Stdout, p.Answer(r).JSON) != nil {
 			return inbox.Late
 		}

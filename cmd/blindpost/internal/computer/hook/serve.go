@@ -13,6 +13,9 @@ import (
 	"blindpost/internal/inbox"
 )
 
+// This file connects the two parts of a waiting hook. A waiter decides when a coding agent's prompt rings the phone,
+// and a delivery passes the phone's answer back.
+
 func (c *command) watch(j job) *presence.Watch {
 	return presence.Start(c.Env, presence.Dir(c.State), j.Terminal.Processes)
 }
@@ -24,6 +27,7 @@ func observe(p *agents.Prompt, t agents.Terminal) func() agents.Stage {
 	return p.Observe(t)
 }
 
+// isContested reports whether another program, such as a second hook, may answer the prompt.
 func isContested(p *agents.Prompt, t agents.Terminal) bool {
 	return p.Contested != nil && p.Contested(t)
 }
@@ -74,9 +78,10 @@ type delivery struct {
 	terminal agents.Terminal
 	// claim reserves the prompt for the phone's answer, and returns inbox.Late if the prompt is already over.
 	claim func() inbox.Outcome
-	// verdict receives a plugin's second line. It is nil without a plugin.
+	// verdict receives the line in which the coding agent's plugin says how the prompt ended. It is nil without a
+	// plugin.
 	verdict chan string
-	// woken says that the answer has gone to standard error.
+	// woken says that the answer went to standard error, which reaches the model only if the hook exits with status 2.
 	woken bool
 }
 

@@ -97,12 +97,12 @@ func editGroups(event agents.Member, add json.RawMessage) (kept []json.RawMessag
 	return kept, removed, nil
 }
 
-// splitEntries separates our entries of a group from the others. place says where the group is.
-func splitEntries(group agents.Object, place agents.Entry) (ours []agents.Entry, others []json.RawMessage) {
+// splitEntries separates our entries of a group from the others. location says where the group is.
+func splitEntries(group agents.Object, location agents.Entry) (ours []agents.Entry, others []json.RawMessage) {
 	var entries []json.RawMessage
 	_ = json.Unmarshal(group.Get("hooks"), &entries)
 	for i, raw := range entries {
-		entry := place
+		entry := location
 		entry.Index = i
 		entry.Members, _ = agents.ParseObject(raw)
 		entry.Command = ownCommand(entry.Members.Text("command"))

@@ -80,7 +80,7 @@ func (w *waiter) run(ctx context.Context, deadline time.Time) error {
 	if w.prompt.Blocking && !w.mayBlock() {
 		return errHandOver
 	}
-	idle, known := w.desk.Idle(w.patience())
+	idle, known := w.desk.Idle(w.absenceThreshold())
 	w.longGone = idle && known
 
 	why := w.waitUntil(ctx, deadline, w.isDue)
@@ -104,8 +104,8 @@ func (w *waiter) run(ctx context.Context, deadline time.Time) error {
 // isDialogNotice reports whether the prompt is a dialog that only the terminal can answer.
 func (w *waiter) isDialogNotice() bool { return !w.prompt.Turn && w.prompt.Card == nil }
 
-// patience is the time without input after which the user has surely left, and is not just reading.
-func (w *waiter) patience() time.Duration { return max(w.idle, w.finishedAfter) }
+// absenceThreshold is the time without input after which the user has surely left, and is not just reading.
+func (w *waiter) absenceThreshold() time.Duration { return max(w.idle, w.finishedAfter) }
 
 // mayBlock reports whether the hook may keep a prompt from the terminal, so that the phone can answer it.
 func (w *waiter) mayBlock() bool {
@@ -186,8 +186,8 @@ func (w *waiter) isDue() bool {
 	if !w.prompt.Turn {
 		return waited >= w.idle && time.Since(key) >= w.idle
 	}
-	idle, _ := w.desk.Idle(w.patience())
-	return waited >= w.patience() && idle
+	idle, _ := w.desk.Idle(w.absenceThreshold())
+	return waited >= w.absenceThreshold() && idle
 }
 
 // isPending reports whether the coding agent is still working, so that it may not need the user at all.
