@@ -51,7 +51,7 @@ type phoneClient interface {
 // introducer is the state of one command.
 type introducer struct {
 	Options
-	household
+	phoneRegistry
 	id       string
 	settings daemon.Settings
 	// folder is the working directory, or "" if that is unknown.

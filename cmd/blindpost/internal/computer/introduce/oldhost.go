@@ -17,8 +17,9 @@ import (
 	"blindpost/internal/shellquote"
 )
 
-// This file removes phones from a host of v0.5.0. Such a host shows its records only in the answer to a join, and removes
-// a phone only by its name, with `blindpost phones remove`.
+// This file removes phones from a host, a computer named by --ssh or --via, that runs v0.5.0. That release lists its
+// introduced phones only in reply to a join, the request to connect to our relay. It removes a phone only by name, with
+// `blindpost phones remove`.
 
 // listPhonesOfOldHost gets the description of a host of v0.5.0. A join would configure a host that has no relay, so
 // `blindpost status` first checks that it has one.

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// reservations gives each host to one phone at a time, because a host has only one pairing window.
+// reservations locks hosts, the computers named by --ssh or --via, because a host can pair only one phone at a time.
 // The zero value has all hosts free.
 type reservations struct {
 	mu sync.Mutex
@@ -20,22 +20,22 @@ type reservations struct {
 // Hosts that take no further part are in neither list, and both are empty when ctx ends.
 //
 // A phone gets all its tokens at once, so a busy host costs it a second tap. reserve therefore waits for all hosts while
-// the other phone makes progress. It settles for the free ones when none has been released for the given time.
-func (r *reservations) reserve(ctx context.Context, hosts []*host, patience time.Duration) (taken, busy []*host) {
-	isPatient := true
-	timer := time.NewTimer(patience)
+// the other phone makes progress. It settles for the free ones when none has been released for idleTimeout.
+func (r *reservations) reserve(ctx context.Context, hosts []*host, idleTimeout time.Duration) (taken, busy []*host) {
+	waitsForAll := true
+	timer := time.NewTimer(idleTimeout)
 	defer timer.Stop()
 	for {
-		taken, busy, released := r.tryReserve(hosts, isPatient)
+		taken, busy, released := r.tryReserve(hosts, waitsForAll)
 		if released == nil {
 			return taken, busy
 		}
 		select {
 		case <-released:
-			isPatient = true
-			timer.Reset(patience)
+			waitsForAll = true
+			timer.Reset(idleTimeout)
 		case <-timer.C:
-			isPatient = false
+			waitsForAll = false
 		case <-ctx.Done():
 			return nil, nil
 		}

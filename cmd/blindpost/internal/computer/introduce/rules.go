@@ -16,7 +16,7 @@ import (
 
 // household is what the introducer knows when it decides which phone is which. The functions in this file have no
 // side effects.
-type household struct {
+type phoneRegistry struct {
 	// paired has all phones of this computer, and chosen has those to introduce, newest first. The first of the chosen
 	// phones is the successor of the one that --replace names.
 	paired, chosen []daemon.Phone
@@ -66,22 +66,22 @@ func isRecorded(p daemon.HostPhone) bool { return p.KeyAtIntroducer != skald.Pub
 
 // resolve returns what a name means: the phones that were removed under it, and the paired phone that has it now.
 // The paired phone is left out if the command may be a repetition of one that meant an earlier phone.
-func (hh household) resolve(name string) namedPhone {
+func (reg phoneRegistry) resolve(name string) namedPhone {
 	named := namedPhone{name: name}
-	for _, p := range hh.list.Removed {
-		if p.Name == name && !hasKey(hh.paired, p.Key) {
+	for _, p := range reg.list.Removed {
+		if p.Name == name && !hasKey(reg.paired, p.Key) {
 			named.keys = append(named.keys, p.Key)
 		}
 	}
-	i := slices.IndexFunc(hh.paired, func(p daemon.Phone) bool { return p.Name == name })
-	if i < 0 || hasKey(hh.chosen, hh.paired[i].Key) {
+	i := slices.IndexFunc(reg.paired, func(p daemon.Phone) bool { return p.Name == name })
+	if i < 0 || hasKey(reg.chosen, reg.paired[i].Key) {
 		return named
 	}
-	present := hh.paired[i]
-	isOutstanding := len(hostsWith(hh.list, named.keys)) > 0 || slices.ContainsFunc(hh.list.Unfinished, named.includes)
-	wasLeftAlone := slices.Contains(hh.list.Namesakes, present.Key)
-	isNameReused := len(named.keys) > 0 || slices.ContainsFunc(hh.list.NameMatches, func(m daemon.NameMatch) bool { return m.Name == name })
-	isNewerThanSuccessor := len(hh.chosen) > 0 && present.PairedAt.After(hh.chosen[0].PairedAt)
+	present := reg.paired[i]
+	isOutstanding := len(hostsWith(reg.list, named.keys)) > 0 || slices.ContainsFunc(reg.list.Unfinished, named.includes)
+	wasLeftAlone := slices.Contains(reg.list.Namesakes, present.Key)
+	isNameReused := len(named.keys) > 0 || slices.ContainsFunc(reg.list.NameMatches, func(m daemon.NameMatch) bool { return m.Name == name })
+	isNewerThanSuccessor := len(reg.chosen) > 0 && present.PairedAt.After(reg.chosen[0].PairedAt)
 	if isOutstanding || wasLeftAlone || (isNameReused && isNewerThanSuccessor) {
 		named.namesake = &present
 	} else {
@@ -92,14 +92,14 @@ func (hh household) resolve(name string) namedPhone {
 
 // decide has the rules for pairing one phone with one host. hasNewKeys is false if the two are paired already.
 // isAgreed reports whether the user has agreed to the removal of the phone that has a key on the host.
-func (hh household) decide(h *host, phone daemon.Phone, hasNewKeys bool, replaced namedPhone, isAgreed func(skald.PublicKey) bool) (d decision) {
-	isSuccessor := replaced.name != "" && phone.Key == hh.chosen[0].Key
+func (reg phoneRegistry) decide(h *host, phone daemon.Phone, hasNewKeys bool, replaced namedPhone, isAgreed func(skald.PublicKey) bool) (d decision) {
+	isSuccessor := replaced.name != "" && phone.Key == reg.chosen[0].Key
 	var unmatched []string
 	for _, p := range h.Phones {
-		isReplaced := isSuccessor && (hh.matchesByRecord(p, replaced) || hh.matchesByNameAlone(h, p, replaced))
+		isReplaced := isSuccessor && (reg.matchesByRecord(p, replaced) || reg.matchesByNameAlone(h, p, replaced))
 		if isReplaced && isAgreed(p.Key) {
 			d.remove = append(d.remove, p)
-		} else if !hasKey(hh.paired, p.KeyAtIntroducer) {
+		} else if !hasKey(reg.paired, p.KeyAtIntroducer) {
 			unmatched = append(unmatched, p.Name)
 		}
 	}
@@ -120,29 +120,29 @@ func (hh household) decide(h *host, phone daemon.Phone, hasNewKeys bool, replace
 }
 
 // matchesByRecord reports whether the host's record shows that its phone is the named one.
-func (hh household) matchesByRecord(p daemon.HostPhone, named namedPhone) bool {
+func (reg phoneRegistry) matchesByRecord(p daemon.HostPhone, named namedPhone) bool {
 	if len(named.keys) > 0 || named.namesake != nil {
 		return named.includes(p.KeyAtIntroducer)
 	}
 	// The name means nothing on this computer, so it can only be that of a phone which has ended its pairing itself.
-	return isRecorded(p) && p.NameAtIntroducer == named.name && !hasKey(hh.paired, p.KeyAtIntroducer)
+	return isRecorded(p) && p.NameAtIntroducer == named.name && !hasKey(reg.paired, p.KeyAtIntroducer)
 }
 
 // matchesByNameAlone reports whether a phone that was paired with the host by a QR code may be taken for the named one.
-func (hh household) matchesByNameAlone(h *host, p daemon.HostPhone, named namedPhone) bool {
+func (reg phoneRegistry) matchesByNameAlone(h *host, p daemon.HostPhone, named namedPhone) bool {
 	if isRecorded(p) || p.HasOtherIntroducer || p.Name != named.name {
 		return false
 	}
-	for _, earlier := range hh.list.NameMatches {
+	for _, earlier := range reg.list.NameMatches {
 		if earlier.HostID == h.id && earlier.Name == named.name {
 			return earlier.KeyAtHost == p.Key
 		}
 	}
-	return !hh.recordExplains(h, named)
+	return !reg.recordExplains(h, named)
 }
 
 // recordExplains reports whether one of the host's records is, or may be, that of a phone with the name.
-func (hh household) recordExplains(h *host, named namedPhone) bool {
+func (reg phoneRegistry) recordExplains(h *host, named namedPhone) bool {
 	if slices.Contains(h.RecordedNames, named.name) || slices.ContainsFunc(named.keys, h.hasRecordOf) {
 		return true
 	}
@@ -151,20 +151,20 @@ func (hh household) recordExplains(h *host, named namedPhone) bool {
 	}
 	// A host of v0.5.0 does not send the names of its former phones.
 	mayHaveHadName := func(key skald.PublicKey) bool {
-		name := hh.nameOf(key)
+		name := reg.nameOf(key)
 		return name == "" || name == named.name
 	}
 	return h.isOld() && slices.ContainsFunc(h.FormerPhones, mayHaveHadName)
 }
 
 // nameOf returns the name that a phone has or had on this computer, or "" if that is unknown.
-func (hh household) nameOf(key skald.PublicKey) string {
-	for _, p := range hh.paired {
+func (reg phoneRegistry) nameOf(key skald.PublicKey) string {
+	for _, p := range reg.paired {
 		if p.Key == key {
 			return p.Name
 		}
 	}
-	for _, p := range hh.list.Removed {
+	for _, p := range reg.list.Removed {
 		if p.Key == key {
 			return p.Name
 		}
@@ -174,12 +174,12 @@ func (hh household) nameOf(key skald.PublicKey) string {
 
 // checkExistingPairing checks the keys with which a phone says that it is paired with a host already. The host must
 // have them, and must not have recorded them for another phone of this computer.
-func (hh household) checkExistingPairing(h *host, phone daemon.Phone, keys card.PhoneKeys) error {
+func (reg phoneRegistry) checkExistingPairing(h *host, phone daemon.Phone, keys card.PhoneKeys) error {
 	p := h.Phone(keys.Key)
 	if p == nil || p.Exchange != keys.Exchange {
 		return fmt.Errorf("%s has a pairing with it that has ended: unpair that in the app's settings", phone.Name)
 	}
-	if p.KeyAtIntroducer != phone.Key && hasKey(hh.paired, p.KeyAtIntroducer) {
+	if p.KeyAtIntroducer != phone.Key && hasKey(reg.paired, p.KeyAtIntroducer) {
 		return fmt.Errorf("%s has answered with the keys of %s", phone.Name, p.Name)
 	}
 	return nil

@@ -8,8 +8,10 @@ import (
 	"blindpost/cmd/blindpost/internal/computer/daemon"
 )
 
-// This file handles a removal from hosts that are not in the list. Such a host is added only when it answers, because
-// the removal from a mistyped one could never be finished.
+// This file handles `phones remove` with an --ssh or --via host that is not in this computer's list of known hosts.
+// Such a host is added to the list only when it answers, because the removal from a mistyped one could never be
+// finished. While a removal is unfinished, its name keeps meaning the removed phone, and not a namesake, which is a
+// newer phone with the same name.
 
 func (t Target) hash() string { return fmt.Sprintf("%x", sha256.Sum256([]byte(t.argument))) }
 

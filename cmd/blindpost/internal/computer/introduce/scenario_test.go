@@ -12,7 +12,7 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// scenario is a random history of a household.
+// scenario is a random sequence of pairings and removals on one introducer and its hosts.
 type scenario struct {
 	*model
 	t      *testing.T
