@@ -15,8 +15,9 @@ import (
 	"blindpost/shared/settings"
 )
 
-// In ntfy a delayed message replaces the waiting one of its sequence ID, so it arrives only when its sender has stopped
-// sending it. Here that is a check-in, and the waiting message is an alarm at the relay.
+// In ntfy, a delayed message replaces the pending one with the same sequence ID, so it arrives only when its sender
+// stops renewing it. That makes a dead man's switch. The bridge stores the pending message as an alarm at the relay,
+// and treats each renewal as a check-in, which restarts the alarm's timer.
 
 // alarmKeeper is the part of [daemon.Client] that reaches the bridge's own alarms, and no others.
 type alarmKeeper interface {
@@ -24,7 +25,7 @@ type alarmKeeper interface {
 	CancelBridged(context.Context, string, daemon.Options) error
 }
 
-// isCheckIn reports whether a request is meant as one.
+// isCheckIn reports whether a request has both a delay and a sequence ID.
 func (p parameters) isCheckIn() bool { return p.on("delay") && p["sequence-id"] != "" }
 
 // readDelay reads a duration or a Unix time. ntfy also takes dates in English, whose time zone would be a guess.

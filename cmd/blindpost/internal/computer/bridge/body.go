@@ -17,7 +17,7 @@ import (
 const (
 	// maxJSONBytes bounds a body that has to be parsed, and therefore held whole.
 	maxJSONBytes = 8 << 20
-	// startBytes is how much of a body decides whether it is text. A shorter body never waits for its turn.
+	// startBytes is how much of a body decides whether it is text. A shorter body needs no share of the memory budget.
 	startBytes = 64 << 10
 	// textBytes is how much a [readable.Stream] holds of a text of any length.
 	textBytes = 4 << 20
@@ -79,9 +79,9 @@ func (b *body) setDeadlines(read, write time.Time) {
 
 func (b *body) readStart() ([]byte, error) { return io.ReadAll(io.LimitReader(b, startBytes)) }
 
-// awaitTurn waits until the budget has room for the body, of which at most so many bytes are held. The wait does not
-// end with the request's context, because a complete request counts although its sender has hung up.
-func (b *body) awaitTurn(most int64) {
+// reserveMemory waits until the budget has room for the body, or for most bytes if that is less. The wait ignores the
+// request's context, because a complete request is delivered even if its sender has disconnected.
+func (b *body) reserveMemory(most int64) {
 	b.held = most
 	if length := b.request.ContentLength; length > 0 {
 		b.held = min(most, length)
@@ -119,7 +119,7 @@ func (b *body) readText(start []byte) (*readable.Stream, error) {
 	if len(start) < startBytes {
 		return stream, nil
 	}
-	b.awaitTurn(textBytes)
+	b.reserveMemory(textBytes)
 	if _, err := io.Copy(stream, b); err != nil {
 		return nil, err
 	}
@@ -142,7 +142,7 @@ func (b *body) readJSON() ([]byte, *refusal) {
 	if len(start) < startBytes {
 		return start, nil
 	}
-	b.awaitTurn(maxJSONBytes)
+	b.reserveMemory(maxJSONBytes)
 	data := bytes.NewBuffer(make([]byte, 0, b.held+2*bytes.MinRead)) // with this room to spare it never grows
 	n, err := data.ReadFrom(io.LimitReader(io.MultiReader(bytes.NewReader(start), b), maxJSONBytes+1))
 	switch {

@@ -64,7 +64,7 @@ func (m *message) objectOf(fields []formField) *object {
 	encoder := json.NewEncoder(&doc)
 	encoder.SetEscapeHTML(false)
 	writeString := func(text string) {
-		_ = encoder.Encode(kept(m.decode([]byte(text)), readable.CutMark)) // a string always has JSON
+		_ = encoder.Encode(clipText(m.decode([]byte(text)), readable.CutMark)) // a string always has JSON
 	}
 	doc.WriteString("{")
 	for i, f := range fields {

@@ -80,7 +80,7 @@ func parseGotify(header http.Header, query url.Values, body *body) (*message, *r
 	}
 	o.take("title", isNull)
 	m.showObject(o, "", true)
-	m.gotify = &gotifyMessage{AppID: 1, Text: kept(text, readable.CutMark), Title: m.shown.Title, Priority: priority}
+	m.gotify = &gotifyMessage{AppID: 1, Text: clipText(text, readable.CutMark), Title: m.shown.Title, Priority: priority}
 	if extras := valueOf(o.doc, "extras"); len(extras) < keptBytes {
 		m.gotify.Extras = json.RawMessage(extras)
 	}

@@ -106,9 +106,9 @@ func (m *message) readWebhookBody(r *http.Request, text, inParameter string) {
 	}
 }
 
-// showObject has the phone show the words of a webhook instead of its JSON, if it has any text. What the
-// request has said in ntfy's way wins, and the member that it replaces becomes a line. inParameter is the message
-// of a header or the query.
+// showObject sets m.shown to a readable form of a webhook's JSON, if that has any text. Members that are not used as
+// the title or text follow as "name: value" lines. Parameters of ntfy in the headers or the query take precedence over
+// members, and inParameter is the message from there.
 func (m *message) showObject(o *object, inParameter string, isGotify bool) {
 	text, found := o.takeText()
 	if inParameter != "" {
@@ -122,13 +122,13 @@ func (m *message) showObject(o *object, inParameter string, isGotify bool) {
 	}
 	shown := *m
 	if shown.Title == "" {
-		shown.Title = kept(strings.TrimSpace(rawjson.Text(o.take("title", isString))), " … ")
+		shown.Title = clipText(strings.TrimSpace(rawjson.Text(o.take("title", isString))), " … ")
 	}
 	extras := ""
 	if isGotify {
 		extras = shown.takeGotifyMembers(o)
 	}
 	text = strings.TrimSpace(text + "\n\n" + o.rest() + extras)
-	shown.Text = kept(cmp.Or(text, emptyText), readable.CutMark)
+	shown.Text = clipText(cmp.Or(text, emptyText), readable.CutMark)
 	m.shown = &shown
 }

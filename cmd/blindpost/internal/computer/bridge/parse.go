@@ -72,11 +72,11 @@ func parse(t target, header http.Header, query url.Values, body *body) (*message
 		}
 	}
 	m.Priority = priority
-	m.Topic = kept(p["topic"], "")
-	m.SequenceID = kept(p["sequence-id"], "")
+	m.Topic = clipText(p["topic"], "")
+	m.SequenceID = clipText(p["sequence-id"], "")
 	m.Text = p["message"]
 	m.markdown = p.on("markdown") || strings.HasPrefix(header.Get("Content-Type"), "text/markdown")
-	for tag := range strings.SplitSeq(kept(p["tags"], ",…,"), ",") {
+	for tag := range strings.SplitSeq(clipText(p["tags"], ",…,"), ",") {
 		tag = strings.TrimSpace(tag)
 		if tag != "" {
 			m.Tags = append(m.Tags, tag)
@@ -90,8 +90,8 @@ func parse(t target, header http.Header, query url.Values, body *body) (*message
 	if m.missing == "" && m.delay == 0 && m.picture.IsZero() {
 		m.Text = cmp.Or(m.Text, emptyText)
 	}
-	m.Title = kept(p["title"], " … ")
-	m.Text = kept(m.Text, readable.CutMark)
+	m.Title = clipText(p["title"], " … ")
+	m.Text = clipText(m.Text, readable.CutMark)
 	if m.isFromBody && m.delay == 0 {
 		m.readAlertGroup(m.Topic, p["message"]) // the sender may have named no template
 	}
@@ -104,9 +104,9 @@ func parse(t target, header http.Header, query url.Values, body *body) (*message
 // keptBytes is more than a notification holds, so that the text is cut again, and the receipt says so.
 const keptBytes = inbox.MaxNotification + 2000
 
-// kept returns as much of a text as a phone could show. It is a copy, so that a message which waits for the relay does
+// clipText returns as much of a text as a phone could show. It is a copy, so that a message which waits for the relay does
 // not hold on to a large body.
-func kept(text, mark string) string {
+func clipText(text, mark string) string {
 	if len(text) > keptBytes {
 		text = readable.Cut(readable.Screen(text), keptBytes, mark)
 	}
