@@ -94,7 +94,7 @@ func TestWhoseInputItIs(t *testing.T) {
 		desktop         desktopState
 		key, idle, away bool
 	}{
-		"a script's keys":             {kind: relayed, idle: true},
+		"a script's keys":             {kind: multiplexed, idle: true},
 		"a focus event":               {kind: windowed, desktop: desktopState{lastInput: hourAgo}, idle: true},
 		"a focus event, with logind":  {kind: windowed, desktop: desktopState{idleSince: hourAgo}, idle: true},
 		"a key at the desktop":        {kind: windowed, desktop: desktopState{lastInput: time.Now().Add(time.Hour)}, key: true},
@@ -133,7 +133,7 @@ func TestKindsOfTerminals(t *testing.T) {
 		{PID: running(), Terminal: "after su", Args: []string{"/usr/bin/tmux", "attach"}},
 		{PID: running(), Terminal: "another user's"},
 	}
-	want := map[string]terminalKind{"pane": relayed, "window": windowed, "ssh": direct, "after su": direct}
+	want := map[string]terminalKind{"pane": multiplexed, "window": windowed, "ssh": direct, "after su": direct}
 	if got := classifyTerminals(all, []string{"pane", "window", "ssh"}); !maps.Equal(got, want) {
 		t.Errorf("classifyTerminals = %v, want %v", got, want)
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// terminalKind says what input on a terminal proves.
+// terminalKind says whether input on a terminal shows that the user is at the computer.
 type terminalKind int
 
 const (
@@ -14,21 +14,21 @@ const (
 	direct terminalKind = iota
 	// windowed is a terminal emulator on the desktop. It also reads focus events, so the desktop knows better.
 	windowed
-	// relayed is a terminal that a program feeds, such as a pane of tmux. A script may have sent its input. If a
+	// multiplexed is a terminal that a program feeds, such as a pane of tmux. A script may have sent its input. If a
 	// person has, the input also shows on the terminal at which that person sits.
-	relayed
+	multiplexed
 )
 
-// relays are the programs, such as terminal multiplexers, that feed input to terminals of their own. They have nothing
-// to do with Blindpost's relay server.
-var relays = []string{"tmux", "screen", "zellij", "abduco", "dtach", "expect", "script"}
+// multiplexers are the programs that feed input to pseudo-terminals of their own.
+var multiplexers = []string{"tmux", "screen", "zellij", "abduco", "dtach", "expect", "script"}
 
-func isRelay(p Process) bool {
+func isMultiplexer(p Process) bool {
 	name, _, _ := strings.Cut(p.Program(), ":") // tmux may call itself "tmux: server"
-	return slices.Contains(relays, strings.ToLower(name))
+	return slices.Contains(multiplexers, strings.ToLower(name))
 }
 
-// classifyTerminals returns the kind of each terminal that belongs to this user, or through which they use a relay.
+// classifyTerminals returns the kind of each terminal that belongs to this user, or through which they use a
+// multiplexer.
 func classifyTerminals(all Processes, owned []string) map[string]terminalKind {
 	kinds := map[string]terminalKind{}
 	for _, terminal := range owned {
@@ -36,20 +36,20 @@ func classifyTerminals(all Processes, owned []string) map[string]terminalKind {
 	}
 	for _, p := range all {
 		// After su, the terminal of a tmux client belongs to another user. Only our own environments are readable.
-		if p.Terminal != "" && isRelay(p) && processEnviron(p.PID) != nil {
+		if p.Terminal != "" && isMultiplexer(p) && processEnviron(p.PID) != nil {
 			kinds[p.Terminal] = direct
 		}
 	}
 	for _, p := range all {
 		kind, ours := kinds[p.Terminal]
-		if !ours || kind == relayed {
+		if !ours || kind == multiplexed {
 			continue
 		}
 		parent, _ := all.Find(p.Parent)
 		switch {
 		case parent.Terminal == p.Terminal: // only the first process on a terminal tells who has opened it
-		case isRelay(parent):
-			kinds[p.Terminal] = relayed
+		case isMultiplexer(parent):
+			kinds[p.Terminal] = multiplexed
 		case isOnDesktop(p):
 			kinds[p.Terminal] = windowed
 		}
