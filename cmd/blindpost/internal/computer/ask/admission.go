@@ -13,8 +13,9 @@ import (
 	"blindpost/internal/shellquote"
 )
 
-// fail prints an error to fit the window, and returns the exit status. After a refusal it says how to be admitted.
-// Skald has one error code for that and for rate limits.
+// fail prints an error and returns the exit status. A relay may accept only computers that its operator has admitted,
+// and refuses others with the same error code as for a rate limit. After that code, fail also prints the commands that
+// admit this computer.
 func (c *relayCommand) fail(ctx context.Context, err error) int {
 	fmt.Fprintln(c.Env.Stderr, c.screen.Fit(c.Name()+": "+escape.Lines(err.Error())))
 	if !errors.Is(err, daemon.ErrRateLimited) {

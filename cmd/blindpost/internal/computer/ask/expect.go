@@ -120,12 +120,12 @@ func (c *expectCommand) read(args []string) error {
 
 // sendCheckIn prints nothing if all is well, because cron mails any output.
 func (c *expectCommand) sendCheckIn(ctx context.Context, client daemon.Client) error {
-	kept, err := client.CheckIn(ctx, c.checkIn, c.Options())
+	stored, err := client.CheckIn(ctx, c.checkIn, c.Options())
 	if err != nil || !c.json {
 		return err
 	}
 	status := "accepted"
-	if kept.Silence.ID != 0 {
+	if stored.Silence.ID != 0 {
 		status = "back"
 	}
 	return c.printOutcome(outcome{Status: status})
@@ -139,11 +139,11 @@ func (c *expectCommand) sendCancel(ctx context.Context, client daemon.Client) er
 }
 
 func (c *expectCommand) printList(ctx context.Context, client daemon.Client) error {
-	kept, err := client.Alarms(ctx, c.Options())
+	stored, err := client.Alarms(ctx, c.Options())
 	if err != nil {
 		return err
 	}
-	all := listAlarms(kept)
+	all := listAlarms(stored)
 	if c.json {
 		return askcmd.PrintJSON(c.Env.Stdout, map[string]any{"alarms": all})
 	}
@@ -172,9 +172,9 @@ type listedAlarm struct {
 	Missed inbox.Miss `json:"missed,omitempty"`
 }
 
-func listAlarms(kept []daemon.Alarm) []listedAlarm {
+func listAlarms(stored []daemon.Alarm) []listedAlarm {
 	all := []listedAlarm{}
-	for _, a := range kept {
+	for _, a := range stored {
 		all = append(all, listedAlarm{
 			Name:      strings.TrimSpace(a.Name),
 			Within:    int64(a.Within / time.Second),
@@ -225,11 +225,11 @@ func (r *statusReport) addAlarms(ctx context.Context, client daemon.Client, time
 	add := func(problem inbox.Problem, format string, args ...any) {
 		r.Problems = append(r.Problems, daemon.Warning{Problem: problem, Text: fmt.Sprintf(format, args...)})
 	}
-	kept, err := client.Alarms(ctx, daemon.Options{Timeout: timeout})
+	stored, err := client.Alarms(ctx, daemon.Options{Timeout: timeout})
 	if err != nil && !errors.Is(err, daemon.ErrNoAlarms) {
 		add(problemCheckFailed, "failed to list the alarms: %v", err)
 	}
-	r.Alarms = listAlarms(kept)
+	r.Alarms = listAlarms(stored)
 	remedy := "its next check-in reaches the current phones"
 	if len(r.Phones) == 0 {
 		remedy = "pair a phone"

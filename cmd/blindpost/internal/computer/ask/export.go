@@ -52,7 +52,7 @@ func RunExport(_ context.Context, e cli.Env, args []string) int {
 	return 0
 }
 
-// adviseExport is for a command that has changed the phones or their passkeys.
+// adviseExport reminds the user to export the state again, after a command has changed its phones or passkeys.
 func adviseExport(c *askcmd.Command) {
 	place, err := daemon.Find(c.State)
 	if err != nil {

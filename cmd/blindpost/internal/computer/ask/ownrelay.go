@@ -21,7 +21,8 @@ func (c *statusCommand) diagnoseOwnRelay(ctx context.Context, r *statusReport) {
 	}
 }
 
-// ownRelayWarnings says if a phone could not reach the relay on this computer, which this computer reaches anyway.
+// ownRelayWarnings warns if phones cannot reach the relay that runs on this computer. The pairing command would not
+// notice, because it connects through a local socket.
 func (c *pairCommand) ownRelayWarnings(ctx context.Context, s daemon.Settings) (warnings []string) {
 	for _, fault := range localrelay.Diagnose(ctx, c.Env, s.Relay, true) {
 		if fault.Kind == localrelay.Unreachable && s.PublicURL == "" {

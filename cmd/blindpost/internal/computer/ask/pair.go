@@ -135,7 +135,7 @@ func (c *pairCommand) pair(ctx context.Context) error {
 		},
 		Allow: func(p daemon.Pairing) bool {
 			c.stopQR()
-			return c.compare(ctx, p)
+			return c.confirmPhone(ctx, p)
 		},
 	}
 	// A script is never asked about a replacement, because it would not answer.
@@ -220,8 +220,8 @@ func (c *pairCommand) chooseReplaced(ctx context.Context, phone string, others [
 	}
 }
 
-// compare reports whether the phone may come in.
-func (c *pairCommand) compare(ctx context.Context, p daemon.Pairing) bool {
+// confirmPhone reports whether the phone may come in.
+func (c *pairCommand) confirmPhone(ctx context.Context, p daemon.Pairing) bool {
 	if c.yes && p.Former == "" {
 		return true
 	}
