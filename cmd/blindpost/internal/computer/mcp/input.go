@@ -14,8 +14,8 @@ import (
 	"blindpost/internal/rawjson"
 )
 
-// The SDK decodes all that a client sends, which for tiny values takes sixty times their size. This file keeps such
-// values from it.
+// The MCP SDK decodes every JSON value that a client sends, and tiny values take sixty times their size in memory. This
+// file bounds that memory by dropping unused members from a large message before the SDK reads it.
 
 const (
 	// maxUnread is how many values a message keeps of the members that this server does not read.
