@@ -399,8 +399,8 @@ func TestUnexpectedClients(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		stranger := mustIdentity(t, 3)
-		unexpected(stranger)
+		unknownClient := mustIdentity(t, 3)
+		unexpected(unknownClient)
 
 		// A window admits one client, so the next one is unexpected.
 		window()
@@ -428,9 +428,9 @@ func TestUnexpectedClients(t *testing.T) {
 			exchange ExchangeKey
 			want     error
 		}{
-			{client.Identity(), stranger.ExchangeKey(), ErrKeyChanged},
+			{client.Identity(), unknownClient.ExchangeKey(), ErrKeyChanged},
 			{mustIdentity(t, 8), ExchangeKey{}, ErrProtocol},
-			{agent.Identity(), stranger.ExchangeKey(), ErrProtocol},
+			{agent.Identity(), unknownClient.ExchangeKey(), ErrProtocol},
 		} {
 			report(c.id, c.exchange)
 			if got := next[Fault](t, agent.recorder); !errors.Is(got.Err, c.want) {

@@ -156,10 +156,10 @@ func (a *Agent) clientPaired(l *link, f *skaldpb.ClientPaired) error {
 		return l.protocolFault(errors.New("client has unusable keys"))
 	}
 	var request PairingRequest
-	var began bool
+	var counterRestarted bool
 	err = a.ledger.update(func(s *State) error {
 		now := time.Now()
-		expected := s.Window.admits(key, now, l.since)
+		expected := s.Window.expects(key, now, l.connectedAt)
 		p := s.peer(key)
 		if !expected && s.known(key) == nil {
 			return ErrUnexpectedClient
@@ -171,12 +171,12 @@ func (a *Agent) clientPaired(l *link, f *skaldpb.ClientPaired) error {
 			s.Peers = append(s.Peers, PeerState{Peer: Peer{Key: key, Exchange: exchange}})
 			p = &s.Peers[len(s.Peers)-1]
 		}
-		if expected && s.Window.open() {
+		if expected && s.Window.isUnused() {
 			// Restart only once per window, however often the client is reported. Otherwise a relay
 			// could replay the client's earlier messages. Our send counters continue, because the
 			// session key is unchanged and a nonce must never be reused.
 			p.restartReceiveCounter()
-			began = true
+			counterRestarted = true
 		}
 		former := p.Status
 		switch {
@@ -223,8 +223,8 @@ func (a *Agent) clientPaired(l *link, f *skaldpb.ClientPaired) error {
 	if request == (PairingRequest{}) { // nothing was changed
 		return nil
 	}
-	if began {
-		a.ledger.pairedAgain(key)
+	if counterRestarted {
+		a.ledger.restartUncommitted(key)
 	}
 	if request.Peer.Status == StatusAuthorized && !request.Expected {
 		// The list that was declared after connecting includes it.

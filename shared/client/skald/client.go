@@ -90,11 +90,11 @@ func (c *Client) Pair(ctx context.Context, qr PairingQR) error {
 		relayURL = c.cfg.URL
 	}
 	auth := PairingAuth(c.id, qr.Namespace, qr.Token, c.token(), c.cfg.Platform)
-	w, admitted, unsure, err := c.dialPairing(ctx, relayURL, auth)
+	w, admitted, maybePaired, err := c.dialPairing(ctx, relayURL, auth)
 	if err != nil {
 		paired := c.ledger.view().PairedAgent
-		free := paired == nil || paired.Key == qr.AgentKey
-		if unsure && free {
+		canSave := paired == nil || paired.Key == qr.AgentKey
+		if maybePaired && canSave {
 			if failed := c.savePairing(qr); failed != nil {
 				err = errors.Join(err, failed)
 			} else {
@@ -114,20 +114,20 @@ func (c *Client) Pair(ctx context.Context, qr PairingQR) error {
 // pairingTries bounds how often Pair dials when a gateway drops its request.
 const pairingTries = 5
 
-// dialPairing is dial for a pairing. unsure says that the relay may have paired us in spite of the error.
-func (c *Client) dialPairing(ctx context.Context, relayURL string, auth AuthFunc) (w *wire, a admission, unsure bool, err error) {
+// dialPairing is dial for a pairing. maybePaired says that the relay may have paired us in spite of the error.
+func (c *Client) dialPairing(ctx context.Context, relayURL string, auth AuthFunc) (w *wire, a admission, maybePaired bool, err error) {
 	for try := 1; ; try++ {
-		var answered bool
-		if w, a, answered, err = c.dial(ctx, relayURL, auth); err == nil {
+		var authSent bool
+		if w, a, authSent, err = c.dial(ctx, relayURL, auth); err == nil {
 			return w, a, false, nil
 		}
-		// The outcome is unknown if our Auth frame was sent (answered) and no verdict came back. That includes a
+		// The outcome is unknown if our Auth frame was sent and no verdict came back. That includes a
 		// gateway error, because a gateway may report one for a frame that the relay has handled.
-		refused := errors.Is(err, errGateway)
-		unsure = unsure || (answered && refusedWith(err) == "" && (refused || !errors.Is(err, ErrProtocol)))
-		dropped := refused || refusedWith(err) == CodeChallengeTimeout || (answered && errors.Is(err, context.DeadlineExceeded))
+		gatewayFailed := errors.Is(err, errGateway)
+		maybePaired = maybePaired || (authSent && refusedWith(err) == "" && (gatewayFailed || !errors.Is(err, ErrProtocol)))
+		dropped := gatewayFailed || refusedWith(err) == CodeChallengeTimeout || (authSent && errors.Is(err, context.DeadlineExceeded))
 		if !dropped || try == pairingTries || backoff.Sleep(ctx, c.member.cfg.Backoff.Delay(try, c.rand.fraction())) != nil {
-			return nil, a, unsure, err
+			return nil, a, maybePaired, err
 		}
 	}
 }
@@ -150,7 +150,7 @@ func (c *Client) savePairing(qr PairingQR) error {
 		return nil
 	})
 	if err == nil {
-		c.ledger.pairedAgain(qr.AgentKey)
+		c.ledger.restartUncommitted(qr.AgentKey)
 	}
 	return err
 }

@@ -76,16 +76,16 @@ func TestConnAgainstARelay(t *testing.T) {
 		if err != nil || ns != id.Namespace() {
 			t.Fatalf("Authenticate = %v, %v, want the agent's namespace", ns, err)
 		}
-		stranger := mustDial(t, r.url, r.dial)
-		_, err = stranger.Authenticate(t.Context(), ClientAuth(mustIdentity(t, 2), ns, "", PlatformIOS))
+		unknownClient := mustDial(t, r.url, r.dial)
+		_, err = unknownClient.Authenticate(t.Context(), ClientAuth(mustIdentity(t, 2), ns, "", PlatformIOS))
 		var refused *RelayError
 		if !errors.As(err, &refused) || refused.Code != CodeUnauthorized || !refused.Auth {
 			t.Errorf("Authenticate = %v, want an unauthorized AuthError", err)
 		}
-		<-stranger.Done()
+		<-unknownClient.Done()
 		var closed *CloseError
-		if !errors.As(stranger.Err(), &closed) || closed.Code != gateway.ClosePolicy {
-			t.Errorf("Err = %v, want close code 1008", stranger.Err())
+		if !errors.As(unknownClient.Err(), &closed) || closed.Code != gateway.ClosePolicy {
+			t.Errorf("Err = %v, want close code 1008", unknownClient.Err())
 		}
 		c.Close()
 		if _, err := c.Receive(t.Context()); !errors.Is(err, errClosed) {

@@ -35,10 +35,10 @@ func (f *flight) add(o *outgoing, e *skaldpb.Entry) {
 
 // cursor is the position in one recipient's queue while an envelope is being filled.
 type cursor struct {
-	q     *sendQueue
-	next  int
-	after uint64 // the last stored message before next
-	ahead int    // how many stored messages are before next
+	q            *sendQueue
+	next         int
+	after        uint64 // the last stored message before next
+	storedBefore int    // how many stored messages are before next
 }
 
 // take returns the next message of the queue that may be sent now and fits, nil if there is none.
@@ -51,17 +51,17 @@ func (c *cursor) take(paused bool, room int) (o *outgoing, after uint64) {
 		if o.live() {
 			// A live message must wait for the stored ones before it. They may have to be resent,
 			// and the recipient would reject them after seeing this higher counter.
-			if c.ahead > 0 || o.size > room {
+			if c.storedBefore > 0 || o.size > room {
 				return nil, 0
 			}
 			c.next++
 			return o, 0
 		}
-		if !o.inFlight && (paused || o.size > room || c.ahead >= maxEntries || (c.q.refused && c.ahead > 0)) {
+		if !o.inFlight && (paused || o.size > room || c.storedBefore >= maxEntries || (c.q.refused && c.storedBefore > 0)) {
 			return nil, 0
 		}
 		c.after = o.id
-		c.ahead++
+		c.storedBefore++
 		if !o.inFlight {
 			c.next++
 			return o, after
@@ -127,7 +127,7 @@ func (s *sender) nextFlightLocked(now time.Time) *flight {
 	f := &flight{sent: now}
 	c := s.command
 	reserved := 0
-	if c != nil && !c.inFlight && s.mayAskLocked(c, paused) {
+	if c != nil && !c.inFlight && s.maySendCommandLocked(c, paused) {
 		f.size = proto.Size(c.frame) + entryMargin
 		reserved = 1
 	}
@@ -152,10 +152,10 @@ func (s *sender) nextFlightLocked(now time.Time) *flight {
 	return f
 }
 
-// mayAskLocked reports whether a command may be sent now. Only a presence request ever waits: its callers rely on
+// maySendCommandLocked reports whether a command may be sent now. Only a presence request ever waits: its callers rely on
 // the relay having handled their earlier messages first. It does not wait while the rate limit has paused sending,
 // because commands run one at a time and it could delay a revocation.
-func (s *sender) mayAskLocked(c *command, paused bool) bool {
+func (s *sender) maySendCommandLocked(c *command, paused bool) bool {
 	if c.want != replyPresenceList || paused {
 		return true
 	}

@@ -336,7 +336,7 @@ func TestUnusedWindowsEnd(t *testing.T) {
 				if p, _ := agent.ledger.peer(key); p.Status != StatusRevoked {
 					t.Errorf("the revoked client is %s, want it still revoked", p.Status)
 				}
-				if w := agent.ledger.view().Window; w.open() && !strings.Contains(name, "longer") {
+				if w := agent.ledger.view().Window; w.isUnused() && !strings.Contains(name, "longer") {
 					t.Errorf("the window is still there: %+v", w)
 				}
 			})

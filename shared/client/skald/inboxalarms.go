@@ -276,14 +276,14 @@ func (t transport) openAlarms(answer *skaldpb.Alarms) ([]inbox.Alarm, error) {
 		within := time.Duration(label.WithinMs) * time.Millisecond
 		delay := time.Duration(a.GetDelaySeconds()) * time.Second
 		age := time.Duration(label.AgeMs) * time.Millisecond
-		// heldUp is the time between the check-in and its arrival at the relay. The sender shortened the alarm's
+		// transitTime is the time between the check-in and its arrival at the relay. The sender shortened the alarm's
 		// delay by that time.
-		heldUp := max(within-delay, age)
+		transitTime := max(within-delay, age)
 		setAt := time.UnixMilli(int64(a.GetSetAtMs()))
 		kept := inbox.Alarm{
 			Name:      label.Name,
 			Within:    within,
-			LastHeard: time.Now().Add(-ago(a.GetSetAtMs()) - heldUp),
+			LastHeard: time.Now().Add(-ago(a.GetSetAtMs()) - transitTime),
 			Rung:      !a.GetWaiting(),
 			Audience:  label.audience(),
 			Age:       age,

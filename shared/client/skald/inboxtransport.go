@@ -13,6 +13,9 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
+// This file connects an [Agent], which has the keys and the connection, to package inbox, which decides what to send to
+// the phones. The relay forwards a "live" message only to a connected phone, and stores any other in its mailbox.
+
 // handle passes an event of the agent to the inbox's state machine.
 func (in *Inbox) handle(e Event) {
 	in.service.Update(func(m *inbox.Machine, now time.Time) {

@@ -33,8 +33,8 @@ const (
 	maxCounterJump = 1 << 32
 )
 
-// staleBlock is how many nanoseconds the send counters may fall behind the clock when ledger.byClock is set.
-const staleBlock = uint64(time.Second)
+// maxCounterLag is how many nanoseconds the send counters may fall behind the clock when ledger.byClock is set.
+const maxCounterLag = uint64(time.Second)
 
 // maxCounter is the highest counter: Skald's published apps keep counters as signed numbers.
 const maxCounter = math.MaxInt64
@@ -42,14 +42,14 @@ const maxCounter = math.MaxInt64
 // maxClock is the last second that counters follow, in the year 2242.
 const maxClock = 1 << 33
 
-// firstDated is the lowest counter that is treated as a timestamp (it falls in 1979). Such a
+// minClockCounter is the lowest counter that is treated as a timestamp (it falls in 1979). Such a
 // counter is called dated. The published apps count from 1, so theirs are undated.
-const firstDated = 1 << 58
+const minClockCounter = 1 << 58
 
 // counterOlderThan reports whether the timestamp in a counter is more than limit in the past. It returns false
 // for an undated counter, and for one that is ahead of the clock.
 func counterOlderThan(counter uint64, limit time.Duration, now time.Time) bool {
-	return counter >= firstDated && counter <= maxCounter && now.Sub(time.Unix(0, int64(counter))) > limit
+	return counter >= minClockCounter && counter <= maxCounter && now.Sub(time.Unix(0, int64(counter))) > limit
 }
 
 // slotOf returns the slot of a time, 0 if the clock cannot be right.
@@ -68,7 +68,7 @@ type ledger struct {
 	now   func() time.Time // replaced by tests that set the clock back
 	// ready is the end of the slot in which the state was loaded; zero if it is new.
 	ready time.Time
-	// byClock keeps send counters within staleBlock of the clock, so that they pass those of a copy
+	// byClock keeps send counters within maxCounterLag of the clock, so that they pass those of a copy
 	// that has run meanwhile. It also lets counters advance in memory when they cannot be saved,
 	// which is as safe as restoring an old copy.
 	byClock bool
@@ -80,15 +80,15 @@ type ledger struct {
 	// used is the last counter that was used for sending, per peer. It starts at the last
 	// one that may have been used before the restart.
 	used map[PublicKey]uint64
-	// ahead holds received counters that are not stored yet; see reserve.
-	ahead map[PublicKey]*ahead
+	// uncommitted holds received counters that are not stored yet; see acceptUncommitted.
+	uncommitted map[PublicKey]*uncommittedPeer
 	// unsaved is the error of the last save if counters have advanced only in memory.
 	unsaved error
 }
 
 func newLedger(store Store, s State, rand io.Reader) *ledger {
 	l := &ledger{store: store, rand: rand, now: time.Now, state: s, slots: make(map[PublicKey]uint64), used: make(map[PublicKey]uint64)}
-	l.ahead = make(map[PublicKey]*ahead)
+	l.uncommitted = make(map[PublicKey]*uncommittedPeer)
 	for _, p := range s.Peers {
 		l.used[p.Key] = p.SendReserved
 	}
@@ -155,9 +155,9 @@ func (l *ledger) updateLocked(change func(*State) error) error {
 	return nil
 }
 
-// countLocked is updateLocked for a change of counters. If the save fails, a ledger with byClock still applies the
+// updateCountersLocked is updateLocked for a change of counters. If the save fails, a ledger with byClock still applies the
 // change in memory, provided that safe is set. safe means that losing the change at a restart does no harm.
-func (l *ledger) countLocked(safe bool, change func(*State)) error {
+func (l *ledger) updateCountersLocked(safe bool, change func(*State)) error {
 	err := l.updateLocked(func(s *State) error {
 		change(s)
 		return nil
@@ -235,7 +235,7 @@ func (l *ledger) next(key PublicKey, dated bool) (uint64, error) {
 	}
 	next := l.used[key] + 1
 	clock := slotOf(l.now()) << slotBits
-	if next > p.SendReserved || (dated && clock > next) || (l.byClock && clock > next+staleBlock) {
+	if next > p.SendReserved || (dated && clock > next) || (l.byClock && clock > next+maxCounterLag) {
 		var err error
 		if next, err = l.blockStart(key, next); err != nil {
 			return 0, err
@@ -246,7 +246,7 @@ func (l *ledger) next(key PublicKey, dated bool) (uint64, error) {
 		// A block within the current slot is safe even if it cannot be saved, because a later process starts in a
 		// later slot.
 		inSlot := clock > 0 && (next+reserveBlock)>>slotBits == clock>>slotBits
-		if err := l.countLocked(inSlot, func(s *State) { s.peer(key).SendReserved = next + reserveBlock - 1 }); err != nil {
+		if err := l.updateCountersLocked(inSlot, func(s *State) { s.peer(key).SendReserved = next + reserveBlock - 1 }); err != nil {
 			return 0, err
 		}
 	}
@@ -286,7 +286,7 @@ func (l *ledger) accept(key PublicKey, counter uint64, ts int64) error {
 		return err
 	}
 	// A replay cannot harm an inbox, because request ids are never reused.
-	return l.countLocked(true, func(s *State) {
+	return l.updateCountersLocked(true, func(s *State) {
 		p := s.peer(key)
 		p.ReceiveSeen = counter
 		p.NewestTS = max(p.NewestTS, ts)
@@ -294,10 +294,10 @@ func (l *ledger) accept(key PublicKey, counter uint64, ts int64) error {
 }
 
 func (p *PeerState) checkReplay(counter uint64, ts int64) error {
-	if counter <= p.ReceiveSeen || (counter >= firstDated && counter <= p.DatedSeen) {
+	if counter <= p.ReceiveSeen || (counter >= minClockCounter && counter <= p.DatedSeen) {
 		return fmt.Errorf("%w: %d, last seen %d", ErrReplay, counter, max(p.ReceiveSeen, p.DatedSeen))
 	}
-	if counter < firstDated && ts != 0 && ts <= p.PairedTS {
+	if counter < minClockCounter && ts != 0 && ts <= p.PairedTS {
 		return fmt.Errorf("%w: it is dated before the last pairing", ErrReplay)
 	}
 	return nil

@@ -27,7 +27,8 @@ const (
 // closes a connection with acknowledged delivery.
 const stopGrace = 5 * time.Second
 
-// link is one authenticated connection of an Agent or Client to the relay.
+// link is one authenticated connection of an Agent or Client to the relay. Acknowledged delivery is an optional
+// extension of the protocol, with which the relay returns a result for each message; see sender and deliveries.
 type link struct {
 	m *member
 	w *wire
@@ -39,8 +40,8 @@ type link struct {
 
 	// run is the context of Run.
 	run context.Context
-	// since is when the relay has admitted us.
-	since time.Time
+	// connectedAt is when the relay has admitted us.
+	connectedAt time.Time
 	// ctx is cancelled when the connection ends, with the reason as its cause.
 	ctx context.Context
 	// fail ends the connection. The first cause counts.
@@ -63,7 +64,7 @@ type link struct {
 }
 
 func newLink(ctx context.Context, m *member, w *wire, q *eventQueue) *link {
-	l := &link{m: m, w: w, q: q, run: ctx, since: time.Now(), requestSlot: make(chan struct{}, 1)}
+	l := &link{m: m, w: w, q: q, run: ctx, connectedAt: time.Now(), requestSlot: make(chan struct{}, 1)}
 	// A stop of Run must not cut the connection before its close frame is sent.
 	l.ctx, l.fail = context.WithCancelCause(context.WithoutCancel(ctx))
 	return l

@@ -239,7 +239,7 @@ func (m *member) receive(l *link, msg *skaldpb.Message) error {
 	// The peer has sealed it, so its counter is used, even if its content is invalid.
 	var commit func() error
 	if m.cfg.AtLeastOnce {
-		commit, err = m.ledger.reserve(from, counter, payload.TS)
+		commit, err = m.ledger.acceptUncommitted(from, counter, payload.TS)
 	} else {
 		err = m.ledger.accept(from, counter, payload.TS)
 	}

@@ -12,6 +12,9 @@ import (
 	"blindpost/shared/dialect/skald/pipewire"
 )
 
+// A [Pipe] is an encrypted byte stream between two peers through the relay. This file negotiates one with signals:
+// ordinary encrypted messages that carry the invitation, and then its acceptance or rejection.
+
 // inviteSize estimates the memory of a PipeInvited without its stream type and headers.
 const inviteSize = 512
 

@@ -172,13 +172,13 @@ func TestPairingIsReportedTwice(t *testing.T) {
 }
 
 // After pairing again, a client accepts counters from 1, as Skald's published agent needs. It still refuses the
-// clock-based counters (firstDated and above) that it saw before.
+// clock-based counters (minClockCounter and above) that it saw before.
 func TestClientPairsAgainWithAPublishedAgent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)
 		agent, client := r.pair(t, nil, nil)
 		from := agent.Identity().PublicKey()
-		for _, counter := range []uint64{9, firstDated + 5} {
+		for _, counter := range []uint64{9, minClockCounter + 5} {
 			if err := client.ledger.accept(from, counter, 0); err != nil {
 				t.Fatal(err)
 			}
@@ -194,7 +194,7 @@ func TestClientPairsAgainWithAPublishedAgent(t *testing.T) {
 		for _, c := range []struct {
 			counter uint64
 			taken   bool
-		}{{1, true}, {1, false}, {2, true}, {firstDated + 5, false}, {firstDated + 6, true}, {3, false}} {
+		}{{1, true}, {1, false}, {2, true}, {minClockCounter + 5, false}, {minClockCounter + 6, true}, {3, false}} {
 			if err := client.ledger.accept(from, c.counter, 0); (err == nil) != c.taken {
 				t.Errorf("accept(%d) = %v, want success %v", c.counter, err, c.taken)
 			}

@@ -75,7 +75,7 @@ func (p *PeerState) unused() bool {
 // recognised by their timestamp, which is in the counter for our own clients and in the payload for
 // others.
 func (p *PeerState) restartReceiveCounter() {
-	if p.ReceiveSeen >= firstDated {
+	if p.ReceiveSeen >= minClockCounter {
 		p.DatedSeen = max(p.DatedSeen, p.ReceiveSeen)
 	}
 	p.ReceiveSeen = 0

@@ -13,34 +13,33 @@ const (
 // time after the agent reconnects.
 const windowGrace = time.Minute
 
-// pairedLate is how late the relay may report a client that paired while the agent was
+// maxLateReport is how late the relay may report a client that paired while the agent was
 // away: the relay keeps an unused namespace that long.
-const pairedLate = 7 * 24 * time.Hour
+const maxLateReport = 7 * 24 * time.Hour
 
-// open reports whether no client has used the window yet; it ignores the expiry. A nil
-// window is not open.
-func (w *Window) open() bool { return w != nil && w.UsedBy == PublicKey{} }
+// isUnused reports whether the window exists and no client has used it yet. It ignores the expiry.
+func (w *Window) isUnused() bool { return w != nil && w.UsedBy == PublicKey{} }
 
-// end returns the time until which the relay may report the client of an open window. since is when
+// end returns the time until which the relay may report the client of an open window. connectedAt is when
 // the agent's connection began.
-func (w *Window) end(since time.Time) time.Time {
+func (w *Window) end(connectedAt time.Time) time.Time {
 	end := w.Expires
-	if late := w.Expires.Add(pairedLate); w.Missed && since.After(end) && since.Before(late) {
-		end = since
+	if late := w.Expires.Add(maxLateReport); w.Missed && connectedAt.After(end) && connectedAt.Before(late) {
+		end = connectedAt
 	}
 	return end.Add(windowGrace)
 }
 
-// admits reports whether the relay's report that this client has paired is expected. It is if the window is unused
+// expects reports whether the relay's report that this client has paired is expected. It is if the window is unused
 // and has not ended, or if the same client has already used it.
-func (w *Window) admits(client PublicKey, now, since time.Time) bool {
+func (w *Window) expects(client PublicKey, now, connectedAt time.Time) bool {
 	switch {
 	case w == nil:
 		return false
-	case !w.open():
+	case !w.isUnused():
 		return w.UsedBy == client
 	}
-	return now.Before(w.end(since))
+	return now.Before(w.end(connectedAt))
 }
 
 func (a *Agent) setWindow(w *Window) error {
@@ -64,11 +63,11 @@ func (a *Agent) signalWindowChange() {
 func (a *Agent) watchWindow(l *link) {
 	for {
 		var over <-chan time.Time
-		if w := a.ledger.view().Window; w.open() {
-			rest := time.Until(w.end(l.since))
+		if w := a.ledger.view().Window; w.isUnused() {
+			rest := time.Until(w.end(l.connectedAt))
 			if rest <= 0 {
 				// Even if this fails, the expired window admits nobody.
-				if a.closeUnused(l.since) != nil {
+				if a.closeUnused(l.connectedAt) != nil {
 					return
 				}
 				continue
@@ -85,9 +84,9 @@ func (a *Agent) watchWindow(l *link) {
 }
 
 // closeUnused removes a window that is over and that nobody has used.
-func (a *Agent) closeUnused(since time.Time) error {
+func (a *Agent) closeUnused(connectedAt time.Time) error {
 	return a.ledger.update(func(s *State) error {
-		if !s.Window.open() || time.Now().Before(s.Window.end(since)) {
+		if !s.Window.isUnused() || time.Now().Before(s.Window.end(connectedAt)) {
 			return errNoChange
 		}
 		s.Window = nil
@@ -98,7 +97,7 @@ func (a *Agent) closeUnused(since time.Time) error {
 // markWindowMissed notes that the agent was away while a pairing window was open.
 func (a *Agent) markWindowMissed() error {
 	return a.ledger.update(func(s *State) error {
-		if !s.Window.open() || s.Window.Missed {
+		if !s.Window.isUnused() || s.Window.Missed {
 			return errNoChange
 		}
 		s.Window.Missed = true

@@ -1,0 +1,67 @@
+package skald
+
+// Each message from a peer has a higher counter than the last, and the ledger rejects any other as a replay. With
+// Config.AtLeastOnce, a counter is saved only after the application's OnEvent has handled the message, so that the
+// message is accepted again after a crash. This file detects replays in the meantime, with an in-memory copy of the
+// peer's counters.
+
+// uncommittedPeer is a peer's state as it will be when all its messages in the event queue are handled.
+type uncommittedPeer struct {
+	PeerState
+	// generation counts how often the peer has paired again since the copy was made.
+	generation int
+}
+
+// acceptUncommitted returns [ErrReplay] for a replayed message, and otherwise records its counter and timestamp (in
+// Unix milliseconds) in memory. The caller calls commit to save them once the message has been handled.
+func (l *ledger) acceptUncommitted(key PublicKey, counter uint64, timestamp int64) (commit func() error, _ error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	saved := l.state.peer(key)
+	if saved == nil {
+		return nil, ErrUnknownPeer
+	}
+	pending := l.uncommitted[key]
+	if pending == nil {
+		pending = &uncommittedPeer{PeerState: *saved}
+		l.uncommitted[key] = pending
+	}
+	if err := pending.checkReplay(counter, timestamp); err != nil {
+		return nil, err
+	}
+	pending.ReceiveSeen = counter
+	pending.NewestTS = max(pending.NewestTS, timestamp)
+	generation := pending.generation
+	return func() error {
+		return l.update(func(s *State) error {
+			saved := s.peer(key)
+			switch {
+			case saved == nil:
+				return errNoChange
+			case pending.generation == generation:
+				saved.ReceiveSeen = counter
+			default:
+				// The peer has paired again while the message was queued, and may count from 1 again, so ReceiveSeen
+				// must not be raised. Raise the two limits that reject messages from before the pairing instead: one
+				// for timestamps, and one for counters that are derived from the sender's clock.
+				saved.PairedTS = max(saved.PairedTS, timestamp)
+				if counter >= minClockCounter {
+					saved.DatedSeen = max(saved.DatedSeen, counter)
+				}
+			}
+			saved.NewestTS = max(saved.NewestTS, timestamp)
+			return nil
+		})
+	}, nil
+}
+
+// restartUncommitted resets the in-memory receive counter of a peer that has paired again. Call it after resetting the
+// saved counter.
+func (l *ledger) restartUncommitted(key PublicKey) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if pending := l.uncommitted[key]; pending != nil {
+		pending.restartReceiveCounter()
+		pending.generation++
+	}
+}
