@@ -71,10 +71,10 @@ type Conn struct {
 	o    Options
 	ws   *websocket.Conn
 	done chan struct{} // closed when it has stopped reading, and handled what it has read
-	// waiting queues the arrivals that were read but not yet handled. It is nil without an Inbox.
-	waiting chan arrival
-	pace    time.Duration
-	// overflowed is set when the connection was closed because waiting was full. Only the reader uses it.
+	// appQueue queues the arrivals that were read but not yet handled. It is nil without an Inbox.
+	appQueue chan arrival
+	pace     time.Duration
+	// overflowed is set when the connection was closed because appQueue was full. Only the reader uses it.
 	overflowed bool
 	quit       context.Context // cancelled when this side ends the connection, which cuts all waits short
 	cancel     context.CancelFunc
@@ -83,8 +83,7 @@ type Conn struct {
 	deaf  atomic.Bool
 
 	mu sync.Mutex
-	// inbox holds the arrivals that Next has not returned yet. It is separate from the simulated [Inbox], which is
-	// waiting.
+	// inbox holds the arrivals that Next has not returned yet. With a simulated [Inbox], they pass appQueue first.
 	inbox  []arrival
 	grown  chan struct{} // closed and replaced when the inbox has grown
 	unread int           // the size of inbox
@@ -108,47 +107,47 @@ func newConn(role Role, o Options, in Inbox) *Conn {
 	c.deaf.Store(o.Deaf)
 	c.quit, c.cancel = context.WithCancel(context.Background())
 	if role == DeviceRole && in.Room > 0 {
-		c.waiting = make(chan arrival, in.Room)
+		c.appQueue = make(chan arrival, in.Room)
 		c.pace = in.Pace
 	}
 	return c
 }
 
-// start begins to read. With a simulated Inbox, a second goroutine takes the arrivals from waiting at the app's
+// start begins to read. With a simulated Inbox, a second goroutine takes the arrivals from appQueue at the app's
 // pace.
 func (c *Conn) start(ws *websocket.Conn) {
 	c.ws = ws
 	ws.SetReadLimit(readLimit)
 	go func() {
 		defer c.cancel()
-		if c.waiting == nil {
+		if c.appQueue == nil {
 			defer close(c.done)
 			c.read(c.handle)
 			return
 		}
 		go func() {
 			defer close(c.done)
-			for a := range c.waiting {
+			for a := range c.appQueue {
 				if c.pace > 0 {
 					_ = backoff.Sleep(c.quit, c.pace)
 				}
 				c.handle(a)
 			}
 		}()
-		defer close(c.waiting)
+		defer close(c.appQueue)
 		c.read(c.queue)
 	}()
 }
 
-// queue adds an arrival to waiting, or closes the connection if waiting is full.
+// queue adds an arrival to appQueue, or closes the connection if appQueue is full.
 func (c *Conn) queue(a arrival) {
 	select {
-	case c.waiting <- a:
+	case c.appQueue <- a:
 		return
 	default:
 	}
 	if a.end { // the end of the connection does not count towards the limit
-		c.waiting <- a
+		c.appQueue <- a
 		return
 	}
 	c.overflowed = true
