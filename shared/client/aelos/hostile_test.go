@@ -184,8 +184,8 @@ func TestForgedTag(t *testing.T) {
 			t.Fatal("the boat attributed the command to another viewer, want its sender")
 		}
 	}
-	stranger := m.splice(must(m.viewers[0].Command(nil)), Tag{1, 2, 3, 4})
-	wantEvent[Rejected](m, m.boat, stranger)
+	fromUnknownViewer := m.splice(must(m.viewers[0].Command(nil)), Tag{1, 2, 3, 4})
+	wantEvent[Rejected](m, m.boat, fromUnknownViewer)
 }
 
 // A viewer rejects frames that were encrypted for another viewer.
