@@ -39,9 +39,9 @@ func (s Stamp) Current() bool { return s.counter != nil && s.counter.Load() == s
 
 // Source is a table that gives out stamps.
 type Source interface {
-	// Stamp returns the zero Stamp unless asked is the receiver itself. A type that embeds a Source
+	// Stamp returns the zero Stamp unless outer is the receiver itself. A type that embeds a Source
 	// inherits this method, but may keep its items under other keys, or elsewhere.
-	Stamp(asked any, partition, sort string) Stamp
+	Stamp(outer any, partition, sort string) Stamp
 }
 
 // Of returns the stamp of an item, or the zero Stamp if the table is no Source.
