@@ -90,18 +90,18 @@ func Listen(folder, name string) (net.Listener, error) {
 		_ = os.Remove(path)
 		return bind(folder, name)
 	}
-	apart, err := os.MkdirTemp(folder, ".admin-*") // mode 0700
+	privateDir, err := os.MkdirTemp(folder, ".admin-*") // mode 0700
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = os.RemoveAll(apart) }()
-	l, err := bind(apart, "s")
+	defer func() { _ = os.RemoveAll(privateDir) }()
+	l, err := bind(privateDir, "s")
 	if err != nil {
 		return nil, err
 	}
-	made := filepath.Join(apart, "s")
-	if err = os.Chmod(made, 0o600); err == nil {
-		err = os.Rename(made, path)
+	temporary := filepath.Join(privateDir, "s")
+	if err = os.Chmod(temporary, 0o600); err == nil {
+		err = os.Rename(temporary, path)
 	}
 	if err != nil {
 		return nil, errors.Join(err, l.Close())
