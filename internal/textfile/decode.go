@@ -23,7 +23,7 @@ const (
 // mark at the start of a later line, which joining two files leaves there. It refuses
 // UTF-32, damaged UTF-16, and a mixture of UTF-8 and UTF-16.
 //
-// Bytes that are in none of these encodings are kept, for the caller's parser to judge: a
+// Bytes that are in none of these encodings are kept, for the caller's parser to check: a
 // comment may be in Latin-1, and a secret may be random bytes. Decode does not modify data,
 // but may return it.
 func Decode(data []byte) ([]byte, error) {
