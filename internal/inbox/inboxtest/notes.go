@@ -36,8 +36,8 @@ func ReadNotes(kind string, body []byte) ([]Note, error) {
 	return in.Notes, err
 }
 
-// place is a notification's sequence number. Series changes when the computer restarts its numbering.
-type place struct {
+// sequenceNumber is a notification's sequence number. Series changes when the computer restarts its numbering.
+type sequenceNumber struct {
 	Series string
 	Number uint64
 }
@@ -47,14 +47,14 @@ type history struct {
 	notes   []Note
 	ids     map[string]bool
 	highest map[string]uint64
-	arrived map[place]bool
+	arrived map[sequenceNumber]bool
 }
 
-func (h *history) see(at place) {
+func (h *history) recordNumber(at sequenceNumber) {
 	if h.highest == nil {
 		h.ids = map[string]bool{}
 		h.highest = map[string]uint64{}
-		h.arrived = map[place]bool{}
+		h.arrived = map[sequenceNumber]bool{}
 	}
 	h.highest[at.Series] = max(h.highest[at.Series], at.Number)
 }
@@ -66,8 +66,8 @@ func (p *Phone) receiveNotes(notes []Note) []Payload {
 	h := &p.history
 	var received []string
 	for _, n := range notes {
-		at := place{n.Series, n.Number}
-		h.see(at)
+		at := sequenceNumber{n.Series, n.Number}
+		h.recordNumber(at)
 		if n.Number > 0 {
 			h.arrived[at] = true
 		}

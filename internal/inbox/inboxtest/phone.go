@@ -66,7 +66,7 @@ func ConnectedWith(features []string) Payload {
 func (p *Phone) Receive(kind string, body []byte) (replies []Payload, _ error) {
 	var in struct {
 		Requests, Open []*Request
-		Numbered       place
+		Numbered       sequenceNumber
 		Ended          []struct{ ID, Why string }
 		Acks           []struct {
 			RefID   string `json:"ref_id"`
@@ -93,7 +93,7 @@ func (p *Phone) Receive(kind string, body []byte) (replies []Payload, _ error) {
 		p.tokens = map[string][]string{}
 		p.ended = map[string]string{}
 	}
-	p.history.see(in.Numbered)
+	p.history.recordNumber(in.Numbered)
 	if in.Open != nil {
 		p.open = slices.DeleteFunc(p.open, func(r *Request) bool { return find(in.Open, r.ID) == nil })
 	}
