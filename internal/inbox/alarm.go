@@ -96,7 +96,8 @@ type Alarm struct {
 // IsWatching reports whether an alarm has rung or will ring, so that the start of a job must leave it alone.
 func (a Alarm) IsWatching() bool { return a.hasFired() || len(a.Phones) > 0 }
 
-// hasFired also holds while the relay is delivering the copies, which a full mailbox or a crash can draw out.
+// hasFired reports whether the alarm has gone off. Unlike Rung, it is already true while the relay is still delivering
+// the alarm to the phones, which a full mailbox or a crash can delay.
 func (a Alarm) hasFired() bool { return a.Rung || a.wentSilent(a.Silence) }
 
 // wentSilent reports whether a silence has followed this alarm's check-in, and not an earlier one.
@@ -117,11 +118,12 @@ type NewAlarm struct {
 	Audience Audience
 	// RingOnce are those of the Phones that get no repeats, because their app would show them silently.
 	RingOnce []Key
-	// Age is the time since the check-in if the alarm is carried over to other phones, and otherwise 0.
+	// Age is the time since the check-in if the alarm is being set again for replacement phones, and otherwise 0.
 	Age time.Duration
 	// Ended is the Silence.ID of which the phones have been told that it is over.
 	Ended uint64
 
+	// unlessWatching leaves an existing alarm unchanged if it has rung or will ring.
 	unlessWatching bool
 }
 

@@ -30,12 +30,12 @@ func CutBridged(shown string) (name string, ok bool) {
 func isBridged(name string) bool { return strings.HasSuffix(name, bridgedSuffix) }
 
 // checkBridgeHasRoom returns ErrBridgeFull if name would be one bridge alarm too many. It must run in the same
-// withAlarms command that sets the alarm, so that no other alarm is added in between.
+// runAlarmCommand that sets the alarm, so that no other alarm is added in between.
 func (s *Service) checkBridgeHasRoom(ctx context.Context, t AlarmTransport, name string) error {
 	if _, exists := s.alarms.lookUp(name); exists || !isBridged(name) {
 		return nil
 	}
-	// The known alarms may lack one whose confirmation was lost.
+	// The cache may lack an alarm whose confirmation was lost.
 	all, err := s.listAlarms(ctx, t)
 	if err != nil {
 		return err

@@ -16,25 +16,25 @@ import (
 // CheckIn replaces an alarm. If the last one has rung, it tells the phones that the silence is over, and the result has
 // that Silence. Of the options it takes Phones, ConnectTimeout and Warn.
 func (s *Service) CheckIn(ctx context.Context, c CheckIn, o Options) (Alarm, error) {
-	kept, err := s.setAlarm(ctx, NewAlarm{CheckIn: c}, o)
-	if err != nil || kept.Silence.ID == 0 {
-		return kept, err
+	current, err := s.setAlarm(ctx, NewAlarm{CheckIn: c}, o)
+	if err != nil || current.Silence.ID == 0 {
+		return current, err
 	}
-	if last, _ := s.alarms.endedSilence.Swap(c.Name, kept.Silence.ID); last == kept.Silence.ID {
-		kept.Silence = Silence{} // a concurrent check-in tells the phones
-		return kept, nil
+	if last, _ := s.alarms.reportedSilences.Swap(c.Name, current.Silence.ID); last == current.Silence.ID {
+		current.Silence = Silence{} // a concurrent check-in tells the phones
+		return current, nil
 	}
 	// The relay remembers a silence until it hears that the phones were told. After a crash or a failure the next
 	// check-in tells them, and they drop a copy.
-	told := s.tellBack(ctx, c, kept, o)
+	told := s.notifyRecovered(ctx, c, current, o)
 	if told {
 		o.Warn = nil
-		_, err = s.setAlarm(ctx, NewAlarm{CheckIn: c, Ended: kept.Silence.ID}, o)
+		_, err = s.setAlarm(ctx, NewAlarm{CheckIn: c, Ended: current.Silence.ID}, o)
 	}
 	if !told || err != nil {
-		s.alarms.endedSilence.Delete(c.Name)
+		s.alarms.reportedSilences.Delete(c.Name)
 	}
-	return kept, nil
+	return current, nil
 }
 
 // EnsureAlarm is called when a job starts. It sets the alarm, unless one of that name has already rung or is going to
@@ -44,15 +44,16 @@ func (s *Service) EnsureAlarm(ctx context.Context, c CheckIn, o Options) (Alarm,
 }
 
 // setAlarm chooses the phones and the delay of an alarm, and leaves it at the relay.
-func (s *Service) setAlarm(ctx context.Context, next NewAlarm, o Options) (kept Alarm, _ error) {
-	// The list comes first, because an old relay serves an old app, and so is the cause to name.
+func (s *Service) setAlarm(ctx context.Context, next NewAlarm, o Options) (current Alarm, _ error) {
+	// List the alarms before checking the phones. An old relay also hosts an old web app, and the error should then
+	// blame the relay.
 	if err := s.listAlarmsOnce(ctx, o); err != nil {
 		return Alarm{}, err
 	}
 	s.awaitFeatures(ctx, next.CheckIn, o)
 	var report Report
 	var warnings []Warning
-	err := s.withAlarms(ctx, o, func(t AlarmTransport) (err error) {
+	err := s.runAlarmCommand(ctx, o, func(t AlarmTransport) (err error) {
 		if next.unlessWatching {
 			if _, err := s.listAlarms(ctx, t); err != nil {
 				return err
@@ -63,7 +64,7 @@ func (s *Service) setAlarm(ctx context.Context, next NewAlarm, o Options) (kept 
 		}
 		last, exists := s.alarms.lookUp(next.Name)
 		if next.unlessWatching && last.IsWatching() {
-			kept = last
+			current = last
 			return nil
 		}
 		choice := choosePhones(s.alarmPhones(t), o.Phones, next.Repeat)
@@ -74,15 +75,15 @@ func (s *Service) setAlarm(ctx context.Context, next NewAlarm, o Options) (kept 
 		next.RingOnce = choice.ringOnce
 		next.Audience = choice.audience
 		next.Delay = max(next.Left(time.Now()), MinWithin)
-		kept, report, err = t.SetAlarm(ctx, next)
+		current, report, err = t.SetAlarm(ctx, next)
 		if err != nil {
 			return err
 		}
-		s.alarms.remember(kept)
-		warnings = choice.newWarnings(last, kept)
-		kept.IsNew = !exists
-		if last.wentSilent(kept.Silence) {
-			kept.Silence.Length += last.Age
+		s.alarms.remember(current)
+		warnings = choice.newWarnings(last, current)
+		current.IsNew = !exists
+		if last.wentSilent(current.Silence) {
+			current.Silence.Length += last.Age
 		}
 		return nil
 	})
@@ -92,17 +93,18 @@ func (s *Service) setAlarm(ctx context.Context, next NewAlarm, o Options) (kept 
 	for _, w := range warnings {
 		o.warn(w)
 	}
-	warnOfSilentPhones(next.Phones, report, o)
-	return kept, nil
+	warnOfUnreachablePhones(next.Phones, report, o)
+	return current, nil
 }
 
-// awaitFeatures gives a phone that has just been updated the time to say so, before it causes a warning or an error.
+// awaitFeatures waits up to featureWait while a phone's app seems too old for the alarm. The app may just have been
+// updated, and not have announced its new capabilities yet.
 func (s *Service) awaitFeatures(ctx context.Context, c CheckIn, o Options) {
 	t := s.transport.(AlarmTransport) // listAlarmsOnce has already checked the type
 	for end := time.Now().Add(featureWait); ctx.Err() == nil && time.Now().Before(end); {
 		choice := choosePhones(s.alarmPhones(t), o.Phones, c.Repeat)
 		last, _ := s.alarms.lookUp(c.Name)
-		wouldWarn := len(choice.newlyUnsupported(last.Audience)) > 0 || len(choice.newlyRingingOnce(last.Audience)) > 0
+		wouldWarn := len(choice.newlyUnsupported(last.Audience)) > 0 || len(choice.newlyWithoutRepeats(last.Audience)) > 0
 		if !wouldWarn && !errors.Is(choice.check(), ErrPhoneLacksAlarms) {
 			return
 		}
@@ -110,8 +112,8 @@ func (s *Service) awaitFeatures(ctx context.Context, c CheckIn, o Options) {
 	}
 }
 
-// warnOfSilentPhones warns now of each phone that would not ring, because nobody can be told when the alarm fires.
-func warnOfSilentPhones(phones []Key, r Report, o Options) {
+// warnOfUnreachablePhones warns now of each phone that would not ring, because nobody can be told when the alarm fires.
+func warnOfUnreachablePhones(phones []Key, r Report, o Options) {
 	for _, key := range phones {
 		i := slices.IndexFunc(r.Phones, func(p PhoneState) bool { return p.Key == key })
 		if i < 0 {
@@ -122,8 +124,8 @@ func warnOfSilentPhones(phones []Key, r Report, o Options) {
 	}
 }
 
-// tellBack notifies the phones that a silence is over, and reports whether the relay has accepted that.
-func (s *Service) tellBack(ctx context.Context, c CheckIn, a Alarm, o Options) bool {
+// notifyRecovered notifies the phones that a silence is over, and reports whether the relay has accepted that.
+func (s *Service) notifyRecovered(ctx context.Context, c CheckIn, a Alarm, o Options) bool {
 	id := sha256.Sum256(fmt.Appendf(nil, "%d %s", a.Silence.ID, c.Name))
 	n := Notification{Title: "Back: " + strings.TrimSpace(c.Name), Body: "It was silent for " + ShortDuration(a.Silence.Length.Round(time.Minute)) + ".", Source: c.Source}
 	end := alarmEnd{Alarm: c.Name, End: alarmBack}
@@ -134,9 +136,9 @@ func (s *Service) tellBack(ctx context.Context, c CheckIn, a Alarm, o Options) b
 	return err == nil
 }
 
-// tellCancelled has the phones remove an alarm that has rung. The relay does not say which of them it has reached, so
+// notifyCancelled has the phones remove an alarm that has rung. The relay does not say which of them it has reached, so
 // all are told, without a push.
-func (s *Service) tellCancelled(ctx context.Context, name string, o Options) {
+func (s *Service) notifyCancelled(ctx context.Context, name string, o Options) {
 	tell := Options{ConnectTimeout: o.ConnectTimeout, alarmEnd: alarmEnd{Alarm: name, End: alarmCancelled}}
 	s.Update(func(m *Machine, _ time.Time) {
 		for _, p := range m.phones {
@@ -158,7 +160,7 @@ func (s *Service) tellCancelled(ctx context.Context, name string, o Options) {
 func (s *Service) CancelAlarm(ctx context.Context, name string, o Options) error {
 	var last Alarm
 	exists := false
-	err := s.withAlarms(ctx, o, func(t AlarmTransport) error {
+	err := s.runAlarmCommand(ctx, o, func(t AlarmTransport) error {
 		// The relay answers a repeated command like the first, so only the list can say that the name is wrong.
 		if !exists {
 			if _, err := s.listAlarms(ctx, t); err != nil {
@@ -176,14 +178,14 @@ func (s *Service) CancelAlarm(ctx context.Context, name string, o Options) error
 		return nil
 	})
 	if err == nil && last.Silence.ID != 0 {
-		s.tellCancelled(ctx, name, o)
+		s.notifyCancelled(ctx, name, o)
 	}
 	return err
 }
 
 // Alarms lists the alarms that the relay keeps, by name.
 func (s *Service) Alarms(ctx context.Context, o Options) (all []Alarm, _ error) {
-	err := s.withAlarms(ctx, o, func(t AlarmTransport) (err error) {
+	err := s.runAlarmCommand(ctx, o, func(t AlarmTransport) (err error) {
 		all, err = s.listAlarms(ctx, t)
 		if err != nil || !slices.ContainsFunc(all, func(a Alarm) bool { return a.Rung }) {
 			return err

@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// An alarm is encrypted for each of its phones, so a new phone cannot read the copy of the phone that it replaces. To
-// carry an alarm over is to set it again for the present phones, with the time that it had left.
+// An alarm is a message that the relay delivers unless a check-in renews it in time. The relay holds one encrypted copy
+// for each phone of the alarm's Audience, so a new phone cannot read the copy of the phone that it replaces. To "carry
+// over" an alarm is to set it again for the phones that are paired now, with its remaining time.
 
 // carriedOverText is the text of an alarm that was carried over. The relay does not return the original text.
 const carriedOverText = "It has not checked in on time."
@@ -31,7 +32,7 @@ func (a Alarm) CarriedOver(phones []AlarmPhone, now time.Time) (_ NewAlarm, need
 		return NewAlarm{}, false
 	}
 	next.CheckIn = CheckIn{Name: a.Name, Within: a.Within, Text: carriedOverText, Repeat: a.RequestedRepeat, At: a.LastHeard.Round(0)}
-	next.RingOnce = ringingOnce(phones, next.Phones, next.Repeat)
+	next.RingOnce = phonesWithoutRepeats(phones, next.Phones, next.Repeat)
 	next.Delay = max(next.Left(now), MinWithin)
 	next.Age = a.Within - next.Left(now)
 	return next, true
@@ -94,7 +95,7 @@ func (s *Service) AlarmPhonesDigest() string {
 // CarryAlarms replaces each alarm that has lost a phone by its [Alarm.CarriedOver]. It works from the relay's list
 // of alarms and keeps no state, so after a failure or a crash the next call does what is left.
 func (s *Service) CarryAlarms(ctx context.Context, o Options) error {
-	return s.withAlarms(ctx, o, func(t AlarmTransport) error {
+	return s.runAlarmCommand(ctx, o, func(t AlarmTransport) error {
 		all, err := s.listAlarms(ctx, t)
 		if err != nil {
 			return err
@@ -105,10 +106,10 @@ func (s *Service) CarryAlarms(ctx context.Context, o Options) error {
 			if !needed {
 				continue
 			}
-			kept, _, err := t.SetAlarm(ctx, next)
+			current, _, err := t.SetAlarm(ctx, next)
 			switch {
 			case err == nil:
-				s.alarms.remember(kept)
+				s.alarms.remember(current)
 			case errors.Is(err, ErrTooFast), errors.Is(err, ErrNotConnected), ctx.Err() != nil:
 				return err
 			default:

@@ -7,6 +7,9 @@ import (
 	"time"
 )
 
+// This file chooses the phones that an alarm rings if a check-in does not renew it in time. The relay stores one
+// encrypted copy of the alarm's message for each phone, and a label: encrypted metadata that only this computer reads.
+
 // KeyPrefix is the first three bytes of a phone's key. It identifies the phone in an alarm's label, which has no room
 // for whole keys.
 type KeyPrefix [3]byte
@@ -118,7 +121,7 @@ func choosePhones(phones []AlarmPhone, named []Key, repeat time.Duration) phoneC
 		}
 		c.audience.LeftOut = append(c.audience.LeftOut, PrefixOf(p.Key))
 	}
-	c.ringOnce = ringingOnce(phones, c.recipients, repeat)
+	c.ringOnce = phonesWithoutRepeats(phones, c.recipients, repeat)
 	c.audience.Phones = prefixesOf(c.recipients)
 	c.audience.RingOnce = prefixesOf(c.ringOnce)
 	return c
@@ -143,20 +146,20 @@ func (c phoneChoice) check() error {
 }
 
 // newlyUnsupported returns the phones that cannot show the alarm, without those of which the last check-in has warned.
-func (c phoneChoice) newlyUnsupported(last Audience) []Key {
-	if last.Chosen { // it has left phones out on purpose, and so without a warning
+func (c phoneChoice) newlyUnsupported(previous Audience) []Key {
+	if previous.Chosen { // the user selected the phones, so there was no warning about the others
 		return c.unsupported
 	}
-	return withoutPrefixes(c.unsupported, last.LeftOut)
+	return withoutPrefixes(c.unsupported, previous.LeftOut)
 }
 
-// newWarnings returns the warnings for a check-in that has replaced the alarm last by kept. Each is given only once
-// for an alarm, because cron mails any output.
-func (c phoneChoice) newWarnings(last, kept Alarm) (warnings []Warning) {
-	for _, key := range c.newlyUnsupported(last.Audience) {
+// newWarnings returns the warnings that apply to the alarm after a check-in (current), but did not before (previous).
+// Warnings are not repeated, because check-ins often run from cron, which mails any output.
+func (c phoneChoice) newWarnings(previous, current Alarm) (warnings []Warning) {
+	for _, key := range c.newlyUnsupported(previous.Audience) {
 		warnings = append(warnings, Warning{Problem: CannotShowAlarms, Phone: key})
 	}
-	return append(warnings, c.repeatWarnings(last, kept)...)
+	return append(warnings, c.repeatWarnings(previous, current)...)
 }
 
 // Miss is the reason why an alarm has fired without reaching anybody.

@@ -5,10 +5,11 @@ import (
 	"time"
 )
 
-// The relay can repeat an alarm's push until the app is opened. If the relay or an app is too old for that, the alarm
-// rings once. Only the first check-in (renewal of the alarm) that finds this warns of it, because cron mails any output.
+// An alarm rings the phones unless a check-in renews it in time. The relay can repeat the alarm's push until the
+// phone's app is opened. If the relay or the app is too old for that, the alarm rings once, and this file makes the
+// warning. Check-ins often run from cron, which mails any output, so a warning is not repeated at the next check-in.
 
-// featureAlarmRepeats is named by a phone that rings for each push of an alarm, also while it shows the first.
+// featureAlarmRepeats is the capability that an app announces if it rings for every repeated push of an alarm.
 const featureAlarmRepeats = "alarms.repeat"
 
 // MinAlarmRepeat is the shortest CheckIn.Repeat, because the relay looks for alarms once a minute. The longest is [MaxRepeat].
@@ -22,8 +23,8 @@ const (
 	RelayCannotRepeat Problem = "relay_cannot_repeat"
 )
 
-// ringingOnce returns those of an alarm's recipients that must get no repeats. It is empty if the alarm does not repeat.
-func ringingOnce(phones []AlarmPhone, recipients []Key, repeat time.Duration) (keys []Key) {
+// phonesWithoutRepeats returns the recipients whose app is too old for repeats. It returns nil if repeat is 0.
+func phonesWithoutRepeats(phones []AlarmPhone, recipients []Key, repeat time.Duration) (keys []Key) {
 	for _, p := range phones {
 		if repeat > 0 && !p.RepeatsAlarms && slices.Contains(recipients, p.Key) {
 			keys = append(keys, p.Key)
@@ -32,20 +33,22 @@ func ringingOnce(phones []AlarmPhone, recipients []Key, repeat time.Duration) (k
 	return keys
 }
 
-// newlyRingingOnce returns the phones that get no repeats, without those of which the last check-in has warned.
-func (c phoneChoice) newlyRingingOnce(last Audience) []Key {
-	return withoutPrefixes(c.ringOnce, last.RingOnce)
+// newlyWithoutRepeats returns the chosen phones that get no repeats, except those that already got none at the previous
+// check-in.
+func (c phoneChoice) newlyWithoutRepeats(previous Audience) []Key {
+	return withoutPrefixes(c.ringOnce, previous.RingOnce)
 }
 
-// repeatWarnings says why the alarm that the relay has kept does not repeat, unless the last check-in has said so.
-func (c phoneChoice) repeatWarnings(last, kept Alarm) (warnings []Warning) {
-	phones := c.newlyRingingOnce(last.Audience)
+// repeatWarnings returns the new reasons why an alarm does not repeat. previous and current are the alarm as the relay
+// had it before and after this check-in.
+func (c phoneChoice) repeatWarnings(previous, current Alarm) (warnings []Warning) {
+	phones := c.newlyWithoutRepeats(previous.Audience)
 	switch {
-	case kept.relayIgnoredRepeat() && last.relayIgnoredRepeat():
+	case current.relayIgnoredRepeat() && previous.relayIgnoredRepeat():
 		return nil
-	case kept.relayIgnoredRepeat(): // an old relay also serves an old app, so the relay is the cause to name
+	case current.relayIgnoredRepeat(): // the relay hosts the web app, so upgrading the relay fixes both
 		return []Warning{{Problem: RelayCannotRepeat}}
-	case last.relayIgnoredRepeat(): // no phone has been named yet
+	case previous.relayIgnoredRepeat(): // the relay was upgraded, and the earlier warning listed no phones
 		phones = c.ringOnce
 	}
 	for _, key := range phones {

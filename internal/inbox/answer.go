@@ -14,21 +14,21 @@ import (
 // a request that the phone pair with further computers.
 
 const (
-	// livePause is how long live messages rest after the relay has refused or lost one. The relay does not say
-	// which, so the acknowledgements that are not older than that are sent again, at most ackTries times.
+	// livePause is how long no live message is sent after the relay has refused or lost one. The relay does not say
+	// which one, so all acknowledgements sent within the last livePause are resent, at most ackTries times each.
 	livePause = 10 * time.Second
 	ackTries  = 8
 	// maxAcks is how many answers of a phone are remembered, so that a copy gets the same acknowledgement.
 	maxAcks = 256
 	// maxUndecided is how many requests are saved, so that a later process can say that an answer is too late.
 	maxUndecided = 32
-	// confirmWait is how long a caller may take to say what an answer did.
+	// confirmWait is how long the caller of a request with Request.Confirm may take to call [Machine.Confirm].
 	confirmWait = 10 * time.Second
 	// introductionWait replaces it for an introduction, which may wait for a person and for other phones.
 	introductionWait = time.Hour
 )
 
-// ack tells a phone what one of its answers did.
+// ack is the acknowledgement of an answer. ref is the id of the answer's payload, and request that of the request.
 type ack struct {
 	ref, request string
 	// outcome is empty until the caller has confirmed, at the latest at confirmBy.
@@ -119,7 +119,8 @@ type verdict struct {
 	enrolled *passkey.Key
 }
 
-// outcomeOf decides whether an answer settles a request. Nothing else does.
+// outcomeOf decides what an answer does: it is Late, Refused as invalid, Counted as one of several approvals, or Taken
+// as the request's result. No other code accepts an answer.
 func (m *Machine) outcomeOf(now time.Time, c *Call, p *phone, a answer) verdict {
 	if m.stopped != nil || c.cancelled != nil || c.expired(now) {
 		return verdict{outcome: Late}
@@ -145,7 +146,8 @@ func (m *Machine) outcomeOf(now time.Time, c *Call, p *phone, a answer) verdict 
 	return verdict{outcome: Taken, enrolled: enrolled}
 }
 
-// Confirm says what the answer to a request with Confirm did. Any other outcome than Taken and Late counts as Passed.
+// Confirm releases the acknowledgement that Request.Confirm has held back. outcome says whether the caller has used the
+// answer (Taken) or no longer could (Late). Anything else becomes Passed: handed on, with an unknown effect.
 func (m *Machine) Confirm(a Answer, outcome Outcome) {
 	if outcome != Taken && outcome != Late {
 		outcome = Passed

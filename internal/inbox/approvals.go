@@ -47,11 +47,11 @@ func (m *Machine) checkApprovals(c *Call) error {
 	return nil
 }
 
-// approvals counts the distinct voters among the targets that have approved and those for which chosen returns true.
-func (c *Call) approvals(chosen func(*target) bool) int {
+// approvals counts the distinct voters among the targets that have approved and those for which include returns true.
+func (c *Call) approvals(include func(*target) bool) int {
 	voters := map[string]bool{}
 	for _, t := range c.targets {
-		if t.approved || chosen(t) {
+		if t.approved || include(t) {
 			voters[t.voter()] = true
 		}
 	}
@@ -99,7 +99,8 @@ func (m *Machine) unapprovable(c *Call) error {
 	return e
 }
 
-// endApprovals records who has said yes to a request that ends, and has the phones that waited told how it ended.
+// endApprovals records the approvers of a request that is ending. Phones whose yes was waiting for others are told the
+// result: approved (Taken), rejected by another answer (Overruled), or ended without a decision (Lapsed).
 func (c *Call) endApprovals(err error) {
 	outcome := Lapsed
 	switch {

@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// Call is a request, a notification, or a wait for a connection or a report. The machine writes the exported fields.
+// Call is one operation in progress in the [Machine]: a request for an answer, a notification, or a wait for a
+// connection or for the relay's report on the phones. The machine writes the exported fields.
 type Call struct {
 	Done     bool
 	Err      error
@@ -161,7 +162,8 @@ func (m *Machine) Cancel(now time.Time, c *Call, cause error) {
 	}
 }
 
-// review ends a call that is over, and otherwise gives it its warnings.
+// review runs for each open call at every Step. It ends the call if that has succeeded, failed or expired, and
+// otherwise adds any new warnings.
 func (m *Machine) review(now time.Time, c *Call) {
 	if c.options.Queue {
 		m.reviewQueued(now, c)
@@ -193,13 +195,13 @@ func (m *Machine) reviewConnect(now time.Time, c *Call) {
 		m.end(c, nil)
 	case c.cancelled != nil:
 		m.end(c, m.unsent(c))
-	case m.outage(now, c):
+	case m.connectTimedOut(now, c):
 		m.end(c, m.notConnected())
 	}
 }
 
-// outage reports whether a call has waited long enough for a connection.
-func (m *Machine) outage(now time.Time, c *Call) bool {
+// connectTimedOut reports whether a call has waited long enough for a connection.
+func (m *Machine) connectTimedOut(now time.Time, c *Call) bool {
 	return !m.connected && m.dueOrSchedule(now, latest(c.began, m.downSince).Add(c.options.ConnectTimeout))
 }
 
@@ -230,11 +232,11 @@ func (m *Machine) end(c *Call, err error) {
 	if c.options.Queue {
 		m.out.Save = true
 	}
-	m.takeBack(c)
+	m.cancelInFlight(c)
 }
 
-// takeBack cancels the call's messages that are still in flight, unless another open call shares them.
-func (m *Machine) takeBack(c *Call) {
+// cancelInFlight cancels the call's messages that are still in flight, unless another open call shares them.
+func (m *Machine) cancelInFlight(c *Call) {
 	// A preview stays, because its notification has left and would otherwise never ring.
 	needed := func(t *target) bool { return t.previewed || t.call.isOpen() }
 	for _, t := range c.targets {
@@ -254,7 +256,7 @@ func (m *Machine) cancelMessage(msg *Message) {
 	}
 }
 
-// Stored gives the result of a stored message.
+// Stored records whether the relay has accepted a message for a phone's mailbox.
 func (m *Machine) Stored(now time.Time, msg *Message, r Result) {
 	msg.storedAt = now
 	for _, t := range msg.targets {

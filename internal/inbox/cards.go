@@ -45,8 +45,8 @@ const (
 	maxTitle, maxSource = 160, 80
 )
 
-// head names a request and its body.
-type head struct {
+// requestHeader identifies a request, and gives the hash and size of its body.
+type requestHeader struct {
 	ID        string `json:"id"`
 	Hash      string `json:"hash"`
 	Size      int    `json:"size"`
@@ -62,21 +62,22 @@ type head struct {
 }
 
 type announcement struct {
-	Requests []head `json:"requests"`
-	More     int    `json:"more,omitempty"`
+	Requests []requestHeader `json:"requests"`
+	More     int             `json:"more,omitempty"`
 }
 
-type state struct {
+// statePayload is the live message that brings a connected phone up to date.
+type statePayload struct {
 	// Open is nil if the list is not sent, and empty if nothing is open.
-	Open  []head    `json:"open,omitzero"`
-	Ended []ended   `json:"ended,omitempty"`
-	Acks  []cardAck `json:"acks,omitempty"`
-	Parts []part    `json:"parts,omitempty"`
+	Open  []requestHeader `json:"open,omitzero"`
+	Ended []ended         `json:"ended,omitempty"`
+	Acks  []cardAck       `json:"acks,omitempty"`
+	Parts []part          `json:"parts,omitempty"`
 	// Numbered is the highest number of the phone's notifications.
 	Numbered numbered `json:"numbered,omitzero"`
 	// Passkey comes with the list. It is the id of the phone's passkey.
 	Passkey []byte `json:"passkey,omitempty"`
-	// Lacks comes with the list too.
+	// Lacks is sent with Open. It lists the features that this computer could use and the phone's app does not have.
 	Lacks []string `json:"lacks,omitempty"`
 }
 
@@ -91,21 +92,21 @@ type cardAck struct {
 	Tokens  []string `json:"tokens,omitempty"`
 }
 
-// want is a phone's request for a body, from a byte offset on.
-type want struct {
+// bodyRequest is a phone's request for a body, from a byte offset on.
+type bodyRequest struct {
 	ID     string `json:"id"`
 	Offset int    `json:"offset"`
 }
 
 type part struct {
-	want
+	bodyRequest
 	Data []byte `json:"data"`
 }
 
-func headOf(now time.Time, t *target) head {
+func headerOf(now time.Time, t *target) requestHeader {
 	c := t.call
 	r := c.request
-	h := head{ID: r.id, Hash: r.hash, Size: len(r.body), CreatedAt: r.created.UnixMilli(), Remind: t.willRemind()}
+	h := requestHeader{ID: r.id, Hash: r.hash, Size: len(r.body), CreatedAt: r.created.UnixMilli(), Remind: t.willRemind()}
 	if !c.deadline.IsZero() {
 		h.LeftMS = max(c.deadline.Sub(now).Milliseconds(), 1)
 	}
@@ -118,7 +119,7 @@ func announce(now time.Time, p *phone, targets []*target) announcement {
 	slices.Reverse(targets)
 	a := announcement{More: len(targets)}
 	for _, t := range targets {
-		h := headOf(now, t)
+		h := headerOf(now, t)
 		h.Replace = t.call.options.ID
 		h.Title = shorten(t.call.request.card.Title, maxTitle)
 		h.Source = shorten(t.call.request.card.Source, maxSource)
@@ -158,8 +159,8 @@ func (m *Machine) notice(targets []*target) Notification {
 	return Notification{Title: m.cfg.Label, Body: text + "\n" + advice + " To update the app, close it completely and open it again."}
 }
 
-// wanted returns the target of a body that a phone may fetch from that offset, or nil.
-func (m *Machine) wanted(p *phone, w want) *target {
+// fetchTarget returns the target of a body that a phone may fetch from that offset, or nil.
+func (m *Machine) fetchTarget(p *phone, w bodyRequest) *target {
 	for t := range m.targetsOf(p) {
 		r := t.call.request
 		if r == nil || r.id != w.ID {
@@ -172,10 +173,10 @@ func (m *Machine) wanted(p *phone, w want) *target {
 	return nil
 }
 
-// cardState puts all that a phone is owed into one message, as far as it fits.
-func (m *Machine) cardState(now time.Time, p *phone) (s state) {
+// cardState puts a phone's pending list, acknowledgements and requested bodies into one message, as far as they fit.
+func (m *Machine) cardState(now time.Time, p *phone) (s statePayload) {
 	if p.needsList || p.listChanged {
-		s.Open = []head{}
+		s.Open = []requestHeader{}
 		s.Ended = p.ended
 		s.Lacks = p.lacks()
 		if p.passkey != nil {
@@ -185,7 +186,7 @@ func (m *Machine) cardState(now time.Time, p *phone) (s state) {
 			s.Numbered = numbered{Series: m.series, Number: p.number}
 		}
 		for _, t := range m.listSent(p, true) {
-			s.Open = append(s.Open, headOf(now, t))
+			s.Open = append(s.Open, headerOf(now, t))
 		}
 	}
 	for _, a := range p.takeAcks(now, acksAtOnce) {
@@ -195,7 +196,7 @@ func (m *Machine) cardState(now time.Time, p *phone) (s state) {
 	const partOverhead = 100 // its id, its offset and the padding
 	for room := maxLive - len(encode(s)); len(p.wants) > 0 && room > 2*partOverhead; {
 		w := &p.wants[0]
-		t := m.wanted(p, *w)
+		t := m.fetchTarget(p, *w)
 		if t == nil {
 			p.wants = p.wants[1:]
 			continue

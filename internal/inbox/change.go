@@ -18,8 +18,9 @@ type Change struct {
 	EndedReminders []string `json:"ended_reminders,omitempty"`
 }
 
-// timeSlack is how far a saved time may be off. Each snapshot derives its times from the clock anew.
-const timeSlack = time.Second
+// timeTolerance is the difference below which two saved times count as equal. Each snapshot recomputes its times from
+// the clock, so they vary slightly even if nothing has changed.
+const timeTolerance = time.Second
 
 // ChangeTo returns the change that [Snapshot.Apply] needs to turn s into next, and whether the two differ.
 func (s Snapshot) ChangeTo(next Snapshot) (c Change, differs bool) {
@@ -43,10 +44,10 @@ func (s Snapshot) Apply(c Change) Snapshot {
 // entry is an element of a list in a snapshot.
 type entry[T any] interface {
 	key() string
-	// since returns the entry without the text that old already has, and whether the two differ.
-	since(old T) (_ T, differs bool)
-	// over restores from old what since has left out.
-	over(old T) T
+	// deltaFrom returns the entry without the text that old already has, and whether the two differ.
+	deltaFrom(old T) (_ T, differs bool)
+	// applyTo restores from old what deltaFrom has left out.
+	applyTo(old T) T
 }
 
 // diff returns the new or changed entries, and the keys of the removed ones. To preserve the order, an entry that has
@@ -57,7 +58,7 @@ func diff[T entry[T]](old, next []T) (put []T, ended []string) {
 			ended = append(ended, e.key())
 			continue
 		}
-		if changed, differs := next[0].since(e); differs {
+		if changed, differs := next[0].deltaFrom(e); differs {
 			put = append(put, changed)
 		}
 		next = next[1:]
@@ -69,7 +70,7 @@ func patch[T entry[T]](old, put []T, ended []string) []T {
 	list := slices.DeleteFunc(slices.Clone(old), func(e T) bool { return slices.Contains(ended, e.key()) })
 	for _, e := range put {
 		if i := slices.IndexFunc(list, func(other T) bool { return other.key() == e.key() }); i >= 0 {
-			list[i] = e.over(list[i])
+			list[i] = e.applyTo(list[i])
 		} else {
 			list = append(list, e)
 		}
@@ -79,11 +80,11 @@ func patch[T entry[T]](old, put []T, ended []string) []T {
 
 func (n savedNote) key() string { return n.ID }
 
-func (n savedNote) since(old savedNote) (savedNote, bool) {
+func (n savedNote) deltaFrom(old savedNote) (savedNote, bool) {
 	if n.Notification != old.Notification {
 		return n, true
 	}
-	if n.Created.Sub(old.Created).Abs() < timeSlack {
+	if n.Created.Sub(old.Created).Abs() < timeTolerance {
 		n.Created = old.Created
 	}
 	if maps.Equal(n.Numbers, old.Numbers) { // JSON turns an empty map into none
@@ -94,7 +95,7 @@ func (n savedNote) since(old savedNote) (savedNote, bool) {
 	return n, differs
 }
 
-func (n savedNote) over(old savedNote) savedNote {
+func (n savedNote) applyTo(old savedNote) savedNote {
 	if n.Notification == (Notification{}) {
 		n.Notification = old.Notification
 	}
@@ -103,11 +104,11 @@ func (n savedNote) over(old savedNote) savedNote {
 
 func (r savedReminder) key() string { return r.Phone + " " + r.Note.ID }
 
-func (r savedReminder) since(old savedReminder) (savedReminder, bool) {
-	if r.Next.Sub(old.Next).Abs() < timeSlack {
+func (r savedReminder) deltaFrom(old savedReminder) (savedReminder, bool) {
+	if r.Next.Sub(old.Next).Abs() < timeTolerance {
 		r.Next = old.Next
 	}
 	return r, r != old
 }
 
-func (r savedReminder) over(savedReminder) savedReminder { return r }
+func (r savedReminder) applyTo(savedReminder) savedReminder { return r }

@@ -22,7 +22,7 @@
 // for our web app, and plain.go those for phones that speak only Skald. numbers.go numbers notifications.
 // snapshot.go is what outlasts a restart, and change.go the difference between two of them.
 // approvals.go and passkeys.go have the rules for requests that need more than a plain yes. The relay keeps alarms,
-// so the machine knows nothing of them: alarmcalls.go has their calls, alarmturn.go makes those take turns, and
+// so the machine knows nothing of them: alarmcalls.go has their calls, alarmcommands.go runs those one at a time, and
 // alarmphones.go decides which phones an alarm rings.
 //
 // The package promises:

@@ -8,11 +8,11 @@ import (
 // A notification with Options.Repeat rings again until it is opened; a reminder tracks that for one phone. This file
 // stops the repeats when a later notification on the same subject, such as "resolved", makes them obsolete.
 
-// sequenceKey is the same in notifications about one subject, and "" if the caller has named none. Those with one key
-// reach a phone in their order, and each ends the repeats of the earlier ones.
+// sequenceKey identifies the subject of a notification, and is "" if the caller has given none. Notifications with the
+// same key reach a phone in order, and each ends the repeats of the earlier ones.
 func (c *Call) sequenceKey() string { return cmp.Or(c.note.Replace, c.options.RepeatGroup) }
 
-// isEndedBy reports whether a target is a later notification with the reminder's key, for the same phone.
+// isEndedBy reports whether t delivers a later notification on the reminder's subject to the same phone.
 func (r *reminder) isEndedBy(t *target) bool {
 	if r.key == "" || r.phone != t.phone || t.call.note == nil {
 		return false
@@ -20,7 +20,8 @@ func (r *reminder) isEndedBy(t *target) bool {
 	return t.call.sequenceKey() == r.key && t.call.note.id != r.note.ID
 }
 
-// endEarlierRepeats is called when the relay has accepted a notification. One that fails thus silences nothing.
+// endEarlierRepeats drops the reminders that t's notification supersedes. It is called only once the relay has accepted
+// that notification, so a failed send leaves them ringing.
 func (m *Machine) endEarlierRepeats(t *target) {
 	m.dropReminders(func(r *reminder) bool { return r.isEndedBy(t) })
 }

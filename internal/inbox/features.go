@@ -2,7 +2,8 @@ package inbox
 
 import "slices"
 
-// usableFeatures are all that this release can make use of in a phone.
+// usableFeatures lists the capabilities of a phone's app that this release can use. An app announces its capabilities
+// when it connects.
 var usableFeatures = []string{
 	featureCards, featureAlarms, featureAlarmRepeats, featureNotes, featureReminders, featureUnordered, "approvals", "verify",
 	"card.approval", "card.question", "card.form", "card.passkey", "card.introduction",

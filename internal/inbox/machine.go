@@ -97,7 +97,7 @@ type phone struct {
 	listWasLive, listWasNeeded bool
 
 	ended []ended
-	wants []want
+	wants []bodyRequest
 	acks  []*ack
 
 	// number is the highest that the phone's notifications have used up, and lastNotified when the last of them left.
@@ -272,7 +272,7 @@ func (m *Machine) Receive(now time.Time, in Payload) {
 		}
 	case kindFetch:
 		var f struct {
-			Wants []want `json:"wants"`
+			Wants []bodyRequest `json:"wants"`
 		}
 		if json.Unmarshal(in.Body, &f) == nil && p.has(featureCards) {
 			p.wants = f.Wants[:min(len(f.Wants), maxOpen)]
@@ -349,7 +349,7 @@ func (m *Machine) Step(now time.Time) Output {
 	for _, c := range slices.Clone(m.calls) {
 		m.review(now, c)
 	}
-	m.admit()
+	m.listWaitingRequests()
 	m.expireAcks(now)
 	m.expireReminders(now)
 	if m.connected {

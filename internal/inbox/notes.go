@@ -17,7 +17,8 @@ const (
 
 	// maxBatch is how many notifications share one message.
 	maxBatch = 200
-	// maxAhead is how many notifications may go before a caller's if they cannot share a message.
+	// maxAhead is how many notifications may be waiting before one with a waiting caller overtakes the queued ones. It
+	// applies when they cannot all share one message.
 	maxAhead = 10
 	// routineGap and urgentGap are how long queued notifications wait behind the last ring, so that a burst shares
 	// its messages and its rings.
@@ -79,7 +80,8 @@ func (m *Machine) waitingNotes(now time.Time, p *phone) (waiting []*target) {
 	if len(waiting) == 0 || m.dueOrSchedule(now, p.retryAt) {
 		return waiting
 	}
-	// Those that were refused pause. So do later ones with the same key, which they would otherwise replace.
+	// Until retryAt, skip the notifications that the relay has refused. Also skip later ones on the same subject, or
+	// the retried older one would replace them on the phone.
 	pausedKeys := map[string]bool{}
 	return slices.DeleteFunc(waiting, func(t *target) bool {
 		key := t.call.sequenceKey()
@@ -90,8 +92,9 @@ func (m *Machine) waitingNotes(now time.Time, p *phone) (waiting []*target) {
 	})
 }
 
-// withoutBacklog leaves out the queued notifications that would make a caller wait. It keeps those of high priority
-// unless they are a backlog themselves, and all that have the key of one that it keeps.
+// withoutBacklog lets notifications with a waiting caller overtake a backlog of queued ones. It also returns those of
+// high priority, unless these are a backlog themselves. To preserve the order within a subject, it includes every
+// earlier notification on the subject of a selected one.
 func withoutBacklog(p *phone, waiting []*target) []*target {
 	if !slices.ContainsFunc(waiting, hasCaller) || !isBacklog(p, waiting) {
 		return waiting
@@ -130,7 +133,7 @@ func nextBatch(waiting []*target, most int) (chosen []*target) {
 	if slices.ContainsFunc(waiting, isUrgent) {
 		priority = PriorityHigh
 	}
-	// Those with one key keep their order, or old progress would replace the alarm that has overtaken it.
+	// Include earlier notifications on the same subject. If they were sent later, they would replace the newer one.
 	keys := map[string]bool{}
 	for _, t := range slices.Backward(waiting) {
 		key := t.call.sequenceKey()
@@ -180,7 +183,7 @@ func (m *Machine) nextNotification(now time.Time, p *phone) *Message {
 	gap := routineGap
 	// A caller that overtakes notifications of high priority takes their class, so that it does not delay them further.
 	if slices.ContainsFunc(waiting, isUrgent) {
-		class = classAlarm
+		class = classHighPriority
 		gap = urgentGap
 	}
 	isHurried := m.flushing || slices.ContainsFunc(waiting, hasCaller)
@@ -199,7 +202,7 @@ func (m *Machine) noteMessage(now time.Time, p *phone, targets []*target) *Messa
 	var notes, audible []sentNote
 	for _, t := range targets {
 		if t.number == 0 && p.has(featureNotes) {
-			m.giveNumber(t)
+			m.assignNumber(t)
 		}
 		n := m.noteFor(now, t)
 		notes = append(notes, n)

@@ -46,7 +46,7 @@ func (m *Machine) Notify(now, deadline time.Time, n Notification, options Option
 func (m *Machine) noteStored(now time.Time, p *phone, msg *Message, r Result) {
 	if r.Err != nil && !r.Unacknowledged {
 		if !r.Unknown && msg.Kind != kindPreview {
-			m.returnNumbers(p, msg)
+			m.releaseNumbers(p, msg)
 		}
 		m.requeue(now, p, msg, r.Err)
 		return
@@ -83,26 +83,28 @@ func (m *Machine) receiveReceipt(p *phone, in Payload) {
 	}
 }
 
+// reviewNote ends a notification's call once the relay has answered for every phone and the outcome of each push is
+// known, or shortly after the call is cancelled.
 func (m *Machine) reviewNote(now time.Time, c *Call) {
-	answered := c.all(func(t *target) bool { return t.result != nil })
-	if !answered && m.outage(now, c) {
+	allHaveResults := c.all(func(t *target) bool { return t.result != nil })
+	if !allHaveResults && m.connectTimedOut(now, c) {
 		m.Cancel(now, c, m.notConnected())
 	}
 	if c.cancelled != nil {
-		m.takeBack(c)
+		m.cancelInFlight(c)
 		if m.stopped != nil || !c.any((*target).inFlight) || m.dueOrSchedule(now, c.cancelledAt.Add(cancelWait)) {
 			m.endNote(c)
 		}
 		return
 	}
-	_ = m.warn(now, c) // with RequirePush too it is sent, so that no alarm is lost
-	if answered && c.all(func(t *target) bool { return m.pushKnown(now, t) }) {
+	_ = m.warn(now, c) // send it even if RequirePush cannot be met; endNote reports that error
+	if allHaveResults && c.all(func(t *target) bool { return m.pushKnown(now, t) }) {
 		m.endNote(c)
 	}
 }
 
-// warnOfOpenPush is for a notification that the relay has, but whose call ends before all is known about its push.
-func (m *Machine) warnOfOpenPush(t *target) {
+// warnOfUnconfirmedPush is for a notification that the relay has, but whose call ends before all is known about its push.
+func (m *Machine) warnOfUnconfirmedPush(t *target) {
 	c := t.call
 	p := t.phone
 	if t.refused() { // its preview
@@ -121,32 +123,32 @@ func (m *Machine) warnOfOpenPush(t *target) {
 // ErrUnknown if the notification may still arrive.
 func (m *Machine) endNote(c *Call) {
 	var errs []error
-	// left becomes true if the notification was sent to the relay for any phone.
-	left := false
+	// anySent becomes true if the notification was sent to the relay for any phone.
+	anySent := false
 	for _, t := range c.targets {
 		var err error
 		switch r := t.result; {
 		case t.previewed || (r != nil && r.Err == nil):
-			m.warnOfOpenPush(t)
+			m.warnOfUnconfirmedPush(t)
 			m.forgetNumber(t)
-			left = true
+			anySent = true
 			continue
 		case r != nil && !errors.Is(r.Err, ErrCancelled):
 			err = r.Err
-			left = true
+			anySent = true
 			if r.Unknown {
 				err = unknown{err}
 			}
 		case t.inFlight() || (r != nil && r.Unknown):
 			err = unknown{m.unsent(c)}
-			left = true
+			anySent = true
 		default:
 			err = m.unsent(c)
 		}
 		errs = append(errs, &PhoneError{Phone: t.phone.key, Err: err})
 	}
 	switch {
-	case !left:
+	case !anySent:
 		m.end(c, m.unsent(c))
 	case len(errs) > 0:
 		m.end(c, errors.Join(errs...))

@@ -2,11 +2,12 @@ package inbox
 
 import "slices"
 
-// A phone counts each sequence number that never arrives as a lost notification. So a notification keeps its
-// number when it is sent again: a queued one in the outbox, and any other by the id with which its caller repeats it.
+// Each phone's notifications have consecutive sequence numbers, and the phone counts each gap as a lost notification.
+// So a notification must keep its number when it is sent again. A queued notification's number is saved with it in the
+// outbox. Any other is saved in phone.unconfirmed, under the Options.ID with which its caller retries.
 
-// maxUnconfirmed bounds a phone's unconfirmed numbers, some of whose callers never come back. It leaves room for the
-// batch that is on its way.
+// maxUnconfirmed bounds phone.unconfirmed, because a caller that fails may never retry. The bound leaves room for one
+// batch in flight besides the older entries.
 const maxUnconfirmed = 2 * maxBatch
 
 // unconfirmedNumber belongs to a notification outside the outbox, which the relay may or may not have.
@@ -15,8 +16,9 @@ type unconfirmedNumber struct {
 	Number uint64 `json:"number"`
 }
 
-// giveNumber numbers a notification that is about to leave.
-func (m *Machine) giveNumber(t *target) {
+// assignNumber sets the sequence number for t, the delivery of a notification to one phone. A retry gets the number of
+// its first attempt.
+func (m *Machine) assignNumber(t *target) {
 	c := t.call
 	p := t.phone
 	if i := slices.IndexFunc(p.unconfirmed, func(u unconfirmedNumber) bool { return u.ID == c.note.id }); i >= 0 {
@@ -47,10 +49,10 @@ func (m *Machine) forgetNumber(t *target) {
 	}
 }
 
-// returnNumbers frees the numbers of a message that the relay has certainly not stored. Its callers get an error, so the
+// releaseNumbers frees the numbers of a message that the relay has certainly not stored. Its callers get an error, so the
 // phone must not also count a loss. Queued notifications keep their numbers, because they will be sent again. So does a
 // retried call, because its first attempt may have arrived.
-func (m *Machine) returnNumbers(p *phone, msg *Message) {
+func (m *Machine) releaseNumbers(p *phone, msg *Message) {
 	for _, t := range slices.Backward(msg.targets) {
 		isLatest := t.number != 0 && t.number == p.number
 		if isLatest && !t.call.options.Queue && !t.isRepeat {

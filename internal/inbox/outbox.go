@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// The outbox is the calls with Options.Queue. They have no caller, outlast [Machine.Stop], and are part of the
-// [Snapshot]. Each ends when the relay has accepted it for all its phones, or is counted as lost.
+// The outbox holds the notifications that were sent with Options.Queue. Each is a [Call] with one target for each
+// phone. No caller waits for them, and they are saved in the [Snapshot], so they survive a restart. Each ends when the
+// relay has stored it for all its phones, or is dropped and counted as lost.
 
 // The bounds of the outbox.
 const (
@@ -21,8 +22,8 @@ const (
 	// After a refusal of the relay, a phone's queued notifications pause for a time that doubles between these.
 	firstRetry = 5 * time.Second
 	lastRetry  = 5 * time.Minute
-	// eagerFor is how long an outage may last before the outbox alone stops hurrying the transport to reconnect.
-	eagerFor = 10 * time.Minute
+	// fastReconnectFor is how long into an outage queued notifications make the transport reconnect at its fast rate.
+	fastReconnectFor = 10 * time.Minute
 )
 
 // ErrOutboxFull says that the outbox has nothing that could give way to a new notification.
@@ -94,17 +95,17 @@ func (m *Machine) queued() []*Call {
 	return slices.DeleteFunc(slices.Clone(m.calls), func(c *Call) bool { return !c.options.Queue })
 }
 
-// replaces reports whether an earlier notification need not be sent any more. One that has a number must be, or its
-// phone would count it as lost.
+// replaces reports whether c supersedes old, so that old need not be sent. A notification that already has a sequence
+// number must still be sent, or the phone would count the gap as a loss.
 func (c *Call) replaces(old *Call) bool {
 	sameKey := c.note.Replace != "" && c.note.Replace == old.note.Replace
 	untouched := func(t *target) bool { return t.number == 0 && !t.inFlight() && c.chooses(t.phone.key) }
 	return sameKey && old.all(func(t *target) bool { return t.stored() || untouched(t) })
 }
 
-// evictionsFor returns the queued notifications that have to give way to a new one. Those of a lower priority may,
-// and those that have reached a phone: otherwise one phone that the relay refuses would block all others.
-// Pictures do not count, because they give way first.
+// evictionsFor returns the queued notifications to evict so that c fits. It may evict those of a lower priority. It may
+// also evict those that the relay has stored for some phone, or one failing phone would fill the outbox for all. The
+// sizes exclude pictures, because dropPictures removes those as needed.
 func evictionsFor(c *Call, queued []*Call) (evicted []*Call, fits bool) {
 	count := len(queued) + 1
 	size := c.note.textSize()
@@ -151,7 +152,7 @@ func (m *Machine) reviewQueued(now time.Time, c *Call) {
 	switch {
 	case len(c.targets) > 0 && c.all((*target).stored):
 		m.end(c, nil)
-	case c.cancelled != nil: // only a caller that waits for a notification which is not on disk can do that
+	case c.cancelled != nil: // saving failed, so Service.Queue waited for the relay, and its caller gave up
 		m.endNote(c)
 	case m.stopped != nil:
 	case len(c.targets) == 0 || m.dueOrSchedule(now, c.began.Add(MaxQueuedAge)):
@@ -176,7 +177,7 @@ func (m *Machine) requeue(now time.Time, p *phone, msg *Message, err error) {
 
 // isBusy reports whether a dead connection has to be noticed and replaced soon.
 func (m *Machine) isBusy(now time.Time) bool {
-	eager := m.connected || now.Sub(m.downSince) < eagerFor
+	eager := m.connected || now.Sub(m.downSince) < fastReconnectFor
 	return slices.ContainsFunc(m.calls, func(c *Call) bool {
 		if !c.options.Queue {
 			return true

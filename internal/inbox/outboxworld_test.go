@@ -54,7 +54,7 @@ func (w *world) kill(down time.Duration) {
 		return
 	}
 	w.outage(down)
-	w.believed = false
+	w.seemsAlive = false
 	w.held = nil
 	w.unsaved = false
 	w.timer = time.Time{}

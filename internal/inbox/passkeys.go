@@ -8,14 +8,18 @@ import (
 	"blindpost/internal/passkey"
 )
 
-// SetPasskey pins a phone's passkey, or removes it if pinned is nil. A yes that another one has signed stops counting.
+// A request whose card has Verify needs a yes that is signed with the phone's WebAuthn passkey. The phone creates that
+// passkey in answer to an enrolment request, and the computer then pins (stores and trusts) its public key.
+
+// SetPasskey pins a phone's passkey, or removes it if pinned is nil. Approvals of open requests that the phone has
+// signed with its previous passkey stop counting.
 func (m *Machine) SetPasskey(key Key, pinned *passkey.Key) {
 	p := m.phone(key)
 	if p == nil || samePasskey(p.passkey, pinned) {
 		return
 	}
 	p.passkey = pinned
-	// The list names the passkey. After an outage the phone asks for the list by itself.
+	// Resend the list of open requests, which carries the passkey's id. After an outage the phone asks for it anyway.
 	p.listChanged = p.listChanged || m.connected
 	for t := range m.targetsOf(p) {
 		if t.approved && t.call.request.card.Verify {

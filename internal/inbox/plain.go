@@ -12,6 +12,9 @@ import (
 	"blindpost/internal/card"
 )
 
+// Our web app shows a request as a structured card. Other apps know only the published Skald protocol, in which a
+// request is a "plain" text item in a list. This file converts cards to such items, and their responses to answers.
+
 // Skald's own payloads, for phones without the feature cards. Package skald exports types for their bodies.
 const (
 	kindInboxUpdate           = "inbox_update"

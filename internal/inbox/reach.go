@@ -14,10 +14,11 @@ import (
 const (
 	// delayedAfter is how long the relay may lack a message before its caller is warned.
 	delayedAfter = 10 * time.Second
-	// farOff is the offset from which a clock is named. It does no harm below seven days, when payloads are dropped.
-	farOff = time.Hour
-	// sharedClockSlack is that offset for a shared identity, whose copies take their counters from their clocks. A
-	// phone with featureUnordered accepts notifications and announcements whatever their counters are.
+	// maxClockSkew is the clock offset from which the caller is warned. Payloads are dropped only from seven days on.
+	maxClockSkew = time.Hour
+	// sharedClockSlack is the same threshold for an identity that several processes share. They derive their message
+	// counters from their clocks, and a phone drops a message with a lower counter than the last. A phone with
+	// featureUnordered accepts notifications and announcements whatever their counters are.
 	sharedClockSlack = 5 * time.Second
 	featureUnordered = "unordered"
 	// queryEvery keeps queries within a third of the relay's limit for commands.
@@ -78,7 +79,7 @@ func (m *Machine) needsReport(now time.Time, t *target) bool {
 	return t.stored() && m.dueOrSchedule(now, t.checkAt)
 }
 
-// Queried gives the answer to a query.
+// Queried handles the relay's answer to a query about all phones.
 func (m *Machine) Queried(now time.Time, r Report, err error) {
 	asked := m.query
 	m.query.pending = false
@@ -89,9 +90,9 @@ func (m *Machine) Queried(now time.Time, r Report, err error) {
 		m.clockOffset = now.Sub(r.Clock)
 	}
 	for _, p := range m.phones {
-		p.learn(PhoneState{Key: p.key, Push: UnknownToRelay})
+		p.setState(PhoneState{Key: p.key, Push: UnknownToRelay})
 		if i := slices.IndexFunc(r.Phones, func(s PhoneState) bool { return s.Key == p.key }); i >= 0 {
-			p.learn(r.Phones[i])
+			p.setState(r.Phones[i])
 		}
 		for t := range m.targetsOf(p) {
 			if !t.settled && t.stored() && !asked.sent.Before(t.checkAt) {
@@ -107,14 +108,14 @@ func (m *Machine) Queried(now time.Time, r Report, err error) {
 	}
 }
 
-// Pushed gives the report that follows an attempt to push.
+// Pushed handles the report that the relay sends after each attempt to push.
 func (m *Machine) Pushed(now time.Time, r Report) {
 	for _, s := range r.Phones {
 		p := m.phone(s.Key)
 		if p == nil {
 			continue
 		}
-		p.learn(s)
+		p.setState(s)
 		p.forgetOldPushes(now)
 		// A report does not say which message was pushed. So a failure is applied to all sent messages, and a success
 		// only to the oldest notification; for a request, the relay is queried later. With RequirePush, a success counts
@@ -154,8 +155,9 @@ func (p *phone) forgetOldPushes(now time.Time) {
 	})
 }
 
-// awaitAcksAgain is for a phone that may have connected anew, upon which the relay's wait for its acknowledgements
-// begins again. Until that has passed, "online" does not show that the phone has anything.
+// awaitAcksAgain postpones the queries for notifications with RequirePush, after a phone may have reconnected. The
+// relay then restarts its timeout for the phone's acknowledgements. Until that timeout has passed, a phone that is
+// reported as online may still not have the notification.
 func (m *Machine) awaitAcksAgain(now time.Time, p *phone) {
 	for t := range m.targetsOf(p) {
 		if t.call.note != nil && t.call.options.RequirePush {
@@ -164,7 +166,7 @@ func (m *Machine) awaitAcksAgain(now time.Time, p *phone) {
 	}
 }
 
-func (p *phone) learn(s PhoneState) {
+func (p *phone) setState(s PhoneState) {
 	p.state = s
 	p.fresh = true
 	p.offline = !s.Online
@@ -208,7 +210,7 @@ func (m *Machine) pushKnown(now time.Time, t *target) bool {
 
 // warn gives a call the warnings that hold for it now. The error is for a call that requires a push.
 func (m *Machine) warn(now time.Time, c *Call) error {
-	if m.clockOffset.Abs() >= farOff {
+	if m.clockOffset.Abs() >= maxClockSkew {
 		m.addWarning(c, Warning{Problem: ComputerClock, Offset: m.clockOffset})
 	}
 	for _, t := range c.targets {
@@ -241,7 +243,7 @@ func (m *Machine) warn(now time.Time, c *Call) error {
 			m.addWarning(c, Warning{Problem: SharedClock, Phone: p.key, Offset: m.clockOffset})
 		}
 		// If both are off by the same, it is this computer's clock that is wrong.
-		if p.clockOffset.Abs() >= farOff && (p.clockOffset+m.clockOffset).Abs() >= farOff {
+		if p.clockOffset.Abs() >= maxClockSkew && (p.clockOffset+m.clockOffset).Abs() >= maxClockSkew {
 			m.addWarning(c, Warning{Problem: PhoneClock, Phone: p.key, Offset: p.clockOffset})
 		}
 	}

@@ -14,6 +14,9 @@ import (
 	"blindpost/internal/card"
 )
 
+// This file begins and ends a request: a question that the phones display as a card. A request's [Call] has one target
+// for each phone, which tracks the delivery to that phone.
+
 // maxBody bounds a card as JSON, in bytes. Escapes and the lines of a diff make it larger than its text.
 const maxBody = 4 << 20
 
@@ -173,8 +176,8 @@ func (m *Machine) formFor(r *request, p *phone) form {
 	return formPlain
 }
 
-// admit adds waiting requests to each phone's list of open requests, oldest first, as far as maxListSize allows.
-func (m *Machine) admit() {
+// listWaitingRequests adds waiting requests to each phone's list of open requests, oldest first, as far as maxListSize allows.
+func (m *Machine) listWaitingRequests() {
 	used := map[*phone]int{}
 	// The first pass adds up the requests that are already listed, so that they keep their place. The second adds
 	// others.
@@ -225,7 +228,7 @@ func (m *Machine) reviewRequest(now time.Time, c *Call) {
 		err = c.targets[0].result.Err
 	case !c.any(shows) && c.all(func(t *target) bool { return t.result != nil }):
 		err = c.request.cannotShow()
-	case !sent && m.outage(now, c):
+	case !sent && m.connectTimedOut(now, c):
 		err = m.notConnected()
 	default:
 		err = m.warn(now, c)

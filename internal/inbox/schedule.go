@@ -16,14 +16,14 @@ const (
 	classAnnouncement class = iota
 	classReply
 	classPreview
-	classAlarm // a notification of high priority
+	classHighPriority // a notification of high priority
 	classWithdrawal
 	classNotification
 )
 
 // The shares of the relay's limit that some classes leave free for the more urgent ones.
 const (
-	shareKeptByAlarms        = 0.05
+	shareKeptByHighPriority  = 0.05
 	shareKeptByWithdrawals   = 0.1
 	shareKeptByNotifications = 1.0 / 6
 )
@@ -81,8 +81,8 @@ func (m *Machine) earliest(c class) time.Time {
 		return latest(m.budget.next(phones, 0), m.livePaused)
 	case classPreview: // it completes a notification that has left, so it keeps nothing free
 		return m.budget.next(phones, 0)
-	case classAlarm:
-		return m.budget.next(phones, shareKeptByAlarms)
+	case classHighPriority:
+		return m.budget.next(phones, shareKeptByHighPriority)
 	case classWithdrawal:
 		return latest(m.budget.next(phones, shareKeptByWithdrawals), m.budget.nextList(phones, phones), m.livePaused)
 	default:
@@ -153,7 +153,7 @@ func lifetime(now time.Time, targets []*target) (longest time.Duration) {
 
 // nextReply sends a connected phone what it waits for: acknowledgements, the list, and bodies.
 func (m *Machine) nextReply(now time.Time, p *phone) *Message {
-	p.wants = slices.DeleteFunc(p.wants, func(w want) bool { return m.wanted(p, w) == nil })
+	p.wants = slices.DeleteFunc(p.wants, func(w bodyRequest) bool { return m.fetchTarget(p, w) == nil })
 	acks := slices.ContainsFunc(p.acks, (*ack).ready)
 	owed := acks || p.needsList || len(p.wants) > 0
 	if p.offline || m.holdsLive() || !owed {

@@ -31,8 +31,8 @@ type Transport interface {
 	SetBusy(busy bool)
 }
 
-// lastWords is how long a service that stops tries to send its withdrawals.
-const lastWords = time.Second
+// shutdownGrace is how long a service that stops tries to send its withdrawals.
+const shutdownGrace = time.Second
 
 // maxQueuedLive is how many live messages may wait for the transport before the machine holds back the next.
 const maxQueuedLive = 8
@@ -69,7 +69,7 @@ func NewService(cfg Config, t Transport) *Service {
 	cfg.RunID = rand.Text()[:16]
 	s := &Service{transport: t, wake: make(chan struct{}, 1), machine: NewMachine(cfg, time.Now()),
 		cancels: map[*Message]context.CancelFunc{}, callers: map[*Call]caller{}}
-	s.alarms.turn = make(chan struct{}, 1)
+	s.alarms.commandLock = make(chan struct{}, 1)
 	s.alarms.phonesChanged = make(chan struct{}, 1)
 	s.sending, s.stopSending = context.WithCancel(context.Background())
 	s.timer = time.AfterFunc(time.Hour, func() { s.Update(func(*Machine, time.Time) {}) })
@@ -204,7 +204,7 @@ func (s *Service) Run(ctx context.Context) {
 	stopped := make(chan *time.Timer, 1)
 	context.AfterFunc(ctx, func() {
 		s.Update(func(m *Machine, _ time.Time) { m.Stop(context.Cause(ctx)) })
-		stopped <- time.AfterFunc(lastWords, s.stopSending)
+		stopped <- time.AfterFunc(shutdownGrace, s.stopSending)
 	})
 	for {
 		select {

@@ -41,7 +41,7 @@ func (s *Service) Keep(last Snapshot, write func(Snapshot) error) {
 	})
 }
 
-func (s *Service) keeps() bool {
+func (s *Service) isPersistent() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.store.write != nil
@@ -103,7 +103,7 @@ func (s *Service) HasStaleBacklog() bool {
 // Queue puts a notification into the outbox, and reports whether it is durable there. If it cannot be, Queue warns
 // and waits for the relay as [Service.Notify] does, for as long as ctx lasts.
 func (s *Service) Queue(ctx context.Context, n Notification, o Options) (durable bool, _ error) {
-	if !s.keeps() {
+	if !s.isPersistent() {
 		o.warn(Warning{Problem: NotQueued})
 		o.ConnectTimeout = MaxQueuedAge
 		return false, s.Notify(ctx, n, o)

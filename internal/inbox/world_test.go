@@ -44,11 +44,11 @@ type world struct {
 	lossy, reports bool
 
 	// The network is down until workingSince, and the computer sleeps until awake. epoch grows with each outage, which
-	// discards what is in transit. alive is true while the connection works, and believed until the computer notices its
+	// discards what is in transit. alive is true while the connection works, and seemsAlive until the computer notices its
 	// loss.
 	workingSince, awake time.Time
 	epoch               int
-	alive, believed     bool
+	alive, seemsAlive   bool
 	timer               time.Time
 	// held are the stored messages without a result.
 	held []*held
@@ -192,7 +192,7 @@ func (w *world) run(d time.Duration) {
 
 const latency = 40 * time.Millisecond
 
-// computer gives the machine an event as soon as it is awake, and does what it wants.
+// computer runs do as soon as the simulated computer is awake. It then steps the machine and carries out its output.
 func (w *world) computer(do func()) {
 	if w.now.Before(w.awake) {
 		w.at(w.awake, func() { w.computer(do) })
@@ -267,7 +267,7 @@ func (w *world) outage(d time.Duration) {
 	w.epoch++
 	noticed := latest(w.now, w.awake).Add(w.between(4*time.Second, 7*time.Second))
 	w.at(noticed, func() {
-		w.believed = false
+		w.seemsAlive = false
 		w.computer(func() { w.m.Disconnected(w.now, errNoNetwork) })
 	})
 	w.at(latest(noticed, w.workingSince).Add(w.between(time.Second, 3*time.Second)), w.connect)
@@ -286,7 +286,7 @@ func latest(a, b time.Time) time.Time { return slices.MaxFunc([]time.Time{a, b},
 
 func (w *world) connect() {
 	w.alive = true
-	w.believed = true
+	w.seemsAlive = true
 	w.inWindow = 0
 	w.windowStart = w.now.Add(-w.between(0, time.Minute))
 	for _, h := range w.held {
@@ -303,8 +303,8 @@ func (w *world) connect() {
 
 func (w *world) send(msg *inbox.Message) {
 	h := &held{Message: msg, body: must(json.Marshal(msg.Body))}
-	if !w.believed || len(h.body) > 95_000 || (!msg.Live && len(h.body) > 64_800) {
-		w.fail("a %s of %d bytes is sent; connected: %v", msg.Kind, len(h.body), w.believed)
+	if !w.seemsAlive || len(h.body) > 95_000 || (!msg.Live && len(h.body) > 64_800) {
+		w.fail("a %s of %d bytes is sent; connected: %v", msg.Kind, len(h.body), w.seemsAlive)
 	}
 	if msg.Live {
 		w.toRelay(func() {
@@ -461,7 +461,7 @@ func (w *world) report(phones ...*device) inbox.Report {
 	return r
 }
 
-// handle is a visible page that takes a message.
+// handle delivers a message to a phone whose app is visible, and sends the app's replies.
 func (w *world) handle(d *device, h *held) {
 	w.ring(d, h, w.now)
 	var body struct {
