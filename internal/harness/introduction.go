@@ -18,7 +18,8 @@ type Introduction struct {
 	Pairings []*Phone
 }
 
-// AcceptIntroduction says yes. For a computer that one of the known phones is paired with, it gives that one's keys.
+// AcceptIntroduction approves r, and answers with the phone's public keys for each computer that r lists. If one of the
+// known phones is already paired with that computer, its keys are used. Otherwise new keys are generated.
 func (p *Phone) AcceptIntroduction(r Request, known ...*Phone) *Introduction {
 	p.t.Helper()
 	in := &Introduction{phone: p, hosts: r.Card.Computers}

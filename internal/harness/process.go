@@ -222,7 +222,7 @@ func (p *Process) Line(text string) string {
 	p.t.Helper()
 	line, next, err := p.Output.Await(text, p.read, p.done, p.Patience)
 	if err != nil {
-		p.t.Fatalf("%v: %v", err, p)
+		p.t.Fatalf("failed to wait for a line (%v) from %v", err, p)
 	}
 	p.read = next
 	return strings.TrimSpace(line)

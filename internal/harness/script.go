@@ -160,7 +160,8 @@ func setUp(env *testscript.Env, v Versions) (err error) {
 	return w.moveTo(firstComputer, env.Setenv)
 }
 
-// moveTo gives the following commands the home of a computer. A secret's background process lives below TMPDIR.
+// moveTo switches the script to another simulated computer, which has its own HOME and TMPDIR. TMPDIR matters because
+// the background process of an identity that is passed as a secret keeps its files there.
 func (w *world) moveTo(computer string, setenv func(name, value string)) error {
 	home := filepath.Join(w.env.WorkDir, computer)
 	setenv("COMPUTER", computer)

@@ -31,8 +31,8 @@ type scriptRelay struct {
 	end          func(os.Signal) // nil while it is down
 
 	// A relay with a clock runs in this process.
-	node  *standalone.Node
-	ahead atomic.Int64 // of the real time, in nanoseconds
+	node        *standalone.Node
+	clockOffset atomic.Int64 // from the real time, in nanoseconds
 
 	// With Versions.Lambda, every relay is a local stack.
 	lambda    *Lambda
@@ -60,7 +60,7 @@ func (w *world) relay(args []string) {
 		}
 		w.startRelay(r)
 	case len(args) == 2 && args[0] == "pass" && r.node != nil:
-		w.pass(r, args[1])
+		w.advanceClock(r, args[1])
 	case len(args) == 2 && args[0] == "pass" && r.lambda != nil:
 		r.lambda.control("pass " + args[1])
 	default:
@@ -124,7 +124,7 @@ func (w *world) startInProcess(r *scriptRelay) {
 		DataDir: r.dir,
 		Limits:  standalone.DefaultLimits(),
 		Log:     slog.New(slog.NewJSONHandler(r.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
-		Now:     func() time.Time { return time.Now().Add(time.Duration(r.ahead.Load())) },
+		Now:     func() time.Time { return time.Now().Add(time.Duration(r.clockOffset.Load())) },
 		WebPush: &webpush.Options{Subject: "mailto:operator@example.org", Hosts: []string{w.pushes.Host}, RootCAs: w.cert.Roots},
 	}
 	config.Transport.TLS = &tls.Config{Certificates: []tls.Certificate{w.cert.Pair}, NextProtos: []string{"http/1.1"}}
@@ -153,12 +153,12 @@ func (w *world) startInProcess(r *scriptRelay) {
 	}
 }
 
-// pass advances the relay's clock, and runs its periodic sweep, which fires alarms, for each minute.
-func (w *world) pass(r *scriptRelay, duration string) {
+// advanceClock advances the relay's clock, and runs its periodic sweep, which fires alarms, for each minute.
+func (w *world) advanceClock(r *scriptRelay, duration string) {
 	left, err := time.ParseDuration(duration)
 	check(w, err)
 	for ; left > 0; left -= time.Minute {
-		r.ahead.Add(int64(min(left, time.Minute)))
+		r.clockOffset.Add(int64(min(left, time.Minute)))
 		check(w, r.node.Sweep(w.Context()))
 	}
 }

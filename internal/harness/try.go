@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// Try lets a program that is no test use processes and phones. It returns their failures, after cleaning up.
+// Try runs use with a substitute testing.TB, so that a program other than a test can use [Process] and [Phone]. It runs
+// the registered cleanups, and returns the reported failures.
 func Try(ctx context.Context, use func(testing.TB)) error {
 	t := &attempt{ctx: ctx}
 	var running sync.WaitGroup
