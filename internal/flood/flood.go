@@ -44,9 +44,9 @@ type Throttle struct {
 	Edge  bool // the HTTP endpoints exist, with the same throttle
 }
 
-// passes returns the most traffic that the throttle lets through in d. AWS does not say whether the routes of a stage
+// maxTraffic returns the most traffic that the throttle lets through in d. AWS does not say whether the routes of a stage
 // share one token bucket, so this assumes one for connects and one for frames.
-func (t Throttle) passes(d time.Duration) Traffic {
+func (t Throttle) maxTraffic(d time.Duration) Traffic {
 	each := float64(t.Burst) + float64(t.Rate)*d.Seconds()
 	most := Traffic{Connects: each, Messages: each, AppRequests: AppBurst + AppRate*d.Seconds()}
 	if t.Edge {
@@ -61,7 +61,7 @@ const (
 )
 
 // Monthly is what a month of the worst flood costs without the brake.
-func (t Throttle) Monthly() float64 { return daysAMonth * t.passes(day).USD() }
+func (t Throttle) Monthly() float64 { return daysAMonth * t.maxTraffic(day).USD() }
 
 const (
 	// MetricsLag is how old a request is assumed to be before CloudWatch counts it.
@@ -76,45 +76,47 @@ const (
 	// The bounds of the time between two counts. The upper one keeps what `aws status` shows recent.
 	minPause = 2 * time.Minute
 	maxPause = time.Hour
-	// reaction is the longest time from a request that exceeds a limit until the throttle holds.
-	reaction = MetricsLag + minPause + schedule + ThrottleLag
+	// reactionTime is the longest time from a request that exceeds a limit until the throttle holds.
+	reactionTime = MetricsLag + minPause + schedule + ThrottleLag
 )
 
-// Pause is how long the brake may wait before it counts again, with so many US dollars of the allowance left. Reading
-// metrics every minute would cost more than a household does, so it waits as long as the worst flood needs to spend them.
-func (t Throttle) Pause(left float64) time.Duration {
-	perMinute := t.passes(time.Minute).USD() - t.passes(0).USD()
-	return pause(left, perMinute)
+// Pause is how long the brake may wait before it reads the metrics again: as long as the worst flood needs to spend the
+// rest of the day's allowance. Reading them every minute would cost more than a household's own traffic.
+func (t Throttle) Pause(remainingUSD float64) time.Duration {
+	perMinute := t.maxTraffic(time.Minute).USD() - t.maxTraffic(0).USD()
+	return pause(remainingUSD, perMinute)
 }
 
-func pause(left, perMinute float64) time.Duration {
-	minutes := min(left/perMinute, maxPause.Minutes())
+func pause(remainingUSD, perMinute float64) time.Duration {
+	minutes := min(remainingUSD/perMinute, maxPause.Minutes())
 	return max(time.Duration(minutes*float64(time.Minute)), minPause)
 }
 
-// AppShare is the part of the daily allowance above which the web app's traffic closes the app's API alone.
+// AppShare is the fraction of the daily allowance that the web app may use. Above it, the brake blocks only the app.
 const AppShare = 0.5
 
 // AppPause is [Throttle.Pause] for what is left of the web app's share.
-func AppPause(left float64) time.Duration { return pause(left, 60*AppRate*PerAppRequest) }
+func AppPause(remainingUSD float64) time.Duration {
+	return pause(remainingUSD, 60*AppRate*PerAppRequest)
+}
 
 // AppMost is the most that the web app costs in a day with the brake: its share, and what passes until its API is closed.
 func AppMost(allowance float64) float64 {
-	return AppShare*allowance + Throttle{}.passes(reaction).AppRequests*PerAppRequest
+	return AppShare*allowance + Throttle{}.maxTraffic(reactionTime).AppRequests*PerAppRequest
 }
 
-// Counting is what reading the metrics costs in a month, with so many US dollars of the allowance left all the time.
-func (t Throttle) Counting(left float64) float64 {
+// Counting is the monthly cost of reading the metrics, if the unspent allowance stays at remainingUSD.
+func (t Throttle) Counting(remainingUSD float64) float64 {
 	metrics := 3.0
 	if t.Edge {
 		metrics++
 	}
-	return daysAMonth * metrics * PerMetric * float64(day) / float64(t.Pause(left))
+	return daysAMonth * metrics * PerMetric * float64(day) / float64(t.Pause(remainingUSD))
 }
 
 // MonthlyBraked is what a month of the worst flood costs with a daily allowance in US dollars. That flood stays just
 // below the allowance until late each day, and then runs at the throttle until the brake holds.
 func (t Throttle) MonthlyBraked(allowance float64) float64 {
-	overshoot := t.passes(reaction).USD()
+	overshoot := t.maxTraffic(reactionTime).USD()
 	return min(t.Monthly(), daysAMonth*(allowance+overshoot)) + t.Counting(0)
 }
