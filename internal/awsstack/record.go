@@ -51,8 +51,8 @@ func IsMissing(err error) bool {
 	return ok && e.ErrorCode() == "ValidationError" && strings.Contains(e.ErrorMessage(), "does not exist")
 }
 
-// RecordOf returns the record in a template. Templates of earlier releases have none, and yield the settings whose loss would
-// hurt most: who is admitted, and the table. Any other template yields nothing.
+// RecordOf returns the record in a template. Templates of earlier releases have none, so it recovers the most important
+// settings from a function's environment: admission, quota and table. Any other template yields nothing.
 func RecordOf(template string) Record {
 	var t object
 	if json.Unmarshal([]byte(template), &t) != nil {
@@ -62,20 +62,20 @@ func RecordOf(template string) Record {
 	for _, stage := range ofType(at(t, "Resources"), "AWS::ApiGatewayV2::Stage") {
 		r.AccessLog = r.AccessLog || at(stage, "Properties", "AccessLogSettings") != nil
 	}
-	if written := at(t, "Metadata", RecordKey); written != nil {
-		r.ByCommand, _ = written["ByCommand"].(bool)
-		r.Version, _ = written["Version"].(string)
-		for name, value := range at(written, "Settings") {
+	if metadata := at(t, "Metadata", RecordKey); metadata != nil {
+		r.ByCommand, _ = metadata["ByCommand"].(bool)
+		r.Version, _ = metadata["Version"].(string)
+		for name, value := range at(metadata, "Settings") {
 			r.Settings[name] = fmt.Sprint(value)
 		}
 		return r
 	}
 	variables := at(t, "Resources", "Message", "Properties", "Environment", "Variables")
-	for name, told := range map[string]settings.Named{
+	for name, setting := range map[string]settings.Named{
 		settings.Admission.Name: settings.Admission, settings.Admitted.Name: settings.Admitted, settings.Quota.Name: settings.Quota,
 		settings.TableInUse.Name: settings.Table, // the stack's own table is a Ref
 	} {
-		if text, _ := variables[told.It().Variable()].(string); text != "" && text != told.It().Default {
+		if text, _ := variables[setting.It().Variable()].(string); text != "" && text != setting.It().Default {
 			r.Settings[name] = text
 		}
 	}

@@ -87,9 +87,9 @@ func Parse(chosen map[string]string) (settings.Values, error) {
 }
 
 // Variables returns the environment variables that pass these settings to a function.
-func Variables(told map[string]string) map[string]string {
+func Variables(values map[string]string) map[string]string {
 	variables := map[string]string{}
-	for name, text := range told {
+	for name, text := range values {
 		if name == settings.Admitted.Name && admitlist.NeedsFile(text) {
 			variables[admitlist.Marker] = admitlist.File
 		} else {
@@ -109,14 +109,14 @@ func AdmittedFile(v settings.Values) []byte {
 
 // checkFunctions runs the check that the functions run when they start.
 func checkFunctions(v settings.Values) error {
-	told := v.Told(settings.Functions)
-	told[settings.Table.Name] = "table"
-	told[settings.IngressQueueURL.Name] = "https://sqs.us-east-1.amazonaws.com/123456789012/ingress.fifo"
-	theirs := settings.For(settings.Functions, settings.Line)
-	for name, text := range told {
-		if err := theirs.Set("", settings.Line, name, text); err != nil {
+	values := v.Told(settings.Functions)
+	values[settings.Table.Name] = "table"
+	values[settings.IngressQueueURL.Name] = "https://sqs.us-east-1.amazonaws.com/123456789012/ingress.fifo"
+	functionSettings := settings.For(settings.Functions, settings.Line)
+	for name, text := range values {
+		if err := functionSettings.Set("", settings.Line, name, text); err != nil {
 			return err
 		}
 	}
-	return functions.Check(theirs.WithoutDefaults(), settings.Message)
+	return functions.Check(functionSettings.WithoutDefaults(), settings.Message)
 }
