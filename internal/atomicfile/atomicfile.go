@@ -53,7 +53,7 @@ func write(name string, content []byte, mode fs.FileMode, move func(temporary, n
 	}
 	defer func() { _ = f.Close() }() // Sync has reported what Close could
 	_, err = f.Write(content)
-	err = errors.Join(err, f.Chmod(mode), f.Sync(), readyToMove(f))
+	err = errors.Join(err, f.Chmod(mode), f.Sync(), prepareRename(f))
 	if err == nil {
 		err = move(f.Name(), name)
 	}

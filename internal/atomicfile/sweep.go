@@ -29,10 +29,10 @@ const (
 func createTemporary(dir string) (*os.File, error) {
 	for {
 		f, err := os.CreateTemp(dir, fmt.Sprintf("%s%d-*", prefix, os.Getpid()))
-		if err != nil || claim(f) {
+		if err != nil || lockTemporary(f) {
 			return f, err
 		}
-		// A sweep has come between the two steps, and removes the empty file.
+		// A concurrent Sweep found the file before it was locked, and removes it. Try again with a new one.
 		_ = f.Close()
 	}
 }

@@ -8,11 +8,12 @@ import (
 	"os"
 )
 
-// Windows renames no open file, so a lock would end too early. The pid in the name stands in for it.
+// Windows cannot rename an open file, so a writer cannot keep its temporary file locked until the rename. Sweep checks
+// the process id in the file's name instead.
 
-func claim(*os.File) bool { return true }
+func lockTemporary(*os.File) bool { return true }
 
-func readyToMove(f *os.File) error { return f.Close() }
+func prepareRename(f *os.File) error { return f.Close() }
 
 // probeWriter looks for the process that wrote a temporary file. If the pid exists, the result is writerUnknown, because
 // pids are reused. That is safe, since Windows refuses to remove an open file.

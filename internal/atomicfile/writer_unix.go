@@ -14,8 +14,8 @@ import (
 // A writer locks its temporary file. The lock ends with the process, and unlike a pid it means the same in another
 // container and after a reboot.
 
-// claim locks a new file, and reports false if a sweep was first. On a file system without locks it reports true.
-func claim(f *os.File) bool {
+// lockTemporary locks a new file, and reports false if a sweep was first. On a file system without locks it reports true.
+func lockTemporary(f *os.File) bool {
 	if errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB), unix.EWOULDBLOCK) {
 		return false
 	}
@@ -23,10 +23,11 @@ func claim(f *os.File) bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// readyToMove leaves the file open, so that it is locked until it has its name.
-func readyToMove(*os.File) error { return nil }
+// prepareRename leaves the file open, so that it is locked until it has its name.
+func prepareRename(*os.File) error { return nil }
 
-// probeWriter keeps a writer from claiming the file until release is called.
+// probeWriter tests the lock of a temporary file to learn whether its writer is still running. If the file is unlocked,
+// no writer can lock it until release is called.
 func probeWriter(path string, _ int) (_ writerState, release func()) {
 	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	if err != nil {
