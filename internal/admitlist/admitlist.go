@@ -1,5 +1,6 @@
-// Package admitlist says how the setting admitted reaches the functions on AWS. Lambda takes 4 KB of variables in all, so
-// a long list is deployed as a file beside the program. Like a variable, that file changes and rolls back with the stack.
+// Package admitlist passes the setting "admitted", the allowlist of ids that may use the relay, to the Lambda
+// functions. Lambda allows 4 KB of environment variables in all, so a long list is deployed as a file beside the
+// program. Like a variable, that file changes and rolls back with the stack.
 package admitlist
 
 import "fmt"
@@ -7,9 +8,9 @@ import "fmt"
 const (
 	// File is the name of the file. Its text is the value of the setting.
 	File = "admitted.txt"
-	// Marker is the variable that tells an operator's command of the file. It lacks the prefix of settings, because
-	// earlier releases refuse a setting that they do not know. The functions do not rely on it, because CloudFormation
-	// changes their variables and their code in two steps.
+	// Marker is the environment variable from which an operator's command learns that the list is in File. It lacks the
+	// prefix of settings, because earlier releases refuse a setting that they do not know. The functions do not rely on
+	// it, because CloudFormation changes their variables and their code in two steps.
 	Marker = "ADMITTED_FILE"
 	// Most is how many ids of computers a list may have. The template records the list, and CloudFormation takes
 	// 51,200 bytes in a request.
