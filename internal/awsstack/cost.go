@@ -10,7 +10,7 @@ import (
 )
 
 // FrameFunctionCost says what the setting frame-function costs. A simulation in functions/internal/costrun checks the figure.
-const FrameFunctionCost = "It adds a call of a function to each frame, which costs a household about 0.02 USD a month, " +
+const FrameFunctionCost = "It adds a function call to each frame, which costs a household about 0.02 USD a month, " +
 	"and a cold start after some idle minutes."
 
 func throttleOf(v settings.Values) flood.Throttle {

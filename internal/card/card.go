@@ -127,7 +127,7 @@ func (c Card) Accepts(r Response) bool {
 func (c Card) Check() error {
 	switch {
 	case types[c.Type] == nil:
-		return fmt.Errorf("there is no card of the type %q", c.Type)
+		return fmt.Errorf("unknown card type %q", c.Type)
 	case strings.TrimSpace(c.Title) == "":
 		return errors.New("the request has no text")
 	case c.Approvals < 0 || c.Approvals == 1:

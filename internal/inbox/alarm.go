@@ -30,10 +30,10 @@ const (
 
 // Errors of the calls about alarms.
 var (
-	ErrRelayLacksAlarms = errors.New("the relay is of an older version, which keeps no alarms: upgrade it")
+	ErrRelayLacksAlarms = errors.New("the relay is of an older version, which does not support alarms: upgrade it")
 	// ErrPhoneLacksAlarms is in a [PhoneError].
 	ErrPhoneLacksAlarms = errors.New("its app cannot show alarms")
-	ErrNoAlarm          = errors.New("there is no such alarm")
+	ErrNoAlarm          = errors.New("alarm not found")
 	ErrTooManyPhones    = fmt.Errorf("an alarm can ring at most %d phones", MaxAlarmPhones)
 	// ErrTooFast is the error of an [AlarmTransport] whose command has met the relay's rate limit.
 	ErrTooFast = errors.New("the relay's rate limit was reached")

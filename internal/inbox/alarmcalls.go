@@ -150,7 +150,7 @@ func (s *Service) notifyCancelled(ctx context.Context, name string, o Options) {
 	if len(tell.Phones) == 0 {
 		return
 	}
-	n := Notification{Title: "Cancelled: " + strings.TrimSpace(name), Body: "The alarm is not set any more."}
+	n := Notification{Title: "Cancelled: " + strings.TrimSpace(name), Body: "The alarm is no longer set."}
 	if err := s.Notify(ctx, n, tell); err != nil {
 		o.warn(Warning{Problem: NotToldCancelled, Reason: err.Error()})
 	}

@@ -23,7 +23,7 @@ func (e *UnapprovableError) Error() string {
 	if e.Possible == 0 {
 		return "no phone can approve this request"
 	}
-	return fmt.Sprintf("the request needs %d approvals, and can get only %d", e.Needed, e.Possible)
+	return fmt.Sprintf("the request needs %d approvals, but can get only %d", e.Needed, e.Possible)
 }
 
 // needed is how many phones must say yes.
@@ -42,7 +42,7 @@ func (m *Machine) checkApprovals(c *Call) error {
 		}
 	}
 	if chosen > 0 && chosen < needed { // without any, the call ends with ErrNoPhone
-		return fmt.Errorf("%w: the request needs %d approvals, and would go to only %d", ErrTooFewPhones, needed, chosen)
+		return fmt.Errorf("%w: the request needs %d approvals, but would go to only %d", ErrTooFewPhones, needed, chosen)
 	}
 	return nil
 }

@@ -24,11 +24,11 @@ func (m *Machine) Notify(now, deadline time.Time, n Notification, options Option
 	size := n.Size()
 	switch url := strings.ToLower(n.URL); {
 	case size > MaxNotification:
-		return nil, fmt.Errorf("%w: the notification has %d bytes, and the limit is %d", ErrTooLarge, size, MaxNotification)
+		return nil, fmt.Errorf("%w: the notification is %d bytes, but the limit is %d", ErrTooLarge, size, MaxNotification)
 	case url != "" && !strings.HasPrefix(url, "https://") && !strings.HasPrefix(url, "http://"):
 		return nil, errors.New("the link of a notification must begin with https:// or http://")
 	case options.Repeat != 0 && (options.Repeat < MinRepeat || options.Repeat > MaxRepeat):
-		return nil, fmt.Errorf("the time between two rings must be from %v to %v", MinRepeat, MaxRepeat)
+		return nil, fmt.Errorf("the repeat interval must be from %v to %v", MinRepeat, MaxRepeat)
 	}
 	if options.alarmEnd.End != "" {
 		size += len(encode(options.alarmEnd))

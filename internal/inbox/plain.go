@@ -131,7 +131,7 @@ func newPlainItem(r *request, label string) *plainItem {
 	if fits(text) {
 		return p
 	}
-	tooLarge := fmt.Errorf("%w: the request takes %d bytes, and this phone's app shows at most %d", ErrTooLarge, p.size, maxPlain)
+	tooLarge := fmt.Errorf("%w: the request is %d bytes, but this phone's app shows at most %d", ErrTooLarge, p.size, maxPlain)
 	p.Cut = true
 	p.cut = true
 	keep := len(text) - cuttable

@@ -93,7 +93,7 @@ func (m *Machine) Ask(now, deadline time.Time, id string, req Request) (*Call, e
 	}
 	r.body = encode(r.card)
 	if len(r.body) > maxBody {
-		return nil, fmt.Errorf("%w: the request has %d bytes as JSON, and the limit is %d", ErrTooLarge, len(r.body), maxBody)
+		return nil, fmt.Errorf("%w: the request is %d bytes as JSON, but the limit is %d", ErrTooLarge, len(r.body), maxBody)
 	}
 	sum := sha256.Sum256(r.body)
 	r.hash = base64.RawURLEncoding.EncodeToString(sum[:])
@@ -110,7 +110,7 @@ func fit(c card.Card, cutDetail bool) (card.Card, error) {
 	if over <= 0 {
 		return c, nil
 	}
-	tooLarge := fmt.Errorf("%w: the request has %d bytes, and the limit is %d", ErrTooLarge, c.Size(), card.MaxSize)
+	tooLarge := fmt.Errorf("%w: the request is %d bytes, but the limit is %d", ErrTooLarge, c.Size(), card.MaxSize)
 	if !cutDetail {
 		return c, tooLarge
 	}

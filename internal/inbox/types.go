@@ -17,7 +17,7 @@ type Key = [32]byte
 var (
 	ErrNoPhone      = errors.New("no phone is paired")
 	ErrUnanswered   = errors.New("no answer")
-	ErrInboxFull    = errors.New("other open requests fill the phone's list")
+	ErrInboxFull    = errors.New("the phone's list of open requests is full")
 	ErrTooLarge     = errors.New("too large")
 	ErrNotConnected = errors.New("not connected to the relay")
 

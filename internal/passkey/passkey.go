@@ -76,7 +76,7 @@ func (c *Credential) Check(challenge []byte) (Key, error) {
 		return Key{}, err
 	}
 	if len(c.ID) == 0 || len(c.ID) > maxID || !hasID(c.AuthenticatorData, c.ID) {
-		return Key{}, errors.New("the credential's id is not the authenticator's")
+		return Key{}, errors.New("the credential's id does not match the authenticator's")
 	}
 	if _, err := verifierOf(c.PublicKey); err != nil {
 		return Key{}, err
@@ -108,7 +108,7 @@ func (k Key) Verify(a *Assertion, challenge []byte) error {
 	clientDataHash := sha256.Sum256(a.ClientData)
 	digest := sha256.Sum256(slices.Concat(a.AuthenticatorData, clientDataHash[:]))
 	if !verifies(digest[:], a.Signature) {
-		return errors.New("the signature is not by this phone's passkey")
+		return errors.New("the signature was not made by this phone's passkey")
 	}
 	return nil
 }

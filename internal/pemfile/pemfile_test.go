@@ -126,14 +126,14 @@ func TestErrorsNameFileLineAndCause(t *testing.T) {
 	lines := strings.SplitAfter(s.issuer, "\n")
 	legacy := strings.Replace(encode("RSA PRIVATE KEY", []byte{1}), "\n", "\nProc-Type: 4,ENCRYPTED\nDEK-Info: AES-128-CBC,00\n\n", 1)
 	for name, tt := range map[string]struct{ chain, key, want string }{
-		"cut off":          {s.leaf + s.issuer[:100], s.key, second + "a certificate is not whole: it has no END marker"},
-		"cut in a marker":  {s.leaf + s.issuer[:15], s.key, second + "a block of unknown kind is not whole"},
-		"no END":           {s.leaf + s.issuer[:100] + "\n" + s.issuer, s.key, second + "a certificate is not whole"},
+		"cut off":          {s.leaf + s.issuer[:100], s.key, second + "a certificate is incomplete: it has no END marker"},
+		"cut in a marker":  {s.leaf + s.issuer[:15], s.key, second + "a block of unknown kind is incomplete"},
+		"no END":           {s.leaf + s.issuer[:100] + "\n" + s.issuer, s.key, second + "a certificate is incomplete"},
 		"no BEGIN":         {s.leaf + strings.Join(lines[1:], ""), s.key, "has no BEGIN marker"},
 		"a line is lost":   {s.leaf + lines[0] + lines[1] + strings.Join(lines[3:], ""), s.key, second + "a certificate is damaged: a part"},
 		"quoted in a mail": {s.leaf + strings.ReplaceAll(s.issuer, "\n", "\n> "), s.key, second + "a certificate is damaged: the text"},
 		"long dashes":      {s.leaf + strings.ReplaceAll(s.issuer, "-----", "—–"), s.key, "five plain dashes"},
-		"four dashes":      {s.leaf + s.issuer[1:], s.key, second + "a certificate is not whole: its BEGIN marker"},
+		"four dashes":      {s.leaf + s.issuer[1:], s.key, second + "a certificate is incomplete: its BEGIN marker"},
 		"wrong END":        {s.leaf + strings.Replace(s.issuer, "END CERTIFICATE", "END X", 1), s.key, "another kind of block"},
 		"from JSON":        {s.leaf, strings.ReplaceAll(s.key, "\n", `\n`), `key.pem, line 1: the private key has \n in place of line breaks`},
 		"UTF-16 appended":  {s.leaf + inUTF16(binary.LittleEndian, s.issuer) + "# \xfc", s.key, second + "the file mixes UTF-8 and UTF-16"},
@@ -148,7 +148,7 @@ func TestErrorsNameFileLineAndCause(t *testing.T) {
 		"encrypted":        {s.leaf, "\n" + encode("ENCRYPTED PRIVATE KEY", []byte{1}), "key.pem, line 2: the private key is encrypted"},
 		"encrypted, old":   {s.leaf, legacy, "key.pem, line 1: the private key is encrypted"},
 		"SSH":              {s.leaf, encode("OPENSSH PRIVATE KEY", []byte{1}), "an SSH key"},
-		"a key cut off":    {s.leaf, s.key[:120], "key.pem, line 1: the private key is not whole"},
+		"a key cut off":    {s.leaf, s.key[:120], "key.pem, line 1: the private key is incomplete"},
 		"no key inside":    {s.leaf, encode("PRIVATE KEY", s.der[0]), "the private key is damaged"},
 	} {
 		_, err := pair(tt.chain, tt.key)

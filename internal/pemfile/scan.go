@@ -77,7 +77,7 @@ func (s *scanner) scanLine(line string, number int) {
 			s.disabled = false
 		}
 		if s.open != nil && (before != dashes || after != dashes) {
-			s.open.damage = fmt.Sprintf("is not whole: its %s marker must have five plain dashes on each side", word)
+			s.open.damage = fmt.Sprintf("is incomplete: its %s marker must have five plain dashes on each side", word)
 		}
 		if word == "END" {
 			s.end(label, number)
@@ -107,10 +107,10 @@ func (s *scanner) end(label string, number int) {
 		s.disabled = false
 		return
 	case b == nil:
-		b = &block{label: label, line: number, damage: "is not whole: it ends here and has no BEGIN marker"}
+		b = &block{label: label, line: number, damage: "is incomplete: it ends here and has no BEGIN marker"}
 	case b.damage != "":
 	case label != b.label:
-		b.damage = fmt.Sprintf("is not whole: the END marker in line %d is that of another kind of block", number)
+		b.damage = fmt.Sprintf("is incomplete: the END marker in line %d is that of another kind of block", number)
 	case strings.Contains(body, `\n`):
 		b.damage = `has \n in place of line breaks, as in JSON: save it with real line breaks`
 	default:
@@ -126,7 +126,7 @@ func (s *scanner) end(label string, number int) {
 // abandon records that the open block, if there is one, has no END marker.
 func (s *scanner) abandon() {
 	if s.open != nil {
-		s.open.damage = "is not whole: it has no END marker"
+		s.open.damage = "is incomplete: it has no END marker"
 		s.add(*s.open)
 	}
 }

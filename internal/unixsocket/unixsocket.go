@@ -39,7 +39,7 @@ func address(folder, name string) (path string, release func(), _ error) {
 	short, release, err := linkedAddress(folder, name)
 	if err != nil {
 		// The cause is not wrapped: a missing temporary folder must not read as a missing socket.
-		return "", nil, fmt.Errorf("the path %s has %d bytes, a socket's may have %d, and no shorter link to it can be made (%s): choose a data folder with a shorter path",
+		return "", nil, fmt.Errorf("the path %s is %d bytes long, the limit for a socket is %d, and no shorter link to it can be made (%s): choose a data folder with a shorter path",
 			path, len(path), maxAddress, err.Error())
 	}
 	return short, release, nil

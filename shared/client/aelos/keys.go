@@ -31,7 +31,7 @@ const nonceSize = 24
 
 // ErrBox says that a sealed blob was not made by the holder of the expected key. Tampering
 // and impersonation cannot be told apart, and a retry does not help.
-var ErrBox = errors.New("sealed blob does not open")
+var ErrBox = errors.New("sealed blob cannot be decrypted")
 
 // sealBox seals a message as one self-contained blob: a random nonce, then
 // crypto_box_easy.

@@ -14,7 +14,7 @@ var (
 	// ErrReplayed says that the counter is not higher than the last one.
 	ErrReplayed = errors.New("counter is not new")
 	// ErrForged says that the Poly1305 tag of the frame is wrong.
-	ErrForged = errors.New("payload does not open")
+	ErrForged = errors.New("payload cannot be decrypted")
 	// errCounter says that a counter would be used twice.
 	errCounter = errors.New("failed to seal: counter was used before, or there is none left")
 )

@@ -191,9 +191,9 @@ func (k *reconnector) until(ctx context.Context, what string, ok func() (bool, e
 			if done, err := ok(); done || err != nil {
 				return err
 			}
-			return fmt.Errorf("%s did not come: %w", what, k.Err())
+			return fmt.Errorf("%s did not arrive: %w", what, k.Err())
 		case <-ctx.Done():
-			return fmt.Errorf("%s did not come: %w", what, context.Cause(ctx))
+			return fmt.Errorf("%s did not arrive: %w", what, context.Cause(ctx))
 		}
 	}
 }

@@ -117,7 +117,7 @@ func (e PipeInvited) LogValue() slog.Value { return slog.GroupValue(slog.Any("fr
 
 // Format implements fmt.Formatter, so that no verb shows the id and the headers.
 func (e PipeInvited) Format(f fmt.State, _ rune) {
-	_, _ = fmt.Fprintf(f, "pipe asked for by %v", e.From)
+	_, _ = fmt.Fprintf(f, "pipe requested by %v", e.From)
 }
 
 // Throttled says that stored messages have hit the relay's per-minute limit. They are held, and

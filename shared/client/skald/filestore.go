@@ -132,7 +132,7 @@ func (f *FileStore) Load() (State, error) {
 		s, err = decodeState(b)
 	}
 	if err != nil {
-		return State{}, fmt.Errorf("%w (file %s). It is damaged, or of a newer version: put a copy of it back, or move it away and pair again with a new identity", err, f.path)
+		return State{}, fmt.Errorf("%w (file %s). It is damaged, or from a newer version: put a copy of it back, or move it away and pair again with a new identity", err, f.path)
 	}
 	return s, nil
 }

@@ -241,7 +241,7 @@ func (l *ledger) next(key PublicKey, dated bool) (uint64, error) {
 			return 0, err
 		}
 		if next > maxCounter-reserveBlock {
-			return 0, errors.New("failed to count: counters are used up")
+			return 0, errors.New("the message counters are exhausted")
 		}
 		// A block within the current slot is safe even if it cannot be saved, because a later process starts in a
 		// later slot.

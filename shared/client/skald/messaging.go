@@ -107,7 +107,7 @@ func (m *member) SendSealed(ctx context.Context, to PublicKey, s Sealed, live bo
 	return m.transmit(ctx, to, live, nil, func() (Sealed, error) { return s, nil })
 }
 
-var errOutboxFull = errors.New("too much is held for this recipient")
+var errOutboxFull = errors.New("too much data is queued for this recipient")
 
 // transmit writes the message that seal makes, or holds it in the outbox. It waits for room there
 // without writeSlot, so that one recipient does not hold up the others.

@@ -301,7 +301,7 @@ func (s *sender) answeredLocked(r *skaldpb.Result) {
 		a = answer{err: newRelayError(e.GetCode(), e.GetMessage(), false)}
 		s.l.q.push(Fault{Err: a.err}, 0)
 	case r.GetRetry():
-		a = answer{err: fmt.Errorf("%w: the relay has given up this connection", ErrNotConnected)}
+		a = answer{err: fmt.Errorf("%w: the relay has abandoned this connection", ErrNotConnected)}
 	case replyOf(r.GetAnswer()) != c.want:
 		a = answer{err: fmt.Errorf("%w: the answer belongs to another request", ErrProtocol)}
 	}

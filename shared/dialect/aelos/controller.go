@@ -27,7 +27,7 @@ func ParseController(s string) (Controller, error) {
 	}
 	switch claim {
 	case "sub", "org", "boat", "role", "exp", "nbf", "iat":
-		return Controller{}, fmt.Errorf("claim %q has a meaning of its own", claim)
+		return Controller{}, fmt.Errorf("claim %q is reserved", claim)
 	}
 	c := Controller{claim: claim, value: value}
 	var v any

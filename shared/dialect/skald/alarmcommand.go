@@ -193,7 +193,7 @@ func markAlarmUser(c *core.Conn) table.Op {
 	return core.UpdateOp(c.Group, c.Member, change, core.StillCurrent(c).Conds...)
 }
 
-var errTooManyAlarms = fmt.Errorf("a namespace has at most %d alarms", maxAlarms)
+var errTooManyAlarms = fmt.Errorf("a namespace must have at most %d alarms", maxAlarms)
 
 // withinAlarmLimits calls store if next may replace old. A check-in counts as a message in the
 // daily quotas. A check-in that takes no more space than the last is never refused for lack of

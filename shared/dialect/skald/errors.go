@@ -26,7 +26,7 @@ const (
 )
 
 // noRoom is the error text for a peer that is refused because the database is full; see limit.Space.
-const noRoom = "the relay has no room for anything new"
+const noRoom = "the relay is out of storage space"
 
 // suspendedText is the error text for the members of a suspended namespace. It is sent with
 // rate_limited, so that they retry later.

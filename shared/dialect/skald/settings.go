@@ -30,7 +30,7 @@ func CheckSettings(v settings.Values) error {
 	l := LimitsFrom(v)
 	f := &settings.Faults{Values: v}
 	for _, k := range []settings.Key[time.Duration]{settings.PairingTTL, settings.PairingTTLMax} {
-		f.When(k.Of(v)%time.Second != 0, k, "it must be whole seconds")
+		f.When(k.Of(v)%time.Second != 0, k, "it must be a whole number of seconds")
 	}
 	f.When(l.PairingTTL > l.PairingTTLMax, settings.PairingTTL, "it is longer than %s", settings.PairingTTLMax)
 	f.When(l.MaxLiveFrame < l.MaxFrame, settings.MaxLiveFrame, "it is smaller than %s", settings.MaxFrame)

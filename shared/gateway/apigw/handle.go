@@ -86,7 +86,7 @@ func (a *Adapter) GiveUp(ctx context.Context, r *record.Record, group string) er
 		c, err = newConn(group, a.o.Callback)
 	}
 	if err != nil {
-		return fmt.Errorf("failed to give up a connection: %w", err)
+		return fmt.Errorf("failed to give up on a connection: %w", err)
 	}
 	if err := a.close(ctx, c, gateway.CloseInternal, "internal error"); err != nil {
 		return err

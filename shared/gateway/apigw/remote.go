@@ -62,7 +62,7 @@ func remoteConn(id, address string, allowed []string) (gateway.Conn, error) {
 		return "", errors.New("connection id is not valid")
 	}
 	if !slices.Contains(allowed, address) {
-		return "", errors.New("the callback address of the connection is none of the allowed fronts")
+		return "", errors.New("the callback address of the connection is not one of the allowed fronts")
 	}
 	return gateway.Conn(id + "@" + remoteScheme + address), nil
 }

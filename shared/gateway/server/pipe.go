@@ -150,11 +150,11 @@ func (ps *pipes) add(c *conn, side gateway.Side) {
 		c.side.setPipe(p)
 		go ps.run(p)
 	case p.second != nil:
-		_ = c.close(gateway.ClosePolicy, "this pipe has both its sides")
+		_ = c.close(gateway.ClosePolicy, "this pipe already has two sides")
 	case p.side.Self != side.Peer || p.side.Peer != side.Self:
 		p.mismatched = true
-		_ = c.close(gateway.ClosePolicy, "the sides do not fit")
-		_ = p.first.close(gateway.ClosePolicy, "the sides do not fit")
+		_ = c.close(gateway.ClosePolicy, "the sides do not match")
+		_ = p.first.close(gateway.ClosePolicy, "the sides do not match")
 	default:
 		p.second = c
 		p.active.Store(int64(ps.srv.now()))
@@ -247,7 +247,7 @@ func (e *pipeSide) hasPipe() bool {
 // close returns the close code and reason for an end that neither side has caused.
 func (e PipeEnd) close() (gateway.CloseCode, string) {
 	if e == PipeHalfOpen {
-		return gateway.CloseGoingAway, "the other side has not come"
+		return gateway.CloseGoingAway, "the other side did not connect"
 	}
 	return gateway.CloseGoingAway, "idle"
 }
@@ -260,7 +260,7 @@ func (c *conn) closeForOtherSide() (gateway.CloseCode, string) {
 	defer c.mu.Unlock()
 	switch w := c.cause; {
 	case w.midMessage:
-		return gateway.CloseGoingAway, "the other side left in a message"
+		return gateway.CloseGoingAway, "the other side left in the middle of a message"
 	case w.byPeer && orderly(w.code):
 		return gateway.CloseNormal, "the other side has left"
 	case w.byPeer: // do not pass the peer's own reason off as the relay's

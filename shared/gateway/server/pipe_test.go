@@ -476,13 +476,13 @@ func TestPipeEndsTellTheTruth(t *testing.T) {
 		"fails":                 {shut(gateway.CloseInternal), gateway.CloseGoingAway, "the other side ended with 1011"},
 		"leaves in a message": {func(_ *pipeRig, a *rawPeer) {
 			_, _ = a.Write(append(masked(0x02, []byte("half")), clientClose(gateway.CloseNormal, "")...))
-		}, gateway.CloseGoingAway, "the other side left in a message"},
+		}, gateway.CloseGoingAway, "the other side left in the middle of a message"},
 		"breaks": {func(_ *pipeRig, a *rawPeer) { _ = a.Close() }, gateway.CloseGoingAway, "the other side: transport broke"},
 		"breaks in a frame": {func(_ *pipeRig, a *rawPeer) {
 			_, _ = a.Write(maskedHeader(0x82, 10))
 			_ = a.Close()
 		}, gateway.CloseGoingAway, "the other side: transport broke"},
-		"sends text":     {write(text("words")), gateway.CloseGoingAway, "the other side: a pipe carries binary messages"},
+		"sends text":     {write(text("words")), gateway.CloseGoingAway, "the other side: pipe messages must be binary"},
 		"sends nonsense": {write([]byte{0xf2, 0x80, 0, 0, 0, 0}), gateway.CloseGoingAway, "the other side: "},
 		"sends too much": {write(maskedHeader(0x82, 1<<20+1)), gateway.CloseGoingAway, "the other side: message is too large"},
 		"is revoked":     {closed(gateway.ClosePolicy, "revoked"), gateway.CloseGoingAway, "the other side: revoked"},

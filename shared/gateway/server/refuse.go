@@ -19,7 +19,7 @@ var (
 	refuseTLS = refusal{http.StatusForbidden, "tls_required",
 		"This relay is reached over TLS only: use wss:// or https://. Behind a proxy, the proxy must be trusted and must set X-Forwarded-Proto."}
 	refuseOrigin    = refusal{http.StatusForbidden, "origin_not_allowed", "Web pages of this origin may not connect to this relay."}
-	refusePlain     = refusal{http.StatusUpgradeRequired, "upgrade_required", "This path speaks WebSocket."}
+	refusePlain     = refusal{http.StatusUpgradeRequired, "upgrade_required", "This path requires WebSocket."}
 	refuseVersion   = refusal{http.StatusUpgradeRequired, "bad_handshake", "WebSocket version 13 is needed."}
 	refuseHandshake = refusal{http.StatusBadRequest, "bad_handshake", "The WebSocket handshake is malformed."}
 	refuseFull      = refusal{http.StatusServiceUnavailable, "too_many_connections", "The relay is full, try again later."}

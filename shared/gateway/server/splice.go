@@ -27,7 +27,7 @@ const (
 )
 
 // errUnsupported ends the connection of a peer that sends text.
-var errUnsupported = &protocolError{code: gateway.CloseUnsupported, reason: "a pipe carries binary messages"}
+var errUnsupported = &protocolError{code: gateway.CloseUnsupported, reason: "pipe messages must be binary"}
 
 // forwardFrame forwards one of the peer's data frames to the other side.
 func (c *conn) forwardFrame(h ws.Header) error {
@@ -187,5 +187,5 @@ func (c *conn) writePart(frame []byte, fin bool) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.writeFailedLocked(err)
-	return fmt.Errorf("failed to pass on: %w", err)
+	return fmt.Errorf("failed to forward: %w", err)
 }

@@ -221,7 +221,7 @@ await test("passkeys and approvals", async (t) => {
       const challenge = new TextDecoder().decode(options.challenge);
       options.challenge = new TextEncoder().encode(challenge.replace(/43:[\w-]{43}4:true/, `43:${"A".repeat(43)}4:true`));
     })],
-    "another key": [/not by this phone's passkey/, () => (globalThis.tamper = async (options) => {
+    "another key": [/not made by this phone's passkey/, () => (globalThis.tamper = async (options) => {
       const user = { id: Uint8Array.of(1), name: "thief", displayName: "thief" };
       const { rawId } = await globalThis.real.create({ publicKey: { challenge: options.challenge, rp: { name: "thief" }, user, pubKeyCredParams: [] } });
       return globalThis.real.get({ publicKey: { ...options, allowCredentials: [{ type: "public-key", id: rawId }] } });

@@ -129,7 +129,7 @@ func TestAnswers(t *testing.T) {
 		{"INVALID_ARGUMENT about the size", 400, answer(400, "INVALID_ARGUMENT", "Android message is too big", "INVALID_ARGUMENT", ""), nil, "invalid", 0, false, ""},
 		{"INVALID_ARGUMENT about another field", 400, answer(400, "INVALID_ARGUMENT", text, "INVALID_ARGUMENT", "message.data[0].value"), nil, "invalid", 0, false, ""},
 		{"INVALID_ARGUMENT without FcmError", 400, answer(400, "INVALID_ARGUMENT", text, "", "message.token"), nil, "invalid", 0, false, ""},
-		{"SENDER_ID_MISMATCH", 403, answer(403, "PERMISSION_DENIED", "SenderId mismatch", "SENDER_ID_MISMATCH", ""), nil, "suspended", time.Hour, false, "another Firebase project"},
+		{"SENDER_ID_MISMATCH", 403, answer(403, "PERMISSION_DENIED", "SenderId mismatch", "SENDER_ID_MISMATCH", ""), nil, "suspended", time.Hour, false, "a different Firebase project"},
 		{"QUOTA_EXCEEDED", 429, answer(429, "RESOURCE_EXHAUSTED", "Quota exceeded", "QUOTA_EXCEEDED", ""), nil, "failed", time.Minute, false, ""},
 		{"QUOTA_EXCEEDED with a time", 429, answer(429, "RESOURCE_EXHAUSTED", "Quota exceeded", "QUOTA_EXCEEDED", ""), map[string]string{"Retry-After": "90"}, "failed", 90 * time.Second, false, ""},
 		{"429 by another part of Google", 429, "<html>", nil, "failed", time.Minute, false, ""},

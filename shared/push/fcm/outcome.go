@@ -93,7 +93,7 @@ func (s *Sender) outcome(ctx context.Context, a response) error {
 	case code == "SENDER_ID_MISMATCH":
 		f.Cause = push.Suspended
 		f.After = wait(time.Hour)
-		f.Advice = "the phone's app belongs to another Firebase project than the service account"
+		f.Advice = "the phone's app belongs to a different Firebase project than the service account"
 		if s.logLimit.Now(s.now()) {
 			s.log.ErrorContext(ctx, "FCM rejected a phone's push token; keeping the token", "reason", f.Reason,
 				"hint", "push-fcm-account-file must belong to the app's Firebase project")

@@ -156,16 +156,16 @@ func CheckSettings(v settings.Values, apnsKey, fcmAccount, token settings.Key[st
 	key := v.IsSet(apnsKey)
 	for _, n := range []settings.Key[string]{settings.PushAPNsKeyID, settings.PushAPNsTeamID, settings.PushAPNsTopic} {
 		f.When(key && !v.IsSet(n), n, "%s needs it", apnsKey)
-		f.When(!key && v.IsSet(n), n, "it means nothing without %s", apnsKey)
+		f.When(!key && v.IsSet(n), n, "it has no effect without %s", apnsKey)
 	}
-	f.When(!key && v.IsSet(settings.PushAPNsEnvironment), settings.PushAPNsEnvironment, "it means nothing without %s", apnsKey)
-	f.When(!key && v.IsSet(settings.PushAPNsURL), settings.PushAPNsURL, "it means nothing without %s", apnsKey)
-	f.When(!v.IsSet(fcmAccount) && v.IsSet(settings.PushFCMURL), settings.PushFCMURL, "it means nothing without %s", fcmAccount)
+	f.When(!key && v.IsSet(settings.PushAPNsEnvironment), settings.PushAPNsEnvironment, "it has no effect without %s", apnsKey)
+	f.When(!key && v.IsSet(settings.PushAPNsURL), settings.PushAPNsURL, "it has no effect without %s", apnsKey)
+	f.When(!v.IsSet(fcmAccount) && v.IsSet(settings.PushFCMURL), settings.PushFCMURL, "it has no effect without %s", fcmAccount)
 	gateway := settings.PushGateway.Of(v)
 	f.When(gateway != "" && !strings.HasPrefix(gateway, "https://"), settings.PushGateway, "it must begin with https://: phones' push tokens are sent to it")
 	f.When(gateway != "" && !v.IsSet(token), settings.PushGateway, "it needs %s", token)
-	f.When(gateway == "" && v.IsSet(token), token, "it means nothing without %s", settings.PushGateway)
-	f.When(gateway != "" && key && v.IsSet(fcmAccount), settings.PushGateway, "it means nothing with keys for both platforms (%s, %s)", apnsKey, fcmAccount)
+	f.When(gateway == "" && v.IsSet(token), token, "it has no effect without %s", settings.PushGateway)
+	f.When(gateway != "" && key && v.IsSet(fcmAccount), settings.PushGateway, "it has no effect with keys for both platforms (%s, %s)", apnsKey, fcmAccount)
 	return f.Err()
 }
 

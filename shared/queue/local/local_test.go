@@ -157,7 +157,7 @@ func TestRetriesWithGrowingDelayThenPutsAside(t *testing.T) {
 		}
 		wantClose(t, q)
 		log := out.String()
-		if n := strings.Count(log, "put aside"); n != 4 {
+		if n := strings.Count(log, "job abandoned"); n != 4 {
 			t.Errorf("%d jobs logged as put aside, want 4", n)
 		}
 		for _, secret := range []string{"body-secret", "error-text"} {

@@ -183,7 +183,7 @@ func (q *Queue) finish(e entry, failed bool) {
 		q.settle(e, false)
 	case e.attempt >= q.maxAttempts:
 		q.observer.JobDead(e.kind)
-		q.log.Error("job put aside after its last attempt", "kind", e.kind, "attempts", e.attempt)
+		q.log.Error("job abandoned after its last attempt", "kind", e.kind, "attempts", e.attempt)
 		q.settle(e, true)
 	default:
 		delay := max(0, q.backoff(int(e.attempt)))

@@ -157,7 +157,7 @@ func (c *Consumer) runGroup(ctx context.Context, records []events.SQSMessage, in
 		}
 		givenUp, err := c.giveUp(ctx, m)
 		if err != nil {
-			c.o.Log.WarnContext(ctx, "failed to give up a message", "message", m.ID, "error", err)
+			c.o.Log.WarnContext(ctx, "failed to give up on a message", "message", m.ID, "error", err)
 			return
 		}
 		if givenUp {

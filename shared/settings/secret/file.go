@@ -43,11 +43,11 @@ func FileUpTo(name string, limit int64) func(context.Context) (string, error) {
 func withoutPath(err error) error {
 	if path, ok := errors.AsType[*fs.PathError](err); ok && path.Op == "open" {
 		if errors.Is(err, fs.ErrPermission) {
-			return fmt.Errorf("failed to read the file of a secret: %w", path.Err)
+			return fmt.Errorf("failed to read a secret file: %w", path.Err)
 		}
-		return fmt.Errorf("failed to read the file of a secret: %w; give the name of a file, not the secret", path.Err)
+		return fmt.Errorf("failed to read a secret file: %w; give the name of a file, not the secret", path.Err)
 	}
-	return fmt.Errorf("failed to read the file of a secret: %w", err)
+	return fmt.Errorf("failed to read a secret file: %w", err)
 }
 
 // EnsureFile makes a file with a random secret of 128 bits, which only its owner may

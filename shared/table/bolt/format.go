@@ -18,7 +18,7 @@ import (
 const format = 2
 
 var (
-	errNewer   = errors.New("a newer version of Blindpost has written it")
+	errNewer   = errors.New("a newer version of Blindpost wrote it")
 	errForeign = errors.New("it is damaged, or not a Blindpost database: " + advice)
 )
 

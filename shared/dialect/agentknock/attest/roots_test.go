@@ -31,7 +31,7 @@ func TestRootsThatWillNotDo(t *testing.T) {
 		"nothing":        {nil, "there is no certificate"},
 		"only text":      {[]byte("https://example.org/root"), "there is no certificate"},
 		"JSON":           {[]byte(`["` + strings.ReplaceAll(string(one), "\n", `\n`) + `"]`), "in place of line breaks, as in JSON"},
-		"cut":            {append(bytes.Clone(one), one[:len(one)-40]...), "is not whole"},
+		"cut":            {append(bytes.Clone(one), one[:len(one)-40]...), "is incomplete"},
 		"a key":          {append(bytes.Clone(one), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: []byte{1}})...), "number 2 is not a certificate"},
 		"damaged":        {pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: []byte{0x30, 3, 1}}), "line 1: a certificate is damaged"},
 		"too many":       {many, "more than 32"},

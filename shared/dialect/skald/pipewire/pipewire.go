@@ -117,7 +117,7 @@ func valid(m any) bool {
 }
 
 // ErrBounds says that the other end would reject a message.
-var ErrBounds = errors.New("a pipe message is over its bounds: 64 headers with 8 KiB, 1 KiB of any other text")
+var ErrBounds = errors.New("a pipe message exceeds its limits: 64 headers with 8 KiB, 1 KiB of any other text")
 
 // Encode writes a message.
 func Encode[M Challenge | Auth | Signal](m M) ([]byte, error) {

@@ -94,7 +94,7 @@ func TestClaudeAway(t *testing.T) {
 
 		c.step("a subagent")
 		term.start(c.delegated(bash("touch sub")))
-		p.answer(p.card("touch sub", "A subagent asks"), yes, inbox.Taken)
+		p.answer(p.card("touch sub", "A subagent is asking"), yes, inbox.Taken)
 		c.ran("sub")
 
 		c.step("an error of the API")

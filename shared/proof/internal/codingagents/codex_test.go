@@ -93,7 +93,7 @@ func TestCodex(t *testing.T) {
 			[]call{{"collaboration.spawn_agent", object{"task_name": "helper", "message": sub.name, "fork_turns": "none"}}},
 			[]call{{"functions.request_user_input_async", object{"questions": []object{{"title": "Which colour?", "options": []string{"teal", "plum"}}}}}})
 		term.start(sub.parent)
-		p.answer(p.card("touch sub", "A subagent asks"), yes, inbox.Taken)
+		p.answer(p.card("touch sub", "A subagent is asking"), yes, inbox.Taken)
 		c.ran("sub")
 		p.notice("Which colour?")
 

@@ -66,7 +66,7 @@ func TestOpenCode(t *testing.T) {
 		sub := c.model.task([]call{shell("touch sub")})
 		sub.parent = c.model.task([]call{{"task", object{"description": "Help", "prompt": sub.name, "subagent_type": "general"}}})
 		term.start(sub.parent)
-		p.answer(p.card("touch sub", "A subagent asks"), yes, inbox.Taken)
+		p.answer(p.card("touch sub", "A subagent is asking"), yes, inbox.Taken)
 		c.ran("sub")
 		p.card(sub.parent.done())
 

@@ -114,7 +114,7 @@ func TestScriptWithoutRelay(t *testing.T) {
 		first := claude()
 		c.phone.card("touch never")
 		c.relay.Stop(c.T)
-		const why = "blindpost hook: the run goes on without the phone: the relay cannot be reached"
+		const why = "blindpost hook: the run continues without the phone: the relay cannot be reached"
 		for _, run := range []struct {
 			wait func() string
 			want string
@@ -122,7 +122,7 @@ func TestScriptWithoutRelay(t *testing.T) {
 			{first, why},
 			{claude("--verbose", "--output-format=stream-json"), `"content":"Stop says: ` + why},
 			{c.background("codex", "exec", c.model.task(escalated("touch never")).name), why},
-			{c.background("opencode", "run", c.model.task().name), "blindpost hook: the run goes on without the phone"},
+			{c.background("opencode", "run", c.model.task().name), "blindpost hook: the run continues without the phone"},
 		} {
 			if out := run.wait(); !strings.Contains(out, run.want) {
 				c.Errorf("%q is not in the output:\n%s", run.want, out)

@@ -29,7 +29,7 @@ var (
 	// ErrNotRunning says that nothing answers at the socket.
 	ErrNotRunning = errors.New("no relay is running")
 	// ErrOperation says that the relay has no such operation.
-	ErrOperation = errors.New("it may be of another version")
+	ErrOperation = errors.New("it may be a different version")
 )
 
 // Client asks the relay that uses a data folder.
@@ -143,7 +143,7 @@ func ReadSum(backup string) (string, error) {
 // checkAbsent returns an error if path exists.
 func checkAbsent(path string) error {
 	if _, err := os.Lstat(path); err == nil {
-		return fmt.Errorf("%s exists already, and nothing was written: name a new file", path)
+		return fmt.Errorf("%s already exists, and nothing was written: name a new file", path)
 	}
 	return nil
 }
@@ -183,7 +183,7 @@ func PlaceWith(path string, from io.Reader, want string, prepare func(*os.File),
 		return 0, fmt.Errorf("failed to write %s: %w", part, err)
 	}
 	if got := hex.EncodeToString(sum.Sum(nil)); want != "" && got != want {
-		return 0, errors.New("the copy did not arrive whole: its SHA-256 is wrong. Try again, or take another backup")
+		return 0, errors.New("the copy did not arrive intact: its SHA-256 is wrong. Try again, or take another backup")
 	}
 	if err := verify(part); err != nil {
 		return 0, err

@@ -94,7 +94,7 @@ func TestSentences(t *testing.T) {
 	ask(c, "show", admin.Request{ID: "ab"}, "nobody here has that id")
 	ask(c, "forget", admin.Request{}, "nobody here has that id")
 	ask(c, "revoke", admin.Request{ID: "ab"}, "revoke needs a peer")
-	ask(c, "dance", admin.Request{}, "may be of another version")
+	ask(c, "dance", admin.Request{}, "may be a different version")
 	ask(socket.NewClient(filepath.Join(folder, "not")), "overview", admin.Request{}, "no relay is running with the data folder")
 	if strings.Contains(log.String(), "ERROR") {
 		t.Errorf("what the operator can mend is logged as an error: %s", log)
@@ -113,7 +113,7 @@ func TestBackupIsWholeOrNotThere(t *testing.T) {
 	if err != nil || failed != nil || info.Size() != n || info.Mode().Perm() != 0o600 {
 		t.Fatalf("Backup = %d, %v (Stat: %v); want a file of that size with mode 0600", n, err, failed)
 	}
-	if _, err := c.Backup(t.Context(), path, verify); err == nil || !strings.Contains(err.Error(), "exists already") {
+	if _, err := c.Backup(t.Context(), path, verify); err == nil || !strings.Contains(err.Error(), "already exists") {
 		t.Errorf("an old backup is overwritten: %v", err)
 	}
 	bad := errors.New("it is damaged")
