@@ -24,9 +24,9 @@ func Check(v settings.Values, function settings.Readers) error {
 	)
 	// With an ingress queue, functions/disconnect only enqueues the event, so it needs no table.
 	if function != settings.Disconnect || settings.IngressQueueURL.Of(v) == "" {
-		f.When(settings.Table.Of(v) == "", settings.Table, "it is missing")
+		f.When(settings.Table.Of(v) == "", settings.Table, "it must be set")
 		f.When(settings.JobsQueueURL.Of(v) == "" && settings.IngressQueueURL.Of(v) == "",
-			settings.JobsQueueURL, "it is missing, and so is %s", settings.IngressQueueURL)
+			settings.JobsQueueURL, "either it or %s must be set", settings.IngressQueueURL)
 	}
 	fronts := settings.Fronts.Of(v)
 	for _, address := range fronts {
@@ -36,11 +36,11 @@ func Check(v settings.Values, function settings.Readers) error {
 	f.When(len(fronts) > 0 && settings.CallbackSecretARN.Of(v) == "" && settings.CallbackSecretFile.Of(v) == "",
 		settings.Fronts, "it needs %s or %s", settings.CallbackSecretARN, settings.CallbackSecretFile)
 	f.When(settings.CallbackSecretARN.Of(v) != "" && settings.CallbackSecretFile.Of(v) != "",
-		settings.CallbackSecretARN, "it excludes %s", settings.CallbackSecretFile)
+		settings.CallbackSecretARN, "it cannot be combined with %s", settings.CallbackSecretFile)
 	f.When(settings.AelosSecretARN.Of(v) != "" && settings.AelosSecretFile.Of(v) != "",
-		settings.AelosSecretARN, "it excludes %s", settings.AelosSecretFile)
-	f.When(v.IsSet(settings.SNSIOS) && v.IsSet(settings.PushAPNsKeyARN), settings.SNSIOS, "it excludes %s", settings.PushAPNsKeyARN)
-	f.When(v.IsSet(settings.SNSAndroid) && v.IsSet(settings.PushFCMAccountARN), settings.SNSAndroid, "it excludes %s", settings.PushFCMAccountARN)
+		settings.AelosSecretARN, "it cannot be combined with %s", settings.AelosSecretFile)
+	f.When(v.IsSet(settings.SNSIOS) && v.IsSet(settings.PushAPNsKeyARN), settings.SNSIOS, "it cannot be combined with %s", settings.PushAPNsKeyARN)
+	f.When(v.IsSet(settings.SNSAndroid) && v.IsSet(settings.PushFCMAccountARN), settings.SNSAndroid, "it cannot be combined with %s", settings.PushFCMAccountARN)
 	f.When(settings.AelosMaxFrame.Of(v) > MaxFrame, settings.AelosMaxFrame, "it must be at most %d on AWS", MaxFrame)
 	return f.Err()
 }

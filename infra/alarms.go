@@ -66,7 +66,7 @@ func (r *relayStack) newAlarms() {
 		if name != "sweeper" {
 			add(id+"Errors", "functions/"+name+" failed; see its log", f.MetricErrors(nil), 0)
 		}
-		add(id+"Throttles", "functions/"+name+" was held back: raise its reserved concurrency, or the account's", f.MetricThrottles(nil), 0)
+		add(id+"Throttles", "functions/"+name+" was throttled: raise its reserved concurrency, or the account's", f.MetricThrottles(nil), 0)
 	}
 	schedule := r.schedule.Node().DefaultChild()
 	alarm("SweeperErrors", r.sweeperAlarm()).Node().AddDependency(schedule)
@@ -76,8 +76,8 @@ func (r *relayStack) newAlarms() {
 	add("FramesGivenUp", "a frame could not be handled, and its connection was closed; see the log of functions/message", r.framesGivenUp(), 0)
 	add("IngressDead", "frames, disconnects or jobs could not be handled", visible(r.queues.ingressDead), 0)
 	add("JobsDead", "jobs could not be done", visible(r.queues.jobsDead), 0)
-	add("IngressOld", "frames wait for functions/message", age(r.queues.ingress), ingressAge)
-	add("JobsOld", "jobs wait for functions/sweeper", age(r.queues.jobs), jobsAge)
+	add("IngressOld", "frames are waiting for functions/message", age(r.queues.ingress), ingressAge)
+	add("JobsOld", "jobs are waiting for functions/sweeper", age(r.queues.jobs), jobsAge)
 	// A client that functions/connect refuses is a ClientError, and counts in neither of these.
 	add("ApiErrors", "API Gateway could not reach what is behind it, or a queue or function refused it",
 		awscloudwatch.NewMathExpression(&awscloudwatch.MathExpressionProps{

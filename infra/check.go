@@ -129,7 +129,7 @@ func (s *settings) checkAlarms(c *settingErrors) {
 		c.add("blindpost:budget requires blindpost:budget-email")
 	}
 	if email && topic {
-		c.add("blindpost:alarm-email and blindpost:alarm-topic-arn exclude each other")
+		c.add("blindpost:alarm-email and blindpost:alarm-topic-arn are mutually exclusive")
 	}
 	if s.alarms() == "none" && (email || topic) {
 		c.add("blindpost:alarm-email and blindpost:alarm-topic-arn require blindpost:alarms")

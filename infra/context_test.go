@@ -58,7 +58,7 @@ func TestWhatIsRefused(t *testing.T) {
 		{"frame beyond API Gateway", map[string]any{"blindpost:max-frame": "100KiB", "blindpost:max-live-frame": "100KiB"}, `blindpost:max-frame "100KiB": API Gateway carries messages of 128 KB, which in base64 is a frame of 98304 bytes (96 KiB)`},
 		{"live frame beyond API Gateway", map[string]any{"blindpost:max-live-frame": "98305"}, `blindpost:max-live-frame "98305": API Gateway carries`},
 		{"line break", map[string]any{"blindpost:push-title": "a\nb"}, "it must be a line"},
-		{"two ways to tell", map[string]any{"blindpost:alarm-email": "a@b", "blindpost:alarm-topic-arn": "arn:aws:sns:eu-central-1:123456789012:t"}, "exclude each other"},
+		{"two ways to tell", map[string]any{"blindpost:alarm-email": "a@b", "blindpost:alarm-topic-arn": "arn:aws:sns:eu-central-1:123456789012:t"}, "are mutually exclusive"},
 		{"mail without alarms", map[string]any{"blindpost:alarm-email": "a@b", "blindpost:alarms": "none"}, "require blindpost:alarms"},
 		{"alarms", map[string]any{"blindpost:alarms": true}, "it must be none, few or all"},
 		{"zone without domain", map[string]any{"blindpost:hosted-zone-id": "Z1", "blindpost:hosted-zone-name": "example.org"}, "requires blindpost:domain"},

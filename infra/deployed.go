@@ -45,7 +45,7 @@ func (s *settings) checkDeployed(ctx context.Context, version string, downgrade 
 		return unchecked(err)
 	}
 	if account := os.Getenv("CDK_DEFAULT_ACCOUNT"); account != "" && account != *caller.Account {
-		return unchecked("the environment's credentials are of another account; name the profile in AWS_PROFILE")
+		return unchecked("the environment's credentials belong to another account; name the profile in AWS_PROFILE")
 	}
 	record, exists, err := awsstack.Deployed(ctx, cloudformation.NewFromConfig(cfg), declared.StackName.Of(s.Values))
 	if refusal, ok := errors.AsType[smithy.APIError](err); ok && refusal.ErrorCode() == "AccessDenied" {

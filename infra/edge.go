@@ -94,7 +94,7 @@ func (r *relayStack) newEdge() string {
 	r.output("EdgeUrl", "WebSocket address of CloudFront itself", "wss://"+host)
 	if declared.Domain.Of(r.Values) != "" {
 		r.newRecords("Domain", declared.Domain.Of(r.Values), awsroute53targets.NewCloudFrontTarget(r.edge))
-		r.output("DomainTarget", "what a CNAME of the domain has to name", host)
+		r.output("DomainTarget", "target for the domain's CNAME record", host)
 		host = declared.Domain.Of(r.Values)
 	}
 	r.output("HttpUrl", "address of the HTTP endpoints of Agentknock", "https://"+host)

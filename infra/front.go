@@ -38,7 +38,7 @@ func (r *relayStack) newDomain() string {
 		Api: r.api, DomainName: domain, Stage: r.stage,
 	})
 	r.newRecords("Domain", declared.Domain.Of(r.Values), awsroute53targets.NewApiGatewayv2DomainProperties(domain.RegionalDomainName(), domain.RegionalHostedZoneId()))
-	r.output("DomainTarget", "what a CNAME of the domain has to name", *domain.RegionalDomainName())
+	r.output("DomainTarget", "target for the domain's CNAME record", *domain.RegionalDomainName())
 	return "wss://" + declared.Domain.Of(r.Values)
 }
 

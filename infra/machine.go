@@ -158,7 +158,7 @@ func (r *relayStack) newBinaryName(address string) {
 		})
 	}
 	r.output("BinaryUrl", "WebSocket address of the binary front", "wss://"+declared.BinaryDomain.Of(r.Values))
-	r.output("BinaryTarget", "the address that an A record of the binary domain has to name", address)
+	r.output("BinaryTarget", "IP address for the binary domain's A record", address)
 }
 
 // machineVariables are the variables of packaging/front/boot and of the units beside it.
@@ -193,13 +193,13 @@ func userData(program string, machine machineVariables, front map[string]string)
 func (r *relayStack) suppressBinaryFindings() {
 	child := func(id string) constructs.IConstruct { return r.Node().FindChild(&id) }
 	suppress(child("BinaryNetwork"), "AwsSolutions-VPC7", "A flow log holds the addresses of all clients. There is one machine in this network, and it has a log.")
-	suppress(child("BinaryMachineGroup"), "AwsSolutions-EC23", "Clients come from anywhere. So do functions, which belong to no network and show a secret.")
+	suppress(child("BinaryMachineGroup"), "AwsSolutions-EC23", "Clients come from anywhere. So do functions, which are outside any VPC and authenticate with a secret.")
 	suppress(child("BinaryCertificates"), "AwsSolutions-S1", "One machine reads and writes a few certificates here. A log of that would need a bucket of its own.")
 	suppress(child(binaryGroup), "AwsSolutions-AS3", "The group does not scale. BinaryDown is the alarm on it, if alarms are on.")
 	suppress(child("BinaryRole"), "AwsSolutions-IAM5",
-		"The names of what is in the bucket are ACME's. The wildcard covers one bucket of this stack.",
+		"The ACME client chooses the object names. The wildcard covers one bucket of this stack.",
 		regex(`Resource::<BinaryCertificates[0-9A-F]+\.Arn>\/\*`))
 	suppress(child("BinaryRole"), "AwsSolutions-IAM5",
-		"Which machine its group makes is not known. The address that it may be given is that of this stack alone.",
+		"The instance that the group launches is not known in advance. It can be given only this stack's address.",
 		regex(regionalResource("ec2")+anyAccount+`:(instance|network-interface)\/\*`))
 }

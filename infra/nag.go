@@ -20,18 +20,18 @@ func (r *relayStack) suppressFindings() {
 	}
 	for _, name := range []string{"connect", "message", "sweeper"} {
 		suppress(r.functions[name].role, "AwsSolutions-IAM5",
-			"The ids of connections are made by API Gateway. The wildcard covers the connections of this stage alone.",
+			"API Gateway generates the connection ids. The wildcard covers the connections of this stage alone.",
 			regex(regionalResource("execute-api")+anyAccount+`:<Api[0-9A-F]+>\/`+stageName+`\/(POST|DELETE|GET)\/@connections\/\*`))
 	}
 	if declared.SNSIOS.Of(s.Values) != "" || declared.SNSAndroid.Of(s.Values) != "" {
 		suppress(r.functions[r.pusher()].role, "AwsSolutions-IAM5",
-			"The ids of endpoints are made by SNS. The wildcard covers the endpoints of one platform application.",
+			"SNS generates the endpoint ids. The wildcard covers the endpoints of one platform application.",
 			regex(`Resource::arn:[a-z-]+:sns:[a-z0-9-]+:[0-9]+:endpoint\/[A-Z_]+\/[A-Za-z0-9_.-]+\/\*`))
 	}
 	r.suppressBrakeFindings()
 	if r.loggingRole != nil {
 		suppress(r.loggingRole, "AwsSolutions-IAM4",
-			"API Gateway asks for this policy of AWS: the role is a setting of the region and serves all its APIs.",
+			"API Gateway requires this AWS managed policy: the role is a setting of the region and serves all its APIs.",
 			"Policy::arn:<AWS::Partition>:iam::aws:policy/service-role/AmazonAPIGatewayPushToCloudWatchLogs")
 	}
 	if !declared.AccessLog.Of(s.Values) {
@@ -54,9 +54,9 @@ func (r *relayStack) suppressFindings() {
 
 func (r *relayStack) suppressEdgeFindings() {
 	suppress(r.http, "AwsSolutions-APIG4",
-		"A device shows its token to functions/connect, which knows a hash of it. Only a claim comes without: it is what fixes the token.")
+		"A device presents its token to functions/connect, which stores a hash of it. Only a claim is unauthenticated, because it sets the token.")
 	suppress(r.origin, "AwsSolutions-SMG4",
-		"CloudFront has a copy, so a rotation by clock would cut off the edge. infra/README.md says how to rotate it; what it guards is which client address is believed.")
+		"CloudFront has a copy, so a scheduled rotation would cut off the edge. infra/README.md says how to rotate it; what it guards is which client address is believed.")
 	suppress(r.edge, "AwsSolutions-CFR1", "Phones travel: no country is left out.")
 	suppress(r.edge, "AwsSolutions-CFR2", "A web ACL costs more than everything else here. The relay limits connections and frames per address itself.")
 	suppress(r.edge, "AwsSolutions-CFR3", "The log of CloudFront holds addresses and query strings, where dialects carry tokens. API Gateway's access log has a line for each request.")

@@ -40,7 +40,7 @@ func Open(cfg aws.Config, variables map[string]string, log *slog.Logger) (*Stack
 	}
 	v, err := wiring.Load(environ, wiring.Sweeper)
 	if err != nil {
-		return nil, fmt.Errorf("the stack may be of another version than this program: %w", err)
+		return nil, fmt.Errorf("the stack may be from a different version than this program: %w", err)
 	}
 	backend := wiring.AWSWith(v, cfg)
 	backend.Log = log
@@ -89,7 +89,7 @@ func (s *Stack) Brake(ctx context.Context) (BrakeState, error) {
 // ReleaseBrake gives the APIs their usual throttles, and starts the day's count anew.
 func (s *Stack) ReleaseBrake(ctx context.Context) error {
 	if !s.values.IsSet(settings.APIID) {
-		return errors.New("the stack is of a version that has no spending brake")
+		return errors.New("the stack is from a version that has no spending brake")
 	}
 	b, err := s.app.Brake(ctx)
 	if err != nil {

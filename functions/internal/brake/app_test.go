@@ -41,8 +41,8 @@ func TestFloodOfTheAppLeavesTheRelayOpen(t *testing.T) {
 			a.refused = refused
 			a.passOf(day-time.Minute, household, 1)
 			a.wantAppClosed()
-			if len(a.mails) != 1 || !strings.Contains(a.mails[0], "paired phones go on working") {
-				t.Errorf("the mails are %q, want one saying that paired phones go on working", a.mails)
+			if len(a.mails) != 1 || !strings.Contains(a.mails[0], "paired phones keep working") {
+				t.Errorf("the mails are %q, want one saying that paired phones keep working", a.mails)
 			}
 			if a.usd > allowance {
 				t.Errorf("the day has cost %.2f USD, want at most %.2f", a.usd, allowance)

@@ -179,10 +179,10 @@ func (b *Brake) mail(ctx context.Context, it *item, closeErr error) error {
 	outcome := fmt.Sprintf("The relay and its web app refuse everybody, you included, until %s. Pairings and stored messages are kept.", until)
 	if it.appOnly {
 		subject = "Blindpost: the web app has spent half of the daily allowance"
-		outcome = fmt.Sprintf("The web app's address refuses everybody until %s, so no new phone can pair. The relay and paired phones go on working.", until)
+		outcome = fmt.Sprintf("The web app's address refuses everybody until %s, so no new phone can pair. The relay and paired phones keep working.", until)
 	}
 	if closeErr != nil {
-		outcome = fmt.Sprintf("The flood may go on, because the brake could not close the APIs. It tries again every minute.\nThe error was: %v", closeErr)
+		outcome = fmt.Sprintf("The flood may continue, because the brake could not close the APIs. It tries again every minute.\nThe error was: %v", closeErr)
 	}
 	if err := b.Service.Mail(ctx, subject, fmt.Sprintf(mailText, it.spent, b.Allowance, outcome)); err != nil {
 		return err

@@ -364,8 +364,8 @@ func TestFailuresAreShownAndRetried(t *testing.T) {
 			if state := a.state(); !errors.Is(err, errDown) || !strings.Contains(state.String(), errDown.Error()) {
 				t.Errorf("the error is %v, and the state %q, want %q in both", err, state, errDown)
 			}
-			if call == "stages" && (len(a.mails) != 1 || !strings.Contains(a.mails[0], "may go on")) {
-				t.Errorf("the mails are %q, want one saying that the flood may go on", a.mails)
+			if call == "stages" && (len(a.mails) != 1 || !strings.Contains(a.mails[0], "may continue")) {
+				t.Errorf("the mails are %q, want one saying that the flood may continue", a.mails)
 			}
 			a.down[call] = false
 			a.pass(time.Minute, 1)

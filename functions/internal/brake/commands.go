@@ -12,7 +12,7 @@ To see the state:
   blindpost aws status --stack %[1]s --region %[2]s
 To release the brake while it is engaged:
   blindpost aws release --stack %[1]s --region %[2]s
-To allow more a day:
+To raise the daily allowance:
   blindpost aws deploy --stack %[1]s --region %[2]s --set brake-allowance=CENTS
 
 The last command refuses a stack of the CDK. For such a stack, set blindpost:brake-allowance in its context, and deploy it as before.
@@ -27,7 +27,7 @@ var topicARN = regexp.MustCompile(`^arn:[^:]+:sns:([^:]+):(\d+):(.+)-BrakeTopic-
 func commandsFor(topic string) string {
 	parts := topicARN.FindStringSubmatch(topic)
 	if parts == nil {
-		return "\nThis mail comes from " + topic + ". To allow more a day, raise the setting brake-allowance of its stack.\n"
+		return "\nThis mail comes from " + topic + ". To allow more per day, raise the setting brake-allowance of its stack.\n"
 	}
 	region := parts[1]
 	account := parts[2]

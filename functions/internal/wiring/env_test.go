@@ -33,11 +33,11 @@ func TestWrongSettings(t *testing.T) {
 		want string // part of the error; "" if the settings are valid
 	}{
 		{wiring.Connect, "BLINDPOST_TABEL=x", "BLINDPOST_TABEL: there is no such setting; the nearest is BLINDPOST_TABLE"},
-		{wiring.Connect, "BLINDPOST_TABLE=", "BLINDPOST_TABLE: it is missing"},
+		{wiring.Connect, "BLINDPOST_TABLE=", "BLINDPOST_TABLE: it must be set"},
 		{wiring.Sweeper, "BLINDPOST_JOBS_QUEUE_URL=", ""},
-		{wiring.Sweeper, "BLINDPOST_JOBS_QUEUE_URL= BLINDPOST_INGRESS_QUEUE_URL=", "BLINDPOST_JOBS_QUEUE_URL: it is missing"},
+		{wiring.Sweeper, "BLINDPOST_JOBS_QUEUE_URL= BLINDPOST_INGRESS_QUEUE_URL=", "BLINDPOST_JOBS_QUEUE_URL: either it or"},
 		{wiring.Disconnect, "BLINDPOST_TABLE= BLINDPOST_JOBS_QUEUE_URL=", ""},
-		{wiring.Disconnect, "BLINDPOST_TABLE= BLINDPOST_INGRESS_QUEUE_URL=", "BLINDPOST_TABLE: it is missing"},
+		{wiring.Disconnect, "BLINDPOST_TABLE= BLINDPOST_INGRESS_QUEUE_URL=", "BLINDPOST_TABLE: it must be set"},
 		{wiring.Message, "BLINDPOST_INGRESS_QUEUE_URL=", ""},
 		{wiring.Message, "BLINDPOST_INGRESS_QUEUE_URL=https://sqs.example/0/jobs", `BLINDPOST_INGRESS_QUEUE_URL "https://sqs.example/0/jobs": it must be the URL of a FIFO queue`},
 		{wiring.Message, "BLINDPOST_JOBS_QUEUE_URL=https://sqs.example/0/jobs.fifo", "a FIFO queue cannot delay a job"},
@@ -47,16 +47,16 @@ func TestWrongSettings(t *testing.T) {
 		{wiring.Message, "BLINDPOST_FRONTS=https://front.example/ BLINDPOST_CALLBACK_SECRET_FILE=/x", "no trailing slash"},
 		{wiring.Message, "BLINDPOST_FRONTS=https://front.example,http://host.docker.internal:8444 BLINDPOST_CALLBACK_SECRET_FILE=/x", ""},
 		{wiring.Message, "BLINDPOST_CALLBACK_SECRET_ARN=the-secret-itself", "it must be the ARN of a secret"},
-		{wiring.Message, "BLINDPOST_CALLBACK_SECRET_ARN=arn:aws:secretsmanager:eu-central-1:123456789012:secret:front-AbCdEf BLINDPOST_CALLBACK_SECRET_FILE=/x", "it excludes BLINDPOST_CALLBACK_SECRET_FILE"},
+		{wiring.Message, "BLINDPOST_CALLBACK_SECRET_ARN=arn:aws:secretsmanager:eu-central-1:123456789012:secret:front-AbCdEf BLINDPOST_CALLBACK_SECRET_FILE=/x", "it cannot be combined with BLINDPOST_CALLBACK_SECRET_FILE"},
 		{wiring.Message, "BLINDPOST_INGRESS_ATTEMPTS=0", `BLINDPOST_INGRESS_ATTEMPTS "0": it must be from 1 to 1000`},
 		{wiring.Message, "BLINDPOST_INGRESS_ATTEMPTS=many", `BLINDPOST_INGRESS_ATTEMPTS "many": it must be a whole number, 0 or more`},
 		{wiring.Message, "BLINDPOST_API_CALLBACK_URL=wss://a.example", `BLINDPOST_API_CALLBACK_URL "wss://a.example": it must be a URL`},
 		{wiring.Message, "BLINDPOST_API_CALLBACK_URL=https://a.example/s/", "no trailing slash"},
 		{wiring.Connect, "BLINDPOST_ORIGIN_SECRET_ARN=swordfish", "BLINDPOST_ORIGIN_SECRET_ARN: it must be the ARN of a secret, not the secret itself"},
 		{wiring.Connect, "BLINDPOST_AELOS_SECRET_ARN=swordfish", "BLINDPOST_AELOS_SECRET_ARN: it must be the ARN of a secret, not the secret itself"},
-		{wiring.Connect, "BLINDPOST_AELOS_SECRET_ARN=arn:x BLINDPOST_AELOS_SECRET_FILE=y", "BLINDPOST_AELOS_SECRET_ARN: it excludes BLINDPOST_AELOS_SECRET_FILE"},
+		{wiring.Connect, "BLINDPOST_AELOS_SECRET_ARN=arn:x BLINDPOST_AELOS_SECRET_FILE=y", "BLINDPOST_AELOS_SECRET_ARN: it cannot be combined with BLINDPOST_AELOS_SECRET_FILE"},
 		{wiring.Connect, "BLINDPOST_AELOS_PATH=/v1/ws", `BLINDPOST_AELOS_PATH "/v1/ws": "/v1/ws" belongs to the relay`},
-		{wiring.Connect, "BLINDPOST_AELOS_CONTROLLER=role=viewer", `BLINDPOST_AELOS_CONTROLLER "role=viewer": claim "role" has a meaning of its own`},
+		{wiring.Connect, "BLINDPOST_AELOS_CONTROLLER=role=viewer", `BLINDPOST_AELOS_CONTROLLER "role=viewer": claim "role" is reserved`},
 		{wiring.Connect, "BLINDPOST_AELOS_MAX_FRAME=128KiB", `BLINDPOST_AELOS_MAX_FRAME "128KiB": it must be at most 98304 on AWS`},
 		{wiring.Connect, "BLINDPOST_AELOS_MAX_VIEWERS=0", "BLINDPOST_AELOS_MAX_VIEWERS"},
 		{wiring.Connect, "BLINDPOST_AGENTKNOCK_ATTESTATION=yes", `BLINDPOST_AGENTKNOCK_ATTESTATION "yes": it must be off, check or require`},
@@ -81,7 +81,7 @@ func TestWrongSettings(t *testing.T) {
 		{wiring.Connect, "BLINDPOST_MESSAGE_TTL=-7s", "it must be a time with its unit"},
 		{wiring.Connect, "BLINDPOST_CHALLENGE_TIMEOUT=0s", "BLINDPOST_CHALLENGE_TIMEOUT"},
 		{wiring.Connect, "BLINDPOST_PAIRING_TTL=700s", "BLINDPOST_PAIRING_TTL \"700s\": it is longer than BLINDPOST_PAIRING_TTL_MAX"},
-		{wiring.Connect, "BLINDPOST_PAIRING_TTL=1500ms", "it must be whole seconds"},
+		{wiring.Connect, "BLINDPOST_PAIRING_TTL=1500ms", "it must be a whole number of seconds"},
 	} {
 		env := append(slices.Clone(minimal), strings.Split(tt.env, " ")...)
 		// The last value of a variable wins.

@@ -57,7 +57,7 @@ var upgradeRequired = events.APIGatewayV2HTTPResponse{
 	Headers: map[string]string{
 		"Content-Type": "application/json", "Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13",
 	},
-	Body: `{"error":"upgrade_required","message":"This path speaks WebSocket."}`,
+	Body: `{"error":"upgrade_required","message":"This path requires WebSocket."}`,
 }
 
 // requestOf converts an event to a request. For an invalid event it returns an error response instead.

@@ -70,7 +70,7 @@ func (s boundedWebPush) Send(ctx context.Context, n push.Notification) error {
 		cause, _ := errors.AsType[*push.Failure](err)
 		return &push.Failure{
 			Cause: push.Unavailable, Provider: "Web Push", Reason: "no answer within " + sharedQueuePushTimeout.String(),
-			Advice: "if that goes on, set jobs-queue, with which a push may take longer", MaybeSent: cause != nil && cause.MaybeSent,
+			Advice: "if that continues, set jobs-queue, with which a push may take longer", MaybeSent: cause != nil && cause.MaybeSent,
 		}
 	}
 	return err

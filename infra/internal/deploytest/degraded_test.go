@@ -18,14 +18,14 @@ func degraded(t *testing.T, e *emulator) {
 
 	acceptRole := e.inject(t, stack, "logging-role", "")
 	acceptLog := e.inject(t, stack, "access-log", "") // as AWS does without a role
-	const refused = "AWS refuses the region's logging role"
+	const refused = "AWS refused the region's logging role"
 	first := run(0, "deploy", "--set", "connections-per-ip=200")
 	first.Shows(refused, "does not have required permissions", "will run without an access log", "api-logging-role=true", allIsWell)
 	run(0, "deploy", "--set", "api-logging-role=true").Shows(refused, allIsWell)
 	run(0, "status").Shows("access log off")
 	acceptRole()
 	acceptLog()
-	run(0, "deploy", "--set", "api-logging-role=true").Lacks("AWS refuses")
+	run(0, "deploy", "--set", "api-logging-role=true").Lacks("AWS refused")
 	run(0, "status").Lacks("access log off")
 
 	// SQS takes hours to move a record that is never handled, so the test puts it among the dead letters itself.

@@ -29,7 +29,7 @@ const burst = 200
 
 const (
 	root      = "../../.."
-	allIsWell = "All is well"
+	allIsWell = "Everything works"
 )
 
 func TestMain(m *testing.M) {

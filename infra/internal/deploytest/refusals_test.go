@@ -48,7 +48,7 @@ func refusals(t *testing.T, e *emulator) {
 		refused.Lacks("aws policy")
 	}
 
-	const warning = "Warning: AWS refuses the access log"
+	const warning = "Warning: AWS refused the access log"
 	acceptLog := e.inject(t, stack, "access-log", "")
 	run(0, "deploy").Shows(warning, "role ARN must be set", allIsWell)
 	c.run(0, "doctor", "--aws", stack, "--quick", "--timeout", "60s").Shows("is protected from deletion")

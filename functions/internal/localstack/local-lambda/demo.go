@@ -140,7 +140,7 @@ func (d *scenario) deliver(ctx context.Context) error {
 	select {
 	case got := <-d.received:
 		if got.ID != d.sent.ID {
-			return errors.New("the phone got another message than the one that was sent")
+			return errors.New("the phone got a different message from the one that was sent")
 		}
 	case <-ctx.Done():
 		return fmt.Errorf("waiting for the message: %w", ctx.Err())
