@@ -88,7 +88,7 @@ func WantOK(ctx context.Context, url string, c *tls.Config) error {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("it answers %s", resp.Status)
+		return fmt.Errorf("it responded with %s", resp.Status)
 	}
 	return nil
 }

@@ -13,7 +13,7 @@ func TestARefusalOnWindowsIsRecognised(t *testing.T) {
 	if !Is(refused, syscall.ECONNREFUSED) || Is(refused, syscall.ECONNRESET) {
 		t.Error("WSAECONNREFUSED is not taken for ECONNREFUSED alone")
 	}
-	if got := Explain(refused); !strings.Contains(got, "nothing listens") {
-		t.Errorf("Explain(connection refused) = %q, want it to say that nothing listens", got)
+	if got := Explain(refused); !strings.Contains(got, "nothing is listening") {
+		t.Errorf("Explain(connection refused) = %q, want it to say that nothing is listening", got)
 	}
 }

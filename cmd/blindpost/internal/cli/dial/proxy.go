@@ -29,7 +29,7 @@ func (e *ProxyError) Error() string {
 	case e.Status != 0:
 		return fmt.Sprintf("%s refuses the connection (%s)", proxy, status)
 	case Is(e.Cause, syscall.ECONNREFUSED):
-		return "nothing listens at the address of " + proxy
+		return "nothing is listening at the address of " + proxy
 	case isCertificateError(e.Cause):
 		return "the certificate of " + proxy + issuedBy(e.Cause) + " is not accepted: " + terminal.SanitizeLine(e.Cause.Error())
 	}

@@ -43,7 +43,7 @@ func (s *Screen) ShowQRLast(texts []string, caption string) (stop func()) {
 	}
 	picture, err := writeQRPicture(texts[0])
 	if err != nil {
-		s.Warn("There is no picture of the code either: %v.", err)
+		s.Warn("The code could not be saved as a picture either: %v.", err)
 	} else {
 		s.Print("Or open this picture of it: %s", picture)
 	}

@@ -37,7 +37,7 @@ func (o origin) buildCard(in Input, build func() (card.Card, error)) (card.Card,
 	}
 	c.Source = o.source()
 	if o.subagent != "" {
-		c.Blocks = append(c.Blocks, card.Block{Type: card.Text, Text: "A subagent asks."})
+		c.Blocks = append(c.Blocks, card.Block{Type: card.Text, Text: "A subagent is asking."})
 	}
 	if c.Size() > card.MaxSize {
 		return card.Card{}, errTooLarge

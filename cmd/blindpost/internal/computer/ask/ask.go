@@ -127,7 +127,7 @@ func (c *askCommand) print(o outcome) error {
 		return c.printOutcome(o)
 	}
 	if o.Cut {
-		c.Note("the request was too long, so the phone has shown only its beginning, marked as cut")
+		c.Note("the request was too long, so the phone showed only its beginning, marked as cut")
 	}
 	if o.Answer == nil {
 		if o.Reason != "" {

@@ -184,7 +184,7 @@ func TestAStalledOutboxIsNamedOnceADay(t *testing.T) {
 	c.age("stalled", 55*time.Minute)
 	queue().Lacks("unable to send")
 	c.age("stalled", 61*time.Minute)
-	queue().Shows("unable to send", "nothing listens")
+	queue().Shows("unable to send", "nothing is listening")
 	queue().Lacks("unable to send")
 	c.age("warned-outbox_stalled", 25*time.Hour)
 	queue().Shows("unable to send")
@@ -205,8 +205,8 @@ func TestABrokenProxyIsNamed(t *testing.T) {
 	closed := must(net.Listen("tcp", "127.0.0.1:0"))
 	closed.Close()
 	for variable, cause := range map[string]string{
-		"HTTPS_PROXY=http://" + closed.Addr().String():   "nothing listens",
-		"HTTPS_PROXY=socks5://" + closed.Addr().String(): "nothing listens",
+		"HTTPS_PROXY=http://" + closed.Addr().String():   "nothing is listening",
+		"HTTPS_PROXY=socks5://" + closed.Addr().String(): "nothing is listening",
 		brokenProxy(t, false):                            "403",
 	} {
 		c.stopDaemon()

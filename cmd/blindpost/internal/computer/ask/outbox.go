@@ -44,7 +44,7 @@ func (r *statusReport) addOutbox(reply daemon.Report) {
 		add(inbox.NotAccepted, "", "the relay has refused queued notifications, which will be retried: "+terminal.SanitizeLine(o.Refusal))
 	}
 	if o.Lost.Count > 0 {
-		add(problemLost, "", fmt.Sprintf("the outbox has given up %s, the last at %s: it was full, or seven days had passed, or their phones were removed",
+		add(problemLost, "", fmt.Sprintf("the outbox has dropped %s, the last at %s: it was full, or seven days had passed, or their phones were removed",
 			terminal.Plural(o.Lost.Count, "notification"), localTime(o.Lost.Last)))
 	}
 	for _, missed := range o.Missed {

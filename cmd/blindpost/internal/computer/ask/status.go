@@ -22,7 +22,7 @@ import (
 
 const statusAbout = `Check whether a request would ring: show the relay, the clock, the background process,
 each phone, the outbox, the alarms and the installed hooks, with the next step for each
-fault. It sends the phones nothing but what waits in the outbox.
+fault. It sends the phones only what is queued in the outbox.
 
 Exit status: 0 a phone would ring or has the app open, 1 none is known to, 2 misuse.`
 

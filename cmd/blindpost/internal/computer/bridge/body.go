@@ -29,7 +29,7 @@ const (
 
 var (
 	errIncomplete = refuse(http.StatusBadRequest*100, "the body is incomplete")
-	errLongJSON   = refuse(codeTooLarge, fmt.Sprintf("JSON must have at most %d MiB; send a longer text as the body of POST /TOPIC", maxJSONBytes>>20))
+	errLongJSON   = refuse(codeTooLarge, fmt.Sprintf("JSON must be at most %d MiB; send a longer text as the body of POST /TOPIC", maxJSONBytes>>20))
 )
 
 // budget bounds the memory that all requests take for their bodies.

@@ -24,7 +24,7 @@ const (
 )
 
 var (
-	errLongUpload   = fmt.Errorf("%w: its file must have at most %d MiB", picture.ErrTooLarge, picture.MaxFileBytes>>20)
+	errLongUpload   = fmt.Errorf("%w: its file must be at most %d MiB", picture.ErrTooLarge, picture.MaxFileBytes>>20)
 	errManyUploads  = fmt.Errorf("concurrent uploads must not exceed %d MiB in total", uploadDisk>>20)
 	errBrokenUpload = errors.New("the upload is incomplete")
 )

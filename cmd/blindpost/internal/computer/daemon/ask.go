@@ -177,7 +177,7 @@ func cleaned(q inbox.PlainRequest, warn func(Warning)) (inbox.PlainRequest, erro
 		}
 		size += len(choice)
 		if size > card.MaxSize {
-			return q, &Failure{Text: fmt.Sprintf("%v: the choices must have at most %d bytes together", inbox.ErrTooLarge, card.MaxSize), TooLarge: true}
+			return q, &Failure{Text: fmt.Sprintf("%v: the choices must total at most %d bytes", inbox.ErrTooLarge, card.MaxSize), TooLarge: true}
 		}
 		seen[choice] = true
 		choices = append(choices, choice)

@@ -144,7 +144,7 @@ func failure(err error) *Failure {
 	case errors.Is(err, inbox.ErrCannotShow):
 		return &Failure{Text: err.Error(), CannotShow: true, TooLarge: errors.Is(err, skald.ErrTooLarge)}
 	case errors.Is(err, ErrOutboxFull):
-		return &Failure{Text: err.Error() + "; `blindpost status` says why they wait", OutboxFull: true}
+		return &Failure{Text: err.Error() + "; `blindpost status` says why they are waiting", OutboxFull: true}
 	case errors.Is(err, inbox.ErrInboxFull):
 		return &Failure{Text: dial.Explain(err), Unsent: true}
 	case errors.Is(err, inbox.ErrUnsaved):

@@ -165,7 +165,7 @@ func (c Client) noticeInstead(ctx context.Context, call *askCall) error {
 	}
 	what := "A request could not be shown here, and has failed: "
 	if call.Confirm {
-		what = "A request waits at the computer, and cannot be shown here: "
+		what = "A request is waiting at the computer, and cannot be shown here: "
 	}
 	title := strings.ToValidUTF8(call.Card.Title[:min(len(call.Card.Title), 500)], "")
 	notice := inbox.Notification{Source: call.Card.Source, Body: what + title}

@@ -43,7 +43,7 @@ func (s *server) pair(ctx context.Context, c caller, call *pairCall) (wireReply,
 		return s.pairIntroduced(ctx, c, sess, *call.Introduction)
 	}
 	if _, taken := s.byName(sess, call.Name); taken && call.Name != "" {
-		return wireReply{}, fmt.Errorf("a phone is called %q already: choose another name, or give --replace instead of --name", call.Name)
+		return wireReply{}, fmt.Errorf("a phone is already called %q: choose another name, or give --replace instead of --name", call.Name)
 	}
 	// Discard the events that earlier pairings have left.
 	for len(sess.pairings) > 0 {

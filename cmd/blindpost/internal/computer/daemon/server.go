@@ -168,7 +168,7 @@ func (p Place) lockState(ctx context.Context) (*skald.FileStore, error) {
 		}
 		if conn, err := p.dial(); err == nil {
 			_ = conn.Close()
-			return nil, errors.New("a background process is running for this state already")
+			return nil, errors.New("a background process is already running for this state")
 		}
 		if backoff.Sleep(ctx, 5*time.Millisecond) != nil {
 			return nil, err

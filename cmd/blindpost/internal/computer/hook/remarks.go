@@ -33,7 +33,7 @@ func (c *command) attributed(text string) string { return c.Name() + ": " + esca
 // giveUp tells the user why the phone has not answered a prompt of a headless run, which is one without a terminal.
 // Where the call would be rejected anyway, it may also reject it with that reason.
 func (c *command) giveUp(a agents.Agent, p *agents.Prompt, j job, cause error) {
-	text := fmt.Sprintf("the run goes on without the phone: %v", cause)
+	text := fmt.Sprintf("the run continues without the phone: %v", cause)
 	// Without an answer the coding agent rejects the call anyway, unless another hook allows it.
 	if p.Reject != nil && !isContested(p, j.Terminal) {
 		_ = askcmd.PrintJSON(c.Env.Stdout, p.Reject(c.attributed(text))) // standard error has it too

@@ -78,7 +78,7 @@ func (in *introducer) remove(ctx context.Context, name string) (*Removal, error)
 	in.recordUnanswered(named, localErr == nil)
 	in.warnOfRemovedPhones(named.keys)
 	if named.namesake != nil {
-		in.print("The present %s was not removed, here or on any host.", name)
+		in.print("The current %s was not removed, here or on any host.", name)
 	}
 
 	failed := in.failedHosts()
@@ -91,7 +91,7 @@ func (in *introducer) remove(ctx context.Context, name string) (*Removal, error)
 	case localErr != nil:
 		err = fmt.Errorf("none of these hosts has %s any more, and only the relay's confirmation is missing", name)
 	case named.namesake != nil && !hasRemoved: // the user may have meant the namesake, and must not think it gone
-		err = fmt.Errorf("nothing was removed, and the present %s is still paired", name)
+		err = fmt.Errorf("nothing was removed, and the current %s is still paired", name)
 	case len(named.keys) == 0 && !hasRemoved:
 		err = fmt.Errorf("no phone is called %q: `blindpost phones` lists them", name)
 	default:

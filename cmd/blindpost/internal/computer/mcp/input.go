@@ -53,7 +53,7 @@ func (in *prunedInput) Read(p []byte) (int, error) {
 		var message prunedMessage
 		err := in.decoder.Decode(&message)
 		if err != nil && in.limited.N == 0 {
-			return 0, fmt.Errorf("a message must have at most %d MiB", sdk.DefaultMaxLineLength>>20)
+			return 0, fmt.Errorf("a message must be at most %d MiB", sdk.DefaultMaxLineLength>>20)
 		}
 		if err != nil {
 			return 0, err

@@ -131,7 +131,7 @@ type source struct {
 
 func (s *source) Read(p []byte) (int, error) {
 	if s.read >= MaxFileBytes {
-		s.err = fmt.Errorf("%w: its file must have at most %d MiB", ErrTooLarge, MaxFileBytes>>20)
+		s.err = fmt.Errorf("%w: its file must be at most %d MiB", ErrTooLarge, MaxFileBytes>>20)
 		return 0, s.err
 	}
 	n, err := s.file.Read(p)

@@ -25,7 +25,7 @@ func Link(text string) (string, error) {
 	case u.User != nil:
 		return "", errors.New("a link must have no user name or password, which could pass for its host")
 	case len(text) > maxLink:
-		return "", fmt.Errorf("a link must have at most %d bytes", maxLink)
+		return "", fmt.Errorf("a link must be at most %d bytes", maxLink)
 	}
 	return scheme + "://" + rest, nil
 }

@@ -259,7 +259,7 @@ func (call *adminCall) flags() *flag.FlagSet {
 	f.BoolVar(&call.json, "json", false, "print JSON")
 	f.BoolVar(&call.yes, "yes", false, "skip the confirmation of revoke, purge and forget")
 	f.BoolVar(&call.addresses, "addresses", false, "with show: include the IP addresses of connections")
-	f.BoolVar(&call.asking, "asking", false, "with list: newcomers that wait for admission")
+	f.BoolVar(&call.asking, "asking", false, "with list: newcomers that are waiting for admission")
 	f.BoolVar(&call.admitted, "admitted", false, "with list: only admitted ids that have not connected")
 	f.StringVar(&call.request.Label, "label", "", fmt.Sprintf("with admit: your `name` for it, of at most %d characters", admin.MaxLabel))
 	f.StringVar(&call.request.Rules, "set", "", "with quota: `rules` such as members=5,LABEL:stored-bytes=4MiB; members= removes that rule")

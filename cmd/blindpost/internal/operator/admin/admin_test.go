@@ -61,7 +61,7 @@ func TestAdminCommands(t *testing.T) {
 		{"purge --yes abc", "", 1, "", "nobody here has that id"},
 		{"revoke abc d", "", 1, "", "nobody here has that id"},
 		{"backup " + backup, "", 0, "read back and verified", ""},
-		{"backup " + backup, "", 1, "", "exists already"},
+		{"backup " + backup, "", 1, "", "already exists"},
 		{"restore " + backup, "", 1, "", "there is a database in " + folder + " already"},
 		{"restore " + backup + ".not --data-dir " + filepath.Join(folder, "new"), "", 1, "", "the backup cannot be opened"},
 		{"restore " + backup + " --data-dir " + filepath.Join(folder, "new"), "", 0, "read back and verified", ""},

@@ -13,7 +13,7 @@ import (
 func printTrail(call adminCall, t admin.Trail) error {
 	call.say("%s since %s UTC", t.ID, t.Since.Format(time.DateTime))
 	if len(t.Entries) == 0 {
-		call.say("Nothing has happened to a stored message since then. The trail does not reach further back.")
+		call.say("Nothing has happened to a stored message since then. The trail does not go back any further.")
 		return nil
 	}
 	rows := [][]string{{"TIME", "FROM", "TO", "MESSAGE", "SIZE", "WHAT"}}

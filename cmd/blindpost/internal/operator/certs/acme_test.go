@@ -319,7 +319,7 @@ func TestDamagedFolder(t *testing.T) {
 		r.start(relayName, false)
 		r.wantOrders(1)
 		r.wantLogged("the stored certificate cannot be used", 1)
-		r.wantLogged(accountKeyFile+", line 1: the private key is not whole", 1)
+		r.wantLogged(accountKeyFile+", line 1: the private key is incomplete", 1)
 
 		check(t, os.WriteFile(account, key, 0o600))
 		pass(time.Hour)

@@ -25,7 +25,7 @@ func TestAttestationRoots(t *testing.T) {
 		"no file":    {"require", nil, "no such file"},
 		"empty":      {"check", []byte(" \n"), "there is no certificate"},
 		"cut":        {"check", good[:len(good)-40], "there is no certificate"},
-		"cut second": {"check", append(good[:len(good):len(good)], good[:60]...), "is not whole"},
+		"cut second": {"check", append(good[:len(good):len(good)], good[:60]...), "is incomplete"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "roots.pem")

@@ -339,7 +339,7 @@ func TestErrorsNameTheSetting(t *testing.T) {
 		{name: "slow pings of Aelos", args: "--aelos-ping-interval=45s", want: "aelos-ping-interval"},
 		{name: "slow pings", args: "--ping-interval=2m", want: "ping-interval"},
 		{name: "pairing default above most", args: "--pairing-ttl=11m", want: `--pairing-ttl "11m": it is longer than pairing-ttl-max`},
-		{name: "pairing in parts of seconds", args: "--pairing-ttl=1500ms", want: `--pairing-ttl "1500ms": it must be whole seconds`},
+		{name: "pairing in parts of seconds", args: "--pairing-ttl=1500ms", want: `--pairing-ttl "1500ms": it must be a whole number of seconds`},
 		{name: "zero timeouts", args: "--write-timeout=0s", want: `--write-timeout "0s": it must be from 1ms`},
 		{name: "long title", args: "--push-title=" + strings.Repeat("t", 257), want: "--push-title"},
 		{name: "a trial on every interface", args: "--try-listen :21843", want: `--try-listen ":21843": it must be a loopback address`},

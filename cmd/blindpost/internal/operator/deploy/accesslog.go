@@ -47,7 +47,7 @@ func (t *target) apply(ctx context.Context, p *plan, template string) error {
 	if err != nil || refusal == "" {
 		return err
 	}
-	t.paragraph("\nWarning: AWS refuses the access log, so the relay runs without it. Each deployment tries it again.\n  %s", withAdvice(refusal, t.region))
+	t.paragraph("\nWarning: AWS refused the access log, so the relay runs without it. Each deployment tries it again.\n  %s", withAdvice(refusal, t.region))
 	// Even if nothing else changes, this update ends the state UPDATE_ROLLBACK_COMPLETE, which the checks take for a failure.
 	return t.update(ctx, withoutLog)
 }
@@ -113,7 +113,7 @@ func loggingRoleRefusal(err error) string {
 // deployWithoutLoggingRole repeats a deployment without the role, which only the access log needs. It does not ask again,
 // because it does less than the user has agreed to.
 func (t *target) deployWithoutLoggingRole(ctx context.Context, o Options, code functionCode, refusal string) (*deployed, error) {
-	t.paragraph("\nWarning: AWS refuses the region's logging role, so the deployment starts again without it.\n  %s", withAdvice(refusal, t.region))
+	t.paragraph("\nWarning: AWS refused the region's logging role, so the deployment starts again without it.\n  %s", withAdvice(refusal, t.region))
 	confirm := t.confirm
 	t.confirm = nil
 	defer func() { t.confirm = confirm }()

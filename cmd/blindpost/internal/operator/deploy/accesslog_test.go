@@ -75,7 +75,7 @@ func TestUpdateSurvivesARefusedRollbackOfTheAccessLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	err = place.apply(t.Context(), &plan{found: &deployed{Record: awsstack.RecordOf(template)}, settings: v}, template)
-	if err != nil || account.status != "UPDATE_COMPLETE" || !strings.Contains(out.String(), "Warning: AWS refuses the access log") {
+	if err != nil || account.status != "UPDATE_COMPLETE" || !strings.Contains(out.String(), "Warning: AWS refused the access log") {
 		t.Errorf("after apply the stack is %s (%v), want UPDATE_COMPLETE and a warning:\n%s", account.status, err, &out)
 	}
 }

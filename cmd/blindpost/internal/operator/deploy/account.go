@@ -169,7 +169,7 @@ func (t *target) findOurs(ctx context.Context) (*deployed, error) {
 		case err != nil || d == nil:
 			return nil, err
 		case d.StackStatus == types.StackStatusReviewInProgress:
-			return nil, fmt.Errorf("%s is empty, and waits for a change set of another tool. Choose another name with --stack, or delete it:\n%s",
+			return nil, fmt.Errorf("%s is empty, and is waiting for a change set from another tool. Choose another name with --stack, or delete it:\n%s",
 				t, pasteable("aws cloudformation delete-stack --region "+t.region+" --stack-name "+t.name))
 		case !d.ByCommand:
 			return nil, fmt.Errorf("%s was not deployed by this command, which leaves it alone. "+

@@ -29,7 +29,7 @@ func (t *target) verify(ctx context.Context, d *deployed) (doctor.Proof, error) 
 		if d.output("AppUrl") != "" {
 			served = ", and served the web app"
 		}
-		t.printf("All is well: the relay has delivered messages%s.", served)
+		t.printf("Everything works: the relay has delivered messages%s.", served)
 	case doctor.Unverified:
 		t.printUnverified(proof.Reason)
 	case doctor.Broken:

@@ -85,9 +85,9 @@ func (x *examination) inspect(ctx context.Context) {
 
 // Causes of checks that have failed although nothing is known to be wrong with the stack.
 var (
-	errDenied      = errors.New("the AWS credentials may not look")
-	errBrakeAtWork = errors.New("the spending brake is at work")
-	errPastFailure = errors.New("a frame or a job has failed earlier")
+	errDenied      = errors.New("the AWS credentials lack read permission")
+	errBrakeAtWork = errors.New("the spending brake is engaged")
+	errPastFailure = errors.New("a frame or a job failed earlier")
 )
 
 // checkSweeper checks the sweeper, the scheduled Lambda function that fires alarms and operates the spending brake.
@@ -174,7 +174,7 @@ func checkEndpoints(ctx context.Context, limit time.Duration, u string) (c check
 	defer func() { c.Name = name }()
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	const advice = "Read the log of functions/connect, and look at the origins of the distribution of CloudFront."
+	const advice = "Read the log of functions/connect, and look at the origins of the CloudFront distribution."
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, u+"/v1/device/claim", http.NoBody)
 	if err != nil {
 		return failed(advice, "failed to build the request: %s", plainError(err))

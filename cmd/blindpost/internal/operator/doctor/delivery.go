@@ -47,8 +47,8 @@ func (d *doctor) examineDelivery(ctx context.Context) {
 	}{
 		{"pairing", "Read the logs of functions/message and functions/sweeper.", w.pair},
 		{"stored", "Read the log of functions/message, and look at mailbox-cap and the quotas.", w.store},
-		{"live", "Read the log of functions/message: may it post to connections?", w.live},
-		{"revocation", "Read the log of functions/message: may it close connections?", w.revoke},
+		{"live", "Read the log of functions/message: is it allowed to post to connections?", w.live},
+		{"revocation", "Read the log of functions/message: is it allowed to close connections?", w.revoke},
 	} {
 		c := untried
 		if !broken {
@@ -161,7 +161,7 @@ func (w *deliveryCheck) store(ctx context.Context) (string, error) {
 		}
 		var body struct{ N int }
 		if err := m.Payload.Decode(&body); err != nil || body.N != i {
-			return "", fmt.Errorf("message %d came as number %d", body.N+1, i+1)
+			return "", fmt.Errorf("message %d arrived as number %d", body.N+1, i+1)
 		}
 	}
 	return fmt.Sprintf("%d messages waited for the client and came in order, %s after it connected", storedMessages, span(w.now().Sub(begin))), nil

@@ -153,7 +153,7 @@ func (a *attempt) proof() Proof {
 	case denied >= 0:
 		return Proof{Verdict: Unverified, Reason: fmt.Sprintf("the check %q needs a permission. %s", a.checks[denied].Name, a.checks[denied].Detail)}
 	case !slices.ContainsFunc(a.checks, func(c check) bool { return c.Name == "revocation" && c.Status == checkOK }):
-		return Proof{Verdict: Unverified, Reason: "the checks of delivery have not run"}
+		return Proof{Verdict: Unverified, Reason: "the delivery checks have not run"}
 	case a.appClosed:
 		return Proof{Verdict: Unverified, Reason: "it delivers messages, but the spending brake has closed the web app"}
 	}

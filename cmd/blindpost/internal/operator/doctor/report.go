@@ -12,7 +12,7 @@ import (
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 )
 
-const relayIsWell = "All is well: agents and apps can use this relay from here."
+const relayIsWell = "Everything works: agents and apps can use this relay from here."
 
 // closedVerdict claims nothing about this computer's own identity, which the doctor does not use.
 func closedVerdict(relay string, paired bool) string {

@@ -43,7 +43,7 @@ type sweeperFacts struct {
 var errScheduleStopped = errors.New("the sweeper's schedule is stopped")
 
 // errSweepsFail is the cause of a failure of a sweeper that does run.
-var errSweepsFail = errors.New("the sweeps fail")
+var errSweepsFail = errors.New("the sweeps are failing")
 
 // sweeperLoss says what a dead sweeper means.
 const sweeperLoss = "Without the sweeper no alarm fires, and the spending brake neither engages nor ends."

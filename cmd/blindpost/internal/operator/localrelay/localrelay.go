@@ -141,7 +141,7 @@ func (r Record) Ready(ctx context.Context) error {
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("it answers %s", response.Status)
+		return fmt.Errorf("it responded with %s", response.Status)
 	}
 	return nil
 }

@@ -81,7 +81,7 @@ func TestAComputerThatIsNotAdmitted(t *testing.T) {
 	other := newMachine(t, d.cert)
 	const refused = "has not admitted this computer"
 	fits(t, other.startInTerminal("setup", "--relay", d.public).Ends(1).Says(refused, "admin admit skald/").Omits("The relay answers", "phone at hand", "cannot be reached"))
-	fits(t, other.startInTerminal("doctor", d.public, "--quick").Ends(0).Says("admits only", "not checked", "pair --print-id").Omits("All is well"))
+	fits(t, other.startInTerminal("doctor", d.public, "--quick").Ends(0).Says("admits only", "not checked", "pair --print-id").Omits("Everything works"))
 	other.start("notify", "x").Ends(4).Says(refused)
 	other.start("status", "--json").Ends(1).Says(`"problem":"no_phone"`)
 	status := other.start("status").Ends(1).Says(refused).Omits("no relay yet")

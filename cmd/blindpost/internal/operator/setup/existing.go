@@ -122,7 +122,7 @@ func probe(ctx context.Context, url string, trust *tls.Config) error {
 	case err == nil:
 		return nil
 	case dial.Is(err, syscall.ECONNREFUSED):
-		return errors.New("nothing listens at that address")
+		return errors.New("nothing is listening at that address")
 	case strings.Contains(err.Error(), "tls: internal error"):
 		return errors.New("it has no certificate yet")
 	default:

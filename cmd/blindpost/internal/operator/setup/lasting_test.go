@@ -224,7 +224,7 @@ func TestMove(t *testing.T) {
 	d := newLocalSetup(t)
 	d.phone.Wake()
 	d.start("move").Ends(2).Says("--relay must")
-	d.start("move", "--relay", port.Reserve(t)).Ends(1).Says("nothing was moved", "nothing listens")
+	d.start("move", "--relay", port.Reserve(t)).Ends(1).Says("nothing was moved", "nothing is listening")
 	d.start("ask", "Still there?").Ends(0)
 
 	// The same relay gets a second address.

@@ -37,7 +37,7 @@ func (s *setup) bootout(ctx context.Context) error {
 				return ctx.Err()
 			}
 			_ = s.launchctl(ctx, "bootout", name) // it may report an error while that is still in progress
-			return errors.New("the running relay has not ended")
+			return errors.New("the running relay has not stopped")
 		})
 		if err != nil {
 			return err

@@ -88,7 +88,7 @@ func TestOnThisComputer(t *testing.T) {
 	// Another computer is refused, until the printed command has admitted it.
 	other := newMachine(t, m.cert)
 	join := []string{"setup", "--relay", public, "--yes", "--hook", "yes"}
-	admit := other.start(join...).Ends(1).Omits("All is well", "--no-auth", "--quick").Expect(`made the relay:\s+(blindpost admin admit .*)`)
+	admit := other.start(join...).Ends(1).Omits("Everything works", "--no-auth", "--quick").Expect(`made the relay:\s+(blindpost admin admit .*)`)
 	other.start("pair", "--print-id").Ends(0).Says("^" + strings.Fields(admit)[3] + "\n$")
 	m.paste(admit).Ends(0)
 	s = other.start(join...)

@@ -101,7 +101,7 @@ func TestExplain(t *testing.T) {
 	}{
 		{&skald.RelayError{Code: "new_code", Message: "\x1b[31mred"}, `relay error: "new_code"`},
 		{&skald.RelayError{Code: skald.CodeRateLimited, Message: "\x1b[2J\nBye.\u202e"}, `"\x1b[2J\nBye.\u202e"`},
-		{fmt.Errorf("dial: %w", syscall.ECONNREFUSED), "nothing listens"},
+		{fmt.Errorf("dial: %w", syscall.ECONNREFUSED), "nothing is listening"},
 		{fmt.Errorf("x: %w", skald.ErrReplaced), "only one can be connected"},
 		{&skald.CloseError{Code: gateway.CloseGoingAway}, "shutting down"},
 		{&skald.CloseError{Code: gateway.ClosePolicy, Reason: "rev\x07oked"}, "rev\uFFFDoked"},

@@ -63,7 +63,7 @@ func (d *aelosDemo) openRelay(ctx context.Context) error {
 	for i := range d.keys {
 		var err error
 		if d.keys[i], err = peer.GenerateKeyPair(rand.Reader); err != nil {
-			return d.check(err, "keys are drawn")
+			return d.check(err, "keys are generated")
 		}
 	}
 	if err := d.startRelay(ctx, aelos.Path); err != nil {

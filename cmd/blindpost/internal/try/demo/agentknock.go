@@ -89,7 +89,7 @@ func (d *agentknockDemo) pair(ctx context.Context) error {
 	_ = d.check(refusedWithStatus(d.withTimeout(ctx, func(ctx context.Context) error {
 		_, err := d.agent.Dial(ctx, peer.Options{})
 		return err
-	}), 403), "as long as she has not agreed, the agent can do nothing else")
+	}), 403), "until she agrees, the agent can do nothing else")
 	if err := d.check(d.setState(ctx, "active"), "she lets it in"); err != nil {
 		return err
 	}

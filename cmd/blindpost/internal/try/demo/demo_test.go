@@ -31,7 +31,7 @@ func TestDemoFindsFaults(t *testing.T) {
 		{
 			"a mailbox for three",
 			func(s *demoSettings) { s.limits.Relay.MailboxCap = 3; s.stepTimeout = 2 * time.Second },
-			[]string{"five messages to Ben wait in his mailbox", "the five messages come"},
+			[]string{"five messages to Ben wait in his mailbox", "the five messages arrive"},
 		},
 		{
 			"a relay that logs what it carries",

@@ -83,11 +83,11 @@ func (d *skaldDemo) search(ctx context.Context) error {
 		"The relay stops. Now all that it has written is searched for what was said: its database, its log, and what it gave to the push provider; as text, in hex and in base64.")
 	d.agentRun.Stop()
 	if err := errors.Join(d.ana.close(), d.ben.close()); err != nil {
-		return d.check(err, "the phones go home")
+		return d.check(err, "the phones disconnect")
 	}
 	anaComplaints := slices.DeleteFunc(d.ana.events.Complaints(), func(err error) bool { return d.redelivers && errors.Is(err, skald.ErrReplay) })
 	complaints := slices.Concat(d.agentEvents.Complaints(), anaComplaints, d.ben.events.Complaints())
-	_ = d.check(errors.Join(complaints...), "no message has come twice, unreadable, or for another peer")
+	_ = d.check(errors.Join(complaints...), "no message arrived twice, unreadable, or for another peer")
 	everything, howMuch, err := d.stopAndCollect(ctx)
 	if err != nil {
 		return err

@@ -25,7 +25,7 @@ func (d *skaldDemo) pairAna(ctx context.Context) error {
 		URL: d.relay.url(skald.DefaultPath),
 	})
 	if err != nil {
-		return d.check(err, "the agent is made")
+		return d.check(err, "the agent is created")
 	}
 	d.agentRun = driver.Start(d.agent.Run)
 	if err := d.check(d.withTimeout(ctx, d.agent.WaitConnected), "the agent is connected and owns namespace %s", d.agent.Identity().Namespace()); err != nil {
@@ -35,20 +35,20 @@ func (d *skaldDemo) pairAna(ctx context.Context) error {
 		d.ben, err = newDemoPhone("Ben", d.relay, d.dial)
 	}
 	if err != nil {
-		return d.check(err, "two phones are made")
+		return d.check(err, "two phones are created")
 	}
 	code, err := d.openWindow(ctx, true)
 	if err != nil {
 		return d.check(err, "the agent opens a pairing window")
 	}
 	_ = d.check(d.wrongToken(ctx, code), "an unknown client that guesses the token is refused")
-	if err := d.check(d.scan(ctx, d.ana, code), "Ana's phone scans the code, and the agent hears of it"); err != nil {
+	if err := d.check(d.scan(ctx, d.ana, code), "Ana's phone scans the code, and the agent is notified"); err != nil {
 		return err
 	}
 	_ = d.check(d.withTimeout(ctx, func(ctx context.Context) error {
 		return driver.RefusedWith(d.ben.client.Pair(ctx, code), skald.CodePairingClosed)
 	}),
-		"Ben's phone scans the same code: the token has done its work, so it stays outside")
+		"Ben's phone scans the same code: the token is already used, so the phone is refused")
 	_ = d.check(d.connectUnapproved(ctx, d.ana), "Ana's phone wants to connect: not before the agent agrees")
 	_ = d.check(d.otherKeys(ctx, d.ana), "the digits of other keys are not enough for the agent to agree")
 	return d.check(d.admit(ctx, d.ana), "the digits on both screens are the same, the agent agrees, and Ana's phone is in")

@@ -65,7 +65,7 @@ func (d *skaldDemo) wake(ctx context.Context) error {
 		return err
 	}
 	_ = d.check(d.withTimeout(ctx, func(ctx context.Context) error { return d.collect(ctx, sent) }),
-		"the five messages come, each once, in the order in which they were sent")
+		"the five messages arrive, each once, in the order in which they were sent")
 	_ = d.check(d.withTimeout(ctx, func(ctx context.Context) error {
 		if err := d.awaitPresence(ctx, d.agentEvents, d.ben, true); err != nil {
 			return err

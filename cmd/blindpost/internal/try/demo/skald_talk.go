@@ -73,7 +73,7 @@ func (d *skaldDemo) liveRound(ctx context.Context) error {
 		}
 		back, err := readMessage(ctx, d.ben.events, d.agentKey(), answer)
 		if err == nil && !(m.Live && back.Live) {
-			err = errors.New("they did not come as live messages")
+			err = errors.New("they did not arrive as live messages")
 		}
 		return err
 	})
