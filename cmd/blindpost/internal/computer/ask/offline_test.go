@@ -125,6 +125,21 @@ func TestAProcessInASandboxIsReplaced(t *testing.T) {
 	copies(t, p, "Queued outside")
 }
 
+// The successor gives a phone without alarms three seconds to announce them, so this check-in is slow. The caller must
+// still wait for it, because the end of a caller's service unit also ends the successor.
+func TestAReplacingCallerWaitsForASlowCheckIn(t *testing.T) {
+	t.Parallel()
+	outside, inside := newSandboxedComputer(t)
+	outside.pair("phone")
+	outside.pairWith("older", harness.PhoneOptions{Without: []string{"alarms"}})
+	outside.stopDaemon()
+	inside.start("expect", "job", "--within=1h", "--connect-timeout=50ms").Ends(statusFailed, "as soon as it can")
+
+	outside.start("notify", "Outside").Ends(0).Lacks("not resumed")
+	outside.stopDaemon()
+	outside.start("expect", "--list").Ends(0, "job")
+}
+
 func TestAProcessStaysInTheForegroundAndInAnOutage(t *testing.T) {
 	t.Parallel()
 	outside, inside := newSandboxedComputer(t)

@@ -19,6 +19,9 @@ const (
 	longestProbePause = time.Minute
 	// slowProbe is the time from which a failed probe is too slow to repeat for each queued notification.
 	slowProbe = time.Second
+	// resumedCheckInTimeout bounds a check-in that is repeated through the successor, which must first connect, and may
+	// then wait for a phone to announce its features.
+	resumedCheckInTimeout = 15 * time.Second
 )
 
 // isRepeatedAfterHandOver reports whether a call that needs the relay can be under way during a replacement.
@@ -167,7 +170,7 @@ func (c Client) resumeWork(ctx context.Context, work *handedOver) (failed error)
 	c.mayReplace = false
 	c.outboxDir = work.OutboxDir
 	for _, checkIn := range work.CheckIns {
-		checkIn.callHeader = within(firstSendingWait)
+		checkIn.callHeader = within(resumedCheckInTimeout)
 		if _, err := c.do(ctx, checkIn); !errors.Is(err, ErrUnknown) { // with that error the successor keeps trying
 			failed = errors.Join(failed, err)
 		}
