@@ -89,7 +89,7 @@ func (n Network) transport(base *tls.Config) *http.Transport {
 		OnProxyConnectResponse: checkProxyAnswer,
 		TLSClientConfig:        base.Clone(), DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10,
 	}
-	if n.CertFile == "" && n.CertDirs == "" {
+	if base.InsecureSkipVerify || (n.CertFile == "" && n.CertDirs == "") {
 		return t
 	}
 	roots := x509.NewCertPool()
@@ -192,11 +192,11 @@ func (t router) RoundTrip(req *http.Request) (*http.Response, error) {
 			cancel(nil)
 			return nil, err
 		}
+		transport := left[0].transport(t.tls)
 		slow := time.AfterFunc(routeTimeout, func() { cancel(context.DeadlineExceeded) })
 		if len(left) == 1 {
 			slow.Stop()
 		}
-		transport := left[0].transport(t.tls)
 		resp, err := transport.RoundTrip(req.WithContext(ctx))
 		slow.Stop()
 		proxy := left[0].proxyFor(req.URL.String())

@@ -27,14 +27,15 @@ func (n Network) reaches(ctx context.Context, settings Settings, timeout time.Du
 	if err != nil {
 		return false
 	}
+	// The timeout is for the network. It starts after the root certificates are loaded, which is slow on a busy computer.
+	transport := n.transport(trust)
+	defer transport.CloseIdleConnections()
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, healthURL(settings.Relay).String(), nil)
 	if err != nil {
 		return false
 	}
-	transport := n.transport(trust)
-	defer transport.CloseIdleConnections()
 	resp, err := ownRelayFirst{settings.Relay, transport}.RoundTrip(req)
 	if err != nil {
 		return false
