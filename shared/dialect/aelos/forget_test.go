@@ -106,7 +106,7 @@ func TestWhatIsKeptForABoat(t *testing.T) {
 		}
 		for _, f := range r.Forgotten {
 			if r.tagAvailable(f.Tag) {
-				t.Errorf("free(%v) = true for a retained tag, want false", f.Tag)
+				t.Errorf("tagAvailable(%v) = true for a retained tag, want false", f.Tag)
 			}
 		}
 		time.Sleep(forgetAfter / 2)
