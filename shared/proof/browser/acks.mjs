@@ -153,12 +153,12 @@ export async function fullMailbox(t, s) {
   await tab.close();
 }
 
-// Runs in the page. It sets Auth.acks, which comes before the last field of that frame, to false. The relay
+// Runs in the page. It sets Auth.acks, which comes before the last two fields of that frame, to false. The relay
 // then answers like one that skips the field.
 function withoutOffer() {
   globalThis.WebSocket = class extends WebSocket {
     send(frame) {
-      super.send(frame[0] === 0x12 && frame.slice(-6, -3).join() === "192,62,1" ? frame.with(-4, 0) : frame);
+      super.send(frame[0] === 0x12 && frame.slice(-9, -6).join() === "192,62,1" ? frame.with(-7, 0) : frame);
     }
   };
 }
