@@ -204,7 +204,7 @@ func (p *phone) takeAcks(now time.Time, n int) (acks []*ack) {
 		if a.ready() && len(acks) < n {
 			a.due = false
 			a.sent = now
-			a.tries = a.tries + 1
+			a.tries++
 			acks = append(acks, a)
 		}
 	}

@@ -207,7 +207,7 @@ func (m *Machine) cardState(now time.Time, p *phone) (s statePayload) {
 		if w.Offset <= t.bodySent {
 			t.bodySent = max(t.bodySent, w.Offset+len(data))
 		}
-		w.Offset = w.Offset + len(data)
+		w.Offset += len(data)
 		room = room - partOverhead - len(data)/3*4
 	}
 	return s

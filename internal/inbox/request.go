@@ -192,7 +192,7 @@ func (m *Machine) listWaitingRequests() {
 					size = c.request.plain.size
 				}
 				if listed || used[t.phone]+size <= maxListSize {
-					used[t.phone] = used[t.phone] + size
+					used[t.phone] += size
 					t.listed = true
 				}
 			}

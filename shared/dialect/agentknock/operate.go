@@ -44,8 +44,8 @@ func (d *Dialect) Peers(ctx context.Context, group string) ([]core.Peer, error) 
 	device := m.Peer()
 	for _, e := range entries {
 		if n := len(e.kinds(d.deps.Now())); n > 0 {
-			device.Stored = device.Stored + n
-			device.Bytes = device.Bytes + e.bytes
+			device.Stored += n
+			device.Bytes += e.bytes
 			if at := timeOf(e.id); device.Oldest.IsZero() || at.Before(device.Oldest) {
 				device.Oldest = at
 			}

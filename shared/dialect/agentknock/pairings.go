@@ -54,8 +54,8 @@ func (ex *exchanges) makeRoom(ctx context.Context, keys deviceKeys, x *record, o
 		if e.address == "" {
 			continue
 		}
-		pairingUsage.Open = pairingUsage.Open + 1
-		pairingUsage.Bytes = pairingUsage.Bytes + e.bytes
+		pairingUsage.Open++
+		pairingUsage.Bytes += e.bytes
 		openByNetwork[e.network]++
 		if e.id != x.ID {
 			others = append(others, e)

@@ -46,7 +46,7 @@ func (w *window) startProbe() {
 	first := w.now
 	for _, o := range w.Frames {
 		if o.Answer {
-			answers = answers + 1
+			answers++
 			first = min(first, o.At)
 		}
 	}

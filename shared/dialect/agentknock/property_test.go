@@ -154,8 +154,8 @@ func (c *chaos) count() {
 	}
 	var open, bytes, payloads int64
 	for _, e := range entries {
-		open = open + 1
-		bytes = bytes + e.bytes
+		open++
+		bytes += e.bytes
 	}
 	_, _, u := c.stored()
 	client, err := c.knock.store.loadClient(c.t.Context(), h, c.exchanges[0].client)

@@ -250,8 +250,8 @@ type revocations map[string]bool
 // totals returns the number and the total size of the exchanges in entries.
 func totals(entries []entry) (u usage) {
 	for _, e := range entries {
-		u.Open = u.Open + 1
-		u.Bytes = u.Bytes + e.bytes
+		u.Open++
+		u.Bytes += e.bytes
 	}
 	return u
 }

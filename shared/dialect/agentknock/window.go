@@ -144,8 +144,8 @@ func (w *window) occupancy() (u occupancy) {
 		}
 		u.frames++
 		if o.ID != "" {
-			u.messages = u.messages + 1
-			u.bytes = u.bytes + int64(o.Size)
+			u.messages++
+			u.bytes += int64(o.Size)
 			u.byClass[o.Class]++
 		}
 	}

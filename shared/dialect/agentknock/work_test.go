@@ -36,8 +36,8 @@ func (t *tally) Write(ctx context.Context, op table.Op) (table.Item, error) {
 }
 
 func (t *tally) Transact(ctx context.Context, ops []table.Op) error {
-	t.transactions = t.transactions + 1
-	t.items = t.items + len(ops)
+	t.transactions++
+	t.items += len(ops)
 	for _, op := range ops {
 		was, had := t.expires[op.Key]
 		switch will := op.Expires.Add(time.Second - 1).Unix(); {
@@ -78,7 +78,7 @@ func runExchanges(t testing.TB, functions bool, more func() bool) map[string]flo
 			from, to = to, from
 		}
 		for _, conn := range c.conns {
-			posts = posts + len(conn.inbox)
+			posts += len(conn.inbox)
 			conn.inbox = conn.inbox[:0]
 		}
 	}

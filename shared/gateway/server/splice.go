@@ -65,8 +65,8 @@ func (c *conn) forwardFrame(h ws.Header) error {
 		}
 		n := int(min(left, int64(in.w-in.r)))
 		ws.Cipher(in.buf[in.r:in.r+n], h.Mask, done%4)
-		done = done + n
-		left = left - int64(n)
+		done += n
+		left -= int64(n)
 		part := in.buf[in.r-pipeHeader : in.r+n]
 		in.r += n
 		if to == nil || !c.forwardPart(to, op, h.Fin && left == 0, part) {

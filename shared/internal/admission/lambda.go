@@ -78,7 +78,7 @@ func (s storedRequests) add(ctx context.Context, id, from string) {
 		}
 		x.From = from
 		x.Last = now
-		x.Times = x.Times + 1
+		x.Times++
 		return append([]Request{x}, all[:min(len(all), maxStored-1)]...), nil
 	})
 	if err != nil {

@@ -85,7 +85,7 @@ func (a *app) sendEnvelope() {
 			after[l.to] = id
 		}
 		l.on = s
-		l.sends = l.sends + 1
+		l.sends++
 		env.letters = append(env.letters, l)
 		entries = append(entries, field(3, entry)...)
 	}

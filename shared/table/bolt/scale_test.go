@@ -36,7 +36,7 @@ func TestStartKeepsTheMapOfACommitSmall(t *testing.T) {
 	defer closeTable(t, tbl)
 	told, most := 0, 0
 	tbl.room.account = func(string, int64) {
-		told = told + 1
+		told++
 		most = max(most, len(tbl.room.deltas))
 	}
 	if err := tbl.openRoom(); err != nil || told != 2000 || most > 1 {

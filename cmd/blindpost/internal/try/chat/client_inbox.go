@@ -128,7 +128,7 @@ func (c *clientChat) respond(ctx context.Context, verb, text string) {
 	if !c.interactive && !c.hasList { // piped input arrives before the first list
 		line := strings.TrimSpace("/" + verb + " " + text)
 		c.held = append(c.held, line)
-		c.bytes = c.bytes + len(line)
+		c.bytes += len(line)
 		return
 	}
 	if len(c.open) == 0 {

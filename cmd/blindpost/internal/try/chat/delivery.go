@@ -89,7 +89,7 @@ func (t *chatLoop) mistake(format string, args ...any) {
 // hold keeps a line until there is a connection.
 func (t *chatLoop) hold(text string) {
 	t.held = append(t.held, text)
-	t.bytes = t.bytes + len(text)
+	t.bytes += len(text)
 	if len(t.held) == 1 {
 		t.screen.Note("No connection yet: this will be sent once there is one.")
 	}
@@ -120,7 +120,7 @@ func (t *chatLoop) send(ctx context.Context, to skald.PublicKey, name string, ki
 		var r *skald.Receipt
 		if r, err = t.session.Submit(ctx, to, p); err == nil {
 			t.pending = append(t.pending, submitted{r, to, name, len(p.Body)})
-			t.bytes = t.bytes + len(p.Body)
+			t.bytes += len(p.Body)
 			t.untracked = t.untracked || t.noAcks
 		}
 	}
@@ -139,7 +139,7 @@ func (t *chatLoop) settle() {
 		err = m.receipt.Wait(context.Background())
 	}
 	t.pending = t.pending[1:]
-	t.bytes = t.bytes - m.size
+	t.bytes -= m.size
 	t.stuckSince = time.Time{}
 	away := t.isConnected && !t.online[m.to]
 	switch {
