@@ -19,7 +19,8 @@ import (
 const (
 	awayAbout = `Tell the hooks of coding agents that you have left, so that each prompt rings the phone at
 once. It lasts for DURATION, such as 45m, or until "blindpost back".`
-	backAbout = `End "blindpost away". The hooks of coding agents again judge by your last keystroke.`
+	backAbout = `End "blindpost away". The hooks of coding agents use your last keystroke again to decide
+whether you are away.`
 )
 
 // Dir is the directory beside a state file that holds the markers of hooks, and what away or back has set.
