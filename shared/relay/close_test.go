@@ -67,7 +67,7 @@ func TestCloseThatCannotBeRecorded(t *testing.T) {
 	if n != 0 || err == nil || phone.closed {
 		t.Errorf("ClosePeers: %d, %v; closed: %t; want 0, an error and an open connection", n, err, phone.closed)
 	}
-	s.refused = "closed"
+	s.refusedJobKind = "closed"
 	s.onceBefore(writes(connItem(phone)), fails)
 	if err := s.r.ForceClose(ctx, phone.id, gateway.CloseInternal, ""); err == nil || phone.closed {
 		t.Errorf("Relay.ForceClose without table and queue = %v, closed: %t; want an error and an open connection", err, phone.closed)

@@ -195,7 +195,7 @@ func TestRefusedUnknownClientReadsNoGroup(t *testing.T) {
 func TestExpiredGroupHasNoRemovalToFinish(t *testing.T) {
 	h := newPairedRelay(t)
 	h.frame(h.agent, marshal(authorize()), false)
-	h.reap()
+	h.deliverDisconnects()
 	h.disconnect(h.agent)
 	h.onceBefore(func(s relay.Step) bool { return s.Touches(relay.GroupItem(group, "gone/")) }, fails)
 	h.handled("the deletion", errOf(h.r.DeleteGroup(h.ctx, h.member(t, 0))))

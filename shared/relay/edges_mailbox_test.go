@@ -214,9 +214,9 @@ func TestDrainWatchesAPhoneForAnAnswer(t *testing.T) {
 	h.sendStored(h.agent, 1, "one")
 	want(t, "watches without the setting", h.checks(h.phone), 0)
 	h.limit(func(l *relay.Limits) { l.Silence = time.Second })
-	h.refused = "silent"
+	h.refusedJobKind = "silent"
 	h.sendStored(h.agent, 1, "two")
-	h.refused = ""
+	h.refusedJobKind = ""
 	h.sendStored(h.agent, 1, "three")
 	want(t, "watches after a failure of the queue", h.checks(h.phone), 1)
 	want(t, "watches after a drain", h.checks(h.connectAs(1)), 1)

@@ -21,7 +21,7 @@ import (
 func TestGroupGoesBeforeEachRead(t *testing.T) {
 	for _, name := range []string{"wake", "sign of life", "full mailbox"} {
 		atEachStep(t, name, true, func(h *pairedRelay, at func(relay.Step) bool, act func() error, _ func() bool) {
-			h.raceBefore(at, func() error { defer h.reap(); return h.operator().ForgetGroup(h.ctx, group) })
+			h.raceBefore(at, func() error { defer h.deliverDisconnects(); return h.operator().ForgetGroup(h.ctx, group) })
 			h.handled("the call", act())
 		})
 	}
@@ -112,7 +112,7 @@ func TestConnectionEndsBeforeItsMemberIsHeld(t *testing.T) {
 
 func TestConnectionEndsWhileItWaitsForItsTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, agent, first, second, spoke := redials(t)
+		s, agent, first, second, spoke := reconnectWithBacklog(t)
 		s.inOtherProcess(func() { s.disconnect(first); s.disconnect(second) })
 		<-spoke
 		wantReceived(t, agent)

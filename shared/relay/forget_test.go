@@ -16,7 +16,7 @@ func TestPushServiceForgetsRevokedClients(t *testing.T) {
 	s.frame(agent, marshal(authorize(actors[1].pub, actors[2].pub)), false)
 	s.connectAs(2)
 	s.frame(agent, marshal(authorize(actors[2].pub)), false)
-	s.reap()
+	s.deliverDisconnects()
 	s.runJobs()
 	if len(s.forgot) > 0 {
 		t.Errorf("%q is forgotten while a push may be under way", s.forgot)

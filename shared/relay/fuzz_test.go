@@ -78,15 +78,15 @@ func (s *testRelay) oneFrame(from int, text bool, data []byte) error {
 			return fmt.Errorf("a frame has closed the connection")
 		}
 	}
-	s.reap()
+	s.deliverDisconnects()
 	s.runJobs()
 	s.now = s.now.Add(time.Minute + time.Second)
 	s.runJobs()
-	s.reap()
+	s.deliverDisconnects()
 	if from == fromAgent || from == fromClient { // it works as before
 		before := len(target.got)
 		s.frame(target, marshal(presenceRequest()), false)
-		if target.over {
+		if target.disconnected {
 			return fmt.Errorf("the connection is over later")
 		}
 		if n := len(target.got); n == before || target.got[n-1].GetPresenceList() == nil {
@@ -239,7 +239,7 @@ func FuzzSequence(f *testing.F) {
 // has taken its mailbox.
 func (p *play) reconnectAll() {
 	s := p.testRelay
-	s.reap()
+	s.deliverDisconnects()
 	s.runJobs()
 	young := s.now.Sub(s.start) < 7*24*time.Hour // neither namespaces nor messages have expired
 	for i, a := range actors {
@@ -248,7 +248,7 @@ func (p *play) reconnectAll() {
 			p.reconnect(a, namespace, 1, young)
 		}
 	}
-	s.reap()
+	s.deliverDisconnects()
 	s.runJobs()
 	for _, l := range s.openConns() {
 		s.confirmAll(l)

@@ -66,7 +66,7 @@ func begin(t *testing.T, settings ...func(*relay.Options)) *testRelay {
 func (s *testRelay) bothOnline() (agent, phone *testConn) {
 	agent, phone, pairing := s.connectAllRoles()
 	s.disconnect(pairing)
-	s.reap()
+	s.deliverDisconnects()
 	return agent, phone
 }
 

@@ -13,7 +13,7 @@ import (
 func (s *testRelay) tryDisconnect(l *testConn) error {
 	l.closed = true
 	err := s.r.Disconnect(context.Background(), gateway.DisconnectEvent{Conn: l.id, At: s.now})
-	l.over = true
+	l.disconnected = true
 	return err
 }
 
@@ -132,7 +132,7 @@ func TestSweepFindsALostDisconnect(t *testing.T) {
 	}
 	sweeps(12)
 	wantPresence(t, agent, 1, online)
-	phone.over = true
+	phone.disconnected = true
 	sweeps(8)
 	wantPresence(t, agent, 1, online, offline)
 	if m := s.member(t, 1); m.Conn != "" {
@@ -160,7 +160,7 @@ func TestJoinNotesTheSweeperOnce(t *testing.T) {
 		s.later(30 * time.Minute)
 		for range 20 {
 			s.connectAs(1)
-			s.reap()
+			s.deliverDisconnects()
 			s.later(time.Minute)
 		}
 		want := 0

@@ -153,7 +153,7 @@ func TestLostConnectionWithoutAJob(t *testing.T) {
 func TestLostMemberWithoutAJob(t *testing.T) {
 	s := begin(t, distributed)
 	_, phone := s.bothOnline()
-	s.refused = "gone"
+	s.refusedJobKind = "gone"
 	s.r.ReportLost(t.Context(), s.member(t, 1))
 	if !phone.closed {
 		t.Error("ReportLost left the connection open although it could not queue its job; want it closed")

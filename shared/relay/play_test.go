@@ -129,7 +129,7 @@ func (p *play) step() {
 		p.disconnect(p.pickConn())
 		p.inspect()
 	case stepReap:
-		p.reap()
+		p.deliverDisconnects()
 	case stepJobs:
 		p.runJobs()
 	case stepTime:

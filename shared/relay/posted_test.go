@@ -103,7 +103,7 @@ func TestWokenPhoneThatGivesNoSign(t *testing.T) {
 		s.later(3 * time.Minute)
 		phone := s.connectAs(1)
 		wantReceived(t, phone, "one")
-		s.reap()
+		s.deliverDisconnects()
 		s.later(20 * time.Minute)
 		s.disconnect(phone)
 	}

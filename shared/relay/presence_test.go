@@ -37,7 +37,7 @@ func TestLastWordAboutARevokedMember(t *testing.T) {
 			return revoke(s, agent)()
 		}
 		s.connectAs(1)
-		s.reap()
+		s.deliverDisconnects()
 		s.runJobs()
 		wantPresence(t, agent, 1, offline)
 	})
@@ -88,7 +88,7 @@ func TestAdmissionThatDiesAndIsReplaced(t *testing.T) {
 			if c.again && c.after == 0 {
 				s.handled("the admission again", s.deliver(first, auth, "auth"))
 			}
-			s.reap()
+			s.deliverDisconnects()
 			wantPresence(t, agent, 1, online)
 		})
 	}
@@ -188,7 +188,7 @@ func TestLastWordOfWhoDies(t *testing.T) {
 			s.later(c.after)
 			s.handled("the admission again", s.deliver(first, auth, "auth"))
 			wantPresence(t, agent, 1, online, offline)
-			s.reap()
+			s.deliverDisconnects()
 			wantPresence(t, agent, 1, online, offline)
 		})
 	}
@@ -308,7 +308,7 @@ func TestAdmissionThatFailsAndIsReplaced(t *testing.T) {
 	s.disconnect(first)
 	wantPresence(t, agent, 1, offline, online)
 	s.connectAs(1)
-	s.reap()
+	s.deliverDisconnects()
 	wantPresence(t, agent, 1, offline, online)
 }
 
@@ -330,7 +330,7 @@ func TestRevocationWhoseAnswerFails(t *testing.T) {
 		}
 		s.front.before = nil
 		s.disconnect(agent)
-		s.reap()
+		s.deliverDisconnects()
 		wantPresence(t, other, 1, offline)
 	})
 }

@@ -109,7 +109,7 @@ func TestPumpWritesItsOwnPartOfTheRecord(t *testing.T) {
 	if _, ok := s.item(t, connItem(phone)); ok {
 		t.Error("the record of a connection that has ended is back")
 	}
-	phone.over = true
+	phone.disconnected = true
 	s.handled("the end", s.r.Job(t.Context(), queue.Job{Kind: "gone", Body: []byte(`{"g":"` + group + `","m":"` + hex.EncodeToString(actors[1].pub) + `","c":"` + string(phone.id) + `"}`)}))
 }
 

@@ -120,7 +120,7 @@ func TestGroupGoesBeforeEachWrite(t *testing.T) {
 		"skald: a client changed while it was rejected")
 	for _, name := range []string{"suspend", "revoke", "reject", "push into silence", "second wake", "sign of life", "end a removal"} {
 		atEachStep(t, name, false, func(h *pairedRelay, at func(relay.Step) bool, act func() error, _ func() bool) {
-			h.raceBefore(at, func() error { defer h.reap(); return h.operator().ForgetGroup(h.ctx, group) })
+			h.raceBefore(at, func() error { defer h.deliverDisconnects(); return h.operator().ForgetGroup(h.ctx, group) })
 			err := act()
 			if left := h.count("g/") + h.count("l/") + h.count("c/"); (err != nil && !errors.Is(err, relay.ErrUnknown)) || (h.table.Before == nil && left > 0) {
 				h.t.Errorf("%d items are left: %v; want none", left, err)

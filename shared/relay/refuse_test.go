@@ -73,7 +73,7 @@ func TestCopyOfAnAcceptedMessageOfARevokedSender(t *testing.T) {
 	agent, _, pairing := s.connectAllRoles()
 	s.disconnect(pairing)
 	phone := s.connectAcking(1)
-	s.reap()
+	s.deliverDisconnects()
 	envelope := func(number uint64) *skaldpb.RelayFrame {
 		entry := &skaldpb.Entry{Frame: message(actors[0].pub, []byte("accepted"), false), Id: 1}
 		return &skaldpb.RelayFrame{Envelope: &skaldpb.Envelope{Number: number, Stream: 1, Entries: []*skaldpb.Entry{entry}}}

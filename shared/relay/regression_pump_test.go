@@ -61,7 +61,7 @@ func TestPumpDoesNotWaitForWhatIsNotConfirmed(t *testing.T) {
 	send(2)
 	s.confirm(first, 13)
 	second := s.connectAs(1) // a window of messages, the live one that is dropped, and two
-	s.reap()
+	s.deliverDisconnects()
 	s.confirmAll(second)
 	s.sendStored(agent, 1, "open")
 	if got := second.received(); len(got) != window+3 || got[window+2] != "open" {

@@ -34,10 +34,10 @@ func TestPairedAgainIsNotStale(t *testing.T) {
 	for range 5 {
 		s.sendStored(phone, 0, "before")
 		phone = s.connectAs(1)
-		s.reap()
+		s.deliverDisconnects()
 	}
 	s.frame(agent, marshal(authorize()), false)
-	s.reap()
+	s.deliverDisconnects()
 	s.pairs(agent, 1)
 	before := len(agent.received())
 	s.sendStored(s.connectAs(1), 0, "after")
@@ -326,7 +326,7 @@ func TestFenceIsNotLowered(t *testing.T) {
 	s.sendStored(old, 0, "two")
 	s.table.Before = nil
 	s.later(time.Second)
-	old.over = true
+	old.disconnected = true
 	s.sendStored(newer, 0, "three")
 	wantReceived(t, agent, "one", "three")
 }

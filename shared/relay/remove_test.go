@@ -45,7 +45,7 @@ func TestFrameUnderWayOfARevokedClient(t *testing.T) {
 		})
 		s.sendStored(phone, 0, "under way")
 		wantReceived(t, agent, "before")
-		s.reap()
+		s.deliverDisconnects()
 		s.confirmAll(agent)
 		s.answersPings(agent)
 		wantReceived(t, s.connectAs(0))
@@ -70,7 +70,7 @@ func TestRevokedSenderIsForgotten(t *testing.T) {
 		s.sendStored(other, 0, "of the other phone")
 		lane := s.member(t, 1).Lane
 		s.frame(agent, marshal(authorize(actors[2].pub)), false)
-		s.reap()
+		s.deliverDisconnects()
 		s.runJobs()
 
 		sweep := func() {
@@ -110,7 +110,7 @@ func TestRevokedSenderIsForgottenByTheNextAuthorize(t *testing.T) {
 	agent, phone := s.bothOnline()
 	s.sendStored(phone, 0, "to the agent")
 	s.frame(agent, marshal(authorize()), false)
-	s.reap()
+	s.deliverDisconnects()
 	s.later(2 * time.Hour)
 	if len(s.fences(t, 0)) != 1 {
 		t.Error("the agent has forgotten already")

@@ -33,7 +33,7 @@ func wantClosedByJobs(t *testing.T, s *testRelay, old *testConn) {
 	if _, ok := s.item(t, connItem(old)); ok {
 		t.Error("its record is still there")
 	}
-	old.over = true
+	old.disconnected = true
 }
 
 // The front fails: the job that stands in for the Disconnect tries again until it has
@@ -94,8 +94,8 @@ func TestReplacedConnectionIsClosed_OneProcess(t *testing.T) {
 	if !old.closed {
 		t.Error("the replaced connection is still open")
 	}
-	old.over = true
-	second.over = true
+	old.disconnected = true
+	second.disconnected = true
 }
 
 // The write that joins is done and reported as failed, and the phone dials again: the
@@ -110,7 +110,7 @@ func TestReplacedConnectionIsClosed_JoinSeemsToFail(t *testing.T) {
 			t.Fatalf("the join ends with %v; want errTrouble, after the member was written", err)
 		}
 		s.connectAs(1)
-		second.over = true
+		second.disconnected = true
 		wantClosedByJobs(t, s, old)
 	})
 }
@@ -128,7 +128,7 @@ func TestReplacedConnectionIsClosed_NoNewConnection(t *testing.T) {
 				t.Fatalf("the join ends with %v; want errTrouble", err)
 			}
 			second.closed = true
-			second.over = true
+			second.disconnected = true
 			if swept {
 				s.now = s.now.Add(time.Hour)
 				if err := s.r.Sweep(context.Background()); err != nil {
@@ -178,7 +178,7 @@ func TestReplacedConnectionIsClosed_NoJob(t *testing.T) {
 		s.front.closeFails = ""
 		down = false
 		s.connectAs(1)
-		second.over = true
+		second.disconnected = true
 		wantClosedByJobs(t, s, old)
 	})
 }

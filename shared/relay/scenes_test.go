@@ -139,7 +139,7 @@ var scenes = map[string]scene{
 	"end a removal": func(h *pairedRelay) (func() error, func() bool) {
 		h.sendStored(h.phone, 0, "raises a fence")
 		h.frame(h.agent, marshal(authorize()), false)
-		h.reap()
+		h.deliverDisconnects()
 		h.later(time.Hour)
 		return h.sweeps(), func() bool { return len(h.fences(h.t, 0)) == 0 }
 	},

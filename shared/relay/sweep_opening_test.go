@@ -18,16 +18,16 @@ func TestSweepLeavesAConnectionThatOpens(t *testing.T) {
 			s := begin(t, distributed)
 			_, phone := s.bothOnline()
 			s.disconnect(phone)
-			s.reap()
+			s.deliverDisconnects()
 			phone = s.connectAs(1)
-			phone.over = true // as the front says
+			phone.disconnected = true // as the front says
 			s.now = s.now.Add(2 * time.Second)
 			if _, err := s.table.Write(context.Background(), relay.DueOp(s.now, group)); err != nil {
 				t.Fatal(err)
 			}
 			s.handled("a sweep", s.r.Sweep(context.Background()))
 			s.runJobs()
-			phone.over = !stays
+			phone.disconnected = !stays
 			s.later(time.Minute)
 			if m := s.member(t, 1); m.Conn != phone.id {
 				t.Fatalf("the connection that opens is %s, the relay knows %q", phone.id, m.Conn)
@@ -50,7 +50,7 @@ func TestSweepThatIsHeldUpLeavesAConnectionThatOpens(t *testing.T) {
 	inBothModes(t, func(t *testing.T, s *testRelay) {
 		_, phone := s.bothOnline()
 		s.disconnect(phone)
-		s.reap()
+		s.deliverDisconnects()
 		phone = s.connectAs(1)
 		phone.closed = true // as the front says while it opens
 		s.now = s.now.Add(2 * time.Second)

@@ -135,7 +135,7 @@ func TestNamespaceOutlivesARevokedPhone(t *testing.T) {
 		}
 		seen := h.member(t, 0).Seen
 		h.handled("the revocation", h.operator().Revoke(h.ctx, group, keyOf(1)))
-		h.reap()
+		h.deliverDisconnects()
 		want(t, "when the agent was seen", h.member(t, 0).Seen, seen)
 		lives := func(after time.Duration) bool {
 			h.now = h.now.Add(after)

@@ -30,18 +30,18 @@ type front struct {
 // testConn is one connection of the mock front.
 // Its field over is set once the connection has ended.
 type testConn struct {
-	id     gateway.Conn
-	nonce  []byte
-	closed bool              // by the relay; its Disconnect is still to come
-	code   gateway.CloseCode // of the relay's close
-	over   bool
-	got    []*skaldpb.RelayFrame
-	active time.Time // when the front has heard of the peer last
-	marks  []uint64  // of the posted messages that are not confirmed yet
-	number int
-	who    string         // the peer's public key; "" before Auth
-	wire   [][]byte       // what the peer has sent and the relay has not handled
-	last   map[string]int // number of the last message, by sender
+	id           gateway.Conn
+	nonce        []byte
+	closed       bool              // by the relay; its Disconnect is still to come
+	code         gateway.CloseCode // of the relay's close
+	disconnected bool              // the front sends no further event for it
+	got          []*skaldpb.RelayFrame
+	active       time.Time // when the front has heard of the peer last
+	marks        []uint64  // of the posted messages that are not confirmed yet
+	number       int
+	who          string         // the peer's public key; "" before Auth
+	wire         [][]byte       // what the peer has sent and the relay has not handled
+	last         map[string]int // number of the last message, by sender
 	// unanswered is since when the front waits for an answer.
 	unanswered time.Time
 }
@@ -50,7 +50,7 @@ var _ gateway.Front = (*front)(nil)
 
 func (f *front) Post(_ context.Context, id gateway.Conn, m gateway.Message) (gateway.Outcome, error) {
 	l := f.conns[id]
-	if l == nil || l.closed || l.over || id == f.denies {
+	if l == nil || l.closed || l.disconnected || id == f.denies {
 		return 0, gateway.ErrGone
 	}
 	if f.before != nil {
@@ -115,7 +115,7 @@ func (s *testRelay) checkArrival(l *testConn, m *skaldpb.Message) {
 
 func (f *front) Close(_ context.Context, id gateway.Conn, code gateway.CloseCode, _ string) error {
 	l := f.conns[id]
-	if l == nil || l.closed || l.over || id == f.denies {
+	if l == nil || l.closed || l.disconnected || id == f.denies {
 		return gateway.ErrGone
 	}
 	if id == f.closeFails {
@@ -127,10 +127,10 @@ func (f *front) Close(_ context.Context, id gateway.Conn, code gateway.CloseCode
 }
 
 func (f *front) Stat(_ context.Context, id gateway.Conn) (gateway.Stat, error) {
-	if l := f.conns[id]; l == nil || l.closed || l.over || id == f.denies {
+	if l := f.conns[id]; l == nil || l.closed || l.disconnected || id == f.denies {
 		return gateway.Stat{}, gateway.ErrGone
 	}
 	return gateway.Stat{LastActiveAt: f.conns[id].active, Unanswered: f.conns[id].unanswered}, nil
 }
 
-func (f *front) Gone(id gateway.Conn) bool { return f.conns[id] == nil || f.conns[id].over }
+func (f *front) Gone(id gateway.Conn) bool { return f.conns[id] == nil || f.conns[id].disconnected }

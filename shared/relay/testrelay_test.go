@@ -33,21 +33,21 @@ import (
 // a test, one step at a time. It is made once and reset for each input: a relay has thousands of
 // locks.
 type testRelay struct {
-	r       *relay.Relay
-	process func() *relay.Relay // makes one more, that shares nothing but the table
-	table   *relay.Register
-	front   *front
-	jobs    []queue.Job
-	dead    map[string]bool // tokens that the provider does not know
-	down    bool            // the push provider fails
-	refused string          // a kind of jobs that the queue does not take
-	pushes  int
-	forgot  []string // tokens that the push service was told to forget
-	now     time.Time
-	start   time.Time
-	random  *mathrand.ChaCha8
-	ids     int
-	frames  int
+	r              *relay.Relay
+	process        func() *relay.Relay // makes one more, that shares nothing but the table
+	table          *relay.Register
+	front          *front
+	jobs           []queue.Job
+	dead           map[string]bool // tokens that the provider does not know
+	down           bool            // the push provider fails
+	refusedJobKind string          // a kind of jobs that the queue does not take
+	pushes         int
+	forgot         []string // tokens that the push service was told to forget
+	now            time.Time
+	start          time.Time
+	random         *mathrand.ChaCha8
+	ids            int
+	frames         int
 	// frameIDs gives each frame an id, as a front does that may redeliver frames.
 	frameIDs bool
 	log      bytes.Buffer
@@ -103,7 +103,7 @@ func (s *testRelay) reset() {
 	}
 	clear(s.dead)
 	s.down = false
-	s.refused = ""
+	s.refusedJobKind = ""
 	s.r = s.process() // it counts in memory
 	s.random.Seed([32]byte{1})
 	s.ids = 0
@@ -123,7 +123,7 @@ type jobQueue testRelay
 var _ queue.Queue = (*jobQueue)(nil)
 
 func (q *jobQueue) Send(_ context.Context, j queue.Job) error {
-	if j.Kind == q.refused {
+	if j.Kind == q.refusedJobKind {
 		return errTrouble
 	}
 	j.Body = bytes.Clone(j.Body)
@@ -279,7 +279,7 @@ func (s *testRelay) connect() *testConn {
 
 // frame delivers a frame from a peer to the relay.
 func (s *testRelay) frame(l *testConn, data []byte, text bool) {
-	if l == nil || l.over {
+	if l == nil || l.disconnected {
 		return
 	}
 	s.flush(l)
@@ -296,7 +296,7 @@ func (s *testRelay) frame(l *testConn, data []byte, text bool) {
 // write buffers a frame as if it were still in transit. The relay handles it at the next flush, which also
 // precedes the connection's next frame.
 func (s *testRelay) write(l *testConn, f *skaldpb.RelayFrame) {
-	if l != nil && !l.over {
+	if l != nil && !l.disconnected {
 		l.wire = append(l.wire, marshal(f))
 	}
 }
@@ -310,7 +310,7 @@ func (s *testRelay) flush(l *testConn) {
 }
 
 func (s *testRelay) oversize(l *testConn, text bool) {
-	if l == nil || l.over {
+	if l == nil || l.disconnected {
 		return
 	}
 	s.flush(l)
@@ -321,7 +321,7 @@ func (s *testRelay) oversize(l *testConn, text bool) {
 
 // confirm says that the peer has got the first n messages that wait for it.
 func (s *testRelay) confirm(l *testConn, n int) {
-	if l == nil || l.over || len(l.marks) == 0 {
+	if l == nil || l.disconnected || len(l.marks) == 0 {
 		return
 	}
 	n = min(n, len(l.marks))
@@ -336,16 +336,16 @@ func (s *testRelay) disconnect(l *testConn) { s.ended(l, gateway.CloseAbnormal) 
 func (s *testRelay) hangsUp(l *testConn) { s.ended(l, gateway.CloseNormal) }
 
 func (s *testRelay) ended(l *testConn, code gateway.CloseCode) {
-	if l == nil || l.over {
+	if l == nil || l.disconnected {
 		return
 	}
 	l.closed = true
 	s.handled("a disconnect", s.r.Disconnect(context.Background(), gateway.DisconnectEvent{Conn: l.id, Code: code, At: s.now}))
-	l.over = true
+	l.disconnected = true
 }
 
-// reap delivers the Disconnect of each connection that the relay has closed.
-func (s *testRelay) reap() {
+// deliverDisconnects delivers the Disconnect of each connection that the relay has closed.
+func (s *testRelay) deliverDisconnects() {
 	for i := 1; i <= s.front.n; i++ {
 		if l := s.front.conns[gateway.Conn(fmt.Sprint("c", i))]; l != nil && l.closed {
 			s.disconnect(l)
@@ -356,7 +356,7 @@ func (s *testRelay) reap() {
 // openConns returns the connections that have not ended, oldest first.
 func (s *testRelay) openConns() (open []*testConn) {
 	for i := 1; i <= s.front.n; i++ {
-		if l := s.front.conns[gateway.Conn(fmt.Sprint("c", i))]; l != nil && !l.over {
+		if l := s.front.conns[gateway.Conn(fmt.Sprint("c", i))]; l != nil && !l.disconnected {
 			open = append(open, l)
 		}
 	}

@@ -10,12 +10,12 @@ import (
 	"blindpost/shared/relay"
 )
 
-// redials sets up a phone that sends three messages, closes and reconnects at once. The relay has handled none
+// reconnectWithBacklog sets up a phone that sends three messages, closes and reconnects at once. The relay has handled none
 // of them when the new connection sends a fourth, in its own goroutine. To keep the order, that handler waits
-// up to three seconds for the old connection to end. The channel spoke receives the time that the handler
+// up to three seconds for the old connection to end. The channel handled receives the time that the handler
 // took.
-func redials(t *testing.T) (s *testRelay, agent, first, second *testConn, spoke chan time.Duration) {
-	// Without a limit nothing else is written with each message.
+func reconnectWithBacklog(t *testing.T) (s *testRelay, agent, first, second *testConn, handled chan time.Duration) {
+	// The rate limit is off, because it would add a table write for each message.
 	s = begin(t, distributed, func(o *relay.Options) { o.Limits.MessagesPerMinute = 0 })
 	agent, first = s.bothOnline()
 	for _, words := range []string{"one", "two", "three"} {
@@ -23,25 +23,25 @@ func redials(t *testing.T) (s *testRelay, agent, first, second *testConn, spoke 
 	}
 	first.closed = true
 	second = s.connectAs(1)
-	spoke = make(chan time.Duration, 1)
+	handled = make(chan time.Duration, 1)
 	go func() {
 		began := time.Now()
 		s.sendStored(second, 0, "four")
-		spoke <- time.Since(began)
+		handled <- time.Since(began)
 	}()
 	synctest.Wait()
-	return s, agent, first, second, spoke
+	return s, agent, first, second, handled
 }
 
 // A phone that sends, hangs up and redials: what the old connection has sent is
-// handled before the first word of the new one, and not refused.
+// handled before the first frame of the new one, and not refused.
 func TestHangUpAndRedial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, agent, first, second, spoke := redials(t)
+		s, agent, first, second, handled := reconnectWithBacklog(t)
 		wantReceived(t, agent)
 		s.flush(first)
 		s.disconnect(first)
-		if took := <-spoke; took >= time.Second {
+		if took := <-handled; took >= time.Second {
 			t.Errorf("the new connection's first frame took %v; want under 1s", took)
 		}
 		s.sendStored(second, 0, "five")
@@ -54,16 +54,16 @@ func TestHangUpAndRedial(t *testing.T) {
 // frames stands in for the report.
 func TestHangUpAndRedial_EndIsNotReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, agent, first, _, spoke := redials(t)
+		s, agent, first, _, handled := reconnectWithBacklog(t)
 		s.flush(first)
 		s.later(time.Second)
-		if took := <-spoke; took >= time.Second {
+		if took := <-handled; took >= time.Second {
 			t.Errorf("the new connection's first frame took %v; want under 1s", took)
 		}
 		if _, ok := s.item(t, connItem(first)); ok {
 			t.Error("the record of the old connection is still there")
 		}
-		first.over = true
+		first.disconnected = true
 		wantReceived(t, agent, "one", "two", "three", "four")
 	})
 }
@@ -75,7 +75,7 @@ func TestFoundGoneAndRedial_EndIsNotReported(t *testing.T) {
 		s := begin(t, distributed)
 		agent, first := s.bothOnline()
 		first.closed = true
-		first.over = true
+		first.disconnected = true
 		s.sendLive(agent, 1, "are you there?")
 		s.runJobs()
 		s.later(2 * time.Second)
@@ -93,8 +93,8 @@ func TestFoundGoneAndRedial_EndIsNotReported(t *testing.T) {
 // ever, and only once.
 func TestHangUpAndRedial_NothingIsHeard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, agent, first, second, spoke := redials(t)
-		if took := <-spoke; took < 3*time.Second || took > 4*time.Second {
+		s, agent, first, second, handled := reconnectWithBacklog(t)
+		if took := <-handled; took < 3*time.Second || took > 4*time.Second {
 			t.Errorf("the new connection's first frame took %v; want 3s to 4s", took)
 		}
 		began := time.Now()
@@ -123,22 +123,22 @@ func TestHangUpAndRedial_Twice(t *testing.T) {
 		}()
 		synctest.Wait()
 		third := s.connectAs(1)
-		spoke := make(chan bool)
+		handled := make(chan bool)
 		go func() {
 			s.sendStored(third, 0, "two")
-			close(spoke)
+			close(handled)
 		}()
 		synctest.Wait()
 		s.flush(first)
 		s.disconnect(first)
 		<-gone
-		<-spoke
+		<-handled
 		wantReceived(t, agent, "one", "two")
 	})
 }
 
-// A post finds the connection gone before its last frame was handled, and a job lets the
-// phone leave: its next connection waits for that frame too.
+// A post finds the connection gone before its last frame was handled, and a job marks the
+// phone as offline. Its next connection waits for that frame too.
 func TestHangUpAndRedial_FoundGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := begin(t, distributed)
@@ -151,23 +151,23 @@ func TestHangUpAndRedial_FoundGone(t *testing.T) {
 			t.Fatalf("the phone still points to %s", m.Conn)
 		}
 		second := s.connectAs(1)
-		spoke := make(chan bool)
+		handled := make(chan bool)
 		go func() {
 			s.sendStored(second, 0, "two")
-			close(spoke)
+			close(handled)
 		}()
 		synctest.Wait()
 		s.flush(first)
 		s.disconnect(first)
-		<-spoke
+		<-handled
 		wantReceived(t, agent, "one", "two")
 	})
 }
 
 func TestNoOtherProcessWaitsInVainAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _, _, second, spoke := redials(t)
-		<-spoke
+		s, _, _, second, handled := reconnectWithBacklog(t)
+		<-handled
 		began := time.Now()
 		s.inOtherProcess(func() { s.sendStored(second, 0, "five") })
 		want(t, "the wait", time.Since(began), 0)
@@ -184,34 +184,34 @@ func TestLateFrameIsNotOvertaken(t *testing.T) {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := begin(t, distributed)
-				say := map[bool]func(*testConn, int, string){true: s.sendLive, false: s.sendStored}
+				send := map[bool]func(*testConn, int, string){true: s.sendLive, false: s.sendStored}
 				agent, first := s.bothOnline()
 				s.sendStored(first, 0, "one")
 				second := s.connectAs(1)
 				s.sendLive(second, 1, "waits in vain")
 				began := time.Now()
-				spoke := make(chan bool)
+				handled := make(chan bool)
 				s.front.before = func(gateway.Conn) error {
 					s.front.before = nil
 					here := s.r
 					s.r = s.process()
 					go func() {
-						say[c.newLive](second, 0, "three")
-						close(spoke)
+						send[c.newLive](second, 0, "three")
+						close(handled)
 					}()
 					synctest.Wait()
 					s.r = here
 					return nil
 				}
-				say[c.oldLive](first, 0, "two")
-				say[c.oldLive](first, 0, "behind the fence")
+				send[c.oldLive](first, 0, "two")
+				send[c.oldLive](first, 0, "behind the fence")
 				wait := 3 * time.Second
 				if c.ends {
 					s.disconnect(first)
 					wait = 0
 				}
-				<-spoke
-				say[c.newLive](second, 0, "four")
+				<-handled
+				send[c.newLive](second, 0, "four")
 				want(t, "the wait", time.Since(began).Truncate(time.Second), wait)
 				wantReceived(t, agent, "one", "two", "three", "four")
 			})
@@ -219,7 +219,8 @@ func TestLateFrameIsNotOvertaken(t *testing.T) {
 	}
 }
 
-// The new connection raises its fence just before the old one does.
+// The recipient's item records the sender's newest connection. If the new connection writes that record just
+// before the old one tries to, the old connection's frame is refused.
 func TestLiveFrameThatLosesItsFenceIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := begin(t, distributed)

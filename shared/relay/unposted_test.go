@@ -35,8 +35,8 @@ func TestStoredAndNeverPosted(t *testing.T) {
 	wantReceived(t, phone, "posted", "stored", "open")
 }
 
-// A drain is told that its connection is gone, which it is not, and cannot report it. The sweeper
-// has it go on where it stopped; a live message for an earlier connection is gone by then.
+// During a drain of the mailbox, the front wrongly reports that the connection is gone, and the queue refuses the job
+// that would handle that report. The sweeper must resume the drain, without the live message for an earlier connection.
 func TestDeniedDrainGoesOn(t *testing.T) {
 	s := begin(t, distributed)
 	agent, phone := s.bothOnline()
@@ -46,7 +46,7 @@ func TestDeniedDrainGoesOn(t *testing.T) {
 	s.wantCrash(t, func() { s.connectAs(1) })
 	s.sendLive(agent, 1, "for an earlier connection")
 	s.sendStored(agent, 1, "two")
-	s.refused = "gone"
+	s.refusedJobKind = "gone"
 	s.front.before = func(id gateway.Conn) error {
 		if len(s.front.conns[id].received()) == 0 {
 			return nil
@@ -58,10 +58,10 @@ func TestDeniedDrainGoesOn(t *testing.T) {
 	phone = s.connectAs(1)
 	wantReceived(t, phone, "one")
 	s.front.denies = ""
-	s.refused = ""
-	s.reap()
+	s.refusedJobKind = ""
+	s.deliverDisconnects()
 	if n := s.mailboxLen(t, 1); n != 2 {
-		t.Errorf("%d entries wait, the live message of an earlier connection among them; want 2", n)
+		t.Errorf("the mailbox has %d entries; want only the 2 stored messages", n)
 	}
 	s.sweepForAnHour()
 	wantReceived(t, phone, "one", "two")

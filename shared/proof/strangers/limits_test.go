@@ -25,7 +25,7 @@ type resourceLimits struct {
 func (p resourceLimits) String() string {
 	memory := fmt.Sprintf("a cgroup of %d MB", memoryBytes>>20)
 	if p.cgroup == "" {
-		memory = fmt.Sprintf("GOMEMLIMIT of %d MB (no cgroup)", memoryBytes>>20)
+		memory = fmt.Sprintf("GOMEMLIMIT of %d MB (no cgroup)", (memoryBytes*9/10)>>20)
 	}
 	return fmt.Sprintf("%s, %s, %d descriptors", p.disk, memory, descriptors)
 }

@@ -70,7 +70,7 @@ func onItem(sort string, change func(a table.Attrs)) func(*engine.Engine, table.
 }
 
 // storeMutations returns the bugs in storage. engine.Without removes a write's conditions on the named
-// attributes. "v" is an exchange's version, "st" a client's state, and "no" the count of open
+// attributes. "" is the item's existence, "v" an exchange's version, "st" a client's state, and "no" the count of open
 // exchanges.
 func storeMutations() []engine.Mutation {
 	return []engine.Mutation{
@@ -88,6 +88,7 @@ func storeMutations() []engine.Mutation {
 				if isItem(o.Key, exchangeSort) {
 					o = engine.Without(o, "")
 				}
+				// These hold the last exchange's number, and the count and start of the rate-limit window.
 				return engine.Without(o, "q", "nw", "w"), true
 			}),
 		},
@@ -114,7 +115,7 @@ func storeMutations() []engine.Mutation {
 		},
 		{
 			Name: "count-only-upwards",
-			What: "an exchange that ends is counted on, and nobody counts again",
+			What: "an exchange that has ended still counts as open, and the count is never corrected",
 			Table: func(_ *engine.Engine, next table.Table) table.Table {
 				return &engine.MutantTable{
 					Table: next,
@@ -171,7 +172,7 @@ func storeMutations() []engine.Mutation {
 		},
 		{
 			Name: "completion-overtakes",
-			What: "what waits is sent without the request, if there is a completion",
+			What: "a waiting completion is sent without its request",
 			Table: onItem(openSort, func(a table.Attrs) {
 				if a["completion"].Num() == 1 {
 					a["request"] = table.Number(0)
@@ -180,7 +181,7 @@ func storeMutations() []engine.Mutation {
 		},
 		{
 			Name: "pairing-off-ends-nothing",
-			What: "what waits of a pairing stays when the device turns pairing off or moves",
+			What: "open pairing exchanges are kept when the device turns pairing off or moves",
 			Table: func(_ *engine.Engine, next table.Table) table.Table {
 				return &engine.MutantTable{Table: next, OnQuery: func(ctx context.Context, q table.Query, p table.Page) table.Page {
 					if kind := engine.TaskOf(ctx).Kind; (kind == "pairing" || kind == "address") && q.Prefix == openSort {
@@ -214,7 +215,7 @@ func connectionMutations() []engine.Mutation {
 			Table: func(_ *engine.Engine, next table.Table) table.Table {
 				return &engine.MutantTable{Table: next, OnWrite: func(_ context.Context, o table.Op) (table.Op, bool) {
 					if isItem(o.Key, clientSort) {
-						o = engine.Unset(o, "ep")
+						o = engine.Unset(o, "ep") // the epoch of the connection that set the state
 					}
 					return o, true
 				}}
@@ -222,7 +223,7 @@ func connectionMutations() []engine.Mutation {
 		},
 		{
 			Name: "no-drain",
-			What: "a device that connects is not sent what waits",
+			What: "a device that connects is not sent its waiting messages",
 			Send: func(_ *engine.Engine, j queue.Job) bool { return j.Kind != drainJob },
 		},
 	}
@@ -260,25 +261,26 @@ func isNotLater(_ *engine.Engine, j queue.Job) bool { return j.Kind != drainJob 
 func paceMutations() []engine.Mutation {
 	return []engine.Mutation{
 		{
-			Name:  "no-pace",
-			What:  "what was posted to a device counts no more",
+			Name: "no-pace",
+			What: "posted messages do not count against the device's flow-control window",
+			// Every entry of the window is marked as timed out.
 			Table: onWindow(`{"t":`, `{"l":true,"n":true,"t":`),
 		},
 		{
 			Name: "pause-for-ever",
-			What: "a drain that has waited for room goes on neither after an ack nor later",
+			What: "a drain that has waited for room never resumes",
 			// An ack finds that no message waits.
 			Table: onWindow(`"w":true`, `"w":false`),
 			Send:  isNotLater,
 		},
 		{
 			Name: "no-second-look",
-			What: "a drain that waits for room goes on after an ack only",
+			What: "a drain that waits for room resumes only after an ack",
 			Send: isNotLater,
 		},
 		{
 			Name: "drain-without-the-last",
-			What: "a drain leaves out the last of what waits",
+			What: "a drain leaves out the last waiting message",
 			Table: func(_ *engine.Engine, next table.Table) table.Table {
 				return &engine.MutantTable{Table: next, OnQuery: func(ctx context.Context, q table.Query, p table.Page) table.Page {
 					if isItem(table.Key{Partition: q.Partition, Sort: q.Prefix}, openSort) && engine.TaskOf(ctx).Kind == drainJob && !p.More && len(p.Items) > 0 {

@@ -149,7 +149,7 @@ func claudeStop(s Setting, o origin, in Input) Event {
 	if len(crons) > 0 {
 		// Each run of a schedule ends like a turn. They ring once for each instruction that the user has typed.
 		promptedAt := readClaudeStatus(s.Env, s.Env.Variable("CLAUDE_PID")).PromptedAt
-		p.Once = &Note{Key: o.sessionKey("scheduled"), Text: promptedAt.String()}
+		p.DedupeNote = &Note{Key: o.sessionKey("scheduled"), Text: promptedAt.String()}
 	}
 	return event
 }

@@ -102,14 +102,14 @@ func codexPrompt(s Setting, o origin, in Input) *Prompt {
 	p := permission(o, in, codexLayout)
 	p.Blocking = true
 	p.Reject = func(reason string) any { return permissionDecision(object{"behavior": "deny", "message": reason}) }
-	p.Reviewed = hasReviewer(in.Text("transcript_path"), in.Text("turn_id"))
+	p.AutoReviewed = hasReviewer(in.Text("transcript_path"), in.Text("turn_id"))
 	p.Contested = func(Terminal) bool { return codexHasOtherResponder(s.Env, o) }
 
 	tool := in.Text("tool_name")
 	announcedPatch := tool == codexPatch && s.HasNote(patchNote(o, in, ""))
 	serverAsks := tool == "Bash" || strings.HasPrefix(tool, "mcp__") || announcedPatch
 	// The server cannot give a subagent the reason for a no, so the hook serves a subagent's prompts if it may block.
-	if p.Reviewed || (serverAsks && o.subagent == "") {
+	if p.AutoReviewed || (serverAsks && o.subagent == "") {
 		p.Dial = func(ctx context.Context) (Server, error) { return dialCodex(ctx, s, o, in) }
 	}
 	return p

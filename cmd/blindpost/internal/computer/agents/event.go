@@ -21,8 +21,8 @@ type Note struct {
 type Event struct {
 	// Ends matches the prompts and notes that are over.
 	Ends []Key
-	// Begins names a turn that the user has just started.
-	Begins *Key
+	// NewTurn names a turn that the user has just started.
+	NewTurn *Key
 	// Ran names a call that has run, which ends its prompt.
 	Ran   *Key
 	Notes []Note
@@ -35,19 +35,19 @@ type Event struct {
 // notification.
 type Prompt struct {
 	Key Key
-	// Turn says that the coding agent has finished or failed, and shows no dialog.
-	Turn bool
+	// EndOfTurn says that the coding agent has finished or failed, and shows no dialog.
+	EndOfTurn bool
 	// Blocking says that the coding agent stands still, and shows nothing, until the hook has ended. A
 	// process that takes over from the hook clears it.
 	Blocking bool
-	// Reviewed says that an automatic reviewer decides first. The user is needed only if the server asks.
-	Reviewed bool
+	// AutoReviewed says that an automatic reviewer decides first. The user is needed only if the server asks.
+	AutoReviewed bool
 	// CatchAll says that the event does not name its dialog, for which another hook may be waiting already.
 	CatchAll bool
 	// Repeated says that another hook has sent the coding agent back to work since the end of this turn was first told.
 	Repeated bool
-	// Once, if set, lets only the first of the prompts with this note ring.
-	Once *Note
+	// DedupeNote, if set, lets only the first of the prompts with this note ring.
+	DedupeNote *Note
 
 	// Notice is sent where there is no card, or the card cannot be used. Why says what is wrong with the input.
 	Notice inbox.Notification

@@ -44,7 +44,7 @@ func readEndEvent(o origin, in Input) Event {
 		// A call after the end of a turn shows that another hook has sent the coding agent back to work.
 		return Event{Ran: new(o.key(callOf(in))), Ends: []Key{o.turnKey()}}
 	case "UserPromptSubmit":
-		return Event{Ends: []Key{o.key("")}, Begins: new(o.turnKey())}
+		return Event{Ends: []Key{o.key("")}, NewTurn: new(o.turnKey())}
 	case "SubagentStop":
 		if o.subagent != "" {
 			return Event{Ends: []Key{o.key("")}}

@@ -171,7 +171,7 @@ func TestAnUnknownMemberOrTaskDoesNotSilenceATurn(t *testing.T) {
 
 func TestIdleNotificationIsACatchAll(t *testing.T) {
 	idle := parse(t, `{"hook_event_name":"Notification","notification_type":"idle_prompt","message":"Waiting"}`)
-	if p := readClaude(noNotes, idle).Prompt; p == nil || !p.Turn {
+	if p := readClaude(noNotes, idle).Prompt; p == nil || !p.EndOfTurn {
 		t.Errorf("without a Stop the prompt is %+v, want the end of a turn", p)
 	}
 	left := readClaude(noNotes, parse(t, `{"hook_event_name":"Stop"}`)).Notes[0]

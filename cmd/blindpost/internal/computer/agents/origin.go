@@ -117,7 +117,7 @@ func (o origin) failed(cause string) Event {
 
 func (o origin) endOfTurn(title, body string) Event {
 	notice := inbox.Notification{Title: title, Body: shorten(body, maxNotice), Source: o.source()}
-	return Event{Ends: []Key{o.key("")}, Prompt: &Prompt{Key: o.turnKey(), Turn: true, Notice: notice}}
+	return Event{Ends: []Key{o.key("")}, Prompt: &Prompt{Key: o.turnKey(), EndOfTurn: true, Notice: notice}}
 }
 
 // markdownMarks matches the marks of headings, quotes, lists, tables, code and emphasis.

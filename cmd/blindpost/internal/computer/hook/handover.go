@@ -65,13 +65,13 @@ func (c *command) takeOver(ctx context.Context) error {
 	p.Blocking = false
 	// Send only a notification for a dialog, which only the original hook could have answered. The same goes for a
 	// session inside another program, such as an editor, which would be blocked by a hook that asks for a reply.
-	if !p.Turn || j.Terminal.Hosted {
+	if !p.EndOfTurn || j.Terminal.Hosted {
 		p.Card = nil
 	}
 	watch := c.watch(j)
 	defer watch.Close()
 
-	if server := dial(ctx, p, j.Terminal); server != nil {
+	if server := dialAgentServer(ctx, p, j.Terminal); server != nil {
 		defer server.Close()
 		shared, err := c.awaitPrompt(ctx, server, p.Key, func() bool { return j.Marker.isRemoved() || watch.Ended() })
 		if shared != nil {
@@ -81,14 +81,14 @@ func (c *command) takeOver(ctx context.Context) error {
 			return nil
 		}
 	}
-	if p.Reviewed {
+	if p.AutoReviewed {
 		return nil
 	}
 	return c.serve(ctx, p, j, watch, j.Marker.isRemoved)
 }
 
-// dial returns the coding agent's server, or nil if the hook has to do without.
-func dial(ctx context.Context, p *agents.Prompt, t agents.Terminal) agents.Server {
+// dialAgentServer returns the coding agent's server, or nil if the hook has to do without.
+func dialAgentServer(ctx context.Context, p *agents.Prompt, t agents.Terminal) agents.Server {
 	if p.Dial == nil || t.Headless {
 		return nil
 	}

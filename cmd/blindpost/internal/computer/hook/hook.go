@@ -88,8 +88,8 @@ func Subcommands() []cli.Subcommand {
 	}
 }
 
-// errWake ends the hook with the status 2, which passes standard error to the model; see [agents.Output].
-var errWake = errors.New("the phone has sent a reply")
+// errReplyToModel ends the hook with the status 2, which passes standard error to the model; see [agents.Output].
+var errReplyToModel = errors.New("the phone has sent a reply")
 
 // Run is `blindpost hook`. Its failures have the status 1, which decides nothing. A coding agent may take 2 for a denial.
 func Run(ctx context.Context, e cli.Env, args []string) (status int) {
@@ -104,7 +104,7 @@ func Run(ctx context.Context, e cli.Env, args []string) (status int) {
 	switch err := c.run(ctx, args); {
 	case err == nil, errors.Is(err, flag.ErrHelp):
 		return 0
-	case errors.Is(err, errWake):
+	case errors.Is(err, errReplyToModel):
 		return 2
 	default:
 		return c.Fail(1, err)

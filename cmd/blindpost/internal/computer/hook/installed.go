@@ -38,8 +38,8 @@ func (c *command) installed(ctx context.Context) error {
 		return remarks
 	}
 	c.markers().record(event)
-	if event.Begins != nil {
-		c.reportUnknownSwitch(agent, in, *event.Begins)
+	if event.NewTurn != nil {
+		c.warnOfInvalidHookVariable(agent, in, *event.NewTurn)
 	}
 	if event.Prompt == nil {
 		if len(event.Notes) == 0 && needsDenial(in) {
@@ -73,19 +73,20 @@ func (c *command) begin(ctx context.Context, p *agents.Prompt, j job) error {
 	switch {
 	case !c.isEnabled(j.Terminal), c.isCovered(p, j):
 		return nil
-	case headless && p.Reviewed:
+	case headless && p.AutoReviewed:
 		return nil
-	case headless && (p.Turn || p.Card == nil):
+	case headless && (p.EndOfTurn || p.Card == nil):
 		// A script waits for the coding agent to end, so no reply is asked for.
 		p.Notice.Replace = markerName(p.Key)
 		if p.Repeated {
 			p.Notice.Priority = inbox.PriorityLow
 		}
 		return c.notify(ctx, p, noticeWait)
-	case p.Reviewed, p.Turn && j.Terminal.Hosted:
+	case p.AutoReviewed, p.EndOfTurn && j.Terminal.Hosted:
 		return errHandOver
 	}
-	if server := dial(ctx, p, j.Terminal); server != nil {
+	// If the coding agent has a server that takes answers, a separate process serves the prompt with its own connection.
+	if server := dialAgentServer(ctx, p, j.Terminal); server != nil {
 		server.Close()
 		return errHandOver
 	}
@@ -103,7 +104,7 @@ func (c *command) finish(a agents.Agent, p *agents.Prompt, j job, err error) err
 		}
 	}
 	j.Marker.remove()
-	if errors.Is(err, errWake) {
+	if errors.Is(err, errReplyToModel) {
 		return err
 	}
 	if err != nil && j.Terminal.Headless {
@@ -115,11 +116,15 @@ func (c *command) finish(a agents.Agent, p *agents.Prompt, j job, err error) err
 
 // isCovered reports whether the phone has heard of a prompt already, or will through another hook.
 func (c *command) isCovered(p *agents.Prompt, j job) bool {
-	if p.Once != nil && c.markers().hasNote(*p.Once) {
+	if p.DedupeNote != nil && c.markers().hasNote(*p.DedupeNote) {
 		return true
 	}
-	// Other hooks wait only for dialogs that the coding agent reports as shown.
-	return p.CatchAll && observe(p, j.Terminal)() != agents.Pending && c.markers().hasServedDialog(p.Key)
+	if !p.CatchAll {
+		return false
+	}
+	// Another hook can be waiting for this dialog only if the coding agent has reported that it is shown.
+	currentStage := observe(p, j.Terminal)
+	return currentStage() != agents.Pending && c.markers().hasServedDialog(p.Key)
 }
 
 // firstLine reads up to and including the first line break, and no further.

@@ -31,7 +31,7 @@ const (
 // agent, and returns what the phone is told.
 func (c *command) ask(ctx context.Context, p *agents.Prompt, deadline time.Time, connectWait time.Duration, deliver func(card.Response) inbox.Outcome) error {
 	options := daemon.Options{Timeout: time.Until(deadline), ConnectTimeout: connectWait}
-	if !p.Turn { // after a turn, standard error may go to the model
+	if !p.EndOfTurn { // after a turn, standard error may go to the model
 		options.Warn = func(w daemon.Warning) { c.Note("%s", w.Text) }
 	}
 	_, err := c.Client().AskCard(ctx, *p.Card, options, func(a daemon.Answer) inbox.Outcome { return deliver(a.Response) })

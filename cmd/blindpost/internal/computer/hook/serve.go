@@ -37,7 +37,7 @@ func isContested(p *agents.Prompt, t agents.Terminal) bool {
 func (c *command) serve(ctx context.Context, p *agents.Prompt, j job, user desk, removed func() bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if !p.Turn {
+	if !p.EndOfTurn {
 		j.Marker.setServed()
 	}
 	p.Notice.Replace = markerName(p.Key)
@@ -52,7 +52,7 @@ func (c *command) serve(ctx context.Context, p *agents.Prompt, j job, user desk,
 		d.listenToPlugin(cancel)
 	}
 	w.ring = func(ctx context.Context) error {
-		if p.Once != nil && !c.markers().tryAddNote(*p.Once) {
+		if p.DedupeNote != nil && !c.markers().tryAddNote(*p.DedupeNote) {
 			return nil
 		}
 		deliver := func(r card.Response) inbox.Outcome { return d.deliver(ctx, r) }
@@ -66,7 +66,7 @@ func (c *command) serve(ctx context.Context, p *agents.Prompt, j job, user desk,
 	}
 	err := w.run(ctx, deadline)
 	if d.woken {
-		return errWake
+		return errReplyToModel
 	}
 	return err
 }
@@ -102,7 +102,7 @@ func (d *delivery) deliver(ctx context.Context, r card.Response) inbox.Outcome {
 	if outcome == inbox.Late {
 		return outcome
 	}
-	if r.Yes && !d.prompt.Turn {
+	if r.Yes && !d.prompt.EndOfTurn {
 		d.markers().addApproval(d.prompt.Key)
 	}
 	var err error

@@ -78,8 +78,8 @@ func commonSwitch(processes presence.Processes, fallback string) (common string)
 	return common
 }
 
-// reportUnknownSwitch tells the user of a value that is ignored, when a turn begins.
-func (c *command) reportUnknownSwitch(a agents.Agent, in agents.Input, turn agents.Key) {
+// warnOfInvalidHookVariable tells the user of a value that is ignored, when a turn begins.
+func (c *command) warnOfInvalidHookVariable(a agents.Agent, in agents.Input, turn agents.Key) {
 	if CheckSwitch(c.Env) == nil {
 		return // which spares the list of processes
 	}

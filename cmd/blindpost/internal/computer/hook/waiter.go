@@ -102,14 +102,14 @@ func (w *waiter) run(ctx context.Context, deadline time.Time) error {
 }
 
 // isDialogNotice reports whether the prompt is a dialog that only the terminal can answer.
-func (w *waiter) isDialogNotice() bool { return !w.prompt.Turn && w.prompt.Card == nil }
+func (w *waiter) isDialogNotice() bool { return !w.prompt.EndOfTurn && w.prompt.Card == nil }
 
 // absenceThreshold is the time without input after which the user has surely left, and is not just reading.
 func (w *waiter) absenceThreshold() time.Duration { return max(w.idle, w.finishedAfter) }
 
 // mayBlock reports whether the hook may keep a prompt from the terminal, so that the phone can answer it.
 func (w *waiter) mayBlock() bool {
-	if w.prompt.Turn || w.prompt.Card == nil {
+	if w.prompt.EndOfTurn || w.prompt.Card == nil {
 		return false
 	}
 	if w.headless || w.desk.Away(w.idle) {
@@ -179,11 +179,11 @@ func (w *waiter) isDue() bool {
 		return true
 	}
 	key := w.desk.Key()
-	hasOwnDelay := w.prompt.Turn && w.finishedAfter > 0
+	hasOwnDelay := w.prompt.EndOfTurn && w.finishedAfter > 0
 	if w.longGone && key.IsZero() && !hasOwnDelay {
 		return true
 	}
-	if !w.prompt.Turn {
+	if !w.prompt.EndOfTurn {
 		return waited >= w.idle && time.Since(key) >= w.idle
 	}
 	idle, _ := w.desk.Idle(w.absenceThreshold())
@@ -192,7 +192,7 @@ func (w *waiter) isDue() bool {
 
 // isPending reports whether the coding agent is still working, so that it may not need the user at all.
 func (w *waiter) isPending(waited time.Duration) bool {
-	if w.prompt.CatchAll || (w.prompt.Turn && waited >= maxPendingTurn) {
+	if w.prompt.CatchAll || (w.prompt.EndOfTurn && waited >= maxPendingTurn) {
 		return false
 	}
 	return w.stage() == agents.Pending
@@ -208,7 +208,7 @@ func (w *waiter) interruption() error {
 		return nil
 	case w.prompt.Blocking && w.wantsPrompt():
 		return errHandOver
-	case w.prompt.Turn && w.hasSeenTurn():
+	case w.prompt.EndOfTurn && w.hasSeenTurn():
 		return errSeen
 	case w.isDialogNotice() && !w.desk.Key().IsZero() && w.stage() != agents.Shown:
 		return errSeen // the key has probably answered the dialog
@@ -260,7 +260,7 @@ func (w *waiter) claimForAnswer() inbox.Outcome {
 		return inbox.Late
 	case w.contested:
 		return inbox.Passed
-	case w.prompt.Turn || w.prompt.Blocking || w.headless:
+	case w.prompt.EndOfTurn || w.prompt.Blocking || w.headless:
 		return inbox.Taken
 	case w.stage() == agents.Shown && w.desk.Untouched():
 		return inbox.Taken

@@ -135,7 +135,7 @@ var (
 	blocking = agents.Prompt{Card: &card.Card{}, Blocking: true}
 	notice   = agents.Prompt{}
 	catchAll = agents.Prompt{CatchAll: true}
-	turn     = agents.Prompt{Turn: true}
+	turn     = agents.Prompt{EndOfTurn: true}
 )
 
 // never is a time beyond the end of each scene.

@@ -76,12 +76,13 @@ func quotedChoices(values []string) string {
 	return terminal.Enumerate(quoted, "or")
 }
 
-// releaseName ends an abandoned removal, so that its name means the phone that has it now.
+// releaseName marks an abandoned removal as finished. If another phone has since taken the removed phone's name, later
+// commands then apply that name to the new phone.
 func releaseName(list *daemon.HostList, r OutstandingRemoval, paired []daemon.Phone) {
 	markFinished(list, func(key skald.PublicKey) bool { return slices.Contains(r.keys, key) })
 	for _, p := range paired {
 		if p.Name == r.Name {
-			removeNamesake(list, p.Key)
+			unmarkNamesake(list, p.Key)
 		}
 	}
 }

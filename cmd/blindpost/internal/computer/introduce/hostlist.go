@@ -144,7 +144,7 @@ func addNamesake(list *daemon.HostList, named namedPhone) {
 	}
 }
 
-func removeNamesake(list *daemon.HostList, key skald.PublicKey) {
+func unmarkNamesake(list *daemon.HostList, key skald.PublicKey) {
 	list.Namesakes = slices.DeleteFunc(list.Namesakes, func(other skald.PublicKey) bool { return other == key })
 }
 

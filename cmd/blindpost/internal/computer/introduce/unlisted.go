@@ -51,7 +51,7 @@ func (in *introducer) recordUnanswered(named namedPhone, isConfirmedHere bool) {
 	in.updateListOrWarn(func(list *daemon.HostList) {
 		markFinished(list, named.includes)
 		if named.isNamesakeProvisional {
-			removeNamesake(list, named.namesake.Key)
+			unmarkNamesake(list, named.namesake.Key)
 		}
 		for _, h := range unanswered {
 			for _, key := range named.keys {
