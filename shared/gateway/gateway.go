@@ -170,6 +170,10 @@ type FrameEvent struct {
 	Size     int64
 	// At is when the message arrived.
 	At time.Time
+	// Followed says that later events of the connection are in the same batch of a queue, so the frame may be
+	// delivered again after they were handled. Redelivered says that the queue has delivered the frame before.
+	Followed    bool
+	Redelivered bool
 }
 
 // FrameResult is the handler's answer to a frame.

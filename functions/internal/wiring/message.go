@@ -49,6 +49,8 @@ func (a *App) fromIngress(ctx context.Context, c *components, m sqs.Message) err
 	if r.Event == record.Disconnect && r.Callback == "" && outOfOrder {
 		r.Code = 0
 	}
+	r.Followed = m.Followed
+	r.Redelivered = m.Attempt > 1
 	return c.adapter.Handle(ctx, r, m.ID)
 }
 

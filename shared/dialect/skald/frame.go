@@ -15,6 +15,9 @@ import (
 
 // Frame decodes one frame and gives it to its handler.
 func (d *Dialect) Frame(ctx context.Context, c *core.Conn, e gateway.FrameEvent) (gateway.FrameResult, error) {
+	if e.Redelivered && !awaitsAuth(c) && c.WasDone() {
+		return gateway.FrameResult{ReadLimit: d.readLimit(c)}, nil
+	}
 	start := time.Now()
 	kind, res, err := d.frame(ctx, c, e)
 	d.deps.Observer.Frame(d.Name(), kind, time.Since(start))
@@ -33,8 +36,18 @@ func (d *Dialect) frame(ctx context.Context, c *core.Conn, e gateway.FrameEvent)
 	if err == nil {
 		err = d.respond(ctx, c, o)
 	}
+	if err == nil && e.Followed && mustNotRunLate(c, kind, o) {
+		err = d.deps.Conns.SaveDone(ctx, c)
+	}
 	// Every result has the limit, because the settings may have changed.
 	return kind, gateway.FrameResult{ReadLimit: d.readLimit(c)}, err
+}
+
+// mustNotRunLate reports whether a handled frame would do harm if a redelivered batch ran it again after later frames.
+// Without acknowledged delivery, a mailbox recognises only a sender's last message, live messages are not recorded, and
+// answers have no ids. Frames that are ignored or over a rate limit are left out, so that a flood causes no writes.
+func mustNotRunLate(c *core.Conn, kind string, o outcome) bool {
+	return !c.Acknowledges() && !o.retry && (kind == "message" || o.answer != nil)
 }
 
 // firstFrame handles the only frame that is accepted before AuthOk, an Auth.

@@ -178,6 +178,24 @@ func TestWhichConnectionIsCached(t *testing.T) {
 	}
 }
 
+// Without acknowledged delivery, a frame of a batch needs the current list of handled frames, which another process may
+// have extended.
+func TestBatchedPlainFrameBypassesTheCache(t *testing.T) {
+	for name, e := range map[string]gateway.FrameEvent{
+		"followed":    {Conn: "c", Followed: true},
+		"redelivered": {Conn: "c", Redelivered: true},
+	} {
+		for _, acks := range []bool{false, true} {
+			r := bare(&Env{Distributed: true}, Limits{})
+			r.Protocols.Add(addresser{})
+			rt := r.Runtime.(*lambda)
+			rt.frameHandled(&Conn{ID: "c", Group: "g", Admitted: true, acks: acks})
+			c, _, _ := rt.cachedRoute(e)
+			same(t, "a "+name+" frame uses the cached record", c != nil, acks)
+		}
+	}
+}
+
 func TestMembersThatWereReadAheadServeOnce(t *testing.T) {
 	r := bare(&Env{}, Limits{})
 	c := &Conn{Group: "g", prefetched: &prefetchedMembers{"to", []table.Item{{}, {Attrs: table.Attrs{}}}}}

@@ -60,6 +60,9 @@ func (l *lambda) cachedRoute(e gateway.FrameEvent) (_ *Conn, _ Addresser, to str
 	if ttl := l.env.ConnRecordTTL; ttl > 0 && !l.env.Now().Before(c.At.Add(ttl)) {
 		return nil, nil, ""
 	}
+	if !c.acks && (e.Followed || e.Redelivered) { // the cached record lacks the frames that other processes marked as Done
+		return nil, nil, ""
+	}
 	d := l.protocols.named(c.Dialect).Addresser
 	to = d.Recipient(e)
 	if envelopes, ok := d.(EnvelopeAddresser); ok && c.acks && to == "" {

@@ -35,6 +35,9 @@ type Message struct {
 	Last bool
 	// Overtakes says that an earlier message of the group has failed, and will run again after this one.
 	Overtakes bool
+	// Followed says that the batch has a later message of the group. If the invocation dies, SQS delivers this message
+	// again although the later one may have run.
+	Followed bool
 
 	receipt string
 	sent    time.Time     // by the clock of SQS
@@ -144,6 +147,7 @@ func (c *Consumer) runGroup(ctx context.Context, records []events.SQSMessage, in
 		}
 		m := messageOf(records[i])
 		m.Overtakes = overtakes
+		m.Followed = n < len(indices)-1
 		if c.o.MaxAttempts == 0 || m.Attempt < c.o.MaxAttempts || m.alone() {
 			failed[i] = c.attempt(ctx, m, handle)
 			if failed[i] != nil {

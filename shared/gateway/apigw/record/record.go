@@ -52,6 +52,10 @@ type Record struct {
 	// Code and Reason are those of a disconnect.
 	Code   int64  `json:"code,omitempty"`
 	Reason string `json:"reason,omitempty"`
+
+	// Followed and Redelivered describe one delivery of a frame, as in gateway.FrameEvent. The queue's consumer sets them.
+	Followed    bool `json:"-"`
+	Redelivered bool `json:"-"`
 }
 
 // Text is the text of the frame.
