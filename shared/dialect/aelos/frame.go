@@ -20,8 +20,15 @@ type router struct {
 
 // Frame handles one frame.
 func (d *Dialect) Frame(ctx context.Context, c *core.Conn, e gateway.FrameEvent) (gateway.FrameResult, error) {
+	if e.Redelivered && c.WasDone() {
+		return gateway.FrameResult{ReadLimit: d.lim().MaxFrame}, nil
+	}
 	start := time.Now()
 	kind, err := d.frame(ctx, c, e)
+	// A redelivered batch could otherwise forward a command that was refused, or refuse one that was forwarded.
+	if err == nil && e.Followed && kind == kindCommand {
+		err = d.deps.Conns.SaveDone(ctx, c)
+	}
 	d.deps.Observer.Frame(name, kind, time.Since(start))
 	// Every result has the limit, because the settings may have changed.
 	return gateway.FrameResult{ReadLimit: d.lim().MaxFrame}, err

@@ -24,8 +24,15 @@ type frameHandler struct {
 
 // Frame decodes one frame and gives it to its handler.
 func (d *Dialect) Frame(ctx context.Context, c *core.Conn, e gateway.FrameEvent) (gateway.FrameResult, error) {
+	if e.Redelivered && c.WasDone() {
+		return gateway.FrameResult{}, nil
+	}
 	start := time.Now()
 	kind, err := d.frames.handle(ctx, c, e)
+	// An exchange only moves forward, but a client's state can change back, so a redelivered batch could restore an old one.
+	if err == nil && e.Followed && kind == typeSetClientState {
+		err = d.deps.Conns.SaveDone(ctx, c)
+	}
 	d.deps.Observer.Frame(name, kind, time.Since(start))
 	return gateway.FrameResult{}, err
 }
