@@ -345,7 +345,7 @@ func TestErrorsNameTheSetting(t *testing.T) {
 		{name: "a trial on every interface", args: "--try-listen :21843", want: `--try-listen ":21843": it must be a loopback address`},
 		{name: "flag without a value", args: "--listen", want: "--listen needs a value"},
 		{name: "no claim", args: "--aelos-controller=ctl", want: `--aelos-controller "ctl": "ctl" is not a claim and a value`},
-		{name: "a claim of the protocol", args: "--aelos-controller=role=viewer", want: `--aelos-controller "role=viewer": claim "role" has`},
+		{name: "a claim of the protocol", args: "--aelos-controller=role=viewer", want: `--aelos-controller "role=viewer": claim "role" is reserved`},
 		{name: "Aelos path without a secret", args: "--aelos-path=/relay", want: `--aelos-path "/relay": it has no effect without aelos-secret-file`},
 		{name: "Aelos path of another protocol", args: "--aelos-secret-file=s --aelos-path=/v1/ws", want: `--aelos-path "/v1/ws": "/v1/ws" belongs to the relay`},
 		{name: "Aelos path with a query", args: "--aelos-secret-file=s --aelos-path=/a?b", want: `--aelos-path "/a?b": it must be a path`},
