@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
 	"blindpost/shared/internal/core"
 )
@@ -20,7 +21,7 @@ type router struct {
 
 // Frame handles one frame.
 func (d *Dialect) Frame(ctx context.Context, c *core.Conn, e gateway.FrameEvent) (gateway.FrameResult, error) {
-	if e.Redelivered && c.WasDone() {
+	if e.Redelivered && sometimes.True(c.WasDone(), "aelos: a handled frame is redelivered") {
 		return gateway.FrameResult{ReadLimit: d.lim().MaxFrame}, nil
 	}
 	start := time.Now()

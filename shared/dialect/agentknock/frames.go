@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"blindpost/shared/base/rate"
+	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
 	"blindpost/shared/internal/core"
 )
@@ -24,7 +25,7 @@ type frameHandler struct {
 
 // Frame decodes one frame and gives it to its handler.
 func (d *Dialect) Frame(ctx context.Context, c *core.Conn, e gateway.FrameEvent) (gateway.FrameResult, error) {
-	if e.Redelivered && c.WasDone() {
+	if e.Redelivered && sometimes.True(c.WasDone(), "agentknock: a handled frame is redelivered") {
 		return gateway.FrameResult{}, nil
 	}
 	start := time.Now()

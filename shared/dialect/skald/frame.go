@@ -15,7 +15,7 @@ import (
 
 // Frame decodes one frame and gives it to its handler.
 func (d *Dialect) Frame(ctx context.Context, c *core.Conn, e gateway.FrameEvent) (gateway.FrameResult, error) {
-	if e.Redelivered && !awaitsAuth(c) && c.WasDone() {
+	if e.Redelivered && !awaitsAuth(c) && sometimes.True(c.WasDone(), "skald: a handled frame is redelivered") {
 		return gateway.FrameResult{ReadLimit: d.readLimit(c)}, nil
 	}
 	start := time.Now()

@@ -153,8 +153,24 @@ func (e *Engine) handle(k *Socket) {
 		if e.small { // the id must not depend on the order in which connections send
 			f.ID = string(k.ID) + "f" + strconv.Itoa(ev.nth)
 		}
+		if e.inBatch(ev) {
+			f.Followed = true
+			f.Redelivered = ev.attempts > 1
+		}
 	}
 	t.begin(func(ctx context.Context) (any, error) { return p.relay.Frame(ctx, f) })
+}
+
+// inBatch reports whether a frame comes with successors in a batch of the queue, as every second one does. A
+// repetition of any other frame looks like a new message of the queue, as when the front has queued it twice.
+func (e *Engine) inBatch(ev *event) bool {
+	return !e.small && ev.kind != upPong && ev.id%2 == 0
+}
+
+// batchFails draws whether the invocation dies later in the frame's batch. That does not count towards the plan's
+// maximum of faults, which would seldom last until one of the rarer kinds of frame.
+func (e *Engine) batchFails(ev *event) bool {
+	return e.inBatch(ev) && e.Plan.Faults.Twice > 0 && !e.calm && e.Chance(200)
 }
 
 // eventEnded is called when the handler of a frame or a pong has ended. On Lambda a failed event is retried,
@@ -170,7 +186,7 @@ func (e *Engine) eventEnded(t *Task, failed bool) {
 			}
 			e.Violate("events", "%v fails again and again: %v", t, t.Err)
 		}
-		if !failed && !ev.again && e.fault(e.Plan.Faults.Twice) {
+		if !failed && !ev.again && (e.fault(e.Plan.Faults.Twice) || e.batchFails(ev)) {
 			e.tracef("%v comes again", t)
 			ev.again = true
 			return

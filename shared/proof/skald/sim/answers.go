@@ -2,6 +2,7 @@ package sim
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"blindpost/shared/dialect/skald/skaldpb"
@@ -205,7 +206,18 @@ func (w *world) checkEnd(t *engine.Task) {
 		return
 	}
 	m := frameOf(t).msg
-	switch task, f := factsOf(t), factsOf(t).about(m); {
+	// The relay skips a redelivered frame that it has handled, so the outcome may be that of an earlier run.
+	for _, run := range slices.Backward(m.runs) {
+		if w.recordOutcome(t, run, m) {
+			return
+		}
+	}
+	w.e.Violate(propLoss, "%v has ended well, but %v is nowhere and nobody was told", t, m)
+}
+
+// recordOutcome records what one run of t's frame has done with its message, and returns false if it did nothing.
+func (w *world) recordOutcome(t *engine.Task, task *facts, m *message) bool {
+	switch f := task.about(m); {
 	case task.refused:
 	case (m.live && (f.posted || m.queued || f.offline)) || (!m.live && (f.stored || len(m.entries) > 0)):
 		m.accepted = m.accepted || !task.closedOwn
@@ -216,6 +228,7 @@ func (w *world) checkEnd(t *engine.Task) {
 	case f.stale:
 		w.e.Excuse(excuseStale)
 	default:
-		w.e.Violate(propLoss, "%v has ended well, but %v is nowhere and nobody was told", t, m)
+		return false
 	}
+	return true
 }
