@@ -58,7 +58,7 @@ func readMode(s string) (string, bool) {
 // admit anybody.
 func withoutContradiction(k kind[[]string]) kind[[]string] {
 	read := k.read
-	k.want += "; one mode for each"
+	k.want += "; each protocol can have only one mode"
 	k.read = func(text string) ([]string, bool) {
 		modes, ok := read(text)
 		said := map[string]string{}

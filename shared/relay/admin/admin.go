@@ -59,7 +59,7 @@ func New(o Options) *Admin { return &Admin{Options: o} }
 
 // Errors that an operator can do something about. All others are internal errors.
 var (
-	ErrNobody = errors.New("nobody here has that id or label; `blindpost admin list` shows the known ids")
+	ErrNobody = errors.New("unknown id or label; `blindpost admin list` shows the known ids")
 	ErrNoPeer = errors.New("revoke needs a peer; `blindpost admin show ID` lists the peers")
 	ErrMany   = errors.New("that is ambiguous, so nothing was done; give more of one of these ids")
 )

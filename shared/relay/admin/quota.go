@@ -39,7 +39,7 @@ func (a *Admin) Quota(ctx context.Context, r Request) (q Quotas, err error) {
 		if err := a.relay().Quotas.Change(ctx, r.Rules); err != nil {
 			return q, err
 		}
-		a.relay().Log.InfoContext(ctx, "the operator has acted", "act", "quota")
+		a.relay().Log.InfoContext(ctx, "ran an admin command", "act", "quota")
 	}
 	operatorRules, err := a.relay().Quotas.Load(ctx, a.relay().Table)
 	q.Settings = quota.SplitRules(a.relay().Limits().Quota)

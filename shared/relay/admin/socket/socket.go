@@ -116,9 +116,9 @@ var unlogged = map[string]bool{
 // logDone notes what the operator has done.
 func logDone(ctx context.Context, log *slog.Logger, name string, answer any, err error) {
 	if d, ok := answer.(admin.Done); ok && err == nil {
-		log.InfoContext(ctx, "the operator has acted", "act", name, "group", relay.ShortGroup(d.ID), "peer", relay.Short(d.Peer), "count", d.Count)
+		log.InfoContext(ctx, "ran an admin command", "act", name, "group", relay.ShortGroup(d.ID), "peer", relay.Short(d.Peer), "count", d.Count)
 	} else if err == nil {
-		log.InfoContext(ctx, "the operator has acted", "act", name)
+		log.InfoContext(ctx, "ran an admin command", "act", name)
 	}
 }
 
@@ -168,5 +168,5 @@ func backup(w http.ResponseWriter, r *http.Request, folder string, a *admin.Admi
 	w.Header().Set(headerHash, hex.EncodeToString(hash.Sum(nil)))
 	w.Header().Set("Content-Length", fmt.Sprint(size))
 	n, err := io.Copy(w, f)
-	log.InfoContext(r.Context(), "the operator has acted", "act", "backup", "bytes", n, "complete", err == nil && n == size)
+	log.InfoContext(r.Context(), "ran an admin command", "act", "backup", "bytes", n, "complete", err == nil && n == size)
 }

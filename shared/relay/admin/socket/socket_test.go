@@ -91,8 +91,8 @@ func TestSentences(t *testing.T) {
 			t.Errorf("%s: %v; want %q", name, err, say)
 		}
 	}
-	ask(c, "show", admin.Request{ID: "ab"}, "nobody here has that id")
-	ask(c, "forget", admin.Request{}, "nobody here has that id")
+	ask(c, "show", admin.Request{ID: "ab"}, "unknown id")
+	ask(c, "forget", admin.Request{}, "unknown id")
 	ask(c, "revoke", admin.Request{ID: "ab"}, "revoke needs a peer")
 	ask(c, "dance", admin.Request{}, "may be a different version")
 	ask(socket.NewClient(filepath.Join(folder, "not")), "overview", admin.Request{}, "no relay is running with the data folder")

@@ -21,7 +21,7 @@ const askAbout = `Ask the paired phones for an approval, and wait for the first 
 With --choice or --text, ask a question and print its answer.
 With - as TEXT it reads standard input.
 
-Exit status: 0 approved or answered, 1 rejected, 2 misuse (this help too),
+Exit status: 0 approved or answered, 1 rejected, 2 usage error or --help,
 3 timed out, 4 could not ask, 130 interrupted.
 A question exits 0 for ANY answer, even for "no": check what it prints.
 Put -- before a TEXT that comes from a variable.`

@@ -23,7 +23,7 @@ The relay keeps the alarm, so it rings even if this computer is dead. It rings
 up to four minutes late, and only once without --repeat. The next check-in says
 that NAME is back.
 
-Exit status: 0 confirmed by the relay, 2 misuse, 4 failed, 130 interrupted.`
+Exit status: 0 confirmed by the relay, 2 usage error, 4 failed, 130 interrupted.`
 
 type expectCommand struct {
 	*sender
@@ -111,7 +111,7 @@ func (c *expectCommand) read(args []string) error {
 	case !c.cancel && c.checkIn.Within == 0 && words[0] == "list":
 		return errors.New("--list shows the alarms; a check-in needs --within, such as --within 15m")
 	case !c.cancel && c.checkIn.Within == 0:
-		return errors.New("--within must say when the next check-in is overdue, such as --within 15m")
+		return errors.New("--within is required: it says when the next check-in is overdue, such as --within 15m")
 	}
 	c.checkIn.Name = words[0]
 	c.checkIn.Text = strings.Join(words[1:], "")

@@ -18,8 +18,8 @@ import (
 
 const moveAbout = `Give this computer its relay's new address, or another relay. It keeps its identity and its
 phones, and changes nothing unless the new address answers. A phone keeps the address that it
-was paired with, so this says which phones have to pair again. If it is another relay, this
-names the alarms and cancels them at the old one.`
+was paired with, so this says which phones have to pair again. When you switch relays, it
+lists your alarms and cancels them on the old relay.`
 
 type moveCommand struct {
 	relayCommand
@@ -43,7 +43,7 @@ func RunMove(ctx context.Context, e cli.Env, args []string) int {
 		return c.Misuse(err)
 	}
 	if c.flags.Relay == "" {
-		return c.Misuse(errors.New("--relay must name the new address"))
+		return c.Misuse(errors.New("--relay is required: it names the new address"))
 	}
 	if err := c.checkFlags(); err != nil {
 		return c.Misuse(err)

@@ -17,12 +17,12 @@ import (
 )
 
 const notifyAbout = `Send a notification to the paired phones. With - as TEXT it reads standard input.
-Terminal colours are dropped, and a text that is too long loses its middle.
+Terminal colours are dropped, and a text that is too long is cut in the middle.
 With --picture, TEXT may be omitted.
 ` + askcmd.AboutRepeats + `
 
 Exit status: 0 the relay has accepted it for every phone, or it is queued,
-2 misuse (this help too), 4 failed, 130 interrupted.
+2 usage error or --help, 4 failed, 130 interrupted.
 Put -- before a TEXT that comes from a variable.`
 
 type notifyCommand struct {

@@ -234,6 +234,6 @@ func (c *pairCommand) confirmPhone(ctx context.Context, p daemon.Pairing) bool {
 	if c.code {
 		c.screen.Note("A Skald app shows no digits: let it in, and check its keys with a first request.")
 	}
-	return dialogue{c.screen, c.typed}.compareDigits(ctx, "A phone wants in.", p.Digits,
+	return dialogue{c.screen, c.typed}.compareDigits(ctx, "A phone wants to pair.", p.Digits,
 		"The input has ended without an answer. --yes pairs without comparing.")
 }

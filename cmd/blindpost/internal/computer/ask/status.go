@@ -24,7 +24,7 @@ const statusAbout = `Check whether a request would ring: show the relay, the clo
 each phone, the outbox, the alarms and the installed hooks, with the next step for each
 fault. It sends the phones only what is queued in the outbox.
 
-Exit status: 0 a phone would ring or has the app open, 1 none is known to, 2 misuse.`
+Exit status: 0 a phone would ring or has the app open, 1 otherwise, 2 usage error.`
 
 // The problems that only status names.
 const (

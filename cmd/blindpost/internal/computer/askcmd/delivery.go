@@ -34,7 +34,7 @@ func (c *Command) WaitFlags(timeout time.Duration, timeoutUsage string) *Deliver
 	o.Warn = d.Warn
 	c.PhoneFlag(&o.Phones)
 	c.DurationVar(&o.Timeout, "timeout", timeout, timeoutUsage)
-	c.DurationVar(&o.ConnectTimeout, "connect-timeout", 0, "`time` to wait for the network; without this flag, all of --timeout if that is given, and otherwise 10s")
+	c.DurationVar(&o.ConnectTimeout, "connect-timeout", 0, "`time` to wait for the network (default: --timeout if it is given, otherwise 10s)")
 	c.Lookup("connect-timeout").DefValue = ""
 	return d
 }
@@ -46,7 +46,7 @@ func (d *Delivery) QueueFlag() {
 
 // AboutRepeats is the part of a command's help that says when the repeats of its notifications end.
 const AboutRepeats = `With --repeat, this computer repeats a notification until one phone has opened it.
-Those repeats end with a CI job or a container.`
+In CI or a container, the repeats stop when the job or container exits.`
 
 // RepeatFlag adds --repeat.
 func (d *Delivery) RepeatFlag() {

@@ -31,7 +31,8 @@ import (
 const about = `Accept requests from programs that publish to ntfy, to Gotify or to a webhook, and send
 them on to the paired phones, end-to-end encrypted. Give a program this server's address,
 any topic, and the token that --print-token shows.
-` + askcmd.AboutRepeats + ` The relay repeats an alarm.`
+` + askcmd.AboutRepeats + `
+An alarm is repeated by the relay instead.`
 
 const (
 	maxConnections = 128

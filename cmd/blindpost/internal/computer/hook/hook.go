@@ -24,7 +24,7 @@ import (
 const about = `Forward the prompts, questions and results of coding agents to your phone while you are away.
 "install" sets up AGENT, which is %s, or else each one that it
 finds. "uninstall" undoes that. Without either word this is the hook itself, which
-reads the agent's JSON. If it fails or gets no answer, the terminal decides.
+reads the agent's JSON. If it fails or gets no answer, the agent prompts as usual.
 ` + cli.HookVariable + `=on or off turns the hook on or off for one run of an agent.`
 
 const (
@@ -64,11 +64,11 @@ type command struct {
 func newCommand(e cli.Env) *command {
 	c := &command{Command: askcmd.New(e, "hook", "[install|uninstall] [AGENT] [flags]", fmt.Sprintf(about, agents.IDs()))}
 	c.StringVar(&c.agent, "agent", "", "`name` of the calling agent, which install sets. Without it, each permission prompt rings at once")
-	c.DurationVar(&c.wait, "wait", time.Minute, "`time` to wait for the phone; 12h after install")
+	c.DurationVar(&c.wait, "wait", time.Minute, "`time` to wait for the phone; install sets it to 12h")
 	c.DurationVar(&c.idle, "idle", 30*time.Second, "`time` for which a prompt stays untouched before it rings")
-	c.DurationVar(&c.finishedAfter, "finished-after", 0, "`time` without input before the end of a turn rings; 3m after install")
+	c.DurationVar(&c.finishedAfter, "finished-after", 0, "`time` without input before the end of a turn rings; install sets it to 3m")
 	c.StringVar(&c.headless, "headless", on, "`mode` for runs that show no prompts: with on they wait for the phone, with off the hook does nothing")
-	c.BoolVar(&c.hold, "hold", false, "hold a prompt that only the hook can answer, even while you are at the computer, until you press a key; on after install")
+	c.BoolVar(&c.hold, "hold", false, "hold a prompt that only the hook can answer, even while you are at the computer, until you press a key; install turns it on")
 	c.BoolVar(&c.replies, "replies", false, "let the phone send the next instruction when the agent has finished")
 	c.BoolVar(&c.printConfig, "print-config", false, "print a hook for permission prompts alone, or with install all that it would write, and change nothing")
 	return c

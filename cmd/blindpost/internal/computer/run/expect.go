@@ -25,9 +25,9 @@ func (c *command) checkExpect() error {
 	case c.expect != 0 && c.expectEnd != 0:
 		return errors.New("--expect must not be combined with --expect-end, which also notices a job that does not start")
 	case c.title == "" && c.expect != 0:
-		return errors.New("--expect must have a --title, which names the alarm")
+		return errors.New("--expect requires --title, which names the alarm")
 	case c.title == "":
-		return errors.New("--expect-end must have a --title, which names the alarm")
+		return errors.New("--expect-end requires --title, which names the alarm")
 	}
 	return daemon.CheckAlarmName(c.title)
 }

@@ -29,10 +29,11 @@ Its input, output, signals and exit status pass through.
 With --ask it runs only after a phone has approved this command line.
 With --expect-end the phones also ring if no run of the job ends in time. --expect
 checks in at the start instead, so it does not notice a job that hangs or is killed.
-` + askcmd.AboutRepeats + ` The relay repeats an alarm.
+` + askcmd.AboutRepeats + `
+An alarm is repeated by the relay instead.
 
 Exit status: that of the command, even if the report fails. Otherwise 125 not approved,
-misuse or lost output, 126 it cannot be executed, 127 it was not found.`
+usage error or lost output, 126 it cannot be executed, 127 it was not found.`
 
 // The exit statuses of run itself are those of env and timeout.
 const (
@@ -67,7 +68,7 @@ func newCommand(e cli.Env) *command {
 	c.StringVar(&c.title, "title", "", "`name` of the job (default: the program's name)")
 	c.IntVar(&c.tail, "tail", defaultTail, "`number` of last lines of output in the report; 0 sends none, for a job that prints secrets")
 	c.SourceFlag(&c.source)
-	c.WithinFlag(&c.expect, "expect", "`time` within which the job with this --title must start again, such as 26h or 8d; a run that hangs counts too")
+	c.WithinFlag(&c.expect, "expect", "`time` within which the job with this --title must start again, such as 26h or 8d; it does not detect a run that hangs")
 	c.WithinFlag(&c.expectEnd, "expect-end", "`time` within which a run of the job with this --title must end, such as 26h or 8d")
 	return c
 }

@@ -43,7 +43,7 @@ func TestAdmittedBeforeTheyConnect(t *testing.T) {
 	r.want(1, "name one of its boats", "disconnect", "fleet")
 	r.want(1, "it is in the setting admitted", "forget", "cd", "--yes")
 	for _, another := range []string{"aelos/Ac", "aelos/acme", "flee", "ana"} {
-		r.want(1, "nobody here has that id or label", "forget", another, "--yes")
+		r.want(1, "unknown id or label", "forget", another, "--yes")
 	}
 	r.want(0, ana+": done", "admit", "Ana", "--label", "Anna")
 	for _, name := range []string{"Anna", "fleet", device} {

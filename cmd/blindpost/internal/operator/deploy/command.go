@@ -85,7 +85,7 @@ does not name. Deploy and destroy say what they will do, and ask first. They
 leave a CDK-managed stack alone, but status, verify and release work with one.
 
 Verify exits 0 if the relay delivers, 1 if a check fails, and 3 if it cannot
-tell, as without the permission to admit its identity.`
+tell, for example without permission to admit its test identity.`
 
 // request is a parsed command line.
 type request struct {

@@ -72,7 +72,7 @@ func (d *doctor) checkTCP(ctx context.Context) check {
 	case dial.Is(err, syscall.ECONNREFUSED):
 		advice := "The host is reachable, but nothing listens on this port. Is the relay running? Is the port right?"
 		if dial.IsLoopback(d.url.Hostname()) {
-			advice = "Nothing listens on this port. Start the relay: blindpost serve. Is the port right?"
+			advice = "Nothing is listening on this port. Start the relay: blindpost serve. Is the port right?"
 		}
 		return d.broke(advice, "%s refuses the connection", d.address())
 	case dial.Is(err, syscall.EHOSTUNREACH), dial.Is(err, syscall.ENETUNREACH):

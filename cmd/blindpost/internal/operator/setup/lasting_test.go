@@ -223,7 +223,7 @@ func TestRemoveKeepsAFolderThatHasTheState(t *testing.T) {
 func TestMove(t *testing.T) {
 	d := newLocalSetup(t)
 	d.phone.Wake()
-	d.start("move").Ends(2).Says("--relay must")
+	d.start("move").Ends(2).Says("--relay is required")
 	d.start("move", "--relay", port.Reserve(t)).Ends(1).Says("nothing was moved", "nothing is listening")
 	d.start("ask", "Still there?").Ends(0)
 

@@ -61,7 +61,7 @@ func TestOnThisComputer(t *testing.T) {
 	s.Expect("now starts at boot")
 	s.Answer("phone at hand", "")
 	first := m.scan(s)
-	code := s.Expect(`(\x1b\[38[\s\S]*\x1b\[0m\r\n)A phone wants in`)
+	code := s.Expect(`(\x1b\[38[\s\S]*\x1b\[0m\r\n)A phone wants to pair`)
 	if lines := strings.Count(code, "\n"); lines != 23 {
 		t.Errorf("the QR code has %d lines, want 23", lines)
 	}

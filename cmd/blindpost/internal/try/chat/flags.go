@@ -41,7 +41,7 @@ func newChatFlags(e cli.Env, command, about, relay, relayUsage string) *chatFlag
 	f.StringVar(&f.ca, "ca", "", "PEM `file` with a certificate to trust besides those of the system; `blindpost serve` puts its own into blindpost-data/tls/"+certs.SelfSignedPublic)
 	f.StringVar(&f.state, "state", e.StateFile(command), "`file` with identity, peers and counters; it holds private keys")
 	f.BoolVar(&f.stay, "stay", false, "keep running after the end of the input")
-	f.DurationVar(&f.connectTimeout, "connect-timeout", time.Minute, "`time` that lines wait for an unreachable relay once the input has ended or is held up; 0 is no limit")
+	f.DurationVar(&f.connectTimeout, "connect-timeout", time.Minute, "`time` to keep retrying unsent lines after the input has ended or is blocked; 0 is no limit")
 	return f
 }
 
