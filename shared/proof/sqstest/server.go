@@ -243,7 +243,7 @@ func (s *Server) ChangeMessageVisibilityBatch(ctx context.Context, in *awssqs.Ch
 	for _, e := range in.Entries {
 		i := slices.IndexFunc(q.messages, func(m *message) bool { return m.receipt != "" && m.receipt == *e.ReceiptHandle })
 		if i < 0 {
-			out.Failed = append(out.Failed, types.BatchResultErrorEntry{Id: e.Id})
+			out.Failed = append(out.Failed, types.BatchResultErrorEntry{Id: e.Id, SenderFault: true})
 			continue
 		}
 		q.messages[i].visible = time.Now().Add(time.Duration(e.VisibilityTimeout) * time.Second)

@@ -12,8 +12,6 @@ import (
 	"time"
 
 	"github.com/aws/aws-lambda-go/events"
-	"github.com/aws/aws-sdk-go-v2/aws"
-	awssqs "github.com/aws/aws-sdk-go-v2/service/sqs"
 	"github.com/aws/aws-sdk-go-v2/service/sqs/types"
 
 	"blindpost/shared/base/backoff"
@@ -239,13 +237,7 @@ func (c *Consumer) postpone(ctx context.Context, failed []Message) {
 				Id: &id, ReceiptHandle: &m.receipt, VisibilityTimeout: int32(d / time.Second),
 			})
 		}
-		var out *awssqs.ChangeMessageVisibilityBatchOutput
-		out, err = client.ChangeMessageVisibilityBatch(ctx, &awssqs.ChangeMessageVisibilityBatchInput{
-			QueueUrl: &c.o.QueueURL, Entries: in,
-		}, withoutWriteTo)
-		if err == nil && len(out.Failed) > 0 {
-			c.o.Log.WarnContext(ctx, "failed to postpone messages", "messages", len(out.Failed), "error", aws.ToString(out.Failed[0].Code))
-		}
+		err = c.hide(ctx, client, in)
 	}
 	if err != nil {
 		c.o.Log.WarnContext(ctx, "failed to postpone messages", "messages", len(failed), "error", err)

@@ -247,7 +247,9 @@ func (v *visibility) ChangeMessageVisibilityBatch(_ context.Context, in *awssqs.
 	return &awssqs.ChangeMessageVisibilityBatchOutput{Failed: v.refused}, v.err
 }
 
-func TestFailedMessagesArePostponed(t *testing.T) {
+func TestFailedMessagesArePostponed(t *testing.T) { synctest.Test(t, failedMessagesArePostponed) }
+
+func failedMessagesArePostponed(t *testing.T) {
 	v := &visibility{}
 	client := func(context.Context) (sqs.API, error) { return v, nil }
 	c := sqs.NewConsumer(client, sqs.ConsumerOptions{
