@@ -2,7 +2,6 @@ package sim
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 
 	"blindpost/shared/dialect/skald/skaldpb"
@@ -206,11 +205,12 @@ func (w *world) checkEnd(t *engine.Task) {
 		return
 	}
 	m := frameOf(t).msg
-	// The relay skips a redelivered frame that it has handled, so the outcome may be that of an earlier run.
-	for _, run := range slices.Backward(m.runs) {
-		if w.recordOutcome(t, run, m) {
-			return
-		}
+	if w.recordOutcome(t, factsOf(t), m) {
+		return
+	}
+	// The relay skips a redelivered frame that is marked as handled, so the run that marked it must have the outcome.
+	if m.markedBy != nil && w.recordOutcome(t, m.markedBy, m) {
+		return
 	}
 	w.e.Violate(propLoss, "%v has ended well, but %v is nowhere and nobody was told", t, m)
 }

@@ -18,6 +18,7 @@ import (
 // checks of a lane use the member's new state.
 func (w *world) Wrote(t *engine.Task, ops []table.Op) {
 	w.checkLateCommand(t, ops)
+	recordMarkedFrame(t, ops)
 	for i := range ops {
 		o := &ops[i]
 		group, ok := strings.CutPrefix(o.Key.Partition, groupPrefix)
@@ -53,6 +54,21 @@ func (w *world) Wrote(t *engine.Task, ops []table.Op) {
 	}
 	for l := range touched {
 		w.checkCounters(t, l)
+	}
+}
+
+// recordMarkedFrame records that t has added its message's frame to the connection's list of handled frames, "dn".
+func recordMarkedFrame(t *engine.Task, ops []table.Op) {
+	frame := frameOf(t)
+	if frame == nil || frame.msg == nil {
+		return
+	}
+	for _, o := range ops {
+		_, setsList := o.Set["dn"]
+		_, savesWholeRecord := o.Set["d"] // that only repeats the list
+		if o.Key.Partition == connPrefix+string(t.Socket.ID) && setsList && !savesWholeRecord {
+			frame.msg.markedBy = factsOf(t)
+		}
 	}
 }
 

@@ -26,8 +26,8 @@ type message struct {
 	// last ended; ended is 0 while it is not handled to its end.
 	begun, ended int
 	attempts     int
-	// runs has the facts of each handler of its frame, without acknowledged delivery.
-	runs []*facts
+	// markedBy has the facts of the run that marked its frame as handled, or is nil.
+	markedBy *facts
 	// accepted says that a handler has succeeded without refusing the message.
 	accepted bool
 	// entries are its places in mailboxes: more than one if a front has delivered

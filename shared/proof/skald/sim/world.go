@@ -239,7 +239,6 @@ func (w *world) Began(t *engine.Task) {
 	}
 	if m := sentFrame.msg; m != nil {
 		m.attempts++
-		m.runs = append(m.runs, f)
 		if m.begun == 0 {
 			m.begun = w.e.Step
 			w.fixSendOrder(m)
