@@ -1,0 +1,66 @@
+package agentknock
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"blindpost/shared/gateway"
+	"blindpost/shared/internal/core"
+)
+
+// This file sends a device the frames other than messages. They share its flow-control window (window.go).
+
+// sendControl posts a control frame to a device, or queues it until the window has room. A
+// connection that is gone is not an error: its Disconnect follows.
+func (ob *outbox) sendControl(ctx context.Context, c gateway.Conn, f core.Frame) error {
+	if err := ob.queueControl(ctx, c, f); !errors.Is(err, gateway.ErrGone) {
+		return err
+	}
+	return nil
+}
+
+// queueControl is like sendControl, but returns gateway.ErrGone.
+func (ob *outbox) queueControl(ctx context.Context, c gateway.Conn, f core.Frame) error {
+	var ready []string
+	full := false
+	err := ob.updateWindow(ctx, c, func(w *window) bool {
+		frame := string(f.Data)
+		// A second queued answer shows that the device sends without waiting for answers; see
+		// probe.go.
+		w.Pipelines = w.Pipelines || (isAnswer(frame) && slices.ContainsFunc(w.Queued, isAnswer))
+		w.Queued = append(w.Queued, frame)
+		ready = w.dequeueControl()
+		full = len(w.Queued) > maxQueued
+		if isAnswer(frame) {
+			w.startProbe()
+		}
+		return false
+	})
+	switch {
+	case err != nil:
+		return err
+	case full: // the device keeps sending, but does not read
+		return ob.close(ctx, c, gateway.CloseTryLater, "too many answers are queued")
+	}
+	return ob.postControl(ctx, c, ready)
+}
+
+// postControl posts control frames that have their slots, and requeues those that fail.
+func (ob *outbox) postControl(ctx context.Context, c gateway.Conn, frames []string) error {
+	for i, text := range frames {
+		_, err := ob.deps.Front.Post(ctx, c, gateway.Message{Data: []byte(text), Text: true})
+		switch {
+		case errors.Is(err, gateway.ErrGone):
+			return err
+		case err != nil:
+			again := ob.updateWindow(ctx, c, func(w *window) bool {
+				w.Queued = append(slices.Clone(frames[i:]), w.Queued...)
+				return false
+			})
+			return errors.Join(fmt.Errorf("post to connection %s: %w", c, err), again)
+		}
+	}
+	return ob.recordPostedAcks(ctx, c, frames)
+}
