@@ -20,6 +20,10 @@ const (
 	queueTime      = 28 * time.Millisecond // from a FIFO queue to Lambda, at the median
 	slowerPost     = 5 * time.Millisecond  // a post takes this much longer than postTime until it leaves AWS
 
+	// returnTime is how long a process needs to return its result and ask for the next event. Without it, Go's scheduler
+	// would decide whether an event that arrives just as the handler returns gets that process or a cold start.
+	returnTime = 100 * time.Microsecond
+
 	idleBefore = 20 * time.Minute
 )
 

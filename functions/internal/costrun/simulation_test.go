@@ -186,6 +186,7 @@ func (s *simulation) run(i *localstack.Invocation) ([]byte, error) {
 	}
 	defer leave()
 	s.variant.wait(invocationTime)
+	defer s.variant.wait(returnTime)
 	begin := time.Now()
 	process := i.Process()
 	memory := cmp.Or(s.variant.memory, smallMemory)
