@@ -52,7 +52,7 @@ func demo(ctx context.Context, s *server) error {
 		peers.Go(func() { ended <- run(ctx) })
 		return ended
 	}
-	s.trace.printf("Each line is one invocation: its route or job, its function, and what it did. A timer is a job that waits in the queue.\n")
+	s.trace.printf(legend)
 	for n, step := range []struct {
 		title string
 		run   func(context.Context) error

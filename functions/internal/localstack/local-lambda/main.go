@@ -65,9 +65,9 @@ To use this computer's browser as the phone, run these in another terminal:
   %[3]s pair --state %[4]s --relay %[1]s --app-url %[2]s%[5]s
   %[3]s ask --state %[4]s 'Deploy?'
 
-Each invocation prints a line. Ctrl-C stops the relay and deletes that state.
+Ctrl-C stops the relay and deletes that state.
 
-`
+` + legend + "\n"
 
 func run(ctx context.Context, o options) error {
 	if o.demo {

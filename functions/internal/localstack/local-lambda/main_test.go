@@ -2,10 +2,12 @@ package main
 
 import (
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
 	"blindpost/functions/internal/localstack"
+	"blindpost/functions/internal/wiring"
 	"blindpost/internal/transcript"
 )
 
@@ -47,5 +49,12 @@ func TestIdleSchedulePrintsNothing(t *testing.T) {
 		if err := s.stack.Tick(); err != nil || out.String() != "" {
 			t.Fatalf("Tick() = %v and printed %q, want nil and nothing", err, out.String())
 		}
+	}
+}
+
+func TestInvocationWithoutEffectSaysSo(t *testing.T) {
+	i := &localstack.Invocation{Function: wiring.Message, Trigger: localstack.DefaultRoute}
+	if got := lineOf(i, nil, nil); !strings.HasSuffix(got, " changed nothing\n") {
+		t.Errorf("lineOf() = %q, want it to end in %q", got, "changed nothing")
 	}
 }

@@ -35,6 +35,11 @@ type trace struct {
 	printed int64
 }
 
+// legend is printed before the first line.
+const legend = `Each line is one invocation: its route or job, its function, and what it did.
+A job that is not due yet, such as a timeout, is left in the queue for later.
+`
+
 // effects has what an invocation has done, by verb.
 type effects map[string][]string
 
@@ -81,6 +86,9 @@ func lineOf(i *localstack.Invocation, done effects, result []string) string {
 		return ""
 	}
 	parts := append(done.describe(), result...)
+	if len(parts) == 0 {
+		parts = []string{"changed nothing"}
+	}
 	return strings.TrimSpace(fmt.Sprintf("%-34s %-10s  %s", describeTrigger(i), i.Function, strings.Join(parts, "; "))) + "\n"
 }
 
