@@ -47,7 +47,7 @@ func (t *target) printLogs(ctx context.Context, since time.Time) (functionsFail 
 		if lines == nil {
 			continue
 		}
-		t.printf("\nFrom the log group %s:\n  %s", group, strings.Join(lines, "\n  "))
+		t.printf("\nFrom the log group %s:\n  %s", group, describeLines(lines))
 		found = true
 		ofMessage := resourceName(r.LogicalResourceId) == "MessageLog"
 		functionsFail = functionsFail || (ofMessage && slices.ContainsFunc(lines, isFunctionFault))
@@ -58,9 +58,9 @@ func (t *target) printLogs(ctx context.Context, since time.Time) (functionsFail 
 	return functionsFail
 }
 
-// failuresIn returns the first distinct failures of a log group, which are more often the cause than the last.
-func failuresIn(ctx context.Context, logs *cloudwatchlogs.Client, group string, since time.Time) (lines []string, _ error) {
-	seen := map[string]bool{}
+// failuresIn returns the lines of a log group that firstFailures selects.
+func failuresIn(ctx context.Context, logs *cloudwatchlogs.Client, group string, since time.Time) ([]string, error) {
+	var lines []string
 	pages := cloudwatchlogs.NewFilterLogEventsPaginator(logs, &cloudwatchlogs.FilterLogEventsInput{LogGroupName: &group, StartTime: aws.Int64(since.UnixMilli())})
 	for n := 0; n < logPagesMost && pages.HasMorePages(); n++ {
 		page, err := pages.NextPage(ctx)
@@ -68,46 +68,77 @@ func failuresIn(ctx context.Context, logs *cloudwatchlogs.Client, group string, 
 			return nil, err
 		}
 		for _, e := range page.Events {
-			line := strings.Join(strings.Fields(aws.ToString(e.Message)), " ")
-			kind := failureKind(line)
-			if kind == "" || seen[kind] {
-				continue
-			}
-			seen[kind] = true
-			lines = append(lines, readable(line)+explainAccess(line))
-			if len(lines) == logLinesShown {
-				return lines, nil
-			}
+			lines = append(lines, strings.Join(strings.Fields(aws.ToString(e.Message)), " "))
 		}
 	}
-	return lines, nil
+	return firstFailures(lines), nil
 }
 
-// logError matches our own errors, and those of Lambda's runtime.
-var logError = regexp.MustCompile(`\bERROR\b|errorMessage|errorType|panic:|timed out|"status": ?"(timeout|error|failure)"`)
+// firstFailures selects the first distinct failures, which are more often the cause than the last. It adds the first
+// fault of the function if warnings have taken every place, because that fault decides the advice.
+func firstFailures(lines []string) []string {
+	var selected []string
+	seen := map[string]bool{}
+	for _, line := range lines {
+		kind := failureKind(line)
+		if kind == "" || seen[kind] {
+			continue
+		}
+		seen[kind] = true
+		isFirstFault := isFunctionFault(line) && !slices.ContainsFunc(selected, isFunctionFault)
+		if len(selected) < logLinesShown || isFirstFault {
+			selected = append(selected, line)
+		}
+	}
+	return selected
+}
+
+// runtimeError matches the errors of Lambda's runtime, and panics.
+var runtimeError = regexp.MustCompile(`\bERROR\b|errorMessage|errorType|panic:|timed out|"status": ?"(timeout|error|failure)"`)
+
+// logFields are the fields of a line of the access log or of a function's own log.
+type logFields struct {
+	accessLine
+	Level, Msg string
+}
+
+func fieldsOf(line string) logFields {
+	var fields logFields
+	_ = json.Unmarshal([]byte(line), &fields) // a panic is plain text
+	return fields
+}
 
 // isFunctionFault reports whether a log line shows a failure of the function itself, and not of the API Gateway route
 // that feeds it. A frame that the function has given up on does not count, because the route may have damaged it.
+// Our own lines are judged by their level, since a warning may use the same words as the runtime's errors.
 func isFunctionFault(line string) bool {
-	return logError.MatchString(line) && !strings.Contains(line, apigw.GaveUpMessage)
+	fields := fieldsOf(line)
+	if fields.Msg == "" {
+		return runtimeError.MatchString(line)
+	}
+	return fields.Level == "ERROR" && fields.Msg != apigw.GaveUpMessage
 }
 
 // failureKind is the same for lines that tell of the same failure, and "" for a line that tells of none.
 func failureKind(line string) string {
-	var fields struct {
-		accessLine
-		Level, Msg string
-	}
-	_ = json.Unmarshal([]byte(line), &fields) // a panic is plain text
+	fields := fieldsOf(line)
 	switch {
 	case fields.Msg == "" && fields.Event != "":
 		return fields.cause()
 	case fields.Msg != "" && (fields.Level == "WARN" || fields.Level == "ERROR"):
 		return fields.Msg
-	case fields.Msg == "" && logError.MatchString(line):
-		return logError.FindString(line)
+	case fields.Msg == "" && runtimeError.MatchString(line):
+		return runtimeError.FindString(line)
 	}
 	return ""
+}
+
+func describeLines(lines []string) string {
+	var described []string
+	for _, line := range lines {
+		described = append(described, readable(line)+explainAccess(line))
+	}
+	return strings.Join(described, "\n  ")
 }
 
 // readable cuts a line, and gives JSON the spaces at which it can be wrapped.

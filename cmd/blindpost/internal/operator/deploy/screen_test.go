@@ -4,6 +4,7 @@ package deploy
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -84,5 +85,32 @@ func TestGivenUpFrameMayBeTheRoutesFault(t *testing.T) {
 		if got := isFunctionFault(line); got != want {
 			t.Errorf("isFunctionFault(%s) = %v, want %v", line, got, want)
 		}
+	}
+}
+
+func TestOnlyTheLevelMakesOurLineAFunctionFault(t *testing.T) {
+	for line, want := range map[string]bool{
+		`{"level":"WARN","msg":"timed out waiting for a replaced connection to end"}`: false,
+		`{"level":"WARN","msg":"message failed","error":"connection timed out"}`:      false,
+		`{"level":"WARN","msg":"failed to queue a push","error":"ERROR errorType"}`:   false,
+		`{"level":"ERROR","msg":"function failed","error":"gave up a frame"}`:         true,
+		`{"type":"platform.report","record":{"status":"timeout"}}`:                    true,
+		`{"errorMessage":"exit status 2","errorType":"Runtime.ExitError"}`:            true,
+		`Task timed out after 29.00 seconds`:                                          true,
+		`panic: runtime error: index out of range`:                                    true,
+	} {
+		if got := isFunctionFault(line); got != want {
+			t.Errorf("isFunctionFault(%s) = %v, want %v", line, got, want)
+		}
+	}
+}
+
+func TestWarningsDoNotHideAFunctionFault(t *testing.T) {
+	const fault = `{"level":"ERROR","msg":"function failed"}`
+	warning := func(msg string) string { return `{"level":"WARN","msg":"` + msg + `"}` }
+	log := []string{warning("a"), warning("a"), warning("b"), warning("c"), warning("d"), fault, "panic: later"}
+	want := []string{warning("a"), warning("b"), warning("c"), fault}
+	if got := firstFailures(log); !slices.Equal(got, want) {
+		t.Errorf("firstFailures selects %q, want %q", got, want)
 	}
 }
