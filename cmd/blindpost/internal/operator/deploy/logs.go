@@ -40,17 +40,16 @@ func (t *target) printLogs(ctx context.Context, since time.Time) (functionsFail 
 		}
 		group := aws.ToString(r.PhysicalResourceId)
 		lines, err := failuresIn(ctx, logs, group, since.Add(-clockMargin))
+		if lines != nil {
+			t.printf("\nFrom the log group %s:\n  %s", group, describeLines(lines))
+			found = true
+		}
+		ofMessage := resourceName(r.LogicalResourceId) == "MessageLog"
+		functionsFail = functionsFail || (ofMessage && slices.ContainsFunc(lines, isFunctionFault))
 		if err != nil {
 			t.printf("The logs cannot be shown: %s", withAdvice(failure("read "+group, err).Error(), t.region))
 			return functionsFail
 		}
-		if lines == nil {
-			continue
-		}
-		t.printf("\nFrom the log group %s:\n  %s", group, describeLines(lines))
-		found = true
-		ofMessage := resourceName(r.LogicalResourceId) == "MessageLog"
-		functionsFail = functionsFail || (ofMessage && slices.ContainsFunc(lines, isFunctionFault))
 	}
 	if !found {
 		t.printf("\nThe logs of the functions and of API Gateway show no failure.")
@@ -58,14 +57,15 @@ func (t *target) printLogs(ctx context.Context, since time.Time) (functionsFail 
 	return functionsFail
 }
 
-// failuresIn returns the lines of a log group that firstFailures selects.
-func failuresIn(ctx context.Context, logs *cloudwatchlogs.Client, group string, since time.Time) ([]string, error) {
+// failuresIn returns the lines of a log group that firstFailures selects. With an error, it returns those of the
+// pages that it could read.
+func failuresIn(ctx context.Context, logs cloudwatchlogs.FilterLogEventsAPIClient, group string, since time.Time) ([]string, error) {
 	var lines []string
 	pages := cloudwatchlogs.NewFilterLogEventsPaginator(logs, &cloudwatchlogs.FilterLogEventsInput{LogGroupName: &group, StartTime: aws.Int64(since.UnixMilli())})
 	for n := 0; n < logPagesMost && pages.HasMorePages(); n++ {
 		page, err := pages.NextPage(ctx)
 		if err != nil {
-			return nil, err
+			return firstFailures(lines), err
 		}
 		for _, e := range page.Events {
 			lines = append(lines, strings.Join(strings.Fields(aws.ToString(e.Message)), " "))
