@@ -2,6 +2,7 @@
 // until the relay has accepted or refused it. All messages go to one recipient, the agent, and one
 // envelope is in flight at a time, so the same rules serve binary and text connections.
 
+import { random } from "./bytes.js";
 import { envelopeEntry, envelopeFrame, messageFrame } from "./frames.js";
 
 /** @import { Message, Results } from "./frames.js" */
@@ -60,13 +61,26 @@ export class Outbox {
 
   /**
    * @param {Uint8Array} peer
-   * @param {Uint8Array} stream Eight random bytes, which last as long as the ids grow.
+   * @param {Uint8Array} stream Eight random bytes, under which the held messages were sent before.
    * @param {OutboxEvents} on
    */
   constructor(peer, stream, on) {
     this.#peer = peer;
     this.#stream = stream;
     this.#on = on;
+  }
+
+  /** It must be saved with each message. */
+  get stream() {
+    return this.#stream;
+  }
+
+  /**
+   * Begins a new stream before a connection, unless a message is held. Another copy of the state may have used higher
+   * ids in the old one, and the relay would then report new messages as accepted without storing them.
+   */
+  renewStream() {
+    if (this.#queue.length === 0) this.#stream = random(8);
   }
 
   /**

@@ -1,6 +1,7 @@
 // A Skald phone without its screen: it pairs, stays connected, counts, and keeps what has come.
 
 import { hex, random, unhex } from "./bytes.js";
+import { Counters } from "./counters.js";
 import { heldMessages, withMessage, withOutcomes } from "./held.js";
 import { connect } from "./link.js";
 import { Outbox } from "./outbox.js";
@@ -24,6 +25,7 @@ export class Phone {
   #role;
   #link;
   #outbox;
+  #counters;
   #timer;
   #saved = null;
   #queue = Promise.resolve(true);
@@ -51,6 +53,7 @@ export class Phone {
       const state = await this.#vault.load();
       if (!state) return;
       this.session = await sessionOf(state);
+      this.#counters = new Counters(BigInt(state.sent));
       this.state = this.#saved = state;
       for (const [nonce, ciphertext] of this.#vault.held()) {
         const change = await this.#read(nonce, ciphertext).catch(() => {}); // it may be of an earlier pairing
@@ -68,6 +71,7 @@ export class Phone {
       const { agent, exchange, token } = await readCode(line);
       const state = { seed: hex(random(32)), agent, exchange, demo, sent: "0", seen: "0", log: [], ...more };
       this.session = await sessionOf(state);
+      this.#counters = new Counters(0n);
       const confirmed = await present(this.session, unhex(token), this.#role.link());
       await this.#save(state);
       if (!confirmed) this.#screen.warn("The relay's answer was lost. If the agent shows no digits, unpair and pair again.");
@@ -189,6 +193,7 @@ export class Phone {
   #connect(pause = FIRST_PAUSE, hasMessage = false) {
     this.#hangUp(this.state.admitted ? "connecting" : "pending");
     const { session } = this, outbox = (this.#outbox ??= this.#openOutbox());
+    outbox.renewStream();
     const delay = this.#role.delay?.(hasMessage) ?? 0;
     if (delay > 0) {
       this.isDeferred = true;
@@ -241,9 +246,9 @@ export class Phone {
   }
 
   #openOutbox() {
-    this.state.stream ??= hex(random(8)); // it is saved with the first message
+    const stream = this.state.stream ? unhex(this.state.stream) : random(8);
     const whileCurrent = (work) => () => outbox === this.#outbox && work();
-    const outbox = new Outbox(this.session.agent, unhex(this.state.stream), {
+    const outbox = new Outbox(this.session.agent, stream, {
       settle: (outcomes) => this.#mustStep(whileCurrent(async () => {
         await this.#commit(withOutcomes(this.state, outcomes));
         if (this.#role.settled) return this.#role.settled(outcomes);
@@ -265,18 +270,18 @@ export class Phone {
     if (fetch) await this.#send("inbox_fetch", fetch, { live: true });
   }
 
-  // The counter is stored before it is used. It follows the clock in nanoseconds, so a profile from
-  // a backup repeats no nonce. It is the id of a stored message too, which is saved together with
+  // The counter is stored before it is used. It is the id of a stored message too, which is saved together with
   // the text that is shown for it and with any other change. One that is inMemory is never saved.
   async #send(kind, body = {}, { live, shown, entry, change, inMemory, hasNext, saved } = {}) {
     if (!this.#link) throw new Error("The phone is not connected, so it has sent nothing.");
-    const ts = Date.now(), byClock = BigInt(ts) * 1000000n, next = BigInt(this.state.sent) + 1n;
-    const counter = byClock > next ? byClock : next;
+    const ts = Date.now();
+    const counter = this.#counters.next(ts);
     const sealed = await this.session.seal(counter, { v: 1, kind, id: crypto.randomUUID(), ts, ...body });
     const message = { id: live ? 0n : counter, ...sealed };
     this.#outbox.check(message);
     await this.#save({
       sent: String(counter),
+      stream: hex(this.#outbox.stream),
       ...change,
       ...(!live && !inMemory && withMessage(this.state, message)),
       ...(shown !== undefined && this.#logged({ mine: true, text: shown, id: String(counter), status: "sending", ...entry })),

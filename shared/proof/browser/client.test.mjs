@@ -22,7 +22,7 @@ const codeFor = (relay) => JSON.stringify({
   v: 1, relay_url: relay, namespace_id: NAMESPACE, agent_ed25519_pub: hex(AGENT), agent_x25519_pub: hex(EXCHANGE), pairing_token: hex(AGENT),
 });
 
-/** Sets up a paired store and a frozen clock, under which two clients would choose the same counter. */
+/** Sets up a paired store and a frozen clock. */
 async function setUp(t) {
   t.mock.method(Date, "now", () => NOW);
   const state = { ...pairedRecord(), relay: "wss://relay.invalid/prod", unread: [] };
@@ -86,6 +86,28 @@ test("five clients that start at once on one store never share a nonce", async (
   const nonces = sockets.flatMap(entriesOf).map(({ nonce }) => hex(nonce));
   assert.deepEqual([nonces.length, new Set(nonces).size], [20, 20]);
 });
+
+for (const [name, skew] of [["is behind the stored counter", 3600000], ["shows the same millisecond", -3600000]]) {
+  test(`a restored store repeats neither a nonce nor a stream if the clock ${name}`, async (t) => {
+    const { connect, store } = await setUp(t);
+    const sendOnce = async () => {
+      const { client, socket } = await connect();
+      answerWith(socket, results.accepted);
+      await client.send("answer");
+      await client.close();
+      return socket.sent.find(({ envelope }) => envelope).envelope;
+    };
+    Date.now.mock.mockImplementation(() => NOW + skew);
+    await sendOnce();
+    Date.now.mock.mockImplementation(() => NOW);
+    const copy = await store.get();
+    const original = await sendOnce();
+    await store.compareAndSet(await store.get(), copy);
+    const restored = await sendOnce();
+    assert.notDeepEqual(restored.entries[0].nonce, original.entries[0].nonce);
+    assert.notDeepEqual(restored.stream, original.stream);
+  });
+}
 
 test("a client that was replaced while offline does not dial again", async (t) => {
   const { connect, sockets, advance } = await setUp(t);
