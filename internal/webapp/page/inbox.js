@@ -8,6 +8,8 @@ import { ackFrame } from "./frames.js";
 
 // In milliseconds. The pause keeps a gateway that throttles from being answered at once, for ever.
 const GAP_TIMEOUT = 10000, PAUSE_AFTER_ERROR = 500;
+/** In milliseconds. Behind API Gateway each frame is an invocation, for which the phone's later frames wait. */
+const ACK_INTERVAL = 200;
 /** The kinds of Message and PresenceEvent. */
 const LIVE_KINDS = [12, 16];
 
@@ -19,6 +21,8 @@ export class Inbox {
   #waiting = [];
   #last = 0;
   #committed = 0;
+  /** Whether a frame that was handled since the last commit wants an acknowledgement. */
+  #wantsAck = false;
   #ackDue = false;
   #running = false;
   #stopped = false;
@@ -26,6 +30,8 @@ export class Inbox {
   #gapTimer;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #ackTimer;
+  /** @type {ReturnType<typeof setTimeout> | undefined} While it runs, an acknowledgement that is due waits. */
+  #intervalTimer;
 
   /**
    * @param {Transport} transport
@@ -38,6 +44,7 @@ export class Inbox {
     this.#commit = commit;
     this.#transport = transport;
     this.#handle = handle;
+    globalThis.document?.addEventListener("visibilitychange", this.flush);
   }
 
   /** @param {Frame} frame */
@@ -57,12 +64,28 @@ export class Inbox {
     }, PAUSE_AFTER_ERROR);
   }
 
+  /** Sends an acknowledgement that waits. Without it, the relay would push a message that was read. */
+  flush = () => {
+    if (this.#ackDue) this.#ack();
+  };
+
+  /** Records that all handled frames are stored. */
+  committed() {
+    this.#committed = this.#last;
+    this.#ackDue ||= this.#wantsAck;
+    this.#wantsAck = false;
+    // A hidden page may be frozen before its timer runs.
+    if (this.#intervalTimer === undefined || globalThis.document?.hidden) this.flush();
+  }
+
   /** Drops what is waiting. The relay sends it again on the next connection. */
   stop() {
     this.#stopped = true;
     this.#waiting = [];
     clearTimeout(this.#gapTimer);
     clearTimeout(this.#ackTimer);
+    clearTimeout(this.#intervalTimer);
+    globalThis.document?.removeEventListener("visibilitychange", this.flush);
   }
 
   /**
@@ -80,8 +103,7 @@ export class Inbox {
     do {
       await this.#handleReady();
       await this.#commit();
-      this.#committed = this.#last;
-      if (this.#ackDue) this.#ack();
+      this.committed();
     } while (this.#isReady());
     this.#running = false;
     if (this.#waiting.length > 0) this.#gapTimer ??= setTimeout(() => this.#fail(), GAP_TIMEOUT);
@@ -103,16 +125,23 @@ export class Inbox {
         clearTimeout(this.#gapTimer);
         this.#gapTimer = undefined;
       }
-      this.#ackDue ||= number !== 0 || frame.kind === 0;
+      this.#wantsAck ||= number !== 0 || frame.kind === 0;
     }
   }
 
   #ack() {
     this.#ackDue = false;
-    if (this.#committed !== 0 && !this.#stopped) this.#transport.send(ackFrame(this.#committed));
+    if (this.#committed === 0 || this.#stopped) return;
+    this.#transport.send(ackFrame(this.#committed));
+    if (!this.#transport.isText()) return;
+    this.#intervalTimer ??= setTimeout(() => {
+      this.#intervalTimer = undefined;
+      this.flush();
+    }, ACK_INTERVAL);
   }
 
   #fail() {
+    this.flush();
     this.stop();
     this.#transport.close();
   }

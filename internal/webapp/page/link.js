@@ -106,6 +106,11 @@ export function connect(session, on, token, { url = pageRelay(), subscription, w
   };
   return {
     ...transport,
+    close(code) {
+      inbox?.flush();
+      transport.close(code);
+    },
+    committed: () => inbox?.committed(),
     watch: (needed, transferTime) => watchdog.watch(needed, transferTime),
     isDownloading: () => watchdog.isDownloading,
   };

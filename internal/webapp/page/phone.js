@@ -79,8 +79,13 @@ export class Phone {
     });
   }
 
+  // What has been received may have been read, so it is stored and acknowledged first. Otherwise it would ring.
   sleep() {
-    return this.#step(() => this.#hangUp("asleep"));
+    return this.#step(async () => {
+      if (this.state !== this.#saved) await this.#commit();
+      this.#link?.committed();
+      this.#hangUp("asleep");
+    });
   }
 
   wake() {

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { hex } from "../../../internal/webapp/page/bytes.js";
 import { Phone } from "../../../internal/webapp/page/phone.js";
 import { AGENT, EXCHANGE, agentEnd, pairedRecord, until } from "./fake-agent.mjs";
-import { FakeSocket, fakeClock, frames, results } from "./fakes.mjs";
+import { FakeSocket, fakeClock, frames, replaceGlobals, results } from "./fakes.mjs";
 
 const { subtle } = crypto;
 
@@ -27,6 +27,7 @@ function stage(t, record = released()) {
     warnings: [],
     aside: 0,
     beforeCommit() {},
+    draw() {},
     get socket() {
       return s.sockets.at(-1);
     },
@@ -44,7 +45,7 @@ function stage(t, record = released()) {
         held: () => [],
         hold: () => s.aside++,
         release() {},
-      }, { draw() {}, warn: (words) => s.warnings.push(words) }, ROLE);
+      }, { draw: () => s.draw(), warn: (words) => s.warnings.push(words) }, ROLE);
       await s.phone.start();
     },
     async challenge() {
@@ -100,9 +101,63 @@ test("undecryptable, stale and replayed messages are acknowledged, one behind a 
   for (const [i, frame] of [first, forged, await s.notification(3, "stale", 1), first, stranger].entries()) {
     s.deliver(frame, i + 1);
     await until(() => s.sent("ack").at(-1) === i + 1);
+    await s.advance(200);
   }
   await s.advance(10000);
   assert.deepEqual([s.sent("ack"), s.socket.open, s.log(), s.warnings.length], [[1, 2, 3, 4, 5], false, ["old", "one"], 1]);
+});
+
+/** Delivers a notification, and waits until it is stored. */
+async function receive(s, number) {
+  s.deliver(await s.notification(number, "news"), number);
+  await until(() => s.record.seen === String(number));
+}
+
+test("behind API Gateway, a few acknowledgements cover 199 stored notifications", async (t) => {
+  const s = await online(t);
+  for (let number = 1; number <= 199; number++) {
+    await receive(s, number);
+    await s.advance(5);
+  }
+  await s.advance(200);
+  assert.deepEqual(s.sent("ack"), [1, 40, 80, 120, 160, 199]);
+});
+
+test("a binary connection delays no acknowledgement", async (t) => {
+  const s = stage(t);
+  await s.open();
+  s.socket.isBinary = true;
+  await s.admit();
+  for (const number of [1, 2]) await receive(s, number);
+  assert.deepEqual(s.sent("ack"), [1, 2]);
+});
+
+for (const end of ["sleep", "wake"]) {
+  test(`${end} sends a delayed acknowledgement before it closes the connection`, async (t) => {
+    const s = await online(t);
+    const { socket } = s;
+    for (const number of [1, 2]) await receive(s, number);
+    assert.deepEqual(s.sent("ack"), [1]);
+    await s.phone[end]();
+    assert.deepEqual([socket.sent.at(-1), socket.open], [{ ack: 2 }, false]);
+  });
+}
+
+test("a phone that goes to sleep as it draws a message acknowledges that message", async (t) => {
+  const s = await online(t);
+  s.draw = () => s.record.seen === "1" && s.socket.open && s.phone.sleep();
+  await receive(s, 1);
+  assert.deepEqual([s.sent("ack"), s.socket.open], [[1], false]);
+});
+
+test("a page acknowledges at once when it is hidden, and while it stays so", async (t) => {
+  replaceGlobals(t, { document: new EventTarget() });
+  const s = await online(t);
+  for (const number of [1, 2, 3]) await receive(s, number);
+  document.hidden = true;
+  document.dispatchEvent(new Event("visibilitychange"));
+  await receive(s, 4);
+  assert.deepEqual(s.sent("ack"), [1, 3, 4]);
 });
 
 test("after a commit that fails, nothing is acknowledged and nothing is skipped", async (t) => {

@@ -209,8 +209,7 @@ test("a dead subscription does not count as registered", async (t) => {
 test("a drop for its date is reported once on the page, and in a notification", async (t) => {
   const s = await stage(t, { skew: 8 * DAY }), names = /computer's clock dated it .*2027.* this phone's clock says .*2027/;
   await s.connect();
-  for (const body of ["one", "two"]) s.post("notification", { body });
-  await until(() => s.sockets[0].sent.some(({ ack }) => ack === 2));
+  for (const body of ["one", "two"]) await s.deliver(s.seal("notification", { body }));
   assert.equal(s.record.log.length, 1);
   for (const words of [s.warnings[0], s.record.log[0].text, (await s.notice("notification", { body: "three" })).body]) assert.match(words, names);
 });

@@ -80,6 +80,7 @@ test("a burst is handled in order and acknowledged once, and a copy is only ackn
   await s.post(delivered(1, 5, 0));
   assert.deepEqual([s.handled, s.sent()], [[1, 2, 3, 4], ["ack 9"]]);
   await s.post(delivered(1, 5, 0));
+  await s.advance(200);
   assert.deepEqual([s.handled.length, s.sent()], [4, ["ack 9"]]);
   await s.advance(60000);
   assert.ok(s.socket.open);

@@ -71,6 +71,7 @@ export async function stage(t, { skew = 0, record = {} } = {}) {
       return s.deliver(seal(kind, body, number));
     },
     async deliver(sealed) {
+      await clock.advance(400); // a delayed acknowledgement leaves, and the interval after it ends
       const after = delivered;
       sockets.at(-1).post({ ...frames.message(AGENT, sealed), ...frames.delivery(++delivered, after) });
       await until(() => sockets.at(-1).sent.some(({ ack }) => ack === delivered));
