@@ -103,7 +103,8 @@ func (qs *queueStore) purgeQueue(ctx context.Context, queueID string) (int, erro
 		}
 		ops := make([]table.Op, 0, len(p.Items))
 		for _, it := range p.Items {
-			if isStored(it) {
+			firstHalf := it.Attrs[entFirst].Num() == 1 // its second half counts
+			if isStored(it) && !firstHalf {
 				stored++
 			}
 			ops = append(ops, table.Op{Action: table.Delete, Key: it.Key})
