@@ -104,15 +104,17 @@ func (d *Deployment) checkQueues(ctx context.Context) Finding {
 		if err != nil {
 			return unreadable(err)
 		}
-		if m == nil || deref(m.State) != "Enabled" {
-			state := "missing"
-			if m != nil {
-				state = deref(m.State)
-			}
-			return failed("Enable it in the Lambda console (Triggers), or deploy again.", "nobody reads %s: the source of %s is %s", queue, function, state)
+		// A deployment repairs none of these, because CloudFormation applies only what differs between two templates.
+		if m == nil {
+			return failed("Add the queue as a trigger of the function in the Lambda console, with \"Report batch item failures\".",
+				"nobody reads %s: the source of %s is missing", queue, function)
+		}
+		if state := deref(m.State); state != "Enabled" {
+			return failed("aws lambda update-event-source-mapping --enabled --uuid "+deref(m.UUID), "nobody reads %s: the source of %s is %s", queue, function, state)
 		}
 		if least := 6 * int(deref(f.Timeout)); a["VisibilityTimeout"] < least {
-			return failed("The visibility timeout was changed. Deploy again.", "%s hides a message for %d s, and %s may run for %d s: it has to be %d s", queue, a["VisibilityTimeout"], function, deref(f.Timeout), least)
+			repair := "aws sqs set-queue-attributes --queue-url " + d.resources[queue].id + " --attributes VisibilityTimeout=" + strconv.Itoa(least)
+			return failed(repair, "%s hides a message for %d s, and %s may run for %d s: it has to be %d s", queue, a["VisibilityTimeout"], function, deref(f.Timeout), least)
 		}
 		if n := a["ApproximateNumberOfMessagesNotVisible"]; !hasJobsQueue && n > maxInFlight/10 {
 			return failed("Deploy with blindpost:jobs-queue set to true.", "%d jobs and frames are in flight in %s; at %d it delivers no more", n, queue, maxInFlight)

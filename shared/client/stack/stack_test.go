@@ -320,3 +320,24 @@ func TestPastFailures(t *testing.T) {
 		}
 	}
 }
+
+// CloudFormation does not undo what was changed outside it, so the advice must not be to deploy again.
+func TestAdviceRepairsDrift(t *testing.T) {
+	for want, plant := range map[string]func(*account){
+		"update-event-source-mapping --enabled --uuid 1234": func(a *account) {
+			a.sources["Blindpost-Message"][0].State = ptr("Disabled")
+			a.sources["Blindpost-Message"][0].UUID = ptr("1234")
+		},
+		"Add the queue as a trigger": func(a *account) { delete(a.sources, "Blindpost-Message") },
+		"--queue-url https://sqs/Ingress --attributes VisibilityTimeout=": func(a *account) {
+			a.queues["https://sqs/Ingress"]["VisibilityTimeout"] = "60"
+		},
+	} {
+		a := healthy()
+		plant(a)
+		_, found, _ := a.examine(t)
+		if got := found["queues"].Advice; !strings.Contains(got, want) {
+			t.Errorf("Advice = %q, want it to contain %q", got, want)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package apigw_test
 import (
 	"errors"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -37,8 +38,12 @@ func TestErrorsOverTheWire(t *testing.T) {
 		http.StatusForbidden:             nil,
 	} {
 		r.emulator.Fail(func(string) int { return status })
-		for _, action := range []string{"post", "close", "stat"} {
+		for action, method := range map[string]string{"post": "POST", "close": "DELETE", "stat": "GET"} {
 			err := actOn(t, r, c, action)
+			named := err != nil && strings.Contains(err.Error(), "execute-api:ManageConnections on the stage's "+method)
+			if named != (status == http.StatusForbidden) {
+				t.Errorf("%d: %s: %v; want the permission named exactly for a 403", status, action, err)
+			}
 			if want != nil && !errors.Is(err, want) {
 				t.Errorf("%d: %s: %v; want %v", status, action, err, want)
 			}

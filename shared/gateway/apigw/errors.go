@@ -25,6 +25,15 @@ func (e *apiError) Error() string {
 	return fmt.Sprintf("API Gateway answered with status %d, %s", e.status, e.code)
 }
 
+// withPermission adds the permission that a call of @connections needs, if API Gateway has denied the call.
+func withPermission(err error, method string) error {
+	refusal, ok := errors.AsType[*apiError](err)
+	if !ok || refusal.status != http.StatusForbidden {
+		return err
+	}
+	return fmt.Errorf("%w: the caller must have execute-api:ManageConnections on the stage's %s/@connections/*", err, method)
+}
+
 // classify implements target. It maps an SDK error to an error of package gateway where one fits, and
 // reports whether a retry may help.
 func (apiTarget) classify(_ context.Context, err error) (again bool, _ error) {

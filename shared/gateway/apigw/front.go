@@ -90,7 +90,7 @@ func (f *Front) Post(ctx context.Context, c gateway.Conn, m gateway.Message) (ou
 	case again && m.Droppable:
 		return gateway.Dropped, nil
 	}
-	return 0, fmt.Errorf("failed to post: %w", err)
+	return 0, fmt.Errorf("failed to post: %w", withPermission(err, "POST"))
 }
 
 // Close implements gateway.Front. API Gateway has no close codes.
@@ -98,7 +98,7 @@ func (f *Front) Close(ctx context.Context, c gateway.Conn, code gateway.CloseCod
 	if _, err := f.call(ctx, c, f.o.RetryFor, func(ctx context.Context, t target, id string) error {
 		return t.Close(ctx, id, code, reason)
 	}); err != nil {
-		return fmt.Errorf("failed to close: %w", err)
+		return fmt.Errorf("failed to close: %w", withPermission(err, "DELETE"))
 	}
 	return nil
 }
@@ -109,7 +109,7 @@ func (f *Front) Stat(ctx context.Context, c gateway.Conn) (s gateway.Stat, _ err
 		s, err = t.Stat(ctx, id)
 		return err
 	}); err != nil {
-		return gateway.Stat{}, fmt.Errorf("failed to get the status of a connection: %w", err)
+		return gateway.Stat{}, fmt.Errorf("failed to get the status of a connection: %w", withPermission(err, "GET"))
 	}
 	return s, nil
 }

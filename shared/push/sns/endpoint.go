@@ -207,7 +207,7 @@ func advice(action, code string) string {
 	case code == "PlatformApplicationDisabled":
 		return "the platform application is disabled: give it credentials that APNs or FCM accepts, and enable it again"
 	case code == "AuthorizationError":
-		return "the sweeper's role is not allowed to perform this action on the platform application"
+		return "the role of the function that pushes (message, or sweeper with a jobs queue) is not allowed to perform this action on the platform application"
 	case action == "CreatePlatformEndpoint" && (code == "NotFound" || code == "InvalidParameter"):
 		return "check sns-ios-arn and sns-android-arn: the platform application must exist in this region"
 	}

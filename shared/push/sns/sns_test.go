@@ -131,7 +131,7 @@ const another = "InvalidParameter!Invalid parameter: This endpoint is already re
 // What the operator is told to do.
 const (
 	adviceDisabled = "the platform application is disabled: give it credentials that APNs or FCM accepts, and enable it again"
-	adviceRole     = "the sweeper's role is not allowed to perform this action on the platform application"
+	adviceRole     = "the role of the function that pushes (message, or sweeper with a jobs queue) is not allowed to perform this action on the platform application"
 	adviceARN      = "check sns-ios-arn and sns-android-arn: the platform application must exist in this region"
 )
 
