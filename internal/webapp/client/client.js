@@ -122,7 +122,10 @@ export class Client {
   }
 
   async #started() {
-    if (this.#runner && await this.#runner.ownsStore()) return this.#runner;
+    if (this.#runner && await this.#runner.ownsStore()) {
+      await this.#runner.check();
+      if (this.#runner.isRunning) return this.#runner;
+    }
     return this.#replaceRunner((runner) => runner.start());
   }
 

@@ -41,7 +41,7 @@ export type Status =
   | "revoked";
 
 export type ErrorCode =
-  /** The code is invalid or used up, the relay is unreachable, or the store holds a pairing already. */
+  /** The code is invalid or used up, the connection has failed, or the store holds a pairing already. */
   | "pairing_failed"
   /** The client is not running, or has stopped during the call. */
   | "closed"
@@ -59,7 +59,7 @@ export type ErrorCode =
   | "push_refused"
   /** The push service has ended the subscription. Unsubscribe, subscribe, and set the new one. */
   | "push_gone"
-  /** The client goes on, for example after dropping a message that it cannot decrypt. */
+  /** The client goes on, for example after failing to connect, or after dropping a message that it cannot decrypt. */
   | "warning";
 
 export class ClientError extends Error {
@@ -100,7 +100,8 @@ export class Client {
   pair(code: string): Promise<string>;
   /**
    * Starts the client with the stored pairing, in place of any other client of that store. It resolves to
-   * whether there is a pairing, and does not wait for the network.
+   * whether there is a pairing, and does not wait for the network. A running client tests its connection instead, or
+   * dials at once if it has none. It does the same when the browser comes online or shows the page.
    */
   connect(): Promise<boolean>;
   /**

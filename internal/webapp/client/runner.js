@@ -2,8 +2,10 @@
 // Phone's callbacks into promises. A stopped runner never starts again, because its state may be outdated.
 
 import { Phone } from "../page/phone.js";
+import { connectionError } from "../page/transport.js";
 import { ClientError, withCode } from "./error.js";
 import { subscriptionError } from "./push.js";
+import { onResume } from "./resume.js";
 import { Vault } from "./vault.js";
 
 /** @import { Outcome } from "../page/outbox.js" */
@@ -35,6 +37,9 @@ export class Runner {
   #stoppedAs;
   #hasFailed = false;
   #isReconnecting = false;
+  #stopListening = () => {};
+  /** @type {Set<string>} The causes that were reported since the last connection. */
+  #outageCauses = new Set();
   /** @type {Map<bigint, Waiter>} The calls of send, by the id of their message. */
   #sends = new Map();
   /** @type {Waiter[]} The calls of setPushSubscription. */
@@ -58,6 +63,7 @@ export class Runner {
       link: () => ({ ...this.#linkOptions(), Socket }),
       changeFor: (/** @type {Payload} */ payload) => ({ unread: [...this.#state.unread, { key: crypto.randomUUID(), payload }] }),
       stale: () => warn("A message was dropped because its date is more than seven days away. Check both clocks."),
+      failed: this.#connectionFailed.bind(this),
       settled: (/** @type {Outcome[]} */ outcomes) => outcomes.forEach((outcome) => this.#settle(outcome)),
     });
   }
@@ -96,6 +102,12 @@ export class Runner {
 
   async start() {
     await this.#phone.start();
+    this.#listen();
+  }
+
+  /** Tests the connection, or dials at once if there is none. */
+  async check() {
+    if (this.isRunning) await this.#phone.check();
   }
 
   /** A runner that is offline learns only from a write that another client has taken over. */
@@ -111,6 +123,7 @@ export class Runner {
   async pair(code, relay) {
     this.#pairingRelay = relay;
     await this.#phone.pair(code, undefined, { relay, unread: [] });
+    this.#listen();
   }
 
   /**
@@ -153,6 +166,7 @@ export class Runner {
   /** @param {Status} status */
   async stop(status) {
     this.#stoppedAs ??= status;
+    this.#stopListening();
     await this.#phone.sleep();
     const unconfirmed = new ClientError("unconfirmed", "The client has stopped before the relay answered. The message is saved, and may still arrive.");
     for (const { reject } of this.#sends.values()) reject(unconfirmed);
@@ -177,6 +191,21 @@ export class Runner {
     this.#on.change();
   }
 
+  #listen() {
+    if (this.isRunning) this.#stopListening = onResume(() => void this.check());
+  }
+
+  /**
+   * @param {string} [refusal]
+   * @param {Error} [cause]
+   */
+  #connectionFailed(refusal, cause) {
+    const { message } = connectionError("Connecting", refusal, cause);
+    if (!this.isRunning || this.#outageCauses.has(message)) return;
+    this.#outageCauses.add(message);
+    this.#on.error(new ClientError("warning", `${message} The client goes on trying.`, { cause }));
+  }
+
   #linkOptions() {
     const subscription = this.#vault.state?.subscription;
     /** @type {(...answer: Parameters<typeof subscriptionError>) => void} */
@@ -190,7 +219,10 @@ export class Runner {
 
   #afterStep() {
     const { status } = this;
-    if (status === "connected") this.#syncSubscription();
+    if (status === "connected") {
+      this.#outageCauses.clear();
+      this.#syncSubscription();
+    }
     if (this.isRunning && ["replaced", "revoked"].includes(status)) void this.stop(status);
     this.#on.change();
   }

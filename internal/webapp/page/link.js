@@ -12,6 +12,7 @@ const WANTS_CLOSE_NOTICE = 1005; // in Auth
 const ANDROID = 2; // the protocol wants a platform, and this one goes with a subscription
 const ONLINE = 1;
 const HANDSHAKE_TIMEOUT = 15000; // milliseconds; a gateway may drop a frame without an error
+const CHECK_INTERVAL = 3000; // milliseconds; a probe counts against the limit of messages
 const PRESENCE_LIST = 15;
 const PRESENCE_INTERVAL = 300000; // milliseconds; API Gateway closes a connection after ten idle minutes
 
@@ -20,10 +21,11 @@ const pageRelay = () => new URL("../v1/ws", location.href).href.replace(/^https?
 
 // connect authenticates as a client, or pairs if there is a token, and returns the transport. It calls
 // on.admitted with whether acknowledgements are in force; on.message, on.presence, on.error, on.results
-// and on.gatewayError as frames come; and at last on.closed with the code of a refusal, if any, and
-// whether Auth was sent. A message is acknowledged when the promise of on.message, and then that of
+// and on.gatewayError as frames come; and at last on.closed with the code of a refusal, if any,
+// whether Auth was sent, and the socket's error. A message is acknowledged when the promise of on.message, and then that of
 // on.commit, has resolved. While watch(true) is in force, a connection that has died in silence is closed.
 // With on.members, the link asks who is online, at once and then at intervals, and passes their keys to it.
+// Such a link also has check, which closes it unless the relay answers within the watchdog's time.
 //
 // By default the relay is the one that has served this page. With webPush, a client names its
 // subscription, if it has one, and webPush gets the relay's key and any objection to the subscription.
@@ -38,6 +40,8 @@ export function connect(session, on, token, { url = pageRelay(), subscription, w
     };
   let refusal, authSent = false, admitted = false, inbox;
   let presenceTimer;
+  let checkTimer;
+  let isClosed = false;
   let announcedCode;
   const early = []; // frames that have overtaken AuthOk
   const handlers = {
@@ -88,16 +92,18 @@ export function connect(session, on, token, { url = pageRelay(), subscription, w
       inbox.gatewayError();
       on.gatewayError();
     },
-    closed(code) {
+    closed(code, error) {
+      isClosed = true;
       clearTimeout(deadline);
       clearTimeout(presenceTimer);
+      clearTimeout(checkTimer);
       watchdog.watch(false);
       inbox?.stop();
-      on.closed((announcedCode ?? code) === 4001 ? "replaced" : refusal, authSent);
+      on.closed((announcedCode ?? code) === 4001 ? "replaced" : refusal, authSent, error);
     },
   }, Socket);
   const deadline = setTimeout(() => transport.close(), HANDSHAKE_TIMEOUT);
-  const probe = () => transport.send(encode({ [PRESENCE_REQUEST]: {} }));
+  const probe = () => admitted && transport.send(encode({ [PRESENCE_REQUEST]: {} }));
   const watchdog = new Watchdog(probe, () => transport.close());
   const askPresence = () => {
     probe();
@@ -109,6 +115,13 @@ export function connect(session, on, token, { url = pageRelay(), subscription, w
     close(code) {
       inbox?.flush();
       transport.close(code);
+    },
+    check() {
+      if (isClosed) return;
+      watchdog.watch(true);
+      if (checkTimer !== undefined) return;
+      checkTimer = setTimeout(() => (checkTimer = undefined), CHECK_INTERVAL);
+      probe();
     },
     committed: () => inbox?.committed(),
     watch: (needed, transferTime) => watchdog.watch(needed, transferTime),

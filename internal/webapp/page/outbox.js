@@ -75,6 +75,11 @@ export class Outbox {
     return this.#stream;
   }
 
+  /** Whether the relay has left an envelope of this connection unanswered for too long. */
+  get isOverdue() {
+    return Boolean(this.#transport) && this.#timeouts > 0;
+  }
+
   /**
    * Begins a new stream before a connection, unless a message is held. Another copy of the state may have used higher
    * ids in the old one, and the relay would then report new messages as accepted without storing them.

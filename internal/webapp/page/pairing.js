@@ -1,6 +1,7 @@
 // Presents a pairing token over a network that may lose the Auth or its answer.
 
 import { connect } from "./link.js";
+import { connectionError } from "./transport.js";
 
 const PAUSES = [250, 1000, 2000]; // milliseconds between attempts
 
@@ -23,12 +24,13 @@ const REFUSALS = {
 export async function present(session, token, relay) {
   let maybeSpent = false;
   for (let attempt = 0; ; attempt++) {
-    const { admitted, refusal, authSent } = await presentOnce(session, token, relay);
+    const { admitted, refusal, authSent, cause } = await presentOnce(session, token, relay);
     if (admitted) return true;
     maybeSpent ||= authSent && !refusal;
     if (refusal || attempt === PAUSES.length) {
       if (maybeSpent && refusal !== "not_found") return false;
-      throw new Error(REFUSALS[refusal ?? ""] ?? `The pairing failed (${refusal ?? "no connection"}). Try again in a minute.`);
+      const words = REFUSALS[refusal ?? ""];
+      throw words ? new Error(words) : connectionError("The pairing", refusal, cause);
     }
     await new Promise((resolve) => setTimeout(resolve, PAUSES[attempt]));
   }
@@ -38,7 +40,7 @@ export async function present(session, token, relay) {
  * @param {object} session
  * @param {Uint8Array} token
  * @param {{url: string}} [relay]
- * @returns {Promise<{admitted: boolean, refusal?: string, authSent: boolean}>}
+ * @returns {Promise<{admitted: boolean, refusal?: string, authSent: boolean, cause?: Error}>}
  */
 function presentOnce(session, token, relay) {
   return new Promise((resolve) => {
@@ -48,8 +50,8 @@ function presentOnce(session, token, relay) {
         admitted = true;
         link.close(1000);
       },
-      /** @type {(refusal: string | undefined, authSent: boolean) => void} */
-      closed: (refusal, authSent) => resolve({ admitted, refusal, authSent }),
+      /** @type {(refusal: string | undefined, authSent: boolean, cause?: Error) => void} */
+      closed: (refusal, authSent, cause) => resolve({ admitted, refusal, authSent, cause }),
     }, token, relay);
   });
 }

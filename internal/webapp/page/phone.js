@@ -27,6 +27,7 @@ export class Phone {
   #outbox;
   #counters;
   #timer;
+  #checkLink;
   #saved = null;
   #queue = Promise.resolve(true);
 
@@ -41,7 +42,8 @@ export class Phone {
   //
   // The npm package uses the following. Without role.online, the relay is asked for the agent's presence. role.settled
   // gets the outcomes of stored messages instead of screen.warn. With role.rejects, start, pair, update, submit
-  // and forget reject instead of warning. vault.confirm can prevent a reconnect by rejecting.
+  // and forget reject instead of warning. vault.confirm can prevent a reconnect by rejecting. role.failed gets the
+  // refusal and the socket's error of each connection that was never admitted.
   constructor(vault, screen, role) {
     this.#role = role;
     this.#vault = vault;
@@ -90,6 +92,15 @@ export class Phone {
 
   wake() {
     return this.#step(() => this.#connect());
+  }
+
+  // check tests the connection, or dials at once if there is none. It leaves a sleeping phone asleep.
+  check() {
+    return this.#step(async () => {
+      if (!this.#link) return;
+      await this.#vault.confirm?.();
+      this.#checkLink();
+    });
   }
 
   async forget() {
@@ -208,8 +219,16 @@ export class Phone {
     const isAgent = (peer) => session === this.session && hex(peer) === this.state.agent;
     const whileCurrent = (work) => (...args) => this.#step(() => link === this.#link && work(...args));
     const commit = () => this.state !== this.#saved && this.#commit();
+    let wasAdmitted = false;
+    let isClosed = false;
+    this.#checkLink = () => {
+      pause = FIRST_PAUSE;
+      if (isClosed || outbox.isOverdue) this.#connect();
+      else link.check();
+    };
     const link = connect(session, {
       admitted: whileCurrent(async (acks) => {
+        wasAdmitted = true;
         pause = 4 * FIRST_PAUSE;
         outbox.attach(link, acks);
         if (!this.state.admitted) {
@@ -233,11 +252,13 @@ export class Phone {
       presence: whileCurrent((peer, online) => isAgent(peer) && this.#agentIs(online)),
       members: this.#role.online ? undefined : whileCurrent((keys) => this.#agentIs(keys.some(isAgent))),
       error: (code) => this.#screen.warn(`The relay has refused a message (${code}).`),
-      closed: whileCurrent((refusal) => {
+      closed: whileCurrent((refusal, _authSent, error) => {
         const { admitted } = this.state;
+        isClosed = true;
         outbox.detach();
         if (refusal === "replaced") return this.#hangUp("asleep");
         if (refusal === "not_found" || (refusal === "unauthorized" && admitted)) return this.#hangUp("out");
+        if (!wasAdmitted && refusal !== "unauthorized") this.#role.failed?.(refusal, error);
         this.status = admitted ? "connecting" : "pending";
         const next = Math.min(2 * pause, admitted ? LONGEST_PAUSE : PENDING_PAUSE);
         const reconnect = whileCurrent(async () => {

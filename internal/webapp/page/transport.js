@@ -11,7 +11,8 @@
  * @typedef {object} TransportEvents None is called after `closed`.
  * @property {(frame: Uint8Array) => unknown} frame If it throws or rejects, the socket is closed.
  * @property {() => void} gatewayError A gateway has refused a frame, and does not say which.
- * @property {(code?: number) => void} closed With the code if the other side has closed.
+ * @property {(code?: number, error?: Error) => void} closed With the code if the other side has closed, or with
+ *   the socket's error. Browsers give none.
  */
 
 /**
@@ -27,11 +28,11 @@ export function dial(url, on, Socket = WebSocket) {
   let isText;
   let ended = false;
 
-  /** @param {number} [code] */
-  const end = (code) => {
+  /** @type {TransportEvents["closed"]} */
+  const end = (code, error) => {
     if (ended) return;
     ended = true;
-    on.closed(code);
+    on.closed(code, error);
   };
   /** @type {Transport["close"]} */
   const close = (code) => {
@@ -40,7 +41,7 @@ export function dial(url, on, Socket = WebSocket) {
   };
 
   socket.onclose = ({ code }) => end(code);
-  socket.onerror = () => end(); // in Node, an error without a listener can end the process
+  socket.onerror = (event) => end(undefined, /** @type {ErrorEvent} */ (event).error);
   socket.onmessage = async ({ data }) => {
     if (ended) return;
     try {
@@ -61,4 +62,16 @@ export function dial(url, on, Socket = WebSocket) {
     isText: () => Boolean(isText),
     close,
   };
+}
+
+/**
+ * @param {string} attempt What has failed, as the subject of a sentence.
+ * @param {string} [refusal] The code of the relay's AuthError.
+ * @param {Error & {code?: string}} [cause] Node gives only a code if a host has several addresses.
+ * @returns {Error}
+ */
+export function connectionError(attempt, refusal, cause) {
+  if (refusal) return new Error(`${attempt} failed (${refusal}). The relay may accept it in a minute.`);
+  const reason = cause?.message || cause?.code || "no connection";
+  return new Error(`${attempt} failed (${reason}). Check the network, and the relay's address and certificate.`, { cause });
 }

@@ -1,61 +1,16 @@
 // The npm package's Client in Node, with a test that plays the relay. npm-package.mjs runs it against real ones.
 
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { Client, decryptPush } from "../../../internal/webapp/client/index.js";
-import { encode, hex, join, unhex, utf8 } from "../../../internal/webapp/page/bytes.js";
+import { hex, unhex, utf8 } from "../../../internal/webapp/page/bytes.js";
 import { session } from "../../../internal/webapp/page/seal.js";
-import { AGENT, EXCHANGE, agentEnd, pairedRecord, until } from "./fake-agent.mjs";
-import { FakeSocket, fakeClock, frames, memoryStore, results } from "./fakes.mjs";
+import { NAMESPACE, NOW, PUSH_KEY, answerWith, codeFor, entriesOf, question, setUp } from "./client-rig.mjs";
+import { AGENT, until } from "./fake-agent.mjs";
+import { frames, memoryStore, results } from "./fakes.mjs";
 
-const NOW = 1750000000000;
-const NAMESPACE = createHash("sha256").update("skald-namespace-v1\0").update(AGENT).digest("hex");
 const SUBSCRIPTION = { endpoint: "https://push.invalid/1", keys: {} };
-const PUSH_KEY = new Uint8Array(65).fill(255);
-
-const presenceList = (...keys) => ({ 15: join(...keys.map((key) => encode({ 1: key }))) });
-const entriesOf = (socket) => socket.sent.flatMap(({ envelope }) => envelope?.entries ?? []);
-const question = (text) => ({ v: 1, kind: "question", id: crypto.randomUUID(), ts: NOW, text });
-const codeFor = (relay) => JSON.stringify({
-  v: 1, relay_url: relay, namespace_id: NAMESPACE, agent_ed25519_pub: hex(AGENT), agent_x25519_pub: hex(EXCHANGE), pairing_token: hex(AGENT),
-});
-
-/** Sets up a paired store and a frozen clock. */
-async function setUp(t) {
-  t.mock.method(Date, "now", () => NOW);
-  const state = { ...pairedRecord(), relay: "wss://relay.invalid/prod", unread: [] };
-  const store = memoryStore(JSON.stringify({ format: 1, state }));
-  const sockets = FakeSocket.install();
-  const agent = await agentEnd(state);
-  const errors = [];
-  const received = [];
-  const newClient = (options) => new Client({ store, onMessage: ({ text }) => received.push(text), onError: ({ code }) => errors.push(code), ...options });
-
-  async function admit(authOk, socket = sockets.at(-1)) {
-    socket.post(frames.challenge);
-    await until(() => socket.sent.length > 0);
-    socket.post({ 3: { 1000: 1, 1001: PUSH_KEY, ...authOk } });
-    socket.post(presenceList(AGENT, new Uint8Array(32)));
-    return socket;
-  }
-  async function connect(client = newClient()) {
-    await client.connect();
-    const socket = await admit();
-    await until(() => client.status === "connected");
-    return { client, socket };
-  }
-  const deliver = (socket, number, text) => socket.post({ ...frames.message(AGENT, agent.seal(number, question(text))), ...frames.delivery(number, number - 1) });
-  return { ...fakeClock(t), store, sockets, agent, errors, received, newClient, admit, connect, deliver };
-}
-
-/** Gives this result to every entry that the socket carries from now on. */
-function answerWith(socket, result) {
-  socket.onsent = ({ envelope }) => {
-    if (envelope) queueMicrotask(() => socket.post(frames.results(envelope.number, ...envelope.entries.map(() => result))));
-  };
-}
 
 test("of two clients on one store, the one whose write loses sends nothing", async (t) => {
   const { connect, sockets, agent } = await setUp(t);

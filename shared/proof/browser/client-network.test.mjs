@@ -1,0 +1,121 @@
+// The npm package's Client on a network that fails and comes back.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { answerWith, codeFor, entriesOf, presenceList, setUp } from "./client-rig.mjs";
+import { AGENT, until } from "./fake-agent.mjs";
+import { FakeSocket, frames, memoryStore, replaceGlobals, results } from "./fakes.mjs";
+
+/** Returns the ways in which a client learns that its network may have changed. */
+function inBrowser(t) {
+  const window = new EventTarget();
+  replaceGlobals(t, {
+    document: new EventTarget(),
+    addEventListener: window.addEventListener.bind(window),
+    removeEventListener: window.removeEventListener.bind(window),
+  });
+  return {
+    connect: (client) => client.connect(),
+    online: () => window.dispatchEvent(new Event("online")),
+    visibilitychange: () => document.dispatchEvent(new Event("visibilitychange")),
+  };
+}
+
+const failDials = (error) => FakeSocket.install((socket) => queueMicrotask(() => socket.onerror({ error })));
+
+for (const trigger of ["connect", "online", "visibilitychange"]) {
+  // These outages end on the old connection, after a timeout on it, during a handshake, and between two attempts.
+  for (const seconds of [0, 16, 37, 80, 600]) {
+    test(`after ${seconds} s without packets, ${trigger} brings a waiting message out within 10 s`, async (t) => {
+      const resume = inBrowser(t)[trigger];
+      const { connect, sockets, advance, admit } = await setUp(t);
+      const { client, socket } = await connect();
+      const sent = client.send("answer");
+      await until(() => entriesOf(socket).length > 0);
+      await advance(seconds * 1000);
+      const dead = sockets.length;
+      await resume(client);
+      await advance(10000);
+      assert.equal(sockets.length, dead + 1);
+      answerWith(sockets.at(-1), results.accepted);
+      await admit();
+      await sent;
+    });
+  }
+
+  test(`${trigger} keeps a healthy connection, and repeating it spends one probe`, async (t) => {
+    const resume = inBrowser(t)[trigger];
+    const { connect, sockets, advance } = await setUp(t);
+    const { client, socket } = await connect();
+    const before = socket.sent.length;
+    for (let i = 0; i < 100; i++) await resume(client);
+    await advance(100);
+    socket.post(presenceList(AGENT));
+    await advance(290000);
+    assert.deepEqual([client.status, sockets.length, socket.sent.slice(before)], ["connected", 1, [{ probe: true }]]);
+  });
+}
+
+test("a browser's event restarts no client that is closed or replaced", async (t) => {
+  const browser = inBrowser(t);
+  const { connect, sockets, advance } = await setUp(t);
+  const evicted = await connect();
+  evicted.socket.close(4001);
+  const offline = await connect();
+  offline.socket.close(1006);
+  const closed = await connect();
+  await closed.client.close();
+  browser.online();
+  browser.visibilitychange();
+  await advance(60000);
+  assert.deepEqual([evicted, offline, closed].map(({ client }) => client.status), ["replaced", "replaced", "closed"]);
+  assert.equal(sockets.length, 3);
+});
+
+for (const [error, words] of [
+  [new Error("self-signed certificate"), /self-signed certificate/],
+  [Object.assign(new AggregateError([]), { code: "ECONNREFUSED" }), /ECONNREFUSED/],
+  [undefined, /no connection.*certificate/],
+]) {
+  test(`the error of pair matches ${words}`, async (t) => {
+    const { newClient, advance } = await setUp(t);
+    const sockets = failDials(error);
+    const pairing = newClient({ store: memoryStore() }).pair(codeFor("wss://relay.invalid"));
+    const refused = assert.rejects(pairing, { code: "pairing_failed", message: words });
+    await until(() => sockets.length > 0);
+    await advance(10000);
+    await refused;
+  });
+}
+
+test("a paired client warns once for each outage, and goes on trying", async (t) => {
+  const { newClient, advance, admit } = await setUp(t);
+  const cause = new Error("self-signed certificate");
+  const warnings = [];
+  const client = newClient({ onError: (error) => warnings.push([error.code, error.cause]) });
+  let socket;
+  for (const outages of [1, 2]) {
+    const failed = failDials(cause);
+    socket?.close(1006);
+    await client.connect();
+    await advance(80000);
+    assert.ok(failed.length > 5);
+    assert.deepEqual(warnings, Array(outages).fill(["warning", cause]));
+
+    const working = FakeSocket.install();
+    await client.connect();
+    socket = await admit({}, working[0]);
+    await until(() => client.status === "connected");
+  }
+});
+
+test("waiting for the computer's approval causes no warning", async (t) => {
+  const { newClient, store, sockets, advance, errors } = await setUp(t);
+  const pending = (await store.get()).replace('"admitted":true,', "");
+  const client = newClient({ store: memoryStore(pending) });
+  await client.connect();
+  sockets[0].post(frames.authError("unauthorized"));
+  sockets[0].close(1008);
+  await advance(1000);
+  assert.deepEqual([client.status, errors], ["pending", []]);
+});
