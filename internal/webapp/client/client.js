@@ -3,7 +3,7 @@
 import { ClientError, withCode } from "./error.js";
 import { checkedBody, relayOf } from "./input.js";
 import { Runner, notRunning } from "./runner.js";
-import { readStore } from "./vault.js";
+import { emptyIfDamaged, readStore } from "./vault.js";
 
 /** @import { Client as Declared, ClientOptions } from "./index.js" */
 
@@ -16,7 +16,10 @@ export class Client {
   #runner;
   /** @type {Promise<unknown>} */
   #turn = Promise.resolve();
-  #isDelivering = false;
+  /** @type {Set<string>} The digits of the pairings for which a handler runs. That of an ended one may never return. */
+  #delivering = new Set();
+  /** @type {Set<string>} The keys of handled messages that may still be in the store. */
+  #read = new Set();
   /** What onChange was last called for. */
   #announced = { status: "closed", isComputerOnline: false };
 
@@ -73,7 +76,7 @@ export class Client {
    */
   async send(kind, body = {}) {
     const members = { ...checkedBody(kind, body), id: crypto.randomUUID() };
-    await this.#whileRunning((runner) => runner.send(kind, members));
+    await this.#whileRunning((runner) => runner.sends.stored(kind, members));
     return members.id;
   }
 
@@ -90,8 +93,9 @@ export class Client {
 
   unpair() {
     return this.#inTurn(async () => {
+      const wasDamaged = await emptyIfDamaged(this.#options.store);
       const runner = await this.#started();
-      if (runner.status === "unpaired") return true;
+      if (runner.status === "unpaired") return !wasDamaged;
       // The relay takes no message from a phone that is not approved.
       const isTold = runner.status !== "pending" && await logOut(runner);
       await runner.forget();
@@ -132,10 +136,9 @@ export class Client {
   /** @param {(runner: Runner) => Promise<void>} start */
   async #replaceRunner(start) {
     await this.#runner?.stop("closed");
-    const { onError = console.error } = this.#options;
-    const runner = new Runner(this.#options, {
+    const runner = new Runner(this.#options, this.#read, {
       change: () => this.#changed(),
-      error: (error) => queueMicrotask(() => onError(error)),
+      error: (error) => this.#report(error),
     });
     await start(runner);
     this.#runner = runner;
@@ -150,23 +153,45 @@ export class Client {
       // In a microtask of its own, an exception of the handler cannot fail the step that has caused the change.
       queueMicrotask(() => this.#options.onChange?.());
     }
-    if (!this.#isDelivering) void this.#deliver();
+    if (this.digits && !this.#delivering.has(this.digits)) void this.#deliver(this.digits);
   }
 
-  /** The Phone does not wait for the handler, so the handler can wait for a send. */
-  async #deliver() {
-    this.#isDelivering = true;
-    while (this.#runner?.nextUnread) {
+  /**
+   * Hands out the messages of one pairing, across its runners. The Phone does not wait for the handler, so the
+   * handler can wait for a send.
+   * @param {string} digits
+   */
+  async #deliver(digits) {
+    this.#delivering.add(digits);
+    while (this.digits === digits && this.#runner?.nextUnread) {
+      const runner = this.#runner;
       const { key, payload } = this.#runner.nextUnread;
       try {
         await this.#options.onMessage(structuredClone(payload));
       } catch (cause) {
-        this.#runner.fail(new ClientError("handler_failed", "onMessage has failed. Call connect to get the message again.", { cause }));
-        break;
+        if (this.digits === digits) this.#handlerFailed(runner, cause);
+        continue;
       }
-      await this.#inTurn(async () => this.#runner?.markRead(key));
+      await this.#inTurn(async () => {
+        if (this.digits === digits) await this.#runner?.markRead(key);
+      });
     }
-    this.#isDelivering = false;
+    this.#delivering.delete(digits);
+  }
+
+  /**
+   * @param {Runner} runner The one under which the handler began. A later one goes on.
+   * @param {unknown} cause
+   */
+  #handlerFailed(runner, cause) {
+    if (runner === this.#runner) runner.fail(new ClientError("handler_failed", "onMessage has failed. Call connect to get the message again.", { cause }));
+    else this.#report(new ClientError("warning", "onMessage has failed after the client was restarted, so it gets that message again.", { cause }));
+  }
+
+  /** @param {ClientError} error */
+  #report(error) {
+    const { onError = console.error } = this.#options;
+    queueMicrotask(() => onError(error));
   }
 }
 
@@ -177,7 +202,8 @@ export class Client {
 async function logOut(runner) {
   const timer = setTimeout(() => runner.stop("closed"), LOGOUT_TIMEOUT);
   try {
-    await runner.send("logout", {});
+    if (!runner.isRunning) throw notRunning();
+    await runner.sends.stored("logout", {});
     return true;
   } catch {
     return runner.status === "revoked";

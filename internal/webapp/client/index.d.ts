@@ -71,7 +71,9 @@ export interface ClientOptions {
   store: Store;
   /**
    * Gets the computer's messages in order, one at a time, and may call the client. A message stays in the store
-   * until the returned promise resolves, so a crash can repeat it but not lose it.
+   * until the returned promise resolves, so a crash can repeat it but not lose it. That also holds across `close`
+   * and `connect`: a call that resolves late marks its message as read, and one that rejects late gets it again.
+   * A new pairing does not wait for a call of the old one.
    */
   onMessage(payload: Payload): unknown;
   /** Is called after `status` or `isComputerOnline` has changed. */
@@ -106,16 +108,21 @@ export class Client {
   connect(): Promise<boolean>;
   /**
    * Saves a message, and resolves to its id once the relay has stored it for the computer. It waits out outages
-   * and rate limits. The body must not have the members `v`, `kind`, `id` and `ts`.
+   * and rate limits. The body must not have the members `v`, `kind`, `id` and `ts`. While 200 messages are
+   * unsent, it rejects with `refused`.
    */
   send(kind: string, body?: object): Promise<string>;
   /** Takes a `PushSubscription` or the result of its `toJSON`, and resolves once the relay has accepted it. */
   setPushSubscription(subscription: { endpoint?: string; keys?: Record<string, string> }): Promise<void>;
-  /** Stops the client. The pairing and its unsent messages stay in the store. */
+  /**
+   * Stops the client. The pairing and the unsent messages of all earlier calls of `send` stay in the store. Those
+   * calls reject with `unconfirmed`.
+   */
   close(): Promise<void>;
   /**
    * Sends `logout`, waits up to ten seconds for the relay, and empties the store. It resolves to false if
-   * the computer may not learn of it, so that a person has to revoke the phone there.
+   * the computer may not learn of it, so that a person has to revoke the phone there. That includes a store
+   * with unreadable content, which it empties too. If `get` fails, it rejects and erases nothing.
    */
   unpair(): Promise<boolean>;
 }

@@ -6,13 +6,13 @@ import { connectionError } from "../page/transport.js";
 import { ClientError, withCode } from "./error.js";
 import { subscriptionError } from "./push.js";
 import { onResume } from "./resume.js";
-import { Vault } from "./vault.js";
+import { Sends } from "./sends.js";
+import { Vault, canDefer } from "./vault.js";
 
 /** @import { Outcome } from "../page/outbox.js" */
 /** @import { ClientOptions, Payload, Status } from "./index.js" */
-/** @import { State } from "./vault.js" */
-
-/** @typedef {{resolve(value?: undefined): void, reject(error: Error): void}} Waiter */
+/** @import { Waiter } from "./sends.js" */
+/** @import { State, Unread } from "./vault.js" */
 
 /** @type {Record<string, Status>} By the status of the Phone, which sleeps unasked only when it was replaced. */
 const STATUSES = {
@@ -25,11 +25,15 @@ const STATUSES = {
   out: "revoked",
 };
 
+/** In milliseconds. A handler that takes this long may be waiting for a person, so its predecessors are saved as read. */
+const SAVE_DELAY = 1000;
+
 export const notRunning = () => new ClientError("closed", "The client is not running. Call pair or connect first.");
 
 export class Runner {
   #phone;
   #vault;
+  #read;
   #on;
   /** The relay's address during pairing, when there is no state yet. */
   #pairingRelay = "";
@@ -40,8 +44,8 @@ export class Runner {
   #stopListening = () => {};
   /** @type {Set<string>} The causes that were reported since the last connection. */
   #outageCauses = new Set();
-  /** @type {Map<bigint, Waiter>} The calls of send, by the id of their message. */
-  #sends = new Map();
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #saveTimer;
   /** @type {Waiter[]} The calls of setPushSubscription. */
   #subscribers = [];
   /** @type {{subscription?: string, key?: ArrayBuffer, error?: ClientError}} What the latest handshake offered, and was told. */
@@ -49,9 +53,11 @@ export class Runner {
 
   /**
    * @param {ClientOptions} options
+   * @param {Set<string>} read The keys of handled messages that may still be in the store. It outlives the runner.
    * @param {{change(): void, error(error: ClientError): void}} on
    */
-  constructor({ store, name, WebSocket: Socket }, on) {
+  constructor({ store, name, WebSocket: Socket }, read, on) {
+    this.#read = read;
     this.#on = on;
     this.#vault = new Vault(store, (error) => this.fail(error));
     const warn = (/** @type {string} */ message) => {
@@ -61,11 +67,13 @@ export class Runner {
       rejects: true,
       hello: { device_info: { platform: "web", device_name: name } },
       link: () => ({ ...this.#linkOptions(), Socket }),
-      changeFor: (/** @type {Payload} */ payload) => ({ unread: [...this.#state.unread, { key: crypto.randomUUID(), payload }] }),
+      changeFor: (/** @type {Payload} */ payload) => ({ unread: [...this.#withoutRead(this.#state.unread), { key: crypto.randomUUID(), payload }] }),
       stale: () => warn("A message was dropped because its date is more than seven days away. Check both clocks."),
       failed: this.#connectionFailed.bind(this),
-      settled: (/** @type {Outcome[]} */ outcomes) => outcomes.forEach((outcome) => this.#settle(outcome)),
+      settled: (/** @type {Outcome[]} */ outcomes) => outcomes.forEach((outcome) => this.sends.settle(outcome)),
+      canDefer,
     });
+    this.sends = new Sends(this.#phone, on.error);
   }
 
   /** @returns {State} It is ahead of the vault's while a burst of messages arrives. */
@@ -97,12 +105,13 @@ export class Runner {
   /** What the computer sent before it revoked the phone is still delivered. */
   get nextUnread() {
     const delivers = this.isRunning || this.status === "revoked";
-    return delivers && !this.#hasFailed ? this.#vault.state?.unread[0] : undefined;
+    return delivers && !this.#hasFailed ? this.#vault.state?.unread.find(({ key }) => !this.#read.has(key)) : undefined;
   }
 
   async start() {
     await this.#phone.start();
     this.#listen();
+    void this.#saveRead();
   }
 
   /** Tests the connection, or dials at once if there is none. */
@@ -127,29 +136,12 @@ export class Runner {
   }
 
   /**
-   * @param {string} kind
-   * @param {object} body
-   * @returns {Promise<void>}
-   */
-  send(kind, body) {
-    return new Promise((resolve, reject) => {
-      const saved = (/** @type {bigint} */ id) => this.#sends.set(id, { resolve, reject });
-      const prepare = () => {
-        if (!this.isRunning) throw notRunning(); // the Phone would wake up for the message
-        return { kind, body, saved };
-      };
-      this.#phone.submit(prepare).catch((error) => reject(withCode("refused", error)));
-    });
-  }
-
-  /**
    * @param {string} subscription
    * @returns {Promise<void>}
    */
   subscribe(subscription) {
     return new Promise((resolve, reject) => {
       const prepare = () => {
-        if (!this.isRunning) throw notRunning();
         this.#subscribers.push({ resolve, reject });
         return { subscription };
       };
@@ -159,18 +151,22 @@ export class Runner {
 
   /** @param {string} key */
   async markRead(key) {
-    const prepare = () => ({ unread: this.#state.unread.filter((message) => message.key !== key) });
-    await this.#phone.update(prepare).catch((error) => this.fail(withCode("storage", error)));
+    this.#read.add(key);
+    clearTimeout(this.#saveTimer);
+    const stored = this.#vault.state?.unread ?? [];
+    if (this.nextUnread && canDefer(this.#withoutRead(stored).length, stored.length)) {
+      this.#saveTimer = setTimeout(() => this.#saveRead(), SAVE_DELAY);
+    } else {
+      await this.#saveRead();
+    }
   }
 
   /** @param {Status} status */
   async stop(status) {
     this.#stoppedAs ??= status;
     this.#stopListening();
-    await this.#phone.sleep();
-    const unconfirmed = new ClientError("unconfirmed", "The client has stopped before the relay answered. The message is saved, and may still arrive.");
-    for (const { reject } of this.#sends.values()) reject(unconfirmed);
-    this.#sends.clear();
+    await Promise.all([this.#saveRead(), this.#phone.sleep()]);
+    this.sends.abandon();
     for (const { reject } of this.#subscribers.splice(0)) reject(notRunning());
   }
 
@@ -189,6 +185,23 @@ export class Runner {
     await this.#phone.forget();
     this.#stoppedAs = "unpaired";
     this.#on.change();
+  }
+
+  /** @param {Unread[]} messages */
+  #withoutRead(messages) {
+    return messages.filter(({ key }) => !this.#read.has(key));
+  }
+
+  async #saveRead() {
+    clearTimeout(this.#saveTimer);
+    const keys = [...this.#read];
+    if (keys.length === 0) return;
+    try {
+      await this.#phone.update(() => ({ unread: this.#withoutRead(this.#state.unread) }));
+      keys.forEach((key) => this.#read.delete(key));
+    } catch (error) {
+      this.fail(withCode("storage", error));
+    }
   }
 
   #listen() {
@@ -244,20 +257,5 @@ export class Runner {
     this.#isReconnecting = true;
     await this.#phone.wake();
     this.#isReconnecting = false;
-  }
-
-  /** @param {Outcome} outcome */
-  #settle({ id, status, refusal }) {
-    const waiter = this.#sends.get(id);
-    this.#sends.delete(id);
-    if (status === "accepted") {
-      waiter?.resolve();
-    } else if (status === "unconfirmed") {
-      waiter?.reject(new ClientError("unconfirmed", "The message was sent, but this relay does not acknowledge messages."));
-    } else {
-      // Nobody waits for a message that an earlier client has saved.
-      const report = waiter?.reject ?? this.#on.error;
-      report(new ClientError("refused", `The message was refused (${refusal}).`));
-    }
   }
 }

@@ -3,6 +3,7 @@
 
 import { ClientError, withCode } from "./error.js";
 
+/** @import { State as HeldState } from "../page/held.js" */
 /** @import { Payload, Store } from "./index.js" */
 
 /**
@@ -12,6 +13,8 @@ import { ClientError, withCode } from "./error.js";
  * @property {string} seed
  * @property {string} agent
  * @property {string} exchange
+ * @property {string} sent The highest counter that was used.
+ * @property {string} [stream]
  * @property {string} seen The highest counter that was received.
  * @property {string} relay
  * @property {Unread[]} unread
@@ -21,26 +24,88 @@ import { ClientError, withCode } from "./error.js";
 const FORMAT = 1;
 // A claim loses only to a write that falls between its read and its own write.
 const CLAIM_ATTEMPTS = 20;
+const SHORT_LIST = 4;
+const KEY = /^[0-9a-f]{64}$/;
+const BYTES = /^[0-9a-f]{2,}$/;
+const NUMBER = /^\d+$/;
+
+/**
+ * Whether the removal of finished messages from a list can wait for a later write. Each write has the whole state,
+ * so a long list is written only when it has halved. All those writes together then have its size.
+ * @param {number} remaining
+ * @param {number} stored
+ */
+export const canDefer = (remaining, stored) => remaining > SHORT_LIST && 2 * remaining > stored;
 
 /**
  * @param {Store} store
  * @returns {Promise<{stored?: string, state?: State}>}
  */
 export async function readStore(store) {
-  let stored;
+  const stored = await get(store);
+  if (stored === undefined) return {};
+  const state = parse(stored);
+  if (!state) throw new ClientError("storage", "The store must return undefined, or a string that this version of the package can read. Call unpair to empty it.");
+  return { stored, state };
+}
+
+/**
+ * @param {Store} store
+ * @returns {Promise<boolean>} Whether the store held something unreadable, and is now empty.
+ */
+export async function emptyIfDamaged(store) {
+  const stored = await get(store);
+  if (stored === undefined || parse(stored)) return false;
+  return compareAndSet(store, stored, undefined);
+}
+
+/**
+ * @param {string} stored
+ * @returns {State | undefined} Nothing if it is damaged or of another format.
+ */
+function parse(stored) {
   try {
-    stored = await store.get();
+    const { format, state } = JSON.parse(stored);
+    return format === FORMAT && isWhole(state) ? state : undefined;
+  } catch {
+    return undefined; // the parser's message could quote the keys
+  }
+}
+
+/** @param {State & HeldState} state */
+function isWhole({ seed, agent, exchange, sent, seen, stream, relay, unread, log, held = [] }) {
+  const hasKeys = [seed, agent, exchange].every((key) => KEY.test(key));
+  const hasCounters = NUMBER.test(sent) && NUMBER.test(seen);
+  const hasStream = stream === undefined || BYTES.test(stream);
+  const hasRelay = /^wss?:$/.test(new URL(relay).protocol);
+  const hasUnread = unread.every(({ key, payload }) => key && payload);
+  const hasHeld = held.every(({ id, nonce, ciphertext }) => NUMBER.test(id) && BYTES.test(nonce) && BYTES.test(ciphertext));
+  return [hasKeys, hasCounters, hasStream, hasRelay, hasUnread, hasHeld, Array.isArray(log)].every(Boolean);
+}
+
+/** @param {Store} store */
+async function get(store) {
+  try {
+    return await store.get();
   } catch (error) {
     throw withCode("storage", error);
   }
-  if (stored === undefined) return {};
+}
+
+/**
+ * @param {Store} store
+ * @param {string | undefined} expected
+ * @param {string | undefined} next
+ */
+async function compareAndSet(store, expected, next) {
   try {
-    const { format, state } = JSON.parse(stored);
-    if (format === FORMAT && state) return { stored, state };
-  } catch {
-    // The parser's message could quote the keys.
+    const isWritten = await store.compareAndSet(expected, next);
+    // A database's result object is truthy even if it has changed no row.
+    if (typeof isWritten !== "boolean") throw new TypeError("compareAndSet must resolve to true or false.");
+    return isWritten;
+  } catch (error) {
+    throw withCode("storage", error);
   }
-  throw new ClientError("storage", "The store must return undefined, or a string that this version of the package can read.");
 }
 
 export class Vault {
@@ -107,9 +172,7 @@ export class Vault {
    */
   async #replace(expected, state) {
     const next = state && JSON.stringify({ format: FORMAT, owner: this.#owner, state });
-    const isWritten = await this.#store.compareAndSet(expected, next);
-    // A database's result object is truthy even if it has changed no row.
-    if (typeof isWritten !== "boolean") throw new TypeError("compareAndSet must resolve to true or false.");
+    const isWritten = await compareAndSet(this.#store, expected, next);
     if (isWritten) {
       this.#stored = next;
       this.state = state;

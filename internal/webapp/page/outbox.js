@@ -90,11 +90,12 @@ export class Outbox {
 
   /**
    * @param {Message} message
+   * @param {number} [ahead] How many other messages will be added first.
    * @throws {Error} If the outbox cannot take the message.
    */
-  check(message) {
+  check(message, ahead = 0) {
     if (!this.#fits(message)) throw new Error(`This message is too large, so the phone has not sent it. The limit is ${this.#maxCiphertext} bytes.`);
-    if (this.#queue.length >= MAX_HELD) throw new Error(`${MAX_HELD} messages are waiting for the relay, so the phone has not sent this one.`);
+    if (this.#queue.length + ahead >= MAX_HELD) throw new Error(`${MAX_HELD} messages are waiting for the relay, so the phone has not sent this one.`);
   }
 
   /**

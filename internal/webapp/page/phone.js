@@ -43,7 +43,8 @@ export class Phone {
   // The npm package uses the following. Without role.online, the relay is asked for the agent's presence. role.settled
   // gets the outcomes of stored messages instead of screen.warn. With role.rejects, start, pair, update, submit
   // and forget reject instead of warning. vault.confirm can prevent a reconnect by rejecting. role.failed gets the
-  // refusal and the socket's error of each connection that was never admitted.
+  // refusal and the socket's error of each connection that was never admitted. role.canDefer gets the number of
+  // held messages and that in the vault, and returns whether the accepted ones may stay there until a later write.
   constructor(vault, screen, role) {
     this.#role = role;
     this.#vault = vault;
@@ -134,6 +135,29 @@ export class Phone {
       const { kind, body, ...options } = prepare();
       if (this.status === "asleep" || this.isDeferred) this.#connect(FIRST_PAUSE, true);
       return this.#send(kind, body, options);
+    });
+  }
+
+  // submitAll saves the drafts that take returns in one write, and then sends them. It wakes no sleeping phone.
+  submitAll(take) {
+    return this.#call(async () => {
+      const sealed = [];
+      let next = this.state;
+      for (const { kind, body, saved, failed } of take()) {
+        try {
+          const { message, used } = await this.#seal(kind, body);
+          this.#outbox.check(message, sealed.length);
+          next = { ...next, ...used, ...withMessage(next, message) };
+          sealed.push({ message, saved });
+        } catch (error) {
+          failed(error);
+        }
+      }
+      if (sealed.length > 0) await this.#save(next);
+      sealed.forEach(({ message, saved }, i) => {
+        saved?.(message.id);
+        this.#outbox.add(message, i + 1 < sealed.length);
+      });
     });
   }
 
@@ -276,7 +300,11 @@ export class Phone {
     const whileCurrent = (work) => () => outbox === this.#outbox && work();
     const outbox = new Outbox(this.session.agent, stream, {
       settle: (outcomes) => this.#mustStep(whileCurrent(async () => {
-        await this.#commit(withOutcomes(this.state, outcomes));
+        const change = withOutcomes(this.state, outcomes);
+        // The relay recognises the copy of an accepted message, but not that of a refused one.
+        const areAccepted = outcomes.every(({ status }) => status === "accepted");
+        if (areAccepted && this.#role.canDefer?.(change.held.length, this.#saved.held.length)) this.state = { ...this.state, ...change };
+        else await this.#commit(change);
         if (this.#role.settled) return this.#role.settled(outcomes);
         const refusal = outcomes.find((outcome) => outcome.refusal)?.refusal;
         if (refusal) this.#screen.warn(`The relay has refused a message (${refusal}).`);
@@ -298,22 +326,25 @@ export class Phone {
 
   // The counter is stored before it is used. It is the id of a stored message too, which is saved together with
   // the text that is shown for it and with any other change. One that is inMemory is never saved.
-  async #send(kind, body = {}, { live, shown, entry, change, inMemory, hasNext, saved } = {}) {
+  async #send(kind, body = {}, { live, shown, entry, change, inMemory, hasNext } = {}) {
     if (!this.#link) throw new Error("The phone is not connected, so it has sent nothing.");
+    const { message, used } = await this.#seal(kind, body, live);
+    this.#outbox.check(message);
+    await this.#save({
+      ...used,
+      ...change,
+      ...(!live && !inMemory && withMessage(this.state, message)),
+      ...(shown !== undefined && this.#logged({ mine: true, text: shown, id: used.sent, status: "sending", ...entry })),
+    });
+    this.#outbox.add(message, hasNext);
+  }
+
+  // seal returns a message, and the change that must be stored before it leaves.
+  async #seal(kind, body, live) {
     const ts = Date.now();
     const counter = this.#counters.next(ts);
     const sealed = await this.session.seal(counter, { v: 1, kind, id: crypto.randomUUID(), ts, ...body });
-    const message = { id: live ? 0n : counter, ...sealed };
-    this.#outbox.check(message);
-    await this.#save({
-      sent: String(counter),
-      stream: hex(this.#outbox.stream),
-      ...change,
-      ...(!live && !inMemory && withMessage(this.state, message)),
-      ...(shown !== undefined && this.#logged({ mine: true, text: shown, id: String(counter), status: "sending", ...entry })),
-    });
-    saved?.(message.id);
-    this.#outbox.add(message, hasNext);
+    return { message: { id: live ? 0n : counter, ...sealed }, used: { sent: String(counter), stream: hex(this.#outbox.stream) } };
   }
 
   // A message that cannot be read is handled too: it would be no better the next time.

@@ -1,0 +1,86 @@
+// The calls of send that wait for their write or for the relay. Those that come during a write share the next one.
+
+import { ClientError, withCode } from "./error.js";
+
+/** @import { Outcome } from "../page/outbox.js" */
+/** @import { Phone } from "../page/phone.js" */
+
+/**
+ * @typedef {{resolve(value?: undefined): void, reject(error: Error): void}} Waiter
+ *
+ * @typedef {object} Draft A message for Phone.submitAll.
+ * @property {string} kind
+ * @property {object} body
+ * @property {(id: bigint) => void} [saved]
+ * @property {(error: unknown) => void} failed
+ */
+
+export class Sends {
+  #phone;
+  #report;
+  /** @type {Draft[]} */
+  #drafts = [];
+  /** @type {Map<bigint, Waiter>} By the id of their message. */
+  #waiters = new Map();
+
+  /**
+   * @param {Phone} phone
+   * @param {(error: ClientError) => void} report Gets the refusal of a message that an earlier client has saved.
+   */
+  constructor(phone, report) {
+    this.#phone = phone;
+    this.#report = report;
+  }
+
+  /**
+   * @param {string} kind
+   * @param {object} body
+   * @returns {Promise<void>}
+   */
+  stored(kind, body) {
+    return new Promise((resolve, reject) => this.#submit({
+      kind,
+      body,
+      saved: (id) => this.#waiters.set(id, { resolve, reject }),
+      failed: (error) => reject(withCode("refused", error)),
+    }));
+  }
+
+  /** @param {Outcome} outcome */
+  settle({ id, status, refusal }) {
+    const waiter = this.#waiters.get(id);
+    this.#waiters.delete(id);
+    if (status === "accepted") {
+      waiter?.resolve();
+    } else if (status === "unconfirmed") {
+      waiter?.reject(new ClientError("unconfirmed", "The message was sent, but this relay does not acknowledge messages."));
+    } else {
+      const report = waiter?.reject ?? this.#report;
+      report(refused(refusal));
+    }
+  }
+
+  /** Ends the calls that wait for the relay. */
+  abandon() {
+    const unconfirmed = new ClientError("unconfirmed", "The client has stopped before the relay answered. The message is saved, and may still arrive.");
+    for (const { reject } of this.#waiters.values()) reject(unconfirmed);
+    this.#waiters.clear();
+  }
+
+  /** @param {Draft} draft */
+  #submit(draft) {
+    const batch = this.#drafts;
+    batch.push(draft);
+    if (batch.length > 1) return;
+    const take = () => {
+      this.#drafts = [];
+      return batch;
+    };
+    this.#phone.submitAll(take).catch((error) => batch.forEach(({ failed }) => failed(error)));
+  }
+}
+
+/** @param {string} [refusal] */
+function refused(refusal) {
+  return new ClientError("refused", `The message was refused (${refusal}).`);
+}
