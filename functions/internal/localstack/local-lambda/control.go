@@ -44,6 +44,11 @@ func (s *server) command(ctx context.Context, line string) error {
 		return nil
 	case "start":
 		return s.endpoint.reopen(s)
+	case "pushes": // the script plays the phones that SNS cannot reach
+		for _, push := range s.stack.SNS.Pushes() {
+			s.trace.printf("SNS %s %s\n", push.Token, push.Payload)
+		}
+		return nil
 	case "pass":
 		d, err := time.ParseDuration(argument)
 		if err != nil {

@@ -36,7 +36,7 @@ func main() {
 	flag.BoolVar(&o.edge, "edge", false, "add CloudFront: the paths of all protocols, and Agentknock's HTTP endpoints")
 	flag.BoolVar(&o.ordered, "ordered", false, "neither reorder nor refuse frames")
 	flag.Float64Var(&o.refuse, "refuse", 0, "the `share` of frames that API Gateway refuses")
-	flag.BoolVar(&o.control, "control", false, "read commands from standard input until it ends: stop, start, or pass DURATION")
+	flag.BoolVar(&o.control, "control", false, "read commands from standard input until it ends: stop, start, pushes, or pass DURATION")
 	flag.BoolVar(&o.noSchedule, "no-schedule", false, "sweep only for the line pass")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
