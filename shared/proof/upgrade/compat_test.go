@@ -28,6 +28,7 @@ var releases = []release{
 	{commit: "153931de", version: "v0.4.0", asks: true, setsUp: true, guards: true},
 	{commit: "9b1701eb", version: "v0.5.0", asks: true, setsUp: true, guards: true},
 	{commit: "e392357e", version: "v0.6.0", asks: true, setsUp: true, guards: true},
+	{commit: "5acc4096", version: "v0.7.0", asks: true, setsUp: true, guards: true},
 }
 
 type release struct {
