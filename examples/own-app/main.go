@@ -75,6 +75,8 @@ func handle(ctx context.Context, agent *skald.Agent, event skald.Event, requests
 	switch event := event.(type) {
 	case skald.Disconnected:
 		log.Print("no connection: ", event.Err)
+	case skald.Dropped:
+		log.Print("dropped a message: ", event.Err)
 	case skald.PairingRequested:
 		select {
 		case requests <- event.PairingRequest:

@@ -1,11 +1,11 @@
 // The package's Client, which index.d.ts documents. It starts and stops runners, and calls the program's handlers.
 
 import { ClientError, withCode } from "./error.js";
-import { checkedBody, relayOf } from "./input.js";
+import { checkPushToken, checkedBody, checkedSubscription, relayOf } from "./input.js";
 import { Runner, notRunning } from "./runner.js";
 import { emptyIfDamaged, readStore } from "./vault.js";
 
-/** @import { Client as Declared, ClientOptions } from "./index.js" */
+/** @import { Client as Declared, ClientOptions, PushService } from "./index.js" */
 
 const LOGOUT_TIMEOUT = 10000; // milliseconds
 
@@ -80,11 +80,29 @@ export class Client {
     return members.id;
   }
 
+  /**
+   * @param {string} kind
+   * @param {object} [body]
+   */
+  async sendLive(kind, body = {}) {
+    const members = { ...checkedBody(kind, body), id: crypto.randomUUID() };
+    await this.#whileRunning((runner) => runner.sends.live(kind, members));
+    return members.id;
+  }
+
   /** @param {{endpoint?: string}} subscription */
   async setPushSubscription(subscription) {
-    if (typeof subscription?.endpoint !== "string") throw new TypeError("The subscription must be a PushSubscription, or the result of its toJSON.");
-    const json = JSON.stringify(subscription);
-    await this.#whileRunning((runner) => runner.subscribe(json));
+    const json = checkedSubscription(subscription);
+    await this.#whileRunning((runner) => runner.subscribe({ subscription: json }));
+  }
+
+  /**
+   * @param {PushService} service
+   * @param {string} token
+   */
+  async setPushToken(service, token) {
+    checkPushToken(service, token);
+    await this.#whileRunning((runner) => runner.subscribe({ native: { service, token } }));
   }
 
   close() {

@@ -40,6 +40,9 @@ export type Status =
   /** The computer has revoked this phone, or the relay has forgotten the computer. Call `unpair`. */
   | "revoked";
 
+/** The service that has issued a native app's push token. */
+export type PushService = "apns" | "fcm";
+
 export type ErrorCode =
   /** The code is invalid or used up, the connection has failed, or the store holds a pairing already. */
   | "pairing_failed"
@@ -51,8 +54,10 @@ export type ErrorCode =
   | "storage"
   /** The message will never arrive, for example because it is too large or the mailbox is full. */
   | "refused"
-  /** The message may still arrive. If the client has stopped, the next `connect` sends it again. */
+  /** The message may still arrive. If the client has stopped, the next `connect` sends it again, unless it is live. */
   | "unconfirmed"
+  /** A live message was not delivered, because the computer or this client is not connected. */
+  | "offline"
   /** `onMessage` has failed, so the client has stopped. The next `connect` delivers that message again. */
   | "handler_failed"
   /** The relay will not use the push subscription. */
@@ -112,8 +117,18 @@ export class Client {
    * unsent, it rejects with `refused`.
    */
   send(kind: string, body?: object): Promise<string>;
+  /**
+   * Like `send`, but resolves once the relay has passed the message to the connected computer. Only its counter is
+   * saved. It leaves on the current connection, after the earlier messages, or never.
+   */
+  sendLive(kind: string, body?: object): Promise<string>;
   /** Takes a `PushSubscription` or the result of its `toJSON`, and resolves once the relay has accepted it. */
   setPushSubscription(subscription: { endpoint?: string; keys?: Record<string, string> }): Promise<void>;
+  /**
+   * Sets a native app's push token in place of any earlier token or subscription, and resolves once the relay has it.
+   * That of APNs is hexadecimal. Only the computer learns whether pushes to it succeed.
+   */
+  setPushToken(service: PushService, token: string): Promise<void>;
   /**
    * Stops the client. The pairing and the unsent messages of all earlier calls of `send` stay in the store. Those
    * calls reject with `unconfirmed`.
@@ -128,8 +143,11 @@ export class Client {
 }
 
 /**
- * Decrypts the message in a Web Push, given `event.data.json()`. It only reads the store, and `onMessage` still gets
- * the message. It resolves to `undefined` for a push without content, for one of another pairing, and for a message
- * that a client has received already. It rejects for a message that is forged or over seven days old.
+ * Decrypts the message in a push, given `event.data.json()` of Web Push, the `userInfo` of APNs, or the message of FCM
+ * or its `data`.
+ *
+ * It only reads the store, and `onMessage` still gets the message. It resolves to `undefined` for a push without
+ * content, for one of another pairing, and for a message that a client has received already. It rejects for a message
+ * that is forged or over seven days old.
  */
 export function decryptPush(store: Store, data: unknown): Promise<Payload | undefined>;

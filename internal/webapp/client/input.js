@@ -1,9 +1,16 @@
 // Checks what a program passes to the client, before anything is saved or sent.
 
+import { utf8 } from "../page/bytes.js";
 import { readCode, unpaste } from "../page/seal.js";
 
 const LOOPBACK = /^(localhost|127(\.\d+){3}|\[::1\])$/;
 const RESERVED_MEMBERS = ["v", "kind", "id", "ts"];
+/** In bytes. The relay refuses every handshake with a longer token or subscription. */
+const MAX_TOKEN = 4096;
+const TOKENS = new Map([
+  ["apns", { pattern: /^([0-9a-f]{2})+$/i, form: "a string of hexadecimal bytes" }],
+  ["fcm", { pattern: /^(?!\{)[!-~]+$/, form: "the string that Firebase has issued" }], // a brace begins a subscription
+]);
 
 /**
  * @param {string} code A pairing code.
@@ -31,4 +38,26 @@ export function checkedBody(kind, body) {
   const reserved = RESERVED_MEMBERS.find((name) => name in copy);
   if (reserved) throw new TypeError(`The body must not have the member "${reserved}", which the protocol uses.`);
   return copy;
+}
+
+/**
+ * @param {{endpoint?: string}} subscription
+ * @returns {string} Its JSON.
+ */
+export function checkedSubscription(subscription) {
+  if (typeof subscription?.endpoint !== "string") throw new TypeError("The subscription must be a PushSubscription, or the result of its toJSON.");
+  const json = JSON.stringify(subscription);
+  if (utf8(json).length > MAX_TOKEN) throw new TypeError(`The subscription must have at most ${MAX_TOKEN} bytes.`);
+  return json;
+}
+
+/**
+ * @param {string} service
+ * @param {string} token
+ */
+export function checkPushToken(service, token) {
+  const rule = TOKENS.get(service);
+  if (!rule) throw new TypeError('The push service must be "apns" or "fcm".');
+  if (typeof token !== "string" || !rule.pattern.test(token)) throw new TypeError(`A token for ${service} must be ${rule.form}.`);
+  if (token.length > MAX_TOKEN) throw new TypeError(`The token must have at most ${MAX_TOKEN} bytes.`);
 }

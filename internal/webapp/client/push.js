@@ -1,4 +1,4 @@
-// Web Push: what the relay says about a subscription, and the content of a push.
+// Pushes: what a handshake offers, what the relay says about a subscription, and the content of a push.
 
 import { hex, unhex } from "../page/bytes.js";
 import { readPayload, session } from "../page/seal.js";
@@ -6,6 +6,20 @@ import { ClientError } from "./error.js";
 import { readStore } from "./vault.js";
 
 /** @import { Payload, Store } from "./index.js" */
+/** @import { State } from "./vault.js" */
+
+/** @typedef {Pick<State, "subscription" | "native">} PushAddress */
+
+/** The relay chooses the service by the Platform of relay.proto. */
+const PLATFORMS = { apns: 1, fcm: 2 };
+
+/**
+ * @param {PushAddress} [address]
+ * @returns {{subscription?: string, platform?: number}} The options of link.js for it. Only a native token has a platform.
+ */
+export function pushOffer({ subscription, native } = {}) {
+  return native ? { subscription: native.token, platform: PLATFORMS[native.service] } : { subscription };
+}
 
 /**
  * Reads the fields of AuthOk that concern Web Push.
@@ -27,8 +41,9 @@ export function subscriptionError(key, refusal, isGone) {
  * @returns {Promise<Payload | undefined>}
  */
 export async function decryptPush(store, data) {
-  const push = data?.notification?.data ?? data; // Declarative Web Push wraps the content
-  if (typeof push?.ns !== "string") throw new TypeError("The data must be the parsed JSON of a push from the relay.");
+  // Declarative Web Push, APNs and FCM each wrap the content in their own way.
+  const push = [data?.notification?.data, data?.d, data?.data, data].find((content) => typeof content?.ns === "string");
+  if (!push) throw new TypeError("The data must be the parsed JSON of a push from the relay.");
   const { state } = await readStore(store);
   if (!state || !push.c) return undefined;
   const keys = await session(unhex(state.seed), unhex(state.agent), unhex(state.exchange));

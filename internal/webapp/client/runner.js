@@ -4,13 +4,14 @@
 import { Phone } from "../page/phone.js";
 import { connectionError } from "../page/transport.js";
 import { ClientError, withCode } from "./error.js";
-import { subscriptionError } from "./push.js";
+import { pushOffer, subscriptionError } from "./push.js";
 import { onResume } from "./resume.js";
 import { Sends } from "./sends.js";
 import { Vault, canDefer } from "./vault.js";
 
 /** @import { Outcome } from "../page/outbox.js" */
 /** @import { ClientOptions, Payload, Status } from "./index.js" */
+/** @import { PushAddress } from "./push.js" */
 /** @import { Waiter } from "./sends.js" */
 /** @import { State, Unread } from "./vault.js" */
 
@@ -46,9 +47,9 @@ export class Runner {
   #outageCauses = new Set();
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #saveTimer;
-  /** @type {Waiter[]} The calls of setPushSubscription. */
+  /** @type {Waiter[]} The calls of setPushSubscription and setPushToken. */
   #subscribers = [];
-  /** @type {{subscription?: string, key?: ArrayBuffer, error?: ClientError}} What the latest handshake offered, and was told. */
+  /** @type {{subscription?: string, platform?: number, key?: ArrayBuffer, error?: ClientError}} What the latest handshake offered, and was told. */
   #push = {};
 
   /**
@@ -136,14 +137,14 @@ export class Runner {
   }
 
   /**
-   * @param {string} subscription
+   * @param {PushAddress} address It replaces the earlier one, of either kind.
    * @returns {Promise<void>}
    */
-  subscribe(subscription) {
+  subscribe({ subscription, native }) {
     return new Promise((resolve, reject) => {
       const prepare = () => {
         this.#subscribers.push({ resolve, reject });
-        return { subscription };
+        return { subscription, native };
       };
       this.#phone.update(prepare).catch(reject);
     });
@@ -195,7 +196,7 @@ export class Runner {
   async #saveRead() {
     clearTimeout(this.#saveTimer);
     const keys = [...this.#read];
-    if (keys.length === 0) return;
+    if (keys.length === 0 || !this.#vault.state) return;
     try {
       await this.#phone.update(() => ({ unread: this.#withoutRead(this.#state.unread) }));
       keys.forEach((key) => this.#read.delete(key));
@@ -220,14 +221,14 @@ export class Runner {
   }
 
   #linkOptions() {
-    const subscription = this.#vault.state?.subscription;
+    const offer = pushOffer(this.#vault.state);
     /** @type {(...answer: Parameters<typeof subscriptionError>) => void} */
     const webPush = (key, refusal, isGone) => {
-      const error = subscriptionError(key, refusal, isGone);
-      this.#push = { subscription, key: key?.buffer, error };
-      if (subscription && error && this.#subscribers.length === 0) this.#on.error(error);
+      const error = offer.platform ? undefined : subscriptionError(key, refusal, isGone);
+      this.#push = { ...offer, key: key?.buffer, error };
+      if (offer.subscription && error && this.#subscribers.length === 0) this.#on.error(error);
     };
-    return { url: this.#vault.state?.relay ?? this.#pairingRelay, subscription, webPush };
+    return { url: this.#vault.state?.relay ?? this.#pairingRelay, ...offer, webPush };
   }
 
   #afterStep() {
@@ -242,8 +243,9 @@ export class Runner {
 
   /** Only a handshake can carry a subscription, so a new one needs a new connection. */
   #syncSubscription() {
-    const { subscription, error } = this.#push;
-    if (subscription !== this.#state.subscription) {
+    const { subscription, platform, error } = this.#push;
+    const wanted = pushOffer(this.#state);
+    if (subscription !== wanted.subscription || platform !== wanted.platform) {
       if (!this.#isReconnecting) void this.#reconnect();
       return;
     }

@@ -1,7 +1,8 @@
-// The calls of send that wait for their write or for the relay. Those that come during a write share the next one.
+// The calls of send and sendLive that wait for their write or for the relay. Those that come during a write share the next one.
 
 import { ClientError, withCode } from "./error.js";
 
+/** @import { LiveStatus, Message } from "../page/frames.js" */
 /** @import { Outcome } from "../page/outbox.js" */
 /** @import { Phone } from "../page/phone.js" */
 
@@ -11,7 +12,9 @@ import { ClientError, withCode } from "./error.js";
  * @typedef {object} Draft A message for Phone.submitAll.
  * @property {string} kind
  * @property {object} body
+ * @property {boolean} [live]
  * @property {(id: bigint) => void} [saved]
+ * @property {Message["ended"]} [ended]
  * @property {(error: unknown) => void} failed
  */
 
@@ -42,6 +45,21 @@ export class Sends {
       kind,
       body,
       saved: (id) => this.#waiters.set(id, { resolve, reject }),
+      failed: (error) => reject(withCode("refused", error)),
+    }));
+  }
+
+  /**
+   * @param {string} kind
+   * @param {object} body
+   * @returns {Promise<void>}
+   */
+  live(kind, body) {
+    return new Promise((resolve, reject) => this.#submit({
+      kind,
+      body,
+      live: true,
+      ended: (status, refusal) => (status === "accepted" ? resolve() : reject(liveError(status, refusal))),
       failed: (error) => reject(withCode("refused", error)),
     }));
   }
@@ -83,4 +101,21 @@ export class Sends {
 /** @param {string} [refusal] */
 function refused(refusal) {
   return new ClientError("refused", `The message was refused (${refusal}).`);
+}
+
+/**
+ * @param {Exclude<LiveStatus, "accepted">} status
+ * @param {string} [refusal]
+ */
+function liveError(status, refusal) {
+  switch (status) {
+    case "offline":
+      return new ClientError("offline", "The computer is offline, so the live message was not delivered.");
+    case "unsent":
+      return new ClientError("offline", "The client is not connected, so the live message was not sent.");
+    case "unconfirmed":
+      return new ClientError("unconfirmed", `The live message may not have arrived (${refusal ?? "no confirmation"}), and is not sent again.`);
+    case "refused":
+      return refused(refusal);
+  }
 }

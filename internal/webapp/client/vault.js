@@ -4,7 +4,7 @@
 import { ClientError, withCode } from "./error.js";
 
 /** @import { State as HeldState } from "../page/held.js" */
-/** @import { Payload, Store } from "./index.js" */
+/** @import { Payload, PushService, Store } from "./index.js" */
 
 /**
  * @typedef {{key: string, payload: Payload}} Unread A received message that onMessage has not finished with.
@@ -19,6 +19,7 @@ import { ClientError, withCode } from "./error.js";
  * @property {string} relay
  * @property {Unread[]} unread
  * @property {string} [subscription]
+ * @property {{service: PushService, token: string}} [native] It takes the place of a subscription.
  */
 
 const FORMAT = 1;

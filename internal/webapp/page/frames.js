@@ -18,6 +18,9 @@ const STREAM_TAG = (2 << 3) | 1; // field 2, fixed64
  * @property {Uint8Array} ciphertext
  * @property {(refusal: string) => void} [tested] Makes this a push test instead. Like a live message,
  *   it has the id 0 and is sent once. The refusal is "" if the push service has taken the push.
+ * @property {(status: LiveStatus, refusal?: string) => void} [ended] Is told once what became of a live message.
+ *
+ * @typedef {"accepted" | "refused" | "offline" | "unsent" | "unconfirmed"} LiveStatus
  *
  * @typedef {object} Result What the relay did with one entry of an envelope.
  * @property {boolean} retry The entry has had no effect.

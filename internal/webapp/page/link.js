@@ -29,11 +29,12 @@ const pageRelay = () => new URL("../v1/ws", location.href).href.replace(/^https?
 //
 // By default the relay is the one that has served this page. With webPush, a client names its
 // subscription, if it has one, and webPush gets the relay's key and any objection to the subscription.
-export function connect(session, on, token, { url = pageRelay(), subscription, webPush, Socket } = {}) {
+// A native app passes its push token as the subscription, with its platform.
+export function connect(session, on, token, { url = pageRelay(), subscription, platform = ANDROID, webPush, Socket } = {}) {
   const role = token
     ? { 3: { 1: session.namespace, 2: session.key, 3: session.exchange, 4: token, 6: ANDROID } }
     : {
-      2: { 1: session.namespace, 2: session.key, ...(subscription && { 3: utf8(subscription) }), 4: ANDROID },
+      2: { 1: session.namespace, 2: session.key, ...(subscription && { 3: utf8(subscription) }), 4: platform },
       [ACKS]: 1,
       [WANTS_CLOSE_NOTICE]: 1,
       ...(webPush && { [WEB_PUSH]: 1 }),

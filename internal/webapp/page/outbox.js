@@ -5,7 +5,7 @@
 import { random } from "./bytes.js";
 import { envelopeEntry, envelopeFrame, messageFrame } from "./frames.js";
 
-/** @import { Message, Results } from "./frames.js" */
+/** @import { LiveStatus, Message, Result, Results } from "./frames.js" */
 /** @import { Transport } from "./transport.js" */
 
 const MAX_HELD = 200, MAX_ENTRIES = 64;
@@ -104,6 +104,7 @@ export class Outbox {
    */
   add(message, hasNext = false) {
     if (isStored(message) || this.#transport) this.#queue.push(message);
+    else message.ended?.("unsent");
     if (!hasNext) this.#flush();
   }
 
@@ -124,6 +125,7 @@ export class Outbox {
   /** Live messages end with their connection. */
   detach() {
     this.#transport = undefined;
+    for (const { ended } of this.#queue) ended?.("unsent");
     this.#queue = this.#queue.filter(isStored);
     this.#endFlight();
     this.#wakeWaiters();
@@ -150,6 +152,7 @@ export class Outbox {
     const sent = this.#inFlight;
     if (!sent || envelope !== this.#number) return;
     if (results.length !== sent.length) return this.#disconnect();
+    this.#inFlight = undefined;
     this.#endFlight();
     this.#timeouts = 0;
 
@@ -158,6 +161,7 @@ export class Outbox {
     results.forEach(({ retry, refusal, offline }, i) => {
       if (!isStored(sent[i])) {
         if (offline) this.#on.offline();
+        sent[i].ended?.(liveStatus(results[i]), refusal);
         sent[i].tested?.(refusal ?? (retry ? "rate_limited" : ""));
       } else if (!retry) {
         outcomes.push(refusal ? { id: sent[i].id, status: "refused", refusal } : { id: sent[i].id, status: "accepted" });
@@ -226,6 +230,7 @@ export class Outbox {
   /** @param {Transport} transport */
   #sendPlain(transport) {
     const sent = this.#queue.filter((message) => transport.send(messageFrame(this.#peer, message)));
+    for (const { ended } of this.#queue) ended?.("unconfirmed");
     this.#queue = this.#queue.filter(isStored);
     if (sent.length > 0) void this.#settle(sent.filter(isStored).map(({ id }) => ({ id, status: "unconfirmed" })));
   }
@@ -259,6 +264,7 @@ export class Outbox {
   }
 
   #endFlight() {
+    for (const { ended } of this.#inFlight ?? []) ended?.("unconfirmed");
     clearTimeout(this.#timer);
     this.#timer = this.#inFlight = undefined;
   }
@@ -277,4 +283,14 @@ export class Outbox {
 /** @param {Message} message */
 function isStored(message) {
   return message.id !== 0n;
+}
+
+/**
+ * @param {Result} result
+ * @returns {LiveStatus}
+ */
+function liveStatus({ offline, retry, refusal }) {
+  if (offline) return "offline";
+  if (retry) return "unconfirmed"; // on AWS an earlier run of the function may have passed it on
+  return refusal ? "refused" : "accepted";
 }

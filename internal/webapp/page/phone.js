@@ -143,12 +143,12 @@ export class Phone {
     return this.#call(async () => {
       const sealed = [];
       let next = this.state;
-      for (const { kind, body, saved, failed } of take()) {
+      for (const { kind, body, live, saved, ended, failed } of take()) {
         try {
-          const { message, used } = await this.#seal(kind, body);
+          const { message, used } = await this.#seal(kind, body, live);
           this.#outbox.check(message, sealed.length);
-          next = { ...next, ...used, ...withMessage(next, message) };
-          sealed.push({ message, saved });
+          next = { ...next, ...used, ...(!live && withMessage(next, message)) };
+          sealed.push({ message: { ...message, ended }, saved });
         } catch (error) {
           failed(error);
         }

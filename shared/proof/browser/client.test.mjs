@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { Client, decryptPush } from "../../../internal/webapp/client/index.js";
 import { hex, unhex, utf8 } from "../../../internal/webapp/page/bytes.js";
 import { session } from "../../../internal/webapp/page/seal.js";
-import { NAMESPACE, NOW, PUSH_KEY, answerWith, codeFor, entriesOf, question, setUp } from "./client-rig.mjs";
+import { NAMESPACE, NOW, PUSH_KEY, answerWith, codeFor, entriesOf, presenceList, question, setUp } from "./client-rig.mjs";
 import { AGENT, until } from "./fake-agent.mjs";
 import { frames, memoryStore, results } from "./fakes.mjs";
 
@@ -119,6 +119,39 @@ test("send reports the relay's result, and the next client sends what had none",
   await until(() => errors.includes("refused"));
 });
 
+test("sendLive saves only its counter, reports what became of it, and is never sent again", async (t) => {
+  const { connect, store, agent, advance, admit, sockets } = await setUp(t);
+  const { client, socket } = await connect();
+  const writes = t.mock.method(store, "compareAndSet");
+  answerWith(socket, results.accepted);
+  const id = await client.sendLive("secret", { text: "hunter2" });
+  const [entry] = entriesOf(socket);
+  assert.deepEqual([entry.live, agent.open(entry).id, writes.mock.callCount()], [true, id, 1]);
+  const stored = await store.get();
+  const counter = String(Buffer.from(entry.nonce).readBigUInt64BE(4));
+  assert.deepEqual([counter, "hunter2", hex(entry.ciphertext)].map((part) => stored.includes(part)), [true, false, false]);
+
+  for (const [result, code] of [[results.offline, "offline"], [results.refused("not_found", ""), "refused"], [results.rateLimited(0), "unconfirmed"]]) {
+    answerWith(socket, result);
+    await assert.rejects(client.sendLive("answered"), { code });
+    await advance(1000);
+  }
+  assert.equal(client.isComputerOnline, false);
+  socket.onsent = () => advance(5000);
+  await assert.rejects(client.sendLive("unanswered"), { code: "unconfirmed" });
+
+  socket.onsent = () => socket.close(1006);
+  const inFlight = assert.rejects(client.sendLive("in flight"), { code: "unconfirmed" });
+  void client.send("stored");
+  await Promise.all([inFlight, assert.rejects(client.sendLive("behind it"), { code: "offline" })]);
+  await assert.rejects(client.sendLive("disconnected"), { code: "offline" });
+  await client.connect();
+  answerWith(sockets.at(-1), results.accepted);
+  const next = await admit();
+  await client.send("last");
+  assert.deepEqual(entriesOf(next).map((each) => agent.open(each).kind), ["stored", "last"]);
+});
+
 test("a handler can wait for a send, and gets a message again after failing on it", async (t) => {
   const { connect, newClient, deliver, errors, received } = await setUp(t);
   const client = newClient({
@@ -192,6 +225,18 @@ test("setPushSubscription reports the relay's answer", async (t) => {
   await until(() => errors.includes("push_gone"));
 });
 
+test("a native token needs no Web Push at the relay, and setting it again keeps the connection", async (t) => {
+  const { connect, sockets, errors } = await setUp(t);
+  const { client } = await connect();
+  const isSet = client.setPushToken("apns", "00ff");
+  await until(() => sockets.length === 2);
+  sockets[1].post(frames.authOk(true));
+  sockets[1].post(presenceList());
+  await isSet;
+  await client.setPushToken("apns", "00ff");
+  assert.deepEqual([sockets.length, errors], [2, []]);
+});
+
 test("decryptPush reads a new message, and leaves it for the client", async (t) => {
   const { connect, store, agent, deliver, received } = await setUp(t);
   const payload = question("one");
@@ -219,7 +264,10 @@ test("bad input is refused before anything is dialled", async (t) => {
   assert.equal(await client.connect(), false);
   for (const code of [undefined, "", "{}", codeFor(undefined), codeFor("ws://relay.invalid")]) await assert.rejects(client.pair(code), { code: "pairing_failed" });
   for (const args of [[""], [{}], ["a", "text"], ["a", []], ["a", null], ["a", { id: 1 }]]) await assert.rejects(client.send(...args), TypeError);
-  await assert.rejects(client.setPushSubscription(null), TypeError);
+  for (const subscription of [null, { endpoint: "x".repeat(4096) }]) await assert.rejects(client.setPushSubscription(subscription), TypeError);
+  for (const args of [["ios", "00"], ["apns", "<00 ff>"], ["apns", 12], ["fcm", ""], ["fcm", "{}"], ["fcm", "x".repeat(4097)]]) {
+    await assert.rejects(client.setPushToken(...args), TypeError);
+  }
   await assert.rejects(client.send("a"), { code: "closed" });
   assert.deepEqual([client.status, sockets], ["unpaired", []]);
 });
