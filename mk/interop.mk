@@ -16,6 +16,7 @@ test-browser: build ## the phone in the browser, with pictures in bin/screenshot
 test-browser: test-npm
 test-npm: build local-lambda ## the installed npm package and examples/own-app, in Node and Chromium, against the binary and the local stack; needs what test-app does
 	./.ci/node chromium
+	./.ci/tool npm react react@19.3.1 react-dom@19.3.1 esbuild@0.28.2
 	$(GO) build -o bin/own-app ./examples/own-app
 	./.ci/loopback node --test-reporter=spec shared/proof/browser/npm-package.mjs
 

@@ -1,9 +1,17 @@
 // The phone's end of the app. With a bundler, import from "blindpost-client".
 import { Client, indexedDBStore } from "./node_modules/blindpost-client/client/index.js";
 
+const SEND_PATIENCE = 4000; // milliseconds; a hidden page's timers can be a second late
+const WITHDRAWN = new Error("The question was withdrawn.");
+
 const element = (/** @type {string} */ id) => /** @type {HTMLElement} */ (document.getElementById(id));
 const form = document.forms[0];
 const input = /** @type {HTMLInputElement} */ (form.elements[0]);
+
+/** @type {Promise<unknown>} The latest send. The earlier ones have settled before it. */
+let sending = Promise.resolve();
+let withdrawQuestion = () => {};
+let visibilityChanges = 0;
 
 /** @param {unknown} text */
 function note(text) {
@@ -12,16 +20,21 @@ function note(text) {
 
 const client = new Client({
   store: indexedDBStore("own-app"),
-  onError: note,
+  onError(error) {
+    if (error.cause !== WITHDRAWN) note(error);
+  },
   onChange() {
     element("status").textContent = client.isComputerOnline ? "The computer is online." : `This phone is ${client.status}.`;
     element("digits").textContent = client.digits ?? "";
+    // Another tab may answer meanwhile. If none does, the next connect delivers the question again.
+    if (["closed", "replaced", "unpaired"].includes(client.status)) withdrawQuestion();
   },
   // The question stays in the store until this returns, so it is still there after a reload.
   async onMessage({ kind, text }) {
     if (kind !== "question") return;
     const answer = await ask(String(text));
-    await client.send("answer", { text: answer }).catch(note);
+    sending = client.send("answer", { text: answer }).catch(note);
+    await sending;
   },
 });
 
@@ -30,14 +43,19 @@ const client = new Client({
  * @returns {Promise<string>}
  */
 function ask(question) {
+  if (element("question").textContent !== question) form.reset();
   element("question").textContent = question;
-  form.reset();
   form.hidden = false;
-  return new Promise((resolve) => {
+  return new Promise((resolve, reject) => {
+    withdrawQuestion = () => {
+      form.hidden = true;
+      reject(WITHDRAWN);
+    };
     form.onsubmit = (event) => {
       event.preventDefault();
       form.hidden = true;
       resolve(input.value);
+      form.reset();
     };
   });
 }
@@ -54,11 +72,23 @@ async function turnOnPush() {
   note("Notifications are on. You can close this page.");
 }
 
-async function start() {
+/** A connected page acknowledges each message, and the relay then sends no push. So a hidden page closes. */
+async function followVisibility() {
+  const change = ++visibilityChanges;
+  if (!document.hidden) {
+    await client.connect();
+    return;
+  }
+  await Promise.race([sending, new Promise((resolve) => setTimeout(resolve, SEND_PATIENCE))]);
+  if (change === visibilityChanges) await client.close();
+}
+
+async function pairFromLink() {
   const code = decodeURIComponent(location.hash.slice(1));
   history.replaceState(null, "", location.pathname); // a code works only once
+  if (!code) return;
   const isPaired = await client.connect();
-  if (!code || (isPaired && !confirm("Replace the current pairing?"))) return;
+  if (isPaired && !confirm("Replace the current pairing?")) return;
   await client.unpair();
   await client.pair(code);
 }
@@ -66,4 +96,7 @@ async function start() {
 element("push").onclick = () => turnOnPush().catch(note);
 element("unpair").onclick = () => client.unpair().catch(note);
 addEventListener("hashchange", () => location.reload());
-start().catch(note);
+await pairFromLink().catch(note);
+document.addEventListener("visibilitychange", () => followVisibility().catch(note));
+addEventListener("focus", () => followVisibility().catch(note)); // of two windows, both can be visible
+await followVisibility().catch(note);

@@ -34,8 +34,8 @@ const RELAYS = [
 ];
 
 async function startLocalStack(t, pushHost) {
-  const stack = startProgram("env", t, `TMPDIR=${work}`, "BLINDPOST_TRY_LISTEN=127.0.0.1:0", `BLINDPOST_WEB_PUSH_HOSTS=${pushHost}`, `${root}bin/local-lambda`);
-  return { url: await stack.says(/^Relay: +(\S+)\n/m) };
+  const stack = startProgram("env", t, `TMPDIR=${work}`, "BLINDPOST_TRY_LISTEN=127.0.0.1:0", `BLINDPOST_WEB_PUSH_HOSTS=${pushHost}`, `${root}bin/local-lambda`, "-control");
+  return { ...stack, url: await stack.says(/^Relay: +(\S+)\n/m) };
 }
 
 async function setUp(t, start) {
@@ -44,7 +44,7 @@ async function setUp(t, start) {
   const relay = await start(t, service.host);
   const computer = startProgram(`${root}bin/own-app`, t, "-relay", relay.url, "-listen", "127.0.0.1:0");
   const link = await computer.says(/Open (\S+)\n/);
-  return { service, computer, link };
+  return { service, relay, computer, link, code: decodeURIComponent(link.split("#")[1]) };
 }
 
 test("the package exports what it declares, and depends on nothing", async () => {
@@ -62,8 +62,7 @@ test("packing again gives the same bytes", () => {
 
 for (const { name, takesLargeFrames, start } of RELAYS) {
   test(`a client in Node pairs, sends, is pushed to, is replaced and logs out: ${name}`, async (t) => {
-    const { service, computer, link } = await setUp(t, start);
-    const code = decodeURIComponent(link.split("#")[1]);
+    const { service, computer, code } = await setUp(t, start);
     const store = memoryStore();
     const received = [];
     const errors = [];
@@ -107,7 +106,7 @@ for (const { name, takesLargeFrames, start } of RELAYS) {
     await computer.says(/logged out, and is revoked/);
   });
 
-  test(`the example's page pairs, rings while closed, answers and is revoked: ${name}`, async (t) => {
+  test(`the example's page pairs, rings while hidden or closed, answers and is revoked: ${name}`, async (t) => {
     const { service, computer, link } = await setUp(t, start);
     const [page] = link.split("#");
     const phone = await startPhone(t, "chromium", service);
@@ -119,6 +118,26 @@ for (const { name, takesLargeFrames, start } of RELAYS) {
     await first.press("#push");
     await first.shows("#note", "Notifications are on");
     assert.deepEqual(await first.page.evaluate(raceOnIndexedDB), { winners: 1, keepsWinner: true, isEmptied: true });
+
+    computer.type("Ready?");
+    await first.shows("#question", "Ready?");
+    await first.fill("input", "yes");
+    await first.page.evaluate(answerWhenHidden);
+    await phone.lock(first);
+    await computer.says(/Answer: "yes"/);
+    await first.shows("#status", "closed");
+    computer.type("Hungry?");
+    await phone.notified(page, "Own app: Hungry?");
+    await first.page.bringToFront();
+    await first.shows("#question", "Hungry?");
+    await first.fill("input", "no");
+    await phone.lock(first);
+    await first.shows("#status", "closed");
+    await first.page.bringToFront();
+    await first.press("#answer");
+    await computer.says(/Answer: "no"/);
+    await phone.lock(first);
+    await first.shows("#status", "closed");
     await first.close();
 
     computer.type("Tea or coffee?");
@@ -126,19 +145,124 @@ for (const { name, takesLargeFrames, start } of RELAYS) {
     const second = await phone.open(page);
     await second.shows("#question", "Tea or coffee?");
     const third = await phone.open(page);
-    await second.shows("#status", "replaced");
+    await second.lacks("#question");
     await third.shows("#question", "Tea or coffee?");
     await third.fill("input", "tea");
     await third.press("#answer");
     await computer.says(/Answer: "tea"/);
+    computer.type("Sugar?");
+    await third.shows("#question", "Sugar?");
+    await third.close();
+    await second.page.bringToFront();
+    await second.shows("#question", "Sugar?");
+    await second.shows("#status", "The computer is online");
 
     computer.input("");
     assert.equal(await computer.status(), 0, computer.output());
-    await third.shows("#status", "revoked");
-    await third.press("#unpair");
-    await third.shows("#status", "unpaired");
-    await third.close();
+    await second.shows("#status", "revoked");
+    await second.press("#unpair");
+    await second.shows("#status", "unpaired");
+    await second.close();
   });
+
+  test(`a live message reaches a connected computer, and its sender learns of an absent one: ${name}`, async (t) => {
+    const { computer, client } = await pairInNode(t, start);
+    await client.sendLive("answer", { text: "now" });
+    await computer.says(/Answer: "now"/);
+    await computer.kill();
+    await until(() => client.isComputerOnline, (isOnline) => !isOnline);
+    await assert.rejects(client.sendLive("answer"), { code: "offline", message: /computer is offline/ });
+  });
+
+  test(`the computer reports the message of a restored store with a slow clock: ${name}`, async (t) => {
+    const { computer, client, store } = await pairInNode(t, start);
+    await client.send("answer");
+    const backup = await store.get();
+    const later = Date.now() + 3600000;
+    const clock = t.mock.method(Date, "now", () => later);
+    await client.send("answer");
+    clock.mock.restore();
+    await client.close();
+    await store.compareAndSet(await store.get(), backup);
+    await client.connect();
+    await client.send("answer");
+    await computer.says(/dropped a message: counter was seen before/);
+  });
+}
+
+for (const [service, token, formsOf] of [
+  ["apns", "ab".repeat(32), (body) => [{ aps: body.aps, d: body.d }]],
+  ["fcm", "instance:APA91b-_x", ({ fcmV1Message: { message } }) => [message, message.data]],
+]) {
+  test(`a token of ${service} gets pushes through SNS, which decryptPush reads`, async (t) => {
+    const { relay, computer, client, store } = await pairInNode(t, startLocalStack);
+    await client.setPushToken("fcm", "outdated");
+    await client.setPushToken(service, token);
+    await client.close();
+    computer.type("Tea?");
+    await computer.says(/Push: /);
+    computer.type("x".repeat(5000)); // this one becomes a wake
+    await computer.says(/Push: [^]*Push: /);
+    relay.type("pushes");
+    await relay.says(/^done$/m);
+    const pushes = [...relay.stdout().matchAll(/^SNS (\S+) (\{.*)$/gm)];
+    assert.deepEqual(pushes.map(([, to]) => to), [token, token]);
+    const [question, wake] = pushes.map(([, , body]) => formsOf(JSON.parse(body)));
+    for (const data of question) assert.equal((await api.decryptPush(store, data)).text, "Tea?");
+    for (const data of wake) assert.equal(await api.decryptPush(store, data), undefined);
+  });
+}
+
+test("pair names a certificate that Node does not trust", async (t) => {
+  const { code } = await setUp(t, RELAYS[0].start);
+  const client = new api.Client({ store: memoryStore(), WebSocket: require("ws"), onMessage() {} });
+  await assert.rejects(client.pair(code), { code: "pairing_failed", message: /self-signed certificate/ });
+});
+
+test("the manual's React component pairs and receives under StrictMode, also after a reload", async (t) => {
+  const { service, computer, link, code } = await setUp(t, startLocalStack);
+  const [, component] = readFileSync(`${root}docs/clients.md`, "utf8").match(/```jsx\n([^]*?)```/);
+  const contents = `${component}
+    import { StrictMode } from "react";
+    import { createRoot } from "react-dom/client";
+    createRoot(document.querySelector("main")).render(<StrictMode><Phone code={${JSON.stringify(code)}} /></StrictMode>);`;
+  const modules = `${root}.tools/react/node_modules`;
+  require(`${modules}/esbuild`).buildSync({
+    stdin: { contents, loader: "jsx", resolveDir: web },
+    bundle: true,
+    jsx: "automatic",
+    define: { "process.env.NODE_ENV": '"development"' },
+    nodePaths: [modules],
+    outfile: `${web}/react.js`,
+  });
+  writeFileSync(`${web}/react.html`, '<!doctype html><meta charset="utf-8"><main></main><script src="react.js"></script>');
+
+  const phone = await startPhone(t, "chromium", service);
+  const tab = await phone.open(new URL("react.html", link).href);
+  await tab.shows("p", await computer.says(/show ([\d ]+)\?/));
+  computer.type("y");
+  computer.type("Tea?");
+  await tab.shows("p", "Tea?");
+  await tab.page.reload();
+  computer.type("Milk?");
+  await tab.shows("p", "Milk?");
+  await tab.close();
+});
+
+async function pairInNode(t, start) {
+  const { relay, computer, code } = await setUp(t, start);
+  const store = memoryStore();
+  const client = new api.Client({ store, WebSocket: TrustingSocket, onMessage() {} });
+  t.after(() => client.close());
+  await client.pair(code);
+  computer.type("y");
+  await until(() => client.isComputerOnline, Boolean);
+  return { relay, computer, client, store };
+}
+
+/** Runs in the page: it taps Answer at the last moment before the example learns that it is hidden. */
+function answerWhenHidden() {
+  addEventListener("visibilitychange", () => document.querySelector("#answer").click(), { capture: true, once: true });
 }
 
 /** Runs in the page: ten connections to the database try the same compare-and-set at once. */
