@@ -38,7 +38,7 @@
 //	relay pass DURATION                 advance its clock, with a sweep for each minute
 //	relay stop | kill                   end it in good order, or kill it
 //	relay start [FLAGS | -clock]        start it again, with the flags from before unless there are others
-//	push STATUS                         let the push service answer with this HTTP status from now on
+//	push STATUS                         let the push service answer with this HTTP status from now on, or with 0 never
 //
 // In `make test-scripts-lambda` each relay is a [Lambda]. Its flags must be settings of the functions, its folder stays
 // empty, and stop and kill make it unreachable. $RELAY_APP is the web app's address.

@@ -33,6 +33,7 @@ func NewPushService(t testing.TB, cert tls.Certificate) *PushService {
 	server.TLS = &tls.Config{Certificates: []tls.Certificate{cert}}
 	server.StartTLS()
 	t.Cleanup(server.Close)
+	t.Cleanup(server.CloseClientConnections) // Close would wait for an unanswered push
 	s.Host = server.Listener.Addr().String()
 	return s
 }
@@ -47,9 +48,14 @@ func (s *PushService) receive(w http.ResponseWriter, r *http.Request) {
 		s.t.Errorf("this is no Web Push: %d bytes with %v", len(body), r.Header)
 	}
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	s.unseen[strings.TrimPrefix(r.URL.Path, "/")]++
-	w.WriteHeader(s.status)
+	status := s.status
+	s.mu.Unlock()
+	if status == 0 {
+		<-r.Context().Done()
+		return
+	}
+	w.WriteHeader(status)
 }
 
 // Subscribe returns the push token of a phone.
@@ -67,7 +73,7 @@ func Subscription(t testing.TB, endpoint string) string {
 	return fmt.Sprintf(`{"endpoint":%q,"keys":{"p256dh":%q,"auth":%q}}`, endpoint, encode(key.PublicKey().Bytes()), encode([]byte(rand.Text()[:16])))
 }
 
-// Answer sets the HTTP status for later pushes.
+// Answer sets the HTTP status for later pushes. With 0 they get no answer.
 func (s *PushService) Answer(status int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

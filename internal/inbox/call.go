@@ -47,6 +47,8 @@ type target struct {
 	// of the push is known or no longer matters.
 	checkAt time.Time
 	settled bool
+	// mayBePushed says that a report may have been about this message, or may have been lost with a connection.
+	mayBePushed bool
 
 	// previewed is true once the relay has stored a notification that is too long for a push. The fields above then
 	// track its preview, a shortened copy that is pushed instead.
@@ -261,7 +263,7 @@ func (m *Machine) Stored(now time.Time, msg *Message, r Result) {
 	msg.storedAt = now
 	for _, t := range msg.targets {
 		t.result = &r
-		t.checkAt = now.Add(t.call.reportWait())
+		t.checkAt = now.Add(t.reportWait())
 	}
 	p := m.phone(msg.To)
 	if p == nil {

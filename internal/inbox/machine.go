@@ -204,6 +204,7 @@ func (m *Machine) Connected(now time.Time, link Link) {
 		p.fresh = false
 		p.repeatLive(now)
 		m.awaitAcksAgain(now, p)
+		m.notePossiblePush(p)
 		if p.storing != nil { // the transport sends it again
 			m.budget.spend(now, false)
 		}

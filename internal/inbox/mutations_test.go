@@ -38,6 +38,7 @@ func TestMutations(t *testing.T) {
 		{"a lost report is not made up for", "reach.go", "t.stored() && m.dueOrSchedule(now, t.checkAt)", "false", "TestSimulation"},
 		{"an announcement outgrows its push", "cards.go", "len(encode(a)) > maxPushed", "false", "TestSimulation"},
 		{"a wrong clock hides a card", "plain.go", "p.clockOffset > plainClockSlack", "false", "TestSimulation"},
+		{"no failure counts as a push", "requirepush.go", `s.Push == "" || !m.pushFailedDuring(t)`, "false", "TestSimulation"},
 		{"a connection counts as a push", "reach.go", "return ackWait", "return time.Second", "TestSimulation"},
 		{"a notification gets a new number after a kill", "snapshot.go", "t.number = n.Numbers[name]", "t.number = 0", "TestSimulation"},
 		{"a repeated call gets a new number", "snapshot.go", "p.unconfirmed = slices.Clone(saved.Unconfirmed)", "", "TestSimulation"},

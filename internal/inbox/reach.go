@@ -41,11 +41,11 @@ type query struct {
 }
 
 // reportWait is how long a report of the push is awaited before the relay is asked.
-func (c *Call) reportWait() time.Duration {
+func (t *target) reportWait() time.Duration {
 	switch {
-	case c.request != nil:
+	case t.call.request != nil:
 		return 11 * time.Second // a relay pushes to a phone that seems connected after 10 s of silence
-	case c.options.RequirePush:
+	case t.needsEvidence() && !t.isTracked():
 		return ackWait
 	}
 	return 2 * time.Second
@@ -94,10 +94,15 @@ func (m *Machine) Queried(now time.Time, r Report, err error) {
 		if i := slices.IndexFunc(r.Phones, func(s PhoneState) bool { return s.Key == p.key }); i >= 0 {
 			p.setState(r.Phones[i])
 		}
+		m.settleReached(p, r)
 		for t := range m.targetsOf(p) {
-			if !t.settled && t.stored() && !asked.sent.Before(t.checkAt) {
+			switch {
+			case t.settled || !t.stored() || asked.sent.Before(t.checkAt):
+			case m.awaitsEvidence(t):
+				t.recheckLater(now)
+			default:
 				// A phone that is still connected has taken the message, unless its push has failed since.
-				m.settle(t, !p.state.Online || p.state.FailedAt.Add(m.clockOffset).After(t.call.began))
+				m.settle(t, !p.state.Online || m.pushFailedDuring(t))
 			}
 		}
 	}
@@ -117,9 +122,11 @@ func (m *Machine) Pushed(now time.Time, r Report) {
 		}
 		p.setState(s)
 		p.forgetOldPushes(now)
-		// A report does not say which message was pushed. So a failure is applied to all sent messages, and a success
-		// only to the oldest notification; for a request, the relay is queried later. With RequirePush, a success counts
-		// only when every pushed message has had a report.
+		m.settleReached(p, r)
+		m.notePossiblePush(p)
+		// A report names only tracked messages. So a failure is applied to all sent messages, and a success only to the
+		// oldest notification; for a request, the relay is queried later. With RequirePush and a relay that does not track,
+		// a success counts only when every pushed message has had a report.
 		p.unreported = p.unreported[min(1, len(p.unreported)):]
 		var oldest *Message
 		for t := range m.targetsOf(p) {
@@ -132,7 +139,7 @@ func (m *Machine) Pushed(now time.Time, r Report) {
 			}
 			succeeded := t.message == oldest
 			if t.call.options.RequirePush {
-				succeeded = pushedNote && len(p.unreported) == 0
+				succeeded = pushedNote && !t.isTracked() && len(p.unreported) == 0
 			}
 			if s.Push != "" || succeeded {
 				m.settle(t, true)
@@ -155,12 +162,12 @@ func (p *phone) forgetOldPushes(now time.Time) {
 	})
 }
 
-// awaitAcksAgain postpones the queries for notifications with RequirePush, after a phone may have reconnected. The
-// relay then restarts its timeout for the phone's acknowledgements. Until that timeout has passed, a phone that is
+// awaitAcksAgain postpones the queries for untracked notifications with RequirePush, after a phone may have reconnected.
+// The relay then restarts its timeout for the phone's acknowledgements. Until that timeout has passed, a phone that is
 // reported as online may still not have the notification.
 func (m *Machine) awaitAcksAgain(now time.Time, p *phone) {
 	for t := range m.targetsOf(p) {
-		if t.call.note != nil && t.call.options.RequirePush {
+		if t.needsEvidence() && !t.isTracked() {
 			t.checkAt = now.Add(ackWait)
 		}
 	}

@@ -53,6 +53,7 @@ func (m *Machine) send(now time.Time, p *phone, msg *Message) {
 	msg.To = p.key
 	p.lastServed = now
 	if !msg.Live {
+		msg.Tag = m.tagFor(msg)
 		p.storing = msg
 		p.expectPush(now, msg)
 	}

@@ -272,6 +272,8 @@ type Message struct {
 	Urgency Urgency
 	// Priority is PriorityLow, PriorityHigh or empty.
 	Priority string
+	// Tag, if not 0, asks the relay to track the message; see [Report].
+	Tag uint64
 
 	// targets are what the message delivers.
 	targets   []*target
@@ -310,11 +312,15 @@ type Link struct {
 	MessageLimit int
 	// Reports says that the relay tells the states of phones.
 	Reports bool
+	// Tracks says that it also tells which messages with a tag have reached them.
+	Tracks bool
 }
 
 // Report is what the relay says about phones.
 type Report struct {
 	Phones []PhoneState
+	// Reached has the tags of the recent messages that each phone has acknowledged, or whose push was accepted.
+	Reached map[Key][]uint64
 	// Clock is the relay's time.
 	Clock time.Time
 }

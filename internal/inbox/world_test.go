@@ -42,6 +42,9 @@ type world struct {
 	ids    int
 	// lossy loses some reports of pushes. reports is false for a relay that makes none.
 	lossy, reports bool
+	// tracks is false for a relay that ignores tags. jobDelay holds back its pushes and its timeouts.
+	tracks   bool
+	jobDelay time.Duration
 
 	// The network is down until workingSince, and the computer sleeps until awake. epoch grows with each outage, which
 	// discards what is in transit. alive is true while the connection works, and seemsAlive until the computer notices its
@@ -119,6 +122,7 @@ type device struct {
 	push       inbox.Problem
 	failedAt   time.Time
 	mailbox    []*held
+	reached    []uint64
 	// outbox has its stored answers that the computer has not got.
 	outbox   []inbox.Payload
 	outcomes map[string]bool
@@ -136,7 +140,7 @@ type plainItem struct {
 }
 
 func newWorld(seed uint64, fail func(string, ...any)) *world {
-	w := &world{rng: rand.New(rand.NewPCG(seed, 0)), now: time.Unix(1_800_000_000, 0), fail: fail, reports: true, mailboxCap: 200}
+	w := &world{rng: rand.New(rand.NewPCG(seed, 0)), now: time.Unix(1_800_000_000, 0), fail: fail, reports: true, tracks: true, mailboxCap: 200}
 	w.m = inbox.NewMachine(inbox.Config{Label: "desk", ConnectTimeout: 10 * time.Second, RunID: "run0"}, w.now)
 	w.workingSince = w.now
 	return w
@@ -292,7 +296,9 @@ func (w *world) connect() {
 	for _, h := range w.held {
 		w.write(h)
 	}
-	w.computer(func() { w.m.Connected(w.now, inbox.Link{MessageLimit: rateLimit, Reports: w.reports}) })
+	w.computer(func() {
+		w.m.Connected(w.now, inbox.Link{MessageLimit: rateLimit, Reports: w.reports, Tracks: w.reports && w.tracks})
+	})
 	for _, d := range w.phones {
 		w.flush(d)
 		if d.page == visible {
@@ -423,7 +429,7 @@ func (w *world) store(d *device, h *held) {
 		silence = pushSilence
 		h.frozenAt = w.now
 	}
-	w.after(silence+w.between(50*time.Millisecond, 800*time.Millisecond), func() {
+	w.after(silence+w.jobDelay+w.between(50*time.Millisecond, 800*time.Millisecond), func() {
 		if h.Urgency != inbox.UrgencyNone && slices.Contains(d.mailbox, h) {
 			w.pushTo(d, h, silence)
 		}
@@ -445,6 +451,9 @@ func (w *world) pushTo(d *device, h *held, silence time.Duration) {
 }
 
 func (w *world) ring(d *device, h *held, at time.Time) {
+	if h.Tag != 0 {
+		d.reached = append(d.reached, h.Tag)
+	}
 	for _, c := range h.about {
 		if first, before := c.rung[d]; !before || at.Before(first) {
 			c.rung[d] = at
@@ -453,10 +462,11 @@ func (w *world) ring(d *device, h *held, at time.Time) {
 }
 
 func (w *world) report(phones ...*device) inbox.Report {
-	r := inbox.Report{Clock: w.now}
+	r := inbox.Report{Clock: w.now, Reached: map[inbox.Key][]uint64{}}
 	for _, d := range phones {
-		overdue := slices.ContainsFunc(d.mailbox, func(h *held) bool { return !h.frozenAt.IsZero() && w.now.Sub(h.frozenAt) >= pushSilence })
-		r.Phones = append(r.Phones, inbox.PhoneState{Key: d.key, Online: d.page != closed && !overdue, Push: d.push, FailedAt: d.failedAt})
+		overdue := slices.ContainsFunc(d.mailbox, func(h *held) bool { return !h.frozenAt.IsZero() && w.now.Sub(h.frozenAt) >= pushSilence+w.jobDelay })
+		r.Reached[d.key] = d.reached
+		r.Phones = append(r.Phones, inbox.PhoneState{Key: d.key, Online: d.page != closed && !overdue, LastContact: d.since, Push: d.push, FailedAt: d.failedAt})
 	}
 	return r
 }

@@ -120,6 +120,8 @@ func offeringAcks(auth AuthFunc, reports bool) AuthFunc {
 type admission struct {
 	ns   NamespaceID
 	acks bool
+	// tracks says that the states of clients name the tags of the messages that have reached them.
+	tracks bool
 	// reports says that the relay sends the states of clients; messageLimit is 0 if it does not
 	// name its limit.
 	reports      bool
@@ -167,6 +169,7 @@ func handshake(ctx context.Context, c frameCarrier, auth AuthFunc) (a admission,
 		ns:           id,
 		acks:         ok.GetAcks(),
 		reports:      ok.GetAcks() && ok.GetClientStates(),
+		tracks:       ok.GetTracking(),
 		messageLimit: ok.GetMessageLimit(),
 		alarms:       ok.GetAcks() && ok.GetAlarms(),
 	}, true, nil

@@ -22,7 +22,7 @@ func (in *Inbox) handle(e Event) {
 		switch e := e.(type) {
 		case Connected:
 			a := in.agent.lastAdmission()
-			m.Connected(now, inbox.Link{MessageLimit: int(min(a.messageLimit, math.MaxInt32)), Reports: a.reports})
+			m.Connected(now, inbox.Link{MessageLimit: int(min(a.messageLimit, math.MaxInt32)), Reports: a.reports, Tracks: a.tracks})
 		case Disconnected:
 			m.Disconnected(now, e.Err)
 		case PresenceChange:
@@ -65,12 +65,13 @@ func readReport(states *skaldpb.ClientStates) inbox.Report {
 		}
 		return time.UnixMilli(int64(ms))
 	}
-	r := inbox.Report{Clock: date(states.GetNowMs())}
+	r := inbox.Report{Clock: date(states.GetNowMs()), Reached: map[inbox.Key][]uint64{}}
 	for _, c := range states.GetClients() {
 		key, err := ParsePublicKey(c.GetKey())
 		if err != nil {
 			continue
 		}
+		r.Reached[key] = c.GetReached()
 		problem, known := pushProblems[c.GetPush()]
 		if !known {
 			problem = inbox.PushUnknown
@@ -146,7 +147,7 @@ func (t transport) Submit(ctx context.Context, m *inbox.Message) func() inbox.Re
 // hints tells the relay how to store and push m. Every inbox message is expendable, which means that a full
 // mailbox may drop it to make room for a newer one. entryHints describes the other fields.
 func (t transport) hints(m *inbox.Message) entryHints {
-	h := entryHints{expendable: true, transient: m.Transient, urgency: map[inbox.Urgency]skaldpb.Urgency{
+	h := entryHints{expendable: true, transient: m.Transient, tag: m.Tag, urgency: map[inbox.Urgency]skaldpb.Urgency{
 		inbox.UrgencyNone: skaldpb.Urgency_URGENCY_NONE, inbox.UrgencyLow: skaldpb.Urgency_URGENCY_LOW}[m.Urgency]}
 	switch m.Priority {
 	case inbox.PriorityLow:

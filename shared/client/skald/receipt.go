@@ -44,6 +44,8 @@ type entryHints struct {
 	topic    uint64
 	urgency  skaldpb.Urgency
 	priority skaldpb.Priority
+	// A non-zero tag appears in the recipient's state once the message is pushed or delivered.
+	tag uint64
 }
 
 func hintsOf(options []SubmitOption) entryHints {
@@ -66,6 +68,7 @@ func (h entryHints) writeTo(e *skaldpb.Entry) {
 	e.Transient = h.transient
 	e.TtlSeconds = h.ttlSeconds
 	e.Topic = h.topic
+	e.Tag = h.tag
 	e.Urgency = h.urgency
 	e.Priority = h.priority
 }

@@ -324,6 +324,7 @@ func (au *authenticator) welcome(ctx context.Context, c *core.Conn, auth *skaldp
 		answer.Acks = true
 		answer.MessageLimit = au.messageLimit()
 		answer.ClientStates = wantsClientStates(auth)
+		answer.Tracking = answer.ClientStates
 		answer.Alarms = auth.GetAlarms() && c.Role == roleAgent
 	}
 	if err := au.answerWebPush(ctx, auth, self, ok.GetAuthOk()); err != nil {

@@ -8,6 +8,7 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
 	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/wake"
 	"blindpost/shared/table"
 )
 
@@ -91,6 +92,7 @@ func (d *Dialect) clientState(m *core.Member, online bool, s core.PushStatus) *s
 		contact = d.deps.Now()
 	}
 	state := &skaldpb.ClientState{Key: key, Online: online, LastContactMs: uint64(contact.UnixMilli()), Push: pushStates[s.State], Reason: s.Reason}
+	state.Reached = wake.Reached(m)
 	if !s.FailedAt.IsZero() {
 		state.FailedAtMs = uint64(s.FailedAt.UnixMilli())
 	}

@@ -210,6 +210,9 @@ func (d *Dialect) messageEntry(ctx context.Context, c *core.Conn, b *batch, in *
 		msg.Order = &mailbox.Order{Stream: b.stream, ID: in.GetId(), After: in.GetAfter()}
 		msg.Expendable = in.GetExpendable()
 		msg.Hints = hintsOf(in)
+		if c.Role == roleAgent {
+			msg.Tag = in.GetTag()
+		}
 	} else if d.deps.Distributed { // one process never handles an envelope twice
 		msg.Series = b.seriesFor(to)
 	}

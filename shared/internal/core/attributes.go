@@ -39,7 +39,12 @@ const (
 	AttrPushedUnconfirmed = "uw"  // see Member.WokenUnheard
 	AttrAckOverdue        = "ao"  // see Member.AckOverdue
 	AttrPushFailure       = "px"  // the last failure of a push, and the hash of the token that it was for
+	AttrTracked           = "tg"  // the recent messages that have a tag, and whether each was pushed
 )
+
+// AttrConfirmed is the attribute of a member item in which the mailbox keeps the number of the stored frame that
+// was confirmed last.
+const AttrConfirmed = "cf"
 
 // Attributes of a removal item.
 const (

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"maps"
 	"strings"
 	"time"
 
@@ -98,6 +99,15 @@ func (m *Member) removedLastSeen() time.Time { return time.UnixMilli(m.attrs[att
 // ConnectedAt is when the current connection of a member was made, on Lambda. It is an earlier time if a
 // release that does not write it has handled the join.
 func ConnectedAt(m *Member) time.Time { return time.UnixMilli(m.attrs[attrConnAt].Num()) }
+
+// WithKept returns a copy of m for which [Member.Kept] returns v under this name.
+func WithKept(m *Member, name string, v table.Value) *Member {
+	changed := *m
+	changed.attrs = table.Attrs{}
+	maps.Copy(changed.attrs, m.attrs)
+	changed.attrs[name] = v
+	return &changed
+}
 
 // lastConnected is now if the member may still be connected.
 func (m *Member) lastConnected(now time.Time) time.Time {

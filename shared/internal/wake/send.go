@@ -140,10 +140,12 @@ func (w *Waker) sendOrRetry(ctx context.Context, m *core.Member, n push.Notifica
 	outcome := w.send(ctx, m, n)
 	if outcome == nil {
 		w.liveness.pushed(ctx, m, b)
-	} else if ctx.Err() != nil {
+		return w.recordAccepted(ctx, m, n.Kind, b.Seq)
+	}
+	if ctx.Err() != nil {
 		return outcome
 	}
-	if err := w.recordOutcome(ctx, m, false, outcome); err != nil || outcome == nil || errors.Is(outcome, push.ErrTokenGone) {
+	if err := w.recordOutcome(ctx, m, false, outcome); err != nil || errors.Is(outcome, push.ErrTokenGone) {
 		return err
 	}
 	w.logFailure(ctx, n, outcome)

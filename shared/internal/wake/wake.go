@@ -9,7 +9,7 @@
 //     failures a push with content becomes a wake, so that the end of an outage causes no storm. A
 //     push that went out and got no answer may have rung, so it is repeated only twice.
 //   - The outcome of each attempt goes to the protocol's [core.PushReporter]. It is written to the
-//     member item only if it differs from the last.
+//     member item only if it differs from the last, or if the message is tracked (tracked.go).
 //   - The job of a wake is sent before its time is written, so a crash in between causes a
 //     duplicate and never a loss.
 package wake

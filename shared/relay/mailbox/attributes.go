@@ -1,5 +1,7 @@
 package mailbox
 
+import "blindpost/shared/internal/core"
+
 // Attribute names of stored items. Every installation has them in its table, so a name must never
 // change its meaning.
 
@@ -9,7 +11,7 @@ const (
 	attrStored    = "n"    // how many stored frames are in the queue, expired ones included
 	attrEphemeral = "tn"   // how many entries are valid for one connection only (live messages, presence)
 	attrNotices   = "on"   // how many notices are in the queue
-	attrConfirmed = "cf"   // the number of the stored frame that was confirmed last
+	attrConfirmed = core.AttrConfirmed
 
 	attrFence     = "f." // followed by a sender's lane (queue id): the epoch of its newest connection that has sent
 	attrLastFrame = "i." // prefix of the id of the last frame that a sender has put into the queue, or of its Order

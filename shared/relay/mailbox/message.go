@@ -26,6 +26,8 @@ type Message struct {
 	Expendable bool
 	// Hints are for a stored message.
 	Hints Hints
+	// Tag, if not 0, makes the relay record whether a stored message has been pushed or delivered.
+	Tag uint64
 
 	senderItem *core.Member
 	quota      core.Quota

@@ -9,6 +9,7 @@ import (
 	"blindpost/shared/base/memo"
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/internal/trail"
+	"blindpost/shared/internal/wake"
 	"blindpost/shared/table"
 )
 
@@ -58,6 +59,7 @@ func (qs *queueStore) appendOps(m recipient, e *entry, msg *Message) []table.Op 
 			update.Set[lastFrame(sender.Lane())] = table.String(id)
 			update.Set[lastSeq(sender.Lane())] = table.Number(e.seq)
 		}
+		wake.Track(&update, m.Member, e.seq, msg.Tag, qs.deps.Now())
 	}
 	return append([]table.Op{update}, e.putOps(m.Lane, qs.deps.Now(), qs.deps.Limits().MessageTTL)...)
 }

@@ -1324,6 +1324,7 @@ type AuthOk struct {
 	MessageLimit  uint32                 `protobuf:"varint,1004,opt,name=message_limit,json=messageLimit,proto3" json:"message_limit,omitempty"`  // with acks: messages a minute on this connection; 0 = not said, the largest value = no limit
 	ClientStates  bool                   `protobuf:"varint,1005,opt,name=client_states,json=clientStates,proto3" json:"client_states,omitempty"`  // the relay has the ClientStates command and reports
 	Alarms        bool                   `protobuf:"varint,1006,opt,name=alarms,proto3" json:"alarms,omitempty"`                                  // the relay has the AlarmCommand
+	Tracking      bool                   `protobuf:"varint,1007,opt,name=tracking,proto3" json:"tracking,omitempty"`                              // with client_states: the relay has Entry.tag and ClientState.reached
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1410,6 +1411,13 @@ func (x *AuthOk) GetClientStates() bool {
 func (x *AuthOk) GetAlarms() bool {
 	if x != nil {
 		return x.Alarms
+	}
+	return false
+}
+
+func (x *AuthOk) GetTracking() bool {
+	if x != nil {
+		return x.Tracking
 	}
 	return false
 }
@@ -1907,6 +1915,7 @@ type Entry struct {
 	Topic         uint64                 `protobuf:"fixed64,7,opt,name=topic,proto3" json:"topic,omitempty"`                            // opaque; 0 = none. A later message of this sender with the same topic replaces it
 	Urgency       Urgency                `protobuf:"varint,8,opt,name=urgency,proto3,enum=skald.relay.v2.Urgency" json:"urgency,omitempty"`
 	Priority      Priority               `protobuf:"varint,9,opt,name=priority,proto3,enum=skald.relay.v2.Priority" json:"priority,omitempty"` // orders the expendable messages of a full mailbox
+	Tag           uint64                 `protobuf:"fixed64,10,opt,name=tag,proto3" json:"tag,omitempty"`                                      // of an agent's stored message; 0 = none. See ClientState.reached
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2002,6 +2011,13 @@ func (x *Entry) GetPriority() Priority {
 		return x.Priority
 	}
 	return Priority_PRIORITY_UNSPECIFIED
+}
+
+func (x *Entry) GetTag() uint64 {
+	if x != nil {
+		return x.Tag
+	}
+	return 0
 }
 
 type Results struct {
@@ -2273,6 +2289,7 @@ type ClientState struct {
 	Push          PushState              `protobuf:"varint,4,opt,name=push,proto3,enum=skald.relay.v2.PushState" json:"push,omitempty"`
 	FailedAtMs    uint64                 `protobuf:"varint,5,opt,name=failed_at_ms,json=failedAtMs,proto3" json:"failed_at_ms,omitempty"` // when a push last failed; it stays after a recovery
 	Reason        string                 `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`                              // the provider's reason for that failure
+	Reached       []uint64               `protobuf:"fixed64,7,rep,packed,name=reached,proto3" json:"reached,omitempty"`                   // the tags of recent messages that were delivered, or whose push was accepted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2347,6 +2364,13 @@ func (x *ClientState) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *ClientState) GetReached() []uint64 {
+	if x != nil {
+		return x.Reached
+	}
+	return nil
 }
 
 // Without set and cancel it lists the alarms of the namespace.
@@ -2698,7 +2722,7 @@ const file_relay_proto_rawDesc = "" +
 	"\x11client_x25519_pub\x18\x03 \x01(\fR\x0fclientX25519Pub\x12#\n" +
 	"\rpairing_token\x18\x04 \x01(\fR\fpairingToken\x12!\n" +
 	"\fdevice_token\x18\x05 \x01(\tR\vdeviceToken\x124\n" +
-	"\bplatform\x18\x06 \x01(\x0e2\x18.skald.relay.v2.PlatformR\bplatform\"\x94\x02\n" +
+	"\bplatform\x18\x06 \x01(\x0e2\x18.skald.relay.v2.PlatformR\bplatform\"\xb1\x02\n" +
 	"\x06AuthOk\x12!\n" +
 	"\fnamespace_id\x18\x01 \x01(\fR\vnamespaceId\x12\x13\n" +
 	"\x04acks\x18\xe8\a \x01(\bR\x04acks\x12!\n" +
@@ -2708,7 +2732,8 @@ const file_relay_proto_rawDesc = "" +
 	"\rweb_push_gone\x18\xeb\a \x01(\bR\vwebPushGone\x12$\n" +
 	"\rmessage_limit\x18\xec\a \x01(\rR\fmessageLimit\x12$\n" +
 	"\rclient_states\x18\xed\a \x01(\bR\fclientStates\x12\x17\n" +
-	"\x06alarms\x18\xee\a \x01(\bR\x06alarms\"9\n" +
+	"\x06alarms\x18\xee\a \x01(\bR\x06alarms\x12\x1b\n" +
+	"\btracking\x18\xef\a \x01(\bR\btracking\"9\n" +
 	"\tAuthError\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\"%\n" +
@@ -2735,7 +2760,7 @@ const file_relay_proto_rawDesc = "" +
 	"\bEnvelope\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x16\n" +
 	"\x06stream\x18\x02 \x01(\x06R\x06stream\x12/\n" +
-	"\aentries\x18\x03 \x03(\v2\x15.skald.relay.v2.EntryR\aentries\"\xbd\x02\n" +
+	"\aentries\x18\x03 \x03(\v2\x15.skald.relay.v2.EntryR\aentries\"\xcf\x02\n" +
 	"\x05Entry\x120\n" +
 	"\x05frame\x18\x01 \x01(\v2\x1a.skald.relay.v2.RelayFrameR\x05frame\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x14\n" +
@@ -2748,7 +2773,9 @@ const file_relay_proto_rawDesc = "" +
 	"\ttransient\x18\x06 \x01(\bR\ttransient\x12\x14\n" +
 	"\x05topic\x18\a \x01(\x06R\x05topic\x121\n" +
 	"\aurgency\x18\b \x01(\x0e2\x17.skald.relay.v2.UrgencyR\aurgency\x124\n" +
-	"\bpriority\x18\t \x01(\x0e2\x18.skald.relay.v2.PriorityR\bpriority\"W\n" +
+	"\bpriority\x18\t \x01(\x0e2\x18.skald.relay.v2.PriorityR\bpriority\x12\x10\n" +
+	"\x03tag\x18\n" +
+	" \x01(\x06R\x03tag\"W\n" +
 	"\aResults\x12\x1a\n" +
 	"\benvelope\x18\x01 \x01(\x04R\benvelope\x120\n" +
 	"\aresults\x18\x02 \x03(\v2\x16.skald.relay.v2.ResultR\aresults\"x\n" +
@@ -2765,7 +2792,7 @@ const file_relay_proto_rawDesc = "" +
 	"\aclients\x18\x01 \x03(\v2\x1b.skald.relay.v2.ClientStateR\aclients\x12\x15\n" +
 	"\x06now_ms\x18\x02 \x01(\x04R\x05nowMs\x12\x1d\n" +
 	"\n" +
-	"after_push\x18\x03 \x01(\bR\tafterPush\"\xc8\x01\n" +
+	"after_push\x18\x03 \x01(\bR\tafterPush\"\xe2\x01\n" +
 	"\vClientState\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x16\n" +
 	"\x06online\x18\x02 \x01(\bR\x06online\x12&\n" +
@@ -2773,7 +2800,8 @@ const file_relay_proto_rawDesc = "" +
 	"\x04push\x18\x04 \x01(\x0e2\x19.skald.relay.v2.PushStateR\x04push\x12 \n" +
 	"\ffailed_at_ms\x18\x05 \x01(\x04R\n" +
 	"failedAtMs\x12\x16\n" +
-	"\x06reason\x18\x06 \x01(\tR\x06reason\"O\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x18\n" +
+	"\areached\x18\a \x03(\x06R\areached\"O\n" +
 	"\fAlarmCommand\x12'\n" +
 	"\x03set\x18\x01 \x01(\v2\x15.skald.relay.v2.AlarmR\x03set\x12\x16\n" +
 	"\x06cancel\x18\x02 \x01(\fR\x06cancel\"u\n" +

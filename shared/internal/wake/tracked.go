@@ -1,0 +1,144 @@
+package wake
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"time"
+
+	"blindpost/shared/internal/core"
+	"blindpost/shared/push"
+	"blindpost/shared/table"
+)
+
+// A sender that must know whether a message has reached its recipient gives it a tag. The recipient's item lists
+// these tracked messages, and says which were pushed, so the sender can still find out if a report is lost.
+
+// These limits keep the member item small, because each stored message writes it.
+const (
+	maxTracked = 64
+	trackedFor = time.Hour
+)
+
+// trackedMessage is one record of core.AttrTracked. Its binary layout is stored.
+type trackedMessage struct {
+	Tag      uint64
+	Seq      int64
+	StoredAt uint32 // Unix seconds
+	Pushed   bool
+}
+
+// trackedMessages are ordered oldest first.
+type trackedMessages []trackedMessage
+
+func trackedOf(m *core.Member) trackedMessages {
+	raw := m.Kept(core.AttrTracked).Raw()
+	if len(raw) == 0 {
+		return nil
+	}
+	all := make(trackedMessages, len(raw)/binary.Size(trackedMessage{}))
+	_, _ = binary.Decode(raw, binary.BigEndian, all) // raw is long enough
+	return all
+}
+
+func (all trackedMessages) value() table.Value {
+	raw, _ := binary.Append(nil, binary.BigEndian, all) // the records have a fixed size
+	return table.Bytes(raw)
+}
+
+func ifTrackedUnchanged(m *core.Member) table.Cond {
+	if v := m.Kept(core.AttrTracked); v.Kind() != 0 {
+		return table.IfEqual(core.AttrTracked, v)
+	}
+	return table.IfNone(core.AttrTracked)
+}
+
+// Track extends the update of m that stores message seq. It forgets old tracked messages, and tracks the new one
+// unless tag is 0.
+func Track(update *table.Op, m *core.Member, seq int64, tag uint64, now time.Time) {
+	all := trackedOf(m)
+	kept := slices.DeleteFunc(all, func(t trackedMessage) bool {
+		return now.Sub(time.Unix(int64(t.StoredAt), 0)) > trackedFor
+	})
+	if tag == 0 && len(kept) == len(all) {
+		return
+	}
+	if tag != 0 {
+		kept = append(kept, trackedMessage{Tag: tag, Seq: seq, StoredAt: uint32(now.Unix())})
+	}
+	update.Conds = append(update.Conds, ifTrackedUnchanged(m))
+	if len(kept) == 0 {
+		update.Remove = append(update.Remove, core.AttrTracked)
+		return
+	}
+	update.Set[core.AttrTracked] = kept[max(0, len(kept)-maxTracked):].value()
+}
+
+// Reached returns the tags of the messages that were pushed to m, or that m has confirmed.
+func Reached(m *core.Member) (tags []uint64) {
+	for _, t := range trackedOf(m) {
+		if t.Pushed || t.Seq <= m.Kept(core.AttrConfirmed).Num() {
+			tags = append(tags, t.Tag)
+		}
+	}
+	return tags
+}
+
+// newlyPushed returns the numbers of the tracked messages for which a push is the first. A push with content is for
+// message seq alone, and a wake is for all that were stored when m was read.
+func newlyPushed(m *core.Member, kind push.Kind, seq int64) (numbers []int64) {
+	for _, t := range trackedOf(m) {
+		if !t.Pushed && (kind == push.Wake || t.Seq == seq) {
+			numbers = append(numbers, t.Seq)
+		}
+	}
+	return numbers
+}
+
+// withPushed returns the value of core.AttrTracked in which the messages with these numbers are pushed.
+func withPushed(m *core.Member, numbers []int64) table.Value {
+	all := trackedOf(m)
+	for i := range all {
+		if slices.Contains(numbers, all[i].Seq) {
+			all[i].Pushed = true
+		}
+	}
+	return all.value()
+}
+
+// recordAccepted is recordOutcome for a push that the provider has accepted. The report and the member item each
+// tell the sender, so either may fail. Failing the job instead would ring the phone again.
+func (w *Waker) recordAccepted(ctx context.Context, m *core.Member, kind push.Kind, seq int64) error {
+	numbers := newlyPushed(m, kind, seq)
+	if len(numbers) == 0 {
+		return w.recordOutcome(ctx, m, false, nil)
+	}
+	reported := core.WithKept(m, core.AttrTracked, withPushed(m, numbers))
+	if err := w.recordOutcome(ctx, reported, false, nil); err != nil {
+		return err
+	}
+	if err := w.savePushed(ctx, m, numbers); err != nil {
+		w.env.Log.WarnContext(ctx, "failed to record the push of a tracked message", "error", err)
+	}
+	return nil
+}
+
+func (w *Waker) savePushed(ctx context.Context, m *core.Member, numbers []int64) error {
+	for range w.env.Retry.Attempts(ctx) {
+		set := table.Attrs{core.AttrTracked: withPushed(m, numbers)}
+		_, err := w.env.Table.Write(ctx, m.WriteOp(set, m.IfLane(), ifTrackedUnchanged(m)))
+		if !errors.Is(err, table.ErrCondition) {
+			return err
+		}
+		latest, err := w.members.Get(ctx, m.Group, m.Key)
+		if err != nil || latest == nil {
+			return err
+		}
+		if latest.Lane != m.Lane || len(trackedOf(latest)) == 0 {
+			return nil
+		}
+		m = latest
+	}
+	return table.ErrBusy
+}
