@@ -15,7 +15,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/internal/shellquote"
 )
 
 // result is how a command has ended.
@@ -31,7 +30,7 @@ type result struct {
 
 // execute runs the command until it ends, and passes on its output and the signals. With mayReadBack it prepares
 // for [streams.readBack].
-func execute(child *exec.Cmd, e cli.Env, signals chan os.Signal, mayReadBack bool) result {
+func execute(child *exec.Cmd, p program, e cli.Env, signals chan os.Signal, mayReadBack bool) result {
 	s, err := connectStreams(child, e)
 	if mayReadBack {
 		for _, d := range s.direct {
@@ -63,14 +62,15 @@ func execute(child *exec.Cmd, e cli.Env, signals chan os.Signal, mayReadBack boo
 		r.status, r.signal = wait(child, signals, forwarding)
 	}
 	r.took = time.Since(began)
+	s.markEnd()
 	ended()
 	switch lost := awaitOutput(&copying, signals); {
 	case errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist):
 		r.status = statusNotFound
-		r.err = startError(child, err)
+		r.err = p.explain(err)
 	case err != nil:
 		r.status = statusNotExecutable
-		r.err = startError(child, err)
+		r.err = p.explain(err)
 	case lost != nil:
 		r.err = fmt.Errorf("output was lost: %w", lost)
 	default:
@@ -127,10 +127,6 @@ func awaitOutput(copying *errgroup.Group, signals <-chan os.Signal) error {
 			return errors.New("its reader has stalled")
 		}
 	}
-}
-
-func startError(child *exec.Cmd, err error) error {
-	return fmt.Errorf("%s: %w", shellquote.Visible(child.Args[0]), withoutOperation(err))
 }
 
 // withoutOperation removes the name of the system call and its path from an error.

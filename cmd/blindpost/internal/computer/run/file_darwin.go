@@ -18,13 +18,21 @@ func pathOf(file *os.File) (string, error) {
 	return unix.ByteSliceToString(path), err
 }
 
-func isOnFullFileSystem(file *os.File) bool {
-	var space unix.Statfs_t
-	if err := unix.Fstatfs(int(file.Fd()), &space); err != nil || space.Blocks == 0 {
-		return false
+// hasPath reports whether the file was opened in a file system, which an anonymous pipe was not.
+func hasPath(file *os.File) bool {
+	_, err := pathOf(file)
+	return err == nil
+}
+
+func spaceOf(file *os.File) space {
+	var stats unix.Statfs_t
+	if err := unix.Fstatfs(int(file.Fd()), &stats); err != nil {
+		return space{}
 	}
+	usable := stats.Bavail
 	if os.Geteuid() == 0 {
-		return space.Bfree == 0
+		usable = stats.Bfree
 	}
-	return space.Bavail == 0
+	blockSize := uint64(stats.Bsize)
+	return space{size: stats.Blocks * blockSize, usable: usable * blockSize}
 }

@@ -15,42 +15,58 @@ func pathOf(file *os.File) (string, error) {
 	return fmt.Sprintf("/proc/self/fd/%d", file.Fd()), nil
 }
 
-func isOnFullFileSystem(file *os.File) bool {
-	var space unix.Statfs_t
-	if err := unix.Fstatfs(int(file.Fd()), &space); err != nil {
-		return false
-	}
-	return isFull(space, os.Geteuid() == 0, kernelReserve(file))
+// hasPath reports whether the file was opened in a file system. The link of an anonymous pipe reads "pipe:[N]".
+func hasPath(file *os.File) bool {
+	link, _ := pathOf(file)
+	target, err := os.Readlink(link)
+	return err == nil && filepath.IsAbs(target)
 }
 
-// isFull reports whether a file system has a size, and no block that the user may use. Root may use the reserved
-// blocks, except those that the kernel keeps for itself.
-func isFull(space unix.Statfs_t, isRoot bool, keptByKernel uint64) bool {
-	if space.Blocks == 0 || space.Bavail > 0 {
-		return false
+func spaceOf(file *os.File) space {
+	var stats unix.Statfs_t
+	if err := unix.Fstatfs(int(file.Fd()), &stats); err != nil {
+		return space{}
 	}
-	if !isRoot || uint32(space.Type) == unix.BTRFS_SUPER_MAGIC { // Btrfs reserves nothing for root
-		return true
+	usable := stats.Bavail
+	if os.Geteuid() == 0 {
+		usable = blocksForRoot(stats, kernelReserve(file, stats.Blocks))
 	}
-	return space.Bfree <= keptByKernel
+	blockSize := uint64(stats.Frsize)
+	return space{size: stats.Blocks * blockSize, usable: usable * blockSize}
 }
 
-// kernelReserve returns the number of blocks that ext4 counts as free, but refuses even to root. It is 0 for other
-// file systems.
-func kernelReserve(file *os.File) uint64 {
+// blocksForRoot returns the number of free blocks that root may use. They include the reserved ones, except those
+// that the kernel keeps for itself.
+func blocksForRoot(stats unix.Statfs_t, keptByKernel uint64) uint64 {
+	if uint32(stats.Type) == unix.BTRFS_SUPER_MAGIC { // Btrfs reserves nothing for root
+		return stats.Bavail
+	}
+	return max(stats.Bavail, stats.Bfree-min(stats.Bfree, keptByKernel))
+}
+
+// kernelReserve returns the number of blocks that ext4 counts as free, but refuses even to root. Where that cannot be
+// read, as below a container's overlay, it returns ext4's default for a file system of so many blocks.
+func kernelReserve(file *os.File, blocks uint64) uint64 {
+	reserve, err := readKernelReserve(file)
+	if err != nil {
+		return min(blocks/50, 4096)
+	}
+	return reserve
+}
+
+func readKernelReserve(file *os.File) (uint64, error) {
 	var info unix.Stat_t
 	if err := unix.Fstat(int(file.Fd()), &info); err != nil {
-		return 0
+		return 0, err
 	}
 	number := uint64(info.Dev) //nolint:unconvert // it has 32 bits on MIPS
 	device, err := os.Readlink(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(number), unix.Minor(number)))
 	if err != nil {
-		return 0
+		return 0, err
 	}
 	text, err := os.ReadFile(filepath.Join("/sys/fs/ext4", filepath.Base(device), "reserved_clusters"))
 	if err != nil {
-		return 0
+		return 0, err
 	}
-	blocks, _ := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64)
-	return blocks
+	return strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64)
 }

@@ -11,4 +11,6 @@ import (
 
 func pathOf(*os.File) (string, error) { return "", errors.ErrUnsupported }
 
-func isOnFullFileSystem(*os.File) bool { return false }
+func hasPath(*os.File) bool { return false }
+
+func spaceOf(*os.File) space { return space{} }

@@ -20,17 +20,22 @@ func pathOf(file *os.File) (string, error) {
 	return windows.UTF16ToString(path), err
 }
 
-func isOnFullFileSystem(file *os.File) bool {
+// hasPath is asked only of pipes, and those of Windows are not in a file system.
+func hasPath(*os.File) bool { return false }
+
+func spaceOf(file *os.File) space {
 	path, err := pathOf(file)
 	if err != nil {
-		return false
+		return space{}
 	}
 	folder, _ := filepath.Split(path)
 	name, err := windows.UTF16PtrFromString(folder)
 	if err != nil {
-		return false
+		return space{}
 	}
-	var available, size uint64
-	err = windows.GetDiskFreeSpaceEx(name, &available, &size, nil)
-	return err == nil && size > 0 && available == 0
+	var s space
+	if err := windows.GetDiskFreeSpaceEx(name, &s.usable, &s.size, nil); err != nil {
+		return space{}
+	}
+	return s
 }

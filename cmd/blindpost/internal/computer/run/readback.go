@@ -19,28 +19,32 @@ const (
 	// readBackBytes is how much of a file's end is read. It is far more than a report holds, because colours and
 	// progress bars can be most of it.
 	readBackBytes = 1 << 20
-	// precedingBytes is how much of a file's old content is compared to detect a truncation.
-	precedingBytes = 1024
+	// comparedBytes is how much of a file's old content is compared to detect a truncation.
+	comparedBytes = 1024
 	// lastOutputWait is how long a process that the job has left behind may still add to the report. The tee of
 	// a script that logs writes the last lines after the script has ended, and then ends too.
 	lastOutputWait = time.Second
-	// quietTime is how long a file must keep its size to count as complete.
-	quietTime = 50 * time.Millisecond
+	// quietTime is how long a file must keep its size to count as complete. A filter such as ts may still be
+	// starting when a short job ends.
+	quietTime = 400 * time.Millisecond
+	// sizePollInterval is how often the size is read during that wait.
+	sizePollInterval = 25 * time.Millisecond
 )
 
-// directFile is a file or a device to which the job writes through its own descriptor.
+// directFile is a file, a device or a named pipe to which the job writes through its own descriptor.
 type directFile struct {
 	// name is what messages call the stream.
 	name   string
 	file   *os.File
 	record io.Writer
 
-	// before describes the file at the job's start.
-	before fs.FileInfo
+	// before describes the file at the job's start, and atEnd at its end.
+	before, atEnd fs.FileInfo
 	// start is the offset of the job's first write.
 	start int64
 	// preceding has the bytes just before start. If they change, the file was truncated and has grown again.
 	preceding []byte
+	old       oldContent
 	// unreadable is the error of markStart.
 	unreadable error
 }
@@ -56,8 +60,12 @@ func (d *directFile) markStart() error {
 	if err != nil {
 		return err
 	}
+	d.old, err = readOldContent(reader, d.before.Size())
+	if err != nil {
+		return err
+	}
 	d.start = d.writeOffset(d.before.Size())
-	d.preceding, err = readRange(reader, d.start-precedingBytes, d.start)
+	d.preceding, err = readRange(reader, d.start-comparedBytes, d.start)
 	return err
 }
 
@@ -94,58 +102,84 @@ func (d *directFile) writeOffset(size int64) int64 {
 	return min(offset, size)
 }
 
-// readBack records the end of what was written since markStart.
-func (d *directFile) readBack() error {
+// readBack records the end of what was written since markStart. leftOut says that it has left out lines that may be old.
+func (d *directFile) readBack() (leftOut bool, _ error) {
 	if d.unreadable != nil {
-		return d.unreadable
+		return false, d.unreadable
 	}
 	reader, err := d.openReader()
 	if err != nil {
-		return err
+		return false, err
 	}
 	defer reader.Close()
-	after, err := statWhenQuiet(reader)
+	after, isQuiet, err := statWhenQuiet(reader)
 	if err != nil {
-		return err
+		return false, err
 	}
-	start, end := d.writtenRange(reader, after)
-	data, err := readEnd(reader, start, end)
+	if !isQuiet && d.atEnd != nil {
+		after = d.atEnd // the lines of a writer that goes on would push out those of the job
+	}
+	written := d.writtenRange(reader, after)
+	data, err := readEnd(reader, written.start, written.end)
 	if err != nil {
-		return err
+		return false, err
 	}
-	_, err = d.record.Write(withoutHole(data))
-	return err
+	text := withoutHole(data)
+	kept := text
+	if written.mayHaveOldLines {
+		kept = d.old.removeFrom(text)
+		if d.old.mayHaveUnknownLines(reader) {
+			kept = nil
+		}
+	}
+	_, err = d.record.Write(kept)
+	return len(kept) < len(text), err
 }
 
-// writtenRange returns the part of the file that was written while the job ran.
-func (d *directFile) writtenRange(reader *os.File, after fs.FileInfo) (start, end int64) {
+// fileRange is a part of a log.
+type fileRange struct {
+	start, end      int64
+	mayHaveOldLines bool
+}
+
+// writtenRange returns the part of the file that holds what was written while the job ran.
+func (d *directFile) writtenRange(reader *os.File, after fs.FileInfo) fileRange {
 	size := after.Size()
-	preceding, err := readRange(reader, d.start-precedingBytes, d.start)
+	wholeFile := fileRange{end: size, mayHaveOldLines: true}
+	preceding, err := readRange(reader, d.start-comparedBytes, d.start)
 	wasOverwritten := err == nil && !bytes.Equal(preceding, d.preceding)
 	if size < d.before.Size() || wasOverwritten {
-		return 0, size
+		return wholeFile
 	}
+	offset := d.writeOffset(size)
 	if size > d.before.Size() {
-		return d.start, size
+		return fileRange{start: d.start, end: size, mayHaveOldLines: offset < d.before.Size()}
 	}
-	end = d.writeOffset(size)
-	if end == d.start && !after.ModTime().Equal(d.before.ModTime()) {
-		return 0, size // the job has truncated the file, and written the same as in its last run
+	if offset == d.start && !after.ModTime().Equal(d.before.ModTime()) {
+		return wholeFile // it was only touched, or was truncated and has grown to the same size
 	}
-	return d.start, end
+	return fileRange{start: d.start, end: offset}
 }
 
-// statWhenQuiet waits until a file has stopped growing, for lastOutputWait at most.
-func statWhenQuiet(file *os.File) (fs.FileInfo, error) {
-	deadline := time.Now().Add(lastOutputWait)
+// statWhenQuiet waits until a file has kept its size for quietTime, but for lastOutputWait at most.
+func statWhenQuiet(file *os.File) (_ fs.FileInfo, isQuiet bool, _ error) {
+	began := time.Now()
+	lastChange := began
 	lastSize := int64(-1)
 	for {
 		info, err := file.Stat()
-		if err != nil || info.Size() == lastSize || time.Now().After(deadline) {
-			return info, err
+		if err != nil {
+			return nil, false, err
 		}
-		lastSize = info.Size()
-		time.Sleep(quietTime)
+		if info.Size() != lastSize {
+			lastSize = info.Size()
+			lastChange = time.Now()
+		}
+		isQuiet = time.Since(lastChange) >= quietTime
+		if isQuiet || time.Since(began) >= lastOutputWait {
+			return info, isQuiet, nil
+		}
+		time.Sleep(sizePollInterval)
 	}
 }
 

@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
-	"path/filepath"
 	"slices"
 	"syscall"
 	"time"
@@ -50,9 +49,9 @@ type command struct {
 	source            string
 	tail              int
 	argv              []string
+	program           program
 	expect, expectEnd time.Duration
-	// client is created only once, because it may read its credentials from a pipe.
-	client daemon.Client
+	client            daemon.Client
 }
 
 func newCommand(e cli.Env) *command {
@@ -96,6 +95,8 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 	if errors.Is(child.Err, exec.ErrDot) {
 		child.Err = nil // the user's PATH says so
 	}
+	c.program = findProgram(c.argv[0])
+	child.Err = cmp.Or(child.Err, c.program.missing) // so that --ask does not send shell syntax either
 	child.Env = e.ChildEnviron()
 	child.Stdin = e.Stdin
 	if c.ask && child.Err == nil {
@@ -111,7 +112,7 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 	if ctx.Err() != nil {
 		return c.Fail(statusNotRun, fmt.Errorf("not run: %w", context.Cause(ctx)))
 	}
-	r := execute(child, e, signals, c.tail > 0)
+	r := execute(child, c.program, e, signals, c.tail > 0)
 	reporting, stopReporting := reportContext(ctx, signals)
 	defer stopReporting()
 	c.afterEnd(reporting, r)
@@ -160,7 +161,7 @@ func (c *command) read(args []string) error {
 
 // name is what titles call the job. It has no arguments, which may hold a password, because a locked phone shows titles.
 func (c *command) name() string {
-	return readable.Cut(cmp.Or(c.title, shellquote.Visible(filepath.Base(c.argv[0]))), 120, " … ")
+	return readable.Cut(cmp.Or(c.title, c.program.name()), 120, " … ")
 }
 
 // approval returns nil if a phone has said yes to the command line.

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
+	"sync"
 	"syscall"
 
 	"golang.org/x/term"
@@ -16,7 +17,7 @@ import (
 
 // streams connects a job's standard output and standard error to their destinations. The job writes to a file or a
 // device itself, because it must see a failed write before it deletes what it believes it has saved. Output for a
-// terminal, a pipe or the null device cannot be read back for the report, so run copies it.
+// terminal, an anonymous pipe or the null device cannot be read back for the report, so run copies it.
 type streams struct {
 	transcript *transcript
 	copied     []*output
@@ -68,8 +69,8 @@ func (s *streams) connect(name string, destination, record io.Writer) (*os.File,
 // checkSpace returns an error if one of the job's files is on a full file system.
 func (s *streams) checkSpace() error {
 	for _, d := range s.direct {
-		if isRegular(d.file) && isOnFullFileSystem(d.file) {
-			return fmt.Errorf("%s may have been lost, because its file system is full", d.name)
+		if isRegular(d.file) && spaceOf(d.file).isFull() {
+			return fmt.Errorf("%s may have been lost, because its file system is full or nearly full", d.name)
 		}
 	}
 	return nil
@@ -85,21 +86,41 @@ func (s *streams) hasUndelivered() bool {
 	return false
 }
 
-// readBack adds to the transcript what the job has written to files.
-func (s *streams) readBack() {
+// markEnd notes the size of each file when the job has just ended.
+func (s *streams) markEnd() {
 	for _, d := range s.direct {
-		if err := d.readBack(); err != nil {
-			remark := fmt.Sprintf("Its %s could not be read back: %v.", d.name, withoutOperation(err))
-			s.transcript.remarks = append(s.transcript.remarks, remark)
-		}
+		d.atEnd = stat(d.file)
 	}
+}
+
+// readBack adds to the transcript what the job has written to files. It waits for all of them at the same time.
+func (s *streams) readBack() {
+	remarks := make([]string, len(s.direct))
+	var reading sync.WaitGroup
+	for i, d := range s.direct {
+		reading.Go(func() {
+			leftOut, err := d.readBack()
+			if err != nil {
+				remarks[i] = fmt.Sprintf("Its %s could not be read back: %v.", d.name, withoutOperation(err))
+			} else if leftOut {
+				remarks[i] = fmt.Sprintf("Lines of its %s that may be from an earlier run are left out.", d.name)
+			}
+		})
+	}
+	reading.Wait()
+	s.transcript.remarks = remarks
 }
 
 // belongsToJob reports whether the job should write to the file directly, instead of through a pipe to run.
 func belongsToJob(file *os.File) bool {
 	info := stat(file)
-	if info == nil || isPipe(file) {
+	if info == nil {
 		return false
+	}
+	if isPipe(file) {
+		// A named pipe refuses writes only until it has a new reader. A pipe to run cannot imitate that, because it
+		// cannot be opened again once it is closed.
+		return hasPath(file)
 	}
 	return !isNullDevice(info) && !isTerminal(file)
 }

@@ -15,21 +15,34 @@ import (
 )
 
 func TestIsFull(t *testing.T) {
+	for s, want := range map[space]bool{
+		{}:                                   false,
+		{size: 1 << 40}:                      true,
+		{size: 1 << 40, usable: 4 << 20}:     false,
+		{size: 300 << 20, usable: 984 << 10}: true,
+		{size: 16 << 20, usable: 4 << 10}:    true,
+		{size: 2 << 20, usable: 1 << 20}:     false,
+	} {
+		if got := s.isFull(); got != want {
+			t.Errorf("%+v.isFull() = %v, want %v", s, got, want)
+		}
+	}
+}
+
+func TestBlocksForRoot(t *testing.T) {
 	const keptByKernel = 20
 	for _, c := range []struct {
-		name             string
-		space            unix.Statfs_t
-		forUser, forRoot bool
+		name  string
+		stats unix.Statfs_t
+		want  uint64
 	}{
-		{"no size", unix.Statfs_t{}, false, false},
-		{"one block", unix.Statfs_t{Blocks: 1000, Bfree: 71, Bavail: 1}, false, false},
-		{"only root's reserve", unix.Statfs_t{Blocks: 1000, Bfree: 70}, true, false},
-		{"only the kernel's reserve", unix.Statfs_t{Blocks: 1000, Bfree: keptByKernel}, true, true},
+		{"no reserve", unix.Statfs_t{Bfree: 30, Bavail: 30}, 30},
+		{"only root's reserve", unix.Statfs_t{Bfree: 70}, 50},
+		{"only the kernel's reserve", unix.Statfs_t{Bfree: keptByKernel}, 0},
+		{"a part of the kernel's reserve", unix.Statfs_t{Bfree: 5}, 0},
 	} {
-		for isRoot, want := range map[bool]bool{false: c.forUser, true: c.forRoot} {
-			if got := isFull(c.space, isRoot, keptByKernel); got != want {
-				t.Errorf("isFull(%s, isRoot=%v) = %v, want %v", c.name, isRoot, got, want)
-			}
+		if got := blocksForRoot(c.stats, keptByKernel); got != c.want {
+			t.Errorf("blocksForRoot(%s) = %d, want %d", c.name, got, c.want)
 		}
 	}
 }
