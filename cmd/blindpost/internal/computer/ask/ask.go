@@ -78,7 +78,7 @@ func RunAsk(ctx context.Context, e cli.Env, args []string) int {
 }
 
 func (c *askCommand) ask(ctx context.Context) (daemon.Answer, error) {
-	client := c.Client() // only one, because the file of a secret may be a pipe
+	client := c.Client()
 	stop := c.announceWait(ctx, client)
 	defer stop()
 	if c.picture.IsZero() {

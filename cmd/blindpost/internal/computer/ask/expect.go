@@ -60,7 +60,7 @@ func RunExpect(ctx context.Context, e cli.Env, args []string) int {
 	} else if c.cancel {
 		run = c.sendCancel
 	}
-	client := c.Client() // only one, because the file of a secret may be a pipe
+	client := c.Client()
 	if err := run(ctx, client); err != nil {
 		return c.failed(failureStatus(ctx, err), err)
 	}

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"flag"
 	"io"
+	"regexp"
 	"strings"
+	"unicode"
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
@@ -35,6 +37,7 @@ type notifyCommand struct {
 
 func newNotify(e cli.Env) *notifyCommand {
 	c := &notifyCommand{sender: newSender(e, "notify", notifyAbout, daemon.NotifyTime, "`time` to wait for a relay that is slow or limits the rate")}
+	c.IsText = isText
 	n := &c.notification
 	c.StringVar(&n.Title, "title", "", "`text` above the notification (default: this computer's name)")
 	c.SourceFlag(&n.Source)
@@ -59,6 +62,16 @@ func newNotify(e cli.Env) *notifyCommand {
 	c.QueueFlag()
 	c.RepeatFlag()
 	return c
+}
+
+var flagShape = regexp.MustCompile(`^--?[a-z]+(-[a-z]+)*$`)
+
+// isText recognises texts such as "-5 °C" and "-- No entries --". Only notify guesses in this way, because a flag that
+// another command took for a text could weaken an approval.
+func isText(arg string) bool {
+	beforeValue, _, _ := strings.Cut(strings.TrimSpace(arg), "=") // in a script with CR LF, the argument - ends in a CR
+	space := strings.IndexFunc(beforeValue, unicode.IsSpace)
+	return space >= 0 && !flagShape.MatchString(beforeValue[:space])
 }
 
 // NotifyFlags are the flags of `blindpost notify`.

@@ -26,8 +26,11 @@ type Command struct {
 	Env cli.Env
 	// State is the value of --state.
 	State string
+	// IsText, if set, reports whether an argument that begins with a dash is a text instead of a flag.
+	IsText func(arg string) bool
 
 	usage, about string
+	clients      daemon.Clients
 }
 
 // New makes a command. Its help shows usage behind the name, and about above the flags.
@@ -74,6 +77,9 @@ func (c *Command) ParseSplit(args []string) (words, literal []string, err error)
 // FlagLength returns how many of the first arguments are one flag with its value: 0, 1 or 2.
 func (c *Command) FlagLength(args []string) int {
 	if len(args) == 0 || !isFlag(args[0]) {
+		return 0
+	}
+	if c.IsText != nil && c.IsText(args[0]) {
 		return 0
 	}
 	if f := c.Lookup(strings.TrimPrefix(args[0][1:], "-")); f != nil && len(args) > 1 {
@@ -124,7 +130,7 @@ func (c *Command) Note(format string, args ...any) {
 }
 
 // Client returns a new client of the state's background process.
-func (c *Command) Client() daemon.Client { return daemon.NewClient(c.State, c.Env) }
+func (c *Command) Client() daemon.Client { return c.clients.New(c.State, c.Env) }
 
 // PrintJSON prints one line in which every character that could act on a terminal is an escape.
 func PrintJSON(w io.Writer, v any) error {

@@ -135,13 +135,18 @@ func (c *command) notify(ctx context.Context, n inbox.Notification, o daemon.Opt
 
 // phonesAlarms sets alarms for the phones of --phone.
 type phonesAlarms struct {
-	daemon.Client
+	// client makes one for each call, so that a replaced secret takes effect.
+	client func() daemon.Client
 	phones []string
 }
 
 func (a phonesAlarms) CheckInBridged(ctx context.Context, in inbox.CheckIn, o daemon.Options) error {
 	o.Phones = a.phones
-	return a.Client.CheckInBridged(ctx, in, o)
+	return a.client().CheckInBridged(ctx, in, o)
+}
+
+func (a phonesAlarms) CancelBridged(ctx context.Context, name string, o daemon.Options) error {
+	return a.client().CancelBridged(ctx, name, o)
 }
 
 // resumeEvery is how soon the outbox is taken up again after its background process has ended.
@@ -207,7 +212,7 @@ func (c *command) serve(ctx context.Context, token string) error {
 	}
 	go c.resumeOutbox(ctx)
 	handler := newHandler(token, c.perMinute, c.notify, c.Note)
-	handler.alarms = phonesAlarms{c.Client(), c.phones}
+	handler.alarms = phonesAlarms{c.Client, c.phones}
 	handler.repeat = c.repeat
 	handler.ready = func(ctx context.Context) error { return c.client().CheckReady(ctx, c.phones, connectTime) }
 	if c.pictures {

@@ -19,7 +19,7 @@ const controlTimeout = 30 * time.Second
 // a yes, so that all commands agree on them. A Client is safe for concurrent use.
 type Client struct {
 	environ []string
-	// place is evaluated once, because the file of a secret may be a pipe.
+	// place is evaluated once, so that all calls of a client use the same state.
 	place func() (Place, error)
 	// outboxDir is that of [Client.WithOutboxIn].
 	outboxDir string
@@ -29,9 +29,16 @@ type Client struct {
 
 // NewClient returns the client of a state file, or of the environment's secret if the state is the default one.
 // What is wrong with either is the error of the first call.
-func NewClient(state string, e cli.Env) Client {
+func NewClient(state string, e cli.Env) Client { return new(Clients).New(state, e) }
+
+// Clients makes the clients of one command, which share a secret that comes through a pipe. Its zero value is ready,
+// and it is safe for concurrent use.
+type Clients struct{ secretFile secretFile }
+
+// New is like [NewClient].
+func (c *Clients) New(state string, e cli.Env) Client {
 	return Client{environ: e.Environ, mayReplace: true, place: sync.OnceValues(func() (Place, error) {
-		return Choose(state, cli.Env{Environ: e.Environ})
+		return choose(state, cli.Env{Environ: e.Environ}, &c.secretFile)
 	})}
 }
 

@@ -90,37 +90,29 @@ func (p Place) hasSeed(seed skald.Seed) bool {
 	return err == nil && state.Seed == seed
 }
 
-// Choose is [Find] and [Place.Chosen]. With a secret it does not look for the default state, because the home may be
-// out of reach.
-func Choose(state string, e cli.Env) (Place, error) {
+// Choose returns the place that calls use: that of the environment's secret if there is one and the state is the
+// default one, and otherwise that of the state.
+func Choose(state string, e cli.Env) (Place, error) { return choose(state, e, new(secretFile)) }
+
+func choose(state string, e cli.Env, file *secretFile) (Place, error) {
 	if e.HasSecret() && state == e.StateFile("ask") {
-		return Place{state: state}.withSecret(e)
+		return Place{state: state}.withSecret(e, file) // without Find, because the home may be out of reach
 	}
 	p, err := Find(state)
-	if err != nil {
+	switch {
+	case err != nil:
 		return p, err
+	case e.HasSecret() && p.isDefault(e.Environ):
+		return p.withSecret(e, file)
+	case p.state == "":
+		return p, errors.New("there is no default location for the state: set HOME, or name a file with --state FILE")
 	}
-	return p.Chosen(e)
-}
-
-// Chosen returns the place that calls use: that of the environment's secret if there is one and p is the default
-// state, and otherwise p.
-func (p Place) Chosen(e cli.Env) (Place, error) {
-	if p.secret != nil {
-		return p, nil
-	}
-	if !e.HasSecret() || !p.isDefault(e.Environ) {
-		if p.state == "" {
-			return p, errors.New("there is no default location for the state: set HOME, or name a file with --state FILE")
-		}
-		return p, nil
-	}
-	return p.withSecret(e)
+	return p, nil
 }
 
 // withSecret returns the place of the environment's secret, or p with an error.
-func (p Place) withSecret(e cli.Env) (Place, error) {
-	s, err := readSecret(e)
+func (p Place) withSecret(e cli.Env, file *secretFile) (Place, error) {
+	s, err := readSecret(e, file)
 	if err != nil {
 		return p, err
 	}
@@ -137,20 +129,20 @@ func (p Place) withSecret(e cli.Env) (Place, error) {
 }
 
 // readSecret never puts any of the value into an error, nor a file's name that is the value by mistake.
-func readSecret(e cli.Env) (*secret, error) {
+func readSecret(e cli.Env, file *secretFile) (*secret, error) {
 	s := &secret{value: e.Variable(cli.SecretVariable), source: cli.SecretVariable}
-	if file := e.Variable(cli.SecretFileVariable); file != "" {
+	if path := e.Variable(cli.SecretFileVariable); path != "" {
 		var content []byte
 		var err error
 		switch {
 		case s.value != "":
 			return nil, fmt.Errorf("both %s and %s are set: keep one", cli.SecretVariable, cli.SecretFileVariable)
-		case strings.Contains(file, secretPrefix):
+		case strings.Contains(path, secretPrefix):
 			return nil, fmt.Errorf("%s takes the name of a file; the value itself belongs in %s", cli.SecretFileVariable, cli.SecretVariable)
-		case file == fromStdin && e.Stdin != nil:
+		case path == fromStdin && e.Stdin != nil:
 			content, err = io.ReadAll(io.LimitReader(e.Stdin, textfile.MaxState))
 		default:
-			content, err = textfile.Read(file, textfile.MaxState)
+			content, err = file.read(path)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("failed to read %s: %w", cli.SecretFileVariable, err)

@@ -33,7 +33,7 @@ func exportedSecret(t *testing.T) string {
 }
 
 func secretFrom(value string) (*secret, error) {
-	return readSecret(cli.Env{Environ: []string{cli.SecretVariable + "=" + value}})
+	return readSecret(cli.Env{Environ: []string{cli.SecretVariable + "=" + value}}, new(secretFile))
 }
 
 func TestASecretSurvivesBeingPasted(t *testing.T) {
