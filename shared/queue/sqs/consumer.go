@@ -60,7 +60,9 @@ type ConsumerOptions struct {
 	// GiveUp, if set, is called for a message whose last run has failed. If it reports true, the
 	// message is deleted, and the rest of its group runs in the next delivery. If it reports false,
 	// the message is delivered again and the rest overtakes it. After an error the rest waits.
-	// With GiveUp, the redrive policy must allow more deliveries than MaxAttempts.
+	// It is called only for a message that had at least half of the delivery's time to itself.
+	// With GiveUp, the redrive policy must allow more deliveries than MaxAttempts, at least one
+	// more for each message of a batch.
 	GiveUp func(context.Context, Message) (bool, error)
 	// Margin is how much earlier the handlers' deadline is than the invocation's. Lambda kills the
 	// function at its deadline, and the consumer must report the failures before that. Default is 2
@@ -139,6 +141,7 @@ func (c *Consumer) Consume(ctx context.Context, e events.SQSEvent, handle func(c
 // runGroup runs the records of one group in order, and stores the result of each in failed.
 func (c *Consumer) runGroup(ctx context.Context, records []events.SQSMessage, indices []int, failed []error, handle func(context.Context, Message) error) {
 	overtakes := false
+	fairTime := timeLeft(ctx) / 2
 	for n, i := range indices {
 		if ctx.Err() != nil {
 			return // a message that has not run must not be given up
@@ -153,9 +156,18 @@ func (c *Consumer) runGroup(ctx context.Context, records []events.SQSMessage, in
 			}
 			continue
 		}
-		failed[i] = c.lastChance(ctx, m, len(indices)-n, handle)
+		share := c.shareOf(timeLeft(ctx), len(indices)-n)
+		isRushed := c.o.GiveUp != nil && share < fairTime
+		if isRushed && !overtakes {
+			failed[i] = earlyError{time.Second} // it is the first of the next delivery
+			return
+		}
+		failed[i] = c.lastChance(ctx, m, share, handle)
 		if failed[i] == nil {
 			continue
+		}
+		if isRushed {
+			return // an earlier message has taken its time, so the failure may not be its own
 		}
 		givenUp, err := c.giveUp(ctx, m)
 		if err != nil {

@@ -44,7 +44,8 @@
 // delivered again too and have one delivery less. So from the delivery ConsumerOptions.MaxAttempts
 // on, a message is run three times within the remaining time, and then makes way for its group. A
 // frame is given up and deleted (ConsumerOptions.GiveUp), because it must not run after its
-// successors. A job or a disconnect is overtaken, and delivered again.
+// successors. A job or a disconnect is overtaken, and delivered again. A frame for which less than
+// half of the delivery's time is left is not given up, but comes again in the next delivery.
 //
 // The dead-letter queue keeps the body of a message. It has no content, except that of a frame in
 // the ingress queue, which is encrypted end to end.

@@ -3,12 +3,14 @@ package sqs_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"blindpost/shared/base/backoff"
 	"blindpost/shared/queue/sqs"
 )
 
@@ -66,5 +68,31 @@ func TestGiveUp(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+// Each message needs five seconds, and "job" hangs and is not given up. What lacks the time must come again.
+func TestNoMessageIsGivenUpForLackOfTime(t *testing.T) {
+	for messages, want := range map[string]string{"5:j1 5:j2 5:j3": "[{j2} {j3}]", "5:job 5:j1": "[{job} {j1}]"} {
+		synctest.Test(t, func(t *testing.T) {
+			giveUp := func(_ context.Context, m sqs.Message) (bool, error) {
+				if m.ID != "job" {
+					t.Errorf("Consume(%s) gave up %s", messages, m.ID)
+				}
+				return false, nil
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
+			defer cancel()
+			consumer := sqs.NewConsumer(nil, sqs.ConsumerOptions{MaxAttempts: 5, GiveUp: giveUp})
+			res := consumer.Consume(ctx, batch(strings.Fields(messages)...), func(ctx context.Context, m sqs.Message) error {
+				if m.ID == "job" {
+					return backoff.Sleep(ctx, time.Hour)
+				}
+				return backoff.Sleep(ctx, 5*time.Second)
+			})
+			if got := fmt.Sprint(res.BatchItemFailures); got != want {
+				t.Errorf("Consume(%s) reported %s, want %s", messages, got, want)
+			}
+		})
 	}
 }

@@ -28,7 +28,7 @@ func (c *Consumer) hide(ctx context.Context, client API, changes []visibilityCha
 	if len(changes) == 0 {
 		return nil
 	}
-	ctx, cancel := withTimeShare(ctx, 2) // the invocation must still report its failures
+	ctx, cancel := shortened(ctx, timeLeft(ctx)/2) // the invocation must still report its failures
 	defer cancel()
 	ctx, stop := context.WithTimeout(ctx, hideRetryFor)
 	defer stop()

@@ -18,20 +18,29 @@ const (
 	lastPause = 250 * time.Millisecond
 )
 
-// lastChance runs a message that may be given up if it fails. left is the number of
-// messages of its group that must still run, including itself. They share the remaining
-// time, so that none is given up without a run because another hangs.
-func (c *Consumer) lastChance(ctx context.Context, m Message, left int, handle func(context.Context, Message) error) error {
-	ctx, cancel := withTimeShare(ctx, left)
+// shareOf returns the part of the remaining time that a message gets for its last chance. left is the number of
+// messages of its group that must still run, including itself. Some time stays for the others, in case this one hangs.
+func (c *Consumer) shareOf(remaining time.Duration, left int) time.Duration {
+	if c.o.GiveUp == nil || left == 1 {
+		return remaining / time.Duration(left) // without GiveUp, no further delivery may follow
+	}
+	return mostOf(remaining)
+}
+
+func mostOf(d time.Duration) time.Duration { return d / 4 * 3 }
+
+// lastChance runs a message that may be given up if it fails, for at most limit.
+func (c *Consumer) lastChance(ctx context.Context, m Message, limit time.Duration, handle func(context.Context, Message) error) error {
+	ctx, cancel := shortened(ctx, limit)
 	defer cancel()
 	pause := lastPause
 	for n := 1; ; n++ {
 		m.Last = n == lastRuns
-		parts := 2 // half of the remaining time, so that some is left for the last run
-		if m.Last {
-			parts = 1
+		runTime := timeLeft(ctx)
+		if !m.Last {
+			runTime = mostOf(runTime) // a slow run can finish, and one that hangs leaves time for the next
 		}
-		run, stop := withTimeShare(ctx, parts)
+		run, stop := shortened(ctx, runTime)
 		err := c.attempt(run, m, handle)
 		stop()
 		if err == nil || m.Last || ctx.Err() != nil {
@@ -60,13 +69,21 @@ func (c *Consumer) giveUp(ctx context.Context, m Message) (givenUp bool, err err
 	return c.o.GiveUp(ctx, m)
 }
 
-// withTimeShare is a context with one n-th of the remaining time.
-func withTimeShare(ctx context.Context, n int) (context.Context, context.CancelFunc) {
+// timeLeft is 0 for a context without a deadline.
+func timeLeft(ctx context.Context) time.Duration {
 	end, ok := ctx.Deadline()
-	if !ok || n <= 1 {
+	if !ok {
+		return 0
+	}
+	return time.Until(end)
+}
+
+// shortened returns a context that ends after d, unless ctx has no deadline.
+func shortened(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	if _, ok := ctx.Deadline(); !ok {
 		return context.WithCancel(ctx)
 	}
-	return context.WithTimeout(ctx, time.Until(end)/time.Duration(n))
+	return context.WithTimeout(ctx, d)
 }
 
 // wait waits for d, but at most a quarter of the remaining time, to leave time for runs.
