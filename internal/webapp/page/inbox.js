@@ -44,7 +44,7 @@ export class Inbox {
     this.#commit = commit;
     this.#transport = transport;
     this.#handle = handle;
-    globalThis.document?.addEventListener("visibilitychange", this.flush);
+    globalThis.document?.addEventListener("visibilitychange", this.#flush);
   }
 
   /** @param {Frame} frame */
@@ -64,10 +64,15 @@ export class Inbox {
     }, PAUSE_AFTER_ERROR);
   }
 
-  /** Sends an acknowledgement that waits. Without it, the relay would push a message that was read. */
-  flush = () => {
-    if (this.#ackDue) this.#ack();
-  };
+  /**
+   * Acknowledges what is stored, and closes the connection. API Gateway lets a disconnect overtake the frames just
+   * before it, so the socket stays open for a moment after an acknowledgement.
+   * @param {number} [code]
+   */
+  close(code) {
+    this.#flush();
+    this.#transport.close(code, this.#intervalTimer === undefined ? 0 : ACK_INTERVAL);
+  }
 
   /** Records that all handled frames are stored. */
   committed() {
@@ -75,7 +80,7 @@ export class Inbox {
     this.#ackDue ||= this.#wantsAck;
     this.#wantsAck = false;
     // A hidden page may be frozen before its timer runs.
-    if (this.#intervalTimer === undefined || globalThis.document?.hidden) this.flush();
+    if (this.#intervalTimer === undefined || globalThis.document?.hidden) this.#flush();
   }
 
   /** Drops what is waiting. The relay sends it again on the next connection. */
@@ -85,7 +90,7 @@ export class Inbox {
     clearTimeout(this.#gapTimer);
     clearTimeout(this.#ackTimer);
     clearTimeout(this.#intervalTimer);
-    globalThis.document?.removeEventListener("visibilitychange", this.flush);
+    globalThis.document?.removeEventListener("visibilitychange", this.#flush);
   }
 
   /**
@@ -129,6 +134,11 @@ export class Inbox {
     }
   }
 
+  /** Sends an acknowledgement that waits. Without it, the relay would push a message that was read. */
+  #flush = () => {
+    if (this.#ackDue) this.#ack();
+  };
+
   #ack() {
     this.#ackDue = false;
     if (this.#committed === 0 || this.#stopped) return;
@@ -136,12 +146,12 @@ export class Inbox {
     if (!this.#transport.isText()) return;
     this.#intervalTimer ??= setTimeout(() => {
       this.#intervalTimer = undefined;
-      this.flush();
+      this.#flush();
     }, ACK_INTERVAL);
   }
 
   #fail() {
-    this.flush();
+    this.#flush();
     this.stop();
     this.#transport.close();
   }

@@ -113,10 +113,7 @@ export function connect(session, on, token, { url = pageRelay(), subscription, p
   };
   return {
     ...transport,
-    close(code) {
-      inbox?.flush();
-      transport.close(code);
-    },
+    close: (code) => (inbox ?? transport).close(code),
     check() {
       if (isClosed) return;
       watchdog.watch(true);

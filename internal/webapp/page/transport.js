@@ -5,8 +5,8 @@
  * @property {(frame: Uint8Array) => boolean} send False if the socket is not open.
  * @property {() => boolean} isText Whether frames travel as base64 text, as through API Gateway.
  * @property {() => boolean} [isDownloading] Whether replies may wait behind large frames. link.js adds it.
- * @property {(code?: number) => void} close Calls `closed` at once: on a dead network the closing
- *   handshake can take a minute.
+ * @property {(code?: number, linger?: number) => void} close Calls `closed` at once: on a dead network the closing
+ *   handshake can take a minute. The socket itself stays open for `linger` milliseconds.
  *
  * @typedef {object} TransportEvents None is called after `closed`.
  * @property {(frame: Uint8Array) => unknown} frame If it throws or rejects, the socket is closed.
@@ -35,8 +35,9 @@ export function dial(url, on, Socket = WebSocket) {
     on.closed(code, error);
   };
   /** @type {Transport["close"]} */
-  const close = (code) => {
-    socket.close(code);
+  const close = (code, linger) => {
+    if (linger) setTimeout(() => socket.close(code), linger);
+    else socket.close(code);
     end();
   };
 
@@ -55,7 +56,7 @@ export function dial(url, on, Socket = WebSocket) {
   };
   return {
     send(frame) {
-      if (socket.readyState !== Socket.OPEN) return false;
+      if (ended || socket.readyState !== Socket.OPEN) return false;
       socket.send(isText ? btoa(Array.from(frame, (b) => String.fromCharCode(b)).join("")) : frame);
       return true;
     },

@@ -163,7 +163,7 @@ test("a handler can wait for a send, and gets a message again after failing on i
   const { socket } = await connect(client);
   answerWith(socket, results.accepted);
   ["one", "two", "three"].forEach((text, i) => deliver(socket, i + 1, text));
-  await until(() => !socket.open);
+  await until(() => client.status === "closed");
   assert.deepEqual([errors, entriesOf(socket).length], [["handler_failed"], 1]);
 
   const next = await connect();

@@ -133,21 +133,24 @@ test("a binary connection delays no acknowledgement", async (t) => {
 });
 
 for (const end of ["sleep", "wake"]) {
-  test(`${end} sends a delayed acknowledgement before it closes the connection`, async (t) => {
+  test(`${end} sends a delayed acknowledgement at once, and closes too late to overtake it`, async (t) => {
     const s = await online(t);
     const { socket } = s;
     for (const number of [1, 2]) await receive(s, number);
     assert.deepEqual(s.sent("ack"), [1]);
     await s.phone[end]();
+    assert.deepEqual([socket.sent.at(-1), socket.open], [{ ack: 2 }, true]);
+    socket.post({ ...await s.notification(3, "this one must ring"), ...frames.delivery(3, 2) });
+    await s.advance(200);
     assert.deepEqual([socket.sent.at(-1), socket.open], [{ ack: 2 }, false]);
   });
 }
 
 test("a phone that goes to sleep as it draws a message acknowledges that message", async (t) => {
   const s = await online(t);
-  s.draw = () => s.record.seen === "1" && s.socket.open && s.phone.sleep();
+  s.draw = () => s.record.seen === "1" && s.phone.status !== "asleep" && s.phone.sleep();
   await receive(s, 1);
-  assert.deepEqual([s.sent("ack"), s.socket.open], [[1], false]);
+  assert.deepEqual([s.sent("ack"), s.phone.status], [[1], "asleep"]);
 });
 
 test("a page acknowledges at once when it is hidden, and while it stays so", async (t) => {
