@@ -26,10 +26,10 @@ chaos-short:
 
 STRANGERS ?= 10m
 strangers: ## all floods of unknown clients at once for STRANGERS, against a relay with few resources and regular traffic; as root it has a disk and a cgroup of its own
-	$(GO) test -tags strangers ./shared/proof/strangers -run '^Test(Strangers|GreedyClient)$$' -count=1 -timeout 30m -v -strangers $(STRANGERS)
+	$(GO) test -tags strangers ./shared/proof/strangers -count=1 -timeout 30m -v -strangers $(STRANGERS)
 
 strangers-short:
-	$(GO) test -tags strangers ./shared/proof/strangers -run '^Test(Strangers|GreedyClient)$$' -count=1 -timeout 10m -v
+	$(GO) test -tags strangers ./shared/proof/strangers -count=1 -timeout 10m -v
 
 FUZZTIME ?= 10s
 fuzz: ## run each fuzz target for FUZZTIME

@@ -14,7 +14,8 @@
 //   - Every group has an address of its own. Each live and each stored message of it is
 //     numbered, and must arrive once and in order; a refusal, a broken connection or an error of
 //     the relay is a fault.
-//   - Disk, descriptors and memory are monitored throughout. A flood counts only if it has done something.
+//   - Disk, descriptors and memory are monitored throughout. Each flood must get as far as its abuse
+//     at least once, for example through the TLS handshake or through authentication.
 //   - Whether it passes does not depend on how fast the machine is. The latency of live messages is
 //     printed, but not checked.
 //

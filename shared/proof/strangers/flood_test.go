@@ -26,7 +26,21 @@ type flood struct {
 	each      int // clients at each address
 	pause     time.Duration
 	once      func(ctx context.Context, s *floodClient) error
+	// needs is the stage at which the abuse begins. A flood that never gets there has tested nothing.
+	needs stage
 }
+
+// stage is a step on a flood client's way into the relay.
+type stage string
+
+const (
+	connected stage = "connected"
+	encrypted stage = "finished the TLS handshake"
+	upgraded  stage = "opened a WebSocket"
+	rejected  stage = "had its signature rejected"
+	admitted  stage = "authenticated"
+	completed stage = "ran to its end"
+)
 
 // floodRun runs the clients of one flood, and counts their outcomes.
 type floodRun struct {
@@ -34,6 +48,13 @@ type floodRun struct {
 	number int
 	flood
 	done, refused atomic.Int64
+	effective     atomic.Int64 // the attempts that have reached flood.needs
+}
+
+func (c *floodRun) reach(s stage) {
+	if s == c.needs {
+		c.effective.Add(1)
+	}
 }
 
 // floodClient is one client of a flood. It calls flood.once repeatedly.
@@ -53,6 +74,7 @@ func (c *floodRun) run(ctx context.Context) {
 					c.refused.Add(1)
 				} else {
 					c.done.Add(1)
+					c.reach(completed)
 				}
 			}
 		})
@@ -72,6 +94,7 @@ func (s *floodClient) tcp(ctx context.Context) (net.Conn, error) {
 	}
 	context.AfterFunc(ctx, func() { _ = nc.Close() })
 	_ = nc.(*net.TCPConn).SetLinger(0)
+	s.reach(connected)
 	return nc, nil
 }
 
@@ -85,6 +108,7 @@ func (s *floodClient) tls(ctx context.Context) (*tls.Conn, error) {
 		_ = nc.Close()
 		return nil, err
 	}
+	s.reach(encrypted)
 	return c, nil
 }
 
@@ -109,6 +133,7 @@ func (s *floodClient) upgrade(ctx context.Context, path string, header ...string
 		_ = c.Close()
 		return nil, nil, err
 	}
+	s.reach(upgraded)
 	return c, br, nil
 }
 

@@ -16,40 +16,41 @@ import (
 
 	"blindpost/shared/client/aelos"
 	"blindpost/shared/client/skald"
+	"blindpost/shared/proof/wire"
 )
 
 // floods lists all kinds of flood. "filler" and "pairings" store as much as they can. The others
 // hold sockets or use the relay's processor.
 var floods = []flood{
-	{name: "keep-alive", addresses: 1, each: 200, pause: 2 * time.Second, once: keepAlive},
-	{name: "bare", addresses: 1, each: 150, pause: 2 * time.Second, once: bare},
-	{name: "slow-hello", addresses: 2, each: 20, pause: time.Second, once: slowHello},
-	{name: "handshakes", addresses: 3, each: 4, pause: 100 * time.Millisecond, once: handshakes},
-	{name: "slow-headers", addresses: 2, each: 20, pause: time.Second, once: slowHeaders},
-	{name: "large-headers", addresses: 2, each: 2, pause: 300 * time.Millisecond, once: largeHeaders},
-	{name: "half-open", addresses: 3, each: 15, pause: time.Second, once: halfOpen},
-	{name: "wrong-keys", addresses: 4, each: 2, pause: 300 * time.Millisecond, once: wrongKeys},
-	{name: "pings", addresses: 2, each: 2, pause: time.Second, once: pings},
-	{name: "fragments", addresses: 2, each: 3, pause: time.Second, once: fragments},
-	{name: "lists", addresses: 2, each: 2, pause: time.Second, once: lists},
-	{name: "filler", addresses: 12, each: 8, pause: 2 * time.Second, once: fill},
-	{name: "deaf", addresses: 4, each: 4, pause: time.Second, once: stalledReader},
-	{name: "claims", addresses: 6, each: 3, pause: 200 * time.Millisecond, once: claims},
-	{name: "slow-claims", addresses: 2, each: 20, pause: time.Second, once: slowClaims},
-	{name: "pairings", addresses: 4, each: 4, pause: 500 * time.Millisecond, once: pairings},
-	{name: "posts", addresses: 2, each: 15, pause: time.Second, once: posts},
-	{name: "pipes", addresses: 2, each: 20, pause: time.Second, once: pipes},
-	{name: "viewers", addresses: 2, each: 8, pause: time.Second, once: viewers},
-	{name: "hello-only", addresses: 3, each: 20, pause: 200 * time.Millisecond, once: helloOnly},
-	{name: "hello-bytes", addresses: 2, each: 10, pause: 200 * time.Millisecond, once: helloBytes},
-	{name: "many-keys", addresses: 40, each: 1, pause: time.Second, once: wrongKeys},
-	{name: "http-1.0", addresses: 2, each: 3, pause: time.Second, once: oldRequests},
-	{name: "wide", addresses: 4, each: 2, pause: 500 * time.Millisecond, once: wideUpgrades},
-	{name: "large-pings", addresses: 2, each: 2, pause: time.Second, once: largePings},
-	{name: "one-byte", addresses: 2, each: 2, pause: time.Second, once: tinyFragments},
-	{name: "compressed", addresses: 2, each: 2, pause: time.Second, once: compressed},
-	{name: "slow-chains", addresses: 2, each: 5, pause: time.Second, once: slowChains},
-	{name: "boats", addresses: 1, each: 2, pause: time.Second, once: boats},
+	{name: "keep-alive", addresses: 1, each: 200, pause: 2 * time.Second, once: keepAlive, needs: encrypted},
+	{name: "bare", addresses: 1, each: 150, pause: 2 * time.Second, once: bare, needs: connected},
+	{name: "slow-hello", addresses: 2, each: 20, pause: time.Second, once: slowHello, needs: connected},
+	{name: "handshakes", addresses: 3, each: 4, pause: 100 * time.Millisecond, once: handshakes, needs: encrypted},
+	{name: "slow-headers", addresses: 2, each: 20, pause: time.Second, once: slowHeaders, needs: encrypted},
+	{name: "large-headers", addresses: 2, each: 2, pause: 300 * time.Millisecond, once: largeHeaders, needs: encrypted},
+	{name: "half-open", addresses: 3, each: 15, pause: time.Second, once: halfOpen, needs: upgraded},
+	{name: "wrong-keys", addresses: 4, each: 2, pause: 300 * time.Millisecond, once: wrongKeys, needs: rejected},
+	{name: "pings", addresses: 2, each: 2, pause: time.Second, once: pings, needs: admitted},
+	{name: "fragments", addresses: 2, each: 3, pause: time.Second, once: fragments, needs: admitted},
+	{name: "lists", addresses: 2, each: 2, pause: time.Second, once: lists, needs: admitted},
+	{name: "filler", addresses: 12, each: 8, pause: 2 * time.Second, once: fill, needs: completed},
+	{name: "deaf", addresses: 4, each: 4, pause: time.Second, once: stalledReader, needs: admitted},
+	{name: "claims", addresses: 6, each: 3, pause: 200 * time.Millisecond, once: claims, needs: completed},
+	{name: "slow-claims", addresses: 2, each: 20, pause: time.Second, once: slowClaims, needs: encrypted},
+	{name: "pairings", addresses: 4, each: 4, pause: 500 * time.Millisecond, once: pairings, needs: completed},
+	{name: "posts", addresses: 2, each: 15, pause: time.Second, once: posts, needs: encrypted},
+	{name: "pipes", addresses: 2, each: 20, pause: time.Second, once: pipes, needs: upgraded},
+	{name: "viewers", addresses: 2, each: 8, pause: time.Second, once: viewers, needs: admitted},
+	{name: "hello-only", addresses: 3, each: 20, pause: 200 * time.Millisecond, once: helloOnly, needs: connected},
+	{name: "hello-bytes", addresses: 2, each: 10, pause: 200 * time.Millisecond, once: helloBytes, needs: connected},
+	{name: "many-keys", addresses: 40, each: 1, pause: time.Second, once: wrongKeys, needs: rejected},
+	{name: "http-1.0", addresses: 2, each: 3, pause: time.Second, once: oldRequests, needs: encrypted},
+	{name: "wide", addresses: 4, each: 2, pause: 500 * time.Millisecond, once: wideUpgrades, needs: upgraded},
+	{name: "large-pings", addresses: 2, each: 2, pause: time.Second, once: largePings, needs: admitted},
+	{name: "one-byte", addresses: 2, each: 2, pause: time.Second, once: tinyFragments, needs: admitted},
+	{name: "compressed", addresses: 2, each: 2, pause: time.Second, once: compressed, needs: admitted},
+	{name: "slow-chains", addresses: 2, each: 5, pause: time.Second, once: slowChains, needs: encrypted},
+	{name: "boats", addresses: 1, each: 2, pause: time.Second, once: boats, needs: admitted},
 }
 
 // keepAlive holds an HTTP connection open with repeated health checks.
@@ -157,6 +158,9 @@ func wrongKeys(ctx context.Context, s *floodClient) error {
 	}
 	defer c.Abort()
 	_, err = c.Authenticate(ctx, wrongAuth)
+	if skald.IsCode(err, skald.CodeInvalidSignature) {
+		s.reach(rejected)
+	}
 	return err
 }
 
@@ -188,6 +192,7 @@ func (s *floodClient) raw(ctx context.Context, write func(*tls.Conn) error, ever
 	if err := authenticate(c, br); err != nil {
 		return err
 	}
+	s.reach(admitted)
 	go func() { _, _ = io.Copy(io.Discard, br) }()
 	for {
 		if err := write(c); err != nil {
@@ -222,7 +227,7 @@ func (s *floodClient) slowPost(ctx context.Context, path string) error {
 	return drip(ctx, c, make([]byte, 300), time.Second)
 }
 
-// viewers connects as an Aelos viewer with a valid token, and never reads.
+// viewers connects as an Aelos viewer with a valid token, and reads only its welcome.
 func viewers(ctx context.Context, s *floodClient) error {
 	return s.aelos(ctx, "viewer", aelos.ViewerClaims("org", "user", "boat", time.Now().Add(time.Hour)), time.Minute)
 }
@@ -237,7 +242,7 @@ func (s *floodClient) aelos(ctx context.Context, role string, claims aelos.Claim
 	if err != nil {
 		return err
 	}
-	c, _, err := s.upgrade(ctx, "/v1/aelos")
+	c, br, err := s.upgrade(ctx, "/v1/aelos")
 	if err != nil {
 		return err
 	}
@@ -246,6 +251,15 @@ func (s *floodClient) aelos(ctx context.Context, role string, claims aelos.Claim
 	if err := ws.WriteFrame(c, ws.MaskFrame(hello)); err != nil {
 		return err
 	}
+	answer, err := wire.ReadServer(br)
+	if err != nil {
+		return err
+	}
+	control, _ := aelos.ParseControl(answer.Payload)
+	if _, isWelcome := control.(aelos.Welcome); !isWelcome {
+		return errRefused
+	}
+	s.reach(admitted)
 	pause(ctx, stay)
 	return nil
 }

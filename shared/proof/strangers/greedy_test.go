@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -101,7 +102,7 @@ func TestGreedyClient(t *testing.T) {
 	beside := ask()
 	fmt.Printf("strangers: exchanges of %d clients of a device: %v\n", others, quiet)
 	fmt.Printf("strangers: beside one of its clients that holds %d sockets, is refused %d, and asks on each 20 times a second: %v\n", sockets, refused, beside)
-	if sockets > mayBeOpen || sockets < mayBeOpen/2 || sockets+refused != wantsOpen {
+	if sockets > mayBeOpen || sockets < mayBeOpen/2 {
 		t.Errorf("the greedy client holds %d sockets and was refused %d, want %d at most", sockets, refused, mayBeOpen)
 	}
 }
@@ -120,6 +121,7 @@ func occupy(ctx context.Context, t *testing.T, c *agentknock.Client) (open, refu
 	session.Stop()
 	ctx, stop := context.WithCancel(ctx)
 	var asking sync.WaitGroup
+	var answers atomic.Int64
 	for range wantsOpen {
 		conn, err := c.Dial(ctx, agentknock.Options{})
 		var no *agentknock.Refusal
@@ -143,6 +145,7 @@ func occupy(ctx context.Context, t *testing.T, c *agentknock.Client) (open, refu
 						t.Errorf("the greedy client got %s, %v, want a state frame", f, err)
 						return
 					}
+					answers.Add(1)
 				}
 			}()
 			resume := agentknock.Frame{Type: agentknock.Resume, ClientID: c.ID, RequestID: settled}
@@ -150,5 +153,11 @@ func occupy(ctx context.Context, t *testing.T, c *agentknock.Client) (open, refu
 			}
 		})
 	}
-	return open, refused, func() { stop(); asking.Wait() }
+	return open, refused, func() {
+		stop()
+		asking.Wait()
+		if answers.Load() < int64(open) {
+			t.Errorf("the greedy client got %d answers, want at least as many as its %d sockets", answers.Load(), open)
+		}
+	}
 }

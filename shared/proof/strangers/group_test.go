@@ -154,7 +154,7 @@ func (p *phone) stop() {
 // refused reports whether the relay has answered an attempt to connect with a refusal.
 func refused(err error) bool {
 	var relay *skald.RelayError
-	return errors.As(err, &relay) || strings.Contains(err.Error(), "status code")
+	return errors.As(err, &relay) || strings.Contains(err.Error(), "HTTP status")
 }
 
 // eventHandler returns a handler that checks the events of one member, and records faults.

@@ -201,6 +201,7 @@ func stalledReader(ctx context.Context, s *floodClient) error {
 	if _, err := phone.Authenticate(ctx, skald.ClientAuth(f.phone, f.self.Namespace(), "", skald.PlatformIOS)); err != nil {
 		return err
 	}
+	s.reach(admitted)
 	for pause(ctx, time.Second) {
 		if err := f.post(ctx, 500_000, true); err != nil {
 			return err
@@ -219,6 +220,7 @@ func lists(ctx context.Context, s *floodClient) error {
 	if _, err := c.Authenticate(ctx, skald.AgentAuth(newIdentity())); err != nil {
 		return err
 	}
+	s.reach(admitted)
 	for pause(ctx, time.Second) {
 		list := &skaldpb.Authorize{}
 		for range 1900 {

@@ -26,6 +26,7 @@ import (
 type relay struct {
 	rig.Process
 	t       *testing.T
+	pid     int
 	address string
 	metrics string
 	data    string
@@ -59,9 +60,11 @@ func open(t *testing.T, binary string) *relay {
 	if *profileFlag != "" {
 		r.Args = append(r.Args, "--pprof")
 	}
-	if _, err := r.Start(); err != nil {
+	cmd, err := r.Start()
+	if err != nil {
 		t.Fatal(err)
 	}
+	r.pid = cmd.Process.Pid
 	t.Cleanup(func() { _ = r.End(os.Kill) })
 	if _, _, err := r.log.Await(`"msg":"serving"`, 0, r.Ended(), stepTimeout); err != nil {
 		t.Fatalf("the relay does not serve: %v\n%s", err, r.lastLog())
@@ -79,6 +82,9 @@ func (r *relay) stop(t *testing.T) {
 	}
 	if err := r.End(os.Interrupt); err != nil {
 		t.Errorf("the relay exited with an error: %v", err)
+	}
+	if !bytes.Contains(r.log.Bytes(), []byte(`"level":"INFO"`)) {
+		t.Error("the log has no line of the level INFO, so its errors cannot be recognised either")
 	}
 	if n := bytes.Count(r.log.Bytes(), []byte(`"level":"ERROR"`)); n > 0 {
 		t.Errorf("the relay has logged %d errors", n)
@@ -140,6 +146,10 @@ func (w *watcher) end() usage {
 	if u.scrapes == 0 || u.failedScrapes > u.scrapes/20 {
 		w.r.t.Errorf("%d of %d scrapes of the metrics failed, want at most one in twenty", u.failedScrapes, u.scrapes)
 	}
+	// A renamed metric or file would read as zero, which is within every limit.
+	if min(int64(u.files), u.resident, u.file, u.usable) == 0 {
+		w.r.t.Errorf("peak usage is %+v, want a measurement of descriptors, memory and the file", u)
+	}
 	return u
 }
 
@@ -147,13 +157,16 @@ func (u *usage) sample(r *relay) {
 	if info, err := os.Stat(filepath.Join(r.data, "blindpost.db")); err == nil {
 		u.file = max(u.file, info.Size())
 	}
+	// A relay without a free descriptor cannot answer a scrape, so its own metric would miss that moment.
+	if open, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", r.pid)); err == nil {
+		u.files = max(u.files, len(open))
+	}
 	u.scrapes++
 	m, err := r.scrape()
 	if err != nil {
 		u.failedScrapes++
 		return
 	}
-	u.files = max(u.files, int(m["process_open_fds"]))
 	u.resident = max(u.resident, int64(m["process_resident_memory_bytes"]))
 	u.heap = max(u.heap, int64(m["go_memstats_heap_inuse_bytes"]))
 	u.runtime = max(u.runtime, int64(m["go_memstats_sys_bytes"]-m["go_memstats_heap_released_bytes"]))
@@ -187,6 +200,9 @@ func (r *relay) scrape() (map[string]float64, error) {
 		return nil, fmt.Errorf("failed to get the metrics: %w", err)
 	}
 	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("failed to get the metrics: %s", resp.Status)
+	}
 	m := map[string]float64{}
 	for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
 		name, value, ok := strings.Cut(lines.Text(), " ")

@@ -30,6 +30,19 @@ type tally struct {
 	Name          string
 	Addresses     int
 	Done, Refused int64
+	Needs         stage
+	Effective     int64
+}
+
+func (c *floodRun) tally() tally {
+	return tally{Name: c.name, Addresses: c.addresses, Done: c.done.Load(), Refused: c.refused.Load(), Needs: c.needs, Effective: c.effective.Load()}
+}
+
+func (f tally) check() error {
+	if f.Effective == 0 {
+		return fmt.Errorf("the flood %s has tested nothing: none of its %d attempts %s", f.Name, f.Done+f.Refused, f.Needs)
+	}
+	return nil
 }
 
 func TestMain(m *testing.M) {
@@ -63,10 +76,13 @@ func runFloods() error {
 			flooding.Go(func() { c.run(ctx) })
 		}
 	}
+	if len(crowds) == 0 {
+		return fmt.Errorf("unknown flood %q", *onlyFlag)
+	}
 	flooding.Wait()
 	var all []tally
 	for _, c := range crowds {
-		all = append(all, tally{c.name, c.addresses, c.done.Load(), c.refused.Load()})
+		all = append(all, c.tally())
 	}
 	return json.NewEncoder(os.Stdout).Encode(all)
 }

@@ -68,10 +68,13 @@ func TestStrangers(t *testing.T) {
 		used.files, descriptors, used.resident>>20, used.charged, float64(used.file)/(1<<20), float64(used.inUse)/(1<<20), float64(used.usable)/(1<<20))
 	fmt.Printf("strangers: heap %d MB, runtime %d MB, unsent %d MB, %.0f s of processor\n", used.heap>>20, used.runtime>>20, used.unsent>>20, used.cpu)
 	for _, f := range tallies {
-		fmt.Printf("strangers: %-12s %7d done, %7d refused or cut, from %d addresses\n", f.Name, f.Done, f.Refused, f.Addresses)
-		if f.Done+f.Refused == 0 {
-			t.Errorf("%s has done nothing", f.Name)
+		fmt.Printf("strangers: %-12s %7d done, %7d refused or cut, from %d addresses; %d %s\n", f.Name, f.Done, f.Refused, f.Addresses, f.Effective, f.Needs)
+		if err := f.check(); err != nil {
+			t.Error(err)
 		}
+	}
+	if len(live) == 0 || len(login) == 0 {
+		t.Errorf("the groups had %d live messages and %d returns, want some of each: the run is too short", len(live), len(login))
 	}
 	if used.files >= descriptors || used.resident > memoryBytes || used.file > used.ceiling {
 		t.Errorf("peak usage is %+v, want descriptors, memory and the file within their limits", used)
