@@ -28,7 +28,7 @@ var releases = []release{
 	{commit: "153931de", version: "v0.4.0", asks: true, setsUp: true, guards: true},
 	{commit: "9b1701eb", version: "v0.5.0", asks: true, setsUp: true, guards: true},
 	{commit: "e392357e", version: "v0.6.0", asks: true, setsUp: true, guards: true},
-	{commit: "5acc4096", version: "v0.7.0", asks: true, setsUp: true, guards: true},
+	{commit: "5acc4096", version: "v0.7.0", asks: true, setsUp: true, guards: true, hasNpm: true},
 }
 
 type release struct {
@@ -46,6 +46,8 @@ type release struct {
 	setsUp bool
 	// guards says that it has the outbox, alarms, passkeys and several approvals.
 	guards bool
+	// hasNpm says that it has the npm package.
+	hasNpm bool
 	// allMixes runs it in every mix of old and new parts, instead of a selection.
 	allMixes bool
 }
