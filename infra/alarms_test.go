@@ -177,7 +177,7 @@ func TestGivenUpFramesAreCounted(t *testing.T) {
 func TestDashboardShowsWhatTheFunctionsPublish(t *testing.T) {
 	tm := synth(t, "watched", variants["watched"]).template
 	body := tm.get(t, "Dashboard", "AWS::CloudWatch::Dashboard").at("DashboardBody")
-	namespace := tm.get(t, "Message", "AWS::Lambda::Function").at("Environment.Variables.BLINDPOST_METRICS_NAMESPACE")
+	namespace := tm.get(t, "Message", "AWS::Lambda::Function").at("Environment.Variables.METRICS_NAMESPACE")
 	for _, name := range []string{"MessagesStored", "MessagesDelivered", "MessagesDropped", "PushesSent", "PushesTokenGone"} {
 		if want := `["` + namespace + `","` + name + `",{"stat":"Sum"}]`; !strings.Contains(body, want) {
 			t.Errorf("the dashboard lacks %s", want)

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"blindpost/functions"
+	"blindpost/internal/stackspec"
 	declared "blindpost/shared/settings"
 )
 
@@ -81,7 +82,7 @@ func variables(t *testing.T, tm *template, name string) []string {
 	env, _ := tm.get(t, title(name), "AWS::Lambda::Function").value("Environment.Variables").(map[string]any)
 	for variable, value := range env {
 		short, ok := strings.CutPrefix(variable, "BLINDPOST_")
-		if !ok {
+		if !ok && variable != stackspec.MetricsVariable {
 			t.Errorf("%s has a variable %s, want the prefix BLINDPOST_", name, variable)
 		}
 		lines = append(lines, short+"="+flat(value))

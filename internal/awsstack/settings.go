@@ -12,6 +12,7 @@ import (
 
 	"blindpost/functions"
 	"blindpost/internal/admitlist"
+	"blindpost/internal/stackspec"
 	"blindpost/shared/settings"
 )
 
@@ -90,9 +91,12 @@ func Parse(chosen map[string]string) (settings.Values, error) {
 func Variables(values map[string]string) map[string]string {
 	variables := map[string]string{}
 	for name, text := range values {
-		if name == settings.Admitted.Name && admitlist.NeedsFile(text) {
+		switch {
+		case name == settings.Admitted.Name && admitlist.NeedsFile(text):
 			variables[admitlist.Marker] = admitlist.File
-		} else {
+		case name == settings.MetricsNamespace.Name:
+			variables[stackspec.MetricsVariable] = text
+		default:
 			variables[settings.Variable(name)] = text
 		}
 	}

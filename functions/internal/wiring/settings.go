@@ -11,6 +11,7 @@ import (
 
 	"blindpost/functions"
 	"blindpost/internal/admitlist"
+	"blindpost/internal/stackspec"
 	"blindpost/shared/settings"
 )
 
@@ -25,7 +26,11 @@ func (f Function) Reader() settings.Readers { return readers[f] }
 // lists every invalid setting.
 func Load(environ []string, f Function) (settings.Values, error) {
 	v := settings.For(settings.Functions, settings.Variable)
-	if err := errors.Join(v.SetEnviron(effective(environ)), loadAdmitted(v, environ), functions.Check(v.WithoutDefaults(), f.Reader())); err != nil {
+	err := errors.Join(
+		v.SetEnviron(effective(environ)), loadAdmitted(v, environ), loadMetricsNamespace(v, environ),
+		functions.Check(v.WithoutDefaults(), f.Reader()),
+	)
+	if err != nil {
 		return settings.Values{}, fmt.Errorf("failed to read the settings: %w", err)
 	}
 	return v, nil
@@ -33,12 +38,11 @@ func Load(environ []string, f Function) (settings.Values, error) {
 
 // loadAdmitted reads the setting admitted from the file beside the program, if there is one and no variable has set it.
 func loadAdmitted(v settings.Values, environ []string) error {
-	const taskRoot = "LAMBDA_TASK_ROOT="
-	i := slices.IndexFunc(environ, func(kv string) bool { return strings.HasPrefix(kv, taskRoot) })
-	if i < 0 || v.IsSet(settings.Admitted) {
+	root := getenv(environ, "LAMBDA_TASK_ROOT")
+	if root == "" || v.IsSet(settings.Admitted) {
 		return nil
 	}
-	list, err := os.ReadFile(filepath.Join(strings.TrimPrefix(environ[i], taskRoot), admitlist.File))
+	list, err := os.ReadFile(filepath.Join(root, admitlist.File))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -46,6 +50,24 @@ func loadAdmitted(v settings.Values, environ []string) error {
 		return err
 	}
 	return v.Set(admitlist.File, settings.Line, settings.Admitted.Name, string(list))
+}
+
+// loadMetricsNamespace reads the setting metrics-namespace from the stack's variable, unless its own variable has set it.
+func loadMetricsNamespace(v settings.Values, environ []string) error {
+	namespace := getenv(environ, stackspec.MetricsVariable)
+	if namespace == "" || v.IsSet(settings.MetricsNamespace) {
+		return nil
+	}
+	return v.Set("", settings.Line, settings.MetricsNamespace.Name, namespace)
+}
+
+func getenv(environ []string, name string) string {
+	for _, kv := range environ {
+		if value, ok := strings.CutPrefix(kv, name+"="); ok {
+			return value
+		}
+	}
+	return ""
 }
 
 // effective drops the variables that have no effect: those that are empty, whatever their name, and BLINDPOST_FRONT_SECRET_FILE

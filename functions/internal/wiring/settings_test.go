@@ -43,3 +43,19 @@ func TestReleasedVariables(t *testing.T) {
 		}
 	}
 }
+
+func TestMetricsNamespaceHasTwoVariables(t *testing.T) {
+	for env, want := range map[string]string{
+		"METRICS_NAMESPACE=Stack":                                 "Stack",
+		"BLINDPOST_METRICS_NAMESPACE=Own":                         "Own",
+		"BLINDPOST_METRICS_NAMESPACE=Own METRICS_NAMESPACE=Stack": "Own",
+	} {
+		v, err := wiring.Load(slices.Concat(minimal, strings.Fields(env)), wiring.Message)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := settings.MetricsNamespace.Of(v); got != want {
+			t.Errorf("the namespace with %s = %q, want %q", env, got, want)
+		}
+	}
+}

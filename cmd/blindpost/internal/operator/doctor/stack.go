@@ -11,6 +11,7 @@ import (
 	"blindpost/internal/awsstack"
 	"blindpost/shared/client/stack"
 	"blindpost/shared/relay/admin"
+	"blindpost/shared/settings"
 )
 
 // deployment is what the doctor has to know of a stack of AWS.
@@ -47,8 +48,23 @@ func (s *Stack) open(ctx context.Context) (*operator.Stack, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.relay, err = operator.Open(s.account.Config, variables, slog.New(slog.DiscardHandler))
+	s.relay, err = operator.Open(s.account.Config, knownVariables(variables), slog.New(slog.DiscardHandler))
 	return s.relay, err
+}
+
+// knownVariables leaves out the settings of later versions, so that this program can still verify a newer stack and
+// release its brake. `blindpost admin` refuses such a stack, because it changes other people's data by those settings.
+func knownVariables(variables map[string]string) map[string]string {
+	known := map[string]string{}
+	for _, setting := range settings.All(settings.Functions) {
+		for _, name := range setting.Names(settings.Functions) {
+			variable := settings.Variable(name)
+			if value, ok := variables[variable]; ok {
+				known[variable] = value
+			}
+		}
+	}
+	return known
 }
 
 // Brake reads the state of the spending brake.
