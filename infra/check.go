@@ -10,6 +10,7 @@ import (
 
 	"blindpost/functions"
 	"blindpost/internal/admitlist"
+	"blindpost/internal/stackspec"
 	"blindpost/shared/gateway/apigw"
 	"blindpost/shared/gateway/remote/invoke"
 	declared "blindpost/shared/settings"
@@ -41,6 +42,22 @@ func (s *settings) warnOfBareDomain() {
 	if declared.Domain.Of(s.Values) != "" && !declared.Edge.Of(s.Values) {
 		s.warnings = append(s.warnings, "without blindpost:edge, blindpost:domain serves only clients that request no path. "+
 			"Blindpost's own commands and libraries must use the output Url")
+	}
+}
+
+// warnOfThrottling notes a queue that may invoke its function more often than the function's reserved concurrency allows.
+func (s *settings) warnOfThrottling() {
+	consumers := []string{"message"}
+	if s.jobsQueue() {
+		consumers = append(consumers, "sweeper")
+	}
+	for _, name := range consumers {
+		reserved := s.perFunction(declared.Reserved, name)
+		most := s.perFunction(declared.MaxConcurrency, name)
+		if reserved != 0 && reserved < most {
+			s.warnings = append(s.warnings, fmt.Sprintf("blindpost:reserved-%s should be at least blindpost:max-concurrency-%[1]s, which is %d. "+
+				"Otherwise Lambda throttles the queue, and each throttled batch waits %s", name, most, stackspec.Visibility(name)))
+		}
 	}
 }
 
@@ -92,9 +109,6 @@ func (s *settings) checkBinaryFront(c *settingErrors) {
 	aelos := declared.AelosSecretARN.Of(s.Values) != ""
 	if !aelos && (declared.AelosPath.Of(s.Values) != "" || !isDefault(s, declared.AelosController)) {
 		c.add("blindpost:aelos-path and blindpost:aelos-controller require blindpost:aelos-secret-arn")
-	}
-	if aelos && s.allFronts() == nil && !declared.Edge.Of(s.Values) {
-		c.add("blindpost:aelos-secret-arn needs blindpost:binary-front or blindpost:fronts, because Aelos has binary frames, which API Gateway refuses; or blindpost:edge, for peers that send base64 text")
 	}
 	domain := declared.BinaryDomain.Of(s.Values)
 	if !declared.BinaryFront.Of(s.Values) {

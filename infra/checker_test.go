@@ -229,6 +229,9 @@ var planted = []struct {
 	{"6: a source without a maximum", "plain", "queuesBearThrottling", "has no ScalingConfig", func(r map[string]any) {
 		each(r, "AWS::Lambda::EventSourceMapping", func(_ string, p map[string]any) { delete(p, "ScalingConfig") })
 	}},
+	{"6: less reserved than a source may invoke", "plain", "queuesBearThrottling", "3 reserved", func(r map[string]any) {
+		each(r, "AWS::Lambda::Function", func(_ string, p map[string]any) { p["ReservedConcurrentExecutions"] = 3 })
+	}},
 	{"6: sources that use up a new account", "watched", "queuesBearThrottling", "of the 10 calls", func(r map[string]any) {
 		each(r, "AWS::Lambda::EventSourceMapping", func(_ string, p map[string]any) {
 			p["ScalingConfig"] = map[string]any{"MaximumConcurrency": 5}

@@ -44,13 +44,16 @@ func (s *settings) clients() (skald, knock, aelos string) {
 		knock = "At HttpUrl and Url: all, the published ones too," + built + ". A frame may have 32 KB (128 KB in several WebSocket frames); for 256 KiB set binary-front."
 	}
 
-	aelos = "None. Set aelos-secret-arn, and binary-front (the published peers send binary frames) or edge (for peers that send base64 text)."
+	const textPeers = "those that send base64 text. No published peer: they send binary frames. For them set binary-front."
+	aelos = "None. Set aelos-secret-arn, and for the published peers, which send binary frames, also binary-front."
 	switch {
 	case !secret:
 	case front != "":
 		aelos = "At " + front + ": all, the published peers too."
 	case edge:
-		aelos = "At Url: those that send base64 text. No published peer: they send binary frames. For them set binary-front."
+		aelos = "At Url: " + textPeers
+	default:
+		aelos = "At Url with ?" + declared.PathParameter.Of(s.Values) + "=/v1/aelos: " + textPeers
 	}
 	return skald, knock, aelos
 }

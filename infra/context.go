@@ -62,6 +62,7 @@ func readContext(context any) (*settings, error) {
 	s.Values = awsstack.Effective(v)
 	s.warnOfDefaults()
 	s.warnOfBareDomain()
+	s.warnOfThrottling()
 	if err := s.readAttestation(); err != nil {
 		return nil, err
 	}

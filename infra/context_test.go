@@ -63,7 +63,6 @@ func TestWhatIsRefused(t *testing.T) {
 		{"alarms", map[string]any{"blindpost:alarms": true}, "it must be none, few or all"},
 		{"zone without domain", map[string]any{"blindpost:hosted-zone-id": "Z1", "blindpost:hosted-zone-name": "example.org"}, "requires blindpost:domain"},
 		{"front without TLS", map[string]any{"blindpost:fronts": "http://frames.example.org"}, `blindpost:fronts "http://frames.example.org": callback address is not https`},
-		{"Aelos by API Gateway", map[string]any{"blindpost:aelos-secret-arn": aelosSecret}, "binary frames, which API Gateway refuses; or blindpost:edge"},
 		{"secret in clear", map[string]any{"blindpost:aelos-secret-arn": "swordfish"}, "blindpost:aelos-secret-arn: it must be the ARN of a secret"},
 		{"path of Aelos alone", map[string]any{"blindpost:aelos-path": "/boats"}, "require blindpost:aelos-secret-arn"},
 		{"claim without value", map[string]any{"blindpost:aelos-secret-arn": aelosSecret, "blindpost:fronts": "https://frames.example.org", "blindpost:aelos-controller": "scope"}, `blindpost:aelos-controller "scope": `},
@@ -161,5 +160,20 @@ func TestRetentions(t *testing.T) {
 	}
 	if n := strings.Count(declared.LogRetention.Want, ",") + 2; n != len(retentions) {
 		t.Errorf("the setting accepts %d values, but retentions has %d", n, len(retentions))
+	}
+}
+
+func TestAelosNeedsNoEdge(t *testing.T) {
+	tm := synth(t, "Aelos without edge", map[string]any{"blindpost:aelos-secret-arn": aelosSecret}).template
+	if got := tm.outputs["AelosClients"]; !strings.Contains(got, "?p=/v1/aelos") {
+		t.Errorf("AelosClients = %q, want the address with its query", got)
+	}
+}
+
+func TestTooLittleReservedConcurrencyIsAWarning(t *testing.T) {
+	for reserved, want := range map[string]int{"": 0, "3": 1, "4": 0} {
+		if got := readKeys(t, map[string]string{"reserved-message": reserved}).warnings; len(got) != want {
+			t.Errorf("the warnings for reserved-message=%s are %q, want %d", reserved, got, want)
+		}
 	}
 }

@@ -133,8 +133,8 @@ func TestWhatCallsTheFunctions(t *testing.T) {
 	if n := len(full.ofType("AWS::Lambda::EventSourceMapping")); n != 2 {
 		t.Errorf("%d queues are polled, want 2", n)
 	}
-	full.get(t, "IngressSource", "AWS::Lambda::EventSourceMapping").want(t, map[string]string{"ScalingConfig.MaximumConcurrency": "15"})
-	full.get(t, "JobsSource", "AWS::Lambda::EventSourceMapping").want(t, map[string]string{"ScalingConfig.MaximumConcurrency": "16"})
+	full.get(t, "IngressSource", "AWS::Lambda::EventSourceMapping").want(t, map[string]string{"ScalingConfig.MaximumConcurrency": "8"})
+	full.get(t, "JobsSource", "AWS::Lambda::EventSourceMapping").want(t, map[string]string{"ScalingConfig.MaximumConcurrency": "9"})
 	// A new account runs 10 functions at a time: calls for both queues leave room for connects.
 	plain.get(t, "IngressSource", "AWS::Lambda::EventSourceMapping").want(t, map[string]string{"ScalingConfig.MaximumConcurrency": "4"})
 	plain.get(t, "JobsSource", "AWS::Lambda::EventSourceMapping").want(t, map[string]string{"ScalingConfig.MaximumConcurrency": "2"})
@@ -192,8 +192,8 @@ func queuesBearThrottling(t testing.TB, name string, tm *template) (sources int)
 		}
 		if reserved := function.at("ReservedConcurrentExecutions"); reserved == "" {
 			all += most
-		} else if n := number(functionID, function, "ReservedConcurrentExecutions"); n < most && n < 2 {
-			t.Errorf("%s: %s: %d reserved, want at least 2", name, functionID, n)
+		} else if n := number(functionID, function, "ReservedConcurrentExecutions"); n < most {
+			t.Errorf("%s: %s: %d reserved, want at least the %d that its queue may invoke", name, functionID, n, most)
 		}
 		if batch := number(id, source, "BatchSize"); batch > 10 && queue.at("FifoQueue") == "true" {
 			t.Errorf("%s: %s: a batch of a FIFO queue has 10 messages at most, not %d", name, id, batch)
