@@ -21,9 +21,18 @@ var retiredKeys = map[string]string{
 	"binary-certificate-arn": "the binary front gets its certificate from Let's Encrypt",
 }
 
-// readContext reads the settings from the app's CDK context, which also holds feature flags and
-// cached lookups. An unknown key with our prefix is an error, so that typos are noticed.
+// readContext returns the effective settings of a context, and inherits none from a deployed stack.
 func readContext(context any) (*settings, error) {
+	s, err := parseContext(context)
+	if err != nil {
+		return nil, err
+	}
+	return s, s.complete()
+}
+
+// parseContext reads the settings from the app's CDK context, which also holds feature flags and
+// cached lookups. An unknown key with our prefix is an error, so that typos are noticed.
+func parseContext(context any) (*settings, error) {
 	all, ok := context.(map[string]any)
 	if !ok && context != nil {
 		return nil, fmt.Errorf("failed to read the context: it is a %T", context)
@@ -55,18 +64,19 @@ func readContext(context any) (*settings, error) {
 			errs = append(errs, v.Set("", contextKey, name, text))
 		}
 	}
-	// The checks below would report the same mistakes again.
-	if err := errors.Join(errs...); err != nil {
-		return nil, err
-	}
-	s.Values = awsstack.Effective(v)
+	return s, errors.Join(errs...)
+}
+
+// complete fills in the defaults of a personal relay, and checks the settings against each other.
+func (s *settings) complete() error {
+	s.Values = awsstack.Effective(s.Values)
 	s.warnOfDefaults()
 	s.warnOfBareDomain()
 	s.warnOfThrottling()
 	if err := s.readAttestation(); err != nil {
-		return nil, err
+		return err
 	}
-	return s, s.check()
+	return s.check()
 }
 
 // contextText converts a context value to text. Values from cdk.json have JSON types, and those

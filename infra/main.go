@@ -32,23 +32,19 @@ func main() {
 func run() error {
 	defer jsii.Close()
 	app := awscdk.NewApp(&awscdk.AppProps{Context: &assetSalt})
-	settings, err := readContext(app.Node().GetAllContext(nil))
+	version := sourceVersion(".")
+	cdkContext, _ := app.Node().GetAllContext(nil).(map[string]any)
+	to := target{account: os.Getenv("CDK_DEFAULT_ACCOUNT"), region: os.Getenv("CDK_DEFAULT_REGION")}
+	settings, err := resolveSettings(context.Background(), cdkContext, to, version)
 	if err != nil {
 		return err
 	}
-	// Warnings are printed, because `cdk synth --strict` would fail on annotations.
+	// These are printed, because `cdk synth --strict` would fail on annotations.
+	for _, note := range settings.notes {
+		fmt.Fprintln(os.Stderr, "blindpost:", note)
+	}
 	for _, warning := range settings.warnings {
 		fmt.Fprintln(os.Stderr, "blindpost: warning:", warning)
-	}
-	if err := settings.checkRegion(os.Getenv("CDK_DEFAULT_REGION")); err != nil {
-		return err
-	}
-	version := sourceVersion(".")
-	if app.Node().TryGetContext(str(deployingKey)) != nil {
-		downgrade := fmt.Sprint(app.Node().TryGetContext(str(downgradeKey))) == "true"
-		if err := settings.checkDeployed(context.Background(), version, downgrade); err != nil {
-			return err
-		}
 	}
 	if err := build(".", settings.goarch(), declared.BinaryFront.Of(settings.Values)); err != nil {
 		return err

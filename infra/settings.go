@@ -18,8 +18,9 @@ type settings struct {
 	attestation      attest.Demand
 	attestationRoots []byte // PEM, nil for none
 
-	named    []string // the settings that the context has, also those that are empty
-	warnings []string // about keys that are accepted, but may not do what their author expects
+	named    []string // the settings that the context has, also those that are empty, and those that are kept
+	notes    []string // about what is kept of the deployed stack and its region
+	warnings []string // about what is accepted, but may not be what the operator expects
 }
 
 // retentions maps each value of log-retention-days to CloudWatch's retention period.

@@ -19,37 +19,24 @@ func withCDK(t *testing.T, e *emulator) {
 	const stack = "WithCDK"
 	c := newComputer(t, e)
 	p := newPhone(t, e)
-	env := append(e.clientEnvironment(owner), toolEnvironment(t, c.home)...)
+	tool := c.tools(e)
 	out := t.TempDir()
-	tool := func(status int, program string, args ...string) *harness.Process {
-		t.Helper()
-		run := start(t, env, program, args...)
-		run.CloseInput()
-		run.Ends(status)
-		return run
-	}
 	verifyTimeout := 10 * time.Second
 	deploy := func(status int, settings ...string) *harness.Process {
 		t.Helper()
-		args := "--require-approval never --no-notices --output " + out
-		for _, s := range append(settings,
-			"stack-name="+stack, "architecture="+map[string]string{"amd64": "x86_64", "arm64": "arm64"}[runtime.GOARCH],
-			"deletion-protection=false", // ministack's Node runtime cannot run the custom resource
-		) {
-			args += " -c blindpost:" + s
-		}
-		return tool(status, "sh", "-c", `umask 027 && exec make "$@"`, "sh", "-C", root, "deploy", "DEPLOY_WITH="+*cdk, "ARGS="+args, "VERIFY_ARGS=--verify-timeout "+verifyTimeout.String())
+		args := strings.Join(deployArgs(stack, out, settings...), " ")
+		return tool(status, "make", "deploy", "DEPLOY_WITH="+*cdk, "ARGS="+args, "VERIFY_ARGS=--verify-timeout "+verifyTimeout.String())
 	}
 	id := c.id()
 	lasting := filepath.Join(c.home, ".cdk.json")
-	kept := []byte(encode(t, object{"context": object{"blindpost:personal": true, "blindpost:admitted": otherComputers(64) + "," + id, "blindpost:web-push-hosts": p.pushes.Host}}))
+	kept := []byte(encode(t, object{"context": object{"blindpost:personal": true, "blindpost:brake": true, "blindpost:admitted": otherComputers(64) + "," + id, "blindpost:web-push-hosts": p.pushes.Host}}))
 	must(t, os.WriteFile(lasting, kept, 0o600))
 
-	tool(0, *cdk, "bootstrap", "aws://"+account+"/"+e.config.Region, "--no-notices")
+	e.bootstrap(t, c)
 	repair := e.inject(t, stack, "route", "role")
 	deploy(2).Shows("FAILED authentication", "add this to its ARGS: -c blindpost:frame-function=true")
 	verifyTimeout = waitTimeout
-	deploy(0, "frame-function=true").Shows("FloodCost = A flood at the throttle of 20", allIsWell)
+	deploy(0, "frame-function=true").Shows("FloodCost = The spending brake holds a flood to about 28 USD", allIsWell)
 	repair()
 	wantRunnableByAll(t, out)
 	outputs := e.outputs(t, stack)
@@ -64,6 +51,14 @@ func withCDK(t *testing.T, e *emulator) {
 	}
 	must(t, os.Remove(lasting))
 	deploy(2).Shows("would revert", `"blindpost:personal": "true"`, id)
+	plain := tool(0, *cdk, append([]string{"deploy"}, deployArgs(stack, out, "web-push-hosts="+p.pushes.Host)...)...)
+	plain.Shows(`are kept: "blindpost:personal": "true", "blindpost:brake": "true"`, "a deployment reverts", "blindpost:frame-function", id)
+	if after := e.outputs(t, stack); after["FloodCost"] != outputs["FloodCost"] || after["UsageStep2"] != outputs["UsageStep2"] {
+		t.Errorf("after a plain cdk deploy the outputs are %v, want the same admission and brake as in %v", after, outputs)
+	}
+	tool(0, *cdk, "diff", "--fail", "--method", "template", "--no-notices", "--app", out)
+	c.run(0, "daemon", "stop")
+	c.ask(p, "Without the setting admitted?")
 	must(t, os.WriteFile(lasting, kept, 0o600))
 
 	// With this limit the agent of storedMessages waits once; at the default, three minutes.
@@ -80,6 +75,38 @@ func withCDK(t *testing.T, e *emulator) {
 	if e.outputs(t, stack) != nil {
 		t.Error("the stack is still there")
 	}
+}
+
+// tools returns a function that runs make or the CDK's command in the repository's root, with a strict umask.
+func (c *computer) tools(e *emulator) func(status int, program string, args ...string) *harness.Process {
+	env := append(e.clientEnvironment(owner), toolEnvironment(c.t, c.home)...)
+	return func(status int, program string, args ...string) *harness.Process {
+		c.t.Helper()
+		run := start(c.t, env, "sh", append([]string{"-c", `umask 027 && cd "$0" && exec "$@"`, root, program}, args...)...)
+		run.CloseInput()
+		run.Ends(status)
+		return run
+	}
+}
+
+// bootstrap runs outside the repository's root, where the CDK's command would first run the app.
+func (e *emulator) bootstrap(t *testing.T, c *computer) {
+	env := append(e.clientEnvironment(owner), toolEnvironment(t, c.home)...)
+	run := start(t, env, *cdk, "bootstrap", "aws://"+account+"/"+e.config.Region, "--no-notices")
+	run.CloseInput()
+	run.Ends(0)
+}
+
+// deployArgs are the arguments of `cdk deploy` for a stack that the emulator can run.
+func deployArgs(stack, assembly string, settings ...string) []string {
+	args := []string{"--require-approval", "never", "--no-notices", "--output", assembly}
+	for _, s := range append(settings,
+		"stack-name="+stack, "architecture="+map[string]string{"amd64": "x86_64", "arm64": "arm64"}[runtime.GOARCH],
+		"deletion-protection=false", // ministack's Node runtime cannot run the custom resource
+	) {
+		args = append(args, "-c", "blindpost:"+s)
+	}
+	return args
 }
 
 // wantRunnableByAll checks the modes that the CDK copies into the functions' zip files.

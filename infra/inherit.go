@@ -1,0 +1,120 @@
+//go:build cdk
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"blindpost/internal/awsstack"
+	declared "blindpost/shared/settings"
+)
+
+// readTimeout bounds all calls of AWS together, because every `cdk` command waits for them.
+const readTimeout = 8 * time.Second
+
+// protection lists the settings that a private or braked relay keeps. They only make sense together: a brake with the
+// default allowance may close a busy relay, and personal without its admission may close an open one. Each comes after
+// the setting that it depends on.
+var protection = []string{
+	declared.Personal.Name, declared.Admission.Name, declared.ThrottleRate.Name, declared.ThrottleBurst.Name,
+	declared.Brake.Name, declared.BrakeAllowance.Name, declared.BudgetEmail.Name, declared.Budget.Name,
+}
+
+// inheritSettings returns the settings for a plain `cdk` command: those of the context, with the table and the protection of
+// the deployed stack. Nothing about that stack is an error.
+func inheritSettings(ctx context.Context, cdkContext map[string]any, to target, version string) (*settings, error) {
+	s, err := parseContext(cdkContext)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.inherit(ctx, to, version); err != nil {
+		s.warnUnread(err)
+	}
+	return s, errors.Join(s.complete(), s.checkRegion(to.region))
+}
+
+func (s *settings) inherit(ctx context.Context, to target, version string) error {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	cfg, err := to.signIn(ctx)
+	if err != nil {
+		return err
+	}
+	record, err := s.readDeployed(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	if awsstack.IsDowngrade(record.Version, version) {
+		s.warnings = append(s.warnings, fmt.Sprintf("the stack runs %s, and a deployment downgrades it to %s", record.Version, version))
+	}
+	s.keepDeployed(record.Settings, to.region)
+	s.warnOfReverts(record.Settings)
+	return nil
+}
+
+// keepDeployed takes over the table and the protection, as far as the context does not name them.
+func (s *settings) keepDeployed(deployed map[string]string, region string) {
+	names := []string{declared.TableInUse.Name}
+	if isProtected(deployed) {
+		names = append(names, protection...)
+	}
+	var kept []string
+	for _, name := range names {
+		if deployed[name] == "" || slices.Contains(s.named, name) || !s.canKeep(name, region) {
+			continue
+		}
+		if err := s.keep(name, deployed[name]); err != nil {
+			s.warnings = append(s.warnings, "this version cannot keep "+err.Error())
+			continue
+		}
+		kept = append(kept, name)
+	}
+	if kept != nil {
+		s.notes = append(s.notes, "these settings of the deployed stack are kept:\n"+contextLines(kept, deployed)+"\n"+
+			`To change one, name it in the "context" in ~/.cdk.json, or with -c blindpost:NAME=VALUE. An empty value restores its default.`)
+	}
+}
+
+// isProtected reports whether a deployed relay is private or braked. A record holds only what differs from the defaults.
+func isProtected(deployed map[string]string) bool {
+	for entry := range strings.SplitSeq(deployed[declared.Admission.Name], ",") {
+		if entry != "" && !strings.HasSuffix(entry, declared.AdmissionOpen) {
+			return true
+		}
+	}
+	return deployed[declared.Personal.Name] != "" || deployed[declared.Brake.Name] != ""
+}
+
+// canKeep reports whether a setting has what it depends on.
+func (s *settings) canKeep(name, region string) bool {
+	switch name {
+	case declared.BrakeAllowance.Name:
+		return declared.Brake.Of(s.Values)
+	case declared.BudgetEmail.Name:
+		return awsstack.HasBudgetResource(region) // elsewhere `blindpost aws deploy` has made a budget outside the stack, which stays
+	case declared.Budget.Name:
+		return s.IsSet(declared.BudgetEmail)
+	}
+	return true
+}
+
+func (s *settings) warnOfReverts(deployed map[string]string) {
+	missing, unknown := s.unnamed(deployed)
+	if unknown != nil {
+		s.warnings = append(s.warnings, "a deployment drops these settings, which this version does not have: "+strings.Join(unknown, ", "))
+	}
+	if missing == nil {
+		return
+	}
+	warning := "a deployment reverts these settings of the deployed stack:\n" + contextLines(missing, deployed) + "\n" +
+		`To keep them, add them to the "context" in ~/.cdk.json.`
+	if slices.Contains(missing, declared.Admitted.Name) {
+		warning += " Computers that have connected keep their access without blindpost:admitted."
+	}
+	s.warnings = append(s.warnings, warning)
+}

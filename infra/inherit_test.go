@@ -1,0 +1,207 @@
+//go:build cdk
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"html"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"blindpost/internal/awsstack"
+)
+
+var sampleTarget = target{account: "123456789012", region: "eu-central-1"}
+
+// mockAccount answers the calls with which the app reads a deployed stack.
+type mockAccount struct {
+	record      awsstack.Record
+	loggingRole string
+	// getTemplate, if set, answers instead of the record.
+	getTemplate http.HandlerFunc
+	calls       atomic.Int64
+}
+
+func (a *mockAccount) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	a.calls.Add(1)
+	action := r.FormValue("Action")
+	answer := func(result string) {
+		fmt.Fprintf(w, "<%sResponse><%[1]sResult>%s</%[1]sResult></%[1]sResponse>", action, result)
+	}
+	switch {
+	case r.URL.Path == "/account":
+		fmt.Fprintf(w, `{"cloudwatchRoleArn": %q}`, a.loggingRole)
+	case action == "GetRole":
+		answer("<Role/>")
+	case action == "GetCallerIdentity":
+		answer("<Account>" + sampleTarget.account + "</Account>")
+	case a.getTemplate != nil:
+		a.getTemplate(w, r)
+	default:
+		template, _ := json.Marshal(map[string]any{"Metadata": map[string]any{awsstack.RecordKey: a.record}})
+		answer("<TemplateBody>" + html.EscapeString(string(template)) + "</TemplateBody>")
+	}
+}
+
+// serve makes the mock the only AWS that the test can reach.
+func (a *mockAccount) serve(t *testing.T) {
+	server := httptest.NewServer(a)
+	t.Cleanup(server.Close)
+	for _, kv := range os.Environ() {
+		if name, _, _ := strings.Cut(kv, "="); strings.HasPrefix(name, "AWS_") {
+			t.Setenv(name, "")
+		}
+	}
+	for name, value := range map[string]string{
+		"ENDPOINT_URL": server.URL, "ACCESS_KEY_ID": "test", "SECRET_ACCESS_KEY": "test", "MAX_ATTEMPTS": "1",
+		"CONFIG_FILE": os.DevNull, "SHARED_CREDENTIALS_FILE": os.DevNull, "EC2_METADATA_DISABLED": "true",
+	} {
+		t.Setenv("AWS_"+name, value)
+	}
+}
+
+func refuseWith(code, message string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusBadRequest)
+		fmt.Fprintf(w, "<ErrorResponse><Error><Code>%s</Code><Message>%s</Message></Error></ErrorResponse>", code, message)
+	}
+}
+
+// settingsOf parses "name=value name=value".
+func settingsOf(text string) map[string]string {
+	values := map[string]string{}
+	for pair := range strings.FieldsSeq(text) {
+		name, value, _ := strings.Cut(pair, "=")
+		values[name] = value
+	}
+	return values
+}
+
+func TestPlainCommandKeepsTheProtection(t *testing.T) {
+	const whole = "personal=true admission=list throttle-rate=7 throttle-burst=70 brake=true brake-allowance=200 budget=9 budget-email=a@example.org"
+	for name, c := range map[string]struct{ deployed, context, region, want string }{
+		"as in the README":  {deployed: "personal=true brake=true", want: "personal=true brake=true"},
+		"as a whole":        {deployed: whole + " dashboard=true admitted=aelos/harbour", want: whole},
+		"only closed":       {deployed: "admission=open,aelos=list throttle-rate=7", want: "admission=open,aelos=list throttle-rate=7"},
+		"only braked":       {deployed: "brake=true throttle-rate=900", want: "brake=true throttle-rate=900"},
+		"personal and open": {deployed: "personal=true admission=open", want: "personal=true admission=open"},
+		"public":            {deployed: "admission=skald=open throttle-rate=7 budget-email=a@example.org table-name=Restored", want: "table-name=Restored"},
+		"another value":     {deployed: "personal=true throttle-rate=7", context: "throttle-rate=8", want: "personal=true throttle-rate=8"},
+		"empty values":      {deployed: "personal=true brake=true table-name=Restored", context: "personal= table-name=", want: "brake=true"},
+		"brake off":         {deployed: "personal=true brake=true brake-allowance=200", context: "brake=false", want: "personal=true"},
+		"address removed":   {deployed: "brake=true budget=9 budget-email=a@example.org", context: "budget-email=", want: "brake=true"},
+		"budget raised":     {deployed: "brake=true budget-email=a@example.org", context: "budget=9", want: "brake=true budget=9 budget-email=a@example.org"},
+		"no budgets":        {deployed: "brake=true budget=9 budget-email=a@example.org", region: "eu-north-1", want: "brake=true"},
+		"a later version":   {deployed: "personal=true admission=invite of-the-future=true", want: "personal=true"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			account := &mockAccount{record: awsstack.Record{Settings: settingsOf(c.deployed)}}
+			account.serve(t)
+			cdkContext := map[string]any{}
+			for name, value := range settingsOf(c.context) {
+				cdkContext[contextKey(name)] = value
+			}
+			s, err := resolveSettings(t.Context(), cdkContext, target{sampleTarget.account, cmp.Or(c.region, sampleTarget.region)}, sampleVersion)
+			if err != nil {
+				t.Fatal(err)
+			}
+			want := settingsOf(c.want)
+			if got := awsstack.Chosen(s.Values); !maps.Equal(got, want) {
+				t.Errorf("the settings are %v, want %v", got, want)
+			}
+			if differing := s.Differences(readKeys(t, want).Values); differing != nil {
+				t.Errorf("%v differ from a context that names the same settings", differing)
+			}
+			for name := range account.record.Settings {
+				printed := s.warnings
+				if want[name] != "" {
+					printed = s.notes
+				}
+				if cdkContext[contextKey(name)] == nil && !mentions(printed, name) {
+					t.Errorf("the app prints %q, want %s in it", printed, name)
+				}
+			}
+		})
+	}
+}
+
+func mentions(lines []string, text string) bool {
+	return slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, text) })
+}
+
+func TestPlainCommandGoesOnWithoutTheStack(t *testing.T) {
+	ending, end := context.WithCancel(t.Context())
+	defer end()
+	hang := func(_ http.ResponseWriter, r *http.Request) {
+		end()
+		<-r.Context().Done()
+	}
+	for cause, c := range map[string]struct {
+		ctx         context.Context
+		to          target
+		getTemplate http.HandlerFunc
+	}{
+		"AccessDenied":    {t.Context(), sampleTarget, refuseWith("AccessDenied", "no")},
+		"Throttling":      {t.Context(), sampleTarget, refuseWith("Throttling", "Rate exceeded")},
+		"another account": {t.Context(), target{"210987654321", sampleTarget.region}, nil},
+		"canceled":        {ending, sampleTarget, hang},
+	} {
+		(&mockAccount{getTemplate: c.getTemplate}).serve(t)
+		s, err := resolveSettings(c.ctx, nil, c.to, sampleVersion)
+		if err != nil {
+			t.Fatalf("%s: resolveSettings = %v, want only a warning", cause, err)
+		}
+		if !mentions(s.warnings, cause) || !mentions(s.warnings, "AWS_PROFILE") {
+			t.Errorf("the warnings are %q, want %s and AWS_PROFILE in them", s.warnings, cause)
+		}
+	}
+}
+
+func TestWithoutAnAccountNothingIsCalled(t *testing.T) {
+	account := &mockAccount{}
+	account.serve(t)
+	if _, err := resolveSettings(t.Context(), nil, target{region: sampleTarget.region}, sampleVersion); err != nil || account.calls.Load() != 0 {
+		t.Errorf("resolveSettings = %v after %d calls, want neither an error nor a call", err, account.calls.Load())
+	}
+}
+
+func TestFirstDeploymentKeepsTheLoggingRole(t *testing.T) {
+	const role = "arn:aws:iam::123456789012:role/Logging"
+	(&mockAccount{loggingRole: role, getTemplate: refuseWith("ValidationError", "Stack with id Blindpost does not exist")}).serve(t)
+	for _, cdkContext := range []map[string]any{nil, {deployingKey: "true"}} {
+		s, err := resolveSettings(t.Context(), cdkContext, sampleTarget, sampleVersion)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := awsstack.Chosen(s.Values); got["api-logging-role"] != "false" || !mentions(s.notes, role) || s.warnings != nil {
+			t.Errorf("with %v: settings %v, notes %q, warnings %q; want the role kept and named", cdkContext, got, s.notes, s.warnings)
+		}
+	}
+}
+
+func TestOnlyMakeDeployRefuses(t *testing.T) {
+	for word, record := range map[string]awsstack.Record{
+		"downgrade": {Version: "v999.0.0"},
+		"dashboard": {Settings: settingsOf("dashboard=true")},
+		"personal":  {Settings: settingsOf("personal=true")},
+	} {
+		(&mockAccount{record: record}).serve(t)
+		_, err := resolveSettings(t.Context(), map[string]any{deployingKey: "true"}, sampleTarget, sampleVersion)
+		if err == nil || !strings.Contains(err.Error(), word) {
+			t.Errorf("make deploy gives %v, want an error about %s", err, word)
+		}
+		s, err := resolveSettings(t.Context(), nil, sampleTarget, sampleVersion)
+		if err != nil || !mentions(slices.Concat(s.notes, s.warnings), word) {
+			t.Errorf("a plain command gives %v, want it to go on and mention %s", err, word)
+		}
+	}
+}
