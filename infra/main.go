@@ -55,9 +55,12 @@ func run() error {
 	if err := settings.bundleAdmitted("."); err != nil {
 		return err
 	}
-	newStack(app, settings, built(".", version))
+	stack := newStack(app, settings, built(".", version))
 	awscdk.Aspects_Of(app).Add(nagChecks(), nil)
 	app.Synth(nil)
+	if err := writeSAMFiles(*app.Outdir(), *stack.TemplateFile()); err != nil {
+		return fmt.Errorf("failed to write the files for SAM: %w", err)
+	}
 	return makeAssetsReadable(*app.Outdir())
 }
 

@@ -3,10 +3,10 @@
 package main
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -14,7 +14,7 @@ import (
 	declared "blindpost/shared/settings"
 )
 
-// forSAM are the settings that .ci/sam needs, and no deployment does.
+// forSAM are the settings with which `sam local` can run the deployed template.
 var forSAM = map[string]any{"blindpost:sam": true, "blindpost:architecture": "x86_64"}
 
 func TestTemplateForSAM(t *testing.T) {
@@ -31,31 +31,79 @@ func TestTemplateForSAM(t *testing.T) {
 	}
 }
 
-// With sam-offline.json, every function starts, and none has a way to AWS.
-func TestOfflineVariablesForSAM(t *testing.T) {
-	text, err := os.ReadFile("sam-offline.json")
-	if err != nil {
-		t.Fatal(err)
+// With SAM's template alone, every function starts, and none has a way to AWS.
+func TestSAMTemplateIsOffline(t *testing.T) {
+	for variant, context := range variants {
+		deployed := synth(t, variant, context).template
+		if strings.Contains(deployed.text, "AWS_ENDPOINT_URL") {
+			t.Errorf("%s: the deployed template names an endpoint", variant)
+		}
+		text, err := samTemplate([]byte(deployed.text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for id, f := range parseTemplate(t, text).ofType("AWS::Lambda::Function") {
+			for _, variable := range endpointVariables() {
+				if got := f.at("Environment.Variables." + variable); !strings.HasPrefix(got, "http://127.0.0.1:") {
+					t.Errorf("%s: %s has %s=%s, want an endpoint on loopback", variant, id, variable, got)
+				}
+			}
+			reader, ours := readers[strings.ToLower(id)]
+			if !ours {
+				continue
+			}
+			var environ []string
+			for variable, value := range f.value("Environment.Variables").(map[string]any) {
+				environ = append(environ, variable+"="+flat(value))
+			}
+			v := declared.For(declared.Functions, declared.Variable)
+			if err := errors.Join(v.SetEnviron(environ), functions.Check(v, reader)); err != nil {
+				t.Errorf("%s: %s refuses its variables with %v, want them accepted", variant, id, err)
+			}
+		}
 	}
-	var file struct{ Parameters map[string]string }
-	if err := json.Unmarshal(text, &file); err != nil {
-		t.Fatal(err)
-	}
+}
+
+// endpointVariables begins with the variable for all services, which covers those that have no emulator.
+func endpointVariables() []string {
+	names := []string{"AWS_ENDPOINT_URL"}
 	for _, service := range calledServices {
-		if got := file.Parameters["AWS_ENDPOINT_URL_"+service]; !strings.HasPrefix(got, "http://127.0.0.1:") {
-			t.Errorf("%s has the endpoint %q, want one on loopback", service, got)
+		names = append(names, "AWS_ENDPOINT_URL_"+service)
+	}
+	return names
+}
+
+func TestVariablesForARealStackClearEveryEndpoint(t *testing.T) {
+	text, err := os.ReadFile("sam-env.json")
+	var file struct{ Parameters map[string]any }
+	if err := errors.Join(err, json.Unmarshal(text, &file)); err != nil {
+		t.Fatal(err)
+	}
+	for _, variable := range endpointVariables() {
+		if got := file.Parameters[variable]; got != "" {
+			t.Errorf("%s = %v, want it empty", variable, got)
 		}
 	}
-	tm := synth(t, "front for SAM", map[string]any{"blindpost:fronts": "https://front.example.org"}).template // as .ci/sam has it
-	for _, name := range functionNames {
-		var environ []string
-		for _, v := range variables(t, tm, name) {
-			variable, value, _ := strings.Cut("BLINDPOST_"+v, "=")
-			environ = append(environ, variable+"="+cmp.Or(file.Parameters[variable], value))
-		}
-		v := declared.For(declared.Functions, declared.Variable)
-		if err := errors.Join(v.SetEnviron(environ), functions.Check(v, readers[name])); err != nil {
-			t.Errorf("%s refuses the variables of sam-offline.json with %v, want them accepted", name, err)
+}
+
+func TestSynthesisKeepsTheEmulatorsAddresses(t *testing.T) {
+	assembly := t.TempDir()
+	write := func(name, text string) {
+		if err := os.WriteFile(filepath.Join(assembly, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
 		}
 	}
+	wantAfterSynthesis := func(want string) {
+		if err := writeSAMFiles(assembly, "Relay.template.json"); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := os.ReadFile(filepath.Join(assembly, samEnvFile)); string(got) != want {
+			t.Errorf("%s = %s (%v), want %s", samEnvFile, got, err, want)
+		}
+	}
+	write("Relay.template.json", "{}")
+	wantAfterSynthesis(string(offlineEnv))
+	const running = `{"Parameters": {"AWS_ENDPOINT_URL_SQS": "http://127.0.0.1:4000"}}`
+	write(samEnvFile, running)
+	wantAfterSynthesis(running)
 }

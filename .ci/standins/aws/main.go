@@ -86,7 +86,7 @@ func run(ctx context.Context) error {
 		fmt.Printf("or, with the frames by way of the ingress queue:\n\n  %s --lambda-ingress %s\n\n", front, stack.IngressURL)
 	}
 	if o.SAM != nil {
-		fmt.Printf("To invoke one function with a sample event:\n\n  %s\n\n", localaws.SAMInvoke)
+		fmt.Printf("To invoke one function with a sample event:\n\n  %s\n\n", localaws.SAMPlainInvoke)
 		fmt.Printf("To follow the log:\n\n  tail -f %s\n\n", samLog)
 	}
 	fmt.Println("Ctrl-C ends it.")

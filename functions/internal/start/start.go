@@ -25,7 +25,7 @@ func Function(f wiring.Function) {
 	slog.SetLogLoggerLevel(slog.LevelError)
 	slog.SetDefault(app.Log())
 	app.Prepare(context.Background(), f)
-	lambda.Start(handler{app, f})
+	lambda.Start(guardSAM(handler{app, f}, os.Getenv))
 }
 
 // handler adapts one function of an App to lambda.Handler.

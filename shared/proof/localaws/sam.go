@@ -13,6 +13,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -45,6 +46,9 @@ const (
 const SAMInvoke = `AWS_ACCESS_KEY_ID=local AWS_SECRET_ACCESS_KEY=local .ci/infra sam local invoke Connect \
     --event functions/connect/testdata/connect.json --env-vars cdk.out/sam-env.json \
     --invoke-image ` + samImage + ` --skip-pull-image`
+
+// SAMPlainInvoke does the same with the user's own SAM CLI, which takes the rest from samconfig.toml.
+const SAMPlainInvoke = "sam local invoke Connect --event functions/connect/testdata/connect.json"
 
 // NewSAM prepares a SAM whose Invoke API listens at address. Open starts it.
 func NewSAM(root, address string) (*SAM, error) {
@@ -93,6 +97,9 @@ func (h *Stack) startSAM() error {
 	values := map[string]string{
 		"BLINDPOST_API_CALLBACK_URL":               "https://api.invalid/prod",
 		"AWS_ENDPOINT_URL_APIGATEWAYMANAGEMENTAPI": h.url + connectionsPath,
+		// The template may have the settings of the user's own stack, from ~/.cdk.json.
+		"BLINDPOST_ADMISSION": "open",
+		"BLINDPOST_BRAKE":     "false",
 	}
 	for _, v := range h.Environment {
 		name, value, _ := strings.Cut(v, "=")
@@ -112,6 +119,7 @@ func (h *Stack) startSAM() error {
 		Binary: filepath.Join(s.root, ".ci", "infra"), Output: h.o.Log,
 		Args: []string{
 			"sam", "local", "start-lambda", "--host", host, "--port", port, "--region", Region, "--env-vars", file,
+			"--template", filepath.Join(s.root, "cdk.out", "sam-running.json"),
 			"--invoke-image", samImage, "--skip-pull-image", "--warm-containers", "LAZY",
 		},
 		Env: append(env, "AWS_ACCESS_KEY_ID=local", "AWS_SECRET_ACCESS_KEY=local"),
@@ -133,9 +141,20 @@ func (h *Stack) startSAM() error {
 // connectionsPath is where API Gateway's @connections is emulated, for the connections of sample events.
 const connectionsPath = "/connections"
 
-// connectionIsGone answers as API Gateway does for a connection that it does not know.
-func connectionIsGone(w http.ResponseWriter, _ *http.Request) {
+// connectionIsGone answers as API Gateway does for a connection that has ended. When the relay closes it, the functions
+// also get its $disconnect. They would otherwise remember its id, and refuse the same sample event the next time.
+func (h *Stack) connectionIsGone(w http.ResponseWriter, r *http.Request) {
 	awsError(w, http.StatusGone, "GoneException")
+	if r.Method != http.MethodDelete {
+		return
+	}
+	ctx := context.WithoutCancel(r.Context())
+	event := disconnectEvent(path.Base(r.URL.Path))
+	go func() { _, _ = h.Lambda.Invoke(ctx, "Disconnect", []byte(event)) }() // by best effort, as on AWS
+}
+
+func disconnectEvent(connection string) string {
+	return fmt.Sprintf(`{"requestContext": {"eventType": "DISCONNECT", "connectionId": %q, "domainName": "api.invalid", "stage": "prod"}}`, connection)
 }
 
 // idleEvents are valid events that leave a function nothing to do: a request that is no upgrade, empty
@@ -144,7 +163,7 @@ var idleEvents = map[string]string{
 	"Connect":    `{"rawPath": "/v1/ws", "requestContext": {"http": {"method": "GET", "path": "/v1/ws"}}}`,
 	"Message":    `{"Records": []}`,
 	"Sweeper":    `{"Records": []}`,
-	"Disconnect": `{"requestContext": {"eventType": "DISCONNECT", "connectionId": "warmUpWarmUpAAA=", "domainName": "api.invalid", "stage": "prod"}}`,
+	"Disconnect": disconnectEvent("warmUpWarmUpAAA="),
 }
 
 // warm starts the container of a function, which takes longer than a client waits. Only a

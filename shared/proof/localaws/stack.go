@@ -255,7 +255,7 @@ func (h *Stack) services() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/sns/", h.sns)
 	mux.Handle("/sns", h.sns)
-	mux.HandleFunc(connectionsPath+"/", connectionIsGone)
+	mux.HandleFunc(connectionsPath+"/", h.connectionIsGone)
 	mux.Handle("/secrets", secretsServer(h.o.Secrets))
 	mux.Handle("/", &sqsServer{h.Queues, map[string]string{"jobs": h.Jobs, "ingress.fifo": h.Ingress}})
 	return mux

@@ -27,19 +27,37 @@ import (
 // TestSAM runs the Lambda functions of the synthesized template in AWS SAM's containers. SAM has no WebSockets, so
 // `blindpost serve --lambda` (the "front") holds the connections. `make test-sam` builds what this needs.
 func TestSAM(t *testing.T) {
-	s := openSAM(t)
-	t.Run("Doctor", func(t *testing.T) { s.doctor(t, s.front(t)) })
-	t.Run("Demo", func(t *testing.T) { s.demo(t, s.front(t)) })
-	t.Run("DemoIngress", func(t *testing.T) { s.demo(t, s.front(t, "--lambda-ingress", s.IngressURL)) })
-	t.Run("Invoke", func(t *testing.T) { s.invoke(t, localaws.SAMInvoke) })
-	t.Run("InvokeByConfig", func(t *testing.T) { s.invoke(t, plainInvoke) })
-	t.Run("Conformance", func(t *testing.T) { conformance.Run(t, s.target) })
+	t.Run("WithEmulators", func(t *testing.T) {
+		s := openSAM(t)
+		// This comes first, because its synthesis must not disturb the functions that the others use.
+		t.Run("Manual", func(t *testing.T) {
+			shell(t, plainSynth+" && sam validate --lint && sam build")
+			wantAccepted(t, localaws.SAMPlainInvoke)
+		})
+		t.Run("Doctor", func(t *testing.T) { s.doctor(t, s.front(t)) })
+		t.Run("Demo", func(t *testing.T) { s.demo(t, s.front(t)) })
+		t.Run("DemoIngress", func(t *testing.T) { s.demo(t, s.front(t, "--lambda-ingress", s.IngressURL)) })
+		t.Run("Invoke", func(t *testing.T) { wantAccepted(t, otherConnection+" | "+localaws.SAMInvoke+" --event -") })
+		t.Run("Conformance", func(t *testing.T) { conformance.Run(t, s.target) })
+	})
+	t.Run("WithoutEmulators", func(t *testing.T) {
+		for _, command := range []string{
+			localaws.SAMPlainInvoke, // with the addresses of those that have stopped
+			"rm cdk.out/sam-env.json && " + plainSynth + " && " + localaws.SAMPlainInvoke,
+			"sam build >&2 && " + localaws.SAMPlainInvoke + " --template .aws-sam/build/template.yaml",
+		} {
+			if out := shell(t, command); !strings.Contains(out, "`make try-sam`") {
+				t.Errorf("%s prints %q, want the command that starts them", command, out)
+			}
+		}
+	})
 }
+
+const repository = "../../../../.."
 
 // samStack is the stack that all subtests share, because SAM takes long to start.
 type samStack struct {
 	*localaws.Stack
-	root   string
 	binary string
 	args   []string // of a front
 	log    *rig.Log
@@ -54,9 +72,9 @@ func openSAM(t *testing.T) *samStack {
 			t.Fatal(err)
 		}
 	}
-	root, err := filepath.Abs("../../../../..")
+	root, err := filepath.Abs(repository)
 	must(err)
-	s := &samStack{root: root, binary: filepath.Join(root, "bin", "blindpost"), log: &rig.Log{}}
+	s := &samStack{binary: filepath.Join(root, "bin", "blindpost"), log: &rig.Log{}}
 	t.Cleanup(func() {
 		must(os.WriteFile(filepath.Join(root, "bin", "sam.log"), s.log.Bytes(), 0o600))
 		t.Log("the log of SAM, the functions and the front is in bin/sam.log")
@@ -98,23 +116,37 @@ func (s *samStack) doctor(t *testing.T, front *rig.Relay) {
 	}
 }
 
-// plainInvoke takes the template and the variables from samconfig.toml. It names an image only to need no download.
-// Its event gets another connection id, because the relay refuses a connection that opens twice.
-const plainInvoke = `sed 's/"connectionId": "./"connectionId": "A/' functions/connect/testdata/connect.json |
-    AWS_ACCESS_KEY_ID=local AWS_SECRET_ACCESS_KEY=local .tools/infra/venv/bin/python -m samcli local invoke Connect \
-    --event - --invoke-image blindpost-lambda --skip-pull-image`
+// plainSynth has no keys, with which the CDK's command would ask AWS for their account.
+const plainSynth = `AWS_ACCESS_KEY_ID= AWS_SECRET_ACCESS_KEY= cdk synth --quiet --no-notices -c blindpost:architecture="$(uname -m | sed s/aarch64/arm64/)"`
 
-// invoke runs a command that sends functions/connect an upgrade, which it can accept only with the table and the queue.
-func (s *samStack) invoke(t *testing.T, command string) {
-	cmd := exec.CommandContext(t.Context(), "sh", "-c", command)
-	cmd.Dir = s.root
+// otherConnection prints the sample event with another id, because the relay may refuse a connection that opens twice.
+const otherConnection = `sed 's/"connectionId": "./"connectionId": "A/' functions/connect/testdata/connect.json`
+
+// shell runs a command in the repository's root, with the tools of .ci/sam and dummy keys, and returns its output. The
+// image of .ci/sam takes the place of AWS's, so that nothing is downloaded.
+func shell(t *testing.T, command string) string {
+	t.Helper()
+	const tools = `PATH=$PWD/.tools/infra/venv/bin:$PWD/.tools/cdk/node_modules/.bin:$PATH; `
+	command = strings.ReplaceAll(command, localaws.SAMPlainInvoke, localaws.SAMPlainInvoke+" --invoke-image blindpost-lambda --skip-pull-image")
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", tools+command)
+	cmd.Dir = repository
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "AWS_") || strings.HasPrefix(v, "BLINDPOST_") })
-	cmd.Env = append(cmd.Env, "SAM_CLI_TELEMETRY=0", "AWS_EC2_METADATA_DISABLED=true")
+	cmd.Env = append(cmd.Env, "SAM_CLI_TELEMETRY=0", "CDK_DISABLE_CLI_TELEMETRY=true", "AWS_EC2_METADATA_DISABLED=true",
+		"AWS_ACCESS_KEY_ID=local", "AWS_SECRET_ACCESS_KEY=local", "AWS_CONFIG_FILE="+os.DevNull, "AWS_SHARED_CREDENTIALS_FILE="+os.DevNull)
 	cmd.Stderr = t.Output()
 	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", command, err, out)
+	}
+	return string(out)
+}
+
+// wantAccepted runs a command that sends functions/connect an upgrade, which it can accept only with the table and the queue.
+func wantAccepted(t *testing.T, command string) {
+	out := shell(t, command)
 	var answer struct{ StatusCode int }
-	if err != nil || json.Unmarshal(out, &answer) != nil || answer.StatusCode != http.StatusOK {
-		t.Errorf("the function answers %q (%v), want status 200", out, err)
+	if json.Unmarshal([]byte(out), &answer) != nil || answer.StatusCode != http.StatusOK {
+		t.Errorf("the function answers %q, want status 200", out)
 	}
 }
 
