@@ -1,8 +1,8 @@
 APIDIFF := golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f
 COMPAT ?=
 RELEASES ?= all
-# These test the check itself, and run with the older releases.
-COMPAT_SKIP = $(if $(filter newest,$(RELEASES)),-skip 'Planted$$|^TestCompatSettingsExamples$$')
+# These test the check itself or deploy a stack, and run with the older releases.
+COMPAT_SKIP = $(if $(filter newest,$(RELEASES)),-skip 'Planted$$|^TestCompatSettingsExamples$$|^TestCompatOperator$$')
 
 .PHONY: test-compat
 test-compat: ## this tree against the releases, see docs/compatibility.md; COMPAT=API for one part, RELEASES=newest for one release; needs the history of git, Node and cargo

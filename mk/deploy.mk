@@ -1,5 +1,5 @@
 # Deploying to AWS with the CDK, and the test of both ways to deploy.
-.PHONY: deploy test-deploy
+.PHONY: deploy deploy-tools test-deploy test-older-commands
 
 # option NAME is the value that ARGS give to the CDK's --NAME.
 option = $(patsubst --$(1)=%,%,$(filter --$(1)=%,$(subst --$(1) ,--$(1)=,$(strip $(patsubst -O,--outputs-file,$(ARGS))))))
@@ -15,13 +15,22 @@ deploy: ## deploy to AWS with the CDK, and verify the relay; settings in ARGS='-
 
 MINISTACK := $(CURDIR)/.tools/ministack
 UNPACKED := $(CURDIR)/bin/deploy-test
+DEPLOY_TOOLS := -python $(MINISTACK)/bin/python -cdk $(CURDIR)/.tools/cdk/node_modules/.bin/cdk
 
-test-deploy: host-release ## deploy into ministack, an AWS emulator, with the CDK and from a release archive, with and without faults; replaces dist/; needs Linux, Node, Python 3.10 or later, and root or user namespaces
+deploy-tools:
 	@.ci/tool venv ministack ministack==1.5.33 airspeed==0.7.1 cbor2==6.3.0
 	./.ci/infra install cdk
 	$(GO) build -tags cdk -o /dev/null ./infra
+	@$(GO) list -deps -tags lambda.norpc ./functions/... >/dev/null
+
+test-deploy: host-release deploy-tools ## deploy into ministack, an AWS emulator, with the CDK and from a release archive, with and without faults; replaces dist/; needs Linux, Node, Python 3.10 or later, and root or user namespaces
 	rm -rf $(UNPACKED)
 	mkdir -p $(UNPACKED)
 	tar -C $(UNPACKED) --strip-components 1 -xzf dist/*.tar.gz
 	$(GO) test -tags others -count=1 -timeout 25m -parallel 5 -v ./infra/internal/deploytest -args \
-	  -python $(MINISTACK)/bin/python -cdk $(CURDIR)/.tools/cdk/node_modules/.bin/cdk -blindpost $(UNPACKED)/blindpost
+	  $(DEPLOY_TOOLS) -blindpost $(UNPACKED)/blindpost
+
+# `make test-compat COMPAT=Operator` builds the binaries, and runs this.
+test-older-commands: deploy-tools
+	$(GO) test -tags others,judges -count=1 -timeout 20m -run '^TestOlderCommands$$' ./infra/internal/deploytest -args \
+	  $(DEPLOY_TOOLS) -blindpost '$(CURRENT)' -older '$(OLDER)'

@@ -139,15 +139,17 @@ func (e *emulator) countFlood(t *testing.T, apiURL, metric string, requests floa
 	must(t, err)
 }
 
+var brakeKey = map[string]tabletypes.AttributeValue{
+	"pk": &tabletypes.AttributeValueMemberS{Value: "heartbeat"},
+	"sk": &tabletypes.AttributeValueMemberS{Value: "brake"},
+}
+
 // makeCountDue spares the test the minutes that the brake waits between two counts.
 func (e *emulator) makeCountDue(t *testing.T, table string) {
 	t.Helper()
 	_, err := dynamodb.NewFromConfig(e.config).UpdateItem(t.Context(), &dynamodb.UpdateItemInput{
-		TableName: &table,
-		Key: map[string]tabletypes.AttributeValue{
-			"pk": &tabletypes.AttributeValueMemberS{Value: "heartbeat"},
-			"sk": &tabletypes.AttributeValueMemberS{Value: "brake"},
-		},
+		TableName:           &table,
+		Key:                 brakeKey,
 		UpdateExpression:    aws.String("REMOVE counted"),
 		ConditionExpression: aws.String("attribute_exists(counted)"),
 	})

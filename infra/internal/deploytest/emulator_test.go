@@ -107,6 +107,7 @@ func (e *emulator) clientEnvironment(as aws.Credentials) []string {
 //	access-log   API Gateway refuses every stage with an access log
 //	logging-role API Gateway refuses the region's logging role
 //	new-account  Lambda refuses more than 512 MB and reserved concurrency, and API Gateway the first access log with a new role
+//	newer        the functions seem to have the variable in the argument, as those of a later version may
 //	create-F     CloudFormation fails to create the function F, as do update-F and delete-F; the argument says how often it works first
 func (e *emulator) inject(t *testing.T, stack, fault, argument string) (repair func()) {
 	t.Helper()

@@ -23,7 +23,7 @@ from botocore.credentials import Credentials
 from ministack import app
 from ministack.core import iam_actions, lambda_runtime
 from ministack.core.responses import get_region
-from ministack.services import apigateway, cloudwatch_logs, dynamodb, sqs
+from ministack.services import apigateway, cloudwatch_logs, dynamodb, lambda_svc, sqs
 from ministack.services.cloudformation import provisioners
 
 FAULTS = Path(os.environ["FAULTS"])
@@ -325,6 +325,17 @@ def refuse_the_role(original, logical_id, properties, stack):
 @wraps(sqs, "_receive_messages_for_esm")
 def poll_late(original, queue_url, most):
     return [] if fault(queue_url.split("/")[-1], "poller").exists() else original(queue_url, most)
+
+
+@wraps(lambda_svc, "_get_function_config")
+def show_a_newer_variable(original, name: str, *args, **named) -> tuple[int, dict, bytes]:
+    status, headers, body = original(name, *args, **named)
+    newer = fault(name, "newer")
+    if status != 200 or not newer.exists():
+        return status, headers, body
+    function = json.loads(body)
+    function["Environment"]["Variables"][newer.read_text()] = "true"
+    return status, headers, json.dumps(function).encode()
 
 
 def fail_if_asked(stack: str, operation: str, function: str) -> None:
