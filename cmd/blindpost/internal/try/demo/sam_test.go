@@ -37,8 +37,9 @@ func TestSAM(t *testing.T) {
 		t.Run("Doctor", func(t *testing.T) { s.doctor(t, s.front(t)) })
 		t.Run("Demo", func(t *testing.T) { s.demo(t, s.front(t)) })
 		t.Run("DemoIngress", func(t *testing.T) { s.demo(t, s.front(t, "--lambda-ingress", s.IngressURL)) })
-		t.Run("Invoke", func(t *testing.T) { wantAccepted(t, otherConnection+" | "+localaws.SAMInvoke+" --event -") })
 		t.Run("Conformance", func(t *testing.T) { conformance.Run(t, s.target) })
+		// By now the relay has closed the connection of the first sample event, and must accept its id again.
+		t.Run("InvokeAgain", func(t *testing.T) { wantAccepted(t, localaws.SAMInvoke) })
 	})
 	t.Run("WithoutEmulators", func(t *testing.T) {
 		for _, command := range []string{
@@ -118,9 +119,6 @@ func (s *samStack) doctor(t *testing.T, front *rig.Relay) {
 
 // plainSynth has no keys, with which the CDK's command would ask AWS for their account.
 const plainSynth = `AWS_ACCESS_KEY_ID= AWS_SECRET_ACCESS_KEY= cdk synth --quiet --no-notices -c blindpost:architecture="$(uname -m | sed s/aarch64/arm64/)"`
-
-// otherConnection prints the sample event with another id, because the relay may refuse a connection that opens twice.
-const otherConnection = `sed 's/"connectionId": "./"connectionId": "A/' functions/connect/testdata/connect.json`
 
 // shell runs a command in the repository's root, with the tools of .ci/sam and dummy keys, and returns its output. The
 // image of .ci/sam takes the place of AWS's, so that nothing is downloaded.
