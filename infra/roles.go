@@ -3,118 +3,63 @@
 package main
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/aws/aws-cdk-go/awscdk/v2/awsiam"
 	"github.com/aws/aws-cdk-go/awscdk/v2/awslogs"
 
+	"blindpost/internal/stackspec"
 	declared "blindpost/shared/settings"
 )
 
-// permission allows actions on resources. They are written out, because the
-// grant methods of the CDK give more than is needed.
+// permission allows actions on ARNs.
 type permission struct {
 	actions   []string
 	resources []string
 }
 
-var (
-	tableRead  = []string{"dynamodb:GetItem", "dynamodb:Query"}
-	tableWrite = []string{"dynamodb:PutItem", "dynamodb:UpdateItem", "dynamodb:DeleteItem", "dynamodb:ConditionCheckItem"}
-	// receive is what Lambda needs to read a queue on behalf of a function.
-	receive = []string{"sqs:ReceiveMessage", "sqs:DeleteMessage", "sqs:ChangeMessageVisibility", "sqs:GetQueueAttributes"}
-)
-
-// permissions is what one function may do, beyond writing its own log and pushing.
-func (r *relayStack) permissions(name string) []permission {
-	table := *r.table.TableArn()
-	ingress := *r.queues.ingress.QueueArn()
-	queues := []string{ingress}
-	if r.jobsQueue() {
-		queues = append(queues, *r.queues.jobs.QueueArn())
-	}
-	all := append(append([]string{}, tableRead...), tableWrite...)
-	switch name {
-	case "connect":
-		// Agentknock authenticates with a header of the upgrade. This function also handles a
-		// device's claim, its deletion and the replacement of its connection.
-		p := []permission{
-			{all, []string{table}},
-			{[]string{"execute-api:ManageConnections"}, r.connections("DELETE")},
-			{[]string{"sqs:SendMessage"}, queues},
-		}
-		if r.origin != nil {
-			p = append(p, permission{[]string{"secretsmanager:GetSecretValue"}, []string{*r.origin.SecretArn()}})
-		}
-		return append(p, r.frontPermissions()...)
-	case "message":
-		p := []permission{
-			{all, []string{table}},
-			// GET checks whether a connection is still open before the relay gives it up: an
-			// Agentknock client's older connection, or a surplus Aelos viewer.
-			{[]string{"execute-api:ManageConnections"}, r.connections("POST", "DELETE", "GET")},
-			{receive, []string{ingress}},
-			{[]string{"sqs:SendMessage"}, queues},
-		}
-		if s := declared.AelosSecretARN.Of(r.Values); s != "" {
-			// An Aelos peer sends its token in the first frame.
-			p = append(p, permission{[]string{"secretsmanager:GetSecretValue"}, []string{s}})
-		}
-		return append(p, r.frontPermissions()...)
-	case "disconnect":
-		return []permission{{[]string{"sqs:SendMessage"}, []string{ingress}}}
-	default: // sweeper
-		p := []permission{
-			{all, []string{table}},
-			{[]string{"execute-api:ManageConnections"}, r.connections("POST", "DELETE", "GET")},
-			{[]string{"sqs:SendMessage"}, queues},
-		}
-		if r.jobsQueue() {
-			p = append(p, permission{receive, []string{*r.queues.jobs.QueueArn()}})
-		}
-		return append(p, r.frontPermissions()...)
-	}
-}
-
-// frontPermissions let a function post to the connections of binary fronts.
-func (r *relayStack) frontPermissions() []permission {
-	if r.frontSecret == nil {
-		return nil
-	}
-	return []permission{{[]string{"secretsmanager:GetSecretValue"}, []string{*r.frontSecret.SecretArn()}}}
-}
-
-// pushPermissions allow pushing through the SNS platform applications, and reading the credentials
-// for direct pushes.
-func (r *relayStack) pushPermissions() []permission {
+// permissions turns the grants of a function into statements. It leaves out those for parts that this stack lacks.
+func (r *relayStack) permissions(name string, log awslogs.LogGroup) []permission {
+	arns := r.resourceARNs(log)
 	var all []permission
-	if secrets := r.pushSecrets(); len(secrets) > 0 {
-		all = append(all, permission{[]string{"secretsmanager:GetSecretValue"}, secrets})
+	for _, grant := range stackspec.Grants(name, r.jobsQueue()) {
+		p := permission{actions: grant.Actions}
+		for _, resource := range grant.Resources {
+			p.resources = append(p.resources, arns[resource]...)
+		}
+		if len(p.resources) > 0 {
+			all = append(all, p)
+		}
 	}
-	var apps, endpoints []string
+	return all
+}
+
+func (r *relayStack) resourceARNs(log awslogs.LogGroup) map[stackspec.Resource][]string {
+	arns := map[stackspec.Resource][]string{stackspec.PushSecrets: r.pushSecrets()}
+	add := func(resource stackspec.Resource, arn string) { arns[resource] = append(arns[resource], arn) }
+	add(stackspec.Table, *r.table.TableArn())
+	add(stackspec.IngressQueue, *r.queues.ingress.QueueArn())
+	add(stackspec.OwnLog, *log.LogGroupArn())
+	for _, path := range []stackspec.Resource{stackspec.PostConnections, stackspec.DeleteConnections, stackspec.GetConnections} {
+		add(path, r.arn("execute-api", *r.api.ApiId()+"/"+stageName+"/"+string(path)))
+	}
+	if r.jobsQueue() {
+		add(stackspec.JobsQueue, *r.queues.jobs.QueueArn())
+	}
+	if r.origin != nil {
+		add(stackspec.OriginSecret, *r.origin.SecretArn())
+	}
+	if r.frontSecret != nil {
+		add(stackspec.FrontSecret, *r.frontSecret.SecretArn())
+	}
+	if secret := declared.AelosSecretARN.Of(r.Values); secret != "" {
+		add(stackspec.AelosSecret, secret)
+	}
 	for _, app := range []string{declared.SNSIOS.Of(r.Values), declared.SNSAndroid.Of(r.Values)} {
 		if app != "" {
-			apps = append(apps, app)
-			endpoints = append(endpoints, strings.Replace(app, ":app/", ":endpoint/", 1)+"/*")
+			add(stackspec.PushApplications, app)
+			add(stackspec.PushEndpoints, strings.Replace(app, ":app/", ":endpoint/", 1)+"/*")
 		}
-	}
-	if apps == nil {
-		return all
-	}
-	return append(all,
-		permission{[]string{"sns:CreatePlatformEndpoint"}, apps},
-		// IAM has no resource type for an endpoint. By several reports SNS authorizes these
-		// against the application's ARN; AWS does not document it, so both are granted.
-		permission{[]string{"sns:Publish", "sns:GetEndpointAttributes", "sns:SetEndpointAttributes", "sns:DeleteEndpoint"}, slices.Concat(apps, endpoints)},
-	)
-}
-
-// connections are the ARNs of all connections of the API, for these methods.
-func (r *relayStack) connections(methods ...string) []string {
-	var arns []string
-	for _, m := range methods {
-		arns = append(arns, r.arn("execute-api", *r.api.ApiId()+"/"+stageName+"/"+m+"/@connections/*"))
 	}
 	return arns
 }
@@ -122,12 +67,7 @@ func (r *relayStack) connections(methods ...string) []string {
 // newRole creates a function's role with an inline policy, so that the policy exists before the
 // role is used and the CDK attaches nothing later.
 func (r *relayStack) newRole(name, id string, log awslogs.LogGroup) awsiam.Role {
-	p := append(r.permissions(name), permission{
-		[]string{"logs:CreateLogStream", "logs:PutLogEvents"}, []string{*log.LogGroupArn()},
-	})
-	if name == r.pusher() {
-		p = append(p, r.pushPermissions()...)
-	}
+	p := r.permissions(name, log)
 	if name == "sweeper" {
 		p = append(p, r.brakePermissions()...)
 	}

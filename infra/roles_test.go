@@ -54,7 +54,6 @@ var (
 	throttling = func(api string) string {
 		return "apigateway:GET " + stagesARN(api) + "*|apigateway:PATCH " + stagesARN(api) + "*|"
 	}
-	closing = "execute-api:ManageConnections " + connectionsARN + "DELETE/@connections/*|"
 	posting = "execute-api:ManageConnections " + connectionsARN + "POST/@connections/*|execute-api:ManageConnections " + connectionsARN + "DELETE/@connections/*|"
 	asking  = "execute-api:ManageConnections " + connectionsARN + "GET/@connections/*|"
 )
@@ -67,7 +66,7 @@ func lineList(s string) []string { return strings.Split(strings.TrimSuffix(s, "|
 // Each role must have exactly the expected permissions, which are written as "ACTION RESOURCE" and separated by "|".
 func TestEveryPermission(t *testing.T) {
 	plain := map[string]string{
-		"ConnectRole":    ownLog("Connect") + both + wholeItem + closing,
+		"ConnectRole":    ownLog("Connect") + both + wholeItem + posting + asking,
 		"MessageRole":    ownLog("Message") + both + wholeItem + posting + asking + reading("Ingress"),
 		"DisconnectRole": ownLog("Disconnect") + "sqs:SendMessage ${Ingress.Arn}",
 		"SweeperRole":    ownLog("Sweeper") + both + wholeItem + posting + asking + reading("Jobs") + throttling("Api") + throttling("App"),

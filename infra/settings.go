@@ -7,6 +7,7 @@ import (
 
 	"github.com/aws/aws-cdk-go/awscdk/v2/awslogs"
 
+	"blindpost/internal/stackspec"
 	"blindpost/shared/dialect/agentknock/attest"
 	declared "blindpost/shared/settings"
 )
@@ -83,9 +84,4 @@ func (s *settings) jobsQueue() bool {
 }
 
 // pusher returns the name of the function that runs the push jobs.
-func (s *settings) pusher() string {
-	if s.jobsQueue() {
-		return "sweeper"
-	}
-	return "message"
-}
+func (s *settings) pusher() string { return stackspec.Pusher(s.jobsQueue()) }

@@ -1,5 +1,5 @@
-// Package stackspec has the timeouts, batch sizes and delivery counts of the AWS stack. The CDK app deploys them, and
-// the local stack emulates them.
+// Package stackspec has the timeouts, batch sizes, delivery counts and permissions of the AWS stack. The CDK app deploys
+// them, and the local stack emulates them.
 package stackspec
 
 import (

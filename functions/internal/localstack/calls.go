@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	api "github.com/aws/aws-sdk-go-v2/service/apigatewaymanagementapi"
+	"github.com/aws/aws-sdk-go-v2/service/secretsmanager"
 	awssns "github.com/aws/aws-sdk-go-v2/service/sns"
 	awssqs "github.com/aws/aws-sdk-go-v2/service/sqs"
 
@@ -61,13 +62,7 @@ func (p *Process) backend() wiring.Backend {
 		BrakeClients: func(context.Context) (brake.Clients, error) {
 			return brake.Clients{}, errors.New("the local stack does not emulate the spending brake")
 		},
-		Secret: func(_ context.Context, arn string) (string, error) {
-			secret, ok := o.Secrets[arn]
-			if !ok {
-				return "", fmt.Errorf("the local stack has no secret %s", arn)
-			}
-			return secret, nil
-		},
+		Secret:  c.secret,
 		RootCAs: o.RootCAs,
 		Log:     o.Log,
 		Now:     o.Now,
@@ -86,12 +81,16 @@ func call[Out any](ctx context.Context, c clients, service Service, input any, d
 	if c.isDead() {
 		return none, ErrKilled
 	}
-	err := c.stack.o.OnCall(ctx, Call{c.Process, service, input}, func() (err error) {
+	request := Call{c.Process, service, input}
+	err := c.stack.o.OnCall(ctx, request, func() (err error) {
 		if c.isDead() {
 			return ErrKilled
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()
+		}
+		if err := c.stack.authorize(request); err != nil {
+			return err
 		}
 		out, err = do()
 		return err
@@ -104,6 +103,18 @@ func call[Out any](ctx context.Context, c clients, service Service, input any, d
 
 func callSDK[In, Out, Option any](ctx context.Context, c clients, service Service, method func(context.Context, In, ...Option) (Out, error), in In, options []Option) (Out, error) {
 	return call(ctx, c, service, in, func() (Out, error) { return method(ctx, in, options...) })
+}
+
+// secret bypasses Options.OnCall. Its callers hold a mutex, so a delay there would stop the clock of a bubble.
+func (c clients) secret(_ context.Context, arn string) (string, error) {
+	if err := c.stack.authorize(Call{Process: c.Process, Input: &secretsmanager.GetSecretValueInput{SecretId: &arn}}); err != nil {
+		return "", err
+	}
+	secret, ok := c.stack.o.Secrets[arn]
+	if !ok {
+		return "", fmt.Errorf("the local stack has no secret %s", arn)
+	}
+	return secret, nil
 }
 
 func (c clients) Get(ctx context.Context, k table.Key) (table.Item, error) {

@@ -25,6 +25,7 @@ type Process struct {
 	App *wiring.App
 
 	stack     *Stack
+	grants    []stackspec.Grant
 	number    int
 	runs      int
 	killed    atomic.Bool
@@ -148,6 +149,7 @@ func (s *Stack) startProcess(f wiring.Function) *Process {
 	p := &Process{Function: f, stack: s, number: s.started}
 	told := s.told[f]
 	s.mu.Unlock()
+	p.grants = stackspec.Grants(string(s.configuredAs(f)), s.o.JobsQueue)
 	backend := p.backend()
 	if s.o.OnStart != nil {
 		s.o.OnStart(p, &backend)

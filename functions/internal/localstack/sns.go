@@ -45,6 +45,13 @@ func (s *SNS) Pushes() []Push {
 	return slices.Clone(s.pushes)
 }
 
+// Endpoints counts the platform endpoints, each of which holds a phone's token.
+func (s *SNS) Endpoints() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.endpoints)
+}
+
 var errNoEndpoint = &types.NotFoundException{Message: new("Endpoint does not exist")}
 
 // CreatePlatformEndpoint is idempotent. A token whose endpoint was deleted gets a new ARN.

@@ -1,6 +1,6 @@
 // Package localstack runs the deployed relay in one process: the four functions through [wiring.App.Invoke], behind
 // emulators of Lambda, SQS, SNS and the schedule, over a table in memory. Its constants are those of package stackspec,
-// and each function gets only the settings that the deployed one gets.
+// and each function gets only the settings and permissions that the deployed one gets.
 //
 // It opens no socket, so it also runs in a testing/synctest bubble. The caller puts API Gateway in front of it:
 //
@@ -114,6 +114,7 @@ type Stack struct {
 	told        map[wiring.Function]settings.Values
 	idle        map[wiring.Function][]*Process // in the order in which they became idle
 	started     int
+	denied      []string
 }
 
 // New makes a stack, which must not be invoked before [Stack.Start].
@@ -184,12 +185,17 @@ func (s *Stack) Start(callback string, connections apigw.API) error {
 	return nil
 }
 
+// configuredAs returns the function whose settings and role f has.
+func (s *Stack) configuredAs(f wiring.Function) wiring.Function {
+	if f == wiring.Disconnect && s.o.Direct {
+		return wiring.Message // without a queue, it handles the end of a connection itself
+	}
+	return f
+}
+
 // environment has only the settings that are declared to be read by f, as in a deployment.
 func (s *Stack) environment(f wiring.Function, callback string) []string {
-	if f == wiring.Disconnect && s.o.Direct {
-		f = wiring.Message // without a queue, it handles the end of a connection itself
-	}
-	told := s.Settings.Told(f.Reader())
+	told := s.Settings.Told(s.configuredAs(f).Reader())
 	told[settings.APICallbackURL.Name] = callback
 	var env []string
 	for name, value := range told {
