@@ -297,7 +297,11 @@ func (r *Relay) AwaitOverdue(ctx context.Context, c *Conn) error {
 
 // Deprecated: ForgetTokens is internal to the relay.
 func (r *Relay) ForgetTokens(ctx context.Context, ms ...*Member) {
-	r.p.Runtime.ForgetTokens(ctx, ms...)
+	for _, m := range ms {
+		if err := r.p.Runtime.ForgetTokens(ctx, m); err != nil {
+			r.p.Log.ErrorContext(ctx, "failed to schedule the deletion of a removed member's push endpoint", "error", err)
+		}
+	}
 }
 
 // Deprecated: AnswerDenied is internal to the relay.

@@ -133,11 +133,10 @@ func (p *pushRouter) Send(ctx context.Context, j queue.Job) error {
 	if j.Kind != relay.JobPush {
 		return p.Queue.Send(ctx, j)
 	}
-	err := p.pushQueue.Send(ctx, j)
-	if err == nil {
-		p.pending.Add(1)
-	}
-	return err
+	// The message is stored, so its push is owed even if the handler's time is over. A queue that has closed refuses
+	// the job, which then stays pending and is made up for at the next start.
+	p.pending.Add(1)
+	return p.pushQueue.Send(context.WithoutCancel(ctx), j)
 }
 
 // done notes that a job has succeeded or is dead.

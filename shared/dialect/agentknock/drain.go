@@ -60,8 +60,7 @@ func (ob *outbox) greet(ctx context.Context, c *core.Conn, s *session) (gone boo
 	_, err = ob.deps.Front.Post(ctx, c.ID, pushFrame(pushState(m)).Message(0))
 	switch err = ob.deps.Conns.Unopened(err, c.ID, c.At, looked); {
 	case errors.Is(err, gateway.ErrGone):
-		ob.deps.Sessions.ReportLost(ctx, m)
-		return true, nil
+		return true, ob.deps.Sessions.ScheduleLeave(ctx, m)
 	case err != nil:
 		return false, fmt.Errorf("greet connection %s: %w", c.ID, err)
 	}
@@ -187,8 +186,7 @@ func (ob *outbox) flush(ctx context.Context, c *core.Conn, s *session) error {
 		}
 		switch {
 		case errors.Is(err, gateway.ErrGone):
-			ob.deps.Sessions.ReportLost(ctx, m)
-			return nil
+			return ob.deps.Sessions.ScheduleLeave(ctx, m)
 		case err != nil:
 			return err
 		case !idle:
@@ -333,8 +331,7 @@ func (ob *outbox) markCaughtUp(ctx context.Context, c *core.Conn, s *session, m 
 	if !s.Drain.CaughtUp {
 		switch err := ob.queueControl(ctx, c.ID, caughtUpFrame()); {
 		case errors.Is(err, gateway.ErrGone):
-			ob.deps.Sessions.ReportLost(ctx, m)
-			return true, nil
+			return true, ob.deps.Sessions.ScheduleLeave(ctx, m)
 		case err != nil:
 			return true, err
 		}

@@ -17,16 +17,13 @@ const (
 	pushInvalid    = "invalid"
 )
 
-// wake asks for a push. A failure is only logged: the message that the push is for is
-// stored.
+// wake asks for a push. After an error the handler has to fail, so that its frame or job
+// comes again and asks once more.
 func (ob *outbox) wake(ctx context.Context, m *core.Member) error {
 	if m.Token == "" {
 		return nil
 	}
-	if err := ob.deps.Waker.PushPaced(ctx, m); err != nil {
-		ob.deps.Log.WarnContext(ctx, "failed to queue a push", "error", err)
-	}
-	return nil
+	return ob.deps.Waker.PushPaced(ctx, m)
 }
 
 // wakeOffline calls wake if the device is offline.

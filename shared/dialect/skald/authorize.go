@@ -158,7 +158,9 @@ func (cl *clientLists) apply(ctx context.Context, agent table.Op, p authorizePla
 		ops = append(ops, core.UpdateOp(m.Group, m.Key, core.MemberChange{State: &state},
 			append(m.IfUnchanged(), core.IfState(statePending))...))
 	}
-	cl.deps.Runtime.ForgetTokens(ctx, p.revoke...)
+	if err := cl.deps.Runtime.ForgetTokens(ctx, p.revoke...); err != nil {
+		return err
+	}
 	if err := cl.deps.Table.Transact(ctx, ops); err != nil {
 		return err
 	}

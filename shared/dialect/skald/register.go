@@ -106,7 +106,9 @@ func (pr *pairer) tryRegister(ctx context.Context, c *core.Conn, agent *core.Mem
 		}
 	}
 	if p.wasMember && a.GetDeviceToken() != "" && a.GetDeviceToken() != m.Token {
-		pr.deps.Runtime.ForgetTokens(ctx, m)
+		if err := pr.deps.Runtime.ForgetTokens(ctx, m); err != nil {
+			return nil, err
+		}
 	}
 	return p, pr.deps.Table.Transact(ctx, append(ops, table.Op{
 		Action: table.Update,

@@ -123,7 +123,9 @@ func (g *Groups) removeSome(ctx context.Context, root *Member, why Removal) (boo
 		}
 		removed := false
 		for _, m := range members {
-			g.runtime.ForgetTokens(ctx, m)
+			if err := g.runtime.ForgetTokens(ctx, m); err != nil {
+				return false, err
+			}
 			err := g.env.Table.Transact(ctx, RemoveOps(m, why, m.IfUnchanged()...))
 			if sometimes.True(errors.Is(err, table.ErrCondition), "relay: a member changed while its group was removed") {
 				break
@@ -194,8 +196,7 @@ func (g *Groups) purgeLeftover(ctx context.Context, group string, it table.Item)
 	if err := g.purge(ctx, m, PurgeGroup); err != nil {
 		return err
 	}
-	g.runtime.ForgetTokens(ctx, m)
-	return nil
+	return g.runtime.ForgetTokens(ctx, m)
 }
 
 func (g *Groups) deleteOfGeneration(ctx context.Context, group string, k table.Key, generation table.Value) error {

@@ -152,15 +152,16 @@ const forgetTokenAfter = 5 * time.Minute
 
 // ForgetTokens always sends the job, because the function that removes a member does not know
 // whether SNS is set up. The job checks that the member was really removed, so a crash in between
-// does no harm. A failing queue does not block the removal.
-func (l *lambda) ForgetTokens(ctx context.Context, ms ...*Member) {
+// does no harm. After an error the member has to stay, because only its item has the token.
+func (l *lambda) ForgetTokens(ctx context.Context, ms ...*Member) error {
 	for _, m := range ms {
 		if m.Token == "" || push.IsSubscription(m.Token) {
 			continue
 		}
 		b := JobBody{Group: m.Group, Member: m.Key, Token: m.Token, Platform: push.Platform(m.Platform)}
 		if err := l.jobs.Send(ctx, JobForget, b, l.env.Now().Add(forgetTokenAfter)); err != nil {
-			l.env.Log.ErrorContext(ctx, "failed to schedule the deletion of a removed member's push endpoint", "error", err)
+			return err
 		}
 	}
+	return nil
 }

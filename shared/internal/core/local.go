@@ -80,7 +80,7 @@ func (local) ListSmall(context.Context, string) ([]*Member, error) { return nil,
 func (local) AwaitsSign(*Conn) bool                                          { return false }
 func (local) EndLost(context.Context, gateway.Conn)                          {}
 func (local) CloseIfOpen(context.Context, gateway.Conn) error                { return nil }
-func (local) ForgetTokens(context.Context, ...*Member)                       {}
+func (local) ForgetTokens(context.Context, ...*Member) error                 { return nil }
 func (local) earlierConnect(context.Context, gateway.Conn) (*Conn, error)    { return nil, nil }
 func (local) frameHandled(*Conn)                                             {}
 func (local) prepareJoin(context.Context, *Conn, *Member, table.Attrs) error { return nil }

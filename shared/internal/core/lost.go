@@ -14,12 +14,21 @@ import (
 // and deletes the connection's record. In both, resumed means that an earlier attempt of the job may have
 // stopped halfway.
 
-// ReportLost queues a job that takes m offline, after a post has found its connection gone. A job
-// is needed because the caller holds another member's lock.
-func (s *Sessions) ReportLost(ctx context.Context, m *Member) {
+// ScheduleLeave queues a job that takes m offline, after a post has found its connection gone. A job
+// is needed because the caller holds another member's lock. A member that leaves gets a push for its
+// stored messages, so a caller that relies on this push must fail with the error, and be retried.
+func (s *Sessions) ScheduleLeave(ctx context.Context, m *Member) error {
 	b := JobBody{Group: m.Group, Member: m.Key, Conn: m.Conn}
 	if err := s.jobs.sendBehindFrames(ctx, jobLost, b, time.Time{}); err != nil {
-		err = errors.Join(err, s.runtime.CloseIfOpen(ctx, m.Conn))
+		return errors.Join(err, s.runtime.CloseIfOpen(ctx, m.Conn))
+	}
+	return nil
+}
+
+// ReportLost is ScheduleLeave for a caller that owes no push. It only logs a failure, because the next
+// post or the sweeper finds the connection gone again.
+func (s *Sessions) ReportLost(ctx context.Context, m *Member) {
+	if err := s.ScheduleLeave(ctx, m); err != nil {
 		s.env.Log.WarnContext(ctx, "failed to report a lost connection", "error", err)
 	}
 }

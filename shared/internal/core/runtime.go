@@ -27,7 +27,7 @@ type Runtime interface {
 	CloseIfOpen(ctx context.Context, id gateway.Conn) error
 	// ForgetTokens is called before members are removed, so that a push service that stores their
 	// tokens, as SNS does, deletes them.
-	ForgetTokens(ctx context.Context, ms ...*Member)
+	ForgetTokens(ctx context.Context, ms ...*Member) error
 	// ListSmall is [Members.ListAll] where one query is cheaper than reading a few members one by one.
 	// Otherwise it returns nil.
 	ListSmall(ctx context.Context, group string) ([]*Member, error)

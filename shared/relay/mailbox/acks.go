@@ -112,7 +112,7 @@ func (b *Mailbox) postForAcks(ctx context.Context, c *core.Conn, m recipient, en
 		}
 		gone = errors.Is(err, gateway.ErrGone)
 		if gone {
-			b.deps.Sessions.ReportLost(ctx, m.Member)
+			failed = b.deps.Sessions.ScheduleLeave(ctx, m.Member)
 			break
 		}
 		if err != nil {

@@ -71,10 +71,11 @@ func (po *poster) postAndWatch(ctx context.Context, m recipient, e *entry) error
 }
 
 // watchUnposted arranges the push of an entry that waits behind a backlog, or for a lost connection.
-func (po *poster) watchUnposted(ctx context.Context, m recipient, e *entry) {
+func (po *poster) watchUnposted(ctx context.Context, m recipient, e *entry) error {
 	if w := po.deferPush(ctx, m, e); w.Stored != 0 {
-		po.logPushError(ctx, po.watchAck(ctx, m, w))
+		return po.watchAck(ctx, m, w)
 	}
+	return nil
 }
 
 // deferPush returns the watch that causes the push of a new entry. For a member that is known to be

@@ -116,8 +116,7 @@ func (b *Mailbox) LookForSign(ctx context.Context, c *core.Conn, waited time.Dur
 func (b *Mailbox) pollActivity(ctx context.Context, c *core.Conn) (*core.Conn, error) {
 	s, err := b.deps.Front.Stat(ctx, c.ID)
 	if errors.Is(err, gateway.ErrGone) {
-		b.deps.Sessions.ReportLost(ctx, &core.Member{Group: c.Group, Key: c.Member, Conn: c.ID})
-		return nil, nil
+		return nil, b.deps.Sessions.ScheduleLeave(ctx, &core.Member{Group: c.Group, Key: c.Member, Conn: c.ID})
 	}
 	if err != nil || !s.LastActiveAt.After(lastPost(c).Add(ownPostMargin)) {
 		return c, err

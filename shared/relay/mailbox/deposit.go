@@ -46,7 +46,8 @@ func (b *Mailbox) Deposit(ctx context.Context, sender, to *core.Member, f core.F
 	b.deps.Observer.Message(core.ClassStored, core.Stored)
 	b.deps.Observer.Depth(m.stored() + 1)
 	b.deps.Trail.Add(ctx, m.logEntry(e, trail.Accepted))
-	return b.dispatchDeposit(ctx, m, e)
+	_, err := b.poster.dispatch(ctx, m, e)
+	return err
 }
 
 // Redispatch starts the delivery of a deposited frame again, unless it has left the mailbox.
@@ -55,7 +56,8 @@ func (b *Mailbox) Redispatch(ctx context.Context, to *core.Member, seq int64) er
 	if err != nil || e == nil {
 		return err
 	}
-	return b.dispatchDeposit(ctx, recipient{to}, e)
+	_, err = b.poster.dispatch(ctx, recipient{to}, e)
+	return err
 }
 
 // findDeposit returns the entry of a deposited frame, or nil if it has left the mailbox.
@@ -65,13 +67,4 @@ func (b *Mailbox) findDeposit(ctx context.Context, to *core.Member, seq int64) (
 		return nil, err
 	}
 	return entryFrom(it)
-}
-
-// dispatchDeposit is dispatch, but fails if the push cannot be asked for: no sender would notice that it is missing.
-func (b *Mailbox) dispatchDeposit(ctx context.Context, m recipient, e *entry) error {
-	if m.Conn == "" {
-		return b.deps.Waker.PushMessage(ctx, m.Member, e.seq, e.messagePush(m))
-	}
-	_, err := b.poster.dispatch(ctx, m, e)
-	return err
 }

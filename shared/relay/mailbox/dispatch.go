@@ -3,6 +3,7 @@ package mailbox
 import (
 	"context"
 	"errors"
+	"time"
 
 	"blindpost/shared/gateway"
 	"blindpost/shared/internal/core"
@@ -12,22 +13,29 @@ import (
 // if a drain will find it. m is the recipient as it was just before the append.
 // A connected member is either draining, which means that its backlog is still being posted, or open, which
 // means that senders post their new entries themselves.
+//
+// dispatch fails if it cannot queue a job on which the push depends. The sender then gets no result, and the
+// redelivered frame or the sender's copy finds the entry and dispatches it again.
 func (po *poster) dispatch(ctx context.Context, m recipient, e *entry) (res core.Result, err error) {
 	switch {
 	case m.Conn == "":
-		po.push(ctx, m, e)
-		return core.Stored, nil
+		return core.Stored, po.push(ctx, m, e)
 	case !po.deps.Members.Online(m.Member):
 		// The member leaves after the frame was stored, and that causes the push.
-		po.deps.Sessions.ReportLost(ctx, m.Member)
+		err = po.deps.Sessions.ScheduleLeave(ctx, m.Member)
 		res = core.Stored
 	case m.Open():
 		res, err = po.postStored(ctx, m, e)
+	case e.seq <= m.tail():
+		// An earlier run stored it. That run may have found the connection gone, and failed after it put the member
+		// back to draining. No drain is under way then.
+		err = po.deps.Jobs.ScheduleDrain(ctx, &core.Conn{ID: m.Conn}, time.Time{})
+		res = core.Queued
 	default:
 		res = core.Queued
 	}
 	if err == nil && res != core.Delivered && m.Acknowledges() {
-		po.watchUnposted(ctx, m, e)
+		err = po.watchUnposted(ctx, m, e)
 	}
 	return res, err
 }
@@ -61,8 +69,7 @@ func (po *poster) postStored(ctx context.Context, m recipient, e *entry) (core.R
 		if err := po.toDraining(ctx, m); err != nil {
 			return "", err
 		}
-		po.deps.Sessions.ReportLost(ctx, m.Member)
-		return core.Stored, nil
+		return core.Stored, po.deps.Sessions.ScheduleLeave(ctx, m.Member)
 	default:
 		// The frame is in the queue and was not posted. Nothing may overtake it: the
 		// member drains again, and that posts the queue in order.

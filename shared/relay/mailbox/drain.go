@@ -209,8 +209,7 @@ func (b *Mailbox) postEntry(ctx context.Context, m recipient, e *entry) (gone bo
 		}
 		return false, outcome, nil
 	case errors.Is(err, gateway.ErrGone):
-		b.deps.Sessions.ReportLost(ctx, m.Member)
-		return true, 0, nil
+		return true, 0, b.deps.Sessions.ScheduleLeave(ctx, m.Member)
 	case errors.Is(err, gateway.ErrTooLarge):
 		// This front will never carry the frame, and the frames behind it must not
 		// wait. It stays in the queue for a front that can carry it.

@@ -49,7 +49,7 @@ func (b *Mailbox) MemberLeft(ctx context.Context, left *core.Member) error {
 		return b.pushUnacknowledged(ctx, m)
 	case !b.deps.Distributed:
 		if b.deps.Waker.PushedWhileSilent(m.Conn) != m.tail() {
-			b.poster.logPushError(ctx, b.deps.Waker.Push(ctx, m.Group, m.Key, m.tail()))
+			return b.deps.Waker.Push(ctx, m.Group, m.Key, m.tail())
 		}
 	case m.Open() && m.WokenUnheard() == m.tail():
 		// Everything was posted, and the phone has already had a push for it. Do not push again

@@ -40,17 +40,11 @@ func (e *entry) messagePush(m recipient) *core.MessagePush {
 }
 
 // push asks for the push of an entry, if it wants one.
-func (po *poster) push(ctx context.Context, m recipient, e *entry) {
-	if e.wantsPush(po.deps.Now()) {
-		po.logPushError(ctx, po.deps.Waker.PushMessage(ctx, m.Member, e.seq, e.messagePush(m)))
+func (po *poster) push(ctx context.Context, m recipient, e *entry) error {
+	if !e.wantsPush(po.deps.Now()) {
+		return nil
 	}
-}
-
-// logPushError logs a failure to queue a push. The message is already stored, so the handler must not fail.
-func (po *poster) logPushError(ctx context.Context, err error) {
-	if err != nil {
-		po.deps.Log.WarnContext(ctx, "failed to queue a push", "error", err)
-	}
+	return po.deps.Waker.PushMessage(ctx, m.Member, e.seq, e.messagePush(m))
 }
 
 // pushUnacknowledged runs when m has disconnected. It requests the pushes that were held back (deferred)

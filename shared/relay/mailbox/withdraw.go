@@ -56,7 +56,7 @@ func (ac *acceptor) withdraw(ctx context.Context, m recipient, msg *Message) err
 			return err
 		}
 		if sometimes.True(m.Conn == "", "mailbox: a refused frame stays and wakes") {
-			ac.poster.push(ctx, m, e) // the earlier run may have died before its push
+			return ac.poster.push(ctx, m, e) // the earlier run may have died before its push
 		}
 	}
 	return nil
