@@ -2,6 +2,7 @@ package relay_test
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -36,7 +37,8 @@ func TestStoredAndNeverPosted(t *testing.T) {
 }
 
 // During a drain of the mailbox, the front wrongly reports that the connection is gone, and the queue refuses the job
-// that would handle that report. The sweeper must resume the drain, without the live message for an earlier connection.
+// that would handle that report. The frame must fail. If it never comes again, the sweeper must resume the drain,
+// without the live message for an earlier connection.
 func TestDeniedDrainGoesOn(t *testing.T) {
 	s := begin(t, distributed)
 	agent, phone := s.bothOnline()
@@ -56,6 +58,10 @@ func TestDeniedDrainGoesOn(t *testing.T) {
 		return gateway.ErrGone
 	}
 	phone = s.connectAs(1)
+	if len(s.faults) != 1 || !errors.Is(s.faults[0], errTrouble) {
+		t.Fatalf("the Auth frame ended with %v, want only the error of the queue", s.faults)
+	}
+	s.faults = nil
 	wantReceived(t, phone, "one")
 	s.front.denies = ""
 	s.refusedJobKind = ""
