@@ -74,7 +74,12 @@ func openWith(t *testing.T, binary bool, o localstack.Options) *stack {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(h.Stack.Close)
+	t.Cleanup(func() {
+		h.Stack.Close()
+		for _, denied := range h.Denied() {
+			t.Error(denied)
+		}
+	})
 	routes := h.Routes()
 	routes.Edge = edgeSecret
 	routes.Binary = binary
