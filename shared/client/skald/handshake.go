@@ -96,6 +96,7 @@ func encodeFrame(f *skaldpb.RelayFrame) ([]byte, error) {
 
 // frameCarrier is the part of a connection that a handshake uses.
 type frameCarrier interface {
+	Text() bool
 	Receive(ctx context.Context) (*skaldpb.RelayFrame, error)
 	Send(ctx context.Context, f *skaldpb.RelayFrame) error
 }
@@ -150,7 +151,7 @@ func handshake(ctx context.Context, c frameCarrier, auth AuthFunc) (a admission,
 	if err := c.Send(ctx, reply); err != nil {
 		return a, true, fmt.Errorf("failed to answer challenge: %w", err)
 	}
-	f, err = c.Receive(ctx)
+	f, err = receiveVerdict(ctx, c, f)
 	if err != nil {
 		return a, true, fmt.Errorf("failed to wait for admission: %w", err)
 	}
@@ -173,6 +174,17 @@ func handshake(ctx context.Context, c frameCarrier, auth AuthFunc) (a admission,
 		messageLimit: ok.GetMessageLimit(),
 		alarms:       ok.GetAcks() && ok.GetAlarms(),
 	}, true, nil
+}
+
+// receiveVerdict returns the frame that answers our Auth. A relay behind a gateway posts its challenge again if the
+// gateway's answer was lost. To give up then would waste a pairing token, which our Auth has already spent.
+func receiveVerdict(ctx context.Context, c frameCarrier, challenge *skaldpb.RelayFrame) (*skaldpb.RelayFrame, error) {
+	for {
+		f, err := c.Receive(ctx)
+		if err != nil || !c.Text() || !proto.Equal(f, challenge) {
+			return f, err
+		}
+	}
 }
 
 // refusal returns the error in an error frame. Before admission the relay may use either

@@ -250,6 +250,9 @@ func checkTextSize(frame int) error {
 	return nil
 }
 
+// Text reports whether frames travel as base64 text. It is known once the first frame has arrived.
+func (w *wire) Text() bool { return w.text.Load() }
+
 // writeRawText sends a text message that is not a frame.
 func (w *wire) writeRawText(ctx context.Context, s string) error {
 	if err := w.ws.Write(ctx, websocket.MessageText, []byte(s)); err != nil {
