@@ -93,6 +93,14 @@ func (f *Front) Post(ctx context.Context, c gateway.Conn, m gateway.Message) (ou
 	return 0, fmt.Errorf("failed to post: %w", withPermission(err, "POST"))
 }
 
+// ParallelPosts is how many posts to a connection may be under way at once, if its peer restores their order.
+func (f *Front) ParallelPosts(c gateway.Conn) int {
+	if _, _, remote := splitRemote(c); remote {
+		return 1 // our own fronts promise to keep the order
+	}
+	return 8 // the SDK keeps ten idle connections to a host
+}
+
 // Close implements gateway.Front. API Gateway has no close codes.
 func (f *Front) Close(ctx context.Context, c gateway.Conn, code gateway.CloseCode, reason string) error {
 	if _, err := f.call(ctx, c, f.o.RetryFor, func(ctx context.Context, t target, id string) error {

@@ -89,53 +89,6 @@ func (b *Mailbox) Acknowledge(ctx context.Context, c *core.Conn, through int64) 
 	return b.Drain(ctx, c)
 }
 
-// postForAcks posts a page of the backlog until the pacer is full, and schedules one acknowledgement timeout
-// for it. gone reports that c has been closed or replaced.
-func (b *Mailbox) postForAcks(ctx context.Context, c *core.Conn, m recipient, entries []*entry, pace *pacer) (gone bool, failed error) {
-	var w ackWatch
-	for _, e := range entries {
-		gone = e.epoch > c.Epoch
-		if gone || !pace.fits(len(e.frame.Data)) {
-			break // the entry belongs to a newer connection, or the drain has to pause
-		}
-		var err error
-		expired := e.conn != "" && e.conn != m.Conn
-		if !expired {
-			err = b.poster.postNumbered(ctx, m, e, c.Drain.Posted)
-		}
-		if expired || errors.Is(err, gateway.ErrTooLarge) {
-			failed = b.discard(ctx, m, e)
-			if failed != nil {
-				break
-			}
-			continue
-		}
-		gone = errors.Is(err, gateway.ErrGone)
-		if gone {
-			failed = b.deps.Sessions.ScheduleLeave(ctx, m.Member)
-			break
-		}
-		if err != nil {
-			failed = fmt.Errorf("failed to post from a queue: %w", err)
-			break
-		}
-		c.Drain.Posted = e.seq
-		w.Last = e.seq
-		if e.wantsPush(b.deps.Now()) {
-			w.Stored = e.seq
-			w.Message = e.messagePush(m)
-		}
-		pace.postedForAck(e.seq, len(e.frame.Data))
-		if pace.full {
-			break
-		}
-	}
-	if w.Last == 0 || gone {
-		return gone, failed
-	}
-	return false, errors.Join(failed, b.poster.watchAck(ctx, m, w))
-}
-
 // discard deletes an entry that belongs to an earlier connection, or is too large for the WebSocket server.
 // Acknowledgements are cumulative, so the next one would otherwise count the entry as delivered.
 func (b *Mailbox) discard(ctx context.Context, m recipient, e *entry) error {

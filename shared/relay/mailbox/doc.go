@@ -32,7 +32,7 @@
 //   - For one that is offline the message stays queued, and a push is asked for (push.go).
 //   - One that has just connected is draining. [Mailbox.Drain] posts its queue oldest first while
 //     senders only append, and then makes it open, on condition that nothing was appended meanwhile
-//     (drain.go).
+//     (drain.go, backlog.go).
 //   - To one that is open, the sender posts the message itself. If that fails, the recipient goes
 //     back to draining, so that nothing overtakes.
 //

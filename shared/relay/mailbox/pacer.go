@@ -49,6 +49,9 @@ func newPacer(now func() time.Time, frames int) *pacer {
 // room is how many frames may be posted before the next pause, at most.
 func (p *pacer) room() int { return max(1, p.maxFrames-p.pending.frames) }
 
+// bytesLeft is how many bytes may be posted before the next pause.
+func (p *pacer) bytesLeft() int { return paceBytes - p.pending.bytes }
+
 // fits reports whether a frame of this size may be posted before the next pause. The first frame always fits.
 func (p *pacer) fits(size int) bool {
 	p.full = p.full || (p.pending.bytes > 0 && p.pending.bytes+size > paceBytes)
