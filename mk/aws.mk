@@ -1,5 +1,5 @@
 # The Lambda functions and the stack, against emulators of AWS.
-.PHONY: local-lambda run-lambda demo-lambda test-scripts-lambda
+.PHONY: local-lambda run-lambda demo-lambda test-scripts-lambda test-faults
 .PHONY: functions test-infra test-functions-short test-aws-short test-functions test-aws try-aws test-dynamo test-standins test-others test-sam try-sam grow template cost cost-keep
 
 FUNCTIONS := connect message disconnect sweeper
@@ -31,6 +31,10 @@ test-aws-short: test-aws
 
 test-functions: ## the conformance suites through the functions, over emulators of the AWS services
 	$(GO) test -tags aws -count=1 -timeout 20m -parallel 4 $(SHORT) ./functions/internal/wiring
+
+FAULTS ?= .
+test-faults: ## each AWS call and invocation of some scenarios fails in turn, on the local stack; FAULTS=pattern selects runs
+	GOGC=400 $(GO) test -tags aws -count=1 -timeout 60m -run '$(FAULTS)' ./functions/internal/singlefault
 
 RIE := github.com/aws/aws-lambda-runtime-interface-emulator/cmd/aws-lambda-rie@v0.0.0-20261030222936-bef5c4ba774d
 test-aws: ## the compiled functions behind `serve --lambda`, over emulators of AWS: the conformance suites, faults, order, cold start; needs cargo

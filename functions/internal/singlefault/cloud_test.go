@@ -1,0 +1,188 @@
+//go:build aws
+
+package singlefault
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"log/slog"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"blindpost/functions/internal/localstack"
+	"blindpost/functions/internal/wiring"
+	"blindpost/internal/harness/faultinjector"
+	"blindpost/internal/stackspec"
+	"blindpost/shared/dialect/skald"
+	"blindpost/shared/gateway/apigw"
+	"blindpost/shared/proof/apigwtest"
+	"blindpost/shared/proof/rig"
+	"blindpost/shared/push"
+	"blindpost/shared/relay"
+	"blindpost/shared/table"
+	"blindpost/shared/table/mem"
+)
+
+const (
+	// private is part of every token and payload, none of which may be logged.
+	private  = "private"
+	edge     = "the header that CloudFront adds"
+	aelosKey = private + "-key-that-signs-the-tokens-of-aelos"
+	aelosARN = "arn:aws:secretsmanager:eu-central-1:000000000000:secret:aelos"
+)
+
+// cloud is the local stack of one run, behind API Gateway.
+type cloud struct {
+	*testing.T
+	stack  *localstack.Stack
+	api    *apigwtest.Emulator
+	faults *injector
+	log    rig.Log
+	plain  bool
+
+	// ctx ends with the run, or when the scenario has taken far too long.
+	ctx context.Context
+	// patience is how long one fault may delay a result.
+	patience time.Duration
+	// fcm counts the pushes of Agentknock, whose devices SNS cannot address.
+	fcm             faultinjector.Provider
+	dropDisconnects atomic.Bool
+	finalChecks     []func()
+}
+
+func startCloud(t *testing.T, o localstack.Options, i injection) *cloud {
+	c := &cloud{T: t, faults: &injector{injection: i}, patience: 3 * time.Minute}
+	if o.JobsQueue { // docs/guarantees.md, "Late retries"
+		c.patience += stackspec.Visibility("sweeper")
+	}
+	// Building the web app would take half of a run's processor time.
+	o.Env = []string{"BLINDPOST_APP=false", "BLINDPOST_AELOS_SECRET_ARN=" + aelosARN}
+	o.Secrets = map[string]string{aelosARN: aelosKey}
+	o.Log = slog.New(slog.NewTextHandler(&c.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	o.OnStart = c.coldStart
+	o.OnInvoke = c.invoke
+	o.OnCall = c.faults.call
+	var err error
+	c.stack, err = localstack.New(o)
+	c.must(err)
+	t.Cleanup(func() {
+		c.stack.Close()
+		time.Sleep(time.Minute) // lets sleeping goroutines end
+		if t.Failed() {
+			t.Logf("the functions logged:\n%s", c.log.Bytes())
+		}
+	})
+	c.api = apigwtest.Start(t, c.routes())
+	cheapenHandshakes(c.api.Client().Transport.(*http.Transport).TLSClientConfig)
+	c.must(c.stack.Start(c.api.Callback(), c.api.Connections()))
+	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+	t.Cleanup(cancel)
+	c.ctx = ctx
+	return c
+}
+
+func cheapenHandshakes(config *tls.Config) {
+	config.ClientSessionCache = tls.NewLRUClientSessionCache(1)
+	config.CurvePreferences = []tls.CurveID{tls.X25519}
+}
+
+func (c *cloud) routes() apigwtest.Config {
+	routes := c.stack.Routes()
+	routes.Edge = edge
+	routes.InMemory = true
+	routes.IdleTimeout = 10 * time.Minute
+	routes.CloseWait = 100 * time.Millisecond
+	routes.Dispatch.Ordered = true // the injected fault is the only one
+	if routes.Integration != nil {
+		routes.Integration = c.faults.integration(routes.Integration)
+	}
+	return routes
+}
+
+func (c *cloud) coldStart(_ *localstack.Process, backend *wiring.Backend) {
+	backend.Adjust = func(o *relay.Options, _ *skald.Options) { o.Pusher.(push.ByPlatform)[push.Android] = &c.fcm }
+}
+
+func (c *cloud) invoke(i *localstack.Invocation) ([]byte, error) {
+	if i.Trigger == localstack.DisconnectRoute && c.dropDisconnects.Load() {
+		return nil, errInjected
+	}
+	return c.faults.invoke(i)
+}
+
+func (c *cloud) must(err error) {
+	c.Helper()
+	if err != nil {
+		c.Fatal(err)
+	}
+}
+
+// retry repeats a call whose caller was told of the fault. A second failure has no such excuse.
+func (c *cloud) retry(call func() error) {
+	c.Helper()
+	if call() != nil {
+		time.Sleep(time.Second)
+		c.must(call())
+	}
+}
+
+func (c *cloud) await(what string, holds func() bool) {
+	c.Helper()
+	c.awaitAfter(0, what, holds)
+}
+
+// awaitAfter waits for something that takes up to usual without a fault.
+func (c *cloud) awaitAfter(usual time.Duration, what string, holds func() bool) {
+	c.Helper()
+	for began := time.Now(); !holds(); time.Sleep(time.Second) {
+		if time.Since(began) > usual+c.patience {
+			c.Fatalf("waited %v in vain for %s", usual+c.patience, what)
+		}
+	}
+}
+
+// start runs a peer until stop is called or the run ends.
+func (c *cloud) start(peer func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(c.ctx)
+	var running sync.WaitGroup
+	running.Go(func() { peer(ctx) })
+	stop = func() {
+		cancel()
+		running.Wait()
+	}
+	c.Cleanup(stop)
+	return stop
+}
+
+// items counts the items of a kind that functions/README.md names.
+func (c *cloud) items(kind string) (n int) {
+	c.must(c.stack.Table.(*mem.Table).Scan(c.ctx, func(item table.Item) error {
+		if localstack.KindOf(item.Key) == kind {
+			n++
+		}
+		return nil
+	}))
+	return n
+}
+
+// finally adds a check that runs when SQS has delivered again whatever the fault has left in it.
+func (c *cloud) finally(check func()) { c.finalChecks = append(c.finalChecks, check) }
+
+func (c *cloud) checkAfterRetries() {
+	time.Sleep(c.patience)
+	for _, check := range c.finalChecks {
+		check()
+	}
+	for _, denied := range c.stack.Denied() {
+		c.Error(denied)
+	}
+	for _, text := range []string{private, apigw.GaveUpMessage, "panicked"} {
+		if bytes.Contains(c.log.Bytes(), []byte(text)) {
+			c.Errorf("the log contains %q", text)
+		}
+	}
+}

@@ -1,0 +1,165 @@
+//go:build aws
+
+package singlefault
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	"blindpost/functions/internal/localstack"
+	"blindpost/internal/stackspec"
+)
+
+// fault is what happens to one call or invocation.
+type fault string
+
+const (
+	fails       fault = "fails"
+	losesAnswer fault = "loses-its-answer"
+	hangs       fault = "hangs"
+	kills       fault = "kills"
+)
+
+// gatewayCall is API Gateway's own call of SQS, which belongs to no process of ours.
+const gatewayCall = "gateway-SendMessage"
+
+// point is the nth operation of one kind in a run. Counting by kind keeps a point in place if Go schedules simultaneous
+// handlers in another order.
+type point struct {
+	kind string
+	nth  int
+}
+
+func (p point) faults() []fault {
+	if p.kind == gatewayCall {
+		return []fault{fails, losesAnswer, hangs}
+	}
+	return []fault{fails, losesAnswer, hangs, kills}
+}
+
+// injection is the one fault of a run. The zero value is none.
+type injection struct {
+	at    point
+	fault fault
+}
+
+func (i injection) String() string { return fmt.Sprintf("%s-%d-%s", i.at.kind, i.at.nth, i.fault) }
+
+const (
+	callTime = 5 * time.Millisecond
+	// integrationTimeout is how long API Gateway waits for the target of a route.
+	integrationTimeout = 29 * time.Second
+)
+
+var errInjected = errors.New("injected fault")
+
+// injector lists the points of a run from begin on, and injects the fault at one of them.
+type injector struct {
+	injection
+
+	mu     sync.Mutex
+	counts map[string]int // nil before begin and after end
+	passed []point
+}
+
+func (in *injector) begin() {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.counts = map[string]int{}
+}
+
+func (in *injector) end() []point {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.counts = nil
+	return in.passed
+}
+
+// pass counts an operation, and returns its fault or "".
+func (in *injector) pass(kind string) fault {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if in.counts == nil {
+		return ""
+	}
+	in.counts[kind]++
+	p := point{kind, in.counts[kind]}
+	in.passed = append(in.passed, p)
+	if p != in.at {
+		return ""
+	}
+	return in.fault
+}
+
+func kindOf(c localstack.Call) string {
+	need := c.Needs()[0]
+	_, operation, _ := strings.Cut(need.Action, ":")
+	if c.Service == localstack.ServiceConnections {
+		operation, _, _ = strings.Cut(string(need.Resource), "/")
+	}
+	return fmt.Sprintf("%s-%s", c.Process.Function, operation)
+}
+
+func (in *injector) call(ctx context.Context, c localstack.Call, do func() error) error {
+	time.Sleep(callTime)
+	switch in.pass(kindOf(c)) {
+	case fails:
+		return errInjected
+	case losesAnswer:
+		_ = do()
+		return errInjected
+	case hangs:
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(stackspec.Timeout(string(c.Process.Function))):
+			return localstack.ErrKilled
+		}
+	case kills:
+		c.Process.Kill()
+		return localstack.ErrKilled
+	}
+	return do()
+}
+
+func (in *injector) invoke(i *localstack.Invocation) ([]byte, error) {
+	switch in.pass(fmt.Sprintf("%s-by-%s", i.Function, strings.TrimPrefix(string(i.Trigger), "$"))) {
+	case fails: // Lambda throttles it
+		return nil, errInjected
+	case losesAnswer:
+		_, _ = i.Run()
+		return nil, errInjected
+	case hangs:
+		time.Sleep(stackspec.Timeout(string(i.Function)))
+		i.Process().Kill()
+		return nil, localstack.ErrKilled
+	case kills: // the calls cover a death at any earlier moment
+		_, _ = i.Run()
+		i.Process().Kill()
+		return nil, localstack.ErrKilled
+	}
+	return i.Run()
+}
+
+type integration = func(context.Context, url.Values) error
+
+func (in *injector) integration(send integration) integration {
+	return func(ctx context.Context, form url.Values) error {
+		switch in.pass(gatewayCall) {
+		case fails:
+			return errInjected
+		case losesAnswer:
+			_ = send(ctx, form)
+			return errInjected
+		case hangs:
+			time.Sleep(integrationTimeout)
+			return errInjected
+		}
+		return send(ctx, form)
+	}
+}
