@@ -64,7 +64,7 @@ func Start(t *testing.T, p history.Plan, planted Planted) history.Relay {
 	var err error
 	c.stack, err = localstack.New(localstack.Options{
 		Env: environment(p), Secrets: map[string]string{aelosSecretARN: history.AelosSecret}, JobsQueue: c.OneIn(4),
-		Now: c.Now, Random: c.random, Seed: p.Seed,
+		Now: c.Now, Random: c.random, Seed: p.Seed, IdleLife: c.idleLife(),
 		OnStart: c.coldStart, OnInvoke: c.invoke, OnCall: c.call,
 	})
 	if err != nil {
@@ -75,6 +75,9 @@ func Start(t *testing.T, p history.Plan, planted Planted) history.Relay {
 		c.stack.Close()
 		c.Crash()
 		api.Close()
+		for _, denied := range c.stack.Denied() {
+			t.Error(denied)
+		}
 	})
 	if err := c.stack.Start(api.Callback(), api.Connections()); err != nil {
 		t.Fatal(err)
@@ -87,6 +90,15 @@ func Start(t *testing.T, p history.Plan, planted Planted) history.Relay {
 	return c
 }
 
+// idleLife lets half of the histories reuse warm processes, whose caches may be stale. In the others, consecutive
+// invocations share no memory.
+func (c *cloud) idleLife() time.Duration {
+	if c.OneIn(2) {
+		return 0
+	}
+	return 6 * time.Minute
+}
+
 func environment(p history.Plan) (env []string) {
 	chosen := faultinjector.Settings(p)
 	for _, setting := range settings.All(settings.Binary) {
@@ -95,6 +107,7 @@ func environment(p history.Plan) (env []string) {
 		}
 	}
 	chosen[settings.AelosSecretARN.Name] = aelosSecretARN
+	chosen[settings.App.Name] = "false" // no peer loads the web app, and each process would build it
 	for name, value := range chosen {
 		env = append(env, settings.Variable(name)+"="+value)
 	}
@@ -133,3 +146,14 @@ func (c *cloud) coldStart(p *localstack.Process, backend *wiring.Backend) {
 
 // Pushes implements history.Relay.
 func (c *cloud) Pushes() int { return c.Injector.Pushes() + len(c.stack.SNS.Pushes()) }
+
+// PushesTo returns the payloads of the pushes to a token, for package history.
+func (c *cloud) PushesTo(token string) []string {
+	payloads := c.Injector.PushesTo(token)
+	for _, p := range c.stack.SNS.Pushes() {
+		if p.Token == token {
+			payloads = append(payloads, string(p.Payload))
+		}
+	}
+	return payloads
+}

@@ -22,11 +22,15 @@ import (
 
 var errLost = errors.New("the answer was lost")
 
-// invoke runs a Lambda invocation under the active faults. It may drop a $disconnect event, delay an SQS batch, or have
-// the batch delivered twice.
+// invoke runs a Lambda invocation under the active faults. It may throttle it, drop a $disconnect event, delay an SQS
+// batch, or have the batch delivered twice.
 func (c *cloud) invoke(i *localstack.Invocation) ([]byte, error) {
 	if i.Trigger == localstack.DisconnectRoute && c.ShouldInject(history.LostEnds, 2) {
 		return nil, errLost
+	}
+	// A throttled $disconnect is lost, which is the fault above.
+	if i.Trigger != localstack.DisconnectRoute && c.ShouldInject(history.NoCapacity, 2) {
+		return nil, errors.New("the invocation is throttled")
 	}
 	if i.Trigger != localstack.Queue {
 		return c.planted.Run(i)

@@ -28,12 +28,7 @@ import (
 // The test runs eight randomized scenarios, which must pass. It then reintroduces each of two bugs of v0.6.0, which at
 // least one scenario must detect.
 func TestGivenUpFrames(t *testing.T) {
-	var plans []history.Plan
-	for seed := uint64(1); len(plans) < 8; seed++ {
-		if p := history.NewPlan(seed, history.Cloud, history.Skald); p.Theme == "given-up frames" {
-			plans = append(plans, p)
-		}
-	}
+	plans := skaldPlans("given-up frames", 8)
 	for _, p := range plans {
 		if found := check(t, p, Planted{}); len(found) > 0 {
 			t.Errorf("the history of seed %d fails without a planted bug: %v", p.Seed, found)
@@ -59,6 +54,16 @@ func TestGivenUpFrames(t *testing.T) {
 			t.Errorf("no history finds %q with %s, want at least one", tt.finding, tt.name)
 		}
 	}
+}
+
+// skaldPlans returns the first n plans with a theme.
+func skaldPlans(theme string, n int) (plans []history.Plan) {
+	for seed := uint64(1); len(plans) < n; seed++ {
+		if p := history.NewPlan(seed, history.Cloud, history.Skald); p.Theme == theme {
+			plans = append(plans, p)
+		}
+	}
+	return plans
 }
 
 func check(t *testing.T, p history.Plan, planted Planted) []history.Finding {

@@ -5,6 +5,7 @@ package faultinjector
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -85,11 +86,29 @@ func (in *Injector) Now() time.Time {
 // Pushes implements history.Relay.
 func (in *Injector) Pushes() int { return int(in.Provider.Load()) }
 
-// Provider is a mock push provider that only counts pushes.
-type Provider struct{ atomic.Int64 }
+// PushesTo returns the payloads of the pushes to a token, for package history.
+func (in *Injector) PushesTo(token string) []string {
+	in.Provider.mu.Lock()
+	defer in.Provider.mu.Unlock()
+	return slices.Clone(in.Provider.payloads[token])
+}
+
+// Provider is a mock push provider that counts and keeps pushes.
+type Provider struct {
+	atomic.Int64
+
+	mu       sync.Mutex
+	payloads map[string][]string // by token
+}
 
 // Send implements push.Sender.
-func (p *Provider) Send(context.Context, push.Notification) error {
+func (p *Provider) Send(_ context.Context, n push.Notification) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.payloads == nil {
+		p.payloads = map[string][]string{}
+	}
+	p.payloads[n.Token] = append(p.payloads[n.Token], string(n.Payload))
 	p.Add(1)
 	return nil
 }

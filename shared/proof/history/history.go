@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -44,6 +45,7 @@ type History struct {
 	last         moment
 	ready        moment // when the workload was set up
 	absent       []*peer
+	sleepers     []*peer
 	faultsEnded  bool
 	pushes       int // how many the peers expect
 	over         bool
@@ -68,15 +70,19 @@ func Run(p Plan, r Relay) *History {
 	h.do(func() {
 		h.workload = map[string]func(*History) workload{Skald: newNamespace, Agentknock: newKnockWorkload, Aelos: newAelosWorkload}[p.Protocol](h)
 	})
-	if !h.settle() {
+	if !h.settle(h.waitingFor) {
 		return h
 	}
 	h.do(func() { h.ready = h.now() })
 	h.nemesis()
-	for _, action := range append([]func(){h.endFaults, h.comeBack}, h.workload.finalActions()...) {
+	h.do(h.endFaults)
+	if !h.settle(h.missingPush) {
+		return h
+	}
+	for _, action := range append([]func(){h.wakeSleepers, h.comeBack}, h.workload.finalActions()...) {
 		from := time.Now()
 		h.do(action)
-		if !h.settle() {
+		if !h.settle(h.waitingFor) {
 			break
 		}
 		h.Recovery = max(h.Recovery, time.Since(from))
@@ -131,18 +137,24 @@ func (h *History) comeBack() {
 	}
 }
 
-// settle waits until no peer waits for anything. After Patience it records a liveness finding and
+// waitingFor describes something that a peer still waits for, or returns "".
+func (h *History) waitingFor() string {
+	awaited := cmp.Or(h.workload.waitingFor(), h.missingPush())
+	if awaited == "" && h.relay.Pushes() < h.pushes {
+		return "a phone that sleeps is not woken"
+	}
+	return awaited
+}
+
+// settle waits until waitingFor returns "". After Patience it records a liveness finding and
 // returns false.
-func (h *History) settle() bool {
+func (h *History) settle(waitingFor func() string) bool {
 	for from := time.Now(); ; {
 		time.Sleep(min(200*time.Millisecond+time.Since(from)/4, 10*time.Second))
 		awaited := ""
 		late := time.Since(from) > h.Patience()
 		h.do(func() {
-			awaited = h.workload.waitingFor()
-			if awaited == "" && h.relay.Pushes() < h.pushes {
-				awaited = "a phone that sleeps is not woken"
-			}
+			awaited = waitingFor()
 			if awaited != "" && late {
 				h.fail("liveness", "after %v without a fault, %s", h.Patience(), awaited)
 			}

@@ -79,7 +79,7 @@ func newKnockWorkload(h *History) workload {
 			err = k.post("address", token, fmt.Sprintf(`{"address_id":%q}`, k.address))
 		}
 		if err == nil {
-			err = k.post("push", token, `{"fid":"cAbCdEfGhIjKlMnOpQrStU"}`)
+			err = k.post("push", token, `{"fid":"`+installationID+`"}`)
 		}
 		h.do(func() {
 			if err != nil {
@@ -169,6 +169,8 @@ func (k *knockWorkload) do(s Step) {
 	case "ask the absent":
 		k.h.leave(k.device.peer)
 		k.ask(c).pushes = k.h.relay.Pushes() + 1
+	case "sleep until rung":
+		k.h.sleepUntilRung(k.device.peer)
 	case "pairing off":
 		k.pairingOff()
 	case "burst":

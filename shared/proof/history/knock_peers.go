@@ -30,6 +30,8 @@ type exchange struct {
 	pushes    int           // how many are due once the request is accepted
 	unwanted  bool          // the device turns pairing off before it has seen this one
 
+	earlierPushes int // to the device, before the exchange began
+
 	completing, finished bool
 	decided              bool    // the device has a response
 	acked                [3]bool // the origin need not send it again
@@ -77,6 +79,7 @@ func (e *exchange) socketLog(s *socket) *socketLog {
 func (k *knockWorkload) begin(c *client, id, path string) *exchange {
 	e := &exchange{k: k, client: c, id: id, socketLogs: map[*socket]*socketLog{}}
 	e.peer = &peer{h: k.h, who: fmt.Sprint("ask", len(k.exchanges)), path: path, token: c.token, onOpen: e.opened, onFrame: e.got, onEnd: e.ended}
+	e.earlierPushes = len(k.h.pushesTo(installationID))
 	k.exchanges = append(k.exchanges, e)
 	k.byID[id] = e
 	e.connect()

@@ -75,6 +75,7 @@ const (
 	LostEnds    = "lost ends"
 	FalseGone   = "false 410"
 	Throttling  = "throttling"
+	NoCapacity  = "no capacity" // Lambda throttles invocations
 	Frozen      = "frozen"
 	FailedPosts = "failed posts"
 	Outage      = "outage"  // of the table, for longer than the five deliveries after which a frame is given up
@@ -84,7 +85,7 @@ const (
 var faults = map[House][]string{
 	Process: {Kill, Kill, Stop, Upgrade, Clock, DiskFull, DiskSlow},
 	Memory:  {Kill, Kill, Upgrade, Clock, DiskFull, DiskSlow, Hiccups},
-	Cloud:   {Kill, Clock, Duplicates, Delays, LostAnswers, LostEnds, FalseGone, Throttling, Frozen, FailedPosts, Hiccups, Outage},
+	Cloud:   {Kill, Clock, Duplicates, Delays, LostAnswers, LostEnds, FalseGone, Throttling, NoCapacity, Frozen, FailedPosts, Hiccups, Outage},
 }
 
 // peerFaults are the faults that hit one peer; see peer.injectFault.
@@ -92,8 +93,8 @@ var peerFaults = []string{"sleep", "vanish", "roam", "cut", "hole", "deaf", "sta
 
 // userActions are what the users of a protocol do. The first one is in every plan.
 var userActions = map[string][]string{
-	Skald:      {"send", "send", "burst", "crowd", "chat", "live", "look", "pair", "race", "close window", "revoke"},
-	Agentknock: {"ask", "abort", "look", "suspend", "revoke", "pair", "burst"},
+	Skald:      {"send", "send", "burst", "crowd", "chat", "live", "look", "pair", "race", "close window", "revoke", "sleep until rung"},
+	Agentknock: {"ask", "abort", "look", "suspend", "revoke", "pair", "burst", "sleep until rung"},
 	Aelos:      {"publish", "command", "rekey", "ping"},
 }
 

@@ -134,6 +134,8 @@ func (n *namespace) do(s Step) {
 		n.invite([]time.Duration{2, 600, 600}[s.N%3]*time.Second, s.For/4, nil, 1+s.Who%3)
 	case "race":
 		n.invite(600*time.Second, 0, nil, 1+s.Who%2, 3)
+	case "sleep until rung":
+		n.h.sleepUntilRung(n.apps[phone].peer)
 	case "close window":
 		agent.want(question{kind: fPairingStop})
 	case "revoke":

@@ -232,9 +232,9 @@ func (a *app) authenticate(nonce []byte) {
 	}
 	role := field(1, field(1, n.key(0)))
 	if s.window != nil {
-		role = field(3, field(1, n.id), field(2, n.key(a.me)), field(3, n.key(a.me)), field(4, s.window.token), field(5, []byte("push")), number(6, 2))
+		role = field(3, field(1, n.id), field(2, n.key(a.me)), field(3, n.key(a.me)), field(4, s.window.token), field(5, []byte(pushToken(a.me))), number(6, 2))
 	} else if a.me != 0 {
-		role = field(2, field(1, n.id), field(2, n.key(a.me)), field(3, []byte("push")), number(4, 2))
+		role = field(2, field(1, n.id), field(2, n.key(a.me)), field(3, []byte(pushToken(a.me))), number(4, 2))
 	}
 	if a.h.unordered() && s.window == nil {
 		role = append(role, number(fAcks, 1)...)

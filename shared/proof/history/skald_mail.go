@@ -22,6 +22,8 @@ type letter struct {
 	body, nonce []byte
 	posts       []post
 	arrivals    []arrival
+
+	earlierPushes int // to the recipient, before the letter was written
 }
 
 // post says that a letter has left the relay.
@@ -67,6 +69,7 @@ func (l *letter) before(other *letter) bool {
 func (n *namespace) write(q *question, live bool) []byte {
 	l := &letter{question: q, n: len(n.letters), live: live, body: n.h.bytes(16 + n.h.rand.IntN(200))}
 	l.nonce = binary.BigEndian.AppendUint64(n.h.bytes(4), uint64(l.n))
+	l.earlierPushes = len(n.h.pushesTo(pushToken(q.to)))
 	n.letters = append(n.letters, l)
 	q.letters = append(q.letters, l)
 	return n.message(l)

@@ -15,6 +15,9 @@ func (n *namespace) scenario(s Step) {
 		agent.want(question{kind: fAuthorize})
 	case "leave":
 		h.leave(phone.peer)
+	case "both leave":
+		h.leave(phone.peer)
+		h.leave(other.peer)
 	case "evict": // a phone dials or sends while it is revoked, and pairs again
 		if s.N%2 == 0 {
 			h.within(100*time.Millisecond, phone.redial)

@@ -15,6 +15,7 @@ type theme struct {
 	steps   []string      // nil draws two user actions, a peer fault and a lasting relay fault
 	lasting string        // a fault that lasts from the first step to the last
 	during  string        // a fault that begins faultAfter into each step, and lasts for half of it
+	first   string        // a user action that runs once, before any fault
 	last    string        // a user action that runs once, at the end
 	apart   time.Duration // the least time between two steps
 	set     func(*Plan)
@@ -36,6 +37,7 @@ var themes = map[string][]theme{
 		{name: "failed posts", env: Cloud, steps: []string{"send", "live"}, lasting: FailedPosts},
 		{name: "lost ends", env: Cloud, steps: []string{"look"}, last: "leave", lasting: LostEnds},
 		{name: "given-up frames", env: Cloud, steps: []string{"send and vanish"}, during: Outage, apart: 2 * time.Minute, set: func(p *Plan) { p.Ordered = true }},
+		{name: "sleeping phones", env: Cloud, first: "both leave", steps: []string{"send", "send", "send", "send", Kill, LostAnswers, NoCapacity}, lasting: Throttling},
 		{name: "tunnels", steps: []string{"tunnel"}, apart: 4 * time.Minute},
 		{name: "second pairings", env: Memory, steps: []string{"pair slowly", "pair unheard"}, apart: 8 * time.Second},
 		{name: "crossed lists", env: Cloud, steps: []string{"pair under a list", "pair both"}, lasting: Hiccups, apart: 12 * time.Second},
@@ -51,6 +53,7 @@ var themes = map[string][]theme{
 		{name: "capacity", steps: []string{"ask", "abort", "sleep"}, set: func(p *Plan) { p.Open = 2 }},
 		{name: "wakes", env: Memory, steps: []string{"ask the absent"}, lasting: Clock},
 		{name: "rare wakes", env: Memory, steps: []string{"ask the absent"}, lasting: Clock, apart: time.Minute},
+		{name: "a sleeping device", env: Cloud, first: "sleep until rung", steps: []string{"ask", "ask", Kill, NoCapacity}, lasting: Throttling, apart: 20 * time.Second},
 		{name: "second thoughts", env: Cloud, steps: []string{"waver"}, lasting: Delays, apart: 12 * time.Second},
 		{name: "pairing off", steps: []string{"ask"}, last: "pairing off"},
 	},
@@ -83,6 +86,11 @@ func (p Plan) narrow(r *rand.Rand) Plan {
 		}
 		at += t.apart + between(r, 20*time.Millisecond, 3*time.Second)
 	}
+	if t.first != "" {
+		add(t.first, 0)
+		at += 2 * leaveTime
+	}
+	lasting := len(p.Steps)
 	if t.lasting != "" {
 		add(t.lasting, 0)
 	}
@@ -95,7 +103,7 @@ func (p Plan) narrow(r *rand.Rand) Plan {
 		add(t.last, 3*time.Minute)
 	}
 	if t.lasting != "" {
-		p.Steps[0].For = at
+		p.Steps[lasting].For = at - p.Steps[lasting].At
 	}
 	return p
 }
