@@ -16,6 +16,10 @@ const (
 	attrAlarms   = "alarms"   // on the agent: 1 once it has set an alarm
 )
 
+// recListedEarly is an attribute of the record of an agent's connection: a keyFilter of the keys on its last list that
+// had not paired.
+const recListedEarly = "x.early"
+
 // The pairing window of a namespace is one item. It expires when the window ends,
 // rounded up to whole seconds.
 const (

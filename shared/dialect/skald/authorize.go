@@ -19,6 +19,7 @@ import (
 // clientLists applies an agent's list of authorised clients.
 type clientLists struct {
 	*base
+	mail   *mailbox.Mailbox
 	maxOps int // the most operations in one transaction; see Options.Step
 }
 
@@ -56,6 +57,9 @@ func (cl *clientLists) authorize(ctx context.Context, c *core.Conn, a *skaldpb.A
 			if err := errors.Join(err, cl.deps.Groups.AnnounceRemovals(ctx, finished)); err != nil {
 				return outcome{}, err
 			}
+		}
+		if err := cl.confirmAdmitted(ctx, c, members, wanted); err != nil {
+			return outcome{}, err
 		}
 		plan := planAuthorize(members, wanted)
 		fits := plan.operations() < cl.maxOps

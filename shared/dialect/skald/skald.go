@@ -113,7 +113,7 @@ func New(r *relay.Relay, o Options) *Dialect {
 	d.Mailbox = mailbox.New(r, d)
 	d.quota = &clientQuota{base: b}
 	d.alarms = &alarms{base: b, mail: d.Mailbox, unreachable: o.Unreachable}
-	d.lists = &clientLists{base: b, maxOps: cmp.Or(o.Step, table.MaxTransaction)}
+	d.lists = &clientLists{base: b, mail: d.Mailbox, maxOps: cmp.Or(o.Step, table.MaxTransaction)}
 	d.pairer = &pairer{base: b, mail: d.Mailbox, lists: d.lists, quota: d.quota}
 	d.authenticator = &authenticator{base: b, mail: d.Mailbox, pairer: d.pairer, lists: d.lists, quota: d.quota, verify: o.Verify}
 	if o.Verify == nil {

@@ -67,6 +67,15 @@ func (b *Mailbox) RepeatNotice(ctx context.Context, c *core.Conn, seq int64, f c
 	return b.postLog.recordSent(ctx, to, false, mark)
 }
 
+// ConfirmNotice deletes a notice to which the peer of c has reacted. It is for peers without acknowledgements.
+func (b *Mailbox) ConfirmNotice(ctx context.Context, c *core.Conn, seq int64) error {
+	mark := (&entry{seq: seq, notice: true}).mark()
+	if err := b.Confirmed(ctx, c, []uint64{mark}); err != nil {
+		return err
+	}
+	return b.postLog.forgetMark(ctx, c.ID, mark)
+}
+
 // noticesAmong returns the numbers of the notices among some marks.
 func noticesAmong(marks []uint64) (numbers []int64) {
 	for _, mark := range marks {
