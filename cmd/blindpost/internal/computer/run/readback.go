@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"slices"
-	"time"
 	"unicode/utf8"
 )
 
@@ -21,14 +20,6 @@ const (
 	readBackBytes = 1 << 20
 	// comparedBytes is how much of a file's old content is compared to detect a truncation.
 	comparedBytes = 1024
-	// lastOutputWait is how long a process that the job has left behind may still add to the report. The tee of
-	// a script that logs writes the last lines after the script has ended, and then ends too.
-	lastOutputWait = time.Second
-	// quietTime is how long a file must keep its size to count as complete. A filter such as ts may still be
-	// starting when a short job ends.
-	quietTime = 400 * time.Millisecond
-	// sizePollInterval is how often the size is read during that wait.
-	sizePollInterval = 25 * time.Millisecond
 )
 
 // directFile is a file, a device or a named pipe to which the job writes through its own descriptor.
@@ -102,8 +93,9 @@ func (d *directFile) writeOffset(size int64) int64 {
 	return min(offset, size)
 }
 
-// readBack records the end of what was written since markStart. leftOut says that it has left out lines that may be old.
-func (d *directFile) readBack() (leftOut bool, _ error) {
+// readBack records the end of what was written since markStart, for a report of tail lines. leftOut says that it has
+// left out lines that may be old.
+func (d *directFile) readBack(tail int) (leftOut bool, _ error) {
 	if d.unreadable != nil {
 		return false, d.unreadable
 	}
@@ -132,8 +124,12 @@ func (d *directFile) readBack() (leftOut bool, _ error) {
 			kept = nil
 		}
 	}
+	leftOut = len(kept) < len(text)
+	if d.atEnd != nil {
+		kept = limitLateLines(kept, written.end-d.atEnd.Size(), tail)
+	}
 	_, err = d.record.Write(kept)
-	return len(kept) < len(text), err
+	return leftOut, err
 }
 
 // fileRange is a part of a log.
@@ -159,28 +155,6 @@ func (d *directFile) writtenRange(reader *os.File, after fs.FileInfo) fileRange 
 		return wholeFile // it was only touched, or was truncated and has grown to the same size
 	}
 	return fileRange{start: d.start, end: offset}
-}
-
-// statWhenQuiet waits until a file has kept its size for quietTime, but for lastOutputWait at most.
-func statWhenQuiet(file *os.File) (_ fs.FileInfo, isQuiet bool, _ error) {
-	began := time.Now()
-	lastChange := began
-	lastSize := int64(-1)
-	for {
-		info, err := file.Stat()
-		if err != nil {
-			return nil, false, err
-		}
-		if info.Size() != lastSize {
-			lastSize = info.Size()
-			lastChange = time.Now()
-		}
-		isQuiet = time.Since(lastChange) >= quietTime
-		if isQuiet || time.Since(began) >= lastOutputWait {
-			return info, isQuiet, nil
-		}
-		time.Sleep(sizePollInterval)
-	}
 }
 
 // readEnd returns about the last readBackBytes of a range, beginning with a whole character.

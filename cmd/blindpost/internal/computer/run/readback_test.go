@@ -66,7 +66,7 @@ func TestReadBackFindsWhatTheJobWrote(t *testing.T) {
 				}
 				check(t, err)
 			}
-			leftOut, err := d.readBack()
+			leftOut, err := d.readBack(defaultTail)
 			check(t, err)
 			if leftOut {
 				t.Errorf("%s: readBack has left out lines, want all", c.name)
@@ -95,7 +95,7 @@ func startWithLog(t *testing.T, old string) (*streams, *os.File) {
 // reportedOutput ends the job, and returns its report without the first paragraph.
 func reportedOutput(s *streams) string {
 	s.markEnd()
-	s.readBack()
+	s.readBack(defaultTail)
 	n, _ := result{streams: s}.notification("job", "run", defaultTail)
 	_, output, _ := strings.Cut(n.Body, "\n\n")
 	return output
@@ -140,6 +140,8 @@ func TestLinesAfterTheJobsEnd(t *testing.T) {
 		want  string
 	}{
 		{"a slow filter", 1, 200 * time.Millisecond, "error\nlater"},
+		{"a burst that just fits", 19, time.Millisecond, "error" + strings.Repeat("\nlater", 19)},
+		{"a longer burst", 30, time.Millisecond, "error\n[...]" + strings.Repeat("\nlater", 18)},
 		{"a busy second writer", 200, 10 * time.Millisecond, "error"},
 		{"a slow second writer", 9, 300 * time.Millisecond, "error"},
 		{"the next job", 1, 500 * time.Millisecond, "error"},

@@ -203,7 +203,7 @@ func (c *command) checkSetUp(ctx context.Context) {
 func (c *command) afterEnd(ctx context.Context, r result) {
 	mustReport := r.status != 0 || c.on == "always"
 	if mustReport && c.tail > 0 {
-		r.streams.readBack() // before our own messages, which may go to the same file
+		r.streams.readBack(c.tail) // before our own messages, which may go to the same file
 	}
 	if r.err != nil {
 		c.Note("%v", r.err)

@@ -94,12 +94,12 @@ func (s *streams) markEnd() {
 }
 
 // readBack adds to the transcript what the job has written to files. It waits for all of them at the same time.
-func (s *streams) readBack() {
+func (s *streams) readBack(tail int) {
 	remarks := make([]string, len(s.direct))
 	var reading sync.WaitGroup
 	for i, d := range s.direct {
 		reading.Go(func() {
-			leftOut, err := d.readBack()
+			leftOut, err := d.readBack(tail)
 			if err != nil {
 				remarks[i] = fmt.Sprintf("Its %s could not be read back: %v.", d.name, withoutOperation(err))
 			} else if leftOut {
