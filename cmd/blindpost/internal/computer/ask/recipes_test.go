@@ -63,8 +63,19 @@ func TestRecipeForSystemd(t *testing.T) {
 	_, line, _ := strings.Cut(recipe(t, "systemd"), "ExecStart=")
 	line = strings.NewReplacer("%i", "db.service", "$$", "$").Replace(line)
 	// For a unit that has failed, systemctl exits 3.
-	c.shell(line, "systemctl", `echo "$4: Active: failed"; exit 3`).Ends(0)
+	c.shell(line, "systemctl", `echo "$4: Active: failed"; exit 3`, "sleep", `echo "pause of $1"`).Ends(0).WantStdout("pause of 15m\n")
 	wantReport(t, app, `high|db.service failed|db.service: Active: failed`)
+}
+
+func TestRecipeForAServiceThatRestarts(t *testing.T) {
+	t.Parallel()
+	c := newComputer(t)
+	_, line, _ := strings.Cut(recipe(t, "Each service to watch"), "ExecStopPost=-+")
+	line = strings.NewReplacer("%n", "db.service", "$$", "$").Replace(line)
+	const started = "start --no-block notify-failure@db.service.service\n"
+	for result, want := range map[string]string{"success": "", "exit-code": started, "signal": started} {
+		c.with("SERVICE_RESULT="+result).shell(line, "systemctl", `echo "$@"`).Ends(0).WantStdout(want)
+	}
 }
 
 func TestRecipeForRootsMail(t *testing.T) {
