@@ -129,13 +129,11 @@ func TestBacklogIsPostedInParallel(t *testing.T) {
 	}
 }
 
-// storeBacklog pairs a phone, and returns it with the kinds of the messages that wait for it.
-func storeBacklog(t *testing.T, h *stack, config skald.Config) (_ *skald.Client, kinds []skald.Kind) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
-	defer cancel()
+// pairPhone returns an agent that runs until ctx ends, and its sleeping phone.
+func pairPhone(ctx context.Context, t *testing.T, h *stack, config skald.Config) (*skald.Agent, *skald.Client) {
 	config.Store = &skald.MemoryStore{}
 	config.Dial.HTTPClient = h.Client()
-	phone, err := skald.NewClient(skald.ClientConfig{Config: config})
+	phone, err := skald.NewClient(skald.ClientConfig{Config: config, DeviceToken: "token"})
 	must(t, err)
 	agent, err := skald.NewAgent(skald.AgentConfig{
 		URL: h.URL(), Policy: skald.TrustRelay, Config: skald.Config{Store: &skald.MemoryStore{}, Dial: config.Dial},
@@ -147,6 +145,14 @@ func storeBacklog(t *testing.T, h *stack, config skald.Config) (_ *skald.Client,
 	must(t, err)
 	must(t, phone.Pair(ctx, code.QR))
 	time.Sleep(time.Second)
+	return agent, phone
+}
+
+// storeBacklog pairs a phone, and returns it with the kinds of the messages that wait for it.
+func storeBacklog(t *testing.T, h *stack, config skald.Config) (_ *skald.Client, kinds []skald.Kind) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+	defer cancel()
+	agent, phone := pairPhone(ctx, t, h, config)
 	for i := range backlogLength {
 		filler := make([]byte, backlogFiller)
 		rand.Read(filler)

@@ -53,6 +53,7 @@ type sender struct {
 
 	// ack is the number of the last delivery that was handled, and ackSent the last number reported to the relay.
 	ack, ackSent uint64
+	ackSentAt    time.Time
 	ackDue       time.Time // zero if none is to be sent
 }
 
@@ -121,6 +122,7 @@ func (s *sender) nextFrame(now time.Time) *skaldpb.RelayFrame {
 	if !s.ackDue.IsZero() {
 		f.Ack = s.ack
 		s.ackSent = s.ack
+		s.ackSentAt = now
 		s.ackDue = time.Time{}
 	}
 	if next != nil {
@@ -357,4 +359,16 @@ func (s *sender) finish(ctx context.Context) {
 		}
 	})
 	_ = s.l.m.withWriteLock(ctx, s.flush) // if this fails, the relay redelivers, and the replays are dropped
+	_ = backoff.Sleep(ctx, s.closeDelay())
+}
+
+// closeDelay is how long the connection should stay open for its last acknowledgement. API Gateway lets a disconnect
+// overtake the frames just before it, and a phone would then get a push for messages that it has read.
+func (s *sender) closeDelay() time.Duration {
+	if _, isPhone := s.l.m.role.(*Client); !isPhone || !s.l.w.Text() {
+		return 0
+	}
+	s.box.mu.Lock()
+	defer s.box.mu.Unlock()
+	return max(0, time.Until(s.ackSentAt.Add(textAckDelay)))
 }
