@@ -1,4 +1,4 @@
-// The app returns to the screen without learning which notification was tapped, as on an iPhone. rings.mjs runs these.
+// The app returns to the screen without a reported tap, which on an iPhone does not mean that there was none. rings.mjs runs these.
 
 import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
@@ -8,11 +8,18 @@ import { until } from "./rig.mjs";
 import { notify, shownTitles } from "./worker-rig.mjs";
 
 const PRODUCTION = "Deploy to production?";
+const PAGES = Array.from({ length: 300 }, (_, i) => `step ${i + 1}`).join("\n");
+
+const installedOn = (userAgent) => `Object.defineProperty(navigator, "userAgent", { value: "${userAgent}" }); navigator.standalone = true;`;
+const IPHONE = installedOn("Mozilla/5.0 (iPhone; CPU iPhone OS 18_4 like Mac OS X) AppleWebKit/605.1.15 (KHTML, like Gecko) Mobile/15E148");
+const ANDROID = installedOn("Mozilla/5.0 (Linux; Android 10; K) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0.0.0 Mobile Safari/537.36");
 
 /** Runs in the page. iOS may not deliver the worker's messages to a suspended page. */
 function dropWorkerMessages() {
   navigator.serviceWorker?.addEventListener("message", (event) => event.stopImmediatePropagation());
 }
+
+const SUSPENDED_IPHONE = `${IPHONE} (${dropWorkerMessages})();`;
 
 /** Runs in the page. */
 function keepPressingYes() {
@@ -44,9 +51,99 @@ async function behindNetwork(t, { phone, service }, prepare) {
   return { net, laptop, tab };
 }
 
+const placeOf = (tab) => tab.page.evaluate(() => ({ view: document.body.dataset.view, top: Math.round(scrollY) }));
+const valueOf = (tab, selector) => tab.page.$eval(selector, ({ value }) => value);
+
+/** Opens two requests, and reads four pages of one. */
+async function readFourPages({ laptop, tab }) {
+  laptop.run("ask", PRODUCTION, "--detail", PAGES);
+  laptop.run("ask", "Deploy to staging?");
+  await tab.shows("#count", "2 waiting");
+  await read(tab, PRODUCTION);
+  for (let page = 0; page < 4; page++) await tab.press(".more");
+  const place = await placeOf(tab);
+  assert.ok(place.top > 1000, `four pages end at ${place.top}`);
+  return place;
+}
+
+export async function resumeOnAndroid(t, stage) {
+  const { laptop, tab } = await paired(t, stage, ANDROID);
+  const place = await readFourPages({ laptop, tab });
+  await lock(stage.phone, tab);
+  await notify(laptop, "--priority", "low", "--replace", "copy", "40 % copied");
+  laptop.run("ask", "A third one?");
+  await tab.page.bringToFront();
+  await tab.shows("#count", "3 waiting");
+  assert.deepEqual(await placeOf(tab), place);
+  await tab.close();
+}
+
+export async function returnOnIPhone(t, stage) {
+  const { laptop, tab } = await paired(t, stage, IPHONE);
+  const interrupt = async (text) => {
+    await lock(stage.phone, tab);
+    await notify(laptop, text);
+    await tab.page.bringToFront();
+    await tab.shows(".entry", text);
+  };
+  const place = await readFourPages({ laptop, tab });
+  await interrupt("First news");
+  await tab.approve("Deploy to staging?");
+  await tab.shows("#outcome-label", "Approved");
+  await read(tab, PRODUCTION);
+  assert.deepEqual([await placeOf(tab), await tab.texts(".more"), await tab.texts(".yes")], [place, ["Read on ↓"], []]);
+
+  await notify(laptop, PAGES);
+  await tab.openHistory();
+  await tab.shows("#activity", "step 80");
+  await tab.page.type("#search", "step");
+  await tab.page.evaluate(() => scrollTo(0, 700));
+  const topOfText = () => tab.page.$eval("#activity li:last-child", (item) => item.getBoundingClientRect().top);
+  const top = await topOfText();
+  await interrupt("One more step");
+  await tab.openSource("laptop");
+  assert.equal(await valueOf(tab, "#search"), "");
+  await tab.openHistory();
+  assert.equal(await valueOf(tab, "#search"), "step");
+  assert.ok(Math.abs(await topOfText() - top) <= 1, "the text is where it was, below the new entry");
+
+  await tab.openSource("laptop");
+  await tab.page.evaluate(() => scrollTo(0, 700));
+  await interrupt("News of this source");
+  await tab.openSource("laptop");
+  assert.deepEqual(await placeOf(tab), { view: "history", top: 0 });
+  await tab.close();
+}
+
+export async function typingOnIPhone(t, stage) {
+  const { phone } = stage;
+  const { net, laptop, tab } = await behindNetwork(t, stage, SUSPENDED_IPHONE);
+  laptop.run("ask", PRODUCTION);
+  await read(tab, PRODUCTION);
+  await lock(phone, tab);
+  net.set("silent");
+  await tab.page.bringToFront();
+  await tab.press(".explain");
+  await tab.page.type(".reason", "not today");
+  laptop.run("ask", "Deploy to staging?");
+  net.set("up");
+  await tab.page.evaluate(() => dispatchEvent(new Event("online")));
+  await tab.shows("#count", "2 waiting");
+  assert.equal((await placeOf(tab)).view, "request");
+
+  await lock(phone, tab);
+  // A keyboard may commit its last word after the app has been hidden.
+  await tab.page.$eval(".reason", (field) => field.dispatchEvent(new InputEvent("input", { bubbles: true })));
+  await tab.page.bringToFront();
+  await tab.shows(".waiting", "Deploy to staging?");
+  await read(tab, PRODUCTION);
+  assert.equal(await valueOf(tab, ".reason"), "not today");
+  await tab.close();
+}
+
 export async function resumeAtRequest(t, stage) {
   const { phone } = stage;
-  const { net, laptop, tab } = await behindNetwork(t, stage, dropWorkerMessages);
+  const { net, laptop, tab } = await behindNetwork(t, stage, SUSPENDED_IPHONE);
   const production = laptop.run("ask", PRODUCTION);
   await read(tab, PRODUCTION);
   await tab.press(".explain");
@@ -83,7 +180,7 @@ export async function resumeAtRequest(t, stage) {
 
 export async function resumeWithoutRelay(t, stage) {
   const { phone } = stage;
-  const { net, laptop, tab } = await behindNetwork(t, stage);
+  const { net, laptop, tab } = await behindNetwork(t, stage, IPHONE);
   laptop.run("ask", PRODUCTION);
   await read(tab, PRODUCTION);
   await lock(phone, tab);
@@ -101,7 +198,7 @@ export async function resumeWithoutRelay(t, stage) {
 
 export async function resumeWithSecret(t, { phone }) {
   const relay = await startRelay(t);
-  const tab = await phone.open(relay.app);
+  const tab = await phone.open(relay.app, IPHONE);
   const agent = await pairScripted(t, tab, relay.url, "nas");
   agent.send("inbox_update", { elicitations: [{ request_id: "1", message: "Unlock?", field_name: "Password", sensitive: true }] });
   await read(tab, "Unlock?");
@@ -144,6 +241,8 @@ export async function urgentAtRequest(t, stage) {
   }
   await pause(2500); // Chromium must not list a notification that it has only just shown
   await tab.page.bringToFront();
+  await tab.shows("#urgent", "Smoke");
+  await tab.home();
   // The source's row shows the newer one, so the bar shows the older one.
   await tab.shows(".urgent", "Smoke");
   await tab.shows("#urgent", "Water");

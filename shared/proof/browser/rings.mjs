@@ -8,7 +8,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { proxy } from "./app-proxy.mjs";
 import { computer, paired, startPhone, startRelay, startRelayOf, tls, work } from "./app-rig.mjs";
 import { pushService } from "./push-service.mjs";
-import { resumeAtRequest, resumeWithSecret, resumeWithoutRelay, urgentAtRequest } from "./resume-scenarios.mjs";
+import { resumeAtRequest, resumeOnAndroid, resumeWithSecret, resumeWithoutRelay, returnOnIPhone, typingOnIPhone, urgentAtRequest } from "./resume-scenarios.mjs";
 import { root, until } from "./rig.mjs";
 
 /** The binary of the last release. `make test-rings` builds it from the history. */
@@ -296,6 +296,9 @@ const STORIES = {
   "a hidden page rings": hiddenPage,
   "an expired request loses its notification, and is listed as missed": staleNotification,
   "a tap opens the card that was tapped": tappedCard,
+  "a resumed app on Android stays where it was": resumeOnAndroid,
+  "a resumed app on an iPhone shows the inbox, and keeps the position and the search": returnOnIPhone,
+  "a resumed app on an iPhone stays after typing, until it is next hidden": typingOnIPhone,
   "a resumed app offers no yes for the old request when something else has rung": resumeAtRequest,
   "a resumed app needs no relay to offer a yes, or to know that something has rung": resumeWithoutRelay,
   "a resumed app keeps a sensitive value, and does not wait for an offline computer": resumeWithSecret,

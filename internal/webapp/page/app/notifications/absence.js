@@ -1,4 +1,4 @@
-// Finds out what has happened while the app was hidden. On an iPhone, a tap on a notification may only bring the app
+// Finds out what has happened while the app was hidden. In WebKit, a tap on a notification may only bring the app
 // forward, and the user would then take the request that is still on the screen for the one that was tapped.
 
 import { itemsOf } from "./attention.js";

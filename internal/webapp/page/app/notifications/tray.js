@@ -3,6 +3,7 @@
 //
 // In WebKit nothing is folded. It cannot update a notification, and an iPhone stacks those of an app by itself.
 
+import { isWebKit } from "../platform/device.js";
 import { within } from "../platform/timeouts.js";
 import { slotFragment, slotOf } from "./slot.js";
 
@@ -101,7 +102,7 @@ export class Tray {
     this.#registration = registration;
     this.#images = images;
     this.#isChromium = userAgent.includes("Chrome/");
-    this.#isWebKit = userAgent.includes("AppleWebKit/") && !this.#isChromium;
+    this.#isWebKit = isWebKit(userAgent);
   }
 
   /** How many requests and notifications the screen stands for. */

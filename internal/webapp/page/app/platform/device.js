@@ -9,6 +9,12 @@ export const isIOS = () => /iPhone/.test(navigator.userAgent) || isIPad();
 /** @returns {boolean} */
 export const isAndroid = () => /Android/.test(navigator.userAgent);
 
+/** @type {(userAgent: string) => boolean} Chromium names WebKit too. Chrome on iOS is WebKit, and calls itself CriOS. */
+export const isWebKit = (userAgent) => userAgent.includes("AppleWebKit/") && !userAgent.includes("Chrome/");
+
+/** @returns {boolean} Whether the page always learns which notification has brought it forward. */
+export const reportsTaps = () => !isWebKit(navigator.userAgent) && !isIOS();
+
 /** @returns {boolean} */
 export const isInstalled = () => Reflect.get(navigator, "standalone") === true || matchMedia("(display-mode: standalone)").matches;
 

@@ -111,6 +111,16 @@ export const linkTo = (url, ...children) => h("a", { href: url.href, target: "_b
 /** @returns {number} Where the content begins, below the bar at the top of the screen. */
 export const contentTop = () => $("bar").getBoundingClientRect().bottom;
 
+/**
+ * @param {Element | undefined} anchor
+ * @returns {() => void} Scrolls the anchor back to where it is now, whatever has been added above it by then.
+ */
+export function savePosition(anchor) {
+  if (!anchor || scrollY === 0) return () => {};
+  const { top } = anchor.getBoundingClientRect();
+  return () => anchor.isConnected && scrollBy(0, anchor.getBoundingClientRect().top - top);
+}
+
 /** @type {(text: string) => HTMLElement} The text of a plain notification. */
 export const plainText = (text) => h("bdi", {}, plain(text));
 

@@ -5,7 +5,7 @@ import { BLOCKS, bodyOf } from "../cards/index.js";
 import { drawMarkdownNotification } from "../cards/markdown.js";
 import { drawPicture } from "../cards/picture.js";
 import { entryKey } from "../notifications/attention.js";
-import { $, button, follow, foreignText, h, icon, linkTo, part, plainText, setText } from "../platform/dom.js";
+import { $, button, contentTop, follow, foreignText, h, icon, linkTo, part, plainText, savePosition, setText } from "../platform/dom.js";
 import { decisionOf, describeAnswer, describeEnd } from "../record/outcomes.js";
 import { fateOf, saidYes } from "../record/record.js";
 import { shownOf } from "../record/retention.js";
@@ -211,12 +211,39 @@ export class HistoryScreen {
   /** @type {Set<string>} Items that this visit has marked as read. The record may not say so yet. */
   #marked = new Set();
   #hasRevealed = false;
+  /** @type {Set<string>} The items of the last drawing, whether or not they match the search. */
+  #listed = new Set();
+  /** @type {{query: string, days: Element[], restorePosition: () => void} | undefined} */
+  #suspended;
 
   /** @param {Route} route */
   constructor(route) {
     this.#route = route;
-    $("search", HTMLInputElement).value = "";
-    $("activity").replaceChildren();
+  }
+
+  /** Takes over the screen, which is empty unless this visit was suspended. */
+  open() {
+    $("search", HTMLInputElement).value = this.#suspended?.query ?? "";
+    $("activity").replaceChildren(...this.#suspended?.days ?? []);
+  }
+
+  /** Keeps the search, the opened entries and the position for the next call of open. */
+  suspend() {
+    const topmost = [...this.#drawn.values()].find((element) => element.getBoundingClientRect().bottom > contentTop());
+    this.#suspended = { query: $("search", HTMLInputElement).value, days: [...$("activity").children], restorePosition: savePosition(topmost) };
+  }
+
+  /**
+   * @param {Route} route
+   * @param {Computer} [computer] That of the route.
+   * @returns {boolean} Whether the route leads back to this visit. A user who taps a notification, or the row of a source
+   *   that has a new one, wants to see that instead.
+   */
+  isResumedBy({ agent, source, entry, item }, computer) {
+    if (entry || item) return false;
+    if (source === undefined) return this.#route.source === undefined;
+    if (!computer || agent !== this.#route.agent || source !== this.#route.source) return false;
+    return itemsOf(computer, source).every((each) => !each.entry?.unread || this.#listed.has(each.id));
   }
 
   showOlder() {
@@ -228,6 +255,7 @@ export class HistoryScreen {
     const { agent, source, entry: tag, item } = this.#route;
     const all = computers.flatMap((computer) => itemsOf(computer, source)).reverse().sort((a, b) => b.at - a.at);
     for (const { id, entry } of all) if (entry?.unread) this.#fresh.add(id);
+    this.#listed = new Set(all.map(({ id }) => id));
     this.#found = matching(all, $("search", HTMLInputElement).value);
     const target = this.#found.findIndex(({ id, computer, entry }) => (tag ? computer.agent === agent && entry?.tag === tag : id === item));
     this.#limit = Math.max(this.#limit, target + 1);
@@ -242,6 +270,8 @@ export class HistoryScreen {
     $("older").hidden = this.#found.length <= this.#limit;
     $("muting").hidden = source === undefined;
     if (source !== undefined) this.#drawMute(computers[0], source);
+    this.#suspended?.restorePosition();
+    this.#suspended = undefined;
     if (target >= 0 && !this.#hasRevealed && !document.hidden) this.#reveal(this.#found[target]);
   }
 

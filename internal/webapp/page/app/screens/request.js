@@ -3,7 +3,7 @@
 
 import { bodyOf } from "../cards/index.js";
 import { identityOf } from "../computer/computer.js";
-import { $, follow, foreignText, h, icon, setText } from "../platform/dom.js";
+import { $, follow, foreignText, h, icon, savePosition, setText } from "../platform/dom.js";
 import { awaitsDigits, decisionOf, describeAnswer, describeEnd, describeLateNo } from "../record/outcomes.js";
 import { answeredKeys, fateOf, saidYes } from "../record/record.js";
 import { excerpt } from "../text/characters.js";
@@ -63,6 +63,9 @@ export function outcomeOf(computer, key, open) {
   return { label: "Looking for the request…", symbol: "clock", isPending: true };
 }
 
+/** @type {(computer: Computer, key: string, open?: Open) => string} It changes when the screen needs other content. */
+const contentOf = ({ agent }, key, open) => [agent, key, open?.request ? identityOf(open.request) : Boolean(open)].join(" ");
+
 export class RequestScreen {
   /** @type {Card | undefined} */
   card;
@@ -75,6 +78,8 @@ export class RequestScreen {
   isFinal = false;
   /** Since when that outcome has been visible. */
   #finalSince = Infinity;
+  /** @type {Map<string, {card: Card, restorePosition: () => void}>} Cards whose reading was interrupted, by what they show. */
+  #suspended = new Map();
   #redraw;
 
   /** @param {() => void} redraw */
@@ -94,6 +99,22 @@ export class RequestScreen {
     return Date.now() - this.#finalSince >= READING_TIME;
   }
 
+  /** Keeps the card, with its opened folds and its position, until its request is opened again. */
+  suspend() {
+    const { card } = this;
+    if (card) this.#suspended.set(this.#showing, { card, restorePosition: savePosition(card.element) });
+  }
+
+  /**
+   * Drops the suspended cards of requests that have ended or changed.
+   * @param {Waiting[]} waiting
+   */
+  sweep(waiting) {
+    for (const content of this.#suspended.keys()) {
+      if (!waiting.some(({ computer, open }) => contentOf(computer, open.key, open) === content)) this.#suspended.delete(content);
+    }
+  }
+
   /** Removes the card, so that its buttons exist on no other screen. */
   close() {
     this.#showing = "";
@@ -111,13 +132,16 @@ export class RequestScreen {
   draw(computer, key, waiting, computers) {
     const own = waiting.find((item) => item.computer === computer && item.open.key === key);
     const request = own?.open.request;
-    const showing = [computer.agent, key, request ? identityOf(request) : Boolean(own)].join(" ");
+    const showing = contentOf(computer, key, own?.open);
+    const suspended = this.#suspended.get(showing);
+    this.#suspended.delete(showing);
     const isNew = showing !== this.#showing;
     if (isNew) {
       this.#showing = showing;
       this.#shownAt = performance.now();
       this.card?.close();
-      this.card = request && new Card(computer, request);
+      this.card = suspended?.card ?? (request && new Card(computer, request));
+      suspended?.card.unsettle();
       $("card").replaceChildren(this.card?.element ?? "");
       setTimeout(this.#redraw, SETTLE_TIME + 20);
     }
@@ -140,6 +164,7 @@ export class RequestScreen {
     $("reject-instead").hidden = !computer.waitingYes(key);
     if (!isNew) return;
     scrollTo(0, 0);
+    suspended?.restorePosition();
     (this.card?.element.querySelector("h2") ?? $("outcome-label")).focus({ preventScroll: true });
   }
 

@@ -5,7 +5,7 @@ import { reconnect, unreachableWords } from "../computer/startup.js";
 import { Absence, hasReported } from "../notifications/absence.js";
 import { entryKey } from "../notifications/attention.js";
 import { readTag, requestTag } from "../notifications/content.js";
-import { mustInstall } from "../platform/device.js";
+import { mustInstall, reportsTaps } from "../platform/device.js";
 import { $, setText } from "../platform/dom.js";
 import { announcedKey } from "../record/requests.js";
 import { excerpt, visible } from "../text/characters.js";
@@ -44,6 +44,7 @@ import { drawUrgent, noticeRows } from "./urgent-bar.js";
 
 /** In milliseconds. A request that comes this soon after the computers' lists still belongs to the start. */
 const START_GRACE = 3000;
+const MAX_SUSPENDED_VISITS = 5;
 
 /** @type {Record<string, string>} */
 const TITLES = { history: "History", settings: "Settings", computer: "Computer", request: "Request" };
@@ -57,6 +58,8 @@ export class Screens {
   #request = new RequestScreen(() => this.draw());
   /** @type {HistoryScreen | undefined} */
   #history;
+  /** @type {HistoryScreen[]} Visits that were interrupted, the latest first. */
+  #suspendedVisits = [];
   /** @type {"starting" | "running" | "elsewhere"} */
   #phase = "starting";
   #warning = "";
@@ -65,7 +68,7 @@ export class Screens {
   #homePlace = { scroll: 0, focus: /** @type {Element | null} */ (null) };
   /** Until when a single open request opens by itself. It is Infinity until the computers have said what is open. */
   #opensSingleUntil = 0;
-  /** @type {Absence | undefined} It lasts until the app has caught up, or the user has chosen a screen. */
+  /** @type {Absence | undefined} Only where taps may go unreported. It lasts until the app has caught up, or the user chooses a screen or types. */
   #absence;
   /** Whether the page has been hidden since it was loaded. */
   #wasHidden = false;
@@ -111,7 +114,7 @@ export class Screens {
     this.#phase = "running";
     this.#listen();
     // The phone may have discarded the page while it showed this request.
-    if (this.view === "request") this.#absence = new Absence(this.#app.computers);
+    if (this.view === "request" && !reportsTaps()) this.#absence = new Absence(this.#app.computers);
     this.#absence?.reconnected();
     this.go(this.#navigation.route);
     this.#opensSingleUntil = Infinity;
@@ -145,6 +148,7 @@ export class Screens {
   left() {
     this.#wasHidden = true;
     this.#hadCard = Boolean(this.#request.card);
+    if (reportsTaps()) return;
     this.#absence ??= new Absence(this.#app.computers);
     this.#absence.prolong();
   }
@@ -160,7 +164,7 @@ export class Screens {
     if (!document.hidden) this.#absence?.reconnected();
   }
 
-  /** The app is back on the screen. A request that is being read stays unless there is news, and so does the history. */
+  /** The app is back on the screen. A request that is being read stays, and so does the history, unless #hasNews objects. */
   resumed() {
     if (this.#app.attention.tapped) return;
     const isDone = this.view === "request" && !this.#hadCard;
@@ -172,6 +176,7 @@ export class Screens {
   /** @param {string} tag Of the notification that has been tapped. */
   tapped(tag) {
     this.#absence = undefined;
+    this.#suspend();
     const target = readTag(tag, this.#app.computers);
     if (!target) {
       this.go(HOME);
@@ -229,6 +234,7 @@ export class Screens {
     const hasNews = this.#hasNews(waiting);
     const { card } = this.#request;
     if (hasNews && !card?.isAnswering) {
+      this.#suspend();
       this.go(HOME);
       return;
     }
@@ -250,6 +256,34 @@ export class Screens {
     const hasLostFocus = focused !== document.body && [focused, document.body].includes(document.activeElement) && !focused?.checkVisibility();
     if (hasLostFocus) $("title").focus({ preventScroll: true });
     if (this.#phase === "running") sweepDrafts(app.computers);
+    this.#request.sweep(waiting);
+  }
+
+  /** Keeps the user's place before a notification leads to another screen. */
+  #suspend() {
+    this.#request.suspend();
+    if (!this.#history) return;
+    this.#history.suspend();
+    this.#suspendedVisits = [this.#history, ...this.#suspendedVisits].slice(0, MAX_SUSPENDED_VISITS);
+  }
+
+  /** @param {Route} route */
+  #openHistory(route) {
+    const resumed = this.#suspendedVisits.filter((visit) => visit.isResumedBy(route, this.#computer));
+    this.#suspendedVisits = this.#suspendedVisits.filter((visit) => !resumed.includes(visit));
+    const visit = resumed[0] ?? new HistoryScreen(route);
+    visit.open();
+    return visit;
+  }
+
+  /**
+   * A user who types has come back for this screen. A tick does not count, because a stray tap can cause one.
+   * @param {Event} event
+   */
+  #typed(event) {
+    if (!this.#absence || document.hidden || !(event instanceof InputEvent)) return;
+    this.#absence = undefined;
+    this.draw();
   }
 
   /**
@@ -385,7 +419,7 @@ export class Screens {
     if (from.view === "home") this.#homePlace = route.view === "home" ? { scroll: 0, focus: null } : { scroll: scrollY, focus: document.activeElement };
     this.#opensSingleUntil = 0;
     if (route.view === "history") this.#absence = undefined;
-    this.#history = route.view === "history" ? new HistoryScreen(route) : undefined;
+    this.#history = route.view === "history" ? this.#openHistory(route) : undefined;
     // The screen of a request scrolls and focuses by itself, when its content changes.
     if (route.view !== "request") scrollTo(0, 0);
     this.draw();
@@ -437,6 +471,7 @@ export class Screens {
 
     // A screen reader sends only clicks. The click that opens a list arrives here after the list has been drawn.
     for (const type of ["pointerdown", "click", "keydown", "wheel"]) addEventListener(type, (event) => this.#touched(event), { passive: true });
+    addEventListener("input", (event) => this.#typed(event), { capture: true });
     const refreshCard = () => this.#request.card?.refresh();
     guardAnswers(refreshCard);
     addEventListener("scroll", () => this.view === "home" && this.#drawUrgent(), { passive: true });
