@@ -1,7 +1,7 @@
-// Where the characters of commands, diffs and right-to-left text stand on the screen. screens.mjs runs these.
+// Where commands, diffs, right-to-left text, buttons and the bar stand on the screen. screens.mjs runs these.
 
 import assert from "node:assert/strict";
-import { hook } from "./agent-hook.mjs";
+import { EDIT, hook } from "./agent-hook.mjs";
 import { paired } from "./app-rig.mjs";
 
 const PHONE = { width: 390, height: 780 };
@@ -110,5 +110,62 @@ export async function diffLayout(t, stage) {
     assert.deepEqual(command.trim().split(" ").filter((word) => !lines.some((line) => line.includes(word))), [], `${width} px`);
   }
   await tab.inspect("diff-flags");
+  await tab.close();
+}
+
+const boxOf = (tab, selector) => tab.page.$eval(selector, (element) => element.getBoundingClientRect().toJSON());
+
+export async function wideScreen(t, stage) {
+  const { laptop, relay, tab } = await paired(t, stage);
+  await tab.page.setViewport({ width: 1280, height: 800 });
+  laptop.run("ask", "A long one?", "--detail", "step\n".repeat(80));
+  await tab.openRequest("A long one?");
+  const no = await boxOf(tab, ".request .no");
+  await tab.inspect("wide-long");
+  await tab.page.evaluate(() => scrollTo(0, 1e6));
+  await tab.ready(".yes");
+  assert.ok(Math.abs((await boxOf(tab, ".request .no")).top - no.top) <= 1, "the buttons of a long request stay while it scrolls");
+  await tab.press(".yes");
+  await tab.shows("#outcome-label", "Approved");
+  const done = await boxOf(tab, "#done");
+  hook(t, laptop, EDIT);
+  await tab.ready("#next");
+  await tab.inspect("wide-next");
+  assert.deepEqual(await boxOf(tab, "#done"), done);
+
+  laptop.run("ask", "Deploy 4f2a to production?");
+  await tab.openRequest("Deploy");
+  await tab.ready(".yes");
+  await tab.inspect("wide-short");
+  const yes = await boxOf(tab, ".yes");
+  assert.ok(yes.top - (await boxOf(tab, ".request h2")).bottom < 50, "the buttons follow the question");
+  assert.equal((await boxOf(tab, "#bar")).width, 1280);
+  await tab.press(".explain");
+  laptop.run("notify", "--priority", "high", "Smoke");
+  await tab.shows("#urgent", "Smoke");
+  await relay.kill();
+  await tab.shows("#unreachable", "cannot be reached");
+  await tab.inspect("wide-offline");
+  assert.deepEqual(await boxOf(tab, ".yes"), yes);
+  await tab.close();
+}
+
+export async function largeUrgentBar(t, stage) {
+  const { laptop, tab } = await paired(t, stage);
+  for (const text of ["Water in the cellar", "The pool is degraded"]) await laptop.run("notify", "--priority", "high", text).status();
+  laptop.run("ask", "Ready?");
+  await tab.shows("#count", "1");
+  await tab.shows("#urgent", "The pool is degraded");
+  const size = () => tab.page.$eval("#urgent-title", (title) => parseFloat(getComputedStyle(title).fontSize));
+  const normal = await size();
+  // Unlike a style, the browser's setting also applies to media queries.
+  const devtools = await tab.page.createCDPSession();
+  await devtools.send("Page.setFontSizes", { fontSizes: { standard: 32 } });
+  await tab.inspect("large-urgent-inbox");
+  assert.equal(await size(), 2 * normal);
+  assert.ok(await tab.page.$eval("#urgent-title", (e) => e.scrollWidth <= e.clientWidth && e.scrollHeight <= e.clientHeight + 2), "the title is whole");
+  await tab.openRequest("Ready?");
+  await tab.inspect("large-urgent-request");
+  assert.ok((await boxOf(tab, "#urgent-details")).bottom <= (await boxOf(tab, "#bar")).bottom, "the bar has room for both lines");
   await tab.close();
 }

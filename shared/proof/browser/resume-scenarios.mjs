@@ -243,19 +243,25 @@ export async function urgentAtRequest(t, stage) {
   await tab.page.bringToFront();
   await tab.shows("#urgent", "Smoke");
   await tab.home();
-  // The source's row shows the newer one, so the bar shows the older one.
   await tab.shows(".urgent", "Smoke");
-  await tab.shows("#urgent", "Water");
-  assert.deepEqual(await shownTitles(tab), ["Smoke", "Water"]);
   await tab.page.setViewport({ width: 320, height: 553 });
-  await tab.inspect("urgent-inbox");
   await tab.page.keyboard.press("Shift");
+  await tab.inspect("urgent-inbox");
+  assert.deepEqual(await tab.texts("#urgent-title, #urgent-details"), ["Smoke", "laptop · 1 more · In the cellar"]);
   await tab.openSettings();
-  await tab.shows("#urgent", "Water");
+  await tab.shows("#urgent", "Smoke");
   await tab.approve(PRODUCTION);
   assert.equal(await ask.status(), 0);
-  await until(() => shownTitles(tab), (titles) => titles.join() === "Water");
+  assert.deepEqual(await shownTitles(tab), ["Smoke", "Water"]);
   await tab.press("#urgent");
   await until(() => shownTitles(tab), (titles) => titles.length === 0);
+
+  // A source's only urgent notification is seen in its row.
+  await tab.home();
+  await notify(laptop, "--priority", "high", "Frost");
+  await tab.shows(".urgent", "Frost");
+  await tab.page.keyboard.press("Shift");
+  await tab.openSettings();
+  await tab.lacks("#urgent");
   await tab.close();
 }

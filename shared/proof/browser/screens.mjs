@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hook } from "./agent-hook.mjs";
 import { paired, pairScripted, startPhone, startRelay, tls } from "./app-rig.mjs";
-import { diffLayout, rightToLeft, wrappedCommand } from "./layout-scenarios.mjs";
+import { diffLayout, largeUrgentBar, rightToLeft, wideScreen, wrappedCommand } from "./layout-scenarios.mjs";
 import { network } from "./network.mjs";
 import { pushService } from "./push-service.mjs";
 import { steadyTaps, wholeTitleFirst } from "./reading-scenarios.mjs";
@@ -457,6 +457,8 @@ const STORIES = {
   "a command breaks at spaces, and a break within a word is marked": wrappedCommand,
   "Hebrew and Arabic read from right to left, and arguments keep their order": rightToLeft,
   "a diff names each file once, and its wrapped lines keep their indent": diffLayout,
+  "on a wide screen a request is one card, whose buttons do not move": wideScreen,
+  "the bar shows a source's newest urgent notification, and grows with the text": largeUrgentBar,
   "a trial on localhost neither warns nor urges notifications": calmTrial,
   "drafts survive a reload": drafts,
   "a loss is shown, and mute hides no request and no high priority": sources,

@@ -1,5 +1,5 @@
 // Shows an unseen alarm or urgent notification in the bar of every screen, in place of the screen's title.
-// The bar has a fixed height, so this neither moves nor covers an answer button.
+// Only in the inbox can it make the bar higher, so this neither moves nor covers an answer button.
 
 import { unseenUrgent } from "../notifications/urgent.js";
 import { $, contentTop, setText } from "../platform/dom.js";
@@ -19,9 +19,13 @@ export function labelRow(row, { agent }, tag) {
   row.dataset.shows = `${agent}:${tag}`;
 }
 
+/** @type {(urgent: Urgent) => unknown} An alarm has a row of its own, and notifications share that of their source. */
+const rowOf = ({ computer, entry }) => (entry.alarm && !entry.alarmEnd ? entry : `${computer.agent} ${entry.source ?? ""}`);
+
 /**
  * @param {Urgent[]} unseen
- * @returns {Urgent[]} Those whose row of the inbox is entirely on the screen.
+ * @returns {Urgent[]} Those whose row of the inbox is entirely on the screen. A source's row shows only one notification,
+ *   so it does not count while the source has several unseen ones, and the bar then shows the newest.
  */
 function withRowInView(unseen) {
   if (unseen.length === 0) return [];
@@ -30,7 +34,8 @@ function withRowInView(unseen) {
     return top >= contentTop() && bottom <= innerHeight;
   });
   const labels = rows.map((row) => row.getAttribute("data-shows"));
-  return unseen.filter(({ computer, entry }) => labels.includes(`${computer.agent}:${entry.tag}`));
+  const alone = [...Map.groupBy(unseen, rowOf).values()].filter((group) => group.length === 1).flat();
+  return alone.filter(({ computer, entry }) => labels.includes(`${computer.agent}:${entry.tag}`));
 }
 
 /**
