@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/aws/aws-lambda-go/events"
 	"google.golang.org/protobuf/proto"
 
 	"blindpost/functions/internal/localstack"
@@ -13,15 +14,24 @@ import (
 	"blindpost/shared/gateway/apigw/record"
 )
 
-func describeTrigger(i *localstack.Invocation) string {
-	if i.Trigger != localstack.Queue {
-		return string(i.Trigger)
+func describeTrigger(trigger localstack.Trigger, batch []events.SQSMessage) string {
+	if trigger != localstack.Queue {
+		return string(trigger)
 	}
 	var names []string
-	for _, m := range i.Batch {
+	for _, m := range batch {
 		names = append(names, describeMessage(m.Body))
 	}
 	return tally(names)
+}
+
+// isTimer reports whether a message in the queue is a job that was scheduled for a later time.
+func isTimer(body string) bool {
+	var job struct {
+		Kind string
+		At   int64
+	}
+	return json.Unmarshal([]byte(body), &job) == nil && job.Kind != "" && job.At != 0
 }
 
 // describeMessage names the route or the job of a message in the queue.

@@ -103,6 +103,12 @@ func (e *endpoint) serve(handler http.Handler) {
 	go func() { _ = server.Serve(l) }() // it ends with close
 }
 
+// isForwarded reports whether a browser has reached the trial through another port, as with ssh -L.
+func (e *endpoint) isForwarded(r *http.Request) bool {
+	_, port, err := net.SplitHostPort(r.Host)
+	return err == nil && e.tls == nil && !strings.HasSuffix(e.origin, ":"+port)
+}
+
 // close refuses new connections. It does not end WebSockets.
 func (e *endpoint) close() {
 	if e.http != nil {

@@ -1,5 +1,5 @@
 // Command local-lambda serves the local stack on loopback, for `make run-lambda`, `make demo-lambda` and the tests that
-// need it as a process. It prints a line for each invocation, and writes the functions' log to standard error.
+// need it as a process. It prints a row for each invocation, and writes the functions' log to standard error.
 // functions/README.md describes its variables.
 package main
 
@@ -51,8 +51,8 @@ func main() {
 	}
 }
 
-const emulated = `The Lambda handlers are the real ones. API Gateway, Lambda, SQS, SNS and the schedule are emulated.
-A table in memory replaces DynamoDB, so no data is kept.
+const emulated = `The Lambda handlers are the real ones. API Gateway, Lambda, SQS, SNS and the
+schedule are emulated. A table in memory replaces DynamoDB, so no data is kept.
 `
 
 const banner = `SNS reaches no phone, but Web Push is really sent.

@@ -1,10 +1,15 @@
 package main
 
 import (
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/aws/aws-lambda-go/events"
 
 	"blindpost/functions/internal/localstack"
 	"blindpost/functions/internal/wiring"
@@ -18,6 +23,10 @@ func TestDemo(t *testing.T) {
 	if err != nil {
 		t.Fatalf("run() = %v, want nil; it printed\n%s%s", err, out, stderr.String())
 	}
+	if found := regexp.MustCompile(`.{81}|job skald\.timeout`).FindString(out); found != "" {
+		t.Errorf("the demo printed %q, want at most 80 columns and no idle timer", found)
+	}
+	unwrapped := regexp.MustCompile(`\n.{22} {14}`).ReplaceAllString(out, " ")
 	for _, want := range []string{
 		`\$connect +connect +wrote connection`,
 		`\$default auth.* message +wrote .*namespace.*sent auth_ok`,
@@ -26,7 +35,7 @@ func TestDemo(t *testing.T) {
 		`deleted message`,
 		`\$default authorize.*deleted .*member.*closed connection`,
 	} {
-		if !regexp.MustCompile(want).MatchString(out) {
+		if !regexp.MustCompile(want).MatchString(unwrapped) {
 			t.Errorf("the demo printed no match for %s:\n%s", want, out)
 		}
 	}
@@ -52,9 +61,40 @@ func TestIdleSchedulePrintsNothing(t *testing.T) {
 	}
 }
 
-func TestInvocationWithoutEffectSaysSo(t *testing.T) {
-	i := &localstack.Invocation{Function: wiring.Message, Trigger: localstack.DefaultRoute}
-	if got := lineOf(i, nil, nil); !strings.HasSuffix(got, " changed nothing\n") {
-		t.Errorf("lineOf() = %q, want it to end in %q", got, "changed nothing")
+func TestRowOf(t *testing.T) {
+	timer := events.SQSMessage{MessageId: "timer", Body: `{"kind":"skald.timeout","at":1}`}
+	push := events.SQSMessage{MessageId: "push", Body: `{"kind":"push"}`}
+	const leftTimer = `{"batchItemFailures":[{"itemIdentifier":"timer"}]}`
+	for _, c := range []struct {
+		batch     []events.SQSMessage
+		done      effects
+		out, want string
+	}{
+		{[]events.SQSMessage{timer}, nil, leftTimer, ""},
+		{[]events.SQSMessage{timer}, nil, `{}`, ""},
+		{[]events.SQSMessage{timer}, nil, ``, "job skald.timeout       message     failed\n"},
+		{[]events.SQSMessage{timer, push}, nil, leftTimer, "job push                message     changed nothing\n"},
+		{[]events.SQSMessage{push}, nil, `{"batchItemFailures":[{"itemIdentifier":"push"}]}`, "job push                message     left 1 in the queue for later\n"},
+		{[]events.SQSMessage{push, timer}, effects{"closed": {"connection"}}, `{}`, "job push,               message     closed connection\njob skald.timeout\n"},
+	} {
+		i := &localstack.Invocation{Function: wiring.Message, Trigger: localstack.Queue, Batch: c.batch}
+		if got := rowOf(i, c.done, []byte(c.out), nil); got != c.want {
+			t.Errorf("rowOf(%s, %v, %s) = %q, want %q", describeTrigger(i.Trigger, c.batch), c.done, c.out, got, c.want)
+		}
+	}
+}
+
+func TestWaysToTheApp(t *testing.T) {
+	s, err := newServer(options{environ: []string{"BLINDPOST_TRY_LISTEN=" + anyPort}, stdout: io.Discard, stderr: io.Discard})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.close()
+	for url, want := range map[string]string{s.endpoint.origin + "/": `href="/app/"`, s.appURL(): "<title>", "http://localhost:1/app/": "use the same port"} {
+		w := httptest.NewRecorder()
+		s.ServeHTTP(w, httptest.NewRequest(http.MethodGet, url, nil))
+		if !strings.Contains(w.Body.String(), want) {
+			t.Errorf("GET %s = %d %.200q, want %q", url, w.Code, w.Body.String(), want)
+		}
 	}
 }

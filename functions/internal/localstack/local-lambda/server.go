@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"strings"
@@ -27,6 +28,9 @@ const (
 	stagePath = "/" + apigwtest.Stage
 	edgeARN   = "arn:aws:secretsmanager:eu-central-1:000000000000:secret:edge"
 )
+
+const forwardedAdvice = "As on AWS, this app connects only to %s, even if pair is given --public-url. " +
+	"With ssh -L, use the same port at both ends. BLINDPOST_TRY_LISTEN chooses the relay's port."
 
 // server is the local stack behind API Gateway.
 type server struct {
@@ -104,6 +108,10 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			r.URL.Path = cmp.Or(r.URL.Query().Get(settings.PathParameter.Of(v)), settings.DefaultPath.Of(v))
 		}
 		s.api.ServeHTTP(w, r)
+	case r.URL.Path == "/" && (r.Method == http.MethodGet || r.Method == http.MethodHead):
+		http.Redirect(w, r, browser.AppPath, http.StatusFound)
+	case r.URL.Path == browser.AppPath && s.endpoint.isForwarded(r):
+		http.Error(w, fmt.Sprintf(forwardedAdvice, s.relayURL()), http.StatusMisdirectedRequest)
 	case strings.HasPrefix(r.URL.Path+"/", browser.AppPath):
 		s.stack.AppAPI().ServeHTTP(w, r)
 	case s.edgeSecret != "" && r.Method == http.MethodPost:

@@ -23,7 +23,7 @@ import (
 	"blindpost/shared/table"
 )
 
-// trace prints a line for each invocation, from the requests to AWS that have succeeded in it. It prints only the names
+// trace prints a row for each invocation, from the requests to AWS that have succeeded in it. It prints only the names
 // of types, and nothing that a peer has chosen.
 type trace struct {
 	invocations atomic.Int64
@@ -36,8 +36,8 @@ type trace struct {
 }
 
 // legend is printed before the first line.
-const legend = `Each line is one invocation: its route or job, its function, and what it did.
-A job that is not due yet, such as a timeout, is left in the queue for later.
+const legend = `Each row is one invocation: its route or job, its function, and what it did.
+A timer, such as a timeout, is shown only when it does something.
 `
 
 // effects has what an invocation has done, by verb.
@@ -76,20 +76,26 @@ func (t *trace) take(p *localstack.Process) effects {
 func (t *trace) onInvoke(i *localstack.Invocation) ([]byte, error) {
 	number := t.invocations.Add(1)
 	out, err := i.Run()
-	t.finish(number, lineOf(i, t.take(i.Process()), describeResult(i, out, err)))
+	t.finish(number, rowOf(i, t.take(i.Process()), out, err))
 	return out, err
 }
 
-// lineOf returns "" for an idle invocation by the schedule.
-func lineOf(i *localstack.Invocation, done effects, result []string) string {
-	if i.Trigger == localstack.Schedule && result == nil && done.areIdle() {
-		return ""
-	}
+// rowOf returns "" for an invocation in which the schedule or timers have done nothing.
+func rowOf(i *localstack.Invocation, done effects, out []byte, err error) string {
+	batch, result := describeResult(i, out, err)
 	parts := append(done.describe(), result...)
-	if len(parts) == 0 {
+	hasOnlyTimers := i.Trigger == localstack.Queue && !slices.ContainsFunc(batch, func(m events.SQSMessage) bool { return !isTimer(m.Body) })
+	switch {
+	case i.Trigger == localstack.Schedule && result == nil && done.areIdle():
+		return ""
+	case hasOnlyTimers && len(parts) == 0:
+		return ""
+	case len(parts) == 0:
 		parts = []string{"changed nothing"}
+	case len(batch) == 0: // a timer has had an effect, and is to run again
+		batch = i.Batch
 	}
-	return strings.TrimSpace(fmt.Sprintf("%-34s %-10s  %s", describeTrigger(i), i.Function, strings.Join(parts, "; "))) + "\n"
+	return formatRow(describeTrigger(i.Trigger, batch), string(i.Function), strings.Join(parts, "; "))
 }
 
 // finish prints lines in the order in which their invocations began, because a job may end before the one that queued it.
@@ -133,20 +139,26 @@ func (e effects) describe() (parts []string) {
 	return parts
 }
 
-func describeResult(i *localstack.Invocation, out []byte, err error) []string {
+// describeResult also returns the invocation's batch, without the timers that it has left in the queue.
+func describeResult(i *localstack.Invocation, out []byte, err error) (batch []events.SQSMessage, result []string) {
 	var response struct {
 		events.SQSEventResponse
 		StatusCode int `json:"statusCode"`
 	}
-	switch {
-	case err != nil || json.Unmarshal(out, &response) != nil:
-		return []string{"failed"}
-	case len(response.BatchItemFailures) > 0: // a job that is not due yet, or a failure, which is also logged
-		return []string{fmt.Sprintf("left %d in the queue for later", len(response.BatchItemFailures))}
-	case i.Trigger == localstack.HTTPRoute || response.StatusCode >= 300:
-		return []string{fmt.Sprintf("answered %d", response.StatusCode)}
+	if err != nil || json.Unmarshal(out, &response) != nil {
+		return i.Batch, []string{"failed"}
 	}
-	return nil
+	batch = slices.DeleteFunc(slices.Clone(i.Batch), func(m events.SQSMessage) bool {
+		return isTimer(m.Body) && slices.Contains(response.BatchItemFailures, events.SQSBatchItemFailure{ItemIdentifier: m.MessageId})
+	})
+	timers := len(i.Batch) - len(batch)
+	switch left := len(response.BatchItemFailures) - timers; {
+	case left > 0: // the function logs why
+		result = []string{fmt.Sprintf("left %d in the queue for later", left)}
+	case i.Trigger == localstack.HTTPRoute || response.StatusCode >= 300:
+		result = []string{fmt.Sprintf("answered %d", response.StatusCode)}
+	}
+	return batch, result
 }
 
 func (t *trace) onCall(_ context.Context, c localstack.Call, do func() error) error {
@@ -163,7 +175,9 @@ func (t *trace) onCall(_ context.Context, c localstack.Call, do func() error) er
 	}
 	switch in := c.Input.(type) {
 	case *awssqs.SendMessageInput:
-		t.add(c.Process, "queued", describeMessage(*in.MessageBody))
+		if !isTimer(*in.MessageBody) {
+			t.add(c.Process, "queued", describeMessage(*in.MessageBody))
+		}
 	case *api.PostToConnectionInput:
 		t.add(c.Process, "sent", describeFrame(string(in.Data)))
 	case *api.DeleteConnectionInput:
