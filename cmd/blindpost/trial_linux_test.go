@@ -12,10 +12,12 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unicode/utf8"
 
 	"blindpost/cmd/blindpost/internal/operator/certs"
 	"blindpost/internal/harness"
 	"blindpost/internal/shellquote"
+	"blindpost/shared/proof/port"
 )
 
 // newcomer is a user who has built blindpost, but has not put it on the PATH.
@@ -48,6 +50,9 @@ func (n newcomer) serve(flags string) (relay *harness.Process, pair string) {
 	relay = n.paste(n.program + ` serve --listen 127.0.0.1:0 --metrics-listen off --data-dir "ann's data" ` + flags)
 	pair = relay.Prints(`  (\S.* pair --relay [^\r\n]+)\r?\n`)
 	relay.Lacks("blindpost agent")
+	if _, state, ok := strings.Cut(pair, " --state "); ok {
+		n.t.Cleanup(func() { n.paste(n.program + " daemon stop --state " + state).Ends(0) })
+	}
 	return relay, pair
 }
 
@@ -89,19 +94,57 @@ func TestTrialTakesTwoPastedCommands(t *testing.T) {
 	pairing := n.paste(pair + " --yes --name Pixel")
 	phone := harness.NewPhone(t, harness.PhoneOptions{}).Pair(pairing)
 	pairing.Shows("only for a trial")
+	wantOneScreen(t, pairing)
 
-	ask := n.paste(pairing.Prints(`(/\S+ ask '[^'\n]+')`))
+	ask := n.paste(pairing.Prints("`(/\\S+ ask --state [^`\\n]+)`"))
 	ask.Prints("blindpost ask: waiting for Pixel")
 	phone.Approve("Does this reach you?")
 	ask.Ends(0, "approved on Pixel")
-	n.paste(n.program+" doctor --quick").Ends(0, "Checking ws://localhost:")
+	n.paste(n.program+" notify --queue Lost").Ends(4, "blindpost setup")
+}
 
-	// The computer now has a relay, and the command for another trial must leave that alone.
-	_, pair = n.serve("--try-listen 127.0.0.1:0")
-	n.paste(pair).Prints(`http://localhost:\d+/app/#pair=`)
-	_, state, _ := strings.Cut(pair, " --state ")
-	n.paste(n.program + " daemon stop --state " + state).Ends(0)
+// A state holds one relay, so a trial at another port needs another state.
+func TestTrialsAtTwoPortsShareADataFolder(t *testing.T) {
+	t.Parallel()
+	n := newNewcomer(t)
+	for range 2 {
+		relay, pair := n.serve("--shutdown-spread 0s --try-listen " + port.Reserve(t) + " --data-dir " + shellquote.Word(n.home+"/data"))
+		pairing := n.paste(pair + " --yes --name Pixel")
+		harness.NewPhone(t, harness.PhoneOptions{}).Pair(pairing)
+		relay.Signal(os.Interrupt)
+		relay.Ends(0)
+	}
+}
+
+func TestTypedPairUsesTheDefaultState(t *testing.T) {
+	t.Parallel()
+	n := newNewcomer(t)
+	relay, _ := n.serve("--try-listen 127.0.0.1:0")
+	pairing := n.paste(n.program + " pair --yes --name Pixel --relay http://127.0.0.1:" + relay.Prints(`http://localhost:(\d+)`))
+	harness.NewPhone(t, harness.PhoneOptions{}).Pair(pairing)
+	wantOneScreen(t, pairing)
+	n.paste(n.program+" doctor --quick").Ends(0, "Checking ws://127.0.0.1:")
+
+	// The computer now has a relay, and the command for another one must leave that alone.
+	_, pair := n.serve("")
+	pairing = n.paste(pair)
+	pairing.Prints("It lets one phone in")
+	pairing.Signal(os.Interrupt)
+	pairing.Wait()
+	wantOneScreen(t, pairing)
 	n.paste(n.program+" phones").Ends(0, "Pixel")
+}
+
+// wantOneScreen checks that nothing has scrolled out of a terminal of 80 by 24, as it does above a QR code.
+func wantOneScreen(t *testing.T, p *harness.Process) {
+	t.Helper()
+	rows := 0
+	for line := range strings.SplitSeq(p.Output.String(), "\r\n") {
+		rows += max(1, (utf8.RuneCountInString(line)+79)/80)
+	}
+	if rows > 24 {
+		t.Errorf("pair printed %d rows, want at most 24:\n%s", rows, p.Output.String())
+	}
 }
 
 // The listener of --try-listen has no TLS, so it serves only what the web app and the demo page need, and only to

@@ -91,3 +91,9 @@ func NormalizeRelay(flag string, value *string) error {
 func SameRelay(a, b string) bool {
 	return NormalizeRelay("relay", &a) == nil && NormalizeRelay("relay", &b) == nil && a == b
 }
+
+// IsTrial reports whether the URL of a relay or its app is plain HTTP on loopback, like that of `make run`.
+func IsTrial(address string) bool {
+	u, err := RelayURL(address)
+	return err == nil && u.Scheme == "ws" && IsLoopback(u.Hostname())
+}

@@ -36,7 +36,8 @@ func appOf(relay string) string {
 	return "http" + strings.TrimSuffix(strings.TrimSuffix(base, "/"), skald.DefaultPath) + "/app/"
 }
 
-// show prints the link and the warnings, and then the QR code, so that nothing pushes it out of the window.
+// show prints the link and the warnings, and then the QR code, so that nothing pushes it out of the window. A link that
+// only this computer can open gets no QR code, which would push the link itself out.
 func (c *pairCommand) show(ctx context.Context, code string, expires time.Time, s daemon.Settings) error {
 	qr, err := skald.ParsePairingQR([]byte(code))
 	if err != nil {
@@ -45,27 +46,24 @@ func (c *pairCommand) show(ctx context.Context, code string, expires time.Time, 
 	texts := []string{code}
 	hint := "Scan the code with a Skald app, or paste this line there:"
 	caption := "Scan this with a Skald app."
+	destination := qr.RelayURL
 	if !c.code {
 		app := s.AppURL
 		if app == "" {
 			app = appOf(qr.RelayURL)
 		}
+		destination = app
 		if texts[0], err = qr.Link(app, s.Computer); err != nil {
 			return err
 		}
 		hint = "Scan the code with the phone's camera, or open this link there:"
 		caption = "Scan this with the phone's camera, or open the link above."
 	}
-	if isTrial(qr.RelayURL) {
+	if isLocal(qr.RelayURL) {
 		c.screen.Note("Only this computer reaches a relay on localhost. For a real phone, run `blindpost setup`, or give --relay or --public-url.")
-		if !c.code {
-			hint = "Open this link in a browser here, and keep the page on the screen:"
-			if strings.HasPrefix(qr.RelayURL, "ws://") {
-				hint = "This pairing is only for a trial, because another program could later serve that port.\n\n" +
-					"Open this link in a browser here, and allow notifications after pairing:"
-			}
-			caption = "Open the link above in a browser on this computer."
-		}
+	}
+	if isLocal(destination) {
+		hint = c.localHint(destination)
 	}
 	c.screen.Note("%s\n", hint)
 	c.screen.Print("%s", texts[0])
@@ -77,6 +75,9 @@ func (c *pairCommand) show(ctx context.Context, code string, expires time.Time, 
 		if i == 0 {
 			caption += "\n\nScroll up and read the warning first."
 		}
+	}
+	if isLocal(destination) {
+		return nil
 	}
 	if !c.code && c.screen.Draws() {
 		app, _, _ := strings.Cut(texts[0], "#")
@@ -90,18 +91,30 @@ func (c *pairCommand) show(ctx context.Context, code string, expires time.Time, 
 	return nil
 }
 
-// isTrial reports whether the relay has the name that a first `blindpost serve` gives it. A browser on this computer
-// then plays the phone.
-func isTrial(relay string) bool {
-	u, err := url.Parse(relay)
-	return err == nil && u.Hostname() == "localhost"
+// localHint says what to do with a code that leads to this computer.
+func (c *pairCommand) localHint(destination string) string {
+	switch {
+	case c.code:
+		return "Paste this line into a Skald app on this computer:"
+	case dial.IsTrial(destination):
+		return "This pairing is only for a trial, because another program could later serve that port.\n\n" +
+			"Open this link in a browser here, and allow notifications after pairing:"
+	}
+	return "Open this link in a browser here, and keep the page on the screen:"
+}
+
+// isLocal reports whether a relay or its app is that of a trial, or has the name that a first `blindpost serve` gives
+// it. A browser on this computer then plays the phone.
+func isLocal(address string) bool {
+	u, err := url.Parse(address)
+	return err == nil && (strings.EqualFold(u.Hostname(), "localhost") || dial.IsTrial(address))
 }
 
 func pairingWarnings(relay string, s daemon.Settings) (warnings []string) {
-	if u, err := url.Parse(relay); err == nil && dial.IsLoopback(u.Hostname()) && !isTrial(relay) {
+	if u, err := url.Parse(relay); err == nil && dial.IsLoopback(u.Hostname()) && !isLocal(relay) {
 		warnings = append(warnings, "A relay on localhost cannot ring a phone: only a browser on this computer reaches it. Give --relay wss://NAME, or run `pair` with --public-url.")
 	}
-	if s.PublicURL == "" && (s.CA != "" || s.Insecure) && !isTrial(relay) {
+	if s.PublicURL == "" && (s.CA != "" || s.Insecure) && !isLocal(relay) {
 		warnings = append(warnings, "A relay with a self-signed certificate cannot ring a phone: browsers allow push only with a certificate that the phone trusts.")
 	}
 	if s.Insecure {

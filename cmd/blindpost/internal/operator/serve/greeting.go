@@ -16,8 +16,8 @@ import (
 // off. Without a terminal, the relay logs its addresses instead.
 func greet(w io.Writer, v settings.Values, b cli.Build, at addresses, p provider.Providers) {
 	metrics := "metrics are off (--metrics-listen)"
-	if at := settings.MetricsListen.Of(v); at != "" {
-		metrics = "status at http://" + at + "/, metrics at /metrics"
+	if at.metrics != nil {
+		metrics = "status at http://" + at.metrics.String() + "/, metrics at /metrics"
 	}
 	on, off := []string{"Skald", "Agentknock"}, []string{}
 	if settings.AelosSecretFile.Of(v) == "" {

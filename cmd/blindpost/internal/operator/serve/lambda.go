@@ -47,7 +47,7 @@ func serveLambda(ctx context.Context, v settings.Values, args []string, log *slo
 	if err != nil {
 		return errors.Join(err, listener.Close(), callbacks.Close())
 	}
-	stopMetrics, err := serveMetrics(v, m, http.NotFoundHandler(), log)
+	_, stopMetrics, err := serveMetrics(v, m, http.NotFoundHandler(), log)
 	if err != nil {
 		return errors.Join(err, listener.Close(), callbacks.Close())
 	}
@@ -72,6 +72,7 @@ func serveLambda(ctx context.Context, v settings.Values, args []string, log *slo
 	log.Info("serving", "address", listener.Addr().String(), "version", build.Version, "url", publicURL(v, listener.Addr()),
 		"lambda", settings.Lambda.Of(v), "frames", cmp.Or(settings.LambdaIngress.Of(v), "function "+settings.LambdaMessage.Of(v)), "callbacks", callbacks.Addr().String(), "callback_url", config.CallbackURL(v),
 		"app", appURL(v, listener.Addr()))
+	at.logPairCommand(v, log)
 
 	select {
 	case err = <-served: // a listener broke

@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
@@ -50,24 +51,34 @@ func isReachedAsLocalhost(ip netip.Addr) bool {
 	return ip.IsUnspecified() || ip == netip.IPv6Loopback() || ip.String() == "127.0.0.1"
 }
 
-// trialPairCommand returns the pair command for a relay that is only being tried out. If this computer already uses
-// another relay, the command names a separate state file, because a state file holds only one relay.
+// trialPairCommand returns the pair command for a relay that is only being tried out. A state file holds only one
+// relay. So with try-listen the command names a state of its own, which leaves the default one free for a real relay.
+// It also does so if the default state already has another relay.
 func trialPairCommand(v settings.Values, relay string, trust ...string) string {
 	args := append([]string{"pair", "--relay", relay}, trust...)
-	if stored := storedRelay(); stored != "" && !dial.SameRelay(stored, relay) {
-		args = append(args, "--state", absolute(settings.DataDir.Of(v), "trial.json"))
+	if settings.TryListen.Of(v) != "" || hasOtherRelay(cli.Env{Environ: os.Environ()}.StateFile("ask"), relay) {
+		args = append(args, "--state", trialState(settings.DataDir.Of(v), relay))
 	}
 	return terminal.Command(args...)
 }
 
-// storedRelay returns the relay of this user's default state, or "".
-func storedRelay() string {
-	place, err := daemon.Find(cli.Env{Environ: os.Environ()}.StateFile("ask"))
+// trialState returns the first state file in the data folder that no trial at another address has used. The pairing
+// thereby lasts as long as the relay's data.
+func trialState(dataDir, relay string) string {
+	state := absolute(dataDir, "trial.json")
+	for n := 2; hasOtherRelay(state, relay); n++ {
+		state = absolute(dataDir, fmt.Sprintf("trial-%d.json", n))
+	}
+	return state
+}
+
+func hasOtherRelay(state, relay string) bool {
+	place, err := daemon.Find(state)
 	if err != nil {
-		return ""
+		return false
 	}
 	stored, _ := place.Settings() // pair reports what is wrong with the file
-	return stored.Relay
+	return stored.Relay != "" && !dial.SameRelay(stored.Relay, relay)
 }
 
 // describeCertificate returns a host that the certificate in a file is valid for, and the flags that make pair trust

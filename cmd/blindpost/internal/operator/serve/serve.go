@@ -101,11 +101,12 @@ func serve(ctx context.Context, v settings.Values, args []string, greeting io.Wr
 	go keepMemoryLow(ctx, node.Database().Release)
 	operated := NewAdmin(v, node, m, warnings)
 	watchStorage(ctx, v, operated, m)
-	stopMetrics, err := serveMetrics(v, m, page.Handler(operated.Overview), log)
+	metricsAddress, stopMetrics, err := serveMetrics(v, m, page.Handler(operated.Overview), log)
 	if err != nil {
 		return errors.Join(err, listener.Close(), node.Shutdown(ctx, 0))
 	}
 	defer stopMetrics()
+	at.metrics = metricsAddress
 
 	reloader := files.reloader(v, args, certificates, node.SetLimits, log)
 	operated.Reload = func(ctx context.Context) (admin.Reloaded, error) { return reloader.Reload(ctx), nil }
@@ -126,6 +127,7 @@ func serve(ctx context.Context, v settings.Values, args []string, greeting io.Wr
 		logPushProviders(v, pushes, log)
 		log.Info("serving", "address", listener.Addr().String(), "version", build.Version,
 			"url", publicURL(v, listener.Addr()), "data", settings.DataDir.Of(v), "try", tryURL(v, at), "app", appURL(v, listener.Addr()))
+		at.logPairCommand(v, log)
 	}
 
 	select {
@@ -203,14 +205,19 @@ func publicURL(v settings.Values, a net.Addr) string {
 	return scheme + "://" + net.JoinHostPort(host, port) + skald.Path
 }
 
-// serveMetrics answers Prometheus and shows the status page, on a listener of its own.
-func serveMetrics(v settings.Values, m *metrics.Metrics, status http.Handler, log *slog.Logger) (stop func(), err error) {
+// serveMetrics answers Prometheus and shows the status page, on a listener of its own, whose address it returns.
+// A trial goes on without that listener if its default port is taken.
+func serveMetrics(v settings.Values, m *metrics.Metrics, status http.Handler, log *slog.Logger) (_ net.Addr, stop func(), err error) {
 	if settings.MetricsListen.Of(v) == "" {
-		return func() {}, nil
+		return nil, func() {}, nil
 	}
 	l, err := config.Listen(v, settings.MetricsListen)
+	if err != nil && settings.TryListen.Of(v) != "" && !v.IsSet(settings.MetricsListen) {
+		log.Warn("starting without metrics and the status page", "error", err)
+		return nil, func() {}, nil
+	}
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	mux := http.NewServeMux()
 	mux.Handle("GET /", status)
@@ -228,7 +235,7 @@ func serveMetrics(v settings.Values, m *metrics.Metrics, status http.Handler, lo
 		}
 	}()
 	log.Debug("serving metrics", "address", l.Addr().String())
-	return func() { _ = srv.Close() }, nil
+	return l.Addr(), func() { _ = srv.Close() }, nil
 }
 
 // reloadOnHangup reads the settings again on SIGHUP.

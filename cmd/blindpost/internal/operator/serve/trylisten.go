@@ -15,8 +15,9 @@ import (
 
 // addresses says where clients reach the relay.
 type addresses struct {
-	main  net.Addr
-	trial *trylisten.Listener // nil if try-listen is off or unavailable
+	main    net.Addr
+	trial   *trylisten.Listener // nil if try-listen is off or unavailable
+	metrics net.Addr            // nil if metrics-listen is off or unavailable
 }
 
 // listenForTrial opens the listener of try-listen, a loopback port without TLS for trying the relay without a trusted
@@ -43,6 +44,13 @@ func isTrialPath(path string) bool {
 		return true
 	}
 	return strings.HasPrefix(path+"/", browser.AppPath) || strings.HasPrefix(path+"/", browser.Path)
+}
+
+// logPairCommand is for a trial without a terminal, whose web app refers to the command that the relay has printed.
+func (a addresses) logPairCommand(v settings.Values, log *slog.Logger) {
+	if a.trial != nil {
+		log.Info("to pair this computer's browser, run this command", "command", pairCommand(v, a))
+	}
 }
 
 func (a addresses) serveTrial(ctx context.Context, front *server.Server, log *slog.Logger) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/cli/dial"
 	"blindpost/cmd/blindpost/internal/operator/localrelay"
 )
 
@@ -42,6 +43,9 @@ func choices(hasAWS, hasServices, hasTailscale bool) (all []choice, recommended 
 
 func (s *setup) choosePlace(ctx context.Context) error {
 	kept := s.currentPlace(ctx)
+	if s.hasTrial() {
+		s.say("This computer has only a trial, at %s, which no phone can reach. It needs a real relay.", s.stored.Relay)
+	}
 	if s.yes && kept == "" {
 		return missingFlag{"--on"}
 	}
@@ -101,12 +105,18 @@ func (s *setup) showChoices(ctx context.Context) (all []choice, recommended stri
 	return all, recommended
 }
 
-// currentPlace returns the place of the relay that this computer already uses, or "".
+// hasTrial reports whether the stored relay is a trial. It is none if phones reach it, or its app, at a public address.
+func (s *setup) hasTrial() bool {
+	isPublic := func(address string) bool { return address != "" && !dial.IsTrial(address) }
+	return dial.IsTrial(s.stored.Relay) && !isPublic(s.stored.PublicURL) && !isPublic(s.stored.AppURL)
+}
+
+// currentPlace returns the place of the real relay that this computer already uses, or "".
 func (s *setup) currentPlace(ctx context.Context) string {
 	if _, own := localrelay.Find(ctx, s.env, s.stored.Relay); own {
 		return onComputer
 	}
-	if s.stored.Relay != "" {
+	if s.stored.Relay != "" && !s.hasTrial() {
 		return onRelay
 	}
 	return ""

@@ -17,7 +17,12 @@ func (s *setup) checkMove(ctx context.Context, url string) error {
 	}
 	conflict := fmt.Sprintf("this computer's phones (%s) use %s, and a computer has one relay", strings.Join(s.phones, ", "), s.stored.Relay)
 	s.moving = s.removePhones
-	if !s.moving && !s.yes {
+	switch {
+	case s.moving || s.yes:
+	case s.hasTrial():
+		s.say("A computer has one relay, and this one is still paired with %s from a trial.", strings.Join(s.phones, ", "))
+		s.moving, _ = s.decide(ctx, "Remove that pairing once the new relay works?", true) // without an answer it stays
+	default:
 		s.say("The relay's address will change, but %s. They have to be removed and paired again.", conflict)
 		s.moving, _ = s.confirm(ctx, "Remove them once the new address works?") // without an answer they stay
 	}
