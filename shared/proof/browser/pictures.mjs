@@ -10,6 +10,43 @@ import { pushService } from "./push-service.mjs";
 import { root } from "./rig.mjs";
 import { fillWeek } from "./week.mjs";
 
+/** Runs in an empty page. */
+function arrange(screens) {
+  document.body.style.cssText = "display: flex; gap: 24px; width: fit-content; margin: 0; padding: 2px";
+  return Promise.all(screens.map((png) => {
+    const image = Object.assign(new Image(), { src: `data:image/png;base64,${png}` });
+    image.style.cssText = "border-radius: 20px; box-shadow: 0 0 0 2px #858d8b";
+    document.body.append(image);
+    return image.decode();
+  }));
+}
+
+/** Saves screenshots side by side, on a transparent background that suits a light and a dark page. */
+async function saveRow(browser, name, screens) {
+  const page = await browser.newPage();
+  await page.setViewport({ width: 1280, height: 800 });
+  await page.evaluate(arrange, screens.map((png) => Buffer.from(png).toString("base64")));
+  await (await page.$("body")).screenshot({ path: `${root}docs/pictures/${name}.png`, omitBackground: true });
+  await page.close();
+}
+
+const CHANGE = `--- a/cart/checkout.go
++++ b/cart/checkout.go
+@@ -41,8 +41,10 @@
+ func pay(o *Order) error {
+-\tfor try := range 3 {
++\tfor try := range 5 {
+ \t\terr := charge(o)
+-\t\tif err == nil {
+-\t\t\treturn nil
++\t\tif !isTimeout(err) {
++\t\t\treturn err
+ \t\t}
++\t\tretries.Add(1)
++\t\tlog.Warn("slow gateway")
+ \t\twait(try)
+ \t}`;
+
 /** Each scene fills a paired phone, and calls `take` for each of its pictures, docs/pictures/NAME.png. */
 const SCENES = {
   async cards(t, { laptop, tab }, take) {
@@ -53,13 +90,17 @@ const SCENES = {
   async week(t, scene, take) {
     const { tab } = scene;
     await fillWeek(t, scene);
-    await take("inbox", 667, ".waiting");
+    const inbox = await take("inbox", 667, ".waiting");
     await tab.openHistory();
     await tab.press(".shown summary");
     await tab.shows(".shown .code", "git push");
-    await take("history", 667, "#search");
+    const history = await take("history", 667, "#search");
     await tab.openRequest("npm test");
     await take("request", 667, ".yes");
+    scene.laptop.run("ask", "Merge the fix for slow payments?", "--detail", CHANGE);
+    await tab.openRequest("Merge");
+    await tab.ready(".yes");
+    await saveRow(tab.page.browser(), "overview", [inbox, await tab.page.screenshot(), history]);
   },
 };
 
@@ -80,8 +121,9 @@ await test("pictures", async (t) => {
       await fill(t, scene, async (name, height, control) => {
         await page.setViewport({ width: 375, height });
         await scene.tab.ready(control);
-        await page.screenshot({ path: `${root}docs/pictures/${name}.png` });
+        const png = await page.screenshot({ path: `${root}docs/pictures/${name}.png` });
         await page.setViewport({ width: 375, height: 667 });
+        return png;
       });
       await scene.tab.close();
     });
