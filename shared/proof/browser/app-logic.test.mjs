@@ -73,6 +73,7 @@ test("a code is used only for the app's own relay", async () => {
     [link.slice(0, 120), [], /cut or damaged/],
     ["https://relay.example/", [], /not a pairing link/],
   ]) await assert.rejects(readInvitation(input, home, paired), words);
+  await assert.rejects(readInvitation(code("ws://localhost:21843"), "ws://localhost:9000/v1/ws", []), /--public-url ws:\/\/localhost:9000\/v1\/ws$/);
 });
 
 test("no two computers have one name", () => {

@@ -122,16 +122,16 @@ function replacePushManager() {
  * @param {TestContext} t
  * @param {string} name
  * @param {Awaited<ReturnType<import("./push-service.mjs").pushService>>} service
- * @param {{checksCertificates?: boolean}} [options] By default the browser ignores certificate errors.
+ * @param {{checksCertificates?: boolean}} [options] By default the browser ignores certificate errors. It always trusts the rig's own.
  */
 export async function startPhone(t, name, service, { checksCertificates = false } = {}) {
-  const trust = checksCertificates ? [] : [`--ignore-certificate-errors-spki-list=${keyHash}`];
+  const trust = `--ignore-certificate-errors-spki-list=${keyHash}`;
   const isFirefox = name.startsWith("firefox");
   const browser = await launch(name, {
     defaultViewport: { width: 375, height: 553 },
     extraPrefsFirefox: service.firefoxPreferences,
     acceptInsecureCerts: !checksCertificates,
-    args: [...trust, `--host-resolver-rules=MAP ${HOST_NAME} 127.0.0.1, MAP localhost 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1`],
+    args: [trust, `--host-resolver-rules=MAP ${HOST_NAME} 127.0.0.1, MAP localhost 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1`],
   });
   t.after(() => browser.close());
 

@@ -32,6 +32,17 @@ for (const [owner, method] of [["serviceWorker", "register"], ["pushManager", "g
   });
 }
 
+test("notifications are not on while the subscription is for the relay's earlier key", async (t) => {
+  fakeClock(t);
+  browserWithPush(t);
+  const push = new Push(() => {});
+  await push.relayHas(Uint8Array.of(1), "", "");
+  const renewed = push.relayHas(Uint8Array.of(2), "", "");
+  assert.equal(push.status([push.token]).state, "waiting");
+  await renewed;
+  assert.equal(push.status([push.token]).state, "on");
+});
+
 test("a permission that is granted without an answer leads to a subscription", async (t) => {
   const clock = fakeClock(t);
   const { Notification } = browserWithPush(t);

@@ -1,12 +1,15 @@
 // One paired computer as the screens see it: its connection, its open requests, and the answers to them.
 
+import { unhex } from "../../bytes.js";
+import { present } from "../../pairing.js";
 import { Phone } from "../../phone.js";
+import { readCode } from "../../seal.js";
 import { deviceInfo } from "../platform/device.js";
 import { afterAlarm } from "../record/alarms.js";
 import { answerMessage, retraction } from "../record/answers.js";
 import { lossWords, lostCount } from "../record/lost-notifications.js";
 import { isMuted } from "../record/mute.js";
-import { computerTime, fateOf, keyOf, withoutExpired } from "../record/record.js";
+import { computerTime, fateOf, keyOf, withoutExpired, withoutRequests } from "../record/record.js";
 import { isExpired } from "../record/requests.js";
 import { bounded } from "../record/retention.js";
 import { Bodies } from "./bodies.js";
@@ -115,6 +118,16 @@ export class Computer {
     return this.status === "online" || this.status === "alone";
   }
 
+  /** Whether it is a demo agent that has ended with its relay's process. */
+  get isGoneDemo() {
+    return Boolean(this.state?.demo) && this.status === "alone";
+  }
+
+  /** Whether it can send nothing more. */
+  get hasEnded() {
+    return this.status === "out" || this.isGoneDemo;
+  }
+
   /** Whether it waits for its turn to connect; see connection-limit.js. */
   get isDeferred() {
     return this.#phone.isDeferred;
@@ -147,7 +160,7 @@ export class Computer {
    * @returns {Open[]}
    */
   open(now) {
-    if (this.status === "out") return [];
+    if (this.hasEnded) return [];
     this.#bodies.keep(this.state.announced ?? []);
     return openRequests(this.state, this.#bodies, this.#sync.isListed, now);
   }
@@ -204,6 +217,26 @@ export class Computer {
    */
   pair({ code, namespace }, name, demo = false, seed = "") {
     return this.#phone.pair(code, demo, { name, namespace, relay: this.#relay, ...(seed && { seed, introduced: true }) });
+  }
+
+  /**
+   * Presents a new code with the keys of this pairing, so that the computer recognises the phone and the history stays.
+   * @param {Invitation} invitation
+   * @returns {Promise<boolean>} Whether that has worked. If not, the screen has a warning.
+   */
+  async pairAgain({ code }) {
+    const { token } = await readCode(code);
+    await this.sleep();
+    try {
+      await present(/** @type {any} */ (this.#phone.session), unhex(token), this.#link());
+      // The relay refuses the phone until the computer has authorized it again.
+      return await this.#phone.update(() => ({ admitted: false }));
+    } catch (error) {
+      this.#screen.warn(/** @type {Error} */ (error).message);
+      return false;
+    } finally {
+      await this.wake();
+    }
   }
 
   /** @param {() => State["introduction"]} prepare Returns what is left of this computer's introduction. */
@@ -280,10 +313,11 @@ export class Computer {
   /** @param {number} now */
   async #sweep(now) {
     const { requests = [], announced = [] } = this.state, time = computerTime(this.state, now);
-    if (this.#sweeping || ![...requests, ...announced].some((item) => isExpired(item, time))) return;
+    if (this.#sweeping || ![...requests, ...announced].some((item) => this.isGoneDemo || isExpired(item, time))) return;
+    const withoutEnded = this.isGoneDemo ? withoutRequests : withoutExpired;
     this.#sweeping = true;
     // After a failure it stays set, so that a full disk is not tried again with each redraw.
-    this.#sweeping = !(await this.#phone.update(() => (this.#sync.isListed ? {} : withoutExpired(this.state, Date.now()))));
+    this.#sweeping = !(await this.#phone.update(() => (this.#sync.isListed ? {} : withoutEnded(this.state, Date.now()))));
   }
 
   /** A subscription reaches the relay only in the handshake, so a new one takes a new connection. */

@@ -14,6 +14,9 @@ import { readCode, unpaste } from "../../seal.js";
 
 const LOOPBACK = /^(localhost|127(\.\d+){3}|\[::1\])$/;
 
+/** @type {(relay: string) => boolean} Whether the relay is plain HTTP on loopback, like that of `make run`. */
+export const isTrial = (relay) => relay.startsWith("ws:") && LOOPBACK.test(new URL(relay).hostname);
+
 /**
  * @param {string} address
  * @returns {URL}
@@ -95,13 +98,16 @@ export async function readInvitation(input, home, paired, page = globalThis.loca
   const { code, name } = isShort ? await unwrapShort(bare, paired[0]?.relay ?? home, page) : unwrap(bare);
   const { agent } = await readCode(code), { relay_url: address, namespace_id: namespace } = JSON.parse(code);
   const known = paired.find((pairing) => pairing.agent === agent);
-  if (known) throw new Error(`This computer is already paired, as “${known.name}”. To pair it again, unpair it in Settings first.`);
+  // Each start of a trial prints its pair command again, so there a known computer may pair again.
+  if (known && !isTrial(home)) throw new Error(`This computer is already paired, as “${known.name}”. To pair it again, unpair it in Settings first.`);
 
   // A computer that runs the relay itself may know it as localhost, which means nothing here.
   const named = relayURL(String(address)), ours = new URL(paired[0]?.relay ?? home);
   const relay = LOOPBACK.test(named.hostname) && !LOOPBACK.test(ours.hostname) ? ours : named;
   if (relay.origin !== ours.origin || (paired.length > 0 && relay.pathname !== ours.pathname)) {
-    throw new Error(`This code is for the relay ${named.href}, and this app serves only ${ours.href}. Open the app of that relay.`);
+    const mayBeForwarded = LOOPBACK.test(ours.hostname) && LOOPBACK.test(named.hostname);
+    const advice = mayBeForwarded ? `If that is the same relay, as through “ssh -L”, run pair again with --public-url ${ours.href}` : "Open the app of that relay.";
+    throw new Error(`This code is for the relay ${named.href}, and this app serves only ${ours.href}. ${advice}`);
   }
   return { code, agent, namespace: namespace.toLowerCase(), relay: relay.href, name };
 }

@@ -42,6 +42,9 @@ async function register() {
  */
 const tokenOf = (subscription) => JSON.stringify({ ...subscription.toJSON(), ...("pushManager" in globalThis && { navigate: APP_URL }) });
 
+/** @type {(subscription: PushSubscription) => string} The VAPID key that it was made for, in hex. */
+const serverKeyOf = ({ options }) => hex(new Uint8Array(options.applicationServerKey ?? new ArrayBuffer(0)));
+
 /** @type {(error: unknown) => string} */
 const reason = (error) => (error instanceof Error ? error.message : String(error));
 
@@ -55,6 +58,8 @@ export class Push {
   #registration;
   /** @type {Uint8Array<ArrayBuffer> | null | undefined} The relay's VAPID key; null if it has none. */
   #key;
+  /** The VAPID key of the token, in hex. A relay that has lost its data, like each `make run-lambda`, has another. */
+  #tokenKey = "";
   #failure = "";
   #refusal = "";
   /** The subscription that the push service has declared dead. */
@@ -71,7 +76,9 @@ export class Push {
   async start() {
     if (this.#hasWorker) void this.#install(); // without push too, for its cache
     const subscription = await (await this.#existing())?.pushManager.getSubscription().catch(() => null);
-    if (subscription) this.token ||= tokenOf(subscription);
+    if (!subscription || this.token) return;
+    this.token = tokenOf(subscription);
+    this.#tokenKey = serverKeyOf(subscription);
   }
 
   /**
@@ -146,7 +153,8 @@ export class Push {
     if (Notification.permission !== "granted") return off("Allow them, so that a request reaches you while the phone is locked.", "allow");
     if (this.#failure) return off(this.#failure, "renew");
     if (this.#refusal) return off(`The relay cannot push to this browser: ${this.#refusal}.`);
-    if (this.token && registered.every((token) => token === this.token)) return { state: "on", words: "A request reaches you while the phone is locked." };
+    const fitsRelay = this.#key !== undefined && this.#tokenKey === hex(this.#key);
+    if (this.token && fitsRelay && registered.every((token) => token === this.token)) return { state: "on", words: "A request reaches you while the phone is locked." };
     return { state: "waiting", words: "Telling the relay where to send them…" };
   }
 
@@ -175,8 +183,7 @@ export class Push {
     this.#failure = "";
     let subscription = await inTime(PATIENCE, pushManager.getSubscription());
     if (subscription) {
-      const itsKey = new Uint8Array(subscription.options.applicationServerKey ?? new ArrayBuffer(0));
-      if (anew || tokenOf(subscription) === this.#dead || hex(itsKey) !== hex(key) || (subscription.expirationTime ?? Infinity) <= Date.now()) {
+      if (anew || tokenOf(subscription) === this.#dead || serverKeyOf(subscription) !== hex(key) || (subscription.expirationTime ?? Infinity) <= Date.now()) {
         await inTime(PATIENCE, subscription.unsubscribe());
         subscription = null;
       }
@@ -185,5 +192,6 @@ export class Push {
     if (token === this.#dead) throw new Error("it offers only a subscription that has ended");
     if (token !== this.token) this.#refusal = "";
     this.token = token;
+    this.#tokenKey = hex(key);
   }
 }

@@ -179,6 +179,9 @@ export function withoutExpired(state, now) {
   return relisted(state, { requests: requests.filter((r) => !isExpired(r, time)), announced: announced.filter((r) => !isExpired(r, time)) }, time);
 }
 
+/** @type {(state: State, now: number) => Partial<State>} For a computer that is not expected back. */
+export const withoutRequests = (state, now) => relisted(state, { requests: [], announced: [] }, computerTime(state, now));
+
 /**
  * @param {Record<string, any>} payload An inbox_new.
  * @param {State} state

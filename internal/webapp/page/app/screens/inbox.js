@@ -3,10 +3,11 @@
 /// <reference lib="es2024.collection" />
 
 import { bodyOf, CARDS } from "../cards/index.js";
+import { isTrial } from "../computer/pairing-link.js";
 import { $, button, follow, foreignText, h, icon, part, setText, spoken } from "../platform/dom.js";
 import { awaitsDigits, describeAnswer, hasNewEnding } from "../record/outcomes.js";
 import { fateOf } from "../record/record.js";
-import { excerpt } from "../text/characters.js";
+import { excerpt, visible } from "../text/characters.js";
 import { countdown, SOON } from "../text/times.js";
 import { joinNames } from "./origins.js";
 import { termsElement } from "./requirements.js";
@@ -166,11 +167,17 @@ export function drawHome(computers, waiting, origins, { showRequest, unpair }) {
   follow($("undecided"), undecided, keyOf, (answer) => undecidedElement(answer, showRequest));
   follow($("endings"), answers.filter(({ computer, entry }) => hasNewEnding(computer.state.log, entry)), keyOf, endingElement);
 
-  const unusable = computers.filter(({ state, status }) => !state.admitted || status === "out");
+  const current = computers.filter(({ hasEnded }) => !hasEnded);
+  // The end of a trial is expected, and needs no attention once the next one has begun.
+  const earlier = computers.filter(({ state, hasEnded }) => hasEnded && current.length > 0 && isTrial(state.relay));
+  follow($("earlier-trials"), earlier, ({ agent }) => agent,
+    (computer) => banner("earlier", "", ["The earlier trial with ", foreignText(computer.state.name), " has ended."], button("Remove…", "quiet", () => unpair(computer))));
+  const unusable = computers.filter(({ state, status }) => !state.admitted || status === "out").filter((computer) => !earlier.includes(computer));
   follow($("pairings"), unusable, ({ agent, status }) => agent + (status === "out"), (computer) => pairingElement(computer, unpair));
   follow($("losses"), computers.filter(({ lost }) => lost > 0), (computer) => computer.agent + originOf(computer) + computer.lossWords,
     (computer) => banner("loss", originOf(computer), [computer.lossWords], button("Dismiss", "quiet", () => computer.edits.dismissLosses())));
   const needsAttention = waiting.length + undecided.length + unusable.length > 0 || computers.some(isAlarming);
-  $("idle").hidden = needsAttention || !computers.every((computer) => computer.isUpToDate);
-  $("idle").classList.toggle("first-use", computers.every(({ state }) => state.log.length === 0));
+  $("idle").hidden = needsAttention || current.length === 0 || !current.every((computer) => computer.isUpToDate);
+  $("idle").classList.toggle("first-use", current.every(({ state }) => state.log.length === 0));
+  setText($("paired-with"), current.length === 1 ? `Paired with ${visible(current[0].state.name)}.` : "");
 }

@@ -2,7 +2,7 @@
 
 import { Computer } from "../computer/computer.js";
 import { DEMO_NAME, demoCode } from "../computer/demo.js";
-import { readInvitation, uniqueName } from "../computer/pairing-link.js";
+import { isTrial, readInvitation, uniqueName } from "../computer/pairing-link.js";
 import { advise } from "../platform/browser-check.js";
 import { copiedLink, copyLink } from "../platform/clipboard.js";
 import { mustInstall } from "../platform/device.js";
@@ -35,14 +35,26 @@ export class PairingScreens {
     return this.#app.computers.map(({ state }) => state);
   }
 
+  /** The paired computer that has the key of the invitation. Its name says nothing. */
+  get #known() {
+    return this.#app.computers.find(({ agent }) => agent === this.#invitation?.agent);
+  }
+
+  /** The commands of a trial need its state file, which only the relay knows. */
+  #drawCommands() {
+    const { relay, isDemo } = this.#app;
+    const command = document.querySelector("meta[name=pair-command]")?.getAttribute("content");
+    if (isTrial(relay)) setText($("first-step"), "Paste the ask command that your terminal shows.");
+    $("or-scan").hidden = isTrial(relay);
+    if (command) setText($("pair-command"), command);
+    else if (isTrial(relay)) $("pair-command").replaceWith("the pair command that the relay has printed");
+    else if (isDemo || location.protocol === "http:") setText($("pair-command"), `blindpost pair --relay ${relay}`);
+  }
+
   listen() {
     const screens = this.#screens;
-    // In a trial, the computer knows no relay yet.
-    if (this.#app.isDemo || location.protocol === "http:") {
-      const command = document.querySelector("meta[name=pair-command]")?.getAttribute("content");
-      setText($("pair-command"), command || `blindpost pair --relay ${this.#app.relay}`);
-    }
-    screens.onClick("pair-demo", () => this.#pairWithDemo());
+    this.#drawCommands();
+    for (const id of ["pair-demo", "pair-new-demo"]) screens.onClick(id, () => this.#pairWithDemo($(id, HTMLButtonElement)));
     screens.onClick("from-clipboard", async () => this.offer(await copiedLink()));
     screens.onClick("scan", () => this.#scan());
     screens.onClick("unpair-no", () => $("unpair", HTMLDialogElement).close());
@@ -59,8 +71,9 @@ export class PairingScreens {
 
   draw() {
     const { computers, isDemo } = this.#app;
-    $("demo").hidden = !isDemo || computers.some(({ state }) => state.demo);
-    $("demo-gone").hidden = !computers.some(({ state, status }) => state.demo && status === "alone");
+    const demos = computers.filter(({ state }) => state.demo);
+    $("demo").hidden = !isDemo || demos.some(({ hasEnded }) => !hasEnded);
+    $("demo-gone").hidden = $("demo").hidden || demos.length === 0;
     $("copy-step").hidden = !this.#link;
   }
 
@@ -73,7 +86,9 @@ export class PairingScreens {
       this.#screens.go({ view: "install" });
       return;
     }
-    $("name", HTMLInputElement).value = this.#unique(visible(invitation.name));
+    $("name", HTMLInputElement).value = this.#known?.state.name ?? this.#unique(visible(invitation.name));
+    $("name", HTMLInputElement).readOnly = Boolean(this.#known);
+    $("known").hidden = !this.#known;
     setText($("its-relay"), new URL(invitation.relay).host);
     advise(input);
     this.#screens.go({ view: "confirm" });
@@ -109,8 +124,8 @@ export class PairingScreens {
     if (found) await this.offer(found);
   }
 
-  async #pairWithDemo() {
-    const start = $("pair-demo", HTMLButtonElement);
+  /** @param {HTMLButtonElement} start */
+  async #pairWithDemo(start) {
     start.disabled = true;
     try {
       this.#invitation = await readInvitation(await demoCode(this.#app.relay), this.#app.relay, this.#states);
@@ -126,14 +141,15 @@ export class PairingScreens {
     const invitation = this.#invitation;
     if (!invitation) return;
     const app = this.#app;
-    const computer = new Computer(invitation, app.store, app.push, app.screen);
+    const known = this.#known;
+    const computer = known ?? new Computer(invitation, app.store, app.push, app.screen);
     const form = $("pairing", HTMLFieldSetElement);
     form.disabled = true;
-    const isPaired = await computer.pair(invitation, this.#unique($("name", HTMLInputElement).value), demo);
+    const isPaired = await (known ? known.pairAgain(invitation) : computer.pair(invitation, this.#unique($("name", HTMLInputElement).value), demo));
     form.disabled = false;
     if (!isPaired) return;
     this.#invitation = undefined;
-    app.computers.push(computer);
+    if (!known) app.computers.push(computer);
     void navigator.storage?.persist?.().catch(() => {}); // or the browser may evict the keys
     this.#screens.go(HOME);
   }
