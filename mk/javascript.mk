@@ -60,7 +60,7 @@ test-introduction: build ## one computer introduces others, through a real sshd 
 
 .PHONY: test-pairing
 test-browser: test-pairing
-test-pairing: build ## pairing from a picture of a terminal, read by ZBar, the app's checks and the trial of `make run` in Chromium; needs what test-app does, and xterm and Xvfb
+test-pairing: build local-lambda ## pairing from a picture of a terminal, read by ZBar, the app's checks and the README's commands in Chromium; needs what test-app does, and xterm and Xvfb
 	./.ci/node chromium
 	./.ci/apt zbarimg:zbar-tools xterm Xvfb:xvfb xwd:x11-apps xwdtopnm:netpbm
 	./.ci/loopback node --test-reporter=spec shared/proof/browser/pairing.test.mjs
