@@ -70,6 +70,8 @@ type statusReport struct {
 
 	// admission says how to admit this computer, if the relay has refused it.
 	admission string
+	// relayErr is why the check of the relay has failed. It is nil if the relay was not tried.
+	relayErr error
 }
 
 type processReport struct {
@@ -136,6 +138,7 @@ func (c *statusCommand) examine(ctx context.Context, r *statusReport) error {
 	case err != nil:
 		return err
 	case unchecked != nil:
+		r.relayErr = unchecked
 		return unchecked
 	}
 	r.assess(place, reply)
@@ -187,10 +190,8 @@ func (r *statusReport) print(out io.Writer) error {
 		fmt.Fprintln(&text, terminal.Hang(out, fmt.Sprintf("%-20s", name), escape.Line(fmt.Sprintf(format, args...))))
 	}
 	row("State", "%s", r.State)
-	if r.Connected {
-		row("Relay", "%s, connected", r.Relay)
-	} else if r.Relay != "" {
-		row("Relay", "%s, not checked", r.Relay)
+	if r.Relay != "" {
+		row("Relay", "%s, %s", r.Relay, r.relayPhrase())
 	}
 	switch ahead := r.ClockAhead; {
 	case ahead == nil:
@@ -231,6 +232,20 @@ func (r *statusReport) print(out io.Writer) error {
 	text.WriteString(r.admission)
 	_, err := io.WriteString(out, text.String())
 	return err
+}
+
+func (r *statusReport) relayPhrase() string {
+	switch {
+	case r.Connected:
+		return "connected"
+	case errors.Is(r.relayErr, daemon.ErrRateLimited):
+		return "refuses this computer"
+	case errors.Is(r.relayErr, daemon.ErrUnavailable):
+		return "failed to connect"
+	case r.relayErr != nil:
+		return "the check has failed"
+	}
+	return "not checked"
 }
 
 func (r *statusReport) verdict() string {

@@ -90,7 +90,7 @@ func (s *server) options(c caller, sess *session, d delivery) (inbox.Options, er
 			if w.Phone != (inbox.Key{}) {
 				name = s.name(w.Phone)
 			}
-			c.reply(wireReply{Warning: &Warning{Problem: w.Problem, Phone: name, Text: s.place.Describe(w, name)}})
+			c.reply(wireReply{Warning: &Warning{Problem: w.Problem, Phone: name, Text: s.describe(w, name)}})
 			if w.Problem != inbox.UnknownToRelay || unknown[w.Phone] {
 				return
 			}

@@ -361,3 +361,10 @@ func TestAMoveDoesNotWaitAfterARefusal(t *testing.T) {
 		t.Error("a refused connection is no refusal, want unreachable to set Refused for ECONNREFUSED")
 	}
 }
+
+func TestASilentRelayIsNamedByItsHost(t *testing.T) {
+	got := withRelayAddress(failure(inbox.ErrNotConnected).Text, "wss://relay.example:8443/hidden/v1/ws?key=x")
+	if want := "the relay has not answered at relay.example:8443"; got != want {
+		t.Errorf("the failure says %q, want %q", got, want)
+	}
+}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
+	"strings"
 	"syscall"
 
 	"blindpost/cmd/blindpost/internal/cli/dial"
@@ -167,6 +169,9 @@ func failure(err error) *Failure {
 		return unreachable(err)
 	}
 	disconnected := errors.Is(err, skald.ErrNotConnected)
+	if disconnected && errors.Unwrap(err) == nil && len(parts(err)) == 1 { // no attempt has ended yet, so there is no cause
+		return &Failure{Text: silentText, Unavailable: true}
+	}
 	late := errors.Is(err, context.DeadlineExceeded)
 	return &Failure{
 		Text:        dial.Explain(err),
@@ -176,15 +181,32 @@ func failure(err error) *Failure {
 	}
 }
 
+const (
+	unreachableText = "the relay cannot be reached"
+	// silentText is for an attempt to connect that has not failed yet.
+	silentText = "the relay has not answered"
+)
+
+// withRelayAddress adds the relay's host and port to unreachableText and silentText. The rest of the URL
+// is left out, because a proxy's path or query may serve as a password.
+func withRelayAddress(text, relay string) string {
+	u, err := url.Parse(relay)
+	if err != nil || u.Host == "" {
+		return text
+	}
+	text = strings.ReplaceAll(text, silentText, silentText+" at "+u.Host)
+	return strings.ReplaceAll(text, unreachableText+":", unreachableText+" at "+u.Host+":")
+}
+
 func unreachable(cause error) *Failure {
 	f := &Failure{
-		Text:        "the relay cannot be reached: " + dial.Explain(cause),
+		Text:        unreachableText + ": " + dial.Explain(cause),
 		Unavailable: true,
 		RateLimited: skald.IsCode(cause, skald.CodeRateLimited),
 		Refused:     dial.Is(cause, syscall.ECONNREFUSED),
 	}
 	if words := dial.ExplainUntrusted(cause); words != "" { // most commands have no flag for that
-		f.Text = "the relay cannot be reached: " + words + "; if you trust the issuer, name its certificate in SSL_CERT_FILE"
+		f.Text = unreachableText + ": " + words + "; if you trust the issuer, name its certificate in SSL_CERT_FILE"
 		f.Untrusted = true
 	}
 	var refusal *skald.RelayError

@@ -77,7 +77,7 @@ func (l *link) whyDown() string {
 	case l.downCause != nil:
 		return unreachable(l.downCause).Text
 	case isUnreachable:
-		return "the relay does not answer"
+		return silentText
 	}
 	return ""
 }

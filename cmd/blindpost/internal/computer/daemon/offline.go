@@ -64,16 +64,17 @@ func (s *server) missingProxy(network *Network) string {
 		terminal.SanitizeLine(conf.Proxy), strings.ToUpper(healthURL(conf.Relay).Scheme))
 }
 
-// explainOffline adds to the failure of a call what its caller's proxy and flags have to do with it.
+// explainOffline adds to the failure of a call the relay's address, and what its caller's proxy and flags have to do with it.
 func (s *server) explainOffline(c caller, call wireCall, f Failure) *Failure {
-	network := call.header().Network
-	if !f.Unavailable || network == nil {
-		return &f
-	}
 	relay := s.storedConfig().Relay
 	pair, isPair := call.(*pairCall)
 	if isPair {
 		relay = pair.Settings.Relay
+	}
+	f.Text = withRelayAddress(f.Text, relay)
+	network := call.header().Network
+	if !f.Unavailable || network == nil {
+		return &f
 	}
 	if isPair && pair.Introduction == nil {
 		f.adviseTrustFlags()
@@ -92,6 +93,19 @@ func (s *server) explainOffline(c caller, call wireCall, f Failure) *Failure {
 	return &f
 }
 
+// whyDown is [link.whyDown] with the relay's address.
+func (s *server) whyDown() string {
+	return withRelayAddress(s.link.whyDown(), s.storedConfig().Relay)
+}
+
+// describe is [Place.Describe], but names a missing connection as the cause of a delay.
+func (s *server) describe(w inbox.Warning, phone string) string {
+	if w.Problem == inbox.Delayed {
+		w.Reason = s.whyDown()
+	}
+	return s.place.Describe(w, phone)
+}
+
 // adviseTrustFlags is for the commands that have --ca and --insecure.
 func (f *Failure) adviseTrustFlags() {
 	if f.Untrusted {
@@ -105,7 +119,7 @@ func (s *server) warnIfStalled(c caller, network *Network, outbox inbox.OutboxSt
 		return
 	}
 	since := outbox.Oldest
-	cause := s.link.whyDown()
+	cause := s.whyDown()
 	if cause != "" {
 		if info, err := os.Stat(s.place.stalledFile()); err != nil {
 			touch(s.place.stalledFile())

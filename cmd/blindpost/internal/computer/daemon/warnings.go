@@ -87,7 +87,7 @@ func describe(w inbox.Warning, phone string) string {
 		return fmt.Sprintf("this computer's clock is %s the relay's, so %s may drop the messages of jobs that share this secret: "+
 			"set the clock, or update the web app there (close it completely and open it again) and export again", offset(w.Offset), phone)
 	case inbox.Delayed:
-		return fmt.Sprintf("it has not been sent to %s yet, because of a missing connection or the relay's rate limit", phone)
+		return fmt.Sprintf("it has not been sent to %s yet, because %s", phone, cmp.Or(w.Reason, "the connection is slow or the relay limits the rate"))
 	case inbox.NotQueued:
 		return fmt.Sprintf("the notification cannot be queued%s, so this command waits for the relay", cmp.Or(reason, " (an exported secret has no outbox that outlives the job)"))
 	case inbox.CannotRepeat:
