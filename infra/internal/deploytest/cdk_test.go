@@ -51,12 +51,13 @@ func withCDK(t *testing.T, e *emulator) {
 	}
 	must(t, os.Remove(lasting))
 	deploy(2).Shows("would revert", `"blindpost:personal": "true"`, id)
-	plain := tool(0, *cdk, append([]string{"deploy"}, deployArgs(stack, out, "web-push-hosts="+p.pushes.Host)...)...)
+	pushHosts := "web-push-hosts=" + p.pushes.Host
+	plain := tool(0, *cdk, append([]string{"deploy"}, deployArgs(stack, out, pushHosts)...)...)
 	plain.Shows(`are kept: "blindpost:personal": "true", "blindpost:brake": "true"`, "a deployment reverts", "blindpost:frame-function", id)
 	if after := e.outputs(t, stack); after["FloodCost"] != outputs["FloodCost"] || after["UsageStep2"] != outputs["UsageStep2"] {
 		t.Errorf("after a plain cdk deploy the outputs are %v, want the same admission and brake as in %v", after, outputs)
 	}
-	tool(0, *cdk, "diff", "--fail", "--method", "template", "--no-notices", "--app", out)
+	tool(0, *cdk, append([]string{"diff", "--fail", "--method", "template"}, stackArgs(stack, out, pushHosts)...)...)
 	c.run(0, "daemon", "stop")
 	c.ask(p, "Without the setting admitted?")
 	must(t, os.WriteFile(lasting, kept, 0o600))
@@ -97,9 +98,13 @@ func (e *emulator) bootstrap(t *testing.T, c *computer) {
 	run.Ends(0)
 }
 
-// deployArgs are the arguments of `cdk deploy` for a stack that the emulator can run.
 func deployArgs(stack, assembly string, settings ...string) []string {
-	args := []string{"--require-approval", "never", "--no-notices", "--output", assembly}
+	return append(stackArgs(stack, assembly, settings...), "--require-approval", "never")
+}
+
+// stackArgs are the CDK's arguments for a stack that the emulator can run.
+func stackArgs(stack, assembly string, settings ...string) []string {
+	args := []string{"--no-notices", "--output", assembly}
 	for _, s := range append(settings,
 		"stack-name="+stack, "architecture="+map[string]string{"amd64": "x86_64", "arm64": "arm64"}[runtime.GOARCH],
 		"deletion-protection=false", // ministack's Node runtime cannot run the custom resource
