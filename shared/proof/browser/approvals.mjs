@@ -159,7 +159,10 @@ await test("passkeys and approvals", async (t) => {
     assert.ok(await ann.page.evaluate(() => globalThis.isInTap), "Safari needs the prompt to begin within the tap");
   });
 
-  await t.test("a prompt that hides the app still answers its request, although another one is open", async () => {
+  await t.test("a prompt that hides the app still answers its request, although another one is open", async (t) => {
+    // Only in WebKit would the other request lead to the inbox.
+    await ann.page.evaluate(() => void Object.defineProperty(navigator, "userAgent", { value: "AppleWebKit/605.1.15", configurable: true }));
+    t.after(() => ann.page.evaluate(() => delete navigator.userAgent));
     const ask = laptop.run("ask", "--verify", "Behind the prompt?");
     await ann.page.evaluate(() => {
       const unlocked = new Promise((resolve) => (globalThis.unlock = resolve));
