@@ -5,12 +5,18 @@ import "strings"
 // separators are the characters of JavaScript beside which a space has no meaning.
 const separators = "{}()[],;:=?&|"
 
-// compactScript removes spaces and comments from linked code, which a phone must fetch before it can show a request.
-// Names, line breaks and the comment that names each module stay, so that the served code can be compared with its source.
+// operators need a space only between two of them, as in a - -b.
+const operators = "+-*%<>!/"
+
+// compactScript removes white space and comments from linked code, which a phone must fetch before it can show a request.
+// Names and the comment that names each module stay, so that the served code can be compared with its source.
 func compactScript(code []byte) []byte {
 	out := make([]byte, 0, len(code))
 	for line := range strings.Lines(string(code)) {
 		if strings.HasPrefix(line, "//") || usesModules(line) {
+			if len(out) > 0 && out[len(out)-1] != '\n' {
+				out = append(out, '\n')
+			}
 			out = append(out, line...)
 		} else {
 			out = appendCompactLine(out, line)
@@ -31,7 +37,9 @@ func appendCompactLine(out []byte, rest string) []byte {
 			_, after, _ := strings.Cut(rest[2:], "*/")
 			rest = " " + after
 			continue
-		case rest[0] == ' ' && isBesideSeparator(out, rest[1:]):
+		case rest == "\n" && len(out) > 0 && strings.ContainsRune(";{,", rune(out[len(out)-1])):
+			return out // elsewhere, a line break may end a statement
+		case rest[0] == ' ' && isNeedlessSpace(out, rest[1:]):
 			rest = rest[1:]
 			continue
 		case strings.Contains("/`'", rest[:1]):
@@ -45,11 +53,16 @@ func appendCompactLine(out []byte, rest string) []byte {
 	return out
 }
 
-func isBesideSeparator(before []byte, after string) bool {
+func isNeedlessSpace(before []byte, after string) bool {
 	if len(before) == 0 || after == "" {
 		return false
 	}
-	return strings.ContainsRune(separators, rune(before[len(before)-1])) || strings.Contains(separators, after[:1])
+	left := string(before[len(before)-1:])
+	right := after[:1]
+	if left == " " || strings.Contains(separators, left) || strings.Contains(separators, right) {
+		return true
+	}
+	return strings.Contains(operators, left) != strings.Contains(operators, right)
 }
 
 // stringLength returns the length of the string literal in double quotes with which code begins.

@@ -1,6 +1,9 @@
 package browser
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestCompactScriptKeepsTheMeaning(t *testing.T) {
 	for source, want := range map[string]string{
@@ -9,12 +12,16 @@ func TestCompactScriptKeepsTheMeaning(t *testing.T) {
 		`f(a, 'b, " c', d);`:               `f(a,'b, " c', d);`,
 		"f(a, `b, ${c(`, // `)}`);":        "f(a,`b, ${c(`, // `)}`);",
 		`a = /[", ] \/\//.test(b);`:        `a=/[", ] \/\//.test(b);`,
-		`a = b - -c + +d;`:                 `a=b - -c + +d;`,
+		`a = b - -c + +d;`:                 `a=b- -c+ +d;`,
+		`a = b + /* c */ +d < !e;`:         `a=b+ +d< !e;`,
+		"if (a) {\nf(b,\nc);\n}\ng();":     "if(a){f(b,c);}\ng();",
+		"a = `b`; // c;\nd();":             "a=`b`; // c;\nd();",
+		"return\na;":                       "return\na;",
 		`return/** @type {A} */a;`:         `return a;`,
 		`f(/** @type {A} */ (a));`:         `f((a));`,
 		`// app/main.js`:                   `// app/main.js`,
 	} {
-		if got := string(compactScript([]byte(source + "\n"))); got != want+"\n" {
+		if got := string(compactScript([]byte(source + "\n"))); strings.TrimSuffix(got, "\n") != want {
 			t.Errorf("compactScript(%s) = %s, want %s", source, got, want)
 		}
 	}

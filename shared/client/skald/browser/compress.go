@@ -33,8 +33,8 @@ func newAsset(name string, content []byte, policy string) asset {
 
 func compress(content []byte) []byte {
 	var packed bytes.Buffer
-	w := gzip.NewWriter(&packed)
-	_, _ = w.Write(content) // writing to a buffer cannot fail
+	w, _ := gzip.NewWriterLevel(&packed, gzip.BestCompression) // the level is valid
+	_, _ = w.Write(content)                                    // writing to a buffer cannot fail
 	_ = w.Close()
 	return packed.Bytes()
 }
