@@ -62,6 +62,9 @@ func (ah *attacher) hello(ctx context.Context, c *core.Conn, e gateway.FrameEven
 		return err
 	}
 	before, redelivered := sessionOf(c)
+	if before.counted && before.role == roleViewer {
+		return nil // an earlier run has finished, and a viewer that has lost its seat since must not get another
+	}
 	if !sometimes.True(redelivered, "aelos: a hello comes again") {
 		switch allowed, err := ah.deps.Admission.AllowNewGroup(ctx, orgID(a.org), ah.deps.Conns.Address(c.ID)); {
 		case err != nil:

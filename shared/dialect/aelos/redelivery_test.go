@@ -52,3 +52,21 @@ func TestRedeliveredBatchRefusesNoForwardedCommand(t *testing.T) {
 		v.want()
 	}, functions)
 }
+
+// A viewer that the front has wrongly reported as gone loses its seat. It must not get a second welcome and tag.
+func TestRedeliveredHelloSeatsNoRemovedViewer(t *testing.T) {
+	runScenario(t, func(w *world) {
+		boat := w.boat(2)
+		v := w.dial()
+		hello := v.event([]byte(`{"t":"hello","proto":2,"role":"viewer","token":"`+mint(t, secretA, viewerClaims("org", "boat"))+`"}`), true)
+		v.deliver(hello)
+		v.got()
+		v.reportGone(true)
+		boat.hangUp()
+		v.reportGone(false)
+		v.deliver(hello)
+		v.want()
+		time.Sleep(2 * time.Minute)
+		v.wantClosed(gateway.CloseGoingAway)
+	}, functions)
+}
