@@ -23,7 +23,8 @@ type letter struct {
 	posts       []post
 	arrivals    []arrival
 
-	earlierPushes int // to the recipient, before the letter was written
+	number        uint64 // its place in the mailbox, if it was posted with acknowledged delivery
+	earlierPushes int    // to the recipient, before the letter was written
 }
 
 // post says that a letter has left the relay.
@@ -102,6 +103,7 @@ func (n *namespace) posted(s *socket, data []byte) {
 	}
 	if l := n.letter(f); l != nil {
 		n.h.note(s.name, "  (the relay posts %v)", l)
+		l.number = parseFields(data).message(fDelivery).number(1)
 		l.posts = append(l.posts, post{s, n.h.now()})
 	}
 }

@@ -54,11 +54,22 @@ func (n *namespace) checkStoredInTime(l *letter) {
 			continue
 		}
 		for _, o := range n.letters {
-			if o.call > q.done && slices.ContainsFunc(o.posts, func(e post) bool { return e.to == p.to && e.at < p.at }) {
+			if o.call > q.done && o.precedes(l, p) {
 				n.h.fail("revoked", "%v was stored behind %v, so after the answer to %v", l, o, q)
 			}
 		}
 	}
+}
+
+// precedes reports whether l was ahead of other in the backlog from which p posted other. Numbered letters may be
+// posted in any order.
+func (l *letter) precedes(other *letter, p post) bool {
+	return slices.ContainsFunc(l.posts, func(e post) bool {
+		if l.number != 0 && other.number != 0 {
+			return e.to == p.to && l.number < other.number
+		}
+		return e.to == p.to && e.at < p.at
+	})
 }
 
 // checkPairedNoticeOnce checks that the agent does not receive a ClientPaired again after confirming it. The relay
