@@ -201,6 +201,7 @@ func queuesAreOpenToTheirUsers(t testing.TB, name string, tm *template) int {
 	}
 	for id, source := range tm.ofType("AWS::Lambda::EventSourceMapping") {
 		function := tm.get(t, strings.Trim(source.at("FunctionName"), "${}"), "AWS::Lambda::Function")
+		receive := []string{"sqs:ReceiveMessage", "sqs:DeleteMessage", "sqs:ChangeMessageVisibility", "sqs:GetQueueAttributes"}
 		mayAll(t, tm, name+": "+id, function.at("Role"), "lambda.amazonaws.com", source.at("EventSourceArn"), receive)
 	}
 	for id, integration := range tm.ofType("AWS::ApiGatewayV2::Integration") {
