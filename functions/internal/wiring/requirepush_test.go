@@ -22,6 +22,8 @@ type pushFaults struct {
 	// throttles is how many push jobs Lambda refuses.
 	throttles int64
 	snsHangs  bool
+	// plainPhone leaves the phone without acknowledged delivery, like a published app.
+	plainPhone bool
 	// failsAfterPush is a service whose calls fail for the rest of an invocation that has pushed.
 	failsAfterPush localstack.Service
 
@@ -74,7 +76,9 @@ func newPushScenario(t *testing.T, faults *pushFaults) pushScenario {
 	must(t, err)
 	go in.Run(ctx)
 	must(t, in.Connect(ctx))
-	phone, err := skald.NewClient(skald.ClientConfig{DeviceToken: "token", Platform: skald.PlatformAndroid, Config: config()})
+	phoneConfig := config()
+	phoneConfig.DisableAcks = faults.plainPhone
+	phone, err := skald.NewClient(skald.ClientConfig{DeviceToken: "token", Platform: skald.PlatformAndroid, Config: phoneConfig})
 	must(t, err)
 	code, err := in.Agent().StartPairing(ctx, time.Minute)
 	must(t, err)
@@ -151,4 +155,20 @@ func TestRequirePushAcceptsAPhoneThatAcknowledgesAndLeaves(t *testing.T) {
 			t.Errorf("Notify = %v after %d pushes, want nil without a push", err, pushes)
 		}
 	})
+}
+
+// Nothing shows in time whether a published app that seems connected has got a message, so it gets a push.
+func TestRequirePushRingsAConnectedPhoneThatCannotAcknowledge(t *testing.T) {
+	for _, text := range []string{"hello", strings.Repeat("long ", 2000)} {
+		synctest.Test(t, func(t *testing.T) {
+			faults := &pushFaults{plainPhone: true}
+			s := newPushScenario(t, faults)
+			go s.phone.Run(t.Context())
+			time.Sleep(10 * time.Second)
+			err := s.notify(text, 14*time.Second)
+			if pushes := faults.accepted.Load(); err != nil || pushes != 1 {
+				t.Errorf("Notify of %d bytes = %v after %d pushes, want nil after one", len(text), err, pushes)
+			}
+		})
+	}
 }

@@ -51,7 +51,7 @@ func (w *Waker) pushJob(ctx context.Context, b core.JobBody, _ int) error {
 	if p.Keeper == nil || (m.Token == "" && p.PushReporter == nil) || w.liveness.isDuplicate(m, b) {
 		return nil
 	}
-	if reachable, err := w.Reachable(ctx, m); err != nil || reachable {
+	if needless, err := w.needsNoPush(ctx, m); err != nil || needless {
 		return err
 	}
 	if m.Token == "" {

@@ -85,6 +85,29 @@ func Reached(m *core.Member) (tags []uint64) {
 	return tags
 }
 
+// confirmsLate reports that m seems connected, but that it may take minutes to infer whether a message has arrived.
+func (w *Waker) confirmsLate(m *core.Member) bool {
+	return w.env.Distributed && m.Conn != "" && !m.Acknowledges()
+}
+
+// WatchTracked is called for a tracked message that was stored for m. Its sender cannot wait for a late confirmation,
+// so such a member gets a push after Limits.Silence, like one whose acknowledgement is missing.
+func (w *Waker) WatchTracked(ctx context.Context, m *core.Member, seq int64, p *core.MessagePush) error {
+	silence := w.env.Limits().Silence
+	if !w.confirmsLate(m) || silence == 0 {
+		return nil
+	}
+	return w.PushMessageAt(ctx, m, seq, p, w.env.Now().Add(silence))
+}
+
+// needsNoPush is Reachable, unless a sender waits for the push of WatchTracked.
+func (w *Waker) needsNoPush(ctx context.Context, m *core.Member) (bool, error) {
+	if w.confirmsLate(m) && len(Reached(m)) < len(trackedOf(m)) {
+		return false, nil
+	}
+	return w.Reachable(ctx, m)
+}
+
 // newlyPushed returns the numbers of the tracked messages for which a push is the first. A push with content is for
 // message seq alone, and a wake is for all that were stored when m was read.
 func newlyPushed(m *core.Member, kind push.Kind, seq int64) (numbers []int64) {

@@ -40,6 +40,15 @@ func (po *poster) dispatch(ctx context.Context, m recipient, e *entry) (res core
 	return res, err
 }
 
+// dispatchMessage is dispatch for the entry of a sender's message, which may be tracked.
+func (ac *acceptor) dispatchMessage(ctx context.Context, m recipient, e *entry, msg *Message) (core.Result, error) {
+	res, err := ac.poster.dispatch(ctx, m, e)
+	if err == nil && msg.Tag != 0 && e.wantsPush(ac.deps.Now()) {
+		err = ac.deps.Waker.WatchTracked(ctx, m.Member, e.seq, e.messagePush(m))
+	}
+	return res, err
+}
+
 // postStored posts a new entry to the connection of an open member.
 func (po *poster) postStored(ctx context.Context, m recipient, e *entry) (core.Result, error) {
 	if m.Acknowledges() && e.seq <= m.tail() {

@@ -92,7 +92,7 @@ func (ac *acceptor) redispatchOriginal(ctx context.Context, m recipient, msg *Me
 	}
 	for _, e := range entries {
 		if e.seq == seq {
-			if _, err := ac.poster.dispatch(ctx, m, e); err != nil {
+			if _, err := ac.dispatchMessage(ctx, m, e, msg); err != nil {
 				return err
 			}
 		}

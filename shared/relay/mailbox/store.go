@@ -56,7 +56,7 @@ func (ac *acceptor) sendStored(ctx context.Context, msg *Message) (core.Result, 
 	case d.kind == duplicate:
 		return core.Stored, ac.redispatchOriginal(ctx, m, msg)
 	}
-	res, err := ac.poster.dispatch(ctx, m, d.entry)
+	res, err := ac.dispatchMessage(ctx, m, d.entry, msg)
 	if err == nil && msg.Order != nil {
 		ac.dispatched.Put(dispatchKey(m, msg), d.entry.seq)
 	}
