@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"blindpost/shared/base/sometimes"
 	"blindpost/shared/internal/core"
 	"blindpost/shared/push"
 	"blindpost/shared/table"
@@ -151,7 +152,7 @@ func (w *Waker) savePushed(ctx context.Context, m *core.Member, numbers []int64)
 	for range w.env.Retry.Attempts(ctx) {
 		set := table.Attrs{core.AttrTracked: withPushed(m, numbers)}
 		_, err := w.env.Table.Write(ctx, m.WriteOp(set, m.IfLane(), ifTrackedUnchanged(m)))
-		if !errors.Is(err, table.ErrCondition) {
+		if !sometimes.True(errors.Is(err, table.ErrCondition), "relay: the tracked messages changed during a push") {
 			return err
 		}
 		latest, err := w.members.Get(ctx, m.Group, m.Key)
