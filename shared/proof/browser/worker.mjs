@@ -45,6 +45,7 @@ const SLOW_STORIES = {
     "a record of 153931de opens whole, with its alarm and its passkey": (t, stage) => fillOldRecord("153931de", t, stage),
     "a record of 9b1701eb opens whole, with its alarm and its passkey": (t, stage) => fillOldRecord("9b1701eb", t, stage),
     "a record of e392357e opens whole, with a picture and a repeating alarm": (t, stage) => fillOldRecord("e392357e", t, stage),
+    "a record of 5acc4096 opens whole, with a picture and a repeating alarm": (t, stage) => fillOldRecord("5acc4096", t, stage),
   },
 };
 
