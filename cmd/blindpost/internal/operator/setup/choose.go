@@ -46,6 +46,9 @@ func (s *setup) choosePlace(ctx context.Context) error {
 	if s.hasTrial() {
 		s.say("This computer has only a trial, at %s, which no phone can reach. It needs a real relay.", s.stored.Relay)
 	}
+	if s.yes && s.hasTrial() {
+		kept = cmp.Or(kept, onRelay) // a script relies on --yes to keep whichever relay it finds
+	}
 	if s.yes && kept == "" {
 		return missingFlag{"--on"}
 	}

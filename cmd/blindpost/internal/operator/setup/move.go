@@ -27,7 +27,7 @@ func (s *setup) checkMove(ctx context.Context, url string) error {
 		s.moving, _ = s.confirm(ctx, "Remove them once the new address works?") // without an answer they stay
 	}
 	if !s.moving {
-		return fmt.Errorf("%s: `%s` removes one", conflict, s.commandForState("phones", "remove", s.phones[0]))
+		return fmt.Errorf("%s: `%s` removes one, and --remove-phones all of them", conflict, s.commandForState("phones", "remove", s.phones[0]))
 	}
 	return nil
 }

@@ -19,10 +19,11 @@ func TestATrialInTheDefaultStateIsNotKept(t *testing.T) {
 	s := m.start("pair", "--relay", trial.Expect(`http://localhost:\d+`), "--yes", "--name", "Browser")
 	m.scan(s)
 	s.Ends(0)
+	m.start("setup", "--yes", "--no-test").Ends(0).Says("only a trial") // scripts keep working
 	trial.Signal(os.Kill)
 	trial.Wait()
 
-	m.start("setup", "--yes").Ends(2).Says("only a trial", "give --on")
+	m.start("setup", "--yes").Ends(1).Says("only a trial")
 
 	address := port.Reserve(t)
 	m.serve(address)
