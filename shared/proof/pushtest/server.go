@@ -145,7 +145,10 @@ func (s *server) Roots() *x509.CertPool { return s.roots }
 func (s *server) PEM() []byte { return s.pem }
 
 // Close ends the mock.
-func (s *server) Close() { _ = s.http.Close() }
+func (s *server) Close() {
+	_ = s.http.Close()
+	_ = s.listener.Close() // the server does not know it before ServeTLS has begun
+}
 
 // Inject calls f for each following request to choose its fault. nil stops the injection.
 func (s *server) Inject(f func() Fault) {
