@@ -12,7 +12,7 @@ import (
 // sleeping phone must have been pushed, fetched, or dropped by a named rule. The providers never refuse for good, so no
 // sender is told of a failure instead.
 
-// pushLog is a Relay that keeps its pushes. A Process has no provider, and so does not.
+// pushLog is a Relay that keeps its pushes.
 type pushLog interface {
 	// PushesTo returns the payloads of all pushes to a token, oldest first.
 	PushesTo(token string) []string
@@ -33,7 +33,8 @@ type pushingWorkload interface {
 
 func (h *History) missingPush() string {
 	w, hasPushes := h.workload.(pushingWorkload)
-	if _, logs := h.relay.(pushLog); !hasPushes || !logs {
+	_, logs := h.relay.(pushLog)
+	if !hasPushes || !logs || h.House == Process { // a Process has no provider
 		return ""
 	}
 	return w.missingPush()
