@@ -647,20 +647,29 @@ func TestReadKey(t *testing.T) {
 }
 
 // pipeListener is an in-memory listener, which works in a synctest bubble.
-type pipeListener chan net.Conn
+// Like a real one, it may be closed twice.
+type pipeListener struct {
+	conns chan net.Conn
+	close func()
+}
+
+func newPipeListener() pipeListener {
+	conns := make(chan net.Conn)
+	return pipeListener{conns: conns, close: sync.OnceFunc(func() { close(conns) })}
+}
 
 func (r pipeListener) Accept() (net.Conn, error) {
-	c, ok := <-r
+	c, ok := <-r.conns
 	if !ok {
 		return nil, net.ErrClosed
 	}
 	return c, nil
 }
-func (r pipeListener) Close() error { close(r); return nil }
+func (r pipeListener) Close() error { r.close(); return nil }
 func (pipeListener) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 443} }
 func (r pipeListener) dial(context.Context, string, string) (net.Conn, error) {
 	client, server := net.Pipe()
-	r <- server
+	r.conns <- server
 	return client, nil
 }
 
@@ -677,7 +686,7 @@ func TestConnectionsThatAreIdle(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			network := make(pipeListener)
+			network := newPipeListener()
 			apple, err := pushtest.NewAPNsOn(network, public, time.Now)
 			if err != nil {
 				t.Fatal(err)
