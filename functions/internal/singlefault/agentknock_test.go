@@ -114,3 +114,21 @@ func TestDefaultStackTellsTheClientOfADeletedDevice(t *testing.T) {
 		}
 	})
 }
+
+// The function connect applies the quota, so its role must let it see that a listed connection has ended.
+func TestDefaultStackAdmitsAClientAfterALostDisconnect(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCloud(t, localstack.Options{Env: []string{"BLINDPOST_QUOTA=connections=1"}}, injection{})
+		device, client := c.pairedDevice()
+		lost := client.Start(c.ctx, agentknock.SessionOptions{})
+		c.settle()
+		c.dropDisconnects.Store(true)
+		lost.Stop()
+		c.settle()
+		c.dropDisconnects.Store(false)
+
+		session := client.Start(c.ctx, agentknock.SessionOptions{})
+		c.Cleanup(session.Stop)
+		c.answer(device, client, session.Begin(agentknock.NewID(time.Now()), []byte(request)))
+	})
+}

@@ -60,7 +60,7 @@ func startCloud(t *testing.T, o localstack.Options, i injection) *cloud {
 		c.patience += stackspec.Visibility("sweeper")
 	}
 	// Building the web app would take half of a run's processor time.
-	o.Env = []string{"BLINDPOST_APP=false", "BLINDPOST_AELOS_SECRET_ARN=" + aelosARN}
+	o.Env = append([]string{"BLINDPOST_APP=false", "BLINDPOST_AELOS_SECRET_ARN=" + aelosARN}, o.Env...)
 	o.Secrets = map[string]string{aelosARN: aelosKey}
 	o.Log = slog.New(slog.NewTextHandler(&c.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	o.OnStart = c.coldStart
@@ -103,7 +103,8 @@ func (c *cloud) routes() apigwtest.Config {
 	return routes
 }
 
-func (c *cloud) coldStart(_ *localstack.Process, backend *wiring.Backend) {
+func (c *cloud) coldStart(p *localstack.Process, backend *wiring.Backend) {
+	backend.Secret = c.faults.secrets(p, backend.Secret)
 	backend.Adjust = func(o *relay.Options, _ *skald.Options) { o.Pusher.(push.ByPlatform)[push.Android] = &c.fcm }
 }
 

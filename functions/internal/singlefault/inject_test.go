@@ -107,7 +107,29 @@ func kindOf(c localstack.Call) string {
 
 func (in *injector) call(ctx context.Context, c localstack.Call, do func() error) error {
 	time.Sleep(callTime)
-	switch in.pass(kindOf(c)) {
+	return in.pass(kindOf(c)).apply(ctx, c.Process, do)
+}
+
+type secretReader = func(ctx context.Context, arn string) (string, error)
+
+// secrets adds the faults to the calls of Secrets Manager, which the local stack does not pass to OnCall.
+func (in *injector) secrets(p *localstack.Process, read secretReader) secretReader {
+	return func(ctx context.Context, arn string) (string, error) {
+		var secret string
+		err := in.pass(fmt.Sprintf("%s-GetSecretValue", p.Function)).apply(ctx, p, func() (err error) {
+			secret, err = read(ctx, arn)
+			return err
+		})
+		if err != nil {
+			return "", err
+		}
+		return secret, nil
+	}
+}
+
+// apply makes a call of a process with this fault.
+func (f fault) apply(ctx context.Context, p *localstack.Process, do func() error) error {
+	switch f {
 	case fails:
 		return errInjected
 	case losesAnswer:
@@ -117,11 +139,11 @@ func (in *injector) call(ctx context.Context, c localstack.Call, do func() error
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(stackspec.Timeout(string(c.Process.Function))):
+		case <-time.After(stackspec.Timeout(string(p.Function))):
 			return localstack.ErrKilled
 		}
 	case kills:
-		c.Process.Kill()
+		p.Kill()
 		return localstack.ErrKilled
 	}
 	return do()
