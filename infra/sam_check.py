@@ -32,7 +32,7 @@ def check(template, env):
     given = json.loads(Path(env).read_text())
     stacks, _ = SamLocalStackProvider.get_stacks(template)
     functions = SamFunctionProvider(stacks)
-    if sorted(given) != sorted([*NAMES, "Parameters"]):
+    if sorted(given) != sorted(NAMES):
         yield f"{env} is about {sorted(given)}"
     # Of the runtime of ours: the CDK has one for the protection of the table.
     found = sorted(f.name for f in functions.get_all() if f.runtime == RUNTIME)

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
@@ -71,19 +70,6 @@ func endpointVariables() []string {
 		names = append(names, "AWS_ENDPOINT_URL_"+service)
 	}
 	return names
-}
-
-func TestVariablesForARealStackClearEveryEndpoint(t *testing.T) {
-	text, err := os.ReadFile("sam-env.json")
-	var file struct{ Parameters map[string]any }
-	if err := errors.Join(err, json.Unmarshal(text, &file)); err != nil {
-		t.Fatal(err)
-	}
-	for _, variable := range endpointVariables() {
-		if got := file.Parameters[variable]; got != "" {
-			t.Errorf("%s = %v, want it empty", variable, got)
-		}
-	}
 }
 
 func TestSynthesisKeepsTheEmulatorsAddresses(t *testing.T) {

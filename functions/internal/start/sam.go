@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/url"
+	"os"
 	"strings"
 	"time"
 
@@ -21,12 +22,29 @@ const (
 	probeTimeout = 2 * time.Second
 	// offlineTimeout ends the retries of an invocation whose emulators are not running.
 	offlineTimeout = 2 * time.Second
+	// closedEndpoint is what SAM's template has for each service, so that no function reaches AWS by default.
+	closedEndpoint = "http://127.0.0.1:9"
 )
 
 var (
 	errNoEmulators = errors.New("the emulators of AWS must be running: start them with `make try-sam` in another terminal")
 	errNoEndpoints = errors.New("this template would send the emulators' requests to AWS: run sam without --template, or with cdk.out/sam.json")
 )
+
+// allowNamedStack removes the closed endpoints from the environment, if the user of `sam local` has named the queue of a
+// real stack. Neither SAM's template nor `make try-sam` names a queue with HTTPS.
+func allowNamedStack() {
+	isRealQueue := strings.HasPrefix(os.Getenv(settings.IngressQueueURL.Variable()), "https://")
+	if os.Getenv("AWS_SAM_LOCAL") != "true" || !isRealQueue {
+		return
+	}
+	for _, variable := range os.Environ() {
+		name, value, _ := strings.Cut(variable, "=")
+		if strings.HasPrefix(name, "AWS_ENDPOINT_URL") && value == closedEndpoint {
+			os.Unsetenv(name)
+		}
+	}
+}
 
 // guardSAM returns next unchanged, unless `sam local` runs it with the queue of an emulator.
 func guardSAM(next lambda.Handler, getenv func(string) string) lambda.Handler {

@@ -1,9 +1,12 @@
 package start
 
 import (
+	"encoding/json"
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"strings"
 	"testing"
 
 	"github.com/aws/aws-lambda-go/lambda"
@@ -34,5 +37,43 @@ func TestGuardSAM(t *testing.T) {
 		if !errors.Is(err, c.want) || blamesWrongly {
 			t.Errorf("%s: Invoke = %v, want %v", name, err, c.want)
 		}
+	}
+}
+
+// setVariables sets one section of a file for `sam local --env-vars`, and returns it.
+func setVariables(t *testing.T, file, section string) map[string]string {
+	text, err := os.ReadFile("../../../infra/" + file)
+	var sections map[string]map[string]string
+	if err := errors.Join(err, json.Unmarshal(text, &sections)); err != nil {
+		t.Fatal(err)
+	}
+	for name, value := range sections[section] {
+		t.Setenv(name, value)
+	}
+	return sections[section]
+}
+
+// Users have their own copies of sam-env.json, which name a stack and no endpoint.
+func TestOnlyANamedStackIsReached(t *testing.T) {
+	const ownEmulator = "http://127.0.0.1:4566"
+	t.Setenv("AWS_SAM_LOCAL", "true")
+	t.Setenv("AWS_ENDPOINT_URL_STS", ownEmulator)
+	for _, function := range []string{"Connect", "Message", "Disconnect", "Sweeper"} {
+		defaults := setVariables(t, "sam-offline.json", "Parameters")
+		wantEndpoints := func(want string) {
+			t.Helper()
+			allowNamedStack()
+			for name := range defaults {
+				if got := os.Getenv(name); strings.HasPrefix(name, "AWS_") && got != want {
+					t.Errorf("%s has %s=%q, want %q", function, name, got, want)
+				}
+			}
+		}
+		wantEndpoints(closedEndpoint)
+		setVariables(t, "sam-env.json", function)
+		wantEndpoints("")
+	}
+	if got := os.Getenv("AWS_ENDPOINT_URL_STS"); got != ownEmulator {
+		t.Errorf("the user's own endpoint is %q, want %q", got, ownEmulator)
 	}
 }
