@@ -3,7 +3,6 @@ package mailbox
 import (
 	"context"
 	"errors"
-	"time"
 
 	"blindpost/shared/gateway"
 	"blindpost/shared/internal/core"
@@ -26,11 +25,6 @@ func (po *poster) dispatch(ctx context.Context, m recipient, e *entry) (res core
 		res = core.Stored
 	case m.Open():
 		res, err = po.postStored(ctx, m, e)
-	case e.seq <= m.tail():
-		// An earlier run stored it. That run may have found the connection gone, and failed after it put the member
-		// back to draining. No drain is under way then.
-		err = po.deps.Jobs.ScheduleDrain(ctx, &core.Conn{ID: m.Conn}, time.Time{})
-		res = core.Queued
 	default:
 		res = core.Queued
 	}
@@ -75,10 +69,11 @@ func (po *poster) postStored(ctx context.Context, m recipient, e *entry) (core.R
 	case errors.Is(err, gateway.ErrGone):
 		// When the member leaves, the frame is found and causes a push. Until then nothing
 		// overtakes it, should the front be wrong.
-		if err := po.toDraining(ctx, m); err != nil {
+		// The job goes first, because a retry that finds the member draining leaves the frame to a drain.
+		if err := po.deps.Sessions.ScheduleLeave(ctx, m.Member); err != nil {
 			return "", err
 		}
-		return core.Stored, po.deps.Sessions.ScheduleLeave(ctx, m.Member)
+		return core.Stored, po.toDraining(ctx, m)
 	default:
 		// The frame is in the queue and was not posted. Nothing may overtake it: the
 		// member drains again, and that posts the queue in order.
