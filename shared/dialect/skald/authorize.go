@@ -35,6 +35,7 @@ func (cl *clientLists) authorize(ctx context.Context, c *core.Conn, a *skaldpb.A
 		}
 		wanted[hex.EncodeToString(pub)] = true
 	}
+	listedEarly := keyFilter(c.Kept(recListedEarly).Num())
 	for range cl.deps.attempts(ctx) {
 		self, err := cl.deps.Members.Self(ctx, c)
 		if err != nil || self == nil || self.Conn != c.ID {
@@ -58,7 +59,8 @@ func (cl *clientLists) authorize(ctx context.Context, c *core.Conn, a *skaldpb.A
 				return outcome{}, err
 			}
 		}
-		if err := cl.confirmAdmitted(ctx, c, members, wanted); err != nil {
+		listedEarly, err = cl.confirmAdmitted(ctx, c, members, wanted, listedEarly)
+		if err != nil {
 			return outcome{}, err
 		}
 		plan := planAuthorize(members, wanted)

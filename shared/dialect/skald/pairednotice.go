@@ -26,14 +26,14 @@ func filterOf(key string) keyFilter {
 func (f keyFilter) mayHave(key string) bool { return f&filterOf(key) == filterOf(key) }
 
 // confirmAdmitted confirms the ClientPaired of each new client that a list is the first to name. That excludes a
-// connection's first list, a client that has paired again, and a key that the previous list named before it had paired.
+// connection's first list, a client that has paired again, and the keys in listedEarly, which were listed before they
+// had paired. It returns listedEarly for the next attempt to apply this list.
 //
 // It runs before the list is applied. After a crash in between the client is still pending, and is announced again.
-func (cl *clientLists) confirmAdmitted(ctx context.Context, c *core.Conn, members []*core.Member, wanted map[string]bool) error {
+func (cl *clientLists) confirmAdmitted(ctx context.Context, c *core.Conn, members []*core.Member, wanted map[string]bool, listedEarly keyFilter) (keyFilter, error) {
 	if !cl.deps.Distributed || c.Acknowledges() {
-		return nil
+		return 0, nil
 	}
-	listedEarly := keyFilter(c.Kept(recListedEarly).Num())
 	for _, m := range members {
 		isFirstListed := c.Marked && wanted[m.Key] && !listedEarly.mayHave(m.Key)
 		notice := m.Attr(attrPaired).Num()
@@ -41,15 +41,15 @@ func (cl *clientLists) confirmAdmitted(ctx context.Context, c *core.Conn, member
 			continue
 		}
 		if err := cl.mail.ConfirmNotice(ctx, c, notice); err != nil {
-			return err
+			return 0, err
 		}
 	}
 	unpaired := unpairedAmong(wanted, members)
 	if unpaired == listedEarly {
-		return nil
+		return listedEarly, nil
 	}
 	_, err := cl.deps.Conns.Update(ctx, c.ID, table.Op{Set: table.Attrs{recListedEarly: table.Number(int64(unpaired))}})
-	return err
+	return listedEarly | unpaired, err
 }
 
 func unpairedAmong(keys map[string]bool, members []*core.Member) (unpaired keyFilter) {

@@ -2,6 +2,7 @@ package mailbox
 
 import (
 	"context"
+	"slices"
 
 	"blindpost/shared/gateway"
 	"blindpost/shared/internal/core"
@@ -68,8 +69,13 @@ func (b *Mailbox) RepeatNotice(ctx context.Context, c *core.Conn, seq int64, f c
 }
 
 // ConfirmNotice deletes a notice to which the peer of c has reacted. It is for peers without acknowledgements.
+// A notice that was not posted to c stays, because the peer must have reacted to something else.
 func (b *Mailbox) ConfirmNotice(ctx context.Context, c *core.Conn, seq int64) error {
 	mark := (&entry{seq: seq, notice: true}).mark()
+	latest, err := b.deps.Conns.Load(ctx, c.ID) // a quick peer reacts while the post is being recorded
+	if err != nil || latest == nil || !slices.Contains(postRecordsOf(latest).marks(), mark) {
+		return err
+	}
 	if err := b.Confirmed(ctx, c, []uint64{mark}); err != nil {
 		return err
 	}
