@@ -38,6 +38,9 @@ func (h hints) writeTo(e *skaldpb.Entry) {
 	e.Transient = h.transient
 	e.Topic = h.topic
 	e.Priority = h.priority
+	if h.priority != skaldpb.Priority_PRIORITY_LOW {
+		e.Tag = e.GetId() // so that a mailbox has both tracked and untracked messages
+	}
 }
 
 func (h hints) String() string {

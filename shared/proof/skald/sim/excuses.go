@@ -2,19 +2,16 @@ package sim
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"blindpost/shared/proof/engine"
-	"blindpost/shared/relay"
 )
 
-// An excuse names a known limit of the relay, for which the model tolerates a lost message or push. Each has
+// An excuse names a known limit of the relay, for which the model tolerates a lost message. Each has
 // an exact condition here or at its check, and sim_test.go bounds how often it may be needed.
 const (
 	excuseAtCap    = "posted, and dropped from a full mailbox"
 	excuseClock    = "posted, and confirmed by a clock that was set"
-	excuseNoJob    = "the queue refused the job of a push"
 	excuseStale    = "a newer connection of the sender had spoken"
 	excuseClosed   = "the relay had ended the connection of the sender"
 	excusePastEnd  = "the end of the connection overtook the frame"
@@ -52,14 +49,5 @@ func (w *world) clockSet(before time.Time) {
 		e.lapsed = e.lapsed || e.expiredAt(before)
 		// The time of a post is noted after it.
 		e.misdated = e.misdated || (w.e.Now().Before(before) && slices.ContainsFunc(e.posters, atWork))
-	}
-}
-
-// jobRefused notes for whom the queue has refused a push. The relay only logs that.
-func (w *world) jobRefused(f engine.Fault) {
-	for _, p := range w.peers {
-		if f.JobKind == relay.JobPush && strings.Contains(f.JobBody, p.ident.hex) {
-			p.pushRefused = w.e.Step
-		}
 	}
 }

@@ -133,8 +133,6 @@ func (w *world) checkWokenFor(p *peer, m *member, state string, counts func(*ent
 	for _, e := range l.entries {
 		switch {
 		case e.conn != "" || e.expired() || p.pushed >= e.put || (e.msg != nil && !e.msg.accepted) || !counts(e):
-		case p.pushRefused >= e.put:
-			w.e.Excuse(excuseNoJob)
 		default:
 			w.e.Violate(propWake, "%v %s, %s waits for it, and nobody has woken it", p, state, e.describe())
 			return

@@ -72,11 +72,10 @@ type peer struct {
 	pairings int           // how often a phone was registered
 	heard    map[*peer]int // which pairing of each phone an agent has read of last
 
-	paired      bool // the phone believes that it is paired
-	pushed      int  // step of the last push
-	pushRefused int  // step at which the queue has last refused the job of a push
-	cutOff      bool // it was removed while it was connected
-	refused     int  // how often in a row it was not admitted
+	paired  bool // the phone believes that it is paired
+	pushed  int  // step of the last push
+	cutOff  bool // it was removed while it was connected
+	refused int  // how often in a row it was not admitted
 	// list is what an agent would authorise.
 	list map[*peer]bool
 	// undecided keeps an agent from authorising the phones that it hears of.

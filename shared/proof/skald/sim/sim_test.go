@@ -14,7 +14,7 @@ var suite = engine.Suite{
 	// Excuses are known limits that the model tolerates. Each bound is in permille of the runs, and at least twice
 	// the measured rate.
 	Excuses: map[string]int{
-		excuseAtCap: 45, excuseClock: 2, excuseNoJob: 2, excuseStale: 25, excuseClosed: 55, excusePastEnd: 50, excuseOvertake: 2, excuseGap: 2,
+		excuseAtCap: 45, excuseClock: 2, excuseStale: 25, excuseClosed: 55, excusePastEnd: 50, excuseOvertake: 2, excuseGap: 2,
 	},
 }
 

@@ -263,9 +263,6 @@ func (w *world) Closing(t *engine.Task, k *engine.Socket) {
 // failed event from its start, but a job that was not queued is lost. A frame that the front
 // refuses waits in a mailbox, so it is still expected.
 func (w *world) Faulty(t *engine.Task, f engine.Fault) {
-	if !f.Done && !f.Killed {
-		w.jobRefused(f)
-	}
 	again := t.Redo() && t.What != "call"
 	if f.Done && f.Killed && !again {
 		return // the crash has ended all connections
