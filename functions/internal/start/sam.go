@@ -41,7 +41,7 @@ func allowNamedStack() {
 	for _, variable := range os.Environ() {
 		name, value, _ := strings.Cut(variable, "=")
 		if strings.HasPrefix(name, "AWS_ENDPOINT_URL") && value == closedEndpoint {
-			os.Unsetenv(name)
+			_ = os.Unsetenv(name) // it cannot fail on Linux
 		}
 	}
 }
