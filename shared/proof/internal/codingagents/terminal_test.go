@@ -33,6 +33,8 @@ func (c *computer) open(args ...string) *terminal {
 	c.terminals = append(c.terminals, term)
 	c.run(append(c.tmux("new-session", "-d", "-s", term.name, "-x", "120", "-y", "50", "env"), args...)...)
 	c.run(c.tmux("set", "-g", "escape-time", "0", ";", "set", "-g", "status", "off", ";", "set", "-g", "focus-events", "on")...)
+	// A server that ends with its last session can take the next one with it.
+	c.run(c.tmux("set", "-s", "exit-empty", "off")...)
 	term.attach()
 	return term
 }
