@@ -160,3 +160,20 @@ func authAgainAfterAPairing(t *testing.T, isBack bool) {
 	h.handled("the late frame", h.deliver(old, message(actors[0].pub, []byte("late"), false), "late"))
 	wantReceived(t, h.agent)
 }
+
+// A list names a new phone whose ClientPaired still waits in the mailbox. The agent cannot have read that notice,
+// so it must still get it.
+func TestAuthorizeKeepsAnUnpostedNotice(t *testing.T) {
+	s := begin(t, distributed)
+	agent := s.connectAs(0)
+	s.frame(agent, marshal(authorize()), false) // a connection's first list confirms nothing
+	s.frame(agent, marshal(pairingStart(pairingToken(1), 300)), false)
+	phone := s.connect()
+	drain := s.backlog(agent, func() { s.frame(phone, marshal(actors[1].auth(2, phone.nonce, pairingToken(1))), false) })
+
+	s.frame(agent, marshal(authorize(actors[1].pub)), false)
+	s.handled("the drain", s.r.Job(t.Context(), drain))
+	if !agent.lastFrameIs(func(f *skaldpb.RelayFrame) bool { return f.GetClientPaired() != nil }) {
+		t.Errorf("the agent received %v; want ClientPaired last", agent.got)
+	}
+}

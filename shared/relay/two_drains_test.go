@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"blindpost/shared/gateway"
 	"blindpost/shared/queue"
@@ -87,4 +88,21 @@ func TestNoticeForTheConnectionBeforeClosesNothing(t *testing.T) {
 	before := h.member(t, 1)
 	h.raceBefore(writes(notice), func() error { return h.boxes().MemberLeft(h.ctx, before) })
 	want(t, "closed", h.connectAs(1).closed, false)
+}
+
+// A sender's frame is delivered again while its recipient drains. The drain that is queued already will post it.
+func TestCopyStartsNoSecondDrain(t *testing.T) {
+	h := newPairedRelay(t)
+	send := h.sends(h.phone, message(actors[0].pub, []byte("two"), false))
+	h.backlog(h.agent, func() { h.sendStored(h.phone, 0, "one") })
+	queued := len(h.jobs)
+	h.onceAfter(writes(memberItem(0)), fails)
+	if send() == nil {
+		t.Fatal("the answer of the table was not lost")
+	}
+
+	h.handled("the copy", send())
+	want(t, "new jobs", len(h.jobs)-queued, 0)
+	h.later(time.Minute)
+	wantReceived(t, h.agent, "one", "two")
 }

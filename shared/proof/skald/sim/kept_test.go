@@ -52,6 +52,6 @@ var kept = []uint64{
 	1798364856202678,    // the model: a pending phone pairs again while its agent is being told of the first pairing
 	1798364856361981,    // the front denies AuthOk and the close, and the connection stays: TestDeniedAnswerAndClose
 	7713747527,          // an Auth comes again after its phone has paired anew: TestAuthThatComesAgainAfterAPairing
-	5000048,             // a copy arrives during a drain, and must not start a second one
-	5005425,             // a list names a phone while it pairs, and must not confirm the notice that is not posted yet
+	5000048,             // a copy arrives during a drain: TestCopyStartsNoSecondDrain
+	5005425,             // a list names a phone while it pairs: TestAuthorizeKeepsAnUnpostedNotice
 }
