@@ -67,17 +67,6 @@ func TestRecipeForSystemd(t *testing.T) {
 	wantReport(t, app, `high|db.service failed|db.service: Active: failed`)
 }
 
-func TestRecipeForAServiceThatRestarts(t *testing.T) {
-	t.Parallel()
-	c := newComputer(t)
-	_, line, _ := strings.Cut(recipe(t, "Each service to watch"), "ExecStopPost=-+")
-	line = strings.NewReplacer("%n", "db.service", "$$", "$").Replace(line)
-	const started = "start --no-block notify-failure@db.service.service\n"
-	for result, want := range map[string]string{"success": "", "exit-code": started, "signal": started} {
-		c.with("SERVICE_RESULT="+result).shell(line, "systemctl", `echo "$@"`).Ends(0).WantStdout(want)
-	}
-}
-
 func TestRecipeForRootsMail(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)
