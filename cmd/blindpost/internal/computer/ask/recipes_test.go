@@ -61,10 +61,10 @@ func TestRecipeForSystemd(t *testing.T) {
 	c := newComputer(t)
 	app := c.pair("phone")
 	_, line, _ := strings.Cut(recipe(t, "systemd"), "ExecStart=")
-	line = strings.NewReplacer("%i", "db.service", "$$", "$").Replace(line)
+	line = strings.NewReplacer("%i", "db.service", "$$", "$", "\\\n", " ").Replace(line)
 	// For a unit that has failed, systemctl exits 3.
-	c.shell(line, "systemctl", `echo "$4: Active: failed"; exit 3`, "sleep", `echo "pause of $1"`).Ends(0).WantStdout("pause of 15m\n")
-	wantReport(t, app, `high|db.service failed|db.service: Active: failed`)
+	c.shell(line, "systemctl", `echo "$6: Active: failed"; exit 3`, "journalctl", `echo "$5: no space"`, "sleep", `echo "pause of $1"`).Ends(0).WantStdout("pause of 15m\n")
+	wantReport(t, app, `high|db.service failed|db.service: Active: failed.db.service: no space`)
 }
 
 func TestRecipeForRootsMail(t *testing.T) {
