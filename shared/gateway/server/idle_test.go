@@ -72,6 +72,9 @@ func (silentHandler) Disconnect(context.Context, gateway.DisconnectEvent) error 
 // numbers for each line it reads.
 func idleChild(mode string) {
 	o := Options{NewConn: ids(), Transport: Transport{TrustedProxies: loopback}, Logger: quiet()}
+	// The peers answer no keep-alive ping, and a loaded machine may need minutes to connect them all.
+	o.PingEvery = time.Hour
+	o.IdleAfter = 2 * time.Hour
 	if mode == "TLS" {
 		o.TLS, _ = testCert()
 	}

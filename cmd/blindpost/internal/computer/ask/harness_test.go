@@ -35,6 +35,7 @@ const asBlindpost = "TEST_AS_BLINDPOST=1"
 
 func TestMain(m *testing.M) {
 	if name, _, _ := strings.Cut(asBlindpost, "="); os.Getenv(name) == "" {
+		harness.UnsetVariables()
 		os.Exit(m.Run())
 	}
 	ctx, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -69,7 +70,9 @@ func newComputer(t *testing.T) *computer {
 }
 
 func computerAt(t *testing.T, relay *rig.Relay) *computer {
-	c := &computer{t: t, relay: relay, url: "wss://" + relay.Address + "/v1/ws", binary: must(os.Executable()), config: t.TempDir()}
+	// Messages name the state by its real path, and the temporary folder of macOS is behind a symbolic link.
+	config := must(filepath.EvalSymlinks(t.TempDir()))
+	c := &computer{t: t, relay: relay, url: "wss://" + relay.Address + "/v1/ws", binary: must(os.Executable()), config: config}
 	t.Cleanup(c.stopDaemon)
 	return c
 }

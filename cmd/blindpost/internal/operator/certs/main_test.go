@@ -1,0 +1,12 @@
+package certs
+
+import (
+	"testing"
+
+	"blindpost/internal/harness"
+)
+
+func TestMain(m *testing.M) {
+	harness.UnsetVariables()
+	m.Run()
+}
