@@ -29,6 +29,7 @@ var releases = []release{
 	{commit: "9b1701eb", version: "v0.5.0", asks: true, setsUp: true, guards: true},
 	{commit: "e392357e", version: "v0.6.0", asks: true, setsUp: true, guards: true},
 	{commit: "5acc4096", version: "v0.7.0", asks: true, setsUp: true, guards: true, hasNpm: true},
+	{commit: "12b724b7", version: "v0.8.0", asks: true, setsUp: true, guards: true, hasNpm: true},
 }
 
 type release struct {
