@@ -21,7 +21,8 @@ const (
 	sizePollInterval = 25 * time.Millisecond
 )
 
-// statWhenQuiet waits until a file has kept its size for quietTime, but for lastOutputWait at most.
+// statWhenQuiet waits until a file has kept its size for quietTime. It gives up if that period has not begun within
+// lastOutputWait.
 func statWhenQuiet(file *os.File) (_ fs.FileInfo, isQuiet bool, _ error) {
 	began := time.Now()
 	lastChange := began
@@ -36,7 +37,8 @@ func statWhenQuiet(file *os.File) (_ fs.FileInfo, isQuiet bool, _ error) {
 			lastChange = time.Now()
 		}
 		isQuiet = time.Since(lastChange) >= quietTime
-		if isQuiet || time.Since(began) >= lastOutputWait {
+		isTooLate := lastChange.Sub(began) > lastOutputWait+sizePollInterval // a change is seen up to one poll late
+		if isQuiet || isTooLate {
 			return info, isQuiet, nil
 		}
 		time.Sleep(sizePollInterval)

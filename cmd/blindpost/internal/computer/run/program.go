@@ -12,17 +12,23 @@ import (
 	"blindpost/internal/shellquote"
 )
 
-var assignmentPrefix = regexp.MustCompile(`^\w+=`)
+var (
+	assignmentPrefix = regexp.MustCompile(`^\w+=`)
+	// shellSyntax matches what is common in a command line and rare in a path: an operator, a flag or a second path.
+	shellSyntax = regexp.MustCompile(`[|;<>\n]|&&|\s-\S|\s[.~]*/`)
+)
 
 // program describes the first word of the command. By mistake that may be shell syntax, such as an assignment or a
 // whole pipeline, which can hold a password.
 type program struct {
 	// path is the part of the word that messages may show.
 	path string
-	// advice says how to run shell syntax, and missing is the error of looking for it as a file. Both are empty for
-	// any other word.
+	// advice is the next step if path is shortened, and missing is the error of looking for the word as a file. Both
+	// are empty for any other word.
 	advice  string
 	missing error
+	// isPartialPath says that path seems to end inside the name of a folder or file.
+	isPartialPath bool
 }
 
 func findProgram(word string) program {
@@ -37,13 +43,51 @@ func findProgram(word string) program {
 	if prefix := assignmentPrefix.FindString(line); prefix != "" {
 		return program{path: prefix + "...", advice: "to set a variable, run `env NAME=VALUE COMMAND`", missing: missing}
 	}
-	if end := strings.IndexAny(line, " \t\n|&;<>"); end >= 0 {
-		return program{path: line[:end] + " ...", advice: "for a pipeline or a quoted command line, run `sh -c 'COMMAND LINE'`", missing: missing}
+	folder := existingFolder(line)
+	end := strings.IndexAny(line[len(folder):], " \t\n|&;<>")
+	if end < 0 {
+		return program{path: word}
 	}
-	return program{path: word}
+	first := line[:len(folder)+end]
+	p := program{path: first + " ...", advice: "for a pipeline or a quoted command line, run `sh -c 'COMMAND LINE'`", missing: missing}
+	hasFolder := filepath.Base(line) != line
+	if hasFolder && !isProgram(first) && !shellSyntax.MatchString(line[len(first):]) {
+		p.isPartialPath = true
+		p.advice = "check that the path is right and its disk is mounted (the rest is left out, because it could be arguments)"
+	}
+	return p
 }
 
-func (p program) name() string { return shellquote.Visible(filepath.Base(p.path)) }
+// existingFolder returns the leading folders of a path, as far as they exist. Their names are not arguments, even if
+// they contain spaces.
+func existingFolder(path string) (folder string) {
+	for i := range len(path) {
+		if !os.IsPathSeparator(path[i]) {
+			continue
+		}
+		if info, err := os.Stat(path[:i+1]); err != nil || !info.IsDir() {
+			break
+		}
+		folder = path[:i+1]
+	}
+	return folder
+}
+
+// isProgram reports whether a name is on the PATH or is a file, which may only lack the permission to execute.
+func isProgram(name string) bool {
+	if _, err := exec.LookPath(name); err == nil {
+		return true
+	}
+	info, err := os.Stat(name)
+	return err == nil && !info.IsDir()
+}
+
+func (p program) name() string {
+	if p.isPartialPath {
+		return shellquote.Visible(p.path) // its last element alone would not identify the job
+	}
+	return shellquote.Visible(filepath.Base(p.path))
+}
 
 // explain words the error of starting the program.
 func (p program) explain(err error) error {

@@ -142,6 +142,9 @@ func TestLinesAfterTheJobsEnd(t *testing.T) {
 		{"a slow filter", 1, 200 * time.Millisecond, "error\nlater"},
 		{"a burst that just fits", 19, time.Millisecond, "error" + strings.Repeat("\nlater", 19)},
 		{"a longer burst", 30, time.Millisecond, "error\n[...]" + strings.Repeat("\nlater", 18)},
+		{"a filter that ends after 0.8 s", 8, 100 * time.Millisecond, "error" + strings.Repeat("\nlater", 8)},
+		{"a filter that ends just within the second", 3, 333 * time.Millisecond, "error" + strings.Repeat("\nlater", 3)},
+		{"a writer that ends after 1.1 s", 11, 100 * time.Millisecond, "error"},
 		{"a busy second writer", 200, 10 * time.Millisecond, "error"},
 		{"a slow second writer", 9, 300 * time.Millisecond, "error"},
 		{"the next job", 1, 500 * time.Millisecond, "error"},
@@ -157,8 +160,8 @@ func TestLinesAfterTheJobsEnd(t *testing.T) {
 			}()
 			ended := time.Now()
 			got := reportedOutput(s)
-			if waited := time.Since(ended); got != c.want || waited > time.Second {
-				t.Errorf("%s: the report has %q after %v, want %q within a second", c.name, got, waited, c.want)
+			if waited := time.Since(ended); got != c.want || waited > 1400*time.Millisecond {
+				t.Errorf("%s: the report has %q after %v, want %q within 1.4 s", c.name, got, waited, c.want)
 			}
 			time.Sleep(time.Minute)
 		})
