@@ -98,29 +98,45 @@ func textOf(object, wanted string) (text string) {
 	return rawjson.Text(text)
 }
 
-// digest is what a message says about the alerts of a webhook.
-type digest struct {
+// tally has the number and the names of some alerts, for a title.
+type tally struct {
 	count int
 	// names has one more than maxNames, if there are more.
-	names    []string
-	critical bool
-	link     string
-	text     strings.Builder
+	names []string
+}
+
+func (t *tally) add(name string) {
+	t.count++
+	if len(t.names) <= maxNames && !slices.Contains(t.names, name) {
+		t.names = append(t.names, name)
+	}
+}
+
+// digest is what a message says about the alerts of a webhook.
+type digest struct {
+	all, firing tally
+	critical    bool
+	link        string
+	text        strings.Builder
 }
 
 func (d *digest) add(a alert, groupStatus string) {
-	if d.count == 0 {
+	if d.all.count == 0 {
 		d.link = a.generatorURL
 	} else {
 		d.text.WriteString("\n\n")
 	}
-	d.count++
 	d.text.WriteString(a.text(groupStatus))
 	name := cmp.Or(textOf(a.labels, "alertname"), "alert")
-	if len(d.names) <= maxNames && !slices.Contains(d.names, name) {
-		d.names = append(d.names, name)
+	d.all.add(name)
+	if a.status == resolved {
+		return
 	}
-	if a.status != resolved && strings.EqualFold(textOf(a.labels, "severity"), "critical") {
+	if d.firing.count == 0 {
+		d.link = cmp.Or(a.generatorURL, d.link) // the title begins with this alert
+	}
+	d.firing.add(name)
+	if strings.EqualFold(textOf(a.labels, "severity"), "critical") {
 		d.critical = true
 	}
 }
@@ -139,9 +155,9 @@ func (p parameters) readAlerts(body string) *refusal {
 		d.add(readAlert(object), hook.status)
 	}
 	switch {
-	case d.count == 0 && hook.title == "" && hook.message == "":
+	case d.all.count == 0 && hook.title == "" && hook.message == "":
 		return errNoWebhook
-	case d.count == 0:
+	case d.all.count == 0:
 		p["title"] = cmp.Or(p["title"], hook.title)
 		p["message"] = cmp.Or(hook.message, hook.title)
 		p["click"] = cmp.Or(p["click"], hook.ruleURL)
@@ -161,14 +177,17 @@ func (p parameters) readAlerts(body string) *refusal {
 
 func (d *digest) title(hook webhook) string {
 	title := "Firing: "
+	listed := d.all
 	if hook.status == resolved {
 		title = "Resolved: "
+	} else if d.firing.count > 0 {
+		listed = d.firing
 	}
-	title += strings.Join(d.names[:min(len(d.names), maxNames)], ", ")
-	if len(d.names) > maxNames {
+	title += strings.Join(listed.names[:min(len(listed.names), maxNames)], ", ")
+	if len(listed.names) > maxNames {
 		title += ", …"
 	}
-	if count := d.count + hook.truncated; count > 1 {
+	if count := listed.count + hook.truncated; count > 1 {
 		title += fmt.Sprintf(" (%d alerts)", count)
 	}
 	return title

@@ -72,7 +72,13 @@ func TestAlerts(t *testing.T) {
 		post("template=alertmanager", "firing", firing):        {Title: "Firing: DiskFull", Body: text, Priority: "high", URL: link},
 		post("tpl=grafana", "resolved", over):                  {Title: "Resolved: DiskFull", Body: text, URL: link},
 		post("template=grafana&t=Own&p=low", "firing", firing): {Title: "Own", Body: text, Priority: "low", URL: link},
-		post("template=alertmanager", "firing", over+","+bare): {Title: "Firing: DiskFull, Down (2 alerts)", Body: "Resolved: " + text + "\n\nalertname: Down\njob: web", URL: link},
+		post("template=alertmanager", "firing", over+","+bare): {Title: "Firing: Down", Body: "Resolved: " + text + "\n\nalertname: Down\njob: web", URL: link},
+
+		post("tpl=alertmanager", "firing", firing+","+over+","+firing): {
+			Title: "Firing: DiskFull (2 alerts)", Body: text + "\n\nResolved: " + text + "\n\n" + text, Priority: "high", URL: link,
+		},
+		post("tpl=alertmanager", "resolved", over+","+over): {Title: "Resolved: DiskFull (2 alerts)", Body: text + "\n\n" + text, URL: link},
+
 		"POST /home?template=grafana\n\n" + `{"title":"[Alerting] CPU","message":"It is hot","ruleUrl":"http://grafana/d"}`: {
 			Title: "[Alerting] CPU", Body: "It is hot", URL: "http://grafana/d",
 		},

@@ -3,6 +3,7 @@ package bridge
 import (
 	"cmp"
 	"encoding/json"
+	"maps"
 	"net/http"
 	"strconv"
 	"strings"
@@ -12,7 +13,7 @@ import (
 )
 
 // textMembers are the members in which webhooks put their text, in the order of preference.
-var textMembers = []string{"message", "text", "body", "content"}
+var textMembers = []string{"message", "text", "body", "content", "msg"}
 
 // maxPath is the length of a path such as "disks.1.name" from which a nested value is shown as JSON.
 const maxPath = 80
@@ -57,6 +58,16 @@ func (o *object) takeText() (text string, found bool) {
 		}
 	}
 	return "", found
+}
+
+// dropUptimeKumaDetails leaves out the two objects that Uptime Kuma sends beside its text. They hold all the settings
+// of the monitor, and are null in a test or a warning about a certificate.
+func (o *object) dropUptimeKumaDetails() {
+	isDetail := func(value string) bool { return value == "null" || strings.HasPrefix(value, "{") }
+	details := object{doc: o.doc, taken: map[int]bool{}}
+	if details.take("heartbeat", isDetail) != "" && details.take("monitor", isDetail) != "" && textOf(o.doc, "msg") != "" {
+		maps.Copy(o.taken, details.taken)
+	}
 }
 
 // rest returns a line for each value that was not taken.
@@ -120,6 +131,7 @@ func (m *message) showObject(o *object, inParameter string, isGotify bool) {
 	} else if !found {
 		return
 	}
+	o.dropUptimeKumaDetails()
 	shown := *m
 	if shown.Title == "" {
 		shown.Title = clipText(strings.TrimSpace(rawjson.Text(o.take("title", isString))), " … ")
