@@ -1,6 +1,7 @@
 package skald
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,6 +66,7 @@ type member struct {
 	running  bool
 	queue    *eventQueue // nil unless Run is running
 	link     *link
+	lastErr  error                         // why the last attempt or connection has failed; nil after a success
 	admitted admission                     // of the last link
 	invites  map[[KeySize]byte]*pipeInvite // our invitations that await an answer
 	sessions map[PublicKey]*Session
@@ -190,7 +192,9 @@ func (m *member) keepConnected(ctx context.Context, q *eventQueue) error {
 			q.push(Disconnected{WasConnected: connected, Final: true}, 0)
 			return nil
 		}
-		if final := m.role.fatalError(err); final != nil {
+		final := m.role.fatalError(err)
+		m.setLastErr(cmp.Or(final, err))
+		if final != nil {
 			m.failHeldMessages(q, final)
 			q.push(Disconnected{Err: final, WasConnected: connected, Final: true}, 0)
 			return final
@@ -289,7 +293,14 @@ func (m *member) setLink(l *link) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.link = l
+	m.lastErr = nil
 	m.mu.notify()
+}
+
+func (m *member) setLastErr(err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.lastErr = err
 }
 
 func (m *member) lastAdmission() admission {
@@ -314,12 +325,19 @@ func (m *member) current() *link {
 	return m.link
 }
 
-// WaitConnected waits until Run is connected.
+// WaitConnected waits until Run is connected. If ctx ends first, the error wraps [ErrNotConnected], the cause of ctx,
+// and the reason why the last attempt or connection has failed, if one has.
 func (m *member) WaitConnected(ctx context.Context) error {
-	if err := m.mu.await(ctx, func() bool { return m.link != nil }); err != nil {
-		return fmt.Errorf("%w: %w", ErrNotConnected, err)
+	err := m.mu.await(ctx, func() bool { return m.link != nil })
+	if err == nil {
+		return nil
 	}
-	return nil
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.lastErr != nil {
+		return fmt.Errorf("%w: %w; last failure: %w", ErrNotConnected, err, m.lastErr)
+	}
+	return fmt.Errorf("%w: %w", ErrNotConnected, err)
 }
 
 // Acknowledged reports whether Run is connected with acknowledged delivery. It is false with a relay
