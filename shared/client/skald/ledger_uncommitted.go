@@ -33,14 +33,17 @@ func (l *ledger) acceptUncommitted(key PublicKey, counter uint64, timestamp int6
 	pending.NewestTS = max(pending.NewestTS, timestamp)
 	generation := pending.generation
 	return func() error {
-		return l.update(func(s *State) error {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if l.state.peer(key) == nil {
+			return nil
+		}
+		// As in accept, an inbox goes on if the counter cannot be saved.
+		return l.updateCountersLocked(true, func(s *State) {
 			saved := s.peer(key)
-			switch {
-			case saved == nil:
-				return errNoChange
-			case pending.generation == generation:
+			if pending.generation == generation {
 				saved.ReceiveSeen = counter
-			default:
+			} else {
 				// The peer has paired again while the message was queued, and may count from 1 again, so ReceiveSeen
 				// must not be raised. Raise the two limits that reject messages from before the pairing instead: one
 				// for timestamps, and one for counters that are derived from the sender's clock.
@@ -50,7 +53,6 @@ func (l *ledger) acceptUncommitted(key PublicKey, counter uint64, timestamp int6
 				}
 			}
 			saved.NewestTS = max(saved.NewestTS, timestamp)
-			return nil
 		})
 	}, nil
 }

@@ -80,7 +80,7 @@ func (c networkConn) Read(b []byte) (int, error) {
 	}
 }
 
-func (w *world) computer(dial skald.DialOptions, store *skald.MemoryStore) *computer {
+func (w *world) computer(dial skald.DialOptions, store *skald.MemoryStore, changes ...func(*skald.Config)) *computer {
 	d := &computer{endpoint: &endpoint{w: w}, disk: &disk{MemoryStore: store}, dial: dial}
 	d.network.Store(1)
 	own := dial
@@ -94,9 +94,13 @@ func (w *world) computer(dial skald.DialOptions, store *skald.MemoryStore) *comp
 		open, closed := context.WithCancel(context.Background())
 		return networkConn{c, func() bool { return d.network.Load() != on }, open, closed}, err
 	}
+	config := skald.Config{Store: d.disk, Dial: own}
+	for _, change := range changes {
+		change(&config)
+	}
 	var err error
 	d.Inbox, err = skald.NewInbox(skald.InboxConfig{Label: "desk", AgentConfig: skald.AgentConfig{
-		Config: skald.Config{Store: d.disk, Dial: own}, URL: "ws://localhost", Policy: skald.TrustRelay}})
+		Config: config, URL: "ws://localhost", Policy: skald.TrustRelay}})
 	w.must(err)
 	d.run(d.Run, d.Connect)
 	return d
@@ -430,8 +434,13 @@ func TestAPhoneWhoseClockIsEightDaysOffIsNamed(t *testing.T) {
 }
 
 func TestAFullDisk(t *testing.T) {
+	t.Run("default", func(t *testing.T) { testFullDisk(t) })
+	t.Run("AtLeastOnce", func(t *testing.T) { testFullDisk(t, func(c *skald.Config) { c.AtLeastOnce = true }) })
+}
+
+func testFullDisk(t *testing.T, changes ...func(*skald.Config)) {
 	inBubble(t, func(t *testing.T, w *world) {
-		d := w.computer(w.binary(), &skald.MemoryStore{})
+		d := w.computer(w.binary(), &skald.MemoryStore{}, changes...)
 		a := d.app()
 		d.disk.full.Store(true)
 		a.wake()
