@@ -96,11 +96,45 @@ func TestTrialTakesTwoPastedCommands(t *testing.T) {
 	pairing.Shows("only for a trial")
 	wantOneScreen(t, pairing)
 
-	ask := n.paste(pairing.Prints("`(/\\S+ ask --state [^`\\n]+)`"))
+	ask := n.paste(printedCommand(pairing, "ask --state"))
 	ask.Prints("blindpost ask: waiting for Pixel")
 	phone.Approve("Does this reach you?")
 	ask.Ends(0, "approved on Pixel")
 	n.paste(n.program+" notify --queue Lost").Ends(4, "blindpost setup")
+}
+
+// printedCommand returns the whole line on which a process has printed a command.
+func printedCommand(p *harness.Process, start string) string {
+	return p.Prints(`\n +(/\S+ ` + start + `[^\r\n]*)\r?\n`)
+}
+
+func TestCommandsWithoutStateLeadToTheTrial(t *testing.T) {
+	t.Parallel()
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
+	for name, address := range map[string]string{"plain": "127.0.0.1:0", "self-signed": taken.Addr().String()} {
+		t.Run(name, func(t *testing.T) {
+			n := newNewcomer(t)
+			_, pair := n.serve("--try-listen " + address)
+			acceptsWarning := harness.PhoneOptions{TLS: &tls.Config{InsecureSkipVerify: true}}
+			phone := harness.NewPhone(t, acceptsWarning).Pair(n.paste(pair + " --yes --name Pixel"))
+			for command, status := range map[string]int{"ask Deploy": 4, "status": 1} {
+				refused := n.paste(n.program + " " + command)
+				refused.Ends(status, "blindpost setup")
+				refused.Lacks("blindpost pair")
+				ask := n.paste(printedCommand(refused, "ask --state"))
+				phone.Approve("Does this reach you?")
+				ask.Ends(0)
+			}
+			doctor := n.paste(n.program + " doctor")
+			doctor.Ends(2, "blindpost setup")
+			doctor.Lacks("--insecure")
+			n.paste(printedCommand(doctor, "doctor") + " --quick").Ends(0)
+		})
+	}
 }
 
 // A state holds one relay, so a trial at another port needs another state.

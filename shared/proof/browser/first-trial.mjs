@@ -90,7 +90,7 @@ async function firstRun(t, stage) {
   await tab.shows("#hint-remedy", "Allow notifications");
   await phone.permit(link, "granted");
   await tab.page.$eval("#hint-remedy", (button) => button.click());
-  await ringAndApprove(t, stage, tab, await pairing.says(/Try it: `([^`]+)`/));
+  await ringAndApprove(t, stage, tab, await pairing.says(/Try it:\n +(.+)\n/));
   await tab.close();
   await endTrial(t, relay);
 }
@@ -144,7 +144,7 @@ async function secondRun(t, stage) {
   await tab.page.goto(link);
   await tab.press("#pair");
   await tab.shows("#warning", "used up");
-  await ringAndApprove(t, stage, tab, await pairing.says(/Try it: `([^`]+)`/));
+  await ringAndApprove(t, stage, tab, await pairing.says(/Try it:\n +(.+)\n/));
   await tab.openHistory();
   assert.deepEqual(await tab.texts(".answered .badge"), ["Approved", "Approved"]);
   await tab.close();

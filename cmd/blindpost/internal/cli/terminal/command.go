@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"strings"
 
+	"blindpost/cmd/blindpost/internal/cli/escape"
 	"blindpost/internal/shellquote"
 )
 
@@ -37,6 +38,15 @@ func Command(args ...string) string {
 		program = "blindpost"
 	}
 	return commandLine(runtime.GOOS, append([]string{program}, args...))
+}
+
+// OnOwnLine returns a line break and the indented result of [Command], to follow the sentence that introduces it. It adds
+// no backticks, because a shell would run the command's output if they were pasted too. [Fit] does not break the line.
+func OnOwnLine(command string) string { return "\n  " + escape.Line(command) }
+
+// isCommandLine reports whether a line comes from [OnOwnLine].
+func isCommandLine(line string) bool {
+	return strings.HasPrefix(line, "  ") && strings.HasPrefix(strings.TrimLeft(line, " "), Command()+" ")
 }
 
 // commandLine quotes words for a POSIX shell, or for PowerShell on Windows.

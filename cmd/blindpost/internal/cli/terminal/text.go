@@ -28,11 +28,11 @@ func SanitizeLine(text string) string {
 }
 
 // fold breaks the lines of a text that are longer than width, and keeps their
-// indentation.
+// indentation. A command on its own line stays whole, so that it can be pasted.
 func fold(text string, width int) string {
 	var folded []string
 	for _, l := range strings.Split(text, "\n") {
-		if utf8.RuneCountInString(l) <= width {
+		if utf8.RuneCountInString(l) <= width || isCommandLine(l) {
 			folded = append(folded, l)
 			continue
 		}

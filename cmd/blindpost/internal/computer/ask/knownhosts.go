@@ -22,7 +22,7 @@ const problemRemovalOutstanding inbox.Problem = "removal_outstanding"
 // hostGroup has the hosts that one advised command can reach. The command of --via must run in its original folder.
 type hostGroup struct {
 	names, flags []string
-	// where is appended to the advice, and is empty for the working directory.
+	// where names the folder in the advice, and is empty for the working directory.
 	where string
 }
 
@@ -60,7 +60,7 @@ func (c *pairCommand) adviseHosts(place daemon.Place, phone string, replaced *da
 	}
 	for _, g := range groupByFolder(hosts) {
 		line := c.commandLine("pair", slices.Concat(g.flags, phoneFlags)...)
-		c.screen.Warn("This computer has introduced %s. To %s there too: `%s`%s", terminal.Enumerate(g.names, "and"), task, line, g.where)
+		c.screen.Warn("This computer has introduced %s. To %s there too%s:%s", terminal.Enumerate(g.names, "and"), task, g.where, terminal.OnOwnLine(line))
 	}
 }
 
@@ -85,8 +85,8 @@ func outstandingRemovals(c *askcmd.Command, place daemon.Place) (warnings []daem
 		for _, g := range groupByFolder(r.Hosts) {
 			args := introduce.RemovalArguments(r.Name, g.flags...)
 			forget := commandLine(c, "phones", "remove", "--forget-host", "HOST")
-			text := fmt.Sprintf("%s may still have the removed phone %s. To remove it there: `%s`%s. To forget a host that is gone: `%s`",
-				terminal.Enumerate(g.names, "and"), r.Name, commandLine(c, "phones", args...), g.where, forget)
+			text := fmt.Sprintf("%s may still have the removed phone %s. To remove it there%s:%s\nTo forget a host that is gone:%s",
+				terminal.Enumerate(g.names, "and"), r.Name, g.where, terminal.OnOwnLine(commandLine(c, "phones", args...)), terminal.OnOwnLine(forget))
 			warnings = append(warnings, daemon.Warning{Problem: problemRemovalOutstanding, Phone: r.Name, Text: text})
 		}
 	}

@@ -117,15 +117,17 @@ func (c *moveCommand) reportPhones(report daemon.Report, before, after string) {
 			known = append(known, phone.Name)
 			continue
 		}
-		c.say("%s has never connected to this relay, and has to pair again: `%s`", phone.Name, c.commandLine("pair", "--replace", phone.Name))
+		c.say("%s has never connected to this relay, and has to pair again:", phone.Name)
+		c.screen.Print("  %s", escape.Line(c.commandLine("pair", "--replace", phone.Name)))
 	}
 	switch {
 	case len(known) == 0:
 	case dial.SameRelay(before, after):
 		c.say("The address for phones is the same, so these need not pair again: %s.", strings.Join(known, ", "))
 	default:
-		c.say("These phones keep using the address that they were paired with: %s. They work as long as %s leads to this relay. After that, each has to pair again: `%s`",
-			strings.Join(known, ", "), before, c.commandLine("pair"))
+		c.say("These phones keep using the address that they were paired with: %s. They work as long as %s leads to this relay. After that, each has to pair again:",
+			strings.Join(known, ", "), before)
+		c.screen.Print("  %s", escape.Line(c.commandLine("pair")))
 	}
 }
 

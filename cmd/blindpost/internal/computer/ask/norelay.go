@@ -6,6 +6,7 @@ import (
 	"net/url"
 
 	"blindpost/cmd/blindpost/internal/cli/dial"
+	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
 )
 
@@ -20,5 +21,5 @@ func (c *relayCommand) adviseSetup(place daemon.Place, err error) error {
 	if stored, unreadable := place.Settings(); unreadable != nil || stored.Relay != "" {
 		return err
 	}
-	return fmt.Errorf("%w\nThis computer has no relay yet. `%s` sets one up, or connects to an existing one", err, c.commandLine("setup"))
+	return fmt.Errorf("%w\nThis computer has no relay yet. To set one up, or connect to an existing one:%s", err, terminal.OnOwnLine(c.commandLine("setup")))
 }

@@ -156,6 +156,7 @@ func (c *pairCommand) pair(ctx context.Context) error {
 	if err != nil {
 		return c.adviseSetup(place, err)
 	}
+	place.RecordIfTrial(c.Env)
 	err = c.report(phone, replaced)
 	c.adviseHosts(place, phone, replacedPhone)
 	adviseExport(c.Command)
@@ -169,9 +170,9 @@ func (c *pairCommand) report(phone, replaced string) error {
 	} else if c.replace != "" {
 		return fmt.Errorf("%s was not replaced: see `blindpost phones`", c.replace)
 	}
-	c.screen.Note("Try it: `%s`", c.commandLine("ask", "Does this reach you?"))
+	c.screen.Note("Try it:%s", terminal.OnOwnLine(c.commandLine("ask", "Does this reach you?")))
 	if c.code {
-		c.screen.Note("If your phone shows that card, its keys are right. If not, remove it at once with `%s`.", c.commandLine("phones", "remove", phone))
+		c.screen.Note("If your phone shows that card, its keys are right. If not, remove it at once:%s", terminal.OnOwnLine(c.commandLine("phones", "remove", phone)))
 	}
 	return nil
 }

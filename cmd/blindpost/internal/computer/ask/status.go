@@ -144,7 +144,7 @@ func (c *statusCommand) examine(ctx context.Context, r *statusReport) error {
 	r.assess(place, reply)
 	r.addAlarms(ctx, client, c.timeout)
 	if len(r.Phones) == 0 {
-		return daemon.ErrNotPaired
+		return client.AdviseTrial(daemon.ErrNotPaired)
 	}
 	return nil
 }
@@ -227,7 +227,11 @@ func (r *statusReport) print(out io.Writer) error {
 	}
 	fmt.Fprintf(&text, "\n%s\n", r.verdict())
 	for _, p := range r.Problems {
-		fmt.Fprintln(&text, terminal.Hang(out, "* ", escape.Line(p.Text)))
+		first, rest, hasMore := strings.Cut(escape.Lines(p.Text), "\n")
+		fmt.Fprintln(&text, terminal.Hang(out, "* ", first))
+		if hasMore {
+			fmt.Fprintln(&text, terminal.Fit(out, rest))
+		}
 	}
 	text.WriteString(r.admission)
 	_, err := io.WriteString(out, text.String())

@@ -69,7 +69,11 @@ func (p Place) notPaired(environ []string) error {
 	} else if e.SecretIsEmpty() {
 		hint = "; " + cli.SecretVariable + " is set, but empty"
 	}
-	return fmt.Errorf("%w (looked in %s%s)", ErrNotPaired, p.state, hint)
+	where := fmt.Sprintf(" (looked in %s%s)", p.state, hint)
+	if trial, ok := p.FindTrial(e); ok {
+		return trial.notPaired(where)
+	}
+	return fmt.Errorf("%w%s", ErrNotPaired, where)
 }
 
 // explainDenied adds the usual cause to an error of the system that forbids the background process or its socket.

@@ -174,7 +174,7 @@ func (c Client) attempt(ctx context.Context, call wireCall) (wireReply, error) {
 	case errors.Is(failed, ErrTooLarge) && isAsk && conn.protocol == firstProtocol:
 		return wireReply{}, c.noticeInstead(ctx, ask)
 	case failed != nil:
-		return wireReply{}, failed
+		return wireReply{}, c.AdviseTrial(failed)
 	case !r.Done:
 		return wireReply{}, errUnexpectedReply
 	}

@@ -179,8 +179,8 @@ func (in *introducer) warnOfRemovedPhones(reported []skald.PublicKey) {
 			// The command is safe only while the removal is outstanding. Otherwise its name could mean a paired phone.
 			isOutstanding := len(hostsWith(in.list, []skald.PublicKey{key})) > 0
 			if name := in.nameOf(key); name != "" && isOutstanding {
-				in.note("warning: %s still has %s, which this computer has removed. To remove it there: `%s`",
-					h.title(), name, in.CommandLine("phones", RemovalArguments(name, entry.Flag, entry.Value)...))
+				in.note("warning: %s still has %s, which this computer has removed. To remove it there:%s",
+					h.title(), name, terminal.OnOwnLine(in.CommandLine("phones", RemovalArguments(name, entry.Flag, entry.Value)...)))
 			} else {
 				in.note("warning: %s still has %s, which is no longer paired with this computer. To remove it: %s",
 					h.title(), p.Name, h.advice("phones", RemovalArguments(p.Name)...))

@@ -2,9 +2,13 @@ package doctor
 
 import (
 	"errors"
+	"fmt"
+	"path/filepath"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/operator/certs"
 )
 
 var errNoRelay = errors.New("there is no relay to check: name one with --relay URL, a stack with --aws STACK, or settings with --config FILE")
@@ -21,7 +25,7 @@ func (s *doctorSettings) usePairedRelay(e cli.Env) error {
 		return err
 	}
 	if stored.Relay == "" {
-		return errNoRelay
+		return explainNoRelay(place, e)
 	}
 	s.relay = stored.Relay
 	s.paired = true
@@ -35,4 +39,20 @@ func (s *doctorSettings) usePairedRelay(e cli.Env) error {
 	s.storedRoots = trust.RootCAs
 	s.insecure = s.insecure || stored.Insecure
 	return nil
+}
+
+// explainNoRelay returns the error for a state without a relay, with the command that checks a trial if there is one.
+func explainNoRelay(place daemon.Place, e cli.Env) error {
+	trial, ok := place.FindTrial(e)
+	if !ok {
+		return errNoRelay
+	}
+	args := []string{"doctor", "--relay", trial.Relay}
+	switch {
+	case trial.Insecure:
+		args = append(args, "--insecure")
+	case trial.CA != "": // `serve` keeps the state in its data folder, as it does the certificate
+		args = append(args, "--ca", filepath.Join(filepath.Dir(trial.State), certs.Folder, certs.SelfSignedPublic))
+	}
+	return fmt.Errorf("this computer has only a trial. To check its relay:%s\n%s", terminal.OnOwnLine(terminal.Command(args...)), trial.Advice())
 }
