@@ -89,7 +89,12 @@ func (m *Machine) receiveAnswer(now time.Time, p *phone, in Payload) {
 	if k.outcome != Taken && k.outcome != Counted {
 		return
 	}
-	c.targetOf(p).approved = a.Yes
+	t := c.targetOf(p)
+	if a.Yes {
+		t.request.approve()
+	} else {
+		t.request.dropApproval()
+	}
 	if k.outcome == Counted {
 		return
 	}
@@ -129,9 +134,9 @@ func (m *Machine) outcomeOf(now time.Time, c *Call, p *phone, a answer) verdict 
 	// An answer counts only if the phone was sent the whole request, in the form that it answers.
 	sawAll := func(t *target) bool {
 		if a.plainFor != "" {
-			return t.shownPlain && a.plainFor == r.card.Type
+			return t.request.shownPlain && a.plainFor == r.card.Type
 		}
-		return t.form == formCard && a.Hash == r.hash && t.bodySent == len(r.body)
+		return t.request.form == formCard && a.Hash == r.hash && t.request.bodySent == len(r.body)
 	}
 	if a.malformed || !r.card.Accepts(a.Response) || !c.any(func(t *target) bool { return t.phone == p && sawAll(t) }) {
 		return verdict{outcome: Refused}

@@ -51,7 +51,7 @@ func (m *Machine) checkApprovals(c *Call) error {
 func (c *Call) approvals(include func(*target) bool) int {
 	voters := map[string]bool{}
 	for _, t := range c.targets {
-		if t.approved || include(t) {
+		if t.request.isApproved() || include(t) {
 			voters[t.voter()] = true
 		}
 	}
@@ -69,7 +69,7 @@ func (t *target) voter() string {
 // obstacle returns why a phone cannot say yes to a request, or "". It does not cover a failed delivery.
 func (t *target) obstacle() Problem {
 	switch {
-	case t.form == formNotice:
+	case t.request.form == formNotice:
 		return CannotShow
 	case t.call.request.card.Verify && t.phone.passkey == nil:
 		return NoPasskey
@@ -87,12 +87,12 @@ func (c *Call) isUnapprovable() bool {
 func (m *Machine) unapprovable(c *Call) error {
 	e := &UnapprovableError{Needed: c.request.needed(), Possible: c.approvals(func(t *target) bool { return t.obstacle() == "" })}
 	if e.Possible >= e.Needed {
-		refused := c.targets[slices.IndexFunc(c.targets, func(t *target) bool { return t.refused() && !t.approved })]
+		refused := c.targets[slices.IndexFunc(c.targets, func(t *target) bool { return t.refused() && !t.request.isApproved() })]
 		m.addWarning(c, refused.refusal())
 		return refused.result.Err
 	}
 	for _, t := range c.targets {
-		if problem := t.obstacle(); problem != "" && !t.approved {
+		if problem := t.obstacle(); problem != "" && !t.request.isApproved() {
 			e.Obstacles = append(e.Obstacles, Warning{Problem: problem, Phone: t.phone.key})
 		}
 	}
@@ -110,7 +110,7 @@ func (c *Call) endApprovals(err error) {
 		outcome = Overruled
 	}
 	for _, t := range c.targets {
-		if t.approved {
+		if t.request.isApproved() {
 			c.Answer.Approvers = append(c.Answer.Approvers, t.phone.key)
 		}
 		t.reviseAcks(outcome)

@@ -34,58 +34,6 @@ type Call struct {
 	cancelledAt time.Time
 }
 
-// target tracks the delivery of one call to one phone.
-type target struct {
-	call  *Call
-	phone *phone
-
-	// message is nil until the transport has it.
-	message *Message
-	// result is nil until the transport has said what became of the message.
-	result *Result
-	// checkAt is when to ask the relay about the push, if it has not reported by then. settled is true once the outcome
-	// of the push is known or no longer matters.
-	checkAt time.Time
-	settled bool
-	// mayBePushed says that a report may have been about this message, or may have been lost with a connection.
-	mayBePushed bool
-
-	// previewed is true once the relay has stored a notification that is too long for a push. The fields above then
-	// track its preview, a shortened copy that is pushed instead.
-	previewed bool
-	// number is the notification's sequence number for this phone, or 0 until it is first sent.
-	number uint64
-	// isRepeat says that an earlier call has sent the notification with that number.
-	isRepeat bool
-	// wasRefused says that the relay has refused a queued notification, which waits for the phone's retryAt.
-	wasRefused bool
-
-	// The rest is for requests.
-	form form
-	// listed says that the request has room in the phone's list.
-	listed bool
-	// shownPlain says that the phone was sent the plain form; bodySent is how much of the body, from its start.
-	shownPlain bool
-	bodySent   int
-	// reminder is the message with which the request has rung again.
-	reminder *Message
-	// opened says that a person has opened the request on this phone, and approved that its yes counts.
-	opened, approved bool
-}
-
-// stored reports whether the relay has accepted the message. With a relay that never acknowledges, a sent message counts
-// too.
-func (t *target) stored() bool {
-	return t.result != nil && (t.result.Err == nil || t.result.Unacknowledged)
-}
-
-func (t *target) refused() bool { return t.result != nil && !t.stored() }
-
-// mayArrive reports whether a message that is not known to be stored may still reach the phone.
-func (t *target) mayArrive() bool { return t.inFlight() || (t.refused() && t.result.Unknown) }
-
-func (t *target) inFlight() bool { return t.message != nil && t.result == nil }
-
 // isOpen reports whether the caller still waits.
 func (c *Call) isOpen() bool { return !c.Done && c.cancelled == nil }
 
@@ -143,7 +91,7 @@ func (m *Machine) begin(now, deadline time.Time, c *Call) *Call {
 func (m *Machine) addTarget(c *Call, p *phone) {
 	t := &target{call: c, phone: p}
 	if c.request != nil {
-		t.form = m.formFor(c.request, p)
+		t.request.form = m.formFor(c.request, p)
 	}
 	c.targets = append(c.targets, t)
 }
@@ -240,12 +188,12 @@ func (m *Machine) end(c *Call, err error) {
 // cancelInFlight cancels the call's messages that are still in flight, unless another open call shares them.
 func (m *Machine) cancelInFlight(c *Call) {
 	// A preview stays, because its notification has left and would otherwise never ring.
-	needed := func(t *target) bool { return t.previewed || t.call.isOpen() }
+	needed := func(t *target) bool { return t.note.isPreviewed() || t.call.isOpen() }
 	for _, t := range c.targets {
 		if msg := t.message; t.inFlight() && !slices.ContainsFunc(msg.targets, needed) {
 			m.cancelMessage(msg)
 		}
-		if msg := t.reminder; msg != nil && msg == t.phone.storing && !slices.ContainsFunc(msg.reminded, needed) {
+		if msg := t.request.reminder; msg != nil && msg == t.phone.storing && !slices.ContainsFunc(msg.reminded, needed) {
 			m.cancelMessage(msg)
 		}
 	}

@@ -139,7 +139,7 @@ func announce(now time.Time, p *phone, targets []*target) announcement {
 		if len(encode(a)) > maxPushed {
 			a.Requests[i].Body = ""
 		} else {
-			targets[i].bodySent = len(body)
+			targets[i].request.bodySent = len(body)
 		}
 	}
 	return a
@@ -166,7 +166,7 @@ func (m *Machine) fetchTarget(p *phone, w bodyRequest) *target {
 		if r == nil || r.id != w.ID {
 			continue
 		}
-		if t.form == formCard && w.Offset >= 0 && w.Offset < len(r.body) {
+		if t.request.form == formCard && w.Offset >= 0 && w.Offset < len(r.body) {
 			return t
 		}
 	}
@@ -204,8 +204,8 @@ func (m *Machine) cardState(now time.Time, p *phone) (s statePayload) {
 		rest := t.call.request.body[w.Offset:]
 		data := rest[:min(len(rest), (room-partOverhead)/4*3)]
 		s.Parts = append(s.Parts, part{*w, data})
-		if w.Offset <= t.bodySent {
-			t.bodySent = max(t.bodySent, w.Offset+len(data))
+		if w.Offset <= t.request.bodySent {
+			t.request.bodySent = max(t.request.bodySent, w.Offset+len(data))
 		}
 		w.Offset += len(data)
 		room = room - partOverhead - len(data)/3*4

@@ -12,7 +12,8 @@
 //	            refused
 //
 // It is in flight while the transport has its message, and stored once the relay has. It is settled when the relay has
-// said whether the phone could be pushed to; if not, the call gets a warning.
+// said whether the phone could be pushed to; if not, the call gets a warning. target.go has the states of the push, and
+// those that only a notification or only a request has.
 //
 // Only one stored message for each phone is with the transport at a time. Everything else waits here, so a question
 // can overtake notifications, and a call that ends takes back what it has not sent.

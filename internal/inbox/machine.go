@@ -185,8 +185,8 @@ func (m *Machine) SetFeatures(key Key, features []string) (changed bool) {
 	p.features = features
 	for t := range m.targetsOf(p) {
 		if t.call.request != nil {
-			t.form = m.formFor(t.call.request, p)
-			t.listed = false
+			t.request.form = m.formFor(t.call.request, p)
+			t.request.listing = unlisted
 		}
 	}
 	return true

@@ -72,7 +72,7 @@ type batch struct {
 // waitingNotes returns the notifications that have not left for a phone, oldest first.
 func (m *Machine) waitingNotes(now time.Time, p *phone) (waiting []*target) {
 	for t := range m.targetsOf(p) {
-		unsent := t.message == nil && t.result == nil && !t.previewed
+		unsent := t.message == nil && t.result == nil && !t.note.isPreviewed()
 		if t.call.note != nil && unsent && t.call.cancelled == nil {
 			waiting = append(waiting, t)
 		}
@@ -85,10 +85,10 @@ func (m *Machine) waitingNotes(now time.Time, p *phone) (waiting []*target) {
 	pausedKeys := map[string]bool{}
 	return slices.DeleteFunc(waiting, func(t *target) bool {
 		key := t.call.sequenceKey()
-		if t.wasRefused && key != "" {
+		if t.note.wasRefused() && key != "" {
 			pausedKeys[key] = true
 		}
-		return t.wasRefused || pausedKeys[key]
+		return t.note.wasRefused() || pausedKeys[key]
 	})
 }
 
@@ -207,7 +207,7 @@ func (m *Machine) noteMessage(now time.Time, p *phone, targets []*target) *Messa
 		n := m.noteFor(now, t)
 		notes = append(notes, n)
 		if t.isMuted() {
-			t.settled = true // no push is wanted
+			t.push = pushSettled // no push is wanted
 		} else {
 			audible = append(audible, n)
 		}

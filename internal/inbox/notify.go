@@ -63,7 +63,7 @@ func (m *Machine) noteStored(now time.Time, p *phone, msg *Message, r Result) {
 		if msg.preview != nil { // the relay has the text without a push, and the preview rings for it
 			t.message = nil
 			t.result = nil
-			t.previewed = true
+			t.note.beginPreview()
 		}
 	}
 	p.preview = msg.preview
@@ -114,7 +114,7 @@ func (m *Machine) warnOfUnconfirmedPush(t *target) {
 	if t.result == nil {
 		m.addWarning(c, Warning{Problem: Delayed, Phone: p.key})
 	}
-	if c.options.RequirePush && !t.settled {
+	if c.options.RequirePush && t.push != pushSettled {
 		m.addWarning(c, Warning{Problem: PushUnknown, Phone: p.key})
 	}
 }
@@ -128,7 +128,7 @@ func (m *Machine) endNote(c *Call) {
 	for _, t := range c.targets {
 		var err error
 		switch r := t.result; {
-		case t.previewed || (r != nil && r.Err == nil):
+		case t.note.isPreviewed() || (r != nil && r.Err == nil):
 			m.warnOfUnconfirmedPush(t)
 			m.forgetNumber(t)
 			anySent = true

@@ -23,7 +23,7 @@ func (m *Machine) assignNumber(t *target) {
 	p := t.phone
 	if i := slices.IndexFunc(p.unconfirmed, func(u unconfirmedNumber) bool { return u.ID == c.note.id }); i >= 0 {
 		t.number = p.unconfirmed[i].Number
-		t.isRepeat = true
+		t.note.reuseNumber()
 		return
 	}
 	t.number = m.nextNumber(p)
@@ -55,7 +55,7 @@ func (m *Machine) forgetNumber(t *target) {
 func (m *Machine) releaseNumbers(p *phone, msg *Message) {
 	for _, t := range slices.Backward(msg.targets) {
 		isLatest := t.number != 0 && t.number == p.number
-		if isLatest && !t.call.options.Queue && !t.isRepeat {
+		if isLatest && !t.call.options.Queue && t.note != noteNumberReused {
 			m.forgetNumber(t)
 			t.number = 0
 			p.number--

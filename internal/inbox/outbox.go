@@ -165,7 +165,10 @@ func (m *Machine) requeue(now time.Time, p *phone, msg *Message, err error) {
 	refused := !errors.Is(err, ErrCancelled)
 	for _, t := range msg.targets {
 		if t.call.options.Queue && t.call.isOpen() {
-			*t = target{call: t.call, phone: t.phone, number: t.number, wasRefused: refused}
+			*t = target{call: t.call, phone: t.phone, number: t.number}
+			if refused {
+				t.note = noteRefused
+			}
 			p.refusal = err.Error()
 		}
 	}
@@ -182,7 +185,7 @@ func (m *Machine) isBusy(now time.Time) bool {
 		if !c.options.Queue {
 			return true
 		}
-		return eager && c.any(func(t *target) bool { return !t.stored() && !t.wasRefused })
+		return eager && c.any(func(t *target) bool { return !t.stored() && !t.note.wasRefused() })
 	})
 }
 
@@ -218,7 +221,7 @@ func (m *Machine) Outbox(now time.Time) OutboxStatus {
 			s.Missed = append(s.Missed, Missed{Phone: p.key, Count: p.missed})
 		}
 		for t := range m.targetsOf(p) {
-			if t.wasRefused {
+			if t.note.wasRefused() {
 				s.Refusal = p.refusal
 			}
 		}

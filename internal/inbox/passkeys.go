@@ -22,8 +22,8 @@ func (m *Machine) SetPasskey(key Key, pinned *passkey.Key) {
 	// Resend the list of open requests, which carries the passkey's id. After an outage the phone asks for it anyway.
 	p.listChanged = p.listChanged || m.connected
 	for t := range m.targetsOf(p) {
-		if t.approved && t.call.request.card.Verify {
-			t.approved = false
+		if t.request.isApproved() && t.call.request.card.Verify {
+			t.request.dropApproval()
 			t.reviseAcks(Refused)
 		}
 	}

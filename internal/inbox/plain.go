@@ -175,7 +175,7 @@ func (m *Machine) plainList(p *phone, live bool) plainList {
 			list.Clarifications = append(list.Clarifications, it)
 		}
 		list.Badge++
-		t.shownPlain = true
+		t.request.shownPlain = true
 	}
 	return list
 }

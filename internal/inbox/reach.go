@@ -58,7 +58,7 @@ func (m *Machine) scheduleQuery(now time.Time) {
 	}
 	needed := slices.ContainsFunc(m.calls, func(c *Call) bool {
 		return c.check || (!c.options.Queue && c.any(func(t *target) bool {
-			return !t.settled && m.needsReport(now, t)
+			return t.push != pushSettled && m.needsReport(now, t)
 		}))
 	})
 	at := m.query.sent.Add(queryEvery)
@@ -97,7 +97,7 @@ func (m *Machine) Queried(now time.Time, r Report, err error) {
 		m.settleReached(p, r)
 		for t := range m.targetsOf(p) {
 			switch {
-			case t.settled || !t.stored() || asked.sent.Before(t.checkAt):
+			case !t.awaitsPush() || asked.sent.Before(t.checkAt):
 			case m.awaitsEvidence(t):
 				t.recheckLater(now)
 			default:
@@ -130,7 +130,7 @@ func (m *Machine) Pushed(now time.Time, r Report) {
 		p.unreported = p.unreported[min(1, len(p.unreported)):]
 		var oldest *Message
 		for t := range m.targetsOf(p) {
-			if t.message == nil || t.settled || t.refused() {
+			if t.message == nil || t.push == pushSettled || t.refused() {
 				continue
 			}
 			pushedNote := t.call.note != nil && t.message.Urgency != UrgencyNone
@@ -190,7 +190,7 @@ func (p *phone) knownUnreachable() bool {
 // settle records that nothing more will be learned about a target's push. needed says that the phone depends on
 // that push, so that a problem becomes a warning.
 func (m *Machine) settle(t *target, needed bool) {
-	t.settled = true
+	t.push = pushSettled
 	if s := t.phone.state; needed && s.Push != "" {
 		m.addWarning(t.call, Warning{Problem: s.Push, Phone: s.Key, Reason: s.Reason})
 	}
@@ -199,9 +199,8 @@ func (m *Machine) settle(t *target, needed bool) {
 // pushKnown reports whether a notification has learned all that is worth waiting for about a target's push.
 func (m *Machine) pushKnown(now time.Time, t *target) bool {
 	p := t.phone
-	awaitsPush := !t.settled && t.stored()
 	switch {
-	case !awaitsPush || !m.link.Reports:
+	case !t.awaitsPush() || !m.link.Reports:
 		return true
 	case t.call.options.RequirePush:
 		return false // a connection that seems alive may have just died
@@ -234,7 +233,7 @@ func (m *Machine) warn(now time.Time, c *Call) error {
 		switch {
 		case m.connected && !m.link.Reports && c.options.RequirePush:
 			warn(PushUnknown)
-		case !t.settled && p.knownUnreachable():
+		case t.push != pushSettled && p.knownUnreachable():
 			m.settle(t, true)
 		}
 		if c.options.Repeat > 0 && !p.has(featureNotes, featureReminders) {

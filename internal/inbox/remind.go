@@ -94,7 +94,7 @@ func (c *Call) openedOn(p *phone) {
 	if t == nil {
 		return
 	}
-	t.opened = true
+	t.request.markOpened()
 	if c.request.needed() == 1 && t.obstacle() != NoPasskey {
 		c.request.opened = true
 	}
@@ -125,14 +125,14 @@ func (m *Machine) nextReminder(now time.Time, p *phone) *Message {
 // willRemind reports whether a request is going to ring again on a phone, unless somebody opens it first.
 func (t *target) willRemind() bool {
 	c := t.call
-	if c.request == nil || t.reminder != nil {
+	if c.request == nil || t.request.reminder != nil {
 		return false
 	}
-	if c.request.opened || t.opened || t.approved {
+	if c.request.opened || t.request.reaction != reactionNone {
 		return false
 	}
 	outlastsWait := c.deadline.IsZero() || c.deadline.Sub(c.began) > remindAfter
-	return outlastsWait && t.form == formCard && t.phone.has(featureReminders)
+	return outlastsWait && t.request.form == formCard && t.phone.has(featureReminders)
 }
 
 func (m *Machine) remindOfRequests(now time.Time, p *phone, due []*target) *Message {
@@ -142,7 +142,7 @@ func (m *Machine) remindOfRequests(now time.Time, p *phone, due []*target) *Mess
 	// The message has no targets, because its fate changes nothing for the calls.
 	msg := &Message{Kind: kindNew, Transient: true, TTL: lifetime(now, due), reminded: due}
 	for _, t := range due {
-		t.reminder = msg
+		t.request.reminder = msg
 	}
 	msg.Body = announce(now, p, due)
 	return msg

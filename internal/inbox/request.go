@@ -181,19 +181,19 @@ func (m *Machine) listWaitingRequests() {
 	used := map[*phone]int{}
 	// The first pass adds up the requests that are already listed, so that they keep their place. The second adds
 	// others.
-	for _, listed := range []bool{true, false} {
+	for _, pass := range []listing{listed, unlisted} {
 		for _, c := range m.calls {
 			for _, t := range c.targets {
-				if c.request == nil || t.form == formNotice || t.listed != listed {
+				if c.request == nil || t.request.form == formNotice || t.request.listing != pass {
 					continue
 				}
 				size := maxListSize / maxOpen
-				if t.form == formPlain {
+				if t.request.form == formPlain {
 					size = c.request.plain.size
 				}
-				if listed || used[t.phone]+size <= maxListSize {
+				if pass == listed || used[t.phone]+size <= maxListSize {
 					used[t.phone] += size
-					t.listed = true
+					t.request.listing = listed
 				}
 			}
 		}
@@ -203,10 +203,10 @@ func (m *Machine) listWaitingRequests() {
 // reviewRequest ends a request that was cancelled or can no longer be answered, with the most specific error that
 // applies. Otherwise it updates the request's warnings.
 func (m *Machine) reviewRequest(now time.Time, c *Call) {
-	shows := func(t *target) bool { return t.form != formNotice }
+	shows := func(t *target) bool { return t.request.form != formNotice }
 	// A phone that has asked for the list can have a request whose announcement is still waiting.
 	sent := c.any(func(t *target) bool {
-		fetched := t.message == nil && (t.shownPlain || t.bodySent > 0)
+		fetched := t.message == nil && (t.request.shownPlain || t.request.bodySent > 0)
 		return shows(t) && (t.stored() || fetched)
 	})
 	cannotAnswer := func(t *target) bool { return t.refused() || (!shows(t) && t.stored()) }
@@ -216,7 +216,7 @@ func (m *Machine) reviewRequest(now time.Time, c *Call) {
 		err = m.stopped
 	case c.cancelled != nil && sent:
 		err = fmt.Errorf("%w: %w", ErrUnanswered, c.cancelled)
-	case c.cancelled != nil && c.any(shows) && !c.any(func(t *target) bool { return t.listed }):
+	case c.cancelled != nil && c.any(shows) && !c.any((*target).isListed):
 		err = ErrInboxFull
 	case c.cancelled != nil:
 		err = m.unsent(c)
@@ -267,14 +267,14 @@ func (m *Machine) endRequest(now time.Time, c *Call, why string, err error) {
 		why = whyExpired
 	}
 	for _, t := range c.targets {
-		if p := t.phone; t.listed {
+		if p := t.phone; t.isListed() {
 			p.listChanged = true
 			p.ended = append(p.ended[max(0, len(p.ended)-maxEnded+1):], ended{ID: c.request.id, Why: why})
 		}
 	}
 	c.endApprovals(err)
 	m.finished = append(m.finished[max(0, len(m.finished)-maxAcks+1):], c.request.id)
-	if err != nil && c.any(func(t *target) bool { return t.listed }) {
+	if err != nil && c.any((*target).isListed) {
 		m.undecided = append(m.undecided[max(0, len(m.undecided)-maxUndecided+1):], c.request.id)
 		m.out.Save = true
 	}

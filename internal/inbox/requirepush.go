@@ -55,7 +55,7 @@ func (m *Machine) awaitsEvidence(t *target) bool {
 		return s.Push == "" || !m.pushFailedDuring(t)
 	case s.Push != "" && (!s.Online || m.pushFailedDuring(t)):
 		return false
-	case t.mayBePushed:
+	case t.push == pushPossible:
 		return false
 	}
 	// No push was reported. The phone can have the message only if it has been connected and sends no receipts.
@@ -72,7 +72,7 @@ func (m *Machine) pushFailedDuring(t *target) bool {
 func (m *Machine) notePossiblePush(p *phone) {
 	for t := range m.targetsOf(p) {
 		if t.message != nil {
-			t.mayBePushed = true
+			t.push.markPossible()
 		}
 	}
 }

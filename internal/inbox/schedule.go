@@ -112,9 +112,9 @@ func (m *Machine) nextAnnouncement(now time.Time, p *phone) *Message {
 	for t := range m.targetsOf(p) {
 		switch {
 		case t.call.request == nil || t.message != nil:
-		case t.form == formNotice:
+		case t.request.form == formNotice:
 			notices = append(notices, t)
-		case t.listed:
+		case t.isListed():
 			shown = append(shown, t)
 		}
 	}
@@ -199,7 +199,7 @@ func (m *Machine) listSent(p *phone, live bool) (list []*target) {
 	p.listChanged = false
 	p.ended = nil
 	for t := range m.targetsOf(p) {
-		if t.listed {
+		if t.isListed() {
 			list = append(list, t)
 		}
 	}

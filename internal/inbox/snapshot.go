@@ -131,7 +131,7 @@ func (m *Machine) restoreNote(now time.Time, n savedNote) {
 		t.number = n.Numbers[name]
 		if slices.Contains(n.Stored, name) {
 			t.result = &Result{}
-			t.settled = true
+			t.push = pushSettled
 		}
 	}
 }
