@@ -46,15 +46,26 @@ type JobBody struct {
 	Unanswered int `json:"r,omitempty"`
 	// Message is set in the push job of a message whose sender has given hints.
 	Message *MessagePush `json:"e,omitempty"`
+	// Shared is set in the job of a wake that stands for pushes which kept failing.
+	Shared SharedWake `json:"k,omitzero"`
 	// Due is the time that the job was scheduled for, in Unix milliseconds.
 	Due int64 `json:"u,omitempty"`
-	// Wait is the time since the previous check for a sign of life.
+	// Wait is the time since the previous check for a sign of life. In the job that takes over a shared wake,
+	// it is the pause before that wake.
 	Wait     time.Duration `json:"l,omitempty"`
 	Token    string        `json:"t,omitempty"`
 	Platform push.Platform `json:"p,omitempty"`
 	// Dialect and At are those of Conn, if it may not be open yet.
 	Dialect string    `json:"d,omitempty"`
 	At      time.Time `json:"a,omitzero"`
+}
+
+// SharedWake identifies a wake that has replaced the earlier ones of its member.
+type SharedWake struct {
+	// Number is the value that the wake has written to AttrSharedWake, or 0 if it has none.
+	Number int64 `json:"n,omitempty"`
+	// Until is when the wake is of no more use, in Unix milliseconds.
+	Until int64 `json:"u"`
 }
 
 // MessagePush holds everything needed to build the push for one stored message. It travels in the

@@ -28,17 +28,17 @@ const (
 	contentTries = 3
 	// The push of a message with hints keeps its content for hintedTries, with pauses of at most
 	// hintedRetry. So it survives an outage of a minute, and is sent within 12 s of the recovery.
+	// Only contentTries of them may go unanswered.
 	hintedTries = 12
 	hintedRetry = 8 * time.Second
 	// maxUnanswered limits the attempts that got no response, since each may have rung the phone.
-	// The last one waits for unansweredRetry, by which time the HTTP client has replaced a dead
-	// connection.
-	maxUnanswered   = 3
+	// The third waits for unansweredRetry, by which time the HTTP client has replaced a dead
+	// connection. That pause then doubles, so the attempts cover a stall of four hours.
+	maxUnanswered   = 10
 	unansweredRetry = time.Minute
 )
 
-// pushJob handles core.JobPush. It checks that the push is still needed, builds it, and then sends
-// it or, for a wake that has not been paced yet, schedules it.
+// pushJob handles core.JobPush.
 func (w *Waker) pushJob(ctx context.Context, b core.JobBody, _ int) error {
 	m, err := w.members.Get(ctx, b.Group, b.Member)
 	if err != nil || m == nil {
@@ -47,27 +47,40 @@ func (w *Waker) pushJob(ctx context.Context, b core.JobBody, _ int) error {
 	if err := w.clearPending(ctx, m, b.Due); err != nil {
 		return err
 	}
-	p := w.protocols.Of(b.Group)
-	if p.Keeper == nil || (m.Token == "" && p.PushReporter == nil) || w.liveness.isDuplicate(m, b) {
+	if isShared(b) {
+		return w.sharedWakeJob(ctx, m, b)
+	}
+	if w.liveness.isDuplicate(m, b) {
 		return nil
 	}
+	_, err = w.attempt(ctx, m, b)
+	return err
+}
+
+// attempt checks that a push is still needed, builds it, and then sends it or, for a wake that has not been paced
+// yet, schedules it. It reports whether the push has failed and will be retried.
+func (w *Waker) attempt(ctx context.Context, m *core.Member, b core.JobBody) (retried bool, _ error) {
+	p := w.protocols.Of(b.Group)
+	if p.Keeper == nil || (m.Token == "" && p.PushReporter == nil) {
+		return false, nil
+	}
 	if needless, err := w.needsNoPush(ctx, m); err != nil || needless {
-		return err
+		return false, err
 	}
 	if m.Token == "" {
 		if b.Tries == 0 {
 			w.report(ctx, m, false, w.Status(m))
 		}
-		return nil
+		return false, nil
 	}
-	n, wanted, err := notification(ctx, p, m, b)
+	n, wanted, err := w.notification(ctx, p, m, b)
 	if err != nil || !wanted {
-		return err
+		return false, err
 	}
 	n.TokenAt = m.TokenAt
 	if b.Tries >= triesWithContent(b) || push.WakesOnly(w.senderOf(n), n.Platform) {
 		if n, err = n.AsWake(); err != nil {
-			return err
+			return false, err
 		}
 	}
 	if n.Kind == push.Wake && !b.Paced {
@@ -76,12 +89,15 @@ func (w *Waker) pushJob(ctx context.Context, b core.JobBody, _ int) error {
 			b.Message = nil
 			b.Seq = 0
 		}
-		return w.paceLocked(ctx, b)
+		return false, w.paceLocked(ctx, b)
 	}
 	return w.sendOrRetry(ctx, m, n, b)
 }
 
-func notification(ctx context.Context, p *core.Protocol, m *core.Member, b core.JobBody) (push.Notification, bool, error) {
+func (w *Waker) notification(ctx context.Context, p *core.Protocol, m *core.Member, b core.JobBody) (push.Notification, bool, error) {
+	if isShared(b) {
+		return w.sharedNotification(ctx, p, m, b.Shared)
+	}
 	if b.Message != nil && p.AckKeeper != nil {
 		return p.AckKeeper.PushMessage(ctx, m, b.Seq, b.Message)
 	}
@@ -136,24 +152,30 @@ func (w *Waker) send(ctx context.Context, m *core.Member, n push.Notification) e
 	return err
 }
 
-func (w *Waker) sendOrRetry(ctx context.Context, m *core.Member, n push.Notification, b core.JobBody) error {
+func (w *Waker) sendOrRetry(ctx context.Context, m *core.Member, n push.Notification, b core.JobBody) (retried bool, _ error) {
 	outcome := w.send(ctx, m, n)
 	if outcome == nil {
 		w.liveness.pushed(ctx, m, b)
-		return w.recordAccepted(ctx, m, n.Kind, b.Seq)
+		return false, w.recordAccepted(ctx, m, n.Kind, b.Seq)
 	}
 	if ctx.Err() != nil {
-		return outcome
+		return false, outcome
 	}
 	if err := w.recordOutcome(ctx, m, false, outcome); err != nil || errors.Is(outcome, push.ErrTokenGone) {
-		return err
+		return false, err
 	}
 	w.logFailure(ctx, n, outcome)
-	b, wait, again := nextTry(b, n.Kind, outcome)
+	next, wait, again := nextTry(b, n.Kind, outcome)
 	if !again {
-		return nil
+		return false, nil
 	}
-	return w.jobs.Send(ctx, core.JobPush, b, w.env.Now().Add(wait+w.env.Jitter(wait/2)))
+	wait += w.env.Jitter(wait / 2)
+	// next.Tries also jumps to the limit if the provider rejects the content, which is no sign of an outage.
+	keepsFailing := b.Tries+1 >= triesWithContent(b) || next.Unanswered >= contentTries
+	if keepsFailing && !isShared(b) {
+		return true, w.jobs.Send(ctx, core.JobPush, asSharedWake(next, wait), time.Time{})
+	}
+	return true, w.jobs.Send(ctx, core.JobPush, next, w.env.Now().Add(wait))
 }
 
 // nextTry returns the job that retries a failed push, and the delay before it. again is false if
@@ -180,8 +202,8 @@ func nextTry(b core.JobBody, kind push.Kind, err error) (_ core.JobBody, wait ti
 		b.Tries = max(b.Tries, triesWithContent(b)) // a wake is smaller
 	case ok && f.MaybeSent:
 		b.Unanswered++
-		if b.Unanswered == maxUnanswered-1 {
-			wait = max(wait, unansweredRetry)
+		if b.Unanswered > 1 {
+			wait = max(wait, unansweredRetry<<(b.Unanswered-2))
 		}
 	}
 	return b, wait, b.Unanswered < maxUnanswered

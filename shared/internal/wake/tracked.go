@@ -48,11 +48,11 @@ func (all trackedMessages) value() table.Value {
 	return table.Bytes(raw)
 }
 
-func ifTrackedUnchanged(m *core.Member) table.Cond {
-	if v := m.Kept(core.AttrTracked); v.Kind() != 0 {
-		return table.IfEqual(core.AttrTracked, v)
+func ifKeptUnchanged(m *core.Member, name string) table.Cond {
+	if v := m.Kept(name); v.Kind() != 0 {
+		return table.IfEqual(name, v)
 	}
-	return table.IfNone(core.AttrTracked)
+	return table.IfNone(name)
 }
 
 // Track extends the update of m that stores message seq. It forgets old tracked messages, and tracks the new one
@@ -68,7 +68,7 @@ func Track(update *table.Op, m *core.Member, seq int64, tag uint64, now time.Tim
 	if tag != 0 {
 		kept = append(kept, trackedMessage{Tag: tag, Seq: seq, StoredAt: uint32(now.Unix())})
 	}
-	update.Conds = append(update.Conds, ifTrackedUnchanged(m))
+	update.Conds = append(update.Conds, ifKeptUnchanged(m, core.AttrTracked))
 	if len(kept) == 0 {
 		update.Remove = append(update.Remove, core.AttrTracked)
 		return
@@ -151,7 +151,7 @@ func (w *Waker) recordAccepted(ctx context.Context, m *core.Member, kind push.Ki
 func (w *Waker) savePushed(ctx context.Context, m *core.Member, numbers []int64) error {
 	for range w.env.Retry.Attempts(ctx) {
 		set := table.Attrs{core.AttrTracked: withPushed(m, numbers)}
-		_, err := w.env.Table.Write(ctx, m.WriteOp(set, m.IfLane(), ifTrackedUnchanged(m)))
+		_, err := w.env.Table.Write(ctx, m.WriteOp(set, m.IfLane(), ifKeptUnchanged(m, core.AttrTracked)))
 		if !sometimes.True(errors.Is(err, table.ErrCondition), "relay: the tracked messages changed during a push") {
 			return err
 		}

@@ -6,8 +6,9 @@
 //   - Each attempt reads the current state. A member that is connected and answers, or for which
 //     nothing is stored any more, gets no push.
 //   - A failed push is retried with back-off for as long as something is stored. After a few
-//     failures a push with content becomes a wake, so that the end of an outage causes no storm. A
-//     push that went out and got no answer may have rung, so it is repeated only twice.
+//     failures it becomes a wake that replaces the member's earlier ones (shared.go), so that the end
+//     of an outage rings once. A push that went out and got no answer may have rung, so there are ten
+//     such attempts at most.
 //   - The outcome of each attempt goes to the protocol's [core.PushReporter]. It is written to the
 //     member item only if it differs from the last, or if the message is tracked (tracked.go).
 //   - The job of a wake is sent before its time is written, so a crash in between causes a
@@ -182,11 +183,15 @@ func (w *Waker) pace(ctx context.Context, m *core.Member, b core.JobBody) error 
 	if err := w.jobs.Send(ctx, core.JobPush, b, at); err != nil {
 		return err
 	}
-	_, err := w.env.Table.Write(ctx, wakeOp(m, at, at.After(now)))
+	w.recordWake(ctx, m, at, at.After(now))
+	return nil
+}
+
+func (w *Waker) recordWake(ctx context.Context, m *core.Member, at time.Time, pending bool) {
+	_, err := w.env.Table.Write(ctx, wakeOp(m, at, pending))
 	if err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "relay: a member changed before its wake was noted") {
 		w.env.Log.ErrorContext(ctx, "failed to record a wake", "error", err)
 	}
-	return nil
 }
 
 // paceLocked calls pace under the member's lock with a freshly read item, so that concurrent jobs

@@ -214,19 +214,6 @@ func TestRetriesKeepTheContentAndEndWithTheTTL(t *testing.T) {
 	})
 }
 
-func TestAPushWithoutAnAnswerIsRepeatedTwice(t *testing.T) {
-	inBubble(t, func(t *testing.T, w *world) {
-		w.Loud = true
-		h, agent := w.ackingNamespace(1)
-		w.Pushes.Answer(func(push.Notification) error {
-			return &push.Failure{Cause: push.Unavailable, Provider: "Web Push", Reason: "no answer in time", MaybeSent: true}
-		})
-		agent.store(h.phones[0])
-		w.Sleep(time.Hour)
-		w.wantPushCount(3)
-	})
-}
-
 func TestWhatLeavesAFullMailboxFirst(t *testing.T) {
 	// held lists the hints of the messages in the full mailbox, oldest first. leaving has their indexes in the
 	// order of eviction.

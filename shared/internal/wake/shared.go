@@ -1,0 +1,119 @@
+package wake
+
+import (
+	"context"
+	"errors"
+	"math"
+	"time"
+
+	"blindpost/shared/base/clock"
+	"blindpost/shared/base/sometimes"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/push"
+	"blindpost/shared/table"
+)
+
+// The pushes to a member that keep failing share one wake, so that the end of an outage rings once. Each becomes a
+// wake that takes the next number from the member item, and a wake ends when it finds a higher number there. So the
+// newest survives, with its own pause and count. It inherits only the latest deadline; all wakes are equally urgent.
+//
+// No push ever ends in favour of an older wake, whose job may have died with a process.
+
+// asSharedWake returns the job with which the failed push b takes over the member's shared wake, and then waits.
+// That needs a job of its own: if b took the number and crashed, its next run could find its message expired, and
+// would drop the wakes that it had replaced.
+func asSharedWake(b core.JobBody, wait time.Duration) core.JobBody {
+	// A push without hints may stand for any stored message, so only the mailbox can end it.
+	b.Shared = core.SharedWake{Until: math.MaxInt64}
+	if b.Message != nil {
+		b.Shared.Until = b.Message.Until
+		b.Message = nil
+	}
+	b.Wait = wait
+	return b
+}
+
+func isShared(b core.JobBody) bool { return b.Shared != core.SharedWake{} }
+
+// sharedWakeJob is the part of pushJob for a shared wake.
+func (w *Waker) sharedWakeJob(ctx context.Context, m *core.Member, b core.JobBody) error {
+	if b.Wait > 0 {
+		return w.scheduleSharedWake(ctx, m, b)
+	}
+	if b.Shared.Number != 0 && b.Shared.Number < m.Kept(core.AttrSharedWake).Num() {
+		return nil
+	}
+	if !b.Paced && !wakePending(m) {
+		w.recordWake(ctx, m, w.env.Now(), false)
+	}
+	b.Paced = true
+	retried, err := w.attempt(ctx, m, b)
+	if err == nil && !retried {
+		w.endSharedWake(ctx, m, b.Shared.Number)
+	}
+	return err
+}
+
+// scheduleSharedWake keeps the wake interval like pace, but does not mark the wake as pending. A new message would
+// otherwise rely on this wake, and inherit its pause and count.
+func (w *Waker) scheduleSharedWake(ctx context.Context, m *core.Member, b core.JobBody) error {
+	now := w.env.Now()
+	interval := w.env.Limits().WakeInterval
+	at := now.Add(b.Wait)
+	if turn := clock.Bounded(wakeAt(m), now, interval).Add(interval); !b.Paced && turn.After(at) {
+		at = turn
+	}
+	b.Wait = 0
+	b.Shared = w.replaceSharedWake(ctx, m, b.Shared.Until)
+	return w.jobs.Send(ctx, core.JobPush, b, at)
+}
+
+// replaceSharedWake returns a wake that replaces the member's earlier ones. If the table fails, that wake gets no
+// number and goes on beside the others, because a second ring is better than none.
+func (w *Waker) replaceSharedWake(ctx context.Context, m *core.Member, until int64) core.SharedWake {
+	var err error
+	for range w.env.Retry.Attempts(ctx) {
+		last := m.Kept(core.AttrSharedWake).Num()
+		until = max(until, m.Kept(core.AttrSharedUntil).Num())
+		set := table.Attrs{core.AttrSharedWake: table.Number(last + 1), core.AttrSharedUntil: table.Number(until)}
+		_, err = w.env.Table.Write(ctx, m.WriteOp(set, m.IfLane(), ifKeptUnchanged(m, core.AttrSharedWake)))
+		if err == nil {
+			return core.SharedWake{Number: last + 1, Until: until}
+		}
+		if !sometimes.True(errors.Is(err, table.ErrCondition), "relay: two pushes took over the shared wake at once") {
+			break
+		}
+		latest, readErr := w.members.Get(ctx, m.Group, m.Key)
+		if readErr != nil || latest == nil {
+			err = readErr
+			break
+		}
+		m = latest
+	}
+	if err != nil {
+		w.env.Log.WarnContext(ctx, "failed to record a shared wake", "error", err)
+	}
+	return core.SharedWake{Until: until}
+}
+
+// endSharedWake deletes the deadline of a wake that has ended. If that fails, the next outage's wake inherits the
+// deadline, which is better than failing the job and ringing again.
+func (w *Waker) endSharedWake(ctx context.Context, m *core.Member, number int64) {
+	op := m.WriteOp(nil, m.IfLane(), table.IfEqual(core.AttrSharedWake, table.Number(number)))
+	op.Remove = []string{core.AttrSharedUntil}
+	_, err := w.env.Table.Write(ctx, op)
+	if err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "relay: a wake ended that was not the shared one") {
+		w.env.Log.WarnContext(ctx, "failed to record the end of a shared wake", "error", err)
+	}
+}
+
+// sharedNotification builds a shared wake. It names no message to the keeper, because it stands for several.
+func (w *Waker) sharedNotification(ctx context.Context, p *core.Protocol, m *core.Member, s core.SharedWake) (push.Notification, bool, error) {
+	left := time.UnixMilli(s.Until).Sub(w.env.Now())
+	if left <= 0 {
+		return push.Notification{}, false, nil
+	}
+	n, wanted, err := p.Keeper.Push(ctx, m, 0)
+	n.TTL = min(n.TTL, left)
+	return n, wanted, err
+}
