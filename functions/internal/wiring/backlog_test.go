@@ -154,15 +154,20 @@ func storeBacklog(t *testing.T, h *stack, config skald.Config) (_ *skald.Client,
 	defer cancel()
 	agent, phone := pairPhone(ctx, t, h, config)
 	for i := range backlogLength {
-		filler := make([]byte, backlogFiller)
-		rand.Read(filler)
-		payload, err := agent.NewPayload(skald.Kind(fmt.Sprint("note", i)), map[string][]byte{"filler": filler})
-		must(t, err)
-		must(t, agent.Send(ctx, phone.Identity().PublicKey(), payload, false))
-		kinds = append(kinds, payload.Kind)
+		kind := skald.Kind(fmt.Sprint("note", i))
+		sendWithFiller(ctx, t, agent, phone, kind)
+		kinds = append(kinds, kind)
 	}
 	time.Sleep(time.Second)
 	return phone, kinds
+}
+
+func sendWithFiller(ctx context.Context, t *testing.T, agent *skald.Agent, phone *skald.Client, kind skald.Kind) {
+	filler := make([]byte, backlogFiller)
+	rand.Read(filler)
+	payload, err := agent.NewPayload(kind, map[string][]byte{"filler": filler})
+	must(t, err)
+	must(t, agent.Send(ctx, phone.Identity().PublicKey(), payload, false))
 }
 
 // enlargeMessage makes a stored message too large for API Gateway, as one is that came through the binary front.

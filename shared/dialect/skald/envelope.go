@@ -67,7 +67,7 @@ func (d *Dialect) ackedFrame(ctx context.Context, c *core.Conn, f *skaldpb.Relay
 		kind = "envelope"
 	}
 	if ack := f.GetAck(); ack != 0 {
-		err = d.Acknowledge(ctx, c, int64(min(ack, math.MaxInt64)))
+		err = d.handleAck(ctx, c, int64(min(ack, math.MaxInt64)), e)
 	}
 	if err != nil || env == nil {
 		return kind, o, err
@@ -77,6 +77,21 @@ func (d *Dialect) ackedFrame(ctx context.Context, c *core.Conn, f *skaldpb.Relay
 		return kind, o, err
 	}
 	return kind, o, d.envelope(ctx, c, env, e)
+}
+
+// handleAck applies the acknowledgement in the frame e.
+//
+// An earlier delivery of e may have resumed a paused drain and then failed, and nothing else would continue that drain.
+// The numbers do not show this: the peer is ahead of the saved position both after a failed drain and after every
+// ordinary message. Drain does nothing for a member whose backlog has been posted.
+func (d *Dialect) handleAck(ctx context.Context, c *core.Conn, through int64, e gateway.FrameEvent) error {
+	if err := d.Acknowledge(ctx, c, through); err != nil {
+		return err
+	}
+	if !e.Redelivered || c.Drain.Paused != 0 {
+		return nil
+	}
+	return d.Drain(ctx, c)
 }
 
 // envelope handles the entries of an envelope in order, and posts their results.
