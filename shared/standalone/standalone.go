@@ -19,6 +19,7 @@ import (
 	"runtime"
 	"strconv"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/oklog/ulid/v2"
@@ -97,10 +98,11 @@ func Open(cfg Config) (*Node, error) {
 	n.mem.Decoded = file.Decoded
 	n.pushes = &pushRouter{Observer: jobObserver(cfg.Metrics)}
 	n.jobs = local.New(local.Options{
-		Handler:  n.runJob,
-		Now:      cfg.Now,
-		Log:      cfg.Log,
-		Observer: n.pushes,
+		Handler:    n.runJob,
+		KeepTrying: n.isStorageFailure,
+		Now:        cfg.Now,
+		Log:        cfg.Log,
+		Observer:   n.pushes,
 	})
 	n.pushes.Queue = n.jobs
 	// Pushes queued by crash recovery wait until Open returns, because no phone can connect before then.
@@ -117,7 +119,7 @@ func Open(cfg Config) (*Node, error) {
 		return n.runJob(ctx, j)
 	}
 	n.pushes.pushQueue = local.New(local.Options{
-		Handler: runPush, Workers: pushWorkers, Now: cfg.Now, Log: cfg.Log, Observer: n.pushes,
+		Handler: runPush, KeepTrying: n.isStorageFailure, Workers: pushWorkers, Now: cfg.Now, Log: cfg.Log, Observer: n.pushes,
 	})
 	o := relay.Options{
 		Table:  n.tables(cfg),
@@ -256,10 +258,23 @@ func (n *Node) runJob(ctx context.Context, j queue.Job) error {
 	switch {
 	case err == nil:
 		n.pushes.done(j.Kind)
+	case j.Attempt > local.DefaultMaxAttempts: // jobs that wait for the disk must not fill it with their log
 	case j.Kind != relay.JobPush && ctx.Err() == nil: // push failures are counted, and may concern only one phone
 		n.log.ErrorContext(ctx, "a job failed, and is tried again unless it was the last attempt", "kind", j.Kind, "attempt", j.Attempt, "error", err)
 	}
 	return err
+}
+
+// isStorageFailure reports whether a job has failed because the database takes no writes. Such a job must outlast
+// the outage, because nothing else sends its push or takes its member offline.
+//
+// Both checks are needed: the small write of a probe may still fit on a full disk, and bbolt reports some errors
+// of the operating system only as text.
+func (n *Node) isStorageFailure(ctx context.Context, err error) bool {
+	if _, ok := errors.AsType[syscall.Errno](err); ok || errors.Is(err, table.ErrFull) {
+		return true
+	}
+	return n.health.check(ctx, n.now(), n.probe) != nil
 }
 
 // ready returns an error if the relay shuts down or the database accepts no write.

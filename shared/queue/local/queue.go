@@ -63,6 +63,9 @@ type Options struct {
 	Workers int
 	// MaxAttempts is how often a job is tried before it is dropped; 0 means DefaultMaxAttempts.
 	MaxAttempts int
+	// KeepTrying, if set, gets the error of a job that has used up MaxAttempts. The job is tried
+	// again for as long as it returns true.
+	KeepTrying func(context.Context, error) bool
 	// Backoff is how long to wait after the given failed attempt, counting
 	// from 1; the default doubles from half a second to a minute.
 	Backoff func(attempt int) time.Duration
@@ -90,6 +93,7 @@ type Queue struct {
 	handler     queue.Handler
 	maxWorkers  int
 	maxAttempts int32
+	keepTrying  func(context.Context, error) bool
 	backoff     func(int) time.Duration
 	clock       func() time.Time
 	log         *slog.Logger
@@ -133,6 +137,7 @@ func New(o Options) *Queue {
 		handler:     o.Handler,
 		maxWorkers:  o.Workers,
 		maxAttempts: int32(min(o.MaxAttempts, math.MaxInt32)),
+		keepTrying:  o.KeepTrying,
 		backoff:     o.Backoff,
 		clock:       o.Now,
 		log:         o.Log,
@@ -147,6 +152,9 @@ func New(o Options) *Queue {
 	}
 	if q.maxAttempts <= 0 {
 		q.maxAttempts = DefaultMaxAttempts
+	}
+	if q.keepTrying == nil {
+		q.keepTrying = func(context.Context, error) bool { return false }
 	}
 	if q.backoff == nil {
 		q.backoff = func(attempt int) time.Duration { return backoff.After(attempt, 500*time.Millisecond, time.Minute) }

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"errors"
 	"time"
 
 	"blindpost/shared/base/panics"
@@ -151,15 +152,17 @@ func (q *Queue) next() (entry, time.Time, bool) {
 	return e, q.wall.Add(e.due - now), true
 }
 
+var errGoexit = errors.New("the handler has ended its goroutine")
+
 // attempt runs the handler once. A panic or a Goexit is a failed attempt.
 func (q *Queue) attempt(e entry, at time.Time) {
 	start := time.Now()
-	failed := true
+	err := errGoexit
 	defer func() {
-		q.observer.JobRun(e.kind, int(e.attempt), time.Since(start), failed)
-		q.finish(e, failed)
+		q.observer.JobRun(e.kind, int(e.attempt), time.Since(start), err != nil)
+		q.finish(e, err)
 	}()
-	failed = q.handle(e, at) != nil
+	err = q.handle(e, at)
 }
 
 func (q *Queue) handle(e entry, at time.Time) (err error) {
@@ -177,11 +180,11 @@ func (q *Queue) handle(e entry, at time.Time) (err error) {
 }
 
 // finish ends an attempt: the job is done, dead, or retried.
-func (q *Queue) finish(e entry, failed bool) {
+func (q *Queue) finish(e entry, err error) {
 	switch {
-	case !failed:
+	case err == nil:
 		q.settle(e, false)
-	case e.attempt >= q.maxAttempts:
+	case e.attempt >= q.maxAttempts && !q.keepTrying(q.ctx, err):
 		q.observer.JobDead(e.kind)
 		q.log.Error("job abandoned after its last attempt", "kind", e.kind, "attempts", e.attempt)
 		q.settle(e, true)
