@@ -45,10 +45,15 @@ type DeskOptions struct {
 
 // Desk runs an Agentknock device, the phone that answers requests. Across reconnects it ignores duplicates of the
 // messages that it has accepted, and resends its responses until the relay has them.
+//
+// Responses and changes of a client's state are sent in the order of the calls, each after the relay has answered the
+// one before. Stop sends those that still wait, if there is a connection.
 type Desk struct {
 	reconnector
 	device *Device
 	o      DeskOptions
+	// writing is a semaphore that is held while an operation is chosen and written. It is taken before mu.
+	writing chan struct{}
 
 	mu       sync.Mutex
 	seen     recent.Set[messageID]
@@ -56,6 +61,7 @@ type Desk struct {
 	changes  []*change
 	caughtUp bool // caught_up has arrived on this connection
 	push     string
+	pacing   pacing
 }
 
 // messageID identifies a message.
@@ -63,49 +69,35 @@ type messageID struct{ client, request, kind string }
 
 // outgoing tracks one response. acked means that the relay has it, and received that the client has it.
 type outgoing struct {
-	frame           Frame
+	operation
 	acked, received bool
 	err             error
 }
 
 // change is a requested change of a client state.
 type change struct {
-	frame Frame
-	// again says that it was also requested on an earlier connection.
-	again bool
-	done  bool
-	err   error
+	operation
+	done bool
+	err  error
 }
 
 // Start runs the device until Stop.
 func (d *Device) Start(ctx context.Context, o DeskOptions) *Desk {
-	k := &Desk{device: d, o: o, seen: recent.Set[messageID]{Keep: keepSeen}}
+	k := &Desk{device: d, o: o, writing: make(chan struct{}, 1), seen: recent.Set[messageID]{Keep: keepSeen}}
 	k.pause = o.Pause
 	k.stopOnRefusal = o.Impatient
-	k.dial = func(ctx context.Context) (*Conn, error) { return d.Dial(ctx, Options{CloseNotice: true}) }
-	k.framesToResend = k.unconfirmed
+	k.dial = func(ctx context.Context) (*Conn, error) {
+		return d.Dial(ctx, Options{CloseNotice: true, onArrival: k.watchForAnswer})
+	}
+	k.handleOpen = k.startSending
+	k.handleLoss = k.stopSending
+	k.handleStop = func(c *Conn) {
+		k.stopSending()
+		sendOn(c, k.takeUnsent()...)
+	}
 	k.handleFrame = k.onFrame
 	k.start(ctx)
 	return k
-}
-
-// unconfirmed are the frames to repeat on a new connection.
-func (d *Desk) unconfirmed() (again []Frame) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.caughtUp = false
-	for _, s := range d.changes {
-		s.again = true
-		again = append(again, s.frame)
-	}
-	for _, o := range d.out {
-		if o.acked {
-			again = append(again, Frame{Type: Resume, ClientID: o.frame.ClientID, RequestID: o.frame.RequestID})
-		} else {
-			again = append(again, o.frame)
-		}
-	}
-	return again
 }
 
 func (d *Desk) onFrame(c *Conn, f Frame) {
@@ -172,9 +164,10 @@ func (d *Desk) forget() {
 	d.out = slices.DeleteFunc(d.out, func(o *outgoing) bool { return o.err != nil || o.received })
 }
 
-// settle completes the oldest pending change for which fits returns true. SetClientState then returns err.
+// settle completes the oldest pending change for which fits returns true, unless it has never been sent.
+// SetClientState then returns err.
 func (d *Desk) settle(fits func(*change) bool, err error) {
-	if i := slices.IndexFunc(d.changes, fits); i >= 0 {
+	if i := slices.IndexFunc(d.changes, fits); i >= 0 && d.changes[i].sends > 0 {
 		d.changes[i].done = true
 		d.changes[i].err = err
 		d.changes = slices.Delete(d.changes, i, i+1)
@@ -186,7 +179,7 @@ func (d *Desk) settle(fits func(*change) bool, err error) {
 // effect.
 func (d *Desk) refused(f Frame) {
 	var err error
-	if len(d.changes) > 0 && !(d.changes[0].again && f.Code == "INVALID_CLIENT_STATE") {
+	if len(d.changes) > 0 && !(d.changes[0].sends > 1 && f.Code == "INVALID_CLIENT_STATE") {
 		err = &RelayError{f}
 	}
 	d.settle(func(*change) bool { return true }, err)
@@ -230,14 +223,15 @@ type Answer struct {
 	o *outgoing
 }
 
-// Respond publishes a response.
+// Respond publishes a response, or queues it behind earlier ones. [Answer.Accepted] tells when the relay has it.
 func (d *Desk) Respond(clientID, requestID string, payload json.RawMessage) *Answer {
-	f := Frame{Type: Message, ClientID: clientID, RequestID: requestID, Kind: Response, Payload: payload}
-	o := &outgoing{frame: f}
+	f := Frame{Type: Message, ClientID: clientID, RequestID: requestID, Kind: Response, Payload: slices.Clone(payload)}
+	o := &outgoing{operation: operation{frame: f}}
 	d.mu.Lock()
+	d.pacing.putLast(&o.operation)
 	d.out = append(d.out, o)
 	d.mu.Unlock()
-	d.send(f)
+	d.sendNext()
 	return &Answer{d, o}
 }
 
@@ -264,11 +258,13 @@ func (a *Answer) until(ctx context.Context, what string, ok func() bool) error {
 
 // SetClientState requests a state of a client and waits until the relay confirms it.
 func (d *Desk) SetClientState(ctx context.Context, clientID, state string) error {
-	s := &change{frame: Frame{Type: SetClientState, ClientID: clientID, State: state}}
+	f := Frame{Type: SetClientState, ClientID: clientID, State: state}
+	s := &change{operation: operation{frame: f}}
 	d.mu.Lock()
+	d.pacing.putLast(&s.operation)
 	d.changes = append(d.changes, s)
 	d.mu.Unlock()
-	d.send(s.frame)
+	d.sendNext()
 	return d.until(ctx, "client_state", func() (bool, error) {
 		d.mu.Lock()
 		defer d.mu.Unlock()

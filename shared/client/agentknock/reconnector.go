@@ -33,8 +33,11 @@ const (
 // reconnects until the relay refuses the peer for good.
 type reconnector struct {
 	dial func(context.Context) (*Conn, error)
-	// framesToResend returns what is sent on each new connection before the first read.
-	framesToResend func() []Frame
+	// handleOpen is called for each new connection before the first read, and resends what is unconfirmed.
+	handleOpen func(*Conn)
+	// handleLoss, if set, is called after a connection has been lost, and handleStop before Stop closes one.
+	handleLoss func()
+	handleStop func(*Conn)
 	// handleFrame is called for each frame.
 	handleFrame func(*Conn, Frame)
 	// pause is the first wait before dialling again.
@@ -128,16 +131,10 @@ func (k *reconnector) serve(ctx context.Context, c *Conn) error {
 			k.resetBackoff.Store(true)
 		}
 		k.conn.Store(nil)
-		if ctx.Err() != nil {
-			c.Close()
-		} else {
-			c.Drop()
-		}
+		k.end(ctx, c)
 		k.notify()
 	}()
-	for _, f := range k.framesToResend() {
-		_ = c.Send(context.Background(), f)
-	}
+	k.handleOpen(c)
 	k.opens.Add(1)
 	k.notify()
 	for {
@@ -154,6 +151,21 @@ func (k *reconnector) serve(ctx context.Context, c *Conn) error {
 			c.Drop()
 		}
 		k.notify()
+	}
+}
+
+// end closes a connection if the reconnector is stopping, and otherwise drops it.
+func (k *reconnector) end(ctx context.Context, c *Conn) {
+	if ctx.Err() != nil {
+		if k.handleStop != nil {
+			k.handleStop(c)
+		}
+		c.Close()
+		return
+	}
+	c.Drop()
+	if k.handleLoss != nil {
+		k.handleLoss()
 	}
 }
 
@@ -198,10 +210,13 @@ func (k *reconnector) until(ctx context.Context, what string, ok func() (bool, e
 	}
 }
 
-// send sends a frame if there is a connection. It ignores failures, because framesToResend returns every
-// unconfirmed frame for the next connection.
-func (k *reconnector) send(f Frame) {
-	if c := k.conn.Load(); c != nil {
+// sendOn sends frames unless c is nil. It ignores failures, because the next connection repeats every
+// unconfirmed frame.
+func sendOn(c *Conn, frames ...Frame) {
+	if c == nil {
+		return
+	}
+	for _, f := range frames {
 		_ = c.Send(context.Background(), f)
 	}
 }

@@ -51,7 +51,7 @@ func (c *Client) Start(ctx context.Context, o SessionOptions) *Session {
 		}
 		return c.Dial(ctx, Options{CloseNotice: true})
 	}
-	s.framesToResend = s.unconfirmed
+	s.handleOpen = func(c *Conn) { sendOn(c, s.unconfirmed()...) }
 	s.handleFrame = s.onFrame
 	s.start(ctx)
 	return s
@@ -68,6 +68,7 @@ type Exchange struct {
 	delivered  bool
 	response   json.RawMessage
 	answered   bool            // the response has arrived and was acknowledged
+	ackedOn    *Conn           // the connection on which that happened last
 	completion json.RawMessage // nil once the relay has it
 	completed  bool
 	err        error
@@ -80,7 +81,7 @@ func (s *Session) Begin(requestID string, payload json.RawMessage) *Exchange {
 	s.mu.Lock()
 	s.track(x)
 	s.mu.Unlock()
-	s.send(x.frame(Request, payload))
+	sendOn(s.conn.Load(), x.frame(Request, payload))
 	return x
 }
 
@@ -115,14 +116,21 @@ func (x *Exchange) frame(kind string, payload json.RawMessage) Frame {
 	return Frame{Type: Message, ClientID: x.s.client.ID, RequestID: x.id, Kind: kind, Payload: payload}
 }
 
+func (x *Exchange) ackFrame() Frame {
+	return Frame{Type: Ack, ClientID: x.s.client.ID, RequestID: x.id, Kind: Response}
+}
+
+// mayOweAck reports whether a new connection has to acknowledge the response again. The relay does not confirm an
+// acknowledgement.
+func (x *Exchange) mayOweAck() bool { return x.response != nil && x.err == nil && !x.completed }
+
 // unconfirmed are the frames to repeat on a new connection.
 func (s *Session) unconfirmed() (again []Frame) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, x := range s.order {
-		if x.response != nil && x.err == nil && !x.completed {
-			// The relay does not confirm an acknowledgement, so it is repeated.
-			again = append(again, Frame{Type: Ack, ClientID: s.client.ID, RequestID: x.id, Kind: Response})
+		if x.mayOweAck() {
+			again = append(again, x.ackFrame())
 		}
 		switch {
 		case x.err != nil || x.completed:
@@ -146,6 +154,7 @@ func (s *Session) onFrame(c *Conn, f Frame) {
 	if ack {
 		_ = c.Send(context.Background(), Frame{Type: Ack, ClientID: f.ClientID, RequestID: f.RequestID, Kind: f.Kind})
 		s.mu.Lock()
+		x.ackedOn = c
 		x.answered = true // a completion may only come after the ack
 		s.mu.Unlock()
 	}
@@ -246,7 +255,13 @@ func (x *Exchange) Complete(ctx context.Context, payload json.RawMessage) error 
 			x.s.track(x)
 		}
 	}
+	c := x.s.conn.Load()
+	needsAck := x.mayOweAck() && x.ackedOn != c
 	x.s.mu.Unlock()
-	x.s.send(x.frame(Completion, payload))
+	if needsAck {
+		// A completion that precedes the ack discards the response, and the device gets no receipt.
+		sendOn(c, x.ackFrame())
+	}
+	sendOn(c, x.frame(Completion, payload))
 	return x.until(ctx, "the acknowledgement", func() bool { return x.completed })
 }
