@@ -17,7 +17,27 @@ const (
 	excusePastEnd  = "the end of the connection overtook the frame"
 	excuseGap      = "a gap in the deliveries stayed, and the peer connected again"
 	excuseOvertake = "two connections of a sender were handled at once"
+	excuseListed   = "a posted ClientPaired was confirmed by the first list with its key"
 )
+
+// confirmsByList reports whether t handles an Authorize that the functions take as proof that the agent has read
+// the ClientPaired e. The agent may have known the key from elsewhere.
+func (w *world) confirmsByList(t *engine.Task, e *entry) bool {
+	list := frameOf(t)
+	if e.paired == nil || list == nil || !list.listed[e.paired] {
+		return false
+	}
+	k := connectionOf(t)
+	m := w.model.memberOf(e.paired)
+	isNewPhone := m != nil && m.status == "pending" && !m.again
+	wasPosted := !k.acks && e.sent && slices.Contains(e.handed, k.sock.ID)
+	for _, previous := range slices.Backward(k.lists) {
+		if previous != list {
+			return isNewPhone && wasPosted && !previous.listed[e.paired]
+		}
+	}
+	return false // it is the connection's first list
+}
 
 // misdated reports whether a clock jump can make the relay believe that the peer was active after e was
 // posted, although it was not. On Lambda the relay takes such activity as proof of delivery, and deletes the

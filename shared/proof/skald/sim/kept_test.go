@@ -54,4 +54,6 @@ var kept = []uint64{
 	7713747527,          // an Auth comes again after its phone has paired anew: TestAuthThatComesAgainAfterAPairing
 	5000048,             // a copy arrives during a drain: TestCopyStartsNoSecondDrain
 	5005425,             // a list names a phone while it pairs: TestAuthorizeKeepsAnUnpostedNotice
+	7012806,             // a limit: a list names a phone whose ClientPaired was posted and not read
+	7009559,             // the model: an ONLINE expires during a drain, so OFFLINE comes twice
 }

@@ -48,7 +48,7 @@ func (w *world) entryPut(t *engine.Task, l *lane, o *table.Op) {
 			w.e.Violate(propPresence, "%v has bound a frame to %s, but %v is connected by %q", t, e.conn, l.peer, m.conn)
 		}
 		if e.msg == nil {
-			w.observeNotice(t, l.peer, data)
+			w.observeNotice(t, e, data)
 		}
 		return
 	}
@@ -125,6 +125,8 @@ func (w *world) entryDeleted(t *engine.Task, l *lane, seq int64) {
 		w.excuseLoss(e, excuseAtCap)
 	case functions && e.conn == "" && e.sent && w.misdated(e):
 		w.excuseLoss(e, excuseClock)
+	case functions && w.confirmsByList(t, e):
+		w.excuseLoss(e, excuseListed)
 	case frameOf(t).carries(e.msg) && !e.msg.accepted && w.mayRefuse(t, e.msg):
 		// An earlier attempt stored it and then failed. This attempt refuses it, and withdraws the entry.
 		e.msg.entries = slices.DeleteFunc(e.msg.entries, func(o *entry) bool { return o == e })

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
 	"blindpost/shared/proof/engine"
 	"blindpost/shared/table"
@@ -74,6 +75,7 @@ type entry struct {
 	conn     gateway.Conn
 	expires  time.Time
 	put      int            // the step at which it was stored
+	putAfter time.Time      // for a presence event, when the handler that stored it began, by the relay's clock
 	posted   bool           // a post to a connection without acknowledgements was attempted
 	sent     bool           // the front has taken it
 	handed   []gateway.Conn // to whom it was posted
@@ -81,6 +83,8 @@ type entry struct {
 	lapsed   bool           // it had expired before the clock was set
 	misdated bool           // see world.misdated
 	posters  []*engine.Task
+	// presence is the event that the entry holds, until its expiry has explained a repeated event.
+	presence *skaldpb.PresenceEvent
 }
 
 // group mirrors what is known of a namespace in the relay.

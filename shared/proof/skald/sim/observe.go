@@ -287,13 +287,16 @@ func (w *world) messagePosted(t *engine.Task, k *connection, f *skaldpb.Message,
 }
 
 // observeNotice checks a frame of the relay itself that waits in a mailbox.
-func (w *world) observeNotice(t *engine.Task, to *peer, data []byte) {
+func (w *world) observeNotice(t *engine.Task, e *entry, data []byte) {
+	to := e.lane.peer
 	var f skaldpb.RelayFrame
 	if proto.Unmarshal(data, &f) != nil {
 		w.e.Violate("frames", "%v stores a notice for %v that cannot be decoded", t, to)
 		return
 	}
 	if p := f.GetPresenceEvent(); p != nil {
+		e.presence = p
+		e.putAfter = t.At
 		if m := w.model.memberOf(to); m != nil {
 			w.presencePosted(t, w.connection(m.conn), p)
 		}

@@ -192,9 +192,26 @@ func (p *peer) gotPresence(k *connection, f *skaldpb.PresenceEvent) {
 	online := f.GetStatus() == skaldpb.Status_STATUS_ONLINE
 	if was, told := k.view[other]; told && was == online && w.e.Plan.Mode == engine.OneProcess && w.handlerFaults == 0 && !other.cutOff && !w.e.Leapt(transientTTL) {
 		// (After a leap of the clock, what came between may have expired while it waited.)
-		w.e.Violate(propPresence, "%v is told twice in a row that %v is %s", k, other, onOff(online))
+		if between := k.expiredOpposite(f); between != nil {
+			between.presence = nil
+		} else {
+			w.e.Violate(propPresence, "%v is told twice in a row that %v is %s", k, other, onOff(online))
+		}
 	}
 	k.view[other] = online
+}
+
+// expiredOpposite returns a presence event that says the opposite of f and has expired while it waited for k, or nil.
+func (k *connection) expiredOpposite(f *skaldpb.PresenceEvent) *entry {
+	for _, e := range k.world.model.entries {
+		isOpposite := bytes.Equal(e.presence.GetPubkey(), f.GetPubkey()) && e.presence.GetStatus() != f.GetStatus()
+		wasMissed := e.conn == k.sock.ID && len(e.handed) == 0
+		hasWaited := k.world.e.Now().Sub(e.putAfter) >= transientTTL
+		if isOpposite && wasMissed && hasWaited {
+			return e
+		}
+	}
+	return nil
 }
 
 func onOff(online bool) string {
