@@ -191,7 +191,7 @@ export class Client {
         continue;
       }
       await this.#inTurn(async () => {
-        if (this.digits === digits) await this.#runner?.markRead(key);
+        if (this.digits === digits) this.#runner?.markRead(key);
       });
     }
     this.#delivering.delete(digits);

@@ -131,7 +131,7 @@ export class Client {
   setPushToken(service: PushService, token: string): Promise<void>;
   /**
    * Stops the client. The pairing and the unsent messages of all earlier calls of `send` stay in the store. Those
-   * calls reject with `unconfirmed`.
+   * calls reject with `unconfirmed`. An incoming message that is still being saved is not acknowledged, so the relay pushes it.
    */
   close(): Promise<void>;
   /**
@@ -147,7 +147,7 @@ export class Client {
  * or its `data`.
  *
  * It only reads the store, and `onMessage` still gets the message. It resolves to `undefined` for a push without
- * content, for one of another pairing, and for a message that a client has received already. It rejects for a message
+ * content, for one of another pairing, and for a message that a client has handled already. It rejects for a message
  * that is forged or over seven days old.
  */
 export function decryptPush(store: Store, data: unknown): Promise<Payload | undefined>;

@@ -51,7 +51,8 @@ export async function decryptPush(store, data) {
   try {
     const ciphertext = Uint8Array.from(atob(push.c), (character) => character.charCodeAt(0));
     const { counter, framed } = await keys.open(unhex(push.n), ciphertext);
-    return counter > BigInt(state.seen) ? await readPayload(framed, Date.now()) : undefined;
+    const isUnread = state.unread.some((message) => message.counter === String(counter));
+    return counter > BigInt(state.seen) || isUnread ? await readPayload(framed, Date.now()) : undefined;
   } catch (cause) {
     throw new ClientError("warning", "The push is damaged, forged or more than seven days old.", { cause });
   }

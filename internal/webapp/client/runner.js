@@ -42,6 +42,8 @@ export class Runner {
   #stoppedAs;
   #hasFailed = false;
   #isReconnecting = false;
+  /** Whether a write of #saveRead waits for its turn. It covers all that is read until then. */
+  #isSaveQueued = false;
   #stopListening = () => {};
   /** @type {Set<string>} The causes that were reported since the last connection. */
   #outageCauses = new Set();
@@ -68,7 +70,7 @@ export class Runner {
       rejects: true,
       hello: { device_info: { platform: "web", device_name: name } },
       link: () => ({ ...this.#linkOptions(), Socket }),
-      changeFor: (/** @type {Payload} */ payload) => ({ unread: [...this.#withoutRead(this.#state.unread), { key: crypto.randomUUID(), payload }] }),
+      changeFor: this.#withUnread.bind(this),
       stale: () => warn("A message was dropped because its date is more than seven days away. Check both clocks."),
       failed: this.#connectionFailed.bind(this),
       settled: (/** @type {Outcome[]} */ outcomes) => outcomes.forEach((outcome) => this.sends.settle(outcome)),
@@ -150,15 +152,19 @@ export class Runner {
     });
   }
 
-  /** @param {string} key */
-  async markRead(key) {
+  /**
+   * The next message does not wait for the write. It is acknowledged already, so a close meanwhile would leave it
+   * with neither a handler nor a push.
+   * @param {string} key
+   */
+  markRead(key) {
     this.#read.add(key);
     clearTimeout(this.#saveTimer);
     const stored = this.#vault.state?.unread ?? [];
     if (this.nextUnread && canDefer(this.#withoutRead(stored).length, stored.length)) {
       this.#saveTimer = setTimeout(() => this.#saveRead(), SAVE_DELAY);
     } else {
-      await this.#saveRead();
+      void this.#saveRead();
     }
   }
 
@@ -166,6 +172,7 @@ export class Runner {
   async stop(status) {
     this.#stoppedAs ??= status;
     this.#stopListening();
+    this.#phone.stopAcknowledging();
     await Promise.all([this.#saveRead(), this.#phone.sleep()]);
     this.sends.abandon();
     for (const { reject } of this.#subscribers.splice(0)) reject(notRunning());
@@ -188,6 +195,16 @@ export class Runner {
     this.#on.change();
   }
 
+  /**
+   * @param {Payload} payload
+   * @param {unknown} _logged
+   * @param {{counter: bigint}} message
+   */
+  #withUnread(payload, _logged, { counter }) {
+    const added = { key: crypto.randomUUID(), counter: String(counter), payload };
+    return { unread: [...this.#withoutRead(this.#state.unread), added] };
+  }
+
   /** @param {Unread[]} messages */
   #withoutRead(messages) {
     return messages.filter(({ key }) => !this.#read.has(key));
@@ -195,10 +212,16 @@ export class Runner {
 
   async #saveRead() {
     clearTimeout(this.#saveTimer);
-    const keys = [...this.#read];
-    if (keys.length === 0 || !this.#vault.state) return;
+    if (this.#isSaveQueued || this.#read.size === 0 || !this.#vault.state) return;
+    this.#isSaveQueued = true;
+    /** @type {string[]} */
+    let keys = [];
     try {
-      await this.#phone.update(() => ({ unread: this.#withoutRead(this.#state.unread) }));
+      await this.#phone.update(() => {
+        this.#isSaveQueued = false;
+        keys = [...this.#read];
+        return { unread: this.#withoutRead(this.#state.unread) };
+      });
       keys.forEach((key) => this.#read.delete(key));
     } catch (error) {
       this.fail(withCode("storage", error));

@@ -7,7 +7,8 @@ import { ClientError, withCode } from "./error.js";
 /** @import { Payload, PushService, Store } from "./index.js" */
 
 /**
- * @typedef {{key: string, payload: Payload}} Unread A received message that onMessage has not finished with.
+ * @typedef {{key: string, counter?: string, payload: Payload}} Unread A received message that onMessage has not
+ *   finished with. Releases up to v0.8.0 stored no counter.
  *
  * @typedef {object} State The members that the package reads. phone.js has more.
  * @property {string} seed

@@ -21,6 +21,7 @@ export class Inbox {
   #waiting = [];
   #last = 0;
   #committed = 0;
+  #ackLimit = Infinity;
   /** Whether a frame that was handled since the last commit wants an acknowledgement. */
   #wantsAck = false;
   #ackDue = false;
@@ -74,9 +75,14 @@ export class Inbox {
     this.#transport.close(code, this.#intervalTimer === undefined ? 0 : ACK_INTERVAL);
   }
 
+  /** @param {number} number Later frames are not acknowledged any more, so the relay keeps them and pushes. */
+  limitAcks(number) {
+    this.#ackLimit = Math.min(this.#ackLimit, Math.max(number, this.#committed));
+  }
+
   /** Records that all handled frames are stored. */
   committed() {
-    this.#committed = this.#last;
+    this.#committed = Math.min(this.#last, this.#ackLimit);
     this.#ackDue ||= this.#wantsAck;
     this.#wantsAck = false;
     // A hidden page may be frozen before its timer runs.

@@ -61,7 +61,7 @@ export function connect(session, on, token, { url = pageRelay(), subscription, p
       return Promise.all(early.splice(0).map(route));
     },
     [AUTH_ERROR]: (authError) => (refusal = text(authError[1])),
-    [MESSAGE]: (message, delivery) => on.message(message[3], message[2], message[1], Boolean(inbox), Boolean(inbox) && !delivery?.number),
+    [MESSAGE]: (message, delivery) => on.message(message[3], message[2], message[1], Boolean(inbox), Boolean(inbox) && !delivery?.number, delivery?.number),
     13: (peerOffline) => on.presence(peerOffline[1], false),
     [PRESENCE_LIST]: (_list, _delivery, body) => {
       if (!on.members) return;
@@ -122,6 +122,7 @@ export function connect(session, on, token, { url = pageRelay(), subscription, p
       probe();
     },
     committed: () => inbox?.committed(),
+    limitAcks: (number) => inbox?.limitAcks(number),
     watch: (needed, transferTime) => watchdog.watch(needed, transferTime),
     isDownloading: () => watchdog.isDownloading,
   };

@@ -29,6 +29,9 @@ export class Phone {
   #timer;
   #checkLink;
   #saved = null;
+  // The relay's numbers on this connection: of the last received message, and of the last one that was saved and drawn.
+  #lastReceived = 0;
+  #lastDrawn = 0;
   #queue = Promise.resolve(true);
 
   // The phone calls screen.draw after each step, and screen.warn with what has failed. Of the role,
@@ -89,6 +92,11 @@ export class Phone {
       this.#link?.committed();
       this.#hangUp("asleep");
     });
+  }
+
+  // stopAcknowledging is for a screen that shows nothing more. The relay then pushes what is still being saved.
+  stopAcknowledging() {
+    this.#link?.limitAcks(this.#lastDrawn);
   }
 
   wake() {
@@ -180,6 +188,7 @@ export class Phone {
     this.#queue = this.#queue.then(async () => {
       try {
         await work();
+        if (draws && this.state === this.#saved) this.#lastDrawn = this.#lastReceived;
         if (draws) this.#screen.draw();
         return true;
       } catch (error) {
@@ -227,6 +236,8 @@ export class Phone {
     this.#outbox?.detach();
     this.#link?.close(1000);
     this.#link = null;
+    this.#lastReceived = 0;
+    this.#lastDrawn = 0;
     this.status = status;
   }
 
@@ -260,9 +271,9 @@ export class Phone {
         }
         if (this.#role.online) await this.#agentIs(true);
       }),
-      message: (peer, nonce, ciphertext, acks, live) => {
+      message: (peer, nonce, ciphertext, acks, live, number) => {
         if (!isAgent(peer)) return;
-        const receive = () => isAgent(peer) && this.#receive(nonce, ciphertext, live);
+        const receive = () => isAgent(peer) && this.#receive(nonce, ciphertext, live, number);
         // After a commit that has failed, a later message must not move the counter.
         if (acks) return this.#mustStep(() => link === this.#link && receive(), false);
         // Without acknowledgements a message counts even if the phone has hung up since: the relay
@@ -348,12 +359,13 @@ export class Phone {
   }
 
   // A message that cannot be read is handled too: it would be no better the next time.
-  async #receive(nonce, ciphertext, live) {
+  async #receive(nonce, ciphertext, live, number) {
     const change = await this.#read(nonce, ciphertext, live).catch((error) => {
       if (error.ts !== undefined) return this.#role.stale(error.ts, (entry) => this.#logged(entry));
       this.#screen.warn(`The phone has dropped a message: ${error.message}.`);
     });
     if (change) this.state = { ...this.state, ...change };
+    if (number) this.#lastReceived = number;
   }
 
   // read returns the change that a message makes to the state, if any.

@@ -13,6 +13,7 @@ export const PUSH_KEY = new Uint8Array(65).fill(255);
 export const presenceList = (...keys) => ({ 15: join(...keys.map((key) => encode({ 1: key }))) });
 export const entriesOf = (socket) => socket.sent.flatMap(({ envelope }) => envelope?.entries ?? []);
 export const question = (text) => ({ v: 1, kind: "question", id: crypto.randomUUID(), ts: NOW, text });
+export const pushOf = ({ nonce, ciphertext }) => ({ ns: NAMESPACE, n: hex(nonce), c: Buffer.from(ciphertext).toString("base64") });
 export const codeFor = (relay) => JSON.stringify({
   v: 1, relay_url: relay, namespace_id: NAMESPACE, agent_ed25519_pub: hex(AGENT), agent_x25519_pub: hex(EXCHANGE), pairing_token: hex(AGENT),
 });

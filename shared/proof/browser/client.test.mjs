@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { Client, decryptPush } from "../../../internal/webapp/client/index.js";
 import { hex, unhex, utf8 } from "../../../internal/webapp/page/bytes.js";
 import { session } from "../../../internal/webapp/page/seal.js";
-import { NAMESPACE, NOW, PUSH_KEY, answerWith, codeFor, entriesOf, presenceList, question, setUp } from "./client-rig.mjs";
+import { NAMESPACE, NOW, PUSH_KEY, answerWith, codeFor, entriesOf, presenceList, pushOf, question, setUp } from "./client-rig.mjs";
 import { AGENT, until } from "./fake-agent.mjs";
 import { frames, memoryStore, results } from "./fakes.mjs";
 
@@ -240,8 +240,7 @@ test("a native token needs no Web Push at the relay, and setting it again keeps 
 test("decryptPush reads a new message, and leaves it for the client", async (t) => {
   const { connect, store, agent, deliver, received } = await setUp(t);
   const payload = question("one");
-  const { nonce, ciphertext } = agent.seal(1, payload);
-  const push = { ns: NAMESPACE, n: hex(nonce), c: Buffer.from(ciphertext).toString("base64") };
+  const push = pushOf(agent.seal(1, payload));
   const { socket } = await connect();
   assert.deepEqual(await decryptPush(store, push), payload);
   assert.deepEqual(await decryptPush(store, { notification: { data: push } }), payload);
