@@ -221,6 +221,8 @@ export class Outbox {
     this.#timer = setTimeout(() => {
       this.#endFlight();
       this.#timeouts++;
+      // A live message is not sent again, so no further timeout would reveal a dead link to its caller.
+      if (batch.some(({ ended }) => ended)) transport.check?.();
       if (this.#timeouts >= MAX_TIMEOUTS && !transport.isDownloading?.()) this.#disconnect();
       else this.#flush();
     }, FIRST_TIMEOUT * 2 ** this.#timeouts);

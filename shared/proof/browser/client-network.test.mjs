@@ -56,6 +56,23 @@ for (const trigger of ["connect", "online", "visibilitychange"]) {
   });
 }
 
+for (const [link, connections] of [["dead", 2], ["healthy", 1]]) {
+  test(`20 s after an unanswered sendLive on a ${link} link, the next one arrives`, async (t) => {
+    const { connect, sockets, advance, admit } = await setUp(t);
+    const { client, socket } = await connect();
+    if (link === "healthy") socket.onsent = ({ probe }) => probe && queueMicrotask(() => socket.post(presenceList(AGENT)));
+    const failed = assert.rejects(client.sendLive("lost"), { code: "unconfirmed" });
+    await until(() => entriesOf(socket).length > 0);
+    await advance(5000);
+    await failed;
+    await advance(20000);
+    assert.equal(sockets.length, connections);
+    if (link === "dead") await admit();
+    answerWith(sockets.at(-1), results.accepted);
+    await client.sendLive("again");
+  });
+}
+
 test("a browser's event restarts no client that is closed or replaced", async (t) => {
   const browser = inBrowser(t);
   const { connect, sockets, advance } = await setUp(t);
