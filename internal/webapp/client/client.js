@@ -1,8 +1,9 @@
 // The package's Client, which index.d.ts documents. It starts and stops runners, and calls the program's handlers.
 
 import { ClientError, withCode } from "./error.js";
-import { checkPushToken, checkedBody, checkedSubscription, relayOf } from "./input.js";
+import { checkPushToken, checkedBody, checkedSubscription, isExpoToken, relayOf } from "./input.js";
 import { Runner, notRunning } from "./runner.js";
+import { requireGlobals, runtimeWarnings } from "./runtime.js";
 import { emptyIfDamaged, readStore } from "./vault.js";
 
 /** @import { Client as Declared, ClientOptions, PushService } from "./index.js" */
@@ -22,13 +23,14 @@ export class Client {
   #read = new Set();
   /** What onChange was last called for. */
   #announced = { status: "closed", isComputerOnline: false };
+  #isRuntimeChecked = false;
 
   /** @param {ClientOptions} options */
   constructor(options) {
     if (!options?.store?.get || !options.store.compareAndSet) throw new TypeError("The option store must have the methods get and compareAndSet.");
     if (typeof options.onMessage !== "function") throw new TypeError("The option onMessage must be a function.");
     if (!options.WebSocket && !globalThis.WebSocket) throw new TypeError("This runtime has no WebSocket. Pass that of the package ws as the option WebSocket.");
-    if (!globalThis.crypto?.subtle) throw new TypeError("WebCrypto is missing. A page must be served over HTTPS or from localhost.");
+    if (!globalThis.crypto?.subtle) throw new TypeError("WebCrypto is missing. A page must be served over HTTPS or from localhost, and a native app must load a polyfill.");
     this.#options = options;
   }
 
@@ -52,6 +54,7 @@ export class Client {
   pair(code) {
     return this.#inTurn(async () => {
       try {
+        this.#checkRuntime();
         const relay = await relayOf(code);
         const { state } = await readStore(this.#options.store);
         if (state) throw new Error("The store holds a pairing already. Call unpair first, or use another store.");
@@ -65,6 +68,7 @@ export class Client {
 
   connect() {
     return this.#inTurn(async () => {
+      this.#checkRuntime();
       const runner = await this.#started();
       return runner.status !== "unpaired";
     });
@@ -101,6 +105,7 @@ export class Client {
    * @param {string} token
    */
   async setPushToken(service, token) {
+    if (isExpoToken(token)) this.#report(new ClientError("warning", "Only Expo's push service can use this token, so nothing will ring. Pass the data of getDevicePushTokenAsync instead."));
     checkPushToken(service, token);
     await this.#whileRunning((runner) => runner.subscribe({ native: { service, token } }));
   }
@@ -119,6 +124,14 @@ export class Client {
       await runner.forget();
       return isTold;
     });
+  }
+
+  /** The constructor would be too early, because a program may load its polyfills after that. */
+  #checkRuntime() {
+    if (this.#isRuntimeChecked) return;
+    requireGlobals();
+    for (const warning of runtimeWarnings()) this.#report(new ClientError("warning", warning));
+    this.#isRuntimeChecked = true;
   }
 
   /**
@@ -185,7 +198,7 @@ export class Client {
       const runner = this.#runner;
       const { key, payload } = this.#runner.nextUnread;
       try {
-        await this.#options.onMessage(structuredClone(payload));
+        await this.#options.onMessage(JSON.parse(JSON.stringify(payload)));
       } catch (cause) {
         if (this.digits === digits) this.#handlerFailed(runner, cause);
         continue;

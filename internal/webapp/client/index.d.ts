@@ -44,7 +44,7 @@ export type Status =
 export type PushService = "apns" | "fcm";
 
 export type ErrorCode =
-  /** The code is invalid or used up, the connection has failed, or the store holds a pairing already. */
+  /** The code is invalid or used up, the connection has failed, the runtime lacks a global, or the store holds a pairing already. */
   | "pairing_failed"
   /** The client is not running, or has stopped during the call. */
   | "closed"
@@ -126,7 +126,8 @@ export class Client {
   setPushSubscription(subscription: { endpoint?: string; keys?: Record<string, string> }): Promise<void>;
   /**
    * Sets a native app's push token in place of any earlier token or subscription, and resolves once the relay has it.
-   * That of APNs is hexadecimal. Only the computer learns whether pushes to it succeed.
+   * That of APNs is hexadecimal. Only the computer learns whether pushes to it succeed. A token of Expo's own push
+   * service causes a warning, because neither service can use it.
    */
   setPushToken(service: PushService, token: string): Promise<void>;
   /**
@@ -144,7 +145,7 @@ export class Client {
 
 /**
  * Decrypts the message in a push, given `event.data.json()` of Web Push, the `userInfo` of APNs, or the message of FCM
- * or its `data`.
+ * or its `data`. It also takes the events of Capacitor and Expo for a received or a tapped notification.
  *
  * It only reads the store, and `onMessage` still gets the message. It resolves to `undefined` for a push without
  * content, for one of another pairing, and for a message that a client has handled already. It rejects for a message

@@ -3,7 +3,8 @@
 import { utf8 } from "../page/bytes.js";
 import { readCode, unpaste } from "../page/seal.js";
 
-const LOOPBACK = /^(localhost|127(\.\d+){3}|\[::1\])$/;
+const SECURE = /^wss:\/\/[^/?#]/i;
+const LOOPBACK = /^ws:\/\/([^/\\?#@]*@)?(localhost|127(\.\d+){3}|\[::1\])(:\d+)?([/?]|$)/i;
 const RESERVED_MEMBERS = ["v", "kind", "id", "ts"];
 /** In bytes. The relay refuses every handshake with a longer token or subscription. */
 const MAX_TOKEN = 4096;
@@ -13,15 +14,24 @@ const TOKENS = new Map([
 ]);
 
 /**
+ * React Native's URL has no canParse and cannot take a WebSocket's address apart, so there the address stays as it is.
+ * @param {string} address
+ * @returns {string} "" if it is known to be invalid.
+ */
+export function normalizedURL(address) {
+  if (!globalThis.URL?.canParse) return String(address);
+  return URL.canParse(address) ? new URL(address).href : "";
+}
+
+/**
  * @param {string} code A pairing code.
  * @returns {Promise<string>} The address of its relay.
  */
 export async function relayOf(code) {
   await readCode(code);
   const { relay_url: address } = JSON.parse(unpaste(code));
-  const url = URL.canParse(address) ? new URL(address) : undefined;
-  const isLocal = url?.protocol === "ws:" && LOOPBACK.test(url.hostname);
-  if (url?.protocol !== "wss:" && !isLocal) throw new Error("The relay in a pairing code must have a wss:// address.");
+  const url = normalizedURL(address);
+  if (!SECURE.test(url) && !LOOPBACK.test(url)) throw new Error("The relay in a pairing code must have a wss:// address.");
   return address;
 }
 
@@ -61,3 +71,6 @@ export function checkPushToken(service, token) {
   if (typeof token !== "string" || !rule.pattern.test(token)) throw new TypeError(`A token for ${service} must be ${rule.form}.`);
   if (token.length > MAX_TOKEN) throw new TypeError(`The token must have at most ${MAX_TOKEN} bytes.`);
 }
+
+/** @param {string} token */
+export const isExpoToken = (token) => /^Expo(nent)?PushToken\[/.test(token);

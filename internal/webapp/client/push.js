@@ -2,7 +2,7 @@
 
 import { hex, unhex } from "../page/bytes.js";
 import { readPayload, session } from "../page/seal.js";
-import { ClientError } from "./error.js";
+import { ClientError, withCode } from "./error.js";
 import { readStore } from "./vault.js";
 
 /** @import { Payload, Store } from "./index.js" */
@@ -36,13 +36,24 @@ export function subscriptionError(key, refusal, isGone) {
 }
 
 /**
+ * APNs has the relay's content in `d`, and FCM in `data`. Capacitor passes a push on in `data`, and Expo in its trigger.
+ * @param {any} event
+ * @returns {{ns: string, n: string, c?: string} | undefined}
+ */
+function contentOf(event) {
+  const trigger = event?.request?.trigger;
+  const places = [event?.d, event?.data, event?.data?.d, trigger?.payload?.d, trigger?.remoteMessage?.data, event];
+  return places.find((content) => typeof content?.ns === "string");
+}
+
+/**
  * @param {Store} store
  * @param {any} data
  * @returns {Promise<Payload | undefined>}
  */
 export async function decryptPush(store, data) {
-  // Declarative Web Push, APNs and FCM each wrap the content in their own way.
-  const push = [data?.notification?.data, data?.d, data?.data, data].find((content) => typeof content?.ns === "string");
+  // Declarative Web Push has a member `notification`, and so have the events for a tap in Capacitor and Expo.
+  const push = contentOf(data?.notification) ?? contentOf(data);
   if (!push) throw new TypeError("The data must be the parsed JSON of a push from the relay.");
   const { state } = await readStore(store);
   if (!state || !push.c) return undefined;
@@ -54,6 +65,7 @@ export async function decryptPush(store, data) {
     const isUnread = state.unread.some((message) => message.counter === String(counter));
     return counter > BigInt(state.seen) || isUnread ? await readPayload(framed, Date.now()) : undefined;
   } catch (cause) {
+    if (cause instanceof ReferenceError) throw withCode("warning", cause); // it names a global that the runtime lacks
     throw new ClientError("warning", "The push is damaged, forged or more than seven days old.", { cause });
   }
 }

@@ -2,6 +2,7 @@
 // succeeds only if nobody else has written since. So two clients never send with the same nonce.
 
 import { ClientError, withCode } from "./error.js";
+import { normalizedURL } from "./input.js";
 
 /** @import { State as HeldState } from "../page/held.js" */
 /** @import { Payload, PushService, Store } from "./index.js" */
@@ -79,7 +80,7 @@ function isWhole({ seed, agent, exchange, sent, seen, stream, relay, unread, log
   const hasKeys = [seed, agent, exchange].every((key) => KEY.test(key));
   const hasCounters = NUMBER.test(sent) && NUMBER.test(seen);
   const hasStream = stream === undefined || BYTES.test(stream);
-  const hasRelay = /^wss?:$/.test(new URL(relay).protocol);
+  const hasRelay = /^wss?:/i.test(normalizedURL(relay));
   const hasUnread = unread.every(({ key, payload }) => key && payload);
   const hasHeld = held.every(({ id, nonce, ciphertext }) => NUMBER.test(id) && BYTES.test(nonce) && BYTES.test(ciphertext));
   return [hasKeys, hasCounters, hasStream, hasRelay, hasUnread, hasHeld, Array.isArray(log)].every(Boolean);

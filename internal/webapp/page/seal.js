@@ -10,20 +10,19 @@ const FRESHNESS = 7 * 24 * 3600 * 1000; // as long as a relay keeps a message
 // WebCrypto takes a bare private key only as PKCS #8. These bytes come before the key (RFC 8410).
 const PKCS8 = { Ed25519: "302e020100300506032b657004220420", X25519: "302e020100300506032b656e04220420" };
 
-const { subtle } = crypto;
 const bytes = async (buffer) => new Uint8Array(await buffer);
-const hash = (domain, ...parts) => bytes(subtle.digest("SHA-256", join(utf8(domain), [0], ...parts)));
+const hash = (domain, ...parts) => bytes(crypto.subtle.digest("SHA-256", join(utf8(domain), [0], ...parts)));
 const namespaceOf = (agent) => hash("skald-namespace-v1", agent);
 
 export async function derive(secret, salt, info) {
-  const key = await subtle.importKey("raw", secret, "HKDF", false, ["deriveBits"]);
-  return bytes(subtle.deriveBits({ name: "HKDF", hash: "SHA-256", salt: utf8(salt), info: utf8(info) }, key, 256));
+  const key = await crypto.subtle.importKey("raw", secret, "HKDF", false, ["deriveBits"]);
+  return bytes(crypto.subtle.deriveBits({ name: "HKDF", hash: "SHA-256", salt: utf8(salt), info: utf8(info) }, key, 256));
 }
 
 async function keyPair(seed, curve, use) {
   const der = join(unhex(PKCS8[curve]), await derive(seed, "skald-kdf-v1", curve.toLowerCase()));
-  const load = (extractable) => subtle.importKey("pkcs8", der, curve, extractable, [use]);
-  const { x } = await subtle.exportKey("jwk", await load(true)); // an export has the public half
+  const load = (extractable) => crypto.subtle.importKey("pkcs8", der, curve, extractable, [use]);
+  const { x } = await crypto.subtle.exportKey("jwk", await load(true)); // an export has the public half
   const raw = atob(x.replaceAll("-", "+").replaceAll("_", "/"));
   return { secret: await load(false), public: Uint8Array.from(raw, (c) => c.charCodeAt(0)) };
 }
@@ -64,9 +63,9 @@ export async function session(seed, agent, agentExchange) {
   const signing = await keyPair(seed, "Ed25519", "sign");
   const exchange = await keyPair(seed, "X25519", "deriveBits");
   const namespace = await namespaceOf(agent);
-  const theirs = await subtle.importKey("raw", agentExchange, "X25519", true, []);
-  const shared = await subtle.deriveBits({ name: "X25519", public: theirs }, exchange.secret, 256);
-  const keyFor = async (salt) => subtle.importKey("raw", await derive(shared, salt, "aes-256-gcm"), "AES-GCM", false, ["encrypt", "decrypt"]);
+  const theirs = await crypto.subtle.importKey("raw", agentExchange, "X25519", true, []);
+  const shared = await crypto.subtle.deriveBits({ name: "X25519", public: theirs }, exchange.secret, 256);
+  const keyFor = async (salt) => crypto.subtle.importKey("raw", await derive(shared, salt, "aes-256-gcm"), "AES-GCM", false, ["encrypt", "decrypt"]);
   const key = await keyFor("skald-session-v1");
   const gcm = (iv, from, to) => ({ name: "AES-GCM", iv, additionalData: join(namespace, from, to) });
   const sum = await hash("blindpost-skald-fingerprint-v1", namespace, agentExchange, signing.public, exchange.public);
@@ -77,13 +76,13 @@ export async function session(seed, agent, agentExchange) {
     key: signing.public,
     exchange: exchange.public,
     digits: hex(sum).match(/.{10}/g).map(group).join(" "),
-    sign: (challenge) => bytes(subtle.sign("Ed25519", signing.secret, join(utf8("skald-relay-auth-v1\0"), challenge))),
+    sign: (challenge) => bytes(crypto.subtle.sign("Ed25519", signing.secret, join(utf8("skald-relay-auth-v1\0"), challenge))),
 
     async seal(counter, payload) {
       const nonce = join([0, 0, 0, FROM_PHONE], new Uint8Array(8));
       new DataView(nonce.buffer).setBigUint64(4, counter);
       const framed = join([1, 0], utf8(JSON.stringify(payload)));
-      return { nonce, ciphertext: await bytes(subtle.encrypt(gcm(nonce, signing.public, agent), key, framed)) };
+      return { nonce, ciphertext: await bytes(crypto.subtle.encrypt(gcm(nonce, signing.public, agent), key, framed)) };
     },
 
     async open(nonce, ciphertext) {
@@ -91,7 +90,7 @@ export async function session(seed, agent, agentExchange) {
       const isAlarm = nonce[0] === ALARM;
       if (nonce.length !== 12 || (!isAlarm && view.getUint32(0) !== FROM_AGENT)) throw new Error("its nonce is not the agent's");
       const itsKey = isAlarm ? await keyFor("blindpost-alarm-v1") : key;
-      const framed = await bytes(subtle.decrypt(gcm(nonce, agent, signing.public), itsKey, ciphertext)).catch(() => {
+      const framed = await bytes(crypto.subtle.decrypt(gcm(nonce, agent, signing.public), itsKey, ciphertext)).catch(() => {
         throw new Error("the agent has not encrypted it");
       });
       if (isAlarm) return { counter: 0n, framed, isAlarm };
@@ -116,7 +115,11 @@ export async function readPayload(framed, now) {
 }
 
 async function inflate(packed) {
-  const reader = new Blob([packed]).stream().pipeThrough(new DecompressionStream("deflate")).getReader();
+  // React Native's Blob takes no bytes and has no stream. The reader gets the writer's errors too.
+  const { readable, writable } = new DecompressionStream("deflate");
+  const writer = writable.getWriter();
+  writer.write(packed).then(() => writer.close()).catch(() => {});
+  const reader = readable.getReader();
   const parts = [];
   for (let size = 0; size <= MAX_PLAINTEXT; size += parts.at(-1).length) {
     const { done, value } = await reader.read();
