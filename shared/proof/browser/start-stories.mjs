@@ -181,7 +181,7 @@ export async function roundTrips(t, { phone, service }) {
       if (result.rounds <= each.limit) break;
     }
     t.diagnostic(`${each.start}: ${result.rounds} round trips, ${Math.round(result.bytes / 1000)} kB`);
-    assert.ok(result.rounds <= each.limit && result.bytes <= 100e3, `${each.start}: ${JSON.stringify(result)}`);
+    assert.ok(result.rounds <= each.limit && result.bytes <= 110e3, `${each.start}: ${JSON.stringify(result)}`);
   }
 }
 

@@ -201,10 +201,10 @@ func addRelease(all map[string][]byte) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	files := map[string][]byte{bootModule: compactScript(boot), lazyModule: compactScript(lazy), commonModules: compactScript(common.code)}
+	files := map[string][]byte{bootModule: boot, lazyModule: lazy, commonModules: common.code}
 	for name, content := range all {
 		if path.Ext(name) == ".css" {
-			files[name] = compactStyles(content)
+			files[name] = []byte(strings.Join(codeLines(string(content)), ""))
 		}
 	}
 	// The hash covers index.html too, because a cached page detects an update only by a change of the folder's
@@ -218,7 +218,7 @@ func addRelease(all map[string][]byte) (string, error) {
 		all[release+name] = content
 	}
 	worker, err := link(all, workerModule, common, "./"+release+commonModules)
-	all[workerModule] = compactScript(worker)
+	all[workerModule] = worker
 	return release, err
 }
 

@@ -156,3 +156,26 @@ func BenchmarkBuildApp(b *testing.B) {
 		}
 	}
 }
+
+func TestLinkRefusesLiteralsThatSpanLines(t *testing.T) {
+	for source, wantRefusal := range map[string]bool{
+		"a = `first\nthen: https://example.org/x`;": true,
+		"a = `first\r\n\r\n  // second`;":           true,
+		"a = `${f(\nb)}, c`;":                       true,
+		"a = `${f({}, `b`)} \\`\nc`;":               true,
+		"f(\"`\", `a\nb`);":                         true,
+		"f(/`/, `a\nb`);":                           true,
+		"f(a / 2, `b / c\nd`);":                     true,
+		"a = \"b\\\n, c\";":                         true,
+		"f(); /* see\nhttps://example.org */":       true,
+		"a = `it's ${f({ b: `}` })} //`;":           false,
+		"a = /[/`]\\/*/.test('`'); // `":            false,
+		"f(/* ` */ a / 2, \"/*\");":                 false,
+		"/**\n * `\n */\nf();":                      false,
+	} {
+		_, err := link(sourcesOf("entry.js", source), "entry.js", library{}, "")
+		if (err != nil) != wantRefusal {
+			t.Errorf("link(%q) returned the error %v, want a refusal: %t", source, err, wantRefusal)
+		}
+	}
+}

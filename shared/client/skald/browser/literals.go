@@ -15,7 +15,7 @@ var (
 )
 
 // spansLines reports whether a string, a template or a comment is still open at the end of a line of JavaScript.
-// The linker and the minifier work line by line, so they would treat its continuation as code.
+// The linker works line by line, so it would treat its continuation as code.
 func spansLines(line string) bool {
 	if !strings.Contains(line, "`") && !strings.Contains(line, "/*") && !strings.HasSuffix(line, "\\\n") {
 		return false
