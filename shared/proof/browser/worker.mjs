@@ -46,6 +46,7 @@ const SLOW_STORIES = {
     "a record of 9b1701eb opens whole, with its alarm and its passkey": (t, stage) => fillOldRecord("9b1701eb", t, stage),
     "a record of e392357e opens whole, with a picture and a repeating alarm": (t, stage) => fillOldRecord("e392357e", t, stage),
     "a record of 5acc4096 opens whole, with a picture and a repeating alarm": (t, stage) => fillOldRecord("5acc4096", t, stage),
+    "a record of 12b724b7 opens whole, with a picture and a repeating alarm": (t, stage) => fillOldRecord("12b724b7", t, stage),
   },
 };
 
