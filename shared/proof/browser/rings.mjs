@@ -10,6 +10,7 @@ import { computer, paired, startPhone, startRelay, startRelayOf, tls, work } fro
 import { pushService } from "./push-service.mjs";
 import { resumeAtRequest, resumeOnAndroid, resumeWithSecret, resumeWithoutRelay, returnOnIPhone, typingOnIPhone, urgentAtRequest } from "./resume-scenarios.mjs";
 import { root, until } from "./rig.mjs";
+import { shownTitles } from "./worker-rig.mjs";
 
 /** The binary of the last release. `make test-rings` builds it from the history. */
 const RELEASED = `${root}bin/old/5df036dc`;
@@ -80,6 +81,29 @@ async function hiddenPage(t, stage) {
   await tab.openRequest("Loaded hidden?");
   await tab.shows("#count", "1 waiting");
   await approve(tab, ask);
+  await tab.close();
+}
+
+/** Runs in the page. A headless browser has no other program that could take the focus. */
+function setFocus(hasFocus) {
+  document.hasFocus = () => hasFocus;
+  dispatchEvent(new Event(hasFocus ? "focus" : "blur"));
+}
+
+async function unfocusedWindow(t, stage) {
+  const { phone } = stage;
+  const { app, laptop, tab } = await paired(t, stage);
+  await notify(laptop, "With the focus");
+  await tab.shows(".entry", "With the focus");
+  await tab.page.evaluate(setFocus, false);
+  await notify(laptop, "--priority", "high", "Smoke");
+  laptop.run("ask", "Deploy?");
+  await phone.notified(app, "laptop asks: Deploy?");
+  await tab.shows("#count", "1");
+  await pause(2500); // Chromium must not list a notification that it has only just shown
+  assert.deepEqual((await phone.notifications(app)).sort(), ["laptop asks: Deploy?", "laptop: Smoke"]);
+  await tab.page.evaluate(setFocus, true);
+  await until(() => shownTitles(tab), (titles) => titles.join() === "laptop");
   await tab.close();
 }
 
@@ -294,6 +318,7 @@ async function lastRelease(t, { phone, service }) {
 const STORIES = {
   "a subscription that the push service has ended is replaced": deadSubscription,
   "a hidden page rings": hiddenPage,
+  "a desktop window without the focus rings": unfocusedWindow,
   "an expired request loses its notification, and is listed as missed": staleNotification,
   "a tap opens the card that was tapped": tappedCard,
   "a resumed app on Android stays where it was": resumeOnAndroid,

@@ -8,6 +8,7 @@ import { reconnect, startComputers } from "./computer/startup.js";
 import { Attention } from "./notifications/attention.js";
 import { readTag, tappedFragment, tappedTag } from "./notifications/content.js";
 import { obstacle, prepareAdvice } from "./platform/browser-check.js";
+import { isDesktop, lacksFocus } from "./platform/device.js";
 import { $, setText } from "./platform/dom.js";
 import { Push } from "./platform/push.js";
 import { canScan } from "./platform/qr-scanner.js";
@@ -129,7 +130,12 @@ async function visibilityChanged() {
   void reconnect(app.computers, push, attention.tapped).finally(() => screens.reconnected());
   screens.resumed();
   upgrade.advance(false); // the tap on a notification may still be on its way
-  void attention.adoptNotifications().then(changed);
+  closeNotifications();
+}
+
+/** Without the focus nobody may be looking, as when the app reloads for an update behind another window. */
+function closeNotifications() {
+  if (!document.hidden && !lacksFocus()) void attention.adoptNotifications().then(changed);
 }
 
 function tick() {
@@ -142,6 +148,7 @@ function listen() {
   addEventListener("hashchange", fragmentChanged);
   addEventListener("online", () => isActive() && !document.hidden && reconnect(app.computers, push, attention.tapped));
   document.addEventListener("visibilitychange", visibilityChanged);
+  if (isDesktop()) addEventListener("focus", closeNotifications);
   setInterval(tick, 1000);
 }
 
@@ -176,7 +183,7 @@ async function start() {
   changed();
   if (link) await offer(link);
   if (location.hash) fragmentChanged(); // it has come during the start
-  if (!document.hidden) void attention.adoptNotifications().then(changed);
+  closeNotifications();
   $("scan").hidden = !(await canScan());
 }
 

@@ -1,6 +1,8 @@
 // What the person has noticed. The relay pushes nothing that the page has acknowledged, so a page that
-// is hidden hangs up, and itself announces what it has taken and nobody has touched.
+// is hidden hangs up, and itself announces what it has taken and nobody has touched. A desktop window without
+// the focus stays connected, and announces what arrives.
 
+import { lacksFocus } from "../platform/device.js";
 import { isSilenced } from "../record/mute.js";
 import { requestNotice, requestTag, summaryNotice } from "./content.js";
 import { notificationsToKeep } from "./urgent.js";
@@ -41,6 +43,9 @@ export function itemsOf(computers) {
     ...computer.open(now).map((open) => ({ key: requestTag(computer.state, open.key), computer, open, reminders: open.reminders })),
   ]);
 }
+
+/** @type {(item: Item) => number} By the phone's clock. */
+const createdAt = ({ computer, entry, open }) => entry?.at ?? (open?.created ?? 0) + (computer.state.offset ?? 0);
 
 /**
  * @param {Item[]} items
@@ -144,9 +149,11 @@ export class Attention {
     const all = itemsOf(computers);
     this.#setBadge(all.length);
     const reminded = all.filter(({ key, reminders }) => reminders > (this.#reminders.get(key) ?? reminders));
+    const arrived = all.filter(({ key }) => !this.#reminders.has(key));
     this.#reminders = new Map(all.map(({ key, reminders }) => [key, reminders]));
     if (!document.hidden) {
       this.#closeLeftover(computers);
+      if (lacksFocus()) this.#announceArrivals(arrived);
       const isBacklog = performance.now() - this.#openedAt < BACKLOG_TIME;
       for (const { key } of all.filter(({ entry }) => entry)) {
         if (isBacklog) this.#known.add(key);
@@ -155,9 +162,7 @@ export class Attention {
       if (!isBacklog) this.#announce(reminded);
       return;
     }
-    /** @type {(item: Item) => boolean} */
-    const isNews = ({ key, open }) => !this.#known.has(key) && !this.#seen.has(key) && !open?.seen;
-    this.#announce(all.filter((item) => isNews(item) || reminded.includes(item)));
+    this.#announce(all.filter((item) => this.#isNews(item) || reminded.includes(item)));
     this.#known = new Set(all.map(({ key }) => key));
     for (const computer of computers) {
       const { state, status } = computer;
@@ -165,6 +170,24 @@ export class Attention {
       if (!state.admitted || state.held?.length || status === "asleep" || status === "out") continue;
       if (computer.unconfirmed(ACK_DELAY).length === 0) void computer.sleep();
       else setTimeout(() => document.hidden && this.update(computers.filter((each) => each.state)), ACK_DELAY);
+    }
+  }
+
+  /** @param {Item} item */
+  #isNews({ key, open }) {
+    return !this.#known.has(key) && !this.#seen.has(key) && !open?.seen;
+  }
+
+  /** @param {Item[]} arrived */
+  #announceArrivals(arrived) {
+    // A window can be uncovered without getting the focus. What was sent before that has been pushed.
+    const openFor = Math.max(performance.now() - this.#openedAt, 0);
+    const backlogEnd = openFor < BACKLOG_TIME ? Date.now() - openFor : -Infinity;
+    const news = arrived.filter((item) => this.#isNews(item) && createdAt(item) >= backlogEnd);
+    for (const { key } of news) this.#known.add(key);
+    for (const notice of noticesOf(news)) {
+      // A push may have rung while the connection was down, so a copy is silent. A request that replaces another only looks like one.
+      void this.#push.announce({ ...notice, isReminder: notice.target !== undefined });
     }
   }
 

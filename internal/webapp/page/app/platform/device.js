@@ -9,6 +9,12 @@ export const isIOS = () => /iPhone/.test(navigator.userAgent) || isIPad();
 /** @returns {boolean} */
 export const isAndroid = () => /Android/.test(navigator.userAgent);
 
+/** @returns {boolean} */
+export const isDesktop = () => !isIOS() && !isAndroid();
+
+/** @returns {boolean} Whether a desktop has another window in front. The page can still count as visible then. */
+export const lacksFocus = () => isDesktop() && !document.hasFocus();
+
 /** @type {(userAgent: string) => boolean} Chromium names WebKit too. Chrome on iOS is WebKit, and calls itself CriOS. */
 export const isWebKit = (userAgent) => userAgent.includes("AppleWebKit/") && !userAgent.includes("Chrome/");
 
