@@ -5,6 +5,7 @@
 // changes whenever one of them does.
 
 import { GENERIC, UNPAIRED, noticeFor, tappedFragment } from "./app/notifications/content.js";
+import { logRing } from "./app/notifications/ring-log.js";
 import { slotOf } from "./app/notifications/slot.js";
 import { Tray } from "./app/notifications/tray.js";
 import { AppCache, isPage } from "./app/platform/cache.js";
@@ -60,12 +61,14 @@ async function tellWindows({ tag, target = tag }) {
 
 /** @param {Promise<Notice> | Notice} pending */
 function show(pending) {
+  // The log is written beside the notification, so that it is ready for a tap and its failure suppresses nothing.
+  const logged = Promise.resolve(pending).then(({ tag, target = tag }) => logRing(target));
   const shown = turn.then(async () => {
     await tray.show(await pending);
     if (tray.count > 0) void navigator.setAppBadge?.(tray.count).catch(() => {});
   });
   turn = turn.then(() => within(READ_PATIENCE + SHOW_PATIENCE, shown, undefined));
-  return shown.then(async () => within(TELL_PATIENCE, tellWindows(await pending), undefined));
+  return shown.then(async () => within(TELL_PATIENCE, tellWindows(await pending).then(() => logged), undefined));
 }
 
 /** @param {WorkerEvent} event */

@@ -196,6 +196,54 @@ export async function resumeWithoutRelay(t, stage) {
   await tab.close();
 }
 
+export async function resumeAfterWithdrawal(t, stage) {
+  const { phone } = stage;
+  const { net, laptop, tab } = await behindNetwork(t, stage, SUSPENDED_IPHONE);
+  const production = laptop.run("ask", PRODUCTION);
+  await read(tab, PRODUCTION);
+  const meanwhile = {
+    "Suspended?": () => {},
+    "Reloaded?": () => tab.page.reload(),
+    "Offline?": () => net.set("silent"),
+  };
+  for (const [title, happen] of Object.entries(meanwhile)) {
+    await lock(phone, tab);
+    const withdrawn = laptop.run("ask", title);
+    await phone.notified(net.app, `laptop asks: ${title}`);
+    withdrawn.interrupt();
+    await withdrawn.status();
+    await happen();
+    await tab.page.evaluate(keepPressingYes);
+    await tab.page.bringToFront();
+    await tab.shows(".waiting", PRODUCTION);
+    await tab.page.evaluate(() => clearInterval(globalThis.pressing));
+    await read(tab, PRODUCTION);
+  }
+
+  // These rings do not count again.
+  await lock(phone, tab);
+  net.set("up");
+  await tab.page.bringToFront();
+  await tab.ready(".yes");
+  await tab.page.reload();
+  await tab.press(".yes");
+  assert.equal(await production.status(), 0);
+  await tab.close();
+}
+
+export async function ringWithoutLog(t, stage) {
+  const { app, laptop, tab } = await paired(t, stage, IPHONE);
+  await lock(stage.phone, tab);
+  const target = await tab.page.browser().waitForTarget((each) => each.url() === `${app}sw.js`);
+  const worker = await target.worker();
+  for (const [text, result] of [["Full", "Promise.reject(new Error())"], ["Stuck", "new Promise(() => {})"]]) {
+    await worker.evaluate(`void (Cache.prototype.put = () => ${result})`);
+    await notify(laptop, "--priority", "high", text);
+    await stage.phone.notified(app, `laptop: ${text}`);
+  }
+  await tab.close();
+}
+
 export async function resumeWithSecret(t, { phone }) {
   const relay = await startRelay(t);
   const tab = await phone.open(relay.app, IPHONE);

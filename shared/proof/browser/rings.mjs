@@ -8,7 +8,9 @@ import { setTimeout as pause } from "node:timers/promises";
 import { proxy } from "./app-proxy.mjs";
 import { computer, paired, startPhone, startRelay, startRelayOf, tls, work } from "./app-rig.mjs";
 import { pushService } from "./push-service.mjs";
-import { resumeAtRequest, resumeOnAndroid, resumeWithSecret, resumeWithoutRelay, returnOnIPhone, typingOnIPhone, urgentAtRequest } from "./resume-scenarios.mjs";
+import {
+  resumeAfterWithdrawal, resumeAtRequest, resumeOnAndroid, resumeWithSecret, resumeWithoutRelay, returnOnIPhone, ringWithoutLog, typingOnIPhone, urgentAtRequest,
+} from "./resume-scenarios.mjs";
 import { root, until } from "./rig.mjs";
 import { shownTitles } from "./worker-rig.mjs";
 
@@ -325,6 +327,8 @@ const STORIES = {
   "a resumed app on an iPhone shows the inbox, and keeps the position and the search": returnOnIPhone,
   "a resumed app on an iPhone stays after typing, until it is next hidden": typingOnIPhone,
   "a resumed app offers no yes for the old request when something else has rung": resumeAtRequest,
+  "a resumed app knows of a withdrawn request without the worker's message": resumeAfterWithdrawal,
+  "a worker that cannot store what has rung still rings": ringWithoutLog,
   "a resumed app needs no relay to offer a yes, or to know that something has rung": resumeWithoutRelay,
   "a resumed app keeps a sensitive value, and does not wait for an offline computer": resumeWithSecret,
   "an urgent notification is on every screen, moves no button, and stays until it is seen": urgentAtRequest,

@@ -115,7 +115,7 @@ export const upgradeFrom = (release) => async (t, { phone, service }) => {
 /** Runs in the page. It makes the cache hold another release than the relay serves. */
 async function cacheOtherRelease() {
   const rename = (text) => text.replaceAll(/release-[0-9a-f]{24}/g, `release-${"0".repeat(24)}`);
-  const cache = await caches.open((await caches.keys())[0]);
+  const cache = await caches.open("blindpost-app:/app/");
   for (const request of await cache.keys()) {
     const response = await cache.match(request);
     // Without the page's opener policy, Chromium would keep the reloaded page, and bring it back on Back.
@@ -143,7 +143,7 @@ export async function roundTrips(t, { phone, service }) {
   const last = records.at(-1).name;
   const starts = [
     { start: "warm", name: last, limit: 7 },
-    { start: "cold", name: last, limit: 11, prepare: async () => void await caches.delete((await caches.keys())[0]) },
+    { start: "cold", name: last, limit: 11, prepare: async () => void await caches.delete("blindpost-app:/app/") },
     { start: "after an upgrade", name: last, limit: 11, prepare: cacheOtherRelease },
   ];
   let serial = 0;

@@ -22,6 +22,7 @@ export class Absence {
   #rung = new Set();
   #reconnectedAt = Infinity;
   #reportedAt = Infinity;
+  #pendingReads = 0;
   /** Whether the app is still looking for news, so that it must not offer a yes. */
   isChecking = true;
 
@@ -33,6 +34,13 @@ export class Absence {
   /** @param {string} tag */
   rang(tag) {
     this.#rung.add(tag);
+  }
+
+  /** @param {Promise<string[]>} tags Of what has rung without the page being told. The check waits for them. */
+  async addMissed(tags) {
+    this.#pendingReads++;
+    for (const tag of await tags) this.rang(tag);
+    this.#pendingReads--;
   }
 
   /** The app is hidden again, so the check starts over when it returns. */
@@ -50,7 +58,7 @@ export class Absence {
   /** @param {Computer[]} computers */
   update(computers) {
     const now = performance.now();
-    if (now < this.#reconnectedAt) return;
+    if (now < this.#reconnectedAt || this.#pendingReads > 0) return;
     const awaited = computers.filter((computer) => !hasReported(computer));
     if (awaited.length === 0) this.#reportedAt = Math.min(this.#reportedAt, now);
     const hasTimedOut = now - this.#reconnectedAt >= CHECK_TIMEOUT;

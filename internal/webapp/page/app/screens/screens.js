@@ -5,6 +5,7 @@ import { reconnect, unreachableWords } from "../computer/startup.js";
 import { Absence, hasReported } from "../notifications/absence.js";
 import { entryKey } from "../notifications/attention.js";
 import { readTag, requestTag } from "../notifications/content.js";
+import { logHidden, missedRings } from "../notifications/ring-log.js";
 import { mustInstall, reportsTaps } from "../platform/device.js";
 import { $, setText } from "../platform/dom.js";
 import { announcedKey } from "../record/requests.js";
@@ -113,9 +114,9 @@ export class Screens {
     if (this.#phase === "elsewhere") return;
     this.#phase = "running";
     this.#listen();
-    // The phone may have discarded the page while it showed this request.
-    if (this.view === "request" && !reportsTaps()) this.#absence = new Absence(this.#app.computers);
-    this.#absence?.reconnected();
+    // The phone may have discarded the page while it was hidden. The inbox needs the check too, since it opens a single request.
+    if (!reportsTaps()) this.#absence = new Absence(this.#app.computers);
+    this.reconnected();
     this.go(this.#navigation.route);
     this.#opensSingleUntil = Infinity;
     if (this.#app.attention.tapped) this.tapped(this.#app.attention.tapped);
@@ -149,6 +150,7 @@ export class Screens {
     this.#wasHidden = true;
     this.#hadCard = Boolean(this.#request.card);
     if (reportsTaps()) return;
+    if (!this.#absence?.isChecking) logHidden(); // an unfinished check still needs the earlier rings
     this.#absence ??= new Absence(this.#app.computers);
     this.#absence.prolong();
   }
@@ -161,7 +163,9 @@ export class Screens {
 
   /** The computers have begun to connect after the app's return. */
   reconnected() {
-    if (!document.hidden) this.#absence?.reconnected();
+    if (document.hidden || !this.#absence) return;
+    this.#absence.reconnected();
+    void this.#absence.addMissed(missedRings()).then(() => this.draw());
   }
 
   /** The app is back on the screen. A request that is being read stays, and so does the history, unless #hasNews objects. */
