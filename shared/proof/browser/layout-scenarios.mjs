@@ -150,6 +150,34 @@ export async function wideScreen(t, stage) {
   await tab.close();
 }
 
+export async function offlineBanner(t, stage) {
+  const { laptop, relay, tab } = await paired(t, stage);
+  await tab.page.setViewport({ width: 1280, height: 1400 });
+  laptop.run("ask", "A long one?", "--detail", "step\n".repeat(34));
+  await tab.openRequest("A long one?");
+  await tab.ready(".yes");
+  await tab.page.$eval("#unreachable", (banner) => void (banner.hidden = true));
+  await relay.kill();
+  await tab.page.waitForSelector("#unreachable:not(:empty)");
+  const topOfButtons = (hasBanner) => tab.page.evaluate((isShown) => {
+    document.getElementById("unreachable").hidden = !isShown;
+    dispatchEvent(new Event("resize"));
+    return document.querySelector(".yes").getBoundingClientRect().top;
+  }, hasBanner);
+  // The card first has room, then just fits, then scrolls, and then has room again.
+  const bottom = Math.ceil((await boxOf(tab, ".request")).bottom);
+  for (const room of [200, 10, -200, 200]) {
+    await tab.page.setViewport({ width: 720, height: bottom + room });
+    const top = await topOfButtons(false);
+    assert.equal(await topOfButtons(true), top, `with ${room} px below the card`);
+    const banner = await boxOf(tab, "#unreachable");
+    const card = await boxOf(tab, ".request");
+    assert.ok(banner.bottom <= card.top || banner.top >= card.bottom, "the banner does not cover the card");
+    await topOfButtons(false);
+  }
+  await tab.close();
+}
+
 export async function largeUrgentBar(t, stage) {
   const { laptop, tab } = await paired(t, stage);
   for (const text of ["Water in the cellar", "The pool is degraded"]) await laptop.run("notify", "--priority", "high", text).status();

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hook } from "./agent-hook.mjs";
 import { paired, pairScripted, startPhone, startRelay, tls } from "./app-rig.mjs";
-import { diffLayout, largeUrgentBar, rightToLeft, wideScreen, wrappedCommand } from "./layout-scenarios.mjs";
+import { diffLayout, largeUrgentBar, offlineBanner, rightToLeft, wideScreen, wrappedCommand } from "./layout-scenarios.mjs";
 import { network } from "./network.mjs";
 import { pushService } from "./push-service.mjs";
 import { steadyTaps, wholeTitleFirst } from "./reading-scenarios.mjs";
@@ -442,6 +442,22 @@ async function aWeek(t, stage) {
   await tab.close();
 }
 
+async function enterRejects(t, stage) {
+  const { laptop, tab } = await paired(t, stage);
+  const ask = laptop.run("ask", "Deploy?");
+  await tab.openRequest("Deploy?");
+  await tab.press(".explain");
+  await tab.page.keyboard.type("not");
+  await tab.ready(".request .no");
+  for (const ignored of [{ isComposing: true }, { keyCode: 229 }, { repeat: true }]) {
+    await tab.page.$eval(".reason", (field, more) => field.dispatchEvent(new KeyboardEvent("keydown", { key: "Enter", ...more })), ignored);
+  }
+  await tab.page.keyboard.type(" today\n");
+  assert.equal(await ask.status(), 1);
+  assert.match(ask.output(), /not today/);
+  await tab.close();
+}
+
 const STORIES = {
   "of two open requests, only the one on the screen can be approved": twoCards,
   "a request that comes while the history is read is counted, and rings": whileReadingHistory,
@@ -458,6 +474,8 @@ const STORIES = {
   "Hebrew and Arabic read from right to left, and arguments keep their order": rightToLeft,
   "a diff names each file once, and its wrapped lines keep their indent": diffLayout,
   "on a wide screen a request is one card, whose buttons do not move": wideScreen,
+  "the offline banner moves no button of a long card in a wide window": offlineBanner,
+  "Enter rejects with the reason, except during a composition": enterRejects,
   "the bar shows a source's newest urgent notification, and grows with the text": largeUrgentBar,
   "a trial on localhost neither warns nor urges notifications": calmTrial,
   "drafts survive a reload": drafts,

@@ -6,6 +6,8 @@ import { codeText } from "./code.js";
 /** @import { Body, Context, Option, Question } from "./index.js" */
 
 const MAX_ANSWER = 8000; // characters
+/** Safari ends a composition before the keydown of its Enter, which then differs only by this keyCode. */
+const INPUT_METHOD_KEY = 229;
 
 /** @type {(...children: HTMLElement[]) => HTMLElement} */
 const row = (...children) => h("div", { className: "row" }, ...children);
@@ -24,7 +26,7 @@ const formOf = (submit, ...children) => h("form", {
 /** @type {(body: Body, context: Context) => HTMLElement[]} */
 export function approval({ yes = "Approve", no = "Reject", options = [] }, { send, more, skip, moved }) {
   const words = no === "Reject" ? ["Reject with a reason…", "Reason for rejecting"] : ["Add a comment…", `Comment for “${no}”`];
-  const reason = h("input", { className: "reason", ariaLabel: words[1], placeholder: words[1], maxLength: MAX_ANSWER, hidden: true });
+  const reason = h("input", { className: "reason", ariaLabel: words[1], placeholder: words[1], maxLength: MAX_ANSWER, enterKeyHint: "send", hidden: true });
   const showReason = () => {
     explain.hidden = true;
     reason.hidden = false;
@@ -35,6 +37,12 @@ export function approval({ yes = "Approve", no = "Reject", options = [] }, { sen
     moved();
   });
   reason.oninput = showReason; // a draft has been restored
+  const reject = () => send({ yes: false, text: reason.value.trim() });
+  reason.onkeydown = (event) => {
+    const isComposing = event.isComposing || event.keyCode === INPUT_METHOD_KEY;
+    // The Enter that has opened this field may still be held down.
+    if (event.key === "Enter" && !isComposing && !event.repeat) reject();
+  };
   // An option grants more than this one request, so it takes a second tap, with its terms in view.
   const offers = h("div", { className: "offers", hidden: true, tabIndex: -1 }, ...options.map(({ id, label, detail = "" }) =>
     h("button", { type: "button", className: "answer choice option", onclick: () => send({ yes: true, option: id }) },
@@ -52,7 +60,7 @@ export function approval({ yes = "Approve", no = "Reject", options = [] }, { sen
   }, options.length === 1 ? foreignText(options[0].label) : "More options", "…");
   return [
     reason,
-    row(answerButton(no, "no", () => send({ yes: false, text: reason.value.trim() })), answerButton(yes, "yes primary", () => send({ yes: true })), more),
+    row(answerButton(no, "no", reject), answerButton(yes, "yes primary", () => send({ yes: true })), more),
     h("div", { className: "links" }, explain, options.length > 0 && reveal, skip),
     offers,
   ];
