@@ -85,10 +85,10 @@ func TestEveryImportedNameIsLinked(t *testing.T) {
 		code := string(all[release+commonModules]) + string(all[name])
 		// Collect the names that each linked module returns, then check every destructuring import against them.
 		exports := map[string]string{}
-		for _, m := range regexp.MustCompile(`(?s)const (module\$\d+)=\(\(\)=>\{.*?\breturn\{([^}]*)\};\}\)\(\);`).FindAllStringSubmatch(code, -1) {
+		for _, m := range regexp.MustCompile(`(?s)const (module\$\d+) = \(\(\) => \{.*?\breturn \{([^}]*)\};\n\}\)\(\);`).FindAllStringSubmatch(code, -1) {
 			exports[m[1]] = " " + strings.ReplaceAll(m[2], ",", " ") + " "
 		}
-		imports := regexp.MustCompile(`const\{([^}]*)\}=(module\$\d+);`).FindAllStringSubmatch(code, -1)
+		imports := regexp.MustCompile(`const \{([^}]*)\} = (module\$\d+);`).FindAllStringSubmatch(code, -1)
 		if len(imports) == 0 {
 			t.Errorf("%s is not linked", name)
 		}
