@@ -19,7 +19,7 @@ import (
 	"blindpost/shared/table"
 )
 
-// Service is an AWS service that the functions call.
+// Service is a service that the functions call.
 type Service string
 
 // The services.
@@ -28,6 +28,7 @@ const (
 	ServiceQueue       Service = "SQS"
 	ServicePush        Service = "SNS"
 	ServiceConnections Service = "@connections"
+	ServiceFront       Service = "binary front"
 )
 
 // Call is one request of a process to AWS.
@@ -35,7 +36,7 @@ type Call struct {
 	Process *Process
 	Service Service
 	// Input is the SDK's input, such as *sqs.SendMessageInput. For the table it is a table.Key, []table.Key, table.Query,
-	// table.Op or []table.Op.
+	// table.Op or []table.Op. For the binary front it is a *FrontRequest.
 	Input any
 }
 
@@ -62,12 +63,13 @@ func (p *Process) backend() wiring.Backend {
 		BrakeClients: func(context.Context) (brake.Clients, error) {
 			return brake.Clients{}, errors.New("the local stack does not emulate the spending brake")
 		},
-		Secret:  c.secret,
-		RootCAs: o.RootCAs,
-		Log:     o.Log,
-		Now:     o.Now,
-		Random:  o.Random,
-		NewID:   func() string { return fmt.Sprintf("process%d.%d", p.number, ids.Add(1)) },
+		FrontTransport: c.frontTransport(),
+		Secret:         c.secret,
+		RootCAs:        o.RootCAs,
+		Log:            o.Log,
+		Now:            o.Now,
+		Random:         o.Random,
+		NewID:          func() string { return fmt.Sprintf("process%d.%d", p.number, ids.Add(1)) },
 	}
 }
 

@@ -35,6 +35,9 @@ var writeActions = map[table.Action]string{
 
 // Needs returns the permissions that AWS demands for a call. A transaction needs those of its operations.
 func (c Call) Needs() []Permission {
+	if c.Service == ServiceFront {
+		return nil // the front checks its secret instead
+	}
 	if c.Writes() == nil {
 		return []Permission{c.Process.stack.permissionFor(c.Input)}
 	}

@@ -43,7 +43,9 @@ type Invocation struct {
 	Function wiring.Function
 	// Trigger is one of the constants below, or "" for [Stack.Invoke].
 	Trigger Trigger
-	Payload []byte
+	// FromFront says that the binary front has sent the event of a route, and not API Gateway.
+	FromFront bool
+	Payload   []byte
 	// Batch has the messages of Payload, if a queue is the trigger.
 	Batch []events.SQSMessage
 

@@ -19,12 +19,16 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
+	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"blindpost/functions"
 	"blindpost/functions/internal/wiring"
+	"blindpost/internal/harness/faultinjector"
 	"blindpost/internal/stackspec"
 	"blindpost/shared/gateway/apigw"
 	"blindpost/shared/proof/sqstest"
@@ -41,6 +45,8 @@ type Options struct {
 	Secrets map[string]string
 	// JobsQueue and FrameFunction are the stack's settings jobs-queue and frame-function.
 	JobsQueue, FrameFunction bool
+	// BinaryFront is the stack's setting binary-front; see [Stack.StartFront]. It raises the default of max-live-frame.
+	BinaryFront bool
 	// Direct leaves out the ingress queue, as a front does that keeps the order of frames itself. It implies JobsQueue.
 	Direct bool
 	// NoSchedule leaves it to the caller to call [Stack.Tick].
@@ -67,12 +73,18 @@ type Options struct {
 	OnStart func(*Process, *wiring.Backend)
 	// OnInvoke runs in place of [Invocation.Run]. It may delay, refuse or repeat the invocation, or lose its result.
 	OnInvoke func(*Invocation) ([]byte, error)
-	// OnCall runs in place of each request of a living process to AWS, which do performs.
+	// OnCall runs in place of each request of a living process to AWS or to the binary front, which do performs.
 	OnCall func(ctx context.Context, c Call, do func() error) error
 }
 
 func (o Options) withDefaults() Options {
 	o.JobsQueue = o.JobsQueue || o.Direct
+	if o.BinaryFront {
+		o.Env = slices.Concat(o.Env, []string{variable(settings.Fronts, frontCallback), variable(settings.CallbackSecretARN, frontSecretARN)})
+		secrets := map[string]string{frontSecretARN: rand.Text()}
+		maps.Copy(secrets, o.Secrets)
+		o.Secrets = secrets
+	}
 	if o.Now == nil {
 		o.Now = time.Now
 	}
@@ -109,6 +121,9 @@ type Stack struct {
 	cancel  context.CancelFunc
 	sources sync.WaitGroup
 
+	toFront        *http.Transport
+	frontCallbacks atomic.Pointer[faultinjector.Pipes] // nil before StartFront
+
 	mu          sync.Mutex
 	connections apigw.API
 	told        map[wiring.Function]settings.Values
@@ -124,6 +139,7 @@ func New(o Options) (*Stack, error) {
 		Table: o.Table, SNS: newSNS(), Queues: sqstest.NewServer(o.Seed), o: o,
 		told: map[wiring.Function]settings.Values{}, idle: map[wiring.Function][]*Process{},
 	}
+	s.toFront = &http.Transport{DialContext: s.dialFront}
 	if !o.Direct {
 		s.Ingress = s.createQueue("ingress.fifo", wiring.Message, stackspec.IngressReceives(o.JobsQueue))
 	}

@@ -54,6 +54,8 @@ type Backend struct {
 	Secret func(ctx context.Context, arn string) (string, error)
 	// RootCAs replaces the certificate authorities that are trusted for push providers, in tests.
 	RootCAs *x509.CertPool
+	// FrontTransport replaces the network between the functions and binary fronts, in tests.
+	FrontTransport http.RoundTripper
 	// Metrics, if set, takes the lines with the dashboard's metrics, which log-level must not filter.
 	Metrics io.Writer
 

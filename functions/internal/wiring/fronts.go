@@ -17,7 +17,10 @@ func (a *App) frontClients() func(context.Context, string) (apigw.RemoteFront, e
 		return nil
 	}
 	shared := secret.New(secret.Options{Read: a.secretReader(settings.CallbackSecretARN, settings.CallbackSecretFile), Long: true, Now: a.backend.Now, Log: a.backend.Log})
-	transport := callback.NewTransport()
+	transport := a.backend.FrontTransport
+	if transport == nil {
+		transport = callback.NewTransport()
+	}
 	return func(_ context.Context, address string) (apigw.RemoteFront, error) {
 		return callback.NewClient(address, shared, transport), nil
 	}
