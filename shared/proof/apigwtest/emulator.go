@@ -25,6 +25,7 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/harness/memnet"
 	"blindpost/shared/gateway/apigw/record"
 )
 
@@ -113,7 +114,7 @@ func New(host string, cfg Config) *Emulator {
 func Start(t testing.TB, cfg Config) *Emulator {
 	cfg.Seed = cmp.Or(cfg.Seed, seedOf(t.Name()))
 	var server *httptest.Server
-	network := newPipes()
+	network := memnet.Listen()
 	if cfg.InMemory {
 		server = &httptest.Server{Listener: network, Config: &http.Server{}}
 	} else {
@@ -124,7 +125,7 @@ func Start(t testing.TB, cfg Config) *Emulator {
 	server.Config.Handler = http.HandlerFunc(e.serve)
 	server.StartTLS()
 	if cfg.InMemory {
-		e.Client().Transport.(*http.Transport).DialContext = network.dial
+		e.Client().Transport.(*http.Transport).DialContext = network.Dial
 	}
 	t.Cleanup(func() {
 		e.Close()

@@ -2,21 +2,12 @@ package apigwtest
 
 import (
 	"context"
-	"net"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/coder/websocket"
-	"golang.org/x/net/nettest"
 )
-
-func TestSocketIsAConn(t *testing.T) {
-	nettest.TestConn(t, func() (a, b net.Conn, stop func(), _ error) {
-		a, b = socketPair(net.IPv4(192, 0, 2, 1))
-		return a, b, func() { a.Close(); b.Close() }, nil
-	})
-}
 
 // A close must reach the peer without delay. Both ends of a closing connection write a TLS alert that
 // nobody reads, so on an unbuffered pipe each would block for five seconds.

@@ -1,4 +1,5 @@
-package apigwtest
+// Package memnet is a network in memory for a testing/synctest bubble. Its connections buffer as TCP does.
+package memnet
 
 import (
 	"context"
@@ -6,21 +7,22 @@ import (
 	"sync"
 )
 
-// pipes is a network in memory, for a testing/synctest bubble.
-type pipes struct {
+// Listener accepts the connections that its Dial makes.
+type Listener struct {
 	conns  chan net.Conn
 	closed chan struct{}
 	once   sync.Once
 }
 
-var _ net.Listener = (*pipes)(nil)
+var _ net.Listener = (*Listener)(nil)
 
 var listenAddr = &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 443}
 
-func newPipes() *pipes { return &pipes{conns: make(chan net.Conn), closed: make(chan struct{})} }
+// Listen makes a listener.
+func Listen() *Listener { return &Listener{conns: make(chan net.Conn), closed: make(chan struct{})} }
 
 // Accept implements net.Listener.
-func (l *pipes) Accept() (net.Conn, error) {
+func (l *Listener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.conns:
 		return c, nil
@@ -30,13 +32,13 @@ func (l *pipes) Accept() (net.Conn, error) {
 }
 
 // Close implements net.Listener.
-func (l *pipes) Close() error {
+func (l *Listener) Close() error {
 	l.once.Do(func() { close(l.closed) })
 	return nil
 }
 
 // Addr implements net.Listener.
-func (l *pipes) Addr() net.Addr { return listenAddr }
+func (l *Listener) Addr() net.Addr { return listenAddr }
 
 type fromKey struct{}
 
@@ -45,7 +47,8 @@ func From(ctx context.Context, address net.IP) context.Context {
 	return context.WithValue(ctx, fromKey{}, address)
 }
 
-func (l *pipes) dial(ctx context.Context, _, _ string) (net.Conn, error) {
+// Dial connects to the listener, whatever the address.
+func (l *Listener) Dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	from, ok := ctx.Value(fromKey{}).(net.IP)
 	if !ok {
 		from = net.IPv4(192, 0, 2, 1)

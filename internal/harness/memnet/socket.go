@@ -1,4 +1,4 @@
-package apigwtest
+package memnet
 
 import (
 	"bytes"
