@@ -335,7 +335,7 @@ func TestChatFlags(t *testing.T) {
 			badURL := start(t, name, run, "--relay", "ftp://localhost", "--state", filepath.Join(t.TempDir(), "s.json"))
 			badURL.Line("must begin with wss:// or https://")
 			badURL.Ends(2)
-			plain := start(t, name, run, "--relay", "ws://localhost:8443/v1/ws", "--state", filepath.Join(t.TempDir(), "s.json"))
+			plain := start(t, name, run, "--relay", "ws://relay.invalid/v1/ws", "--state", filepath.Join(t.TempDir(), "s.json"))
 			plain.Line("over TLS only")
 			plain.Ends(1)
 		})

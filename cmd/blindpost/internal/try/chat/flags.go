@@ -74,8 +74,8 @@ func (f *chatFlags) normalizeURLs() error {
 
 // dial returns the options for connecting to the relay. It warns if the certificate is not checked.
 func (f *chatFlags) dial(s *terminal.Screen) (skald.DialOptions, error) {
-	if strings.HasPrefix(f.relay, "ws://") {
-		return skald.DialOptions{}, errors.New("a relay is reached over TLS only: --relay must begin with wss:// or https://, not ws:// or http://")
+	if strings.HasPrefix(f.relay, "ws://") && !onThisComputer(f.relay) {
+		return skald.DialOptions{}, errors.New("a relay on another computer is reached over TLS only: --relay must begin with wss:// or https://, not ws:// or http://")
 	}
 	roots, err := dial.CertPool(f.ca)
 	if err != nil {
