@@ -3,7 +3,9 @@ package server
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
+	"syscall"
 	"time"
 
 	"github.com/gobwas/ws"
@@ -269,7 +271,17 @@ func (c *conn) writeFailedLocked(err error) {
 		c.failLocked(gateway.CloseSlowReader, "slow reader")
 		return
 	}
+	if isClosedByPeer(err) && c.state() == stateOpen && c.side == nil {
+		// The peer's last messages may still wait behind a slow handler. The read loop ends the connection after them.
+		c.causeLocked(gateway.CloseAbnormal, "transport broke")
+		return
+	}
 	c.failLocked(gateway.CloseAbnormal, "transport broke")
+}
+
+// isClosedByPeer reports whether the error of a write means that reading will end too, after what has already arrived.
+func isClosedByPeer(err error) bool {
+	return errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.ErrClosedPipe)
 }
 
 // awaitWriter waits until no write goroutine runs. The caller must first cut the transport or start
