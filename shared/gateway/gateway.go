@@ -171,9 +171,12 @@ type FrameEvent struct {
 	// At is when the message arrived.
 	At time.Time
 	// Followed says that later events of the connection are in the same batch of a queue, so the frame may be
-	// delivered again after they were handled. Redelivered says that the queue has delivered the frame before.
+	// delivered again after they were handled. Redelivered says that the frame was delivered before.
 	Followed    bool
 	Redelivered bool
+	// Retried says that the frame is redelivered because its own handler has failed or died, by a front that has no
+	// queue. Such a front handles no later frame of the connection unless this one succeeds.
+	Retried bool
 }
 
 // FrameResult is the handler's answer to a frame.
@@ -200,7 +203,7 @@ type DisconnectEvent struct {
 }
 
 // Handler handles the events of a front. An error means that the event was not
-// handled: a front with a queue delivers it again, our own server closes the
+// handled: a front of the functions delivers it again, and our own server by itself closes the
 // connection with [CloseInternal].
 type Handler interface {
 	Connect(ctx context.Context, e ConnectEvent) (ConnectResult, error)

@@ -23,5 +23,6 @@ func (a *App) connect(ctx context.Context, payload []byte) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.adapter.Connect(ctx, e.APIGatewayWebsocketProxyRequest)
+	res, err := c.adapter.Connect(ctx, e.APIGatewayWebsocketProxyRequest)
+	return offerRetries(e.APIGatewayWebsocketProxyRequest, res), err
 }

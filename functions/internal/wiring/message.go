@@ -2,10 +2,8 @@ package wiring
 
 import (
 	"context"
-	"errors"
 
-	"github.com/aws/aws-lambda-go/events"
-
+	"blindpost/internal/frameretry"
 	"blindpost/shared/gateway/apigw"
 	"blindpost/shared/gateway/apigw/record"
 	"blindpost/shared/queue/sqs"
@@ -19,6 +17,10 @@ func (a *App) message(ctx context.Context, payload []byte) (any, error) {
 	}
 	if fromSchedule(e.Source) {
 		return struct{}{}, a.stayWarm(ctx)
+	}
+	if e.RequestContext.EventType == frameretry.GaveUp {
+		a.backend.Log.ErrorContext(ctx, apigw.GaveUpMessage, "conn", e.RequestContext.ConnectionID)
+		return accepted, nil
 	}
 	c, err := a.loadComponents(ctx)
 	if err != nil {
@@ -67,17 +69,4 @@ func (a *App) giveUpFrame(ctx context.Context, m sqs.Message) (bool, error) {
 	}
 	err = c.adapter.GiveUp(ctx, r, m.Group)
 	return err == nil, err
-}
-
-// handleDirect handles an event that has bypassed the ingress queue. Its front (the server that holds the WebSocket)
-// keeps frames in order and never retries, so a frame that fails closes its connection.
-func (a *App) handleDirect(ctx context.Context, c *components, e events.APIGatewayWebsocketProxyRequest) (any, error) {
-	r, err := apigw.RecordOf(e)
-	if err != nil {
-		return nil, err
-	}
-	if err := c.adapter.Handle(ctx, r, ""); err != nil {
-		return nil, errors.Join(err, c.adapter.GiveUp(ctx, r, r.ConnectionID))
-	}
-	return accepted, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"blindpost/internal/frameretry"
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
 	"blindpost/shared/internal/core"
@@ -24,6 +25,9 @@ func (d *Dialect) Frame(ctx context.Context, c *core.Conn, e gateway.FrameEvent)
 	if e.Redelivered && sometimes.True(c.WasDone(), "aelos: a handled frame is redelivered") {
 		return gateway.FrameResult{ReadLimit: d.lim().MaxFrame}, nil
 	}
+	if e.Retried && !isSafeToRepeat(e) {
+		return gateway.FrameResult{}, frameretry.ErrUnsafe
+	}
 	start := time.Now()
 	kind, err := d.frame(ctx, c, e)
 	// A redelivered batch could otherwise forward a command that was refused, or refuse one that was forwarded.
@@ -33,6 +37,18 @@ func (d *Dialect) Frame(ctx context.Context, c *core.Conn, e gateway.FrameEvent)
 	d.deps.Observer.Frame(name, kind, time.Since(start))
 	// Every result has the limit, because the settings may have changed.
 	return gateway.FrameResult{ReadLimit: d.lim().MaxFrame}, err
+}
+
+// isSafeToRepeat reports whether a second run of a frame does less harm than closing its connection. A repeated handshake
+// can leave the ends with different keys, and a repeated command can be both forwarded and refused. A viewer drops the copy
+// of a boat's payload by its counter.
+func isSafeToRepeat(e gateway.FrameEvent) bool {
+	if e.Text {
+		m, err := parseControl(e.Data)
+		return err == nil && (m.t == typePing || m.t == typePong)
+	}
+	kind := kindOf(e.Data, true)
+	return kind == kindSnapshot || kind == kindResult
 }
 
 // frame dispatches a frame, and returns its kind for metrics. The first frame of a connection, and any

@@ -33,7 +33,7 @@ func (a *Adapter) frame(ctx context.Context, c gateway.Conn, r *record.Record, i
 	if err != nil {
 		return fmt.Errorf("failed to read a frame: %w", err)
 	}
-	e := gateway.FrameEvent{Conn: c, ID: r.MessageID, At: a.at(int64(r.Time)), Followed: r.Followed, Redelivered: r.Redelivered}
+	e := gateway.FrameEvent{Conn: c, ID: r.MessageID, At: a.at(int64(r.Time)), Followed: r.Followed, Redelivered: r.Redelivered, Retried: r.Retried}
 	if e.ID == "" {
 		e.ID = id
 	}

@@ -53,9 +53,10 @@ type Record struct {
 	Code   int64  `json:"code,omitempty"`
 	Reason string `json:"reason,omitempty"`
 
-	// Followed and Redelivered describe one delivery of a frame, as in gateway.FrameEvent. The queue's consumer sets them.
+	// Followed, Redelivered and Retried describe one delivery of a frame, as in gateway.FrameEvent. Its receiver sets them.
 	Followed    bool `json:"-"`
 	Redelivered bool `json:"-"`
+	Retried     bool `json:"-"`
 }
 
 // Text is the text of the frame.

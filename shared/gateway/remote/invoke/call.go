@@ -64,10 +64,10 @@ func statusOf(err error) int {
 // call invokes a function and waits for its answer. The Lambda client retries a call
 // that was throttled or did not get through. The functions recognise a repeated frame
 // by its id.
-func (h *handler) call(ctx context.Context, function, name string, payload []byte) (out []byte, err error) {
+func (h *handler) call(ctx context.Context, deadline time.Time, function, name string, payload []byte) (out []byte, err error) {
 	start := time.Now()
 	defer func() { h.o.Observer.Invoked(function, resultOf(err), time.Since(start)) }()
-	callCtx, cancel := context.WithTimeout(ctx, h.o.Timeout)
+	callCtx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	res, err := h.o.Lambda.Invoke(callCtx, &lambda.InvokeInput{FunctionName: &name, Payload: payload})
 	if err != nil {

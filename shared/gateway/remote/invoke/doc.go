@@ -7,8 +7,10 @@
 //
 //   - The front handles the frames of one connection in the order of their arrival. It gives the
 //     next frame to functions/message when that has handled the one before; with Options.Ingress,
-//     to the queue when that has accepted the one before. After a frame that failed it closes the
-//     connection with 1011 and handles no more.
+//     to the queue when that has accepted the one before.
+//   - If a function fails or dies on a frame or a disconnect, the front invokes it again: five times
+//     in all, within Options.Timeout. Frames are retried only for functions that offer it. When the
+//     front gives up a frame, it closes the connection with 1011 and handles no more.
 //   - A frame stays binary or text in both directions. Close codes reach the peer.
 //   - Post succeeds when the message is in the buffer of its connection. As with API Gateway the
 //     functions do not learn whether the peer received it (gateway.Sent). The server closes a slow

@@ -25,11 +25,13 @@ const (
 	maxUserAgent  = 256 // bytes that are kept for each connection
 )
 
-// peer is the part that all events of a connection have in common.
+// peer is what the front keeps about a connection.
 type peer struct {
 	sourceIP    string
 	userAgent   string
 	connectedAt time.Time
+	mayRetry    bool    // the functions have offered to take failed frames again
+	backlog     backlog // owned by the connection's read loop
 }
 
 func newID() string {

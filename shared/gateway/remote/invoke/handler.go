@@ -3,7 +3,6 @@ package invoke
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
+	"blindpost/internal/frameretry"
 	"blindpost/shared/gateway"
 	"blindpost/shared/gateway/apigw"
 )
@@ -20,9 +20,8 @@ import (
 type handler struct {
 	o      Options
 	domain string
-	peers  sync.Map // gateway.Conn to *peer, of open connections
-	// open reports whether a connection takes posts; set once, before the first event.
-	open func(context.Context, gateway.Conn) bool
+	peers  sync.Map      // gateway.Conn to *peer, of open connections
+	front  gateway.Front // set once, before the first event
 }
 
 var _ gateway.Handler = (*handler)(nil)
@@ -54,8 +53,10 @@ func (h *handler) Connect(ctx context.Context, e gateway.ConnectEvent) (gateway.
 		return gateway.ConnectResult{Status: http.StatusBadGateway}, nil
 	}
 	if res.StatusCode/100 == 2 {
+		header := apigw.Headers(res.Headers, res.MultiValueHeaders)
+		p.mayRetry = header.Get(frameretry.Header) != ""
 		h.peers.Store(e.Conn, p)
-		return gateway.ConnectResult{Pipe: apigw.Headers(res.Headers, res.MultiValueHeaders).Get(apigw.PipeHeader) != ""}, nil
+		return gateway.ConnectResult{Pipe: header.Get(apigw.PipeHeader) != ""}, nil
 	}
 	return gateway.ConnectResult{Status: res.StatusCode, Header: headerOf(res.Headers, res.MultiValueHeaders), Body: body}, nil
 }
@@ -91,26 +92,29 @@ func (h *handler) peer(c gateway.Conn) *peer {
 
 // Frame gives a frame to functions/message, or to the ingress queue.
 func (h *handler) Frame(ctx context.Context, e gateway.FrameEvent) (gateway.FrameResult, error) {
-	ev := h.messageEvent(e, h.peer(e.Conn))
-	if h.o.Ingress != nil {
-		err := h.enqueue(ctx, ev)
+	p := h.peer(e.Conn)
+	e.At = p.backlog.arrival(e.At)
+	ev := h.messageEvent(e, p)
+	var err error
+	switch {
+	case h.o.Ingress != nil:
+		err = h.enqueue(ctx, ev)
 		if err == nil && e.Oversize {
 			h.awaitClose(ctx, e.Conn)
 		}
-		return gateway.FrameResult{}, err
+	case p.mayRetry:
+		err = h.deliverWithRetries(ctx, e.Conn, ev)
+	default:
+		err = h.deliver(ctx, h.deadline(), ev)
 	}
-	out, err := h.invoke(ctx, "message", h.o.Functions.Message, ev)
-	if err != nil {
-		return gateway.FrameResult{}, err
-	}
-	// API Gateway ignores the answer of a route without a response. We check it: the
-	// answer of a wrong function, or of an emulator that reports its errors as answers,
-	// does not mean that the frame was handled.
-	var res events.APIGatewayProxyResponse
-	if json.Unmarshal(out, &res) != nil || res.StatusCode/100 != 2 {
-		return gateway.FrameResult{}, errors.New("the message function returned an invalid response")
-	}
-	return gateway.FrameResult{}, nil
+	p.backlog.handled(e.At, time.Now())
+	return gateway.FrameResult{}, err
+}
+
+// isOpen reports whether a connection takes posts.
+func (h *handler) isOpen(ctx context.Context, c gateway.Conn) bool {
+	_, err := h.front.Stat(ctx, c)
+	return err == nil
 }
 
 const (
@@ -126,7 +130,7 @@ func (h *handler) awaitClose(ctx context.Context, c gateway.Conn) {
 	defer end.Stop()
 	check := time.NewTicker(closeCheck)
 	defer check.Stop()
-	for h.open(ctx, c) {
+	for h.isOpen(ctx, c) {
 		select {
 		case <-check.C:
 		case <-end.C:
@@ -141,18 +145,28 @@ func (h *handler) awaitClose(ctx context.Context, c gateway.Conn) {
 // front.
 func (h *handler) Confirmed(context.Context, gateway.ConfirmedEvent) error { return nil }
 
-// Disconnect tells functions/disconnect.
+// Disconnect tells functions/disconnect. The functions of every release accept that event twice.
 func (h *handler) Disconnect(ctx context.Context, e gateway.DisconnectEvent) error {
-	ev := h.disconnectEvent(e, h.peer(e.Conn))
+	p := h.peer(e.Conn)
+	e.At = p.backlog.arrival(e.At)
+	ev := h.disconnectEvent(e, p)
 	h.peers.Delete(e.Conn)
-	_, err := h.invoke(ctx, "disconnect", h.o.Functions.Disconnect, ev)
-	return err
+	return h.retry(ctx, func(deadline time.Time) error {
+		_, err := h.invokeUntil(ctx, deadline, "disconnect", h.o.Functions.Disconnect, ev)
+		return err
+	})
 }
 
+func (h *handler) deadline() time.Time { return time.Now().Add(h.o.Timeout) }
+
 func (h *handler) invoke(ctx context.Context, function, name string, event any) ([]byte, error) {
+	return h.invokeUntil(ctx, h.deadline(), function, name, event)
+}
+
+func (h *handler) invokeUntil(ctx context.Context, deadline time.Time, function, name string, event any) ([]byte, error) {
 	payload, err := json.Marshal(event)
 	if err != nil {
 		return nil, fmt.Errorf("failed to encode an event for the function %s: %w", function, err)
 	}
-	return h.call(ctx, function, name, payload)
+	return h.call(ctx, deadline, function, name, payload)
 }
