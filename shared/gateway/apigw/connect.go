@@ -9,6 +9,7 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
+	"blindpost/internal/frameretry"
 	"blindpost/shared/gateway"
 )
 
@@ -36,15 +37,22 @@ func (a *Adapter) Connect(ctx context.Context, e events.APIGatewayWebsocketProxy
 	out := events.APIGatewayProxyResponse{StatusCode: http.StatusOK}
 	// A client that offers subprotocols fails if the server chooses none.
 	if p := firstProtocol(ev.Header); p != "" {
-		out.Headers = map[string]string{"Sec-WebSocket-Protocol": p}
+		setHeader(&out, "Sec-WebSocket-Protocol", p)
 	}
 	if res.Pipe {
-		if out.Headers == nil {
-			out.Headers = make(map[string]string)
-		}
-		out.Headers[PipeHeader] = "true"
+		setHeader(&out, PipeHeader, "true")
+	}
+	if _, _, remote := splitRemote(ev.Conn); remote && len(res.First) == 1 {
+		setHeader(&out, frameretry.ChallengeHeader, encoding.EncodeToString(res.First[0].Data))
 	}
 	return out, nil
+}
+
+func setHeader(res *events.APIGatewayProxyResponse, name, value string) {
+	if res.Headers == nil {
+		res.Headers = make(map[string]string)
+	}
+	res.Headers[name] = value
 }
 
 // PipeHeader tells our own WebSocket server that the connection will be joined directly to another

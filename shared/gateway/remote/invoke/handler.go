@@ -54,7 +54,10 @@ func (h *handler) Connect(ctx context.Context, e gateway.ConnectEvent) (gateway.
 	}
 	if res.StatusCode/100 == 2 {
 		header := apigw.Headers(res.Headers, res.MultiValueHeaders)
-		p.mayRetry = header.Get(frameretry.Header) != ""
+		if header.Get(frameretry.Header) != "" {
+			p.mayRetry = true
+			p.challenge = challengeOf(header)
+		}
 		h.peers.Store(e.Conn, p)
 		return gateway.ConnectResult{Pipe: header.Get(apigw.PipeHeader) != ""}, nil
 	}
