@@ -34,7 +34,7 @@ func (c *cloud) connectAelos(end aelosEnd, claims aelos.Claims, react reaction) 
 }
 
 func (c *cloud) runAelos(ctx context.Context, end aelosEnd, token string, react reaction) error {
-	line, _, err := aelos.Dial(ctx, c.api.URL()+dialect.Path, aelos.DialOptions{Client: c.api.Client(), Base64: true})
+	line, _, err := aelos.Dial(ctx, c.api.URL()+dialect.Path, aelos.DialOptions{Client: c.api.Client(), Base64: !c.isBehindFront()})
 	if err != nil {
 		return err
 	}

@@ -24,12 +24,15 @@ const (
 
 // agentknockRelay serves the HTTP API in memory, beside the WebSocket API.
 func (c *cloud) agentknockRelay() *agentknock.Relay {
+	transport := c.api.Client().Transport.(*http.Transport)
+	if c.isBehindFront() { // it serves both
+		return &agentknock.Relay{URL: c.api.URL(), DialContext: transport.DialContext}
+	}
 	const endpoints = "localhost:80"
 	pipes := faultinjector.NewPipes()
 	c.Cleanup(pipes.Crash)
 	server := &http.Server{Handler: c.stack.EndpointsAPI(edge), ReadHeaderTimeout: time.Minute}
 	go func() { _ = server.Serve(pipes) }() // it ends with the listener
-	transport := c.api.Client().Transport.(*http.Transport)
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
 		if address == endpoints {
 			return pipes.Dial()

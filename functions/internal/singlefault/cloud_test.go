@@ -15,6 +15,7 @@ import (
 
 	"blindpost/functions/internal/localstack"
 	"blindpost/functions/internal/wiring"
+	"blindpost/internal/frameretry"
 	"blindpost/internal/harness/faultinjector"
 	"blindpost/internal/stackspec"
 	"blindpost/shared/dialect/skald"
@@ -35,11 +36,11 @@ const (
 	aelosARN = "arn:aws:secretsmanager:eu-central-1:000000000000:secret:aelos"
 )
 
-// cloud is the local stack of one run, behind API Gateway.
+// cloud is the local stack of one run, behind API Gateway or the binary front.
 type cloud struct {
 	*testing.T
 	stack  *localstack.Stack
-	api    *apigwtest.Emulator
+	api    entrance
 	faults *injector
 	log    rig.Log
 	plain  bool
@@ -64,8 +65,12 @@ func startCloud(t *testing.T, o localstack.Options, i injection) *cloud {
 	o.Secrets = map[string]string{aelosARN: aelosKey}
 	o.Log = slog.New(slog.NewTextHandler(&c.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	o.OnStart = c.coldStart
-	o.OnInvoke = c.invoke
-	o.OnCall = c.faults.call
+	if o.OnInvoke == nil {
+		o.OnInvoke = c.invoke
+	}
+	if o.OnCall == nil {
+		o.OnCall = c.faults.call
+	}
 	var err error
 	c.stack, err = localstack.New(o)
 	c.must(err)
@@ -76,13 +81,22 @@ func startCloud(t *testing.T, o localstack.Options, i injection) *cloud {
 			t.Logf("the functions logged:\n%s", c.log.Bytes())
 		}
 	})
-	c.api = apigwtest.Start(t, c.routes())
-	cheapenHandshakes(c.api.Client().Transport.(*http.Transport).TLSClientConfig)
-	c.must(c.stack.Start(c.api.Callback(), c.api.Connections()))
+	api := apigwtest.Start(t, c.routes())
+	cheapenHandshakes(api.Client().Transport.(*http.Transport).TLSClientConfig)
+	c.must(c.stack.Start(api.Callback(), api.Connections()))
+	c.api = api
+	if o.BinaryFront {
+		c.api = c.startFront()
+	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 	t.Cleanup(cancel)
 	c.ctx = ctx
 	return c
+}
+
+func (c *cloud) isBehindFront() bool {
+	_, ok := c.api.(*frontNetwork)
+	return ok
 }
 
 func cheapenHandshakes(config *tls.Config) {
@@ -181,9 +195,15 @@ func (c *cloud) checkAfterRetries() {
 	for _, denied := range c.stack.Denied() {
 		c.Error(denied)
 	}
-	for _, text := range []string{private, apigw.GaveUpMessage, "panicked"} {
-		if bytes.Contains(c.log.Bytes(), []byte(text)) {
+	for _, text := range []string{private, "panicked"} {
+		if c.logged(text) > 0 {
 			c.Errorf("the log contains %q", text)
 		}
 	}
+	// docs/guarantees.md: the binary front does not repeat an Aelos handshake or command.
+	if got, want := c.logged(apigw.GaveUpMessage), c.logged(frameretry.ErrUnsafe.Error()); got != want {
+		c.Errorf("the log contains %q %d times, want %d", apigw.GaveUpMessage, got, want)
+	}
 }
+
+func (c *cloud) logged(text string) int { return bytes.Count(c.log.Bytes(), []byte(text)) }

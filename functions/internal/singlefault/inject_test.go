@@ -97,6 +97,9 @@ func (in *injector) pass(kind string) fault {
 }
 
 func kindOf(c localstack.Call) string {
+	if in, ok := c.Input.(*localstack.FrontRequest); ok {
+		return fmt.Sprintf("%s-%s", c.Process.Function, in.Method)
+	}
 	need := c.Needs()[0]
 	_, operation, _ := strings.Cut(need.Action, ":")
 	if c.Service == localstack.ServiceConnections {
@@ -151,11 +154,11 @@ func (f fault) apply(ctx context.Context, p *localstack.Process, do func() error
 
 func (in *injector) invoke(i *localstack.Invocation) ([]byte, error) {
 	switch in.pass(fmt.Sprintf("%s-by-%s", i.Function, strings.TrimPrefix(string(i.Trigger), "$"))) {
-	case fails: // Lambda throttles it
-		return nil, errInjected
+	case fails:
+		return nil, localstack.ErrThrottled
 	case losesAnswer:
 		_, _ = i.Run()
-		return nil, errInjected
+		return nil, localstack.ErrResponseLost
 	case hangs:
 		time.Sleep(stackspec.Timeout(string(i.Function)))
 		i.Process().Kill()

@@ -4,6 +4,7 @@ package singlefault
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -76,9 +77,16 @@ func (c *cloud) newPhone(seed byte, r *received) *skald.Client {
 	return phone
 }
 
+func (c *cloud) skaldURL() string {
+	if c.isBehindFront() {
+		return c.api.URL() + "/v1/ws"
+	}
+	return c.api.URL()
+}
+
 func (c *cloud) newHousehold() *household {
 	h := &household{cloud: c}
-	h.config = skald.AgentConfig{Config: c.peerConfig(1, &h.atComputer), URL: c.api.URL(), Policy: skald.TrustRelay}
+	h.config = skald.AgentConfig{Config: c.peerConfig(1, &h.atComputer), URL: c.skaldURL(), Policy: skald.TrustRelay}
 	var err error
 	h.computer, err = skald.NewAgent(h.config)
 	c.must(err)
@@ -153,7 +161,10 @@ func (h *household) tellComputer(text string) {
 	h.must(h.phone.WaitConnected(h.ctx))
 	r, err := h.phone.Submit(h.ctx, h.payload(text))
 	h.must(err)
-	h.must(r.Wait(h.ctx))
+	err = r.Wait(h.ctx)
+	if !h.plain || !errors.Is(err, skald.ErrUnconfirmed) {
+		h.must(err)
+	}
 }
 
 // pushedMessages counts the different pushes. A fault may repeat one.

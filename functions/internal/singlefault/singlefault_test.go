@@ -49,7 +49,9 @@ func TestOtherStacks(t *testing.T) {
 	})
 }
 
-func testStack(t *testing.T, o localstack.Options) {
+func testStack(t *testing.T, o localstack.Options) { testScenarios(t, o, scenarios) }
+
+func testScenarios(t *testing.T, o localstack.Options, scenarios []scenario) {
 	var runs atomic.Int64
 	t.Cleanup(func() { t.Logf("%d runs had their fault", runs.Load()) })
 	for _, s := range scenarios {
