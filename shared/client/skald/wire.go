@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -151,8 +152,22 @@ func dialWebSocket(ctx context.Context, target string, o DialOptions, d websocke
 		return ws, err
 	case resp.StatusCode == http.StatusTooManyRequests:
 		return nil, ErrThrottled
+	case missesStage(target, resp):
+		scheme, _, _ := strings.Cut(target, ":")
+		return nil, fmt.Errorf("HTTP status 403 from API Gateway: the relay URL must be that of its stage, such as %s://HOST%s", scheme, stagePath)
 	}
 	return nil, fmt.Errorf("HTTP status %d", resp.StatusCode)
+}
+
+// stagePath is the only path that the API Gateway of our stack serves.
+const stagePath = "/prod"
+
+// missesStage reports whether API Gateway has refused a URL with another path than its stage. The header
+// identifies it also under another host name.
+func missesStage(target string, resp *http.Response) bool {
+	isRefused := resp.StatusCode == http.StatusForbidden && resp.Header.Get("X-Amz-Apigw-Id") != ""
+	address, _, _ := strings.Cut(target, "?")
+	return isRefused && !strings.HasSuffix(address, stagePath)
 }
 
 func (w *wire) touch() { w.lastRead.Store(int64(time.Since(w.made))) }
