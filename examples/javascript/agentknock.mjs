@@ -19,7 +19,7 @@ const home = `/v1/device/${ulid()}`, address_id = randomBytes(16).toString("hex"
 const device_token = randomBytes(32).toString("base64url");
 for (const [call, body] of [["claim", { device_token }], ["address", { address_id }]]) {
   const headers = { "Content-Type": "application/json", ...bearer(device_token) };
-  const answer = await fetch(at(`${home}/${call}`).replace("wss:", "https:"), { method: "POST", headers, body: JSON.stringify(body) });
+  const answer = await fetch(at(`${home}/${call}`).replace(/^ws/, "http"), { method: "POST", headers, body: JSON.stringify(body) });
   console.log("device POST", call, await answer.text());
   assert.equal(answer.status, 200);
 }
