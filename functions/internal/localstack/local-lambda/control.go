@@ -41,9 +41,13 @@ func (s *server) command(ctx context.Context, line string) error {
 	case "stop": // AWS cannot be stopped, so it becomes unreachable and keeps its data
 		s.endpoint.close()
 		s.api.EndAll()
+		s.front.close()
 		return nil
 	case "start":
-		return s.endpoint.reopen(s)
+		if err := s.endpoint.reopen(s); err != nil {
+			return err
+		}
+		return s.front.open()
 	case "pushes": // the script plays the phones that SNS cannot reach
 		for _, push := range s.stack.SNS.Pushes() {
 			s.trace.printf("SNS %s %s\n", push.Token, push.Payload)

@@ -25,6 +25,16 @@ func describeTrigger(trigger localstack.Trigger, batch []events.SQSMessage) stri
 	return tally(names)
 }
 
+// describeFrontEvent names the route of an invocation by the binary front.
+func describeFrontEvent(i *localstack.Invocation) string {
+	route := "front " + string(i.Trigger)
+	var event events.APIGatewayWebsocketProxyRequest
+	if i.Trigger != localstack.DefaultRoute || json.Unmarshal(i.Payload, &event) != nil {
+		return route
+	}
+	return route + " " + describeFrame(event.Body)
+}
+
 // isTimer reports whether a message in the queue is a job that was scheduled for a later time.
 func isTimer(body string) bool {
 	var job struct {
@@ -56,8 +66,15 @@ const otherFrame = "frame"
 // describeFrame names the type of a Skald frame. Those of other protocols are only called frames.
 func describeFrame(text string) string {
 	data, err := base64.StdEncoding.DecodeString(text)
+	if err != nil {
+		return otherFrame
+	}
+	return describeBinaryFrame(data)
+}
+
+func describeBinaryFrame(data []byte) string {
 	frame := new(skaldpb.RelayFrame)
-	if err != nil || proto.Unmarshal(data, frame) != nil {
+	if proto.Unmarshal(data, frame) != nil {
 		return otherFrame
 	}
 	var names []string

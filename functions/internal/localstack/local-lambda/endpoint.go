@@ -18,13 +18,14 @@ import (
 )
 
 const (
-	defaultAddress = "127.0.0.1:21844"
+	defaultPort    = "21844"
+	defaultAddress = "127.0.0.1:" + defaultPort
 	anyPort        = "127.0.0.1:0"
 )
 
 // ownVariables are not passed to the functions, which would refuse them. The first four configure the endpoint, and the
 // others may be in the user's shell for the commands.
-var ownVariables = []string{"TRY_LISTEN", "LISTEN", "TLS_CERT", "TLS_KEY", "SECRET", "SECRET_FILE", "HOOK", "DATA_DIR"}
+var ownVariables = []string{"TRY_LISTEN", "LISTEN", "TLS_CERT", "TLS_KEY", "SECRET", "SECRET_FILE", "HOOK", "DATA_DIR", "CALLBACK_SECRET_FILE"}
 
 func splitEnviron(environ []string) (own map[string]string, rest []string) {
 	own = map[string]string{}
@@ -101,6 +102,17 @@ func (e *endpoint) serve(handler http.Handler) {
 	})}
 	e.http = server
 	go func() { _ = server.Serve(l) }() // it ends with close
+}
+
+// webSocketOrigin returns the URL, without a path, of a port on the endpoint's host.
+func (e *endpoint) webSocketOrigin(port string) string {
+	withoutPort := e.origin[:strings.LastIndex(e.origin, ":")]
+	return "ws" + strings.TrimPrefix(withoutPort, "http") + ":" + port
+}
+
+func portOf(l net.Listener) string {
+	_, port, _ := net.SplitHostPort(l.Addr().String()) // a TCP address always has both parts
+	return port
 }
 
 // isForwarded reports whether a browser has reached the trial through another port, as with ssh -L.

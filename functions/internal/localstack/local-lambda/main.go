@@ -15,7 +15,10 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"blindpost/functions"
 	"blindpost/internal/shellquote"
+	"blindpost/shared/dialect/aelos"
+	"blindpost/shared/settings"
 )
 
 // options are the flags and the surroundings of the command.
@@ -58,7 +61,18 @@ schedule are emulated. A table in memory replaces DynamoDB, so no data is kept.
 const banner = `SNS reaches no phone, but Web Push is really sent.
 
 Relay:  %[1]s
+Binary: %[6]s
 App:    %[2]s
+
+"Relay" is API Gateway, as in the default stack: frames are base64 text.
+"Binary" is the real binary front, which needs the setting binary-front on AWS.
+Use it for clients that follow the specifications of Skald, Agentknock or Aelos,
+and for pipes. Peers on the two addresses reach each other.
+
+Live frames are limited to %[7]d KiB. To change that, or to serve Aelos, set:
+
+  BLINDPOST_MAX_LIVE_FRAME=512KiB     API Gateway still carries only %[8]d KiB
+  BLINDPOST_AELOS_SECRET_FILE=FILE    with a secret of at least %[9]d bytes
 
 To use this computer's browser as the phone, run these in another terminal:
 
@@ -94,7 +108,8 @@ func run(ctx context.Context, o options) error {
 	if s.endpoint.certFile != "" {
 		trust = " --ca " + shellquote.Word(s.endpoint.certFile)
 	}
-	s.trace.printf(banner, s.relayURL(), s.appURL(), shellquote.Word(o.blindpost), shellquote.Word(state), trust)
+	s.trace.printf(banner, s.relayURL(), s.appURL(), shellquote.Word(o.blindpost), shellquote.Word(state), trust,
+		s.front.url(), settings.MaxLiveFrame.Of(s.stack.Settings)>>10, functions.MaxFrame>>10, aelos.MinSecret)
 	if o.control {
 		return s.obey(ctx, o.stdin)
 	}

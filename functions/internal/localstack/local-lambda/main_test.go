@@ -90,7 +90,12 @@ func TestWaysToTheApp(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.close()
-	for url, want := range map[string]string{s.endpoint.origin + "/": `href="/app/"`, s.appURL(): "<title>", "http://localhost:1/app/": "use the same port"} {
+	for url, want := range map[string]string{
+		s.endpoint.origin + "/":          `href="/app/"`,
+		s.endpoint.origin + "/prod/app/": `href="/app/"`,
+		s.appURL():                       "<title>",
+		"http://localhost:1/app/":        "use the same port",
+	} {
 		w := httptest.NewRecorder()
 		s.ServeHTTP(w, httptest.NewRequest(http.MethodGet, url, nil))
 		if !strings.Contains(w.Body.String(), want) {

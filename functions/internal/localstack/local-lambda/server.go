@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"blindpost/functions"
 	"blindpost/functions/internal/localstack"
 	"blindpost/shared/base/backoff"
 	"blindpost/shared/client/skald/browser"
@@ -32,12 +34,14 @@ const (
 const forwardedAdvice = "As on AWS, this app connects only to %s, even if pair is given --public-url. " +
 	"With ssh -L, use the same port at both ends. BLINDPOST_TRY_LISTEN chooses the relay's port."
 
-// server is the local stack behind API Gateway.
+// server is the local stack behind API Gateway and the binary front.
 type server struct {
 	stack      *localstack.Stack
 	api        *apigwtest.Emulator
 	endpoint   *endpoint
+	front      *binaryFront
 	trace      *trace
+	hints      *hints
 	edgeSecret string       // "" without CloudFront
 	ahead      atomic.Int64 // how far the stack's clock is ahead, in nanoseconds
 }
@@ -54,14 +58,20 @@ func newServer(o options) (*server, error) {
 		s.stack.Close()
 		return nil, err
 	}
-	routes := s.stack.Routes()
+	s.front = newBinaryFront(s.stack, s.endpoint, o.stderr)
+	s.hints = &hints{trace: s.trace, relayURL: s.relayURL(), frontURL: s.front.url}
+	routes := s.hints.watchRoutes(s.stack.Routes())
 	routes.Edge = s.edgeSecret
 	routes.IdleTimeout = idleTimeout
 	routes.MaxAge = maxAge
 	routes.Dispatch = apigwtest.Dispatch{Ordered: o.ordered, Refuse: cmp.Or(o.refuse, -1)}
 	s.api = apigwtest.New(s.endpoint.listener.Addr().String(), routes)
 	// The web app derives the relay's address from the callback address.
-	if err := s.stack.Start(s.endpoint.origin+stagePath, s.api.Connections()); err != nil {
+	err = s.stack.Start(s.endpoint.origin+stagePath, watchedConnections{s.api.Connections(), s.hints})
+	if err == nil {
+		err = s.front.open()
+	}
+	if err != nil {
 		s.close()
 		return nil, err
 	}
@@ -74,22 +84,42 @@ func (s *server) makeStack(o options, env []string) (err error) {
 		s.edgeSecret = rand.Text()
 		env = append(env, settings.Variable(settings.OriginSecretARN.Name)+"="+edgeARN)
 	}
+	if !isSet(env, settings.MaxLiveFrame) && !isSet(env, settings.Fronts) {
+		// The binary front would raise the default, and API Gateway's address must behave like a stack without it.
+		env = append(env, fmt.Sprintf("%s=%d", settings.Variable(settings.MaxLiveFrame.Name), functions.MaxFrame))
+	}
 	var level slog.LevelVar
 	level.Set(slog.LevelWarn) // the lines of level info would bury the trace
 	s.stack, err = localstack.New(localstack.Options{
-		Env:        env,
-		Secrets:    map[string]string{edgeARN: s.edgeSecret},
-		NoSchedule: o.noSchedule,
-		Now:        func() time.Time { return time.Now().Add(time.Duration(s.ahead.Load())) },
-		Log:        slog.New(slog.NewJSONHandler(o.stderr, &slog.HandlerOptions{Level: &level})),
-		OnStart:    s.trace.onStart,
-		OnInvoke:   s.trace.onInvoke,
-		OnCall:     s.trace.onCall,
+		Env:         env,
+		BinaryFront: true,
+		Secrets:     map[string]string{edgeARN: s.edgeSecret},
+		NoSchedule:  o.noSchedule,
+		Now:         func() time.Time { return time.Now().Add(time.Duration(s.ahead.Load())) },
+		Log:         slog.New(slog.NewJSONHandler(o.stderr, &slog.HandlerOptions{Level: &level})),
+		OnStart:     s.trace.onStart,
+		OnInvoke:    s.onInvoke,
+		OnCall:      s.trace.onCall,
 	})
 	if err == nil && s.stack.Settings.IsSet(settings.LogLevel) {
 		level.Set(settings.LogLevel.Of(s.stack.Settings))
 	}
 	return err
+}
+
+func isSet(env []string, setting settings.Named) bool {
+	return slices.ContainsFunc(env, func(entry string) bool {
+		name, value, _ := strings.Cut(entry, "=")
+		return name == settings.Variable(setting.It().Name) && value != ""
+	})
+}
+
+func (s *server) onInvoke(i *localstack.Invocation) ([]byte, error) {
+	out, err := s.trace.onInvoke(i)
+	if i.Trigger == localstack.ConnectRoute {
+		s.hints.explainConnect(out)
+	}
+	return out, err
 }
 
 func (s *server) relayURL() string {
@@ -107,7 +137,13 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			v := s.stack.Settings
 			r.URL.Path = cmp.Or(r.URL.Query().Get(settings.PathParameter.Of(v)), settings.DefaultPath.Of(v))
 		}
+		if s.edgeSecret == "" && r.URL.Path != stagePath {
+			s.hints.print(forbiddenHint)
+		}
 		s.api.ServeHTTP(w, r)
+	case r.URL.Path == stagePath+browser.AppPath: // the link of a pair without --app-url
+		s.hints.print(appHint)
+		http.Redirect(w, r, browser.AppPath, http.StatusFound)
 	case r.URL.Path == "/" && (r.Method == http.MethodGet || r.Method == http.MethodHead):
 		http.Redirect(w, r, browser.AppPath, http.StatusFound)
 	case r.URL.Path == browser.AppPath && s.endpoint.isForwarded(r):
@@ -117,6 +153,10 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case s.edgeSecret != "" && r.Method == http.MethodPost:
 		s.stack.EndpointsAPI(s.edgeSecret).ServeHTTP(w, r)
 	default:
+		// Requests for a browser's icon or a health page need no hint.
+		if strings.HasPrefix(r.URL.Path, "/v1/") || strings.HasPrefix(r.URL.Path, stagePath+"/v1/") {
+			s.hints.print(forbiddenHint)
+		}
 		apigwtest.Forbid(w)
 	}
 }
@@ -136,6 +176,7 @@ func (s *server) settle(ctx context.Context, quiet time.Duration) error {
 
 func (s *server) close() {
 	s.endpoint.close()
+	s.front.close()
 	s.stack.Close()
 	s.api.Close()
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -27,11 +28,12 @@ import (
 // of types, and nothing that a peer has chosen.
 type trace struct {
 	invocations atomic.Int64
+	entries     atomic.Int64 // invocations and notes
 
 	mu      sync.Mutex
 	out     io.Writer
 	running map[*localstack.Process]effects
-	waiting map[int64]string // lines, by the number of their invocation
+	waiting map[int64]string // lines, by the number of their entry
 	printed int64
 }
 
@@ -44,7 +46,7 @@ A timer, such as a timeout, is shown only when it does something.
 type effects map[string][]string
 
 // verbs has the order in which effects are printed.
-var verbs = []string{"wrote", "deleted", "queued", "sent", "pushed", "closed"}
+var verbs = []string{"wrote", "deleted", "queued", "sent", "pushed", "joined", "closed"}
 
 func newTrace(out io.Writer) *trace {
 	return &trace{out: out, running: map[*localstack.Process]effects{}, waiting: map[int64]string{}}
@@ -54,6 +56,11 @@ func (t *trace) printf(format string, args ...any) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	fmt.Fprintf(t.out, format, args...)
+}
+
+// note prints text below the rows of the invocations that have begun.
+func (t *trace) note(text string) {
+	t.finish(t.entries.Add(1), "\n"+text+"\n\n")
 }
 
 func (t *trace) add(p *localstack.Process, verb, what string) {
@@ -74,7 +81,8 @@ func (t *trace) take(p *localstack.Process) effects {
 }
 
 func (t *trace) onInvoke(i *localstack.Invocation) ([]byte, error) {
-	number := t.invocations.Add(1)
+	t.invocations.Add(1)
+	number := t.entries.Add(1)
 	out, err := i.Run()
 	t.finish(number, rowOf(i, t.take(i.Process()), out, err))
 	return out, err
@@ -95,7 +103,11 @@ func rowOf(i *localstack.Invocation, done effects, out []byte, err error) string
 	case len(batch) == 0: // a timer has had an effect, and is to run again
 		batch = i.Batch
 	}
-	return formatRow(describeTrigger(i.Trigger, batch), string(i.Function), strings.Join(parts, "; "))
+	trigger := describeTrigger(i.Trigger, batch)
+	if i.FromFront {
+		trigger = describeFrontEvent(i)
+	}
+	return formatRow(trigger, string(i.Function), strings.Join(parts, "; "))
 }
 
 // finish prints lines in the order in which their invocations began, because a job may end before the one that queued it.
@@ -182,12 +194,29 @@ func (t *trace) onCall(_ context.Context, c localstack.Call, do func() error) er
 		t.add(c.Process, "sent", describeFrame(string(in.Data)))
 	case *api.DeleteConnectionInput:
 		t.add(c.Process, "closed", "connection")
+	case *localstack.FrontRequest:
+		t.addCallback(c.Process, in)
 	case *awssns.PublishInput:
 		t.add(c.Process, "pushed", "by SNS")
 	case *awssns.DeleteEndpointInput:
 		t.add(c.Process, "deleted", "SNS endpoint")
 	}
 	return nil
+}
+
+// addCallback records a request to the binary front, unless the front has refused it or dropped its frame.
+func (t *trace) addCallback(p *localstack.Process, r *localstack.FrontRequest) {
+	if r.Status != http.StatusOK && r.Status != http.StatusNoContent {
+		return
+	}
+	switch r.Method {
+	case http.MethodPost:
+		t.add(p, "sent", describeBinaryFrame(r.Body))
+	case http.MethodPut:
+		t.add(p, "joined", "pipe")
+	case http.MethodDelete:
+		t.add(p, "closed", "connection")
+	}
 }
 
 // onStart observes Web Push, which is no request to AWS.
