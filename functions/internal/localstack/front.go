@@ -8,11 +8,14 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strings"
 	"sync"
 	"syscall"
 
 	"blindpost/functions/internal/wiring"
 	"blindpost/internal/harness/faultinjector"
+	"blindpost/shared/client/skald/browser"
+	"blindpost/shared/dialect/agentknock"
 	"blindpost/shared/gateway/remote/callback"
 	"blindpost/shared/gateway/remote/invoke"
 	"blindpost/shared/gateway/server"
@@ -62,16 +65,34 @@ func (s *Stack) newFront(clientTLS *tls.Config) (*invoke.Front, error) {
 	}
 	transport := server.TransportFrom(settings.Defaults())
 	transport.TLS = clientTLS
-	readLimit := max(settings.MaxFrame.Of(s.Settings), settings.MaxLiveFrame.Of(s.Settings))
+	// local-lambda lowers max-live-frame, which must not limit Agentknock. The functions enforce each protocol's limit.
+	readLimit := max(settings.MaxFrame.Of(s.Settings), settings.MaxLiveFrame.Of(s.Settings), agentknock.MaxFrame)
+	readLimit = min(readLimit, invoke.MaxFrame)
 	shared := secret.New(secret.Options{Read: func(context.Context) (string, error) { return s.o.Secrets[frontSecretARN], nil }})
 	return invoke.New(invoke.Options{
 		Server:        server.Options{Transport: transport, ReadLimit: readLimit, Logger: s.o.Log},
+		WrapHTTP:      s.withApp,
 		Lambda:        api,
 		Functions:     invoke.Functions{Connect: string(wiring.Connect), Message: string(wiring.Message), Disconnect: string(wiring.Disconnect)},
 		PathParameter: settings.PathParameter.Of(s.Settings),
 		Callback:      frontCallback,
 		Check:         shared.Check,
 		Log:           s.o.Log,
+	})
+}
+
+// withApp adds the web app, which a deployed front serves itself.
+func (s *Stack) withApp(next http.Handler) http.Handler {
+	if !settings.App.Of(s.Settings) {
+		return next
+	}
+	app := sync.OnceValue(func() http.Handler { return browser.App(browser.AppOptions{}) }) // most tests never need it
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		handler := next
+		if strings.HasPrefix(r.URL.Path+"/", browser.AppPath) {
+			handler = app()
+		}
+		handler.ServeHTTP(w, r)
 	})
 }
 
