@@ -51,6 +51,7 @@ type cloud struct {
 	patience time.Duration
 	// fcm counts the pushes of Agentknock, whose devices SNS cannot address.
 	fcm             faultinjector.Provider
+	webPush         *pushService
 	dropDisconnects atomic.Bool
 	finalChecks     []func()
 }
@@ -62,6 +63,9 @@ func startCloud(t *testing.T, o localstack.Options, i injection) *cloud {
 	}
 	// Building the web app would take half of a run's processor time.
 	o.Env = append([]string{"BLINDPOST_APP=false", "BLINDPOST_AELOS_SECRET_ARN=" + aelosARN}, o.Env...)
+	c.webPush = &pushService{ctx: t.Context(), certificate: rig.NewCertificate(t), faults: c.faults}
+	o.Env = append(o.Env, "BLINDPOST_WEB_PUSH_HOSTS="+pushServiceHost)
+	o.RootCAs = c.webPush.certificate.Roots
 	o.Secrets = map[string]string{aelosARN: aelosKey}
 	o.Log = slog.New(slog.NewTextHandler(&c.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	o.OnStart = c.coldStart
@@ -119,6 +123,7 @@ func (c *cloud) routes() apigwtest.Config {
 
 func (c *cloud) coldStart(p *localstack.Process, backend *wiring.Backend) {
 	backend.Secret = c.faults.secrets(p, backend.Secret)
+	backend.WebPushDial = c.webPush.dialer(p)
 	backend.Adjust = func(o *relay.Options, _ *skald.Options) { o.Pusher.(push.ByPlatform)[push.Android] = &c.fcm }
 }
 

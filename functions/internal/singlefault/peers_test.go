@@ -98,10 +98,14 @@ func (c *cloud) newHousehold() *household {
 // pairedHousehold returns a household whose phone sleeps, and whose handshake timers have run.
 func (c *cloud) pairedHousehold() *household {
 	h := c.newHousehold()
-	c.must(h.phone.Pair(c.ctx, h.openWindow()))
+	h.pair()
+	return h
+}
+
+func (h *household) pair() {
+	h.must(h.phone.Pair(h.ctx, h.openWindow()))
 	h.awaitAuthorized()
 	h.settle()
-	return h
 }
 
 // settle lets the jobs of the setup run, so that they do not count as part of the scenario.

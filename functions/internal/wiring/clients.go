@@ -29,6 +29,7 @@ import (
 	"blindpost/functions/internal/brake"
 	"blindpost/shared/dialect/skald"
 	"blindpost/shared/gateway/apigw"
+	"blindpost/shared/push"
 	"blindpost/shared/push/sns"
 	"blindpost/shared/queue/sqs"
 	"blindpost/shared/relay"
@@ -52,6 +53,8 @@ type Backend struct {
 	LoadRoots func()
 	// Secret reads a secret from Secrets Manager, without caching it.
 	Secret func(ctx context.Context, arn string) (string, error)
+	// WebPushDial replaces the network between the functions and Web Push services, in tests.
+	WebPushDial push.Dial
 	// RootCAs replaces the certificate authorities that are trusted for push providers, in tests.
 	RootCAs *x509.CertPool
 	// FrontTransport replaces the network between the functions and binary fronts, in tests.

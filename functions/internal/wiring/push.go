@@ -46,6 +46,7 @@ func (a *App) webPush(t table.Table) push.WebSender {
 	}
 	o.Now = a.backend.Now
 	o.RootCAs = a.backend.RootCAs
+	o.Dial = a.backend.WebPushDial
 	o.Idle = pushIdleTimeout
 	sender := webpush.New(t, *o)
 	if settings.JobsQueueURL.Of(a.values) == "" {
