@@ -6,11 +6,14 @@ import (
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/apigatewayv2"
+	"github.com/aws/aws-sdk-go-v2/service/apigatewayv2/types"
+	"github.com/aws/aws-sdk-go-v2/service/lambda"
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
 )
 
 // degraded checks how the commands report faults that do not stop delivery: a refused logging role, a dead letter, and a
-// denied GetConnection.
+// denied GetConnection. It ends with limits of 0, which do stop it.
 func degraded(t *testing.T, e *emulator) {
 	const stack = "Degraded"
 	c := newComputer(t, e)
@@ -44,7 +47,24 @@ func degraded(t *testing.T, e *emulator) {
 	e.deny(t, stack, "MessageRole", "execute-api:ManageConnections", "arn:aws:execute-api:*:*:*/prod/GET/@connections/*")
 	denied := run(1, "verify", "--verify-timeout", "1s")
 	denied.Shows("FAILED reachability", "GetConnection", "status 403")
-	denied.Lacks("frame-function")
+	denied.Lacks("frame-function", "concurrency of 0", "throttle of 0")
+
+	e.stopByHand(t, stack)
+	run(1, "verify", "--verify-timeout", "1s").Shows("The function Disconnect has a reserved concurrency of 0", "The stage prod of the API", "has a throttle of 0")
+}
+
+// stopByHand sets the limits of a function and of the relay's stage to 0.
+func (e *emulator) stopByHand(t *testing.T, stack string) {
+	t.Helper()
+	_, err := lambda.NewFromConfig(e.config).PutFunctionConcurrency(t.Context(), &lambda.PutFunctionConcurrencyInput{
+		FunctionName: e.resource(t, stack, "Disconnect"), ReservedConcurrentExecutions: aws.Int32(0),
+	})
+	must(t, err)
+	_, err = apigatewayv2.NewFromConfig(e.config).UpdateStage(t.Context(), &apigatewayv2.UpdateStageInput{
+		ApiId: e.resource(t, stack, "Api"), StageName: aws.String("prod"),
+		DefaultRouteSettings: &types.RouteSettings{ThrottlingRateLimit: aws.Float64(0), ThrottlingBurstLimit: aws.Int32(0)},
+	})
+	must(t, err)
 }
 
 // forgetOverDualStack has an operator whose SDK prefers dual-stack endpoints remove a connected computer.

@@ -19,7 +19,8 @@ import (
 func (t *target) verify(ctx context.Context, d *deployed) (doctor.Proof, error) {
 	t.printf("\nVerifying the relay with a throwaway identity.")
 	began := time.Now()
-	proof, err := doctor.Prove(ctx, t.env, doctor.OpenStack(t.login, t.name), t.verifyTimeout)
+	relay := doctor.OpenStack(t.login, t.name)
+	proof, err := doctor.Prove(ctx, t.env, relay, t.verifyTimeout)
 	if err != nil {
 		return proof, err
 	}
@@ -33,8 +34,10 @@ func (t *target) verify(ctx context.Context, d *deployed) (doctor.Proof, error) 
 	case doctor.Unverified:
 		t.printUnverified(proof.Reason)
 	case doctor.Broken:
-		if functionsFail := t.printLogs(ctx, began); functionsFail {
-			proof.FramesLost = false // they arrive, and another route would not help
+		functionsFail := t.printLogs(ctx, began)
+		stopped := t.printZeroLimits(ctx, relay.Brake)
+		if functionsFail || stopped {
+			proof.FramesLost = false // another route would not help
 		}
 	}
 	return proof, nil

@@ -1,0 +1,87 @@
+//go:build !noaws
+
+package deploy
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/apigatewayv2"
+	"github.com/aws/aws-sdk-go-v2/service/apigatewayv2/types"
+	"github.com/aws/aws-sdk-go-v2/service/lambda"
+
+	"blindpost/functions/operator"
+	"blindpost/internal/flood"
+)
+
+// printZeroLimits names the functions and stages that somebody has stopped with a limit of 0, and reports whether there
+// are any. A deployment does not undo that, because CloudFormation applies only what differs between two templates.
+// These look-ups only explain a failed verification, so one that fails is left out.
+func (t *target) printZeroLimits(ctx context.Context, readBrake func(context.Context) (operator.BrakeState, error)) bool {
+	resources, err := t.resources(ctx)
+	if err != nil {
+		return false
+	}
+	brake, err := readBrake(ctx)
+	mayBeBraked := err != nil || brake.Engaged
+	var findings []string
+	for _, r := range resources {
+		name := resourceName(r.LogicalResourceId)
+		id := aws.ToString(r.PhysicalResourceId)
+		switch aws.ToString(r.ResourceType) {
+		case "AWS::Lambda::Function":
+			findings = append(findings, t.zeroConcurrency(ctx, name, id)...)
+		case "AWS::ApiGatewayV2::Api":
+			if mayBeBraked || (name == appAPI && brake.AppClosed) {
+				continue
+			}
+			findings = append(findings, t.zeroThrottles(ctx, name, id)...)
+		}
+	}
+	for _, finding := range findings {
+		t.printf("\n%s", finding)
+	}
+	return len(findings) > 0
+}
+
+// appAPI is the stack's name for the API of the web app.
+const appAPI = "App"
+
+func (t *target) zeroConcurrency(ctx context.Context, name, id string) []string {
+	out, err := lambda.NewFromConfig(t.login.Config).GetFunctionConcurrency(ctx, &lambda.GetFunctionConcurrencyInput{FunctionName: &id})
+	if err != nil || !isZero(out.ReservedConcurrentExecutions) {
+		return nil
+	}
+	repair := "aws lambda delete-function-concurrency --region " + t.region + " --function-name " + id
+	if t.profile != "" {
+		repair += " --profile " + t.profile
+	}
+	return []string{fmt.Sprintf("The function %s has a reserved concurrency of 0, so Lambda never runs it. To remove that limit:\n%s", name, pasteable(repair))}
+}
+
+func (t *target) zeroThrottles(ctx context.Context, name, id string) []string {
+	out, err := apigatewayv2.NewFromConfig(t.login.Config).GetStages(ctx, &apigatewayv2.GetStagesInput{ApiId: &id})
+	if err != nil {
+		return nil
+	}
+	usual := "the stack's throttle-rate and throttle-burst"
+	if name == appAPI {
+		usual = fmt.Sprintf("%d and %d", flood.AppRate, flood.AppBurst)
+	}
+	var findings []string
+	for _, stage := range out.Items {
+		if hasZeroThrottle(stage.DefaultRouteSettings) {
+			findings = append(findings, fmt.Sprintf("The stage %s of the API %s has a throttle of 0, although the spending brake has not closed it. "+
+				"In the console of API Gateway, set its rate and burst back to %s.", aws.ToString(stage.StageName), id, usual))
+		}
+	}
+	return findings
+}
+
+func hasZeroThrottle(s *types.RouteSettings) bool {
+	return s != nil && (isZero(s.ThrottlingRateLimit) || isZero(s.ThrottlingBurstLimit))
+}
+
+// isZero is false of an absent limit, which lets everything pass.
+func isZero[T int32 | float64](limit *T) bool { return limit != nil && *limit == 0 }
