@@ -15,6 +15,8 @@ import (
 	"github.com/aws/aws-cdk-go/awscdk/v2/assertions"
 	"github.com/aws/aws-cdk-go/awscdk/v2/awslambda"
 	"github.com/aws/jsii-runtime-go"
+
+	"blindpost/internal/harness"
 )
 
 func TestMain(m *testing.M) {
@@ -201,10 +203,10 @@ func synthIn(t *testing.T, env *awscdk.Environment, context map[string]any) *syn
 	return &synthesis{template: parseTemplate(t, b), findings: findings(stack)}
 }
 
-// flagsOfCDK is the context of cdk.json, so that tests see the same stack.
+// flagsOfCDK is the context of cdk.json without the keys of the user's own deployment.
 func flagsOfCDK(t *testing.T) map[string]any {
 	t.Helper()
-	return contextIn(t, "../cdk.json")
+	return harness.CDKProject(t, "..").Context
 }
 
 func contextIn(t *testing.T, file string) map[string]any {

@@ -60,7 +60,7 @@ test-others:
 	$(GO) test -tags aws -count=1 -timeout 45m -parallel 4 -short -v -run '^TestConformance$$' ./shared/proof/localaws
 
 test-sam: build ## the functions in the containers of `sam local start-lambda`: the doctor, the demo, the Skald suite; needs Node, Python 3, cargo, and root on Debian
-	SAM_BASE_IMAGE=debian-systemd ./.ci/docker .ci/sam $(GO) test -tags sam -count=1 -timeout 45m -parallel 2 -short -v -run '^TestSAM$$' ./cmd/blindpost/internal/try/demo
+	IGNORE_USER_SETTINGS=1 SAM_BASE_IMAGE=debian-systemd ./.ci/docker .ci/sam $(GO) test -tags sam -count=1 -timeout 45m -parallel 2 -short -v -run '^TestSAM$$' ./cmd/blindpost/internal/try/demo
 
 try-sam: ## the same functions in their containers, until Ctrl-C; needs your Docker, Node, Python 3 and cargo
 	@echo '== Building blindpost and the emulators (about 3 minutes the first time)'

@@ -97,7 +97,7 @@ func (h *Stack) startSAM() error {
 	values := map[string]string{
 		"BLINDPOST_API_CALLBACK_URL":               "https://api.invalid/prod",
 		"AWS_ENDPOINT_URL_APIGATEWAYMANAGEMENTAPI": h.url + connectionsPath,
-		// The template may have the settings of the user's own stack, from ~/.cdk.json.
+		// The template may have the settings of the user's own stack, from cdk.json.
 		"BLINDPOST_ADMISSION": "open",
 		"BLINDPOST_BRAKE":     "false",
 	}

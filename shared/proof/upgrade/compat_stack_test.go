@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"blindpost/internal/harness"
 )
 
 // replacedBy are the resources that hold data or that clients have the address of, and the properties that
@@ -138,8 +140,7 @@ const emptyBuild = `while [ "$1" != -o ]; do shift || exit 1; done; mkdir -p "$(
 // synthesize runs the CDK app of a tree as the CDK's command does, in a folder of its own.
 func synthesize(t *testing.T, tr tree, settings map[string]string) (resources, error) {
 	app := tr.build(t, "./infra", "-tags=cdk")
-	var cdk struct{ Context map[string]any }
-	check(json.Unmarshal([]byte(tr.read("cdk.json")), &cdk))
+	cdk := harness.CDKProject(t, tr.dir)
 	for name, value := range settings {
 		cdk.Context["blindpost:"+name] = value
 	}
