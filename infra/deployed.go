@@ -7,15 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/config"
-	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
-	"github.com/aws/aws-sdk-go-v2/service/sts"
 
 	"blindpost/internal/awsstack"
 	declared "blindpost/shared/settings"
@@ -30,71 +28,79 @@ const deployingKey = "blindpost-deploying"
 // downgradeKey is the context key that allows an older version than the deployed one.
 const downgradeKey = "blindpost-downgrade"
 
-// target is where the CDK's command would deploy. The account is "" if that command has no credentials.
-type target struct{ account, region string }
+// readTimeout bounds all calls of AWS together, because every `cdk` command waits for them.
+const readTimeout = 8 * time.Second
 
 // resolveSettings returns the settings with which this version is synthesized.
 func resolveSettings(ctx context.Context, cdkContext map[string]any, to target, version string) (*settings, error) {
 	deploying := cdkContext[deployingKey] != nil
-	if !deploying && to.account != "" {
-		return inheritSettings(ctx, cdkContext, to, version)
-	}
-	s, err := readContext(cdkContext)
-	if err != nil {
-		return nil, err
-	}
-	if err := s.checkRegion(to.region); err != nil {
-		return nil, err
-	}
-	if !deploying {
-		return s, nil
-	}
-	downgrade := fmt.Sprint(cdkContext[downgradeKey]) == "true"
-	return s, s.checkDeployed(ctx, to, version, downgrade)
-}
-
-// signIn returns the credentials of the environment, if they belong to the target's account.
-func (to target) signIn(ctx context.Context) (aws.Config, error) {
-	// The SDK lets a credential process outlive the context.
-	endProcess := config.WithProcessCredentialOptions(func(o *processcreds.Options) {
-		if deadline, ok := ctx.Deadline(); ok {
-			o.Timeout = time.Until(deadline)
+	if !deploying && to.account == "" {
+		s, err := readContext(cdkContext)
+		if err != nil {
+			return nil, err
 		}
-	})
-	cfg, err := config.LoadDefaultConfig(ctx, config.WithRegion(to.region), endProcess)
+		return s, s.checkRegion(to.region)
+	}
+	s, err := parseContext(cdkContext)
 	if err != nil {
-		return cfg, fmt.Errorf("failed to load the AWS configuration: %w", err)
+		return nil, err
 	}
-	caller, err := sts.NewFromConfig(cfg).GetCallerIdentity(ctx, &sts.GetCallerIdentityInput{})
-	if err != nil {
-		return cfg, awsstack.Failure("sign in", err)
+	record, direct, err := s.findDeployed(ctx, cdkContext, to)
+	// The CDK's command can deploy with credentials that this program cannot get, or that may only assume its roles.
+	// Pipelines rely on that, so such a deployment goes ahead as a plain one does.
+	strict := deploying && direct
+	switch {
+	case strict && err != nil:
+		return nil, err
+	case strict:
+		if err := s.checkDeployed(record, cdkContext, version); err != nil {
+			return nil, err
+		}
+	case err != nil:
+		s.warnUnread(err)
+	default:
+		s.inherit(record, to.region, version)
 	}
-	if to.account != "" && to.account != aws.ToString(caller.Account) {
-		return cfg, errors.New("the environment's credentials belong to another account")
+	if err := errors.Join(s.complete(), s.checkRegion(to.region)); err != nil {
+		return nil, err
 	}
-	return cfg, nil
+	s.warnIfUnprotected(record.Settings)
+	s.warnIfRestricted(record.Settings)
+	return s, nil
 }
 
-// checkDeployed refuses a downgrade, and a deployment without a setting that the deployed stack has. It also keeps the
-// region's logging role.
-//
-// The CDK's command can deploy with credentials that this program cannot get, or that may only assume its roles. Such a
-// deployment goes ahead with a warning.
-func (s *settings) checkDeployed(ctx context.Context, to target, version string, downgrade bool) error {
-	cfg, err := to.signIn(ctx)
+// findDeployed reads the deployed stack with the credentials of the environment, or after a denial with the CDK's lookup
+// role. direct reports that the environment's credentials work, and were not denied.
+func (s *settings) findDeployed(ctx context.Context, cdkContext map[string]any, to target) (record awsstack.Record, direct bool, err error) {
+	cfg, err := to.loadConfig(ctx)
 	if err != nil {
-		s.warnUnread(err)
-		return nil
+		return record, false, err
 	}
-	record, err := s.readDeployed(ctx, cfg)
-	if awsstack.HasCode(err, "AccessDenied") {
-		s.warnUnread(err)
-		return nil
+	if cdkContext[deployingKey] == nil { // with a time limit, `make deploy` would fail on a slow network
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, readTimeout)
+		defer cancel()
 	}
+	caller, err := to.signIn(ctx, cfg)
 	if err != nil {
-		return err
+		return record, false, err
 	}
-	if !downgrade {
+	record, directErr := s.readDeployed(ctx, cfg)
+	if !awsstack.HasCode(directErr, "AccessDenied") {
+		return record, true, directErr
+	}
+	qualifier, _ := cdkContext[qualifierKey].(string)
+	lookup, err := assumeLookupRole(ctx, cfg, caller, qualifier)
+	if err != nil {
+		return record, false, errors.Join(directErr, err)
+	}
+	record, err = s.readDeployed(ctx, lookup)
+	return record, false, err
+}
+
+// checkDeployed refuses a downgrade, and a deployment without a setting that the deployed stack has.
+func (s *settings) checkDeployed(record awsstack.Record, cdkContext map[string]any, version string) error {
+	if fmt.Sprint(cdkContext[downgradeKey]) != "true" {
 		if err := checkVersion(record.Version, version); err != nil {
 			return err
 		}
@@ -103,8 +109,12 @@ func (s *settings) checkDeployed(ctx context.Context, to target, version string,
 }
 
 func (s *settings) warnUnread(why error) {
-	s.warnings = append(s.warnings, fmt.Sprintf("settings of the deployed stack may revert, because it cannot be read: %v\n"+
-		"That includes closed admission and the brake. If you use a profile, name it in AWS_PROFILE, because --profile does not reach this app.", why))
+	warning := fmt.Sprintf("settings of the deployed stack may revert, because it cannot be read: %v\n"+
+		`That includes closed admission and the brake, unless they are in the "context" in cdk.json.`, why)
+	if os.Getenv("AWS_PROFILE") == "" && !errors.Is(why, errNeedsMFA) {
+		warning += " If you use a profile without mfa_serial, name it in AWS_PROFILE, because --profile does not reach this app."
+	}
+	s.warnings = append(s.warnings, warning)
 }
 
 // readDeployed returns the record of the deployed stack, which is empty if there is no stack. If the deployment would
@@ -163,7 +173,7 @@ func (s *settings) checkNamed(deployed map[string]string) error {
 		return nil
 	}
 	return fmt.Errorf("the deployed stack has settings that this deployment would revert:\n%s\n"+
-		`To keep them, add them to the "context" in ~/.cdk.json. To revert one, name it with an empty value: make deploy ARGS="-c blindpost:NAME="`,
+		`To keep them, add them to the "context" in cdk.json. To revert one, name it with an empty value: make deploy ARGS="-c blindpost:NAME="`,
 		contextLines(missing, deployed))
 }
 

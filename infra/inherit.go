@@ -3,19 +3,13 @@
 package main
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"blindpost/internal/awsstack"
 	declared "blindpost/shared/settings"
 )
-
-// readTimeout bounds all calls of AWS together, because every `cdk` command waits for them.
-const readTimeout = 8 * time.Second
 
 // protection lists the settings that a private or braked relay keeps. They only make sense together: a brake with the
 // default allowance may close a busy relay, and personal without its admission may close an open one. Each comes after
@@ -25,36 +19,14 @@ var protection = []string{
 	declared.Brake.Name, declared.BrakeAllowance.Name, declared.BudgetEmail.Name, declared.Budget.Name,
 }
 
-// inheritSettings returns the settings for a plain `cdk` command: those of the context, with the table and the protection of
-// the deployed stack. Nothing about that stack is an error.
-func inheritSettings(ctx context.Context, cdkContext map[string]any, to target, version string) (*settings, error) {
-	s, err := parseContext(cdkContext)
-	if err != nil {
-		return nil, err
-	}
-	if err := s.inherit(ctx, to, version); err != nil {
-		s.warnUnread(err)
-	}
-	return s, errors.Join(s.complete(), s.checkRegion(to.region))
-}
-
-func (s *settings) inherit(ctx context.Context, to target, version string) error {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
-	defer cancel()
-	cfg, err := to.signIn(ctx)
-	if err != nil {
-		return err
-	}
-	record, err := s.readDeployed(ctx, cfg)
-	if err != nil {
-		return err
-	}
+// inherit adds the table and the protection of the deployed stack to the settings, and warns of what else a deployment
+// would undo. Nothing about that stack is an error.
+func (s *settings) inherit(record awsstack.Record, region, version string) {
 	if awsstack.IsDowngrade(record.Version, version) {
 		s.warnings = append(s.warnings, fmt.Sprintf("the stack runs %s, and a deployment downgrades it to %s", record.Version, version))
 	}
-	s.keepDeployed(record.Settings, to.region)
+	s.keepDeployed(record.Settings, region)
 	s.warnOfReverts(record.Settings)
-	return nil
 }
 
 // keepDeployed takes over the table and the protection, as far as the context does not name them.
@@ -76,7 +48,7 @@ func (s *settings) keepDeployed(deployed map[string]string, region string) {
 	}
 	if kept != nil {
 		s.notes = append(s.notes, "these settings of the deployed stack are kept:\n"+contextLines(kept, deployed)+"\n"+
-			`To change one, name it in the "context" in ~/.cdk.json, or with -c blindpost:NAME=VALUE. An empty value restores its default.`)
+			`To change one, name it in the "context" in cdk.json, or with -c blindpost:NAME=VALUE. An empty value restores its default.`)
 	}
 }
 
@@ -112,7 +84,7 @@ func (s *settings) warnOfReverts(deployed map[string]string) {
 		return
 	}
 	warning := "a deployment reverts these settings of the deployed stack:\n" + contextLines(missing, deployed) + "\n" +
-		`To keep them, add them to the "context" in ~/.cdk.json.`
+		`To keep them, add them to the "context" in cdk.json.`
 	if slices.Contains(missing, declared.Admitted.Name) {
 		warning += " Computers that have connected keep their access without blindpost:admitted."
 	}

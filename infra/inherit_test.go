@@ -28,7 +28,10 @@ type mockAccount struct {
 	loggingRole string
 	// getTemplate, if set, answers instead of the record.
 	getTemplate http.HandlerFunc
-	calls       atomic.Int64
+	// readerRole, if set, is the only role that can be assumed, and nobody else may read.
+	readerRole string
+	externalID string // that readerRole demands
+	calls      atomic.Int64
 }
 
 func (a *mockAccount) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -38,12 +41,17 @@ func (a *mockAccount) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintf(w, "<%sResponse><%[1]sResult>%s</%[1]sResult></%[1]sResponse>", action, result)
 	}
 	switch {
+	case action == "GetCallerIdentity":
+		answer(fmt.Sprintf("<Account>%s</Account><Arn>arn:aws:iam::%[1]s:user/test</Arn>", sampleTarget.account))
+	case action == "AssumeRole" && r.FormValue("RoleArn") == a.readerRole && r.FormValue("ExternalId") == a.externalID:
+		answer("<Credentials><AccessKeyId>test</AccessKeyId><SecretAccessKey>test</SecretAccessKey>" +
+			"<SessionToken>reader</SessionToken><Expiration>2999-01-01T00:00:00Z</Expiration></Credentials>")
+	case action == "AssumeRole", a.readerRole != "" && r.Header.Get("X-Amz-Security-Token") != "reader":
+		refuseWith("AccessDenied", "not authorized to perform "+action)(w, r)
 	case r.URL.Path == "/account":
 		fmt.Fprintf(w, `{"cloudwatchRoleArn": %q}`, a.loggingRole)
 	case action == "GetRole":
 		answer("<Role/>")
-	case action == "GetCallerIdentity":
-		answer("<Account>" + sampleTarget.account + "</Account>")
 	case a.getTemplate != nil:
 		a.getTemplate(w, r)
 	default:
@@ -86,6 +94,33 @@ func settingsOf(text string) map[string]string {
 	return values
 }
 
+// contextOf is settingsOf for the CDK's context.
+func contextOf(text string) map[string]any {
+	cdkContext := map[string]any{}
+	for name, value := range settingsOf(text) {
+		cdkContext[contextKey(name)] = value
+	}
+	return cdkContext
+}
+
+// resolveBothWays returns the settings of a plain command and those of `make deploy`. Neither may fail.
+func resolveBothWays(t *testing.T, plain map[string]any) map[string]*settings {
+	t.Helper()
+	deploying := map[string]any{deployingKey: "true"}
+	maps.Copy(deploying, plain)
+	resolved := map[string]*settings{}
+	for command, cdkContext := range map[string]map[string]any{"cdk deploy": plain, "make deploy": deploying} {
+		s, err := resolveSettings(t.Context(), cdkContext, sampleTarget, sampleVersion)
+		if err != nil {
+			t.Fatalf("%s: %v", command, err)
+		}
+		resolved[command] = s
+	}
+	return resolved
+}
+
+var noStack = refuseWith("ValidationError", "Stack with id Blindpost does not exist")
+
 func TestPlainCommandKeepsTheProtection(t *testing.T) {
 	const whole = "personal=true admission=list throttle-rate=7 throttle-burst=70 brake=true brake-allowance=200 budget=9 budget-email=a@example.org"
 	for name, c := range map[string]struct{ deployed, context, region, want string }{
@@ -106,10 +141,7 @@ func TestPlainCommandKeepsTheProtection(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			account := &mockAccount{record: awsstack.Record{Settings: settingsOf(c.deployed)}}
 			account.serve(t)
-			cdkContext := map[string]any{}
-			for name, value := range settingsOf(c.context) {
-				cdkContext[contextKey(name)] = value
-			}
+			cdkContext := contextOf(c.context)
 			s, err := resolveSettings(t.Context(), cdkContext, target{sampleTarget.account, cmp.Or(c.region, sampleTarget.region)}, sampleVersion)
 			if err != nil {
 				t.Fatal(err)
@@ -176,14 +208,10 @@ func TestWithoutAnAccountNothingIsCalled(t *testing.T) {
 
 func TestFirstDeploymentKeepsTheLoggingRole(t *testing.T) {
 	const role = "arn:aws:iam::123456789012:role/Logging"
-	(&mockAccount{loggingRole: role, getTemplate: refuseWith("ValidationError", "Stack with id Blindpost does not exist")}).serve(t)
-	for _, cdkContext := range []map[string]any{nil, {deployingKey: "true"}} {
-		s, err := resolveSettings(t.Context(), cdkContext, sampleTarget, sampleVersion)
-		if err != nil {
-			t.Fatal(err)
-		}
+	(&mockAccount{loggingRole: role, getTemplate: noStack}).serve(t)
+	for command, s := range resolveBothWays(t, contextOf("personal=true")) {
 		if got := awsstack.Chosen(s.Values); got["api-logging-role"] != "false" || !mentions(s.notes, role) || s.warnings != nil {
-			t.Errorf("with %v: settings %v, notes %q, warnings %q; want the role kept and named", cdkContext, got, s.notes, s.warnings)
+			t.Errorf("with %v: settings %v, notes %q, warnings %q; want the role kept and named", command, got, s.notes, s.warnings)
 		}
 	}
 }

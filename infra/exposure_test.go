@@ -1,0 +1,101 @@
+//go:build cdk
+
+package main
+
+import (
+	"encoding/json"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"blindpost/internal/awsstack"
+)
+
+func accountWith(deployed string) *mockAccount {
+	return &mockAccount{record: awsstack.Record{Settings: settingsOf(deployed)}}
+}
+
+// warningAbout returns the warning that contains a text, or "".
+func warningAbout(s *settings, text string) string {
+	for _, warning := range s.warnings {
+		if strings.Contains(warning, text) {
+			return warning
+		}
+	}
+	return ""
+}
+
+func TestWarningOfAnUnprotectedRelay(t *testing.T) {
+	empty := &mockAccount{getTemplate: noStack}
+	for name, c := range map[string]struct {
+		account *mockAccount
+		context string
+		want    string // a pattern for the whole warning
+	}{
+		"a first deployment": {empty, "", `.* 33110 USD.* cdk.json.*"blindpost:personal": true.*"blindpost:brake": true.*`},
+		"a lower throttle":   {empty, "throttle-rate=20", `.* 20 frames a second could cost \d{4} USD.*`},
+		"an unread stack":    {&mockAccount{readerRole: "another"}, "", ".* USD.*"},
+		"the brake removed":  {accountWith("brake=true"), "brake=", ".* USD.*"},
+		"public by choice":   {empty, "personal=false", ""},
+		"private":            {empty, "personal=true", ""},
+		"braked":             {empty, "brake=true", ""},
+		"closed":             {empty, "admission=list", ""},
+		"already open":       {accountWith(""), "", ""},
+	} {
+		c.account.serve(t)
+		for command, s := range resolveBothWays(t, contextOf(c.context)) {
+			if got := warningAbout(s, "open to anybody"); !regexp.MustCompile("(?s)^" + c.want + "$").MatchString(got) {
+				t.Errorf("%s: %s warns %q, want %q", name, command, got, c.want)
+			}
+		}
+	}
+}
+
+func TestWarningOfARestrictedRelay(t *testing.T) {
+	key := regexp.MustCompile(`"blindpost:(.+)": "(.*)"`)
+	for name, c := range map[string]struct {
+		account       *mockAccount
+		context, want string
+	}{
+		"keys of another stack": {accountWith(""), privateRelay, privateRelay},
+		"closed":                {accountWith(""), "admission=skald=ask", "admission=skald=ask"},
+		"open with a brake":     {accountWith("brake=true"), privateRelay, "personal=true"},
+		"personal but open":     {accountWith("personal=true admission=open"), "personal=true admission=ask", "admission=ask"},
+		"still open":            {accountWith(""), "personal=false brake=false admission=open", ""},
+		"still partly closed":   {accountWith("admission=aelos=list"), "admission=aelos=ask", ""},
+		"already private":       {accountWith("personal=true"), privateRelay, ""},
+		"a first deployment":    {&mockAccount{getTemplate: noStack}, privateRelay, ""},
+	} {
+		c.account.serve(t)
+		for command, s := range resolveBothWays(t, contextOf(c.context)) {
+			var named []string
+			for _, match := range key.FindAllStringSubmatch(warningAbout(s, "restricts"), -1) {
+				named = append(named, match[1]+"="+match[2])
+			}
+			if got := strings.Join(named, " "); got != c.want {
+				t.Errorf("%s: %s warns of %q, want %q", name, command, got, c.want)
+			}
+		}
+	}
+}
+
+func TestDocumentedKeysMakeAPrivateRelay(t *testing.T) {
+	block := regexp.MustCompile("```json\n(\"blindpost:personal\"[^`]*)```")
+	for _, name := range []string{"../README.md", "../docs/aws.md"} {
+		page, err := os.ReadFile(name)
+		keys := block.FindSubmatch(page)
+		if keys == nil {
+			t.Fatalf("%s has no block with the keys (%v)", name, err)
+		}
+		var cdkContext map[string]any
+		if err := json.Unmarshal([]byte("{"+string(keys[1])+`"@aws-cdk/some:flag": true}`), &cdkContext); err != nil {
+			t.Fatalf("the keys of %s do not fit at the top of a context: %v", name, err)
+		}
+		s, err := readContext(cdkContext)
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantPrivate(t, s)
+	}
+}

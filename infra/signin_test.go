@@ -1,0 +1,100 @@
+//go:build cdk
+
+package main
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"blindpost/internal/awsstack"
+)
+
+const privateRelay = "personal=true brake=true"
+
+func wantPrivate(t *testing.T, s *settings) {
+	t.Helper()
+	if got := awsstack.Chosen(s.Values); !maps.Equal(got, settingsOf(privateRelay)) {
+		t.Errorf("the settings are %v with the warnings %q, want %s", got, s.warnings, privateRelay)
+	}
+}
+
+func TestPipelineReadsThroughTheLookupRole(t *testing.T) {
+	record := awsstack.Record{Version: "v999.0.0", Settings: settingsOf(privateRelay + " dashboard=true")}
+	for role, cdkContext := range map[string]map[string]any{
+		"cdk-hnb659fds-lookup-role-123456789012-eu-central-1": nil,
+		"cdk-team-lookup-role-123456789012-eu-central-1":      {"@aws-cdk/core:bootstrapQualifier": "team"},
+	} {
+		(&mockAccount{record: record, readerRole: "arn:aws:iam::123456789012:role/" + role}).serve(t)
+		for command, s := range resolveBothWays(t, cdkContext) {
+			wantPrivate(t, s)
+			if !mentions(s.warnings, "dashboard") || !mentions(s.warnings, "downgrades") {
+				t.Errorf("%s warns %q, want the dashboard and the downgrade in it", command, s.warnings)
+			}
+		}
+	}
+}
+
+func TestFailureOfTheLookupRoleIsAWarning(t *testing.T) {
+	const role = "arn:aws:iam::123456789012:role/cdk-hnb659fds-lookup-role-123456789012-eu-central-1"
+	for cause, account := range map[string]*mockAccount{
+		"failed to assume the role cdk-hnb659fds-lookup": {readerRole: "another"},
+		"Throttling": {readerRole: role, getTemplate: refuseWith("Throttling", "Rate exceeded")},
+	} {
+		account.serve(t)
+		for command, s := range resolveBothWays(t, nil) {
+			if !mentions(s.warnings, cause) {
+				t.Errorf("%s warns %q, want %q in it", command, s.warnings, cause)
+			}
+		}
+	}
+}
+
+// useProfiles replaces the keys in the environment with a configuration file. In that file, the command `sh ~/keys`
+// prints credentials, and fails if it is run again.
+func useProfiles(t *testing.T, config string) {
+	const keys = `mkdir ~/ran && echo '{"Version": 1, "AccessKeyId": "test", "SecretAccessKey": "test"}'`
+	home := t.TempDir()
+	for name, text := range map[string]string{"config": config, "keys": keys} {
+		if err := os.WriteFile(filepath.Join(home, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Setenv("HOME", home)
+	t.Setenv("AWS_CONFIG_FILE", filepath.Join(home, "config"))
+	t.Setenv("AWS_ACCESS_KEY_ID", "")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "")
+}
+
+const (
+	profileRole = "arn:aws:iam::123456789012:role/Deployer"
+	roleProfile = "[profile base]\ncredential_process = sh ~/keys\n[default]\nsource_profile = base\nrole_arn = " + profileRole + "\n"
+)
+
+func TestCredentialProcess(t *testing.T) {
+	for name, c := range map[string]struct{ config, role string }{
+		"slower than readTimeout": {config: "[default]\ncredential_process = sleep 10 && sh ~/keys\n"},
+		"as the source of a role": {config: roleProfile + "external_id = team\n", role: profileRole},
+	} {
+		t.Run(name, func(t *testing.T) {
+			(&mockAccount{record: awsstack.Record{Settings: settingsOf(privateRelay)}, readerRole: c.role, externalID: "team"}).serve(t)
+			useProfiles(t, c.config)
+			s, err := resolveSettings(t.Context(), nil, sampleTarget, sampleVersion)
+			if err != nil {
+				t.Fatal(err)
+			}
+			wantPrivate(t, s)
+		})
+	}
+}
+
+func TestProfileWithMFAIsToldOfTheContext(t *testing.T) {
+	(&mockAccount{}).serve(t)
+	useProfiles(t, roleProfile+"mfa_serial = arn:aws:iam::123456789012:mfa/test\n")
+	for command, s := range resolveBothWays(t, contextOf(privateRelay)) {
+		if !mentions(s.warnings, "has an mfa_serial") || !mentions(s.warnings, " cdk.json") || mentions(s.warnings, "AWS_PROFILE") {
+			t.Errorf("%s warns %q, want mfa_serial and cdk.json in it, and not AWS_PROFILE", command, s.warnings)
+		}
+	}
+}
