@@ -15,7 +15,11 @@ const LINK = /^(http\S+#pair=\S+)\n/m;
 const METRICS_PORT = 9464;
 
 const blocks = [...readFileSync(`${root}README.md`, "utf8").matchAll(/^```sh\n(.*?)\n```/gms)];
-const [trials, installation, uses] = blocks.map(([, block]) => block.split("\n").map((line) => line.replace(/\s+#.*/, "")));
+const commands = blocks.map(([, block]) => block.split("\n").map((line) => line.replace(/\s+#.*/, "")));
+const blockWith = (command) => commands.find((lines) => lines.some((line) => line.startsWith(command))) ?? assert.fail(`the README has no ${command}`);
+const trials = blockWith("make demo-lambda");
+const installation = blockWith("make install");
+const uses = blockWith("blindpost ask");
 
 const home = mkdtempSync(`${work}/`);
 const clone = mkdtempSync(`${work}/`);
@@ -230,6 +234,6 @@ await test("the README from top to bottom", { timeout: 15 * 60e3 }, async (t) =>
   await t.test("the second make run has a new demo and the same pairing", (t) => secondRun(t, stage));
   await t.test("the first make run-lambda", (t) => runLambda(t, stage, 0));
   await t.test("the second make run-lambda", (t) => runLambda(t, stage, 1));
-  await t.test("make install, setup and the commands under Use it", (t) => realUse(t, stage));
+  await t.test("make install, setup and the app's commands", (t) => realUse(t, stage));
   assert.deepEqual(service.faults, []);
 });
