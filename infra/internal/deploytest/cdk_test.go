@@ -3,6 +3,7 @@
 package deploytest
 
 import (
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -10,6 +11,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/iam"
 
 	"blindpost/internal/harness"
 )
@@ -19,7 +23,8 @@ func withCDK(t *testing.T, e *emulator) {
 	const stack = "WithCDK"
 	c := newComputer(t, e)
 	p := newPhone(t, e)
-	tool := c.tools(e)
+	clone := newClone(t)
+	tool := c.tools(e, owner, clone)
 	out := t.TempDir()
 	verifyTimeout := 10 * time.Second
 	deploy := func(status int, settings ...string) *harness.Process {
@@ -28,9 +33,8 @@ func withCDK(t *testing.T, e *emulator) {
 		return tool(status, "make", "deploy", "DEPLOY_WITH="+*cdk, "ARGS="+args, "VERIFY_ARGS=--verify-timeout "+verifyTimeout.String())
 	}
 	id := c.id()
-	lasting := filepath.Join(c.home, ".cdk.json")
-	kept := []byte(encode(t, object{"context": object{"blindpost:personal": true, "blindpost:brake": true, "blindpost:admitted": otherComputers(64) + "," + id, "blindpost:web-push-hosts": p.pushes.Host}}))
-	must(t, os.WriteFile(lasting, kept, 0o600))
+	kept := object{"blindpost:personal": true, "blindpost:brake": true, "blindpost:admitted": otherComputers(64) + "," + id, "blindpost:web-push-hosts": p.pushes.Host}
+	writeProject(t, clone, kept)
 
 	e.bootstrap(t, c)
 	repair := e.inject(t, stack, "route", "role")
@@ -49,7 +53,7 @@ func withCDK(t *testing.T, e *emulator) {
 	for _, operation := range []string{"deploy", "destroy"} {
 		c.run(1, "aws", operation, "--stack", stack, "--yes").Shows("was not deployed by this command")
 	}
-	must(t, os.Remove(lasting))
+	writeProject(t, clone, nil)
 	deploy(2).Shows("would revert", `"blindpost:personal": "true"`, id)
 	pushHosts := "web-push-hosts=" + p.pushes.Host
 	plain := tool(0, *cdk, append([]string{"deploy"}, deployArgs(stack, out, pushHosts)...)...)
@@ -57,10 +61,12 @@ func withCDK(t *testing.T, e *emulator) {
 	if after := e.outputs(t, stack); after["FloodCost"] != outputs["FloodCost"] || after["UsageStep2"] != outputs["UsageStep2"] {
 		t.Errorf("after a plain cdk deploy the outputs are %v, want the same admission and brake as in %v", after, outputs)
 	}
-	tool(0, *cdk, append([]string{"diff", "--fail", "--method", "template"}, stackArgs(stack, out, pushHosts)...)...)
+	pipeline := c.tools(e, e.newPipeline(t), clone)
+	pipeline(0, *cdk, append([]string{"diff", "--fail", "--method", "template"}, stackArgs(stack, out, pushHosts)...)...).Shows("are kept")
 	c.run(0, "daemon", "stop")
 	c.ask(p, "Without the setting admitted?")
-	must(t, os.WriteFile(lasting, kept, 0o600))
+	// Settings also work in the file for all stacks of a user.
+	must(t, os.WriteFile(filepath.Join(c.home, ".cdk.json"), []byte(encode(t, object{"context": kept})), 0o600))
 
 	// With this limit the agent of storedMessages waits once; at the default, three minutes.
 	deploy(0, "frame-function=", "admission=open", "admitted=", "messages-per-minute=120").Shows(allIsWell)
@@ -78,12 +84,54 @@ func withCDK(t *testing.T, e *emulator) {
 	}
 }
 
-// tools returns a function that runs make or the CDK's command in the repository's root, with a strict umask.
-func (c *computer) tools(e *emulator) func(status int, program string, args ...string) *harness.Process {
-	env := append(e.clientEnvironment(owner), toolEnvironment(c.t, c.home)...)
+// newClone returns a folder with links to the source and a cdk.json of its own, which has none of the developer's settings.
+func newClone(t *testing.T) string {
+	t.Helper()
+	source, err := filepath.Abs(root)
+	must(t, err)
+	entries, err := os.ReadDir(source)
+	must(t, err)
+	clone := t.TempDir()
+	for _, entry := range entries {
+		name := entry.Name()
+		if name != ".git" && name != "bin" && !strings.HasPrefix(name, "cdk.") {
+			must(t, os.Symlink(filepath.Join(source, name), filepath.Join(clone, name)))
+		}
+	}
+	writeProject(t, clone, nil)
+	return clone
+}
+
+// writeProject makes these the only settings in the cdk.json of a clone.
+func writeProject(t *testing.T, clone string, settings object) {
+	t.Helper()
+	project := harness.CDKProject(t, root)
+	maps.Copy(project.Context, settings)
+	must(t, os.WriteFile(filepath.Join(clone, "cdk.json"), []byte(encode(t, project)), 0o600))
+}
+
+// newPipeline returns credentials that may only assume the roles of the bootstrap.
+func (e *emulator) newPipeline(t *testing.T) aws.Credentials {
+	t.Helper()
+	allow := func(resource string, actions ...string) string {
+		return encode(t, object{"Version": "2012-10-17", "Statement": []object{{"Effect": "Allow", "Action": actions, "Resource": resource}}})
+	}
+	// The lookup role has AWS's managed policy ReadOnlyAccess, which ministack lacks. This is a part of it.
+	_, err := iam.NewFromConfig(e.config).PutRolePolicy(t.Context(), &iam.PutRolePolicyInput{
+		RoleName:       aws.String("cdk-hnb659fds-lookup-role-" + account + "-" + e.config.Region),
+		PolicyName:     aws.String("ReadOnlyAccess"),
+		PolicyDocument: aws.String(allow("*", "cloudformation:Describe*", "cloudformation:Get*", "cloudformation:List*", "apigateway:GET", "ssm:Get*")),
+	})
+	must(t, err)
+	return e.newUser(t, "pipeline", allow("arn:aws:iam::*:role/cdk-*", "sts:AssumeRole"))
+}
+
+// tools returns a function that runs make or the CDK's command in a clone, with a strict umask.
+func (c *computer) tools(e *emulator, as aws.Credentials, clone string) func(status int, program string, args ...string) *harness.Process {
+	env := append(e.clientEnvironment(as), toolEnvironment(c.t, c.home)...)
 	return func(status int, program string, args ...string) *harness.Process {
 		c.t.Helper()
-		run := start(c.t, env, "sh", append([]string{"-c", `umask 027 && cd "$0" && exec "$@"`, root, program}, args...)...)
+		run := start(c.t, env, "sh", append([]string{"-c", `umask 027 && cd "$0" && exec "$@"`, clone, program}, args...)...)
 		run.CloseInput()
 		run.Ends(status)
 		return run

@@ -32,7 +32,7 @@ func TestOlderCommands(t *testing.T) {
 	e := startEmulator(t).in("us-east-1")
 	c := newComputer(t, e)
 	e.bootstrap(t, c)
-	c.tools(e)(0, *cdk, append([]string{"deploy"}, deployArgs(stack, t.TempDir(), options...)...)...)
+	c.tools(e, owner, newClone(t))(0, *cdk, append([]string{"deploy"}, deployArgs(stack, t.TempDir(), options...)...)...)
 	e.countFlood(t, e.outputs(t, stack)["ApiUrl"], "MessageCount", 1e7)
 	for _, binary := range filepath.SplitList(*older) {
 		manage(t, e, c, stack, binary)
