@@ -48,6 +48,9 @@ const (
 // was confirmed last.
 const AttrConfirmed = "cf"
 
+// AttrTail is the attribute of a member item in which the mailbox keeps the last number that it has given out.
+const AttrTail = "tail"
+
 // Attributes of a removal item.
 const (
 	attrCloseCode = "code" // the code that the connections of the removed member are closed with

@@ -66,6 +66,8 @@ type SharedWake struct {
 	Number int64 `json:"n,omitempty"`
 	// Until is when the wake is of no more use, in Unix milliseconds.
 	Until int64 `json:"u"`
+	// Tail is the member's AttrTail when the wake took over. The wake stands for no later message. It is 0 if unknown.
+	Tail int64 `json:"t,omitempty"`
 }
 
 // MessagePush holds everything needed to build the push for one stored message. It travels in the

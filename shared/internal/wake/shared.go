@@ -78,7 +78,7 @@ func (w *Waker) replaceSharedWake(ctx context.Context, m *core.Member, until int
 		set := table.Attrs{core.AttrSharedWake: table.Number(last + 1), core.AttrSharedUntil: table.Number(until)}
 		_, err = w.env.Table.Write(ctx, m.WriteOp(set, m.IfLane(), ifKeptUnchanged(m, core.AttrSharedWake)))
 		if err == nil {
-			return core.SharedWake{Number: last + 1, Until: until}
+			return core.SharedWake{Number: last + 1, Until: until, Tail: m.Kept(core.AttrTail).Num()}
 		}
 		if !sometimes.True(errors.Is(err, table.ErrCondition), "relay: two pushes took over the shared wake at once") {
 			break
@@ -110,7 +110,9 @@ func (w *Waker) endSharedWake(ctx context.Context, m *core.Member, number int64)
 // sharedNotification builds a shared wake. It names no message to the keeper, because it stands for several.
 func (w *Waker) sharedNotification(ctx context.Context, p *core.Protocol, m *core.Member, s core.SharedWake) (push.Notification, bool, error) {
 	left := time.UnixMilli(s.Until).Sub(w.env.Now())
-	if left <= 0 {
+	// The keeper would want a wake for a later message too, although that has had its own push.
+	fetched := s.Tail != 0 && m.Kept(core.AttrConfirmed).Num() >= s.Tail
+	if left <= 0 || fetched {
 		return push.Notification{}, false, nil
 	}
 	n, wanted, err := p.Keeper.Push(ctx, m, 0)

@@ -7,10 +7,10 @@ import "blindpost/shared/internal/core"
 
 // Attributes of a member item, beside those of the core.
 const (
-	attrTail      = "tail" // the last number given out in the queue
-	attrStored    = "n"    // how many stored frames are in the queue, expired ones included
-	attrEphemeral = "tn"   // how many entries are valid for one connection only (live messages, presence)
-	attrNotices   = "on"   // how many notices are in the queue
+	attrTail      = core.AttrTail
+	attrStored    = "n"  // how many stored frames are in the queue, expired ones included
+	attrEphemeral = "tn" // how many entries are valid for one connection only (live messages, presence)
+	attrNotices   = "on" // how many notices are in the queue
 	attrConfirmed = core.AttrConfirmed
 
 	attrFence     = "f." // followed by a sender's lane (queue id): the epoch of its newest connection that has sent

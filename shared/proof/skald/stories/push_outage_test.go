@@ -141,3 +141,32 @@ func TestOutage_TheWakeEndsWithItsTTL(t *testing.T) {
 		w.wantPushCount(5)
 	})
 }
+
+// The wake's pause can last hours, in which the phone may fetch its messages and get a push for another.
+func TestOutage_TheWakeEndsOnceItsMessagesAreFetched(t *testing.T) {
+	for name, c := range map[string]struct {
+		unacknowledged uint64
+		wakes          int
+	}{"all": {0, 0}, "all but one": {1, 1}} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(_ *testing.T, w *world) {
+				agent, phone := w.beginOutage(stalls)
+				first := agent.store(phone, expendable)
+				second := agent.store(phone, expendable)
+				w.Sleep(200 * time.Minute) // between the ninth attempt and the tenth
+				w.Pushes.Answer(nil)
+
+				app := phone.connectAcking()
+				app.ack(app.wantDeliveries(0, first, second) - c.unacknowledged)
+				app.close()
+				agent.wantOnline(phone)
+				agent.wantOffline(phone)
+				w.Sleep(time.Minute)
+				w.Pushes.Take()
+
+				w.wantRung(agent.store(phone, expendable))
+				w.wantPushesIn(4*time.Hour, c.wakes)
+			})
+		})
+	}
+}
