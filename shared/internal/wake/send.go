@@ -28,7 +28,7 @@ const (
 	contentTries = 3
 	// The push of a message with hints keeps its content for hintedTries, with pauses of at most
 	// hintedRetry. So it survives an outage of a minute, and is sent within 12 s of the recovery.
-	// Only contentTries of them may go unanswered.
+	// Only contentTries of them may go unanswered, unless its urgency is low.
 	hintedTries = 12
 	hintedRetry = 8 * time.Second
 	// maxUnanswered limits the attempts that got no response, since each may have rung the phone.
@@ -170,8 +170,10 @@ func (w *Waker) sendOrRetry(ctx context.Context, m *core.Member, n push.Notifica
 		return false, nil
 	}
 	wait += w.env.Jitter(wait / 2)
+	// A wake always rings, so a service that is only slow would ring many times for a silent notification.
+	stalled := next.Unanswered >= contentTries && !n.LowUrgency
 	// next.Tries also jumps to the limit if the provider rejects the content, which is no sign of an outage.
-	keepsFailing := b.Tries+1 >= triesWithContent(b) || next.Unanswered >= contentTries
+	keepsFailing := b.Tries+1 >= triesWithContent(b) || stalled
 	if keepsFailing && !isShared(b) {
 		return true, w.jobs.Send(ctx, core.JobPush, asSharedWake(next, wait), time.Time{})
 	}

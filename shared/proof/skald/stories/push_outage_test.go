@@ -170,3 +170,12 @@ func TestOutage_TheWakeEndsOnceItsMessagesAreFetched(t *testing.T) {
 		})
 	}
 }
+
+// A slow service delivers the pushes that it leaves unanswered, and the app can keep only those with content silent.
+func TestOutage_AnUnansweredPushOfLowUrgencyStaysSilent(t *testing.T) {
+	inBubble(t, func(_ *testing.T, w *world) {
+		agent, phone := w.beginOutage(stalls)
+		agent.store(phone, func(e *skaldpb.Entry) { e.Urgency = skaldpb.Urgency_URGENCY_LOW })
+		w.wantTenAttempts(10)
+	})
+}
