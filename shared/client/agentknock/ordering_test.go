@@ -181,3 +181,20 @@ func TestDeskSendsWaitingResponsesAtStop(t *testing.T) {
 		r.expect(nth(1, messageOf(Response)), nth(2, messageOf(Response)))
 	})
 }
+
+func TestDeskStopsDuringABlockedWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, relay := newManualRelay(t)
+		d := NewDevice(relay, time.Now()).Start(t.Context(), DeskOptions{})
+		r.accept() // and never read
+		for n := range 3 {
+			go d.Respond(aClient, nthID(n), json.RawMessage(`1`))
+		}
+		synctest.Wait()
+		began := time.Now()
+		d.Stop()
+		if took := time.Since(began); took > stopWait {
+			t.Errorf("Stop took %v, want at most %v", took, stopWait)
+		}
+	})
+}
