@@ -24,6 +24,10 @@ const (
 	Repeat   = "repeat"
 )
 
+// WaitVariable is the stage variable of a frame that may have waited behind a slow or retried one. Its value is
+// gateway.FrameEvent.MaxWait in milliseconds.
+const WaitVariable = "blindpostMaxWait"
+
 // GaveUp is the type of the event by which the front reports a frame that it has given up. The alarm reads the message
 // function's log, and a function cannot write that line by itself if it dies or the front runs out of time.
 const GaveUp = "GAVE_UP"

@@ -177,6 +177,9 @@ type FrameEvent struct {
 	// Retried says that the frame is redelivered because its own handler has failed or died, by a front that has no
 	// queue. Such a front handles no later frame of the connection unless this one succeeds.
 	Retried bool
+	// MaxWait is how long before At the message may have been waiting in the socket, behind a slow handler. The peer may
+	// have left meanwhile.
+	MaxWait time.Duration
 }
 
 // FrameResult is the handler's answer to a frame.

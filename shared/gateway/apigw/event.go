@@ -7,6 +7,7 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
+	"blindpost/internal/frameretry"
 	"blindpost/shared/gateway/apigw/record"
 )
 
@@ -33,6 +34,7 @@ func RecordOf(e events.APIGatewayWebsocketProxyRequest) (*record.Record, error) 
 	case record.Message:
 		r.MessageID = messageID(rc)
 		r.Binary = e.IsBase64Encoded
+		r.MaxWait, _ = strconv.ParseInt(e.StageVariables[frameretry.WaitVariable], 10, 64) // most frames have none
 		if err := setBody(r, e); err != nil {
 			return nil, err
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"blindpost/shared/gateway"
 	"blindpost/shared/gateway/apigw/record"
@@ -34,6 +35,7 @@ func (a *Adapter) frame(ctx context.Context, c gateway.Conn, r *record.Record, i
 		return fmt.Errorf("failed to read a frame: %w", err)
 	}
 	e := gateway.FrameEvent{Conn: c, ID: r.MessageID, At: a.at(int64(r.Time)), Followed: r.Followed, Redelivered: r.Redelivered, Retried: r.Retried}
+	e.MaxWait = time.Duration(r.MaxWait) * time.Millisecond
 	if e.ID == "" {
 		e.ID = id
 	}

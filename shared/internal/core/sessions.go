@@ -42,7 +42,7 @@ func (s *Sessions) handleFrame(ctx context.Context, e gateway.FrameEvent) (res g
 	}
 	c.frame = e.ID
 	if c.admitted() && s.runtime.AwaitsSign(c) {
-		if err := s.protocols.Of(c.Group).Confirmer.HeardFrame(ctx, c, e.At); err != nil {
+		if err := s.protocols.Of(c.Group).Confirmer.HeardFrame(ctx, c, e.At.Add(-e.MaxWait)); err != nil {
 			return res, 0, err
 		}
 	}

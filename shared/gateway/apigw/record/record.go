@@ -48,6 +48,8 @@ type Record struct {
 	// Oversize, if not 0, is the size of a frame that such a front did not forward
 	// because it was over the limit.
 	Oversize int64 `json:"oversize,omitempty"`
+	// MaxWait is that of gateway.FrameEvent, in milliseconds. Only such a front sets it.
+	MaxWait int64 `json:"maxWait,omitempty"`
 
 	// Code and Reason are those of a disconnect.
 	Code   int64  `json:"code,omitempty"`

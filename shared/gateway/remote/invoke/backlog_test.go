@@ -19,11 +19,17 @@ func TestBacklogDatesOnlyEventsBehindASlowFrame(t *testing.T) {
 		{"a second slow frame", 40_000, 60_000, 16_000},
 		{"a third slow frame", 60_000, 80_000, 16_000},
 		{"a peer that never pauses", 80_000, 80_050, 80_000},
+		{"a steady sender's slow frame", 90_000, 92_000, 90_000},
+		{"a frame after a short wait", 92_200, 92_230, 90_000},
+		{"a slow frame that restarts the count", 92_240, 94_000, 90_000},
+		{"a frame after its first wait", 94_150, 94_250, 90_000},
+		{"a frame of the same read", 94_150, 94_350, 90_000},
+		{"a frame after its second wait", 94_500, 94_530, 94_500},
 	} {
 		got := b.arrival(time.UnixMilli(frame.read))
 		if got.UnixMilli() != frame.want {
 			t.Errorf("%s: arrival(%d) = %d, want %d", frame.name, frame.read, got.UnixMilli(), frame.want)
 		}
-		b.handled(got, time.UnixMilli(frame.handled))
+		b.handled(time.UnixMilli(frame.read), time.UnixMilli(frame.handled))
 	}
 }

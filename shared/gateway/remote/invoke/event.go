@@ -11,6 +11,7 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
+	"blindpost/internal/frameretry"
 	"blindpost/shared/gateway"
 	"blindpost/shared/gateway/apigw/record"
 )
@@ -99,6 +100,9 @@ func (h *handler) messageEvent(e gateway.FrameEvent, p *peer) events.APIGatewayW
 		RequestContext: h.context("$default", record.Message, e.Conn, p, e.At),
 	}
 	out.RequestContext.MessageID = out.RequestContext.RequestID
+	if e.MaxWait > 0 {
+		out.StageVariables[frameretry.WaitVariable] = strconv.FormatInt(e.MaxWait.Milliseconds(), 10)
+	}
 	switch {
 	case e.Oversize:
 		out.StageVariables[record.OversizeVariable] = strconv.FormatInt(e.Size, 10)

@@ -96,7 +96,7 @@ func (h *handler) peer(c gateway.Conn) *peer {
 // Frame gives a frame to functions/message, or to the ingress queue.
 func (h *handler) Frame(ctx context.Context, e gateway.FrameEvent) (gateway.FrameResult, error) {
 	p := h.peer(e.Conn)
-	e.At = p.backlog.arrival(e.At)
+	e.MaxWait = e.At.Sub(p.backlog.arrival(e.At))
 	ev := h.messageEvent(e, p)
 	var err error
 	switch {

@@ -1,0 +1,79 @@
+//go:build aws
+
+package singlefault
+
+import (
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"blindpost/functions/internal/localstack"
+)
+
+// slowFrames gives each frame the latency of a warm function, and on demand that of a cold start.
+type slowFrames struct{ nextIsCold atomic.Bool }
+
+func (s *slowFrames) invoke(i *localstack.Invocation) ([]byte, error) {
+	if i.Trigger != localstack.DefaultRoute {
+		return i.Run()
+	}
+	if s.nextIsCold.Swap(false) {
+		time.Sleep(1500 * time.Millisecond)
+	}
+	defer time.Sleep(30 * time.Millisecond) // the peer has its answer before the front has the function's
+	return i.Run()
+}
+
+func (s *slowFrames) startCloud(t *testing.T) *cloud {
+	o := behindFront
+	o.OnInvoke = s.invoke
+	return startCloud(t, o, injection{})
+}
+
+// A live message behind a stored one travels in an envelope, and is dropped if that is older than the phone's connection.
+func TestDefaultStackWithAFrontStreamsToANewConnectionAfterAColdStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var frames slowFrames
+		c := frames.startCloud(t)
+		h, _ := c.connectedHousehold()
+		phone := h.phone.Identity().PublicKey()
+		frames.nextIsCold.Store(true)
+		for n := range 25 {
+			if n == 2 {
+				h.phone.Reconnect()
+			}
+			c.must(h.computer.Send(c.ctx, phone, h.payload("stored"), false))
+			c.must(h.computer.Send(c.ctx, phone, h.payload(strconv.Itoa(n)), true))
+			time.Sleep(200 * time.Millisecond)
+		}
+		c.settle()
+		for n := 3; n < 25; n++ {
+			if !h.atPhone.has(strconv.Itoa(n)) {
+				t.Fatalf("the phone received %q, want each live message after its reconnect", h.atPhone.all())
+			}
+		}
+	})
+}
+
+func TestDefaultStackWithAFrontConfirmsToASteadySenderAfterAColdStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var frames slowFrames
+		c := frames.startCloud(t)
+		c.plain = true
+		h, closeApp := c.connectedHousehold()
+		h.tellPhone("read")
+		time.Sleep(time.Second)
+		frames.nextIsCold.Store(true)
+		for range 25 {
+			time.Sleep(200 * time.Millisecond)
+			h.tellComputer("steady")
+		}
+		closeApp()
+		c.settle()
+		if n := h.pushedMessages(); n != 0 {
+			t.Errorf("the phone got %d pushes, want none for a message that it has read", n)
+		}
+	})
+}
