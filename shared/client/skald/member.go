@@ -326,7 +326,8 @@ func (m *member) current() *link {
 }
 
 // WaitConnected waits until Run is connected. If ctx ends first, the error wraps [ErrNotConnected], the cause of ctx,
-// and the reason why the last attempt or connection has failed, if one has.
+// and the reason why the last attempt or connection has failed, if one has. A timeout or cancellation of that attempt
+// is only in the text, so that [errors.Is] still tells how ctx has ended.
 func (m *member) WaitConnected(ctx context.Context) error {
 	err := m.mu.await(ctx, func() bool { return m.link != nil })
 	if err == nil {
@@ -334,10 +335,14 @@ func (m *member) WaitConnected(ctx context.Context) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.lastErr != nil {
-		return fmt.Errorf("%w: %w; last failure: %w", ErrNotConnected, err, m.lastErr)
+	if m.lastErr == nil {
+		return fmt.Errorf("%w: %w", ErrNotConnected, err)
 	}
-	return fmt.Errorf("%w: %w", ErrNotConnected, err)
+	last := m.lastErr
+	if errors.Is(last, context.DeadlineExceeded) || errors.Is(last, context.Canceled) {
+		last = errors.New(last.Error())
+	}
+	return fmt.Errorf("%w: %w; last failure: %w", ErrNotConnected, err, last)
 }
 
 // Acknowledged reports whether Run is connected with acknowledged delivery. It is false with a relay

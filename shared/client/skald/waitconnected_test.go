@@ -3,12 +3,33 @@ package skald
 import (
 	"context"
 	"errors"
+	"net"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"blindpost/shared/dialect/skald/skaldpb"
 )
+
+func TestCancelledWaitConnectedIsNoTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		agent := newPipeRelay(t).agent(t, func(c *AgentConfig) {
+			c.Dial = DialOptions{DialContext: func(context.Context, string, string) (net.Conn, error) {
+				return nil, context.DeadlineExceeded
+			}}
+		})
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(time.Minute, cancel)
+		err := agent.WaitConnected(ctx)
+		if !errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+			t.Fatalf("cancelled WaitConnected = %v, want it to match Canceled and not DeadlineExceeded", err)
+		}
+		if !strings.Contains(err.Error(), "deadline exceeded") {
+			t.Errorf("cancelled WaitConnected = %v, want the dial's timeout in its text", err)
+		}
+	})
+}
 
 func TestWaitConnectedReportsTheLastCause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
