@@ -61,11 +61,15 @@ func (o *object) takeText() (text string, found bool) {
 }
 
 // dropUptimeKumaDetails leaves out the two objects that Uptime Kuma sends beside its text. They hold all the settings
-// of the monitor, and are null in a test or a warning about a certificate.
-func (o *object) dropUptimeKumaDetails() {
+// of the monitor, and are null in a test or a warning about a certificate. A body whose text is not its msg is the user's
+// own, and keeps them.
+func (o *object) dropUptimeKumaDetails(text string) {
+	if text == "" || text != strings.TrimSpace(textOf(o.doc, "msg")) {
+		return
+	}
 	isDetail := func(value string) bool { return value == "null" || strings.HasPrefix(value, "{") }
 	details := object{doc: o.doc, taken: map[int]bool{}}
-	if details.take("heartbeat", isDetail) != "" && details.take("monitor", isDetail) != "" && textOf(o.doc, "msg") != "" {
+	if details.take("heartbeat", isDetail) != "" && details.take("monitor", isDetail) != "" {
 		maps.Copy(o.taken, details.taken)
 	}
 }
@@ -121,7 +125,8 @@ func (m *message) readWebhookBody(r *http.Request, text, inParameter string) {
 // the title or text follow as "name: value" lines. Parameters of ntfy in the headers or the query take precedence over
 // members, and inParameter is the message from there.
 func (m *message) showObject(o *object, inParameter string, isGotify bool) {
-	text, found := o.takeText()
+	inBody, found := o.takeText()
+	text := inBody
 	if inParameter != "" {
 		text = inParameter
 		clear(o.taken)
@@ -131,7 +136,7 @@ func (m *message) showObject(o *object, inParameter string, isGotify bool) {
 	} else if !found {
 		return
 	}
-	o.dropUptimeKumaDetails()
+	o.dropUptimeKumaDetails(inBody)
 	shown := *m
 	if shown.Title == "" {
 		shown.Title = clipText(strings.TrimSpace(rawjson.Text(o.take("title", isString))), " … ")

@@ -41,6 +41,7 @@ func TestJSONToATopic(t *testing.T) {
 		{"", `{"heartbeat": {"status": 0}, "monitor": {"name": "shop"}, "msg": "shop is down"}`, n{Body: "shop is down"}},
 		{"", `{"heartbeat":null,"monitor":null,"msg":"Testing"}`, n{Body: "Testing"}},
 		{"", `{"heartbeat":"late","monitor":{"name":"shop"},"msg":"down"}`, n{Body: "down\n\nheartbeat: late\nmonitor.name: shop"}},
+		{"", `{"text":"a","heartbeat":{"ping":9},"monitor":{"name":"shop"},"msg":"b"}`, n{Body: "a\n\nheartbeat.ping: 9\nmonitor.name: shop\nmsg: b"}},
 		{"", `{"msg":"a","text":"b"}`, n{Body: "b\n\nmsg: a"}},
 		{"", `{"blocks":[{"id":1}]}`, n{Body: `{"blocks":[{"id":1}]}`}},
 		{"", `payload=%7B%22text%22%3A%22tank+l%C3%A4uft%22%7D`, n{Body: "tank läuft"}},
