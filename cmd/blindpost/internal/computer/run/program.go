@@ -51,7 +51,13 @@ func findProgram(word string) program {
 	first := line[:len(folder)+end]
 	p := program{path: first + " ...", advice: "for a pipeline or a quoted command line, run `sh -c 'COMMAND LINE'`", missing: missing}
 	hasFolder := filepath.Base(line) != line
-	if hasFolder && !isProgram(first) && !shellSyntax.MatchString(line[len(first):]) {
+	needsShell := strings.IndexAny(line, "~$") == 0 || shellSyntax.MatchString(line[len(first):])
+	if !hasFolder || needsShell || isProgram(first) {
+		return p
+	}
+	if filepath.Base(first) == first { // "My Passport/job" and "source bin/job" have the same form
+		p.advice = "check that the path is right; " + p.advice
+	} else {
 		p.isPartialPath = true
 		p.advice = "check that the path is right and its disk is mounted (the rest is left out, because it could be arguments)"
 	}
