@@ -95,6 +95,8 @@ func TestTrialTakesTwoPastedCommands(t *testing.T) {
 	phone := harness.NewPhone(t, harness.PhoneOptions{}).Pair(pairing)
 	pairing.Shows("only for a trial")
 	wantOneScreen(t, pairing)
+	pairing.Lacks("`")
+	n.paste(printedCommand(pairing, "setup") + " --help").Ends(0)
 
 	ask := n.paste(printedCommand(pairing, "ask --state"))
 	ask.Prints("blindpost ask: waiting for Pixel")
@@ -131,6 +133,7 @@ func TestCommandsWithoutStateLeadToTheTrial(t *testing.T) {
 			}
 			doctor := n.paste(n.program + " doctor")
 			doctor.Ends(2, "blindpost setup")
+			doctor.Shows("--aws")
 			doctor.Lacks("--insecure")
 			n.paste(printedCommand(doctor, "doctor") + " --quick").Ends(0)
 		})

@@ -11,11 +11,19 @@ import (
 )
 
 // adviseSetup adds the next step to the error of a computer that has never had a relay, and has found none on localhost.
+// It also names a trial there, which would become this computer's relay if the user trusted its certificate.
 func (c *relayCommand) adviseSetup(place daemon.Place, err error) error {
-	if failure, ok := errors.AsType[*daemon.Failure](err); !ok || !failure.Refused {
+	failure, ok := errors.AsType[*daemon.Failure](err)
+	if !ok {
 		return err
 	}
 	if u, invalid := url.Parse(c.relay); invalid != nil || !dial.IsLoopback(u.Hostname()) {
+		return err
+	}
+	if trial, ok := place.FindTrial(c.Env); ok && failure.Untrusted {
+		return fmt.Errorf("%w\nThis computer already has a paired trial, which needs no second pairing.\n%s", err, trial.Advice())
+	}
+	if !failure.Refused {
 		return err
 	}
 	if stored, unreadable := place.Settings(); unreadable != nil || stored.Relay != "" {

@@ -13,6 +13,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/dial"
+	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
 	"blindpost/cmd/blindpost/internal/operator/localrelay"
 	"blindpost/shared/client/skald"
@@ -60,7 +61,8 @@ func (c *pairCommand) show(ctx context.Context, code string, expires time.Time, 
 		caption = "Scan this with the phone's camera, or open the link above."
 	}
 	if isLocal(qr.RelayURL) {
-		c.screen.Note("Only this computer reaches a relay on localhost. For a real phone, run `blindpost setup`, or give --relay or --public-url.")
+		c.screen.Note("Only this computer reaches a relay on localhost. For a real phone, give --relay or --public-url, or run:%s",
+			terminal.OnOwnLine(terminal.Command("setup")))
 	}
 	if isLocal(destination) {
 		hint = c.localHint(destination)

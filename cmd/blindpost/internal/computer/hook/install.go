@@ -26,7 +26,7 @@ const (
 )
 
 const headlessWarning = "Scripts that run an agent without a terminal now ring your phone, and wait up to %v at each prompt.\n" +
-	"To leave them as they were, run `blindpost hook install --headless=off`."
+	"To leave them as they were:%s"
 
 // presentAgents returns the coding agents that have their directory, or a program in PATH.
 func presentAgents(e cli.Env) []agents.Agent {
@@ -125,7 +125,7 @@ func (c *command) install(ids []string) error {
 		return report, err
 	})
 	if c.headless == on && len(errs) < len(chosen) {
-		c.say(fmt.Sprintf(headlessWarning, briefly(c.wait)))
+		c.say(fmt.Sprintf(headlessWarning, briefly(c.wait), terminal.OnOwnLine(terminal.Command("hook", "install", "--headless=off"))))
 	}
 	return errors.Join(errs...)
 }
@@ -195,7 +195,7 @@ func (c *command) installIn(a agents.Agent, file string) (report string, _ error
 		report += "\nReplies are off; --replies turns them on again."
 	}
 	if isUnpaired(cmp.Or(state, c.State)) {
-		report += "\nNo phone is paired yet: run `blindpost setup`."
+		report += "\nNo phone is paired yet. To pair one:" + terminal.OnOwnLine(terminal.Command("setup"))
 	}
 	return report + "\n" + c.nextSteps(a), nil
 }

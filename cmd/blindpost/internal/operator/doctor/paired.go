@@ -11,7 +11,9 @@ import (
 	"blindpost/cmd/blindpost/internal/operator/certs"
 )
 
-var errNoRelay = errors.New("there is no relay to check: name one with --relay URL, a stack with --aws STACK, or settings with --config FILE")
+const targetAdvice = "name one with --relay URL, a stack with --aws STACK, or settings with --config FILE"
+
+var errNoRelay = errors.New("there is no relay to check: " + targetAdvice)
 
 // usePairedRelay selects the relay that `blindpost ask` would use. Its certificate is trusted as `pair` has stored it,
 // unless --ca is given.
@@ -54,5 +56,6 @@ func explainNoRelay(place daemon.Place, e cli.Env) error {
 	case trial.CA != "": // `serve` keeps the state in its data folder, as it does the certificate
 		args = append(args, "--ca", filepath.Join(filepath.Dir(trial.State), certs.Folder, certs.SelfSignedPublic))
 	}
-	return fmt.Errorf("this computer has only a trial. To check its relay:%s\n%s", terminal.OnOwnLine(terminal.Command(args...)), trial.Advice())
+	return fmt.Errorf("this computer has only a trial. To check its relay:%s\nTo check another, %s.\n%s",
+		terminal.OnOwnLine(terminal.Command(args...)), targetAdvice, trial.Advice())
 }

@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/cli/terminal"
 )
 
 // Tailscale drives the Tailscale CLI.
@@ -60,11 +61,11 @@ func (t Tailscale) Node(ctx context.Context) (Node, error) {
 	node := Node{Host: strings.TrimSuffix(status.Self.DNSName, "."), Addresses: status.TailscaleIPs}
 	switch {
 	case status.BackendState == "Stopped":
-		return node, errors.New("this computer's Tailscale is turned off: run `tailscale up`")
+		return node, errors.New("this computer's Tailscale is turned off. To turn it on:" + terminal.OnOwnLine("tailscale up"))
 	case status.BackendState == "NeedsLogin":
-		return node, errors.New("this computer's Tailscale is logged out, or its key has expired: run `tailscale up`")
+		return node, errors.New("this computer's Tailscale is logged out, or its key has expired. To log in:" + terminal.OnOwnLine("tailscale up"))
 	case status.BackendState != "Running":
-		return node, fmt.Errorf("the state of Tailscale is %s: see `tailscale status`", status.BackendState)
+		return node, fmt.Errorf("the state of Tailscale is %s. For details:%s", status.BackendState, terminal.OnOwnLine("tailscale status"))
 	case node.Host == "" || !status.CurrentTailnet.MagicDNSEnabled:
 		return node, errors.New("this computer has no name in the tailnet: turn on MagicDNS on the DNS page of Tailscale's admin console")
 	}

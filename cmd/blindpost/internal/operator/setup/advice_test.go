@@ -26,7 +26,7 @@ func TestSetupKeepsAnInstalledHook(t *testing.T) {
 	d := newLocalSetup(t)
 	d.useRealHook()
 	again := []string{"setup", "--yes", "--no-test"}
-	d.start(again...).Ends(0).Says("Claude Code, Codex and OpenCode", "installs the hook at any time").Omits("is installed")
+	d.start(again...).Ends(0).Says("Claude Code, Codex and OpenCode", `at any time:\n blindpost hook install --headless=off\n`).Omits("is installed")
 
 	d.start("hook", "install", "claude", "--replies", "--idle", "5s", "--hold=false").Ends(0)
 	file := d.file(".claude/settings.json")

@@ -11,6 +11,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/dial"
+	"blindpost/cmd/blindpost/internal/cli/escape"
 	"blindpost/cmd/blindpost/internal/operator/localrelay"
 )
 
@@ -103,7 +104,7 @@ func (s *setup) showChoices(ctx context.Context) (all []choice, recommended stri
 		s.say("1 is not available: this program was built without AWS.")
 	}
 	if noServices != nil {
-		s.say("2 is not available: %v.", noServices)
+		s.screen.Print("%s", s.screen.Fit("2 is not available: "+escape.Lines(noServices.Error())+"."))
 	}
 	return all, recommended
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/operator/localrelay"
 	"blindpost/internal/atomicfile"
 )
@@ -205,7 +206,7 @@ func (s *setup) startLocalRelay(ctx context.Context, plan localPlan) error {
 		return err
 	}
 	if err := s.await(ctx, startWait, plan.Ready); err != nil {
-		return fmt.Errorf("the relay has not started: %w. See its log with `%s`", err, localrelay.LogCommand(s.env))
+		return fmt.Errorf("the relay has not started: %w. To see its log:%s", err, terminal.OnOwnLine(localrelay.LogCommand(s.env)))
 	}
 	if plan.admitted {
 		return nil

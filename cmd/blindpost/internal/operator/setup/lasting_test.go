@@ -73,7 +73,7 @@ func TestTheRelayOutlastsAReboot(t *testing.T) {
 		d.systemd.mayLinger = false
 	})
 	d.start("status").Expect("only while you are logged in: `loginctl enable-linger`")
-	d.start("setup", "--yes", "--no-test").Ends(0).Says("Access denied", "sudo loginctl enable-linger")
+	d.start("setup", "--yes", "--no-test").Ends(0).Says("Access denied", `\n sudo loginctl enable-linger \S+\n`)
 }
 
 func TestTheCommandsDoNotNeedTailscale(t *testing.T) {
@@ -82,7 +82,7 @@ func TestTheCommandsDoNotNeedTailscale(t *testing.T) {
 	for state, cause := range map[string]string{"Stopped": "turned off", "NeedsLogin": "key has expired"} {
 		d.locked(func() { d.tailnet.state = state })
 		d.notifies()
-		d.start("status").Ends(1).Says("connected", "phones cannot reach the relay.*"+cause+".*`tailscale up`")
+		d.start("status").Ends(1).Says("connected", "phones cannot reach the relay.*"+cause+`.*\n tailscale up\n`)
 	}
 	d.start("status", "--json").Ends(1).Says(`"problem":"relay_unreachable_for_phones"`)
 
@@ -92,7 +92,7 @@ func TestTheCommandsDoNotNeedTailscale(t *testing.T) {
 	d.paste(`blindpost admin admit "$(blindpost pair --print-id --state ` + state + `)"`).Ends(0)
 	pair := d.start("pair", "--state", state, "--relay", d.public, "--yes")
 	pair.Expect("https://" + d.public + "/app/#pair=")
-	pair.Expect("Careful, phones cannot reach")
+	pair.Expect(`Careful, phones cannot reach.*\n tailscale up\n`)
 	pair.Signal(os.Interrupt)
 	pair.Ends(1)
 	if conf := string(must(os.ReadFile(state + ".conf"))); !strings.Contains(conf, d.public) || strings.Contains(conf, "sock") {
@@ -238,7 +238,7 @@ func TestMove(t *testing.T) {
 	d.serve(closed, "--admission", "list")
 	d.start("move", "--relay", closed).Ends(1).Says("nothing was moved", "admin admit skald/")
 	d.serve(open)
-	pair := d.start("move", "--relay", open).Ends(0).Expect("mine has never connected to this relay.*`(.*)`")
+	pair := d.start("move", "--relay", open).Ends(0).Expect(`mine has never connected to this relay.*\n (blindpost pair [^\n]*)`)
 	s := d.paste(pair + " --yes")
 	d.scan(s).Wake()
 	s.Ends(0).Says("Paired with mine")

@@ -25,11 +25,11 @@ func (s *setup) offerLinger(ctx context.Context) {
 		wanted, _ = s.decide(ctx, "Run it now?", true)
 	}
 	if !wanted {
-		s.screen.Warn("%s `loginctl enable-linger` changes that.", consequence)
+		s.screen.Warn("%s To change that:%s", consequence, terminal.OnOwnLine("loginctl enable-linger"))
 		return
 	}
 	if _, err := localrelay.Output(ctx, s.env, "loginctl", "--no-ask-password", "enable-linger"); err != nil {
-		s.screen.Warn("%s %v. An administrator can change that with `%s`.", consequence, err, lingerAsRoot())
+		s.screen.Warn("%s %v. An administrator can change that with:%s", consequence, err, terminal.OnOwnLine(lingerAsRoot()))
 		return
 	}
 	s.say("The relay now starts at boot, and keeps running when you log out.")

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"blindpost/cmd/blindpost/internal/cli/dial"
+	"blindpost/cmd/blindpost/internal/cli/terminal"
 )
 
 // checkMove asks about the paired phones if they use another relay than url, before anything is changed or paid
@@ -27,7 +28,8 @@ func (s *setup) checkMove(ctx context.Context, url string) error {
 		s.moving, _ = s.confirm(ctx, "Remove them once the new address works?") // without an answer they stay
 	}
 	if !s.moving {
-		return fmt.Errorf("%s: `%s` removes one, and --remove-phones all of them", conflict, s.commandForState("phones", "remove", s.phones[0]))
+		return fmt.Errorf("%s: --remove-phones removes all of them. To remove one:%s",
+			conflict, terminal.OnOwnLine(s.commandForState("phones", "remove", s.phones[0])))
 	}
 	return nil
 }

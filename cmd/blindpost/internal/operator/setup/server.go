@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli/dial"
+	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/internal/shellquote"
 	"blindpost/shared/client/skald"
 	"blindpost/shared/settings"
@@ -52,7 +53,7 @@ func (s *setup) guideToServer(ctx context.Context) (relay, error) {
 		return relay{}, err
 	}
 	if err := s.await(ctx, serverWait, ready); err != nil {
-		return relay{}, fmt.Errorf("the relay does not answer: %w. On the server, `sudo journalctl -u blindpost` shows its log", err)
+		return relay{}, fmt.Errorf("the relay does not answer: %w. To see its log on the server:%s", err, terminal.OnOwnLine("sudo journalctl -u blindpost"))
 	}
 	return r, s.check(ctx, r)
 }

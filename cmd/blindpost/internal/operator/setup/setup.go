@@ -212,7 +212,8 @@ func (s *setup) test(ctx context.Context) error {
 	case status == 1:
 		s.say("The phone has rejected it, so the question has arrived.")
 	default:
-		return fmt.Errorf("the test question got no answer. `%s` shows whether the phone can ring; run this command again to repeat the test", s.commandForState("status"))
+		return fmt.Errorf("the test question got no answer; run this command again to repeat the test. To see whether the phone can ring:%s",
+			terminal.OnOwnLine(s.commandForState("status")))
 	}
 	return nil
 }
@@ -245,7 +246,7 @@ func (s *setup) offerHook(ctx context.Context) error {
 		if install {
 			errs = append(errs, s.installHook(ctx, args))
 		} else {
-			s.say("`%s` installs the hook at any time.", terminal.Command(args...))
+			s.screen.Print("To install the hook at any time:%s", terminal.OnOwnLine(terminal.Command(args...)))
 		}
 	}
 	return errors.Join(errs...)
@@ -257,11 +258,11 @@ func (s *setup) installHook(ctx context.Context, args []string) error {
 	if err != nil || status == 0 {
 		return err
 	}
-	failure := fmt.Sprintf("the phone is set up, but the hook is not installed; `%s` tries again", terminal.Command(args...))
+	failure := "the phone is set up, but the hook is not installed. To try again:" + terminal.OnOwnLine(terminal.Command(args...))
 	if s.hook == "yes" {
 		return errors.New(failure)
 	}
-	s.screen.Warn("%s.", terminal.Capital(failure))
+	s.screen.Warn("%s", terminal.Capital(failure))
 	return nil
 }
 

@@ -112,7 +112,7 @@ func TestTailscaleIsNotReady(t *testing.T) {
 	m.start(flags...).Ends(1).Says("Install Tailscale")
 	n := m.mockTailscale()
 	m.locked(func() { n.state = "NeedsLogin" })
-	m.start(flags...).Ends(1).Says("key has expired: run `tailscale up`")
+	m.start(flags...).Ends(1).Says(`key has expired.*\n tailscale up\n`)
 	m.locked(func() {
 		n.state = "Running"
 		n.https = false

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/operator/localrelay"
 )
 
@@ -43,10 +44,10 @@ func (s *setup) findUserBus(ctx context.Context) error {
 func explainNoBus(booted, inWSL bool) error {
 	switch {
 	case booted:
-		return fmt.Errorf("systemd runs no services for this user, as after `su`. Run `%s`, and then this command again", lingerAsRoot())
+		return fmt.Errorf("systemd runs no services for this user, as after `su`. Run:%s\nThen run setup again", terminal.OnOwnLine(lingerAsRoot()))
 	case inWSL:
 		return errors.New("this WSL distribution runs without systemd. Add the line `systemd=true` under `[boot]` in /etc/wsl.conf, " +
-			"run `wsl.exe --shutdown`, and then this command again")
+			"and run:" + terminal.OnOwnLine("wsl.exe --shutdown") + "\nThen run setup again")
 	}
 	return errors.New("a relay on this computer needs systemd, which is not running here: choose AWS or a server")
 }

@@ -34,7 +34,7 @@ func (s *setup) findTailscale(ctx context.Context) (tailscale, error) {
 		t.node, err = t.Node(ctx)
 	}
 	if err != nil {
-		return t, fmt.Errorf("%w. Then run this command again", err)
+		return t, fmt.Errorf("%w\nThen run setup again", err)
 	}
 	return t, nil
 }
