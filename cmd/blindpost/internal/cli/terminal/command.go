@@ -43,7 +43,7 @@ func Command(args ...string) string {
 // OnOwnLine returns a line break and an indented command, to follow the sentence that introduces it. It adds
 // no backticks, because a shell would run the command's output if they were pasted too. [Fit] does not break the
 // line if it is a result of [Command].
-func OnOwnLine(command string) string { return "\n  " + escape.Line(command) }
+func OnOwnLine(command string) string { return "\n    " + escape.Line(command) }
 
 // isCommandLine reports whether a line comes from [OnOwnLine].
 func isCommandLine(line string) bool {

@@ -118,7 +118,7 @@ func (c *moveCommand) reportPhones(report daemon.Report, before, after string) {
 			continue
 		}
 		c.say("%s has never connected to this relay, and has to pair again:", phone.Name)
-		c.screen.Print("  %s", escape.Line(c.commandLine("pair", "--replace", phone.Name)))
+		c.screen.Print("    %s", escape.Line(c.commandLine("pair", "--replace", phone.Name)))
 	}
 	switch {
 	case len(known) == 0:
@@ -127,7 +127,7 @@ func (c *moveCommand) reportPhones(report daemon.Report, before, after string) {
 	default:
 		c.say("These phones keep using the address that they were paired with: %s. They work as long as %s leads to this relay. After that, each has to pair again:",
 			strings.Join(known, ", "), before)
-		c.screen.Print("  %s", escape.Line(c.commandLine("pair")))
+		c.screen.Print("    %s", escape.Line(c.commandLine("pair")))
 	}
 }
 

@@ -65,9 +65,9 @@ func TestChoosePort(t *testing.T) {
 
 func TestWithoutAUserBus(t *testing.T) {
 	for want, err := range map[string]error{
-		"\n  sudo loginctl enable-linger": explainNoBus(true, false),
-		"/etc/wsl.conf":                   explainNoBus(false, true),
-		"choose AWS or a server":          explainNoBus(false, false),
+		"\n    sudo loginctl enable-linger": explainNoBus(true, false),
+		"/etc/wsl.conf":                     explainNoBus(false, true),
+		"choose AWS or a server":            explainNoBus(false, false),
 	} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%q lacks %q", err, want)
