@@ -26,7 +26,9 @@ func mustDo(t *testing.T, err error) {
 // saved makes a state file and returns its path.
 func saved(t *testing.T) string {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "state.json")
+	dir, err := filepath.EvalSymlinks(t.TempDir()) // errors name the real path
+	mustDo(t, err)
+	path := filepath.Join(dir, "state.json")
 	f, err := OpenFileStore(path)
 	mustDo(t, err)
 	mustDo(t, f.Save(someState(64)))

@@ -3,6 +3,7 @@ package bolt
 import (
 	"bytes"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"testing"
@@ -12,9 +13,13 @@ import (
 
 func TestReleaseUnmapsAndLosesNothing(t *testing.T) {
 	tbl := temporary(t, Options{})
+	realPath, err := filepath.EvalSymlinks(tbl.path)
+	if err != nil {
+		t.Fatal(err)
+	}
 	residentKB := func() int {
 		maps, err := os.ReadFile("/proc/self/smaps")
-		m := regexp.MustCompile(regexp.QuoteMeta(tbl.path) + `\n(?s:.*?)Rss: +(\d+)`).FindSubmatch(maps)
+		m := regexp.MustCompile(regexp.QuoteMeta(realPath) + `\n(?s:.*?)Rss: +(\d+)`).FindSubmatch(maps)
 		if m == nil {
 			t.Fatalf("the file is not mapped: %v", err)
 		}

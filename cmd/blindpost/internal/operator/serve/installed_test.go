@@ -77,7 +77,8 @@ func TestFilesThatTheServiceCannotRead(t *testing.T) {
 	}
 	const id = 4242
 	service := &user.User{Username: "service", Uid: "4242", Gid: "4242"}
-	dir := t.TempDir()
+	dir, err := filepath.EvalSymlinks(t.TempDir())
+	must(err)
 	must(os.Chmod(filepath.Dir(dir), 0o755))
 	must(os.Chmod(dir, 0o755))
 	t.Chdir(dir)

@@ -258,7 +258,11 @@ func TestChatThatCannotBegin(t *testing.T) {
 	open.Line("has mode 0644, so others may use it; want 0600")
 	open.Ends(1)
 
-	damaged := filepath.Join(h.dir, "damaged.json")
+	realDir, err := filepath.EvalSymlinks(h.dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	damaged := filepath.Join(realDir, "damaged.json")
 	if err := os.WriteFile(damaged, []byte(`{"v":1,`), 0o600); err != nil {
 		t.Fatal(err)
 	}
