@@ -64,7 +64,7 @@ func frontDir(root string) string { return filepath.Join(root, "bin", "front") }
 // source gives the same bytes, so that a deployment replaces only what has changed.
 func build(root, goarch string, front bool) error {
 	for _, f := range functionNames {
-		if err := compile(root, goarch, filepath.Join(binaryDir("", f), "bootstrap"), "functions/"+f, "-tags", "lambda.norpc"); err != nil {
+		if err := compile(root, goarch, filepath.Join(binaryDir("", f), "bootstrap"), "functions/"+f, functionFlags...); err != nil {
 			return err
 		}
 	}
@@ -127,9 +127,17 @@ func copyPackaging(root, dir string) error {
 	return nil
 }
 
-func compile(root, goarch, out, source string, flags ...string) error {
+// functionFlags leave out the RPC server, which only Lambda's retired Go runtime used.
+var functionFlags = []string{"-tags", "lambda.norpc"}
+
+// buildArgs returns the arguments of go, for both the synthesis and `sam build`.
+func buildArgs(out, source string, flags ...string) []string {
 	args := append([]string{"build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w -buildid=", "-o", out}, flags...)
-	cmd := exec.Command("go", append(args, "./"+source)...)
+	return append(args, "./"+source)
+}
+
+func compile(root, goarch, out, source string, flags ...string) error {
+	cmd := exec.Command("go", buildArgs(out, source, flags...)...)
 	cmd.Dir = root
 	cmd.Env = append(os.Environ(), "GOOS=linux", "GOARCH="+goarch, "CGO_ENABLED=0")
 	// Standard output belongs to the CDK.

@@ -90,8 +90,6 @@ func variables(t *testing.T, tm *template, name string) []string {
 	return lines
 }
 
-func title(name string) string { return strings.ToUpper(name[:1]) + name[1:] }
-
 // The functions may not read a name that the stack can never set, nor the stack set
 // one that they refuse.
 func TestFunctionsAndStackKnowTheSameVariables(t *testing.T) {

@@ -24,6 +24,9 @@ var functionNames = []string{"connect", "message", "disconnect", "sweeper"}
 // calledServices are the services that the functions call, as the SDK names them in variables.
 var calledServices = []string{"DYNAMODB", "SQS", "SNS", "SECRETS_MANAGER", "APIGATEWAYMANAGEMENTAPI"}
 
+// title returns the logical id of a function.
+func title(name string) string { return strings.ToUpper(name[:1]) + name[1:] }
+
 type function struct {
 	awslambda.Function
 	log  awslogs.LogGroup
@@ -38,7 +41,7 @@ func (r *relayStack) newFunctions(code artifacts) {
 }
 
 func (r *relayStack) newFunction(name string, code artifacts) *function {
-	id := strings.ToUpper(name[:1]) + name[1:]
+	id := title(name)
 	log := r.newLogGroup(r.Stack, id+"Log")
 	role := r.newRole(name, id, log)
 	env := environment(r.functionSettings(name, r.addresses()))

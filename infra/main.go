@@ -14,6 +14,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"runtime"
 
 	"github.com/aws/aws-cdk-go/awscdk/v2"
 	"github.com/aws/jsii-runtime-go"
@@ -58,7 +59,8 @@ func run() error {
 	stack := newStack(app, settings, built(".", version))
 	awscdk.Aspects_Of(app).Add(nagChecks(), nil)
 	app.Synth(nil)
-	if err := writeSAMFiles(*app.Outdir(), *stack.TemplateFile()); err != nil {
+	code := samCode{root: ".", builtArch: settings.goarch(), hostArch: runtime.GOARCH}
+	if err := writeSAMFiles(*app.Outdir(), *stack.TemplateFile(), code); err != nil {
 		return fmt.Errorf("failed to write the files for SAM: %w", err)
 	}
 	return makeAssetsReadable(*app.Outdir())

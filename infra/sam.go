@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -26,12 +27,21 @@ var offlineEnv []byte
 
 // writeSAMFiles adds SAM's files to an assembly. It keeps an existing samEnvFile, which has the addresses of the
 // emulators while `make try-sam` runs.
-func writeSAMFiles(assembly, templateFile string) error {
+func writeSAMFiles(assembly, templateFile string, code samCode) error {
+	for _, name := range functionNames {
+		if err := code.write(assembly, name); err != nil {
+			return err
+		}
+	}
+	workDir, err := pathFrom(assembly, code.root)
+	if err != nil {
+		return err
+	}
 	deployed, err := os.ReadFile(filepath.Join(assembly, templateFile))
 	if err != nil {
 		return err
 	}
-	local, err := samTemplate(deployed)
+	local, err := samTemplate(deployed, code, workDir)
 	if err != nil {
 		return err
 	}
@@ -46,7 +56,7 @@ func writeSAMFiles(assembly, templateFile string) error {
 }
 
 // samTemplate derives SAM's template from the one that is deployed.
-func samTemplate(deployed []byte) ([]byte, error) {
+func samTemplate(deployed []byte, code samCode, workDir string) ([]byte, error) {
 	var template map[string]any
 	var offline struct{ Parameters map[string]string }
 	if err := errors.Join(json.Unmarshal(deployed, &template), json.Unmarshal(offlineEnv, &offline)); err != nil {
@@ -58,7 +68,11 @@ func samTemplate(deployed []byte) ([]byte, error) {
 		if resource["Type"] != "AWS::Lambda::Function" {
 			continue
 		}
-		ensureObject(resource, "Metadata")["SkipBuild"] = true // the synthesis has built it
+		if name := strings.ToLower(id); slices.Contains(functionNames, name) {
+			code.declare(resource, name, workDir)
+		} else {
+			ensureObject(resource, "Metadata")["SkipBuild"] = true // the CDK's own functions come built
+		}
 		variables := ensureObject(resource, "Properties", "Environment", "Variables")
 		for name, value := range offline.Parameters {
 			if variables[name] != nil || strings.HasPrefix(name, "AWS_ENDPOINT_URL") {

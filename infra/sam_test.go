@@ -37,7 +37,7 @@ func TestSAMTemplateIsOffline(t *testing.T) {
 		if strings.Contains(deployed.text, "AWS_ENDPOINT_URL") {
 			t.Errorf("%s: the deployed template names an endpoint", variant)
 		}
-		text, err := samTemplate([]byte(deployed.text))
+		text, err := samTemplate([]byte(deployed.text), samCode{}, "..")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -73,23 +73,17 @@ func endpointVariables() []string {
 }
 
 func TestSynthesisKeepsTheEmulatorsAddresses(t *testing.T) {
-	assembly := t.TempDir()
-	write := func(name, text string) {
-		if err := os.WriteFile(filepath.Join(assembly, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
+	root, assembly := synthesizedTree(t)
 	wantAfterSynthesis := func(want string) {
-		if err := writeSAMFiles(assembly, "Relay.template.json"); err != nil {
+		if err := writeSAMFiles(assembly, "Relay.template.json", samCode{root: root}); err != nil {
 			t.Fatal(err)
 		}
 		if got, err := os.ReadFile(filepath.Join(assembly, samEnvFile)); string(got) != want {
 			t.Errorf("%s = %s (%v), want %s", samEnvFile, got, err, want)
 		}
 	}
-	write("Relay.template.json", "{}")
 	wantAfterSynthesis(string(offlineEnv))
 	const running = `{"Parameters": {"AWS_ENDPOINT_URL_SQS": "http://127.0.0.1:4000"}}`
-	write(samEnvFile, running)
+	putFile(t, filepath.Join(assembly, samEnvFile), running)
 	wantAfterSynthesis(running)
 }
