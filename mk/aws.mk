@@ -59,10 +59,10 @@ test-others:
 	$(GO) test -tags others -count=1 -timeout 10m -run 'Over(ElasticMQ|Moto)$$' ./shared/queue/sqs ./shared/push/sns
 	$(GO) test -tags aws -count=1 -timeout 45m -parallel 4 -short -v -run '^TestConformance$$' ./shared/proof/localaws
 
-test-sam: build ## the functions in the containers of `sam local start-lambda`: the doctor, the demo, the Skald suite; needs Node, Python 3, cargo, and root on Debian
-	IGNORE_USER_SETTINGS=1 SAM_BASE_IMAGE=debian-systemd ./.ci/docker .ci/sam $(GO) test -tags sam -count=1 -timeout 45m -parallel 2 -short -v -run '^TestSAM$$' ./cmd/blindpost/internal/try/demo
+test-sam: build ## the functions in the containers of `sam local start-lambda`: an edit, the doctor, the demo, the Skald suite; needs Node, Python 3, cargo, and root on Debian
+	./.ci/docker .ci/sam-test $(GO) test -tags sam -count=1 -timeout 45m -parallel 2 -short -v -run '^TestSAM$$' ./cmd/blindpost/internal/try/demo
 
-try-sam: ## the same functions in their containers, until Ctrl-C; needs your Docker, Node, Python 3 and cargo
+try-sam: ## the same functions in their containers, until Ctrl-C; needs your Docker, Node and the SAM CLI
 	@echo '== Building blindpost and the emulators (about 3 minutes the first time)'
 	@$(MAKE) -s build
 	@$(GO) build -o bin/standins ./.ci/standins/aws

@@ -5,11 +5,14 @@ package demo
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -31,27 +34,75 @@ func TestSAM(t *testing.T) {
 		s := openSAM(t)
 		// This comes first, because its synthesis must not disturb the functions that the others use.
 		t.Run("Manual", func(t *testing.T) {
-			shell(t, plainSynth+" && sam validate --lint && sam build")
-			wantAccepted(t, localaws.SAMPlainInvoke)
+			shell(t, plainSynth+" && sam validate --lint")
+			if runtime.GOARCH != "arm64" {
+				wantOutput(t, localaws.SAMPlainInvoke+" 2>&1", "run `sam build`")
+			}
+			shell(t, "sam build")
+			wantAccepted(t, "AWS_ACCESS_KEY_ID=another AWS_DEFAULT_REGION=ap-south-1 "+localaws.SAMPlainInvoke)
+		})
+		t.Run("Edit", testEdit)
+		t.Run("TableInContainer", func(t *testing.T) {
+			wantOutput(t, `docker ps --filter ancestor="$SAM_DYNAMO_IMAGE" --format 'http://{{.Ports}}'`, os.Getenv("BLINDPOST_DYNAMO_ENDPOINT")+"->")
 		})
 		t.Run("Doctor", func(t *testing.T) { s.doctor(t, s.front(t)) })
 		t.Run("Demo", func(t *testing.T) { s.demo(t, s.front(t)) })
 		t.Run("DemoIngress", func(t *testing.T) { s.demo(t, s.front(t, "--lambda-ingress", s.IngressURL)) })
 		t.Run("Conformance", func(t *testing.T) { conformance.Run(t, s.target) })
 		// By now the relay has closed the connection of the first sample event, and must accept its id again.
-		t.Run("InvokeAgain", func(t *testing.T) { wantAccepted(t, localaws.SAMInvoke) })
+		t.Run("InvokeAgain", func(t *testing.T) {
+			shell(t, hostSynth) // it must replace the edited program, and need no build
+			wantAccepted(t, localaws.SAMInvoke)
+		})
 	})
 	t.Run("WithoutEmulators", func(t *testing.T) {
 		for _, command := range []string{
 			localaws.SAMPlainInvoke, // with the addresses of those that have stopped
-			"rm cdk.out/sam-env.json && " + plainSynth + " && " + localaws.SAMPlainInvoke,
+			"rm cdk.out/sam-env.json && " + hostSynth + " && " + localaws.SAMPlainInvoke,
 			"sam build >&2 && " + localaws.SAMPlainInvoke + " --template .aws-sam/build/template.yaml",
 		} {
-			if out := shell(t, command); !strings.Contains(out, "`make try-sam`") {
-				t.Errorf("%s prints %q, want the command that starts them", command, out)
-			}
+			wantOutput(t, command, "`make try-sam`")
 		}
 	})
+}
+
+// testEdit changes the handler of Connect, and leaves that build in place while the running functions are tested.
+func testEdit(t *testing.T) {
+	const checksums = "cksum cdk.out/*.template.json cdk.out/asset.*/bootstrap cdk.out/sam-running/*/bootstrap bin/functions/*/bootstrap"
+	before := shell(t, checksums)
+	wantOutput(t, "! "+editConnect(t, "return )")+" sam build 2>&1", "syntax error")
+	shell(t, editConnect(t, `return "the edit runs", nil`)+" sam build Connect")
+	wantOutput(t, localaws.SAMPlainInvoke, "the edit runs")
+	if after := shell(t, checksums); after != before {
+		t.Errorf("after sam build, the deployed and the running code are\n%swant them unchanged:\n%s", after, before)
+	}
+}
+
+// editConnect returns a shell assignment with which the compiler sees a statement at the start of Connect's handler.
+// It uses an overlay, so that an interrupted test leaves the source as it was.
+func editConnect(t *testing.T, statement string) string {
+	const handler = "functions/internal/wiring/connect.go"
+	const signature = "(any, error) {\n"
+	source, err := os.ReadFile(filepath.Join(repository, handler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	edited := filepath.Join(t.TempDir(), "connect.go")
+	overlay := edited + ".json"
+	if err := errors.Join(
+		os.WriteFile(edited, []byte(strings.Replace(string(source), signature, signature+statement+"\n", 1)), 0o600),
+		os.WriteFile(overlay, fmt.Appendf(nil, `{"Replace": {%q: %q}}`, handler, edited), 0o600),
+	); err != nil {
+		t.Fatal(err)
+	}
+	return `GOFLAGS="$GOFLAGS -overlay=` + overlay + `"`
+}
+
+func wantOutput(t *testing.T, command, want string) {
+	t.Helper()
+	if out := shell(t, command); !strings.Contains(out, want) {
+		t.Errorf("%s prints %q, want %q in it", command, out, want)
+	}
 }
 
 const repository = "../../../../.."
@@ -118,7 +169,10 @@ func (s *samStack) doctor(t *testing.T, front *rig.Relay) {
 }
 
 // plainSynth has no keys, with which the CDK's command would ask AWS for their account.
-const plainSynth = `AWS_ACCESS_KEY_ID= AWS_SECRET_ACCESS_KEY= cdk synth --quiet --no-notices -c blindpost:architecture="$(uname -m | sed s/aarch64/arm64/)"`
+const plainSynth = `AWS_ACCESS_KEY_ID= AWS_SECRET_ACCESS_KEY= cdk synth --quiet --no-notices`
+
+// hostSynth compiles the functions for this machine.
+const hostSynth = plainSynth + ` -c blindpost:architecture="$(uname -m | sed s/aarch64/arm64/)"`
 
 // shell runs a command in the repository's root, with the tools of .ci/sam and dummy keys, and returns its output. The
 // image of .ci/sam takes the place of AWS's, so that nothing is downloaded.
