@@ -9,7 +9,7 @@ var (
 	CertificateARN = declare(awsEndpoints, certificate, "certificate-arn", "", "ACM certificate for domain: in us-east-1 with edge, else in the stack's region. Without edge, a stack with a hosted zone creates one")
 	HostedZoneID   = declare(awsEndpoints, matching("id of a hosted zone", `Z[A-Z0-9]+`), "hosted-zone-id", "", "Route 53 hosted zone for the records of domain and binary-domain; without it, the outputs name the DNS targets")
 	HostedZoneName = declare(awsEndpoints, domain, "hosted-zone-name", "", "name of the hosted zone")
-	Architecture   = declare(awsEndpoints, oneOf("arm64", "x86_64"), "architecture", "arm64", "CPU architecture of the functions. arm64 costs a fifth less; sam local needs your machine's architecture")
+	Architecture   = declare(awsEndpoints, oneOf("arm64", "x86_64"), "architecture", "arm64", "CPU architecture of the functions. arm64 costs a fifth less")
 	SAM            = declare(awsEndpoints, boolean, "sam", "false", "declare empty AWS_ENDPOINT_URL_* variables, so that sam local can point the functions to emulators")
 
 	DeletionProtection  = declare(awsData, boolean, "deletion-protection", "true", "protect the table from deletion and keep it when the stack is destroyed")
