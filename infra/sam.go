@@ -33,15 +33,11 @@ func writeSAMFiles(assembly, templateFile string, code samCode) error {
 			return err
 		}
 	}
-	workDir, err := pathFrom(assembly, code.root)
-	if err != nil {
-		return err
-	}
 	deployed, err := os.ReadFile(filepath.Join(assembly, templateFile))
 	if err != nil {
 		return err
 	}
-	local, err := samTemplate(deployed, code, workDir)
+	local, err := samTemplate(deployed, code)
 	if err != nil {
 		return err
 	}
@@ -56,7 +52,7 @@ func writeSAMFiles(assembly, templateFile string, code samCode) error {
 }
 
 // samTemplate derives SAM's template from the one that is deployed.
-func samTemplate(deployed []byte, code samCode, workDir string) ([]byte, error) {
+func samTemplate(deployed []byte, code samCode) ([]byte, error) {
 	var template map[string]any
 	var offline struct{ Parameters map[string]string }
 	if err := errors.Join(json.Unmarshal(deployed, &template), json.Unmarshal(offlineEnv, &offline)); err != nil {
@@ -69,7 +65,7 @@ func samTemplate(deployed []byte, code samCode, workDir string) ([]byte, error) 
 			continue
 		}
 		if name := strings.ToLower(id); slices.Contains(functionNames, name) {
-			code.declare(resource, name, workDir)
+			code.declare(resource, name)
 		} else {
 			ensureObject(resource, "Metadata")["SkipBuild"] = true // the CDK's own functions come built
 		}

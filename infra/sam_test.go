@@ -37,7 +37,7 @@ func TestSAMTemplateIsOffline(t *testing.T) {
 		if strings.Contains(deployed.text, "AWS_ENDPOINT_URL") {
 			t.Errorf("%s: the deployed template names an endpoint", variant)
 		}
-		text, err := samTemplate([]byte(deployed.text), samCode{}, "..")
+		text, err := samTemplate([]byte(deployed.text), samCode{})
 		if err != nil {
 			t.Fatal(err)
 		}

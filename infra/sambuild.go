@@ -22,18 +22,32 @@ func samCodeDir(function string) string { return path.Join("sam", function) }
 
 // unbuiltProgram replaces a program that was compiled for another processor.
 const unbuiltProgram = "#!/bin/sh\n" +
-	"echo 'blindpost: the function must be compiled for this processor: run `sam build`' >&2\n" +
+	"echo 'blindpost: the function must be compiled for this processor: run `sam build`, without --use-container' >&2\n" +
 	"exit 1\n"
 
-// samMakefile takes the logical id, the GOARCH, the arguments of go, and the function's folder. It runs in the repository's root.
+// samMakefile takes the logical id, the GOARCH, the arguments of go, the path from the repository's root to the function's
+// folder, and the path back. It finds the root itself, because SAM's WorkingDirectory does not exist in a build container.
+// The warning goes to standard output, because SAM hides the standard error of a build that succeeds.
 const samMakefile = `# Written by the synthesis, for sam build. It builds into this folder, which sam local mounts.
 # sam build --cached looks only at this folder for changes, so each build leaves a new stamp.
+# The make of macOS begins MAKEFILE_LIST with a space.
+unexport CDPATH
+export SAM_MAKEFILE := $(value MAKEFILE_LIST)
 build-%[1]s:
-	@echo "$$(date) $$$$" >%[4]s/stamp
-	GOOS=linux GOARCH=%[2]s CGO_ENABLED=0 go %[3]s
-	@mv -f %[4]s/bootstrap.new %[4]s/bootstrap
-	@chmod -R a+rX %[4]s
-	@cp -pR %[4]s/. "$(ARTIFACTS_DIR)"
+	@set -e; \
+	cd -P "$$(dirname "$${SAM_MAKEFILE# }")"; \
+	if [ -d %[5]s/functions ]; then \
+		echo "$$(date) $$$$" >stamp; \
+		cd %[5]s; \
+		GOOS=linux GOARCH=%[2]s CGO_ENABLED=0 go %[3]s; \
+		cd %[4]s; \
+		mv -f bootstrap.new bootstrap; \
+		chmod -R a+rX .; \
+	else \
+		echo 'blindpost: warning: %[1]s was not compiled, because a container or a moved cdk.out has no source.'; \
+		echo 'To compile it, run this in the clone: sam build --no-use-container --no-cached'; \
+	fi; \
+	cp -pR . "$$ARTIFACTS_DIR"
 `
 
 // architecture returns the architecture that SAM runs on this machine, as Go and as Lambda name it.
@@ -63,24 +77,27 @@ func (c samCode) write(assembly, function string) error {
 	if err != nil {
 		return err
 	}
+	root, err := pathFrom(dir, c.root)
+	if err != nil {
+		return err
+	}
 	// go build refuses to overwrite a script, so the Makefile renames its output.
 	args := buildArgs(path.Join(out, "bootstrap.new"), "functions/"+function, functionFlags...)
-	makefile := fmt.Sprintf(samMakefile, title(function), goarch, recipeWords(args...), recipeWords(out))
+	makefile := fmt.Sprintf(samMakefile, title(function), goarch, recipeWords(args...), recipeWords(out), recipeWords(root))
 	if err := os.WriteFile(filepath.Join(dir, "Makefile"), []byte(makefile), 0o644); err != nil {
 		return err
 	}
 	return makeReadable(dir)
 }
 
-// declare points a function of SAM's template to its folder. workDir leads from the assembly to the repository's root.
-func (c samCode) declare(resource map[string]any, function, workDir string) {
+// declare points a function of SAM's template to its folder.
+func (c samCode) declare(resource map[string]any, function string) {
 	_, architecture := c.architecture()
 	ensureObject(resource, "Properties")["Architectures"] = []string{architecture}
 	metadata := ensureObject(resource, "Metadata")
 	metadata["aws:asset:path"] = samCodeDir(function)
 	metadata["aws:asset:property"] = "Code"
 	metadata["BuildMethod"] = "makefile"
-	metadata["WorkingDirectory"] = workDir
 }
 
 // pathFrom returns the path from one folder to another. It is relative where possible, so that a copy of the repository

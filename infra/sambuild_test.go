@@ -71,7 +71,7 @@ func TestSAMsMakefileCompilesTheSource(t *testing.T) {
 	putFile(t, filepath.Join(root, "go.mod"), "module relay\n")
 	makeWith := func(source string) ([]byte, error) {
 		putFile(t, filepath.Join(root, "functions", "connect", "main.go"), source)
-		return exec.Command("make", "-C", root, "-f", filepath.Join(dir, "Makefile"), "build-Connect", "ARTIFACTS_DIR="+artifactsDir).CombinedOutput()
+		return samMake(t, dir, artifactsDir).CombinedOutput()
 	}
 	if out, err := makeWith("package main; func main() {"); err == nil || !strings.Contains(string(out), "syntax error") {
 		t.Errorf("make with a syntax error = %s (%v), want the compiler's error", out, err)
@@ -83,4 +83,32 @@ func TestSAMsMakefileCompilesTheSource(t *testing.T) {
 	wantInFile(t, filepath.Join(artifactsDir, "bootstrap"), "the edit")
 	wantInFile(t, filepath.Join(artifactsDir, admitlist.File), "ids")
 	wantInFile(t, filepath.Join(binaryDir(root, "connect"), "bootstrap"), "synthesized")
+}
+
+// samMake runs the Makefile in dir as SAM does, from a scratch folder.
+func samMake(t *testing.T, dir, artifactsDir string) *exec.Cmd {
+	cmd := exec.Command("make", "--makefile", filepath.Join(dir, "Makefile"), "build-Connect")
+	cmd.Dir = t.TempDir()
+	cmd.Env = append(cmd.Environ(), "ARTIFACTS_DIR="+artifactsDir)
+	return cmd
+}
+
+// A container of `sam build --use-container` has only the function's folder.
+func TestSAMsMakefileWarnsWithoutTheSource(t *testing.T) {
+	root, assembly := synthesizedTree(t)
+	if err := writeSAMFiles(assembly, "Relay.template.json", samCode{root: root, builtArch: "arm64", hostArch: "arm64"}); err != nil {
+		t.Fatal(err)
+	}
+	if text, err := os.ReadFile(filepath.Join(assembly, samTemplateFile)); err != nil || strings.Contains(string(text), "WorkingDirectory") {
+		t.Errorf("SAM's template = %s (%v), want no WorkingDirectory, which a container lacks", text, err)
+	}
+	mounted := filepath.Join(t.TempDir(), "tmp", "samcli", "source")
+	if err := os.CopyFS(mounted, os.DirFS(filepath.Join(assembly, samCodeDir("connect")))); err != nil {
+		t.Fatal(err)
+	}
+	artifactsDir := t.TempDir()
+	if out, err := samMake(t, mounted, artifactsDir).Output(); err != nil || !strings.Contains(string(out), "Connect was not compiled") {
+		t.Errorf("make without the source = %s (%v), want success with a warning", out, err)
+	}
+	wantInFile(t, filepath.Join(artifactsDir, "bootstrap"), "synthesized")
 }
