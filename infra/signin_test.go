@@ -98,3 +98,13 @@ func TestProfileWithMFAIsToldOfTheContext(t *testing.T) {
 		}
 	}
 }
+
+func TestWarningOmitsTheOutputOfACredentialProcess(t *testing.T) {
+	(&mockAccount{}).serve(t)
+	useProfiles(t, "[default]\ncredential_process = echo SecretAccessKey=hunter2\n")
+	for command, s := range resolveBothWays(t, nil) {
+		if !mentions(s.warnings, "one JSON object") || mentions(s.warnings, "hunter2") {
+			t.Errorf("%s warns %q, want the cause and no secret", command, s.warnings)
+		}
+	}
+}

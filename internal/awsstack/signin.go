@@ -18,6 +18,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 	"github.com/aws/smithy-go/logging"
 
+	"blindpost/internal/awsstack/awsconfig"
 	"blindpost/shared/client/stack"
 )
 
@@ -43,7 +44,7 @@ var (
 // SignIn checks the region and the credentials, and says what to do if they do not work. Without a region the error is
 // [stack.ErrNoRegion].
 func SignIn(ctx context.Context, l Login) (Account, error) {
-	cfg, err := config.LoadDefaultConfig(ctx,
+	cfg, err := awsconfig.Load(ctx,
 		config.WithRegion(l.Region),
 		config.WithSharedConfigProfile(l.Profile),
 		config.WithAssumeRoleCredentialOptions(l.askForCode),

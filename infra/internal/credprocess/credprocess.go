@@ -18,6 +18,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials/stscreds"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 	"golang.org/x/term"
+
+	"blindpost/internal/awsstack/awsconfig"
 )
 
 // timeout leaves a person the time to answer a prompt.
@@ -77,7 +79,7 @@ func run(ctx context.Context, command string) (aws.CredentialsProvider, error) {
 	})
 	value, err := processcreds.NewProviderCommand(builder, func(o *processcreds.Options) { o.Timeout = timeout }).Retrieve(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("failed to get credentials: %w", errors.Join(err, killErr))
+		return nil, fmt.Errorf("failed to get credentials: %w", errors.Join(awsconfig.Redact(err), killErr))
 	}
 	return credentials.StaticCredentialsProvider{Value: value}, nil
 }

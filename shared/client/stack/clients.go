@@ -15,6 +15,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sns"
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
 	"github.com/aws/smithy-go"
+
+	"blindpost/internal/awsstack/awsconfig"
 )
 
 // Clients holds the AWS APIs that the checks use. All calls are read-only.
@@ -70,7 +72,7 @@ func Config(ctx context.Context, region string) (aws.Config, error) {
 	if region != "" {
 		options = append(options, config.WithRegion(region))
 	}
-	cfg, err := config.LoadDefaultConfig(ctx, options...)
+	cfg, err := awsconfig.Load(ctx, options...)
 	if err != nil {
 		return cfg, fmt.Errorf("failed to load the AWS configuration: %w", err)
 	}

@@ -19,7 +19,7 @@ const root = "../../.."
 // layers lists the groups of packages from the bottom up. A group may import those of lower layers,
 // and none beside it. A package belongs to the group with the longest matching path.
 var layers = [][]string{
-	{"internal"}, // helpers and models that import nothing else of this module
+	{"internal", "internal/awsstack/awsconfig"}, // helpers and models that import nothing else of this module
 	{"shared/base", "shared/settings", "shared/client/stack"},
 	{"shared/table", "shared/queue"},
 	{"shared/push", "shared/gateway"},

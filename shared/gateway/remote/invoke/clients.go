@@ -19,6 +19,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/secretsmanager"
 	awssqs "github.com/aws/aws-sdk-go-v2/service/sqs"
 
+	"blindpost/internal/awsstack/awsconfig"
 	"blindpost/shared/base/awsclient"
 )
 
@@ -94,7 +95,7 @@ func (c Clients) config(ctx context.Context, address string) (aws.Config, error)
 	if region != "" {
 		options = append(options, config.WithRegion(region))
 	}
-	cfg, err := config.LoadDefaultConfig(ctx, options...)
+	cfg, err := awsconfig.Load(ctx, options...)
 	if err != nil {
 		return aws.Config{}, fmt.Errorf("failed to load the AWS configuration: %w", err)
 	}
@@ -167,7 +168,7 @@ func (c Clients) Secret(ctx context.Context, arn string) (func(context.Context) 
 	if len(parts) < 7 || parts[0] != "arn" || parts[2] != "secretsmanager" {
 		return nil, errors.New("it must be the ARN of a secret, not the secret itself")
 	}
-	cfg, err := config.LoadDefaultConfig(ctx, config.WithHTTPClient(httpClient()), config.WithRegion(parts[3]))
+	cfg, err := awsconfig.Load(ctx, config.WithHTTPClient(httpClient()), config.WithRegion(parts[3]))
 	if err != nil {
 		return nil, fmt.Errorf("failed to load the AWS configuration: %w", err)
 	}
