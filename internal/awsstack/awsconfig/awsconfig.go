@@ -20,7 +20,7 @@ func Load(ctx context.Context, options ...func(*config.LoadOptions) error) (aws.
 	cfg, err := config.LoadDefaultConfig(ctx, options...)
 	cache, ok := cfg.Credentials.(*aws.CredentialsCache)
 	if ok && slices.Contains(cache.ProviderSources(), aws.CredentialSourceProcess) {
-		cfg.Credentials = redactingCache{cache}
+		cfg.Credentials = aws.NewCredentialsCache(redactingCache{cache}) // callers may assert the SDK's type
 	}
 	return cfg, err
 }
@@ -28,6 +28,7 @@ func Load(ctx context.Context, options ...func(*config.LoadOptions) error) (aws.
 type redactingCache struct{ *aws.CredentialsCache }
 
 func (c redactingCache) Retrieve(ctx context.Context) (aws.Credentials, error) {
+	c.Invalidate() // the outer cache decides when to refresh
 	value, err := c.CredentialsCache.Retrieve(ctx)
 	return value, Redact(err)
 }
