@@ -13,7 +13,7 @@ import (
 // Header is set in the answer to $connect by functions that understand the rest of this package.
 const Header = "Blindpost-Retry"
 
-// ChallengeHeader, in the same answer, has the connection's opening message in base64. Together with Header, it asks the
+// ChallengeHeader has the opening message in base64, in the same answer. Together with Header, it asks the
 // front to send that message only once, however often it is posted.
 const ChallengeHeader = "Blindpost-Challenge"
 

@@ -13,7 +13,7 @@ import (
 	"syscall"
 
 	"blindpost/functions/internal/wiring"
-	"blindpost/internal/harness/faultinjector"
+	"blindpost/internal/memnet"
 	"blindpost/shared/client/skald/browser"
 	"blindpost/shared/dialect/agentknock"
 	"blindpost/shared/gateway/remote/callback"
@@ -25,8 +25,8 @@ import (
 
 const (
 	// frontCallback is never dialled: the functions reach the front in memory.
-	frontCallback  = "http://localhost/binary-front"
-	frontSecretARN = "arn:aws:secretsmanager:eu-central-1:000000000000:secret:front"
+	frontCallback = "http://localhost/binary-front"
+	callbackARN   = "arn:aws:secretsmanager:eu-central-1:000000000000:secret:front"
 )
 
 // StartFront serves the real binary front on clients, configured as the stack deploys it. It needs Options.BinaryFront,
@@ -41,7 +41,7 @@ func (s *Stack) StartFront(clients net.Listener, clientTLS *tls.Config) (stop fu
 	if err != nil {
 		return nil, err
 	}
-	callbacks := faultinjector.NewPipes()
+	callbacks := memnet.Listen()
 	s.frontCallbacks.Store(callbacks)
 	ctx, cancel := context.WithCancel(context.Background())
 	var serving sync.WaitGroup
@@ -53,7 +53,7 @@ func (s *Stack) StartFront(clients net.Listener, clientTLS *tls.Config) (stop fu
 	return func() {
 		cancel()
 		_ = front.Shutdown(ctx, 0) // it reports that ctx has ended
-		callbacks.Crash()
+		_ = callbacks.Close()
 		serving.Wait()
 	}, nil
 }
@@ -68,7 +68,7 @@ func (s *Stack) newFront(clientTLS *tls.Config) (*invoke.Front, error) {
 	// local-lambda lowers max-live-frame, which must not limit Agentknock. The functions enforce each protocol's limit.
 	readLimit := max(settings.MaxFrame.Of(s.Settings), settings.MaxLiveFrame.Of(s.Settings), agentknock.MaxFrame)
 	readLimit = min(readLimit, invoke.MaxFrame)
-	shared := secret.New(secret.Options{Read: func(context.Context) (string, error) { return s.o.Secrets[frontSecretARN], nil }})
+	shared := secret.New(secret.Options{Read: func(context.Context) (string, error) { return s.o.Secrets[callbackARN], nil }})
 	return invoke.New(invoke.Options{
 		Server:        server.Options{Transport: transport, ReadLimit: readLimit, Logger: s.o.Log},
 		WrapHTTP:      s.withApp,
@@ -97,9 +97,9 @@ func (s *Stack) withApp(next http.Handler) http.Handler {
 }
 
 // dialFront connects a function to the callback listener of the running front.
-func (s *Stack) dialFront(context.Context, string, string) (net.Conn, error) {
+func (s *Stack) dialFront(ctx context.Context, network, address string) (net.Conn, error) {
 	if callbacks := s.frontCallbacks.Load(); callbacks != nil {
-		if conn, err := callbacks.Dial(); err == nil {
+		if conn, err := callbacks.Dial(ctx, network, address); err == nil {
 			return conn, nil
 		}
 	}

@@ -28,7 +28,7 @@ import (
 
 	"blindpost/functions"
 	"blindpost/functions/internal/wiring"
-	"blindpost/internal/harness/faultinjector"
+	"blindpost/internal/memnet"
 	"blindpost/internal/stackspec"
 	"blindpost/shared/gateway/apigw"
 	"blindpost/shared/proof/sqstest"
@@ -80,8 +80,8 @@ type Options struct {
 func (o Options) withDefaults() Options {
 	o.JobsQueue = o.JobsQueue || o.Direct
 	if o.BinaryFront {
-		o.Env = slices.Concat(o.Env, []string{variable(settings.Fronts, frontCallback), variable(settings.CallbackSecretARN, frontSecretARN)})
-		secrets := map[string]string{frontSecretARN: rand.Text()}
+		o.Env = slices.Concat(o.Env, []string{variable(settings.Fronts, frontCallback), variable(settings.CallbackSecretARN, callbackARN)})
+		secrets := map[string]string{callbackARN: rand.Text()}
 		maps.Copy(secrets, o.Secrets)
 		o.Secrets = secrets
 	}
@@ -122,7 +122,7 @@ type Stack struct {
 	sources sync.WaitGroup
 
 	toFront        *http.Transport
-	frontCallbacks atomic.Pointer[faultinjector.Pipes] // nil before StartFront
+	frontCallbacks atomic.Pointer[memnet.Listener] // nil before StartFront
 
 	mu          sync.Mutex
 	connections apigw.API

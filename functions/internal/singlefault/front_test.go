@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"blindpost/functions/internal/localstack"
-	"blindpost/internal/harness/memnet"
+	"blindpost/internal/memnet"
 	"blindpost/internal/trylisten"
 )
 

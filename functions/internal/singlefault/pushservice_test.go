@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"blindpost/functions/internal/localstack"
-	"blindpost/internal/harness/memnet"
+	"blindpost/internal/memnet"
 	"blindpost/shared/proof/rig"
 	"blindpost/shared/push"
 )

@@ -25,7 +25,7 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/harness/memnet"
+	"blindpost/internal/memnet"
 	"blindpost/shared/gateway/apigw/record"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net"
 
-	"blindpost/internal/harness/memnet"
+	"blindpost/internal/memnet"
 )
 
 // From returns a context that makes an in-memory connection, when dialled with it, come from address.
