@@ -151,7 +151,14 @@ func (a api) export(p *types.Package, path string) string {
 // type that has moved is still reported: apidiff cannot follow a generic alias.
 func undoMoves(old, now api, compared *types.Package) (restore func()) {
 	saved := map[*types.TypeName]types.TypeName{}
+	savedMethods := map[*types.Func]types.Func{}
 	rename := func(o *types.TypeName, p *types.Package, name string) {
+		// The package is part of an unexported method's identity. The export data takes it from the receiver for a
+		// concrete method, but from the method itself in an interface.
+		for _, m := range interfaceMethods(o) {
+			savedMethods[m] = *m
+			*m = *types.NewFunc(m.Pos(), p, m.Name(), m.Signature())
+		}
 		saved[o] = *o
 		*o = *types.NewTypeName(o.Pos(), p, name, o.Type())
 	}
@@ -194,7 +201,19 @@ func undoMoves(old, now api, compared *types.Package) (restore func()) {
 		for o, was := range saved {
 			*o = was
 		}
+		for m, was := range savedMethods {
+			*m = was
+		}
 	}
+}
+
+// interfaceMethods returns the methods that o declares, if it defines an interface.
+func interfaceMethods(o *types.TypeName) []*types.Func {
+	declared, ok := o.Type().Underlying().(*types.Interface)
+	if !ok || o.IsAlias() {
+		return nil
+	}
+	return slices.Collect(declared.ExplicitMethods())
 }
 
 // movedInternalTypes are the types of an internal package that now has another internal path. They need no alias,
@@ -234,6 +253,9 @@ func TestCompatAPIPlanted(t *testing.T) {
 		"a/a.go": `package a
 			type Moved struct{ Kept int }
 			func (Moved) Method() {}
+			type Sealed interface{ seal() }
+			func (Moved) seal() {}
+			func (Thinned) seal() {}
 			type Thinned struct{ Kept, Field int }
 			type Iface interface{ A() }
 			func Func(Moved) {}
@@ -249,9 +271,12 @@ func TestCompatAPIPlanted(t *testing.T) {
 		"internal/core/core.go": `package core
 			type Renamed struct{ Kept, Added int }
 			func (Renamed) Method() {}
+			type Sealed interface{ seal() }
+			func (Renamed) seal() {}
 			type Thinned struct{ Kept int }`,
 		"a/a.go": `package a; import "example.org/m/internal/core"
 			type Moved = core.Renamed
+			type Sealed = core.Sealed
 			type Thinned = core.Thinned
 			type Iface interface{ A(); B() }
 			func Func(Moved) {}`,
@@ -261,6 +286,7 @@ func TestCompatAPIPlanted(t *testing.T) {
 		"internal/leaf/leaf.go": "package leaf; type A int; type B string",
 	})
 	wantBreaks(t, apiBreaks(t, loadAPI(t, old, nil), loadAPI(t, now, nil)),
-		"gone: the package is gone", "a: Removed: removed", "Thinned.Field: removed", "a: Iface.B: added", "b: Changed: changed", "c: Other: changed")
+		"gone: the package is gone", "a: Removed: removed", "Thinned.Field: removed", "Thinned: no longer implements Sealed",
+		"a: Iface.B: added", "b: Changed: changed", "c: Other: changed")
 	wantBreaks(t, unlisted(importable(t, now), importable(t, old)), "extra is a new importable package")
 }
