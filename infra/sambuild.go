@@ -69,7 +69,8 @@ func (c samCode) write(assembly, function string) error {
 	}
 	goarch, _ := c.architecture()
 	if goarch != c.builtArch {
-		if err := os.WriteFile(filepath.Join(dir, "bootstrap"), []byte(unbuiltProgram), 0o755); err != nil {
+		// This overwrites the copied program, so the file stays executable.
+		if err := os.WriteFile(filepath.Join(dir, "bootstrap"), []byte(unbuiltProgram), 0o644); err != nil {
 			return err
 		}
 	}
