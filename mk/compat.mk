@@ -4,10 +4,13 @@ RELEASES ?= all
 # These test the check itself or deploy a stack, and run with the older releases.
 COMPAT_SKIP = $(if $(filter newest,$(RELEASES)),-skip 'Planted$$|^TestCompatSettingsExamples$$|^TestCompatOperator$$')
 
-.PHONY: test-compat
+.PHONY: test-compat test-compat-short
+test-compat-short: SHORT := -short
+test-compat-short: test-compat
+
 test-compat: ## this tree against the releases, see docs/compatibility.md; COMPAT=API for one part, RELEASES=newest for one release; needs the history of git, Node and cargo
 	@.ci/tool go $(APIDIFF)
-	$(GO) test -tags judges ./shared/proof/upgrade -run '^TestCompat$(COMPAT)' $(COMPAT_SKIP) -count=1 -timeout 30m -args -releases $(RELEASES)
+	$(GO) test -tags judges ./shared/proof/upgrade -run '^TestCompat$(COMPAT)' $(COMPAT_SKIP) $(SHORT) -count=1 -timeout 30m -args -releases $(RELEASES)
 
 .PHONY: test-upgrade
 COMMITS ?= $(patsubst %.db.gz,%,$(notdir $(wildcard shared/proof/upgrade/testdata/*.db.gz)))

@@ -14,7 +14,7 @@ import (
 // still those of an earlier release. release.guards selects the releases that have alarms. `run --expect-end`
 // needs only the computer to be upgraded.
 func TestCompatAskAlarms(t *testing.T) {
-	eachUpgrade(t, func(r release) bool { return r.guards }, func(t *testing.T, r release, old, now string) {
+	eachUpgrade(t, mixed(func(r release) bool { return r.guards }), func(t *testing.T, r release, old, now string) {
 		run := func(name, script string, v harness.Versions) {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()

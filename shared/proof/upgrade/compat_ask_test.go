@@ -59,7 +59,7 @@ func longTextBreaks(t *testing.T, relay, commands, daemon, phone, timeout string
 
 // A command replaces a background process of another version, but not while that has an open request.
 func TestCompatAskHandOver(t *testing.T) {
-	eachUpgrade(t, asks, func(t *testing.T, _ release, old, now string) {
+	eachUpgrade(t, mixed(asks), func(t *testing.T, _ release, old, now string) {
 		for _, order := range [][2]string{{old, now}, {now, old}} {
 			wantNone(t, computerBreaks(t, now, order[0], func(c *computer) {
 				daemon := func() string { return c.start("daemon", "status", "--json").Prints(`"pid":\d+|"running":false`) }

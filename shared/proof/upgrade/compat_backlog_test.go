@@ -22,12 +22,14 @@ func TestCompatBacklog(t *testing.T) {
 			phone.Line(text)
 		}
 	}
-	eachRelease(t, func(t *testing.T, r release, old tree) {
+	hasNpm := func(r release) bool { return r.hasNpm }
+	chosen := func(r release) bool { return mixed(anyRelease)(r) || mixed(hasNpm)(r) }
+	eachUpgrade(t, chosen, func(t *testing.T, r release, old, now string) {
 		s := newSite(t)
 		s.serveLocalStack(t, localStack)
 		dir := t.TempDir()
-		agent := startChat(t, s, current.binary(t), "agent", dir, "--yes")
-		phone := startChat(t, s, old.binary(t), "client", dir, "--pair", agent.Line(`{"v":1,`))
+		agent := startChat(t, s, now, "agent", dir, "--yes")
+		phone := startChat(t, s, old, "client", dir, "--pair", agent.Line(`{"v":1,`))
 		agent.Line("is called")
 		quit(phone)
 		agent.Line("is away.")
@@ -36,7 +38,7 @@ func TestCompatBacklog(t *testing.T) {
 		}
 		agent.CloseInput()
 		agent.Ends(0)
-		wantBacklog(startChat(t, s, old.binary(t), "client", dir))
+		wantBacklog(startChat(t, s, old, "client", dir))
 
 		if !r.hasNpm {
 			return
@@ -44,7 +46,7 @@ func TestCompatBacklog(t *testing.T) {
 		computer := startAppComputer(t, s)
 		code := must(must(computer.StartPairing(t.Context(), 2*patience)).QR.Marshal())
 		env := []string{"NODE_EXTRA_CA_CERTS=" + s.cert.Cert}
-		program := harness.StartMerged(t, command(installPackages(t, old).dir, env, "node", "backlog.mjs", string(code)))
+		program := harness.StartMerged(t, command(installPackages(t, r.checkout(t)).dir, env, "node", "backlog.mjs", string(code)))
 		program.Line("Closed.")
 		computer.sendTexts(backlog...)
 		program.Enter("connect")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"blindpost/internal/harness"
@@ -17,7 +18,20 @@ import (
 func asks(r release) bool   { return r.asks }
 func setsUp(r release) bool { return r.setsUp }
 
+func anyRelease(release) bool { return true }
+
 func lacksGuards(r release) bool { return r.asks && !r.guards }
+
+// mixed narrows a selection for a test that runs old and new parts together. With -short it keeps only the oldest of the
+// selected releases, and the newest release. Tests of interfaces and of stored data must not use it.
+func mixed(has func(release) bool) func(release) bool {
+	if !testing.Short() {
+		return has
+	}
+	oldest := releases[slices.IndexFunc(releases, has)]
+	newest := releases[len(releases)-1]
+	return func(r release) bool { return has(r) && (r.commit == oldest.commit || r.commit == newest.commit) }
+}
 
 // eachUpgrade runs a parallel subtest for each release for which has returns true. old is the path of that
 // release's binary, and now the path of the working tree's.

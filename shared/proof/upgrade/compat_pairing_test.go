@@ -12,7 +12,7 @@ import (
 // After a reconnect, a released agent sends a list of authorised clients that omits those whom its user has
 // not yet accepted. Today's relay must keep these pending, so that the user can still accept them.
 func TestCompatPairingWhileTheAgentReconnects(t *testing.T) {
-	eachUpgrade(t, func(release) bool { return true }, func(t *testing.T, _ release, old, now string) {
+	eachUpgrade(t, mixed(anyRelease), func(t *testing.T, _ release, old, now string) {
 		s := newSite(t)
 		wantNone(t, breaksOf(t, func(t testing.TB) {
 			s.serve(t, now)
@@ -43,7 +43,7 @@ func TestCompatPairingWhileTheAgentReconnects(t *testing.T) {
 
 // A release's `blindpost pair` must still pair the phone if today's relay restarts twice during the prompt.
 func TestCompatPairingWhileTheComputerReconnects(t *testing.T) {
-	eachUpgrade(t, asks, func(t *testing.T, _ release, old, now string) {
+	eachUpgrade(t, mixed(asks), func(t *testing.T, _ release, old, now string) {
 		wantNone(t, computerBreaks(t, now, old, func(c *computer) {
 			pair := c.start("pair", "--name", "pocket", "--relay", "wss://"+c.site.address+"/v1/ws", "--ca", c.site.cert.Cert)
 			p := c.newPhone(harness.PhoneOptions{})

@@ -20,7 +20,7 @@ import (
 // and the phone gets only a notice that the request could not be shown.
 func TestCompatPictures(t *testing.T) {
 	lacksPictures := func(r release) bool { return r.asks && semver.Compare(r.version, "v0.6.0") < 0 }
-	eachUpgrade(t, lacksPictures, func(t *testing.T, r release, oldBinary, newBinary string) {
+	eachUpgrade(t, mixed(lacksPictures), func(t *testing.T, r release, oldBinary, newBinary string) {
 		photo := filepath.Join(t.TempDir(), "door.jpg")
 		check(os.WriteFile(photo, picturetest.JPEG(picturetest.Photo(160, 120)), 0o600))
 		// The relay is new, and the computer starts with the old commands.

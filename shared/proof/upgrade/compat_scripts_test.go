@@ -51,7 +51,7 @@ func TestCompatScripts(t *testing.T) {
 			t.Parallel()
 			harness.Run(t, source.promises(), harness.Versions{Command: old, Phone: r.phone(old), Upgrade: now, Oldest: r.version})
 		})
-		if source.has(promises) { // `make test` runs today's
+		if source.has(promises) { // `make test-slow` runs today's
 			harness.Run(t, source.promises(), harness.Versions{Command: now})
 		}
 	})
@@ -96,11 +96,11 @@ var selectedMixes = []int{0b0111, 0b1011, 0b1101, 0b1110, 0b0110, 0b1001}
 
 // Relay, commands, background process and phone work together in every mix.
 func TestCompatAskMixes(t *testing.T) {
-	eachUpgrade(t, asks, func(t *testing.T, r release, old, now string) {
+	eachUpgrade(t, mixed(asks), func(t *testing.T, r release, old, now string) {
 		names := []string{"old", "new"}
 		binaries := []string{old, now}
 		phones := []string{old, r.phone(now)}
-		for mix := 1; mix < 15; mix++ { // TestCompatScripts has all old, and `make test` all new
+		for mix := 1; mix < 15; mix++ { // TestCompatScripts has all old, and `make test-slow` all new
 			if !r.allMixes && !slices.Contains(selectedMixes, mix) {
 				continue
 			}
@@ -120,7 +120,7 @@ func TestCompatAskMixes(t *testing.T) {
 // A relay, background process or phone that is too old for a feature must cause an error, and not ignore the
 // feature.
 func TestCompatAskOldParts(t *testing.T) {
-	eachUpgrade(t, lacksGuards, func(t *testing.T, _ release, old, now string) {
+	eachUpgrade(t, mixed(lacksGuards), func(t *testing.T, _ release, old, now string) {
 		for _, c := range []struct {
 			script, part string
 			versions     harness.Versions
