@@ -21,8 +21,8 @@ type peerConn struct {
 	conn *peer.Conn
 	// seen holds the frames received so far, by keyOf. The protocol allows repeats, which are skipped.
 	seen map[string]bool
-	// optional lists frames that the relay may send. They are skipped.
-	optional []peer.Frame
+	// optional lists frames that the relay may send, by keyOf. They are skipped.
+	optional []string
 	// barrier is the resume that wantNoMoreFrames sends. If it has no request id, a fresh one is used.
 	barrier peer.Frame
 }
@@ -72,9 +72,9 @@ func (e *peerConn) frame() (peer.Frame, error) {
 		if err != nil {
 			return f, err
 		}
-		optional := slices.ContainsFunc(e.optional, func(m peer.Frame) bool { return keyOf(m) == keyOf(f) })
-		if !e.repeats(f) && !optional {
-			e.seen[keyOf(f)] = true
+		key := keyOf(f)
+		if !e.repeats(f) && !slices.Contains(e.optional, key) {
+			e.seen[key] = true
 			return f, nil
 		}
 	}
@@ -84,7 +84,11 @@ func (e *peerConn) frame() (peer.Frame, error) {
 func (e *peerConn) forgetSeen() { clear(e.seen) }
 
 // mayGet allows frames that the specification leaves open.
-func (e *peerConn) mayGet(fs ...peer.Frame) { e.optional = append(e.optional, fs...) }
+func (e *peerConn) mayGet(fs ...peer.Frame) {
+	for _, f := range fs {
+		e.optional = append(e.optional, keyOf(f))
+	}
+}
 
 // next takes the next frame, which has to be there.
 func (e *peerConn) next(what string) peer.Frame {

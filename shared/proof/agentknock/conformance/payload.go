@@ -102,7 +102,7 @@ func payloadNested(t *testing.T, r *relay) {
 // deliverAfter publishes and delivers x's request, and skips the request of before if that arrives.
 func (x *testExchange) deliverAfter(t *testing.T, clientConn, deviceConn *peerConn, before *testExchange) {
 	t.Helper()
-	deviceConn.optional = append(deviceConn.optional, before.delivery(peer.Request))
+	deviceConn.mayGet(before.delivery(peer.Request))
 	x.publish(clientConn)
 	for {
 		f, err := deviceConn.frame()
