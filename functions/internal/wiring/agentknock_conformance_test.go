@@ -1,4 +1,4 @@
-//go:build aws
+//go:build aws || !race
 
 package wiring_test
 
@@ -29,8 +29,11 @@ func TestAgentknockConformance(t *testing.T) {
 		return conformance.Target{
 			URL:        h.URL(),
 			HTTP:       h.httpAPI().URL,
-			TLS:        h.Client().Transport.(*http.Transport).TLSClientConfig.Clone(),
+			TLS:        h.resumingTLS(),
 			MaxMessage: apigw.MaxMessage,
+			Skip: longStories("Race_RevocationAgainstRequests", "Race_CompletionNeverOvertakes", "Race_SameRequestOnManyConnections",
+				"Race_TwoDevicesClaimOneAddress", "ClientExchange_ManyAtOnce", "Hostile_GarbageDoesNotDisturbOthers",
+				"DeviceClients_Transitions", "DeviceFrame_SetClientState", "DeviceFrame_Malformed", "DeviceConnect_MoreThanItHasRoomFor"),
 			Lacks: []string{
 				// API Gateway itself answers methods other than POST, and carries only text.
 				"ClientUpgrade_426_UpgradeRequired", "DeviceHTTP_405_WrongMethod", "ClientClosure_1008_Binary",

@@ -1,8 +1,9 @@
-//go:build aws
+//go:build aws || !race
 
 package wiring_test
 
 import (
+	"crypto/tls"
 	"net/http"
 	"testing"
 
@@ -17,11 +18,14 @@ func TestConformance(t *testing.T) {
 		h := open(t, true, false, o.Environment()...)
 		return conformance.Target{
 			URL:        h.URL() + "/v1/ws",
-			TLS:        h.Client().Transport.(*http.Transport).TLSClientConfig.Clone(),
+			TLS:        h.resumingTLS(),
 			MaxMessage: apigw.MaxMessage / 4 * 3,
 			MaxIdle:    100,
 			NoHTTP:     true,
 			NoPipes:    true,
+			Skip: longStories("Section6_3_SleepingAndWaking", "Hostile_SilentNetworkLosesNothing", "FieldNotes_OrderOnConnect", "Section5_LongList",
+				"Property6_TokenOpensOnce", "Property4_ReplacementIsNoNews", "Property5_RevokedIsSilent", "Hostile_GarbageDoesNotDisturbOthers",
+				"Property2_OrderWhileTheAgentReconnects", "Property2_OrderWhileAPhoneReconnects"),
 			Lacks: append(conformance.PipeStories(),
 				// There are no pings.
 				"Section8_PingsAndIdleTimeout", "Section8_SilentNetworkIsNoticed",
@@ -47,4 +51,11 @@ func TestConformance(t *testing.T) {
 			Log: h.log.Bytes,
 		}
 	})
+}
+
+// resumingTLS lets the peers resume their sessions. The emulator's RSA signatures would take a quarter of a suite's time.
+func (h *stack) resumingTLS() *tls.Config {
+	config := h.Client().Transport.(*http.Transport).TLSClientConfig.Clone()
+	config.ClientSessionCache = tls.NewLRUClientSessionCache(0)
+	return config
 }

@@ -1,0 +1,13 @@
+//go:build aws
+
+package wiring_test
+
+import "testing"
+
+// longStories skips none of the stories, because the tag aws selects the whole suites.
+func longStories(...string) map[string]string { return nil }
+
+// This runs the Aelos suite through a front that carries binary messages.
+func TestAelosConformanceBinaryFront(t *testing.T) {
+	runAelos(t, true)
+}
