@@ -3,7 +3,7 @@ version: "2"
 
 run:
   timeout: 20m
-  build-tags: [agents, aws, browser, sam, grow, judges, strangers, others, pebble, libraries]
+  build-tags: [agents, aws, browser, sam, grow, judges, strangers, others, pebble, libraries, mutations]
 
 linters:
   default: none

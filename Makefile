@@ -13,6 +13,9 @@ export CGO_ENABLED ?= 0
 export GOFLAGS += -trimpath
 # `make vet` runs all checks. The few of `go test` have their own cache, and would analyse every package again.
 GOFLAGS += -vet=off
+# The compiler and the linker are faster with fewer collections. This is not exported, because compiling the CDK needs
+# gigabytes as it is, and some tests measure memory.
+TOOLS_GC := GOGC=$(or $(GOGC),400)
 
 # START is the first seed of simulations and property tests. It is fixed, so that a run can be
 # repeated; only the searches for new schedules take it from the clock.
@@ -38,33 +41,25 @@ demo: build ## show a relay, an agent and two phones at work, with over 30 check
 	$(BIN) demo
 
 build: ## build bin/blindpost, with the Lambda functions inside it
-	packaging/build $(BIN) -ldflags '$(LDFLAGS)'
-
-# What `make test` leaves to test-slow and test-mutations: tests that build a binary, and those
-# that take several seconds of processor time.
-BINARY_TESTS := TestLargePictures TestConformanceBinary TestAelosConformanceBinary TestAgentknockConformanceBinary \
-  TestBinaryWakesPhones TestPushCommands TestNotifyExample
-LONG_TESTS := TestADayOfPictures TestPipeGibibyte TestHouseholdsAddUp TestReconnects TestEndsAndAHostileRelay \
-  TestAllHouseholdsAreLookedAtInTheirHalfHour TestSweepGoesOnWhereTheLastHasStopped TestKilledWhileScrubbing \
-  TestASeedIsASchedule TestSimulationOverBolt TestAgentknockPairingsStay TestThousandFaultsOfPush
-either = $(subst $() ,|,$(strip $(1)))
-SLOW_TESTS := $(call either,$(BINARY_TESTS) $(LONG_TESTS))
-MUTATION_TESTS := $(call either,TestMutations TestFaultsOfAcknowledgedDelivery TestFaultsOfAFullMailbox TestExceptionsHideNoFault TestExcusesAreBounded)
-# Runs the tests that match a pattern, in all packages that have one.
-test_only = $(GO) test $(UNCACHED) -timeout 30m -parallel 8 -run '^($(1))$$' \
-  $$(grep -rlE '^func ($(1))\(' --include='*_test.go' ./cmd ./functions ./internal ./shared | xargs -n1 dirname | sort -u)
+	$(TOOLS_GC) packaging/build $(BIN) -ldflags '$(LDFLAGS)'
 
 # Many packages mostly wait, so twice as many as there are cores run at once, the longest first.
 PACKAGES_AT_ONCE ?= $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN))))
-test: ## run the unit, conformance and simulation tests; START=n for other seeds
-	$(GO) test $(UNCACHED) -timeout 9m -p $(PACKAGES_AT_ONCE) -parallel 8 \
-	  -skip '^($(SLOW_TESTS)|$(MUTATION_TESTS))$$' ./shared/proof/... ./...
+GO_TEST = $(GO) test $(UNCACHED) -toolexec 'env $(TOOLS_GC)' -parallel 8
+test: ## run the unit, conformance and simulation tests in their short forms; START=n for other seeds
+	$(GO_TEST) -short -timeout 9m -p $(PACKAGES_AT_ONCE) ./functions/... ./shared/proof/... ./...
 
-test-slow: ## the conformance suites against the binary, which they also kill, and other long tests
-	$(call test_only,$(SLOW_TESTS))
+either = $(subst $() ,|,$(strip $(1)))
+MUTATION_TESTS := $(call either,TestMutations TestFaultsOfAcknowledgedDelivery TestFaultsOfAFullMailbox TestFaultsOfRejection \
+  TestExceptionsHideNoFault TestExcusesAreBounded)
+# The packages with a test file that matches a pattern.
+packages_with = $$(grep -rlE '$(1)' --include='*_test.go' ./cmd ./docs ./examples ./functions ./internal ./shared | xargs -n1 dirname | sort -u)
+
+test-slow: ## what `make test` skips or shortens, such as most scripts and the conformance suites against the binary
+	$(GO_TEST) -timeout 30m -p $(PACKAGES_AT_ONCE) -skip '^($(MUTATION_TESTS))$$' $(call packages_with,testing\.Short|/harness/short")
 
 test-mutations: ## the simulations have to find every planted fault
-	$(call test_only,$(MUTATION_TESTS))
+	$(GO_TEST) -tags mutations -timeout 30m -run '^($(MUTATION_TESTS))$$' $(call packages_with,^func ($(MUTATION_TESTS)).t )
 
 clean: ## remove bin/
 	rm -rf bin

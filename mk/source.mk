@@ -5,8 +5,8 @@ site: ## draw the plots of docs/performance.md, and build the docs as a static s
 	rm -rf bin/site
 	$(GO) run ./docs/site bin/site
 
-# The tags of tests that need more than Go; .golangci.yml has them too.
-TAGS := agents,aws,sam,grow,judges,strangers,others,pebble,libraries
+# The tags of tests that need more than Go, or much time; .golangci.yml has them too.
+TAGS := agents,aws,sam,grow,judges,strangers,others,pebble,libraries,mutations
 vet: ## go vet with every build tag, and dead code; installs deadcode into .tools
 	$(GO) vet ./...
 	$(GO) vet -tags $(TAGS) ./...

@@ -1,5 +1,5 @@
 # Real time and real processes: the race detector, faults, floods and fuzzing.
-.PHONY: race chaos chaos-short strangers strangers-short fuzz precompile
+.PHONY: race race-short chaos chaos-short strangers strangers-short fuzz precompile precompile-short
 
 # Tests of the commands start their own binary, also as a background process whose output nobody reads. So every
 # process reports into a file. None sleeps before it exits, which by default takes a second.
@@ -10,13 +10,21 @@ RACE_core := ./cmd/blindpost/internal/computer/daemon ./functions/internal/wirin
 RACE_rest = $(filter-out $(shell $(GO) list $(RACE_core)),$(shell $(GO) list $(RACE_all)))
 RACE ?= all
 RACE_PACKAGES ?= $(RACE_$(RACE))
-# The tests that are skipped build a binary without the detector, or only plant faults.
-race: export CGO_ENABLED = 1
-race: export GORACE = atexit_sleep_ms=0 log_path="$(RACE_REPORTS)/report"
+race: export LONG_TESTS = $(if $(RACE_OMITTED),0,1)
+define run_race
+@rm -rf '$(RACE_REPORTS)' && mkdir -p '$(RACE_REPORTS)'
+$(GO) test $(UNCACHED) -race -short -timeout 25m $(1); \
+  status=$$?; ! cat '$(RACE_REPORTS)'/report.* 2>/dev/null && exit $$status
+endef
+race race-short: export CGO_ENABLED = 1
+race race-short: export GORACE = atexit_sleep_ms=0 log_path="$(RACE_REPORTS)/report"
+race: export LONG_TESTS = 1
 race: ## the relay, the commands and the libraries under the race detector; RACE=core or RACE_PACKAGES for some
-	@rm -rf '$(RACE_REPORTS)' && mkdir -p '$(RACE_REPORTS)'
-	$(GO) test $(UNCACHED) -race -short -timeout 25m -skip '^($(call either,TestMutations TestPromptsToPush $(BINARY_TESTS)))$$' $(RACE_PACKAGES); \
-	  status=$$?; ! cat '$(RACE_REPORTS)'/report.* 2>/dev/null && exit $$status
+	$(call run_race,$(RACE_PACKAGES))
+
+RACE_SHORT_PACKAGES = $(filter-out %/setup %/sim %/explore %/bench,$(shell $(GO) list $(RACE_PACKAGES)))
+race-short: ## the same without the scripts, setup, simulations, benchmarks and what `make test` skips
+	$(call run_race,-skip '^Test(Scripts|Promises|Simulation)$$' $(RACE_SHORT_PACKAGES))
 
 chaos: ## real faults on the real binary, at most five minutes
 	$(GO) test ./shared/proof/chaos -run '^TestChaos$$' -count=1 -timeout 10m -v -chaos
@@ -37,6 +45,8 @@ fuzz: ## run each fuzz target for FUZZTIME
 
 # CI runs this while other tests wait, because the steps that need these builds can share the cores with nothing,
 # or keep them busy. The flags must be those of the later builds, or Go's cache has nothing for them.
-precompile:
-	CGO_ENABLED=1 $(GO) list -race -export -test $(RACE_PACKAGES) >/dev/null
+precompile: precompile-short
 	./.ci/fuzz compile
+
+precompile-short:
+	CGO_ENABLED=1 $(GO) list -race -export -test $(RACE_PACKAGES) >/dev/null

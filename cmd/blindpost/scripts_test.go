@@ -3,11 +3,16 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"blindpost/internal/harness"
+	"blindpost/internal/harness/short"
 )
 
 // TestMain makes this binary the blindpost of the scripts.
@@ -15,11 +20,59 @@ func TestMain(m *testing.M) { testscript.Main(m, map[string]func(){"blindpost": 
 
 func TestScripts(t *testing.T) {
 	t.Parallel()
-	harness.Run(t, "testdata/scripts", harness.Versions{})
+	runScripts(t, "scripts")
 }
 
 // The compatibility check runs these scripts against later releases too.
 func TestPromises(t *testing.T) {
 	t.Parallel()
-	harness.Run(t, "testdata/promises", harness.Versions{})
+	runScripts(t, "promises")
+}
+
+// shortScripts are those that run with -short, by folder.
+var shortScripts = map[string][]string{
+	"scripts": {
+		"alarm-move", "alarm-rings", "ask-approval", "ask-question", "bridge-publishes", "client", "doctor-paired", "guide-agents",
+		"guide-quickstart", "help", "introduce", "secret-shared", "settings-overridden", "status",
+	},
+	"promises": {"mcp", "no-phone", "notify-run"},
+}
+
+func shortScriptFiles(folder string) (files []string) {
+	for _, name := range shortScripts[folder] {
+		files = append(files, filepath.Join("testdata", folder, name+".txtar"))
+	}
+	return files
+}
+
+func runScripts(t *testing.T, folder string) {
+	if !short.Enabled() {
+		harness.Run(t, filepath.Join("testdata", folder), harness.Versions{})
+		return
+	}
+	p := harness.Params(harness.Versions{})
+	p.Files = shortScriptFiles(folder)
+	testscript.Run(t, p)
+}
+
+// A command that has no script at all, such as demo, is tested from end to end in its own package.
+func TestEachScriptedCommandHasAShortScript(t *testing.T) {
+	all, err := filepath.Glob("testdata/[ps]*/*.txtar") // promises and scripts
+	if err != nil || len(all) == 0 {
+		t.Fatalf("no scripts were found: %v", err)
+	}
+	chosen := slices.Concat(shortScriptFiles("scripts"), shortScriptFiles("promises"))
+	for _, command := range commands() {
+		call := regexp.MustCompile(`(?m)^(exec|exits|start) .*\bblindpost ` + command.Name + `\b`)
+		runsIt := func(file string) bool {
+			script, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return call.Match(script)
+		}
+		if i := slices.IndexFunc(all, runsIt); i >= 0 && !slices.ContainsFunc(chosen, runsIt) {
+			t.Errorf("none of shortScripts runs %s, as %s does", command.Name, all[i])
+		}
+	}
 }

@@ -1,3 +1,5 @@
+//go:build mutations
+
 package inbox_test
 
 import (
@@ -9,7 +11,8 @@ import (
 	"testing"
 )
 
-// TestMutations plants one bug at a time, in a copy of the file, and expects the named test to fail.
+// TestMutations plants one bug at a time, in a copy of the file, and expects the named test to fail. It has a build
+// tag because it compiles each mutant, which can exceed the default timeout of go test.
 func TestMutations(t *testing.T) {
 	const daemon = "../../cmd/blindpost/internal/computer/daemon/"
 	const webauthn = "../passkey/passkey.go"

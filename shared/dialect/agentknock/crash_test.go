@@ -6,6 +6,8 @@ import (
 	"testing/synctest"
 
 	peer "blindpost/shared/client/agentknock"
+
+	shortform "blindpost/internal/harness/short"
 )
 
 // crashScenarios are run with a crash at each of their steps.
@@ -48,6 +50,7 @@ var crashScenarios = map[string]func(t testing.TB, functions bool) *scenario{
 // in a function: both sides get what the other has sent, at least once, and nothing stays
 // stored.
 func TestCrashAtEveryStep(t *testing.T) {
+	shortform.Skip(t)
 	for name, setUp := range crashScenarios {
 		for _, functions := range []bool{false, true} {
 			for _, after := range []bool{false, true} {

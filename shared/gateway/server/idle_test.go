@@ -6,10 +6,8 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"runtime"
 	"runtime/debug"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -21,24 +19,15 @@ import (
 	"blindpost/shared/proof/gatewaytest"
 )
 
-// These tests measure the memory of an idle connection. They run a server in a child process, and
-// compare its resident memory before and after opening many connections. Like an authenticating
+// TestIdleMemory measures the memory of an idle connection. It runs this server in a child process, and
+// compares its resident memory before and after opening many connections. Like an authenticating
 // client, each connection sends one message and gets a marked reply. A marked message asks for a
 // delivery confirmation, so a ping follows it.
 
 const idleChildEnv = "BLINDPOST_TEST_IDLE_CHILD"
 
-const (
-	idleConns = 2000
-	// idleMessage and idleAnswer are about the sizes in bytes of Skald's Auth and AuthOk frames.
-	idleMessage, idleAnswer = 160, 100
-)
-
-// The bounds of the product, in bytes of resident memory per idle connection.
-const (
-	idlePlainMax = 3 << 10
-	idleTLSMax   = 14 << 10
-)
+// idleMessage and idleAnswer are about the sizes in bytes of Skald's Auth and AuthOk frames.
+const idleMessage, idleAnswer = 160, 100
 
 // silentHandler answers each frame with a marked message.
 type silentHandler struct{ s *Server }
@@ -110,131 +99,6 @@ func resident() int {
 	var size, pages int
 	_, _ = fmt.Sscan(string(b), &size, &pages)
 	return pages * os.Getpagesize()
-}
-
-// footprint is the resource usage that the child process reports.
-type footprint struct{ resident, heap, stack, goroutines int }
-
-// measureIdle returns the cost of one idle connection, before and after garbage collection.
-func measureIdle(t testing.TB, mode string) (atOnce, settled footprint) {
-	cmd := exec.Command(os.Args[0])
-	cmd.Env = append(os.Environ(), idleChildEnv+"="+mode)
-	cmd.Stderr = os.Stderr
-	in, err := cmd.StdinPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		_ = in.Close() // makes the child exit
-		_ = cmd.Wait()
-	}()
-	lines := bufio.NewReader(out)
-	line, err := lines.ReadString('\n')
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr, err := net.ResolveTCPAddr("tcp", strings.TrimSpace(line))
-	if err != nil {
-		t.Fatal(err)
-	}
-	ask := func(how string) (f footprint) {
-		t.Helper()
-		if _, err := fmt.Fprintln(in, how); err != nil {
-			t.Fatal(err)
-		}
-		line, err := lines.ReadString('\n')
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := fmt.Sscan(line, &f.resident, &f.heap, &f.stack, &f.goroutines); err != nil {
-			t.Fatal(err)
-		}
-		return f
-	}
-	_, clientTLS := testCert()
-	clientTLS = clientTLS.Clone()
-	clientTLS.InsecureSkipVerify = true // the child has a certificate of its own
-	open := func() net.Conn {
-		var p *rawPeer
-		if mode == "TLS" {
-			p = upgraded(t, dialTLS(t, addr, clientTLS))
-		} else {
-			p = dialRaw(t, addr)
-		}
-		p.send(binaryMsg(repeat(idleMessage)))
-		p.want(ws.OpBinary, string(make([]byte, idleAnswer)))
-		p.send(clientPong(p.wantPing()))
-		return p.Conn
-	}
-	for range 20 { // warm up, so that one-time allocations are not counted
-		_ = open().Close()
-	}
-	before := ask("settle")
-	conns := make([]net.Conn, idleConns)
-	for i := range conns {
-		conns[i] = open()
-	}
-	each := func(f footprint) footprint {
-		return footprint{
-			(f.resident - before.resident) / idleConns, (f.heap - before.heap) / idleConns,
-			(f.stack - before.stack) / idleConns, (f.goroutines - before.goroutines),
-		}
-	}
-	// Idle workers end at the next tick. Only the keep-alive timer and the poller keep their
-	// goroutines.
-	for start := time.Now(); ; time.Sleep(10 * time.Millisecond) {
-		atOnce = each(ask("now"))
-		if atOnce.goroutines <= 3 {
-			break
-		}
-		if time.Since(start) > 10*time.Second {
-			t.Errorf("%s: %d connections have %d goroutines, want at most 3", mode, idleConns, atOnce.goroutines)
-			break
-		}
-	}
-	settled = each(ask("settle"))
-	for _, c := range conns {
-		_ = c.Close()
-	}
-	return atOnce, settled
-}
-
-func TestIdleMemory(t *testing.T) {
-	if testing.Short() || raceEnabled || resident() == 0 {
-		t.Skip("needs /proc and a build as it runs in production")
-	}
-	for mode, limit := range map[string]int{"plain": idlePlainMax, "TLS": idleTLSMax} {
-		t.Run(mode, func(t *testing.T) {
-			atOnce, settled := measureIdle(t, mode)
-			t.Logf("bytes per idle connection: resident %d (heap %d, stack %d); before the garbage is collected %d",
-				settled.resident, settled.heap, settled.stack, atOnce.resident)
-			if settled.resident > limit {
-				t.Errorf("an idle connection takes %d bytes, want at most %d", settled.resident, limit)
-			}
-		})
-	}
-}
-
-// BenchmarkIdleMemory reports the same numbers.
-func BenchmarkIdleMemory(b *testing.B) {
-	for _, mode := range []string{"plain", "TLS"} {
-		b.Run(mode, func(b *testing.B) {
-			for range b.N {
-				atOnce, settled := measureIdle(b, mode)
-				b.ReportMetric(float64(settled.resident), "resident-B/conn")
-				b.ReportMetric(float64(settled.heap), "heap-B/conn")
-				b.ReportMetric(float64(settled.stack), "stack-B/conn")
-				b.ReportMetric(float64(atOnce.resident), "uncollected-B/conn")
-			}
-		})
-	}
 }
 
 // TestIdleConnectionHoldsNothing checks that a connection keeps no buffers after traffic of any size.

@@ -18,6 +18,9 @@ var budget = flag.Int("budget", 900, "schedules for a mutation in each world: in
 // TestMutations shows that the exhaustive search can fail: it must find a deliberate bug (a mutation) in each
 // protocol. With -form=long it tries all mutations, and prints a table of the results.
 func TestMutations(t *testing.T) {
+	if testing.Short() {
+		t.Skip("only plants faults")
+	}
 	table := "\n| mutation | schedules | found in | bound |\n| --- | --- | --- | --- |\n"
 	for _, d := range []struct {
 		name      string

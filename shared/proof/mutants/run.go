@@ -107,7 +107,7 @@ func (h *campaign) run(tests []*test, limit, idle time.Duration, env string) (b 
 	// Without a PATH no test builds a binary, which would have no mutants.
 	cmd.Env = []string{
 		env, "MUTANT_LIMIT=" + limit.String(), "TMPDIR=" + tmp, "GOMAXPROCS=1", "GOGC=400", fmt.Sprint("START=", tests[0].start), "SEEDS=5",
-		"RAPID_SEED=1", "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=1ms",
+		"RAPID_SEED=1", "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=1ms", "LONG_TESTS=1",
 	}
 	cmd.Dir = "shared/" + tests[0].pkg
 	cmd.WaitDelay = time.Second

@@ -3,6 +3,7 @@ package sim
 import (
 	"testing"
 
+	"blindpost/internal/harness/short"
 	"blindpost/shared/proof/engine"
 )
 
@@ -12,10 +13,21 @@ var suite = engine.Suite{World: World, Dialect: "agentknock", Seeds: 100, File: 
 
 func TestSimulation(t *testing.T) { suite.Simulate(t) }
 
-func TestSimulationOverBolt(t *testing.T) { suite.HoldOverFile(t) }
+func TestSimulationOverBolt(t *testing.T) {
+	short.Skip(t)
+	suite.HoldOverFile(t)
+}
 
 func TestKeptSeeds(t *testing.T) { suite.Keep(t) }
 
-func TestASeedIsASchedule(t *testing.T) { suite.Repeat(t) }
+func TestASeedIsASchedule(t *testing.T) {
+	short.Skip(t)
+	suite.Repeat(t)
+}
 
-func TestMutations(t *testing.T) { suite.Find(t) }
+func TestMutations(t *testing.T) {
+	if testing.Short() {
+		t.Skip("only plants faults")
+	}
+	suite.Find(t)
+}

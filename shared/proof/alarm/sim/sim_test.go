@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"blindpost/internal/harness/short"
 	"blindpost/shared/proof/engine"
 	"blindpost/shared/table"
 )
@@ -19,11 +20,22 @@ var suite = engine.Suite{World: newWorld, Dialect: "alarm", Seeds: 300, File: 20
 
 func TestSimulation(t *testing.T) { suite.Simulate(t) }
 
-func TestSimulationOverBolt(t *testing.T) { suite.HoldOverFile(t) }
+func TestSimulationOverBolt(t *testing.T) {
+	short.Skip(t)
+	suite.HoldOverFile(t)
+}
 
-func TestASeedIsASchedule(t *testing.T) { suite.Repeat(t) }
+func TestASeedIsASchedule(t *testing.T) {
+	short.Skip(t)
+	suite.Repeat(t)
+}
 
-func TestMutations(t *testing.T) { suite.Find(t) }
+func TestMutations(t *testing.T) {
+	if testing.Short() {
+		t.Skip("only plants faults")
+	}
+	suite.Find(t)
+}
 
 // mutations are deliberate bugs that the simulation must detect. Most remove or falsify one attribute of a
 // table write.

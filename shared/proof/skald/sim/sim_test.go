@@ -3,6 +3,7 @@ package sim
 import (
 	"testing"
 
+	"blindpost/internal/harness/short"
 	"blindpost/shared/proof/engine"
 )
 
@@ -21,15 +22,24 @@ var suite = engine.Suite{
 
 func TestSimulation(t *testing.T) { suite.Simulate(t) }
 
-func TestSimulationOverBolt(t *testing.T) { suite.HoldOverFile(t) }
+func TestSimulationOverBolt(t *testing.T) {
+	short.Skip(t)
+	suite.HoldOverFile(t)
+}
 
 func TestKeptSeeds(t *testing.T) { suite.Keep(t) }
 
-func TestASeedIsASchedule(t *testing.T) { suite.Repeat(t) }
+func TestASeedIsASchedule(t *testing.T) {
+	short.Skip(t)
+	suite.Repeat(t)
+}
 
 // The simulation must detect each deliberate bug. These bugs show sooner when no peer uses acknowledged
 // delivery.
 func TestMutations(t *testing.T) {
+	if testing.Short() {
+		t.Skip("only plants faults")
+	}
 	plain := suite
 	plain.World = func(e *engine.Engine) engine.World { return newWorld(e, false) }
 	plain.Find(t)

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/harness/short"
 	"blindpost/shared/client/skald"
 	"blindpost/shared/proof/rig"
 	"blindpost/shared/standalone"
@@ -183,6 +184,7 @@ func TestPipeRejected(t *testing.T) {
 
 // A gigabyte arrives byte for byte.
 func TestPipeGibibyte(t *testing.T) {
+	short.Skip(t)
 	size := int64(1 << 30)
 	if testing.Short() {
 		size = 32 << 20

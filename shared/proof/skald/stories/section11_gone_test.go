@@ -7,11 +7,14 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"blindpost/internal/harness/short"
 )
 
 // Confirmed, revoked and expired data is erased from the database file within two minutes, or at
 // shutdown if that comes first.
 func TestSection11_WhatIsGoneIsNotInTheFile(t *testing.T) {
+	short.Skip(t)
 	inShortDays(t, func(t *testing.T, w *world) {
 		content := func() []byte {
 			t.Helper()

@@ -25,6 +25,9 @@ func pictureFile(t *testing.T, content []byte) string {
 // TestLargePictures runs the built binary with pictures of full size. It fails for too much memory, and never for a
 // time. `make bench-ask` prints its figures.
 func TestLargePictures(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds a binary")
+	}
 	c, _ := subscribedComputer(t, 0, "--messages-per-minute", "0")
 	phone := c.pair("phone")
 

@@ -1,4 +1,4 @@
-//go:build unix
+//go:build linux
 
 package ask
 
@@ -43,7 +43,8 @@ type pushed struct {
 	body []byte
 }
 
-// subscribedComputer runs the built binary, as relay and as commands.
+// subscribedComputer runs the built binary, as relay and as commands. The relay trusts the push service through
+// SSL_CERT_FILE, which Go ignores on macOS.
 func subscribedComputer(t *testing.T, room int, flags ...string) (*computer, subscription) {
 	cert := rig.NewCertificate(t)
 	s := subscription{key: must(ecdh.P256().GenerateKey(rand.Reader)), pushes: make(chan pushed, room)}
@@ -94,6 +95,9 @@ func (s subscription) text(p pushed, phone *skald.Client) string {
 // TestPromptsToPush asks a sleeping phone as a coding agent does, through a relay with the default limits. Each prompt
 // stays open. It fails if a push lacks its title, and never for a time. `make bench-ask` prints its figures.
 func TestPromptsToPush(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds a binary")
+	}
 	c, s := subscribedComputer(t, *prompts)
 	a := c.pairWith("phone", harness.PhoneOptions{Subscription: s.token})
 	a.Sleep()

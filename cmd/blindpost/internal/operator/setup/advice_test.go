@@ -10,6 +10,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/computer/hook"
+	"blindpost/internal/harness/short"
 	"blindpost/shared/proof/port"
 	"blindpost/shared/proof/rig"
 )
@@ -23,6 +24,7 @@ func (m *machine) useRealHook() {
 }
 
 func TestSetupKeepsAnInstalledHook(t *testing.T) {
+	short.Skip(t)
 	d := newLocalSetup(t)
 	d.useRealHook()
 	again := []string{"setup", "--yes", "--no-test"}
@@ -68,6 +70,7 @@ func TestOnlyWhatWorksIsRecommended(t *testing.T) {
 }
 
 func TestAdminNamesTheCureForAStoppedRelay(t *testing.T) {
+	short.Skip(t)
 	d := newLocalSetup(t)
 	d.locked(d.systemd.stop)
 	for _, flags := range [][]string{nil, {"--data-dir", d.file(".local/share/blindpost")}} {
@@ -77,6 +80,7 @@ func TestAdminNamesTheCureForAStoppedRelay(t *testing.T) {
 }
 
 func TestAComputerThatIsNotAdmitted(t *testing.T) {
+	short.Skip(t)
 	d := newLocalSetup(t)
 	other := newMachine(t, d.cert)
 	const refused = "has not admitted this computer"
@@ -95,6 +99,7 @@ func TestAComputerThatIsNotAdmitted(t *testing.T) {
 }
 
 func TestStatusAfterAMove(t *testing.T) {
+	short.Skip(t)
 	t.Parallel()
 	m := newMachine(t, rig.NewCertificate(t))
 	first, second := port.Reserve(t), port.Reserve(t)

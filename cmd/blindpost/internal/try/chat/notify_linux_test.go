@@ -17,6 +17,9 @@ import (
 // examples/notify uses the state of `blindpost agent`. Only on Linux does SSL_CERT_FILE make it
 // trust the test's relay.
 func TestNotifyExample(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds a binary")
+	}
 	h := pairedFixture(t)
 	binary := filepath.Join(t.TempDir(), "notify")
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", binary, "../../../../../examples/notify").CombinedOutput(); err != nil {
