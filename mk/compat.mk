@@ -3,6 +3,8 @@ COMPAT ?=
 RELEASES ?= all
 # These test the check itself or deploy a stack, and run with the older releases.
 COMPAT_SKIP = $(if $(filter newest,$(RELEASES)),-skip 'Planted$$|^TestCompatSettingsExamples$$|^TestCompatOperator$$')
+# The scenarios wait much of the time. Those of the newest release share the cores with other lanes of CI's gate.
+COMPAT_PARALLEL = $(if $(filter newest,$(RELEASES)),,-parallel $(PACKAGES_AT_ONCE))
 
 .PHONY: test-compat test-compat-short
 test-compat-short: SHORT := -short
@@ -10,7 +12,7 @@ test-compat-short: test-compat
 
 test-compat: ## this tree against the releases, see docs/compatibility.md; COMPAT=API for one part, RELEASES=newest for one release; needs the history of git, Node and cargo
 	@.ci/tool go $(APIDIFF)
-	$(GO) test -tags judges ./shared/proof/upgrade -run '^TestCompat$(COMPAT)' $(COMPAT_SKIP) $(SHORT) -count=1 -timeout 30m -args -releases $(RELEASES)
+	$(GO) test -tags judges ./shared/proof/upgrade -run '^TestCompat$(COMPAT)' $(COMPAT_SKIP) $(COMPAT_PARALLEL) $(SHORT) -count=1 -timeout 45m -args -releases $(RELEASES)
 
 .PHONY: test-upgrade
 COMMITS ?= $(patsubst %.db.gz,%,$(notdir $(wildcard shared/proof/upgrade/testdata/*.db.gz)))
