@@ -7,12 +7,12 @@ COMPAT_SKIP = $(if $(filter newest,$(RELEASES)),-skip 'Planted$$|^TestCompatSett
 COMPAT_PARALLEL = $(if $(filter newest,$(RELEASES)),,-parallel $(PACKAGES_AT_ONCE))
 
 .PHONY: test-compat test-compat-short
-test-compat-short: SHORT := -short
-test-compat-short: test-compat
+test-compat-short: COMPAT_FORM := -short
+test-compat-short: test-compat ## test-compat, mixing old and new parts only for the newest release and the oldest that has each
 
 test-compat: ## this tree against the releases, see docs/compatibility.md; COMPAT=API for one part, RELEASES=newest for one release; needs the history of git, Node and cargo
 	@.ci/tool go $(APIDIFF)
-	$(GO) test -tags judges ./shared/proof/upgrade -run '^TestCompat$(COMPAT)' $(COMPAT_SKIP) $(COMPAT_PARALLEL) $(SHORT) -count=1 -timeout 45m -args -releases $(RELEASES)
+	$(GO) test -tags judges ./shared/proof/upgrade -run '^TestCompat$(COMPAT)' $(COMPAT_SKIP) $(COMPAT_PARALLEL) $(COMPAT_FORM) -count=1 -timeout 45m -args -releases $(RELEASES)
 
 .PHONY: test-upgrade
 COMMITS ?= $(patsubst %.db.gz,%,$(notdir $(wildcard shared/proof/upgrade/testdata/*.db.gz)))

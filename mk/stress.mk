@@ -10,7 +10,6 @@ RACE_core := ./cmd/blindpost/internal/computer/daemon ./functions/internal/wirin
 RACE_rest = $(filter-out $(shell $(GO) list $(RACE_core)),$(shell $(GO) list $(RACE_all)))
 RACE ?= all
 RACE_PACKAGES ?= $(RACE_$(RACE))
-race: export LONG_TESTS = $(if $(RACE_OMITTED),0,1)
 define run_race
 @rm -rf '$(RACE_REPORTS)' && mkdir -p '$(RACE_REPORTS)'
 $(GO) test $(UNCACHED) -race -short -timeout 25m $(1); \
@@ -24,7 +23,7 @@ race: ## the relay, the commands and the libraries under the race detector; RACE
 
 RACE_SHORT_PACKAGES = $(filter-out %/setup %/sim %/explore %/bench,$(shell $(GO) list $(RACE_PACKAGES)))
 race-short: ## the same without the scripts, setup, simulations, benchmarks and what `make test` skips
-	$(call run_race,-skip '^Test(Scripts|Promises|Simulation)$$' $(RACE_SHORT_PACKAGES))
+	$(call run_race,-skip '^Test(Scripts|Promises|Simulation)$$' $(or $(RACE_SHORT_PACKAGES),$(error no package is left for race-short: use make race)))
 
 chaos: ## real faults on the real binary, at most five minutes
 	$(GO) test ./shared/proof/chaos -run '^TestChaos$$' -count=1 -timeout 10m -v -chaos

@@ -50,9 +50,7 @@ func runScripts(t *testing.T, folder string) {
 		harness.Run(t, filepath.Join("testdata", folder), harness.Versions{})
 		return
 	}
-	p := harness.Params(harness.Versions{})
-	p.Files = shortScriptFiles(folder)
-	testscript.Run(t, p)
+	harness.RunFiles(t, shortScriptFiles(folder), harness.Versions{})
 }
 
 // A command that has no script at all, such as demo, is tested from end to end in its own package.

@@ -41,6 +41,17 @@ const scriptTime = 8 * time.Minute
 func Run(t *testing.T, dir string, v Versions) {
 	p := Params(v)
 	p.Dir = dir
+	runBounded(t, p)
+}
+
+// RunFiles is [Run] for some scripts.
+func RunFiles(t *testing.T, files []string, v Versions) {
+	p := Params(v)
+	p.Files = files
+	runBounded(t, p)
+}
+
+func runBounded(t *testing.T, p testscript.Params) {
 	if _, ok := t.Deadline(); !ok {
 		p.Deadline = time.Now().Add(scriptTime)
 	}

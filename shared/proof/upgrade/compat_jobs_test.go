@@ -189,7 +189,7 @@ func recordJobs(t *testing.T, old tree) []recordedJob {
 			}
 			cmd := exec.Command("go", "test", "-overlay", overlayFile, "-vet=off", "-short", "-count=1", "-run", step.tests, pkg)
 			cmd.Dir = old.dir
-			cmd.Env = append(os.Environ(), "START=1", "SEEDS=60")
+			cmd.Env = append(os.Environ(), "START=1", "SEEDS=60", "LONG_TESTS=1")
 			if out, err := cmd.CombinedOutput(); err != nil {
 				t.Logf("%s: %v\n%.1000s", pkg, err, out) // its jobs count all the same
 			}

@@ -58,7 +58,7 @@ func TestWakesPerSecond(t *testing.T) {
 	for range agents {
 		token := fmt.Sprintf("%064x", len(senders)+1)
 		apple.Install(token)
-		senders = append(senders, (&fixture{}).pairedAgent(t, r, phone{skald.PlatformIOS, token}))
+		senders = append(senders, newPairedAgent(t, r, phone{skald.PlatformIOS, token}))
 	}
 	apple.Forget()
 	ctx, stop := context.WithCancel(t.Context())

@@ -2,21 +2,136 @@ package wake
 
 import (
 	"bytes"
+	"crypto/rand"
 	"encoding/hex"
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"blindpost/shared/client/skald"
 	"blindpost/shared/proof/port"
+	"blindpost/shared/proof/pushtest"
+	"blindpost/shared/proof/rig"
 	"blindpost/shared/proof/suite"
 )
 
-// The binary trusts the mocks through SSL_CERT_FILE, which Go ignores on macOS.
+// fixture holds the mock providers, and the files that a relay needs to use them. The relay trusts them through
+// SSL_CERT_FILE, which Go ignores on macOS.
+type fixture struct {
+	apns    *pushtest.APNs
+	fcm     *pushtest.FCM
+	dir     string
+	binary  string
+	secrets []string // must not appear in any log
+	relay   rig.Certificate
+	env     []string // the environment of the processes
+}
+
+func newFixture(t *testing.T) *fixture {
+	t.Helper()
+	text, public, err := pushtest.APNsKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := &fixture{dir: t.TempDir(), relay: rig.NewCertificate(t), binary: rig.Build(t)}
+	if p.apns, err = pushtest.NewAPNs(public, nil); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(p.apns.Close)
+	if p.fcm, err = pushtest.NewFCM(nil); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(p.fcm.Close)
+	own, err := os.ReadFile(p.relay.Cert)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.write(t, "roots.pem", string(bytes.Join([][]byte{p.apns.PEM(), p.fcm.PEM(), own}, nil)))
+	p.write(t, "apns.p8", text)
+	p.write(t, "account.json", p.fcm.Account())
+	bearer := "bearer-" + rand.Text()
+	p.write(t, "bearer", bearer+"\n")
+	p.write(t, "clients", "home "+bearer+" 100\n")
+	p.secrets = []string{bearer, strings.Split(text, "\n")[1], "BEGIN PRIVATE"}
+	p.env = []string{"SSL_CERT_FILE=" + p.file("roots.pem"), "PATH=" + os.Getenv("PATH"), "HOME=" + p.dir}
+	return p
+}
+
+func (p *fixture) file(name string) string { return filepath.Join(p.dir, name) }
+
+func (p *fixture) write(t *testing.T, name, text string) {
+	t.Helper()
+	if err := os.WriteFile(p.file(name), []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// keys returns the flags that give a relay the app's push credentials.
+func (p *fixture) keys() []string {
+	return []string{
+		"--push-apns-key-file", p.file("apns.p8"), "--push-apns-key-id", p.apns.KeyID, "--push-apns-team-id", p.apns.TeamID,
+		"--push-apns-topic", p.apns.Topic, "--push-apns-url", p.apns.URL(),
+		"--push-fcm-account-file", p.file("account.json"), "--push-fcm-url", p.fcm.URL(),
+	}
+}
+
+// serve runs a relay with settings.
+func (p *fixture) serve(t *testing.T, flags ...string) *rig.Relay {
+	t.Helper()
+	r := &rig.Relay{Address: port.Reserve(t), Roots: p.relay.Roots, Dir: t.TempDir(), Log: &rig.Log{}}
+	r.Run(t, &rig.Process{Binary: p.binary, Args: rig.Serve(r.Address, r.Dir, p.relay, flags...), Env: p.env})
+	t.Cleanup(func() {
+		for _, secret := range p.secrets {
+			if strings.Contains(r.Log.String(), secret) {
+				t.Errorf("the log has %.12s...", secret)
+			}
+		}
+	})
+	return r
+}
+
+func (p *fixture) pairedAgent(t *testing.T, r *rig.Relay, phones ...phone) *pairedAgent {
+	t.Helper()
+	for _, ph := range phones {
+		p.secrets = append(p.secrets, ph.token)
+	}
+	return newPairedAgent(t, r, phones...)
+}
+
+// notifyAll sends a notification with a body of size bytes to all phones.
+func (h *pairedAgent) notifyAll(t *testing.T, size int) {
+	t.Helper()
+	for _, key := range h.phones {
+		payload, err := h.agent.NewPayload(skald.KindNotification, map[string]string{"title": "x", "body": strings.Repeat("b", size)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := h.agent.Send(t.Context(), key, payload, false); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// wait collects pushes from sent until ok accepts them.
+func wait(t *testing.T, what string, sent func() []pushtest.Sent, ok func([]pushtest.Sent) bool) []pushtest.Sent {
+	t.Helper()
+	var all []pushtest.Sent
+	for deadline := time.Now().Add(20 * time.Second); !ok(all); time.Sleep(10 * time.Millisecond) {
+		all = append(all, sent()...)
+		if time.Now().After(deadline) {
+			t.Fatalf("%s: timed out after %d pushes", what, len(all))
+		}
+	}
+	return all
+}
+
+func nonEmpty(s []pushtest.Sent) bool { return len(s) > 0 }
 
 // The binary wakes an iPhone and an Android phone through the mock providers. A relay without
 // credentials uses the first relay as its push gateway, and sends no content through it.
