@@ -56,7 +56,7 @@ MUTATION_TESTS := $(call either,TestMutations TestFaultsOfAcknowledgedDelivery T
 packages_with = $$(grep -rlE '$(1)' --include='*_test.go' ./cmd ./docs ./examples ./functions ./internal ./shared | xargs -n1 dirname | sort -u)
 
 test-slow: ## what `make test` skips or shortens, such as most scripts and the conformance suites against the binary
-	$(GO_TEST) -timeout 30m -p $(PACKAGES_AT_ONCE) -skip '^($(MUTATION_TESTS))$$' $(call packages_with,testing\.Short|/harness/short")
+	$(GO_TEST) -timeout 30m -p $(PACKAGES_AT_ONCE) -skip '^($(MUTATION_TESTS))$$' $(call packages_with,testing\.Short|/harness/shortform")
 
 test-mutations: ## the simulations have to find every planted fault
 	$(GO_TEST) -tags mutations -timeout 30m -run '^($(MUTATION_TESTS))$$' $(call packages_with,^func ($(MUTATION_TESTS)).t )

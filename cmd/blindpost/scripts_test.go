@@ -12,7 +12,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"blindpost/internal/harness"
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 )
 
 // TestMain makes this binary the blindpost of the scripts.
@@ -46,7 +46,7 @@ func shortScriptFiles(folder string) (files []string) {
 }
 
 func runScripts(t *testing.T, folder string) {
-	if !short.Enabled() {
+	if !shortform.Enabled() {
 		harness.Run(t, filepath.Join("testdata", folder), harness.Versions{})
 		return
 	}

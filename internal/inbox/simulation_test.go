@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"blindpost/internal/card"
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 	"blindpost/internal/inbox"
 	"blindpost/internal/inbox/inboxtest"
 	"blindpost/shared/proof/seeds"
@@ -24,7 +24,7 @@ const ringsWithin = 15 * time.Second
 // documentation. The variable SEEDS sets their number, and SEED replays one.
 func TestSimulation(t *testing.T) {
 	first := seeds.First(t)
-	n := seeds.Env("SEEDS", short.Seeds(100))
+	n := seeds.Env("SEEDS", shortform.Seeds(100))
 	if seed := seeds.Env("SEED", 0); seed != 0 {
 		first = seed
 		n = 1

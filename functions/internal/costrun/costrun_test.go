@@ -9,7 +9,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 	"blindpost/shared/proof/cost"
 )
 
@@ -69,7 +69,7 @@ func checkEndpoints(t *testing.T, u *cost.Use, households float64) {
 // Two households use twice as much as one, except for cold starts, which they share. So a bill for
 // many households errs on the high side.
 func TestHouseholdsAddUp(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	idle := Day(t, 0, maxAge)
 	one := Day(t, 1, maxAge).Minus(idle)
 	two := Day(t, 2, maxAge).Minus(idle)
@@ -105,7 +105,7 @@ func TestHouseholdsAddUp(t *testing.T) {
 // Shorter connections cost more. If API Gateway ended connections that only ping after ten minutes,
 // an agent would connect 144 times a day.
 func TestReconnects(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	few, many := Day(t, 1, maxAge), Day(t, 1, 10*time.Minute)
 	if d := many.API.Connects - few.API.Connects; d < 120 {
 		t.Errorf("ten-minute connections add %.0f connects, want at least 120", d)

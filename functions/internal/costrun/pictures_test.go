@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 	"blindpost/internal/inbox"
 	"blindpost/shared/proof/cost"
 )
@@ -20,7 +20,7 @@ const (
 
 // Twenty pictures a day must add to the monthly AWS bill what docs/aws-cost.md says, in USD.
 func TestADayOfPictures(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	const documented = 0.30
 	prices, err := cost.ListPrices()
 	if err != nil {

@@ -9,14 +9,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
 // An agent's memory stays bounded when the relay floods it while OnEvent is blocked. The bound is that of the
 // event queue: 8 MiB, or queueGrowth times that while a request awaits its answer.
 func TestFloodsAreBounded(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	long := strings.Repeat("x", 900_000)
 	for name, f := range map[string]*skaldpb.RelayFrame{
 		"errors": {Frame: &skaldpb.RelayFrame_Error{Error: &skaldpb.Error{Code: long[:400_000], Message: long[:400_000]}}},

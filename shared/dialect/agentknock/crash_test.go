@@ -7,7 +7,7 @@ import (
 
 	peer "blindpost/shared/client/agentknock"
 
-	shortform "blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 )
 
 // crashScenarios are run with a crash at each of their steps.

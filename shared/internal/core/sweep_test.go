@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 	"blindpost/shared/gateway"
 	"blindpost/shared/table"
 	"blindpost/shared/table/mem"
@@ -129,7 +129,7 @@ func (p *paced) run(t *testing.T, total time.Duration) {
 // A sequential sweep could handle at most 27,000 connected households: at 66 ms each they take half
 // an hour. Every one is swept in each half hour, and the load is spread evenly.
 func TestAllHouseholdsAreLookedAtInTheirHalfHour(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	synctest.Test(t, func(t *testing.T) {
 		const households = 27_000
 		p := newPaced(t, households, 16)
@@ -167,7 +167,7 @@ func TestAllHouseholdsAreLookedAtInTheirHalfHour(t *testing.T) {
 // After an outage everything is due at once. A sweep stops when its time is over, without
 // an error, and the next one goes on there.
 func TestSweepGoesOnWhereTheLastHasStopped(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	synctest.Test(t, func(t *testing.T) {
 		const households = 14_000
 		p := newPaced(t, households, 16)

@@ -19,7 +19,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 	"blindpost/shared/standalone"
 )
 
@@ -188,7 +188,7 @@ func counting() func() (Usage, bool) {
 
 // Run measures every part against a real relay in this process.
 func TestRunMeasuresAll(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	h := &launcher{t: t, usage: counting()}
 	cfg := tiny()
 	var progress []string
@@ -279,7 +279,7 @@ func TestRunMeasuresOnlyWhatIsWanted(t *testing.T) {
 
 // Memory that cannot be known is left out, unless it was asked for.
 func TestRunWithoutUsage(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	cfg := tiny()
 	report, err := Run(t.Context(), cfg, (&launcher{t: t}).launch)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 	"blindpost/shared/proof/reach"
 	"blindpost/shared/proof/seeds"
 )
@@ -61,7 +61,7 @@ func (s Suite) Simulate(t *testing.T) {
 	if open == nil {
 		t.Fatalf("there is no table %q here (dynamo needs -tags aws, and is for skald)", name)
 	}
-	o := Options{World: s.World, Seeds: seeds.Env("SEEDS", short.Seeds(s.Seeds/slowdown)), Store: open(t), Serial: os.Getenv("SERIAL") != ""}
+	o := Options{World: s.World, Seeds: seeds.Env("SEEDS", shortform.Seeds(s.Seeds/slowdown)), Store: open(t), Serial: os.Getenv("SERIAL") != ""}
 	if seed := seeds.Env("SEED", 0); seed != 0 {
 		lines, f := Replay(t, seed, o)
 		t.Logf("seed %d\n%s", seed, strings.Join(lines, "\n"))

@@ -14,7 +14,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 	"blindpost/shared/table"
 )
 
@@ -353,7 +353,7 @@ func scrubChild(path string) error {
 // A process that is killed in the middle of scrubs and of shrinking loses nothing, and the
 // next one removes what it left.
 func TestKilledWhileScrubbing(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	path := filepath.Join(t.TempDir(), "t.db")
 	rounds := 25
 	if testing.Short() {

@@ -3,7 +3,7 @@ package sim
 import (
 	"testing"
 
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 	"blindpost/shared/proof/engine"
 )
 
@@ -14,14 +14,14 @@ var suite = engine.Suite{World: World, Dialect: "agentknock", Seeds: 100, File: 
 func TestSimulation(t *testing.T) { suite.Simulate(t) }
 
 func TestSimulationOverBolt(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	suite.HoldOverFile(t)
 }
 
 func TestKeptSeeds(t *testing.T) { suite.Keep(t) }
 
 func TestASeedIsASchedule(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	suite.Repeat(t)
 }
 

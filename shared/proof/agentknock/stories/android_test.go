@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 	knockpeer "blindpost/shared/client/agentknock"
 	"blindpost/shared/dialect/agentknock"
 	"blindpost/shared/proof/agentknock/internal/android"
@@ -76,7 +76,7 @@ var manyExchanges = withLimits(func(l *agentknock.Limits) {
 
 // An app that waits for each answer is never left waiting for long, however fast it is.
 func TestKnockAppSyncsWithoutAPause(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	for _, pace := range []time.Duration{0, knockpeer.Published.Pace} {
 		t.Run(fmt.Sprint(pace), func(t *testing.T) {
 			inBubble(t, func(t *testing.T, w *world) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 	knockpeer "blindpost/shared/client/agentknock"
 	"blindpost/shared/dialect/agentknock"
 	"blindpost/shared/proof/bubble"
@@ -69,7 +69,7 @@ func TestAgentknockResponseExpires(t *testing.T) {
 
 // Each step of an exchange renews its deadline.
 func TestAgentknockActivityProlongs(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	withPairedRelay(t, func(t *testing.T, env *pairedRelay) {
 		x := env.newExchange()
 		c := env.dialClient()
@@ -164,7 +164,7 @@ func TestAgentknockPairingAttemptExpires(t *testing.T) {
 
 // Devices and clients stay, however long nobody hears of them.
 func TestAgentknockPairingsStay(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	withPairedRelay(t, func(t *testing.T, env *pairedRelay) {
 		for range 2 {
 			env.Sleep(40 * bubble.Day)

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 	knockpeer "blindpost/shared/client/agentknock"
 	"blindpost/shared/dialect/agentknock"
 	"blindpost/shared/proof/bubble"
@@ -17,7 +17,7 @@ import (
 // client's resume counts as activity. wantState lists the states of the exchange, request, response
 // and completion.
 func TestKnockExpiry(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	inBubble(t, func(_ *testing.T, w *world) {
 		device, deviceConn, m := w.pair()
 		c := device.dial(m)

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 	"blindpost/shared/proof/engine"
 	"blindpost/shared/table"
 )
@@ -21,12 +21,12 @@ var suite = engine.Suite{World: newWorld, Dialect: "alarm", Seeds: 300, File: 20
 func TestSimulation(t *testing.T) { suite.Simulate(t) }
 
 func TestSimulationOverBolt(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	suite.HoldOverFile(t)
 }
 
 func TestASeedIsASchedule(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	suite.Repeat(t)
 }
 

@@ -16,7 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 	"blindpost/shared/client/skald"
 	"blindpost/shared/proof/seeds"
 )
@@ -297,7 +297,7 @@ func TestMain(m *testing.M) {
 // The endpoints keep their guarantees against a malicious relay. SEED=n replays one run; START and
 // SEEDS select many.
 func TestEndsAndAHostileRelay(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	first := seeds.First(t)
 	n := seeds.Env("SEEDS", 150)
 	if seed := seeds.Env("SEED", 0); seed != 0 {

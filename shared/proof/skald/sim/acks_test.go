@@ -11,7 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
 	"blindpost/shared/proof/engine"
@@ -82,7 +82,7 @@ func forgetsEnvelopes(is func(*sentFrame) bool) func(*engine.Engine, table.Table
 // Each case injects one deliberate bug into acknowledged delivery, by falsifying what the relay reads or
 // posts. Some simulated run must then fail with the text that follows the case.
 func TestFaultsOfAcknowledgedDelivery(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	findPlanted(t, allAcknowledge, []planted{
 		{engine.Mutation{Name: "accepted-although-full", Front: onResult(func(r *skaldpb.Result) {
 			if r.GetAnswer().GetError().GetCode() == "queue_full" {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 	"blindpost/shared/proof/engine"
 	"blindpost/shared/proof/seeds"
 	"blindpost/shared/table"
@@ -31,11 +31,11 @@ func holdWithHints(t *testing.T, o engine.Options) {
 }
 
 func TestFullMailboxes(t *testing.T) {
-	holdWithHints(t, engine.Options{Seeds: seeds.Env("SEEDS", short.Seeds(100))})
+	holdWithHints(t, engine.Options{Seeds: seeds.Env("SEEDS", shortform.Seeds(100))})
 }
 
 func TestFullMailboxesOverBolt(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	holdWithHints(t, engine.Options{Seeds: 20, Store: engine.Bolt()})
 }
 
@@ -55,7 +55,7 @@ func misreadsEntries(change func(table.Attrs)) func(*engine.Engine, table.Table)
 
 // Each case makes the relay misread one stored hint. Some simulated run must then fail with the given text.
 func TestFaultsOfAFullMailbox(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	findPlanted(t, allGiveHints, []planted{
 		{engine.Mutation{Name: "no-priorities", Table: misreadsEntries(func(a table.Attrs) { delete(a, "pr") })}, "has not been delivered"},
 		{engine.Mutation{Name: "no-topics", Table: misreadsEntries(func(a table.Attrs) { delete(a, "tp") })}, "has not been delivered"},

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 	"blindpost/shared/gateway"
 	"blindpost/shared/proof/engine"
 	"blindpost/shared/queue"
@@ -68,7 +68,7 @@ func noPush(when func(*engine.Engine) bool) func(*engine.Engine, queue.Job) bool
 // Each of these bugs appears only close to a known limit of the relay. The model's exception for
 // that limit must not hide it.
 func TestExceptionsHideNoFault(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	findPlanted(t, World, []planted{
 		{engine.Mutation{
 			Name:  "posted-is-delivered-at-cap-1",
@@ -119,7 +119,7 @@ func TestExceptionsHideNoFault(t *testing.T) {
 // causes this often therefore passes each single run, and must be caught by the bound on the share of such
 // runs.
 func TestExcusesAreBounded(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	m := engine.Mutation{Table: func(_ *engine.Engine, next table.Table) table.Table {
 		return &engine.MutantTable{Table: next, OnGet: func(ctx context.Context, k table.Key, it table.Item, err error) (table.Item, error) {
 			task := engine.TaskOf(ctx)

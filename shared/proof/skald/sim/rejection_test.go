@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 	"blindpost/shared/proof/engine"
 	"blindpost/shared/table"
 )
@@ -37,7 +37,7 @@ func onListed(change func(table.Attrs)) func(*engine.Engine, table.Table) table.
 // Authorize. Each case breaks that rule by falsifying one attribute, and some simulated run must then fail
 // with the given text.
 func TestFaultsOfRejection(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	findPlanted(t, func(e *engine.Engine) engine.World { return newWorld(e, false) }, []planted{
 		{engine.Mutation{Name: "first-list-rejects", Table: onRecord(func(read table.Attrs) {
 			read["mk"] = table.Number(1)

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 	"blindpost/internal/inbox"
 	"blindpost/internal/inbox/inboxtest"
 	"blindpost/shared/client/skald"
@@ -303,7 +303,7 @@ func TestAlarm_TheNextCheckInSaysOnceThatItIsBack(t *testing.T) {
 
 // Each namespace has all the alarms that it may have, and they are more than a sweep reads at a time.
 func TestAlarm_ManyFireInOneSweep(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	const namespaces, each = 17, 50
 	inBubble(t, func(_ *testing.T, w *world) {
 		for range namespaces {

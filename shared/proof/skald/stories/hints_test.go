@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/proof/bubble"
 	"blindpost/shared/push"
@@ -68,7 +68,7 @@ func mailboxOf(n int64) func(*standalone.Config) {
 }
 
 func TestEachOfManyRequestsRingsAtOnce(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	inBubble(t, func(t *testing.T, w *world) {
 		h, agent := w.ackingNamespace(1)
 		phone := h.phones[0]

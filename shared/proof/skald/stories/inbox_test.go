@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"blindpost/internal/card"
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 	"blindpost/internal/inbox"
 	"blindpost/internal/inbox/inboxtest"
 	"blindpost/shared/client/skald"
@@ -252,7 +252,7 @@ func (w *world) wantPushWithText() {
 }
 
 func TestEachOf300PromptsRingsWithItsText(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	inBubble(t, func(_ *testing.T, w *world) {
 		d := w.computer(w.binary(), &skald.MemoryStore{})
 		d.app()
@@ -353,7 +353,7 @@ func TestAQuestionOvertakes65Notifications(t *testing.T) {
 }
 
 func TestANotificationOutlasts200ExpiredPrompts(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	inBubble(t, func(t *testing.T, w *world) {
 		d := w.computer(w.binary(), &skald.MemoryStore{})
 		a := d.app()

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 	"blindpost/shared/client/skald"
 	"blindpost/shared/proof/rig"
 	"blindpost/shared/standalone"
@@ -184,7 +184,7 @@ func TestPipeRejected(t *testing.T) {
 
 // A gigabyte arrives byte for byte.
 func TestPipeGibibyte(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	size := int64(1 << 30)
 	if testing.Short() {
 		size = 32 << 20

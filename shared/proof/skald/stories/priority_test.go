@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 	"blindpost/internal/inbox"
 	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
@@ -95,7 +95,7 @@ func TestRoutineMessagesRingAndTakeOnePlaceAmongAlarms(t *testing.T) {
 // The mailbox holds 200 messages. Of these 231, the one of low priority and the 30 oldest ordinary ones are
 // evicted.
 func TestAnAlarmOutlasts230RoutineNotifications(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	inBubble(t, func(t *testing.T, w *world) {
 		d := w.computer(w.binary(), &skald.MemoryStore{})
 		phone := d.app()

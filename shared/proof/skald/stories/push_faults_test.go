@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/proof/pushtest"
 	"blindpost/shared/proof/seeds"
@@ -160,7 +160,7 @@ func newProviders(t *testing.T, seed uint64, w *world, c *standalone.Config) *pr
 // Whatever the providers, the network, the clock and the process do: when the faults are
 // over, every phone that is absent and has something waiting is woken.
 func TestThousandFaultsOfPush(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	first := seeds.First(t)
 	var p *providers
 	var w *world

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/proof/bubble"
 	"blindpost/shared/standalone"
@@ -66,7 +66,7 @@ func (h *namespace) fill(agent *peer) (stored int) {
 // One address cannot fill the database, however many namespaces it has. When many addresses fill
 // it, the relay refuses new namespaces first, then the largest, and long-established ones last.
 func TestSection10_Ceiling(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	inShortDays(t, func(t *testing.T, w *world) {
 		w.Loud = true // the relay warns that the database is nearly full
 		home, agent := w.namespaceWith(1)

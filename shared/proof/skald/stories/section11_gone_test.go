@@ -8,13 +8,13 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 )
 
 // Confirmed, revoked and expired data is erased from the database file within two minutes, or at
 // shutdown if that comes first.
 func TestSection11_WhatIsGoneIsNotInTheFile(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	inShortDays(t, func(t *testing.T, w *world) {
 		content := func() []byte {
 			t.Helper()

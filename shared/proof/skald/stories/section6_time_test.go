@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 	"blindpost/shared/proof/bubble"
 )
 
@@ -47,7 +47,7 @@ func TestSection6_MessageTTL(t *testing.T) {
 
 // A mailbox that is full of expired messages is not full.
 func TestSection6_ExpiredMessagesMakeRoom(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	inShortDays(t, func(t *testing.T, w *world) {
 		h, agent := w.namespaceWith(1)
 		for i := range 200 {

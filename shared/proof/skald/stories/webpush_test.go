@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 	"blindpost/shared/client/skald"
 	dialect "blindpost/shared/dialect/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
@@ -178,7 +178,7 @@ func TestWebPushLeaksNeitherSubscriptionNorKey(t *testing.T) {
 // An expendable message may be evicted from a full mailbox by a newer one, so all 501 are accepted and pushed.
 // The mailbox of 200 keeps the one ordinary message and the newest 199.
 func TestExpendableMessagesAlwaysRing(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	inBubble(t, func(t *testing.T, w *world) {
 		h, agent := w.ackingNamespace(1)
 		phone := h.phones[0]

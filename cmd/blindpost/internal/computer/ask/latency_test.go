@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"blindpost/internal/harness"
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 )
 
 var rounds = flag.Int("rounds", 1, "how often TestAskToPush measures each case")
@@ -19,7 +19,7 @@ var rounds = flag.Int("rounds", 1, "how often TestAskToPush measures each case")
 // TestAskToPush runs the built binary as relay and as ask, with a sleeping phone and a push service on loopback.
 // It fails if no push comes, and never for a time. `make bench` prints its figures.
 func TestAskToPush(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	c, s := subscribedComputer(t, 2**rounds, "--messages-per-minute", "0", "--connections-per-ip", "0")
 	c.pairWith("phone", harness.PhoneOptions{Subscription: s.token}).Sleep()
 

@@ -10,7 +10,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/computer/hook"
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 	"blindpost/shared/proof/port"
 	"blindpost/shared/proof/rig"
 )
@@ -24,7 +24,7 @@ func (m *machine) useRealHook() {
 }
 
 func TestSetupKeepsAnInstalledHook(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	d := newLocalSetup(t)
 	d.useRealHook()
 	again := []string{"setup", "--yes", "--no-test"}
@@ -70,7 +70,7 @@ func TestOnlyWhatWorksIsRecommended(t *testing.T) {
 }
 
 func TestAdminNamesTheCureForAStoppedRelay(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	d := newLocalSetup(t)
 	d.locked(d.systemd.stop)
 	for _, flags := range [][]string{nil, {"--data-dir", d.file(".local/share/blindpost")}} {
@@ -80,7 +80,7 @@ func TestAdminNamesTheCureForAStoppedRelay(t *testing.T) {
 }
 
 func TestAComputerThatIsNotAdmitted(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	d := newLocalSetup(t)
 	other := newMachine(t, d.cert)
 	const refused = "has not admitted this computer"
@@ -99,7 +99,7 @@ func TestAComputerThatIsNotAdmitted(t *testing.T) {
 }
 
 func TestStatusAfterAMove(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	t.Parallel()
 	m := newMachine(t, rig.NewCertificate(t))
 	first, second := port.Reserve(t), port.Reserve(t)

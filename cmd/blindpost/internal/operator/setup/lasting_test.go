@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"blindpost/internal/harness"
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 
 	"blindpost/shared/proof/port"
 	"blindpost/shared/proof/rig"
@@ -65,7 +65,7 @@ func check(t *testing.T, err error) {
 }
 
 func TestTheRelayOutlastsAReboot(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	d := newLocalSetup(t)
 	d.systemd.reboot()
 	d.notifies()
@@ -79,7 +79,7 @@ func TestTheRelayOutlastsAReboot(t *testing.T) {
 }
 
 func TestTheCommandsDoNotNeedTailscale(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	d := newLocalSetup(t)
 	d.locked(func() { _ = d.tailnet.proxies[portOf(d.public)].Close() })
 	for state, cause := range map[string]string{"Stopped": "turned off", "NeedsLogin": "key has expired"} {
@@ -110,7 +110,7 @@ func TestTheCommandsDoNotNeedTailscale(t *testing.T) {
 }
 
 func TestAStoppedRelay(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	d := newLocalSetup(t)
 	d.locked(d.systemd.stop)
 	d.start("notify", "--timeout", "5s", "Backup done").Ends(4).Says("not running: `blindpost setup --on this-computer`").Omits("status 502")
@@ -125,7 +125,7 @@ func TestAStoppedRelay(t *testing.T) {
 }
 
 func TestAMovedBinary(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	d := newLocalSetup(t)
 	old := filepath.Join(d.bin, "blindpost")
 	check(t, os.Remove(old))
@@ -135,14 +135,14 @@ func TestAMovedBinary(t *testing.T) {
 }
 
 func TestTailscaleHasForgottenTheRelay(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	d := newLocalSetup(t)
 	d.locked(func() { d.tailnet.unserve(portOf(d.public)) })
 	d.repairs("no longer forwards to it")
 }
 
 func TestARelayOfAnEarlierSetup(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	d := newLocalSetup(t)
 	check(t, os.Remove(d.file(".config/blindpost/relay.json")))
 	check(t, os.Remove(d.file(".local/share/blindpost/relay.sock")))
@@ -158,7 +158,7 @@ func TestARelayOfAnEarlierSetup(t *testing.T) {
 }
 
 func TestAnUpgradeRestartsTheRelay(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	d := newLocalSetup(t)
 	d.env = append(d.env, "TEST_VERSION=v9.0.0")
 	d.locked(func() { d.systemd.failsToRestart = true })
@@ -174,7 +174,7 @@ func TestAnUpgradeRestartsTheRelay(t *testing.T) {
 }
 
 func TestAWebServerHasThePort(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	d := newLocalSetup(t)
 	web := &http.Server{Handler: http.NotFoundHandler()}
 	t.Cleanup(func() { _ = web.Close() })
@@ -190,7 +190,7 @@ func TestAWebServerHasThePort(t *testing.T) {
 }
 
 func TestRemove(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	d := newLocalSetup(t)
 	d.locked(func() { d.tailnet.configure("443", "http://127.0.0.1:3000") })
 	s := d.startInTerminal("setup", "--remove")
@@ -218,7 +218,7 @@ func TestRemove(t *testing.T) {
 }
 
 func TestRemoveKeepsAFolderThatHasTheState(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	t.Parallel()
 	m := newMachine(t, rig.NewCertificate(t))
 	m.env = append(m.env, "XDG_DATA_HOME="+filepath.Join(m.home, ".config"))
@@ -232,7 +232,7 @@ func TestRemoveKeepsAFolderThatHasTheState(t *testing.T) {
 }
 
 func TestMove(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	d := newLocalSetup(t)
 	d.phone.Wake()
 	d.start("move").Ends(2).Says("--relay is required")

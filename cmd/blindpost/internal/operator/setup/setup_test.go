@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"blindpost/internal/harness"
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
@@ -101,7 +101,7 @@ func TestOnThisComputer(t *testing.T) {
 }
 
 func TestTailscaleIsNotReady(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	t.Parallel()
 	m := newMachine(t, rig.NewCertificate(t))
 	public := portOf(port.Reserve(t))
@@ -159,7 +159,7 @@ func TestOnAServer(t *testing.T) {
 }
 
 func TestAPhoneReplacesItsOldEntry(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	t.Parallel()
 	m := newMachine(t, rig.NewCertificate(t))
 	address := port.Reserve(t)

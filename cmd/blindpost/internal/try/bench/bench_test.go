@@ -21,7 +21,7 @@ import (
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/operator/serve"
-	"blindpost/internal/harness/short"
+	"blindpost/internal/harness/shortform"
 	"blindpost/shared/proof/bench"
 )
 
@@ -82,7 +82,7 @@ func tinyBench(only ...string) benchSettings {
 
 // The whole command with small numbers: relays in processes of their own.
 func TestBenchMeasuresRelaysInOtherProcesses(t *testing.T) {
-	short.Skip(t)
+	shortform.Skip(t)
 	s := tinyBench()
 	s.cfg.Idle = 1500 // enough to outweigh the startup garbage, which the relay may free meanwhile
 	s.json = true

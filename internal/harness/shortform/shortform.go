@@ -1,8 +1,8 @@
-// Package short decides what `make test` leaves to `make test-slow`, which runs each package whose tests import this one
+// Package shortform decides what `make test` leaves to `make test-slow`, which runs each package whose tests import this one
 // or call [testing.Short].
 //
 // `make race` and `make mutants` pass -short for fewer rounds, but need the long tests too. They set LONG_TESTS=1.
-package short
+package shortform
 
 import (
 	"os"
