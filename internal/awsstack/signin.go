@@ -19,6 +19,7 @@ import (
 	"github.com/aws/smithy-go/logging"
 
 	"blindpost/internal/awsstack/awsconfig"
+	"blindpost/internal/shellquote"
 	"blindpost/shared/client/stack"
 )
 
@@ -125,7 +126,7 @@ func (l Login) explainCredentials(cfg aws.Config, err error) error {
 	from := func(source aws.CredentialSource) bool { return lapsed && slices.Contains(sources, source) }
 	flag := ""
 	if profile := cmp.Or(l.Profile, os.Getenv("AWS_PROFILE")); profile != "" {
-		flag = " --profile " + profile
+		flag = " --profile " + shellquote.Word(profile)
 	}
 	switch {
 	case from(aws.CredentialSourceSSO), from(aws.CredentialSourceSSOLegacy):

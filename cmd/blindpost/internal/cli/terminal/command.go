@@ -42,23 +42,24 @@ func Command(args ...string) string {
 
 // OnOwnLine returns a line break and an indented command, to follow the sentence that introduces it. It adds
 // no backticks, because a shell would run the command's output if they were pasted too. [Fit] does not break the
-// line if it is a result of [Command].
+// line, provided that [IsCommand] knows its program.
 func OnOwnLine(command string) string { return "\n    " + escape.Line(command) }
 
-// isCommandLine reports whether a line comes from [OnOwnLine].
-func isCommandLine(line string) bool {
-	return strings.HasPrefix(line, "  ") && strings.HasPrefix(strings.TrimLeft(line, " "), Command()+" ")
+// Word quotes one argument of a command for this computer's shell.
+func Word(word string) string { return quote(runtime.GOOS, word) }
+
+func quote(goos, word string) string {
+	if goos == "windows" {
+		return powerShellWord(word)
+	}
+	return shellquote.Word(word)
 }
 
 // commandLine quotes words for a POSIX shell, or for PowerShell on Windows.
 func commandLine(goos string, words []string) string {
 	var quoted []string
 	for _, word := range words {
-		if goos == "windows" {
-			quoted = append(quoted, powerShellWord(word))
-		} else {
-			quoted = append(quoted, shellquote.Word(word))
-		}
+		quoted = append(quoted, quote(goos, word))
 	}
 	line := strings.Join(quoted, " ")
 	if goos == "windows" && strings.HasPrefix(line, "'") {

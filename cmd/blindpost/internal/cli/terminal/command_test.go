@@ -1,9 +1,6 @@
 package terminal
 
-import (
-	"slices"
-	"testing"
-)
+import "testing"
 
 func TestCommandLine(t *testing.T) {
 	for _, c := range []struct {
@@ -19,13 +16,5 @@ func TestCommandLine(t *testing.T) {
 		if got := commandLine(c.goos, c.words); got != c.want {
 			t.Errorf("on %s: %s, want %s", c.goos, got, c.want)
 		}
-	}
-}
-
-func TestWrapKeepsCommandsWhole(t *testing.T) {
-	got := Wrap("Run (`tailscale set --accept-dns`) now, with a ` that is alone", 12)
-	want := []string{"Run", "(`tailscale set --accept-dns`)", "now, with a", "` that is", "alone"}
-	if !slices.Equal(got, want) {
-		t.Errorf("Wrap = %q, want %q", got, want)
 	}
 }

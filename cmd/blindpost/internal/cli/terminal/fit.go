@@ -13,7 +13,7 @@ func Fit(stream any, text string) string {
 	if !isTerminal {
 		return text
 	}
-	return fold(text, cmp.Or(width, defaultWidth)-1)
+	return Fold(text, cmp.Or(width, defaultWidth)-1, "")
 }
 
 // Hang is [Fit] for one line that follows a head, such as a label or a bullet. Further lines are indented by the

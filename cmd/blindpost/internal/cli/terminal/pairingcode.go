@@ -78,7 +78,7 @@ func (s *Screen) drawWhole(texts []string, caption string, width, height int) bo
 		}
 		columns := utf8.RuneCountInString(strings.TrimSuffix(strings.TrimPrefix(lines[0], qrInk), qrReset)) // it is all border
 		if room := width - columns - 3; room >= minCaptionWidth {
-			for i, words := range strings.Split(fold(caption, min(room, 40)), "\n") {
+			for i, words := range strings.Split(Fold(caption, min(room, 40), ""), "\n") {
 				if i+1 < len(lines) && utf8.RuneCountInString(words) <= room {
 					lines[i+1] += "  " + words
 				}

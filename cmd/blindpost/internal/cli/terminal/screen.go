@@ -81,7 +81,7 @@ func (s *Screen) Fit(text string) string {
 	if !s.draws {
 		return text
 	}
-	return fold(text, s.Width-1)
+	return Fold(text, s.Width-1, "")
 }
 
 // Note writes a remark to standard error. Strings and errors among its arguments are escaped.

@@ -2,7 +2,6 @@ package terminal
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
@@ -25,49 +24,6 @@ func Sanitize(text string) string {
 // SanitizeLine is Sanitize for text that has to stay on one line.
 func SanitizeLine(text string) string {
 	return strings.Join(strings.Fields(Sanitize(text)), " ")
-}
-
-// fold breaks the lines of a text that are longer than width, and keeps their
-// indentation. A command on its own line stays whole, so that it can be pasted.
-func fold(text string, width int) string {
-	var folded []string
-	for _, l := range strings.Split(text, "\n") {
-		if utf8.RuneCountInString(l) <= width || isCommandLine(l) {
-			folded = append(folded, l)
-			continue
-		}
-		indent := l[:len(l)-len(strings.TrimLeft(l, " "))]
-		for _, part := range Wrap(l, width-len(indent)) {
-			folded = append(folded, indent+part)
-		}
-	}
-	return strings.Join(folded, "\n")
-}
-
-// unbreakable matches a word, which may have spaces between backticks.
-var unbreakable = regexp.MustCompile("(?:`[^`]*`|[^ ])+")
-
-// Wrap breaks a text into lines of at most width characters, between words. A
-// longer word gets a line of its own. A command in backticks counts as one word, so that it can be copied.
-func Wrap(text string, width int) []string {
-	var lines []string
-	var current strings.Builder
-	length := 0
-	for _, word := range unbreakable.FindAllString(strings.Join(strings.Fields(text), " "), -1) {
-		n := utf8.RuneCountInString(word)
-		if length > 0 && length+1+n > width {
-			lines = append(lines, current.String())
-			current.Reset()
-			length = 0
-		}
-		if length > 0 {
-			current.WriteByte(' ')
-			length++
-		}
-		current.WriteString(word)
-		length += n
-	}
-	return append(lines, current.String())
 }
 
 // Capital makes the first letter a capital.

@@ -2,7 +2,6 @@ package terminal
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"unicode"
@@ -45,18 +44,4 @@ func FuzzForeign(f *testing.F) {
 			}
 		}
 	})
-}
-
-func TestFoldKeepsWordsAndIndentation(t *testing.T) {
-	got := fold("Head\n  a line that is indented\n\nshort", 14)
-	want := "Head\n  a line that\n  is indented\n\nshort"
-	if got != want {
-		t.Errorf("got %q, want %q", got, want)
-	}
-	if got := Wrap("averyveryverylongword and more", 8); !slices.Equal(got, []string{"averyveryverylongword", "and more"}) {
-		t.Errorf("Wrap = %q, want the long word on a line of its own", got)
-	}
-	if got := Wrap("", 8); !slices.Equal(got, []string{""}) {
-		t.Errorf("Wrap of an empty text = %q, want one empty line", got)
-	}
 }

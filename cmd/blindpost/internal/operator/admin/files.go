@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/shared/relay/admin/socket"
 	"blindpost/shared/standalone"
 	"blindpost/shared/table/bolt"
@@ -92,11 +93,11 @@ func keepOwner(f *os.File, folder string) (warning string) {
 	switch uid, gid, known := ownerOf(info); {
 	case !known:
 	case uid == 0 && os.Geteuid() == 0:
-		return fmt.Sprintf("The database and its folder belong to root. If the relay runs as another user, run: chown -R USER %s", folder)
+		return fmt.Sprintf("The database and its folder belong to root. If the relay runs as another user, run `chown -R USER %s`.", terminal.Word(folder))
 	case uid != 0 && uid != os.Geteuid():
 		if err := f.Chown(uid, gid); err != nil {
-			return fmt.Sprintf("The database does not belong to the owner of its folder (%v). If the relay runs as that user, run: chown %d:%d %s",
-				errors.Unwrap(err), uid, gid, filepath.Join(folder, standalone.DatabaseFile))
+			return fmt.Sprintf("The database does not belong to the owner of its folder (%v). If the relay runs as that user, run `chown %d:%d %s`.",
+				errors.Unwrap(err), uid, gid, terminal.Word(filepath.Join(folder, standalone.DatabaseFile)))
 		}
 	}
 	return ""

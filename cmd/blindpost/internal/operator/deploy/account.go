@@ -94,6 +94,14 @@ func (t *target) command(operation string, flags ...string) string {
 	return pasteable(terminal.Command(append(args, flags...)...))
 }
 
+// awsCommand completes a command of AWS's own CLI with the profile, and lays it out for pasting.
+func (t *target) awsCommand(command string) string {
+	if t.profile != "" {
+		command += " --profile " + terminal.Word(t.profile)
+	}
+	return pasteable(command)
+}
+
 // printf fits its output into 80 columns and escapes it, because much of it comes from AWS.
 func (t *target) printf(format string, args ...any) {
 	lines := strings.Split(fmt.Sprintf(format, args...), "\n")
@@ -170,7 +178,7 @@ func (t *target) findOurs(ctx context.Context) (*deployed, error) {
 			return nil, err
 		case d.StackStatus == types.StackStatusReviewInProgress:
 			return nil, fmt.Errorf("%s is empty, and is waiting for a change set from another tool. Choose another name with --stack, or delete it:\n%s",
-				t, pasteable("aws cloudformation delete-stack --region "+t.region+" --stack-name "+t.name))
+				t, t.awsCommand("aws cloudformation delete-stack --region "+t.region+" --stack-name "+t.name))
 		case !d.ByCommand:
 			return nil, &foreignStackError{target: t, isRelay: d.output("MessageFunction") != ""}
 		case !inProgress(d.StackStatus):

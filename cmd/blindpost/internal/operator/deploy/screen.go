@@ -6,7 +6,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/internal/orgpolicy"
@@ -19,27 +18,7 @@ const lineWidth = 79
 const errorIndent = 4
 
 // fit wraps the long lines of a text. An indented line is an item of a list, whose rest is indented further.
-func fit(text string, width int) string {
-	var out []string
-	for line := range strings.SplitSeq(text, "\n") {
-		isCommand := strings.HasSuffix(line, " \\") || strings.Contains(line, " --region ") || strings.Contains(line, "AWS_REGION=")
-		if isCommand || utf8.RuneCountInString(line) <= width {
-			out = append(out, line)
-			continue
-		}
-		first := line[:len(line)-len(strings.TrimLeft(line, " "))]
-		rest := first
-		if first != "" {
-			rest += "  "
-		}
-		indent := first
-		for _, part := range terminal.Wrap(line, width-len(rest)) {
-			out = append(out, indent+part)
-			indent = rest
-		}
-	}
-	return strings.Join(out, "\n")
-}
+func fit(text string, width int) string { return terminal.Fold(text, width, "  ") }
 
 // pasteable indents a command, and continues it before each flag if it is too long.
 func pasteable(command string) string {

@@ -34,7 +34,7 @@ func (t *target) status(ctx context.Context) error {
 	var sweeper, sweeperAdvice, brake, brakeAdvice string
 	if !onlyDeletable(d.StackStatus) && d.output("TableName") != "" {
 		relay := doctor.OpenStack(t.login, t.name)
-		sweeper, sweeperAdvice = sweeperStatus(ctx, relay)
+		sweeper, sweeperAdvice = t.sweeperStatus(ctx, relay)
 		brake, brakeAdvice = t.brakeStatus(ctx, d, relay)
 	}
 	for _, line := range [][2]string{
@@ -76,10 +76,10 @@ func (t *target) status(ctx context.Context) error {
 	return fmt.Errorf("the last change has ended in %s", text)
 }
 
-func sweeperStatus(ctx context.Context, relay *doctor.Stack) (line, advice string) {
+func (t *target) sweeperStatus(ctx context.Context, relay *doctor.Stack) (line, advice string) {
 	line, advice, command := relay.SweeperStatus(ctx)
 	if command != "" {
-		advice += "\n" + pasteable(command)
+		advice += "\n" + t.awsCommand(command)
 	}
 	return line, advice
 }

@@ -54,10 +54,7 @@ func (t *target) zeroConcurrency(ctx context.Context, name, id string) []string 
 		return nil
 	}
 	repair := "aws lambda delete-function-concurrency --region " + t.region + " --function-name " + id
-	if t.profile != "" {
-		repair += " --profile " + t.profile
-	}
-	return []string{fmt.Sprintf("The function %s has a reserved concurrency of 0, so Lambda never runs it. To remove that limit:\n%s", name, pasteable(repair))}
+	return []string{fmt.Sprintf("The function %s has a reserved concurrency of 0, so Lambda never runs it. To remove that limit:\n%s", name, t.awsCommand(repair))}
 }
 
 func (t *target) zeroThrottles(ctx context.Context, name, id string) []string {

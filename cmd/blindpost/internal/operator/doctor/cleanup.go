@@ -35,7 +35,7 @@ func (d *doctor) cleanUp(ctx context.Context) {
 			continue
 		}
 		ns := agent.Namespace()
-		advice := fmt.Sprintf("Its namespace expires automatically. To delete it now: blindpost admin forget skald/%x", ns[:])
+		advice := fmt.Sprintf("Its namespace expires automatically. To delete it now: `blindpost admin forget skald/%x`", ns[:])
 		if d.found.unadmitted {
 			advice = fmt.Sprintf("If skald/%x is listed as waiting for admission, ignore it.", ns[:])
 		}

@@ -72,7 +72,7 @@ func (d *doctor) checkTCP(ctx context.Context) check {
 	case dial.Is(err, syscall.ECONNREFUSED):
 		advice := "The host is reachable, but nothing listens on this port. Is the relay running? Is the port right?"
 		if dial.IsLoopback(d.url.Hostname()) {
-			advice = "Nothing is listening on this port. Start the relay: blindpost serve. Is the port right?"
+			advice = "Nothing is listening on this port. Start the relay: `blindpost serve`. Is the port right?"
 		}
 		return d.broke(advice, "%s refuses the connection", d.address())
 	case dial.Is(err, syscall.EHOSTUNREACH), dial.Is(err, syscall.ENETUNREACH):
@@ -164,7 +164,7 @@ func (d *doctor) certificateProblem(chain []*x509.Certificate) (problem, advice 
 	}
 	if leaf.CheckSignatureFrom(leaf) == nil || leaf.Issuer.String() == leaf.Subject.String() {
 		return "the certificate is self-signed", "For a relay of your own on this computer that is normal: use --insecure, or --ca with its certificate " +
-			"(blindpost-data/" + certs.Folder + "/" + certs.SelfSignedPublic + ").\nFor others: get a certificate, for instance with blindpost serve --acme-domain."
+			"(blindpost-data/" + certs.Folder + "/" + certs.SelfSignedPublic + ").\nFor others: get a certificate, for instance with `blindpost serve --acme-domain`."
 	}
 	return "its issuer is not trusted on this computer",
 		"Does the relay send the whole chain, including the intermediate certificates? If the issuer is your own, use --ca."

@@ -103,7 +103,7 @@ func printCheck(w io.Writer, c check, width int) {
 	}
 	column := func(head, text string) {
 		lines := []string{escape.Line(text)}
-		if width > 2*detailColumn {
+		if width > 2*detailColumn && !terminal.IsCommand(text) {
 			lines = terminal.Wrap(lines[0], width-detailColumn-1)
 		}
 		if width > 0 && detailColumn+utf8.RuneCountInString(lines[0]) >= width {

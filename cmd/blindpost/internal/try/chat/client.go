@@ -200,7 +200,7 @@ func (c *clientChat) event(ctx context.Context, e skald.Event) {
 // say sends a line to the agent.
 func (c *clientChat) say(ctx context.Context, text string, live bool) {
 	if _, err := parseCode(text); err == nil {
-		c.screen.Warn("That is a pairing code, and this client is paired already. To pair again: blindpost client --pair CODE")
+		c.screen.Warn("That is a pairing code, and this client is paired already. To pair again: `blindpost client --pair CODE`")
 		return
 	}
 	agent, _ := c.client.Agent()
@@ -222,7 +222,7 @@ func (c *clientChat) who(key skald.PublicKey) string {
 
 func (c *clientChat) ended(err error) {
 	if errors.Is(err, skald.ErrRevoked) {
-		c.screen.Warn("The agent has taken back its permission, or the relay has forgotten this client after a week without a connection. To pair again: blindpost client --pair CODE")
+		c.screen.Warn("The agent has taken back its permission, or the relay has forgotten this client after a week without a connection. To pair again: `blindpost client --pair CODE`")
 	} else {
 		c.screen.Warn("Stopped: %s.", dial.Explain(err))
 	}

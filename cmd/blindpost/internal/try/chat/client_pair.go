@@ -143,7 +143,7 @@ func (c *clientChat) pairWith(ctx context.Context, qr skald.PairingQR) error {
 		c.screen.Note("Paired.")
 	case errors.Is(err, skald.ErrUnconfirmed) && ctx.Err() == nil:
 		c.pairingUnconfirmed = true
-		c.screen.Warn("Not sure yet whether the pairing has worked: the relay's answer is missing. If the agent does not report this client, pair again with a new code: blindpost client --pair CODE")
+		c.screen.Warn("Not sure yet whether the pairing has worked: the relay's answer is missing. If the agent does not report this client, pair again with a new code: `blindpost client --pair CODE`")
 	default:
 		return err
 	}
