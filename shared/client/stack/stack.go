@@ -55,7 +55,7 @@ func unreadable(err error) Finding {
 	f := failed("Are these the credentials of the right account and region, and may they read this? docs/relay/aws-reference.md lists the permissions.", "the AWS request failed: %s", briefError(err))
 	f.Denied = IsDenied(err)
 	if orgpolicy.Denies(f.Detail) {
-		f.Advice = orgpolicy.Advice("")
+		f.Advice = orgpolicy.Advice(f.Detail, "")
 	}
 	return f
 }

@@ -341,3 +341,16 @@ func TestAdviceRepairsDrift(t *testing.T) {
 		}
 	}
 }
+
+func TestServiceControlPolicyBlamesTheRegionOnlyIfTheStackIsUnreadable(t *testing.T) {
+	for refusal, want := range map[string]string{
+		"me is not authorized to perform: cloudformation:DescribeStacks": "may not use the region",
+		"me is not authorized to perform: dynamodb:DescribeTable":        "policy forbids dynamodb:DescribeTable,",
+		"Access denied": "policy forbids this action,",
+	} {
+		f := unreadable(&smithy.GenericAPIError{Code: "AccessDenied", Message: refusal + " with an explicit deny in a service control policy"})
+		if !strings.Contains(f.Advice, want) {
+			t.Errorf("the advice after %q is %q, want %q in it", refusal, f.Advice, want)
+		}
+	}
+}

@@ -3,6 +3,7 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,9 +29,9 @@ type watcher struct {
 	started bool   // the change is known to have begun
 	total   int    // resources that a creation makes; 0 for other changes
 
-	status types.StackStatus // of the stack's newest event
-	done   map[string]bool   // resources that are complete since the activity began
-	causes []string
+	status types.StackStatus  // of the stack's newest event
+	done   map[string]bool    // resources that are complete since the activity began
+	events []types.StackEvent // of this change, oldest first
 }
 
 // watch returns a watcher for an existing stack. Call it before starting the change, so that it
@@ -86,10 +87,8 @@ func (w *watcher) expect(ctx context.Context, want types.StackStatus) error {
 	if err != nil || s.StackStatus == want {
 		return err
 	}
-	if len(w.causes) == 0 {
-		w.causes = []string{aws.ToString(s.StackStatusReason)}
-	}
-	return &changeError{status: s.StackStatus, causes: w.causes, advice: w.adviceAfter(s.StackStatus, w.causes)}
+	reasons := causes(s, w.events)
+	return &changeError{status: s.StackStatus, causes: reasons, advice: w.adviceAfter(s.StackStatus, reasons)}
 }
 
 // changeError is a change of a stack that has ended in another status than the wanted one.
@@ -124,7 +123,7 @@ func (w *watcher) readNew(ctx context.Context, line *progress) error {
 		}
 	}
 	w.show(line)
-	w.causes = append(w.causes, causes(events)...)
+	w.events = append(w.events, events...)
 	return err
 }
 
@@ -167,13 +166,31 @@ func isCause(e types.StackEvent) bool {
 	return !ofStack(e) && strings.HasSuffix(string(e.ResourceStatus), "_FAILED") && !cancelled
 }
 
-func causes(events []types.StackEvent) (lines []string) {
+// causes says in at least one line why a change with these events has failed.
+func causes(s types.Stack, events []types.StackEvent) (lines []string) {
 	for _, e := range events {
 		if isCause(e) {
 			lines = append(lines, fmt.Sprintf("%s (%s): %s", resourceName(e.LogicalResourceId), aws.ToString(e.ResourceType), aws.ToString(e.ResourceStatusReason)))
 		}
 	}
-	return lines
+	if lines != nil {
+		return lines // the stack's own reason would only list these resources
+	}
+	return []string{cmp.Or(stackReason(events), aws.ToString(s.StackStatusReason), "CloudFormation has given no reason.")}
+}
+
+// stackReason returns the first reason for a failure or a rollback in the stack's own events. There is no other when
+// CloudFormation's validation refuses a template, and the stack's status loses it once the rollback is complete.
+func stackReason(events []types.StackEvent) string {
+	for _, e := range events {
+		status := string(e.ResourceStatus)
+		reason := aws.ToString(e.ResourceStatusReason)
+		failing := strings.HasSuffix(status, "_FAILED") || strings.HasSuffix(status, "ROLLBACK_IN_PROGRESS")
+		if ofStack(e) && failing && reason != "" && reason != "User Initiated" {
+			return reason
+		}
+	}
+	return ""
 }
 
 // generatedSuffix is what the CDK appends to the name of a resource.

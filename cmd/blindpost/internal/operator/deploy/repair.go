@@ -6,7 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
+	"regexp"
 	"strings"
 	"time"
 
@@ -30,14 +30,19 @@ func needsRollback(s types.StackStatus) bool {
 	return s == types.StackStatusUpdateRollbackFailed || s == types.StackStatusUpdateFailed
 }
 
-// noHTTPAPIs is in API Gateway's refusal to create an HTTP API in a region that has none.
-const noHTTPAPIs = "HTTP APIs are not available"
+// noHTTPAPIs matches API Gateway's two refusals to create an HTTP API in a region that has none.
+var noHTTPAPIs = regexp.MustCompile(`HTTP APIs are not available|Must be one of \[WEBSOCKET\]`)
 
 // adviceAfter tells the user what to do after a change has failed for these causes.
 func (t *target) adviceAfter(s types.StackStatus, causes []string) string {
-	if slices.ContainsFunc(causes, func(cause string) bool { return strings.Contains(cause, noHTTPAPIs) }) {
+	switch text := strings.Join(causes, "\n"); {
+	case noHTTPAPIs.MatchString(text):
 		return fmt.Sprintf("The region %s has no HTTP APIs, which the stack needs for the web app. Choose another region with --region. "+
 			"To remove what this attempt has left:\n%s", t.region, t.command("destroy"))
+	case strings.Contains(text, "Call DescribeEvents"): // our released policies do not allow that call
+		details := "aws cloudformation describe-events --region " + t.region + " --stack-name " + t.name + " --filters FailedEvents=true"
+		return "To see what CloudFormation has refused, run this with credentials that allow cloudformation:DescribeEvents:\n" +
+			t.awsCommand(details) + "\n" + recoveryAdvice(s)
 	}
 	return recoveryAdvice(s)
 }

@@ -75,12 +75,16 @@ func firstStep(t *testing.T, state types.StackStatus) string {
 
 func TestRegionWithoutHTTPAPIs(t *testing.T) {
 	place := &target{name: "Relay", region: "mx-central-1"}
-	const refusal = `App (AWS::ApiGatewayV2::Api): Resource handler returned message: "HTTP APIs are not available in this AWS region"`
-	got := place.adviceAfter(types.StackStatusRollbackComplete, []string{"another cause", refusal})
-	if !strings.Contains(got, "Choose another region") || !strings.Contains(got, "--region mx-central-1") || strings.Contains(got, "deploy again") {
-		t.Errorf("the advice is %q, want another region, and the removal of the stack in this one", got)
+	for _, refusal := range []string{
+		`App (AWS::ApiGatewayV2::Api): Resource handler returned message: "HTTP APIs are not available in this AWS region"`,
+		`App (AWS::ApiGatewayV2::Api): Invalid protocol specified. Must be one of [WEBSOCKET] (Service: AmazonApiGatewayV2; Status Code: 400)`,
+	} {
+		got := place.adviceAfter(types.StackStatusRollbackComplete, []string{"another cause", refusal})
+		if !strings.Contains(got, "Choose another region") || !strings.Contains(got, "--region mx-central-1") || strings.Contains(got, "deploy again") {
+			t.Errorf("after %q the advice is %q, want another region, and the removal of the stack in this one", refusal, got)
+		}
 	}
-	got = place.adviceAfter(types.StackStatusRollbackComplete, []string{"App (AWS::ApiGatewayV2::Api): Too Many Requests"})
+	got := place.adviceAfter(types.StackStatusRollbackComplete, []string{"App (AWS::ApiGatewayV2::Api): Too Many Requests"})
 	if !strings.Contains(got, "deploy again") {
 		t.Errorf("after another failure of the API the advice is %q, want to deploy again", got)
 	}

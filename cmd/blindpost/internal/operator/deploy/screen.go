@@ -2,9 +2,7 @@ package deploy
 
 import (
 	"errors"
-	"regexp"
 	"runtime"
-	"slices"
 	"strings"
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
@@ -53,24 +51,14 @@ func (e regionalError) Unwrap() error { return e.error }
 // withAdvice appends advice about any denied permissions that text mentions. The region is "" if it
 // is not known.
 func withAdvice(text, region string) string {
+	_, missing := orgpolicy.DeniedActions(text)
 	if orgpolicy.Denies(text) {
-		return text + "\n" + orgpolicy.Advice(region)
+		text += "\n" + orgpolicy.Advice(text, region)
 	}
-	if missing := deniedActions(text); missing != nil {
+	if missing != nil {
 		text += "\nThe credentials lack " + strings.Join(missing, ", ") + ". " + policyAdvice
 	}
 	return text
 }
 
 const policyAdvice = "`blindpost aws policy` prints all that this command needs."
-
-// denial matches how IAM words a refusal. CloudFormation passes on only this text, in the events of a stack.
-var denial = regexp.MustCompile(`not authorized to perform:? ([a-zA-Z0-9-]+:\w+)`)
-
-func deniedActions(text string) (actions []string) {
-	for _, match := range denial.FindAllStringSubmatch(text, -1) {
-		actions = append(actions, match[1])
-	}
-	slices.Sort(actions)
-	return slices.Compact(actions)
-}

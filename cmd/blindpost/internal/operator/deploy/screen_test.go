@@ -42,6 +42,14 @@ func TestServiceControlPolicyNamesTheRegion(t *testing.T) {
 	}
 }
 
+func TestForbiddenActionDoesNotHideAMissingPermission(t *testing.T) {
+	got := withAdvice("me is not authorized to perform: sqs:CreateQueue because no service control policy allows the sqs:CreateQueue action\n"+
+		"me is not authorized to perform: iam:PassRole because no identity-based policy allows the iam:PassRole action", "eu-west-3")
+	if !strings.Contains(got, "policy forbids sqs:CreateQueue, and") || !strings.Contains(got, "lack iam:PassRole. ") || strings.Contains(got, "region") {
+		t.Errorf("withAdvice = %q, want each action with its own cause, and no region", got)
+	}
+}
+
 func TestProgressInALog(t *testing.T) {
 	var out strings.Builder
 	start := time.Unix(0, 0)

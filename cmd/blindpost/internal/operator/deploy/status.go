@@ -68,7 +68,7 @@ func (t *target) status(ctx context.Context) error {
 	if err != nil {
 		return failure("read the events of the stack", err)
 	}
-	reasons := causes(events)
+	reasons := causes(d.Stack, events)
 	text := strings.Join(append([]string{string(d.StackStatus)}, reasons...), "\n  ")
 	if d.ByCommand {
 		text += "\n" + t.adviceAfter(d.StackStatus, reasons)
