@@ -1,0 +1,3 @@
+package invalid
+
+var _ = missing
