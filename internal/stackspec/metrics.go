@@ -1,5 +1,10 @@
 package stackspec
 
+import (
+	"maps"
+	"slices"
+)
+
 // MetricsVariable is the environment variable in which the stack passes the setting metrics-namespace. It lacks the
 // prefix of settings, because the commands of v0.6.0 and earlier refuse a stack with a setting that they do not know.
 const MetricsVariable = "METRICS_NAMESPACE"
@@ -12,6 +17,11 @@ const (
 	LiveMessagesDelivered = "LiveMessagesDelivered" // passed on to a connected recipient
 	MessagesDropped       = "MessagesDropped"       // refused, or deleted undelivered
 )
+
+// Metrics lists every metric that the functions publish. Tests compare it with what they count, and with the bill.
+func Metrics() []string {
+	return slices.Concat(MessageMetrics(), slices.Sorted(maps.Values(PushMetrics)))
+}
 
 // MessageMetrics lists the metrics of messages.
 func MessageMetrics() []string {

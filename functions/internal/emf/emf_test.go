@@ -1,6 +1,12 @@
 package emf
 
 import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -39,4 +45,49 @@ func TestEachOutcomeOfAPushHasItsMetric(t *testing.T) {
 	if len(c.counts) != len(outcomes) || len(c.counts) != len(stackspec.PushMetrics) {
 		t.Errorf("%d outcomes were counted as %v, want one for each of %v", len(outcomes), c.counts, stackspec.PushMetrics)
 	}
+}
+
+// The bill counts stackspec.Metrics. This test reads the source, because running it would miss a metric that is counted
+// only for certain arguments.
+func TestEachMetricIsListedForTheBill(t *testing.T) {
+	var counted []string
+	for _, metric := range firstArgumentsOfAdd(t) {
+		if strings.Contains(metric, "stackspec.PushMetrics[") {
+			continue // TestEachOutcomeOfAPushHasItsMetric covers these
+		}
+		name := strings.TrimPrefix(metric, "stackspec.") // each constant is named like its value
+		counted = append(counted, name)
+		if !slices.Contains(stackspec.Metrics(), name) {
+			t.Errorf("the functions publish %s, which the bill does not count: "+
+				"declare it in internal/stackspec/metrics.go, as a constant with the metric's name, and list it in Metrics there", metric)
+		}
+	}
+	for _, name := range stackspec.MessageMetrics() {
+		if !slices.Contains(counted, name) {
+			t.Errorf("no call of add counts %s", name)
+		}
+	}
+}
+
+// firstArgumentsOfAdd returns the source text of the metric in each call of Counters.add.
+func firstArgumentsOfAdd(t *testing.T) (arguments []string) {
+	paths, err := filepath.Glob("*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range paths {
+		if strings.HasSuffix(path, "_test.go") {
+			continue
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), path, nil, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for node := range ast.Preorder(file) {
+			if call, ok := node.(*ast.CallExpr); ok && strings.HasSuffix(types.ExprString(call.Fun), ".add") {
+				arguments = append(arguments, types.ExprString(call.Args[0]))
+			}
+		}
+	}
+	return arguments
 }

@@ -44,9 +44,6 @@ func TestStackIsAsItIsBuilt(t *testing.T) {
 	if got := settings.Alarms.Help; settings.Alarms.Of(defaults) != "none" || !strings.Contains(got, fmt.Sprintf(" %d metrics", alarmMetrics)) {
 		t.Errorf("want alarms off by default, and help that names %v metrics; the help is: %s", alarmMetrics, got)
 	}
-	if got := len(stackspec.MessageMetrics()) + len(stackspec.PushMetrics); got != dashboardMetrics {
-		t.Errorf("the functions publish %d metrics, want %d as in the bill", got, dashboardMetrics)
-	}
 	if got := settings.LogRetention.Of(defaults); got != strconv.Itoa(logDays) {
 		t.Errorf("logs are kept for %v days, not %v", got, logDays)
 	}
@@ -63,5 +60,17 @@ func TestStackIsAsItIsBuilt(t *testing.T) {
 	}
 	if settings.Dashboard.Of(defaults) || settings.JobsQueue.Of(defaults) {
 		t.Error("the dashboard or the queue of jobs is on by default, and the bill calls it optional")
+	}
+}
+
+// CloudWatch charges for each metric. A test in functions/internal/emf checks that stackspec.Metrics has them all.
+func TestBillCountsEachMetric(t *testing.T) {
+	if got := len(stackspec.Metrics()); got != dashboardMetrics {
+		t.Errorf("the functions publish %d metrics, but the bill counts %d: change dashboardMetrics in stack.go, "+
+			"and the price of the dashboard in docs/relay/aws-cost.md", got, dashboardMetrics)
+	}
+	const usdPerMetric = 0.30
+	if want := fmt.Sprintf("up to $%.2f", dashboardMetrics*usdPerMetric); !strings.Contains(settings.Dashboard.Help, want) {
+		t.Errorf("the help of the setting dashboard is %q, want it to say %q", settings.Dashboard.Help, want)
 	}
 }
