@@ -142,7 +142,7 @@ func TestEachSettingIsTested(t *testing.T) {
 	for _, k := range declared.All(declared.Stack) {
 		key := contextKey(k.Name)
 		if _, ok := left[key]; !ok && k.Name != "alarm-topic-arn" && k.Name != "table-name" {
-			t.Errorf("no test sets %s", k.Name)
+			t.Errorf("add the setting %s to the list everything in infra/main_test.go, with a value other than its default", k.Name)
 		}
 		delete(left, key)
 	}

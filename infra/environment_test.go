@@ -64,7 +64,8 @@ func TestEveryVariable(t *testing.T) {
 			jobs = []string{"JOBS_QUEUE_URL=${Jobs}"}
 		}
 		want = append(slices.Concat(want, jobs, chosen[name]), "LOG_LEVEL=debug")
-		same(t, "everything "+name, variables(t, synth(t, "everything", everything).template, name), want)
+		same(t, "everything "+name+", compared with the lists limitsSet and chosen of TestEveryVariable in infra/environment_test.go",
+			variables(t, synth(t, "everything", everything).template, name), want)
 		want = slices.Concat(always[name], []string{callback}, jobs, plain[name])
 		if name == "sweeper" {
 			want = append(want, "PUSH_APNS_KEY_ARN="+pushSecret("apns"), "PUSH_APNS_KEY_ID=KEY1234567", "PUSH_APNS_TEAM_ID=TEAM123456",
@@ -111,7 +112,7 @@ func TestFunctionsAndStackKnowTheSameVariables(t *testing.T) {
 			read = append(read, strings.TrimPrefix(s.Variable(), declared.Prefix))
 		}
 	}
-	same(t, "variables that the stack sets", set, read)
+	same(t, "variables that the stack sets from the list everything in infra/main_test.go", set, read)
 }
 
 // Each function must accept its environment from the template, with the references resolved. That

@@ -203,8 +203,12 @@ func TestFileSetsAll(t *testing.T) {
 		case "config", "tls-cert", "tls-key", "callback-secret-arn", "push-fcm-account-file", "push-fcm-url":
 			continue
 		}
+		if _, listed := said[s.Name]; !listed {
+			t.Errorf("add the setting %s to the list everything in config_test.go, with a value other than its default", s.Name)
+			continue
+		}
 		if want := with(t, s.Name+"="+said[s.Name]); len(want.Differences(settings.Defaults())) != 1 {
-			t.Errorf("the test lacks %s", s.Name)
+			t.Errorf("the list everything in config_test.go must give %s a value other than its default", s.Name)
 		} else if !reflect.DeepEqual(v.Differences(want), v.Under(want).Differences(want)) {
 			t.Errorf("%s: %q does not arrive", s.Name, said[s.Name])
 		}
