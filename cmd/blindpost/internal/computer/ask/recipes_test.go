@@ -55,6 +55,9 @@ func (c *computer) writePrograms(folder string, programs ...string) {
 // userFolders are where a user's `make install` puts the binary: by default, and with the README's PREFIX.
 var userFolders = []string{"go/bin", ".local/bin"}
 
+// localBin is the folder of a test's home that stands for /usr/local/bin, where `sudo make install` puts the binary.
+const localBin = "usr-local-bin"
+
 // installedIn returns a home in which blindpost is only in one folder. It also has programs, as in [computer.shell].
 // The binary is a script that chooses this computer's state, so that it works in an empty environment.
 func (c *computer) installedIn(folder string, programs ...string) (home string) {
@@ -66,13 +69,14 @@ func (c *computer) installedIn(folder string, programs ...string) (home string) 
 }
 
 // asCron runs a command with the variables and in the folder that cron gives it. A folder with only env and sh replaces
-// cron's PATH, on which this machine may have a blindpost of its own.
+// cron's PATH, and [localBin] replaces /usr/local/bin, because this machine may have a blindpost of its own in either.
 func (c *computer) asCron(home, command string) *harness.Process {
 	system := c.t.TempDir()
 	for _, program := range []string{"/usr/bin/env", "/bin/sh"} {
 		ok(c.t, os.Symlink(program, filepath.Join(system, filepath.Base(program))))
 	}
-	cmd := exec.Command("/bin/sh", "-c", strings.ReplaceAll(command, "PATH=/usr/bin:/bin", "PATH='"+system+"'"))
+	folders := strings.NewReplacer("PATH=/usr/bin:/bin", "PATH='"+system+"'", "/usr/local/bin", "~/"+localBin)
+	cmd := exec.Command("/bin/sh", "-c", folders.Replace(command))
 	cmd.Dir = home
 	cmd.Env = []string{"HOME=" + home, "PATH=" + system, "SHELL=/bin/sh"}
 	return harness.Start(c.t, cmd)
@@ -97,14 +101,18 @@ func cronJobs(t *testing.T, page string) (commands []string) {
 	return commands
 }
 
+// cronTest returns the command with which the recipe tests its PATH.
+func cronTest() string {
+	return regexp.MustCompile("(?s)```sh\n(env -i .*?)```").FindStringSubmatch(manual("recipes.md"))[1]
+}
+
 func TestRecipeForCron(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)
 	app := c.pair("phone")
 	job := cronJobs(t, "recipes.md")[0]
-	test := regexp.MustCompile("(?s)```sh\n(env -i .*?)```").FindStringSubmatch(manual("recipes.md"))[1]
 	for _, folder := range userFolders {
-		c.asCron(c.installedIn(folder), test).Ends(0)
+		c.asCron(c.installedIn(folder), cronTest()).Ends(0)
 		if got := nextNotification(app); got.Body != "Test from cron" {
 			t.Errorf("after the test the phone has %+v, want its text", got)
 		}
@@ -138,6 +146,20 @@ func TestNoCrontabHidesASystemProgram(t *testing.T) {
 		for _, job := range append(cronJobs(t, "alarms.md"), cronJobs(t, "recipes.md")[0]) {
 			c.asCron(home, job).Ends(0)
 		}
+	}
+}
+
+func TestNoCrontabPrefersAUsersOldBinary(t *testing.T) {
+	t.Parallel()
+	c := newComputer(t)
+	home := t.TempDir()
+	for _, folder := range append([]string{localBin}, userFolders...) {
+		ok(t, os.MkdirAll(filepath.Join(home, folder), 0o700))
+		c.writePrograms(home, folder+"/blindpost", "echo "+folder+" >&2")
+	}
+	commands := slices.Concat(cronJobs(t, "recipes.md"), cronJobs(t, "alarms.md"), cronJobs(t, "notify.md"))
+	for _, command := range append(commands, cronTest()) {
+		c.asCron(home, command).Ends(0, localBin)
 	}
 }
 
