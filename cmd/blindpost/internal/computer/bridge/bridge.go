@@ -89,6 +89,9 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 	if c.queue && !c.Given("rate") {
 		c.perMinute = 0
 	}
+	if !c.printToken && !c.check {
+		cli.SurviveBrokenPipes()
+	}
 	c.dir = c.findDir()
 	token, err := c.token()
 	switch {

@@ -38,6 +38,7 @@ const shutdownGrace = 20 * time.Second
 
 // Run runs the relay until ctx ends.
 func Run(ctx context.Context, e cli.Env, args []string) int {
+	cli.SurviveBrokenPipes()
 	boundLaunchdLog(ctx, e)
 	v, err := parseSettings("serve", args, e.Stdout)
 	if errors.Is(err, flag.ErrHelp) {
