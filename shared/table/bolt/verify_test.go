@@ -3,6 +3,7 @@ package bolt
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"testing"
@@ -37,4 +38,22 @@ func TestVisit(t *testing.T) {
 			t.Errorf("the file has changed: %v", err)
 		}
 	})
+}
+
+func TestVerifyFileAgreesWithVerify(t *testing.T) {
+	damagedPages := newSample(t)
+	for id := range uint64(len(damagedPages.bytes)/samplePage - firstDataPage) {
+		clear(damagedPages.page(id + firstDataPage)[:samplePage])
+	}
+	for name, s := range map[string]sample{"whole": newSample(t), "empty": {}, "damaged": damagedPages} {
+		path := s.write(t)
+		want, wantErr := Verify(path)
+		f, err := os.Open(path)
+		noError(t, err)
+		_ = os.Remove(path) // Windows keeps the name of an open file
+		got, err := VerifyFile(f)
+		if got != want || (err == nil) != (name == "whole") || fmt.Sprint(errors.Unwrap(err)) != fmt.Sprint(errors.Unwrap(wantErr)) {
+			t.Errorf("%s: VerifyFile = %d, %v; want %d, %v", name, got, err, want, wantErr)
+		}
+	}
 }

@@ -62,18 +62,24 @@ func openChecked(path string, lockTimeout time.Duration) (*database, error) {
 	if err := db.isAt(path); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
-	m, err := checkLength(db.file)
-	if err == nil {
-		readAhead(db.file, m.size())
-		err = checkPages(db.file, m)
-	}
-	if _, ok := errors.AsType[*pageError](err); ok {
-		err = damaged(err)
-	}
-	if err != nil {
+	if err := checkFile(db.file); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
 	return db, nil
+}
+
+// checkFile checks the length and all pages of a file that nobody writes.
+func checkFile(f *os.File) error {
+	m, err := checkLength(f)
+	if err != nil {
+		return err
+	}
+	readAhead(f, m.size())
+	err = checkPages(f, m)
+	if _, ok := errors.AsType[*pageError](err); ok {
+		return damaged(err)
+	}
+	return err
 }
 
 // checkLength returns the file's current meta page, and fails if the file is shorter than that says.

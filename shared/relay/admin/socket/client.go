@@ -155,6 +155,15 @@ func create(path string) (*os.File, error) {
 	return os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 }
 
+var errChecksum = errors.New("the copy did not arrive intact: its SHA-256 is wrong. Try again, or take another backup")
+
+// copyAndHash is [io.Copy], and also returns the SHA-256 of what it has copied.
+func copyAndHash(to io.Writer, from io.Reader) (n int64, sum string, err error) {
+	h := newHash()
+	n, err = io.Copy(io.MultiWriter(to, h), from)
+	return n, hex.EncodeToString(h.Sum(nil)), err
+}
+
 // Place copies from into a new file, which appears atomically. want is the expected SHA-256, or ""
 // if it is unknown.
 func Place(path string, from io.Reader, want string, verify func(path string) error) (n int64, err error) {
@@ -174,16 +183,15 @@ func PlaceWith(path string, from io.Reader, want string, prepare func(*os.File),
 	}
 	defer func() { _ = os.Remove(part) }() // unless it was renamed
 	prepare(f)
-	sum := newHash()
-	n, err = io.Copy(io.MultiWriter(f, sum), from)
+	n, got, err := copyAndHash(f, from)
 	if err == nil {
 		err = f.Sync()
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
 		return 0, fmt.Errorf("failed to write %s: %w", part, err)
 	}
-	if got := hex.EncodeToString(sum.Sum(nil)); want != "" && got != want {
-		return 0, errors.New("the copy did not arrive intact: its SHA-256 is wrong. Try again, or take another backup")
+	if want != "" && got != want {
+		return 0, errChecksum
 	}
 	if err := verify(part); err != nil {
 		return 0, err

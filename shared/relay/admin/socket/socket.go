@@ -28,6 +28,9 @@ const Name = "admin.sock"
 // headerHash is the SHA-256 of a backup that follows.
 const headerHash = "Blindpost-Sha256"
 
+// temporaryCopy is the name pattern of a backup while it is in the data folder.
+const temporaryCopy = ".backup-*"
+
 // operation runs one admin command.
 type operation func(ctx context.Context, a *admin.Admin, r admin.Request) (any, error)
 
@@ -149,7 +152,7 @@ func backup(w http.ResponseWriter, r *http.Request, folder string, a *admin.Admi
 		fail(w, http.StatusBadRequest, "there is no database file")
 		return
 	}
-	f, err := os.CreateTemp(folder, ".backup-*")
+	f, err := os.CreateTemp(folder, temporaryCopy)
 	if err != nil {
 		refuse(w, log, "backup", err)
 		return

@@ -28,7 +28,8 @@ Without those it uses ./blindpost-data, or else the relay of "blindpost setup" o
 With --aws it manages a stack on AWS instead, with your AWS credentials.
 
 ID names a namespace, device or boat by its id, a unique prefix or a unique label.
-PEER names one of its members by its id or a unique prefix.`
+PEER names one of its members by its id or a unique prefix.
+FILE may be -, which means standard output for backup and standard input for restore.`
 
 // adminCommand is one of the commands of `blindpost admin`.
 type adminCommand struct {

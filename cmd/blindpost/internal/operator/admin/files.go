@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -28,6 +29,9 @@ func printCopied(call adminCall, c copyResult) error {
 }
 
 func adminBackup(ctx context.Context, call adminCall) error {
+	if call.file == standardStream {
+		return backupToStdout(ctx, call)
+	}
 	c := copyResult{File: call.file}
 	var err error
 	c.Bytes, err = call.client.Backup(ctx, call.file, func(path string) error {
@@ -42,10 +46,12 @@ func adminBackup(ctx context.Context, call adminCall) error {
 
 // adminRestore works directly on the files. It refuses a folder that has a database, so no relay
 // can be running there.
-func adminRestore(_ context.Context, call adminCall) error {
-	path := filepath.Join(call.folder, standalone.DatabaseFile)
-	if _, err := os.Lstat(path); err == nil {
-		return fmt.Errorf("there is a database in %s already, and nothing was written: stop the relay and move %s away first", call.folder, path)
+func adminRestore(ctx context.Context, call adminCall) error {
+	if call.file == standardStream {
+		return mentionDashFile(restoreFromStdin(ctx, call))
+	}
+	if err := call.checkNoDatabase(); err != nil {
+		return err
 	}
 	from, err := os.Open(call.file)
 	if err != nil {
@@ -59,15 +65,30 @@ func adminRestore(_ context.Context, call adminCall) error {
 	if sum == "" {
 		call.note("There is no checksum beside %s, so only its structure is checked.", call.file)
 	}
+	return call.restore(from, call.file, sum)
+}
+
+func (call adminCall) checkNoDatabase() error {
+	path := filepath.Join(call.folder, standalone.DatabaseFile)
+	if _, err := os.Lstat(path); err == nil {
+		return fmt.Errorf("there is a database in %s already, and nothing was written: stop the relay and move %s away first", call.folder, path)
+	}
+	return nil
+}
+
+// restore makes a backup the database of the data folder. name is what errors call the backup, and sum is its SHA-256,
+// or "" if that is unknown.
+func (call adminCall) restore(from io.Reader, name, sum string) error {
 	_, missing := os.Lstat(call.folder)
 	if err := os.MkdirAll(call.folder, fs.FileMode(0o700)); err != nil {
 		return fmt.Errorf("failed to create the data folder: %w", err)
 	}
-	c := copyResult{File: path}
+	c := copyResult{File: filepath.Join(call.folder, standalone.DatabaseFile)}
 	var ownership string
-	c.Bytes, err = socket.PlaceWith(path, from, sum, func(f *os.File) { ownership = keepOwner(f, call.folder) }, func(part string) error {
+	var err error
+	c.Bytes, err = socket.PlaceWith(c.File, from, sum, func(f *os.File) { ownership = keepOwner(f, call.folder) }, func(part string) error {
 		if c.Items, err = bolt.Verify(part); err != nil { // name the backup, because the temporary copy is about to be deleted
-			return errors.New(strings.ReplaceAll(err.Error(), part, call.file))
+			return errors.New(strings.ReplaceAll(err.Error(), part, name))
 		}
 		return nil
 	})
