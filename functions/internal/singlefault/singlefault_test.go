@@ -38,6 +38,8 @@ var scenarios = []scenario{
 	{name: "revocation-online", run: revocationOnline},
 	{name: "alarm", run: alarm},
 	{name: "agentknock-exchange", run: agentknockExchange},
+	{name: "agentknock-request-after-one-dial", run: requestAfterOneDial},
+	{name: "agentknock-request-before-one-dial", run: requestBeforeOneDial},
 	{name: "agentknock-deletion", run: agentknockDeletion},
 	{name: "aelos-command", run: aelosCommand},
 }

@@ -23,6 +23,25 @@ func (ob *outbox) wakeMissed(ctx context.Context, m *core.Member) error {
 	return ob.wakeForWaiting(ctx, m)
 }
 
+// upgradeCheckAfter is long enough for an upgrade to have succeeded or failed, however slow it is; see gateway.MayOpen.
+const upgradeCheckAfter = time.Minute
+
+// scheduleUpgradeCheck is called before a device joins with the connection c. It schedules a drain for later.
+//
+// Suppose that the function joins the device, and then dies or fails to send the job of the first drain. The connection
+// never opens, so no Disconnect follows, and a phone that sleeps does not dial again. It would count as draining, and get
+// no push until the sweep. The later drain finds the connection gone, and takes the device offline. On a connection that
+// has opened it is one more flush, which does no harm.
+//
+// The first drain cannot be sent this early in its place. If it ran before a slow join, it would take the connection
+// for a replaced one, and close it.
+func (rg *registry) scheduleUpgradeCheck(ctx context.Context, c *core.Conn) error {
+	if !rg.deps.Distributed {
+		return nil // one process ends the connection of a failed Connect itself
+	}
+	return rg.deps.Jobs.ScheduleDrain(ctx, c, rg.deps.Now().Add(upgradeCheckAfter))
+}
+
 // reloadDevice returns the device as it is after a client's frame has changed an exchange. In one
 // process the lock has kept it unchanged. On Lambda a drain may have ended meanwhile without seeing the
 // change. A handler that still saw the device as draining would leave its message to that drain.

@@ -228,6 +228,9 @@ func (rg *registry) connectDevice(ctx context.Context, c *core.Conn, r route, to
 		if err := s.put(c); err != nil {
 			return nil, err
 		}
+		if err := rg.scheduleUpgradeCheck(ctx, c); err != nil {
+			return nil, err
+		}
 		c.Admitted = true // the token in the upgrade is the whole handshake
 		_, err = rg.deps.Sessions.Join(ctx, c, core.Joining{Member: m})
 		if sometimes.True(errors.Is(err, table.ErrCondition), "agentknock: a device changed during its join") {
