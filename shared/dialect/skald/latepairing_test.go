@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/shared/dialect/skald"
 	"blindpost/shared/gateway"
 	"blindpost/shared/table"
 )
@@ -52,5 +53,40 @@ func TestPairingIsFinishedAfterItsChallengeHasTimedOut(t *testing.T) {
 		if got := d.got[d.phone.conn]; len(got) != 1 || got[0].GetAuthError().GetCode() != "challenge_timeout" {
 			t.Errorf("frame %q is answered with %v; want challenge_timeout", frameID, got)
 		}
+	}
+}
+
+// A function registers a phone that pairs again, and ends there. The operator suspends the namespace before the
+// queue repeats the frame. The token is used up by then, so the phone must still get its answer.
+func TestPairingIsFinishedAfterASuspension(t *testing.T) {
+	for name, closesWindow := range map[string]bool{"open window": false, "closed window": true} {
+		t.Run(name, func(t *testing.T) {
+			tbl := &losesAnswer{}
+			d := newTestRelayOver(t, func(inner table.Table) table.Table {
+				tbl.Table = inner
+				return tbl
+			}, 0)
+			old := d.phone.conn
+			d.connect(d.phone)
+			auth := d.auth(d.phone, 2, d.token)
+			tbl.lost = true
+			if _, err := d.r.Frame(t.Context(), gateway.FrameEvent{Conn: d.phone.conn, ID: "auth", Data: marshal(auth)}); err == nil {
+				t.Fatal("the first run has not failed")
+			}
+			tbl.lost = false
+			if closesWindow {
+				d.send(d.agent, pairingStop())
+			}
+			if err := d.r.Suspend(t.Context(), skald.Group(d.namespace()), true); err != nil {
+				t.Fatal(err)
+			}
+			d.deliver(d.phone, "auth", auth)
+			if got := d.got[d.phone.conn]; len(got) != 1 || got[0].GetAuthOk() == nil {
+				t.Errorf("the repeated Auth is answered with %v; want AuthOk", got)
+			}
+			if d.end[old] == 0 {
+				t.Error("the phone's old connection is open; want it closed")
+			}
+		})
 	}
 }

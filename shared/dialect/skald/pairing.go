@@ -55,6 +55,8 @@ func (pr *pairer) authPairing(ctx context.Context, c *core.Conn, a *skaldpb.Auth
 		return pr.refuse(ctx, c, rolePairing, codeRateLimited, over.Error())
 	case limit.IsFull(err):
 		return pr.refuse(ctx, c, rolePairing, codeRateLimited, noRoomText)
+	case errors.Is(err, errSuspended), errors.Is(err, errNoWindow) && root.Suspended:
+		return pr.refuse(ctx, c, rolePairing, codeRateLimited, suspendedText)
 	case errors.Is(err, errNoWindow):
 		return pr.refuse(ctx, c, rolePairing, codePairingClosed, errNoWindow.Error())
 	case err != nil:

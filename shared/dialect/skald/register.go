@@ -32,7 +32,7 @@ type registration struct {
 
 // register consumes the token, records the client as pending and queues a ClientPaired for the
 // agent, in one transaction: of two phones that race with one token, one is registered. It returns
-// errNoWindow if no window is open for this token.
+// errNoWindow if no window is open for this token, and errSuspended if one is but the namespace is suspended.
 //
 // A client that was a member starts over, even if it was authorised: its connection ends, and its
 // stored messages are dropped. They were encrypted with counters that both ends now reset.
@@ -42,7 +42,7 @@ func (pr *pairer) register(ctx context.Context, c *core.Conn, agent *core.Member
 		switch {
 		case err == nil:
 			return p, nil
-		case errors.Is(err, errNoWindow):
+		case errors.Is(err, errNoWindow), errors.Is(err, errSuspended):
 			return nil, err
 		case errors.Is(err, errUnfinishedList):
 			// A stored list may have this client's key from an earlier pairing. Applied after the registration, it
@@ -65,6 +65,7 @@ func pairedAgain(m *core.Member) bool {
 
 var (
 	errNoWindow       = errors.New("no pairing window is open for this token")
+	errSuspended      = errors.New(suspendedText)
 	errUnfinishedList = errors.New("a list is being applied")
 )
 
@@ -102,6 +103,11 @@ func (pr *pairer) tryRegister(ctx context.Context, c *core.Conn, agent *core.Mem
 	// unused if the agent has opened it again with the same token, and then only the client's item does.
 	if sometimes.True(isUsed(window) || registeredByFrame(c, root, m), "skald: an earlier run used the token") {
 		return pr.restoreRegistration(ctx, root, m)
+	}
+	// A suspension stops only a new registration. One that an earlier run has made must still be finished, because
+	// its token is used up.
+	if root.Suspended {
+		return nil, errSuspended
 	}
 	p, ops, err := pr.registerOps(c, root, m, key, a)
 	if err != nil {

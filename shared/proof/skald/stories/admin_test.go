@@ -163,6 +163,28 @@ func TestAdmin_Suspends(t *testing.T) {
 	})
 }
 
+// A suspended namespace takes no new phone. The token is not used up, so it works once the namespace is resumed.
+func TestAdmin_SuspendsPairing(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		h, agent := w.namespaceWith(0)
+		token := h.openWindow(agent, 300, 300)
+		if _, err := w.operator().Suspend(t.Context(), admin.Request{ID: id(h)}); err != nil {
+			t.Fatal(err)
+		}
+		w.Sleep(time.Minute)
+		phone := h.phone()
+		phone.dialPairing(token).wantRefusal("rate_limited")
+		phone.dialPairing([32]byte{1}).wantRefusal("rate_limited")
+		if _, err := w.operator().Resume(t.Context(), admin.Request{ID: id(h)}); err != nil {
+			t.Fatal(err)
+		}
+		agent = h.agent.connect()
+		agent.wantNothing()
+		phone.dialPairing(token).wantAuthOk(h)
+		agent.wantPaired(phone)
+	})
+}
+
 // Purged messages are not delivered, and they make room for later ones.
 func TestAdmin_Purges(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
