@@ -2,6 +2,7 @@ package costrun
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"slices"
 	"testing"
@@ -29,8 +30,13 @@ const (
 
 // waits are what a person waits for after idleBefore.
 type waits struct {
-	push time.Duration // from `ask` until the push leaves
-	card time.Duration // from the app's dial until it has the text of a long card
+	push        time.Duration // from `ask` until the push leaves, if the computer is connected
+	dialAndPush time.Duration // the same if its background process has ended, so that it connects first
+	card        time.Duration // from the app's dial until it has the text of a long card
+}
+
+func (w waits) String() string {
+	return fmt.Sprintf("push %v, or %v if the computer connects first; card %v", w.push, w.dialAndPush, w.card)
 }
 
 // After 20 idle minutes, the stack's tuning (more memory, early initialization and keep-warm calls) must make a push and
@@ -39,9 +45,12 @@ func TestFastWhenCold(t *testing.T) {
 	untuned := measureWaits(t, variant{timed: true, memory: smallMemory, lazy: true, cold: true})
 	notWarm := measureWaits(t, variant{timed: true, memory: tunedMemory, cold: true})
 	tuned := measureWaits(t, variant{timed: true, memory: tunedMemory})
-	t.Logf("256 MB, clients on demand, not kept warm: push %v, card %v", untuned.push, untuned.card)
-	t.Logf("the stack, if Lambda has just replaced its processes: push %v, card %v", notWarm.push, notWarm.card)
-	t.Logf("the stack: push %v, card %v", tuned.push, tuned.card)
+	t.Logf("256 MB, clients on demand, not kept warm: %v", untuned)
+	t.Logf("the stack, if Lambda has just replaced its processes: %v", notWarm)
+	t.Logf("the stack: %v", tuned)
+	if tuned.dialAndPush > time.Second {
+		t.Errorf("a computer that has to connect first waits %v for its push, want at most a second", tuned.dialAndPush)
+	}
 	if ratio := tuned.push.Seconds() / untuned.push.Seconds(); ratio > 0.3 {
 		t.Errorf("a push takes %.2f of the untuned time, want at most 0.3", ratio)
 	}
@@ -62,7 +71,7 @@ func measureWaits(t *testing.T, b variant) (median waits) {
 				}
 			}
 		})
-		var pushes, cards []time.Duration
+		var pushes, dialsAndPushes, cards []time.Duration
 		for range 3 {
 			idle()
 			asked := time.Now()
@@ -71,16 +80,51 @@ func measureWaits(t *testing.T, b variant) (median waits) {
 			pushes = append(pushes, s.provider.firstRequestAfter(t, asked).Sub(asked))
 			cards = append(cards, h.openCard(heard))
 		}
-		slices.Sort(pushes)
-		slices.Sort(cards)
-		median = waits{push: pushes[1], card: cards[1]}
 		h.end()
+		for range 3 {
+			idle()
+			asked := time.Now()
+			stop := h.restartAgent()
+			h.sendToPhone(h.phones[0], promptTitleBytes, false)
+			time.Sleep(time.Minute)
+			h.openCard(heard)
+			stop()
+			dialsAndPushes = append(dialsAndPushes, s.provider.firstRequestAfter(t, asked).Sub(asked))
+		}
+		slices.Sort(pushes)
+		slices.Sort(dialsAndPushes)
+		slices.Sort(cards)
+		median = waits{push: pushes[1], dialAndPush: dialsAndPushes[1], card: cards[1]}
 		time.Sleep(time.Minute)
 		if worst := s.log.problems(); worst != "" {
 			t.Errorf("logged: %s", worst)
 		}
 	})
 	return median
+}
+
+// restartAgent starts the agent again from its stored state, as `ask` does with a background process that has ended.
+func (h *household) restartAgent() (stop func()) {
+	agent, err := sk.NewAgent(h.config)
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	h.agent = agent
+	ctx, cancel := context.WithCancel(context.Background())
+	ended := make(chan error, 1)
+	go func() { ended <- agent.Run(ctx) }()
+	stop = func() {
+		cancel()
+		if err := <-ended; err != nil {
+			h.t.Errorf("the agent ended: %v", err)
+		}
+	}
+	connecting, cancelWait := context.WithTimeout(ctx, h.connectTimeout)
+	defer cancelWait()
+	if err := agent.WaitConnected(connecting); err != nil {
+		h.t.Errorf("the agent does not connect again: %v", err)
+	}
+	return stop
 }
 
 // idle waits for idleBefore, and then until the schedule is neither due nor just done.
