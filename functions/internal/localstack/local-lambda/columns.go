@@ -7,9 +7,9 @@ import (
 
 // The widths of the trace's columns. With the gaps between them, they fit a terminal of 80 columns.
 const (
-	triggerWidth  = 22
+	triggerWidth  = 26 // for "$default presence_request,"
 	functionWidth = 10
-	effectsWidth  = 44
+	effectsWidth  = 40
 )
 
 // formatRow aligns the columns of one invocation. A text that is too long continues in its own column.

@@ -14,6 +14,7 @@ import (
 	"blindpost/functions/internal/localstack"
 	"blindpost/functions/internal/wiring"
 	"blindpost/internal/transcript"
+	"blindpost/shared/dialect/skald/skaldpb"
 )
 
 func TestDemo(t *testing.T) {
@@ -24,7 +25,7 @@ func TestDemo(t *testing.T) {
 
 // unwrap joins the lines of each row's last column.
 func unwrap(trace string) string {
-	return regexp.MustCompile(`\n.{22} {14}`).ReplaceAllString(trace, " ")
+	return regexp.MustCompile(`\n.{26} {14}`).ReplaceAllString(trace, " ")
 }
 
 // wantDemo runs the demo, checks its trace, and returns what it has printed.
@@ -86,14 +87,24 @@ func TestRowOf(t *testing.T) {
 	}{
 		{[]events.SQSMessage{timer}, nil, leftTimer, ""},
 		{[]events.SQSMessage{timer}, nil, `{}`, ""},
-		{[]events.SQSMessage{timer}, nil, ``, "job skald.timeout       message     failed\n"},
-		{[]events.SQSMessage{timer, push}, nil, leftTimer, "job push                message     changed nothing\n"},
-		{[]events.SQSMessage{push}, nil, `{"batchItemFailures":[{"itemIdentifier":"push"}]}`, "job push                message     left 1 in the queue for later\n"},
-		{[]events.SQSMessage{push, timer}, effects{"closed": {"connection"}}, `{}`, "job push,               message     closed connection\njob skald.timeout\n"},
+		{[]events.SQSMessage{timer}, nil, ``, "job skald.timeout           message     failed\n"},
+		{[]events.SQSMessage{timer, push}, nil, leftTimer, "job push                    message     changed nothing\n"},
+		{[]events.SQSMessage{push}, nil, `{"batchItemFailures":[{"itemIdentifier":"push"}]}`, "job push                    message     left 1 in the queue for later\n"},
+		{[]events.SQSMessage{push, timer}, effects{"closed": {"connection"}}, `{}`, "job push,                   message     closed connection\njob skald.timeout\n"},
 	} {
 		i := &localstack.Invocation{Function: wiring.Message, Trigger: localstack.Queue, Batch: c.batch}
 		if got := rowOf(i, c.done, []byte(c.out), nil); got != c.want {
 			t.Errorf("rowOf(%s, %v, %s) = %q, want %q", describeTrigger(i.Trigger, c.batch), c.done, c.out, got, c.want)
+		}
+	}
+}
+
+func TestEachTypeOfFrameFitsItsColumn(t *testing.T) {
+	fields := new(skaldpb.RelayFrame).ProtoReflect().Descriptor().Fields()
+	for n := range fields.Len() {
+		trigger := "$default " + string(fields.Get(n).Name())
+		if row := formatRow(trigger, "message", "sent results"); strings.Count(row, "\n") != 1 {
+			t.Errorf("formatRow(%q) = %q, want one line", trigger, row)
 		}
 	}
 }
