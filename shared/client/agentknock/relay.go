@@ -29,7 +29,8 @@ type Relay struct {
 	TLS *tls.Config
 	// DialContext, if set, makes the connections.
 	DialContext func(ctx context.Context, network, addr string) (net.Conn, error)
-	// Header is added to every request.
+	// Header is added to every request. Its User-Agent names the application as one HTTP product, such as "app/1.2",
+	// and is sent as "app/1.2 agentknock/1.0.0". If it is not a valid product, only the library's product is sent.
 	Header http.Header
 	// Locate, if set, returns the URL of a WebSocket path.
 	Locate func(path string) string
@@ -39,9 +40,6 @@ type Relay struct {
 	once sync.Once
 	http *http.Client
 }
-
-// UserAgent is the User-Agent of the peers, for diagnostics.
-const UserAgent = "blindpost-peer/1.0.0 agentknock/1.0.0"
 
 func (r *Relay) client() *http.Client {
 	r.once.Do(func() {
@@ -63,7 +61,7 @@ func (r *Relay) header(token string) http.Header {
 	if h == nil {
 		h = make(http.Header)
 	}
-	h.Set("User-Agent", UserAgent)
+	h.Set("User-Agent", userAgent(h.Get("User-Agent")))
 	if token != "" {
 		h.Set("Authorization", "Bearer "+token)
 	}
