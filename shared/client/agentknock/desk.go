@@ -46,8 +46,20 @@ type DeskOptions struct {
 // Desk runs an Agentknock device, the phone that answers requests. Across reconnects it ignores duplicates of the
 // messages that it has accepted, and resends its responses until the relay has them.
 //
-// Responses are written in the order of the calls, without waiting for the relay's answers. Changes of a client's
-// state keep their order too, but [Desk.SetClientState] may wait before it writes one.
+// It writes responses, and changes of a client's state, by these rules:
+//
+//   - Changes, and the responses to their client, are written in the order of the calls, also after a reconnect. Only
+//     a retryable refusal alters that order: it moves what it refuses to the end. Later changes stay behind a refused
+//     change, and the responses that follow them stay behind them.
+//   - While there is a connection, [Desk.Respond] writes before it returns. Online or not, it releases the waiting
+//     changes of its client and the changes before them, and no others.
+//   - Otherwise a change waits for the relay's answers to the earlier changes. A suspension or revocation also waits
+//     for the answers to its client's earlier responses. It waits at most 5 s in all, counted from when there is a
+//     connection. If its context ends or the Desk stops, it is released at once, with the changes before it.
+//
+// API Gateway may swap a change that is released early with the frames around it. On AWS the client of such a
+// revocation may then miss the response before it, or get the one after it. To rule that out, respond to a client
+// only after its [Desk.SetClientState] has returned.
 type Desk struct {
 	reconnector
 	device *Device
@@ -228,6 +240,7 @@ func (d *Desk) Respond(clientID, requestID string, payload json.RawMessage) *Ans
 	d.mu.Lock()
 	d.putLast(&o.operation)
 	d.out = append(d.out, o)
+	d.releaseThrough(func(s *change) bool { return s.frame.ClientID == clientID })
 	d.mu.Unlock()
 	d.flush()
 	return &Answer{d, o}
@@ -254,10 +267,8 @@ func (a *Answer) until(ctx context.Context, what string, ok func() bool) error {
 	})
 }
 
-// SetClientState requests a state of a client and waits until the relay confirms it.
-//
-// It first waits up to 5 s for the relay's answer to the change before. A suspension or revocation also waits for
-// the answers to that client's responses. If ctx ends or the desk stops meanwhile, the change is written at once.
+// SetClientState requests a state of a client and waits until the relay confirms it. It may wait up to 5 s
+// before it writes the change, as [Desk] describes. The end of ctx does not withdraw the change.
 func (d *Desk) SetClientState(ctx context.Context, clientID, state string) error {
 	f := Frame{Type: SetClientState, ClientID: clientID, State: state}
 	s := &change{operation: operation{frame: f}, held: true}
@@ -266,7 +277,7 @@ func (d *Desk) SetClientState(ctx context.Context, clientID, state string) error
 	d.changes = append(d.changes, s)
 	d.mu.Unlock()
 	d.awaitTurn(ctx, s)
-	d.release(s)
+	d.release(func(other *change) bool { return other == s })
 	return d.until(ctx, "client_state", func() (bool, error) {
 		d.mu.Lock()
 		defer d.mu.Unlock()

@@ -7,13 +7,16 @@ import (
 	"time"
 )
 
-// A desk writes each response at once, without waiting for the relay's answer to the one before. It acknowledges a
-// request when OnMessage returns, and the relay then never delivers that request again. So if a program responded in
-// OnMessage and exited, a response that still waited for its turn would be lost.
+// The comment on Desk states the rules that this file implements. These are their reasons.
 //
-// A change of a client's state does wait for its turn, inside SetClientState, because API Gateway may reorder frames.
-// A revocation could overtake the client's last response. And a refusal names no client, so the refusal of a later
-// change would fail an earlier one.
+// A response never waits. The desk acknowledges a request when OnMessage returns, and the relay then never delivers
+// that request again. So if a program responded in OnMessage and exited, a response that still waited would be lost.
+//
+// A change waits because API Gateway may reorder frames. A revocation could overtake the client's last response. And
+// a refusal names no client, so the refusal of a later change would fail an earlier one.
+//
+// If a program revokes a client and then responds to it while the revocation still waits, the response would reach a
+// client that must not get it. So the response ends that wait, and is written behind the revocation.
 
 // turnTimeout is how long a change waits for answers. By then the relay has almost certainly handled the earlier
 // frames, and flow control may delay their answers for much longer than a revocation should wait.
@@ -27,26 +30,29 @@ type operation struct {
 	sends  int   // on all connections
 }
 
+func byTurn(a, b *operation) int { return cmp.Compare(a.turn, b.turn) }
+
 // putLast gives op the last turn. The caller holds d.mu.
 func (d *Desk) putLast(op *operation) {
 	d.lastTurn++
 	op.turn = d.lastTurn
 }
 
-// awaitTurn waits until the operations that s must not overtake have been written and answered, or ctx ends.
+// awaitTurn waits until s may be written. If ctx ends or the desk stops, it returns early and ignores the error, which
+// SetClientState meets again after it has written s.
 func (d *Desk) awaitTurn(ctx context.Context, s *change) {
-	await := func(ctx context.Context, blocks func(*operation) bool) {
-		// After an error s is written all the same, and SetClientState then meets that error again.
-		_ = d.until(ctx, "an answer", func() (bool, error) {
-			d.mu.Lock()
-			defer d.mu.Unlock()
-			return !s.held || !slices.ContainsFunc(d.ahead(s), blocks), nil
-		})
+	hasTurn := func() bool {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		return !s.held || len(d.ahead(s)) == 0
 	}
-	await(ctx, func(op *operation) bool { return op.sentOn == nil || op.sentOn != d.conn.Load() })
+	opens := d.Opens() // a connection may open and end before this goroutine sees it
+	_ = d.until(ctx, "a connection", func() (bool, error) {
+		return hasTurn() || d.conn.Load() != nil || d.Opens() > opens, nil
+	})
 	ctx, cancel := context.WithTimeout(ctx, turnTimeout)
 	defer cancel()
-	await(ctx, func(*operation) bool { return true })
+	_ = d.until(ctx, "an answer", func() (bool, error) { return hasTurn(), nil })
 }
 
 // ahead returns the unanswered operations that s must not overtake: the earlier changes, and unless s activates
@@ -63,26 +69,28 @@ func (d *Desk) ahead(s *change) (ops []*operation) {
 	return slices.DeleteFunc(ops, func(op *operation) bool { return op.turn >= s.turn })
 }
 
-// release writes s, and before it the earlier changes that are still held.
-func (d *Desk) release(s *change) {
-	d.mu.Lock()
-	for _, other := range d.changes {
-		if other.turn <= s.turn {
-			other.held = false
+// releaseThrough ends the wait of the last change that matches, and of all changes before it. The caller holds d.mu.
+func (d *Desk) releaseThrough(matches func(*change) bool) {
+	found := false
+	for _, s := range slices.Backward(d.changes) {
+		found = found || matches(s)
+		if found {
+			s.held = false
 		}
 	}
+}
+
+// release is releaseThrough for a caller without d.mu, and also writes the changes.
+func (d *Desk) release(matches func(*change) bool) {
+	d.mu.Lock()
+	d.releaseThrough(matches)
 	d.mu.Unlock()
 	d.flush()
 }
 
 // onStop writes the changes that still wait for their turn.
 func (d *Desk) onStop() {
-	d.mu.Lock()
-	for _, s := range d.changes {
-		s.held = false
-	}
-	d.mu.Unlock()
-	d.flush()
+	d.release(func(*change) bool { return true })
 }
 
 // onOpen repeats all unfinished operations on a new connection.
@@ -99,7 +107,6 @@ func (d *Desk) flush() {
 	defer func() { <-d.writing }()
 	if c := d.conn.Load(); c != nil {
 		sendOn(c, d.takeUnsent(c)...)
-		d.notify() // a change may wait for these writes
 	}
 }
 
@@ -125,7 +132,7 @@ func (d *Desk) takeUnsent(c *Conn) []Frame {
 			unsent = append(unsent, &o.operation)
 		}
 	}
-	slices.SortFunc(unsent, func(a, b *operation) int { return cmp.Compare(a.turn, b.turn) })
+	slices.SortFunc(unsent, byTurn)
 	var frames []Frame
 	for _, op := range unsent {
 		op.sentOn = c
@@ -136,18 +143,38 @@ func (d *Desk) takeUnsent(c *Conn) []Frame {
 }
 
 // postpone moves what a retryable error refuses behind the other operations. The desk reconnects at such an error, so
-// an operation that is refused again and again would hide the answers to all that follow it. Changes keep their
-// order, because the last one decides a client's state. The caller holds d.mu.
+// an operation that is refused again and again would hide the answers to all that follow it. The caller holds d.mu.
 func (d *Desk) postpone(refusal Frame) {
 	if refusal.RequestID == "" {
-		for _, s := range d.changes {
-			d.putLast(&s.operation)
-		}
+		d.postponeChanges()
 		return
 	}
 	for _, o := range d.out {
 		if o.frame.RequestID == refusal.RequestID {
 			d.putLast(&o.operation)
 		}
+	}
+}
+
+// postponeChanges moves the oldest change, which the relay has refused, to the end. The later changes move with it,
+// because the last one decides a client's state. If one of those revokes a client, a later response to that client
+// would now overtake it, so such responses move too. The caller holds d.mu.
+func (d *Desk) postponeChanges() {
+	if len(d.changes) == 0 {
+		return
+	}
+	var moved []*operation
+	for _, s := range d.changes {
+		moved = append(moved, &s.operation)
+	}
+	for _, o := range d.out {
+		precedes := func(s *change) bool { return s.frame.ClientID == o.frame.ClientID && s.turn < o.turn }
+		if slices.ContainsFunc(d.changes[1:], precedes) {
+			moved = append(moved, &o.operation)
+		}
+	}
+	slices.SortFunc(moved, byTurn)
+	for _, op := range moved {
+		d.putLast(op)
 	}
 }

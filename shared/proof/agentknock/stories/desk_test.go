@@ -25,11 +25,7 @@ func TestDeskThatExitsAfterCaughtUpLosesNoResponse(t *testing.T) {
 		env.Settle()
 
 		program := &remoteProgram{relay: env.at}
-		device := &knockpeer.Device{
-			ID:    env.device.ID,
-			Token: env.device.Token,
-			Relay: &knockpeer.Relay{URL: env.at.URL, Header: env.at.Header, DialContext: program.dial},
-		}
+		device := env.deviceThrough(program.dial)
 		var desk atomic.Pointer[knockpeer.Desk]
 		respond := func(in knockpeer.Incoming) { desk.Load().Respond(in.ClientID, in.RequestID, json.RawMessage(`2`)) }
 		desk.Store(device.Start(t.Context(), knockpeer.DeskOptions{OnMessage: respond}))
@@ -55,12 +51,7 @@ func TestDeskDeliversABurstAtOnce(t *testing.T) {
 		defer desk.Stop()
 		session := env.client.Start(t.Context(), knockpeer.SessionOptions{})
 		defer session.Stop()
-		var exchanges []*knockpeer.Exchange
-		for range burst {
-			x := session.Begin(newID(), json.RawMessage(`1`))
-			env.must(x.Delivered(env.stepContext()))
-			exchanges = append(exchanges, x)
-		}
+		exchanges := env.deliverRequests(session, burst)
 
 		start := time.Now()
 		var answers []*knockpeer.Answer
@@ -82,6 +73,107 @@ func TestDeskDeliversABurstAtOnce(t *testing.T) {
 			env.must(a.Received(ctx))
 		}
 	})
+}
+
+// An offline program responds, revokes the client, and responds to it again two seconds later.
+func TestDeskSendsNoResponseAheadOfARevocation(t *testing.T) {
+	withPairedRelay(t, func(t *testing.T, env *pairedRelay) {
+		var offline atomic.Bool
+		device := env.deviceThrough(func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if offline.Load() {
+				return nil, net.ErrClosed
+			}
+			return env.at.DialContext(ctx, network, addr)
+		})
+		desk := device.Start(t.Context(), knockpeer.DeskOptions{})
+		defer desk.Stop()
+		session := env.client.Start(t.Context(), knockpeer.SessionOptions{})
+		defer session.Stop()
+		first := session.Begin(newID(), json.RawMessage(`1`))
+		second := session.Begin(newID(), json.RawMessage(`1`))
+		env.must(first.Delivered(env.stepContext()))
+		env.must(second.Delivered(env.stepContext()))
+		offline.Store(true)
+		desk.Drop()
+		env.Settle()
+
+		desk.Respond(env.client.ID, first.ID(), json.RawMessage(`2`))
+		revoked := make(chan error, 1)
+		go func() { revoked <- desk.SetClientState(t.Context(), env.client.ID, "revoked") }()
+		time.Sleep(2 * time.Second)
+		desk.Respond(env.client.ID, second.ID(), json.RawMessage(`3`))
+		offline.Store(false)
+		env.must(<-revoked)
+		<-session.Done()
+
+		if got, err := first.Response(env.stepContext()); err != nil || string(got) != "2" {
+			t.Errorf("Response before the revocation = %s, %v, want 2", got, err)
+		}
+		if got, err := second.Response(env.stepContext()); err == nil {
+			t.Errorf("Response after the revocation = %s, want an error", got)
+		}
+	})
+}
+
+// Flow control delays the answers after a burst, so each revocation waits in vain for the one before.
+func TestDeskRevokesSeveralClientsSoonAfterABurst(t *testing.T) {
+	withPairedRelay(t, func(t *testing.T, env *pairedRelay) {
+		var clients []*knockpeer.Client
+		for range 6 {
+			env.Sleep(time.Minute) // pairings count towards the rate limit
+			client := env.newClient()
+			env.pair(client)
+			clients = append(clients, client)
+		}
+		env.Sleep(time.Minute)
+		var sessions []*knockpeer.Session
+		for _, client := range clients {
+			session := client.Start(t.Context(), knockpeer.SessionOptions{})
+			defer session.Stop()
+			sessions = append(sessions, session)
+		}
+		desk := env.device.Start(t.Context(), knockpeer.DeskOptions{})
+		defer desk.Stop()
+		asker := env.client.Start(t.Context(), knockpeer.SessionOptions{})
+		defer asker.Stop()
+		for _, x := range env.deliverRequests(asker, 50) {
+			desk.Respond(env.client.ID, x.ID(), json.RawMessage(`2`))
+		}
+
+		start := time.Now()
+		revoked := make(chan error, len(clients))
+		for _, client := range clients {
+			go func() { revoked <- desk.SetClientState(t.Context(), client.ID, "revoked") }()
+		}
+		for _, session := range sessions {
+			<-session.Done()
+		}
+		if took := time.Since(start); took > 6*time.Second {
+			t.Errorf("closing %d clients took %v of simulated time, want about 5s", len(clients), took)
+		}
+		for range clients {
+			env.must(<-revoked)
+		}
+	})
+}
+
+// deliverRequests begins n exchanges, and waits until the device has their requests.
+func (env *pairedRelay) deliverRequests(session *knockpeer.Session, n int) (exchanges []*knockpeer.Exchange) {
+	for range n {
+		x := session.Begin(newID(), json.RawMessage(`1`))
+		env.must(x.Delivered(env.stepContext()))
+		exchanges = append(exchanges, x)
+	}
+	return exchanges
+}
+
+// deviceThrough returns the paired device on another network, and without the published app's inbox.
+func (env *pairedRelay) deviceThrough(dial func(context.Context, string, string) (net.Conn, error)) *knockpeer.Device {
+	return &knockpeer.Device{
+		ID:    env.device.ID,
+		Token: env.device.Token,
+		Relay: &knockpeer.Relay{URL: env.at.URL, Header: env.at.Header, DialContext: dial},
+	}
 }
 
 // oneWay is the latency of a remoteProgram's network.
