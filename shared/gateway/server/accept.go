@@ -41,6 +41,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.serveHealth(w, r)
 		return
 	}
+	s.warnOfUntrustedProxy(r)
 	from := s.originOf(r)
 	switch {
 	case !from.secure:

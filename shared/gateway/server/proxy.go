@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+	"time"
 
 	"blindpost/shared/gateway"
 )
@@ -41,6 +42,25 @@ func (s *Server) warnIfNoForwardedFor(r *http.Request) {
 		s.silentProxy.Do(func() {
 			s.o.Logger.Warn("a trusted proxy sends no X-Forwarded-For, so all of its clients share the limits of one address: configure it to add the client's address", "proxy", r.RemoteAddr)
 		})
+	}
+}
+
+// warnOfUntrustedProxy logs the address of an untrusted peer that sends forwarded headers, once a minute. In a
+// container's network a proxy often connects from another address than its operator expects, and only the relay sees
+// which. Any client can send these headers, so the line must not simply advise trusting the address.
+func (s *Server) warnOfUntrustedProxy(r *http.Request) {
+	expectsProxy := len(s.o.TrustedProxies) > 0 && trialListenerOf(r) == nil
+	forwarded := r.Header.Get("X-Forwarded-Proto") != "" || r.Header.Get("X-Forwarded-For") != ""
+	if !expectsProxy || !forwarded {
+		return
+	}
+	peer := gateway.ParseAddr(r.RemoteAddr)
+	if !peer.IsValid() || s.trusts(peer) {
+		return
+	}
+	if s.untrustedProxy.Take(struct{}{}, time.Now(), 1, 1) {
+		s.o.Logger.Warn("ignored the X-Forwarded headers of a peer that is not in behind-proxy; anybody can send them, "+
+			"so add this address only if you know that it is your proxy's and that no client can connect from it", "peer", peer.String())
 	}
 }
 

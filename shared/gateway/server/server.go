@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"blindpost/internal/trylisten"
+	"blindpost/shared/base/rate"
 	"blindpost/shared/gateway"
 )
 
@@ -31,6 +32,7 @@ type Server struct {
 	// safe for concurrent use
 	conns           *registry
 	silentProxy     sync.Once
+	untrustedProxy  rate.Memory[struct{}] // limits the lines of warnOfUntrustedProxy
 	cutDetector     cutDetector
 	gate            *gate
 	connLimiter     *connLimiter
