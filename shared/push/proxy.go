@@ -50,7 +50,7 @@ func (e *proxyError) explain() (reason, advice string) {
 	status, refused := errors.AsType[tunnelRefusal](e.error)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](e.error)
 	switch {
-	case status == http.StatusProxyAuthRequired:
+	case status == http.StatusProxyAuthRequired, status == http.StatusUnauthorized: // Tinyproxy answers a wrong password with 401
 		return "the relay's proxy answers " + status.Error(), "check the user name and password of " + e.name
 	case status >= http.StatusInternalServerError:
 		return "the relay's proxy answers " + status.Error(), "check that " + e.name + " can reach the push service"

@@ -57,6 +57,7 @@ func TestFailuresOfTheProxy(t *testing.T) {
 	secure.StartTLS()
 	down := newServer(t, hangUp)
 	for _, tt := range []struct{ scheme, address, reason, advice string }{
+		{"http", answering(401), "the relay's proxy answers HTTP status 401 Unauthorized", "password"},
 		{"http", answering(403), "the relay's proxy answers HTTP status 403 Forbidden", "NO_PROXY"},
 		{"http", answering(407), "the relay's proxy answers HTTP status 407 Proxy Authentication Required", "password"},
 		{"http", answering(502), "the relay's proxy answers HTTP status 502 Bad Gateway", "can reach"},

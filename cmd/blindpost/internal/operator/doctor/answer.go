@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"bytes"
 	"crypto/tls"
 	"encoding/json"
 	"fmt"
@@ -26,6 +27,10 @@ type answer struct {
 	// fromRelay says that the relay has refused the handshake, so a proxy has let the request through.
 	fromRelay  bool
 	wantsLogin bool
+	// loops says that the response redirects to the URL that was requested.
+	loops bool
+	// plainToTLS says that a proxy has forwarded the request as plain HTTP to a port that serves TLS.
+	plainToTLS bool
 }
 
 // handshakeErrors are the codes with which the relay refuses a handshake. A proxy's errors may be JSON too.
@@ -44,8 +49,24 @@ func readAnswer(resp *http.Response) answer {
 	} else if to := resp.Header.Get("Location"); to != "" {
 		a.text += fmt.Sprintf(" (to %.200s)", terminal.SanitizeLine(to))
 	}
-	a.wantsLogin = wantsLogin(resp, body)
+	a.loops = redirectsToItself(resp)
+	a.wantsLogin = !a.loops && wantsLogin(resp, body)
+	a.plainToTLS = resp.StatusCode == http.StatusBadRequest && bytes.Contains(body, []byte(plainToTLSBody))
 	return a
+}
+
+// plainToTLSBody is what net/http answers, with status 400, to plain HTTP on a port that serves TLS.
+const plainToTLSBody = "Client sent an HTTP request to an HTTPS server"
+
+func redirectsToItself(resp *http.Response) bool {
+	to, err := resp.Location()
+	return err == nil && isRedirect(resp.StatusCode) && normalURL(to) == normalURL(resp.Request.URL)
+}
+
+// normalURL spells a URL in one way, so that two of them can be compared.
+func normalURL(u *url.URL) string {
+	host := strings.TrimSuffix(strings.ToLower(u.Host), ":443")
+	return httpScheme(u) + "://" + host + u.RequestURI()
 }
 
 // httpAnswer describes the answer of a server.
@@ -96,6 +117,12 @@ const (
 	clientCertificateAdvice = "A proxy in front of the relay asks for a client certificate, which apps and commands cannot give." +
 		exemptAdvice + "requirement."
 )
+
+const plainToTLSAdvice = "A proxy sends plain HTTP to a relay that serves TLS. Start the relay with --behind-proxy and the proxy's address, " +
+	"and without a certificate setting, so that it serves plain HTTP. Or make the proxy connect with HTTPS."
+
+const redirectLoopAdvice = "The URL redirects to itself, which is a loop. Usually a CDN sends plain HTTP to a proxy that redirects HTTP to HTTPS. " +
+	"Make the CDN connect with HTTPS. At Cloudflare, that is the encryption mode Full (strict) instead of Flexible."
 
 // proxyProtocolAdvice is for a connection that the relay has not understood from its first byte.
 const proxyProtocolAdvice = "If a load balancer sends the PROXY protocol, which the relay's log would say, turn that off."

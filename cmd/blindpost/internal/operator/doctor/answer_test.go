@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 )
@@ -62,6 +63,49 @@ func TestDoctorBehindALogin(t *testing.T) {
 		d := consult(t.Context(), t, "--relay", startServer(t, a.good(), answering(c.status, c.location, c.body)), "--ca", a.file)
 		if got := d.lastAdvice(); d.status != 1 || !strings.Contains(got, c.want) {
 			t.Errorf("after %d %s %.30q: status %d, advice %q; want 1 and %q", c.status, c.location, c.body, d.status, got, c.want)
+		}
+	}
+}
+
+func TestDoctorOnARedirectLoop(t *testing.T) {
+	a := newTestAuthority(t)
+	for _, c := range []struct {
+		status         int
+		origin, prefix string
+	}{
+		{301, "https://HOST", ""},
+		{308, "https://HOST", "/auth"}, // looks like the path of a login page
+		{302, "", ""},
+	} {
+		proxy := startServer(t, a.good(), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			answering(c.status, strings.Replace(c.origin, "HOST", r.Host, 1)+r.RequestURI, "")(w, r)
+		}))
+		d := consult(t.Context(), t, "--relay", proxy+c.prefix, "--ca", a.file)
+		d.want("HTTP, WebSocket", afterWebSocket, "loop")
+		if got := d.lastAdvice(); !strings.Contains(got, "loop") {
+			t.Errorf("after the redirect %+v: advice %q, want it to name the loop", c, got)
+		}
+	}
+}
+
+func TestWhichRedirectsAreLoops(t *testing.T) {
+	for location, want := range map[string]bool{
+		"https://relay.example/v1/ws":      true,
+		"https://Relay.Example:443/v1/ws":  true,
+		"wss://relay.example/v1/ws":        true,
+		"https://relay.example:8443/v1/ws": false,
+		"http://relay.example/v1/ws":       false,
+		"https://www.relay.example/v1/ws":  false,
+		"/v1/ws/":                          false,
+		"/v1/ws?login":                     false,
+		"":                                 false,
+	} {
+		w := httptest.NewRecorder()
+		answering(http.StatusMovedPermanently, location, "")(w, nil)
+		resp := w.Result()
+		resp.Request = httptest.NewRequest(http.MethodGet, "https://relay.example/v1/ws", nil)
+		if got := readAnswer(resp).loops; got != want {
+			t.Errorf("a redirect to %q is a loop: %t, want %t", location, got, want)
 		}
 	}
 }

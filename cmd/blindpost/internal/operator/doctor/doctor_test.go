@@ -255,7 +255,18 @@ func TestDoctorThroughAProxy(t *testing.T) {
 	})
 	t.Run("not trusted", func(t *testing.T) {
 		r := startDoctorRelay(t, func(c *standalone.Config) { c.Transport.TrustedProxies = trusting("192.0.2.1/32") })
-		consult(t.Context(), t, "--relay", proxy(t, r.addr), "--ca", a.file).want("WebSocket", afterWebSocket, "403", "tls_required", "--behind-proxy")
+		consult(t.Context(), t, "--relay", proxy(t, r.addr), "--ca", a.file).want("WebSocket", afterWebSocket, "403", "tls_required", "--behind-proxy", "relay's log")
+		if log := r.log.String(); !strings.Contains(log, "peer=127.0.0.1") {
+			t.Errorf("the relay's log is %s, want the proxy's address", log)
+		}
+	})
+	t.Run("to a relay that serves TLS", func(t *testing.T) {
+		r := startDoctorRelay(t, func(c *standalone.Config) { c.Transport.TLS = a.good() })
+		d := consult(t.Context(), t, "--relay", proxy(t, r.addr), "--ca", a.file)
+		d.want("HTTP, WebSocket", afterWebSocket, "400", "plain HTTP", "--behind-proxy")
+		if got := d.lastAdvice(); !strings.Contains(got, "--behind-proxy") || strings.Contains(got, "upgrade") {
+			t.Errorf("advice = %q, want --behind-proxy and no word of the upgrade", got)
+		}
 	})
 	t.Run("without a relay", func(t *testing.T) {
 		consult(t.Context(), t, "--relay", proxy(t, "127.0.0.1:1"), "--ca", a.file).want("HTTP, WebSocket", afterWebSocket, "502")

@@ -113,7 +113,7 @@ func tunnel(nc net.Conn, address string, user *url.Userinfo) error {
 func (d *doctor) proxyFailure(err error) check {
 	advice := "Is HTTPS_PROXY right, and is the proxy running? To connect without it, put the relay's host into NO_PROXY."
 	switch status, _ := errors.AsType[proxyRefusal](err); {
-	case status == http.StatusProxyAuthRequired:
+	case status == http.StatusProxyAuthRequired, status == http.StatusUnauthorized: // Tinyproxy answers a wrong password with 401
 		advice = "The proxy requires a user name and password: HTTPS_PROXY=http://USER:PASSWORD@" + d.proxy.Host
 	case status >= http.StatusInternalServerError:
 		advice = "The proxy cannot reach the relay. Is the relay running? Are its name and port right?"

@@ -67,6 +67,10 @@ func (d *doctor) healthAdvice(a answer) string {
 	switch {
 	case d.url.Scheme == "ws":
 		return useTLSAdvice
+	case a.plainToTLS:
+		return plainToTLSAdvice
+	case a.loops:
+		return redirectLoopAdvice
 	case a.wantsLogin:
 		return consequence + "A proxy in front of it asks for a login."
 	case d.lacksClientCertificate(a):
@@ -184,10 +188,14 @@ func (d *doctor) upgradeAdvice(a answer) string {
 	if d.onAPIGateway() && status >= http.StatusInternalServerError {
 		return "Read the log of functions/connect."
 	}
-	if a.wantsLogin {
+	switch {
+	case a.plainToTLS:
+		return plainToTLSAdvice
+	case a.loops:
+		return redirectLoopAdvice
+	case a.wantsLogin:
 		return loginAdvice
-	}
-	if d.lacksClientCertificate(a) {
+	case d.lacksClientCertificate(a):
 		return clientCertificateAdvice
 	}
 	const forwardedProto = "does the relay trust it (--behind-proxy), and does it set X-Forwarded-Proto?"
@@ -200,11 +208,15 @@ func (d *doctor) upgradeAdvice(a answer) string {
 		}
 		return "There is no relay at this path. Is this the right host? Does a proxy in front of the relay forward this path?"
 	case http.StatusForbidden:
-		if !a.fromRelay && !d.onAPIGateway() {
-			return "A proxy in front of the relay may want a login, or block this address." + exemptAdvice + "rule. " +
-				"If the proxy has no such rule: " + forwardedProto
+		advice := "If the relay is behind a proxy: " + forwardedProto
+		switch {
+		case d.onAPIGateway():
+			return advice
+		case a.fromRelay:
+			return advice + " The relay's log names the address of a proxy that it does not trust."
 		}
-		return "If the relay is behind a proxy: " + forwardedProto
+		return "A proxy in front of the relay may want a login, or block this address." + exemptAdvice + "rule. " +
+			"If the proxy has no such rule: " + forwardedProto
 	case http.StatusTooManyRequests:
 		return "This address has opened too many connections. Wait a minute. If many clients are affected, does the relay know the clients' addresses behind its proxy (--behind-proxy)?"
 	case http.StatusBadRequest:

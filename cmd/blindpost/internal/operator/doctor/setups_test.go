@@ -149,6 +149,7 @@ func TestDoctorThroughAForwardProxy(t *testing.T) {
 		{"HTTPS_PROXY=https://ana:hunter2@" + startForwardProxy(t, a.good(), r.addr), "relay.test", ""},
 		{"HTTPS_PROXY=https://ana:hunter2@" + startForwardProxy(t, other.good(), r.addr), "relay.test", "certificate"},
 		{"HTTPS_PROXY=http://" + plain, "relay.test", "requires a user name and password"},
+		{"HTTPS_PROXY=http://ana:hunter2@" + startServer(t, nil, answering(401, "", "")), "relay.test", "requires a user name and password"},
 		{"HTTPS_PROXY=http://ana:hunter2@" + plain, "relay.test:8443", "does not allow this host or port"},
 		{"HTTPS_PROXY=socks5://ana:hunter2@" + startListener(t, func(c net.Conn) { c.Close() }), "relay.test", "through the proxy"},
 	} {
