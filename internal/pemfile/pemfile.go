@@ -30,7 +30,7 @@ type File struct {
 func Read(path string) (*File, error) {
 	text, err := textfile.Read(path, textfile.MaxPEM)
 	if err != nil {
-		return nil, err
+		return nil, explainBrokenLink(err, path)
 	}
 	return parseText(path, string(text))
 }
