@@ -130,3 +130,16 @@ func TestStartScriptNeverChanges(t *testing.T) {
 		t.Errorf("start-1.js has the hash %s, but browsers keep the old one: add start-2.js instead", sum)
 	}
 }
+
+// Cloudflare's Rocket Loader rewrites a script unless it has this attribute, which must stand before src.
+func TestScriptsOptOutOfRocketLoader(t *testing.T) {
+	all, _ := appFiles(t)
+	served := httptest.NewRecorder()
+	App(AppOptions{}).ServeHTTP(served, httptest.NewRequest("GET", AppPath, nil))
+	for name, page := range map[string]string{"exported": string(all["index.html"]), "served": served.Body.String()} {
+		scripts := strings.Count(page, "<script")
+		if optedOut := strings.Count(page, `<script data-cfasync="false" `); scripts == 0 || optedOut != scripts {
+			t.Errorf("%d of the %s page's %d scripts begin with data-cfasync, want all", optedOut, name, scripts)
+		}
+	}
+}

@@ -53,7 +53,8 @@ func Handler(overview func(context.Context) (admin.Overview, error)) http.Handle
 // hashOf returns the content security policy hash of the page's only script or style element. A
 // browser hashes the text with Unix line ends.
 func hashOf(element string) string {
-	_, text, _ := strings.Cut(html, "<"+element+">")
+	_, text, _ := strings.Cut(html, "<"+element)
+	_, text, _ = strings.Cut(text, ">") // the end of the start tag, which may have attributes
 	text, _, _ = strings.Cut(text, "</"+element+">")
 	sum := sha256.Sum256([]byte(strings.ReplaceAll(text, "\r\n", "\n")))
 	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"

@@ -2,6 +2,8 @@ package page
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/base64"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -47,5 +49,21 @@ func TestAnswers(t *testing.T) {
 func TestPageStandsAlone(t *testing.T) {
 	if found := regexp.MustCompile(`://|\bsrc=|url\(|@import|HTML\b|document\.write`).FindString(html); found != "" {
 		t.Errorf("the page has %q", found)
+	}
+}
+
+// Cloudflare's Rocket Loader rewrites a script without data-cfasync, and a browser runs none without its hash.
+func TestScriptCanRun(t *testing.T) {
+	w := httptest.NewRecorder()
+	Handler(nil).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/", nil))
+	page := strings.ReplaceAll(w.Body.String(), "\r\n", "\n")
+	script := regexp.MustCompile(`(?s)<script data-cfasync="false">(.*?)</script>`).FindStringSubmatch(page)
+	if script == nil || strings.Count(page, "<script") != 1 {
+		t.Fatal("the page must have one script, with data-cfasync")
+	}
+	sum := sha256.Sum256([]byte(script[1]))
+	want := "script-src 'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "';"
+	if policy := w.Header().Get("Content-Security-Policy"); !strings.Contains(policy, want) {
+		t.Errorf("the policy is %q, want %s", policy, want)
 	}
 }
