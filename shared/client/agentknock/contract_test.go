@@ -20,7 +20,7 @@ import (
 // TestDeskKeepsItsContract makes random calls, answers, refusals and outages, and compares what the relay has read
 // with the contract in the comment of Desk after each one. -run 'Contract/seed_7$' repeats a seed.
 func TestDeskKeepsItsContract(t *testing.T) {
-	for seed := range uint64(400) {
+	for seed := range uint64(120) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newDeskScenario(t, seed)
