@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"golang.org/x/crypto/curve25519"
 	"golang.org/x/crypto/nacl/box"
 )
 
@@ -25,6 +26,25 @@ func GenerateKeyPair(random io.Reader) (KeyPair, error) {
 		return KeyPair{}, fmt.Errorf("failed to generate a key: %w", err)
 	}
 	return KeyPair{Public: *public, secret: *secret}, nil
+}
+
+// Secret returns the 32 bytes of the secret key, as libsodium has them. Save them where only their owner can read them,
+// and load them with [KeyPairFromSecret].
+func (k KeyPair) Secret() []byte { return k.secret[:] }
+
+// KeyPairFromSecret restores a key pair from the result of [KeyPair.Secret].
+func KeyPairFromSecret(secret []byte) (KeyPair, error) {
+	var k KeyPair
+	if len(secret) != len(k.secret) {
+		return KeyPair{}, fmt.Errorf("failed to load a key: it must have %d bytes, not %d", len(k.secret), len(secret))
+	}
+	copy(k.secret[:], secret)
+	public, err := curve25519.X25519(secret, curve25519.Basepoint)
+	if err != nil {
+		return KeyPair{}, fmt.Errorf("failed to load a key: %w", err)
+	}
+	k.Public = PublicKey(public)
+	return k, nil
 }
 
 const nonceSize = 24
