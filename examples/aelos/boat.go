@@ -1,0 +1,122 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"io"
+	"log"
+	"sync"
+	"time"
+
+	"blindpost/shared/client/aelos"
+)
+
+var errUnconfirmed = errors.New("the connection ended before the relay had confirmed the last snapshot")
+
+// boat samples its input while somebody watches, and discards it otherwise.
+type boat struct {
+	*aelos.Boat
+	log  *log.Logger
+	exit context.CancelCauseFunc
+
+	// mu guards what the goroutine of the input shares with that of the connection.
+	mu         sync.Mutex
+	viewers    int
+	sampler    aelos.Sampler
+	inputEnded bool
+
+	// allSent is set once all of the input has been sent, and confirming once the ping after it has been.
+	allSent, confirming bool
+}
+
+// publish runs a boat until the end of its input.
+func publish(ctx context.Context, r relay, keys aelos.KeyPair, viewers []aelos.PublicKey, input io.Reader) error {
+	ctx, exit := context.WithCancelCause(ctx)
+	defer exit(nil)
+	config := aelos.BoatConfig{Keys: keys, Apps: viewers, Random: rand.Reader}
+	b := &boat{Boat: aelos.NewBoat(config), log: r.log, exit: exit}
+	go func() { b.endInput(readDeltas(input, b.add, r.log)) }()
+	if err := r.stayConnected(ctx, b); !errors.Is(err, errFinished) {
+		return err
+	}
+	return nil
+}
+
+func (b *boat) add(r aelos.Reading) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.viewers == 0 {
+		return nil
+	}
+	return b.sampler.Add(r)
+}
+
+func (b *boat) endInput(err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.inputEnded = true
+	if err != nil {
+		b.exit(err)
+	} else if b.viewers == 0 {
+		b.exit(errFinished)
+	}
+}
+
+func (b *boat) onEvent(event aelos.Event) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch e := event.(type) {
+	case aelos.Welcomed:
+		b.log.Print("connected")
+	case aelos.Watched, aelos.Secured:
+		b.setViewers(len(b.Secured()))
+	case aelos.Rejected:
+		b.log.Printf("ignored viewer %v, whose public key may be missing: %v", e.Tag, e.Err)
+	case aelos.Ponged:
+		if b.confirming {
+			return errFinished
+		}
+	}
+	if b.inputEnded && b.viewers == 0 {
+		return errFinished
+	}
+	return nil
+}
+
+// setViewers needs b.mu.
+func (b *boat) setViewers(n int) {
+	if n != b.viewers {
+		b.log.Print("viewers: ", n)
+	}
+	b.viewers = n
+	if n == 0 {
+		b.sampler = aelos.Sampler{} // the next viewer must not get old readings
+	}
+}
+
+func (b *boat) onTick(now time.Time) ([]aelos.Message, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.viewers == 0 {
+		return nil, nil
+	}
+	if b.allSent {
+		// On API Gateway a close or a ping can overtake the frame just before it, and the relay drops the frames of a
+		// boat that has gone. So ping a window after the last snapshot, and close after the pong.
+		b.confirming = true
+		return []aelos.Message{aelos.PingMessage()}, nil
+	}
+	snapshot := b.sampler.Flush(now)
+	b.allSent = b.inputEnded && b.sampler.Len() == 0
+	return b.Publish(snapshot)
+}
+
+func (b *boat) onDisconnect() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.setViewers(0)
+	if b.inputEnded {
+		b.exit(errUnconfirmed)
+	}
+}
