@@ -16,7 +16,8 @@ import (
 
 const (
 	aelosOrg, aelosBoat = "harbour-club", "bianca"
-	aelosReading        = "4.2 m of water under the keel"
+	aelosPath           = "environment.depth.belowTransducer"
+	aelosDepth          = "4.2" // in metres
 	aelosArm            = "arm the anchor watch"
 	aelosArmed          = "the anchor watch is armed"
 )
@@ -91,7 +92,7 @@ func (d *aelosDemo) watch(ctx context.Context) (err error) {
 		return err
 	}
 	d.ana, d.anaEnd, err = d.view(ctx, 1, peer.ControllerClaims(aelosOrg, "ana", aelosBoat, time.Now().Add(time.Hour)))
-	return d.check(err, "Ana sees the instruments: %s", aelosReading)
+	return d.check(err, "Ana sees the instruments: %s m of water under the keel", aelosDepth)
 }
 
 // view connects the nth viewer, and returns when the boat has counted it and it has read a snapshot.
@@ -110,14 +111,33 @@ func (d *aelosDemo) view(ctx context.Context, n int, claims peer.Claims) (*peer.
 	if err != nil {
 		return nil, nil, err
 	}
-	snapshots, err := d.boat.Publish([]byte(aelosReading))
-	if err == nil {
-		err = d.boatEnd.send(ctx, snapshots...)
+	if err := d.publishDepth(ctx); err != nil {
+		return nil, nil, err
 	}
-	if err == nil {
-		_, err = e.read(ctx, aelosReading)
+	return v, e, awaitAelos(ctx, e, "a snapshot with the latest depth", hasLatestDepth)
+}
+
+// publishDepth sends the snapshot of a window in which the boat has measured the depth twice.
+func (d *aelosDemo) publishDepth(ctx context.Context) error {
+	var sampler peer.Sampler
+	for _, depth := range []string{"4.1", aelosDepth} {
+		if err := sampler.Add(peer.Reading{Path: aelosPath, Value: []byte(depth), Source: "sounder.SD"}); err != nil {
+			return err
+		}
 	}
-	return v, e, err
+	snapshots, err := d.boat.Publish(sampler.Flush(time.Now()))
+	if err != nil {
+		return err
+	}
+	return d.boatEnd.send(ctx, snapshots...)
+}
+
+func hasLatestDepth(r peer.Received) bool {
+	_, readings, err := peer.DecodeSnapshot(r.Plaintext)
+	if err != nil || len(readings) != 1 {
+		return false
+	}
+	return readings[0].Path == aelosPath && string(readings[0].Value) == aelosDepth
 }
 
 func (d *aelosDemo) command(ctx context.Context) error {
@@ -168,7 +188,7 @@ func (d *aelosDemo) search(ctx context.Context) error {
 	}
 	everything = append(everything, d.messages...)
 	_ = d.check(foundIn(everything, []byte(`"t":"hs1"`)), "the search works: it does find the handshakes, which the relay has to carry")
-	return d.check(notReadable(everything, []string{aelosReading, aelosArm, aelosArmed}), "none of the readings, commands and answers is there")
+	return d.check(notReadable(everything, []string{aelosPath, aelosArm, aelosArmed}), "none of the readings, commands and answers is there")
 }
 
 // connect dials the relay, and says hello with a token that is signed as the backend would.

@@ -28,7 +28,7 @@ func TestAelosDemoFindsFaults(t *testing.T) {
 		},
 		{
 			"a relay that logs what was said",
-			func(s *demoSettings) { s.tap = func(log io.Writer) { fmt.Fprintln(log, aelosReading) } },
+			func(s *demoSettings) { s.tap = func(log io.Writer) { fmt.Fprintln(log, aelosPath) } },
 			[]string{"readings, commands and answers is there"},
 		},
 	})
