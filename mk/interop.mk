@@ -4,7 +4,8 @@
 test-python: build local-lambda ## run the Python examples against the binary and the local stack; needs Python 3.9 or later
 	./.ci/python
 
-test-javascript: build local-lambda ## run the JavaScript examples of all three protocols against the binary, and Skald's against the local stack; needs Node 20 or later
+test-javascript: build local-lambda ## run the JavaScript examples of all three protocols against the binary, and Skald's against the local stack; check examples/aelos with Signal K's packages; needs Node 20.10 or later
+	$(GO) build -o bin/aelos ./examples/aelos
 	./.ci/javascript
 
 BROWSERS ?= chromium firefox-esr
