@@ -10,6 +10,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -62,18 +63,20 @@ func importable(t *testing.T, tr tree) []string {
 	}
 	var all []string
 	for _, p := range strings.Fields(out) {
-		if !strings.Contains(p+"/", "/internal/") {
+		if !isInternal(p) {
 			all = append(all, p[1:])
 		}
 	}
 	return all
 }
 
+func isInternal(path string) bool { return strings.Contains("/"+path+"/", "/internal/") }
+
 // api is the types of some packages of a module.
 type api struct {
 	fset     *gotoken.FileSet
 	packages map[string]*types.Package // by path, relative to the module
-	reached  map[string]*types.Package // with all that they import, by import path
+	reached  map[string]*types.Package // with the module's other packages whose types they use, by the same path
 }
 
 // loadAPI loads the named packages, or all that are importable.
@@ -92,12 +95,13 @@ func loadAPI(t *testing.T, tr tree, names []string) api {
 	if err != nil || len(loaded) == 0 {
 		t.Fatalf("%s: %d packages were loaded: %v", tr.name, len(loaded), err)
 	}
-	var reach func(*types.Package)
-	reach = func(p *types.Package) {
-		if a.reached[p.Path()] == nil {
-			a.reached[p.Path()] = p
+	var reach func(module string, p *types.Package)
+	reach = func(module string, p *types.Package) {
+		name, inModule := strings.CutPrefix(p.Path(), module+"/")
+		if inModule && a.reached[name] == nil {
+			a.reached[name] = p
 			for _, i := range p.Imports() {
-				reach(i)
+				reach(module, i)
 			}
 		}
 	}
@@ -106,34 +110,62 @@ func loadAPI(t *testing.T, tr tree, names []string) api {
 			t.Fatalf("%s: failed to load package %s: %v", tr.name, p.ID, p.Errors)
 		}
 		a.packages[strings.TrimPrefix(p.PkgPath, p.Module.Path+"/")] = p.Types
-		reach(p.Types)
+		reach(p.Module.Path, p.Types)
 	}
 	return a
 }
 
-// apiBreaks are the incompatible changes that apidiff finds.
+// apiBreaks are the incompatible changes that apidiff finds. It uses up both arguments, because merge changes their types.
 func apiBreaks(t *testing.T, old, now api) (breaks []string) {
 	t.Helper()
-	dir := t.TempDir()
+	var compared []string
 	for _, name := range slices.Sorted(maps.Keys(old.packages)) {
-		p := now.packages[name]
-		if p == nil {
+		if now.packages[name] == nil {
 			breaks = append(breaks, name+": the package is gone")
-			continue
+		} else {
+			compared = append(compared, name)
 		}
-		before := old.export(old.packages[name], filepath.Join(dir, "old"))
-		restore := undoMoves(old, now, p)
-		after := now.export(p, filepath.Join(dir, "new"))
-		restore()
-		out, err := current.run(filepath.Join(current.dir, ".tools", "apidiff"), "-incompatible", before, after)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for line := range strings.Lines(out) {
-			breaks = append(breaks, name+": "+strings.Trim(line, "- \n"))
+	}
+	before := old.export(old.merge(compared), filepath.Join(t.TempDir(), "old"))
+	after := now.export(now.merge(compared), filepath.Join(t.TempDir(), "new"))
+	exempt := notOffered(old, now)
+	out, err := current.run(filepath.Join(current.dir, ".tools", "apidiff"), "-incompatible", before, after)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(strings.ReplaceAll(out, exportedPrefix, "")) {
+		change := strings.Trim(line, "- \n")
+		if subject := changedName.FindStringSubmatch(change); subject == nil || !exempt[subject[1]] {
+			breaks = append(breaks, change)
 		}
 	}
 	return breaks
+}
+
+// changedName matches the type or other declaration with which a line of apidiff begins.
+var changedName = regexp.MustCompile(`^[(*]*([\w/-]+\.\w+)`)
+
+// notOffered returns the old and the new merged names of the types in the importable packages that a release did not
+// offer. The first release had such packages, and their types may have changed. Both arguments must have been merged.
+func notOffered(old, now api) map[string]bool {
+	names := map[string]bool{}
+	for path, p := range old.reached {
+		if old.packages[path] != nil || isInternal(path) {
+			continue
+		}
+		for _, name := range p.Scope().Names() {
+			names[path+"."+name] = true
+			if now.reached[path] == nil {
+				continue
+			}
+			if o, ok := now.reached[path].Scope().Lookup(name).(*types.TypeName); ok {
+				if target, ok := types.Unalias(o.Type()).(*types.Named); ok {
+					names[target.Obj().Name()] = true
+				}
+			}
+		}
+	}
+	return names
 }
 
 // export writes a package as `apidiff -w` does.
@@ -145,65 +177,47 @@ func (a api) export(p *types.Package, path string) string {
 	return path
 }
 
-// undoMoves puts each type that has moved and left an alias back into its old package, until restore
-// is called. apidiff compares types of different packages by name alone: it would report every such
-// move as a break, and would not look at the fields and methods of the moved type. A generic
-// type that has moved is still reported: apidiff cannot follow a generic alias.
-func undoMoves(old, now api, compared *types.Package) (restore func()) {
-	saved := map[*types.TypeName]types.TypeName{}
-	savedMethods := map[*types.Func]types.Func{}
-	rename := func(o *types.TypeName, p *types.Package, name string) {
+// exportedPrefix makes a name exported although it begins with the path of a package.
+const exportedPrefix = "Exported·"
+
+// merge moves the declarations of the module into one package, under names such as shared/relay.Options. Only what the
+// named packages export is exported there.
+//
+// apidiff compares a type of another package by its name alone. So it would miss a method that is added to an internal
+// interface with a public alias, and would report a type that has moved and left an alias. Within one package, it follows
+// aliases, fields and signatures to every type that a user can reach, and to no other. A generic type that has moved is
+// still reported, because apidiff cannot follow a generic alias.
+func (a api) merge(exporting []string) *types.Package {
+	merged := types.NewPackage("merged", "merged")
+	for path, p := range a.reached {
+		for _, name := range p.Scope().Names() {
+			newName := path + "." + name
+			if gotoken.IsExported(name) && slices.Contains(exporting, path) {
+				newName = exportedPrefix + newName
+			}
+			merged.Scope().Insert(move(p.Scope().Lookup(name), merged, newName))
+		}
+	}
+	return merged
+}
+
+// move returns o with another package and name. It changes a type's name in place, so that every use of the type follows.
+func move(o types.Object, to *types.Package, name string) types.Object {
+	switch o := o.(type) {
+	case *types.Const:
+		return types.NewConst(o.Pos(), to, name, o.Type(), o.Val())
+	case *types.Func:
+		return types.NewFunc(o.Pos(), to, name, o.Signature())
+	case *types.TypeName:
 		// The package is part of an unexported method's identity. The export data takes it from the receiver for a
 		// concrete method, but from the method itself in an interface.
 		for _, m := range interfaceMethods(o) {
-			savedMethods[m] = *m
-			*m = *types.NewFunc(m.Pos(), p, m.Name(), m.Signature())
+			*m = *types.NewFunc(m.Pos(), to, m.Name(), m.Signature())
 		}
-		saved[o] = *o
-		*o = *types.NewTypeName(o.Pos(), p, name, o.Type())
-	}
-	// The compared package comes first, in case two old types have become one.
-	for _, path := range slices.Concat([]string{compared.Path()}, slices.Sorted(maps.Keys(old.reached))) {
-		before := old.reached[path]
-		p := now.reached[path]
-		if before == nil {
-			continue
-		}
-		if p == nil {
-			for _, moved := range movedInternalTypes(before, now) {
-				rename(moved, before, moved.Name())
-			}
-			continue
-		}
-		for _, name := range before.Scope().Names() {
-			was, _ := before.Scope().Lookup(name).(*types.TypeName)
-			alias, _ := p.Scope().Lookup(name).(*types.TypeName)
-			if was == nil || was.IsAlias() || alias == nil || !alias.IsAlias() {
-				continue
-			}
-			target, ok := types.Unalias(alias.Type()).(*types.Named)
-			if !ok {
-				continue
-			}
-			moved := target.Obj()
-			_, done := saved[moved]
-			switch {
-			case done || moved.Pkg() == nil || moved.Pkg() == compared:
-			case p == compared:
-				rename(moved, p, "moved"+name) // apidiff follows an alias within a package
-			case !mentions(old.reached[compared.Path()], moved):
-				rename(alias, p, "alias"+name)
-				rename(moved, p, name)
-			}
-		}
-	}
-	return func() {
-		for o, was := range saved {
-			*o = was
-		}
-		for m, was := range savedMethods {
-			*m = was
-		}
+		*o = *types.NewTypeName(o.Pos(), to, name, o.Type())
+		return o
+	default:
+		return types.NewVar(o.Pos(), to, name, o.Type())
 	}
 }
 
@@ -214,32 +228,6 @@ func interfaceMethods(o *types.TypeName) []*types.Func {
 		return nil
 	}
 	return slices.Collect(declared.ExplicitMethods())
-}
-
-// movedInternalTypes are the types of an internal package that now has another internal path. They need no alias,
-// because no other module can name them.
-func movedInternalTypes(before *types.Package, now api) (moved []*types.TypeName) {
-	_, name, internal := strings.Cut(before.Path(), "/internal/")
-	for path, p := range now.reached {
-		if !internal || !strings.HasSuffix(path, "/internal/"+name) {
-			continue
-		}
-		for _, name := range before.Scope().Names() {
-			if o, ok := p.Scope().Lookup(name).(*types.TypeName); ok && !o.IsAlias() {
-				moved = append(moved, o)
-			}
-		}
-	}
-	return moved
-}
-
-// mentions reports whether an old package knew a type under its present name already. That name has
-// to stay when another old type has become an alias of it.
-func mentions(old *types.Package, o *types.TypeName) bool {
-	return slices.ContainsFunc(old.Imports(), func(p *types.Package) bool {
-		was, ok := p.Scope().Lookup(o.Name()).(*types.TypeName)
-		return ok && !was.IsAlias() && p.Path() == o.Pkg().Path()
-	})
 }
 
 // The check must report deliberate incompatibilities between two small modules, and accept a move with an
@@ -286,7 +274,50 @@ func TestCompatAPIPlanted(t *testing.T) {
 		"internal/leaf/leaf.go": "package leaf; type A int; type B string",
 	})
 	wantBreaks(t, apiBreaks(t, loadAPI(t, old, nil), loadAPI(t, now, nil)),
-		"gone: the package is gone", "a: Removed: removed", "Thinned.Field: removed", "Thinned: no longer implements Sealed",
-		"a: Iface.B: added", "b: Changed: changed", "c: Other: changed")
+		"gone: the package is gone", "a.Removed: removed", "a.Thinned.Field: removed", "a.Thinned: no longer implements a.Sealed",
+		"a.Iface.B: added", "b.Changed: changed", "c.Other: changed")
 	wantBreaks(t, unlisted(importable(t, now), importable(t, old)), "extra is a new importable package")
+}
+
+// The check must report a change of an internal type that another module can reach, and accept every other change there.
+func TestCompatAPIInternalPlanted(t *testing.T) {
+	t.Parallel()
+	const relay = `package relay; import "example.org/m/internal/core"
+		type Observer = core.Observer
+		type Member = core.Member
+		type Options = core.Before
+		func Open() *core.Handle { return nil }`
+	const core = `package core; import "example.org/m/internal/leaf"
+		type Observer interface{ Joined() }
+		type Member struct{ KeptFor int; Conn *leaf.Conn; Embedded; hidden Hidden }
+		type Embedded struct{ Promoted int }
+		type Before struct{ Kept int }
+		type Handle struct{}
+		func (*Handle) Close() {}
+		func (*Handle) Each(func(leaf.List[leaf.Item])) {}
+		type Hidden struct{ Private int }
+		type Unused interface{ Private() }
+		func Private() {}`
+	const leaf = `package leaf
+		type Conn struct{ Epoch int }
+		type List[T any] struct{ First T }
+		type Item struct{ Key int }`
+	module := func(changes ...string) api {
+		change := strings.NewReplacer(changes...).Replace
+		return loadAPI(t, writeTree(t, map[string]string{
+			"go.mod":                "module example.org/m\ngo 1.26\n",
+			"relay/relay.go":        change(relay),
+			"internal/core/core.go": change(core),
+			"internal/leaf/leaf.go": change(leaf),
+		}), nil)
+	}
+	now := module(
+		"Joined()", "Joined(); Counted()", "KeptFor", "Lifetime", "Epoch", "Generation", "Promoted int", "Promoted string",
+		"Close", "Stop", "First", "Head", "Key", "ID",
+		"Before", "After", "Kept int", "Kept, Added int", "Private", "Changed", // no other module can notice these
+	)
+	wantBreaks(t, apiBreaks(t, module(), now),
+		"core.Observer.Counted: added", "core.Member.KeptFor: removed", "leaf.Conn.Epoch: removed",
+		"core.Member.Promoted: changed", "core.Embedded.Promoted: changed",
+		"core.Handle).Close: removed", "First: removed", "leaf.Item.Key: removed")
 }
