@@ -68,7 +68,9 @@ func (al *alarms) fireStep(ctx context.Context, f firing) (done bool, _ error) {
 	}
 	agent := members[i]
 	if agent.Suspended { // it cannot check in, so its silence means nothing
-		return true, al.postpone(ctx, a, f.clock.deadlineAfter(maxGrace), al.revisionOp(a, table.Update))
+		change := al.newChange(a, table.Update)
+		change.schedule(f.clock.deadlineAfter(maxGrace))
+		return true, al.postpone(ctx, change)
 	}
 	return al.serveNextClient(ctx, f, a, agent, members)
 }
@@ -107,36 +109,36 @@ func (al *alarms) serveNextClient(ctx context.Context, f firing, a alarm, agent 
 // deposit stores a client's copy in its mailbox. The same transaction replaces the copy in the alarm by its seq.
 func (al *alarms) deposit(ctx context.Context, a alarm, agent, client *core.Member) error {
 	return al.mail.Deposit(ctx, agent, client, core.Frame{Data: a.copyFor(client)}, func(seq int64) table.Op {
-		op := al.revisionOp(a, table.Update)
-		op.Set[alarmStored+client.Lane] = table.Number(seq)
-		op.Set[alarmSilentSince] = a.attrs[alarmSetAt] // an agent that checks in before the last copy learns that it fired
-		op.Remove = []string{alarmCopy + client.Lane}
-		return op
+		change := al.newChange(a, table.Update)
+		change.set(alarmStored+client.Lane, table.Number(seq))
+		change.set(alarmSilentSince, a.attrs[alarmSetAt]) // an agent that checks in before the last copy learns that it fired
+		change.remove(alarmCopy + client.Lane)
+		return change.write
 	})
 }
 
-// postpone moves an alarm to a later time of the alarm clock, in one transaction with its update and further operations.
-func (al *alarms) postpone(ctx context.Context, a alarm, until time.Duration, update table.Op, more ...table.Op) error {
-	entry := a.schedule(update, until)
-	return al.deps.Table.Transact(ctx, slices.Concat(a.unschedule(), []table.Op{update, entry}, more))
+// postpone writes a change that has scheduled an alarm for a later time, and deletes the entry that was due.
+func (al *alarms) postpone(ctx context.Context, change *alarmChange) error {
+	return al.deps.Table.Transact(ctx, slices.Concat(change.before.unschedule(), change.ops()))
 }
 
 // awaitRoom puts off the copies whose mailboxes are full. Those that were stored begin to repeat meanwhile.
 func (al *alarms) awaitRoom(ctx context.Context, a alarm, clock alarmClock) error {
-	op := al.revisionOp(a, table.Update)
-	op.Remove = a.attrNames(alarmStored) // their delivery has begun, and the next firing must not start it again
-	repeats := a.scheduleFirstRepeats(op, clock.readingAt(al.deps.Now()))
-	return al.postpone(ctx, a, clock.up+fullMailboxDelay, op, repeats...)
+	change := al.newChange(a, table.Update)
+	change.schedule(clock.up + fullMailboxDelay)
+	change.startRinging(clock.readingAt(al.deps.Now()))
+	return al.postpone(ctx, change)
 }
 
 // endFiring reduces a fired alarm to what its agent is told on reconnecting, and schedules its repeats.
 func (al *alarms) endFiring(ctx context.Context, a alarm, clock alarmClock) error {
-	op := al.revisionOp(a, table.Update)
-	op.Set[alarmSilentSince] = a.attrs[alarmSetAt]
-	op.Set[alarmFiredAt] = table.Number(al.deps.Now().UnixMilli())
-	op.Remove = slices.Concat([]string{alarmEntry}, a.attrNames(alarmStored), a.attrNames(alarmCopy))
-	repeats := a.scheduleFirstRepeats(op, clock.readingAt(al.deps.Now()))
-	if err := al.deps.Table.Transact(ctx, slices.Concat(a.unschedule(), []table.Op{op}, repeats)); err != nil {
+	change := al.newChange(a, table.Update)
+	change.set(alarmSilentSince, a.attrs[alarmSetAt])
+	change.set(alarmFiredAt, table.Number(al.deps.Now().UnixMilli()))
+	change.remove(alarmEntry)
+	change.startRinging(clock.readingAt(al.deps.Now()))
+	change.remove(a.attrNames(alarmCopy)...) // their clients are no longer members
+	if err := al.deps.Table.Transact(ctx, slices.Concat(a.unschedule(), change.ops())); err != nil {
 		return err
 	}
 	al.deps.Log.InfoContext(ctx, "an alarm has fired", "namespace", core.ShortGroup(a.group))

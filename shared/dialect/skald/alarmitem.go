@@ -17,7 +17,7 @@ import (
 	"blindpost/shared/table"
 )
 
-// This file reads alarms, and makes the operations that write them.
+// This file reads alarms, and deletes their entries in the schedule and their copies. alarmchange.go writes them.
 //
 // An agent may check in while the sweeper fires its alarm. Both therefore write on condition of the alarm's revision, and
 // a write that moves the alarm in the schedule changes its entry there in the same transaction. So only one of the two
@@ -102,25 +102,6 @@ func (a alarm) deleteEntry(attribute string) table.Op {
 	return table.Op{Action: table.Delete, Key: table.Key{Partition: alarmPartition, Sort: a.attrs[attribute].Str()}}
 }
 
-// schedule returns the operation that adds the alarm to the schedule at due, a reading of the alarm
-// clock. It also records the entry's key in write.
-func (a alarm) schedule(write table.Op, due time.Duration) table.Op {
-	sort := entrySort(due) + "/" + write.Set[alarmRevision].Str()
-	write.Set[alarmEntry] = table.String(sort)
-	return table.Op{
-		Action: table.Put,
-		Key:    table.Key{Partition: alarmPartition, Sort: sort},
-		Set:    table.Attrs{entryGroup: table.String(a.group), entryAlarm: table.String(a.id)},
-	}
-}
-
-// revisionOp makes a Put or an Update of an alarm as it was read, with a new revision.
-func (al *alarms) revisionOp(a alarm, action table.Action) table.Op {
-	op := a.op(action)
-	op.Set = table.Attrs{alarmRevision: table.String(al.deps.NewID())}
-	return op
-}
-
 // find reads an alarm, which need not exist.
 func (al *alarms) find(ctx context.Context, group, id string) (alarm, error) {
 	a := alarm{group: group, id: id}
@@ -162,10 +143,11 @@ func (al *alarms) dropCopies(ctx context.Context, removed *core.Member) error {
 		if a.copyFor(removed) == nil {
 			continue
 		}
+		change := al.newChange(a, table.Update)
+		change.remove(alarmCopy + removed.Lane)
 		// No later write can bring the copy back, so any revision will do.
-		op := al.revisionOp(a, table.Update)
+		op := change.write
 		op.Conds = []table.Cond{table.IfExists()}
-		op.Remove = []string{alarmCopy + removed.Lane}
 		_, err := al.deps.Table.Write(ctx, op)
 		if sometimes.True(errors.Is(err, table.ErrCondition), "skald: an alarm went before its copy was deleted") {
 			continue // the agent has cancelled the alarm since it was listed, which deleted the copy too

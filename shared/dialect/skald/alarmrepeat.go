@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"blindpost/shared/base/sometimes"
@@ -57,52 +56,17 @@ func (a alarm) interval() time.Duration {
 }
 
 // addRepeatSettings adds to the Put of an alarm its interval, and the clients that get no repeats.
-func addRepeatSettings(put table.Op, ns namespaceView, set *skaldpb.Alarm) {
+func (c *alarmChange) addRepeatSettings(ns namespaceView, set *skaldpb.Alarm) {
 	if set.GetRepeatSeconds() == 0 {
 		return
 	}
-	put.Set[alarmInterval] = table.Number(int64(set.GetRepeatSeconds()))
+	c.set(alarmInterval, table.Number(int64(set.GetRepeatSeconds())))
 	for _, client := range ns.clients {
-		hasCopy := put.Set[alarmCopy+client.Lane].Raw() != nil
+		hasCopy := c.after().copyFor(client) != nil
 		isClient := func(key []byte) bool { return hex.EncodeToString(key) == client.Key }
 		if hasCopy && slices.ContainsFunc(set.GetRingOnce(), isClient) {
-			put.Set[alarmRingOnce+client.Lane] = table.Number(1)
+			c.set(alarmRingOnce+client.Lane, table.Number(1))
 		}
-	}
-}
-
-// scheduleFirstRepeats schedules the first repeat of each copy that has just been stored. now is a
-// reading of the alarm clock.
-func (a alarm) scheduleFirstRepeats(write table.Op, now time.Duration) (entries []table.Op) {
-	if a.interval() == 0 {
-		return nil
-	}
-	for _, name := range a.attrNames(alarmStored) {
-		lane := strings.TrimPrefix(name, alarmStored)
-		if a.attrs[alarmRingOnce+lane].Num() == 0 {
-			first := alarmRepeat{lane: lane, seq: a.attrs[name].Num(), number: 1, due: now + a.interval()}
-			entries = append(entries, a.scheduleRepeat(write, first))
-		}
-	}
-	return entries
-}
-
-// scheduleRepeat returns the operation that adds r to the schedule. It also records the new entry's key in
-// write, the caller's update of the alarm.
-func (a alarm) scheduleRepeat(write table.Op, r alarmRepeat) table.Op {
-	sort := entrySort(r.due-repeatLookahead) + "/" + write.Set[alarmRevision].Str() + "/" + r.lane
-	write.Set[alarmRepeatEntry+r.lane] = table.String(sort)
-	return table.Op{
-		Action: table.Put,
-		Key:    table.Key{Partition: alarmPartition, Sort: sort},
-		Set: table.Attrs{
-			entryGroup:  table.String(a.group),
-			entryAlarm:  table.String(a.id),
-			entryLane:   table.String(r.lane),
-			entrySeq:    table.Number(r.seq),
-			entryNumber: table.Number(r.number),
-			entryDue:    table.Number(r.due.Milliseconds()),
-		},
 	}
 }
 
@@ -123,16 +87,15 @@ func (al *alarms) repeat(ctx context.Context, clock alarmClock, entry table.Item
 	if err != nil {
 		return err
 	}
-	write := al.revisionOp(a, table.Update)
-	ops := []table.Op{deleteEntry}
+	change := al.newChange(a, table.Update)
 	if continues && r.number < maxRepeats {
 		r.number++
 		r.due = max(r.due, clock.readingAt(al.deps.Now())) + a.interval() // lost time is not made up for
-		ops = append(ops, a.scheduleRepeat(write, r))
+		change.scheduleRepeat(r)
 	} else {
-		write.Remove = []string{alarmRepeatEntry + r.lane}
+		change.remove(alarmRepeatEntry + r.lane)
 	}
-	err = al.deps.Table.Transact(ctx, append(ops, write))
+	err = al.deps.Table.Transact(ctx, slices.Concat([]table.Op{deleteEntry}, change.entries, []table.Op{change.write}))
 	if sometimes.True(errors.Is(err, table.ErrCondition), "skald: an alarm changed while it repeated") {
 		// The agent has checked in, or another sweeper has written the alarm. If the entry is still there, the next
 		// sweep continues.

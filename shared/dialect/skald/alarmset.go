@@ -28,51 +28,50 @@ func (d *Dialect) setAlarm(ctx context.Context, ns namespaceView, set *skaldpb.A
 	if bytes.Equal(old.attrs[alarmLabel].Raw(), set.GetLabel()) {
 		return d.alarmsAnswer(ns, old), nil
 	}
-	put := d.checkInOp(ns, old, set)
-	checks, err := addCopies(put, ns, set.GetCopies())
+	change := d.newCheckIn(ns, old, set)
+	checks, err := change.addCopies(ns, set.GetCopies())
 	if err != nil {
 		return outcome{}, err
 	}
 	if len(checks) == 0 { // no copy is for an authorised client
 		return failure(codeNotFound, "there is no such recipient in this namespace"), nil
 	}
-	addRepeatSettings(put, ns, set)
-	next := alarm{group: old.group, id: old.id, attrs: put.Set}
-	err = d.withinAlarmLimits(ctx, ns, old, next, func() error {
+	change.addRepeatSettings(ns, set)
+	err = d.withinAlarmLimits(ctx, ns, old, change.after(), func() error {
 		clock, err := d.alarms.readOrStartClock(ctx)
 		if err != nil {
 			return err
 		}
-		entry := next.schedule(put, clock.deadlineAfter(next.delay()))
-		return d.deps.Table.Transact(ctx, slices.Concat([]table.Op{put, entry, usesAlarmsOp(ns.conn)}, old.unscheduleAll(), checks))
+		change.schedule(clock.deadlineAfter(change.after().delay()))
+		return d.deps.Table.Transact(ctx, slices.Concat(change.ops(), []table.Op{usesAlarmsOp(ns.conn)}, old.unscheduleAll(), checks))
 	})
 	if errors.Is(err, errTooManyAlarms) {
 		return failure(codeQueueFull, err.Error()), nil
 	}
-	return d.alarmsAnswer(ns, next), err
+	return d.alarmsAnswer(ns, change.after()), err
 }
 
-// checkInOp returns the Put that replaces old, still without copies, repeats and its entry in the schedule.
-func (d *Dialect) checkInOp(ns namespaceView, old alarm, set *skaldpb.Alarm) table.Op {
-	put := d.alarms.revisionOp(old, table.Put)
-	put.Set[core.AttrGeneration] = table.String(ns.agent.Generation)
-	put.Set[alarmLabel] = table.Bytes(set.GetLabel())
-	put.Set[alarmDelay] = table.Number(int64(set.GetDelaySeconds()))
-	put.Set[alarmSetAt] = table.Number(d.deps.Now().UnixMilli())
+// newCheckIn begins the Put that replaces old, still without copies, repeats and its entry in the schedule.
+func (d *Dialect) newCheckIn(ns namespaceView, old alarm, set *skaldpb.Alarm) *alarmChange {
+	change := d.alarms.newChange(old, table.Put)
+	change.set(core.AttrGeneration, table.String(ns.agent.Generation))
+	change.set(alarmLabel, table.Bytes(set.GetLabel()))
+	change.set(alarmDelay, table.Number(int64(set.GetDelaySeconds())))
+	change.set(alarmSetAt, table.Number(d.deps.Now().UnixMilli()))
 	// An alarm fires, its agent comes back and checks in, and crashes before it has told its clients that it is back.
 	// It must learn again that the alarm had fired, so that stays on record until a check-in names the same time.
 	since := old.attrs[alarmSilentSince]
 	hasFired := since.Num() != 0
 	if hasFired && uint64(since.Num()) != set.GetSilentSinceMs() {
-		put.Set[alarmSilentSince] = since
+		change.set(alarmSilentSince, since)
 	}
-	return put
+	return change
 }
 
-// addCopies adds the copies for authorised clients to put. It returns the operations that check that those are still
+// addCopies adds the copies for authorised clients. It returns the operations that check that those are still
 // members. A client could be revoked between the read and this write, and a revocation deletes only the copies that
 // were written before it.
-func addCopies(put table.Op, ns namespaceView, copies []*skaldpb.Message) (checks []table.Op, _ error) {
+func (c *alarmChange) addCopies(ns namespaceView, copies []*skaldpb.Message) (checks []table.Op, _ error) {
 	for _, client := range ns.clients {
 		i := slices.IndexFunc(copies, func(m *skaldpb.Message) bool { return hex.EncodeToString(m.GetPeer()) == client.Key })
 		if i < 0 {
@@ -83,7 +82,7 @@ func addCopies(put table.Op, ns namespaceView, copies []*skaldpb.Message) (check
 		if err != nil {
 			return nil, err
 		}
-		put.Set[alarmCopy+client.Lane] = table.Bytes(f.Data)
+		c.set(alarmCopy+client.Lane, table.Bytes(f.Data))
 		checks = append(checks, client.CheckOp())
 	}
 	return checks, nil

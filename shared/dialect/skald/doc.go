@@ -38,9 +38,9 @@
 //   - Messages: message.go hands them to package mailbox, live.go is a faster way for most live ones, and
 //     push.go makes their pushes. presence.go says who is online.
 //   - Acknowledged delivery: envelope.go, and entry.go for the entries of an envelope.
-//   - Alarms: alarmcommand.go and alarmset.go handle the agent's commands, and alarmitem.go stores an alarm.
-//     alarmclock.go measures its delay, alarmsweep.go finds those that are due, alarmfire.go fires them, and
-//     alarmrepeat.go pushes them again.
+//   - Alarms: alarmcommand.go and alarmset.go handle the agent's commands. alarmitem.go reads an alarm, and
+//     alarmchange.go writes it and lists the states of its copies. alarmclock.go measures its delay, alarmsweep.go
+//     finds those that are due, alarmfire.go fires them, and alarmrepeat.go pushes them again.
 //   - Other extensions: clientstates.go, webpush.go, closenotice.go and forget.go.
 //   - For the operator: operate.go and quota.go. member.go is what package pipe needs to know of members.
 package skald
