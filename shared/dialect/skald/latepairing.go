@@ -32,11 +32,11 @@ func (pr *pairer) finishLatePairing(ctx context.Context, c *core.Conn, frame []b
 	}
 	defer release()
 	p, err := pr.findRegistrationByFrame(ctx, c, root, key)
-	if errors.Is(err, errNoWindow) {
-		return nil // the frame is simply late
-	}
 	if err != nil {
 		return err
+	}
+	if p == nil {
+		return nil // the frame is simply late
 	}
 	noAnswer := func() error { return nil } // the caller refuses the frame
 	err = pr.finishPairing(ctx, group, p, noAnswer)

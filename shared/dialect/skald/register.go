@@ -93,7 +93,12 @@ func (pr *pairer) tryRegister(ctx context.Context, c *core.Conn, agent *core.Mem
 		return nil, err
 	}
 	if !found || !pr.acceptsToken(window, root, c, hash[:]) {
-		return pr.findRegistrationByFrame(ctx, c, root, key)
+		// An earlier run may have registered the client and died, and the agent, told of the client, has closed the window.
+		earlier, err := pr.findRegistrationByFrame(ctx, c, root, key)
+		if err == nil && earlier == nil {
+			return nil, errNoWindow
+		}
+		return earlier, err
 	}
 	m, err := pr.deps.Members.Get(ctx, root.Group, key)
 	if err != nil {
@@ -126,12 +131,11 @@ func (pr *pairer) tryRegister(ctx context.Context, c *core.Conn, agent *core.Mem
 	return p, pr.deps.Table.Transact(ctx, append(ops, useTokenOp(windowKey, c, hash[:])))
 }
 
-// findRegistrationByFrame handles a frame that finds no open window. An earlier run may have registered the client
-// and died, and the agent, told of the client, has closed the window. It returns the registration of that run, or
-// errNoWindow if there was none.
+// findRegistrationByFrame returns the registration that an earlier run of the frame that c is handling has made, or nil
+// if there is none.
 func (pr *pairer) findRegistrationByFrame(ctx context.Context, c *core.Conn, agent *core.Member, key string) (*registration, error) {
 	if !mayBeRedelivered(c) {
-		return nil, errNoWindow
+		return nil, nil
 	}
 	m, err := pr.deps.Members.Get(ctx, agent.Group, key)
 	if err != nil {
@@ -140,7 +144,7 @@ func (pr *pairer) findRegistrationByFrame(ctx context.Context, c *core.Conn, age
 	if sometimes.True(registeredByFrame(c, agent, m), "skald: a pairing comes again after its window") {
 		return pr.restoreRegistration(ctx, agent, m)
 	}
-	return nil, errNoWindow
+	return nil, nil
 }
 
 // registeredByFrame reports whether an earlier run of the frame that c is handling has registered m, which may be nil.
