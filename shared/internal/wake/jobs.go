@@ -27,7 +27,7 @@ type PushBody struct {
 	Conn gateway.Conn `json:"c,omitempty"`
 	// Paced says that the job has waited for the wake interval, or need not, so it may send a wake at once; see pace.go.
 	Paced bool `json:"w,omitempty"`
-	// Tries counts the failed attempts. It is also raised to make the next attempt a wake; see mayHaveContent.
+	// Tries counts the failed attempts. It also decides whether the next attempt is a wake; see withoutContent.
 	Tries int `json:"n,omitempty"`
 	// Unanswered counts the failed attempts that may have reached the phone.
 	Unanswered int `json:"r,omitempty"`

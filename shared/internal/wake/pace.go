@@ -78,10 +78,8 @@ func asPacedWake(b PushBody) PushBody {
 		b.Message = nil
 		b.Seq = anySeq
 	}
-	b.Tries = min(b.Tries, contentTries)
-	b.Unanswered = 0
 	b.Began = 0
-	return b
+	return b.withShortPauses()
 }
 
 // clearPending records that the job of the wake that was scheduled for due has run. The time alone would not show
@@ -116,9 +114,8 @@ func (w *Waker) PushAfterCrash(ctx context.Context, m *core.Member, seq int64) e
 	}
 	// The item says that a wake is pending, but its job has died with the process. Messages that arrive before it is
 	// due rely on it and request no wake, so its job must be sent again too.
-	b.Tries = contentTries // makes it a wake
 	b.Due = wakeAt(m).UnixMilli()
-	return w.jobs.Send(ctx, b, due)
+	return w.jobs.Send(ctx, b.withoutContent(), due)
 }
 
 // notPending is the argument of wakeOp and recordWake for a wake whose job is running, or has run.

@@ -56,13 +56,13 @@ func planRetry(b PushBody, n push.Notification, outcome error) retryPlan {
 	next := b.withoutRepeat()
 	next.Tries++
 	next.Paced = n.Kind == push.Wake // a wake has had its turn in the wake interval, so its retry needs no new one
-	// This is decided before an invalid push raises Tries below, because a rejection is no sign of an outage.
+	// This is decided before an invalid push loses its content below, because a rejection is no sign of an outage.
 	outOfTries := !next.mayHaveContent()
 	wait := max(push.AfterOf(outcome), backoff.After(next.Tries, firstRetry, b.longestRetry()))
 
 	switch f, ok := errors.AsType[*push.Failure](outcome); {
 	case ok && f.Cause == push.Invalid:
-		next.Tries = max(next.Tries, b.triesWithContent()) // the next attempt is a wake, which is smaller and may be accepted
+		next = next.withoutContent() // a wake is smaller, and may be accepted
 		if n.Kind == push.Wake {
 			wait = max(wait, invalidRetry)
 		}
@@ -88,6 +88,21 @@ func planRetry(b PushBody, n push.Notification, outcome error) retryPlan {
 
 // mayHaveContent reports whether the job has tries with content left. Otherwise it sends a wake.
 func (b PushBody) mayHaveContent() bool { return b.Tries < b.triesWithContent() }
+
+// withoutContent returns b as a job that sends a wake. The job's JSON has no field for that, so its remaining tries
+// with content count as used.
+func (b PushBody) withoutContent() PushBody {
+	b.Tries = max(b.Tries, b.triesWithContent())
+	return b
+}
+
+// withShortPauses returns b without the failures that have made its pauses long, and with all unanswered attempts left.
+// It keeps up to contentTries failures, so that a wake stays a wake. b must have no hints, for which those are too few.
+func (b PushBody) withShortPauses() PushBody {
+	b.Tries = min(b.Tries, contentTries)
+	b.Unanswered = 0
+	return b
+}
 
 func (b PushBody) triesWithContent() int {
 	if b.isHinted() {

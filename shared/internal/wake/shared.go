@@ -85,8 +85,7 @@ func (w *Waker) scheduleSharedWake(ctx context.Context, m *core.Member, b PushBo
 // content for hours. When it then replaces the wake of an urgent message from a minute ago, that message would
 // otherwise wait for the old push's pause of two hours, and get only the attempts that the old push has left.
 func restarted(b PushBody) PushBody {
-	b.Tries = contentTries
-	b.Unanswered = 0
+	b = b.withoutContent().withShortPauses()
 	b.TakeoverWait = b.RetryAfter
 	b.Paced = false
 	return b
