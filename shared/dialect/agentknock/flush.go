@@ -13,6 +13,23 @@ import (
 
 // A flush posts what waits for a device, as far as the window of its connection allows (window.go). It runs when the
 // device connects (drain.go), when an ack frees a slot, and from a timer when slots time out.
+//
+// The flags of a message's slot (outstanding) say what a flush does with that message:
+//
+//	slot          meaning                                  what a flush does
+//	none          The message has not been posted on this  It reserves an Unsure slot and posts the message, if that
+//	              connection.                              fits and no earlier message is blocked.
+//	Unsure        The slot is reserved, but its handler    The flush that has posted the message clears the flag in
+//	              may be slow to post, or may have died.   its next round. Any other flush posts a copy.
+//	without flag  The message waits for its ack.           Nothing.
+//	Repeat        A handler wanted to post a copy, and     It posts the copy if that fits, and the slot is then Unsure.
+//	              found no room.
+//	Late          The ack is overdue, so the slot takes    It deprioritizes the exchange in the table, and sets Noted.
+//	              no room in the window.
+//	Late, Noted   The exchange is deprioritized.           Nothing.
+//
+// A late slot can also be Unsure or Repeat. A copy takes a slot of its own, as a control frame does. In every state the
+// message's ack deletes the slot. So does a flush, if the slot is older than ackTimeout and its message no longer waits.
 
 // flush posts the waiting control frames, then the messages in the order of acceptance, then the deprioritized ones.
 // When nothing is left, it finishes the drain. The device is locked.
