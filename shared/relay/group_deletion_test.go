@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"blindpost/shared/proof/reach"
@@ -84,16 +85,18 @@ func TestForgetGoesOnUntilAllAreClosed(t *testing.T) {
 }
 
 func TestForgetGivesUpInTheEnd(t *testing.T) {
-	h := newPairedRelay(t)
-	tries := 0
-	h.table.Before = func(s relay.Step) error {
-		if s.Read || tries > 100 {
-			return nil
+	synctest.Test(t, func(t *testing.T) { // the attempts pause between them
+		h := newPairedRelay(t)
+		tries := 0
+		h.table.Before = func(s relay.Step) error {
+			if s.Read || tries > 100 {
+				return nil
+			}
+			tries++
+			return table.ErrCondition
 		}
-		tries++
-		return table.ErrCondition
-	}
-	want(t, "busy", errors.Is(h.operator().ForgetGroup(h.ctx, group), table.ErrBusy), true)
+		want(t, "busy", errors.Is(h.operator().ForgetGroup(h.ctx, group), table.ErrBusy), true)
+	})
 }
 
 func TestCleaningSparesWhatLives(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -45,7 +46,10 @@ func distributed(o *relay.Options) {
 // inBothModes runs a test against the single binary, and against Lambda, whose front cannot confirm delivery.
 func inBothModes(t *testing.T, test func(t *testing.T, s *testRelay)) {
 	t.Run("one process", func(t *testing.T) { test(t, begin(t)) })
-	t.Run("functions", func(t *testing.T) { test(t, begin(t, distributed)) })
+	t.Run("functions", func(t *testing.T) {
+		// On Lambda a connection may wait for seconds for the end of the one that it has replaced.
+		synctest.Test(t, func(t *testing.T) { test(t, begin(t, distributed)) })
+	})
 }
 
 // begin makes a testRelay, and checks its consistency when the test ends.
