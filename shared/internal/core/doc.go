@@ -99,4 +99,11 @@
 //
 // In one process no event is redelivered after a crash. All connections die with the process, and
 // [Recovery] takes their members offline at the next start.
+//
+// # Tests
+//
+// Most tests of this package are in shared/relay, where they share one test relay with those of the mailbox and wake.
+// This command, from the repository's root, runs them and shows how much of this package they cover:
+//
+//	go test -coverpkg ./shared/internal/core ./shared/relay
 package core

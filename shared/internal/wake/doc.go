@@ -30,4 +30,11 @@
 //     and by activity on Lambda (lambda.go).
 //   - status.go records and reports whether a member can be pushed to.
 //   - tracked.go records which of the messages that a sender asks about were pushed.
+//
+// # Tests
+//
+// Most tests of this package are in shared/relay, where they share one test relay with those of the core and the mailbox.
+// This command, from the repository's root, runs them and shows how much of this package they cover:
+//
+//	go test -coverpkg ./shared/internal/wake ./shared/relay
 package wake

@@ -97,4 +97,11 @@
 //	pushes         push.go, repeat.go
 //	other entries  notice.go, deposit.go
 //	operating      admin.go, check.go, deliverylog.go
+//
+// # Tests
+//
+// Most tests of this package are in shared/relay, where they share one test relay with those of the core and wake.
+// This command, from the repository's root, runs them and shows how much of this package they cover:
+//
+//	go test -coverpkg ./shared/relay/mailbox ./shared/relay
 package mailbox
