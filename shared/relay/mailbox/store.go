@@ -88,9 +88,13 @@ func (ac *acceptor) store(ctx context.Context, msg *Message) (recipient, decisio
 	return recipient{}, decision{}, fmt.Errorf("failed to store a frame: %w", table.ErrBusy)
 }
 
-// LockLane keeps other handlers of this process from appending stored messages to the queue of a member. A dialect
-// holds it during a transaction of its own that they would make fail, such as that of [Mailbox.Owe]. In a group with a
-// quota on stored bytes, those handlers take the lock with the key "" instead.
+// LockLane takes the lock that [Mailbox.Send] holds in this process while it appends a stored message to the queue of a
+// member. A dialect holds it during a transaction of its own that such an append would make fail, such as that of
+// [Mailbox.Owe]. In a group with a quota on stored bytes, Send takes the lock with the key "" instead.
+//
+// [Mailbox.Deposit] appends without the lock. That is harmless: every append is conditional on the member item, so the
+// handler that loses the race reads it and tries again. A deposit also adds nothing to the quota, which has counted it
+// while it was kept.
 func (b *Mailbox) LockLane(ctx context.Context, group, key string) (unlock func(), err error) {
 	held, err := b.queues.locks.Lock(ctx, group, key)
 	if err != nil {
