@@ -1,6 +1,7 @@
 package awsstack
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,6 +13,8 @@ import (
 	"github.com/aws/smithy-go"
 	"golang.org/x/mod/semver"
 
+	"blindpost/shared/dialect/skald"
+	"blindpost/shared/relay"
 	"blindpost/shared/settings"
 )
 
@@ -26,6 +29,24 @@ type Record struct {
 	Version   string            `json:",omitempty"` // of the program that has deployed it; earlier releases record none
 	// AccessLog says that the template turns the access log on. It is read from the stages, and is not stored.
 	AccessLog bool `json:"-"`
+}
+
+// IsOpen reports whether a relay with the settings of a record admits anybody in a protocol.
+func IsOpen(chosen map[string]string, protocol string) bool {
+	admission := relay.Admission{Modes: chosen[settings.Admission.Name]}
+	if admission.Modes == "" && chosen[settings.Personal.Name] != "" {
+		return false
+	}
+	return admission.ModeOf(protocol) == settings.AdmissionOpen
+}
+
+// SkaldQuery returns what a Skald client must append to API Gateway's address, given the settings of a record. It is ""
+// unless the default path belongs to another protocol.
+func SkaldQuery(chosen map[string]string) string {
+	if cmp.Or(chosen[settings.DefaultPath.Name], settings.DefaultPath.Default) == skald.Path {
+		return ""
+	}
+	return "?" + cmp.Or(chosen[settings.PathParameter.Name], settings.PathParameter.Default) + "=" + skald.Path
 }
 
 // IsDowngrade reports whether next is an older version than deployed. A version such as "devel" is neither older nor newer.

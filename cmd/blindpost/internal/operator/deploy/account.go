@@ -82,6 +82,13 @@ func (t *target) missing() error {
 	return fmt.Errorf("there is no stack %s in account %s, region %s", t.name, t.account, t.region)
 }
 
+// inReview refuses a stack without a template. The CDK makes one before it asks for the approval of a first deployment.
+func (t *target) inReview() error {
+	return fmt.Errorf("%s is empty, and is waiting for a change set from another tool. If the CDK is deploying it, wait until that has finished. "+
+		"Otherwise choose another name with --stack, or delete it:\n%s",
+		t, t.awsCommand("aws cloudformation delete-stack --region "+t.region+" --stack-name "+t.name))
+}
+
 // command is an operation of `blindpost aws` on this stack, laid out for pasting.
 func (t *target) command(operation string, flags ...string) string {
 	args := []string{"aws", operation, "--region", t.region}
@@ -177,8 +184,7 @@ func (t *target) findOurs(ctx context.Context) (*deployed, error) {
 		case err != nil || d == nil:
 			return nil, err
 		case d.StackStatus == types.StackStatusReviewInProgress:
-			return nil, fmt.Errorf("%s is empty, and is waiting for a change set from another tool. Choose another name with --stack, or delete it:\n%s",
-				t, t.awsCommand("aws cloudformation delete-stack --region "+t.region+" --stack-name "+t.name))
+			return nil, t.inReview()
 		case !d.ByCommand:
 			return nil, &foreignStackError{target: t, isRelay: d.output("MessageFunction") != ""}
 		case !inProgress(d.StackStatus):

@@ -47,7 +47,20 @@ const defaultVerifyTimeout = 2 * time.Minute
 type Session struct {
 	Account, Region string
 	RelayURL        string // "" unless a stack exists whose address a deployment keeps
+	// CDK is nil unless the stack is a running relay of the CDK. Deploy refuses such a stack.
+	CDK *CDKRelay
 	signedIn
+}
+
+// CDKRelay is a relay that the CDK has deployed. A computer can use it, and change nothing but who is admitted.
+type CDKRelay struct {
+	Description string   // names the stack, its account and its region
+	RelayURL    string   // the address to which the stack's web app connects
+	AppURL      string   // "" if the stack serves no web app
+	Addresses   []string // all addresses of the relay, which may include a domain and a binary front
+	Open        bool     // it admits any computer
+	// Admit does what `blindpost admin --aws STACK admit ID` does.
+	Admit func(ctx context.Context, id string) error
 }
 
 // Result says where the relay is.

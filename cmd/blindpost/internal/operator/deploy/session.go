@@ -42,9 +42,17 @@ func newSession(ctx context.Context, e cli.Env, o Options) (*Session, error) {
 	}
 	d, err := t.find(ctx)
 	if err != nil {
-		return nil, t.withRegion(err)
+		return nil, t.withRegion(t.withOtherWayIn(err, o.Admit))
+	}
+	if d != nil && d.StackStatus == types.StackStatusReviewInProgress {
+		return nil, t.inReview()
 	}
 	s := &Session{Account: t.account, Region: t.region, signedIn: signedIn{t.login}}
+	if d != nil && d.isCDKRelay() {
+		if s.CDK, err = t.useCDKRelay(d, o); err != nil {
+			return nil, t.withRegion(err)
+		}
+	}
 	if d != nil && !onlyDeletable(d.StackStatus) && d.StackStatus != types.StackStatusDeleteInProgress {
 		s.RelayURL = d.output("ApiUrl")
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // deployToAWS creates or updates the stack. Package deploy prints the cost first, and checks the
-// relay at the end.
+// relay at the end. A stack of the CDK is only used.
 func (s *setup) deployToAWS(ctx context.Context) (relay, error) {
 	o := deploy.Options{Stack: s.stack, Region: s.region, Profile: s.profile, Admit: []string{s.id},
 		BudgetEmail: s.budgetEmail, Settings: s.settings, Brake: true}
@@ -22,6 +22,9 @@ func (s *setup) deployToAWS(ctx context.Context) (relay, error) {
 	o.MFACode = func(question string) (string, error) { return s.read(ctx, question) }
 	if err := s.signIn(ctx, &o); err != nil {
 		return relay{}, err
+	}
+	if o.Session.CDK != nil {
+		return s.useCDK(ctx, o.Session.CDK)
 	}
 	// A new stack has no address yet, but it will not be the one that the paired phones use.
 	if err := s.checkMove(ctx, cmp.Or(s.relay, o.Session.RelayURL)); err != nil {

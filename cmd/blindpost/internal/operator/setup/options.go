@@ -70,7 +70,7 @@ func (o *options) flags(e cli.Env) *flag.FlagSet {
 	f.StringVar(&o.address, "address", "", "server: its public `host` name or IP address")
 	f.StringVar(&o.listen, "listen", "", "this-computer: loopback `address` of a new relay (default: 127.0.0.1 and a free port from 18443 on)")
 	f.IntVar(&o.httpsPort, "https-port", 0, "this-computer, server: `port` that phones connect to; 0 is 443, or on this computer the next that is free")
-	f.StringVar(&o.stack, "stack", "", "aws: `name` of the stack (default: Blindpost)")
+	f.StringVar(&o.stack, "stack", "", "aws: `name` of the stack; one of the CDK is used as it is (default: Blindpost)")
 	f.StringVar(&o.region, "region", "", "aws: `region` (default: from the environment or the profile)")
 	f.StringVar(&o.profile, "profile", "", "aws: `name` of the profile with the credentials (default: AWS_PROFILE)")
 	f.StringVar(&o.budgetEmail, "budget-email", "", "aws: email `address` for a budget alarm")
