@@ -10,9 +10,9 @@ import (
 	"github.com/aws/jsii-runtime-go"
 
 	"blindpost/functions"
+	"blindpost/internal/awsstack"
 	"blindpost/internal/flood"
 	"blindpost/shared/client/skald/browser"
-	"blindpost/shared/dialect/skald"
 	core "blindpost/shared/relay"
 	declared "blindpost/shared/settings"
 )
@@ -49,6 +49,8 @@ func (r *relayStack) newApp() {
 		r.output("AppUrl", "address of the web app", appURL)
 	}
 	// The CDK prints outputs in alphabetical order, and these are to come last.
+	r.output("UsageSetup", "run in the clone, it admits this computer and pairs a phone",
+		fmt.Sprintf("make install && blindpost setup --on aws --stack %s --region %s", declared.StackName.Of(r.Values), *r.Region()))
 	r.output("UsageStep1", "pairs a phone", fmt.Sprintf("blindpost pair --relay %s --app-url %s", r.appRelay(), appURL))
 	r.output("UsageStep2", "who may use this relay", r.admissionAdvice())
 }
@@ -56,19 +58,22 @@ func (r *relayStack) newApp() {
 // appRelay is the relay's address for the app, as a shell word. It is API Gateway's own also with an edge or a domain:
 // a phone keeps the address that it has paired with, and only this one outlives every change of settings.
 func (r *relayStack) appRelay() string {
-	if declared.DefaultPath.Of(r.Values) == skald.Path {
+	query := awsstack.SkaldQuery(awsstack.Chosen(r.Values))
+	if query == "" {
 		return r.apiURL()
 	}
-	return fmt.Sprintf(`"%s?%s=%s"`, r.apiURL(), declared.PathParameter.Of(r.Values), skald.Path)
+	return `"` + r.apiURL() + query + `"`
 }
 
 func (s *settings) admissionAdvice() string {
 	admin := "blindpost admin --aws " + declared.StackName.Of(s.Values)
+	const closed = "Admission is closed, so begin with the command in UsageSetup, and add your --profile if you use one. " +
+		"It admits this computer and pairs a phone. Any other computer is refused until "
 	switch core.AdmissionFrom(s.Values).ModeOf("skald") {
 	case declared.AdmissionAsk:
-		return "Admission is closed. A new computer is refused until you find it with `" + admin + " list --asking` and run `" + admin + " admit ID`."
+		return closed + "you find it with `" + admin + " list --asking` and run `" + admin + " admit ID`."
 	case declared.AdmissionList:
-		return "Admission is closed. A new computer is refused until it is in blindpost:admitted or you run `" + admin + " admit ID`."
+		return closed + "it is in blindpost:admitted or you run `" + admin + " admit ID`."
 	}
 	return `Anybody who learns the address can use this relay at your cost. When your computers are paired, add "blindpost:admission": "ask" to the context in cdk.json and run make deploy again. They stay in. Only throttle-rate and brake limit the bill: see FloodCost.`
 }

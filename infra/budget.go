@@ -12,13 +12,26 @@ import (
 	declared "blindpost/shared/settings"
 )
 
-// checkRegion refuses a budget where it would fail the whole stack. The region is "" if the CDK's command has not run the app.
-func (s *settings) checkRegion(region string) error {
-	if region == "" || !s.IsSet(declared.BudgetEmail) || awsstack.HasBudgetResource(region) {
+// mayHaveBudget reports whether a stack in a region may contain a budget. The region is "" if the CDK's command has not
+// run the app.
+func mayHaveBudget(region string) bool { return region == "" || awsstack.HasBudgetResource(region) }
+
+// fitRegion leaves the budget out where it would fail the whole stack. Without the brake, budget-email would then get no
+// mail at all, so that is refused.
+func (s *settings) fitRegion(region string) error {
+	if !s.IsSet(declared.BudgetEmail) || mayHaveBudget(region) {
 		return nil
 	}
-	return fmt.Errorf("blindpost:budget-email needs a region whose CloudFormation has budgets, and %s has none. "+
-		"Name it with an empty value and create the budget in the Billing console, or deploy with `blindpost aws deploy`", region)
+	if !declared.Brake.Of(s.Values) {
+		return fmt.Errorf("blindpost:budget-email needs a region whose CloudFormation has budgets, and %s has none. "+
+			"Name it with an empty value and create the budget in the Billing console, or deploy with `blindpost aws deploy`. "+
+			"With blindpost:brake the address is accepted, and gets the brake's mail", region)
+	}
+	s.omitBudget = true
+	s.warnings = append(s.warnings, fmt.Sprintf("the stack has no budget, because CloudFormation has none in %s. "+
+		"blindpost:budget-email still gets the brake's mail.\n"+
+		"For mail about costs, create a budget in the Billing console. One that `blindpost aws deploy` has made stays unchanged.", region))
+	return nil
 }
 
 // newBudget watches the whole account: a budget for one stack needs cost allocation tags, which only the payer can

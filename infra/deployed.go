@@ -22,7 +22,7 @@ import (
 // This file compares the context with the deployed stack. `make deploy` refuses what would revert. A plain `cdk` command
 // must not, because the app cannot tell `cdk deploy` from `cdk destroy`: see inherit.go.
 
-// deployingKey is the context key by which `make deploy` asks for checkDeployed.
+// deployingKey is the context key by which `make deploy` asks for checkDeployed. Its value is for [isAttended].
 const deployingKey = "blindpost-deploying"
 
 // downgradeKey is the context key that allows an older version than the deployed one.
@@ -31,15 +31,15 @@ const downgradeKey = "blindpost-downgrade"
 // readTimeout bounds all calls of AWS together, because every `cdk` command waits for them.
 const readTimeout = 8 * time.Second
 
-// resolveSettings returns the settings with which this version is synthesized.
-func resolveSettings(ctx context.Context, cdkContext map[string]any, to target, version string) (*settings, error) {
+// resolveSettings returns the settings with which this version is synthesized. person is nil if nobody may be asked.
+func resolveSettings(ctx context.Context, cdkContext map[string]any, to target, version string, person *attendant) (*settings, error) {
 	deploying := cdkContext[deployingKey] != nil
 	if !deploying && to.account == "" {
 		s, err := readContext(cdkContext)
 		if err != nil {
 			return nil, err
 		}
-		return s, s.checkRegion(to.region)
+		return s, s.fitRegion(to.region)
 	}
 	s, err := parseContext(cdkContext)
 	if err != nil {
@@ -61,10 +61,20 @@ func resolveSettings(ctx context.Context, cdkContext map[string]any, to target, 
 	default:
 		s.inherit(record, to.region, version)
 	}
-	if err := errors.Join(s.complete(), s.checkRegion(to.region)); err != nil {
+	// A profile with mfa_serial has the CDK prompt anyway, so the question makes nobody wait who did not wait before.
+	mayBeFirst := (err == nil && record.Settings == nil) || errors.Is(err, errNeedsMFA)
+	asks := person != nil && mayBeFirst && s.isOpenByDefault()
+	if asks {
+		if err := s.chooseAccess(person, err); err != nil {
+			return nil, err
+		}
+	}
+	if err := errors.Join(s.complete(), s.fitRegion(to.region)); err != nil {
 		return nil, err
 	}
-	s.warnIfUnprotected(record.Settings)
+	if !asks {
+		s.warnIfUnprotected(record.Settings)
+	}
 	s.warnIfRestricted(record.Settings)
 	return s, nil
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"blindpost/internal/awsstack"
-	core "blindpost/shared/relay"
 	declared "blindpost/shared/settings"
 )
 
@@ -19,7 +18,8 @@ func (s *settings) warnIfUnprotected(deployed map[string]string) {
 		return
 	}
 	s.warnings = append(s.warnings, "a deployment makes a relay that is open to anybody, and has no spending brake.\n"+awsstack.WorstCase(s.Values)+`
-For a private relay with a brake, add these keys to the "context" in cdk.json:
+In a terminal, make deploy asks before a first deployment whether you want a private relay with a brake.
+To get one without that question, add these keys to the "context" in cdk.json:
   "blindpost:personal": true,
   "blindpost:brake": true
 For a public relay, "blindpost:personal": false turns this warning off.`)
@@ -52,13 +52,9 @@ func (s *settings) warnIfRestricted(deployed map[string]string) {
 
 // openProtocols returns the protocols in which the settings of a record admit anybody.
 func openProtocols(chosen map[string]string) []string {
-	admission := core.Admission{Modes: chosen[declared.Admission.Name]}
-	if admission.Modes == "" && chosen[declared.Personal.Name] != "" {
-		return nil
-	}
 	var open []string
 	for _, protocol := range []string{"skald", "agentknock", "aelos"} {
-		if admission.ModeOf(protocol) == declared.AdmissionOpen {
+		if awsstack.IsOpen(chosen, protocol) {
 			open = append(open, protocol)
 		}
 	}

@@ -68,7 +68,7 @@ func (s *settings) canKeep(name, region string) bool {
 	case declared.BrakeAllowance.Name:
 		return declared.Brake.Of(s.Values)
 	case declared.BudgetEmail.Name:
-		return awsstack.HasBudgetResource(region) // elsewhere `blindpost aws deploy` has made a budget outside the stack, which stays
+		return mayHaveBudget(region) || declared.Brake.Of(s.Values) // see fitRegion
 	case declared.Budget.Name:
 		return s.IsSet(declared.BudgetEmail)
 	}

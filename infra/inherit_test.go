@@ -110,7 +110,7 @@ func resolveBothWays(t *testing.T, plain map[string]any) map[string]*settings {
 	maps.Copy(deploying, plain)
 	resolved := map[string]*settings{}
 	for command, cdkContext := range map[string]map[string]any{"cdk deploy": plain, "make deploy": deploying} {
-		s, err := resolveSettings(t.Context(), cdkContext, sampleTarget, sampleVersion)
+		s, err := resolveSettings(t.Context(), cdkContext, sampleTarget, sampleVersion, nil)
 		if err != nil {
 			t.Fatalf("%s: %v", command, err)
 		}
@@ -135,14 +135,15 @@ func TestPlainCommandKeepsTheProtection(t *testing.T) {
 		"brake off":         {deployed: "personal=true brake=true brake-allowance=200", context: "brake=false", want: "personal=true"},
 		"address removed":   {deployed: "brake=true budget=9 budget-email=a@example.org", context: "budget-email=", want: "brake=true"},
 		"budget raised":     {deployed: "brake=true budget-email=a@example.org", context: "budget=9", want: "brake=true budget=9 budget-email=a@example.org"},
-		"no budgets":        {deployed: "brake=true budget=9 budget-email=a@example.org", region: "eu-north-1", want: "brake=true"},
+		"no budgets":        {deployed: "brake=true budget=9 budget-email=a@example.org", region: "eu-north-1", want: "brake=true budget=9 budget-email=a@example.org"},
+		"nothing to mail":   {deployed: "personal=true budget=9 budget-email=a@example.org", region: "eu-north-1", want: "personal=true"},
 		"a later version":   {deployed: "personal=true admission=invite of-the-future=true", want: "personal=true"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			account := &mockAccount{record: awsstack.Record{Settings: settingsOf(c.deployed)}}
 			account.serve(t)
 			cdkContext := contextOf(c.context)
-			s, err := resolveSettings(t.Context(), cdkContext, target{sampleTarget.account, cmp.Or(c.region, sampleTarget.region)}, sampleVersion)
+			s, err := resolveSettings(t.Context(), cdkContext, target{sampleTarget.account, cmp.Or(c.region, sampleTarget.region)}, sampleVersion, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -188,7 +189,7 @@ func TestPlainCommandGoesOnWithoutTheStack(t *testing.T) {
 		"canceled":        {ending, sampleTarget, hang},
 	} {
 		(&mockAccount{getTemplate: c.getTemplate}).serve(t)
-		s, err := resolveSettings(c.ctx, nil, c.to, sampleVersion)
+		s, err := resolveSettings(c.ctx, nil, c.to, sampleVersion, nil)
 		if err != nil {
 			t.Fatalf("%s: resolveSettings = %v, want only a warning", cause, err)
 		}
@@ -201,7 +202,7 @@ func TestPlainCommandGoesOnWithoutTheStack(t *testing.T) {
 func TestWithoutAnAccountNothingIsCalled(t *testing.T) {
 	account := &mockAccount{}
 	account.serve(t)
-	if _, err := resolveSettings(t.Context(), nil, target{region: sampleTarget.region}, sampleVersion); err != nil || account.calls.Load() != 0 {
+	if _, err := resolveSettings(t.Context(), nil, target{region: sampleTarget.region}, sampleVersion, nil); err != nil || account.calls.Load() != 0 {
 		t.Errorf("resolveSettings = %v after %d calls, want neither an error nor a call", err, account.calls.Load())
 	}
 }
@@ -223,11 +224,11 @@ func TestOnlyMakeDeployRefuses(t *testing.T) {
 		"personal":  {Settings: settingsOf("personal=true")},
 	} {
 		(&mockAccount{record: record}).serve(t)
-		_, err := resolveSettings(t.Context(), map[string]any{deployingKey: "true"}, sampleTarget, sampleVersion)
+		_, err := resolveSettings(t.Context(), map[string]any{deployingKey: "true"}, sampleTarget, sampleVersion, nil)
 		if err == nil || !strings.Contains(err.Error(), word) {
 			t.Errorf("make deploy gives %v, want an error about %s", err, word)
 		}
-		s, err := resolveSettings(t.Context(), nil, sampleTarget, sampleVersion)
+		s, err := resolveSettings(t.Context(), nil, sampleTarget, sampleVersion, nil)
 		if err != nil || !mentions(slices.Concat(s.notes, s.warnings), word) {
 			t.Errorf("a plain command gives %v, want it to go on and mention %s", err, word)
 		}

@@ -36,7 +36,7 @@ func run() error {
 	version := sourceVersion(".")
 	cdkContext, _ := app.Node().GetAllContext(nil).(map[string]any)
 	to := target{account: os.Getenv("CDK_DEFAULT_ACCOUNT"), region: os.Getenv("CDK_DEFAULT_REGION")}
-	settings, err := resolveSettings(context.Background(), cdkContext, to, version)
+	settings, err := resolveSettings(context.Background(), cdkContext, to, version, findAttendant(cdkContext))
 	if err != nil {
 		return err
 	}

@@ -55,7 +55,9 @@ func plainTemplate(t *testing.T, chosen map[string]string) map[string]any {
 	for _, r := range template["Resources"].(map[string]any) {
 		delete(r.(map[string]any), "Metadata")
 	}
-	delete(template["Outputs"].(map[string]any), "UsageStep2") // it speaks of the CDK
+	for _, name := range []string{"UsageSetup", "UsageStep2"} { // they speak of the CDK
+		delete(template["Outputs"].(map[string]any), name)
+	}
 	delete(template, "Metadata")
 	return template
 }

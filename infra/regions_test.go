@@ -10,6 +10,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/aws/aws-cdk-go/awscdk/v2"
+	"github.com/aws/aws-cdk-go/awscdk/v2/assertions"
+	"github.com/aws/aws-cdk-go/awscdk/v2/awslambda"
+
 	"blindpost/internal/awsstack"
 )
 
@@ -39,10 +43,14 @@ func TestBudgetInEveryRegion(t *testing.T) {
 		if !strings.Contains(template, "AWS::SNS::Subscription") {
 			t.Errorf("%s: the brake mails nobody", region)
 		}
-		if err := readKeys(t, chosen).checkRegion(region); (err == nil) != want {
-			t.Errorf("checkRegion(%s) = %v, want an error only where there are no budgets", region, err)
+		braked := readKeys(t, chosen)
+		if err := braked.fitRegion(region); err != nil || braked.omitBudget == want {
+			t.Errorf("with the brake, fitRegion(%s) = %v and omits the budget: %v, want no error and %v", region, err, braked.omitBudget, !want)
 		}
-		if err := readKeys(t, nil).checkRegion(region); err != nil {
+		if err := readKeys(t, settingsOf("budget-email=you@example.org")).fitRegion(region); (err == nil) != want {
+			t.Errorf("without the brake, fitRegion(%s) = %v, want an error only where there are no budgets", region, err)
+		}
+		if err := readKeys(t, nil).fitRegion(region); err != nil {
 			t.Errorf("%s: a stack without a budget is refused: %v", region, err)
 		}
 		name := "WithoutBudget.template.json"
@@ -55,4 +63,30 @@ func TestBudgetInEveryRegion(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestBrakeMailsWithoutABudget(t *testing.T) {
+	for region, wantBudgets := range map[string]int{"eu-north-1": 0, "eu-central-1": 1, "": 1} {
+		s, err := resolveSettings(t.Context(), contextOf("brake=true budget-email=you@example.org"), target{region: region}, sampleVersion, nil)
+		if err != nil {
+			t.Fatalf("in %q, resolveSettings = %v, want no error", region, err)
+		}
+		template := assertions.Template_FromStack(stackOf(t, s), nil)
+		budgets := len(*template.FindResources(str("AWS::Budgets::Budget"), nil))
+		subscriptions := len(*template.FindResources(str("AWS::SNS::Subscription"), nil))
+		if budgets != wantBudgets || subscriptions != 1 {
+			t.Errorf("in %q the stack has %d budgets and %d subscriptions, want %d and 1", region, budgets, subscriptions, wantBudgets)
+		}
+		if warned := mentions(s.warnings, "has no budget") && mentions(s.warnings, "stays unchanged"); warned != (wantBudgets == 0) {
+			t.Errorf("in %q the warnings are %q, want one only if there is no budget", region, s.warnings)
+		}
+	}
+}
+
+// stackOf makes the stack for settings that are already resolved.
+func stackOf(t *testing.T, s *settings) awscdk.Stack {
+	flags := flagsOfCDK(t)
+	app := awscdk.NewApp(&awscdk.AppProps{Context: &flags, Outdir: str(t.TempDir())})
+	code := t.TempDir()
+	return newStack(app, s, artifacts{function: func(string) awslambda.Code { return awslambda.Code_FromAsset(&code, nil) }})
 }

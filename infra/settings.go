@@ -18,6 +18,7 @@ type settings struct {
 
 	attestation      attest.Demand
 	attestationRoots []byte // PEM, nil for none
+	omitBudget       bool   // the region has no budgets, so budget-email serves only the brake
 
 	named    []string // the settings that the context has, also those that are empty, and those that are kept
 	notes    []string // about what is kept of the deployed stack and its region

@@ -80,7 +80,7 @@ func TestCredentialProcess(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			(&mockAccount{record: awsstack.Record{Settings: settingsOf(privateRelay)}, readerRole: c.role, externalID: "team"}).serve(t)
 			useProfiles(t, c.config)
-			s, err := resolveSettings(t.Context(), nil, sampleTarget, sampleVersion)
+			s, err := resolveSettings(t.Context(), nil, sampleTarget, sampleVersion, nil)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -101,7 +101,7 @@ func newStack(scope constructs.Construct, s *settings, code artifacts) awscdk.St
 	if declared.Dashboard.Of(s.Values) {
 		r.newDashboard()
 	}
-	if s.IsSet(declared.BudgetEmail) {
+	if s.IsSet(declared.BudgetEmail) && !s.omitBudget {
 		r.newBudget()
 	}
 	r.output("FloodCost", "what a flood can cost", awsstack.WorstCase(s.Values))
