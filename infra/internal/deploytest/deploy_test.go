@@ -50,7 +50,8 @@ func TestDeployment(t *testing.T) {
 		run          func(*testing.T, *emulator)
 	}{
 		{"CDK", "us-east-1", withCDK},
-		{"README", "ap-southeast-2", byReadme},
+		{"README", "eu-south-1", byReadme},
+		{"public", "ap-southeast-2", public},
 		{"setup", "eu-north-1", withSetup},
 		{"stuck", "us-west-2", stuckStack},
 		{"undelivered", "eu-west-1", undelivered},

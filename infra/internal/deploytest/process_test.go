@@ -18,12 +18,24 @@ const waitTimeout = 10 * time.Minute
 // start runs a program with no other variables than env. At the end of the test it is killed with all its children.
 func start(t *testing.T, env []string, program string, args ...string) *harness.Process {
 	t.Helper()
+	return launch(t, harness.StartMerged, syscall.SysProcAttr{Setpgid: true}, env, program, args...)
+}
+
+// startInTerminal is start for a program whose /dev/tty is a terminal that the test types into.
+func startInTerminal(t *testing.T, env []string, program string, args ...string) *harness.Process {
+	t.Helper()
+	return launch(t, harness.StartInTerminal, syscall.SysProcAttr{Setsid: true, Setctty: true}, env, program, args...)
+}
+
+func launch(t *testing.T, run func(testing.TB, *exec.Cmd) *harness.Process, group syscall.SysProcAttr, env []string, program string, args ...string) *harness.Process {
+	t.Helper()
 	cmd := exec.Command(program, args...)
 	cmd.Env = append([]string{}, env...)
 	// Pdeathsig ends it also when the test is interrupted and runs no cleanup.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	group.Pdeathsig = syscall.SIGKILL
+	cmd.SysProcAttr = &group
 	cmd.WaitDelay = time.Second
-	p := harness.StartMerged(t, cmd)
+	p := run(t, cmd)
 	p.Patience = waitTimeout
 	t.Cleanup(func() {
 		if !p.Ended() { // otherwise its id may belong to another process by now

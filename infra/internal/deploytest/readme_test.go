@@ -3,67 +3,180 @@
 package deploytest
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
+	"github.com/aws/aws-sdk-go-v2/service/sns"
 
 	"blindpost/internal/harness"
 )
 
-// byReadme follows the README's section "Deploy" to an approved request. It types only the commands of that section, and
-// those that they print.
+// byReadme follows the README's section "Deploy" on a terminal to an approved request. It types only the commands of that
+// section, and those that they print. Its region has no budgets.
 func byReadme(t *testing.T, e *emulator) {
 	readme := readDeploySection(t)
-	c := newComputer(t, e)
 	p := newPhone(t, e)
-	clone := newClone(t)
-	var keys object
-	must(t, json.Unmarshal([]byte("{"+strings.TrimSuffix(readme.find("(?s)```json\n(.*?)\n```"), ",")+"}"), &keys))
-	writeProject(t, clone, keys)
-	prefix := prepareHome(t, c.home, p)
+	u := newDeployer(t, e, p)
 
-	tool := c.tools(e, owner, clone)
-	inClone := func(line string) *harness.Process {
-		t.Helper()
-		return tool(0, "env", "PREFIX="+prefix, "PATH="+prefix+"/bin:"+os.Getenv("PATH"), "sh", "-c", line)
+	lines := strings.Split(readme.find("(?s)```sh\n(.*?)\n```"), "\n")
+	if len(lines) != 2 {
+		t.Fatalf("the README's commands are %q, want the bootstrap and the deployment", lines)
 	}
-	var deployment *harness.Process
-	for line := range strings.Lines(readme.find("(?s)```sh\n(.*?)\n```")) {
-		deployment = inClone(line)
-	}
-	deployment.Shows(allIsWell)
-	e.wantProtected(t, e.outputs(t, "Blindpost")["TableName"])
-	inClone(readme.find("`(make install)`"))
+	u.types(e, lines[0]).Ends(0, "make deploy asks")
+	deployment := u.types(e, lines[1])
+	deployment.Answer(accessQuestion, "")
+	deployment.Answer(accessQuestion, "private")
+	deployment.Says("Added blindpost:personal and blindpost:brake to cdk.json")
+	deployment.Answer(cdkQuestion, "y")
+	deployment.Ends(0, allIsWell).Lacks("open to anybody")
+	outputs := e.outputs(t, "Blindpost")
+	e.wantProtected(t, outputs["TableName"])
+	u.wantProject(strings.ReplaceAll("\n"+readme.find("(?s)```json\n(.*?)\n```"), "\n", "\n    "))
 
+	line := deployment.Prints(nextStep)
+	example := strings.Replace(readme.find("(?s)```text\n(.*?)\n```"), "eu-central-1", e.config.Region, 1)
+	// The line has the full path if the developer has installed another blindpost.
+	if strings.Replace(line, u.prefix+"/bin/", "", 1) != example || outputs["UsageSetup"] != example {
+		t.Errorf("make deploy prints %q, and UsageSetup is %q, want %q as in the README", line, outputs["UsageSetup"], example)
+	}
 	// The user's default region need not be the relay's.
 	elsewhere := e.in("sa-east-1")
-	pairing := deployment.Prints(readme.find("`(UsageStep1)`") + ` = (.+)\n`)
-	refused := c.paste(elsewhere, prefix, pairing).Ends(1)
-	c.paste(elsewhere, prefix, refused.Prints(adminAdvice)).Ends(0)
-	pair := c.paste(elsewhere, prefix, pairing)
-	p.Scan(pair)
-	pair.Answer("y or n", "y")
-	pair.Ends(0)
+	setup := u.types(elsewhere, line)
+	setup.Answer("Admit this computer", "y")
+	setup.Answer("phone at hand", "")
+	p.Scan(setup)
+	setup.Answer("y or n", "y")
 	p.pushes.Take(phoneName)
-	p.approve(readme.find("`blindpost ask \"(.+?)\"`"), c.paste(elsewhere, prefix, readme.find("`(blindpost ask .+?)`")))
+	setup.Answer("send it a question", "")
+	p.approve("", setup)
+	setup.Shows("Blindpost is ready")
 
-	// A second computer asks status, and takes the advice for the other kind of stack.
+	// The computer stays admitted through a later deployment, which asks nothing of its own.
+	later := u.types(e, "make deploy ARGS='-c blindpost:budget-email=you@example.org'")
+	later.Answer(cdkQuestion, "y")
+	later.Ends(0, "the stack has no budget", allIsWell).Omits(accessQuestion)
+	u.run(0, "daemon", "stop")
+	p.pushes.Take(phoneName)
+	p.approve(readme.find("`blindpost ask \"(.+?)\"`"), u.paste(elsewhere, u.prefix, readme.find("`(blindpost ask .+?)`")))
+
+	secondComputer(t, e, u.prefix, outputs["UsageStep1"])
+	withoutPermission(t, e, u.prefix)
+}
+
+// secondComputer is refused, asks status, and takes the advice for the other kind of stack.
+func secondComputer(t *testing.T, e *emulator, prefix, pairing string) {
 	second := newComputer(t, e)
-	paste := func(line string) *harness.Process { return second.paste(elsewhere, prefix, line) }
-	paste(pairing).Ends(1)
+	paste := func(line string) *harness.Process { return second.paste(e.in("sa-east-1"), prefix, line) }
+	paste(pairing).Ends(1).Prints(adminAdvice)
 	status := paste("blindpost status").Ends(1)
 	status.Prints(adminAdvice)
 	wrong := paste(status.Prints(`(blindpost aws deploy --admit .+)\n`)).Ends(1, "was not deployed by this command")
 	wantNarrow(t, wrong)
 	paste(wrong.Prints(adminAdvice)).Ends(0)
 	paste(pairing).Expect(harness.LinkPattern)
+}
+
+// withoutPermission runs setup with credentials that may not write to the table, before and after somebody else admits.
+func withoutPermission(t *testing.T, e *emulator, prefix string) {
+	c := newComputer(t, e)
+	reading := []string{"cloudformation:Describe*", "cloudformation:Get*", "cloudformation:List*", "lambda:Get*", "dynamodb:GetItem", "dynamodb:Query"}
+	policy := encode(t, object{"Version": "2012-10-17", "Statement": []object{{"Effect": "Allow", "Action": reading, "Resource": "*"}}})
+	env := append(e.clientEnvironment(e.newUser(t, "reader", policy)), "HOME="+c.home, "PATH="+prefix+"/bin")
+	setup := func() *harness.Process {
+		return start(t, env, prefix+"/bin/blindpost", "setup", "--on", "aws", "--yes")
+	}
+	refused := setup().Ends(1, "The credentials lack dynamodb:")
+	c.paste(e, prefix, refused.Prints(adminAdvice)).Ends(0)
+	setup().Says("admitted already", harness.LinkPattern)
+}
+
+// public deploys two open relays from the unchanged cdk.json: one by choice, and one where nobody can be asked.
+func public(t *testing.T, e *emulator) {
+	u := newDeployer(t, e, newPhone(t, e))
+	e.bootstrap(t, u.computer)
+	for _, key := range []string{"\x03", "\x04"} { // Ctrl-C and Ctrl-D
+		stopped := u.types(e, "make deploy")
+		stopped.Expect(accessQuestion)
+		_, err := stopped.Write([]byte(key))
+		must(t, err)
+		if stopped.Wait() == 0 || e.outputs(t, "Blindpost") != nil {
+			t.Fatalf("after %q, make deploy has succeeded or has made a stack: %v", key, stopped)
+		}
+	}
+	deployment := u.types(e, "make deploy")
+	deployment.Answer(accessQuestion, "public")
+	deployment.Answer(cdkQuestion, "y")
+	deployment.Ends(0, "UsageStep2", "Anybody who learns the address", allIsWell)
+	u.start("setup", "--on", "aws", "--yes").Says("Anybody who learns its address", harness.LinkPattern).Lacks("is admitted")
+
+	tool := u.tools(e, owner, u.clone)
+	unattended := tool(0, "make", "deploy", "DEPLOY_WITH="+*cdk,
+		"ARGS=--require-approval never -c blindpost:stack-name=Unattended --tags team=ops -c blindpost:alarm-topic-arn="+e.newTopic(t))
+	unattended.Shows("open to anybody", allIsWell, "setup --on aws --stack Unattended").Omits(accessQuestion)
+	u.wantProject("")
+	out, err := cloudformation.NewFromConfig(e.config).DescribeStacks(t.Context(), &cloudformation.DescribeStacksInput{StackName: aws.String("Unattended")})
+	must(t, err)
+	if tags := out.Stacks[0].Tags; len(tags) != 1 || *tags[0].Key+"="+*tags[0].Value != "team=ops" {
+		t.Errorf("the stack's tags are %s, want team=ops", encode(t, tags))
+	}
+}
+
+func (e *emulator) newTopic(t *testing.T) (arn string) {
+	t.Helper()
+	topic, err := sns.NewFromConfig(e.config).CreateTopic(t.Context(), &sns.CreateTopicInput{Name: aws.String("on-call")})
+	must(t, err)
+	return *topic.TopicArn
+}
+
+const (
+	accessQuestion = "Type private or public"
+	cdkQuestion    = `\(y/n\)`
+	nextStep       = `To pair a phone, run: (make .*?)\r?\n`
+)
+
+// deployer is somebody with a fresh clone and a terminal.
+type deployer struct {
+	*computer
+	clone, prefix string
+	project       string // the clone's cdk.json at the start
+}
+
+func newDeployer(t *testing.T, e *emulator, p *phone) *deployer {
+	u := &deployer{computer: newComputer(t, e), clone: newClone(t)}
+	u.prefix = prepareHome(t, u.home, p)
+	var indented bytes.Buffer
+	must(t, json.Indent(&indented, []byte(encode(t, harness.CDKProject(t, root))), "", "  "))
+	u.project = indented.String()
+	must(t, os.WriteFile(filepath.Join(u.clone, "cdk.json"), indented.Bytes(), 0o600))
+	return u
+}
+
+// types starts a line in the clone, with e's region as the default.
+func (u *deployer) types(e *emulator, line string) *harness.Process {
+	u.t.Helper()
+	own := []string{"GOBIN=" + u.prefix + "/bin", "PATH=" + u.prefix + "/bin:" + os.Getenv("PATH")}
+	env := slices.Concat(e.clientEnvironment(owner), toolEnvironment(u.t, u.home), own)
+	return startInTerminal(u.t, env, "sh", "-c", `cd "$0" && `+line, u.clone)
+}
+
+// wantProject checks that the clone's cdk.json has gained exactly this text, at the top of its context.
+func (u *deployer) wantProject(added string) {
+	u.t.Helper()
+	got, err := os.ReadFile(filepath.Join(u.clone, "cdk.json"))
+	must(u.t, err)
+	if want := strings.Replace(u.project, `"context": {`, `"context": {`+added, 1); string(got) != want {
+		u.t.Errorf("cdk.json is\n%s\nwant\n%s", got, want)
+	}
 }
 
 // adminAdvice matches a printed `blindpost admin` command, with the line that continues it.
@@ -76,10 +189,10 @@ func (c *computer) paste(e *emulator, prefix, line string) *harness.Process {
 }
 
 // prepareHome keeps what the test needs out of the README's commands, and returns the prefix of the user's programs. Its
-// npx runs our pinned CDK instead of downloading one. Its settings fit the emulator, and answer the CDK's question.
+// npx runs our pinned CDK instead of downloading one. Its settings fit the emulator.
 func prepareHome(t *testing.T, home string, p *phone) (prefix string) {
 	t.Helper()
-	settings := object{"requireApproval": "never", "notices": false, "context": object{
+	settings := object{"notices": false, "context": object{
 		"blindpost:architecture":   hostArchitecture,
 		"blindpost:web-push-hosts": p.pushes.Host,
 	}}
