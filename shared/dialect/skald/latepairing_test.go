@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"blindpost/shared/dialect/skald"
+	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
 	"blindpost/shared/table"
 )
@@ -25,24 +26,37 @@ func (l *losesAnswer) Transact(ctx context.Context, ops []table.Op) error {
 	return err
 }
 
+func newRelayThatLosesAnswers(t *testing.T) (*testRelay, *losesAnswer) {
+	tbl := &losesAnswer{}
+	d := newTestRelayOver(t, func(inner table.Table) table.Table {
+		tbl.Table = inner
+		return tbl
+	}, 0)
+	return d, tbl
+}
+
+// pairAgainAndFail has the phone pair again on a new connection, with a handler that fails once it has registered
+// the phone. It returns the Auth.
+func (d *testRelay) pairAgainAndFail(tbl *losesAnswer, frameID string) *skaldpb.RelayFrame {
+	d.t.Helper()
+	d.connect(d.phone)
+	auth := d.auth(d.phone, 2, d.token)
+	tbl.lost = true
+	if _, err := d.r.Frame(d.t.Context(), gateway.FrameEvent{Conn: d.phone.conn, ID: frameID, Data: marshal(auth)}); err == nil {
+		d.t.Fatal("the first run has not failed")
+	}
+	tbl.lost = false
+	return auth
+}
+
 // A function registers a phone that pairs again, and ends there. The queue repeats the frame only after
 // the challenge has timed out. Any other late Auth has no effect.
 func TestPairingIsFinishedAfterItsChallengeHasTimedOut(t *testing.T) {
 	for frameID, finished := range map[string]bool{"first": true, "another": false} {
-		tbl := &losesAnswer{}
-		d := newTestRelayOver(t, func(inner table.Table) table.Table {
-			tbl.Table = inner
-			return tbl
-		}, 0)
+		d, tbl := newRelayThatLosesAnswers(t)
 		old := d.phone.conn
 		before := d.paired()
-		d.connect(d.phone)
-		auth := d.auth(d.phone, 2, d.token)
-		tbl.lost = true
-		if _, err := d.r.Frame(t.Context(), gateway.FrameEvent{Conn: d.phone.conn, ID: "first", Data: marshal(auth)}); err == nil {
-			t.Fatal("the first run has not failed")
-		}
-		tbl.lost = false
+		auth := d.pairAgainAndFail(tbl, "first")
 		d.now = d.now.Add(90 * time.Second)
 		d.deliver(d.phone, frameID, auth)
 		told := d.paired() > before
@@ -61,19 +75,9 @@ func TestPairingIsFinishedAfterItsChallengeHasTimedOut(t *testing.T) {
 func TestPairingIsFinishedAfterASuspension(t *testing.T) {
 	for name, closesWindow := range map[string]bool{"open window": false, "closed window": true} {
 		t.Run(name, func(t *testing.T) {
-			tbl := &losesAnswer{}
-			d := newTestRelayOver(t, func(inner table.Table) table.Table {
-				tbl.Table = inner
-				return tbl
-			}, 0)
+			d, tbl := newRelayThatLosesAnswers(t)
 			old := d.phone.conn
-			d.connect(d.phone)
-			auth := d.auth(d.phone, 2, d.token)
-			tbl.lost = true
-			if _, err := d.r.Frame(t.Context(), gateway.FrameEvent{Conn: d.phone.conn, ID: "auth", Data: marshal(auth)}); err == nil {
-				t.Fatal("the first run has not failed")
-			}
-			tbl.lost = false
+			auth := d.pairAgainAndFail(tbl, "auth")
 			if closesWindow {
 				d.send(d.agent, pairingStop())
 			}
