@@ -66,17 +66,21 @@ func TestMakeDeployTellsWhoAttends(t *testing.T) {
 	for line, want := range map[string]string{
 		"make deploy":          "attended:",
 		"CI=false make deploy": "attended:",
-		"make deploy DEPLOY_WITH='npx --yes aws-cdk@2'":       "attended:",
-		"make deploy ARGS='--require-approval never'":         "attended:never",
-		`make deploy ARGS='--requireApproval="never"'`:        "attended:never",
-		"make deploy ARGS='--require-approval=any-change'":    "attended:any-change",
-		"CDK_REQUIRE_APPROVAL=never make deploy":              "attended:never",
-		"make deploy ARGS=--yes":                              "true",
-		"make deploy ARGS='--profile work -y'":                "true",
-		"make deploy DEPLOY_WITH='npx --yes aws-cdk@2 --yes'": "true",
-		"CI=1 make deploy":                                    "true",
-		"make deploy </dev/null":                              "true",
-		"make deploy | cat":                                   "true",
+		"make deploy DEPLOY_WITH='npx --yes aws-cdk@2'":        "attended:",
+		"make deploy ARGS='--require-approval never'":          "attended:never",
+		`make deploy ARGS='--requireApproval="never"'`:         "attended:never",
+		"make deploy ARGS='--require-approval=any-change'":     "attended:any-change",
+		"CDK_REQUIRE_APPROVAL=never make deploy":               "attended:never",
+		"make deploy ARGS=--yes":                               "true",
+		"make deploy ARGS='--profile work -y'":                 "true",
+		"make deploy DEPLOY_WITH='npx --yes aws-cdk@2 --yes'":  "true",
+		"make deploy ARGS=-vy":                                 "true",
+		"make deploy ARGS='--exclusively -v'":                  "attended:",
+		"make deploy ARGS='--require-approval $$(echo never)'": "true",
+		"make deploy ARGS='--require-approval never; true'":    "true",
+		"CI=1 make deploy":                                     "true",
+		"make deploy </dev/null":                               "true",
+		"make deploy | cat":                                    "true",
 	} {
 		if got := harness.StartInTerminal(t, c.shell(line)).Ends(0).Prints(`cdk got .*blindpost-deploying=(\S*)`); got != want {
 			t.Errorf("%s passes %q, want %q", line, got, want)
@@ -118,4 +122,11 @@ func TestLastLineWorksAsPasted(t *testing.T) {
 
 func TestBrokenRelayGetsNoLastLine(t *testing.T) {
 	harness.StartMerged(t, newMockClone(t).shell("VERDICT=1 make deploy")).Input("").Ends(2).Lacks("To pair a phone")
+}
+
+// A pipeline may run as a user without a home folder, for whom `make install` has no place.
+func TestDeploymentSucceedsWithoutLastLine(t *testing.T) {
+	c := newMockClone(t)
+	c.write(filepath.Join(c.home, "tools/id"), "#!/bin/sh\necho 1000\n")
+	harness.StartMerged(t, c.shell("unset HOME GOBIN; make deploy")).Input("").Ends(0).Prints(`output (UsageSetup)`)
 }

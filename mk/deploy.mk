@@ -14,8 +14,12 @@ DEPLOY_WITH ?= npx aws-cdk@2
 CDK_WORDS = $(subst --requireApproval,--require-approval,$(subst npx -y ,,$(subst npx --yes ,,$(subst ',,$(subst ",,$(strip $(DEPLOY_WITH) $(ARGS)))))))
 # The CDK also takes each of its flags from a variable.
 APPROVAL = $(lastword $(CDK_REQUIRE_APPROVAL) $(call option_in,require-approval,$(CDK_WORDS)))
-UNATTENDED = $(filter-out false 0,$(CI) $(CDK_CI) $(CDK_YES))$(filter -y --yes --yes=true --ci --ci=true --watch,$(CDK_WORDS))
-IN_TERMINAL = $(if $(UNATTENDED),true,attended:$(APPROVAL))
+# Any other value is shell code, such as the first word of a command substitution, and must stay out of the recipe.
+UNKNOWN_APPROVAL = $(filter-out never destructive any-change broadening,$(APPROVAL))
+# Short flags can be joined, as in -vy.
+SHORT_YES = $(findstring y,$(filter-out --%,$(filter -%,$(CDK_WORDS))))
+UNATTENDED = $(filter-out false 0,$(CI) $(CDK_CI) $(CDK_YES))$(filter --yes --yes=true --ci --ci=true --watch,$(CDK_WORDS))$(SHORT_YES)
+IN_TERMINAL = $(if $(UNATTENDED)$(UNKNOWN_APPROVAL),true,attended:$(APPROVAL))
 
 # infra/next-step prints a line that runs this make in the folder of its caller.
 deploy: export CALLER_MAKE := $(MAKE_COMMAND)
