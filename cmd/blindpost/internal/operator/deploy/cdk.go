@@ -58,7 +58,8 @@ func (t *target) admit(ctx context.Context, id string) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("failed to admit this computer: %w\n%s\nThen run this command again", explained{t.withRegion(err)}, t.askToAdmit(id))
+	err = t.withRegion(fmt.Errorf("failed to admit this computer: %w", err))
+	return fmt.Errorf("%w\n%s\nThen run this command again", explained{err}, t.askToAdmit(id))
 }
 
 // withOtherWayIn adds advice to a refusal to read the stack. The CDK can deploy with credentials that may do nothing but

@@ -9,6 +9,7 @@ import (
 	"html"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"blindpost/shared/proof/port"
@@ -120,4 +121,7 @@ func TestStackOfTheCDKWithoutThePermissionToAdmit(t *testing.T) {
 	refused := m.startInTerminal("setup", "--on", "aws")
 	refused.Answer("Admit this computer", "y")
 	refused.Ends(1).Says("lack cloudformation:ListStackResources", `admin --aws Blindpost admit \\ skald/`).Omits("phone at hand")
+	if text := refused.Output.String(); !strings.Contains(text, "blindpost setup: failed to admit this computer: failed to read the stack\r\n    Blindpost") {
+		t.Errorf("the error is wrapped twice:\n%s", text)
+	}
 }
