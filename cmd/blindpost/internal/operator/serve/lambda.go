@@ -47,10 +47,11 @@ func serveLambda(ctx context.Context, v settings.Values, args []string, log *slo
 	if err != nil {
 		return errors.Join(err, listener.Close(), callbacks.Close())
 	}
-	_, stopMetrics, err := serveMetrics(v, m, http.NotFoundHandler(), log)
+	metricsListener, err := listenForMetrics(v, log)
 	if err != nil {
 		return errors.Join(err, listener.Close(), callbacks.Close())
 	}
+	_, stopMetrics := serveMetrics(metricsListener, v, m, http.NotFoundHandler(), log)
 	defer stopMetrics()
 	// The limits of this front need a restart, and the others are those of the functions.
 	reloader := config.NewReloader(v, config.Reparse(args), nil, log)

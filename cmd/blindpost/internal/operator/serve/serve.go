@@ -79,6 +79,16 @@ func serve(ctx context.Context, v settings.Values, args []string, greeting io.Wr
 	if err != nil {
 		return err
 	}
+	// This comes before standalone.Open, which pushes to every phone with a waiting message after a crash. If one of those
+	// pushes is still owed when the start fails, the next start repeats them all. So while the address is missing, the
+	// other phones would ring at each of systemd's attempts.
+	metricsListener, err := listenForMetrics(v, log)
+	if err != nil {
+		return errors.Join(err, listener.Close())
+	}
+	if metricsListener != nil {
+		defer metricsListener.Close()
+	}
 	certificates, err := openCertificates(ctx, v, log)
 	if err != nil {
 		return errors.Join(err, listener.Close())
@@ -102,10 +112,7 @@ func serve(ctx context.Context, v settings.Values, args []string, greeting io.Wr
 	go keepMemoryLow(ctx, node.Database().Release)
 	operated := NewAdmin(v, node, m, warnings)
 	watchStorage(ctx, v, operated, m)
-	metricsAddress, stopMetrics, err := serveMetrics(v, m, page.Handler(operated.Overview), log)
-	if err != nil {
-		return errors.Join(err, listener.Close(), node.Shutdown(ctx, 0))
-	}
+	metricsAddress, stopMetrics := serveMetrics(metricsListener, v, m, page.Handler(operated.Overview), log)
 	defer stopMetrics()
 	at.metrics = metricsAddress
 
@@ -206,19 +213,24 @@ func publicURL(v settings.Values, a net.Addr) string {
 	return scheme + "://" + net.JoinHostPort(host, port) + skald.Path
 }
 
-// serveMetrics answers Prometheus and shows the status page, on a listener of its own, whose address it returns.
-// A trial goes on without that listener if its default port is taken.
-func serveMetrics(v settings.Values, m *metrics.Metrics, status http.Handler, log *slog.Logger) (_ net.Addr, stop func(), err error) {
+// listenForMetrics opens the listener of metrics-listen, or returns nil if that is off. A trial goes on without
+// that listener if its default port is taken.
+func listenForMetrics(v settings.Values, log *slog.Logger) (net.Listener, error) {
 	if settings.MetricsListen.Of(v) == "" {
-		return nil, func() {}, nil
+		return nil, nil
 	}
 	l, err := config.Listen(v, settings.MetricsListen)
 	if err != nil && settings.TryListen.Of(v) != "" && !v.IsSet(settings.MetricsListen) {
 		log.Warn("starting without metrics and the status page", "error", err)
-		return nil, func() {}, nil
+		return nil, nil
 	}
-	if err != nil {
-		return nil, nil, err
+	return l, err
+}
+
+// serveMetrics answers Prometheus and shows the status page on l, whose address it returns. It does nothing if l is nil.
+func serveMetrics(l net.Listener, v settings.Values, m *metrics.Metrics, status http.Handler, log *slog.Logger) (_ net.Addr, stop func()) {
+	if l == nil {
+		return nil, func() {}
 	}
 	mux := http.NewServeMux()
 	mux.Handle("GET /", status)
@@ -236,7 +248,7 @@ func serveMetrics(v settings.Values, m *metrics.Metrics, status http.Handler, lo
 		}
 	}()
 	log.Debug("serving metrics", "address", l.Addr().String())
-	return l.Addr(), func() { _ = srv.Close() }, nil
+	return l.Addr(), func() { _ = srv.Close() }
 }
 
 // reloadOnHangup reads the settings again on SIGHUP.
