@@ -98,7 +98,7 @@ func printToken(secretFile string, claims aelos.Claims) error {
 	if err != nil {
 		return err
 	}
-	secrets := strings.Fields(string(text)) // during a rotation the file has two, and the relay accepts both
+	secrets := strings.Fields(string(trim(text))) // during a rotation the file has two, and the relay accepts both
 	if len(secrets) == 0 {
 		return fmt.Errorf("%s must contain the relay's secret", secretFile)
 	}

@@ -7,7 +7,6 @@ import (
 	"log"
 	"math/rand/v2"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/coder/websocket"
@@ -93,7 +92,7 @@ func (r relay) connect(ctx context.Context, e end) error {
 		return err
 	}
 	defer line.Abort()
-	return r.converse(ctx, line, e, strings.TrimSpace(string(token)))
+	return r.converse(ctx, line, e, string(trim(token)))
 }
 
 func (r relay) converse(ctx context.Context, line *aelos.Line, e end, token string) error {

@@ -86,7 +86,7 @@ func readDeltas(input io.Reader, add func(aelos.Reading) error, log *log.Logger)
 func readLine(lines *bufio.Reader) ([]byte, error) {
 	line, hasMore, err := lines.ReadLine()
 	if !hasMore {
-		return bytes.TrimSpace(line), err
+		return trim(line), err
 	}
 	for hasMore {
 		_, hasMore, err = lines.ReadLine()
@@ -96,6 +96,9 @@ func readLine(lines *bufio.Reader) ([]byte, error) {
 	}
 	return nil, errLongLine
 }
+
+// trim removes white space, and the byte order mark with which some editors begin a file.
+func trim(text []byte) []byte { return bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff"))) }
 
 // stream remembers by which context the server calls this boat.
 type stream struct{ self string }

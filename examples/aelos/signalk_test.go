@@ -100,6 +100,17 @@ func TestBadLinesAreReportedByNumber(t *testing.T) {
 	}
 }
 
+// Without the hello, all deltas that name the boat would be skipped in silence.
+func TestHelloAfterAByteOrderMark(t *testing.T) {
+	got, reports := read(t,
+		"\ufeff"+`{"version":"2.0.0","self":"vessels.urn:a"}`+"\r",
+		`{"context":"vessels.urn:a","updates":[{"values":[{"path":"a","value":1}]}]}`+"\r",
+	)
+	if want := "a=1||\n"; got != want || reports != "" {
+		t.Errorf("the readings are %q and the reports %q, want %q and none", got, reports, want)
+	}
+}
+
 func TestFailedInputIsAnError(t *testing.T) {
 	if err := readDeltas(iotest.ErrReader(io.ErrClosedPipe), nil, nil); !errors.Is(err, io.ErrClosedPipe) {
 		t.Errorf("readDeltas = %v, want %v", err, io.ErrClosedPipe)
