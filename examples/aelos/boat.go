@@ -12,6 +12,9 @@ import (
 	"blindpost/shared/client/aelos"
 )
 
+// startWithin is how long the input may wait for the first connection and its viewers' handshakes.
+const startWithin = 5 * time.Second
+
 var errUnconfirmed = errors.New("the connection ended before the relay had confirmed the last snapshot")
 
 // boat samples its input while somebody watches, and discards it otherwise.
@@ -19,6 +22,8 @@ type boat struct {
 	*aelos.Boat
 	log  *log.Logger
 	exit context.CancelCauseFunc
+	// startReading ends the input's wait. Later calls do nothing.
+	startReading func()
 
 	// mu guards what the goroutine of the input shares with that of the connection.
 	mu         sync.Mutex
@@ -35,8 +40,14 @@ func publish(ctx context.Context, r relay, keys aelos.KeyPair, viewers []aelos.P
 	ctx, exit := context.WithCancelCause(ctx)
 	defer exit(nil)
 	config := aelos.BoatConfig{Keys: keys, Apps: viewers, Random: rand.Reader}
-	b := &boat{Boat: aelos.NewBoat(config), log: r.log, exit: exit}
-	go func() { b.endInput(readDeltas(input, b.add, r.log)) }()
+	// Without this wait, a file would be read and discarded before the boat knows that somebody watches.
+	starting, startReading := context.WithTimeout(ctx, startWithin)
+	defer startReading()
+	b := &boat{Boat: aelos.NewBoat(config), log: r.log, exit: exit, startReading: startReading}
+	go func() {
+		<-starting.Done()
+		b.endInput(readDeltas(input, b.add, r.log))
+	}()
 	if err := r.stayConnected(ctx, b); !errors.Is(err, errFinished) {
 		return err
 	}
@@ -59,6 +70,7 @@ func (b *boat) endInput(err error) {
 	if err != nil {
 		b.exit(err)
 	} else if b.viewers == 0 {
+		b.log.Print("the input has ended while nobody watches, so its last readings are not sent")
 		b.exit(errFinished)
 	}
 }
@@ -71,6 +83,9 @@ func (b *boat) onEvent(event aelos.Event) error {
 		b.log.Print("connected")
 	case aelos.Watched, aelos.Secured:
 		b.setViewers(len(b.Secured()))
+		if b.viewers == b.Watchers() {
+			b.startReading()
+		}
 	case aelos.Rejected:
 		b.log.Printf("ignored viewer %v, whose public key may be missing: %v", e.Tag, e.Err)
 	case aelos.Ponged:

@@ -39,6 +39,7 @@ type testEnd struct {
 	output    transcript.Log
 	result    chan error
 
+	dialTakes     time.Duration
 	dials, writes atomic.Int64
 	// isCut makes the network lose all that the end sends or is sent, without closing anything.
 	isCut         atomic.Bool
@@ -91,6 +92,10 @@ func (e *testEnd) publishTo(viewer *testEnd) {
 	input, writer := io.Pipe()
 	e.input = writer
 	e.w.T.Cleanup(func() { writer.Close() })
+	e.publishFrom(input, viewer)
+}
+
+func (e *testEnd) publishFrom(input io.Reader, viewer *testEnd) {
 	e.start(func(ctx context.Context, r relay) error {
 		return publish(ctx, r, e.keys, []aelos.PublicKey{viewer.keys.Public}, input)
 	})
@@ -108,6 +113,7 @@ func (e *testEnd) view(boat *testEnd) {
 // RoundTrip dials the relay as the proxy that it trusts.
 func (e *testEnd) RoundTrip(r *http.Request) (*http.Response, error) {
 	e.dials.Add(1)
+	time.Sleep(e.dialTakes)
 	conn, ok := e.w.Listening().Dial("127.0.0.1")
 	if !ok {
 		return nil, errors.New("connection refused")
@@ -260,6 +266,39 @@ func TestEndOfInputSendsAllThatWaits(t *testing.T) {
 		viewer.wantAfter(2*aelos.Window, "second=", gone)
 		boat.wantResult(nil)
 	}, withAelos)
+}
+
+// A file ends before the boat could dial, unless the boat waits before it reads.
+func TestFileAsInput(t *testing.T) {
+	const file = `{"updates":[{"values":[{"path":"depth","value":4.2}]}]}`
+	t.Run("a viewer waits", func(t *testing.T) {
+		bubble.In(t, func(_ *testing.T, w *bubble.World) {
+			boat := newBoat(w)
+			viewer := newViewer(w)
+			viewer.view(boat)
+			boat.dialTakes = 100 * time.Millisecond
+			boat.publishFrom(strings.NewReader(file), viewer)
+			viewer.wantAfter(3*aelos.Window, online, "depth=4.2", gone)
+			boat.wantResult(nil)
+		}, withAelos)
+	})
+	t.Run("nobody watches", func(t *testing.T) {
+		bubble.In(t, func(_ *testing.T, w *bubble.World) {
+			boat := newBoat(w)
+			boat.publishFrom(strings.NewReader(file), newViewer(w))
+			boat.wantAfter(0, "connected", "nobody watches")
+			boat.wantResult(nil)
+		}, withAelos)
+	})
+	t.Run("no relay", func(t *testing.T) {
+		bubble.In(t, func(_ *testing.T, w *bubble.World) {
+			w.Shutdown(0)
+			boat := newBoat(w)
+			boat.publishFrom(strings.NewReader(file), newViewer(w))
+			boat.wantAfter(5*time.Second, "no connection to the relay", "nobody watches")
+			boat.wantResult(nil)
+		}, withAelos)
+	})
 }
 
 func TestLostLastWindowIsAnError(t *testing.T) {

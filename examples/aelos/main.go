@@ -16,6 +16,9 @@
 //
 //	instruments | aelos boat wss://relay.example/v1/aelos boat.token boat.key ANAS-PUBLIC-KEY
 //	aelos view wss://relay.example/v1/aelos ana.token ana.key BOATS-PUBLIC-KEY
+//
+// The boat discards its input while nobody watches, so start the viewer first to see the readings of a file. A delta
+// whose context is not vessels.self counts only after a server's hello line has named that context as its self.
 package main
 
 import (
