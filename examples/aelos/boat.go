@@ -31,8 +31,9 @@ type boat struct {
 	sampler    aelos.Sampler
 	inputEnded bool
 
-	// allSent is set once all of the input has been sent, and confirming once the ping after it has been.
-	allSent, confirming bool
+	// allSent is set once all of the input has been sent, and closeAt once the relay has answered the ping after it.
+	allSent bool
+	closeAt time.Time
 }
 
 // publish runs a boat until the end of its input.
@@ -89,8 +90,10 @@ func (b *boat) onEvent(event aelos.Event) error {
 	case aelos.Rejected:
 		b.log.Printf("ignored viewer %v, whose public key may be missing: %v", e.Tag, e.Err)
 	case aelos.Ponged:
-		if b.confirming {
-			return errFinished
+		if b.allSent {
+			// On API Gateway the ping and the close can both overtake the last snapshot, and the relay drops the frames
+			// of a boat that has gone. The pong shows only that the gateway has that snapshot, so give it a window.
+			b.closeAt = time.Now().Add(aelos.Window)
 		}
 	}
 	if b.inputEnded && b.viewers == 0 {
@@ -116,22 +119,29 @@ func (b *boat) onTick(now time.Time) ([]aelos.Message, error) {
 	if b.viewers == 0 {
 		return nil, nil
 	}
-	if b.allSent {
-		// On API Gateway a close or a ping can overtake the frame just before it, and the relay drops the frames of a
-		// boat that has gone. So ping a window after the last snapshot, and close after the pong.
-		b.confirming = true
-		return []aelos.Message{aelos.PingMessage()}, nil
+	if b.isConfirmed() && !now.Before(b.closeAt) {
+		return nil, errFinished
 	}
-	snapshot := b.sampler.Flush(now)
+	if b.allSent {
+		return nil, nil
+	}
+	messages, err := b.Publish(b.sampler.Flush(now))
 	b.allSent = b.inputEnded && b.sampler.Len() == 0
-	return b.Publish(snapshot)
+	if b.allSent {
+		messages = append(messages, aelos.PingMessage())
+	}
+	return messages, err
 }
+
+func (b *boat) isConfirmed() bool { return !b.closeAt.IsZero() }
 
 func (b *boat) onDisconnect() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.setViewers(0)
-	if b.inputEnded {
+	if b.isConfirmed() {
+		b.exit(errFinished)
+	} else if b.inputEnded {
 		b.exit(errUnconfirmed)
 	}
 }

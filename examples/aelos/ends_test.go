@@ -44,6 +44,8 @@ type testEnd struct {
 	// isCut makes the network lose all that the end sends or is sent, without closing anything.
 	isCut         atomic.Bool
 	dropNextWrite atomic.Bool
+	// stallNextWrite delays a write, and those behind it, by stall.
+	stallNextWrite atomic.Bool
 }
 
 func newEnd(w *bubble.World, claims aelos.Claims) *testEnd {
@@ -124,6 +126,8 @@ func (e *testEnd) RoundTrip(r *http.Request) (*http.Response, error) {
 	return (&http.Transport{DialContext: dial}).RoundTrip(r)
 }
 
+const stall = 3 * time.Second
+
 type lossyConn struct {
 	net.Conn
 	end *testEnd
@@ -131,6 +135,9 @@ type lossyConn struct {
 
 func (c lossyConn) Write(b []byte) (int, error) {
 	c.end.writes.Add(1)
+	if c.end.stallNextWrite.Swap(false) {
+		time.Sleep(stall)
+	}
 	if c.end.isCut.Load() || c.end.dropNextWrite.Swap(false) {
 		return len(b), nil
 	}
@@ -299,6 +306,21 @@ func TestFileAsInput(t *testing.T) {
 			boat.wantResult(nil)
 		}, withAelos)
 	})
+}
+
+// API Gateway would let a close that it gets together with the last snapshot overtake that snapshot.
+func TestCloseComesAWindowAfterAStalledSnapshot(t *testing.T) {
+	bubble.In(t, func(t *testing.T, w *bubble.World) {
+		boat, viewer := startBoth(w)
+		boat.measure("last", "1")
+		boat.stallNextWrite.Store(true)
+		boat.input.Close()
+		if output := viewer.wantAfter(stall+aelos.Window, "last=1"); strings.Contains(output, gone) {
+			t.Errorf("half a window after the last snapshot the viewer shows %q, want the boat still online", output)
+		}
+		viewer.wantAfter(aelos.Window, gone)
+		boat.wantResult(nil)
+	}, withAelos)
 }
 
 func TestLostLastWindowIsAnError(t *testing.T) {
