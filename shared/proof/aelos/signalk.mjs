@@ -80,14 +80,17 @@ const boat = start("boat", ...dial, "boat.token", "boat.key", viewerKey);
 const viewer = start("view", "-json", ...dial, "viewer.token", "viewer.key", boatKey);
 const boatExit = once(boat, "exit");
 
-// The first snapshot shows that the boat samples. Its input then ends at once, so the readings come in the last window.
+// A snapshot shows that the boat samples. The input is repeated until one snapshot has all of it, because one can be lost:
+// on a slow machine the viewer repeats its handshake, and on API Gateway the answer can overtake a snapshot of the old session.
+const input = [HELLO, ...deltas].map((message) => `${JSON.stringify(message)}\n`).join("");
 const expected = latest(deltas.slice(0, -1));
 const snapshots = [];
 for await (const line of createInterface({ input: viewer.stdout })) {
   snapshots.push(JSON.parse(line));
-  if (snapshots.length === 1) boat.stdin.end([HELLO, ...deltas].map((message) => `${JSON.stringify(message)}\n`).join(""));
-  if (latest(snapshots).size >= expected.size) break;
+  if (latest(snapshots.slice(-1)).size >= expected.size) break;
+  boat.stdin.write(input);
 }
+boat.stdin.end();
 assert.deepEqual(await boatExit, [0, null], "the boat's exit status and signal");
 viewer.kill();
 
