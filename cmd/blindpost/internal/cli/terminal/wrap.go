@@ -3,6 +3,7 @@ package terminal
 import (
 	"regexp"
 	"strings"
+	"sync"
 	"unicode"
 	"unicode/utf8"
 )
@@ -12,13 +13,15 @@ const programs = `blindpost(?:\.exe)?|aws|docker|journalctl|loginctl|make|npx|ss
 
 // commandStart matches a variable for a POSIX shell or for PowerShell, PowerShell's call operator, or one of the programs.
 // The program may have a path: the background process can have another PATH than the command that prints its errors.
-var commandStart = regexp.MustCompile(`^(?:[A-Z_]+=|\$env:|& '|(?:\S*[/\\])?(?:` + programs + `) |'.*[/\\](?:` + programs + `)' )`)
+var commandStart = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(?:[A-Z_]+=|\$env:|& '|(?:\S*[/\\])?(?:` + programs + `) |'.*[/\\](?:` + programs + `)' )`)
+})
 
 // IsCommand reports whether a line is a command to paste. Such a line must not be broken, because a shell would run its
 // first part alone, for example without the flag that names the AWS account.
 func IsCommand(line string) bool {
 	line = strings.TrimLeftFunc(line, unicode.IsSpace)
-	return commandStart.MatchString(line) || strings.HasPrefix(line, Command()+" ")
+	return commandStart().MatchString(line) || strings.HasPrefix(line, Command()+" ")
 }
 
 // Fold breaks the lines of a text that are longer than width, and keeps their indentation. It adds hanging to the
@@ -51,7 +54,9 @@ func isContinued(line string) bool { return strings.HasSuffix(line, ` \`) }
 
 // unbreakable matches a word. It may have spaces between backticks, or within a command in single quotes. A backtick
 // within a word or before a space opens nothing: one in another program's error would pair with that of our command.
-var unbreakable = regexp.MustCompile("(?:\\B`[^`\\s].*?`\\B|\\B'(?:" + programs + ") [^'\\n]*'|\\S)+")
+var unbreakable = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile("(?:\\B`[^`\\s].*?`\\B|\\B'(?:" + programs + ") [^'\\n]*'|\\S)+")
+})
 
 // Wrap breaks a text into lines of at most width characters, between words. A longer word gets a line of its own.
 // A quoted command counts as one word and keeps its spaces, so that it can be copied.
@@ -59,7 +64,7 @@ func Wrap(text string, width int) []string {
 	var lines []string
 	var current strings.Builder
 	length := 0
-	for _, word := range unbreakable.FindAllString(text, -1) {
+	for _, word := range unbreakable().FindAllString(text, -1) {
 		n := utf8.RuneCountInString(word)
 		if length > 0 && length+1+n > width {
 			lines = append(lines, current.String())
