@@ -2,6 +2,7 @@ package terminal
 
 import (
 	"regexp"
+	"runtime"
 	"strings"
 	"sync"
 	"unicode"
@@ -48,6 +49,15 @@ func Fold(text string, width int, hanging string) string {
 		}
 	}
 	return strings.Join(folded, "\n")
+}
+
+// BreakAtFlags returns a command as lines that a shell joins, with one flag on each further line. A command stays whole if it
+// has quotes, within which a backslash would be text, and on Windows, whose shells continue a line differently.
+func BreakAtFlags(command string) []string {
+	if strings.ContainsAny(command, `'"`) || runtime.GOOS == "windows" {
+		return []string{command}
+	}
+	return strings.Split(strings.ReplaceAll(command, " --", " \\\n  --"), "\n")
 }
 
 func isContinued(line string) bool { return strings.HasSuffix(line, ` \`) }

@@ -2,7 +2,6 @@ package deploy
 
 import (
 	"errors"
-	"runtime"
 	"strings"
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
@@ -20,11 +19,10 @@ func fit(text string, width int) string { return terminal.Fold(text, width, "  "
 
 // pasteable indents a command, and continues it before each flag if it is too long.
 func pasteable(command string) string {
-	quoted := strings.Contains(command, "'")
-	if len(command)+2+errorIndent <= lineWidth || quoted || runtime.GOOS == "windows" { // whose shells continue a line differently
+	if len(command)+2+errorIndent <= lineWidth {
 		return "  " + command
 	}
-	return "  " + strings.ReplaceAll(command, " --", " \\\n    --")
+	return "  " + strings.Join(terminal.BreakAtFlags(command), "\n  ")
 }
 
 // explained is an error as the user reads it: wrapped, and with the missing permissions named.

@@ -103,8 +103,12 @@ func printCheck(w io.Writer, c check, width int) {
 	}
 	column := func(head, text string) {
 		lines := []string{escape.Line(text)}
-		if width > 2*detailColumn && !terminal.IsCommand(text) {
+		switch {
+		case width <= 2*detailColumn:
+		case !terminal.IsCommand(text):
 			lines = terminal.Wrap(lines[0], width-detailColumn-1)
+		case utf8.RuneCountInString(lines[0]) >= width:
+			lines = terminal.BreakAtFlags(lines[0])
 		}
 		if width > 0 && detailColumn+utf8.RuneCountInString(lines[0]) >= width {
 			lines = slices.Insert(lines, 0, "")
