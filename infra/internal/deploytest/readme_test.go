@@ -16,7 +16,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
-	"github.com/aws/aws-sdk-go-v2/service/sns"
 
 	"blindpost/internal/harness"
 )
@@ -120,8 +119,7 @@ func public(t *testing.T, e *emulator) {
 	u.start("setup", "--on", "aws", "--yes").Says("Anybody who learns its address", harness.LinkPattern).Lacks("is admitted")
 
 	tool := u.tools(e, owner, u.clone)
-	unattended := tool(0, "make", "deploy", "DEPLOY_WITH="+*cdk,
-		"ARGS=--require-approval never -c blindpost:stack-name=Unattended --tags team=ops -c blindpost:alarm-topic-arn="+e.newTopic(t))
+	unattended := tool(0, "make", "deploy", "DEPLOY_WITH="+*cdk, "ARGS=--require-approval never -c blindpost:stack-name=Unattended --tags team=ops")
 	unattended.Shows("open to anybody", allIsWell, "setup --on aws --stack Unattended").Omits(accessQuestion)
 	u.wantProject("")
 	out, err := cloudformation.NewFromConfig(e.config).DescribeStacks(t.Context(), &cloudformation.DescribeStacksInput{StackName: aws.String("Unattended")})
@@ -129,13 +127,6 @@ func public(t *testing.T, e *emulator) {
 	if tags := out.Stacks[0].Tags; len(tags) != 1 || *tags[0].Key+"="+*tags[0].Value != "team=ops" {
 		t.Errorf("the stack's tags are %s, want team=ops", encode(t, tags))
 	}
-}
-
-func (e *emulator) newTopic(t *testing.T) (arn string) {
-	t.Helper()
-	topic, err := sns.NewFromConfig(e.config).CreateTopic(t.Context(), &sns.CreateTopicInput{Name: aws.String("on-call")})
-	must(t, err)
-	return *topic.TopicArn
 }
 
 const (
