@@ -107,7 +107,7 @@ func (s *settings) describeChoices(missing []string, unread error) string {
 		text.WriteString("           A spending brake limits what a flood of requests can cost.\n")
 	}
 	text.WriteString("  public   Anybody who learns its address, at your cost.\n\n")
-	fmt.Fprintf(&text, "For a public relay: %s\n\n", awsstack.WorstCase(s.Values))
+	fmt.Fprintf(&text, "If it is public:\n%s\n\n", strings.ReplaceAll(awsstack.WorstCase(s.Values), ". ", ".\n"))
 	if unread != nil {
 		text.WriteString("The stack cannot be read with a profile that has an mfa_serial. If it exists,\n" +
 			"the answer applies to it too. To keep a public relay without this question,\n" +

@@ -25,7 +25,7 @@ func (s *setup) useCDK(ctx context.Context, stack *deploy.CDKRelay) (relay, erro
 	question := "Admit this computer, and use that relay?"
 	if stack.Open {
 		s.screen.Warn(`Anybody who learns its address can use this relay at your cost, so this computer needs no admission. ` +
-			`To close it once your computers are paired, add "blindpost:personal": true to the context in cdk.json, and deploy again.`)
+			`To close it once your computers are paired, set "blindpost:admission": "ask" in the context in cdk.json, and deploy again.`)
 		question = "Use that relay?"
 	}
 	yes, err := s.confirm(ctx, question)
