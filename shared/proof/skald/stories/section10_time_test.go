@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -221,5 +222,14 @@ func TestSection10_ConnectionsPerAddressOverTLS(t *testing.T) {
 		dial("2001:db8::1", "203.0.113.5", http.StatusSwitchingProtocols)
 		w.Sleep(time.Minute)
 		dial("203.0.113.5", "192.0.2.77", http.StatusSwitchingProtocols)
+
+		// The relay reports the ignored headers once in each minute, and warns of nothing else.
+		w.Loud = true
+		log := string(w.Log.Bytes())
+		warnings := strings.Count(log, `"level":"WARN"`)
+		reports := strings.Count(log, `connect from it","peer":"203.0.113.5"`)
+		if warnings != 2 || reports != 2 {
+			t.Errorf("the log has %d warnings, of which %d name the untrusted peer, want 2 and 2:\n%s", warnings, reports, log)
+		}
 	}, func(c *standalone.Config) { c.Transport.TLS = server })
 }
