@@ -69,7 +69,7 @@ func restoreFromStdin(ctx context.Context, call adminCall) error {
 	call.note("Standard input has no checksum, so only its structure is checked.")
 	// SIGINT and SIGTERM only end ctx, and a read of standard input would go on waiting. A read of this pipe does not.
 	from, to := io.Pipe()
-	defer from.Close()
+	defer func() { _ = from.Close() }()
 	stop := context.AfterFunc(ctx, func() { to.CloseWithError(errors.New("the restore was interrupted")) })
 	defer stop()
 	go func() {
