@@ -17,6 +17,8 @@ import (
 // notOnLambda lists the scripts that cannot run against the local stack, each with its reason.
 var notOnLambda = map[string]string{
 	"scripts/alarm-move":      "it copies the binary's database file to a second relay",
+	"scripts/backup-stream":   "it backs up the binary's database file, and a stack has no such command",
+	"scripts/late-address":    "it starts the binary on its database file after a crash",
 	"scripts/guide-computers": "it admits computers through the binary's admin socket; on AWS that takes CloudFormation and DynamoDB",
 	"scripts/introduce":       "it admits computers through the binary's admin socket too",
 }
