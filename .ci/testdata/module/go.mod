@@ -1,3 +1,0 @@
-module example.org/m
-
-go 1.26
