@@ -16,13 +16,15 @@ import (
 func TestEditKeepsTheRestOfTheProject(t *testing.T) {
 	keys := strings.NewReplacer("P", `"blindpost:personal": true`, "B", `"blindpost:brake": true`)
 	for before, want := range map[string]string{
-		"{\n  \"context\": {\n    \"a\": 1.0\n  }\n}\n":                  "{\n  \"context\": {\n    P,\n    B,\n    \"a\": 1.0\n  }\n}\n",
-		"\ufeff{\r\n\t\"context\" :\r\n\t{ \r\n\r\n\t\t\"a\": 1}}":       "\ufeff{\r\n\t\"context\" :\r\n\t{\r\n\t\tP,\r\n\t\tB, \r\n\r\n\t\t\"a\": 1}}",
-		`{"context":{"a":1}}`:                                            `{"context":{P,B,"a":1}}`,
-		`{"context": { }}`:                                               `{"context": { P, B }}`,
-		`{"context": {B}}`:                                               `{"context": {P,B}}`,
-		`{"context": {B, P}}`:                                            `{"context": {B, P}}`,
-		"{\n  \"app\": \"x\"\n}":                                         "{\n  \"context\": {P, B},\n  \"app\": \"x\"\n}",
+		"{\n  \"context\": {\n    \"a\": 1.0\n  }\n}\n":            "{\n  \"context\": {\n    P,\n    B,\n    \"a\": 1.0\n  }\n}\n",
+		"\ufeff{\r\n\t\"context\" :\r\n\t{ \r\n\r\n\t\t\"a\": 1}}": "\ufeff{\r\n\t\"context\" :\r\n\t{\r\n\t\tP,\r\n\t\tB, \r\n\r\n\t\t\"a\": 1}}",
+
+		`{"context":{"a":1}}`:    `{"context":{P,B,"a":1}}`,
+		`{"context": { }}`:       `{"context": { P, B }}`,
+		`{"context": {B}}`:       `{"context": {P,B}}`,
+		`{"context": {B, P}}`:    `{"context": {B, P}}`,
+		"{\n  \"app\": \"x\"\n}": "{\n  \"context\": {P, B},\n  \"app\": \"x\"\n}",
+
 		`{"app": "\"context\": {", "x": {"context": {}}, "context": {}}`: `{"app": "\"context\": {", "x": {"context": {}}, "context": {P,B}}`,
 		`{"context": {"a": 1}, "context": {}}`:                           `{"context": {"a": 1}, "context": {P,B}}`,
 	} {

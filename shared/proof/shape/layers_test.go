@@ -32,7 +32,8 @@ var layers = [][]string{
 	{"shared/relay/mailbox", "shared/metrics"},
 	{"shared/dialect/skald", "shared/dialect/agentknock", "shared/dialect/aelos", "shared/relay/admin"},
 	{"shared/client/skald", "shared/client/agentknock", "shared/client/aelos"},
-	{"shared/standalone", "functions"},                                                    // the two ways to run a relay; the functions serve the web app
+	// These are the two ways to run a relay. The functions serve the web app.
+	{"shared/standalone", "functions"},
 	{"shared/skaldclient", "shared/dialect/agentknock/peer", "shared/dialect/aelos/peer"}, // deprecated import paths
 	{"internal/awsstack"}, // the only place from which both cmd and infra can import it without making it public
 	{"cmd", "infra", "examples"},
