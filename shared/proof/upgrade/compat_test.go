@@ -32,6 +32,7 @@ var releases = []release{
 	{commit: "12b724b7", version: "v0.8.0", asks: true, setsUp: true, guards: true, hasNpm: true},
 	{commit: "cb404129", version: "v0.9.0", asks: true, setsUp: true, guards: true, hasNpm: true},
 	{commit: "61bbdbeb", version: "v0.10.0", asks: true, setsUp: true, guards: true, hasNpm: true},
+	{commit: "5d91d07e", version: "v0.11.0", asks: true, setsUp: true, guards: true, hasNpm: true},
 }
 
 type release struct {
