@@ -4,9 +4,10 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"io"
 	"strconv"
 	"time"
+
+	"blindpost/internal/jsonscan"
 )
 
 // MaxFrame is the size of the largest frame in bytes, both ways.
@@ -109,36 +110,22 @@ type malformedError struct{ subject, fault string }
 
 func (e malformedError) Error() string { return e.subject + " " + e.fault }
 
-// members splits a JSON object. It accepts values nested as deeply as those of the conformance
-// suite, which encoding/json refuses to decode at once.
+// members splits a JSON object, whose values may be nested to any depth. They are copies, so the caller can reuse data.
 func members(subject string, data []byte) (map[string]json.RawMessage, error) {
+	s := jsonscan.New(data)
+	if s.Word("null") {
+		return nil, malformedError{subject, "is null"}
+	}
 	m := make(map[string]json.RawMessage)
-	if json.Unmarshal(data, &m) == nil {
-		if m == nil {
-			return nil, malformedError{subject, "is null"}
-		}
-		return m, nil
-	}
-	d := json.NewDecoder(bytes.NewReader(data))
-	if t, err := d.Token(); err != nil || t != json.Delim('{') {
+	isObject := s.Object(func(name string) bool {
+		value, ok := s.Raw()
+		m[name] = bytes.Clone(value)
+		return ok
+	})
+	if !isObject {
 		return nil, malformedError{subject, "is not a JSON object"}
 	}
-	for d.More() {
-		t, err := d.Token()
-		name, ok := t.(string)
-		var value json.RawMessage
-		if err == nil && ok {
-			err = d.Decode(&value)
-		}
-		if err != nil || !ok {
-			return nil, malformedError{subject, "is not a JSON object"}
-		}
-		m[name] = value
-	}
-	if _, err := d.Token(); err != nil {
-		return nil, malformedError{subject, "is not a JSON object"}
-	}
-	if _, err := d.Token(); err != io.EOF {
+	if !s.End() {
 		return nil, malformedError{subject, "has trailing data"}
 	}
 	return m, nil

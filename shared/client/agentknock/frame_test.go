@@ -76,6 +76,7 @@ func TestDecode(t *testing.T) {
 func TestPayloadBytes(t *testing.T) {
 	for _, payload := range []string{
 		"null", `{"a" : [1 ,2]}`, `"<&>\u003c"`, "1e400", `{"a":1,"a":2}`, strings.Repeat("[", 10_000) + strings.Repeat("]", 10_000),
+		strings.Repeat("[", 130_000) + strings.Repeat("]", 130_000),
 	} {
 		f := Frame{Type: Message, ClientID: aClient, RequestID: aRequest, Kind: Response, Payload: json.RawMessage(payload)}
 		got, err := Decode(f.Encode(), ClientRole)

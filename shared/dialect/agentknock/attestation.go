@@ -8,6 +8,7 @@ import (
 	"errors"
 	"net/netip"
 
+	"blindpost/internal/jsonscan"
 	"blindpost/shared/dialect/agentknock/attest"
 )
 
@@ -37,7 +38,7 @@ func parseAttestation(raw []byte) (*attestation, bool) {
 		seen[name] = true
 		switch name {
 		case "type":
-			if _, isText := unquote(raw); !isText {
+			if _, isText := jsonscan.Unquote(raw); !isText {
 				return errNotJSON
 			}
 		case "certificate_chain":

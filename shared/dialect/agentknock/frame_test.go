@@ -92,9 +92,6 @@ func FuzzDecode(f *testing.F) {
 			t.Fatalf("a frame of %d bytes has grown to %d", len(data), len(out.Data))
 		}
 		back, err := peer.Decode(out.Data, role)
-		if strings.Count(string(data), "[")+strings.Count(string(data), "{") > 9_000 {
-			return // nested more deeply than the test peer can parse
-		}
 		if err != nil || string(back.Payload) != string(got.Payload) {
 			t.Fatalf("the payload did not survive a round trip: %v", err)
 		}

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"blindpost/internal/jsonscan"
 	"blindpost/shared/base/rate"
 	"blindpost/shared/dialect/agentknock/attest"
 	"blindpost/shared/internal/admission"
@@ -90,7 +91,7 @@ type call struct {
 type bodyMembers map[string][]byte
 
 // text returns a member that is a string.
-func (m bodyMembers) text(name string) (string, bool) { return unquote(m[name]) }
+func (m bodyMembers) text(name string) (string, bool) { return jsonscan.Unquote(m[name]) }
 
 // endpoint handles a call.
 type endpoint struct {

@@ -1,6 +1,10 @@
 package agentknock
 
-import "encoding/json"
+import (
+	"encoding/json"
+
+	"blindpost/internal/jsonscan"
+)
 
 // These helpers write frames and read sessions without reflection, because both happen for every frame.
 
@@ -23,19 +27,19 @@ func appendWord(b []byte, name, word string) []byte {
 
 // The read functions read the next value, and report false if it has another type.
 
-func readText[T ~string](s *scanner, to *T) bool {
-	text, ok := s.text()
+func readText[T ~string](s *jsonscan.Scanner, to *T) bool {
+	text, ok := s.Text()
 	*to = T(text)
 	return ok
 }
 
-func readFlag(s *scanner, to *bool) bool {
-	*to = s.word("true")
-	return *to || s.word("false")
+func readFlag(s *jsonscan.Scanner, to *bool) bool {
+	*to = s.Word("true")
+	return *to || s.Word("false")
 }
 
 // readAny decodes a value with encoding/json. It is meant for members that are rarely present.
-func readAny(s *scanner, to any) bool {
-	start := s.i
-	return s.value() && json.Unmarshal(s.b[start:s.i], to) == nil
+func readAny(s *jsonscan.Scanner, to any) bool {
+	raw, ok := s.Raw()
+	return ok && json.Unmarshal(raw, to) == nil
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"blindpost/internal/jsonscan"
 	"blindpost/shared/internal/core"
 )
 
@@ -65,14 +66,15 @@ func (s *session) put(c *core.Conn) error {
 // sessionOf decodes the session of a connection. It runs for every frame, so it avoids reflection.
 func sessionOf(c *core.Conn) (*session, error) {
 	var s session
-	if !s.decode(&scanner{b: c.Private}) {
+	in := jsonscan.New(c.Private)
+	if !s.decode(&in) {
 		return nil, fmt.Errorf("malformed session of connection %s", c.ID)
 	}
 	return &s, nil
 }
 
-func (s *session) decode(in *scanner) bool {
-	return in.object(func(name string) bool {
+func (s *session) decode(in *jsonscan.Scanner) bool {
+	return in.Object(func(name string) bool {
 		switch name {
 		case "d":
 			return readText(in, &s.Device)
@@ -85,18 +87,18 @@ func (s *session) decode(in *scanner) bool {
 		case "s":
 			return s.Drain.decode(in)
 		}
-		return in.value()
+		return in.Value()
 	})
 }
 
-func (p *drainProgress) decode(in *scanner) bool {
-	return in.object(func(name string) bool {
+func (p *drainProgress) decode(in *jsonscan.Scanner) bool {
+	return in.Object(func(name string) bool {
 		switch name {
 		case "g":
 			return readFlag(in, &p.Greeted)
 		case "c":
 			return readFlag(in, &p.CaughtUp)
 		}
-		return in.value()
+		return in.Value()
 	})
 }

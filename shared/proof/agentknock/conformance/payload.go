@@ -104,15 +104,8 @@ func (x *testExchange) deliverAfter(t *testing.T, clientConn, deviceConn *peerCo
 	t.Helper()
 	deviceConn.mayGet(before.delivery(peer.Request))
 	x.publish(clientConn)
-	for {
-		f, err := deviceConn.frame()
-		if err == nil && keyOf(f) == keyOf(x.delivery(peer.Request)) {
-			break
-		}
-		if err == nil || peer.CodeOf(err) >= 0 {
-			t.Fatalf("the device gets %s, %v, want the request", f, err)
-		}
-		// The peer itself cannot read what is nested deeper than it was built for.
+	if f, err := deviceConn.frame(); err != nil || keyOf(f) != keyOf(x.delivery(peer.Request)) {
+		t.Fatalf("the device gets %s, %v, want the request", f, err)
 	}
 	deviceConn.send(x.ack(peer.Request))
 	clientConn.want(x.receipt(peer.Request))
