@@ -15,6 +15,15 @@ import (
 
 const someID = "00000000-0000-4000-8000-000000000001"
 
+func TestRawBodyDoesNotGrow(t *testing.T) {
+	for _, body := range []json.RawMessage{nil, []byte("{\"a\":\"\u2028\u2029<\"}"), []byte(`{"a":"\u2028\/"}`)} {
+		p, err := NewPayload(rand.Reader, time.Unix(1, 0), "hello", body)
+		if err != nil || !bytes.Equal(p.Body, body) {
+			t.Errorf("NewPayload(%+q) has the body %+q, %v, want it unchanged", body, p.Body, err)
+		}
+	}
+}
+
 func TestParsePayload(t *testing.T) {
 	envelope := `"v":1,"kind":"hello","id":"` + someID + `","ts":1750000000000`
 	for _, c := range []struct {

@@ -2,7 +2,6 @@ package aelos
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 
 	"blindpost/shared/gateway"
@@ -122,7 +121,7 @@ func (ro *router) forwardHs2(ctx context.Context, r *roster, m control) error {
 		ro.countDrop(dropNotFound)
 		return nil
 	}
-	err := ro.post(ctx, v.Conn, hs2Frame{T: typeHs2, VS: m.vs, E: json.RawMessage(m.e), S: json.RawMessage(m.s)})
+	err := ro.post(ctx, v.Conn, handshakeFrame{t: typeHs2, vs: m.vs, e: m.e, s: m.s})
 	if err != nil {
 		const isSnapshot = false
 		return ro.handleFailedPost(ctx, r, v, err, isSnapshot)

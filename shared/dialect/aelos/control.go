@@ -133,17 +133,18 @@ type boatStatusFrame struct {
 	Online bool   `json:"online"`
 }
 
-type hs1Frame struct {
-	T  string          `json:"t"`
-	VS string          `json:"vs"`
-	E  json.RawMessage `json:"e"`
-}
+// handshakeFrame is an hs1 or an hs2. e and s are JSON strings as a peer wrote them, and an hs1 has no s.
+type handshakeFrame struct{ t, vs, e, s string }
 
-type hs2Frame struct {
-	T  string          `json:"t"`
-	VS string          `json:"vs"`
-	E  json.RawMessage `json:"e"`
-	S  json.RawMessage `json:"s"`
+// encode copies e and s by itself. Since Go 1.27, encoding/json escapes U+2028 and U+2029 even in a RawMessage. That
+// doubles their size, so a frame that the relay has accepted could be too large for its recipient.
+func (h handshakeFrame) encode() []byte {
+	vs, _ := json.Marshal(h.vs) // it cannot fail for a string
+	b := fmt.Appendf(nil, `{"t":"%s","vs":%s,"e":%s`, h.t, vs, h.e)
+	if h.s != "" {
+		b = fmt.Appendf(b, `,"s":%s`, h.s)
+	}
+	return append(b, '}')
 }
 
 type resultFrame struct {
@@ -158,9 +159,11 @@ type bareFrame struct {
 	T string `json:"t"`
 }
 
-// encode makes a text frame. It leaves the fields that it passes between peers as they
-// are, without escapes for HTML.
+// encode makes a text frame, without escapes for HTML.
 func encode(v any) (core.Frame, error) {
+	if h, ok := v.(handshakeFrame); ok {
+		return core.Frame{Data: h.encode(), Text: true}, nil
+	}
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)

@@ -3,7 +3,6 @@ package aelos
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -120,7 +119,7 @@ func TestControlKeepsText(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		f, err := encode(hs2Frame{T: typeHs2, VS: c.vs, E: json.RawMessage(c.e), S: json.RawMessage(c.s)})
+		f, err := encode(handshakeFrame{t: typeHs2, vs: c.vs, e: c.e, s: c.s})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -2,7 +2,6 @@ package aelos
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
 
@@ -179,7 +178,7 @@ func (ro *router) forwardHs1(ctx context.Context, c *core.Conn, sess session, r 
 		}
 	}
 	reason, err := ro.toBoat(ctx, r, c, firstProto, func(b gateway.Conn, t tag) error {
-		return ro.post(ctx, b, hs1Frame{T: typeHs1, VS: t.String(), E: json.RawMessage(m.e)})
+		return ro.post(ctx, b, handshakeFrame{t: typeHs1, vs: t.String(), e: m.e})
 	})
 	if err != nil || reason == notDropped {
 		return err

@@ -64,7 +64,7 @@ func editEvents(events, add agents.Object) (kept agents.Object, removed []agents
 		}
 		removed = append(removed, gone...)
 		if wasOnlyOurs := len(groups) == 0 && len(gone) > 0; !wasOnlyOurs {
-			kept = append(kept, agents.Member{Name: event.Name, Value: agents.Encode(groups)})
+			kept = append(kept, agents.Member{Name: event.Name, Value: arrayOf(groups)})
 		}
 	}
 	return kept, removed, nil
@@ -85,7 +85,7 @@ func editGroups(event agents.Member, add json.RawMessage) (kept []json.RawMessag
 		case len(ours) == 0:
 			kept = append(kept, raw)
 		case len(others) > 0:
-			kept = append(kept, with(group, "hooks", agents.Encode(others)).Encode())
+			kept = append(kept, with(group, "hooks", arrayOf(others)).Encode())
 		case add != nil:
 			kept = append(kept, add)
 			add = nil
@@ -113,6 +113,18 @@ func splitEntries(group agents.Object, location agents.Entry) (ours []agents.Ent
 		}
 	}
 	return ours, others
+}
+
+// arrayOf keeps the spelling of each value. Since Go 1.27, encoding/json would escape U+2028 and U+2029 in it.
+func arrayOf(values []json.RawMessage) json.RawMessage {
+	array := []byte{'['}
+	for i, value := range values {
+		if i > 0 {
+			array = append(array, ',')
+		}
+		array = append(array, value...)
+	}
+	return append(array, ']')
 }
 
 // with sets a member, in its place if it is there.

@@ -57,6 +57,16 @@ func TestInstallingAndUninstallingRestoresAnyFile(t *testing.T) {
 	})
 }
 
+func TestAnotherHookKeepsItsSpelling(t *testing.T) {
+	const command = "\"say <\u2028\u2029> \\u2028\""
+	claude, _ := agents.Find("claude")
+	doc := `{"hooks":{"Stop":[{"hooks":[{"command":` + command + `}]}]}}`
+	edited, err := newCommand(cli.Env{}).withHook(claude, []byte(doc), "")
+	if err != nil || !bytes.Contains(edited, []byte(command)) {
+		t.Errorf("withHook = %+q, %v, want it to contain %+q", edited, err, command)
+	}
+}
+
 func TestADamagedFileIsRefusedOrKeepsItsValues(t *testing.T) {
 	claude, _ := agents.Find("claude")
 	rapid.Check(t, func(t *rapid.T) {
