@@ -4,9 +4,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"unicode/utf8"
 )
+
+// beforeWrongDigit captures a text up to the first character of a \u escape that is no hexadecimal digit.
+var beforeWrongDigit = regexp.MustCompile(`^((?:[^\\]|\\.)*?\\u[[:xdigit:]]{0,3})[^[:xdigit:]]`)
 
 // checkJSON refuses malformed JSON with the place of its first error. It lets a text without any brace pass, which is
 // not meant as JSON. The parser's own message is not passed on, because it quotes the text.
@@ -20,6 +24,10 @@ func checkJSON(body string) *refusal {
 		return refuse(codeJSON, "the JSON is not valid")
 	}
 	offset := int(syntax.Offset) - 1
+	// Go 1.26 reports the first wrong digit of an escape, as in "C:\users", and Go 1.27 the end of its four characters.
+	if match := beforeWrongDigit.FindStringSubmatch(body[:offset]); match != nil {
+		offset = len(match[1])
+	}
 	before := strings.TrimRight(body[:offset], " \t\r\n")
 	cause := "this character is not allowed here"
 	switch {

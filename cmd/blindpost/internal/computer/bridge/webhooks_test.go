@@ -157,6 +157,9 @@ func TestMalformedJSONIsRefusedWithItsPlace(t *testing.T) {
 		"\n{\r\n\"é\":[1,\r\n]}":       "line 3, column 7: a comma",
 		"{\"m\":\"a\nb\"}":             "line 1, column 8: a line break",
 		`{"m":"C:\data"}`:              "line 1, column 10: a backslash",
+		`{"m":"C:\users\ada"}`:         "line 1, column 11: this character",
+		`{"m":"\u1"}`:                  "line 1, column 10: this character",
+		`{"m":"\\users\u00e9",}`:       "line 1, column 21: a comma",
 		`{"m":"a`:                      "line 1, column 8: it ends",
 		`'{topic:t}'`:                  "line 1, column 1: this character",
 	} {
