@@ -56,6 +56,10 @@ func TestKnockRefusedBody(t *testing.T) {
 // What is refused before its body is read is answered at once, and does not hold its
 // connection for long.
 func TestKnockRefusedBeforeItsBody(t *testing.T) {
+	// net/http sleeps for a fixed time (rstAvoidanceDelay) before it closes a connection with an unread body, so that no
+	// reset discards its answer. Since Go 1.27 that includes a body whose reading has timed out.
+	const resetAvoidance = 500 * time.Millisecond
+	const longest = 7*time.Second + resetAvoidance
 	inBubble(t, func(_ *testing.T, w *world) {
 		device := newID()
 		for _, c := range []struct {
@@ -76,8 +80,8 @@ func TestKnockRefusedBeforeItsBody(t *testing.T) {
 			if _, err := io.Copy(io.Discard, answer); err != nil {
 				w.T.Errorf("%s: reading to the end of the connection: %v", c.path, err)
 			}
-			if took := time.Since(began); took > 7*time.Second {
-				w.T.Errorf("%s holds its connection for %v, want at most 7s", c.path, took)
+			if took := time.Since(began); took > longest {
+				w.T.Errorf("%s holds its connection for %v, want at most %v", c.path, took, longest)
 			}
 		}
 	})
