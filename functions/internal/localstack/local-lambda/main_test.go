@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -10,6 +11,9 @@ import (
 	"time"
 
 	"github.com/aws/aws-lambda-go/events"
+	api "github.com/aws/aws-sdk-go-v2/service/apigatewaymanagementapi"
+	"github.com/aws/aws-sdk-go-v2/service/apigatewaymanagementapi/types"
+	"github.com/aws/smithy-go"
 
 	"blindpost/functions/internal/localstack"
 	"blindpost/functions/internal/wiring"
@@ -59,6 +63,25 @@ func wantDemo(t *testing.T, environ ...string) string {
 		t.Errorf("the demo printed %q, want only names of known types", found)
 	}
 	return out + stderr.String()
+}
+
+func TestCloseIsShownIfThePeerHasHungUp(t *testing.T) {
+	for _, c := range []struct {
+		input any
+		err   error
+		want  string
+	}{
+		{&api.DeleteConnectionInput{}, &smithy.GenericAPIError{Code: "GoneException"}, "closed connection (already gone)"},
+		{&api.DeleteConnectionInput{}, &types.LimitExceededException{}, ""},
+		{&api.PostToConnectionInput{}, &types.GoneException{}, ""},
+	} {
+		trace := newTrace(nil, nil)
+		err := trace.onCall(t.Context(), localstack.Call{Input: c.input}, func() error { return c.err })
+		got := strings.Join(trace.take(nil).describe(), "; ")
+		if got != c.want || !errors.Is(err, c.err) {
+			t.Errorf("%T with %v shows %q and returns %v, want %q and that error", c.input, c.err, got, err, c.want)
+		}
+	}
 }
 
 func TestIdleSchedulePrintsNothing(t *testing.T) {

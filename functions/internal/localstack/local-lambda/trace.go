@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -15,6 +16,7 @@ import (
 	api "github.com/aws/aws-sdk-go-v2/service/apigatewaymanagementapi"
 	awssns "github.com/aws/aws-sdk-go-v2/service/sns"
 	awssqs "github.com/aws/aws-sdk-go-v2/service/sqs"
+	"github.com/aws/smithy-go"
 
 	"blindpost/functions/internal/localstack"
 	"blindpost/functions/internal/wiring"
@@ -184,6 +186,12 @@ func describeResult(i *localstack.Invocation, out []byte, err error) (batch []ev
 
 func (t *trace) onCall(ctx context.Context, c localstack.Call, do func() error) error {
 	if err := do(); err != nil {
+		// The relay sends a close notice and then closes the connection. A quick peer hangs up in between.
+		_, isClose := c.Input.(*api.DeleteConnectionInput)
+		refusal, isRefused := errors.AsType[smithy.APIError](err)
+		if isClose && isRefused && refusal.ErrorCode() == "GoneException" {
+			t.add(c.Process, "closed", "connection (already gone)")
+		}
 		return err
 	}
 	for _, op := range c.Writes() {
