@@ -1,8 +1,8 @@
 # The relay in a container. Nothing is pulled and nothing is run while this is built: the
 # program needs no libc and brings the roots of the certificate authorities. `make image`
-# puts the program and an empty folder into bin/container and builds it from there.
+# puts the program, the licences and an empty folder into bin/container and builds it from there.
 FROM scratch
-COPY blindpost /blindpost
+COPY blindpost *LICENSE* /
 # A new volume takes over who this folder belongs to.
 COPY --chown=65532:65532 data /data
 ENV BLINDPOST_DATA_DIR=/data BLINDPOST_METRICS_LISTEN=:9464

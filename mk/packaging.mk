@@ -29,6 +29,8 @@ test-same: ## check that the release is reproducible, by building the last commi
 image: ## build the container image `blindpost`, from scratch and without AWS support
 	@mkdir -p bin/container/data
 	GOOS=linux $(GO) build -tags noaws -trimpath -ldflags '$(LDFLAGS)' -o bin/container/blindpost ./cmd/blindpost
+	cp LICENSE bin/container
+	packaging/notices "linux/$$($(GO) env GOARCH)" -tags noaws ./cmd/blindpost >bin/container/THIRD-PARTY-LICENSES
 	docker build -q -t blindpost -f Dockerfile bin/container
 
 test-container: build ## test the container image with compose.yaml, in a separate Docker daemon; needs root on Debian
