@@ -2,6 +2,9 @@ module blindpost
 
 go 1.26.0
 
+// Without this line, an older Go would download 1.26.0, which lacks the security fixes of its series.
+toolchain go1.26.10
+
 // Build output, which may change while another command walks ./...
 ignore (
 	./bin
@@ -47,7 +50,7 @@ require (
 	github.com/prometheus/procfs v0.22.0
 	github.com/tidwall/btree v1.8.2
 	github.com/vmihailenco/msgpack/v5 v5.4.1
-	github.com/yuin/goldmark v1.7.16
+	github.com/yuin/goldmark v1.8.7
 	go.etcd.io/bbolt v1.5.0
 	go.uber.org/goleak v1.3.0
 	go.yaml.in/yaml/v4 v4.0.0

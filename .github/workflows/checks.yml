@@ -28,17 +28,17 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version-file: go.mod
           cache: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 20
+          node-version: 22
       - name: Install what .ci/run takes for granted
         run: |
           git config --system --add safe.directory '*'
           apt-get update -q
           apt-get install -q -y --no-install-recommends python3-venv default-jdk-headless maven iproute2 procps
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         if: inputs.steps != 'gate'
         with:
           micromamba-binary-path: /usr/local/bin/micromamba

@@ -14,7 +14,24 @@ jobs:
     with:
       steps: --all
 
+  # People build with the Go that they have. This is no step of .ci/run, which has no time for a second compilation.
+  newest-go:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          cache: false
+      - run: make check
+        env:
+          AWS_EC2_METADATA_DISABLED: "true"
+
   # This is no step of .ci/run, because it needs Go's vulnerability database, which changes without a commit.
+  # It checks the Go of the toolchain line, and so fails when that line needs renewing.
   vulnerabilities:
     runs-on: ubuntu-latest
     timeout-minutes: 20
@@ -24,6 +41,5 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
-          check-latest: true
+          go-version-file: go.mod
       - run: go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...

@@ -26,7 +26,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26" # as in checks.yml
+          go-version-file: go.mod
           cache: false
       - run: make release
       - run: make publish TAG="$GITHUB_REF_NAME"
