@@ -37,15 +37,18 @@ func TestDeskKeepsItsContract(t *testing.T) {
 
 // deskCall is what the checker knows about a call of Respond or SetClientState.
 type deskCall struct {
-	frame  Frame
-	cancel context.CancelFunc // of a change
-	result chan error         // of a change
+	frame   Frame
+	encoded string
+	cancel  context.CancelFunc // of a change
+	result  chan error         // of a change
 	// connectedAt is the first moment since the call at which there was a connection.
 	connectedAt time.Time
 	// released says that a response, a cancelled call or Stop has ended the wait of a change.
 	released bool
 	// refused says that the call has met a retryable refusal, and answered that it has its final answer.
 	refused, answered bool
+	// fails says that the final answer to a change is a refusal, and returned that its result has been checked.
+	fails, returned bool
 }
 
 func (c *deskCall) isChange() bool { return c.frame.Type == SetClientState }
@@ -71,6 +74,8 @@ type deskScenario struct {
 
 	mu   sync.Mutex
 	read []string // on the latest connection
+	// handled is how many of readCalls the relay has answered.
+	handled int
 }
 
 const scenarioClients = 3
@@ -113,7 +118,7 @@ func (s *deskScenario) step() {
 }
 
 func (s *deskScenario) record(f Frame) *deskCall {
-	c := &deskCall{frame: f}
+	c := &deskCall{frame: f, encoded: string(f.Encode())}
 	if s.conn != nil {
 		c.connectedAt = time.Now()
 	}
@@ -201,6 +206,7 @@ func (s *deskScenario) connect() {
 	upgrade(conn)
 	s.conn = conn
 	s.read = nil
+	s.handled = 0
 	for _, c := range s.calls {
 		if c.connectedAt.IsZero() {
 			c.connectedAt = time.Now()
@@ -228,47 +234,81 @@ func (s *deskScenario) disconnect() {
 	time.Sleep(time.Second) // longer than the desk's pause, whose jitter is not seeded
 }
 
-// unanswered returns the calls that the relay has read on this connection and not answered, in the order of reading.
-func (s *deskScenario) unanswered() (calls []*deskCall) {
+// backlog returns the calls whose frames the relay has read on this connection and not answered, in the order of reading.
+// It includes the repetitions of answered changes.
+func (s *deskScenario) backlog() []*deskCall { return s.readCalls()[s.handled:] }
+
+// readCalls returns the call of each response and change that the relay has read on this connection.
+func (s *deskScenario) readCalls() (calls []*deskCall) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, data := range s.read {
-		i := slices.IndexFunc(s.calls, func(c *deskCall) bool { return string(c.frame.Encode()) == data })
-		if i >= 0 && !s.calls[i].answered {
+		if i := slices.IndexFunc(s.calls, func(c *deskCall) bool { return c.encoded == data }); i >= 0 {
 			calls = append(calls, s.calls[i])
 		}
 	}
 	return calls
 }
 
-// answer gives the oldest frame its final answer, and checks that a change's answer reaches its own caller.
+// unanswered is backlog without the repetitions.
+func (s *deskScenario) unanswered() []*deskCall {
+	return slices.DeleteFunc(s.backlog(), func(c *deskCall) bool { return c.answered })
+}
+
+// answer gives the oldest frame its final answer. A repetition gets the same answer as before.
 func (s *deskScenario) answer() {
-	waiting := s.unanswered()
+	waiting := s.backlog()
 	if len(waiting) == 0 {
 		return
 	}
 	c := waiting[0]
 	s.t.Log("answer", c)
-	c.answered = true
-	if !c.isChange() {
-		s.send(Frame{Type: Ack, ClientID: c.frame.ClientID, RequestID: c.frame.RequestID, Kind: Response})
-		return
+	s.handled++
+	if c.isChange() && !c.answered {
+		c.fails = s.random.IntN(4) == 0
 	}
-	fails := s.random.IntN(4) == 0
-	if fails {
+	c.answered = true
+	switch {
+	case !c.isChange():
+		s.send(Frame{Type: Ack, ClientID: c.frame.ClientID, RequestID: c.frame.RequestID, Kind: Response})
+	case c.fails:
 		s.send(Frame{Type: Error, Code: "UNKNOWN_CLIENT", Text: "no"})
-	} else {
+	default:
 		s.send(Frame{Type: ClientState, ClientID: c.frame.ClientID, State: c.frame.State})
 	}
-	err := <-c.result
-	if _, failed := errors.AsType[*RelayError](err); failed != fails && !errors.Is(err, context.Canceled) {
-		s.t.Fatalf("%s = %v, want a refusal: %t", c, err, fails)
+	synctest.Wait()
+	s.checkResults()
+}
+
+// checkResults checks that each change's answer has reached its own caller, unless the call has a reason to wait.
+func (s *deskScenario) checkResults() {
+	backlog := s.backlog()
+	for _, c := range s.calls {
+		if !c.isChange() || !c.answered || c.returned {
+			continue
+		}
+		select {
+		case err := <-c.result:
+			c.returned = true
+			if _, failed := errors.AsType[*RelayError](err); failed != c.fails && !errors.Is(err, context.Canceled) {
+				s.t.Fatalf("%s = %v, want a refusal: %t", c, err, c.fails)
+			}
+		default:
+			// A refusal is ambiguous while another change is in flight, and the repetition of c waits for its client's refusals.
+			failedForClient := func(other *deskCall) bool {
+				return other.fails && other.frame.ClientID == c.frame.ClientID
+			}
+			isAmbiguous := slices.ContainsFunc(s.calls, failedForClient) && slices.ContainsFunc(backlog, (*deskCall).isChange)
+			if !isAmbiguous && !slices.Contains(backlog, c) {
+				s.t.Fatalf("%s has not returned, although the relay has answered all but %s", c, backlog)
+			}
+		}
 	}
 }
 
 // refuse gives the oldest frame a retryable refusal, at which the desk drops the connection.
 func (s *deskScenario) refuse() {
-	waiting := s.unanswered()
+	waiting := s.backlog()
 	if len(waiting) == 0 {
 		return
 	}

@@ -57,9 +57,17 @@ type DeskOptions struct {
 //     for the answers to its client's earlier responses. It waits at most 5 s in all, counted from when there is a
 //     connection. If its context ends or the Desk stops, it is released at once, with the changes before it.
 //
-// API Gateway may swap a change that is released early with the frames around it. On AWS the client of such a
-// revocation may then miss the response before it, or get the one after it. To rule that out, respond to a client
-// only after its [Desk.SetClientState] has returned.
+// API Gateway may swap a change that is released early with the frames around it. So if a client's last change was
+// written while an earlier one was unanswered, the Desk repeats it when both are answered, or 5 s after its own answer
+// if that is sooner. The call returns the second answer. A revocation is final, and is not repeated. These limits remain:
+//
+//   - A wrong state is corrected, not prevented. After a burst of responses that can take 20 s, during which the call
+//     waits. If the Desk stops first, the call fails.
+//   - A refusal names no client, so a refused call waits for the answers to the other changes in flight. It can reach
+//     the wrong call if an answer comes twice, or if one of those changes meets a retryable refusal.
+//   - Only the result of a client's last call is reliable. An earlier one can be refused because of a later revocation.
+//   - A revoked client may miss the response before its revocation, or get the one after it. To rule that out, respond
+//     to a client only after its [Desk.SetClientState] has returned.
 type Desk struct {
 	reconnector
 	device *Device
@@ -70,7 +78,8 @@ type Desk struct {
 	mu       sync.Mutex
 	seen     recent.Set[messageID]
 	out      []*outgoing
-	changes  []*change
+	changes  []*change // unfinished, in the order of the calls
+	inFlight inFlight
 	caughtUp bool // caught_up has arrived on this connection
 	push     string
 	lastTurn int64
@@ -84,14 +93,6 @@ type outgoing struct {
 	operation
 	acked, received bool
 	err             error
-}
-
-// change is a requested change of a client state.
-type change struct {
-	operation
-	held bool // it waits for its turn, and must not be written yet
-	done bool
-	err  error
 }
 
 // Start runs the device until Stop.
@@ -115,7 +116,11 @@ func (d *Desk) onFrame(c *Conn, f Frame) {
 	}
 	d.mu.Lock()
 	d.apply(f)
+	mustRepeat := slices.ContainsFunc(d.changes, d.isRepetitionDue)
 	d.mu.Unlock()
+	if mustRepeat {
+		d.flush()
+	}
 }
 
 // accept passes a message to OnMessage unless it is a duplicate.
@@ -137,12 +142,12 @@ func (d *Desk) apply(f Frame) {
 	case PushRegistration:
 		d.push = f.State
 	case ClientState:
-		d.settle(func(s *change) bool { return s.frame.ClientID == f.ClientID && s.frame.State == f.State }, nil)
+		d.onAnswer(f)
 	case Error:
 		if f.Retryable {
 			d.postpone(f)
 		} else if f.RequestID == "" {
-			d.refused(f)
+			d.onAnswer(f)
 		}
 	}
 	if f.RequestID == "" {
@@ -171,27 +176,6 @@ func (d *Desk) forget() {
 		}
 	}
 	d.out = slices.DeleteFunc(d.out, func(o *outgoing) bool { return o.err != nil || o.received })
-}
-
-// settle completes the oldest pending change for which fits returns true, unless it has never been sent.
-// SetClientState then returns err.
-func (d *Desk) settle(fits func(*change) bool, err error) {
-	if i := slices.IndexFunc(d.changes, fits); i >= 0 && d.changes[i].sends > 0 {
-		d.changes[i].done = true
-		d.changes[i].err = err
-		d.changes = slices.Delete(d.changes, i, i+1)
-	}
-}
-
-// refused fails the oldest pending change with the relay's error. The exception is INVALID_CLIENT_STATE for a
-// change that was resent after a reconnect. That counts as success, because the first attempt may have taken
-// effect.
-func (d *Desk) refused(f Frame) {
-	var err error
-	if len(d.changes) > 0 && !(d.changes[0].sends > 1 && f.Code == "INVALID_CLIENT_STATE") {
-		err = &RelayError{f}
-	}
-	d.settle(func(*change) bool { return true }, err)
 }
 
 func (o *outgoing) apply(f Frame) {
@@ -273,14 +257,17 @@ func (d *Desk) SetClientState(ctx context.Context, clientID, state string) error
 	f := Frame{Type: SetClientState, ClientID: clientID, State: state}
 	s := &change{operation: operation{frame: f}, held: true}
 	d.mu.Lock()
-	d.putLast(&s.operation)
-	d.changes = append(d.changes, s)
+	d.addChange(s)
 	d.mu.Unlock()
+	d.notify() // a superseded change may have finished
 	d.awaitTurn(ctx, s)
 	d.release(func(other *change) bool { return other == s })
 	return d.until(ctx, "client_state", func() (bool, error) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		return s.done, s.err
+		if !s.done {
+			return false, nil
+		}
+		return true, s.err
 	})
 }

@@ -80,8 +80,8 @@ func TestDeskIsToldThatItIsTooLate(t *testing.T) {
 	}
 }
 
-// SetClientState is resent after a reconnect. INVALID_CLIENT_STATE then counts as success, because the first
-// attempt may have taken effect.
+// SetClientState is resent after a reconnect. The relay confirms a state that is set again, so a refusal is then still
+// a refusal.
 func TestDeskSetsClientStates(t *testing.T) {
 	ask := Frame{Type: SetClientState, ClientID: aClient, State: "active"}
 	no := Frame{Type: Error, Code: "INVALID_CLIENT_STATE", Text: "no"}
@@ -91,10 +91,10 @@ func TestDeskSetsClientStates(t *testing.T) {
 		acts []step
 		ok   bool
 	}{
-		"set":         {[]step{{run: func(r *relayConn) { r.send(caughtUp()); r.expect(ask); r.send(pending, told); r.drain() }}}, true},
-		"refused":     {[]step{{run: func(r *relayConn) { r.send(caughtUp()); r.expect(ask); r.send(no); r.drain() }}}, false},
-		"set again":   {[]step{{run: func(r *relayConn) { r.send(caughtUp()); r.expect(ask) }}, {run: func(r *relayConn) { r.expect(ask); r.send(told); r.drain() }}}, true},
-		"set already": {[]step{{run: func(r *relayConn) { r.send(caughtUp()); r.expect(ask) }}, {run: func(r *relayConn) { r.expect(ask); r.send(no); r.drain() }}}, true},
+		"set":           {[]step{{run: func(r *relayConn) { r.send(caughtUp()); r.expect(ask); r.send(pending, told); r.drain() }}}, true},
+		"refused":       {[]step{{run: func(r *relayConn) { r.send(caughtUp()); r.expect(ask); r.send(no); r.drain() }}}, false},
+		"set again":     {[]step{{run: func(r *relayConn) { r.send(caughtUp()); r.expect(ask) }}, {run: func(r *relayConn) { r.expect(ask); r.send(told); r.drain() }}}, true},
+		"refused again": {[]step{{run: func(r *relayConn) { r.send(caughtUp()); r.expect(ask) }}, {run: func(r *relayConn) { r.expect(ask); r.send(no); r.drain() }}}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			k := open(t, nil, c.acts...)

@@ -13,7 +13,7 @@ import (
 // that request again. So if a program responded in OnMessage and exited, a response that still waited would be lost.
 //
 // A change waits because API Gateway may reorder frames. A revocation could overtake the client's last response. And
-// a refusal names no client, so the refusal of a later change would fail an earlier one.
+// a refusal names no client, so it is ambiguous while several changes are unanswered.
 //
 // If a program revokes a client and then responds to it while the revocation still waits, the response would reach a
 // client that must not get it. So the response ends that wait, and is written behind the revocation.
@@ -59,7 +59,9 @@ func (d *Desk) awaitTurn(ctx context.Context, s *change) {
 // its client, the earlier responses to that client. The caller holds d.mu.
 func (d *Desk) ahead(s *change) (ops []*operation) {
 	for _, other := range d.changes {
-		ops = append(ops, &other.operation)
+		if !d.seemsAnswered(other) {
+			ops = append(ops, &other.operation)
+		}
 	}
 	for _, o := range d.out {
 		if !o.acked && o.frame.ClientID == s.frame.ClientID && s.frame.State != "active" {
@@ -110,15 +112,19 @@ func (d *Desk) flush() {
 	}
 }
 
-// takeUnsent returns the frames that c has not carried yet, in order, and marks them as sent. A response that the
-// relay has acknowledged needs only a resume. Resumes come last, because no client waits for them.
+// takeUnsent returns the frames that c has not carried yet and the due repetitions, in order, and marks them as sent. A
+// response that the relay has acknowledged needs only a resume. Resumes come last, because no client waits for them.
 func (d *Desk) takeUnsent(c *Conn) []Frame {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if d.inFlight.conn != c { // not in onOpen, because a call may write to c before that runs
+		d.resetInFlight(c)
+	}
 	var unsent []*operation
 	var resumes []Frame
 	for _, s := range d.changes {
-		if s.sentOn != c && !s.held {
+		if s.sentOn != c && !s.held || d.isRepetitionDue(s) {
+			d.markInFlight(s, c)
 			unsent = append(unsent, &s.operation)
 		}
 	}
@@ -146,6 +152,8 @@ func (d *Desk) takeUnsent(c *Conn) []Frame {
 // an operation that is refused again and again would hide the answers to all that follow it. The caller holds d.mu.
 func (d *Desk) postpone(refusal Frame) {
 	if refusal.RequestID == "" {
+		// A quota may refuse one change on every connection, and the final refusals would then never add up.
+		d.assignRefusals()
 		d.postponeChanges()
 		return
 	}
