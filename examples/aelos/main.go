@@ -17,8 +17,10 @@
 //	instruments | aelos boat wss://relay.example/v1/aelos boat.token boat.key ANAS-PUBLIC-KEY
 //	aelos view wss://relay.example/v1/aelos ana.token ana.key BOATS-PUBLIC-KEY
 //
-// The boat discards its input while nobody watches, so start the viewer first to see the readings of a file. A delta
-// whose context is not vessels.self counts only after a server's hello line has named that context as its self.
+// The boat discards its input while nobody watches, so start the viewer first to see the readings of a file. A viewer
+// that joins late misses a value that was sent once, such as an anchor alarm.
+//
+// A delta whose context is not vessels.self counts only after a hello line has named it, as in {"self":"CONTEXT"}.
 package main
 
 import (

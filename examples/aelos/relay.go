@@ -105,14 +105,17 @@ func (r relay) converse(ctx context.Context, line *aelos.Line, e end, token stri
 	windows := time.Tick(aelos.Window)
 	pings := time.Tick(pingEvery)
 	outgoing := []aelos.Message{e.Hello(token)}
+	var last aelos.Message
+	spokeAelos := false
 	for {
 		// A failed send ends the connection. Wait for the reader's error, because only that has the close code.
 		_ = send(ctx, line, outgoing)
 		var err error
 		select {
 		case err = <-lost:
-		case m := <-incoming:
-			outgoing, err = r.handle(e, m)
+		case last = <-incoming:
+			outgoing, err = r.handle(e, last)
+			spokeAelos = spokeAelos || err == nil
 		case <-windows:
 			outgoing, err = e.onTick(time.Now())
 		case <-pings:
@@ -122,7 +125,7 @@ func (r relay) converse(ctx context.Context, line *aelos.Line, e end, token stri
 			_ = line.Close() // nothing is left to lose
 		}
 		if err != nil {
-			return err
+			return r.explain(err, spokeAelos, last)
 		}
 	}
 }

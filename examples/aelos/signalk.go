@@ -17,7 +17,11 @@ import (
 // maxLine bounds the memory for a line of input.
 const maxLine = 1 << 20
 
-var errLongLine = errors.New("a line must be shorter than 1 MiB")
+var (
+	errLongLine    = errors.New("a line must be shorter than 1 MiB")
+	errUnknownSelf = errors.New("deltas with a vessel's id are skipped, because no hello line has named this boat; " +
+		`if they are its own, begin the input with {"self":"THEIR-CONTEXT"}`)
+)
 
 // message is a line of a Signal K stream: a server's hello, which has Version or Self, or a delta.
 type message struct {
@@ -42,8 +46,20 @@ type source struct {
 	Src any
 }
 
+// UnmarshalJSON also takes a string, as some converters write it. It ignores whatever else has the wrong type, because
+// the values are of use without their source.
+func (s *source) UnmarshalJSON(text []byte) error {
+	type object source // without this method
+	var target any = (*object)(s)
+	if bytes.HasPrefix(text, []byte(`"`)) {
+		target = &s.Label
+	}
+	_ = json.Unmarshal(text, target)
+	return nil
+}
+
 // id joins the name of a bus and that of a device on it, as in "NMEA0183.GP".
-func (s source) id() string {
+func (s *source) id() string {
 	src := ""
 	if s.Src != nil {
 		src = fmt.Sprint(s.Src)
@@ -101,7 +117,19 @@ func readLine(lines *bufio.Reader) ([]byte, error) {
 func trim(text []byte) []byte { return bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff"))) }
 
 // stream remembers by which context the server calls this boat.
-type stream struct{ self string }
+type stream struct {
+	self      string
+	hasWarned bool
+}
+
+// warnOnce returns errUnknownSelf for the first skipped context that may be this boat's.
+func (s *stream) warnOnce(context string) error {
+	if s.self != "" || s.hasWarned || !strings.HasPrefix(context, "vessels.") {
+		return nil
+	}
+	s.hasWarned = true
+	return errUnknownSelf
+}
 
 // parse returns the readings of a line. It has none for a hello, for meta, and for other vessels, such as those of AIS.
 // If only some values are incomplete, it returns the others with the error.
@@ -117,7 +145,7 @@ func (s *stream) parse(line []byte) (readings []aelos.Reading, err error) {
 	case m.Updates == nil && m.Version == "":
 		return nil, errors.New("a delta must have updates")
 	case m.Context != "" && m.Context != "vessels.self" && m.Context != s.self:
-		return nil, nil
+		return nil, s.warnOnce(m.Context)
 	}
 	for _, u := range m.Updates {
 		source := cmp.Or(u.SourceID, u.Source.id())

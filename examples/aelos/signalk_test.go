@@ -41,6 +41,10 @@ func TestSources(t *testing.T) {
 		`"source":{"label":"","type":"NMEA0183","talker":"GP"}`:        "NMEA0183.GP|",
 		`"source":{"type":"NMEA0183","src":"7","talker":"GP","pgn":1}`: "NMEA0183.7|",
 		`"source":{"label":"derived"}`:                                 "derived|",
+		`"source":"can0.3"`:                                            "can0.3|",
+		`"$source":"own.id","source":"can0.3"`:                         "own.id|",
+		`"source":{"label":"can0","talker":7}`:                         "can0|",
+		`"source":null`:                                                "|",
 		`"source":{"talker":"GP"}`:                                     "GP|",
 	} {
 		got, reports := read(t, `{"updates":[{`+members+`,"values":[{"path":"a","value":null}]}]}`)
@@ -57,7 +61,9 @@ func TestOnlyOwnDeltasCount(t *testing.T) {
 	got, reports := read(t,
 		`{"updates":[{"values":[{"path":"none","value":1}],"meta":[{"path":"meta","value":{}}]},{"meta":[]}]}`,
 		delta("vessels.self", "self"),
+		delta("atons.urn:a", "a buoy before the hello"),
 		delta("vessels.urn:a", "before the hello"),
+		delta("vessels.urn:b", "not reported again"),
 		`{"version":"2.0.0","roles":["master"]}`,
 		`{"version":"2.0.0","self":"vessels.urn:a"}`,
 		delta("vessels.urn:a", "a"),
@@ -67,8 +73,9 @@ func TestOnlyOwnDeltasCount(t *testing.T) {
 		delta("vessels.urn:a", "no longer"),
 		delta("vessels.urn:b", "b"),
 	)
-	if want := "none=1||\nself=1||\na=1||\nb=1||\n"; got != want || reports != "" {
-		t.Errorf("the readings are %q and the reports %q, want %q and none", got, reports, want)
+	wantReports := fmt.Sprintln("line 4:", errUnknownSelf)
+	if want := "none=1||\nself=1||\na=1||\nb=1||\n"; got != want || reports != wantReports {
+		t.Errorf("the readings are %q and the reports %q, want %q and %q", got, reports, want, wantReports)
 	}
 }
 
@@ -100,11 +107,12 @@ func TestBadLinesAreReportedByNumber(t *testing.T) {
 	}
 }
 
-// Without the hello, all deltas that name the boat would be skipped in silence.
+// Without the hello, all deltas that name the boat would be skipped.
 func TestHelloAfterAByteOrderMark(t *testing.T) {
 	got, reports := read(t,
 		"\ufeff"+`{"version":"2.0.0","self":"vessels.urn:a"}`+"\r",
 		`{"context":"vessels.urn:a","updates":[{"values":[{"path":"a","value":1}]}]}`+"\r",
+		`{"context":"vessels.urn:b","updates":[{"values":[{"path":"b","value":1}]}]}`+"\r",
 	)
 	if want := "a=1||\n"; got != want || reports != "" {
 		t.Errorf("the readings are %q and the reports %q, want %q and none", got, reports, want)
