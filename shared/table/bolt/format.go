@@ -19,7 +19,7 @@ const format = 2
 
 var (
 	errNewer   = errors.New("a newer version of Blindpost wrote it")
-	errForeign = errors.New("it is damaged, or not a Blindpost database: " + advice)
+	errForeign = &damageError{problem: errors.New("it is damaged, or not a Blindpost database")}
 )
 
 // formatOf returns the format of a file that this version can read; 0 for a new file.

@@ -20,11 +20,32 @@ const advice = "put a backup in its place, or move it away to begin with an empt
 // ErrInUse says that another process holds the file.
 var ErrInUse = errors.New("another process is using it: end that one first, or choose another folder")
 
-var errNoMeta = errors.New("it is damaged at its beginning, or not a Blindpost database: " + advice)
+var errNoMeta error = &damageError{problem: errors.New("it is damaged at its beginning, or not a Blindpost database")}
+
+// damageError says what is wrong with a file, and advises the operator of a relay whose database it is.
+type damageError struct {
+	problem  error
+	question string // about the likely cause, if there is one
+}
+
+func (e *damageError) Error() string {
+	if e.question == "" {
+		return fmt.Sprintf("%v: %s", e.problem, advice)
+	}
+	return fmt.Sprintf("%v. %s If so, %s", e.problem, e.question, advice)
+}
+
+func (e *damageError) Unwrap() error { return e.problem }
+
+// Problem is the error without the advice. `admin restore` prints it, because the advice is wrong for a backup.
+func (e *damageError) Problem() string { return e.problem.Error() }
 
 // damaged returns the error for a file that is partly corrupt.
 func damaged(cause error) error {
-	return fmt.Errorf("some of its pages are damaged (%w). Was a copy interrupted, or is the disk failing? If so, %s", cause, advice)
+	return &damageError{
+		problem:  fmt.Errorf("some of its pages are damaged (%w)", cause),
+		question: "Was a copy interrupted, or is the disk failing?",
+	}
 }
 
 // checkIntegrity detects a truncated or damaged file. bbolt reads through a memory map, where such
@@ -90,7 +111,10 @@ func checkLength(f *os.File) (meta, error) {
 	}
 	m, err := currentMeta(f)
 	if err == nil && info.Size() < m.size() {
-		err = fmt.Errorf("it is cut off: it has %d bytes and should have %d. Was the disk full, or a copy interrupted? If so, %s", info.Size(), m.size(), advice)
+		err = &damageError{
+			problem:  fmt.Errorf("it is cut off: it has %d bytes and should have %d", info.Size(), m.size()),
+			question: "Was the disk full, or a copy interrupted?",
+		}
 	}
 	return m, err
 }

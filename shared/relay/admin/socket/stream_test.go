@@ -7,11 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"testing"
 
+	"blindpost/internal/unixsocket"
 	"blindpost/shared/relay/admin/socket"
 	"blindpost/shared/table/bolt"
 )
@@ -64,5 +67,32 @@ func TestBackupToEndsWhileItsReaderStalls(t *testing.T) {
 	}()
 	if _, _, err := socket.NewClient(folder).BackupTo(ctx, w, verifyFile); !errors.Is(err, context.Canceled) {
 		t.Errorf("BackupTo = %v, want %v", err, context.Canceled)
+	}
+}
+
+// A changed byte in a value leaves the structure valid, so only the checksum can notice it.
+func TestBackupsRefuseACopyWithTheWrongChecksum(t *testing.T) {
+	folder := t.TempDir()
+	listener, err := unixsocket.Listen(folder, socket.Name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Blindpost-Sha256", fmt.Sprintf("%x", sha256.Sum256([]byte("original"))))
+		fmt.Fprint(w, "changed")
+	})}
+	go server.Serve(listener)
+	defer server.Close()
+
+	const want = "its SHA-256 is wrong"
+	client := socket.NewClient(folder)
+	var out bytes.Buffer
+	_, _, err = client.BackupTo(t.Context(), &out, func(*os.File) error { return nil })
+	if !strings.Contains(fmt.Sprint(err), want) || out.Len() > 0 {
+		t.Errorf("BackupTo = %v after %d bytes, want %q after none", err, out.Len(), want)
+	}
+	_, err = client.Backup(t.Context(), filepath.Join(folder, "backup"), func(string) error { return nil })
+	if !strings.Contains(fmt.Sprint(err), want) {
+		t.Errorf("Backup = %v, want %q", err, want)
 	}
 }

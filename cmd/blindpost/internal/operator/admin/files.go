@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/shared/relay/admin/socket"
@@ -87,8 +86,8 @@ func (call adminCall) restore(from io.Reader, name, sum string) error {
 	var ownership string
 	var err error
 	c.Bytes, err = socket.PlaceWith(c.File, from, sum, func(f *os.File) { ownership = keepOwner(f, call.folder) }, func(part string) error {
-		if c.Items, err = bolt.Verify(part); err != nil { // name the backup, because the temporary copy is about to be deleted
-			return errors.New(strings.ReplaceAll(err.Error(), part, name))
+		if c.Items, err = bolt.Verify(part); err != nil {
+			return explainBadBackup(err, part, name)
 		}
 		return nil
 	})

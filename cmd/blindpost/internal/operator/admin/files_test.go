@@ -62,7 +62,9 @@ func TestAFailedRestoreLeavesNothing(t *testing.T) {
 	sum := socket.SumOf(backup)
 	fails := func(text string) {
 		t.Helper()
-		wantAdmin(t, 1, text, "restore", backup, "--data-dir", folder)
+		if said := wantAdmin(t, 1, text, "restore", backup, "--data-dir", folder); strings.Contains(said, "empty database") {
+			t.Errorf("restore said %q, want no advice to begin with an empty database", said)
+		}
 		if _, err := os.Lstat(folder); err == nil {
 			t.Errorf("%s: the failed restore left its data folder behind", text)
 		}

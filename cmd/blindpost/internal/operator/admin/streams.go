@@ -76,7 +76,7 @@ func restoreFromStdin(ctx context.Context, call adminCall) error {
 		_, err := io.Copy(to, call.Stdin)
 		to.CloseWithError(err)
 	}()
-	return call.restore(from, "standard input", "")
+	return call.restore(from, stdinName, "")
 }
 
 // mentionDashFile adds to an error of `restore -` how to name a file that is called "-", if there is one.
