@@ -6,6 +6,9 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 )
 
+// Connect is the function that admits connections, and serves HTTP.
+const Connect Function = "connect"
+
 // connect passes an event of functions/connect to the method of its trigger.
 func (a *App) connect(ctx context.Context, payload []byte) (any, error) {
 	var e event

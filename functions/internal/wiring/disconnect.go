@@ -8,6 +8,9 @@ import (
 	"blindpost/shared/gateway/apigw"
 )
 
+// Disconnect is the function that queues a disconnect behind its connection's frames.
+const Disconnect Function = "disconnect"
+
 // disconnect passes an event of functions/disconnect to the method that handles it. The event is a $disconnect or, with
 // the setting frame-function, a frame of the $default route.
 func (a *App) disconnect(ctx context.Context, payload []byte) (any, error) {

@@ -13,16 +13,8 @@ import (
 
 // This file has the entry point of every invocation, and tells the events of the different triggers apart.
 
-// Function names one of the four functions.
+// Function names one of the four functions. Each is declared above its handler, in the file of its name.
 type Function string
-
-// The functions.
-const (
-	Connect    Function = "connect"
-	Message    Function = "message"
-	Disconnect Function = "disconnect"
-	Sweeper    Function = "sweeper"
-)
 
 // Invoke handles one event for the function f. It turns a panic into an error, because Lambda would
 // report the panic's value, which may contain secrets.

@@ -13,6 +13,9 @@ import (
 	"blindpost/shared/queue/sqs"
 )
 
+// Message is the function that handles the frames, disconnects and jobs of each connection in order.
+const Message Function = "message"
+
 // message passes an event of functions/message to the method of its trigger.
 func (a *App) message(ctx context.Context, payload []byte) (any, error) {
 	var e event

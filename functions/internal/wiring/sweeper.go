@@ -9,6 +9,9 @@ import (
 	"blindpost/shared/base/panics"
 )
 
+// Sweeper is the function that does the periodic work, and runs the jobs of the jobs queue.
+const Sweeper Function = "sweeper"
+
 // sweeper passes an event of functions/sweeper to the method of its trigger.
 func (a *App) sweeper(ctx context.Context, payload []byte) (any, error) {
 	var e event
