@@ -90,7 +90,7 @@ linters:
             - "!$test"
           deny:
             - pkg: blindpost/shared/proof
-              desc: the product needs nothing of what shows that it is right
+              desc: the product must not import the test infrastructure
         bench:
           list-mode: lax
           files:
@@ -143,11 +143,11 @@ linters:
             - "!**/functions/historyrig/**"
           deny:
             - pkg: testing
-              desc: only tests and suites of tests are tests
+              desc: only tests and test infrastructure may import this package
             - pkg: blindpost/internal/harness
-              desc: only tests and suites of tests are tests
+              desc: only tests and test infrastructure may import this package
             - pkg: pgregory.net/rapid
-              desc: only tests and suites of tests are tests
+              desc: only tests and test infrastructure may import this package
 
     errcheck:
       exclude-functions:

@@ -12,10 +12,10 @@ const MetricsVariable = "METRICS_NAMESPACE"
 // The metrics that the functions publish for the dashboard. They have no dimensions, because CloudWatch charges for
 // each combination.
 const (
-	MessagesStored        = "MessagesStored"        // accepted for delivery now or later
+	MessagesStored        = "MessagesStored"        // accepted for delivery now or later, except for Agentknock's responses
 	MessagesDelivered     = "MessagesDelivered"     // stored messages that the recipient has confirmed
 	LiveMessagesDelivered = "LiveMessagesDelivered" // passed on to a connected recipient
-	MessagesDropped       = "MessagesDropped"       // refused, or deleted undelivered
+	MessagesDropped       = "MessagesDropped"       // refused, or deleted undelivered; without refusals by a quota, and without Agentknock
 )
 
 // Metrics lists every metric that the functions publish. Tests compare it with what they count, and with the bill.

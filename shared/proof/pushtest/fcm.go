@@ -256,6 +256,7 @@ func (f *FCM) checkPush(r *http.Request, body []byte) (reply, string) {
 	case known && p.other:
 		return refusal(403, "PERMISSION_DENIED", "SenderId mismatch", "SENDER_ID_MISMATCH", ""), name
 	case known && p.fid && m.Message.Token != "":
+		// Google is reported to accept this for a transition. The mock refuses it, so that the relay cannot rely on that.
 		return refusal(400, "INVALID_ARGUMENT", "The registration token is not a valid FCM registration token", "INVALID_ARGUMENT", ""), name
 	case !known || p.fid != (m.Message.FID != ""):
 		return refusal(404, "NOT_FOUND", "Requested entity was not found.", "UNREGISTERED", ""), name

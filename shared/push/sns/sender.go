@@ -68,8 +68,8 @@ var (
 	_ push.Forgetter = (*Sender)(nil)
 )
 
-// errInstallationID is returned for a phone that has only a Firebase installation id, which SNS
-// cannot address.
+// errInstallationID is returned for a phone that has only a Firebase installation id, for which SNS
+// has no field.
 var errInstallationID = &push.Failure{
 	Cause: push.Suspended, Provider: "SNS", Reason: "Firebase installation ids are not supported", After: time.Hour,
 	Advice: "Agentknock devices have no other address: set push-fcm-account-arn, so that the relay sends to FCM directly",
@@ -142,8 +142,9 @@ func (s *Sender) Send(ctx context.Context, n push.Notification) error {
 	case !ok:
 		return push.ErrNotConfigured
 	case n.Address == push.InstallationID:
-		// SNS puts every token into the field for registration tokens, where FCM refuses an
-		// installation id. SNS would then disable the endpoint, and the id would seem dead.
+		// SNS puts every token into the field for registration tokens. Google is reported to accept an
+		// installation id there for a transition, but nobody has tried that through SNS. If FCM refused it,
+		// SNS would disable the endpoint, and the id would seem dead.
 		return errInstallationID
 	}
 	client, err := s.client(ctx)
