@@ -28,6 +28,8 @@ type Call struct {
 	request *request
 	note    *note
 	check   bool
+	// maxAge lets a check end with an earlier report that is younger than this.
+	maxAge time.Duration
 
 	// cancelled is why the caller has given up, and when.
 	cancelled   error
@@ -104,6 +106,13 @@ func (m *Machine) Check(now, deadline time.Time, connectTimeout time.Duration) *
 	return m.begin(now, deadline, &Call{check: true, options: Options{ConnectTimeout: connectTimeout}})
 }
 
+// CheckRecent is [Machine.Check], but also ends if the present connection has brought a report younger than maxAge.
+func (m *Machine) CheckRecent(now, deadline time.Time, connectTimeout, maxAge time.Duration) *Call {
+	c := m.Check(now, deadline, connectTimeout)
+	c.maxAge = maxAge
+	return c
+}
+
 // Cancel says that the caller has given up. From then on no answer counts.
 func (m *Machine) Cancel(now time.Time, c *Call, cause error) {
 	if c.cancelled == nil {
@@ -141,13 +150,19 @@ func (m *Machine) reviewConnect(now time.Time, c *Call) {
 	switch {
 	case m.stopped != nil:
 		m.end(c, m.stopped)
-	case m.connected && !(c.check && m.link.Reports):
+	case m.connected && !m.awaitsReport(now, c):
 		m.end(c, nil)
 	case c.cancelled != nil:
 		m.end(c, m.unsent(c))
 	case m.connectTimedOut(now, c):
 		m.end(c, m.notConnected())
 	}
+}
+
+// awaitsReport reports whether a call is a check for which the relay has yet to answer a query.
+func (m *Machine) awaitsReport(now time.Time, c *Call) bool {
+	hasRecent := c.maxAge > 0 && !m.query.answered.IsZero() && m.reportAge(now) < c.maxAge
+	return c.check && m.link.Reports && !hasRecent
 }
 
 // connectTimedOut reports whether a call has waited long enough for a connection.

@@ -38,6 +38,16 @@ type query struct {
 	pending bool
 	// next is when the next one is due at the usual pace.
 	next time.Time
+	// answered is when the last one was answered. It is zero on a new connection, and while the next is unanswered.
+	answered time.Time
+}
+
+// reportAge is the time since the last query was answered, or 0 if it was not.
+func (m *Machine) reportAge(now time.Time) time.Duration {
+	if m.query.answered.IsZero() {
+		return 0
+	}
+	return now.Sub(m.query.answered)
 }
 
 // reportWait is how long a report of the push is awaited before the relay is asked.
@@ -86,6 +96,7 @@ func (m *Machine) Queried(now time.Time, r Report, err error) {
 	if err != nil || !asked.pending {
 		return
 	}
+	m.query.answered = now
 	if !r.Clock.IsZero() {
 		m.clockOffset = now.Sub(r.Clock)
 	}

@@ -288,6 +288,20 @@ func (s *Service) Check(ctx context.Context, connectTimeout time.Duration) (stat
 	return status, nil
 }
 
+// CheckRecent waits for a report that shows that the relay works, and returns its age. It asks for none if the present
+// connection has brought one that is younger than maxAge.
+func (s *Service) CheckRecent(ctx context.Context, connectTimeout, maxAge time.Duration) (age time.Duration, _ error) {
+	_ = s.transport.Prepare(ctx) // its error concerns message counters, and a query uses none
+	_, err := s.call(ctx, nil, func(m *Machine, now, deadline time.Time) (*Call, error) {
+		return m.CheckRecent(now, deadline, connectTimeout, maxAge), nil
+	})
+	if err != nil {
+		return 0, err
+	}
+	s.Update(func(m *Machine, now time.Time) { age = m.reportAge(now) })
+	return age, nil
+}
+
 // call starts a call with begin and waits for its end. Meanwhile it passes each new warning to warn, in the caller's
 // goroutine.
 func (s *Service) call(ctx context.Context, warn func(Warning), begin func(m *Machine, now, deadline time.Time) (*Call, error)) (Answer, error) {

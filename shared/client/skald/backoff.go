@@ -16,7 +16,9 @@ type Backoff struct {
 }
 
 // DefaultBackoff follows the protocol: 1, 2, 4 … 60 s, plus up to 25% of jitter.
-var DefaultBackoff = Backoff{Min: time.Second, Max: time.Minute, Jitter: 0.25}
+var DefaultBackoff = protocolBackoff
+
+var protocolBackoff = Backoff{Min: time.Second, Max: time.Minute, Jitter: 0.25}
 
 // Delay returns the wait after the given number of failures in a row (at least 1). r is a
 // random number in [0, 1).

@@ -170,6 +170,13 @@ func refusedWith(err error) string {
 	return ""
 }
 
+// isRefusedByOperator reports whether the relay's operator has suspended the namespace, or has not admitted it. The protocol
+// has no code for that, so only the text tells it from an overload, which ends by itself.
+func isRefusedByOperator(err error) bool {
+	e, ok := errors.AsType[*RelayError](err)
+	return ok && e.Auth && strings.HasPrefix(e.Message, "the operator of the relay has ")
+}
+
 // alarmError is the [ErrOpen] for an alarm, a message that the relay delivers when a computer fails to check in.
 // Alarms are encrypted with a separate key, so the session cannot decrypt them.
 type alarmError struct{ sealed Sealed }

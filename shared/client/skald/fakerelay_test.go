@@ -40,6 +40,8 @@ type fakeRelay struct {
 type hooks struct {
 	// refuse, if set, is asked for an error code before an Auth is looked at.
 	refuse func(auth *skaldpb.Auth) (code string)
+	// refusalText, if set, is the text that goes with that code.
+	refusalText string
 	// intercept, if set, sees admitted peers' frames first; true means that it
 	// has dealt with them.
 	intercept func(p *fakePeer, f *skaldpb.RelayFrame) bool
@@ -206,7 +208,11 @@ func (p *fakePeer) serve() (websocket.StatusCode, string) {
 	auth := f.GetAuth()
 	if refuse := p.r.misbehaviour().refuse; refuse != nil {
 		if code := refuse(auth); code != "" {
-			p.out <- authError(code)
+			f := authError(code)
+			if text := p.r.misbehaviour().refusalText; text != "" {
+				f.GetAuthError().Message = text
+			}
+			p.out <- f
 			return websocket.StatusPolicyViolation, ""
 		}
 	}

@@ -37,6 +37,9 @@ type InboxConfig struct {
 // responses, and revokes a phone that logs out. The list is in memory only. While a call is open, it replaces a dead
 // connection within ten seconds. All methods are safe for concurrent use; Ask and Notify must not be called from OnEvent.
 //
+// Once the relay's operator has refused it for five minutes, it pauses for up to three minutes between attempts, unless
+// the program has set a [Backoff]. Each call still makes one attempt at once.
+//
 // If the Store fails, Ask fails too, but Notify still sends as long as the clock is ahead of the stored counters.
 // OnEvent may then get a message again after a restart.
 type Inbox struct {
@@ -67,6 +70,7 @@ func NewInbox(cfg InboxConfig) (*Inbox, error) {
 		return nil, err
 	}
 	in.agent.ledger.byClock = true
+	in.agent.slowsWhenRefused = cfg.Backoff == (Backoff{}) && DefaultBackoff == protocolBackoff
 	in.agent.onReport = in.pushed
 	in.service = inbox.NewService(
 		inbox.Config{Label: cfg.Label, ConnectTimeout: cmp.Or(cfg.ConnectTimeout, 10*time.Second), Shared: cfg.SharedIdentity}, transport{in.agent})

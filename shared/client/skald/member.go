@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"blindpost/internal/waiting"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
@@ -56,6 +57,8 @@ type member struct {
 	onReport func(*skaldpb.ClientStates)
 	// reportPushes is AgentConfig.ReportPushes.
 	reportPushes bool
+	// slowsWhenRefused lengthens the pauses while the relay's operator keeps us out. It is set before Run, or never.
+	slowsWhenRefused bool
 	// tasks are goroutines that outlive a link, but not Run.
 	tasks sync.WaitGroup
 
@@ -185,6 +188,7 @@ func (m *member) Flush(ctx context.Context) error {
 
 func (m *member) keepConnected(ctx context.Context, q *eventQueue) error {
 	failures := 0
+	var firstRefusal time.Time // since the last connection
 	for {
 		connected, lasted, err := m.connect(ctx, q)
 		if ctx.Err() != nil {
@@ -204,6 +208,12 @@ func (m *member) keepConnected(ctx context.Context, q *eventQueue) error {
 		}
 		failures++
 		delay := m.timeLimit(m.cfg.Backoff.Delay(failures, m.rand.fraction()), urgentRetry)
+		if connected {
+			firstRefusal = time.Time{}
+		} else if m.slowsWhenRefused && isRefusedByOperator(err) {
+			firstRefusal = cmp.Or(firstRefusal, time.Now())
+			delay = max(delay, waiting.AfterRefusal(time.Since(firstRefusal)))
+		}
 		q.push(Disconnected{Err: err, WasConnected: connected, RetryIn: delay}, 0)
 		if m.pause(ctx, delay) {
 			failures = 0

@@ -64,6 +64,10 @@ func (s *server) list(sess *session) wireReply {
 }
 
 func (s *server) check(ctx context.Context, sess *session, call *checkCall) (wireReply, error) {
+	if call.MaxAge > 0 {
+		age, err := sess.inbox.CheckRecent(ctx, call.ConnectTimeout, call.MaxAge)
+		return wireReply{ReportAge: age}, err
+	}
 	status, err := sess.inbox.Check(ctx, call.ConnectTimeout)
 	r := s.list(sess)
 	r.Check = &status

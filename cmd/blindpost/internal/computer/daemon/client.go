@@ -9,6 +9,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/internal/inbox"
+	"blindpost/internal/waiting"
 )
 
 // controlTimeout bounds the calls that list or remove phones, and those about the process itself.
@@ -122,6 +123,27 @@ const startAllowance = 3 * time.Second
 func (c Client) Check(ctx context.Context, wait time.Duration) (Report, error) {
 	r, err := c.do(ctx, &checkCall{callHeader: within(wait + startAllowance), ConnectTimeout: wait})
 	return Report{Phones: r.Phones, Check: r.Check, Outbox: r.Outbox}, err
+}
+
+// AwaitOutage watches the relay for a caller that has a request open. It returns an error when the relay has not answered
+// for wait, or when ctx ends.
+func (c Client) AwaitOutage(ctx context.Context, wait time.Duration) error {
+	return waiting.AwaitOutage(ctx, wait, func(maxAge time.Duration) (time.Duration, error) {
+		return c.checkRecent(ctx, wait, maxAge)
+	})
+}
+
+// checkRecent is a [waiting.Check] through the background process.
+func (c Client) checkRecent(ctx context.Context, wait, maxAge time.Duration) (time.Duration, error) {
+	if maxAge > 0 {
+		// An open request without a process was displaced by another copy of the state, and waits for its turn. Each check
+		// would connect, and displace the other copy's request too. The next turn notices an outage by itself.
+		if _, err := c.Status(ctx, probeTimeout); errors.Is(err, ErrNotRunning) {
+			return 0, nil
+		}
+	}
+	r, err := c.do(ctx, &checkCall{callHeader: within(wait + startAllowance), ConnectTimeout: wait, MaxAge: maxAge})
+	return r.ReportAge, err
 }
 
 // Status describes the background process, or returns [ErrNotRunning]. It never starts one.

@@ -368,3 +368,20 @@ func TestASilentRelayIsNamedByItsHost(t *testing.T) {
 		t.Errorf("the failure says %q, want %q", got, want)
 	}
 }
+
+// A displaced request waits for its turn without a process. A check that started one would displace the other copy.
+func TestASharedCheckStartsNoProcess(t *testing.T) {
+	p := newPlace(t)
+	if _, err := p.client(nil).checkRecent(t.Context(), time.Second, time.Minute); err != nil || !isMissing(p.startLockFile()) {
+		t.Errorf("checkRecent without a process = %v, want no error and no attempt to start one", err)
+	}
+	serveLines(t, p, func(call wireCall) []wireReply {
+		if call, ok := call.(*checkCall); ok {
+			return []wireReply{hello, {Done: true, ReportAge: call.MaxAge / 2}}
+		}
+		return []wireReply{hello, {Done: true, Status: new(Status)}}
+	})
+	if age, err := p.client(nil).checkRecent(t.Context(), time.Second, time.Minute); err != nil || age != 30*time.Second {
+		t.Errorf("checkRecent with a process = %v, %v, want its report's age of 30s", age, err)
+	}
+}

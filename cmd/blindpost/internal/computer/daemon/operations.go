@@ -27,6 +27,7 @@ const (
 	opStatus        operation = "status"
 	opStop          operation = "stop"
 	opHandOver      operation = "hand-over"
+	opKeepAlive     operation = "keep-alive"
 )
 
 // wireCall is the caller's first line. Each operation has one type, whose handler [server.dispatch] chooses.
@@ -138,6 +139,8 @@ type phonesCall struct{ callHeader }
 type checkCall struct {
 	callHeader
 	ConnectTimeout time.Duration `json:",omitempty"`
+	// MaxAge is as in [inbox.Service.CheckRecent]. With it, the reply has only the ReportAge.
+	MaxAge time.Duration `json:",omitempty"`
 }
 
 // removeCall revokes the phone that has the Key, or without one the Name.
@@ -166,6 +169,9 @@ type statusCall struct{ callHeader }
 // stopCall ends the background process.
 type stopCall struct{ callHeader }
 
+// keepAliveCall keeps the background process from exiting for idleness.
+type keepAliveCall struct{ callHeader }
+
 // unknownCall stands for an operation of a later version.
 type unknownCall struct{ callHeader }
 
@@ -181,6 +187,7 @@ func (*addPasskeyCall) op() operation    { return opAddPasskey }
 func (*removePasskeyCall) op() operation { return opRemovePasskey }
 func (*statusCall) op() operation        { return opStatus }
 func (*stopCall) op() operation          { return opStop }
+func (*keepAliveCall) op() operation     { return opKeepAlive }
 func (c *unknownCall) op() operation     { return c.Op }
 
 // newCall returns an empty call of an operation.
@@ -188,7 +195,7 @@ func newCall(op operation) wireCall {
 	for _, call := range []wireCall{
 		new(askCall), new(notifyCall), new(endRepeatsCall), new(alarmsCall), new(pairCall), new(phonesCall), new(checkCall),
 		new(removeCall), new(addPasskeyCall), new(removePasskeyCall), new(statusCall), new(stopCall),
-		new(handOverCall),
+		new(handOverCall), new(keepAliveCall),
 	} {
 		if call.op() == op {
 			return call
@@ -214,7 +221,9 @@ func decodeCall(line []byte) (call wireCall, understood bool, _ error) {
 }
 
 // startsProcess reports whether a background process is started for the operation if none runs.
-func (op operation) startsProcess() bool { return op != opStatus && op != opStop && op != opHandOver }
+func (op operation) startsProcess() bool {
+	return op != opStatus && op != opStop && op != opHandOver && op != opKeepAlive
+}
 
 // changesPhones reports whether the operation changes what the state holds about a phone.
 func (op operation) changesPhones() bool {

@@ -79,6 +79,8 @@ type wireReply struct {
 	Status *Status `json:",omitempty"`
 	// Check is the result of opCheck, beside Phones.
 	Check *inbox.Status `json:",omitempty"`
+	// ReportAge is the result of opCheck with a MaxAge.
+	ReportAge time.Duration `json:",omitempty"`
 
 	// Outbox is beside Phones, also for opPhones.
 	Outbox *Outbox `json:",omitempty"`

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"math"
-	"math/rand/v2"
 	"time"
 
 	"blindpost/internal/inbox"
+	"blindpost/internal/waiting"
 	"blindpost/shared/base/backoff"
 )
 
@@ -17,16 +17,13 @@ import (
 
 const (
 	// maxRetries bounds how often a call is repeated in a row, because each new card rings. After an attempt
-	// that has lasted for longAttempt, the count begins again.
+	// that has lasted for longAttempt, the count begins again. A turn among copies of a state is never that long.
 	maxRetries  = 3
-	longAttempt = 5 * time.Minute
+	longAttempt = waiting.LongestTurn + 30*time.Second
 	// maxDisplacedRetries replaces maxRetries for a displaced call that is not a request, and so only waits for its turn.
 	maxDisplacedRetries = 40
-	// A displaced request is repeated until its deadline. Its first pause is long enough for the other copy to finish a
-	// notification, and the last attempt gets at least shortestAsk.
-	firstAskPause   = 2 * time.Second
-	longestAskPause = time.Minute
-	shortestAsk     = time.Second
+	// A displaced request is repeated until its deadline, and its last attempt gets at least shortestAsk.
+	shortestAsk = time.Second
 )
 
 // do makes a call that has one result. If the background process ends under the call, other than by opStop, do
@@ -130,16 +127,11 @@ func nextAttempt(call wireCall, f *Failure, retries retryCount) (pause time.Dura
 	case !f.Displaced:
 		return 0, retries.ended < maxRetries && left > 0
 	case call.op() == opAsk:
-		pause = withJitter(min(firstAskPause<<min(retries.displaced, 10), longestAskPause))
+		pause = waiting.AfterDisplacement(retries.displaced)
 		return min(pause, left/2), left >= 2*shortestAsk
 	}
-	pause = withJitter(500 * time.Millisecond << min(retries.displaced, 4))
+	pause = waiting.WithJitter(500 * time.Millisecond << min(retries.displaced, 4))
 	return pause, retries.displaced < maxDisplacedRetries && left > pause
-}
-
-// withJitter varies a pause, so that the copies of a state do not come back together.
-func withJitter(pause time.Duration) time.Duration {
-	return pause/2 + rand.N(pause+1) //nolint:gosec // it need not be secret
 }
 
 // attempt makes a call through one background process.

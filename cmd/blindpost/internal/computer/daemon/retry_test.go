@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"blindpost/internal/waiting"
 )
 
 // A request is displaced when another copy of the state takes over the connection to the relay. It must be retried with
@@ -29,8 +31,8 @@ func TestADisplacedAskAsksUntilItsTimeout(t *testing.T) {
 		if left := time.Until(call.Deadline); left <= 0 || left >= 2*shortestAsk {
 			t.Errorf("the call gave up %v before its deadline, want between 0 and %v", left, 2*shortestAsk)
 		}
-		if longest < longestAskPause/2 || longest > 2*longestAskPause {
-			t.Errorf("the longest pause was %v, want about %v", longest, longestAskPause)
+		if longest < waiting.LongestTurn/3 || longest > waiting.LongestTurn {
+			t.Errorf("the longest pause was %v, want between a third and all of %v", longest, waiting.LongestTurn)
 		}
 		if err := awaitTimeout(t.Context(), call); !errors.Is(err, ErrTimeout) || time.Until(call.Deadline) != 0 {
 			t.Errorf("awaitTimeout = %v, %v before the deadline, want ErrTimeout at the deadline", err, time.Until(call.Deadline))

@@ -64,6 +64,8 @@ type server struct {
 	link   link
 	// callsChanged wakes watch.
 	callsChanged chan struct{}
+	// keepAlives counts the open calls of [Client.KeepAlive].
+	keepAlives atomic.Int64
 
 	// outboxMu guards the session that has the file of the outbox, that file, and why it cannot be used.
 	outboxMu   sync.Mutex
@@ -226,6 +228,10 @@ func (s *server) serve(conn *net.UnixConn) {
 	c := caller{conn: conn, verdicts: make(chan wireVerdict, 1), protocol: h.Protocol}
 	if call, ok := call.(*handOverCall); ok {
 		s.handOver(c, call, later)
+		return
+	}
+	if h.Op == opKeepAlive {
+		s.keepAlive(c)
 		return
 	}
 	if !h.Op.startsProcess() {

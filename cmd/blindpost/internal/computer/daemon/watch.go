@@ -41,13 +41,14 @@ func (s *server) watch(socket os.FileInfo) {
 		s.mu.Lock()
 		busy := s.calls > 0 || hasWork
 		untilIdleExit := s.until.Sub(time.Now().Round(0))
-		mustPoll := changes == nil && (s.idle == 0 || untilIdleExit > lookEvery)
+		exitsWhenIdle := s.idle > 0 && s.keepAlives.Load() == 0
+		mustPoll := changes == nil && (!exitsWhenIdle || untilIdleExit > lookEvery)
 		switch {
-		case !busy && s.idle > 0 && untilIdleExit <= 0:
+		case !busy && exitsWhenIdle && untilIdleExit <= 0:
 			s.stop(errStopped)
 		case busy || mustPoll:
 			due = time.After(lookEvery)
-		case s.idle > 0:
+		case exitsWhenIdle:
 			due = time.After(untilIdleExit)
 		}
 		s.mu.Unlock()

@@ -9,7 +9,6 @@ import (
 	"blindpost/cmd/blindpost/internal/computer/daemon"
 	"blindpost/internal/card"
 	"blindpost/internal/inbox"
-	"blindpost/shared/base/backoff"
 )
 
 // A prompt reaches the phone either as a card, which the user can answer, or as a notice, which is a plain
@@ -23,8 +22,6 @@ const (
 	pastedConnectWait = 10 * time.Second
 	// headlessConnectWait is how long a script is kept waiting for the relay.
 	headlessConnectWait = time.Minute
-	// checkEvery is how often a script's hook makes sure of the relay while its card is open.
-	checkEvery = 20 * time.Second
 )
 
 // ask shows a prompt's card, and gives up after connectWait without the relay. deliver passes the answer to the coding
@@ -46,26 +43,8 @@ func (c *command) ask(ctx context.Context, p *agents.Prompt, deadline time.Time,
 func (c *command) askForScript(ctx context.Context, p *agents.Prompt, deadline time.Time, deliver func(card.Response) inbox.Outcome) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	go func() {
-		cancel(awaitOutage(ctx, func() error {
-			_, err := c.Client().Check(ctx, headlessConnectWait)
-			return err
-		}))
-	}()
+	go func() { cancel(c.Client().AwaitOutage(ctx, headlessConnectWait)) }()
 	return c.ask(ctx, p, deadline, headlessConnectWait, deliver)
-}
-
-// awaitOutage returns the error of the first check that has waited in vain for the relay, or that of ctx.
-func awaitOutage(ctx context.Context, check func() error) error {
-	for {
-		if err := backoff.Sleep(ctx, checkEvery); err != nil {
-			return err
-		}
-		began := time.Now()
-		if err := check(); err != nil && time.Since(began) >= headlessConnectWait {
-			return err
-		}
-	}
 }
 
 // notify sends a prompt's notice. The end of ctx takes it back while it is still on this computer.

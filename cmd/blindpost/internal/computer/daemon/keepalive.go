@@ -1,0 +1,28 @@
+package daemon
+
+import (
+	"context"
+	"io"
+)
+
+// KeepAlive keeps the background process of a secret from exiting for idleness, until ctx or that process ends. It never
+// starts a process, which would take the connection back from another user of the secret. The process of a state file
+// stays long enough by itself.
+func (c Client) KeepAlive(ctx context.Context) {
+	if p, err := c.place(); err == nil && p.IsSecret() {
+		_, _ = c.attempt(ctx, new(keepAliveCall)) // after a failure the next call starts a process as usual
+	}
+}
+
+// keepAlive serves a [keepAliveCall] until its caller leaves. It does not count as an open call, so that it delays neither
+// an upgrade nor a shutdown.
+func (s *server) keepAlive(c caller) {
+	defer func() { _ = c.conn.Close() }()
+	release := context.AfterFunc(s.ctx, func() { _ = c.conn.Close() })
+	defer release()
+	s.keepAlives.Add(1)
+	c.reply(wireReply{Protocol: protocolVersion})
+	_, _ = io.Copy(io.Discard, c.conn) // an error ends the call too
+	s.keepAlives.Add(-1)
+	offer(s.callsChanged, struct{}{})
+}
