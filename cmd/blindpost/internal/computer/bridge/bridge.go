@@ -217,7 +217,12 @@ func (c *command) serve(ctx context.Context, token string) error {
 	handler := newHandler(token, c.perMinute, c.notify, c.Note)
 	handler.alarms = phonesAlarms{c.Client, c.phones}
 	handler.repeat = c.repeat
-	handler.ready = func(ctx context.Context) error { return c.client().CheckReady(ctx, c.phones, connectTime) }
+	var process keeper
+	handler.ready = func(request context.Context) error {
+		client := c.client()
+		defer process.renew(ctx, client)
+		return client.CheckReady(request, c.phones, connectTime)
+	}
 	if c.pictures {
 		handler.uploads = newUploads(c.dir, os.TempDir()) // the latter is often memory
 	}
@@ -230,7 +235,7 @@ func (c *command) serve(ctx context.Context, token string) error {
 		return err
 	case <-ctx.Done():
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTime)
+	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTime)
 	defer cancel()
-	return server.Shutdown(ctx)
+	return server.Shutdown(closing)
 }
