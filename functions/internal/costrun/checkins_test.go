@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"blindpost/internal/inbox"
+	"blindpost/internal/inbox/inboxtest"
 	sk "blindpost/shared/client/skald"
 	"blindpost/shared/proof/cost"
 )
@@ -17,21 +18,29 @@ import (
 
 var checkIn = inbox.CheckIn{Name: "nas", Within: 15 * time.Minute, Text: "The NAS is silent"}
 
-// asInbox replaces the household's agent by the inbox of a background process, whose phones can show alarms.
-func (h *household) asInbox() (_ *inbox.Service, stop func()) {
-	h.end()
-	in, err := sk.NewInbox(sk.InboxConfig{AgentConfig: h.config})
+var appFeatures = append([]string{"alarms"}, inboxtest.GuardFeatures...)
+
+// newInbox returns the inbox of a background process, whose phones can show cards and alarms.
+func newInbox(t *testing.T, config sk.AgentConfig) *sk.Inbox {
+	in, err := sk.NewInbox(sk.InboxConfig{AgentConfig: config})
 	if err != nil {
-		h.t.Fatal(err)
+		t.Fatal(err)
 	}
 	features := map[inbox.Key][]string{}
 	for _, p := range in.Phones() {
-		features[p.Key] = []string{"alarms"}
+		features[p.Key] = appFeatures
 	}
 	inbox.Of(in).Remember(features, nil)
+	return in
+}
+
+// asInbox replaces the household's agent by an inbox.
+func (h *household) asInbox() (_ *inbox.Service, stop func()) {
+	h.end()
+	in := newInbox(h.t, h.config)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	running.Go(func() { _ = in.Run(ctx) }) // the check-ins would fail too
+	running.Go(func() { _ = in.Run(ctx) }) // its calls would fail too
 	return inbox.Of(in), func() {
 		cancel()
 		running.Wait()

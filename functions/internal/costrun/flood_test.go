@@ -204,17 +204,13 @@ func TestBrakeSuitsAHousehold(t *testing.T) {
 	}
 	allowance := float64(settings.BrakeAllowance.Of(v)) / 100
 	throttle := flood.Throttle{Rate: settings.ThrottleRate.Of(v), Burst: settings.ThrottleBurst.Of(v)}
-	counted := func(u cost.Use, appRequests float64) float64 {
-		messages := u.API.In + u.API.Out + 2*u.API.Connects // MessageCount includes each connect and disconnect
-		return flood.Traffic{Connects: u.API.Connects, Messages: messages, AppRequests: appRequests}.USD()
-	}
 	// The busiest day combines both days of the bill, with an empty cache at every start of the app.
-	busiest := counted(counts.Household.Plus(*counts.Prompts), 8*(cost.PromptsADay+phones*sessions))
+	busiest := brakeCount(counts.Household.Plus(*counts.Prompts), 8*(cost.PromptsADay+phones*sessions))
 	if busiest > allowance/3 {
 		t.Errorf("the busiest day counts as %.2f USD of %.2f, want at most a third", busiest, allowance)
 	}
-	usual := counted(counts.Household, 0)
-	households, computers := int(allowance/usual), int(allowance/counted(*counts.CheckIns, 0))
+	usual := brakeCount(counts.Household, 0)
+	households, computers := int(allowance/usual), int(allowance/brakeCount(*counts.CheckIns, 0))
 	if households != 9 || computers < 90 || computers > 100 {
 		t.Errorf("the allowance carries %d households or %d computers that check in, and docs/relay/aws-cost.md says about 9 or 95", households, computers)
 	}

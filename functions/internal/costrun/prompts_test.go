@@ -2,10 +2,15 @@ package costrun
 
 import (
 	"context"
+	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"blindpost/internal/card"
+	"blindpost/internal/inbox"
+	"blindpost/internal/inbox/inboxtest"
 	sk "blindpost/shared/client/skald"
 	"blindpost/shared/proof/cost"
 )
@@ -14,8 +19,7 @@ import (
 const (
 	promptTitleBytes = 500
 	promptBodyBytes  = 3000
-	promptReplyBytes = 300 // of the fetch, the answer and its acknowledgement
-	pushReportBytes  = 200
+	promptReplyBytes = 300 // of the fetch
 
 	betweenPrompts = 4 * time.Minute
 )
@@ -25,63 +29,98 @@ const (
 func promptsDay(t *testing.T) (use cost.Use) {
 	synctest.Test(t, func(t *testing.T) {
 		s := open(t, maxAge, nil)
-		h := s.newHousehold(0, nil)
+		var apps []*app
+		h := s.newHousehold(0, func() func(context.Context, sk.Event) {
+			a := &app{t: t}
+			apps = append(apps, a)
+			return a.onEvent
+		})
+		apps = apps[1:] // the first is the agent's
+		for i, a := range apps {
+			a.client = h.phones[i]
+		}
+		in, stop := h.asInbox()
 		time.Sleep(time.Until(time.Now().Truncate(time.Hour).Add(2*time.Hour + scheduleOffset)))
 		begin := time.Now()
 		before := s.read()
 		for n := range cost.PromptsADay {
 			time.Sleep(time.Until(begin.Add(firstSession + time.Duration(n)*betweenPrompts)))
-			h.prompt(h.phones[n%phones])
+			apps[n%phones].prompt(in)
 		}
 		time.Sleep(time.Until(begin.Add(24 * time.Hour)))
 		use = s.read().since(before)
-		// The last prompt still waits for the phone that did not answer it.
-		stored, live := int64((phones+1)*cost.PromptsADay-1), int64(4*cost.PromptsADay)
-		if h.stored.Load() != stored || h.live.Load() < live*99/100 || use.Push.Publishes < phones*cost.PromptsADay {
-			t.Errorf("%d of %d stored and %d of %d live messages have come, after %v pushes", h.stored.Load(), stored, h.live.Load(), live, use.Push.Publishes)
+		if use.Push.Publishes < phones*cost.PromptsADay {
+			t.Errorf("%v pushes, want one for each prompt and phone", use.Push.Publishes)
 		}
-		h.end()
+		stop()
 		time.Sleep(time.Minute)
 		if worst := s.log.problems(); worst != "" {
 			t.Errorf("logged: %s", worst)
 		}
 	})
-	// Only an inbox asks for a report after each push, so the run has none. Each is two reads and a post.
-	pushes := use.Push.Publishes
 	use.Push.Requests = 0 // Web Push has no endpoints to ask for
-	return use.Plus(cost.Use{
-		API:       cost.API{Out: pushes, BytesOut: pushes * pushReportBytes},
-		Table:     cost.Table{ReadUnits: 2 * pushes},
-		Functions: map[string]cost.Function{"message": {Milliseconds: pushes * float64((2*readTime + postTime).Milliseconds())}},
-	})
+	return use
 }
 
-// prompt rings all phones. One of them opens, gets the list, fetches the text, answers, and hears that its answer counts.
-func (h *household) prompt(phone *sk.Client) {
-	for _, p := range h.phones {
-		h.sendToPhone(p, promptTitleBytes, false)
+// app is a phone that shows cards.
+type app struct {
+	t      *testing.T
+	client *sk.Client // nil until it is paired
+	cards  inboxtest.Phone
+	// hasFetched limits a connection to one fetch, because the web app does not ask again for a text that is on its way.
+	hasFetched bool
+}
+
+func (a *app) onEvent(ctx context.Context, e sk.Event) {
+	if a.client == nil {
+		return
 	}
+	switch e := e.(type) {
+	case sk.Connected:
+		a.hasFetched = false
+		a.send(ctx, inboxtest.ConnectedWith(appFeatures))
+	case sk.Message:
+		replies, err := a.cards.Receive(string(e.Payload.Kind), e.Payload.Body)
+		if err != nil {
+			a.t.Errorf("a phone cannot read a message: %v", err)
+		}
+		if e.Live && len(replies) > 0 && !a.hasFetched {
+			a.hasFetched = true
+			a.send(ctx, replies...)
+		}
+	}
+}
+
+func (a *app) send(ctx context.Context, payloads ...inboxtest.Payload) {
+	for _, out := range payloads {
+		p, err := a.client.NewPayload(sk.Kind(out.Kind), out.Body)
+		if err == nil {
+			err = a.client.Send(ctx, p, out.Live)
+		}
+		if err != nil {
+			a.t.Errorf("a phone cannot send: %v", err)
+		}
+	}
+}
+
+// prompt rings all phones. This one opens, gets the list, fetches the text, answers, and hears that its answer counts.
+func (a *app) prompt(in *inbox.Service) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, closeApp := context.WithTimeout(context.Background(), time.Hour)
+	defer closeApp()
+	request := question
+	request.Card.Blocks = []card.Block{{Type: "code", Text: strings.Repeat("x", promptBodyBytes)}}
+	running.Go(func() {
+		if answer, err := in.Ask(ctx, request); err != nil || !answer.Yes {
+			a.t.Errorf("Ask = %+v, %v, want a yes", answer, err)
+		}
+	})
 	time.Sleep(20 * time.Second)
-	ctx, closeApp := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- phone.Run(ctx) }()
-	waitCtx, cancelWait := context.WithTimeout(ctx, h.connectTimeout)
-	if err := phone.WaitConnected(waitCtx); err != nil {
-		h.t.Errorf("a phone does not connect: %v", err)
+	running.Go(func() { _ = a.client.Run(ctx) }) // Ask would fail too
+	time.Sleep(9 * time.Second)
+	for _, shown := range a.cards.Cards() {
+		a.send(ctx, shown.Answer(card.Response{Yes: true}))
 	}
-	cancelWait()
-	for _, step := range []func(){
-		func() { h.sendToPhone(phone, promptTitleBytes, true) },
-		func() { h.sendToAgent(phone, promptReplyBytes, true) },
-		func() { h.sendToPhone(phone, promptBodyBytes, true) },
-		func() { h.sendToAgent(phone, promptReplyBytes, false) },
-		func() { h.sendToPhone(phone, promptReplyBytes, true) },
-	} {
-		step()
-		time.Sleep(3 * time.Second)
-	}
-	closeApp()
-	if err := <-ended; err != nil {
-		h.t.Errorf("a phone ended: %v", err)
-	}
+	time.Sleep(6 * time.Second)
 }

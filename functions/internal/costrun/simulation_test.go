@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -37,7 +38,10 @@ const tunedMemory = 512
 
 // variant says how a simulation differs from the default stack.
 type variant struct {
-	env           []string // settings of the functions
+	env           []string          // settings of the functions
+	secrets       map[string]string // by ARN
+	edge          string            // the secret of a CloudFront in front of the APIs
+	idleTimeout   time.Duration     // of API Gateway
 	frameFunction bool
 	jobsQueue     bool
 	metrics       io.Writer // takes the lines for the dashboard
@@ -65,6 +69,8 @@ type simulation struct {
 	// disableAcks is for the peers that are made from now on.
 	disableAcks bool
 	killer      killer
+	// sweeper is the latest process of that function, whose relay also serves the operator's commands.
+	sweeper atomic.Pointer[localstack.Process]
 
 	mu         sync.Mutex
 	processors map[*localstack.Process]*processor // only in a timed variant
@@ -87,7 +93,7 @@ func openVariant(t *testing.T, seed uint64, connectionAge time.Duration, q *quot
 	s.table = meter.New(s.bytes)
 	var err error
 	s.stack, err = localstack.New(localstack.Options{
-		Env: b.env, FrameFunction: b.frameFunction, JobsQueue: b.jobsQueue, IdleLife: idleLife, Seed: 1,
+		Env: b.env, Secrets: b.secrets, FrameFunction: b.frameFunction, JobsQueue: b.jobsQueue, IdleLife: idleLife, Seed: 1,
 		Table: limitedTable{s.table, q}, Log: slog.New(slog.NewJSONHandler(s.log, nil)),
 		OnQueue: s.setPollers, OnStart: s.coldStart, OnInvoke: s.invoke, OnCall: s.call,
 	})
@@ -125,6 +131,8 @@ func (s *simulation) routes(seed uint64, connectionAge time.Duration) apigwtest.
 	routes := s.stack.Routes()
 	routes.InMemory = true
 	routes.MaxAge = connectionAge
+	routes.Edge = s.variant.edge
+	routes.IdleTimeout = s.variant.idleTimeout
 	routes.Seed = seed
 	// The run prices a day without faults, and counts on each message that it sends.
 	routes.Dispatch = apigwtest.Dispatch{Ordered: true}
@@ -189,6 +197,9 @@ func (s *simulation) run(i *localstack.Invocation) ([]byte, error) {
 	defer s.variant.wait(returnTime)
 	begin := time.Now()
 	process := i.Process()
+	if i.Function == wiring.Sweeper {
+		s.sweeper.Store(process)
+	}
 	memory := cmp.Or(s.variant.memory, smallMemory)
 	if onlyKeepsWarm(i) {
 		memory = tunedMemory // the cautious workTime would charge for work that these calls do not do
