@@ -101,7 +101,13 @@ func (d *Desk) markInFlight(s *change, c *Conn) {
 // resetInFlight gives up the answers of the connection before c, and finishes the changes that c must not carry.
 func (d *Desk) resetInFlight(c *Conn) {
 	for i, s := range d.inFlight.presumedRefused() {
-		if !s.answered && !s.obsolete {
+		switch {
+		case s.answered:
+		case s.superseded && s.frame.State == "suspended":
+			// A pending client's suspension is refused, and the answer to its activation is lost. If the suspension were
+			// resent, it would now succeed, and close that client's connections with a final code.
+			d.settle(s, s.resultOf(d.inFlight.refusals[i]))
+		case !s.obsolete:
 			s.err = s.resultOf(d.inFlight.refusals[i])
 		}
 	}

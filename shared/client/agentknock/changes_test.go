@@ -144,3 +144,25 @@ func TestDeskExcusesAResentRevocationUnlessItWasRefusedBefore(t *testing.T) {
 		o.want("fails ok")
 	})
 }
+
+func TestDeskDoesNotResendARefusedSuspensionThatIsSuperseded(t *testing.T) {
+	withOverlap(t, []string{"suspended", "active"}, func(o *overlap) {
+		o.send(invalidState)
+		o.reconnect()
+		o.expect(changeTo("active"))
+		o.want("fails waits")
+	})
+}
+
+func TestDeskReportsTheRefusalOfAnObsoleteSuspension(t *testing.T) {
+	withOverlap(t, []string{"suspended", "suspended", "active"}, func(o *overlap) {
+		o.send(invalidState) // the second refusal is lost
+		o.confirm("active")
+		o.expect()
+		time.Sleep(turnTimeout - time.Second)
+		o.expect(changeTo("active"))
+		o.confirm("active")
+		o.reconnect()
+		o.want("fails ok ok")
+	})
+}

@@ -63,9 +63,11 @@ type DeskOptions struct {
 //
 //   - A wrong state is corrected, not prevented. After a burst of responses that can take 20 s, during which the call
 //     waits. If the Desk stops first, the call fails.
-//   - A refusal names no client, so a refused call waits for the answers to the other changes in flight. It can reach
-//     the wrong call if an answer comes twice, or if one of those changes meets a retryable refusal.
+//   - A refusal names no client, so a refused call waits for the answers to the other changes in flight, or for the
+//     next connection if one is lost. A refusal can reach the wrong call if an answer comes twice, or if one of those
+//     changes meets a retryable refusal. In the latter case a client can also be left in the wrong state.
 //   - Only the result of a client's last call is reliable. An earlier one can be refused because of a later revocation.
+//     If its answer is lost and the last call succeeds, it can return nil unconfirmed.
 //   - A revoked client may miss the response before its revocation, or get the one after it. To rule that out, respond
 //     to a client only after its [Desk.SetClientState] has returned.
 type Desk struct {
