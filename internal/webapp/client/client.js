@@ -154,6 +154,7 @@ export class Client {
     await this.#turn;
     if (this.status === "replaced") throw new ClientError("replaced", "Another client has taken over this pairing. Call connect to take it back.");
     if (!this.#runner?.isRunning) throw notRunning();
+    this.#runner.shortenPause();
     await work(this.#runner);
   }
 

@@ -31,7 +31,10 @@ export type Status =
   | "closed"
   /** The store holds no pairing. */
   | "unpaired"
-  /** The computer has not approved the digits. The relay does not report a rejection. */
+  /**
+   * The computer has not approved the digits. The relay does not report a rejection. After five minutes the client
+   * slows down, to one attempt in about two minutes. `connect` tries at once.
+   */
   | "pending"
   | "connecting"
   | "connected"

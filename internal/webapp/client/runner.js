@@ -122,6 +122,11 @@ export class Runner {
     if (this.isRunning) await this.#phone.check();
   }
 
+  /** Brings the next attempt forward, if a long wait for approval has slowed them down. */
+  shortenPause() {
+    this.#phone.shortenPause();
+  }
+
   /** A runner that is offline learns only from a write that another client has taken over. */
   async ownsStore() {
     if (this.isRunning) await this.#phone.update(() => ({})).catch((error) => this.fail(withCode("storage", error)));

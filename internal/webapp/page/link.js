@@ -123,7 +123,8 @@ export function connect(session, on, token, { url = pageRelay(), subscription, p
     },
     committed: () => inbox?.committed(),
     limitAcks: (number) => inbox?.limitAcks(number),
-    watch: (needed, transferTime) => watchdog.watch(needed, transferTime),
+    watch: (needed, transferTime, isUnattended) => watchdog.watch(needed, transferTime, isUnattended),
+    shortenPause: () => watchdog.shortenPause(),
     isDownloading: () => watchdog.isDownloading,
   };
 }

@@ -6,6 +6,8 @@ import { heldMessages, withMessage, withOutcomes } from "./held.js";
 import { connect } from "./link.js";
 import { Outbox } from "./outbox.js";
 import { present } from "./pairing.js";
+import { Pause } from "./pause.js";
+import { Refusals } from "./refusals.js";
 import { readCode, readPayload, readUndated, session } from "./seal.js";
 
 const MAX_LOG = 200, MAX_TEXT = 8000;
@@ -27,6 +29,8 @@ export class Phone {
   #outbox;
   #counters;
   #timer;
+  #redial = new Pause();
+  #refusals = new Refusals();
   #checkLink;
   #saved = null;
   // The relay's numbers on this connection: of the last received message, and of the last one that was saved and drawn.
@@ -80,6 +84,7 @@ export class Phone {
       this.#counters = new Counters(0n);
       const confirmed = await present(this.session, unhex(token), this.#role.link());
       await this.#save(state);
+      this.resetRefusals();
       if (!confirmed) this.#screen.warn("The relay's answer was lost. If the agent shows no digits, unpair and pair again.");
       this.#connect();
     });
@@ -123,8 +128,19 @@ export class Phone {
     });
   }
 
-  watch(needed, transferTime) {
-    this.#link?.watch(needed, transferTime);
+  watch(needed, transferTime, isUnattended) {
+    this.#link?.watch(needed, transferTime, isUnattended);
+  }
+
+  // shortenPause brings the next attempt or probe forward, if a long wait has slowed them down.
+  shortenPause() {
+    this.#redial.shorten();
+    this.#link?.shortenPause();
+  }
+
+  // resetRefusals is for a new pairing code, which the computer is about to confirm.
+  resetRefusals() {
+    this.#refusals = new Refusals();
   }
 
   // ask sends a live message, if the agent is there.
@@ -232,6 +248,7 @@ export class Phone {
 
   #hangUp(status) {
     clearTimeout(this.#timer);
+    this.#redial.cancel();
     this.isDeferred = false;
     this.#outbox?.detach();
     this.#link?.close(1000);
@@ -300,7 +317,8 @@ export class Phone {
           await this.#vault.confirm?.();
           this.#connect(next);
         });
-        this.#timer = setTimeout(reconnect, pause * (1 + Math.random() / 4));
+        const extension = admitted ? 0 : this.#refusals.record(refusal, Date.now());
+        this.#redial.start(pause * (1 + Math.random() / 4), extension, reconnect);
       }),
     }, undefined, this.#role.link());
     this.#link = link;

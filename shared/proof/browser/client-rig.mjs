@@ -19,9 +19,9 @@ export const codeFor = (relay) => JSON.stringify({
 });
 
 /** Sets up a paired store and a frozen clock. */
-export async function setUp(t) {
+export async function setUp(t, record = {}) {
   t.mock.method(Date, "now", () => NOW);
-  const state = { ...pairedRecord(), relay: "wss://relay.invalid/prod", unread: [] };
+  const state = { ...pairedRecord(), relay: "wss://relay.invalid/prod", unread: [], ...record };
   const store = memoryStore(JSON.stringify({ format: 1, state }));
   const sockets = FakeSocket.install();
   const agent = await agentEnd(state);

@@ -50,6 +50,9 @@ export async function stage(t, { skew = 0, record = {} } = {}) {
     computer, sockets, seal, sealAlarm: agent.sealAlarm,
     async connect(authOk = {}) {
       await (computer.state ? computer.wake() : computer.start());
+      await s.admit(authOk);
+    },
+    async admit(authOk = {}) {
       sockets.at(-1).post(frames.challenge);
       await until(() => sockets.at(-1).sent.length > 0);
       sockets.at(-1).post({ 3: { 1000: 1, ...authOk } });
@@ -76,10 +79,12 @@ export async function stage(t, { skew = 0, record = {} } = {}) {
       sockets.at(-1).post({ ...frames.message(AGENT, sealed), ...frames.delivery(++delivered, after) });
       await until(() => sockets.at(-1).sent.some(({ ack }) => ack === delivered));
     },
-    async pass(seconds) {
-      for (let i = 0; i < seconds; i++) {
-        now += 1000;
-        await clock.advance(1000);
+    /** The page ticks every second. A longer tick makes a test of many hours cheap. */
+    async pass(seconds, tick = 1) {
+      for (let i = 0; i < seconds; i += tick) {
+        const step = Math.min(tick, seconds - i) * 1000;
+        now += step;
+        await clock.advance(step);
         computer.advance();
         await idle();
       }

@@ -21,8 +21,8 @@ export function replaceGlobals(t, globals) {
 /**
  * Replaces setTimeout for the time of a test.
  * @param {TestContext} t
- * @returns {{advance(ms: number): Promise<void>}} Runs the timers that become due, and after each
- *   the promises that it has resolved.
+ * @returns {{advance(ms: number): Promise<void>, elapsed(): number}} `advance` runs the timers that become due, and
+ *   after each the promises that it has resolved.
  */
 export function fakeClock(t) {
   const timers = new Set(), real = { setTimeout, clearTimeout };
@@ -35,6 +35,7 @@ export function fakeClock(t) {
   globalThis.clearTimeout = (timer) => timers.delete(timer);
   t.after(() => Object.assign(globalThis, real));
   return {
+    elapsed: () => now,
     async advance(ms) {
       const end = now + ms;
       for (;;) {
@@ -59,6 +60,8 @@ export class FakeSocket {
   readyState = FakeSocket.OPEN;
   /** What the page has sent, as readSent returns it. */
   sent = [];
+  /** How many frames the relay has posted. */
+  posted = 0;
   /** The relay speaks base64 text, as behind API Gateway, unless a test sets this. */
   isBinary = false;
 
@@ -101,6 +104,7 @@ export class FakeSocket {
   /** @param {object} fields A RelayFrame by field numbers. */
   post(fields) {
     const frame = encode(fields);
+    this.posted++;
     if (this.open) this.onmessage({ data: this.isBinary ? frame.buffer : Buffer.from(frame).toString("base64") });
   }
 

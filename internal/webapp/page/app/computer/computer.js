@@ -17,6 +17,7 @@ import { turns } from "./connection-limit.js";
 import { Edits } from "./edits.js";
 import { openRequests } from "./open-requests.js";
 import { Receiver } from "./receiver.js";
+import { RequestAges } from "./request-ages.js";
 import { Sync, features } from "./sync.js";
 
 /** @import { Introductions } from "../introduction.js" */
@@ -54,6 +55,7 @@ export class Computer {
   #bodies;
   /** @type {Sync} */
   #sync;
+  #ages = new RequestAges();
   #sweeping = false;
   /** Until then the person waits for this computer. */
   #urgentUntil = 0;
@@ -192,8 +194,11 @@ export class Computer {
     const now = Date.now();
     const open = this.open(now);
     const awaitsAck = this.unconfirmed().length > 0;
-    const isWaiting = open.length > 0 || awaitsAck || Boolean(this.state.held?.length);
-    this.#phone.watch(this.isConnected && isWaiting, this.#sync.transferTime(open));
+    const isDelivering = awaitsAck || Boolean(this.state.held?.length);
+    const isWaiting = open.length > 0 || isDelivering;
+    const { hasNew, isUnattended } = this.#ages.update(open, performance.now());
+    this.#phone.watch(this.isConnected && isWaiting, this.#sync.transferTime(open), isUnattended && !isDelivering);
+    if (hasNew) this.#phone.shortenPause();
     this.#offerSubscription();
     if (this.isUpToDate && !this.#sync.isListed) void this.#sweep(now);
     if (this.status === "online") this.#sync.advance(open, awaitsAck, now);
@@ -207,6 +212,11 @@ export class Computer {
   /** Lets it connect ahead of the other computers, also when a first attempt fails. */
   hurry() {
     this.#urgentUntil = performance.now() + URGENT_TIME;
+  }
+
+  /** The user has touched the page, so a dead link or a confirmed pairing should be noticed now. */
+  touched() {
+    this.#phone.shortenPause();
   }
 
   start() {
@@ -233,6 +243,7 @@ export class Computer {
     await this.sleep();
     try {
       await present(/** @type {any} */ (this.#phone.session), unhex(token), this.#link());
+      this.#phone.resetRefusals();
       // The relay refuses the phone until the computer has authorized it again.
       return await this.#phone.update(() => ({ admitted: false }));
     } catch (error) {

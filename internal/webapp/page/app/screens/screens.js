@@ -442,6 +442,7 @@ export class Screens {
     const { attention, computers } = this.#app;
     const computer = this.#computer;
     this.#opensSingleUntil = 0;
+    computers.forEach((each) => each.touched());
     if (this.view === "home") {
       attention.touched(computers);
       noticeRows(computers);
