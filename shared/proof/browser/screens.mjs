@@ -460,6 +460,29 @@ async function enterRejects(t, stage) {
   await tab.close();
 }
 
+async function addresses(t, stage) {
+  const { laptop, tab } = await paired(t, stage);
+  const links = (selector) => tab.page.$$eval(`${selector} a`, (all) => all.map((link) => [link.textContent, decodeURI(link.href)]));
+  const twice = (address) => [address, address];
+  const run = "https://ci.example/runs/812";
+  const page = "https://wiki.example/wiki/東京";
+  const text = `The build failed, see ${run}.\n詳細は${page}。<b>https://bank.example@other.example/</b>`;
+  await notify(laptop, `${"word ".repeat(195)}${run}`); // the fold is within the address
+  await notify(laptop, "--title", `Down: ${run}`, text);
+  await tab.shows(".source", "The build failed");
+  assert.deepEqual(await links(".source"), []);
+  await tab.openHistory();
+  await tab.shows(".notification .text", text);
+  assert.deepEqual(await links(".notification"), [run, run, page].map(twice));
+  await tab.inspect("addresses");
+  await tab.press(".notification .all");
+  assert.deepEqual(await links(".notification"), [run, run, page, run].map(twice));
+  laptop.run("ask", `Retry ${run}?`, "--detail", text);
+  await tab.openRequest("Retry");
+  assert.deepEqual(await links(".request"), []);
+  await tab.close();
+}
+
 const STORIES = {
   "of two open requests, only the one on the screen can be approved": twoCards,
   "a request that comes while the history is read is counted, and rings": whileReadingHistory,
@@ -484,6 +507,7 @@ const STORIES = {
   "drafts survive a reload": drafts,
   "a loss is shown, and mute hides no request and no high priority": sources,
   "correct spelling is no warning": spelling,
+  "an address is a link in a notification, and text in a request": addresses,
   "no Markdown is cut off or loads anything": awkwardMarkdown,
   "a week's traffic, also at 200 % text": aWeek,
 };

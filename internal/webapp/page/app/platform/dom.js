@@ -1,5 +1,6 @@
 // Building blocks of the screens. What a computer sends becomes text nodes here, and never markup.
 
+import { splitAtLinks } from "../text/addresses.js";
 import { plain, runs } from "../text/characters.js";
 
 /** @import { Mode } from "../text/characters.js" */
@@ -123,6 +124,17 @@ export function savePosition(anchor) {
 
 /** @type {(text: string) => HTMLElement} The text of a plain notification. */
 export const plainText = (text) => h("bdi", {}, plain(text));
+
+/**
+ * The text of a plain notification, with its addresses as links. It is not for a row, which is a button, or for a request.
+ * @param {string} text
+ * @returns {HTMLElement}
+ */
+export function linkedText(text) {
+  const element = h("bdi", {});
+  for (const piece of splitAtLinks(plain(text))) element.append(piece.isLink ? linkTo(new URL(piece.text), piece.text) : piece.text);
+  return element;
+}
 
 /**
  * Makes the children of an element follow items. A child whose key stays keeps its focus and input.

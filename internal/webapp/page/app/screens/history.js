@@ -5,7 +5,7 @@ import { BLOCKS, bodyOf } from "../cards/index.js";
 import { drawMarkdownNotification } from "../cards/markdown.js";
 import { drawPicture } from "../cards/picture.js";
 import { entryKey } from "../notifications/attention.js";
-import { $, button, contentTop, follow, foreignText, h, icon, linkTo, part, plainText, savePosition, setText } from "../platform/dom.js";
+import { $, button, contentTop, follow, foreignText, h, icon, linkedText, linkTo, part, savePosition, setText } from "../platform/dom.js";
 import { decisionOf, describeAnswer, describeEnd } from "../record/outcomes.js";
 import { fateOf, saidYes } from "../record/record.js";
 import { shownOf } from "../record/retention.js";
@@ -128,7 +128,7 @@ function answerElement(names, entry) {
  */
 function notificationElement(computer, entry, names) {
   const { title, text, rest, priority, format } = entry;
-  const draw = format === "markdown" ? drawMarkdownNotification : plainText;
+  const draw = format === "markdown" ? drawMarkdownNotification : linkedText;
   const body = h("div", { className: "text", tabIndex: -1 }, draw(rest ? `${text}…` : text));
   const all = button("Show all", "quiet all", () => {
     body.replaceChildren(draw(text + rest));
@@ -137,7 +137,7 @@ function notificationElement(computer, entry, names) {
   });
   return h("li", { className: priority === "low" ? "notification low" : "notification" },
     metaElement(names, entry.at, priority === "high" && { label: "High priority", tone: "bad" }),
-    title && title !== computer.state.name ? h("p", { className: "title" }, plainText(title)) : undefined,
+    title && title !== computer.state.name ? h("p", { className: "title" }, linkedText(title)) : undefined,
     body, Boolean(rest) && all, Boolean(entry.pictureKey) && drawPicture({ picture: entry.picture }, "Picture"), linkElement(entry.url));
 }
 

@@ -2,6 +2,8 @@
 // HTML, comments, link definitions, backslashes and surplus table cells stay as they were written.
 // Where a marker could be part of a path or a pattern, as in src/*/a or __init__.py, it is text.
 
+import { addressAt, showsItsHost } from "./addresses.js";
+
 /**
  * @typedef {{type: "text" | "code", text: string}
  *   | {type: "strong" | "em" | "s", children: Inline[]}
@@ -34,7 +36,7 @@ const INLINE = new RegExp([
   "(?<!`)``(?!`)(?<wide>.{1,500}?)``",
   "(?<!`)`(?<code>[^`]{1,2000})`",
   String.raw`\[(?<label>[^\[\]]{1,500})\]\((?<target>https?://(?:[^\s()]|\([^\s()]{0,200}\)){1,2000})\)`,
-  String.raw`\b(?<bare>https?://[^\s<>"*\x60]{0,2000}[\w/=#-])`,
+  String.raw`\b(?<bare>https?://)`,
   emphasis("both", String.raw`\*\*\*`, "[^*`]"),
   emphasis("strong", String.raw`\*\*`, "[^*`]|\\*(?!\\*)"),
   emphasis("em", String.raw`\*`, "[^*`]|\\*\\*"),
@@ -43,27 +45,15 @@ const INLINE = new RegExp([
 ].join("|"), "g");
 
 /**
- * A browser would open another host than the one that a reader sees first in https://a@b, or in
- * a name with look-alike letters. Such an address stays text.
- * @param {string} address
- */
-function showsItsHost(address) {
-  if (!URL.canParse(address)) return false;
-  const { origin, username, password } = new URL(address);
-  return !username && !password && address.toLowerCase().startsWith(origin);
-}
-
-/**
  * @param {RegExpExecArray} match
  * @param {number} depth
  * @returns {Inline}
  */
 function inlineFor({ 0: written, groups = {} }, depth) {
-  const { wide, code, label, target, bare, both, strong, em, underscored, struck } = groups;
-  const address = target ?? bare;
+  const { wide, code, label, target, both, strong, em, underscored, struck } = groups;
   if (wide ?? code) return { type: "code", text: wide ?? code };
-  if (address && !showsItsHost(address)) return { type: "text", text: written };
-  if (address) return { type: "link", address, children: label ? readInline(label, depth + 1) : [] };
+  if (target && !showsItsHost(target)) return { type: "text", text: written };
+  if (target) return { type: "link", address: target, children: readInline(label, depth + 1) };
   if (both) return { type: "strong", children: [{ type: "em", children: readInline(both, depth + 1) }] };
   if (strong) return { type: "strong", children: readInline(strong, depth + 1) };
   if (struck) return { type: "s", children: readInline(struck, depth + 1) };
@@ -79,10 +69,19 @@ function readInline(text, depth = 0) {
   /** @type {Inline[]} */
   const all = [];
   let at = 0;
-  for (const match of depth < MAX_DEPTH ? text.matchAll(INLINE) : []) {
+  while (depth < MAX_DEPTH) {
+    INLINE.lastIndex = at;
+    const match = INLINE.exec(text);
+    if (!match) break;
     if (match.index > at) all.push({ type: "text", text: text.slice(at, match.index) });
-    all.push(inlineFor(match, depth));
-    at = match.index + match[0].length;
+    if (match.groups?.bare) {
+      const { address, isLink } = addressAt(text, match.index, "markdown");
+      all.push(isLink ? { type: "link", address, children: [] } : { type: "text", text: address });
+      at = match.index + address.length;
+    } else {
+      all.push(inlineFor(match, depth));
+      at = match.index + match[0].length;
+    }
   }
   if (at < text.length) all.push({ type: "text", text: text.slice(at) });
   return all;
