@@ -30,17 +30,43 @@ const (
 	// quickTurns for each of two copies take more than ten minutes.
 	quickTurns = 15
 	slowTurn   = 3 * time.Minute
+	// scheduleSlack is how much the time varies that a scheduled job takes to connect.
+	scheduleSlack = 4 * time.Second
 
 	// LongestTurn bounds the result of [AfterDisplacement].
 	LongestTurn = slowTurn * 3 / 2
 )
 
-// AfterDisplacement returns the pause before a displaced request is made again. turns counts its earlier pauses.
-func AfterDisplacement(turns int) time.Duration {
-	if turns >= quickTurns {
+// Turns records the displacements of one call.
+type Turns struct {
+	Count int
+	last  time.Time
+	// onSchedule counts the latest displacements in a row that came whole minutes after the one before.
+	onSchedule int
+}
+
+// Add records a displacement that has just happened.
+func (t *Turns) Add() {
+	gap := time.Since(t.last)
+	if t.Count > 0 && (gap-gap.Round(time.Minute)).Abs() <= scheduleSlack {
+		t.onSchedule++
+	} else {
+		t.onSchedule = 0
+	}
+	t.last = time.Now()
+	t.Count++
+}
+
+// AfterDisplacement returns the pause before a displaced request is made again, given its earlier turns.
+//
+// A cron job or a health check displaces the request too, but needs the connection only for a moment, so a slow turn
+// would keep the question away for nobody. Only the timing tells them from a copy that asks, which returns at random.
+func AfterDisplacement(turns Turns) time.Duration {
+	isScheduled := turns.onSchedule >= 2
+	if turns.Count >= quickTurns && !isScheduled {
 		return WithJitter(slowTurn)
 	}
-	return WithJitter(min(firstTurn<<turns, longestQuickTurn))
+	return WithJitter(min(firstTurn<<min(turns.Count, quickTurns), longestQuickTurn))
 }
 
 // WithJitter varies a pause by up to a half, so that the copies of a state do not come back together.

@@ -69,6 +69,20 @@ func TestWaitingOnSkald(t *testing.T) {
 				}
 			})
 		}},
+		{"suspended with a queued notification", cheap, variant{}, func(s *scene) {
+			in := s.computer()
+			inbox.Of(in).Keep(inbox.Snapshot{}, func(inbox.Snapshot) error { return nil })
+			s.suspend(in)
+			_, err := inbox.Of(in).Queue(s.ctx, inbox.Notification{Title: "Backup failed"}, inbox.Options{})
+			s.must(err)
+		}},
+		{"forgotten with an open call", cheap, privateRelay, func(s *scene) {
+			in := s.runInbox(s.unknownComputer()) // to the relay, a forgotten computer is an unknown one
+			s.stays("Check", func() error {
+				_, err := inbox.Of(in).Check(s.ctx, 24*time.Hour)
+				return err
+			})
+		}},
 		{"one hook", cheap, variant{}, func(s *scene) { s.hooks(1) }},
 		{"twelve hooks", cheap, variant{}, func(s *scene) { s.hooks(12) }},
 		{"two copies ask", 2 * cheap, variant{}, (*scene).twoCopies}, // they are two computers
@@ -269,12 +283,15 @@ func (s *scene) twoCopies() {
 		config.SharedIdentity = true
 		config.OnEvent = nil
 		s.stays("Ask", func() error {
-			for turns := 0; ; turns++ {
+			var turns waiting.Turns
+			for {
 				config.Store = sk.NewMemoryStore(exported)
 				if _, err := inbox.Of(s.runInbox(config)).Ask(s.ctx, question); !errors.Is(err, sk.ErrReplaced) {
 					return err
 				}
-				_ = backoff.Sleep(s.ctx, waiting.AfterDisplacement(turns))
+				pause := waiting.AfterDisplacement(turns)
+				turns.Add()
+				_ = backoff.Sleep(s.ctx, pause)
 			}
 		})
 		time.Sleep(5 * time.Second)

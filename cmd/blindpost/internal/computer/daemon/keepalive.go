@@ -2,7 +2,10 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"io"
+
+	"blindpost/shared/client/skald"
 )
 
 // KeepAlive keeps the background process of a secret from exiting for idleness, until ctx or that process ends. It never
@@ -24,5 +27,18 @@ func (s *server) keepAlive(c caller) {
 	c.reply(wireReply{Protocol: protocolVersion})
 	_, _ = io.Copy(io.Discard, c.conn) // an error ends the call too
 	s.keepAlives.Add(-1)
+	offer(s.callsChanged, struct{}{})
+}
+
+// isKeptAlive reports whether a [keepAliveCall] holds the process. None does in an outage: another user of the secret may
+// reconnect first, and this process would then displace it without having a call. A refused process stays, because a new
+// one would begin with quick attempts at each health check.
+func (s *server) isKeptAlive() bool { return s.keepAlives.Load() > 0 && !s.inOutage.Load() }
+
+// noteDisconnected records why a connection or an attempt has ended.
+func (s *server) noteDisconnected(cause error) {
+	e, isFromRelay := errors.AsType[*skald.RelayError](cause)
+	isRefusal := isFromRelay && e.Auth
+	s.inOutage.Store(!isRefusal)
 	offer(s.callsChanged, struct{}{})
 }

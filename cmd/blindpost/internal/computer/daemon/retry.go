@@ -64,11 +64,14 @@ func (c Client) do(ctx context.Context, call wireCall) (wireReply, error) {
 }
 
 // retryCount counts the repetitions of a call by their cause, so that taking turns does not use up those for crashes.
-type retryCount struct{ displaced, ended int }
+type retryCount struct {
+	displaced waiting.Turns
+	ended     int
+}
 
 func (r *retryCount) add(f *Failure) {
 	if f.Displaced {
-		r.displaced++
+		r.displaced.Add()
 	} else {
 		r.ended++
 	}
@@ -130,8 +133,8 @@ func nextAttempt(call wireCall, f *Failure, retries retryCount) (pause time.Dura
 		pause = waiting.AfterDisplacement(retries.displaced)
 		return min(pause, left/2), left >= 2*shortestAsk
 	}
-	pause = waiting.WithJitter(500 * time.Millisecond << min(retries.displaced, 4))
-	return pause, retries.displaced < maxDisplacedRetries && left > pause
+	pause = waiting.WithJitter(500 * time.Millisecond << min(retries.displaced.Count, 4))
+	return pause, retries.displaced.Count < maxDisplacedRetries && left > pause
 }
 
 // attempt makes a call through one background process.

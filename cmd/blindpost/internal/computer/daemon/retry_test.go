@@ -39,3 +39,25 @@ func TestADisplacedAskAsksUntilItsTimeout(t *testing.T) {
 		}
 	})
 }
+
+// A cron job or a health check displaces a request, but has no use for a long turn.
+func TestAnAskReturnsSoonAfterAScheduledJob(t *testing.T) {
+	for _, interval := range []time.Duration{time.Minute, 61 * time.Second, 2 * time.Minute, 5 * time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			call := &askCall{callHeader: within(12 * time.Hour)}
+			began := time.Now()
+			var repeats retryCount
+			var longest time.Duration
+			for range 50 {
+				time.Sleep(interval - time.Since(began)%interval)
+				pause, _ := nextAttempt(call, errDisplaced, repeats)
+				longest = max(longest, pause)
+				repeats.add(errDisplaced)
+				time.Sleep(pause)
+			}
+			if longest > 90*time.Second {
+				t.Errorf("with a job every %v, the longest pause was %v, want at most 90 s", interval, longest)
+			}
+		})
+	}
+}

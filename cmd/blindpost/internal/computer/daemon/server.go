@@ -66,6 +66,8 @@ type server struct {
 	callsChanged chan struct{}
 	// keepAlives counts the open calls of [Client.KeepAlive].
 	keepAlives atomic.Int64
+	// inOutage says that the last connection or attempt has ended, other than by the relay's refusal.
+	inOutage atomic.Bool
 
 	// outboxMu guards the session that has the file of the outbox, that file, and why it cannot be used.
 	outboxMu   sync.Mutex

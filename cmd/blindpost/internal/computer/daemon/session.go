@@ -71,9 +71,11 @@ func (s *server) handle(sess *session, e skald.Event) {
 	switch e := e.(type) {
 	case skald.Connected:
 		s.noteConnected()
+		s.inOutage.Store(false)
 		offer(sess.attempts, nil)
 		sess.inbox.RequestCarryOver()
 	case skald.Disconnected:
+		s.noteDisconnected(e.Err)
 		if !e.WasConnected {
 			s.link.setDownCause(e.Err)
 		}

@@ -41,7 +41,7 @@ func (s *server) watch(socket os.FileInfo) {
 		s.mu.Lock()
 		busy := s.calls > 0 || hasWork
 		untilIdleExit := s.until.Sub(time.Now().Round(0))
-		exitsWhenIdle := s.idle > 0 && s.keepAlives.Load() == 0
+		exitsWhenIdle := s.idle > 0 && !s.isKeptAlive()
 		mustPoll := changes == nil && (!exitsWhenIdle || untilIdleExit > lookEvery)
 		switch {
 		case !busy && exitsWhenIdle && untilIdleExit <= 0:
