@@ -9,10 +9,12 @@ const LASTING = ["unauthorized", "rate_limited"];
 const GROWTH = 1 / 20;
 /** In milliseconds. It keeps a day below 1,000 attempts, which is a tenth of the default allowance on AWS. */
 const LONGEST_EXTENSION = 110000;
+/** In milliseconds: the most that an attempt and its usual pause add to the wait. More means a frozen page, or a clock that was set. */
+const LONGEST_ATTEMPT = 10000;
 
 export class Refusals {
-  /** @type {number | undefined} */
-  #firstAt;
+  #lastAt = Infinity;
+  #waited = 0;
 
   /**
    * Records a failed attempt.
@@ -22,8 +24,14 @@ export class Refusals {
    */
   record(refusal, now) {
     if (!LASTING.includes(refusal ?? "")) return 0;
-    this.#firstAt = Math.min(this.#firstAt ?? now, now); // the clock may have been set back
-    const unattended = Math.max(now - this.#firstAt - ATTENDED_TIME, 0);
+    const elapsed = Math.max(now - this.#lastAt, 0);
+    this.#lastAt = now;
+    this.#waited += Math.min(elapsed, LONGEST_ATTEMPT + this.#extension());
+    return this.#extension();
+  }
+
+  #extension() {
+    const unattended = Math.max(this.#waited - ATTENDED_TIME, 0);
     return Math.min(unattended * GROWTH, LONGEST_EXTENSION);
   }
 }

@@ -198,10 +198,10 @@ export class Computer {
     const isWaiting = open.length > 0 || isDelivering;
     const { hasNew, isUnattended } = this.#ages.update(open, performance.now());
     this.#phone.watch(this.isConnected && isWaiting, this.#sync.transferTime(open), isUnattended && !isDelivering);
-    if (hasNew) this.#phone.shortenPause();
+    if (hasNew) this.#shortenPauses();
     this.#offerSubscription();
     if (this.isUpToDate && !this.#sync.isListed) void this.#sweep(now);
-    if (this.status === "online") this.#sync.advance(open, awaitsAck, now);
+    if (this.status === "online") this.#sync.advance(open, awaitsAck, now, isUnattended && !isDelivering);
   }
 
   /** @param {string} key Of the request that was tapped. The next connection asks for its body at once. */
@@ -216,7 +216,12 @@ export class Computer {
 
   /** The user has touched the page, so a dead link or a confirmed pairing should be noticed now. */
   touched() {
+    this.#shortenPauses();
+  }
+
+  #shortenPauses() {
     this.#phone.shortenPause();
+    this.#sync.shortenPause();
   }
 
   start() {

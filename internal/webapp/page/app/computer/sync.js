@@ -43,6 +43,9 @@ export class Sync {
   #fetching = new Retry();
   /** Whether a part has arrived behind a gap since the last fetch, which shows that another one was lost. */
   #hasGap = false;
+  #isUnattended = false;
+  /** Whether a tap or a further card has come since the last question. */
+  #isPrompted = false;
 
   /**
    * @param {Computer} computer
@@ -98,13 +101,20 @@ export class Sync {
     if (this.#list) this.#listing.restart(performance.now());
   }
 
+  /** Sends the next question as early as on an attended page. */
+  shortenPause() {
+    this.#isPrompted = true;
+  }
+
   /**
    * Sends what is due. The computer must be online.
    * @param {Open[]} open
    * @param {boolean} awaitsAck An answer has not been confirmed.
    * @param {number} now
+   * @param {boolean} isUnattended A computer that does not answer is then rarely asked.
    */
-  advance(open, awaitsAck, now) {
+  advance(open, awaitsAck, now, isUnattended) {
+    this.#isUnattended = isUnattended;
     this.#sendReceipts();
 
     const time = computerTime(this.#computer.state, now) - END_GRACE;
@@ -182,7 +192,9 @@ export class Sync {
    */
   #ask(retry, isNew, kind, body) {
     const now = performance.now();
-    if (!(isNew || retry.isDue(now)) || !this.#budget.take(now)) return false;
+    const isDue = this.#isUnattended && !this.#isPrompted ? retry.isDueUnattended(now) : retry.isDue(now);
+    if (!(isNew || isDue) || !this.#budget.take(now)) return false;
+    this.#isPrompted = false;
     if (isNew) retry.restart(now);
     else retry.asked(now);
     this.#send(kind, body);
