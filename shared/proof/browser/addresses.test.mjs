@@ -8,8 +8,8 @@ import { seeded } from "./seeded.mjs";
 
 const SITE = "https://a.example";
 
-const linksOf = (content) => content.flatMap(({ address, children = [] }) => address ?? linksOf(children));
-const markdownLinks = (text) => linksOf(parse(text)[0].content);
+const linksOf = (node) => (typeof node === "object" ? node.address ?? Object.values(node).flatMap(linksOf) : []);
+const markdownLinks = (text) => linksOf(parse(text));
 const plainLinks = (text) => splitAtLinks(text).filter(({ isLink }) => isLink).map((piece) => piece.text);
 
 function assertLinks(text, plain, markdown = plain) {
@@ -25,7 +25,7 @@ function assertWhole(paths, sentences) {
 
 test("an address stays whole, without the sentence's punctuation", () => {
   assertWhole([
-    "", "/", ":8443/runs/812", "/a?x[]=1&t=YQ==", "/compare/v1...v2", "/web/2020/https://b.example/", "/r?x=(1,5]&y=2",
+    "", "/", ":8443/runs/812", "/a?x[]=1&t=YQ==", "/compare/v1...v2", "/web/2020/https://b.example/", "/r?x=(1,5]&y=2", "/a)/b",
     "/wiki/Go_(game)", "/wiki/Го_(игра)", "/wiki/Москва", "/wiki/東京", "/wiki/서울", "/wiki/हिन्दी", "/wiki/Café", "/wiki/C++",
     "/wiki/Moore's_law", "/wiki/Bose–Einstein", "/wiki/Category:日本", "/wiki/となりのトトロ", "/wiki/ダ・ヴィンチ", "/item/北京", "/s?q=東京",
     "/2024年報告.pdf", "/資料（1）.pdf", "/s?q=iPhone手机&page=2", "/posts/使用Go实现RPC/", "/API设计Guide.md", "/wiki/第1回NHK", "/wiki/Ottawa—Vanier",
@@ -38,7 +38,9 @@ test("an address stays whole, without the sentence's punctuation", () => {
 test("words may follow an address without a space", () => {
   assertWhole(["", "/", "/runs/812", "/docs/", "/a?t=YQ==", "/Go_(game)", "/Go语言入门/"], ["詳細は@を見てCIを再実行", "请访问@查看详情", "@에서 확인"]);
   assertWhole(["/runs/812"], ["@耗时3.5秒", "@于2027-01-02失败", "@のmain.goを確認", "@,请查看", "@(失败)", "@✅完成", "@,затем", "ดู@ครับ"]);
+  assertWhole(["/a?t=YQ=="], ["@(失败)", "@ครับ", "@页面", "@(см. выше)"]);
   assertWhole(["/"], ["打开@登录"]);
+  assertWhole(["/", "/runs/812"], ["@ℹ️", "@\u3164"]);
   assertLinks(`${SITE}/1或${SITE}/2`, [`${SITE}/1`, `${SITE}/2`]);
 });
 
@@ -49,6 +51,21 @@ test("an asterisk ends an address only in Markdown", () => {
 test("an address that was cut stays text", () => {
   for (const end of ["/ru…", "/a.…", "/…/812", "/ru… [cut: 6 more characters]"]) assertLinks(SITE + end, []);
   for (const end of ["/ru … 12", "/ru\n[… the middle is left out …]\n12"]) assert.deepEqual(plainLinks(SITE + end), [], end);
+});
+
+test("in Markdown, an ellipsis before the text's end is punctuation", () => {
+  for (const sentence of ["Opening @… done", "- Opening @…\n- Done", "**@…**", "@ … done", "@ and so on…", "@。然后…"]) {
+    assert.deepEqual(markdownLinks(sentence.replace("@", SITE)), [SITE], sentence);
+  }
+});
+
+test("an address that was cut stays text in each part of Markdown, and one in a whole line stays a link", () => {
+  const omission = "\n[… the middle is left out …]\n12";
+  for (const start of ["", "# ", "- a\n- ", "> - ", "a|b\n-|-\nc|", "**", "[run]("]) {
+    assert.deepEqual(markdownLinks(`${start}${SITE}/ru…`), [], start);
+    assert.deepEqual(markdownLinks(`${start}${"語 ".repeat(50)}${SITE}/ru${omission}`), [], start);
+    assert.deepEqual(markdownLinks(start + SITE + omission), [SITE], start);
+  }
 });
 
 test("an address that would lead elsewhere than it says stays text", () => {

@@ -483,6 +483,32 @@ async function addresses(t, stage) {
   await tab.close();
 }
 
+/** Runs in the page. */
+function lettersFromLeft(element) {
+  const letters = [];
+  const walker = document.createTreeWalker(element, NodeFilter.SHOW_TEXT);
+  while (walker.nextNode()) {
+    for (const { 0: letter, index } of walker.currentNode.data.matchAll(/./g)) {
+      const range = new Range();
+      range.setStart(walker.currentNode, index);
+      range.setEnd(walker.currentNode, index + 1);
+      letters.push({ letter, left: range.getBoundingClientRect().left });
+    }
+  }
+  return letters.sort((a, b) => a.left - b.left).map(({ letter }) => letter).join("");
+}
+
+async function addressInHebrew(t, stage) {
+  const { laptop, tab } = await paired(t, stage);
+  const address = "http://a.test/א/b.test/";
+  await notify(laptop, `ראה ${address}`);
+  await tab.shows(".source", address);
+  await tab.openHistory();
+  await tab.shows(".notification a", address);
+  assert.equal(await tab.page.$eval(".notification a", lettersFromLeft), address);
+  await tab.close();
+}
+
 const STORIES = {
   "of two open requests, only the one on the screen can be approved": twoCards,
   "a request that comes while the history is read is counted, and rings": whileReadingHistory,
@@ -508,6 +534,7 @@ const STORIES = {
   "a loss is shown, and mute hides no request and no high priority": sources,
   "correct spelling is no warning": spelling,
   "an address is a link in a notification, and text in a request": addresses,
+  "an address in right-to-left text shows its host first": addressInHebrew,
   "no Markdown is cut off or loads anything": awkwardMarkdown,
   "a week's traffic, also at 200 % text": aWeek,
 };

@@ -125,6 +125,9 @@ export function savePosition(anchor) {
 /** @type {(text: string) => HTMLElement} The text of a plain notification. */
 export const plainText = (text) => h("bdi", {}, plain(text));
 
+/** @type {(address: string) => HTMLElement} In right-to-left text, a browser could otherwise draw the path before the host. */
+const addressLink = (address) => linkTo(new URL(address), appendInOrder(leftToRight(), address));
+
 /**
  * The text of a plain notification, with its addresses as links. It is not for a row, which is a button, or for a request.
  * @param {string} text
@@ -132,7 +135,7 @@ export const plainText = (text) => h("bdi", {}, plain(text));
  */
 export function linkedText(text) {
   const element = h("bdi", {});
-  for (const piece of splitAtLinks(plain(text))) element.append(piece.isLink ? linkTo(new URL(piece.text), piece.text) : piece.text);
+  for (const piece of splitAtLinks(plain(text))) element.append(piece.isLink ? addressLink(piece.text) : piece.text);
   return element;
 }
 

@@ -16,7 +16,8 @@ const PROSE = [
   // Punctuation or an emoji leads to another script, as in /812,затем. That does not hold for www.пример.рф or /Category:日本.
   String.raw`(?<=[\w/=-])(?:[,;!?~]|(?<![_=])[([]|(?<!//[\w-]{1,63})\.|(?<=[\d/]):|[^\p{ASCII}\p{L}\s]){1,9}${NON_LATIN}`,
   `(?<=${UNSPACED})[,;!?]`,
-  `(?<=[/_-]|==)(?<!/wiki/)${PARTICLE}`,
+  `(?<=[/_-])(?<!/wiki/)${PARTICLE}`,
+  `(?<===)[([]?${NON_LATIN}`, // after the padding of base64
   // A writer who has left no space before a site's address leaves none after it.
   String.raw`(?<=\P{ASCII}https?://[\w.:-]{1,100}/)${UNSPACED}`,
 ].join("|");
@@ -39,9 +40,11 @@ const MORE_ADDRESS = new RegExp([
 ].join("|"), "uy");
 
 /** What an address can end with, apart from a bracket that it has opened. */
-const LAST = /(?:[\p{L}\d_/=#+-]|[\p{L}\p{M}](?!\p{DI})\p{M}|[^*]\*)$/u;
+const LAST = /(?:(?![\p{DI}\p{ExtPict}])[\p{L}\d_/=#+-]|[\p{L}\p{M}](?!\p{DI})\p{M}|[^*]\*)$/u;
 /** A doubled ellipsis is Chinese or Japanese punctuation. */
 const ELLIPSIS = /^…(?!…)/;
+/** Markdown is prose, in which an ellipsis is mostly punctuation. Its parser finds the cuts at the end of a line. */
+const INNER_ELLIPSIS = /^…(?:\/|[.?&=#%-]?\w| \[cut)/;
 /** What a computer puts in the place of a text's middle; see readable.Cut. */
 const OMISSION = /^(?: |\n\[)… /;
 
@@ -83,7 +86,7 @@ function scan(text, start, isMarkdown) {
     const closes = /[)\]}]/.test(mark);
     const isProse = groups.prose && !continuesAt(text, index);
     const encloses = closes || (mark === before && /[*']/.test(mark));
-    const isEnclosure = encloses && depth === 0 && !/[\w&%]/.test(text[at] ?? "");
+    const isEnclosure = encloses && depth === 0 && !/^[/=]?[\w&%]/.test(text.slice(at, at + 2));
     const isStop = groups.stop !== undefined || (isMarkdown && mark === "*");
     if (isStop || isProse || isEnclosure) return { limit: index, closed };
     if (/[([{]/.test(mark)) depth++;
@@ -106,8 +109,8 @@ export function addressAt(text, start, format) {
   let end = limit;
   while (end > closed && !LAST.test(text.slice(end - 2, end))) end--;
   const address = text.slice(start, end);
-  const after = text.slice(limit, limit + 4);
-  const isCut = ELLIPSIS.test(after) || (!isMarkdown && OMISSION.test(after));
+  const after = text.slice(limit, limit + 6);
+  const isCut = isMarkdown ? INNER_ELLIPSIS.test(after) : ELLIPSIS.test(after) || OMISSION.test(after);
   return { address, isLink: !isCut && showsItsHost(address) };
 }
 

@@ -178,6 +178,42 @@ function readTable(lines, start) {
   return { part: { type: "table", rows, alignments }, end };
 }
 
+/** In bytes. A computer leaves a shorter line whole when it cuts out a text's middle; see nearby in readable/cut.go. */
+const SHORTEST_CUT_LINE = 190;
+
+/**
+ * @param {string} line
+ * @param {string | undefined} next
+ * @returns {boolean} Whether the app or a computer may have cut off the line's end.
+ */
+function mayBeCut(line, next) {
+  if (next === undefined) return /[^…]…$/.test(line);
+  return next.startsWith("[… ") && new TextEncoder().encode(line).length >= SHORTEST_CUT_LINE;
+}
+
+/**
+ * @param {Part | undefined} part
+ * @returns {Inline[] | undefined}
+ */
+function lastContent(part) {
+  if (part?.type === "list") return part.items.at(-1)?.content;
+  if (part?.type === "table") return part.rows.at(-1)?.at(-1);
+  if (part?.type === "quote") return lastContent(part.children.at(-1));
+  return part && "content" in part ? part.content : undefined;
+}
+
+/**
+ * Turns a bare address into text if only punctuation follows it.
+ * @param {Inline[]} content
+ */
+function unlinkEnd(content) {
+  const last = content.at(-1);
+  const endsInPunctuation = last?.type === "text" && !/[\s\p{L}]/u.test(last.text);
+  const index = content.length - (endsInPunctuation ? 2 : 1);
+  const link = content[index];
+  if (link?.type === "link" && link.children.length === 0) content[index] = { type: "text", text: link.address };
+}
+
 const READERS = [readFence, readHeading, readRule, readQuote, readList, readTable];
 
 /**
@@ -206,6 +242,7 @@ function readParts(lines, depth) {
       parts.push({ type: "paragraph", content: paragraph });
     }
     at = found?.end ?? at + 1;
+    if (depth === 0 && mayBeCut(lines[at - 1] ?? "", lines[at])) unlinkEnd(lastContent(parts.at(-1)) ?? []);
   }
   return parts;
 }
