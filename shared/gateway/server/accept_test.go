@@ -284,6 +284,8 @@ func TestMaxConns(t *testing.T) {
 
 // TestSlowLoris checks that a client cannot hold a connection open with an incomplete request.
 func TestSlowLoris(t *testing.T) {
+	// Since Go 1.27, net/http sleeps for its fixed rstAvoidanceDelay before it closes a connection whose body has timed out.
+	const longest = 31*time.Second + 500*time.Millisecond
 	serverTLS, _ := testCert()
 	for _, c := range []struct {
 		name   string
@@ -307,8 +309,8 @@ func TestSlowLoris(t *testing.T) {
 				defer nc.Close()
 				go func() { _, _ = io.WriteString(nc, c.speaks) }()
 				_, _ = io.Copy(io.Discard, nc) // until the server hangs up
-				if d := time.Since(start); d < 10*time.Second || d > 31*time.Second {
-					t.Errorf("the server hung up after %v, want 10s to 31s", d)
+				if d := time.Since(start); d < 10*time.Second || d > longest {
+					t.Errorf("the server hung up after %v, want 10s to %v", d, longest)
 				}
 			})
 		})
