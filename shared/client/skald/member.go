@@ -167,7 +167,7 @@ func (m *member) setQueue(q *eventQueue) {
 }
 
 // Flush waits until OnEvent has returned for all events so far. It must not be called
-// from OnEvent.
+// from OnEvent. It does not wait for sends; use [Receipt.Wait] for that.
 func (m *member) Flush(ctx context.Context) error {
 	b := make(chan struct{})
 	m.mu.Lock()
