@@ -19,11 +19,14 @@ func checkJSON(body string) *refusal {
 		return nil
 	}
 	// A NUL is wrong in any place, so the error of a text that ends too early is there.
-	syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal([]byte(body+"\x00"), new(struct{})))
+	ended := body + "\x00"
+	syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal([]byte(ended), new(struct{})))
 	if !ok {
 		return refuse(codeJSON, "the JSON is not valid")
 	}
-	offset := int(syntax.Offset) - 1
+	// Go 1.26 counts the first byte of a wrong character, such as a curly quote, and Go 1.27 all of its bytes.
+	_, size := utf8.DecodeLastRuneInString(ended[:syntax.Offset])
+	offset := int(syntax.Offset) - size
 	// Go 1.26 reports the first wrong digit of an escape, as in "C:\users", and Go 1.27 the end of its four characters.
 	if match := beforeWrongDigit.FindStringSubmatch(body[:offset]); match != nil {
 		offset = len(match[1])

@@ -158,6 +158,8 @@ func TestMalformedJSONIsRefusedWithItsPlace(t *testing.T) {
 		"{\"m\":\"a\nb\"}":             "line 1, column 8: a line break",
 		`{"m":"C:\data"}`:              "line 1, column 10: a backslash",
 		`{"m":"C:\users\ada"}`:         "line 1, column 11: this character",
+		`{“m”:1}`:                      "line 1, column 2: this character",
+		`{"m":"C:\Übung"}`:             "line 1, column 10: a backslash",
 		`{"m":"\u1"}`:                  "line 1, column 10: this character",
 		`{"m":"\\users\u00e9",}`:       "line 1, column 21: a comma",
 		`{"m":"a`:                      "line 1, column 8: it ends",
