@@ -24,6 +24,20 @@ func TestRawBodyDoesNotGrow(t *testing.T) {
 	}
 }
 
+func TestTypeErrorDoesNotQuoteTheBody(t *testing.T) {
+	const private = "4711"
+	for _, body := range []string{`{"names":{"4711":1}}`, `{"count":4711.5}`} {
+		var into struct {
+			Names map[string]string
+			Count int
+		}
+		err := Payload{Body: []byte(body)}.Decode(&into)
+		if _, ok := errors.AsType[*json.UnmarshalTypeError](err); !ok || strings.Contains(err.Error(), private) {
+			t.Errorf("Decode(%s) = %v, want a type error without %s", body, err, private)
+		}
+	}
+}
+
 func TestParsePayload(t *testing.T) {
 	envelope := `"v":1,"kind":"hello","id":"` + someID + `","ts":1750000000000`
 	for _, c := range []struct {
