@@ -1,6 +1,7 @@
 package skald
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -176,6 +177,20 @@ func isRefusedByOperator(err error) bool {
 	e, ok := errors.AsType[*RelayError](err)
 	return ok && e.Auth && strings.HasPrefix(e.Message, "the operator of the relay has ")
 }
+
+// wrongTypeError keeps a payload's content out of the text of a decoding error, which callers log. That text may quote a
+// number, and since Go 1.27 the keys of maps. A program can still unwrap the error to learn the field.
+type wrongTypeError struct {
+	err      error
+	mismatch *json.UnmarshalTypeError
+}
+
+func (e wrongTypeError) Error() string {
+	kind, _, _ := strings.Cut(e.mismatch.Value, " ")
+	return fmt.Sprintf("the JSON %s near byte %d does not fit the Go type %v", kind, e.mismatch.Offset, e.mismatch.Type)
+}
+
+func (e wrongTypeError) Unwrap() error { return e.err }
 
 // alarmError is the [ErrOpen] for an alarm, a message that the relay delivers when a computer fails to check in.
 // Alarms are encrypted with a separate key, so the session cannot decrypt them.

@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"regexp"
 	"strconv"
-	"strings"
 	"time"
 	"unicode/utf8"
 )
@@ -136,10 +135,8 @@ func (p Payload) Decode(v any) error {
 		body = json.RawMessage("{}")
 	}
 	if err := json.Unmarshal(body, v); err != nil {
-		// Callers log this error. Value may quote a number of the body, and since Go 1.27 Field has the keys of its maps.
 		if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-			kind, _, _ := strings.Cut(mismatch.Value, " ")
-			err = &json.UnmarshalTypeError{Value: kind, Type: mismatch.Type, Offset: mismatch.Offset}
+			err = wrongTypeError{err, mismatch}
 		}
 		return fmt.Errorf("failed to decode payload body: %w", err)
 	}

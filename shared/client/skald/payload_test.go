@@ -15,6 +15,13 @@ import (
 
 const someID = "00000000-0000-4000-8000-000000000001"
 
+func TestDecodeErrorUnwrapsToItsField(t *testing.T) {
+	err := Payload{Body: []byte(`{"Count":"x"}`)}.Decode(new(struct{ Count int }))
+	if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); !ok || mismatch.Field != "Count" {
+		t.Errorf("Decode = %v, want it to wrap a type error of the field Count", err)
+	}
+}
+
 func TestRawBodyDoesNotGrow(t *testing.T) {
 	for _, body := range []json.RawMessage{nil, []byte("{\"a\":\"\u2028\u2029<\"}"), []byte(`{"a":"\u2028\/"}`)} {
 		p, err := NewPayload(rand.Reader, time.Unix(1, 0), "hello", body)
