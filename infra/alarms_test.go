@@ -5,6 +5,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"blindpost/internal/stackspec"
 )
 
 func TestAlarms(t *testing.T) {
@@ -178,7 +180,7 @@ func TestDashboardShowsWhatTheFunctionsPublish(t *testing.T) {
 	tm := synth(t, "watched", variants["watched"]).template
 	body := tm.get(t, "Dashboard", "AWS::CloudWatch::Dashboard").at("DashboardBody")
 	namespace := tm.get(t, "Message", "AWS::Lambda::Function").at("Environment.Variables.METRICS_NAMESPACE")
-	for _, name := range []string{"MessagesStored", "MessagesDelivered", "MessagesDropped", "PushesSent", "PushesTokenGone"} {
+	for _, name := range stackspec.Metrics() {
 		if want := `["` + namespace + `","` + name + `",{"stat":"Sum"}]`; !strings.Contains(body, want) {
 			t.Errorf("the dashboard lacks %s", want)
 		}
