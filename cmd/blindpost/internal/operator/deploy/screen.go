@@ -51,6 +51,8 @@ func (e regionalError) Unwrap() error { return e.error }
 func withAdvice(text, region string) string {
 	_, missing := orgpolicy.DeniedActions(text)
 	if orgpolicy.Denies(text) {
+		// An error of package stack has this advice already, but without the region.
+		text = strings.ReplaceAll(text, " "+orgpolicy.Advice(text, ""), "")
 		text += "\n" + orgpolicy.Advice(text, region)
 	}
 	if missing != nil {

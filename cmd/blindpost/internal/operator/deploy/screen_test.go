@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/internal/orgpolicy"
 )
 
 func TestErrorsFitAndNameTheMissingPermissions(t *testing.T) {
@@ -39,6 +40,17 @@ func TestServiceControlPolicyNamesTheRegion(t *testing.T) {
 	text := strings.Join(strings.Fields(err.Error()), " ")
 	if !strings.Contains(text, "may not use the region eu-west-3") || strings.Contains(text, "aws policy") {
 		t.Errorf("the error is %q, want advice on the region and none on the policy", text)
+	}
+}
+
+// An error of package stack has that advice already, without the region.
+func TestServiceControlPolicyIsExplainedOnce(t *testing.T) {
+	for action, want := range map[string]string{"DescribeStacks": "the region eu-west-3", "ListStackResources": "policy forbids"} {
+		refusal := "me is not authorized to perform: cloudformation:" + action + " with an explicit deny in a service control policy. "
+		got := withAdvice(refusal+orgpolicy.Advice(refusal, ""), "eu-west-3")
+		if strings.Count(got, "more permissions cannot help") != 1 || !strings.Contains(got, want) {
+			t.Errorf("withAdvice = %q, want the advice once, with %q", got, want)
+		}
 	}
 }
 
