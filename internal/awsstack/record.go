@@ -29,6 +29,8 @@ type Record struct {
 	Version   string            `json:",omitempty"` // of the program that has deployed it; earlier releases record none
 	// AccessLog says that the template turns the access log on. It is read from the stages, and is not stored.
 	AccessLog bool `json:"-"`
+	// Complete says that a setting which Settings lacks has its default. It is false for a template without a record.
+	Complete bool `json:"-"`
 }
 
 // IsOpen reports whether a relay with the settings of a record admits anybody in a protocol.
@@ -38,6 +40,18 @@ func IsOpen(chosen map[string]string, protocol string) bool {
 		return false
 	}
 	return admission.ModeOf(protocol) == settings.AdmissionOpen
+}
+
+// ProtocolsByAccess returns the names of the protocols for which [IsOpen] is true, and those of the others.
+func ProtocolsByAccess(chosen map[string]string) (open, private []string) {
+	for _, name := range []string{"Skald", "Agentknock", "Aelos"} {
+		if IsOpen(chosen, strings.ToLower(name)) {
+			open = append(open, name)
+		} else {
+			private = append(private, name)
+		}
+	}
+	return open, private
 }
 
 // SkaldQuery returns what a Skald client must append to API Gateway's address, given the settings of a record. It is ""
@@ -84,6 +98,7 @@ func RecordOf(template string) Record {
 		r.AccessLog = r.AccessLog || at(stage, "Properties", "AccessLogSettings") != nil
 	}
 	if metadata := at(t, "Metadata", RecordKey); metadata != nil {
+		r.Complete = true
 		r.ByCommand, _ = metadata["ByCommand"].(bool)
 		r.Version, _ = metadata["Version"].(string)
 		for name, value := range at(metadata, "Settings") {

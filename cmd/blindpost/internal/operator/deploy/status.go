@@ -11,6 +11,8 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/operator/doctor"
+	"blindpost/internal/awsstack"
+	"blindpost/shared/settings"
 )
 
 // status prints the state of the stack, which may be one deployed with the CDK. It fails unless the
@@ -31,8 +33,9 @@ func (t *target) status(ctx context.Context) error {
 	if d.ByCommand && !d.AccessLog {
 		accessLog = "off; the next deployment tries to turn it on"
 	}
-	var sweeper, sweeperAdvice, brake, brakeAdvice string
+	var access, sweeper, sweeperAdvice, brake, brakeAdvice string
 	if !onlyDeletable(d.StackStatus) && d.output("TableName") != "" {
+		access = describeAccess(d.Record)
 		relay := doctor.OpenStack(t.login, t.name)
 		sweeper, sweeperAdvice = t.sweeperStatus(ctx, relay)
 		brake, brakeAdvice = t.brakeStatus(ctx, d, relay)
@@ -40,7 +43,7 @@ func (t *target) status(ctx context.Context) error {
 	for _, line := range [][2]string{
 		{"stack", t.name}, {"account", t.account}, {"region", t.region}, {"state", string(d.StackStatus)}, {"managed by", by},
 		{"version", d.Version}, {"relay", d.output("Url")}, {"web app", d.output("AppUrl")}, {"table", d.output("TableName")},
-		{"sweeper", sweeper}, {"brake", brake}, {"access log", accessLog},
+		{"access", access}, {"sweeper", sweeper}, {"brake", brake}, {"access log", accessLog},
 	} {
 		if line[1] != "" {
 			const column = 12
@@ -74,6 +77,21 @@ func (t *target) status(ctx context.Context) error {
 		text += "\n" + t.adviceAfter(d.StackStatus, reasons)
 	}
 	return fmt.Errorf("the last change has ended in %s", text)
+}
+
+// describeAccess says who may use a relay. It returns "" if the record does not tell.
+func describeAccess(r awsstack.Record) string {
+	if !r.Complete && r.Settings[settings.Admission.Name] == "" {
+		return ""
+	}
+	open, private := awsstack.ProtocolsByAccess(r.Settings)
+	switch {
+	case open == nil:
+		return "private"
+	case private == nil:
+		return "open to anybody"
+	}
+	return "open to anybody for " + strings.Join(open, " and ") + "; private for " + strings.Join(private, " and ")
 }
 
 func (t *target) sweeperStatus(ctx context.Context, relay *doctor.Stack) (line, advice string) {
