@@ -75,5 +75,6 @@ func (s *settings) admissionAdvice() string {
 	case declared.AdmissionList:
 		return closed + "it is in blindpost:admitted or you run `" + admin + " admit ID`."
 	}
-	return `Anybody who learns the address can use this relay at your cost. When your computers are paired, add "blindpost:admission": "ask" to the context in cdk.json and run make deploy again. They stay in. Only throttle-rate and brake limit the bill: see FloodCost.`
+	return `Anybody who learns the address can use this relay at your cost. When your computers are paired, add "blindpost:admission": "ask", ` +
+		pastePlace + ` and run make deploy again. They stay in. Only throttle-rate and brake limit the bill: see FloodCost.`
 }

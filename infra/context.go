@@ -3,6 +3,7 @@
 package main
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -96,3 +97,16 @@ func contextText(v any) (string, error) {
 
 // contextKey is how the CDK's context names a setting.
 func contextKey(name string) string { return "blindpost:" + name }
+
+// pastePlace says where the keys in a message go. The CDK's feature flags follow there, so each key ends with a comma.
+const pastePlace = `at the top of "context" in cdk.json`
+
+// contextLines formats settings so that they can be pasted at [pastePlace].
+func contextLines(names []string, values map[string]string) string {
+	var lines []string
+	for _, name := range names {
+		value, _ := json.Marshal(values[name]) // a string always encodes
+		lines = append(lines, fmt.Sprintf("  %q: %s,", contextKey(name), value))
+	}
+	return strings.Join(lines, "\n")
+}

@@ -10,23 +10,28 @@ import (
 )
 
 // This file warns before a deployment opens a relay to anybody, or restricts one that is open. The deployed settings are
-// nil if there is no stack, or if it cannot be read.
+// nil if no relay runs, or if its stack cannot be read.
+
+// These lines choose who may use a relay. They go at [pastePlace].
+const (
+	privateLines = `  "blindpost:personal": true,` + "\n" + `  "blindpost:brake": true,`
+	publicLine   = `  "blindpost:personal": false,`
+)
 
 func (s *settings) warnIfUnprotected(deployed map[string]string) {
 	knownToBeOpen := deployed != nil && !isProtected(deployed)
-	if knownToBeOpen || slices.Contains(s.named, declared.Personal.Name) || isProtected(awsstack.Chosen(s.Values)) {
+	// An empty personal may come from an unset shell variable, so only a value counts as a choice.
+	if knownToBeOpen || s.IsSet(declared.Personal) || isProtected(awsstack.Chosen(s.Values)) {
 		return
 	}
-	s.warnings = append(s.warnings, "a deployment makes a relay that is open to anybody, and has no spending brake.\n"+awsstack.WorstCase(s.Values)+`
-In a terminal, make deploy asks before a first deployment whether you want a private relay with a brake.
-To get one without that question, add these keys to the "context" in cdk.json:
-  "blindpost:personal": true,
-  "blindpost:brake": true
-For a public relay, "blindpost:personal": false turns this warning off.`)
+	s.warnings = append(s.warnings, "a deployment makes a relay that is open to anybody, and has no spending brake.\n"+awsstack.WorstCase(s.Values)+"\n"+
+		"In a terminal, make deploy asks before a first deployment whether you want a private relay with a brake.\n"+
+		"To get one without that question, paste these lines "+pastePlace+":\n"+privateLines+"\n"+
+		"For a public relay, this line turns the warning off:\n"+publicLine)
 }
 
 func (s *settings) warnIfRestricted(deployed map[string]string) {
-	wasOpen := openProtocols(deployed)
+	wasOpen, _ := awsstack.ProtocolsByAccess(deployed)
 	if deployed == nil || wasOpen == nil {
 		return
 	}
@@ -37,7 +42,7 @@ func (s *settings) warnIfRestricted(deployed map[string]string) {
 			causes = append(causes, name)
 		}
 	}
-	staysOpen := openProtocols(next)
+	staysOpen, _ := awsstack.ProtocolsByAccess(next)
 	closes := slices.ContainsFunc(wasOpen, func(protocol string) bool { return !slices.Contains(staysOpen, protocol) })
 	if closes && slices.Contains(s.named, declared.Admission.Name) {
 		causes = append(causes, declared.Admission.Name)
@@ -48,15 +53,4 @@ func (s *settings) warnIfRestricted(deployed map[string]string) {
 	s.warnings = append(s.warnings, "the deployed relay is open, and a deployment restricts it with these settings:\n"+
 		contextLines(causes, s.Told(declared.Stack))+"\n"+
 		`If they are meant for another stack, remove them from the "context" in cdk.json, or in ~/.cdk.json, which applies to all your stacks.`)
-}
-
-// openProtocols returns the protocols in which the settings of a record admit anybody.
-func openProtocols(chosen map[string]string) []string {
-	var open []string
-	for _, protocol := range []string{"skald", "agentknock", "aelos"} {
-		if awsstack.IsOpen(chosen, protocol) {
-			open = append(open, protocol)
-		}
-	}
-	return open
 }

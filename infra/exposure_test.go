@@ -4,6 +4,7 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"regexp"
 	"strings"
@@ -37,6 +38,8 @@ func TestWarningOfAnUnprotectedRelay(t *testing.T) {
 		"a lower throttle":   {empty, "throttle-rate=20", `.* 20 frames a second could cost \d{4} USD.*`},
 		"an unread stack":    {&mockAccount{readerRole: "another"}, "", ".* USD.*"},
 		"the brake removed":  {accountWith("brake=true"), "brake=", ".* USD.*"},
+		"an empty value":     {empty, "personal=", ".* USD.*"},
+		"opened by one":      {accountWith("personal=true"), "personal=", ".* USD.*"},
 		"public by choice":   {empty, "personal=false", ""},
 		"private":            {empty, "personal=true", ""},
 		"braked":             {empty, "brake=true", ""},
@@ -97,5 +100,32 @@ func TestDocumentedKeysMakeAPrivateRelay(t *testing.T) {
 			t.Fatal(err)
 		}
 		wantPrivate(t, s)
+	}
+}
+
+func TestPrintedKeysCanBePasted(t *testing.T) {
+	account := accountWith(privateRelay + " push-title=<\"\U000e0067>") // Go and JSON escape that part of a flag differently
+	account.serve(t)
+	_, _, refusal := deployTyping(t, "", "", "")
+	plain, err := resolveSettings(t.Context(), nil, sampleTarget, sampleVersion, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	(&mockAccount{getTemplate: noStack}).serve(t)
+	_, _, readOnly := deployTyping(t, "private\n", "", writeTemp(t, emptyProject, 0o400))
+	first := resolveBothWays(t, nil)["cdk deploy"]
+	(&mockAccount{readerRole: "another"}).serve(t)
+	unread := resolveBothWays(t, nil)["cdk deploy"]
+
+	keys := regexp.MustCompile(`(?m)^ +"blindpost:.*|"blindpost:\S+ [^ \n\x60]+`)
+	for _, message := range []string{
+		fmt.Sprint(refusal), fmt.Sprint(readOnly), plain.notes[0], warningAbout(plain, "reverts"), warningAbout(first, "open to anybody"),
+		warningAbout(unread, "CloudFormation refuses"), first.describeChoices(nil, errNeedsMFA), first.admissionAdvice(),
+	} {
+		pasted := strings.Join(keys.FindAllString(message, -1), "\n")
+		isValid := json.Valid([]byte("{" + pasted + `"@aws-cdk/some:flag": true}`))
+		if pasted == "" || !isValid || !strings.Contains(message, `at the top of "context" in cdk.json`) {
+			t.Errorf("the message is %q, want keys that fit at the top of a context, and that place named", message)
+		}
 	}
 }

@@ -48,7 +48,7 @@ func (s *settings) keepDeployed(deployed map[string]string, region string) {
 	}
 	if kept != nil {
 		s.notes = append(s.notes, "these settings of the deployed stack are kept:\n"+contextLines(kept, deployed)+"\n"+
-			`To change one, name it in the "context" in cdk.json, or with -c blindpost:NAME=VALUE. An empty value restores its default.`)
+			"To change one, paste its line "+pastePlace+" and edit it, or pass -c blindpost:NAME=VALUE. An empty value restores its default.")
 	}
 }
 
@@ -84,7 +84,7 @@ func (s *settings) warnOfReverts(deployed map[string]string) {
 		return
 	}
 	warning := "a deployment reverts these settings of the deployed stack:\n" + contextLines(missing, deployed) + "\n" +
-		`To keep them, add them to the "context" in cdk.json.`
+		"To keep them, paste these lines " + pastePlace + "."
 	if slices.Contains(missing, declared.Admitted.Name) {
 		warning += " Computers that have connected keep their access without blindpost:admitted."
 	}

@@ -26,6 +26,7 @@ var sampleTarget = target{account: "123456789012", region: "eu-central-1"}
 type mockAccount struct {
 	record      awsstack.Record
 	loggingRole string
+	status      string // of the stack; without one, DescribeStacks is denied
 	// getTemplate, if set, answers instead of the record.
 	getTemplate http.HandlerFunc
 	// readerRole, if set, is the only role that can be assumed, and nobody else may read.
@@ -41,6 +42,8 @@ func (a *mockAccount) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintf(w, "<%sResponse><%[1]sResult>%s</%[1]sResult></%[1]sResponse>", action, result)
 	}
 	switch {
+	case action == "GetCallerIdentity" && strings.Contains(r.Header.Get("Authorization"), "Credential=foreign/"):
+		answer("<Account>210987654321</Account><Arn>arn:aws:iam::210987654321:user/test</Arn>")
 	case action == "GetCallerIdentity":
 		answer(fmt.Sprintf("<Account>%s</Account><Arn>arn:aws:iam::%[1]s:user/test</Arn>", sampleTarget.account))
 	case action == "AssumeRole" && r.FormValue("RoleArn") == a.readerRole && r.FormValue("ExternalId") == a.externalID:
@@ -52,6 +55,10 @@ func (a *mockAccount) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintf(w, `{"cloudwatchRoleArn": %q}`, a.loggingRole)
 	case action == "GetRole":
 		answer("<Role/>")
+	case action == "DescribeStacks" && a.status == "":
+		refuseWith("AccessDenied", "not authorized to perform "+action)(w, r)
+	case action == "DescribeStacks":
+		answer("<Stacks><member><StackStatus>" + a.status + "</StackStatus></member></Stacks>")
 	case a.getTemplate != nil:
 		a.getTemplate(w, r)
 	default:
@@ -143,7 +150,7 @@ func TestPlainCommandKeepsTheProtection(t *testing.T) {
 			account := &mockAccount{record: awsstack.Record{Settings: settingsOf(c.deployed)}}
 			account.serve(t)
 			cdkContext := contextOf(c.context)
-			s, err := resolveSettings(t.Context(), cdkContext, target{sampleTarget.account, cmp.Or(c.region, sampleTarget.region)}, sampleVersion, nil)
+			s, err := resolveSettings(t.Context(), cdkContext, target{account: sampleTarget.account, region: cmp.Or(c.region, sampleTarget.region)}, sampleVersion, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -185,7 +192,7 @@ func TestPlainCommandGoesOnWithoutTheStack(t *testing.T) {
 	}{
 		"AccessDenied":    {t.Context(), sampleTarget, refuseWith("AccessDenied", "no")},
 		"Throttling":      {t.Context(), sampleTarget, refuseWith("Throttling", "Rate exceeded")},
-		"another account": {t.Context(), target{"210987654321", sampleTarget.region}, nil},
+		"another account": {t.Context(), target{account: "210987654321", region: sampleTarget.region}, nil},
 		"canceled":        {ending, sampleTarget, hang},
 	} {
 		(&mockAccount{getTemplate: c.getTemplate}).serve(t)
@@ -233,4 +240,50 @@ func TestOnlyMakeDeployRefuses(t *testing.T) {
 			t.Errorf("a plain command gives %v, want it to go on and mention %s", err, word)
 		}
 	}
+}
+
+func TestStackThatHasNeverRunCountsAsNew(t *testing.T) {
+	noTemplate := func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, "<GetTemplateResponse><GetTemplateResult><TemplateBody/></GetTemplateResult></GetTemplateResponse>")
+	}
+	for name, c := range map[string]struct {
+		account *mockAccount
+		want    bool
+	}{
+		"no template":       {&mockAccount{getTemplate: noTemplate}, true},
+		"rolled back":       {&mockAccount{status: "ROLLBACK_COMPLETE"}, true},
+		"a failed rollback": {&mockAccount{status: "ROLLBACK_FAILED"}, true},
+		"a failed update":   {&mockAccount{status: "UPDATE_ROLLBACK_COMPLETE"}, false},
+		"an unknown status": {&mockAccount{}, false},
+	} {
+		c.account.loggingRole = "arn:aws:iam::123456789012:role/Logging"
+		c.account.serve(t)
+		for command, s := range resolveBothWays(t, nil) {
+			if mentions(s.warnings, "open to anybody") != c.want || mentions(s.notes, "role/Logging") != c.want {
+				t.Errorf("%s: %s prints %q and %q, want the warning and the kept role: %v", name, command, s.warnings, s.notes, c.want)
+			}
+		}
+		s, screen, err := deployTyping(t, "private\n", "", writeTemp(t, emptyProject, 0o600))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if asked := screen != ""; asked != c.want || s.warnings != nil {
+			t.Errorf("%s: make deploy shows %q and warns %q, want no warning, and a question: %v", name, screen, s.warnings, c.want)
+		}
+	}
+}
+
+func TestRecordOfARolledBackStackCounts(t *testing.T) {
+	account := accountWith(privateRelay)
+	account.status = "ROLLBACK_COMPLETE"
+	account.loggingRole = "arn:aws:iam::123456789012:role/Blindpost-ApiLoggingRole1A2B3C4D-x" // its own, which must be made again
+	account.serve(t)
+	if _, _, err := deployTyping(t, "public\n", "", ""); err == nil || !strings.Contains(err.Error(), "would revert") {
+		t.Errorf("make deploy gives %v, want a refusal to revert", err)
+	}
+	s, err := resolveSettings(t.Context(), nil, sampleTarget, sampleVersion, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantPrivate(t, s)
 }

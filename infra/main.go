@@ -35,7 +35,11 @@ func run() error {
 	app := awscdk.NewApp(&awscdk.AppProps{Context: &assetSalt})
 	version := sourceVersion(".")
 	cdkContext, _ := app.Node().GetAllContext(nil).(map[string]any)
-	to := target{account: os.Getenv("CDK_DEFAULT_ACCOUNT"), region: os.Getenv("CDK_DEFAULT_REGION")}
+	to := target{
+		account: os.Getenv("CDK_DEFAULT_ACCOUNT"),
+		region:  os.Getenv("CDK_DEFAULT_REGION"),
+		profile: configuredProfile(projectFile, userFile()),
+	}
 	settings, err := resolveSettings(context.Background(), cdkContext, to, version, findAttendant(cdkContext))
 	if err != nil {
 		return err

@@ -145,7 +145,7 @@ func TestPersonalStack(t *testing.T) {
 func TestDeployedSettingsMustBeNamed(t *testing.T) {
 	deployed := map[string]string{"admission": "ask", "table-name": "Restored", "push-wake-interval": "45s", "retired": "1"}
 	err := readKeys(t, map[string]string{"agentknock-wake-interval": "45s"}).checkNamed(deployed)
-	if want := "\n" + `  "blindpost:admission": "ask",` + "\n" + `  "blindpost:table-name": "Restored"` + "\n"; err == nil || !strings.Contains(err.Error(), want) {
+	if want := "\n" + `  "blindpost:admission": "ask",` + "\n" + `  "blindpost:table-name": "Restored",` + "\n"; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v, want a refusal with %s", err, want)
 	}
 	if err := readKeys(t, map[string]string{"admission": "open", "table-name": "", "push-wake-interval": "1s"}).checkNamed(deployed); err != nil {

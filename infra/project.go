@@ -21,12 +21,19 @@ import (
 // projectFile lies in the folder in which the CDK runs the app.
 const projectFile = "cdk.json"
 
+// userFile returns the path of the configuration that applies to all projects of the user.
+func userFile() string {
+	home, _ := os.UserHomeDir()
+	return filepath.Join(home, ".cdk.json")
+}
+
 // byteOrderMark is what some editors put before the text. The CDK accepts it.
 var byteOrderMark = []byte("\ufeff")
 
 // configuration is the part of a cdk.json that the app looks at.
 type configuration struct {
 	RequireApproval string         `json:"requireApproval"`
+	Profile         string         `json:"profile"`
 	Context         map[string]any `json:"context"`
 }
 
@@ -35,11 +42,11 @@ func parseConfiguration(text []byte) (c configuration, err error) {
 	return c, err
 }
 
-// approvalIn returns the value of requireApproval in a file, or "". The CDK has already refused a file that is invalid.
-func approvalIn(file string) string {
+// configurationIn reads a file, which may be missing. The CDK has already refused one that is invalid.
+func configurationIn(file string) configuration {
 	text, _ := os.ReadFile(file)
 	c, _ := parseConfiguration(text)
-	return c.RequireApproval
+	return c
 }
 
 // enableInProject adds settings with the value true to the context in a cdk.json, and keeps every other byte of it.

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -35,8 +34,7 @@ type attendant struct {
 
 // findAttendant returns nil if the deployment must not wait for an answer.
 func findAttendant(cdkContext map[string]any) *attendant {
-	home, _ := os.UserHomeDir()
-	if !isAttended(cdkContext, projectFile, filepath.Join(home, ".cdk.json")) {
+	if !isAttended(cdkContext, projectFile, userFile()) {
 		return nil
 	}
 	terminal, err := os.OpenFile("/dev/tty", os.O_RDWR, 0) // the CDK gives an app no standard input
@@ -50,7 +48,7 @@ func findAttendant(cdkContext map[string]any) *attendant {
 // before it creates a stack, so no unattended job gets this far.
 func isAttended(cdkContext map[string]any, project, user string) bool {
 	flag, inTerminal := strings.CutPrefix(fmt.Sprint(cdkContext[deployingKey]), attendedPrefix)
-	approval := cmp.Or(flag, approvalIn(project), approvalIn(user))
+	approval := cmp.Or(flag, configurationIn(project).RequireApproval, configurationIn(user).RequireApproval)
 	return inTerminal && approval != "never" && approval != "destructive" // a new stack destroys nothing
 }
 
@@ -83,7 +81,7 @@ func (s *settings) chooseAccess(person *attendant, unread error) error {
 	lines := contextLines(missing, values)
 	if err := enableInProject(person.project, missing); err != nil {
 		return fmt.Errorf("nothing was deployed, because cdk.json could not be changed: %w\n"+
-			"Add these keys to its \"context\", and run make deploy again:\n%s", err, lines)
+			"Paste these lines %s, and run make deploy again:\n%s", err, pastePlace, lines)
 	}
 	fmt.Fprintf(person.terminal, "Added %s to cdk.json.\n"+
 		"That applies to every stack that you deploy from this clone. Commit the file,\n"+
@@ -111,7 +109,7 @@ func (s *settings) describeChoices(missing []string, unread error) string {
 	if unread != nil {
 		text.WriteString("The stack cannot be read with a profile that has an mfa_serial. If it exists,\n" +
 			"the answer applies to it too. To keep a public relay without this question,\n" +
-			"add \"blindpost:personal\": false to the \"context\" in cdk.json.\n\n")
+			"paste this line " + pastePlace + ":\n" + publicLine + "\n\n")
 	}
 	return text.String()
 }

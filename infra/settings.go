@@ -20,6 +20,9 @@ type settings struct {
 	attestationRoots []byte // PEM, nil for none
 	omitBudget       bool   // the region has no budgets, so budget-email serves only the brake
 
+	// mayOpenByAccident says that nobody has chosen an open relay, and that the deployed one may be private.
+	mayOpenByAccident bool
+
 	named    []string // the settings that the context has, also those that are empty, and those that are kept
 	notes    []string // about what is kept of the deployed stack and its region
 	warnings []string // about what is accepted, but may not be what the operator expects

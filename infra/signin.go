@@ -30,11 +30,35 @@ const (
 var errNeedsMFA = errors.New("the profile has an mfa_serial, and the CDK does not share its session with this app")
 
 // target is where the CDK's command would deploy. The account is "" if that command has no credentials.
-type target struct{ account, region string }
+type target struct {
+	account, region string
+	profile         string // see configuredProfile
+}
 
-// loadConfig returns the AWS configuration of the environment. It may wait for a person, and does not call AWS.
-func (to target) loadConfig(ctx context.Context) (aws.Config, error) {
-	cfg, err := config.LoadDefaultConfig(ctx, config.WithRegion(to.region))
+// configuredProfile returns the profile that the CDK's command uses unless it is given --profile, which an app cannot
+// see. The arguments are the paths of the CDK's two configuration files.
+func configuredProfile(project, user string) string {
+	return cmp.Or(os.Getenv("CDK_PROFILE"), configurationIn(project).Profile, configurationIn(user).Profile)
+}
+
+// hasOtherProfile reports whether the target has a profile that the environment does not select anyway. A second try of
+// the same profile would repeat the prompt of its credential_process.
+func (to target) hasOtherProfile() bool {
+	if to.profile == "" {
+		return false
+	}
+	env, err := config.NewEnvConfig()
+	if err != nil {
+		return false
+	}
+	hasOwnCredentials := env.Credentials.HasKeys() || env.WebIdentityTokenFilePath != "" // these win over AWS_PROFILE
+	return hasOwnCredentials || to.profile != cmp.Or(env.SharedConfigProfile, config.DefaultSharedConfigProfile)
+}
+
+// loadConfig returns the AWS configuration of a profile, or of the environment if that is "". It may wait for a person,
+// and does not call AWS.
+func (to target) loadConfig(ctx context.Context, profileName string) (aws.Config, error) {
+	cfg, err := config.LoadDefaultConfig(ctx, config.WithRegion(to.region), config.WithSharedConfigProfile(profileName))
 	if errors.Is(err, config.AssumeRoleTokenProviderNotSetError{}) {
 		return cfg, errNeedsMFA
 	}
@@ -57,7 +81,7 @@ func (to target) signIn(ctx context.Context, cfg aws.Config) (arn.ARN, error) {
 		return arn.ARN{}, awsstack.Failure("sign in", err)
 	}
 	if to.account != "" && to.account != aws.ToString(caller.Account) {
-		return arn.ARN{}, errors.New("the environment's credentials belong to another account")
+		return arn.ARN{}, errors.New("the credentials belong to another account")
 	}
 	return arn.Parse(aws.ToString(caller.Arn))
 }

@@ -108,3 +108,58 @@ func TestWarningOmitsTheOutputOfACredentialProcess(t *testing.T) {
 		}
 	}
 }
+
+func TestProfileOfTheCDKReadsTheStack(t *testing.T) {
+	to := sampleTarget
+	to.profile = "work"
+	for name, c := range map[string]struct {
+		key, profile string // in the environment
+		refuses      bool
+	}{
+		"no credentials":           {},
+		"another account":          {key: "foreign"},
+		"keys that hide a profile": {key: "foreign", profile: "work"},
+		"the environment is first": {key: "test", refuses: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			accountWith(privateRelay + " dashboard=true").serve(t)
+			useProfiles(t, "[profile work]\ncredential_process = sh ~/keys\n")
+			t.Setenv("AWS_ACCESS_KEY_ID", c.key)
+			t.Setenv("AWS_SECRET_ACCESS_KEY", c.key)
+			t.Setenv("AWS_PROFILE", c.profile)
+			s, err := resolveSettings(t.Context(), map[string]any{deployingKey: "true"}, to, sampleVersion, nil)
+			if (err != nil) != c.refuses {
+				t.Fatalf("make deploy gives %v, want a refusal: %v", err, c.refuses)
+			}
+			if !c.refuses {
+				wantPrivate(t, s)
+			}
+		})
+	}
+}
+
+func TestFailingProfileIsTriedOnce(t *testing.T) {
+	(&mockAccount{}).serve(t)
+	useProfiles(t, "[profile work]\ncredential_process = echo prompt >>~/prompts\n")
+	t.Setenv("AWS_PROFILE", "work")
+	to := sampleTarget
+	to.profile = "work"
+	_, err := resolveSettings(t.Context(), nil, to, sampleVersion, nil)
+	if got := contentOf(t, filepath.Join(os.Getenv("HOME"), "prompts")); err != nil || got != "prompt\n" {
+		t.Errorf("resolveSettings = %v after %q, want no error and one prompt", err, got)
+	}
+}
+
+func TestConfiguredProfile(t *testing.T) {
+	user := writeTemp(t, `{"profile": "user"}`, 0o600)
+	for _, c := range []struct{ variable, project, want string }{
+		{"variable", `{"profile": "project"}`, "variable"},
+		{"", `{"profile": "project"}`, "project"},
+		{"", emptyProject, "user"},
+	} {
+		t.Setenv("CDK_PROFILE", c.variable)
+		if got := configuredProfile(writeTemp(t, c.project, 0o600), user); got != c.want {
+			t.Errorf("configuredProfile with %q and %s = %q, want %q", c.variable, c.project, got, c.want)
+		}
+	}
+}

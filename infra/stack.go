@@ -118,6 +118,9 @@ func newStack(scope constructs.Construct, s *settings, code artifacts) awscdk.St
 	if declared.DeletionProtection.Of(s.Values) && !code.bundled {
 		r.newProtection(own)
 	}
+	if !code.bundled {
+		r.newGuard()
+	}
 	r.suppressFindings()
 	if !declared.PointInTimeRecovery.Of(s.Values) {
 		suppress(own, "AwsSolutions-DDB3", "The operator has turned point-in-time recovery off.")

@@ -4,8 +4,9 @@
 # option_in NAME,WORDS is the value that WORDS give to --NAME, and option NAME the one that ARGS give to it.
 option_in = $(patsubst --$(1)=%,%,$(filter --$(1)=%,$(subst --$(1) ,--$(1)=,$(strip $(2)))))
 option = $(call option_in,$(1),$(patsubst -O,--outputs-file,$(ARGS)))
-# The app reads the deployed stack, so that no setting reverts unasked. It needs the profile too.
-PROFILE = $(addprefix AWS_PROFILE=,$(call option,profile))
+# The app reads the deployed stack, so that no setting reverts unasked. It needs the profile too, and also in
+# CDK_PROFILE, because keys in the environment win over AWS_PROFILE.
+PROFILE = $(addprefix AWS_PROFILE=,$(call option,profile)) $(addprefix CDK_PROFILE=,$(call option,profile))
 OUTPUTS = $(or $(call option,outputs-file),bin/deploy/outputs.json)
 DEPLOY_WITH ?= npx aws-cdk@2
 
@@ -29,7 +30,7 @@ deploy: ## deploy to AWS with the CDK, verify the relay, and print the command t
 	@rm -f bin/deploy/outputs.json
 	how=true; if [ -t 0 ] && [ -t 1 ]; then how=$(IN_TERMINAL); fi; \
 	  $(PROFILE) $(DEPLOY_WITH) deploy -c blindpost-deploying=$$how $(if $(call option,outputs-file),,--outputs-file $(OUTPUTS)) $(ARGS)
-	@$(PROFILE) $(addprefix CDK_PROFILE=,$(call option,profile)) infra/verify bin/deploy/blindpost $(OUTPUTS) $(VERIFY_ARGS)
+	@$(PROFILE) infra/verify bin/deploy/blindpost $(OUTPUTS) $(VERIFY_ARGS)
 
 MINISTACK := $(CURDIR)/.tools/ministack
 UNPACKED := $(CURDIR)/bin/deploy-test

@@ -25,7 +25,8 @@ func (s *setup) useCDK(ctx context.Context, stack *deploy.CDKRelay) (relay, erro
 	question := "Admit this computer, and use that relay?"
 	if stack.Open {
 		s.screen.Warn(`Anybody who learns its address can use this relay at your cost, so this computer needs no admission. ` +
-			`To close it once your computers are paired, set "blindpost:admission": "ask" in the context in cdk.json, and deploy again.`)
+			`To close it once your computers are paired, put "blindpost:admission": "ask", at the top of "context" in cdk.json, ` +
+			`remove any other value of that key, and deploy again.`)
 		question = "Use that relay?"
 	}
 	yes, err := s.confirm(ctx, question)

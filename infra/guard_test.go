@@ -1,0 +1,92 @@
+//go:build cdk
+
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-cdk-go/awscdk/v2"
+	"github.com/aws/aws-cdk-go/awscdk/v2/assertions"
+)
+
+// guardOf describes the guard that settings get, as its default and its allowed values.
+func guardOf(t *testing.T, s *settings) string {
+	t.Helper()
+	stack := awscdk.NewStack(awscdk.NewApp(&awscdk.AppProps{Outdir: str(t.TempDir())}), str("Guard"), nil)
+	awscdk.NewCfnWaitConditionHandle(stack, str("Resource"), nil) // a template needs one
+	(&relayStack{Stack: stack, settings: s}).newGuard()
+	var template struct {
+		Parameters map[string]struct {
+			Default       string
+			AllowedValues []string
+		}
+	}
+	if err := json.Unmarshal(indented(t, assertions.Template_FromStack(stack, nil).ToJSON()), &template); err != nil {
+		t.Fatal(err)
+	}
+	guard, ok := template.Parameters["WasPrivate"]
+	if !ok {
+		return ""
+	}
+	return fmt.Sprintf("%s of %v", guard.Default, guard.AllowedValues)
+}
+
+func TestGuardOfAPrivateRelay(t *testing.T) {
+	const (
+		marks   = "yes of [yes no]"
+		refuses = "no of [no]"
+	)
+	unread := &mockAccount{readerRole: "another"}
+	for name, c := range map[string]struct {
+		account       *mockAccount
+		context, want string
+	}{
+		"unread":           {unread, "", refuses},
+		"only braked":      {unread, "brake=true", refuses},
+		"private":          {unread, "personal=true", marks},
+		"partly closed":    {unread, "admission=skald=ask", marks},
+		"public by choice": {unread, "personal=false", ""},
+		"open by choice":   {unread, "admission=open", ""},
+		"inherited":        {accountWith(privateRelay), "", marks},
+		"known to be open": {accountWith(""), "", ""},
+		"known to be new":  {&mockAccount{getTemplate: noStack}, "", ""},
+	} {
+		c.account.serve(t)
+		s, err := resolveSettings(t.Context(), contextOf(c.context), sampleTarget, sampleVersion, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := guardOf(t, s); got != c.want || mentions(s.warnings, "WasPrivate") != (c.want == refuses) {
+			t.Errorf("%s: the guard is %q with the warnings %q, want %q, and a warning only of a refusal", name, got, s.warnings, c.want)
+		}
+	}
+}
+
+func TestSynthesisWithoutAnAccountIsGuarded(t *testing.T) {
+	s, err := resolveSettings(t.Context(), nil, target{}, sampleVersion, nil)
+	if err != nil || !s.mayOpenByAccident {
+		t.Errorf("resolveSettings = %+v, %v, want settings with the guard", s, err)
+	}
+}
+
+func TestAnswerPublicPassesTheGuard(t *testing.T) {
+	(&mockAccount{}).serve(t)
+	useProfiles(t, roleProfile+"mfa_serial = arn:aws:iam::123456789012:mfa/test\n")
+	s, _, err := deployTyping(t, "public\n", "", "")
+	if err != nil || s.mayOpenByAccident {
+		t.Errorf("resolveSettings = %+v, %v, want settings without the guard", s, err)
+	}
+}
+
+func TestSAMGetsNoGuard(t *testing.T) {
+	deployed := synth(t, "everything", everything).template.text
+	if !strings.Contains(deployed, `{"Ref":"WasPrivate"}`) {
+		t.Error("the template of a private relay does not refer to WasPrivate")
+	}
+	if local, err := samTemplate([]byte(deployed), samCode{}); err != nil || strings.Contains(string(local), "WasPrivate") {
+		t.Errorf("samTemplate has failed (%v), or has kept WasPrivate", err)
+	}
+}
