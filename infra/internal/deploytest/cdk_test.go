@@ -126,7 +126,7 @@ func (e *emulator) newPipeline(t *testing.T) aws.Credentials {
 		PolicyDocument: aws.String(allow("*", "cloudformation:Describe*", "cloudformation:Get*", "cloudformation:List*", "apigateway:GET", "ssm:Get*")),
 	})
 	must(t, err)
-	return e.newUser(t, "pipeline", allow("arn:aws:iam::*:role/cdk-*", "sts:AssumeRole"))
+	return e.newUser(t, "pipeline-"+e.config.Region, allow("arn:aws:iam::*:role/cdk-*", "sts:AssumeRole"))
 }
 
 // tools returns a function that runs make or the CDK's command in a clone, with a strict umask.

@@ -52,6 +52,7 @@ func TestDeployment(t *testing.T) {
 		{"CDK", "us-east-1", withCDK},
 		{"README", "eu-south-1", byReadme},
 		{"public", "ap-southeast-2", public},
+		{"private", "ap-northeast-1", staysPrivate},
 		{"setup", "eu-north-1", withSetup},
 		{"stuck", "us-west-2", stuckStack},
 		{"undelivered", "eu-west-1", undelivered},

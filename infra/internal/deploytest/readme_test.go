@@ -23,7 +23,7 @@ import (
 // byReadme follows the README's section "Deploy" on a terminal to an approved request. It types only the commands of that
 // section, and those that they print. Its region has no budgets.
 func byReadme(t *testing.T, e *emulator) {
-	readme := readDeploySection(t)
+	readme := readSection(t, "README.md", "Deploy")
 	p := newPhone(t, e)
 	u := newDeployer(t, e, p)
 
@@ -112,6 +112,10 @@ func public(t *testing.T, e *emulator) {
 			t.Fatalf("after %q, make deploy has succeeded or has made a stack: %v", key, stopped)
 		}
 	}
+	// A first deployment that has rolled back does not settle the question.
+	repair := e.inject(t, e.config.Region, "no-http-apis", "")
+	u.types(e, "make deploy ARGS='--require-approval never'").Ends(2, "ROLLBACK_COMPLETE")
+	repair()
 	deployment := u.types(e, "make deploy")
 	deployment.Answer(accessQuestion, "public")
 	deployment.Answer(cdkQuestion, "y")
@@ -155,9 +159,28 @@ func newDeployer(t *testing.T, e *emulator, p *phone) *deployer {
 // types starts a line in the clone, with e's region as the default.
 func (u *deployer) types(e *emulator, line string) *harness.Process {
 	u.t.Helper()
+	return startInTerminal(u.t, u.environment(e, owner), "sh", "-c", `cd "$0" && `+line, u.clone)
+}
+
+// runs is types without a terminal or any input.
+func (u *deployer) runs(e *emulator, as aws.Credentials, line string) *harness.Process {
+	u.t.Helper()
+	return start(u.t, u.environment(e, as), "sh", "-c", `cd "$0" && `+line, u.clone).Input("")
+}
+
+func (u *deployer) environment(e *emulator, as aws.Credentials) []string {
 	own := []string{"GOBIN=" + u.prefix + "/bin", "PATH=" + u.prefix + "/bin:" + os.Getenv("PATH")}
-	env := slices.Concat(e.clientEnvironment(owner), toolEnvironment(u.t, u.home), own)
-	return startInTerminal(u.t, env, "sh", "-c", `cd "$0" && `+line, u.clone)
+	return slices.Concat(e.clientEnvironment(as), toolEnvironment(u.t, u.home), own)
+}
+
+// pasteKeys makes these lines the only settings in the clone's cdk.json.
+func (u *deployer) pasteKeys(lines string) {
+	u.t.Helper()
+	must(u.t, os.WriteFile(filepath.Join(u.clone, "cdk.json"), []byte(u.projectWith(lines)), 0o600))
+}
+
+func (u *deployer) projectWith(added string) string {
+	return strings.Replace(u.project, `"context": {`, `"context": {`+added, 1)
 }
 
 // wantProject checks that the clone's cdk.json has gained exactly this text, at the top of its context.
@@ -165,7 +188,7 @@ func (u *deployer) wantProject(added string) {
 	u.t.Helper()
 	got, err := os.ReadFile(filepath.Join(u.clone, "cdk.json"))
 	must(u.t, err)
-	if want := strings.Replace(u.project, `"context": {`, `"context": {`+added, 1); string(got) != want {
+	if want := u.projectWith(added); string(got) != want {
 		u.t.Errorf("cdk.json is\n%s\nwant\n%s", got, want)
 	}
 }
@@ -201,10 +224,10 @@ type section struct {
 	text string
 }
 
-func readDeploySection(t *testing.T) section {
-	page, err := os.ReadFile(filepath.Join(root, "README.md"))
+func readSection(t *testing.T, file, heading string) section {
+	page, err := os.ReadFile(filepath.Join(root, file))
 	must(t, err)
-	return section{t, section{t, string(page)}.find(`(?s)\n## Deploy\n(.*?)\n## `)}
+	return section{t, section{t, string(page)}.find(`(?s)\n## ` + heading + `\n(.*?)\n## `)}
 }
 
 // find returns the group of the first match.
@@ -212,7 +235,7 @@ func (s section) find(pattern string) string {
 	s.t.Helper()
 	match := regexp.MustCompile(pattern).FindStringSubmatch(s.text)
 	if match == nil {
-		s.t.Fatalf("the README has no match for %q in:\n%s", pattern, s.text)
+		s.t.Fatalf("the page has no match for %q in:\n%s", pattern, s.text)
 	}
 	return match[1]
 }

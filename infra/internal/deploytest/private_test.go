@@ -1,0 +1,67 @@
+//go:build others && linux
+
+package deploytest
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
+
+	"blindpost/internal/harness"
+)
+
+// staysPrivate follows a private relay from the guide's pipeline through deployments from a clone without its keys, its
+// deletion and its recovery, until somebody opens it on purpose.
+func staysPrivate(t *testing.T, e *emulator) {
+	guide := readSection(t, "docs/relay/aws.md", "Deploy with the CDK")
+	u := newDeployer(t, e, newPhone(t, e))
+	e.bootstrap(t, u.computer)
+	unattended := guide.find("(?m)^(make deploy .*# in a pipeline)$")
+	u.pasteKeys(guide.find("(?s)```json\n(.*?)\n```"))
+	u.runs(e, e.newPipeline(t), unattended).Ends(0)
+	wantAccess := func(access string) {
+		t.Helper()
+		u.aws("Blindpost")(0, "status").Shows("access "+access, "The spending brake holds")
+	}
+
+	profile := fmt.Sprintf("[work]\naws_access_key_id = %s\naws_secret_access_key = %s\n", owner.AccessKeyID, owner.SecretAccessKey)
+	must(t, os.WriteFile(filepath.Join(u.home, "credentials"), []byte(profile), 0o600))
+	withOnlyProfile := func(line string) *harness.Process {
+		t.Helper()
+		return u.runs(e, aws.Credentials{}, `AWS_SHARED_CREDENTIALS_FILE="$HOME/credentials" `+line)
+	}
+	u.pasteKeys("")
+	keys := u.runs(e, owner, "make deploy").Ends(2).Prints(`(?s)would revert:\n(.*?)\nTo keep`)
+	withOnlyProfile("CDK_PROFILE=work npx aws-cdk@2 diff --fail --method template").Ends(0, "are kept")
+	withOnlyProfile("npx aws-cdk@2 deploy --profile work").Ends(1, "CloudFormation refuses", "Parameter 'WasPrivate'")
+	wantAccess("private")
+
+	// These reuse the assembly that has just been refused.
+	table := e.outputs(t, "Blindpost")["TableName"]
+	withOnlyProfile("npx aws-cdk@2 diff --profile work --app cdk.out").Ends(0)
+	withOnlyProfile("npx aws-cdk@2 destroy --force --profile work --app cdk.out").Ends(0)
+
+	protectAsDocumented(t, e, table)
+	u.pasteKeys(keys + fmt.Sprintf(`"blindpost:table-name": %q,`, table))
+	u.runs(e, owner, unattended).Ends(0, allIsWell)
+	wantAccess("private")
+
+	const deploy = "npx aws-cdk@2 deploy --profile work --require-approval never"
+	withOnlyProfile(deploy + " -c blindpost:personal=false").Ends(0)
+	wantAccess("open to anybody")
+	u.pasteKeys("")
+	withOnlyProfile(deploy).Ends(0, "CloudFormation refuses") // an open relay passes the guard
+}
+
+// protectAsDocumented makes the call of the command in the steps of a recovery, because the test has no AWS CLI.
+func protectAsDocumented(t *testing.T, e *emulator, table string) {
+	t.Helper()
+	steps := readSection(t, "docs/relay/aws-reference.md", "Addresses that outlive the stack")
+	steps.find("`(aws dynamodb update-table --table-name TABLE --deletion-protection-enabled)`")
+	_, err := dynamodb.NewFromConfig(e.config).UpdateTable(t.Context(), &dynamodb.UpdateTableInput{TableName: &table, DeletionProtectionEnabled: aws.Bool(true)})
+	must(t, err)
+}
