@@ -114,7 +114,7 @@ func public(t *testing.T, e *emulator) {
 	}
 	// A first deployment that has rolled back does not settle the question.
 	repair := e.inject(t, e.config.Region, "no-http-apis", "")
-	u.types(e, "make deploy ARGS='--require-approval never'").Ends(2, "ROLLBACK_COMPLETE")
+	u.runs(e, owner, "make deploy ARGS='--require-approval never'").Ends(2, "ROLLBACK_COMPLETE")
 	repair()
 	deployment := u.types(e, "make deploy")
 	deployment.Answer(accessQuestion, "public")
