@@ -76,5 +76,6 @@ func (s *settings) admissionAdvice() string {
 		return closed + "it is in blindpost:admitted or you run `" + admin + " admit ID`."
 	}
 	return `Anybody who learns the address can use this relay at your cost. When your computers are paired, add "blindpost:admission": "ask", ` +
-		pastePlace + ` and run make deploy again. They stay in. Only throttle-rate and brake limit the bill: see FloodCost.`
+		pastePlace + `, remove any other value of that key, and run make deploy again. ` +
+		`Your computers stay in. Only throttle-rate and brake limit the bill: see FloodCost.`
 }

@@ -101,6 +101,9 @@ func contextKey(name string) string { return "blindpost:" + name }
 // pastePlace says where the keys in a message go. The CDK's feature flags follow there, so each key ends with a comma.
 const pastePlace = `at the top of "context" in cdk.json`
 
+// duplicateAdvice follows keys that cdk.json may have already.
+const duplicateAdvice = "Remove any other value of a key that you paste, because the last one wins."
+
 // contextLines formats settings so that they can be pasted at [pastePlace].
 func contextLines(names []string, values map[string]string) string {
 	var lines []string

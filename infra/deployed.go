@@ -68,7 +68,8 @@ func resolveSettings(ctx context.Context, cdkContext map[string]any, to target, 
 		s.warnIfUnprotected(found.liveSettings())
 	}
 	s.warnIfRestricted(found.liveSettings())
-	s.mayOpenByAccident = err != nil && !asks && s.isOpenByDefault()
+	isUnread := err != nil || found.isOpaque
+	s.mayOpenByAccident = isUnread && !asks && s.isOpenByDefault()
 	if s.mayOpenByAccident {
 		s.warnings = append(s.warnings, guardWarning)
 	}

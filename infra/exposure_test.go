@@ -129,3 +129,18 @@ func TestPrintedKeysCanBePasted(t *testing.T) {
 		}
 	}
 }
+
+// The last of two equal keys wins, so a line that is pasted at the top loses to one that cdk.json has already.
+func TestAdviceToPasteMentionsOtherValues(t *testing.T) {
+	(&mockAccount{getTemplate: noStack}).serve(t)
+	open := resolveBothWays(t, contextOf("admission=open"))["cdk deploy"]
+	(&mockAccount{readerRole: "another"}).serve(t)
+	unbraked := resolveBothWays(t, contextOf("brake=false"))["cdk deploy"]
+	for _, message := range []string{
+		open.admissionAdvice(), warningAbout(unbraked, "open to anybody"), warningAbout(unbraked, "CloudFormation refuses"),
+	} {
+		if !strings.Contains(message, "any other value") {
+			t.Errorf("the message is %q, want the advice to remove any other value", message)
+		}
+	}
+}

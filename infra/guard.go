@@ -25,7 +25,7 @@ const (
 const guardWarning = "if the deployed relay is private, CloudFormation refuses this deployment with an error about the parameter " + guardParameter + ".\n" +
 	"Do not rely on that: a stack from v0.11.0 or earlier, for example, has no such guard.\n" +
 	"To keep the relay private, paste your settings " + pastePlace + ", such as:\n" + privateLines + "\n" +
-	"To open it, paste this line instead:\n" + publicLine
+	"To open it, paste this line instead:\n" + publicLine + "\n" + duplicateAdvice
 
 // guardRefusal is for CloudFormation's error. Whoever deploys a finished assembly sees no warning of the app.
 const guardRefusal = "The relay is private, and this template, which was made without reading the stack, would open it. " +

@@ -5,6 +5,7 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -88,5 +89,23 @@ func TestSAMGetsNoGuard(t *testing.T) {
 	}
 	if local, err := samTemplate([]byte(deployed), samCode{}); err != nil || strings.Contains(string(local), "WasPrivate") {
 		t.Errorf("samTemplate has failed (%v), or has kept WasPrivate", err)
+	}
+}
+
+// `cdk import` leaves a template in YAML, from which the app learns nothing.
+func TestTemplateInYAMLIsGuarded(t *testing.T) {
+	inYAML := func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, "<GetTemplateResponse><GetTemplateResult><TemplateBody>Resources: {}</TemplateBody></GetTemplateResult></GetTemplateResponse>")
+	}
+	for status, want := range map[string]bool{"IMPORT_COMPLETE": true, "ROLLBACK_COMPLETE": false} {
+		(&mockAccount{getTemplate: inYAML, status: status, loggingRole: "arn:aws:iam::123456789012:role/Blindpost-ApiLoggingRole1A2B3C4D-x"}).serve(t)
+		for command, s := range resolveBothWays(t, nil) {
+			if s.mayOpenByAccident != want {
+				t.Errorf("%s: %s has the guard: %v, want %v", status, command, s.mayOpenByAccident, want)
+			}
+			if want && mentions(s.notes, "logging role") {
+				t.Errorf("%s: %s notes %q, want the stack to go on owning its role", status, command, s.notes)
+			}
+		}
 	}
 }

@@ -287,3 +287,18 @@ func TestRecordOfARolledBackStackCounts(t *testing.T) {
 	}
 	wantPrivate(t, s)
 }
+
+func TestRolledBackStackKnowsItsRoleByAShortenedName(t *testing.T) {
+	for role, wantKept := range map[string]bool{
+		"Blindpost-production-eu-cent-ApiLoggingRole1A2B3C4D-a1B2c3D4e5F6": false,
+		"Blindpost-production-us-east-ApiLoggingRole1A2B3C4D-a1B2c3D4e5F6": true,
+		"Blindpost-ApiLoggingRole1A2B3C4D-a1B2c3D4e5F6":                    true,
+	} {
+		(&mockAccount{status: "ROLLBACK_COMPLETE", loggingRole: "arn:aws:iam::123456789012:role/" + role}).serve(t)
+		for command, s := range resolveBothWays(t, contextOf("stack-name=Blindpost-production-eu-central-1")) {
+			if kept := mentions(s.notes, role); kept != wantKept {
+				t.Errorf("%s keeps the role %s: %v, want %v", command, role, kept, wantKept)
+			}
+		}
+	}
+}

@@ -33,6 +33,8 @@ type deployedStack struct {
 	awsstack.Record
 	// isNew says that a deployment creates the stack. One whose creation has rolled back still has a record.
 	isNew bool
+	// isOpaque says that the stack may only look new, because its template is not JSON, as after `cdk import`.
+	isOpaque bool
 }
 
 // liveSettings returns the settings of the running relay, or nil if none is known.
@@ -91,12 +93,13 @@ func (s *settings) readWithProfile(ctx context.Context, cdkContext map[string]an
 func (s *settings) readDeployed(ctx context.Context, cfg aws.Config) (deployedStack, error) {
 	stacks := cloudformation.NewFromConfig(cfg)
 	name := declared.StackName.Of(s.Values)
-	record, _, err := awsstack.Deployed(ctx, stacks, name)
+	record, exists, err := awsstack.Deployed(ctx, stacks, name)
 	if err != nil {
 		return deployedStack{}, err
 	}
 	hasTemplate := record.Settings != nil
-	found := deployedStack{Record: record, isNew: !hasTemplate || hasNeverRun(ctx, stacks, name)}
+	mayRun := exists && !hasNeverRun(ctx, stacks, name)
+	found := deployedStack{Record: record, isNew: !hasTemplate || !mayRun, isOpaque: !hasTemplate && mayRun}
 	if !s.mayReplaceLoggingRole(record, !found.isNew) {
 		return found, nil
 	}
@@ -106,12 +109,20 @@ func (s *settings) readDeployed(ctx context.Context, cfg aws.Config) (deployedSt
 	}
 	// A rollback deletes the stack's own role, but API Gateway goes on naming it. Without iam:GetRole it seems to exist,
 	// and keeping it would fail every further deployment.
-	isOwn := hasTemplate && setsLoggingRole(record) && strings.HasPrefix(path.Base(role), name+"-ApiLoggingRole")
+	isOwn := (hasTemplate || found.isOpaque) && setsLoggingRole(record) && isLoggingRoleOf(name, role)
 	if role == "" || isOwn {
 		return found, nil
 	}
 	s.notes = append(s.notes, "API Gateway keeps the region's logging role "+role)
 	return found, s.keepLoggingRole()
+}
+
+// isLoggingRoleOf reports whether a role has the name that CloudFormation gives to the logging role of a stack.
+func isLoggingRoleOf(stack, roleARN string) bool {
+	const shortestCut = 25 // CloudFormation cuts a long stack name, so that the role's name fits in 64 characters
+	prefix, _, ok := strings.Cut(path.Base(roleARN), "-ApiLoggingRole")
+	isCut := len(prefix) >= shortestCut && strings.HasPrefix(stack, prefix)
+	return ok && (prefix == stack || isCut)
 }
 
 // hasNeverRun reports whether a stack is known to be in a state in which the CDK creates it anew. A failure is no error,
