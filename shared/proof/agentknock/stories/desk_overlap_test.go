@@ -16,6 +16,7 @@ import (
 	"github.com/gobwas/ws"
 
 	knockpeer "blindpost/shared/client/agentknock"
+	"blindpost/shared/proof/wire"
 	"blindpost/shared/relay/admin"
 )
 
@@ -187,9 +188,12 @@ func copyReordered(dst, src net.Conn, seed uint64) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	writing := make(chan struct{}, 1) // a wait for the pipe's own mutex would stop the fake clock
 	for {
-		f, err := ws.ReadFrame(from)
+		f, err := wire.Read(from)
 		if err != nil {
 			return
+		}
+		if f.Header.Masked {
+			ws.Cipher(f.Payload, f.Header.Mask, 0) // Read has unmasked it
 		}
 		time.AfterFunc(randomLatency(random), func() {
 			writing <- struct{}{}
