@@ -37,12 +37,19 @@ func claim(path string) (*os.File, error) {
 		if err == nil {
 			return f, nil
 		}
-		f.Close()
+		_ = unclaim(f)
 		if !errors.Is(err, errReplaced) {
 			return nil, err
 		}
 	}
 	return nil, fmt.Errorf("%w: %s", ErrLocked, path)
+}
+
+// unclaim unlocks and closes a claimed file. Closing is not enough: if another goroutine is starting a program, the child
+// shares the lock until its exec, and a claim in that time would fail with ErrLocked.
+func unclaim(held *os.File) error {
+	_ = unix.Flock(int(held.Fd()), unix.LOCK_UN) // if it fails, the lock ends with the last descriptor
+	return held.Close()
 }
 
 // claimNext locks the file that is about to take the place of a claimed one.

@@ -27,6 +27,9 @@ func claim(path string) (*os.File, error) {
 	return nil, fmt.Errorf("failed to lock state: %w", err)
 }
 
+// unclaim closes a claimed file, which unlocks it. No child inherits the handle.
+func unclaim(held *os.File) error { return held.Close() }
+
 // claimNext closes the new file, which could not be renamed otherwise.
 func claimNext(next *os.File, _ string) error { return next.Close() }
 

@@ -92,7 +92,7 @@ func (f *FileStore) Close() error {
 	if f.held == nil {
 		return nil
 	}
-	err := f.held.Close()
+	err := unclaim(f.held)
 	f.held = nil
 	if err != nil {
 		return fmt.Errorf("failed to unlock state: %w", err)

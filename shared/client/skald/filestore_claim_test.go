@@ -234,3 +234,23 @@ func TestCountersSurviveKill(t *testing.T) {
 		t.Errorf("%d counters in all, want at least 500 per round", len(used))
 	}
 }
+
+// A child has a copy of every descriptor between its fork and its exec. A duplicate stands for that copy.
+func TestCloseUnlocksWhileAChildIsStarting(t *testing.T) {
+	for saves := range 2 {
+		path := saved(t)
+		f, err := OpenFileStore(path)
+		mustDo(t, err)
+		for range saves {
+			mustDo(t, f.Save(someState(128)))
+		}
+		inherited, err := unix.FcntlInt(f.held.Fd(), unix.F_DUPFD_CLOEXEC, 0)
+		mustDo(t, err)
+		t.Cleanup(func() { mustDo(t, unix.Close(inherited)) })
+		mustDo(t, f.Close())
+
+		again, err := OpenFileStore(path)
+		mustDo(t, err)
+		mustDo(t, again.Close())
+	}
+}
