@@ -66,6 +66,9 @@ func FileKind(start []byte) string {
 	return ""
 }
 
+// IsArchiveKind reports whether a [FileKind] is that of an archive or a compressed file.
+func IsArchiveKind(kind string) bool { return strings.HasSuffix(kind, " archive") }
+
 // isPDF wants a first line with nothing but the version, because a PDF may consist of ASCII just as a text does.
 func isPDF(start []byte) bool {
 	end := bytes.IndexAny(start, "\r\n")

@@ -6,6 +6,8 @@ import (
 	"io"
 	"os"
 	"strings"
+
+	"blindpost/cmd/blindpost/internal/computer/readable"
 )
 
 // stdinName is what errors call the backup of `restore -`.
@@ -16,19 +18,6 @@ const stdinName = "standard input"
 type damage interface {
 	error
 	Problem() string
-}
-
-// packedFormats are the formats in which backups are often kept, by their magic numbers.
-var packedFormats = []struct {
-	offset      int
-	magic, what string
-}{
-	{0, "\x1f\x8b", "compressed with gzip"},
-	{0, "\x28\xb5\x2f\xfd", "compressed with zstd"},
-	{0, "\xfd7zXZ\x00", "compressed with xz"},
-	{0, "BZh", "compressed with bzip2"},
-	{0, "PK\x03\x04", "a zip archive"},
-	{257, "ustar", "a tar archive"},
 }
 
 // explainBadBackup rewrites the error of verifying part, the temporary copy of the backup with this name.
@@ -60,10 +49,8 @@ func explainFormat(part, name string) string {
 	case len(head) == 0:
 		return "it is empty. Copy it again, or restore another backup"
 	}
-	for _, format := range packedFormats {
-		if len(head) > format.offset && strings.HasPrefix(string(head[format.offset:]), format.magic) {
-			return "it is " + format.what + ". Unpack it first"
-		}
+	if kind := readable.FileKind(head); readable.IsArchiveKind(kind) {
+		return "it is " + kind + ". Unpack it first"
 	}
 	return ""
 }
