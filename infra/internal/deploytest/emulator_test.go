@@ -21,6 +21,7 @@ import (
 	sqstypes "github.com/aws/aws-sdk-go-v2/service/sqs/types"
 
 	"blindpost/internal/awsstack"
+	"blindpost/internal/harness"
 )
 
 const (
@@ -48,7 +49,7 @@ func startEmulator(t *testing.T) *emulator {
 	e.http = &http.Client{Transport: &http.Transport{TLSClientConfig: e.client}}
 	e.config = aws.Config{Credentials: credentials.StaticCredentialsProvider{Value: owner}, HTTPClient: e.http}
 
-	proxy := &httputil.ReverseProxy{
+	proxy := harness.BufferBody(&httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			host := strings.TrimSuffix(r.In.Host, ":443")
 			if !strings.HasSuffix(host, ".amazonaws.com") && !strings.HasSuffix(host, ".api.aws") {
@@ -60,7 +61,7 @@ func startEmulator(t *testing.T) *emulator {
 		},
 		Transport: &http.Transport{MaxIdleConnsPerHost: 32},
 		ErrorLog:  log.New(io.Discard, "", 0),
-	}
+	})
 	e.serve(t, "127.0.0.1:443", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.Host {
 		case "cloudformation." + deniedRegion + ".amazonaws.com":

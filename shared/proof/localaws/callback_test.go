@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"blindpost/internal/harness"
 	"blindpost/shared/proof/localaws"
 	"blindpost/shared/proof/suite"
 )
@@ -59,7 +60,7 @@ func (w *callbackProxy) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	}
 	switch status {
 	case 0:
-		w.proxy.ServeHTTP(rw, r)
+		harness.BufferBody(w.proxy).ServeHTTP(rw, r)
 	case hang:
 		w.calls.Add(1)
 		_, _ = io.Copy(io.Discard, r.Body) // else the server does not see the caller hang up

@@ -115,13 +115,15 @@ func (p *tableProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	p.mu.Lock()
 	fault := p.fault
 	p.mu.Unlock()
+	// The proxy needs a copy even without a fault, for the reason that harness.BufferBody gives.
+	body, err := io.ReadAll(r.Body)
+	if err != nil {
+		p.proxy.ErrorHandler(w, r, err)
+		return
+	}
+	r.Body = io.NopCloser(bytes.NewReader(body))
 	kind := TableSound
 	if fault != nil {
-		body, err := io.ReadAll(r.Body)
-		if err != nil {
-			return
-		}
-		r.Body = io.NopCloser(bytes.NewReader(body))
 		_, operation, _ := strings.Cut(r.Header.Get("X-Amz-Target"), ".")
 		kind = fault(operation, body)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 
+	"blindpost/internal/harness"
 	"blindpost/internal/transcript"
 )
 
@@ -29,7 +30,7 @@ func TestDemoOverDynamo(t *testing.T) {
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret of the user")
 	t.Setenv("AWS_SESSION_TOKEN", "token of the user")
 	var operations transcript.Log
-	proxy := httputil.NewSingleHostReverseProxy(emulator)
+	proxy := harness.BufferBody(httputil.NewSingleHostReverseProxy(emulator))
 	observer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !strings.Contains(r.Header.Get("Authorization"), "Credential=local/") || r.Header.Get("X-Amz-Security-Token") != "" {
 			t.Errorf("a request has the headers %v, want only dummy keys", r.Header)
