@@ -144,7 +144,7 @@ func (c *computer) tools(e *emulator, as aws.Credentials, clone string) func(sta
 // bootstrap runs outside the repository's root, where the CDK's command would first run the app.
 func (e *emulator) bootstrap(t *testing.T, c *computer) {
 	env := append(e.clientEnvironment(owner), toolEnvironment(t, c.home)...)
-	run := start(t, env, *cdk, "bootstrap", "aws://"+account+"/"+e.config.Region, "--no-notices")
+	run := startUnlogged(t, env, *cdk, "bootstrap", "aws://"+account+"/"+e.config.Region, "--no-notices")
 	run.CloseInput()
 	run.Ends(0)
 }

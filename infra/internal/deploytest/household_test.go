@@ -18,12 +18,16 @@ type computer struct {
 	t    *testing.T
 	home string
 	env  []string
+	last *harness.Process // of run; nil after a wrong exit status, whose report has the output
 }
 
 func newComputer(t *testing.T, e *emulator) *computer {
 	c := &computer{t: t, home: t.TempDir()}
 	c.signIn(e, owner)
 	t.Cleanup(func() {
+		if t.Failed() && c.last != nil {
+			t.Log(c.last)
+		}
 		stop := exec.Command(*blindpost, "daemon", "stop")
 		stop.Env = c.env
 		_ = stop.Run() // there may be none
@@ -59,9 +63,11 @@ func (c *computer) start(args ...string) *harness.Process {
 
 func (c *computer) run(status int, args ...string) *harness.Process {
 	c.t.Helper()
-	p := c.start(args...)
+	c.last = nil
+	p := startUnlogged(c.t, c.env, *blindpost, args...)
 	p.CloseInput()
 	p.Ends(status)
+	c.last = p
 	return p
 }
 

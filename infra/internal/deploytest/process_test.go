@@ -18,13 +18,30 @@ const waitTimeout = 10 * time.Minute
 // start runs a program with no other variables than env. At the end of the test it is killed with all its children.
 func start(t *testing.T, env []string, program string, args ...string) *harness.Process {
 	t.Helper()
+	return logOnFailure(t, startUnlogged(t, env, program, args...))
+}
+
+// startUnlogged is start for a command whose end the caller checks at once. Cleanups run in reverse order, so the
+// output of all earlier commands would follow a failure and push it out of a log's excerpt.
+func startUnlogged(t *testing.T, env []string, program string, args ...string) *harness.Process {
+	t.Helper()
 	return launch(t, harness.StartMerged, syscall.SysProcAttr{Setpgid: true}, env, program, args...)
 }
 
 // startInTerminal is start for a program whose /dev/tty is a terminal that the test types into.
 func startInTerminal(t *testing.T, env []string, program string, args ...string) *harness.Process {
 	t.Helper()
-	return launch(t, harness.StartInTerminal, syscall.SysProcAttr{Setsid: true, Setctty: true}, env, program, args...)
+	p := launch(t, harness.StartInTerminal, syscall.SysProcAttr{Setsid: true, Setctty: true}, env, program, args...)
+	return logOnFailure(t, p)
+}
+
+func logOnFailure(t *testing.T, p *harness.Process) *harness.Process {
+	t.Cleanup(func() {
+		if t.Failed() && !*screens {
+			t.Log(p)
+		}
+	})
+	return p
 }
 
 func launch(t *testing.T, run func(testing.TB, *exec.Cmd) *harness.Process, group syscall.SysProcAttr, env []string, program string, args ...string) *harness.Process {
@@ -42,7 +59,7 @@ func launch(t *testing.T, run func(testing.TB, *exec.Cmd) *harness.Process, grou
 			_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 			<-p.Done()
 		}
-		if t.Failed() || *screens {
+		if *screens {
 			t.Log(p)
 		}
 	})
