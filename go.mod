@@ -3,7 +3,7 @@ module blindpost
 go 1.26.0
 
 // Without this line, an older Go would download 1.26.0, which lacks the security fixes of its series.
-toolchain go1.26.10
+toolchain go1.26.11
 
 // Build output, which may change while another command walks ./...
 ignore (

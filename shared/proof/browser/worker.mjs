@@ -52,6 +52,7 @@ const SLOW_STORIES = {
     "a record of cb404129 opens whole, with a picture and a repeating alarm": (t, stage) => fillOldRecord("cb404129", t, stage),
     "a record of 61bbdbeb opens whole, with a picture and a repeating alarm": (t, stage) => fillOldRecord("61bbdbeb", t, stage),
     "a record of 5d91d07e opens whole, with a picture and a repeating alarm": (t, stage) => fillOldRecord("5d91d07e", t, stage),
+    "a record of 470b99a0 opens whole, with a picture and a repeating alarm": (t, stage) => fillOldRecord("470b99a0", t, stage),
   },
 };
 

@@ -33,6 +33,7 @@ var releases = []release{
 	{commit: "cb404129", version: "v0.9.0", asks: true, setsUp: true, guards: true, hasNpm: true},
 	{commit: "61bbdbeb", version: "v0.10.0", asks: true, setsUp: true, guards: true, hasNpm: true},
 	{commit: "5d91d07e", version: "v0.11.0", asks: true, setsUp: true, guards: true, hasNpm: true},
+	{commit: "470b99a0", version: "v0.12.0", asks: true, setsUp: true, guards: true, hasNpm: true},
 }
 
 type release struct {
