@@ -157,6 +157,7 @@ func (m *member) run(ctx context.Context) error {
 	m.setQueue(nil)
 	q.close()
 	dispatcher.Wait()
+	m.outbox.failNew(nil)
 	return err
 }
 
@@ -192,14 +193,17 @@ func (m *member) keepConnected(ctx context.Context, q *eventQueue) error {
 	for {
 		connected, lasted, err := m.connect(ctx, q)
 		if ctx.Err() != nil {
-			m.failHeldMessages(q, context.Cause(ctx))
+			m.failHeldMessages(q, runEnded(context.Cause(ctx)))
 			q.push(Disconnected{WasConnected: connected, Final: true}, 0)
 			return nil
 		}
 		final := m.role.fatalError(err)
 		m.setLastErr(cmp.Or(final, err))
 		if final != nil {
-			m.failHeldMessages(q, final)
+			// A copy of the state takes over while OnEvent runs, and OnEvent then waits for a Receipt. Run waits for
+			// OnEvent, whose context has not ended, so a message that was held for the next Run would hang them both.
+			m.outbox.failNew(runEnded(final))
+			m.failHeldMessages(q, runEnded(final))
 			q.push(Disconnected{Err: final, WasConnected: connected, Final: true}, 0)
 			return final
 		}
@@ -221,12 +225,16 @@ func (m *member) keepConnected(ctx context.Context, q *eventQueue) error {
 	}
 }
 
-// failHeldMessages reports the messages that are still held when Run ends.
-func (m *member) failHeldMessages(q *eventQueue, cause error) {
-	err := fmt.Errorf("%w: Run ended before the relay had answered", ErrNotConnected)
+// runEnded is the result of a message that Run has given up for this cause.
+func runEnded(cause error) error {
 	if errors.Is(cause, ErrReplaced) {
-		err = fmt.Errorf("%w: %w", ErrNotConnected, cause)
+		return fmt.Errorf("%w: %w", ErrNotConnected, cause)
 	}
+	return fmt.Errorf("%w: Run ended before the relay had answered", ErrNotConnected)
+}
+
+// failHeldMessages reports the messages that are still held when Run ends.
+func (m *member) failHeldMessages(q *eventQueue, err error) {
 	if n := m.outbox.drop(err, func(*outgoing) bool { return true }); n > 0 {
 		q.push(Fault{Err: fmt.Errorf("%d of the messages: %w", n, err)}, 0)
 	}

@@ -28,6 +28,8 @@ type outbox struct {
 	lastID uint64
 	queues map[PublicKey]*sendQueue
 	ring   []*sendQueue // the same queues, in the order in which they are served
+	// failure is the result of each new message, from a fatal error of Run until Run returns. Otherwise it is nil.
+	failure error
 }
 
 // sendQueue holds the messages for one recipient. It is never empty.
@@ -100,7 +102,17 @@ func (b *outbox) add(o *outgoing, rand io.Reader) error {
 	}
 	q.items = append(q.items, o)
 	q.bytes += o.size
+	if b.failure != nil {
+		b.settleLocked(o, b.failure)
+	}
 	return nil
+}
+
+// failNew makes each message that is added from now on fail at once with err. A nil err ends that.
+func (b *outbox) failNew(err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.failure = err
 }
 
 // settleLocked removes a message and completes its receipt. It does nothing for one that is gone.

@@ -87,7 +87,8 @@ func (r *Receipt) Done() <-chan struct{} { return r.done }
 //     [CodeRateLimited] for a daily quota. Later messages go on.
 //   - [ErrUnconfirmed]: it was written to a relay that does not acknowledge.
 //   - [ErrNotConnected]: Run ended first. [ErrUnknownPeer]: the recipient was revoked first. In both
-//     cases the message may have been accepted.
+//     cases the message may have been accepted. After an error that ends Run, such as [ErrReplaced], each
+//     message that is submitted before Run returns fails in this way too.
 //
 // If ctx ends first, Wait returns its cause, and the message is still sent.
 func (r *Receipt) Wait(ctx context.Context) error {

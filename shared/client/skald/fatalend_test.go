@@ -1,0 +1,85 @@
+package skald
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// submitLate pairs an agent whose handler gets a message, waits for end, and then submits so many replies.
+func submitLate(t *testing.T, r *fakeRelay, replies int, end func(testAgent)) (testAgent, testClient, []*Receipt, error) {
+	t.Helper()
+	var agent testAgent
+	var receipts []*Receipt
+	var last error
+	ended := make(chan struct{})
+	agent, client := r.pair(t, func(c *AgentConfig) {
+		record := c.OnEvent
+		c.OnEvent = func(ctx context.Context, e Event) {
+			record(ctx, e)
+			m, ok := e.(Message)
+			if !ok {
+				return
+			}
+			<-ended
+			for range replies {
+				receipt, err := agent.Submit(context.WithoutCancel(ctx), m.From, note(t, "late"))
+				if err != nil {
+					t.Errorf("Submit = %v, want a receipt", err)
+					return
+				}
+				receipts = append(receipts, receipt)
+				last = receipt.Wait(ctx)
+			}
+		}
+	}, nil)
+	if err := client.Send(t.Context(), note(t, "question"), false); err != nil {
+		t.Fatal(err)
+	}
+	next[Message](t, agent.recorder)
+	end(agent)
+	time.Sleep(time.Minute)
+	close(ended)
+	_ = agent.result()
+	return agent, client, receipts, last
+}
+
+func TestFatalEndFailsWhatAHandlerSubmits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newPipeRelay(t)
+		// The second agent has the same randomness, and so the same identity.
+		takeOver := func(testAgent) { r.agent(t, func(c *AgentConfig) { c.SharedIdentity = true }) }
+		agent, client, receipts, err := submitLate(t, r, maxHeld+1, takeOver)
+		if len(receipts) != maxHeld+1 || !errors.Is(err, ErrNotConnected) || !errors.Is(err, ErrReplaced) {
+			t.Errorf("Wait number %d = %v, want ErrNotConnected and ErrReplaced for all %d", len(receipts), err, maxHeld+1)
+		}
+		if err := agent.result(); !errors.Is(err, ErrReplaced) {
+			t.Fatalf("Run = %v, want ErrReplaced", err)
+		}
+
+		if _, err := agent.Submit(t.Context(), client.Identity().PublicKey(), note(t, "between")); err != nil {
+			t.Fatal(err)
+		}
+		wantSentByNextRun(t, agent, client, "between")
+	})
+}
+
+func TestOrdinaryStopHoldsWhatAHandlerSubmits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		agent, client, _, err := submitLate(t, newPipeRelay(t), 1, func(a testAgent) { a.cancel() })
+		if !errors.Is(err, context.Canceled) {
+			t.Errorf("Wait = %v, want the error of its context", err)
+		}
+		wantSentByNextRun(t, agent, client, "late")
+	})
+}
+
+func wantSentByNextRun(t *testing.T, agent testAgent, client testClient, text string) {
+	t.Helper()
+	newRecorder(t).start(agent.Run)
+	if got := textOf(next[Message](t, client.recorder).Payload); got != text {
+		t.Errorf("the next Run sent %q, want %q", got, text)
+	}
+}
