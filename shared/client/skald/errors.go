@@ -96,6 +96,17 @@ func (e *staleError) Error() string { return ErrStale.Error() }
 
 func (e *staleError) Unwrap() error { return ErrStale }
 
+// sizeError is [ErrTooLarge] for a payload.
+type sizeError struct {
+	error
+	limit int
+}
+
+func (e sizeError) Unwrap() error { return e.error }
+
+// SizeLimit lets our commands name the limit, in bytes. For a live message it depends on the relay.
+func (e sizeError) SizeLimit() int { return e.limit }
+
 // Limits of a [RelayError], in bytes.
 const (
 	maxErrorCode    = 64

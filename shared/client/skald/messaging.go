@@ -42,11 +42,15 @@ func (m *member) send(ctx context.Context, to PublicKey, p Payload, live bool, r
 	if err != nil {
 		return err
 	}
-	framed, err := frameToSend(doc, m.plainLimit(live))
-	if err != nil {
-		return err
+	limit := m.plainLimit(live)
+	framed, err := frameToSend(doc, limit)
+	if err == nil {
+		err = m.sendFramed(ctx, to, framed, live, r)
 	}
-	return m.sendFramed(ctx, to, framed, live, r)
+	if errors.Is(err, ErrTooLarge) {
+		return sizeError{err, limit}
+	}
+	return err
 }
 
 // plainLimit returns the largest ciphertext, in bytes, that the relay accepts. A larger payload must be

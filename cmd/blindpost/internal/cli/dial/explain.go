@@ -44,7 +44,6 @@ var errorWords = []struct {
 	{skald.ErrOpen, "it cannot be decrypted: it was modified in transit, or is not meant for us"},
 	{skald.ErrFraming, "its content has an unknown format"},
 	{skald.ErrPayload, "its content has an unknown format"},
-	{skald.ErrTooLarge, "it is too long: the limit is 65,000 bytes for a stored message, and 524,000 for a live one"},
 	{skald.ErrUnconfirmed, "a message was sent, but the relay has not confirmed it"},
 	{skald.ErrThrottled, "HTTP status 429: it limits new connections, or on AWS its spending brake is engaged " +
 		"(`blindpost aws status` shows the brake, and `blindpost aws release` releases it)"},
@@ -73,6 +72,9 @@ func Explain(err error) string {
 			}
 			return words
 		}
+	}
+	if size, ok := errors.AsType[tooLarge](err); ok {
+		return "it is too long: the limit for such a message is " + terminal.Commas(float64(size.SizeLimit())) + " bytes"
 	}
 	for _, e := range errorWords {
 		if Is(err, e.err) {
@@ -103,6 +105,12 @@ func Explain(err error) string {
 type refusedUpgrade interface {
 	error
 	HTTPStatus() int
+}
+
+// tooLarge is the client library's error for a payload that does not fit into a message.
+type tooLarge interface {
+	error
+	SizeLimit() int
 }
 
 // TrustFlagsAdvice is the next step after an untrusted certificate, for a command that has these flags.
