@@ -35,7 +35,7 @@ var shortScripts = map[string][]string{
 		"alarm-move", "alarm-rings", "ask-approval", "ask-question", "bridge-publishes", "client", "doctor-paired", "guide-agents",
 		"guide-quickstart", "help", "introduce", "secret-shared", "settings-overridden", "status",
 	},
-	"promises": {"mcp", "no-phone", "notify-run"},
+	"promises": {"agent-json", "mcp", "no-phone", "notify-run"},
 }
 
 func shortScriptFiles(folder string) (files []string) {

@@ -24,6 +24,14 @@
 //	crash                               kill this computer's background process
 //	picture FILE WIDTH HEIGHT           generate a photo (.jpg), a screenshot (.png) or an animation (.apng)
 //
+// A started `blindpost agent --json`:
+//
+//	call NAME METHOD [PARAMS]           make a call, and wait for its response, which becomes stdout
+//	request NAME METHOD [PARAMS]        make a call without waiting
+//	response NAME                       wait for the response to the oldest request; it becomes stdout
+//	event NAME WANT                     fetch events until one includes WANT, and skip no message; it becomes stdout
+//	ack NAME                            acknowledge the message that was fetched last
+//
 // HTTP, to loopback only. The client trusts $CA and follows no redirect. The answer's body becomes stdout, and its
 // headers become stderr.
 //
@@ -47,6 +55,7 @@
 //
 //	phone NAME pair [OPTIONS] [-- FLAGS OF pair]   pair a new phone with this computer, and connect it
 //	phone NAME scan PROGRAM [OPTIONS]              let a phone use the link that a started program prints next
+//	phone NAME use [OPTIONS]                       let a phone use the code in stdout, which is the response to pair
 //	phone NAME digits                              the digits of its pairing become stdout
 //	phone NAME sleep | wake                        disconnect or connect
 //	phone NAME revoked                             a sleeping phone connects, and learns that it was removed
@@ -57,6 +66,7 @@
 //	phone NAME respond TITLE JSON                  any response of docs/spec/cards.md
 //	phone NAME again approve|reject|answer [TEXT]  answer the request that any phone has shown or answered last
 //	phone NAME send KIND JSON                      any stored message, which counts as the phone's last answer
+//	phone NAME receives KIND [JSON]                the next message has this kind, and its body includes JSON
 //	phone NAME enrol TITLE [OWNER]                 a yes with this phone's passkey, or OWNER's; its digits become stdout
 //	phone NAME sign TITLE [OWNER]                  a yes that this passkey has signed
 //	phone NAME accept TITLE [PHONE...]             a yes to an introduction; it claims the pairings of these phones
@@ -71,8 +81,8 @@
 // The commands empty, lost and "! notified" also wait for whatever is on its way to the phone, which must be awake.
 // See [Phone.Settle].
 //
-// The OPTIONS are -list for a Skald app, -without=FEATURE,FEATURE for an older web app, -no-push, and
-// -no-hello for a phone whose hello the script sends.
+// The OPTIONS are -list for a Skald app, -without=FEATURE,FEATURE for an older web app, -no-push,
+// -no-hello for a phone whose hello the script sends, and -bare for one that sends nothing by itself.
 //
 // The condition [before:VERSION] holds if a part under test is of an older release, and [lambda] if relays are local stacks.
 package harness

@@ -29,6 +29,8 @@ type PhoneOptions struct {
 	Name string
 	// List makes it a Skald app, which knows no cards.
 	List bool
+	// Bare makes it the phone of somebody's own app, which sends nothing by itself.
+	Bare bool
 	// Without are features that it lacks.
 	Without []string
 	// Subscription is its push token, for example from [PushService.Subscribe].
@@ -66,6 +68,7 @@ type Phone struct {
 	accepted map[string]bool   // Skald's acknowledgements, by the id of the answer
 	answers  map[string]string // the id of the last answer, by request
 	messages []skald.Message
+	returned int // how many of the messages NextMessage has returned
 	notes    []Note
 	read     int // how many of the notes the test has seen
 }
@@ -172,6 +175,9 @@ func (p *Phone) handle(ctx context.Context, e skald.Event) {
 }
 
 func (p *Phone) reply(ctx context.Context, replies ...inboxtest.Payload) {
+	if p.options.Bare {
+		return
+	}
 	for _, reply := range replies {
 		if payload, err := p.Client.NewPayload(skald.Kind(reply.Kind), reply.Body); err == nil {
 			_ = p.Client.Send(ctx, payload, reply.Live) // the next connection repeats it
@@ -264,6 +270,16 @@ func (p *Phone) Messages() []skald.Message {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return slices.Clone(p.messages)
+}
+
+// NextMessage waits for the oldest message that it has not returned yet.
+func (p *Phone) NextMessage() skald.Message {
+	p.t.Helper()
+	p.await("a message", func() bool { return len(p.messages) > p.returned })
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.returned++
+	return p.messages[p.returned-1]
 }
 
 // String says what the phone shows.

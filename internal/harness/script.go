@@ -112,6 +112,11 @@ var scriptCommands = map[string]struct {
 	"relay":    {0, (*world).relay},
 	"push":     {1, (*world).push},
 	"phone":    {2, (*world).phone},
+	"call":     {2, (*world).call},
+	"request":  {2, (*world).request},
+	"response": {1, (*world).nextResponse},
+	"event":    {2, (*world).event},
+	"ack":      {1, (*world).ack},
 }
 
 type worldKey struct{}
@@ -130,6 +135,7 @@ type world struct {
 	relays    map[string]*scriptRelay
 	phones    map[string]*scriptPhone
 	processes map[string]*Process
+	backends  map[*Process]*Backend
 	holder    *Process // keeps the background process of Versions.Daemon
 	// lastRequest is the one that a phone has shown or answered last.
 	lastRequest Request
@@ -153,6 +159,7 @@ func setUp(env *testscript.Env, v Versions) (err error) {
 	w.relays = map[string]*scriptRelay{}
 	w.phones = map[string]*scriptPhone{}
 	w.processes = map[string]*Process{}
+	w.backends = map[*Process]*Backend{}
 	w.pushes = NewPushService(w, w.cert.Pair)
 	env.Values[worldKey{}] = w
 	env.Defer(w.stopDaemons)

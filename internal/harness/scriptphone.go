@@ -42,6 +42,12 @@ func (w *world) phone(args []string) {
 			w.newPhone(name, args[1:])
 		}
 		w.phones[name].Scan(command)
+	case "use":
+		response := w.ts.ReadFile("stdout")
+		if w.phones[name] == nil {
+			w.newPhone(name, args)
+		}
+		w.phones[name].Use(response)
 	default:
 		if p := w.knownPhone(name); p.client != nil {
 			if w.negated {
@@ -75,6 +81,7 @@ func (w *world) newPhone(name string, args []string) (*Phone, []string) {
 	flags := flag.NewFlagSet("phone", flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	flags.BoolVar(&o.List, "list", false, "")
+	flags.BoolVar(&o.Bare, "bare", false, "")
 	without := flags.String("without", "", "")
 	noPush := flags.Bool("no-push", false, "")
 	noHello := flags.Bool("no-hello", false, "")
@@ -165,6 +172,8 @@ func (w *world) act(p *scriptPhone, verb string, args []string) {
 		p.lastAnswer = p.Respond(w.lastRequest, response)
 	case "send":
 		p.lastAnswer = p.Send(skald.Kind(w.argument(args, 0)), json.RawMessage(w.argument(args, 1)))
+	case "receives":
+		w.receives(p.NextMessage(), args)
 	case "hears":
 		p.Hears(p.lastAnswer, w.argument(args, 0))
 	case "digits":
@@ -239,6 +248,16 @@ func (w *world) shows(r Request, texts []string) {
 			w.Fatalf("the request lacks %q", text)
 		}
 	}
+}
+
+func (w *world) receives(m skald.Message, args []string) {
+	if kind := w.argument(args, 0); string(m.Payload.Kind) != kind {
+		w.Fatalf("the phone has received the kind %q, want %q", m.Payload.Kind, kind)
+	}
+	if len(args) > 1 && !Includes(string(m.Payload.Body), args[1]) {
+		w.Fatalf("the phone has received %.1000s, which does not include %s", m.Payload.Body, args[1])
+	}
+	w.print(string(m.Payload.Body) + "\n")
 }
 
 func (w *world) notified(p *scriptPhone, text string) {

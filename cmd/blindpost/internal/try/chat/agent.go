@@ -15,7 +15,10 @@ import (
 
 const agentAbout = `Run a Skald agent: the computer that phones pair with. Shows a QR code for a Skald
 app, or a line for ` + "`blindpost client`" + ` in another terminal, and chats with the paired
-clients. The relay carries the messages and cannot read them.`
+clients. The relay carries the messages and cannot read them.
+
+With --json there is no chat. A program of yours, in any language, runs the command as
+its child process, and pairs, sends and receives through it: see docs/spec/backend.md.`
 
 // agentChat is the agent's side of a chat. Its timer fires when the pairing code on the screen expires.
 type agentChat struct {
@@ -60,6 +63,9 @@ func RunAgent(ctx context.Context, e cli.Env, args []string) int {
 	f := a.flags(e)
 	if status, ok := f.parse(e, args); !ok {
 		return status
+	}
+	if f.json {
+		return runBackend(ctx, e, f)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -241,6 +247,7 @@ func (a *agentChat) flags(e cli.Env) *chatFlags {
 	f := newChatFlags(e, "agent", agentAbout, dial.DefaultRelay, "`url` of the relay")
 	f.StringVar(&f.publicURL, "public-url", "", "`url` at which clients reach the relay, for the pairing code (default: the same as --relay)")
 	f.BoolVar(&a.allowAll, "yes", false, "accept every new client that has a valid pairing code, without asking; this trusts the relay with the keys")
+	f.BoolVar(&f.json, "json", false, "serve JSON-RPC 2.0 on standard input and output, for a program in any language; needs --state")
 	return f
 }
 

@@ -24,6 +24,7 @@ type chatFlags struct {
 
 	relay     string
 	publicURL string // of the agent only
+	json      bool   // of the agent only
 	insecure  bool
 	ca        string
 	state     string
@@ -48,6 +49,9 @@ func newChatFlags(e cli.Env, command, about, relay, relayUsage string) *chatFlag
 // parse reads the arguments. ok is false if the command ends here, with status.
 func (f *chatFlags) parse(e cli.Env, args []string) (status int, ok bool) {
 	err := cli.ParseArgs(f.FlagSet, args)
+	if err == nil && f.json {
+		err = f.checkBackend()
+	}
 	switch {
 	case errors.Is(err, flag.ErrHelp):
 		cli.Help(e.Stdout, f.FlagSet, "[flags]", f.about)

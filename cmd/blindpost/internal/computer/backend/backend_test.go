@@ -1,0 +1,281 @@
+package backend
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+	"time"
+
+	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/internal/harness"
+	"blindpost/shared/client/skald"
+	"blindpost/shared/proof/bubble"
+	"blindpost/shared/standalone"
+)
+
+// The scripts agent-json*.txtar test the command with real processes. These tests need control of the time.
+
+// proxy reaches the relay of a bubble.
+type proxy struct{ w *bubble.World }
+
+func (p proxy) RoundTrip(r *http.Request) (*http.Response, error) {
+	conn, ok := p.w.Listening().Dial("127.0.0.1")
+	if !ok {
+		return nil, errors.New("connection refused")
+	}
+	r.Header.Set("X-Forwarded-Proto", "https")
+	r.Header.Set("X-Forwarded-For", "198.18.0.1")
+	dial := func(context.Context, string, string) (net.Conn, error) { return conn, nil }
+	return (&http.Transport{DialContext: dial}).RoundTrip(r)
+}
+
+func dialOptions(w *bubble.World) skald.DialOptions {
+	return skald.DialOptions{HTTPClient: &http.Client{Transport: proxy{w}}}
+}
+
+func newState(t *testing.T) string { return filepath.Join(t.TempDir(), "state.json") }
+
+func start(w *bubble.World, state string) *harness.Backend {
+	p := harness.Go(w.T, "agent --json", func(ctx context.Context, in io.Reader, out io.Writer) int {
+		return Run(ctx, cli.Env{Stdin: in, Stdout: out, Stderr: out}, Options{Relay: "ws://localhost", State: state, Dial: dialOptions(w)})
+	})
+	p.Patience = time.Hour
+	return &harness.Backend{Process: p}
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func want(t *testing.T, got, included string) {
+	t.Helper()
+	if !harness.Includes(got, included) {
+		t.Fatalf("got %.500s, want %s", got, included)
+	}
+}
+
+func wantReason(t *testing.T, got, reason string) {
+	t.Helper()
+	want(t, got, fmt.Sprintf(`{"error":{"data":{"reason":%q}}}`, reason))
+}
+
+type phone struct {
+	*skald.Client
+	key      string
+	approval string // the parameters of approve
+	messages chan skald.Message
+}
+
+// scan returns a phone that waits for its approval.
+func scan(w *bubble.World, b *harness.Backend) *phone {
+	var r struct{ Result struct{ Code string } }
+	if err := json.Unmarshal([]byte(b.Call("pair", "")), &r); err != nil {
+		w.T.Fatal(err)
+	}
+	p := &phone{messages: make(chan skald.Message, 2*maxUnsent)}
+	onEvent := func(_ context.Context, e skald.Event) {
+		if m, ok := e.(skald.Message); ok {
+			p.messages <- m
+		}
+	}
+	p.Client = must(skald.NewClient(skald.ClientConfig{Config: skald.Config{Store: &skald.MemoryStore{}, Dial: dialOptions(w), OnEvent: onEvent}}))
+	if err := p.Pair(w.T.Context(), must(skald.ParsePairingQR([]byte(r.Result.Code)))); err != nil {
+		w.T.Fatal(err)
+	}
+	digits, _ := p.Fingerprint()
+	p.key = p.Identity().PublicKey().Hex()
+	p.approval = fmt.Sprintf(`{"phone":%q,"digits":"%s"}`, p.key, digits)
+	w.Settle()
+	return p
+}
+
+// pair returns a connected phone.
+func pair(w *bubble.World, b *harness.Backend) *phone {
+	p := scan(w, b)
+	want(w.T, b.Call("approve", p.approval), `{"result":{"confirmed":true}}`)
+	var running sync.WaitGroup
+	running.Go(func() { _ = p.Run(w.T.Context()) })
+	w.T.Cleanup(running.Wait)
+	w.Settle()
+	return p
+}
+
+func (p *phone) numbered(n int) string {
+	return fmt.Sprintf(`{"phone":%q,"kind":"note","body":{"n":%d}}`, p.key, n)
+}
+
+func TestSendsWaitOutAnOutageAndTheRateLimit(t *testing.T) {
+	bubble.In(t, func(t *testing.T, w *bubble.World) {
+		b := start(w, newState(t))
+		flooded := pair(w, b)
+		other := pair(w, b)
+		w.Shutdown(0)
+		for n := range maxUnsent - 1 {
+			b.Request("send", flooded.numbered(n))
+		}
+		b.Request("send", other.numbered(0))
+		wantReason(t, b.Call("send", other.numbered(1)), "busy")
+		w.Sleep(time.Hour)
+		w.Loud = true // the relay logs that it was down
+		w.Open()
+
+		<-other.messages
+		if n := len(flooded.messages); n > 200 {
+			t.Errorf("the other phone's message came after %d of the flood, want it in the first minutes", n)
+		}
+		for range maxUnsent {
+			want(t, b.Response(), `{"result":{"id":"?"}}`)
+		}
+		for n := range maxUnsent - 1 {
+			want(t, string((<-flooded.messages).Payload.Body), fmt.Sprintf(`{"n":%d}`, n))
+		}
+		want(t, b.Call("send", other.numbered(2)), `{"result":{"id":"?"}}`)
+	})
+}
+
+func TestADailyQuotaFailsASend(t *testing.T) {
+	bubble.In(t, func(t *testing.T, w *bubble.World) {
+		w.Loud = true // the relay logs the refusal
+		b := start(w, newState(t))
+		p := pair(w, b)
+		want(t, b.Call("send", p.numbered(0)), `{"result":{"id":"?"}}`)
+		wantReason(t, b.Call("send", p.numbered(1)), "rate_limited")
+	}, func(c *standalone.Config) { c.Limits.Relay.Quota = "messages-per-day=1" })
+}
+
+func TestAMessageCanWaitADayForItsAck(t *testing.T) {
+	bubble.In(t, func(t *testing.T, w *bubble.World) {
+		b := start(w, newState(t))
+		p := pair(w, b)
+		const backlog = 150
+		for n := range backlog {
+			must(p.Submit(t.Context(), must(p.NewPayload("job", map[string]int{"n": n}))))
+		}
+		b.Event(`{"body":{"n":0}}`)
+		w.Sleep(bubble.Day / 2)
+		w.Restart()
+		w.Sleep(bubble.Day / 2)
+		want(t, b.Call("send", p.numbered(0)), `{"result":{"id":"?"}}`)
+		b.Ack()
+		for n := 1; n < backlog; n++ {
+			b.Event(fmt.Sprintf(`{"body":{"n":%d}}`, n))
+			b.Ack()
+		}
+		must(p.Submit(t.Context(), must(p.NewPayload("end", nil))))
+		b.Event(`{"kind":"end"}`)
+		b.Ack()
+		b.Omits(`"warning"`)
+	})
+}
+
+func TestWaitingCallsFailAfterTheInputHasEnded(t *testing.T) {
+	bubble.In(t, func(t *testing.T, w *bubble.World) {
+		b := start(w, newState(t))
+		p := pair(w, b)
+		w.Shutdown(0)
+		b.Event(`{"type":"disconnected"}`)
+		w.Sleep(time.Hour)
+		b.Event(`{"type":"disconnected"}`)
+		const sends = 300 // more than the library holds for a phone
+		for n := range sends {
+			b.Request("send", p.numbered(n))
+		}
+		b.Request("pair", "")
+		b.Request("next", "")
+		ended := time.Now()
+		b.CloseInput()
+		b.Ends(0)
+		if took := time.Since(ended); took != callGrace {
+			t.Errorf("the child ended %v after its input, want %v", took, callGrace)
+		}
+		for range sends + 2 {
+			wantReason(t, b.Response(), "stopped")
+		}
+	})
+}
+
+func TestDecisionsKeepTheirOrder(t *testing.T) {
+	bubble.In(t, func(t *testing.T, w *bubble.World) {
+		b := start(w, newState(t))
+		p := scan(w, b)
+		w.Shutdown(0)
+		began := time.Now()
+		b.Request("pair", "")
+		b.Request("pair", "")
+		b.Request("approve", p.approval)
+		want(t, b.Call("revoke", fmt.Sprintf(`{"phone":%q}`, p.key)), `{"result":{"confirmed":false}}`)
+		if took := time.Since(began); took > relayPatience {
+			t.Errorf("revoke took %v behind two calls of pair, want at most %v", took, relayPatience)
+		}
+		wantReason(t, b.Response(), "not_connected")
+		wantReason(t, b.Response(), "not_connected")
+		want(t, b.Response(), `{"result":{"confirmed":false}}`)
+		want(t, b.Call("status", ""), `{"result":{"phones":[]}}`)
+
+		// The request to pair was never fetched, and is decided now.
+		b.Event(`{"type":"disconnected"}`)
+		b.Omits(`"type":"pairing"`)
+	})
+}
+
+func TestASecondChildGivesUpOnTheState(t *testing.T) {
+	bubble.In(t, func(t *testing.T, w *bubble.World) {
+		state := newState(t)
+		start(w, state).Call("status", "")
+		began := time.Now()
+		start(w, state).Ends(1, "another process is using this state file")
+		if took := time.Since(began).Round(time.Second); took != lockPatience {
+			t.Errorf("the second child waited %v, want %v", took, lockPatience)
+		}
+	})
+}
+
+func TestLostPairingsAreReported(t *testing.T) {
+	bubble.In(t, func(t *testing.T, w *bubble.World) {
+		b := start(w, newState(t))
+		b.Call("approve", scan(w, b).approval)
+		w.Shutdown(0)
+		if err := os.Remove(filepath.Join(w.Cfg.DataDir, "blindpost.db")); err != nil {
+			t.Fatal(err)
+		}
+		w.Open()
+		b.Event(`{"type":"warning","reason":"pairings_lost"}`)
+	})
+}
+
+func TestRevokedPhonesDoNotFillTheState(t *testing.T) {
+	bubble.In(t, func(t *testing.T, w *bubble.World) {
+		path := newState(t)
+		state := skald.State{Role: skald.RoleAgent, Seed: must(skald.GenerateIdentity(rand.Reader)).Seed()}
+		for range keptRevoked + 3 {
+			id := must(skald.GenerateIdentity(rand.Reader))
+			peer := skald.Peer{Key: id.PublicKey(), Exchange: id.ExchangeKey(), Status: skald.StatusRevoked}
+			state.Peers = append(state.Peers, skald.PeerState{Peer: peer})
+		}
+		store := must(skald.OpenFileStore(path))
+		if err := errors.Join(store.Save(state), store.Close()); err != nil {
+			t.Fatal(err)
+		}
+		b := start(w, path)
+		b.Call("pair", "")
+		b.CloseInput()
+		b.Ends(0)
+		store = must(skald.OpenFileStore(path))
+		defer store.Close()
+		if n := len(must(store.Load()).Peers); n != keptRevoked {
+			t.Errorf("the state has %d phones after pair, want %d", n, keptRevoked)
+		}
+	})
+}

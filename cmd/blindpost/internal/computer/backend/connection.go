@@ -1,0 +1,67 @@
+package backend
+
+import (
+	"context"
+	"time"
+
+	"blindpost/shared/client/skald"
+)
+
+// connectionError does not wait. It is nil while there is a connection, and otherwise wraps the last failure.
+func (s *server) connectionError() error {
+	now, cancel := context.WithCancel(context.Background())
+	cancel()
+	return s.agent.WaitConnected(now)
+}
+
+// notConnected is the failure of a call that needs a connection.
+func (s *server) notConnected() *failure {
+	f := newFailure(reasonOf(skald.ErrNotConnected), "there is no connection to the relay")
+	if cause := s.outage.Load(); cause != nil {
+		f.Message += ": " + *cause
+	}
+	return f
+}
+
+// awaitConnection cuts short the pause after a failed attempt, because the operator may just have admitted this computer.
+func (s *server) awaitConnection(ctx context.Context, deadline time.Time) error {
+	if s.connectionError() != nil {
+		s.agent.Reconnect()
+	}
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	switch {
+	case s.agent.WaitConnected(ctx) == nil:
+		return nil
+	case s.calls.Err() != nil:
+		return context.Cause(s.calls)
+	}
+	return s.notConnected()
+}
+
+// onDisconnected reports each cause of an outage once, and not for each attempt.
+func (s *server) onDisconnected(e skald.Disconnected) {
+	if e.Final {
+		return // the child ends, and prints the cause
+	}
+	text := s.explain(e.Err)
+	previous := s.outage.Swap(&text)
+	if previous == nil || *previous != text {
+		s.events.add(disconnectedEvent{Type: "disconnected", Text: text})
+	}
+}
+
+// online asks the relay which phones are connected.
+func (s *server) online(ctx context.Context) []skald.PublicKey {
+	ctx, cancel := context.WithTimeout(ctx, relayPatience)
+	defer cancel()
+	// A lost connection and a refusal by the relay each have an event of their own.
+	members, _ := s.agent.Presence(ctx)
+	phones := []skald.PublicKey{}
+	for _, key := range members {
+		if s.statusOf(key) == skald.StatusAuthorized {
+			phones = append(phones, key)
+		}
+	}
+	return phones
+}
