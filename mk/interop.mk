@@ -15,11 +15,12 @@ test-browser: build ## test the web pages in real browsers, and save screenshots
 
 .PHONY: test-npm
 test-browser: test-npm
-test-npm: build local-lambda ## test the installed npm package and examples/own-app in Node and Chromium, against the binary and the local stack; needs the same as test-app
+test-npm: build local-lambda ## test the installed npm package and examples/own-app in Node and Chromium, against the binary and the local stack; needs the same as test-app, and Python 3.9 or later
 	./.ci/node chromium
 	./.ci/tool npm react react@19.3.1 react-dom@19.3.1 esbuild@0.28.2
 	$(GO) build -o bin/own-app ./examples/own-app
 	./.ci/loopback node --test-reporter=spec shared/proof/browser/npm-package.mjs
+	./.ci/loopback node --test-reporter=spec shared/proof/browser/backends.mjs
 
 test-push: ## compare our pushes with those of aioapns and firebase-admin, at mocks of APNs and FCM; needs Python 3
 	@.ci/tool venv push aioapns==4.0 firebase-admin==7.7.0

@@ -2,41 +2,18 @@
 // Chromium, against the binary and against the local stack. `make test-npm` builds what it needs.
 
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { startPhone, startRelay, tls, work } from "./app-rig.mjs";
+import { startPhone, startRelay, tls } from "./app-rig.mjs";
 import { memoryStore } from "./fakes.mjs";
+import { api, importInstalled, run, startLocalStack, tarball, TrustingSocket, web } from "./npm-rig.mjs";
 import { pushService } from "./push-service.mjs";
 import { require, root, startProgram, until } from "./rig.mjs";
-
-const web = `${work}/examples/own-app/web`;
-const run = (program, ...args) => execFileSync(program, args, { encoding: "utf8" });
-
-process.chdir(work);
-cpSync(`${root}examples/own-app/web`, web, { recursive: true, filter: (path) => !path.endsWith("node_modules") });
-const tarball = run(`${root}packaging/npm/pack`, "dist").trim();
-const [install] = run(`${root}.ci/block`, `${root}docs/relay/clients.md`, "Write a client").match(/^npm install .*/m);
-run("sh", "-c", `${install} --offline --no-audit --cache npm-cache`);
-writeFileSync(`${web}/import.mjs`, "export default (name) => import(name);");
-const { default: importInstalled } = await import(`${web}/import.mjs`);
-const api = await importInstalled("blindpost-client");
-
-class TrustingSocket extends require("ws") {
-  constructor(url) {
-    super(url, { ca: tls.cert });
-  }
-}
 
 const RELAYS = [
   { name: "serve", takesLargeFrames: true, start: (t, pushHost) => startRelay(t, "--web-push-hosts", pushHost) },
   { name: "the local stack", takesLargeFrames: false, start: startLocalStack },
 ];
-
-async function startLocalStack(t, pushHost) {
-  const stack = startProgram("env", t, `TMPDIR=${work}`, "BLINDPOST_TRY_LISTEN=127.0.0.1:0", `BLINDPOST_WEB_PUSH_HOSTS=${pushHost}`, `${root}bin/local-lambda`, "-control");
-  return { ...stack, url: await stack.says(/^Relay: +(\S+)\n/m) };
-}
 
 async function setUp(t, start) {
   const service = await pushService(tls);

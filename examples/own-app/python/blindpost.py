@@ -1,0 +1,103 @@
+"""Runs `blindpost agent --json` as a child process, and makes calls to it.
+
+Copy this file into your project. docs/spec/backend.md lists the methods and the events.
+"""
+
+from __future__ import annotations
+
+import itertools
+import json
+import subprocess
+import threading
+from concurrent.futures import Future
+from contextlib import suppress
+from typing import Any
+
+
+class BlindpostError(Exception):
+    """A call has failed. `reason` is a word such as "queue_full"."""
+
+    def __init__(self, message: str, data: dict[str, Any]) -> None:
+        super().__init__(message)
+        self.data = data
+        self.reason: str = data["reason"]
+
+
+class Blindpost:
+    """The child process. Any thread may make calls."""
+
+    def __init__(self, *flags: str, program: str = "blindpost") -> None:
+        """Starts the child with flags such as "--relay", URL, "--state", FILE."""
+        command = [program, "agent", "--json", *flags]
+        self._child = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        assert self._child.stdin and self._child.stdout
+        self._requests = self._child.stdin
+        self._responses = self._child.stdout
+        self._ids = itertools.count(1)
+        self._waiting: dict[int, Future[Any]] = {}
+        self._has_ended = False
+        self._lock = threading.Lock()
+        threading.Thread(target=self._read, daemon=True).start()
+
+    def call(self, method: str, **params: Any) -> Any:
+        """Returns the result of a call, or raises BlindpostError."""
+        return self._begin(method, params).result()
+
+    def close(self) -> None:
+        """Ends the child. Sends that still wait get five seconds."""
+        self._begin("next", {"timeout": 0})  # this ends a waiting next, which would take those seconds too
+        with self._lock, suppress(OSError):
+            self._requests.close()
+        try:
+            self._child.wait(timeout=10)
+        except subprocess.TimeoutExpired:  # a forked worker has inherited the pipe
+            self._child.terminate()
+            self._child.wait()
+
+    def __enter__(self) -> Blindpost:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _begin(self, method: str, params: dict[str, Any]) -> Future[Any]:
+        response: Future[Any] = Future()
+        with self._lock:
+            if self._has_ended or self._requests.closed:
+                response.set_exception(_stopped())
+                return response
+            call_id = next(self._ids)
+            line = json.dumps({"jsonrpc": "2.0", "id": call_id, "method": method, "params": params}, allow_nan=False)
+            self._waiting[call_id] = response
+            with suppress(OSError):  # the child has ended, so _read fails the call
+                self._requests.write(line.encode() + b"\n")
+                self._requests.flush()
+        return response
+
+    def _read(self) -> None:
+        try:
+            for line in self._responses:
+                if line.endswith(b"\n"):  # a child that is killed can leave half a line
+                    self._settle(json.loads(line, parse_int=_parse_int))
+        finally:
+            self._responses.close()
+            with self._lock:
+                self._has_ended = True
+            for response in self._waiting.values():
+                response.set_exception(_stopped())
+
+    def _settle(self, reply: dict[str, Any]) -> None:
+        response = self._waiting.pop(reply["id"])
+        if "error" in reply:
+            response.set_exception(BlindpostError(reply["error"]["message"], reply["error"]["data"]))
+        else:
+            response.set_result(reply["result"])
+
+
+def _stopped() -> BlindpostError:
+    return BlindpostError("blindpost agent has ended", {"reason": "stopped"})
+
+
+def _parse_int(digits: str) -> float:
+    """Python refuses an integer of over 4,300 digits, so one message could stop the program at every start."""
+    return int(digits) if len(digits) <= 4300 else float(digits)
