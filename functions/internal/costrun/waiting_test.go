@@ -85,7 +85,7 @@ func TestWaitingOnSkald(t *testing.T) {
 		}},
 		{"one hook", cheap, variant{}, func(s *scene) { s.hooks(1) }},
 		{"twelve hooks", cheap, variant{}, func(s *scene) { s.hooks(12) }},
-		{"two copies ask", 2 * cheap, variant{}, (*scene).twoCopies}, // they are two computers
+		{"two copies ask", 50, variant{}, (*scene).twoCopies}, // waiting.AfterDisplacement says why this is not cheap
 		{"health check", cheap, variant{}, func(s *scene) { s.healthChecks(s.computer()) }},
 		{"health check without admission", 16, privateRelay, func(s *scene) { s.healthChecks(s.runInbox(s.unknownComputer())) }},
 		{"agent without admission", 14, privateRelay, func(s *scene) {
@@ -283,15 +283,12 @@ func (s *scene) twoCopies() {
 		config.SharedIdentity = true
 		config.OnEvent = nil
 		s.stays("Ask", func() error {
-			var turns waiting.Turns
-			for {
+			for turns := 0; ; turns++ {
 				config.Store = sk.NewMemoryStore(exported)
 				if _, err := inbox.Of(s.runInbox(config)).Ask(s.ctx, question); !errors.Is(err, sk.ErrReplaced) {
 					return err
 				}
-				pause := waiting.AfterDisplacement(turns)
-				turns.Add()
-				_ = backoff.Sleep(s.ctx, pause)
+				_ = backoff.Sleep(s.ctx, waiting.AfterDisplacement(turns))
 			}
 		})
 		time.Sleep(5 * time.Second)

@@ -19,7 +19,7 @@ const (
 	// maxRetries bounds how often a call is repeated in a row, because each new card rings. After an attempt
 	// that has lasted for longAttempt, the count begins again. A turn among copies of a state is never that long.
 	maxRetries  = 3
-	longAttempt = waiting.LongestTurn + 30*time.Second
+	longAttempt = 5 * time.Minute
 	// maxDisplacedRetries replaces maxRetries for a displaced call that is not a request, and so only waits for its turn.
 	maxDisplacedRetries = 40
 	// A displaced request is repeated until its deadline, and its last attempt gets at least shortestAsk.
@@ -64,14 +64,11 @@ func (c Client) do(ctx context.Context, call wireCall) (wireReply, error) {
 }
 
 // retryCount counts the repetitions of a call by their cause, so that taking turns does not use up those for crashes.
-type retryCount struct {
-	displaced waiting.Turns
-	ended     int
-}
+type retryCount struct{ displaced, ended int }
 
 func (r *retryCount) add(f *Failure) {
 	if f.Displaced {
-		r.displaced.Add()
+		r.displaced++
 	} else {
 		r.ended++
 	}
@@ -133,8 +130,8 @@ func nextAttempt(call wireCall, f *Failure, retries retryCount) (pause time.Dura
 		pause = waiting.AfterDisplacement(retries.displaced)
 		return min(pause, left/2), left >= 2*shortestAsk
 	}
-	pause = waiting.WithJitter(500 * time.Millisecond << min(retries.displaced.Count, 4))
-	return pause, retries.displaced.Count < maxDisplacedRetries && left > pause
+	pause = waiting.WithJitter(500 * time.Millisecond << min(retries.displaced, 4))
+	return pause, retries.displaced < maxDisplacedRetries && left > pause
 }
 
 // attempt makes a call through one background process.

@@ -2,11 +2,10 @@ package daemon
 
 import (
 	"errors"
+	"math/rand/v2"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"blindpost/internal/waiting"
 )
 
 // A request is displaced when another copy of the state takes over the connection to the relay. It must be retried with
@@ -31,8 +30,8 @@ func TestADisplacedAskAsksUntilItsTimeout(t *testing.T) {
 		if left := time.Until(call.Deadline); left <= 0 || left >= 2*shortestAsk {
 			t.Errorf("the call gave up %v before its deadline, want between 0 and %v", left, 2*shortestAsk)
 		}
-		if longest < waiting.LongestTurn/3 || longest > waiting.LongestTurn {
-			t.Errorf("the longest pause was %v, want between a third and all of %v", longest, waiting.LongestTurn)
+		if longest < time.Minute || longest > 90*time.Second {
+			t.Errorf("the longest pause was %v, want between 60 and 90 s", longest)
 		}
 		if err := awaitTimeout(t.Context(), call); !errors.Is(err, ErrTimeout) || time.Until(call.Deadline) != 0 {
 			t.Errorf("awaitTimeout = %v, %v before the deadline, want ErrTimeout at the deadline", err, time.Until(call.Deadline))
@@ -40,24 +39,24 @@ func TestADisplacedAskAsksUntilItsTimeout(t *testing.T) {
 	})
 }
 
-// A cron job or a health check displaces a request, but has no use for a long turn.
+// A cron job displaces a request when its work is done, so not at exact intervals. It has no use for a long turn.
 func TestAnAskReturnsSoonAfterAScheduledJob(t *testing.T) {
-	for _, interval := range []time.Duration{time.Minute, 61 * time.Second, 2 * time.Minute, 5 * time.Minute} {
-		synctest.Test(t, func(t *testing.T) {
-			call := &askCall{callHeader: within(12 * time.Hour)}
-			began := time.Now()
-			var repeats retryCount
-			var longest time.Duration
-			for range 50 {
-				time.Sleep(interval - time.Since(began)%interval)
-				pause, _ := nextAttempt(call, errDisplaced, repeats)
-				longest = max(longest, pause)
-				repeats.add(errDisplaced)
-				time.Sleep(pause)
-			}
-			if longest > 90*time.Second {
-				t.Errorf("with a job every %v, the longest pause was %v, want at most 90 s", interval, longest)
-			}
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		const interval = 5 * time.Minute
+		const timeout = 12 * time.Hour
+		call := &askCall{callHeader: within(timeout)}
+		random := rand.New(rand.NewPCG(1, 2))
+		var repeats retryCount
+		var away time.Duration
+		for start := time.Now(); start.Before(call.Deadline); start = start.Add(interval) {
+			work := time.Duration(random.Int64N(int64(10 * time.Second)))
+			time.Sleep(time.Until(start.Add(work)))
+			pause, _ := nextAttempt(call, errDisplaced, repeats)
+			repeats.add(errDisplaced)
+			away += pause
+		}
+		if percent := 100 * away.Seconds() / timeout.Seconds(); percent > 23 {
+			t.Errorf("the request was away for %.0f %% of its time, want about 19 %%", percent)
+		}
+	})
 }
