@@ -36,16 +36,6 @@ func (s *change) sameClient(other *change) bool { return s.frame.ClientID == oth
 
 func (s *change) waitsToRepeat() bool { return !s.repeatBy.IsZero() }
 
-// resultOf returns what a final refusal means for s. The first attempt of a resent revocation may have taken effect, and
-// another relay may refuse to revoke a client twice. So that counts as success, unless the first attempt was refused too.
-func (s *change) resultOf(refusal Frame) error {
-	mayHaveRevoked := s.revokes() && s.sends > 1 && s.err == nil
-	if mayHaveRevoked && refusal.Code == "INVALID_CLIENT_STATE" {
-		return nil
-	}
-	return &RelayError{refusal}
-}
-
 // inFlight has the changes that await an answer on one connection. A final refusal names no client, so refusals are
 // collected until every change that has no confirmation must have been refused.
 type inFlight struct {
@@ -106,9 +96,9 @@ func (d *Desk) resetInFlight(c *Conn) {
 		case s.superseded && s.frame.State == "suspended":
 			// A pending client's suspension is refused, and the answer to its activation is lost. If the suspension were
 			// resent, it would now succeed, and close that client's connections with a final code.
-			d.settle(s, s.resultOf(d.inFlight.refusals[i]))
+			d.settle(s, &RelayError{d.inFlight.refusals[i]})
 		case !s.obsolete:
-			s.err = s.resultOf(d.inFlight.refusals[i])
+			s.err = &RelayError{d.inFlight.refusals[i]}
 		}
 	}
 	d.inFlight = inFlight{conn: c}
@@ -146,10 +136,16 @@ func (d *Desk) onAnswer(f Frame) {
 	}
 }
 
-// assignRefusals gives the collected refusals to the oldest changes in flight.
+// assignRefusals gives the collected refusals to the oldest changes in flight. That is a guess while there are more changes
+// than refusals. If API Gateway swaps a revocation and a forbidden change, and the revocation then meets the rate limit,
+// the guess would end it unapplied. So a revocation gets no such refusal, and the next connection resends it.
 func (d *Desk) assignRefusals() {
+	isGuess := len(d.inFlight.refusals) < len(d.inFlight.changes)
 	for i, s := range d.inFlight.presumedRefused() {
-		d.settle(s, s.resultOf(d.inFlight.refusals[i]))
+		if isGuess && s.revokes() {
+			continue
+		}
+		d.settle(s, &RelayError{d.inFlight.refusals[i]})
 	}
 	d.inFlight.changes = slices.Delete(d.inFlight.changes, 0, len(d.inFlight.refusals))
 	d.inFlight.refusals = nil

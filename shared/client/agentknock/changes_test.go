@@ -134,14 +134,26 @@ func TestDeskReportsARefusalAheadOfARetryableOne(t *testing.T) {
 	})
 }
 
-func TestDeskExcusesAResentRevocationUnlessItWasRefusedBefore(t *testing.T) {
-	withOverlap(t, []string{"revoked", "revoked"}, func(o *overlap) {
-		o.send(invalidState)
+// The relay confirms a revocation that is made again, so a refusal means that the client is unknown.
+func TestDeskReportsTheRefusalOfAResentRevocation(t *testing.T) {
+	withOverlap(t, []string{"revoked"}, func(o *overlap) {
 		o.reconnect()
-		o.expect(changeTo("revoked"), changeTo("revoked"))
+		o.expect(changeTo("revoked"))
 		o.send(invalidState)
+		o.want("fails")
+	})
+}
+
+// API Gateway has swapped the changes. The final refusal is that of the suspension, and the revocation met the rate limit.
+func TestDeskResendsARevocationThatIsOnlyPresumedRefused(t *testing.T) {
+	withOverlap(t, []string{"revoked", "suspended"}, func(o *overlap) {
 		o.send(invalidState)
-		o.want("fails ok")
+		o.send(Frame{Type: Error, Code: "RATE_LIMITED", Text: "no", Retryable: true})
+		o.accept()
+		o.expect(changeTo("revoked"), changeTo("suspended"))
+		o.want("waits waits")
+		o.confirm("revoked")
+		o.want("ok waits")
 	})
 }
 

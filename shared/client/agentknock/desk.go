@@ -65,9 +65,10 @@ type DeskOptions struct {
 //     waits. If the Desk stops first, the call fails.
 //   - A refusal names no client, so a refused call waits for the answers to the other changes in flight, or for the
 //     next connection if one is lost. A refusal can reach the wrong call if an answer comes twice, or if one of those
-//     changes meets a retryable refusal. In the latter case a client can also be left in the wrong state.
+//     changes meets a retryable refusal. In the latter case a client can also be left in the wrong state, and
+//     a revocation is resent instead of refused, until a connection answers all of those changes.
 //   - Only the result of a client's last call is reliable. An earlier one can be refused because of a later revocation.
-//     If its answer is lost and the last call succeeds, it can return nil unconfirmed.
+//     If its answer is lost and the last call succeeds, it can return nil unconfirmed, unless it is a revocation.
 //   - A revoked client may miss the response before its revocation, or get the one after it. To rule that out, respond
 //     to a client only after its [Desk.SetClientState] has returned.
 type Desk struct {
@@ -254,7 +255,8 @@ func (a *Answer) until(ctx context.Context, what string, ok func() bool) error {
 }
 
 // SetClientState requests a state of a client and waits until the relay confirms it. It may wait up to 5 s
-// before it writes the change, as [Desk] describes. The end of ctx does not withdraw the change.
+// before it writes the change, as [Desk] describes. The end of ctx does not withdraw the change. A revocation
+// returns nil only if the relay has said that the client is revoked.
 func (d *Desk) SetClientState(ctx context.Context, clientID, state string) error {
 	f := Frame{Type: SetClientState, ClientID: clientID, State: state}
 	s := &change{operation: operation{frame: f}, held: true}

@@ -167,7 +167,6 @@ func TestDeskRetriesARefusedChangeLast(t *testing.T) {
 	})
 }
 
-// A change that was requested between two connections is sent once, so its refusal is final.
 func TestDeskReportsTheRefusalOfAChangeRequestedOffline(t *testing.T) {
 	withThreeResponses(t, func(t *testing.T, r *manualRelay, d *Desk) {
 		d.Drop()

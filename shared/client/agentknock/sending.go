@@ -27,7 +27,6 @@ type operation struct {
 	frame  Frame
 	turn   int64 // lower turns are sent first
 	sentOn *Conn // the connection on which it was sent last
-	sends  int   // on all connections
 }
 
 func byTurn(a, b *operation) int { return cmp.Compare(a.turn, b.turn) }
@@ -142,7 +141,6 @@ func (d *Desk) takeUnsent(c *Conn) []Frame {
 	var frames []Frame
 	for _, op := range unsent {
 		op.sentOn = c
-		op.sends++
 		frames = append(frames, op.frame)
 	}
 	return append(frames, resumes...)

@@ -49,6 +49,29 @@ func TestDeskWithOverlappingChanges(t *testing.T) {
 	}
 }
 
+// The connection drops before the answer to a revocation. The answer to the second attempt is the true one.
+func TestDeskResendsARevocation(t *testing.T) {
+	withPairedRelay(t, func(t *testing.T, env *pairedRelay) {
+		desk := env.deviceThrough(reorderingDialer(env.at, 0)).Start(t.Context(), knockpeer.DeskOptions{})
+		defer time.Sleep(time.Second) // for the frames that the network still holds
+		defer desk.Stop()
+		revoke := func(id string) error {
+			env.must(desk.CaughtUp(t.Context()))
+			result := make(chan error, 1)
+			go func() { result <- desk.SetClientState(t.Context(), id, "revoked") }()
+			env.Settle()
+			desk.Drop()
+			return <-result
+		}
+		if err := revoke(newID()); !isRefusal(err) {
+			t.Errorf("SetClientState of an unknown client = %v, want the relay's refusal", err)
+		}
+		if err := revoke(env.client.ID); err != nil {
+			t.Errorf("SetClientState of a paired client = %v, want nil", err)
+		}
+	})
+}
+
 // overlapScript makes random calls on a desk, whose frames are reordered in both directions.
 type overlapScript struct {
 	env     *pairedRelay
