@@ -139,3 +139,25 @@ func fill(b *testing.B, tbl *Table, n int) []table.Key {
 	}
 	return keys
 }
+
+// BenchmarkScrub measures the scrub that follows one write, in a file whose free pages are already zero. The time for
+// each MB must not grow with the size. The file has enough items that it is not compacted.
+func BenchmarkScrub(b *testing.B) {
+	for _, freeMB := range []int{50, 500} {
+		b.Run(fmt.Sprintf("free=%dMB", freeMB), func(b *testing.B) {
+			const batch = 25 << 20 / largeItem
+			tbl := temporary(b, Options{})
+			deleted := freeMB << 20 / largeItem
+			putLarge(b, tbl, 0, deleted+2*shrinkBatch/largeItem)
+			for first := 0; first < deleted; first += batch {
+				deleteTogether(b, tbl, first, batch)
+			}
+			noError(b, tbl.Scrub(ctx))
+			for b.Loop() {
+				mustWrite(b, tbl, put(0))
+				noError(b, tbl.Scrub(ctx))
+			}
+			b.ReportMetric(b.Elapsed().Seconds()*1000/float64(b.N*freeMB), "ms/MB")
+		})
+	}
+}

@@ -118,7 +118,7 @@ type Table struct {
 	closeErr error             // readable when done is closed
 	broken   bool              // all writes fail with ErrBroken; see doubt.go
 	stale    bool              // free pages may hold what was deleted, see scrub.go
-	scrubAt  int               // the page at which the next step of Scrub begins
+	toScrub  []int             // the listed pages that the scrub in progress has yet to visit
 
 	failed chan struct{} // closed by the writer when the table is broken
 

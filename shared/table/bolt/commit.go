@@ -142,6 +142,7 @@ func (t *Table) execute(batch []*request) error {
 		return t.compact()
 	}
 	if batch[0].scrub {
+		batch[0].joined = len(t.toScrub) > 0
 		var err error
 		batch[0].more, err = t.scrubStep()
 		return err

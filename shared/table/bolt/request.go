@@ -23,10 +23,11 @@ type request struct {
 	done  chan struct{} // capacity 1
 
 	// The answer.
-	err   error
-	old   []byte // encoded, a copy
-	swept int
-	more  bool // Scrub needs another step
+	err    error
+	old    []byte // encoded, a copy
+	swept  int
+	more   bool // Scrub needs another step
+	joined bool // the step has continued a scrub that was in progress
 }
 
 // write is one operation of a request.

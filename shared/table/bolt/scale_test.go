@@ -3,6 +3,7 @@ package bolt
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"go.etcd.io/bbolt"
@@ -48,23 +49,28 @@ func TestStartKeepsTheMapOfACommitSmall(t *testing.T) {
 func TestFreePagesAreFoundWithoutAWalk(t *testing.T) {
 	tbl := withPartitions(t, Options{})
 	defer closeTable(t, tbl)
-	err := tbl.db.Update(func(tx *bbolt.Tx) (err error) {
-		var free []bool
+	err := tbl.db.Update(func(tx *bbolt.Tx) error {
+		free, err := tbl.db.freePages(tx)
+		noError(t, err)
+		var listed []int
 		// bbolt allocates for each page that it is asked about.
-		if n := testing.AllocsPerRun(5, func() { free, err = tbl.freePages(tx) }); n > 300 {
-			t.Errorf("%v allocations for %d pages, want at most 300", n, len(free))
+		if n := testing.AllocsPerRun(5, func() { listed = free.sorted() }); n > 300 {
+			t.Errorf("%v allocations for %d pages, want at most 300", n, free.filePages)
 		}
-		listed := 0
-		for id, is := range free {
-			p, _ := tx.Page(id)
-			if is != (p == nil || p.Type == "free") {
-				t.Errorf("page %d is %+v, but freePages reports free: %v", id, p, is)
-			}
-			if is && p != nil {
-				listed++
+		var all, want []int
+		for id := range free.filePages {
+			all = append(all, id)
+			if p, _ := tx.Page(id); p == nil || p.Type == "free" {
+				want = append(want, id)
 			}
 		}
-		if listed == 0 {
+		if !slices.Equal(listed, want) {
+			t.Errorf("sorted = %v, want %v", listed, want)
+		}
+		if got := free.among(append(all, free.filePages)); !slices.Equal(got, want) {
+			t.Errorf("among all pages = %v, want %v", got, want)
+		}
+		if free.list.count() == 0 {
 			t.Error("no page is free: the test shows nothing")
 		}
 		return err

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"go.etcd.io/bbolt"
@@ -23,23 +24,33 @@ import (
 //
 // The pages that the empty commit frees are left alone. They hold the same data as the pages that
 // replace them.
+//
+// Listing the free pages takes time in proportion to their number, so a scrub does it once. Writes
+// run between its steps, and may take a listed page and free it again. The list therefore only says
+// where to look: each step checks its own pages before and after its empty commit. A page that it
+// skips has been written since, so it holds nothing that was deleted before the scrub.
 
 // scrubBytes is how much one step reads or overwrites. It keeps the wait of a concurrent write
-// short: at most 11 ms, while overwriting half of a 96 MB file took 54 ms.
+// short: about 11 ms, while overwriting half of a 96 MB file took 54 ms. The first step also makes the list.
 const scrubBytes = 8 << 20
+
+var errCommitRepeated = errors.New("the disk did not confirm a commit at once")
 
 // Scrub overwrites what was deleted before the call, and gives most of the space of an
 // almost empty file back. Other writes run in between. It costs nothing if nothing was
 // written since the last time.
 func (t *Table) Scrub(ctx context.Context) error {
-	for {
+	// If another call has begun a scrub, its list lacks what was deleted since. This call then finishes that scrub, and
+	// does the next one too.
+	for joined := true; ; {
 		r := t.newRequest()
 		r.scrub = true
 		answered, err := t.submit(ctx, r)
 		if !answered {
 			return err
 		}
-		more := r.more
+		joined = joined && r.joined
+		more := r.more || joined
 		t.release(r)
 		if err != nil || !more {
 			return err
@@ -59,65 +70,100 @@ func (t *Table) scrubAtEnd() {
 	}
 }
 
-// scrubStep does one step of Scrub. more is true if it has not reached the end of the file.
+// scrubStep does one step of Scrub. more is true if it has not reached the end of the list.
 func (t *Table) scrubStep() (more bool, _ error) {
-	if t.scrubAt == 0 {
-		if !t.stale {
-			return false, nil
-		}
-		t.stale = false // later writes are left for the next Scrub
+	if len(t.toScrub) == 0 && !t.stale {
+		return false, nil
 	}
-	size, used, err := t.overwriteFree()
-	if err != nil {
-		t.stale = true
-		t.scrubAt = 0
-		return false, fmt.Errorf("failed to overwrite free pages: %w", err)
-	}
-	if t.scrubAt > 0 {
+	err := t.overwriteNext()
+	if err == nil && len(t.toScrub) > 0 {
 		return true, nil
 	}
-	if size >= worthShrinking && used <= shrinkBatch && used*sparse <= size {
-		_ = t.compact() // on failure the file stays as it is
+	t.toScrub = nil
+	if err == nil {
+		t.compactIfAlmostEmpty()
+		return false, nil
 	}
-	return false, nil
+	t.stale = true // the next Scrub starts over
+	if errors.Is(err, errCopying) {
+		return false, nil
+	}
+	return false, fmt.Errorf("failed to overwrite free pages: %w", err)
 }
 
-// overwriteFree overwrites free pages from scrubAt on, and sets scrubAt to where it has
-// stopped, 0 at the end. It returns how large the file is and how much of it is in use.
-func (t *Table) overwriteFree() (size, used int64, _ error) {
-	if t.broken {
-		return 0, 0, ErrBroken
+func (t *Table) compactIfAlmostEmpty() {
+	info, err := t.db.file.Stat()
+	if err != nil || info.Size() < worthShrinking {
+		return
 	}
-	before, err := t.freeBeforeCommit()
-	if err != nil {
-		return 0, 0, err
+	if used := usedBytes(t.db.DB); used <= shrinkBatch && used*sparse <= info.Size() {
+		_ = t.compact() // on failure the file stays as it is
+	}
+}
+
+// overwriteNext takes one step's pages off the list, and overwrites those that are free before and after an empty commit.
+func (t *Table) overwriteNext() error {
+	if t.broken {
+		return ErrBroken
 	}
 	tx, err := t.db.Begin(true)
 	if err != nil {
-		return 0, 0, err
+		return err
 	}
-	t.awaitReaders()
-	if t.copies.Load() > 0 { // a backup may be reading pages that are now free, so try next time
-		t.stale = true
-		t.scrubAt = 0
-		return 0, 0, rollback(tx, nil)
+	commitID := tx.ID()
+	pages, err := t.takeFreePages(tx)
+	if err == nil {
+		err = tx.Bucket(bucketMeta).Put(keyFormat, []byte{format})
 	}
-	free, err := t.freePages(tx)
 	if err != nil {
-		return 0, 0, rollback(tx, err)
+		return rollback(tx, err)
 	}
-	page := int64(t.db.Info().PageSize)
-	for id := range free {
-		if !free[id] {
-			used += page
-		}
-		free[id] = free[id] && id < len(before) && before[id]
+	if err := t.finish(tx); err != nil {
+		return err
 	}
-	changed, err := t.overwrite(tx, free, page)
-	if err == nil && changed {
-		err = t.db.Sync()
+	tx, err = t.db.Begin(true)
+	if err != nil {
+		return err
 	}
-	return int64(len(free)) * page, used, rollback(tx, err)
+	// If the empty commit's last sync has failed, finish has confirmed it with another commit. A page that the first one
+	// took and the second one freed would pass both checks, although the older meta page reaches it.
+	if tx.ID() != commitID+1 {
+		return rollback(tx, errCommitRepeated)
+	}
+	return rollback(tx, t.overwriteStillFree(tx, pages))
+}
+
+// takeFreePages takes one step's pages off the list, and returns those that are free. The first step makes the list.
+func (t *Table) takeFreePages(tx *bbolt.Tx) ([]int, error) {
+	free, err := t.db.freePages(tx)
+	if err != nil {
+		return nil, err
+	}
+	if len(t.toScrub) == 0 {
+		t.toScrub = free.sorted()
+		t.stale = false // later writes are left for the next Scrub
+	}
+	n := min(len(t.toScrub), scrubBytes/t.db.Info().PageSize)
+	pages := free.among(t.toScrub[:n])
+	t.toScrub = t.toScrub[n:]
+	return pages, nil
+}
+
+// overwriteStillFree is the half of a step that follows its empty commit.
+func (t *Table) overwriteStillFree(tx *bbolt.Tx, pages []int) error {
+	t.awaitReaders()
+	if t.copies.Load() > 0 { // a backup may be reading pages that are now free
+		return errCopying
+	}
+	free, err := t.db.freePages(tx)
+	if err != nil {
+		return err
+	}
+	changed, err := t.overwrite(tx, free.among(pages))
+	if err != nil || !changed {
+		return err
+	}
+	return t.db.Sync()
 }
 
 // awaitReaders waits for the reads in progress to end.
@@ -126,67 +172,20 @@ func (t *Table) awaitReaders() {
 	defer t.reading.Unlock()
 }
 
-// freeBeforeCommit returns the free pages, and makes a commit that changes nothing.
-func (t *Table) freeBeforeCommit() ([]bool, error) {
-	tx, err := t.db.Begin(true)
-	if err != nil {
-		return nil, err
-	}
-	free, err := t.freePages(tx)
-	if err == nil {
-		err = tx.Bucket(bucketMeta).Put(keyFormat, []byte{format})
-	}
-	if err != nil {
-		return nil, rollback(tx, err)
-	}
-	return free, t.finish(tx)
-}
-
-// freePages says of each page of the file whether it is free in the state that tx sees.
-// What is beyond the last page of this state is free too: a process that was killed may
-// have written there.
-func (t *Table) freePages(tx *bbolt.Tx) ([]bool, error) {
-	info, err := t.db.file.Stat()
-	if err != nil {
-		return nil, err
-	}
-	ids, err := freeList(t.db.DB)
-	if err != nil {
-		return nil, err
-	}
-	page := int64(t.db.Info().PageSize)
-	free := make([]bool, info.Size()/page)
-	for id := int(tx.Size() / page); id < len(free); id++ {
-		free[id] = true
-	}
-	for _, id := range ids {
-		if id < len(free) {
-			free[id] = true
-		}
-	}
-	return free, nil
-}
-
-// overwrite zeroes the selected pages from scrubAt on, skipping those that are already zero.
-func (t *Table) overwrite(tx *bbolt.Tx, pages []bool, page int64) (changed bool, _ error) {
-	zero := make([]byte, page)
-	buf := make([]byte, page)
-	for left := scrubBytes / page; t.scrubAt < len(pages); t.scrubAt++ {
-		if !pages[t.scrubAt] {
-			continue
-		}
-		left--
-		if left < 0 {
-			return changed, nil
-		}
-		at := int64(t.scrubAt) * page
+// overwrite zeroes pages, skipping those that are already zero.
+func (t *Table) overwrite(tx *bbolt.Tx, pages []int) (changed bool, _ error) {
+	size := t.db.Info().PageSize
+	zero := make([]byte, size)
+	buf := make([]byte, size)
+	for _, id := range pages {
+		at := int64(id) * int64(size)
 		if _, err := t.db.file.ReadAt(buf, at); err != nil {
 			return changed, err
 		}
 		if bytes.Equal(buf, zero) {
 			continue
 		}
-		if p, err := tx.Page(t.scrubAt); err != nil || (p != nil && p.Type != "free") {
+		if p, err := tx.Page(id); err != nil || (p != nil && p.Type != "free") {
 			return changed, cmp.Or(err, errFreeList)
 		}
 		changed = true
@@ -194,6 +193,5 @@ func (t *Table) overwrite(tx *bbolt.Tx, pages []bool, page int64) (changed bool,
 			return changed, err
 		}
 	}
-	t.scrubAt = 0
 	return changed, nil
 }

@@ -40,9 +40,12 @@ func shrinkIfSparse(db *database, path string, names renamer) (*database, error)
 
 // usedBytes returns the total size of the pages in use.
 func usedBytes(db *bbolt.DB) (n int64) {
-	free, _ := freeList(db)                // without it the file counts as full
+	free := 0 // without the list, the file counts as full
+	if list, err := freeListOf(db); err == nil {
+		free = list.count()
+	}
 	_ = db.View(func(tx *bbolt.Tx) error { // the callback cannot fail
-		n = tx.Size() - int64(len(free))*int64(db.Info().PageSize)
+		n = tx.Size() - int64(free)*int64(db.Info().PageSize)
 		return nil
 	})
 	return n
