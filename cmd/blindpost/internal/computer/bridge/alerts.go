@@ -159,7 +159,7 @@ func (p parameters) readAlerts(body string) *refusal {
 		return errNoWebhook
 	case d.all.count == 0:
 		p["title"] = cmp.Or(p["title"], hook.title)
-		p["message"] = cmp.Or(hook.message, hook.title)
+		p["message"] = cmp.Or(plainWebhookText(hook.message), hook.title)
 		p["click"] = cmp.Or(p["click"], hook.ruleURL)
 		return nil
 	}
@@ -197,7 +197,8 @@ func (d *digest) title(hook webhook) string {
 func (a alert) text(groupStatus string) string {
 	var lines []string
 	for _, name := range []string{"summary", "description", "message"} {
-		if text := strings.TrimSpace(textOf(a.annotations, name)); text != "" && !slices.Contains(lines, text) {
+		text := plainWebhookText(strings.TrimSpace(textOf(a.annotations, name)))
+		if text != "" && !slices.Contains(lines, text) {
 			lines = append(lines, text)
 		}
 	}

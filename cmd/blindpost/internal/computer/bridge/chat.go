@@ -22,9 +22,6 @@ var (
 	}
 )
 
-// slackEscapes decodes the three characters that Slack requires its senders to escape.
-var slackEscapes = strings.NewReplacer("&amp;", "&", "&lt;", "<", "&gt;", ">")
-
 // maxChatDepth bounds the recursion. Deeper values are shown as JSON.
 const maxChatDepth = 12
 
@@ -47,11 +44,12 @@ func (o *object) takeChatText() string {
 			if !chat.hasText {
 				return false
 			}
-			text := strings.Join(chat.lines, "\n")
-			if isFromSlack := name != "embeds"; isFromSlack {
-				text = slackEscapes.Replace(text)
+			for _, line := range chat.lines {
+				if isFromSlack := name != "embeds"; isFromSlack {
+					line = plainSlackText(line)
+				}
+				lines = append(lines, line)
 			}
-			lines = append(lines, text)
 			return true
 		})
 	}

@@ -126,7 +126,7 @@ func (m *message) readWebhookBody(r *http.Request, text, inParameter string) {
 // members, and inParameter is the message from there.
 func (m *message) showObject(o *object, inParameter string, isGotify bool) {
 	inBody, found := o.takeText()
-	text := inBody
+	text := plainWebhookText(inBody)
 	if inParameter != "" {
 		text = inParameter
 		clear(o.taken)

@@ -3,6 +3,7 @@ package bridge
 import (
 	"encoding/json"
 	"net/http"
+	"net/url"
 	"regexp"
 	"strings"
 	"testing"
@@ -38,6 +39,9 @@ func TestJSONToATopic(t *testing.T) {
 		{"", `{"blocks":[{"type":"section","text":{"type":"mrkdwn","text":"a"},"fields":[{"text":"b"}]},{"type":"divider"}]}`, n{Body: "a\nb"}},
 		{"", `{"username":"u","embeds":[{"color":1,"url":"http://a/","fields":[{"name":"Pool","value":"tank"}]}]}`, n{Body: "url: http://a/\nPool: tank\n\nusername: u"}},
 		{"", `{"attachments":[{"text":"R&amp;D &gt; 9"}],"embeds":[{"title":"&amp;"}]}`, n{Body: "R&D > 9\n&amp;"}},
+		{"", `{"text":"R&amp;D <http://a/>","attachments":[{"text":"<http://b/|b>"}]}`, n{Body: "R&amp;D <http://a/>\nb (http://b/)"}},
+		{"", `{"heartbeat":null,"monitor":null,"msg":"<http://a/|shop> is down"}`, n{Body: "shop (http://a/) is down"}},
+		{"", `<http://a/|a> &amp;`, n{Body: "<http://a/|a> &amp;"}},
 		{"", `{"heartbeat": {"status": 0}, "monitor": {"name": "shop"}, "msg": "shop is down"}`, n{Body: "shop is down"}},
 		{"", `{"heartbeat":null,"monitor":null,"msg":"Testing"}`, n{Body: "Testing"}},
 		{"", `{"heartbeat":"late","monitor":{"name":"shop"},"msg":"down"}`, n{Body: "down\n\nheartbeat: late\nmonitor.name: shop"}},
@@ -61,6 +65,46 @@ func TestJSONToATopic(t *testing.T) {
 		if err != nil || answer.Text != tt.body || answer.Title == "Pool" {
 			t.Errorf("the answer to %s is %+v, want the body echoed as it was posted", tt.body, answer)
 		}
+	}
+}
+
+func TestSlackLinks(t *testing.T) {
+	for text, want := range map[string]string{
+		"Pipeline <https://ci.example/runs/812|number 812> has failed": "Pipeline number 812 (https://ci.example/runs/812) has failed",
+
+		"<https://ci.example|CI>, <HTTP://b/|a|b>.":   "CI (https://ci.example), a|b (HTTP://b/).",
+		"<http://a/?x=1&amp;y=2|R&amp;D &gt; 9>":      "R&D > 9 (http://a/?x=1&y=2)",
+		"<http://a/|&amp;lt;> &lt;http://b/|c&gt;":    "&lt; (http://a/) <http://b/|c>",
+		"*<http://a/|$1>* _<http://b/|b>_":            "*$1 (http://a/)* _b (http://b/) _",
+		"<http://a/|org>/<http://b/|repo>":            "org (http://a/) /repo (http://b/)",
+		"<http://a/|> <http://b/|http://b/>":          "<http://a/> <http://b/>",
+		"<http://a/?x=1&amp;y=2>":                     "<http://a/?x=1&y=2>",
+		"<http://a/|cut <http://b/|b>":                "<http://a/|cut b (http://b/)",
+		"<http://a/> http://b/?q=a|b <@U1|ann> <a|b>": "<http://a/> http://b/?q=a|b <@U1|ann> <a|b>",
+	} {
+		for _, body := range []string{
+			`{"text":"TEXT"}`,
+			`{"message":"TEXT"}`,
+			`{"blocks":[{"type":"section","text":{"type":"mrkdwn","text":"TEXT"}}]}`,
+			`{"blocks":[{"type":"section","fields":[{"type":"mrkdwn","text":"TEXT"}]}]}`,
+			`{"attachments":[{"fallback":"TEXT","text":"TEXT"}]}`,
+			`{"attachments":[{"fields":[{"title":"","value":"TEXT"}]}]}`,
+		} {
+			body = strings.ReplaceAll(body, "TEXT", text)
+			newBench(1).wantSent(t, "POST /nas\n\n"+body, inbox.Notification{Source: "nas", Body: want})
+			newBench(1).wantSent(t, "POST /nas"+asForm+"payload="+url.QueryEscape(body), inbox.Notification{Source: "nas", Body: want})
+		}
+	}
+}
+
+// The annotations of an alert are often written for a receiver in Slack too.
+func TestSlackLinksInAlerts(t *testing.T) {
+	for _, body := range []string{
+		`{"alerts":[{"annotations":{"summary":"See <http://a/|the runbook>"}}]}`,
+		`{"message":"See <http://a/|the runbook>"}`,
+	} {
+		want := inbox.Notification{Source: "nas", Title: "Disk", Body: "See the runbook (http://a/)"}
+		newBench(1).wantSent(t, "POST /nas?template=grafana&title=Disk\n\n"+body, want)
 	}
 }
 
