@@ -48,6 +48,26 @@ test("an asterisk ends an address only in Markdown", () => {
   assertLinks(`${SITE}/?q=a*b*`, [`${SITE}/?q=a*b*`], [`${SITE}/?q=a`]);
 });
 
+test("asterisks that close an emphasis are no part of an address", () => {
+  assertWhole(["", "/item/7", "/s?q=a", "/wiki/Go_(game)"], [
+    "**The price has changed at @**", "***See @***", "**See @.**", "**See @**: now", "(**see @**)", "*See @*", "*See @*.", "*See @.*",
+    "* *See @*", "*Note:* a *new price at @*", "*A **new** price at @*", "a\n*See @*\nb", "**价格 @**已变",
+  ]);
+  assert.deepEqual(plainLinks(`**See\n${SITE}/7**`), [`${SITE}/7`]);
+  assert.deepEqual(plainLinks(`*See ${SITE}/docs/*`), [`${SITE}/docs/`]);
+  assert.deepEqual(plainLinks(`*See ${SITE}/7* and ${SITE}/?q=a*`), [`${SITE}/7`, `${SITE}/?q=a*`]);
+});
+
+test("in plain text, an address keeps an asterisk that closes no emphasis, and a bar", () => {
+  const sentences = [
+    "@", "See @.", "* See @", "*Note:* see @", "**Note** @", "**See @ now**", "*See\n@", "2 * 3 or 2*3 at @", "*.log and src/*a at @",
+    "*/5 * * * * @", "count(*) at @", 'allow "*" at @',
+  ];
+  for (const address of ["/?q=error*", "/web/*/example.com/*", "/?q=a**b", "/?q=a|b"].map((path) => SITE + path)) {
+    for (const sentence of sentences) assert.deepEqual(plainLinks(sentence.replace("@", address)), [address], sentence);
+  }
+});
+
 test("an address that was cut stays text", () => {
   for (const end of ["/ru…", "/a.…", "/…/812", "/ru… [cut: 6 more characters]"]) assertLinks(SITE + end, []);
   for (const end of ["/ru … 12", "/ru\n[… the middle is left out …]\n12"]) assert.deepEqual(plainLinks(SITE + end), [], end);

@@ -11,7 +11,7 @@ const PARTICLE = String.raw`(?:[をにではがのとへ的]|から|查看|获�
 
 /** Places where the sentence resumes, unless MORE_ADDRESS matches there. */
 const PROSE = [
-  String.raw`(?<=[a-zA-Z\d)])(?=\p{L})${UNSPACED}`,
+  String.raw`(?<=[a-zA-Z\d)]|\*\*)(?=\p{L})${UNSPACED}`,
   "[、。，．｡､！？：；（）［］〈-】〔-〛“”«»]|(?<!_)—",
   // Punctuation or an emoji leads to another script, as in /812,затем. That does not hold for www.пример.рф or /Category:日本.
   String.raw`(?<=[\w/=-])(?:[,;!?~]|(?<![_=])[([]|(?<!//[\w-]{1,63})\.|(?<=[\d/]):|[^\p{ASCII}\p{L}\s]){1,9}${NON_LATIN}`,
@@ -47,6 +47,10 @@ const ELLIPSIS = /^…(?!…)/;
 const INNER_ELLIPSIS = /^…(?:\/|[.?&=#%-]?\w| \[cut)/;
 /** What a computer puts in the place of a text's middle; see readable.Cut. */
 const OMISSION = /^(?: |\n\[)… /;
+/** How far back an emphasis may have opened. */
+const LONGEST_EMPHASIS = 2000;
+/** The asterisks of a list, a product, a pattern such as *.log, and count(*) open no emphasis. */
+const OPENING = /(?<![\w/\\.=])\*+(?![\s*./,;)\]]|["'](?!\w))/y;
 
 /**
  * A browser would open another host than the one that a reader sees first in https://a@b, or in
@@ -99,6 +103,37 @@ function scan(text, start, isMarkdown) {
 
 /**
  * @param {string} text
+ * @param {number} index
+ * @returns {boolean} Whether an emphasis with one asterisk has opened earlier in the line, and is still open.
+ */
+function isEmphasized(text, index) {
+  const before = text.slice(Math.max(0, index - LONGEST_EMPHASIS), index);
+  const line = before.slice(before.lastIndexOf("\n") + 1);
+  let isOpen = false;
+  for (const { 0: run, index: at } of line.matchAll(/\*+/g)) {
+    if (run.length % 2 === 0) continue;
+    OPENING.lastIndex = at;
+    isOpen = isOpen ? /\s/.test(line[at - 1]) : OPENING.test(line);
+  }
+  return isOpen;
+}
+
+/**
+ * @param {string} text
+ * @param {number} earliest
+ * @param {number} latest
+ * @returns {number} Where an address ends without the punctuation, and the runs of asterisks, before `latest`.
+ */
+function trimmedEnd(text, earliest, latest) {
+  for (let end = latest; end > earliest; end--) {
+    const splitsRun = text.startsWith("**", end - 1);
+    if (!splitsRun && LAST.test(text.slice(end - 2, end))) return end;
+  }
+  return earliest;
+}
+
+/**
+ * @param {string} text
  * @param {number} start The index of "http".
  * @param {"plain" | "markdown"} format
  * @returns {{address: string, isLink: boolean}} The address, without the sentence's punctuation.
@@ -106,8 +141,8 @@ function scan(text, start, isMarkdown) {
 export function addressAt(text, start, format) {
   const isMarkdown = format === "markdown";
   const { limit, closed } = scan(text, start, isMarkdown);
-  let end = limit;
-  while (end > closed && !LAST.test(text.slice(end - 2, end))) end--;
+  let end = trimmedEnd(text, closed, limit);
+  if (text[end - 1] === "*" && isEmphasized(text, start)) end = trimmedEnd(text, closed, end - 1);
   const address = text.slice(start, end);
   const after = text.slice(limit, limit + 6);
   const isCut = isMarkdown ? INNER_ELLIPSIS.test(after) : ELLIPSIS.test(after) || OMISSION.test(after);
