@@ -73,6 +73,14 @@ func (qs *Quotas) SentToday(ctx context.Context, group string) (messages, bytes 
 	return t.all.messages, t.all.bytes, nil
 }
 
+// CountsTraffic reports whether the relay counts the daily traffic of a group with this quota. Counting costs writes, so
+// it needs a daily limit. On Lambda that limit may come from a stored rule which the operator's command has loaded, but
+// which the functions ignore because their settings have no rule.
+func (qs *Quotas) CountsTraffic(q core.Quota) bool {
+	rulesIgnored := qs.shared && qs.env.Limits().Quota == ""
+	return !rulesIgnored && (q.Messages != 0 || q.Bytes != 0)
+}
+
 // AllowMessage returns an *Error if a message exceeds a daily quota.
 func (qs *Quotas) AllowMessage(ctx context.Context, q core.Quota, size int) error {
 	if q.Messages == 0 && q.Bytes == 0 {

@@ -20,6 +20,8 @@ type Quotas struct {
 	ID    string `json:"id,omitempty"`
 	Label string `json:"label,omitempty"`
 	Use   []Use  `json:"use,omitempty"`
+	// NotCounted names the entries of Use that the relay does not count for this group, so that their Used says nothing.
+	NotCounted []string `json:"not_counted,omitempty"`
 }
 
 // Use is how much a group uses of one quota.
@@ -69,6 +71,9 @@ func (a *Admin) Quota(ctx context.Context, r Request) (q Quotas, err error) {
 		{settings.QuotaStored, used.Stored, limit.Stored},
 		{settings.QuotaMessages, used.Messages, limit.Messages},
 		{settings.QuotaBytes, used.Bytes, limit.Bytes},
+	}
+	if !a.relay().Quotas.CountsTraffic(limit) {
+		q.NotCounted = []string{settings.QuotaMessages, settings.QuotaBytes}
 	}
 	return q, err
 }

@@ -3,9 +3,12 @@ package admin
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
+	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/shared/relay/admin"
+	"blindpost/shared/settings"
 )
 
 // printQuotas prints the quota rules, or the usage and limits of one id if the command named one.
@@ -27,7 +30,39 @@ func printQuotas(call adminCall, q admin.Quotas) error {
 		if u.Limit == 0 {
 			limit = "none"
 		}
+		if slices.Contains(q.NotCounted, u.Name) {
+			used = "not counted"
+		}
 		rows = append(rows, []string{u.Name, used, limit})
 	}
-	return call.table(rows...)
+	if err := call.table(rows...); err != nil {
+		return err
+	}
+	if len(q.NotCounted) > 0 {
+		explainCounting(call, q)
+	}
+	return nil
+}
+
+// countingRule turns counting on, with a limit that ordinary use does not reach.
+const countingRule = settings.QuotaMessages + "=1000000"
+
+// explainCounting says how to have the daily traffic counted.
+func explainCounting(call adminCall, q admin.Quotas) {
+	const why = "Messages and bytes are counted only while a daily rule applies."
+	command := []string{"admin"}
+	switch {
+	case call.stack != "" && len(q.Settings) == 0: // the functions would ignore a rule from --set
+		call.say("%s To count them, deploy the stack with the setting quota=%s.", why, countingRule)
+		return
+	case call.stack != "":
+		command = append(command, "--aws", call.stack)
+	case call.config != "":
+		command = append(command, "--config", call.config)
+	}
+	if call.dataDir != "" {
+		command = append(command, "--data-dir", call.dataDir)
+	}
+	command = append(command, "quota", "--set", countingRule)
+	fmt.Fprintln(call.Stdout, terminal.Fit(call.Stdout, why+" To count them from now on:"+terminal.OnOwnLine(terminal.Command(command...))))
 }
