@@ -26,6 +26,9 @@ const throughGateway = "push gateway"
 type Credential struct {
 	settings.Key[string]
 	Read func(ctx context.Context) (string, error) // nil if the setting is not set
+	// Accept, if it is set, decides whether a changed secret replaces the one in use. candidate is a sender with the
+	// changed secret. After an error the previous secret stays in use, and a reload returns that error.
+	Accept func(ctx context.Context, candidate push.Sender) error
 }
 
 // Sources are the credentials of the senders.

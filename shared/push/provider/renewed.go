@@ -2,7 +2,6 @@ package provider
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"sync"
 	"time"
@@ -25,7 +24,7 @@ type reloadingSender struct {
 
 	mu     sync.Mutex
 	sender push.Sender
-	sum    [sha256.Size]byte // of the credentials that sender was made with
+	text   *string // the credentials that the last sender was made with; nil before the first
 	readAt time.Time
 }
 
@@ -42,8 +41,10 @@ func (r *reloadingSender) get(ctx context.Context) (push.Sender, error) {
 	if r.sender != nil {
 		return r.sender, nil
 	}
-	_, err := r.load(ctx)
-	return r.sender, err
+	if _, err := r.load(ctx); r.sender == nil {
+		return nil, err
+	}
+	return r.sender, nil // with the previous credentials, if the changed ones were not accepted
 }
 
 // reload reads the credentials now. If they are invalid, the current sender stays in use.
@@ -61,24 +62,47 @@ func (r *reloadingSender) load(ctx context.Context) (changed bool, _ error) {
 	if err != nil {
 		return false, err
 	}
-	text, err := textfile.Decode([]byte(raw)) // it may come from Secrets Manager
+	decoded, err := textfile.Decode([]byte(raw)) // it may come from Secrets Manager
 	if err != nil {
 		return false, err
 	}
-	sum := sha256.Sum256(text)
-	changed = sum != r.sum
+	text := string(decoded)
+	changed = r.text == nil || text != *r.text
 	if !changed && r.sender != nil {
 		return false, nil
 	}
-	s, err := r.make(string(text))
+	s, err := r.make(text)
 	if err != nil {
 		return false, err
 	}
+	if replaces := changed && r.text != nil; replaces && r.credential.Accept != nil {
+		if err := r.credential.Accept(ctx, s); err != nil {
+			closeIdle(s)
+			return false, errors.Join(err, r.restore())
+		}
+	}
+	r.use(s, text)
+	return changed, nil
+}
+
+// restore creates a sender from the previous credentials, if the last one was dropped. The caller holds r.mu.
+func (r *reloadingSender) restore() error {
+	if r.sender != nil {
+		return nil
+	}
+	s, err := r.make(*r.text)
+	if err == nil {
+		r.use(s, *r.text)
+	}
+	return err
+}
+
+// use replaces the sender with one that was made from text. The caller holds r.mu.
+func (r *reloadingSender) use(s push.Sender, text string) {
 	closeIdle(r.sender)
 	r.sender = s
-	r.sum = sum
+	r.text = &text
 	r.readAt = r.now()
-	return changed, nil
 }
 
 // drop makes the next use read the credentials again.

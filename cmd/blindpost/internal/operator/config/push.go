@@ -25,10 +25,14 @@ func credential(v settings.Values, n settings.Key[string]) provider.Credential {
 	return c
 }
 
-// PushProviders makes the senders that the settings ask for.
-func PushProviders(v settings.Values, log *slog.Logger) provider.Providers {
-	return provider.From(v, provider.Sources{
+func pushSources(v settings.Values) provider.Sources {
+	return provider.Sources{
 		APNs: credential(v, settings.PushAPNsKeyFile), FCM: credential(v, settings.PushFCMAccountFile),
 		Gateway: credential(v, settings.PushGatewayTokenFile),
-	}, provider.Options{Now: time.Now, Log: log})
+	}
+}
+
+// PushProviders makes the senders that the settings ask for. A relay uses [ReloadablePushProviders].
+func PushProviders(v settings.Values, log *slog.Logger) provider.Providers {
+	return provider.From(v, pushSources(v), provider.Options{Now: time.Now, Log: log})
 }

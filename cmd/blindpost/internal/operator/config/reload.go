@@ -98,10 +98,13 @@ func (r *Reloader) reloadFiles(ctx context.Context, done *admin.Reloaded) {
 		if r.files[s] == nil {
 			continue
 		}
-		if changed, err := r.files[s](ctx); err != nil {
+		switch changed, err := r.files[s](ctx); {
+		case errors.Is(err, errNeedsRestart):
+			done.NeedRestart = append(done.NeedRestart, s.Name)
+		case err != nil:
 			r.log.Error("file not reloaded; keeping its old content", "setting", s.Name, "error", err)
 			done.Failed = append(done.Failed, fmt.Sprintf("the old content of %s remains in effect: %v", s.Name, err))
-		} else if changed {
+		case changed:
 			done.Reread = append(done.Reread, s.Name)
 		}
 	}

@@ -104,7 +104,7 @@ func (c *checked) checkFiles(ctx context.Context, v settings.Values) error {
 	errs := []error{certs.Check(v), checkFolder(v)}
 	isFront := settings.Lambda.Of(v) != ""
 	if !isFront {
-		_, err := readFiles(ctx, v, new(standalone.Config), log)
+		_, err := readFiles(ctx, v, config.PushProviders(v, log), new(standalone.Config), log)
 		errs = append(errs, err)
 	} else if name := settings.CallbackSecretFile.Of(v); name != "" {
 		if _, err := secret.New(secret.Options{Read: secret.File(name), Long: true, Log: log}).Current(ctx); err != nil {

@@ -123,7 +123,7 @@ func TestAReloadReturnsItsWarnings(t *testing.T) {
 	} {
 		args := []string{"--config", writeFile(t, "settings", "admission: ask"), "--aelos-secret-file", writeFile(t, "secret", a), "--behind-proxy=127.0.0.1"}
 		v, log := must(config.Parse(args, io.Discard)), slog.New(admin.NewWarnings(slog.DiscardHandler))
-		files := must(readFiles(t.Context(), v, new(standalone.Config), log))
+		files := must(readFiles(t.Context(), v, config.PushProviders(v, log), new(standalone.Config), log))
 		reloader := files.reloader(v, args, must(openCertificates(t.Context(), v, log)), func(standalone.Limits) {}, log)
 		var operated admin.Admin
 		operated.Reload = func(ctx context.Context) (admin.Reloaded, error) { return reloader.Reload(ctx), nil }

@@ -20,17 +20,15 @@ import (
 // relayFiles are the files that the settings of a standalone relay name, apart from its
 // certificates.
 type relayFiles struct {
-	pushes provider.Providers
 	// rereads are for a reload, by the setting that names the file.
 	rereads map[*settings.Setting]func(context.Context) (bool, error)
 }
 
 // readFiles reads the files into cfg, and returns the mistakes in all of them. It writes
 // nothing and opens no connection.
-func readFiles(ctx context.Context, v settings.Values, cfg *standalone.Config, log *slog.Logger) (relayFiles, error) {
-	f := relayFiles{pushes: config.PushProviders(v, log)}
-	f.rereads = f.pushes.Reloads()
-	cfg.Pusher = f.pushes
+func readFiles(ctx context.Context, v settings.Values, pushes provider.Providers, cfg *standalone.Config, log *slog.Logger) (relayFiles, error) {
+	f := relayFiles{rereads: pushes.Reloads()}
+	cfg.Pusher = pushes
 	var secrets *secret.Rotating
 	var aelosErr, rootsErr error
 	cfg.Aelos, secrets, aelosErr = nodeAelos(v, log)
@@ -43,7 +41,7 @@ func readFiles(ctx context.Context, v settings.Values, cfg *standalone.Config, l
 		cfg.GatewayClients = clients.All
 	}
 	cfg.Attestation, rootsErr = agentknock.AttestationFrom(v)
-	return f, errors.Join(aelosErr, rootsErr, f.pushes.Read(ctx, v), clientsErr)
+	return f, errors.Join(aelosErr, rootsErr, pushes.Read(ctx, v), clientsErr)
 }
 
 // reloader returns a Reloader for the settings in args and for these files.

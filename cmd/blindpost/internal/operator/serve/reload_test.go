@@ -22,6 +22,7 @@ import (
 	"blindpost/shared/proof/rig"
 	"blindpost/shared/push"
 	"blindpost/shared/push/gateway"
+	"blindpost/shared/push/provider"
 	"blindpost/shared/standalone"
 	"blindpost/shared/table/mem"
 )
@@ -55,9 +56,9 @@ func newAPNsKey(t *testing.T) string {
 
 // running is what a reload acts on.
 type running struct {
-	cfg   standalone.Config
-	files relayFiles
-	tls   *tls.Config
+	cfg    standalone.Config
+	pushes provider.Providers
+	tls    *tls.Config
 }
 
 // version is one content of a file, and what the case's inForce function returns once that content has been applied.
@@ -77,7 +78,7 @@ func TestReloadOfEveryFile(t *testing.T) {
 		return fmt.Sprintf("%shome %s1 5\n%sboat %s2 5\n", home, token, boat, token)
 	}
 	// A sender's credentials cannot be seen from outside: package provider tests that.
-	sends := func(r running) string { return fmt.Sprint(r.files.pushes.Read(t.Context(), with(t))) }
+	sends := func(r running) string { return fmt.Sprint(r.pushes.Read(t.Context(), with(t))) }
 	own := func(setting string, more ...string) func(string) []string {
 		return func(file string) []string { return append([]string{"--" + setting, file}, more...) }
 	}
@@ -146,8 +147,10 @@ func TestReloadOfEveryFile(t *testing.T) {
 			log := textLog(&logged)
 			certificates := must(openCertificates(t.Context(), v, log))
 			r := running{cfg: standalone.Config{Limits: standalone.LimitsFrom(v)}, tls: certificates.TLS}
-			r.files = must(readFiles(t.Context(), v, &r.cfg, log))
-			reloader := r.files.reloader(v, args, certificates, func(l standalone.Limits) { r.cfg.Limits = l }, log)
+			// Package config tests which changes of a push credential a running relay takes.
+			r.pushes = config.PushProviders(v, log)
+			files := must(readFiles(t.Context(), v, r.pushes, &r.cfg, log))
+			reloader := files.reloader(v, args, certificates, func(l standalone.Limits) { r.cfg.Limits = l }, log)
 
 			shows := c.versions[0].shows
 			reload := func(edit string, changed, failed bool) {

@@ -25,6 +25,7 @@ import (
 	"blindpost/shared/gateway/server"
 	"blindpost/shared/metrics"
 	"blindpost/shared/push"
+	"blindpost/shared/push/provider"
 	"blindpost/shared/push/webpush"
 	"blindpost/shared/relay"
 	"blindpost/shared/relay/admin"
@@ -94,11 +95,11 @@ func serve(ctx context.Context, v settings.Values, args []string, greeting io.Wr
 		return errors.Join(err, listener.Close())
 	}
 	cfg := nodeConfig(v, certificates.TLS, m, log)
-	files, err := readFiles(ctx, v, &cfg, log)
+	pushes := config.ReloadablePushProviders(v, config.Reparse(args), provider.Options{Now: time.Now, Log: log})
+	files, err := readFiles(ctx, v, pushes, &cfg, log)
 	if err != nil {
 		return errors.Join(err, listener.Close())
 	}
-	pushes := files.pushes
 	cfg.WebPush = webpush.OptionsFrom(v)
 	at := addresses{main: listener.Addr(), trial: listenForTrial(v, log)}
 	defer at.closeTrial()
