@@ -32,6 +32,12 @@ type Trace struct {
 // Trail returns the delivery log of a group, or of the messages to one peer. The peer may be gone.
 // The group may be gone too, if the request has its whole id.
 func (a *Admin) Trail(ctx context.Context, r Request) (Trail, error) {
+	return a.TrailFrom(ctx, r, a.keptTrail)
+}
+
+// TrailFrom is [Admin.Trail] for a delivery log that is kept outside this process, as on AWS. It calls read with the
+// group's whole id. read returns the group's entries, the oldest first, and the time after which none is missing.
+func (a *Admin) TrailFrom(ctx context.Context, r Request, read func(ctx context.Context, id string) ([]Trace, time.Time, error)) (Trail, error) {
 	m, err := a.resolve(ctx, r.ID)
 	group := m.id
 	if id := settings.NormalizeID(r.ID); errors.Is(err, ErrNobody) && settings.IsID(id) {
@@ -41,14 +47,24 @@ func (a *Admin) Trail(ctx context.Context, r Request) (Trail, error) {
 	if err != nil {
 		return Trail{}, err
 	}
-	all, since, err := a.relay().Trail.Entries(group)
+	all, since, err := read(ctx, group)
 	out := Trail{ID: group, Since: since.UTC(), Entries: []Trace{}}
 	for _, t := range all {
 		if t.To == "" || hasPrefixFold(t.To, core.Short(r.Peer)) {
-			out.Entries = append(out.Entries, Trace{
-				At: t.At.UTC(), What: t.What, From: t.From, To: t.To, Message: t.Message(), Why: t.Why, Bytes: t.Bytes, Count: t.Count,
-			})
+			out.Entries = append(out.Entries, t)
 		}
 	}
 	return out, err
+}
+
+// keptTrail returns the entries that this process has in memory.
+func (a *Admin) keptTrail(_ context.Context, group string) ([]Trace, time.Time, error) {
+	entries, since, err := a.relay().Trail.Entries(group)
+	var all []Trace
+	for _, t := range entries {
+		all = append(all, Trace{
+			At: t.At.UTC(), What: t.What, From: t.From, To: t.To, Message: t.Message(), Why: t.Why, Bytes: t.Bytes, Count: t.Count,
+		})
+	}
+	return all, since, err
 }

@@ -17,3 +17,5 @@ func openStack(context.Context, string, io.Writer) (*admin.Admin, error) { retur
 func openTable(context.Context, string, func() time.Time) (move.Store, error) {
 	return nil, cli.ErrNoAWS
 }
+
+func stackTrail(context.Context, adminCall) error { return cli.ErrNoAWS }

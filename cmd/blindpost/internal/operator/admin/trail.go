@@ -2,12 +2,20 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"strings"
 	"time"
 
 	"blindpost/shared/relay/admin"
 )
+
+func adminTrail(ctx context.Context, call adminCall) error {
+	if call.stack != "" {
+		return stackTrail(ctx, call)
+	}
+	return simpleCommand(printTrail)(ctx, call)
+}
 
 // printTrail prints the delivery log (the "trail"), which records what happened to each stored message.
 func printTrail(call adminCall, t admin.Trail) error {

@@ -1,0 +1,74 @@
+//go:build !noaws
+
+package admin
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"blindpost/cmd/blindpost/internal/cli/terminal"
+	"blindpost/internal/awsstack/deliverylog"
+	"blindpost/shared/client/stack"
+	"blindpost/shared/relay"
+	"blindpost/shared/relay/admin"
+)
+
+// stackTrail is `admin --aws STACK trail`, which searches the logs of the stack's functions.
+func stackTrail(ctx context.Context, call adminCall) error {
+	cfg, err := stack.Config(ctx, "")
+	if err != nil {
+		return err
+	}
+	log, err := deliverylog.Open(ctx, cfg, call.stack)
+	if err != nil {
+		return err
+	}
+	line := searchLine{io.Discard}
+	if _, _, interactive := terminal.Size(call.Stderr); interactive {
+		line = searchLine{call.Stderr}
+	}
+	var found deliverylog.Result
+	trail, err := call.direct.Admin.TrailFrom(ctx, call.request, func(ctx context.Context, id string) (_ []admin.Trace, _ time.Time, err error) {
+		defer line.erase()
+		found, err = log.Search(ctx, id, time.Now(), line.show)
+		return found.Entries, found.Since, err
+	})
+	if err != nil {
+		return err
+	}
+	return reportSearch(call, trail, found.TimedOut, log.Updated)
+}
+
+// reportSearch prints a stack's delivery log, and notes what it may lack. updated is the time of the stack's last update.
+func reportSearch(call adminCall, trail admin.Trail, timedOut bool, updated time.Time) error {
+	since := trail.Since.Format(time.DateTime)
+	if timedOut && len(trail.Entries) == 0 && !call.json {
+		call.say("%s has no entry since %s UTC. The time before that was not searched.", trail.ID, since)
+	} else if err := report(call, trail, printTrail); err != nil {
+		return err
+	}
+	if timedOut {
+		call.note("The search stopped after two minutes, at %s UTC. CloudWatch Logs Insights can search the time before that.", since)
+	}
+	if updated.After(trail.Since) {
+		call.note("The stack was updated at %s UTC. If log-level or trail had turned the log off until then, earlier entries are missing.",
+			updated.UTC().Format(time.DateTime))
+	}
+	call.note("The last ten minutes may be missing, because logs can arrive late.")
+	call.note("All ids that begin with %s share this log. What `admin --aws` drops, as with purge, leaves no entry.", relay.ShortGroup(trail.ID))
+	return nil
+}
+
+// searchLine is the line of a terminal that shows the progress of a search.
+type searchLine struct{ w io.Writer }
+
+const searchLineWidth = 50
+
+func (l searchLine) show(done, total time.Duration) {
+	text := fmt.Sprintf("Searching the logs: %.1f of %.1f hours", done.Hours(), max(total, 0).Hours())
+	fmt.Fprintf(l.w, "\r%-*s", searchLineWidth, text)
+}
+
+func (l searchLine) erase() { fmt.Fprintf(l.w, "\r%*s\r", searchLineWidth, "") }
