@@ -61,7 +61,7 @@ func TestDeployment(t *testing.T) {
 		{"refusals", "us-east-2", refusals},
 		{"recovery", "ca-central-1", recovery},
 		{"degraded", "ap-south-1", degraded},
-		{"trail", "eu-west-3", deliveryLog},
+		{"trail", "ap-northeast-2", deliveryLog},
 		{"region", "mx-central-1", withoutHTTPAPIs},
 	} {
 		t.Run(scenario.name, func(t *testing.T) {

@@ -26,14 +26,15 @@ func deliveryLog(t *testing.T, e *emulator) {
 	id := c.id()
 
 	p.pushes.Answer(http.StatusServiceUnavailable)
-	c.start("notify", "The backup has finished").Wait() // its status depends on whether it hears of the failed push
+	c.start("notify", "The backup has finished").Wait()
+	p.pushes.Await(phoneName)
 	var trail *harness.Process
 	harness.Eventually(t, "the failed push in the delivery log", func() bool {
 		trail = c.run(0, "admin", "--aws", stack, "trail", id[:14])
-		return strings.Contains(trail.Output.String(), "pushed: unavailable")
+		return strings.Contains(trail.Output.String(), "pushed: failed")
 	})
 	trail.Shows(id+" since", "TIME FROM TO MESSAGE SIZE WHAT", "accepted", "The last ten minutes may be missing")
-	c.run(0, "admin", "--aws", stack, "trail", id, "--json").Shows(`"what": "accepted"`, `"why": "unavailable"`)
+	c.run(0, "admin", "--aws", stack, "trail", id, "--json").Shows(`"what": "accepted"`, `"why": "failed"`)
 	c.run(0, "admin", "--aws", stack, "trail", id, "zz").Shows("Nothing has happened") // no peer's id begins so
 	c.run(0, "admin", "--aws", stack, "quota", id).Shows("messages-per-day not counted", "deploy the stack with the setting quota=")
 
