@@ -27,6 +27,7 @@
 // A started `blindpost agent --json`:
 //
 //	call NAME METHOD [PARAMS]           make a call, and wait for its response, which becomes stdout
+//	repeat NAME METHOD WANT             make a call without parameters until its response includes WANT
 //	request NAME METHOD [PARAMS]        make a call without waiting
 //	response NAME                       wait for the response to the oldest request; it becomes stdout
 //	event NAME WANT                     fetch events until one includes WANT, and skip no message; it becomes stdout

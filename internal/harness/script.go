@@ -113,6 +113,7 @@ var scriptCommands = map[string]struct {
 	"push":     {1, (*world).push},
 	"phone":    {2, (*world).phone},
 	"call":     {2, (*world).call},
+	"repeat":   {3, (*world).repeat},
 	"request":  {2, (*world).request},
 	"response": {1, (*world).nextResponse},
 	"event":    {2, (*world).event},

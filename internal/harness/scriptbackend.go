@@ -16,6 +16,10 @@ func (w *world) call(args []string) {
 	w.print(w.backend(args[0]).Call(args[1], strings.Join(args[2:], " ")) + "\n")
 }
 
+func (w *world) repeat(args []string) {
+	Eventually(w, "a response that includes "+args[2], func() bool { return Includes(w.backend(args[0]).Call(args[1], ""), args[2]) })
+}
+
 func (w *world) request(args []string) {
 	w.backend(args[0]).Request(args[1], strings.Join(args[2:], " "))
 }

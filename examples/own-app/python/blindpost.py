@@ -7,11 +7,15 @@ from __future__ import annotations
 
 import itertools
 import json
+import os
 import subprocess
 import threading
 from concurrent.futures import Future
 from contextlib import suppress
-from typing import Any
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    from typing import Self
 
 
 class BlindpostError(Exception):
@@ -24,7 +28,7 @@ class BlindpostError(Exception):
 
 
 class Blindpost:
-    """The child process. Any thread may make calls."""
+    """The child process. Any thread may make calls, but a forked process may not."""
 
     def __init__(self, *flags: str, program: str = "blindpost") -> None:
         """Starts the child with flags such as "--relay", URL, "--state", FILE."""
@@ -37,28 +41,37 @@ class Blindpost:
         self._waiting: dict[int, Future[Any]] = {}
         self._has_ended = False
         self._lock = threading.Lock()
+        self._pid = os.getpid()
+        if hasattr(os, "register_at_fork"):
+            os.register_at_fork(after_in_child=self._release_pipe)
         threading.Thread(target=self._read, daemon=True).start()
 
     def call(self, method: str, **params: Any) -> Any:
         """Returns the result of a call, or raises BlindpostError."""
+        if os.getpid() != self._pid:  # the parent would get the response
+            raise RuntimeError("a forked process must leave the calls to the process that has started Blindpost")
         return self._begin(method, params).result()
 
     def close(self) -> None:
         """Ends the child. Sends that still wait get five seconds."""
+        if os.getpid() != self._pid:
+            return
         self._begin("next", {"timeout": 0})  # this ends a waiting next, which would take those seconds too
         with self._lock, suppress(OSError):
             self._requests.close()
-        try:
-            self._child.wait(timeout=10)
-        except subprocess.TimeoutExpired:  # a forked worker has inherited the pipe
-            self._child.terminate()
-            self._child.wait()
+        self._child.wait()
 
-    def __enter__(self) -> Blindpost:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+    def _release_pipe(self) -> None:
+        """Runs in a forked process, whose copy of the pipe would keep the child alive."""
+        if not self._requests.closed:
+            with open(os.devnull, "wb") as null:
+                os.dup2(null.fileno(), self._requests.fileno(), inheritable=False)
 
     def _begin(self, method: str, params: dict[str, Any]) -> Future[Any]:
         response: Future[Any] = Future()

@@ -136,6 +136,64 @@ for (const { language, command, overlapping } of BACKENDS) {
   });
 }
 
+test("Python: a forked worker neither takes the parent's responses nor keeps the child alive", async (t) => {
+  forgetState();
+  const program = startProgram("env", t, ...environment, "python3", "-c", `
+import os, sys
+sys.path.insert(0, "examples/own-app/python")
+from blindpost import Blindpost
+relay = Blindpost("--relay", "ws://127.0.0.1:1", "--state", "blindpost-data/state.json")
+reported, report = os.pipe()
+if os.fork() == 0:
+    try:
+        relay.call("status")
+    except RuntimeError:
+        print("refused")
+    relay.close()
+    os.write(report, b"x")
+    sys.stdin.read()
+    os._exit(0)
+os.read(reported, 1)
+print(relay.call("status")["phones"])
+relay.close()
+print("closed")`);
+  await program.says(/refused\n\[\]\nclosed\n/);
+  program.input("");
+});
+
+test("live messages arrive through API Gateway although the child ends right after them", async (t) => {
+  forgetState();
+  const stack = await startLocalStack(t, "127.0.0.1:1");
+  const { Blindpost } = await import(`${work}/examples/own-app/node/blindpost.mjs`);
+  const startChild = () => {
+    const child = new Blindpost(["--relay", stack.url, "--state", "blindpost-data/state.json"], `${root}bin/blindpost`);
+    t.after(() => child.close());
+    return child;
+  };
+  const fetchEvent = (child, type) => until(() => child.call("next"), (event) => event.type === type);
+  const received = [];
+  const client = new api.Client({ store: memoryStore(), WebSocket: TrustingSocket, onMessage: ({ n }) => received.push(n) });
+  t.after(() => client.close());
+  const first = startChild();
+  const digits = await client.pair((await first.call("pair")).code);
+  const { phone } = await fetchEvent(first, "pairing");
+  await first.call("approve", { phone, digits });
+  // A message without an ack would delay the end of each child, and so hide a loss.
+  const hello = await fetchEvent(first, "message");
+  await first.call("ack", { id: hello.id });
+  await first.close();
+
+  const sent = [];
+  for (let round = 0; round < 5; round++) {
+    const child = startChild();
+    await fetchEvent(child, "connected");
+    for (let i = 0; i < 10; i++) await child.call("send", { phone, kind: "token", body: { n: sent.push(sent.length) - 1 }, live: true });
+    await child.close();
+    await until(() => received.length, (count) => count === sent.length);
+  }
+  assert.deepEqual(received, sent);
+});
+
 test("a private relay ends the first start with the guide's text", async (t) => {
   forgetState();
   const relay = await startRelay(t, "--admission", "list");

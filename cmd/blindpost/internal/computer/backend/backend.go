@@ -83,7 +83,19 @@ func run(ctx context.Context, e cli.Env, o Options) error {
 	if err != nil {
 		return err
 	}
+	if err := checkWritable(store); err != nil {
+		return err
+	}
 	return s.serve(ctx, e.Stdin)
+}
+
+// checkWritable ends a start with a read-only state. That child would connect, and then fail at each message.
+func checkWritable(store skald.Store) error {
+	state, err := store.Load()
+	if err != nil {
+		return err
+	}
+	return store.Save(state)
 }
 
 // openState waits for another process to release the state.

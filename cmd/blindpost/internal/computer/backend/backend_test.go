@@ -230,6 +230,32 @@ func TestDecisionsKeepTheirOrder(t *testing.T) {
 	})
 }
 
+// The library's handler is blocked meanwhile, so no event tells of the outage.
+func TestACallNamesAnOutageWhileAMessageIsHeld(t *testing.T) {
+	bubble.In(t, func(t *testing.T, w *bubble.World) {
+		b := start(w, newState(t))
+		p := pair(w, b)
+		must(p.Submit(t.Context(), must(p.NewPayload("job", nil))))
+		b.Event(`{"kind":"job"}`)
+		w.Shutdown(0)
+		wantReason(t, b.Call("pair", ""), "not_connected")
+		b.Shows("connection refused")
+		b.Ack()
+	})
+}
+
+func TestAStateThatCannotBeSavedEndsTheStart(t *testing.T) {
+	bubble.In(t, func(t *testing.T, w *bubble.World) {
+		state := newState(t)
+		start(w, state).Input("").Ends(0)
+		// This stops root too: a save must first remove what has the name of its temporary file.
+		if err := os.MkdirAll(filepath.Join(state+".new", "full"), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		start(w, state).Input("").Ends(1, "failed to save state")
+	})
+}
+
 func TestASecondChildGivesUpOnTheState(t *testing.T) {
 	bubble.In(t, func(t *testing.T, w *bubble.World) {
 		state := newState(t)

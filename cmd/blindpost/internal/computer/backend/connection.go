@@ -2,6 +2,7 @@ package backend
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"blindpost/shared/client/skald"
@@ -14,11 +15,20 @@ func (s *server) connectionError() error {
 	return s.agent.WaitConnected(now)
 }
 
+type joinedError interface {
+	error
+	Unwrap() []error
+}
+
 // notConnected is the failure of a call that needs a connection.
 func (s *server) notConnected() *failure {
 	f := newFailure(reasonOf(skald.ErrNotConnected), "there is no connection to the relay")
-	if cause := s.outage.Load(); cause != nil {
-		f.Message += ": " + *cause
+	// The error as a whole would be explained by its first part, which says nothing new.
+	if joined, ok := errors.AsType[joinedError](s.connectionError()); ok {
+		parts := joined.Unwrap()
+		if last := parts[len(parts)-1]; !errors.Is(last, context.Canceled) {
+			f.Message += ": " + s.explain(last)
+		}
 	}
 	return f
 }
@@ -45,10 +55,10 @@ func (s *server) onDisconnected(e skald.Disconnected) {
 		return // the child ends, and prints the cause
 	}
 	text := s.explain(e.Err)
-	previous := s.outage.Swap(&text)
-	if previous == nil || *previous != text {
+	if text != s.outage {
 		s.events.add(disconnectedEvent{Type: "disconnected", Text: text})
 	}
+	s.outage = text
 }
 
 // online asks the relay which phones are connected.

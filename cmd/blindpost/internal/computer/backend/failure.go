@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 
 	"blindpost/cmd/blindpost/internal/cli/dial"
 	"blindpost/shared/client/skald"
@@ -79,6 +80,9 @@ func reasonOf(err error) string {
 
 // explain is the text for a person.
 func (s *server) explain(err error) string {
+	if errors.Is(err, io.EOF) {
+		return "the connection was closed without a reason"
+	}
 	refusal, isRefusal := errors.AsType[*skald.RelayError](err)
 	if !isRefusal || !dial.IsNotAdmitted(refusal.Code, refusal.Message) {
 		return dial.Explain(err)

@@ -76,7 +76,7 @@ func (s *server) onEvent(ctx context.Context, e skald.Event) {
 		phone := phoneStatus{Phone: e.Peer.Key, Approved: e.Peer.Status == skald.StatusAuthorized, Digits: e.Fingerprint.String()}
 		s.events.add(pairingEvent{Type: "pairing", phoneStatus: phone})
 	case skald.Connected:
-		s.outage.Store(nil)
+		s.outage = ""
 		s.events.add(connectedEvent{Type: "connected", Online: s.online(ctx)})
 	case skald.Disconnected:
 		s.onDisconnected(e)

@@ -64,6 +64,7 @@ func (s *server) enqueue(phone skald.PublicKey, payload skald.Payload, live bool
 	if !s.unsent.tryAdd(size) {
 		return nil, errBusy
 	}
+	s.sentLive = s.sentLive || live
 	if s.sends[phone] == nil {
 		s.sends[phone] = new(sequence)
 	}
@@ -92,6 +93,14 @@ func (s *server) verdict(ctx context.Context, receipt *skald.Receipt) error {
 	// The agent has given up for good, but its Run does not return while the program holds a message.
 	s.stop(s.connectionError())
 	return context.Cause(s.calls)
+}
+
+// awaitLiveSends waits for the answer to a request, which the relay handles after the messages before it. API Gateway
+// would otherwise let the disconnect overtake the last live messages, and the relay would drop them.
+func (s *server) awaitLiveSends(ctx context.Context) {
+	if s.sentLive {
+		_, _ = s.agent.Presence(ctx) // a live send has no verdict that could report a failure
+	}
 }
 
 // backlog counts the sends that have no result yet.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync/atomic"
 	"time"
 
 	"blindpost/shared/client/skald"
@@ -30,11 +29,12 @@ type server struct {
 	waiting   int
 	decisions sequence
 	sends     map[skald.PublicKey]*sequence
+	sentLive  bool
 
 	unsent backlog
 
-	// outage is the text of the last disconnected event. It is nil before the first one, and after a connected event.
-	outage atomic.Pointer[string]
+	// outage is the text of the last disconnected event since a connected one. Only the library's handler uses it.
+	outage string
 }
 
 // A method checks a request's parameters, and does what must happen in the order of the requests. It does not wait. Its
@@ -92,10 +92,13 @@ func (s *server) serve(ctx context.Context, input io.Reader) error {
 	for ; s.waiting > 0; s.waiting-- {
 		<-s.finished
 	}
+	closing, cancel := context.WithTimeout(context.Background(), closeGrace)
+	defer cancel()
+	s.awaitLiveSends(closing)
 	disconnect()
 	select {
 	case <-disconnected:
-	case <-time.After(closeGrace):
+	case <-closing.Done():
 	}
 	unwritten := s.output.close(writeGrace)
 	if err := context.Cause(s.calls); !errors.Is(err, errStopped) {
@@ -171,6 +174,12 @@ func (s *server) handle(line []byte) {
 }
 
 func (s *server) begin(r request) (any, error) {
+	// A copy of the state takes over while the program holds a message. Run cannot return before the ack, and would then
+	// hand out the whole backlog, which the copy gets too.
+	if err := s.connectionError(); errors.Is(err, skald.ErrReplaced) {
+		s.stop(err)
+		return nil, context.Cause(s.calls)
+	}
 	m := methods[r.method]
 	if m == nil {
 		return nil, invalid(codeMethod, fmt.Sprintf("unknown method %.40q", r.method))
