@@ -20,6 +20,7 @@ type change struct {
 	overlapped bool // it was written while an earlier change of its client was unanswered
 	superseded bool // a later change of its client has been requested
 	obsolete   bool // a later change has been confirmed, and resending this one would undo that
+	guesses    int  // how often this revocation was spared a refusal that may have been its own
 
 	// answered says that err is the first answer, and that only the repetition is outstanding.
 	answered bool
@@ -136,13 +137,18 @@ func (d *Desk) onAnswer(f Frame) {
 	}
 }
 
+// maxGuesses bounds how often a revocation is resent although it may have been refused. The revocations of unknown clients
+// could otherwise use up the rate limit of each new connection, and no later change would ever be applied.
+const maxGuesses = 3
+
 // assignRefusals gives the collected refusals to the oldest changes in flight. That is a guess while there are more changes
 // than refusals. If API Gateway swaps a revocation and a forbidden change, and the revocation then meets the rate limit,
 // the guess would end it unapplied. So a revocation gets no such refusal, and the next connection resends it.
 func (d *Desk) assignRefusals() {
 	isGuess := len(d.inFlight.refusals) < len(d.inFlight.changes)
 	for i, s := range d.inFlight.presumedRefused() {
-		if isGuess && s.revokes() {
+		if isGuess && s.revokes() && s.guesses < maxGuesses {
+			s.guesses++
 			continue
 		}
 		d.settle(s, &RelayError{d.inFlight.refusals[i]})

@@ -66,7 +66,7 @@ type DeskOptions struct {
 //   - A refusal names no client, so a refused call waits for the answers to the other changes in flight, or for the
 //     next connection if one is lost. A refusal can reach the wrong call if an answer comes twice, or if one of those
 //     changes meets a retryable refusal. In the latter case a client can also be left in the wrong state, and
-//     a revocation is resent instead of refused, until a connection answers all of those changes.
+//     a revocation is resent up to three times before it gets such a refusal.
 //   - Only the result of a client's last call is reliable. An earlier one can be refused because of a later revocation.
 //     If its answer is lost and the last call succeeds, it can return nil unconfirmed, unless it is a revocation.
 //   - A revoked client may miss the response before its revocation, or get the one after it. To rule that out, respond

@@ -16,6 +16,7 @@ import (
 	"github.com/gobwas/ws"
 
 	knockpeer "blindpost/shared/client/agentknock"
+	"blindpost/shared/dialect/agentknock"
 	"blindpost/shared/proof/wire"
 	"blindpost/shared/relay/admin"
 )
@@ -70,6 +71,32 @@ func TestDeskResendsARevocation(t *testing.T) {
 			t.Errorf("SetClientState of a paired client = %v, want nil", err)
 		}
 	})
+}
+
+// Each connection meets the rate limit behind the same refused revocations. If they were resent for ever, the later
+// revocation would never reach the relay.
+func TestRefusedRevocationsDoNotBlockADesk(t *testing.T) {
+	const framesPerMinute = 6
+	withPairedRelay(t, func(t *testing.T, env *pairedRelay) {
+		online := make(chan struct{})
+		dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+			<-online
+			return env.at.DialContext(ctx, network, address)
+		}
+		desk := env.deviceThrough(dial).Start(t.Context(), knockpeer.DeskOptions{})
+		defer desk.Stop()
+		for range framesPerMinute + 1 {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			_ = desk.SetClientState(ctx, newID(), "revoked") // the end of ctx does not withdraw it
+			cancel()
+		}
+		close(online)
+		ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
+		defer cancel()
+		if err := desk.SetClientState(ctx, env.client.ID, "revoked"); err != nil {
+			t.Errorf("SetClientState behind refused revocations = %v, want nil", err)
+		}
+	}, withLimits(func(l *agentknock.Limits) { l.FramesPerMinute = framesPerMinute }))
 }
 
 // overlapScript makes random calls on a desk, whose frames are reordered in both directions.
