@@ -25,10 +25,11 @@ var (
 
 // plainWebhookText is plainSlackText for a text that need not be meant for Slack. Without Slack's links it stays as it is.
 func plainWebhookText(text string) string {
-	if !slackLink().MatchString(text) && !escapedLink().MatchString(text) {
+	converted := slackLink().ReplaceAllStringFunc(text, plainSlackLink)
+	if converted == text && !escapedLink().MatchString(text) {
 		return text
 	}
-	return plainSlackText(text)
+	return slackEscapes.Replace(converted)
 }
 
 // plainSlackText writes links as "label (address)". It decodes afterwards, so that an escaped bracket ends no link.
@@ -41,8 +42,23 @@ func plainSlackLink(markup string) string {
 	address := parts[1]
 	label := strings.TrimSpace(parts[2])
 	next := parts[3]
+	if isRestOfQuery(address, parts[2]) {
+		return markup
+	}
 	if label == "" || label == address {
 		return "<" + address + ">" + next
 	}
 	return strings.TrimSpace(label + " (" + address + ") " + next)
+}
+
+// isRestOfQuery tells a bar within a bracketed address, as in <https://host/?q=up{job=~"a|b"}>, from one before a label.
+func isRestOfQuery(address, label string) bool {
+	_, query, hasQuery := strings.Cut(address, "?")
+	if !hasQuery || strings.ContainsAny(label, " \t\n") {
+		return false
+	}
+	opened := strings.Count(query, "(") + strings.Count(query, "{") + strings.Count(query, "[")
+	closed := strings.Count(query, ")") + strings.Count(query, "}") + strings.Count(query, "]")
+	_, afterAmpersand, _ := strings.Cut(label, "&")
+	return opened > closed || strings.Contains(afterAmpersand, "=")
 }

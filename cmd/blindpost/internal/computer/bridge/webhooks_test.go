@@ -72,15 +72,17 @@ func TestSlackLinks(t *testing.T) {
 	for text, want := range map[string]string{
 		"Pipeline <https://ci.example/runs/812|number 812> has failed": "Pipeline number 812 (https://ci.example/runs/812) has failed",
 
-		"<https://ci.example|CI>, <HTTP://b/|a|b>.":   "CI (https://ci.example), a|b (HTTP://b/).",
-		"<http://a/?x=1&amp;y=2|R&amp;D &gt; 9>":      "R&D > 9 (http://a/?x=1&y=2)",
-		"<http://a/|&amp;lt;> &lt;http://b/|c&gt;":    "&lt; (http://a/) <http://b/|c>",
-		"*<http://a/|$1>* _<http://b/|b>_":            "*$1 (http://a/)* _b (http://b/) _",
-		"<http://a/|org>/<http://b/|repo>":            "org (http://a/) /repo (http://b/)",
-		"<http://a/|> <http://b/|http://b/>":          "<http://a/> <http://b/>",
-		"<http://a/?x=1&amp;y=2>":                     "<http://a/?x=1&y=2>",
-		"<http://a/|cut <http://b/|b>":                "<http://a/|cut b (http://b/)",
-		"<http://a/> http://b/?q=a|b <@U1|ann> <a|b>": "<http://a/> http://b/?q=a|b <@U1|ann> <a|b>",
+		"<https://ci.example|CI>, <HTTP://b/|a|b>.":          "CI (https://ci.example), a|b (HTTP://b/).",
+		"<http://a/?x=1&amp;y=2|R&amp;D &gt; 9>":             "R&D > 9 (http://a/?x=1&y=2)",
+		"<http://a/|&amp;lt;> &lt;http://b/|c&gt;":           "&lt; (http://a/) <http://b/|c>",
+		"*<http://a/|$1>* _<http://b/|b>_":                   "*$1 (http://a/)* _b (http://b/) _",
+		"<http://a/|org>/<http://b/|repo>":                   "org (http://a/) /repo (http://b/)",
+		"<http://a/|> <http://b/|http://b/>":                 "<http://a/> <http://b/>",
+		"<http://a/?x=1&amp;y=2>":                            "<http://a/?x=1&y=2>",
+		"<http://a/|cut <http://b/|b>":                       "<http://a/|cut b (http://b/)",
+		"<http://a/?q=a|b&x=1> <http://a/?q=up{job=~'a|b'}>": "<http://a/?q=a|b&x=1> <http://a/?q=up{job=~'a|b'}>",
+		"<http://a/?run=812|812> <http://a/?q=f(x)|R&D>":     "812 (http://a/?run=812) R&D (http://a/?q=f(x))",
+		"<http://a/> http://b/?q=a|b <@U1|ann> <a|b>":        "<http://a/> http://b/?q=a|b <@U1|ann> <a|b>",
 	} {
 		for _, body := range []string{
 			`{"text":"TEXT"}`,
