@@ -67,7 +67,7 @@ func (m Move) withFile(ctx context.Context, do func(move.Store) (move.Result, er
 }
 
 func (m Move) copy(ctx context.Context, from, to move.Store) (move.Result, error) {
-	r, err := move.Copy(ctx, from, to, move.Options{Moves: moves, Progress: m.Progress})
+	r, err := move.Copy(ctx, from, to, move.Options{Moves: moves, Progress: m.Progress, Leftover: isLeftover, Describe: describeItems})
 	if err != nil {
 		return r, err
 	}

@@ -18,6 +18,9 @@ import (
 // duePartition indexes groups by the time of their next sweep, so that a sweep reads only what is due.
 const duePartition = "due"
 
+// IsDueItem reports whether a key is that of an item which schedules a sweep.
+func IsDueItem(k table.Key) bool { return k.Partition == duePartition }
+
 func dueSort(at time.Time) string { return fmt.Sprintf("%012d", at.Unix()) }
 
 // DueOp makes the operation that schedules the sweep of a group. A protocol puts it into the

@@ -44,9 +44,15 @@ func (t *tally) merge(saved traffic, now time.Time) {
 	t.read = now
 }
 
+// dayPrefix is the prefix of the partitions of the daily counts.
+const dayPrefix = "day/"
+
+// IsDailyCount reports whether a key is that of a group's traffic on one day.
+func IsDailyCount(k table.Key) bool { return strings.HasPrefix(k.Partition, dayPrefix) }
+
 func dayKey(group string, now time.Time) table.Key {
 	dialect, id, _ := strings.Cut(group, "/")
-	return table.Key{Partition: "day/" + id, Sort: dialect + "/" + now.UTC().Format(time.DateOnly)}
+	return table.Key{Partition: dayPrefix + id, Sort: dialect + "/" + now.UTC().Format(time.DateOnly)}
 }
 
 // updateTally applies change to the group's tally for the current day, and returns the result.

@@ -24,12 +24,17 @@ type Store interface {
 	Scan(ctx context.Context, visit func(table.Item) error) error
 }
 
-// Options say how to move. Both are required.
+// Options say how to move. Moves and Progress are required.
 type Options struct {
 	// Moves says whether an item takes part. The others are ignored on both sides.
 	Moves func(table.Key) bool
 	// Progress is called for each item of each step, one call at a time. total is 0 if it is unknown.
 	Progress func(step string, done, total int)
+	// Leftover, if set, says whether an item is one that an unused target may have. Such an item is copied like any
+	// other, but one that only the target has stays there, and is not compared.
+	Leftover func(table.Key) bool
+	// Describe, if set, words the target's own items for [ErrInUse].
+	Describe func([]table.Key) string
 }
 
 // Result is what both tables hold after a move.
@@ -60,7 +65,7 @@ const writers = 32
 type sums map[table.Key][sha256.Size]byte
 
 // Copy copies what the target lacks, then reads both tables again and compares them. The target
-// has to be empty, or hold a part of the source from an interrupted run.
+// has to be empty but for leftovers, or hold a part of the source from an interrupted run.
 func Copy(ctx context.Context, from, to Store, o Options) (Result, error) {
 	want, err := o.read(ctx, from, "reading the source", 0)
 	if err != nil {
@@ -69,35 +74,53 @@ func Copy(ctx context.Context, from, to Store, o Options) (Result, error) {
 	if len(want) == 0 {
 		return Result{}, ErrEmpty
 	}
-	have, err := o.read(ctx, to, "reading the target", 0)
+	onTarget := o.withoutLeftovers(want)
+	have, err := onTarget.read(ctx, to, "reading the target", 0)
 	if err != nil {
 		return Result{}, err
 	}
-	if err := mayFill(ctx, to, want, have); err != nil {
+	if err := o.mayFill(ctx, to, want, have); err != nil {
 		return Result{}, err
 	}
 	r := Result{Items: len(want), Copied: len(want) - len(have), Hash: want.hash()}
 	if err := o.fill(ctx, from, to, have, r.Copied); err != nil {
 		return Result{}, fmt.Errorf("the copy is not complete, and resumes when you run this again: %w", err)
 	}
-	if err := errors.Join(o.verify(ctx, to, "target", r), o.verify(ctx, from, "source", r)); err != nil {
+	if err := errors.Join(onTarget.verify(ctx, to, "target", r), o.verify(ctx, from, "source", r)); err != nil {
 		return Result{}, err
 	}
 	_, err = to.Write(ctx, table.Op{Action: table.Put, Key: doneKey, Set: table.Attrs{doneHash: table.Bytes(r.Hash)}})
 	return r, err
 }
 
+// withoutLeftovers returns options that also ignore the leftovers which the source lacks.
+func (o Options) withoutLeftovers(source sums) Options {
+	if o.Leftover == nil {
+		return o
+	}
+	narrowed := o
+	narrowed.Moves = func(k table.Key) bool {
+		_, inSource := source[k]
+		return o.Moves(k) && (inSource || !o.Leftover(k))
+	}
+	return narrowed
+}
+
 // mayFill returns ErrInUse unless every item of the target (have) equals one of the source (want). It also refuses
 // to add items to the target of a completed move.
-func mayFill(ctx context.Context, to Store, want, have sums) error {
-	foreign := 0
+func (o Options) mayFill(ctx context.Context, to Store, want, have sums) error {
+	var foreign []table.Key
 	for k, sum := range have {
 		if want[k] != sum {
-			foreign++
+			foreign = append(foreign, k)
 		}
 	}
-	if foreign > 0 {
-		return fmt.Errorf("%w: %d of its %d items do not match the source", ErrInUse, foreign, len(have))
+	if foreign != nil {
+		found := ""
+		if o.Describe != nil {
+			found = ". They hold " + o.Describe(foreign)
+		}
+		return fmt.Errorf("%w: %d of its %d items do not match the source%s", ErrInUse, len(foreign), len(have), found)
 	}
 	_, err := to.Get(ctx, doneKey)
 	switch {

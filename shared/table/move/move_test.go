@@ -98,6 +98,29 @@ func TestTargetInUseIsLeftAlone(t *testing.T) {
 	}
 }
 
+func TestLeftoversOfTheTarget(t *testing.T) {
+	o := everything
+	o.Leftover = func(k table.Key) bool { return k.Partition == key(3).Partition }
+	own := table.Key{Partition: key(3).Partition, Sort: "own"}
+	from := source(t)
+	to := mem.New(now)
+	write(t, to, table.Op{Action: table.Put, Key: own})
+	if r, err := Copy(t.Context(), from, to, o); err != nil || r.Items != items || r.Copied != items {
+		t.Fatalf("Copy = %+v, %v, want all %d items copied", r, err, items)
+	}
+	for _, k := range []table.Key{own, key(3)} {
+		if _, err := to.Get(t.Context(), k); err != nil {
+			t.Errorf("Get(%v) of the target = %v, want the item", k, err)
+		}
+	}
+
+	// An item that the source has too is compared.
+	write(t, to, table.Op{Action: table.Put, Key: key(3)})
+	if _, err := Copy(t.Context(), from, to, o); !errors.Is(err, ErrInUse) {
+		t.Errorf("Copy after a copied item has changed = %v, want ErrInUse", err)
+	}
+}
+
 func TestDifferencesAreFound(t *testing.T) {
 	for name, fault := range map[string]func(Store, *table.Op){
 		"lost":          func(_ Store, op *table.Op) { *op = table.Op{Action: table.Delete, Key: op.Key} },

@@ -46,6 +46,9 @@ func RunMigrate(ctx context.Context, e cli.Env, args []string) int {
 		r, err = m.In(ctx)
 	}
 	bar.end()
+	if errors.Is(err, move.ErrInUse) {
+		err = fmt.Errorf("%w. The target must be unused, such as a new stack or an empty folder", err)
+	}
 	if err == nil {
 		err = s.report(e.Stdout, r)
 	}
