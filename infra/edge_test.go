@@ -285,6 +285,9 @@ func TestOutputs(t *testing.T) {
 		if tm.outputs["ConnectFunction"] != "${Connect}" || tm.outputs["MessageFunction"] != "${Message}" || tm.outputs["DisconnectFunction"] != "${Disconnect}" {
 			t.Errorf("%s: outputs are %v, want the names of the three functions", name, tm.outputs)
 		}
+		if got := tm.outputs["SweeperFunction"]; got != "${Sweeper}" {
+			t.Errorf("%s: SweeperFunction is %q, want the sweeper's name", name, got)
+		}
 		if tm.outputs["TableName"] != "${Table}" || tm.outputs["IngressDeadLettersUrl"] != "${IngressDeadLetters}" || (tm.outputs["JobsDeadLettersUrl"] == "${JobsDeadLetters}") != hasJobsQueue(tm) {
 			t.Errorf("%s: outputs are %v, want the table and the dead-letter queues", name, tm.outputs)
 		}

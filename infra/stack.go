@@ -110,6 +110,7 @@ func newStack(scope constructs.Construct, s *settings, code artifacts) awscdk.St
 	for _, name := range frontFunctions {
 		r.output(strings.ToUpper(name[:1])+name[1:]+"Function", "name of functions/"+name+", for blindpost serve --lambda", *r.functions[name].FunctionName())
 	}
+	r.output("SweeperFunction", "name of functions/sweeper", *r.functions["sweeper"].FunctionName())
 	r.output("TableName", "the DynamoDB table", *r.table.TableName())
 	r.output("IngressDeadLettersUrl", "frames, disconnects and jobs that could not be handled", *r.queues.ingressDead.QueueUrl())
 	if s.jobsQueue() {

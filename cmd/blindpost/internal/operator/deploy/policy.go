@@ -20,6 +20,7 @@ import (
 )
 
 // defaultPolicy allows what `blindpost aws` does, and what CloudFormation does on its behalf, for a stack called Blindpost.
+// It also allows the operator's steps with the AWS CLI, in the statements of [operatorStatements].
 //
 //go:embed policy.json
 var defaultPolicy string
@@ -48,6 +49,9 @@ func statementsFor(stack string) ([]statement, error) {
 	return policy.Statement, err
 }
 
+// operatorStatements are the statements that no deployment needs, so a deployer who lacks them gets no warning.
+var operatorStatements = []string{"DeadLetters", "RestartSchedule", "StopFunctions"}
+
 // simulationLimit keeps a slow IAM from holding up the plan.
 const simulationLimit = 20 * time.Second
 
@@ -65,7 +69,7 @@ func (t *target) missingPermissions(ctx context.Context, v settings.Values) (mis
 	mails := v.IsSet(settings.BudgetEmail)
 	unneeded := map[string]bool{"Budget": !mails, "BrakeMail": !mails || !settings.Brake.Of(v)}
 	for _, s := range statements {
-		if unneeded[s.Sid] {
+		if unneeded[s.Sid] || slices.Contains(operatorStatements, s.Sid) {
 			continue
 		}
 		out, err := client.SimulatePrincipalPolicy(ctx, &iam.SimulatePrincipalPolicyInput{

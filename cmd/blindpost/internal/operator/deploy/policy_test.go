@@ -4,6 +4,7 @@ package deploy
 
 import (
 	"encoding/json"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -59,6 +60,55 @@ func TestPolicyCoversEachResourceType(t *testing.T) {
 		for action := range strings.FieldsSeq(needs[r.Type]) {
 			if !slices.ContainsFunc(statements, func(s statement) bool { return slices.Contains(s.Action, action) }) {
 				t.Errorf("the policy does not cover %s, which needs %s", r.Type, action)
+			}
+		}
+	}
+}
+
+// allows reports whether a statement allows an action on a resource. A * of IAM matches any text.
+func (s statement) allows(action, resource string) bool {
+	matches := func(patterns []string, text string) bool {
+		return slices.ContainsFunc(patterns, func(pattern string) bool {
+			return regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(pattern), `\*`, ".*") + "$").MatchString(text)
+		})
+	}
+	return matches(s.Action, action) && matches(s.Resource, resource)
+}
+
+// The emulator has no redrive. Its actions are those of "Configuring queue permissions for dead-letter queue redrive" in
+// the developer guide of SQS.
+func TestPolicyAllowsTheOperatorsSteps(t *testing.T) {
+	const (
+		queue    = "arn:aws:sqs:eu-central-1:123456789012:"
+		function = "arn:aws:lambda:eu-central-1:123456789012:function:"
+		redrive  = "sqs:StartMessageMoveTask sqs:ReceiveMessage sqs:DeleteMessage sqs:GetQueueAttributes sqs:ListDeadLetterSourceQueues " +
+			"sqs:ListMessageMoveTasks sqs:CancelMessageMoveTask"
+		stop = "lambda:PutFunctionConcurrency lambda:DeleteFunctionConcurrency"
+	)
+	statements, err := statementsFor("Relay")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		actions, resource string
+		want              bool
+	}{
+		{"cloudformation:DescribeStacks cloudformation:ListStackResources", "arn:aws:cloudformation:eu-central-1:123456789012:stack/Relay/1", true},
+		{"sqs:PurgeQueue " + redrive, queue + "Relay-IngressDeadLettersF45F6BD4-a1B2c3D4e5F6.fifo", true},
+		{"sqs:PurgeQueue " + redrive, queue + "Relay-JobsDeadLetters0A1B2C3D-a1B2c3D4e5F6", true},
+		{"sqs:SendMessage", queue + "Relay-Ingress0A1B2C3D-a1B2c3D4e5F6.fifo", true},
+		{"sqs:SendMessage", queue + "Relay-Jobs0A1B2C3D-a1B2c3D4e5F6", true},
+		{"lambda:GetAccountSettings", "*", true},
+		{stop, function + "Relay-Sweeper-a1B2c3D4e5F6", true},
+		{"events:EnableRule", "arn:aws:events:eu-central-1:123456789012:rule/Relay-Schedule0A1B2C3D-a1B2c3D4e5F6", true},
+		{"sqs:PurgeQueue sqs:ReceiveMessage sqs:DeleteMessage", queue + "Relay-Ingress0A1B2C3D-a1B2c3D4e5F6.fifo", false},
+		{"sqs:PurgeQueue " + redrive, queue + "Shop-OrdersDeadLetters-a1B2c3D4e5F6", false},
+		{stop, function + "Shop-Checkout-a1B2c3D4e5F6", false},
+	} {
+		for action := range strings.FieldsSeq(c.actions) {
+			got := slices.ContainsFunc(statements, func(s statement) bool { return s.allows(action, c.resource) })
+			if got != c.want {
+				t.Errorf("the policy allows %s on %s: %v, want %v", action, c.resource, got, c.want)
 			}
 		}
 	}
