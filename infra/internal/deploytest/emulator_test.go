@@ -67,7 +67,7 @@ func startEmulator(t *testing.T) *emulator {
 		case "cloudformation." + deniedRegion + ".amazonaws.com":
 			denyByServiceControlPolicy(w)
 		case ownDomain:
-			proxy.ServeHTTP(w, e.throughEdge(r))
+			proxy.ServeHTTP(w, throughEdge(r, e.edge.Load()))
 		default:
 			proxy.ServeHTTP(w, r)
 		}

@@ -20,8 +20,7 @@ func (e *emulator) pointDomainAt(t *testing.T, stack string) {
 }
 
 // throughEdge moves the path of a request into its query, as infra/edge.js does.
-func (e *emulator) throughEdge(r *http.Request) *http.Request {
-	api := e.edge.Load()
+func throughEdge(r *http.Request, api *url.URL) *http.Request {
 	query := r.URL.Query()
 	query.Set("p", r.URL.Path)
 	out := r.Clone(r.Context())
