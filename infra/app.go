@@ -75,7 +75,11 @@ func (s *settings) admissionAdvice() string {
 	case declared.AdmissionList:
 		return closed + "it is in blindpost:admitted or you run `" + admin + " admit ID`."
 	}
+	deploy := "make deploy again"
+	if s.mayOpenByAccident { // only then does the stack store "no" in the guard's parameter
+		deploy = "make deploy ARGS='" + guardFlag + "'"
+	}
 	return `Anybody who learns the address can use this relay at your cost. When your computers are paired, add "blindpost:admission": "ask", ` +
-		pastePlace + `, remove any other value of that key, and run make deploy again. ` +
+		pastePlace + `, remove any other value of that key, and run ` + deploy + `. ` +
 		`Your computers stay in. Only throttle-rate and brake limit the bill: see FloodCost.`
 }

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,9 +49,7 @@ func resolveSettings(ctx context.Context, cdkContext map[string]any, to target, 
 		if err := s.checkDeployed(found.Record, cdkContext, version); err != nil {
 			return nil, err
 		}
-	case err != nil:
-		s.warnUnread(err)
-	default:
+	case err == nil:
 		s.inherit(found.Record, to.region, version)
 	}
 	// A profile with mfa_serial has the CDK prompt anyway, so the question makes nobody wait who did not wait before.
@@ -64,15 +63,19 @@ func resolveSettings(ctx context.Context, cdkContext map[string]any, to target, 
 	if err := errors.Join(s.complete(), s.fitRegion(to.region)); err != nil {
 		return nil, err
 	}
+	isUnread := err != nil || found.isOpaque
+	s.mayOpenByAccident = isUnread && !asks && s.isOpenByDefault()
+	if s.mayOpenByAccident {
+		s.warnOfGuard(cmp.Or(err, errOpaque))
+		return s, nil
+	}
+	if err != nil {
+		s.warnUnread(err)
+	}
 	if !asks {
 		s.warnIfUnprotected(found.liveSettings())
 	}
 	s.warnIfRestricted(found.liveSettings())
-	isUnread := err != nil || found.isOpaque
-	s.mayOpenByAccident = isUnread && !asks && s.isOpenByDefault()
-	if s.mayOpenByAccident {
-		s.warnings = append(s.warnings, guardWarning)
-	}
 	return s, nil
 }
 
@@ -89,10 +92,17 @@ func (s *settings) checkDeployed(record awsstack.Record, cdkContext map[string]a
 func (s *settings) warnUnread(why error) {
 	warning := fmt.Sprintf("settings of the deployed stack may revert, because it cannot be read: %v\n"+
 		`That can include closed admission and the brake, unless they are in the "context" in cdk.json.`, why)
-	if os.Getenv("AWS_PROFILE") == "" && !errors.Is(why, errNeedsMFA) {
-		warning += " If you use a profile without mfa_serial, name it in AWS_PROFILE, because --profile does not reach this app."
+	if mayLackProfile(why) {
+		warning += " " + profileAdvice
 	}
 	s.warnings = append(s.warnings, warning)
+}
+
+const profileAdvice = "If you use a profile without mfa_serial, name it in AWS_PROFILE, because --profile does not reach this app."
+
+// mayLackProfile reports whether [profileAdvice] can help with the cause for which a stack was not read.
+func mayLackProfile(why error) bool {
+	return os.Getenv("AWS_PROFILE") == "" && !errors.Is(why, errNeedsMFA) && !errors.Is(why, errOpaque)
 }
 
 func checkVersion(deployed, next string) error {

@@ -3,6 +3,9 @@
 package main
 
 import (
+	"fmt"
+	"strings"
+
 	"github.com/aws/aws-cdk-go/awscdk/v2"
 	"github.com/aws/jsii-runtime-go"
 
@@ -22,10 +25,31 @@ const (
 	guardRule      = "CheckWasPrivate"
 )
 
-const guardWarning = "if the deployed relay is private, CloudFormation refuses this deployment with an error about the parameter " + guardParameter + ".\n" +
-	"Do not rely on that: a stack from v0.11.0 or earlier, for example, has no such guard.\n" +
-	"To keep the relay private, paste your settings " + pastePlace + ", such as:\n" + privateLines + "\n" +
-	"To open it, paste this line instead:\n" + publicLine + "\n" + duplicateAdvice
+// guardFlag turns the guard on for a stack that has stored "no", which it would otherwise keep when it becomes private.
+// It must come with the deployment that makes the relay private, because the CDK skips one that changes only a parameter.
+// CloudFormation refuses it for a template without the parameter.
+const guardFlag = "--parameters " + guardParameter + "=yes"
+
+// warnOfGuard is the only warning about access if the relay may open by accident. It covers a new, an open and a private
+// relay, because the app cannot tell which one is deployed. why is the cause of that.
+func (s *settings) warnOfGuard(why error) {
+	lines := []string{fmt.Sprintf("the context does not say who may use the relay, and the deployed stack cannot be read: %v", why)}
+	if mayLackProfile(why) {
+		lines = append(lines, profileAdvice)
+	}
+	lines = append(lines,
+		"If the relay is private, CloudFormation refuses this deployment with an error about the parameter "+guardParameter+
+			", unless the stack lacks that guard, as one from v0.11.0 or earlier does.",
+		"Otherwise a deployment leaves the relay open to anybody, and reverts each setting that the context lacks.",
+		awsstack.WorstCase(s.Values),
+		"For a private relay, paste these lines and your other settings "+pastePlace+", and deploy them with "+guardFlag+":",
+		privateLines,
+		"For a public relay, paste this line instead, and deploy without that flag:",
+		publicLine,
+		duplicateAdvice,
+	)
+	s.warnings = append(s.warnings, strings.Join(lines, "\n"))
+}
 
 // guardRefusal is for CloudFormation's error. Whoever deploys a finished assembly sees no warning of the app.
 const guardRefusal = "The relay is private, and this template, which was made without reading the stack, would open it. " +

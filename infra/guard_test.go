@@ -63,6 +63,38 @@ func TestGuardOfAPrivateRelay(t *testing.T) {
 		if got := guardOf(t, s); got != c.want || mentions(s.warnings, "WasPrivate") != (c.want == refuses) {
 			t.Errorf("%s: the guard is %q with the warnings %q, want %q, and a warning only of a refusal", name, got, s.warnings, c.want)
 		}
+		if advice := s.admissionAdvice(); strings.Contains(advice, "--parameters WasPrivate=yes") != (c.want == refuses) {
+			t.Errorf("%s: the output advises %q, want the flag only for a stack that stores no", name, advice)
+		}
+	}
+}
+
+func TestUnreadStackWithoutKeysGetsOneWarning(t *testing.T) {
+	for name, c := range map[string]struct {
+		account        *mockAccount
+		context, cause string
+		advisesProfile bool
+	}{
+		"denied":      {&mockAccount{readerRole: "another"}, "", "failed to assume the role", true},
+		"only braked": {&mockAccount{readerRole: "another"}, "brake=true", "failed to assume the role", true},
+		"imported":    {&mockAccount{getTemplate: templateInYAML, status: "IMPORT_COMPLETE"}, "", "not JSON", false},
+	} {
+		c.account.serve(t)
+		for command, s := range resolveBothWays(t, contextOf(c.context)) {
+			if len(s.warnings) != 1 {
+				t.Errorf("%s: %s warns %q, want one warning", name, command, s.warnings)
+				continue
+			}
+			warning := s.warnings[0]
+			for _, text := range []string{c.cause, "CloudFormation refuses", "open to anybody", privateLines, publicLine, "--parameters WasPrivate=yes"} {
+				if n := strings.Count(warning, text); n != 1 {
+					t.Errorf("%s: %s warns %q, with %q %d times, want once", name, command, warning, text, n)
+				}
+			}
+			if got := strings.Contains(warning, "AWS_PROFILE"); got != c.advisesProfile {
+				t.Errorf("%s: %s advises AWS_PROFILE: %v, want %v", name, command, got, c.advisesProfile)
+			}
+		}
 	}
 }
 
@@ -92,13 +124,21 @@ func TestSAMGetsNoGuard(t *testing.T) {
 	}
 }
 
+func TestSAMGetsNoAdviceOnTheGuard(t *testing.T) {
+	deployed := indented(t, map[string]any{"Outputs": map[string]any{"UsageStep2": map[string]any{"Value": guardFlag}}})
+	if local, err := samTemplate(deployed, samCode{}); err != nil || strings.Contains(string(local), "WasPrivate") {
+		t.Errorf("samTemplate = %s, %v, want a template that does not mention WasPrivate", local, err)
+	}
+}
+
+func templateInYAML(w http.ResponseWriter, _ *http.Request) {
+	fmt.Fprint(w, "<GetTemplateResponse><GetTemplateResult><TemplateBody>Resources: {}</TemplateBody></GetTemplateResult></GetTemplateResponse>")
+}
+
 // `cdk import` leaves a template in YAML, from which the app learns nothing.
 func TestTemplateInYAMLIsGuarded(t *testing.T) {
-	inYAML := func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprint(w, "<GetTemplateResponse><GetTemplateResult><TemplateBody>Resources: {}</TemplateBody></GetTemplateResult></GetTemplateResponse>")
-	}
 	for status, want := range map[string]bool{"IMPORT_COMPLETE": true, "ROLLBACK_COMPLETE": false} {
-		(&mockAccount{getTemplate: inYAML, status: status, loggingRole: "arn:aws:iam::123456789012:role/Blindpost-ApiLoggingRole1A2B3C4D-x"}).serve(t)
+		(&mockAccount{getTemplate: templateInYAML, status: status, loggingRole: "arn:aws:iam::123456789012:role/Blindpost-ApiLoggingRole1A2B3C4D-x"}).serve(t)
 		for command, s := range resolveBothWays(t, nil) {
 			if s.mayOpenByAccident != want {
 				t.Errorf("%s: %s has the guard: %v, want %v", status, command, s.mayOpenByAccident, want)

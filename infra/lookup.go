@@ -37,6 +37,9 @@ type deployedStack struct {
 	isOpaque bool
 }
 
+// errOpaque is the cause that a warning gives for a stack with isOpaque.
+var errOpaque = errors.New("its template is not JSON, as after cdk import")
+
 // liveSettings returns the settings of the running relay, or nil if none is known.
 func (d deployedStack) liveSettings() map[string]string {
 	if d.isNew {

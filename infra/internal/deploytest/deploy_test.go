@@ -60,6 +60,8 @@ func TestDeployment(t *testing.T) {
 		{"route", "eu-west-2", brokenRoute},
 		{"refusals", "us-east-2", refusals},
 		{"recovery", "ca-central-1", recovery},
+		{"move", "us-west-1", moveFromServer},
+		{"guard", "ap-southeast-1", becomesPrivate},
 		{"degraded", "ap-south-1", degraded},
 		{"trail", "ap-northeast-2", deliveryLog},
 		{"region", "mx-central-1", withoutHTTPAPIs},

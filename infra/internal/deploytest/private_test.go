@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -28,12 +29,7 @@ func staysPrivate(t *testing.T, e *emulator) {
 		u.aws("Blindpost")(0, "status").Shows("access "+access, "The spending brake holds")
 	}
 
-	profile := fmt.Sprintf("[work]\naws_access_key_id = %s\naws_secret_access_key = %s\n", owner.AccessKeyID, owner.SecretAccessKey)
-	must(t, os.WriteFile(filepath.Join(u.home, "credentials"), []byte(profile), 0o600))
-	withOnlyProfile := func(line string) *harness.Process {
-		t.Helper()
-		return u.runs(e, aws.Credentials{}, `AWS_SHARED_CREDENTIALS_FILE="$HOME/credentials" `+line)
-	}
+	withOnlyProfile := u.withOnlyProfile(e)
 	u.pasteKeys("")
 	keys := u.runs(e, owner, "make deploy").Ends(2).Prints(`(?s)would revert:\n(.*?)\nTo keep`)
 	withOnlyProfile("CDK_PROFILE=work npx aws-cdk@2 diff --fail --method template").Ends(0, "are kept")
@@ -55,6 +51,40 @@ func staysPrivate(t *testing.T, e *emulator) {
 	wantAccess("open to anybody")
 	u.pasteKeys("")
 	withOnlyProfile(deploy).Ends(0, "CloudFormation refuses") // an open relay passes the guard
+}
+
+// becomesPrivate begins with an open relay that has stored WasPrivate=no, and makes it private as the app's warning advises.
+func becomesPrivate(t *testing.T, e *emulator) {
+	u := newDeployer(t, e, newPhone(t, e))
+	e.bootstrap(t, u.computer)
+	withOnlyProfile := u.withOnlyProfile(e)
+	const deploy = "npx aws-cdk@2 deploy --profile work --require-approval never"
+
+	first := withOnlyProfile(deploy).Ends(0)
+	if n := strings.Count(first.Output.String(), "blindpost: warning:"); n != 1 {
+		t.Errorf("the first deployment has printed %d warnings, want one: %v", n, first)
+	}
+	flag := first.Prints(`deploy them with (.+):\n`)
+	if advice := e.outputs(t, "Blindpost")["UsageStep2"]; !strings.Contains(advice, flag) {
+		t.Errorf("UsageStep2 is %q, want %s in it", advice, flag)
+	}
+
+	u.pasteKeys(first.Prints(`(?s)For a private relay.*?:\n(.*?)\nFor a public relay`))
+	withOnlyProfile(deploy + " " + flag).Ends(0)
+
+	u.pasteKeys("")
+	withOnlyProfile(deploy).Ends(1, "Parameter 'WasPrivate'")
+	u.aws("Blindpost")(0, "status").Shows("access private")
+}
+
+// withOnlyProfile returns a function that runs a line whose only credentials are those of the profile "work".
+func (u *deployer) withOnlyProfile(e *emulator) func(line string) *harness.Process {
+	profile := fmt.Sprintf("[work]\naws_access_key_id = %s\naws_secret_access_key = %s\n", owner.AccessKeyID, owner.SecretAccessKey)
+	must(u.t, os.WriteFile(filepath.Join(u.home, "credentials"), []byte(profile), 0o600))
+	return func(line string) *harness.Process {
+		u.t.Helper()
+		return u.runs(e, aws.Credentials{}, `AWS_SHARED_CREDENTIALS_FILE="$HOME/credentials" `+line)
+	}
 }
 
 // protectAsDocumented makes the call of the command in the steps of a recovery, because the test has no AWS CLI.
