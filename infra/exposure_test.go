@@ -85,7 +85,7 @@ func TestWarningOfARestrictedRelay(t *testing.T) {
 
 func TestDocumentedKeysMakeAPrivateRelay(t *testing.T) {
 	block := regexp.MustCompile("```json\n(\"blindpost:personal\"[^`]*)```")
-	for _, name := range []string{"../README.md", "../docs/relay/aws.md"} {
+	for _, name := range []string{"../README.md", "../docs/relay/aws.md", "../docs/relay/aws-troubleshooting.md"} {
 		page, err := os.ReadFile(name)
 		keys := block.FindSubmatch(page)
 		if keys == nil {

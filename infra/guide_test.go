@@ -14,12 +14,12 @@ import (
 	"blindpost/internal/harness"
 )
 
-// inGuide returns the group of a pattern's first match in the guide to AWS.
-func inGuide(t *testing.T, pattern string) string {
+// inGuide returns the group of a pattern's first match in a page of the guide to AWS.
+func inGuide(t *testing.T, page, pattern string) string {
 	t.Helper()
-	match := regexp.MustCompile(pattern).FindStringSubmatch(contentOf(t, "../docs/relay/aws.md"))
+	match := regexp.MustCompile(pattern).FindStringSubmatch(contentOf(t, "../docs/relay/"+page))
 	if match == nil {
-		t.Fatalf("the guide has no match for %q", pattern)
+		t.Fatalf("%s has no match for %q", page, pattern)
 	}
 	return match[1]
 }
@@ -42,7 +42,7 @@ func TestGuidesUpgradeKeepsTheKeys(t *testing.T) {
 			if err := enableInProject(project, []string{"personal"}); err != nil {
 				t.Fatal(err)
 			}
-			run("cd clone; " + keep + "; " + inGuide(t, "`(git pull.*?)`") + "; test -f new")
+			run("cd clone; " + keep + "; " + inGuide(t, "aws.md", "(?m)^(git pull.*)$") + "; test -f new")
 			if got := contentOf(t, project); !strings.Contains(got, "blindpost:personal") {
 				t.Errorf("after the upgrade cdk.json is %s, want the key in it", got)
 			}
@@ -52,7 +52,7 @@ func TestGuidesUpgradeKeepsTheKeys(t *testing.T) {
 
 // The emulator of `make test-deploy` cannot create our alarms.
 func TestGuidesTopicSurvivesAPlainDeployment(t *testing.T) {
-	key := inGuide(t, "```json\n(\"blindpost:alarm-topic-arn\".*)\n```")
+	key := inGuide(t, "aws-changes.md", "```json\n(\"blindpost:alarm-topic-arn\".*)\n```")
 	cdkContext := contextIn(t, writeTemp(t, `{"context": {`+key+`"@aws-cdk/some:flag": true}}`, 0o600))
 	(&mockAccount{getTemplate: noStack}).serve(t)
 	first := resolveBothWays(t, cdkContext)["make deploy"]

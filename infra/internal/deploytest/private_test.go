@@ -90,8 +90,8 @@ func (u *deployer) withOnlyProfile(e *emulator) func(line string) *harness.Proce
 // protectAsDocumented makes the call of the command in the steps of a recovery, because the test has no AWS CLI.
 func protectAsDocumented(t *testing.T, e *emulator, table string) {
 	t.Helper()
-	steps := readSection(t, "docs/relay/aws-reference.md", "Addresses that outlive the stack")
-	steps.find("`(aws dynamodb update-table --table-name TABLE --deletion-protection-enabled)`")
+	steps := readSection(t, "docs/relay/aws-changes.md", "Bring back a deleted stack")
+	steps.find("(aws dynamodb update-table --table-name TABLE --deletion-protection-enabled)\n")
 	_, err := dynamodb.NewFromConfig(e.config).UpdateTable(t.Context(), &dynamodb.UpdateTableInput{TableName: &table, DeletionProtectionEnabled: aws.Bool(true)})
 	must(t, err)
 }

@@ -56,7 +56,7 @@ func (d *Deployment) checkAlarms(ctx context.Context) Finding {
 			silent = append(silent, deref(a.AlarmName))
 		}
 	}
-	const advice = "docs/relay/aws-reference.md says what each alarm means."
+	const advice = "docs/relay/aws-troubleshooting.md says what each alarm means."
 	if ringing != nil {
 		return failed(advice, "in alarm: %s", strings.Join(append(ringing, past...), ", "))
 	}

@@ -18,8 +18,8 @@
 //     a dialect checks its own sizes.
 //   - It delivers frames of one connection concurrently. A FIFO queue puts them in
 //     order, see package record.
-//   - It answers a post with 429 both for a client's full buffer and for throttling, so
-//     the relay cannot tell whether waiting would help. The relay therefore closes a
-//     connection if posts to it keep failing.
+//   - It answers a post with 429 both for a client's full buffer and for throttling. A full
+//     buffer has a text of its own, which the relay does not read. It closes a
+//     connection if posts to it keep failing, whatever the cause.
 //   - Disconnect may be late, or never come.
 package apigw

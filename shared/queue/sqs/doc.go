@@ -1,5 +1,5 @@
 // Package sqs is the job queue on AWS: it sends jobs to SQS and runs those in the events that
-// Lambda gets from a queue.
+// Lambda gets from a queue. By default the stack has one queue. The setting jobs-queue adds a second.
 //
 // # Two queues
 //
@@ -29,8 +29,8 @@
 //
 // # One queue
 //
-// Lambda polls each queue all the time, which costs a small relay more than its work. So the FIFO
-// queue can carry all jobs (Options.Standard empty). What would go to the standard queue then gets
+// Lambda polls each queue all the time, which costs a small relay more than its work. So by default
+// the FIFO queue carries all jobs (Options.Standard empty). What would go to the standard queue gets
 // a message group of its own. A FIFO queue cannot delay one message, so a job for later is
 // delivered at once, and the consumer hides it until its time by the visibility timeout. If that
 // fails, the job comes back after the timeout of the queue: it may be late, but is not lost. A
