@@ -20,6 +20,9 @@ import (
 // errNeedsRestart says that a file has a new content, which the running relay does not take.
 var errNeedsRestart = errors.New("the file's new content needs a restart")
 
+// errUnverified says that the provider has not answered a check. Unlike a refusal, that calls for no restart.
+var errUnverified = errors.New("the new key could not be checked, so reload again")
+
 // apnsCheckLimit bounds the wait for APNs' answer about a new key. Pushes to iPhones wait meanwhile.
 const apnsCheckLimit = 5 * time.Second
 
@@ -28,14 +31,17 @@ func ReloadablePushProviders(v settings.Values, parse func() (settings.Values, e
 	// accept returns the rule for one file. verify checks what the settings cannot show.
 	accept := func(file settings.Key[string], verify verifier, parts ...settings.Key[string]) verifier {
 		return func(ctx context.Context, candidate push.Sender) error {
-			// A mistake in another setting does not matter here, and a part that cannot be read counts as changed.
-			fresh, _ := parse()
+			// A mistake in another setting does not matter here, as long as these parts can be read.
+			fresh, parseErr := parse()
 			err := checkUnchanged(v, fresh, parts)
+			if err != nil && parseErr != nil {
+				return errors.New("the settings that belong to it cannot be read; correct them, and reload again")
+			}
 			if err == nil && verify != nil {
 				err = verify(ctx, candidate)
 			}
-			if err == nil {
-				return nil
+			if err == nil || errors.Is(err, errUnverified) {
+				return err
 			}
 			o.Log.WarnContext(ctx, "keeping the old push credential until a restart", "setting", file.Name, "cause", err)
 			return errNeedsRestart
@@ -72,8 +78,12 @@ func checkUnchanged(running, fresh settings.Values, parts []settings.Key[string]
 func verifyWithAPNs(ctx context.Context, candidate push.Sender) error {
 	ctx, cancel := context.WithTimeout(ctx, apnsCheckLimit)
 	defer cancel()
-	if err := candidate.(push.Checker).Check(ctx); err != nil {
-		return fmt.Errorf("APNs has not confirmed that the new key belongs to %s: %w", settings.PushAPNsKeyID.Name, err)
+	err := candidate.(push.Checker).Check(ctx)
+	if err == nil {
+		return nil
 	}
-	return nil
+	if f, ok := errors.AsType[*push.Failure](err); ok && f.Cause == push.Refused {
+		return fmt.Errorf("APNs refuses the new key with the %s in force: %w", settings.PushAPNsKeyID.Name, err)
+	}
+	return fmt.Errorf("%w: %w", errUnverified, err)
 }

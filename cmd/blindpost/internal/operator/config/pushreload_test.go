@@ -153,6 +153,30 @@ func TestReloadRepairsAWrongAPNsKey(t *testing.T) {
 	r.wantPushAccepted()
 }
 
+// A restart would not help here, and with a broken settings file it would stop the relay.
+func TestReloadFailsIfANewKeyCannotBeJudged(t *testing.T) {
+	for name, spoil := range map[string]func(*appleRelay){
+		"APNs is down":            func(r *appleRelay) { r.apple.Inject(func() pushtest.Fault { return pushtest.Fault{Status: 503} }) },
+		"the settings are broken": func(r *appleRelay) { r.write("settings", "mailbox-cap: [1") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newAppleRelay(t)
+			r.startWith(r.other)
+			r.write("secret", r.knownKey)
+			spoil(r)
+			done := r.reloader.Reload(t.Context())
+			if len(done.NeedRestart) > 0 || !strings.Contains(strings.Join(done.Failed, "\n"), "reload again") {
+				t.Errorf("Reload = %+v, want a failure that says to reload again, and no restart", done)
+			}
+
+			r.apple.Inject(func() pushtest.Fault { return pushtest.Fault{} })
+			r.setKeyID(r.apple.KeyID)
+			r.wantReload("push-apns-key-file", "")
+			r.wantPushAccepted()
+		})
+	}
+}
+
 // A refusal makes the relay read the key again without a reload. Here its cause is a wrong clock, which passes.
 func TestRefusalKeepsTheAPNsKeyWithItsID(t *testing.T) {
 	r := newAppleRelay(t)
