@@ -43,18 +43,25 @@ func stackTrail(ctx context.Context, call adminCall) error {
 
 // reportSearch prints a stack's delivery log, and notes what it may lack. updated is the time of the stack's last update.
 func reportSearch(call adminCall, trail admin.Trail, timedOut bool, updated time.Time) error {
+	searchedFrom := trail.Since.Format(time.DateTime)
+	// An operator is told that the log is off, turns it on, and asks again. Only an older entry shows that it was on before.
+	loggedBefore := len(trail.Entries) > 0 && trail.Entries[0].At.Before(updated)
+	mayHaveBeenOff := updated.After(trail.Since) && !loggedBefore
+	if mayHaveBeenOff {
+		trail.Since = updated.UTC()
+	}
 	since := trail.Since.Format(time.DateTime)
-	if timedOut && len(trail.Entries) == 0 && !call.json {
-		call.say("%s has no entry since %s UTC. The time before that was not searched.", trail.ID, since)
+	isPartial := timedOut || mayHaveBeenOff
+	if isPartial && len(trail.Entries) == 0 && !call.json {
+		call.say("%s has no entry since %s UTC. Nothing is known of the time before that.", trail.ID, since)
 	} else if err := report(call, trail, printTrail); err != nil {
 		return err
 	}
 	if timedOut {
-		call.note("The search stopped after two minutes, at %s UTC. CloudWatch Logs Insights can search the time before that.", since)
+		call.note("The search stopped after two minutes, and has reached back to %s UTC. CloudWatch Logs Insights can search further.", searchedFrom)
 	}
-	if updated.After(trail.Since) {
-		call.note("The stack was updated at %s UTC. If log-level or trail had turned the log off until then, earlier entries are missing.",
-			updated.UTC().Format(time.DateTime))
+	if mayHaveBeenOff {
+		call.note("The stack was updated at %s UTC. There is no earlier entry, but log-level or trail may have turned the log off until then.", since)
 	}
 	call.note("The last ten minutes may be missing, because logs can arrive late.")
 	call.note("All ids that begin with %s share this log. What `admin --aws` drops, as with purge, leaves no entry.", relay.ShortGroup(trail.ID))

@@ -22,8 +22,7 @@ func TestSearchOfAStackSaysWhatMayBeMissing(t *testing.T) {
 		out, note, without string
 	}{
 		{false, since.Add(-time.Hour), "Nothing has happened", "last ten minutes may be missing", "updated"},
-		{false, since.Add(time.Hour), "Nothing has happened", "updated at 2030-05-01 13:00:00 UTC", "stopped"},
-		{true, time.Time{}, "The time before that was not searched", "stopped after two minutes, at 2030-05-01 12:00:00 UTC", "Nothing has happened"},
+		{true, time.Time{}, "Nothing is known of the time before", "reached back to 2030-05-01 12:00:00 UTC", "Nothing has happened"},
 	} {
 		var out, notes bytes.Buffer
 		call := adminCall{Env: cli.Env{Stdout: &out, Stderr: &notes}}
@@ -38,6 +37,36 @@ func TestSearchOfAStackSaysWhatMayBeMissing(t *testing.T) {
 		var got admin.Trail
 		if err := json.Unmarshal(out.Bytes(), &got); err != nil || got.Entries == nil || !got.Since.Equal(since) {
 			t.Errorf("with --json reportSearch printed %q (%v), want only the JSON of %+v", &out, err, trail)
+		}
+	}
+}
+
+// The update may be the one that has turned the log on.
+func TestSearchOfAStackIsCompleteOnlySinceAnUpdate(t *testing.T) {
+	since := time.Date(2030, 5, 1, 12, 0, 0, 0, time.UTC)
+	updated := since.Add(time.Hour)
+	for _, c := range []struct {
+		entries []admin.Trace
+		want    time.Time
+	}{
+		{nil, updated},
+		{[]admin.Trace{{At: updated.Add(time.Minute), What: "accepted"}}, updated},
+		{[]admin.Trace{{At: updated.Add(-time.Minute), What: "accepted"}}, since},
+	} {
+		trail := admin.Trail{ID: skaldID("3fa9c2d1"), Since: since, Entries: c.entries}
+		var out, notes bytes.Buffer
+		call := adminCall{Env: cli.Env{Stdout: &out, Stderr: &notes}}
+		must(t, reportSearch(call, trail, false, updated))
+		if strings.Contains(out.String(), "Nothing has happened") || strings.Contains(notes.String(), "was updated") != c.want.Equal(updated) {
+			t.Errorf("with %d entries reportSearch printed %q and the notes %q, want a result since %v", len(c.entries), &out, &notes, c.want)
+		}
+
+		out.Reset()
+		call.json = true
+		must(t, reportSearch(call, trail, false, updated))
+		var got admin.Trail
+		if err := json.Unmarshal(out.Bytes(), &got); err != nil || !got.Since.Equal(c.want) {
+			t.Errorf("with --json reportSearch printed %q (%v), want since to be %v", &out, err, c.want)
 		}
 	}
 }
