@@ -75,11 +75,11 @@ func (s *settings) admissionAdvice() string {
 	case declared.AdmissionList:
 		return closed + "it is in blindpost:admitted or you run `" + admin + " admit ID`."
 	}
-	deploy := "make deploy again"
+	deploy := "run make deploy again"
 	if s.mayOpenByAccident { // only then does the stack store "no" in the guard's parameter
-		deploy = "make deploy ARGS='" + guardFlag + "'"
+		deploy = "deploy as before, with " + guardFlag + " added (to ARGS, if you use make)"
 	}
 	return `Anybody who learns the address can use this relay at your cost. When your computers are paired, add "blindpost:admission": "ask", ` +
-		pastePlace + `, remove any other value of that key, and run ` + deploy + `. ` +
+		pastePlace + `, remove any other value of that key, and ` + deploy + `. ` +
 		`Your computers stay in. Only throttle-rate and brake limit the bill: see FloodCost.`
 }

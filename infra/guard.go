@@ -39,10 +39,10 @@ func (s *settings) warnOfGuard(why error) {
 	}
 	lines = append(lines,
 		"If the relay is private, CloudFormation refuses this deployment with an error about the parameter "+guardParameter+
-			", unless the stack lacks that guard, as one from v0.11.0 or earlier does.",
-		"Otherwise a deployment leaves the relay open to anybody, and reverts each setting that the context lacks.",
+			". Do not rely on that: a stack that began open, or is from v0.11.0 or earlier, may lack this guard.",
+		"A deployment that is not refused leaves the relay open to anybody, and reverts each setting that the context lacks.",
 		awsstack.WorstCase(s.Values),
-		"For a private relay, paste these lines and your other settings "+pastePlace+", and deploy them with "+guardFlag+":",
+		"For a private relay, paste these lines and your other settings "+pastePlace+", and deploy them with "+guardFlag+" (in ARGS, if you use make):",
 		privateLines,
 		"For a public relay, paste this line instead, and deploy without that flag:",
 		publicLine,

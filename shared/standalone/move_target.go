@@ -15,7 +15,8 @@ import (
 
 // isLeftover reports whether an item can outlive its group. The verification of a deployment creates a group and deletes
 // it, but the group's scheduled sweeps stay until they are due, and its daily count until the day ends. Neither does
-// harm without the group, and a group that still exists is noticed by its other items.
+// harm without the group, and a group that still exists is noticed by its other items. An Aelos boat is not, but it stores
+// nothing that a move could damage.
 func isLeftover(k table.Key) bool { return core.IsDueItem(k) || quota.IsDailyCount(k) }
 
 // maxFindings keeps the error about a busy target to a few lines.

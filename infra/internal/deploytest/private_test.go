@@ -64,7 +64,7 @@ func becomesPrivate(t *testing.T, e *emulator) {
 	if n := strings.Count(first.Output.String(), "blindpost: warning:"); n != 1 {
 		t.Errorf("the first deployment has printed %d warnings, want one: %v", n, first)
 	}
-	flag := first.Prints(`deploy them with (.+):\n`)
+	flag := first.Prints(`deploy them with (--parameters \S+)`)
 	if advice := e.outputs(t, "Blindpost")["UsageStep2"]; !strings.Contains(advice, flag) {
 		t.Errorf("UsageStep2 is %q, want %s in it", advice, flag)
 	}
