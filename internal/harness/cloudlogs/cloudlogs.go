@@ -132,8 +132,9 @@ func (m *Mock) filter(w http.ResponseWriter, r *http.Request) {
 	}
 	if m.ScanRate > 0 && in.NextToken == "" {
 		length := time.Duration(cmp.Or(in.EndTime, time.Now().UnixMilli())-in.StartTime) * time.Millisecond
+		seconds := int64(length / m.ScanRate)
 		select {
-		case <-time.After(time.Duration(length/m.ScanRate) * time.Second):
+		case <-time.After(time.Duration(seconds) * time.Second):
 		case <-r.Context().Done():
 		}
 	}
