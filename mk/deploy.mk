@@ -1,5 +1,5 @@
 # Deploying to AWS with the CDK, and the test of both ways to deploy.
-.PHONY: deploy deploy-tools test-deploy test-older-commands
+.PHONY: deploy deploy-tools aws-cli test-deploy test-older-commands
 
 # option_in NAME,WORDS is the value that WORDS give to --NAME, and option NAME the one that ARGS give to it.
 option_in = $(patsubst --$(1)=%,%,$(filter --$(1)=%,$(subst --$(1) ,--$(1)=,$(strip $(2)))))
@@ -44,12 +44,18 @@ deploy-tools:
 	$(GO) build -tags cdk -o /dev/null ./infra
 	@$(GO) list -deps -tags lambda.norpc ./functions/... >/dev/null
 
-test-deploy: host-release deploy-tools ## deploy into the AWS emulator ministack, with the CDK and from a release archive, with and without faults; replaces dist/; needs Linux, Node, Python 3.10 or later, and root or user namespaces
+# This is not among deploy-tools, so that `make test-compat` needs no micromamba.
+aws-cli:
+	@.ci/cached .tools/awscli conda-forge sh -ec \
+	  'command -v micromamba >/dev/null || { echo "this needs micromamba, to install the AWS CLI from conda-forge"; exit 1; }; \
+	  micromamba create -q -y -p "$$OUT" -c conda-forge awscli=2.36.47 python=3.12'
+
+test-deploy: aws-cli host-release deploy-tools ## deploy into the AWS emulator ministack, with the CDK and from a release archive, with and without faults, and run the manual's commands of the AWS CLI; replaces dist/; needs Linux, Node, Python 3.10 or later, micromamba, and root or user namespaces
 	rm -rf $(UNPACKED)
 	mkdir -p $(UNPACKED)
 	tar -C $(UNPACKED) --strip-components 1 -xzf dist/*.tar.gz
 	$(GO) test -tags others -count=1 -timeout 25m -parallel 5 -v ./infra/internal/deploytest -args \
-	  $(DEPLOY_TOOLS) -blindpost $(UNPACKED)/blindpost
+	  $(DEPLOY_TOOLS) -aws $(CURDIR)/.tools/awscli/bin/aws -blindpost $(UNPACKED)/blindpost
 
 # `make test-compat COMPAT=Operator` builds the binaries, and runs this.
 test-older-commands: deploy-tools

@@ -9,7 +9,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/apigatewayv2"
 	"github.com/aws/aws-sdk-go-v2/service/apigatewayv2/types"
 	"github.com/aws/aws-sdk-go-v2/service/lambda"
-	"github.com/aws/aws-sdk-go-v2/service/sqs"
 )
 
 // degraded checks how the commands report faults that do not stop delivery: a refused logging role, a dead letter, and a
@@ -31,14 +30,7 @@ func degraded(t *testing.T, e *emulator) {
 	run(0, "deploy", "--set", "api-logging-role=true").Lacks("AWS refused")
 	run(0, "status").Lacks("access log off")
 
-	// SQS takes hours to move a record that is never handled, so the test puts it among the dead letters itself.
-	_, err := sqs.NewFromConfig(e.config).SendMessage(t.Context(), &sqs.SendMessageInput{
-		QueueUrl:               aws.String(e.outputs(t, stack)["IngressDeadLettersUrl"]),
-		MessageBody:            aws.String("unreadable"),
-		MessageGroupId:         aws.String("connection"),
-		MessageDeduplicationId: aws.String("frame"),
-	})
-	must(t, err)
+	e.addDeadLetter(t, e.outputs(t, stack)["IngressDeadLettersUrl"])
 	run(0, "deploy", "--admit", otherComputers(1)).Shows("warning dead letters", "reachability", allIsWell)
 	c.run(1, "doctor", "--aws", stack, "--quick", "--timeout", "60s").Shows("FAILED dead letters")
 

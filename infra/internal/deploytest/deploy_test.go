@@ -20,6 +20,7 @@ import (
 var (
 	python    = flag.String("python", "", "a Python that has ministack")
 	cdk       = flag.String("cdk", "", "the CDK's command")
+	awsCLI    = flag.String("aws", "", "the AWS CLI")
 	nodePath  = flag.String("node-path", "", "a node_modules with the SDK that Lambda's runtime gives the CDK's custom resource")
 	blindpost = flag.String("blindpost", "", "the binary of an unpacked release archive")
 	screens   = flag.Bool("screens", false, "log what each command has printed")
@@ -41,8 +42,8 @@ func TestMain(m *testing.M) {
 }
 
 func TestDeployment(t *testing.T) {
-	if *python == "" || *cdk == "" || *nodePath == "" || *blindpost == "" {
-		t.Fatal("-python, -cdk, -node-path and -blindpost are required: run make test-deploy")
+	if *python == "" || *cdk == "" || *awsCLI == "" || *nodePath == "" || *blindpost == "" {
+		t.Fatal("-python, -cdk, -aws, -node-path and -blindpost are required: run make test-deploy")
 	}
 	e := startEmulator(t)
 	for _, scenario := range []struct {
@@ -64,6 +65,7 @@ func TestDeployment(t *testing.T) {
 		{"guard", "ap-southeast-1", becomesPrivate},
 		{"degraded", "ap-south-1", degraded},
 		{"trail", "ap-northeast-2", deliveryLog},
+		{"CLI", "ap-northeast-3", withAWSCLI},
 		{"region", "mx-central-1", withoutHTTPAPIs},
 	} {
 		t.Run(scenario.name, func(t *testing.T) {

@@ -122,6 +122,20 @@ func (e *emulator) inject(t *testing.T, stack, fault, argument string) (repair f
 	return func() { must(t, os.Remove(file)) }
 }
 
+// addDeadLetter puts a record into a dead-letter queue, because SQS takes hours to move one that is never handled.
+func (e *emulator) addDeadLetter(t *testing.T, queueURL string) (body string) {
+	t.Helper()
+	body = "unreadable"
+	_, err := sqs.NewFromConfig(e.config).SendMessage(t.Context(), &sqs.SendMessageInput{
+		QueueUrl:               &queueURL,
+		MessageBody:            &body,
+		MessageGroupId:         aws.String("connection"),
+		MessageDeduplicationId: aws.String("frame"),
+	})
+	must(t, err)
+	return body
+}
+
 func (e *emulator) queueLength(t *testing.T, queueURL string) string {
 	t.Helper()
 	const length = sqstypes.QueueAttributeNameApproximateNumberOfMessages

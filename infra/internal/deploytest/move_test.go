@@ -13,22 +13,17 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/credentials"
-	"github.com/aws/aws-sdk-go-v2/service/lambda"
-	"github.com/aws/aws-sdk-go-v2/service/sqs"
 )
 
 // moveFromServer moves a pairing and a waiting message from a server to a new stack, under the same host name. Its
 // operator has only the published policy.
 func moveFromServer(t *testing.T, e *emulator) {
-	const stack = "Moved"
+	const stack = "Blindpost"
 	const serverAddress = "127.0.0.1:8443" // free, because the test has a network of its own
 	c := newComputer(t, e)
 	p := newPhone(t, e)
 	run := c.aws(stack)
-	operator := e.newUser(t, "mover", c.run(0, "aws", "policy", "--stack", stack).Output.String())
+	operator := e.newUser(t, "mover", c.run(0, "aws", "policy").Output.String())
 	c.signIn(e, operator)
 
 	data := filepath.Join(t.TempDir(), "data")
@@ -56,9 +51,7 @@ func moveFromServer(t *testing.T, e *emulator) {
 	c.run(1, migrate...).Shows("the target has data of its own", "an admission of skald/3fa9c2d1")
 	c.run(0, "admin", "--aws", stack, "forget", other, "--yes")
 
-	asOperator := e.config.Copy()
-	asOperator.Credentials = credentials.StaticCredentialsProvider{Value: operator}
-	restart := stopFunctions(t, asOperator, outputs)
+	restart := newShell(t, e, operator).stopFunctions()
 	c.run(0, migrate...).Shows("Both sides have the same")
 	restart()
 	name.pointAtStack(t, outputs["ApiUrl"])
@@ -72,35 +65,6 @@ func moveFromServer(t *testing.T, e *emulator) {
 	p.Sleep()
 	c.ask(p, "After the move?")
 	c.run(1, migrate...).Shows("the target has data of its own", "data of "+c.id()[:len("skald/3fa9c2d1")])
-
-	handleDeadLetters(t, asOperator, outputs["IngressDeadLettersUrl"])
-}
-
-// stopFunctions makes the calls of the manual's steps for a migration, because the test has no AWS CLI.
-func stopFunctions(t *testing.T, as aws.Config, outputs map[string]string) (restart func()) {
-	t.Helper()
-	client := lambda.NewFromConfig(as)
-	names := []string{outputs["ConnectFunction"], outputs["MessageFunction"], outputs["DisconnectFunction"], outputs["SweeperFunction"]}
-	for _, name := range names {
-		_, err := client.PutFunctionConcurrency(t.Context(), &lambda.PutFunctionConcurrencyInput{FunctionName: &name, ReservedConcurrentExecutions: aws.Int32(0)})
-		must(t, err)
-	}
-	return func() {
-		for _, name := range names {
-			_, err := client.DeleteFunctionConcurrency(t.Context(), &lambda.DeleteFunctionConcurrencyInput{FunctionName: &name})
-			must(t, err)
-		}
-	}
-}
-
-// handleDeadLetters reads and purges a dead-letter queue. ministack has no redrive.
-func handleDeadLetters(t *testing.T, as aws.Config, queueURL string) {
-	t.Helper()
-	client := sqs.NewFromConfig(as)
-	_, err := client.ReceiveMessage(t.Context(), &sqs.ReceiveMessageInput{QueueUrl: &queueURL})
-	must(t, err)
-	_, err = client.PurgeQueue(t.Context(), &sqs.PurgeQueueInput{QueueUrl: &queueURL})
-	must(t, err)
 }
 
 // hostName stands for the operator's own name in DNS, which leads to a server, or through the edge to a stack.

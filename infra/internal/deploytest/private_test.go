@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 
 	"blindpost/internal/harness"
 )
@@ -18,7 +17,7 @@ import (
 // staysPrivate follows a private relay from the guide's pipeline through deployments from a clone without its keys, its
 // deletion and its recovery, until somebody opens it on purpose.
 func staysPrivate(t *testing.T, e *emulator) {
-	guide := readSection(t, "docs/relay/aws.md", "Deploy with the CDK")
+	guide := readSection(t, awsPage, "Deploy with the CDK")
 	u := newDeployer(t, e, newPhone(t, e))
 	e.bootstrap(t, u.computer)
 	unattended := guide.find("(?m)^(make deploy .*# in a pipeline)$")
@@ -41,7 +40,7 @@ func staysPrivate(t *testing.T, e *emulator) {
 	withOnlyProfile("npx aws-cdk@2 diff --profile work --app cdk.out").Ends(0)
 	withOnlyProfile("npx aws-cdk@2 destroy --force --profile work --app cdk.out").Ends(0)
 
-	protectAsDocumented(t, e, table)
+	newShell(t, e, owner).protectKeptTable(e, table)
 	u.pasteKeys(keys + fmt.Sprintf(`"blindpost:table-name": %q,`, table))
 	u.runs(e, owner, unattended).Ends(0, allIsWell)
 	wantAccess("private")
@@ -85,13 +84,4 @@ func (u *deployer) withOnlyProfile(e *emulator) func(line string) *harness.Proce
 		u.t.Helper()
 		return u.runs(e, aws.Credentials{}, `AWS_SHARED_CREDENTIALS_FILE="$HOME/credentials" `+line)
 	}
-}
-
-// protectAsDocumented makes the call of the command in the steps of a recovery, because the test has no AWS CLI.
-func protectAsDocumented(t *testing.T, e *emulator, table string) {
-	t.Helper()
-	steps := readSection(t, "docs/relay/aws-changes.md", "Bring back a deleted stack")
-	steps.find("(aws dynamodb update-table --table-name TABLE --deletion-protection-enabled)\n")
-	_, err := dynamodb.NewFromConfig(e.config).UpdateTable(t.Context(), &dynamodb.UpdateTableInput{TableName: &table, DeletionProtectionEnabled: aws.Bool(true)})
-	must(t, err)
 }

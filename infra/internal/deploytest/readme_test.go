@@ -227,7 +227,7 @@ type section struct {
 func readSection(t *testing.T, file, heading string) section {
 	page, err := os.ReadFile(filepath.Join(root, file))
 	must(t, err)
-	return section{t, section{t, string(page)}.find(`(?s)\n## ` + heading + `\n(.*?)\n## `)}
+	return section{t, section{t, string(page)}.find(`(?s)\n## ` + heading + `\n(.*?)(?:\n## |$)`)}
 }
 
 // find returns the group of the first match.
@@ -242,9 +242,14 @@ func (s section) find(pattern string) string {
 
 func (e *emulator) wantProtected(t *testing.T, table string) {
 	t.Helper()
-	out, err := dynamodb.NewFromConfig(e.config).DescribeTable(t.Context(), &dynamodb.DescribeTableInput{TableName: &table})
-	must(t, err)
-	if !aws.ToBool(out.Table.DeletionProtectionEnabled) {
+	if !e.isProtected(t, table) {
 		t.Errorf("the table %s has no deletion protection", table)
 	}
+}
+
+func (e *emulator) isProtected(t *testing.T, table string) bool {
+	t.Helper()
+	out, err := dynamodb.NewFromConfig(e.config).DescribeTable(t.Context(), &dynamodb.DescribeTableInput{TableName: &table})
+	must(t, err)
+	return aws.ToBool(out.Table.DeletionProtectionEnabled)
 }

@@ -83,6 +83,19 @@ def name_the_budget(original, service, *args, **named):
     return "arn:aws:budgets::000000000000:budget/any" if service == "budgets" else original(service, *args, **named)
 
 
+@wraps(iam_actions, "extract_resource_arn")
+def name_the_source_of_a_redrive(original, service, method, path, headers, body, *args, **named) -> str:
+    if headers.get("x-amz-target") == "AmazonSQS.StartMessageMoveTask":
+        return json.loads(body)["SourceArn"]
+    return original(service, method, path, headers, body, *args, **named)
+
+
+@wraps(iam_actions, "extract_resource_arn")
+def name_rules_as_aws_does(original, *args, **named) -> str:
+    """The ARN of a rule on the default event bus does not name the bus."""
+    return original(*args, **named).replace(":rule/default/", ":rule/")
+
+
 @wraps(apigateway, "handle_connections_api")
 async def describe_connections_as_aws_does(original, method, *args):
     """AWS spells the names in camel case, and the times in ISO 8601."""
