@@ -184,7 +184,7 @@ func TestAWebServerHasThePort(t *testing.T) {
 
 	// A web server that starts before Tailscale gets the connections from this computer.
 	d.locked(func() { _ = d.tailnet.proxies[portOf(d.public)].Close() })
-	go web.Serve(must(net.Listen("tcp", d.public)))
+	go web.Serve(listenWhenFree(d.public))
 	d.notifies()
 	d.start("setup", "--yes", "--no-test").Ends(0).Says("Another program listens")
 }

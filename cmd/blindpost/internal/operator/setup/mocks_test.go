@@ -5,6 +5,7 @@ package setup
 import (
 	"crypto/tls"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -17,8 +18,11 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"syscall"
+	"time"
 
 	"blindpost/cmd/blindpost/internal/operator/localrelay"
+	"blindpost/internal/harness"
 	"blindpost/shared/proof/rig"
 )
 
@@ -97,9 +101,22 @@ func (n *tailnet) proxy(port string, target *url.URL) {
 		},
 	}}
 	n.proxies[port] = server
-	l := must(net.Listen("tcp", tailnetHost+":"+port))
+	l := listenWhenFree(tailnetHost + ":" + port)
 	go func() { _ = server.ServeTLS(l, "", "") }()
 	n.m.t.Cleanup(func() { _ = server.Close() })
+}
+
+// listenWhenFree listens at an address whose listener may just have been closed. If a parallel test has forked a command
+// at that moment, the child keeps a copy of the socket until its exec, and the address stays in use for that long.
+func listenWhenFree(address string) net.Listener {
+	deadline := time.Now().Add(harness.Patience)
+	for {
+		l, err := net.Listen("tcp", address)
+		if !errors.Is(err, syscall.EADDRINUSE) || time.Now().After(deadline) {
+			return must(l, err)
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
 }
 
 // systemd is a mock of the user's systemd and of logind. Like systemd, it knows only what was in the unit's file at
