@@ -35,7 +35,8 @@ func deliveryLog(t *testing.T, e *emulator) {
 	})
 	trail.Shows(id+" since", "TIME FROM TO MESSAGE SIZE WHAT", "accepted", "The last ten minutes may be missing")
 	c.run(0, "admin", "--aws", stack, "trail", id, "--json").Shows(`"what": "accepted"`, `"why": "failed"`)
-	c.run(0, "admin", "--aws", stack, "trail", id, "zz").Shows("Nothing has happened") // no peer's id begins so
+	// No peer's id begins so. A first deployment ends with an update, from which on the result is complete.
+	c.run(0, "admin", "--aws", stack, "trail", id, "zz").Shows("has no entry since", "The stack was updated")
 	c.run(0, "admin", "--aws", stack, "quota", id).Shows("messages-per-day not counted", "deploy the stack with the setting quota=")
 
 	run(0, "deploy", "--set", "log-level=warn")
