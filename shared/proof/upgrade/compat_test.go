@@ -34,6 +34,7 @@ var releases = []release{
 	{commit: "61bbdbeb", version: "v0.10.0", asks: true, setsUp: true, guards: true, hasNpm: true},
 	{commit: "5d91d07e", version: "v0.11.0", asks: true, setsUp: true, guards: true, hasNpm: true},
 	{commit: "470b99a0", version: "v0.12.0", asks: true, setsUp: true, guards: true, hasNpm: true},
+	{commit: "6be14f35", version: "v0.13.0", asks: true, setsUp: true, guards: true, hasNpm: true},
 }
 
 type release struct {
