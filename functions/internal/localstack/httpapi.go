@@ -29,8 +29,16 @@ func (s *Stack) AppAPI() http.Handler {
 }
 
 // EndpointsAPI returns the HTTP API of Agentknock's endpoints. If edgeSecret is set, requests arrive through a CloudFront
-// that sends this secret.
+// that sends this secret. Both refuse the paths that the stack's template does not name.
 func (s *Stack) EndpointsAPI(edgeSecret string) http.Handler {
+	api := apigwtest.RouteEndpoints(s.endpointsIntegration(edgeSecret))
+	if edgeSecret == "" {
+		return api
+	}
+	return apigwtest.EdgeEndpoints(api)
+}
+
+func (s *Stack) endpointsIntegration(edgeSecret string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		e := httpEvent(r, r.URL.Path)
 		if edgeSecret != "" {

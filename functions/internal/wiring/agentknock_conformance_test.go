@@ -43,8 +43,9 @@ func TestAgentknockConformance(t *testing.T) {
 				"DeviceCredentials_OnlyAHashIsStored",
 				"Restart_StateIsKept", "Kill_AckMeansStored", "Kill_InTheMiddleOfABurst", "Kill_WhatHTTPHasAnsweredHolds", "Kill_PeersAtWork",
 			},
-			Processes:     true,
-			RefusalBodies: true,
+			Processes:         true,
+			RefusalBodies:     true,
+			ForbidsOtherPaths: true, // CloudFront does
 			Pushes: func() []conformance.Push {
 				mu.Lock()
 				defer mu.Unlock()

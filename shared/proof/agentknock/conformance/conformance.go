@@ -71,6 +71,8 @@ type Target struct {
 	MaxMessage int
 	// KnowsMethods says that requests with methods other than POST reach the endpoints.
 	KnowsMethods bool
+	// ForbidsOtherPaths says that the front answers a POST with 403 at a path that the specification does not define.
+	ForbidsOtherPaths bool
 	// Processes says that the frames of different connections are handled by different processes. A
 	// frame from one process may then arrive after another process has ended its exchange, as the
 	// specification allows.

@@ -253,10 +253,17 @@ func endpointSubscription(t *testing.T, r *relay) {
 			t.Errorf("/subscription/status returned %s, want active to be false", m)
 		}
 	}
-	for _, path := range []string{"/subscription/update", "/review", "/nothing", "/subscription", "/subscription/", "/claim/", "/"} {
+	undefined := http.StatusNotFound
+	if r.ForbidsOtherPaths {
+		undefined = http.StatusForbidden
+	}
+	for path, want := range map[string]int{
+		"/subscription/update": http.StatusNotFound, "/subscription/": http.StatusNotFound, "/review": http.StatusNotFound,
+		"/nothing": undefined, "/subscription": undefined, "/claim/": undefined, "/": undefined,
+	} {
 		status, answer, _ := h.call("POST", h.device.Path()+path, h.device.Token, jsonType, "{}")
-		if status != http.StatusNotFound {
-			t.Errorf("%s answers %d, want 404: %.200s", path, status, answer)
+		if status != want {
+			t.Errorf("%s answers %d, want %d: %.200s", path, status, want, answer)
 		}
 	}
 	for _, path := range []string{"/subscription/update", "/review"} {
