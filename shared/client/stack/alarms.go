@@ -106,6 +106,7 @@ func (d *Deployment) checkTopic(ctx context.Context) Finding {
 	if len(topics) == 0 {
 		return skipped("no alarm sends notifications: deploy with blindpost:alarms and blindpost:alarm-email to get them")
 	}
+	unconfirmed := ""
 	for _, topic := range slices.Sorted(maps.Keys(topics)) {
 		out, err := d.Topics.GetTopicAttributes(ctx, &sns.GetTopicAttributesInput{TopicArn: &topic})
 		if err != nil {
@@ -115,10 +116,28 @@ func (d *Deployment) checkTopic(ctx context.Context) Finding {
 			return failed("Its policy has to allow sns:Publish to cloudwatch.amazonaws.com.", "alarms may not publish to %s", topic)
 		}
 		if n := out.Attributes["SubscriptionsConfirmed"]; n == "0" || n == "" {
-			return failed("Confirm the mail that AWS has sent to the address of alarm-email, or subscribe to the topic.", "%s has no confirmed subscription", topic)
+			unconfirmed = topic
 		}
 	}
+	if unconfirmed != "" {
+		return d.noSubscription(unconfirmed)
+	}
 	return ok("alarms may publish, and a subscription is confirmed")
+}
+
+// confirmWithin is how long SNS waits for the confirmation of a subscription, before it deletes it.
+const confirmWithin = 48 * time.Hour
+
+// noSubscription goes by the stack's age, because SubscriptionsPending can still be 0 just after a deployment.
+func (d *Deployment) noSubscription(topic string) Finding {
+	const detail = "%s has no confirmed subscription, so nobody hears of an alarm"
+	if time.Since(d.changed) >= confirmWithin {
+		subscribe := "aws sns subscribe --topic-arn " + topic + " --protocol email --notification-endpoint ADDRESS"
+		return failed("Subscribe your address, and confirm the mail that AWS sends to it within two days:\n"+subscribe, detail, topic)
+	}
+	f := failed("Confirm the mail that AWS has sent to the address of alarm-email, or subscribe to the topic.", detail, topic)
+	f.Unconfirmed = true
+	return f
 }
 
 // allowsCloudWatch reports whether the policy of a topic lets CloudWatch publish. It looks only for an

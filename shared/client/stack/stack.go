@@ -1,6 +1,7 @@
 package stack
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"regexp"
@@ -31,6 +32,9 @@ type Finding struct {
 	Status       Status
 	Denied       bool // the check failed only because the credentials lack a permission
 	Past         bool // the check failed only because of an earlier frame or job, so the relay may work now
+	// Unconfirmed says that the check failed only for lack of a confirmed subscription, and that the stack has changed
+	// so recently that its mail can still be confirmed.
+	Unconfirmed bool
 }
 
 func ok(format string, args ...any) Finding {
@@ -76,6 +80,7 @@ type Deployment struct {
 
 	outputs   map[string]string
 	resources map[string]resource // by their names in infra/, without the CDK's hash suffix
+	changed   time.Time           // when the stack was created or last updated
 	found     bool                // the stack's outputs and resources have been read
 }
 
@@ -129,6 +134,7 @@ func (d *Deployment) checkStack(ctx context.Context) Finding {
 		return failed("Name the stack as `aws cloudformation list-stacks` does.", "there are %d stacks of this name", len(out.Stacks))
 	}
 	s := out.Stacks[0]
+	d.changed = deref(cmp.Or(s.LastUpdatedTime, s.CreationTime))
 	d.outputs = map[string]string{}
 	d.resources = map[string]resource{}
 	for _, o := range s.Outputs {

@@ -23,18 +23,19 @@ import (
 
 // account is a mock of the AWS APIs, which starts out with a healthy deployment.
 type account struct {
-	err       error // of DescribeStacks
-	status    cfn.StackStatus
-	outputs   map[string]string
-	resources map[string][2]string // kind and id by name in the template
-	table     ddb.TableDescription
-	ttl       ddb.TimeToLiveStatus
-	queues    map[string]map[string]string // attributes by URL
-	functions map[string]*lambda.GetFunctionConfigurationOutput
-	sources   map[string][]lmb.EventSourceMappingConfiguration
-	limit     int32
-	alarms    map[string]cw.MetricAlarm
-	topic     map[string]string
+	err              error // of DescribeStacks
+	status           cfn.StackStatus
+	created, updated *time.Time
+	outputs          map[string]string
+	resources        map[string][2]string // kind and id by name in the template
+	table            ddb.TableDescription
+	ttl              ddb.TimeToLiveStatus
+	queues           map[string]map[string]string // attributes by URL
+	functions        map[string]*lambda.GetFunctionConfigurationOutput
+	sources          map[string][]lmb.EventSourceMappingConfiguration
+	limit            int32
+	alarms           map[string]cw.MetricAlarm
+	topic            map[string]string
 }
 
 func ptr[T any](v T) *T { return &v }
@@ -86,7 +87,7 @@ func (a *account) DescribeStacks(_ context.Context, in *cloudformation.DescribeS
 	if a.err != nil {
 		return nil, a.err
 	}
-	s := cfn.Stack{StackStatus: a.status}
+	s := cfn.Stack{StackStatus: a.status, CreationTime: a.created, LastUpdatedTime: a.updated}
 	for k, v := range a.outputs {
 		s.Outputs = append(s.Outputs, cfn.Output{OutputKey: &k, OutputValue: &v})
 	}
@@ -240,6 +241,33 @@ func TestWhatIsWrong(t *testing.T) {
 				t.Errorf("Detail = %q, want it to contain %q", found[c.where].Detail, c.says)
 			}
 		})
+	}
+}
+
+func TestUnconfirmedSubscription(t *testing.T) {
+	ago := func(hours time.Duration) *time.Time { return ptr(time.Now().Add(-hours * time.Hour)) }
+	for name, c := range map[string]struct {
+		created, updated *time.Time
+		policy           string
+		want             bool
+	}{
+		"a new stack":                     {created: ago(0), want: true},
+		"an old stack that was updated":   {created: ago(900), updated: ago(47), want: true},
+		"a stack that was never updated":  {created: ago(49)},
+		"an update of over two days ago":  {created: ago(900), updated: ago(49)},
+		"a topic that refuses CloudWatch": {created: ago(0), policy: "{}"},
+	} {
+		a := healthy()
+		a.created = c.created
+		a.updated = c.updated
+		a.topic["SubscriptionsConfirmed"] = "0"
+		if c.policy != "" {
+			a.topic["Policy"] = c.policy
+		}
+		_, found, well := a.examine(t)
+		if got := found["alarm topic"]; well || got.Status != Failed || got.Unconfirmed != c.want {
+			t.Errorf("%s: the finding is %+v, want it failed with Unconfirmed %v", name, got, c.want)
+		}
 	}
 }
 

@@ -50,7 +50,7 @@ func statementsFor(stack string) ([]statement, error) {
 }
 
 // operatorStatements are the statements that no deployment needs, so a deployer who lacks them gets no warning.
-var operatorStatements = []string{"DeadLetters", "RestartSchedule", "StopFunctions"}
+var operatorStatements = []string{"DeadLetters", "ReadAlarms", "RestartSchedule", "StopFunctions"}
 
 // simulationLimit keeps a slow IAM from holding up the plan.
 const simulationLimit = 20 * time.Second

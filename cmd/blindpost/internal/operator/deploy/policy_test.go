@@ -99,6 +99,8 @@ func TestPolicyAllowsTheOperatorsSteps(t *testing.T) {
 		{"sqs:SendMessage", queue + "Relay-Ingress0A1B2C3D-a1B2c3D4e5F6.fifo", true},
 		{"sqs:SendMessage", queue + "Relay-Jobs0A1B2C3D-a1B2c3D4e5F6", true},
 		{"lambda:GetAccountSettings", "*", true},
+		{"cloudwatch:DescribeAlarms", "*", true},
+		{"sns:GetTopicAttributes", "arn:aws:sns:eu-central-1:123456789012:on-call", true},
 		{stop, function + "Relay-Sweeper-a1B2c3D4e5F6", true},
 		{"events:EnableRule", "arn:aws:events:eu-central-1:123456789012:rule/Relay-Schedule0A1B2C3D-a1B2c3D4e5F6", true},
 		{"sqs:PurgeQueue sqs:ReceiveMessage sqs:DeleteMessage", queue + "Relay-Ingress0A1B2C3D-a1B2c3D4e5F6.fifo", false},
@@ -110,6 +112,19 @@ func TestPolicyAllowsTheOperatorsSteps(t *testing.T) {
 			if got != c.want {
 				t.Errorf("the policy allows %s on %s: %v, want %v", action, c.resource, got, c.want)
 			}
+		}
+	}
+}
+
+// Only `aws verify` reads alarms, and only on a stack of the CDK, so a deployer under an older policy must get no warning.
+func TestReadingAlarmsIsNoNeedOfADeployment(t *testing.T) {
+	statements, err := statementsFor("Relay")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range statements {
+		if s.allows("cloudwatch:DescribeAlarms", "*") && !slices.Contains(operatorStatements, s.Sid) {
+			t.Errorf("the statement %s is checked before a deployment, want it among operatorStatements", s.Sid)
 		}
 	}
 }
