@@ -8,6 +8,17 @@ import (
 	"blindpost/shared/client/stack"
 )
 
+// `aws verify` advises a DNS record only if the stack lacks the resource that writes it.
+func TestDoctorKnowsTheRecords(t *testing.T) {
+	tm := synth(t, "everything", everything).template
+	for _, name := range []string{"Domain", "Binary"} {
+		tm.get(t, name+"Record", "AWS::Route53::RecordSet")
+		if tm.outputs[name+"Target"] == "" {
+			t.Errorf("there is no output %sTarget", name)
+		}
+	}
+}
+
 // The stack has the outputs and resources that `blindpost doctor --aws` looks up by name.
 func TestDoctorKnowsTheStack(t *testing.T) {
 	for _, name := range []string{"plain", "everything", "watched"} {

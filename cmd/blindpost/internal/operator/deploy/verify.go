@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/operator/doctor"
 	"blindpost/internal/awsstack"
 	"blindpost/shared/client/stack"
@@ -20,20 +21,23 @@ func (t *target) verify(ctx context.Context, d *deployed) (doctor.Proof, error) 
 	t.printf("\nVerifying the relay with a throwaway identity.")
 	began := time.Now()
 	relay := doctor.OpenStack(t.login, t.name)
-	proof, err := doctor.Prove(ctx, t.env, relay, t.verifyTimeout)
+	proof, err := doctor.Prove(ctx, t.env, relay, d.Settings, t.verifyTimeout)
 	if err != nil {
 		return proof, err
 	}
 	switch proof.Verdict {
 	case doctor.Verified:
-		served := ""
+		checked := proof.Protocols
 		if d.output("AppUrl") != "" {
-			served = ", and served the web app"
+			checked = append(checked, "the web app")
 		}
-		t.printf("Everything works: the relay has delivered messages%s.", served)
+		t.printf("Everything works: the checks covered %s.", terminal.Enumerate(checked, "and"))
 	case doctor.Unverified:
 		t.printUnverified(proof.Reason)
 	case doctor.Broken:
+		if proof.OnlyDNS { // the logs could only show what follows from that
+			break
+		}
 		functionsFail := t.printLogs(ctx, began)
 		stopped := t.printZeroLimits(ctx, relay.Brake)
 		if functionsFail || stopped {

@@ -5,14 +5,13 @@ package doctor
 import (
 	"context"
 	"errors"
-	"net/http"
+	"net"
 	"slices"
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/internal/awsstack"
-	"blindpost/shared/client/skald"
 	"blindpost/shared/client/stack"
 )
 
@@ -23,12 +22,17 @@ func runDoctorAWS(ctx context.Context, e cli.Env, s doctorSettings) int {
 		return cli.Fail(e, "doctor", err)
 	}
 	r := report{env: e, json: s.json, relay: s.aws, allWell: relayIsWell}
-	x := &examination{settings: s, deployment: d, each: r.begin("the stack " + s.aws)}
-	x.inspect(ctx)
-	if err := x.use(ctx); err != nil {
-		return cli.Fail(e, "doctor", err)
+	x := &examination{
+		settings: s, deployment: d, each: r.begin("the stack " + s.aws),
+		admit: admitNobody, look: net.DefaultResolver.LookupHost, connections: &connectionLog{now: time.Now},
 	}
-	return r.end(x.checks, !slices.ContainsFunc(x.checks, func(c check) bool { return c.Status == checkFailed }))
+	checks := x.inspect(ctx)
+	checks = append(checks, x.use(ctx)...)
+	return r.end(checks, !slices.ContainsFunc(checks, func(c check) bool { return c.Status == checkFailed }))
+}
+
+func admitNobody(context.Context, string) (remove func(), err error) {
+	return func() {}, errors.New("only `blindpost aws verify` admits one")
 }
 
 // openDeployment is replaced by tests: they have no account.
@@ -45,21 +49,22 @@ type examination struct {
 	settings   doctorSettings
 	deployment deployment
 	each       func(check)
-	admitted   *skald.Identity // nil unless the caller has admitted an agent
+	// admit admits a throwaway identity. remove is never nil.
+	admit       func(ctx context.Context, id string) (remove func(), err error)
+	look        func(ctx context.Context, host string) ([]string, error)
+	connections *connectionLog
 
-	checks     []check
-	braked     bool // the spending brake is engaged
-	appClosed  bool // it is engaged for the web app alone
-	framesLost bool // the queue is read, but frames sent to API Gateway get no answer
-}
-
-func (x *examination) note(c check) {
-	x.checks = append(x.checks, c)
-	x.each(c)
+	braked    bool // the spending brake is engaged
+	appClosed bool // it is engaged for the web app alone
 }
 
 // inspect looks at the stack through the account.
-func (x *examination) inspect(ctx context.Context) {
+func (x *examination) inspect(ctx context.Context) []check {
+	var checks []check
+	note := func(c check) {
+		checks = append(checks, c)
+		x.each(c)
+	}
 	x.deployment.Examine(ctx, x.settings.timeout, func(f stack.Finding) {
 		status := map[stack.Status]checkStatus{stack.OK: checkOK, stack.Failed: checkFailed, stack.Skipped: checkSkipped}[f.Status]
 		c := check{Name: f.Name, Status: status, Detail: terminal.SanitizeLine(f.Detail), Advice: f.Advice}
@@ -69,18 +74,22 @@ func (x *examination) inspect(ctx context.Context) {
 		if f.Past {
 			c.cause = errPastFailure
 		}
-		x.note(c)
+		if f.Unconfirmed {
+			c.cause = errUnconfirmed
+		}
+		note(c)
 	})
 	sweeper := x.checkSweeper(ctx)
 	sweeper.Name = "sweeper"
-	x.note(sweeper)
+	note(sweeper)
 	brake := x.checkBrake(ctx)
 	sweeperIsDead := sweeper.Status == checkFailed && !errors.Is(sweeper.cause, errSweepsFail)
 	if brake.Status == checkOK && sweeperIsDead {
 		brake = skipped("it is on, but cannot engage without the sweeper")
 	}
 	brake.Name = "brake"
-	x.note(brake)
+	note(brake)
+	return checks
 }
 
 // Causes of checks that have failed although nothing is known to be wrong with the stack.
@@ -88,6 +97,7 @@ var (
 	errDenied      = errors.New("the AWS credentials lack read permission")
 	errBrakeAtWork = errors.New("the spending brake is engaged")
 	errPastFailure = errors.New("a frame or a job failed earlier")
+	errUnconfirmed = errors.New("the mail of a new subscription is not confirmed yet")
 )
 
 // checkSweeper checks the sweeper, the scheduled Lambda function that fires alarms and operates the spending brake.
@@ -130,62 +140,18 @@ func (x *examination) checkBrake(ctx context.Context) check {
 	return passed("%s", brake)
 }
 
-// use fetches the web app, and sends frames through each address of the stack.
-func (x *examination) use(ctx context.Context) error {
-	d := x.deployment
+// use runs each probe once, and returns their checks.
+func (x *examination) use(ctx context.Context) []check {
 	if x.braked {
-		x.note(check{Name: "address", Status: checkSkipped, Detail: "the brake refuses every request"})
-		return nil
+		c := check{Name: checkNameAddress, Status: checkSkipped, Detail: "the brake refuses every request"}
+		x.each(c)
+		return []check{c}
 	}
-	switch u := d.Output("AppUrl"); {
-	case u == "":
-	case x.appClosed:
-		x.note(check{Name: "web app", Status: checkSkipped, Detail: "the brake refuses every request for it"})
-	default:
-		x.note(checkApp(ctx, x.settings, u))
+	var checks []check
+	outcomes := map[*probe]outcome{}
+	for _, p := range makePlan(ctx, x.deployment, x.settings, nil).probes {
+		outcomes[p] = x.runProbe(ctx, p, outcomes)
+		checks = append(checks, outcomes[p].checks...)
 	}
-	for _, address := range d.Addresses() {
-		s := x.settings
-		s.relay = address
-		outside, err := newDoctor(s)
-		if err != nil {
-			return err
-		}
-		x.note(check{Name: "address", Status: checkOK, Detail: terminal.SanitizeLine(address)})
-		outside.each = x.note
-		outside.admitted = x.admitted
-		outside.apiGateway = address != d.Output("BinaryUrl")
-		outside.frameRole = d.Resource("FrameRole")
-		outside.accessLog = d.Resource("AccessLog")
-		outside.examine(ctx)
-		outside.examineDelivery(ctx)
-		x.framesLost = x.framesLost || (outside.apiGateway && outside.found.unanswered)
-	}
-	if u := d.Output("HttpUrl"); u != "" {
-		x.note(checkEndpoints(ctx, x.settings.timeout, u))
-	}
-	return nil
-}
-
-// checkEndpoints checks that Agentknock's HTTP endpoints are reachable. It sends an empty request, and expects a 4xx
-// status other than 403.
-func checkEndpoints(ctx context.Context, limit time.Duration, u string) (c check) {
-	const name = "HTTP endpoints"
-	defer func() { c.Name = name }()
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	const advice = "Read the log of functions/connect, and look at the origins of the CloudFront distribution."
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, u+"/v1/device/claim", http.NoBody)
-	if err != nil {
-		return failed(advice, "failed to build the request: %s", plainError(err))
-	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return failed(advice, "%s does not answer: %s", terminal.SanitizeLine(u), plainError(err))
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode/100 != 4 || resp.StatusCode == http.StatusForbidden {
-		return failed(advice, "%s answers %s to an invalid request", terminal.SanitizeLine(u), httpAnswer(resp))
-	}
-	return passed("%s refuses an invalid request (%d)", terminal.SanitizeLine(u), resp.StatusCode)
+	return checks
 }

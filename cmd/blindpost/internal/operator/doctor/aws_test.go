@@ -3,6 +3,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -20,6 +21,7 @@ import (
 	"blindpost/functions/operator"
 	"blindpost/shared/client/stack"
 	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/proof/apigwtest"
 	"blindpost/shared/relay/admin"
 	"blindpost/shared/standalone"
 )
@@ -27,14 +29,18 @@ import (
 // deployed is a mock of an AWS deployment. It returns fixed findings, but its addresses lead to servers that the test
 // runs.
 type deployed struct {
-	findings  []stack.Finding
-	addresses []string
-	http      string
-	binary    string
-	app       string
-	brake     operator.BrakeState
-	sweeper   sweeperFacts
-	admin     *admin.Admin // nil if the credentials may not write
+	findings   []stack.Finding
+	addresses  []string // Url, and BinaryUrl if there is one
+	api        string   // ApiUrl, if it differs from Url
+	http       string
+	binary     string
+	app        string
+	targets    map[string]string // further outputs
+	hostedZone bool
+	chosen     chosenSettings
+	brake      operator.BrakeState
+	sweeper    sweeperFacts
+	admin      *admin.Admin // nil if the credentials may not write
 }
 
 func (d *deployed) Brake(context.Context) (operator.BrakeState, error) { return d.brake, nil }
@@ -63,10 +69,22 @@ func (d *deployed) Examine(_ context.Context, _ time.Duration, report func(stack
 
 func (d *deployed) Addresses() []string { return d.addresses }
 
-func (d *deployed) Resource(name string) string { return "Blindpost-" + name + "-1A2B" }
+func (d *deployed) chosenSettings(context.Context) (chosenSettings, error) { return d.chosen, nil }
+
+func (d *deployed) Resource(name string) string {
+	if strings.HasSuffix(name, "Record") && !d.hostedZone {
+		return ""
+	}
+	return "Blindpost-" + name + "-1A2B"
+}
 
 func (d *deployed) Output(name string) string {
-	return map[string]string{"HttpUrl": d.http, "BinaryUrl": d.binary, "AppUrl": d.app}[name]
+	if len(d.addresses) == 0 {
+		return ""
+	}
+	url := d.addresses[0]
+	outputs := map[string]string{"Url": url, "ApiUrl": cmp.Or(d.api, url), "HttpUrl": d.http, "BinaryUrl": d.binary, "AppUrl": d.app}
+	return cmp.Or(outputs[name], d.targets[name])
 }
 
 // consultAWS asks the doctor about a deployment.
@@ -101,7 +119,9 @@ func TestDoctorOfADeployment(t *testing.T) {
 	a := newTestAuthority(t)
 	r := startDoctorRelay(t, func(c *standalone.Config) { c.Transport.TLS = a.good() })
 	status := http.StatusUnauthorized
-	endpoints := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
+	endpoints := httptest.NewServer(apigwtest.EdgeEndpoints(apigwtest.RouteEndpoints(
+		http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }),
+	)))
 	defer endpoints.Close()
 	well := &deployed{
 		findings:  []stack.Finding{{Name: "stack", Status: stack.OK, Detail: "UPDATE_COMPLETE"}, {Name: "alarms", Status: stack.Skipped, Detail: "there are none"}},
@@ -117,14 +137,15 @@ func TestDoctorOfADeployment(t *testing.T) {
 	r.wantNothingKept(t)
 
 	// Without authentication delivery cannot be checked.
-	if d = consultAWS(t, well, nil, "--ca", a.file, "--no-auth"); !strings.HasSuffix(d.outcomes(checkSkipped), "pairing, stored, live, revocation, reachability, burst") {
+	if d = consultAWS(t, well, nil, "--ca", a.file, "--no-auth"); !strings.HasSuffix(d.outcomes(checkSkipped), "pairing, stored, live, revocation, reachability, burst, Agentknock") {
 		t.Errorf("doctor --no-auth printed %s\nand skipped %s, want the delivery checks skipped", d.out, d.outcomes(checkSkipped))
 	}
 
-	// CloudFront that does not reach its origin.
-	status = http.StatusBadGateway
-	if d = consultAWS(t, well, nil, "--ca", a.file, "--no-auth"); d.OK || d.outcomes(checkFailed) != "HTTP endpoints" {
-		t.Errorf("doctor --aws printed %s\nand failed %s, want only HTTP endpoints to fail", d.out, d.outcomes(checkFailed))
+	// CloudFront that does not reach its origin, and an HTTP API without the route.
+	for _, status = range []int{http.StatusBadGateway, http.StatusNotFound} {
+		if d = consultAWS(t, well, nil, "--ca", a.file, "--no-auth"); d.OK || d.outcomes(checkFailed) != "HTTP endpoints" {
+			t.Errorf("doctor --aws printed %s\nand failed %s, want only HTTP endpoints to fail", d.out, d.outcomes(checkFailed))
+		}
 	}
 }
 

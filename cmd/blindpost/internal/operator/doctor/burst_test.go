@@ -185,7 +185,8 @@ func TestHealthPageOfADeployment(t *testing.T) {
 	if !d.OK || d.outcomes(checkSkipped) != "sweeper, brake, HTTP" {
 		t.Errorf("for API Gateway behind a domain, want success with sweeper, brake and HTTP skipped, got:\n%s", d.out)
 	}
-	d = consultAWS(t, &deployed{addresses: []string{address}, binary: address}, nil, "--ca", ca)
+	front, _ := faultyFront{}.start(t, 60)
+	d = consultAWS(t, &deployed{addresses: []string{address, front}, binary: front}, nil, "--insecure")
 	if d.OK || d.outcomes(checkFailed) != "HTTP" || !strings.HasSuffix(d.outcomes(checkOK), "revocation, reachability, burst") {
 		t.Errorf("for the binary front, want only HTTP to fail, got:\n%s", d.out)
 	}

@@ -11,6 +11,8 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
+const checkNameCleanup = "cleanup"
+
 // codeForgotten is the relay's answer when it has deleted a namespace at its agent's request.
 const codeForgotten = "forgotten"
 
@@ -40,7 +42,7 @@ func (d *doctor) cleanUp(ctx context.Context) {
 			advice = fmt.Sprintf("If skald/%x is listed as waiting for admission, ignore it.", ns[:])
 		}
 		d.note(check{
-			Name: "cleanup", Status: checkWarning, Advice: advice,
+			Name: checkNameCleanup, Status: checkWarning, Advice: advice,
 			Detail: "failed to delete this check's agent from the relay: " + terminal.SanitizeLine(err.Error()),
 		})
 	}

@@ -25,7 +25,8 @@ func (d *doctor) checkFront(ctx context.Context) (reachability, burst check) {
 	defer cancel()
 	p, err := d.connectPair(setup)
 	if err != nil {
-		return skipped("the burst below has no connection"), failed("Read the log of functions/message.", "%s", terminal.SanitizeLine(err.Error()))
+		reachability = skipped("the burst below has no connection").because(errEarlierFailure)
+		return reachability, failed("Read the log of functions/message.", "%s", terminal.SanitizeLine(err.Error()))
 	}
 	defer p.client.Close()
 	defer p.agent.Close()
@@ -33,7 +34,7 @@ func (d *doctor) checkFront(ctx context.Context) (reachability, burst check) {
 	defer cancel()
 	reachability = p.checkReachability(asking)
 	if reachability.Status == checkFailed {
-		return reachability, skipped(becauseOfAbove)
+		return reachability, skipped(becauseOfAbove).because(errEarlierFailure)
 	}
 	return reachability, d.checkBurst(ctx, p)
 }

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -56,8 +57,9 @@ With --aws it looks at a deployment on AWS first, with the credentials of the en
 table, functions, queues, quotas, alarms, spending brake. It changes nothing. Then it fetches the web
 app, checks each address of that stack, and tests it end to end with two new identities: pair, store,
 drain, revoke. With closed admission only "blindpost aws verify" can do that.
-Finally it sends a burst of 50 unacknowledged messages, and reports how many the front reorders or
-loses. On API Gateway that is a warning, which leaves the exit status 0.
+It sends a burst of 50 unacknowledged messages, and reports how many the front reorders or
+loses. On API Gateway that is a warning, which leaves the exit status 0. If the stack serves Aelos,
+it checks that a false token is refused. Only "blindpost aws verify" runs an exchange of Agentknock.
 
 With the settings of the relay (--config, and the BLINDPOST_ variables) it also asks the push
 providers whether they accept the relay's credentials. It sends no push. Without --relay it does
@@ -165,6 +167,7 @@ type check struct {
 
 // Causes of checks.
 var (
+	errEarlierFailure  = errors.New("a check that this one needs has failed")
 	errDeliveryUntried = errors.New("delivery was not tried")
 	errAdmissionClosed = errors.New("admission is closed to the new agent that this check needs")
 )
@@ -200,6 +203,9 @@ type doctor struct {
 	each  func(check) // is called with each check as it ends
 	push  func(ctx context.Context, report func(name string, err error))
 
+	// wrapTransport returns the transport to use in place of the given one.
+	wrapTransport func(http.RoundTripper) http.RoundTripper
+
 	// apiGateway says that the address is known to lead to API Gateway, whatever its host name.
 	apiGateway bool
 	// frameRole and accessLog are the names of the stack's resources, if they are known.
@@ -222,6 +228,7 @@ func newDoctor(s doctorSettings) (*doctor, error) {
 	d := &doctor{
 		doctorSettings: s, url: u, push: func(context.Context, func(string, error)) {},
 		now: time.Now, rand: rand.Reader, look: net.DefaultResolver.LookupHost, each: func(check) {},
+		wrapTransport: func(t http.RoundTripper) http.RoundTripper { return t },
 	}
 	if d.proxy, err = proxyFor(s.proxies, u); err != nil {
 		return nil, err
@@ -259,7 +266,7 @@ func (d *doctor) examine(ctx context.Context) bool {
 		{"round trip", true, d.checkPing},
 		{"silence", true, d.checkSilence},
 	} {
-		c := skipped(becauseOfAbove)
+		c := skipped(becauseOfAbove).because(errEarlierFailure)
 		if !step.needs || !d.found.broken {
 			limit := d.timeout
 			if step.name == "silence" {

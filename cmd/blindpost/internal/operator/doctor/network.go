@@ -56,7 +56,7 @@ func (d *doctor) checkName(ctx context.Context) check {
 	switch {
 	case errors.As(err, &dns) && dns.IsNotFound:
 		return d.broke("Check the spelling. If the name is new, its DNS record (A or AAAA) may be missing or may not have propagated yet.",
-			"there is no host %s", terminal.SanitizeLine(host))
+			"there is no host %s", terminal.SanitizeLine(host)).because(err)
 	case err != nil:
 		return d.broke("Is this computer online? Can it look up other names?", "%s cannot be looked up: %s", terminal.SanitizeLine(host), plainError(err))
 	}
@@ -185,11 +185,11 @@ func tlsAdvice(err error, host string) string {
 // client is an HTTP client for this relay only. checkTLS has checked the certificate.
 func (d *doctor) client() *http.Client {
 	return &http.Client{
-		Transport: &http.Transport{
+		Transport: d.wrapTransport(&http.Transport{
 			DisableKeepAlives: true,
 			DialContext:       func(ctx context.Context, _, _ string) (net.Conn, error) { return d.dial(ctx) },
 			TLSClientConfig:   d.tlsConfig(),
-		},
+		}),
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }

@@ -25,9 +25,16 @@ import (
 // closedStack is a real relay with closed admission, and a mock of the web app.
 type closedStack struct {
 	deployed
-	relay *doctorRelay
-	ca    string
-	front denyingFront
+	relay     *doctorRelay
+	ca        string
+	authority *testAuthority
+	front     denyingFront
+	// ahead is how far the clocks of the relay and of the prover have been advanced, in place of sleeping.
+	ahead    atomic.Int64
+	recorded map[string]string
+	look     func(context.Context, string) ([]string, error)
+	// aelosSecret is the secret of the relay.
+	aelosSecret string
 	// fault may answer a request for the app, and reports whether it has.
 	fault func(http.ResponseWriter, *http.Request) bool
 }
@@ -45,15 +52,27 @@ func (f *denyingFront) Stat(ctx context.Context, c gateway.Conn) (gateway.Stat, 
 	return f.Front.Stat(ctx, c)
 }
 
-func newClosedStack(t *testing.T) *closedStack {
+func (s *closedStack) now() time.Time { return time.Now().Add(time.Duration(s.ahead.Load())) }
+
+func (s *closedStack) sleep(ctx context.Context, d time.Duration) error {
+	s.ahead.Add(int64(d))
+	return ctx.Err()
+}
+
+func newClosedStack(t *testing.T, changes ...func(*standalone.Config)) *closedStack {
 	a := newTestAuthority(t)
-	s := &closedStack{ca: a.file}
+	s := &closedStack{ca: a.file, authority: a, aelosSecret: strings.Repeat("s", 32)}
 	s.relay = startDoctorRelay(t, func(c *standalone.Config) {
 		c.Transport.TLS = a.good()
 		c.Limits.Relay.Admission.Modes = settings.AdmissionAsk
 		c.WrapCore = func(o *relay.Options) {
 			s.front.Front = o.Front
 			o.Front = &s.front
+		}
+		c.Now = s.now
+		c.Aelos.Secrets = func(context.Context) ([]string, error) { return []string{s.aelosSecret}, nil }
+		for _, change := range changes {
+			change(c)
 		}
 	})
 	app := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -74,7 +93,11 @@ func newClosedStack(t *testing.T) *closedStack {
 func (s *closedStack) prove(ctx context.Context, t *testing.T, patience time.Duration) (Proof, string, error) {
 	t.Helper()
 	var out strings.Builder
-	p := prover{env: cli.Env{Stdout: &out}, deployment: &s.deployed, settings: doctorSettings{quick: true, timeout: minStepTimeout, ca: s.ca}}
+	p := prover{
+		env: cli.Env{Stdout: &out}, deployment: &s.deployed, recorded: s.recorded,
+		settings: doctorSettings{quick: true, timeout: minStepTimeout, ca: s.ca},
+		now:      s.now, sleep: s.sleep, look: s.look,
+	}
 	proof, err := p.prove(ctx, patience)
 	for line := range strings.SplitSeq(out.String(), "\n") {
 		if len(line) > proofWidth {
@@ -82,6 +105,9 @@ func (s *closedStack) prove(ctx context.Context, t *testing.T, patience time.Dur
 		}
 	}
 	s.relay.wantNothingKept(t)
+	if groups, err := s.relay.node.Admin(nil).List(t.Context()); err != nil || len(groups) > 0 {
+		t.Errorf("still listed: %v (%v)", groups, err)
+	}
 	if admitted, err := s.relay.node.Admin(nil).Admitted(t.Context()); err != nil || len(admitted) > 0 {
 		t.Errorf("still admitted: %v (%v)", admitted, err)
 	}
@@ -117,6 +143,9 @@ func TestProofVerdicts(t *testing.T) {
 		"dead letters": {func(s *closedStack) {
 			s.findings = []stack.Finding{{Name: "dead letters", Status: stack.Failed, Past: true}}
 		}, Verified, "warning dead letters"},
+		"unconfirmed subscription": {func(s *closedStack) {
+			s.findings = []stack.Finding{{Name: "alarm topic", Status: stack.Failed, Unconfirmed: true}}
+		}, Verified, "warning alarm topic"},
 		"alarm":                   {func(s *closedStack) { s.findings = []stack.Finding{{Name: "alarms", Status: stack.Failed}} }, Broken, "FAILED alarms"},
 		"GetConnection is denied": {func(s *closedStack) { s.front.denied.Store(true) }, Broken, "calls GetConnection"},
 		"braked":                  {func(s *closedStack) { s.brake = operator.BrakeState{On: true, Engaged: true, Spent: 2, Allowance: 1} }, Unverified, "aws release"},

@@ -112,7 +112,7 @@ const maxClockSkew = 30 * time.Second
 
 func (d *doctor) checkClock(context.Context) check {
 	if d.found.broken && d.found.date == "" {
-		return skipped(becauseOfAbove)
+		return skipped(becauseOfAbove).because(errEarlierFailure)
 	}
 	theirs, err := http.ParseTime(d.found.date)
 	if err != nil {

@@ -22,6 +22,7 @@ type deployment interface {
 	Resource(name string) string
 	Brake(ctx context.Context) (operator.BrakeState, error)
 	readSweeper(ctx context.Context) sweeperFacts
+	chosenSettings(ctx context.Context) (chosenSettings, error)
 	// Admit and Forget change the deployment. Prove calls them, and `doctor --aws` does not.
 	Admit(ctx context.Context, id, label string) error
 	Forget(ctx context.Context, id string) error
@@ -31,7 +32,9 @@ type deployment interface {
 type Stack struct {
 	*stack.Deployment
 	account awsstack.Account
-	relay   *operator.Stack // nil until it is needed
+	// These are nil until they are needed.
+	relay     *operator.Stack
+	variables map[string]string
 }
 
 // OpenStack returns a handle for the named stack. It makes no request.
@@ -44,12 +47,25 @@ func (s *Stack) open(ctx context.Context) (*operator.Stack, error) {
 	if s.relay != nil {
 		return s.relay, nil
 	}
-	variables, err := s.Variables(ctx)
+	variables, err := s.readVariables(ctx)
 	if err != nil {
 		return nil, err
 	}
 	s.relay, err = operator.Open(s.account.Config, knownVariables(variables), slog.New(slog.DiscardHandler))
 	return s.relay, err
+}
+
+// readVariables returns the environment of the functions, which it reads once.
+func (s *Stack) readVariables(ctx context.Context) (_ map[string]string, err error) {
+	if s.variables == nil {
+		s.variables, err = s.Variables(ctx)
+	}
+	return s.variables, err
+}
+
+func (s *Stack) chosenSettings(ctx context.Context) (chosenSettings, error) {
+	variables, err := s.readVariables(ctx)
+	return chosenIn(variables), err
 }
 
 // knownVariables leaves out the settings of later versions, so that this program can still verify a newer stack and

@@ -1,0 +1,39 @@
+//go:build !noaws
+
+package doctor
+
+import (
+	"cmp"
+	"strconv"
+
+	"blindpost/internal/awsstack"
+	"blindpost/shared/settings"
+)
+
+// chosenSettings has the settings that a stack's functions were given, by name. The others have their defaults.
+type chosenSettings map[string]string
+
+// chosenIn finds the settings in the environment of the functions.
+func chosenIn(variables map[string]string) chosenSettings {
+	chosen := chosenSettings{}
+	for _, setting := range settings.All(settings.Functions) {
+		for _, name := range setting.Names(settings.Functions) {
+			chosen[setting.Name] = cmp.Or(chosen[setting.Name], variables[settings.Variable(name)])
+		}
+	}
+	return chosen
+}
+
+// skaldQuery is what a Skald client must append to API Gateway's address.
+func (c chosenSettings) skaldQuery() string { return awsstack.SkaldQuery(c) }
+
+func (c chosenSettings) pathParameter() string {
+	return cmp.Or(c[settings.PathParameter.Name], settings.PathParameter.Default)
+}
+
+func (c chosenSettings) servesAelos() bool { return c[settings.AelosSecretARN.Name] != "" }
+
+func (c chosenSettings) connectionsPerIP() int {
+	limit, _ := strconv.Atoi(cmp.Or(c[settings.ConnectionsPerIP.Name], settings.ConnectionsPerIP.Default)) // 0 makes nobody wait
+	return limit
+}

@@ -1,0 +1,120 @@
+//go:build !noaws
+
+package doctor
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+
+	"blindpost/cmd/blindpost/internal/cli/terminal"
+	"blindpost/shared/client/skald"
+)
+
+const checkNameAddress = "address"
+
+func skaldProbe(address string) *probe {
+	return &probe{name: checkNameAddress, protocol: protocolSkald, address: address, connections: skaldConnections, run: probeSkald}
+}
+
+// probeSkald runs all checks of Skald at one address, from the name to the delivery of messages.
+func probeSkald(ctx context.Context, t *trial) {
+	d, remove, err := t.newSkaldDoctor(ctx)
+	if err != nil {
+		t.report(unusable(err))
+		return
+	}
+	defer remove()
+	t.report(passed("%s", terminal.SanitizeLine(t.probe.address)))
+	d.each = func(c check) { t.note(t.explain(c, d.url.Hostname())) }
+	d.examine(ctx)
+	d.examineDelivery(ctx)
+	t.outcome.framesLost = d.apiGateway && d.found.unanswered
+}
+
+// newSkaldDoctor admits a throwaway identity if the caller may. Each run has its own, so that late frames of an earlier one
+// cannot disturb it. remove deletes the identity.
+func (t *trial) newSkaldDoctor(ctx context.Context) (d *doctor, remove func(), _ error) {
+	d, err := t.newDoctor(t.probe.address)
+	if err != nil {
+		return nil, nil, err
+	}
+	agent, err := skald.GenerateIdentity(rand.Reader)
+	if err != nil {
+		return nil, nil, err
+	}
+	namespace := agent.Namespace()
+	remove, t.outcome.notAdmitted = t.admit(ctx, fmt.Sprintf("skald/%x", namespace[:]))
+	if t.outcome.notAdmitted == nil { // without it, a relay with open admission can still be verified
+		d.admitted = agent
+	}
+	return d, remove, nil
+}
+
+// errNoRecord is the cause of a failure that lasts until the stack's owner has written a DNS record.
+var errNoRecord = errors.New("the name has no DNS record")
+
+// explain improves the advice of a failed check with what is known of the stack.
+func (t *trial) explain(c check, host string) check {
+	if c.Status != checkFailed {
+		return c
+	}
+	if dns, ok := errors.AsType[*net.DNSError](c.cause); ok && dns.IsNotFound {
+		if kind, target := t.recordToWrite(); target != "" {
+			c.Advice = terminal.SanitizeLine(fmt.Sprintf("Point %s record for %s at %s, and check again.", kind, host, target))
+			c.cause = errNoRecord
+		}
+	}
+	if t.traffic.throttled.Load() && c.Name != "WebSocket" {
+		c.Advice = "A connection got HTTP status 429, which may be the cause, so check again in a minute. " + c.Advice
+	}
+	return c
+}
+
+// recordToWrite returns the DNS record that the probe's address needs. target is "" if the stack has written it itself.
+func (t *trial) recordToWrite() (kind, target string) {
+	d := t.deployment
+	isFront := t.probe.address == d.Output("BinaryUrl")
+	isEdge := !isFront && d.Output("HttpUrl") != ""
+	switch {
+	case isFront && d.Resource("BinaryRecord") == "":
+		return "an A", d.Output("BinaryTarget")
+	case isEdge && d.Resource("DomainRecord") == "":
+		return "a CNAME", d.Output("DomainTarget")
+	}
+	return "", ""
+}
+
+// probeAPI makes a round trip at API Gateway's own address. The web app connects there even if the stack has another one.
+func probeAPI(ctx context.Context, t *trial) {
+	d, remove, err := t.newSkaldDoctor(ctx)
+	if err != nil {
+		t.report(unusable(err))
+		return
+	}
+	defer remove()
+	d.quick = true
+	d.examine(ctx)
+	t.outcome.framesLost = d.found.unanswered
+
+	address := terminal.SanitizeLine(t.probe.address)
+	// A wrong clock has already failed at the other address.
+	fault := slices.IndexFunc(d.checks, func(c check) bool { return c.Status == checkFailed && c.Name != "clock" })
+	switch {
+	case fault < 0:
+		t.report(passed("%s, which the web app uses, completes a round trip", address))
+	case t.traffic.throttled.Load():
+		t.report(throttled(address))
+	default:
+		c := d.checks[fault]
+		t.report(failed(c.Advice, "%s, which the web app uses, fails the check %q: %s", address, c.Name, c.Detail))
+	}
+	for _, c := range d.checks {
+		if c.Name == checkNameCleanup {
+			t.note(c)
+		}
+	}
+}
