@@ -7,7 +7,7 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// SubmitOption changes how the relay keeps a message.
+// SubmitOption changes how the relay keeps a message, or whether it pushes it.
 type SubmitOption int
 
 // Expendable marks a message that a newer one may replace. If the recipient's mailbox is full, the
@@ -22,6 +22,11 @@ const (
 	LowPriority  SubmitOption = 2
 	HighPriority SubmitOption = 3
 )
+
+// Quiet marks a message that causes no push, such as one part of a file. It is stored and ordered like any other, and
+// the messages before and after it keep their pushes. A relay without Blindpost's extension pushes all the same, and so
+// does any relay with [Config].DisableAcks.
+const Quiet SubmitOption = 4
 
 // Receipt is the result of one stored message, see [Agent.Submit]. It is safe for concurrent use.
 type Receipt struct {
@@ -58,6 +63,8 @@ func hintsOf(options []SubmitOption) entryHints {
 			h.priority = skaldpb.Priority_PRIORITY_LOW
 		case HighPriority:
 			h.priority = skaldpb.Priority_PRIORITY_HIGH
+		case Quiet:
+			h.urgency = skaldpb.Urgency_URGENCY_NONE
 		}
 	}
 	return h

@@ -26,7 +26,7 @@ func (s *server) send(p *params) (any, error) {
 	var phone skald.PublicKey
 	var kind skald.Kind
 	var body json.RawMessage
-	var live bool
+	var live, quiet bool
 	p.required("phone", &phone, wantPhone)
 	p.required("kind", &kind, "a string")
 	p.require(kind != "", "kind", "a string that is not empty")
@@ -34,6 +34,8 @@ func (s *server) send(p *params) (any, error) {
 		p.require(body[0] == '{', "body", "an object")
 	}
 	p.optional("live", &live, "true or false")
+	p.optional("quiet", &quiet, "true or false")
+	p.require(!live || !quiet, "quiet", "left out of a live send, which never causes a push")
 	if err := p.check(); err != nil {
 		return nil, err
 	}
@@ -44,12 +46,15 @@ func (s *server) send(p *params) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if quiet {
+		return s.enqueue(phone, payload, live, skald.Quiet)
+	}
 	return s.enqueue(phone, payload, live)
 }
 
 // enqueue gives a message its place among those to the same phone. The library blocks while it holds too much for one
 // phone, so each phone has a sequence of its own.
-func (s *server) enqueue(phone skald.PublicKey, payload skald.Payload, live bool) (any, error) {
+func (s *server) enqueue(phone skald.PublicKey, payload skald.Payload, live bool, options ...skald.SubmitOption) (any, error) {
 	switch s.statusOf(phone) {
 	case skald.StatusAuthorized:
 	case skald.StatusPending:
@@ -76,7 +81,7 @@ func (s *server) enqueue(phone skald.PublicKey, payload skald.Payload, live bool
 			return sent{payload.ID}, err
 		}
 		var receipt *skald.Receipt
-		inTurn(func() { receipt, err = s.agent.Submit(ctx, phone, payload) })
+		inTurn(func() { receipt, err = s.agent.Submit(ctx, phone, payload, options...) })
 		if err != nil {
 			return nil, err
 		}
