@@ -145,17 +145,22 @@ func mayBeOwnPost(c *core.Conn, activity time.Time) bool {
 }
 
 // pushUnconfirmed requests a push for the stored messages that a silent connection has not confirmed. Later checks
-// request another only if the queue has grown.
+// request another only if the queue has grown by more than quiet messages.
 func (b *Mailbox) pushUnconfirmed(ctx context.Context, c *core.Conn) error {
 	m, err := b.queues.find(ctx, c.Group, c.Member)
 	if err != nil || !m.exists() {
 		return err
 	}
-	if m.Conn != c.ID || m.storedCount() == 0 || m.wasPushedForTail() {
+	if m.Conn != c.ID || m.storedCount() == 0 {
 		return nil
+	}
+	return b.pushUnconfirmedOnce(ctx, m)
+}
+
+// pushUnconfirmedOnce requests a push for lack of activity, unless an earlier one stands for all that m has.
+func (b *Mailbox) pushUnconfirmedOnce(ctx context.Context, m recipient) error {
+	if needless, err := b.queues.isQuietAfter(ctx, m, m.WokenUnheard()); err != nil || needless {
+		return err
 	}
 	return b.deps.Waker.PushForUnconfirmed(ctx, m.Member, m.tail())
 }
-
-// wasPushedForTail reports whether m has had a push for lack of activity, and nothing has been appended since.
-func (m recipient) wasPushedForTail() bool { return m.WokenUnheard() == m.tail() }

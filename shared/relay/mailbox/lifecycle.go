@@ -54,11 +54,13 @@ func (b *Mailbox) MemberLeft(ctx context.Context, left *core.Member) error {
 		return b.pushUnacknowledged(ctx, m)
 	case !b.deps.Distributed:
 		// A phone that stopped answering pings got its push then, and must not ring again when its connection ends.
-		if b.deps.Waker.PushedWhileSilent(m.Conn) != m.tail() {
-			return b.deps.Waker.Push(ctx, m.Group, m.Key, m.tail())
+		if needless, err := b.queues.isQuietAfter(ctx, m, b.deps.Waker.PushedWhileSilent(m.Conn)); err != nil || needless {
+			return err
 		}
-	case m.Open() && m.wasPushedForTail():
-		// Likewise on Lambda: everything was posted, and the phone got its push when it showed no activity.
+		return b.deps.Waker.Push(ctx, m.Group, m.Key, m.tail())
+	case m.Open():
+		// Likewise on Lambda: everything was posted, and the phone may have got its push when it showed no activity.
+		return b.pushUnconfirmedOnce(ctx, m)
 	default:
 		// The activity check may have requested the same push a moment ago. Of two such requests, the Waker drops one
 		// that runs after the other has succeeded.

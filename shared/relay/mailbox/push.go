@@ -124,6 +124,31 @@ func (b *Mailbox) Push(ctx context.Context, offline *core.Member, seq int64) (pu
 	return n, ok, err
 }
 
+// isQuietAfter reports whether nothing but messages with UrgencyNone has been appended after the entry pushed, which is 0
+// if there was no push. A phone without acknowledgements loses its network, and rings for message 1. Message 2 is quiet.
+// If that counted as growth of the queue, the phone would get a wake, because message 1 still wants a push.
+func (qs *queueStore) isQuietAfter(ctx context.Context, m recipient, pushed int64) (bool, error) {
+	appended := m.tail() - pushed
+	if appended == 0 {
+		return true, nil
+	}
+	if pushed == 0 || appended > m.storedCount() { // the answer needs no read
+		return false, nil
+	}
+	entries, err := qs.readAfter(ctx, m.Lane, pushed)
+	if err != nil {
+		return false, err
+	}
+	// Entries are counted, because one that has left the queue may have wanted a push.
+	var quiet int64
+	for _, e := range entries {
+		if e.seq <= m.tail() && e.hints.Urgency == UrgencyNone {
+			quiet++
+		}
+	}
+	return quiet == appended, nil
+}
+
 // entryForPush returns the entry with this seq if it wants a push. Otherwise it returns the entry whose push has the
 // latest deadline, or nil if none wants one. If it finds that all stored messages have expired, it corrects the
 // counter.

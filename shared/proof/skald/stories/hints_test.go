@@ -191,6 +191,26 @@ func TestAQuietMessageNeverRings(t *testing.T) {
 	})
 }
 
+// A published app confirms by its pongs, and has lost its network. It rings for the ordinary message, and the end of its
+// connection must not ring again for the quiet one behind that.
+func TestAQuietMessageDoesNotRepeatThePushOfASilentPhone(t *testing.T) {
+	for name, pause := range map[string]time.Duration{"before the push": 0, "after the push": 20 * time.Second} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(_ *testing.T, w *world) {
+				h, agent := w.ackingNamespace(1)
+				phone := h.phones[0]
+				phone.connect(dialOptions{mode: unresponsive})
+				agent.store(phone, quiet)
+				ordinary := agent.store(phone)
+				w.Sleep(pause)
+				agent.store(phone, quiet)
+				w.Sleep(time.Hour)
+				w.wantRung(ordinary)
+			})
+		})
+	}
+}
+
 func TestRetriesKeepTheContentAndEndWithTheTTL(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		w.Loud = true
