@@ -3,9 +3,12 @@ package skald
 import (
 	"context"
 	"errors"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"blindpost/shared/dialect/skald/skaldpb"
 )
 
 // submitLate pairs an agent whose handler gets a message, waits for end, and then submits so many replies.
@@ -81,5 +84,47 @@ func wantSentByNextRun(t *testing.T, agent testAgent, client testClient, text st
 	newRecorder(t).start(agent.Run)
 	if got := textOf(next[Message](t, client.recorder).Payload); got != text {
 		t.Errorf("the next Run sent %q, want %q", got, text)
+	}
+}
+
+func TestFatalEndFailsWaitConnectedInAHandler(t *testing.T) {
+	for name, pause := range map[string]time.Duration{"it waits already": 0, "it begins later": time.Hour} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newPipeRelay(t)
+				r.misbehave(hooks{refuse: func(*skaldpb.Auth) string { return CodeRateLimited }})
+				var agent testAgent
+				var once sync.Once
+				started := make(chan struct{})
+				waited := make(chan error, 1)
+				agent = r.agent(t, func(c *AgentConfig) {
+					c.OnEvent = func(ctx context.Context, _ Event) {
+						once.Do(func() {
+							<-started
+							time.Sleep(pause)
+							waited <- agent.WaitConnected(ctx)
+						})
+					}
+				})
+				close(started)
+				synctest.Wait()
+				r.misbehave(hooks{refuse: func(*skaldpb.Auth) string { return CodeInvalidSignature }})
+				time.Sleep(2 * time.Hour)
+				if err := agent.result(); !IsCode(err, CodeInvalidSignature) {
+					t.Fatalf("Run = %v, want the refusal", err)
+				}
+				if err := <-waited; !errors.Is(err, ErrNotConnected) || !IsCode(err, CodeInvalidSignature) {
+					t.Errorf("WaitConnected in a handler = %v, want ErrNotConnected and the refusal", err)
+				}
+
+				r.misbehave(hooks{})
+				go func() { waited <- agent.WaitConnected(t.Context()) }()
+				time.Sleep(time.Hour)
+				newRecorder(t).start(agent.Run)
+				if err := <-waited; err != nil {
+					t.Errorf("WaitConnected between two runs = %v, want nil once the second has connected", err)
+				}
+			})
+		})
 	}
 }

@@ -65,15 +65,20 @@ type member struct {
 	// began is when Run started. Only Run's goroutine uses it.
 	began time.Time
 
-	mu       monitor // notified when there is a new link
+	mu       monitor // notified when there is a new link, or a fatal error
 	running  bool
 	queue    *eventQueue // nil unless Run is running
 	link     *link
 	lastErr  error                         // why the last attempt or connection has failed; nil after a success
+	end      *runEnd                       // of the Run that is running, or of the next one
 	admitted admission                     // of the last link
 	invites  map[[KeySize]byte]*pipeInvite // our invitations that await an answer
 	sessions map[PublicKey]*Session
 }
+
+// runEnd holds the error with which one Run gives up. A waiter keeps its pointer, so it sees that error even if it wakes
+// only after Run has returned.
+type runEnd struct{ err error }
 
 // newMember loads the state, or makes a new identity.
 func newMember(cfg Config, own Role) (*member, error) {
@@ -88,6 +93,7 @@ func newMember(cfg Config, own Role) (*member, error) {
 		writeSlot:    make(chan struct{}, 1),
 		retryNow:     make(chan struct{}, 1),
 		becameUrgent: make(chan struct{}, 1),
+		end:          new(runEnd),
 		invites:      make(map[[KeySize]byte]*pipeInvite),
 		sessions:     make(map[PublicKey]*Session),
 	}
@@ -139,6 +145,9 @@ func (m *member) release() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.running = false
+	if m.end.err != nil {
+		m.end = new(runEnd)
+	}
 }
 
 // run connects and reconnects until ctx ends (nil) or a retry cannot help.
@@ -202,6 +211,8 @@ func (m *member) keepConnected(ctx context.Context, q *eventQueue) error {
 		if final != nil {
 			// A copy of the state takes over while OnEvent runs, and OnEvent then waits for a Receipt. Run waits for
 			// OnEvent, whose context has not ended, so a message that was held for the next Run would hang them both.
+			// So would a wait for the next connection.
+			m.giveUp(final)
 			m.outbox.failNew(runEnded(final))
 			m.failHeldMessages(q, runEnded(final))
 			q.push(Disconnected{Err: final, WasConnected: connected, Final: true}, 0)
@@ -321,6 +332,14 @@ func (m *member) setLastErr(err error) {
 	m.lastErr = err
 }
 
+// giveUp fails WaitConnected with err until Run returns.
+func (m *member) giveUp(err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.end.err = err
+	m.mu.notify()
+}
+
 func (m *member) lastAdmission() admission {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -346,9 +365,24 @@ func (m *member) current() *link {
 // WaitConnected waits until Run is connected. If ctx ends first, the error wraps [ErrNotConnected], the cause of ctx,
 // and the reason why the last attempt or connection has failed, if one has. A timeout or cancellation of that attempt
 // is only in the text, so that [errors.Is] still tells how ctx has ended.
+//
+// If Run gives up meanwhile, or has given up and still waits for OnEvent, the error wraps [ErrNotConnected] and Run's
+// error. Before Run, and after it has returned, WaitConnected waits for the next Run.
 func (m *member) WaitConnected(ctx context.Context) error {
-	err := m.mu.await(ctx, func() bool { return m.link != nil })
-	if err == nil {
+	m.mu.Lock()
+	end := m.end
+	m.mu.Unlock()
+	var fatal error
+	err := m.mu.await(ctx, func() bool {
+		fatal = end.err
+		return m.link != nil || fatal != nil
+	})
+	switch {
+	case fatal != nil && ctx.Err() != nil:
+		return fmt.Errorf("%w: %w; last failure: %w", ErrNotConnected, context.Cause(ctx), fatal)
+	case fatal != nil:
+		return fmt.Errorf("%w: %w", ErrNotConnected, fatal)
+	case err == nil:
 		return nil
 	}
 	m.mu.Lock()
