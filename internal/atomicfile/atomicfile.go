@@ -3,16 +3,27 @@ package atomicfile
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 )
 
 // Write replaces a file, or a link of that name. A reader gets the old content or the new one, also after a crash.
 // The file gets exactly this mode, whatever the umask is. Its directory must exist.
 func Write(name string, content []byte, mode fs.FileMode) error {
 	Sweep(filepath.Dir(name))
-	return write(name, content, mode, os.Rename)
+	return write(name, content, mode, func(temporary, name string) error { return ExplainMount(os.Rename(temporary, name)) })
+}
+
+// ExplainMount adds the cure to the error of a rename onto a mount point, and returns any other error unchanged. A file
+// that is mounted into a container on its own is a mount point, of which the system says only that it is busy.
+func ExplainMount(err error) error {
+	if !errors.Is(err, syscall.EBUSY) {
+		return err
+	}
+	return fmt.Errorf("%w; a file that is mounted on its own cannot be replaced, so mount its folder instead", err)
 }
 
 // Create is [Write] for a file that must not be replaced, so that processes that start together all use the first

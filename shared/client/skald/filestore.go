@@ -8,7 +8,9 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"syscall"
 
+	"blindpost/internal/atomicfile"
 	"blindpost/internal/textfile"
 )
 
@@ -149,7 +151,7 @@ func (f *FileStore) Save(s State) error {
 		return err
 	}
 	if err := f.replace(b); err != nil {
-		return fmt.Errorf("failed to save state: %w", err)
+		return fmt.Errorf("failed to save state: %w", atomicfile.ExplainMount(err))
 	}
 	return nil
 }
@@ -168,6 +170,9 @@ func (f *FileStore) replace(content []byte) error {
 		return err
 	}
 	file, err := os.OpenFile(temp, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
+		return fmt.Errorf("%w; its folder must be writable too, so in a container mount the folder and not the file", err)
+	}
 	if err != nil {
 		return err
 	}
@@ -175,6 +180,9 @@ func (f *FileStore) replace(content []byte) error {
 	defer func() {
 		if !placed || f.held != file {
 			file.Close()
+		}
+		if !placed {
+			_ = os.Remove(temp) // it holds the keys; if this fails, the next open removes it
 		}
 	}()
 	if err := f.fill(file, content); err != nil {

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -100,6 +101,9 @@ func TestFileStoreSurvivesACrashAtEachStep(t *testing.T) {
 		if err := f.Save(someState(128)); !errors.Is(err, crash) || !reached {
 			t.Errorf("%s: step reached = %v, Save = %v, want true and the injected error", c.step, reached, err)
 		}
+		if _, err := os.Lstat(path + nextSuffix); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("%s: Lstat of the temporary file = %v, want no copy of the keys after a failed save", c.step, err)
+		}
 		f.Close()
 
 		f = openStore(t, path)
@@ -112,6 +116,19 @@ func TestFileStoreSurvivesACrashAtEachStep(t *testing.T) {
 		if got, err := f.Load(); err != nil || got.Peers[0].SendReserved != 192 {
 			t.Errorf("%s: Load after the next Save = %+v, %v, want SendReserved 192", c.step, got, err)
 		}
+	}
+}
+
+func TestFileStoreNamesTheCureForAMountedFile(t *testing.T) {
+	f := openStore(t, filepath.Join(t.TempDir(), "state.json"))
+	f.before = func(step string) error {
+		if step == "rename" {
+			return &os.LinkError{Op: step, Err: syscall.EBUSY}
+		}
+		return nil
+	}
+	if err := f.Save(someState(64)); !errors.Is(err, syscall.EBUSY) || !strings.Contains(err.Error(), "mount its folder") {
+		t.Errorf("Save onto a mount point = %v, want EBUSY and the advice to mount the folder", err)
 	}
 }
 
