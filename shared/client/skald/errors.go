@@ -88,9 +88,13 @@ var (
 // staleError is [ErrStale] for a payload. A live message is never held back, so its timestamp
 // reveals the sender's clock.
 type staleError struct {
-	dated time.Time
-	live  bool
+	dated   time.Time
+	live    bool
+	isAhead bool
 }
+
+// IsClockWrong lets our commands name the cause. It is false if the relay may have held the message back.
+func (e *staleError) IsClockWrong() bool { return e.live || e.isAhead }
 
 func (e *staleError) Error() string { return ErrStale.Error() }
 

@@ -290,8 +290,8 @@ func (m *member) freshPayload(framed []byte, live bool) (Payload, int, error) {
 	if err != nil {
 		return Payload{}, 0, err
 	}
-	if !payload.within(m.cfg.Freshness, time.Now()) {
-		return Payload{}, 0, &staleError{dated: payload.Time(), live: live}
+	if now := time.Now(); !payload.within(m.cfg.Freshness, now) {
+		return Payload{}, 0, &staleError{dated: payload.Time(), live: live, isAhead: payload.Time().After(now)}
 	}
 	return payload, len(plaintext), nil
 }

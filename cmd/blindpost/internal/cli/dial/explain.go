@@ -39,7 +39,7 @@ var errorWords = []struct {
 	{skald.ErrKeyChanged, "the peer's key differs from the stored one"},
 	{skald.ErrFingerprint, "the digits do not match the keys that the relay reported"},
 	{skald.ErrUnexpectedClient, "the relay reported a new client while no pairing code was open; the client was rejected"},
-	{skald.ErrStale, "its date is more than a week off: the relay may have held it back"},
+	{skald.ErrStale, "its date is more than a week off: the relay may have held it back, or a clock is wrong"},
 	{skald.ErrUnknownPeer, "there is no such authorised client"},
 	{skald.ErrOpen, "it cannot be decrypted: it was modified in transit, or is not meant for us"},
 	{skald.ErrFraming, "its content has an unknown format"},
@@ -76,6 +76,9 @@ func Explain(err error) string {
 	if size, ok := errors.AsType[tooLarge](err); ok {
 		return "it is too long: the limit for such a message is " + terminal.Commas(float64(size.SizeLimit())) + " bytes"
 	}
+	if date, ok := errors.AsType[staleDate](err); ok && date.IsClockWrong() {
+		return "its date is more than a week off: check the sender's clock, and this computer's"
+	}
 	for _, e := range errorWords {
 		if Is(err, e.err) {
 			return e.words
@@ -111,6 +114,12 @@ type refusedUpgrade interface {
 type tooLarge interface {
 	error
 	SizeLimit() int
+}
+
+// staleDate is the client library's error for a payload whose date is too far from now.
+type staleDate interface {
+	error
+	IsClockWrong() bool
 }
 
 // TrustFlagsAdvice is the next step after an untrusted certificate, for a command that has these flags.
