@@ -30,11 +30,17 @@ const (
 	callGrace = 5 * time.Second
 	// closeGrace is for the last acknowledgements and live messages, and for closing the connection.
 	closeGrace = 2 * time.Second
+	// returnGrace is the part of closeGrace in which the cancelled calls can return their own results.
+	returnGrace = time.Second
 	// writeGrace is for a program that is slow to read its last responses.
 	writeGrace = 2 * time.Second
 
 	lockPatience = 10 * time.Second
 )
+
+// errStateInUse replaces the advice of the other commands, because another state file would have no phones.
+var errStateInUse = errors.New("another process is using this state file, and only one child can at a time: " +
+	"stop that process, or run your server with one worker and without a reloader")
 
 // Options say which relay and which state the agent uses.
 type Options struct {
@@ -42,13 +48,14 @@ type Options struct {
 	Dial                    skald.DialOptions
 }
 
-// Run serves requests until the input or ctx ends, and returns the exit status. The process must exit afterwards,
-// because the handler of a message that the program has not acknowledged never returns.
+// Run serves requests until the input ends, or for five seconds after ctx has ended, and returns the exit status. The
+// process must exit afterwards, because the handler of a message that the program has not acknowledged never returns.
 func Run(ctx context.Context, e cli.Env, o Options) int {
+	var hurry <-chan struct{}
 	if input, isFile := e.Stdin.(*os.File); isFile {
-		leaveSignalsToProgram(input)
+		hurry = watchSignals(input)
 	}
-	err := run(ctx, e, o)
+	err := run(ctx, hurry, e, o)
 	if err == nil {
 		return 0
 	}
@@ -59,18 +66,31 @@ func Run(ctx context.Context, e cli.Env, o Options) int {
 	return 1
 }
 
-// leaveSignalsToProgram keeps the child alive while the program cleans up. Ctrl-C reaches both of them.
-func leaveSignalsToProgram(input *os.File) {
+// watchSignals keeps the child alive while the program cleans up. The channel is closed when somebody does not want to
+// wait for that, and has sent a second SIGTERM or pressed Ctrl-C at the child's own terminal.
+func watchSignals(input *os.File) (hurry <-chan struct{}) {
 	cli.SurviveBrokenPipes()
+	signals := make(chan os.Signal, 2)
+	signal.Notify(signals, syscall.SIGTERM)
 	if _, _, isTyped := terminal.Size(input); isTyped {
-		return
+		signal.Notify(signals, os.Interrupt)
+	} else {
+		// Ctrl-C reaches the program too, and is meant for it. Ignore takes the signal away from main's context. On Windows
+		// only a signal that is caught spares the process.
+		signal.Ignore(os.Interrupt)
+		signal.Notify(make(chan os.Signal, 1), os.Interrupt)
 	}
-	// Ignore takes the signal away from main's context. On Windows only a signal that is caught spares the process.
-	signal.Ignore(os.Interrupt)
-	signal.Notify(make(chan os.Signal, 1), os.Interrupt)
+	hurried := make(chan struct{})
+	go func() {
+		defer close(hurried)
+		if first := <-signals; first == syscall.SIGTERM {
+			<-signals
+		}
+	}()
+	return hurried
 }
 
-func run(ctx context.Context, e cli.Env, o Options) error {
+func run(ctx context.Context, hurry <-chan struct{}, e cli.Env, o Options) error {
 	store, err := openState(ctx, o.State)
 	if errors.Is(err, context.Canceled) {
 		return nil
@@ -86,7 +106,7 @@ func run(ctx context.Context, e cli.Env, o Options) error {
 	if err := checkWritable(store); err != nil {
 		return err
 	}
-	return s.serve(ctx, e.Stdin)
+	return s.serve(ctx, hurry, e.Stdin)
 }
 
 // checkWritable ends a start with a read-only state. That child would connect, and then fail at each message.
@@ -103,8 +123,11 @@ func openState(ctx context.Context, path string) (*skald.FileStore, error) {
 	deadline := time.Now().Add(lockPatience)
 	for {
 		store, err := skald.OpenFileStore(path)
-		if !errors.Is(err, skald.ErrLocked) || time.Now().After(deadline) {
+		if !errors.Is(err, skald.ErrLocked) {
 			return store, err
+		}
+		if time.Now().After(deadline) {
+			return nil, errStateInUse
 		}
 		if backoff.Sleep(ctx, 20*time.Millisecond) != nil {
 			return nil, ctx.Err()

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -25,28 +26,70 @@ import (
 // The scripts agent-json*.txtar test the command with real processes. These tests need control of the time.
 
 // proxy reaches the relay of a bubble.
-type proxy struct{ w *bubble.World }
+type proxy struct {
+	w *bubble.World
+	// outage is closed at the end of the last outage. It is nil before the first.
+	outage atomic.Pointer[chan struct{}]
+}
 
-func (p proxy) RoundTrip(r *http.Request) (*http.Response, error) {
+// fail makes the network fail in silence: no connection is closed, but each write blocks.
+func (p *proxy) fail() (repair func()) {
+	outage := make(chan struct{})
+	p.outage.Store(&outage)
+	return func() { close(outage) }
+}
+
+// proxied is a connection through a proxy.
+type proxied struct {
+	net.Conn
+	proxy *proxy
+	open  context.Context
+	close context.CancelFunc
+}
+
+func (c proxied) Write(b []byte) (int, error) {
+	if outage := c.proxy.outage.Load(); outage != nil {
+		select {
+		case <-*outage:
+		case <-c.open.Done():
+		}
+	}
+	return c.Conn.Write(b)
+}
+
+func (c proxied) Close() error {
+	defer c.close()
+	return c.Conn.Close()
+}
+
+func (p *proxy) RoundTrip(r *http.Request) (*http.Response, error) {
 	conn, ok := p.w.Listening().Dial("127.0.0.1")
 	if !ok {
 		return nil, errors.New("connection refused")
 	}
 	r.Header.Set("X-Forwarded-Proto", "https")
 	r.Header.Set("X-Forwarded-For", "198.18.0.1")
-	dial := func(context.Context, string, string) (net.Conn, error) { return conn, nil }
+	c := proxied{Conn: conn, proxy: p}
+	c.open, c.close = context.WithCancel(context.Background())
+	dial := func(context.Context, string, string) (net.Conn, error) { return c, nil }
 	return (&http.Transport{DialContext: dial}).RoundTrip(r)
 }
 
-func dialOptions(w *bubble.World) skald.DialOptions {
-	return skald.DialOptions{HTTPClient: &http.Client{Transport: proxy{w}}}
+func (p *proxy) options() skald.DialOptions {
+	return skald.DialOptions{HTTPClient: &http.Client{Transport: p}}
 }
+
+func dialOptions(w *bubble.World) skald.DialOptions { return (&proxy{w: w}).options() }
 
 func newState(t *testing.T) string { return filepath.Join(t.TempDir(), "state.json") }
 
 func start(w *bubble.World, state string) *harness.Backend {
+	return startWith(w, state, dialOptions(w))
+}
+
+func startWith(w *bubble.World, state string, dial skald.DialOptions) *harness.Backend {
 	p := harness.Go(w.T, "agent --json", func(ctx context.Context, in io.Reader, out io.Writer) int {
-		return Run(ctx, cli.Env{Stdin: in, Stdout: out, Stderr: out}, Options{Relay: "ws://localhost", State: state, Dial: dialOptions(w)})
+		return Run(ctx, cli.Env{Stdin: in, Stdout: out, Stderr: out}, Options{Relay: "ws://localhost", State: state, Dial: dial})
 	})
 	p.Patience = time.Hour
 	return &harness.Backend{Process: p}
@@ -76,21 +119,27 @@ type phone struct {
 	key      string
 	approval string // the parameters of approve
 	messages chan skald.Message
+	network  *proxy
+	sleep    func() // disconnects it
 }
 
 // scan returns a phone that waits for its approval.
-func scan(w *bubble.World, b *harness.Backend) *phone {
+func scan(w *bubble.World, b *harness.Backend, changes ...func(*skald.ClientConfig)) *phone {
 	var r struct{ Result struct{ Code string } }
 	if err := json.Unmarshal([]byte(b.Call("pair", "")), &r); err != nil {
 		w.T.Fatal(err)
 	}
-	p := &phone{messages: make(chan skald.Message, 2*maxUnsent)}
+	p := &phone{messages: make(chan skald.Message, 2*maxUnsent), network: &proxy{w: w}}
 	onEvent := func(_ context.Context, e skald.Event) {
 		if m, ok := e.(skald.Message); ok {
 			p.messages <- m
 		}
 	}
-	p.Client = must(skald.NewClient(skald.ClientConfig{Config: skald.Config{Store: &skald.MemoryStore{}, Dial: dialOptions(w), OnEvent: onEvent}}))
+	config := skald.ClientConfig{Config: skald.Config{Store: &skald.MemoryStore{}, Dial: p.network.options(), OnEvent: onEvent}}
+	for _, change := range changes {
+		change(&config)
+	}
+	p.Client = must(skald.NewClient(config))
 	if err := p.Pair(w.T.Context(), must(skald.ParsePairingQR([]byte(r.Result.Code)))); err != nil {
 		w.T.Fatal(err)
 	}
@@ -102,14 +151,24 @@ func scan(w *bubble.World, b *harness.Backend) *phone {
 }
 
 // pair returns a connected phone.
-func pair(w *bubble.World, b *harness.Backend) *phone {
-	p := scan(w, b)
+func pair(w *bubble.World, b *harness.Backend, changes ...func(*skald.ClientConfig)) *phone {
+	p := scan(w, b, changes...)
 	want(w.T, b.Call("approve", p.approval), `{"result":{"confirmed":true}}`)
+	p.wake(w)
+	return p
+}
+
+func (p *phone) wake(w *bubble.World) {
+	ctx, cancel := context.WithCancel(w.T.Context())
 	var running sync.WaitGroup
-	running.Go(func() { _ = p.Run(w.T.Context()) })
+	running.Go(func() { _ = p.Run(ctx) })
+	p.sleep = func() {
+		cancel()
+		running.Wait()
+		w.Settle()
+	}
 	w.T.Cleanup(running.Wait)
 	w.Settle()
-	return p
 }
 
 func (p *phone) numbered(n int) string {
@@ -261,7 +320,7 @@ func TestASecondChildGivesUpOnTheState(t *testing.T) {
 		state := newState(t)
 		start(w, state).Call("status", "")
 		began := time.Now()
-		start(w, state).Ends(1, "another process is using this state file")
+		start(w, state).Ends(1, "another process is using this state file", "one worker").Lacks("--state")
 		if took := time.Since(began).Round(time.Second); took != lockPatience {
 			t.Errorf("the second child waited %v, want %v", took, lockPatience)
 		}

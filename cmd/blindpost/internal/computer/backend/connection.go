@@ -61,12 +61,11 @@ func (s *server) onDisconnected(e skald.Disconnected) {
 	s.outage = text
 }
 
-// online asks the relay which phones are connected.
+// online asks the relay which phones are connected. It sets no deadline, because the request may follow a long upload of
+// waiting sends, and no event would correct an empty list. The library ends a connection whose relay does not answer.
 func (s *server) online(ctx context.Context) []skald.PublicKey {
-	ctx, cancel := context.WithTimeout(ctx, relayPatience)
-	defer cancel()
 	// A lost connection and a refusal by the relay each have an event of their own.
-	members, _ := s.agent.Presence(ctx)
+	members, _ := s.agent.OnlineClients(ctx)
 	phones := []skald.PublicKey{}
 	for _, key := range members {
 		if s.statusOf(key) == skald.StatusAuthorized {

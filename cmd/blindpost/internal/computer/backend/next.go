@@ -53,7 +53,7 @@ func (s *server) ack(p *params) (any, error) {
 		return struct{}{}, nil
 	}
 	// The revocation is stored first. A crash in between then repeats the logout, and does not lose it.
-	return s.decide(relayPatience, func(ctx context.Context) (any, error) {
+	return s.decideToRevoke(m.Phone, func(ctx context.Context) (any, error) {
 		if _, err := s.withdraw(ctx, m.Phone); err != nil && !errors.Is(err, errUnknownPhone) {
 			s.stop(fmt.Errorf("failed to revoke a phone that has logged out: %w", err))
 			return nil, context.Cause(s.calls)

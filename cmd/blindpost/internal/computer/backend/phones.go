@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"blindpost/internal/textfile"
@@ -162,7 +163,17 @@ func (s *server) revoke(p *params) (any, error) {
 	if err := p.check(); err != nil {
 		return nil, err
 	}
-	return s.decide(relayPatience, func(ctx context.Context) (any, error) { return s.withdraw(ctx, phone) }), nil
+	return s.decideToRevoke(phone, func(ctx context.Context) (any, error) { return s.withdraw(ctx, phone) }), nil
+}
+
+// decideToRevoke is decide for a call that revokes a phone. That call runs in a goroutine, perhaps behind other decisions,
+// so a send on the program's next line could overtake it. Such sends are refused from now on.
+func (s *server) decideToRevoke(phone skald.PublicKey, decision later) later {
+	s.revoking.add(phone)
+	return s.decide(relayPatience, func(ctx context.Context) (any, error) {
+		defer s.revoking.remove(phone)
+		return decision(ctx)
+	})
 }
 
 // withdraw rejects a phone that was never approved, and revokes any other.
@@ -174,4 +185,29 @@ func (s *server) withdraw(ctx context.Context, phone skald.PublicKey) (any, erro
 		return confirm(ctx, s.agent.Reject(ctx, phone))
 	}
 	return confirm(ctx, s.agent.Revoke(ctx, phone))
+}
+
+// revocations holds the phone of each revocation that was requested and has not ended. Its zero value is ready.
+type revocations struct {
+	mu     sync.Mutex
+	phones []skald.PublicKey
+}
+
+func (r *revocations) add(phone skald.PublicKey) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.phones = append(r.phones, phone)
+}
+
+func (r *revocations) remove(phone skald.PublicKey) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	i := slices.Index(r.phones, phone)
+	r.phones = slices.Delete(r.phones, i, i+1)
+}
+
+func (r *revocations) has(phone skald.PublicKey) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Contains(r.phones, phone)
 }

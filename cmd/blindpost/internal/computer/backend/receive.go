@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 
 	"blindpost/cmd/blindpost/internal/cli/dial"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
@@ -115,11 +116,27 @@ func (s *server) onMessage(m skald.Message) {
 		return
 	}
 	e := &messageEvent{
-		Type: "message", Phone: m.From, ID: m.Payload.ID, TS: m.Payload.TS, Kind: m.Payload.Kind, Body: body, Live: m.Live,
-		handled: make(chan struct{}),
+		Type: "message", Phone: m.From, ID: m.Payload.ID, TS: m.Payload.TS, Kind: m.Payload.Kind, Live: m.Live,
+		Body: withoutLoneSurrogates(body), handled: make(chan struct{}),
 	}
 	s.events.add(e)
 	<-e.handled
+}
+
+// escape matches a surrogate pair, else a lone surrogate, else the beginning of any other escape. The last case keeps the
+// second half of an escaped backslash from beginning a match.
+var escape = regexp.MustCompile(`\\(?i:ud[89ab]..\\ud[c-f]..|ud[89a-f]..|.)`)
+
+// withoutLoneSurrogates writes U+FFFD for half a surrogate pair. JavaScript makes one when it cuts a text within an emoji.
+// A strict parser refuses the whole line, and its program could then never acknowledge the message.
+func withoutLoneSurrogates(body json.RawMessage) json.RawMessage {
+	const replacement = `\ufffd`
+	return escape.ReplaceAllFunc(body, func(match []byte) []byte {
+		if isLone := len(match) == len(replacement); isLone {
+			return []byte(replacement)
+		}
+		return match
+	})
 }
 
 func depthOf(body json.RawMessage) (deepest int) {

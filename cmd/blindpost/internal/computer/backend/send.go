@@ -55,6 +55,9 @@ func (s *server) send(p *params) (any, error) {
 // enqueue gives a message its place among those to the same phone. The library blocks while it holds too much for one
 // phone, so each phone has a sequence of its own.
 func (s *server) enqueue(phone skald.PublicKey, payload skald.Payload, live bool, options ...skald.SubmitOption) (any, error) {
+	if s.revoking.has(phone) { // first, because a revocation changes the status before it ends
+		return nil, errUnknownPhone
+	}
 	switch s.statusOf(phone) {
 	case skald.StatusAuthorized:
 	case skald.StatusPending:

@@ -31,7 +31,8 @@ type server struct {
 	sends     map[skald.PublicKey]*sequence
 	sentLive  bool
 
-	unsent backlog
+	unsent   backlog
+	revoking revocations
 
 	// outage is the text of the last disconnected event since a connected one. Only the library's handler uses it.
 	outage string
@@ -70,7 +71,7 @@ func newServer(store skald.Store, o Options, out *output) (*server, error) {
 }
 
 // serve returns the child's fatal error, or nil after an ordinary end.
-func (s *server) serve(ctx context.Context, input io.Reader) error {
+func (s *server) serve(ctx context.Context, hurry <-chan struct{}, input io.Reader) error {
 	connection, disconnect := context.WithCancel(context.Background())
 	defer disconnect()
 	disconnected := make(chan struct{})
@@ -87,15 +88,17 @@ func (s *server) serve(ctx context.Context, input io.Reader) error {
 		}
 	}()
 
-	s.loop(ctx, lines)
+	s.loop(ctx, hurry, lines)
 	s.stop(errStopped)
+	closing, cancel := context.WithTimeout(context.Background(), closeGrace)
+	defer cancel()
 	for ; s.waiting > 0; s.waiting-- {
 		<-s.finished
 	}
-	closing, cancel := context.WithTimeout(context.Background(), closeGrace)
-	defer cancel()
-	s.awaitLiveSends(closing)
-	disconnect()
+	go func() { // a write to a dead network outlasts its context
+		s.awaitLiveSends(closing)
+		disconnect()
+	}()
 	select {
 	case <-disconnected:
 	case <-closing.Done():
@@ -122,16 +125,19 @@ func (s *server) read(input io.Reader, lines chan<- []byte) error {
 }
 
 // loop handles requests until a fatal error, or until the input or ctx has ended and the program has had its grace.
-func (s *server) loop(ctx context.Context, lines <-chan []byte) {
+//
+// A service manager sends SIGTERM to the program too. The program may be working on a job that it has acknowledged, so
+// that nothing here waits, and send the result a second later. So only hurry ends an idle child whose input is open.
+func (s *server) loop(ctx context.Context, hurry <-chan struct{}, lines <-chan []byte) {
 	terminated := ctx.Done()
+	isHurried := false
 	var grace <-chan time.Time
 	for {
-		isEnding := lines == nil || terminated == nil
-		// A service manager sends SIGTERM to the program too, which may then still finish and acknowledge its message.
-		awaitsAck := lines != nil && s.events.awaitsAck()
-		if isEnding && s.waiting == 0 && !awaitsAck {
+		expectsRequests := lines != nil && (!isHurried || s.events.awaitsAck())
+		if s.waiting == 0 && !expectsRequests {
 			return
 		}
+		isEnding := lines == nil || terminated == nil
 		if isEnding && grace == nil {
 			grace = time.After(callGrace)
 		}
@@ -146,6 +152,9 @@ func (s *server) loop(ctx context.Context, lines <-chan []byte) {
 			s.waiting--
 		case <-terminated:
 			terminated = nil
+		case <-hurry:
+			hurry = nil
+			isHurried = true
 		case <-grace:
 			return
 		case <-s.calls.Done():
@@ -167,10 +176,32 @@ func (s *server) handle(line []byte) {
 	}
 	s.waiting++
 	go func() {
-		result, err := rest(s.calls)
+		result, err := s.await(rest)
 		s.respond(r.id, result, err)
 		s.finished <- struct{}{}
 	}()
+}
+
+// await runs the part of a call that waits, and abandons it if it outlasts the child's stop. The library does not cancel
+// a write, which blocks for 30 seconds on a dead network. The program's next child would not get the state in time.
+func (s *server) await(rest later) (any, error) {
+	var result any
+	var err error
+	returned := make(chan struct{})
+	go func() {
+		defer close(returned)
+		result, err = rest(s.calls)
+	}()
+	select {
+	case <-returned:
+	case <-s.calls.Done():
+	}
+	select {
+	case <-returned:
+		return result, err
+	case <-time.After(returnGrace):
+		return nil, context.Cause(s.calls)
+	}
 }
 
 func (s *server) begin(r request) (any, error) {

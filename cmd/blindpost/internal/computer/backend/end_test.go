@@ -1,0 +1,114 @@
+package backend
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/internal/harness"
+	"blindpost/shared/proof/bubble"
+)
+
+func TestABlockedWriteDoesNotKeepTheState(t *testing.T) {
+	for name, block := range map[string]func(b *harness.Backend, p *phone) (calls int){
+		"stored sends": func(b *harness.Backend, p *phone) int {
+			for n := range 3 {
+				b.Request("send", p.numbered(n))
+			}
+			return 3
+		},
+		"a live send": func(b *harness.Backend, p *phone) int {
+			b.Request("send", p.live())
+			return 1
+		},
+		"pair": func(b *harness.Backend, _ *phone) int {
+			b.Request("pair", "")
+			b.Request("cancel_pairing", "")
+			return 2
+		},
+		"the request that follows the last live send": func(*harness.Backend, *phone) int { return 0 },
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.In(t, func(t *testing.T, w *bubble.World) {
+				state := newState(t)
+				network := &proxy{w: w}
+				b := startWith(w, state, network.options())
+				p := pair(w, b)
+				want(t, b.Call("send", p.live()), `{"result":{"id":"?"}}`)
+				network.fail()
+				calls := block(b, p)
+				b.CloseInput()
+
+				want(t, start(w, state).Call("status", ""), `{"result":{"phones":[{"approved":true}]}}`)
+				b.Ends(0)
+				for range calls {
+					wantReason(t, b.Response(), "stopped")
+				}
+				w.Sleep(time.Minute) // for the goroutines that would end with the first child's process
+			})
+		})
+	}
+}
+
+func TestBlockedWritesToBothSidesDoNotKeepTheState(t *testing.T) {
+	bubble.In(t, func(t *testing.T, w *bubble.World) {
+		state := newState(t)
+		b := start(w, state)
+		p := pair(w, b)
+		b.Input("").Ends(0)
+
+		unread, output := io.Pipe()
+		defer unread.Close()
+		network := &proxy{w: w}
+		stuck := harness.Go(t, "agent --json", func(ctx context.Context, in io.Reader, out io.Writer) int {
+			return Run(ctx, cli.Env{Stdin: in, Stdout: output, Stderr: out}, Options{Relay: "ws://localhost", State: state, Dial: network.options()})
+		})
+		w.Sleep(time.Minute)
+		network.fail()
+		stuck.Input(strings.Repeat(call("send", p.numbered(0))+"\n", 3))
+
+		want(t, start(w, state).Call("status", ""), `{"result":{"phones":[{"approved":true}]}}`)
+		stuck.Ends(0)
+		w.Sleep(time.Minute)
+	})
+}
+
+func TestAnAcknowledgedJobCanSendItsResultAfterSIGTERM(t *testing.T) {
+	bubble.In(t, func(t *testing.T, w *bubble.World) {
+		b := start(w, newState(t))
+		p := pair(w, b)
+		must(p.Submit(t.Context(), must(p.NewPayload("job", nil))))
+		b.Event(`{"kind":"job"}`)
+		b.Ack()
+		terminated := time.Now()
+		b.Signal(syscall.SIGTERM)
+		w.Sleep(callGrace - time.Second)
+		want(t, b.Call("send", p.numbered(7)), `{"result":{"id":"?"}}`)
+		want(t, string((<-p.messages).Payload.Body), `{"n":7}`)
+		b.Ends(0)
+		if took := time.Since(terminated); took != callGrace {
+			t.Errorf("the child ended %v after SIGTERM, want %v", took, callGrace)
+		}
+	})
+}
+
+func TestTheEndOfTheInputCutsTheGraceShort(t *testing.T) {
+	bubble.In(t, func(t *testing.T, w *bubble.World) {
+		b := start(w, newState(t))
+		b.Event(`{"type":"connected"}`)
+		b.Signal(syscall.SIGTERM)
+		w.Sleep(time.Second)
+		closed := time.Now()
+		b.Input("").Ends(0)
+		if took := time.Since(closed); took != 0 {
+			t.Errorf("the child ended %v after its input, want at once", took)
+		}
+	})
+}
+
+func (p *phone) live() string { return fmt.Sprintf(`{"phone":%q,"kind":"typing","live":true}`, p.key) }
