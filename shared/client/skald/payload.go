@@ -301,7 +301,7 @@ func eachMember(doc []byte, f func(name string, value json.RawMessage) error) er
 }
 
 func appendMember(b *bytes.Buffer, name string, value json.RawMessage) error {
-	key, err := json.Marshal(name)
+	key, err := encodeJSON(name)
 	if err != nil {
 		return err
 	}

@@ -230,3 +230,11 @@ func FuzzParsePayload(f *testing.F) {
 		}
 	})
 }
+
+// With the escapes for HTML, a name could make a body six times as long as its document.
+func TestParsePayloadDoesNotEscapeNames(t *testing.T) {
+	p, err := ParsePayload([]byte(`{"v":1,"kind":"note","id":"3b241101-e2bb-4255-8caf-4136c566a962","ts":1,"<&>":1}`))
+	if want := `{"<&>":1}`; err != nil || string(p.Body) != want {
+		t.Errorf("ParsePayload = %s, %v, want the body %s", p.Body, err, want)
+	}
+}
