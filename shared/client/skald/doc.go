@@ -45,7 +45,8 @@
 //
 // Take [Agent.Submit] for a message that must arrive. The relay stores it until the peer has it.
 // Submit also works without a connection, because it holds the message in memory for the next one.
-// Its [Receipt] says whether the relay has accepted the message.
+// Its [Receipt] says whether the relay has accepted the message. A phone that is away gets a push for
+// each, unless you pass [Quiet].
 //
 // Take [Agent.Send] for a live message, which the relay forwards only if the peer is connected.
 // Send can also send a stored message whose result you do not need. Without a connection it fails
