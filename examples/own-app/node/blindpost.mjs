@@ -45,6 +45,7 @@ export class Blindpost {
 
   /**
    * Resolves with the result of a call, or rejects with a BlindpostError.
+   * Do not give up a `next` with Promise.race: it still takes the following event. Pass its `timeout` instead.
    * @param {string} method
    * @param {Record<string, unknown>} [params]
    * @returns {Promise<any>}

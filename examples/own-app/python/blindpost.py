@@ -5,6 +5,7 @@ Copy this file into your project. docs/spec/backend.md lists the methods and the
 
 from __future__ import annotations
 
+import asyncio
 import itertools
 import json
 import os
@@ -15,6 +16,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
     from typing import Self
 
 
@@ -39,6 +41,7 @@ class Blindpost:
         self._responses = self._child.stdout
         self._ids = itertools.count(1)
         self._waiting: dict[int, Future[Any]] = {}
+        self._unclaimed: list[Future[Any]] = []  # the responses to next that no caller has taken, oldest first
         self._has_ended = False
         self._lock = threading.Lock()
         self._pid = os.getpid()
@@ -47,10 +50,30 @@ class Blindpost:
         threading.Thread(target=self._read, daemon=True).start()
 
     def call(self, method: str, **params: Any) -> Any:
-        """Returns the result of a call, or raises BlindpostError."""
-        if os.getpid() != self._pid:  # the parent would get the response
-            raise RuntimeError("a forked process must leave the calls to the process that has started Blindpost")
-        return self._begin(method, params).result()
+        """Returns the result of a call, or raises BlindpostError.
+
+        If a `next` is interrupted, the following one returns its event.
+        """
+        self._refuse_forked_process()
+        if method != "next":
+            return self._begin(method, params).result()
+        for response in self._fetch(params):
+            response.exception()  # this only waits
+            if event := self._claim(response):
+                return event
+        return None
+
+    async def call_async(self, method: str, **params: Any) -> Any:
+        """Is `call` for asyncio. A cancelled `next` loses no event, and any other cancelled call still takes effect."""
+        self._refuse_forked_process()
+        if method != "next":
+            return await asyncio.wrap_future(self._begin(method, params))
+        for response in self._fetch(params):
+            with suppress(BlindpostError):  # _fetch raises it, if it is this call's own
+                await asyncio.wrap_future(response)
+            if event := self._claim(response):
+                return event
+        return None
 
     def close(self) -> None:
         """Ends the child. Sends that still wait get five seconds."""
@@ -67,16 +90,47 @@ class Blindpost:
     def __exit__(self, *_: object) -> None:
         self.close()
 
+    def _refuse_forked_process(self) -> None:
+        if os.getpid() != self._pid:  # the parent would get the response
+            raise RuntimeError("a forked process must leave the calls to the process that has started Blindpost")
+
     def _release_pipe(self) -> None:
         """Runs in a forked process, whose copy of the pipe would keep the child alive."""
         if not self._requests.closed:
             with open(os.devnull, "wb") as null:
                 os.dup2(null.fileno(), self._requests.fileno(), inheritable=False)
 
+    def _fetch(self, params: dict[str, Any]) -> Iterator[Future[Any]]:
+        """Yields the responses that may have the event for a next: those of earlier calls, and then its own.
+
+        Ctrl-C interrupts a next, but the child does not learn of that, and answers it with the following event.
+        So an event belongs to the first caller that claims it, whichever request has fetched it.
+        """
+        earlier = [] if self._is_stopped() else self._unclaimed.copy()
+        if not all(response.done() for response in earlier):
+            earlier.append(self._begin("next", {"timeout": 0}))  # this ends the one that waits
+        yield from earlier
+        own = self._begin("next", params)
+        yield own
+        own.result()  # only this failure is the caller's
+
+    def _claim(self, response: Future[Any]) -> Any:
+        """Returns the event of a finished next, or None if it has none or another caller has taken it."""
+        event = None if response.exception() else response.result()
+        try:
+            self._unclaimed.remove(response)
+        except ValueError:
+            return None
+        return event
+
+    def _is_stopped(self) -> bool:
+        return self._has_ended or self._requests.closed
+
     def _begin(self, method: str, params: dict[str, Any]) -> Future[Any]:
         response: Future[Any] = Future()
+        response.set_running_or_notify_cancel()  # otherwise asyncio could cancel it, and _settle would fail
         with self._lock:
-            if self._has_ended or self._requests.closed:
+            if self._is_stopped():
                 response.set_exception(_stopped())
                 return response
             call_id = next(self._ids)
@@ -84,6 +138,8 @@ class Blindpost:
             self._waiting[call_id] = response
             with suppress(OSError):  # the child has ended, so _read fails the call
                 self._requests.write(line.encode() + b"\n")
+                if method == "next":
+                    self._unclaimed.append(response)
                 self._requests.flush()
         return response
 
