@@ -1,4 +1,4 @@
-JS_LINTERS := eslint@9.39.5 @eslint/js@9.39.5 globals@17.15.1 typescript@5.9.3 @types/node@20.19.25
+JS_LINTERS := eslint@9.39.5 @eslint/js@9.39.5 globals@17.15.1 typescript@5.9.3 @types/node@20.19.25 @types/ws@8.18.2
 JS_TOOLS := $(CURDIR)/.tools/javascript-lint
 
 # These files are older than the checks, and stay out of them. Do not add to this list.
@@ -20,6 +20,8 @@ lint-javascript: ## run ESLint on the JavaScript, and tsc --checkJs on all of it
 	  tar cf - $(JS_FILES) $(JS_DECLARATIONS) | tar xf - -C "$$copy"; \
 	  mkdir "$$copy/examples/own-app/web/node_modules"; \
 	  ln -s "$$copy/internal/webapp" "$$copy/examples/own-app/web/node_modules/blindpost-client"; \
+	  mkdir "$$copy/examples/chat/node_modules"; \
+	  ln -s "$$copy/internal/webapp/client" "$$copy/examples/chat/node_modules/blindpost-client"; \
 	  for f in $(wildcard $(JS_UNCHECKED)); do { echo '// @ts-nocheck'; cat $$f; } >"$$copy/$$f"; done; \
 	  cd "$$copy"; ln -s $(JS_TOOLS)/node_modules .; status=0; \
 	  node_modules/.bin/eslint --max-warnings 0 --config shared/proof/browser/eslint.config.mjs $(JS_CHECKED) || status=1; \
