@@ -4,7 +4,7 @@
 test-python: build local-lambda ## run the Python examples against the binary and the local stack; needs Python 3.9 or later
 	./.ci/python
 
-test-javascript: build local-lambda ## run the JavaScript examples of all three protocols against the binary, and Skald's against the local stack; check examples/aelos with Signal K's packages; needs Node 20.10 or later
+test-javascript: build local-lambda ## run the JavaScript examples of all three protocols against the binary, and Skald's against the local stack; test examples/chat, and check examples/aelos with Signal K's packages; needs Node 20.10 and Python 3.9 or later
 	$(GO) build -o bin/aelos ./examples/aelos
 	./.ci/javascript
 
@@ -15,9 +15,11 @@ test-browser: build ## test the web pages in real browsers, and save screenshots
 
 .PHONY: test-npm
 test-browser: test-npm
-test-npm: build local-lambda ## test the installed npm package and examples/own-app in Node and Chromium, against the binary and the local stack; needs the same as test-app, and Python 3.9 or later
+test-npm: build local-lambda ## test the installed npm package, examples/own-app and the recipes for a backend in Node and Chromium, against the binary and the local stack; needs the same as test-app, and Python 3.9 or later
 	./.ci/node chromium
 	./.ci/tool npm react react@19.3.1 react-dom@19.3.1 esbuild@0.28.2
+	./.ci/tool npm nodemon nodemon@3.1.15
+	./.ci/tool venv web-server flask==3.1.3 gunicorn==27.0.1
 	$(GO) build -o bin/own-app ./examples/own-app
 	./.ci/loopback node --test-reporter=spec shared/proof/browser/npm-package.mjs
 	./.ci/loopback node --test-reporter=spec shared/proof/browser/backends.mjs

@@ -1,8 +1,9 @@
-// Runs the backends of examples/own-app in Python and Node against the local stack, with the guide's commands.
+// Runs the backends of examples/own-app in Python and Node against the local stack, with the commands of the guide and the recipes.
 // `make test-npm` builds what it needs.
 
 import assert from "node:assert/strict";
-import { readFileSync, rmSync } from "node:fs";
+import { randomBytes } from "node:crypto";
+import { appendFileSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { startPhone, startRelay, tls, work } from "./app-rig.mjs";
 import { memoryStore } from "./fakes.mjs";
@@ -10,8 +11,13 @@ import { api, run, startLocalStack, TrustingSocket } from "./npm-rig.mjs";
 import { pushService } from "./push-service.mjs";
 import { root, startProgram, until } from "./rig.mjs";
 
-const block = (heading, language = "sh") => run(`${root}.ci/block`, `${root}docs/relay/clients.md`, heading, language);
-const environment = [`PATH=${root}bin:${process.env.PATH}`, "PORT=0", "PYTHONUNBUFFERED=1"];
+const { Blindpost } = await import(`${work}/examples/own-app/node/blindpost.mjs`);
+
+const STATE = ".blindpost/own-app.json"; // as in the guide
+const blockOf = (page) => (heading, language = "sh") => run(`${root}.ci/block`, `${root}docs/relay/${page}`, heading, language);
+const block = blockOf("clients.md");
+const recipe = blockOf("backend-recipes.md");
+const environment = [`PATH=${root}bin:${root}.tools/nodemon/node_modules/.bin:${process.env.PATH}`, "PORT=0", "PYTHONUNBUFFERED=1"];
 
 const BACKENDS = [
   {
@@ -59,7 +65,55 @@ const childOf = (pid) => Number(readFileSync(`/proc/${pid}/task/${pid}/children`
 const answersOf = (backend) => [...backend.stdout().matchAll(/Answer: ['"](.*)['"]/g)].map(([, text]) => text);
 
 function forgetState() {
-  rmSync(`${work}/blindpost-data`, { recursive: true, force: true });
+  rmSync(`${work}/.blindpost`, { recursive: true, force: true });
+}
+
+function startChild(t, relay) {
+  const child = new Blindpost(["--relay", relay, "--state", STATE], `${root}bin/blindpost`);
+  t.after(() => child.close());
+  return child;
+}
+
+const fetchEvent = (child, type) => until(() => child.call("next"), (event) => event.type === type);
+
+/** Returns a connected phone that is paired with STATE, which no child holds afterwards. */
+async function pairPhone(t, relay) {
+  const received = [];
+  const client = new api.Client({ store: memoryStore(), WebSocket: TrustingSocket, onMessage: (payload) => received.push(payload) });
+  t.after(() => client.close());
+  const child = startChild(t, relay);
+  const digits = await client.pair((await child.call("pair")).code);
+  const { phone } = await fetchEvent(child, "pairing");
+  await child.call("approve", { phone, digits });
+  // A message without an ack would delay the end of each child, and so hide a loss.
+  const hello = await fetchEvent(child, "message");
+  await child.call("ack", { id: hello.id });
+  await child.close();
+  return { client, phone, received };
+}
+
+/** Runs Python code in which `relay` is a child with STATE that has connected and has no event left. */
+function startPython(t, relay, code) {
+  return startProgram("env", t, ...environment, "python3", "-c", `
+import asyncio, signal, sys, time
+sys.path.insert(0, "examples/own-app/python")
+from blindpost import Blindpost, BlindpostError
+relay = Blindpost("--relay", "${relay}", "--state", "${STATE}")
+while relay.call("next")["type"] != "connected": pass
+while event := relay.call("next", timeout=1):
+    if event["type"] == "message": relay.call("ack", id=event["id"])
+def wait_for_all_responses():  # no public call shows that a request without a caller has its response
+    while relay._waiting: time.sleep(0.01)
+${code}
+relay.close()`);
+}
+
+/** Runs a command that starts further processes, and ends them all with the test. */
+async function startServer(t, command, relay) {
+  const server = startProgram("setsid", t, "env", ...environment, `relay=${relay}`, "sh", "-c", `echo "pid $$"; sh -c "$0" & wait`, command);
+  const group = Number(await server.says(/^pid (\d+)/));
+  t.after(() => process.kill(-group, "SIGKILL"));
+  return server;
 }
 
 test("the guide prints the Python backend as it is", () => {
@@ -108,7 +162,7 @@ for (const { language, command, overlapping } of BACKENDS) {
   test(`${language}: fails all waiting calls and later ones when the child is killed`, async (t) => {
     forgetState();
     const program = startProgram("env", t, ...environment, "sh", "-c", 'echo "pid $$"; exec "$@"', "sh",
-      ...overlapping, "--relay", "ws://127.0.0.1:1", "--state", "blindpost-data/state.json");
+      ...overlapping, "--relay", "ws://127.0.0.1:1", "--state", ".blindpost/state.json");
     await program.says(/ready/);
     process.kill(childOf(await program.says(/^pid (\d+)/)), "SIGKILL");
     assert.equal(await program.status(), 0, program.output());
@@ -142,7 +196,7 @@ test("Python: a forked worker neither takes the parent's responses nor keeps the
 import os, sys
 sys.path.insert(0, "examples/own-app/python")
 from blindpost import Blindpost
-relay = Blindpost("--relay", "ws://127.0.0.1:1", "--state", "blindpost-data/state.json")
+relay = Blindpost("--relay", "ws://127.0.0.1:1", "--state", ".blindpost/state.json")
 reported, report = os.pipe()
 if os.fork() == 0:
     try:
@@ -164,34 +218,155 @@ print("closed")`);
 test("live messages arrive through API Gateway although the child ends right after them", async (t) => {
   forgetState();
   const stack = await startLocalStack(t, "127.0.0.1:1");
-  const { Blindpost } = await import(`${work}/examples/own-app/node/blindpost.mjs`);
-  const startChild = () => {
-    const child = new Blindpost(["--relay", stack.url, "--state", "blindpost-data/state.json"], `${root}bin/blindpost`);
-    t.after(() => child.close());
-    return child;
-  };
-  const fetchEvent = (child, type) => until(() => child.call("next"), (event) => event.type === type);
-  const received = [];
-  const client = new api.Client({ store: memoryStore(), WebSocket: TrustingSocket, onMessage: ({ n }) => received.push(n) });
-  t.after(() => client.close());
-  const first = startChild();
-  const digits = await client.pair((await first.call("pair")).code);
-  const { phone } = await fetchEvent(first, "pairing");
-  await first.call("approve", { phone, digits });
-  // A message without an ack would delay the end of each child, and so hide a loss.
-  const hello = await fetchEvent(first, "message");
-  await first.call("ack", { id: hello.id });
-  await first.close();
+  const { phone, received } = await pairPhone(t, stack.url);
 
   const sent = [];
   for (let round = 0; round < 5; round++) {
-    const child = startChild();
+    const child = startChild(t, stack.url);
     await fetchEvent(child, "connected");
     for (let i = 0; i < 10; i++) await child.call("send", { phone, kind: "token", body: { n: sent.push(sent.length) - 1 }, live: true });
     await child.close();
     await until(() => received.length, (count) => count === sent.length);
   }
-  assert.deepEqual(received, sent);
+  assert.deepEqual(received.map(({ n }) => n), sent);
+});
+
+const GIVING_UP = {
+  interrupted: `
+def give_up():
+    signal.signal(signal.SIGALRM, signal.default_int_handler)
+    signal.setitimer(signal.ITIMER_REAL, 0.2)
+    try:
+        relay.call("next")
+    except KeyboardInterrupt:
+        print("given up")
+call = relay.call`,
+  cancelled: `
+def give_up():
+    try:
+        asyncio.run(asyncio.wait_for(relay.call_async("next"), 0.2))
+    except asyncio.TimeoutError:
+        print("given up")
+def call(method, **params):
+    return asyncio.run(relay.call_async(method, **params))`,
+};
+
+for (const [how, definitions] of Object.entries(GIVING_UP)) {
+  test(`Python: a next that is ${how} loses no event, and a forgotten ack is still reported`, async (t) => {
+    forgetState();
+    const stack = await startLocalStack(t, "127.0.0.1:1");
+    const { client } = await pairPhone(t, stack.url);
+    const program = startPython(t, stack.url, `${definitions}
+give_up()
+print(call("next", timeout=0))
+give_up()
+wait_for_all_responses()
+event = call("next")
+print(event["body"]["text"])
+try:
+    call("next")
+except BlindpostError as error:
+    print(error.reason)
+call("ack", id=event["id"])
+give_up()
+wait_for_all_responses()
+print(call("next")["type"])`);
+    await program.says(/None\ngiven up\n/);
+    await client.sendLive("answer", { text: "one" });
+    await until(program.output, (all) => /ack_first\ngiven up\n|Traceback/.test(all));
+    await client.close();
+    assert.equal(await program.status(), 0, program.output());
+    assert.equal(program.output(), "given up\nNone\ngiven up\none\nack_first\ngiven up\npresence\n");
+  });
+}
+
+test("Python: a next gets the event of a task whose cancellation is still on its way", async (t) => {
+  forgetState();
+  const stack = await startLocalStack(t, "127.0.0.1:1");
+  const { client } = await pairPhone(t, stack.url);
+  const program = startPython(t, stack.url, `
+async def main():
+    waiting = asyncio.create_task(relay.call_async("next"))
+    await asyncio.sleep(0)
+    print("ready")
+    wait_for_all_responses()  # this blocks the loop, so the task cannot take its event
+    waiting.cancel()
+    print((await relay.call_async("next"))["body"]["text"])
+asyncio.run(main())`);
+  await program.says(/ready/);
+  await client.sendLive("answer", { text: "one" });
+  assert.equal(await program.status(), 0, program.output());
+  assert.equal(program.output(), "ready\none\n");
+});
+
+test("the guide's Node command starts once under nodemon, and again after an edit", async (t) => {
+  forgetState();
+  const [, nodemon] = recipe("Run beside a web server").trim().split("\n");
+  const args = block("The same in Node").trim().replace(/^node /, "");
+  assert.equal(nodemon, `npx nodemon --signal SIGINT ${args}`);
+  const stack = await startLocalStack(t, "127.0.0.1:1");
+  const { client } = await pairPhone(t, stack.url);
+  const server = await startServer(t, `nodemon --verbose --signal SIGINT ${args}`, stack.url);
+  await server.says(/watching \d+ files/);
+  await client.send("answer", { text: "one" });
+  await server.says(/Answer: "one"/);
+  appendFileSync("examples/own-app/node/page.mjs", "\n");
+  await server.says(/page\.mjs[^]*Open /);
+  assert.deepEqual([...server.output().matchAll(/files triggering change check: ([\w./-]+)/g)].map(([, file]) => file), ["examples/own-app/node/page.mjs"]);
+});
+
+test("the recipe's web server asks and gets answers, also after a reload", async (t) => {
+  forgetState();
+  const [gunicorn] = recipe("Run beside a web server").split("\n");
+  const stack = await startLocalStack(t, "127.0.0.1:1");
+  const { client, received } = await pairPhone(t, stack.url);
+  const server = await startServer(t, `PATH=${root}.tools/web-server/bin:$PATH HOME=${work} ${gunicorn} --bind 127.0.0.1:0`, stack.url);
+  const address = await server.says(/Listening at: (\S+)/);
+  async function ask(text) {
+    const response = await fetch(`${address}/ask`, { method: "POST", body: new URLSearchParams({ text }) });
+    assert.equal(await response.text(), '{"asked":1}\n');
+    await until(() => received, (all) => all.some((payload) => payload.text === text));
+    await client.send("answer", { text });
+    await server.says(new RegExp(`Answer: '${text}'`));
+  }
+  await ask("Tea");
+  // The reloader misses an edit that comes before its first look at the file.
+  await until(() => {
+    appendFileSync("examples/own-app/python/server.py", "\n");
+    return server.output();
+  }, (all) => all.includes("Worker reloading"));
+  await server.says(/Worker reloading[^]*Booting worker/);
+  await ask("Milk");
+});
+
+test("the recipe's files arrive whole in both directions, and ring a phone that is away once", async (t) => {
+  forgetState();
+  const stack = await startLocalStack(t, "127.0.0.1:1");
+  const { client, phone, received } = await pairPhone(t, stack.url);
+  const file = randomBytes(1_000_000);
+  const upload = file.subarray(0, 50_000);
+  writeFileSync("file.bin", file);
+  await client.close();
+  const program = startPython(t, stack.url, `${recipe("Send files", "python")}
+send_file(relay, "${phone}", "file.bin", open("file.bin", "rb").read())
+with open("upload.bin", "wb") as upload:
+    while (event := relay.call("next")).get("kind") != "file":
+        print(event["type"])
+        if event["type"] == "message":
+            upload.seek(event["body"]["offset"])
+            upload.write(base64.b64decode(event["body"]["data"]))
+            relay.call("ack", id=event["id"])`);
+  await program.says(/push/);
+  await client.connect();
+  await until(() => received.at(-1)?.kind, (kind) => kind === "file");
+  assert.deepEqual(received.map(({ kind }) => kind), [...Array(21).fill("part"), "file"]);
+  assert.ok(file.equals(Buffer.concat(received.slice(0, -1).map(({ data }) => Buffer.from(data, "base64")))), "the phone's copy differs");
+
+  const sendFile = new Function(`return ${recipe("Send files", "js")}`)();
+  await sendFile(client, "upload.bin", upload);
+  assert.equal(await program.status(), 0, program.output());
+  assert.ok(upload.equals(readFileSync("upload.bin")), "the computer's copy differs");
+  assert.equal(program.output().match(/push/g).length, 1);
 });
 
 test("a private relay ends the first start with the guide's text", async (t) => {
