@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -16,9 +17,9 @@ func TestHealthAsksTheDiskOnlyNowAndThen(t *testing.T) {
 	probes := 0
 	broken := errors.New("no space left")
 	var answer error
-	probe := func(context.Context) error { probes++; return answer }
+	probe := func(context.Context, int) error { probes++; return answer }
 	start := time.Unix(1_000_000, 0)
-	at := func(after time.Duration) error { return h.check(t.Context(), start.Add(after), probe) }
+	at := func(after time.Duration) error { return h.check(t.Context(), start.Add(after), 0, probe) }
 
 	if err := at(0); err != nil || probes != 1 {
 		t.Fatalf("first check = %v after %d probes, want nil after 1", err, probes)
@@ -33,6 +34,36 @@ func TestHealthAsksTheDiskOnlyNowAndThen(t *testing.T) {
 	answer = nil
 	if err := at(2 * healthCacheTTL); err != nil {
 		t.Errorf("check after the disk has recovered = %v, want nil", err)
+	}
+}
+
+func TestHealthWritesAMessageOnlyAfterAFailedCommit(t *testing.T) {
+	var h health
+	var sizes []int
+	full := errors.New("no space left")
+	now := time.Unix(1_000_000, 0)
+	for i, step := range []struct {
+		after    time.Duration
+		failures int64
+		disk     error
+		want     []int
+	}{
+		{0, 0, nil, []int{0}},
+		{0, 1, full, []int{messageSize}}, // the good answer is not reused
+		{0, 9, full, nil},                // the bad one is, however many commits fail
+		{healthCacheTTL, 9, nil, []int{messageSize}},
+		{0, 9, nil, nil},
+		{healthCacheTTL, 9, nil, []int{0}},
+	} {
+		sizes = nil
+		now = now.Add(step.after)
+		err := h.check(t.Context(), now, step.failures, func(_ context.Context, size int) error {
+			sizes = append(sizes, size)
+			return step.disk
+		})
+		if !errors.Is(err, step.disk) || !slices.Equal(sizes, step.want) {
+			t.Errorf("check %d = %v after probes of %v bytes, want %v after %v", i, err, sizes, step.disk, step.want)
+		}
 	}
 }
 

@@ -268,21 +268,21 @@ func (n *Node) runJob(ctx context.Context, j queue.Job) error {
 // isStorageFailure reports whether a job has failed because the database takes no writes. Such a job must outlast
 // the outage, because nothing else sends its push or takes its member offline.
 //
-// Both checks are needed: the small write of a probe may still fit on a full disk, and bbolt reports some errors
+// Both checks are needed: a probe may succeed because space has just been freed, and bbolt reports some errors
 // of the operating system only as text.
 func (n *Node) isStorageFailure(ctx context.Context, err error) bool {
 	if _, ok := errors.AsType[syscall.Errno](err); ok || errors.Is(err, table.ErrFull) {
 		return true
 	}
-	return n.health.check(ctx, n.now(), n.probe) != nil
+	return n.checkDatabase(ctx) != nil
 }
 
-// ready returns an error if the relay shuts down or the database accepts no write.
+// ready returns an error if the relay shuts down or the disk does not take its writes.
 func (n *Node) ready(ctx context.Context) error {
 	if n.stopping.Load() {
 		return errors.New("shutting down")
 	}
-	return n.health.check(ctx, n.now(), n.probe)
+	return n.checkDatabase(ctx)
 }
 
 // Failed is closed when the database is broken: the process should shut down and start

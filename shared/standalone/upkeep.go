@@ -34,6 +34,9 @@ const (
 	runningProbe = "probe" // the last check of the disk
 )
 
+// runningPadding is an attribute of the item at runningKey that exists only during a probe, to make its write large.
+const runningPadding = "padding"
+
 // recover runs at startup. It marks the database as in use and counts the stored messages. After an unclean
 // shutdown it also repeats the push notifications that the previous process may have lost.
 func (n *Node) recover(m *metrics.Metrics) error {

@@ -127,6 +127,8 @@ type Table struct {
 	ended   atomic.Bool           // the file is closed
 	commit  func(*bbolt.Tx) error // (*bbolt.Tx).Commit, except in tests
 	commits atomic.Int64
+
+	failedCommits atomic.Int64
 }
 
 // Open opens the file, or creates it, readable by its owner only.

@@ -148,6 +148,9 @@ func (t *Table) execute(batch []*request) error {
 		return err
 	}
 	err := t.transact(batch)
+	if err != nil && !isFull(err) {
+		t.failedCommits.Add(1)
+	}
 	t.updateUsage(err == nil)
 	for key, enc := range t.touched {
 		if err != nil {
@@ -158,6 +161,10 @@ func (t *Table) execute(batch []*request) error {
 	clear(t.touched)
 	return err
 }
+
+// FailedCommits counts the batches of writes that have failed since Open, as on a full disk. A write that
+// Options.MaxBytes or its own condition refuses does not count.
+func (t *Table) FailedCommits() int64 { return t.failedCommits.Load() }
 
 func (t *Table) transact(batch []*request) error {
 	if t.broken {

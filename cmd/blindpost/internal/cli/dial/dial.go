@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -88,7 +89,21 @@ func WantOK(ctx context.Context, url string, c *tls.Config) error {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("it responded with %s", resp.Status)
+		return StatusError{Code: resp.StatusCode, Status: resp.Status}
 	}
 	return nil
+}
+
+// StatusError says that a server runs, and has answered a probe with another status than 200.
+type StatusError struct {
+	Code   int
+	Status string
+}
+
+func (e StatusError) Error() string { return "it responded with " + e.Status }
+
+// IsUnavailable reports whether a relay has answered a probe by saying that it is not ready.
+func IsUnavailable(err error) bool {
+	answer, ok := errors.AsType[StatusError](err)
+	return ok && answer.Code == http.StatusServiceUnavailable
 }

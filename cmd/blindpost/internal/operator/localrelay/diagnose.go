@@ -10,12 +10,14 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/cli/dial"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 )
 
 // The kinds of [Fault]. They are values of "problem" in the JSON of `blindpost status`.
 const (
 	Stopped     = "relay_stopped"
+	NotReady    = "relay_not_ready"
 	Unreachable = "relay_unreachable_for_phones"
 	WillStop    = "relay_will_stop"
 	NoSocket    = "relay_needs_tailscale"
@@ -43,11 +45,16 @@ func Diagnose(ctx context.Context, e cli.Env, url string, connected bool) (fault
 	add := func(kind, format string, args ...any) {
 		faults = append(faults, Fault{kind, fmt.Sprintf(format, args...)})
 	}
-	running := connected || r.Ready(ctx) == nil
+	var notReady error
+	if !connected {
+		notReady = r.Ready(ctx)
+	}
 	switch {
 	case r.Program == "":
 		add(NoSocket, "the relay on this computer is from an earlier setup, so the commands reach it only through Tailscale: `%s` upgrades and starts it", RepairCommand())
-	case !running:
+	case dial.IsUnavailable(notReady): // a restart on a full disk may fail, so it is not advised
+		add(NotReady, "the relay on this computer runs, but is not ready, as on a full disk: `%s` shows the cause", LogCommand(e))
+	case notReady != nil:
 		add(Stopped, "%s", r.explainStopped(e))
 	case r.isProgramGone():
 		add(WillStop, "the relay on this computer will not start again, because %s is gone: `%s` repairs it", r.Program, RepairCommand())
@@ -83,7 +90,10 @@ func ExplainStopped(ctx context.Context, e cli.Env, dataDir string) string {
 	given, _ := filepath.Abs(dataDir) // after an error, the path matches no folder
 	r, _ := Load(e)                   // an earlier release of setup has left no record
 	r.DataDir = own.DataDir
-	if given != filepath.Clean(own.DataDir) || r.Ready(ctx) == nil {
+	if given != filepath.Clean(own.DataDir) {
+		return ""
+	}
+	if err := r.Ready(ctx); err == nil || dial.IsUnavailable(err) {
 		return ""
 	}
 	return r.explainStopped(e)

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/cli/dial"
 	"blindpost/internal/textfile"
 	"blindpost/internal/unixsocket"
 )
@@ -127,7 +128,7 @@ func (r Record) RoundTrip(original *http.Request) (*http.Response, error) {
 // readyTimeout is how long the relay may take before it counts as hung.
 const readyTimeout = 10 * time.Second
 
-// Ready returns nil if the relay answers at its socket.
+// Ready returns nil if the relay says at its socket that it is ready.
 func (r Record) Ready(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
@@ -141,7 +142,7 @@ func (r Record) Ready(ctx context.Context) error {
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("it responded with %s", response.Status)
+		return dial.StatusError{Code: response.StatusCode, Status: response.Status}
 	}
 	return nil
 }

@@ -98,6 +98,9 @@ func askHealth(ctx context.Context, v settings.Values) (warnings []string, _ err
 		return nil
 	}
 	if err := dial.WantOK(ctx, url, c); err != nil {
+		if dial.IsUnavailable(err) { // anybody may ask, so the answer has no cause
+			err = fmt.Errorf("%w; its log names the cause, such as a full disk", err)
+		}
 		return nil, fmt.Errorf("the relay at %s is not ready: %w", settings.Listen.Of(v), err)
 	}
 	// Only warnings: a supervisor answers a failure with a restart, which renews nothing sooner
