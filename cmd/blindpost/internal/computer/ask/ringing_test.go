@@ -12,6 +12,7 @@ import (
 	"blindpost/internal/harness"
 
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/operator/localrelay"
 	"blindpost/internal/inbox"
 )
 
@@ -19,6 +20,19 @@ func TestAFailedPushLeavesTheVerdictOpen(t *testing.T) {
 	r := statusReport{Phones: []listedPhone{{Push: string(inbox.PushFailing)}}}
 	if got := r.verdict(); got != "It is not known whether a request would ring." {
 		t.Errorf("the verdict is %q, want it to say that this is not known", got)
+	}
+}
+
+func TestTheVerdictSaysIfAPhoneMayBeUnableToAnswer(t *testing.T) {
+	for problem, want := range map[inbox.Problem]string{
+		problemCertificate:     "A request would ring, but the phone may be unable to connect and answer.",
+		localrelay.Unreachable: "A request would ring, but the phone may be unable to connect and answer.",
+		localrelay.WillStop:    "A request would ring.",
+	} {
+		r := statusReport{Rings: true, Phones: []listedPhone{{Push: pushWorks}}, Problems: []daemon.Warning{{Problem: problem}}}
+		if got := r.verdict(); got != want {
+			t.Errorf("the verdict with %s is %q, want %q", problem, got, want)
+		}
 	}
 }
 

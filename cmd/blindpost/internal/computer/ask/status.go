@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"blindpost/cmd/blindpost/internal/computer/daemon"
 	"blindpost/cmd/blindpost/internal/computer/hook"
 	"blindpost/cmd/blindpost/internal/computer/presence"
+	"blindpost/cmd/blindpost/internal/operator/localrelay"
 	"blindpost/internal/inbox"
 	"blindpost/shared/client/skald"
 )
@@ -30,6 +32,7 @@ Exit status: 0 a phone would ring or has the app open, 1 otherwise, 2 usage erro
 const (
 	problemNoPhone     inbox.Problem = "no_phone"
 	problemCheckFailed inbox.Problem = "check_failed"
+	problemCertificate inbox.Problem = "relay_certificate"
 	problemHookSwitch  inbox.Problem = "hook_variable"
 )
 
@@ -72,6 +75,8 @@ type statusReport struct {
 	admission string
 	// relayErr is why the check of the relay has failed. It is nil if the relay was not tried.
 	relayErr error
+	// processUnknown says that Process is nil although a background process may run.
+	processUnknown bool
 }
 
 type processReport struct {
@@ -131,6 +136,8 @@ func (c *statusCommand) examine(ctx context.Context, r *statusReport) error {
 	reply, unchecked, err := checkPhones(ctx, client, c.timeout)
 	if process, err := client.Status(ctx, c.timeout); err == nil {
 		r.Process = &processReport{PID: process.PID, Calls: process.Calls}
+	} else {
+		r.processUnknown = !errors.Is(err, daemon.ErrNotRunning)
 	}
 	r.Phones = listPhones(reply)
 	r.addOutbox(reply)
@@ -142,6 +149,10 @@ func (c *statusCommand) examine(ctx context.Context, r *statusReport) error {
 		return unchecked
 	}
 	r.assess(place, reply)
+	if err := client.CheckCertificate(ctx, c.timeout); err != nil {
+		r.Problems = append(r.Problems, daemon.Warning{Problem: problemCertificate,
+			Text: "this computer is still connected, but a new connection fails, because " + err.Error()})
+	}
 	r.addAlarms(ctx, client, c.timeout)
 	if len(r.Phones) == 0 {
 		return client.AdviseTrial(daemon.ErrNotPaired)
@@ -202,10 +213,13 @@ func (r *statusReport) print(out io.Writer) error {
 	default:
 		row("Clock", "agrees with the relay's")
 	}
-	if r.Process == nil {
-		row("Background process", "not running")
-	} else {
+	switch {
+	case r.Process != nil:
 		row("Background process", "process %d, %s", r.Process.PID, terminal.Plural(r.Process.Calls, "open call"))
+	case r.processUnknown:
+		row("Background process", "unknown, because the check has failed")
+	default:
+		row("Background process", "not running")
 	}
 	for _, p := range r.Phones {
 		row("Phone", "%s: %s, last contact %s%s", p.Name, p.pushPhrase(), p.contactWords(), p.failureWords())
@@ -259,7 +273,13 @@ func (r *statusReport) verdict() string {
 		// After a failure the next push may well succeed.
 		unknown = unknown || p.Push == string(inbox.PushUnknown) || p.Push == string(inbox.PushFailing)
 	}
+	// A push comes through the push service, but the phone needs the relay to fetch the request and to answer it.
+	cutOff := slices.ContainsFunc(r.Problems, func(w daemon.Warning) bool {
+		return w.Problem == problemCertificate || w.Problem == localrelay.Unreachable
+	})
 	switch {
+	case r.Rings && pushed && cutOff:
+		return "A request would ring, but the phone may be unable to connect and answer."
 	case r.Rings && pushed:
 		return "A request would ring."
 	case r.Rings:
