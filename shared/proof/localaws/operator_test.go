@@ -109,7 +109,7 @@ func TestAdminOverTheTable(t *testing.T) {
 	agent.barrier()
 	f.admin("1 connections closed", "disconnect", id)
 	agent.wantClosed()
-	f.admin("done", "forget", id)
+	f.admin("can connect again, because admission is open", "forget", id)
 	f.admin("There are no namespaces", "list")
 }
 
@@ -157,6 +157,7 @@ func TestMigrate(t *testing.T) {
 	aws.operate(1, "the source is empty", back...)
 	aws.operate(0, "copying", out...)
 	aws.operate(0, "Copied 0 items", out...)
+	aws.operate(0, "The settings were not copied", out...)
 	aws.admin(" 0 faults", "check")
 
 	h.f = aws

@@ -171,8 +171,8 @@ func (a *Admin) Purge(ctx context.Context, r Request) (Done, error) {
 	return done, errors.Join(errs...)
 }
 
-// Forget deletes a group with all its data and its admission. For an Aelos organisation, or an id
-// that has not connected, there is only the admission to delete.
+// Forget deletes a group with all its data, and undoes Admit. For an Aelos organisation, or an id that has not
+// connected, there is only the latter to do. The settings may still admit the id: see [Admin.AdmittedBy].
 func (a *Admin) Forget(ctx context.Context, r Request) (Done, error) {
 	// An organisation's name may also be read as that of a boat.
 	if id := settings.NormalizeID(r.ID); settings.IsID(id) && strings.HasPrefix(id, organisationPrefix) {
@@ -192,6 +192,13 @@ func (a *Admin) Forget(ctx context.Context, r Request) (Done, error) {
 		err = fmt.Errorf("%w: it is in the setting admitted, so remove it there", noGroupError{m.id})
 	}
 	return Done{ID: m.id}, err
+}
+
+// Forgotten is the answer of `blindpost admin forget`.
+type Forgotten struct {
+	Done
+	// StillAdmittedBy is the result of [Admin.AdmittedBy]. It is nil in the answer of an older relay.
+	StillAdmittedBy []string `json:"still_admitted_by"`
 }
 
 // Compacted holds the size of the database file before and after compaction.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -116,6 +117,20 @@ func (a *Admin) Admitted(ctx context.Context) ([]Admitted, error) {
 	all := slices.AppendSeq([]Admitted{}, maps.Values(admitted))
 	slices.SortFunc(all, func(a, b Admitted) int { return cmp.Compare(a.ID, b.ID) })
 	return all, err
+}
+
+// AdmittedBy names the settings that let an id in, whatever the operator has stored: admission if that is open for its
+// protocol, and admitted if that lists it. The result is never nil.
+func (a *Admin) AdmittedBy(id string) []string {
+	names := []string{}
+	protocol, _, _ := strings.Cut(id, "/")
+	if a.relay().Limits().Admission.ModeOf(protocol) == settings.AdmissionOpen {
+		names = append(names, settings.Admission.Name)
+	}
+	if a.relay().Allowlisted(id) {
+		names = append(names, settings.Admitted.Name)
+	}
+	return names
 }
 
 // admissions returns all that the settings or the operator have admitted, by id.

@@ -62,7 +62,12 @@ var operations = map[string]operation{
 	"suspend":    withRequest((*admin.Admin).Suspend),
 	"resume":     withRequest((*admin.Admin).Resume),
 	"purge":      withRequest((*admin.Admin).Purge),
-	"forget":     withRequest((*admin.Admin).Forget),
+	"forget":     forget,
+}
+
+func forget(ctx context.Context, a *admin.Admin, r admin.Request) (any, error) {
+	done, err := a.Forget(ctx, r)
+	return admin.Forgotten{Done: done, StillAdmittedBy: a.AdmittedBy(done.ID)}, err
 }
 
 // maxRequest bounds a request.
@@ -118,6 +123,9 @@ var unlogged = map[string]bool{
 
 // logDone notes what the operator has done.
 func logDone(ctx context.Context, log *slog.Logger, name string, answer any, err error) {
+	if f, ok := answer.(admin.Forgotten); ok {
+		answer = f.Done
+	}
 	if d, ok := answer.(admin.Done); ok && err == nil {
 		log.InfoContext(ctx, "ran an admin command", "act", name, "group", relay.ShortGroup(d.ID), "peer", relay.Short(d.Peer), "count", d.Count)
 	} else if err == nil {

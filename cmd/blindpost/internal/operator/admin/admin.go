@@ -70,7 +70,7 @@ func adminCommands() []adminCommand {
 		{"suspend", "ID", "close and refuse its connections until resume (Agentknock: close 4004)", "", simpleCommand(printDone("connections closed"))},
 		{"resume", "ID", "lift a suspension", "", simpleCommand(printDone(""))},
 		{"purge", "ID [PEER]", "drop waiting messages", "They are lost, and nobody is told.", simpleCommand(printDone("messages dropped"))},
-		{"forget", "ID", "delete it with all its data", "Its clients have to pair again.", simpleCommand(printDone(""))},
+		{"forget", "ID", "delete it with all its data", "Its clients have to pair again.", adminForget},
 		{"reload", "", "reload the settings and their files, and report the changes", "", adminReload},
 		{"check", "", "check the stored data for consistency, even while stopped; changes nothing", "", adminCheck},
 		{"backup", "FILE", "write a snapshot of the database, and verify it", "", adminBackup},

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/shared/relay/admin"
@@ -80,6 +81,18 @@ func TestAdminCommands(t *testing.T) {
 		t.Error(err)
 	}
 	checkRestoreEdgeCases(t, backup)
+}
+
+func TestOverviewTellsAnExpiredCertificateFromAnOverdueOne(t *testing.T) {
+	end := time.Date(2027, 1, 3, 12, 0, 0, 0, time.UTC)
+	for after, want := range map[time.Duration]string{
+		-time.Hour: "ends 2027-01-03: its renewal is overdue",
+		time.Hour:  "expired on 2027-01-03: clients refuse the relay",
+	} {
+		if got := certificateText(admin.Overview{At: end.Add(after), CertificateEnds: &end, CertificateEndsSoon: true}); got != want {
+			t.Errorf("certificateText %v after its end = %q, want %q", after, got, want)
+		}
+	}
 }
 
 // docs/relay/relay-reference.md describes every member of the JSON that overview prints.

@@ -65,6 +65,12 @@ func TestOverviewNamesWhoWaitsAndSaysThatPushIsOff(t *testing.T) {
 	r.want(0, `"push": { "web": true, "ios": false, "android": true }`, "overview", "--json")
 }
 
+func TestAnEmptyListOfNewcomersDoesNotSayThatNobodyWaits(t *testing.T) {
+	r := startRelay(t, nil, "admission=list")
+	r.requestAdmission(skaldID("ab"))
+	r.want(0, "only if admission is ask", "list", "--asking")
+}
+
 // "cafe" is both the label of an admitted id and the prefix of an id that waits for admission. admit must refuse the
 // ambiguous name, or a client could get in by choosing its id.
 func TestAnUnknownClientIsNotAdmittedInPlaceOfALabel(t *testing.T) {

@@ -100,8 +100,12 @@ func (call adminCall) restore(from io.Reader, name, sum string) error {
 	if ownership != "" {
 		call.note("%s", ownership)
 	}
+	call.note("A backup holds no settings. %s", openWithoutSettings)
 	return report(call, c, printCopied)
 }
+
+// openWithoutSettings is for whoever has put a relay's data in a new place.
+const openWithoutSettings = "Put them in place before you start the relay: without the setting admission, it is open to anybody."
 
 // keepOwner gives a new database to the owner of its folder: only a file's owner can open it, and a restore is often run
 // by root. It returns a warning if the relay's user may still be unable to open it.

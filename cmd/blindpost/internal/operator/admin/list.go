@@ -72,7 +72,7 @@ func printAdmitted(call adminCall, admitted []admin.Admitted) error {
 
 func printAsking(call adminCall, asking []admin.Asking) error {
 	if len(asking) == 0 {
-		call.say("Nobody is waiting for admission.")
+		call.say("No newcomer is listed. The relay lists those that it refuses only if admission is ask.")
 		return nil
 	}
 	rows := [][]string{{"ID", "FROM", "FIRST", "LAST", "TIMES"}}

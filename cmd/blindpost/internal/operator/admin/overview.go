@@ -8,6 +8,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli/escape"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
+	"blindpost/cmd/blindpost/internal/operator/access"
 	"blindpost/shared/relay/admin"
 )
 
@@ -53,6 +54,9 @@ func printOverview(call adminCall, o overview) error {
 		call.say("")
 	}
 	rows = nil
+	if who := access.OfProtocols(o.Protocols); who != "" {
+		rows = append(rows, []string{"access", who})
+	}
 	if d := o.Database; d != nil {
 		text := bytesText(d.Size)
 		if d.Usable > 0 {
@@ -67,11 +71,7 @@ func printOverview(call adminCall, o overview) error {
 		rows = append(rows, []string{"open files", fmt.Sprintf("%d of %d", o.Files.Open, o.Files.Limit)})
 	}
 	if o.CertificateEnds != nil {
-		text := "ends " + o.CertificateEnds.Format(time.DateOnly)
-		if o.CertificateEndsSoon {
-			text += ": its renewal is overdue"
-		}
-		rows = append(rows, []string{"certificate", text})
+		rows = append(rows, []string{"certificate", certificateText(o.Overview)})
 	}
 	if p := o.Push; p != nil {
 		state := map[bool]string{true: "on", false: "off"}
@@ -84,4 +84,15 @@ func printOverview(call adminCall, o overview) error {
 		fmt.Fprintln(call.Stdout, terminal.Fit(call.Stdout, escape.Lines(ago(&w.At)+" ago  "+w.Level+"  "+w.Text)))
 	}
 	return nil
+}
+
+func certificateText(o admin.Overview) string {
+	day := o.CertificateEnds.Format(time.DateOnly)
+	switch {
+	case !o.At.Before(*o.CertificateEnds):
+		return "expired on " + day + ": clients refuse the relay"
+	case o.CertificateEndsSoon:
+		return "ends " + day + ": its renewal is overdue"
+	}
+	return "ends " + day
 }

@@ -228,7 +228,7 @@ func TestCheckTakesEveryTextFormAndWritesNothing(t *testing.T) {
 			check(t, os.WriteFile(path, textfiletest.Forms(text)[form], 0o600))
 		}
 		for _, lines := range all {
-			if err := Check(with(t, lines...)); err != nil {
+			if err := Check(with(t, lines...), time.Now, slog.New(slog.DiscardHandler)); err != nil {
 				t.Errorf("Check with the encoding %v = %v, want no error", form, err)
 			}
 		}
@@ -239,11 +239,24 @@ func TestCheckTakesEveryTextFormAndWritesNothing(t *testing.T) {
 	check(t, os.Truncate(key, 0))
 	check(t, os.Truncate(eab, 0))
 	for _, lines := range all {
-		if Check(with(t, lines...)) == nil {
+		if Check(with(t, lines...), time.Now, slog.New(slog.DiscardHandler)) == nil {
 			t.Errorf("%q passes with an empty key", lines)
 		}
 	}
 	if _, err := os.Stat(filepath.Join(dir, "data")); err == nil {
 		t.Error("the data folder was made")
+	}
+}
+
+func TestCheckWarnsOfAnExpiredCertificate(t *testing.T) {
+	cert, key := filepath.Join(t.TempDir(), "cert.pem"), filepath.Join(t.TempDir(), "key.pem")
+	writePair(t, cert, key, "relay.example", time.Now())
+	for years, wantWarning := range map[int]bool{0: false, 100: true} {
+		var log bytes.Buffer
+		now := func() time.Time { return time.Now().AddDate(years, 0, 0) }
+		err := Check(with(t, "tls-cert="+cert, "tls-key="+key), now, textLog(&log))
+		if warned := strings.Contains(log.String(), "has expired"); err != nil || warned != wantWarning {
+			t.Errorf("Check after %d years = %v with the log %q, want no error, and a warning: %t", years, err, &log, wantWarning)
+		}
 	}
 }

@@ -93,19 +93,30 @@ func (s *Server) Reread() (changed bool, err error) {
 }
 
 // Check reads the certificate files that the settings name, and returns the error that a start
-// would. It writes nothing and opens no connection.
-func Check(v settings.Values) error {
-	var err error
+// would. It logs a warning for a certificate that clients refuse or soon will, because the relay
+// starts with that too. It writes nothing and opens no connection.
+func Check(v settings.Values, now func() time.Time, log *slog.Logger) error {
 	quiet := slog.New(slog.DiscardHandler)
+	checkFiles := func(cert, key settings.Key[string]) error {
+		f, err := FromFiles(v, cert, key, now, quiet)
+		if err != nil {
+			return err
+		}
+		if problem := Problem(f.cert.Leaf, now()); problem != "" {
+			log.Warn(problem, "setting", cert.Name, "expires", f.cert.Leaf.NotAfter.UTC().Format(time.RFC3339))
+		}
+		return nil
+	}
+	var err error
 	switch config.TLSSourceOf(v) {
 	case config.FromFiles:
-		_, err = FromFiles(v, settings.TLSCert, settings.TLSKey, time.Now, quiet)
+		err = checkFiles(settings.TLSCert, settings.TLSKey)
 	case config.FromACME:
-		_, err = newACME(v, time.Now, quiet)
+		_, err = newACME(v, now, quiet)
 	default:
 	}
 	if err == nil && settings.Lambda.Of(v) != "" && settings.CallbackTLSCert.Of(v) != "" {
-		_, err = FromFiles(v, settings.CallbackTLSCert, settings.CallbackTLSKey, time.Now, quiet)
+		err = checkFiles(settings.CallbackTLSCert, settings.CallbackTLSKey)
 	}
 	return err
 }

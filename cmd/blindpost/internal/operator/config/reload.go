@@ -146,6 +146,9 @@ func (r *Reloader) reloadSettings(ctx context.Context, done *admin.Reloaded) err
 	if opened := openedProtocols(r.current, next); len(opened) > 0 {
 		r.log.WarnContext(ctx, "admission is open now: anybody may use this relay", "protocols", opened)
 	}
+	if removed := countUnlisted(r.current, next); removed > 0 {
+		r.log.WarnContext(ctx, "ids that leave the setting admitted keep their access if they have connected: `blindpost admin forget ID` removes one", "ids", removed)
+	}
 	warnOfEntries(ctx, next, r.log)
 	r.current = next
 	return nil
@@ -159,6 +162,21 @@ func openedProtocols(before, after settings.Values) (opened []string) {
 		}
 	}
 	return opened
+}
+
+// countUnlisted counts the ids that have left the setting admitted. It leaves out Aelos organisations, which need
+// admission for every connection.
+func countUnlisted(before, after settings.Values) int {
+	unlisted := map[string]bool{}
+	for _, id := range settings.Admitted.Of(before) {
+		if !strings.HasPrefix(id, "aelos/") {
+			unlisted[id] = true
+		}
+	}
+	for _, id := range settings.Admitted.Of(after) {
+		delete(unlisted, id)
+	}
+	return len(unlisted)
 }
 
 // maxShown is how many entries of a list a change shows.

@@ -10,9 +10,11 @@ import (
 	"log/slog"
 	"os"
 	"strings"
+	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/escape"
+	"blindpost/cmd/blindpost/internal/operator/access"
 	"blindpost/cmd/blindpost/internal/operator/certs"
 	"blindpost/cmd/blindpost/internal/operator/config"
 	"blindpost/shared/settings"
@@ -64,6 +66,9 @@ func runCheck(ctx context.Context, e cli.Env, args []string) int {
 	}
 	result.addErrors(err)
 	result.OK = err == nil
+	if result.OK && settings.Lambda.Of(v) == "" { // a front leaves admission to the functions
+		result.Access = access.OfSettings(v)
+	}
 	if !asJSON {
 		result.print(e.Stdout)
 	} else if err := escape.PrintJSON(e.Stdout, result); err != nil {
@@ -95,13 +100,15 @@ type checked struct {
 	Files    []string `json:"files"`
 	Warnings []string `json:"warnings"`
 	Errors   []string `json:"errors"`
+	// Access says who may use the relay. It is empty if the settings are invalid, or those of a front.
+	Access string `json:"access,omitempty"`
 }
 
 // checkFiles reads the files with the code that reads them at a start.
 func (c *checked) checkFiles(ctx context.Context, v settings.Values) error {
 	log := slog.New(warningList{all: &c.Warnings})
 	config.Warn(v, log)
-	errs := []error{certs.Check(v), checkFolder(v)}
+	errs := []error{certs.Check(v, time.Now, log), checkFolder(v)}
 	isFront := settings.Lambda.Of(v) != ""
 	if !isFront {
 		_, err := readFiles(ctx, v, config.PushProviders(v, log), new(standalone.Config), log)
@@ -154,8 +161,13 @@ func (c *checked) print(w io.Writer) {
 		fmt.Fprintln(w, "The relay would not start with these settings.")
 	case len(c.Files) == 0:
 		fmt.Fprintln(w, "The settings are valid. They name no file, and no settings file was read.")
+	case len(c.Warnings) > 0:
+		fmt.Fprintf(w, "Apart from the warnings, the settings are valid, and so is each file that they name (%s).\n", strings.Join(c.Files, ", "))
 	default:
 		fmt.Fprintf(w, "The settings are valid, and so is each file that they name (%s).\n", strings.Join(c.Files, ", "))
+	}
+	if c.Access != "" {
+		fmt.Fprintf(w, "With these settings the relay is %s.\n", c.Access)
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/operator/access"
 	"blindpost/cmd/blindpost/internal/operator/certs"
 	"blindpost/cmd/blindpost/internal/operator/config"
 	"blindpost/shared/dialect/aelos"
@@ -135,7 +136,8 @@ func serve(ctx context.Context, v settings.Values, args []string, greeting io.Wr
 	} else {
 		logPushProviders(v, pushes, log)
 		log.Info("serving", "address", listener.Addr().String(), "version", build.Version,
-			"url", publicURL(v, listener.Addr()), "data", settings.DataDir.Of(v), "try", tryURL(v, at), "app", appURL(v, listener.Addr()))
+			"url", publicURL(v, listener.Addr()), "data", settings.DataDir.Of(v), "try", tryURL(v, at), "app", appURL(v, listener.Addr()),
+			"access", access.OfSettings(v))
 		at.logPairCommand(v, log)
 	}
 
