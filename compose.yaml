@@ -2,7 +2,8 @@
 #
 #	RELAY=relay.example ACME_EMAIL=you@example docker compose up -d
 #
-# Without RELAY it signs its own certificate, for a try.
+# Without RELAY it signs its own certificate, for a try. Anybody can use the relay, unless compose.override.yaml
+# sets BLINDPOST_ADMISSION: see "Container" in docs/relay/install.md.
 version: "3.8"
 services:
   blindpost:
