@@ -110,6 +110,18 @@ func TestEachCommandInTheDocsIsAccountedFor(t *testing.T) {
 	}
 }
 
+// splitNested makes a mention of its own of a blindpost command that `blindpost run` runs, because it has its own flags.
+func splitNested(all []mention) (split []mention) {
+	for _, m := range all {
+		outer, inner, isNested := strings.Cut(m.text, " -- blindpost ")
+		split = append(split, mention{m.page, outer})
+		if isNested {
+			split = append(split, mention{m.page, "blindpost " + inner})
+		}
+	}
+	return split
+}
+
 // Every make target, blindpost command and flag that the docs mention must exist.
 func TestCommandsInTheDocsExist(t *testing.T) {
 	makefile, helps := readInTree(t, "Makefile"), map[string]string{}
@@ -120,7 +132,7 @@ func TestCommandsInTheDocsExist(t *testing.T) {
 	target := regexp.MustCompile(`(?:^| )make ([a-z][a-z0-9-]*)`)
 	call := regexp.MustCompile(`^(?:sudo (?:-u \w+ )?|bin/)?blindpost ([a-z]+)([^|]*)`)
 	flag := regexp.MustCompile(` --[a-z0-9-]+`)
-	for _, m := range slices.Concat(mentions(t)) {
+	for _, m := range splitNested(slices.Concat(mentions(t))) {
 		if found := target.FindStringSubmatch(m.text); found != nil && !strings.Contains(makefile, "\n"+found[1]+":") {
 			t.Errorf("%s has `%s`: there is no such target", m.page, m.text)
 		}
