@@ -133,6 +133,20 @@ func TestAdminAdmitsAnAgent(t *testing.T) {
 	f.admin(`"limit": 77`, "quota", id, "--json")
 }
 
+func TestForgetWarnsOfAnAgentThatTheStackAdmits(t *testing.T) {
+	t.Parallel()
+	agent, err := skald.GenerateIdentity(rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	id := "skald/" + agent.Namespace().Hex()
+	f := open(t, plan{stack: localaws.Options{Env: []string{"BLINDPOST_ADMISSION=list", "BLINDPOST_ADMITTED=" + id}}})
+	f.mustDial(skald.AgentAuth(agent))
+	f.admin("access  private", "overview")
+	f.admin("aws deploy --stack Blindpost --remove "+id, "forget", id)
+	f.mustDial(skald.AgentAuth(agent))
+}
+
 // `blindpost migrate` moves an agent and its phone from a standalone relay to DynamoDB, and on to
 // another standalone relay, without losing a message. The mailbox exceeds one page of a DynamoDB scan.
 func TestMigrate(t *testing.T) {

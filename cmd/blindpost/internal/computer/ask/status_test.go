@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"blindpost/internal/harness"
+	"blindpost/internal/harness/shortform"
 	"blindpost/shared/proof/rig"
 )
 
@@ -90,6 +91,7 @@ func TestStatusSeesACertificateThatItsConnectionHasOutlived(t *testing.T) {
 }
 
 func TestStatusDoesNotCallAHungProcessStopped(t *testing.T) {
+	shortform.Skip(t) // each call waits for its timeout
 	t.Parallel()
 	c := newComputer(t)
 	c.pair("phone")
