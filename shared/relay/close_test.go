@@ -30,7 +30,7 @@ func TestCloseByTheRelayConfirmsNothing(t *testing.T) {
 		},
 		"taken for lost while the table is down": func(s *testRelay, phone *testConn) error {
 			s.onceBefore(writes(connItem(phone)), fails)
-			err := parts.Of(s.r).Runtime.CloseIfOpen(ctx, phone.id)
+			err := parts.Of(s.r).Runtime.CloseIfOpen(ctx, "skald", phone.id)
 			s.runJobs()
 			return err
 		},

@@ -306,11 +306,11 @@ func (r *Relay) ForgetTokens(ctx context.Context, ms ...*Member) {
 
 // Deprecated: AnswerDenied is internal to the relay.
 func (r *Relay) AnswerDenied(ctx context.Context, id gateway.Conn) error {
-	return r.p.Runtime.CloseIfOpen(ctx, id)
+	return r.p.Runtime.CloseIfOpen(ctx, "", id)
 }
 
 // Deprecated: EndLost is internal to the relay.
-func (r *Relay) EndLost(ctx context.Context, id gateway.Conn) { r.p.Runtime.EndLost(ctx, id) }
+func (r *Relay) EndLost(ctx context.Context, id gateway.Conn) { r.p.Runtime.EndLost(ctx, "", id) }
 
 // Deprecated: Join is internal to the relay.
 func (r *Relay) Join(ctx context.Context, c *Conn, j Joining) (Joined, error) {

@@ -74,7 +74,7 @@ func (rp *responder) failWith(ctx context.Context, c *core.Conn, code, msg strin
 	if failed := rp.close(ctx, c.ID, cc, code); failed != nil {
 		// The peer is removed below, and a second run of this frame may not come here again. The connection would
 		// then stay open outside the roster, so a job ends it.
-		rp.deps.Runtime.EndLost(ctx, c.ID)
+		rp.deps.Runtime.EndLost(ctx, name, c.ID)
 		err = errors.Join(err, failed)
 	}
 	// The peer may be slow to close its end, so remove it from the roster now.
@@ -94,7 +94,7 @@ func (rp *responder) refuse(ctx context.Context, c *core.Conn, role, code, msg s
 func (d *base) close(ctx context.Context, c gateway.Conn, code gateway.CloseCode, reason string) error {
 	err := d.deps.Conns.ForceClose(ctx, c, code, reason)
 	if errors.Is(err, gateway.ErrGone) {
-		d.deps.Runtime.EndLost(ctx, c) // API Gateway may call an open connection gone, so a job closes it again
+		d.deps.Runtime.EndLost(ctx, name, c) // API Gateway may call an open connection gone, so a job closes it again
 		return nil
 	}
 	if err != nil {

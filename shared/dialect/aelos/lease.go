@@ -123,7 +123,7 @@ func (st *settler) returnLease(ctx context.Context, leased *roster, sent *announ
 	// roster and get nothing, so the connection is ended.
 	for _, c := range leased.conns() {
 		if slices.Contains(sent.gone, c) && !slices.Contains(leased.Replaced, c) {
-			st.deps.Runtime.EndLost(ctx, c)
+			st.deps.Runtime.EndLost(ctx, name, c)
 		}
 	}
 	_, _, err := st.rosters.change(ctx, leased.group, func(r *roster) bool {

@@ -86,6 +86,6 @@ func (st *settler) prune(ctx context.Context, group string) error {
 // removeLost removes a peer whose connection the front reports as gone. API Gateway may be wrong about that, and the
 // peer would then wait on an open socket for frames that never come. So the connection is also closed.
 func (st *settler) removeLost(ctx context.Context, group string, c gateway.Conn) error {
-	st.deps.Runtime.EndLost(ctx, c)
+	st.deps.Runtime.EndLost(ctx, name, c)
 	return st.leave(ctx, group, c)
 }

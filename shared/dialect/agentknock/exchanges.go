@@ -154,7 +154,7 @@ func (ex *exchanges) dropClosedConn(ctx context.Context, cmd command, x *record)
 	}
 	_, err := ex.deps.Front.Stat(ctx, cmd.conn)
 	if errors.Is(err, gateway.ErrGone) {
-		ex.deps.Runtime.EndLost(ctx, cmd.conn) // closes it: if the front is wrong, the client would wait on it for ever
+		ex.deps.Runtime.EndLost(ctx, name, cmd.conn) // closes it: if the front is wrong, the client would wait on it for ever
 		cmd.conn = ""
 		err = nil
 	}

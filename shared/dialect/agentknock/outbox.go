@@ -29,7 +29,7 @@ type outbox struct {
 func (ob *outbox) post(ctx context.Context, c gateway.Conn, f core.Frame) error {
 	_, err := ob.deps.Front.Post(ctx, c, gateway.Message{Data: f.Data, Text: f.Text})
 	if errors.Is(err, gateway.ErrGone) {
-		ob.deps.Runtime.EndLost(ctx, c)
+		ob.deps.Runtime.EndLost(ctx, name, c)
 		return nil
 	}
 	if err != nil {
@@ -259,7 +259,7 @@ func (ob *outbox) retryResponse(ctx context.Context, c gateway.Conn, keys device
 func (ob *outbox) postResponse(ctx context.Context, c gateway.Conn, keys deviceKeys, x *record, payload []byte) error {
 	err := ob.postPayload(ctx, c, keys, outgoing{scope: x.scope(response), payload: payload})
 	if errors.Is(err, gateway.ErrGone) {
-		ob.deps.Runtime.EndLost(ctx, c) // closes it: if the front is wrong, the client would wait on it and not resume
+		ob.deps.Runtime.EndLost(ctx, name, c) // closes it: if the front is wrong, the client would wait on it and not resume
 		return nil
 	}
 	return err

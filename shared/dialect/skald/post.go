@@ -48,7 +48,7 @@ func (d *base) afterPost(ctx context.Context, c *core.Conn, err error) error {
 	if errors.Is(err, gateway.ErrGone) {
 		// API Gateway may call an open connection gone. Its peer has then missed this frame, and would take later
 		// ones as a sign that it has missed nothing. So the connection is closed.
-		err = d.deps.Runtime.CloseIfOpen(ctx, c.ID)
+		err = d.deps.Runtime.CloseIfOpen(ctx, c.Dialect, c.ID)
 		// It may be wrong about the close too. No Disconnect follows then, and the member would stay online.
 		if d.deps.Distributed && c.Joined() {
 			d.deps.Sessions.ReportLost(ctx, &core.Member{Group: c.Group, Key: c.Member, Conn: c.ID})

@@ -93,9 +93,17 @@ func (cs *Conns) CloseUnknown(ctx context.Context, id gateway.Conn) error {
 	return closeError(id, cs.ForceClose(ctx, id, gateway.CloseInternal, "unknown connection"))
 }
 
-// closeLost closes a connection that the front has called gone, in case it is open after all.
-func (cs *Conns) closeLost(ctx context.Context, id gateway.Conn) error {
-	return cs.Abort(ctx, id, gateway.CloseGoingAway, "connection was taken for lost")
+// closeLost closes a connection that the front has called gone, in case it is open after all. dialect may be "".
+//
+// API Gateway wrongly calls an Aelos viewer gone, so the viewer leaves the roster. The queue is throttled and the table
+// is busy, so Abort would leave it open, and it would wait for frames for ever. Only a Confirmer needs the record of the
+// close, so the connection of any other known dialect is closed without it.
+func (cs *Conns) closeLost(ctx context.Context, dialect string, id gateway.Conn) error {
+	const reason = "connection was taken for lost"
+	if p := cs.protocols.named(dialect); p != noProtocol && p.Confirmer == nil {
+		return closeError(id, cs.ForceClose(ctx, id, gateway.CloseGoingAway, reason))
+	}
+	return cs.Abort(ctx, id, gateway.CloseGoingAway, reason)
 }
 
 const replacedText = "replaced by a newer connection"

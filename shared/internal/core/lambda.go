@@ -89,19 +89,22 @@ func (l *lambda) ensureEnd(ctx context.Context, id gateway.Conn) error {
 
 // EndLost sends the job that ends the connection, unless it has ended already. If the table or the queue fails, it
 // closes the connection itself, because the caller will not try again.
-func (l *lambda) EndLost(ctx context.Context, id gateway.Conn) {
+func (l *lambda) EndLost(ctx context.Context, dialect string, id gateway.Conn) {
 	c, err := l.conns.Load(ctx, id)
+	if c != nil {
+		dialect = c.Dialect
+	}
 	if err != nil || c != nil {
 		err = errors.Join(err, l.jobs.scheduleEnd(ctx, id))
 	}
 	if err != nil {
-		err = errors.Join(err, l.conns.closeLost(ctx, id))
+		err = errors.Join(err, l.conns.closeLost(ctx, dialect, id))
 		l.env.Log.WarnContext(ctx, "failed to report a lost connection", "error", err)
 	}
 }
 
-func (l *lambda) CloseIfOpen(ctx context.Context, id gateway.Conn) error {
-	return l.conns.closeLost(ctx, id)
+func (l *lambda) CloseIfOpen(ctx context.Context, dialect string, id gateway.Conn) error {
+	return l.conns.closeLost(ctx, dialect, id)
 }
 
 // recheckAfter holds the delays of the further attempts to close an ended connection. API Gateway may have answered

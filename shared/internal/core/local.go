@@ -85,8 +85,8 @@ func (local) ListSmall(context.Context, string) ([]*Member, error) { return nil,
 // process does not have.
 
 func (local) AwaitsSign(*Conn) bool                                          { return false }
-func (local) EndLost(context.Context, gateway.Conn)                          {}
-func (local) CloseIfOpen(context.Context, gateway.Conn) error                { return nil }
+func (local) EndLost(context.Context, string, gateway.Conn)                  {}
+func (local) CloseIfOpen(context.Context, string, gateway.Conn) error        { return nil }
 func (local) ForgetTokens(context.Context, ...*Member) error                 { return nil }
 func (local) earlierConnect(context.Context, gateway.Conn) (*Conn, error)    { return nil, nil }
 func (local) frameHandled(*Conn)                                             {}

@@ -20,7 +20,7 @@ import (
 func (s *Sessions) ScheduleLeave(ctx context.Context, m *Member) error {
 	b := lostBody{Group: m.Group, Member: m.Key, Conn: m.Conn}
 	if err := s.jobs.sendBehindFrames(ctx, m.Conn, b, immediately); err != nil {
-		return errors.Join(err, s.runtime.CloseIfOpen(ctx, m.Conn))
+		return errors.Join(err, s.runtime.CloseIfOpen(ctx, s.protocols.Of(m.Group).name, m.Conn))
 	}
 	return nil
 }
@@ -39,7 +39,7 @@ func (s *Sessions) ReportLost(ctx context.Context, m *Member) {
 func (s *Sessions) CloseSlowReader(ctx context.Context, id gateway.Conn, cause error) error {
 	switch err := s.conns.closeConn(ctx, id, gateway.CloseTryLater, "slow reader", stayOpen); {
 	case errors.Is(err, gateway.ErrGone):
-		s.runtime.EndLost(ctx, id)
+		s.runtime.EndLost(ctx, "", id)
 	case err != nil:
 		return cause
 	}
@@ -146,11 +146,14 @@ func (s *Sessions) endWithoutRecord(ctx context.Context, b endBody, attempt int)
 
 // closeBeforeEnd closes the connection of an end job, with the code that fits the likely cause. c may be nil.
 func (s *Sessions) closeBeforeEnd(ctx context.Context, b endBody, c *Conn) error {
+	if c == nil {
+		return s.conns.closeLost(ctx, "", b.Conn)
+	}
 	// If nothing shows that a joined connection was found gone, the job presumably comes from the join that has
 	// replaced it.
-	foundGone := c == nil || c.memberLeft || b.isFromSweeper()
+	foundGone := c.memberLeft || b.isFromSweeper()
 	if !foundGone && c.Joined() {
 		return s.conns.closeReplaced(ctx, c.Dialect, b.Conn)
 	}
-	return s.conns.closeLost(ctx, b.Conn)
+	return s.conns.closeLost(ctx, c.Dialect, b.Conn)
 }

@@ -140,7 +140,7 @@ func (g *Groups) closeRemoved(ctx context.Context, group string, removal table.I
 		}
 		switch err := g.conns.ForceClose(ctx, conn, code, removal.Attrs[attrReason].Str()); {
 		case errors.Is(err, gateway.ErrGone):
-			g.runtime.EndLost(ctx, conn)
+			g.runtime.EndLost(ctx, g.protocols.Of(group).name, conn)
 		case err != nil:
 			failure = fmt.Errorf("close connection %s of removed member %s: %w", conn, m.Name(), err)
 		}

@@ -20,11 +20,12 @@ type Runtime interface {
 	// AwaitsSign reports whether a frame that was posted to c waits for activity of the peer to confirm it.
 	AwaitsSign(c *Conn) bool
 	// EndLost closes and ends a connection that the front calls gone, and that has no member to take
-	// offline; for one that has, see [Sessions.ReportLost].
-	EndLost(ctx context.Context, id gateway.Conn)
+	// offline; for one that has, see [Sessions.ReportLost]. dialect is the name of the connection's dialect, or "" if
+	// the caller does not know it.
+	EndLost(ctx context.Context, dialect string, id gateway.Conn)
 	// CloseIfOpen closes a connection that missed a post because the front called it gone. If it is open after all,
-	// later posts could arrive, and its peer would not know that it has missed one.
-	CloseIfOpen(ctx context.Context, id gateway.Conn) error
+	// later posts could arrive, and its peer would not know that it has missed one. dialect is as for EndLost.
+	CloseIfOpen(ctx context.Context, dialect string, id gateway.Conn) error
 	// ForgetTokens is called before members are removed, so that a push service that stores their
 	// tokens, as SNS does, deletes them.
 	ForgetTokens(ctx context.Context, ms ...*Member) error

@@ -76,7 +76,7 @@ func (s *Sessions) dispatchFrame(ctx context.Context, d Dialect, c *Conn, e gate
 	if c.memberLeft {
 		// The front has called this connection gone, so its member is offline and gets no posts. Yet the peer may
 		// still be connected. The close makes it reconnect.
-		return res, s.conns.closeLost(ctx, c.ID)
+		return res, s.conns.closeLost(ctx, c.Dialect, c.ID)
 	}
 	return res, nil
 }
