@@ -33,10 +33,10 @@ func deliveryLog(t *testing.T, e *emulator) {
 		trail = c.run(0, "admin", "--aws", stack, "trail", id[:14])
 		return strings.Contains(trail.Output.String(), "pushed: failed")
 	})
-	trail.Shows(id+" since", "TIME FROM TO MESSAGE SIZE WHAT", "accepted", "The last ten minutes may be missing")
+	trail.Shows(id+" since", "TIME FROM TO MESSAGE SIZE WHAT", "accepted", "is the computer (role agent)", "is a phone (role client)", "The last ten minutes may be missing")
 	c.run(0, "admin", "--aws", stack, "trail", id, "--json").Shows(`"what": "accepted"`, `"why": "failed"`)
 	// No peer's id begins so. A first deployment ends with an update, from which on the result is complete.
-	c.run(0, "admin", "--aws", stack, "trail", id, "zz").Shows("has no entry since", "The stack was updated")
+	c.run(0, "admin", "--aws", stack, "trail", id, "zz").Shows("The peer zz is unknown", "--aws "+stack, "The stack was updated")
 	c.run(0, "admin", "--aws", stack, "quota", id).Shows("messages-per-day not counted", "deploy the stack with the setting quota=")
 
 	run(0, "deploy", "--set", "log-level=warn")

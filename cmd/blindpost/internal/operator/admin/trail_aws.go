@@ -38,11 +38,11 @@ func stackTrail(ctx context.Context, call adminCall) error {
 	if err != nil {
 		return err
 	}
-	return reportSearch(call, trail, found.TimedOut, log.Updated)
+	return reportSearch(call, trail, call.lookUpPeers(ctx, trail.ID, found.Entries), found.TimedOut, log.Updated)
 }
 
 // reportSearch prints a stack's delivery log, and notes what it may lack. updated is the time of the stack's last update.
-func reportSearch(call adminCall, trail admin.Trail, timedOut bool, updated time.Time) error {
+func reportSearch(call adminCall, trail admin.Trail, peers trailPeers, timedOut bool, updated time.Time) error {
 	searchedFrom := trail.Since.Format(time.DateTime)
 	// An operator is told that the log is off, turns it on, and asks again. Only an older entry shows that it was on before.
 	loggedBefore := len(trail.Entries) > 0 && trail.Entries[0].At.Before(updated)
@@ -52,9 +52,11 @@ func reportSearch(call adminCall, trail admin.Trail, timedOut bool, updated time
 	}
 	since := trail.Since.Format(time.DateTime)
 	isPartial := timedOut || mayHaveBeenOff
-	if isPartial && len(trail.Entries) == 0 && !call.json {
-		call.say("%s has no entry since %s UTC. Nothing is known of the time before that.", trail.ID, since)
-	} else if err := report(call, trail, printTrail); err != nil {
+	seemsEmpty := len(trail.Entries) == 0 && !peers.isPeerUnknown
+	if isPartial && seemsEmpty && !call.json {
+		call.say("%s has no entry%s since %s UTC. Nothing is known of the time before that.", trail.ID, call.forPeer(), since)
+		call.notePeers(trail, peers)
+	} else if err := reportTrail(call, trail, peers); err != nil {
 		return err
 	}
 	if timedOut {
