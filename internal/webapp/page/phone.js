@@ -128,6 +128,11 @@ export class Phone {
     });
   }
 
+  // isText is true while frames travel as base64 text, as through API Gateway.
+  get isText() {
+    return Boolean(this.#link?.isText());
+  }
+
   watch(needed, transferTime, isUnattended) {
     this.#link?.watch(needed, transferTime, isUnattended);
   }

@@ -16,6 +16,7 @@ import { Bodies } from "./bodies.js";
 import { turns } from "./connection-limit.js";
 import { Edits } from "./edits.js";
 import { openRequests } from "./open-requests.js";
+import { ProbeReserve } from "./probe-reserve.js";
 import { Receiver } from "./receiver.js";
 import { RequestAges } from "./request-ages.js";
 import { Sync, features } from "./sync.js";
@@ -56,6 +57,7 @@ export class Computer {
   /** @type {Sync} */
   #sync;
   #ages = new RequestAges();
+  #reserve = new ProbeReserve();
   #sweeping = false;
   /** Until then the person waits for this computer. */
   #urgentUntil = 0;
@@ -196,8 +198,10 @@ export class Computer {
     const awaitsAck = this.unconfirmed().length > 0;
     const isDelivering = awaitsAck || Boolean(this.state.held?.length);
     const isWaiting = open.length > 0 || isDelivering;
-    const { hasNew, isUnattended } = this.#ages.update(open, performance.now());
-    this.#phone.watch(this.isConnected && isWaiting, this.#sync.transferTime(open), isUnattended && !isDelivering);
+    const { hasNew, isLoading, isUnattended } = this.#ages.update(open, performance.now());
+    const isSpent = this.#phone.isText && this.#reserve.isEmpty(performance.now());
+    const isSlow = (isUnattended || isSpent) && !isLoading && !isDelivering;
+    this.#watchLink(this.isConnected && isWaiting, this.#sync.transferTime(open), isSlow);
     if (hasNew) this.#shortenPauses();
     this.#offerSubscription();
     if (this.isUpToDate && !this.#sync.isListed) void this.#sweep(now);
@@ -217,6 +221,18 @@ export class Computer {
   /** The user has touched the page, so a dead link or a confirmed pairing should be noticed now. */
   touched() {
     this.#shortenPauses();
+  }
+
+  /**
+   * @param {boolean} isNeeded
+   * @param {number} transferTime In milliseconds.
+   * @param {boolean} isSlow
+   */
+  #watchLink(isNeeded, transferTime, isSlow) {
+    this.#phone.watch(isNeeded, transferTime, isSlow);
+    const isPaid = isNeeded && this.#phone.isText; // probes to the binary are free
+    const pace = isSlow ? "slow" : "quick";
+    this.#reserve.record(isPaid ? pace : "none", performance.now());
   }
 
   #shortenPauses() {
@@ -274,6 +290,7 @@ export class Computer {
   }
 
   wake() {
+    this.#reserve = new ProbeReserve(); // a page that is shown again has a user
     return this.#phone.wake();
   }
 

@@ -12,13 +12,14 @@ export class RequestAges {
   /**
    * @param {Open[]} open
    * @param {number} now
-   * @returns {{hasNew: boolean, isUnattended: boolean}} The page is unattended once a request has waited for long,
-   *   except while it loads a recent one.
+   * @returns {{hasNew: boolean, isLoading: boolean, isUnattended: boolean}} The page is unattended once a request has
+   *   waited for long, except while it loads a recent one.
    */
   update(open, now) {
     const hasNew = open.some(({ key }) => !this.#since.has(key));
     this.#since = new Map(open.map(({ key }) => [key, this.#since.get(key) ?? now]));
     const recent = open.filter(({ key }) => now - (this.#since.get(key) ?? now) < ATTENDED_TIME);
-    return { hasNew, isUnattended: recent.length < open.length && recent.every(({ request }) => request) };
+    const isLoading = recent.some(({ request }) => !request);
+    return { hasNew, isLoading, isUnattended: recent.length < open.length && !isLoading };
   }
 }
