@@ -29,16 +29,7 @@ const (
 func promptsDay(t *testing.T) (use cost.Use) {
 	synctest.Test(t, func(t *testing.T) {
 		s := open(t, maxAge, nil)
-		var apps []*app
-		h := s.newHousehold(0, func() func(context.Context, sk.Event) {
-			a := &app{t: t}
-			apps = append(apps, a)
-			return a.onEvent
-		})
-		apps = apps[1:] // the first is the agent's
-		for i, a := range apps {
-			a.client = h.phones[i]
-		}
+		h, apps := s.newHouseholdOfApps()
 		in, stop := h.asInbox()
 		time.Sleep(time.Until(time.Now().Truncate(time.Hour).Add(2*time.Hour + scheduleOffset)))
 		begin := time.Now()
@@ -60,6 +51,21 @@ func promptsDay(t *testing.T) (use cost.Use) {
 	})
 	use.Push.Requests = 0 // Web Push has no endpoints to ask for
 	return use
+}
+
+// newHouseholdOfApps returns a household, and an app for each of its phones.
+func (s *simulation) newHouseholdOfApps() (*household, []*app) {
+	var apps []*app
+	h := s.newHousehold(0, func() func(context.Context, sk.Event) {
+		a := &app{t: s.t}
+		apps = append(apps, a)
+		return a.onEvent
+	})
+	apps = apps[1:] // the first is the agent's
+	for i, a := range apps {
+		a.client = h.phones[i]
+	}
+	return h, apps
 }
 
 // app is a phone that shows cards.

@@ -83,6 +83,7 @@ func TestWaitingOnSkald(t *testing.T) {
 				return err
 			})
 		}},
+		{"changing cards", 15, variant{}, (*scene).changingCards}, // the web app's probes come on top
 		{"one hook", cheap, variant{}, func(s *scene) { s.hooks(1) }},
 		{"twelve hooks", cheap, variant{}, func(s *scene) { s.hooks(12) }},
 		{"two copies ask", 50, variant{}, (*scene).twoCopies}, // waiting.AfterDisplacement says why this is not cheap
@@ -250,6 +251,31 @@ func (s *scene) ask(in *sk.Inbox) {
 		return err
 	})
 	time.Sleep(7 * time.Second)
+}
+
+// changingCards replaces a question every few minutes, while one phone stays connected and the other sleeps.
+func (s *scene) changingCards() {
+	h, apps := s.newHouseholdOfApps()
+	h.end()
+	h.config.OnEvent = nil
+	in := s.runInbox(h.config)
+	s.stays("Run", func() error { return apps[0].client.Run(s.ctx) })
+	s.every(betweenPrompts, func() {
+		ctx, withdraw := context.WithCancel(s.ctx)
+		defer withdraw()
+		s.tasks.Go(func() {
+			defer withdraw()
+			if backoff.Sleep(ctx, betweenPrompts) != nil {
+				return
+			}
+			if n := len(apps[0].cards.Cards()); n != 1 {
+				s.t.Errorf("the phone shows %d cards, want 1", n)
+			}
+		})
+		if _, err := inbox.Of(in).Ask(ctx, question); ctx.Err() == nil {
+			s.t.Errorf("Ask = %v, want it to keep waiting", err)
+		}
+	})
 }
 
 func (s *scene) hooks(n int) {
