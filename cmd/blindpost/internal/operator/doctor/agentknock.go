@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
@@ -68,11 +69,12 @@ func probeAgentknock(ctx context.Context, t *trial) {
 		t.report(unusable(err))
 		return
 	}
+	var dials atomic.Int32
 	relay := &agentknock.Relay{
 		URL: t.probe.address,
 		TLS: d.tlsConfig(),
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			t.traffic.log.add()
+			dials.Add(1)
 			return d.dial(ctx)
 		},
 	}
@@ -85,6 +87,13 @@ func probeAgentknock(ctx context.Context, t *trial) {
 	defer remove()
 	begin := d.now()
 	err = exchange(ctx, device, max(d.timeout, minStepTimeout))
+	counted := dials.Load() // a refused device or client counts against the IP address too
+	if err == nil {
+		counted = agentknockConnections
+	}
+	for range counted {
+		t.traffic.log.add()
+	}
 	t.report(agentknockResult(t.probe.address, d.now().Sub(begin), err))
 }
 

@@ -29,18 +29,19 @@ import (
 // deployed is a mock of an AWS deployment. It returns fixed findings, but its addresses lead to servers that the test
 // runs.
 type deployed struct {
-	findings   []stack.Finding
-	addresses  []string // Url, and BinaryUrl if there is one
-	api        string   // ApiUrl, if it differs from Url
-	http       string
-	binary     string
-	app        string
-	targets    map[string]string // further outputs
-	hostedZone bool
-	chosen     chosenSettings
-	brake      operator.BrakeState
-	sweeper    sweeperFacts
-	admin      *admin.Admin // nil if the credentials may not write
+	findings     []stack.Finding
+	addresses    []string // Url, and BinaryUrl if there is one
+	api          string   // ApiUrl, if it differs from Url
+	http         string
+	binary       string
+	app          string
+	targets      map[string]string // further outputs
+	hostedZone   bool
+	chosen       chosenSettings
+	failingReads int // of the settings
+	brake        operator.BrakeState
+	sweeper      sweeperFacts
+	admin        *admin.Admin // nil if the credentials may not write
 }
 
 func (d *deployed) Brake(context.Context) (operator.BrakeState, error) { return d.brake, nil }
@@ -56,6 +57,9 @@ func (d *deployed) Admit(ctx context.Context, id, label string) error {
 }
 
 func (d *deployed) Forget(ctx context.Context, id string) error {
+	if d.binary != "" && d.hasConnections(ctx, id) {
+		return errors.New("failed to close a connection: AccessDeniedException: secretsmanager:GetSecretValue")
+	}
 	_, err := d.admin.Forget(ctx, admin.Request{ID: id})
 	return err
 }
@@ -69,7 +73,18 @@ func (d *deployed) Examine(_ context.Context, _ time.Duration, report func(stack
 
 func (d *deployed) Addresses() []string { return d.addresses }
 
-func (d *deployed) chosenSettings(context.Context) (chosenSettings, error) { return d.chosen, nil }
+func (d *deployed) chosenSettings(context.Context) (chosenSettings, error) {
+	if d.failingReads > 0 {
+		d.failingReads--
+		return nil, errors.New("failed to read the settings: TooManyRequestsException")
+	}
+	return d.chosen, nil
+}
+
+func (d *deployed) hasConnections(ctx context.Context, id string) bool {
+	group, err := d.admin.Show(ctx, admin.Request{ID: id})
+	return err == nil && group.Connections > 0
+}
 
 func (d *deployed) Resource(name string) string {
 	if strings.HasSuffix(name, "Record") && !d.hostedZone {

@@ -33,11 +33,11 @@ const (
 	protocolAelos      = "Aelos"
 )
 
-// The connections of the probes, as a connectionLog counts them.
+// The connections of a probe that passes. The device and the paired client of Agentknock have limits of their own.
 const (
 	skaldConnections      = 10
-	apiConnections        = 3
-	agentknockConnections = 5
+	apiConnections        = 1
+	agentknockConnections = 3
 	aelosConnections      = 1
 )
 
@@ -46,6 +46,8 @@ type plan struct {
 	probes []*probe
 	// connectionsPerIP is the relay's limit, or 0 if it has none.
 	connectionsPerIP int
+	// isGuessed says that the settings could not be read, so the plan assumes their defaults.
+	isGuessed bool
 }
 
 // makePlan lists the probes for the protocols that the stack itself serves. Those of Skald come first, because they fail
@@ -107,7 +109,7 @@ func makePlan(ctx context.Context, d deployment, s doctorSettings, recorded map[
 	default:
 		probes = append(probes, aelosProbe(d.Output("ApiUrl")+"?"+chosen.pathParameter()+"="+aelosPath, main))
 	}
-	return plan{probes: probes, connectionsPerIP: chosen.connectionsPerIP()}
+	return plan{probes: probes, connectionsPerIP: chosen.connectionsPerIP(), isGuessed: unreadable != nil}
 }
 
 // outcome is the result of a probe.
@@ -146,6 +148,9 @@ func (x *examination) runProbe(ctx context.Context, p *probe, others map[*probe]
 	t := &trial{examination: x, probe: p, traffic: traffic{log: x.connections}}
 	if p.after != nil && others[p.after].isUnreachable() {
 		t.report(skipped(becauseOfAbove).because(errHostUnreachable))
+		if p.protocol == protocolSkald {
+			t.noteMissingRecord(ctx)
+		}
 		return t.outcome
 	}
 	p.run(ctx, t)

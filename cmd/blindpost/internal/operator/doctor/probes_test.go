@@ -286,6 +286,44 @@ func TestRetryRepeatsOnlyWhatHasFailed(t *testing.T) {
 	}
 }
 
+func TestLastAttemptIsAtTheDeadline(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ patience, healsAfter time.Duration }{{30 * time.Second, 10 * time.Second}, {defaultPatience, 100 * time.Second}} {
+		s := newWholeStack(t)
+		s.withoutFront()
+		s.withoutEdge()
+		s.chosen = nil
+		s.atAPI = func(http.ResponseWriter, *http.Request) bool {
+			s.front.denied.Store(time.Duration(s.ahead.Load()) < c.healsAfter)
+			return false
+		}
+		if proof, out, err := s.prove(t.Context(), t, c.patience); err != nil || proof.Verdict != Verified {
+			t.Errorf("prove for %v = %+v, %v, want Verified, because the stack works after %v: %s", c.patience, proof, err, c.healsAfter, out)
+		}
+	}
+}
+
+func TestLowLimitOnConnections(t *testing.T) {
+	t.Parallel()
+	s := newWholeStack(t, func(c *standalone.Config) { c.Limits.Relay.ConnectionsPerIP = 20 })
+	s.chosen[settings.ConnectionsPerIP.Name] = "20"
+	proof, out, err := s.prove(t.Context(), t, defaultPatience)
+	if err != nil || proof.Verdict != Verified || len(proof.Protocols) != 3 || s.refused.Load() > 0 {
+		t.Errorf("prove = %+v, %v, with %d refusals; want all protocols Verified with none: %s", proof, err, s.refused.Load(), out)
+	}
+}
+
+func TestSettingsAreReadAgain(t *testing.T) {
+	t.Parallel()
+	s := newWholeStack(t)
+	s.withoutFront()
+	s.chosen[settings.DefaultPath.Name] = "/nothing"
+	s.failingReads = 1
+	if proof, out, err := s.prove(t.Context(), t, defaultPatience); err != nil || proof.Verdict != Verified || len(proof.Protocols) != 3 {
+		t.Errorf("prove = %+v, %v, want all protocols Verified: %s", proof, err, out)
+	}
+}
+
 func TestSetupCanConnectAfterTheProof(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -327,9 +365,6 @@ func TestMissingRecord(t *testing.T) {
 	}{
 		"the domain": {(*wholeStack).withoutFront, cname},
 		"the front":  {(*wholeStack).withoutEdge, a},
-		"a front that gets all upgrades of the edge": {func(s *wholeStack) {
-			s.recorded = map[string]string{settings.BinaryPaths.Name: "all"}
-		}, a},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newWholeStack(t)
@@ -346,6 +381,17 @@ func TestMissingRecord(t *testing.T) {
 			}
 		})
 	}
+
+	t.Run("a front that gets all upgrades of the edge", func(t *testing.T) {
+		s := newWholeStack(t)
+		s.api = "wss://" + s.relay.addr
+		s.recorded = map[string]string{settings.BinaryPaths.Name: "all"}
+		s.look = notFound
+		proof, out, err := s.prove(t.Context(), t, 0)
+		if err != nil || !proof.OnlyDNS || !strings.Contains(out, a) || !strings.Contains(out, cname) {
+			t.Errorf("prove = %+v, %v, want both records: %s", proof, err, out)
+		}
+	})
 
 	t.Run("it is written meanwhile", func(t *testing.T) {
 		s := newWholeStack(t)

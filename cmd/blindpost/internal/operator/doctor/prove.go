@@ -54,34 +54,48 @@ type prover struct {
 func (p prover) prove(ctx context.Context, patience time.Duration) (Proof, error) {
 	deadline := p.now().Add(patience)
 	v := &verification{outcomes: map[*probe]outcome{}, connections: &connectionLog{now: p.now}}
+	if err := p.tryUntil(ctx, v, deadline); err != nil {
+		return Proof{}, fmt.Errorf("the checks were interrupted: %w", err)
+	}
+	p.print(v)
+	proof := v.proof()
+	if proof.Verdict == Broken {
+		return proof, nil
+	}
+	if err := p.awaitConnections(ctx, v.waitFor(spareConnections)); err != nil {
+		return Proof{}, fmt.Errorf("the wait was interrupted: %w", err)
+	}
+	return proof, nil
+}
+
+// tryUntil makes attempts until nothing is left to repeat. The last one is at the deadline.
+func (p prover) tryUntil(ctx context.Context, v *verification, deadline time.Time) error {
 	for {
-		p.try(ctx, v)
-		if ctx.Err() != nil {
-			return Proof{}, fmt.Errorf("the checks were interrupted: %w", ctx.Err())
-		}
+		p.try(ctx, v, deadline)
 		late, wait := v.nextRetry()
 		left := deadline.Sub(p.now())
-		if late == "" || left <= 0 || wait > left {
-			break
+		if ctx.Err() != nil || late == "" || left <= 0 {
+			return ctx.Err()
 		}
 		p.paragraph(fmt.Sprintf("The check %q has not passed yet. Trying again for %s.", late, wholeSeconds(left)))
 		if err := p.sleep(ctx, min(max(retryPause, wait), left)); err != nil {
-			return Proof{}, fmt.Errorf("the checks were interrupted: %w", err)
+			return err
 		}
 	}
-	proof := v.proof()
-	if wait := v.waitFor(spareConnections); wait > 0 && proof.Verdict != Broken {
-		p.paragraph(fmt.Sprintf("Waiting %s, because the checks have used most of the connections that this address may open in a minute.", wholeSeconds(wait)))
-		_ = p.sleep(ctx, wait) // the checks are complete, so Ctrl-C only ends the wait
+}
+
+func (p prover) awaitConnections(ctx context.Context, wait time.Duration) error {
+	if wait == 0 {
+		return nil
 	}
-	p.print(v)
-	return proof, nil
+	p.paragraph(fmt.Sprintf("Waiting %s, because the checks have used most of the connections that this IP address may open in a minute.", wholeSeconds(wait)))
+	return p.sleep(ctx, wait)
 }
 
 func wholeSeconds(d time.Duration) time.Duration { return max(d.Round(time.Second), time.Second) }
 
 // try inspects the stack, and runs the probes that are due.
-func (p prover) try(ctx context.Context, v *verification) {
+func (p prover) try(ctx context.Context, v *verification, deadline time.Time) {
 	x := &examination{
 		settings: p.settings, deployment: p.deployment, each: func(check) {},
 		admit: p.admit, look: p.look, connections: v.connections,
@@ -90,12 +104,26 @@ func (p prover) try(ctx context.Context, v *verification) {
 	if x.braked {
 		return
 	}
-	if v.probes == nil {
-		v.plan = makePlan(ctx, p.deployment, p.settings, p.recorded)
+	if v.probes == nil || v.isGuessed {
+		v.adopt(makePlan(ctx, p.deployment, p.settings, p.recorded))
 	}
 	for _, probe := range v.probes {
-		if ctx.Err() != nil || !v.isDue(probe) {
+		left := deadline.Sub(p.now())
+		switch {
+		case !v.hasRun(probe):
+			// Without the time to wait it runs all the same, because the count may be too high.
+			if wait := v.waitFor(probe.connections); wait <= left {
+				_ = p.awaitConnections(ctx, wait) // ctx is checked below
+			}
+		case !slices.ContainsFunc(v.outcomes[probe].checks, isPending):
 			continue
+		case left > 0 && v.retryWait(probe) > 0:
+			continue
+		case v.waitFor(probe.connections) > 0: // the last attempt may use the spare connections, but no more
+			continue
+		}
+		if ctx.Err() != nil {
+			return
 		}
 		earlier := v.outcomes[probe]
 		v.outcomes[probe] = x.runProbe(ctx, probe, v.outcomes).after(earlier)
@@ -128,11 +156,25 @@ func (p prover) admit(ctx context.Context, id string) (remove func(), err error)
 func (p prover) remove(ctx context.Context, id string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), p.settings.timeout)
 	defer cancel()
+	if p.deployment.Output("BinaryUrl") != "" {
+		p.awaitDisconnects(ctx, id)
+	}
 	if err := p.deployment.Forget(ctx, id); err != nil {
 		printCheck(p.env.Stdout, check{
 			Name: checkNameCleanup, Status: checkWarning, Detail: terminal.SanitizeLine(err.Error()),
 			Advice: "Its key is gone, so nobody can use the identity. `blindpost admin --aws STACK forget ID` deletes it.",
 		}, proofWidth)
+	}
+}
+
+// awaitDisconnects waits until the relay has noticed that an identity's connections are closed. If the table still listed
+// one at a binary front, Forget would call that front, which takes a secret that the operator may not read.
+func (p prover) awaitDisconnects(ctx context.Context, id string) {
+	const polls, pause = 20, 250 * time.Millisecond
+	for range polls {
+		if !p.deployment.hasConnections(ctx, id) || backoff.Sleep(ctx, pause) != nil {
+			return
+		}
 	}
 }
 
@@ -156,7 +198,7 @@ func passedNames(checks []check) []string {
 	var names []string
 	for _, c := range checks {
 		hasNotPassed := slices.ContainsFunc(checks, func(other check) bool {
-			return other.Name == c.Name && (other.Status == checkFailed || errors.Is(other.cause, errCannotRun))
+			return other.Name == c.Name && (other.Status == checkFailed || wasNotTried(other))
 		})
 		if c.Status == checkOK && !hasNotPassed && !slices.Contains(names, c.Name) {
 			names = append(names, c.Name)

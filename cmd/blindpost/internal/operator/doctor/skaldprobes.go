@@ -29,7 +29,7 @@ func probeSkald(ctx context.Context, t *trial) {
 	}
 	defer remove()
 	t.report(passed("%s", terminal.SanitizeLine(t.probe.address)))
-	d.each = func(c check) { t.note(t.explain(c, d.url.Hostname())) }
+	d.each = func(c check) { t.note(t.explain(c, d)) }
 	d.examine(ctx)
 	d.examineDelivery(ctx)
 	t.outcome.framesLost = d.apiGateway && d.found.unanswered
@@ -58,20 +58,41 @@ func (t *trial) newSkaldDoctor(ctx context.Context) (d *doctor, remove func(), _
 var errNoRecord = errors.New("the name has no DNS record")
 
 // explain improves the advice of a failed check with what is known of the stack.
-func (t *trial) explain(c check, host string) check {
+func (t *trial) explain(c check, d *doctor) check {
 	if c.Status != checkFailed {
 		return c
 	}
-	if dns, ok := errors.AsType[*net.DNSError](c.cause); ok && dns.IsNotFound {
-		if kind, target := t.recordToWrite(); target != "" {
-			c.Advice = terminal.SanitizeLine(fmt.Sprintf("Point %s record for %s at %s, and check again.", kind, host, target))
-			c.cause = errNoRecord
-		}
+	kind, target := t.recordToWrite()
+	record := terminal.SanitizeLine(fmt.Sprintf("%s record for %s at %s", kind, d.url.Hostname(), target))
+	dns, isLookup := errors.AsType[*net.DNSError](c.cause)
+	switch {
+	case target == "":
+	case isLookup && dns.IsNotFound:
+		c.Advice = "Point " + record + ", and check again."
+		c.cause = errNoRecord
+	case c.Name == "TCP" && d.proxy != nil: // only the proxy has looked the name up
+		c.Advice += " If the name is new, point " + record + "."
 	}
 	if t.traffic.throttled.Load() && c.Name != "WebSocket" {
 		c.Advice = "A connection got HTTP status 429, which may be the cause, so check again in a minute. " + c.Advice
 	}
 	return c
+}
+
+// noteMissingRecord is for a probe that cannot run because of another name. Its owner can then write both records at once.
+func (t *trial) noteMissingRecord(ctx context.Context) {
+	d, err := t.newDoctor(t.probe.address)
+	if err != nil {
+		return // the probe reports that when it runs
+	}
+	ctx, cancel := context.WithTimeout(ctx, d.timeout)
+	defer cancel()
+	c := d.checkName(ctx)
+	c.Name = "name"
+	c = t.explain(c, d)
+	if errors.Is(c.cause, errNoRecord) {
+		t.note(c)
+	}
 }
 
 // recordToWrite returns the DNS record that the probe's address needs. target is "" if the stack has written it itself.

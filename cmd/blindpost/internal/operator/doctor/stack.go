@@ -26,6 +26,7 @@ type deployment interface {
 	// Admit and Forget change the deployment. Prove calls them, and `doctor --aws` does not.
 	Admit(ctx context.Context, id, label string) error
 	Forget(ctx context.Context, id string) error
+	hasConnections(ctx context.Context, id string) bool
 }
 
 // Stack is a deployed relay, as its operator's credentials reach it.
@@ -129,4 +130,14 @@ func (s *Stack) Forget(ctx context.Context, id string) error {
 	}
 	_, err = a.Forget(ctx, admin.Request{ID: id})
 	return awsstack.Failure("remove "+id, err)
+}
+
+// hasConnections reports whether the table lists a connection of a computer or device, or of one of its peers.
+func (s *Stack) hasConnections(ctx context.Context, id string) bool {
+	a, err := s.admin(ctx)
+	if err != nil {
+		return false
+	}
+	group, err := a.Show(ctx, admin.Request{ID: id})
+	return err == nil && group.Connections > 0
 }

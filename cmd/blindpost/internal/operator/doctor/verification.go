@@ -76,19 +76,22 @@ func (v *verification) waitFor(n int) time.Duration {
 
 // retryWait returns how long a probe must wait, so that repeating it does not use up the connections of a minute.
 func (v *verification) retryWait(p *probe) time.Duration {
-	if p.connections == 0 {
-		return 0
+	if p.connections == 0 || p.connections+spareConnections > v.connectionsPerIP {
+		return v.waitFor(p.connections)
 	}
 	return v.waitFor(p.connections + spareConnections)
 }
 
-// isDue reports whether the probe is to run now. Its first run waits for nothing, because a 429 only causes a retry.
-func (v *verification) isDue(p *probe) bool {
-	o, hasRun := v.outcomes[p]
-	if !hasRun || o.wasBlocked() {
-		return true
+func (v *verification) hasRun(p *probe) bool {
+	o, ok := v.outcomes[p]
+	return ok && !o.wasBlocked()
+}
+
+// adopt takes a first plan, or one that no longer guesses the settings. The outcomes of a guess say nothing about the stack.
+func (v *verification) adopt(p plan) {
+	if v.probes == nil || (p.probes != nil && !p.isGuessed) {
+		v.plan = p
 	}
-	return slices.ContainsFunc(o.checks, isPending) && v.retryWait(p) == 0
 }
 
 // nextRetry returns the check that can be repeated first, and how long it has to wait. name is "" if there is none.
