@@ -45,6 +45,8 @@ func TestPagesNamedInSourceFilesExist(t *testing.T) {
 			return err
 		case slices.Contains([]string{".git", ".tools", "bin", "blindpost-data", "cdk.out", "dist", "docs"}, name) && d.IsDir():
 			return fs.SkipDir
+		case d.Name() == "node_modules" && d.IsDir(): // other people's packages, which a guide has installed
+			return fs.SkipDir
 		case !d.Type().IsRegular():
 			return nil
 		case path.Base(name) == "README.md" && files[published(name)] == nil:

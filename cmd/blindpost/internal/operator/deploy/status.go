@@ -10,6 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
+	"blindpost/cmd/blindpost/internal/operator/access"
 	"blindpost/cmd/blindpost/internal/operator/doctor"
 	"blindpost/internal/awsstack"
 	"blindpost/shared/settings"
@@ -84,14 +85,7 @@ func describeAccess(r awsstack.Record) string {
 	if !r.Complete && r.Settings[settings.Admission.Name] == "" {
 		return ""
 	}
-	open, private := awsstack.ProtocolsByAccess(r.Settings)
-	switch {
-	case open == nil:
-		return "private"
-	case private == nil:
-		return "open to anybody"
-	}
-	return "open to anybody for " + strings.Join(open, " and ") + "; private for " + strings.Join(private, " and ")
+	return access.Describe(awsstack.ProtocolsByAccess(r.Settings))
 }
 
 func (t *target) sweeperStatus(ctx context.Context, relay *doctor.Stack) (line, advice string) {

@@ -170,7 +170,7 @@ func (p prover) remove(ctx context.Context, id string) {
 // awaitDisconnects waits until the relay has noticed that an identity's connections are closed. If the table still listed
 // one at a binary front, Forget would call that front, which takes a secret that the operator may not read.
 func (p prover) awaitDisconnects(ctx context.Context, id string) {
-	const polls, pause = 20, 250 * time.Millisecond
+	const polls, pause = 40, 250 * time.Millisecond
 	for range polls {
 		if !p.deployment.hasConnections(ctx, id) || backoff.Sleep(ctx, pause) != nil {
 			return
