@@ -34,9 +34,9 @@ func (t *target) status(ctx context.Context) error {
 	if d.ByCommand && !d.AccessLog {
 		accessLog = "off; the next deployment tries to turn it on"
 	}
-	var access, sweeper, sweeperAdvice, brake, brakeAdvice string
+	var whoMayUse, sweeper, sweeperAdvice, brake, brakeAdvice string
 	if !onlyDeletable(d.StackStatus) && d.output("TableName") != "" {
-		access = describeAccess(d.Record)
+		whoMayUse = describeAccess(d.Record)
 		relay := doctor.OpenStack(t.login, t.name)
 		sweeper, sweeperAdvice = t.sweeperStatus(ctx, relay)
 		brake, brakeAdvice = t.brakeStatus(ctx, d, relay)
@@ -44,7 +44,7 @@ func (t *target) status(ctx context.Context) error {
 	for _, line := range [][2]string{
 		{"stack", t.name}, {"account", t.account}, {"region", t.region}, {"state", string(d.StackStatus)}, {"managed by", by},
 		{"version", d.Version}, {"relay", d.output("Url")}, {"web app", d.output("AppUrl")}, {"table", d.output("TableName")},
-		{"access", access}, {"sweeper", sweeper}, {"brake", brake}, {"access log", accessLog},
+		{"access", whoMayUse}, {"sweeper", sweeper}, {"brake", brake}, {"access log", accessLog},
 	} {
 		if line[1] != "" {
 			const column = 12

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/cli/dial"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/operator/localrelay"
 	"blindpost/internal/atomicfile"
@@ -198,7 +199,12 @@ func (s *setup) startLocalRelay(ctx context.Context, plan localPlan) error {
 	// An upgrade is detected by the record, which is written last. The service's file may already
 	// be up to date after a run whose restart failed.
 	upgraded := s.lastRecord.Program != plan.Program || s.lastRecord.Build != plan.Build
-	restart := plan.content != "" || upgraded || plan.Ready(ctx) != nil
+	notReady := plan.Ready(ctx)
+	hasChanged := plan.content != "" || upgraded
+	if dial.IsUnavailable(notReady) && !hasChanged { // on a full disk it may not start again
+		return fmt.Errorf("the relay runs, but is not ready, as on a full disk. To see its log:%s", terminal.OnOwnLine(localrelay.LogCommand(s.env)))
+	}
+	restart := hasChanged || notReady != nil
 	if restart || plan.service.outdated {
 		s.say("Starting the relay.")
 	}

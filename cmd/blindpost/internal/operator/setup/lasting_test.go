@@ -124,6 +124,24 @@ func TestAStoppedRelay(t *testing.T) {
 	d.notifies()
 }
 
+// A relay on a full disk runs, but may not start again.
+func TestARelayThatIsNotReadyIsNotRestarted(t *testing.T) {
+	shortform.Skip(t)
+	d := newLocalSetup(t)
+	d.locked(d.systemd.stop)
+	socket, err := net.Listen("unix", d.file(".local/share/blindpost/relay.sock"))
+	check(t, err)
+	full := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) })}
+	go full.Serve(socket)
+	defer full.Close()
+	d.locked(func() { d.systemd.running = true })
+	d.takeCalls()
+	d.start("setup", "--on", "this-computer", "--yes", "--no-test").Ends(1).Says("is not ready, as on a full disk")
+	if calls := d.takeCalls(); strings.Contains(calls, "restart") {
+		t.Errorf("want no restart:\n%s", calls)
+	}
+}
+
 func TestAMovedBinary(t *testing.T) {
 	shortform.Skip(t)
 	d := newLocalSetup(t)
