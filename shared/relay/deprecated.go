@@ -324,7 +324,7 @@ func (r *Relay) Announce(ctx context.Context, group, key string) error {
 
 // Deprecated: CloseSlowReader is internal to the relay.
 func (r *Relay) CloseSlowReader(ctx context.Context, id gateway.Conn, cause error) error {
-	return r.p.Sessions.CloseSlowReader(ctx, id, cause)
+	return r.p.Sessions.CloseSlowReader(ctx, "", id, cause)
 }
 
 // Deprecated: ReportLost is internal to the relay.

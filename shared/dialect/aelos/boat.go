@@ -162,7 +162,7 @@ func (ro *router) handleFailedPost(ctx context.Context, r *roster, v *viewer, er
 		// A result or an hs2 has no successor, so it must not be dropped in silence. But API Gateway refuses posts
 		// for as long as a viewer does not read, and a retry would hold up the boat's frames for all other viewers.
 		// So the viewer is closed, and starts over when it reconnects.
-		if err := ro.deps.Sessions.CloseSlowReader(ctx, v.Conn, err); err != nil {
+		if err := ro.deps.Sessions.CloseSlowReader(ctx, name, v.Conn, err); err != nil {
 			return err
 		}
 		ro.countDrop(dropSlow)

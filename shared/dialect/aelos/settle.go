@@ -173,7 +173,7 @@ func (st *settler) settleJob(ctx context.Context, group string) error {
 	if failed, ok := errors.AsType[*postError](err); ok {
 		r, loadErr := st.rosters.loadShared(ctx, group)
 		if loadErr == nil && r.Boat != nil && slices.Contains(failed.conns, r.Boat.Conn) {
-			_ = st.deps.Sessions.CloseSlowReader(ctx, r.Boat.Conn, err) // the next job handles either outcome
+			_ = st.deps.Sessions.CloseSlowReader(ctx, name, r.Boat.Conn, err) // the next job handles either outcome
 		}
 	}
 	return st.retryOthers(ctx, group, noConn, err)

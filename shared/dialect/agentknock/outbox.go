@@ -191,7 +191,7 @@ func (ob *outbox) handleFailedPost(ctx context.Context, keys deviceKeys, m *core
 		return ob.wake(ctx, m) // ReportLost only logs a failure, so the push must not depend on it
 	}
 	if p.retry {
-		if closeErr := ob.deps.Sessions.CloseSlowReader(ctx, m.Conn, cause); closeErr == nil {
+		if closeErr := ob.deps.Sessions.CloseSlowReader(ctx, name, m.Conn, cause); closeErr == nil {
 			return ob.wake(ctx, m)
 		}
 	}
@@ -249,7 +249,7 @@ func (ob *outbox) retryResponse(ctx context.Context, c gateway.Conn, keys device
 	if err == nil {
 		return nil
 	}
-	if closeErr := ob.deps.Sessions.CloseSlowReader(ctx, c, err); closeErr != nil {
+	if closeErr := ob.deps.Sessions.CloseSlowReader(ctx, name, c, err); closeErr != nil {
 		return ob.scheduleRepost(ctx, keys, x, c, err)
 	}
 	return nil
@@ -271,7 +271,7 @@ func (ob *outbox) notifyClient(ctx context.Context, x *record, f core.Frame) err
 	var errs []error
 	for _, c := range x.Conns {
 		if err := ob.post(ctx, c, f); err != nil {
-			errs = append(errs, ob.deps.Sessions.CloseSlowReader(ctx, c, err))
+			errs = append(errs, ob.deps.Sessions.CloseSlowReader(ctx, name, c, err))
 		}
 	}
 	return errors.Join(errs...)

@@ -35,11 +35,11 @@ func (s *Sessions) ReportLost(ctx context.Context, m *Member) {
 
 // CloseSlowReader closes a connection to which the handler of another peer has failed to post. API Gateway refuses
 // posts for as long as a peer does not read, so a retry of that handler would fail too, and hold up all of the
-// sender's later frames. It returns cause if the close fails as well.
-func (s *Sessions) CloseSlowReader(ctx context.Context, id gateway.Conn, cause error) error {
+// sender's later frames. It returns cause if the close fails as well. dialect may be "".
+func (s *Sessions) CloseSlowReader(ctx context.Context, dialect string, id gateway.Conn, cause error) error {
 	switch err := s.conns.closeConn(ctx, id, gateway.CloseTryLater, "slow reader", stayOpen); {
 	case errors.Is(err, gateway.ErrGone):
-		s.runtime.EndLost(ctx, "", id)
+		s.runtime.EndLost(ctx, dialect, id)
 	case err != nil:
 		return cause
 	}
