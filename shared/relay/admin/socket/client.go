@@ -90,6 +90,9 @@ func (c *Client) post(ctx context.Context, name string, r admin.Request) (*http.
 	if json.NewDecoder(res.Body).Decode(&no) != nil || no.Error == "" {
 		return nil, fmt.Errorf("the relay does not know %q: %w", name, ErrOperation)
 	}
+	if no.Error == admin.ErrNobody.Error() { // the socket carries only the text
+		return nil, admin.ErrNobody
+	}
 	return nil, errors.New(no.Error)
 }
 

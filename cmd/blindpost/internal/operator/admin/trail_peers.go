@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,7 +18,9 @@ import (
 // trailPeers is what is known about the peers of a delivery log.
 type trailPeers struct {
 	members []admin.Peer
-	// listErr is why the members could not be listed. The log outlives a deleted namespace, so that is no failure.
+	// isDeleted says that the group has no members any more. Its log outlives it.
+	isDeleted bool
+	// listErr is why the members could not be listed. The log is of use without them, so that is no failure.
 	listErr error
 	// isPeerUnknown says that the command's PEER is neither a member nor in any entry.
 	isPeerUnknown bool
@@ -35,7 +38,11 @@ func (call adminCall) lookUpPeers(ctx context.Context, id string, all []admin.Tr
 	}
 	call.request = admin.Request{ID: id}
 	var group admin.Group
-	if err := call.do(ctx, "show", &group); err != nil {
+	err := call.do(ctx, "show", &group)
+	if errors.Is(err, admin.ErrNobody) {
+		return trailPeers{isDeleted: true, isPeerUnknown: mayBeUnknown}
+	}
+	if err != nil {
 		return trailPeers{listErr: err}
 	}
 	isMember := slices.ContainsFunc(group.Who, func(m admin.Peer) bool { return beginsWith(m.ID, peer) })
@@ -55,7 +62,7 @@ func (call adminCall) unknownPeerText() string {
 			show = append(show, flag[:]...)
 		}
 	}
-	return fmt.Sprintf("The peer %s is unknown: it is not a member, and no entry names it. PEER must be an id or its beginning; `%s` lists the members.",
+	return fmt.Sprintf("The peer %s is unknown: it is not a member, and no entry of this period names it. PEER must be an id or its beginning; `%s` lists the members.",
 		shellquote.Visible(call.request.Peer), shellquote.VisibleLine(show))
 }
 
@@ -65,7 +72,11 @@ func (call adminCall) notePeers(t admin.Trail, peers trailPeers) {
 		call.note("The members could not be listed, so their ids and roles are not known: %v", peers.listErr)
 		return
 	}
-	if !call.json {
+	switch {
+	case call.json:
+	case peers.isDeleted:
+		call.note("%s does not exist now, so the roles of its members are not known.", t.ID)
+	default:
 		call.noteRoles(t, peers.members)
 	}
 	if peers.isPeerUnknown {

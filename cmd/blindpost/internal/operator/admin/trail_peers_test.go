@@ -13,19 +13,19 @@ func TestPeerIsUnknownOnlyIfNothingNamesIt(t *testing.T) {
 	r.group(id)
 	entries := []admin.Trace{{From: "35ea90e2", To: "c320a372"}, {What: "dropped"}}
 	for _, c := range []struct {
-		id, peer          string
-		isUnknown, failed bool
+		id, peer             string
+		isUnknown, isDeleted bool
 	}{
 		{id, "", false, false},
 		{id, "Android", true, false},
 		{id, "35ea", false, false},
 		{id, "C320A372FFFF", false, false},
 		{id, "c320a373", true, false},
-		{skaldID("dead"), "Android", false, true},
+		{skaldID("dead"), "Android", true, true},
 	} {
 		call := adminCall{client: socket.NewClient(r.folder), request: admin.Request{Peer: c.peer}}
 		got := call.lookUpPeers(t.Context(), c.id, entries)
-		if got.isPeerUnknown != c.isUnknown || (got.listErr != nil) != c.failed {
+		if got.isPeerUnknown != c.isUnknown || got.isDeleted != c.isDeleted || got.listErr != nil {
 			t.Errorf("lookUpPeers = %+v, want %+v", got, c)
 		}
 	}
