@@ -26,6 +26,7 @@ var sampleTarget = target{account: "123456789012", region: "eu-central-1"}
 type mockAccount struct {
 	record      awsstack.Record
 	loggingRole string
+	hidesRole   bool   // denies reading loggingRole
 	status      string // of the stack; without one, DescribeStacks is denied
 	// getTemplate, if set, answers instead of the record.
 	getTemplate http.HandlerFunc
@@ -51,6 +52,8 @@ func (a *mockAccount) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			"<SessionToken>reader</SessionToken><Expiration>2999-01-01T00:00:00Z</Expiration></Credentials>")
 	case action == "AssumeRole", a.readerRole != "" && r.Header.Get("X-Amz-Security-Token") != "reader":
 		refuseWith("AccessDenied", "not authorized to perform "+action)(w, r)
+	case r.URL.Path == "/account" && a.hidesRole:
+		http.Error(w, `{"message": "not authorized to perform apigateway:GET"}`, http.StatusForbidden)
 	case r.URL.Path == "/account":
 		fmt.Fprintf(w, `{"cloudwatchRoleArn": %q}`, a.loggingRole)
 	case action == "GetRole":
@@ -221,6 +224,38 @@ func TestFirstDeploymentKeepsTheLoggingRole(t *testing.T) {
 		if got := awsstack.Chosen(s.Values); got["api-logging-role"] != "false" || !mentions(s.notes, role) || s.warnings != nil {
 			t.Errorf("with %v: settings %v, notes %q, warnings %q; want the role kept and named", command, got, s.notes, s.warnings)
 		}
+	}
+}
+
+// The app itself has recorded api-logging-role, so the owner's context does not have that key.
+func TestLaterDeploymentsKeepTheLoggingRoleUnasked(t *testing.T) {
+	const (
+		kept       = "api-logging-role=false"
+		withoutLog = kept + " access-log=false"
+	)
+	for name, c := range map[string]struct {
+		deployed, context, want string
+		hidesRole               bool
+	}{
+		"unchanged":          {deployed: kept, want: kept},
+		"the log turned off": {deployed: kept, context: "access-log=false", want: withoutLog},
+		"the log still off":  {deployed: withoutLog, context: "access-log=false", want: withoutLog},
+		"the log on again":   {deployed: withoutLog, context: "access-log=", want: kept},
+		"an unreadable role": {deployed: kept, want: kept, hidesRole: true},
+		"an explicit choice": {deployed: kept, context: "access-log=false api-logging-role=", want: "access-log=false"},
+		"a role of its own":  {context: "access-log=false", want: "access-log=false"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			account := accountWith(c.deployed)
+			account.loggingRole = "arn:aws:iam::123456789012:role/Logging"
+			account.hidesRole = c.hidesRole
+			account.serve(t)
+			for command, s := range resolveBothWays(t, contextOf(c.context)) {
+				if got := awsstack.Chosen(s.Values); !maps.Equal(got, settingsOf(c.want)) || s.warnings != nil {
+					t.Errorf("%s has the settings %v and warns %q, want %s and no warning", command, got, s.warnings, c.want)
+				}
+			}
+		})
 	}
 }
 

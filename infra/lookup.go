@@ -92,7 +92,8 @@ func (s *settings) readWithProfile(ctx context.Context, cdkContext map[string]an
 }
 
 // readDeployed returns the deployed stack. If the deployment would replace the region's logging role, it turns
-// api-logging-role off.
+// api-logging-role off. The stack records that value, although the owner's context lacks it, so later deployments keep
+// it too, unless they find that the access log needs a new role.
 func (s *settings) readDeployed(ctx context.Context, cfg aws.Config) (deployedStack, error) {
 	stacks := cloudformation.NewFromConfig(cfg)
 	name := declared.StackName.Of(s.Values)
@@ -103,10 +104,17 @@ func (s *settings) readDeployed(ctx context.Context, cfg aws.Config) (deployedSt
 	hasTemplate := record.Settings != nil
 	mayRun := exists && !hasNeverRun(ctx, stacks, name)
 	found := deployedStack{Record: record, isNew: !hasTemplate || !mayRun, isOpaque: !hasTemplate && mayRun}
+	keptBefore := record.Settings[declared.APILoggingRole.Name] != "" && !slices.Contains(s.named, declared.APILoggingRole.Name)
+	if keptBefore && !declared.AccessLog.Of(s.Values) {
+		return found, s.keepLoggingRole()
+	}
 	if !s.mayReplaceLoggingRole(record, !found.isNew) {
 		return found, nil
 	}
 	role, err := awsstack.LoggingRole(ctx, cfg)
+	if err != nil && keptBefore {
+		return found, s.keepLoggingRole()
+	}
 	if err != nil {
 		s.warnings = append(s.warnings, fmt.Sprintf("the region's logging role may be replaced: %v", err))
 	}
