@@ -27,6 +27,7 @@ func (s *settings) warnIfUnprotected(deployed map[string]string) {
 	s.warnings = append(s.warnings, "a deployment makes a relay that is open to anybody, and has no spending brake.\n"+awsstack.WorstCase(s.Values)+"\n"+
 		"In a terminal, make deploy asks before a first deployment whether you want a private relay with a brake.\n"+
 		"To get one without that question, paste these lines "+pastePlace+":\n"+privateLines+"\n"+
+		"If the relay has been open before, deploy them with "+guardFlag+" (in ARGS, if you use make).\n"+
 		"For a public relay, this line turns the warning off:\n"+publicLine+"\n"+duplicateAdvice)
 }
 

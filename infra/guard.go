@@ -26,7 +26,7 @@ const (
 )
 
 // guardFlag turns the guard on for a stack that has stored "no", which it would otherwise keep when it becomes private.
-// It must come with the deployment that makes the relay private, because the CDK skips one that changes only a parameter.
+// It must come with a deployment that changes a resource, because the CDK skips one that changes only a parameter.
 // CloudFormation refuses it for a template without the parameter.
 const guardFlag = "--parameters " + guardParameter + "=yes"
 

@@ -60,11 +60,44 @@ func TestGuardOfAPrivateRelay(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := guardOf(t, s); got != c.want || mentions(s.warnings, "WasPrivate") != (c.want == refuses) {
+		if got := guardOf(t, s); got != c.want || mentions(s.warnings, "error about the parameter WasPrivate") != (c.want == refuses) {
 			t.Errorf("%s: the guard is %q with the warnings %q, want %q, and a warning only of a refusal", name, got, s.warnings, c.want)
 		}
-		if advice := s.admissionAdvice(); strings.Contains(advice, "--parameters WasPrivate=yes") != (c.want == refuses) {
-			t.Errorf("%s: the output advises %q, want the flag only for a stack that stores no", name, advice)
+	}
+}
+
+// The CDK skips a deployment that changes only parameters. With any other difference, an open relay that is deployed again
+// unchanged, but unread, would store "no", which keeps its guard off when it becomes private.
+func TestReadingTheStackChangesOnlyTheGuard(t *testing.T) {
+	sectionsWith := func(account *mockAccount) (sections map[string]json.RawMessage) {
+		account.serve(t)
+		s := resolveBothWays(t, nil)["cdk deploy"]
+		if err := json.Unmarshal([]byte(synthSettings(t, newTestApp(t, nil), nil, s).template.text), &sections); err != nil {
+			t.Fatal(err)
+		}
+		return sections
+	}
+	read := sectionsWith(accountWith(""))
+	for name, unread := range sectionsWith(&mockAccount{readerRole: "another"}) {
+		hasGuard := name == "Parameters" || name == "Rules"
+		if differs := string(unread) != string(read[name]); differs != hasGuard {
+			t.Errorf("the section %s depends on whether the stack was read: %v, want %v", name, differs, hasGuard)
+		}
+	}
+}
+
+// No advice can know what the stack will have stored by the time that it is followed.
+func TestAdviceOnClosingNamesTheFlag(t *testing.T) {
+	(&mockAccount{getTemplate: noStack}).serve(t)
+	first := resolveBothWays(t, nil)["cdk deploy"]
+	(&mockAccount{readerRole: "another"}).serve(t)
+	unread := resolveBothWays(t, nil)["cdk deploy"]
+	for _, advice := range []string{
+		first.admissionAdvice(), warningAbout(first, "open to anybody"), first.describeChoices(nil, errNeedsMFA),
+		unread.admissionAdvice(), warningAbout(unread, "open to anybody"),
+	} {
+		if !strings.Contains(advice, "--parameters WasPrivate=yes") {
+			t.Errorf("the advice is %q, want --parameters WasPrivate=yes in it", advice)
 		}
 	}
 }

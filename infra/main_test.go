@@ -174,14 +174,24 @@ func synth(t *testing.T, name string, context map[string]any) *synthesis {
 // synthIn makes a stack for one account and region, or for any if env is nil.
 func synthIn(t *testing.T, env *awscdk.Environment, context map[string]any) *synthesis {
 	t.Helper()
-	all := map[string]any{"aws:cdk:version-reporting": false}
-	maps.Copy(all, flagsOfCDK(t))
-	maps.Copy(all, context)
-	app := awscdk.NewApp(&awscdk.AppProps{Context: &all, Outdir: jsii.String(t.TempDir()), AnalyticsReporting: jsii.Bool(false)})
+	app := newTestApp(t, context)
 	s, err := readContext(app.Node().GetAllContext(nil))
 	if err != nil {
 		t.Fatal(err)
 	}
+	return synthSettings(t, app, env, s)
+}
+
+func newTestApp(t *testing.T, context map[string]any) awscdk.App {
+	t.Helper()
+	all := map[string]any{"aws:cdk:version-reporting": false}
+	maps.Copy(all, flagsOfCDK(t))
+	maps.Copy(all, context)
+	return awscdk.NewApp(&awscdk.AppProps{Context: &all, Outdir: jsii.String(t.TempDir()), AnalyticsReporting: jsii.Bool(false)})
+}
+
+func synthSettings(t *testing.T, app awscdk.App, env *awscdk.Environment, s *settings) *synthesis {
+	t.Helper()
 	code := t.TempDir()
 	if err := os.WriteFile(filepath.Join(code, "bootstrap"), []byte("not a program"), 0o755); err != nil {
 		t.Fatal(err)

@@ -108,7 +108,8 @@ func (s *settings) describeChoices(missing []string, unread error) string {
 	fmt.Fprintf(&text, "If it is public:\n%s\n\n", strings.ReplaceAll(awsstack.WorstCase(s.Values), ". ", ".\n"))
 	if unread != nil {
 		text.WriteString("The stack cannot be read with a profile that has an mfa_serial. If it exists,\n" +
-			"the answer applies to it too. To keep a public relay without this question,\n" +
+			"the answer applies to it too. To make an open relay private, ARGS must have\n" +
+			guardFlag + ". To keep a public relay without this question,\n" +
 			"paste this line " + pastePlace + ":\n" + publicLine + "\n\n")
 	}
 	return text.String()

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
 
 	"blindpost/internal/harness"
 )
@@ -52,28 +53,50 @@ func staysPrivate(t *testing.T, e *emulator) {
 	withOnlyProfile(deploy).Ends(0, "CloudFormation refuses") // an open relay passes the guard
 }
 
-// becomesPrivate begins with an open relay that has stored WasPrivate=no, and makes it private as the app's warning advises.
+// becomesPrivate begins with an open relay, whose later deployments cannot read the stack, and closes it as its first
+// output advises.
 func becomesPrivate(t *testing.T, e *emulator) {
 	u := newDeployer(t, e, newPhone(t, e))
 	e.bootstrap(t, u.computer)
 	withOnlyProfile := u.withOnlyProfile(e)
-	const deploy = "npx aws-cdk@2 deploy --profile work --require-approval never"
-
-	first := withOnlyProfile(deploy).Ends(0)
-	if n := strings.Count(first.Output.String(), "blindpost: warning:"); n != 1 {
-		t.Errorf("the first deployment has printed %d warnings, want one: %v", n, first)
-	}
-	flag := first.Prints(`deploy them with (--parameters \S+)`)
-	if advice := e.outputs(t, "Blindpost")["UsageStep2"]; !strings.Contains(advice, flag) {
-		t.Errorf("UsageStep2 is %q, want %s in it", advice, flag)
+	const deploy = "npx aws-cdk@2 deploy --require-approval never"
+	const deployUnread = deploy + " --profile work"
+	wantStored := func(want string) {
+		t.Helper()
+		if got := e.parameter(t, "Blindpost", "WasPrivate"); got != want {
+			t.Errorf("the stack has stored WasPrivate=%q, want %q", got, want)
+		}
 	}
 
-	u.pasteKeys(first.Prints(`(?s)For a private relay.*?:\n(.*?)\nFor a public relay`))
-	withOnlyProfile(deploy + " " + flag).Ends(0)
+	u.runs(e, owner, deploy).Ends(0)
+	advice := section{t, e.outputs(t, "Blindpost")["UsageStep2"]}
+	unchanged := withOnlyProfile(deployUnread).Ends(0)
+	if n := strings.Count(unchanged.Output.String(), "blindpost: warning:"); n != 1 {
+		t.Errorf("the deployment has printed %d warnings, want one: %v", n, unchanged)
+	}
+	wantStored("")
+	withOnlyProfile(deployUnread + " -c blindpost:mailbox-cap=150").Ends(0)
+	wantStored("no")
+
+	u.pasteKeys(advice.find(`add ("blindpost:admission": \S+)`))
+	withOnlyProfile(deployUnread + " " + advice.find(`(--parameters \S+)`)).Ends(0)
 
 	u.pasteKeys("")
-	withOnlyProfile(deploy).Ends(1, "Parameter 'WasPrivate'")
+	withOnlyProfile(deployUnread).Ends(1, "Parameter 'WasPrivate'")
 	u.aws("Blindpost")(0, "status").Shows("access private")
+}
+
+// parameter returns the value that a stack has stored, or "".
+func (e *emulator) parameter(t *testing.T, stack, name string) string {
+	t.Helper()
+	out, err := cloudformation.NewFromConfig(e.config).DescribeStacks(t.Context(), &cloudformation.DescribeStacksInput{StackName: &stack})
+	must(t, err)
+	for _, p := range out.Stacks[0].Parameters {
+		if *p.ParameterKey == name {
+			return *p.ParameterValue
+		}
+	}
+	return ""
 }
 
 // withOnlyProfile returns a function that runs a line whose only credentials are those of the profile "work".
