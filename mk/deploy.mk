@@ -54,6 +54,8 @@ test-deploy: aws-cli host-release deploy-tools ## deploy into the AWS emulator m
 	rm -rf $(UNPACKED)
 	mkdir -p $(UNPACKED)
 	tar -C $(UNPACKED) --strip-components 1 -xzf dist/*.tar.gz
+	@# A scenario deploys the binary front, and must not wait for its first compilation.
+	CGO_ENABLED=0 GOARCH=arm64 $(GO) build -trimpath -o /dev/null ./cmd/blindpost
 	$(GO) test -tags others -count=1 -timeout 25m -parallel 5 -v ./infra/internal/deploytest -args \
 	  $(DEPLOY_TOOLS) -aws $(CURDIR)/.tools/awscli/bin/aws -blindpost $(UNPACKED)/blindpost
 

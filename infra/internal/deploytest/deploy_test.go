@@ -29,10 +29,7 @@ var (
 // burst fills a mailbox of the default size.
 const burst = 200
 
-const (
-	root      = "../../.."
-	allIsWell = "Everything works"
-)
+const allIsWell = "Everything works"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(isolatedVariable) == "" {
@@ -52,6 +49,9 @@ func TestDeployment(t *testing.T) {
 	}{
 		{"CDK", "us-east-1", withCDK},
 		{"README", "eu-south-1", byReadme},
+		{"clients", clientsRegion, withOtherClients},
+		{"domain", domainRegion, withDomain},
+		{"large", "ap-southeast-3", grown},
 		{"public", "ap-southeast-2", public},
 		{"private", "ap-northeast-1", staysPrivate},
 		{"setup", "eu-north-1", withSetup},
@@ -83,13 +83,6 @@ func encode(t *testing.T, v any) string {
 	b, err := json.Marshal(v)
 	must(t, err)
 	return string(b)
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // storedMessages pairs a client, fills its mailbox while it is offline, reads it, and revokes the client.

@@ -24,10 +24,7 @@ import (
 	"blindpost/internal/harness"
 )
 
-const (
-	account = "000000000000"
-	port    = "4566" // free, because the test has a network of its own
-)
+const port = "4566" // free, because the test has a network of its own
 
 // owner is ministack's root user.
 var owner = aws.Credentials{AccessKeyID: "test", SecretAccessKey: "test"}
@@ -35,7 +32,9 @@ var owner = aws.Credentials{AccessKeyID: "test", SecretAccessKey: "test"}
 // emulator is a region of a running ministack that enforces IAM, and answers under AWS's host names.
 type emulator struct {
 	authority
+	dns    *zone
 	faults string // directory
+	pushes string // directory
 	http   *http.Client
 	config aws.Config
 	// edge is the WebSocket API to which ownDomain leads.
@@ -44,8 +43,7 @@ type emulator struct {
 
 func startEmulator(t *testing.T) *emulator {
 	t.Helper()
-	startNetwork(t)
-	e := &emulator{authority: newAuthority(t), faults: t.TempDir(), edge: new(atomic.Pointer[url.URL])}
+	e := &emulator{dns: startNetwork(t), authority: newAuthority(t), faults: t.TempDir(), pushes: t.TempDir(), edge: new(atomic.Pointer[url.URL])}
 	e.http = &http.Client{Transport: &http.Transport{TLSClientConfig: e.client}}
 	e.config = aws.Config{Credentials: credentials.StaticCredentialsProvider{Value: owner}, HTTPClient: e.http}
 
@@ -62,12 +60,15 @@ func startEmulator(t *testing.T) *emulator {
 		Transport: &http.Transport{MaxIdleConnsPerHost: 32},
 		ErrorLog:  log.New(io.Discard, "", 0),
 	})
+	cloudFront := e.newCloudFront()
 	e.serve(t, "127.0.0.1:443", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.Host {
-		case "cloudformation." + deniedRegion + ".amazonaws.com":
+		switch {
+		case r.Host == "cloudformation."+deniedRegion+".amazonaws.com":
 			denyByServiceControlPolicy(w)
-		case ownDomain:
+		case r.Host == ownDomain:
 			proxy.ServeHTTP(w, throughEdge(r, e.edge.Load()))
+		case r.Host == edgeDomain || strings.HasSuffix(r.Host, ".cloudfront.net"):
+			cloudFront.ServeHTTP(w, r)
 		default:
 			proxy.ServeHTTP(w, r)
 		}
@@ -79,7 +80,7 @@ func startEmulator(t *testing.T) *emulator {
 		"PATH=" + os.Getenv("PATH"), "HOME=" + dir, "TMPDIR=" + dir, "SSL_CERT_FILE=" + e.file, "AWS_EC2_METADATA_DISABLED=true",
 		"BIND_HOST=127.0.0.1", "GATEWAY_PORT=" + port, "AUTH=true", "SFTP_ENABLED=0", "IOT_MTLS_ENABLED=0", "FAULTS=" + e.faults,
 		"DOCKER_HOST=unix://" + filepath.Join(dir, "no-docker.sock"), "S3_DATA_DIR=" + filepath.Join(dir, "s3"),
-		"NODE_PATH=" + *nodePath, "NODE_EXTRA_CA_CERTS=" + e.file,
+		"NODE_PATH=" + *nodePath, "NODE_EXTRA_CA_CERTS=" + e.file, "PUSHES=" + e.pushes,
 	}, *python, "testdata/emulator.py")
 	p.Line("Running on")
 	return e
@@ -115,6 +116,7 @@ func (e *emulator) clientEnvironment(as aws.Credentials) []string {
 //
 //	new-account  Lambda refuses more than 512 MB and reserved concurrency, and API Gateway the first access log with a new role
 //	no-http-apis API Gateway refuses to create an HTTP API
+//	concurrency  Lambda reports the argument as the account's quota of concurrent executions
 func (e *emulator) inject(t *testing.T, stack, fault, argument string) (repair func()) {
 	t.Helper()
 	file := filepath.Join(e.faults, stack+"."+fault)

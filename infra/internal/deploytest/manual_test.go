@@ -14,12 +14,13 @@ import (
 	"blindpost/internal/harness"
 )
 
-// The pages of the manual that have commands of the AWS CLI.
+// The pages of the manual whose commands the scenarios run.
 const (
 	awsPage             = "docs/relay/aws.md"
 	changesPage         = "docs/relay/aws-changes.md"
 	troubleshootingPage = "docs/relay/aws-troubleshooting.md"
 	clientsPage         = "docs/relay/clients.md"
+	otherClientsPage    = "docs/relay/aws-clients.md"
 )
 
 var (

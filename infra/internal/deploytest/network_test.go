@@ -16,10 +16,12 @@ import (
 	"log"
 	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -59,8 +61,8 @@ func runIsolated() int {
 	return 0
 }
 
-// startNetwork brings loopback up, and has every host name resolve to it.
-func startNetwork(t *testing.T) {
+// startNetwork brings loopback up, and serves DNS.
+func startNetwork(t *testing.T) *zone {
 	t.Helper()
 	interfaces, err := net.Interfaces()
 	must(t, err)
@@ -85,10 +87,28 @@ func startNetwork(t *testing.T) {
 	dns, err := net.ListenPacket("udp", "127.0.0.1:53")
 	must(t, err)
 	t.Cleanup(func() { dns.Close() })
-	go answerWithLoopback(dns)
+	z := &zone{}
+	go z.serve(dns)
+	return z
 }
 
-func answerWithLoopback(dns net.PacketConn) {
+// zone resolves every host name to 127.0.0.1, unless a test has changed that name's record.
+type zone struct {
+	records sync.Map // of names with their final dot, to a netip.Addr that is zero if there is no record
+}
+
+func (z *zone) point(name, address string) { z.records.Store(name+".", netip.MustParseAddr(address)) }
+
+func (z *zone) remove(name string) { z.records.Store(name+".", netip.Addr{}) }
+
+func (z *zone) lookUp(name string) netip.Addr {
+	if address, ok := z.records.Load(name); ok {
+		return address.(netip.Addr)
+	}
+	return netip.MustParseAddr("127.0.0.1")
+}
+
+func (z *zone) serve(dns net.PacketConn) {
 	buffer := make([]byte, 1500)
 	for {
 		n, from, err := dns.ReadFrom(buffer)
@@ -100,10 +120,14 @@ func answerWithLoopback(dns net.PacketConn) {
 			continue
 		}
 		answer := dnsmessage.Message{Header: dnsmessage.Header{ID: query.ID, Response: true, RecursionAvailable: true}, Questions: query.Questions}
-		if q := query.Questions[0]; q.Type == dnsmessage.TypeA {
+		q := query.Questions[0]
+		address := z.lookUp(q.Name.String())
+		if !address.IsValid() {
+			answer.RCode = dnsmessage.RCodeNameError
+		} else if q.Type == dnsmessage.TypeA {
 			answer.Answers = []dnsmessage.Resource{{
 				Header: dnsmessage.ResourceHeader{Name: q.Name, Class: q.Class},
-				Body:   &dnsmessage.AResource{A: [4]byte{127, 0, 0, 1}},
+				Body:   &dnsmessage.AResource{A: address.As4()},
 			}}
 		}
 		if packed, err := answer.Pack(); err == nil {
@@ -147,6 +171,21 @@ func newAuthority(t *testing.T) authority {
 		return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: leafKey}, err
 	}}
 	return a
+}
+
+// issue writes a certificate for a name and its key to files.
+func (a authority) issue(t *testing.T, name string) (certFile, keyFile string) {
+	t.Helper()
+	cert, err := a.server.GetCertificate(&tls.ClientHelloInfo{ServerName: name})
+	must(t, err)
+	key, err := x509.MarshalPKCS8PrivateKey(cert.PrivateKey)
+	must(t, err)
+	write := func(kind string, der []byte) string {
+		file := filepath.Join(t.TempDir(), "file.pem")
+		must(t, os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600))
+		return file
+	}
+	return write("CERTIFICATE", cert.Certificate[0]), write("PRIVATE KEY", key)
 }
 
 // serve answers HTTPS at an address until the test ends, and returns the address with its port.

@@ -225,9 +225,7 @@ type section struct {
 }
 
 func readSection(t *testing.T, file, heading string) section {
-	page, err := os.ReadFile(filepath.Join(root, file))
-	must(t, err)
-	return section{t, section{t, string(page)}.find(`(?s)\n## ` + heading + `\n(.*?)(?:\n## |$)`)}
+	return section{t, section{t, readFile(t, file)}.find(`(?s)\n## ` + heading + `\n(.*?)(?:\n## |$)`)}
 }
 
 // find returns the group of the first match.

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// ownDomain stands for the setting domain with edge. ministack carries no traffic through CloudFront, so the test's proxy does.
+// ownDomain stands for the setting domain with edge, before a stack of `aws deploy`, which has no CloudFront.
 const ownDomain = "relay.example.org"
 
 // pointDomainAt has ownDomain lead to a stack.

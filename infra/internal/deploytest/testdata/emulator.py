@@ -1,15 +1,18 @@
 """Starts ministack, adapted so that it takes our template unchanged, and with faults that a test can turn on.
 
 The directory in FAULTS holds one file for each fault, named STACK.FAULT or REGION.FAULT. emulator_test.go describes them.
+The directory in PUSHES gets each push that SNS has accepted, in a file that is named after the phone's token.
 """
 
 import asyncio
 import base64
+import contextvars
 import json
 import os
 import re
 import secrets
 import ssl
+import string
 import time
 import urllib.error
 import urllib.parse
@@ -24,10 +27,21 @@ from botocore.credentials import Credentials
 from ministack import app
 from ministack.core import iam_actions, lambda_runtime
 from ministack.core.responses import get_region
-from ministack.services import apigateway, cloudwatch_logs, dynamodb, lambda_svc, sqs
-from ministack.services.cloudformation import provisioners
+from ministack.services import (
+    apigateway,
+    cloudformation,
+    cloudfront,
+    cloudwatch_logs,
+    dynamodb,
+    lambda_svc,
+    secretsmanager,
+    sns,
+    sqs,
+)
+from ministack.services.cloudformation import handlers, provisioners
 
 FAULTS = Path(os.environ["FAULTS"])
+PUSHES = Path(os.environ["PUSHES"])
 HANDLERS = provisioners._RESOURCE_HANDLERS
 
 
@@ -78,6 +92,20 @@ def name_actions_as_aws_does(original, *args):
     return "sqs:ChangeMessageVisibility" if action == "sqs:ChangeMessageVisibilityBatch" else action
 
 
+@wraps(iam_actions, "extract_iam_action")
+def name_actions_of_cloudwatch(original, service, method, path, *args) -> str | None:
+    """The SDK for Go names the operation in the path, and ministack allows whatever it cannot name."""
+    if service == "monitoring" and "/operation/" in path:
+        return "cloudwatch:" + path.split("/")[-1]
+    return original(service, method, path, *args)
+
+
+@wraps(iam_actions, "extract_resource_arn")
+def name_no_alarm(original, service, *args, **named) -> str:
+    """ministack would read that SDK's CBOR as JSON. So only a statement for all resources allows these calls."""
+    return "*" if service == "monitoring" else original(service, *args, **named)
+
+
 @wraps(iam_actions, "extract_resource_arn")
 def name_the_budget(original, service, *args, **named):
     return "arn:aws:budgets::000000000000:budget/any" if service == "budgets" else original(service, *args, **named)
@@ -108,7 +136,158 @@ async def describe_connections_as_aws_does(original, method, *args):
     return status, headers, json.dumps(connection).encode()
 
 
+connect_response: contextvars.ContextVar[dict | None] = contextvars.ContextVar("connect_response", default=None)
+
+
+@wraps(apigateway, "_invoke_ws_lambda")
+async def remember_the_response(original, api_id, account, region, route, *args, **named) -> dict | None:
+    response = await original(api_id, account, region, route, *args, **named)
+    connect_response.set(response if route["routeKey"] == "$connect" else None)
+    return response
+
+
+@wraps(apigateway, "handle_websocket")
+async def refuse_as_the_function_does(original, scope, receive, send, *args, **named) -> None:
+    """AWS answers a refused upgrade with the status and the body from $connect. ministack always answers 403."""
+
+    async def send_or_refuse(message: dict) -> None:
+        refusal = connect_response.get()
+        if message["type"] != "websocket.close" or not refusal or refusal.get("statusCode", 200) < 300:
+            return await send(message)
+        headers = [(name.lower().encode(), value.encode()) for name, value in (refusal.get("headers") or {}).items()]
+        await send({"type": "websocket.http.response.start", "status": refusal["statusCode"], "headers": headers})
+        return await send({"type": "websocket.http.response.body", "body": (refusal.get("body") or "").encode()})
+
+    await original(scope, receive, send_or_refuse, *args, **named)
+
+
+# CloudFront. ministack applies a distribution's patterns, methods, functions and policies, but carries no WebSocket. So it
+# only describes the request to the origin, and cloudfront_test.go sends that.
+
+
+@wraps(app, "_parse_cloudfront_dataplane_host")
+def find_aliases(original, host: str) -> str | None:
+    for distribution in cloudfront._distributions.values():
+        if f"CNAME>{host}<" in distribution["config_xml"]:
+            return original(distribution["DomainName"])
+    return original(host)
+
+
+@wraps(cloudfront, "handle_viewer_request")
+async def leave_the_query_encoded(original, distribution, method, path, raw_path, raw_query, headers, body, _, *args) -> tuple:
+    """CloudFront neither decodes the query for a function, nor encodes what that returns."""
+    query: dict[str, list[str]] = {}
+    for pair in filter(None, raw_query.split("&")):
+        name, _, value = pair.partition("=")
+        query.setdefault(name, []).append(value)
+    return await original(distribution, method, path, raw_path, raw_query, headers, body, query, *args)
+
+
+cloudfront.urlencode = lambda pairs, **_: "&".join(f"{name}={value}" for name, value in pairs)
+
+
+@wraps(cloudfront, "_forward_to_origin")
+def describe_the_request(_, origin, method, path, query, headers, body, is_https, *viewer) -> tuple:
+    request = {
+        "url": f"https://{origin['domain_name']}{path}?{query}".removesuffix("?"),
+        "headers": cloudfront._origin_request_headers(origin, headers, *viewer),
+    }
+    return 200, "OK", [("Content-Type", "application/x-origin-request")], json.dumps(request).encode()
+
+
+# Pushes through SNS.
+
+
+@wraps(iam_actions, "extract_resource_arn")
+def name_applications_and_endpoints(original, service, method, path, headers, body, query, *args, **named) -> str:
+    arn = sns._p(query, "PlatformApplicationArn") or sns._p(query, "EndpointArn")
+    return arn if service == "sns" and arn else original(service, method, path, headers, body, query, *args, **named)
+
+
+@wraps(sns, "_create_platform_endpoint")
+def name_endpoints_as_aws_does(original, params) -> tuple[int, dict, bytes]:
+    status, headers, body = original(params)
+    for arn in [arn for arn in sns._platform_endpoints if ":app/" in arn]:
+        endpoint = sns._platform_endpoints.pop(arn)
+        endpoint["arn"] = arn.replace(":app/", ":endpoint/")
+        sns._platform_endpoints[endpoint["arn"]] = endpoint
+        body = body.replace(arn.encode(), endpoint["arn"].encode())
+    return status, headers, body
+
+
+@wraps(sns, "_publish")
+def record_pushes(original, params) -> tuple[int, dict, bytes]:
+    status, headers, body = original(params)
+    endpoint = sns._platform_endpoints.get(sns._p(params, "TargetArn"))
+    if status == 200 and endpoint:
+        draft = PUSHES / "draft"
+        draft.write_text(sns._p(params, "Message"))
+        draft.replace(PUSHES / endpoint["attributes"]["Token"])
+    return status, headers, body
+
+
 # What its CloudFormation lacks.
+
+
+@wraps(handlers._ACTION_HANDLERS, "CreateChangeSet")
+def count_outputs_as_changes(original, params) -> tuple[int, dict, bytes]:
+    """AWS calls a change set empty if only parameters differ, but executes one in which an output does."""
+    status, headers, body = original(params)
+    if status != 200:
+        return status, headers, body
+    change_set = cloudformation._change_sets[re.search(r"<Id>(.+)</Id>", body.decode())[1]]
+    deployed = cloudformation._stacks[change_set["StackName"]]["_template"]
+    if "didn't contain changes" in change_set["StatusReason"] and change_set["_template"].get("Outputs") != deployed.get("Outputs"):
+        change_set.update(Status="CREATE_COMPLETE", ExecutionStatus="AVAILABLE", StatusReason="")
+    return status, headers, body
+
+
+@wraps(provisioners, "_cw_metric_alarm_record")
+def accept_metric_math(original, name, properties) -> dict:
+    """Such an alarm watches the first metric of its expression."""
+    metrics = [entry["MetricStat"]["Metric"] for entry in properties.get("Metrics", []) if "MetricStat" in entry]
+    return original(name, {**properties, **metrics[0], "Metrics": None} if metrics else properties)
+
+
+@wraps(HANDLERS["AWS::SNS::Subscription"], "create")
+def leave_mail_unconfirmed(original, logical_id, properties, stack) -> tuple[str, dict]:
+    created = original(logical_id, properties, stack)
+    if properties["Protocol"] == "email":
+        sns._topics[properties["TopicArn"]]["subscriptions"][-1]["confirmed"] = False
+    return created
+
+
+@wraps(sns, "_refresh_subscription_counts")
+def count_nothing_as_pending(original, topic) -> None:
+    """Just after a deployment, AWS does not count an unconfirmed subscription at all."""
+    original(topic)
+    topic["attributes"]["SubscriptionsPending"] = "0"
+
+
+@wraps(provisioners, "_sm_secret_string")
+def exclude_punctuation(original, properties) -> str:
+    generator = properties.get("GenerateSecretString", {})
+    if generator.get("ExcludePunctuation"):
+        return original({"GenerateSecretString": {**generator, "ExcludeCharacters": string.punctuation}})
+    return original(properties)
+
+
+@wraps(HANDLERS["AWS::SecretsManager::Secret"], "create")
+def refer_to_secrets_by_arn(original, *args) -> tuple[str, dict]:
+    _, attributes = original(*args)
+    return attributes["Arn"], attributes
+
+
+@wraps(HANDLERS["AWS::SecretsManager::Secret"], "update")
+def update_secrets_by_arn(original, arn, *args, **named) -> tuple[str, dict]:
+    _, attributes = original(secretsmanager._resolve(arn)[0], *args, **named)
+    return attributes["Arn"], attributes
+
+
+HANDLERS["AWS::SecretsManager::Secret"]["delete"] = lambda arn, *_: secretsmanager.delete_secret_in_process(arn)
+
+# No instance boots here. The test runs the binary front at this address, with the settings of the instance's user data.
+HANDLERS["AWS::EC2::EIP"] = {"create": lambda *_: ("127.0.0.2", {"AllocationId": "eipalloc-1"}), "delete": lambda *_: None}
 
 
 def create_budget(logical_id, properties, stack):
@@ -307,6 +486,17 @@ def refuse_over_the_quotas(function: dict) -> None:
         raise ValueError(f"'MemorySize' value failed to satisfy constraint: Member must have value less than or equal to {NEW_ACCOUNT_MEMORY}")
     if "ReservedConcurrentExecutions" in function:
         raise ValueError("Specified ReservedConcurrentExecutions for function decreases account's UnreservedConcurrentExecution below its minimum")
+
+
+@wraps(lambda_svc, "_get_account_settings")
+def raise_the_concurrency(original) -> tuple[int, dict, bytes]:
+    status, headers, body = original()
+    raised = FAULTS / f"{get_region()}.concurrency"
+    if not raised.exists():
+        return status, headers, body
+    settings = json.loads(body)
+    settings["AccountLimit"]["ConcurrentExecutions"] = int(raised.read_text())
+    return status, headers, json.dumps(settings).encode()
 
 
 @wraps(HANDLERS["AWS::Lambda::Function"], "create")
