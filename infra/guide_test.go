@@ -50,7 +50,6 @@ func TestGuidesUpgradeKeepsTheKeys(t *testing.T) {
 	}
 }
 
-// The emulator of `make test-deploy` cannot create our alarms.
 func TestGuidesTopicSurvivesAPlainDeployment(t *testing.T) {
 	key := inGuide(t, "aws-changes.md", "```json\n(\"blindpost:alarm-topic-arn\".*)\n```")
 	cdkContext := contextIn(t, writeTemp(t, `{"context": {`+key+`"@aws-cdk/some:flag": true}}`, 0o600))

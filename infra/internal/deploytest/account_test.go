@@ -213,7 +213,7 @@ func (e *emulator) deny(t *testing.T, stackName, role, action, resource string) 
 	}
 }
 
-// wantOnlyKnown checks that the relay knows no agent and no admission but these.
+// wantOnlyKnown checks that the relay knows no agent, device or admission but these.
 func (e *emulator) wantOnlyKnown(t *testing.T, table string, ids ...string) {
 	t.Helper()
 	out, err := dynamodb.NewFromConfig(e.config).Scan(t.Context(), &dynamodb.ScanInput{TableName: &table})
@@ -221,13 +221,14 @@ func (e *emulator) wantOnlyKnown(t *testing.T, table string, ids ...string) {
 	for _, item := range out.Items {
 		key := item["pk"].(*tabletypes.AttributeValueMemberS).Value + " " + item["sk"].(*tabletypes.AttributeValueMemberS).Value
 		isTimer := strings.HasPrefix(key, "due ") // the sweeper deletes it when it is due
-		if id := agentID.FindString(key); id != "" && !slices.Contains(ids, id) && !isTimer {
+		isExpiringCounter := strings.HasPrefix(key, "ip/agentknock/") && item["ttl"] != nil
+		if id := agentID.FindString(key); id != "" && !slices.Contains(ids, id) && !isTimer && !isExpiringCounter {
 			t.Errorf("the table still has the item %s", key)
 		}
 	}
 }
 
-var agentID = regexp.MustCompile(`skald/[0-9a-f]{64}`)
+var agentID = regexp.MustCompile(`skald/[0-9a-f]{64}|agentknock/[0-9A-Z]{26}`)
 
 func (e *emulator) hasTable(t *testing.T, name string) bool {
 	t.Helper()

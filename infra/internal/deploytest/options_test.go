@@ -36,11 +36,13 @@ func withOtherClients(t *testing.T, e *emulator) {
 
 	deployment := o.deploy(clientsOptions, object{"blindpost:aelos-secret-arn": e.createSecret(t, goodAelosSecret)}, waitTimeout.String())
 	deployment.Line("Blindpost.UsageStep2 =")
-	target := e.outputs(t, "Blindpost")["BinaryTarget"]
+	outputs := e.outputs(t, "Blindpost")
+	target := outputs["BinaryTarget"]
 	e.bootBinaryFront(t, "Blindpost", target)
 	deployment.Says("A record for " + binaryDomain + " at " + target)
 	e.dns.point(binaryDomain, target)
-	wantVerified(deployment, "alarms", "Agentknock", "Aelos").Shows("warning alarm topic")
+	wantVerified(deployment, "alarms", "Agentknock", "Aelos").Shows("warning alarm topic").Lacks("warning cleanup")
+	e.wantOnlyKnown(t, outputs["TableName"])
 
 	setup := o.runs(e, o.credentials, deployment.Prints(nextStep)+" --yes")
 	p.Scan(setup)
@@ -81,7 +83,7 @@ func pushThroughSNS(t *testing.T, e *emulator, c *computer) {
 			t.Errorf("SNS got %v, want a body for %s that begins with %s", message, app.service, app.payload)
 		}
 	}
-	c.run(0, "admin", "--aws", "Blindpost", "trail", c.id()).Shows("pushed").Lacks("pushed: failed")
+	c.run(0, "admin", "--aws", "Blindpost", "trail", c.id()).Shows("pushed: ok").Lacks("pushed: failed")
 }
 
 // withDomain deploys a relay for 1,000 households under its own name. The verification first misses the name's record,
