@@ -55,7 +55,8 @@ func (e *emulator) newUser(t *testing.T, name, policy string) aws.Credentials {
 func (e *emulator) setLoggingRole(t *testing.T) string {
 	t.Helper()
 	const trust = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"Service":"apigateway.amazonaws.com"},"Action":"sts:AssumeRole"}]}`
-	role, err := iam.NewFromConfig(e.config).CreateRole(t.Context(), &iam.CreateRoleInput{RoleName: aws.String("Logging"), AssumeRolePolicyDocument: aws.String(trust)})
+	name := "Logging-" + e.config.Region // roles belong to the whole account
+	role, err := iam.NewFromConfig(e.config).CreateRole(t.Context(), &iam.CreateRoleInput{RoleName: &name, AssumeRolePolicyDocument: aws.String(trust)})
 	must(t, err)
 	_, err = apigateway.NewFromConfig(e.config).UpdateAccount(t.Context(), &apigateway.UpdateAccountInput{
 		PatchOperations: []gatewaytypes.PatchOperation{{Op: gatewaytypes.OpReplace, Path: aws.String("/cloudwatchRoleArn"), Value: role.Role.Arn}},
