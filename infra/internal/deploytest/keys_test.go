@@ -24,8 +24,8 @@ const (
 	binaryDomain  = "binary.example.org"
 )
 
-// options are the keys of one stack in options_test.go.
-type options struct {
+// keySet holds the keys of one stack in options_test.go.
+type keySet struct {
 	household string // a file in infra/households, whose keys it has too
 	keys      map[string]any
 }
@@ -33,7 +33,7 @@ type options struct {
 // fromScenario stands for a value that only the running scenario knows.
 const fromScenario = "FROM_SCENARIO"
 
-var clientsOptions = options{keys: map[string]any{
+var clientsOptions = keySet{keys: map[string]any{
 	"personal":         true,
 	"brake":            true,
 	"brake-allowance":  200,
@@ -49,7 +49,7 @@ var clientsOptions = options{keys: map[string]any{
 	"sns-android-arn":  "arn:aws:sns:" + clientsRegion + ":" + account + ":app/GCM/my-app",
 }}
 
-var domainOptions = options{household: "1000.json", keys: map[string]any{
+var domainOptions = keySet{household: "1000.json", keys: map[string]any{
 	"stack-name":       "Second",
 	"admission":        "ask",
 	"alarms":           "all",
@@ -63,7 +63,7 @@ var domainOptions = options{household: "1000.json", keys: map[string]any{
 	"connections-per-ip": 200,
 }}
 
-var largeOptions = options{household: "200000.json", keys: map[string]any{
+var largeOptions = keySet{household: "200000.json", keys: map[string]any{
 	"message-ttl": "14d",
 	"mailbox-cap": 150,
 	"table-name":  "Blindpost-Restored",
@@ -73,8 +73,8 @@ var largeOptions = options{household: "200000.json", keys: map[string]any{
 	"connections-per-ip": 200,
 }}
 
-// context returns the options as they stand in cdk.json.
-func (o options) context(t *testing.T) map[string]any {
+// context returns the keys as they stand in cdk.json.
+func (o keySet) context(t *testing.T) map[string]any {
 	t.Helper()
 	file := struct{ Context map[string]any }{map[string]any{}}
 	if o.household != "" {
@@ -96,7 +96,7 @@ var (
 func TestEveryPrintedKeyIsDeployed(t *testing.T) {
 	known := keysIn(readFile(t, testingPage), excusedKey)
 	var households []string
-	for _, o := range []options{clientsOptions, domainOptions, largeOptions} {
+	for _, o := range []keySet{clientsOptions, domainOptions, largeOptions} {
 		known = slices.AppendSeq(known, maps.Keys(o.context(t)))
 		households = append(households, o.household)
 	}

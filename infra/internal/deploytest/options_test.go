@@ -160,7 +160,7 @@ func newOperator(t *testing.T, e *emulator, p *phone, stack string) *operator {
 }
 
 // deploy puts the options and further keys into cdk.json, and starts `make deploy`.
-func (o *operator) deploy(chosen options, further object, verifyTimeout string) *harness.Process {
+func (o *operator) deploy(chosen keySet, further object, verifyTimeout string) *harness.Process {
 	o.t.Helper()
 	keys := chosen.context(o.t)
 	maps.Copy(keys, further)
