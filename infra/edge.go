@@ -14,6 +14,7 @@ import (
 	"github.com/aws/aws-cdk-go/awscdk/v2/awssecretsmanager"
 	"github.com/aws/jsii-runtime-go"
 
+	"blindpost/internal/stackspec"
 	declared "blindpost/shared/settings"
 )
 
@@ -65,8 +66,8 @@ func (r *relayStack) newEdge() string {
 	endpoints := r.edgeBehavior(r.edgeOrigin(r.httpHost()), r.edgeFunction("EdgePost", "the bounds of a request", edgePostCode()))
 	endpoints.AllowedMethods = awscloudfront.AllowedMethods_ALLOW_ALL() // there is no smaller set with POST
 	paths := map[string]*awscloudfront.BehaviorOptions{}
-	for _, p := range postEndpoints() {
-		paths[p.pattern] = endpoints
+	for _, p := range stackspec.PostEndpoints() {
+		paths[p.Pattern] = endpoints
 	}
 	if r.binary != nil {
 		frames := r.edgeBehavior(r.edgeOrigin(declared.BinaryDomain.Of(r.Values)), nil)

@@ -10,19 +10,9 @@ import (
 	"github.com/aws/aws-cdk-go/awscdk/v2/awsapigatewayv2integrations"
 	"github.com/aws/jsii-runtime-go"
 
+	"blindpost/internal/stackspec"
 	declared "blindpost/shared/settings"
 )
-
-// postEndpoint is one HTTP endpoint of Agentknock: its route in the HTTP API, and its path pattern in CloudFront.
-type postEndpoint struct{ route, pattern string }
-
-func postEndpoints() []postEndpoint {
-	var all []postEndpoint
-	for _, verb := range []string{"claim", "address", "pairing", "push", "delete", "review"} {
-		all = append(all, postEndpoint{"/v1/device/{device_id}/" + verb, "/v1/device/*/" + verb})
-	}
-	return append(all, postEndpoint{"/v1/device/{device_id}/subscription/{action}", "/v1/device/*/subscription/*"})
-}
 
 // newHTTPAPI creates the API for Agentknock's plain HTTP requests, such as claiming a device id and
 // registering for pushes. Clients reach it through CloudFront, and functions/connect handles it.
@@ -36,9 +26,9 @@ func newHTTPAPI(stack awscdk.Stack) awsapigatewayv2.HttpApi {
 // newHTTP adds the routes and the stage of that API.
 func (r *relayStack) newHTTP() {
 	integration := r.httpIntegration("PostIntegration")
-	for _, p := range postEndpoints() {
+	for _, p := range stackspec.PostEndpoints() {
 		r.http.AddRoutes(&awsapigatewayv2.AddRoutesOptions{
-			Path: str(p.route), Methods: &[]awsapigatewayv2.HttpMethod{awsapigatewayv2.HttpMethod_POST}, Integration: integration,
+			Path: str(p.Route), Methods: &[]awsapigatewayv2.HttpMethod{awsapigatewayv2.HttpMethod_POST}, Integration: integration,
 		})
 	}
 	props := &awsapigatewayv2.HttpStageProps{
