@@ -56,9 +56,8 @@ func withAWSCLI(t *testing.T, e *emulator) {
 	run(0, "verify").Shows("dead letters, quota", allIsWell).Lacks("warning")
 
 	restoreTable(t, e, operator, administrator, outputs["TableName"])
-	c.signIn(e, owner)
 	useRestored := readSection(t, changesPage, "Restore the table").find("`blindpost aws (deploy .+?)`")
-	run(0, strings.Fields(useRestored)...).Shows("table-name: Restored", allIsWell)
+	run(0, strings.Fields(useRestored)...).Shows("table-name: Blindpost-Restored", allIsWell)
 	c.ask(p, "After the restore?")
 	c.run(0, "daemon", "stop")
 
@@ -105,16 +104,16 @@ func clearDeadLetter(t *testing.T, e *emulator, c *computer, operator *shell) {
 	wantSilent(t, operator.paste(definition+steps.find("where `(output .+?)` prints nothing")))
 }
 
-// restoreTable copies a table to the table Restored. ministack ignores the time, and copies the current items.
+// restoreTable copies a table to the table Blindpost-Restored. ministack ignores the time, and copies the current items.
 func restoreTable(t *testing.T, e *emulator, operator, administrator *shell, table string) {
 	steps := readSection(t, changesPage, "Restore the table")
 	restore := steps.block("restore-table-to-point-in-time")
 	values := []string{"TABLE", table, steps.find(`--restore-date-time (\S+)`), time.Now().UTC().Format(time.RFC3339)}
 	operator.paste(restore, values...).Ends(254, "AccessDenied")
 	administrator.paste(restore, values...).Ends(0)
-	administrator.paste(steps.block("update-time-to-live")).Ends(0)
+	operator.paste(steps.block("update-time-to-live")).Ends(0)
 
-	restored := aws.String("Restored")
+	restored := aws.String("Blindpost-Restored")
 	e.wantProtected(t, *restored)
 	client := dynamodb.NewFromConfig(e.config)
 	original, err := client.DescribeTimeToLive(t.Context(), &dynamodb.DescribeTimeToLiveInput{TableName: &table})

@@ -56,7 +56,7 @@ func manage(t *testing.T, e *emulator, c *computer, stack, binary string) {
 	e.sweep(t, stack)
 	run("status").Shows("brake engaged until")
 	run("release").Shows("The brake is released")
-	run("verify").Shows("the relay has delivered messages")
+	run("verify").Shows(allIsWell)
 }
 
 // resetBrake makes the brake forget its release, so that the same flood engages it again.
