@@ -25,13 +25,16 @@ type health struct {
 	err error
 	// overcome is how many commits had failed before the last probe that succeeded.
 	overcome int64
+	// hasSucceeded says that a probe has succeeded since the start.
+	hasSucceeded bool
 }
 
 // check returns the result of the last probe, or of a new one if that is out of date. failures is how many commits have
 // failed so far. probe gets the number of bytes that it has to write.
 //
 // A full disk refuses messages, while a small write still fits into the pages that the write before it has freed. So
-// after a failed commit only a write of a message's size shows that the relay works again.
+// after a failed commit only a write of a message's size shows that the relay works again. The same holds after a start,
+// because the commits of the process before may have failed.
 func (h *health) check(ctx context.Context, now time.Time, failures int64, probe func(ctx context.Context, size int) error) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -43,13 +46,14 @@ func (h *health) check(ctx context.Context, now time.Time, failures int64, probe
 		return h.err
 	}
 	size := 0
-	if hasFailed {
+	if hasFailed || !h.hasSucceeded {
 		size = messageSize
 	}
 	h.err = probe(ctx, size)
 	h.at = now
 	if h.err == nil {
 		h.overcome = max(h.overcome, failures)
+		h.hasSucceeded = true
 	}
 	return h.err
 }

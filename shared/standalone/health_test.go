@@ -37,7 +37,7 @@ func TestHealthAsksTheDiskOnlyNowAndThen(t *testing.T) {
 	}
 }
 
-func TestHealthWritesAMessageOnlyAfterAFailedCommit(t *testing.T) {
+func TestHealthWritesAMessageOnlyAtFirstAndAfterAFailedCommit(t *testing.T) {
 	var h health
 	var sizes []int
 	full := errors.New("no space left")
@@ -48,7 +48,9 @@ func TestHealthWritesAMessageOnlyAfterAFailedCommit(t *testing.T) {
 		disk     error
 		want     []int
 	}{
-		{0, 0, nil, []int{0}},
+		{0, 0, full, []int{messageSize}}, // the disk may have been full before the start
+		{healthCacheTTL, 0, nil, []int{messageSize}},
+		{healthCacheTTL, 0, nil, []int{0}},
 		{0, 1, full, []int{messageSize}}, // the good answer is not reused
 		{0, 9, full, nil},                // the bad one is, however many commits fail
 		{healthCacheTTL, 9, nil, []int{messageSize}},
