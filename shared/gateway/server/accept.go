@@ -89,12 +89,29 @@ func (s *Server) serveHealth(w http.ResponseWriter, r *http.Request) {
 		writeText(w, http.StatusServiceUnavailable, "shutting down")
 		return
 	}
-	if err := s.o.Ready(r.Context()); err != nil {
-		s.o.Logger.Warn("not ready", "error", err)
-		writeText(w, http.StatusServiceUnavailable, "not ready")
+	err := s.o.Ready(r.Context())
+	s.logReadiness(err)
+	if err != nil {
+		writeText(w, http.StatusServiceUnavailable, "not ready") // the commands tell it from a proxy's 503 by this text
 		return
 	}
 	writeText(w, http.StatusOK, "ok")
+}
+
+// logReadiness logs only a change, because anybody may ask, and repeated warnings would displace the others in the overview.
+func (s *Server) logReadiness(err error) {
+	cause := ""
+	if err != nil {
+		cause = err.Error()
+	}
+	before, _ := s.notReadyCause.Swap(cause).(string)
+	switch {
+	case cause == before:
+	case err != nil:
+		s.o.Logger.Warn("not ready", "error", err)
+	default:
+		s.o.Logger.Info("ready again")
+	}
 }
 
 // serveHTTP calls the plain HTTP handler. It recovers panics because net/http would

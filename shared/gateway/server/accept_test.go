@@ -7,8 +7,10 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"strings"
 	"testing"
@@ -100,6 +102,34 @@ func TestHandshakeIsChecked(t *testing.T) {
 				t.Error("a refused upgrade reached the handler")
 			}
 		})
+	}
+}
+
+func TestReadinessIsLoggedOnlyWhenItChanges(t *testing.T) {
+	var log strings.Builder
+	var ready error
+	s := newServer(t, gatewaytest.NewRecorder(), func(o *Options) {
+		o.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		o.Ready = func(context.Context) error { return ready }
+	})
+	for i, step := range []struct{ cause, want string }{
+		{"", ""},
+		{"full", `WARN msg="not ready" error=full`},
+		{"full", ""},
+		{"broken", `WARN msg="not ready" error=broken`},
+		{"", `INFO msg="ready again"`},
+		{"", ""},
+		{"broken", `WARN msg="not ready" error=broken`},
+	} {
+		ready = nil
+		if step.cause != "" {
+			ready = errors.New(step.cause)
+		}
+		log.Reset()
+		s.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/readyz", nil))
+		if _, got, _ := strings.Cut(strings.TrimSpace(log.String()), "level="); got != step.want {
+			t.Errorf("request %d has logged %q, want %q", i, got, step.want)
+		}
 	}
 }
 

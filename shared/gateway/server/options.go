@@ -98,8 +98,8 @@ type Options struct {
 	// HTTP serves requests that are neither upgrades nor health checks; default
 	// 404. Its requests carry the client's address, see [RemoteIP].
 	HTTP http.Handler
-	// Ready makes /readyz fail by returning an error. The error is logged, not
-	// shown.
+	// Ready makes /readyz fail by returning an error. The error is not shown, and is
+	// logged when it changes.
 	Ready func(ctx context.Context) error
 
 	// ReadLimit is the read limit in bytes of a connection whose handler sets none. Its default is

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"blindpost/internal/trylisten"
@@ -42,6 +43,7 @@ type Server struct {
 	suspendDetector suspendDetector
 	keepAliveTimes  *keepAliveTimes
 	pipes           *pipes
+	notReadyCause   atomic.Value // the text of the last error of Options.Ready, or ""
 }
 
 var (
