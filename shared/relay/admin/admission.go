@@ -36,6 +36,15 @@ func (a *Admin) Asking(ctx context.Context) ([]Asking, error) {
 	return all, err
 }
 
+// AdmissionModes returns the setting admission of each protocol. Unlike Overview, it reads nothing from the table.
+func (a *Admin) AdmissionModes(context.Context) (map[string]string, error) {
+	modes := map[string]string{}
+	for _, d := range a.relay().Protocols.AllOperated() {
+		modes[d.Name()] = a.relay().Limits().Admission.ModeOf(d.Name())
+	}
+	return modes, nil
+}
+
 // ErrForm says that an id cannot be admitted.
 var ErrForm = errors.New("no pending request has that id; to admit an id in advance, give it in full: skald/ and 64 hexadecimal digits, agentknock/ and 26 letters and digits, or aelos/ and the name of the organisation")
 

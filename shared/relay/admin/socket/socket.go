@@ -48,6 +48,7 @@ var operations = map[string]operation{
 	"overview":   withoutRequest((*admin.Admin).Overview),
 	"list":       withoutRequest((*admin.Admin).List),
 	"asking":     withoutRequest((*admin.Admin).Asking),
+	"modes":      withoutRequest((*admin.Admin).AdmissionModes),
 	"admitted":   withoutRequest((*admin.Admin).Admitted),
 	"find":       withRequest((*admin.Admin).Find),
 	"reload":     withoutRequest((*admin.Admin).ReloadSettings),
@@ -119,6 +120,7 @@ func serve(w http.ResponseWriter, r *http.Request, a *admin.Admin, name string, 
 // unlogged are the operations that change nothing, or log their change themselves.
 var unlogged = map[string]bool{
 	"overview": true, "list": true, "show": true, "asking": true, "admitted": true, "find": true, "check": true, "trail": true, "quota": true,
+	"modes": true,
 }
 
 // logDone notes what the operator has done.

@@ -71,6 +71,15 @@ func TestAnEmptyListOfNewcomersDoesNotSayThatNobodyWaits(t *testing.T) {
 	r.want(0, "only if admission is ask", "list", "--asking")
 }
 
+func TestAnEmptyListOfNewcomersDoesNotAdviseWhatIsSet(t *testing.T) {
+	for admission, isAdvised := range map[string]bool{"ask": false, "skald=ask": false, "open": true, "skald=ask,agentknock=list": true} {
+		out := startRelay(t, nil, "admission="+admission).want(0, "No newcomer is listed.", "list", "--asking")
+		if strings.Contains(out, "only if admission is ask") != isAdvised {
+			t.Errorf("with admission %s it says %q, want the advice: %t", admission, out, isAdvised)
+		}
+	}
+}
+
 // "cafe" is both the label of an admitted id and the prefix of an id that waits for admission. admit must refuse the
 // ambiguous name, or a client could get in by choosing its id.
 func TestAnUnknownClientIsNotAdmittedInPlaceOfALabel(t *testing.T) {

@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"blindpost/shared/relay/admin"
 	"blindpost/shared/relay/admin/socket"
+	"blindpost/shared/settings"
 )
 
 // adminList is `blindpost admin list`. By default it prints the groups (Skald namespaces, Agentknock devices and Aelos
@@ -18,7 +20,12 @@ func adminList(ctx context.Context, call adminCall) error {
 	switch {
 	case call.asking:
 		call.name = "asking"
-		return simpleCommand(printAsking)(ctx, call)
+		return simpleCommand(func(call adminCall, asking []admin.Asking) error {
+			if len(asking) == 0 {
+				return explainNoNewcomer(ctx, call)
+			}
+			return printAsking(call, asking)
+		})(ctx, call)
 	case call.admitted:
 		call.name = "admitted"
 		return simpleCommand(printAdmitted)(ctx, call)
@@ -70,11 +77,23 @@ func printAdmitted(call adminCall, admitted []admin.Admitted) error {
 	return call.table(rows...)
 }
 
-func printAsking(call adminCall, asking []admin.Asking) error {
-	if len(asking) == 0 {
-		call.say("No newcomer is listed. The relay lists those that it refuses only if admission is ask.")
-		return nil
+// explainNoNewcomer says that the list is empty, and whether the setting admission may be the cause.
+func explainNoNewcomer(ctx context.Context, call adminCall) error {
+	var byProtocol map[string]string // it stays empty if the relay is older than this command
+	if err := call.do(ctx, "modes", &byProtocol); err != nil && !errors.Is(err, socket.ErrOperation) {
+		return err
 	}
+	modes := slices.Collect(maps.Values(byProtocol))
+	listsNobody := len(modes) > 0 && !slices.Contains(modes, settings.AdmissionAsk)
+	if listsNobody || slices.Contains(modes, settings.AdmissionList) {
+		call.say("No newcomer is listed. The relay lists those that it refuses only if admission is ask.")
+	} else {
+		call.say("No newcomer is listed.")
+	}
+	return nil
+}
+
+func printAsking(call adminCall, asking []admin.Asking) error {
 	rows := [][]string{{"ID", "FROM", "FIRST", "LAST", "TIMES"}}
 	for _, x := range asking {
 		rows = append(rows, []string{x.ID, cmp.Or(x.From, "-"), ago(x.First), ago(x.Last), fmt.Sprint(x.Times)})
