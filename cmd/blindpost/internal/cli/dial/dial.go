@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/netip"
@@ -76,7 +77,7 @@ func CertNames(c *x509.Certificate) string {
 	return strings.Join(names, ", ")
 }
 
-// WantOK sends a GET request on a new connection, and returns an error unless the status is 200.
+// WantOK sends a GET request on a new connection, and returns the result of [CheckAnswer].
 func WantOK(ctx context.Context, url string, c *tls.Config) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
@@ -88,22 +89,40 @@ func WantOK(ctx context.Context, url string, c *tls.Config) error {
 		return err
 	}
 	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return StatusError{Code: resp.StatusCode, Status: resp.Status}
+	return CheckAnswer(resp)
+}
+
+// notReadyBody is what a relay's /readyz answers if its database takes no writes.
+const notReadyBody = "not ready"
+
+// CheckAnswer returns a [StatusError] unless the status of a probe's response is 200.
+func CheckAnswer(resp *http.Response) error {
+	if resp.StatusCode == http.StatusOK {
+		return nil
 	}
-	return nil
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, int64(len(notReadyBody))+1)) // the status says enough if the body is lost
+	return StatusError{Code: resp.StatusCode, Status: resp.Status, saysNotReady: string(body) == notReadyBody}
 }
 
 // StatusError says that a server runs, and has answered a probe with another status than 200.
 type StatusError struct {
 	Code   int
 	Status string
+
+	saysNotReady bool
 }
 
 func (e StatusError) Error() string { return "it responded with " + e.Status }
 
-// IsUnavailable reports whether a relay has answered a probe by saying that it is not ready.
+// IsUnavailable reports whether a probe was answered with 503. Behind a proxy, use [IsNotReady].
 func IsUnavailable(err error) bool {
 	answer, ok := errors.AsType[StatusError](err)
 	return ok && answer.Code == http.StatusServiceUnavailable
+}
+
+// IsNotReady reports whether the relay itself has answered that it is not ready. A proxy also answers 503, for example
+// to a path that it does not forward.
+func IsNotReady(err error) bool {
+	answer, _ := errors.AsType[StatusError](err)
+	return IsUnavailable(err) && answer.saysNotReady
 }

@@ -27,6 +27,7 @@ func TestTheVerdictSaysIfAPhoneMayBeUnableToAnswer(t *testing.T) {
 	for problem, want := range map[inbox.Problem]string{
 		problemCertificate:     "A request would ring, but the phone may be unable to connect and answer.",
 		localrelay.Unreachable: "A request would ring, but the phone may be unable to connect and answer.",
+		localrelay.NotReady:    "A request may not arrive, because the relay is not ready.",
 		localrelay.WillStop:    "A request would ring.",
 	} {
 		r := statusReport{Rings: true, Phones: []listedPhone{{Push: pushWorks}}, Problems: []daemon.Warning{{Problem: problem}}}

@@ -149,15 +149,23 @@ func (c *statusCommand) examine(ctx context.Context, r *statusReport) error {
 		return unchecked
 	}
 	r.assess(place, reply)
-	if err := client.CheckCertificate(ctx, c.timeout); err != nil {
-		r.Problems = append(r.Problems, daemon.Warning{Problem: problemCertificate,
-			Text: "this computer is still connected, but a new connection fails, because " + err.Error()})
-	}
+	r.addRelayFaults(client.CheckRelay(ctx, c.timeout))
 	r.addAlarms(ctx, client, c.timeout)
 	if len(r.Phones) == 0 {
 		return client.AdviseTrial(daemon.ErrNotPaired)
 	}
 	return nil
+}
+
+func (r *statusReport) addRelayFaults(check daemon.RelayCheck) {
+	if check.CertificateFault != "" {
+		r.Problems = append(r.Problems, daemon.Warning{Problem: problemCertificate,
+			Text: "this computer is still connected, but a new connection fails, because " + check.CertificateFault})
+	}
+	if check.NotReady {
+		r.Problems = append(r.Problems, daemon.Warning{Problem: localrelay.NotReady,
+			Text: "the relay runs, but is not ready, as on a full disk: `blindpost admin overview` at the relay shows the cause"})
+	}
 }
 
 // assess turns what the relay has said into problems, and decides whether anything rings.
@@ -274,10 +282,10 @@ func (r *statusReport) verdict() string {
 		unknown = unknown || p.Push == string(inbox.PushUnknown) || p.Push == string(inbox.PushFailing)
 	}
 	// A push comes through the push service, but the phone needs the relay to fetch the request and to answer it.
-	cutOff := slices.ContainsFunc(r.Problems, func(w daemon.Warning) bool {
-		return w.Problem == problemCertificate || w.Problem == localrelay.Unreachable
-	})
+	cutOff := r.has(problemCertificate) || r.has(localrelay.Unreachable)
 	switch {
+	case r.Rings && r.has(localrelay.NotReady):
+		return "A request may not arrive, because the relay is not ready."
 	case r.Rings && pushed && cutOff:
 		return "A request would ring, but the phone may be unable to connect and answer."
 	case r.Rings && pushed:
@@ -288,4 +296,8 @@ func (r *statusReport) verdict() string {
 		return "It is not known whether a request would ring."
 	}
 	return "Nothing would ring."
+}
+
+func (r *statusReport) has(problem inbox.Problem) bool {
+	return slices.ContainsFunc(r.Problems, func(w daemon.Warning) bool { return w.Problem == problem })
 }

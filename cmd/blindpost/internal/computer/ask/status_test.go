@@ -30,14 +30,25 @@ type changingFront struct {
 	current    atomic.Pointer[tls.Certificate]
 	handshakes atomic.Int64
 	server     *httptest.Server
+	// prefix is the sub-path at which the relay is served.
+	prefix string
+	// unavailable is the body of a 503 with which the relay's /readyz is answered, if it is set.
+	unavailable atomic.Pointer[string]
 }
 
-func newChangingFront(c *computer) *changingFront {
-	f := &changingFront{authority: rig.NewCertificate(c.t)}
+func newChangingFront(c *computer, prefix string) *changingFront {
+	f := &changingFront{authority: rig.NewCertificate(c.t), prefix: prefix}
 	f.current.Store(&f.authority.Pair)
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "https", Host: c.relay.Address})
 	proxy.Transport = &http.Transport{TLSClientConfig: c.relay.TLS()}
-	f.server = httptest.NewUnstartedServer(proxy)
+	f.server = httptest.NewUnstartedServer(http.StripPrefix(prefix, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if body := f.unavailable.Load(); body != nil && r.URL.Path == "/readyz" {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			_, _ = io.WriteString(w, *body)
+			return
+		}
+		proxy.ServeHTTP(w, r)
+	})))
 	f.server.Config.ErrorLog = log.New(io.Discard, "", 0)
 	f.server.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		f.handshakes.Add(1)
@@ -50,7 +61,7 @@ func newChangingFront(c *computer) *changingFront {
 
 // pair pairs a phone that has the app open, and can ring.
 func (f *changingFront) pair(c *computer, trust ...string) {
-	pair := append([]string{"pair", "--relay", "wss://" + f.server.Listener.Addr().String() + "/v1/ws", "--yes"}, trust...)
+	pair := append([]string{"pair", "--relay", "wss://" + f.server.Listener.Addr().String() + f.prefix + "/v1/ws", "--yes"}, trust...)
 	c.newPhone(harness.PhoneOptions{}).Pair(c.start(pair...))
 	harness.Eventually(c.t, "a good status", func() bool { return c.start("status").Wait() == 0 })
 }
@@ -71,7 +82,7 @@ var (
 func TestStatusSeesACertificateThatItsConnectionHasOutlived(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)
-	f := newChangingFront(c)
+	f := newChangingFront(c, "")
 	f.pair(c, "--ca", f.authority.Cert)
 	c.start("status").Ends(0).Omits("certificate")
 
@@ -85,9 +96,48 @@ func TestStatusSeesACertificateThatItsConnectionHasOutlived(t *testing.T) {
 	f.serve(loopback, f.authority.Pair.Leaf.NotAfter)
 	c.start("status").Ends(0).Omits("certificate")
 
+	other := rig.NewCertificate(t)
+	f.current.Store(&other.Pair)
+	c.start("status").Ends(0).Says(`not\s+trusted`)
+
 	// A caller without a network must not blame the certificate.
 	f.server.Listener.Close()
 	c.start("status").Ends(0).Omits("certificate")
+}
+
+// The background process reconnects with the roots of an earlier caller.
+func TestStatusDoesNotBlameTheCertificateForItsCallersRoots(t *testing.T) {
+	t.Parallel()
+	c := newComputer(t)
+	f := newChangingFront(c, "")
+	c.variables = []string{"SSL_CERT_FILE=" + f.authority.Cert}
+	f.pair(c)
+	c.variables = nil
+	c.start("status").Ends(0).Omits("certificate")
+
+	f.serve(loopback, longAgo)
+	c.start("status", "--json").Says(`certificate expired`)
+}
+
+func TestStatusSeesARelayThatIsNotReady(t *testing.T) {
+	t.Parallel()
+	for _, prefix := range []string{"", "/relay"} {
+		c := newComputer(t)
+		f := newChangingFront(c, prefix)
+		f.pair(c, "--ca", f.authority.Cert)
+		c.start("status").Ends(0).Omits("ready")
+
+		f.unavailable.Store(new("not ready"))
+		before := f.handshakes.Load()
+		c.start("status").Ends(0).Says("A request may not arrive", `full\s+disk`)
+		if made := f.handshakes.Load() - before; made != 1 {
+			t.Errorf("status made %d handshakes, want 1", made)
+		}
+		c.start("status", "--json").Ends(0).Says(`"rings":true`, `"problem":"relay_not_ready"`)
+
+		f.unavailable.Store(new("No server is available to handle this request."))
+		c.start("status").Ends(0).Omits("ready")
+	}
 }
 
 func TestStatusDoesNotCallAHungProcessStopped(t *testing.T) {
@@ -107,7 +157,7 @@ func TestStatusDoesNotCallAHungProcessStopped(t *testing.T) {
 func TestStatusMakesNoHandshakeWithInsecure(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)
-	f := newChangingFront(c)
+	f := newChangingFront(c, "")
 	f.pair(c, "--insecure")
 	f.serve(loopback, longAgo)
 	before := f.handshakes.Load()

@@ -126,6 +126,37 @@ func TestDoctorFindsAHealthyRelayWell(t *testing.T) {
 	consult(t.Context(), t, "--ca", a.file, r.addr).want("", "")
 }
 
+func TestDoctorWarnsOfARelayThatIsNotReady(t *testing.T) {
+	a := newTestAuthority(t)
+	r := startDoctorRelay(t, func(c *standalone.Config) { c.Transport.TrustedProxies = trusting("127.0.0.1/32") })
+	proxy := &httputil.ReverseProxy{Rewrite: func(p *httputil.ProxyRequest) {
+		p.SetURL(&url.URL{Scheme: "http", Host: r.addr})
+		p.SetXForwarded()
+	}}
+	for _, tt := range []struct {
+		prefix, body string
+		want         checkStatus
+	}{
+		{"", "not ready", checkWarning},
+		{"/relay", "not ready", checkWarning},
+		{"", "No server is available to handle this request.", checkOK}, // a proxy that does not forward the page
+	} {
+		front := startServer(t, a.good(), http.StripPrefix(tt.prefix, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+			if req.URL.Path != "/readyz" {
+				proxy.ServeHTTP(w, req)
+				return
+			}
+			w.WriteHeader(http.StatusServiceUnavailable)
+			_, _ = w.Write([]byte(tt.body))
+		})))
+		d := consult(t.Context(), t, "--relay", "wss://"+front+tt.prefix+"/v1/ws", "--ca", a.file)
+		d.want("", "")
+		if got := d.Checks[3]; got.Status != tt.want {
+			t.Errorf("with %q at %s/readyz the check is %+v, want the status %s", tt.body, tt.prefix, got, tt.want)
+		}
+	}
+}
+
 func TestDoctorKeepsOutIfAsked(t *testing.T) {
 	a := newTestAuthority(t)
 	r := startDoctorRelay(t, func(c *standalone.Config) { c.Transport.TLS = a.good() })

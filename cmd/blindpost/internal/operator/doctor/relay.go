@@ -9,11 +9,12 @@ import (
 	"strings"
 	"time"
 
+	"blindpost/cmd/blindpost/internal/cli/dial"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/shared/client/skald"
 )
 
-// checkHTTP asks for the health page, and notes the relay's clock.
+// checkHTTP asks for the health pages, and notes the relay's clock.
 func (d *doctor) checkHTTP(ctx context.Context) check {
 	// A proxy that puts a prefix before the endpoint puts it before the health page too.
 	prefix, below := strings.CutSuffix(d.url.Path, skald.DefaultPath)
@@ -45,6 +46,9 @@ func (d *doctor) checkHTTP(ctx context.Context) check {
 	d.found.date = resp.Header.Get("Date")
 	d.found.dateAt = d.now()
 	if resp.StatusCode == http.StatusOK {
+		if readiness := strings.TrimSuffix(page, healthPath) + readinessPath; d.isNotReady(ctx, readiness) {
+			return check{Status: checkWarning, Detail: terminal.SanitizeLine(readiness) + " answers 503: the relay runs, but is not ready", Advice: notReadyAdvice}
+		}
 		return passed("%s answers 200 in %s", terminal.SanitizeLine(page), span(d.found.dateAt.Sub(begin)))
 	}
 	if resp.Header.Get("X-Amz-Apigw-Id") != "" { // the host name does not tell with a custom domain
@@ -55,6 +59,18 @@ func (d *doctor) checkHTTP(ctx context.Context) check {
 	}
 	got := readAnswer(resp)
 	return failed(d.healthAdvice(got), "%s answers %s instead of 200", terminal.SanitizeLine(page), got.text)
+}
+
+const notReadyAdvice = "It may refuse messages, as on a full disk. `blindpost admin overview` at the relay shows the cause."
+
+// isNotReady reports whether the relay says so at this page. A proxy need not forward the page, so no other answer is a fault.
+func (d *doctor) isNotReady(ctx context.Context, page string) bool {
+	resp, err := d.get(ctx, page)
+	if err != nil {
+		return false
+	}
+	defer resp.Body.Close()
+	return dial.IsNotReady(dial.CheckAnswer(resp))
 }
 
 func (d *doctor) healthAdvice(a answer) string {
@@ -90,7 +106,10 @@ func (d *doctor) firstFrameAdvice() string {
 		"If none has, read the log of functions/message.", route, cmp.Or(d.accessLog, "AccessLog"))
 }
 
-const healthPath = "/healthz"
+const (
+	healthPath    = "/healthz"
+	readinessPath = "/readyz"
+)
 
 // get asks the relay's host for a path.
 func (d *doctor) get(ctx context.Context, path string) (*http.Response, error) {

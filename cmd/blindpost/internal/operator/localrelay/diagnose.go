@@ -45,19 +45,19 @@ func Diagnose(ctx context.Context, e cli.Env, url string, connected bool) (fault
 	add := func(kind, format string, args ...any) {
 		faults = append(faults, Fault{kind, fmt.Sprintf(format, args...)})
 	}
-	var notReady error
-	if !connected {
-		notReady = r.Ready(ctx)
-	}
+	notReady := r.Ready(ctx) // a connection outlives the room on the disk
+	isRunning := connected || notReady == nil || dial.IsUnavailable(notReady)
 	switch {
 	case r.Program == "":
 		add(NoSocket, "the relay on this computer is from an earlier setup, so the commands reach it only through Tailscale: `%s` upgrades and starts it", RepairCommand())
-	case dial.IsUnavailable(notReady): // a restart on a full disk may fail, so it is not advised
-		add(NotReady, "the relay on this computer runs, but is not ready, as on a full disk: `%s` shows the cause", LogCommand(e))
-	case notReady != nil:
+	case !isRunning:
 		add(Stopped, "%s", r.explainStopped(e))
 	case r.isProgramGone():
 		add(WillStop, "the relay on this computer will not start again, because %s is gone: `%s` repairs it", r.Program, RepairCommand())
+	}
+	// A restart on a full disk may fail, so it is not advised.
+	if dial.IsUnavailable(notReady) && r.Program != "" {
+		add(NotReady, "the relay on this computer runs, but is not ready, as on a full disk: `%s` shows the cause", LogCommand(e))
 	}
 	if err := r.checkTailscale(ctx, e); err != nil {
 		add(Unreachable, "phones cannot reach the relay to answer, because %v", err)

@@ -37,17 +37,19 @@ func TestARelayThatIsNotReadyIsNotCalledStopped(t *testing.T) {
 	must(err)
 	relay.Start()
 
-	want := func(kind, not string) {
+	want := func(connected bool, kind, not string) {
 		t.Helper()
 		var kinds []string
-		for _, fault := range Diagnose(t.Context(), e, r.URL, false) {
+		for _, fault := range Diagnose(t.Context(), e, r.URL, connected) {
 			kinds = append(kinds, fault.Kind)
 		}
 		if !slices.Contains(kinds, kind) || slices.Contains(kinds, not) {
 			t.Errorf("Diagnose = %q, want %s and not %s", kinds, kind, not)
 		}
 	}
-	want(NotReady, Stopped)
+	want(false, NotReady, Stopped)
+	want(true, NotReady, Stopped)
 	relay.Close()
-	want(Stopped, NotReady)
+	want(false, Stopped, NotReady)
+	want(true, Unreachable, Stopped) // the caller has reached it in another way
 }

@@ -141,8 +141,5 @@ func (r Record) Ready(ctx context.Context) error {
 		return errors.New("it does not answer")
 	}
 	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		return dial.StatusError{Code: response.StatusCode, Status: response.Status}
-	}
-	return nil
+	return dial.CheckAnswer(response)
 }

@@ -202,7 +202,7 @@ func (s *setup) startLocalRelay(ctx context.Context, plan localPlan) error {
 	notReady := plan.Ready(ctx)
 	hasChanged := plan.content != "" || upgraded
 	if dial.IsUnavailable(notReady) && !hasChanged { // on a full disk it may not start again
-		return fmt.Errorf("the relay runs, but is not ready, as on a full disk. To see its log:%s", terminal.OnOwnLine(localrelay.LogCommand(s.env)))
+		return s.explainNotReady(notReady)
 	}
 	restart := hasChanged || notReady != nil
 	if restart || plan.service.outdated {
@@ -212,13 +212,22 @@ func (s *setup) startLocalRelay(ctx context.Context, plan localPlan) error {
 		return err
 	}
 	if err := s.await(ctx, startWait, plan.Ready); err != nil {
-		return fmt.Errorf("the relay has not started: %w. To see its log:%s", err, terminal.OnOwnLine(localrelay.LogCommand(s.env)))
+		return s.explainNotReady(err)
 	}
 	if plan.admitted {
 		return nil
 	}
 	_, err := localrelay.Output(ctx, s.env, s.self, "admin", "admit", s.id, "--data-dir", plan.DataDir)
 	return err
+}
+
+// explainNotReady explains an error of [localrelay.Record.Ready].
+func (s *setup) explainNotReady(err error) error {
+	logCommand := terminal.OnOwnLine(localrelay.LogCommand(s.env))
+	if dial.IsUnavailable(err) {
+		return fmt.Errorf("the relay runs, but is not ready, as on a full disk. To see its log:%s", logCommand)
+	}
+	return fmt.Errorf("the relay has not started: %w. To see its log:%s", err, logCommand)
 }
 
 // writeFile writes a file atomically, so that a second run never finds half of one.

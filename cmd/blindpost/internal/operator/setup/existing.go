@@ -121,6 +121,8 @@ func probe(ctx context.Context, url string, trust *tls.Config) error {
 	switch err := dial.WantOK(ctx, url, trust); {
 	case err == nil:
 		return nil
+	case dial.IsNotReady(err):
+		return errors.New("it runs, but is not ready, as on a full disk")
 	case dial.Is(err, syscall.ECONNREFUSED):
 		return errors.New("nothing is listening at that address")
 	case strings.Contains(err.Error(), "tls: internal error"):

@@ -53,7 +53,7 @@ func (s *setup) guideToServer(ctx context.Context) (relay, error) {
 		return relay{}, err
 	}
 	if err := s.await(ctx, serverWait, ready); err != nil {
-		return relay{}, fmt.Errorf("the relay does not answer: %w. To see its log on the server:%s", err, terminal.OnOwnLine("sudo journalctl -u blindpost"))
+		return relay{}, fmt.Errorf("gave up waiting for the relay: %w. To see its log on the server:%s", err, terminal.OnOwnLine("sudo journalctl -u blindpost"))
 	}
 	return r, s.check(ctx, r)
 }

@@ -6,6 +6,8 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -133,6 +135,22 @@ func TestTailscaleIsNotReady(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.start(flags...).Ends(1).Says("it is not replaced")
+}
+
+func TestTheWaitForARelaySaysThatItIsNotReady(t *testing.T) {
+	for body, want := range map[string]string{
+		"not ready":              "it runs, but is not ready, as on a full disk",
+		"No server is available": "it responded with 503 Service Unavailable",
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			_, _ = w.Write([]byte(body))
+		}))
+		if err := probe(t.Context(), server.URL+"/readyz", nil); err == nil || err.Error() != want {
+			t.Errorf("probe of a 503 with %q = %v, want %q", body, err, want)
+		}
+		server.Close()
+	}
 }
 
 func TestOnAServer(t *testing.T) {

@@ -32,3 +32,20 @@ func TestTheCertificateIsCheckedOnlyOnADirectConnection(t *testing.T) {
 		}
 	}
 }
+
+func TestReadinessURL(t *testing.T) {
+	for relay, want := range map[string]string{
+		"wss://relay.example:8443/v1/ws":                      "https://relay.example:8443/readyz",
+		"wss://example.org/relay/v1/ws?a=b":                   "https://example.org/relay/readyz",
+		"wss://relay.example/other":                           "https://relay.example/readyz",
+		"wss://a1b2.execute-api.eu-west-1.amazonaws.com/prod": "",
+	} {
+		got := ""
+		if page, exists := readinessURL(relay); exists {
+			got = page.String()
+		}
+		if got != want {
+			t.Errorf("readinessURL(%s) = %q, want %q", relay, got, want)
+		}
+	}
+}
