@@ -1,7 +1,9 @@
 # The relay at port 443 of this machine, with a certificate by ACME, after `make image`:
 #
-#	RELAY=relay.example ACME_EMAIL=you@example docker compose up -d
+#	printf 'RELAY=relay.example\nACME_EMAIL=you@example.org\n' >>.env
+#	docker compose up -d
 #
+# Keep the variables in .env, because a backup and each later start need them.
 # Without RELAY it signs its own certificate, for a try. Anybody can use the relay, unless compose.override.yaml
 # sets BLINDPOST_ADMISSION: see "Container" in docs/relay/install.md.
 version: "3.8"
