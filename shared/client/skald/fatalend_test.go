@@ -128,3 +128,101 @@ func TestFatalEndFailsWaitConnectedInAHandler(t *testing.T) {
 		})
 	}
 }
+
+func TestWaitConnectedOutsideAHandlerOutlastsAFatalEnd(t *testing.T) {
+	for name, tt := range map[string]struct {
+		handling       time.Duration // of the final event
+		beginsInside   bool          // the wait begins during that call of the handler
+		inOtherHandler bool
+	}{
+		"it begins during a short call":        {handling: 9 * time.Second, beginsInside: true},
+		"it has the context of another agent":  {handling: 9 * time.Second, beginsInside: true, inOtherHandler: true},
+		"it begins before a call that is slow": {handling: time.Hour},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				ctx := t.Context()
+				if tt.inOtherHandler {
+					contexts := make(chan context.Context, 10)
+					newPipeRelay(t).agent(t, func(c *AgentConfig) {
+						c.OnEvent = func(ctx context.Context, _ Event) { contexts <- ctx }
+					})
+					ctx = <-contexts
+				}
+				r := newPipeRelay(t)
+				r.misbehave(hooks{refuse: func(*skaldpb.Auth) string { return CodeRateLimited }})
+				final := make(chan struct{}, 2)
+				agent := r.agent(t, func(c *AgentConfig) {
+					c.OnEvent = func(_ context.Context, e Event) {
+						if d, ok := e.(Disconnected); ok && d.Final && d.Err != nil {
+							final <- struct{}{}
+							time.Sleep(tt.handling)
+						}
+					}
+				})
+				synctest.Wait()
+				r.misbehave(hooks{refuse: func(*skaldpb.Auth) string { return CodeInvalidSignature }})
+				if tt.beginsInside {
+					<-final
+				}
+				waited := make(chan error, 1)
+				go func() { waited <- agent.WaitConnected(ctx) }()
+				time.Sleep(2 * time.Hour)
+				if err := agent.result(); !IsCode(err, CodeInvalidSignature) {
+					t.Fatalf("Run = %v, want the refusal", err)
+				}
+				r.misbehave(hooks{})
+				newRecorder(t).start(agent.Run)
+				if err := <-waited; err != nil {
+					t.Errorf("WaitConnected = %v, want nil once the second Run has connected", err)
+				}
+			})
+		})
+	}
+}
+
+func TestWhenAFatalEndFailsWaitConnected(t *testing.T) {
+	unrelated := func(context.Context) context.Context { return context.Background() }
+	for name, tt := range map[string]struct {
+		context func(context.Context) context.Context
+		inFinal bool // the call begins after the end, and not an hour before it
+		want    time.Duration
+	}{
+		"a derived context":                    {context: context.WithoutCancel},
+		"an unrelated context":                 {context: unrelated, want: 10 * time.Second},
+		"an unrelated context in a later call": {context: unrelated, inFinal: true, want: 15 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newPipeRelay(t)
+				var agent testAgent
+				replaced := make(chan struct{})
+				waited := make(chan error, 1)
+				agent = r.agent(t, func(c *AgentConfig) {
+					c.OnEvent = func(ctx context.Context, e Event) {
+						_, isFirst := e.(Connected)
+						_, isFinal := e.(Disconnected)
+						if isFirst {
+							<-replaced
+						}
+						if isFirst && tt.inFinal {
+							time.Sleep(5 * time.Second)
+						} else if isFirst || isFinal && tt.inFinal {
+							waited <- agent.WaitConnected(tt.context(ctx))
+						}
+					}
+				})
+				time.Sleep(time.Hour)
+				ended := time.Now()
+				r.agent(t, func(c *AgentConfig) { c.SharedIdentity = true }) // it has the same randomness, and so the same identity
+				synctest.Wait()
+				close(replaced)
+				err := <-waited
+				if took := time.Since(ended); !errors.Is(err, ErrNotConnected) || !errors.Is(err, ErrReplaced) || took != tt.want {
+					t.Errorf("WaitConnected = %v after %v, want ErrNotConnected and ErrReplaced after %v", err, took, tt.want)
+				}
+				_ = agent.result()
+			})
+		})
+	}
+}

@@ -71,14 +71,21 @@ type member struct {
 	link     *link
 	lastErr  error                         // why the last attempt or connection has failed; nil after a success
 	end      *runEnd                       // of the Run that is running, or of the next one
+	call     *runEnd                       // of the call of OnEvent that is running; nil between calls
 	admitted admission                     // of the last link
 	invites  map[[KeySize]byte]*pipeInvite // our invitations that await an answer
 	sessions map[PublicKey]*Session
 }
 
-// runEnd holds the error with which one Run gives up. A waiter keeps its pointer, so it sees that error even if it wakes
-// only after Run has returned.
+// runEnd gets the error with which Run gives up, once the waiters that share it must fail. A waiter keeps its pointer, so
+// it sees that error even if it wakes only after Run has returned.
 type runEnd struct{ err error }
+
+// handlerKey marks the context that this member passes to OnEvent.
+type handlerKey struct{ m *member }
+
+// handlerPatience is how long a call of OnEvent may last after Run has given up, before it counts as deadlocked.
+const handlerPatience = 10 * time.Second
 
 // newMember loads the state, or makes a new identity.
 func newMember(cfg Config, own Role) (*member, error) {
@@ -159,7 +166,8 @@ func (m *member) run(ctx context.Context) error {
 	m.began = time.Now()
 	q := &eventQueue{limit: m.cfg.QueueSize}
 	var dispatcher sync.WaitGroup
-	dispatcher.Go(func() { q.dispatch(func(e Event) { m.cfg.OnEvent(ctx, e) }) })
+	marked := context.WithValue(ctx, handlerKey{m}, true)
+	dispatcher.Go(func() { q.dispatch(func(e Event) { m.callHandler(marked, e) }) })
 	m.setQueue(q)
 	err := m.keepConnected(ctx, q)
 	m.tasks.Wait()
@@ -168,6 +176,37 @@ func (m *member) run(ctx context.Context) error {
 	dispatcher.Wait()
 	m.outbox.failNew(nil)
 	return err
+}
+
+func (m *member) callHandler(ctx context.Context, e Event) {
+	m.setCall(new(runEnd))
+	defer m.setCall(nil)
+	m.cfg.OnEvent(ctx, e)
+}
+
+func (m *member) setCall(call *runEnd) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.call = call
+	m.watchCallLocked()
+}
+
+// watchCallLocked breaks a deadlock: Run has given up and waits for OnEvent, which waits for a connection with a context
+// such as context.Background(). That wait looks like one of another goroutine, which must go on until the next Run. So
+// it fails only if the call does not return.
+func (m *member) watchCallLocked() {
+	call := m.call
+	if call == nil || m.end.err == nil {
+		return
+	}
+	time.AfterFunc(handlerPatience, func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		if m.call == call {
+			call.err = m.end.err
+			m.mu.notify()
+		}
+	})
 }
 
 func (m *member) setQueue(q *eventQueue) {
@@ -332,12 +371,13 @@ func (m *member) setLastErr(err error) {
 	m.lastErr = err
 }
 
-// giveUp fails WaitConnected with err until Run returns.
+// giveUp fails the handler's calls of WaitConnected with err until Run returns.
 func (m *member) giveUp(err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.end.err = err
 	m.mu.notify()
+	m.watchCallLocked()
 }
 
 func (m *member) lastAdmission() admission {
@@ -366,11 +406,17 @@ func (m *member) current() *link {
 // and the reason why the last attempt or connection has failed, if one has. A timeout or cancellation of that attempt
 // is only in the text, so that [errors.Is] still tells how ctx has ended.
 //
-// If Run gives up meanwhile, or has given up and still waits for OnEvent, the error wraps [ErrNotConnected] and Run's
-// error. Before Run, and after it has returned, WaitConnected waits for the next Run.
+// If Run gives up, the wait goes on until the next Run connects. But Run does not return before OnEvent has, so two kinds
+// of wait fail instead, with an error that wraps [ErrNotConnected] and Run's error:
+//   - A wait whose ctx derives from the one that OnEvent gets fails at once, unless it begins after Run has returned.
+//   - Any other wait that begins during a call of OnEvent, in whichever goroutine, fails once that same call has gone on
+//     for ten seconds since Run gave up. If the call itself began later, the ten seconds count from then.
 func (m *member) WaitConnected(ctx context.Context) error {
 	m.mu.Lock()
-	end := m.end
+	end := cmp.Or(m.call, new(runEnd))
+	if ctx.Value(handlerKey{m}) != nil {
+		end = m.end
+	}
 	m.mu.Unlock()
 	var fatal error
 	err := m.mu.await(ctx, func() bool {

@@ -38,7 +38,6 @@ func (l *lazyAgent) code(ctx context.Context) (skald.PairingQR, error) {
 	stop := context.AfterFunc(run, func() { cancel(context.Cause(run)) })
 	defer stop()
 	if agent.WaitConnected(ctx) != nil {
-		<-ctx.Done() // after a fatal error, Run is about to return it
 		return skald.PairingQR{}, context.Cause(ctx)
 	}
 	window, err := agent.StartPairing(ctx, codeTTL)
