@@ -47,7 +47,7 @@ var _ Store = (*FileStore)(nil)
 // unless that is shared like /tmp.
 func OpenFileStore(path string) (*FileStore, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return nil, fmt.Errorf("failed to make state directory: %w", err)
+		return nil, fmt.Errorf("failed to make state directory: %w", explainReadOnly(err))
 	}
 	resolved, err := resolve(path)
 	if err != nil {
@@ -56,7 +56,7 @@ func OpenFileStore(path string) (*FileStore, error) {
 	_, missing := os.Lstat(resolved)
 	held, err := claim(resolved)
 	if err != nil {
-		return nil, err
+		return nil, explainReadOnly(err)
 	}
 	_ = os.Remove(resolved + nextSuffix) // a crash may have left this copy of the keys
 	return &FileStore{
@@ -65,6 +65,14 @@ func OpenFileStore(path string) (*FileStore, error) {
 		held:    held,
 		before:  func(string) error { return nil },
 	}, nil
+}
+
+// explainReadOnly adds the cure if the state, or the folder around a state that is mounted on its own, is read-only.
+func explainReadOnly(err error) error {
+	if !errors.Is(err, syscall.EROFS) {
+		return err
+	}
+	return fmt.Errorf("%w; the state and its folder must be writable, so in a container mount the folder, and not read-only", err)
 }
 
 // resolve returns the path without links, of a file that need not exist.
@@ -151,7 +159,7 @@ func (f *FileStore) Save(s State) error {
 		return err
 	}
 	if err := f.replace(b); err != nil {
-		return fmt.Errorf("failed to save state: %w", atomicfile.ExplainMount(err))
+		return fmt.Errorf("failed to save state: %w", explainReadOnly(atomicfile.ExplainMount(err)))
 	}
 	return nil
 }
@@ -170,7 +178,7 @@ func (f *FileStore) replace(content []byte) error {
 		return err
 	}
 	file, err := os.OpenFile(temp, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
+	if errors.Is(err, fs.ErrPermission) {
 		return fmt.Errorf("%w; its folder must be writable too, so in a container mount the folder and not the file", err)
 	}
 	if err != nil {

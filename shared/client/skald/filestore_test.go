@@ -132,6 +132,14 @@ func TestFileStoreNamesTheCureForAMountedFile(t *testing.T) {
 	}
 }
 
+func TestFileStoreNamesTheCureForAReadOnlyFolder(t *testing.T) {
+	f := openStore(t, filepath.Join(t.TempDir(), "state.json"))
+	f.before = func(step string) error { return &fs.PathError{Op: step, Err: syscall.EROFS} }
+	if err := f.Save(someState(64)); !errors.Is(err, syscall.EROFS) || !strings.Contains(err.Error(), "mount the folder") {
+		t.Errorf("Save in a read-only folder = %v, want EROFS and the advice to mount the folder", err)
+	}
+}
+
 // A temporary file left by a crash is ignored whatever its mode, and is not followed if it is a link.
 func TestFileStoreIgnoresLeftovers(t *testing.T) {
 	for name, leave := range map[string]func(temp, elsewhere string) error{
