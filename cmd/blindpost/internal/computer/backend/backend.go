@@ -80,6 +80,11 @@ func watchSignals(input *os.File) (hurry <-chan struct{}) {
 		signal.Ignore(os.Interrupt)
 		signal.Notify(make(chan os.Signal, 1), os.Interrupt)
 	}
+	return hurryOn(signals)
+}
+
+// hurryOn closes its result at the second signal, or at the first unless that is SIGTERM.
+func hurryOn(signals <-chan os.Signal) <-chan struct{} {
 	hurried := make(chan struct{})
 	go func() {
 		defer close(hurried)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 	"syscall"
 	"testing"
@@ -109,6 +110,47 @@ func TestTheEndOfTheInputCutsTheGraceShort(t *testing.T) {
 			t.Errorf("the child ended %v after its input, want at once", took)
 		}
 	})
+}
+
+func TestOnlyAnIdleChildIsHurried(t *testing.T) {
+	for name, tt := range map[string]struct {
+		signals []os.Signal
+		waits   bool
+		want    time.Duration
+	}{
+		"a second SIGTERM":         {signals: []os.Signal{syscall.SIGTERM, syscall.SIGTERM}},
+		"Ctrl-C at a terminal":     {signals: []os.Signal{os.Interrupt}},
+		"one SIGTERM":              {signals: []os.Signal{syscall.SIGTERM}, want: callGrace},
+		"Ctrl-C, but a call waits": {signals: []os.Signal{os.Interrupt}, waits: true, want: callGrace},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.In(t, func(t *testing.T, w *bubble.World) {
+				signals := make(chan os.Signal)
+				defer close(signals)
+				options := Options{Relay: "ws://localhost", State: newState(t), Dial: dialOptions(w)}
+				b := &harness.Backend{Process: harness.Go(t, "agent --json", func(ctx context.Context, in io.Reader, out io.Writer) int {
+					if err := run(ctx, hurryOn(signals), cli.Env{Stdin: in, Stdout: out}, options); err != nil {
+						t.Error(err)
+					}
+					return 0
+				})}
+				b.Event(`{"type":"connected"}`)
+				if tt.waits {
+					b.Request("next", "")
+				}
+				w.Settle()
+				began := time.Now()
+				for _, s := range tt.signals {
+					b.Signal(s) // this ends the context, as main does
+					signals <- s
+				}
+				<-b.Done()
+				if took := time.Since(began); took != tt.want {
+					t.Errorf("the child ended after %v, want %v", took, tt.want)
+				}
+			})
+		})
+	}
 }
 
 func (p *phone) live() string { return fmt.Sprintf(`{"phone":%q,"kind":"typing","live":true}`, p.key) }
