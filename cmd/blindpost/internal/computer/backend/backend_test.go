@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -18,6 +19,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/internal/harness"
+	"blindpost/shared/base/backoff"
 	"blindpost/shared/client/skald"
 	"blindpost/shared/proof/bubble"
 	"blindpost/shared/standalone"
@@ -30,6 +32,8 @@ type proxy struct {
 	w *bubble.World
 	// outage is closed at the end of the last outage. It is nil before the first.
 	outage atomic.Pointer[chan struct{}]
+	// isSlow gives later connections a slow uplink.
+	isSlow atomic.Bool
 }
 
 // fail makes the network fail in silence: no connection is closed, but each write blocks.
@@ -62,6 +66,29 @@ func (c proxied) Close() error {
 	return c.Conn.Close()
 }
 
+// slowUplink takes writes at once, as a kernel's buffer does, and passes on 60 kB a second.
+type slowUplink struct {
+	net.Conn
+	buffer chan []byte
+}
+
+func (c slowUplink) Write(b []byte) (int, error) {
+	c.buffer <- bytes.Clone(b)
+	return len(b), nil
+}
+
+func (c slowUplink) upload(open context.Context) {
+	for {
+		select {
+		case b := <-c.buffer:
+			_ = backoff.Sleep(open, time.Duration(len(b))*time.Second/60_000)
+			_, _ = c.Conn.Write(b) // the reader notices a failure
+		case <-open.Done():
+			return
+		}
+	}
+}
+
 func (p *proxy) RoundTrip(r *http.Request) (*http.Response, error) {
 	conn, ok := p.w.Listening().Dial("127.0.0.1")
 	if !ok {
@@ -71,6 +98,11 @@ func (p *proxy) RoundTrip(r *http.Request) (*http.Response, error) {
 	r.Header.Set("X-Forwarded-For", "198.18.0.1")
 	c := proxied{Conn: conn, proxy: p}
 	c.open, c.close = context.WithCancel(context.Background())
+	if p.isSlow.Load() {
+		uplink := slowUplink{Conn: conn, buffer: make(chan []byte, 10_000)}
+		go uplink.upload(c.open)
+		c.Conn = uplink
+	}
 	dial := func(context.Context, string, string) (net.Conn, error) { return c, nil }
 	return (&http.Transport{DialContext: dial}).RoundTrip(r)
 }

@@ -51,6 +51,7 @@ func (s *server) awaitConnection(ctx context.Context, deadline time.Time) error 
 
 // onDisconnected reports each cause of an outage once, and not for each attempt.
 func (s *server) onDisconnected(e skald.Disconnected) {
+	s.unreported.dropAll()
 	if e.Final {
 		return // the child ends, and prints the cause
 	}
@@ -59,18 +60,4 @@ func (s *server) onDisconnected(e skald.Disconnected) {
 		s.events.add(disconnectedEvent{Type: "disconnected", Text: text})
 	}
 	s.outage = text
-}
-
-// online asks the relay which phones are connected. It sets no deadline, because the request may follow a long upload of
-// waiting sends, and no event would correct an empty list. The library ends a connection whose relay does not answer.
-func (s *server) online(ctx context.Context) []skald.PublicKey {
-	// A lost connection and a refusal by the relay each have an event of their own.
-	members, _ := s.agent.OnlineClients(ctx)
-	phones := []skald.PublicKey{}
-	for _, key := range members {
-		if s.statusOf(key) == skald.StatusAuthorized {
-			phones = append(phones, key)
-		}
-	}
-	return phones
 }

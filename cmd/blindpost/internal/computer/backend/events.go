@@ -12,8 +12,8 @@ const maxEvents = 10_000
 // event is one of the types in receive.go.
 type event = any
 
-// events hands the library's events to the program's calls of next. It holds at most one message, as its last event,
-// because the library's handler waits for that message's ack.
+// events hands the library's events to the program's calls of next. It holds at most one message, because the library's
+// handler waits for that message's ack. Only a late list of phones can follow it, which is too short to push it out.
 type events struct {
 	isStale func(event) bool
 

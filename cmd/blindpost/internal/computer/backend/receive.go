@@ -77,14 +77,13 @@ func (s *server) onEvent(ctx context.Context, e skald.Event) {
 		phone := phoneStatus{Phone: e.Peer.Key, Approved: e.Peer.Status == skald.StatusAuthorized, Digits: e.Fingerprint.String()}
 		s.events.add(pairingEvent{Type: "pairing", phoneStatus: phone})
 	case skald.Connected:
-		s.outage = ""
-		s.events.add(connectedEvent{Type: "connected", Online: s.online(ctx)})
+		s.onConnected(ctx)
 	case skald.Disconnected:
 		s.onDisconnected(e)
 	case skald.PresenceChange:
-		s.events.add(presenceEvent{Type: "presence", Phone: e.Peer, Online: e.Online})
+		s.onPresence(e.Peer, e.Online)
 	case skald.PeerOffline:
-		s.events.add(presenceEvent{Type: "presence", Phone: e.Peer})
+		s.onPresence(e.Peer, false)
 	case skald.PushReport:
 		s.events.add(pushEvent{Type: "push", Phone: e.Client, Outcome: e.Outcome, Text: e.Reason})
 	case skald.Declared:

@@ -93,3 +93,34 @@ func TestConnectedListsAPhoneWhoseAcknowledgementIsLate(t *testing.T) {
 		repair()
 	})
 }
+
+func TestALateListOfPhonesDelaysNoMessageAndOverridesNoEvent(t *testing.T) {
+	bubble.In(t, func(t *testing.T, w *bubble.World) {
+		network := &proxy{w: w}
+		b := startWith(w, newState(t), network.options())
+		stays := pair(w, b)
+		leaves := pair(w, b)
+		repair := network.fail()
+		network.isSlow.Store(true)
+		b.Event(`{"type":"disconnected"}`)
+		for range 25 {
+			b.Request("send", fmt.Sprintf(`{"phone":%q,"kind":"part","body":{"data":%q}}`, stays.key, strings.Repeat("x", 60_000)))
+		}
+		must(stays.Submit(t.Context(), must(stays.NewPayload("question", nil))))
+		w.Settle()
+		repair()
+
+		if got := b.Event(`{"type":"connected"}`); !strings.Contains(got, `"online":[]`) {
+			t.Fatalf("got %s, want the event before the upload of 25 seconds has let the relay answer", got)
+		}
+		b.Event(`{"kind":"question"}`)
+		b.Ack()
+		leaves.sleep()
+		want(t, b.Call("next", ""), fmt.Sprintf(`{"result":{"type":"presence","phone":%q,"online":false}}`, leaves.key))
+		leaves.wake(w)
+		want(t, b.Call("next", ""), fmt.Sprintf(`{"result":{"type":"presence","phone":%q,"online":true}}`, leaves.key))
+		want(t, b.Call("next", `{"timeout":600}`), fmt.Sprintf(`{"result":{"type":"presence","phone":%q,"online":true}}`, stays.key))
+		// The late list has both phones, and must be silent about the one that has had its own events.
+		want(t, b.Call("next", `{"timeout":600}`), `{"result":null}`)
+	})
+}

@@ -31,8 +31,9 @@ type server struct {
 	sends     map[skald.PublicKey]*sequence
 	sentLive  bool
 
-	unsent   backlog
-	revoking revocations
+	unsent     backlog
+	revoking   revocations
+	unreported unreported
 
 	// outage is the text of the last disconnected event since a connected one. Only the library's handler uses it.
 	outage string
