@@ -9,9 +9,9 @@ from pathlib import Path
 sys.path.append(str(Path(__file__).parent / "../own-app/python"))  # or copy blindpost.py beside this file
 from blindpost import Blindpost, BlindpostError
 from model import generate
-from pairing import decide, show_code
+from pairing import Pairing
 
-online: set[str] = set()
+online: dict[str, bool] = {}  # by phone
 drafts: dict[tuple[str, str], str] = {}  # the text so far, by phone and question
 
 
@@ -40,7 +40,7 @@ async def send_drafts(relay: Blindpost, limit: int) -> None:
     while True:
         second = asyncio.create_task(asyncio.sleep(1))  # however high the limit is, each draft costs money on AWS
         for phone, question in list(drafts):
-            if phone in online and (phone, question) in drafts:
+            if online.get(phone) and (phone, question) in drafts:
                 await send(relay, phone, question, drafts[phone, question], "draft")
                 await asyncio.sleep(gap)
         await second
@@ -48,7 +48,8 @@ async def send_drafts(relay: Blindpost, limit: int) -> None:
 
 async def main(relay: Blindpost, limit: int) -> None:
     tasks = {asyncio.create_task(send_drafts(relay, limit))}  # asyncio itself keeps no task alive
-    await show_code(relay)
+    pairing = Pairing(relay)
+    await pairing.show_code()
     while True:
         event = await relay.call_async("next")
         if event["type"] == "message":
@@ -60,13 +61,11 @@ async def main(relay: Blindpost, limit: int) -> None:
                 task.add_done_callback(tasks.discard)
         elif event["type"] == "connected":
             online.clear()
-            online.update(event["online"])
-        elif event["type"] == "presence" and event["online"]:
-            online.add(event["phone"])
+            online.update(dict.fromkeys(event["online"], True))
         elif event["type"] == "presence":
-            online.discard(event["phone"])
+            online[event["phone"]] = event["online"]
         elif event["type"] == "pairing":
-            await decide(relay, event)
+            pairing.ask(event)
         elif event["type"] == "push":
             print(f"Push to {event['phone']}: {event['outcome']}")
         elif event["type"] in ("disconnected", "warning"):

@@ -8,22 +8,39 @@ from typing import Any
 from blindpost import Blindpost, BlindpostError
 
 
-async def show_code(relay: Blindpost) -> None:
-    pairing = await relay.call_async("pair")
-    print("Pairing code:", pairing["code"])
+class Pairing:
+    """Asks the person in tasks of its own, so that an open prompt does not stop the chat."""
 
+    def __init__(self, relay: Blindpost) -> None:
+        self._relay = relay
+        self._terminal = asyncio.Lock()
+        self._asking: dict[str, asyncio.Task[None]] = {}  # by phone
 
-async def decide(relay: Blindpost, event: dict[str, Any]) -> None:
-    """Handles the event `pairing`, and shows a code for a further phone."""
-    try:
+    async def show_code(self) -> None:
+        pairing = await self._relay.call_async("pair")
+        print("Pairing code:", pairing["code"])
+
+    def ask(self, event: dict[str, Any]) -> None:
+        """Handles the event `pairing`, which repeats after a reconnect."""
+        if event["phone"] not in self._asking:
+            self._asking[event["phone"]] = asyncio.create_task(self._take_turn(event))
+
+    async def _take_turn(self, event: dict[str, Any]) -> None:
+        try:
+            async with self._terminal:
+                await self._decide(event)
+                await self.show_code()
+        except BlindpostError as error:  # such as an outage
+            print("Pairing:", error)
+        finally:
+            del self._asking[event["phone"]]
+
+    async def _decide(self, event: dict[str, Any]) -> None:
         if event["approved"] or await _confirm(f"Does the phone show {event['digits']}? (y/n)"):
-            await relay.call_async("approve", phone=event["phone"], digits=event["digits"])
+            await self._relay.call_async("approve", phone=event["phone"], digits=event["digits"])
             print("Paired:", event["phone"])
         else:
-            await relay.call_async("revoke", phone=event["phone"])
-        await show_code(relay)
-    except BlindpostError as error:  # such as an outage, which must not end the answers to other phones
-        print("Pairing:", error)
+            await self._relay.call_async("revoke", phone=event["phone"])
 
 
 async def _confirm(question: str) -> bool:

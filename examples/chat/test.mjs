@@ -26,6 +26,7 @@ test("the chat streams drafts, and each phone gets its whole answer", async (t) 
   const stays = await pair(t, backend);
   const away = await pair(t, backend);
   const leaves = await pair(t, backend);
+  await scan(t, backend); // nobody answers this prompt, and the chat must go on
 
   await away.client.send("question", { text: "Away?" });
   await away.client.close();
@@ -62,17 +63,27 @@ async function startRelay(t) {
 }
 
 /**
- * Pairs a phone, as a person at the backend's terminal would.
+ * Gives a new phone the pairing code, and waits for the backend's prompt.
  * @param {TestContext} t
  * @param {ReturnType<typeof start>} backend
  */
-async function pair(t, backend) {
+async function scan(t, backend) {
   /** @type {Payload[]} */
   const received = [];
   const client = new Client({ store: memoryStore(), WebSocket, onMessage: (payload) => received.push(payload) });
   t.after(() => client.close());
   const digits = await client.pair(await backend.read(/Pairing code: (.+)\n/));
   assert.equal(await backend.read(/show ([\d ]+)\?/), digits);
+  return { client, received };
+}
+
+/**
+ * Pairs a phone, as a person at the backend's terminal would.
+ * @param {TestContext} t
+ * @param {ReturnType<typeof start>} backend
+ */
+async function pair(t, backend) {
+  const { client, received } = await scan(t, backend);
   backend.stdin.write("y\n");
   const id = await backend.read(/Paired: (\w+)\n/);
   await until("the phone's connection", () => client.isComputerOnline);
