@@ -324,6 +324,22 @@ func TestSettingsAreReadAgain(t *testing.T) {
 	}
 }
 
+func TestFaultOutlastsAnotherReadOfTheSettings(t *testing.T) {
+	t.Parallel()
+	s := newWholeStack(t)
+	s.withoutFront()
+	s.failingReads = 1
+	s.atEdge = func(w http.ResponseWriter, r *http.Request) bool {
+		if s.ahead.Load() > 0 {
+			return refusing("/claim", http.StatusTooManyRequests)(w, r)
+		}
+		return dropAuthorization(w, r)
+	}
+	if proof, out, err := s.prove(t.Context(), t, defaultPatience); err != nil || proof.Verdict != Broken || !strings.Contains(out, "header Authorization") {
+		t.Errorf("prove = %+v, %v, want the fault of the first attempt: %s", proof, err, out)
+	}
+}
+
 func TestSetupCanConnectAfterTheProof(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -59,11 +59,8 @@ func (p prover) prove(ctx context.Context, patience time.Duration) (Proof, error
 	}
 	p.print(v)
 	proof := v.proof()
-	if proof.Verdict == Broken {
-		return proof, nil
-	}
-	if err := p.awaitConnections(ctx, v.waitFor(spareConnections)); err != nil {
-		return Proof{}, fmt.Errorf("the wait was interrupted: %w", err)
+	if proof.Verdict != Broken {
+		_ = p.awaitConnections(ctx, v.waitFor(spareConnections)) // the checks are complete, so Ctrl-C only ends the wait
 	}
 	return proof, nil
 }

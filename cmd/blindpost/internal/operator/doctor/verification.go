@@ -87,11 +87,22 @@ func (v *verification) hasRun(p *probe) bool {
 	return ok && !o.wasBlocked()
 }
 
-// adopt takes a first plan, or one that no longer guesses the settings. The outcomes of a guess say nothing about the stack.
-func (v *verification) adopt(p plan) {
-	if v.probes == nil || (p.probes != nil && !p.isGuessed) {
-		v.plan = p
+// adopt takes a first plan, or one that no longer guesses the settings. A probe keeps its outcome unless its address was
+// guessed wrongly.
+func (v *verification) adopt(next plan) {
+	if v.probes != nil && (next.probes == nil || next.isGuessed) {
+		return
 	}
+	outcomes := map[*probe]outcome{}
+	for _, p := range next.probes {
+		for old, o := range v.outcomes {
+			if old.name == p.name && old.address == p.address {
+				outcomes[p] = o
+			}
+		}
+	}
+	v.plan = next
+	v.outcomes = outcomes
 }
 
 // nextRetry returns the check that can be repeated first, and how long it has to wait. name is "" if there is none.
