@@ -67,7 +67,8 @@ func TestGuardOfAPrivateRelay(t *testing.T) {
 }
 
 // The CDK skips a deployment that changes only parameters. With any other difference, an open relay that is deployed again
-// unchanged, but unread, would store "no", which keeps its guard off when it becomes private.
+// unchanged, but unread, would store "no", which keeps its guard off when it becomes private. This holds for a stack without
+// kept settings, because only a deployment that reads the stack can keep those.
 func TestReadingTheStackChangesOnlyTheGuard(t *testing.T) {
 	sectionsWith := func(account *mockAccount) (sections map[string]json.RawMessage) {
 		account.serve(t)

@@ -113,6 +113,8 @@ func (s *settings) readDeployed(ctx context.Context, cfg aws.Config) (deployedSt
 	}
 	role, err := awsstack.LoggingRole(ctx, cfg)
 	if err != nil && keptBefore {
+		const note = "API Gateway keeps the region's logging role, which cannot be read. If there is none, set blindpost:api-logging-role to true"
+		s.notes = append(s.notes, note)
 		return found, s.keepLoggingRole()
 	}
 	if err != nil {

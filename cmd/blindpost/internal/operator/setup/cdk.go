@@ -26,7 +26,8 @@ func (s *setup) useCDK(ctx context.Context, stack *deploy.CDKRelay) (relay, erro
 	if stack.Open {
 		s.screen.Warn(`Anybody who learns its address can use this relay at your cost, so this computer needs no admission. ` +
 			`To close it once your computers are paired, put "blindpost:admission": "ask", at the top of "context" in cdk.json, ` +
-			"remove any other value of that key, and deploy as before, with `--parameters WasPrivate=yes` added (to ARGS, if you use make).")
+			"remove any other value of that key, and deploy as before, with `--parameters WasPrivate=yes` added (to ARGS, if you use make). " +
+			"A clone before v0.12.0 does not know that parameter.")
 		question = "Use that relay?"
 	}
 	yes, err := s.confirm(ctx, question)
