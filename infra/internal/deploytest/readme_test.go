@@ -60,8 +60,9 @@ func byReadme(t *testing.T, e *emulator) {
 	p.approve("", setup)
 	setup.Shows("Blindpost is ready")
 
-	// The computer stays admitted through a later deployment, which asks nothing of its own.
-	later := u.types(e, "make deploy ARGS='-c blindpost:budget-email=you@example.org'")
+	// The computer stays admitted through a later deployment, which asks nothing of its own. On a fast machine, two
+	// verifications and three computers would exceed the connections that their one address may open in a minute.
+	later := u.types(e, "make deploy ARGS='-c blindpost:budget-email=you@example.org -c blindpost:connections-per-ip=200'")
 	later.Answer(cdkQuestion, "y")
 	later.Ends(0, "the stack has no budget", allIsWell).Omits(accessQuestion)
 	u.run(0, "daemon", "stop")
