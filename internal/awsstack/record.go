@@ -63,6 +63,14 @@ func SkaldQuery(chosen map[string]string) string {
 	return "?" + cmp.Or(chosen[settings.PathParameter.Name], settings.PathParameter.Default) + "=" + skald.Path
 }
 
+// ServesAelos reports whether a stack with these settings speaks Aelos.
+func ServesAelos(chosen map[string]string) bool { return chosen[settings.AelosSecretARN.Name] != "" }
+
+// EdgeUsesOnlyFront reports whether CloudFront passes every upgrade to the binary front, given the settings of a record.
+func EdgeUsesOnlyFront(chosen map[string]string) bool {
+	return chosen[settings.BinaryPaths.Name] == "all"
+}
+
 // IsDowngrade reports whether next is an older version than deployed. A version such as "devel" is neither older nor newer.
 func IsDowngrade(deployed, next string) bool {
 	return semver.IsValid(deployed) && semver.IsValid(next) && semver.Compare(next, deployed) < 0

@@ -77,16 +77,6 @@ type member struct {
 	sessions map[PublicKey]*Session
 }
 
-// runEnd gets the error with which Run gives up, once the waiters that share it must fail. A waiter keeps its pointer, so
-// it sees that error even if it wakes only after Run has returned.
-type runEnd struct{ err error }
-
-// handlerKey marks the context that this member passes to OnEvent.
-type handlerKey struct{ m *member }
-
-// handlerPatience is how long a call of OnEvent may last after Run has given up, before it counts as deadlocked.
-const handlerPatience = 10 * time.Second
-
 // newMember loads the state, or makes a new identity.
 func newMember(cfg Config, own Role) (*member, error) {
 	cfg = cfg.withDefaults()
@@ -176,37 +166,6 @@ func (m *member) run(ctx context.Context) error {
 	dispatcher.Wait()
 	m.outbox.failNew(nil)
 	return err
-}
-
-func (m *member) callHandler(ctx context.Context, e Event) {
-	m.setCall(new(runEnd))
-	defer m.setCall(nil)
-	m.cfg.OnEvent(ctx, e)
-}
-
-func (m *member) setCall(call *runEnd) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.call = call
-	m.watchCallLocked()
-}
-
-// watchCallLocked breaks a deadlock: Run has given up and waits for OnEvent, which waits for a connection with a context
-// such as context.Background(). That wait looks like one of another goroutine, which must go on until the next Run. So
-// it fails only if the call does not return.
-func (m *member) watchCallLocked() {
-	call := m.call
-	if call == nil || m.end.err == nil {
-		return
-	}
-	time.AfterFunc(handlerPatience, func() {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		if m.call == call {
-			call.err = m.end.err
-			m.mu.notify()
-		}
-	})
 }
 
 func (m *member) setQueue(q *eventQueue) {
@@ -369,15 +328,6 @@ func (m *member) setLastErr(err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.lastErr = err
-}
-
-// giveUp fails the handler's calls of WaitConnected with err until Run returns.
-func (m *member) giveUp(err error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.end.err = err
-	m.mu.notify()
-	m.watchCallLocked()
 }
 
 func (m *member) lastAdmission() admission {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"sync"
 
 	"blindpost/cmd/blindpost/internal/cli/dial"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
@@ -124,13 +125,13 @@ func (s *server) onMessage(m skald.Message) {
 
 // escape matches a surrogate pair, else a lone surrogate, else the beginning of any other escape. The last case keeps the
 // second half of an escaped backslash from beginning a match.
-var escape = regexp.MustCompile(`\\(?i:ud[89ab]..\\ud[c-f]..|ud[89a-f]..|.)`)
+var escape = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\\(?i:ud[89ab]..\\ud[c-f]..|ud[89a-f]..|.)`) })
 
 // withoutLoneSurrogates writes U+FFFD for half a surrogate pair. JavaScript makes one when it cuts a text within an emoji.
 // A strict parser refuses the whole line, and its program could then never acknowledge the message.
 func withoutLoneSurrogates(body json.RawMessage) json.RawMessage {
 	const replacement = `\ufffd`
-	return escape.ReplaceAllFunc(body, func(match []byte) []byte {
+	return escape().ReplaceAllFunc(body, func(match []byte) []byte {
 		if isLone := len(match) == len(replacement); isLone {
 			return []byte(replacement)
 		}

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/shared/client/skald"
@@ -73,8 +74,12 @@ func normalURL(u *url.URL) string {
 func httpAnswer(resp *http.Response) string { return readAnswer(resp).text }
 
 var (
-	loginPage = regexp.MustCompile(`(?i)type=["']?password|<title>[^<]*\b(log|sign)[ -]?in\b`)
-	loginURL  = regexp.MustCompile(`(?i)\b((log|sign)[-_]?in|o?auth(2|orize)?|sso|saml|oidc)\b`)
+	loginPage = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?i)type=["']?password|<title>[^<]*\b(log|sign)[ -]?in\b`)
+	})
+	loginURL = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?i)\b((log|sign)[-_]?in|o?auth(2|orize)?|sso|saml|oidc)\b`)
+	})
 )
 
 // wantsLogin reports whether a response asks for a login, which the relay itself never does on the paths that we check.
@@ -83,7 +88,7 @@ func wantsLogin(resp *http.Response, body []byte) bool {
 	case http.StatusUnauthorized, http.StatusProxyAuthRequired, http.StatusNetworkAuthenticationRequired:
 		return true
 	case http.StatusOK, http.StatusForbidden:
-		return loginPage.Match(body)
+		return loginPage().Match(body)
 	}
 	to, err := resp.Location()
 	return err == nil && isRedirect(resp.StatusCode) && leadsToLogin(resp.StatusCode, resp.Request.URL, to)
@@ -96,7 +101,7 @@ func leadsToLogin(status int, from, to *url.URL) bool {
 	query, _ := url.QueryUnescape(to.RawQuery)
 	path := strings.TrimSuffix(to.Path, "/")
 	switch {
-	case strings.Contains(query, from.Path), loginURL.MatchString(to.Path): // a login page is told where to return to
+	case strings.Contains(query, from.Path), loginURL().MatchString(to.Path): // a login page is told where to return to
 		return true
 	case strings.HasSuffix(to.Path, from.Path), strings.HasSuffix(path, skald.DefaultPath):
 		return false
@@ -105,7 +110,7 @@ func leadsToLogin(status int, from, to *url.URL) bool {
 	// A registrar's forwarding of a domain may use 302, and drop the path.
 	isOtherSite := to.Host != from.Host && path == "" && query == ""
 	hasMoved := isPermanent || isOtherSite
-	return !hasMoved || loginURL.MatchString(to.Host)
+	return !hasMoved || loginURL().MatchString(to.Host)
 }
 
 // The login or the certificate may be all that keeps others from using the relay, so the order matters.

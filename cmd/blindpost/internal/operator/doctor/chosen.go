@@ -31,7 +31,7 @@ func (c chosenSettings) pathParameter() string {
 	return cmp.Or(c[settings.PathParameter.Name], settings.PathParameter.Default)
 }
 
-func (c chosenSettings) servesAelos() bool { return c[settings.AelosSecretARN.Name] != "" }
+func (c chosenSettings) servesAelos() bool { return awsstack.ServesAelos(c) }
 
 func (c chosenSettings) connectionsPerIP() int {
 	limit, _ := strconv.Atoi(cmp.Or(c[settings.ConnectionsPerIP.Name], settings.ConnectionsPerIP.Default)) // 0 makes nobody wait

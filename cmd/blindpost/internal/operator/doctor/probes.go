@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
-	"blindpost/shared/settings"
+	"blindpost/internal/awsstack"
 )
 
 // probe is a group of checks that sends requests to a stack. Prove repeats a probe as a whole, and only if it has not passed.
@@ -78,7 +78,7 @@ func makePlan(ctx context.Context, d deployment, s doctorSettings, recorded map[
 	switch {
 	case front == nil:
 		probes = append(probes, main)
-	case hasOwnName && recorded[settings.BinaryPaths.Name] == "all": // CloudFront passes every upgrade to the front
+	case hasOwnName && awsstack.EdgeUsesOnlyFront(recorded):
 		main.after = front
 		probes = append(probes, front, main)
 	default:
