@@ -154,6 +154,9 @@ export async function roundTrips(t, { phone, service }) {
     if (prepare) {
       await tab.page.evaluate(prepare);
       await (await tab.page.createCDPSession()).send("Network.clearBrowserCache");
+      // Opening this tab has scheduled an update check, which puts the worker's imports into the HTTP cache. If it ran
+      // before the cache was cleared, the page would fetch them during the count, so check again now.
+      await tab.page.evaluate(async () => void await (await navigator.serviceWorker.ready).update());
     }
     await tab.page.goto("about:blank");
     net.set("up"); // the browser must not find an open connection
@@ -174,14 +177,15 @@ export async function roundTrips(t, { phone, service }) {
   }
 
   for (const each of starts) {
+    const isWithinLimits = ({ rounds, bytes }) => rounds <= each.limit && bytes <= 110e3;
     let result;
-    // A round that ends too early can only add to the count.
+    // A round that ends too early can only add to the count, as can a connection that Chromium opens for the app's icon.
     for (let attempts = 0; attempts < 3; attempts++) {
       result = await measure(each);
-      if (result.rounds <= each.limit) break;
+      if (isWithinLimits(result)) break;
     }
     t.diagnostic(`${each.start}: ${result.rounds} round trips, ${Math.round(result.bytes / 1000)} kB`);
-    assert.ok(result.rounds <= each.limit && result.bytes <= 110e3, `${each.start}: ${JSON.stringify(result)}`);
+    assert.ok(isWithinLimits(result), `${each.start}: ${JSON.stringify(result)}`);
   }
 }
 
