@@ -41,7 +41,7 @@ async function startWebKit(t) {
     shows: (selector, words) => until(() => texts(`${selector}, #warning, #starting`), (all) => all.some((text) => text.includes(words))),
     press: (selector) => until(() => run((s) => {
       const button = document.querySelector(`${s}:enabled:not([aria-disabled=true])`);
-      return button?.checkVisibility() ? (button.click(), "pressed") : `no ${s}`;
+      return button?.checkVisibility() ? (button.click(), "pressed") : `no ${s} on the screen: ${document.body?.innerText}`;
     }, selector), (result) => result === "pressed"),
   };
 }
