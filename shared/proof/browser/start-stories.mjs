@@ -177,15 +177,14 @@ export async function roundTrips(t, { phone, service }) {
   }
 
   for (const each of starts) {
-    const isWithinLimits = ({ rounds, bytes }) => rounds <= each.limit && bytes <= 110e3;
     let result;
-    // A round that ends too early can only add to the count, as can a connection that Chromium opens for the app's icon.
+    // A round that ends too early can only add to the count.
     for (let attempts = 0; attempts < 3; attempts++) {
       result = await measure(each);
-      if (isWithinLimits(result)) break;
+      if (result.rounds <= each.limit) break;
     }
     t.diagnostic(`${each.start}: ${result.rounds} round trips, ${Math.round(result.bytes / 1000)} kB`);
-    assert.ok(isWithinLimits(result), `${each.start}: ${JSON.stringify(result)}`);
+    assert.ok(result.rounds <= each.limit && result.bytes <= 110e3, `${each.start}: ${JSON.stringify(result)}`);
   }
 }
 
