@@ -352,47 +352,6 @@ func (m *member) current() *link {
 	return m.link
 }
 
-// WaitConnected waits until Run is connected. If ctx ends first, the error wraps [ErrNotConnected], the cause of ctx,
-// and the reason why the last attempt or connection has failed, if one has. A timeout or cancellation of that attempt
-// is only in the text, so that [errors.Is] still tells how ctx has ended.
-//
-// If Run gives up, the wait goes on until the next Run connects. But Run does not return before OnEvent has, so two kinds
-// of wait fail instead, with an error that wraps [ErrNotConnected] and Run's error:
-//   - A wait whose ctx derives from the one that OnEvent gets fails at once, unless it begins after Run has returned.
-//   - Any other wait that begins during a call of OnEvent, in whichever goroutine, fails once that same call has gone on
-//     for ten seconds since Run gave up. If the call itself began later, the ten seconds count from then.
-func (m *member) WaitConnected(ctx context.Context) error {
-	m.mu.Lock()
-	end := cmp.Or(m.call, new(runEnd))
-	if ctx.Value(handlerKey{m}) != nil {
-		end = m.end
-	}
-	m.mu.Unlock()
-	var fatal error
-	err := m.mu.await(ctx, func() bool {
-		fatal = end.err
-		return m.link != nil || fatal != nil
-	})
-	switch {
-	case fatal != nil && ctx.Err() != nil:
-		return fmt.Errorf("%w: %w; last failure: %w", ErrNotConnected, context.Cause(ctx), fatal)
-	case fatal != nil:
-		return fmt.Errorf("%w: %w", ErrNotConnected, fatal)
-	case err == nil:
-		return nil
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.lastErr == nil {
-		return fmt.Errorf("%w: %w", ErrNotConnected, err)
-	}
-	last := m.lastErr
-	if errors.Is(last, context.DeadlineExceeded) || errors.Is(last, context.Canceled) {
-		last = errors.New(last.Error())
-	}
-	return fmt.Errorf("%w: %w; last failure: %w", ErrNotConnected, err, last)
-}
-
 // Acknowledged reports whether Run is connected with acknowledged delivery. It is false with a relay
 // that lacks the extension: then no [Receipt] can say that a message was accepted.
 func (m *member) Acknowledged() bool {
