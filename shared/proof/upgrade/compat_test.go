@@ -36,6 +36,7 @@ var releases = []release{
 	{commit: "470b99a0", version: "v0.12.0", asks: true, setsUp: true, guards: true, hasNpm: true},
 	{commit: "6be14f35", version: "v0.13.0", asks: true, setsUp: true, guards: true, hasNpm: true},
 	{commit: "a1d43b90", version: "v0.14.0", asks: true, setsUp: true, guards: true, hasNpm: true},
+	{commit: "73c00dfd", version: "v0.15.0", asks: true, setsUp: true, guards: true, hasNpm: true},
 }
 
 type release struct {
