@@ -42,7 +42,7 @@ func TestGuidesUpgradeKeepsTheKeys(t *testing.T) {
 			if err := enableInProject(project, []string{"personal"}); err != nil {
 				t.Fatal(err)
 			}
-			run("cd clone; " + keep + "; " + inGuide(t, "aws.md", "(?m)^(git pull.*)$") + "; test -f new")
+			run("cd clone; " + keep + "; " + inGuide(t, "aws-changes.md", "(?m)^(git pull.*)$") + "; test -f new")
 			if got := contentOf(t, project); !strings.Contains(got, "blindpost:personal") {
 				t.Errorf("after the upgrade cdk.json is %s, want the key in it", got)
 			}

@@ -38,7 +38,8 @@ func mentions(t *testing.T) (lines, inText []mention) {
 	top, _ := filepath.Glob(treeRoot + "/*.md")
 	below, _ := filepath.Glob(treeRoot + "/[a-z]*/*.md")
 	manual, _ := filepath.Glob(treeRoot + "/docs/*/*.md")
-	for _, path := range slices.Concat(top, below, manual) {
+	examples, _ := filepath.Glob(treeRoot + "/examples/*/README.md")
+	for _, path := range slices.Concat(top, below, manual, examples) {
 		name := strings.TrimPrefix(filepath.ToSlash(path), treeRoot+"/")
 		page := readInTree(t, name)
 		for _, line := range shellLines(page) {

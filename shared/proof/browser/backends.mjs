@@ -17,9 +17,10 @@ import { root, startProgram, until } from "./rig.mjs";
 const { Blindpost } = await import(`${work}/examples/own-app/node/blindpost.mjs`);
 
 const STATE = ".blindpost/own-app.json"; // as in the guide
-const blockOf = (page) => (heading, language = "sh") => run(`${root}.ci/block`, `${root}docs/relay/${page}`, heading, language);
-const block = blockOf("clients.md");
-const recipe = blockOf("backend-recipes.md");
+const blockOf = (page) => (heading, language = "sh") => run(`${root}.ci/block`, `${root}${page}`, heading, language);
+const block = blockOf("docs/relay/clients.md");
+const recipe = blockOf("docs/relay/backend-recipes.md");
+const chatBlock = blockOf("examples/chat/README.md");
 const environment = [`PATH=${root}bin:${root}.tools/nodemon/node_modules/.bin:${process.env.PATH}`, "PORT=0", "PYTHONUNBUFFERED=1"];
 
 const BACKENDS = [
@@ -411,7 +412,7 @@ test("the recipe's chat streams to blindpost client", async (t) => {
   const stack = await startLocalStack(t, "127.0.0.1:1");
   const backend = startBackend(t, recipe("Stream an answer"), stack.url);
   const code = await backend.says(/Pairing code: (.+)\n/);
-  const phone = startBackend(t, recipe("Watch it in a terminal"), stack.url);
+  const phone = startBackend(t, chatBlock("Watch it in a terminal"), stack.url);
   phone.type(code);
   const digits = await backend.says(/show ([\d ]+)\?/);
   await phone.says(new RegExp(digits));

@@ -198,7 +198,7 @@ test("pair names a certificate that Node does not trust", async (t) => {
 
 test("the manual's React component pairs and receives under StrictMode, also after a reload", async (t) => {
   const { service, computer, link, code } = await setUp(t, startLocalStack);
-  const [, component] = readFileSync(`${root}docs/relay/clients.md`, "utf8").match(/```jsx\n([^]*?)```/);
+  const [, component] = readFileSync(`${root}docs/relay/npm-package.md`, "utf8").match(/```jsx\n([^]*?)```/);
   const contents = `${component}
     import { StrictMode } from "react";
     import { createRoot } from "react-dom/client";
