@@ -42,6 +42,8 @@ const (
 	AttrAckOverdue        = "ao"  // the highest seq whose acknowledgement was late; see Member.AckOverdue
 	AttrPushFailure       = "px"  // the last failure of a push, and the hash of the token that it was for
 	AttrTracked           = "tg"  // the recent messages that have a tag, and whether each was pushed
+	AttrWarnAgain         = "ea"  // when a warning of the group's expiry may be requested again, in Unix milliseconds
+	AttrWarned            = "ew"  // the id of the last such warning that a push service has accepted
 )
 
 // AttrConfirmed is the attribute of a member item in which the mailbox keeps the number of the stored frame that

@@ -30,6 +30,8 @@
 //     and by activity on Lambda (lambda.go).
 //   - status.go records and reports whether a member can be pushed to.
 //   - tracked.go records which of the messages that a sender asks about were pushed.
+//   - expiry.go warns a member that its group will soon expire. That push is for no message, so the policy above does
+//     not apply to it.
 //
 // # Tests
 //
