@@ -1,4 +1,4 @@
-// Tests chat.py, with the npm package as the phones. docs/relay/backend-recipes.md says how to run it.
+// Tests chat.py, with the npm package as the phones. README.md says how to run it.
 //   node test.mjs [RELAY-URL]
 // Without an address, it starts a relay of its own.
 

@@ -22,7 +22,7 @@ const (
 	plannedShare = 0.8
 )
 
-// plans are the sizes for which infra/households has settings, with the quotas that docs/relay/aws-changes.md asks for.
+// plans are the sizes for which infra/households has settings, with the quotas that docs/relay/aws-reference.md asks for.
 var plans = []struct {
 	households, functions int
 	alarms                bool

@@ -25,7 +25,7 @@ import (
 )
 
 // These tests price the states in which a client waits unattended, in percent of the spending brake's default allowance
-// for a day. docs/relay/aws-cost.md has the logged figures. The background process cannot run in simulated time, so the
+// for a day. docs/relay/aws-reference.md has the logged figures. The background process cannot run in simulated time, so the
 // tests call its inbox, at the pace of package waiting.
 
 const (
