@@ -175,7 +175,7 @@ func (c Client) resumeWork(ctx context.Context, work *handedOver) (failed error)
 			failed = errors.Join(failed, err)
 		}
 	}
-	for began := time.Now(); time.Since(began) < firstSendingWait; time.Sleep(20 * time.Millisecond) {
+	for began := time.Now(); time.Since(began) < outlookWait; time.Sleep(20 * time.Millisecond) {
 		if report, err := c.List(ctx); err != nil || report.Outbox == nil || report.Outbox.Waiting == 0 {
 			break
 		}
