@@ -12,7 +12,8 @@ import (
 // Add no method. Other modules implement this interface as relay.Observer, and would stop compiling. Give a new event an
 // optional interface of its own, and look for that in [New] before the observer is wrapped. CONTRIBUTING.md has the steps.
 type Observer interface {
-	// Refused counts an upgrade that was refused.
+	// Refused counts a refusal: of an upgrade, of a client that is not admitted, or of anything that exceeds a quota.
+	// The reason "quota" therefore includes messages on an open connection.
 	Refused(dialect, reason string)
 	// Authenticated counts an attempt to authenticate; result is "ok" or an
 	// error code of the dialect.

@@ -86,8 +86,9 @@ func TestBill(t *testing.T) {
 		if !near(b.Total, sum) || !near(b.Each(), sum/n) {
 			t.Errorf("the total is %v, the lines are %v", b.Total, sum)
 		}
-		if w := Sum(b.Watching); !near(w, 7.56) { // alarms on ten metrics, a dashboard with its own eleven, and a queue
-			t.Errorf("watching costs %v, want 7.56", w)
+		watching := 4.26 + 0.30*dashboardMetrics // alarms on ten metrics, a dashboard and a queue; the dashboard's own metrics
+		if got := Sum(b.Watching); !near(got, watching) {
+			t.Errorf("watching costs %v, want %v", got, watching)
 		}
 		edge := 0.40 + 8760*5e-6 + n*month*(2*1.1e-6-(0.09-0.085)*(1<<20+1000)/(1<<30))
 		if got := Sum(b.Edge); !near(got, edge) {

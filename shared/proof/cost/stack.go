@@ -1,5 +1,7 @@
 package cost
 
+import "blindpost/internal/stackspec"
+
 // The parts of the stack's configuration that affect the bill. A test compares them with infra/.
 const (
 	// pollsAMonth is how many requests Lambda makes to poll a queue, even an empty one: five pollers,
@@ -9,11 +11,12 @@ const (
 	// dashboard are off by default.
 	alarmMetrics = 10
 	dashboards   = 1
-	// dashboardMetrics are the counts of messages and pushes. Each is charged only for the hours in which it has a value.
-	dashboardMetrics = 11
 	// logDays is how long logs are kept.
 	logDays = 14
 )
+
+// dashboardMetrics counts the metrics of messages and pushes. Each is charged only for the hours in which it has a value.
+var dashboardMetrics = float64(len(stackspec.Metrics()))
 
 // memoryMB is each function's memory.
 var memoryMB = map[string]float64{"connect": 512, "message": 512, "disconnect": 128, "sweeper": 256}

@@ -64,13 +64,17 @@ func TestStackIsAsItIsBuilt(t *testing.T) {
 }
 
 // CloudWatch charges for each metric. A test in functions/internal/emf checks that stackspec.Metrics has them all.
-func TestBillCountsEachMetric(t *testing.T) {
-	if got := len(stackspec.Metrics()); got != dashboardMetrics {
-		t.Errorf("the functions publish %d metrics, but the bill counts %d: change dashboardMetrics in stack.go, "+
-			"and the price of the dashboard in docs/relay/aws-cost.md", got, dashboardMetrics)
+func TestTheCostPageCountsEachMetric(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/relay/aws-cost.md")
+	if err != nil {
+		t.Fatal(err)
 	}
 	const usdPerMetric = 0.30
-	if want := fmt.Sprintf("up to $%.2f", dashboardMetrics*usdPerMetric); !strings.Contains(settings.Dashboard.Help, want) {
+	want := fmt.Sprintf("at most %.2f for its %v metrics", dashboardMetrics*usdPerMetric, dashboardMetrics)
+	if !strings.Contains(string(page), want) {
+		t.Errorf("the dashboard's row in docs/relay/aws-cost.md must say %q", want)
+	}
+	if want := fmt.Sprintf("up to $%.2f each", usdPerMetric); !strings.Contains(settings.Dashboard.Help, want) {
 		t.Errorf("the help of the setting dashboard is %q, want it to say %q", settings.Dashboard.Help, want)
 	}
 }
