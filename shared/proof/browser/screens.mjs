@@ -12,7 +12,7 @@ import { steadyTaps, wholeTitleFirst } from "./reading-scenarios.mjs";
 import { until } from "./rig.mjs";
 import { noYesWithoutTitle, titlesBesideYes } from "./screens-property.mjs";
 import { calmTrial, trialCommand } from "./trial-scenario.mjs";
-import { typedAnswer, typedReason } from "./typed-text-scenarios.mjs";
+import { reasonAboveKeyboard, spacesAndLength, typedAnswer, typedReason } from "./typed-text-scenarios.mjs";
 import { fillWeek } from "./week.mjs";
 import { pairedWith } from "./worker-rig.mjs";
 
@@ -536,6 +536,8 @@ const STORIES = {
   "drafts survive a reload": drafts,
   "no yes and no option drops a typed reason": typedReason,
   "no choice drops a typed answer": typedAnswer,
+  "an answer loses the spaces around it, and a long one is not called cut": spacesAndLength,
+  "Reject stays in view above a keyboard": reasonAboveKeyboard,
   "a loss is shown, and mute hides no request and no high priority": sources,
   "correct spelling is no warning": spelling,
   "an address is a link in a notification, and text in a request": addresses,

@@ -91,3 +91,39 @@ export async function typedAnswer(t, stage) {
   await tab.inspect("chosen-outcome");
   await tab.close();
 }
+
+export async function spacesAndLength(t, stage) {
+  const { laptop, tab } = await paired(t, stage);
+  const long = "word ".repeat(100).trim();
+  // A phone's keyboard adds a space after a word. Nothing but spaces is the only way to answer with a blank.
+  for (const [title, typed, want] of [["Tag?", " main ", "main"], ["Suffix?", " ", " "], ["Notes?", long, long]]) {
+    const ask = laptop.run("ask", "--text", title);
+    await tab.openRequest(title);
+    await tab.page.type(".question input", typed);
+    await tab.press(".send");
+    assert.deepEqual([await ask.status(), ask.stdout()], [0, `${want}\n`]);
+    await tab.shows("#outcome-label", "Answered");
+  }
+  assert.deepEqual(await tab.texts("#outcome-answer"), [`${long.slice(0, 300)}…`]);
+  await tab.close();
+}
+
+export async function reasonAboveKeyboard(t, stage) {
+  const { laptop, tab } = await paired(t, stage);
+  const ask = laptop.run("ask", "--detail", "A line of the plan.\n".repeat(80), "Deploy?");
+  await tab.openRequest("Deploy?");
+  await tab.press(".explain");
+  await tab.page.setViewport({ ...tab.page.viewport(), width: 360, height: 390 });
+  await tab.page.keyboard.type(WORDS);
+  await tab.shows(".typed", "A yes would drop your text");
+  await tab.ready(".request .no");
+  await tab.inspect("typed-keyboard");
+  assert.equal(await tab.page.evaluate(() => scrollY), 0, "typing has scrolled past the text");
+  for (const selector of [".reason", ".request .no"]) {
+    const { top, bottom } = await tab.page.$eval(selector, (element) => element.getBoundingClientRect().toJSON());
+    assert.ok(top >= 0 && bottom <= 390, `${selector} is at ${top} to ${bottom} of 390 pixels`);
+  }
+  await tab.press(".request .no");
+  assert.equal(await ask.status(), 1);
+  await tab.close();
+}

@@ -17,6 +17,12 @@ const VERDICTS = {
   introduction: ["Declined", "Accepted"],
 };
 
+/** @type {(words: string) => string} What the history keeps of an answer. It has no mark of a cut, because all is sent. */
+function abridged(words) {
+  const start = [...words].slice(0, MAX_TITLE).join("");
+  return start === words ? words : `${start}…`;
+}
+
 /**
  * @param {Request} shown
  * @param {Answer} answer
@@ -37,7 +43,7 @@ export function answerMessage(shown, answer) {
     ...keepShown(shown),
     ...(answer.digits && { digits: answer.digits }),
     verdict: (VERDICTS[shown.type] ?? ["Declined", "Answered"])[Number(yes)],
-    ...(shown.sensitive ? { heldBy: WINDOW } : { answer: cut(words, MAX_TITLE) }),
+    ...(shown.sensitive ? { heldBy: WINDOW } : { answer: abridged(words) }),
   };
   return { kind, body: { ...body, ...answer.proof, id: ref }, shown: cut(shown.title, MAX_TITLE), entry, inMemory: shown.sensitive };
 }
