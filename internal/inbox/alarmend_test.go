@@ -80,6 +80,9 @@ func TestPhonesAreToldWhichAlarmIsOver(t *testing.T) {
 			if !strings.Contains(body, tt.want) || msg.Urgency != tt.urgency {
 				t.Errorf("%s: the phone got %s with the urgency %v, want %q and %v", name, body, msg.Urgency, tt.want, tt.urgency)
 			}
+			if msg.Priority != inbox.PriorityHigh || strings.Contains(body, "priority") {
+				t.Errorf("%s: the phone got %s with the hint %q, want high priority for the relay alone", name, body, msg.Priority)
+			}
 		})
 	}
 }
