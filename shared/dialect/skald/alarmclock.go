@@ -17,7 +17,7 @@ import (
 // alarmClock measures how long the relay has been up, and is the clock by which alarms are timed.
 // Each sweep advances it by the time since the last one, which is called a tick, unless that looks like
 // an outage or a clock that was set. So neither makes an alarm early, and a clock that is set back does
-// not delay one. It stands still while the schedule is empty.
+// not delay one. It stands still while no alarm is armed or repeats.
 type alarmClock struct {
 	// up is the current reading, and outageEnd the reading at the end of the last outage.
 	up, outageEnd time.Duration
@@ -125,7 +125,7 @@ func (al *alarms) tick(ctx context.Context) (_ alarmClock, dueBefore string, _ e
 	if err != nil {
 		return alarmClock{}, noneDue, fmt.Errorf("failed to read the alarm clock: %w", err)
 	}
-	if len(items) < 2 { // the schedule is empty
+	if len(items) < 2 || isRenewal(items[1]) { // nothing in the schedule is timed by this clock
 		return alarmClock{}, noneDue, nil
 	}
 	last := clockFrom(items[0])

@@ -61,7 +61,7 @@
 // message, but neither expires nor counts against the cap (notice.go).
 //
 // A deposit is a stored message that the dialect has kept for later, and stores without its sender
-// (deposit.go). The dialect may have it pushed again while it waits (repeat.go).
+// (deposit.go). The dialect may have it pushed again while it waits (repeat.go), and may postpone its expiry.
 //
 // # Crashes and races
 //

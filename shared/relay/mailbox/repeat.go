@@ -26,7 +26,7 @@ const repeatTTL = time.Minute
 // its number was asked for before. A repeat that would exceed a quota is skipped.
 func (b *Mailbox) RepeatPush(ctx context.Context, to *core.Member, seq, number int64, delay time.Duration) (waits bool, _ error) {
 	now := b.deps.Now()
-	e, err := b.findDeposit(ctx, to, seq)
+	e, err := b.findDeposit(ctx, to.Lane, seq)
 	if err != nil || e == nil {
 		return false, err
 	}
