@@ -33,9 +33,11 @@ const (
 
 // model records what the agent asked for and what the relay did, so that the checks can compare the two.
 type model struct {
-	alarms  [2]alarm
-	copies  map[string]*alarmCopy // by ciphertext
-	outages []outage
+	alarms [2]alarm
+	copies map[string]*alarmCopy // by ciphertext
+	// mailboxes has the copies that were stored, by the keys of their messages.
+	mailboxes map[table.Key]*alarmCopy
+	outages   []outage
 	// skews lists every offset that the relay's clock has had from the bubble's. gains lists the
 	// times of small forward jumps.
 	skews []time.Duration
@@ -179,13 +181,17 @@ func (w *world) Wrote(t *engine.Task, ops []table.Op) {
 		t.LoseAnswer() // the next write deletes an entry
 	}
 	for _, o := range ops {
+		if isRenewal(o) {
+			w.checkRenewal(o)
+		}
 		if o.Action != table.Put || !strings.HasPrefix(o.Key.Partition, "l/") {
 			continue
 		}
 		for _, v := range o.Set {
 			var f skaldpb.RelayFrame
 			if proto.Unmarshal(v.Raw(), &f) == nil && f.GetMessage() != nil {
-				w.stored(t, w.copies[string(f.GetMessage().GetCiphertext())])
+				w.mailboxes[o.Key] = w.copies[string(f.GetMessage().GetCiphertext())]
+				w.stored(t, w.mailboxes[o.Key])
 			}
 		}
 	}

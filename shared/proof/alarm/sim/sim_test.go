@@ -1,6 +1,6 @@
 // Package sim simulates the alarms of the Skald dialect in package engine. An agent checks in, cancels, starts jobs that
-// hang and replaces a phone, while sweeps crash, the relay is down, and its clock is set. model_test.go and repeats_test.go
-// have what must hold, and computer_test.go lets package inbox decide what the agent does after a list.
+// hang and replaces a phone, while sweeps crash, the relay is down, and its clock is set. model_test.go, repeats_test.go
+// and renewals_test.go have what must hold, and computer_test.go lets package inbox decide what the agent does after a list.
 package sim
 
 import (
@@ -41,6 +41,8 @@ func TestMutations(t *testing.T) {
 // table write.
 var mutations = []engine.Mutation{
 	engine.NoWake(),
+	renewalInTwoSteps,
+	noRenewal,
 	onAlarms("no-revision", "a check-in and the sweeper may both win", func(o table.Op) table.Op { return engine.Without(o, "rev") }),
 	onAlarms("no-mark", "a sweep that dies does not start the delivery again", func(o table.Op) table.Op {
 		for name := range o.Set {

@@ -10,9 +10,11 @@ import (
 	"blindpost/shared/dialect/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
+	"blindpost/shared/internal/parts"
 	"blindpost/shared/proof/engine"
 	"blindpost/shared/push"
 	"blindpost/shared/relay"
+	"blindpost/shared/table"
 )
 
 // world simulates the users of alarms, which are dead man's switches that the agent renews by "checking in".
@@ -54,6 +56,7 @@ func newWorld(e *engine.Engine) engine.World {
 		w.phones = append(w.phones, newPeer("phone2"))
 	}
 	w.copies = map[string]*alarmCopy{}
+	w.mailboxes = map[table.Key]*alarmCopy{}
 	w.labels = map[string]*command{}
 	w.skews = []time.Duration{0}
 	return w
@@ -63,7 +66,9 @@ func (w *world) Dialect(r *relay.Relay, _ push.Sender) relay.Dialect {
 	r.SetLimits(relay.Limits{MailboxCap: 200, Silence: 10 * time.Second, MessageTTL: messageTTL})
 	limits := skald.DefaultLimits()
 	limits.NamespaceTTL = 0
-	return skald.New(r, skald.Options{Limits: limits, Verify: func(_, _, _ []byte) bool { return true }})
+	d := skald.New(r, skald.Options{Limits: limits, Verify: func(_, _, _ []byte) bool { return true }})
+	parts.RenewalsOf(d).Interval = renewalInterval
+	return d
 }
 
 func (w *world) Volatile() []string { return nil }
@@ -258,12 +263,16 @@ func (w *world) Finish() {
 	}
 	w.wantAllFollowed()
 	w.wantAllRepeated()
+	w.wantAllRenewed()
 	w.e.Settle()
 	w.e.Rest(10 * time.Minute) // pushes are tried again
 	w.wantAllRung()
 	w.dial(w.agent)
 	w.e.Rest(time.Minute)
 	for name := range w.alarms {
+		// The check-in races with the renewal of the unread copies. Before the faults stop, that is too rare: the agent
+		// seldom leaves an alarm alone until it has fired, and then checks in during a sweep.
+		w.passAMinute()
 		w.checkIn(name, 2*time.Minute, false)
 		w.e.Rest(time.Second)
 		if w.asked != nil {
