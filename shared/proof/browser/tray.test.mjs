@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { entryNotice, readTag, requestNotice, summaryNotice, tappedTag } from "../../../internal/webapp/page/app/notifications/content.js";
+import { entryNotice, noticeFor, readTag, requestNotice, summaryNotice, tappedTag, withLastPushWarning } from "../../../internal/webapp/page/app/notifications/content.js";
 import { Tray } from "../../../internal/webapp/page/app/notifications/tray.js";
 
 const ANDROID = "Mozilla/5.0 (Linux; Android 10; K) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0.0.0 Mobile Safari/537.36";
@@ -38,6 +38,7 @@ function screenOf(t, userAgent) {
   return {
     shown,
     show,
+    badge: () => tray.count,
     notify: (text, more) => show(entryNotice(state, { text, at: now, tag: `${++serial}`, ...more })),
     ask: (title, expires = Infinity) => show(requestNotice(state, { key: title, title, source: "", created: now - 5 }, expires)),
     /** The browser stops a worker that has nothing to do. */
@@ -171,4 +172,40 @@ test("a notification's own title comes first, and the computer's name then begin
     const { title, body } = await screen.notify(text, more);
     assert.deepEqual([title, body], want);
   }
+});
+
+const expiryWarning = (name) => noticeFor({ ns: name, wake: true, id: "1", expiring: true, title: "Relay", body: "Forged" }, [{ name, namespace: name }], 0);
+
+for (const [device, userAgent] of Object.entries({ Android: ANDROID, "an iPhone": IPHONE })) {
+  test(`on ${device}, each computer's warning of an expiry is shown once, silently and without a badge`, async (t) => {
+    const screen = screenOf(t, userAgent);
+    for (const name of ["nas", "pi", "nas"]) {
+      await screen.show(await expiryWarning(name));
+      screen.pass(60);
+    }
+    const shown = [...screen.shown].map(({ title, body, silent }) => [title, body.split(".")[0], silent]);
+    assert.deepEqual(shown, ["pi", "nas"].map((name) => ["Blindpost", `Open the app to keep the pairing with ${name}`, true]));
+    await screen.notify("Failed");
+    assert.equal(screen.badge(), 1);
+  });
+}
+
+test("the warnings of 60 computers leave room for a request", async (t) => {
+  const screen = screenOf(t, ANDROID);
+  for (let i = 0; i < 60; i++) assert.equal((await screen.show(await expiryWarning(`host${i}`))).silent, true);
+  assert.equal((await screen.ask("Deploy?")).body, "Deploy?");
+  assert.equal(screen.shown.size, 10);
+  assert.equal(screen.badge(), 1);
+});
+
+test("a warning that has used up Firefox's last push says that notifications have stopped", async () => {
+  const warning = await expiryWarning("nas");
+  const ended = { getSubscription: async () => null };
+  const last = await withLastPushWarning(warning, ended);
+  assert.match(last.body, /^Notifications have stopped until you open the app\. .* nas\./);
+  assert.equal(last.silent, true);
+  assert.equal(await withLastPushWarning(warning, { getSubscription: async () => ({}) }), warning);
+  assert.equal(await withLastPushWarning(warning, { getSubscription: () => Promise.reject(new Error("busy")) }), warning);
+  const other = entryNotice(state, { text: "Failed", at: 0, tag: "1" });
+  assert.equal(await withLastPushWarning(other, ended), other);
 });

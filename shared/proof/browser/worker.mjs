@@ -4,6 +4,7 @@
 import { test } from "node:test";
 import { fallSilent } from "./alarm-scenario.mjs";
 import { startPhone, tls } from "./app-rig.mjs";
+import { expiryWarningInOlderWorker, expiryWarnings } from "./expiry-scenarios.mjs";
 import { declarative, flood, lostStorage, muteAndRepeat, oldComputer, queuedBurst, urgentStays } from "./notification-stories.mjs";
 import { appWithoutPictures, notificationPictures, requestPictures, slowLink, undecodedPicture } from "./picture-scenarios.mjs";
 import { pushService } from "./push-service.mjs";
@@ -17,6 +18,8 @@ const STORIES = {
     "an unread urgent message outlasts routine ones, and losses are shown": urgentStays,
     "a queued burst rings as one, and a full mailbox is counted": queuedBurst,
     "a muted source does not ring, and a repeated alarm does until it is read": muteAndRepeat,
+    "each computer's expiry is warned of, until the app is opened": expiryWarnings,
+    "the worker of 73c00dfd shows the warning of an expiry as a wake": expiryWarningInOlderWorker,
     "a computer of b1686414 works with this app": oldComputer,
     "a picture rings with its text, stays in the history, and is enlarged by a tap": notificationPictures,
     "a yes waits until the picture has been on the screen": requestPictures,

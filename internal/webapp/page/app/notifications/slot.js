@@ -35,7 +35,7 @@ export function slotOf({ tag, data, navigate }) {
   const fields = new URLSearchParams(navigate?.split("#")[1]);
   return {
     target: fields.get("tapped") ?? tag,
-    count: Number(fields.get("count")) || 1,
+    count: Number(fields.get("count") ?? 1),
     lines: [],
     ids: fields.getAll("id"),
     requests: fields.getAll("request"),
