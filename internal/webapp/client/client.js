@@ -233,11 +233,13 @@ export class Client {
  * @returns {Promise<boolean>} Whether the computer will get the logout, or has revoked the phone already.
  */
 async function logOut(runner) {
-  const timer = setTimeout(() => runner.stop("closed"), LOGOUT_TIMEOUT);
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  let timer;
+  /** @type {Promise<boolean>} */
+  const timeout = new Promise((resolve) => (timer = setTimeout(() => resolve(false), LOGOUT_TIMEOUT)));
   try {
     if (!runner.isRunning) throw notRunning();
-    await runner.sends.stored("logout", {});
-    return true;
+    return await Promise.race([runner.sends.stored("logout", {}).then(() => true), timeout]);
   } catch {
     return runner.status === "revoked";
   } finally {

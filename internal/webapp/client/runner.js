@@ -178,11 +178,19 @@ export class Runner {
 
   /** @param {Status} status */
   async stop(status) {
+    await this.#halt(status);
+    this.sends.abandon();
+  }
+
+  /**
+   * Stops, but leaves the calls of send waiting.
+   * @param {Status} status
+   */
+  async #halt(status) {
     this.#stoppedAs ??= status;
     this.#stopListening();
     this.#phone.stopAcknowledging();
     await Promise.all([this.#saveRead(), this.#phone.sleep()]);
-    this.sends.abandon();
     for (const { reject } of this.#subscribers.splice(0)) reject(notRunning());
   }
 
@@ -197,11 +205,17 @@ export class Runner {
 
   /** Stops, empties the store, and takes a push token or subscription back from the relay. */
   async forget() {
-    await this.stop("closed");
+    await this.#halt("closed");
     const state = this.#state;
     const session = /** @type {any} */ (this.#phone.session);
     const mayRing = Boolean(state?.admitted && pushOffer(state).subscription) && this.status !== "revoked";
-    await this.#phone.forget();
+    try {
+      await this.#phone.forget();
+    } catch (error) {
+      this.sends.abandon(); // their messages are still in the store
+      throw error;
+    }
+    this.sends.discard();
     this.#stoppedAs = "unpaired";
     this.#on.change();
     if (!mayRing || await withdrawPush(session, { url: state.relay, Socket: this.#Socket })) return;

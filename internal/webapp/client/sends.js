@@ -14,6 +14,7 @@ import { ClientError, withCode } from "./error.js";
  * @property {object} body
  * @property {boolean} [live]
  * @property {(id: bigint) => void} [saved]
+ * @property {Message["sent"]} [sent]
  * @property {Message["ended"]} [ended]
  * @property {(error: unknown) => void} failed
  */
@@ -23,7 +24,7 @@ export class Sends {
   #report;
   /** @type {Draft[]} */
   #drafts = [];
-  /** @type {Map<bigint, Waiter>} By the id of their message. */
+  /** @type {Map<bigint, Waiter & {wasSent: boolean}>} By the id of their message. */
   #waiters = new Map();
 
   /**
@@ -41,12 +42,16 @@ export class Sends {
    * @returns {Promise<void>}
    */
   stored(kind, body) {
-    return new Promise((resolve, reject) => this.#submit({
-      kind,
-      body,
-      saved: (id) => this.#waiters.set(id, { resolve, reject }),
-      failed: (error) => reject(withCode("refused", error)),
-    }));
+    return new Promise((resolve, reject) => {
+      const waiter = { resolve, reject, wasSent: false };
+      this.#submit({
+        kind,
+        body,
+        saved: (id) => this.#waiters.set(id, waiter),
+        sent: () => (waiter.wasSent = true),
+        failed: (error) => reject(withCode("refused", error)),
+      });
+    });
   }
 
   /**
@@ -82,6 +87,14 @@ export class Sends {
   abandon() {
     const unconfirmed = new ClientError("unconfirmed", "The client has stopped before the relay answered. The message is saved, and may still arrive.");
     for (const { reject } of this.#waiters.values()) reject(unconfirmed);
+    this.#waiters.clear();
+  }
+
+  /** Ends the calls whose messages were erased with the pairing. */
+  discard() {
+    const unconfirmed = new ClientError("unconfirmed", "The client was unpaired before the relay answered. The message may have arrived, and is not sent again.");
+    const unsent = new ClientError("refused", "The client was unpaired before it could send the message, so the message will never arrive.");
+    for (const { reject, wasSent } of this.#waiters.values()) reject(wasSent ? unconfirmed : unsent);
     this.#waiters.clear();
   }
 

@@ -18,6 +18,7 @@ const STREAM_TAG = (2 << 3) | 1; // field 2, fixed64
  * @property {Uint8Array} ciphertext
  * @property {(refusal: string) => void} [tested] Makes this a push test instead. Like a live message,
  *   it has the id 0 and is sent once. The refusal is "" if the push service has taken the push.
+ * @property {() => void} [sent] Is called each time it is written to a connection.
  * @property {(status: LiveStatus, refusal?: string) => void} [ended] Is told once what became of a live message.
  *
  * @typedef {"accepted" | "refused" | "offline" | "unsent" | "unconfirmed"} LiveStatus

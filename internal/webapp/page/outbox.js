@@ -218,6 +218,7 @@ export class Outbox {
     }
     this.#queue = this.#queue.filter((message) => isStored(message) || !batch.includes(message));
     this.#inFlight = batch;
+    for (const { sent } of batch) sent?.();
     this.#timer = setTimeout(() => {
       this.#endFlight();
       this.#timeouts++;
@@ -232,6 +233,7 @@ export class Outbox {
   /** @param {Transport} transport */
   #sendPlain(transport) {
     const sent = this.#queue.filter((message) => transport.send(messageFrame(this.#peer, message)));
+    for (const message of sent) message.sent?.();
     for (const { ended } of this.#queue) ended?.("unconfirmed");
     this.#queue = this.#queue.filter(isStored);
     if (sent.length > 0) void this.#settle(sent.filter(isStored).map(({ id }) => ({ id, status: "unconfirmed" })));
