@@ -1,4 +1,4 @@
-// The network between a phone and its relay, as a TCP proxy that can fail, and that counts round trips and bytes.
+// The network between a phone and its relay, as a TCP proxy that can fail or be slow, and that counts round trips and bytes.
 
 import { once } from "node:events";
 import { readFileSync, readdirSync } from "node:fs";
@@ -47,6 +47,8 @@ export async function network(t, relay) {
   /** The speed towards the phone in bytes per millisecond, and when the link has carried all that it was given. */
   let rate = Infinity;
   let freeAt = 0;
+  /** In milliseconds: what each round trip takes. */
+  let latency = 0;
   let connections = 0;
 
   const server = createServer((client) => {
@@ -55,6 +57,13 @@ export async function network(t, relay) {
     if (mode === "silent") return client.resume();
     connections++;
     let sending = Promise.resolve();
+    let waiting = 0;
+    /** Runs a step at that time, and after all earlier steps. */
+    const at = (due, step) => {
+      if (waiting === 0 && due <= performance.now()) return step();
+      waiting++;
+      sending = sending.then(() => pause(due - performance.now())).then(step).then(() => waiting--);
+    };
     const isCounted = held !== undefined;
     const later = (step) => {
       if (!isCounted || !held) return step();
@@ -62,18 +71,17 @@ export async function network(t, relay) {
       held.push(step);
     };
     // The first round trip is TCP's handshake.
-    later(() => {
+    later(() => at(performance.now() + latency, () => {
+      if (client.destroyed) return;
       const upstream = connect(relay.host.split(":")[1], "127.0.0.1").setNoDelay();
       client.setNoDelay().on("close", () => upstream.destroy()).pipe(upstream);
-      upstream.on("error", () => {}).on("close", () => later(() => client.end()));
+      upstream.on("error", () => {}).on("close", () => later(() => at(performance.now() + latency, () => client.end())));
       upstream.on("data", (data) => later(() => {
         if (isCounted) bytes += data.length;
-        if (rate === Infinity) return client.write(data);
         freeAt = Math.max(freeAt, performance.now()) + data.length / rate;
-        const due = freeAt;
-        sending = sending.then(() => pause(due - performance.now())).then(() => client.write(data));
+        at(freeAt + latency, () => client.write(data));
       }));
-    });
+    }));
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
   const cut = () => sockets.forEach((socket) => socket.destroy());
@@ -96,6 +104,10 @@ export async function network(t, relay) {
     /** @param {number} kilobits Per second, from the relay. */
     throttle(kilobits) {
       rate = kilobits / 8;
+    },
+    /** @param {number} milliseconds How long each round trip takes, also on the connections that are open. */
+    delay(milliseconds) {
+      latency = milliseconds;
     },
     /** @param {"up" | "refusing" | "silent"} next All connections end. */
     set(next) {

@@ -6,6 +6,8 @@ import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readdirSync } from "node:fs";
 import { test } from "node:test";
 import { certFile, computer, startPhone, startRelay, tls, work } from "./app-rig.mjs";
+import { INTERRUPTED } from "./interrupted-pairing.mjs";
+import { PERMISSION } from "./permission-scenarios.mjs";
 import { pushService } from "./push-service.mjs";
 import { binary, root, until } from "./rig.mjs";
 import { UNPAIRING } from "./unpair-scenarios.mjs";
@@ -146,10 +148,13 @@ await test("pairing", async (t) => {
   await t.test("an installed iPhone app adds a second computer", (each) => twoComputersOnAnIPhone(each, phone));
 });
 
-for (const [title, scenario] of Object.entries(UNPAIRING)) {
-  await test(title, async (t) => {
+// The scenarios mostly wait, so three run at a time, each in a browser of its own.
+// APP_TEST_ONLY is a regular expression that selects them by their titles.
+await test("scenarios", { concurrency: 3 }, async (all) => {
+  const chosen = Object.entries({ ...INTERRUPTED, ...UNPAIRING, ...PERMISSION }).filter(([title]) => title.match(process.env.APP_TEST_ONLY));
+  await Promise.all(chosen.map(([title, scenario]) => all.test(title, { concurrency: 1 }, async (t) => {
     const service = await pushService(tls, 0);
     t.after(service.close);
     await scenario(t, { phone: await startPhone(t, "chromium", service), service });
-  });
-}
+  })));
+});

@@ -43,6 +43,18 @@ test("notifications are not on while the subscription is for the relay's earlier
   assert.equal(push.status([push.token]).state, "on");
 });
 
+test("notifications are not on while a subscription that has ended is being replaced", async (t) => {
+  const clock = fakeClock(t);
+  const { pushManager } = browserWithPush(t);
+  const push = new Push(() => {});
+  await push.relayHas(Uint8Array.of(1), "", "");
+  const registered = [push.token];
+  pushManager.subscribe = never;
+  void push.sync();
+  await clock.advance(1000);
+  assert.equal(push.status(registered).state, "waiting");
+});
+
 test("a permission that is granted without an answer leads to a subscription", async (t) => {
   const clock = fakeClock(t);
   const { Notification } = browserWithPush(t);

@@ -3,9 +3,10 @@
 import assert from "node:assert/strict";
 import { mkdtempSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
-import { computer, pairScripted, relayAt, startRelayOf, work } from "./app-rig.mjs";
+import { computer, pairScripted, relayAt, startRelay, startRelayOf, work } from "./app-rig.mjs";
+import { network } from "./network.mjs";
 import { binary, root, until } from "./rig.mjs";
-import { notify, pairedWith } from "./worker-rig.mjs";
+import { notify, pairedWith, phonesOf } from "./worker-rig.mjs";
 
 const DIGITS = /\d{5}(?: \d{5}){5}/;
 const LIST_PAUSE = 2500; // milliseconds; Chromium must not list a notification that it has only just shown
@@ -22,10 +23,12 @@ async function restartableRelay(t, service) {
 }
 
 /** An app that comes back to the screen goes to its inbox, and may do so between the two steps. */
-const openDialog = (tab, name) => until(async () => {
+export const openDialog = (tab, name) => until(async () => {
   await tab.openComputer(name);
   return tab.page.$eval("#computer-unpair", (button) => button.checkVisibility() && (button.click(), true));
 }, Boolean);
+
+const buttonPlace = (tab) => tab.page.$eval("#unpair-yes", (button) => button.getBoundingClientRect().toJSON());
 
 const shown = (tab) => tab.page.evaluate(async () =>
   (await (await navigator.serviceWorker.ready).getNotifications()).map(({ body, silent }) => ({ body, silent })));
@@ -78,7 +81,7 @@ const stolenComputer = (program) => async (t, { phone, service }) => {
 };
 
 /** Runs in the page. It counts the sockets that are opened from now on, and have closed. */
-function countClosedSockets() {
+export function countClosedSockets() {
   globalThis.closedSockets = 0;
   globalThis.WebSocket = class extends globalThis.WebSocket {
     constructor(url) {
@@ -98,8 +101,12 @@ async function unpairedOffline(t, { phone, service }) {
   // The network dies without closing the socket.
   await tab.page.evaluate(() => (globalThis.WebSocket.prototype.send = () => {}));
   await openDialog(tab, "stolen");
+  await tab.shows("#unpair-checking", "Checking the connection");
+  const place = await buttonPlace(tab);
+  await tab.inspect("unpair-checking");
   await tab.ready("#unpair-yes");
-  assert.match((await tab.texts("#unpair-offline")).join(), /will not be told/);
+  assert.match((await tab.texts("#unpair-offline")).join(), /will not be told.*wait until the phone is online/);
+  assert.deepEqual(await buttonPlace(tab), place);
   await tab.inspect("unpair-offline");
   await tab.press("#unpair-yes");
   await tab.shows("#warning", "“stolen” may go on sending");
@@ -138,6 +145,54 @@ async function unpairedOffline(t, { phone, service }) {
   await tab.close();
 }
 
+async function slowUnpairing(t, { phone, service }) {
+  const net = await network(t, await startRelay(t, "--web-push-hosts", service.host));
+  const { laptop, tab } = await pairedWith(t, phone, net, "laptop");
+  await tab.openComputer("laptop");
+  await tab.shows("#computer-status", "Online");
+  net.delay(1200);
+  await openDialog(tab, "laptop");
+  const place = await buttonPlace(tab);
+  await tab.ready("#unpair-yes");
+  assert.deepEqual([await tab.texts("#unpair-offline"), await buttonPlace(tab)], [[], place]);
+  await tab.press("#unpair-yes");
+  await until(() => phonesOf(laptop), (phones) => phones.length === 0);
+  await tab.close();
+}
+
+/** iOS freezes an app as soon as the screen locks, so the app cannot connect after the yes. */
+async function frozenBeforeYes(t, { phone, service }) {
+  const relay = await startRelay(t, "--web-push-hosts", service.host);
+  const laptop = computer(t, relay.url, "laptop");
+  await phone.permit(relay.app, "granted");
+  const tab = await phone.open(relay.app);
+  const devtools = await tab.page.createCDPSession();
+  const pairAndNotify = async (text) => {
+    const pairing = await laptop.invite();
+    await tab.page.goto(pairing.link);
+    await untilDigits(tab, pairing);
+    await phone.lock(tab);
+    await devtools.send("Page.setWebLifecycleState", { state: "frozen" });
+    pairing.type("y");
+    assert.equal(await pairing.status(), 0);
+    const notifying = laptop.run("notify", text);
+    assert.equal(await notifying.status(), 0);
+    return notifying;
+  };
+
+  // Only a phone that is let in learns the key with which it can subscribe.
+  await (await pairAndNotify("First")).says(/cannot ring.*open the app/);
+  await devtools.send("Page.setWebLifecycleState", { state: "active" });
+  await tab.page.bringToFront();
+  await tab.pushIsOn();
+  await openDialog(tab, "laptop");
+  await tab.press("#unpair-yes");
+  await tab.ready("#paste button");
+  await until(() => phonesOf(laptop), (phones) => phones.length === 0);
+  await pairAndNotify("Second");
+  await phone.notified(relay.app, "laptop: Second");
+}
+
 /** Taps Pair, and returns the digits once both sides show them. */
 async function untilDigits(tab, pairing) {
   await tab.press("#pair");
@@ -154,21 +209,28 @@ async function secondAttempt(t, { phone, service }) {
   let tab = await phone.open(first.link);
   const firstDigits = await untilDigits(tab, first);
   await tab.inspect("pending");
+
+  // A camera opens the same link in a new tab.
+  await tab.close();
+  tab = await phone.open(first.link);
+  await tab.shows(".pending .digits", firstDigits);
+  assert.deepEqual(await tab.texts("#warning"), []);
   first.interrupt();
   await first.status();
-
-  // A used code replaces nothing.
-  await tab.page.goto(first.link);
-  await tab.press("#pair");
-  await tab.shows("#warning", "used up");
-  await tab.home();
-  await tab.shows(".pending .digits", firstDigits);
 
   const second = await laptop.invite();
   await tab.page.goto(second.link);
   await tab.shows("#unfinished", "new digits");
   await tab.inspect("second-attempt");
-  assert.notEqual(await untilDigits(tab, second), firstDigits);
+  const secondDigits = await untilDigits(tab, second);
+  assert.notEqual(secondDigits, firstDigits);
+
+  // A used code replaces nothing.
+  await tab.page.goto(first.link);
+  await tab.press("#pair");
+  await tab.shows("#warning", "used up");
+  await tab.page.goto(second.link);
+  await tab.shows(".pending .digits", secondDigits);
   second.type("n");
   assert.equal(await second.status(), 1);
   await tab.close();
@@ -219,6 +281,8 @@ export const UNPAIRING = {
   "a stolen computer that is unpaired stops ringing": stolenComputer(binary),
   "a stolen computer that is unpaired stops ringing through the relay of a1d43b90": stolenComputer(`${root}bin/old/a1d43b90`),
   "unpairing without a connection warns first, and later pushes are silent": unpairedOffline,
-  "pair works again after Ctrl-C or n at the digits": secondAttempt,
+  "unpairing on a slow link reaches the computer": slowUnpairing,
+  "an app that is frozen before the yes rings if it has a subscription, and otherwise notify warns": frozenBeforeYes,
+  "the same link leads back to its digits, and pair works again after Ctrl-C or n": secondAttempt,
   "a link does not replace a pairing whose yes has come late": lateYes,
 };

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { computer } from "./app-rig.mjs";
+import { until } from "./rig.mjs";
 
 export const notify = async (laptop, ...args) => assert.equal(await laptop.run("notify", ...args).status(), 0);
 export const range = (first, last) => Array.from({ length: last - first + 1 }, (_, i) => first + i);
@@ -15,6 +16,21 @@ export async function pairedWith(t, phone, { url, app }, name, prepare) {
   await tab.pushIsOn();
   await tab.home();
   return { laptop, tab };
+}
+
+/** The result of `phones --json`. */
+export async function phonesOf(laptop) {
+  const listing = laptop.run("phones", "--json");
+  await listing.says(/\]\n$/);
+  return JSON.parse(listing.stdout());
+}
+
+/** A page that is still connected would announce the notification itself, so this waits until only a push can ring. */
+export async function ringsWhenLocked({ phone, tab, laptop }, app, text) {
+  await phone.lock(tab);
+  await until(() => phonesOf(laptop), (phones) => phones.every(({ online, push }) => !online && push === "ok"));
+  await notify(laptop, text);
+  await until(() => phone.notifications(app), (all) => all.join().includes(text));
 }
 
 /** The sorted titles of the system's notifications that are still up. */

@@ -141,7 +141,7 @@ export class Introductions {
 
     const namespace = hex((await session(unhex(seed), unhex(key), unhex(exchange))).namespace);
     const code = JSON.stringify({ v: 1, relay_url: relay, namespace_id: namespace, agent_ed25519_pub: key, agent_x25519_pub: exchange, pairing_token: token });
-    const invitation = { code, agent: key, namespace, relay, name };
+    const invitation = { code, token, agent: key, namespace, relay, name };
     const computer = new this.#page.Computer(invitation, app.store, app.push, app.screen);
     const unique = this.#page.uniqueName(wanted, app.computers.flatMap(({ state }) => state?.name ?? []));
     computer.hurry(); // the host waits for its first message

@@ -182,8 +182,10 @@ export class Attention {
     this.#known = new Set(all.map(({ key }) => key));
     for (const computer of computers) {
       const { state, status } = computer;
-      // A pairing and an answer have to get through first.
-      if (!state.admitted || state.held?.length || status === "asleep" || status === "out") continue;
+      // The browser may make a subscription only after the page has hung up, and without it nothing would ring.
+      if (state.admitted && status === "asleep") computer.offerSubscription();
+      // A pairing, a subscription and an answer have to get through first.
+      if (!state.admitted || computer.isOffering || state.held?.length || status === "asleep" || status === "out") continue;
       if (computer.unconfirmed(ACK_DELAY).length === 0) void computer.sleep();
       else setTimeout(() => document.hidden && this.update(computers.filter((each) => each.state)), ACK_DELAY);
     }

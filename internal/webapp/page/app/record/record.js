@@ -68,6 +68,7 @@ import { announcedKey, asText, isExpired, readRequests } from "./requests.js";
  * @property {string} name
  * @property {string} relay
  * @property {boolean} [admitted]
+ * @property {string} [token] The spent token of the pairing code, by which the app recognises that code.
  * @property {boolean} [demo]
  * @property {boolean} [introduced] Another computer has introduced this one.
  * @property {Introduction} [introduction] The last one of this computer that the phone has accepted, until it is done.
