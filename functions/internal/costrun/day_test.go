@@ -14,6 +14,7 @@ import (
 	"time"
 
 	sk "blindpost/shared/client/skald"
+	"blindpost/shared/dialect/skald"
 	"blindpost/shared/proof/apigwtest"
 	"blindpost/shared/proof/cost"
 )
@@ -145,12 +146,16 @@ func (s *simulation) newHousehold(n int, hear func() func(context.Context, sk.Ev
 		}
 	}
 	url := s.api.URL() + "/" + apigwtest.Stage
+	if s.variant.edge != "" {
+		url = s.api.URL() + skald.Path
+	}
 	var err error
 	h.config = sk.AgentConfig{Config: config(), URL: url, Policy: sk.TrustRelay}
 	h.agent, err = sk.NewAgent(h.config)
 	if err != nil {
 		s.t.Fatal(err)
 	}
+	s.onNewID("skald/" + h.agent.Identity().Namespace().Hex())
 	go func() { h.ended <- h.agent.Run(ctx) }()
 	s.t.Cleanup(h.end)
 	waitCtx, cancelWait := context.WithTimeout(ctx, 2*time.Minute) // in a bubble nothing else ends the wait

@@ -8,4 +8,7 @@
 // `make grow` simulates a busy hour under an account's quotas, and checks a scaling model against
 // it. `make test-delivery` sends 10,000 stored messages while frames are reordered and refused,
 // Lambda throttles, connections break and processes die.
+//
+// TestEveryHouseholdRingsAfter400Days leaves households idle, and TestCostOfSilence counts the
+// requests of that time.
 package costrun

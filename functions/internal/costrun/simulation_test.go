@@ -19,10 +19,12 @@ import (
 	"blindpost/functions/internal/localstack"
 	"blindpost/functions/internal/wiring"
 	"blindpost/internal/stackspec"
+	"blindpost/shared/dialect/skald"
 	"blindpost/shared/proof/apigwtest"
 	"blindpost/shared/proof/cost"
 	"blindpost/shared/proof/meter"
 	"blindpost/shared/proof/sqstest"
+	"blindpost/shared/relay"
 	"blindpost/shared/table/mem"
 )
 
@@ -47,6 +49,9 @@ type variant struct {
 	metrics       io.Writer // takes the lines for the dashboard
 	cold          bool      // the schedule calls only the sweeper
 	lazy          bool      // a process does not load the root certificates while it starts
+	noSchedule    bool      // the test calls the sweeper itself
+	// adjust may change the options of each process.
+	adjust func(*relay.Options, *skald.Options)
 	// timed adds the delays that AWS does not charge for, and has connect and message compute as with so many MB of memory.
 	timed  bool
 	memory int
@@ -68,7 +73,9 @@ type simulation struct {
 	quotas   *quotas // nil for none
 	// disableAcks is for the peers that are made from now on.
 	disableAcks bool
-	killer      killer
+	// onNewID is called with the id of each new computer or Agentknock device, before that contacts the relay.
+	onNewID func(id string)
+	killer  killer
 	// sweeper is the latest process of that function, whose relay also serves the operator's commands.
 	sweeper atomic.Pointer[localstack.Process]
 
@@ -86,14 +93,14 @@ func open(t *testing.T, connectionAge time.Duration, q *quotas) *simulation {
 
 func openVariant(t *testing.T, seed uint64, connectionAge time.Duration, q *quotas, b variant) *simulation {
 	s := &simulation{
-		t: t, variant: b, provider: &provider{}, log: &logMeter{}, quotas: q,
+		t: t, variant: b, provider: &provider{}, log: &logMeter{}, quotas: q, onNewID: func(string) {},
 		processors: map[*localstack.Process]*processor{}, functions: map[string]cost.Function{},
 	}
 	s.bytes = newSizes(mem.New(time.Now))
 	s.table = meter.New(s.bytes)
 	var err error
 	s.stack, err = localstack.New(localstack.Options{
-		Env: b.env, Secrets: b.secrets, FrameFunction: b.frameFunction, JobsQueue: b.jobsQueue, IdleLife: idleLife, Seed: 1,
+		Env: b.env, Secrets: b.secrets, FrameFunction: b.frameFunction, JobsQueue: b.jobsQueue, NoSchedule: b.noSchedule, IdleLife: idleLife, Seed: 1,
 		Table: limitedTable{s.table, q}, Log: slog.New(slog.NewJSONHandler(s.log, nil)),
 		OnQueue: s.setPollers, OnStart: s.coldStart, OnInvoke: s.invoke, OnCall: s.call,
 	})
@@ -167,6 +174,7 @@ func (s *simulation) coldStart(p *localstack.Process, backend *wiring.Backend) {
 		s.processors[p] = &processor{memory: s.variant.memory, shared: s.variant.sharedProcessor, lastUsed: map[localstack.Service]time.Time{}}
 	}
 	backend.Metrics = s.variant.metrics
+	backend.Adjust = s.variant.adjust
 	if !s.variant.lazy {
 		backend.LoadRoots = s.processors[p].loadRoots
 	}

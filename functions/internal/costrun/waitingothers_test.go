@@ -79,6 +79,7 @@ func (s *scene) agentknockPeers() (*agentknock.Device, *agentknock.Client) {
 	device := agentknock.NewDevice(relay, time.Now())
 	client := agentknock.NewClient(relay, agentknock.NewAddress(), time.Now())
 	client.DeviceID = device.ID
+	s.onNewID("agentknock/" + device.ID)
 	s.must(device.Claim(s.ctx))
 	s.must(device.SetAddress(s.ctx, client.AddressID))
 	return device, client
