@@ -54,7 +54,7 @@ func commands() cli.Table {
 		{Name: "run", Group: reach, Common: true, Summary: "run a command, and report its result to the phone", Run: run.Run, Flags: run.Flags},
 		{Name: "expect", Group: reach, Common: true, Summary: "set an alarm that rings if this computer stops checking in", Run: ask.RunExpect, Flags: ask.ExpectFlags},
 		{Name: "hook", Group: reach, Summary: hook.Summary(), Run: hook.Run, Flags: hook.Flags, Subcommands: hook.Subcommands()},
-		{Name: "away", Group: reach, Summary: "let coding agents ring the phone at once", Run: presence.RunAway, Flags: presence.AwayFlags},
+		{Name: "away", Group: reach, Summary: "let coding agents ring the phone at once", Run: presence.Away(hook.Broken), Flags: presence.AwayFlags},
 		{Name: "back", Group: reach, Summary: "turn away mode off", Run: presence.RunBack, Flags: presence.BackFlags},
 		{Name: "bridge", Group: reach, Summary: "forward notifications from programs that publish to ntfy", Run: bridge.Run, Flags: bridge.Flags},
 		{Name: "mcp", Group: reach, Summary: "serve ask and notify to an MCP client", Run: mcp.Run, Flags: mcp.Flags},

@@ -20,7 +20,7 @@ import (
 
 var (
 	blindpost = flag.String("blindpost", "", "the binary under test")
-	agentsDir = flag.String("agents", "", "the directory with links to claude, codex and opencode")
+	agentsDir = flag.String("agents", "", "the directory with links to claude, codex, opencode and v2/opencode")
 	rootDir   = flag.String("root", "", "the directory that a test gives to its copy in the namespaces")
 )
 

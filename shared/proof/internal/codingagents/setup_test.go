@@ -61,6 +61,12 @@ func (c *computer) setUpOpenCode(flags ...string) {
 	c.blindpost(append([]string{"hook", "install", "opencode"}, flags...)...)
 }
 
+// setUpOpenCode2 relies on version 2 reading the settings of version 1.
+func (c *computer) setUpOpenCode2(flags ...string) {
+	c.env = append(c.env, "PATH="+*agentsDir+"/v2:/usr/bin:/bin")
+	c.setUpOpenCode(flags...)
+}
+
 // codex trusts the hooks in the first session, as a user has to.
 func (c *computer) codex(variables ...string) *terminal {
 	c.Helper()
@@ -74,9 +80,9 @@ func (c *computer) codex(variables ...string) *terminal {
 	return t
 }
 
-func (c *computer) openCode() *terminal {
+func (c *computer) openCode(flags ...string) *terminal {
 	c.Helper()
-	t := c.open("opencode")
+	t := c.open(append([]string{"opencode"}, flags...)...)
 	t.shows("Ask anything")
 	return t
 }

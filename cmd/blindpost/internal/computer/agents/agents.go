@@ -122,6 +122,8 @@ type Plugin struct {
 	Write func(command []string) []byte
 	// Command returns the command in such a file, and nil for any other file.
 	Command func(file []byte) []string
+	// Refusal returns why the installed coding agent does not load such a file, or "".
+	Refusal func(e cli.Env, file []byte) string
 }
 
 // Terminal is where a coding agent shows its prompts.

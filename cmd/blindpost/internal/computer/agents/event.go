@@ -28,6 +28,9 @@ type Event struct {
 	Notes []Note
 	// Prompt is set if the coding agent waits for the user.
 	Prompt *Prompt
+	// AsksForClient says that a plugin wants to know whether the run that starts a turn is headless, and how it has set
+	// cli.HookVariable. The plugin passes both to the hooks of that turn.
+	AsksForClient bool
 }
 
 // Prompt is a reason for which a coding agent waits for the user: a dialog, or the end of a turn, which is the work on

@@ -2,10 +2,12 @@ package agents
 
 import (
 	"bytes"
+	"cmp"
 	_ "embed" // for the plugin
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"blindpost/cmd/blindpost/internal/cli"
@@ -13,7 +15,10 @@ import (
 	"blindpost/internal/card"
 )
 
-const openCodeName = "OpenCode"
+const (
+	openCodeName = "OpenCode"
+	openCodeFile = "plugins" + separator + "blindpost.js"
+)
 
 //go:embed opencode.js
 var openCodePlugin []byte
@@ -22,22 +27,27 @@ var openCodePlugin []byte
 func openCode() Agent {
 	return Agent{
 		ID: "opencode", Name: openCodeName, Read: readOpenCode, Locate: locateOpenCode,
-		Dir: openCodeDir, File: filepath.Join("plugins", "blindpost.js"),
+		Dir: openCodeDir, File: openCodeFile,
 		NextStep: "Restart OpenCode if it is running.",
 		Caution:  openCodeCaution,
-		Plugin:   &Plugin{Write: writeOpenCodePlugin, Command: openCodeCommand},
+		Obstacle: func(e cli.Env, _ []Entry) string { return whyOpenCode2SkipsPlugin(e) },
+		Plugin:   &Plugin{Write: writeOpenCodePlugin, Command: openCodeCommand, Refusal: openCodeRefusal},
 
 		RejectsHeadless: true,
 	}
 }
 
-// openCodeCaution warns that OpenCode waits at startup for a download from npm once any plugin is installed. Our plugin
-// does not use that package, but only a forged package-lock.json would prevent the download.
+// openCodeCaution names the limits of OpenCode 2, or warns that OpenCode 1 waits at startup for a download from npm
+// once any plugin is installed. Our plugin does not use that package, but only a forged package-lock.json would prevent
+// the download.
 func openCodeCaution(e cli.Env) string {
+	if hasOpenCode2(e) {
+		return strings.TrimSpace(openCode2Limits + "\n" + whyOpenCode2SkipsPlugin(e))
+	}
 	if _, err := os.Stat(filepath.Join(openCodeDir(e), "node_modules", "@opencode-ai", "plugin")); err == nil {
 		return ""
 	}
-	return "With any plugin, OpenCode waits at startup until it has downloaded @opencode-ai/plugin from npm. " +
+	return "With any plugin, OpenCode 1 waits at startup until it has downloaded @opencode-ai/plugin from npm. " +
 		"Start it once while you are online. Offline, set npm_config_offline=true, or each start hangs for a minute or more."
 }
 
@@ -57,8 +67,11 @@ func openCodeCommand(file []byte) (command []string) {
 	return command
 }
 
-// locateOpenCode takes the hook's parent, in which the plugin runs.
-func locateOpenCode(_ cli.Env, in Input, _, ancestry presence.Processes) Terminal {
+// locateOpenCode takes the hook's parent for OpenCode 1, in which the plugin runs.
+func locateOpenCode(_ cli.Env, in Input, all, ancestry presence.Processes) Terminal {
+	if isOpenCode2(in) && len(ancestry) > 0 {
+		return locateOpenCode2(in, all, ancestry)
+	}
 	return Terminal{Processes: ancestry[:min(len(ancestry), 1)], Headless: in.isTrue("headless")}
 }
 
@@ -77,6 +90,10 @@ func readOpenCode(s Setting, in Input) Event {
 		return Event{Prompt: openCodePermission(o, in)}
 	case "question.asked":
 		return Event{Prompt: openCodeQuestions(o, in)}
+	case "form.created":
+		return Event{Prompt: openCodeForm(o, in)}
+	case openCodeInstruction:
+		return Event{AsksForClient: true}
 	case "session.error":
 		return o.failed(in.Text("message"))
 	case "session.idle":
@@ -115,6 +132,13 @@ func openCodeLayout(c *toolCall) {
 	if c.tool != "edit" {
 		return
 	}
+	if showOpenCodeFiles(c) {
+		return
+	}
+	if c.hasTexts("path") && !c.hasTexts("filepath") { // OpenCode 2 has no diff for a text that it cannot find
+		c.writes("path")
+		return
+	}
 	c.writes("filepath")
 	if diff := c.rest.Text("diff"); c.hasTexts("filepath", "diff") {
 		c.showChange(func() card.Block { return card.Detail(diff) }, "filepath", "diff")
@@ -126,14 +150,18 @@ func openCodeInput(o origin, in Input) Object {
 	input := in.object("metadata")
 	var patterns []string
 	_ = json.Unmarshal(in.Get("patterns"), &patterns) // anything else is shown below
-	repeats := len(patterns) == 1 && (patterns[0] == input.Text("command") || patterns[0] == o.relative(input.Text("filepath")))
+	command := cmp.Or(input.Text("command"), in.object("arguments").Text("command"))
+	repeats := len(patterns) == 1 && (patterns[0] == command || patterns[0] == o.relative(input.Text("filepath")))
+	if files := openCodeFiles(input); files != nil {
+		repeats = slices.EqualFunc(patterns, files, func(pattern string, file Object) bool { return pattern == file.Text("file") })
+	}
 	if !repeats && in.hasAny("patterns") {
 		input = append(input, Member{"patterns", in.Get("patterns")})
 	}
-	if in.Text("permission") == "edit" {
+	if in.Text("permission") == "edit" && input.hasAny("diff", "files") {
 		return input
 	}
-	// For tools of MCP servers the prompt has no arguments, so the plugin adds those of the call.
+	// The prompt has no arguments for tools of MCP servers and most tools of OpenCode 2, so the plugin adds the call's.
 	shown := map[string]json.RawMessage{}
 	for _, m := range input {
 		shown[m.Name] = m.Value
@@ -165,12 +193,25 @@ func openCodePermission(o origin, in Input) *Prompt {
 		}
 		return openCodePost(body, "permission", in.Text("id"), "reply")
 	}
-	var always []string
-	_ = json.Unmarshal(in.Get("always"), &always) // without them "always" is not offered
+	if isOpenCode2(in) {
+		// A terminal with --auto approves each prompt just after the server has announced it.
+		p.Contested = func(Terminal) bool { return true }
+	}
+	always, scope := openCodeRule(in)
 	grantsMore := tool == "external_directory" || tool == "doom_loop"
 	canBeShown := len(always) > 0 && len(tool) <= card.MaxSize/len(always) // the terms repeat the tool for each
 	if p.Card != nil && canBeShown && !grantsMore {
-		p.Card.Options = allowAlways(tool + "(" + strings.Join(always, ")\n"+tool+"(") + ")\nuntil OpenCode is restarted")
+		p.Card.Options = allowAlways(tool + "(" + strings.Join(always, ")\n"+tool+"(") + ")\n" + scope)
 	}
 	return p
+}
+
+// openCodeRule returns the patterns that "always" allows, and for how long and where it allows them.
+func openCodeRule(in Input) (patterns []string, scope string) {
+	name, scope := "always", "until OpenCode is restarted"
+	if isOpenCode2(in) {
+		name, scope = "save", openCode2Scope(in.Text("project"))
+	}
+	_ = json.Unmarshal(in.Get(name), &patterns) // without them "always" is not offered
+	return patterns, scope
 }

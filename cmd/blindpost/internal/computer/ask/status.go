@@ -33,6 +33,7 @@ const (
 	problemNoPhone     inbox.Problem = "no_phone"
 	problemCheckFailed inbox.Problem = "check_failed"
 	problemCertificate inbox.Problem = "relay_certificate"
+	problemHookBroken  inbox.Problem = "hook_broken"
 	problemHookSwitch  inbox.Problem = "hook_variable"
 )
 
@@ -106,6 +107,12 @@ func RunStatus(ctx context.Context, e cli.Env, args []string) int {
 		c.adviseAdmission(ctx, &r)
 	}
 	c.diagnoseOwnRelay(ctx, &r)
+	for _, h := range r.Hooks {
+		if h.Problem != "" {
+			text := "the prompts of " + h.Agent + " do not reach the phone: " + h.Problem
+			r.Problems = append(r.Problems, daemon.Warning{Problem: problemHookBroken, Text: text})
+		}
+	}
 	if err := hook.CheckSwitch(e); err != nil {
 		r.Problems = append(r.Problems, daemon.Warning{Problem: problemHookSwitch, Text: err.Error()})
 	}

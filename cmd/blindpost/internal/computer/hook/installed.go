@@ -8,6 +8,7 @@ import (
 	"os"
 
 	"blindpost/cmd/blindpost/internal/computer/agents"
+	"blindpost/cmd/blindpost/internal/computer/askcmd"
 	"blindpost/cmd/blindpost/internal/computer/presence"
 	"blindpost/internal/inbox"
 )
@@ -32,6 +33,10 @@ func (c *command) installed(ctx context.Context) error {
 		return err
 	}
 	event := c.readEvent(agent, in)
+	if event.AsksForClient {
+		t := c.locate(agent, in)
+		return askcmd.PrintJSON(c.Env.Stdout, object{"headless": t.Headless, "setting": c.switchOf(t)})
+	}
 	if agent.FinalEvent != "" && in.Event() == agent.FinalEvent {
 		remarks := c.markers().remarks(event.Ends)
 		c.markers().record(event)
@@ -52,13 +57,17 @@ func (c *command) installed(ctx context.Context) error {
 	if err != nil {
 		return c.leaveToTerminal(err)
 	}
-	all := presence.List()
-	terminal := agent.Locate(c.Env, in, all, all.Ancestry(os.Getppid()))
+	terminal := c.locate(agent, in)
 	if terminal.Hosted && !c.Given("headless") {
 		terminal.Headless = true // hooks that older releases installed keep ringing at once for a hosted run
 	}
 	j := job{Terminal: terminal, Marker: marker, Input: in}
 	return c.finish(agent, event.Prompt, j, c.begin(ctx, event.Prompt, j))
+}
+
+func (c *command) locate(agent agents.Agent, in agents.Input) agents.Terminal {
+	all := presence.List()
+	return agent.Locate(c.Env, in, all, all.Ancestry(os.Getppid()))
 }
 
 func (c *command) markers() markers { return markers{presence.Dir(c.State)} }

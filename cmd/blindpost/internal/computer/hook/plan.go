@@ -26,7 +26,7 @@ func PlanFor(e cli.Env, state string) (plan Plan) {
 	present := presentAgents(e)
 	var fresh []string
 	for _, a := range present {
-		entry, found := installedEntry(e, a)
+		doc, entry, found := installedEntry(e, a)
 		if !found {
 			plan.Missing = append(plan.Missing, a.Name)
 			fresh = append(fresh, a.ID)
@@ -35,14 +35,12 @@ func PlanFor(e cli.Env, state string) (plan Plan) {
 		flags := flagsOf(e, entry)
 		wanted, _ := filepath.Abs(state) // if that fails, install says so
 		hasState := state == "" || flags.State == wanted
-		if hasState && !isGone(entry.Command[0]) {
+		if hasState && problemOf(e, a, doc, entry) == "" {
 			plan.Kept = append(plan.Kept, a.Name)
 			continue
 		}
-		// Install has defaults of its own for these two, so their present values are spelled out.
-		unwritten := []string{"--hold=" + strconv.FormatBool(flags.hold), "--finished-after", flags.finishedAfter.String()}
 		plan.Missing = append(plan.Missing, a.Name)
-		plan.Commands = append(plan.Commands, slices.Concat([]string{"hook", "install"}, entry.Command[2:], unwritten, stateFlags))
+		plan.Commands = append(plan.Commands, slices.Concat(reinstallArgs(e, entry), stateFlags))
 	}
 	install := []string{"hook", "install", "--headless=off"}
 	switch {
@@ -54,11 +52,25 @@ func PlanFor(e cli.Env, state string) (plan Plan) {
 	return plan
 }
 
-// installedEntry returns an entry that `hook install` has written for a coding agent.
-func installedEntry(e cli.Env, a agents.Agent) (_ agents.Entry, found bool) {
-	_, entries, _ := readSettings(a, a.Path(e)) // install says what is wrong with the file
-	if len(entries) == 0 || flagsOf(e, entries[0]).agent == "" {
-		return agents.Entry{}, false
+// reinstallArgs returns the arguments that install an entry again with the flags that it has.
+func reinstallArgs(e cli.Env, entry agents.Entry) []string {
+	args := slices.Concat([]string{"hook", "install"}, entry.Command[2:])
+	// Install has defaults of its own for these two, so their present values are spelled out.
+	flags := flagsOf(e, entry)
+	if !flags.Given("hold") {
+		args = append(args, "--hold="+strconv.FormatBool(flags.hold))
 	}
-	return entries[0], true
+	if !flags.Given("finished-after") {
+		args = append(args, "--finished-after", flags.finishedAfter.String())
+	}
+	return args
+}
+
+// installedEntry returns a coding agent's file, and an entry that `hook install` has written into it.
+func installedEntry(e cli.Env, a agents.Agent) (doc []byte, _ agents.Entry, found bool) {
+	doc, entries, _ := readSettings(a, a.Path(e)) // install says what is wrong with the file
+	if len(entries) == 0 || flagsOf(e, entries[0]).agent == "" {
+		return nil, agents.Entry{}, false
+	}
+	return doc, entries[0], true
 }

@@ -10,6 +10,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/escape"
+	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/agents"
 )
 
@@ -59,6 +60,16 @@ func Installed(e cli.Env) (all []Installation) {
 	return all
 }
 
+// Broken describes each installed hook that cannot work, in a line that is fit to print.
+func Broken(e cli.Env) (lines []string) {
+	for _, i := range Installed(e) {
+		if i.Problem != "" || i.Obstacle != "" {
+			lines = append(lines, i.String())
+		}
+	}
+	return lines
+}
+
 func installationOf(e cli.Env, a agents.Agent) (_ Installation, found bool) {
 	i := Installation{Agent: a.Name, File: a.Path(e)}
 	if !filepath.IsAbs(i.File) {
@@ -77,13 +88,25 @@ func installationOf(e cli.Env, a agents.Agent) (_ Installation, found bool) {
 	i.Replies = flags.replies
 	i.HeadlessOff = flags.headless == off
 	i.scripts = describeScripts(a, flags)
-	if program := entries[0].Command[0]; isGone(program) {
-		i.Problem = program + " is gone; run `blindpost hook install` again"
-	}
+	i.Problem = problemOf(e, a, doc, entries[0])
 	if a.Obstacle != nil {
 		i.Obstacle = a.Obstacle(e, entries)
 	}
 	return i, true
+}
+
+// problemOf returns why an entry in a coding agent's file cannot work, or "".
+func problemOf(e cli.Env, a agents.Agent, doc []byte, entry agents.Entry) string {
+	if program := entry.Command[0]; isGone(program) {
+		return program + " is gone; run `blindpost hook install` again"
+	}
+	if a.Plugin == nil {
+		return ""
+	}
+	if refusal := a.Plugin.Refusal(e, doc); refusal != "" {
+		return refusal + "; run `" + terminal.Command(reinstallArgs(e, entry)...) + "`"
+	}
+	return ""
 }
 
 func isGone(program string) bool { return filepath.IsAbs(program) && !exists(program) }

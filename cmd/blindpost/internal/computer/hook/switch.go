@@ -2,7 +2,6 @@ package hook
 
 import (
 	"errors"
-	"os"
 	"strings"
 
 	"blindpost/cmd/blindpost/internal/cli"
@@ -83,8 +82,7 @@ func (c *command) warnOfInvalidHookVariable(a agents.Agent, in agents.Input, tur
 	if CheckSwitch(c.Env) == nil {
 		return // which spares the list of processes
 	}
-	all := presence.List()
-	j := job{Terminal: a.Locate(c.Env, in, all, all.Ancestry(os.Getppid())), Input: in}
+	j := job{Terminal: c.locate(a, in), Input: in}
 	if _, err := parseSwitch(c.switchOf(j.Terminal)); err != nil {
 		c.remark(a, j, turn, err.Error())
 	}

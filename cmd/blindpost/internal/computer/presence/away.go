@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
@@ -86,8 +87,12 @@ func AwayFlags() *flag.FlagSet { return newAway(cli.Env{}).FlagSet }
 // BackFlags are the flags of `blindpost back`.
 func BackFlags() *flag.FlagSet { return newBack(cli.Env{}).FlagSet }
 
-// RunAway is `blindpost away`.
-func RunAway(_ context.Context, e cli.Env, args []string) int {
+// Away returns `blindpost away`. brokenHooks describes the installed hooks that cannot ring the phone.
+func Away(brokenHooks func(cli.Env) []string) cli.RunFunc {
+	return func(_ context.Context, e cli.Env, args []string) int { return runAway(e, args, brokenHooks) }
+}
+
+func runAway(e cli.Env, args []string, brokenHooks func(cli.Env) []string) int {
 	c := newAway(e)
 	o := override{Away: true}
 	words, err := c.ParseWords(args)
@@ -103,6 +108,10 @@ func RunAway(_ context.Context, e cli.Env, args []string) int {
 	}
 	if err := o.write(Dir(c.State)); err != nil {
 		return c.Fail(1, err)
+	}
+	if broken := brokenHooks(e); len(broken) > 0 {
+		fmt.Fprintf(e.Stdout, "You are %s, but not every coding agent can ring your phone:\n* %s\n", Describe(c.State), strings.Join(broken, "\n* "))
+		return 0
 	}
 	fmt.Fprintf(e.Stdout, "You are %s. Coding agents ring your phone at once.\n", Describe(c.State))
 	return 0

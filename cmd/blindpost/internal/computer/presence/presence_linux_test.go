@@ -176,12 +176,13 @@ func TestAwayAndBack(t *testing.T) {
 	state := t.TempDir() + "/state"
 	e := cli.Env{Stdout: io.Discard, Stderr: io.Discard}
 	w := Start(e, Dir(state), nil)
+	away := Away(func(cli.Env) []string { return nil })
 	for _, c := range []struct {
 		run    cli.RunFunc
 		args   string
 		status int
 		away   bool
-	}{{RunAway, "soon", 2, false}, {RunAway, "", 0, true}, {RunBack, "", 0, false}, {RunAway, "1d", 0, true}, {RunAway, "0s", 2, true}} {
+	}{{away, "soon", 2, false}, {away, "", 0, true}, {RunBack, "", 0, false}, {away, "1d", 0, true}, {away, "0s", 2, true}} {
 		if got := c.run(t.Context(), e, append(strings.Fields(c.args), "--state", state)); got != c.status || w.Away(time.Hour) != c.away {
 			t.Errorf("after %q the status is %d, and away is %v, want %d and %v", c.args, got, w.Away(time.Hour), c.status, c.away)
 		}
