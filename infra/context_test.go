@@ -33,6 +33,7 @@ func TestWhatIsRefused(t *testing.T) {
 	}{
 		{"typing mistake", map[string]any{"blindpost:deletion-protecton": false}, "blindpost:deletion-protecton: there is no such setting; the nearest is blindpost:deletion-protection"},
 		{"list", map[string]any{"blindpost:domain": []any{"a.example"}}, "blindpost:domain: it must be text"},
+		{"list of ids", map[string]any{"blindpost:admitted": []any{"aelos/a", "aelos/b"}}, "a list must be one text, with commas between its entries"},
 		{"no boolean", map[string]any{"blindpost:edge": "maybe"}, `blindpost:edge "maybe": it must be true or false`},
 		{"no number", map[string]any{"blindpost:throttle-rate": "1.5"}, `blindpost:throttle-rate "1.5": it must be a whole number`},
 		{"zero", map[string]any{"blindpost:reserved-message": 0.0}, `blindpost:reserved-message "0": it must be from 1 to 10000`},

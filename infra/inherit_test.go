@@ -235,14 +235,14 @@ func TestLaterDeploymentsKeepTheLoggingRoleUnasked(t *testing.T) {
 	)
 	for name, c := range map[string]struct {
 		deployed, context, want string
-		hidesRole               bool
+		hidesRole, resets       bool
 	}{
 		"unchanged":          {deployed: kept, want: kept},
 		"the log turned off": {deployed: kept, context: "access-log=false", want: withoutLog},
 		"the log still off":  {deployed: withoutLog, context: "access-log=false", want: withoutLog},
-		"the log on again":   {deployed: withoutLog, context: "access-log=", want: kept},
+		"the log on again":   {deployed: withoutLog, context: "access-log=", want: kept, resets: true},
 		"an unreadable role": {deployed: kept, want: kept, hidesRole: true},
-		"an explicit choice": {deployed: kept, context: "access-log=false api-logging-role=", want: "access-log=false"},
+		"an explicit choice": {deployed: kept, context: "access-log=false api-logging-role=", want: "access-log=false", resets: true},
 		"a role of its own":  {context: "access-log=false", want: "access-log=false"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -251,8 +251,12 @@ func TestLaterDeploymentsKeepTheLoggingRoleUnasked(t *testing.T) {
 			account.hidesRole = c.hidesRole
 			account.serve(t)
 			for command, s := range resolveBothWays(t, contextOf(c.context)) {
-				if got := awsstack.Chosen(s.Values); !maps.Equal(got, settingsOf(c.want)) || s.warnings != nil {
-					t.Errorf("%s has the settings %v and warns %q, want %s and no warning", command, got, s.warnings, c.want)
+				warnsRightly := s.warnings == nil
+				if c.resets {
+					warnsRightly = len(s.warnings) == 1 && mentions(s.warnings, resetWarning)
+				}
+				if got := awsstack.Chosen(s.Values); !maps.Equal(got, settingsOf(c.want)) || !warnsRightly {
+					t.Errorf("%s has the settings %v and warns %q, want %s, and a warning only of a reset: %t", command, got, s.warnings, c.want, c.resets)
 				}
 			}
 		})

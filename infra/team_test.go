@@ -100,10 +100,12 @@ func TestExampleBoundsEveryRole(t *testing.T) {
 	}
 }
 
-// The example replaces the clone's cdk.json, so it must not fall behind that file.
+// The example takes the place of the submodule's cdk.json, so it must not fall behind that file.
 func TestExampleHasTheProjectsConfiguration(t *testing.T) {
 	got := indented(t, harness.CDKProject(t, teamFiles))
-	if want := indented(t, harness.CDKProject(t, "..")); string(got) != string(want) {
+	project := harness.CDKProject(t, "..")
+	project.App = strings.Replace(project.App, "go ", "go -C ../blindpost ", 1)
+	if want := indented(t, project); string(got) != string(want) {
 		t.Errorf("without a team's own keys, the example's cdk.json is\n%s\nwant\n%s", got, want)
 	}
 }

@@ -1,4 +1,4 @@
-# Deploys the relay on each push to main, and verifies it. docs/relay/aws-team.md is the guide.
+# Deploys the relay on each push to main, and verifies it. blindpost/docs/relay/aws-team.md is the guide.
 name: Deploy the relay
 
 on:
@@ -8,7 +8,6 @@ on:
 
 permissions:
   contents: read
-  id-token: write # for the sign-in by OIDC
 
 # CloudFormation refuses a second update of a stack, and goes on with one whose job is cancelled. So a run waits its turn.
 concurrency:
@@ -19,26 +18,37 @@ jobs:
   deploy:
     runs-on: ubuntu-latest
     timeout-minutes: 60 # the lifetime of the credentials
+    permissions:
+      contents: read
+      id-token: write # for the sign-in by OIDC
+    defaults:
+      run:
+        working-directory: relay # the submodule's own cdk.json lacks the team's settings and boundary
     steps:
       - uses: actions/checkout@v5
         with:
           ref: main # its newest commit, so that a late or repeated run cannot bring back an older one
+          submodules: true # a private one needs a `token` here that can read both repositories
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version-file: blindpost/go.mod
+          cache-dependency-path: blindpost/go.sum
       - uses: actions/setup-node@v5
         with:
           node-version: 22
       - name: Build the command
-        run: CGO_ENABLED=0 go build -trimpath -o bin/blindpost ./cmd/blindpost
+        run: CGO_ENABLED=0 go -C ../blindpost build -trimpath -o bin/blindpost ./cmd/blindpost
       # The CDK app reads the stack and the region's logging role, so it must run after the sign-in.
       - uses: aws-actions/configure-aws-credentials@v6
         with:
           role-to-assume: arn:aws:iam::123456789012:role/BlindpostPipeline
           aws-region: eu-central-1
       - name: Deploy
-        run: npx 'aws-cdk@^2.1147.0' deploy --require-approval never
+        run: npx 'aws-cdk@^2.1147.0' deploy --require-approval never --outputs-file outputs.json
+      # The CDK's outputs name the stack that it has deployed, so a staging stack cannot pass by verifying production.
       # Status 3, "not verified", fails this step too. `make deploy` would count it as a success.
       - name: Verify
-        run: bin/blindpost aws verify
+        run: |
+          stack=$(node -p 'Object.keys(require("./outputs.json"))[0]')
+          ../blindpost/bin/blindpost aws verify --stack "$stack"

@@ -49,7 +49,7 @@ func TestDeployment(t *testing.T) {
 	}{
 		{"CDK", "us-east-1", withCDK},
 		{"README", "eu-south-1", byReadme},
-		{"team", "af-south-1", asTeam},
+		{"team", teamRegion, asTeam},
 		{"clients", clientsRegion, withOtherClients},
 		{"domain", domainRegion, withDomain},
 		{"large", "ap-southeast-3", grown},

@@ -20,11 +20,12 @@ const (
 
 	clientsRegion = "me-south-1" // which has budgets
 	domainRegion  = "eu-central-2"
+	teamRegion    = "af-south-1"
 	edgeDomain    = "edge.example.org"
 	binaryDomain  = "binary.example.org"
 )
 
-// keySet holds the keys of one stack in options_test.go.
+// keySet holds the keys of one stack in options_test.go or team_test.go.
 type keySet struct {
 	household string // a file in infra/households, whose keys it has too
 	keys      map[string]any
@@ -73,6 +74,15 @@ var largeOptions = keySet{household: "200000.json", keys: map[string]any{
 	"connections-per-ip": 200,
 }}
 
+// The verification of edge and of the topic needs more of the pipeline's policy than that of the example does.
+var teamOptions = keySet{keys: map[string]any{
+	"api-logging-role":   false,
+	"admitted":           fromScenario,
+	"alarm-topic-arn":    "arn:aws:sns:" + teamRegion + ":" + account + ":on-call",
+	"edge":               true,
+	"connections-per-ip": 200,
+}}
+
 // context returns the keys as they stand in cdk.json.
 func (o keySet) context(t *testing.T) map[string]any {
 	t.Helper()
@@ -96,7 +106,7 @@ var (
 func TestEveryPrintedKeyIsDeployed(t *testing.T) {
 	known := keysIn(readFile(t, testingPage), excusedKey)
 	var households []string
-	for _, o := range []keySet{clientsOptions, domainOptions, largeOptions} {
+	for _, o := range []keySet{clientsOptions, domainOptions, largeOptions, teamOptions} {
 		known = slices.AppendSeq(known, maps.Keys(o.context(t)))
 		households = append(households, o.household)
 	}

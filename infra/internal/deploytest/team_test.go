@@ -3,7 +3,6 @@
 package deploytest
 
 import (
-	"encoding/base64"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -12,89 +11,111 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
 	"github.com/aws/aws-sdk-go-v2/service/iam"
-	"github.com/aws/aws-sdk-go-v2/service/sts"
-	"go.yaml.in/yaml/v4"
 
 	"blindpost/internal/awsstack"
 	"blindpost/internal/harness"
 )
 
-const (
-	teamWorkflow   = ".github/workflows/deploy.yml"
-	teamRepository = "acme@12/relay@34"
-)
+const appWarning = "blindpost: warning"
 
 // asTeam follows the guide for teams, in a region whose logging role is another team's. The workflow, the policies and
 // cdk.json are the example's files.
+//
+// Deployments are slow, so each has several purposes. A fork with v0.15.0's example creates the stack, and the guide's
+// layout then takes it over without a change, which shows that both make the same stack.
 func asTeam(t *testing.T, e *emulator) {
 	const stack = "Blindpost"
 	theirs := e.setLoggingRole(t)
-	u := newDeployer(t, e, newPhone(t, e))
-	administrator := u.newTeamShell(e)
-	u.copyTeamFiles(e, administrator)
-	prepare := readSection(t, teamPage, "Prepare the account")
-	administrator.paste(prepare.block("bootstrap")).Ends(0)
-	administrator.paste(prepare.block("create-role")).Ends(0)
-	if e.outputs(t, "CDKToolkit") != nil {
-		t.Error("the bootstrap has taken the name of the stack that other teams share")
-	}
+	u := newTeam(t, e)
+	u.copyFiles(e)
+	u.prepareAccount(e, theirs)
 
-	job := u.readWorkflow(e)
-	if got, want := strings.Join(job.signedIn, "\n")+"\n", readSection(t, teamPage, "Deploy").block("deploy"); got != want {
+	job := u.newJob(e, u.developer.folder)
+	if got, want := strings.Join(job.signedIn, "\n"), readSection(t, teamPage, "Deploy").block("deploy"); got != want {
 		t.Errorf("after its sign-in the workflow runs\n%swant, as in the guide,\n%s", got, want)
+	}
+	if got := readWorkflow(t, job.origin).Permissions["id-token"]; got != "" {
+		t.Errorf("the workflow has the permission id-token: %s, want it only on the job", got)
 	}
 	if _, err := job.signIn("pull_request"); !awsstack.HasCode(err, "AccessDenied") {
 		t.Errorf("the sign-in of a pull request = %v, want AccessDenied", err)
 	}
-	job.push()
+
+	u.deployFromAFork(e, `"blindpost:throttle-burst": 321,`)
 	e.sweep(t, stack) // the schedule may not have run yet, and the verification then has no sweeper to check
+	e.wantBoundary(t, stack, "SweeperRole")
+	u.aws(stack)(0, "status").Shows("throttle-burst", "321")
+	u.changeKey(`"blindpost:throttle-burst": 321,`)
+	u.commit()
+
+	colleague := readSection(t, teamPage, "Let a colleague look")
+	u.administrator.paste(colleague.block("create-policy")).Ends(0)
+	u.revertAFailedUpdate(job, u.lookAsColleague(e, colleague))
+	job.wantTheDeployedStackVerified()
+
+	u.upgrade(e)
+	admitted := newComputer(t, e)
+	u.addOptions(e, newComputer(t, e).id()+","+admitted.id())
+	u.tryTheBrake(e, job)
+	wantAllBlocksRun(t, []string{teamPage}, u.administrator)
+	u.aws(stack)(0, "status").Shows(nextRelease)
+	e.wantTags(t, stack, "cost-center=4711", "team=ops")
 	if got := e.loggingRole(t); got != theirs {
 		t.Errorf("the region's logging role is %q, and was %q", got, theirs)
 	}
-	e.wantBoundary(t, stack, "SweeperRole")
-
-	colleague := readSection(t, teamPage, "Let a colleague look")
-	administrator.paste(colleague.block("create-policy")).Ends(0)
-	wantAllBlocksRun(t, []string{teamPage}, administrator)
-	viewer := u.lookAsColleague(e, colleague)
-	job.revertAFailedUpdate(viewer)
-
-	u.tryTheBrake(e, job)
-	e.wantTags(t, stack, "cost-center=4711", "team=ops")
-	u.hotswapOpensUnseen(e)
+	wantSilent(t, u.script(e, owner, job.workspace, "git -C blindpost status --porcelain"))
+	admitted.wantPairingLink(e)
+	job.hotswapOpensUnseen()
 }
 
-// newTeamShell returns an administrator's shell in the clone, with the AWS CLI and the tools of the CDK.
-func (u *deployer) newTeamShell(e *emulator) *shell {
-	must(u.t, os.Symlink(*awsCLI, filepath.Join(u.prefix, "bin", "aws")))
-	return &shell{t: u.t, env: append(u.environment(e, owner), "AWS_CA_BUNDLE="+e.file), folder: u.clone}
+// team has a repository of its own. The deployer's clone is the upstream repository, from which the submodule comes.
+type team struct {
+	*deployer
+	developer     *shell // at the top of the team's repository
+	administrator *shell // in its folder relay
 }
 
-// copyTeamFiles copies the example, and replaces its placeholders.
-func (u *deployer) copyTeamFiles(e *emulator, s *shell) {
-	t := u.t
-	// The clone's .github is a link into the source, which must not get the workflow.
-	must(t, os.Remove(filepath.Join(u.clone, ".github")))
-	must(t, os.MkdirAll(filepath.Join(u.clone, filepath.Dir(teamWorkflow)), 0o700))
-	steps := readSection(t, teamPage, "Copy the files")
-	wantSilent(t, s.paste(steps.block("cp ")))
-	files, err := filepath.Glob(filepath.Join(u.clone, "team", "*"))
-	must(t, err)
-	for _, file := range append(files, filepath.Join(u.clone, teamWorkflow)) {
-		replaceIn(t, file,
-			steps.find("the account `(.+?)`"), account,
-			steps.find("the region `(.+?)`"), e.config.Region,
-			steps.find("`(OWNER@.+?)`"), teamRepository,
-		)
-	}
+func newTeam(t *testing.T, e *emulator) *team {
+	u := &team{deployer: newDeployer(t, e, newPhone(t, e))}
+	must(t, os.Symlink(*awsCLI, filepath.Join(u.prefix, "bin", "aws")))
+	env := append(u.environment(e, owner), "AWS_CA_BUNDLE="+e.file)
+	u.developer = &shell{t: t, env: env, folder: t.TempDir()}
+	u.administrator = &shell{t: t, env: env, folder: filepath.Join(u.developer.folder, "relay")}
+	u.developer.paste(`git config --global user.name Ann; git config --global user.email ann@example.org
+		git config --global init.defaultBranch main; git config --global protocol.file.allow always; git init`).Ends(0)
+	// Git does not follow a link to the list of ignored files.
+	u.script(e, owner, u.clone, `cp --remove-destination "$(readlink .gitignore)" .gitignore; git init; `+commitAll).Ends(0)
+	return u
 }
 
-// addKeys adds lines at the top of the context in the clone's cdk.json.
-func (u *deployer) addKeys(lines string) {
-	replaceIn(u.t, filepath.Join(u.clone, "cdk.json"), `"context": {`, `"context": {`+lines)
+const commitAll = "git add --all; git commit --quiet --message change"
+
+// commit commits all changes in the team's repository, and returns the commit.
+func (u *team) commit() string {
+	u.t.Helper()
+	return u.developer.paste(commitAll + "; git rev-parse HEAD").Ends(0).Prints(`(?m)^([0-9a-f]{40,})$`)
+}
+
+func (u *team) revert(commit string) {
+	u.t.Helper()
+	u.developer.paste("git revert --no-edit " + commit).Ends(0)
+}
+
+func (u *team) projectFile() string { return filepath.Join(u.administrator.folder, "cdk.json") }
+
+// addKeys adds lines at the top of the context in a cdk.json.
+func addKeys(t *testing.T, project, lines string) {
+	t.Helper()
+	replaceIn(t, project, `"context": {`, `"context": {`+lines)
+}
+
+// changeKey puts a line in place of the example's empty key.
+func (u *team) changeKey(line string) {
+	u.t.Helper()
+	key, _, _ := strings.Cut(line, " ")
+	replaceIn(u.t, u.projectFile(), key+` "",`, line)
 }
 
 // replaceIn edits a file. Each old text is followed by its new one.
@@ -105,88 +126,58 @@ func replaceIn(t *testing.T, file string, pairs ...string) {
 	must(t, os.WriteFile(file, []byte(strings.NewReplacer(pairs...).Replace(string(text))), 0o600))
 }
 
-// workflowJob runs the commands of the team's workflow. Its actions do not run, and signIn takes the place of AWS's.
-type workflowJob struct {
-	*deployer
-	account             *emulator
-	role                string
-	signedOut, signedIn []string // the commands before and after the sign-in
-}
-
-func (u *deployer) readWorkflow(e *emulator) *workflowJob {
-	text, err := os.ReadFile(filepath.Join(u.clone, teamWorkflow))
+// copyFiles adds the submodule, and copies the example.
+func (u *team) copyFiles(e *emulator) {
+	u.developer.paste(readSection(u.t, teamPage, "Copy the files").block("cp "), "URL", u.clone).Ends(0, "installed "+u.prefix)
+	files, err := filepath.Glob(filepath.Join(u.administrator.folder, "*"))
 	must(u.t, err)
-	var workflow struct {
-		Jobs map[string]struct {
-			Steps []struct {
-				Uses, Run string
-				With      map[string]string
-			}
-		}
+	for _, file := range append(files, filepath.Join(u.developer.folder, teamWorkflow)) {
+		fillIn(u.t, e, file)
 	}
-	must(u.t, yaml.Unmarshal(text, &workflow))
-	job := &workflowJob{deployer: u}
-	for _, step := range workflow.Jobs["deploy"].Steps {
-		switch {
-		case strings.HasPrefix(step.Uses, "aws-actions/configure-aws-credentials@"):
-			job.role = step.With["role-to-assume"]
-			job.account = e.in(step.With["aws-region"])
-		case step.Run != "" && job.role == "":
-			job.signedOut = append(job.signedOut, step.Run)
-		case step.Run != "":
-			job.signedIn = append(job.signedIn, step.Run)
-		}
-	}
-	if job.role == "" || len(job.signedIn) != 2 {
-		u.t.Fatalf("the workflow takes the role %q and then runs %q, want a role, the deployment and the verification", job.role, job.signedIn)
-	}
-	return job
 }
 
-// signIn presents a token as GitHub's for a trigger, but unsigned, because ministack checks only the claims.
-func (j *workflowJob) signIn(trigger string) (aws.Credentials, error) {
-	part := func(v object) string { return base64.RawURLEncoding.EncodeToString([]byte(encode(j.t, v))) }
-	claims := object{"iss": "https://token.actions.githubusercontent.com", "aud": "sts.amazonaws.com", "sub": "repo:" + teamRepository + ":" + trigger}
-	out, err := sts.NewFromConfig(j.account.config).AssumeRoleWithWebIdentity(j.t.Context(), &sts.AssumeRoleWithWebIdentityInput{
-		RoleArn:          &j.role,
-		RoleSessionName:  aws.String("GitHubActions"),
-		WebIdentityToken: aws.String(part(object{"alg": "none"}) + "." + part(claims) + "."),
-	})
-	if err != nil {
-		return aws.Credentials{}, err
-	}
-	c := out.Credentials
-	return aws.Credentials{AccessKeyID: *c.AccessKeyId, SecretAccessKey: *c.SecretAccessKey, SessionToken: *c.SessionToken}, nil
+// fillIn replaces the placeholders in a copy of a file of the example.
+func fillIn(t *testing.T, e *emulator, file string) {
+	t.Helper()
+	steps := readSection(t, teamPage, "Copy the files")
+	replaceIn(t, file,
+		steps.find("the account `(.+?)`"), account,
+		steps.find("the region `(.+?)`"), e.config.Region,
+		steps.find("`(OWNER@.+?)`"), teamRepository,
+	)
 }
 
-// step starts a command of the job, as it runs after the sign-in.
-func (j *workflowJob) step(command string) *harness.Process {
-	j.t.Helper()
-	session, err := j.signIn("ref:refs/heads/main")
-	must(j.t, err)
-	return j.runs(j.account, session, "export CI=true AWS_SESSION_TOKEN='"+session.SessionToken+"' && "+command)
+func (u *team) prepareAccount(e *emulator, loggingRole string) {
+	steps := readSection(u.t, teamPage, "Prepare the account")
+	u.administrator.paste(steps.block("bootstrap")).Ends(0)
+	u.administrator.paste(steps.block("create-role")).Ends(0)
+	if e.outputs(u.t, "CDKToolkit") != nil {
+		u.t.Error("the bootstrap has taken the name of the stack that other teams share")
+	}
+	u.administrator.paste(steps.block("get-account")).Ends(0, loggingRole)
+	addKeys(u.t, u.projectFile(), steps.find("add `(.+?)` to `context`"))
+	u.commit()
+	u.developer.paste("git ls-files").Ends(0).Lacks("cdk.out") // the bootstrap has run the app
 }
 
-func (j *workflowJob) verify() *harness.Process { return j.step(j.signedIn[1]) }
-
-// push runs the job, and checks that it has verified the relay without a warning, and with these checks among the others.
-func (j *workflowJob) push(checks ...string) {
-	j.t.Helper()
-	for _, command := range j.signedOut {
-		j.runs(j.account, aws.Credentials{}, command).Ends(0)
-	}
-	// The CDK goes on with the caller's own credentials if it may not assume a role.
-	j.step(j.signedIn[0]).Ends(0).Lacks("blindpost: warning", "could not be used to assume")
-	wantVerified(j.verify(), append(checks, "brake", "revocation")...).Lacks("warning")
-	j.account.wantOnlyKnown(j.t, j.account.outputs(j.t, "Blindpost")["TableName"], j.id())
+// deployFromAFork runs the workflow of a team that has copied v0.15.0's example into a fork, and has added keys.
+func (u *team) deployFromAFork(e *emulator, keys string) {
+	fork := newClone(u.t)
+	// The clone's .github is a link into the source, which must not get the workflow.
+	u.script(e, owner, fork, `rm .github .gitignore; mkdir -p .github/workflows
+		cp infra/testdata/team-v0.15.0/cdk.json .; cp infra/testdata/team-v0.15.0/deploy.yml .github/workflows`).Ends(0)
+	fillIn(u.t, e, filepath.Join(fork, teamWorkflow))
+	addKeys(u.t, filepath.Join(fork, "cdk.json"), keys)
+	u.script(e, owner, fork, "git init; "+commitAll).Ends(0)
+	u.newJob(e, fork).push().Lacks(appWarning)
 }
 
 // lookAsColleague runs the colleague's commands on a relay with one computer, and tries what the guide rules out.
-func (u *deployer) lookAsColleague(e *emulator, guide section) *computer {
+func (u *team) lookAsColleague(e *emulator, guide section) *computer {
 	t := u.t
 	id := u.id()
 	u.run(0, "admin", "--aws", "Blindpost", "admit", id, "--label", "anna")
-	policy, err := os.ReadFile(filepath.Join(u.clone, "team/viewer-policy.json"))
+	policy, err := os.ReadFile(filepath.Join(u.administrator.folder, "viewer-policy.json"))
 	must(t, err)
 	c := newComputer(t, e)
 	c.signIn(e, e.newUser(t, "colleague", string(policy)))
@@ -211,58 +202,107 @@ func (u *deployer) lookAsColleague(e *emulator, guide section) *computer {
 }
 
 // revertAFailedUpdate pushes a change that CloudFormation rolls back, and then its revert, in which the CDK finds nothing to deploy.
-func (j *workflowJob) revertAFailedUpdate(colleague *computer) {
-	const change = `"blindpost:log-level": "debug",`
-	repair := j.account.inject(j.t, "Blindpost", "update-Sweeper", "")
-	j.addKeys(change)
-	j.step(j.signedIn[0]).Ends(1, "injected failure")
+func (u *team) revertAFailedUpdate(job *workflowJob, colleague *computer) {
+	repair := job.account.inject(u.t, "Blindpost", "update-Sweeper", "")
+	addKeys(u.t, u.projectFile(), `"blindpost:log-level": "debug",`)
+	change := u.commit()
+	job.deploy().Ends(1, "injected failure")
 	repair()
 	colleague.aws("Blindpost")(1, "status").Shows("UPDATE_ROLLBACK_COMPLETE", "injected failure")
 
-	replaceIn(j.t, filepath.Join(j.clone, "cdk.json"), change, "")
-	j.step(j.signedIn[0]).Ends(0, "no changes")
-	wantVerified(j.verify(), "revocation").Shows("its last update has failed")
+	u.revert(change)
+	job.deploy().Ends(0, "no changes").Lacks(appWarning)
+	wantVerified(job.verify(), "revocation").Shows("its last update has failed")
 }
 
-// tryTheBrake follows the guide's trial, in which the sweeper must close the APIs from within its boundary.
-func (u *deployer) tryTheBrake(e *emulator, job *workflowJob) {
+// wantTheDeployedStackVerified checks that a run for another stack does not pass by verifying the team's relay. It edits
+// what the CDK has reported, to save a deployment.
+func (j *workflowJob) wantTheDeployedStackVerified() {
+	outputs := filepath.Join(j.folder, "outputs.json")
+	replaceIn(j.t, outputs, `"Blindpost":`, `"Staging":`)
+	j.verify().Ends(3, "Staging")
+	must(j.t, os.Remove(outputs))
+	j.verify().Ends(1).Lacks(allIsWell)
+}
+
+const nextRelease = "v999.0.0"
+
+// upgrade moves the submodule to a new release, and renews the policies. The next push deploys it.
+func (u *team) upgrade(e *emulator) {
+	release := u.script(e, owner, u.clone, "rm CHANGELOG.md; echo '## "+nextRelease+"' >CHANGELOG.md; "+commitAll+"; git rev-parse HEAD")
+	steps := readSection(u.t, teamPage, "Upgrade")
+	u.developer.paste(steps.block("checkout"), "COMMIT", release.Ends(0).Prints(`(?m)^([0-9a-f]{40,})$`)).Ends(0)
+	u.administrator.paste(steps.block("create-policy-version"), "ARN", "arn:aws:iam::"+account+":policy/BlindpostBoundary").Ends(0)
+	u.commit()
+}
+
+// addOptions commits those of teamOptions that cdk.json lacks. The next push deploys them.
+func (u *team) addOptions(e *emulator, admitted string) {
+	e.createSubscribedTopic(u.t, "on-call")
+	before, err := os.ReadFile(u.projectFile())
+	must(u.t, err)
+	for key, value := range teamOptions.context(u.t) {
+		if !strings.Contains(string(before), key) {
+			addKeys(u.t, u.projectFile(), strconv.Quote(key)+": "+encode(u.t, value)+",")
+		}
+	}
+	replaceIn(u.t, u.projectFile(), fromScenario, admitted)
+	u.commit()
+}
+
+// tryTheBrake follows the guide's trial, in which the sweeper must close the APIs from within its boundary. Its commit also
+// opens the relay, and its revert must undo both changes.
+func (u *team) tryTheBrake(e *emulator, job *workflowJob) {
 	t := u.t
 	trial := readSection(t, teamPage, "What a boundary must allow")
-	u.addKeys(trial.find("Add `(.+?)` to `context`"))
-	// The same push turns on the options whose verification needs more of the pipeline's policy.
-	e.createSubscribedTopic(t, "on-call")
-	u.addKeys(`"blindpost:alarm-topic-arn": "arn:aws:sns:` + e.config.Region + `:` + account + `:on-call",`)
-	u.addKeys(`"blindpost:edge": true, "blindpost:connections-per-ip": 200,`)
-	job.push("sweeper", "alarms, alarm topic", "Agentknock")
+	u.changeKey(trial.find("Change the key in `cdk.json` to `(.+?)`"))
+	u.changeKey(`"blindpost:admission": "open",`)
+	change := u.commit()
+	job.push().Lacks(appWarning)
 
 	outputs := e.outputs(t, "Blindpost")
 	requests, err := strconv.ParseFloat(trial.find(`\$\(seq (\d+)\)`), 64)
 	must(t, err)
-	e.countFlood(t, outputs["AppUrl"], "Count", requests)
-	e.makeCountDue(t, outputs["TableName"])
-	e.sweep(t, "Blindpost")
-	u.aws("Blindpost")(0, "status").Shows("brake engaged until")
-	res, err := e.http.Get(outputs["AppUrl"])
+	count := func() {
+		e.countFlood(t, outputs["AppUrl"], "Count", requests)
+		e.makeCountDue(t, outputs["TableName"])
+		e.sweep(t, "Blindpost")
+	}
+	count()
+	u.aws("Blindpost")(0, "status").Shows("brake engaged until", "access open to anybody", "brake-allowance")
+	e.wantStatus(t, outputs["AppUrl"], http.StatusTooManyRequests)
+	job.verify().Ends(3, "not verified")
+
+	u.aws("Blindpost")(0, "release").Shows("The brake is released")
+	u.revert(change)
+	job.push("sweeper", "alarms, alarm topic", "Agentknock").Shows("because their keys are empty")
+	count() // the default allowance covers these requests
+	u.aws("Blindpost")(0, "status").Shows("access private").Lacks("brake engaged", "brake-allowance")
+	e.wantStatus(t, outputs["AppUrl"], http.StatusOK)
+}
+
+func (e *emulator) wantStatus(t *testing.T, url string, want int) {
+	t.Helper()
+	res, err := e.http.Get(url)
 	must(t, err)
 	res.Body.Close()
-	if res.StatusCode != http.StatusTooManyRequests {
-		t.Errorf("the web app answers %d, want 429", res.StatusCode)
+	if res.StatusCode != want {
+		t.Errorf("%s answers %d, want %d", url, res.StatusCode, want)
 	}
-	job.verify().Ends(3, "not verified")
-	u.aws("Blindpost")(0, "release").Shows("The brake is released")
 }
 
 // hotswapOpensUnseen shows what the guide warns of: the functions admit anybody, and the template does not say so.
-func (u *deployer) hotswapOpensUnseen(e *emulator) {
-	t := u.t
-	guide := readSection(t, teamPage, "After editing a function")
-	// The guide's command must name another stack. The test takes the team's, to save a deployment.
-	ownStack := guide.find(`--hotswap( -c blindpost:stack-name=\w+)`)
-	hotswap := strings.TrimSpace(strings.Replace(guide.block("--hotswap"), ownStack, " -c blindpost:stack-name=Blindpost", 1))
-	u.runs(e, owner, hotswap+" -c blindpost:admission=open").Ends(0, "--revert-drift")
-	u.aws("Blindpost")(0, "status").Shows("access private")
-	outputs := e.outputs(t, "Blindpost")
-	newComputer(t, e).start("pair", "--relay", outputs["ApiUrl"], "--app-url", outputs["AppUrl"]).Expect(harness.LinkPattern)
+func (j *workflowJob) hotswapOpensUnseen() {
+	e := j.account
+	j.script(e, owner, j.folder, "npx aws-cdk@2 deploy --hotswap -c blindpost:admission=open").Ends(0, "--revert-drift")
+	j.aws("Blindpost")(0, "status").Shows("access private")
+	newComputer(j.t, e).wantPairingLink(e)
+}
+
+// wantPairingLink checks that the team's relay admits the computer.
+func (c *computer) wantPairingLink(e *emulator) {
+	outputs := e.outputs(c.t, "Blindpost")
+	c.start("pair", "--relay", outputs["ApiUrl"], "--app-url", outputs["AppUrl"]).Expect(harness.LinkPattern)
 }
 
 func (e *emulator) wantBoundary(t *testing.T, stack, role string) {
