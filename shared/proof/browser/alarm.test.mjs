@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { test } from "node:test";
+import { mayBeOver } from "../../../internal/webapp/page/app/record/alarms.js";
 import { duration } from "../../../internal/webapp/page/app/text/times.js";
 import { listed } from "./fake-computer.mjs";
 
@@ -104,4 +105,51 @@ test("a dismissal or a cancellation removes the row, and a phone that has not ru
   const notes = [end("two", "cancelled"), end("elsewhere", "cancelled")].map((note, i) => ({ ...note, series: "a", number: i + 1 }));
   await s.send("notifications", { notes });
   assert.deepEqual([rows(s), unread(s), s.record.log.slice(2).map(({ title }) => title), s.computer.lost], [[], [], ["cancelled: two"], 0]);
+});
+
+const doubted = (s) => s.record.alarms.filter((each) => mayBeOver(each, s.record, Date.now())).map(({ name }) => name);
+
+/** Moves the phone's clock without running the page, as while the app is closed. */
+function stayClosed(t, time) {
+  const now = Date.now;
+  t.mock.method(Date, "now", () => now() + time);
+}
+
+test("an alarm stays current while the app connects each week, although its computer is offline", async (t) => {
+  const s = await listed(t);
+  await s.deliver(s.sealAlarm(alarm()));
+  s.online = false;
+  await s.computer.sleep();
+  await s.connect();
+  await s.pass(1);
+  assert.equal(s.computer.status, "alone");
+  for (let week = 0; week < 5; week++) {
+    stayClosed(t, 6 * DAY);
+    await s.pass(1);
+    assert.deepEqual(doubted(s), [], `in week ${week}`);
+  }
+});
+
+test("after a week without a connection an alarm may be over, until it rings again", async (t) => {
+  const s = await listed(t);
+  await s.deliver(s.sealAlarm(alarm()));
+  stayClosed(t, 7 * DAY + 1);
+  assert.deepEqual(doubted(s), ["nas"]);
+  await s.pass(1);
+  assert.deepEqual(doubted(s), ["nas"], "a connection does not bring back an end that has expired");
+  await s.deliver(s.sealAlarm(alarm()));
+  assert.deepEqual(doubted(s), []);
+});
+
+test("an alarm may be over once a later notification is lost, also after the loss is dismissed", async (t) => {
+  const s = await listed(t);
+  const numbered = (number) => s.send("notification", { body: "Done", note_id: randomUUID(), series: "a", number });
+  await numbered(3);
+  await s.deliver(s.sealAlarm(alarm()));
+  await s.computer.edits.dismissLosses();
+  await numbered(4);
+  assert.deepEqual(doubted(s), [], "the earlier losses cannot have been its end");
+  await numbered(6);
+  await s.computer.edits.dismissLosses();
+  assert.deepEqual(doubted(s), ["nas"]);
 });
