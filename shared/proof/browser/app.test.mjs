@@ -193,10 +193,10 @@ async function whatYouSee(t, { phone }) {
   await tab.openRequest("Enter the passphrase.");
   await tab.ready(".input .send");
   await tab.inspect("input");
-  await tab.page.type(".input input[type=password]", "hunter2");
+  await tab.page.type(".input input[type=password]", " hunter2 ");
   assert.doesNotMatch(await tab.page.evaluate(() => JSON.stringify({ ...localStorage })), /hunter2/, "a sensitive value has no draft");
   await tab.press(".input .send");
-  assert.deepEqual((await agent.next("elicitation_response")).content, { passphrase: "hunter2" });
+  assert.deepEqual((await agent.next("elicitation_response")).content, { passphrase: " hunter2 " });
   assert.doesNotMatch(await tab.page.evaluate(async () => JSON.stringify(await (await (await import("./app/store.js")).Store.open()).all())), /hunter2/);
   await tab.lacks(".input");
   await tab.press("#next");
