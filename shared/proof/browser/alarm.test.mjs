@@ -153,3 +153,10 @@ test("an alarm may be over once a later notification is lost, also after the los
   await s.computer.edits.dismissLosses();
   assert.deepEqual(doubted(s), ["nas"]);
 });
+
+test("an alarm may be over if a relay with a longer message-ttl delivers its end too late to be read", async (t) => {
+  const s = await listed(t);
+  await s.deliver(s.sealAlarm(alarm({ alarm: "nas" })));
+  await s.deliver(s.seal("notification", { ...end("nas", "back"), ts: Date.now() - 8 * DAY }));
+  assert.deepEqual(doubted(s), ["nas"]);
+});

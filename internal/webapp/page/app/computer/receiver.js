@@ -1,6 +1,7 @@
 // Turns the decrypted payloads of a computer into changes of its record, including those that come late or are too old.
 
 import { bodyOf } from "../cards/index.js";
+import { afterUnreadable } from "../record/alarms.js";
 import { MAX_TITLE, notified } from "../record/notifications.js";
 import { changeFor, staleWords } from "../record/record.js";
 import { noveltyOf, remembered } from "../record/replay.js";
@@ -84,7 +85,7 @@ export class Receiver {
   stale(ts) {
     const text = staleWords(ts, Date.now());
     this.#screen.warn(`${this.#state.name}: ${text}`);
-    return this.#clockIsWrong(text);
+    return { ...this.#clockIsWrong(text), ...afterUnreadable(this.#state) };
   }
 
   /** @param {string} text */
