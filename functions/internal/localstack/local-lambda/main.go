@@ -1,6 +1,6 @@
 // Command local-lambda serves the local stack on loopback, for `make run-lambda`, `make demo-lambda` and the tests that
 // need it as a process. It prints a row for each invocation, and writes the functions' log to standard error.
-// functions/README.md describes its variables.
+// functions/running-locally.md describes its variables.
 package main
 
 import (
