@@ -119,6 +119,9 @@ for (const { name, takesLargeFrames, start } of RELAYS) {
 
     computer.type("Tea or coffee?");
     await phone.notified(page, "Own app: Tea or coffee?");
+    // The rig's subscription exists only in the page. So the worker finds none, as after Firefox's last push.
+    await phone.push(page, JSON.stringify({ ns: "ab", wake: true, expiring: true }));
+    await phone.notified(page, "Own app: Notifications have stopped. Open the app, and turn them on again.");
     const second = await phone.open(page);
     await second.shows("#question", "Tea or coffee?");
     const third = await phone.open(page);
