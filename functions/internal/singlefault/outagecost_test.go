@@ -18,7 +18,7 @@ import (
 	"blindpost/functions/internal/wiring"
 )
 
-// This file measures the figures of docs/relay/performance.md on outages, and logs them. One fault never fills the four
+// This file measures the figures of shared/proof/bench/README.md on outages, and logs them. One fault never fills the four
 // invocations of functions/message, and never reaches the limits of retries. Several households in an outage do both.
 
 const (

@@ -1,6 +1,6 @@
 // The counters that serve as the phone's nonces. They follow the clock in nanoseconds, so a state from a backup
 // continues above those that were used since. Where the clock cannot tell two copies of a state apart, a random
-// offset does. The ranges are those of the Go library, and docs/relay/security.md has the odds.
+// offset does. The ranges are those of the Go library, and shared/client/skald/ledger.go has the odds.
 
 import { random } from "./bytes.js";
 
