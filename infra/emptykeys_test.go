@@ -39,7 +39,7 @@ func TestLeavingAdmittedWarnsOfTheExpiry(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !mentions(s.warnings, "idle for 90 days") {
+		if !mentions(s.warnings, "expire after 90 idle days") {
 			t.Errorf("the context %q warns %q, want the expiry in it", keys, s.warnings)
 		}
 	}

@@ -21,7 +21,7 @@ func staysPrivate(t *testing.T, e *emulator) {
 	guide := readSection(t, awsPage, "Deploy with the CDK")
 	u := newDeployer(t, e, newPhone(t, e))
 	e.bootstrap(t, u.computer)
-	unattended := guide.find("(?m)^(make deploy .*# in a pipeline)$")
+	unattended := readSection(t, teamPage, "Pipelines").find("(?m)^(make deploy .*)$")
 	u.pasteKeys(guide.find("(?s)```json\n(.*?)\n```"))
 	u.runs(e, e.newPipeline(t), unattended).Ends(0)
 	wantAccess := func(access string) {
