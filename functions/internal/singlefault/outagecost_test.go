@@ -94,19 +94,14 @@ func measureOutage(t *testing.T, down localstack.Service, jobsQueue bool) outage
 		OnCall: func(ctx context.Context, call localstack.Call, do func() error) error {
 			err := c.faults.call(ctx, call, do)
 			if _, publishes := call.Input.(*sns.PublishInput); publishes && isSNSLate.Load() {
-				return answerLate(ctx, err)
+				return answerAfter(ctx, 4*time.Second, err) // longer than a function waits for a Web Push service
 			}
 			return err
 		},
 	}, injection{})
 	c.expectOutage()
 	awake, _ := c.connectedHousehold()
-	var asleep []*household
-	for n := range sleepers {
-		h := c.newHouseholdOf(byte(10+2*n), phoneToken+strconv.Itoa(n))
-		h.pair()
-		asleep = append(asleep, h)
-	}
+	asleep := c.nativeHouseholds(sleepers)
 
 	c.faults.beginOutage(down)
 	isSNSLate.Store(down == "")
@@ -136,12 +131,12 @@ func measureOutage(t *testing.T, down localstack.Service, jobsQueue bool) outage
 	return cost
 }
 
-// answerLate returns err after longer than a function waits for a Web Push service.
-func answerLate(ctx context.Context, err error) error {
+// answerAfter returns err after a delay, unless ctx ends first.
+func answerAfter(ctx context.Context, delay time.Duration, err error) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-time.After(4 * time.Second):
+	case <-time.After(delay):
 		return err
 	}
 }

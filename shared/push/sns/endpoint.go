@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"time"
 
 	awssns "github.com/aws/aws-sdk-go-v2/service/sns"
 	"github.com/aws/smithy-go"
@@ -13,6 +14,21 @@ import (
 	"blindpost/shared/base/awsclient"
 	"blindpost/shared/push"
 )
+
+// callTimeout limits one call of SNS, with the SDK's retries. Three attempts at a hanging SNS would occupy one of the
+// sweeper's two invocations for half a minute, while Web Push and the timers wait. The first call that times out ends
+// the push, and the relay retries it.
+//
+// The limit is not shared by the calls of a push. A slow SNS takes 8 s to return the endpoint, and then publishes, but
+// has only 2 s left for its answer. The retry would ring the phone again.
+const callTimeout = 10 * time.Second
+
+// call makes one call of SNS.
+func call[In, Out any](ctx context.Context, action func(context.Context, In, ...func(*awssns.Options)) (Out, error), in In) (Out, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	return action(ctx, in, withoutWriteTo)
+}
 
 // withoutWriteTo works around an SDK race that can make a successful call seem to fail (see
 // [awsclient.WithoutWriteTo]). The push would then be published twice.
@@ -42,7 +58,7 @@ func (d *delivery) run(ctx context.Context) error {
 			d.remember(d.key, arn)
 		}
 		d.in.TargetArn = &arn
-		_, err := d.api.Publish(ctx, d.in, withoutWriteTo)
+		_, err := call(ctx, d.api.Publish, d.in)
 		switch code := codeOf(err); {
 		case err == nil:
 			return nil
@@ -80,9 +96,9 @@ var errOtherAttributes = errors.New("the endpoint has other attributes")
 // findOrCreate returns the ARN of the token's SNS platform endpoint, which it creates if necessary. It also
 // returns the ARN together with errOtherAttributes.
 func (d *delivery) findOrCreate(ctx context.Context) (string, error) {
-	out, err := d.api.CreatePlatformEndpoint(ctx, &awssns.CreatePlatformEndpointInput{
+	out, err := call(ctx, d.api.CreatePlatformEndpoint, &awssns.CreatePlatformEndpointInput{
 		PlatformApplicationArn: &d.app.arn, Token: &d.key.token,
-	}, withoutWriteTo)
+	})
 	if err == nil {
 		if out.EndpointArn == nil || *out.EndpointArn == "" {
 			return "", errors.New("SNS made an endpoint without an ARN")
@@ -104,7 +120,7 @@ func (d *delivery) findOrCreate(ctx context.Context) (string, error) {
 // repair makes an endpoint usable for our token. It returns the ARN to use, which differs from arn
 // if SNS says that the token belongs to another endpoint.
 func (d *delivery) repair(ctx context.Context, arn string) (string, error) {
-	out, err := d.api.GetEndpointAttributes(ctx, &awssns.GetEndpointAttributesInput{EndpointArn: &arn}, withoutWriteTo)
+	out, err := call(ctx, d.api.GetEndpointAttributes, &awssns.GetEndpointAttributesInput{EndpointArn: &arn})
 	if isDeleted(err) {
 		return arn, nil // Publish will fail in the same way, and run creates it again
 	}
@@ -117,15 +133,15 @@ func (d *delivery) repair(ctx context.Context, arn string) (string, error) {
 			return arn, nil
 		}
 		d.forget(d.key)
-		if _, err := d.api.DeleteEndpoint(ctx, &awssns.DeleteEndpointInput{EndpointArn: &arn}, withoutWriteTo); err != nil {
+		if _, err := call(ctx, d.api.DeleteEndpoint, &awssns.DeleteEndpointInput{EndpointArn: &arn}); err != nil {
 			d.log.WarnContext(ctx, "failed to delete the endpoint of a dead token", "error", describe("DeleteEndpoint", err))
 		}
 		return "", push.ErrTokenGone
 	}
-	_, err = d.api.SetEndpointAttributes(ctx, &awssns.SetEndpointAttributesInput{
+	_, err = call(ctx, d.api.SetEndpointAttributes, &awssns.SetEndpointAttributesInput{
 		EndpointArn: &arn,
 		Attributes:  map[string]string{"Token": d.key.token, "Enabled": "true"},
-	}, withoutWriteTo)
+	})
 	switch {
 	case err == nil, isDeleted(err):
 		return arn, nil
