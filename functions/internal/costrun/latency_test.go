@@ -28,6 +28,12 @@ const (
 	idleBefore = 20 * time.Minute
 )
 
+var (
+	tunedStack = variant{timed: true, memory: tunedMemory}
+	// replacedProcesses is the same stack just after Lambda has replaced its processes.
+	replacedProcesses = variant{timed: true, memory: tunedMemory, cold: true}
+)
+
 // waits are what a person waits for after idleBefore.
 type waits struct {
 	push        time.Duration // from `ask` until the push leaves, if the computer is connected
@@ -43,8 +49,8 @@ func (w waits) String() string {
 // the opening of a request much faster than without it. docs/relay/performance.md has the logged figures.
 func TestFastWhenCold(t *testing.T) {
 	untuned := measureWaits(t, variant{timed: true, memory: smallMemory, lazy: true, cold: true})
-	notWarm := measureWaits(t, variant{timed: true, memory: tunedMemory, cold: true})
-	tuned := measureWaits(t, variant{timed: true, memory: tunedMemory})
+	notWarm := measureWaits(t, replacedProcesses)
+	tuned := measureWaits(t, tunedStack)
 	t.Logf("256 MB, clients on demand, not kept warm: %v", untuned)
 	t.Logf("the stack, if Lambda has just replaced its processes: %v", notWarm)
 	t.Logf("the stack: %v", tuned)

@@ -108,33 +108,47 @@ func (q *queues) admit(url, group, body string) error {
 
 // provider is the meter of SNS.
 type provider struct {
-	mu        sync.Mutex
-	use       cost.Push
-	requested []time.Time
+	mu  sync.Mutex
+	use cost.Push
+	// left has the time of each push's first request. It stands for the moment the push is sent, even if the request only
+	// looks up an endpoint, because Web Push needs just one request.
+	left []time.Time
+	// lookups counts the lookups whose pushes are not published yet.
+	lookups int
 }
 
 func (p *provider) count(c localstack.Call) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.requested = append(p.requested, time.Now())
-	if _, publishes := c.Input.(*awssns.PublishInput); publishes {
-		p.use.Publishes++
-	} else {
+	if _, publishes := c.Input.(*awssns.PublishInput); !publishes {
 		p.use.Requests++
+		p.lookups++
+		p.left = append(p.left, time.Now())
+		return
 	}
+	p.use.Publishes++
+	if p.lookups > 0 {
+		p.lookups--
+		return
+	}
+	p.left = append(p.left, time.Now())
 }
 
-// firstRequestAfter returns the time of the first SNS request after since. It stands for the moment a push is sent, even
-// if it only looks up an endpoint, because Web Push needs just one request.
-func (p *provider) firstRequestAfter(t *testing.T, since time.Time) time.Time {
-	t.Helper()
+// pushesAfter returns when each push has left that has done so after since.
+func (p *provider) pushesAfter(since time.Time) []time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	i := slices.IndexFunc(p.requested, since.Before)
-	if i < 0 {
+	return slices.DeleteFunc(slices.Clone(p.left), func(left time.Time) bool { return !left.After(since) })
+}
+
+// firstRequestAfter returns when the first push has left after since.
+func (p *provider) firstRequestAfter(t *testing.T, since time.Time) time.Time {
+	t.Helper()
+	left := p.pushesAfter(since)
+	if len(left) == 0 {
 		t.Fatal("no push has left")
 	}
-	return p.requested[i]
+	return left[0]
 }
 
 // logMeter counts the bytes that the functions log, and keeps their warnings and errors.
