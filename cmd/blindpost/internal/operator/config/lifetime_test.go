@@ -53,6 +53,9 @@ func TestAReloadSetsAndUnsetsALifetimeAtItsDefault(t *testing.T) {
 		if len(done.Changed) != 1 || len(done.NeedRestart) > 0 {
 			t.Fatalf("Reload with %v = %+v, want one change and no restart", step.lines, done)
 		}
+		if c := done.Changed[0]; c.From == c.To {
+			t.Errorf("Reload with %v reports %+v, want two values that differ", step.lines, c)
+		}
 		if got := skald.LimitsFrom(applied); got != step.want {
 			t.Errorf("after a reload with %v the limits are %+v, want %+v", step.lines, got, step.want)
 		}
