@@ -144,3 +144,11 @@ func TestAdviceToPasteMentionsOtherValues(t *testing.T) {
 		}
 	}
 }
+
+// A computer that has paired at an open relay is not admitted by name, and a closed relay refuses it after an expiry.
+func TestAdviceToCloseARelaySaysToAdmitItsComputers(t *testing.T) {
+	advice := readKeys(t, nil).admissionAdvice()
+	if !strings.Contains(advice, "`blindpost admin --aws Blindpost admit ID`") || !strings.Contains(advice, "90 days") {
+		t.Errorf("the advice is %q, want the command that keeps a computer beyond 90 days", advice)
+	}
+}
