@@ -61,14 +61,16 @@ func verifyIn(ctx context.Context, account refusingAccount) (string, error) {
 func TestVerifyRepeatsItsFirstRead(t *testing.T) {
 	const oneAttempt = 20 * time.Second        // with the SDK's own retries
 	const checked = "a check above has failed" // the checks have run, and cannot pass in this account
+	const late = defaultVerifyTimeout - time.Second
 	unverified := errUnverified.Error()
 	for name, c := range map[string]struct {
 		action, code string
 		lasts, waits time.Duration
 		want         string
 	}{
-		"a throttle that ends":       {action: "DescribeStacks", code: "Throttling", lasts: time.Minute, waits: defaultVerifyTimeout, want: checked},
-		"a throttle of the template": {action: "GetTemplate", code: "Throttling", lasts: time.Minute, waits: defaultVerifyTimeout, want: checked},
+		"a throttle that ends":       {action: "DescribeStacks", code: "Throttling", lasts: time.Minute, waits: time.Minute + defaultVerifyTimeout, want: checked},
+		"a throttle of the template": {action: "GetTemplate", code: "Throttling", lasts: time.Minute, waits: time.Minute + defaultVerifyTimeout, want: checked},
+		"a throttle that ends late":  {action: "DescribeStacks", code: "Throttling", lasts: late, waits: late + defaultVerifyTimeout, want: checked},
 		"a throttle that lasts":      {action: "DescribeStacks", code: "Throttling", lasts: time.Hour, waits: defaultVerifyTimeout, want: unverified},
 		"a denial":                   {action: "DescribeStacks", code: "AccessDenied", lasts: time.Hour, want: unverified},
 	} {
@@ -79,8 +81,8 @@ func TestVerifyRepeatsItsFirstRead(t *testing.T) {
 				if err == nil || !strings.Contains(err.Error(), c.want) || !strings.Contains(screen, c.code) {
 					t.Errorf("runVerify = %v, want %q, and the cause %s in:\n%s", err, c.want, c.code, screen)
 				}
-				if took := time.Since(began); took < c.waits || took > c.waits+oneAttempt {
-					t.Errorf("runVerify took %s, want %s and at most one more attempt", took, c.waits)
+				if took := time.Since(began); took < c.waits || took > c.waits+2*oneAttempt {
+					t.Errorf("runVerify took %s, want %s and at most one more attempt of the read and of the checks", took, c.waits)
 				}
 			})
 		})
