@@ -107,7 +107,9 @@ func locateOpenCode2(in Input, all, ancestry presence.Processes) Terminal {
 		if in.isTrue("mayBeRun") && len(runs) > 0 {
 			return Terminal{Processes: runs, Headless: true, Shared: true}
 		}
-		return Terminal{Processes: terminals, Shared: true}
+		// A terminal of another project must not silence an editor's session with its BLINDPOST_HOOK.
+		isElsewhere := func(p presence.Process) bool { return !mayWorkIn(p, in.Text("cwd")) }
+		return Terminal{Processes: slices.DeleteFunc(terminals, isElsewhere), Shared: true}
 	case "session.idle", "session.error":
 		if in.isTrue("headless") || len(terminals) == 0 {
 			return Terminal{Processes: ancestry[:1], Headless: in.isTrue("headless")}
@@ -125,15 +127,15 @@ func openCodeClients(all presence.Processes, dir string) (runs, terminals presen
 	var elsewhere presence.Processes
 	for _, p := range all {
 		isOpenCode := p.Program() == "opencode" || p.Program() == "opencode2"
-		if !isOpenCode || hasArgument(p, "serve", "--standalone") {
+		if !isOpenCode || hasArgument(p, "--standalone") {
 			continue
 		}
 		switch here := mayWorkIn(p, dir); {
 		case isOpenCodeRun(p):
-			if here || hasArgument(p, "--session", "-s", "--continue", "-c") {
+			if here || hasArgument(p, "--session", "-s") { // --continue takes only a session of its own directory
 				runs = append(runs, p)
 			}
-		case p.Terminal == "":
+		case p.Terminal == "", hasArgument(p, "serve"):
 		case here:
 			terminals = append(terminals, p)
 		default:

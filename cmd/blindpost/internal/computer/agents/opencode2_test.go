@@ -83,6 +83,8 @@ func TestOpenCode2ClientsAreFound(t *testing.T) {
 	resumed := process(7, "", "/work/blog", "opencode run --session=ses_1 task")
 	runOnWindows := process(8, "", "", "opencode.exe run task")
 	runAlone := process(9, "", "/work/shop", "opencode run --standalone task")
+	continued := process(10, "", "/work/blog", "opencode run --continue task")
+	unquoted := process(11, "", "/work/shop", "opencode run repair the serve command")
 	const (
 		typed    = `"session.prompt"`
 		scripted = `"session.prompt","mayBeRun":true`
@@ -99,6 +101,9 @@ func TestOpenCode2ClientsAreFound(t *testing.T) {
 		"runs of other sessions":        {scripted, processes{inShop, runInBlog, runAlone}, shared, processes{inShop}, false},
 		"a run that resumes a session":  {scripted, processes{resumed}, shared, processes{resumed}, true},
 		"a run without a directory":     {scripted, processes{runOnWindows}, shared, processes{runOnWindows}, true},
+		"a run that continues its own":  {scripted, processes{continued, runInShop}, shared, processes{runInShop}, true},
+		"a task with the word serve":    {scripted, processes{service, unquoted}, shared, processes{unquoted}, true},
+		"an editor's instruction":       {typed, processes{service, inBlog}, shared, nil, false},
 		"a standalone run":              {scripted, processes{inShop}, processes{private, runAlone}, processes{runAlone}, true},
 		"a terminal of another project": {`"permission.asked"`, processes{service, inBlog}, shared, processes{inBlog, service}, false},
 		"the end of a turn":             {`"session.idle"`, processes{service, inShop}, shared, processes{inShop}, false},
