@@ -108,7 +108,7 @@ func RunStatus(ctx context.Context, e cli.Env, args []string) int {
 	}
 	c.diagnoseOwnRelay(ctx, &r)
 	for _, h := range r.Hooks {
-		if h.Problem != "" {
+		if h.IsBroken() {
 			text := "the prompts of " + h.Agent + " do not reach the phone: " + h.Problem
 			r.Problems = append(r.Problems, daemon.Warning{Problem: problemHookBroken, Text: text})
 		}

@@ -14,6 +14,8 @@ import (
 	"blindpost/cmd/blindpost/internal/computer/agents"
 )
 
+var errForeignPlugin = errors.New("it is not the plugin that `blindpost hook install` writes")
+
 // Installation is a hook in a coding agent's settings.
 type Installation struct {
 	Agent string `json:"agent"`
@@ -30,7 +32,12 @@ type Installation struct {
 
 	// scripts says what a headless run does.
 	scripts string
+	// isForeign says that the file is a plugin that the user has written or reformatted, which may well work.
+	isForeign bool
 }
+
+// IsBroken reports whether the hook is known not to work.
+func (i Installation) IsBroken() bool { return i.Problem != "" && !i.isForeign }
 
 // String returns a line that is fit to print.
 func (i Installation) String() string {
@@ -63,7 +70,7 @@ func Installed(e cli.Env) (all []Installation) {
 // Broken describes each installed hook that cannot work, in a line that is fit to print.
 func Broken(e cli.Env) (lines []string) {
 	for _, i := range Installed(e) {
-		if i.Problem != "" || i.Obstacle != "" {
+		if i.IsBroken() || i.Obstacle != "" {
 			lines = append(lines, i.String())
 		}
 	}
@@ -78,6 +85,7 @@ func installationOf(e cli.Env, a agents.Agent) (_ Installation, found bool) {
 	doc, entries, err := readSettings(a, i.File)
 	if err != nil {
 		i.Problem = "the file cannot be read: " + err.Error()
+		i.isForeign = errors.Is(err, errForeignPlugin)
 		return i, bytes.Contains(doc, []byte("blindpost"))
 	}
 	if len(entries) == 0 {
@@ -142,7 +150,7 @@ func readSettings(a agents.Agent, file string) (doc []byte, _ []agents.Entry, _ 
 	}
 	command := a.Plugin.Command(doc)
 	if len(command) < 2 {
-		return doc, nil, errors.New("it is not the plugin that `blindpost hook install` writes")
+		return doc, nil, errForeignPlugin
 	}
 	return doc, []agents.Entry{{Command: command}}, nil
 }
