@@ -47,12 +47,22 @@ var (
 	ErrNotRunning = errors.New("no background process is running")
 	// ErrUnresponsive says that the background process has not taken a call in time, or has not ended it after its deadline.
 	ErrUnresponsive = errors.New("the background process does not answer")
+	// ErrNotTaken accompanies ErrUnknown if the call only waits in the socket of the background process. It is lost if
+	// that process is ended.
+	ErrNotTaken = errors.New("the background process has not taken the call")
 	// ErrOlderProcess says that a call needs more than the running background process can do.
 	ErrOlderProcess = errors.New("the background process is of an older version and cannot do this; it ends with its open requests, " +
 		"or at once with `blindpost daemon stop`")
 )
 
 var errUnexpectedReply = errors.New("the background process returned an unexpected reply")
+
+// notTaken makes an error match [ErrNotTaken], and leaves its text alone.
+type notTaken struct{ error }
+
+func (e notTaken) Unwrap() error { return e.error }
+
+func (notTaken) Is(target error) bool { return target == ErrNotTaken }
 
 // invalid is an [ErrInvalid] with its own words.
 type invalid string

@@ -165,13 +165,14 @@ func (c Client) takeOver(ctx context.Context, settings Settings) *handedOver {
 	return r.HandedOver
 }
 
-// resumeWork gives the successor its work, and time to send the outbox, for the reason of [server.awaitFirstSending].
+// resumeWork gives the successor its work, and time to send the outbox, for the reason of [mustAwaitOutlook].
 func (c Client) resumeWork(ctx context.Context, work *handedOver) (failed error) {
 	c.mayReplace = false
 	c.outboxDir = work.OutboxDir
 	for _, checkIn := range work.CheckIns {
 		checkIn.callHeader = within(resumedCheckInTimeout)
-		if _, err := c.do(ctx, checkIn); !errors.Is(err, ErrUnknown) { // with that error the successor keeps trying
+		_, err := c.do(ctx, checkIn)
+		if keepsTrying := errors.Is(err, ErrUnknown) && !errors.Is(err, ErrNotTaken); !keepsTrying {
 			failed = errors.Join(failed, err)
 		}
 	}
