@@ -40,6 +40,21 @@ type query struct {
 	next time.Time
 	// answered is when the last one was answered. It is zero on a new connection, and while the next is unanswered.
 	answered time.Time
+	// ended has the phones whose subscription a push has found ended since the last query was sent.
+	ended []Key
+}
+
+// stateOf returns a phone's state according to the answer to a query. The relay may have read that answer just before a
+// push found the subscription ended, and the report of that push may have overtaken it.
+func (q query) stateOf(p *phone, answer Report) PhoneState {
+	i := slices.IndexFunc(answer.Phones, func(s PhoneState) bool { return s.Key == p.key })
+	switch {
+	case i < 0:
+		return PhoneState{Key: p.key, Push: UnknownToRelay}
+	case slices.Contains(q.ended, p.key) && p.knownUnreachable() && !answer.Phones[i].Online:
+		return p.state
+	}
+	return answer.Phones[i]
 }
 
 // reportAge is the time since the last query was answered, or 0 if it was not.
@@ -101,10 +116,7 @@ func (m *Machine) Queried(now time.Time, r Report, err error) {
 		m.clockOffset = now.Sub(r.Clock)
 	}
 	for _, p := range m.phones {
-		p.setState(PhoneState{Key: p.key, Push: UnknownToRelay})
-		if i := slices.IndexFunc(r.Phones, func(s PhoneState) bool { return s.Key == p.key }); i >= 0 {
-			p.setState(r.Phones[i])
-		}
+		p.setState(asked.stateOf(p, r))
 		m.settleReached(p, r)
 		for t := range m.targetsOf(p) {
 			switch {
@@ -132,6 +144,9 @@ func (m *Machine) Pushed(now time.Time, r Report) {
 			continue
 		}
 		p.setState(s)
+		if m.query.pending && s.Push == SubscriptionGone {
+			m.query.ended = append(m.query.ended, p.key)
+		}
 		p.forgetOldPushes(now)
 		m.settleReached(p, r)
 		m.notePossiblePush(p)
