@@ -78,7 +78,7 @@ func hasOpenCode2(e cli.Env) bool {
 func versionOf(e cli.Env, program string) []byte {
 	ctx, cancel := context.WithTimeout(context.Background(), versionWait)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, program, "--version") //nolint:gosec // the agent itself, and no shell
+	cmd := exec.CommandContext(ctx, program, "--version")
 	cmd.Env = e.Environ
 	cmd.WaitDelay = time.Second
 	out, _ := cmd.Output() // a program that fails has no version
