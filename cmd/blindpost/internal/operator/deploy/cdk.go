@@ -32,6 +32,7 @@ func (t *target) useCDKRelay(d *deployed, o Options) (*CDKRelay, error) {
 	}
 	query := awsstack.SkaldQuery(d.Settings)
 	r := &CDKRelay{
+		Name:        t.name,
 		Description: t.String(),
 		RelayURL:    d.output("ApiUrl") + query,
 		AppURL:      d.output("AppUrl"),
