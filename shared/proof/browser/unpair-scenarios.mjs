@@ -30,6 +30,8 @@ export const openDialog = (tab, name) => until(async () => {
 
 const buttonPlace = (tab) => tab.page.$eval("#unpair-yes", (button) => button.getBoundingClientRect().toJSON());
 
+const subscriptionOf = (tab) => tab.page.evaluate(() => localStorage.getItem("subscription"));
+
 const shown = (tab) => tab.page.evaluate(async () =>
   (await (await navigator.serviceWorker.ready).getNotifications()).map(({ body, silent }) => ({ body, silent })));
 
@@ -128,7 +130,7 @@ async function unpairedOffline(t, { phone, service }) {
   await openDialog(tab, "laptop");
   await tab.shows("#unpair-offline", "will not be told");
   await tab.press("#unpair-yes");
-  await until(() => tab.page.evaluate(() => localStorage.getItem("subscription")), (stored) => stored === null);
+  await until(() => subscriptionOf(tab), (stored) => stored === null);
   await tab.shows("#warning", "“laptop” may go on sending");
   await phone.lock(tab);
   await relay.start();
@@ -142,6 +144,61 @@ async function unpairedOffline(t, { phone, service }) {
   await tab.page.goto(pairing.link);
   await tab.pair(pairing);
   await tab.pushIsOn();
+  await tab.close();
+}
+
+/** The person may close the app at once, so the end of the subscription must not wait for the relay. */
+async function lastComputer(t, { phone, service }) {
+  const net = await network(t, await startRelay(t, "--web-push-hosts", service.host));
+  const { tab } = await pairedWith(t, phone, net, "stolen");
+  net.set("silent");
+  await openDialog(tab, "stolen");
+  await tab.shows("#unpair-offline", "will not be told");
+  await tab.press("#unpair-yes");
+  await until(() => subscriptionOf(tab), (stored) => stored === null);
+  assert.deepEqual(await tab.texts("#warning"), [], "the subscription has outlasted the attempts to reach the relay");
+  await tab.close();
+}
+
+/** The pairing has named a subscription, and the relay lets no phone withdraw one before the computer's yes. */
+async function cancelledPairing(t, { phone, service }) {
+  const relay = await startRelay(t, "--web-push-hosts", service.host);
+  const { tab } = await pairedWith(t, phone, relay, "laptop");
+  await openDialog(tab, "laptop");
+  await tab.press("#unpair-yes");
+  await tab.ready("#paste button");
+  const pairing = await computer(t, relay.url, "stranger").invite();
+  await tab.page.goto(pairing.link);
+  await until(() => subscriptionOf(tab), Boolean);
+  await untilDigits(tab, pairing);
+  await tab.press(".pending button");
+  await tab.press("#unpair-yes");
+  await until(() => subscriptionOf(tab), (stored) => stored === null);
+  await tab.close();
+}
+
+async function crampedDialog(t, { phone, service }) {
+  const net = await network(t, await startRelay(t, "--web-push-hosts", service.host));
+  const { tab } = await pairedWith(t, phone, net, "laptop");
+  const measure = async () => {
+    const places = [];
+    for (const [width, height, fontSize] of [[667, 300, "100%"], [375, 553, "200%"], [780, 340, "200%"], [1280, 800, "100%"]]) {
+      await tab.page.setViewport({ width, height });
+      await tab.page.$eval("html", ({ style }, size) => (style.fontSize = size), fontSize);
+      assert.ok(await tab.inReach("#unpair-no"), `Keep is out of view at ${width} × ${height}`);
+      const place = await buttonPlace(tab);
+      const warningTop = await tab.page.$eval("#unpair-offline", (warning) => warning.getBoundingClientRect().top);
+      assert.ok(warningTop >= 0 && warningTop + place.height < place.top, `the warning is out of view at ${width} × ${height}`);
+      places.push(Math.round(place.top));
+    }
+    return places;
+  };
+  await openDialog(tab, "laptop");
+  await tab.ready("#unpair-yes");
+  const places = await measure();
+  net.set("refusing");
+  await tab.shows("#unpair-offline", "will not be told");
+  assert.deepEqual(await measure(), places);
   await tab.close();
 }
 
@@ -167,9 +224,10 @@ async function frozenBeforeYes(t, { phone, service }) {
   await phone.permit(relay.app, "granted");
   const tab = await phone.open(relay.app);
   const devtools = await tab.page.createCDPSession();
-  const pairAndNotify = async (text) => {
+  const pairAndNotify = async (text, beforeTap) => {
     const pairing = await laptop.invite();
     await tab.page.goto(pairing.link);
+    await beforeTap?.();
     await untilDigits(tab, pairing);
     await phone.lock(tab);
     await devtools.send("Page.setWebLifecycleState", { state: "frozen" });
@@ -189,7 +247,7 @@ async function frozenBeforeYes(t, { phone, service }) {
   await tab.press("#unpair-yes");
   await tab.ready("#paste button");
   await until(() => phonesOf(laptop), (phones) => phones.length === 0);
-  await pairAndNotify("Second");
+  await pairAndNotify("Second", () => until(() => subscriptionOf(tab), Boolean));
   await phone.notified(relay.app, "laptop: Second");
 }
 
@@ -281,6 +339,9 @@ export const UNPAIRING = {
   "a stolen computer that is unpaired stops ringing": stolenComputer(binary),
   "a stolen computer that is unpaired stops ringing through the relay of a1d43b90": stolenComputer(`${root}bin/old/a1d43b90`),
   "unpairing without a connection warns first, and later pushes are silent": unpairedOffline,
+  "the last unpairing ends the subscription without waiting for the relay": lastComputer,
+  "cancelling the only pairing at its digits ends the subscription": cancelledPairing,
+  "the dialog keeps its buttons in place and its warning in view, also on its side and with large text": crampedDialog,
   "unpairing on a slow link reaches the computer": slowUnpairing,
   "an app that is frozen before the yes rings if it has a subscription, and otherwise notify warns": frozenBeforeYes,
   "the same link leads back to its digits, and pair works again after Ctrl-C or n": secondAttempt,
