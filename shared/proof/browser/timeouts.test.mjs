@@ -67,6 +67,20 @@ test("a permission that is granted without an answer leads to a subscription", a
   assert.equal(push.status([push.token]).state, "on");
 });
 
+test("the status shows a block only after the app has forgotten its subscription", async (t) => {
+  const clock = fakeClock(t);
+  const { Notification } = browserWithPush(t);
+  const push = new Push(() => {});
+  await push.relayHas(Uint8Array.of(1), "", "");
+  const registered = [push.token];
+  const seen = () => ({ isBlocked: push.status(registered).words.includes("blocked"), isForgotten: push.token === "" });
+  Notification.permission = "denied";
+  assert.deepEqual(seen(), { isBlocked: false, isForgotten: false });
+  push.pollPermission();
+  await clock.advance(0);
+  assert.deepEqual(seen(), { isBlocked: true, isForgotten: true });
+});
+
 test("a clipboard that never answers counts as refusing", async (t) => {
   const clock = fakeClock(t);
   replaceGlobals(t, { navigator: { clipboard: { writeText: never, readText: never } } });
