@@ -96,8 +96,8 @@ func stuckStack(t *testing.T, e *emulator) {
 	run := c.aws(stack)
 	run(1, "deploy", "--set", "table-name=Missing").Shows("failed to read the table Missing")
 
-	repairCreate := e.inject(t, stack, "create-Sweeper", "")
-	repairDelete := e.inject(t, stack, "delete-Connect", "")
+	repairCreate := e.failFunction(t, stack, "create-Sweeper", "")
+	repairDelete := e.failFunction(t, stack, "delete-Connect", "")
 	const cause = "Sweeper (AWS::Lambda::Function): injected failure"
 	run(1, "deploy").Shows("has ended in ROLLBACK_FAILED", cause, "--skip-stuck")
 	run(1, "status").Shows("ROLLBACK_FAILED", cause, "replaces the stack")
@@ -111,12 +111,12 @@ func stuckStack(t *testing.T, e *emulator) {
 		t.Error("the region's logging role is that of a stack which is gone")
 	}
 
-	repairUpdate := e.inject(t, stack, "update-Sweeper", "")
+	repairUpdate := e.failFunction(t, stack, "update-Sweeper", "")
 	run(1, "deploy", "--set", "log-level=debug").Shows("has ended in UPDATE_ROLLBACK_COMPLETE", cause)
 	run(0, "verify").Shows("warning stack its last update has failed", allIsWell)
 	run(1, "status").Shows("UPDATE_ROLLBACK_COMPLETE", cause)
 
-	repairRollback := e.inject(t, stack, "update-Connect", "1")
+	repairRollback := e.failFunction(t, stack, "update-Connect", "1")
 	run(1, "deploy", "--set", "log-level=debug").Shows("has ended in UPDATE_ROLLBACK_FAILED", cause)
 	repairUpdate()
 	repairRollback()
@@ -129,7 +129,7 @@ func stuckStack(t *testing.T, e *emulator) {
 	run(0, "deploy", "--allow-downgrade").Shows("from v99.0.0 to v", "of-the-future: the default (was true)", allIsWell)
 
 	table := e.outputs(t, stack)["TableName"]
-	e.inject(t, stack, "delete-Message", "")
+	e.failFunction(t, stack, "delete-Message", "")
 	run(1, "destroy", "--delete-table").Shows("has ended in DELETE_FAILED", "Message (AWS::Lambda::Function)", "--skip-stuck")
 	again = run(1, "deploy")
 	again.Shows("finishes it first", "every phone has to pair again", "has ended in DELETE_FAILED")

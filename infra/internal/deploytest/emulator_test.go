@@ -110,7 +110,6 @@ func (e *emulator) clientEnvironment(as aws.Credentials) []string {
 //	access-log   API Gateway refuses every stage with an access log
 //	logging-role API Gateway refuses the region's logging role
 //	newer        the functions seem to have the variable in the argument, as those of a later version may
-//	create-F     CloudFormation fails to create the function F, as do update-F and delete-F; the argument says how often it works first
 //
 // These take the name of a region in place of the stack's:
 //
@@ -122,6 +121,14 @@ func (e *emulator) inject(t *testing.T, stack, fault, argument string) (repair f
 	file := filepath.Join(e.faults, stack+"."+fault)
 	must(t, os.WriteFile(file, []byte(argument), 0o600))
 	return func() { must(t, os.Remove(file)) }
+}
+
+// failFunction has CloudFormation fail an operation on a function, such as update-Sweeper, until the returned function is
+// called. The operation is create, update or delete, and passes says how often it works first. The fault holds only in this
+// region, because scenarios in other regions update stacks of the same name at the same time.
+func (e *emulator) failFunction(t *testing.T, stack, operation, passes string) (repair func()) {
+	t.Helper()
+	return e.inject(t, stack, operation+"."+e.config.Region, passes)
 }
 
 // addDeadLetter puts a record into a dead-letter queue, because SQS takes hours to move one that is never handled.

@@ -203,7 +203,7 @@ func (u *team) lookAsColleague(e *emulator, guide section) *computer {
 
 // revertAFailedUpdate pushes a change that CloudFormation rolls back, and then its revert, in which the CDK finds nothing to deploy.
 func (u *team) revertAFailedUpdate(job *workflowJob, colleague *computer) {
-	repair := job.account.inject(u.t, "Blindpost", "update-Sweeper", "")
+	repair := job.account.failFunction(u.t, "Blindpost", "update-Sweeper", "")
 	addKeys(u.t, u.projectFile(), `"blindpost:log-level": "debug",`)
 	change := u.commit()
 	job.deploy().Ends(1, "injected failure")
