@@ -1,4 +1,4 @@
-# Deploys the relay on each push to main, and verifies it. blindpost/docs/relay/aws-team.md is the guide.
+# Deploys the relay on each push to main, and verifies it. ./blindpost/docs/relay/aws-team.md is the guide.
 name: Deploy the relay
 
 on:
@@ -32,8 +32,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: blindpost/go.mod
-          cache-dependency-path: blindpost/go.sum
+          go-version-file: ./blindpost/go.mod
+          cache-dependency-path: ./blindpost/go.sum
       - uses: actions/setup-node@v5
         with:
           node-version: 22
