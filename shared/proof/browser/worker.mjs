@@ -59,6 +59,7 @@ const SLOW_STORIES = {
     "a record of 6be14f35 opens whole, with a picture and a repeating alarm": (t, stage) => fillOldRecord("6be14f35", t, stage),
     "a record of a1d43b90 opens whole, with a picture and a repeating alarm": (t, stage) => fillOldRecord("a1d43b90", t, stage),
     "a record of 73c00dfd opens whole, with a picture and a repeating alarm": (t, stage) => fillOldRecord("73c00dfd", t, stage),
+    "a record of 5b178a58 opens whole, with a picture and a repeating alarm": (t, stage) => fillOldRecord("5b178a58", t, stage),
   },
 };
 

@@ -37,6 +37,7 @@ var releases = []release{
 	{commit: "6be14f35", version: "v0.13.0", asks: true, setsUp: true, guards: true, hasNpm: true},
 	{commit: "a1d43b90", version: "v0.14.0", asks: true, setsUp: true, guards: true, hasNpm: true},
 	{commit: "73c00dfd", version: "v0.15.0", asks: true, setsUp: true, guards: true, hasNpm: true},
+	{commit: "5b178a58", version: "v0.16.0", asks: true, setsUp: true, guards: true, hasNpm: true},
 }
 
 type release struct {
