@@ -30,7 +30,7 @@ linters:
 
   settings:
     depguard:
-      # Who may import whom. shared/proof/shape/layers_test.go has the order of all packages.
+      # Who may import whom. internal/test/shape/layers_test.go has the order of all packages.
       rules:
         aws:
           list-mode: lax
@@ -39,15 +39,15 @@ linters:
             - "!**/shared/table/dynamo/**"
             - "!**/shared/queue/sqs/**"
             - "!**/shared/push/sns/**"
-            - "!**/shared/client/stack/**"
-            - "!**/internal/awsstack/**"
+            - "!**/internal/aws/stack/**"
+            - "!**/internal/aws/awsstack/**"
             - "!**/cmd/blindpost/internal/operator/deploy/**"
             - "!**/shared/gateway/apigw/**"
             - "!**/shared/gateway/remote/invoke/**"
-            - "!**/shared/proof/localaws/**"
-            - "!**/shared/proof/apigwtest/**"
-            - "!**/shared/proof/sqstest/**"
-            - "!**/shared/proof/skald/sim/dynamo_test.go"
+            - "!**/internal/test/emulator/localaws/**"
+            - "!**/internal/test/emulator/apigwtest/**"
+            - "!**/internal/test/emulator/sqstest/**"
+            - "!**/internal/test/skald/sim/dynamo_test.go"
             - "!**/functions/**"
             - "!**/infra/**"
           deny:
@@ -56,8 +56,8 @@ linters:
         suites:
           list-mode: lax
           files:
-            - "**/shared/proof/suite/**"
-            - "**/shared/proof/*/conformance/**"
+            - "**/internal/test/suite/**"
+            - "**/internal/test/*/conformance/**"
           deny:
             - pkg: blindpost/shared/relay
               desc: a conformance suite sees a relay from outside
@@ -67,7 +67,7 @@ linters:
           list-mode: lax
           files:
             - "**/shared/relay/**"
-            - "**/shared/internal/**"
+            - "**/shared/relay/**"
             - "!$test"
           deny:
             - pkg: blindpost/shared/dialect
@@ -80,16 +80,16 @@ linters:
             - "**/infra/**"
             - "**/cmd/**"
             - "**/examples/**"
-            - "**/internal/textfile/**"
-            - "!**/shared/proof/**"
-            - "!**/functions/internal/localstack/**"
-            - "!**/functions/internal/cloudhistory/**"
-            - "!**/functions/historyrig/**"
+            - "**/internal/util/textfile/**"
+            - "!**/internal/test/**"
+            - "!**/internal/test/emulator/localstack/**"
+            - "!**/internal/test/history/cloudhistory/**"
+            - "!**/internal/test/history/historyrig/**"
             - "!**/cmd/blindpost/internal/try/bench/**"
             - "!**/cmd/blindpost/internal/operator/cost/**"
             - "!$test"
           deny:
-            - pkg: blindpost/shared/proof
+            - pkg: blindpost/internal/test
               desc: the product must not import the test infrastructure
         bench:
           list-mode: lax
@@ -97,10 +97,10 @@ linters:
             - "**/cmd/blindpost/internal/try/bench/**"
             - "!$test"
           allow:
-            - blindpost/shared/proof/bench
-            - blindpost/shared/proof/port
+            - blindpost/internal/bench
+            - blindpost/internal/util/port
           deny:
-            - pkg: blindpost/shared/proof
+            - pkg: blindpost/internal/test
               desc: the command measures, and needs nothing else of the proof
         cost:
           list-mode: lax
@@ -108,9 +108,9 @@ linters:
             - "**/cmd/blindpost/internal/operator/cost/**"
             - "!$test"
           allow:
-            - blindpost/shared/proof/cost
+            - blindpost/internal/aws/cost
           deny:
-            - pkg: blindpost/shared/proof
+            - pkg: blindpost/internal/test
               desc: the command prices, and needs nothing else of the proof
         contracts:
           list-mode: lax
@@ -128,7 +128,7 @@ linters:
           files:
             - "**/shared/**"
             - "!$test"
-            - "!**/shared/proof/**"
+            - "!**/internal/test/**"
           deny:
             - pkg: flag
               desc: only cmd/ and functions/ read flags
@@ -136,15 +136,15 @@ linters:
           list-mode: lax
           files:
             - "!$test"
-            - "!**/shared/proof/**"
+            - "!**/internal/test/**"
             - "!**/shared/client/**"
-            - "!**/internal/harness/**"
-            - "!**/functions/internal/cloudhistory/**"
-            - "!**/functions/historyrig/**"
+            - "!**/internal/test/harness/**"
+            - "!**/internal/test/history/cloudhistory/**"
+            - "!**/internal/test/history/historyrig/**"
           deny:
             - pkg: testing
               desc: only tests and test infrastructure may import this package
-            - pkg: blindpost/internal/harness
+            - pkg: blindpost/internal/test/harness
               desc: only tests and test infrastructure may import this package
             - pkg: pgregory.net/rapid
               desc: only tests and test infrastructure may import this package
@@ -253,9 +253,9 @@ linters:
         linters: [asciicheck, bodyclose, copyloopvar, depguard, durationcheck, errcheck, errorlint, gosec, govet,
           ineffassign, makezero, misspell, nilerr, nolintlint, revive, unconvert, wastedassign]
       # Tests, and the suites that tests share.
-      - path: (_test\.go$|shared/proof/)
+      - path: (_test\.go$|internal/test/)
         linters: [bodyclose, durationcheck, errcheck, errorlint, gosec]
-      - path: (_test\.go$|shared/proof/)
+      - path: (_test\.go$|internal/test/)
         linters: [revive]
         text: prefer not to defer inside loops
       # What these start and whom they trust is chosen by who runs them, for themselves.
@@ -270,7 +270,7 @@ linters:
         linters: [gosec]
         text: G401|G505
       # Load is not a secret.
-      - path: shared/proof/bench/
+      - path: internal/bench/
         linters: [gosec]
         text: G404
       # The app builds our own functions, writes public certificates, and has made-up names
@@ -298,7 +298,7 @@ linters:
       - path: (cmd/blindpost/internal/try/demo/skald_end|shared/client/skald/member)\.go$
         linters: [nilerr]
       # Signed on some systems.
-      - path: shared/proof/chaos/files_unix_test\.go$
+      - path: internal/test/chaos/files_unix_test\.go$
         linters: [unconvert]
 
 formatters:

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/admitlist"
+	"blindpost/internal/aws/admitlist"
 )
 
 func computers(n int) string {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/stackspec"
+	"blindpost/internal/aws/stackspec"
 )
 
 func TestAlarms(t *testing.T) {

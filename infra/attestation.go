@@ -5,7 +5,7 @@ package main
 import (
 	"path/filepath"
 
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/textfile"
 	"blindpost/shared/dialect/agentknock/attest"
 	declared "blindpost/shared/settings"
 )

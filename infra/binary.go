@@ -10,8 +10,8 @@ import (
 	"github.com/aws/aws-cdk-go/awscdk/v2/awss3assets"
 	"github.com/aws/aws-cdk-go/awscdk/v2/awssecretsmanager"
 
+	"blindpost/internal/wire/pipewire"
 	"blindpost/shared/dialect/aelos"
-	"blindpost/shared/dialect/skald/pipewire"
 	declared "blindpost/shared/settings"
 )
 

@@ -18,8 +18,8 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/shared/proof/port"
-	"blindpost/shared/proof/rig"
+	"blindpost/internal/test/rig"
+	"blindpost/internal/util/port"
 )
 
 // The "binary front" is an optional EC2 instance that accepts the binary WebSocket frames which API Gateway refuses.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/aws/aws-cdk-go/awscdk/v2/awslambda"
 
-	"blindpost/internal/admitlist"
-	"blindpost/internal/awsstack"
+	"blindpost/internal/aws/admitlist"
+	"blindpost/internal/aws/awsstack"
 )
 
 // artifacts are what is deployed into the stack. The stack does not care where they

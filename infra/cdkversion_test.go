@@ -10,7 +10,7 @@ import (
 
 	"github.com/aws/aws-cdk-go/awscdk/v2"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 )
 
 // npx takes any installed CDK that fits the range. A lower bound would let one through that cannot read the assembly, and

@@ -8,9 +8,9 @@ import (
 	"regexp"
 	"strings"
 
-	"blindpost/functions"
-	"blindpost/internal/admitlist"
-	"blindpost/internal/stackspec"
+	"blindpost/internal/aws/admitlist"
+	"blindpost/internal/aws/functions"
+	"blindpost/internal/aws/stackspec"
 	"blindpost/shared/gateway/apigw"
 	"blindpost/shared/gateway/remote/invoke"
 	declared "blindpost/shared/settings"

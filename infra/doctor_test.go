@@ -5,7 +5,7 @@ package main
 import (
 	"testing"
 
-	"blindpost/shared/client/stack"
+	"blindpost/internal/aws/stack"
 )
 
 // `aws verify` advises a DNS record only if the stack lacks the resource that writes it.

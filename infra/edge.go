@@ -14,7 +14,7 @@ import (
 	"github.com/aws/aws-cdk-go/awscdk/v2/awssecretsmanager"
 	"github.com/aws/jsii-runtime-go"
 
-	"blindpost/internal/stackspec"
+	"blindpost/internal/aws/stackspec"
 	declared "blindpost/shared/settings"
 )
 

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"testing"
 
-	"blindpost/internal/awsstack"
+	"blindpost/internal/aws/awsstack"
 )
 
 const resetWarning = "because their keys are empty"

@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"strings"
 
-	"blindpost/functions"
-	"blindpost/internal/awsstack"
-	"blindpost/internal/stackspec"
+	"blindpost/internal/aws/awsstack"
+	"blindpost/internal/aws/functions"
+	"blindpost/internal/aws/stackspec"
 	declared "blindpost/shared/settings"
 )
 

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/functions"
-	"blindpost/internal/stackspec"
+	"blindpost/internal/aws/functions"
+	"blindpost/internal/aws/stackspec"
 	declared "blindpost/shared/settings"
 )
 

@@ -5,7 +5,7 @@ package main
 import (
 	"slices"
 
-	"blindpost/internal/awsstack"
+	"blindpost/internal/aws/awsstack"
 	declared "blindpost/shared/settings"
 )
 

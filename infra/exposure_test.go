@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/awsstack"
+	"blindpost/internal/aws/awsstack"
 )
 
 func accountWith(deployed string) *mockAccount {

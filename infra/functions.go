@@ -14,8 +14,8 @@ import (
 	"github.com/aws/aws-cdk-go/awscdk/v2/awssqs"
 	"github.com/aws/jsii-runtime-go"
 
-	"blindpost/internal/awsstack"
-	"blindpost/internal/stackspec"
+	"blindpost/internal/aws/awsstack"
+	"blindpost/internal/aws/stackspec"
 	declared "blindpost/shared/settings"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/awsstack"
-	"blindpost/internal/harness"
+	"blindpost/internal/aws/awsstack"
+	"blindpost/internal/test/harness"
 )
 
 // inGuide returns the group of a pattern's first match in a page of the guide to AWS.

@@ -17,7 +17,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"blindpost/internal/awsstack"
+	"blindpost/internal/aws/awsstack"
 )
 
 var sampleTarget = target{account: "123456789012", region: "eu-central-1"}

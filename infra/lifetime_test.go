@@ -5,7 +5,7 @@ package main
 import (
 	"testing"
 
-	"blindpost/internal/awsstack"
+	"blindpost/internal/aws/awsstack"
 )
 
 // A lifetime that is set also ends the pairings of admitted computers, so it must not be dropped as a default.

@@ -16,7 +16,7 @@ import (
 	"github.com/aws/aws-cdk-go/awscdk/v2/awslambda"
 	"github.com/aws/jsii-runtime-go"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 )
 
 func TestMain(m *testing.M) {

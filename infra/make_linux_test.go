@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 )
 
 // These tests run `make deploy` around mocks of the CDK and of blindpost. `make test-deploy` runs it with the real ones.

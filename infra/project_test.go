@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 )
 
 func TestEditKeepsTheRestOfTheProject(t *testing.T) {

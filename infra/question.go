@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"blindpost/internal/awsstack"
+	"blindpost/internal/aws/awsstack"
 	declared "blindpost/shared/settings"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/awsstack"
+	"blindpost/internal/aws/awsstack"
 )
 
 const emptyProject = `{"context": {}}`

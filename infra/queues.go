@@ -7,7 +7,7 @@ import (
 	"github.com/aws/aws-cdk-go/awscdk/v2/awssqs"
 	"github.com/aws/jsii-runtime-go"
 
-	"blindpost/internal/stackspec"
+	"blindpost/internal/aws/stackspec"
 )
 
 // jobRetentionDays is how long a queue keeps a job that nobody takes.

@@ -14,7 +14,7 @@ import (
 	"github.com/aws/aws-cdk-go/awscdk/v2/assertions"
 	"github.com/aws/aws-cdk-go/awscdk/v2/awslambda"
 
-	"blindpost/internal/awsstack"
+	"blindpost/internal/aws/awsstack"
 )
 
 var (

@@ -8,7 +8,7 @@ import (
 	"github.com/aws/aws-cdk-go/awscdk/v2/awsiam"
 	"github.com/aws/aws-cdk-go/awscdk/v2/awslogs"
 
-	"blindpost/internal/stackspec"
+	"blindpost/internal/aws/stackspec"
 	declared "blindpost/shared/settings"
 )
 

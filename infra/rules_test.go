@@ -27,7 +27,7 @@ var utilCall = regexp.MustCompile(`\$util\.[A-Za-z0-9]+\(([^)]*)`)
 
 // requestTemplates: the functions of $util take strings, and Velocity 1.7 leaves a call with
 // another type in the text. Which type a variable has is not documented, so it goes into a
-// string first. (shared/proof/apigwtest/velocity renders the template.)
+// string first. (internal/test/emulator/apigwtest/velocity renders the template.)
 func requestTemplates(t testing.TB, name string, tm *template) (looked int) {
 	for id, integration := range tm.ofType("AWS::ApiGatewayV2::Integration") {
 		templates, _ := integration.value("RequestTemplates").(map[string]any)

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/functions"
+	"blindpost/internal/aws/functions"
 	declared "blindpost/shared/settings"
 )
 

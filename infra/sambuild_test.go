@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/admitlist"
+	"blindpost/internal/aws/admitlist"
 )
 
 // synthesizedTree returns a repository and its assembly, as they are before SAM's files are written.

@@ -16,7 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 
 	"blindpost/infra/internal/credprocess"
-	"blindpost/internal/awsstack"
+	"blindpost/internal/aws/awsstack"
 )
 
 // The CDK's command passes no credentials to an app, so this file gets its own.

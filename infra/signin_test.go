@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"blindpost/internal/awsstack"
+	"blindpost/internal/aws/awsstack"
 )
 
 const privateRelay = "personal=true brake=true"

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 )
 
 // teamFiles is the folder of the files that docs/relay/aws-team.md tells a team to copy.

@@ -10,7 +10,7 @@ functions: ## build the four Lambda functions into bin/functions
 	done
 
 local-lambda:
-	$(TOOLS_GC) $(GO) build -o bin/local-lambda ./functions/internal/localstack/local-lambda
+	$(TOOLS_GC) $(GO) build -o bin/local-lambda ./internal/test/emulator/localstack/local-lambda
 
 run-lambda: build local-lambda ## run the Lambda functions over emulators of AWS, until Ctrl-C
 	@bin/local-lambda -blindpost "$$PWD/$(BIN)"
@@ -30,17 +30,17 @@ test-functions-short: test-functions
 test-aws-short: test-aws
 
 test-functions: ## run the conformance suites against the Lambda functions, over emulators of AWS
-	$(GO) test -tags aws -count=1 -timeout 20m -parallel 4 $(SHORT) ./functions/internal/wiring
+	$(GO) test -tags aws -count=1 -timeout 20m -parallel 4 $(SHORT) ./shared/lambda/wiring
 
 FAULTS ?= .
 test-faults: ## run scenarios on the local stack, and let each AWS call and invocation fail in turn; FAULTS=pattern selects runs
-	GOGC=400 $(GO) test -tags aws -count=1 -timeout 60m -run '$(FAULTS)' ./functions/internal/singlefault
+	GOGC=400 $(GO) test -tags aws -count=1 -timeout 60m -run '$(FAULTS)' ./internal/test/singlefault
 
 RIE := github.com/aws/aws-lambda-runtime-interface-emulator/cmd/aws-lambda-rie@v0.0.0-20261030222936-bef5c4ba774d
 test-aws: ## test the compiled functions behind `serve --lambda`, over emulators of AWS: conformance, faults, order and cold starts; needs cargo
 	./.ci/standins/dynamo install
 	@.ci/tool go $(RIE)
-	$(GO) test -tags aws -count=1 -timeout 25m -parallel 4 $(SHORT) ./shared/proof/localaws
+	$(GO) test -tags aws -count=1 -timeout 25m -parallel 4 $(SHORT) ./internal/test/emulator/localaws
 
 # This comes before the builds, which take minutes. A second `make try-sam` would also remove the first one's containers.
 CHECK_LAMBDA_PORT = $(GO) run ./.ci/standins/checkport 127.0.0.1:3001
@@ -54,19 +54,19 @@ try-aws: ## run the compiled functions and emulators of AWS on this machine, for
 test-dynamo: ## run the storage tests, the simulation and the demo of the functions against a DynamoDB emulator; needs cargo
 	./.ci/standins/dynamo install
 	./.ci/standins/dynamo run $(GO) test -tags aws -count=1 ./shared/table/dynamo/...
-	./.ci/standins/dynamo run $(GO) test -tags aws -count=1 -timeout 20m ./shared/proof/skald/sim -run OverDynamo -v
-	./.ci/standins/dynamo run $(GO) test -tags aws -count=1 ./functions/internal/localstack/local-lambda -run OverDynamo
+	./.ci/standins/dynamo run $(GO) test -tags aws -count=1 -timeout 20m ./internal/test/skald/sim -run OverDynamo -v
+	./.ci/standins/dynamo run $(GO) test -tags aws -count=1 ./internal/test/emulator/localstack/local-lambda -run OverDynamo
 
 test-standins: ## test the table, the queue, the push sender and the compiled functions against the emulators ministack, ElasticMQ and moto; needs a JDK, Maven and Python 3.10 or later
 	./.ci/standins/others run $(MAKE) --no-print-directory test-others
-# shared/proof/README.md says why ministack fails these two.
+# internal/test/README.md says why ministack fails these two.
 MINISTACK_DIFFERS := ^TestMeterAgreesWithDynamoDB$$|^TestConformance(InTrouble)?$$/^Transact$$/^of_too_many_bytes_is_refused$$
 test-others:
-	$(GO) test -tags others -count=1 -run '^TestMinistack' ./shared/proof/localaws
+	$(GO) test -tags others -count=1 -run '^TestMinistack' ./internal/test/emulator/localaws
 	$(GO) test -tags aws -count=1 -timeout 45m -skip '$(MINISTACK_DIFFERS)' ./shared/table/dynamo
-	$(GO) test -tags aws -count=1 ./functions/internal/localstack/local-lambda -run OverDynamo
+	$(GO) test -tags aws -count=1 ./internal/test/emulator/localstack/local-lambda -run OverDynamo
 	$(GO) test -tags others -count=1 -timeout 10m -run 'Over(ElasticMQ|Moto)$$' ./shared/queue/sqs ./shared/push/sns
-	$(GO) test -tags aws -count=1 -timeout 45m -parallel 4 -short -v -run '^TestConformance$$' ./shared/proof/localaws
+	$(GO) test -tags aws -count=1 -timeout 45m -parallel 4 -short -v -run '^TestConformance$$' ./internal/test/emulator/localaws
 
 test-sam: build ## test the functions in the containers of `sam local start-lambda`, with an edited build, the doctor, the demo and the Skald suite; needs Node, Python 3.10 or later, and root on Debian
 	./.ci/docker .ci/sam-test $(GO) test -tags sam -count=1 -timeout 45m -parallel 2 -short -v -run '^TestSAM$$' ./cmd/blindpost/internal/try/demo
@@ -78,8 +78,8 @@ try-sam: ## run the functions in SAM's containers, until Ctrl-C; needs Docker, N
 	@$(GO) build -o bin/standins ./.ci/standins/aws
 	@./.ci/sam bin/standins -sam
 
-grow: ## simulate a busy hour of 1 and of 100 households under AWS's quotas, and extrapolate to more; GROW=-keep rewrites the tables of functions/internal/costrun/README.md
-	GOGC=400 $(GO) test -tags grow ./functions/internal/costrun -run '^TestGrow' -count=1 -timeout 30m -v -args $(GROW)
+grow: ## simulate a busy hour of 1 and of 100 households under AWS's quotas, and extrapolate to more; GROW=-keep rewrites the tables of internal/test/costrun/README.md
+	GOGC=400 $(GO) test -tags grow ./internal/test/costrun -run '^TestGrow' -count=1 -timeout 30m -v -args $(GROW)
 
 template: ## generate the template of `blindpost aws deploy` from the CDK app; needs Node
 	$(GO) test -tags cdk -count=1 ./infra -run '^TestPlainTemplateIsCurrent$$' -args -update
@@ -87,8 +87,8 @@ template: ## generate the template of `blindpost aws deploy` from the CDK app; n
 COUNTS := $(CURDIR)/bin/cost.json
 COST_FLAGS ?=
 cost: build ## estimate the monthly cost on AWS from a simulated day
-	@$(GO) test ./functions/internal/costrun -run '^TestCounts$$' -count=1 -args -write $(COUNTS) >&2
+	@$(GO) test ./internal/test/costrun -run '^TestCounts$$' -count=1 -args -write $(COUNTS) >&2
 	$(BIN) cost --counts $(COUNTS) $(COST_FLAGS)
 
 cost-keep: ## simulate a day again, and save its request counts for `blindpost cost`
-	$(GO) test ./functions/internal/costrun -run '^TestCounts$$' -count=1 -args -write $(CURDIR)/shared/proof/cost/counts.json
+	$(GO) test ./internal/test/costrun -run '^TestCounts$$' -count=1 -args -write $(CURDIR)/internal/aws/cost/counts.json

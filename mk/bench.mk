@@ -3,7 +3,7 @@
 
 bench: build ## measure throughput, latency and memory of the relay
 	$(BIN) bench
-	$(GO) test ./shared/proof/wake -run '^TestWakesPerSecond$$' -count=1 -v -args -wakes
+	$(GO) test ./internal/test/wake -run '^TestWakesPerSecond$$' -count=1 -v -args -wakes
 
 bench-short: build
 	$(BIN) bench --short
@@ -14,7 +14,7 @@ bench-peers: build ## compare the speed with the last release, ntfy, nats-server
 	./.ci/bench peers '$(PEERS_ROUNDS)' '$(PEERS_ONLY)'
 
 bench-compare: ## compare the files BEFORE and AFTER, which are results of `blindpost bench --json`; fails if a figure is more than a tenth worse
-	@$(GO) run ./shared/proof/bench/compare $(BEFORE) $(AFTER)
+	@$(GO) run ./internal/test/bench/compare $(BEFORE) $(AFTER)
 
 MICRO ?= .
 MICRO_IN ?= shared/dialect/skald shared/dialect/aelos

@@ -11,7 +11,7 @@ test-javascript: build local-lambda ## run the JavaScript examples of all three 
 BROWSERS ?= chromium firefox-esr
 test-browser: build ## test the web pages in real browsers, and save screenshots in bin/screenshots; needs Node 20, and root on Debian if the BROWSERS are not installed
 	./.ci/node $(BROWSERS)
-	./.ci/loopback node --test-reporter=spec shared/proof/browser/phone.test.mjs $(BROWSERS)
+	./.ci/loopback node --test-reporter=spec internal/app/webapp/test/phone.test.mjs $(BROWSERS)
 
 .PHONY: test-npm
 test-browser: test-npm
@@ -21,12 +21,12 @@ test-npm: build local-lambda ## test the installed npm package, examples/own-app
 	./.ci/tool npm nodemon nodemon@3.1.15
 	./.ci/tool venv web-server flask==3.1.3 gunicorn==27.0.1
 	$(GO) build -o bin/own-app ./examples/own-app
-	./.ci/loopback node --test-reporter=spec shared/proof/browser/npm-package.mjs
-	./.ci/loopback node --test-reporter=spec shared/proof/browser/backends.mjs
+	./.ci/loopback node --test-reporter=spec internal/app/webapp/test/npm-package.mjs
+	./.ci/loopback node --test-reporter=spec internal/app/webapp/test/backends.mjs
 
 test-push: ## compare our pushes with those of aioapns and firebase-admin, at mocks of APNs and FCM; needs Python 3
 	@.ci/tool venv push aioapns==4.0 firebase-admin==7.7.0
-	$(GO) test -tags libraries ./shared/proof/wake -run '^TestPublishedLibraries$$' -count=1 -v -args -python $(CURDIR)/.tools/push/bin/python
+	$(GO) test -tags libraries ./internal/test/wake -run '^TestPublishedLibraries$$' -count=1 -v -args -python $(CURDIR)/.tools/push/bin/python
 
 PEBBLE := github.com/letsencrypt/pebble/v2/cmd
 test-acme: ## test getting certificates by ACME from Pebble, Let's Encrypt's test authority, which it installs into .tools

@@ -4,12 +4,12 @@ JS_TOOLS := $(CURDIR)/.tools/javascript-lint
 # These files are older than the checks, and stay out of them. Do not add to this list.
 JS_UNCHECKED := infra/edge.js infra/edge_post.js \
   $(addprefix examples/javascript/,aelos.mjs agentknock.mjs skald.mjs socket.mjs) \
-  $(addprefix internal/webapp/page/,bytes.js link.js phone.js seal.js) \
-  $(addprefix shared/proof/browser/,pair.mjs phone.test.mjs rig.mjs vectors.mjs)
+  $(addprefix internal/app/webapp/page/,bytes.js link.js phone.js seal.js) \
+  $(addprefix internal/app/webapp/test/,pair.mjs phone.test.mjs rig.mjs vectors.mjs)
 JS_FILES = $(wildcard $(shell git ls-files --cached --others --exclude-standard '*.js' '*.mjs' '*.cjs'))
-JS_DECLARATIONS := internal/webapp/client/index.d.ts
+JS_DECLARATIONS := internal/app/webapp/client/index.d.ts
 JS_CHECKED = $(filter-out $(JS_UNCHECKED),$(JS_FILES))
-JS_SOURCE = $(filter-out shared/proof/% %.test.js %.test.mjs %.test.cjs,$(JS_CHECKED))
+JS_SOURCE = $(filter-out internal/test/% %.test.js %.test.mjs %.test.cjs,$(JS_CHECKED))
 
 # tsc reports on every file that a checked one imports. So both tools run on a copy of the files,
 # in which the unchecked ones are marked, and from which the tools' packages can be imported.
@@ -19,38 +19,38 @@ lint-javascript: ## run ESLint on the JavaScript, and tsc --checkJs on all of it
 	@set -e; copy=$$(mktemp -d); trap 'rm -rf "$$copy"' EXIT; \
 	  tar cf - $(JS_FILES) $(JS_DECLARATIONS) | tar xf - -C "$$copy"; \
 	  mkdir "$$copy/examples/own-app/web/node_modules"; \
-	  ln -s "$$copy/internal/webapp" "$$copy/examples/own-app/web/node_modules/blindpost-client"; \
+	  ln -s "$$copy/internal/app/webapp" "$$copy/examples/own-app/web/node_modules/blindpost-client"; \
 	  mkdir "$$copy/examples/chat/node_modules"; \
-	  ln -s "$$copy/internal/webapp/client" "$$copy/examples/chat/node_modules/blindpost-client"; \
+	  ln -s "$$copy/internal/app/webapp/client" "$$copy/examples/chat/node_modules/blindpost-client"; \
 	  for f in $(wildcard $(JS_UNCHECKED)); do { echo '// @ts-nocheck'; cat $$f; } >"$$copy/$$f"; done; \
 	  cd "$$copy"; ln -s $(JS_TOOLS)/node_modules .; status=0; \
-	  node_modules/.bin/eslint --max-warnings 0 --config shared/proof/browser/eslint.config.mjs $(JS_CHECKED) || status=1; \
+	  node_modules/.bin/eslint --max-warnings 0 --config internal/app/webapp/test/eslint.config.mjs $(JS_CHECKED) || status=1; \
 	  node_modules/.bin/tsc --allowJs --checkJs --noEmit --strict --skipLibCheck --target es2023 \
 	    --module preserve --moduleDetection force $(JS_SOURCE) || status=1; \
 	  echo "ESLint: $(words $(JS_CHECKED)) files, tsc: $(words $(JS_SOURCE))"; exit $$status
 
 test-browser: test-page
 test-page: ## run the unit tests of the web app and the JavaScript client in Node, without a browser; needs Node 20.19 or later
-	node --test --test-reporter=dot $(filter-out %/phone.test.mjs %/app.test.mjs %/pairing.test.mjs,$(wildcard shared/proof/browser/*.test.mjs))
+	node --test --test-reporter=dot $(filter-out %/phone.test.mjs %/app.test.mjs %/pairing.test.mjs,$(wildcard internal/app/webapp/test/*.test.mjs))
 
 APP_BROWSERS ?= $(BROWSERS)
 .PHONY: test-app test-app-aws
 test-browser: test-app
 test-app: build ## test the web app and Web Push against the binary, and save screenshots in bin/screenshots; needs the same as test-browser, and openssl
 	./.ci/node $(APP_BROWSERS)
-	./.ci/loopback node --test-reporter=spec shared/proof/browser/app.test.mjs $(APP_BROWSERS)
+	./.ci/loopback node --test-reporter=spec internal/app/webapp/test/app.test.mjs $(APP_BROWSERS)
 
 .PHONY: test-screens
 test-browser: test-screens
 test-screens: build ## test the app's inbox, requests and history at a phone's size in Chromium, and save screenshots in bin/screenshots; needs the same as test-app
 	./.ci/node chromium
-	./.ci/loopback node --test-reporter=spec shared/proof/browser/screens.mjs
+	./.ci/loopback node --test-reporter=spec internal/app/webapp/test/screens.mjs
 
 .PHONY: test-approvals
 test-browser: test-approvals
 test-approvals: build bin/old/b1686414 ## test passkeys and requests that need several approvals, in Chromium with a virtual authenticator; needs the same as test-rings
 	./.ci/node chromium
-	./.ci/loopback node --test-reporter=spec shared/proof/browser/approvals.mjs
+	./.ci/loopback node --test-reporter=spec internal/app/webapp/test/approvals.mjs
 
 .PHONY: test-introduction
 test-browser: test-introduction
@@ -58,36 +58,36 @@ test-introduction: build ## test that one computer can introduce others to the w
 	./.ci/node chromium
 	./.ci/apt sshd:openssh-server ssh:openssh-client tcsh:tcsh
 	$(GO) test -tags others -count=1 -run '^TestRealSSH$$' ./cmd/blindpost
-	./.ci/loopback node --test-reporter=spec shared/proof/browser/introduction.mjs
+	./.ci/loopback node --test-reporter=spec internal/app/webapp/test/introduction.mjs
 
 .PHONY: test-pairing
 test-browser: test-pairing
 test-pairing: build local-lambda bin/old/a1d43b90 ## test pairing and unpairing in Chromium: the QR code in a terminal, the app's checks and the README's commands; needs the same as test-rings, xterm and Xvfb
 	./.ci/node chromium
 	./.ci/apt zbarimg:zbar-tools xterm Xvfb:xvfb xwd:x11-apps xwdtopnm:netpbm
-	./.ci/loopback node --test-reporter=spec shared/proof/browser/pairing.test.mjs
-	./.ci/loopback node --test-reporter=spec shared/proof/browser/first-trial.mjs
+	./.ci/loopback node --test-reporter=spec internal/app/webapp/test/pairing.test.mjs
+	./.ci/loopback node --test-reporter=spec internal/app/webapp/test/first-trial.mjs
 
 .PHONY: test-rings test-webkit pictures
 test-rings: build bin/old/5df036dc ## test in Chromium that requests ring in difficult situations, also with the app of an earlier release; needs the same as test-app, and the git history
 	./.ci/node chromium
-	./.ci/loopback node --test-reporter=spec shared/proof/browser/rings.mjs
+	./.ci/loopback node --test-reporter=spec internal/app/webapp/test/rings.mjs
 
 .PHONY: test-worker
 test-worker: build bin/old/5df036dc bin/old/b1686414 bin/old/153931de bin/old/9b1701eb bin/old/e392357e bin/old/5acc4096 bin/old/12b724b7 bin/old/cb404129 bin/old/61bbdbeb bin/old/5d91d07e bin/old/470b99a0 bin/old/6be14f35 bin/old/a1d43b90 bin/old/73c00dfd bin/old/5b178a58 ## test the service worker with floods, offline starts, lost keys, upgrades and round trips; needs the same as test-rings, and Linux
 	./.ci/node chromium firefox-esr
-	./.ci/loopback node --test-reporter=spec shared/proof/browser/worker.mjs
+	./.ci/loopback node --test-reporter=spec internal/app/webapp/test/worker.mjs
 
 test-webkit: build ## test the web app in WebKitGTK; needs Node 20, openssl, and root on Debian if WebKit is not installed
 	./.ci/node WebKitWebDriver:webkit2gtk-driver xvfb-run:xvfb xauth dbus-run-session:dbus
-	./.ci/loopback xvfb-run --auto-servernum dbus-run-session node --test-reporter=spec shared/proof/browser/webkit.mjs
+	./.ci/loopback xvfb-run --auto-servernum dbus-run-session node --test-reporter=spec internal/app/webapp/test/webkit.mjs
 
 pictures: build ## take the screenshots in docs/pictures from the real app; needs the same as test-app
 	./.ci/node chromium
 	fc-list Roboto | grep -q . || ./.ci/apt fonts-roboto-unhinted
-	./.ci/loopback node shared/proof/browser/pictures.mjs
+	./.ci/loopback node internal/app/webapp/test/pictures.mjs
 
 test-app-aws: build ## test the web app in Firefox against the compiled functions behind `serve --lambda`; needs the same as test-browser and test-aws
 	./.ci/node firefox-esr
 	./.ci/standins/dynamo install
-	$(GO) test -tags aws,browser -exec $(CURDIR)/.ci/loopback -count=1 -timeout 15m -run '^TestAppInFirefox$$' ./shared/proof/localaws
+	$(GO) test -tags aws,browser -exec $(CURDIR)/.ci/loopback -count=1 -timeout 15m -run '^TestAppInFirefox$$' ./internal/test/emulator/localaws

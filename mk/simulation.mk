@@ -7,10 +7,10 @@ DIALECT ?= skald
 sim: ## simulate SEEDS new schedules, or replay SEED=n; DIALECT selects skald, agentknock, aelos, inbox or alarm
 	@echo '$(if $(SEED),seed $(SEED),seeds from $(START) on, again with: make sim START=$(START) SEEDS=$(SEEDS) DIALECT=$(DIALECT) TABLE=$(TABLE))'
 	@SEED=$(SEED) SEEDS=$(SEEDS) TABLE=$(TABLE) \
-	  $(GO) test $(if $(filter dynamo,$(TABLE)),-tags aws) $(if $(filter inbox,$(DIALECT)),./internal/inbox,./shared/proof/$(DIALECT)/sim) -run '^TestSimulation$$' -count=1 -timeout 0 -v
+	  $(GO) test $(if $(filter dynamo,$(TABLE)),-tags aws) $(if $(filter inbox,$(DIALECT)),./internal/app/inbox,./internal/test/$(DIALECT)/sim) -run '^TestSimulation$$' -count=1 -timeout 0 -v
 
 EXPLORE ?= 27m
-EXPLORER = $(GO) test ./shared/proof/explore -count=1 -parallel 2 -v
+EXPLORER = $(GO) test ./internal/test/explore -count=1 -parallel 2 -v
 explore: ## check the schedules of five small scenarios exhaustively, with a growing bound on preemptions; EXPLORE limits the time, and WORLD=name selects one scenario
 	$(EXPLORER) -run '^TestSmallWorlds$$' -timeout 0 -form long -time $(EXPLORE) -world '$(WORLD)'
 
@@ -30,18 +30,18 @@ sometimes: ## simulate the three protocols and the alarms, each with a third of 
 
 sometimes-report: ## repeat the check of `make sometimes` on the counts that earlier runs have left in the folder SOMETIMES
 	$(GO) test ./shared/relay/... ./shared/dialect/...
-	$(GO) test -tags judges ./shared/proof/reach -count=1 -v -args -report $(abspath $(SOMETIMES))
+	$(GO) test -tags judges ./internal/test/reach -count=1 -v -args -report $(abspath $(SOMETIMES))
 
 mutants: ## make small changes to the core, the protocols and the tables, and list those that no fast test notices; resumes the last run; MUTANTS='-only ^internal/core/ -time 10m' restricts it
-	$(GO) run ./shared/proof/mutants $(MUTANTS)
+	$(GO) run ./internal/test/mutants $(MUTANTS)
 
 HOSTILE ?= 3000
 hostile: ## test the Skald library and the commands against a malicious relay; HOSTILE is the number of seeds, and SEED=n repeats one
 	@echo '$(if $(SEED),seed $(SEED),seeds from $(START) on, again with: make hostile START=$(START) HOSTILE=$(HOSTILE))'
-	@SEED=$(SEED) SEEDS=$(HOSTILE) $(GO) test ./shared/proof/skald/hostile -run Hostile -count=1 -timeout 0 -v
+	@SEED=$(SEED) SEEDS=$(HOSTILE) $(GO) test ./internal/test/skald/hostile -run Hostile -count=1 -timeout 0 -v
 	@SEED=$(SEED) SEEDS=30 $(GO) test ./cmd/blindpost/internal/try/chat -run 'TestCommands(AndA|Show)' -count=1 -timeout 0 -v
 
-HISTORIES := SEED=$(SEED) GOGC=400 $(GO) test -tags judges ./shared/proof/history/rig -count=1 -timeout 60m -v
+HISTORIES := SEED=$(SEED) GOGC=400 $(GO) test -tags judges ./internal/test/history/rig -count=1 -timeout 60m -v
 PROCESSES ?= 200
 BUBBLES ?= 10000
 OLDER ?= $(shell git describe --tags --abbrev=0 HEAD~ 2>/dev/null || echo HEAD~10)
@@ -55,7 +55,7 @@ histories: ## check what peers observe under faults, in PROCESSES runs of the bi
 
 histories-short:
 	$(HISTORIES) -run 'TestProcesses|TestBubbles' -short -processes 9 -bubbles 120
-	GOGC=400 $(GO) test -tags judges ./functions/internal/cloudhistory -count=1 -v
+	GOGC=400 $(GO) test -tags judges ./internal/test/history/cloudhistory -count=1 -v
 
 # The rarest mutations take about 1,000 runs. With 2,000, chance alone would often miss one.
 RUNS ?= 10000

@@ -4,9 +4,9 @@
 # Tests of the commands start their own binary, also as a background process whose output nobody reads. So every
 # process reports into a file. None sleeps before it exits, which by default takes a second.
 RACE_REPORTS := $(CURDIR)/bin/race
-RACE_all := ./cmd/... ./functions/internal/wiring ./internal/... ./shared/...
+RACE_all := ./cmd/... ./shared/lambda/wiring ./internal/... ./shared/...
 # The packages with the most concurrency, which CI checks in every run.
-RACE_core := ./cmd/blindpost/internal/computer/daemon ./functions/internal/wiring $(addprefix ./shared/,client/skald gateway/server internal/core queue/local queue/sqs relay/mailbox standalone)
+RACE_core := ./cmd/blindpost/internal/computer/daemon ./shared/lambda/wiring $(addprefix ./shared/,client/skald gateway/server internal/core queue/local queue/sqs relay/mailbox standalone)
 RACE_rest = $(filter-out $(shell $(GO) list $(RACE_core)),$(shell $(GO) list $(RACE_all)))
 RACE ?= all
 RACE_PACKAGES ?= $(RACE_$(RACE))
@@ -26,17 +26,17 @@ race-short: ## run `make race` without the scripts, setup, the simulations, the 
 	$(call run_race,-skip '^Test(Scripts|Promises|Simulation)$$' $(or $(RACE_SHORT_PACKAGES),$(error no package is left for race-short: use make race)))
 
 chaos: ## inject faults into the running binary, for at most five minutes
-	$(GO) test ./shared/proof/chaos -run '^TestChaos$$' -count=1 -timeout 10m -v -chaos
+	$(GO) test ./internal/test/chaos -run '^TestChaos$$' -count=1 -timeout 10m -v -chaos
 
 chaos-short:
-	$(GO) test ./shared/proof/chaos -run '^TestChaos$$' -count=1 -timeout 10m -v -chaos -short
+	$(GO) test ./internal/test/chaos -run '^TestChaos$$' -count=1 -timeout 10m -v -chaos -short
 
 STRANGERS ?= 10m
 strangers: ## flood a small relay with unknown clients while it carries regular traffic, for the duration STRANGERS; as root, the relay gets its own disk and cgroup
-	$(GO) test -tags strangers ./shared/proof/strangers -count=1 -timeout 30m -v -strangers $(STRANGERS)
+	$(GO) test -tags strangers ./internal/test/strangers -count=1 -timeout 30m -v -strangers $(STRANGERS)
 
 strangers-short:
-	$(GO) test -tags strangers ./shared/proof/strangers -count=1 -timeout 10m -v
+	$(GO) test -tags strangers ./internal/test/strangers -count=1 -timeout 10m -v
 
 FUZZTIME ?= 10s
 fuzz: ## run each fuzz test for the duration FUZZTIME

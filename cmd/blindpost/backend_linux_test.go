@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/harness"
-	"blindpost/shared/proof/port"
+	"blindpost/internal/test/harness"
+	"blindpost/internal/util/port"
 )
 
 // These real signals must end the child in order, and not kill it. TestOnlyAnIdleChildIsHurried checks how soon.

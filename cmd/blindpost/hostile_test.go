@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
+	"blindpost/internal/test/skald/hostile"
 	"blindpost/shared/client/skald"
-	"blindpost/shared/proof/skald/hostile"
 )
 
 // serveHostile serves lies, a mock of a malicious relay, over TLS. It returns the relay's URL and certificate.

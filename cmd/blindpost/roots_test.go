@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/crypto/x509roots/fallback/bundle"
 
-	"blindpost/shared/proof/rig"
+	"blindpost/internal/test/rig"
 )
 
 func TestFallbackRootsAreSkippedOnlyBesideRealOnes(t *testing.T) {

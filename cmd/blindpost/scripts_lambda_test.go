@@ -11,7 +11,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 )
 
 // notOnLambda lists the scripts that cannot run against the local stack, each with its reason.

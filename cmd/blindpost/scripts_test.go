@@ -11,8 +11,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"blindpost/internal/harness"
-	"blindpost/internal/harness/shortform"
+	"blindpost/internal/test/harness"
+	"blindpost/internal/test/util/shortform"
 )
 
 // TestMain makes this binary the blindpost of the scripts.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"blindpost/internal/harness"
-	"blindpost/shared/proof/port"
+	"blindpost/internal/test/harness"
+	"blindpost/internal/util/port"
 )
 
 // TestRealSSH pairs a phone with other hosts through real OpenSSH. The script starts its own sshd on a loopback port.

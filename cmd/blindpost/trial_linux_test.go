@@ -15,9 +15,9 @@ import (
 	"unicode/utf8"
 
 	"blindpost/cmd/blindpost/internal/operator/certs"
-	"blindpost/internal/harness"
-	"blindpost/internal/shellquote"
-	"blindpost/shared/proof/port"
+	"blindpost/internal/test/harness"
+	"blindpost/internal/util/port"
+	"blindpost/internal/util/shellquote"
 )
 
 // newcomer is a user who has built blindpost, but has not put it on the PATH.

@@ -16,9 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/transcript"
+	"blindpost/internal/test/bubble"
+	"blindpost/internal/test/util/transcript"
 	"blindpost/shared/client/aelos"
-	"blindpost/shared/proof/bubble"
 	"blindpost/shared/standalone"
 )
 

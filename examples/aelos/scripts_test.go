@@ -8,9 +8,9 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"blindpost/internal/harness"
-	"blindpost/internal/harness/gobuild"
-	"blindpost/internal/harness/shortform"
+	"blindpost/internal/test/harness"
+	"blindpost/internal/test/util/gobuild"
+	"blindpost/internal/test/util/shortform"
 )
 
 // TestMain makes this binary the aelos of the scripts.

@@ -4,12 +4,12 @@
 //   - an HTTP request for the web app or for Agentknock's endpoints (handleHTTP)
 //   - the schedule, which keeps a process warm (warmConnect)
 //
-// ../internal/wiring/connect.go passes each event to the method in parentheses.
+// ../../shared/lambda/wiring/connect.go passes each event to the method in parentheses.
 package main
 
 import (
-	"blindpost/functions/internal/start"
-	"blindpost/functions/internal/wiring"
+	"blindpost/shared/lambda/start"
+	"blindpost/shared/lambda/wiring"
 )
 
 func main() { start.Function(wiring.Connect) }

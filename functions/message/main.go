@@ -5,12 +5,12 @@
 //   - a binary front's report that it has given up on a frame (handleGaveUp)
 //   - the schedule, which keeps two processes warm (warmMessage)
 //
-// ../internal/wiring/message.go passes each event to the method in parentheses.
+// ../../shared/lambda/wiring/message.go passes each event to the method in parentheses.
 package main
 
 import (
-	"blindpost/functions/internal/start"
-	"blindpost/functions/internal/wiring"
+	"blindpost/shared/lambda/start"
+	"blindpost/shared/lambda/wiring"
 )
 
 func main() { start.Function(wiring.Message) }

@@ -1,6 +1,6 @@
 package metrics
 
-import "blindpost/internal/version"
+import "blindpost/internal/util/version"
 
 var _ version.Source = (*Table)(nil)
 

@@ -1,11 +1,11 @@
 package relay
 
 import (
-	"blindpost/shared/internal/admission"
-	"blindpost/shared/internal/core"
-	"blindpost/shared/internal/limit"
-	"blindpost/shared/internal/quota"
-	"blindpost/shared/internal/trail"
+	"blindpost/shared/relay/admission"
+	"blindpost/shared/relay/core"
+	"blindpost/shared/relay/limit"
+	"blindpost/shared/relay/quota"
+	"blindpost/shared/relay/trail"
 )
 
 // Types that configure and observe a relay.

@@ -6,9 +6,9 @@ import (
 	"net/netip"
 	"time"
 
-	"blindpost/shared/base/keylock"
+	"blindpost/internal/util/keylock"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 	"blindpost/shared/table"
 )
 

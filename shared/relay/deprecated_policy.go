@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/limit"
-	"blindpost/shared/internal/quota"
+	"blindpost/shared/relay/limit"
+	"blindpost/shared/relay/quota"
 	"blindpost/shared/table"
 )
 

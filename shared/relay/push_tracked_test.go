@@ -4,10 +4,10 @@ import (
 	"slices"
 	"testing"
 
-	"blindpost/shared/internal/core"
-	"blindpost/shared/internal/wake"
-	"blindpost/shared/proof/reach"
+	"blindpost/internal/test/reach"
 	"blindpost/shared/relay"
+	"blindpost/shared/relay/core"
+	"blindpost/shared/relay/wake"
 )
 
 // A second tracked message is stored while the push of the first is being recorded, and the answer to that write is

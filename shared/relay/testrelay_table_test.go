@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"blindpost/shared/proof/reach"
+	"blindpost/internal/test/reach"
 	"blindpost/shared/table"
 )
 

@@ -14,8 +14,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"blindpost/internal/textfile"
-	"blindpost/internal/trylisten"
+	"blindpost/internal/util/textfile"
+	"blindpost/internal/util/trylisten"
 )
 
 // kind is a type of setting value. unit is its placeholder in the help, want describes valid values

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"unicode"
 
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/textfile"
 )
 
 // listOf returns a kind for entries separated by commas or line breaks. An entry that is invalid as

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/textfile"
 )
 
 func readSwitch(s string) (on, ok bool) {

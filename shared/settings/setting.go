@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/textfile"
 )
 
 // Readers is a set of programs that read a setting.

@@ -101,7 +101,7 @@ func TestEverySettingIsBound(t *testing.T) {
 	for _, part := range []string{"cmd/blindpost", "functions", "infra", "shared"} {
 		used[part] = uses(t, filepath.Join("../..", part))
 	}
-	for _, part := range []string{"internal/awsstack", deployCommand} {
+	for _, part := range []string{"internal/aws/awsstack", deployCommand} {
 		maps.Copy(used["infra"], uses(t, filepath.Join("../..", part)))
 	}
 	for _, s := range settings.All(settings.AllReaders) {
@@ -171,7 +171,7 @@ func uses(t *testing.T, dir string) map[string]bool {
 		if path != dir && strings.HasSuffix(filepath.ToSlash(path), deployCommand) {
 			return fs.SkipDir
 		}
-		if strings.HasSuffix(filepath.ToSlash(path), "functions/internal/localstack") {
+		if strings.HasSuffix(filepath.ToSlash(path), "internal/test/emulator/localstack") {
 			return fs.SkipDir // it emulates the stack, and no function links it
 		}
 		if err != nil || d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {

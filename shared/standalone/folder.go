@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"blindpost/internal/dirmode"
+	"blindpost/internal/util/dirmode"
 )
 
 // makeFolder makes the data folder, readable by its owner only, or restricts the one that is there.

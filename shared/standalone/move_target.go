@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"blindpost/shared/internal/admission"
-	"blindpost/shared/internal/core"
-	"blindpost/shared/internal/quota"
+	"blindpost/shared/relay/admission"
+	"blindpost/shared/relay/core"
+	"blindpost/shared/relay/quota"
 	"blindpost/shared/table"
 )
 

@@ -12,10 +12,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"blindpost/internal/memnet"
+	"blindpost/internal/test/rig"
+	"blindpost/internal/test/util/memnet"
 	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
-	"blindpost/shared/proof/rig"
 	"blindpost/shared/standalone"
 )
 

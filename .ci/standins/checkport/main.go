@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"os"
 
-	"blindpost/shared/proof/port"
+	"blindpost/internal/util/port"
 )
 
 func main() {

@@ -19,7 +19,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 	"golang.org/x/term"
 
-	"blindpost/internal/awsstack/awsconfig"
+	"blindpost/internal/aws/awsconfig"
 )
 
 // timeout leaves a person the time to answer a prompt.

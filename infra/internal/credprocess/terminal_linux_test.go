@@ -13,7 +13,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/config"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 )
 
 // appVariable makes the test binary run signInAndAsk.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/apigateway"
@@ -29,8 +29,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/lambda"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"blindpost/internal/awsstack"
-	"blindpost/shared/client/stack"
+	"blindpost/internal/aws/awsstack"
+	"blindpost/internal/aws/stack"
 )
 
 // These helpers inspect and change the emulated AWS account. The "brake" is the spending brake, which counts the day's

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/shared/client/skald/browser"
+	"blindpost/internal/app/webapp/browser"
 )
 
 // webApp fetches each file of the app through the API that the output AppUrl names, and nothing else through it.

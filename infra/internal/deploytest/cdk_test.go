@@ -15,7 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/iam"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 )
 
 // withCDK follows the manual's way for the CDK, with the CDK's own command.

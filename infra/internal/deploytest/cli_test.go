@@ -13,7 +13,7 @@ import (
 	tabletypes "github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 	"github.com/aws/aws-sdk-go-v2/service/lambda"
 
-	"blindpost/internal/awsstack"
+	"blindpost/internal/aws/awsstack"
 )
 
 // withAWSCLI runs the manual's commands of the AWS CLI as they are printed. Its operator has only the published policy,

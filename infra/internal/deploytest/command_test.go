@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 )
 
 // These scenarios run the release binary against an AWS emulator. The first argument of run is the expected exit status.

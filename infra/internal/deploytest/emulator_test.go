@@ -20,8 +20,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
 	sqstypes "github.com/aws/aws-sdk-go-v2/service/sqs/types"
 
-	"blindpost/internal/awsstack"
-	"blindpost/internal/harness"
+	"blindpost/internal/aws/awsstack"
+	"blindpost/internal/test/harness"
 )
 
 const port = "4566" // free, because the test has a network of its own

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 )

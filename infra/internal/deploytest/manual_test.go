@@ -14,7 +14,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 )
 
 // The pages of the manual whose commands the scenarios run.

@@ -17,7 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/secretsmanager"
 	"github.com/aws/aws-sdk-go-v2/service/sns"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 	"blindpost/shared/client/skald"
 )
 

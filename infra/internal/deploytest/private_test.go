@@ -12,7 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 )
 
 // staysPrivate follows a private relay from the guide's pipeline through deployments from a clone without its keys, its

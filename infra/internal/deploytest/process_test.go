@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 )
 
 // waitTimeout bounds each wait. Only a test that fails waits that long.

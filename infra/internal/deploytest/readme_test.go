@@ -16,7 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 )
 
 // byReadme follows the README's section "Deploy" on a terminal to an approved request. It types only the commands of that

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/admitlist"
-	"blindpost/internal/harness"
+	"blindpost/internal/aws/admitlist"
+	"blindpost/internal/test/harness"
 )
 
 // deniedRegion is closed to the account by a service control policy.

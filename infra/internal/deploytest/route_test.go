@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 )
 
 // brokenRoute checks that `aws verify` detects a broken route from $default to SQS, names the cause, and advises

@@ -14,8 +14,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
 	"github.com/aws/aws-sdk-go-v2/service/iam"
 
-	"blindpost/internal/awsstack"
-	"blindpost/internal/harness"
+	"blindpost/internal/aws/awsstack"
+	"blindpost/internal/test/harness"
 )
 
 const appWarning = "blindpost: warning"

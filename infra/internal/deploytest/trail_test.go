@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 )
 
 // deliveryLog has a user with only the published policy find out why a notification has not rung.

@@ -14,7 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 	"go.yaml.in/yaml/v4"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 )
 
 const (

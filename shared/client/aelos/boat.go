@@ -6,7 +6,7 @@ import (
 	"io"
 	"slices"
 
-	"blindpost/internal/recent"
+	"blindpost/internal/util/recent"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"blindpost/internal/gatewayerror"
+	"blindpost/internal/wire/gatewayerror"
 )
 
 // Control is one of the JSON control frames below. Section 3 of the Aelos specification defines them.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/coder/websocket"
 
-	"blindpost/shared/base/textframes"
+	"blindpost/internal/wire/textframes"
 )
 
 // readLimit is the largest message in bytes. Blindpost can be set to frames of 1 MiB, which are a

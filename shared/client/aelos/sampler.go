@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/crypto/chacha20poly1305"
 
-	"blindpost/internal/rawjson"
+	"blindpost/internal/util/rawjson"
 )
 
 // Window is the time between two snapshots (section 7).

@@ -9,7 +9,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"blindpost/internal/rawjson"
+	"blindpost/internal/util/rawjson"
 )
 
 // Reading is the value of one Signal K path in a snapshot (section 7).

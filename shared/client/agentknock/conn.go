@@ -10,10 +10,10 @@ import (
 
 	"github.com/coder/websocket"
 
-	"blindpost/internal/closenotice"
-	"blindpost/internal/gatewayerror"
+	"blindpost/internal/wire/closenotice"
+	"blindpost/internal/wire/gatewayerror"
+	"blindpost/internal/wire/textframes"
 	"blindpost/shared/base/backoff"
-	"blindpost/shared/base/textframes"
 )
 
 // ErrOverflow means that a device closed its connection because its inbox was full.

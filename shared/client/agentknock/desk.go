@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"blindpost/internal/recent"
+	"blindpost/internal/util/recent"
 )
 
 const (

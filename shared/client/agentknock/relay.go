@@ -16,7 +16,7 @@ import (
 
 	"github.com/coder/websocket"
 
-	"blindpost/internal/closenotice"
+	"blindpost/internal/wire/closenotice"
 )
 
 // Relay is the address of a relay and how to dial it. It must not change while in use.

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"blindpost/internal/dirmode"
+	"blindpost/internal/util/dirmode"
 )
 
 // claimTries limits how often claim retries because the lock holder has just replaced the file.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/textfile"
 )
 
 // NamespaceInFile returns the namespace of the agent whose state a [FileStore] keeps at path, also while

@@ -15,7 +15,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"blindpost/internal/textfile/textfiletest"
+	"blindpost/internal/util/textfile/textfiletest"
 )
 
 func someState(counter uint64) State {

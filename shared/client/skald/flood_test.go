@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"blindpost/internal/harness/shortform"
+	"blindpost/internal/test/util/shortform"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 

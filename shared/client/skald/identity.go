@@ -9,7 +9,7 @@ import (
 	"io"
 	"slices"
 
-	"blindpost/shared/dialect/skald/pipewire"
+	"blindpost/internal/wire/pipewire"
 )
 
 // Identity holds the keys derived from one 32-byte seed: an Ed25519 key that signs challenges and

@@ -13,8 +13,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"blindpost/internal/test/util/seeds"
 	"blindpost/shared/dialect/skald/skaldpb"
-	"blindpost/shared/proof/seeds"
 )
 
 // testInbox is an Inbox that runs.

@@ -1,6 +1,6 @@
 package skald
 
-import "blindpost/internal/card"
+import "blindpost/internal/app/card"
 
 const (
 	// MaxRequestText is how much text a request may have, in bytes. Our web app shows all of it.

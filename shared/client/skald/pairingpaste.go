@@ -3,7 +3,7 @@ package skald
 import (
 	"strings"
 
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/textfile"
 )
 
 // pastedCode extracts a pairing code or link from pasted text. It removes what a terminal, mail or

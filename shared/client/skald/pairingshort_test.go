@@ -7,7 +7,7 @@ import (
 )
 
 // A short pairing link carries only the first half of the token, so ShortLink requires a token whose second half
-// is derived from the first. Only the web app reads such links; shared/proof/browser/pairing.test.mjs tests that.
+// is derived from the first. Only the web app reads such links; internal/app/webapp/test/pairing.test.mjs tests that.
 func TestShortLink(t *testing.T) {
 	id, err := GenerateIdentity(rand.Reader)
 	if err != nil {

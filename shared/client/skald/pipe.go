@@ -16,7 +16,7 @@ import (
 
 	"github.com/gobwas/ws"
 
-	"blindpost/shared/dialect/skald/pipewire"
+	"blindpost/internal/wire/pipewire"
 )
 
 // Labels and limits of pipes.

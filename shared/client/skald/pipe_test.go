@@ -21,7 +21,7 @@ import (
 
 	"github.com/coder/websocket"
 
-	"blindpost/shared/dialect/skald/pipewire"
+	"blindpost/internal/wire/pipewire"
 )
 
 func TestPipeEndpoint(t *testing.T) {

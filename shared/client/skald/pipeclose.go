@@ -9,7 +9,7 @@ import (
 	"net"
 	"time"
 
-	"blindpost/internal/pipereceipt"
+	"blindpost/internal/wire/pipereceipt"
 	"blindpost/shared/gateway"
 )
 

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"blindpost/shared/dialect/skald/pipewire"
+	"blindpost/internal/wire/pipewire"
 )
 
 // A [Pipe] is an encrypted byte stream between two peers through the relay. This file negotiates one with signals:

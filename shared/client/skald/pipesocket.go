@@ -18,7 +18,7 @@ import (
 	"github.com/coder/websocket"
 	"github.com/gobwas/ws"
 
-	"blindpost/internal/pipereceipt"
+	"blindpost/internal/wire/pipereceipt"
 	"blindpost/shared/gateway"
 )
 

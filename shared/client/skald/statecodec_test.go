@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/alloctest"
+	"blindpost/internal/test/util/alloctest"
 )
 
 func stateWithPeers(peers string) []byte {

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"blindpost/shared/base/memo"
+	"blindpost/internal/util/memo"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
 	"blindpost/shared/relay"
+	"blindpost/shared/relay/core"
 )
 
 // Path is the endpoint, for both roles. The operator may set one more.

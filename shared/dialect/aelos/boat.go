@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 )
 
 // This file handles the frames of a boat after its hello. Snapshots, results and hs2 go to the viewer whose tag they

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 )
 
 // This file answers frames. Most errors of Aelos are fatal: the functions whose names begin with fail post an error

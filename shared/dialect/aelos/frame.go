@@ -4,10 +4,10 @@ import (
 	"context"
 	"time"
 
-	"blindpost/internal/frameretry"
-	"blindpost/shared/base/sometimes"
+	"blindpost/internal/util/sometimes"
+	"blindpost/internal/wire/frameretry"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 )
 
 // This file is the entry point for frames. It sorts out redelivered, oversized and late ones, and passes the others to

@@ -15,8 +15,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"blindpost/internal/test/util/seeds"
 	"blindpost/shared/gateway"
-	"blindpost/shared/proof/seeds"
 	"blindpost/shared/relay"
 )
 

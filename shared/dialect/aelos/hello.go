@@ -6,9 +6,9 @@ import (
 	"strings"
 	"unicode"
 
-	"blindpost/shared/base/sometimes"
+	"blindpost/internal/util/sometimes"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 )
 
 // attacher handles hello, the first frame of a connection. It checks the token, adds the peer to the roster

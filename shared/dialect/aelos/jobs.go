@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"time"
 
-	"blindpost/shared/base/clock"
+	"blindpost/internal/util/clock"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
 	"blindpost/shared/queue"
+	"blindpost/shared/relay/core"
 )
 
 // This file runs the dialect's jobs, and has those that close a connection whose time is up.

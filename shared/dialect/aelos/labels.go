@@ -1,6 +1,6 @@
 package aelos
 
-import "blindpost/shared/internal/core"
+import "blindpost/shared/relay/core"
 
 // Labels returns the label values that this dialect uses in metrics.
 func Labels() core.Labels {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"blindpost/shared/base/sometimes"
+	"blindpost/internal/util/sometimes"
 )
 
 // This file has the lease, which gives the posts to a boat and its viewers one order. Without it, one handler could

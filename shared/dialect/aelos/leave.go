@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 )
 
 // This file takes peers out of their roster: when the front reports the end of a connection, when a post finds one

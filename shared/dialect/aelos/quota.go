@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"blindpost/shared/internal/core"
-	"blindpost/shared/internal/quota"
+	"blindpost/shared/relay/core"
+	"blindpost/shared/relay/quota"
 	"blindpost/shared/settings"
 )
 

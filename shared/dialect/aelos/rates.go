@@ -1,7 +1,7 @@
 package aelos
 
 import (
-	"blindpost/shared/base/rate"
+	"blindpost/internal/util/rate"
 	"blindpost/shared/gateway"
 )
 

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"blindpost/internal/frameretry"
+	"blindpost/internal/wire/frameretry"
 )
 
 func TestFrontRepeatsNoHandshakeOrCommand(t *testing.T) {

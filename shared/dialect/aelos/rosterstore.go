@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"time"
 
-	"blindpost/shared/base/memo"
-	"blindpost/shared/base/sometimes"
-	"blindpost/shared/internal/core"
+	"blindpost/internal/util/memo"
+	"blindpost/internal/util/sometimes"
+	"blindpost/shared/relay/core"
 	"blindpost/shared/table"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 )
 
 // This file makes room on a full boat. A phone loses its network, and its viewer holds its seat until the relay

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 )
 
 // This file keeps what a hello has established in the connection's record, so that later frames need no token.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 )
 
 // This file handles the frames of a viewer after its hello. Commands, identifies and hs1 go to the boat, with the

@@ -13,7 +13,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"blindpost/internal/transcript"
+	"blindpost/internal/test/util/transcript"
 	"blindpost/shared/gateway"
 	"blindpost/shared/push"
 	"blindpost/shared/queue"

@@ -9,12 +9,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"blindpost/internal/closenotice"
+	"blindpost/internal/wire/closenotice"
 	"blindpost/shared/dialect/agentknock/attest"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
 	"blindpost/shared/queue"
 	"blindpost/shared/relay"
+	"blindpost/shared/relay/core"
 )
 
 // This file builds the Dialect from its parts, and passes its jobs to the part that runs them.

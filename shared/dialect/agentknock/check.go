@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 	"blindpost/shared/table"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 )
 
 // This file handles the frames of a client: its requests and completions, its acks of responses, and its resumes. Each is

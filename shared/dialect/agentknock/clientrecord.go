@@ -6,7 +6,7 @@ import (
 	"math"
 	"time"
 
-	"blindpost/shared/base/rate"
+	"blindpost/internal/util/rate"
 	"blindpost/shared/table"
 )
 

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 )
 
 // A handler turns a frame into a command, passes it to exchanges.apply, and posts what the outcome calls for. This file

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 )
 
 // This file sends a device its control frames, which are all frames other than messages. They take slots in the

@@ -7,7 +7,7 @@ import (
 
 	peer "blindpost/shared/client/agentknock"
 
-	"blindpost/internal/harness/shortform"
+	"blindpost/internal/test/util/shortform"
 )
 
 // crashScenarios are run with a crash at each of their steps.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"blindpost/shared/base/sometimes"
+	"blindpost/internal/util/sometimes"
 )
 
 // This file computes what a command does to an existing exchange. Exchange.Next gives the new state, and the steps here

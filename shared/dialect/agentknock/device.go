@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 
-	"blindpost/shared/base/sometimes"
+	"blindpost/internal/util/sometimes"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
-	"blindpost/shared/internal/quota"
+	"blindpost/shared/relay/core"
+	"blindpost/shared/relay/quota"
 )
 
 // This file handles the frames of a device: its responses, its acks of requests and completions, its resumes, and its

@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"blindpost/shared/base/rate"
-	"blindpost/shared/base/sometimes"
+	"blindpost/internal/util/rate"
+	"blindpost/internal/util/sometimes"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 )
 
 // Every frame enters here. This file checks its rate, size and form, and passes it on to client.go or device.go.

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"blindpost/shared/base/sometimes"
+	"blindpost/internal/util/sometimes"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/trail"
+	"blindpost/shared/relay/trail"
 	"blindpost/shared/table"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/limit"
+	"blindpost/shared/relay/limit"
 	"blindpost/shared/settings"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/shared/base/rate"
+	"blindpost/internal/util/rate"
 	peer "blindpost/shared/client/agentknock"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"blindpost/shared/internal/core"
-	"blindpost/shared/internal/limit"
+	"blindpost/shared/relay/core"
+	"blindpost/shared/relay/limit"
 	"blindpost/shared/table"
 )
 

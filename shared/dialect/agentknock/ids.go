@@ -9,7 +9,7 @@ import (
 
 	"github.com/oklog/ulid/v2"
 
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 )
 
 // This file validates the ids and tokens of the protocol, and maps a device to its group in the core.

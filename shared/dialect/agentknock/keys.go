@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 	"blindpost/shared/table"
 )
 

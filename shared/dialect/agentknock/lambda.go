@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"blindpost/shared/internal/core"
-	"blindpost/shared/internal/wake"
+	"blindpost/shared/relay/core"
+	"blindpost/shared/relay/wake"
 )
 
 // On Lambda the handlers of one device run concurrently, and any of them may die halfway. This file makes sure that the

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
-	"blindpost/shared/internal/trail"
+	"blindpost/shared/relay/core"
+	"blindpost/shared/relay/trail"
 )
 
 // This file posts a single frame or message to a peer, and handles a post that fails. flush.go posts what has had to wait.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	peer "blindpost/shared/client/agentknock"
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 )
 
 // messageCounts is an Observer that records the results of messages, and counts drops.

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"blindpost/shared/internal/core"
-	"blindpost/shared/internal/quota"
+	"blindpost/shared/relay/core"
+	"blindpost/shared/relay/quota"
 	"blindpost/shared/settings"
 )
 

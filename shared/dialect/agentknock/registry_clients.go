@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"blindpost/shared/base/sometimes"
-	"blindpost/shared/internal/core"
+	"blindpost/internal/util/sometimes"
+	"blindpost/shared/relay/core"
 	"blindpost/shared/table"
 )
 

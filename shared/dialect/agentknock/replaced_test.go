@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"blindpost/internal/test/reach"
 	peer "blindpost/shared/client/agentknock"
 	"blindpost/shared/gateway"
-	"blindpost/shared/proof/reach"
 )
 
 // upgrade asks for a connection that is not open yet when Connect has returned.

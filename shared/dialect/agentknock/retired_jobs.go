@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"blindpost/shared/internal/core"
 	"blindpost/shared/queue"
+	"blindpost/shared/relay/core"
 )
 
 // Kinds of jobs that only earlier releases send. They can still be in a queue after an upgrade,

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 	"blindpost/shared/settings"
 	"blindpost/shared/table"
 )

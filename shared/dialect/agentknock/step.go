@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 	"blindpost/shared/table"
 )
 

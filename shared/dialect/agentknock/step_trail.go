@@ -3,8 +3,8 @@ package agentknock
 import (
 	"context"
 
-	"blindpost/shared/internal/core"
-	"blindpost/shared/internal/trail"
+	"blindpost/shared/relay/core"
+	"blindpost/shared/relay/trail"
 )
 
 // This file tells the operator's delivery log (package trail) which messages a step has accepted or removed, and why.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"blindpost/shared/base/sometimes"
-	"blindpost/shared/internal/core"
+	"blindpost/internal/util/sometimes"
+	"blindpost/shared/relay/core"
 	"blindpost/shared/table"
 )
 

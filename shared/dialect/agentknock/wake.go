@@ -3,8 +3,8 @@ package agentknock
 import (
 	"context"
 
-	"blindpost/shared/internal/core"
 	"blindpost/shared/push"
+	"blindpost/shared/relay/core"
 )
 
 // A device that is offline when a message arrives for it gets a push, which is a wake. The core

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"slices"
 
-	"blindpost/shared/base/sometimes"
+	"blindpost/internal/util/sometimes"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
-	"blindpost/shared/internal/limit"
+	"blindpost/shared/relay/core"
+	"blindpost/shared/relay/limit"
 	"blindpost/shared/relay/mailbox"
 	"blindpost/shared/table"
 )

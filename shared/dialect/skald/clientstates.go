@@ -7,8 +7,8 @@ import (
 
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
-	"blindpost/shared/internal/wake"
+	"blindpost/shared/relay/core"
+	"blindpost/shared/relay/wake"
 	"blindpost/shared/table"
 )
 

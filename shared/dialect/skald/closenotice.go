@@ -3,7 +3,7 @@ package skald
 import (
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 )
 
 // This file has the close notice, an extension. API Gateway turns every close code into 1000, so a peer can ask for a

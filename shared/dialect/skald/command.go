@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"blindpost/shared/base/sometimes"
+	"blindpost/internal/util/sometimes"
 	"blindpost/shared/dialect/skald/skaldpb"
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 )
 
 // This file dispatches commands, which are all frames of an authenticated peer but messages, and applies the rate limit

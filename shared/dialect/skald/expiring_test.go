@@ -7,11 +7,11 @@ import (
 	"slices"
 	"testing"
 
+	"blindpost/internal/test/reach"
 	"blindpost/shared/dialect/skald"
-	"blindpost/shared/internal/core"
-	"blindpost/shared/proof/reach"
 	"blindpost/shared/push"
 	"blindpost/shared/relay/admin"
+	"blindpost/shared/relay/core"
 	"blindpost/shared/table"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 )
 
 // codeForgotten answers an Auth with the flag forget, by which an agent deletes its own namespace. This

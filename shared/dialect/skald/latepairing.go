@@ -5,7 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 )
 
 // finishLatePairing completes a pairing whose Lambda function died after it had registered the client, and does

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 )
 
 // This file connects the dialect with package pipe, which has to know who is a member, and whose pipes must be closed

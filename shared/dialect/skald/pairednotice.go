@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"blindpost/shared/dialect/skald/skaldpb"
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 	"blindpost/shared/table"
 )
 

@@ -6,10 +6,10 @@ import (
 	"errors"
 
 	"blindpost/shared/dialect/skald/skaldpb"
-	"blindpost/shared/internal/core"
-	"blindpost/shared/internal/limit"
-	"blindpost/shared/internal/quota"
+	"blindpost/shared/relay/core"
+	"blindpost/shared/relay/limit"
 	"blindpost/shared/relay/mailbox"
+	"blindpost/shared/relay/quota"
 )
 
 // This file handles the Auth of a client that pairs (section 4.2). The connection joins no member: the client closes

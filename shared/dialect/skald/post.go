@@ -9,7 +9,7 @@ import (
 
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 )
 
 // This file encodes and decodes frames, and answers the peer whose frame is being handled.

@@ -5,7 +5,7 @@ import (
 	"encoding/hex"
 
 	"blindpost/shared/dialect/skald/skaldpb"
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 )
 
 // This file tells members who else in their namespace is connected.

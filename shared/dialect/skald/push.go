@@ -1,8 +1,8 @@
 package skald
 
 import (
-	"blindpost/shared/internal/core"
 	"blindpost/shared/push"
+	"blindpost/shared/relay/core"
 )
 
 // Wake implements mailbox.Dialect. It makes the push for a stored message to a client with a device token (section

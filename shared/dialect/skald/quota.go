@@ -3,7 +3,7 @@ package skald
 import (
 	"context"
 
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 	"blindpost/shared/settings"
 )
 

@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"maps"
 
-	"blindpost/shared/base/sometimes"
+	"blindpost/internal/util/sometimes"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
-	"blindpost/shared/internal/wake"
+	"blindpost/shared/relay/core"
 	"blindpost/shared/relay/mailbox"
+	"blindpost/shared/relay/wake"
 	"blindpost/shared/table"
 )
 

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	"blindpost/shared/base/sometimes"
-	"blindpost/shared/internal/core"
-	"blindpost/shared/internal/limit"
+	"blindpost/internal/util/sometimes"
+	"blindpost/shared/relay/core"
+	"blindpost/shared/relay/limit"
 	"blindpost/shared/table"
 )
 

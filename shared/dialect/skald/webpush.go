@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"blindpost/shared/dialect/skald/skaldpb"
-	"blindpost/shared/internal/core"
-	"blindpost/shared/internal/limit"
-	"blindpost/shared/internal/wake"
 	"blindpost/shared/push"
+	"blindpost/shared/relay/core"
+	"blindpost/shared/relay/limit"
+	"blindpost/shared/relay/wake"
 )
 
 // This file has what a browser needs for Web Push, which docs/spec/skald-extension.md specifies. A browser's device token

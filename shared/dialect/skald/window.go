@@ -8,11 +8,11 @@ import (
 	"fmt"
 	"time"
 
-	"blindpost/shared/base/clock"
-	"blindpost/shared/base/sometimes"
+	"blindpost/internal/util/clock"
+	"blindpost/internal/util/sometimes"
 	"blindpost/shared/dialect/skald/skaldpb"
-	"blindpost/shared/internal/core"
-	"blindpost/shared/internal/limit"
+	"blindpost/shared/relay/core"
+	"blindpost/shared/relay/limit"
 	"blindpost/shared/table"
 )
 

@@ -14,11 +14,11 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	api "github.com/aws/aws-sdk-go-v2/service/apigatewaymanagementapi"
 
+	"blindpost/internal/test/contract/gatewaytest"
+	"blindpost/internal/test/emulator/apigwtest"
 	"blindpost/shared/gateway"
 	"blindpost/shared/gateway/apigw"
 	"blindpost/shared/gateway/apigw/record"
-	"blindpost/shared/proof/apigwtest"
-	"blindpost/shared/proof/gatewaytest"
 	"blindpost/shared/queue"
 )
 

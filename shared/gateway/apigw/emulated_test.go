@@ -9,8 +9,8 @@ import (
 
 	"github.com/coder/websocket"
 
+	"blindpost/internal/test/contract/gatewaytest"
 	"blindpost/shared/gateway"
-	"blindpost/shared/proof/gatewaytest"
 )
 
 // HTTP errors from API Gateway's @connections API pass through the real AWS client here. Permanent

@@ -7,7 +7,7 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
-	"blindpost/internal/frameretry"
+	"blindpost/internal/wire/frameretry"
 	"blindpost/shared/gateway/apigw/record"
 )
 

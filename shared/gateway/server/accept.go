@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"blindpost/internal/pipereceipt"
+	"blindpost/internal/wire/pipereceipt"
 	"blindpost/shared/gateway"
 )
 

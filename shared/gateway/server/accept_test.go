@@ -17,8 +17,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"blindpost/internal/test/contract/gatewaytest"
 	"blindpost/shared/gateway"
-	"blindpost/shared/proof/gatewaytest"
 )
 
 // ask sends a raw request on a new connection and reads the answer.

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"blindpost/shared/base/rate"
+	"blindpost/internal/util/rate"
 	"blindpost/shared/gateway"
 )
 

@@ -15,8 +15,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"blindpost/internal/transcript"
-	"blindpost/shared/proof/gatewaytest"
+	"blindpost/internal/test/contract/gatewaytest"
+	"blindpost/internal/test/util/transcript"
 )
 
 // limitServer is a TLS server that the tests of connection limits dial from several loopback addresses.

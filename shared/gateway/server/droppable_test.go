@@ -8,8 +8,8 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"blindpost/internal/test/contract/gatewaytest"
 	"blindpost/shared/gateway"
-	"blindpost/shared/proof/gatewaytest"
 )
 
 // A peer that falls behind loses droppable messages, but stays connected and gets all others. Once

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"log/slog"
 
-	"blindpost/shared/base/panics"
+	"blindpost/internal/util/panics"
 	"blindpost/shared/gateway"
 )
 

@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/transcript"
+	"blindpost/internal/test/contract/gatewaytest"
+	"blindpost/internal/test/util/transcript"
 	"blindpost/shared/gateway"
-	"blindpost/shared/proof/gatewaytest"
 )
 
 // counting is an Observer that counts events.

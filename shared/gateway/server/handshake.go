@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"blindpost/shared/base/fair"
+	"blindpost/internal/util/fair"
 	"blindpost/shared/gateway"
 )
 

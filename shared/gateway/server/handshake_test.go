@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"blindpost/shared/base/fair"
-	"blindpost/shared/proof/gatewaytest"
+	"blindpost/internal/test/contract/gatewaytest"
+	"blindpost/internal/util/fair"
 )
 
 // The server limits how many TLS handshakes compute at once. A turn is the permit for one handshake.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"blindpost/internal/test/contract/gatewaytest"
 	"blindpost/shared/gateway"
-	"blindpost/shared/proof/gatewaytest"
 )
 
 // lateConn is a transport whose Write returns some time after the peer has read all the data.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"blindpost/internal/test/contract/gatewaytest"
 	"blindpost/shared/gateway"
-	"blindpost/shared/proof/gatewaytest"
 )
 
 // TestIdleMemory measures the memory of an idle connection. It runs this server in a child process, and

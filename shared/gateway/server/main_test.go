@@ -23,8 +23,8 @@ import (
 
 	"go.uber.org/goleak"
 
+	"blindpost/internal/test/contract/gatewaytest"
 	"blindpost/shared/gateway"
-	"blindpost/shared/proof/gatewaytest"
 )
 
 func TestMain(m *testing.M) {

@@ -18,8 +18,8 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"blindpost/internal/test/util/wire"
 	"blindpost/shared/gateway"
-	"blindpost/shared/proof/wire"
 )
 
 // A pipe is a pair of connections, its sides, between which the server forwards binary messages. The

@@ -7,7 +7,7 @@ import (
 
 	"github.com/gobwas/ws"
 
-	"blindpost/internal/pipereceipt"
+	"blindpost/internal/wire/pipereceipt"
 	"blindpost/shared/gateway"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/gobwas/ws"
 
-	"blindpost/internal/pipereceipt"
+	"blindpost/internal/wire/pipereceipt"
 	"blindpost/shared/gateway"
 )
 

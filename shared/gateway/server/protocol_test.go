@@ -9,8 +9,8 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"blindpost/internal/test/contract/gatewaytest"
 	"blindpost/shared/gateway"
-	"blindpost/shared/proof/gatewaytest"
 )
 
 // echo answers each message with itself.

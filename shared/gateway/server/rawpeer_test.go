@@ -17,8 +17,8 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"blindpost/internal/test/util/wire"
 	"blindpost/shared/gateway"
-	"blindpost/shared/proof/wire"
 )
 
 // rawPeer is a WebSocket client that writes raw bytes, so that tests can violate the protocol.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"blindpost/internal/test/contract/gatewaytest"
 	"blindpost/shared/gateway"
-	"blindpost/shared/proof/gatewaytest"
 )
 
 // Exceeding the buffer limit before the HTTP response is written must not drop that response, or

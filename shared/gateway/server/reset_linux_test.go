@@ -6,8 +6,8 @@ import (
 	"net"
 	"testing"
 
+	"blindpost/internal/test/contract/gatewaytest"
 	"blindpost/shared/gateway"
-	"blindpost/shared/proof/gatewaytest"
 )
 
 // Linux keeps what a socket has received readable after a reset.

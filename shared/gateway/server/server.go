@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"blindpost/internal/trylisten"
-	"blindpost/shared/base/rate"
+	"blindpost/internal/util/rate"
+	"blindpost/internal/util/trylisten"
 	"blindpost/shared/gateway"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"blindpost/internal/test/contract/gatewaytest"
 	"blindpost/shared/gateway"
-	"blindpost/shared/proof/gatewaytest"
 )
 
 func TestShutdownSpreadsItsCloses(t *testing.T) {

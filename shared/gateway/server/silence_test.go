@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"blindpost/shared/proof/gatewaytest"
+	"blindpost/internal/test/contract/gatewaytest"
 )
 
 // The server warns once about a proxy that cuts connections after 20 s of silence. Disconnects at

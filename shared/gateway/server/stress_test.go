@@ -11,9 +11,9 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"blindpost/internal/test/contract/gatewaytest"
+	"blindpost/internal/test/util/seeds"
 	"blindpost/shared/gateway"
-	"blindpost/shared/proof/gatewaytest"
-	"blindpost/shared/proof/seeds"
 )
 
 // TestManyEnds lets many connections end in all ways at once, while others post

@@ -13,8 +13,8 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"blindpost/internal/test/contract/gatewaytest"
 	"blindpost/shared/gateway"
-	"blindpost/shared/proof/gatewaytest"
 )
 
 // After a protocol violation the server half-closes at once, whether or not the peer answers the

@@ -5,7 +5,7 @@ import (
 	"net"
 	"net/http"
 
-	"blindpost/internal/trylisten"
+	"blindpost/internal/util/trylisten"
 )
 
 type listenerKey struct{}

@@ -16,8 +16,8 @@ import (
 
 	"go.uber.org/goleak"
 
-	"blindpost/internal/textfile/textfiletest"
-	"blindpost/shared/proof/pushtest"
+	"blindpost/internal/test/emulator/pushtest"
+	"blindpost/internal/util/textfile/textfiletest"
 	"blindpost/shared/push"
 	"blindpost/shared/push/apns"
 )

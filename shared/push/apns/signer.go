@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"blindpost/internal/pemfile"
+	"blindpost/internal/util/pemfile"
 )
 
 // APNs accepts a provider token for an hour, and rejects a new one within 20 minutes of the last.

@@ -9,8 +9,8 @@ import (
 	"fmt"
 	"net/url"
 
-	"blindpost/internal/pemfile"
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/pemfile"
+	"blindpost/internal/util/textfile"
 )
 
 // Account is a Google service account with its private key.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync"
 
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/textfile"
 )
 
 // client is a relay that may use the gateway.

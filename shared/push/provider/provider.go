@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/textfile"
 	"blindpost/shared/push"
 	"blindpost/shared/push/apns"
 	"blindpost/shared/push/fcm"

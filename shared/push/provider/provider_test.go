@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/shared/proof/pushtest"
+	"blindpost/internal/test/emulator/pushtest"
 	"blindpost/shared/push/provider"
 	"blindpost/shared/settings"
 )

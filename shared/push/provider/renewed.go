@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/textfile"
 	"blindpost/shared/push"
 )
 

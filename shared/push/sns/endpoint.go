@@ -11,7 +11,7 @@ import (
 	awssns "github.com/aws/aws-sdk-go-v2/service/sns"
 	"github.com/aws/smithy-go"
 
-	"blindpost/shared/base/awsclient"
+	"blindpost/internal/aws/awsclient"
 	"blindpost/shared/push"
 )
 

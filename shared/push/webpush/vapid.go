@@ -15,7 +15,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"blindpost/shared/base/memo"
+	"blindpost/internal/util/memo"
 	"blindpost/shared/table"
 )
 

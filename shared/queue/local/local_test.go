@@ -17,7 +17,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"blindpost/shared/proof/queuetest"
+	"blindpost/internal/test/contract/queuetest"
 	"blindpost/shared/queue"
 	"blindpost/shared/queue/local"
 )

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"blindpost/shared/base/panics"
+	"blindpost/internal/util/panics"
 	"blindpost/shared/queue"
 )
 

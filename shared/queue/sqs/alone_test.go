@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"blindpost/shared/proof/queuetest"
-	"blindpost/shared/proof/rig"
-	"blindpost/shared/proof/sqstest"
+	"blindpost/internal/test/contract/queuetest"
+	"blindpost/internal/test/emulator/sqstest"
+	"blindpost/internal/test/rig"
 	"blindpost/shared/queue"
 	"blindpost/shared/queue/sqs"
 )

@@ -14,8 +14,8 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 	"github.com/aws/aws-sdk-go-v2/service/sqs/types"
 
+	"blindpost/internal/util/panics"
 	"blindpost/shared/base/backoff"
-	"blindpost/shared/base/panics"
 )
 
 // Message is one message of a queue.

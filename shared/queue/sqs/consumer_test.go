@@ -18,7 +18,7 @@ import (
 	awssqs "github.com/aws/aws-sdk-go-v2/service/sqs"
 	"github.com/aws/aws-sdk-go-v2/service/sqs/types"
 
-	"blindpost/shared/proof/sqstest"
+	"blindpost/internal/test/emulator/sqstest"
 	"blindpost/shared/queue/sqs"
 )
 

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"blindpost/shared/proof/seeds"
+	"blindpost/internal/test/util/seeds"
 	"blindpost/shared/queue"
 )
 

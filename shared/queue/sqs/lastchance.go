@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"blindpost/internal/util/panics"
 	"blindpost/shared/base/backoff"
-	"blindpost/shared/base/panics"
 )
 
 // Once a message has been delivered ConsumerOptions.MaxAttempts times, it is retried within each delivery.

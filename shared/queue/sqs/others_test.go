@@ -18,7 +18,7 @@ import (
 	awssqs "github.com/aws/aws-sdk-go-v2/service/sqs"
 	"github.com/aws/aws-sdk-go-v2/service/sqs/types"
 
-	"blindpost/shared/proof/queuetest"
+	"blindpost/internal/test/contract/queuetest"
 	"blindpost/shared/queue"
 	"blindpost/shared/queue/sqs"
 )

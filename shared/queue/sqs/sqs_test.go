@@ -15,9 +15,9 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
-	"blindpost/shared/proof/queuetest"
-	"blindpost/shared/proof/rig"
-	"blindpost/shared/proof/sqstest"
+	"blindpost/internal/test/contract/queuetest"
+	"blindpost/internal/test/emulator/sqstest"
+	"blindpost/internal/test/rig"
 	"blindpost/shared/queue"
 	"blindpost/shared/queue/sqs"
 )

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
-	"blindpost/shared/internal/trail"
+	"blindpost/shared/relay/core"
+	"blindpost/shared/relay/trail"
 )
 
 // This file delivers to members that acknowledge what they receive (docs/spec/skald-extension.md). Each entry is posted with

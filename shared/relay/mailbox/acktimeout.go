@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
 	"blindpost/shared/queue"
+	"blindpost/shared/relay/core"
 )
 
 // This file handles acknowledgements that do not come. Each post to a member that acknowledges schedules a timeout job,

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"slices"
 
-	"blindpost/shared/base/sometimes"
-	"blindpost/shared/internal/core"
-	"blindpost/shared/internal/trail"
+	"blindpost/internal/util/sometimes"
+	"blindpost/shared/relay/core"
+	"blindpost/shared/relay/trail"
 	"blindpost/shared/table"
 )
 

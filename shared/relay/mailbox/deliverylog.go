@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
-	"blindpost/shared/internal/core"
-	"blindpost/shared/internal/quota"
-	"blindpost/shared/internal/trail"
+	"blindpost/shared/relay/core"
+	"blindpost/shared/relay/quota"
+	"blindpost/shared/relay/trail"
 )
 
 // This file writes to the delivery log (package trail), in which the operator can look up what became of a stored

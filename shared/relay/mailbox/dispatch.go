@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 )
 
 // This file starts the delivery of an entry that has just been appended.

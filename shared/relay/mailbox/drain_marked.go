@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 )
 
 // This file posts the backlog of a member that does not acknowledge. Each frame goes to the front with its mark, and

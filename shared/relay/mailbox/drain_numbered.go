@@ -7,10 +7,10 @@ import (
 	"slices"
 	"sync"
 
-	"blindpost/shared/base/sometimes"
+	"blindpost/internal/util/sometimes"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
-	"blindpost/shared/internal/trail"
+	"blindpost/shared/relay/core"
+	"blindpost/shared/relay/trail"
 	"blindpost/shared/table"
 )
 

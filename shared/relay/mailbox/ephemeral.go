@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 )
 
 // An ephemeral entry is a live message or a presence event that waits behind a backlog. Only the connection for which

@@ -3,7 +3,7 @@ package mailbox
 import (
 	"context"
 
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 )
 
 // This file has the calls by which the core reports events to the mailbox: a confirmation, a member that has left, the

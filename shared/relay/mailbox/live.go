@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 
-	"blindpost/shared/base/sometimes"
+	"blindpost/internal/util/sometimes"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
-	"blindpost/shared/internal/limit"
+	"blindpost/shared/relay/core"
+	"blindpost/shared/relay/limit"
 	"blindpost/shared/table"
 )
 

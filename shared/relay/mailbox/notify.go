@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	"blindpost/shared/base/sometimes"
+	"blindpost/internal/util/sometimes"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 	"blindpost/shared/table"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 )
 
 // This file handles numbered messages. A sender that uses acknowledged delivery numbers its stored messages, and

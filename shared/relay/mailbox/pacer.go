@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 )
 
 // This file is the flow control of a drain. It decides when the drain pauses, and how it resumes.

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"blindpost/shared/base/memo"
-	"blindpost/shared/base/sometimes"
+	"blindpost/internal/util/memo"
+	"blindpost/internal/util/sometimes"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 	"blindpost/shared/table"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"blindpost/shared/internal/core"
 	"blindpost/shared/push"
+	"blindpost/shared/relay/core"
 )
 
 // This file decides which stored messages get a push, and builds the notification. That takes two steps. A handler

@@ -3,7 +3,7 @@ package mailbox
 import (
 	"context"
 
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 	"blindpost/shared/table"
 )
 

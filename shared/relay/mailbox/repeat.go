@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"time"
 
-	"blindpost/shared/base/sometimes"
-	"blindpost/shared/internal/core"
-	"blindpost/shared/internal/quota"
+	"blindpost/internal/util/sometimes"
+	"blindpost/shared/relay/core"
+	"blindpost/shared/relay/quota"
 	"blindpost/shared/table"
 )
 

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 )
 
 // redeliveryDelay is the least time after which the queue of incoming frames delivers one again.

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 
-	"blindpost/shared/base/sometimes"
-	"blindpost/shared/internal/core"
-	"blindpost/shared/internal/limit"
-	"blindpost/shared/internal/trail"
+	"blindpost/internal/util/sometimes"
+	"blindpost/shared/relay/core"
+	"blindpost/shared/relay/limit"
+	"blindpost/shared/relay/trail"
 	"blindpost/shared/table"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"blindpost/shared/base/sometimes"
-	"blindpost/shared/internal/core"
+	"blindpost/internal/util/sometimes"
+	"blindpost/shared/relay/core"
 )
 
 // On Lambda a delivery can stall for good, if a handler dies and its event is not handled again. This file lets the

@@ -5,9 +5,9 @@ import (
 	"context"
 	"slices"
 
-	"blindpost/shared/base/sometimes"
-	"blindpost/shared/internal/core"
-	"blindpost/shared/internal/trail"
+	"blindpost/internal/util/sometimes"
+	"blindpost/shared/relay/core"
+	"blindpost/shared/relay/trail"
 )
 
 // This file handles a stored message that one run has appended, and that the next run refuses.

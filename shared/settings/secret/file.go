@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
-	"blindpost/internal/atomicfile"
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/atomicfile"
+	"blindpost/internal/util/textfile"
 )
 
 // File is an Options.Read for a text file of at most 64 KiB.

@@ -20,7 +20,7 @@ import (
 	"sync"
 	"time"
 
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/textfile"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/textfile/textfiletest"
+	"blindpost/internal/util/textfile/textfiletest"
 	"blindpost/shared/settings/secret"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"unicode"
 
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/textfile"
 )
 
 // splitValues returns the words of a text without its comments. A comment begins with a #

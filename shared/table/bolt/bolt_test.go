@@ -15,7 +15,7 @@ import (
 	"go.etcd.io/bbolt"
 	"go.uber.org/goleak"
 
-	"blindpost/shared/proof/tabletest"
+	"blindpost/internal/test/contract/tabletest"
 	"blindpost/shared/table"
 )
 

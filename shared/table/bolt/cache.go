@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"blindpost/internal/version"
+	"blindpost/internal/util/version"
 )
 
 // cache holds encoded items that were read with Get, so that reading one again needs no

@@ -14,7 +14,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"blindpost/internal/harness/shortform"
+	"blindpost/internal/test/util/shortform"
 	"blindpost/shared/table"
 )
 

@@ -1,7 +1,7 @@
 package bolt
 
 import (
-	"blindpost/internal/version"
+	"blindpost/internal/util/version"
 	"blindpost/shared/table"
 )
 

@@ -19,7 +19,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 
-	"blindpost/shared/proof/port"
+	"blindpost/internal/util/port"
 	"blindpost/shared/table"
 )
 

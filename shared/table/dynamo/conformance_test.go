@@ -13,8 +13,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 
-	"blindpost/shared/proof/seeds"
-	"blindpost/shared/proof/tabletest"
+	"blindpost/internal/test/contract/tabletest"
+	"blindpost/internal/test/util/seeds"
 	"blindpost/shared/table"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 
-	"blindpost/shared/proof/meter"
-	"blindpost/shared/proof/seeds"
+	"blindpost/internal/test/util/meter"
+	"blindpost/internal/test/util/seeds"
 	"blindpost/shared/table"
 	"blindpost/shared/table/dynamo/layout"
 )

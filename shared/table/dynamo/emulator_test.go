@@ -20,12 +20,12 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 
-	"blindpost/shared/base/awsclient"
+	"blindpost/internal/aws/awsclient"
 )
 
 // The tests with the build tag aws need an emulator for DynamoDB. It is the one at
 // BLINDPOST_DYNAMO_ENDPOINT, or .ci/standins/dynamo starts one. Without either
-// they fail. (make test-standins has ministack there; shared/proof/README.md says in
+// they fail. (make test-standins has ministack there; internal/test/README.md says in
 // what it differs.)
 //
 // How the emulator, dynoxide 1.5.0 (crate 3.2.0), differs from AWS as far as it

@@ -15,7 +15,7 @@ import (
 
 	"github.com/tidwall/btree"
 
-	"blindpost/internal/version"
+	"blindpost/internal/util/version"
 	"blindpost/shared/table"
 )
 

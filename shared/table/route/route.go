@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"blindpost/internal/version"
+	"blindpost/internal/util/version"
 	"blindpost/shared/table"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/shared/proof/tabletest"
+	"blindpost/internal/test/contract/tabletest"
 	"blindpost/shared/table"
 	"blindpost/shared/table/mem"
 	"blindpost/shared/table/route"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli/escape"
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/textfile"
 	"blindpost/shared/settings"
 )
 

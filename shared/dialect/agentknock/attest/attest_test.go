@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/test/emulator/attesttest"
 	"blindpost/shared/dialect/agentknock/attest"
-	"blindpost/shared/proof/attesttest"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/shared/proof/attesttest"
+	"blindpost/internal/test/emulator/attesttest"
 )
 
 func TestDescription(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"crypto/x509"
 	"fmt"
 
-	"blindpost/internal/pemfile"
+	"blindpost/internal/util/pemfile"
 )
 
 // maxRoots bounds a file with roots. Each of them can cost a signature to check.

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/textfile"
-	"blindpost/internal/textfile/textfiletest"
+	"blindpost/internal/test/emulator/attesttest"
+	"blindpost/internal/util/textfile"
+	"blindpost/internal/util/textfile/textfiletest"
 	"blindpost/shared/dialect/agentknock/attest"
-	"blindpost/shared/proof/attesttest"
 )
 
 func TestRootsThatWillNotDo(t *testing.T) {

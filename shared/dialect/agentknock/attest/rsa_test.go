@@ -9,8 +9,8 @@ import (
 	"math/big"
 	"testing"
 
+	"blindpost/internal/test/emulator/attesttest"
 	"blindpost/shared/dialect/agentknock/attest"
-	"blindpost/shared/proof/attesttest"
 )
 
 // manyPrimes is an RSA key made of many small primes. It is insecure, but fast to generate at any size.

@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 
+	"blindpost/internal/wire/pipewire"
 	"blindpost/shared/dialect/skald"
-	"blindpost/shared/dialect/skald/pipewire"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
-	"blindpost/shared/internal/quota"
+	"blindpost/shared/relay/core"
+	"blindpost/shared/relay/quota"
 )
 
 // This file checks the Auth of a pipe's side, and hands its connection to the front.

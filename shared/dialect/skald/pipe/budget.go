@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
-	"blindpost/shared/internal/limit"
+	"blindpost/shared/relay/core"
+	"blindpost/shared/relay/limit"
 	"blindpost/shared/table"
 )
 

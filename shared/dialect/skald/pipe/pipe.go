@@ -17,13 +17,13 @@ import (
 	"net/http"
 	"time"
 
-	"blindpost/shared/base/sometimes"
+	"blindpost/internal/util/sometimes"
+	"blindpost/internal/wire/pipewire"
 	"blindpost/shared/dialect/skald"
-	"blindpost/shared/dialect/skald/pipewire"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
 	"blindpost/shared/queue"
 	"blindpost/shared/relay"
+	"blindpost/shared/relay/core"
 )
 
 // Dialect is the endpoint for pipes.

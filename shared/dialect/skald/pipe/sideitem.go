@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"blindpost/shared/dialect/skald/pipewire"
+	"blindpost/internal/wire/pipewire"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/core"
 	"blindpost/shared/table"
 )
 

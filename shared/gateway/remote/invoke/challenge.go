@@ -5,7 +5,7 @@ import (
 	"encoding/base64"
 	"net/http"
 
-	"blindpost/internal/frameretry"
+	"blindpost/internal/wire/frameretry"
 	"blindpost/shared/gateway"
 )
 

@@ -19,8 +19,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/secretsmanager"
 	awssqs "github.com/aws/aws-sdk-go-v2/service/sqs"
 
-	"blindpost/internal/awsstack/awsconfig"
-	"blindpost/shared/base/awsclient"
+	"blindpost/internal/aws/awsclient"
+	"blindpost/internal/aws/awsconfig"
 )
 
 // Clients makes the clients of AWS, or of an emulator.

@@ -4,9 +4,9 @@ import (
 	"net/http"
 	"testing"
 
+	"blindpost/internal/test/contract/gatewaytest"
 	"blindpost/shared/gateway"
 	"blindpost/shared/gateway/remote/invoke"
-	"blindpost/shared/proof/gatewaytest"
 )
 
 // The front passes the suite of the gateway contract, in both ways in which it can give

@@ -20,10 +20,10 @@ import (
 	"github.com/aws/smithy-go"
 	"github.com/coder/websocket"
 
+	"blindpost/internal/test/contract/gatewaytest"
 	"blindpost/shared/gateway"
 	"blindpost/shared/gateway/apigw"
 	"blindpost/shared/gateway/remote/invoke"
-	"blindpost/shared/proof/gatewaytest"
 )
 
 // In these tests the Lambda functions are named "c" (connect), "m" (message) and "d" (disconnect). The

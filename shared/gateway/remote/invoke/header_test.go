@@ -12,7 +12,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/lambda"
 
-	"blindpost/shared/proof/gatewaytest"
+	"blindpost/internal/test/contract/gatewaytest"
 )
 
 // A function cannot set hop-by-hop or framing headers, either in an HTTP response or in the refusal

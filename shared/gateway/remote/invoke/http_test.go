@@ -10,7 +10,7 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 	"github.com/aws/aws-sdk-go-v2/service/lambda"
 
-	"blindpost/shared/proof/gatewaytest"
+	"blindpost/internal/test/contract/gatewaytest"
 )
 
 // Plain HTTP requests under /v1/ go to the connect function (named "c" here) as HTTP API events, and

@@ -8,7 +8,7 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
-	"blindpost/internal/frameretry"
+	"blindpost/internal/wire/frameretry"
 	"blindpost/shared/base/backoff"
 	"blindpost/shared/gateway"
 )

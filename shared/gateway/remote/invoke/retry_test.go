@@ -12,9 +12,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/lambda/types"
 	"github.com/coder/websocket"
 
-	"blindpost/internal/frameretry"
+	"blindpost/internal/test/contract/gatewaytest"
+	"blindpost/internal/wire/frameretry"
 	"blindpost/shared/gateway"
-	"blindpost/shared/proof/gatewaytest"
 )
 
 func TestDisconnectIsRetried(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/unixsocket"
+	"blindpost/internal/util/unixsocket"
 	"blindpost/shared/relay/admin/socket"
 	"blindpost/shared/table/bolt"
 )

@@ -14,7 +14,7 @@ import (
 	"slices"
 	"strings"
 
-	"blindpost/internal/pemfile"
+	"blindpost/internal/util/pemfile"
 )
 
 // DefaultRelay is where `blindpost serve` listens by default.

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/textfile"
 	"blindpost/shared/client/skald"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"blindpost/cmd/blindpost/internal/cli/escape"
-	"blindpost/internal/shellquote"
+	"blindpost/internal/util/shellquote"
 )
 
 // Program returns the absolute path of this program, and whether a shell finds it as `blindpost`. It prefers the path

@@ -3,7 +3,7 @@ package terminal
 import (
 	"runtime"
 
-	"blindpost/internal/shellquote"
+	"blindpost/internal/util/shellquote"
 )
 
 // WithVariable returns a command line that runs command with an environment variable.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"blindpost/cmd/blindpost/internal/computer/presence"
-	"blindpost/internal/card"
+	"blindpost/internal/app/card"
 )
 
 func request(t *testing.T, tool, input, more string) *Prompt {

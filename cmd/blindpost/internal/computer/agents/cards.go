@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"blindpost/internal/card"
-	"blindpost/internal/rawjson"
+	"blindpost/internal/app/card"
+	"blindpost/internal/util/rawjson"
 )
 
 // A coding agent's prompt reaches the phone as a card, which the user can answer, or as a notice, which is a plain

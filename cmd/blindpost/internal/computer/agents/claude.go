@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/internal/card"
+	"blindpost/internal/app/card"
 )
 
 const claudeName = "Claude Code"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"blindpost/internal/card"
+	"blindpost/internal/app/card"
 )
 
 // Codex's app server sends each approval request to all its clients, and takes the first answer. This file recognises

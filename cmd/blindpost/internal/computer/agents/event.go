@@ -3,8 +3,8 @@ package agents
 import (
 	"context"
 
-	"blindpost/internal/card"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/card"
+	"blindpost/internal/app/inbox"
 )
 
 // Key identifies a prompt or a note by its session, its main agent or subagent, and its tool call. Empty fields at the

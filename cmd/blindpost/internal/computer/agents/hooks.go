@@ -3,8 +3,8 @@ package agents
 import (
 	"os"
 
-	"blindpost/internal/card"
-	"blindpost/internal/textfile"
+	"blindpost/internal/app/card"
+	"blindpost/internal/util/textfile"
 )
 
 // This file has what the hooks of Claude Code and Codex share.

@@ -11,7 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"blindpost/internal/card"
+	"blindpost/internal/app/card"
 )
 
 // repeated reads a text over and over, without taking memory.

@@ -12,7 +12,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/computer/presence"
-	"blindpost/internal/card"
+	"blindpost/internal/app/card"
 )
 
 const (

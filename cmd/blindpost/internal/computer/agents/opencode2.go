@@ -14,7 +14,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/computer/presence"
-	"blindpost/internal/card"
+	"blindpost/internal/app/card"
 )
 
 // OpenCode 2 runs the plugin in a server, and terminals and scripts are its clients. The server is one service for all

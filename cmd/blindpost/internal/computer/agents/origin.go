@@ -6,8 +6,8 @@ import (
 	"regexp"
 	"strings"
 
-	"blindpost/internal/card"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/card"
+	"blindpost/internal/app/inbox"
 )
 
 // maxNotice keeps a notice within a notification even if each character takes an escape.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"blindpost/internal/card"
+	"blindpost/internal/app/card"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 )
 
 func TestAYesToTheCardOfAKilledProcessDoesNotCountForTheNextCard(t *testing.T) {

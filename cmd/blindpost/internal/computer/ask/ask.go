@@ -13,8 +13,8 @@ import (
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
 	"blindpost/cmd/blindpost/internal/computer/picture"
-	"blindpost/internal/card"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/card"
+	"blindpost/internal/app/inbox"
 )
 
 const askAbout = `Ask the paired phones for an approval, and wait for the first answer.

@@ -7,8 +7,8 @@ import (
 	"os"
 	"testing"
 
-	"blindpost/internal/card"
-	"blindpost/internal/harness"
+	"blindpost/internal/app/card"
+	"blindpost/internal/test/harness"
 )
 
 func TestTheCardIsWithdrawn(t *testing.T) {

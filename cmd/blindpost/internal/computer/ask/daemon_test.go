@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 )
 
 func TestTheBackgroundProcessKeepsNothingOfItsStarter(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 )
 
 const expectAbout = `Check in: the phones ring, and show TEXT, unless NAME checks in again in time.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 )
 
 // export returns the computer's state as a secret.

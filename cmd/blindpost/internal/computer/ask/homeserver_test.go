@@ -12,9 +12,9 @@ import (
 	"sync"
 	"testing"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 )
 
 // The relay has its default limits. The inbox's simulation checks the times.

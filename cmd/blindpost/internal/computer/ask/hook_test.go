@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"testing"
 
-	"blindpost/internal/card"
-	"blindpost/internal/harness"
+	"blindpost/internal/app/card"
+	"blindpost/internal/test/harness"
 
 	"blindpost/cmd/blindpost/internal/computer/hook"
 	"blindpost/shared/client/skald"

@@ -10,7 +10,7 @@ import (
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
 	"blindpost/cmd/blindpost/internal/computer/introduce"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 )
 
 // Hosts are the other computers to which this one has introduced its phones, with `pair --ssh` or --via. When a phone

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/harness"
-	"blindpost/internal/harness/shortform"
+	"blindpost/internal/test/harness"
+	"blindpost/internal/test/util/shortform"
 )
 
 var rounds = flag.Int("rounds", 1, "how often TestAskToPush measures each case")

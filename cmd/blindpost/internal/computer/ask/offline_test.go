@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/net/dns/dnsmessage"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 )
 
 // These variables give a command, and the background process that it starts, a resolver that leads every name to

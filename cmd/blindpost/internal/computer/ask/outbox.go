@@ -8,7 +8,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 )
 
 // problemLost is how status names notifications that the outbox or a phone counts as lost.

@@ -6,7 +6,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/computer/daemon"
 	"blindpost/cmd/blindpost/internal/operator/localrelay"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 )
 
 // diagnoseOwnRelay adds the faults of a relay that `blindpost setup` has made on this computer.

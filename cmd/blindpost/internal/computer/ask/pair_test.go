@@ -7,11 +7,11 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 
+	"blindpost/internal/test/rig"
+	"blindpost/internal/util/port"
 	"blindpost/shared/client/skald"
-	"blindpost/shared/proof/port"
-	"blindpost/shared/proof/rig"
 )
 
 func TestPairStoresOnlyWhatWorks(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
-	"blindpost/shared/client/skald/browser"
+	"blindpost/internal/app/webapp/browser"
 )
 
 func TestCodeIsShortOnlyForAnAppThatReadsIt(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"blindpost/cmd/blindpost/internal/cli/escape"
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
 	"blindpost/cmd/blindpost/internal/computer/introduce"
-	"blindpost/internal/card"
+	"blindpost/internal/app/card"
 )
 
 // typedAheadWait lets a reader that has just started take the lines that were typed before its first question.

@@ -15,7 +15,7 @@ import (
 	"blindpost/cmd/blindpost/internal/cli/escape"
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 )
 
 const phonesAbout = `List the paired phones with their last contact and push state, or revoke one: it gets

@@ -9,9 +9,9 @@ import (
 
 	"blindpost/cmd/blindpost/internal/computer/picture"
 	"blindpost/cmd/blindpost/internal/computer/readable"
-	"blindpost/internal/card"
-	"blindpost/internal/inbox"
-	"blindpost/internal/textfile"
+	"blindpost/internal/app/card"
+	"blindpost/internal/app/inbox"
+	"blindpost/internal/util/textfile"
 )
 
 var errPictureHasInput = errors.New("--picture - reads standard input, so nothing else may be -")

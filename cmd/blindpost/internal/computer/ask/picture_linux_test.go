@@ -11,7 +11,7 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"blindpost/internal/picturetest"
+	"blindpost/internal/test/util/picturetest"
 )
 
 func pictureFile(t *testing.T, content []byte) string {

@@ -23,10 +23,10 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 
+	"blindpost/internal/test/rig"
 	"blindpost/shared/client/skald"
-	"blindpost/shared/proof/rig"
 )
 
 var prompts = flag.Int("prompts", 2, "how many prompts TestPromptsToPush asks")

@@ -18,15 +18,15 @@ import (
 	"syscall"
 	"testing"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 
 	"github.com/coder/websocket"
 	"google.golang.org/protobuf/proto"
 
+	"blindpost/internal/test/rig"
+	"blindpost/internal/test/util/seeds"
 	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
-	"blindpost/shared/proof/rig"
-	"blindpost/shared/proof/seeds"
 )
 
 // liar is a proxy between the computer and the relay that plays a malicious relay, by injecting replayed and altered

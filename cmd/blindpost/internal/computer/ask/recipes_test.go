@@ -14,12 +14,12 @@ import (
 	"syscall"
 	"testing"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 
 	"go.yaml.in/yaml/v4"
 
-	"blindpost/internal/card"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/card"
+	"blindpost/internal/app/inbox"
 )
 
 func manual(page string) string { return string(must(os.ReadFile("../../../../../docs/app/" + page))) }

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"testing"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 )
 
 func ok(t *testing.T, err error) {

@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 
 	"blindpost/cmd/blindpost/internal/computer/daemon"
 	"blindpost/cmd/blindpost/internal/operator/localrelay"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 )
 
 func TestAFailedPushLeavesTheVerdictOpen(t *testing.T) {

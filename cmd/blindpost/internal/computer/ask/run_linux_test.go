@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 )
 
 func TestAJobOutlivesItsTerminal(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 )
 
 // terminateOnce names a file. The background process that removes it gets SIGTERM before it has a signal handler.

@@ -18,7 +18,7 @@ import (
 	"blindpost/cmd/blindpost/internal/computer/hook"
 	"blindpost/cmd/blindpost/internal/computer/presence"
 	"blindpost/cmd/blindpost/internal/operator/localrelay"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 	"blindpost/shared/client/skald"
 )
 

@@ -19,9 +19,9 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/harness"
-	"blindpost/internal/harness/shortform"
-	"blindpost/shared/proof/rig"
+	"blindpost/internal/test/harness"
+	"blindpost/internal/test/rig"
+	"blindpost/internal/test/util/shortform"
 )
 
 // changingFront terminates TLS in front of a computer's relay, with a certificate that the test replaces.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/computer/daemon"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 )
 
 // Delivery holds the flags that say whom a command reaches and how long it waits, and the warnings that it has met.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 	"blindpost/shared/settings"
 )
 

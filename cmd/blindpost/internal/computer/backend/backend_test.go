@@ -18,10 +18,10 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/internal/harness"
+	"blindpost/internal/test/bubble"
+	"blindpost/internal/test/harness"
 	"blindpost/shared/base/backoff"
 	"blindpost/shared/client/skald"
-	"blindpost/shared/proof/bubble"
 	"blindpost/shared/standalone"
 )
 

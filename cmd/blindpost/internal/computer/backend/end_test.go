@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/internal/harness"
-	"blindpost/shared/proof/bubble"
+	"blindpost/internal/test/bubble"
+	"blindpost/internal/test/harness"
 )
 
 func TestABlockedWriteDoesNotKeepTheState(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli/dial"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
-	"blindpost/internal/rawjson"
+	"blindpost/internal/util/rawjson"
 	"blindpost/shared/client/skald"
 )
 

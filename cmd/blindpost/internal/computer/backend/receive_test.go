@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/test/bubble"
 	"blindpost/shared/client/skald"
-	"blindpost/shared/proof/bubble"
 )
 
 func TestHalfASurrogatePairIsReplaced(t *testing.T) {

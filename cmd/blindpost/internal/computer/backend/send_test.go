@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/test/bubble"
 	"blindpost/shared/client/skald"
-	"blindpost/shared/proof/bubble"
 )
 
 func withToken(c *skald.ClientConfig) {

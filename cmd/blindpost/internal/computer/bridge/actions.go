@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode"
 
-	"blindpost/internal/rawjson"
+	"blindpost/internal/util/rawjson"
 )
 
 // action is a button of ntfy's.

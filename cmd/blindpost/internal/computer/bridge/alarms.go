@@ -11,7 +11,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/computer/daemon"
 	"blindpost/cmd/blindpost/internal/computer/readable"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 	"blindpost/shared/settings"
 )
 

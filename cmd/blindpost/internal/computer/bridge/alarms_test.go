@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/computer/daemon"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 )
 
 type keptAlarms map[string]inbox.CheckIn

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"blindpost/internal/rawjson"
+	"blindpost/internal/util/rawjson"
 )
 
 // alertTemplates are the values of ?template= that the bridge knows. Both programs send Alertmanager's webhook.

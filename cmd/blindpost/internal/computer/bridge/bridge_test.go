@@ -19,7 +19,7 @@ import (
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
 	"blindpost/cmd/blindpost/internal/computer/readable"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 )
 
 const testToken = "tk_a?a>a?a>a?a>a?a>a" // its base64 differs between the alphabets

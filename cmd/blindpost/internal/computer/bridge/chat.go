@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"blindpost/internal/rawjson"
+	"blindpost/internal/util/rawjson"
 )
 
 // This file reads the webhooks of Slack and Discord, which nest their text in a description of its layout.

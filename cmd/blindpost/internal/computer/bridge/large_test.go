@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/computer/daemon"
-	"blindpost/internal/alloctest"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
+	"blindpost/internal/test/util/alloctest"
 )
 
 // numbered joins count copies of a format, each with its number.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/computer/readable"
-	"blindpost/internal/card"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/card"
+	"blindpost/internal/app/inbox"
 )
 
 // message is a published message, as ntfy's answer repeats it.

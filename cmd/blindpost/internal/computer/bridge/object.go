@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"blindpost/cmd/blindpost/internal/computer/readable"
-	"blindpost/internal/rawjson"
+	"blindpost/internal/util/rawjson"
 )
 
 // textMembers are the members in which webhooks put their text, in the order of preference.

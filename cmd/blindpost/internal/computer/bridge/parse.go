@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/computer/readable"
-	"blindpost/internal/inbox"
-	"blindpost/internal/rawjson"
+	"blindpost/internal/app/inbox"
+	"blindpost/internal/util/rawjson"
 )
 
 // spellings has a line for each parameter: its name, which also counts with "x-" before it, and its aliases.

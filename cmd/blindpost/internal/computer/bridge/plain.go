@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"blindpost/cmd/blindpost/internal/computer/readable"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 )
 
 // readBody takes the body as the message. An uploaded text file counts too if there is no other message, because

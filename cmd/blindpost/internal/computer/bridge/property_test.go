@@ -11,7 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 )
 
 var oddText = rapid.Custom(func(t *rapid.T) string {

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"blindpost/cmd/blindpost/internal/computer/daemon"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 )
 
 // readAlertGroup records which group of alerts a body is about, and whether they are resolved. It does nothing unless

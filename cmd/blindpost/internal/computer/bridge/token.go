@@ -14,8 +14,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"blindpost/internal/atomicfile"
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/atomicfile"
+	"blindpost/internal/util/textfile"
 )
 
 // minToken is the length of the shortest token that cannot be guessed through the bridge.

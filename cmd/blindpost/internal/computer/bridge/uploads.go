@@ -12,7 +12,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/computer/picture"
 	"blindpost/cmd/blindpost/internal/computer/readable"
-	"blindpost/internal/card"
+	"blindpost/internal/app/card"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"testing/iotest"
 
 	"blindpost/cmd/blindpost/internal/computer/picture"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 )
 
 // snapshot is a PNG that is 400 pixels wide, and longer than startBytes.

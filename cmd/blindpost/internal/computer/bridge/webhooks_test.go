@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 )
 
 // wantSent checks that a request is accepted and what the phone gets, and returns the answer.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 	"blindpost/shared/client/skald"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 )
 
 func (s *server) names(keys []inbox.Key) (names []string) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 )
 
 func questionWithChoices(format string, count int) inbox.PlainRequest {

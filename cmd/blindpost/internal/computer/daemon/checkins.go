@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 	"blindpost/shared/base/backoff"
 	"blindpost/shared/client/skald"
 )

@@ -9,7 +9,7 @@ import (
 	"syscall"
 
 	"blindpost/cmd/blindpost/internal/cli/dial"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 	"blindpost/shared/client/skald"
 )
 

@@ -6,9 +6,9 @@ import (
 	"log/slog"
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
-	"blindpost/internal/atomicfile"
-	"blindpost/internal/inbox"
-	"blindpost/internal/textfile"
+	"blindpost/internal/app/inbox"
+	"blindpost/internal/util/atomicfile"
+	"blindpost/internal/util/textfile"
 	"blindpost/shared/client/skald"
 )
 

@@ -9,8 +9,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"blindpost/internal/atomicfile"
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/atomicfile"
+	"blindpost/internal/util/textfile"
 	"blindpost/shared/base/backoff"
 	"blindpost/shared/client/skald"
 )

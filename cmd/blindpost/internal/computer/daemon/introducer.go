@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"blindpost/internal/card"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/card"
+	"blindpost/internal/app/inbox"
 )
 
 // Introduce shows one phone a card that asks it to pair with other computers, the hosts, and waits for the answer. The

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli/dial"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 )
 
 // When `blindpost move` switches to another relay, the alarms at the old one get no more check-ins, and would ring

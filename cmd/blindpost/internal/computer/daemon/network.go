@@ -19,7 +19,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/dial"
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/textfile"
 )
 
 // routeTimeout is how long an attempt with one caller's settings may keep those of the others waiting.

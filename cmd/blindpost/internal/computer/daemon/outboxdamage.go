@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"blindpost/internal/atomicfile"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
+	"blindpost/internal/util/atomicfile"
 )
 
 // The outbox is the file in which queued notifications wait for the relay. If it is corrupt, the background process

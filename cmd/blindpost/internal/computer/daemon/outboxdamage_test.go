@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/inbox/inboxtest"
+	"blindpost/internal/app/inbox/inboxtest"
 )
 
 // The test flips one bit in each byte of the header and the records, for a full and for an emptied outbox. The damage

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/inbox"
-	"blindpost/internal/inbox/inboxtest"
+	"blindpost/internal/app/inbox"
+	"blindpost/internal/app/inbox/inboxtest"
 )
 
 // spooler is an inbox that saves to a real outbox, and counts the bytes by looking at the files.

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"io/fs"
 
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 )
 
 // The outbox of v0.4.0 and v0.5.0 is a snapshot without checksums. v0.5.0 keeps a journal beside it, with one line for

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
-	"blindpost/internal/card"
-	"blindpost/internal/inbox"
-	"blindpost/internal/passkey"
+	"blindpost/internal/app/card"
+	"blindpost/internal/app/inbox"
+	"blindpost/internal/app/passkey"
 	"blindpost/shared/client/skald"
 )
 

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/internal/card"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/card"
+	"blindpost/internal/app/inbox"
 	"blindpost/shared/client/skald"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/operator/localrelay"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 )
 
 // SameComputer says that the relay which keeps the alarms runs on this computer.

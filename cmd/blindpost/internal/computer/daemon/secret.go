@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/textfile"
 	"blindpost/shared/base/backoff"
 	"blindpost/shared/client/skald"
 )

@@ -4,7 +4,7 @@ import (
 	"os"
 	"sync"
 
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/textfile"
 )
 
 // secretFile reads the file of a secret for all clients of one command. A regular file is read each time, so that

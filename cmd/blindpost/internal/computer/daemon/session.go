@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"sync/atomic"
 
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 	"blindpost/shared/client/skald"
 )
 

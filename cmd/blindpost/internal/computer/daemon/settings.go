@@ -10,8 +10,8 @@ import (
 	"os"
 	"slices"
 
-	"blindpost/internal/atomicfile"
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/atomicfile"
+	"blindpost/internal/util/textfile"
 	"blindpost/shared/client/skald"
 )
 

@@ -10,8 +10,8 @@ import (
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/dial"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
-	"blindpost/internal/atomicfile"
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/atomicfile"
+	"blindpost/internal/util/textfile"
 	"blindpost/shared/settings"
 )
 

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"blindpost/internal/dirmode"
+	"blindpost/internal/util/dirmode"
 )
 
 // RepairVolume undoes the group access that a container's volume may give to all its files at each mount, as fsGroup

@@ -9,7 +9,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/readable"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 )
 
 // The problems that a [Client] finds by itself.

@@ -12,7 +12,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/agents"
-	"blindpost/internal/shellquote"
+	"blindpost/internal/util/shellquote"
 )
 
 // This file writes the shell lines that run the hook, and recognises them again.

@@ -10,7 +10,7 @@ import (
 	"blindpost/cmd/blindpost/internal/computer/agents"
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
 	"blindpost/cmd/blindpost/internal/computer/presence"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 )
 
 // The coding agent starts one hook process for each event. A process that waits for the user creates a marker file, and

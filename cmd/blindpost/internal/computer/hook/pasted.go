@@ -10,8 +10,8 @@ import (
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/computer/agents"
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
-	"blindpost/internal/card"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/card"
+	"blindpost/internal/app/inbox"
 )
 
 // A pasted hook is one that the user has copied from `hook --print-config` into a coding agent's settings. Unlike the

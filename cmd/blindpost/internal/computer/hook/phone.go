@@ -7,8 +7,8 @@ import (
 
 	"blindpost/cmd/blindpost/internal/computer/agents"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
-	"blindpost/internal/card"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/card"
+	"blindpost/internal/app/inbox"
 )
 
 // A prompt reaches the phone either as a card, which the user can answer, or as a notice, which is a plain

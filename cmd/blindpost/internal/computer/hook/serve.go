@@ -9,8 +9,8 @@ import (
 	"blindpost/cmd/blindpost/internal/computer/agents"
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
 	"blindpost/cmd/blindpost/internal/computer/presence"
-	"blindpost/internal/card"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/card"
+	"blindpost/internal/app/inbox"
 )
 
 // This file connects the two parts of a waiting hook. A waiter decides when a coding agent's prompt rings the phone,

@@ -13,7 +13,7 @@ import (
 	"syscall"
 
 	"blindpost/cmd/blindpost/internal/computer/agents"
-	"blindpost/internal/atomicfile"
+	"blindpost/internal/util/atomicfile"
 )
 
 // This file edits settings of the form {"hooks": {EVENT: [{"hooks": [ENTRY]}]}}. All else keeps its order and its

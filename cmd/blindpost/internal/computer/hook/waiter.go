@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/computer/agents"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 )
 
 // A prompt is either a dialog or the end of a turn, when the coding agent has finished its work. It reaches the phone

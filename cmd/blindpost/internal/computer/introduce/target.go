@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"blindpost/cmd/blindpost/internal/computer/agents"
-	"blindpost/internal/shellquote"
+	"blindpost/internal/util/shellquote"
 )
 
 // Target says how to run `blindpost pair` on a host.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/alloctest"
+	"blindpost/internal/test/util/alloctest"
 )
 
 // parts returns a header and a body of a multipart type, which is also its boundary.

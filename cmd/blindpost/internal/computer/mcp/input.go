@@ -10,8 +10,8 @@ import (
 
 	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
 
-	"blindpost/internal/card"
-	"blindpost/internal/rawjson"
+	"blindpost/internal/app/card"
+	"blindpost/internal/util/rawjson"
 )
 
 // The MCP SDK decodes every JSON value that a client sends, and tiny values take sixty times their size in memory. This

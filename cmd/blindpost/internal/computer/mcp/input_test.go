@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/internal/alloctest"
+	"blindpost/internal/test/util/alloctest"
 )
 
 const hello = `{"jsonrpc":"2.0","id":1,"method":"initialize","params":{"protocolVersion":"2025-03-26","capabilities":{},"clientInfo":{"name":"test","version":"1"}}}

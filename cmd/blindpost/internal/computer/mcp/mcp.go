@@ -20,8 +20,8 @@ import (
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
 	"blindpost/cmd/blindpost/internal/computer/picture"
-	"blindpost/internal/card"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/card"
+	"blindpost/internal/app/inbox"
 )
 
 const about = `Serve the tools "ask" and "notify" to an MCP client on standard input and output. They

@@ -10,7 +10,7 @@ import (
 	"io"
 	"math"
 
-	"blindpost/internal/card"
+	"blindpost/internal/app/card"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"os"
 	"syscall"
 
-	"blindpost/internal/card"
+	"blindpost/internal/app/card"
 )
 
 // Converter is [ForNotification] or [ForRequest].

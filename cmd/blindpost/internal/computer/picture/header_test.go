@@ -12,8 +12,8 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"blindpost/internal/alloctest"
-	"blindpost/internal/picturetest"
+	"blindpost/internal/test/util/alloctest"
+	"blindpost/internal/test/util/picturetest"
 )
 
 // jpegHeader ends where the pixels would begin. sampling is 0x22 for 4:2:0, and 0x11 for 4:4:4.

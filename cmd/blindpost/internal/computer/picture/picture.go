@@ -18,7 +18,7 @@ import (
 	"strings"
 	"sync"
 
-	"blindpost/internal/card"
+	"blindpost/internal/app/card"
 )
 
 const (

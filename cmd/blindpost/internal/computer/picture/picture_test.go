@@ -12,8 +12,8 @@ import (
 	"slices"
 	"testing"
 
-	"blindpost/internal/card"
-	"blindpost/internal/picturetest"
+	"blindpost/internal/app/card"
+	"blindpost/internal/test/util/picturetest"
 )
 
 func must[T any](v T, err error) T {

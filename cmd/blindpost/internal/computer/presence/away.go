@@ -13,7 +13,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
-	"blindpost/internal/atomicfile"
+	"blindpost/internal/util/atomicfile"
 	"blindpost/shared/settings"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/textfile"
 )
 
 // IsBinary reports whether data is a file such as a picture, and not text in some encoding. NUL bytes alone do not

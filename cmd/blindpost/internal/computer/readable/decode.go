@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/text/encoding/charmap"
 
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/textfile"
 )
 
 // Decode returns text as valid UTF-8. If it had to guess, doubt says why the text may be wrong, in words that can

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/textfile"
 )
 
 // KindPicture is the [FileKind] of a picture in any format.

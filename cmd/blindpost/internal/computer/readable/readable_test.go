@@ -12,7 +12,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 )
 
 func littleEndian(text string) string {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/computer/daemon"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 )
 
 // This file implements --expect and --expect-end, which are a dead man's switch. The relay keeps an alarm that rings

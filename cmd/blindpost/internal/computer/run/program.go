@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"strings"
 
-	"blindpost/internal/shellquote"
+	"blindpost/internal/util/shellquote"
 )
 
 var (

@@ -6,7 +6,7 @@ import (
 	"os"
 
 	"blindpost/cmd/blindpost/internal/computer/daemon"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 )
 
 // With --repeat, the report of a failure rings again at an interval until somebody opens it, up to a limit. The job's

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/computer/readable"
-	"blindpost/internal/inbox"
+	"blindpost/internal/app/inbox"
 )
 
 const (

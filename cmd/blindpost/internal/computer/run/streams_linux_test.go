@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 )
 
 func TestIsFull(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"log/slog"
 	"time"
 
-	"blindpost/functions/operator"
+	"blindpost/internal/aws/operator"
 	"blindpost/shared/relay/admin"
 	"blindpost/shared/table/move"
 )

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 )
 
 func TestATerminalIsNoBackup(t *testing.T) {

@@ -17,9 +17,9 @@ import (
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/dial"
 	"blindpost/cmd/blindpost/internal/cli/escape"
-	"blindpost/internal/atomicfile"
-	"blindpost/internal/textfile"
-	"blindpost/shared/client/skald/browser"
+	"blindpost/internal/app/webapp/browser"
+	"blindpost/internal/util/atomicfile"
+	"blindpost/internal/util/textfile"
 )
 
 const about = `Writes the web app into DIR, for any static host with HTTPS. The relay then never serves the

@@ -19,7 +19,7 @@ import (
 	"github.com/mholt/acmez/v3"
 	"github.com/mholt/acmez/v3/acme"
 
-	"blindpost/internal/pemfile"
+	"blindpost/internal/util/pemfile"
 )
 
 const (

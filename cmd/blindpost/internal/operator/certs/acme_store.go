@@ -15,7 +15,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"blindpost/internal/pemfile"
+	"blindpost/internal/util/pemfile"
 	"blindpost/shared/settings"
 )
 

@@ -21,7 +21,7 @@ import (
 	xacme "golang.org/x/crypto/acme"
 	"golang.org/x/crypto/acme/autocert"
 
-	"blindpost/internal/transcript"
+	"blindpost/internal/test/util/transcript"
 	"blindpost/shared/metrics"
 )
 

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"blindpost/internal/pemfile"
+	"blindpost/internal/util/pemfile"
 	"blindpost/shared/settings"
 )
 

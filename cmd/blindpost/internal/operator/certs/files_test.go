@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/pemfile"
-	"blindpost/internal/textfile"
-	"blindpost/internal/textfile/textfiletest"
-	"blindpost/internal/transcript"
+	"blindpost/internal/test/util/transcript"
+	"blindpost/internal/util/pemfile"
+	"blindpost/internal/util/textfile"
+	"blindpost/internal/util/textfile/textfiletest"
 )
 
 // writePair writes a new certificate for a name, with a time in the past that

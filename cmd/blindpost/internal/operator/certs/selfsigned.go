@@ -21,9 +21,9 @@ import (
 	"sync"
 	"time"
 
-	"blindpost/internal/atomicfile"
-	"blindpost/internal/pemfile"
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/atomicfile"
+	"blindpost/internal/util/pemfile"
+	"blindpost/internal/util/textfile"
 )
 
 // A self-signed certificate lives for a year, which all clients accept, and is

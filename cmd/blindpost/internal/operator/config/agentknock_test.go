@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/test/emulator/attesttest"
 	"blindpost/shared/dialect/agentknock"
 	"blindpost/shared/dialect/agentknock/attest"
-	"blindpost/shared/proof/attesttest"
 )
 
 // The root certificates for Agentknock's key attestation are read at startup. A missing or damaged file is an error.

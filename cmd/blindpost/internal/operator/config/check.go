@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/textfile"
 	"blindpost/shared/dialect/aelos"
 	"blindpost/shared/dialect/agentknock"
 	"blindpost/shared/dialect/skald"

@@ -11,7 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/textfile"
 	"blindpost/shared/settings"
 	"blindpost/shared/standalone"
 )

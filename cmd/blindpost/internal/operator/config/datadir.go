@@ -8,7 +8,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/textfile"
 	"blindpost/shared/settings"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/textfile/textfiletest"
+	"blindpost/internal/util/textfile/textfiletest"
 	"blindpost/shared/settings"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/alloctest"
+	"blindpost/internal/test/util/alloctest"
 	"blindpost/shared/settings"
 )
 

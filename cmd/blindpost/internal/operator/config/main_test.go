@@ -3,7 +3,7 @@ package config
 import (
 	"testing"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 )
 
 func TestMain(m *testing.M) {

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/shared/proof/pushtest"
+	"blindpost/internal/test/emulator/pushtest"
 	"blindpost/shared/push"
 	"blindpost/shared/push/provider"
 	"blindpost/shared/settings"

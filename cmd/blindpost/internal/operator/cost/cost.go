@@ -1,5 +1,5 @@
 // Package cost is `blindpost cost`, which prints the monthly price of the AWS deployment. Prices are given for a number
-// of households. A household is the computer and phones whose simulated day shared/proof/cost describes.
+// of households. A household is the computer and phones whose simulated day internal/aws/cost describes.
 package cost
 
 import (
@@ -12,8 +12,8 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/escape"
-	"blindpost/internal/textfile"
-	"blindpost/shared/proof/cost"
+	"blindpost/internal/aws/cost"
+	"blindpost/internal/util/textfile"
 )
 
 // costSettings are the flags of `blindpost cost`.

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/shared/proof/cost"
+	"blindpost/internal/aws/cost"
 )
 
 func runCostArgs(args ...string) (status int, stdout, stderr string) {

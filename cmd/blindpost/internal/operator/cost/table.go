@@ -9,7 +9,7 @@ import (
 	"text/tabwriter"
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
-	"blindpost/shared/proof/cost"
+	"blindpost/internal/aws/cost"
 )
 
 // printCostTable prints a column for each bill.

@@ -13,7 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/internal/awsstack"
+	"blindpost/internal/aws/awsstack"
 )
 
 // brokenLoggingRole mocks CloudFormation for a stack with an access log, in a region whose logging role has stopped working.

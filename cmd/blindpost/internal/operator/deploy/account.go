@@ -17,7 +17,7 @@ import (
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/escape"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
-	"blindpost/internal/awsstack"
+	"blindpost/internal/aws/awsstack"
 	"blindpost/shared/settings"
 )
 

@@ -10,9 +10,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
 
 	"blindpost/cmd/blindpost/internal/operator/doctor"
-	"blindpost/internal/awsstack"
-	"blindpost/internal/orgpolicy"
-	"blindpost/shared/client/stack"
+	"blindpost/internal/aws/awsstack"
+	"blindpost/internal/aws/orgpolicy"
+	"blindpost/internal/aws/stack"
 )
 
 // isCDKRelay reports whether the CDK has deployed the stack from our app. A stack that is being created has no outputs

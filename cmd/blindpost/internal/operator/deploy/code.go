@@ -20,11 +20,11 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"blindpost/internal/admitlist"
-	"blindpost/internal/awsstack"
+	"blindpost/internal/aws/admitlist"
+	"blindpost/internal/aws/awsstack"
 )
 
-// embeddedFunctions is functions/internal/bundle, compiled for Linux and compressed. The file in the source tree is empty:
+// embeddedFunctions is shared/lambda/bundle, compiled for Linux and compressed. The file in the source tree is empty:
 // packaging/build overlays it, so no build can pick up the functions of an older one.
 //
 //go:embed functions.gz

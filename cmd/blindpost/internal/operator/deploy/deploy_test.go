@@ -20,8 +20,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/internal/admitlist"
-	"blindpost/internal/awsstack"
+	"blindpost/internal/aws/admitlist"
+	"blindpost/internal/aws/awsstack"
 )
 
 var one, two = "skald/" + strings.Repeat("a1", 32), "skald/" + strings.Repeat("b2", 32)

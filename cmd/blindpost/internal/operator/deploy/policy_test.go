@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/awsstack"
+	"blindpost/internal/aws/awsstack"
 )
 
 // The emulator's CloudFormation does not act with the caller's permissions, so this ties the policy to the template.

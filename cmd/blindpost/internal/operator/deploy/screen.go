@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
-	"blindpost/internal/orgpolicy"
+	"blindpost/internal/aws/orgpolicy"
 )
 
 // lineWidth leaves the last of 80 columns free, where some terminals would break the line again.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/internal/orgpolicy"
+	"blindpost/internal/aws/orgpolicy"
 )
 
 func TestErrorsFitAndNameTheMissingPermissions(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/internal/awsstack"
-	"blindpost/shared/client/stack"
+	"blindpost/internal/aws/awsstack"
+	"blindpost/internal/aws/stack"
 	"blindpost/shared/settings"
 )
 

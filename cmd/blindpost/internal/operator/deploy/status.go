@@ -12,7 +12,7 @@ import (
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/operator/access"
 	"blindpost/cmd/blindpost/internal/operator/doctor"
-	"blindpost/internal/awsstack"
+	"blindpost/internal/aws/awsstack"
 	"blindpost/shared/settings"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/functions/operator"
-	"blindpost/internal/awsstack"
+	"blindpost/internal/aws/awsstack"
+	"blindpost/internal/aws/operator"
 )
 
 func TestStatusSaysWhoIsAdmitted(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 
-	"blindpost/internal/awsstack"
+	"blindpost/internal/aws/awsstack"
 )
 
 // ownTable is the name of the table that the stack has made, "" if it has none.

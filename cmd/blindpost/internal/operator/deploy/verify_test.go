@@ -16,7 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/internal/awsstack"
+	"blindpost/internal/aws/awsstack"
 )
 
 // refusingAccount refuses one action of CloudFormation for a while, and always throttles the list of the stack's resources.

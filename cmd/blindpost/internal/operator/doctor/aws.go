@@ -11,9 +11,9 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
-	"blindpost/functions/operator"
-	"blindpost/internal/awsstack"
-	"blindpost/shared/client/stack"
+	"blindpost/internal/aws/awsstack"
+	"blindpost/internal/aws/operator"
+	"blindpost/internal/aws/stack"
 )
 
 // runDoctorAWS checks a deployment.

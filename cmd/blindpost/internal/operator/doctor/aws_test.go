@@ -19,10 +19,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/functions/operator"
-	"blindpost/shared/client/stack"
+	"blindpost/internal/aws/operator"
+	"blindpost/internal/aws/stack"
+	"blindpost/internal/test/emulator/apigwtest"
 	"blindpost/shared/dialect/skald/skaldpb"
-	"blindpost/shared/proof/apigwtest"
 	"blindpost/shared/relay/admin"
 	"blindpost/shared/standalone"
 )

@@ -6,7 +6,7 @@ import (
 	"cmp"
 	"strconv"
 
-	"blindpost/internal/awsstack"
+	"blindpost/internal/aws/awsstack"
 	"blindpost/shared/settings"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"blindpost/shared/base/rate"
+	"blindpost/internal/util/rate"
 )
 
 // countedFor is how long a connection may count against connections-per-ip. DynamoDB rounds the end of a window up.

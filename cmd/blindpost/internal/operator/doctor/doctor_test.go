@@ -23,8 +23,8 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/operator/certs"
+	"blindpost/internal/util/port"
 	"blindpost/shared/dialect/skald/skaldpb"
-	"blindpost/shared/proof/port"
 	"blindpost/shared/standalone"
 )
 

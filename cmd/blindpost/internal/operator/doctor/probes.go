@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
-	"blindpost/internal/awsstack"
+	"blindpost/internal/aws/awsstack"
 )
 
 // probe is a group of checks that sends requests to a stack. Prove repeats a probe as a whole, and only if it has not passed.

@@ -17,9 +17,9 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/test/emulator/apigwtest"
 	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/agentknock/attest"
-	"blindpost/shared/proof/apigwtest"
 	"blindpost/shared/settings"
 	"blindpost/shared/standalone"
 )

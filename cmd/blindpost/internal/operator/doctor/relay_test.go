@@ -26,9 +26,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"blindpost/cmd/blindpost/internal/operator/certs"
+	"blindpost/internal/test/rig"
+	"blindpost/internal/test/util/wire"
 	"blindpost/shared/dialect/skald/skaldpb"
-	"blindpost/shared/proof/rig"
-	"blindpost/shared/proof/wire"
 	"blindpost/shared/standalone"
 )
 

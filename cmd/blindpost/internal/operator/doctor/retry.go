@@ -6,7 +6,7 @@ import (
 	"errors"
 	"slices"
 
-	"blindpost/shared/client/stack"
+	"blindpost/internal/aws/stack"
 	"blindpost/shared/table"
 )
 

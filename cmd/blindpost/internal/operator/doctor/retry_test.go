@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/functions/operator"
-	"blindpost/shared/client/stack"
+	"blindpost/internal/aws/operator"
+	"blindpost/internal/aws/stack"
 	"blindpost/shared/table"
 )
 

@@ -11,8 +11,8 @@ import (
 	"slices"
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
+	"blindpost/internal/aws/stack"
 	"blindpost/shared/client/skald"
-	"blindpost/shared/client/stack"
 )
 
 const checkNameAddress = "address"

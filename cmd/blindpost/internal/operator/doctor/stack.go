@@ -7,9 +7,9 @@ import (
 	"log/slog"
 	"time"
 
-	"blindpost/functions/operator"
-	"blindpost/internal/awsstack"
-	"blindpost/shared/client/stack"
+	"blindpost/internal/aws/awsstack"
+	"blindpost/internal/aws/operator"
+	"blindpost/internal/aws/stack"
 	"blindpost/shared/relay/admin"
 	"blindpost/shared/settings"
 )

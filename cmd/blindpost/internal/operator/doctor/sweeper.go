@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
-	"blindpost/functions/operator"
-	"blindpost/internal/awsstack"
+	"blindpost/internal/aws/awsstack"
+	"blindpost/internal/aws/operator"
 )
 
 const (

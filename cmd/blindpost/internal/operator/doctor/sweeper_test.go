@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/functions/operator"
-	"blindpost/internal/awsstack"
+	"blindpost/internal/aws/awsstack"
+	"blindpost/internal/aws/operator"
 )
 
 // liveSweeper returns the facts of a healthy sweeper, the stack's scheduled function. Its heartbeat is 6.5 minutes old,

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/internal/unixsocket"
+	"blindpost/internal/util/unixsocket"
 )
 
 // A relay on a full disk ends the connections of computers, but must not be restarted.

@@ -18,8 +18,8 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/dial"
-	"blindpost/internal/textfile"
-	"blindpost/internal/unixsocket"
+	"blindpost/internal/util/textfile"
+	"blindpost/internal/util/unixsocket"
 )
 
 const (

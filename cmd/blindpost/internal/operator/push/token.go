@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/textfile"
 	"blindpost/shared/push"
 )
 

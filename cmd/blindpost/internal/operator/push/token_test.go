@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/internal/textfile/textfiletest"
+	"blindpost/internal/util/textfile/textfiletest"
 	"blindpost/shared/push"
 )
 

@@ -28,9 +28,9 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/operator/certs"
-	"blindpost/shared/proof/port"
-	"blindpost/shared/proof/rig"
-	"blindpost/shared/proof/suite"
+	"blindpost/internal/test/rig"
+	"blindpost/internal/test/suite"
+	"blindpost/internal/util/port"
 )
 
 // pebble is a folder with pebble, Let's Encrypt's authority for tests, and its DNS;

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"blindpost/cmd/blindpost/internal/operator/config"
-	"blindpost/shared/client/skald/browser"
+	"blindpost/internal/app/webapp/browser"
 	"blindpost/shared/dialect/skald"
 	"blindpost/shared/settings"
 )

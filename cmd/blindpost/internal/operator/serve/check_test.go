@@ -13,7 +13,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/operator/config"
-	"blindpost/shared/proof/rig"
+	"blindpost/internal/test/rig"
 	"blindpost/shared/relay/admin"
 	"blindpost/shared/standalone"
 )

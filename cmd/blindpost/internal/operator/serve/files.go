@@ -7,7 +7,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/operator/certs"
 	"blindpost/cmd/blindpost/internal/operator/config"
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/textfile"
 	"blindpost/shared/dialect/aelos"
 	"blindpost/shared/dialect/agentknock"
 	"blindpost/shared/push/gateway"

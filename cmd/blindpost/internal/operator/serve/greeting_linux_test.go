@@ -16,8 +16,8 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/operator/config"
-	"blindpost/shared/proof/rig"
-	"blindpost/shared/proof/suite"
+	"blindpost/internal/test/rig"
+	"blindpost/internal/test/suite"
 )
 
 // openTerminal returns both ends of a new terminal: what a person sees, and what a program

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/shared/proof/port"
+	"blindpost/internal/util/port"
 )
 
 // TestHealth asks a relay whether it is ready, with TLS and behind a proxy, and a port where

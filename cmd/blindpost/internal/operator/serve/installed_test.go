@@ -13,7 +13,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/operator/config"
-	"blindpost/shared/proof/port"
+	"blindpost/internal/util/port"
 )
 
 // The default address and the path of the installed file belong to the machine, so packaging/test covers those.

@@ -25,10 +25,10 @@ import (
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/dial"
 	"blindpost/cmd/blindpost/internal/operator/certs"
+	"blindpost/internal/test/rig"
+	"blindpost/internal/util/port"
 	"blindpost/shared/gateway"
 	"blindpost/shared/gateway/remote/callback"
-	"blindpost/shared/proof/port"
-	"blindpost/shared/proof/rig"
 	"blindpost/shared/settings/secret"
 )
 

@@ -15,8 +15,8 @@ import (
 	"blindpost/cmd/blindpost/internal/computer/daemon"
 	"blindpost/cmd/blindpost/internal/operator/certs"
 	"blindpost/cmd/blindpost/internal/operator/config"
-	"blindpost/internal/pemfile"
-	"blindpost/internal/trylisten"
+	"blindpost/internal/util/pemfile"
+	"blindpost/internal/util/trylisten"
 	"blindpost/shared/gateway"
 	"blindpost/shared/settings"
 )

@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/operator/config"
-	"blindpost/shared/proof/pushtest"
-	"blindpost/shared/proof/rig"
+	"blindpost/internal/test/emulator/pushtest"
+	"blindpost/internal/test/rig"
 	"blindpost/shared/push"
 	"blindpost/shared/push/gateway"
 	"blindpost/shared/push/provider"

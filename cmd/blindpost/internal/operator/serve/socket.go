@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 
 	"blindpost/cmd/blindpost/internal/operator/localrelay"
-	"blindpost/internal/unixsocket"
+	"blindpost/internal/util/unixsocket"
 	"blindpost/shared/settings"
 	"blindpost/shared/standalone"
 )

@@ -6,8 +6,8 @@ import (
 	"net"
 	"strings"
 
-	"blindpost/internal/trylisten"
-	"blindpost/shared/client/skald/browser"
+	"blindpost/internal/app/webapp/browser"
+	"blindpost/internal/util/trylisten"
 	"blindpost/shared/dialect/skald"
 	"blindpost/shared/gateway/server"
 	"blindpost/shared/settings"

@@ -10,9 +10,9 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/computer/hook"
-	"blindpost/internal/harness/shortform"
-	"blindpost/shared/proof/port"
-	"blindpost/shared/proof/rig"
+	"blindpost/internal/test/rig"
+	"blindpost/internal/test/util/shortform"
+	"blindpost/internal/util/port"
 )
 
 // useRealHook replaces the mock of `blindpost hook`, and puts the coding agents on the PATH.

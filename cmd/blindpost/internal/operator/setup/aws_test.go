@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/shared/proof/port"
-	"blindpost/shared/proof/rig"
+	"blindpost/internal/test/rig"
+	"blindpost/internal/util/port"
 )
 
 // mockEmptyAccount answers as an AWS account without a stack, and fails the test for any other request.

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/shared/proof/port"
-	"blindpost/shared/proof/rig"
+	"blindpost/internal/test/rig"
+	"blindpost/internal/util/port"
 )
 
 // cdkStack is a stack of the CDK as CloudFormation shows it.

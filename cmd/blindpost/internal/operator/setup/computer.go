@@ -19,7 +19,7 @@ import (
 	"blindpost/cmd/blindpost/internal/cli/dial"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/operator/localrelay"
-	"blindpost/internal/atomicfile"
+	"blindpost/internal/util/atomicfile"
 )
 
 const (

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
@@ -27,7 +27,7 @@ import (
 	"blindpost/cmd/blindpost/internal/operator/admin"
 	"blindpost/cmd/blindpost/internal/operator/doctor"
 	"blindpost/cmd/blindpost/internal/operator/serve"
-	"blindpost/shared/proof/rig"
+	"blindpost/internal/test/rig"
 )
 
 // mocksVariable holds the URL of the test's server that mocks the system's programs. If it is set,

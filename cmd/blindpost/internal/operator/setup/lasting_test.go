@@ -10,11 +10,11 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/harness"
-	"blindpost/internal/harness/shortform"
+	"blindpost/internal/test/harness"
+	"blindpost/internal/test/util/shortform"
 
-	"blindpost/shared/proof/port"
-	"blindpost/shared/proof/rig"
+	"blindpost/internal/test/rig"
+	"blindpost/internal/util/port"
 )
 
 // localSetup is a machine with its own relay and a phone that is paired, but offline.

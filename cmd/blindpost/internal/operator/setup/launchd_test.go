@@ -13,7 +13,7 @@ import (
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/operator/localrelay"
-	"blindpost/shared/proof/rig"
+	"blindpost/internal/test/rig"
 )
 
 // launchd is a mock. It has no graphical domain without a login at the screen, and loads a file only into the

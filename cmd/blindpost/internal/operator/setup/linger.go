@@ -7,7 +7,7 @@ import (
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/operator/localrelay"
-	"blindpost/internal/shellquote"
+	"blindpost/internal/util/shellquote"
 )
 
 // offerLinger offers to enable systemd's lingering, which starts the user's services at boot and keeps them running

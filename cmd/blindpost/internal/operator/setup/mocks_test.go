@@ -22,8 +22,8 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/operator/localrelay"
-	"blindpost/internal/harness"
-	"blindpost/shared/proof/rig"
+	"blindpost/internal/test/harness"
+	"blindpost/internal/test/rig"
 )
 
 // tailnet is a mock of Tailscale 1.106: its CLI follows cmd/tailscale/cli/serve_v2.go, and its proxy follows

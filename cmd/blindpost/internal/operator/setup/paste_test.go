@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/shared/proof/rig"
+	"blindpost/internal/test/rig"
 )
 
 func TestCommandInAnErrorWorksAsPasted(t *testing.T) {

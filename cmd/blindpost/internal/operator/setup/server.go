@@ -13,7 +13,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli/dial"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
-	"blindpost/internal/shellquote"
+	"blindpost/internal/util/shellquote"
 	"blindpost/shared/client/skald"
 	"blindpost/shared/settings"
 )

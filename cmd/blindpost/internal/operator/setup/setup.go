@@ -17,7 +17,7 @@ import (
 	"blindpost/cmd/blindpost/internal/computer/daemon"
 	"blindpost/cmd/blindpost/internal/computer/hook"
 	"blindpost/cmd/blindpost/internal/operator/localrelay"
-	"blindpost/internal/shellquote"
+	"blindpost/internal/util/shellquote"
 )
 
 // The values of --on.

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"blindpost/cmd/blindpost/internal/computer/daemon"
-	"blindpost/shared/proof/port"
-	"blindpost/shared/proof/rig"
+	"blindpost/internal/test/rig"
+	"blindpost/internal/util/port"
 )
 
 // The pair command that v0.7.0 printed for a trial used the default state.

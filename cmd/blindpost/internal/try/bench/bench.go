@@ -1,4 +1,4 @@
-// Package bench is `blindpost bench`: it starts relays as child processes, loads them with shared/proof/bench and prints
+// Package bench is `blindpost bench`: it starts relays as child processes, loads them with internal/bench and prints
 // the results.
 package bench
 
@@ -17,7 +17,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/escape"
-	"blindpost/shared/proof/bench"
+	"blindpost/internal/bench"
 )
 
 // benchSettings are the flags of `blindpost bench`.

@@ -21,8 +21,8 @@ import (
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/operator/serve"
-	"blindpost/internal/harness/shortform"
-	"blindpost/shared/proof/bench"
+	"blindpost/internal/bench"
+	"blindpost/internal/test/util/shortform"
 )
 
 // These variables make the test binary act as the relay, or as the relay's parent process.

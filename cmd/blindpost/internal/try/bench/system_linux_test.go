@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/shared/proof/bench"
+	"blindpost/internal/bench"
 )
 
 func TestUsageFrom(t *testing.T) {

@@ -5,7 +5,7 @@ package bench
 import (
 	"os/exec"
 
-	"blindpost/shared/proof/bench"
+	"blindpost/internal/bench"
 )
 
 // Where there is no /proc, memory is not measured.

@@ -7,7 +7,7 @@ import (
 	"text/tabwriter"
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
-	"blindpost/shared/proof/bench"
+	"blindpost/internal/bench"
 )
 
 // benchRow is a line of the table.

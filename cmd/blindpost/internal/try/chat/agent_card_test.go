@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 
 	"blindpost/shared/client/skald"
 )

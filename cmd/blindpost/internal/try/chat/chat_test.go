@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/shared/client/skald"

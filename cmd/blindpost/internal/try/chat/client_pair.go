@@ -9,7 +9,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli/dial"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
-	"blindpost/internal/textfile"
+	"blindpost/internal/util/textfile"
 	"blindpost/shared/client/skald"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
-	"blindpost/internal/textfile"
-	"blindpost/internal/textfile/textfiletest"
+	"blindpost/internal/util/textfile"
+	"blindpost/internal/util/textfile/textfiletest"
 	"blindpost/shared/client/skald"
 )
 

@@ -13,11 +13,11 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 
+	"blindpost/internal/test/skald/hostile"
+	"blindpost/internal/test/util/seeds"
 	"blindpost/shared/client/skald"
-	"blindpost/shared/proof/seeds"
-	"blindpost/shared/proof/skald/hostile"
 )
 
 // hostileFixture runs the agent and client commands against a malicious relay.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 )
 
 // start runs a command in this process.

@@ -8,11 +8,11 @@ import (
 	"net"
 	"testing"
 
-	"blindpost/internal/harness"
+	"blindpost/internal/test/harness"
 
+	"blindpost/internal/test/rig"
+	"blindpost/internal/util/port"
 	"blindpost/shared/gateway/server"
-	"blindpost/shared/proof/port"
-	"blindpost/shared/proof/rig"
 	"blindpost/shared/standalone"
 )
 

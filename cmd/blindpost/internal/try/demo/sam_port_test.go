@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"testing"
 
-	"blindpost/shared/proof/localaws"
-	"blindpost/shared/proof/port"
+	"blindpost/internal/test/emulator/localaws"
+	"blindpost/internal/util/port"
 	"blindpost/shared/settings/secret"
 )
 

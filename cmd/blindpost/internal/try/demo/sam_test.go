@@ -22,11 +22,11 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/internal/harness"
-	"blindpost/shared/proof/localaws"
-	"blindpost/shared/proof/port"
-	"blindpost/shared/proof/rig"
-	"blindpost/shared/proof/skald/conformance"
+	"blindpost/internal/test/emulator/localaws"
+	"blindpost/internal/test/harness"
+	"blindpost/internal/test/rig"
+	"blindpost/internal/test/skald/conformance"
+	"blindpost/internal/util/port"
 	"blindpost/shared/settings/secret"
 )
 
@@ -119,7 +119,7 @@ func testEdit(t *testing.T) {
 // editConnect returns a shell assignment with which the compiler sees a statement at the start of Connect's handler.
 // It uses an overlay, so that an interrupted test leaves the source as it was.
 func editConnect(t *testing.T, statement string) string {
-	const handler = "functions/internal/wiring/connect.go"
+	const handler = "shared/lambda/wiring/connect.go"
 	const signature = "(any, error) {\n"
 	source, err := os.ReadFile(filepath.Join(repository, handler))
 	if err != nil {

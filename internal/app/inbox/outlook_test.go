@@ -1,0 +1,60 @@
+package inbox_test
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"blindpost/internal/app/inbox"
+)
+
+// A notification for a forgotten phone stays in the outbox for a week, and must not delay every caller until then.
+func TestTheOutlookDoesNotWaitForAForgottenPhone(t *testing.T) {
+	now := time.Unix(1_800_000_000, 0)
+	known, forgotten := inbox.Key{1}, inbox.Key{2}
+	m := inbox.NewMachine(inbox.Config{}, now)
+	m.SetPhones([]inbox.Key{known, forgotten})
+	m.Connected(now, inbox.Link{Reports: true})
+	must(m.Notify(now, time.Time{}, routine, inbox.Options{Queue: true}))
+	m.Check(now, time.Time{}, time.Second)
+	sent := m.Step(now).Send
+	m.Queried(now, inbox.Report{Phones: []inbox.PhoneState{{Key: known, Online: true}}}, nil)
+	if o := m.Outlook(now, nil); !o.Pending {
+		t.Errorf("before the relay has stored anything the outlook is %+v, want it pending", o)
+	}
+	for _, msg := range sent {
+		var result inbox.Result
+		if msg.To == forgotten {
+			result = inbox.Result{Err: errors.New("not found"), NotFound: true}
+		}
+		m.Stored(now, msg, result)
+	}
+	m.Step(now)
+	if o := m.Outlook(now, nil); o.Pending || o.AllLost || len(o.Lost) != 1 || o.Lost[0].Phone != forgotten {
+		t.Errorf("the outlook is %+v, want nothing pending, and only the forgotten phone lost", o)
+	}
+}
+
+func TestTheAnswerToAnEarlierQueryDoesNotHideAnEndedSubscription(t *testing.T) {
+	now := time.Unix(1_800_000_000, 0)
+	key := inbox.Key{1}
+	m := inbox.NewMachine(inbox.Config{}, now)
+	m.SetPhones([]inbox.Key{key})
+	m.Connected(now, inbox.Link{Reports: true})
+	subscribed := inbox.Report{Phones: []inbox.PhoneState{{Key: key}}}
+
+	m.Check(now, time.Time{}, time.Second)
+	m.Step(now)
+	m.Pushed(now, inbox.Report{Phones: []inbox.PhoneState{{Key: key, Push: inbox.SubscriptionGone}}})
+	m.Queried(now, subscribed, nil)
+	if o := m.Outlook(now, nil); len(o.Lost) != 1 {
+		t.Errorf("after a query that the report of the push has overtaken, the outlook is %+v, want the phone lost", o)
+	}
+
+	m.Check(now, time.Time{}, time.Second)
+	m.Step(now)
+	m.Queried(now, subscribed, nil)
+	if o := m.Outlook(now, nil); len(o.Lost) != 0 {
+		t.Errorf("after a later query the outlook is %+v, want no phone lost", o)
+	}
+}

@@ -1,0 +1,72 @@
+// Package operator opens a deployment on AWS with the caller's credentials, for `blindpost aws`,
+// `blindpost admin` and `blindpost migrate`. It is not a Lambda function: it runs on the operator's
+// machine.
+package operator
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
+	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
+
+	"blindpost/internal/aws/admitlist"
+	"blindpost/internal/aws/stack"
+	"blindpost/shared/relay/admin"
+	"blindpost/shared/settings"
+	"blindpost/shared/table/dynamo"
+)
+
+// Table opens a DynamoDB table.
+func Table(ctx context.Context, name string, now func() time.Time) (dynamo.Whole, error) {
+	cfg, err := stack.Config(ctx, "")
+	if err != nil {
+		return dynamo.Whole{}, err
+	}
+	return dynamo.NewWhole(dynamodb.NewFromConfig(cfg), dynamo.Options{Table: name, Now: now}), nil
+}
+
+// Admin is [Stack.Admin] of the stack with this name, with the credentials of the environment.
+func Admin(ctx context.Context, name string, log *slog.Logger) (*admin.Admin, error) {
+	clients, err := stack.Connect(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	variables, err := stack.New(clients, name).Variables(ctx)
+	if err != nil {
+		return nil, err
+	}
+	cfg, err := stack.Config(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	if variables[admitlist.Marker] != "" {
+		variables[settings.Admitted.Variable()], err = recordedAdmitted(ctx, cfg, name)
+		if err != nil {
+			log.WarnContext(ctx, "the ids of the setting admitted are left out, because the stack's template cannot be read", "error", err)
+		}
+	}
+	s, err := Open(cfg, variables, log)
+	if err != nil {
+		return nil, err
+	}
+	return s.Admin(ctx)
+}
+
+// recordedAdmitted reads the setting admitted from the record in a stack's template, which package awsstack defines.
+func recordedAdmitted(ctx context.Context, cfg aws.Config, name string) (string, error) {
+	out, err := cloudformation.NewFromConfig(cfg).GetTemplate(ctx, &cloudformation.GetTemplateInput{StackName: &name})
+	if err != nil {
+		return "", err
+	}
+	var template struct {
+		Metadata struct {
+			Blindpost struct{ Settings struct{ Admitted string } }
+		}
+	}
+	err = json.Unmarshal([]byte(aws.ToString(out.TemplateBody)), &template)
+	return template.Metadata.Blindpost.Settings.Admitted, err
+}

@@ -1,0 +1,33 @@
+package sim
+
+import "blindpost/internal/test/engine"
+
+// Small returns the scenarios that are small enough for an exhaustive search of their schedules.
+func Small() []engine.Small {
+	return []engine.Small{{Name: "takeover", Make: func(e *engine.Engine) (engine.World, func() []engine.Script) {
+		w := newWorld(e)
+		w.plan = plan{boats: 1, viewers: 2, seats: 2}
+		w.wellBehaved = true
+		return w, w.oneTakeover
+	}}}
+}
+
+// oneTakeover sets up a boat that connects again while its old connection is open. One viewer is
+// there and shakes hands, the other one arrives.
+func (w *world) oneTakeover() []engine.Script {
+	w.Begin()
+	b := w.boats[0]
+	there := b.viewers[0]
+	arrives := b.viewers[1]
+	there.ctl = true
+	for _, p := range []*peer{b.peer, there} {
+		p.dial()
+		w.e.Rest(0)
+		if p.newest() == nil {
+			w.e.Violate(propSessions, "%v could not connect in a calm world", p)
+			return nil
+		}
+	}
+	there.newest().handshake()
+	return []engine.Script{{{Do: b.dial}}, {{Do: arrives.dial}}}
+}

@@ -1,0 +1,233 @@
+package chaos
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/gobwas/ws"
+	"google.golang.org/protobuf/proto"
+
+	"blindpost/internal/test/suite"
+	"blindpost/shared/client/skald"
+	"blindpost/shared/dialect/skald/skaldpb"
+)
+
+// scenario holds the state of one chaos test: a relay, its members (agents and phones), and the
+// ledger, which tracks every message to detect loss and reordering.
+type scenario struct {
+	t       *testing.T
+	relay   *relay
+	ledger  *ledger
+	codec   *payloadCodec
+	secrets *suite.Secrets
+	members memberFactory
+	dialAs  func(*member) dialOptions // if set, chooses each member's source address
+	window  uint32                    // seconds that a pairing window is open; 60 if not set
+
+	// unconfirmed counts the stored messages that have arrived on open connections, and whose
+	// confirmation the relay has not handled yet.
+	unconfirmed atomic.Int64
+
+	mu    sync.Mutex
+	byKey map[skald.PublicKey]*member
+	byID  map[uint32]*member
+}
+
+func (s *scenario) register(m *member) *member {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.byKey[m.PublicKey()] = m
+	s.byID[m.id] = m
+	return m
+}
+
+// memberByKey finds a member by its key.
+func (s *scenario) memberByKey(key []byte) *member {
+	if len(key) != skald.KeySize {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.byKey[skald.PublicKey(key)]
+}
+
+// encode makes the frame of a message.
+func (s *scenario) encode(l message, size int) (ws.Frame, error) {
+	s.mu.Lock()
+	to := s.byID[l.to]
+	s.mu.Unlock()
+	ciphertext, nonce := s.codec.encode(l, size)
+	key := to.PublicKey()
+	b, err := proto.Marshal(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Message{Message: &skaldpb.Message{
+		Ciphertext: ciphertext, Nonce: nonce, Peer: key[:], Live: l.live,
+	}}})
+	if err != nil {
+		return ws.Frame{}, fmt.Errorf("failed to encode a message: %w", err)
+	}
+	return ws.NewBinaryFrame(b), nil
+}
+
+// mustConnect is like connect, but fails the test on an error.
+func (s *scenario) mustConnect(m *member, v dialOptions) *peer {
+	s.t.Helper()
+	p, err := s.connect(s.t.Context(), m, v)
+	if err != nil {
+		s.t.Fatalf("%s failed to connect: %v", m, err)
+	}
+	return p
+}
+
+// newGroups sets up groups, each with so many phones, all of them authorised and
+// nobody connected.
+func (s *scenario) newGroups(groups, phones int) []*group {
+	s.t.Helper()
+	all := make([]*group, groups)
+	err := s.each(groups, func(i int) error {
+		h := &group{agent: s.register(s.members.newAgent())}
+		agent, err := s.connect(s.t.Context(), h.agent, s.dialOptionsOf(h.agent))
+		if err != nil {
+			return err
+		}
+		defer agent.leave()
+		for range phones {
+			h.phones = append(h.phones, s.register(s.members.newPhone(h.agent)))
+		}
+		for _, ph := range h.phones {
+			if _, err := s.pair(s.t.Context(), agent, ph, s.dialOptionsOf(ph)); err != nil {
+				return err
+			}
+		}
+		all[i] = h
+		return agent.authorize(h.phones...)
+	})
+	if err != nil {
+		s.t.Fatalf("failed to set up groups: %v", err)
+	}
+	return all
+}
+
+// each calls do for 0 to n-1, some at a time, and returns the first error.
+func (s *scenario) each(n int, do func(i int) error) error {
+	const atATime = 16
+	slots := make(chan struct{}, atATime)
+	var wg sync.WaitGroup
+	var mu sync.Mutex
+	var first error
+	for i := range n {
+		slots <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-slots }()
+			if err := do(i); err != nil {
+				mu.Lock()
+				defer mu.Unlock()
+				if first == nil {
+					first = err
+				}
+			}
+		})
+	}
+	wg.Wait()
+	return first
+}
+
+// pair introduces a phone to its agent, with a token of its own. It is pending
+// afterwards.
+func (s *scenario) pair(ctx context.Context, agent *peer, ph *member, v dialOptions) (skald.PairingToken, error) {
+	token := s.members.newToken()
+	ttl := cmp.Or(s.window, 60)
+	_, err := agent.request(
+		&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStart{PairingStart: &skaldpb.PairingStart{PairingToken: token[:], Ttl: ttl}}},
+		func(f *skaldpb.RelayFrame) bool { return f.GetPairingReady() != nil })
+	if err != nil {
+		return token, fmt.Errorf("failed to open a window: %w", err)
+	}
+	key := ph.PublicKey()
+	paired := agent.expect(func(f *skaldpb.RelayFrame) bool {
+		return bytes.Equal(f.GetClientPaired().GetClientEd25519Pub(), key[:])
+	})
+	if err := s.introduce(ctx, ph, token, v); err != nil {
+		return token, err
+	}
+	if _, err := agent.await(paired); err != nil {
+		return token, fmt.Errorf("the agent does not hear of it: %w", err)
+	}
+	return token, nil
+}
+
+// introduce lets a phone ask to be paired.
+func (s *scenario) introduce(ctx context.Context, ph *member, token skald.PairingToken, v dialOptions) error {
+	w, err := dialWire(ctx, s.relay.address, s.relay.tls, v)
+	if err != nil {
+		return err
+	}
+	defer w.abort()
+	if err := s.handshake(w, ph.introduce(token)); err != nil {
+		return fmt.Errorf("failed to pair: %w", err)
+	}
+	return nil
+}
+
+// dialOptionsOf is how a member reaches the relay.
+func (s *scenario) dialOptionsOf(m *member) dialOptions {
+	if s.dialAs == nil {
+		return dialOptions{}
+	}
+	return s.dialAs(m)
+}
+
+// authorize declares exactly these phones as the list.
+func (p *peer) authorize(phones ...*member) error {
+	list := &skaldpb.Authorize{}
+	for _, ph := range phones {
+		key := ph.PublicKey()
+		list.Clients = append(list.Clients, key[:])
+	}
+	f, err := p.request(
+		&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Authorize{Authorize: list}},
+		func(f *skaldpb.RelayFrame) bool { return f.GetAuthorizeOk() != nil })
+	if err != nil {
+		return fmt.Errorf("failed to authorise: %w", err)
+	}
+	if n := int(f.GetAuthorizeOk().GetAuthorized()); n != len(phones) {
+		return fmt.Errorf("the relay has authorised %d instead of %d", n, len(phones))
+	}
+	return nil
+}
+
+// eventually waits for something that nobody is told about.
+func (s *scenario) eventually(what string, happened func() bool) {
+	s.t.Helper()
+	suite.Eventually(s.t, stepTimeout, what, happened)
+}
+
+// wantAllArrived waits until nothing is missing, then says what is wrong.
+func (s *scenario) wantAllArrived() totals {
+	s.t.Helper()
+	for deadline := time.Now().Add(stepTimeout); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
+		if n, _ := s.ledger.missing(); n == 0 {
+			break
+		}
+	}
+	return s.wantAudit()
+}
+
+// wantAudit fails the test for everything that is wrong in the ledger.
+func (s *scenario) wantAudit() totals {
+	s.t.Helper()
+	sum, faults := s.ledger.audit()
+	for _, fault := range faults {
+		s.t.Error(fault)
+	}
+	return sum
+}
+
+func (s *scenario) init() {
+	s.byKey = make(map[skald.PublicKey]*member)
+	s.byID = make(map[uint32]*member)
+}

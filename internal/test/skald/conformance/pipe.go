@@ -1,0 +1,208 @@
+package conformance
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"net/http"
+	"strings"
+	"testing"
+
+	"blindpost/internal/test/suite"
+)
+
+// A pipe joins two connections to /v1/pipe. Its scenarios follow skald-notes.md ("Pipe") and the
+// tests of the published relay.
+
+var pipes = suite.Need("pipes", func(t Target) bool { return !t.NoPipes })
+
+var pipe = []scenario{
+	{Name: "Pipe_BytesBothWays", Needs: pipes, Tell: pipeBytes},
+	{Name: "Pipe_AsThePublishedAgentWritesIt", Needs: pipes, Tell: pipeArrays},
+	{Name: "Pipe_WhatComesBeforeTheOtherSideWaits", Needs: pipes, Tell: pipeEarly},
+	{Name: "Pipe_EndsForBoth", Needs: pipes, Tell: pipeEnds},
+	{Name: "Pipe_FirstFrame", Needs: pipes, Tell: pipeFirstFrame},
+	{Name: "Pipe_Signature", Needs: pipes, Tell: pipeSignature},
+	{Name: "Pipe_Members", Needs: pipes, Tell: pipeMembers},
+	{Name: "Pipe_SidesMustCross", Needs: pipes, Tell: pipeCross},
+	{Name: "Pipe_TheSameIDTwice", Needs: pipes, Tell: pipeTwice},
+	{Name: "Pipe_AThirdSide", Needs: pipes, Tell: pipeThird},
+	{Name: "Pipe_WithinTheNamespace", Needs: pipes, Tell: pipeNamespaces},
+	{Name: "Pipe_RevokedInTheMiddle", Needs: pipes, Tell: pipeRevoked},
+	{Name: "Pipe_RevokedWhileItOpens", Needs: pipes, Tell: pipeRace},
+	{Name: "Pipe_LargestFrame", Needs: pipes, Tell: pipeLargest},
+	{Name: "Pipe_EightANamespace", Needs: pipes, Tell: pipeEight},
+	{Name: "Pipe_IsNoConnectionOfItsMember", Needs: pipes, Tell: pipeNoPresence},
+	{Name: "Pipe_RefusedWhereTheFrontHasNone", Tell: pipeNone,
+		Needs: suite.Need("a front without pipes", func(t Target) bool { return t.NoPipes })},
+}
+
+// PipeStories returns the names of the scenarios that need pipes.
+func PipeStories() (names []string) {
+	for _, s := range pipe[:len(pipe)-1] {
+		names = append(names, s.Name)
+	}
+	return names
+}
+
+// NoPipeStory names the one scenario that needs a front without pipes.
+const NoPipeStory = "Pipe_RefusedWhereTheFrontHasNone"
+
+// pipeNamespace returns a namespace and its paired phone, with nobody connected.
+func (r *relay) pipeNamespace(t *testing.T) (*namespace, *phone) {
+	t.Helper()
+	h := r.namespace(t)
+	agent := h.dialAgent()
+	ph := h.phone(agent)
+	agent.close()
+	return h, ph
+}
+
+// A pipe carries bytes in both directions, and needs no connection to /v1/ws.
+func pipeBytes(t *testing.T, r *relay) {
+	h, ph := r.pipeNamespace(t)
+	id := r.pipeID()
+	a := r.side(t, h.ns, id, h.agent, ph.key)
+	b := r.side(t, h.ns, id, ph.identity, h.agent.key)
+	secret := randomBytes(5000)
+	r.secrets.Add("what a pipe carries", secret)
+	a.send(secret)
+	b.want(secret)
+	b.send([]byte("from the phone"))
+	b.send(nil)
+	a.want([]byte("from the phone"))
+	a.want(nil)
+}
+
+// The published relay and agent write bytes as arrays of numbers.
+func pipeArrays(t *testing.T, r *relay) {
+	h, ph := r.pipeNamespace(t)
+	id := r.pipeID()
+	a := r.dialPipe(t)
+	auth := a.auth(h.ns, id, h.agent, ph.key)
+	for name, v := range auth {
+		var numbers []uint8Number
+		for _, c := range v.([]byte) {
+			numbers = append(numbers, uint8Number(c))
+		}
+		auth[name] = numbers
+	}
+	auth["a name of a later version"] = map[string]any{"deep": []any{1, nil, "x"}}
+	a.write(auth)
+	b := r.side(t, h.ns, id, ph.identity, h.agent.key)
+	a.send([]byte("x"))
+	b.want([]byte("x"))
+}
+
+// uint8Number makes MessagePack encode a slice as an array of numbers, where []byte would be binary.
+type uint8Number uint16
+
+// Data that one side sends before the other has connected is kept for it.
+func pipeEarly(t *testing.T, r *relay) {
+	h, ph := r.pipeNamespace(t)
+	id := r.pipeID()
+	a := r.side(t, h.ns, id, ph.identity, h.agent.key)
+	a.send([]byte("one"))
+	a.send([]byte("two"))
+	b := r.side(t, h.ns, id, h.agent, ph.key)
+	b.send([]byte("three"))
+	b.want([]byte("one"))
+	b.want([]byte("two"))
+	a.want([]byte("three"))
+}
+
+// When one side ends, so does the other, after it has got the earlier data. Code 1000 means that
+// the other side closed normally, and 1001 that data may be missing.
+func pipeEnds(t *testing.T, r *relay) {
+	h, ph := r.pipeNamespace(t)
+	for name, c := range map[string]struct {
+		end  func(*pipeSide)
+		code int
+	}{
+		"closes": {(*pipeSide).close, 1000},
+		"breaks": {(*pipeSide).abort, 1001},
+		"text":   {func(s *pipeSide) { s.sendText("words") }, 1001},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for _, first := range []bool{true, false} {
+				id := r.pipeID()
+				a := r.side(t, h.ns, id, h.agent, ph.key)
+				b := r.side(t, h.ns, id, ph.identity, h.agent.key)
+				if !first {
+					a, b = b, a
+				}
+				a.send([]byte("last"))
+				b.want([]byte("last"))
+				c.end(a)
+				b.wantEnd(c.code)
+			}
+		})
+	}
+}
+
+// A frame may have 1 MiB. A larger one closes its sender with 1009 (message too big).
+func pipeLargest(t *testing.T, r *relay) {
+	h, ph := r.pipeNamespace(t)
+	a, b := r.pipe(t, h, ph, r.pipeID())
+	largest := randomBytes(1 << 20)
+	a.send(largest)
+	b.want(largest)
+	a.trySend(append(largest, 0))
+	a.wantEnd(1009)
+	b.wantEnd(1001)
+}
+
+// A namespace may have eight pipes. A ninth is closed with 1013 (try again later) until one has ended.
+func pipeEight(t *testing.T, r *relay) {
+	h, ph := r.pipeNamespace(t)
+	first, other := r.pipe(t, h, ph, r.pipeID())
+	for range 7 {
+		r.side(t, h.ns, r.pipeID(), h.agent, ph.key).settle() // half a pipe counts
+	}
+	r.side(t, h.ns, r.pipeID(), h.agent, ph.key).wantEnd(1013)
+	h2, ph2 := r.pipeNamespace(t)
+	r.pipe(t, h2, ph2, r.pipeID())
+	first.close()
+	other.wantEnd(1000)
+	r.pipe(t, h, ph, r.pipeID())
+}
+
+// A pipe replaces no connection, and causes no presence event.
+func pipeNoPresence(t *testing.T, r *relay) {
+	h, agent, ph, phone := r.pairOnline(t)
+	a, b := r.pipe(t, h, ph, r.pipeID())
+	agent.wantNothing()
+	phone.wantNothing()
+	a.close()
+	b.wantEnd(1000)
+	phone.wantNothing()
+	agent.wantNothing()
+}
+
+// A front without pipes answers 501.
+func pipeNone(t *testing.T, r *relay) {
+	_, resp, err := r.tryDialPipe(t)
+	if err == nil || resp == nil || resp.StatusCode != http.StatusNotImplemented {
+		t.Errorf("dialing a pipe = %v, %v, want status 501", resp, err)
+	}
+}
+
+const pipeDomain = "skald-pipe-auth-v1"
+
+// pipeText is what a side signs.
+func pipeText(nonce, id []byte) []byte {
+	return join(pipeDomain, bytes.Join([][]byte{nonce, id}, nil))
+}
+
+func hashOf(key []byte) []byte {
+	h := sha256.Sum256(key)
+	return h[:]
+}
+
+// pipeID makes the id of a pipe.
+func (r *relay) pipeID() []byte {
+	id := randomBytes(32)
+	r.secrets.Add("the id of a pipe", id)
+	return id
+}
+
+func (r *relay) pipeURL() string { return strings.Replace(r.URL, "/v1/ws", "/v1/pipe", 1) }

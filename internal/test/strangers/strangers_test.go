@@ -1,0 +1,100 @@
+//go:build linux && strangers
+
+package strangers
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"sync"
+	"testing"
+	"time"
+
+	"blindpost/internal/test/rig"
+)
+
+var (
+	strangersFlag = flag.Duration("strangers", 45*time.Second, "how long to flood the relay")
+	onlyFlag      = flag.String("only", "", "the name of one flood")
+	profileFlag   = flag.String("profile", "", "write a CPU profile of the relay for the first half of the run to this file")
+	binaryFlag    = flag.String("binary", "", "path of a prebuilt relay binary")
+)
+
+const (
+	descriptors = 600
+	diskBytes   = 200 << 20
+	memoryBytes = 256 << 20
+	groupCount  = 50
+	stepTimeout = 90 * time.Second
+)
+
+// TestStrangers floods a relay with abusive traffic from unknown clients. Legitimate clients must lose
+// no message, and the relay must stay within its limits of descriptors, memory and disk.
+func TestStrangers(t *testing.T) {
+	r := open(t, binary(t))
+	groups := newGroups(t, r, groupCount)
+	watch := r.watch()
+
+	ctx, stop := context.WithTimeout(t.Context(), *strangersFlag)
+	defer stop()
+	var living, flooding sync.WaitGroup
+	for _, h := range groups {
+		living.Go(func() { h.run(ctx) })
+	}
+	began := time.Now()
+	var tallies []tally
+	flooding.Go(func() {
+		var err error
+		if tallies, err = r.flood(); err != nil {
+			t.Error(err)
+		}
+	})
+	if *profileFlag != "" {
+		if err := r.profile(*profileFlag, *strangersFlag/2); err != nil {
+			t.Error(err)
+		}
+	}
+	living.Wait()
+	flooding.Wait()
+	took := time.Since(began)
+	live, login := wantAllArrived(t, groups)
+	used := watch.end()
+
+	fmt.Printf("strangers: %v on %s\n", took.Round(time.Second), r.limits)
+	fmt.Printf("strangers: %d households, %d live messages (%v), %d stored, %d returns (%v); %d attempts too late, %d faults\n",
+		len(groups), len(live), live, sum(groups, func(h *group) int { return h.storedSent }), len(login), login, sum(groups, func(h *group) int { return h.retries }), sum(groups, func(h *group) int { return len(h.faults) }))
+	fmt.Printf("strangers: most at any time: %d of %d descriptors, %d MB resident (%s), file %.1f MB, %.1f of %.1f MB in use\n",
+		used.files, descriptors, used.resident>>20, used.charged, float64(used.file)/(1<<20), float64(used.inUse)/(1<<20), float64(used.usable)/(1<<20))
+	fmt.Printf("strangers: heap %d MB, runtime %d MB, unsent %d MB, %.0f s of processor\n", used.heap>>20, used.runtime>>20, used.unsent>>20, used.cpu)
+	for _, f := range tallies {
+		fmt.Printf("strangers: %-12s %7d done, %7d refused or cut, from %d addresses; %d %s\n", f.Name, f.Done, f.Refused, f.Addresses, f.Effective, f.Needs)
+		if err := f.check(); err != nil {
+			t.Error(err)
+		}
+	}
+	if len(live) == 0 || len(login) == 0 {
+		t.Errorf("the groups had %d live messages and %d returns, want some of each: the run is too short", len(live), len(login))
+	}
+	if used.files >= descriptors || used.resident > memoryBytes || used.file > used.ceiling {
+		t.Errorf("peak usage is %+v, want descriptors, memory and the file within their limits", used)
+	}
+	r.stop(t)
+	if t.Failed() {
+		fmt.Fprintf(os.Stderr, "%s\n", r.lastLog())
+	}
+}
+
+func binary(t *testing.T) string {
+	if *binaryFlag != "" {
+		return *binaryFlag
+	}
+	return rig.Build(t)
+}
+
+func sum(groups []*group, of func(*group) int) (n int) {
+	for _, h := range groups {
+		n += of(h)
+	}
+	return n
+}

@@ -1,0 +1,220 @@
+//go:build judges
+
+package upgrade
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"blindpost/internal/test/harness"
+
+	"blindpost/shared/client/skald"
+	"blindpost/shared/standalone"
+)
+
+// A release is killed with messages of Skald and Agentknock waiting, and this binary delivers them.
+func TestCompatDatabase(t *testing.T) {
+	eachRelease(t, func(t *testing.T, _ release, old tree) {
+		wantNone(t, databaseBreaks(t, old.binary(t), current.binary(t), func(*site) {}))
+	})
+}
+
+func TestCompatDatabasePlanted(t *testing.T) {
+	t.Parallel()
+	now := current.binary(t)
+	loseMessages := func(s *site) {
+		execute(s.dir, nil, now, "admin", "purge", agent.Namespace().Hex(), "--yes", "--data-dir", s.dir)
+	}
+	wantBreaks(t, databaseBreaks(t, now, now, loseMessages), `phone and agent hear "34"`)
+}
+
+func databaseBreaks(t *testing.T, old, now string, plant func(*site)) []string {
+	s := newSite(t)
+	return breaksOf(t, func(t testing.TB) {
+		p := s.peers(t)
+		s.serve(t, old)
+		p.skaldBefore()
+		p.knockBefore()
+		s.stop(os.Kill)
+		s.serve(t, now)
+		plant(s)
+		p.skaldAfter()
+		p.knockAfter()
+	})
+}
+
+// What a release put up with is still taken. Each case counts for the releases that pass it.
+func TestCompatTolerance(t *testing.T) {
+	cases := map[string]func(t testing.TB, s *site, binary string){
+		"a data folder of mode 0777": func(t testing.TB, s *site, binary string) {
+			check(os.Chmod(s.dir, 0o777))
+			s.serve(t, binary)
+		},
+		"a database with a second hard link": func(t testing.TB, s *site, binary string) {
+			s.serve(t, binary)
+			check(os.Link(filepath.Join(s.dir, standalone.DatabaseFile), filepath.Join(s.dir, "link")))
+			s.serve(t, binary)
+		},
+		"a state file in a folder of mode 0777": func(t testing.TB, s *site, binary string) {
+			s.serve(t, binary)
+			dir := t.TempDir()
+			check(os.Chmod(dir, 0o777))
+			startChat(t, s, binary, "agent", dir).Line("Connected.")
+		},
+		"--connections-per-ip 0 and 110 sockets of one address": func(t testing.TB, s *site, binary string) {
+			s.serve(t, binary)
+			p := s.peers(t)
+			for range 110 {
+				t.Cleanup(must(skald.Dial(p.ctx, p.relay.URL, skald.DialOptions{TLSConfig: p.relay.TLS})).Abort)
+			}
+		},
+	}
+	eachRelease(t, func(t *testing.T, _ release, old tree) {
+		for name, scenario := range cases {
+			try := func(binary string) []string {
+				s := newSite(t)
+				return breaksOf(t, func(t testing.TB) { scenario(t, s, binary) })
+			}
+			if breaks := try(current.binary(t)); breaks != nil && try(old.binary(t)) == nil {
+				t.Errorf("%s: %s", name, breaks)
+			}
+		}
+	})
+}
+
+// versions are the binaries of the three parties of Skald.
+type versions struct{ relay, agent, client string }
+
+// Relay, agent and client are upgraded one by one, in several orders, and keep their files.
+func TestCompatSkald(t *testing.T) {
+	eachRelease(t, func(t *testing.T, _ release, tr tree) {
+		old, now := tr.binary(t), current.binary(t)
+		for name, steps := range map[string][]versions{
+			"relay first":              {{old, old, old}, {now, old, old}, {now, now, old}, {now, now, now}},
+			"relay last":               {{old, old, old}, {old, old, now}, {old, now, now}, {now, now, now}},
+			"new client for old agent": {{now, old, now}},
+			"old client for new agent": {{old, now, old}},
+		} {
+			for _, b := range chatBreaks(t, steps) {
+				t.Errorf("%s: %s", name, b)
+			}
+		}
+	})
+}
+
+func TestCompatSkaldPlanted(t *testing.T) {
+	t.Parallel()
+	now, forgetful := current.binary(t), planted(t, `rm "$HOME/client.json"; exec </dev/null`)
+	wantBreaks(t, chatBreaks(t, []versions{{now, now, now}, {now, now, forgetful}}), `without printing "agent: waiting 0"`)
+}
+
+// A relay of 4ea5228 acknowledges nothing: a script is told so, and still learns of a full mailbox.
+func TestCompatSkaldWithoutAcknowledgements(t *testing.T) {
+	t.Parallel()
+	s, dir, now := newSite(t), t.TempDir(), current.binary(t)
+	s.serve(t, release{commit: "4ea5228"}.checkout(t).binary(t), "--mailbox-cap", "4")
+	wantNone(t, breaksOf(t, func(t testing.TB) {
+		a := startChat(t, s, now, "agent", dir, "--yes")
+		c := startChat(t, s, now, "client", dir, "--pair", a.Line(`{"v":1,`))
+		a.Line("is called")
+		quit(c)
+		a.Line("is away.")
+		quit(a)
+		for _, run := range []struct {
+			says  string
+			fails bool
+		}{{"3 messages sent, unconfirmed", false}, {"mailbox at the relay is full", true}} {
+			a = startChat(t, s, now, "agent", dir)
+			a.Enter("1\n2\n3")
+			a.CloseInput()
+			a.Line(run.says)
+			if status := a.Wait(); (status != 0) != run.fails || strings.Contains(a.Output.String(), "keeps this") {
+				t.Errorf("status %d from %v", status, a)
+			}
+		}
+	}))
+}
+
+// chatBreaks pairs in the first step. In each, a message goes either way, and one waits for the next step.
+func chatBreaks(t *testing.T, steps []versions) []string {
+	s, dir := newSite(t), t.TempDir()
+	return breaksOf(t, func(t testing.TB) {
+		for i, v := range steps {
+			if i == 0 || v.relay != steps[i-1].relay {
+				s.serve(t, v.relay)
+			}
+			a := startChat(t, s, v.agent, "agent", dir, "--yes")
+			var c *harness.Process
+			if i == 0 {
+				c = startChat(t, s, v.client, "client", dir, "--name", "phone", "--pair", a.Line(`{"v":1,`))
+				a.Line(`is called "phone"`)
+			} else {
+				a.Line("Connected.")
+				c = startChat(t, s, v.client, "client", dir, "--name", "phone")
+				c.Line(fmt.Sprint("agent: waiting ", i-1))
+			}
+			c.Enter(fmt.Sprint("question ", i))
+			a.Line(fmt.Sprint("(phone): question ", i))
+			a.Enter(fmt.Sprint("answer ", i))
+			c.Line(fmt.Sprint("agent: answer ", i))
+			quit(c)
+			a.Line("is away.")
+			a.Enter(fmt.Sprint("waiting ", i))
+			a.Line("is away: ")
+			quit(a)
+		}
+	})
+}
+
+// startChat starts `blindpost agent` or `client`.
+func startChat(t testing.TB, s *site, binary, role, dir string, flags ...string) *harness.Process {
+	args := []string{role, "--relay", "wss://" + s.address + "/v1/ws", "--ca", s.cert.Cert, "--state", filepath.Join(dir, role+".json")}
+	return harness.StartMerged(t, command(dir, nil, binary, append(args, flags...)...))
+}
+
+func quit(chat *harness.Process) {
+	chat.Enter("/quit")
+	chat.Ends(0, "Bye.")
+}
+
+// A program with the Agentknock and Aelos clients of a release talks to this relay. Compiled against this
+// tree, it talks to the relay of the release.
+func TestCompatClients(t *testing.T) {
+	eachRelease(t, func(t *testing.T, _ release, old tree) {
+		wantNone(t, clientBreaks(t, clientProgram(t, old, old), current.binary(t)))
+		wantNone(t, clientBreaks(t, clientProgram(t, old, current), old.binary(t)))
+	})
+}
+
+func TestCompatClientsPlanted(t *testing.T) {
+	t.Parallel()
+	old := releases[len(releases)-1].checkout(t)
+	strict := planted(t, `set -- "$@" --admission aelos=list`)
+	wantBreaks(t, clientBreaks(t, clientProgram(t, old, old), strict), "main.watch")
+}
+
+// clientProgram compiles testdata/clients.go.txt, with the import paths of a release, in a tree.
+func clientProgram(t *testing.T, old, in tree) string {
+	layout := "client/%s"
+	if !old.has("shared/client") {
+		layout = "dialect/%s/peer"
+	}
+	source := strings.NewReplacer("{aelos}", fmt.Sprintf(layout, "aelos"), "{agentknock}", fmt.Sprintf(layout, "agentknock")).
+		Replace(string(must(os.ReadFile("testdata/clients.go.txt"))))
+	return produce(t, filepath.Join(cache, in.name, "clients-"+old.name), false, func(to string) error {
+		_, err := in.run("go", "build", "-ldflags=-s -w", "-o", to, filepath.Join(writeTree(t, map[string]string{"main.go": source}).dir, "main.go"))
+		return err
+	})
+}
+
+func clientBreaks(t *testing.T, program, relay string) []string {
+	s := newSite(t)
+	s.serve(t, relay)
+	if o := execute(t.TempDir(), nil, program, "wss://"+s.address, s.cert.Cert, aelosSecret); o.status != 0 {
+		return []string{fmt.Sprintf("%s with %s: %s", program, relay, o)}
+	}
+	return nil
+}

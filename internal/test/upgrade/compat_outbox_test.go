@@ -1,0 +1,170 @@
+//go:build judges
+
+package upgrade
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"golang.org/x/mod/semver"
+
+	"blindpost/internal/test/harness"
+	"blindpost/internal/util/port"
+)
+
+func hasOutbox(r release) bool { return r.guards }
+
+// The outbox is the file in which `notify --queue` keeps notifications while the relay is down. After an
+// upgrade all that a release has queued must arrive, and a rollback must lose nothing that today's binary has
+// queued.
+func TestCompatOutbox(t *testing.T) {
+	eachUpgrade(t, hasOutbox, func(t *testing.T, r release, old, now string) {
+		wantNone(t, computerBreaks(t, now, old, func(c *computer) {
+			p := c.pair(harness.PhoneOptions{})
+			c.switchTo(old)
+			c.site.stop(os.Kill)
+			c.start("notify", "--queue", "--lines", "-").Input("Old <1>\nOld <2>\n").Ends(0)
+			c.switchTo(now)
+			c.start("notify", "--queue", "--lines", "-").Input("New 1\nNew 2\n").Ends(0)
+
+			want := []string{"Old <1>", "Old <2>", "New 1", "New 2"}
+			c.switchTo(old)
+			if hasTodaysFormat := semver.Compare(r.version, "v0.6.0") >= 0; hasTodaysFormat {
+				c.start("notify", "--queue", "Old <3>").Ends(0)
+				want = append(want, "Old <3>")
+				c.switchTo(now)
+			} else {
+				before := c.outboxFiles()
+				c.start("notify", "--queue", "--timeout=100ms", "Not queued").Ends(4, "later version")
+				c.switchTo(now)
+				if after := c.outboxFiles(); after != before {
+					c.Errorf("the release changed the outbox to\n%s\nwant it unchanged:\n%s", after, before)
+				}
+			}
+
+			c.site.serve(c, now)
+			p.AwaitConnection()
+			c.start("phones").Ends(0)
+			c.wantNotes(p, want...)
+
+			// Once nothing waits, the release can queue again, and continues the numbers.
+			c.switchTo(old)
+			c.wantJSON(c.start("notify", "--queue", "--json", "After the rollback"), `{"status":"queued"}`)
+			if n := p.NextNote(); n.Body != "After the rollback" || int(n.Number) != len(want)+1 {
+				c.Errorf("the phone has %s, want the notification after the rollback with the number %d", n.JSON, len(want)+1)
+			}
+		}))
+	})
+}
+
+// v0.5.0 keeps the latest part of a backlog in a second file.
+func TestCompatOutboxWithAJournal(t *testing.T) {
+	hasJournal := func(r release) bool { return r.version == "v0.5.0" }
+	eachUpgrade(t, hasJournal, func(t *testing.T, _ release, old, now string) {
+		wantNone(t, computerBreaks(t, now, old, func(c *computer) {
+			p := c.pair(harness.PhoneOptions{})
+			c.switchTo(old)
+			c.site.stop(os.Kill)
+			long := strings.Repeat("x", 3000) // the journal may grow as large as the snapshot
+			c.start("notify", "--queue", long).Ends(0)
+			c.start("notify", "--queue", "--replace", "disk", "Replaced").Ends(0)
+			c.start("notify", "--queue", "In the journal").Ends(0)
+			c.start("notify", "--queue", "--replace", "disk", "Replacement").Ends(0)
+			c.switchTo(now)
+			snapshot, journal, _ := strings.Cut(c.outboxFiles(), ".journal: ")
+			if strings.Contains(snapshot, "In the journal") || !strings.Contains(journal, "ended_notes") {
+				c.Fatalf("the release has not written the journal that this test needs:\n%s", c.outboxFiles())
+			}
+
+			c.start("phones").Ends(0)
+			c.switchTo(now)
+			if files := c.outboxFiles(); strings.Contains(files, ".journal: ") || strings.Contains(files, ".damaged: ") {
+				c.Errorf("the migration must leave no journal or damaged file, but left\n%s", files)
+			}
+			c.site.serve(c, now)
+			p.AwaitConnection()
+			c.start("phones").Ends(0)
+			c.wantNotes(p, long, "In the journal", "Replacement")
+		}))
+	})
+}
+
+// A bridge that runs with BLINDPOST_SECRET keeps its outbox beside its token file. That outbox must survive an
+// upgrade too.
+func TestCompatOutboxOfASecret(t *testing.T) {
+	eachUpgrade(t, hasOutbox, func(t *testing.T, _ release, old, now string) {
+		wantNone(t, computerBreaks(t, now, old, func(c *computer) {
+			p := c.pair(harness.PhoneOptions{})
+			c.switchTo(old)
+			c.site.stop(os.Kill)
+			state := filepath.Join(c.home, ".config", "blindpost", "ask.json")
+			exported := c.startProgram([]string{"XDG_CONFIG_HOME=" + c.TempDir()}, old, "export", "--state", state)
+			secret := strings.TrimSpace(exported.Ends(0).Stdout.String())
+			withSecret := func(binary string) string {
+				script := filepath.Join(c.TempDir(), "blindpost")
+				check(writeScript(script, fmt.Sprintf(`BLINDPOST_SECRET=%s TMPDIR=$HOME exec %q "$@"`, secret, binary)))
+				return script
+			}
+
+			c.switchTo(withSecret(old))
+			c.queueThroughBridge("From the old bridge")
+			c.switchTo(withSecret(now))
+			c.queueThroughBridge("From the new bridge")
+			c.switchTo(c.binary)
+
+			c.site.serve(c, now)
+			p.AwaitConnection()
+			c.start("bridge", "--queue", "--listen", port.Reserve(c))
+			c.wantNotes(p, "From the old bridge", "From the new bridge")
+			c.switchTo(now)
+		}))
+	})
+}
+
+// switchTo stops the background process, and goes on with another binary.
+func (c *computer) switchTo(binary string) {
+	c.start("daemon", "stop").Ends(0)
+	c.binary = binary
+}
+
+func (c *computer) queueThroughBridge(text string) {
+	token := strings.TrimSpace(c.start("bridge", "--print-token").Ends(0).Stdout.String())
+	address := port.Reserve(c)
+	bridge := c.start("bridge", "--queue", "--listen", address)
+	harness.Eventually(c, "a bridge that queues", func() bool {
+		response, err := http.Post("http://"+address+"/alerts?auth="+token, "text/plain", strings.NewReader(text))
+		return err == nil && response.Body.Close() == nil && response.StatusCode == http.StatusOK
+	})
+	bridge.Signal(os.Interrupt)
+	bridge.Wait()
+}
+
+// outboxFiles returns the name and the content of each file of an outbox.
+func (c *computer) outboxFiles() (all string) {
+	paths := must(filepath.Glob(filepath.Join(c.home, ".config", "blindpost", "*.outbox*")))
+	if len(paths) == 0 {
+		c.Fatal("there is no outbox")
+	}
+	for _, path := range paths {
+		content, _ := os.ReadFile(path) // a journal may be gone by now
+		all += fmt.Sprintf("%s: %s\n", filepath.Base(path), content)
+	}
+	return all
+}
+
+// wantNotes checks that a backlog arrives in its order, and then leaves the disk.
+func (c *computer) wantNotes(p *harness.Phone, texts ...string) {
+	for _, text := range texts {
+		if n := p.NextNote(); n.Body != text {
+			c.Errorf("the phone has %s; want %q", n.JSON, text)
+		}
+	}
+	harness.Eventually(c, "an outbox without texts", func() bool { return !strings.Contains(c.outboxFiles(), `"body"`) })
+	if p.Lost() != 0 {
+		c.Errorf("the phone counts %d as lost, want 0", p.Lost())
+	}
+}

@@ -1,0 +1,292 @@
+package wiring_test
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/coder/websocket"
+	"google.golang.org/protobuf/proto"
+
+	"blindpost/internal/test/emulator/apigwtest"
+	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/suite"
+	"blindpost/internal/wire/textframes"
+	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/lambda/wiring"
+	"blindpost/shared/table"
+)
+
+// openOrdered is open with ordered dispatch: a rawPeer has no acknowledgements, like a published
+// app, so it loses what API Gateway reorders or refuses.
+func openOrdered(t *testing.T, direct bool, env ...string) *stack {
+	h := open(t, false, direct, env...)
+	h.SetDispatch(apigwtest.Dispatch{Ordered: true})
+	return h
+}
+
+// rawPeer is a minimal Skald peer that sends base64 in text frames, as API Gateway requires.
+type rawPeer struct {
+	t   *testing.T
+	ws  *websocket.Conn
+	key ed25519.PrivateKey
+	// presence is the last reported status of each other peer.
+	presence map[string]skaldpb.Status
+	ok       *skaldpb.AuthOk
+}
+
+func newKey(t *testing.T) ed25519.PrivateKey {
+	t.Helper()
+	_, key, err := ed25519.GenerateKey(rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return key
+}
+
+func public(key ed25519.PrivateKey) []byte { return key.Public().(ed25519.PublicKey) }
+
+// namespaceOf is the namespace of an agent.
+func namespaceOf(agent ed25519.PrivateKey) []byte {
+	sum := sha256.Sum256(append([]byte("skald-namespace-v1\x00"), public(agent)...))
+	return sum[:]
+}
+
+// dialAndAuthenticate dials, waits for the challenge and answers it.
+func (h *stack) dialAndAuthenticate(key ed25519.PrivateKey, auth *skaldpb.Auth) *rawPeer {
+	h.t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	h.t.Cleanup(cancel)
+	ws, _, err := websocket.Dial(ctx, h.URL()+"/v1/ws", &websocket.DialOptions{HTTPClient: h.Client()})
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	ws.SetReadLimit(-1)
+	h.t.Cleanup(func() { _ = ws.CloseNow() })
+	c := &rawPeer{t: h.t, ws: ws, key: key, presence: map[string]skaldpb.Status{}}
+	nonce := c.read().GetChallenge().GetNonce()
+	auth.Signature = ed25519.Sign(key, append([]byte("skald-relay-auth-v1\x00"), nonce...))
+	c.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Auth{Auth: auth}})
+	f := c.read()
+	c.ok = f.GetAuthOk()
+	if c.ok == nil {
+		h.t.Fatalf("Auth was answered with %v, want AuthOk", f)
+	}
+	return c
+}
+
+func (h *stack) agent(key ed25519.PrivateKey) *rawPeer {
+	return h.dialAndAuthenticate(key, &skaldpb.Auth{Role: &skaldpb.Auth_Agent{Agent: &skaldpb.AuthAgent{AgentEd25519Pub: public(key)}}})
+}
+
+func (h *stack) client(key ed25519.PrivateKey, namespace []byte) *rawPeer {
+	return h.dialAndAuthenticate(key, &skaldpb.Auth{Role: &skaldpb.Auth_Client{Client: &skaldpb.AuthClient{
+		NamespaceId: namespace, ClientEd25519Pub: public(key), DeviceToken: "the-phones-token", Platform: skaldpb.Platform_PLATFORM_ANDROID,
+	}}})
+}
+
+func (c *rawPeer) send(f *skaldpb.RelayFrame) {
+	c.t.Helper()
+	data, err := proto.Marshal(f)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.sendText(base64.StdEncoding.EncodeToString(data))
+}
+
+func (c *rawPeer) sendText(text string) {
+	c.t.Helper()
+	if err := textframes.Write(c.t.Context(), c.ws, []byte(text)); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// read returns the next frame. It skips repeated presence events, because several processes may
+// report the same change.
+func (c *rawPeer) read() *skaldpb.RelayFrame {
+	c.t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	defer cancel()
+	kind, text, err := c.ws.Read(ctx)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	data, err := base64.StdEncoding.DecodeString(string(text))
+	f := new(skaldpb.RelayFrame)
+	if kind != websocket.MessageText || err != nil || proto.Unmarshal(data, f) != nil {
+		c.t.Fatalf("got %.60q, want a Skald frame as base64 text", text)
+	}
+	if e := f.GetPresenceEvent(); e != nil {
+		key := string(e.GetPubkey())
+		if c.presence[key] == e.GetStatus() {
+			return c.read()
+		}
+		c.presence[key] = e.GetStatus()
+	}
+	return f
+}
+
+func (c *rawPeer) message(to ed25519.PrivateKey, text string, live bool) {
+	c.t.Helper()
+	c.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Message{Message: &skaldpb.Message{
+		Ciphertext: []byte(text), Nonce: make([]byte, 12), Peer: public(to), Live: live,
+	}}})
+}
+
+func (c *rawPeer) wantMessage(from ed25519.PrivateKey, text string) {
+	c.t.Helper()
+	if m := c.read().GetMessage(); string(m.GetCiphertext()) != text || !bytes.Equal(m.GetPeer(), public(from)) {
+		c.t.Fatalf("received the message %.60q, want %q from the given sender", m.GetCiphertext(), text)
+	}
+}
+
+func (c *rawPeer) wantPresence(of ed25519.PrivateKey, s skaldpb.Status) {
+	c.t.Helper()
+	if e := c.read().GetPresenceEvent(); e.GetStatus() != s || !bytes.Equal(e.GetPubkey(), public(of)) {
+		c.t.Fatalf("the presence event is %v, want the status %v for the given peer", e, s)
+	}
+}
+
+// pair pairs a phone with the agent and authorizes it.
+func (h *stack) pair(agent *rawPeer, phone ed25519.PrivateKey) {
+	h.t.Helper()
+	token := bytes.Repeat([]byte{7}, 32)
+	agent.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStart{PairingStart: &skaldpb.PairingStart{PairingToken: token, Ttl: 60}}})
+	if f := agent.read(); f.GetPairingReady().GetTtl() != 60 {
+		h.t.Fatalf("got %v, want PairingReady with a TTL of 60", f)
+	}
+	p := h.dialAndAuthenticate(phone, &skaldpb.Auth{Role: &skaldpb.Auth_Pairing{Pairing: &skaldpb.AuthPairing{
+		NamespaceId: namespaceOf(agent.key), ClientEd25519Pub: public(phone), ClientX25519Pub: make([]byte, 32),
+		PairingToken: token, DeviceToken: "the-phones-token", Platform: skaldpb.Platform_PLATFORM_ANDROID,
+	}}})
+	_ = p.ws.Close(websocket.StatusNormalClosure, "")
+	if f := agent.read(); !bytes.Equal(f.GetClientPaired().GetClientEd25519Pub(), public(phone)) {
+		h.t.Fatalf("got %v, want ClientPaired with the phone's key", f)
+	}
+	agent.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Authorize{Authorize: &skaldpb.Authorize{Clients: [][]byte{public(phone)}}}})
+	if f := agent.read(); f.GetAuthorizeOk().GetAuthorized() != 1 {
+		h.t.Fatalf("got %v, want AuthorizeOk for one client", f)
+	}
+}
+
+// This follows frames through the stack: connect, challenge, Auth, live and stored messages, a push
+// to a sleeping phone, and its mailbox when it returns. It runs with and without the ingress queue.
+func TestWayOfAFrame(t *testing.T) {
+	for _, direct := range []bool{false, true} {
+		t.Run(map[bool]string{false: "queue", true: "direct"}[direct], func(t *testing.T) {
+			h := openOrdered(t, direct)
+			agentKey, phoneKey := newKey(t), newKey(t)
+			agent := h.agent(agentKey)
+			h.pair(agent, phoneKey)
+			phone := h.client(phoneKey, namespaceOf(agentKey))
+			agent.wantPresence(phoneKey, skaldpb.Status_STATUS_ONLINE)
+			agent.message(phoneKey, "live", true)
+			phone.wantMessage(agentKey, "live")
+			phone.message(agentKey, "stored", false)
+			agent.wantMessage(phoneKey, "stored")
+
+			// Bad input: text that is not base64, and a frame that fits API Gateway but is too
+			// large for the relay.
+			phone.sendText(`{"hello":"there"}`)
+			phone.message(agentKey, strings.Repeat("x", 65<<10), false)
+			if f := phone.read(); f.GetError().GetCode() != "payload_too_large" {
+				t.Fatalf("got %v, want the error payload_too_large", f)
+			}
+
+			_ = phone.ws.Close(websocket.StatusNormalClosure, "")
+			agent.wantPresence(phoneKey, skaldpb.Status_STATUS_OFFLINE)
+			agent.message(phoneKey, "for later", false)
+			agent.message(phoneKey, "and this", false)
+			agent.message(phoneKey, "lost", true)
+			if f := agent.read(); f.GetPeerOffline() == nil {
+				t.Fatalf("got %v, want PeerOffline", f)
+			}
+			h.wantPush("the-phones-token", []byte("for later"))
+			phone = h.client(phoneKey, namespaceOf(agentKey))
+			phone.wantMessage(agentKey, "for later")
+			phone.wantMessage(agentKey, "and this")
+			agent.wantPresence(phoneKey, skaldpb.Status_STATUS_ONLINE)
+
+			for _, secret := range []string{"the-phones-token", "for later", base64.StdEncoding.EncodeToString([]byte("for later")), edgeSecret} {
+				if bytes.Contains(h.log.Bytes(), []byte(secret)) {
+					t.Errorf("%q was logged", secret)
+				}
+			}
+			if dead := h.Queues.Dead(cmp.Or(h.Ingress, h.Jobs)); len(dead) > 0 {
+				t.Errorf("dead jobs: %v", dead)
+			}
+		})
+	}
+}
+
+// wantPush waits for a push with a message in it.
+func (h *stack) wantPush(token string, ciphertext []byte) {
+	h.t.Helper()
+	content := []byte(base64.StdEncoding.EncodeToString(ciphertext))
+	h.eventually("a push", func() bool {
+		return slices.ContainsFunc(h.SNS.Pushes(), func(p localstack.Push) bool {
+			return p.Token == token && p.Android && bytes.Contains(p.Payload, content)
+		})
+	})
+}
+
+// The scheduled sweep deletes an expired namespace.
+func TestScheduleSweeps(t *testing.T) {
+	h := openOrdered(t, false, "BLINDPOST_NAMESPACE_TTL=1h")
+	key := newKey(t)
+	agent := h.agent(key)
+	_ = agent.ws.Close(websocket.StatusNormalClosure, "")
+	group := "g/skald/" + hexOf(namespaceOf(key))
+	h.eventually("the agent to be offline", func() bool {
+		it, err := h.Table.Get(t.Context(), table.Key{Partition: group, Sort: "m/" + hexOf(public(key))})
+		return err == nil && it.Attrs["conn"].Str() == ""
+	})
+	payload, err := os.ReadFile("../../../functions/sweeper/testdata/schedule.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for ahead := time.Duration(0); ahead <= 2*time.Hour; ahead += 10 * time.Minute { // a longer gap would count as relay downtime
+		h.ahead.Store(int64(ahead))
+		if out, err := h.Invoke(wiring.Sweeper, payload); err != nil || string(out) != "{}" {
+			t.Fatalf("the scheduled sweep = %s, %v, want {}", out, err)
+		}
+		items, err := table.QueryAll(t.Context(), h.Table, table.Query{Partition: group})
+		left := len(items)
+		if err != nil || (ahead < time.Hour && left != 2) || (ahead == 2*time.Hour && left != 0) { // member and root item
+			t.Errorf("after %v %d items are left, %v, want 2 within the first hour and 0 after two", ahead, left, err)
+		}
+	}
+}
+
+// If $disconnect is lost, the next post detects that the connection has ended, and its member goes offline.
+func TestLostDisconnect(t *testing.T) {
+	h := openOrdered(t, false)
+	agentKey, phoneKey := newKey(t), newKey(t)
+	agent := h.agent(agentKey)
+	h.pair(agent, phoneKey)
+	phone := h.client(phoneKey, namespaceOf(agentKey))
+	agent.wantPresence(phoneKey, skaldpb.Status_STATUS_ONLINE)
+	h.dropDisconnects.Store(true) // the functions never hear of the end
+	_ = phone.ws.Close(websocket.StatusNormalClosure, "")
+	h.eventually("API Gateway to know", func() bool { return h.droppedDisconnects.Load() > 0 })
+	agent.message(phoneKey, "are you there", false)
+	agent.wantPresence(phoneKey, skaldpb.Status_STATUS_OFFLINE)
+	h.wantPush("the-phones-token", []byte("are you there"))
+}
+
+func (h *stack) eventually(what string, ok func() bool) {
+	h.t.Helper()
+	suite.Eventually(h.t, 20*time.Second, what, ok)
+}
+
+func hexOf(b []byte) string { return hex.EncodeToString(b) }

@@ -1,0 +1,111 @@
+package quota
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"blindpost/shared/relay/admission"
+	"blindpost/shared/settings"
+	"blindpost/shared/table"
+)
+
+// Rules come from the settings and from the operator, whose rules win and are stored in one item. A
+// single-process relay reads the item at startup. Lambda reads it once a minute, and only if the
+// settings have a rule, so that a relay without quotas pays nothing for them.
+
+var rulesKey = admission.Key("quotas")
+
+const attrRules = "r" // written as in the settings
+
+// storedRules are the operator's rules, and the time at which they were read.
+type storedRules struct {
+	text string
+	read time.Time
+}
+
+// parsedRules are the rules of both sources; a later rule wins.
+type parsedRules struct {
+	configured, stored string
+	all                []settings.QuotaRule
+}
+
+func (qs *Quotas) rules(ctx context.Context) ([]settings.QuotaRule, error) {
+	configured := qs.env.Limits().Quota
+	if qs.shared && configured != "" && !qs.fresh(qs.stored.Load().read) {
+		if _, err := qs.Load(ctx, qs.env.Table); err != nil {
+			return nil, err
+		}
+	}
+	stored := qs.stored.Load().text
+	p := qs.parsed.Load()
+	if p == nil || p.configured != configured || p.stored != stored {
+		p = &parsedRules{configured: configured, stored: stored}
+		for _, text := range SplitRules(configured + "," + stored) {
+			if rule, ok := settings.ReadQuotaRule(text); ok {
+				p.all = append(p.all, rule)
+			}
+		}
+		qs.parsed.Store(p)
+	}
+	return p.all, nil
+}
+
+// SplitRules splits a comma-separated list of rules.
+func SplitRules(list string) []string {
+	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' })
+}
+
+// Load reads the operator's rules from a table, puts them in force and returns them.
+func (qs *Quotas) Load(ctx context.Context, from table.Table) (string, error) {
+	for {
+		before := qs.stored.Load()
+		it, err := from.Get(ctx, rulesKey)
+		if err != nil && !errors.Is(err, table.ErrNotFound) {
+			return "", fmt.Errorf("read the quotas: %w", err)
+		}
+		// A slow read must not replace a newer one.
+		text := it.Attrs[attrRules].Str()
+		if qs.stored.CompareAndSwap(before, &storedRules{text, qs.env.Now()}) || qs.stored.Load().text == text {
+			return text, nil
+		}
+	}
+}
+
+// ErrRule says that a rule cannot be parsed.
+var ErrRule = errors.New("a quota must be " + settings.Quota.Want)
+
+// Change adds a list of rules to those of the operator. A rule that ends with "=" deletes the earlier
+// one.
+func (qs *Quotas) Change(ctx context.Context, list string) error {
+	if qs.shared && qs.env.Limits().Quota == "" {
+		return errors.New("quotas are disabled in the functions: deploy them with the setting quota first; members=0 is enough")
+	}
+	err := qs.env.Rewrite(ctx, rulesKey, attrRules, time.Time{}, func(old string) (string, error) {
+		rules := SplitRules(old)
+		for _, rule := range SplitRules(list) {
+			rule = strings.TrimSpace(rule)
+			name := ruleName(rule)
+			rules = slices.DeleteFunc(rules, func(other string) bool { return ruleName(other) == name })
+			if rule == name {
+				rule += "0"
+			} else {
+				rules = append(rules, rule)
+			}
+			if _, ok := settings.ReadQuotaRule(rule); !ok {
+				return "", ErrRule
+			}
+		}
+		return strings.Join(rules, ","), nil
+	})
+	if err == nil {
+		_, err = qs.Load(ctx, qs.env.Table)
+	}
+	return err
+}
+
+// ruleName is a rule without its limit.
+func ruleName(rule string) string { return rule[:strings.LastIndex(rule, "=")+1] }
