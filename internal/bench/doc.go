@@ -36,6 +36,4 @@
 // databases. run.go runs them, report.go is the result. paired.go and broker.go put the same load
 // on a relay and on other servers; only the program in peers calls them, so the binary does not
 // contain them.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package bench

@@ -5,6 +5,4 @@
 // The bill includes everything that AWS charges for in the default stack, and deducts no free tier.
 // It separates fixed costs (queue polling, the schedule, alarms, the dashboard) from what each
 // household adds. Taxes and support plans are not included.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package cost

@@ -1,8 +1,6 @@
 // Package bubble runs a whole relay in a synctest bubble. Its peers dial it over pipes; time passes
 // only when all goroutines are blocked, and what is due at a moment has happened when Settle
 // returns.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package bubble
 
 import (

@@ -30,6 +30,4 @@
 // a minimal WebSocket client, peer.go one connection of a member, member.go the agents and phones,
 // traffic.go the members that keep sending through all faults, probe.go those that measure latency.
 // The scenarios are the tests.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package chaos

@@ -41,6 +41,4 @@
 //
 // A run takes place in a testing/synctest bubble, so its time is fake. The package is for tests
 // only: nothing in it is part of a binary.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package engine

@@ -5,8 +5,6 @@
 // The package follows the specifications and the delivery properties of the design, and imports
 // nothing of Blindpost, so that it does not share the relay's mistakes. Package rig starts the
 // relays.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package history
 
 import (

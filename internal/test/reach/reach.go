@@ -2,8 +2,6 @@
 // each statement, a named condition in a call of sometimes.True, is true, and which writes lose
 // their answer. Its tests check that no rare branch lacks a statement, and report the counts. See
 // ../README.md.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package reach
 
 import (

@@ -1,7 +1,5 @@
 // Package rig starts whole relays for the suites, over TLS, in this process or as the
 // built binary. A relay keeps its port over all its starts.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package rig
 
 import (

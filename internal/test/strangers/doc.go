@@ -18,6 +18,4 @@
 //     at least once, for example through the TLS handshake or through authentication.
 //   - Whether it passes does not depend on how fast the machine is. The latency of live messages is
 //     printed, but not checked.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package strangers

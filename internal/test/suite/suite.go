@@ -8,8 +8,6 @@
 // ([Omissions].Lacks), or the run fails before it begins. That exposes a front that loses a
 // capability, a scenario that gains a requirement, and an outdated list. Omitted scenarios appear
 // in one log line, not as subtests. A scenario that skips itself fails.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package suite
 
 import (

@@ -1,7 +1,5 @@
 // Package port reserves loopback addresses for child processes, so that a process can listen on the
 // same address after each restart.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package port
 
 import (

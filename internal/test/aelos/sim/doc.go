@@ -13,6 +13,4 @@
 // its token, sessions carry their frames, and the sender of an undeliverable frame is told.
 //
 // roster.go and the mutations are the only files that know how the dialect lays out its item.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package sim

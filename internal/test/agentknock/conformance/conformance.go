@@ -13,8 +13,6 @@
 // exchange that does not exist, and the answer, inactive, has to be the next frame it gets
 // ([peerConn.wantNoMoreFrames]). Repeated frames are normal in this protocol, so one that a scenario
 // has seen on a connection is skipped when it comes again.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package conformance
 
 import (

@@ -13,6 +13,4 @@
 // checks the state after the faults have stopped and all peers have reconnected.
 //
 // store.go and the mutations are the only files that know how the dialect lays out its items.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package sim

@@ -1,5 +1,3 @@
 // Package stories tests Agentknock on the whole relay. It runs the conformance suite in process and
 // against the binary, and tests time-dependent behaviour in a synctest bubble.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package stories

@@ -5,8 +5,6 @@
 //
 // What a front cannot do by its nature is said in its [Harness]; the rest of the contract is tested
 // all the same.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package gatewaytest
 
 import (

@@ -1,8 +1,6 @@
 // Package queuetest is the suite that every implementation of queue.Queue passes. It requires no
 // more than the contract does: a job may come late and may come twice, so nothing here counts runs
 // exactly, and order is determined by each job's first successful run.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package queuetest
 
 import (

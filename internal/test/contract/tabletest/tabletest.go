@@ -4,8 +4,6 @@
 //
 // It has four parts: one case for each sentence of the contract, a property test that runs random
 // histories against a model, tests with many goroutines, and tests of who owns the values.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package tabletest
 
 import (

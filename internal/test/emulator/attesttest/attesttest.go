@@ -1,7 +1,5 @@
 // Package attesttest makes key attestations as Android devices do, for tests: a device manufacturer
 // with its own root, and certificate chains that are valid or have one chosen defect.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package attesttest
 
 import (

@@ -17,8 +17,6 @@
 //   - Secrets Manager: one call of its wire protocol.
 //   - APNs and FCM, where the functions call them themselves: package pushtest.
 //   - API Gateway: `blindpost serve --lambda`, in a process of its own.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package localaws
 
 // Region is the region of the stack.

@@ -1,8 +1,6 @@
 // Package pushtest has mocks of the push providers: APNs, and FCM with Google's token server.
 // They speak the real protocols over TLS and HTTP/2, make the same checks, and record the requests.
 // Faults can be injected into their answers.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package pushtest
 
 import (

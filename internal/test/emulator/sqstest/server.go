@@ -3,8 +3,6 @@
 // so, more than once; a FIFO queue delivers the messages of a group in order, and none of them
 // while one is in flight. Time is the clock of the process, so that it runs in a testing/synctest
 // bubble too.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package sqstest
 
 import (

@@ -1,6 +1,4 @@
 // Package rig starts the relays that package history checks, and injects their faults.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package rig
 
 import (

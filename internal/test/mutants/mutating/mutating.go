@@ -3,8 +3,6 @@
 // Package mutating is the runtime of the code that command mutants has rewritten. MUTANT is the
 // number of the mutant that is active. MUTANT_REACHED is a file for the numbers of those that would
 // have changed something. MUTANT_LIMIT is the processor time after which the process ends.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package mutating
 
 import (

@@ -14,8 +14,6 @@
 // that it is stored.
 //
 // In the scenarios, r is the relay, h a namespace, ph a phone's identity and p its connection.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package conformance
 
 import (

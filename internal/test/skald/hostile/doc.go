@@ -13,6 +13,4 @@
 //
 // All choices come from one seed: see the tests for how to replay one. Most seeds do the same each
 // time; where goroutines of an endpoint race, a replay may differ.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package hostile

@@ -26,6 +26,4 @@
 // and k a connection.
 //
 // The package is for tests only: nothing in it is part of a binary.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package sim

@@ -4,6 +4,4 @@
 //
 // The fixtures are in world_test.go, namespace_test.go and peer_test.go. In the tests, w is the
 // relay with its surroundings, and h a namespace.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package stories

@@ -17,8 +17,6 @@
 // To know the size of an item that a transaction replaces, or that failed a condition, the meter
 // reads it, which another writer may change in between. Those reads are not counted, but would be
 // paid for: where the table is table/dynamo, its OnConsumed is more accurate and cheaper.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package meter
 
 import (

@@ -1,7 +1,5 @@
 // Package seeds gives randomized tests their seeds. They are the same in every run unless the
 // environment says otherwise, as `make sim` does.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package seeds
 
 import (

@@ -12,8 +12,6 @@
 //     ones can be made.
 //   - When the target cannot be reached, a connection is closed at once.
 //   - It ends with the test, and leaves no connection and no goroutine.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package tcpproxy
 
 import (

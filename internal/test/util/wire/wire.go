@@ -1,6 +1,4 @@
 // Package wire reads raw WebSocket frames, for test peers that must see what a library would hide.
-//
-// This package is test infrastructure of Blindpost, and is not meant for users.
 package wire
 
 import (
