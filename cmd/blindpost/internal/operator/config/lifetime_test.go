@@ -13,6 +13,7 @@ import (
 func limitsOf90Days() skald.Limits {
 	l := skald.DefaultLimits()
 	l.PairedNamespaceTTL = 90 * 24 * time.Hour
+	l.KeepAdmitted = false
 	return l
 }
 
@@ -37,6 +38,7 @@ func TestALifetimeOf90DaysCanBeSetInEachWay(t *testing.T) {
 func TestAReloadSetsAndUnsetsALifetimeAtItsDefault(t *testing.T) {
 	sevenDays := skald.DefaultLimits()
 	sevenDays.PairedNamespaceTTL = 0
+	sevenDays.KeepAdmitted = false
 	var fresh, applied settings.Values
 	r := NewReloader(with(t), func() (settings.Values, error) { return fresh, nil }, func(v settings.Values) { applied = v }, slog.New(slog.DiscardHandler))
 	for _, step := range []struct {
