@@ -30,7 +30,7 @@ linters:
 
   settings:
     depguard:
-      # Who may import whom. internal/test/shape/layers_test.go has the order of all packages.
+      # internal/test/shape/layers_test.go has the order of the product's own packages.
       rules:
         aws:
           list-mode: lax
@@ -39,20 +39,21 @@ linters:
             - "!**/shared/table/dynamo/**"
             - "!**/shared/queue/sqs/**"
             - "!**/shared/push/sns/**"
-            - "!**/internal/aws/stack/**"
-            - "!**/internal/aws/awsstack/**"
-            - "!**/cmd/blindpost/internal/operator/deploy/**"
             - "!**/shared/gateway/apigw/**"
             - "!**/shared/gateway/remote/invoke/**"
-            - "!**/internal/test/emulator/localaws/**"
-            - "!**/internal/test/emulator/apigwtest/**"
-            - "!**/internal/test/emulator/sqstest/**"
-            - "!**/internal/test/skald/sim/dynamo_test.go"
+            - "!**/shared/lambda/**"
+            - "!**/internal/aws/**"
+            - "!**/cmd/blindpost/internal/operator/deploy/**"
             - "!**/functions/**"
             - "!**/infra/**"
+            - "!**/internal/test/emulator/**"
+            - "!**/internal/test/costrun/**"
+            - "!**/internal/test/singlefault/**"
+            - "!**/internal/test/history/cloudhistory/**"
+            - "!**/internal/test/skald/sim/dynamo_test.go"
           deny:
             - pkg: github.com/aws
-              desc: only the AWS adapters, functions/ and infra/ may know AWS
+              desc: only the AWS adapters, the functions, the stack and their rigs may know AWS
         suites:
           list-mode: lax
           files:
@@ -63,72 +64,11 @@ linters:
               desc: a conformance suite sees a relay from outside
             - pkg: blindpost/shared/standalone
               desc: a conformance suite sees a relay from outside
-        core:
-          list-mode: lax
-          files:
-            - "**/shared/relay/**"
-            - "**/shared/relay/**"
-            - "!$test"
-          deny:
-            - pkg: blindpost/shared/dialect
-              desc: a dialect imports the core, never the other way
-        product:
-          list-mode: lax
-          files:
-            - "**/shared/**"
-            - "**/functions/**"
-            - "**/infra/**"
-            - "**/cmd/**"
-            - "**/examples/**"
-            - "**/internal/util/textfile/**"
-            - "!**/internal/test/**"
-            - "!**/internal/test/emulator/localstack/**"
-            - "!**/internal/test/history/cloudhistory/**"
-            - "!**/internal/test/history/historyrig/**"
-            - "!**/cmd/blindpost/internal/try/bench/**"
-            - "!**/cmd/blindpost/internal/operator/cost/**"
-            - "!$test"
-          deny:
-            - pkg: blindpost/internal/test
-              desc: the product must not import the test infrastructure
-        bench:
-          list-mode: lax
-          files:
-            - "**/cmd/blindpost/internal/try/bench/**"
-            - "!$test"
-          allow:
-            - blindpost/internal/bench
-            - blindpost/internal/util/port
-          deny:
-            - pkg: blindpost/internal/test
-              desc: the command measures, and needs nothing else of the proof
-        cost:
-          list-mode: lax
-          files:
-            - "**/cmd/blindpost/internal/operator/cost/**"
-            - "!$test"
-          allow:
-            - blindpost/internal/aws/cost
-          deny:
-            - pkg: blindpost/internal/test
-              desc: the command prices, and needs nothing else of the proof
-        contracts:
-          list-mode: lax
-          files:
-            - "**/shared/gateway/*.go"
-            - "**/shared/table/*.go"
-            - "**/shared/queue/*.go"
-          deny:
-            - pkg: blindpost/shared/relay
-              desc: a contract knows nobody who uses it
-            - pkg: blindpost/shared/dialect
-              desc: a contract knows nobody who uses it
         flags:
           list-mode: lax
           files:
             - "**/shared/**"
             - "!$test"
-            - "!**/internal/test/**"
           deny:
             - pkg: flag
               desc: only cmd/ and functions/ read flags
@@ -138,13 +78,8 @@ linters:
             - "!$test"
             - "!**/internal/test/**"
             - "!**/shared/client/**"
-            - "!**/internal/test/harness/**"
-            - "!**/internal/test/history/cloudhistory/**"
-            - "!**/internal/test/history/historyrig/**"
           deny:
             - pkg: testing
-              desc: only tests and test infrastructure may import this package
-            - pkg: blindpost/internal/test/harness
               desc: only tests and test infrastructure may import this package
             - pkg: pgregory.net/rapid
               desc: only tests and test infrastructure may import this package
@@ -266,7 +201,7 @@ linters:
         linters: [revive]
         text: file-length-limit|exported
       # RFC 6455 wants SHA-1 for Sec-WebSocket-Accept.
-      - path: (gateway/server/accept|proof/bench/upgrade)\.go$
+      - path: (gateway/server/accept|internal/bench/upgrade)\.go$
         linters: [gosec]
         text: G401|G505
       # Load is not a secret.

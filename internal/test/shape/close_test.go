@@ -14,7 +14,7 @@ import (
 // started the close. Without that record, API Gateway's disconnect event would look like a clean close
 // by the peer, which confirms messages that the peer may never have received.
 func TestOneFunctionClosesConnections(t *testing.T) {
-	loaded, err := packages.Load(&packages.Config{Mode: packages.LoadSyntax, Dir: root}, "./shared/relay/...", "./shared/relay/...", "./shared/dialect/...")
+	loaded, err := packages.Load(&packages.Config{Mode: packages.LoadSyntax, Dir: root}, "./shared/relay/...", "./shared/dialect/...")
 	if err != nil || packages.PrintErrors(loaded) > 0 {
 		t.Fatal("failed to load the packages:", err)
 	}
