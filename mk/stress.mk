@@ -4,10 +4,11 @@
 # Tests of the commands start their own binary, also as a background process whose output nobody reads. So every
 # process reports into a file. None sleeps before it exits, which by default takes a second.
 RACE_REPORTS := $(CURDIR)/bin/race
-RACE_all := ./cmd/... ./shared/lambda/wiring ./internal/... ./shared/...
+# costrun is left out, because it simulates whole days of the handlers that wiring's tests cover.
+RACE_all = $(filter-out %/costrun,$(shell $(GO) list ./cmd/... ./internal/... ./shared/...))
 # The packages with the most concurrency, which CI checks in every run.
-RACE_core := ./cmd/blindpost/internal/computer/daemon ./shared/lambda/wiring $(addprefix ./shared/,client/skald gateway/server internal/core queue/local queue/sqs relay/mailbox standalone)
-RACE_rest = $(filter-out $(shell $(GO) list $(RACE_core)),$(shell $(GO) list $(RACE_all)))
+RACE_core := ./cmd/blindpost/internal/computer/daemon $(addprefix ./shared/,client/skald gateway/server lambda/wiring queue/local queue/sqs relay/core relay/mailbox standalone)
+RACE_rest = $(filter-out $(shell $(GO) list $(RACE_core)),$(RACE_all))
 RACE ?= all
 RACE_PACKAGES ?= $(RACE_$(RACE))
 define run_race
