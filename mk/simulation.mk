@@ -1,5 +1,5 @@
 # Simulations, and other searches for rare schedules.
-.PHONY: sim explore explore-short explore-check sometimes sometimes-report mutants hostile histories histories-short histories-mutants
+.PHONY: sim explore explore-check sometimes mutants hostile test-delivery histories histories-short histories-mutants
 
 SEEDS ?= 100000
 DIALECT ?= skald
@@ -14,23 +14,16 @@ EXPLORER = $(GO) test ./internal/test/explore -count=1 -parallel 2 -v
 explore: ## check the schedules of five small scenarios exhaustively, with a growing bound on preemptions; EXPLORE limits the time, and WORLD=name selects one scenario
 	$(EXPLORER) -run '^TestSmallWorlds$$' -timeout 0 -form long -time $(EXPLORE) -world '$(WORLD)'
 
-explore-short:
-	$(EXPLORER) -form short
-
 explore-check: ## check that the pruning of `make explore` loses no state, and list the planted bugs that it finds
 	$(EXPLORER) -run '^Test(Reductions|Mutations)$$' -timeout 0 -form long
 
-SOMETIMES ?= bin/sometimes
 sometimes: ## simulate the three protocols and the alarms, each with a third of SEEDS schedules; fails if none of them reaches a branch that is marked as rare
 	rm -rf bin/sometimes
 	@for d in skald agentknock aelos alarm; do \
-	  $(MAKE) --no-print-directory sim DIALECT=$$d SEEDS=$$((($(SEEDS)+2)/3)) SOMETIMES=$(abspath $(SOMETIMES)) || exit 1; \
+	  $(MAKE) --no-print-directory sim DIALECT=$$d SEEDS=$$((($(SEEDS)+2)/3)) SOMETIMES=$(CURDIR)/bin/sometimes || exit 1; \
 	done
-	@$(MAKE) --no-print-directory sometimes-report
-
-sometimes-report: ## repeat the check of `make sometimes` on the counts that earlier runs have left in the folder SOMETIMES
 	$(GO) test ./shared/relay/... ./shared/dialect/...
-	$(GO) test -tags judges ./internal/test/reach -count=1 -v -args -report $(abspath $(SOMETIMES))
+	$(GO) test -tags judges ./internal/test/reach -count=1 -v -args -report $(CURDIR)/bin/sometimes
 
 mutants: ## make small changes to the core, the protocols and the tables, and list those that no fast test notices; resumes the last run; MUTANTS='-only ^internal/core/ -time 10m' restricts it
 	$(GO) run ./internal/test/mutants $(MUTANTS)
@@ -40,6 +33,10 @@ hostile: ## test the Skald library and the commands against a malicious relay; H
 	@echo '$(if $(SEED),seed $(SEED),seeds from $(START) on, again with: make hostile START=$(START) HOSTILE=$(HOSTILE))'
 	@SEED=$(SEED) SEEDS=$(HOSTILE) $(GO) test ./internal/test/skald/hostile -run Hostile -count=1 -timeout 0 -v
 	@SEED=$(SEED) SEEDS=30 $(GO) test ./cmd/blindpost/internal/try/chat -run 'TestCommands(AndA|Show)' -count=1 -timeout 0 -v
+
+MESSAGES ?= 10000
+test-delivery: ## send MESSAGES stored messages through the functions, under reordered and refused frames, throttling, reconnects and killed processes
+	GOGC=400 SEEDS=1 $(GO) test ./internal/test/costrun -run '^TestDeliveryUnderFaults$$' -count=1 -timeout 15m -v -args -messages $(MESSAGES)
 
 HISTORIES := SEED=$(SEED) GOGC=400 $(GO) test -tags judges ./internal/test/history/rig -count=1 -timeout 60m -v
 PROCESSES ?= 200

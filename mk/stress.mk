@@ -1,5 +1,5 @@
 # Real time and real processes: the race detector, faults, floods and fuzzing.
-.PHONY: race race-short chaos chaos-short strangers strangers-short fuzz precompile precompile-short
+.PHONY: race chaos chaos-short strangers strangers-short fuzz precompile
 
 # Tests of the commands start their own binary, also as a background process whose output nobody reads. So every
 # process reports into a file. None sleeps before it exits, which by default takes a second.
@@ -11,20 +11,13 @@ RACE_core := ./cmd/blindpost/internal/computer/daemon $(addprefix ./shared/,clie
 RACE_rest = $(filter-out $(shell $(GO) list $(RACE_core)),$(RACE_all))
 RACE ?= all
 RACE_PACKAGES ?= $(RACE_$(RACE))
-define run_race
-@rm -rf '$(RACE_REPORTS)' && mkdir -p '$(RACE_REPORTS)'
-$(GO) test $(UNCACHED) -race -short -timeout 25m $(1); \
-  status=$$?; ! cat '$(RACE_REPORTS)'/report.* 2>/dev/null && exit $$status
-endef
-race race-short: export CGO_ENABLED = 1
-race race-short: export GORACE = atexit_sleep_ms=0 log_path="$(RACE_REPORTS)/report"
+race: export CGO_ENABLED = 1
+race: export GORACE = atexit_sleep_ms=0 log_path="$(RACE_REPORTS)/report"
 race: export LONG_TESTS = 1
 race: ## test the relay, the commands and the libraries under the race detector; RACE=core or RACE_PACKAGES selects some packages
-	$(call run_race,$(RACE_PACKAGES))
-
-RACE_SHORT_PACKAGES = $(filter-out %/setup %/sim %/explore %/bench,$(shell $(GO) list $(RACE_PACKAGES)))
-race-short: ## run `make race` without the scripts, setup, the simulations, the benchmarks and the tests that `make test` skips
-	$(call run_race,-skip '^Test(Scripts|Promises|Simulation)$$' $(or $(RACE_SHORT_PACKAGES),$(error no package is left for race-short: use make race)))
+	@rm -rf '$(RACE_REPORTS)' && mkdir -p '$(RACE_REPORTS)'
+	$(GO) test $(UNCACHED) -race -short -timeout 25m $(RACE_PACKAGES); \
+	  status=$$?; ! cat '$(RACE_REPORTS)'/report.* 2>/dev/null && exit $$status
 
 chaos: ## inject faults into the running binary, for at most five minutes
 	$(GO) test ./internal/test/chaos -run '^TestChaos$$' -count=1 -timeout 10m -v -chaos
@@ -44,8 +37,6 @@ fuzz: ## run each fuzz test for the duration FUZZTIME
 	./.ci/fuzz $(FUZZTIME)
 
 # The flags must be those of race and fuzz, or Go's cache has nothing for them.
-precompile: precompile-short
-	./.ci/fuzz compile
-
-precompile-short:
+precompile:
 	CGO_ENABLED=1 $(GO) list -race -export -test $(RACE_PACKAGES) >/dev/null
+	./.ci/fuzz compile
