@@ -93,11 +93,6 @@ type Dialect struct {
 	router   *router      // forwards all later frames
 }
 
-var (
-	_ core.Dialect      = (*Dialect)(nil)
-	_ core.Disconnecter = (*Dialect)(nil)
-)
-
 // New makes the dialect on a relay. The caller adds it with r.Use.
 func New(r *relay.Relay, o Options) *Dialect {
 	b := &base{deps: depsOf(r)}
@@ -110,6 +105,11 @@ func New(r *relay.Relay, o Options) *Dialect {
 	d.attacher = &attacher{b, d.rosters, d.settler, d.respond, d.limiter, tokens}
 	d.router = &router{b, d.rosters, d.settler, d.respond, d.limiter, d.attacher}
 	return d
+}
+
+// Features implements core.Dialect.
+func (d *Dialect) Features() core.Features {
+	return core.Features{Operated: d, Namer: d, Disconnected: d.Disconnected, NewChecker: d.NewChecker}
 }
 
 // SetLimits puts new limits in force, at once.

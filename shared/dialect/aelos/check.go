@@ -13,9 +13,7 @@ type check struct {
 	rosters []table.Item
 }
 
-var _ core.Checked = (*Dialect)(nil)
-
-// NewChecker implements core.Checked.
+// NewChecker begins a check of this protocol's items.
 func (d *Dialect) NewChecker() core.Checker { return &check{d: d} }
 
 // Visit collects the rosters among the items of the table.

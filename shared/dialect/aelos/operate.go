@@ -15,14 +15,10 @@ import (
 // This file implements core.Operated, through which an operator inspects a boat and its viewers.
 // The relay has no lasting record of either: the token service decides who may connect.
 
-var _ core.Operated = (*Dialect)(nil)
-
 // GroupOf implements core.Operated.
 func (d *Dialect) GroupOf(it table.Item) (string, bool) {
 	return it.Key.Partition, it.Key == rosterKey(it.Key.Partition) && strings.HasPrefix(it.Key.Partition, Partition)
 }
-
-var _ core.Namer = (*Dialect)(nil)
 
 // IsNamed reports whether name, of the form aelos/ORGANISATION/BOAT, refers to group. A group's id
 // is a hash of the two parts.

@@ -46,15 +46,6 @@ type Dialect struct {
 	api       *httpAPI
 }
 
-var (
-	_ core.Dialect       = (*Dialect)(nil)
-	_ core.Gatekeeper    = (*Dialect)(nil)
-	_ core.Disconnecter  = (*Dialect)(nil)
-	_ core.Replacer      = (*Dialect)(nil)
-	_ core.CloseNotifier = (*Dialect)(nil)
-	_ core.Keeper        = (*Dialect)(nil)
-)
-
 // New makes the dialect on a relay. The caller adds it with r.Use.
 func New(r *relay.Relay, o Options) *Dialect {
 	deps := depsOf(r)
@@ -71,6 +62,19 @@ func New(r *relay.Relay, o Options) *Dialect {
 	return d
 }
 
+// Features implements core.Dialect.
+func (d *Dialect) Features() core.Features {
+	return core.Features{
+		Gatekeeper:   d,
+		Keeper:       d,
+		Operated:     d,
+		Disconnected: d.Disconnected,
+		ReplacedCode: closeReplaced,
+		CloseNotice:  d.CloseNotice,
+		NewChecker:   d.NewChecker,
+	}
+}
+
 // SetLimits puts new limits in force, at once.
 func (d *Dialect) SetLimits(l Limits) { d.limits.Store(&l) }
 
@@ -82,9 +86,6 @@ const (
 	closeReplaced = gateway.CloseNormal
 	replacedText  = "replaced by a newer connection"
 )
-
-// ReplacedCode returns the close code for a replaced device connection, 1000 (normal closure).
-func (d *Dialect) ReplacedCode() gateway.CloseCode { return closeReplaced }
 
 // CloseNotice makes the frame that tells a peer its close code, for a front that cannot send the code itself.
 func (d *Dialect) CloseNotice(code gateway.CloseCode, reason string) core.Frame {

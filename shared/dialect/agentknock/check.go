@@ -23,9 +23,7 @@ type check struct {
 	payloads  map[table.Key]int64      // their sizes
 }
 
-var _ core.Checked = (*Dialect)(nil)
-
-// NewChecker implements core.Checked.
+// NewChecker begins a check of this protocol's items.
 func (d *Dialect) NewChecker() core.Checker {
 	return &check{
 		// Ignore exchanges that expire during the scan, because only some of their items may be seen.

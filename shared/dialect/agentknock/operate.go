@@ -16,8 +16,6 @@ import (
 // This file implements core.Operated, through which an operator inspects and manages a device and
 // its clients.
 
-var _ core.Operated = (*Dialect)(nil)
-
 const suspendedText = "service suspended"
 
 // Suspension returns the close code (4004) and the reason for the connections of a suspended device.

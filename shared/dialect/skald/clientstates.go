@@ -15,8 +15,6 @@ import (
 // This file tells an agent whether its clients can be reached, by a connection or a push. The agent can ask for the
 // states of all, and gets a report on one after each push. docs/spec/skald-extension.md specifies both.
 
-var _ core.PushReporter = (*Dialect)(nil)
-
 // wantsClientStates reports whether an Auth asks for this extension, and may have it.
 func wantsClientStates(a *skaldpb.Auth) bool {
 	return a.GetClientStates() && a.GetAcks() && a.GetAgent() != nil
@@ -62,7 +60,7 @@ func (d *Dialect) clientStates(ctx context.Context, c *core.Conn) (outcome, erro
 	return outcome{answer: &skaldpb.RelayFrame{ClientStates: states}}, nil
 }
 
-// ReportPush implements core.PushReporter. The report bypasses the agent's mailbox, so it goes only to
+// ReportPush is core.Features.ReportPush. The report bypasses the agent's mailbox, so it goes only to
 // an open connection: one that still drains may not have got its AuthOk.
 func (d *Dialect) ReportPush(ctx context.Context, m *core.Member, online bool, s core.PushStatus) error {
 	if m.Role != roleClient {

@@ -9,8 +9,6 @@ import (
 // This file has the close notice, an extension. API Gateway turns every close code into 1000, so a peer can ask for a
 // last frame that names the real one.
 
-var _ core.CloseNotifier = (*Dialect)(nil)
-
 // wantsCloseNotice reports whether an Auth asks for the notice, and may have it. It requires acknowledged delivery.
 // Without that, the post of the notice could count as activity of the peer, and confirm messages.
 func wantsCloseNotice(a *skaldpb.Auth) bool { return a.GetAcks() && a.GetCloseNotice() }

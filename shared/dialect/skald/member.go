@@ -65,5 +65,5 @@ func (d *Dialect) Purge(ctx context.Context, m *core.Member, why core.Purge) err
 	if why != core.PurgeGroup { // the alarms go with their namespace
 		err = errors.Join(err, d.alarms.dropCopies(ctx, m))
 	}
-	return errors.Join(err, d.Mailbox.Purge(ctx, m, why))
+	return errors.Join(err, d.PurgeMailbox(ctx, m, why))
 }

@@ -22,9 +22,6 @@ type Check struct {
 	faults  []string
 }
 
-// Checked is a Dialect that can check its own items for consistency.
-type Checked interface{ NewChecker() Checker }
-
 // Checker checks the items of one protocol. Visit is called for every item. Finish then reports
 // problems to the core's Check, which has seen the same items.
 type Checker interface {

@@ -40,7 +40,7 @@ func (cs *Conns) Abort(ctx context.Context, id gateway.Conn, code gateway.CloseC
 
 // ForceClose closes a connection even if that cannot be recorded, and returns the error of the front,
 // [gateway.ErrGone] included. It is only for a connection whose end cannot confirm a message: it is
-// replaced or removed, or its dialect is no [Confirmer].
+// replaced or removed, or its dialect has no [Confirmer].
 func (cs *Conns) ForceClose(ctx context.Context, id gateway.Conn, code gateway.CloseCode, reason string) error {
 	return cs.closeConn(ctx, id, code, reason, closeAnyway)
 }
@@ -111,7 +111,7 @@ const replacedText = "replaced by a newer connection"
 // closeReplaced closes a replaced connection. It uses Abort and not ForceClose, because endJob only presumes that a
 // connection was replaced. If it is still current, an unrecorded close would confirm its messages.
 func (cs *Conns) closeReplaced(ctx context.Context, dialect string, id gateway.Conn) error {
-	return cs.Abort(ctx, id, cs.protocols.named(dialect).replacedCode, replacedText)
+	return cs.Abort(ctx, id, cs.protocols.named(dialect).ReplacedCode, replacedText)
 }
 
 // tryCloseReplaced calls closeReplaced and only logs a failure. The caller goes on to
@@ -128,6 +128,6 @@ func (cs *Conns) tryCloseReplaced(ctx context.Context, dialect string, id gatewa
 // still too early.
 func (cs *Conns) CloseReplacedLate(ctx context.Context, c *Conn) error {
 	asked := cs.env.Now()
-	err := cs.ForceClose(ctx, c.ID, cs.protocols.named(c.Dialect).replacedCode, replacedText)
+	err := cs.ForceClose(ctx, c.ID, cs.protocols.named(c.Dialect).ReplacedCode, replacedText)
 	return closeError(c.ID, cs.Unopened(err, c.ID, c.At, asked))
 }

@@ -17,8 +17,8 @@ func (cs *Conns) postCloseNotice(ctx context.Context, c *Conn, code gateway.Clos
 	if c == nil || !c.WantsCloseNotice {
 		return
 	}
-	notifier := cs.protocols.named(c.Dialect).CloseNotifier
-	if notifier == nil {
+	notice := cs.protocols.named(c.Dialect).CloseNotice
+	if notice == nil {
 		return
 	}
 	ctx, cancel := withHalfTheTime(ctx)
@@ -26,7 +26,7 @@ func (cs *Conns) postCloseNotice(ctx context.Context, c *Conn, code gateway.Clos
 	due, err := cs.closeNoticeDue(ctx, c, code)
 	if due {
 		const noMark = 0 // nothing waits for a confirmation
-		_, err = cs.env.Front.Post(ctx, c.ID, notifier.CloseNotice(code, reason).Message(noMark))
+		_, err = cs.env.Front.Post(ctx, c.ID, notice(code, reason).Message(noMark))
 	}
 	if err != nil && !errors.Is(err, gateway.ErrGone) {
 		cs.env.Log.WarnContext(ctx, "failed to tell a peer why it is closed", "conn", c.ID, "error", err)

@@ -43,7 +43,7 @@ type Conn struct {
 	// sets it. From then on the core locks the member during a frame. Until then the protocol does, since only it
 	// learns who the member is.
 	Admitted bool
-	// WantsCloseNotice says that the peer has asked for the frame of a [CloseNotifier]. The protocol sets it.
+	// WantsCloseNotice says that the peer has asked for the frame of [Features.CloseNotice]. The protocol sets it.
 	WantsCloseNotice bool
 	// Private is opaque data that the core stores for the protocol. Skald keeps its challenge here,
 	// so a Skald connection with a non-nil Private has not authenticated yet.

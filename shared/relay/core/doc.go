@@ -1,6 +1,6 @@
 // Package core is the part of the relay that knows neither a wire protocol nor AWS. A protocol
 // (package dialect/...; its interface is [Dialect]) owns identities, frames and its own rules, and
-// calls the core. It gets the parts below from package parts. docs/development/glossary.md defines the terms.
+// calls the core. It gets the parts below from relay.Relay. docs/development/glossary.md defines the terms.
 //
 // # Parts and their files
 //
@@ -9,7 +9,7 @@
 //   - [Env]: the table, front, clock, log, ids and limits that all share (env.go, limits.go, log.go,
 //     observer.go).
 //   - [Protocols]: the registered protocols (protocols.go), and the interfaces that they implement
-//     (protocol.go, keeper.go, message.go).
+//     and list in their [Features] (protocol.go, keeper.go, message.go).
 //   - [Jobs]: sends jobs, and maps a kind of job to its handler (jobs.go, job_kinds.go).
 //   - [Members]: reads, creates and locks member items (member*.go).
 //   - [Conns]: connection records and their rate limits (conn.go, conn_record.go, conns*.go). Nothing

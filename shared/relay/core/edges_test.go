@@ -143,6 +143,7 @@ type addresser struct {
 }
 
 func (addresser) Name() string                        { return "" }
+func (a addresser) Features() Features                { return Features{Addresser: a} }
 func (addresser) Recipient(gateway.FrameEvent) string { return "to" }
 
 func TestWhichConnectionIsCached(t *testing.T) {

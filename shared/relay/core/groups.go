@@ -41,7 +41,7 @@ func rootItem(group string) table.Key { return GroupItem(group, "root") }
 // which it could expire. The answer comes from the member items, whether or not the sweeper has
 // run. A suspended group does not expire, because it could then come back without the suspension.
 func (g *Groups) Expired(ctx context.Context, root *Member, ttl time.Duration) (bool, time.Time, error) {
-	if d := g.protocols.Of(root.Group).Lifetimer; d != nil {
+	if d := g.protocols.Of(root.Group).Expirer; d != nil {
 		ttl = d.Lifetime(root, ttl)
 	}
 	if ttl <= 0 || root.Suspended {
@@ -72,8 +72,8 @@ func (g *Groups) IdleFor(ctx context.Context, root *Member, d time.Duration) (Id
 		return Idleness{}, err
 	}
 	var last time.Time
-	if r := g.protocols.Of(root.Group).Retainer; r != nil {
-		if last, err = r.LastUse(ctx, root); err != nil {
+	if e := g.protocols.Of(root.Group).Expirer; e != nil {
+		if last, err = e.LastUse(ctx, root); err != nil {
 			return Idleness{}, err
 		}
 	}

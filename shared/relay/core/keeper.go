@@ -7,11 +7,11 @@ import (
 	"blindpost/shared/push"
 )
 
-// This file declares the optional interfaces of a protocol that stores messages, and has pushes sent for them. The
+// This file declares the interfaces of a protocol that stores messages, and has pushes sent for them. The
 // core and package wake call them, and never read a stored message themselves.
 
-// Keeper is a Dialect that keeps frames for its members until they are confirmed. Package mailbox
-// provides an implementation to embed.
+// Keeper keeps frames for the members of a protocol until they are confirmed. Package mailbox implements all of it
+// but Purge.
 type Keeper interface {
 	// Drain posts a member's backlog to its connection, continuing where an earlier call stopped.
 	// The member is locked. See [Jobs.ScheduleDrain].
@@ -32,10 +32,12 @@ type Keeper interface {
 	Purge(ctx context.Context, m *Member, why Purge) error
 }
 
-// Confirmer is a Keeper that posts frames with marks, and deletes them once the peer has received them. Our own
-// front reports that through Confirmed. API Gateway cannot, so the Confirmer infers it from later activity of the
-// peer, which the other methods call a sign. The connection's member is locked during each call that takes a
-// context.
+// Confirmer is the part of a keeper that numbers the stored frames, and deletes each once the peer has received it.
+// Package mailbox implements it.
+//
+// A peer may acknowledge frames itself. For other peers, our own front reports the receipt through Confirmed. API
+// Gateway cannot, so the Confirmer infers it from later activity of the peer, which the methods call a sign. The
+// connection's member is locked during each call that takes a context and a connection.
 type Confirmer interface {
 	// Confirmed is called with the marks of frames that the peer has received.
 	Confirmed(ctx context.Context, c *Conn, marks []uint64) error
@@ -51,14 +53,20 @@ type Confirmer interface {
 	// LookForSign runs a check that Waker.ScheduleSignCheck has scheduled, unless the member has
 	// left. waited is the argument of that call. It may be called again.
 	LookForSign(ctx context.Context, c *Conn, waited time.Duration) error
-}
 
-// Finder is a Keeper that can find stored frames of a connected member that no handler is going to post.
-type Finder interface {
+	// Unacknowledged reports whether a member has neither acknowledged nor confirmed the stored frame
+	// with a number. That frame may have been evicted.
+	Unacknowledged(ctx context.Context, m *Member, seq int64) (bool, error)
+	// PushMessage is [Keeper.Push] for exactly one message; false if that needs no push any more.
+	PushMessage(ctx context.Context, m *Member, seq int64, p *MessagePush) (push.Notification, bool, error)
+
 	// FindUnposted is called by the sweeper on Lambda, for a member that is connected. A handler may have stored a
 	// frame and died before it posted it. If its event is not redelivered, the frame would wait until the member
 	// reconnects.
 	FindUnposted(ctx context.Context, m *Member) error
+	// Forget deletes what the members of a group remember about removed senders. It is called when no frame of those
+	// can be under way any more, and may be called again.
+	Forget(ctx context.Context, group string, removed []*Member) error
 }
 
 // Recovered is what a Keeper has found for a member.
@@ -78,15 +86,6 @@ const (
 	PurgeOperator Purge = "purged" // the operator has dropped the messages
 )
 
-// AckKeeper is a Keeper whose members may acknowledge frames themselves.
-type AckKeeper interface {
-	// Unacknowledged reports whether a member has neither acknowledged nor confirmed the stored frame
-	// with a number. That frame may have been evicted.
-	Unacknowledged(ctx context.Context, m *Member, seq int64) (bool, error)
-	// PushMessage is [Keeper.Push] for exactly one message; false if that needs no push any more.
-	PushMessage(ctx context.Context, m *Member, seq int64, p *MessagePush) (push.Notification, bool, error)
-}
-
 // PushState says whether a member can be pushed to.
 type PushState uint8
 
@@ -104,11 +103,4 @@ type PushStatus struct {
 	State    PushState
 	FailedAt time.Time // zero if no push to this token has failed
 	Reason   string    // holds no part of the token
-}
-
-// PushReporter is a Dialect whose members may be told what became of a push to another.
-type PushReporter interface {
-	// ReportPush is called after each attempt to push to m, and when there was nothing to push with.
-	// online says that m is known to be connected and to answer. A report that fails is not repeated.
-	ReportPush(ctx context.Context, m *Member, online bool, s PushStatus) error
 }

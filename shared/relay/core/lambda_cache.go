@@ -73,8 +73,8 @@ func (l *lambda) cachedRoute(e gateway.FrameEvent) (_ *Conn, _ Addresser, to str
 	}
 	d := l.protocols.named(c.Dialect).Addresser
 	to = d.Recipient(e)
-	if envelopes, ok := d.(EnvelopeAddresser); ok && c.acks && to == "" {
-		to = envelopes.EnvelopeRecipient(e)
+	if c.acks && to == "" {
+		to = d.EnvelopeRecipient(e)
 	}
 	return c, d, to
 }

@@ -40,6 +40,8 @@ type countingDialect struct {
 
 func (*countingDialect) Name() string { return "d" }
 
+func (*countingDialect) Features() Features { return Features{} }
+
 func (d *countingDialect) Frame(ctx context.Context, c *Conn, _ gateway.FrameEvent) (gateway.FrameResult, error) {
 	ok, err := d.take(ctx, c)
 	if err == nil && !ok {

@@ -21,7 +21,7 @@ import (
 //  2. FinishRemovals closes the connection and purges the member's lane.
 //  3. AnnounceRemovals tells the group.
 //  4. A later call of AnnounceRemovals deletes the removal item, once forgetAfter has passed. Until then
-//     frames of the member may be in flight, so the others keep their fences against it; see Forgetter.
+//     frames of the member may be in flight, so the others keep their fences against it; see Confirmer.Forget.
 
 // forgetAfter is longer than any handler runs.
 const forgetAfter = time.Hour
@@ -198,12 +198,12 @@ func (g *Groups) endRemovals(ctx context.Context, group string, removals []table
 	if len(removals) == 0 {
 		return nil
 	}
-	if d := g.protocols.Of(group).Forgetter; d != nil {
+	if k := g.protocols.Of(group).Confirmer; k != nil {
 		var removed []*Member
 		for _, it := range removals {
 			removed = append(removed, removedFrom(group, it))
 		}
-		if err := d.Forget(ctx, group, removed); err != nil {
+		if err := k.Forget(ctx, group, removed); err != nil {
 			return err
 		}
 	}

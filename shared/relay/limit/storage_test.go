@@ -15,8 +15,10 @@ import (
 
 type acceptAll struct{ core.Dialect }
 
-func (acceptAll) Name() string       { return "d" }
-func (acceptAll) Serves(string) bool { return true }
+func (acceptAll) Name() string { return "d" }
+
+func (acceptAll) Features() core.Features { return core.Features{} }
+func (acceptAll) Serves(string) bool      { return true }
 
 func (acceptAll) Connect(context.Context, *core.Conn, gateway.ConnectEvent) (gateway.ConnectResult, error) {
 	return gateway.ConnectResult{}, nil

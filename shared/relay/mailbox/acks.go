@@ -12,22 +12,12 @@ import (
 // its seq as its number, and with the number of its predecessor, so the peer can restore the order and detect a gap.
 // Neither a pong nor other activity confirms such an entry: only Acknowledge does.
 
-// Numberer is a Dialect whose peers may acknowledge.
-type Numberer interface {
-	// Numbered returns f with two numbers added. The peer acknowledges the frame by number, which is 0 for a
-	// frame that needs no acknowledgement. after is the number of the frame that the peer must handle first,
-	// or 0. f may be empty.
-	Numbered(f core.Frame, number, after int64) core.Frame
-}
-
 // noNumber is the number of a frame that needs no acknowledgement.
 const noNumber = 0
 
 // firstPage is the size of the first page when a queue is searched from its oldest entry. Most
 // searches need one or two entries, and DynamoDB charges for every payload that a query reads.
 const firstPage = 8
-
-var _ core.AckKeeper = (*Mailbox)(nil)
 
 // lastUnacked returns the number that the next frame for an open member names as its predecessor,
 // or 0 if the peer has acknowledged everything.
@@ -42,7 +32,7 @@ func (m recipient) lastUnacked() int64 {
 // unacknowledged entry as its predecessor, so that the peer handles that entry first.
 func (po *poster) withPredecessor(m recipient, f core.Frame) gateway.Message {
 	if after := m.lastUnacked(); after != 0 && m.Acknowledges() {
-		f = po.numberer.Numbered(f, noNumber, after)
+		f = po.dialect.Numbered(f, noNumber, after)
 	}
 	return f.Message(noMark)
 }
@@ -50,7 +40,7 @@ func (po *poster) withPredecessor(m recipient, f core.Frame) gateway.Message {
 // postNumbered posts an entry with its seq and that of its predecessor. The post of a stored message goes into the
 // delivery log.
 func (po *poster) postNumbered(ctx context.Context, m recipient, e *entry, after int64) (err error) {
-	msg := po.numberer.Numbered(e.frame, e.seq, after).Message(noMark)
+	msg := po.dialect.Numbered(e.frame, e.seq, after).Message(noMark)
 	if e.isStored() {
 		_, err = po.deps.Trail.Post(ctx, m.Conn, msg, m.logEntry(e, trail.Posted))
 	} else {
@@ -59,9 +49,9 @@ func (po *poster) postNumbered(ctx context.Context, m recipient, e *entry, after
 	return err
 }
 
-// postEmpty posts a frame that holds only a number and a predecessor; see [Numberer].
+// postEmpty posts a frame that holds only a number and a predecessor; see [Dialect.Numbered].
 func (po *poster) postEmpty(ctx context.Context, m recipient, number, after int64) error {
-	_, err := po.deps.Front.Post(ctx, m.Conn, po.numberer.Numbered(core.Frame{}, number, after).Message(noMark))
+	_, err := po.deps.Front.Post(ctx, m.Conn, po.dialect.Numbered(core.Frame{}, number, after).Message(noMark))
 	return err
 }
 

@@ -209,7 +209,7 @@ func (b *Mailbox) Holds(ctx context.Context, m *core.Member, seq int64) (bool, e
 	return found, err
 }
 
-// Unacknowledged implements [core.AckKeeper]. Unlike Holds, it can be true for a message that was evicted, whose push
+// Unacknowledged implements [core.Confirmer]. Unlike Holds, it can be true for a message that was evicted, whose push
 // is still due.
 func (b *Mailbox) Unacknowledged(ctx context.Context, member *core.Member, seq int64) (bool, error) {
 	switch m := (recipient{member}); {

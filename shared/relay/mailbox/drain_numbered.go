@@ -100,7 +100,7 @@ func (po *poster) postParallel(ctx context.Context, m recipient, parallel []*ent
 	succeeded := make([]bool, len(parallel))
 	var posts sync.WaitGroup
 	for i, e := range parallel {
-		msg := po.numberer.Numbered(e.frame, e.seq, after).Message(noMark)
+		msg := po.dialect.Numbered(e.frame, e.seq, after).Message(noMark)
 		msg.Droppable = true // a front that is throttled must not retry all of them
 		posts.Go(func() {
 			outcome, err := po.deps.Front.Post(ctx, m.Conn, msg)

@@ -93,8 +93,8 @@ func (b *Mailbox) Recovered(ctx context.Context, found *core.Member, unclean boo
 	return core.Recovered{Stored: int(m.storedCount()), Woken: woken}, nil
 }
 
-// Purge deletes the mailbox of a member.
-func (b *Mailbox) Purge(ctx context.Context, m *core.Member, why core.Purge) error {
+// PurgeMailbox deletes the mailbox of a member.
+func (b *Mailbox) PurgeMailbox(ctx context.Context, m *core.Member, why core.Purge) error {
 	n, err := b.queues.purgeQueue(ctx, m.Lane)
 	b.queues.logDropped(ctx, m, string(why), n)
 	return err

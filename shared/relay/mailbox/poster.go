@@ -19,11 +19,10 @@ import (
 
 // poster posts a frame to a connected member, and arranges a drain or a push if it cannot.
 type poster struct {
-	deps     deps
-	dialect  Dialect
-	numberer Numberer // the dialect; nil if none of its peers acknowledges
-	queues   *queueStore
-	postLog  *postLog
+	deps    deps
+	dialect Dialect
+	queues  *queueStore
+	postLog *postLog
 }
 
 // postMarked posts an entry with its mark, to a member that does not acknowledge. The post of a stored message goes

@@ -78,7 +78,7 @@ func (b *Mailbox) pushUnacknowledged(ctx context.Context, m recipient) error {
 	return nil
 }
 
-// PushMessage implements [core.AckKeeper]. It builds the push from p, so that it works for a message that was evicted.
+// PushMessage implements [core.Confirmer]. It builds the push from p, so that it works for a message that was evicted.
 // It reports false if the push has expired, the member has paired again, the message is confirmed, or another job has
 // claimed the same repeat.
 func (b *Mailbox) PushMessage(ctx context.Context, m *core.Member, seq int64, p *core.MessagePush) (push.Notification, bool, error) {

@@ -56,11 +56,8 @@ func (qs *queueStore) withinQuota(ctx context.Context, to recipient, msg *Messag
 
 // reservedBytes returns what the dialect keeps for members outside their queues.
 func (qs *queueStore) reservedBytes(ctx context.Context, members []*core.Member) (sum int64, _ error) {
-	if qs.reserver == nil {
-		return 0, nil
-	}
 	for _, m := range members {
-		bytes, err := qs.reserver.Reserved(ctx, m)
+		bytes, err := qs.dialect.Reserved(ctx, m)
 		if err != nil {
 			return 0, err
 		}

@@ -16,7 +16,7 @@ import (
 // be retried. A wrong clock only causes a repeated frame or an extra check.
 const maxHandlingTime = 5 * time.Minute
 
-// FindUnposted implements [core.Finder]. It restarts the delivery to a connected member if that has stalled.
+// FindUnposted implements [core.Confirmer]. It restarts the delivery to a connected member if that has stalled.
 func (b *Mailbox) FindUnposted(ctx context.Context, found *core.Member) error {
 	m := recipient{found}
 	if m.Open() && !m.hasUnconfirmed() {

@@ -53,13 +53,13 @@ func (w *Waker) Warn(ctx context.Context, m *core.Member, lastUse time.Time) (ti
 
 // warningJob is the part of pushJob for a warning. It makes one attempt.
 func (w *Waker) warningJob(ctx context.Context, m *core.Member, id int64) error {
-	warner := w.protocols.Of(m.Group).Warner
+	expirer := w.protocols.Of(m.Group).Expirer
 	hasReturned := m.Conn != "" || m.Seen.UnixMilli() > id
 	isWarned := m.Kept(core.AttrWarned).Num() == id // the queue has delivered the job twice
-	if warner == nil || hasReturned || isWarned || m.Token == "" || !w.hasProvider(m) {
+	if expirer == nil || hasReturned || isWarned || m.Token == "" || !w.hasProvider(m) {
 		return nil
 	}
-	n, err := warner.ExpiryWarning(m, id)
+	n, err := expirer.ExpiryWarning(m, id)
 	if err != nil {
 		return err
 	}

@@ -50,10 +50,10 @@ func (w *Waker) Reachable(ctx context.Context, m *core.Member) (bool, error) {
 	if !m.Acknowledges() {
 		return w.liveness.isResponsive(ctx, m)
 	}
-	keeper := w.protocols.Of(m.Group).AckKeeper
-	if keeper == nil || m.AckOverdue() == 0 {
+	confirmer := w.protocols.Of(m.Group).Confirmer
+	if confirmer == nil || m.AckOverdue() == 0 {
 		return true, nil
 	}
-	unacked, err := keeper.Unacknowledged(ctx, m, m.AckOverdue())
+	unacked, err := confirmer.Unacknowledged(ctx, m, m.AckOverdue())
 	return !unacked, err
 }

@@ -128,7 +128,7 @@ const (
 	memberOnline      = true
 )
 
-// recordOutcome saves and reports the outcome of a push attempt. online is as for [core.PushReporter]. It returns
+// recordOutcome saves and reports the outcome of a push attempt. online is as for [core.Features.ReportPush]. It returns
 // an error only if a dead token could not be deleted. An error makes the job run again, and in the other cases a
 // second push would be worse than an outdated status.
 func (w *Waker) recordOutcome(ctx context.Context, m *core.Member, online bool, outcome error) error {
@@ -142,7 +142,7 @@ func (w *Waker) recordOutcome(ctx context.Context, m *core.Member, online bool, 
 	changed := after.State != before.State || after.Reason != before.Reason
 	gone := after.State == core.PushGone
 	// A dead token is always deleted. Any other change is worth a write only if the protocol reports it.
-	if gone || (changed && w.protocols.Of(m.Group).PushReporter != nil) {
+	if gone || (changed && w.protocols.Of(m.Group).ReportPush != nil) {
 		current, err := w.saveStatus(ctx, m, after)
 		switch {
 		case err != nil && gone:
@@ -187,11 +187,11 @@ func (w *Waker) reportCurrent(ctx context.Context, m *core.Member, online bool) 
 
 // report passes a status to the protocol, if that wants it. A report that fails is not repeated.
 func (w *Waker) report(ctx context.Context, m *core.Member, online bool, s core.PushStatus) {
-	reporter := w.protocols.Of(m.Group).PushReporter
-	if reporter == nil {
+	report := w.protocols.Of(m.Group).ReportPush
+	if report == nil {
 		return
 	}
-	if err := reporter.ReportPush(ctx, m, online, s); err != nil {
+	if err := report(ctx, m, online, s); err != nil {
 		w.env.Log.DebugContext(ctx, "failed to report a push", "error", err)
 	}
 }

@@ -32,17 +32,16 @@ type Dialect struct {
 	skald *skald.Dialect
 }
 
-var (
-	_ core.Dialect      = (*Dialect)(nil)
-	_ core.Disconnecter = (*Dialect)(nil)
-	_ core.Gatekeeper   = (*Dialect)(nil)
-)
-
 // New makes the endpoint for the members of a dialect. The caller adds it with r.Use.
 func New(r *relay.Relay, members *skald.Dialect) *Dialect {
 	d := &Dialect{depsOf(r), members}
 	members.UsePipes(d)
 	return d
+}
+
+// Features implements core.Dialect.
+func (d *Dialect) Features() core.Features {
+	return core.Features{Gatekeeper: d, Disconnected: d.Disconnected}
 }
 
 // Name is "skald-pipe".
