@@ -20,9 +20,6 @@ type Certificate struct {
 // the slice afterwards.
 func (m *Metrics) Certificates(all []Certificate) { m.certificates.Store(&all) }
 
-// CertificateEnds records the expiry of the certificate, for a relay that serves only one.
-func (m *Metrics) CertificateEnds(t time.Time) { m.Certificates([]Certificate{{NotAfter: t}}) }
-
 // CertificateEnd returns the earliest expiry among the served certificates, or nil if none is known.
 func (m *Metrics) CertificateEnd() *time.Time {
 	var earliest *time.Time

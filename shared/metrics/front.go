@@ -8,10 +8,14 @@ import (
 )
 
 // Front records the metrics of the built-in WebSocket server, which the relay calls its front.
-type Front struct{ m *Metrics }
+type Front struct {
+	m         *Metrics
+	dialectOf func(path string) string
+}
 
-// Front returns the observer for a server.
-func (m *Metrics) Front() Front { return Front{m} }
+// Front returns the observer for a server. dialectOf names the protocol at a path. It is nil for a server that only
+// forwards to Lambda and knows no protocol.
+func (m *Metrics) Front(dialectOf func(path string) string) Front { return Front{m, dialectOf} }
 
 // Opened counts an upgrade that was accepted.
 func (f Front) Opened() {
@@ -28,11 +32,13 @@ func (f Front) Closed(code gateway.CloseCode) {
 // Refused counts an upgrade that the front or the relay refused with this HTTP status.
 func (f Front) Refused(status int) { f.m.upgrades.with(status).Inc() }
 
-// FrameIn counts a frame from a peer of an unknown dialect, and its payload bytes.
-func (f Front) FrameIn(bytes int) { f.m.traffic.with(other).FrameIn(bytes) }
-
-// FrameOut counts a frame to a peer of an unknown dialect, and its payload bytes.
-func (f Front) FrameOut(bytes int) { f.m.traffic.with(other).FrameOut(bytes) }
+// Frames returns the counters for the frames of the protocol at a path.
+func (f Front) Frames(path string) server.FrameObserver {
+	if f.dialectOf == nil {
+		return f.m.traffic.with(other)
+	}
+	return f.m.traffic.with(f.dialectOf(path))
+}
 
 // Confirmed records the time from the ping that follows a delivered message to the pong that confirms it.
 func (f Front) Confirmed(_ int, latency time.Duration) {

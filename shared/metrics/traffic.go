@@ -1,10 +1,6 @@
 package metrics
 
-import (
-	"github.com/prometheus/client_golang/prometheus"
-
-	"blindpost/shared/gateway/server"
-)
+import "github.com/prometheus/client_golang/prometheus"
 
 // traffic counts the frames of one dialect and their payload bytes.
 type traffic struct{ framesIn, framesOut, bytesIn, bytesOut prometheus.Counter }
@@ -18,9 +14,6 @@ func newTraffic(r *prometheus.Registry, dialects *set) *family[*traffic] {
 		return &traffic{framesIn(dialect...), framesOut(dialect...), bytesIn(dialect...), bytesOut(dialect...)}
 	}, dialects)
 }
-
-// Frames returns the observer for the frames of a dialect, see server.Options.FramesOf.
-func (m *Metrics) Frames(dialect string) server.FrameObserver { return m.traffic.with(dialect) }
 
 func (t *traffic) FrameIn(bytes int) {
 	t.framesIn.Inc()

@@ -158,9 +158,7 @@ func (s *Server) upgrade(w http.ResponseWriter, r *http.Request, from origin) {
 		return
 	}
 	c := newConn(s, s.o.NewConn())
-	if s.o.FramesOf != nil {
-		c.frames = s.o.FramesOf(pathOf(r))
-	}
+	c.frames = s.o.Observer.Frames(pathOf(r))
 	slot := slotIn(r.Context())
 	if !slot.upgrade(c, from.ip) {
 		s.gate.leave()

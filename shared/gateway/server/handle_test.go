@@ -52,14 +52,15 @@ func (c *counting) do(f func()) {
 	f()
 }
 
-func (c *counting) Failed(event string) { c.do(func() { c.failed = append(c.failed, event) }) }
-func (c *counting) Panicked()           { c.do(func() { c.panics++ }) }
-func (c *counting) SlowReader()         { c.do(func() { c.slow++ }) }
-func (c *counting) Opened()             { c.do(func() { c.opened++ }) }
-func (c *counting) Refused(s int)       { c.do(func() { c.refused = append(c.refused, s) }) }
-func (c *counting) FrameIn(n int)       { c.do(func() { c.in++; c.inBytes += n }) }
-func (c *counting) FrameOut(n int)      { c.do(func() { c.out++; c.outBytes += n }) }
-func (c *counting) Buffered(n int)      { c.do(func() { c.buffered += n }) }
+func (c *counting) Failed(event string)         { c.do(func() { c.failed = append(c.failed, event) }) }
+func (c *counting) Panicked()                   { c.do(func() { c.panics++ }) }
+func (c *counting) SlowReader()                 { c.do(func() { c.slow++ }) }
+func (c *counting) Opened()                     { c.do(func() { c.opened++ }) }
+func (c *counting) Refused(s int)               { c.do(func() { c.refused = append(c.refused, s) }) }
+func (c *counting) Frames(string) FrameObserver { return c }
+func (c *counting) FrameIn(n int)               { c.do(func() { c.in++; c.inBytes += n }) }
+func (c *counting) FrameOut(n int)              { c.do(func() { c.out++; c.outBytes += n }) }
+func (c *counting) Buffered(n int)              { c.do(func() { c.buffered += n }) }
 func (c *counting) Limited(limit string) {
 	c.do(func() {
 		if c.limited == nil {

@@ -15,10 +15,8 @@ type Observer interface {
 	Closed(code gateway.CloseCode)
 	// Refused is an upgrade request that was answered with this HTTP status.
 	Refused(status int)
-	// FrameIn is a message that a handler is about to see, FrameOut one that was
-	// posted; bytes is the payload.
-	FrameIn(bytes int)
-	FrameOut(bytes int)
+	// Frames returns the observer for the frames of a new connection on a path.
+	Frames(path string) FrameObserver
 	// Confirmed reports how many messages a pong has confirmed, and how long after its ping was
 	// queued.
 	Confirmed(marks int, latency time.Duration)
@@ -42,8 +40,9 @@ type Observer interface {
 	PipeBytes(n int)
 }
 
-// FrameObserver is the part of an [Observer] that counts frames.
+// FrameObserver counts the frames of a connection. bytes is the size of the payload.
 type FrameObserver interface {
+	// FrameIn is a message that a handler is about to see, FrameOut one that was posted.
 	FrameIn(bytes int)
 	FrameOut(bytes int)
 }
@@ -71,8 +70,7 @@ var _ Observer = NopObserver{}
 func (NopObserver) Opened()                      {}
 func (NopObserver) Closed(gateway.CloseCode)     {}
 func (NopObserver) Refused(int)                  {}
-func (NopObserver) FrameIn(int)                  {}
-func (NopObserver) FrameOut(int)                 {}
+func (NopObserver) Frames(string) FrameObserver  { return nopFrames{} }
 func (NopObserver) Confirmed(int, time.Duration) {}
 func (NopObserver) SlowReader()                  {}
 func (NopObserver) Failed(string)                {}
@@ -83,3 +81,8 @@ func (NopObserver) PipeOpened()                  {}
 func (NopObserver) PipeEnded(PipeEnd)            {}
 func (NopObserver) PipeRefused()                 {}
 func (NopObserver) PipeBytes(int)                {}
+
+type nopFrames struct{}
+
+func (nopFrames) FrameIn(int)  {}
+func (nopFrames) FrameOut(int) {}

@@ -8,9 +8,6 @@ import (
 
 // Observer receives the relay's events for metrics. Its string arguments come from fixed sets,
 // never content, keys or tokens. It must not block.
-//
-// Add no method. Other modules implement this interface as relay.Observer, and would stop compiling. Give a new event an
-// optional interface of its own, and look for that in [New] before the observer is wrapped. CONTRIBUTING.md has the steps.
 type Observer interface {
 	// Refused counts a refusal: of an upgrade, of a client that is not admitted, or of anything that exceeds a quota.
 	// The reason "quota" therefore includes messages on an open connection.

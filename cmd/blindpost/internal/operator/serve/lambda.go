@@ -121,7 +121,7 @@ func lambdaServer(v settings.Values, clientTLS *tls.Config, m *metrics.Metrics, 
 	return server.Options{
 		Transport: transport,
 		ReadLimit: max(settings.MaxFrame.Of(v), settings.MaxLiveFrame.Of(v)),
-		Logger:    log, Observer: m.Front(),
+		Logger:    log, Observer: m.Front(nil),
 	}
 }
 
