@@ -80,7 +80,7 @@ func (s *Service) setAlarm(ctx context.Context, next NewAlarm, o Options) (curre
 			return err
 		}
 		s.alarms.remember(current)
-		warnings = choice.newWarnings(last, current)
+		warnings = choice.newWarnings(last)
 		current.IsNew = !exists
 		if last.wentSilent(current.Silence) {
 			current.Silence.Length += last.Age
@@ -94,6 +94,9 @@ func (s *Service) setAlarm(ctx context.Context, next NewAlarm, o Options) (curre
 		o.warn(w)
 	}
 	warnOfUnreachablePhones(next.Phones, report, o)
+	if wasSet := len(next.Phones) > 0; wasSet && next.Repeat > 0 && current.Repeat == 0 {
+		return Alarm{}, errRepeatIgnored
+	}
 	return current, nil
 }
 

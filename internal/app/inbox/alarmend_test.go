@@ -86,3 +86,21 @@ func TestPhonesAreToldWhichAlarmIsOver(t *testing.T) {
 		})
 	}
 }
+
+// The answer of oneAlarm has no Repeat, like that of a relay which ignores the field.
+func TestARelayThatIgnoresRepeatsFailsTheCheckIn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := inbox.NewService(inbox.Config{}, new(oneAlarm))
+		go s.Run(t.Context())
+		hello := inboxtest.ConnectedWith([]string{"cards", "notes", "alarms", "alarms.repeat"})
+		s.Update(func(m *inbox.Machine, now time.Time) {
+			m.Connected(now, inbox.Link{})
+			m.Receive(now, inbox.Payload{From: inbox.Key{1}, Kind: hello.Kind, Time: now, Live: true, Body: must(json.Marshal(hello.Body))})
+		})
+		c := inbox.CheckIn{Name: "nas", Within: time.Hour, Repeat: time.Minute, At: time.Now()}
+		_, err := s.CheckIn(t.Context(), c, inbox.Options{Phones: []inbox.Key{{1}}})
+		if err == nil || !strings.Contains(err.Error(), "upgrade the relay") {
+			t.Errorf("CheckIn with Repeat = %v, want an error that says to upgrade the relay", err)
+		}
+	})
+}

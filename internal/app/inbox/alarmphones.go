@@ -153,13 +153,16 @@ func (c phoneChoice) newlyUnsupported(previous Audience) []Key {
 	return withoutPrefixes(c.unsupported, previous.LeftOut)
 }
 
-// newWarnings returns the warnings that apply to the alarm after a check-in (current), but did not before (previous).
+// newWarnings returns the warnings that apply to the alarm after a check-in, but not to the previous one.
 // Warnings are not repeated, because check-ins often run from cron, which mails any output.
-func (c phoneChoice) newWarnings(previous, current Alarm) (warnings []Warning) {
+func (c phoneChoice) newWarnings(previous Alarm) (warnings []Warning) {
 	for _, key := range c.newlyUnsupported(previous.Audience) {
 		warnings = append(warnings, Warning{Problem: CannotShowAlarms, Phone: key})
 	}
-	return append(warnings, c.repeatWarnings(previous, current)...)
+	for _, key := range c.newlyWithoutRepeats(previous.Audience) {
+		warnings = append(warnings, Warning{Problem: AlarmRingsOnce, Phone: key})
+	}
+	return warnings
 }
 
 // Miss is the reason why an alarm has fired without reaching anybody.

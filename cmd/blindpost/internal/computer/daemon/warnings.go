@@ -92,8 +92,6 @@ func describe(w inbox.Warning, phone string) string {
 		return fmt.Sprintf("the notification cannot be queued%s, so this command waits for the relay", cmp.Or(reason, " (an exported secret has no outbox that outlives the job)"))
 	case inbox.CannotRepeat:
 		return fmt.Sprintf("%s rings only once, because only the current web app says what was opened: if it has an older one, close it completely and open it again", phone)
-	case inbox.RelayCannotRepeat:
-		return "the alarm is set, but rings only once, because the relay is of an older version: upgrade it"
 	case inbox.NotToldBack:
 		return fmt.Sprintf("the alarm had rung, and the phones may not know that check-ins have resumed%s: the next check-in tells them", reason)
 	case inbox.NotToldCancelled:
