@@ -133,7 +133,7 @@ func pairingWarnings(relay string, s daemon.Settings) (warnings []string) {
 }
 
 // shortLinks returns short links with less and less of the computer's name, which the phone only proposes.
-// There are none for the code of a background process that is older than short links.
+// There are none for a code that has no short form.
 func shortLinks(qr skald.PairingQR, app, computer string) (links []string) {
 	first, _, _ := strings.Cut(computer, ".")
 	names := []string{computer}

@@ -23,7 +23,7 @@ const (
 )
 
 // transferAlarmsInBackground transfers the alarms whenever the phones may have changed, until ctx ends. It also runs
-// with each new connection, to finish what an outage or a crash has interrupted, or what v0.4.0 has left undone.
+// with each new connection, to finish what an outage or a crash has interrupted.
 func (s *server) transferAlarmsInBackground(ctx context.Context, sess *session) {
 	for {
 		select {

@@ -18,7 +18,6 @@ type Host struct {
 	// FormerPhones has the introducer's keys of the phones that it has introduced, and that the host no longer has.
 	FormerPhones []skald.PublicKey `json:"Removed"`
 	// RecordedNames has the name in each of the host's records, from any introducer, also those of former phones.
-	// v0.5.0 does not send it.
 	RecordedNames []string `json:",omitempty"`
 	Exposure      Exposure
 }
@@ -36,7 +35,6 @@ type HostPhone struct {
 	// IsReachable says that the host has received a message from the phone, and that the relay has not forgotten it.
 	IsReachable bool `json:"Works"`
 
-	// v0.5.0 does not send the remaining members.
 	HasOtherIntroducer    bool      `json:",omitempty"`
 	PairedAt, LastContact time.Time `json:",omitzero"`
 }

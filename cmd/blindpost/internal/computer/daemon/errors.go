@@ -35,8 +35,8 @@ var (
 	ErrUnavailable = errors.New("the relay is unavailable")
 	// ErrOutboxFull says that nothing in the outbox gives way to a notification of this priority.
 	ErrOutboxFull = inbox.ErrOutboxFull
-	// ErrNoAlarms says that the relay or the background process is of a version without alarms.
-	ErrNoAlarms = errors.New("alarms need a later version")
+	// ErrNoAlarms says that the relay does not support alarms.
+	ErrNoAlarms = errors.New("the relay does not support alarms")
 	// ErrNoSuchAlarm says that no alarm has the name.
 	ErrNoSuchAlarm = inbox.ErrNoAlarm
 	// ErrBridgeFull says that the bridge has all the alarms that it may have.

@@ -60,7 +60,7 @@ func (s *server) handOver(c caller, call *handOverCall, later *json.Decoder) {
 // confirmCutOff reports whether this process cannot reach the relay although its caller can. The caller must succeed
 // both before and after this process's own failed attempt, which rules out an outage that has just begun or ended.
 func (s *server) confirmCutOff(c caller, call *handOverCall, later *json.Decoder) bool {
-	if s.offlineHint() != relayUnreachable || call.Network == nil {
+	if s.offlineHint() != relayUnreachable {
 		return false
 	}
 	// It gets more time than the caller, so that a slow network is not taken for none.

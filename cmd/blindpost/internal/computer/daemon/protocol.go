@@ -18,7 +18,7 @@ import (
 )
 
 // protocolVersion changes when two builds would misread each other's calls. opStop and opStatus work across
-// versions. A new member of a call needs no new version if it is omitted when it is empty: from this version on, a
+// versions. A new member of a call needs no new version if it is omitted when it is empty, because a
 // process refuses a call with a member that it does not know.
 const protocolVersion = 3
 
@@ -49,7 +49,7 @@ type Warning struct {
 // wireReply is a line of the background process. The first one of a call has only Protocol and Offline, and comes
 // before the call has any effect: without it a caller may try again.
 type wireReply struct {
-	// Protocol is the newest that the process serves. One that serves only the first does not say so.
+	// Protocol is the version that the process serves.
 	Protocol int `json:",omitempty"`
 	// Offline is set by a process that has not reached its relay, and that a caller may replace.
 	Offline reachability `json:",omitempty"`
@@ -61,7 +61,8 @@ type wireReply struct {
 	// Warning is a line of its own, before the last one.
 	Warning *Warning `json:",omitempty"`
 
-	// Response is the whole answer, and Answer the part of it that every release knows.
+	// Response is the whole answer. This client reads only the Cut of Answer, but a running `bridge` or `mcp` of
+	// v0.16.0 refuses a reply without it.
 	Answer   *skald.Answer  `json:",omitempty"`
 	Response *card.Response `json:",omitempty"`
 	// Approvers names the phones that have said yes.
@@ -115,7 +116,7 @@ type Status struct {
 	PID int
 	// Calls counts the open calls, without the one that asks for the status.
 	Calls int
-	// Build identifies its executable, and Offline is as in the first reply to a call. Older processes leave both out.
+	// Build identifies its executable, and Offline is as in the first reply to a call.
 	Build   string       `json:",omitempty"`
 	Offline reachability `json:",omitempty"`
 }

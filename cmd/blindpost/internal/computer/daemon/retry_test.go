@@ -33,7 +33,7 @@ func TestADisplacedAskAsksUntilItsTimeout(t *testing.T) {
 		if longest < time.Minute || longest > 90*time.Second {
 			t.Errorf("the longest pause was %v, want between 60 and 90 s", longest)
 		}
-		if err := awaitTimeout(t.Context(), call); !errors.Is(err, ErrTimeout) || time.Until(call.Deadline) != 0 {
+		if err := awaitTimeout(t.Context(), call, true); !errors.Is(err, ErrTimeout) || time.Until(call.Deadline) != 0 {
 			t.Errorf("awaitTimeout = %v, %v before the deadline, want ErrTimeout at the deadline", err, time.Until(call.Deadline))
 		}
 	})

@@ -48,18 +48,18 @@ func (s Settings) TLS() (*tls.Config, error) {
 }
 
 // config is the file beside the state. Only the process that holds the state writes it. Its fields cannot go into the
-// state file, because older releases refuse a state file with an unknown field.
+// state file, which belongs to package skald and must have no unknown field.
 type config struct {
 	Settings
 	Names map[skald.PublicKey]string `json:"phones,omitempty"`
 	// Features is what each phone has last said that it understands.
 	Features map[skald.PublicKey][]string `json:"features,omitempty"`
-	// Passkeys has the pinned ones. An older process drops them when it writes the file, and requests with Verify then fail.
+	// Passkeys has the pinned ones.
 	Passkeys map[skald.PublicKey]*Passkey `json:"passkeys,omitempty"`
 	// AlarmPhonesDigest identifies the phones to which the alarms were last transferred. It is empty if they never
 	// were, and transferPending if they must be although the phones are the same.
 	AlarmPhonesDigest string `json:"alarms_carried_to,omitempty"`
-	// Introduced has a record for each introduced phone. A process before v0.5.0 drops them when it writes the file.
+	// Introduced has a record for each introduced phone.
 	Introduced []introductionRecord `json:"introduced,omitempty"`
 	// Proxy is the host of the proxy through which the last connection went. It is only named in warnings.
 	Proxy string `json:"proxy,omitempty"`
