@@ -87,7 +87,7 @@ func (in *introducer) askPhone(ctx context.Context, phone daemon.Phone, hosts []
 	answer, acknowledge, err := in.ownPhones.Introduce(ctx, in.cardFor(hosts), options)
 	if errors.Is(err, daemon.ErrCannotShow) {
 		return nil, nil, errors.New("its app is too old for this: update it. The web app comes from the relay, so first upgrade the relay " +
-			"(and any separate copy of the app) if it is older than v0.5.0. Then close the app completely, and open it again")
+			"(and any separate copy of the app). Then close the app completely, and open it again")
 	}
 	if err != nil {
 		return nil, nil, err

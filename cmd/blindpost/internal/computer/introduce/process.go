@@ -38,6 +38,7 @@ const (
 var (
 	errNotInstalled = errors.New("blindpost was not found there: install it, or name its path with --via")
 	errSilent       = errors.New("it does not answer")
+	errOldHost      = errors.New("its blindpost is too old: upgrade it")
 	errUnreadable   = errors.New("its answer cannot be read")
 	errHasTerminal  = errors.New("the command runs blindpost in a terminal, which echoes the requests: " +
 		"give ssh -T, which overrides RequestTTY, or leave out -t")
@@ -163,7 +164,7 @@ func explainEnd(status int, stdout, stderr string) error {
 	case status == statusNotFound || isNotFoundByCsh:
 		return errNotInstalled
 	case status == statusMisuse && lacksFlag:
-		return errors.New("its blindpost is too old: upgrade it to v0.5.0 or later")
+		return errOldHost
 	case status == 0:
 		return errors.New("the command exited early: the command must pass standard input on to blindpost, as `docker exec -i` does")
 	case strings.Contains(stdout+stderr, "account is currently not available"):

@@ -123,7 +123,7 @@ func (h *hostEnd) pair(ctx context.Context, in daemon.Introduction) (reply, erro
 		}
 		return h.out.Encode(reply{Token: token})
 	})
-	// v0.5.0 ignores a description that comes in place of a token, so it must not count as received.
+	// The introducer ignores a description that comes in place of a token, so it must not count as received.
 	if errors.Is(failure, errPhonesChanged) {
 		return reply{}, failure
 	}

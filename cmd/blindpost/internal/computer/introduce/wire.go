@@ -24,7 +24,7 @@ const (
 	greeting = "blindpost-introduction-1"
 	// maxLine bounds a line, in bytes.
 	maxLine = 1 << 20
-	// hostVersion is the version of the host's end. v0.5.0 sends none, and knows only Join and Pair.
+	// hostVersion is the version of the host's end. The introducer refuses a host with a lower one, or with none.
 	hostVersion = 2
 )
 
@@ -55,7 +55,7 @@ type removeRequest struct {
 }
 
 // reply is a line of the host. Each request gets one final reply, and a pairing with new keys gets one with only a Token
-// before that. An introducer of v0.5.0 ignores new members, but would misread any further line.
+// before that. An introducer ignores members that it does not know, but would misread any further line.
 type reply struct {
 	Token string `json:",omitempty"`
 
