@@ -81,7 +81,7 @@ func TestWhatIsRefused(t *testing.T) {
 		{"frame beyond a call", binary("", "5MiB"), "it must be at most 4669440 bytes"},
 		{"paths", binary("paths", "some"), "it must be aelos or all"},
 		{"ARN for a table", map[string]any{"blindpost:table-name": "arn:aws:dynamodb:eu-central-1:123456789012:table/t"}, "it must be a name of a table"},
-		{"quote in the path parameter", map[string]any{"blindpost:lambda-path-parameter": "a'b"}, `blindpost:lambda-path-parameter "a'b": it must be a letter`},
+		{"quote in the path parameter", map[string]any{"blindpost:path-parameter": "a'b"}, `blindpost:path-parameter "a'b": it must be a letter`},
 		{"path with a query", map[string]any{"blindpost:default-path": "/v1?x"}, "it must be a path"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	declared "blindpost/shared/settings"
 )
 
-// firstRelease has every CDK context key of the first release (commit 6d87cb1), with a value that was valid then. All
-// must still be accepted. Only alarm-topic-arn is missing, because it excludes alarm-email.
+// firstRelease has the CDK context keys of the first release (commit 6d87cb1), with a value that was valid then. It
+// lacks those of TestDroppedKeysAreRefused, and alarm-topic-arn, which excludes alarm-email.
 var firstRelease = map[string]string{
 	"stack-name": "Relay", "edge": "1", "default-path": "/v1/ws", "domain": "relay.example.org",
 	"certificate-arn": "arn:aws:acm:us-east-1:123456789012:certificate/a", "hosted-zone-id": "Z1", "hosted-zone-name": "example.org",
@@ -28,7 +28,6 @@ var firstRelease = map[string]string{
 	"agentknock-attestation": "check", "agentknock-attestation-roots": "testdata/attestation-roots.pem",
 	"fronts":       "https://one.example.org https://two.example.org:8443,https://three.example.org",
 	"binary-front": "true", "binary-domain": "frames.example.org", "binary-paths": "all",
-	"binary-certificate-arn": "arn:aws:acm:eu-central-1:123456789012:certificate/b", "binary-cpu": "256", "binary-memory": "512",
 
 	"max-frame": "64KiB", "max-live-frame": "512KiB", "challenge-timeout": "30s", "mailbox-cap": "200", "message-ttl": "168h",
 	"namespace-ttl": "168h", "connections-per-ip": "30", "messages-per-minute": "60", "control-frames-per-minute": "60",
@@ -36,7 +35,7 @@ var firstRelease = map[string]string{
 	"agentknock-client-exchanges-per-minute": "20", "agentknock-device-exchanges-per-minute": "60",
 	"agentknock-client-open-exchanges": "8", "agentknock-device-open-exchanges": "32",
 	"agentknock-client-stored-bytes": "1MiB", "agentknock-device-stored-bytes": "4MiB", "agentknock-frames-per-minute": "300",
-	"agentknock-exchange-ttl": "24h", "agentknock-recovery-ttl": "24h", "agentknock-pairing-ttl": "24h", "agentknock-wake-interval": "45s",
+	"agentknock-exchange-ttl": "24h", "agentknock-recovery-ttl": "24h", "agentknock-pairing-ttl": "24h",
 	"aelos-max-frame": "64KiB", "aelos-max-viewers": "8", "aelos-hello-timeout": "5s", "aelos-clock-leeway": "5s",
 	"aelos-boat-frames-per-minute": "900", "aelos-viewer-frames-per-minute": "900", "aelos-commands-per-minute": "30",
 	"aelos-command-bytes-per-minute": "128KiB", "aelos-max-handshake": "2KiB", "aelos-handshakes-per-minute": "120",
@@ -58,18 +57,26 @@ func readKeys(t *testing.T, keys map[string]string) *settings {
 
 func TestKeysOfTheFirstRelease(t *testing.T) {
 	s := readKeys(t, firstRelease)
-	var warned []string
-	for _, w := range s.warnings {
-		if key, _, ok := strings.Cut(w, " has no effect: "); ok {
-			warned = append(warned, key)
+	const fronts = "https://frames.example.org:8443,https://one.example.org,https://two.example.org:8443,https://three.example.org"
+	if got := s.functionSettings("message", sampleAddresses)["fronts"]; got != fronts {
+		t.Errorf("fronts reaches the functions as %q, want %q", got, fronts)
+	}
+}
+
+func TestDroppedKeysAreRefused(t *testing.T) {
+	for name, want := range map[string]string{
+		"agentknock-wake-interval": "it has been renamed to blindpost:push-wake-interval",
+		"lambda-path-parameter":    "it has been renamed to blindpost:path-parameter",
+		"binary-cpu":               "there is no such setting",
+		"binary-memory":            "there is no such setting",
+		"binary-certificate-arn":   "there is no such setting",
+	} {
+		for _, value := range []any{"45s", 256.0, ""} {
+			_, err := readContext(map[string]any{contextKey(name): value})
+			if err == nil || !strings.HasPrefix(err.Error(), contextKey(name)+": "+want) {
+				t.Errorf("readContext with %s=%v = %v, want an error with %q", name, value, err, want)
+			}
 		}
-	}
-	same(t, "warnings", warned, []string{"blindpost:binary-certificate-arn", "blindpost:binary-cpu", "blindpost:binary-memory"})
-	if got := s.functionSettings("message", sampleAddresses)["push-wake-interval"]; got != "45s" {
-		t.Errorf("agentknock-wake-interval reaches the functions as %q, want 45s", got)
-	}
-	if n := len(s.allFronts()); n != 4 {
-		t.Errorf("%d fronts, want three elsewhere and that of the stack", n)
 	}
 }
 
@@ -110,16 +117,14 @@ var otherPathParameter = map[string]any{"blindpost:path-parameter": "route"}
 // A WebSocket API has no paths, so the path travels in a query parameter. CloudFront, the binary front and
 // functions/connect must agree on its name.
 func TestPathParameter(t *testing.T) {
-	for name, keys := range map[string]map[string]any{"its name": otherPathParameter, "its alias": {"blindpost:lambda-path-parameter": "route"}} {
-		context := maps.Clone(variants["binary"])
-		maps.Copy(context, keys)
-		tm := synth(t, "path parameter by "+name, context).template
-		tm.get(t, "Connect", "AWS::Lambda::Function").want(t, map[string]string{"Environment.Variables.BLINDPOST_PATH_PARAMETER": "route"})
-		if got := machineEnv(tm, "front.env")["BLINDPOST_PATH_PARAMETER"]; got != "route" {
-			t.Errorf("%s: the binary front's path parameter is %q, want route", name, got)
-		}
-		if code := tm.get(t, "EdgePath", "AWS::CloudFront::Function").at("FunctionCode"); !strings.Contains(code, "querystring['route']") {
-			t.Errorf("%s: want querystring['route'] in the CloudFront function:\n%s", name, code)
-		}
+	context := maps.Clone(variants["binary"])
+	maps.Copy(context, otherPathParameter)
+	tm := synth(t, "path parameter", context).template
+	tm.get(t, "Connect", "AWS::Lambda::Function").want(t, map[string]string{"Environment.Variables.BLINDPOST_PATH_PARAMETER": "route"})
+	if got := machineEnv(tm, "front.env")["BLINDPOST_PATH_PARAMETER"]; got != "route" {
+		t.Errorf("the binary front's path parameter is %q, want route", got)
+	}
+	if code := tm.get(t, "EdgePath", "AWS::CloudFront::Function").at("FunctionCode"); !strings.Contains(code, "querystring['route']") {
+		t.Errorf("want querystring['route'] in the CloudFront function:\n%s", code)
 	}
 }

@@ -30,7 +30,7 @@ func TestBashCompletes(t *testing.T) {
 		"completion z":             "zsh",
 		"serve --config ":          "relay.db",
 		"serve --push-wake":        "--push-wake-interval",
-		"serve --agentknock-wake":  "", // a former name works, but is not offered
+		"serve --agentknock-wake":  "", // a former name is not offered
 	} {
 		bash := exec.Command("bash", append([]string{"-c", script, "bash", "blindpost"}, strings.Split(line, " ")...)...)
 		bash.Dir = dir

@@ -43,11 +43,12 @@ func page() []byte {
 		}
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s | %s |\n", s.Name, value(s), code(s.Default), s.Readers, map[bool]string{true: "yes"}[s.Reload], cell(s.Help))
 	}
-	b.WriteString("\n## Former names\nEach works wherever the current name does. If the flags, the environment or the context have both, the current name wins;\n" +
-		"a settings file may have only one of them.\n\n| former name | setting | accepted by |\n| --- | --- | --- |\n")
+	b.WriteString("\n## Former names\nA flag, a variable, a settings file, a context key or `--set` with one of these names is refused, and the error gives the current name.\n" +
+		"A deployed stack that has one in its record, or in the environment of its functions, is still read.\n\n" +
+		"| former name | setting | read by |\n| --- | --- | --- |\n")
 	for _, s := range settings.All(settings.AllReaders) {
-		for _, a := range s.Aliases {
-			fmt.Fprintf(&b, "| `%s` | `%s` | %s |\n", a.Name, s.Name, a.Readers&s.Readers)
+		if s.Former != "" {
+			fmt.Fprintf(&b, "| `%s` | `%s` | %s |\n", s.Former, s.Name, s.Readers)
 		}
 	}
 	return b.Bytes()

@@ -56,6 +56,7 @@ func (r Readers) String() string {
 // Setting is one setting.
 type Setting struct {
 	Name, Default, Help string
+	Former              string // its name in an earlier release, if that was another
 	Unit                string // the value's placeholder in the help
 	Want                string // what a value must be, as in "it must be ..."
 	Min, Max            string // "" is no bound
@@ -66,29 +67,10 @@ type Setting struct {
 	List                bool // it can be given several times
 	Switch              bool // the flag alone is true
 	More                bool // only in `serve --help-all`
-	Aliases             []Alias
 
 	read     func(text string) (value any, ok bool)
 	badEntry func(text string) string
 	explain  func(text string) error
-}
-
-// Alias is a name that a setting had in an earlier release. It works wherever the name does: as a flag, a variable, a key
-// of a settings file and a key of the CDK's context.
-type Alias struct {
-	Name    string
-	Readers Readers // who accepts it: for other readers it may be the name of another setting
-}
-
-// Names are the name of the setting and then the aliases that any of readers accepts.
-func (s *Setting) Names(readers Readers) []string {
-	names := []string{s.Name}
-	for _, a := range s.Aliases {
-		if a.Readers&s.Readers&readers != 0 {
-			names = append(names, a.Name)
-		}
-	}
-	return names
 }
 
 // Group is a section of the help and of docs/relay/settings.md.
@@ -130,11 +112,6 @@ func within(least, most string) option {
 
 // readBy names the readers, where they are not those of the group.
 func readBy(r Readers) option { return func(s *Setting) { s.Readers = r } }
-
-// formerly keeps a name of an earlier release working for these readers.
-func formerly(name string, r Readers) option {
-	return func(s *Setting) { s.Aliases = append(s.Aliases, Alias{name, r}) }
-}
 
 func secret(s *Setting)   { s.Secret = true }
 func noReload(s *Setting) { s.Reload = false }

@@ -43,26 +43,6 @@ func TestDeclarations(t *testing.T) {
 	}
 }
 
-// Each reader finds a setting under every name that it accepts, so no alias is hidden by another setting.
-func TestAliases(t *testing.T) {
-	for _, r := range []settings.Readers{settings.Binary, settings.Functions, settings.Stack} {
-		for _, s := range settings.All(r) {
-			for _, name := range s.Names(r) {
-				if got, err := settings.For(r, settings.Line).Lookup(name); got != s {
-					t.Errorf("%s does not find %s as %s: %v", r, s.Name, name, err)
-				}
-			}
-		}
-	}
-	stack := settings.For(settings.Stack, settings.Line)
-	if err := stack.Set("", settings.Line, "agentknock-wake-interval", "7s"); err != nil || stack.Told(settings.Sweeper)["push-wake-interval"] != "7s" {
-		t.Errorf("the stack passes on %v: %v", stack.Told(settings.Sweeper), err)
-	}
-	if _, err := stack.Lookup("front-secret-file"); err == nil || !strings.Contains(err.Error(), "it is read by binary") {
-		t.Errorf("alias of another reader: %v", err)
-	}
-}
-
 // A reader that is not declared for a setting cannot read it.
 func TestOnlyReadersRead(t *testing.T) {
 	defer func() {

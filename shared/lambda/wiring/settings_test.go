@@ -19,7 +19,6 @@ func TestReleasedVariables(t *testing.T) {
 		"AGENTKNOCK_WAKE_INTERVAL=7s PUSH_WAKE_INTERVAL=1s": {"push-wake-interval": "1s"},
 		"FRONT_SECRET_ARN=arn:x":                            {"callback-secret-arn": "arn:x"},
 		"FRONT_SECRET_ARN= FRONT_SECRET_FILE=/f":            {"callback-secret-file": "/f"},
-		"FRONT_SECRET_FILE=/f FRONT_SECRET_ARN=arn:x":       {"callback-secret-arn": "arn:x"},
 		"UNKNOWN= LISTEN=":                                  {},
 		"PUSH_APNS_ENVIRONMENT=production":                  {"push-apns-environment": "production"},
 	} {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"blindpost/shared/gateway/server"
 	"blindpost/shared/settings"
@@ -12,7 +11,7 @@ import (
 
 // These tests hold ways to configure the relay that a release accepted.
 
-func TestFormerNames(t *testing.T) {
+func TestFormerNamesAreRefused(t *testing.T) {
 	for _, tt := range []struct{ former, current, text string }{
 		{"agentknock-wake-interval", "push-wake-interval", "7s"},
 		{"lambda-path-parameter", "path-parameter", "q"},
@@ -20,26 +19,20 @@ func TestFormerNames(t *testing.T) {
 		{"front-secret-file", "callback-secret-file", "/run/secret"},
 	} {
 		t.Run(tt.former, func(t *testing.T) {
-			check := func(as, file string, args ...string) {
+			check := func(spell settings.Spelling, file string, args ...string) {
 				t.Helper()
-				v, err := parse(t, file, args...)
-				if err != nil {
-					t.Errorf("the former name as %s gave %v, want no error", as, err)
-				} else if got := v.Told(settings.Binary)[tt.current]; got != tt.text {
-					t.Errorf("with the former name as %s, %s is %q, want %q", as, tt.current, got, tt.text)
+				want := spell(tt.former) + ": it has been renamed to " + spell(tt.current)
+				if _, err := parse(t, file, args...); err == nil || !strings.Contains(err.Error(), want) {
+					t.Errorf("parsing the file %q and the flags %q = %v, want an error with %q", file, args, err, want)
 				}
 			}
-			check("flag", "", settings.Flag(tt.former), tt.text)
-			check("key", tt.former+": "+tt.text)
+			check(settings.Flag, "", settings.Flag(tt.former), tt.text)
+			check(settings.Flag, "", settings.Flag(tt.current), tt.text, settings.Flag(tt.former), tt.text)
+			check(settings.Line, tt.former+": "+tt.text)
+			check(settings.Line, "<<: {"+tt.former+": '"+tt.text+"'}")
 			t.Setenv(settings.Variable(tt.former), tt.text)
-			check("variable", "")
+			check(settings.Variable, "")
 		})
-	}
-	if v, err := parse(t, "push-wake-interval: 1s", "--agentknock-wake-interval=2s"); err != nil || settings.PushWakeInterval.Of(v) != 2*time.Second {
-		t.Errorf("a flag with a former name does not win over the file: %v", err)
-	}
-	if _, err := parse(t, "push-wake-interval: 1s\nagentknock-wake-interval: 2s"); err == nil || !strings.Contains(err.Error(), "already set on line 1") {
-		t.Errorf("both names in one file gave %v, want an error about the duplicate", err)
 	}
 }
 

@@ -15,11 +15,10 @@ type chosenSettings map[string]string
 
 // chosenIn finds the settings in the environment of the functions.
 func chosenIn(variables map[string]string) chosenSettings {
+	variables = settings.WithCurrentNames(variables, settings.Variable)
 	chosen := chosenSettings{}
 	for _, setting := range settings.All(settings.Functions) {
-		for _, name := range setting.Names(settings.Functions) {
-			chosen[setting.Name] = cmp.Or(chosen[setting.Name], variables[settings.Variable(name)])
-		}
+		chosen[setting.Name] = variables[setting.Variable()]
 	}
 	return chosen
 }

@@ -72,13 +72,11 @@ func (s *Stack) chosenSettings(ctx context.Context) (chosenSettings, error) {
 // knownVariables leaves out the settings of later versions, so that this program can still verify a newer stack and
 // release its brake. `blindpost admin` refuses such a stack, because it changes other people's data by those settings.
 func knownVariables(variables map[string]string) map[string]string {
+	variables = settings.WithCurrentNames(variables, settings.Variable)
 	known := map[string]string{}
 	for _, setting := range settings.All(settings.Functions) {
-		for _, name := range setting.Names(settings.Functions) {
-			variable := settings.Variable(name)
-			if value, ok := variables[variable]; ok {
-				known[variable] = value
-			}
+		if value, ok := variables[setting.Variable()]; ok {
+			known[setting.Variable()] = value
 		}
 	}
 	return known
