@@ -25,16 +25,16 @@ jobs:
       run:
         working-directory: relay # the submodule's own cdk.json lacks the team's settings and boundary
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           ref: main # its newest commit, so that a late or repeated run cannot bring back an older one
           submodules: true # a private one needs a `token` here that can read both repositories
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version-file: ./blindpost/go.mod
           cache-dependency-path: ./blindpost/go.sum
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: 22
       - name: Build the command
@@ -45,7 +45,7 @@ jobs:
           role-to-assume: arn:aws:iam::123456789012:role/BlindpostPipeline
           aws-region: eu-central-1
       - name: Deploy
-        run: npx 'aws-cdk@^2.1147.0' deploy --require-approval never --outputs-file outputs.json
+        run: npx 'aws-cdk@^2.1149.0' deploy --require-approval never --outputs-file outputs.json
       # The CDK's outputs name the stack that it has deployed, so a staging stack cannot pass by verifying production.
       # Status 3, "not verified", fails this step too. `make deploy` would count it as a success.
       - name: Verify
