@@ -36,7 +36,7 @@ func RunExport(_ context.Context, e cli.Env, args []string) int {
 	if err != nil {
 		return c.Fail(1, err)
 	}
-	value, phones, err := place.Export(e.Environ)
+	value, phones, err := daemon.Export(place, e.Environ)
 	if err != nil {
 		return c.Fail(1, err)
 	}
@@ -71,5 +71,5 @@ func outdatedSecret(place daemon.Place, phones []listedPhone) (daemon.Warning, b
 			unknown++
 		}
 	}
-	return place.OutdatedSecretWarning(unknown, len(phones))
+	return daemon.OutdatedSecretWarning(place, unknown, len(phones))
 }

@@ -178,7 +178,7 @@ func (r *statusReport) addRelayFaults(check daemon.RelayCheck) {
 // assess turns what the relay has said into problems, and decides whether anything rings.
 func (r *statusReport) assess(place daemon.Place, reply daemon.Report) {
 	add := func(w inbox.Warning, phone string) {
-		r.Problems = append(r.Problems, daemon.Warning{Problem: w.Problem, Phone: phone, Text: place.Describe(w, phone)})
+		r.Problems = append(r.Problems, daemon.Warning{Problem: w.Problem, Phone: phone, Text: daemon.Describe(place, w, phone)})
 	}
 	check := reply.Check
 	r.Connected = true

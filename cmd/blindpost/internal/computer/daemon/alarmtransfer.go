@@ -71,7 +71,7 @@ func (s *server) transferAlarms(ctx context.Context, sess *session, o inbox.Opti
 // mayNeedTransfer reports, without asking the relay, whether an alarm may lack a phone. digest is that of the
 // present phones.
 func (s *server) mayNeedTransfer(sess *session, digest string) bool {
-	if s.place.secret != nil {
+	if s.place.IsSecret() {
 		return false // a secret's list of phones may be out of date, so the state that was exported does the work
 	}
 	s.mu.Lock()

@@ -42,10 +42,10 @@ func (s *server) askFailure(err error, approvers []inbox.Key, needed int) error 
 func (s *server) describeObstacle(w inbox.Warning) string {
 	name := s.name(w.Phone)
 	if w.Problem != inbox.CannotShow {
-		return s.place.Describe(w, name)
+		return Describe(s.place, w, name)
 	}
 	text := fmt.Sprintf("%s needs the current web app for this: if it has an older one, close it completely and open it again", name)
-	if s.place.secret != nil {
+	if s.place.IsSecret() {
 		text += " while the exported state is in use, and export that again"
 	}
 	return text

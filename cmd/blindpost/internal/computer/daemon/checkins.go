@@ -255,7 +255,7 @@ func (s *server) alarmFailure(err error) error {
 	if errors.Is(err, inbox.ErrTooManyPhones) {
 		return &Failure{Text: err.Error() + ": choose some with --phone"}
 	}
-	if s.place.secret != nil && skald.IsCode(err, skald.CodeNotFound) {
+	if s.place.IsSecret() && skald.IsCode(err, skald.CodeNotFound) {
 		return &Failure{Text: "the secret names phones that have been removed, so the alarm is not set: export again, and give the job the new value"}
 	}
 	// The usual words for these codes are about mailboxes and messages.
@@ -274,21 +274,21 @@ func (s *server) alarmFailure(err error) error {
 		return err
 	}
 	return &Failure{Text: fmt.Sprintf("the app on %s cannot show alarms, so none was set: %s, or choose other phones with --phone",
-		terminal.Enumerate(names, "and"), s.place.howToUpdateApp())}
+		terminal.Enumerate(names, "and"), howToUpdateApp(s.place))}
 }
 
 // howToUpdateApp returns the next step for a phone whose app cannot show or repeat alarms.
-func (p Place) howToUpdateApp() string {
-	if p.secret != nil {
+func howToUpdateApp(p Place) string {
+	if p.IsSecret() {
 		return "update the web app there (close it completely and open it again) while the exported state is connected, and export it again"
 	}
 	return "if it has the web app, close it completely and open it again"
 }
 
-func (p Place) describeCannotShowAlarms(phone string) string {
-	return fmt.Sprintf("the app on %s cannot show alarms, so this one rings only the other phones: %s", phone, p.howToUpdateApp())
+func describeCannotShowAlarms(p Place, phone string) string {
+	return fmt.Sprintf("the app on %s cannot show alarms, so this one rings only the other phones: %s", phone, howToUpdateApp(p))
 }
 
-func (p Place) describeAlarmRingsOnce(phone string) string {
-	return fmt.Sprintf("the alarm is set, but rings only once on %s, whose app is an older version: %s", phone, p.howToUpdateApp())
+func describeAlarmRingsOnce(p Place, phone string) string {
+	return fmt.Sprintf("the alarm is set, but rings only once on %s, whose app is an older version: %s", phone, howToUpdateApp(p))
 }

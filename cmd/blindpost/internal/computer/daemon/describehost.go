@@ -54,7 +54,7 @@ func (c Client) DescribeHost(introducerID string) (Host, error) {
 	if err != nil {
 		return Host{}, err
 	}
-	conf, err := p.paired(c.environ)
+	conf, err := loadPaired(p, c.environ)
 	if err != nil {
 		return Host{}, err
 	}

@@ -80,7 +80,7 @@ func (p Place) recordUnexported() {
 
 // Exposure says whether the state has been exported. No release exports the default state, so that needs no record.
 func (p Place) Exposure(environ []string) Exposure {
-	if p.secret != nil {
+	if p.IsSecret() {
 		return Exported
 	}
 	r, found := p.loadExportRecord()
@@ -107,7 +107,7 @@ func (p Place) ExportAdvice(environ []string) string {
 const SecretOutdated inbox.Problem = "secret_outdated"
 
 // OutdatedSecretWarning returns the warning for a secret whose phones the relay has all reported as unknown.
-func (p Place) OutdatedSecretWarning(unknown, paired int) (Warning, bool) {
+func OutdatedSecretWarning(p Place, unknown, paired int) (Warning, bool) {
 	text := "the secret names only phones that have been removed, so this job reaches nobody: export again, and give the job the new value"
-	return Warning{Problem: SecretOutdated, Text: text}, p.secret != nil && paired > 0 && unknown == paired
+	return Warning{Problem: SecretOutdated, Text: text}, p.IsSecret() && paired > 0 && unknown == paired
 }

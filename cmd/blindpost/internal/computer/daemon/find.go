@@ -17,7 +17,7 @@ var ErrIncomplete = errors.New("the state is incomplete")
 
 // String names the state for a person: its file, or the variable that supplies it.
 func (p Place) String() string {
-	if p.secret != nil {
+	if p.IsSecret() {
 		return p.secret.source
 	}
 	return p.state
@@ -37,26 +37,26 @@ func (p Place) command(environ []string, name string, args ...string) string {
 	return terminal.Command(append(words, args...)...)
 }
 
-// paired returns the settings of a state that can be used, or an error that names the file that is missing.
-func (p Place) paired(environ []string) (config, error) {
+// loadPaired returns the settings of a state that can be used, or an error that names the file that is missing.
+func loadPaired(p Place, environ []string) (config, error) {
 	c, err := p.loadConfig()
-	if err != nil || p.secret != nil {
+	if err != nil || p.IsSecret() {
 		return c, err
 	}
-	_, err = os.Lstat(p.state)
+	_, err = os.Lstat(p.Path())
 	switch missing := errors.Is(err, fs.ErrNotExist); {
 	case missing && len(c.Names) > 0:
-		return c, fmt.Errorf("%w: %s is missing, although phones were paired; put a copy of it back, or run `blindpost pair`", ErrIncomplete, p.state)
+		return c, fmt.Errorf("%w: %s is missing, although phones were paired; put a copy of it back, or run `blindpost pair`", ErrIncomplete, p.Path())
 	case c.Relay == "" && p.hasPhones():
 		return c, fmt.Errorf("%w: %s is missing or names no relay; copy it along with the state, "+
 			"or give the relay again with `blindpost pair --relay URL`", ErrIncomplete, p.configFile())
 	case missing || c.Relay == "":
-		return c, p.notPaired(environ)
+		return c, notPaired(p, environ)
 	}
 	return c, nil
 }
 
-func (p Place) notPaired(environ []string) error {
+func notPaired(p Place, environ []string) error {
 	if relay := p.RefusedBy(); relay != "" {
 		text := fmt.Sprintf("no phone is paired, because %v, as of the last attempt: once it is admitted, run `%s` again, with any other flags that you gave",
 			ErrNotAdmitted, p.command(environ, "setup", "--relay", relay))
@@ -69,9 +69,9 @@ func (p Place) notPaired(environ []string) error {
 	} else if e.SecretIsEmpty() {
 		hint = "; " + cli.SecretVariable + " is set, but empty"
 	}
-	where := fmt.Sprintf(" (looked in %s%s)", p.state, hint)
+	where := fmt.Sprintf(" (looked in %s%s)", p.Path(), hint)
 	if trial, ok := p.FindTrial(e); ok {
-		return trial.notPaired(where)
+		return trialNotPaired(trial, where)
 	}
 	return fmt.Errorf("%w%s", ErrNotPaired, where)
 }
@@ -81,7 +81,7 @@ func (p Place) explainDenied(err error) error {
 	switch {
 	case !errors.Is(err, syscall.EROFS) && !errors.Is(err, fs.ErrPermission):
 		return err
-	case p.secret != nil:
+	case p.IsSecret():
 		return fmt.Errorf("%w; set TMPDIR to a directory that this user may write", err)
 	}
 	return fmt.Errorf("%w; if this is a coding agent's sandbox, give the agent the tools of `blindpost mcp`, which runs outside it; "+

@@ -47,7 +47,7 @@ func TestACallerThatWakesLateReportsWhatTheProcessHasDecided(t *testing.T) {
 	for want, decision := range map[error]wireReply{nil: yes, ErrTimeout: {Failure: &Failure{TimedOut: true}}} {
 		p := newPlace(t)
 		serveLines(t, p, func(wireCall) []wireReply { return []wireReply{hello, decision} })
-		_, err := p.client(nil).do(t.Context(), &askCall{callHeader: within(-7 * time.Second), Card: &approval})
+		_, err := clientOf(p, nil).do(t.Context(), &askCall{callHeader: within(-7 * time.Second), Card: &approval})
 		if !errors.Is(err, want) || errors.Is(err, ErrUnknown) {
 			t.Errorf("do after the deadline = %v, want %v", err, want)
 		}

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 
 	"blindpost/internal/util/atomicfile"
 	"blindpost/internal/util/textfile"
@@ -142,7 +143,7 @@ func awaitFileLock(f *os.File) error {
 		if locked || err != nil {
 			return err
 		}
-		if backoff.Sleep(ctx, pollEvery) != nil {
+		if backoff.Sleep(ctx, 2*time.Millisecond) != nil {
 			return fmt.Errorf("another command holds the lock %s", f.Name())
 		}
 	}

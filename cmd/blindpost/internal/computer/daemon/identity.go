@@ -10,11 +10,11 @@ import (
 
 // ID returns the id under which a relay admits this computer. It creates the identity if there is none,
 // so that a relay can be closed before the computer first connects.
-func (p Place) ID(ctx context.Context) (string, error) {
-	namespace, err := skald.NamespaceInFile(p.state)
+func ID(ctx context.Context, p Place) (string, error) {
+	namespace, err := skald.NamespaceInFile(p.Path())
 	if errors.Is(err, skald.ErrNoState) {
-		if err = p.createIdentity(ctx); err == nil {
-			namespace, err = skald.NamespaceInFile(p.state)
+		if err = createIdentity(ctx, p); err == nil {
+			namespace, err = skald.NamespaceInFile(p.Path())
 		}
 	}
 	if err != nil {
@@ -23,9 +23,9 @@ func (p Place) ID(ctx context.Context) (string, error) {
 	return "skald/" + namespace.Hex(), nil
 }
 
-func (p Place) createIdentity(ctx context.Context) error {
+func createIdentity(ctx context.Context, p Place) error {
 	// A background process that has never connected holds the state, and has made no identity.
-	if err := p.client(nil).Stop(ctx); err != nil {
+	if err := clientOf(p, nil).Stop(ctx); err != nil {
 		return err
 	}
 	store, err := p.lockState(ctx)

@@ -30,10 +30,10 @@ func (c Client) Move(ctx context.Context, settings Settings) (Moved, error) {
 	if err != nil {
 		return Moved{}, err
 	}
-	if p.secret != nil {
+	if p.IsSecret() {
 		return Moved{}, fmt.Errorf("the secret in %s cannot be changed: move the state that it was exported from, and export it again", p)
 	}
-	old, err := p.paired(c.environ)
+	old, err := loadPaired(p, c.environ)
 	if err != nil {
 		return Moved{}, err
 	}
@@ -81,8 +81,8 @@ func (c Client) replaceSettings(ctx context.Context, p Place, settings Settings)
 }
 
 // Forget revokes all phones and drops the relay from the state, for a relay that is being deleted. The identity stays.
-func (p Place) Forget(ctx context.Context) error {
-	return p.client(nil).whileStopped(ctx, p, func(store skald.Store, conf *config) error {
+func Forget(ctx context.Context, p Place) error {
+	return clientOf(p, nil).whileStopped(ctx, p, func(store skald.Store, conf *config) error {
 		state, err := store.Load()
 		if err != nil {
 			return err

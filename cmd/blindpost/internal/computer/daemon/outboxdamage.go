@@ -84,12 +84,17 @@ func damageFault(path string) string {
 	return lead + strings.Join(backups, " and ") + ", and remove them"
 }
 
+// claimDamageReport reports whether an outbox has damage that no caller has heard of, and records that this one does.
+func claimDamageReport(path string) bool {
+	return !errors.Is(os.Remove(path+unreportedSuffix), fs.ErrNotExist)
+}
+
 // warnOfDamage tells a caller of damage to the outbox that no caller has heard of.
 func (s *server) warnOfDamage(c caller) {
 	s.outboxMu.Lock()
 	path := s.outboxPath
 	s.outboxMu.Unlock()
-	if path == "" || errors.Is(os.Remove(path+unreportedSuffix), fs.ErrNotExist) {
+	if path == "" || !claimDamageReport(path) {
 		return
 	}
 	if fault := damageFault(path); fault != "" {

@@ -205,7 +205,7 @@ func (s *server) loadPasskeys(sess *session) {
 }
 
 // describePasskey words the warnings about passkeys.
-func (p Place) describePasskey(w inbox.Warning, phone string) string {
+func describePasskey(p Place, w inbox.Warning, phone string) string {
 	if w.Problem == inbox.Unverified {
 		return fmt.Sprintf("a yes from %s was refused: %s", phone, terminal.SanitizeLine(w.Reason))
 	}
@@ -213,7 +213,7 @@ func (p Place) describePasskey(w inbox.Warning, phone string) string {
 	if err := settings.checkAppHost(); err != nil {
 		return fmt.Sprintf("%s has no passkey, so it can only reject: %v", phone, err)
 	}
-	if p.secret != nil {
+	if p.IsSecret() {
 		return fmt.Sprintf("%s has no passkey, so it can only reject: add one in the state that was exported, and export that again", phone)
 	}
 	words := []string{"add-passkey", phone}

@@ -40,6 +40,6 @@ func TestACallerChecksWhoListens(t *testing.T) {
 		listened <- syscall.Listen(int(file.Fd()), 8)
 	}()
 	check(t, <-listened)
-	_, err = p.client(nil).AskCard(t.Context(), approval, Options{}, nil)
+	_, err = clientOf(p, nil).AskCard(t.Context(), approval, Options{}, nil)
 	wantError(t, err, "user 12345 listens there")
 }

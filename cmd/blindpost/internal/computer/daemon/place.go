@@ -40,6 +40,9 @@ func Find(state string) (Place, error) {
 	return Place{state: resolved}, nil
 }
 
+// Path returns the absolute path of the state file.
+func (p Place) Path() string { return p.state }
+
 func (p Place) runDir() string  { return p.state + ".run" }
 func (p Place) socket() string  { return filepath.Join(p.runDir(), socketName) }
 func (p Place) logFile() string { return filepath.Join(p.runDir(), "log") }

@@ -69,7 +69,7 @@ func TestACallerDoesNotTrustAnotherUsersSocket(t *testing.T) {
 	} else {
 		check(t, os.Chmod(p.runDir(), 0o777))
 	}
-	_, err := p.client(nil).do(t.Context(), &askCall{callHeader: within(time.Minute)})
+	_, err := clientOf(p, nil).do(t.Context(), &askCall{callHeader: within(time.Minute)})
 	wantError(t, err, want)
 	if len(calls) > 0 {
 		t.Error("the call was made, want no call through a socket that another user could control")
@@ -84,7 +84,7 @@ func TestRootLeavesNothingBesideAUsersState(t *testing.T) {
 	}
 	check(t, os.Chown(p.state, 12345, -1))
 	for _, op := range []operation{opNotify, opPair} {
-		_, err := p.client(nil).do(t.Context(), newCall(op))
+		_, err := clientOf(p, nil).do(t.Context(), newCall(op))
 		wantError(t, err, "sudo -u #12345")
 	}
 	if _, err := os.Lstat(p.runDir()); err == nil {
@@ -100,6 +100,6 @@ func TestErrorsNameTheirUsualCause(t *testing.T) {
 	dir := t.TempDir()
 	p, err := Find(filepath.Join(dir, "blindpost", "ask.json"))
 	check(t, err)
-	_, err = p.client([]string{"XDG_CONFIG_HOME=" + dir, "SUDO_USER=ada"}).do(t.Context(), &notifyCall{})
+	_, err = clientOf(p, []string{"XDG_CONFIG_HOME=" + dir, "SUDO_USER=ada"}).do(t.Context(), &notifyCall{})
 	wantError(t, err, p.state, "sudo -u ada")
 }

@@ -93,7 +93,7 @@ type wireReply struct {
 	HandedOver *handedOver `json:",omitempty"`
 
 	// after runs when the last line is sent, with a context that ends with the caller.
-	after func(context.Context)
+	after func(context.Context) `json:"-"`
 }
 
 // Phone is a paired phone.

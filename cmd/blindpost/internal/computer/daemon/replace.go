@@ -93,7 +93,7 @@ func (c Client) replaceIfCutOff(ctx context.Context, call wireCall) error {
 		return nil
 	}
 	// The lock keeps the callers inside the sandbox from starting the successor.
-	lock := p.reserveStart()
+	lock := reserveStart(p)
 	if lock == nil {
 		return nil
 	}
@@ -105,7 +105,7 @@ func (c Client) replaceIfCutOff(ctx context.Context, call wireCall) error {
 	if work == nil {
 		return nil
 	}
-	conn, err := p.startWithLock(resuming, c.environ, lock, true)
+	conn, err := startWithLock(resuming, p, c.environ, lock, true)
 	if err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ func (c Client) probe(ctx context.Context, p Place, settings Settings, isHurried
 func (p Place) slowProbeFile() string { return filepath.Join(p.runDir(), "slow-probe") }
 
 // reserveStart returns the locked file for starting a process, or nil if this caller cannot start one now.
-func (p Place) reserveStart() *os.File {
+func reserveStart(p Place) *os.File {
 	lock, err := p.openStartLock()
 	if err != nil {
 		return nil

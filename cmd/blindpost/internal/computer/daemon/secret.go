@@ -44,12 +44,24 @@ type secret struct {
 }
 
 // Export returns the state and its settings as one value, and the names of its phones.
-func (p Place) Export(environ []string) (value string, phones []string, _ error) {
+func Export(p Place, environ []string) (value string, phones []string, _ error) {
 	if p.isDefault(environ) {
 		return "", nil, errors.New("the default state is this computer's own identity and is not exported; pair one for the job: " +
 			"`blindpost pair --state ci.json --computer CI --relay URL`, then `blindpost export --state ci.json`")
 	}
-	c, err := p.paired(environ)
+	if _, err := loadPaired(p, environ); err != nil {
+		return "", nil, err
+	}
+	value, phones, err := p.Pack(environ)
+	if err == nil && len(phones) == 0 {
+		return "", nil, notPaired(p, environ)
+	}
+	return value, phones, err
+}
+
+// Pack returns the secret of a state file, and the names of its phones. It refuses the identity of the default state.
+func (p Place) Pack(environ []string) (value string, phones []string, _ error) {
+	c, err := p.loadConfig()
 	if err != nil {
 		return "", nil, err
 	}
@@ -69,9 +81,6 @@ func (p Place) Export(environ []string) (value string, phones []string, _ error)
 			phones = append(phones, c.name(peer.Key))
 		}
 	}
-	if len(phones) == 0 {
-		return "", nil, p.notPaired(environ)
-	}
 	c.Proxy = "" // the job runs in another network
 	var packed bytes.Buffer
 	w := zlib.NewWriter(&packed)
@@ -83,6 +92,9 @@ func (p Place) Export(environ []string) (value string, phones []string, _ error)
 
 // IsSecret reports whether a secret supplies the state.
 func (p Place) IsSecret() bool { return p.secret != nil }
+
+// SecretValue returns the secret as it was exported. [Place.IsSecret] must be true.
+func (p Place) SecretValue() string { return p.secret.value }
 
 func (p Place) hasSeed(seed skald.Seed) bool {
 	doc, _ := textfile.Read(p.state, textfile.MaxState)

@@ -27,7 +27,7 @@ func exportedSecret(t *testing.T) string {
 	peer := skald.Peer{Key: phone.PublicKey(), Exchange: phone.ExchangeKey(), Status: skald.StatusAuthorized}
 	check(t, store.Save(skald.State{Role: skald.RoleAgent, Seed: computer.Seed(), Peers: []skald.PeerState{{Peer: peer}}}))
 	check(t, store.Close())
-	value, _, err := p.Export([]string{"XDG_CONFIG_HOME=" + filepath.Join(t.TempDir(), "other")})
+	value, _, err := p.Pack([]string{"XDG_CONFIG_HOME=" + filepath.Join(t.TempDir(), "other")})
 	check(t, err)
 	return value
 }

@@ -30,15 +30,15 @@ type session struct {
 
 // connect starts a session, which connects to the relay in the background.
 func (s *server) connect(settings Settings) (*session, error) {
-	dial, err := settings.dial()
+	trust, err := settings.TLS()
 	if err != nil {
 		return nil, err
 	}
-	transport := ownRelayFirst{settings.Relay, router{s.routes, dial.TLSConfig}}
-	dial = skald.DialOptions{HTTPClient: &http.Client{Transport: trackedTransport{&s.link, transport}}}
+	transport := ownRelayFirst{relay: settings.Relay, network: router{s.routes, trust}}
+	dial := skald.DialOptions{HTTPClient: &http.Client{Transport: trackedTransport{&s.link, transport}}}
 	sess := &session{pairings: make(chan skald.PairingRequest, 16), hellos: make(chan skald.PublicKey, 16), attempts: make(chan error, 1)}
 	sess.skald, err = skald.NewInbox(skald.InboxConfig{Label: settings.Computer, AgentConfig: skald.AgentConfig{
-		SharedIdentity: s.place.secret != nil,
+		SharedIdentity: s.place.IsSecret(),
 		URL:            settings.Relay, PublicURL: settings.PublicURL,
 		Config: skald.Config{Store: s.store, Dial: dial, OnEvent: func(_ context.Context, e skald.Event) { s.handle(sess, e) }},
 	}})

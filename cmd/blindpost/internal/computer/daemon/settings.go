@@ -27,11 +27,6 @@ type Settings struct {
 	AppURL string `json:"app_url,omitempty"`
 }
 
-func (s Settings) dial() (skald.DialOptions, error) {
-	c, err := s.TLS()
-	return skald.DialOptions{TLSConfig: c}, err
-}
-
 // TLS says which certificates of the relay are trusted.
 func (s Settings) TLS() (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: s.Insecure} //nolint:gosec // the user has given --insecure

@@ -17,13 +17,13 @@ import (
 )
 
 // start connects to a new background process. Of callers that come at once, the one with the lock starts it.
-func (p Place) start(ctx context.Context, environ []string) (*net.UnixConn, error) {
+func start(ctx context.Context, p Place, environ []string) (*net.UnixConn, error) {
 	lock, err := p.openStartLock()
 	if err != nil {
 		return nil, fmt.Errorf("failed to start the background process: %w", err)
 	}
 	defer lock.Close()
-	return p.startWithLock(ctx, environ, lock, false)
+	return startWithLock(ctx, p, environ, lock, false)
 }
 
 func (p Place) startLockFile() string { return filepath.Join(p.runDir(), "start.lock") }
@@ -33,7 +33,7 @@ func (p Place) openStartLock() (*os.File, error) {
 }
 
 // startWithLock is start with the open file of the lock. locked says that the caller holds the lock already.
-func (p Place) startWithLock(ctx context.Context, environ []string, lock *os.File, locked bool) (_ *net.UnixConn, err error) {
+func startWithLock(ctx context.Context, p Place, environ []string, lock *os.File, locked bool) (_ *net.UnixConn, err error) {
 	var exited <-chan error
 	for {
 		if !locked {
@@ -45,7 +45,7 @@ func (p Place) startWithLock(ctx context.Context, environ []string, lock *os.Fil
 			return conn, err
 		}
 		if locked && exited == nil {
-			if exited, err = p.spawn(environ); err != nil {
+			if exited, err = spawn(p, environ); err != nil {
 				return nil, fmt.Errorf("failed to start the background process: %w", err)
 			}
 		}
@@ -55,7 +55,7 @@ func (p Place) startWithLock(ctx context.Context, environ []string, lock *os.Fil
 				return conn, nil
 			}
 			if err != nil && !wasTerminated(err) {
-				return nil, p.whyEnded(err)
+				return nil, whyEnded(p, err)
 			}
 			exited = nil // it was stopped at once
 		case <-ctx.Done():
@@ -75,7 +75,7 @@ func wasTerminated(err error) bool {
 	return ok && status.Signal() == syscall.SIGTERM
 }
 
-func (p Place) spawn(environ []string) (<-chan error, error) {
+func spawn(p Place, environ []string) (<-chan error, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -85,17 +85,17 @@ func (p Place) spawn(environ []string) (<-chan error, error) {
 		return nil, err
 	}
 	defer log.Close()
-	cmd := exec.Command(self, "daemon", "--state", p.state) //nolint:gosec // this program, and no shell
+	cmd := exec.Command(self, "daemon", "--state", p.Path()) //nolint:gosec // this program, and no shell
 	cmd.Env = append(cli.Env{Environ: environ}.ChildEnviron(), spawnedVariable+"=1")
 	// It runs in the root, so that it keeps no directory of its starter busy.
-	cmd.Dir = filepath.VolumeName(p.state) + string(filepath.Separator)
+	cmd.Dir = filepath.VolumeName(p.Path()) + string(filepath.Separator)
 	cmd.Stderr = log
-	if p.secret != nil { // through a pipe, because the environment of a process can be read for as long as it runs
+	if p.IsSecret() { // through a pipe, because the environment of a process can be read for as long as it runs
 		cmd.Args = []string{self, "daemon", "--idle", secretIdle.String()}
 		cmd.Env = append(cmd.Env, cli.SecretFileVariable+"="+fromStdin)
-		cmd.Stdin = strings.NewReader(p.secret.value)
+		cmd.Stdin = strings.NewReader(p.SecretValue())
 	}
-	detach(cmd)
+	Detach(cmd)
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
@@ -104,7 +104,7 @@ func (p Place) spawn(environ []string) (<-chan error, error) {
 	return exited, nil
 }
 
-func (p Place) whyEnded(exit error) error {
+func whyEnded(p Place, exit error) error {
 	log, _ := os.ReadFile(p.logFile())
 	why := terminal.Sanitize(strings.TrimPrefix(string(log), "blindpost daemon: "))
 	if why == "" {

@@ -60,7 +60,7 @@ func (p Place) checkStartable() error {
 // checkStateOpens checks that the state file can be opened. It locks the file briefly, which only delays a process that
 // is starting.
 func (p Place) checkStateOpens() error {
-	if p.secret != nil {
+	if p.IsSecret() {
 		return nil
 	}
 	store, err := skald.OpenFileStore(p.state)

@@ -74,9 +74,9 @@ func tryLock(f *os.File) (bool, error) {
 	return err == nil, err
 }
 
-// detach gives the process a session of its own, and none of the descriptors that this one has inherited: a
-// script's pipe or flock would stay open for as long as it runs.
-func detach(cmd *exec.Cmd) {
+// Detach lets a command outlive its starter. It gives the process a session of its own, and none of the descriptors
+// that this one has inherited: a script's pipe or flock would stay open for as long as it runs.
+func Detach(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	for fd := 3; fd < 256; fd++ { // for systems whose /dev/fd is missing or incomplete
 		syscall.CloseOnExec(fd)

@@ -29,7 +29,8 @@ func tryLock(f *os.File) (bool, error) {
 	return err == nil, err
 }
 
-// detach takes the process off the console. Package os passes on only the handles that it is given.
-func detach(cmd *exec.Cmd) {
+// Detach lets a command outlive its starter, by taking it off the console.
+// Package os passes on only the handles that it is given.
+func Detach(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{CreationFlags: windows.DETACHED_PROCESS | windows.CREATE_NEW_PROCESS_GROUP}
 }

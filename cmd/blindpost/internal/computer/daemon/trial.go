@@ -119,8 +119,8 @@ func (t Trial) Advice() string {
 		"\nTo set up a real relay and pair your phone:" + terminal.OnOwnLine(terminal.Command("setup"))
 }
 
-// notPaired is [ErrNotPaired] without the advice to run `pair`, which would make the trial this computer's relay.
-func (t Trial) notPaired(where string) error {
+// trialNotPaired is [ErrNotPaired] without the advice to run `pair`, which would make the trial this computer's relay.
+func trialNotPaired(t Trial, where string) error {
 	return &Failure{Text: "no phone is paired" + where + ", except in a trial.\n" + t.Advice(), NotPaired: true}
 }
 
@@ -134,7 +134,7 @@ func (c Client) AdviseTrial(failed error) error {
 		return failed
 	}
 	if trial, ok := p.FindTrial(cli.Env{Environ: c.environ}); ok {
-		return trial.notPaired("")
+		return trialNotPaired(trial, "")
 	}
 	return failed
 }

@@ -22,11 +22,11 @@ func (c *connection) unresponsive() error {
 	if raw, err := c.conn.SyscallConn(); err == nil {
 		_ = raw.Control(func(socket uintptr) { pid = peerPID(socket) }) // after a failure the id stays unknown
 	}
-	return c.place.unresponsive(pid)
+	return unresponsive(c.place, pid)
 }
 
 // unresponsive returns an [ErrUnresponsive] that says which process to end.
-func (p Place) unresponsive(pid int) error {
+func unresponsive(p Place, pid int) error {
 	// A sandbox that emulates the socket may answer with the caller's own id.
 	if pid <= unknownPID || pid == os.Getpid() {
 		return fmt.Errorf("%w: end the `blindpost daemon` process of %v, and try again; see %s", ErrUnresponsive, p, p.logFile())

@@ -21,7 +21,7 @@ func TestAProcessThatAcceptsNothingIsUnresponsive(t *testing.T) {
 
 	// The first call fills the backlog. The listener is this process, whose id must not be named.
 	for range 2 {
-		_, err := p.client(nil).do(t.Context(), &stopCall{callHeader: within(100*time.Millisecond - replyGrace)})
+		_, err := clientOf(p, nil).do(t.Context(), &stopCall{callHeader: within(100*time.Millisecond - replyGrace)})
 		if !errors.Is(err, ErrUnresponsive) || !strings.Contains(err.Error(), "end the `blindpost daemon` process of "+p.state) {
 			t.Errorf("stopping = %v, want ErrUnresponsive with the state's name", err)
 		}

@@ -19,7 +19,7 @@ func (c Client) RepairVolume(files ...string) error {
 	if err != nil {
 		return nil //nolint:nilerr // the next call to the background process returns the same error
 	}
-	if p.secret == nil {
+	if !p.IsSecret() {
 		if err := p.checkModes(); err != nil {
 			return fmt.Errorf("%w. If a volume gets such modes at each mount, keep no state on it: "+
 				"use a secret from `blindpost export`", err)

@@ -30,26 +30,26 @@ func decode(input, text string, warn func(Warning)) string {
 }
 
 // Describe words a warning: the cause, and the next step. phone is the name of the phone that it is about.
-func (p Place) Describe(w inbox.Warning, phone string) string {
+func Describe(p Place, w inbox.Warning, phone string) string {
 	if w.Problem == inbox.NoPasskey || w.Problem == inbox.Unverified {
-		return p.describePasskey(w, phone)
+		return describePasskey(p, w, phone)
 	}
 	if w.Problem == inbox.CannotShowAlarms {
-		return p.describeCannotShowAlarms(phone)
+		return describeCannotShowAlarms(p, phone)
 	}
 	if w.Problem == inbox.PictureLeftOut {
-		return p.describePictureLeftOut(w, phone)
+		return describePictureLeftOut(p, w, phone)
 	}
 	if w.Problem == inbox.CannotShow {
-		return fmt.Sprintf("the app on %s cannot show this request, and gets a notice instead: %s", phone, p.adviseAppUpdate())
+		return fmt.Sprintf("the app on %s cannot show this request, and gets a notice instead: %s", phone, adviseAppUpdate(p))
 	}
 	if w.Problem == inbox.AlarmRingsOnce {
-		return p.describeAlarmRingsOnce(phone)
+		return describeAlarmRingsOnce(p, phone)
 	}
 	if w.Problem != inbox.UnknownToRelay {
 		return describe(w, phone)
 	}
-	if p.secret != nil {
+	if p.IsSecret() {
 		return fmt.Sprintf("the relay does not know %s: if it was removed or replaced, export again; otherwise pair it again in the state that was exported, and export that again", phone)
 	}
 	remove := []string{"remove", phone}

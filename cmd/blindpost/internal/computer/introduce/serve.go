@@ -144,7 +144,7 @@ func (h *hostEnd) list(ctx context.Context, place daemon.Place, req listRequest)
 		return r, err
 	}
 	r.Name = cmp.Or(h.name, s.Computer)
-	r.ID, err = place.ID(ctx)
+	r.ID, err = daemon.ID(ctx, place)
 	return r, err
 }
 
@@ -168,7 +168,7 @@ func (h *hostEnd) join(ctx context.Context, place daemon.Place, j joinRequest) (
 		return r, fmt.Errorf("it uses another relay, %s, and is left unchanged: `blindpost move` there changes that", cmp.Or(s.PublicURL, s.Relay))
 	}
 	r.Name = cmp.Or(h.name, s.Computer)
-	r.ID, err = place.ID(ctx)
+	r.ID, err = daemon.ID(ctx, place)
 	if err != nil {
 		return r, err
 	}

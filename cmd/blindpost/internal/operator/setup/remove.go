@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"strings"
 
+	"blindpost/cmd/blindpost/internal/computer/daemon"
 	"blindpost/cmd/blindpost/internal/operator/localrelay"
 )
 
@@ -40,7 +41,7 @@ func (s *setup) removeLocalRelay(ctx context.Context) error {
 		if len(s.phones) > 0 {
 			text += ", and remove its phones (" + strings.Join(s.phones, ", ") + ")"
 		}
-		steps = append(steps, removal{text, func() error { return s.place.Forget(ctx) }})
+		steps = append(steps, removal{text, func() error { return daemon.Forget(ctx, s.place) }})
 	}
 	steps = append(steps, s.tailscaleRemovals(ctx, own.Listen)...)
 	steps = append(steps, removal{"stop the relay, and delete " + service.file, func() error { return service.uninstall(ctx) }})

@@ -88,7 +88,7 @@ func (s *setup) run(ctx context.Context) error {
 		return s.removeLocalRelay(ctx)
 	}
 	var err error
-	if s.id, err = s.place.ID(ctx); err != nil {
+	if s.id, err = daemon.ID(ctx, s.place); err != nil {
 		return err
 	}
 	s.step(1, "The relay")
