@@ -1,7 +1,7 @@
-// This file joins package daemon in the build of packaging/test-wine. Wine has no Unix sockets, so a TCP socket on
+// This file joins package statefile in the build of packaging/test-wine. Wine has no Unix sockets, so a TCP socket on
 // loopback takes their place, and its address is the content of the socket's file.
 
-package daemon
+package statefile
 
 import (
 	"net"

@@ -12,6 +12,7 @@ import (
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
 	"blindpost/cmd/blindpost/internal/computer/picture"
 	"blindpost/internal/app/card"
 	"blindpost/internal/app/inbox"
@@ -118,7 +119,7 @@ func (c *askCommand) read(ctx context.Context, args []string) error {
 }
 
 func (c *askCommand) readInput(ctx context.Context) (string, error) {
-	data, err := askcmd.ReadAll(ctx, c.Env.Stdin, daemon.MaxText)
+	data, err := askcmd.ReadAll(ctx, c.Env.Stdin, ipc.MaxText)
 	return string(data), err
 }
 

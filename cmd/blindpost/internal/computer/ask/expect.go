@@ -15,6 +15,7 @@ import (
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
 	"blindpost/internal/app/inbox"
 )
 
@@ -172,7 +173,7 @@ type listedAlarm struct {
 	Missed inbox.Miss `json:"missed,omitempty"`
 }
 
-func listAlarms(stored []daemon.Alarm) []listedAlarm {
+func listAlarms(stored []ipc.Alarm) []listedAlarm {
 	all := []listedAlarm{}
 	for _, a := range stored {
 		all = append(all, listedAlarm{
@@ -223,10 +224,10 @@ const (
 // addAlarms lists the alarms in the output of status.
 func (r *statusReport) addAlarms(ctx context.Context, client daemon.Client, timeout time.Duration) {
 	add := func(problem inbox.Problem, format string, args ...any) {
-		r.Problems = append(r.Problems, daemon.Warning{Problem: problem, Text: fmt.Sprintf(format, args...)})
+		r.Problems = append(r.Problems, ipc.Warning{Problem: problem, Text: fmt.Sprintf(format, args...)})
 	}
 	stored, err := client.Alarms(ctx, daemon.Options{Timeout: timeout})
-	if err != nil && !errors.Is(err, daemon.ErrNoAlarms) {
+	if err != nil && !errors.Is(err, ipc.ErrNoAlarms) {
 		add(problemCheckFailed, "failed to list the alarms: %v", err)
 	}
 	r.Alarms = listAlarms(stored)

@@ -9,6 +9,8 @@ import (
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 	"blindpost/internal/app/inbox"
 )
 
@@ -32,7 +34,7 @@ func RunExport(_ context.Context, e cli.Env, args []string) int {
 	if err := c.ParseFlags(args); err != nil {
 		return c.Misuse(err)
 	}
-	place, err := daemon.Find(c.State)
+	place, err := statefile.Find(c.State)
 	if err != nil {
 		return c.Fail(1, err)
 	}
@@ -54,7 +56,7 @@ func RunExport(_ context.Context, e cli.Env, args []string) int {
 
 // adviseExport reminds the user to export the state again, after a command has changed its phones or passkeys.
 func adviseExport(c *askcmd.Command) {
-	place, err := daemon.Find(c.State)
+	place, err := statefile.Find(c.State)
 	if err != nil {
 		return
 	}
@@ -64,12 +66,12 @@ func adviseExport(c *askcmd.Command) {
 }
 
 // outdatedSecret returns the warning for a secret that names only removed phones.
-func outdatedSecret(place daemon.Place, phones []listedPhone) (daemon.Warning, bool) {
+func outdatedSecret(place statefile.Place, phones []listedPhone) (ipc.Warning, bool) {
 	unknown := 0
 	for _, p := range phones {
 		if inbox.Problem(p.Push) == inbox.UnknownToRelay {
 			unknown++
 		}
 	}
-	return daemon.OutdatedSecretWarning(place, unknown, len(phones))
+	return ipc.OutdatedSecretWarning(place, unknown, len(phones))
 }

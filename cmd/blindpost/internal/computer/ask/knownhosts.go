@@ -9,6 +9,8 @@ import (
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 	"blindpost/cmd/blindpost/internal/computer/introduce"
 	"blindpost/internal/app/inbox"
 )
@@ -26,7 +28,7 @@ type hostGroup struct {
 	where string
 }
 
-func groupByFolder(hosts []daemon.KnownHost) (groups []hostGroup) {
+func groupByFolder(hosts []statefile.KnownHost) (groups []hostGroup) {
 	here, _ := os.Getwd() // without it the advice names every folder
 	byFolder := map[string]hostGroup{}
 	for _, h := range hosts {
@@ -47,7 +49,7 @@ func groupByFolder(hosts []daemon.KnownHost) (groups []hostGroup) {
 }
 
 // adviseHosts says how a new phone gets to the computers that this one has introduced. Until then they ring the old one.
-func (c *pairCommand) adviseHosts(place daemon.Place, phone string, replaced *daemon.Phone) {
+func (c *pairCommand) adviseHosts(place statefile.Place, phone string, replaced *statefile.Phone) {
 	hosts, err := introduce.HostsForNewPhone(place, replaced)
 	if err != nil {
 		c.Note("warning: %v", err)
@@ -70,16 +72,16 @@ func recordRemoval(c *askcmd.Command, client daemon.Client, name string) {
 	if err != nil {
 		return // the removal reports it
 	}
-	if err := introduce.RecordRemoval(place, func(p daemon.Phone) bool { return p.Name == name }); err != nil {
+	if err := introduce.RecordRemoval(place, func(p statefile.Phone) bool { return p.Name == name }); err != nil {
 		c.Note("warning: failed to record the removal for the computers that this one has introduced: %v", err)
 	}
 }
 
 // outstandingRemovals returns a warning for each command that would finish the removal of a phone.
-func outstandingRemovals(c *askcmd.Command, place daemon.Place) (warnings []daemon.Warning) {
+func outstandingRemovals(c *askcmd.Command, place statefile.Place) (warnings []ipc.Warning) {
 	removals, err := introduce.OutstandingRemovals(place)
 	if err != nil {
-		return []daemon.Warning{{Problem: problemRemovalOutstanding, Text: "it is not known whether a removal is outstanding: " + err.Error()}}
+		return []ipc.Warning{{Problem: problemRemovalOutstanding, Text: "it is not known whether a removal is outstanding: " + err.Error()}}
 	}
 	for _, r := range removals {
 		for _, g := range groupByFolder(r.Hosts) {
@@ -87,7 +89,7 @@ func outstandingRemovals(c *askcmd.Command, place daemon.Place) (warnings []daem
 			forget := commandLine(c, "phones", "remove", "--forget-host", "HOST")
 			text := fmt.Sprintf("%s may still have the removed phone %s. To remove it there%s:%s\nTo forget a host that is gone:%s",
 				terminal.Enumerate(g.names, "and"), r.Name, g.where, terminal.OnOwnLine(commandLine(c, "phones", args...)), terminal.OnOwnLine(forget))
-			warnings = append(warnings, daemon.Warning{Problem: problemRemovalOutstanding, Phone: r.Name, Text: text})
+			warnings = append(warnings, ipc.Warning{Problem: problemRemovalOutstanding, Phone: r.Name, Text: text})
 		}
 	}
 	return warnings
@@ -95,7 +97,7 @@ func outstandingRemovals(c *askcmd.Command, place daemon.Place) (warnings []daem
 
 // adviseHosts names the introduced computers that a removed phone can still answer.
 func (c *phonesCommand) adviseHosts(removed string) {
-	place, err := daemon.Find(c.State)
+	place, err := statefile.Find(c.State)
 	if err != nil {
 		return
 	}

@@ -7,13 +7,14 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli/dial"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
-	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 )
 
 // adviseSetup adds the next step to the error of a computer that has never had a relay, and has found none on localhost.
 // It also names a trial there, which would become this computer's relay if the user trusted its certificate.
-func (c *relayCommand) adviseSetup(place daemon.Place, err error) error {
-	failure, ok := errors.AsType[*daemon.Failure](err)
+func (c *relayCommand) adviseSetup(place statefile.Place, err error) error {
+	failure, ok := errors.AsType[*ipc.Failure](err)
 	if !ok {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
 	"blindpost/internal/app/inbox"
 )
 
@@ -32,10 +33,10 @@ func (r *statusReport) addOutbox(reply daemon.Report) {
 	}
 	r.Outbox = &outboxReport{Waiting: o.Waiting, WaitingSince: o.Oldest.UTC(), Repeating: o.Repeating, Lost: o.Lost.Count, LostByPhone: map[string]int{}}
 	add := func(problem inbox.Problem, phone, text string) {
-		r.Problems = append(r.Problems, daemon.Warning{Problem: problem, Phone: phone, Text: text})
+		r.Problems = append(r.Problems, ipc.Warning{Problem: problem, Phone: phone, Text: text})
 	}
 	if o.Fault != "" {
-		add(daemon.OutboxFault, "", o.Fault)
+		add(ipc.OutboxFault, "", o.Fault)
 	}
 	for _, name := range o.CheckIns {
 		add(problemCheckInWaits, "", fmt.Sprintf("the check-in of %q has not reached the relay yet, and will be retried", strings.TrimSpace(name)))
@@ -61,7 +62,7 @@ func (r *statusReport) addOutbox(reply daemon.Report) {
 // outboxReason names the rate limit as the reason why notifications wait, unless a missing connection or a refusal
 // explains it.
 func (r *statusReport) outboxReason() string {
-	refused := slices.ContainsFunc(r.Problems, func(w daemon.Warning) bool { return w.Problem == inbox.NotAccepted })
+	refused := slices.ContainsFunc(r.Problems, func(w ipc.Warning) bool { return w.Problem == inbox.NotAccepted })
 	if r.Outbox.Waiting == 0 || !r.Connected || refused {
 		return ""
 	}

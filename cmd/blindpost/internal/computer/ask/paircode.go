@@ -14,7 +14,7 @@ import (
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/dial"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
-	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 	"blindpost/cmd/blindpost/internal/operator/localrelay"
 	"blindpost/shared/client/skald"
 )
@@ -39,7 +39,7 @@ func appOf(relay string) string {
 
 // show prints the link and the warnings, and then the QR code, so that nothing pushes it out of the window. A link that
 // only this computer can open gets no QR code, which would push the link itself out.
-func (c *pairCommand) show(ctx context.Context, code string, expires time.Time, s daemon.Settings) error {
+func (c *pairCommand) show(ctx context.Context, code string, expires time.Time, s statefile.Settings) error {
 	qr, err := skald.ParsePairingQR([]byte(code))
 	if err != nil {
 		return err
@@ -112,7 +112,7 @@ func isLocal(address string) bool {
 	return err == nil && (strings.EqualFold(u.Hostname(), "localhost") || dial.IsTrial(address))
 }
 
-func pairingWarnings(relay string, s daemon.Settings) (warnings []string) {
+func pairingWarnings(relay string, s statefile.Settings) (warnings []string) {
 	if u, err := url.Parse(relay); err == nil && dial.IsLoopback(u.Hostname()) && !isLocal(relay) {
 		warnings = append(warnings, "A relay on localhost cannot ring a phone: only a browser on this computer reaches it. Give --relay wss://NAME, or run `pair` with --public-url.")
 	}
@@ -150,7 +150,7 @@ func shortLinks(qr skald.PairingQR, app, computer string) (links []string) {
 
 // readsShortLinks reports whether the app's page says that it reads short links and has this relay for its
 // own. It also returns the page's URL. The link is not redirected: a redirect counts only if it adds a slash.
-func readsShortLinks(ctx context.Context, e cli.Env, app, relay string, s daemon.Settings) (string, bool) {
+func readsShortLinks(ctx context.Context, e cli.Env, app, relay string, s statefile.Settings) (string, bool) {
 	ctx, cancel := context.WithTimeout(ctx, appProbeTimeout)
 	defer cancel()
 	trust, err := s.TLS()

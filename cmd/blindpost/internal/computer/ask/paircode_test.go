@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 	"blindpost/internal/app/webapp/browser"
 )
 
@@ -34,7 +34,7 @@ func TestCodeIsShortOnlyForAnAppThatReadsIt(t *testing.T) {
 		{"/moved/", own + "/v1/ws", ""},
 		{"/missing/", own + "/v1/ws", ""},
 	} {
-		page, ok := readsShortLinks(t.Context(), cli.Env{}, server.URL+c.app, c.relay, daemon.Settings{Insecure: true})
+		page, ok := readsShortLinks(t.Context(), cli.Env{}, server.URL+c.app, c.relay, statefile.Settings{Insecure: true})
 		if ok != (c.want != "") || (ok && page != server.URL+c.want) {
 			t.Errorf("readsShortLinks(%+v) = %q, %v, want the path %q", c, page, ok, c.want)
 		}
@@ -49,7 +49,7 @@ func TestWarningOfAnAddressThatMayChange(t *testing.T) {
 		"wss://some-random-words.trycloudflare.com/v1/ws":           "tunnel",
 		"wss://ec2-192-0-2-1.eu-west-1.compute.amazonaws.com/v1/ws": "Elastic IP",
 	} {
-		got := strings.Join(pairingWarnings(relay, daemon.Settings{}), "\n")
+		got := strings.Join(pairingWarnings(relay, statefile.Settings{}), "\n")
 		if !strings.Contains(got, want) || (want == "" && got != "") {
 			t.Errorf("pairingWarnings(%s) = %q, want %q", relay, got, want)
 		}

@@ -8,7 +8,8 @@ import (
 	"blindpost/cmd/blindpost/internal/cli/escape"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
-	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 )
 
 // listedPasskey is a passkey in the output of --json.
@@ -17,7 +18,7 @@ type listedPasskey struct {
 	AddedAt time.Time `json:"added_at"`
 }
 
-func listPasskey(p *daemon.Passkey) *listedPasskey {
+func listPasskey(p *statefile.Passkey) *listedPasskey {
 	if p == nil {
 		return nil
 	}
@@ -42,8 +43,8 @@ func (c *phonesCommand) addPasskey(ctx context.Context, name string) error {
 	d := dialogue{screen: terminal.NewScreen(env, ""), typed: readLines(ctx, c.Env.Stdin)}
 	shownName := escape.Line(name)
 	asked := func() { d.screen.Note("Open the app on %s, and tap \"Add passkey\".", shownName) }
-	warn := func(w daemon.Warning) { c.Note("warning: %s", w.Text) }
-	err := c.Client().AddPasskey(ctx, name, warn, asked, func(ctx context.Context, e daemon.Enrolment) bool {
+	warn := func(w ipc.Warning) { c.Note("warning: %s", w.Text) }
+	err := c.Client().AddPasskey(ctx, name, warn, asked, func(ctx context.Context, e ipc.Enrolment) bool {
 		if e.Replaces {
 			d.screen.Warn("This replaces the passkey that %s has now.", shownName)
 		}

@@ -15,6 +15,8 @@ import (
 	"blindpost/cmd/blindpost/internal/cli/escape"
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 	"blindpost/internal/app/inbox"
 )
 
@@ -124,12 +126,12 @@ func (c *phonesCommand) list(ctx context.Context) error {
 		}
 	}
 	switch {
-	case err != nil && !errors.Is(err, daemon.ErrNotPaired) && !errors.Is(err, daemon.ErrIncomplete):
+	case err != nil && !errors.Is(err, ipc.ErrNotPaired) && !errors.Is(err, daemon.ErrIncomplete):
 		return err
 	case errors.Is(err, daemon.ErrIncomplete), err != nil && !c.json:
 		c.Note("%v", err)
 	case len(phones) == 0 && !c.json:
-		c.Note("%v", client.AdviseTrial(daemon.ErrNotPaired))
+		c.Note("%v", client.AdviseTrial(ipc.ErrNotPaired))
 	case unchecked != nil && !c.json:
 		c.Note("the last contact and the push state are unknown: %v", unchecked)
 	}
@@ -169,7 +171,7 @@ func checkPhones(ctx context.Context, client daemon.Client, wait time.Duration) 
 	return r, unchecked, err
 }
 
-func stateOf(r daemon.Report, phone daemon.Phone) inbox.PhoneStatus {
+func stateOf(r daemon.Report, phone statefile.Phone) inbox.PhoneStatus {
 	if r.Check != nil {
 		for _, p := range r.Check.Phones {
 			if p.Key == phone.Key {

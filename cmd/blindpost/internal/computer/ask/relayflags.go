@@ -11,7 +11,7 @@ import (
 	"blindpost/cmd/blindpost/internal/cli/dial"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
-	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 	"blindpost/cmd/blindpost/internal/operator/certs"
 )
 
@@ -19,7 +19,7 @@ import (
 type relayCommand struct {
 	*askcmd.Command
 	screen *terminal.Screen
-	flags  daemon.Settings // but for CA
+	flags  statefile.Settings // but for CA
 	ca     string
 	// relay is the URL that settings has chosen.
 	relay string
@@ -59,9 +59,9 @@ func isSecureURL(address string) bool {
 }
 
 // settings are the stored ones with the flags applied. Trust in one relay does not pass to another.
-func (c *relayCommand) settings(s daemon.Settings) (daemon.Settings, error) {
+func (c *relayCommand) settings(s statefile.Settings) (statefile.Settings, error) {
 	if relay := cmp.Or(c.flags.Relay, s.Relay, dial.DefaultRelay); !dial.SameRelay(relay, s.Relay) {
-		s = daemon.Settings{Relay: relay, Computer: s.Computer}
+		s = statefile.Settings{Relay: relay, Computer: s.Computer}
 	}
 	c.relay = s.Relay
 	if c.Given("ca") || c.Given("insecure") {

@@ -9,11 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/test/harness"
-
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 	"blindpost/cmd/blindpost/internal/operator/localrelay"
 	"blindpost/internal/app/inbox"
+	"blindpost/internal/test/harness"
 )
 
 func TestAFailedPushLeavesTheVerdictOpen(t *testing.T) {
@@ -30,7 +31,7 @@ func TestTheVerdictSaysIfAPhoneMayBeUnableToAnswer(t *testing.T) {
 		localrelay.NotReady:    "A request may not arrive, because the relay is not ready.",
 		localrelay.WillStop:    "A request would ring.",
 	} {
-		r := statusReport{Rings: true, Phones: []listedPhone{{Push: pushWorks}}, Problems: []daemon.Warning{{Problem: problem}}}
+		r := statusReport{Rings: true, Phones: []listedPhone{{Push: pushWorks}}, Problems: []ipc.Warning{{Problem: problem}}}
 		if got := r.verdict(); got != want {
 			t.Errorf("the verdict with %s is %q, want %q", problem, got, want)
 		}
@@ -49,7 +50,7 @@ func TestStatusNamesTheWrongClock(t *testing.T) {
 		{0, 8 * day, inbox.PhoneClock, false},
 	} {
 		var r statusReport
-		r.assess(daemon.Place{}, daemon.Report{Phones: []daemon.Phone{{}}, Check: &inbox.Status{ClockOffset: tt.computer, Phones: []inbox.PhoneStatus{{ClockOffset: tt.phone}}}})
+		r.assess(statefile.Place{}, daemon.Report{Phones: []statefile.Phone{{}}, Check: &inbox.Status{ClockOffset: tt.computer, Phones: []inbox.PhoneStatus{{ClockOffset: tt.phone}}}})
 		if len(r.Problems) == 0 || r.Problems[0].Problem != tt.problem || r.Rings != tt.rings || (tt.phone != 0 && len(r.Problems) > 1) {
 			t.Errorf("assess(%+v) gives %+v, want the problem %v and rings %v", tt, r, tt.problem, tt.rings)
 		}

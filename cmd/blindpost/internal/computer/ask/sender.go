@@ -11,7 +11,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
-	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
 )
 
 // sender is what ask and notify have in common: one text, one picture, the flags of its delivery, and --json.
@@ -60,15 +60,15 @@ func (s *sender) parseText(args []string) (text string, fromInput bool, _ error)
 
 // outcome is what --json prints.
 type outcome struct {
-	Status     string           `json:"status"`
-	Answer     *string          `json:"answer,omitempty"`
-	Reason     string           `json:"reason,omitempty"`
-	Phone      string           `json:"phone,omitempty"`
-	ApprovedBy []string         `json:"approved_by,omitempty"`
-	Cut        bool             `json:"cut,omitempty"`
-	Error      string           `json:"error,omitempty"`
-	Unknown    bool             `json:"unknown,omitempty"`
-	Warnings   []daemon.Warning `json:"warnings,omitempty"`
+	Status     string        `json:"status"`
+	Answer     *string       `json:"answer,omitempty"`
+	Reason     string        `json:"reason,omitempty"`
+	Phone      string        `json:"phone,omitempty"`
+	ApprovedBy []string      `json:"approved_by,omitempty"`
+	Cut        bool          `json:"cut,omitempty"`
+	Error      string        `json:"error,omitempty"`
+	Unknown    bool          `json:"unknown,omitempty"`
+	Warnings   []ipc.Warning `json:"warnings,omitempty"`
 }
 
 func (s *sender) printOutcome(o outcome) error {
@@ -81,8 +81,8 @@ var failureNames = map[int]string{statusMisuse: "misuse", statusTimedOut: "timeo
 // failed prints an error, also as JSON if that was asked for, and returns status.
 func (s *sender) failed(status int, err error) int {
 	if s.json && !errors.Is(err, flag.ErrHelp) {
-		o := outcome{Status: failureNames[status], Error: err.Error(), Unknown: errors.Is(err, daemon.ErrUnknown)}
-		if f, ok := errors.AsType[*daemon.Failure](err); ok {
+		o := outcome{Status: failureNames[status], Error: err.Error(), Unknown: errors.Is(err, ipc.ErrUnknown)}
+		if f, ok := errors.AsType[*ipc.Failure](err); ok {
 			o.ApprovedBy = f.Approvers
 		}
 		_ = s.printOutcome(o) // the status says it too
@@ -103,9 +103,9 @@ func failureStatus(ctx context.Context, err error) int {
 	switch {
 	case ctx.Err() != nil:
 		return statusInterrupted
-	case errors.Is(err, daemon.ErrTimeout):
+	case errors.Is(err, ipc.ErrTimeout):
 		return statusTimedOut
-	case errors.Is(err, daemon.ErrTooLarge), errors.Is(err, daemon.ErrInvalid):
+	case errors.Is(err, ipc.ErrTooLarge), errors.Is(err, ipc.ErrInvalid):
 		return statusMisuse
 	}
 	return statusFailed

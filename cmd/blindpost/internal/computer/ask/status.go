@@ -15,6 +15,8 @@ import (
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 	"blindpost/cmd/blindpost/internal/computer/hook"
 	"blindpost/cmd/blindpost/internal/computer/presence"
 	"blindpost/cmd/blindpost/internal/operator/localrelay"
@@ -70,7 +72,7 @@ type statusReport struct {
 	Alarms     []listedAlarm       `json:"alarms,omitempty"`
 	Hooks      []hook.Installation `json:"hooks"`
 	Presence   string              `json:"presence,omitempty"`
-	Problems   []daemon.Warning    `json:"problems"`
+	Problems   []ipc.Warning       `json:"problems"`
 
 	// admission says how to admit this computer, if the relay has refused it.
 	admission string
@@ -95,26 +97,26 @@ func RunStatus(ctx context.Context, e cli.Env, args []string) int {
 	if err != nil {
 		return c.Misuse(err)
 	}
-	r := statusReport{State: c.State, Phones: []listedPhone{}, Problems: []daemon.Warning{},
+	r := statusReport{State: c.State, Phones: []listedPhone{}, Problems: []ipc.Warning{},
 		Hooks: append([]hook.Installation{}, hook.Installed(e)...), Presence: presence.Describe(c.State)}
 	err = c.examine(ctx, &r)
-	if errors.Is(err, daemon.ErrNotPaired) {
-		r.Problems = append(r.Problems, daemon.Warning{Problem: problemNoPhone, Text: err.Error()})
+	if errors.Is(err, ipc.ErrNotPaired) {
+		r.Problems = append(r.Problems, ipc.Warning{Problem: problemNoPhone, Text: err.Error()})
 	} else if err != nil {
-		r.Problems = append(r.Problems, daemon.Warning{Problem: problemCheckFailed, Text: err.Error()})
+		r.Problems = append(r.Problems, ipc.Warning{Problem: problemCheckFailed, Text: err.Error()})
 	}
-	if errors.Is(err, daemon.ErrNotAdmitted) {
+	if errors.Is(err, ipc.ErrNotAdmitted) {
 		c.adviseAdmission(ctx, &r)
 	}
 	c.diagnoseOwnRelay(ctx, &r)
 	for _, h := range r.Hooks {
 		if h.IsBroken() {
 			text := "the prompts of " + h.Agent + " do not reach the phone: " + h.Problem
-			r.Problems = append(r.Problems, daemon.Warning{Problem: problemHookBroken, Text: text})
+			r.Problems = append(r.Problems, ipc.Warning{Problem: problemHookBroken, Text: text})
 		}
 	}
 	if err := hook.CheckSwitch(e); err != nil {
-		r.Problems = append(r.Problems, daemon.Warning{Problem: problemHookSwitch, Text: err.Error()})
+		r.Problems = append(r.Problems, ipc.Warning{Problem: problemHookSwitch, Text: err.Error()})
 	}
 	if c.json {
 		err = askcmd.PrintJSON(e.Stdout, r)
@@ -159,26 +161,26 @@ func (c *statusCommand) examine(ctx context.Context, r *statusReport) error {
 	r.addRelayFaults(client.CheckRelay(ctx, c.timeout))
 	r.addAlarms(ctx, client, c.timeout)
 	if len(r.Phones) == 0 {
-		return client.AdviseTrial(daemon.ErrNotPaired)
+		return client.AdviseTrial(ipc.ErrNotPaired)
 	}
 	return nil
 }
 
 func (r *statusReport) addRelayFaults(check daemon.RelayCheck) {
 	if check.CertificateFault != "" {
-		r.Problems = append(r.Problems, daemon.Warning{Problem: problemCertificate,
+		r.Problems = append(r.Problems, ipc.Warning{Problem: problemCertificate,
 			Text: "this computer is still connected, but a new connection fails, because " + check.CertificateFault})
 	}
 	if check.NotReady {
-		r.Problems = append(r.Problems, daemon.Warning{Problem: localrelay.NotReady,
+		r.Problems = append(r.Problems, ipc.Warning{Problem: localrelay.NotReady,
 			Text: "the relay runs, but is not ready, as on a full disk: `blindpost admin overview` at the relay shows the cause"})
 	}
 }
 
 // assess turns what the relay has said into problems, and decides whether anything rings.
-func (r *statusReport) assess(place daemon.Place, reply daemon.Report) {
+func (r *statusReport) assess(place statefile.Place, reply daemon.Report) {
 	add := func(w inbox.Warning, phone string) {
-		r.Problems = append(r.Problems, daemon.Warning{Problem: w.Problem, Phone: phone, Text: daemon.Describe(place, w, phone)})
+		r.Problems = append(r.Problems, ipc.Warning{Problem: w.Problem, Phone: phone, Text: ipc.Describe(place, w, phone)})
 	}
 	check := reply.Check
 	r.Connected = true
@@ -271,9 +273,9 @@ func (r *statusReport) relayPhrase() string {
 	switch {
 	case r.Connected:
 		return "connected"
-	case errors.Is(r.relayErr, daemon.ErrRateLimited):
+	case errors.Is(r.relayErr, ipc.ErrRateLimited):
 		return "refuses this computer"
-	case errors.Is(r.relayErr, daemon.ErrUnavailable):
+	case errors.Is(r.relayErr, ipc.ErrUnavailable):
 		return "failed to connect"
 	case r.relayErr != nil:
 		return "the check has failed"
@@ -306,5 +308,5 @@ func (r *statusReport) verdict() string {
 }
 
 func (r *statusReport) has(problem inbox.Problem) bool {
-	return slices.ContainsFunc(r.Problems, func(w daemon.Warning) bool { return w.Problem == problem })
+	return slices.ContainsFunc(r.Problems, func(w ipc.Warning) bool { return w.Problem == problem })
 }

@@ -9,6 +9,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 	"blindpost/shared/base/backoff"
 )
 
@@ -40,7 +41,7 @@ func (c *askCommand) announceWait(ctx context.Context, client daemon.Client) (st
 }
 
 // awaitedPhones names the phones whose answers can settle a request, or returns "" if there are none.
-func awaitedPhones(phones []daemon.Phone, o daemon.Options) string {
+func awaitedPhones(phones []statefile.Phone, o daemon.Options) string {
 	var names []string
 	for _, p := range phones {
 		isChosen := len(o.Phones) == 0 || slices.Contains(o.Phones, p.Name)

@@ -4,10 +4,11 @@ import (
 	"testing"
 
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 )
 
 func TestAwaitedPhones(t *testing.T) {
-	phones := []daemon.Phone{{Name: "Pixel"}, {Name: "iPhone", Passkey: new(daemon.Passkey)}, {Name: "iPad"}}
+	phones := []statefile.Phone{{Name: "Pixel"}, {Name: "iPhone", Passkey: new(statefile.Passkey)}, {Name: "iPad"}}
 	for want, o := range map[string]daemon.Options{
 		"Pixel, iPhone or iPad":       {},
 		"2 of Pixel, iPhone and iPad": {Approvals: 2},

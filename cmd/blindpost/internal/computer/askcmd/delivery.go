@@ -9,12 +9,13 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
 	"blindpost/internal/app/inbox"
 )
 
 // Delivery holds the flags that say whom a command reaches and how long it waits, and the warnings that it has met.
 type Delivery struct {
-	Warnings []daemon.Warning
+	Warnings []ipc.Warning
 
 	command *Command
 	options daemon.Options
@@ -57,7 +58,7 @@ func (d *Delivery) RepeatFlag() {
 
 // SuggestQueue names --queue in the error of a notification that the flag would have saved.
 func SuggestQueue(err error, o daemon.Options) error {
-	if errors.Is(err, daemon.ErrUnavailable) && !o.Queue && !o.RequirePush {
+	if errors.Is(err, ipc.ErrUnavailable) && !o.Queue && !o.RequirePush {
 		return fmt.Errorf("%w; with --queue it would be kept, and sent when the relay is back", err)
 	}
 	return err
@@ -105,7 +106,7 @@ func (d *Delivery) Options() daemon.Options {
 }
 
 // Warn prints a warning, and keeps it for --json.
-func (d *Delivery) Warn(w daemon.Warning) {
+func (d *Delivery) Warn(w ipc.Warning) {
 	if w.Problem == daemon.Encoding && slices.Contains(d.Warnings, w) {
 		return // both the reader of a stream and the client have met it
 	}
@@ -117,6 +118,6 @@ func (d *Delivery) Warn(w daemon.Warning) {
 // words the reasons.
 func (d *Delivery) WarnEncoding(input, reason string) {
 	if reason != "" {
-		d.Warn(daemon.Warning{Problem: daemon.Encoding, Text: input + " " + reason})
+		d.Warn(ipc.Warning{Problem: daemon.Encoding, Text: input + " " + reason})
 	}
 }

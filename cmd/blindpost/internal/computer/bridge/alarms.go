@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
 	"blindpost/cmd/blindpost/internal/computer/readable"
 	"blindpost/internal/app/inbox"
 	"blindpost/shared/settings"
@@ -105,7 +106,7 @@ func (h *handler) cancel(ctx context.Context, header http.Header, t target) (any
 	}
 	err := h.alarms.CancelBridged(ctx, alarmName(t.topic, t.sequenceID), h.options())
 	switch {
-	case errors.Is(err, daemon.ErrNoSuchAlarm), errors.Is(err, daemon.ErrNoAlarms):
+	case errors.Is(err, ipc.ErrNoSuchAlarm), errors.Is(err, ipc.ErrNoAlarms):
 		return nil, unsupported("deleting a notification, and this sequence ID has no alarm")
 	case err != nil:
 		return nil, failed(fmt.Errorf("the alarm may still be set: %w", err), header)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
 	"blindpost/internal/app/inbox"
 )
 
@@ -22,7 +23,7 @@ func (k keptAlarms) CheckInBridged(_ context.Context, in inbox.CheckIn, _ daemon
 
 func (k keptAlarms) CancelBridged(_ context.Context, name string, _ daemon.Options) error {
 	if _, ok := k[name]; !ok {
-		return daemon.ErrNoSuchAlarm
+		return ipc.ErrNoSuchAlarm
 	}
 	delete(k, name)
 	return nil
@@ -103,7 +104,7 @@ func (f failingAlarms) CheckInBridged(context.Context, inbox.CheckIn, daemon.Opt
 func (f failingAlarms) CancelBridged(context.Context, string, daemon.Options) error { return f.err }
 
 func TestNoAlarmIsConfirmedWithoutTheRelay(t *testing.T) {
-	for status, failure := range map[int]*daemon.Failure{
+	for status, failure := range map[int]*ipc.Failure{
 		http.StatusGatewayTimeout:     {Text: "it is sent as soon as it can be", Unavailable: true, Unknown: true},
 		http.StatusServiceUnavailable: {Text: "no phone is paired", NotPaired: true},
 	} {

@@ -18,6 +18,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
 	"blindpost/cmd/blindpost/internal/computer/readable"
 	"blindpost/internal/app/inbox"
 )
@@ -230,15 +231,15 @@ func TestNoSuccessWithoutTheRelay(t *testing.T) {
 		status int
 		text   string
 	}{
-		{0, daemon.ErrNotPaired, 503, "blindpost pair"},
+		{0, ipc.ErrNotPaired, 503, "blindpost pair"},
 		{connectTime, errors.New("the relay cannot be reached"), 503, "cannot be reached"},
 		{sendTime, errors.New("not sent in time"), 429, "limit reached"},
-		{sendTime, fmt.Errorf("no confirmation; %w", daemon.ErrUnknown), 504, "may still arrive"},
+		{sendTime, fmt.Errorf("no confirmation; %w", ipc.ErrUnknown), 504, "may still arrive"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newBench(1)
 			b.send = func(_ context.Context, _ inbox.Notification, o daemon.Options) (daemon.Receipt, error) {
-				o.Warn(daemon.Warning{Problem: inbox.Delayed})
+				o.Warn(ipc.Warning{Problem: inbox.Delayed})
 				time.Sleep(tt.after)
 				return daemon.Receipt{}, tt.err
 			}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
 	"blindpost/internal/app/inbox"
 )
 
@@ -20,8 +21,8 @@ func questionWithChoices(format string, count int) inbox.PlainRequest {
 func TestTooManyChoicesAreRefusedEarly(t *testing.T) {
 	// Each choice that is looked at causes a warning about its encoding.
 	looked := 0
-	_, err := cleaned(questionWithChoices("choix num\xe9ro %06d", 50_000), func(Warning) { looked++ })
-	if !errors.Is(err, ErrTooLarge) || !strings.Contains(err.Error(), "at most 262144 bytes") || looked > 15_000 {
+	_, err := cleaned(questionWithChoices("choix num\xe9ro %06d", 50_000), func(ipc.Warning) { looked++ })
+	if !errors.Is(err, ipc.ErrTooLarge) || !strings.Contains(err.Error(), "at most 262144 bytes") || looked > 15_000 {
 		t.Errorf("cleaned looked at %d choices and returned %v, want ErrTooLarge with the limit within 15,000 choices", looked, err)
 	}
 }

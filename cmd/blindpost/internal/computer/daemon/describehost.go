@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 	"blindpost/internal/app/inbox"
 	"blindpost/shared/client/skald"
 )
@@ -19,7 +20,7 @@ type Host struct {
 	FormerPhones []skald.PublicKey `json:"Removed"`
 	// RecordedNames has the name in each of the host's records, from any introducer, also those of former phones.
 	RecordedNames []string `json:",omitempty"`
-	Exposure      Exposure
+	Exposure      statefile.Exposure
 }
 
 // HostPhone is a phone that is paired with a [Host]. Its name and its keys are those that it has on the host.
@@ -48,7 +49,7 @@ func (h Host) Phone(key skald.PublicKey) *HostPhone {
 }
 
 // DescribeHost describes this computer to an introducer. It only reads files, so it also works while the relay is down.
-// The error matches [ErrNotPaired] if this computer has never been set up.
+// The error matches [ipc.ErrNotPaired] if this computer has never been set up.
 func (c Client) DescribeHost(introducerID string) (Host, error) {
 	p, err := c.place()
 	if err != nil {
@@ -58,7 +59,7 @@ func (c Client) DescribeHost(introducerID string) (Host, error) {
 	if err != nil {
 		return Host{}, err
 	}
-	state, err := p.readState()
+	state, err := p.ReadState()
 	if err != nil {
 		return Host{}, err
 	}
@@ -69,7 +70,7 @@ func (c Client) DescribeHost(introducerID string) (Host, error) {
 	h := Host{Key: id.PublicKey(), Exchange: id.ExchangeKey(), Exposure: p.Exposure(c.environ)}
 	for _, peer := range state.Peers {
 		if peer.Status == skald.StatusAuthorized {
-			h.Phones = append(h.Phones, HostPhone{Name: conf.name(peer.Key), Key: peer.Key, Exchange: peer.Exchange, PairedAt: peer.PairedAt,
+			h.Phones = append(h.Phones, HostPhone{Name: conf.Name(peer.Key), Key: peer.Key, Exchange: peer.Exchange, PairedAt: peer.PairedAt,
 				HasPasskey: conf.Passkeys[peer.Key] != nil, IsReachable: len(conf.Features[peer.Key]) > 0})
 		}
 	}

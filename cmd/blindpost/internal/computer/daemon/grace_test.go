@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
 )
 
 // pausedConn is the connection of a process that does not run between two times.
@@ -44,11 +46,11 @@ func TestACallerThatWakesLateWaitsAnew(t *testing.T) {
 }
 
 func TestACallerThatWakesLateReportsWhatTheProcessHasDecided(t *testing.T) {
-	for want, decision := range map[error]wireReply{nil: yes, ErrTimeout: {Failure: &Failure{TimedOut: true}}} {
+	for want, decision := range map[error]ipc.Reply{nil: yes, ipc.ErrTimeout: {Failure: &ipc.Failure{TimedOut: true}}} {
 		p := newPlace(t)
-		serveLines(t, p, func(wireCall) []wireReply { return []wireReply{hello, decision} })
-		_, err := clientOf(p, nil).do(t.Context(), &askCall{callHeader: within(-7 * time.Second), Card: &approval})
-		if !errors.Is(err, want) || errors.Is(err, ErrUnknown) {
+		serveLines(t, p, func(ipc.Call) []ipc.Reply { return []ipc.Reply{hello, decision} })
+		_, err := clientOf(p, nil).do(t.Context(), &ipc.AskCall{CallHeader: ipc.Within(-7 * time.Second), Card: &approval})
+		if !errors.Is(err, want) || errors.Is(err, ipc.ErrUnknown) {
 			t.Errorf("do after the deadline = %v, want %v", err, want)
 		}
 	}

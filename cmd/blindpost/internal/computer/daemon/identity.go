@@ -5,12 +5,13 @@ import (
 	"crypto/rand"
 	"errors"
 
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 	"blindpost/shared/client/skald"
 )
 
 // ID returns the id under which a relay admits this computer. It creates the identity if there is none,
 // so that a relay can be closed before the computer first connects.
-func ID(ctx context.Context, p Place) (string, error) {
+func ID(ctx context.Context, p statefile.Place) (string, error) {
 	namespace, err := skald.NamespaceInFile(p.Path())
 	if errors.Is(err, skald.ErrNoState) {
 		if err = createIdentity(ctx, p); err == nil {
@@ -23,12 +24,12 @@ func ID(ctx context.Context, p Place) (string, error) {
 	return "skald/" + namespace.Hex(), nil
 }
 
-func createIdentity(ctx context.Context, p Place) error {
+func createIdentity(ctx context.Context, p statefile.Place) error {
 	// A background process that has never connected holds the state, and has made no identity.
 	if err := clientOf(p, nil).Stop(ctx); err != nil {
 		return err
 	}
-	store, err := p.lockState(ctx)
+	store, err := p.LockState(ctx)
 	if err != nil {
 		return err
 	}

@@ -2,55 +2,13 @@ package daemon
 
 import (
 	"context"
-	"encoding/hex"
-	"errors"
-	"fmt"
-	"slices"
-	"time"
 
-	"blindpost/shared/base/backoff"
-	"blindpost/shared/client/skald"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
 )
-
-// This file runs on a host, which is a computer that another one has named in `blindpost pair --ssh` or --via. The
-// other computer, the introducer, passes on the public keys of its phone, so that the phone pairs with the host without
-// a QR code.
-
-const (
-	// firstMessageWait is how long an introduced phone may take to connect. The app limits its connections per minute,
-	// so with many hosts that takes a while.
-	firstMessageWait = 5 * time.Minute
-	firstMessagePoll = 50 * time.Millisecond
-)
-
-// Introduction asks a host to pair with one phone of another computer, the introducer. A phone has different keys for
-// each computer, and may have a different name on each.
-type Introduction struct {
-	IntroducerID     string          `json:"By"`
-	KeyAtIntroducer  skald.PublicKey `json:"As"`
-	NameAtIntroducer string          `json:"Name"`
-	// Key and Exchange are the phone's keys for the host, which accepts no others.
-	Key      skald.PublicKey
-	Exchange skald.ExchangeKey
-	// IsAlreadyPaired says that the host has a phone with these keys, so that it only has to record the introduction.
-	IsAlreadyPaired bool `json:"Paired"`
-	// Replaces is the host's key of a phone to remove once the introduced phone has connected. The introduced phone
-	// then takes over its name.
-	Replaces skald.PublicKey `json:",omitzero"`
-}
-
-// introductionRecord is what a host stores of an [Introduction]. It stays when the phone is removed, so that the
-// introducer can ask the user before it pairs that phone again.
-type introductionRecord struct {
-	IntroducerID     string          `json:"by"`
-	KeyAtIntroducer  skald.PublicKey `json:"as"`
-	NameAtIntroducer string          `json:"name"`
-	Key              skald.PublicKey `json:"key"`
-}
 
 // PairIntroduced pairs this computer with an introduced phone. Unless the phone is paired already, it calls opened with
 // the token of the pairing window. No other phone can pair from then on until it returns.
-func (c Client) PairIntroduced(ctx context.Context, in Introduction, opened func(token string) error) error {
+func (c Client) PairIntroduced(ctx context.Context, in ipc.Introduction, opened func(token string) error) error {
 	p, err := c.place()
 	if err != nil {
 		return err
@@ -59,7 +17,7 @@ func (c Client) PairIntroduced(ctx context.Context, in Introduction, opened func
 	if err != nil {
 		return err
 	}
-	conn, err := c.open(ctx, &pairCall{Settings: settings, Introduction: &in})
+	conn, err := c.open(ctx, &ipc.PairCall{Settings: settings, Introduction: &in})
 	if err != nil {
 		return err
 	}
@@ -71,123 +29,6 @@ func (c Client) PairIntroduced(ctx context.Context, in Introduction, opened func
 		}
 		if err := opened(r.Code); err != nil {
 			return err
-		}
-	}
-}
-
-func (s *server) pairIntroduced(ctx context.Context, c caller, sess *session, in Introduction) (wireReply, error) {
-	var err error
-	if !in.IsAlreadyPaired {
-		err = s.admitIntroduced(ctx, c, sess, in)
-	} else if slices.ContainsFunc(sess.skald.Phones(), in.hasKeysOf) {
-		err = s.recordIntroduction(ctx, sess, in)
-	} else {
-		err = errors.New("no phone with these keys is paired")
-	}
-	if err != nil {
-		return wireReply{}, err
-	}
-	if err := s.awaitFirstMessage(ctx, in.Key); err != nil {
-		return wireReply{}, err
-	}
-	s.tryTransferAlarms(ctx, sess)
-	if !sess.hasPhone(in.Replaces) || in.Replaces == in.Key {
-		return wireReply{}, nil
-	}
-	name := s.name(in.Replaces)
-	_, err = s.removeByKey(ctx, sess, in.Replaces)
-	if sess.hasPhone(in.Replaces) {
-		return wireReply{}, err
-	}
-	return wireReply{}, errors.Join(err, s.changeConfig(func(c *config) { c.Names[in.Key] = name }))
-}
-
-func (in Introduction) hasKeysOf(p skald.Peer) bool {
-	return p.Key == in.Key && p.Exchange == in.Exchange
-}
-
-// admitIntroduced opens a pairing window, and approves the phone that uses it only if it has the introduced keys.
-func (s *server) admitIntroduced(ctx context.Context, c caller, sess *session, in Introduction) (err error) {
-	for len(sess.pairings) > 0 {
-		<-sess.pairings
-	}
-	agent := sess.skald.Agent()
-	window, err := agent.StartPairing(ctx, skald.MaxPairingTTL)
-	if err != nil {
-		return err
-	}
-	var r skald.PairingRequest
-	defer func() {
-		if err != nil {
-			s.abandonPairing(agent, r)
-		}
-	}()
-	c.reply(wireReply{Code: hex.EncodeToString(window.QR.Token[:])})
-	select {
-	case r = <-sess.pairings:
-	case <-time.After(time.Until(window.Expires)):
-		return errors.New("the phone did not connect in time: keep the app open until it has paired")
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-	if !in.hasKeysOf(r.Peer) {
-		return errors.New("the relay reported keys that do not match the phone's, so no phone was paired")
-	}
-	if r.Peer.Status != skald.StatusPending || r.Former != "" {
-		return errors.New("the phone offered keys that were used here before, so it was not paired")
-	}
-	if err := s.recordIntroduction(ctx, sess, in); err != nil {
-		return err
-	}
-	name := s.freeName(sess, in.Key, in.NameAtIntroducer)
-	if err := s.changeConfig(func(c *config) { c.Names[in.Key] = name }); err != nil {
-		return err
-	}
-	// Approve fails if the relay has reported other keys for the phone since the check above.
-	err = agent.Approve(ctx, in.Key, skald.FingerprintOf(window.QR.AgentKey, window.QR.AgentExchange, in.Key, in.Exchange))
-	if errors.Is(err, skald.ErrNotConnected) {
-		return nil // the relay is told with the next connection, and the caller waits for the phone
-	}
-	return err
-}
-
-// recordIntroduction stores the record of an introduction. It first removes any other pairing of the same phone,
-// because the phone would otherwise count twice for --approvals.
-func (s *server) recordIntroduction(ctx context.Context, sess *session, in Introduction) error {
-	s.mu.Lock()
-	records := s.config.Introduced
-	s.mu.Unlock()
-	for _, r := range records {
-		isSamePhone := r.IntroducerID == in.IntroducerID && r.KeyAtIntroducer == in.KeyAtIntroducer
-		if !isSamePhone || r.Key == in.Key {
-			continue
-		}
-		if _, err := s.removeByKey(ctx, sess, r.Key); err != nil {
-			return fmt.Errorf("failed to remove the phone's earlier pairing: %w", err)
-		}
-	}
-	isOutdated := func(r introductionRecord) bool {
-		return r.IntroducerID == in.IntroducerID && (r.KeyAtIntroducer == in.KeyAtIntroducer || r.Key == in.Key)
-	}
-	record := introductionRecord{IntroducerID: in.IntroducerID, KeyAtIntroducer: in.KeyAtIntroducer, NameAtIntroducer: in.NameAtIntroducer, Key: in.Key}
-	return s.changeConfig(func(c *config) {
-		c.Introduced = append(slices.DeleteFunc(slices.Clone(c.Introduced), isOutdated), record)
-	})
-}
-
-// awaitFirstMessage waits until a phone has sent its features, which proves that both ends have the same keys.
-func (s *server) awaitFirstMessage(ctx context.Context, key skald.PublicKey) error {
-	ctx, cancel := context.WithTimeout(ctx, firstMessageWait)
-	defer cancel()
-	for {
-		s.mu.Lock()
-		hasArrived := len(s.config.Features[key]) > 0
-		s.mu.Unlock()
-		if hasArrived {
-			return nil
-		}
-		if backoff.Sleep(ctx, firstMessagePoll) != nil {
-			return errors.New("the phone is authorised, but has not connected: open the app on it")
 		}
 	}
 }

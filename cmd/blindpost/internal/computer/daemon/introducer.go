@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
 	"blindpost/internal/app/card"
 	"blindpost/internal/app/inbox"
 )
@@ -33,7 +34,7 @@ func (c Client) Introduce(ctx context.Context, shown card.Card, o Options) (_ An
 	}
 	return answer, func(tokens []string) {
 		defer conn.close()
-		_ = conn.conn.SetDeadline(time.Now().Add(lineTimeout))
-		_ = conn.send(wireVerdict{Outcome: inbox.Taken, Tokens: tokens}) // if this fails, the hosts report that no phone has come
+		_ = conn.conn.SetDeadline(time.Now().Add(ipc.LineTimeout))
+		_ = conn.send(ipc.Verdict{Outcome: inbox.Taken, Tokens: tokens}) // if this fails, the hosts report that no phone has come
 	}, nil
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 	"blindpost/shared/client/skald"
 )
 
@@ -25,7 +27,7 @@ type Moved struct {
 
 // Move gives the state other settings, and keeps its identity and its phones. If the relay at the new address is not
 // reached, the old settings stay. If it is another relay, the alarms at the old one are cancelled.
-func (c Client) Move(ctx context.Context, settings Settings) (Moved, error) {
+func (c Client) Move(ctx context.Context, settings statefile.Settings) (Moved, error) {
 	p, err := c.Place()
 	if err != nil {
 		return Moved{}, err
@@ -50,8 +52,8 @@ func (c Client) Move(ctx context.Context, settings Settings) (Moved, error) {
 		return Moved{}, err
 	}
 	report, err := retryUnlessRefused(func(wait time.Duration) (Report, error) { return c.Check(ctx, wait) })
-	if f, ok := errors.AsType[*Failure](err); ok {
-		f.adviseTrustFlags()
+	if f, ok := errors.AsType[*ipc.Failure](err); ok {
+		f.AdviseTrustFlags()
 	}
 	if err != nil {
 		return Moved{}, errors.Join(err, c.replaceSettings(context.WithoutCancel(ctx), p, old.Settings))
@@ -64,7 +66,7 @@ func (c Client) Move(ctx context.Context, settings Settings) (Moved, error) {
 // one.
 func retryUnlessRefused[T any](call func(wait time.Duration) (T, error)) (T, error) {
 	result, err := call(refusalWait)
-	f, isFailure := errors.AsType[*Failure](err)
+	f, isFailure := errors.AsType[*ipc.Failure](err)
 	isRefusal := isFailure && (f.Refused || f.NotAdmitted || f.NoAlarms)
 	if err == nil || isRefusal {
 		return result, err
@@ -72,8 +74,8 @@ func retryUnlessRefused[T any](call func(wait time.Duration) (T, error)) (T, err
 	return call(moveWait)
 }
 
-func (c Client) replaceSettings(ctx context.Context, p Place, settings Settings) error {
-	return c.whileStopped(ctx, p, func(_ skald.Store, conf *config) error {
+func (c Client) replaceSettings(ctx context.Context, p statefile.Place, settings statefile.Settings) error {
+	return c.whileStopped(ctx, p, func(_ skald.Store, conf *statefile.Config) error {
 		conf.Settings = settings
 		conf.RefusedBy = ""
 		return nil
@@ -81,8 +83,8 @@ func (c Client) replaceSettings(ctx context.Context, p Place, settings Settings)
 }
 
 // Forget revokes all phones and drops the relay from the state, for a relay that is being deleted. The identity stays.
-func Forget(ctx context.Context, p Place) error {
-	return clientOf(p, nil).whileStopped(ctx, p, func(store skald.Store, conf *config) error {
+func Forget(ctx context.Context, p statefile.Place) error {
+	return clientOf(p, nil).whileStopped(ctx, p, func(store skald.Store, conf *statefile.Config) error {
 		state, err := store.Load()
 		if err != nil {
 			return err
@@ -92,27 +94,27 @@ func Forget(ctx context.Context, p Place) error {
 				state.Peers[i].Status = skald.StatusRevoked
 			}
 		}
-		*conf = config{Settings: Settings{Computer: conf.Computer}}
+		*conf = statefile.Config{Settings: statefile.Settings{Computer: conf.Computer}}
 		return store.Save(state)
 	})
 }
 
 // whileStopped stops the background process, locks the state file, calls change and saves the settings.
-func (c Client) whileStopped(ctx context.Context, p Place, change func(skald.Store, *config) error) error {
+func (c Client) whileStopped(ctx context.Context, p statefile.Place, change func(skald.Store, *statefile.Config) error) error {
 	if err := c.Stop(ctx); err != nil {
 		return err
 	}
-	store, err := p.lockState(ctx)
+	store, err := p.LockState(ctx)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = store.Close() }()
-	conf, err := p.loadConfig()
+	conf, err := p.LoadConfig()
 	if err != nil {
 		return err
 	}
 	if err := change(store, &conf); err != nil {
 		return err
 	}
-	return p.saveConfig(conf)
+	return p.SaveConfig(conf)
 }

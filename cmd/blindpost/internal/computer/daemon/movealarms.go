@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli/dial"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 	"blindpost/internal/app/inbox"
 )
 
@@ -32,18 +34,18 @@ type MovedAlarms struct {
 // that one process at a time uses the state. A kill leaves one of the two settings, and the move can be repeated.
 type alarmMove struct {
 	client   Client
-	place    Place
-	from, to Settings
+	place    statefile.Place
+	from, to statefile.Settings
 
 	old     []string
 	listErr error
 }
 
 func (m *alarmMove) list(ctx context.Context) (names []string, _ error) {
-	all, err := retryUnlessRefused(func(wait time.Duration) ([]Alarm, error) {
+	all, err := retryUnlessRefused(func(wait time.Duration) ([]ipc.Alarm, error) {
 		return m.client.Alarms(ctx, Options{ConnectTimeout: wait})
 	})
-	if errors.Is(err, ErrNoAlarms) {
+	if errors.Is(err, ipc.ErrNoAlarms) {
 		return nil, nil
 	}
 	for _, a := range all {

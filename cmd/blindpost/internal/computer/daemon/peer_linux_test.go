@@ -6,19 +6,21 @@ import (
 	"runtime"
 	"syscall"
 	"testing"
+
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 )
 
 // The directory and the socket are this user's, as they seem to be when another user swaps them after the check.
 func TestACallerChecksWhoListens(t *testing.T) {
 	p := newPlace(t)
-	check(t, p.prepare())
-	listener, err := p.listen()
+	check(t, p.Prepare())
+	listener, err := p.Listen()
 	check(t, err)
 	defer listener.Close()
-	conn, err := p.dial()
+	conn, err := p.Dial()
 	check(t, err)
 	defer conn.Close()
-	if err := checkPeer(conn, os.Geteuid()+1); !errors.Is(err, errForeignPeer) {
+	if err := statefile.CheckPeer(conn, os.Geteuid()+1); !errors.Is(err, statefile.ErrForeignPeer) {
 		t.Errorf("checkPeer for another user = %v, want errForeignPeer", err)
 	}
 	if os.Geteuid() != 0 {

@@ -11,6 +11,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 )
 
 func check(t *testing.T, err error) {
@@ -30,46 +33,24 @@ func wantError(t *testing.T, err error, words ...string) {
 }
 
 // newPlace has settings, and a state that nothing reads.
-func newPlace(t *testing.T) Place {
-	p, err := Find(filepath.Join(t.TempDir(), "ask.json"))
-	check(t, errors.Join(err, os.WriteFile(p.state, nil, 0o600), os.WriteFile(p.configFile(), []byte(`{"relay":"wss://relay.invalid"}`), 0o600)))
+func newPlace(t *testing.T) statefile.Place {
+	p, err := statefile.Find(filepath.Join(t.TempDir(), "ask.json"))
+	check(t, errors.Join(err, os.WriteFile(p.Path(), nil, 0o600), os.WriteFile(p.ConfigFile(), []byte(`{"relay":"wss://relay.invalid"}`), 0o600)))
 	return p
-}
-
-func TestWhatAnotherUserOwnsIsRefused(t *testing.T) {
-	p := newPlace(t)
-	me := os.Geteuid()
-	other := os.Geteuid() + 12345
-	check(t, p.prepare())
-	check(t, checkPrivate(p.runDir(), me))
-	wantError(t, checkPrivate(p.runDir(), other), p.runDir()+" belongs to")
-	wantError(t, p.checkOwners(other), p.state+" belongs to", "sudo -u")
-
-	check(t, os.Chmod(p.configFile(), 0o644))
-	check(t, p.checkOwners(me))
-	check(t, os.Chmod(p.configFile(), 0o646))
-	_, err := p.Settings()
-	wantError(t, err, p.configFile(), "chmod 600")
-
-	check(t, os.Remove(p.state))
-	if me == 0 { // settings of root's are trusted
-		check(t, os.Chown(p.configFile(), 1, -1))
-	}
-	wantError(t, p.checkOwners(other), p.configFile()+" belongs to")
 }
 
 // Whoever owns the directory can listen there, and say yes to everything.
 func TestACallerDoesNotTrustAnotherUsersSocket(t *testing.T) {
 	p := newPlace(t)
-	calls := serveLines(t, p, func(wireCall) []wireReply { return []wireReply{{Protocol: protocolVersion}, yes} })
+	calls := serveLines(t, p, func(ipc.Call) []ipc.Reply { return []ipc.Reply{{Protocol: ipc.Version}, yes} })
 	want := "mode 0700"
 	if os.Geteuid() == 0 { // only root can give a directory away
 		want = "belongs to"
-		check(t, os.Chown(p.runDir(), 12345, -1))
+		check(t, os.Chown(p.RunDir(), 12345, -1))
 	} else {
-		check(t, os.Chmod(p.runDir(), 0o777))
+		check(t, os.Chmod(p.RunDir(), 0o777))
 	}
-	_, err := clientOf(p, nil).do(t.Context(), &askCall{callHeader: within(time.Minute)})
+	_, err := clientOf(p, nil).do(t.Context(), &ipc.AskCall{CallHeader: ipc.Within(time.Minute)})
 	wantError(t, err, want)
 	if len(calls) > 0 {
 		t.Error("the call was made, want no call through a socket that another user could control")
@@ -79,15 +60,14 @@ func TestACallerDoesNotTrustAnotherUsersSocket(t *testing.T) {
 func TestRootLeavesNothingBesideAUsersState(t *testing.T) {
 	p := newPlace(t)
 	if os.Geteuid() != 0 {
-		wantError(t, p.checkOwners(0), "sudo -u")
-		return
+		return // only root can give a state away, and package statefile tests the rule itself
 	}
-	check(t, os.Chown(p.state, 12345, -1))
-	for _, op := range []operation{opNotify, opPair} {
-		_, err := clientOf(p, nil).do(t.Context(), newCall(op))
+	check(t, os.Chown(p.Path(), 12345, -1))
+	for _, op := range []ipc.Operation{ipc.OpNotify, ipc.OpPair} {
+		_, err := clientOf(p, nil).do(t.Context(), ipc.NewCall(op))
 		wantError(t, err, "sudo -u #12345")
 	}
-	if _, err := os.Lstat(p.runDir()); err == nil {
+	if _, err := os.Lstat(p.RunDir()); err == nil {
 		t.Error("root has made the directory of the background process")
 	}
 }
@@ -95,11 +75,11 @@ func TestRootLeavesNothingBesideAUsersState(t *testing.T) {
 func TestErrorsNameTheirUsualCause(t *testing.T) {
 	p := newPlace(t)
 	for _, errno := range []error{syscall.EROFS, syscall.EPERM} {
-		wantError(t, p.explainDenied(&fs.PathError{Op: "open", Path: "start.lock", Err: errno}), "start.lock", "sandbox", "blindpost mcp")
+		wantError(t, p.ExplainDenied(&fs.PathError{Op: "open", Path: "start.lock", Err: errno}), "start.lock", "sandbox", "blindpost mcp")
 	}
 	dir := t.TempDir()
-	p, err := Find(filepath.Join(dir, "blindpost", "ask.json"))
+	p, err := statefile.Find(filepath.Join(dir, "blindpost", "ask.json"))
 	check(t, err)
-	_, err = clientOf(p, []string{"XDG_CONFIG_HOME=" + dir, "SUDO_USER=ada"}).do(t.Context(), &notifyCall{})
-	wantError(t, err, p.state, "sudo -u ada")
+	_, err = clientOf(p, []string{"XDG_CONFIG_HOME=" + dir, "SUDO_USER=ada"}).do(t.Context(), &ipc.NotifyCall{})
+	wantError(t, err, p.Path(), "sudo -u ada")
 }

@@ -15,6 +15,8 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/dial"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 	"blindpost/cmd/blindpost/internal/operator/localrelay"
 	"blindpost/shared/client/skald"
 )
@@ -40,9 +42,9 @@ func (c Client) CheckRelay(ctx context.Context, wait time.Duration) RelayCheck {
 	if !isDirect {
 		return RelayCheck{}
 	}
-	relay := healthURL(conf.Relay)
-	dialer := tls.Dialer{Config: networkOf(c.environ).transport(trust).TLSClientConfig}
-	ctx, cancel := context.WithTimeout(ctx, min(wait, probeTimeout))
+	relay := ipc.HealthURL(conf.Relay)
+	dialer := tls.Dialer{Config: ipc.NetworkOf(c.environ).Transport(trust).TLSClientConfig}
+	ctx, cancel := context.WithTimeout(ctx, min(wait, ipc.ProbeTimeout))
 	defer cancel()
 	conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(relay.Hostname(), cmp.Or(relay.Port(), "443")))
 	if err != nil {
@@ -54,7 +56,7 @@ func (c Client) CheckRelay(ctx context.Context, wait time.Duration) RelayCheck {
 }
 
 // certificateFault explains a failed handshake if the background process would fail too, and otherwise returns "".
-func certificateFault(err error, s Settings) string {
+func certificateFault(err error, s statefile.Settings) string {
 	if _, isRefused := errors.AsType[*tls.CertificateVerificationError](err); !isRefused {
 		return ""
 	}
@@ -72,7 +74,7 @@ func readinessURL(relay string) (_ *url.URL, exists bool) {
 	if err != nil || strings.Contains(u.Hostname(), ".execute-api.") {
 		return nil, false
 	}
-	page := healthURL(relay)
+	page := ipc.HealthURL(relay)
 	page.Path = "/readyz"
 	// A proxy that puts a prefix before the endpoint puts it before this page too.
 	if prefix, isBelow := strings.CutSuffix(u.Path, skald.DefaultPath); isBelow {
@@ -98,19 +100,19 @@ func askReadiness(ctx context.Context, conn net.Conn, page *url.URL) error {
 }
 
 // directTLS returns the settings of a relay that this computer reaches by verified TLS, without a proxy or a local socket.
-func (c Client) directTLS() (_ config, _ *tls.Config, isDirect bool) {
+func (c Client) directTLS() (_ statefile.Config, _ *tls.Config, isDirect bool) {
 	p, err := c.place()
 	if err != nil {
-		return config{}, nil, false
+		return statefile.Config{}, nil, false
 	}
-	conf, err := p.loadConfig()
-	if err != nil || conf.Insecure || healthURL(conf.Relay).Scheme != "https" {
-		return config{}, nil, false
+	conf, err := p.LoadConfig()
+	if err != nil || conf.Insecure || ipc.HealthURL(conf.Relay).Scheme != "https" {
+		return statefile.Config{}, nil, false
 	}
-	hasProxy := conf.Proxy != "" || networkOf(c.environ).proxyFor(conf.Relay) != ""
+	hasProxy := conf.Proxy != "" || ipc.NetworkOf(c.environ).ProxyFor(conf.Relay) != ""
 	own, _ := localrelay.Load(cli.Env{Environ: c.environ})
 	if hasProxy || own.URL == conf.Relay {
-		return config{}, nil, false
+		return statefile.Config{}, nil, false
 	}
 	trust, err := conf.TLS()
 	return conf, trust, err == nil

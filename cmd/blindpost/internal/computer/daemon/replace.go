@@ -5,9 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"time"
 
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 	"blindpost/shared/base/backoff"
 )
 
@@ -24,24 +25,19 @@ const (
 	resumedCheckInTimeout = 15 * time.Second
 )
 
-// isRepeatedAfterHandOver reports whether a call that needs the relay can be under way during a replacement.
-func (op operation) isRepeatedAfterHandOver() bool {
-	return op == opAsk || op == opNotify || op == opAlarms || op == opCheck
-}
-
 // replaceBefore replaces a cut-off process before a call that would not survive that.
-func (c Client) replaceBefore(ctx context.Context, call wireCall) {
-	if !c.mayReplace || !call.op().changesPhones() || call.op() == opRemovePasskey {
+func (c Client) replaceBefore(ctx context.Context, call ipc.Call) {
+	if !c.mayReplace || !call.Operation().ChangesPhones() || call.Operation() == ipc.OpRemovePasskey {
 		return
 	}
-	if process, err := c.Status(ctx, probeTimeout); err == nil && process.Offline == relayUnreachable {
+	if process, err := c.Status(ctx, ipc.ProbeTimeout); err == nil && process.Offline == ipc.RelayUnreachable {
 		warnOfFailedReplacement(call, c.replaceIfCutOff(ctx, call))
 	}
 }
 
 // replaceDuring watches a process that is offline while a call is open. Call finish when the call has ended.
-func (c Client) replaceDuring(ctx context.Context, call wireCall, offline reachability) (finish func()) {
-	if !c.mayReplace || offline == relayReached || !call.op().isRepeatedAfterHandOver() {
+func (c Client) replaceDuring(ctx context.Context, call ipc.Call, offline ipc.Reachability) (finish func()) {
+	if !c.mayReplace || offline == ipc.RelayReached || !call.Operation().IsRepeatedAfterHandOver() {
 		return func() {}
 	}
 	open, ended := context.WithCancel(ctx)
@@ -52,14 +48,14 @@ func (c Client) replaceDuring(ctx context.Context, call wireCall, offline reacha
 	result := make(chan error, 1)
 	go func() {
 		var err error
-		for pause := time.Second; offline != relayReached && err == nil; pause = min(2*pause, longestProbePause) {
-			if offline == relayUnreachable {
+		for pause := time.Second; offline != ipc.RelayReached && err == nil; pause = min(2*pause, longestProbePause) {
+			if offline == ipc.RelayUnreachable {
 				err = c.replaceIfCutOff(probing, call)
 			}
 			if backoff.Sleep(open, pause) != nil {
 				break
 			}
-			process, _ := c.Status(open, probeTimeout) // without a process the call ends too
+			process, _ := c.Status(open, ipc.ProbeTimeout) // without a process the call ends too
 			offline = process.Offline
 		}
 		result <- err
@@ -70,23 +66,23 @@ func (c Client) replaceDuring(ctx context.Context, call wireCall, offline reacha
 	}
 }
 
-func isQueued(call wireCall) bool {
-	notify, ok := call.(*notifyCall)
+func isQueued(call ipc.Call) bool {
+	notify, ok := call.(*ipc.NotifyCall)
 	return ok && notify.Queue
 }
 
-func warnOfFailedReplacement(call wireCall, err error) {
+func warnOfFailedReplacement(call ipc.Call, err error) {
 	if err != nil {
 		text := fmt.Sprintf("the background process had no network, and its work was not resumed: %v", err)
-		call.header().warn(Warning{Problem: notResumed, Text: text})
+		call.Header().Warn(ipc.Warning{Problem: notResumed, Text: text})
 	}
 }
 
 // replaceIfCutOff returns an error only if the process has ended, and no successor has taken over its work.
-func (c Client) replaceIfCutOff(ctx context.Context, call wireCall) error {
+func (c Client) replaceIfCutOff(ctx context.Context, call ipc.Call) error {
 	p, _ := c.place()           // the call has checked it
 	settings, _ := p.Settings() // without them the probe fails
-	if pair, ok := call.(*pairCall); ok {
+	if pair, ok := call.(*ipc.PairCall); ok {
 		settings = pair.Settings
 	}
 	if !c.probe(ctx, p, settings, isQueued(call)) {
@@ -117,41 +113,39 @@ func (c Client) replaceIfCutOff(ctx context.Context, call wireCall) error {
 // probe reports whether the caller itself reaches the relay. isHurried is set for a queued notification, which must
 // stay fast in an outage. It skips the probe if one has recently failed slowly with the same network namespace, cgroup
 // and proxy.
-func (c Client) probe(ctx context.Context, p Place, settings Settings, isHurried bool) bool {
-	network := networkOf(c.environ)
+func (c Client) probe(ctx context.Context, p statefile.Place, settings statefile.Settings, isHurried bool) bool {
+	network := ipc.NetworkOf(c.environ)
 	namespace, _ := os.Readlink("/proc/self/ns/net") // only Linux has these two
 	cgroup, _ := os.ReadFile("/proc/self/cgroup")
-	surroundings := fmt.Sprintln(namespace, string(cgroup), network.proxyFor(settings.Relay))
-	stamp := p.slowProbeFile()
-	if failedIn, _ := os.ReadFile(stamp); isHurried && string(failedIn) == surroundings && isRecent(stamp, longestProbePause) {
+	surroundings := fmt.Sprintln(namespace, string(cgroup), network.ProxyFor(settings.Relay))
+	stamp := p.SlowProbeFile()
+	if failedIn, _ := os.ReadFile(stamp); isHurried && string(failedIn) == surroundings && statefile.IsRecent(stamp, longestProbePause) {
 		return false
 	}
 	began := time.Now()
-	reached := network.reaches(ctx, settings, probeTimeout)
+	reached := network.Reaches(ctx, settings, ipc.ProbeTimeout)
 	if !reached && ctx.Err() == nil && time.Since(began) > slowProbe {
 		_ = os.WriteFile(stamp, []byte(surroundings), 0o600) // it only saves time
 	}
 	return reached
 }
 
-func (p Place) slowProbeFile() string { return filepath.Join(p.runDir(), "slow-probe") }
-
 // reserveStart returns the locked file for starting a process, or nil if this caller cannot start one now.
-func reserveStart(p Place) *os.File {
-	lock, err := p.openStartLock()
+func reserveStart(p statefile.Place) *os.File {
+	lock, err := p.OpenStartLock()
 	if err != nil {
 		return nil
 	}
-	if locked, _ := tryLock(lock); !locked || p.checkStartable() != nil {
+	if locked, _ := statefile.TryLock(lock); !locked || p.CheckStartable() != nil {
 		lock.Close()
 		return nil
 	}
 	return lock
 }
 
-// takeOver makes a [handOverCall], and returns when the process has ended. It returns nil if the process stays.
-func (c Client) takeOver(ctx context.Context, settings Settings) *handedOver {
-	conn, err := c.open(ctx, &handOverCall{callHeader: within(startTimeout), Settings: settings})
+// takeOver makes a [ipc.HandOverCall], and returns when the process has ended. It returns nil if the process stays.
+func (c Client) takeOver(ctx context.Context, settings statefile.Settings) *ipc.HandedOver {
+	conn, err := c.open(ctx, &ipc.HandOverCall{CallHeader: ipc.Within(startTimeout), Settings: settings})
 	if err != nil {
 		return nil
 	}
@@ -159,24 +153,25 @@ func (c Client) takeOver(ctx context.Context, settings Settings) *handedOver {
 	if r, err := conn.next(); err != nil || r.Done {
 		return nil
 	}
-	_ = conn.send(wireVerdict{Allow: networkOf(c.environ).reaches(ctx, settings, probeTimeout)}) // the reply tells
+	_ = conn.send(ipc.Verdict{Allow: ipc.NetworkOf(c.environ).Reaches(ctx, settings, ipc.ProbeTimeout)}) // the reply tells
 	r, _ := conn.next()
 	_, _ = conn.read() // the connection ends when the state is free
 	return r.HandedOver
 }
 
-// resumeWork gives the successor its work, and time to send the outbox, for the reason of [mustAwaitOutlook].
-func (c Client) resumeWork(ctx context.Context, work *handedOver) (failed error) {
+// resumeWork gives the successor its work, and time to send the outbox, because a service manager may end it
+// together with this command.
+func (c Client) resumeWork(ctx context.Context, work *ipc.HandedOver) (failed error) {
 	c.mayReplace = false
 	c.outboxDir = work.OutboxDir
 	for _, checkIn := range work.CheckIns {
-		checkIn.callHeader = within(resumedCheckInTimeout)
+		checkIn.CallHeader = ipc.Within(resumedCheckInTimeout)
 		_, err := c.do(ctx, checkIn)
-		if keepsTrying := errors.Is(err, ErrUnknown) && !errors.Is(err, ErrNotTaken); !keepsTrying {
+		if keepsTrying := errors.Is(err, ipc.ErrUnknown) && !errors.Is(err, ErrNotTaken); !keepsTrying {
 			failed = errors.Join(failed, err)
 		}
 	}
-	for began := time.Now(); time.Since(began) < outlookWait; time.Sleep(20 * time.Millisecond) {
+	for began := time.Now(); time.Since(began) < ipc.OutlookWait; time.Sleep(20 * time.Millisecond) {
 		if report, err := c.List(ctx); err != nil || report.Outbox == nil || report.Outbox.Waiting == 0 {
 			break
 		}

@@ -6,13 +6,17 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
 )
+
+var errDisplaced = &ipc.Failure{Again: true, Displaced: true}
 
 // A request is displaced when another copy of the state takes over the connection to the relay. It must be retried with
 // growing pauses until its deadline, without using up the retries that are meant for crashes.
 func TestADisplacedAskAsksUntilItsTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		call := &askCall{callHeader: within(time.Hour)}
+		call := &ipc.AskCall{CallHeader: ipc.Within(time.Hour)}
 		var repeats retryCount
 		var longest time.Duration
 		for {
@@ -33,7 +37,7 @@ func TestADisplacedAskAsksUntilItsTimeout(t *testing.T) {
 		if longest < time.Minute || longest > 90*time.Second {
 			t.Errorf("the longest pause was %v, want between 60 and 90 s", longest)
 		}
-		if err := awaitTimeout(t.Context(), call, true); !errors.Is(err, ErrTimeout) || time.Until(call.Deadline) != 0 {
+		if err := awaitTimeout(t.Context(), call, true); !errors.Is(err, ipc.ErrTimeout) || time.Until(call.Deadline) != 0 {
 			t.Errorf("awaitTimeout = %v, %v before the deadline, want ErrTimeout at the deadline", err, time.Until(call.Deadline))
 		}
 	})
@@ -44,7 +48,7 @@ func TestAnAskReturnsSoonAfterAScheduledJob(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const interval = 5 * time.Minute
 		const timeout = 12 * time.Hour
-		call := &askCall{callHeader: within(timeout)}
+		call := &ipc.AskCall{CallHeader: ipc.Within(timeout)}
 		random := rand.New(rand.NewPCG(1, 2))
 		var repeats retryCount
 		var away time.Duration

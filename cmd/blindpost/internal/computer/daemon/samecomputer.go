@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
 	"blindpost/cmd/blindpost/internal/operator/localrelay"
 	"blindpost/internal/app/inbox"
 )
@@ -20,18 +21,18 @@ const SameComputer inbox.Problem = "relay_on_this_computer"
 const lookUpTime = 2 * time.Second
 
 // SameComputerWarning says what the relay cannot report, if it runs on this computer.
-func (c Client) SameComputerWarning(ctx context.Context) (_ Warning, isHere bool) {
+func (c Client) SameComputerWarning(ctx context.Context) (_ ipc.Warning, isHere bool) {
 	p, err := c.place()
 	if err != nil {
-		return Warning{}, false
+		return ipc.Warning{}, false
 	}
 	settings, _ := p.Settings() // every call says what is wrong with them
 	ctx, cancel := context.WithTimeout(ctx, lookUpTime)
 	defer cancel()
 	if _, isOwn := localrelay.Find(ctx, cli.Env{Environ: c.environ}, settings.Relay); !isOwn && !hasOwnAddress(ctx, settings.Relay) {
-		return Warning{}, false
+		return ipc.Warning{}, false
 	}
-	return Warning{Problem: SameComputer, Text: "the relay runs on this computer, so it cannot report that this computer is dead, " +
+	return ipc.Warning{Problem: SameComputer, Text: "the relay runs on this computer, so it cannot report that this computer is dead, " +
 		"and an alarm's time stands still while it sleeps: for those, use a relay elsewhere"}, true
 }
 

@@ -14,11 +14,13 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 )
 
 // start connects to a new background process. Of callers that come at once, the one with the lock starts it.
-func start(ctx context.Context, p Place, environ []string) (*net.UnixConn, error) {
-	lock, err := p.openStartLock()
+func start(ctx context.Context, p statefile.Place, environ []string) (*net.UnixConn, error) {
+	lock, err := p.OpenStartLock()
 	if err != nil {
 		return nil, fmt.Errorf("failed to start the background process: %w", err)
 	}
@@ -26,22 +28,16 @@ func start(ctx context.Context, p Place, environ []string) (*net.UnixConn, error
 	return startWithLock(ctx, p, environ, lock, false)
 }
 
-func (p Place) startLockFile() string { return filepath.Join(p.runDir(), "start.lock") }
-
-func (p Place) openStartLock() (*os.File, error) {
-	return os.OpenFile(p.startLockFile(), os.O_CREATE|os.O_RDWR, 0o600)
-}
-
 // startWithLock is start with the open file of the lock. locked says that the caller holds the lock already.
-func startWithLock(ctx context.Context, p Place, environ []string, lock *os.File, locked bool) (_ *net.UnixConn, err error) {
+func startWithLock(ctx context.Context, p statefile.Place, environ []string, lock *os.File, locked bool) (_ *net.UnixConn, err error) {
 	var exited <-chan error
 	for {
 		if !locked {
-			if locked, err = tryLock(lock); err != nil {
+			if locked, err = statefile.TryLock(lock); err != nil {
 				return nil, fmt.Errorf("failed to lock %s: %w", lock.Name(), err)
 			}
 		}
-		if conn, err := p.dial(); err == nil || errors.Is(err, errForeignPeer) {
+		if conn, err := p.Dial(); err == nil || errors.Is(err, statefile.ErrForeignPeer) {
 			return conn, err
 		}
 		if locked && exited == nil {
@@ -51,7 +47,7 @@ func startWithLock(ctx context.Context, p Place, environ []string, lock *os.File
 		}
 		select {
 		case err := <-exited:
-			if conn, err := p.dial(); err == nil { // another one was faster
+			if conn, err := p.Dial(); err == nil { // another one was faster
 				return conn, nil
 			}
 			if err != nil && !wasTerminated(err) {
@@ -75,24 +71,24 @@ func wasTerminated(err error) bool {
 	return ok && status.Signal() == syscall.SIGTERM
 }
 
-func spawn(p Place, environ []string) (<-chan error, error) {
+func spawn(p statefile.Place, environ []string) (<-chan error, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
-	log, err := os.OpenFile(p.logFile(), os.O_CREATE|os.O_WRONLY|os.O_TRUNC|os.O_APPEND, 0o600)
+	log, err := os.OpenFile(p.LogFile(), os.O_CREATE|os.O_WRONLY|os.O_TRUNC|os.O_APPEND, 0o600)
 	if err != nil {
 		return nil, err
 	}
 	defer log.Close()
 	cmd := exec.Command(self, "daemon", "--state", p.Path()) //nolint:gosec // this program, and no shell
-	cmd.Env = append(cli.Env{Environ: environ}.ChildEnviron(), spawnedVariable+"=1")
+	cmd.Env = append(cli.Env{Environ: environ}.ChildEnviron(), ipc.SpawnedVariable+"=1")
 	// It runs in the root, so that it keeps no directory of its starter busy.
 	cmd.Dir = filepath.VolumeName(p.Path()) + string(filepath.Separator)
 	cmd.Stderr = log
 	if p.IsSecret() { // through a pipe, because the environment of a process can be read for as long as it runs
-		cmd.Args = []string{self, "daemon", "--idle", secretIdle.String()}
-		cmd.Env = append(cmd.Env, cli.SecretFileVariable+"="+fromStdin)
+		cmd.Args = []string{self, "daemon", "--idle", statefile.SecretIdle.String()}
+		cmd.Env = append(cmd.Env, cli.SecretFileVariable+"="+statefile.FromStdin)
 		cmd.Stdin = strings.NewReader(p.SecretValue())
 	}
 	Detach(cmd)
@@ -104,8 +100,8 @@ func spawn(p Place, environ []string) (<-chan error, error) {
 	return exited, nil
 }
 
-func whyEnded(p Place, exit error) error {
-	log, _ := os.ReadFile(p.logFile())
+func whyEnded(p statefile.Place, exit error) error {
+	log, _ := os.ReadFile(p.LogFile())
 	why := terminal.Sanitize(strings.TrimPrefix(string(log), "blindpost daemon: "))
 	if why == "" {
 		why = exit.Error()

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"syscall"
+
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 )
 
 // This file words the error for a background process that lives but answers nothing. Only the user ends it, because it
@@ -26,11 +28,11 @@ func (c *connection) unresponsive() error {
 }
 
 // unresponsive returns an [ErrUnresponsive] that says which process to end.
-func unresponsive(p Place, pid int) error {
+func unresponsive(p statefile.Place, pid int) error {
 	// A sandbox that emulates the socket may answer with the caller's own id.
 	if pid <= unknownPID || pid == os.Getpid() {
-		return fmt.Errorf("%w: end the `blindpost daemon` process of %v, and try again; see %s", ErrUnresponsive, p, p.logFile())
+		return fmt.Errorf("%w: end the `blindpost daemon` process of %v, and try again; see %s", ErrUnresponsive, p, p.LogFile())
 	}
 	// A stopped process does not handle SIGTERM.
-	return fmt.Errorf("%w: end process %d with `kill -9 %[2]d`, and try again; see %s", ErrUnresponsive, pid, p.logFile())
+	return fmt.Errorf("%w: end process %d with `kill -9 %[2]d`, and try again; see %s", ErrUnresponsive, pid, p.LogFile())
 }

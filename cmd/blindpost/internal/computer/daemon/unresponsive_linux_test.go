@@ -6,13 +6,15 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
 )
 
 // A process that has hung for days has a full backlog. It must not be taken for one that has ended.
 func TestAProcessThatAcceptsNothingIsUnresponsive(t *testing.T) {
 	p := newPlace(t)
-	check(t, p.prepare())
-	listener, err := p.listen()
+	check(t, p.Prepare())
+	listener, err := p.Listen()
 	check(t, err)
 	defer listener.Close()
 	raw, err := listener.SyscallConn()
@@ -21,12 +23,12 @@ func TestAProcessThatAcceptsNothingIsUnresponsive(t *testing.T) {
 
 	// The first call fills the backlog. The listener is this process, whose id must not be named.
 	for range 2 {
-		_, err := clientOf(p, nil).do(t.Context(), &stopCall{callHeader: within(100*time.Millisecond - replyGrace)})
-		if !errors.Is(err, ErrUnresponsive) || !strings.Contains(err.Error(), "end the `blindpost daemon` process of "+p.state) {
+		_, err := clientOf(p, nil).do(t.Context(), &ipc.StopCall{CallHeader: ipc.Within(100*time.Millisecond - replyGrace)})
+		if !errors.Is(err, ErrUnresponsive) || !strings.Contains(err.Error(), "end the `blindpost daemon` process of "+p.Path()) {
 			t.Errorf("stopping = %v, want ErrUnresponsive with the state's name", err)
 		}
 	}
-	if _, err := p.dial(); !isBacklogFull(err) {
+	if _, err := p.Dial(); !isBacklogFull(err) {
 		t.Errorf("dial = %v, want a full backlog", err)
 	}
 }

@@ -20,14 +20,14 @@ func (c Client) RepairVolume(files ...string) error {
 		return nil //nolint:nilerr // the next call to the background process returns the same error
 	}
 	if !p.IsSecret() {
-		if err := p.checkModes(); err != nil {
+		if err := p.CheckModes(); err != nil {
 			return fmt.Errorf("%w. If a volume gets such modes at each mount, keep no state on it: "+
 				"use a secret from `blindpost export`", err)
 		}
 		return nil
 	}
 	// The outbox's journal and backups have names that begin with the outbox's name.
-	if outbox := p.outboxPath(c.outboxDir); outbox != "" {
+	if outbox := p.OutboxPath(c.outboxDir); outbox != "" {
 		dir, name := filepath.Split(outbox)
 		entries, _ := os.ReadDir(dir) // without the directory there is no outbox
 		for _, entry := range entries {

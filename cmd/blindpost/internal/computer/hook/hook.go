@@ -17,7 +17,7 @@ import (
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/computer/agents"
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
-	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
 	"blindpost/shared/client/skald"
 )
 
@@ -192,7 +192,7 @@ func (c *command) read(ctx context.Context, stdin io.Reader) (_ agents.Input, ok
 
 // leaveToTerminal leaves the decision to the terminal. The cause of a failure goes to standard error, which decides nothing.
 func (c *command) leaveToTerminal(err error) error {
-	if err != nil && !errors.Is(err, daemon.ErrTimeout) {
+	if err != nil && !errors.Is(err, ipc.ErrTimeout) {
 		c.Note("the terminal decides: %v", err)
 	}
 	return nil

@@ -16,7 +16,7 @@ import (
 	"blindpost/cmd/blindpost/internal/cli/escape"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/agents"
-	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 )
 
 const (
@@ -216,7 +216,7 @@ func replaceSettings(file string, old, edited []byte, needsBackup bool) (report 
 }
 
 func isUnpaired(state string) bool {
-	place, err := daemon.Find(state)
+	place, err := statefile.Find(state)
 	if err != nil {
 		return false
 	}

@@ -7,6 +7,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/computer/agents"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
 	"blindpost/internal/app/card"
 	"blindpost/internal/app/inbox"
 )
@@ -29,11 +30,11 @@ const (
 func (c *command) ask(ctx context.Context, p *agents.Prompt, deadline time.Time, connectWait time.Duration, deliver func(card.Response) inbox.Outcome) error {
 	options := daemon.Options{Timeout: time.Until(deadline), ConnectTimeout: connectWait}
 	if !p.EndOfTurn { // after a turn, standard error may go to the model
-		options.Warn = func(w daemon.Warning) { c.Note("%s", w.Text) }
+		options.Warn = func(w ipc.Warning) { c.Note("%s", w.Text) }
 	}
 	_, err := c.Client().AskCard(ctx, *p.Card, options, func(a daemon.Answer) inbox.Outcome { return deliver(a.Response) })
-	hasNotice := errors.Is(err, daemon.ErrCannotShow)
-	if errors.Is(err, daemon.ErrTooLarge) && !hasNotice {
+	hasNotice := errors.Is(err, ipc.ErrCannotShow)
+	if errors.Is(err, ipc.ErrTooLarge) && !hasNotice {
 		return errors.Join(err, c.notify(ctx, p, noticeWait))
 	}
 	return err

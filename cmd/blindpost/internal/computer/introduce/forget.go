@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
-	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 	"blindpost/shared/client/skald"
 )
 
@@ -29,8 +29,8 @@ func ForgetHost(store Store, host string) (abandoned []string, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	isForgotten := func(h daemon.KnownHost) bool { return h.Value == value }
-	err = store.UpdateHostList(func(list *daemon.HostList) {
+	isForgotten := func(h statefile.KnownHost) bool { return h.Value == value }
+	err = store.UpdateHostList(func(list *statefile.HostList) {
 		removals := outstandingIn(*list, paired)
 		list.Hosts = slices.DeleteFunc(list.Hosts, isForgotten)
 		for _, r := range removals {
@@ -46,7 +46,7 @@ func ForgetHost(store Store, host string) (abandoned []string, _ error) {
 }
 
 // findHost returns the value of --ssh or --via that the user means.
-func findHost(list daemon.HostList, host string) (string, error) {
+func findHost(list statefile.HostList, host string) (string, error) {
 	var all, matches []string
 	for _, h := range list.Hosts {
 		if h.Value == host {
@@ -78,7 +78,7 @@ func quotedChoices(values []string) string {
 
 // releaseName marks an abandoned removal as finished. If another phone has since taken the removed phone's name, later
 // commands then apply that name to the new phone.
-func releaseName(list *daemon.HostList, r OutstandingRemoval, paired []daemon.Phone) {
+func releaseName(list *statefile.HostList, r OutstandingRemoval, paired []statefile.Phone) {
 	markFinished(list, func(key skald.PublicKey) bool { return slices.Contains(r.keys, key) })
 	for _, p := range paired {
 		if p.Name == r.Name {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 	"blindpost/shared/client/skald"
 )
 
@@ -12,17 +13,17 @@ import (
 // outstanding while a host may still have the removed phone. A namesake is a new phone that has since taken the removed
 // one's name.
 
-// Store is the part of a [daemon.Place] that holds the introducer's phones and its list of hosts.
+// Store is the part of a [statefile.Place] that holds the introducer's phones and its list of hosts.
 type Store interface {
-	StoredPhones() (paired []daemon.Phone, removed []skald.PublicKey, _ error)
-	HostList() (daemon.HostList, error)
-	UpdateHostList(change func(*daemon.HostList)) error
+	StoredPhones() (paired []statefile.Phone, removed []skald.PublicKey, _ error)
+	HostList() (statefile.HostList, error)
+	UpdateHostList(change func(*statefile.HostList)) error
 }
 
 // OutstandingRemoval is a phone that this computer has removed, with the hosts that may still have it.
 type OutstandingRemoval struct {
 	Name  string
-	Hosts []daemon.KnownHost
+	Hosts []statefile.KnownHost
 	// keys has the keys of all phones that were removed under the name.
 	keys []skald.PublicKey
 }
@@ -40,7 +41,7 @@ func OutstandingRemovals(store Store) ([]OutstandingRemoval, error) {
 	return outstandingIn(list, paired), nil
 }
 
-func outstandingIn(list daemon.HostList, paired []daemon.Phone) (outstanding []OutstandingRemoval) {
+func outstandingIn(list statefile.HostList, paired []statefile.Phone) (outstanding []OutstandingRemoval) {
 	var names []string
 	keys := map[string][]skald.PublicKey{}
 	for _, p := range list.Removed {
@@ -63,7 +64,7 @@ func outstandingIn(list daemon.HostList, paired []daemon.Phone) (outstanding []O
 // RecordRemoval records that this computer is about to remove the phone for which isMeant is true. The record has no
 // effect while that phone is paired, so it is written first, and an interruption cannot lose it. A computer that has
 // introduced no other records nothing.
-func RecordRemoval(store Store, isMeant func(daemon.Phone) bool) error {
+func RecordRemoval(store Store, isMeant func(statefile.Phone) bool) error {
 	list, err := store.HostList()
 	if err != nil || len(list.Hosts) == 0 {
 		return err
@@ -73,27 +74,27 @@ func RecordRemoval(store Store, isMeant func(daemon.Phone) bool) error {
 	if err != nil || i < 0 {
 		return err
 	}
-	return store.UpdateHostList(func(list *daemon.HostList) { addRemoved(list, paired[i].Key, paired[i].Name) })
+	return store.UpdateHostList(func(list *statefile.HostList) { addRemoved(list, paired[i].Key, paired[i].Name) })
 }
 
 // HostsForNewPhone returns the hosts with which a new phone should be paired: those that may have the phone that it
 // replaces, or all if it replaces none. Of several ways to one state it returns only the last, because [Pair] refuses
 // two hosts with one identity.
-func HostsForNewPhone(store Store, replaced *daemon.Phone) (hosts []daemon.KnownHost, _ error) {
+func HostsForNewPhone(store Store, replaced *statefile.Phone) (hosts []statefile.KnownHost, _ error) {
 	list, err := store.HostList()
 	candidates := list.Hosts
 	if replaced != nil {
 		candidates = hostsWith(list, []skald.PublicKey{replaced.Key})
 	}
 	for _, h := range candidates {
-		hosts = slices.DeleteFunc(hosts, func(earlier daemon.KnownHost) bool { return isSameState(earlier, h) })
+		hosts = slices.DeleteFunc(hosts, func(earlier statefile.KnownHost) bool { return isSameState(earlier, h) })
 		hosts = append(hosts, h)
 	}
 	return hosts, err
 }
 
 // hostsWith returns the hosts that may have any of these phones.
-func hostsWith(list daemon.HostList, keys []skald.PublicKey) (hosts []daemon.KnownHost) {
+func hostsWith(list statefile.HostList, keys []skald.PublicKey) (hosts []statefile.KnownHost) {
 	for _, h := range list.Hosts {
 		mayHave := func(key skald.PublicKey) bool { return h.Phones == nil || slices.Contains(h.Phones, key) }
 		if slices.ContainsFunc(keys, mayHave) {
@@ -103,23 +104,23 @@ func hostsWith(list daemon.HostList, keys []skald.PublicKey) (hosts []daemon.Kno
 	return hosts
 }
 
-func isSameState(a, b daemon.KnownHost) bool   { return a.ID != "" && a.ID == b.ID }
-func isSameCommand(a, b daemon.KnownHost) bool { return a.Flag == b.Flag && a.Value == b.Value }
+func isSameState(a, b statefile.KnownHost) bool   { return a.ID != "" && a.ID == b.ID }
+func isSameCommand(a, b statefile.KnownHost) bool { return a.Flag == b.Flag && a.Value == b.Value }
 
 // isSameWay reports whether two entries describe one way of reaching a host. In another folder the same command is
 // another way, unless it has led to the same state.
-func isSameWay(a, b daemon.KnownHost) bool {
+func isSameWay(a, b statefile.KnownHost) bool {
 	return isSameCommand(a, b) && (a.Folder == b.Folder || isSameState(a, b))
 }
 
-func addRemoved(list *daemon.HostList, key skald.PublicKey, name string) {
-	list.Removed = slices.DeleteFunc(list.Removed, func(p daemon.RemovedPhone) bool { return p.Key == key })
-	list.Removed = append(list.Removed, daemon.RemovedPhone{Key: key, Name: name})
+func addRemoved(list *statefile.HostList, key skald.PublicKey, name string) {
+	list.Removed = slices.DeleteFunc(list.Removed, func(p statefile.RemovedPhone) bool { return p.Key == key })
+	list.Removed = append(list.Removed, statefile.RemovedPhone{Key: key, Name: name})
 }
 
 // addRemovedFromHost adds a phone whose removal was not recorded when it happened, as with v0.5.0. If the user has
 // removed another phone of that name, it gets a different name, so that a repetition of that command leaves it alone.
-func addRemovedFromHost(list *daemon.HostList, phone daemon.HostPhone) {
+func addRemovedFromHost(list *statefile.HostList, phone daemon.HostPhone) {
 	name := phone.NameAtIntroducer
 	for _, p := range list.Removed {
 		if p.Key == phone.KeyAtIntroducer {
@@ -129,28 +130,28 @@ func addRemovedFromHost(list *daemon.HostList, phone daemon.HostPhone) {
 			name = fmt.Sprintf("%s-%.8s", p.Name, phone.KeyAtIntroducer.Hex())
 		}
 	}
-	list.Removed = slices.Insert(list.Removed, 0, daemon.RemovedPhone{Key: phone.KeyAtIntroducer, Name: name, IsFromHost: true})
+	list.Removed = slices.Insert(list.Removed, 0, statefile.RemovedPhone{Key: phone.KeyAtIntroducer, Name: name, IsFromHost: true})
 }
 
 // markFinished records that no repetition of the removal of some phones is expected.
-func markFinished(list *daemon.HostList, isFinished func(skald.PublicKey) bool) {
+func markFinished(list *statefile.HostList, isFinished func(skald.PublicKey) bool) {
 	list.Unfinished = slices.DeleteFunc(list.Unfinished, isFinished)
-	list.Unanswered = slices.DeleteFunc(list.Unanswered, func(r daemon.UnansweredRemoval) bool { return isFinished(r.Key) })
+	list.Unanswered = slices.DeleteFunc(list.Unanswered, func(r statefile.UnansweredRemoval) bool { return isFinished(r.Key) })
 }
 
-func addNamesake(list *daemon.HostList, named namedPhone) {
+func addNamesake(list *statefile.HostList, named namedPhone) {
 	if named.namesake != nil && !slices.Contains(list.Namesakes, named.namesake.Key) {
 		list.Namesakes = append(list.Namesakes, named.namesake.Key)
 	}
 }
 
-func unmarkNamesake(list *daemon.HostList, key skald.PublicKey) {
+func unmarkNamesake(list *statefile.HostList, key skald.PublicKey) {
 	list.Namesakes = slices.DeleteFunc(list.Namesakes, func(other skald.PublicKey) bool { return other == key })
 }
 
 // entryFor returns the list's entry for a host, without any phones.
-func (in *introducer) entryFor(h *host) daemon.KnownHost {
-	entry := daemon.KnownHost{Name: h.title(), Flag: "--ssh", Value: h.argument, ID: h.id, Phones: []skald.PublicKey{}}
+func (in *introducer) entryFor(h *host) statefile.KnownHost {
+	entry := statefile.KnownHost{Name: h.title(), Flag: "--ssh", Value: h.argument, ID: h.id, Phones: []skald.PublicKey{}}
 	if !h.isSSH {
 		entry.Flag = "--via"
 		entry.Folder = in.folder
@@ -169,7 +170,7 @@ func (in *introducer) remember(h *host, expected ...skald.PublicKey) {
 		}
 	}
 	isKept := h.id != in.id && len(entry.Phones)+len(h.FormerPhones) > 0
-	in.updateListOrWarn(func(list *daemon.HostList) {
+	in.updateListOrWarn(func(list *statefile.HostList) {
 		setEntry(list, entry, isKept)
 		for _, p := range h.Phones {
 			if slices.Contains(in.removedKeys, p.KeyAtIntroducer) {
@@ -179,20 +180,20 @@ func (in *introducer) remember(h *host, expected ...skald.PublicKey) {
 	})
 }
 
-func (in *introducer) updateListOrWarn(change func(*daemon.HostList)) {
+func (in *introducer) updateListOrWarn(change func(*statefile.HostList)) {
 	if err := in.store.UpdateHostList(change); err != nil {
 		in.listWarning.Do(func() { in.note("warning: failed to record which phones the hosts have: %v", err) })
 	}
 }
 
 // setEntry adds, replaces or deletes the entry for one way of reaching a host. Other ways to that state get its phones.
-func setEntry(list *daemon.HostList, entry daemon.KnownHost, isKept bool) {
+func setEntry(list *statefile.HostList, entry statefile.KnownHost, isKept bool) {
 	for i, known := range list.Hosts {
 		if isSameState(known, entry) {
 			list.Hosts[i].Phones = entry.Phones
 		}
 	}
-	isOutdated := func(known daemon.KnownHost) bool { return isSameWay(known, entry) }
+	isOutdated := func(known statefile.KnownHost) bool { return isSameWay(known, entry) }
 	position := slices.IndexFunc(list.Hosts, isOutdated)
 	if position < 0 {
 		position = len(list.Hosts)

@@ -14,6 +14,8 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 	"blindpost/internal/app/card"
 	"blindpost/shared/client/skald"
 )
@@ -24,7 +26,7 @@ import (
 type model struct {
 	mu      sync.Mutex
 	lastKey uint32
-	paired  []daemon.Phone
+	paired  []statefile.Phone
 	removed []skald.PublicKey
 	list    []byte
 	hosts   []*modelHost
@@ -39,7 +41,7 @@ type modelHost struct {
 	name    string
 	key     skald.PublicKey
 	phones  []modelPhone
-	records []daemon.Introduction
+	records []ipc.Introduction
 	// tokenUsed receives a value when the phone is given the token of the open window.
 	tokenUsed chan bool
 	// pairingTime is how long the phone then takes to pair.
@@ -100,12 +102,12 @@ func freeName(wanted string, isTaken func(string) bool) string {
 	return name
 }
 
-func (m *model) pairHere(wanted string) daemon.Phone {
+func (m *model) pairHere(wanted string) statefile.Phone {
 	time.Sleep(time.Second)
 	name := freeName(wanted, func(name string) bool {
-		return slices.ContainsFunc(m.paired, func(p daemon.Phone) bool { return p.Name == name })
+		return slices.ContainsFunc(m.paired, func(p statefile.Phone) bool { return p.Name == name })
 	})
-	phone := daemon.Phone{Name: name, Key: m.newKey(), PairedAt: time.Now()}
+	phone := statefile.Phone{Name: name, Key: m.newKey(), PairedAt: time.Now()}
 	m.paired = append(m.paired, phone)
 	return phone
 }
@@ -122,16 +124,16 @@ func (m *model) introducer(hosts []*modelHost) *introducer {
 	return in
 }
 
-func (m *model) StoredPhones() ([]daemon.Phone, []skald.PublicKey, error) {
+func (m *model) StoredPhones() ([]statefile.Phone, []skald.PublicKey, error) {
 	return slices.Clone(m.paired), slices.Clone(m.removed), nil
 }
 
-func (m *model) HostList() (list daemon.HostList, err error) {
+func (m *model) HostList() (list statefile.HostList, err error) {
 	err = json.Unmarshal(m.list, &list)
 	return list, err
 }
 
-func (m *model) UpdateHostList(change func(*daemon.HostList)) error {
+func (m *model) UpdateHostList(change func(*statefile.HostList)) error {
 	return m.step(func() {
 		list, _ := m.HostList()
 		change(&list)
@@ -141,7 +143,7 @@ func (m *model) UpdateHostList(change func(*daemon.HostList)) error {
 
 func (m *model) RemoveByKey(_ context.Context, key skald.PublicKey) error {
 	return m.step(func() {
-		m.paired = slices.DeleteFunc(m.paired, func(p daemon.Phone) bool { return p.Key == key })
+		m.paired = slices.DeleteFunc(m.paired, func(p statefile.Phone) bool { return p.Key == key })
 		m.removed = append(m.removed, key)
 	})
 }
@@ -152,7 +154,7 @@ func (m *model) host(name string) *modelHost {
 
 // Introduce plays an honest phone whose owner taps "Pair".
 func (m *model) Introduce(_ context.Context, shown card.Card, o daemon.Options) (answer daemon.Answer, _ func([]string), _ error) {
-	position := slices.IndexFunc(m.paired, func(p daemon.Phone) bool { return p.Name == o.Phones[0] })
+	position := slices.IndexFunc(m.paired, func(p statefile.Phone) bool { return p.Name == o.Phones[0] })
 	time.Sleep(time.Duration(1+position) * time.Second)
 	if m.onCard != nil {
 		m.onCard(o.Phones[0])
@@ -246,8 +248,8 @@ func (h *modelHost) remove(key skald.PublicKey) {
 	h.phones = slices.DeleteFunc(h.phones, func(p modelPhone) bool { return p.key == key })
 }
 
-func (h *modelHost) introduce(in daemon.Introduction) {
-	h.records = slices.DeleteFunc(h.records, func(r daemon.Introduction) bool {
+func (h *modelHost) introduce(in ipc.Introduction) {
+	h.records = slices.DeleteFunc(h.records, func(r ipc.Introduction) bool {
 		return r.IntroducerID == in.IntroducerID && r.KeyAtIntroducer == in.KeyAtIntroducer
 	})
 	h.records = append(h.records, in)
@@ -256,7 +258,7 @@ func (h *modelHost) introduce(in daemon.Introduction) {
 	}
 }
 
-func (h *modelHost) replace(in daemon.Introduction) {
+func (h *modelHost) replace(in ipc.Introduction) {
 	if i := slices.IndexFunc(h.phones, func(p modelPhone) bool { return p.key == in.Replaces }); i >= 0 {
 		h.pairingOf(in.KeyAtIntroducer).name = h.phones[i].name
 		h.remove(in.Replaces)

@@ -11,6 +11,8 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 	"blindpost/internal/app/card"
 	"blindpost/shared/client/skald"
 )
@@ -25,7 +27,7 @@ const busyHostWait = 20 * time.Second
 // pairing is the pairing of one phone with one host, while it is in progress.
 type pairing struct {
 	host  *host
-	phone daemon.Phone
+	phone statefile.Phone
 	// keys are the phone's keys for the host.
 	keys card.PhoneKeys
 	decision
@@ -61,7 +63,7 @@ func (in *introducer) pairAll(ctx context.Context) {
 
 // introducePhone shows a phone the card with the hosts, and pairs it with them. Hosts that were busy with another phone
 // get a further card as soon as one of them is free.
-func (in *introducer) introducePhone(ctx context.Context, phone daemon.Phone, hosts []*host) {
+func (in *introducer) introducePhone(ctx context.Context, phone statefile.Phone, hosts []*host) {
 	for len(hosts) > 0 && ctx.Err() == nil {
 		keys, acknowledge, err := in.askPhone(ctx, phone, hosts)
 		if err != nil {
@@ -81,11 +83,11 @@ func (in *introducer) introducePhone(ctx context.Context, phone daemon.Phone, ho
 }
 
 // askPhone returns the phone's keys for each host, and the function that gives it the hosts' tokens.
-func (in *introducer) askPhone(ctx context.Context, phone daemon.Phone, hosts []*host) (_ []card.PhoneKeys, acknowledge func([]string), _ error) {
+func (in *introducer) askPhone(ctx context.Context, phone statefile.Phone, hosts []*host) (_ []card.PhoneKeys, acknowledge func([]string), _ error) {
 	in.print("Open the app on %s, tap \"Pair\", and keep the app open.", phone.Name)
-	options := daemon.Options{Phones: []string{phone.Name}, Warn: func(w daemon.Warning) { in.note("warning: %s", w.Text) }}
+	options := daemon.Options{Phones: []string{phone.Name}, Warn: func(w ipc.Warning) { in.note("warning: %s", w.Text) }}
 	answer, acknowledge, err := in.ownPhones.Introduce(ctx, in.cardFor(hosts), options)
-	if errors.Is(err, daemon.ErrCannotShow) {
+	if errors.Is(err, ipc.ErrCannotShow) {
 		return nil, nil, errors.New("its app is too old for this: update it. The web app comes from the relay, so first upgrade the relay " +
 			"(and any separate copy of the app). Then close the app completely, and open it again")
 	}
@@ -115,7 +117,7 @@ func (in *introducer) cardFor(hosts []*host) card.Card {
 
 // pairWithKeys gives each host the phone's keys for it, gives the phone the hosts' tokens, and waits for the results.
 // It returns the hosts that it has left out because they are busy with another phone.
-func (in *introducer) pairWithKeys(ctx context.Context, phone daemon.Phone, hosts []*host, keys []card.PhoneKeys, acknowledge func([]string)) (busy []*host) {
+func (in *introducer) pairWithKeys(ctx context.Context, phone statefile.Phone, hosts []*host, keys []card.PhoneKeys, acknowledge func([]string)) (busy []*host) {
 	taken, busy := in.reservations.reserve(ctx, hosts, busyHostWait)
 	if len(busy) > 0 {
 		in.note("another phone is still pairing with %s, so %s is asked again when that has ended.", titles(busy), phone.Name)
@@ -182,7 +184,7 @@ func (in *introducer) decideOnPresentPhones(ctx context.Context, p *pairing) err
 }
 
 // confirmPairings returns the pairings that cannot make the phone count twice, and those that the user confirms.
-func (in *introducer) confirmPairings(ctx context.Context, phone daemon.Phone, pairings []*pairing) []*pairing {
+func (in *introducer) confirmPairings(ctx context.Context, phone statefile.Phone, pairings []*pairing) []*pairing {
 	var reasons []string
 	for _, p := range pairings {
 		if p.confirmationReason != "" {
@@ -215,7 +217,7 @@ func (in *introducer) confirmPairings(ctx context.Context, phone daemon.Phone, p
 // sendKeys gives the host the phone's keys. For new keys it waits for the token of the pairing window.
 func (in *introducer) sendKeys(ctx context.Context, p *pairing) error {
 	h := p.host
-	introduction := daemon.Introduction{IntroducerID: in.id, KeyAtIntroducer: p.phone.Key, NameAtIntroducer: p.phone.Name,
+	introduction := ipc.Introduction{IntroducerID: in.id, KeyAtIntroducer: p.phone.Key, NameAtIntroducer: p.phone.Name,
 		Key: p.keys.Key, Exchange: p.keys.Exchange, IsAlreadyPaired: p.keys.Paired}
 	if p.takesName {
 		introduction.Replaces = p.remove[0].Key
@@ -233,7 +235,7 @@ func (in *introducer) sendKeys(ctx context.Context, p *pairing) error {
 }
 
 // openWindow has a host open a pairing window for new keys, and returns its token.
-func (in *introducer) openWindow(ctx context.Context, h *host, introduction daemon.Introduction) (token string, _ error) {
+func (in *introducer) openWindow(ctx context.Context, h *host, introduction ipc.Introduction) (token string, _ error) {
 	r, err := in.exchange(ctx, h, request{Pair: &introduction})
 	switch {
 	case err != nil:

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
 )
 
 func TestAFrozenHostStopsNoOtherHostOrPhone(t *testing.T) {
@@ -85,7 +85,7 @@ func TestANameAloneMatchesOnlyOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newModel("nas")
 		nas := m.host("nas")
-		nas.introduce(daemon.Introduction{IntroducerID: modelID, KeyAtIntroducer: m.pairHere("ann").Key, NameAtIntroducer: "ann", Key: m.newKey()})
+		nas.introduce(ipc.Introduction{IntroducerID: modelID, KeyAtIntroducer: m.pairHere("ann").Key, NameAtIntroducer: "ann", Key: m.newKey()})
 		for _, wantPhones := range []int{1, 2} {
 			nas.add("Android", m.newKey(), m.newKey())
 			in := m.introducer(m.hosts)

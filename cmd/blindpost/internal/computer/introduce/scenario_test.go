@@ -8,7 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 	"blindpost/shared/client/skald"
 )
 
@@ -26,7 +27,7 @@ type scenario struct {
 // userCommand is `pair` with the chosen phone, or `phones remove` if there is none.
 type userCommand struct {
 	hosts  []*modelHost
-	chosen *daemon.Phone
+	chosen *statefile.Phone
 	// name is the phone to replace or remove, and named has the devices that have had it when the user first typed it.
 	name  string
 	named []skald.PublicKey
@@ -62,7 +63,7 @@ func (s scenario) require(holds bool, format string, args ...any) {
 	}
 }
 
-func (s scenario) newPhone(wanted string) daemon.Phone {
+func (s scenario) newPhone(wanted string) statefile.Phone {
 	phone := s.pairHere(wanted)
 	s.names[phone.Key] = phone.Name
 	s.logf("pair: %s is %.8s", phone.Name, phone.Key.Hex())
@@ -83,7 +84,7 @@ func (s scenario) act() {
 			h.add(name, s.newKey(), device)
 		}
 	case 1:
-		h.introduce(daemon.Introduction{IntroducerID: "another", KeyAtIntroducer: s.newKey(), NameAtIntroducer: name, Key: s.newKey()})
+		h.introduce(ipc.Introduction{IntroducerID: "another", KeyAtIntroducer: s.newKey(), NameAtIntroducer: name, Key: s.newKey()})
 	case 2: // a removal on a host
 		if len(h.phones) > 0 {
 			h.remove(pick(s, h.phones...).key)
@@ -92,7 +93,7 @@ func (s scenario) act() {
 		s.runRepeatedly(userCommand{chosen: &phone})
 	case 6: // a replacement here, and then on the hosts
 		s.logf("phones remove %s", phone.Name)
-		s.require(RecordRemoval(s, func(p daemon.Phone) bool { return p.Key == phone.Key }) == nil, "the removal is not recorded")
+		s.require(RecordRemoval(s, func(p statefile.Phone) bool { return p.Key == phone.Key }) == nil, "the removal is not recorded")
 		s.RemoveByKey(s.t.Context(), phone.Key)
 		successor := s.newPhone(pick(s, phone.Name, "Pixel"))
 		s.runRepeatedly(userCommand{chosen: &successor, name: phone.Name})
@@ -187,14 +188,14 @@ func (s scenario) checkLosses(c userCommand, before, h *modelHost) {
 			continue
 		}
 		s.require(c.chosen == nil || h.pairingOf(c.chosen.Key) != nil, "%s has lost %s before it had the successor", h.name, p.name)
-		if slices.ContainsFunc(before.records, func(r daemon.Introduction) bool { return r.Key == p.key }) {
+		if slices.ContainsFunc(before.records, func(r ipc.Introduction) bool { return r.Key == p.key }) {
 			s.seen["lost by record"]++
 			s.require(slices.Contains(c.named, p.device), "%s has lost %s, which was not named", h.name, p.name)
 			continue
 		}
 		s.seen["lost by name"]++
 		s.require(c.chosen != nil && p.name == c.name, "%s has lost %s without a record", h.name, p.name)
-		isExplained := slices.ContainsFunc(before.records, func(r daemon.Introduction) bool {
+		isExplained := slices.ContainsFunc(before.records, func(r ipc.Introduction) bool {
 			wasThereFirst := r.IntroducerID != modelID || slices.Contains(c.named, r.KeyAtIntroducer)
 			return r.NameAtIntroducer == c.name && wasThereFirst
 		})
@@ -214,7 +215,7 @@ func (s scenario) checkPresentPhones(c userCommand, before, h *modelHost, hasSuc
 			s.seen["renamed"]++
 			s.require(isChosen && c.chosen.Name == c.name, "%s has renamed %s", h.name, earlier.name)
 		}
-		isIntroduced := slices.ContainsFunc(h.records, func(r daemon.Introduction) bool { return r.Key == p.key })
+		isIntroduced := slices.ContainsFunc(h.records, func(r ipc.Introduction) bool { return r.Key == p.key })
 		if isIntroduced && slices.Contains(s.removed, p.device) {
 			s.require(!hasSucceeded || !slices.Contains(c.named, p.device), "%s still has %s after a success", h.name, p.name)
 			s.require(slices.Contains(s.outstanding(s.names[p.device]), h.name), "the removal of %s from %s is forgotten", p.name, h.name)

@@ -15,6 +15,8 @@ import (
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/dial"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 )
 
 // relayWait bounds a host's wait for the relay. It is shorter than replyWait, so that the introducer learns the cause.
@@ -96,8 +98,8 @@ func (h *hostEnd) answer(ctx context.Context, req request) (r reply) {
 	}
 	if err != nil {
 		r.Failure = err.Error()
-		r.NotAdmitted = errors.Is(err, daemon.ErrNotAdmitted)
-		r.RateLimited = errors.Is(err, daemon.ErrRateLimited) && !r.NotAdmitted
+		r.NotAdmitted = errors.Is(err, ipc.ErrNotAdmitted)
+		r.RateLimited = errors.Is(err, ipc.ErrRateLimited) && !r.NotAdmitted
 	}
 	return r
 }
@@ -112,7 +114,7 @@ func (r reply) withHost(description daemon.Host, err error) (reply, error) {
 
 // pair withholds the token if the host has a phone of which the introducer knew nothing when it decided. While the
 // window is open no further phone can pair.
-func (h *hostEnd) pair(ctx context.Context, in daemon.Introduction) (reply, error) {
+func (h *hostEnd) pair(ctx context.Context, in ipc.Introduction) (reply, error) {
 	failure := h.client.PairIntroduced(ctx, in, func(token string) error {
 		present, err := h.client.DescribeHost(in.IntroducerID)
 		if err != nil {
@@ -131,9 +133,9 @@ func (h *hostEnd) pair(ctx context.Context, in daemon.Introduction) (reply, erro
 	return r, cmp.Or(failure, err)
 }
 
-func (h *hostEnd) list(ctx context.Context, place daemon.Place, req listRequest) (reply, error) {
+func (h *hostEnd) list(ctx context.Context, place statefile.Place, req listRequest) (reply, error) {
 	r, err := reply{}.withHost(h.client.DescribeHost(req.IntroducerID))
-	if errors.Is(err, daemon.ErrNotPaired) {
+	if errors.Is(err, ipc.ErrNotPaired) {
 		return reply{Host: &daemon.Host{}}, nil
 	}
 	if err != nil {
@@ -148,22 +150,22 @@ func (h *hostEnd) list(ctx context.Context, place daemon.Place, req listRequest)
 	return r, err
 }
 
-func (h *hostEnd) remove(ctx context.Context, place daemon.Place, req removeRequest) (reply, error) {
+func (h *hostEnd) remove(ctx context.Context, place statefile.Place, req removeRequest) (reply, error) {
 	// The host may have introduced the phone to further computers itself.
-	unrecorded := RecordRemoval(place, func(p daemon.Phone) bool { return p.Key == req.KeyAtHost })
+	unrecorded := RecordRemoval(place, func(p statefile.Phone) bool { return p.Key == req.KeyAtHost })
 	failure := h.client.RemoveByKey(ctx, req.KeyAtHost)
 	r, err := reply{}.withHost(h.client.DescribeHost(req.IntroducerID))
 	return r, cmp.Or(failure, err, unrecorded)
 }
 
-func (h *hostEnd) join(ctx context.Context, place daemon.Place, j joinRequest) (r reply, _ error) {
+func (h *hostEnd) join(ctx context.Context, place statefile.Place, j joinRequest) (r reply, _ error) {
 	s, err := place.Settings()
 	if err != nil {
 		return r, err
 	}
 	switch {
 	case s.Relay == "":
-		s = daemon.Settings{Relay: j.Relay, CA: j.CA, AppURL: j.AppURL, Computer: cmp.Or(h.name, j.Name, h.ownName())}
+		s = statefile.Settings{Relay: j.Relay, CA: j.CA, AppURL: j.AppURL, Computer: cmp.Or(h.name, j.Name, h.ownName())}
 	case !dial.SameRelay(s.Relay, j.Relay) && !dial.SameRelay(s.PublicURL, j.Relay):
 		return r, fmt.Errorf("it uses another relay, %s, and is left unchanged: `blindpost move` there changes that", cmp.Or(s.PublicURL, s.Relay))
 	}

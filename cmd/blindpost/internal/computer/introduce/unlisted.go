@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 )
 
 // This file handles `phones remove` with an --ssh or --via host that is not in this computer's list of known hosts.
@@ -15,9 +15,9 @@ import (
 
 func (t Target) hash() string { return fmt.Sprintf("%x", sha256.Sum256([]byte(t.argument))) }
 
-func (in *introducer) isListed(list *daemon.HostList, h *host) bool {
+func (in *introducer) isListed(list *statefile.HostList, h *host) bool {
 	entry := in.entryFor(h)
-	return slices.ContainsFunc(list.Hosts, func(known daemon.KnownHost) bool { return isSameCommand(known, entry) })
+	return slices.ContainsFunc(list.Hosts, func(known statefile.KnownHost) bool { return isSameCommand(known, entry) })
 }
 
 // addAnsweringHost lists a new host as one that may have the named phone, until more is known about it.
@@ -31,7 +31,7 @@ func (in *introducer) addAnsweringHost(h *host, named namedPhone) {
 	}
 	entry := in.entryFor(h)
 	entry.Phones = named.keys
-	in.updateListOrWarn(func(list *daemon.HostList) {
+	in.updateListOrWarn(func(list *statefile.HostList) {
 		if !in.isListed(list, h) {
 			list.Hosts = append(list.Hosts, entry)
 		}
@@ -48,23 +48,23 @@ func (in *introducer) recordUnanswered(named namedPhone, isConfirmedHere bool) {
 	if len(unanswered) == 0 || len(unanswered) < len(in.failedHosts()) || !isConfirmedHere {
 		return
 	}
-	in.updateListOrWarn(func(list *daemon.HostList) {
+	in.updateListOrWarn(func(list *statefile.HostList) {
 		markFinished(list, named.includes)
 		if named.isNamesakeProvisional {
 			unmarkNamesake(list, named.namesake.Key)
 		}
 		for _, h := range unanswered {
 			for _, key := range named.keys {
-				list.Unanswered = append(list.Unanswered, daemon.UnansweredRemoval{Key: key, TargetHash: h.hash()})
+				list.Unanswered = append(list.Unanswered, statefile.UnansweredRemoval{Key: key, TargetHash: h.hash()})
 			}
 		}
 	})
 }
 
 // resumeUnanswered makes a removal unfinished again if this command repeats it for a host that did not answer.
-func (in *introducer) resumeUnanswered(list *daemon.HostList, name string) {
+func (in *introducer) resumeUnanswered(list *statefile.HostList, name string) {
 	for _, earlier := range list.Unanswered {
-		hasName := slices.Contains(list.Removed, daemon.RemovedPhone{Key: earlier.Key, Name: name})
+		hasName := slices.Contains(list.Removed, statefile.RemovedPhone{Key: earlier.Key, Name: name})
 		hasTarget := slices.ContainsFunc(in.Targets, func(t Target) bool { return t.hash() == earlier.TargetHash })
 		if hasName && hasTarget {
 			list.Unfinished = append(list.Unfinished, earlier.Key)

@@ -13,6 +13,7 @@ package introduce
 
 import (
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
 	"blindpost/shared/client/skald"
 )
 
@@ -30,10 +31,10 @@ const (
 
 // request is a line of the introducer. Exactly one of its members is set.
 type request struct {
-	Join   *joinRequest         `json:",omitempty"`
-	Pair   *daemon.Introduction `json:",omitempty"`
-	List   *listRequest         `json:",omitempty"`
-	Remove *removeRequest       `json:",omitempty"`
+	Join   *joinRequest      `json:",omitempty"`
+	Pair   *ipc.Introduction `json:",omitempty"`
+	List   *listRequest      `json:",omitempty"`
+	Remove *removeRequest    `json:",omitempty"`
 }
 
 // joinRequest asks a host to connect to the introducer's relay, and to describe itself. It can be repeated.

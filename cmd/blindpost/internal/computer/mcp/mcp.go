@@ -19,6 +19,7 @@ import (
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
 	"blindpost/cmd/blindpost/internal/computer/picture"
 	"blindpost/internal/app/card"
 	"blindpost/internal/app/inbox"
@@ -102,15 +103,15 @@ func (s server) ask(ctx context.Context, req *sdk.CallToolRequest, q question) (
 	began := time.Now()
 	given, err := s.Client().AskAs(ctx, source(req), asked, shown, daemon.Options{
 		Timeout: timeout,
-		Warn:    func(w daemon.Warning) { a.Warnings = append(a.Warnings, w.Text) },
+		Warn:    func(w ipc.Warning) { a.Warnings = append(a.Warnings, w.Text) },
 	})
 	switch {
-	case errors.Is(err, daemon.ErrUnsent):
+	case errors.Is(err, ipc.ErrUnsent):
 		a.Warnings = append(a.Warnings, "the phone may never have shown the question, which has waited behind other requests or for a slow relay")
 	case errors.Is(err, daemon.ErrUnresponsive) && time.Since(began) >= timeout:
 		// On a slow computer, hundreds of requests keep the process from ending each one in time.
 		a.Warnings = append(a.Warnings, "the phone may never have shown the question: "+err.Error())
-	case !errors.Is(err, daemon.ErrTimeout):
+	case !errors.Is(err, ipc.ErrTimeout):
 		a.Status = string(given.Decision)
 		a.Text = given.Text
 		return nil, a, err
@@ -153,7 +154,7 @@ func (s server) notify(ctx context.Context, req *sdk.CallToolRequest, n notifica
 	}
 	sent, err := s.Client().Notify(ctx, inbox.Notification{Title: n.Title, Body: n.Message, Source: source(req), Picture: shown}, daemon.Options{
 		Timeout: notifyTimeout,
-		Warn:    func(w daemon.Warning) { r.Warnings = append(r.Warnings, w.Text) },
+		Warn:    func(w ipc.Warning) { r.Warnings = append(r.Warnings, w.Text) },
 	})
 	r.Status = "sent"
 	r.Cut = sent.Cut

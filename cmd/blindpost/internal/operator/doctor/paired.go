@@ -7,7 +7,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
-	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 	"blindpost/cmd/blindpost/internal/operator/certs"
 )
 
@@ -18,7 +18,7 @@ var errNoRelay = errors.New("there is no relay to check: " + targetAdvice)
 // usePairedRelay selects the relay that `blindpost ask` would use. Its certificate is trusted as `pair` has stored it,
 // unless --ca is given.
 func (s *doctorSettings) usePairedRelay(e cli.Env) error {
-	place, err := daemon.Choose(e.StateFile("ask"), e)
+	place, err := statefile.Choose(e.StateFile("ask"), e)
 	if err != nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func (s *doctorSettings) usePairedRelay(e cli.Env) error {
 }
 
 // explainNoRelay returns the error for a state without a relay, with the command that checks a trial if there is one.
-func explainNoRelay(place daemon.Place, e cli.Env) error {
+func explainNoRelay(place statefile.Place, e cli.Env) error {
 	trial, ok := place.FindTrial(e)
 	if !ok {
 		return errNoRelay

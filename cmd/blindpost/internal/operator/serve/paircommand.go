@@ -12,7 +12,7 @@ import (
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/dial"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
-	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 	"blindpost/cmd/blindpost/internal/operator/certs"
 	"blindpost/cmd/blindpost/internal/operator/config"
 	"blindpost/internal/util/pemfile"
@@ -73,7 +73,7 @@ func trialState(dataDir, relay string) string {
 }
 
 func hasOtherRelay(state, relay string) bool {
-	place, err := daemon.Find(state)
+	place, err := statefile.Find(state)
 	if err != nil {
 		return false
 	}

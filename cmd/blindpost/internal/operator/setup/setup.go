@@ -15,6 +15,8 @@ import (
 	"blindpost/cmd/blindpost/internal/cli/escape"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 	"blindpost/cmd/blindpost/internal/computer/hook"
 	"blindpost/cmd/blindpost/internal/operator/localrelay"
 	"blindpost/internal/util/shellquote"
@@ -44,9 +46,9 @@ type setup struct {
 	onPath bool   // a shell finds it as `blindpost`
 	home   string // the user's home folder, set by serviceFor
 
-	place      daemon.Place // this computer's state file
-	id         string       // the id by which a relay admits this computer
-	stored     daemon.Settings
+	place      statefile.Place // this computer's state file
+	id         string          // the id by which a relay admits this computer
+	stored     statefile.Settings
 	phones     []string          // the phones that were paired before this run
 	lastRecord localrelay.Record // saved by the last run that reached the relay on this computer
 	moving     bool              // whether to remove the phones once the new relay works
@@ -122,7 +124,7 @@ func (s *setup) step(n int, title string) {
 // inspect reads what earlier runs have left.
 func (s *setup) inspect(ctx context.Context) error {
 	var err error
-	if s.place, err = daemon.Find(s.state); err != nil {
+	if s.place, err = statefile.Find(s.state); err != nil {
 		return err
 	}
 	if s.self, s.onPath, err = terminal.Program(); err != nil {
@@ -132,7 +134,7 @@ func (s *setup) inspect(ctx context.Context) error {
 		return err
 	}
 	phones, err := daemon.NewClient(s.state, s.env).Phones(ctx)
-	if err != nil && !errors.Is(err, daemon.ErrNotPaired) {
+	if err != nil && !errors.Is(err, ipc.ErrNotPaired) {
 		return err
 	}
 	for _, p := range phones {

@@ -6,7 +6,7 @@ import (
 	"os"
 	"testing"
 
-	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 	"blindpost/internal/test/rig"
 	"blindpost/internal/util/port"
 )
@@ -40,7 +40,7 @@ func TestATrialInTheDefaultStateIsNotKept(t *testing.T) {
 }
 
 func TestHasTrial(t *testing.T) {
-	for stored, want := range map[daemon.Settings]bool{
+	for stored, want := range map[statefile.Settings]bool{
 		{}:                                    false,
 		{Relay: "ws://localhost:21843/v1/ws"}: true,
 		{Relay: "ws://[::1]:21843/v1/ws", PublicURL: "ws://localhost:9000/v1/ws"}:   true,
