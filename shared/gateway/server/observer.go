@@ -57,11 +57,6 @@ const (
 	LimitHandshakes   = "handshakes"     // a TLS handshake over its address's limit
 )
 
-// Limits returns all of these labels.
-func Limits() []string {
-	return []string{LimitOrigin, LimitPings, LimitSockets, LimitSocketsPerIP, LimitUnsent, LimitHandshakes}
-}
-
 // NopObserver ignores everything. Embed it to observe only a part.
 type NopObserver struct{}
 

@@ -28,9 +28,10 @@ var clientName = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
 })
 
-// SplitClients splits a clients file into words, and validates them as [CheckClients] does. A #
-// starts a comment at the beginning of a line, or after a client's three words. Errors give the
-// line number.
+// SplitClients splits a clients file into words, and validates them. Each client has three: a name, which appears
+// in the log, a bearer token, and a daily quota of wakes. An empty list is valid, so that the last client's access can
+// be revoked. A # starts a comment at the beginning of a line, or after a client's three words. Errors give the line
+// number, and never quote a token.
 func SplitClients(text string) ([]string, error) {
 	var words []string
 	var lines []int // the line on which each client begins
@@ -47,14 +48,6 @@ func SplitClients(text string) ([]string, error) {
 	}
 	_, err := parseClients(words, func(i int) string { return fmt.Sprintf("line %d", lines[i]) })
 	return words, err
-}
-
-// CheckClients validates the words of a clients file. Each client has three: a name, which appears
-// in the log, a bearer token, and a daily quota of wakes. An empty list is valid, so that the last
-// client's access can be revoked. Errors never quote a token.
-func CheckClients(words []string) error {
-	_, err := parseClients(words, byNumber)
-	return err
 }
 
 func byNumber(i int) string { return fmt.Sprintf("client %d of the push gateway", i+1) }

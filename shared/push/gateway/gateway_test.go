@@ -309,11 +309,11 @@ func TestClients(t *testing.T) {
 		"home", "home " + bearer, "home short 5", "home " + bearer + " 0", "home " + bearer + " many", "a/b " + bearer + " 5",
 		"home " + bearer + " 5 home " + bearer + "2 5", "home " + bearer + " 5 boat " + bearer + " 6",
 	} {
-		if err := CheckClients(strings.Fields(words)); err == nil || strings.Contains(err.Error(), bearer) {
-			t.Errorf("%q: CheckClients = %v, want an error without the token", words, err)
+		if _, err := parseClients(strings.Fields(words), byNumber); err == nil || strings.Contains(err.Error(), bearer) {
+			t.Errorf("%q: parseClients = %v, want an error without the token", words, err)
 		}
 	}
-	if err := CheckClients(strings.Fields("home " + bearer + " 5\nboat " + bearer + "2 5\n")); err != nil {
+	if _, err := parseClients(strings.Fields("home "+bearer+" 5\nboat "+bearer+"2 5\n"), byNumber); err != nil {
 		t.Error(err)
 	}
 }
@@ -343,8 +343,10 @@ func TestSplitClients(t *testing.T) {
 func FuzzSplitClients(f *testing.F) {
 	f.Add("home " + bearer + " 5 # comment\nboat\t" + bearer + "2 5")
 	f.Fuzz(func(t *testing.T, text string) {
-		if words, err := SplitClients(text); err == nil && CheckClients(words) != nil {
-			t.Errorf("SplitClients(%q) = %q, which CheckClients rejects", text, words)
+		if words, err := SplitClients(text); err == nil {
+			if _, err := parseClients(words, byNumber); err != nil {
+				t.Errorf("SplitClients(%q) = %q, which parseClients rejects: %v", text, words, err)
+			}
 		}
 		if words, err := SplitClients("#" + strings.ReplaceAll(text, "\n", "\n#")); err != nil || len(words) > 0 {
 			t.Errorf("%q commented out gives %q, %v, want no clients", text, words, err)

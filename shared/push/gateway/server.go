@@ -22,7 +22,7 @@ type ServerOptions struct {
 	Sender push.Sender
 	// Text is what an iPhone shows for a wake.
 	Text push.Text
-	// Clients returns the words of the clients file; see CheckClients.
+	// Clients returns the words of the clients file; see SplitClients.
 	Clients func(context.Context) ([]string, error)
 	// Table counts the wakes of each client and day.
 	Table table.Table

@@ -35,8 +35,7 @@
 package callback
 
 // FrameHeader is the kind of a posted message: Binary or Text. DroppableHeader is "true"
-// for a droppable one. OnceHeader is gateway.Message.OnceID in decimal; a front of v0.9.0
-// or older ignores it.
+// for a droppable one. OnceHeader is gateway.Message.OnceID in decimal.
 const (
 	FrameHeader     = "Blindpost-Frame"
 	Binary          = "binary"

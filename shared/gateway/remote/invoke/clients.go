@@ -49,18 +49,6 @@ func IsAWS(address string) bool {
 			strings.HasSuffix(u.Hostname(), ".api.aws"))
 }
 
-// CheckAddress checks the address of Lambda or of a queue.
-func CheckAddress(address string) error {
-	u, err := url.Parse(address)
-	switch {
-	case err != nil || (u.Scheme != "https" && u.Scheme != "http") || u.Hostname() == "":
-		return errors.New("it must be a URL such as https://lambda.eu-central-1.amazonaws.com or http://127.0.0.1:3001")
-	case u.User != nil || u.RawQuery != "" || u.Fragment != "":
-		return errors.New("it must have only a host and a path")
-	}
-	return nil
-}
-
 // regionOf reads the region out of an address such as
 // https://lambda.eu-central-1.amazonaws.com; "" if it has none.
 func regionOf(address string) string {

@@ -34,23 +34,20 @@ func TestOptions(t *testing.T) {
 }
 
 func TestClients(t *testing.T) {
-	for address, want := range map[string]struct{ aws, good bool }{
-		"https://lambda.eu-central-1.amazonaws.com":               {true, true},
-		"https://vpce-1-2.lambda.eu-central-1.vpce.amazonaws.com": {true, true},
-		"https://lambda.cn-north-1.amazonaws.com.cn":              {true, true},
-		"http://127.0.0.1:3001":                                   {false, true},
-		"http://lambda.eu-central-1.amazonaws.com":                {false, true}, // requests without TLS are never signed
-		"https://amazonaws.com.example":                           {false, true},
-		"lambda.eu-central-1.amazonaws.com":                       {false, false},
-		"https://u:p@127.0.0.1":                                   {false, false},
-		"":                                                        {false, false},
-		"https://sqs.eu-central-1.amazonaws.com/123/ingress.fifo": {true, true},
+	for address, want := range map[string]bool{
+		"https://lambda.eu-central-1.amazonaws.com":               true,
+		"https://vpce-1-2.lambda.eu-central-1.vpce.amazonaws.com": true,
+		"https://lambda.cn-north-1.amazonaws.com.cn":              true,
+		"http://127.0.0.1:3001":                                   false,
+		"http://lambda.eu-central-1.amazonaws.com":                false, // requests without TLS are never signed
+		"https://amazonaws.com.example":                           false,
+		"lambda.eu-central-1.amazonaws.com":                       false,
+		"https://u:p@127.0.0.1":                                   false,
+		"":                                                        false,
+		"https://sqs.eu-central-1.amazonaws.com/123/ingress.fifo": true,
 	} {
-		if got := invoke.IsAWS(address); got != want.aws {
-			t.Errorf("IsAWS(%q) = %v, want %v", address, got, want.aws)
-		}
-		if err := invoke.CheckAddress(address); (err == nil) != want.good {
-			t.Errorf("CheckAddress(%q) = %v, want valid: %t", address, err, want.good)
+		if got := invoke.IsAWS(address); got != want {
+			t.Errorf("IsAWS(%q) = %v, want %v", address, got, want)
 		}
 	}
 	ctx := context.Background()

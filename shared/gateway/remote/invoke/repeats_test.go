@@ -60,7 +60,7 @@ func TestFilterDropsOnlyRepeats(t *testing.T) {
 		{"a phone that pairs again", message("x", 1), message("x", 2), "a", []string{"a:x", "a:x"}},
 		{"two phones with one id", message("x", 1), message("y", 1), "a", []string{"a:x", "a:y"}},
 		{"a later connection", message("x", 1), message("x", 1), "b", []string{"a:x", "b:x"}},
-		{"older functions, which send no id", message("x", 0), message("x", 0), "a", []string{"a:x", "a:x"}},
+		{"a message without an id", message("x", 0), message("x", 0), "a", []string{"a:x", "a:x"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			f, front := newFilter()

@@ -59,7 +59,8 @@ func TestAFailedRestoreLeavesNothing(t *testing.T) {
 	startRelay(t, nil).want(0, "verified", "backup", backup)
 	whole, err := os.ReadFile(backup)
 	must(t, err)
-	sum := socket.SumOf(backup)
+	sum, err := socket.ReadSum(backup)
+	must(t, err)
 	fails := func(text string) {
 		t.Helper()
 		if said := wantAdmin(t, 1, text, "restore", backup, "--data-dir", folder); strings.Contains(said, "empty database") {
