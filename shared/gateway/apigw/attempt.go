@@ -7,7 +7,11 @@ import (
 	"time"
 )
 
-// minAttempts is how many attempts fit into FrontOptions.RetryFor if each of them hangs.
+// retryTime is how long an action is retried while API Gateway throttles, fails, or answers that the peer reads too
+// slowly. It is short, because the sender of the frame waits.
+const retryTime = 3 * time.Second
+
+// minAttempts is how many attempts fit into retryTime if each of them hangs.
 const minAttempts = 2
 
 // noAnswerError says that an attempt took too long. It does not unwrap to a context
@@ -19,7 +23,7 @@ func (e *noAnswerError) Error() string { return fmt.Sprintf("no answer within %v
 // attempt calls do once, with a timeout. An attempt that hangs must leave time for the next, and
 // must end before Lambda kills the function.
 func (f *Front) attempt(ctx context.Context, do func(context.Context) error) error {
-	limit := f.o.RetryFor / minAttempts
+	limit := retryTime / minAttempts
 	try, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	err := do(try)

@@ -24,11 +24,6 @@ type FrontOptions struct {
 	// makes the client for one of them, when it is first needed.
 	Fronts    []string
 	NewRemote func(ctx context.Context, address string) (RemoteFront, error)
-	// RetryFor is how long an action is retried while API Gateway throttles, fails, or
-	// answers that the peer reads too slowly. It is short, because the sender of the
-	// frame waits, and ends with the context. One attempt may take half of it. Default
-	// is 3 s.
-	RetryFor time.Duration
 	// Random supplies the jitter for retries, in [0, 1). Default is math/rand/v2.
 	Random func() float64
 }
@@ -56,9 +51,6 @@ var (
 
 // NewFront makes a front. It does not connect to anything yet.
 func NewFront(o FrontOptions) *Front {
-	if o.RetryFor == 0 {
-		o.RetryFor = 3 * time.Second
-	}
 	if o.Random == nil {
 		o.Random = rand.Float64
 	}
@@ -76,7 +68,7 @@ type target interface {
 // Post implements gateway.Front. For a connection of API Gateway the outcome is
 // gateway.Sent, or gateway.Dropped for a droppable message that it did not take at once.
 func (f *Front) Post(ctx context.Context, c gateway.Conn, m gateway.Message) (outcome gateway.Outcome, _ error) {
-	retryFor := f.o.RetryFor
+	retryFor := retryTime
 	if m.Droppable {
 		retryFor = 0
 	}
@@ -103,7 +95,7 @@ func (f *Front) ParallelPosts(c gateway.Conn) int {
 
 // Close implements gateway.Front. API Gateway has no close codes.
 func (f *Front) Close(ctx context.Context, c gateway.Conn, code gateway.CloseCode, reason string) error {
-	if _, err := f.call(ctx, c, f.o.RetryFor, func(ctx context.Context, t target, id string) error {
+	if _, err := f.call(ctx, c, retryTime, func(ctx context.Context, t target, id string) error {
 		return t.Close(ctx, id, code, reason)
 	}); err != nil {
 		return fmt.Errorf("failed to close: %w", withPermission(err, "DELETE"))
@@ -113,7 +105,7 @@ func (f *Front) Close(ctx context.Context, c gateway.Conn, code gateway.CloseCod
 
 // Stat implements gateway.Front.
 func (f *Front) Stat(ctx context.Context, c gateway.Conn) (s gateway.Stat, _ error) {
-	if _, err := f.call(ctx, c, f.o.RetryFor, func(ctx context.Context, t target, id string) (err error) {
+	if _, err := f.call(ctx, c, retryTime, func(ctx context.Context, t target, id string) (err error) {
 		s, err = t.Stat(ctx, id)
 		return err
 	}); err != nil {
@@ -137,7 +129,7 @@ func (f *Front) Pipes(c gateway.Conn) bool {
 
 // Pipe implements gateway.Piper.
 func (f *Front) Pipe(ctx context.Context, c gateway.Conn, s gateway.Side) error {
-	if _, err := f.call(ctx, c, f.o.RetryFor, func(ctx context.Context, t target, id string) error {
+	if _, err := f.call(ctx, c, retryTime, func(ctx context.Context, t target, id string) error {
 		return t.Pipe(ctx, id, s)
 	}); err != nil {
 		return fmt.Errorf("failed to make a side of a pipe: %w", err)

@@ -37,7 +37,7 @@ var errBusy = errors.New("too many TLS handshakes at once")
 
 func newHandshakes(s *Server) *handshakes {
 	return &handshakes{
-		turns: fair.New[netip.Prefix](handshakeTurns()), maxWait: s.o.HandshakeTimeout / 2,
+		turns: fair.New[netip.Prefix](handshakeTurns()), maxWait: handshakeTimeout / 2,
 		perIP:   s.o.HandshakesPerIP,
 		limits:  func(ip netip.Addr) bool { return !s.trusts(ip) },
 		refused: func() { s.o.Observer.Limited(LimitHandshakes) },

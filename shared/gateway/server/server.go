@@ -69,9 +69,9 @@ func New(o Options) (*Server, error) {
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.http = &http.Server{
 		Handler:           s,
-		ReadHeaderTimeout: o.HandshakeTimeout, // also bounds the TLS handshake
-		ReadTimeout:       3 * o.HandshakeTimeout,
-		WriteTimeout:      3 * o.HandshakeTimeout,
+		ReadHeaderTimeout: handshakeTimeout, // also bounds the TLS handshake
+		ReadTimeout:       3 * handshakeTimeout,
+		WriteTimeout:      3 * handshakeTimeout,
 		IdleTimeout:       2 * proxyKeepAlive, // the connection limiter ends idle connections earlier
 		BaseContext:       listenerContext,
 		ConnContext:       s.connLimiter.connContext,

@@ -64,12 +64,12 @@ type ConsumerOptions struct {
 	// With GiveUp, the redrive policy must allow more deliveries than MaxAttempts, at least one
 	// more for each message of a batch.
 	GiveUp func(context.Context, Message) (bool, error)
-	// Margin is how much earlier the handlers' deadline is than the invocation's. Lambda kills the
-	// function at its deadline, and the consumer must report the failures before that. Default is 2
-	// s.
-	Margin time.Duration
 	Log    *slog.Logger
 }
+
+// deadlineMargin is how much earlier the handlers' deadline is than the invocation's. Lambda kills the function at its
+// deadline, and the consumer must report the failures before that.
+const deadlineMargin = 2 * time.Second
 
 // Consumer runs the messages of an event.
 type Consumer struct {
@@ -87,9 +87,6 @@ func NewConsumer(client func(context.Context) (API, error), o ConsumerOptions) *
 			d := backoff.After(attempt, time.Second, 5*time.Minute)
 			return d - time.Duration(o.Random()*float64(d/2))
 		}
-	}
-	if o.Margin == 0 {
-		o.Margin = 2 * time.Second
 	}
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
@@ -112,7 +109,7 @@ func (c *Consumer) Consume(ctx context.Context, e events.SQSEvent, handle func(c
 	run := ctx
 	if end, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
-		run, cancel = context.WithDeadline(ctx, end.Add(-c.o.Margin))
+		run, cancel = context.WithDeadline(ctx, end.Add(-deadlineMargin))
 		defer cancel()
 	}
 	failed := make([]error, len(e.Records))

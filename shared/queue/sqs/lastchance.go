@@ -61,7 +61,7 @@ func (c *Consumer) giveUp(ctx context.Context, m Message) (givenUp bool, err err
 	}
 	limit := giveUpTime
 	if end, ok := ctx.Deadline(); ok {
-		limit = min(limit, time.Until(end)+c.o.Margin/2)
+		limit = min(limit, time.Until(end)+deadlineMargin/2)
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
 	defer cancel()
