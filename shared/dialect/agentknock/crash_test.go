@@ -5,9 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	peer "blindpost/shared/client/agentknock"
-
 	"blindpost/internal/test/util/shortform"
+	peer "blindpost/shared/client/agentknock"
 )
 
 // crashScenarios are run with a crash at each of their steps.

@@ -1,9 +1,10 @@
 package conformance
 
 import (
-	"blindpost/internal/test/suite"
 	"testing"
 	"time"
+
+	"blindpost/internal/test/suite"
 )
 
 // expirySlack is how much later than announced something may expire. The protocol's times are whole

@@ -7,16 +7,6 @@ import (
 	"blindpost/shared/relay/core"
 )
 
-// refuseBacklogAsTooLarge makes the front refuse all that follows a phone's AuthOk.
-func (h *PairedRelay) RefuseBacklogAsTooLarge() {
-	h.Front.Before = func(id gateway.Conn) error {
-		if id != h.Agent.ID && len(h.Front.Conns[id].Got) > 0 {
-			return gateway.ErrTooLarge
-		}
-		return nil
-	}
-}
-
 // refuser is a protocol that refuses every connection to /hall in Connect. gate refuses those to
 // /gate earlier, in Precheck.
 type Refuser struct{ core.Dialect }
