@@ -13,13 +13,13 @@ import (
 
 // This file injects failures and races, by hooks that run before or after each table operation and before each post.
 
-// onceBefore runs do before the first table operation that matches. If do returns an error, the operation fails
+// OnceBefore runs do before the first table operation that matches. If do returns an error, the operation fails
 // without taking effect.
 func (s *World) OnceBefore(matches func(Step) bool, do func() error) {
 	s.Table.Before = once(func() { s.Table.Before = nil }, matches, do)
 }
 
-// onceAfter runs do after the first successful table operation that matches. If do returns an error, the relay
+// OnceAfter runs do after the first successful table operation that matches. If do returns an error, the relay
 // sees a failure although the operation has taken effect, as if the response were lost.
 func (s *World) OnceAfter(matches func(Step) bool, do func() error) {
 	s.Table.After = once(func() { s.Table.After = nil }, matches, do)
@@ -35,17 +35,18 @@ func once(uninstall func(), matches func(Step) bool, do func() error) func(Step)
 	}
 }
 
-// fails is the action for onceBefore and onceAfter that injects an error.
+// Fails is the action for OnceBefore and OnceAfter that injects an error.
 func Fails() error { return ErrTrouble }
 
-// writes returns a predicate that matches the steps that write an item.
+// Writes returns a predicate that matches the steps that write an item.
 func Writes(k table.Key) func(Step) bool {
 	return func(step Step) bool { return !step.Read && step.Touches(k) }
 }
 
+// ReadsALane matches the steps that read a mailbox.
 func ReadsALane(s Step) bool { return strings.HasPrefix(s.Key.Partition, "l/") }
 
-// failNextPost fails the next post to a connection.
+// FailNextPost fails the next post to a connection.
 func FailNextPost(id gateway.Conn) func(gateway.Conn) error {
 	done := false
 	return func(to gateway.Conn) error {
@@ -57,7 +58,7 @@ func FailNextPost(id gateway.Conn) func(gateway.Conn) error {
 	}
 }
 
-// inOtherProcess runs do against a second relay instance, which shares the table and the mocks but no locks or
+// InOtherProcess runs do against a second relay instance, which shares the table and the mocks but no locks or
 // caches, like another Lambda invocation.
 func (s *World) InOtherProcess(do func()) {
 	original := s.Relay
@@ -66,7 +67,7 @@ func (s *World) InOtherProcess(do func()) {
 	do()
 }
 
-// wantCrash calls handler and expects a hook to panic in it, which simulates a killed process. It then removes the
+// WantCrash calls handler and expects a hook to panic in it, which simulates a killed process. It then removes the
 // hooks.
 func (s *World) WantCrash(t *testing.T, handler func()) {
 	t.Helper()
@@ -81,7 +82,7 @@ func (s *World) WantCrash(t *testing.T, handler func()) {
 	handler()
 }
 
-// losesAnswer delivers a message that is stored for an actor, but whose handler gets an
+// LosesAnswer delivers a message that is stored for an actor, but whose handler gets an
 // error from the table.
 func (s *World) LosesAnswer(t *testing.T, l *TestConn, said *skaldpb.RelayFrame, to int) {
 	t.Helper()
@@ -91,7 +92,7 @@ func (s *World) LosesAnswer(t *testing.T, l *TestConn, said *skaldpb.RelayFrame,
 	}
 }
 
-// backlog has the posts to a connection fail during fill, so that they wait in its lane. It
+// Backlog has the posts to a connection fail during fill, so that they wait in its lane. It
 // returns the job that drains it.
 func (s *World) Backlog(l *TestConn, fill func()) queue.Job {
 	s.Front.Before = func(to gateway.Conn) error {
@@ -105,7 +106,7 @@ func (s *World) Backlog(l *TestConn, fill func()) queue.Job {
 	return s.Jobs[slices.IndexFunc(s.Jobs, func(j queue.Job) bool { return j.Group == string(l.ID) })]
 }
 
-// countSteps counts the reads and writes from now on.
+// CountSteps counts the reads and writes from now on.
 func (s *World) CountSteps() (reads, writes *int) {
 	reads = new(int)
 	writes = new(int)

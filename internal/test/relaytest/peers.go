@@ -15,7 +15,7 @@ import (
 
 // This file has what the actors do in several steps, such as pairing.
 
-// connectAllRoles connects an agent, an authorised client and a client that has just paired.
+// ConnectAllRoles connects an agent, an authorised client and a client that has just paired.
 func (s *World) ConnectAllRoles() (agent, client, pairing *TestConn) {
 	pair := func(i int) *TestConn {
 		token := PairingToken(i)
@@ -40,7 +40,7 @@ func (s *World) ConnectAllRoles() (agent, client, pairing *TestConn) {
 	return agent, client, pairing
 }
 
-// bothOnline connects an agent and a paired phone.
+// BothOnline connects an agent and a paired phone.
 func (s *World) BothOnline() (agent, phone *TestConn) {
 	agent, phone, pairing := s.ConnectAllRoles()
 	s.Disconnect(pairing)
@@ -48,20 +48,20 @@ func (s *World) BothOnline() (agent, phone *TestConn) {
 	return agent, phone
 }
 
-// connectAs connects and authenticates an actor: 0 is the agent, and the others are phones.
+// ConnectAs connects and authenticates an actor: 0 is the agent, and the others are phones.
 func (s *World) ConnectAs(i int) *TestConn {
 	conn := s.Connect()
 	s.Frame(conn, Marshal(Actors[i].Auth(min(i, 1), conn.Nonce, nil)), false)
 	return conn
 }
 
-// tryConnectAs authenticates an actor on a new connection, and returns the handler's error.
+// TryConnectAs authenticates an actor on a new connection, and returns the handler's error.
 func (s *World) TryConnectAs(i int) (*TestConn, error) {
 	l := s.Connect()
 	return l, s.Deliver(l, Actors[i].Auth(min(i, 1), l.Nonce, nil), "auth of "+string(l.ID))
 }
 
-// connectAcking connects and authenticates an actor that uses acknowledged delivery.
+// ConnectAcking connects and authenticates an actor that uses acknowledged delivery.
 func (s *World) ConnectAcking(i int) *TestConn {
 	l := s.Connect()
 	auth := Actors[i].Auth(min(i, 1), l.Nonce, nil)
@@ -70,7 +70,7 @@ func (s *World) ConnectAcking(i int) *TestConn {
 	return l
 }
 
-// pairs pairs phone i, closes its pairing connection and authorises it.
+// Pairs pairs phone i, closes its pairing connection and authorises it.
 func (s *World) Pairs(agent *TestConn, i int) {
 	token := PairingToken(i)
 	s.Frame(agent, Marshal(PairingStart(token, 300)), false)
@@ -80,7 +80,7 @@ func (s *World) Pairs(agent *TestConn, i int) {
 	s.Frame(agent, Marshal(Authorize(Actors[i].Pub)), false)
 }
 
-// tryDisconnect delivers a Disconnect whose handler may fail.
+// TryDisconnect delivers a Disconnect whose handler may fail.
 func (s *World) TryDisconnect(l *TestConn) error {
 	l.Closed = true
 	err := s.Relay.Disconnect(context.Background(), gateway.DisconnectEvent{Conn: l.ID, At: s.Now})
@@ -88,17 +88,17 @@ func (s *World) TryDisconnect(l *TestConn) error {
 	return err
 }
 
-// sendStored sends an actor a message that the relay keeps until it is delivered.
+// SendStored sends an actor a message that the relay keeps until it is delivered.
 func (s *World) SendStored(conn *TestConn, to int, text string) {
 	s.Frame(conn, Marshal(Message(Actors[to].Pub, []byte(text), false)), false)
 }
 
-// sendLive sends an actor a message that the relay drops if the actor is offline.
+// SendLive sends an actor a message that the relay drops if the actor is offline.
 func (s *World) SendLive(conn *TestConn, to int, text string) {
 	s.Frame(conn, Marshal(Message(Actors[to].Pub, []byte(text), true)), false)
 }
 
-// deliver delivers a frame with the given id, so that a test can redeliver it, and returns the
+// Deliver delivers a frame with the given id, so that a test can redeliver it, and returns the
 // handler's error.
 func (s *World) Deliver(conn *TestConn, f *skaldpb.RelayFrame, id string) error {
 	data, err := proto.Marshal(f)
@@ -109,20 +109,21 @@ func (s *World) Deliver(conn *TestConn, f *skaldpb.RelayFrame, id string) error 
 	return err
 }
 
+// ConfirmAll confirms messages until no more are posted.
 func (s *World) ConfirmAll(l *TestConn) {
 	for rounds := 0; len(l.Marks) > 0 && rounds < 1000; rounds++ {
 		s.Confirm(l, len(l.Marks))
 	}
 }
 
-// answersPings advances the clock by two minutes, marks the peer as active, and runs the activity check.
+// AnswersPings advances the clock by two minutes, marks the peer as active, and runs the activity check.
 func (s *World) AnswersPings(l *TestConn) {
 	s.Now = s.Now.Add(2 * time.Minute)
 	l.Active = s.Now
 	s.RunJobs()
 }
 
-// reconnectWithBacklog sets up a phone that sends three messages, closes and reconnects at once. The relay has handled none
+// ReconnectWithBacklog sets up a phone that sends three messages, closes and reconnects at once. The relay has handled none
 // of them when the new connection sends a fourth, in its own goroutine. To keep the order, that handler waits
 // up to three seconds for the old connection to end. The channel handled receives the time that the handler
 // took.

@@ -7,8 +7,7 @@ import (
 	"blindpost/shared/relay/core"
 )
 
-// refuser is a protocol that refuses every connection to /hall in Connect. gate refuses those to
-// /gate earlier, in Precheck.
+// Refuser is a protocol that refuses every connection to /hall in Connect.
 type Refuser struct{ core.Dialect }
 
 func (Refuser) Name() string { return "refuser" }

@@ -14,7 +14,7 @@ import (
 
 // This file reads what the relay has stored or queued.
 
-// member reads the stored state of actor i, or returns nil if it is not a member.
+// Member reads the stored state of actor i, or returns nil if it is not a member.
 func (s *World) Member(t *testing.T, i int) *core.Member {
 	t.Helper()
 	m, err := s.Relay.Members.Get(context.Background(), Group, hex.EncodeToString(Actors[i].Pub))
@@ -24,15 +24,17 @@ func (s *World) Member(t *testing.T, i int) *core.Member {
 	return m
 }
 
+// MemberItem returns the key of an actor's member item.
 func MemberItem(i int) table.Key {
 	return table.Key{Partition: core.GroupPrefix + Group, Sort: "m/" + hex.EncodeToString(Actors[i].Pub)}
 }
 
+// ConnItem returns the key of a connection's record.
 func ConnItem(conn *TestConn) table.Key {
 	return table.Key{Partition: core.ConnPartition + string(conn.ID), Sort: "c"}
 }
 
-// item reads an item without the hooks of the test.
+// Item reads an item without the hooks of the test.
 func (s *World) Item(t *testing.T, k table.Key) (table.Item, bool) {
 	t.Helper()
 	before := s.Table.Before
@@ -53,7 +55,7 @@ func (s *World) Item(t *testing.T, k table.Key) (table.Item, bool) {
 	return it, true
 }
 
-// mailboxLen is how many messages are in the mailbox of an actor.
+// MailboxLen is how many messages are in the mailbox of an actor.
 func (s *World) MailboxLen(t *testing.T, i int) int {
 	t.Helper()
 	left, err := s.Table.Everything(context.Background(), "l/"+s.Member(t, i).Lane)
@@ -63,14 +65,14 @@ func (s *World) MailboxLen(t *testing.T, i int) int {
 	return len(left)
 }
 
-// stored is how many messages wait for an actor.
+// Stored is how many messages wait for an actor.
 func (s *World) Stored(t *testing.T, i int) int64 {
 	t.Helper()
 	it, _ := s.Item(t, MemberItem(i))
 	return it.Attrs["n"].Num()
 }
 
-// fences returns the fences in an actor's item, by the sender's lane.
+// Fences returns the fences in an actor's item, by the sender's lane.
 // A fence is the lowest connection number (epoch) from which a sender's frames are accepted, and a lane is a
 // member's queue id. Revoking a sender closes its fence by setting it to math.MaxInt64.
 func (s *World) Fences(t *testing.T, i int) map[string]int64 {
@@ -87,7 +89,7 @@ func (s *World) Fences(t *testing.T, i int) map[string]int64 {
 	return known
 }
 
-// checks returns the number of activity checks that are queued for a connection.
+// Checks returns the number of activity checks that are queued for a connection.
 func (s *World) Checks(l *TestConn) (n int) {
 	for _, j := range s.Jobs {
 		if j.Kind == "silent" && bytes.Contains(j.Body, []byte(`"`+l.ID+`"`)) {

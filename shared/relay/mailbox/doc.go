@@ -100,8 +100,6 @@
 //
 // # Tests
 //
-// Most tests of this package are in shared/relay, where they share one test relay with those of the core and wake.
-// This command, from the repository's root, runs them and shows how much of this package they cover:
-//
-//	go test -coverpkg ./shared/relay/mailbox ./shared/relay
+// The tests in package mailbox_test drive a whole relay, which internal/test/relaytest builds. Those in shared/relay cover
+// what involves several packages, such as a fault at each table operation.
 package mailbox

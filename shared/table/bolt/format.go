@@ -10,7 +10,7 @@ import (
 )
 
 // format is the version of the file. Raise it when an older binary would misread the buckets or the
-// items in them, and add a file of the last binary before that to proof/upgrade.
+// items in them, and add a file of the last binary before that to internal/test/upgrade.
 //
 //  1. Bucket "items" maps storage keys to encoded items, bucket "expiry" has expiry keys with empty values.
 //  2. The same buckets. Items may hold information that early binaries of format 1 would ignore,

@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// fileOfFormat creates a file that is labelled with format version n. Real old files are in proof/upgrade.
+// fileOfFormat creates a file that is labelled with format version n. Real old files are in internal/test/upgrade.
 func fileOfFormat(t *testing.T, n byte) (path string, wantUnchanged func()) {
 	path = filepath.Join(t.TempDir(), "table.db")
 	tbl := openWith(t, path, Options{})
