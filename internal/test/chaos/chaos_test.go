@@ -1,15 +1,16 @@
 package chaos
 
 import (
-	"blindpost/internal/test/rig"
-	"blindpost/internal/test/suite"
-	"blindpost/internal/test/util/seeds"
 	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
+
+	"blindpost/internal/test/rig"
+	"blindpost/internal/test/suite"
+	"blindpost/internal/test/util/seeds"
 )
 
 var (
@@ -81,11 +82,17 @@ func TestChaos(t *testing.T) {
 	}
 }
 
-// newScenario sets up a scenario with a relay that is not started.
+// newScenario sets up a scenario with a relay that is not started. The flags come after, and win over,
+// those that every scenario has: no limits on rates, and everything logged.
 func (u *run) newScenario(t *testing.T, data string, flags ...string) *scenario {
 	t.Helper()
+	flags = append([]string{
+		"--sockets-per-ip", "0", "--handshakes-per-ip", "0", "--connections-per-ip", "0",
+		"--messages-per-minute", "0", "--control-frames-per-minute", "0",
+		"--shutdown-spread", "0s", "--log-level", "debug", "--pprof",
+	}, flags...)
 	s := &scenario{
-		t: t, relay: newRelay(t, u.binary, u.files, data, flags...),
+		t: t, relay: NewRelay(t, u.binary, u.files, data, flags...),
 		ledger: newLedger(), codec: u.codec, secrets: u.secrets, members: memberFactory{secrets: u.secrets},
 	}
 	s.init()

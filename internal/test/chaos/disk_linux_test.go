@@ -84,7 +84,7 @@ func testFullDisk(t *testing.T, u *run) {
 		fill = func() { h.set(full) }
 		free = func() { h.set(nil) }
 	}
-	s.relay.serve()
+	s.relay.Serve()
 	groups := s.newGroups(4, 2)
 	greedy := &mailboxFiller{s: s, group: s.newGroups(1, 3)[0]}
 	live := s.converse(s.newGroups(1, 1)[0])
@@ -122,7 +122,7 @@ func testFullDisk(t *testing.T, u *run) {
 			// The last time, the relay crashes on top of it.
 			s.relay.kill()
 			free()
-			s.relay.serve()
+			s.relay.Serve()
 		} else {
 			free()
 		}
@@ -137,7 +137,7 @@ func testFullDisk(t *testing.T, u *run) {
 	sum := s.wantAllArrived()
 	s.wantEmptyMailboxes(c, groups)
 	s.wantGauge()
-	s.relay.stop()
+	s.relay.Stop()
 	if s.relay.logged("no space left on device") == 0 {
 		t.Error("the log does not say that the disk is full")
 	}
@@ -218,7 +218,7 @@ func testBadDisk(t *testing.T, u *run) {
 	s := u.newScenario(t, t.TempDir())
 	h := &diskFaults{binary: u.binary}
 	h.apply(s.relay)
-	s.relay.serve()
+	s.relay.Serve()
 	groups := s.newGroups(shortOrFull(6, 10), 2)
 	probe := s.probe(s.newGroups(1, 2)[0])
 
@@ -248,10 +248,10 @@ func testBadDisk(t *testing.T, u *run) {
 		t.Errorf("%v connections were closed with 1011 on a slow disk, want none", n)
 	}
 	s.relay.kill() // while it waits for the disk
-	s.relay.serve()
+	s.relay.Serve()
 	s.eventually("everybody is back", c.allConnected)
 	h.set(nil)
-	s.relay.wantNoErrors()
+	s.relay.WantNoErrors()
 	if accepted < int(waits)/2 {
 		t.Errorf("only %d messages were accepted in %d syncs, want at least one for each commit of two syncs", accepted, waits)
 	}
@@ -285,7 +285,7 @@ func testBadDisk(t *testing.T, u *run) {
 		s.relay.start()
 		s.wantStartRefused()
 		h.set(nil)
-		s.relay.serve()
+		s.relay.Serve()
 		recover()
 		// The same without a crash: it goes on by itself.
 		fail()
@@ -295,7 +295,7 @@ func testBadDisk(t *testing.T, u *run) {
 	sum := s.wantAllArrived()
 	s.wantEmptyMailboxes(c, groups)
 	s.wantGauge()
-	s.relay.stop()
+	s.relay.Stop()
 	for _, text := range []string{"input/output error", "no space left on device"} {
 		if s.relay.logged(text) == 0 {
 			t.Errorf("the log does not say %q", text)
@@ -311,7 +311,7 @@ func (s *scenario) wantStartRefused() {
 	s.t.Helper()
 	select {
 	case <-s.relay.Ended():
-		log := []byte(s.relay.lastLog())
+		log := []byte(s.relay.LastLog())
 		if s.relay.Err() == nil || (!bytes.Contains(log, []byte("no space left on device")) && !bytes.Contains(log, []byte("input/output error"))) {
 			s.t.Errorf("a start on a bad disk ends with %v, want a failure that names the disk error\n%s", s.relay.Err(), log)
 		}

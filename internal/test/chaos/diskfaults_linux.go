@@ -81,7 +81,7 @@ func (h *diskFaults) set(r rule) {
 }
 
 // apply intercepts the relay's system calls from its next start on.
-func (h *diskFaults) apply(r *relay) {
+func (h *diskFaults) apply(r *Relay) {
 	r.Command = h.command
 	r.started = h.started
 }

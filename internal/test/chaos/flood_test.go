@@ -29,7 +29,7 @@ func testFlood(t *testing.T, u *run) {
 	}
 	s := u.newScenario(t, t.TempDir(), append(perAddress("30"), "--challenge-timeout", "3s")...)
 	s.dialAs = ownAddress
-	s.relay.serve()
+	s.relay.Serve()
 	probe := s.probe(s.newGroups(1, 2)[0])
 	s.eventually("a visitor has been there", func() bool { return probe.logins() > 0 })
 	calm := s.relay.scrape()
@@ -40,7 +40,7 @@ func testFlood(t *testing.T, u *run) {
 	var quiet sync.WaitGroup
 	var timedOut atomic.Int64
 	for i := range silent {
-		w, err := dialWire(t.Context(), s.relay.address, s.relay.tls, dialOptions{from: net.IPv4(127, 254, 0, byte(i/20))})
+		w, err := dialWire(t.Context(), s.relay.Address, s.relay.TLS, dialOptions{from: net.IPv4(127, 254, 0, byte(i/20))})
 		if err != nil {
 			t.Fatalf("failed to open a silent connection: %v", err)
 		}
@@ -82,8 +82,8 @@ func testFlood(t *testing.T, u *run) {
 			n <= calmGoroutines+2
 	})
 	s.wantAllArrived()
-	s.relay.stop()
-	s.relay.wantNoErrors()
+	s.relay.Stop()
+	s.relay.WantNoErrors()
 	report("flood", began, "%d connections from one address (%.0f/s: %d accepted, %d refused with 429, %d bare, %d broken off), %d silent ones closed after 3 s; bystanders: live %v, login %v",
 		f.total(), f.rate(), f.accepted.Load(), f.refused.Load(), f.bare.Load(), f.broken.Load(), timedOut.Load(), live, login)
 }
@@ -141,7 +141,7 @@ func (f *flood) run(ctx context.Context) {
 
 // upgrade opens a WebSocket, and if that is accepted, sends an Auth with a wrong signature.
 func (f *flood) upgrade(ctx context.Context) {
-	w, err := dialWire(ctx, f.s.relay.address, f.s.relay.tls, dialOptions{from: f.from})
+	w, err := dialWire(ctx, f.s.relay.Address, f.s.relay.TLS, dialOptions{from: f.from})
 	var status ws.StatusError
 	switch {
 	case errors.As(err, &status) && status == 429:
@@ -180,7 +180,7 @@ func (f *flood) upgrade(ctx context.Context) {
 // openOnly opens a TCP connection, sends plain HTTP in place of a TLS handshake, and resets it after
 // hold.
 func (f *flood) openOnly(ctx context.Context, hold time.Duration) {
-	nc, err := dialTCP(ctx, f.s.relay.address, dialOptions{from: f.from})
+	nc, err := dialTCP(ctx, f.s.relay.Address, dialOptions{from: f.from})
 	if err != nil {
 		if !errors.Is(err, syscall.EADDRNOTAVAIL) {
 			f.broken.Add(1)

@@ -15,7 +15,7 @@ func testHalfCommit(t *testing.T, u *run) {
 	s := u.newScenario(t, t.TempDir())
 	h := &diskFaults{binary: u.binary}
 	h.apply(s.relay)
-	s.relay.serve()
+	s.relay.Serve()
 	g := s.newGroups(1, 1)[0]
 	phone := s.mustConnect(g.phones[0], dialOptions{})
 	t.Cleanup(phone.w.abort)
@@ -64,6 +64,6 @@ func testHalfCommit(t *testing.T, u *run) {
 	}
 	sum := s.wantAudit()
 	s.wantGauge()
-	s.relay.stop()
+	s.relay.Stop()
 	report("half commit", began, "%d commits there in spite of EIO; %d messages arrived, in order", rounds, sum.arrived)
 }

@@ -14,7 +14,7 @@ func testKill(t *testing.T, u *run) {
 	began := time.Now()
 	s := u.newScenario(t, t.TempDir())
 	chance := rand.New(rand.NewPCG(u.seed, 1))
-	s.relay.serve()
+	s.relay.Serve()
 	groups := s.newGroups(shortOrFull(4, 8), 2)
 	c := s.startTraffic(groups, workload{
 		size: 600, pause: 4 * time.Millisecond, leaving: 0.02, away: 300 * time.Millisecond, liveShare: 0.25,
@@ -69,8 +69,8 @@ func testKill(t *testing.T, u *run) {
 	if status := s.relay.ready(); status != http.StatusOK {
 		t.Errorf("/readyz answers %d, want 200", status)
 	}
-	s.relay.stop()
-	s.relay.wantNoErrors()
+	s.relay.Stop()
+	s.relay.WantNoErrors()
 	report("kill", began, "%d kills under load, ready again in %d ms at most; %d connections; %d times paired, authorised and revoked; %d messages sent, %d accepted, %d arrived, 0 lost, %d came again unconfirmed; cap exact",
 		kills, slowest.Milliseconds(), c.logins.Load(), rounds, sum.sent, sum.accepted, sum.arrived, sum.repeated)
 }

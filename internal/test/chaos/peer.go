@@ -128,7 +128,7 @@ func (w *wire) send(f *skaldpb.RelayFrame) error {
 
 // login connects and authenticates, and reads no further.
 func (s *scenario) login(ctx context.Context, m *member, v dialOptions) (*peer, error) {
-	w, err := dialWire(ctx, s.relay.address, s.relay.tls, v)
+	w, err := dialWire(ctx, s.relay.Address, s.relay.TLS, v)
 	if err != nil {
 		return nil, err
 	}

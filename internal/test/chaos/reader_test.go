@@ -16,7 +16,7 @@ func testSlowReader(t *testing.T, u *run) {
 	began := time.Now()
 	const sendBuffer = 1 << 20
 	s := u.newScenario(t, t.TempDir(), "--send-buffer", "1048576", "--write-timeout", "2s")
-	s.relay.serve()
+	s.relay.Serve()
 	n := shortOrFull(2, 8)
 	groups := s.newGroups(n, 2)
 	probe := s.probe(s.newGroups(1, 2)[0])
@@ -113,8 +113,8 @@ func testSlowReader(t *testing.T, u *run) {
 	}
 	s.eventually("nothing is held any more", func() bool { return s.relay.peek().one(t, "blindpost_send_buffer_bytes") == 0 })
 	s.wantAllArrived()
-	s.relay.stop()
-	s.relay.wantNoErrors()
+	s.relay.Stop()
+	s.relay.WantNoErrors()
 	report("slow reader", began, "%d readers closed with 4008, at most %.0f KB held; their senders: question behind a live message of 200 KB %v, message to another phone %v; bystanders: live %v, login %v",
 		n, most/1024, toSlow, toGood, live, login)
 }

@@ -22,7 +22,7 @@ import (
 // ledger, which tracks every message to detect loss and reordering.
 type scenario struct {
 	t       *testing.T
-	relay   *relay
+	relay   *Relay
 	ledger  *ledger
 	codec   *payloadCodec
 	secrets *suite.Secrets
@@ -162,7 +162,7 @@ func (s *scenario) pair(ctx context.Context, agent *peer, ph *member, v dialOpti
 
 // introduce lets a phone ask to be paired.
 func (s *scenario) introduce(ctx context.Context, ph *member, token skald.PairingToken, v dialOptions) error {
-	w, err := dialWire(ctx, s.relay.address, s.relay.tls, v)
+	w, err := dialWire(ctx, s.relay.Address, s.relay.TLS, v)
 	if err != nil {
 		return err
 	}

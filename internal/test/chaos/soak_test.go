@@ -15,7 +15,7 @@ func testSoak(t *testing.T, u *run) {
 	// looking like a leak.
 	s := u.newScenario(t, t.TempDir(), "--challenge-timeout", "1s", "--push-silence", "1s", "--trail", "100", "--connections-per-ip", "1000000")
 	s.window = 3
-	s.relay.serve()
+	s.relay.Serve()
 	all := s.lifecycles(8, 2000)
 	talkers := s.newGroups(2, 3)
 	each := shortOrFull(850*time.Millisecond, 6400*time.Millisecond)
@@ -32,8 +32,8 @@ func testSoak(t *testing.T, u *run) {
 	for _, h := range all {
 		phones += h.rounds.Load()
 	}
-	s.relay.stop()
-	s.relay.wantNoErrors()
+	s.relay.Stop()
+	s.relay.WantNoErrors()
 	// A busy household makes 34 connections in two hours: its phone one every four minutes, its agent
 	// two an hour.
 	report("soak", began, "%.0f connections, as of %.0f busy households in two hours; %d phones paired, authorised, revoked; %d messages; first: %v; last: %v",

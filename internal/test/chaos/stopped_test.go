@@ -10,7 +10,7 @@ import (
 // arrive.
 func testStopped(t *testing.T, u *run) {
 	s := u.newScenario(t, t.TempDir(), "--ping-interval", "1s", "--idle-timeout", "5s")
-	s.relay.serve()
+	s.relay.Serve()
 	const phonesN = 40
 	h := s.newGroups(1, phonesN)[0]
 	agent := s.mustConnect(h.agent, dialOptions{})

@@ -30,7 +30,7 @@ func testStorm(t *testing.T, u *run) {
 	began := time.Now()
 	s := u.newScenario(t, t.TempDir(), append(perAddress("30"), "--challenge-timeout", "2m")...)
 	s.dialAs = ownAddress
-	s.relay.serve()
+	s.relay.Serve()
 	const clients = 2000
 	needFiles(t, 2*clients)
 	phonesN := 3
@@ -91,8 +91,8 @@ func testStorm(t *testing.T, u *run) {
 	sum := s.wantAllArrived()
 	s.wantNoInternal()
 	third.closeAll((*wire).sendClose)
-	s.relay.stop()
-	s.relay.wantNoErrors()
+	s.relay.Stop()
+	s.relay.WantNoErrors()
 	report("storm", began, "%d clients with TLS at once (prepared in %.1f s), back with %d messages waiting in %v, after a cut in %v, after a kill in %v, bound %v; bystanders: live %v, login %v; %d came again",
 		clients, prepared.Seconds(), stored, first, second, third, stormBound, live, login, sum.repeated)
 }

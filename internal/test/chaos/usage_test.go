@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -41,7 +40,7 @@ func (s *scenario) measure() usage {
 		return v
 	}
 	m := s.relay.scrape()
-	info, err := os.Stat(filepath.Join(s.relay.data, "blindpost.db"))
+	info, err := os.Stat(s.relay.Database)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -56,7 +55,7 @@ func (s *scenario) measure() usage {
 
 // goroutines counts the goroutines in the relay's profile. The metric go_goroutines would include
 // the five or nine that collect the metrics.
-func (r *relay) goroutines() (n float64, stacks []byte) {
+func (r *Relay) goroutines() (n float64, stacks []byte) {
 	r.t.Helper()
 	stacks = r.get("/debug/pprof/goroutine?debug=1")
 	if _, err := fmt.Sscanf(string(stacks), "goroutine profile: total %f", &n); err != nil {

@@ -14,10 +14,10 @@ import (
 func testVanish(t *testing.T, u *run) {
 	began := time.Now()
 	s := u.newScenario(t, t.TempDir(), "--ping-interval", "1s", "--idle-timeout", "5s")
-	s.relay.serve()
+	s.relay.Serve()
 	const groupsN, phonesN, each = 20, 10, 4
 	groups := s.newGroups(groupsN, phonesN)
-	network := tcpproxy.New(t, s.relay.address)
+	network := tcpproxy.New(t, s.relay.Address)
 
 	agents := make([]*peer, groupsN)
 	before := make(map[*member]*peer)
@@ -109,8 +109,8 @@ func testVanish(t *testing.T, u *run) {
 		t.Errorf("%d messages came again, want the %d that were never confirmed", sum.repeated, groupsN*phonesN*each)
 	}
 	s.eventually("everything is confirmed", func() bool { return waiting() == 0 })
-	s.relay.stop()
-	s.relay.wantNoErrors()
+	s.relay.Stop()
+	s.relay.WantNoErrors()
 	report("vanish", began, "%d phones silent; half came back after %.1f s, the relay gave the others up after %.1f s and they came back then; %d stored messages accepted, 0 lost, the %d whose pong was dropped came again; order held",
 		groupsN*phonesN, early.Seconds(), gone.Seconds(), sum.accepted, sum.repeated)
 }

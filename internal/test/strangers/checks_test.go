@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/test/chaos"
 	"blindpost/internal/util/port"
 	"blindpost/shared/client/skald"
 )
@@ -31,7 +32,7 @@ func TestARefusedUpgradeIsAFault(t *testing.T) {
 }
 
 func TestAFloodThatCannotConnectFails(t *testing.T) {
-	absent := &relay{address: port.Reserve(t), tls: clientTLS(nil), secret: aelosSecret}
+	absent := &chaos.Relay{Address: port.Reserve(t), TLS: chaos.ClientTLS(nil)}
 	for _, f := range floods {
 		ctx, stop := context.WithCancel(t.Context())
 		run := &floodRun{relay: absent, flood: f}

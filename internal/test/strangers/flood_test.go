@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"blindpost/internal/test/chaos"
 	"blindpost/shared/base/backoff"
 )
 
@@ -44,7 +45,7 @@ const (
 
 // floodRun runs the clients of one flood, and counts their outcomes.
 type floodRun struct {
-	relay  *relay
+	relay  *chaos.Relay
 	number int
 	flood
 	done, refused atomic.Int64
@@ -88,7 +89,7 @@ func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d) }
 
 // tcp and tls dial. What they return is closed when ctx ends.
 func (s *floodClient) tcp(ctx context.Context) (net.Conn, error) {
-	nc, err := s.relay.dial(ctx, s.from)
+	nc, err := dial(ctx, s.relay, s.from)
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +104,7 @@ func (s *floodClient) tls(ctx context.Context) (*tls.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := tls.Client(nc, s.relay.tls)
+	c := tls.Client(nc, s.relay.TLS)
 	if err := c.HandshakeContext(ctx); err != nil {
 		_ = nc.Close()
 		return nil, err

@@ -238,7 +238,7 @@ func boats(ctx context.Context, s *floodClient) error {
 }
 
 func (s *floodClient) aelos(ctx context.Context, role string, claims aelos.Claims, stay time.Duration) error {
-	token, err := aelos.Mint([]byte(s.relay.secret), claims)
+	token, err := aelos.Mint([]byte(aelosSecret), claims)
 	if err != nil {
 		return err
 	}
@@ -268,10 +268,10 @@ func (s *floodClient) aelos(ctx context.Context, role string, claims aelos.Claim
 func (s *floodClient) skald(ctx context.Context) (*skald.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
-	return skald.Dial(ctx, "wss://"+s.relay.address, skald.DialOptions{
+	return skald.Dial(ctx, "wss://"+s.relay.Address, skald.DialOptions{
 		HTTPClient: &http.Client{Transport: &http.Transport{
-			TLSClientConfig: s.relay.tls.Clone(), DisableKeepAlives: true,
-			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return s.relay.dial(ctx, s.from) },
+			TLSClientConfig: s.relay.TLS.Clone(), DisableKeepAlives: true,
+			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx, s.relay, s.from) },
 		}},
 	})
 }

@@ -29,7 +29,7 @@ const (
 // device's other clients keep working. The greedy client sends resume frames at the maximum rate on
 // each connection. The test prints the others' latency with and without it.
 func TestGreedyClient(t *testing.T) {
-	r := open(t, binary(t))
+	r, _ := open(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	last := byte(0)

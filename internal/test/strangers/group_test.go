@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/test/chaos"
 	"blindpost/shared/client/skald"
 )
 
@@ -21,7 +22,7 @@ import (
 // own IP address. onlinePhone stays connected and gets live messages, and roamingPhone keeps
 // reconnecting and gets stored ones.
 type group struct {
-	relay        *relay
+	relay        *chaos.Relay
 	from         net.IP
 	agent        *skald.Agent
 	onlinePhone  *phone
@@ -63,7 +64,7 @@ func (h *group) reportFault(format string, args ...any) {
 }
 
 // newGroups sets up n groups, some at a time.
-func newGroups(t *testing.T, r *relay, n int) []*group {
+func newGroups(t *testing.T, r *chaos.Relay, n int) []*group {
 	t.Helper()
 	groups := make([]*group, n)
 	slots := make(chan struct{}, 8)
@@ -81,7 +82,7 @@ func newGroups(t *testing.T, r *relay, n int) []*group {
 	}
 	wg.Wait()
 	if t.Failed() {
-		t.Fatalf("failed to set up the groups\n%s", r.lastLog())
+		t.Fatalf("failed to set up the groups\n%s", r.LastLog())
 	}
 	return groups
 }
@@ -90,14 +91,14 @@ func (h *group) config(on func(context.Context, skald.Event)) skald.Config {
 	return skald.Config{
 		Store: new(skald.MemoryStore), OnEvent: on,
 		Dial: skald.DialOptions{
-			TLSConfig:   h.relay.tls.Clone(),
-			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return h.relay.dial(ctx, h.from) },
+			TLSConfig:   h.relay.TLS.Clone(),
+			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx, h.relay, h.from) },
 		},
 	}
 }
 
 func (h *group) begin(t *testing.T) error {
-	url := "wss://" + h.relay.address
+	url := "wss://" + h.relay.Address
 	var err error
 	h.agent, err = skald.NewAgent(skald.AgentConfig{Config: h.config(h.eventHandler("the agent", nil)), URL: url, Policy: skald.TrustRelay})
 	if err != nil {

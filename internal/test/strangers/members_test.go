@@ -240,8 +240,8 @@ func lists(ctx context.Context, s *floodClient) error {
 
 func (s *floodClient) agentknockRelay() *agentknock.Relay {
 	return &agentknock.Relay{
-		URL: "wss://" + s.relay.address, TLS: s.relay.tls.Clone(),
-		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return s.relay.dial(ctx, s.from) },
+		URL: "wss://" + s.relay.Address, TLS: s.relay.TLS.Clone(),
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx, s.relay, s.from) },
 	}
 }
 

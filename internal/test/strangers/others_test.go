@@ -38,7 +38,7 @@ func (s *floodClient) helloBy(ctx context.Context, send func(nc net.Conn, hello 
 	}
 	defer nc.Close()
 	hello := &recorder{}
-	_ = tls.Client(hello, s.relay.tls).HandshakeContext(ctx) // fails after it has written the ClientHello
+	_ = tls.Client(hello, s.relay.TLS).HandshakeContext(ctx) // fails after it has written the ClientHello
 	if err := send(nc, hello.Bytes()); err != nil {
 		return err
 	}

@@ -4,7 +4,6 @@ package strangers
 
 import (
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
 	"errors"
@@ -15,6 +14,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"blindpost/internal/test/chaos"
 )
 
 // The floods run in a process of their own. Otherwise they would delay the goroutines of the
@@ -64,7 +65,7 @@ func runFloods() error {
 	}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(pem)
-	r := &relay{address: *floodFlag, tls: clientTLS(roots), secret: aelosSecret}
+	r := &chaos.Relay{Address: *floodFlag, TLS: chaos.ClientTLS(roots)} // the parent process runs it
 	ctx, stop := context.WithTimeout(context.Background(), *strangersFlag)
 	defer stop()
 	var crowds []*floodRun
@@ -87,9 +88,9 @@ func runFloods() error {
 	return json.NewEncoder(os.Stdout).Encode(all)
 }
 
-// flood runs the floods against the relay in a child process.
-func (r *relay) flood() ([]tally, error) {
-	c := exec.Command(os.Args[0], "-flood", r.address, "-root", r.root, "-strangers", strangersFlag.String(), "-only", *onlyFlag)
+// floodFromChild runs the floods against the relay in a child process.
+func floodFromChild(r *chaos.Relay) ([]tally, error) {
+	c := exec.Command(os.Args[0], "-flood", r.Address, "-root", r.CertFile, "-strangers", strangersFlag.String(), "-only", *onlyFlag)
 	var said strings.Builder
 	c.Stderr = &said
 	out, err := c.Output()
@@ -104,7 +105,3 @@ func (r *relay) flood() ([]tally, error) {
 }
 
 var aelosSecret = strings.Repeat("strangers", 4)
-
-func clientTLS(roots *x509.CertPool) *tls.Config {
-	return &tls.Config{RootCAs: roots, ServerName: "127.0.0.1", MinVersion: tls.VersionTLS12}
-}

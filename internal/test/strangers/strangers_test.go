@@ -10,8 +10,6 @@ import (
 	"sync"
 	"testing"
 	"time"
-
-	"blindpost/internal/test/rig"
 )
 
 var (
@@ -32,9 +30,9 @@ const (
 // TestStrangers floods a relay with abusive traffic from unknown clients. Legitimate clients must lose
 // no message, and the relay must stay within its limits of descriptors, memory and disk.
 func TestStrangers(t *testing.T) {
-	r := open(t, binary(t))
+	r, limits := open(t)
 	groups := newGroups(t, r, groupCount)
-	watch := r.watch()
+	endWatch := watch(t, r)
 
 	ctx, stop := context.WithTimeout(t.Context(), *strangersFlag)
 	defer stop()
@@ -46,12 +44,12 @@ func TestStrangers(t *testing.T) {
 	var tallies []tally
 	flooding.Go(func() {
 		var err error
-		if tallies, err = r.flood(); err != nil {
+		if tallies, err = floodFromChild(r); err != nil {
 			t.Error(err)
 		}
 	})
 	if *profileFlag != "" {
-		if err := r.profile(*profileFlag, *strangersFlag/2); err != nil {
+		if err := profile(r, *profileFlag, *strangersFlag/2); err != nil {
 			t.Error(err)
 		}
 	}
@@ -59,13 +57,13 @@ func TestStrangers(t *testing.T) {
 	flooding.Wait()
 	took := time.Since(began)
 	live, login := wantAllArrived(t, groups)
-	used := watch.end()
+	used := endWatch()
 
-	fmt.Printf("strangers: %v on %s\n", took.Round(time.Second), r.limits)
+	fmt.Printf("strangers: %v on %s\n", took.Round(time.Second), limits)
 	fmt.Printf("strangers: %d households, %d live messages (%v), %d stored, %d returns (%v); %d attempts too late, %d faults\n",
 		len(groups), len(live), live, sum(groups, func(h *group) int { return h.storedSent }), len(login), login, sum(groups, func(h *group) int { return h.retries }), sum(groups, func(h *group) int { return len(h.faults) }))
 	fmt.Printf("strangers: most at any time: %d of %d descriptors, %d MB resident (%s), file %.1f MB, %.1f of %.1f MB in use\n",
-		used.files, descriptors, used.resident>>20, used.charged, float64(used.file)/(1<<20), float64(used.inUse)/(1<<20), float64(used.usable)/(1<<20))
+		used.files, descriptors, used.resident>>20, limits.charged(), float64(used.file)/(1<<20), float64(used.inUse)/(1<<20), float64(used.usable)/(1<<20))
 	fmt.Printf("strangers: heap %d MB, runtime %d MB, unsent %d MB, %.0f s of processor\n", used.heap>>20, used.runtime>>20, used.unsent>>20, used.cpu)
 	for _, f := range tallies {
 		fmt.Printf("strangers: %-12s %7d done, %7d refused or cut, from %d addresses; %d %s\n", f.Name, f.Done, f.Refused, f.Addresses, f.Effective, f.Needs)
@@ -79,17 +77,11 @@ func TestStrangers(t *testing.T) {
 	if used.files >= descriptors || used.resident > memoryBytes || used.file > used.ceiling {
 		t.Errorf("peak usage is %+v, want descriptors, memory and the file within their limits", used)
 	}
-	r.stop(t)
+	r.Stop()
+	r.WantNoErrors()
 	if t.Failed() {
-		fmt.Fprintf(os.Stderr, "%s\n", r.lastLog())
+		fmt.Fprintf(os.Stderr, "%s\n", r.LastLog())
 	}
-}
-
-func binary(t *testing.T) string {
-	if *binaryFlag != "" {
-		return *binaryFlag
-	}
-	return rig.Build(t)
 }
 
 func sum(groups []*group, of func(*group) int) (n int) {
