@@ -93,7 +93,7 @@ func (u *run) newScenario(t *testing.T, data string, flags ...string) *scenario 
 	}, flags...)
 	s := &scenario{
 		t: t, relay: NewRelay(t, u.binary, u.files, data, flags...),
-		ledger: newLedger(), codec: u.codec, secrets: u.secrets, members: memberFactory{secrets: u.secrets},
+		ledger: NewLedger(), codec: u.codec, secrets: u.secrets, members: memberFactory{secrets: u.secrets},
 	}
 	s.init()
 	return s

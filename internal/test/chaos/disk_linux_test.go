@@ -38,7 +38,7 @@ func (h *mailboxFiller) fill(most int) (stored int, err error) {
 	for range most {
 		phone := h.group.phones[h.next%len(h.group.phones)]
 		h.next++
-		l := h.s.ledger.write(h.group.agent.id, phone.id, false)
+		l := h.s.ledger.Write(h.group.agent.id, phone.id, false)
 		if err := h.agent.post(60<<10, l); err != nil {
 			<-h.agent.done
 			return stored, h.agent.err
@@ -142,7 +142,7 @@ func testFullDisk(t *testing.T, u *run) {
 		t.Error("the log does not say that the disk is full")
 	}
 	report("full disk", began, "%s, full %d times under load, the last time with a kill; closed with 1011, live messages go on; /readyz 200 meanwhile in %d of %d; %d messages sent, %d accepted (%d MB in mailboxes), %d arrived, 0 lost, %d came again",
-		d, rounds, ready, rounds, sum.sent, sum.accepted, hoarded*60/1024, sum.arrived, sum.repeated)
+		d, rounds, ready, rounds, sum.Sent, sum.Accepted, hoarded*60/1024, sum.Arrived, sum.Repeated)
 }
 
 // disk is a file system of its own, if the system lets us mount one; otherwise just
@@ -231,7 +231,7 @@ func testBadDisk(t *testing.T, u *run) {
 
 	const least, most = 10 * time.Millisecond, 40 * time.Millisecond
 	hang := shortOrFull(2*time.Second, 5*time.Second)
-	before, _ := s.ledger.audit()
+	before, _ := s.ledger.Audit()
 	slowSince := time.Now()
 	h.set(slow(least, most))
 	time.Sleep(shortOrFull(1500*time.Millisecond, 8*time.Second))
@@ -239,10 +239,10 @@ func testBadDisk(t *testing.T, u *run) {
 	time.Sleep(hang / 2)
 	h.set(slow(least, most))
 	time.Sleep(shortOrFull(2*time.Second, 8*time.Second))
-	after, _ := s.ledger.audit()
+	after, _ := s.ledger.Audit()
 	took := time.Since(slowSince)
 	waits := h.held.Load()
-	accepted := after.accepted - before.accepted
+	accepted := after.Accepted - before.Accepted
 	live, login := probe.end()
 	if n := s.relay.peek()[`blindpost_closes_total{code="1011"}`]; n != 0 {
 		t.Errorf("%v connections were closed with 1011 on a slow disk, want none", n)
@@ -302,7 +302,7 @@ func testBadDisk(t *testing.T, u *run) {
 		}
 	}
 	report("bad disk", began, "%d calls failed with EIO or ENOSPC, with crashes and without; a start meanwhile is refused with the reason; /readyz not 200 in %d of 2; %d messages sent, %d accepted, %d arrived, 0 lost, %d came again",
-		h.failed.Load(), notReady, sum.sent, sum.accepted, sum.arrived, sum.repeated)
+		h.failed.Load(), notReady, sum.Sent, sum.Accepted, sum.Arrived, sum.Repeated)
 }
 
 // wantStartRefused wants a relay that was started while its disk fails to end by

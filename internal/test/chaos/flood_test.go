@@ -148,7 +148,7 @@ func (f *flood) upgrade(ctx context.Context) {
 		f.refused.Add(1)
 		return
 	case errors.As(err, &status):
-		f.s.ledger.reportFault("the flood is answered with %v, want status 429", err)
+		f.s.ledger.ReportFault("the flood is answered with %v, want status 429", err)
 		return
 	case err != nil:
 		if ctx.Err() == nil {
@@ -172,7 +172,7 @@ func (f *flood) upgrade(ctx context.Context) {
 	})
 	var refused *authError
 	if ctx.Err() == nil && (!errors.As(err, &refused) || refused.code != "invalid_signature") {
-		f.s.ledger.reportFault("a wrong signature is answered with %v, want invalid_signature", err)
+		f.s.ledger.ReportFault("a wrong signature is answered with %v, want invalid_signature", err)
 	}
 	w.abort()
 }

@@ -33,7 +33,7 @@ func testHalfCommit(t *testing.T, u *run) {
 			}
 			return 0, 0
 		})
-		half := s.ledger.write(g.agent.id, g.phones[0].id, false)
+		half := s.ledger.Write(g.agent.id, g.phones[0].id, false)
 		if err := agent.post(300, half); err != nil {
 			t.Fatalf("%s: sending the first message: %v", g.agent, err)
 		}
@@ -42,7 +42,7 @@ func testHalfCommit(t *testing.T, u *run) {
 		}
 		s.ledger.accept(half)
 		h.set(nil)
-		next := s.ledger.write(g.agent.id, g.phones[0].id, false)
+		next := s.ledger.Write(g.agent.id, g.phones[0].id, false)
 		if err := agent.post(300, next); err != nil {
 			t.Fatalf("%s: sending the second message: %v", g.agent, err)
 		}
@@ -65,5 +65,5 @@ func testHalfCommit(t *testing.T, u *run) {
 	sum := s.wantAudit()
 	s.wantGauge()
 	s.relay.Stop()
-	report("half commit", began, "%d commits there in spite of EIO; %d messages arrived, in order", rounds, sum.arrived)
+	report("half commit", began, "%d commits there in spite of EIO; %d messages arrived, in order", rounds, sum.Arrived)
 }

@@ -72,7 +72,7 @@ func testKill(t *testing.T, u *run) {
 	s.relay.Stop()
 	s.relay.WantNoErrors()
 	report("kill", began, "%d kills under load, ready again in %d ms at most; %d connections; %d times paired, authorised and revoked; %d messages sent, %d accepted, %d arrived, 0 lost, %d came again unconfirmed; cap exact",
-		kills, slowest.Milliseconds(), c.logins.Load(), rounds, sum.sent, sum.accepted, sum.arrived, sum.repeated)
+		kills, slowest.Milliseconds(), c.logins.Load(), rounds, sum.Sent, sum.Accepted, sum.Arrived, sum.Repeated)
 }
 
 // wantEmptyMailboxes disconnects all members once every message is confirmed, reconnects them, and
@@ -83,7 +83,7 @@ func (s *scenario) wantEmptyMailboxes(c *traffic, groups []*group) {
 	// Messages whose senders were never told that they were accepted are not waited for above, and may still be draining.
 	s.eventually("the mailboxes are drained", func() bool { return s.relay.peek().one(s.t, "blindpost_mailbox_messages") == 0 })
 	c.disconnect()
-	before, _ := s.ledger.audit()
+	before, _ := s.ledger.Audit()
 	for _, h := range groups {
 		for _, m := range append([]*member{h.agent}, h.phones...) {
 			p := s.mustConnect(m, dialOptions{})
@@ -114,9 +114,9 @@ func (s *scenario) wantExactCap(h *group, mailboxCap int) {
 	defer agent.leave()
 	phone := h.phones[0]
 	const more = 7
-	var messages []message
+	var messages []Message
 	for range mailboxCap + more {
-		messages = append(messages, s.ledger.write(h.agent.id, phone.id, false))
+		messages = append(messages, s.ledger.Write(h.agent.id, phone.id, false))
 	}
 	if err := agent.post(100, messages...); err != nil {
 		s.t.Fatalf("%s: filling the mailbox: %v", h.agent, err)

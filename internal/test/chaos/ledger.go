@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"testing"
+	"time"
 )
 
-// ledger accounts for every message between any two members:
+// Ledger accounts for every message between any two members:
 //
-//   - What was accepted to be stored arrives.
+//   - What was accepted to be stored arrives, and so does what is expected.
 //   - From one sender to one recipient nothing overtakes: the first arrival of a
 //     number below one that has been seen is a fault, because a real recipient
 //     could not accept it any more. Within one connection numbers only grow.
@@ -18,19 +20,19 @@ import (
 // What was not accepted may arrive or not. All methods are safe for concurrent
 // use, but the messages of one sender to one recipient are written, and those of
 // one recipient are read, one after another.
-type ledger struct {
+type Ledger struct {
 	mu       sync.Mutex
 	accounts map[route]*account
 	faults   []string
 	nFaults  int
-	sum      totals
+	sum      Totals
 
 	arrivals atomic.Int64 // first arrivals, to watch progress without the lock
 }
 
-// totals are numbers of messages.
-type totals struct {
-	sent, accepted, arrived, repeated, live int
+// Totals are numbers of messages.
+type Totals struct {
+	Sent, Accepted, Arrived, Repeated, Live int
 }
 
 type route struct{ from, to uint32 }
@@ -57,10 +59,11 @@ const (
 
 const maxFaults = 20
 
-func newLedger() *ledger { return &ledger{accounts: make(map[route]*account)} }
+// NewLedger returns an empty ledger.
+func NewLedger() *Ledger { return &Ledger{accounts: make(map[route]*account)} }
 
-// write registers and returns the next numbered message from one member to another.
-func (b *ledger) write(from, to uint32, live bool) message {
+// Write registers and returns the next numbered message from one member to another.
+func (b *Ledger) Write(from, to uint32, live bool) Message {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	r := route{from, to}
@@ -72,66 +75,74 @@ func (b *ledger) write(from, to uint32, live bool) message {
 	var m mark
 	if live {
 		m = markLive
-		b.sum.live++
+		b.sum.Live++
 	}
 	a.marks = append(a.marks, m)
-	b.sum.sent++
-	return message{from: from, to: to, n: uint32(len(a.marks) - 1), live: live}
+	b.sum.Sent++
+	return Message{From: from, To: to, N: uint32(len(a.marks) - 1), Live: live}
 }
 
 // accept says that the relay has taken charge of stored messages.
-func (b *ledger) accept(messages ...message) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+func (b *Ledger) accept(messages ...Message) {
 	for _, l := range messages {
-		m := b.mark(l)
-		if m == nil || *m&markLive != 0 {
-			b.fault("%v cannot be accepted", l)
+		if l.Live {
+			b.ReportFault("%v cannot be accepted", l)
 			continue
 		}
-		if *m&markAccepted == 0 {
-			*m |= markAccepted
-			b.sum.accepted++
-		}
+		b.Expect(l)
 	}
 }
 
-// arrive notes a message that has come over a connection of its recipient.
-// Connections are numbered; a number stands for one connection in all the run.
-func (b *ledger) arrive(connID uint32, l message) {
+// Expect says that a message counts as accepted, and so must arrive, even if it is live.
+func (b *Ledger) Expect(l Message) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	m := b.mark(l)
-	if m == nil || l.live != (*m&markLive != 0) {
+	switch {
+	case m == nil || l.Live != (*m&markLive != 0):
+		b.fault("%v cannot be accepted", l)
+	case *m&markAccepted == 0:
+		*m |= markAccepted
+		b.sum.Accepted++
+	}
+}
+
+// Arrive notes a message that has come over a connection of its recipient.
+// Connections are numbered; a number stands for one connection in all the run.
+func (b *Ledger) Arrive(connID uint32, l Message) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	m := b.mark(l)
+	if m == nil || l.Live != (*m&markLive != 0) {
 		b.fault("%v was never sent", l)
 		return
 	}
-	a := b.accounts[route{l.from, l.to}]
-	if a.connID == connID && l.n <= a.last {
+	a := b.accounts[route{l.From, l.To}]
+	if a.connID == connID && l.N <= a.last {
 		b.fault("%v comes after number %d on one connection", l, a.last)
 	}
 	switch {
-	case *m&markSeen == 0 && l.n < a.high:
+	case *m&markSeen == 0 && l.N < a.high:
 		b.fault("%v comes after number %d was read", l, a.high)
-	case *m&markSeen != 0 && l.live:
+	case *m&markSeen != 0 && l.Live:
 		b.fault("%v comes twice", l)
 	case *m&markConfirmed != 0:
 		b.fault("%v comes again, although it was confirmed", l)
 	}
 	if *m&markSeen == 0 {
-		b.sum.arrived++
+		b.sum.Arrived++
 		b.arrivals.Add(1)
 	} else {
-		b.sum.repeated++
+		b.sum.Repeated++
 	}
 	*m |= markSeen
-	a.high = max(a.high, l.n)
+	a.high = max(a.high, l.N)
 	a.connID = connID
-	a.last = l.n
+	a.last = l.N
 }
 
 // confirm says that the relay knows that the messages have arrived.
-func (b *ledger) confirm(messages ...message) {
+func (b *Ledger) confirm(messages ...Message) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, l := range messages {
@@ -142,7 +153,7 @@ func (b *ledger) confirm(messages ...message) {
 }
 
 // forget removes all messages to a member that is being revoked. From then on nothing may arrive there.
-func (b *ledger) forget(to uint32) {
+func (b *Ledger) forget(to uint32) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for r := range b.accounts {
@@ -153,31 +164,31 @@ func (b *ledger) forget(to uint32) {
 }
 
 // mark finds the mark of a message, nil if it was never written.
-func (b *ledger) mark(l message) *mark {
-	a := b.accounts[route{l.from, l.to}]
-	if a == nil || l.n == 0 || int(l.n) >= len(a.marks) {
+func (b *Ledger) mark(l Message) *mark {
+	a := b.accounts[route{l.From, l.To}]
+	if a == nil || l.N == 0 || int(l.N) >= len(a.marks) {
 		return nil
 	}
-	return &a.marks[l.n]
+	return &a.marks[l.N]
 }
 
 // fault notes what is wrong. The caller holds the lock.
-func (b *ledger) fault(format string, args ...any) {
+func (b *Ledger) fault(format string, args ...any) {
 	b.nFaults++
 	if len(b.faults) < maxFaults {
 		b.faults = append(b.faults, fmt.Sprintf(format, args...))
 	}
 }
 
-// reportFault records a fault that was found outside the ledger.
-func (b *ledger) reportFault(format string, args ...any) {
+// ReportFault records a fault that was found outside the ledger.
+func (b *Ledger) ReportFault(format string, args ...any) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.fault(format, args...)
 }
 
 // missing counts what was accepted and has not arrived, and names some of it.
-func (b *ledger) missing() (n int, some []message) {
+func (b *Ledger) missing() (n int, some []Message) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for r, a := range b.accounts {
@@ -187,7 +198,7 @@ func (b *ledger) missing() (n int, some []message) {
 			}
 			n++
 			if len(some) < maxFaults {
-				some = append(some, message{from: r.from, to: r.to, n: uint32(i)})
+				some = append(some, Message{From: r.from, To: r.to, N: uint32(i), Live: m&markLive != 0})
 			}
 		}
 	}
@@ -195,7 +206,7 @@ func (b *ledger) missing() (n int, some []message) {
 }
 
 // arrivedAt reports whether a member has everything that was accepted for it.
-func (b *ledger) arrivedAt(to uint32) bool {
+func (b *Ledger) arrivedAt(to uint32) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for r, a := range b.accounts {
@@ -211,8 +222,8 @@ func (b *ledger) arrivedAt(to uint32) bool {
 	return true
 }
 
-// audit returns the totals and everything that is wrong.
-func (b *ledger) audit() (totals, []string) {
+// Audit returns the totals and everything that is wrong.
+func (b *Ledger) Audit() (Totals, []string) {
 	n, some := b.missing()
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -227,4 +238,20 @@ func (b *ledger) audit() (totals, []string) {
 		faults = append(faults, fmt.Sprintf("and %d more are lost", more))
 	}
 	return b.sum, faults
+}
+
+// WantAllArrived waits until nothing is missing, for patience at most. It then fails the test for
+// everything that is wrong.
+func (b *Ledger) WantAllArrived(t *testing.T, patience time.Duration) Totals {
+	t.Helper()
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
+		if n, _ := b.missing(); n == 0 {
+			break
+		}
+	}
+	sum, faults := b.Audit()
+	for _, fault := range faults {
+		t.Error(fault)
+	}
+	return sum
 }

@@ -121,9 +121,9 @@ func (h *lifecycle) write(agent *peer, to *member) error {
 	agent.mu.Lock()
 	before := agent.refused
 	agent.mu.Unlock()
-	var messages []message
+	var messages []Message
 	for range 4 {
-		messages = append(messages, h.s.ledger.write(h.agent.id, to.id, false))
+		messages = append(messages, h.s.ledger.Write(h.agent.id, to.id, false))
 	}
 	if err := agent.post(h.size, messages...); err != nil {
 		return err
@@ -143,7 +143,7 @@ func (h *lifecycle) checkRefused(ctx context.Context, phone *member) error {
 	p, err := h.s.connect(ctx, phone, dialOptions{})
 	if err == nil {
 		p.abort()
-		h.s.ledger.reportFault("%s was let in without being authorised", phone)
+		h.s.ledger.ReportFault("%s was let in without being authorised", phone)
 		return nil
 	}
 	var refusal *authError
@@ -160,7 +160,7 @@ func (h *lifecycle) checkTokenUsed(ctx context.Context, token skald.PairingToken
 	var refusal *authError
 	switch {
 	case err == nil:
-		h.s.ledger.reportFault("a pairing token of %s has paired two phones", h.agent)
+		h.s.ledger.ReportFault("a pairing token of %s has paired two phones", h.agent)
 	case errors.As(err, &refusal) && refusal.code == "pairing_closed":
 	default:
 		return err
@@ -188,7 +188,7 @@ func (h *lifecycle) run(stop <-chan struct{}) {
 		default:
 		}
 		if !h.round(ctx) {
-			h.s.ledger.reportFault("the lifecycle of %s makes no progress: %v", h.agent, h.last)
+			h.s.ledger.ReportFault("the lifecycle of %s makes no progress: %v", h.agent, h.last)
 			return
 		}
 	}

@@ -10,19 +10,19 @@ import (
 	mathrand "math/rand/v2"
 )
 
-// message identifies the n-th message from one member to another.
-type message struct {
-	from, to uint32
-	n        uint32
-	live     bool
+// Message identifies the n-th message from one member to another.
+type Message struct {
+	From, To uint32
+	N        uint32
+	Live     bool
 }
 
-func (l message) String() string {
+func (l Message) String() string {
 	class := "stored"
-	if l.live {
+	if l.Live {
 		class = "live"
 	}
-	return fmt.Sprintf("%s message %d from %d to %d", class, l.n, l.from, l.to)
+	return fmt.Sprintf("%s message %d from %d to %d", class, l.N, l.From, l.To)
 }
 
 // A message's fake ciphertext begins with a canary, which is a random marker, and a header: sender,
@@ -52,13 +52,13 @@ func newPayloadCodec() *payloadCodec {
 }
 
 // encode makes ciphertext and nonce of a message; size is that of the ciphertext.
-func (p *payloadCodec) encode(l message, size int) (ciphertext, nonce []byte) {
+func (p *payloadCodec) encode(l Message, size int) (ciphertext, nonce []byte) {
 	var header [headerSize]byte
-	binary.BigEndian.PutUint32(header[0:], l.from)
-	binary.BigEndian.PutUint32(header[4:], l.to)
-	binary.BigEndian.PutUint32(header[8:], l.n)
+	binary.BigEndian.PutUint32(header[0:], l.From)
+	binary.BigEndian.PutUint32(header[4:], l.To)
+	binary.BigEndian.PutUint32(header[8:], l.N)
 	binary.BigEndian.PutUint32(header[12:], uint32(size))
-	if l.live {
+	if l.Live {
 		header[16] = 1
 	}
 	ciphertext = make([]byte, max(size, minMessageSize))
@@ -70,21 +70,21 @@ func (p *payloadCodec) encode(l message, size int) (ciphertext, nonce []byte) {
 	copy(ciphertext[canarySize:], header[:])
 	nonce = make([]byte, nonceSize)
 	copy(nonce, p.nonce[:])
-	binary.BigEndian.PutUint32(nonce[nonceCanary:], l.n)
+	binary.BigEndian.PutUint32(nonce[nonceCanary:], l.N)
 	return ciphertext, nonce
 }
 
 // decode identifies a message, and checks that every byte is as it was sent.
-func (p *payloadCodec) decode(ciphertext, nonce []byte) (message, error) {
+func (p *payloadCodec) decode(ciphertext, nonce []byte) (Message, error) {
 	if len(ciphertext) < minMessageSize || !bytes.HasPrefix(ciphertext, p.body[:]) {
-		return message{}, errors.New("the payload does not belong to this run")
+		return Message{}, errors.New("the payload does not belong to this run")
 	}
 	header := ciphertext[canarySize:]
-	l := message{
-		from: binary.BigEndian.Uint32(header[0:]),
-		to:   binary.BigEndian.Uint32(header[4:]),
-		n:    binary.BigEndian.Uint32(header[8:]),
-		live: header[16] == 1,
+	l := Message{
+		From: binary.BigEndian.Uint32(header[0:]),
+		To:   binary.BigEndian.Uint32(header[4:]),
+		N:    binary.BigEndian.Uint32(header[8:]),
+		Live: header[16] == 1,
 	}
 	if size := binary.BigEndian.Uint32(header[12:]); int(size) != len(ciphertext) {
 		return l, fmt.Errorf("%v has %d bytes instead of %d", l, len(ciphertext), size)

@@ -25,7 +25,7 @@ type peer struct {
 	w      *wire
 	connID uint32
 	// arrived, if set, hears of every message, in the reader's goroutine.
-	arrived func(message)
+	arrived func(Message)
 
 	asking sync.Mutex // keeps asked in the order in which the requests are sent
 	mu     sync.Mutex
@@ -37,7 +37,7 @@ type peer struct {
 
 	// Owned by the reader. Stored messages move from unpinged to pinged when a pong has been sent for
 	// them.
-	unpinged, pinged []message
+	unpinged, pinged []Message
 	confirming       bool
 	unconfirmed      int64 // messages that have come and are not confirmed
 
@@ -246,14 +246,14 @@ func (p *peer) message(m *skaldpb.Message) {
 	l, err := p.s.codec.decode(m.GetCiphertext(), m.GetNonce())
 	switch sender := p.s.memberByKey(m.GetPeer()); {
 	case err != nil:
-		p.s.ledger.reportFault("%s got a message that has changed: %v", p.m, err)
+		p.s.ledger.ReportFault("%s got a message that has changed: %v", p.m, err)
 		return
-	case l.to != p.m.id || l.live != m.GetLive() || sender == nil || sender.id != l.from:
-		p.s.ledger.reportFault("%s got %v, with another address", p.m, l)
+	case l.To != p.m.id || l.Live != m.GetLive() || sender == nil || sender.id != l.From:
+		p.s.ledger.ReportFault("%s got %v, with another address", p.m, l)
 		return
 	}
-	p.s.ledger.arrive(p.connID, l)
-	if !l.live {
+	p.s.ledger.Arrive(p.connID, l)
+	if !l.Live {
 		p.unpinged = append(p.unpinged, l)
 		p.unconfirmed++
 		p.s.unconfirmed.Add(1)
@@ -276,7 +276,7 @@ func (p *peer) answer(f *skaldpb.RelayFrame) error {
 		}
 	}
 	if e := f.GetError(); e != nil {
-		p.s.ledger.reportFault("%s got an Error %s", p.m, e.GetCode())
+		p.s.ledger.ReportFault("%s got an Error %s", p.m, e.GetCode())
 	}
 	return nil // ClientPaired comes again after each Auth of the agent
 }
@@ -356,7 +356,7 @@ func (p *peer) barrier() (refused int, err error) {
 }
 
 // post writes messages. Nothing is known about them before the next barrier.
-func (p *peer) post(size int, messages ...message) error {
+func (p *peer) post(size int, messages ...Message) error {
 	frames := make([]ws.Frame, 0, len(messages))
 	for _, l := range messages {
 		f, err := p.s.encode(l, size)

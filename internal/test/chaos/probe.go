@@ -24,18 +24,18 @@ type probe struct {
 
 	mu   sync.Mutex
 	sent map[uint32]time.Time
-	live latencies
+	live Latencies
 	// login is how long the visitor took from the first packet to AuthOk.
-	login latencies
+	login Latencies
 
 	stop    context.CancelFunc
 	running sync.WaitGroup
 }
 
-// latencies prints as percentiles.
-type latencies []time.Duration
+// Latencies prints as percentiles.
+type Latencies []time.Duration
 
-func (l latencies) String() string {
+func (l Latencies) String() string {
 	if len(l) == 0 {
 		return "none"
 	}
@@ -90,22 +90,22 @@ func (s *scenario) probe(h *group) *probe {
 	return p
 }
 
-func (p *probe) arrived(l message) {
+func (p *probe) arrived(l Message) {
 	now := time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.live = append(p.live, now.Sub(p.sent[l.n]))
-	delete(p.sent, l.n)
+	p.live = append(p.live, now.Sub(p.sent[l.N]))
+	delete(p.sent, l.N)
 }
 
 func (p *probe) send(ctx context.Context) {
 	for sleep(ctx, probeEvery) {
-		l := p.s.ledger.write(p.agent.m.id, p.phone.m.id, true)
+		l := p.s.ledger.Write(p.agent.m.id, p.phone.m.id, true)
 		p.mu.Lock()
-		p.sent[l.n] = time.Now()
+		p.sent[l.N] = time.Now()
 		p.mu.Unlock()
 		if err := p.agent.post(300, l); err != nil {
-			p.s.ledger.reportFault("%s, a bystander: %v", p.agent.m, err)
+			p.s.ledger.ReportFault("%s, a bystander: %v", p.agent.m, err)
 			return
 		}
 	}
@@ -121,7 +121,7 @@ func (p *probe) visit(ctx context.Context) {
 				continue
 			}
 			if ctx.Err() == nil {
-				p.s.ledger.reportFault("%s, a bystander: %v", p.visitor, err)
+				p.s.ledger.ReportFault("%s, a bystander: %v", p.visitor, err)
 			}
 			return
 		}
@@ -142,7 +142,7 @@ func (p *probe) logins() int {
 
 // end waits until everything that was sent has arrived, and returns what was
 // measured since the beginning.
-func (p *probe) end() (live, login latencies) {
+func (p *probe) end() (live, login Latencies) {
 	p.s.t.Helper()
 	p.stop()
 	p.running.Wait()
@@ -165,14 +165,14 @@ func sleep(ctx context.Context, d time.Duration) bool {
 // each to the other and waits for it.
 func (s *scenario) converse(h *group) (once func()) {
 	s.t.Helper()
-	heard := make(chan message, 16)
+	heard := make(chan Message, 16)
 	var ends []*peer
 	for _, m := range []*member{h.agent, h.phones[0]} {
 		p, err := s.login(s.t.Context(), m, dialOptions{})
 		if err != nil {
 			s.t.Fatalf("failed to log in as %s: %v", m, err)
 		}
-		p.arrived = func(l message) { heard <- l }
+		p.arrived = func(l Message) { heard <- l }
 		p.listen()
 		s.t.Cleanup(p.abort)
 		ends = append(ends, p)
@@ -180,7 +180,7 @@ func (s *scenario) converse(h *group) (once func()) {
 	return func() {
 		s.t.Helper()
 		for i, from := range ends {
-			l := s.ledger.write(from.m.id, ends[1-i].m.id, true)
+			l := s.ledger.Write(from.m.id, ends[1-i].m.id, true)
 			if err := from.post(300, l); err != nil {
 				s.t.Errorf("failed to send from %s: %v", from.m, err)
 				return

@@ -22,7 +22,7 @@ func testSlowReader(t *testing.T, u *run) {
 	probe := s.probe(s.newGroups(1, 2)[0])
 	slowReaders := func() float64 { return s.relay.peek().one(t, "blindpost_slow_readers_total") }
 
-	var toSlow, toGood latencies
+	var toSlow, toGood Latencies
 	posted := 0
 	most := 0.0
 	for i, h := range groups {
@@ -30,12 +30,12 @@ func testSlowReader(t *testing.T, u *run) {
 		if err != nil {
 			t.Fatalf("%s: login: %v", h.phones[0], err)
 		}
-		heard := make(chan message, 1)
+		heard := make(chan Message, 1)
 		good, err := s.login(t.Context(), h.phones[1], dialOptions{})
 		if err != nil {
 			t.Fatalf("%s: login: %v", h.phones[1], err)
 		}
-		good.arrived = func(l message) { heard <- l }
+		good.arrived = func(l Message) { heard <- l }
 		good.listen()
 		t.Cleanup(good.abort)
 		agent := s.mustConnect(h.agent, dialOptions{})
@@ -50,7 +50,7 @@ func testSlowReader(t *testing.T, u *run) {
 				t.Fatal("the slow reader is never closed")
 			}
 			start := time.Now()
-			if err := agent.post(200<<10, s.ledger.write(h.agent.id, h.phones[0].id, true)); err != nil {
+			if err := agent.post(200<<10, s.ledger.Write(h.agent.id, h.phones[0].id, true)); err != nil {
 				t.Fatalf("%s: sending to the slow phone: %v", h.agent, err)
 			}
 			if _, err := agent.barrier(); err != nil {
@@ -58,7 +58,7 @@ func testSlowReader(t *testing.T, u *run) {
 			}
 			toSlow = append(toSlow, time.Since(start))
 			start = time.Now()
-			if err := agent.post(200, s.ledger.write(h.agent.id, h.phones[1].id, true)); err != nil {
+			if err := agent.post(200, s.ledger.Write(h.agent.id, h.phones[1].id, true)); err != nil {
 				t.Fatalf("%s: sending to the other phone: %v", h.agent, err)
 			}
 			select {
@@ -77,9 +77,9 @@ func testSlowReader(t *testing.T, u *run) {
 				s.eventually("a reader that takes too long is closed", func() bool { return slowReaders() > before })
 			}
 		}
-		var stored []message
+		var stored []Message
 		for range 3 {
-			stored = append(stored, s.ledger.write(h.agent.id, h.phones[0].id, false))
+			stored = append(stored, s.ledger.Write(h.agent.id, h.phones[0].id, false))
 		}
 		if err := agent.post(300, stored...); err != nil {
 			t.Fatalf("%s: sending stored messages: %v", h.agent, err)

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/gobwas/ws"
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/proto"
 
 	"blindpost/internal/test/suite"
@@ -23,7 +23,7 @@ import (
 type scenario struct {
 	t       *testing.T
 	relay   *Relay
-	ledger  *ledger
+	ledger  *Ledger
 	codec   *payloadCodec
 	secrets *suite.Secrets
 	members memberFactory
@@ -58,14 +58,14 @@ func (s *scenario) memberByKey(key []byte) *member {
 }
 
 // encode makes the frame of a message.
-func (s *scenario) encode(l message, size int) (ws.Frame, error) {
+func (s *scenario) encode(l Message, size int) (ws.Frame, error) {
 	s.mu.Lock()
-	to := s.byID[l.to]
+	to := s.byID[l.To]
 	s.mu.Unlock()
 	ciphertext, nonce := s.codec.encode(l, size)
 	key := to.PublicKey()
 	b, err := proto.Marshal(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Message{Message: &skaldpb.Message{
-		Ciphertext: ciphertext, Nonce: nonce, Peer: key[:], Live: l.live,
+		Ciphertext: ciphertext, Nonce: nonce, Peer: key[:], Live: l.Live,
 	}}})
 	if err != nil {
 		return ws.Frame{}, fmt.Errorf("failed to encode a message: %w", err)
@@ -114,26 +114,12 @@ func (s *scenario) newGroups(groups, phones int) []*group {
 
 // each calls do for 0 to n-1, some at a time, and returns the first error.
 func (s *scenario) each(n int, do func(i int) error) error {
-	const atATime = 16
-	slots := make(chan struct{}, atATime)
-	var wg sync.WaitGroup
-	var mu sync.Mutex
-	var first error
+	var all errgroup.Group
+	all.SetLimit(16)
 	for i := range n {
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			if err := do(i); err != nil {
-				mu.Lock()
-				defer mu.Unlock()
-				if first == nil {
-					first = err
-				}
-			}
-		})
+		all.Go(func() error { return do(i) })
 	}
-	wg.Wait()
-	return first
+	return all.Wait()
 }
 
 // pair introduces a phone to its agent, with a token of its own. It is pending
@@ -207,24 +193,15 @@ func (s *scenario) eventually(what string, happened func() bool) {
 }
 
 // wantAllArrived waits until nothing is missing, then says what is wrong.
-func (s *scenario) wantAllArrived() totals {
+func (s *scenario) wantAllArrived() Totals {
 	s.t.Helper()
-	for deadline := time.Now().Add(stepTimeout); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-		if n, _ := s.ledger.missing(); n == 0 {
-			break
-		}
-	}
-	return s.wantAudit()
+	return s.ledger.WantAllArrived(s.t, stepTimeout)
 }
 
 // wantAudit fails the test for everything that is wrong in the ledger.
-func (s *scenario) wantAudit() totals {
+func (s *scenario) wantAudit() Totals {
 	s.t.Helper()
-	sum, faults := s.ledger.audit()
-	for _, fault := range faults {
-		s.t.Error(fault)
-	}
-	return sum
+	return s.ledger.WantAllArrived(s.t, 0)
 }
 
 func (s *scenario) init() {

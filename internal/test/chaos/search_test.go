@@ -17,7 +17,7 @@ func TestSearch(t *testing.T) {
 	s.Add("payload", p.body[:])
 	s.Add("a nonce", p.nonce[:])
 	s.Add("a token", []byte("device-0123456789abcdef"))
-	ciphertext, nonce := p.encode(message{from: 1, to: 2, n: 3}, 500)
+	ciphertext, nonce := p.encode(Message{From: 1, To: 2, N: 3}, 500)
 	text := strings.Join([]string{
 		"nothing", hex.EncodeToString(ciphertext[100:200]), base64.StdEncoding.EncodeToString(ciphertext[101:200]), "",
 		hex.EncodeToString(nonce), "last device-0123456789abcdef",

@@ -37,7 +37,7 @@ func testSoak(t *testing.T, u *run) {
 	// A busy household makes 34 connections in two hours: its phone one every four minutes, its agent
 	// two an hour.
 	report("soak", began, "%.0f connections, as of %.0f busy households in two hours; %d phones paired, authorised, revoked; %d messages; first: %v; last: %v",
-		connections, connections/34, phones, sum.sent, held[0], held[len(held)-1])
+		connections, connections/34, phones, sum.Sent, held[0], held[len(held)-1])
 }
 
 // soakRounds returns the number of measured rounds. growth compares the first and the last third.

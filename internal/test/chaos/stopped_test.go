@@ -22,9 +22,9 @@ func testStopped(t *testing.T, u *run) {
 			t.Fatal("cannot stop a process: ", err)
 		}
 		time.Sleep(12 * time.Second)
-		var messages []message
+		var messages []Message
 		for _, ph := range h.phones {
-			messages = append(messages, s.ledger.write(h.agent.id, ph.id, false))
+			messages = append(messages, s.ledger.Write(h.agent.id, ph.id, false))
 		}
 		sent := make(chan error, 1)
 		go func() { sent <- agent.post(400, messages...) }()

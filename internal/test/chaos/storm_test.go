@@ -50,10 +50,10 @@ func testStorm(t *testing.T, u *run) {
 			return err
 		}
 		defer agent.leave()
-		var messages []message
+		var messages []Message
 		for _, ph := range groups[i].phones {
 			for range 2 {
-				messages = append(messages, s.ledger.write(groups[i].agent.id, ph.id, false))
+				messages = append(messages, s.ledger.Write(groups[i].agent.id, ph.id, false))
 			}
 		}
 		if err := agent.post(300, messages...); err != nil {
@@ -94,7 +94,7 @@ func testStorm(t *testing.T, u *run) {
 	s.relay.Stop()
 	s.relay.WantNoErrors()
 	report("storm", began, "%d clients with TLS at once (prepared in %.1f s), back with %d messages waiting in %v, after a cut in %v, after a kill in %v, bound %v; bystanders: live %v, login %v; %d came again",
-		clients, prepared.Seconds(), stored, first, second, third, stormBound, live, login, sum.repeated)
+		clients, prepared.Seconds(), stored, first, second, third, stormBound, live, login, sum.Repeated)
 }
 
 // wantNoInternal fails the test if a connection was closed for a fault of the

@@ -179,11 +179,11 @@ func (p *worker) listenOn(c *traffic, peer *peer) {
 // then.
 func (p *worker) batch(peer *peer, refused *int) error {
 	to := p.to[p.chance.IntN(len(p.to))]
-	var messages, stored []message
+	var messages, stored []Message
 	for range 1 + p.chance.IntN(8) {
-		l := p.s.ledger.write(p.m.id, to.id, p.chance.Float64() < p.liveShare)
+		l := p.s.ledger.Write(p.m.id, to.id, p.chance.Float64() < p.liveShare)
 		messages = append(messages, l)
-		if !l.live {
+		if !l.Live {
 			stored = append(stored, l)
 		}
 	}
@@ -225,6 +225,6 @@ func (s *scenario) checkDisconnect(m *member, err error, failing func() bool) {
 		}
 	}
 	if !ownFault || failing == nil || !failing() {
-		s.ledger.reportFault("%s: %v", m, err)
+		s.ledger.ReportFault("%s: %v", m, err)
 	}
 }

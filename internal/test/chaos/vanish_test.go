@@ -30,15 +30,15 @@ func testVanish(t *testing.T, u *run) {
 	send := func(live bool) {
 		t.Helper()
 		err := s.each(groupsN, func(i int) error {
-			var stored []message
+			var stored []Message
 			for _, ph := range groups[i].phones {
-				var messages []message
+				var messages []Message
 				for range each {
-					messages = append(messages, s.ledger.write(groups[i].agent.id, ph.id, false))
+					messages = append(messages, s.ledger.Write(groups[i].agent.id, ph.id, false))
 				}
 				stored = append(stored, messages...)
 				if live {
-					messages = append(messages, s.ledger.write(groups[i].agent.id, ph.id, true))
+					messages = append(messages, s.ledger.Write(groups[i].agent.id, ph.id, true))
 				}
 				if err := agents[i].post(400, messages...); err != nil {
 					return err
@@ -105,12 +105,12 @@ func testVanish(t *testing.T, u *run) {
 	})
 	comeBack(1)
 	sum := s.wantAllArrived()
-	if sum.repeated != groupsN*phonesN*each {
-		t.Errorf("%d messages came again, want the %d that were never confirmed", sum.repeated, groupsN*phonesN*each)
+	if sum.Repeated != groupsN*phonesN*each {
+		t.Errorf("%d messages came again, want the %d that were never confirmed", sum.Repeated, groupsN*phonesN*each)
 	}
 	s.eventually("everything is confirmed", func() bool { return waiting() == 0 })
 	s.relay.Stop()
 	s.relay.WantNoErrors()
 	report("vanish", began, "%d phones silent; half came back after %.1f s, the relay gave the others up after %.1f s and they came back then; %d stored messages accepted, 0 lost, the %d whose pong was dropped came again; order held",
-		groupsN*phonesN, early.Seconds(), gone.Seconds(), sum.accepted, sum.repeated)
+		groupsN*phonesN, early.Seconds(), gone.Seconds(), sum.Accepted, sum.Repeated)
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/test/chaos"
 	"blindpost/shared/client/agentknock"
 )
 
@@ -68,7 +69,7 @@ func TestGreedyClient(t *testing.T) {
 	for range others {
 		clients = append(clients, client())
 	}
-	ask := func() (all latencies) {
+	ask := func() (all chaos.Latencies) {
 		var mu sync.Mutex
 		var asking sync.WaitGroup
 		until := time.Now().Add(askFor)

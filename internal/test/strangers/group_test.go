@@ -8,11 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"blindpost/internal/test/chaos"
 	"blindpost/shared/client/skald"
@@ -23,66 +24,52 @@ import (
 // reconnecting and gets stored ones.
 type group struct {
 	relay        *chaos.Relay
+	ledger       *chaos.Ledger
+	id           uint32 // of the agent, in the ledger; those of the phones follow
 	from         net.IP
 	agent        *skald.Agent
 	onlinePhone  *phone
 	roamingPhone *phone
 
 	mu         sync.Mutex
-	storedSent int // stored messages sent to roamingPhone
-	liveSent   int // live messages sent to onlinePhone
-	retries    int // attempts to connect that timed out
-	ended      bool
-	faults     []string
-	reconnects latencies
+	retries    int             // attempts to connect that timed out
+	live       chaos.Latencies // of the messages to onlinePhone
+	reconnects chaos.Latencies
 }
 
 // phone is a real client.
 type phone struct {
 	*skald.Client
+	id      uint32
 	key     skald.PublicKey
-	next    int // the number that comes next
-	took    latencies
 	running sync.WaitGroup
 	cancel  context.CancelFunc
 }
 
 // messageBody is the body of a message.
 type messageBody struct {
-	N  int   `json:"n"`
-	At int64 `json:"at"` // when it was sent, in nanoseconds of this process
+	N  uint32 `json:"n"`
+	At int64  `json:"at"` // when it was sent, in nanoseconds of this process
 }
 
 var processBegan = time.Now()
 
 func (h *group) reportFault(format string, args ...any) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if !h.ended {
-		h.faults = append(h.faults, fmt.Sprintf(format, args...))
-	}
+	h.ledger.ReportFault("the group of agent %d: %s", h.id, fmt.Sprintf(format, args...))
 }
 
-// newGroups sets up n groups, some at a time.
-func newGroups(t *testing.T, r *chaos.Relay, n int) []*group {
+// newGroups sets up groupCount groups, some at a time.
+func newGroups(t *testing.T, r *chaos.Relay, ledger *chaos.Ledger) []*group {
 	t.Helper()
-	groups := make([]*group, n)
-	slots := make(chan struct{}, 8)
-	var wg sync.WaitGroup
+	groups := make([]*group, groupCount)
+	var all errgroup.Group
+	all.SetLimit(8)
 	for i := range groups {
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			h := &group{relay: r, from: net.IPv4(127, 1, byte(i/250), byte(1+i%250))}
-			groups[i] = h
-			if err := h.begin(t); err != nil {
-				t.Errorf("group %d: %v", i, err)
-			}
-		})
+		groups[i] = &group{relay: r, ledger: ledger, id: uint32(10 * i), from: net.IPv4(127, 1, byte(i/250), byte(1+i%250))}
+		all.Go(func() error { return groups[i].begin(t) })
 	}
-	wg.Wait()
-	if t.Failed() {
-		t.Fatalf("failed to set up the groups\n%s", r.LastLog())
+	if err := all.Wait(); err != nil {
+		t.Fatalf("failed to set up the groups: %v\n%s", err, r.LastLog())
 	}
 	return groups
 }
@@ -113,8 +100,10 @@ func (h *group) begin(t *testing.T) error {
 	if err := h.agent.WaitConnected(soon); err != nil {
 		return err
 	}
-	for name, p := range map[string]**phone{"the phone that stays": &h.onlinePhone, "the phone that goes": &h.roamingPhone} {
-		if *p, err = h.pair(soon, name, url); err != nil {
+	h.onlinePhone = &phone{id: h.id + 1}
+	h.roamingPhone = &phone{id: h.id + 2}
+	for name, p := range map[string]*phone{"the phone that stays": h.onlinePhone, "the phone that goes": h.roamingPhone} {
+		if err := h.pair(soon, p, name, url); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
@@ -122,23 +111,22 @@ func (h *group) begin(t *testing.T) error {
 	return nil
 }
 
-func (h *group) pair(ctx context.Context, name, url string) (*phone, error) {
-	p := &phone{}
+func (h *group) pair(ctx context.Context, p *phone, name, url string) error {
 	c, err := skald.NewClient(skald.ClientConfig{Config: h.config(h.eventHandler(name, p)), URL: url})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	p.Client = c
 	window, err := h.agent.StartPairing(ctx, time.Minute)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if err := c.Pair(ctx, window.QR); err != nil {
-		return nil, err
+		return err
 	}
 	p.key = c.Identity().PublicKey()
 	p.start()
-	return p, c.WaitConnected(ctx)
+	return c.WaitConnected(ctx)
 }
 
 func (p *phone) start() {
@@ -196,26 +184,32 @@ func (h *group) checkMessage(who string, p *phone, m skald.Message) {
 		h.reportFault("%s gets something else: %v", who, err)
 		return
 	}
-	now := time.Since(processBegan)
-	h.mu.Lock()
-	want := p.next
-	p.next = l.N + 1
 	if m.Live {
-		p.took = append(p.took, now-time.Duration(l.At))
+		took := time.Since(processBegan) - time.Duration(l.At)
+		h.mu.Lock()
+		h.live = append(h.live, took)
+		h.mu.Unlock()
 	}
-	h.mu.Unlock()
-	if l.N != want {
-		h.reportFault("%s gets message %d instead of %d", who, l.N, want)
-	}
+	// The library drops the relay's repetitions. So all of a phone's connections count as one, on which
+	// the ledger allows none.
+	h.ledger.Arrive(p.id, chaos.Message{From: h.id, To: p.id, N: l.N, Live: m.Live})
 }
 
-func (h *group) send(ctx context.Context, to *phone, n int, live bool) {
-	p, err := h.agent.NewPayload(skald.KindNotification, messageBody{N: n, At: int64(time.Since(processBegan))})
+// next numbers a message. No flood excuses a loss, so it must arrive even if it is live.
+func (h *group) next(to *phone, live bool) chaos.Message {
+	l := h.ledger.Write(h.id, to.id, live)
+	h.ledger.Expect(l)
+	return l
+}
+
+func (h *group) send(ctx context.Context, to *phone, live bool) {
+	l := h.next(to, live)
+	p, err := h.agent.NewPayload(skald.KindNotification, messageBody{N: l.N, At: int64(time.Since(processBegan))})
 	if err == nil {
 		err = h.agent.Send(ctx, to.key, p, live)
 	}
 	if err != nil {
-		h.reportFault("message %d cannot be sent: %v", n, err)
+		h.reportFault("%v cannot be sent: %v", l, err)
 	}
 }
 
@@ -231,20 +225,12 @@ func (h *group) run(ctx context.Context) {
 	var both sync.WaitGroup
 	both.Go(func() {
 		for range ticks(ctx, liveEvery) {
-			h.mu.Lock()
-			n := h.liveSent
-			h.liveSent++
-			h.mu.Unlock()
-			h.send(whole, h.onlinePhone, n, true)
+			h.send(whole, h.onlinePhone, true)
 		}
 	})
 	both.Go(func() {
 		for range ticks(ctx, storedEvery) {
-			h.mu.Lock()
-			n := h.storedSent
-			h.storedSent++
-			h.mu.Unlock()
-			h.send(whole, h.roamingPhone, n, false)
+			h.send(whole, h.roamingPhone, false)
 		}
 	})
 	for range ticks(ctx, awayFor) {
@@ -264,37 +250,16 @@ func (h *group) run(ctx context.Context) {
 	both.Wait()
 }
 
-// wantAllArrived waits until nothing is missing, and fails the test for all that went wrong.
-func wantAllArrived(t *testing.T, groups []*group) (live, login latencies) {
-	t.Helper()
-	deadline := time.Now().Add(stepTimeout)
-	for i, h := range groups {
-		for {
-			h.mu.Lock()
-			stored := h.storedSent - h.roamingPhone.next
-			lived := h.liveSent - h.onlinePhone.next
-			h.mu.Unlock()
-			if stored == 0 && lived == 0 {
-				break
-			}
-			if time.Now().After(deadline) {
-				h.reportFault("%d stored and %d live messages are lost", stored, lived)
-				break
-			}
-			time.Sleep(50 * time.Millisecond)
-		}
+// measured returns what all groups have measured.
+func measured(groups []*group) (live, reconnects chaos.Latencies, retries int) {
+	for _, h := range groups {
 		h.mu.Lock()
-		h.ended = true
-		for n, fault := range h.faults {
-			if n < 5 {
-				t.Errorf("group %d: %s", i, fault)
-			}
-		}
-		live = append(live, h.onlinePhone.took...)
-		login = append(login, h.reconnects...)
+		live = append(live, h.live...)
+		reconnects = append(reconnects, h.reconnects...)
+		retries += h.retries
 		h.mu.Unlock()
 	}
-	return live, login
+	return live, reconnects, retries
 }
 
 // ticks yields once in a while until ctx ends. The first one comes at a random moment.
@@ -311,18 +276,4 @@ func ticks(ctx context.Context, every time.Duration) <-chan struct{} {
 		}
 	}()
 	return c
-}
-
-// latencies prints as percentiles.
-type latencies []time.Duration
-
-func (l latencies) String() string {
-	if len(l) == 0 {
-		return "none"
-	}
-	sorted := slices.Sorted(slices.Values(l))
-	at := func(q float64) time.Duration {
-		return sorted[int(q*float64(len(sorted)-1))].Round(100 * time.Microsecond)
-	}
-	return fmt.Sprintf("p50 %v, p99 %v, most %v", at(0.5), at(0.99), at(1))
 }

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"blindpost/internal/test/chaos"
 )
 
 var (
@@ -31,7 +33,8 @@ const (
 // no message, and the relay must stay within its limits of descriptors, memory and disk.
 func TestStrangers(t *testing.T) {
 	r, limits := open(t)
-	groups := newGroups(t, r, groupCount)
+	ledger := chaos.NewLedger()
+	groups := newGroups(t, r, ledger)
 	endWatch := watch(t, r)
 
 	ctx, stop := context.WithTimeout(t.Context(), *strangersFlag)
@@ -56,12 +59,13 @@ func TestStrangers(t *testing.T) {
 	living.Wait()
 	flooding.Wait()
 	took := time.Since(began)
-	live, login := wantAllArrived(t, groups)
+	sum := ledger.WantAllArrived(t, stepTimeout)
+	live, login, retries := measured(groups)
 	used := endWatch()
 
 	fmt.Printf("strangers: %v on %s\n", took.Round(time.Second), limits)
-	fmt.Printf("strangers: %d households, %d live messages (%v), %d stored, %d returns (%v); %d attempts too late, %d faults\n",
-		len(groups), len(live), live, sum(groups, func(h *group) int { return h.storedSent }), len(login), login, sum(groups, func(h *group) int { return h.retries }), sum(groups, func(h *group) int { return len(h.faults) }))
+	fmt.Printf("strangers: %d households, %d live messages (%v), %d stored, %d returns (%v); %d attempts too late\n",
+		len(groups), len(live), live, sum.Sent-sum.Live, len(login), login, retries)
 	fmt.Printf("strangers: most at any time: %d of %d descriptors, %d MB resident (%s), file %.1f MB, %.1f of %.1f MB in use\n",
 		used.files, descriptors, used.resident>>20, limits.charged(), float64(used.file)/(1<<20), float64(used.inUse)/(1<<20), float64(used.usable)/(1<<20))
 	fmt.Printf("strangers: heap %d MB, runtime %d MB, unsent %d MB, %.0f s of processor\n", used.heap>>20, used.runtime>>20, used.unsent>>20, used.cpu)
@@ -82,11 +86,4 @@ func TestStrangers(t *testing.T) {
 	if t.Failed() {
 		fmt.Fprintf(os.Stderr, "%s\n", r.LastLog())
 	}
-}
-
-func sum(groups []*group, of func(*group) int) (n int) {
-	for _, h := range groups {
-		n += of(h)
-	}
-	return n
 }
