@@ -29,5 +29,5 @@
 // delays or fails its system calls; the network that can go silent is package tcpproxy. wire.go is
 // a minimal WebSocket client, peer.go one connection of a member, member.go the agents and phones,
 // traffic.go the members that keep sending through all faults, probe.go those that measure latency.
-// The scenarios are the tests.
+// The scenarios are the tests. The exported names are for package strangers.
 package chaos

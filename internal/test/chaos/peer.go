@@ -1,9 +1,11 @@
 package chaos
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -60,9 +62,18 @@ var errSilent = errors.New("the relay does not answer")
 
 var lastConnID atomic.Uint32
 
-// handshake takes the challenge and answers it.
+// handshake authenticates, and registers the challenge as a secret.
 func (s *scenario) handshake(w *wire, auth skald.AuthFunc) error {
-	if err := w.nc.SetReadDeadline(time.Now().Add(stepTimeout)); err != nil {
+	return Authenticate(w.nc, w.br, stepTimeout, func(nonce []byte) (*skaldpb.RelayFrame, error) {
+		s.secrets.Add("a challenge", nonce)
+		return auth(nonce)
+	})
+}
+
+// Authenticate answers the challenge on a new WebSocket, which nothing else may use meanwhile. br reads from nc.
+func Authenticate(nc net.Conn, br *bufio.Reader, timeout time.Duration, auth skald.AuthFunc) error {
+	w := &wire{nc: nc, br: br}
+	if err := nc.SetReadDeadline(time.Now().Add(timeout)); err != nil {
 		return fmt.Errorf("failed to begin: %w", err)
 	}
 	f, err := w.readFrame()
@@ -73,7 +84,6 @@ func (s *scenario) handshake(w *wire, auth skald.AuthFunc) error {
 	if len(nonce) != 32 {
 		return fmt.Errorf("the first frame is %T, want a challenge", f.GetFrame())
 	}
-	s.secrets.Add("a challenge", nonce)
 	reply, err := auth(nonce)
 	if err != nil {
 		return err
@@ -90,7 +100,7 @@ func (s *scenario) handshake(w *wire, auth skald.AuthFunc) error {
 	case f.GetAuthOk() == nil:
 		return fmt.Errorf("the answer to Auth is %T, want AuthOk or AuthError", f.GetFrame())
 	}
-	return w.nc.SetReadDeadline(time.Time{})
+	return nc.SetDeadline(time.Time{})
 }
 
 // readFrame returns the next frame that is no ping.

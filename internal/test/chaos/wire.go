@@ -12,7 +12,7 @@ import (
 
 	"github.com/gobwas/ws"
 
-	proofwire "blindpost/internal/test/util/wire"
+	rawframes "blindpost/internal/test/util/wire"
 	"blindpost/shared/dialect/skald"
 )
 
@@ -95,7 +95,7 @@ func dialWire(ctx context.Context, address string, config *tls.Config, w dialOpt
 
 // read returns the next frame.
 func (w *wire) read() (ws.OpCode, []byte, error) {
-	f, err := proofwire.ReadServer(w.br)
+	f, err := rawframes.ReadServer(w.br)
 	if err != nil {
 		return 0, nil, fmt.Errorf("failed to read: %w", err)
 	}

@@ -1,7 +1,7 @@
 // Package strangers floods a running `blindpost serve` from many addresses at once, in every way
 // that is open to an unknown client, while legitimate groups, each an agent with two phones, use it
 // through the real client library. It needs the Go tool and a loopback interface with all of
-// 127.0.0.0/8, which Linux has.
+// 127.0.0.0/8, which Linux has. Package chaos runs the binary, and its ledger checks the messages.
 //
 //	go test -tags strangers ./internal/test/strangers -run TestStrangers -strangers 10m -count=1 -v -timeout 20m
 //

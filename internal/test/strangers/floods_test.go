@@ -14,6 +14,7 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"blindpost/internal/test/chaos"
 	"blindpost/internal/test/util/wire"
 	"blindpost/shared/client/aelos"
 	"blindpost/shared/client/skald"
@@ -189,7 +190,7 @@ func (s *floodClient) raw(ctx context.Context, write func(*tls.Conn) error, ever
 		return err
 	}
 	defer c.Close()
-	if err := authenticate(c, br); err != nil {
+	if err := chaos.Authenticate(c, br, 20*time.Second, skald.AgentAuth(newIdentity())); err != nil {
 		return err
 	}
 	s.reach(admitted)

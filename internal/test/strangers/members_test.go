@@ -3,21 +3,15 @@
 package strangers
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"crypto/rand"
-	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
 	"time"
 
-	"github.com/gobwas/ws"
-	"google.golang.org/protobuf/proto"
-
-	"blindpost/internal/test/util/wire"
 	"blindpost/shared/client/agentknock"
 	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
@@ -42,40 +36,6 @@ func wrongAuth(nonce []byte) (*skaldpb.RelayFrame, error) {
 		f.GetAuth().GetAgent().AgentEd25519Pub = key[:]
 	}
 	return f, err
-}
-
-// authenticate answers the challenge as a new agent, on a raw connection.
-func authenticate(c *tls.Conn, br *bufio.Reader) error {
-	_ = c.SetReadDeadline(time.Now().Add(20 * time.Second))
-	f, err := readFrame(br)
-	if err != nil {
-		return err
-	}
-	reply, err := skald.AgentAuth(newIdentity())(f.GetChallenge().GetNonce())
-	if err != nil {
-		return err
-	}
-	b, err := proto.Marshal(reply)
-	if err != nil {
-		return err
-	}
-	if err := ws.WriteFrame(c, ws.MaskFrame(ws.NewBinaryFrame(b))); err != nil {
-		return err
-	}
-	if f, err = readFrame(br); err == nil && f.GetAuthOk() == nil {
-		err = errors.New("the agent is not let in")
-	}
-	_ = c.SetReadDeadline(time.Time{})
-	return err
-}
-
-func readFrame(br *bufio.Reader) (*skaldpb.RelayFrame, error) {
-	f, err := wire.ReadServer(br)
-	if err != nil {
-		return nil, err
-	}
-	out := &skaldpb.RelayFrame{}
-	return out, proto.Unmarshal(f.Payload, out)
 }
 
 // pairedAgent is a flood client's agent, with a paired phone that is offline.
