@@ -13,7 +13,7 @@ func TestImportsNothingOfTheRelay(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, path := range p.Imports {
-		if strings.Contains(path, "/shared/") {
+		if strings.Contains(path, "/shared/") || strings.Contains(path, "/internal/") {
 			t.Errorf("the checker imports %s, want nothing of the relay", path)
 		}
 	}

@@ -41,7 +41,7 @@ func target(t *testing.T, o conformance.Settings, ingress bool) conformance.Targ
 	stack := localaws.Options{Env: o.Environment()}
 	if strings.HasSuffix(t.Name(), "/Section10_MessagesPerConnection") {
 		// The scenario needs an exact rate limit, which holds only while one process handles all
-		// frames. TestShortcut_RateLimit in shared/relay covers a change of process.
+		// frames. TestShortcut_RateLimit in shared/relay/core covers a change of process.
 		stack.Processes = 1
 	}
 	f := open(t, plan{ingress: ingress, args: args, stack: stack})

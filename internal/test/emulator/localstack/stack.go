@@ -8,8 +8,6 @@
 //	t.Cleanup(stack.Close)
 //	api := apigwtest.Start(t, stack.Routes())
 //	err = stack.Start(api.Callback(), api.Connections())
-//
-// It is test infrastructure, which the product never imports.
 package localstack
 
 import (

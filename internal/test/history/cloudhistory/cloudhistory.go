@@ -1,7 +1,5 @@
 // Package cloudhistory runs the histories of the cloud on the local stack: the deployed handlers and SQS consumer, in
 // several processes, behind the emulator of API Gateway. It adds only the faults, and opens no socket.
-//
-// It is test infrastructure, which the product never imports.
 package cloudhistory
 
 import (

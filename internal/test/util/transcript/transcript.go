@@ -1,5 +1,4 @@
 // Package transcript collects what a program or a logger writes, so that a test can read it or wait for a line.
-// Only tests use it.
 package transcript
 
 import (
