@@ -23,6 +23,7 @@ import (
 	"blindpost/internal/aws/flood"
 	"blindpost/internal/aws/functions"
 	"blindpost/internal/test/emulator/apigwtest"
+	"blindpost/internal/test/util/memnet"
 	sk "blindpost/shared/client/skald"
 	"blindpost/shared/settings"
 )
@@ -96,7 +97,7 @@ func TestPricesOfAFlood(t *testing.T) {
 func (s *simulation) dialFrom(n int) func(ctx context.Context, network, address string) (net.Conn, error) {
 	transport := s.api.Client().Transport.(*http.Transport)
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		conn, err := transport.DialContext(apigwtest.From(ctx, net.IPv4(198, 18, byte(n>>8), byte(n))), network, address)
+		conn, err := transport.DialContext(memnet.From(ctx, net.IPv4(198, 18, byte(n>>8), byte(n))), network, address)
 		if err != nil {
 			return nil, err
 		}

@@ -11,8 +11,8 @@ type Traffic struct {
 	Connects int64
 	Open     time.Duration
 	// In and Out count the messages from and to peers in units of 32 KB, rounded up.
-	In, Out           int64
-	BytesIn, BytesOut int64
+	In, Out  int64
+	BytesOut int64
 	// FramesIn are the messages from peers, whatever their size.
 	FramesIn int64
 	// Calls are those of @connections, whatever their result. Each has a line in the access log.
@@ -24,7 +24,7 @@ func (t Traffic) Since(earlier Traffic) Traffic {
 	return Traffic{
 		Connects: t.Connects - earlier.Connects, Open: t.Open - earlier.Open,
 		In: t.In - earlier.In, Out: t.Out - earlier.Out,
-		BytesIn: t.BytesIn - earlier.BytesIn, BytesOut: t.BytesOut - earlier.BytesOut,
+		BytesOut: t.BytesOut - earlier.BytesOut,
 		FramesIn: t.FramesIn - earlier.FramesIn,
 		Calls:    t.Calls - earlier.Calls,
 	}
@@ -46,7 +46,6 @@ func (e *Emulator) countIn(bytes int) {
 	defer e.mu.Unlock()
 	e.traffic.FramesIn++
 	e.traffic.In += units(bytes)
-	e.traffic.BytesIn += int64(bytes)
 }
 
 // countOut is called with the mutex held.

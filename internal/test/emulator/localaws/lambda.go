@@ -35,7 +35,6 @@ type Lambda struct {
 	URL string
 
 	log    io.Writer
-	freeze bool
 	server *http.Server
 	ids    atomic.Uint64
 
@@ -78,10 +77,10 @@ type Result struct {
 // ErrThrottled says that the function has no process free.
 var ErrThrottled = errors.New("function is throttled")
 
-// NewLambda starts a Lambda without functions at an address. With freeze, a process is suspended
+// NewLambda starts a Lambda without functions at an address. A process is suspended
 // between two calls. log gets what the processes write.
-func NewLambda(address string, log io.Writer, freeze bool) (*Lambda, error) {
-	l := &Lambda{log: log, freeze: freeze, functions: map[string]*function{}, sandboxes: map[string]*sandbox{}}
+func NewLambda(address string, log io.Writer) (*Lambda, error) {
+	l := &Lambda{log: log, functions: map[string]*function{}, sandboxes: map[string]*sandbox{}}
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
 		return nil, fmt.Errorf("failed to listen: %w", err)

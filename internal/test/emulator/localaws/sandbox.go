@@ -160,10 +160,8 @@ func (s *sandbox) markIdle() {
 		s.mu.Unlock()
 		return
 	}
-	if s.l.freeze {
-		s.frozen = true
-		_ = s.cmd.Process.Signal(syscall.SIGSTOP)
-	}
+	s.frozen = true
+	_ = s.cmd.Process.Signal(syscall.SIGSTOP)
 	s.mu.Unlock()
 	s.l.mu.Lock()
 	defer s.l.mu.Unlock()

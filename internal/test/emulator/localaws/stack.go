@@ -43,16 +43,11 @@ type Options struct {
 	NoSNS bool
 	// LambdaAddress is where the Invoke API listens; default is any port.
 	LambdaAddress string
-	// Direct leaves out the ingress queue, the FIFO queue through which peers' frames reach the
-	// functions.
-	Direct bool
-	// JobsQueue gives jobs a queue of their own, as the setting jobs-queue does. Direct,
-	// NoSNS and SAM bring it anyway.
+	// JobsQueue gives jobs a queue of their own, as the setting jobs-queue does. NoSNS and SAM
+	// bring it anyway.
 	JobsQueue bool
 	// Processes is how many there are of each function at most; default 12.
 	Processes int
-	// Awake leaves processes running between two calls; they are frozen otherwise.
-	Awake bool
 	// IngressVisibility and JobsVisibility are the visibility timeouts of the queues,
 	// by default those of the stack: 90 s and 6 minutes. IngressAttempts and JobsAttempts
 	// are how often a message is tried, by default as in the stack too.
@@ -62,7 +57,7 @@ type Options struct {
 	Repeat float64
 	// SweepEvery is the time between two events of the schedule; default 5 min.
 	SweepEvery time.Duration
-	// SAM runs the functions in its containers. Binaries, Processes and Awake do not count then.
+	// SAM runs the functions in its containers. Binaries and Processes do not count then.
 	SAM *SAM
 	// Log gets what the functions write.
 	Log io.Writer
@@ -113,7 +108,7 @@ func Open(o Options) (_ *Stack, err error) {
 	if h.table, err = newTableProxy(o.Dynamo.URL); err != nil {
 		return nil, err
 	}
-	if h.Lambda, err = NewLambda(o.LambdaAddress, o.Log, !o.Awake); err != nil {
+	if h.Lambda, err = NewLambda(o.LambdaAddress, o.Log); err != nil {
 		return nil, err
 	}
 	h.Jobs = h.Queues.Create(sqstest.Queue{Name: "jobs", Visibility: o.JobsVisibility, MaxReceive: o.JobsAttempts, Repeat: o.Repeat})
@@ -149,7 +144,7 @@ func Open(o Options) (_ *Stack, err error) {
 
 // hasJobsQueue is true with SAM, because its template has the SNS applications, which imply that queue. The functions
 // would otherwise keep the template's URL for it, which leads to a closed port.
-func (o Options) hasJobsQueue() bool { return o.JobsQueue || o.Direct || o.NoSNS || o.SAM != nil }
+func (o Options) hasJobsQueue() bool { return o.JobsQueue || o.NoSNS || o.SAM != nil }
 
 func (o Options) withDefaults() Options {
 	if o.LambdaAddress == "" {
@@ -239,6 +234,7 @@ func (h *Stack) environment(tableURL string) []string {
 		"AWS_ENDPOINT_URL_DYNAMODB=" + tableURL, "AWS_ENDPOINT_URL_SQS=" + h.url, "AWS_ENDPOINT_URL_SNS=" + h.url + "/sns",
 		"AWS_ENDPOINT_URL_SECRETS_MANAGER=" + h.url + "/secrets",
 		"BLINDPOST_TABLE=" + h.Table,
+		"BLINDPOST_INGRESS_QUEUE_URL=" + h.IngressURL,
 		"BLINDPOST_FRONTS=" + h.o.Fronts, "BLINDPOST_CALLBACK_SECRET_FILE=" + h.o.SecretFile,
 		"BLINDPOST_LOG_LEVEL=debug", fmt.Sprintf("BLINDPOST_INGRESS_ATTEMPTS=%d", cmp.Or(h.o.IngressAttempts, stackspec.IngressAttempts)),
 	}
@@ -247,9 +243,6 @@ func (h *Stack) environment(tableURL string) []string {
 	}
 	if h.o.hasJobsQueue() {
 		env = append(env, "BLINDPOST_JOBS_QUEUE_URL="+h.url+"/"+account+"/jobs")
-	}
-	if !h.o.Direct {
-		env = append(env, "BLINDPOST_INGRESS_QUEUE_URL="+h.IngressURL)
 	}
 	return append(env, h.o.Env...)
 }

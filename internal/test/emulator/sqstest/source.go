@@ -26,14 +26,16 @@ const (
 func (s *Server) Serve(t testing.TB, url string, timeout time.Duration, f Function) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
-	wg.Go(func() { s.poll(ctx, url, timeout, f) })
+	wg.Go(func() { s.Poll(ctx, url, timeout, f) })
 	t.Cleanup(func() {
 		cancel()
 		wg.Wait()
 	})
 }
 
-func (s *Server) poll(ctx context.Context, url string, timeout time.Duration, f Function) {
+// Poll is like Serve, for callers without a test. It returns when ctx has ended and the last
+// invocation has returned.
+func (s *Server) Poll(ctx context.Context, url string, timeout time.Duration, f Function) {
 	s.mu.Lock()
 	q := s.queues[url]
 	s.mu.Unlock()

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"blindpost/internal/test/history"
+	"blindpost/internal/test/history/cloudhistory"
 	"blindpost/internal/test/util/seeds"
 	"blindpost/shared/relay"
 )
@@ -54,11 +55,11 @@ func leftOut(p history.Plan) bool {
 func inBubble(t *testing.T, p history.Plan, plant Plant) (h *history.History) {
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(time.Hour) }) // lets sleeping goroutines end
-		start := Memory
 		if p.House == history.Cloud {
-			start = Cloud
+			h = history.Run(p, cloudhistory.Start(t, p, cloudhistory.Planted{Relay: plant}))
+		} else {
+			h = history.Run(p, Memory(t, p, plant))
 		}
-		h = history.Run(p, start(t, p, plant))
 	})
 	return h
 }

@@ -214,12 +214,6 @@ func TestCountsOfManyAtOnce(t *testing.T) {
 	}
 }
 
-func TestCost(t *testing.T) {
-	if got := (Units{Read: 2_000_000, Write: 1_000_000}).Cost(OnDemand); got != 0.875 {
-		t.Errorf("Cost = %v, want 0.875", got)
-	}
-}
-
 func TestKinds(t *testing.T) {
 	if len(Kinds()) != int(numKinds) {
 		t.Fatalf("Kinds returned %d kinds, want %d", len(Kinds()), numKinds)

@@ -46,24 +46,11 @@ type Units struct {
 // Plus returns the sum.
 func (u Units) Plus(v Units) Units { return Units{u.Read + v.Read, u.Write + v.Write} }
 
-// Cost returns what the units cost, in the currency of the price.
-func (u Units) Cost(p Price) float64 {
-	return (float64(u.Read)*p.Read + float64(u.Write)*p.Write) / 1e6
-}
-
 // ReadUnits is what it takes to read so many bytes.
 func ReadUnits(size int) int64 { return max(1, int64(size+4<<10-1)/(4<<10)) }
 
 // WriteUnits is what it takes to write so many bytes.
 func WriteUnits(size int) int64 { return max(1, int64(size+1<<10-1)/(1<<10)) }
-
-// Price is the price of a million units.
-type Price struct {
-	Read, Write float64
-}
-
-// OnDemand is the price of capacity on demand in most regions, in US dollars.
-var OnDemand = Price{Read: 0.125, Write: 0.625}
 
 // Count is what one kind of operation has used.
 type Count struct {
