@@ -20,6 +20,7 @@ import (
 
 	"blindpost/internal/test/rig"
 	"blindpost/internal/test/suite"
+	"blindpost/internal/test/util/transcript"
 	"blindpost/shared/gateway/server"
 	"blindpost/shared/push"
 	"blindpost/shared/standalone"
@@ -37,7 +38,7 @@ type World struct {
 	Pipes      *Pipes
 	served     chan error
 	Pushes     *Provider
-	Log        *rig.Log
+	Log        *transcript.Log
 	Peers      []Peer
 	nextIP     int
 	monitoring monitoring
@@ -63,7 +64,7 @@ func In(t *testing.T, scenario func(t *testing.T, w *World), change ...func(*sta
 	t.Helper()
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := &World{T: t, Pushes: &Provider{}, Log: &rig.Log{}, Secrets: suite.NewSecrets()}
+		w := &World{T: t, Pushes: &Provider{}, Log: &transcript.Log{}, Secrets: suite.NewSecrets()}
 		w.Cfg = standalone.Config{
 			DataDir:   rig.DataDir(t),
 			Limits:    standalone.DefaultLimits(),

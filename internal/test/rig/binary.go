@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/test/util/transcript"
 	"blindpost/internal/util/port"
 )
 
@@ -13,7 +14,7 @@ import (
 func Binary(t *testing.T, binary string, flags ...string) *Relay {
 	t.Helper()
 	cert := NewCertificate(t)
-	r := &Relay{Address: port.Reserve(t), Roots: cert.Roots, Dir: DataDir(t), Log: &Log{}}
+	r := &Relay{Address: port.Reserve(t), Roots: cert.Roots, Dir: DataDir(t), Log: &transcript.Log{}}
 	r.Run(t, &Process{Binary: binary, Args: Serve(r.Address, r.Dir, cert, flags...)})
 	return r
 }

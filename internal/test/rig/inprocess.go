@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/test/util/transcript"
 	"blindpost/internal/util/port"
 	"blindpost/shared/standalone"
 )
@@ -17,7 +18,7 @@ import (
 func InProcess(t *testing.T, cfg standalone.Config) *Relay {
 	t.Helper()
 	cert := NewCertificate(t)
-	r := &Relay{Address: port.Reserve(t), Roots: cert.Roots, Dir: DataDir(t), Log: &Log{}}
+	r := &Relay{Address: port.Reserve(t), Roots: cert.Roots, Dir: DataDir(t), Log: &transcript.Log{}}
 	cfg.DataDir = r.Dir
 	cfg.Transport.TLS = &tls.Config{Certificates: []tls.Certificate{cert.Pair}, NextProtos: []string{"http/1.1"}}
 	cfg.Log = slog.New(slog.NewJSONHandler(r.Log, &slog.HandlerOptions{Level: slog.LevelDebug}))

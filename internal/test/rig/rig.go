@@ -15,10 +15,10 @@ import (
 
 // Relay is a relay that runs until the test ends.
 type Relay struct {
-	Address string         // host and port
-	Roots   *x509.CertPool // trusts its certificate
-	Dir     string         // its data folder
-	Log     *Log           // what it has logged, over all its starts
+	Address string          // host and port
+	Roots   *x509.CertPool  // trusts its certificate
+	Dir     string          // its data folder
+	Log     *transcript.Log // what it has logged, over all its starts
 
 	start func(t *testing.T)
 	stop  func(t *testing.T)
@@ -64,6 +64,3 @@ func (r *Relay) Stored(t *testing.T) (all []byte) {
 	}
 	return all
 }
-
-// Log keeps what a relay logs.
-type Log = transcript.Log

@@ -18,6 +18,7 @@ import (
 	"blindpost/internal/test/emulator/localstack"
 	"blindpost/internal/test/rig"
 	"blindpost/internal/test/util/faultinjector"
+	"blindpost/internal/test/util/transcript"
 	"blindpost/internal/wire/frameretry"
 	"blindpost/shared/dialect/skald"
 	"blindpost/shared/gateway/apigw"
@@ -42,7 +43,7 @@ type cloud struct {
 	stack  *localstack.Stack
 	api    entrance
 	faults *injector
-	log    rig.Log
+	log    transcript.Log
 	plain  bool
 
 	// ctx ends with the run, or when the scenario has taken far too long.

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"blindpost/internal/test/emulator/localstack"
-	"blindpost/internal/test/rig"
 	"blindpost/internal/test/util/memnet"
+	"blindpost/internal/test/util/transcript"
 	"blindpost/internal/util/trylisten"
 )
 
@@ -59,7 +59,7 @@ type frontNetwork struct {
 	outages  atomic.Int64
 
 	mu    sync.Mutex
-	reads []*rig.Log // what the peer has read, for each connection
+	reads []*transcript.Log // what the peer has read, for each connection
 }
 
 func (c *cloud) startFront() *frontNetwork {
@@ -87,7 +87,7 @@ func (n *frontNetwork) dial(ctx context.Context, network, address string) (net.C
 func (n *frontNetwork) record(conn net.Conn) net.Conn {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	read := new(rig.Log)
+	read := new(transcript.Log)
 	n.reads = append(n.reads, read)
 	return recordedConn{conn, io.TeeReader(conn, read)}
 }

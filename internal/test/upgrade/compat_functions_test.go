@@ -13,7 +13,7 @@ import (
 	"blindpost/internal/test/harness"
 
 	"blindpost/internal/test/emulator/localaws"
-	"blindpost/internal/test/rig"
+	"blindpost/internal/test/util/transcript"
 	"blindpost/internal/util/port"
 	"blindpost/shared/settings"
 )
@@ -27,7 +27,7 @@ func (tr tree) function(t *testing.T, name string) string {
 type deployment struct {
 	*localaws.Stack
 	*site
-	log   *rig.Log
+	log   *transcript.Log
 	flags []string // of the front
 	env   []string // of the functions, in the names that the release knows
 }
@@ -35,7 +35,7 @@ type deployment struct {
 func deploy(t *testing.T, old tree) *deployment {
 	dynamo := must(localaws.StartDynamo(current.dir))
 	t.Cleanup(dynamo.Close)
-	d, callback := &deployment{site: newSite(t), log: &rig.Log{}}, port.Reserve(t)
+	d, callback := &deployment{site: newSite(t), log: &transcript.Log{}}, port.Reserve(t)
 	d.Stack = must(localaws.Open(localaws.Options{
 		Dynamo: dynamo, Fronts: "http://" + callback, SecretFile: d.secret, Log: d.log, Env: []string{"BLINDPOST_CONNECTIONS_PER_IP=0"},
 		JobsQueue: true, JobsVisibility: 2 * time.Second, JobsAttempts: 1000, SweepEvery: time.Hour,
@@ -148,7 +148,7 @@ func TestCompatDynamoDBAlarms(t *testing.T) {
 	})
 }
 
-func problems(log *rig.Log) string {
+func problems(log *transcript.Log) string {
 	lines := slices.DeleteFunc(strings.Split(log.String(), "\n"), func(line string) bool {
 		return strings.Contains(line, `"DEBUG"`) || strings.Contains(line, `"INFO"`) || strings.Contains(line, `"_aws"`)
 	})

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"blindpost/internal/test/rig"
+	"blindpost/internal/test/util/transcript"
 	"blindpost/internal/util/port"
 	knock "blindpost/shared/client/agentknock"
 	"blindpost/shared/standalone"
@@ -28,7 +29,7 @@ func TestOldBinary(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	cert := rig.NewCertificate(t)
-	r := &rig.Relay{Address: port.Reserve(t), Roots: cert.Roots, Dir: rig.DataDir(t), Log: &rig.Log{}}
+	r := &rig.Relay{Address: port.Reserve(t), Roots: cert.Roots, Dir: rig.DataDir(t), Log: &transcript.Log{}}
 	args := []string{"serve", "--listen", r.Address, "--data-dir", r.Dir, "--metrics-listen", "127.0.0.1:0", "--tls-cert", cert.Cert, "--tls-key", cert.Key}
 	process := &rig.Process{Binary: *binary, Args: args}
 	r.Run(t, process)

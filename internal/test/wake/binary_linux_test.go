@@ -17,6 +17,7 @@ import (
 	"blindpost/internal/test/emulator/pushtest"
 	"blindpost/internal/test/rig"
 	"blindpost/internal/test/suite"
+	"blindpost/internal/test/util/transcript"
 	"blindpost/internal/util/port"
 	"blindpost/shared/client/skald"
 )
@@ -84,7 +85,7 @@ func (p *fixture) keys() []string {
 // serve runs a relay with settings.
 func (p *fixture) serve(t *testing.T, flags ...string) *rig.Relay {
 	t.Helper()
-	r := &rig.Relay{Address: port.Reserve(t), Roots: p.relay.Roots, Dir: t.TempDir(), Log: &rig.Log{}}
+	r := &rig.Relay{Address: port.Reserve(t), Roots: p.relay.Roots, Dir: t.TempDir(), Log: &transcript.Log{}}
 	r.Run(t, &rig.Process{Binary: p.binary, Args: rig.Serve(r.Address, r.Dir, p.relay, flags...), Env: p.env})
 	t.Cleanup(func() {
 		for _, secret := range p.secrets {

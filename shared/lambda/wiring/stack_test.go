@@ -13,7 +13,7 @@ import (
 	"blindpost/internal/test/emulator/localstack"
 	"blindpost/internal/test/emulator/pushtest"
 	"blindpost/internal/test/emulator/sqstest"
-	"blindpost/internal/test/rig"
+	"blindpost/internal/test/util/transcript"
 	"blindpost/shared/lambda/wiring"
 )
 
@@ -31,7 +31,7 @@ type stack struct {
 	*apigwtest.Emulator
 	t   *testing.T
 	fcm *pushtest.FCM // nil without fcmDirectly
-	log *rig.Log
+	log *transcript.Log
 
 	ahead              atomic.Int64 // nanoseconds by which the relay's clock is ahead
 	dropDisconnects    atomic.Bool  // $disconnect does not reach the function
@@ -46,7 +46,7 @@ func open(t *testing.T, binary, direct bool, env ...string) *stack {
 }
 
 func openWith(t *testing.T, binary bool, o localstack.Options) *stack {
-	h := &stack{t: t, log: &rig.Log{}}
+	h := &stack{t: t, log: &transcript.Log{}}
 	o.Env = append([]string{"BLINDPOST_ORIGIN_SECRET_ARN=" + secretARN, "UNRELATED=x"}, o.Env...)
 	o.Secrets = map[string]string{
 		secretARN: "an-older-word\n" + edgeSecret,

@@ -12,7 +12,7 @@ import (
 
 	"blindpost/internal/test/contract/queuetest"
 	"blindpost/internal/test/emulator/sqstest"
-	"blindpost/internal/test/rig"
+	"blindpost/internal/test/util/transcript"
 	"blindpost/shared/queue"
 	"blindpost/shared/queue/sqs"
 )
@@ -44,7 +44,7 @@ func TestWaitingWithOneQueue(t *testing.T) {
 				t.Run(fmt.Sprint(name, ",", wait, ",", group), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {
 						var skew atomic.Int64
-						var log rig.Log
+						var log transcript.Log
 						ran := make(chan queue.Job, 1)
 						s := open(t, settings{
 							onlyFIFO: true, maxAttempts: 3, throttled: c.throttled, log: slog.New(slog.NewTextHandler(&log, nil)),

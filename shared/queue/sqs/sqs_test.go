@@ -17,7 +17,7 @@ import (
 
 	"blindpost/internal/test/contract/queuetest"
 	"blindpost/internal/test/emulator/sqstest"
-	"blindpost/internal/test/rig"
+	"blindpost/internal/test/util/transcript"
 	"blindpost/shared/queue"
 	"blindpost/shared/queue/sqs"
 )
@@ -266,7 +266,7 @@ func FuzzRun(f *testing.F) {
 // A panic is a failed attempt; its value is not logged, its place is.
 func TestPanicIsLoggedWithoutItsValue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var log rig.Log
+		var log transcript.Log
 		ran := make(chan struct{}, 1)
 		s := open(t, settings{
 			log: slog.New(slog.NewTextHandler(&log, nil)),

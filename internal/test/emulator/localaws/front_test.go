@@ -11,6 +11,7 @@ import (
 
 	"blindpost/internal/test/emulator/localaws"
 	"blindpost/internal/test/rig"
+	"blindpost/internal/test/util/transcript"
 	"blindpost/internal/util/port"
 )
 
@@ -45,7 +46,7 @@ func open(t *testing.T, p plan) *front {
 		cert = *p.cert
 	}
 	f := &front{
-		Relay: &rig.Relay{Address: port.Reserve(t), Roots: cert.Roots, Dir: t.TempDir(), Log: &rig.Log{}},
+		Relay: &rig.Relay{Address: port.Reserve(t), Roots: cert.Roots, Dir: t.TempDir(), Log: &transcript.Log{}},
 		t:     t, next: port.Reserve(t),
 	}
 	// Each test gets its own DynamoDB emulator (dynoxide). A shared one would slow down, because each

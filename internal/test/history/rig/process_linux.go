@@ -18,6 +18,7 @@ import (
 	relays "blindpost/internal/test/rig"
 	"blindpost/internal/test/util/faultinjector"
 	"blindpost/internal/test/util/gobuild"
+	"blindpost/internal/test/util/transcript"
 	"blindpost/internal/util/port"
 )
 
@@ -52,7 +53,7 @@ type process struct {
 	*faultinjector.Injector
 	t                      *testing.T
 	address, knobs, binary string
-	log                    relays.Log
+	log                    transcript.Log
 
 	faultMu sync.Mutex // serializes the faults that need the process to stay the same
 	run     relays.Process

@@ -26,7 +26,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"blindpost/cmd/blindpost/internal/operator/certs"
-	"blindpost/internal/test/rig"
+	"blindpost/internal/test/util/transcript"
 	"blindpost/internal/test/util/wire"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/standalone"
@@ -99,12 +99,12 @@ func (a *testAuthority) good() *tls.Config { return a.issue("127.0.0.1", -time.H
 type doctorRelay struct {
 	node *standalone.Node
 	addr string
-	log  *rig.Log
+	log  *transcript.Log
 }
 
 func startDoctorRelay(t *testing.T, change func(*standalone.Config)) *doctorRelay {
 	t.Helper()
-	r := &doctorRelay{log: &rig.Log{}}
+	r := &doctorRelay{log: &transcript.Log{}}
 	cfg := standalone.Config{DataDir: t.TempDir(), Limits: standalone.DefaultLimits(), Log: slog.New(slog.NewTextHandler(r.log, nil))}
 	change(&cfg)
 	node, err := standalone.Open(cfg)

@@ -28,8 +28,8 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/operator/certs"
-	"blindpost/internal/test/rig"
 	"blindpost/internal/test/suite"
+	"blindpost/internal/test/util/transcript"
 	"blindpost/internal/util/port"
 )
 
@@ -38,12 +38,12 @@ import (
 var pebble = flag.String("pebble", "", "folder with pebble and pebble-challtestsrv")
 
 // waitFor waits until a text is in a log.
-func waitFor(t *testing.T, log *rig.Log, want string) {
+func waitFor(t *testing.T, log *transcript.Log, want string) {
 	t.Helper()
 	suite.Eventually(t, 30*time.Second, fmt.Sprintf("%q in the log", want), func() bool { return strings.Contains(log.String(), want) })
 }
 
-func waitForCertificates(t *testing.T, log *rig.Log, n int) {
+func waitForCertificates(t *testing.T, log *transcript.Log, n int) {
 	t.Helper()
 	suite.Eventually(t, time.Minute, fmt.Sprint(n, " certificates"), func() bool { return strings.Count(log.String(), fetched) >= n })
 }
@@ -63,7 +63,7 @@ type authority struct {
 	directory, roots string
 	relay, http01    string
 	management       string
-	log              rig.Log
+	log              transcript.Log
 	kill             context.CancelFunc
 }
 
@@ -136,7 +136,7 @@ func newAuthorityWith(t *testing.T, alpn bool, profiles map[string]any) *authori
 }
 
 // serves runs a relay that gets its certificates from the authority, until stop.
-func (a *authority) serves(t *testing.T, dataDir, key string, more ...string) (log *rig.Log, stop func()) {
+func (a *authority) serves(t *testing.T, dataDir, key string, more ...string) (log *transcript.Log, stop func()) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "eab")
 	if err := os.WriteFile(file, []byte(key+"\n"), 0o600); err != nil {
@@ -146,7 +146,7 @@ func (a *authority) serves(t *testing.T, dataDir, key string, more ...string) (l
 		"--listen", a.relay, "--metrics-listen", "off", "--data-dir", dataDir, "--shutdown-spread", "0s", "--acme-domain", "relay.example",
 		"--acme-directory", a.directory, "--acme-roots", a.roots, "--acme-eab-key-id", "kid-1", "--acme-eab-key-file", file,
 	}, more...)
-	log = new(rig.Log)
+	log = new(transcript.Log)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan int, 1)
 	go func() { ended <- Run(ctx, cli.Env{Stdout: log, Stderr: log}, args) }()

@@ -16,8 +16,8 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/operator/config"
-	"blindpost/internal/test/rig"
 	"blindpost/internal/test/suite"
+	"blindpost/internal/test/util/transcript"
 )
 
 // openTerminal returns both ends of a new terminal: what a person sees, and what a program
@@ -158,7 +158,7 @@ func TestCannotListen(t *testing.T) {
 func TestSecondProcess(t *testing.T) {
 	args := []string{"--listen", "127.0.0.1:0", "--metrics-listen", "off", "--data-dir", t.TempDir(), "--shutdown-spread", "0s"}
 	ctx, stop := context.WithCancel(t.Context())
-	first := new(rig.Log)
+	first := new(transcript.Log)
 	ended := make(chan int, 1)
 	go func() { ended <- Run(ctx, cli.Env{Stdout: first, Stderr: first}, args) }()
 	suite.Eventually(t, 30*time.Second, "the first to serve", func() bool { return strings.Contains(first.String(), `"msg":"serving"`) })

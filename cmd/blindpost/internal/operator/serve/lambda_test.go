@@ -25,7 +25,7 @@ import (
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/dial"
 	"blindpost/cmd/blindpost/internal/operator/certs"
-	"blindpost/internal/test/rig"
+	"blindpost/internal/test/util/transcript"
 	"blindpost/internal/util/port"
 	"blindpost/shared/gateway"
 	"blindpost/shared/gateway/remote/callback"
@@ -78,7 +78,7 @@ func TestServeLambda(t *testing.T) {
 	trial := port.Reserve(t)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	log := &rig.Log{}
+	log := &transcript.Log{}
 	done := make(chan int, 1)
 	go func() {
 		done <- Run(ctx, cli.Env{Stdout: io.Discard, Stderr: log}, []string{
@@ -146,7 +146,7 @@ func TestServeLambda(t *testing.T) {
 }
 
 // trust waits for a certificate in a file.
-func trust(t *testing.T, name string, done <-chan int, log *rig.Log) *tls.Config {
+func trust(t *testing.T, name string, done <-chan int, log *transcript.Log) *tls.Config {
 	t.Helper()
 	for end := time.Now().Add(20 * time.Second); ; time.Sleep(5 * time.Millisecond) {
 		roots := x509.NewCertPool()

@@ -24,6 +24,7 @@ import (
 	"blindpost/cmd/blindpost/internal/operator/localrelay"
 	"blindpost/internal/test/harness"
 	"blindpost/internal/test/rig"
+	"blindpost/internal/test/util/transcript"
 )
 
 // tailnet is a mock of Tailscale 1.106: its CLI follows cmd/tailscale/cli/serve_v2.go, and its proxy follows
@@ -132,7 +133,7 @@ type systemd struct {
 
 func (m *machine) mockSystemd() *systemd {
 	d := &systemd{m: m, mayLinger: true, hasBus: true}
-	d.relay = &rig.Process{Env: append([]string{"BLINDPOST_SHUTDOWN_SPREAD=0s"}, m.env...), Output: new(rig.Log)}
+	d.relay = &rig.Process{Env: append([]string{"BLINDPOST_SHUTDOWN_SPREAD=0s"}, m.env...), Output: new(transcript.Log)}
 	m.t.Cleanup(func() { m.locked(func() { _ = d.relay.End(os.Kill) }) })
 	m.mock("systemctl", d.systemctl)
 	m.mock("loginctl", d.loginctl)

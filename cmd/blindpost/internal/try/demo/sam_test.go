@@ -26,6 +26,7 @@ import (
 	"blindpost/internal/test/harness"
 	"blindpost/internal/test/rig"
 	"blindpost/internal/test/skald/conformance"
+	"blindpost/internal/test/util/transcript"
 	"blindpost/internal/util/port"
 	"blindpost/shared/settings/secret"
 )
@@ -150,7 +151,7 @@ type samStack struct {
 	*localaws.Stack
 	binary string
 	args   []string // of a front
-	log    *rig.Log
+	log    *transcript.Log
 }
 
 var samLimits = conformance.Settings{MessagesPerMinute: 1_000_000, ConnectionsPerIP: 1_000_000}
@@ -164,7 +165,7 @@ func openSAM(t *testing.T) *samStack {
 	}
 	root, err := filepath.Abs(repository)
 	must(err)
-	s := &samStack{binary: filepath.Join(root, "bin", "blindpost"), log: &rig.Log{}}
+	s := &samStack{binary: filepath.Join(root, "bin", "blindpost"), log: &transcript.Log{}}
 	t.Cleanup(func() {
 		must(os.WriteFile(filepath.Join(root, "bin", "sam.log"), s.log.Bytes(), 0o600))
 		t.Log("the log of SAM, the functions and the front is in bin/sam.log")
