@@ -120,7 +120,17 @@ func IsTemporary(err error) bool {
 	if hasNoRetriesLeft || errors.Is(err, context.DeadlineExceeded) {
 		return true
 	}
-	return err != nil && !isBlocked(err) && retry.IsErrorRetryables(retry.DefaultRetryables).IsErrorRetryable(err).Bool()
+	if err == nil || isBlocked(err) || isBadToken(err) {
+		return false
+	}
+	return retry.IsErrorRetryables(retry.DefaultRetryables).IsErrorRetryable(err).Bool()
+}
+
+// isBadToken reports whether AWS has refused the session token. The SDK retries that in the hope of fresh credentials.
+// Once its retries have failed, the caller must sign in again.
+func isBadToken(err error) bool {
+	e, ok := errors.AsType[smithy.APIError](err)
+	return ok && slices.Contains([]string{"ExpiredToken", "InvalidToken"}, e.ErrorCode())
 }
 
 // isBlocked reports whether a proxy has refused the host, or its certificate is not trusted. The SDK retries those too.

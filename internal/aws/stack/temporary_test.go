@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
+	"github.com/aws/smithy-go"
 )
 
 // A company's network may let only some of AWS's hosts through, and waiting does not change that.
@@ -37,6 +38,14 @@ func TestRefusalOfTheNetworkIsNotTemporary(t *testing.T) {
 		_, err := client.DescribeStacks(t.Context(), &cloudformation.DescribeStacksInput{})
 		if err == nil || IsTemporary(err) != c.want {
 			t.Errorf("%s: IsTemporary(%v) = %t, want %t", name, err, !c.want, c.want)
+		}
+	}
+}
+
+func TestRefusedTokenIsNotTemporary(t *testing.T) {
+	for code, want := range map[string]bool{"ExpiredToken": false, "InvalidToken": false, "RequestTimeout": true} {
+		if got := IsTemporary(&smithy.GenericAPIError{Code: code}); got != want {
+			t.Errorf("IsTemporary(%s) = %t, want %t", code, got, want)
 		}
 	}
 }
