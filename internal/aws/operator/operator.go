@@ -1,19 +1,17 @@
 // Package operator opens a deployment on AWS with the caller's credentials, for `blindpost aws`,
-// `blindpost admin` and `blindpost migrate`. It is not a Lambda function: it runs on the operator's
-// machine.
+// `blindpost admin` and `blindpost migrate`.
 package operator
 
 import (
 	"context"
-	"encoding/json"
 	"log/slog"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 
 	"blindpost/internal/aws/admitlist"
+	"blindpost/internal/aws/awsstack"
 	"blindpost/internal/aws/stack"
 	"blindpost/shared/relay/admin"
 	"blindpost/shared/settings"
@@ -44,7 +42,8 @@ func Admin(ctx context.Context, name string, log *slog.Logger) (*admin.Admin, er
 		return nil, err
 	}
 	if variables[admitlist.Marker] != "" {
-		variables[settings.Admitted.Variable()], err = recordedAdmitted(ctx, cfg, name)
+		record, _, err := awsstack.Deployed(ctx, cloudformation.NewFromConfig(cfg), name)
+		variables[settings.Admitted.Variable()] = record.Settings[settings.Admitted.Name]
 		if err != nil {
 			log.WarnContext(ctx, "the ids of the setting admitted are left out, because the stack's template cannot be read", "error", err)
 		}
@@ -54,19 +53,4 @@ func Admin(ctx context.Context, name string, log *slog.Logger) (*admin.Admin, er
 		return nil, err
 	}
 	return s.Admin(ctx)
-}
-
-// recordedAdmitted reads the setting admitted from the record in a stack's template, which package awsstack defines.
-func recordedAdmitted(ctx context.Context, cfg aws.Config, name string) (string, error) {
-	out, err := cloudformation.NewFromConfig(cfg).GetTemplate(ctx, &cloudformation.GetTemplateInput{StackName: &name})
-	if err != nil {
-		return "", err
-	}
-	var template struct {
-		Metadata struct {
-			Blindpost struct{ Settings struct{ Admitted string } }
-		}
-	}
-	err = json.Unmarshal([]byte(aws.ToString(out.TemplateBody)), &template)
-	return template.Metadata.Blindpost.Settings.Admitted, err
 }

@@ -66,22 +66,16 @@ func (s *Stack) LastBeat(ctx context.Context) (time.Time, error) {
 	return core.LastBeat(ctx)
 }
 
-// SweepFailures are the sweeps that have failed since the last one that succeeded.
-type SweepFailures = sweepwatch.Failures
-
 // SweepFailures reads the sweeper's record of its failures, with one dynamodb:GetItem.
-func (s *Stack) SweepFailures(ctx context.Context) (SweepFailures, error) {
+func (s *Stack) SweepFailures(ctx context.Context) (sweepwatch.Failures, error) {
 	return sweepwatch.Read(ctx, s.table)
 }
 
-// BrakeState is the state of the spending brake.
-type BrakeState = brake.State
-
 // Brake reads the state of the spending brake, with one dynamodb:GetItem.
-func (s *Stack) Brake(ctx context.Context) (BrakeState, error) {
+func (s *Stack) Brake(ctx context.Context) (brake.State, error) {
 	b, err := s.app.Brake(ctx)
 	if err != nil {
-		return BrakeState{}, err
+		return brake.State{}, err
 	}
 	return b.State(ctx)
 }

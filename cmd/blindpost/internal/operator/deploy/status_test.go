@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"blindpost/internal/aws/awsstack"
-	"blindpost/internal/aws/operator"
+	"blindpost/shared/lambda/brake"
 )
 
 func TestStatusSaysWhoIsAdmitted(t *testing.T) {
@@ -35,13 +35,13 @@ func TestStatusSaysWhoIsAdmitted(t *testing.T) {
 func TestStatusWarnsOfABrakeThatCannotClose(t *testing.T) {
 	const refused = "failed to read the throttle of the API a1: AccessDeniedException" // as every release stores it
 	for _, c := range []struct {
-		brake         operator.BrakeState
+		brake         brake.State
 		warns, blocks bool
 	}{
-		{brake: operator.BrakeState{On: true}},
-		{brake: operator.BrakeState{On: true, Denial: "AccessDeniedException"}, warns: true},
-		{brake: operator.BrakeState{On: true, Engaged: true, Failure: refused}, warns: true},
-		{brake: operator.BrakeState{On: true, Engaged: true, Failure: "failed to send the mail"}, blocks: true},
+		{brake: brake.State{On: true}},
+		{brake: brake.State{On: true, Denial: "AccessDeniedException"}, warns: true},
+		{brake: brake.State{On: true, Engaged: true, Failure: refused}, warns: true},
+		{brake: brake.State{On: true, Engaged: true, Failure: "failed to send the mail"}, blocks: true},
 	} {
 		advice := new(target).brakeAdvice(c.brake)
 		if strings.Contains(advice, "apigateway:PATCH") != c.warns || strings.Contains(advice, "blocks your own") != c.blocks {

@@ -12,8 +12,8 @@ import (
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/internal/aws/awsstack"
-	"blindpost/internal/aws/operator"
 	"blindpost/internal/aws/stack"
+	"blindpost/shared/lambda/brake"
 )
 
 // runDoctorAWS checks a deployment.
@@ -91,13 +91,13 @@ func (x *examination) inspect(ctx context.Context) []check {
 	sweeper := x.checkSweeper(ctx)
 	sweeper.Name = "sweeper"
 	note(sweeper)
-	brake := x.checkBrake(ctx)
+	ofBrake := x.checkBrake(ctx)
 	sweeperIsDead := sweeper.Status == checkFailed && !errors.Is(sweeper.cause, errSweepsFail)
-	if brake.Status == checkOK && sweeperIsDead {
-		brake = skipped("it is on, but cannot engage without the sweeper")
+	if ofBrake.Status == checkOK && sweeperIsDead {
+		ofBrake = skipped("it is on, but cannot engage without the sweeper")
 	}
-	brake.Name = checkNameBrake
-	note(brake)
+	ofBrake.Name = checkNameBrake
+	note(ofBrake)
 	return checks
 }
 
@@ -128,38 +128,38 @@ func (x *examination) checkBrake(ctx context.Context) check {
 	}
 	ctx, cancel := context.WithTimeout(ctx, x.settings.timeout)
 	defer cancel()
-	brake, err := x.deployment.Brake(ctx)
-	closed := brake.Engaged || brake.AppClosed
+	state, err := x.deployment.Brake(ctx)
+	closed := state.Engaged || state.AppClosed
 	switch {
 	case err != nil:
 		return unread(err, "The brake's state needs dynamodb:GetItem.")
-	case closed && (!brake.On || !brake.Exceeds(brake.Allowance)):
+	case closed && (!state.On || !state.Exceeds(state.Allowance)):
 		return failed("The sweeper releases it within a minute.", "it is still engaged, although its settings have changed")
-	case brake.Engaged:
+	case state.Engaged:
 		x.braked = true
-		return engaged(brake, "It blocks your own computers and phones too. `blindpost aws release` lifts it.")
-	case brake.AppClosed:
+		return engaged(state, "It blocks your own computers and phones too. `blindpost aws release` lifts it.")
+	case state.AppClosed:
 		x.appClosed = true
-		return engaged(brake, "`blindpost aws release` lifts it.")
-	case brake.Failure != "":
-		return failed("Read the log of functions/sweeper.", "%s", terminal.SanitizeLine(brake.String()))
-	case !brake.On:
+		return engaged(state, "`blindpost aws release` lifts it.")
+	case state.Failure != "":
+		return failed("Read the log of functions/sweeper.", "%s", terminal.SanitizeLine(state.String()))
+	case !state.On:
 		return skipped("it is off; the setting brake limits what a flood can cost")
-	case brake.Denial != "":
-		return check{Status: checkWarning, Detail: terminal.SanitizeLine(brake.String()), Advice: BrakePermissionAdvice}
+	case state.Denial != "":
+		return check{Status: checkWarning, Detail: terminal.SanitizeLine(state.String()), Advice: BrakePermissionAdvice}
 	}
-	return passed("%s", brake)
+	return passed("%s", state)
 }
 
 // BrakePermissionAdvice is for a spending brake that cannot change the throttles.
 const BrakePermissionAdvice = "To set a throttle, the sweeper's role needs apigateway:GET and apigateway:PATCH on the stack's stages. " +
 	"A permissions boundary or a service control policy must allow both. The sweeper tries again every minute."
 
-func engaged(brake operator.BrakeState, advice string) check {
-	if brake.ThrottleFailed() {
+func engaged(state brake.State, advice string) check {
+	if state.ThrottleFailed() {
 		advice = BrakePermissionAdvice + " `blindpost aws release` lifts the brake."
 	}
-	return failed(advice, "%s", terminal.SanitizeLine(brake.String())).because(errBrakeAtWork)
+	return failed(advice, "%s", terminal.SanitizeLine(state.String())).because(errBrakeAtWork)
 }
 
 // unread is the check of a part whose state cannot be read. It is no failure, because credentials that sufficed for

@@ -19,10 +19,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/internal/aws/operator"
 	"blindpost/internal/aws/stack"
 	"blindpost/internal/test/emulator/apigwtest"
 	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/lambda/brake"
 	"blindpost/shared/relay/admin"
 	"blindpost/shared/standalone"
 )
@@ -40,7 +40,7 @@ type deployed struct {
 	hostedZone   bool
 	chosen       chosenSettings
 	failingReads int // of the settings
-	brake        operator.BrakeState
+	brake        brake.State
 	brakeErr     error
 	admitErr     func(id string) error // what Admit returns after it has written the admission
 	onExamine    func()                // runs at the start of each attempt
@@ -48,7 +48,7 @@ type deployed struct {
 	admin        *admin.Admin // nil if the credentials may not write
 }
 
-func (d *deployed) Brake(context.Context) (operator.BrakeState, error) { return d.brake, d.brakeErr }
+func (d *deployed) Brake(context.Context) (brake.State, error) { return d.brake, d.brakeErr }
 
 func (d *deployed) readSweeper(context.Context) sweeperFacts { return d.sweeper }
 
@@ -246,7 +246,7 @@ func TestStalledQueueIsCounted(t *testing.T) {
 
 func TestDoctorKeepsItsStatus(t *testing.T) {
 	s := newClosedStack(t)
-	s.brake = operator.BrakeState{On: true, Allowance: 1, Denial: "AccessDeniedException"}
+	s.brake = brake.State{On: true, Allowance: 1, Denial: "AccessDeniedException"}
 	if d := consultAWS(t, &s.deployed, nil, "--ca", s.ca); !d.OK || d.outcomes(checkWarning) != "brake" {
 		t.Errorf("doctor --aws printed %s\nwant only a warning of a brake that cannot close the relay", d.out)
 	}

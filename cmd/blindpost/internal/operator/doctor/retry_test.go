@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/aws/operator"
 	"blindpost/internal/aws/stack"
+	"blindpost/shared/lambda/brake"
 	"blindpost/shared/table"
 )
 
@@ -51,7 +51,7 @@ var temporaryFaults = map[string]struct {
 	},
 	"brake": {
 		func(s *wholeStack, on bool) { s.brakeErr = busyIf(on) },
-		func(s *wholeStack) { s.brake = operator.BrakeState{On: true, Failure: "failed to count"} }, "FAILED brake",
+		func(s *wholeStack) { s.brake = brake.State{On: true, Failure: "failed to count"} }, "FAILED brake",
 	},
 }
 
@@ -166,7 +166,7 @@ func TestTemporaryFaultUndoesNoPass(t *testing.T) {
 func TestUnreadBrakeStaysEngaged(t *testing.T) {
 	s := newClosedStack(t)
 	s.sweeper = liveSweeper()
-	s.brake = operator.BrakeState{On: true, Engaged: true, Spent: 2, Allowance: 1}
+	s.brake = brake.State{On: true, Engaged: true, Spent: 2, Allowance: 1}
 	s.eachAttempt(func() { s.sweeper.heartbeatErr = table.ErrBusy }, func() {
 		s.sweeper.heartbeatErr = nil
 		s.brakeErr = table.ErrBusy

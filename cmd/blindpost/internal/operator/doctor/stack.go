@@ -10,6 +10,7 @@ import (
 	"blindpost/internal/aws/awsstack"
 	"blindpost/internal/aws/operator"
 	"blindpost/internal/aws/stack"
+	"blindpost/shared/lambda/brake"
 	"blindpost/shared/relay/admin"
 	"blindpost/shared/settings"
 )
@@ -20,7 +21,7 @@ type deployment interface {
 	Addresses() []string
 	Output(name string) string
 	Resource(name string) string
-	Brake(ctx context.Context) (operator.BrakeState, error)
+	Brake(ctx context.Context) (brake.State, error)
 	readSweeper(ctx context.Context) sweeperFacts
 	chosenSettings(ctx context.Context) (chosenSettings, error)
 	// Admit and Forget change the deployment. Prove calls them, and `doctor --aws` does not.
@@ -83,10 +84,10 @@ func knownVariables(variables map[string]string) map[string]string {
 }
 
 // Brake reads the state of the spending brake.
-func (s *Stack) Brake(ctx context.Context) (operator.BrakeState, error) {
+func (s *Stack) Brake(ctx context.Context) (brake.State, error) {
 	relay, err := s.open(ctx)
 	if err != nil {
-		return operator.BrakeState{}, err
+		return brake.State{}, err
 	}
 	state, err := relay.Brake(ctx)
 	return state, awsstack.Failure("read the spending brake", err)

@@ -11,7 +11,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/internal/aws/awsstack"
-	"blindpost/internal/aws/operator"
+	"blindpost/shared/lambda/sweepwatch"
 )
 
 const (
@@ -33,7 +33,7 @@ type sweeperFacts struct {
 	hasHeartbeat bool // the first release writes none
 	heartbeatErr error
 	lastBeat     time.Time // zero if there is none
-	failures     operator.SweepFailures
+	failures     sweepwatch.Failures
 	deployedAt   time.Time
 	now          time.Time
 }

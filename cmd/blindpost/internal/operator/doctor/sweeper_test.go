@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"blindpost/internal/aws/awsstack"
-	"blindpost/internal/aws/operator"
+	"blindpost/shared/lambda/brake"
+	"blindpost/shared/lambda/sweepwatch"
 )
 
 // liveSweeper returns the facts of a healthy sweeper, the stack's scheduled function. Its heartbeat is 6.5 minutes old,
@@ -40,7 +41,7 @@ func TestSweeperCheck(t *testing.T) {
 	)
 	failures := func(count int64, ago time.Duration) change {
 		return func(f *sweeperFacts) {
-			f.failures = operator.SweepFailures{Count: count, Last: f.now.Add(-ago), Cause: "not authorized to perform: dynamodb:Query"}
+			f.failures = sweepwatch.Failures{Count: count, Last: f.now.Add(-ago), Cause: "not authorized to perform: dynamodb:Query"}
 		}
 	}
 	for name, c := range map[string]struct {
@@ -77,7 +78,7 @@ func TestSweeperCheck(t *testing.T) {
 
 func TestStoppedScheduleFailsTheProofAtOnce(t *testing.T) {
 	s := newClosedStack(t)
-	s.brake = operator.BrakeState{On: true, Allowance: 1}
+	s.brake = brake.State{On: true, Allowance: 1}
 	s.sweeper = liveSweeper()
 	s.sweeper.schedule.Disabled = true
 	proof, out, err := s.prove(t.Context(), t, time.Hour)
