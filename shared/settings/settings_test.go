@@ -73,16 +73,24 @@ func TestDeclarationsFitTheCode(t *testing.T) {
 // deployCommand is in the binary, but reads the settings of a stack, as the CDK app does.
 const deployCommand = "cmd/blindpost/internal/operator/deploy"
 
+// functionsCode is in shared, but reads only the settings of the functions.
+const functionsCode = "shared/lambda"
+
 // A setting is used where it is declared to be read: by the binary, by the functions or what both are made of, by the
 // stack. A reader that is not declared panics, see Key.Of.
 func TestEverySettingIsBound(t *testing.T) {
 	goNames := declared(t)
 	used := map[string]map[string]bool{}
-	for _, part := range []string{"cmd/blindpost", "functions", "infra", "shared"} {
-		used[part] = uses(t, filepath.Join("../..", part))
-	}
-	for _, part := range []string{"internal/aws/awsstack", deployCommand} {
-		maps.Copy(used["infra"], uses(t, filepath.Join("../..", part)))
+	for part, folders := range map[string][]string{
+		"cmd/blindpost": {"cmd/blindpost"},
+		"functions":     {"functions", functionsCode, "internal/aws/functions", "internal/aws/operator"},
+		"infra":         {"infra", "internal/aws/awsstack", deployCommand},
+		"shared":        {"shared"},
+	} {
+		used[part] = map[string]bool{}
+		for _, folder := range folders {
+			maps.Copy(used[part], uses(t, filepath.Join("../..", folder)))
+		}
 	}
 	for _, s := range settings.All(settings.AllReaders) {
 		goName := goNames[s.Name]
@@ -148,11 +156,9 @@ func declared(t *testing.T) map[string]string {
 func uses(t *testing.T, dir string) map[string]bool {
 	used := map[string]bool{}
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if path != dir && strings.HasSuffix(filepath.ToSlash(path), deployCommand) {
+		slashed := filepath.ToSlash(path)
+		if path != dir && (strings.HasSuffix(slashed, deployCommand) || strings.HasSuffix(slashed, functionsCode)) {
 			return fs.SkipDir
-		}
-		if strings.HasSuffix(filepath.ToSlash(path), "internal/test/emulator/localstack") {
-			return fs.SkipDir // it emulates the stack, and no function links it
 		}
 		if err != nil || d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 			return err
