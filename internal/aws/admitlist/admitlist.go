@@ -9,9 +9,9 @@ import "fmt"
 const (
 	// File is the name of the file. Its text is the value of the setting.
 	File = "admitted.txt"
-	// Marker is the environment variable from which an operator's command learns that the list is in File. It lacks the
-	// prefix of settings, because earlier releases refuse a setting that they do not know. The functions do not rely on
-	// it, because CloudFormation changes their variables and their code in two steps.
+	// Marker is the environment variable from which an operator's command learns that the list is in File. It is no
+	// setting, so it lacks their prefix, under which an unknown name is refused. The functions do not rely on it,
+	// because CloudFormation changes their variables and their code in two steps.
 	Marker = "ADMITTED_FILE"
 	// Most is how many ids of computers a list may have. The template records the list, and CloudFormation takes
 	// 51,200 bytes in a request.

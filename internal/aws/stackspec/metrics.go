@@ -6,7 +6,7 @@ import (
 )
 
 // MetricsVariable is the environment variable in which the stack passes the setting metrics-namespace. It lacks the
-// prefix of settings, because the commands of v0.6.0 and earlier refuse a stack with a setting that they do not know.
+// prefix of settings, and keeps this name because deployed stacks have it.
 const MetricsVariable = "METRICS_NAMESPACE"
 
 // The metrics that the functions publish for the dashboard. They have no dimensions, because CloudWatch charges for

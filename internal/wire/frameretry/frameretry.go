@@ -1,8 +1,8 @@
 // Package frameretry is what the binary front and the functions tell each other about frames that fail.
 //
 // The connect function offers retries with [Header]. Only then does the front set [Variable] on the connection's frames,
-// and only for such a frame does the message function leave the connection open after a failure. So if either side is
-// of an older release, the first failure closes the connection.
+// and only for such a frame does the message function leave the connection open after a failure. For any other frame,
+// such as one from API Gateway, nobody has promised a retry.
 package frameretry
 
 import (

@@ -18,8 +18,8 @@ To raise the daily allowance:
 The last command refuses a stack of the CDK. For such a stack, set blindpost:brake-allowance in its context, and deploy it as before.
 `
 
-// topicARN matches the name that CloudFormation gives the resource BrakeTopic. A new variable could carry the stack's
-// name too, but earlier releases refuse to manage a stack that has an unknown variable.
+// topicARN matches the name that CloudFormation gives the resource BrakeTopic. That ARN holds all that the commands
+// need: the region, the account and the stack's name.
 var topicARN = regexp.MustCompile(`^arn:[^:]+:sns:([^:]+):(\d+):(.+)-BrakeTopic-[^-]+$`)
 
 // commandsFor returns the end of a mail from this topic. Each command names the stack and the region, because a

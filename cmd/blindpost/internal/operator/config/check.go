@@ -38,7 +38,7 @@ func checkSettings(v settings.Values) error {
 type unused struct{ setting, needs *settings.Setting }
 
 // needTheirSwitch lists the settings that prevent startup if their switch, the setting that turns their group on, is
-// not set. The other settings of those groups only cause a warning, because an earlier release accepted them.
+// not set. The other settings of those groups only cause a warning, because they do no harm while it is off.
 var needTheirSwitch = []*settings.Setting{
 	settings.AelosPath.It(), settings.LambdaIngress.It(), settings.CallbackURL.It(),
 	settings.LambdaConnect.It(), settings.LambdaMessage.It(), settings.LambdaDisconnect.It(),

@@ -162,8 +162,8 @@ func engaged(state brake.State, advice string) check {
 	return failed(advice, "%s", terminal.SanitizeLine(state.String())).because(errBrakeAtWork)
 }
 
-// unread is the check of a part whose state cannot be read. It is no failure, because credentials that sufficed for
-// earlier releases may lack the permission.
+// unread is the check of a part whose state cannot be read. It is no failure, because the caller's
+// credentials may lack the permission although the relay works.
 func unread(err error, ifDenied string) check {
 	c := check{Status: checkWarning, Detail: terminal.SanitizeLine(err.Error()), cause: errUnknown}
 	if stack.IsDenied(err) {

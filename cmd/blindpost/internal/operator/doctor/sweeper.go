@@ -92,8 +92,8 @@ func (s *Stack) SweeperStatus(ctx context.Context) (line, advice, command string
 	return "dead: " + c.Detail, advice, command
 }
 
-// check turns the facts into a result. A fact that cannot be read is not a failure, because credentials that sufficed
-// for earlier releases may lack the permission.
+// check turns the facts into a result. A fact that cannot be read is not a failure, because the caller's
+// credentials may lack the permission although the sweeper works.
 func (f sweeperFacts) check() check {
 	switch {
 	case f.schedule.Disabled:

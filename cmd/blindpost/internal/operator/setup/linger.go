@@ -18,8 +18,7 @@ func (s *setup) offerLinger(ctx context.Context) {
 	}
 	const consequence = "The relay runs only while you are logged in."
 	wanted := s.yes
-	// Ask only in a terminal, because piped answers were written for earlier releases, which lacked
-	// this question.
+	// Ask only in a terminal. A script that pipes its answers cannot know whether this system needs the question.
 	if _, _, attended := terminal.Size(s.env.Stdin); attended && !s.yes {
 		s.say("%s `loginctl enable-linger` starts your services at boot, and keeps them running when you log out.", consequence)
 		wanted, _ = s.decide(ctx, "Run it now?", true)
