@@ -1,5 +1,5 @@
 // Package webapp holds the files of the web app, which is a Skald phone in plain JavaScript.
-// Package blindpost/internal/app/webapp/browser serves them.
+// Package browser serves them.
 package webapp
 
 import "embed"

@@ -1,5 +1,5 @@
-// Package sometimes marks the branches that only a race or a fault reaches. Package proof/reach
-// counts them, and so shows which ones no simulation has reached.
+// Package sometimes marks the branches that only a race or a fault reaches. Package
+// internal/test/reach counts them, and so shows which ones no simulation has reached.
 package sometimes
 
 // Count is called, if set, with the name of each call of True whose condition holds. It is nil in
