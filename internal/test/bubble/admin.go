@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"blindpost/shared/relay/admin"
+	"blindpost/shared/relay/core"
+	"blindpost/shared/relay/quota"
 	"blindpost/shared/standalone"
 )
 
@@ -123,6 +125,6 @@ func (w *World) KillAtEachStep(do Command, prepare func() (admin.Request, func()
 
 // SetQuota reloads the quota rules, as SIGHUP does.
 func (w *World) SetQuota(rules string) {
-	w.Cfg.Limits.Relay.Quota = rules
+	w.Cfg.Limits.Relay.Quota = core.ParseQuota(quota.SplitRules(rules)...)
 	w.Node.SetLimits(w.Cfg.Limits)
 }

@@ -26,7 +26,7 @@ func (d *Dialect) Use(ctx context.Context, group string) (limit, used core.Quota
 // On Lambda no quota applies unless the setting has one, so it then returns "" and keeps the roster small. One
 // process also applies quotas that are only stored, and may get one at any time.
 func (ah *attacher) orgForQuota(org string) string {
-	if ah.deps.Distributed && ah.deps.Limits().Quota == "" {
+	if ah.deps.Distributed && len(ah.deps.Limits().Quota) == 0 {
 		return ""
 	}
 	return orgID(org)

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -8,7 +9,7 @@ import (
 )
 
 // Limits are the settings of the core that can change while it runs; see [Env.SetLimits]. A zero value lifts a
-// limit, except MessageTTL.
+// limit, except MessageTTL. Copies share their slices and maps, so replace those and never change them.
 type Limits struct {
 	// MailboxCap is the largest number of stored frames per member.
 	MailboxCap int64
@@ -29,8 +30,8 @@ type Limits struct {
 	ControlPerMinute int64
 	// Admission is who may create a group.
 	Admission Admission
-	// Quota is the setting quota, as a comma-separated list of rules. Package quota parses it.
-	Quota string
+	// Quota holds the rules of the setting quota. Package quota adds those of the operator.
+	Quota []QuotaRule
 }
 
 // LimitsFrom reads the limits of the core.
@@ -45,38 +46,58 @@ func LimitsFrom(v settings.Values) Limits {
 		MessagesPerMinute:  settings.MessagesPerMinute.Of(v),
 		ControlPerMinute:   settings.ControlPerMinute.Of(v),
 		Admission:          AdmissionFrom(v),
-		Quota:              strings.Join(settings.Quota.Of(v), ","),
+		Quota:              ParseQuota(settings.Quota.Of(v)...),
 	}
+}
+
+// QuotaRule is a parsed rule, with the text that the operator has written.
+type QuotaRule struct {
+	settings.QuotaRule
+	Text string
+}
+
+// ParseQuota parses rules such as "family:members=5", and leaves out invalid ones.
+func ParseQuota(texts ...string) (rules []QuotaRule) {
+	for _, text := range texts {
+		if rule, ok := settings.ReadQuotaRule(text); ok {
+			rules = append(rules, QuotaRule{rule, text})
+		}
+	}
+	return rules
 }
 
 // Admission says who may create a group.
 type Admission struct {
-	// Modes and Admitted are the settings admission and admitted, as comma-separated lists.
-	Modes, Admitted string
+	// Modes holds the mode of each protocol that has its own, and under "" that of all others.
+	Modes map[string]string
+	// Admitted holds the ids that the settings admit.
+	Admitted []string
 }
 
 // AdmissionFrom reads the settings of admission control.
 func AdmissionFrom(v settings.Values) Admission {
-	return Admission{Modes: strings.Join(settings.Admission.Of(v), ","), Admitted: strings.Join(settings.Admitted.Of(v), ",")}
+	return Admission{Modes: ParseModes(settings.Admission.Of(v)...), Admitted: settings.Admitted.Of(v)}
 }
 
-// ModeOf returns the mode of admission for a protocol. An entry of Modes is either "protocol=mode", which wins, or
-// a mode for all protocols. Without an entry, admission is open.
-func (a Admission) ModeOf(dialect string) string {
-	mode := settings.AdmissionOpen
-	for entry := range strings.SplitSeq(a.Modes, ",") {
-		if own, ok := strings.CutPrefix(entry, dialect+"="); ok {
-			return own
-		}
-		if entry != "" && !strings.Contains(entry, "=") {
-			mode = entry
+// ParseModes parses the entries of the setting admission. Each is either "protocol=mode" or a mode for all protocols.
+func ParseModes(entries ...string) map[string]string {
+	modes := map[string]string{}
+	for _, entry := range entries {
+		if protocol, mode, found := strings.Cut(entry, "="); found {
+			modes[protocol] = cmp.Or(modes[protocol], mode)
+		} else {
+			modes[""] = entry
 		}
 	}
-	return mode
+	return modes
 }
 
-// indexedLimits adds the set of the ids in Admission.Admitted. Limits cannot hold a map, because it has to stay
-// comparable.
+// ModeOf returns the mode of admission for a protocol. Without a mode, admission is open.
+func (a Admission) ModeOf(dialect string) string {
+	return cmp.Or(a.Modes[dialect], a.Modes[""], settings.AdmissionOpen)
+}
+
+// indexedLimits adds an index of Admission.Admitted, which may hold many thousands of ids.
 type indexedLimits struct {
 	Limits
 	admitted map[string]bool
@@ -88,8 +109,8 @@ func (e *Env) Limits() Limits { return e.limits.Load().Limits }
 // SetLimits puts new limits in force at once.
 func (e *Env) SetLimits(l Limits) {
 	admitted := map[string]bool{}
-	for id := range strings.SplitSeq(l.Admission.Admitted, ",") {
-		admitted[id] = id != ""
+	for _, id := range l.Admission.Admitted {
+		admitted[id] = true
 	}
 	e.limits.Store(&indexedLimits{l, admitted})
 }

@@ -2,31 +2,31 @@ package core
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 )
 
-func admitting(list string) *Env {
+func admitting(ids ...string) *Env {
 	env := &Env{}
-	env.SetLimits(Limits{Admission: Admission{Admitted: list}})
+	env.SetLimits(Limits{Admission: Admission{Admitted: ids}})
 	return env
 }
 
 func TestAdmittedIDsMatchWhole(t *testing.T) {
-	const two = "aelos/acme,aelos/zeta"
+	two := []string{"aelos/acme", "aelos/zeta"}
 	for _, c := range []struct {
-		list, id string
-		want     bool
+		list []string
+		id   string
+		want bool
 	}{
 		{two, "aelos/acme", true},
 		{two, "aelos/zeta", true},
-		{two, two, false},
+		{two, "aelos/acme,aelos/zeta", false},
 		{two, "aelos/acm", false},
 		{two, "aelos/other", false},
-		{"aelos/other", "aelos/other", true},
-		{"", "", false},
+		{[]string{"aelos/other"}, "aelos/other", true},
+		{nil, "", false},
 	} {
-		if got := admitting(c.list).Allowlisted(c.id); got != c.want {
+		if got := admitting(c.list...).Allowlisted(c.id); got != c.want {
 			t.Errorf("Allowlisted: %q in %q: %v; want %t", c.id, c.list, got, c.want)
 		}
 	}
@@ -39,7 +39,7 @@ func admittingMany(n int) *Env {
 	for i := range ids {
 		ids[i] = skaldID(i)
 	}
-	return admitting(strings.Join(ids, ","))
+	return admitting(ids...)
 }
 
 func TestLongAdmissionList(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"blindpost/shared/relay/admission"
+	"blindpost/shared/relay/core"
 	"blindpost/shared/settings"
 	"blindpost/shared/table"
 )
@@ -23,35 +24,20 @@ const attrRules = "r" // written as in the settings
 
 // storedRules are the operator's rules, and the time at which they were read.
 type storedRules struct {
-	text string
-	read time.Time
+	text  string
+	rules []core.QuotaRule
+	read  time.Time
 }
 
-// parsedRules are the rules of both sources; a later rule wins.
-type parsedRules struct {
-	configured, stored string
-	all                []settings.QuotaRule
-}
-
-func (qs *Quotas) rules(ctx context.Context) ([]settings.QuotaRule, error) {
+// rules returns the rules of both sources. A later rule wins.
+func (qs *Quotas) rules(ctx context.Context) ([]core.QuotaRule, error) {
 	configured := qs.env.Limits().Quota
-	if qs.shared && configured != "" && !qs.fresh(qs.stored.Load().read) {
+	if qs.shared && len(configured) > 0 && !qs.fresh(qs.stored.Load().read) {
 		if _, err := qs.Load(ctx, qs.env.Table); err != nil {
 			return nil, err
 		}
 	}
-	stored := qs.stored.Load().text
-	p := qs.parsed.Load()
-	if p == nil || p.configured != configured || p.stored != stored {
-		p = &parsedRules{configured: configured, stored: stored}
-		for _, text := range SplitRules(configured + "," + stored) {
-			if rule, ok := settings.ReadQuotaRule(text); ok {
-				p.all = append(p.all, rule)
-			}
-		}
-		qs.parsed.Store(p)
-	}
-	return p.all, nil
+	return slices.Concat(configured, qs.stored.Load().rules), nil
 }
 
 // SplitRules splits a comma-separated list of rules.
@@ -69,7 +55,8 @@ func (qs *Quotas) Load(ctx context.Context, from table.Table) (string, error) {
 		}
 		// A slow read must not replace a newer one.
 		text := it.Attrs[attrRules].Str()
-		if qs.stored.CompareAndSwap(before, &storedRules{text, qs.env.Now()}) || qs.stored.Load().text == text {
+		loaded := &storedRules{text: text, rules: core.ParseQuota(SplitRules(text)...), read: qs.env.Now()}
+		if qs.stored.CompareAndSwap(before, loaded) || qs.stored.Load().text == text {
 			return text, nil
 		}
 	}
@@ -81,7 +68,7 @@ var ErrRule = errors.New("a quota must be " + settings.Quota.Want)
 // Change adds a list of rules to those of the operator. A rule that ends with "=" deletes the earlier
 // one.
 func (qs *Quotas) Change(ctx context.Context, list string) error {
-	if qs.shared && qs.env.Limits().Quota == "" {
+	if qs.shared && len(qs.env.Limits().Quota) == 0 {
 		return errors.New("quotas are disabled in the functions: deploy them with the setting quota first; members=0 is enough")
 	}
 	err := qs.env.Rewrite(ctx, rulesKey, attrRules, time.Time{}, func(old string) (string, error) {

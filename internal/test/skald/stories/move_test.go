@@ -9,6 +9,7 @@ import (
 
 	"blindpost/shared/push/webpush"
 	"blindpost/shared/relay/admin"
+	"blindpost/shared/relay/core"
 	"blindpost/shared/standalone"
 	"blindpost/shared/table/mem"
 	"blindpost/shared/table/move"
@@ -88,7 +89,7 @@ func TestMoveIntoAVerifiedRelay(t *testing.T) {
 		}
 	}, func(c *standalone.Config) {
 		c.Limits.Skald.NamespaceTTL = time.Hour
-		c.Limits.Relay.Quota = "messages-per-day=10"
+		c.Limits.Relay.Quota = core.ParseQuota("messages-per-day=10")
 	})
 }
 

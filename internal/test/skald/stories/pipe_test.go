@@ -16,6 +16,7 @@ import (
 	"blindpost/internal/test/rig"
 	"blindpost/internal/test/util/shortform"
 	"blindpost/shared/client/skald"
+	"blindpost/shared/relay/core"
 	"blindpost/shared/standalone"
 )
 
@@ -31,7 +32,7 @@ type pipeEnds struct {
 
 func newPipeEnds(t *testing.T, quota ...string) *pipeEnds {
 	limits := standalone.DefaultLimits()
-	limits.Relay.Quota = strings.Join(quota, ",")
+	limits.Relay.Quota = core.ParseQuota(quota...)
 	relay := rig.InProcess(t, standalone.Config{Limits: limits})
 	e := pairPipeEnds(t, "wss://"+relay.Address, skald.DialOptions{TLSConfig: &tls.Config{RootCAs: relay.Roots}})
 	e.relay = relay

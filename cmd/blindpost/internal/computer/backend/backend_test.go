@@ -22,6 +22,7 @@ import (
 	"blindpost/internal/test/harness"
 	"blindpost/shared/base/backoff"
 	"blindpost/shared/client/skald"
+	"blindpost/shared/relay/core"
 	"blindpost/shared/standalone"
 )
 
@@ -243,7 +244,7 @@ func TestADailyQuotaFailsASend(t *testing.T) {
 		p := pair(w, b)
 		want(t, b.Call("send", p.numbered(0)), `{"result":{"id":"?"}}`)
 		wantReason(t, b.Call("send", p.numbered(1)), "rate_limited")
-	}, func(c *standalone.Config) { c.Limits.Relay.Quota = "messages-per-day=1" })
+	}, func(c *standalone.Config) { c.Limits.Relay.Quota = core.ParseQuota("messages-per-day=1") })
 }
 
 func TestAMessageCanWaitADayForItsAck(t *testing.T) {

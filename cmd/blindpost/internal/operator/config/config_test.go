@@ -50,7 +50,7 @@ func TestDefaults(t *testing.T) {
 	if got := v.Differences(settings.Defaults()); len(got) > 0 {
 		t.Errorf("without arguments, %v differ from their defaults, want none", got)
 	}
-	if got := standalone.LimitsFrom(v); got != standalone.DefaultLimits() {
+	if got := standalone.LimitsFrom(v); !reflect.DeepEqual(got, standalone.DefaultLimits()) {
 		t.Errorf("LimitsFrom(defaults) = %+v, want %+v", got, standalone.DefaultLimits())
 	}
 }

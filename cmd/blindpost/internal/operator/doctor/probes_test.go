@@ -20,6 +20,7 @@ import (
 	"blindpost/internal/test/emulator/apigwtest"
 	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/agentknock/attest"
+	"blindpost/shared/relay/core"
 	"blindpost/shared/settings"
 	"blindpost/shared/standalone"
 )
@@ -175,7 +176,7 @@ func TestAgentknockCannotBeChecked(t *testing.T) {
 		}
 	})
 	t.Run("credentials that cannot admit", func(t *testing.T) {
-		s := newWholeStack(t, func(c *standalone.Config) { c.Limits.Relay.Admission.Modes = settings.AdmissionOpen })
+		s := newWholeStack(t, func(c *standalone.Config) { c.Limits.Relay.Admission.Modes = core.ParseModes(settings.AdmissionOpen) })
 		s.admin = nil
 		proof, out, err := s.prove(t.Context(), t, defaultPatience)
 		if err != nil || proof.Verdict != Verified || slices.Contains(proof.Protocols, "Agentknock") || !strings.Contains(out, "AccessDenied") {
@@ -185,7 +186,7 @@ func TestAgentknockCannotBeChecked(t *testing.T) {
 }
 
 func TestDoctorChecksTheOtherAddresses(t *testing.T) {
-	s := newWholeStack(t, func(c *standalone.Config) { c.Limits.Relay.Admission.Modes = settings.AdmissionOpen })
+	s := newWholeStack(t, func(c *standalone.Config) { c.Limits.Relay.Admission.Modes = core.ParseModes(settings.AdmissionOpen) })
 	d := consultAWS(t, &s.deployed, nil, "--ca", s.ca)
 	if !d.OK || !strings.HasSuffix(d.outcomes(checkOK), "HTTP endpoints, ApiUrl, Aelos") || !strings.HasSuffix(d.outcomes(checkSkipped), "Agentknock, Agentknock") {
 		t.Errorf("doctor --aws printed %s\nwant ApiUrl and Aelos to pass, and Agentknock skipped", d.out)
@@ -197,7 +198,7 @@ func TestDoctorChecksTheOtherAddresses(t *testing.T) {
 func TestInterruptedExchangeLeavesNoDevice(t *testing.T) {
 	t.Parallel()
 	for _, at := range []string{"/claim", "/address", "/request/", "/client/"} {
-		s := newWholeStack(t, func(c *standalone.Config) { c.Limits.Relay.Admission.Modes = settings.AdmissionOpen })
+		s := newWholeStack(t, func(c *standalone.Config) { c.Limits.Relay.Admission.Modes = core.ParseModes(settings.AdmissionOpen) })
 		ctx, cancel := context.WithCancel(t.Context())
 		s.atEdge = func(_ http.ResponseWriter, r *http.Request) bool {
 			if strings.Contains(r.URL.Path, at) && r.Header.Get("User-Agent") != "Go-http-client/1.1" {

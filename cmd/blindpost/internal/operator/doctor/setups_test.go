@@ -18,6 +18,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/shared/relay/admin"
+	"blindpost/shared/relay/core"
 	"blindpost/shared/settings"
 	"blindpost/shared/standalone"
 	"blindpost/shared/table"
@@ -26,7 +27,9 @@ import (
 func TestDoctorWithAdmissionControl(t *testing.T) {
 	a := newTestAuthority(t)
 	for _, mode := range []string{settings.AdmissionAsk, settings.AdmissionList} {
-		r := startDoctorRelay(t, func(c *standalone.Config) { c.Transport.TLS, c.Limits.Relay.Admission.Modes = a.good(), mode })
+		r := startDoctorRelay(t, func(c *standalone.Config) {
+			c.Transport.TLS, c.Limits.Relay.Admission.Modes = a.good(), core.ParseModes(mode)
+		})
 		d := consult(t.Context(), t, "--relay", r.addr, "--ca", a.file)
 		d.want("", "silence")
 		if !strings.Contains(d.out, "admission control is on") {

@@ -93,7 +93,10 @@ func TestReloadOfEveryFile(t *testing.T) {
 	}{
 		{
 			"config", own("config"),
-			func(r running) string { l := r.cfg.Limits.Relay; return fmt.Sprint(l.MailboxCap, l.Admission) },
+			func(r running) string {
+				l := r.cfg.Limits.Relay
+				return fmt.Sprintf("%d {%s %s}", l.MailboxCap, l.Admission.ModeOf("aelos"), strings.Join(l.Admission.Admitted, ","))
+			},
 			[]version{
 				{"mailbox-cap: 10\nadmission: list\nadmitted: aelos/a", "10 {list aelos/a}"},
 				{"mailbox-cap: 20\nadmission: list\nadmitted: [aelos/a, aelos/b]", "20 {list aelos/a,aelos/b}"}, // raised
