@@ -131,9 +131,8 @@ func (cl *clientLists) completeListIfPending(ctx context.Context, agent *core.Me
 	return cl.completeList(ctx, agent)
 }
 
-// Undone implements core.Resumer. It reports whether m has an unfinished list, for which crash recovery must
-// call Resume.
-func (d *Dialect) Undone(m *core.Member) bool { return hasUnfinishedList(m) }
+// NeedsResume implements core.Resumer. It reports whether m has an unfinished list.
+func (d *Dialect) NeedsResume(m *core.Member) bool { return hasUnfinishedList(m) }
 
 // Resume finishes the list of a namespace, if one is being applied.
 func (d *Dialect) Resume(ctx context.Context, group string) error {

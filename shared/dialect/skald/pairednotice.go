@@ -17,7 +17,7 @@ import (
 // skips those whose notice is still in the agent's mailbox, because the drain posts that.
 //
 // A former member that has paired again awaits no decision, since the agent's list may already include it. Its notice
-// is delivered only until it has been confirmed once; see mailbox.Mailbox.Owe.
+// is delivered only until it has been confirmed once; see mailbox.Mailbox.NoticeOps.
 func (pr *pairer) resendPaired(ctx context.Context, c *core.Conn, agent *core.Member) error {
 	members, err := pr.deps.Members.List(ctx, c.Group, agent.Generation)
 	if err != nil {
@@ -27,11 +27,11 @@ func (pr *pairer) resendPaired(ctx context.Context, c *core.Conn, agent *core.Me
 		if !awaitsDecision(m) {
 			continue
 		}
-		owed, err := pr.mail.FindOwed(ctx, agent, m.Attr(attrPaired).Num())
+		queued, err := pr.mail.FindNotice(ctx, agent, m.Attr(attrPaired).Num())
 		if err != nil {
 			return err
 		}
-		if owed != nil {
+		if queued != nil {
 			continue
 		}
 		pub, err := hex.DecodeString(m.Key)

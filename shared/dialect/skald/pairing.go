@@ -119,7 +119,7 @@ func (pr *pairer) finishPairing(ctx context.Context, group string, p *registrati
 	// client would get no answer and its old connection would stay open. So the other steps still run.
 	var notifyErr error
 	if p.notice != nil {
-		notifyErr = pr.mail.PayOwed(ctx, p.notice)
+		notifyErr = pr.mail.DispatchNotice(ctx, p.notice)
 	}
 	if !p.wasMember {
 		return errors.Join(notifyErr, answer())

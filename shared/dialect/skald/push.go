@@ -5,9 +5,9 @@ import (
 	"blindpost/shared/relay/core"
 )
 
-// Wake implements mailbox.Dialect. It makes the push for a stored message to a client with a device token (section
+// BuildPush implements mailbox.Dialect. It makes the push for a stored message to a client with a device token (section
 // 6.3). A message that fits travels in the push, encrypted as it is; otherwise the push only wakes the phone.
-func (d *Dialect) Wake(m *core.Member, f core.Frame) (push.Notification, bool) {
+func (d *Dialect) BuildPush(m *core.Member, f core.Frame) (push.Notification, bool) {
 	namespace, err := namespaceOf(m.Group)
 	if err != nil || len(namespace) != keySize || m.Role != roleClient {
 		return push.Notification{}, false

@@ -23,7 +23,7 @@ import (
 // registration is the result of registering a client as pending.
 type registration struct {
 	// notice is the ClientPaired frame that is queued for the agent, or nil if the agent has received it.
-	notice *mailbox.Owed
+	notice *mailbox.Notice
 	// wasMember says that the client was a member before.
 	wasMember bool
 	// hasConnected says that the client has connected since an earlier run registered it.
@@ -161,7 +161,7 @@ func (pr *pairer) restoreRegistration(ctx context.Context, agent, m *core.Member
 	if m == nil {
 		return &registration{}, nil
 	}
-	notice, err := pr.mail.FindOwed(ctx, agent, m.Attr(attrPaired).Num())
+	notice, err := pr.mail.FindNotice(ctx, agent, m.Attr(attrPaired).Num())
 	return &registration{notice: notice, wasMember: m.Attr(attrAgain).Num() == 1, hasConnected: m.Epoch > 0}, err
 }
 
@@ -207,12 +207,12 @@ func (pr *pairer) registerOps(c *core.Conn, root, m *core.Member, key string, a 
 
 // noticeOps returns the operations that queue a ClientPaired for the agent. The first of them updates the agent's
 // item. A transaction may name an item only once, so all conditions and changes for the agent are merged into it.
-func (pr *pairer) noticeOps(root *core.Member, a *skaldpb.AuthPairing) (*mailbox.Owed, []table.Op, error) {
+func (pr *pairer) noticeOps(root *core.Member, a *skaldpb.AuthPairing) (*mailbox.Notice, []table.Op, error) {
 	f, err := encode(clientPaired(a.GetClientEd25519Pub(), a.GetClientX25519Pub(), a.GetPlatform()))
 	if err != nil {
 		return nil, nil, err
 	}
-	notice, ops := pr.mail.Owe(root, f)
+	notice, ops := pr.mail.NoticeOps(root, f)
 	ops[0].Conds = append(ops[0].Conds, core.IfNoAttr(attrListID)) // no list was stored meanwhile; see register
 	latestPairing := core.MemberChange{Attrs: map[string]table.Value{attrPaired: table.Number(notice.Seq())}}
 	maps.Copy(ops[0].Set, core.UpdateOp(root.Group, root.Key, latestPairing).Set) // see agentUnchangedOp

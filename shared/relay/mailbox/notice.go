@@ -10,37 +10,37 @@ import (
 )
 
 // This file delivers notices. Skald's ClientPaired is one: the agent must learn of a new phone even if it is offline,
-// or if the pairing's handler dies. So the dialect queues the notice in the transaction that creates the phone (Owe),
-// and then starts its delivery (PayOwed). These released names call a notice something that is owed to the member.
+// or if the pairing's handler dies. So the dialect queues the notice in the transaction that creates the phone
+// (NoticeOps), and then starts its delivery (DispatchNotice).
 
-// Owed is a notice from the relay itself that a member must receive. It is queued in order with the
+// Notice is a frame from the relay itself that a member must receive. It is queued in order with the
 // member's messages, and sent on each connection until one confirms it. It neither expires nor
 // counts against the cap.
-type Owed struct {
+type Notice struct {
 	to recipient
 	e  *entry
 }
 
-// Owe returns the operations that queue a notice for a member, which the protocol adds to its own
+// NoticeOps returns the operations that queue a notice for a member, which the protocol adds to its own
 // transaction. The first operation updates the member item. After the transaction, call
-// [Mailbox.PayOwed]. If another frame came since the member was read, the transaction fails with
+// [Mailbox.DispatchNotice]. If another frame came since the member was read, the transaction fails with
 // table.ErrCondition; see also [Mailbox.LockLane].
-func (b *Mailbox) Owe(to *core.Member, f core.Frame) (*Owed, []table.Op) {
-	o := &Owed{recipient{to}, &entry{frame: f, notice: true}}
-	return o, b.queues.appendOps(o.to, o.e, noSender)
+func (b *Mailbox) NoticeOps(to *core.Member, f core.Frame) (*Notice, []table.Op) {
+	n := &Notice{recipient{to}, &entry{frame: f, notice: true}}
+	return n, b.queues.appendOps(n.to, n.e, noSender)
 }
 
 // Seq is the seq of the notice in its queue, by which the dialect finds it again.
-func (o *Owed) Seq() int64 { return o.e.seq }
+func (n *Notice) Seq() int64 { return n.e.seq }
 
-// PayOwed starts the delivery of a queued notice, if its member is connected.
-func (b *Mailbox) PayOwed(ctx context.Context, o *Owed) error {
-	_, err := b.poster.dispatch(ctx, o.to, o.e)
+// DispatchNotice starts the delivery of a queued notice, if its member is connected.
+func (b *Mailbox) DispatchNotice(ctx context.Context, n *Notice) error {
+	_, err := b.poster.dispatch(ctx, n.to, n.e)
 	return err
 }
 
-// FindOwed returns the queued notice numbered seq, or nil if it has been confirmed.
-func (b *Mailbox) FindOwed(ctx context.Context, to *core.Member, seq int64) (*Owed, error) {
+// FindNotice returns the queued notice numbered seq, or nil if it has been confirmed.
+func (b *Mailbox) FindNotice(ctx context.Context, to *core.Member, seq int64) (*Notice, error) {
 	if seq == 0 {
 		return nil, nil
 	}
@@ -52,7 +52,7 @@ func (b *Mailbox) FindOwed(ctx context.Context, to *core.Member, seq int64) (*Ow
 	if err != nil || !e.notice {
 		return nil, err
 	}
-	return &Owed{recipient{to}, e}, nil
+	return &Notice{recipient{to}, e}, nil
 }
 
 // RepeatNotice posts a notice that has left the queue to a later connection of its member, and returns the error of the

@@ -95,7 +95,7 @@ func (b *Mailbox) PushMessage(ctx context.Context, m *core.Member, seq int64, p 
 			return push.Notification{}, false, err
 		}
 	}
-	n, ok := b.dialect.Wake(m, core.Frame{Data: p.Frame})
+	n, ok := b.dialect.BuildPush(m, core.Frame{Data: p.Frame})
 	n.TTL = min(n.TTL, left)
 	n.LowUrgency = p.LowUrgency
 	return n, ok, nil
@@ -112,7 +112,7 @@ func (b *Mailbox) Push(ctx context.Context, offline *core.Member, seq int64) (pu
 	if err != nil || e == nil {
 		return push.Notification{}, false, err
 	}
-	n, ok := b.dialect.Wake(m.Member, e.frame)
+	n, ok := b.dialect.BuildPush(m.Member, e.frame)
 	if left := e.pushDeadline().Sub(b.deps.Now()); left > 0 {
 		n.TTL = min(n.TTL, left)
 	}

@@ -90,7 +90,7 @@ func (ac *acceptor) store(ctx context.Context, msg *Message) (recipient, decisio
 
 // LockLane takes the lock that [Mailbox.Send] holds in this process while it appends a stored message to the queue of a
 // member. A dialect holds it during a transaction of its own that such an append would make fail, such as that of
-// [Mailbox.Owe]. In a group with a quota on stored bytes, Send takes the lock with the key "" instead.
+// [Mailbox.NoticeOps]. In a group with a quota on stored bytes, Send takes the lock with the key "" instead.
 //
 // [Mailbox.Deposit] appends without the lock. That is harmless: every append is conditional on the member item, so the
 // handler that loses the race reads it and tries again. A deposit also adds nothing to the quota, which has counted it
