@@ -23,17 +23,17 @@ import (
 )
 
 var (
-	mutated = []string{"./shared/relay/...", "./shared/relay/...", "./shared/dialect/...", "./shared/table/..."}
+	mutated = []string{"./shared/relay/...", "./shared/dialect/...", "./shared/table/..."}
 	// The tests of these packages run against the mutants, besides those of the mutated packages.
-	scenarioPackages = []string{"proof/skald/stories", "proof/agentknock/stories", "proof/aelos/stories"}
+	scenarioPackages = []string{"internal/test/skald/stories", "internal/test/agentknock/stories", "internal/test/aelos/stories"}
 	// simulations says how many tests each simulation contributes. A test runs five fixed seeds.
-	simulations = map[string]int{"proof/skald/sim": 60, "proof/agentknock/sim": 15, "proof/aelos/sim": 15}
+	simulations = map[string]int{"internal/test/skald/sim": 60, "internal/test/agentknock/sim": 15, "internal/test/aelos/sim": 15}
 )
 
 // test is the unit that is run against a mutant: one test function, one scenario of a conformance
 // suite, or five seeds of a simulation.
 type test struct {
-	pkg, name string
+	pkg, name string // pkg is a path from the root of the repository
 	start     int    // the first seed
 	id        uint64 // in the cache; it changes with the text of the function
 }
@@ -49,10 +49,11 @@ func compile() (all []*mutant, tests []*test) {
 	if packages.PrintErrors(loaded) > 0 {
 		os.Exit(1)
 	}
-	shared := must(filepath.Abs("shared"))
+	root := must(filepath.Abs("."))
+	shared := filepath.Join(root, "shared")
 	replace := map[string]string{}
 	for _, p := range loaded {
-		tests = append(tests, testsOf(must(filepath.Rel(shared, p.Dir)))...)
+		tests = append(tests, testsOf(must(filepath.Rel(root, p.Dir)))...)
 		for _, f := range p.Syntax {
 			if ast.IsGenerated(f) {
 				continue
@@ -76,7 +77,7 @@ func compile() (all []*mutant, tests []*test) {
 	overlay := write("overlay.json", must(json.Marshal(map[string]any{"Replace": replace})))
 	for i, t := range tests {
 		if i == 0 || t.pkg != tests[i-1].pkg {
-			cmd := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay", overlay, "-o", t.binary(), "./shared/"+t.pkg)
+			cmd := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay", overlay, "-o", t.binary(), "./"+t.pkg)
 			cmd.Stderr = os.Stderr
 			check(cmd.Run())
 		}
@@ -87,7 +88,7 @@ func compile() (all []*mutant, tests []*test) {
 var isTest = regexp.MustCompile(`^(Test|Fuzz)`)
 
 func testsOf(pkg string) (tests []*test) {
-	p := must(build.ImportDir("shared/"+pkg, 0))
+	p := must(build.ImportDir(pkg, 0))
 	for _, name := range append(p.TestGoFiles, p.XTestGoFiles...) {
 		src := must(os.ReadFile(filepath.Join(p.Dir, name)))
 		f := must(parser.ParseFile(token.NewFileSet(), name, src, parser.SkipObjectResolution))
@@ -109,7 +110,7 @@ func (t *test) parts() (parts []*test) {
 	if !slices.Contains(scenarioPackages, t.pkg) || !strings.HasSuffix(t.name, "Conformance") {
 		return []*test{t}
 	}
-	for _, file := range must(filepath.Glob(filepath.Join("shared", t.pkg, "../conformance/*.go"))) {
+	for _, file := range must(filepath.Glob(filepath.Join(t.pkg, "../conformance/*.go"))) {
 		src := string(must(os.ReadFile(file)))
 		for _, match := range scenarioName.FindAllStringSubmatch(src, -1) {
 			parts = append(parts, &test{t.pkg, t.name + "/" + match[1], 1, hash(match[1] + src)})

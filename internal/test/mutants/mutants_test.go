@@ -8,6 +8,8 @@ import (
 	"go/token"
 	"go/types"
 	"io"
+	"maps"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -19,7 +21,7 @@ func mutantsOf(src string) (all []*mutant, text string) {
 	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}}
 	f := must(parser.ParseFile(files, "p.go", src, 0))
 	must(new(types.Config).Check("p", files, []*ast.File{f}, info))
-	r := rewriter{name: "internal/core/p.go", file: files.File(f.Pos()), src: []byte(src), info: info, all: &all}
+	r := rewriter{name: "relay/core/p.go", file: files.File(f.Pos()), src: []byte(src), info: info, all: &all}
 	text = r.rewrite(f)
 	return all, text
 }
@@ -74,5 +76,22 @@ func TestReasonsAreChecked(t *testing.T) {
 	}
 	if _, err := readReasons(all[0].key()); err == nil {
 		t.Error("readReasons accepted a name without a reason, want an error")
+	}
+}
+
+// A package that has moved would otherwise drop out of the strict ones in silence.
+func TestListedPathsExist(t *testing.T) {
+	t.Chdir("../../..")
+	paths := slices.Concat(scenarioPackages, slices.Collect(maps.Keys(simulations)))
+	for _, pkg := range strictPackages {
+		paths = append(paths, "shared/"+pkg)
+	}
+	for key := range must(readReasons(string(must(os.ReadFile(reasonsFile))))) {
+		paths = append(paths, "shared/"+strings.Fields(key)[0])
+	}
+	for _, path := range paths {
+		if _, err := os.Stat(path); err != nil {
+			t.Errorf("a list names what does not exist: %v", err)
+		}
 	}
 }

@@ -13,13 +13,12 @@ import (
 
 const reasonsFile = "internal/test/mutants/survivors.txt"
 
-// strict reports whether m is in a package where each mutant that no test catches must be justified in
-// reasonsFile.
-func (m *mutant) strict() bool {
-	return slices.Contains([]string{
-		"internal/admission", "internal/core", "internal/limit", "internal/quota", "internal/retry", "internal/trail", "internal/wake", "relay/mailbox",
-	}, path.Dir(m.file))
+// strictPackages are the folders under shared in which each mutant that no test catches must be justified in reasonsFile.
+var strictPackages = []string{
+	"relay/admission", "relay/core", "relay/limit", "relay/mailbox", "relay/quota", "relay/retry", "relay/trail", "relay/wake",
 }
+
+func (m *mutant) strict() bool { return slices.Contains(strictPackages, path.Dir(m.file)) }
 
 // readReasons maps the names of mutants to the indented sentence below them.
 func readReasons(text string) (map[string]string, error) {

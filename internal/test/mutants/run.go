@@ -109,7 +109,7 @@ func (h *campaign) run(tests []*test, limit, idle time.Duration, env string) (b 
 		env, "MUTANT_LIMIT=" + limit.String(), "TMPDIR=" + tmp, "GOMAXPROCS=1", "GOGC=400", fmt.Sprint("START=", tests[0].start), "SEEDS=5",
 		"RAPID_SEED=1", "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=1ms", "LONG_TESTS=1",
 	}
-	cmd.Dir = "shared/" + tests[0].pkg
+	cmd.Dir = tests[0].pkg
 	cmd.WaitDelay = time.Second
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	var out strings.Builder

@@ -94,7 +94,7 @@ func (y tally) save(dir string) error {
 }
 
 // writer finds the package and the declared function in a function's name as the runtime gives it.
-var writer = regexp.MustCompile(`/shared/((?:internal|relay|dialect)[\w/]*)\.(?:.*?\.)??(\w+)(?:\.func\d+|\.\d+|-range\d+)*$`)
+var writer = regexp.MustCompile(`/shared/((?:relay|dialect)[\w/]*)\.(?:.*?\.)??(\w+)(?:\.func\d+|\.\d+|-range\d+)*$`)
 
 // LostAnswer is called by a test table that has applied a write but will report a failure. It finds
 // the relay function that made the write on the call stack, and counts the event for it.
