@@ -6,24 +6,22 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 )
 
-// These tests compare the command line of each release with today's. A "break" describes one incompatibility.
-// Each test named Planted introduces some on purpose, to show that the check reports them.
+// These tests compare the command line of the newest release with today's. The manual's page on commands is generated
+// from the help.
 
 // Each command and flag in a release's help is still accepted.
 func TestCompatCommands(t *testing.T) {
-	eachRelease(t, func(t *testing.T, _ release, old tree) {
-		commands := commandsOf(t, old.binary(t))
-		atLeast(t, 8, len(commands), "commands")
-		wantNone(t, missing(commands, commandsOf(t, current.binary(t))))
-		wantNone(t, commandBreaks(t, old.binary(t), current.binary(t), commands))
-	})
+	old := only(t, newest)
+	commands := commandsOf(t, old.binary(t))
+	atLeast(t, 8, len(commands), "commands")
+	wantNone(t, missing(commands, commandsOf(t, current.binary(t))))
+	wantNone(t, commandBreaks(t, old.binary(t), current.binary(t), commands))
 }
 
 func TestCompatCommandsPlanted(t *testing.T) {
@@ -39,12 +37,12 @@ func TestCompatCommandsPlanted(t *testing.T) {
 
 // commandsOf reads the commands in the help of the binary, or of one of its commands.
 func commandsOf(t *testing.T, binary string, command ...string) []string {
-	list := execute(t.TempDir(), nil, binary, append(command, "--help")...).stdout
-	if len(command) > 0 {
-		_, list, _ = strings.Cut(list, "\nCommands:\n")
+	var list string
+	if len(command) == 0 {
+		list = execute(t.TempDir(), nil, binary, "--help-all").stdout
+	} else {
+		_, list, _ = strings.Cut(execute(t.TempDir(), nil, binary, append(command, "--help")...).stdout, "\nCommands:\n")
 		list, _, _ = strings.Cut(list, "\n\n")
-	} else if all := execute(t.TempDir(), nil, binary, "--help-all"); all.status == 0 {
-		list = all.stdout // --help has only the common commands, unless a release lacks this flag
 	}
 	return captures(`(?m)^  ([a-z][a-z-]*) `, list)
 }
@@ -120,7 +118,7 @@ var invocations = []string{
 	"", "no-such-command", "help", "version", "--version", "serve --mailbox-cap many", "serve --listen {nobody}",
 	"cost --json", "cost --households none", "settings", "manual", "completion bash", "completion zsh", "completion fish", "completion",
 	"bench --json --short --only auth-plain --measure 500ms", "demo --dialect none",
-	"doctor --json --no-auth --relay wss://{site} --ca {ca} {silence}", "doctor --json --relay wss://{nobody} --timeout 2s", "doctor",
+	"doctor --json --no-auth --relay wss://{site} --ca {ca} --silence 0", "doctor --json --relay wss://{nobody} --timeout 2s", "doctor",
 	"health --listen {site} --tls-cert {ca} --tls-key {ca}", "health --listen {nobody}", "migrate", "push",
 	"admin overview --json", "admin list --json", "admin list --asking --json", "admin show {id} --json --addresses", "admin show none --json",
 	"admin trail {id} --json", "admin quota --json", "admin quota {id} --json", "admin check --json", "admin compact --json",
@@ -130,20 +128,14 @@ var invocations = []string{
 
 // Scripts get the same exit status, and all JSON keys with the same types.
 func TestCompatOutput(t *testing.T) {
-	eachRelease(t, func(t *testing.T, _ release, old tree) {
-		commands := append(commandsOf(t, old.binary(t)), "no-such-command", "help", "--version", "")
-		lines := slices.DeleteFunc(slices.Clone(invocations), func(line string) bool {
-			command, _, _ := strings.Cut(line, " ")
-			return !slices.Contains(commands, command)
-		})
-		before := invoke(t, old.binary(t), lines)
-		for line, o := range before {
-			if strings.Contains(line, "--json") && !strings.Contains(line, " none") {
-				atLeast(t, 1, len(jsonShape(o.stdout)), "JSON values in `"+line+"` ("+o.String()+")")
-			}
+	old := only(t, newest)
+	before := invoke(t, old.binary(t))
+	for line, o := range before {
+		if strings.Contains(line, "--json") && !strings.Contains(line, " none") {
+			atLeast(t, 1, len(jsonShape(o.stdout)), "JSON values in `"+line+"` ("+o.String()+")")
 		}
-		wantNone(t, outputBreaks(before, invoke(t, current.binary(t), lines)))
-	})
+	}
+	wantNone(t, outputBreaks(before, invoke(t, current.binary(t))))
 }
 
 func TestCompatOutputPlanted(t *testing.T) {
@@ -153,19 +145,15 @@ func TestCompatOutputPlanted(t *testing.T) {
 	wantBreaks(t, outputBreaks(before, after), ".rows[].n float64", ".rows[].rare bool", "was exit status 2")
 }
 
-// invoke runs command lines one after another, beside a relay of the same binary.
-func invoke(t *testing.T, binary string, lines []string) map[string]outcome {
+// invoke runs the invocations one after another, beside a relay of the same binary.
+func invoke(t *testing.T, binary string) map[string]outcome {
 	s := newSite(t)
-	silence := ""
 	s.serve(t, binary)
 	s.peers(t).skaldBefore()
-	if strings.Contains(execute(s.dir, nil, binary, "doctor", "--help").stdout, "--silence") {
-		silence = "--silence 0"
-	}
 	fill := strings.NewReplacer("{site}", s.address, "{dir}", s.dir, "{ca}", s.cert.Cert, "{id}", agent.Namespace().Hex(),
-		"{nobody}", refuser().Listener.Addr().String(), "{silence}", silence)
+		"{nobody}", refuser().Listener.Addr().String())
 	outcomes := map[string]outcome{}
-	for _, line := range lines {
+	for _, line := range invocations {
 		args := strings.Fields(fill.Replace(line))
 		if strings.HasPrefix(line, "admin ") {
 			args = append(args, "--data-dir", s.dir)
@@ -224,26 +212,45 @@ func missing(before, now []string) []string {
 	return slices.Compact(gone)
 }
 
+// The make targets that the release's user pages show still exist.
 func TestCompatMakeTargets(t *testing.T) {
-	eachRelease(t, func(t *testing.T, _ release, old tree) {
-		atLeast(t, 20, len(makeTargets(old)), "make targets")
-		for _, target := range missing(makeTargets(old), makeTargets(current)) {
-			t.Errorf("make %s: the target is gone", target)
-		}
-	})
+	old := only(t, newest)
+	atLeast(t, 15, len(shownTargets(old)), "make targets")
+	wantNone(t, targetBreaks(old, current))
 }
 
 func TestCompatMakeTargetsPlanted(t *testing.T) {
 	t.Parallel()
-	old := writeTree(t, map[string]string{"Makefile": "X := 1\nkept moved: dep\n\techo a: b\ngone: ## text\n"})
+	old := writeTree(t, map[string]string{
+		"Makefile":                    "X := 1\nkept moved: dep\n\techo a: b\ngone: ## text\nsecond:\nunshown:\n",
+		"README.md":                   "Run `make kept`, which will make unshown files.\n```sh\nsudo make -C clone moved X=2 second\n```\n",
+		"docs/relay/page.md":          "`make gone`",
+		"docs/development/testing.md": "`make unshown`",
+	})
 	now := writeTree(t, map[string]string{"Makefile": ".PHONY: gone\ngone: X := 1\nkept:\n", "mk/a.mk": "moved:\n"})
-	wantBreaks(t, missing(makeTargets(old), makeTargets(now)), "gone")
+	wantBreaks(t, targetBreaks(old, now), "make gone", "make second")
+}
+
+func targetBreaks(old, now tree) (breaks []string) {
+	for _, target := range missing(shownTargets(old), makeTargets(now)) {
+		breaks = append(breaks, "make "+target+": the target is gone")
+	}
+	return breaks
+}
+
+// shownTargets are the targets that follow the word make in the code of a tree's user pages.
+func shownTargets(tr tree) []string {
+	var words []string
+	for _, arguments := range captures(`\bmake ([^#&|;\n]+)`, codeIn(tr.userPages())) {
+		words = append(words, strings.Fields(arguments)...)
+	}
+	return slices.DeleteFunc(makeTargets(tr), func(target string) bool { return !slices.Contains(words, target) })
 }
 
 func makeTargets(tr tree) (targets []string) {
 	text := tr.read("Makefile")
-	for _, path := range must(filepath.Glob(filepath.Join(tr.dir, "mk", "*.mk"))) {
-		text += "\n" + tr.read(filepath.Join("mk", filepath.Base(path)))
+	for _, path := range tr.glob("mk/*.mk") {
+		text += "\n" + tr.read(path)
 	}
 	for _, names := range captures(`(?m)^([a-z][a-z0-9 -]*):[^=#\n]*(?:#.*)?$`, text) {
 		targets = append(targets, strings.Fields(names)...)

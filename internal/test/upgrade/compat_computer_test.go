@@ -6,44 +6,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 
 	"blindpost/internal/test/harness"
 )
-
-// This file has helpers for tests that mix a release's commands with today's. The first three select releases
-// by feature: those with `ask`, those with `setup`, and those with `ask` but without alarms.
-
-func asks(r release) bool   { return r.asks }
-func setsUp(r release) bool { return r.setsUp }
-
-func anyRelease(release) bool { return true }
-
-// mixed narrows a selection for a test that runs old and new parts together. With -short it keeps only the oldest of the
-// selected releases, and the newest release. Tests of interfaces and of stored data must not use it.
-func mixed(has func(release) bool) func(release) bool {
-	if !testing.Short() {
-		return has
-	}
-	oldest := releases[slices.IndexFunc(releases, has)]
-	newest := releases[len(releases)-1]
-	return func(r release) bool { return has(r) && (r.commit == oldest.commit || r.commit == newest.commit) }
-}
-
-// eachUpgrade runs a parallel subtest for each release for which has returns true. old is the path of that
-// release's binary, and now the path of the working tree's.
-func eachUpgrade(t *testing.T, has func(release) bool, test func(t *testing.T, r release, old, now string)) {
-	t.Parallel()
-	for _, r := range chosenReleases(t) {
-		if has(r) {
-			t.Run(r.commit, func(t *testing.T) {
-				t.Parallel()
-				test(t, r, r.checkout(t).binary(t), current.binary(t))
-			})
-		}
-	}
-}
 
 // computer is the home folder of a user of `blindpost ask`, for the scenarios that need more than a script can do.
 type computer struct {

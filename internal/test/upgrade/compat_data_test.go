@@ -17,8 +17,8 @@ import (
 
 // A release is killed with messages of Skald and Agentknock waiting, and this binary delivers them.
 func TestCompatDatabase(t *testing.T) {
-	eachRelease(t, func(t *testing.T, _ release, old tree) {
-		wantNone(t, databaseBreaks(t, old.binary(t), current.binary(t), func(*site) {}))
+	eachUpgrade(t, sinceFirst, func(t *testing.T, _ release, old, now string) {
+		wantNone(t, databaseBreaks(t, old, now, func(*site) {}))
 	})
 }
 
@@ -46,8 +46,9 @@ func databaseBreaks(t *testing.T, old, now string, plant func(*site)) []string {
 	})
 }
 
-// What a release put up with is still taken. Each case counts for the releases that pass it.
+// The folders, files and settings that the newest release put up with are still taken.
 func TestCompatTolerance(t *testing.T) {
+	old, now := binaries(t, newest)
 	cases := map[string]func(t testing.TB, s *site, binary string){
 		"a data folder of mode 0777": func(t testing.TB, s *site, binary string) {
 			check(os.Chmod(s.dir, 0o777))
@@ -72,37 +73,40 @@ func TestCompatTolerance(t *testing.T) {
 			}
 		},
 	}
-	eachRelease(t, func(t *testing.T, _ release, old tree) {
-		for name, scenario := range cases {
-			try := func(binary string) []string {
-				s := newSite(t)
-				return breaksOf(t, func(t testing.TB) { scenario(t, s, binary) })
-			}
-			if breaks := try(current.binary(t)); breaks != nil && try(old.binary(t)) == nil {
-				t.Errorf("%s: %s", name, breaks)
-			}
+	for name, scenario := range cases {
+		try := func(binary string) []string {
+			s := newSite(t)
+			return breaksOf(t, func(t testing.TB) { scenario(t, s, binary) })
 		}
-	})
+		if breaks := try(now); breaks != nil && try(old) == nil {
+			t.Errorf("%s: %s", name, breaks)
+		}
+	}
 }
 
 // versions are the binaries of the three parties of Skald.
 type versions struct{ relay, agent, client string }
 
+// Today's agent and client go on with the state files of a release.
+func TestCompatStoredChat(t *testing.T) {
+	eachUpgrade(t, sinceFirst, func(t *testing.T, _ release, old, now string) {
+		wantNone(t, chatBreaks(t, []versions{{old, old, old}, {now, now, now}}))
+	})
+}
+
 // Relay, agent and client are upgraded one by one, in several orders, and keep their files.
 func TestCompatSkald(t *testing.T) {
-	eachRelease(t, func(t *testing.T, _ release, tr tree) {
-		old, now := tr.binary(t), current.binary(t)
-		for name, steps := range map[string][]versions{
-			"relay first":              {{old, old, old}, {now, old, old}, {now, now, old}, {now, now, now}},
-			"relay last":               {{old, old, old}, {old, old, now}, {old, now, now}, {now, now, now}},
-			"new client for old agent": {{now, old, now}},
-			"old client for new agent": {{old, now, old}},
-		} {
-			for _, b := range chatBreaks(t, steps) {
-				t.Errorf("%s: %s", name, b)
-			}
+	old, now := binaries(t, newest)
+	for name, steps := range map[string][]versions{
+		"relay first":              {{old, old, old}, {now, old, old}, {now, now, old}, {now, now, now}},
+		"relay last":               {{old, old, old}, {old, old, now}, {old, now, now}, {now, now, now}},
+		"new client for old agent": {{now, old, now}},
+		"old client for new agent": {{old, now, old}},
+	} {
+		for _, b := range chatBreaks(t, steps) {
+			t.Errorf("%s: %s", name, b)
 		}
-	})
+	}
 }
 
 func TestCompatSkaldPlanted(t *testing.T) {
@@ -111,11 +115,12 @@ func TestCompatSkaldPlanted(t *testing.T) {
 	wantBreaks(t, chatBreaks(t, []versions{{now, now, now}, {now, now, forgetful}}), `without printing "agent: waiting 0"`)
 }
 
-// A relay of 4ea5228 acknowledges nothing: a script is told so, and still learns of a full mailbox.
+// Skald's published relay acknowledges nothing, and v0.1.0 plays it here. A script is told so, and still learns of a
+// full mailbox.
 func TestCompatSkaldWithoutAcknowledgements(t *testing.T) {
-	t.Parallel()
-	s, dir, now := newSite(t), t.TempDir(), current.binary(t)
-	s.serve(t, release{commit: "4ea5228"}.checkout(t).binary(t), "--mailbox-cap", "4")
+	_, now := binaries(t, newest)
+	s, dir := newSite(t), t.TempDir()
+	s.serve(t, releaseOf("v0.1.0").checkout(t).binary(t), "--mailbox-cap", "4")
 	wantNone(t, breaksOf(t, func(t testing.TB) {
 		a := startChat(t, s, now, "agent", dir, "--yes")
 		c := startChat(t, s, now, "client", dir, "--pair", a.Line(`{"v":1,`))
@@ -180,34 +185,19 @@ func quit(chat *harness.Process) {
 	chat.Ends(0, "Bye.")
 }
 
-// A program with the Agentknock and Aelos clients of a release talks to this relay. Compiled against this
+// A program with the Agentknock and Aelos clients of the newest release talks to this relay. Compiled against this
 // tree, it talks to the relay of the release.
 func TestCompatClients(t *testing.T) {
-	eachRelease(t, func(t *testing.T, _ release, old tree) {
-		wantNone(t, clientBreaks(t, clientProgram(t, old, old), current.binary(t)))
-		wantNone(t, clientBreaks(t, clientProgram(t, old, current), old.binary(t)))
-	})
+	old := only(t, newest)
+	wantNone(t, clientBreaks(t, old.program(t, "clients"), current.binary(t)))
+	wantNone(t, clientBreaks(t, current.program(t, "clients"), old.binary(t)))
 }
 
 func TestCompatClientsPlanted(t *testing.T) {
 	t.Parallel()
-	old := releases[len(releases)-1].checkout(t)
+	old := newest.checkout(t)
 	strict := planted(t, `set -- "$@" --admission aelos=list`)
-	wantBreaks(t, clientBreaks(t, clientProgram(t, old, old), strict), "main.watch")
-}
-
-// clientProgram compiles testdata/clients.go.txt, with the import paths of a release, in a tree.
-func clientProgram(t *testing.T, old, in tree) string {
-	layout := "client/%s"
-	if !old.has("shared/client") {
-		layout = "dialect/%s/peer"
-	}
-	source := strings.NewReplacer("{aelos}", fmt.Sprintf(layout, "aelos"), "{agentknock}", fmt.Sprintf(layout, "agentknock")).
-		Replace(string(must(os.ReadFile("testdata/clients.go.txt"))))
-	return produce(t, filepath.Join(cache, in.name, "clients-"+old.name), false, func(to string) error {
-		_, err := in.run("go", "build", "-ldflags=-s -w", "-o", to, filepath.Join(writeTree(t, map[string]string{"main.go": source}).dir, "main.go"))
-		return err
-	})
+	wantBreaks(t, clientBreaks(t, old.program(t, "clients"), strict), "main.watch")
 }
 
 func clientBreaks(t *testing.T, program, relay string) []string {

@@ -29,10 +29,11 @@ type deployment struct {
 	*site
 	log   *transcript.Log
 	flags []string // of the front
-	env   []string // of the functions, in the names that the release knows
+	env   []string // of the functions
 }
 
-func deploy(t *testing.T, old tree) *deployment {
+// deploy gives the functions the variables that a release knows.
+func deploy(t *testing.T, r release) *deployment {
 	dynamo := must(localaws.StartDynamo(current.dir))
 	t.Cleanup(dynamo.Close)
 	d, callback := &deployment{site: newSite(t), log: &transcript.Log{}}, port.Reserve(t)
@@ -42,9 +43,8 @@ func deploy(t *testing.T, old tree) *deployment {
 	}))
 	t.Cleanup(d.Close)
 	d.flags = []string{"--lambda", d.Lambda.URL, "--lambda-ingress", d.IngressURL, "--callback-listen", callback, "--callback-secret-file", d.secret}
-	_, renamed := declared(t, old, "Functions")["front-secret-file"]
 	for _, v := range d.Environment {
-		if renamed {
+		if r.isBefore("v0.1.0") {
 			v = strings.Replace(v, "_CALLBACK_SECRET_FILE=", "_FRONT_SECRET_FILE=", 1)
 		}
 		d.env = append(d.env, v)
@@ -52,7 +52,7 @@ func deploy(t *testing.T, old tree) *deployment {
 	return d
 }
 
-// update replaces the code of functions, and leaves their environment as it is.
+// update replaces the code of functions, and sets their environment to d.env.
 func (d *deployment) update(t *testing.T, tr tree, names ...string) {
 	for _, name := range names {
 		d.Lambda.Add(localaws.FunctionSpec{Name: name, Binary: tr.function(t, name), Env: d.env, Timeout: patience, Processes: 4})
@@ -61,24 +61,25 @@ func (d *deployment) update(t *testing.T, tr tree, names ...string) {
 
 // The functions of a release leave items in DynamoDB and jobs in SQS, and these functions go on with them.
 func TestCompatDynamoDB(t *testing.T) {
-	eachRelease(t, func(t *testing.T, _ release, old tree) { wantNone(t, dynamoBreaks(t, old, func(*deployment) {})) })
+	eachRelease(t, sinceFirst, func(t *testing.T, r release, _ tree) { wantNone(t, dynamoBreaks(t, r, func(*deployment) {})) })
 }
 
 func TestCompatDynamoDBPlanted(t *testing.T) {
 	t.Parallel()
 	elsewhere := func(d *deployment) { // the new code looks for its items in another place
-		other := deploy(t, releases[len(releases)-1].checkout(t))
+		other := deploy(t, newest)
 		for i, v := range d.env {
 			if strings.HasPrefix(v, "BLINDPOST_TABLE=") || strings.HasPrefix(v, "AWS_ENDPOINT_URL_DYNAMODB=") {
 				d.env[i] = other.env[i]
 			}
 		}
 	}
-	wantBreaks(t, dynamoBreaks(t, releases[len(releases)-1].checkout(t), elsewhere), "are done and none has pushed")
+	wantBreaks(t, dynamoBreaks(t, newest, elsewhere), "are done and none has pushed")
 }
 
-func dynamoBreaks(t *testing.T, old tree, plant func(*deployment)) []string {
-	d := deploy(t, old)
+func dynamoBreaks(t *testing.T, r release, plant func(*deployment)) []string {
+	old := r.checkout(t)
+	d := deploy(t, r)
 	for name := range localaws.Names { // built now, so that no job or connection waits for a compiler
 		current.function(t, name)
 	}
@@ -103,7 +104,7 @@ func dynamoBreaks(t *testing.T, old tree, plant func(*deployment)) []string {
 		t.Fatal("the release has queued no push")
 	}
 
-	d.env = slices.Clone(d.env)
+	d.env = slices.Clone(d.Environment) // a deployment sets the variables along with the code
 	plant(d)
 	d.update(t, current, "Connect", "Message", "Disconnect", "Sweeper")
 	d.Lambda.Fail(nil)
@@ -124,12 +125,12 @@ func dynamoBreaks(t *testing.T, old tree, plant func(*deployment)) []string {
 
 // These functions list, renew and cancel an alarm that those of a release have left in DynamoDB.
 func TestCompatDynamoDBAlarms(t *testing.T) {
-	eachUpgrade(t, func(r release) bool { return r.guards }, func(t *testing.T, r release, old, now string) {
+	eachUpgrade(t, sinceAlarms, func(t *testing.T, r release, old, now string) {
 		functions := slices.Collect(maps.Keys(localaws.Names))
 		for _, name := range functions { // built now, so that no connection waits for a compiler
 			current.function(t, name)
 		}
-		d := deploy(t, r.checkout(t))
+		d := deploy(t, r)
 		d.update(t, r.checkout(t), functions...)
 		wantNone(t, computerBreaksAt(t, d.site, old, func(c *computer) {
 			d.serve(c, old, d.flags...)
@@ -155,13 +156,12 @@ func problems(log *transcript.Log) string {
 	return strings.Join(lines[max(0, len(lines)-10):], "\n")
 }
 
-// The functions start with each variable that those of a release read.
+// The functions start with each variable that those of the newest release read.
 func TestCompatSettingsOfFunctions(t *testing.T) {
-	eachRelease(t, func(t *testing.T, _ release, old tree) {
-		variables := declared(t, old, "Functions")
-		atLeast(t, 50, len(variables), "variables")
-		wantNone(t, variableBreaks(t, variables))
-	})
+	old := only(t, newest)
+	variables := declared(t, old, "Functions")
+	atLeast(t, 50, len(variables), "variables")
+	wantNone(t, variableBreaks(t, variables))
 }
 
 func TestCompatSettingsOfFunctionsPlanted(t *testing.T) {

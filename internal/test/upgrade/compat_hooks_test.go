@@ -15,7 +15,7 @@ import (
 // The settings that `hook install` of a release has written keep working with the new binary, which also finds
 // and removes them. The hooks ring at once only because the release has stored `away`.
 func TestCompatHooks(t *testing.T) {
-	eachUpgrade(t, setsUp, func(t *testing.T, _ release, old, now string) { wantNone(t, hookBreaks(t, old, now)) })
+	eachUpgrade(t, sinceSetup, func(t *testing.T, _ release, old, now string) { wantNone(t, hookBreaks(t, old, now)) })
 }
 
 // The check must fail for a binary that deliberately rejects a flag of the installed hooks.

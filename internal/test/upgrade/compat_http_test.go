@@ -16,17 +16,15 @@ import (
 	"blindpost/internal/util/port"
 )
 
-// These tests compare the HTTP routes and metrics of each release with today's. A "break" describes one
-// incompatibility. Each test named Planted introduces some on purpose, to show that the check reports them.
+// These tests compare the HTTP routes and metrics of the newest release with today's.
 
 // Each request that a release answers with a status other than 404 or 405 still gets the same status.
 func TestCompatRoutes(t *testing.T) {
-	eachRelease(t, func(t *testing.T, _ release, old tree) {
-		paths := routesOf(old)
-		before := probe(t, old.binary(t), paths)
-		atLeast(t, 20, len(before), "routes")
-		wantNone(t, routeBreaks(before, probe(t, current.binary(t), paths)))
-	})
+	old := only(t, newest)
+	paths := routesOf(old)
+	before := probe(t, old.binary(t), paths)
+	atLeast(t, 20, len(before), "routes")
+	wantNone(t, routeBreaks(before, probe(t, current.binary(t), paths)))
 }
 
 func TestCompatRoutesPlanted(t *testing.T) {
@@ -40,7 +38,7 @@ func TestCompatRoutesPlanted(t *testing.T) {
 func routesOf(tr tree) []string {
 	id := peers{at: time.Now()}.id(0)
 	paths := []string{"/v1/device/" + id, "/v1/device/" + id + "/client/" + id, "/v1/address/" + address + "/request/" + id}
-	for file, code := range tr.sources("cmd", "shared") {
+	for file, code := range tr.sources("cmd", "shared", "internal/app") {
 		paths = append(paths, captures(`"(?:[A-Z]+ )?(/[a-z0-9/]*)"`, code)...)
 		if strings.HasPrefix(file, "shared/dialect/agentknock/") {
 			for _, verb := range captures(`"([a-z/]+)": +\{.*handle:`, code) {
@@ -55,11 +53,7 @@ func routesOf(tr tree) []string {
 // probe returns the statuses of a relay, by listener, method and path, without those that mean "not here".
 func probe(t *testing.T, binary string, paths []string) map[string]int {
 	s := newSite(t)
-	flags := []string{"--pprof"}
-	if slices.ContainsFunc(serveFlags(t, binary), func(f helpFlag) bool { return f.name == "try" }) {
-		flags = append(flags, "--try")
-	}
-	s.serve(t, binary, flags...)
+	s.serve(t, binary, "--pprof", "--try")
 	transport := &http.Transport{TLSClientConfig: s.tls()}
 	defer transport.CloseIdleConnections()
 	statuses := map[string]int{}
@@ -110,15 +104,14 @@ func routeBreaks(before, after map[string]int) (breaks []string) {
 // A release's Prometheus metrics and labels still exist: at startup, after traffic, and under `serve
 // --lambda`.
 func TestCompatMetrics(t *testing.T) {
-	eachRelease(t, func(t *testing.T, _ release, old tree) {
-		before, after := scrapes(t, old.binary(t)), scrapes(t, current.binary(t))
-		for _, when := range slices.Sorted(maps.Keys(before)) {
-			atLeast(t, 20, len(metricFacts(before[when])), "facts about metrics "+when)
-			for _, fact := range missing(metricFacts(before[when]), metricFacts(after[when])) {
-				t.Errorf("%s, this is gone: %s", when, fact)
-			}
+	old := only(t, newest)
+	before, after := scrapes(t, old.binary(t)), scrapes(t, current.binary(t))
+	for _, when := range slices.Sorted(maps.Keys(before)) {
+		atLeast(t, 20, len(metricFacts(before[when])), "facts about metrics "+when)
+		for _, fact := range missing(metricFacts(before[when]), metricFacts(after[when])) {
+			t.Errorf("%s, this is gone: %s", when, fact)
 		}
-	})
+	}
 }
 
 func TestCompatMetricsPlanted(t *testing.T) {
@@ -130,9 +123,6 @@ func TestCompatMetricsPlanted(t *testing.T) {
 		"blindpost_a has the label dialect", "blindpost_b gauge", "blindpost_c gauge", `blindpost_c has dialect="skald"`)
 }
 
-// neverAtFront matches metrics that 6d87cb1 exported under `serve --lambda`, where they were always 0.
-var neverAtFront = regexp.MustCompile(`(?m)^(# TYPE )?blindpost_(authentications_total|connections|connects_refused_total)[{ ].*$`)
-
 func scrapes(t *testing.T, binary string) map[string]string {
 	s := newSite(t)
 	scrape := func() string {
@@ -143,7 +133,7 @@ func scrapes(t *testing.T, binary string) map[string]string {
 	all := map[string]string{}
 	callback := port.Reserve(t)
 	s.serve(t, binary, "--lambda", refuser().URL, "--callback-listen", callback)
-	all["at the front of the functions"] = neverAtFront.ReplaceAllString(scrape(), "")
+	all["at the front of the functions"] = scrape()
 	s.serve(t, binary)
 	all["at the start"] = scrape()
 	p := s.peers(t)

@@ -6,35 +6,30 @@ import (
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
-	"golang.org/x/mod/semver"
 
 	"blindpost/internal/test/harness"
 )
 
 const storedIntroductions = "testdata/scripts/introductions-stored.txtar"
 
-// Today's binary uses what a release has stored about introductions, and works with a release at the other
-// end. An introduction passes this computer's paired phones on to another host over SSH.
+// Today's binary uses what a release has stored about introductions. An introduction passes this computer's paired
+// phones on to another host over SSH.
 func TestCompatIntroductions(t *testing.T) {
-	introduces := func(r release) bool { return semver.Compare(r.version, "v0.5.0") >= 0 }
-	eachUpgrade(t, introduces, func(t *testing.T, r release, old, now string) {
-		run := func(name, script string, v harness.Versions, hosts string) {
-			t.Run(name, func(t *testing.T) {
-				t.Parallel()
-				p := scriptParams(script, v, "")
-				setUp := p.Setup
-				p.Setup = func(env *testscript.Env) error {
-					env.Setenv("HOSTS", hosts)
-					return setUp(env)
-				}
-				testscript.Run(t, p)
-			})
-		}
-		const mixed = "testdata/scripts/introductions-mixed.txtar"
-		run("stored", storedIntroductions, harness.Versions{Command: old, Upgrade: now, Oldest: r.version}, "")
-		run("old introducer", mixed, harness.Versions{Command: old}, now)
-		run("old hosts", mixed, harness.Versions{Command: now}, old)
+	eachUpgrade(t, sinceHosts, func(t *testing.T, r release, old, now string) {
+		testscript.Run(t, scriptParams(storedIntroductions, harness.Versions{Command: old, Upgrade: now, Oldest: r.version}))
 	})
+}
+
+// An introduction works with the newest release at either end.
+func TestCompatIntroductionsMixed(t *testing.T) {
+	old, now := binaries(t, newest)
+	for name, ends := range map[string]struct{ introducer, hosts string }{"old introducer": {old, now}, "old hosts": {now, old}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			p := scriptParams("testdata/scripts/introductions-mixed.txtar", harness.Versions{Command: ends.introducer})
+			testscript.Run(t, withVariable(p, "HOSTS", ends.hosts))
+		})
+	}
 }
 
 // The script must fail at the expected command if the upgraded binary deliberately loses what was stored.

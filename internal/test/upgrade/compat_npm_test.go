@@ -20,22 +20,20 @@ import (
 
 const packScript = "packaging/npm/pack"
 
-// Today's npm package must have a release's types, run a program of that release, and open its store whole.
+// Today's npm package must have the newest release's types, and run a program of that release.
 func TestCompatNpm(t *testing.T) {
-	t.Parallel()
-	for _, r := range chosenReleases(t) {
-		if !r.hasNpm {
-			continue
-		}
-		t.Run(r.commit, func(t *testing.T) {
-			app := installPackages(t, r.checkout(t))
-			wantNone(t, npmTypeBreaks(app))
-			// The first run shows that the program is right for the release.
-			wantNone(t, npmProgramBreaks(t, app, "released", "released"))
-			wantNone(t, npmProgramBreaks(t, app, "released", "current"))
-			wantNone(t, npmProgramBreaks(t, app, "current", "current"))
-		})
-	}
+	app := installPackages(t, only(t, newest))
+	wantNone(t, npmTypeBreaks(app))
+	// The first run shows that the program is right for the release.
+	wantNone(t, npmProgramBreaks(t, app, "released", "released"))
+	wantNone(t, npmProgramBreaks(t, app, "current", "current"))
+}
+
+// Today's npm package must open the store of each release whole.
+func TestCompatNpmStore(t *testing.T) {
+	eachRelease(t, sinceNpm, func(t *testing.T, _ release, old tree) {
+		wantNone(t, npmProgramBreaks(t, installPackages(t, old), "released", "current"))
+	})
 }
 
 // The check must report a deliberately narrowed parameter and a deliberately renamed database.

@@ -14,19 +14,14 @@ import (
 // instead of running `hook install`. While the relay is down it must give up after about ten seconds, because
 // Codex shows its own prompt only when the hook has ended.
 func TestCompatOutageOfPastedHook(t *testing.T) {
-	// The release b1686414 has this bug, so the next test covers it instead.
-	withoutFault := func(r release) bool { return r.asks && r.commit != "b1686414" }
-	eachUpgrade(t, withoutFault, func(t *testing.T, _ release, old, _ string) { wantNone(t, pastedHookBreaks(t, old, patience)) })
-	t.Run("current", func(t *testing.T) {
-		t.Parallel()
-		wantNone(t, pastedHookBreaks(t, current.binary(t), patience))
-	})
+	_, now := binaries(t, newest)
+	wantNone(t, pastedHookBreaks(t, now, patience))
 }
 
-// The check must fail for b1686414, whose hook keeps waiting.
+// The check must fail for v0.3.0, whose hook keeps waiting.
 func TestCompatOutageOfPastedHookPlanted(t *testing.T) {
 	t.Parallel()
-	old := release{commit: "b1686414"}.checkout(t).binary(t)
+	old := releaseOf("v0.3.0").checkout(t).binary(t)
 	wantBreaks(t, pastedHookBreaks(t, old, 12*time.Second), "timed out after 12s")
 }
 

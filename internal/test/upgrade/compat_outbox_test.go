@@ -10,19 +10,15 @@ import (
 	"strings"
 	"testing"
 
-	"golang.org/x/mod/semver"
-
 	"blindpost/internal/test/harness"
 	"blindpost/internal/util/port"
 )
-
-func hasOutbox(r release) bool { return r.guards }
 
 // The outbox is the file in which `notify --queue` keeps notifications while the relay is down. After an
 // upgrade all that a release has queued must arrive, and a rollback must lose nothing that today's binary has
 // queued.
 func TestCompatOutbox(t *testing.T) {
-	eachUpgrade(t, hasOutbox, func(t *testing.T, r release, old, now string) {
+	eachUpgrade(t, sinceOutbox, func(t *testing.T, r release, old, now string) {
 		wantNone(t, computerBreaks(t, now, old, func(c *computer) {
 			p := c.pair(harness.PhoneOptions{})
 			c.switchTo(old)
@@ -33,7 +29,7 @@ func TestCompatOutbox(t *testing.T) {
 
 			want := []string{"Old <1>", "Old <2>", "New 1", "New 2"}
 			c.switchTo(old)
-			if hasTodaysFormat := semver.Compare(r.version, "v0.6.0") >= 0; hasTodaysFormat {
+			if hasTodaysFormat := !r.isBefore("v0.6.0"); hasTodaysFormat {
 				c.start("notify", "--queue", "Old <3>").Ends(0)
 				want = append(want, "Old <3>")
 				c.switchTo(now)
@@ -63,40 +59,38 @@ func TestCompatOutbox(t *testing.T) {
 
 // v0.5.0 keeps the latest part of a backlog in a second file.
 func TestCompatOutboxWithAJournal(t *testing.T) {
-	hasJournal := func(r release) bool { return r.version == "v0.5.0" }
-	eachUpgrade(t, hasJournal, func(t *testing.T, _ release, old, now string) {
-		wantNone(t, computerBreaks(t, now, old, func(c *computer) {
-			p := c.pair(harness.PhoneOptions{})
-			c.switchTo(old)
-			c.site.stop(os.Kill)
-			long := strings.Repeat("x", 3000) // the journal may grow as large as the snapshot
-			c.start("notify", "--queue", long).Ends(0)
-			c.start("notify", "--queue", "--replace", "disk", "Replaced").Ends(0)
-			c.start("notify", "--queue", "In the journal").Ends(0)
-			c.start("notify", "--queue", "--replace", "disk", "Replacement").Ends(0)
-			c.switchTo(now)
-			snapshot, journal, _ := strings.Cut(c.outboxFiles(), ".journal: ")
-			if strings.Contains(snapshot, "In the journal") || !strings.Contains(journal, "ended_notes") {
-				c.Fatalf("the release has not written the journal that this test needs:\n%s", c.outboxFiles())
-			}
+	old, now := binaries(t, releaseOf("v0.5.0"))
+	wantNone(t, computerBreaks(t, now, old, func(c *computer) {
+		p := c.pair(harness.PhoneOptions{})
+		c.switchTo(old)
+		c.site.stop(os.Kill)
+		long := strings.Repeat("x", 3000) // the journal may grow as large as the snapshot
+		c.start("notify", "--queue", long).Ends(0)
+		c.start("notify", "--queue", "--replace", "disk", "Replaced").Ends(0)
+		c.start("notify", "--queue", "In the journal").Ends(0)
+		c.start("notify", "--queue", "--replace", "disk", "Replacement").Ends(0)
+		c.switchTo(now)
+		snapshot, journal, _ := strings.Cut(c.outboxFiles(), ".journal: ")
+		if strings.Contains(snapshot, "In the journal") || !strings.Contains(journal, "ended_notes") {
+			c.Fatalf("the release has not written the journal that this test needs:\n%s", c.outboxFiles())
+		}
 
-			c.start("phones").Ends(0)
-			c.switchTo(now)
-			if files := c.outboxFiles(); strings.Contains(files, ".journal: ") || strings.Contains(files, ".damaged: ") {
-				c.Errorf("the migration must leave no journal or damaged file, but left\n%s", files)
-			}
-			c.site.serve(c, now)
-			p.AwaitConnection()
-			c.start("phones").Ends(0)
-			c.wantNotes(p, long, "In the journal", "Replacement")
-		}))
-	})
+		c.start("phones").Ends(0)
+		c.switchTo(now)
+		if files := c.outboxFiles(); strings.Contains(files, ".journal: ") || strings.Contains(files, ".damaged: ") {
+			c.Errorf("the migration must leave no journal or damaged file, but left\n%s", files)
+		}
+		c.site.serve(c, now)
+		p.AwaitConnection()
+		c.start("phones").Ends(0)
+		c.wantNotes(p, long, "In the journal", "Replacement")
+	}))
 }
 
 // A bridge that runs with BLINDPOST_SECRET keeps its outbox beside its token file. That outbox must survive an
 // upgrade too.
 func TestCompatOutboxOfASecret(t *testing.T) {
-	eachUpgrade(t, hasOutbox, func(t *testing.T, _ release, old, now string) {
+	eachUpgrade(t, sinceOutbox, func(t *testing.T, _ release, old, now string) {
 		wantNone(t, computerBreaks(t, now, old, func(c *computer) {
 			p := c.pair(harness.PhoneOptions{})
 			c.switchTo(old)

@@ -39,6 +39,16 @@ func (tr tree) build(t *testing.T, pkg string, flags ...string) string {
 	})
 }
 
+// program compiles testdata/NAME.go.txt with the packages of the tree.
+func (tr tree) program(t *testing.T, name string) string {
+	t.Helper()
+	source := writeTree(t, map[string]string{"main.go": tree{dir: "testdata"}.read(name + ".go.txt")})
+	return produce(t, filepath.Join(cache, tr.name, name), false, func(to string) error {
+		_, err := tr.run("go", "build", "-ldflags=-s -w", "-o", to, filepath.Join(source.dir, "main.go"))
+		return err
+	})
+}
+
 // binary has the version that the tree's release archives print.
 func (tr tree) binary(t *testing.T) string {
 	t.Helper()

@@ -4,6 +4,7 @@ package upgrade
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -16,8 +17,7 @@ import (
 	"blindpost/internal/test/harness"
 )
 
-// These tests run testscript files with mixes of released binaries and today's. A "break" describes one
-// incompatibility. Each test named Planted introduces a fault on purpose, to show that the check reports it.
+// These tests run testscript files with released binaries and today's.
 
 // promises is the folder, in each tree, of the scripts that later releases must pass.
 const promises = "cmd/blindpost/testdata/promises"
@@ -33,28 +33,25 @@ func (tr tree) promises() string {
 
 func (tr tree) promise(name string) string { return filepath.Join(tr.promises(), name+".txtar") }
 
-// phone returns the binary that acts as the phone in a release's scripts. It returns "", which selects the
-// harness's own phone, if the release can send cards (structured requests).
-func (r release) phone(binary string) string {
-	if r.setsUp {
-		return ""
-	}
-	return binary
+// A release runs each of its scripts that has the command upgrade, and today's binary goes on with what it has stored.
+func TestCompatStoredByScripts(t *testing.T) {
+	eachRelease(t, sinceAsk, func(t *testing.T, r release, old tree) {
+		v := harness.Versions{Command: old.binary(t), Upgrade: current.binary(t), Oldest: r.version}
+		if r.isBefore(sinceSetup) {
+			v.Phone = v.Command // the harness's own phone expects cards, which this release cannot send
+		}
+		scripts := slices.DeleteFunc(must(filepath.Glob(old.promise("*"))), func(path string) bool {
+			return !strings.Contains(string(must(os.ReadFile(path))), "\nupgrade\n")
+		})
+		atLeast(t, 4, len(scripts), "scripts with an upgrade")
+		harness.RunFiles(t, scripts, v)
+	})
 }
 
-// Each release passes the scripts, which shows that they expect only what it did. Where they say so it is upgraded, and
-// today's binary goes on with what it has stored.
+// Today's binary passes the scripts of the newest release. `make test-slow` runs today's scripts.
 func TestCompatScripts(t *testing.T) {
-	eachUpgrade(t, asks, func(t *testing.T, r release, old, now string) {
-		source := r.checkout(t)
-		t.Run("upgraded", func(t *testing.T) {
-			t.Parallel()
-			harness.Run(t, source.promises(), harness.Versions{Command: old, Phone: r.phone(old), Upgrade: now, Oldest: r.version})
-		})
-		if source.has(promises) { // `make test-slow` runs today's
-			harness.Run(t, source.promises(), harness.Versions{Command: now})
-		}
-	})
+	old := only(t, newest)
+	harness.Run(t, old.promises(), harness.Versions{Command: current.binary(t)})
 }
 
 func TestCompatScriptsPlanted(t *testing.T) {
@@ -94,36 +91,44 @@ func TestCompatScriptsOnItsWayPlanted(t *testing.T) {
 // computer is upgraded first or last.
 var selectedMixes = []int{0b0111, 0b1011, 0b1101, 0b1110, 0b0110, 0b1001}
 
-// Relay, commands, background process and phone work together in every mix.
+// Relay, commands, background process and phone work together when some are of the newest release.
 func TestCompatAskMixes(t *testing.T) {
-	eachUpgrade(t, mixed(asks), func(t *testing.T, r release, old, now string) {
-		names := []string{"old", "new"}
-		binaries := []string{old, now}
-		phones := []string{old, r.phone(now)}
-		for mix := 1; mix < 15; mix++ { // TestCompatScripts has all old, and `make test-slow` all new
-			if !r.allMixes && !slices.Contains(selectedMixes, mix) {
-				continue
-			}
-			relay := mix & 1
-			commands := mix >> 1 & 1
-			daemon := mix >> 2 & 1
-			phone := mix >> 3
-			t.Run(fmt.Sprintf("relay=%s,commands=%s,daemon=%s,phone=%s", names[relay], names[commands], names[daemon], names[phone]), func(t *testing.T) {
-				t.Parallel()
-				v := harness.Versions{Relay: binaries[relay], Command: binaries[commands], Daemon: binaries[daemon], Phone: phones[phone], Oldest: r.version}
-				testscript.Run(t, scriptParams(r.checkout(t).promise("answers"), v, ""))
-			})
-		}
-	})
+	old, now := binaries(t, newest)
+	names := []string{"old", "new"}
+	programs := []string{old, now}
+	phones := []string{old, ""} // "" is the harness's own phone
+	for _, mix := range selectedMixes {
+		relay := mix & 1
+		commands := mix >> 1 & 1
+		daemon := mix >> 2 & 1
+		phone := mix >> 3
+		t.Run(fmt.Sprintf("relay=%s,commands=%s,daemon=%s,phone=%s", names[relay], names[commands], names[daemon], names[phone]), func(t *testing.T) {
+			t.Parallel()
+			v := harness.Versions{Relay: programs[relay], Command: programs[commands], Daemon: programs[daemon], Phone: phones[phone], Oldest: newest.version}
+			testscript.Run(t, scriptParams(newest.checkout(t).promise("answers"), v))
+		})
+	}
 }
 
-// scriptParams gives the script the variable CAUSE.
-func scriptParams(file string, v harness.Versions, cause string) testscript.Params {
+// scriptParams adds the condition [newest], which holds unless a part is older than the newest release.
+func scriptParams(file string, v harness.Versions) testscript.Params {
 	p := harness.Params(v)
 	p.Files = []string{file}
+	holds := p.Condition
+	p.Condition = func(condition string) (bool, error) {
+		if condition == "newest" {
+			return v.Oldest == "" || v.Oldest == newest.version, nil
+		}
+		return holds(condition)
+	}
+	return p
+}
+
+// withVariable gives the scripts an environment variable.
+func withVariable(p testscript.Params, name, value string) testscript.Params {
 	setUp := p.Setup
 	p.Setup = func(env *testscript.Env) error {
-		env.Setenv("CAUSE", cause)
+		env.Setenv(name, value)
 		return setUp(env)
 	}
 	return p
@@ -131,7 +136,7 @@ func scriptParams(file string, v harness.Versions, cause string) testscript.Para
 
 // scriptBreaks returns the first failure of a script, or all of them, each behind the last program that it has run.
 func scriptBreaks(t *testing.T, file string, v harness.Versions, all bool) (breaks []string) {
-	p := scriptParams(file, v, ".")
+	p := scriptParams(file, v)
 	p.ContinueOnError = all
 	run := &expectedFailure{T: t}
 	testscript.RunT(run, p)

@@ -29,8 +29,7 @@ func (c configuration) String() string {
 
 const apns = "--push-apns-key-file key.p8 --push-apns-key-id ABCDE12345 --push-apns-team-id ABCDE12345 --push-apns-topic org.example.app"
 
-// configurations have the values and the syntax that the help does not show. Each counts for the
-// releases that take it.
+// configurations have the values and the syntax that the help does not show.
 func configurations() []configuration {
 	local := refuser().URL
 	all := []configuration{
@@ -57,26 +56,15 @@ func configurations() []configuration {
 	return all
 }
 
-// Each setting in the help of a release is still taken as flag, variable and key of the settings file.
+// Each setting in the help of the newest release is still taken as flag, variable and key of the settings file.
 func TestCompatSettings(t *testing.T) {
-	eachRelease(t, func(t *testing.T, _ release, old tree) {
-		flags := serveFlags(t, old.binary(t))
-		atLeast(t, 70, len(flags), "settings")
-		wantNone(t, settingBreaks(t, old.binary(t), current.binary(t), flags))
-		for _, c := range configurations() {
-			if after := configure(t.TempDir(), current.binary(t), c); !accepted(after) && accepted(configure(t.TempDir(), old.binary(t), c)) {
-				t.Errorf("%s: %s", c, after)
-			}
-		}
-	})
-}
-
-// A configuration that no release takes would check nothing.
-func TestCompatSettingsExamples(t *testing.T) {
-	t.Parallel()
+	old, now := binaries(t, newest)
+	flags := serveFlags(t, old)
+	atLeast(t, 70, len(flags), "settings")
+	wantNone(t, settingBreaks(t, old, now, flags))
 	for _, c := range configurations() {
-		if !slices.ContainsFunc(releases, func(r release) bool { return accepted(configure(t.TempDir(), r.checkout(t).binary(t), c)) }) {
-			t.Errorf("no release takes %s", c)
+		if b := settingBreak(t.TempDir(), old, now, c); b != "" {
+			t.Error(b)
 		}
 	}
 }
@@ -91,11 +79,7 @@ func TestCompatSettingsPlanted(t *testing.T) {
 }
 
 func serveFlags(t *testing.T, binary string) []helpFlag {
-	help := execute(t.TempDir(), nil, binary, "serve", "--help-all")
-	if help.status != 0 {
-		help = execute(t.TempDir(), nil, binary, "serve", "--help")
-	}
-	return flagsIn(help.stdout)
+	return flagsIn(execute(t.TempDir(), nil, binary, "serve", "--help-all").stdout)
 }
 
 // settingBreaks writes out the default of each setting. A setting without one gets the empty value.
@@ -166,27 +150,11 @@ const declaredSource = `package main
 import ("fmt"; "blindpost/shared/settings")
 func main() { for _, s := range settings.All(settings.%s) { fmt.Println(s.Name + "=" + s.Default) } }`
 
-// variablesSource does the same for the functions of 6d87cb1, which has no package settings.
-const variablesSource = `package main
-import ("fmt"; "strings"; "blindpost/functions/settings")
-func main() { for _, v := range settings.Variables() { fmt.Println(strings.ToLower(strings.ReplaceAll(v[len("BLINDPOST_"):], "_", "-")) + "=") } }`
-
 // declared are the settings of a release that the Functions or the Stack read, with the defaults that
 // it tells.
 func declared(t *testing.T, old tree, reader string) map[string]string {
-	all, source := map[string]string{}, fmt.Sprintf(declaredSource, reader)
-	if !old.has("shared/settings") {
-		if source = variablesSource; reader == "Stack" {
-			for _, entry := range captures(`(?m)^\t\{"([a-z-]+", "[^"]*)"`, old.read("infra/keys.go")) {
-				name, fallback, _ := strings.Cut(entry, `", "`)
-				all[name] = fallback
-			}
-			for _, name := range captures(`"([a-z-]+)"`, captures(`(?s)var limits = \[\]limit\{(.*?)\}`, old.read("infra/values.go"))[0]) {
-				all[name] = ""
-			}
-			return all
-		}
-	}
+	all := map[string]string{}
+	source := fmt.Sprintf(declaredSource, reader)
 	list := produce(t, filepath.Join(cache, old.name, reader+".settings"), true, func(to string) error {
 		program := filepath.Join(t.TempDir(), "main.go")
 		check(os.WriteFile(program, []byte(source), 0o600))

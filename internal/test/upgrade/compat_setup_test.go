@@ -26,7 +26,7 @@ import (
 // The relay that `setup` of a release has made on this computer keeps its settings, its data and its phone. The new
 // binary takes over at the next boot, or when `setup` runs again.
 func TestCompatSetup(t *testing.T) {
-	eachUpgrade(t, setsUp, func(t *testing.T, _ release, old, now string) {
+	eachUpgrade(t, sinceSetup, func(t *testing.T, _ release, old, now string) {
 		t.Run("reboot", func(t *testing.T) { wantNone(t, setupBreaks(t, old, now, (*desktop).reboot)) })
 		t.Run("setup", func(t *testing.T) { wantNone(t, setupBreaks(t, old, now, (*desktop).setUpAgain)) })
 	})
@@ -36,7 +36,7 @@ func TestCompatSetup(t *testing.T) {
 func TestCompatSetupPlanted(t *testing.T) {
 	t.Parallel()
 	now := current.binary(t)
-	old := release{commit: "b1686414"}.checkout(t).binary(t)
+	old := newest.checkout(t).binary(t)
 	wantBreaks(t, setupBreaks(t, old, now, func(*desktop) {}), "the relay was not restarted")
 	wantBreaks(t, setupBreaks(t, old, now, func(d *desktop) {
 		settings := tree{"home", d.home}.read(relaySettings)

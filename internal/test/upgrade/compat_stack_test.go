@@ -41,18 +41,19 @@ var variants = map[string]map[string]string{
 	},
 }
 
+// The CDK app still takes each key of the newest release.
+func TestCompatStackKeys(t *testing.T) {
+	keys := declared(t, only(t, newest), "Stack")
+	atLeast(t, 50, len(keys), "keys of the CDK")
+	keys["max-live-frame"] = "" // its declared default is that of the binary, too large for API Gateway
+	if _, err := synthesize(t, current, keys); err != nil {
+		t.Errorf("all keys of the release, with their defaults: %v", err)
+	}
+}
+
 // No update of a release's stack replaces or deletes the table, a queue or an API.
 func TestCompatStack(t *testing.T) {
-	eachRelease(t, func(t *testing.T, r release, old tree) {
-		keys := declared(t, old, "Stack")
-		atLeast(t, 50, len(keys), "keys of the CDK")
-		keys["max-live-frame"] = "" // its declared default is that of the binary, too large for API Gateway
-		if _, err := synthesize(t, current, keys); err != nil {
-			t.Errorf("all keys of the release, with their defaults: %v", err)
-		}
-		if r.stackChanged {
-			return
-		}
+	eachRelease(t, sinceStack, func(t *testing.T, _ release, old tree) {
 		for name, settings := range variants {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()

@@ -5,7 +5,6 @@ package upgrade
 import (
 	"bytes"
 	"errors"
-	"flag"
 	"fmt"
 	"io/fs"
 	"os"
@@ -17,50 +16,6 @@ import (
 	"testing"
 )
 
-// releases are the released commits, oldest first. The tests named TestCompat* check this tree
-// against each, as docs/development/compatibility.md describes. They call an incompatibility a break. A test
-// named *Planted introduces one on purpose, to show that the check can fail.
-var releases = []release{
-	{commit: "6d87cb1", version: "v0.0.1", stackChanged: true, packages: []string{"shared/skaldclient", "shared/dialect/agentknock/peer", "shared/dialect/aelos/peer", "shared/standalone"}},
-	{commit: "4ea5228", version: "v0.1.0"},
-	{commit: "5df036dc", version: "v0.2.0", asks: true, allMixes: true},
-	{commit: "b1686414", version: "v0.3.0", asks: true, setsUp: true},
-	{commit: "153931de", version: "v0.4.0", asks: true, setsUp: true, guards: true},
-	{commit: "9b1701eb", version: "v0.5.0", asks: true, setsUp: true, guards: true},
-	{commit: "e392357e", version: "v0.6.0", asks: true, setsUp: true, guards: true},
-	{commit: "5acc4096", version: "v0.7.0", asks: true, setsUp: true, guards: true, hasNpm: true},
-	{commit: "12b724b7", version: "v0.8.0", asks: true, setsUp: true, guards: true, hasNpm: true},
-	{commit: "cb404129", version: "v0.9.0", asks: true, setsUp: true, guards: true, hasNpm: true},
-	{commit: "61bbdbeb", version: "v0.10.0", asks: true, setsUp: true, guards: true, hasNpm: true},
-	{commit: "5d91d07e", version: "v0.11.0", asks: true, setsUp: true, guards: true, hasNpm: true},
-	{commit: "470b99a0", version: "v0.12.0", asks: true, setsUp: true, guards: true, hasNpm: true},
-	{commit: "6be14f35", version: "v0.13.0", asks: true, setsUp: true, guards: true, hasNpm: true},
-	{commit: "a1d43b90", version: "v0.14.0", asks: true, setsUp: true, guards: true, hasNpm: true},
-	{commit: "73c00dfd", version: "v0.15.0", asks: true, setsUp: true, guards: true, hasNpm: true},
-	{commit: "5b178a58", version: "v0.16.0", asks: true, setsUp: true, guards: true, hasNpm: true},
-}
-
-type release struct {
-	commit string
-	// version is the heading of its section in the changelog.
-	version string
-	// packages are the Go packages that it offered to users; nil for all that can be imported.
-	packages []string
-	// stackChanged says that a later release has changed its stack in ways that cannot be undone.
-	stackChanged bool
-	// asks says that it has `blindpost ask` and the commands around it.
-	asks bool
-	// setsUp says that it has `blindpost setup` and the commands that came with it: run, bridge, status, export,
-	// away, back, hook install, mcp and aws.
-	setsUp bool
-	// guards says that it has the outbox, alarms, passkeys and several approvals.
-	guards bool
-	// hasNpm says that it has the npm package.
-	hasNpm bool
-	// allMixes runs it in every mix of old and new parts, instead of a selection.
-	allMixes bool
-}
-
 // tree is a checkout of this project: a release, or the working tree.
 type tree struct{ name, dir string }
 
@@ -70,31 +25,6 @@ var (
 	// What is kept has a path below it too, which keptPath translates.
 	cache = filepath.Join(current.dir, "bin", ".compat")
 )
-
-var whichReleases = flag.String("releases", "all", "the releases to check: all, newest, older, or one version such as v0.5.0")
-
-func chosenReleases(t *testing.T) []release {
-	newest := len(releases) - 1
-	chosen := map[string][]release{"all": releases, "newest": releases[newest:], "older": releases[:newest]}[*whichReleases]
-	if i := slices.IndexFunc(releases, func(r release) bool { return r.version == *whichReleases }); i >= 0 {
-		chosen = releases[i : i+1]
-	}
-	if chosen == nil {
-		t.Fatalf("RELEASES must be all, newest, older or a released version, not %q", *whichReleases)
-	}
-	return chosen
-}
-
-// eachRelease runs a parallel subtest for each release.
-func eachRelease(t *testing.T, test func(t *testing.T, r release, old tree)) {
-	t.Parallel()
-	for _, r := range chosenReleases(t) {
-		t.Run(r.commit, func(t *testing.T) {
-			t.Parallel()
-			test(t, r, r.checkout(t))
-		})
-	}
-}
 
 // run returns the standard output of a program that has to succeed.
 func (tr tree) run(program string, args ...string) (string, error) {
@@ -121,6 +51,7 @@ func wantNone(t *testing.T, breaks []string) {
 // of breaks, and there must be no further breaks.
 func wantBreaks(t *testing.T, breaks []string, want ...string) {
 	t.Helper()
+	progress.planted.Store(true)
 	ok := len(breaks) == len(want)
 	for _, w := range want {
 		found := 0
@@ -157,7 +88,7 @@ func (tr tree) sources(folders ...string) map[string]string {
 				return nil
 			case err != nil:
 				return err
-			case e.IsDir() && slices.Contains([]string{"proof", "conformance", "sim", "testdata"}, e.Name()):
+			case e.IsDir() && slices.Contains([]string{"proof", "test", "conformance", "sim", "testdata"}, e.Name()):
 				return fs.SkipDir
 			case strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go"):
 				all[path] = tr.read(path)
@@ -175,6 +106,29 @@ func (tr tree) read(path string) string {
 func (tr tree) has(path string) bool {
 	_, err := os.Stat(filepath.Join(tr.dir, path))
 	return err == nil
+}
+
+// userPages is the text of the README, and of the manual without its pages for developers.
+func (tr tree) userPages() string {
+	var text strings.Builder
+	for _, path := range tr.glob("README.md", "docs/faq.md", "docs/app/*.md", "docs/relay/*.md", "docs/spec/*.md") {
+		text.WriteString(tr.read(path) + "\n")
+	}
+	return text.String()
+}
+
+// codeIn returns the code blocks and code spans of Markdown, with a line break after each.
+func codeIn(markdown string) string {
+	code := regexp.MustCompile("(?s)```.*?```|`[^`\n]+`").FindAllString(markdown, -1)
+	return strings.ReplaceAll(strings.Join(code, "\n"), "`", "")
+}
+
+// glob returns the paths in the tree that match any of the patterns.
+func (tr tree) glob(patterns ...string) (paths []string) {
+	for _, pattern := range patterns {
+		paths = append(paths, must(fs.Glob(os.DirFS(tr.dir), pattern))...)
+	}
+	return paths
 }
 
 // captures are the first groups of all matches.

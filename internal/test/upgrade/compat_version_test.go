@@ -15,7 +15,7 @@ import (
 // Each release has a section of its own in the changelog, and this tree has a higher version than all of them.
 // Package managers, `setup` and `aws deploy` go by the version.
 func TestCompatVersions(t *testing.T) {
-	t.Parallel()
+	only(t, newest)
 	wantNone(t, versionBreaks(current))
 }
 
@@ -32,15 +32,15 @@ func versionBreaks(tr tree) (breaks []string) {
 			breaks = append(breaks, fmt.Sprintf("the changelog has no section %s that names the commit %s", r.version, r.commit))
 		}
 	}
-	if last := releases[len(releases)-1].version; semver.Compare(tr.version(), last) <= 0 {
-		breaks = append(breaks, fmt.Sprintf("the version %s is not above the release %s: begin a new section in the changelog", tr.version(), last))
+	if semver.Compare(tr.version(), newest.version) <= 0 {
+		breaks = append(breaks, fmt.Sprintf("the version %s is not above the release %s: begin a new section in the changelog", tr.version(), newest.version))
 	}
 	return breaks
 }
 
 // Builds know their commit in a clone, with changes, and in a source archive that lies inside another repository.
 func TestCompatVersionsCommit(t *testing.T) {
-	t.Parallel()
+	only(t, newest)
 	const script, source = "packaging/commit", "cmd/blindpost/internal/cli/version.go"
 	clone := writeTree(t, map[string]string{script: current.read(script), source: current.read(source), ".gitattributes": current.read(".gitattributes")})
 	wantCommit := func(tr tree, want string) {
