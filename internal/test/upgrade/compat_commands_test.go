@@ -20,8 +20,10 @@ func TestCompatCommands(t *testing.T) {
 	old := only(t, newest)
 	commands := commandsOf(t, old.binary(t))
 	atLeast(t, 8, len(commands), "commands")
-	wantNone(t, missing(commands, commandsOf(t, current.binary(t))))
-	wantNone(t, commandBreaks(t, old.binary(t), current.binary(t), commands))
+	for _, c := range missing(commands, commandsOf(t, current.binary(t))) {
+		wantOrdered(t, []string{"blindpost " + c + ": the command is gone"})
+	}
+	wantOrdered(t, commandBreaks(t, old.binary(t), current.binary(t), commands))
 }
 
 func TestCompatCommandsPlanted(t *testing.T) {
@@ -135,7 +137,7 @@ func TestCompatOutput(t *testing.T) {
 			atLeast(t, 1, len(jsonShape(o.stdout)), "JSON values in `"+line+"` ("+o.String()+")")
 		}
 	}
-	wantNone(t, outputBreaks(before, invoke(t, current.binary(t))))
+	wantOrdered(t, outputBreaks(before, invoke(t, current.binary(t))))
 }
 
 func TestCompatOutputPlanted(t *testing.T) {
@@ -215,8 +217,8 @@ func missing(before, now []string) []string {
 // The make targets that the release's user pages show still exist.
 func TestCompatMakeTargets(t *testing.T) {
 	old := only(t, newest)
-	atLeast(t, 15, len(shownTargets(old)), "make targets")
-	wantNone(t, targetBreaks(old, current))
+	atLeast(t, 18, len(shownTargets(old)), "make targets")
+	wantOrdered(t, targetBreaks(old, current))
 }
 
 func TestCompatMakeTargetsPlanted(t *testing.T) {

@@ -22,16 +22,14 @@ import (
 // promises is the folder, in each tree, of the scripts that later releases must pass.
 const promises = "cmd/blindpost/testdata/promises"
 
-// promises returns the release's own scripts, which cannot be edited together with today's code. A release from before
-// the scripts gets today's.
-func (tr tree) promises() string {
-	if tr.has(promises) {
-		return filepath.Join(tr.dir, promises)
+// promise returns the path of a release's own script, which cannot be edited together with today's code. A release from
+// before the scripts gets today's.
+func (tr tree) promise(name string) string {
+	if !tr.has(promises) {
+		tr = current
 	}
-	return filepath.Join(current.dir, promises)
+	return filepath.Join(tr.dir, promises, name+".txtar")
 }
-
-func (tr tree) promise(name string) string { return filepath.Join(tr.promises(), name+".txtar") }
 
 // A release runs each of its scripts that has the command upgrade, and today's binary goes on with what it has stored.
 func TestCompatStoredByScripts(t *testing.T) {
@@ -51,7 +49,8 @@ func TestCompatStoredByScripts(t *testing.T) {
 // Today's binary passes the scripts of the newest release. `make test-slow` runs today's scripts.
 func TestCompatScripts(t *testing.T) {
 	old := only(t, newest)
-	harness.Run(t, old.promises(), harness.Versions{Command: current.binary(t)})
+	scripts := writeTree(t, ordered.edited(old, old.glob(promises+"/*.txtar")))
+	harness.Run(t, filepath.Join(scripts.dir, promises), harness.Versions{Command: current.binary(t)})
 }
 
 func TestCompatScriptsPlanted(t *testing.T) {
@@ -124,11 +123,11 @@ func scriptParams(file string, v harness.Versions) testscript.Params {
 	return p
 }
 
-// withVariable gives the scripts an environment variable.
+// withVariable gives the scripts an environment variable. The value may refer to other variables.
 func withVariable(p testscript.Params, name, value string) testscript.Params {
 	setUp := p.Setup
 	p.Setup = func(env *testscript.Env) error {
-		env.Setenv(name, value)
+		env.Setenv(name, os.Expand(value, env.Getenv))
 		return setUp(env)
 	}
 	return p

@@ -61,12 +61,50 @@ func TestCompatSettings(t *testing.T) {
 	old, now := binaries(t, newest)
 	flags := serveFlags(t, old)
 	atLeast(t, 70, len(flags), "settings")
-	wantNone(t, settingBreaks(t, old, now, flags))
-	for _, c := range configurations() {
-		if b := settingBreak(t.TempDir(), old, now, c); b != "" {
-			t.Error(b)
+	for _, f := range flags {
+		if former := formerNames(newest.checkout(t))[f.name]; former != "" {
+			f.name = former
+			flags = append(flags, f)
 		}
 	}
+	wantOrdered(t, settingBreaks(t, old, now, flags))
+	for _, c := range configurations() {
+		if b := settingBreak(t.TempDir(), old, now, c); b != "" {
+			wantOrdered(t, []string{b})
+		}
+	}
+}
+
+// formerNames are the names that a release's manual promises to accept although its help omits them, by the current name.
+func formerNames(old tree) map[string]string {
+	_, rows, _ := strings.Cut(old.read("docs/relay/settings.md"), "| former name | setting | accepted by |")
+	names := map[string]string{}
+	for _, pair := range captures("(?m)^\\| `([a-z-]+` \\| `[a-z-]+)`", rows) {
+		former, name, _ := strings.Cut(pair, "` | `")
+		names[name] = former
+	}
+	return names
+}
+
+// No default of the newest release has changed.
+func TestCompatSettingsDefaults(t *testing.T) {
+	before := declared(t, only(t, newest), "AllReaders")
+	atLeast(t, 150, len(before), "settings")
+	wantOrdered(t, defaultBreaks(before))
+}
+
+func TestCompatSettingsDefaultsPlanted(t *testing.T) {
+	t.Parallel()
+	wantBreaks(t, defaultBreaks(map[string]string{"mailbox-cap": "many", "tls-cert": ""}), `default of mailbox-cap: was "many"`)
+}
+
+func defaultBreaks(before map[string]string) (breaks []string) {
+	for _, s := range settings.All(settings.AllReaders) {
+		if was, ok := before[s.Name]; ok && was != s.Default {
+			breaks = append(breaks, fmt.Sprintf("default of %s: was %q, is %q", s.Name, was, s.Default))
+		}
+	}
+	return breaks
 }
 
 func TestCompatSettingsPlanted(t *testing.T) {
@@ -95,7 +133,9 @@ func settingBreaks(t *testing.T, old, now string, flags []helpFlag) (breaks []st
 		}
 		forms := []configuration{{flags: []string{"--" + f.name + "=" + value}}, {env: []string{settings.Variable(f.name) + "=" + value}}}
 		if value == "" { // an empty variable counts as not set, whatever its name
-			breaks = append(breaks, unknownVariables(configure(dir, now, configuration{env: []string{settings.Variable(f.name) + "=1"}}))...)
+			for _, b := range unknownVariables(configure(dir, now, configuration{env: []string{settings.Variable(f.name) + "=1"}})) {
+				breaks = append(breaks, "setting "+f.name+": "+b)
+			}
 			forms = forms[:1]
 		}
 		if f.name != "config" {
@@ -103,7 +143,7 @@ func settingBreaks(t *testing.T, old, now string, flags []helpFlag) (breaks []st
 		}
 		for _, c := range forms {
 			if b := settingBreak(dir, old, now, c); b != "" {
-				breaks = append(breaks, b)
+				breaks = append(breaks, "setting "+f.name+": "+b)
 			}
 		}
 	}
@@ -150,8 +190,8 @@ const declaredSource = `package main
 import ("fmt"; "blindpost/shared/settings")
 func main() { for _, s := range settings.All(settings.%s) { fmt.Println(s.Name + "=" + s.Default) } }`
 
-// declared are the settings of a release that the Functions or the Stack read, with the defaults that
-// it tells.
+// declared are the settings that some readers of a release have, with their defaults. It leaves out those whose removal
+// is ordered, because one unknown name makes a reader refuse them all.
 func declared(t *testing.T, old tree, reader string) map[string]string {
 	all := map[string]string{}
 	source := fmt.Sprintf(declaredSource, reader)
@@ -166,7 +206,9 @@ func declared(t *testing.T, old tree, reader string) map[string]string {
 	})
 	for line := range strings.Lines(string(must(os.ReadFile(list)))) {
 		name, fallback, _ := strings.Cut(strings.TrimSpace(line), "=")
-		all[name] = fallback
+		if _, isOrdered := ordered.stepFor("setting " + name); !isOrdered {
+			all[name] = fallback
+		}
 	}
 	return all
 }

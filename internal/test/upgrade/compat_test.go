@@ -111,7 +111,7 @@ func (tr tree) has(path string) bool {
 // userPages is the text of the README, and of the manual without its pages for developers.
 func (tr tree) userPages() string {
 	var text strings.Builder
-	for _, path := range tr.glob("README.md", "docs/faq.md", "docs/app/*.md", "docs/relay/*.md", "docs/spec/*.md") {
+	for _, path := range tr.glob("README.md", "docs/faq.md", "docs/app/*.md", "docs/relay/*.md", "docs/spec/*.md", "functions/running-locally.md") {
 		text.WriteString(tr.read(path) + "\n")
 	}
 	return text.String()
