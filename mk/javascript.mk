@@ -9,7 +9,7 @@ JS_UNCHECKED := infra/edge.js infra/edge_post.js \
 JS_FILES = $(wildcard $(shell git ls-files --cached --others --exclude-standard '*.js' '*.mjs' '*.cjs'))
 JS_DECLARATIONS := internal/app/webapp/client/index.d.ts
 JS_CHECKED = $(filter-out $(JS_UNCHECKED),$(JS_FILES))
-JS_SOURCE = $(filter-out internal/test/% %.test.js %.test.mjs %.test.cjs,$(JS_CHECKED))
+JS_SOURCE = $(filter-out internal/test/% internal/app/webapp/test/% %.test.js %.test.mjs %.test.cjs,$(JS_CHECKED))
 
 # tsc reports on every file that a checked one imports. So both tools run on a copy of the files,
 # in which the unchecked ones are marked, and from which the tools' packages can be imported.
@@ -48,7 +48,7 @@ test-screens: build ## test the app's inbox, requests and history at a phone's s
 
 .PHONY: test-approvals
 test-browser: test-approvals
-test-approvals: build bin/old/b1686414 ## test passkeys and requests that need several approvals, in Chromium with a virtual authenticator; needs the same as test-rings
+test-approvals: build ## test passkeys and requests that need several approvals, in Chromium with a virtual authenticator; needs the same as test-app
 	./.ci/node chromium
 	./.ci/loopback node --test-reporter=spec internal/app/webapp/test/approvals.mjs
 
@@ -62,7 +62,7 @@ test-introduction: build ## test that one computer can introduce others to the w
 
 .PHONY: test-pairing
 test-browser: test-pairing
-test-pairing: build local-lambda bin/old/a1d43b90 ## test pairing and unpairing in Chromium: the QR code in a terminal, the app's checks and the README's commands; needs the same as test-rings, xterm and Xvfb
+test-pairing: build local-lambda ## test pairing and unpairing in Chromium: the QR code in a terminal, the app's checks and the README's commands; needs the same as test-app, xterm and Xvfb
 	./.ci/node chromium
 	./.ci/apt zbarimg:zbar-tools xterm Xvfb:xvfb xwd:x11-apps xwdtopnm:netpbm
 	./.ci/loopback node --test-reporter=spec internal/app/webapp/test/pairing.test.mjs

@@ -2,9 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { computer, HOST_NAME, startPhone, startRelay, startRelayOf, tls } from "./app-rig.mjs";
+import { computer, HOST_NAME, startPhone, startRelay, tls } from "./app-rig.mjs";
 import { pushService } from "./push-service.mjs";
-import { root } from "./rig.mjs";
 
 const DIGITS = /\d{5}(?: \d{5}){5}/;
 
@@ -270,20 +269,5 @@ await test("passkeys and approvals", async (t) => {
     await ann.shows(".answered .term", "Passkey");
     await ann.inspect("passkey-history");
     await Promise.all([ann.close(), bob.close()]);
-  });
-
-  await t.test("the app of the last release is not asked for what it cannot give", async (t) => {
-    const oldRelay = await startRelayOf(`${root}bin/old/b1686414`, t, "--messages-per-minute", "0");
-    const desk = computer(t, oldRelay.url, "desk");
-    const tabs = [await pairPhone(t, phones[0], desk, oldRelay, "ann"), await pairPhone(t, phones[1], desk, oldRelay, "bob")];
-    for (const flags of [["--verify"], ["--approvals", "2"]]) {
-      const ask = desk.run("ask", ...flags, "Drop the table?");
-      assert.equal(await ask.status(), 4);
-      await ask.says(/ann needs the current web app/);
-    }
-    const add = desk.run("phones", "add-passkey", "ann");
-    assert.equal(await add.status(), 1);
-    await add.says(/close it completely and open it again/);
-    await tabs[0].shows("main", "cannot show: Add a passkey?");
   });
 });

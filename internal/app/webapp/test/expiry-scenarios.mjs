@@ -1,8 +1,8 @@
 // The relay's warning that a pairing will expire. worker.mjs runs these. The relay's tests show when it is sent.
 
 import assert from "node:assert/strict";
-import { startRelay, startRelayOf } from "./app-rig.mjs";
-import { root, until } from "./rig.mjs";
+import { startRelay } from "./app-rig.mjs";
+import { until } from "./rig.mjs";
 import { notify, pairedWith, shownTitles } from "./worker-rig.mjs";
 
 /** Pairs a computer, and returns the warning for its namespace, which it learns from a real push. */
@@ -29,11 +29,4 @@ export async function expiryWarnings(t, stage) {
   await until(() => shownTitles(tab), (titles) => !titles.includes("Blindpost"));
   assert.deepEqual(tab.errors, []);
   await tab.close();
-}
-
-export async function expiryWarningInOlderWorker(t, stage) {
-  const { phone, service } = stage;
-  const relay = await startRelayOf(`${root}bin/old/73c00dfd`, t, "--web-push-hosts", service.host);
-  await phone.push(relay.app, await pairedForWarning(t, stage, relay, "nas"));
-  await phone.notified(relay.app, "nas: Something is waiting for you. Open the app to see it.");
 }

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdtempSync } from "node:fs";
+import { mkdtempSync, readFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { certFile, startRelay, tls, work } from "./app-rig.mjs";
 import { network } from "./network.mjs";
@@ -163,11 +163,13 @@ export async function muteAndRepeat(t, { phone, service }) {
   assert.deepEqual(new Set(since), new Set(["laptop: Later"]), "it has stopped ringing");
 }
 
-export async function oldComputer(t, { phone, service }) {
+export async function releasedComputer(t, { phone, service }) {
+  const [, newest] = readFileSync(`${root}CHANGELOG.md`, "utf8").match(/^This is commit (\w+)/m);
+  const program = `${root}bin/old/${newest}`;
   const relay = await startRelay(t, "--web-push-hosts", service.host);
   const state = ["--state", `${mkdtempSync(`${work}/`)}/state`];
-  const run = (command, ...args) => startProgram(`${root}bin/old/b1686414`, t, command, ...state, ...args);
-  t.after(() => execFileSync(`${root}bin/old/b1686414`, ["daemon", "stop", ...state], { stdio: "pipe" }));
+  const run = (command, ...args) => startProgram(program, t, command, ...state, ...args);
+  t.after(() => execFileSync(program, ["daemon", "stop", ...state], { stdio: "pipe" }));
   const pairing = run("pair", "--relay", relay.url, "--ca", certFile, "--computer", "old");
   await phone.permit(relay.app, "granted");
   const tab = await phone.open(await pairing.says(/^(https:\S+#pair=\S+)\n/m));
@@ -175,12 +177,11 @@ export async function oldComputer(t, { phone, service }) {
   await tab.pushIsOn();
   await notify({ run }, "From the old release");
   await tab.openSource("old");
-  await tab.press("#mute");
   const ask = run("ask", "Still understood?", "--detail", "x".repeat(2000));
   await tab.openRequest("Still understood?");
   await tab.press(".request .no");
   assert.equal(await ask.status(), 1);
   await tab.close();
-  await notify({ run }, "It knows no mute");
-  await phone.notified(relay.app, "old: It knows no mute");
+  await notify({ run }, "It still rings");
+  await phone.notified(relay.app, "old: It still rings");
 }

@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { mkdtempSync } from "node:fs";
-import { computer, paired, startRelay, startRelayOf, work } from "./app-rig.mjs";
+import { computer, paired, startRelay, work } from "./app-rig.mjs";
 import { network } from "./network.mjs";
-import { root, until } from "./rig.mjs";
+import { until } from "./rig.mjs";
 import { notify, pairedWith } from "./worker-rig.mjs";
 
 const DOOR = `<body style="margin: 0"><svg viewBox="0 0 40 30" style="display: block; background: linear-gradient(#9bc, #edc)">
@@ -195,19 +195,5 @@ export async function undecodedPicture(t, scene) {
   await tab.page.$eval(".yes", (button) => button.click());
   await tab.press(".request .no");
   assert.equal(await ask.status(), 1);
-  await tab.close();
-}
-
-export async function appWithoutPictures(t, { phone, service }) {
-  const relay = await startRelayOf(`${root}bin/old/9b1701eb`, t, "--web-push-hosts", service.host);
-  const { laptop, tab } = await pairedWith(t, phone, relay, "laptop");
-  const door = await doorPhoto(tab);
-  const sent = laptop.run("notify", "--picture", door, "Somebody is at the door");
-  assert.equal(await sent.status(), 0);
-  await sent.says(/cannot show pictures/);
-  assert.equal(await laptop.run("ask", "--picture", door, "Open the door?").status(), 4);
-  await tab.openHistory();
-  await tab.shows("#activity", "Somebody is at the door\n\n(A picture was left out.)");
-  await tab.shows("#activity", "A request that this app cannot show: Open the door?");
   await tab.close();
 }

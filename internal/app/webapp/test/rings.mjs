@@ -16,7 +16,7 @@ import { root, until } from "./rig.mjs";
 import { endedRequests, lateAnswers, latePushes, seenBeforeItsPush } from "./sound-scenarios.mjs";
 import { pairedWith, setFocus, shownTitles } from "./worker-rig.mjs";
 
-/** The binary of the last release. `make test-rings` builds it from the history. */
+/** The binary of v0.2.0, the first release with the app. `make test-rings` builds it from the history. */
 const RELEASED = `${root}bin/old/5df036dc`;
 
 const notify = async (laptop, ...args) => assert.equal(await laptop.run("notify", ...args).status(), 0);
@@ -297,7 +297,7 @@ async function failedWorker(t, { phone, service }) {
   assert.deepEqual(requested.filter((path) => /\.(png|svg)$/.test(path)), [], "a notification waits for no icon");
 }
 
-async function lastRelease(t, { phone, service }) {
+async function firstApp(t, { phone, service }) {
   const flags = ["--try", "--web-push-hosts", service.host, "--data-dir", mkdtempSync(`${work}/`)];
   const old = await startRelayOf(RELEASED, t, ...flags), upstream = { host: old.host }, { host } = await proxy(t, upstream);
   const app = `https://${host}/relay/app/`, laptop = computer(t, `wss://${host}/relay/v1/ws`, "laptop"), pairing = await laptop.invite();
@@ -375,7 +375,7 @@ const STORIES = {
   "a request behind 199 notifications": backlog,
   "long texts are shown whole": longTexts,
   "a worker that has failed to install is tried again": failedWorker,
-  "the app of the last release works, and its records open": lastRelease,
+  "the app of 5df036dc gives way to this one, and its records open": firstApp,
 };
 
 await test("chromium", async (t) => {

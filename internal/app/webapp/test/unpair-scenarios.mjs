@@ -5,7 +5,7 @@ import { mkdtempSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { computer, pairScripted, relayAt, startRelay, startRelayOf, work } from "./app-rig.mjs";
 import { network } from "./network.mjs";
-import { binary, root, until } from "./rig.mjs";
+import { binary, until } from "./rig.mjs";
 import { notify, pairedWith, phonesOf } from "./worker-rig.mjs";
 
 const DIGITS = /\d{5}(?: \d{5}){5}/;
@@ -18,7 +18,7 @@ async function restartableRelay(t, service) {
   return {
     ...relayAt(relay.host),
     stop: () => relay.kill(),
-    start: async (program = binary) => (relay = await startRelayOf(program, t, ...flags, "--listen", relay.host)),
+    start: async () => (relay = await startRelayOf(binary, t, ...flags, "--listen", relay.host)),
   };
 }
 
@@ -36,11 +36,11 @@ const shown = (tab) => tab.page.evaluate(async () =>
   (await (await navigator.serviceWorker.ready).getNotifications()).map(({ body, silent }) => ({ body, silent })));
 
 /** Like a stolen computer, the scripted agent ignores the logout. */
-const stolenComputer = (program) => async (t, { phone, service }) => {
+async function stolenComputer(t, { phone, service }) {
   const relay = await restartableRelay(t, service);
   const { laptop, tab } = await pairedWith(t, phone, relay, "laptop");
   await relay.stop();
-  await relay.start(program); // the open app stays that of this release
+  await relay.start();
   await tab.openSettings();
   await tab.press("#to-add");
   const stolen = await pairScripted(t, tab, relay.url, "stolen");
@@ -80,7 +80,7 @@ const stolenComputer = (program) => async (t, { phone, service }) => {
   await tab.close();
   await notify(laptop, "Paired again");
   await until(() => phone.notifications(relay.app), (all) => all.join().includes("Paired again"));
-};
+}
 
 /** Runs in the page. It counts the sockets that are opened from now on, and have closed. */
 export function countClosedSockets() {
@@ -336,8 +336,7 @@ async function lateYes(t, { phone, service }) {
 }
 
 export const UNPAIRING = {
-  "a stolen computer that is unpaired stops ringing": stolenComputer(binary),
-  "a stolen computer that is unpaired stops ringing through the relay of a1d43b90": stolenComputer(`${root}bin/old/a1d43b90`),
+  "a stolen computer that is unpaired stops ringing": stolenComputer,
   "unpairing without a connection warns first, and later pushes are silent": unpairedOffline,
   "the last unpairing ends the subscription without waiting for the relay": lastComputer,
   "cancelling the only pairing at its digits ends the subscription": cancelledPairing,

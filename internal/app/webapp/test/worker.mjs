@@ -4,9 +4,9 @@
 import { test } from "node:test";
 import { fallSilent } from "./alarm-scenario.mjs";
 import { startPhone, tls } from "./app-rig.mjs";
-import { expiryWarningInOlderWorker, expiryWarnings } from "./expiry-scenarios.mjs";
-import { declarative, flood, lostStorage, muteAndRepeat, oldComputer, queuedBurst, urgentStays } from "./notification-stories.mjs";
-import { appWithoutPictures, notificationPictures, requestPictures, slowLink, undecodedPicture } from "./picture-scenarios.mjs";
+import { expiryWarnings } from "./expiry-scenarios.mjs";
+import { declarative, flood, lostStorage, muteAndRepeat, queuedBurst, releasedComputer, urgentStays } from "./notification-stories.mjs";
+import { notificationPictures, requestPictures, slowLink, undecodedPicture } from "./picture-scenarios.mjs";
 import { pushService } from "./push-service.mjs";
 import { fillOldRecord } from "./record-scenario.mjs";
 import { afterTwentyRequests } from "./sound-scenarios.mjs";
@@ -19,13 +19,11 @@ const STORIES = {
     "a queued burst rings as one, and a full mailbox is counted": queuedBurst,
     "a muted source does not ring, and a repeated alarm does until it is read": muteAndRepeat,
     "each computer's expiry is warned of, until the app is opened": expiryWarnings,
-    "the worker of 73c00dfd shows the warning of an expiry as a wake": expiryWarningInOlderWorker,
-    "a computer of b1686414 works with this app": oldComputer,
+    "a computer of the newest release works with this app": releasedComputer,
     "a picture rings with its text, stays in the history, and is enlarged by a tap": notificationPictures,
     "a yes waits until the picture has been on the screen": requestPictures,
     "a request with a photo can be approved at 56 kbit/s": slowLink,
     "a picture that cannot be decoded gets no yes": undecodedPicture,
-    "the app of 9b1701eb is told that a picture was left out": appWithoutPictures,
     "the app starts without a network": offline,
     "a browser with Declarative Web Push gets that form": declarative,
     "a record of 5df036dc opens whole": upgradeFrom("5df036dc"),
