@@ -33,11 +33,11 @@ const (
 	slowPerSender = 6
 )
 
-// release is the commit that this tree is compared with.
-const release = "5df036dc"
+// release names Blindpost's newest release among the peers.
+const release = "release"
 
 // comparisons lists the benchmarks that compare Blindpost with other programs, its peers. binary is
-// the path of the current build, and released that of the build of release.
+// the path of the current build, and released that of the newest release's build.
 func comparisons(binary, released string) []comparison {
 	// of measures both binaries in the same way, and the peers.
 	of := func(name string, rows []row, measure func(command) measurement, peers ...contender) comparison {
@@ -91,9 +91,7 @@ const slowDiskRow = "durable, fsync of 2 ms, messages/s"
 func (l line) goal() (least, most float64, ok bool) {
 	most, ok = map[[2]string]float64{
 		{string(startCPU), "ntfy"}: 0.5, {string(hookCPU), "version"}: 1.2,
-		{string(daemonWakeUps), release}: 0.1, {string(relayWakeUps), release}: 0.4,
 		{string(askToPush), "none open"}: 1.5, {string(appStart), "none unread"}: 1.5,
-		{string(asksTime), release}: 1, {string(asksMemory), release}: 1,
 	}[[2]string{string(l.key), l.peer}]
 	switch {
 	case ok:

@@ -110,7 +110,7 @@ Figures are medians of %d rounds. A ratio is Blindpost / peer within one round. 
 A write of 4 KiB with its fsync waits %d us (median). A commit of Blindpost has two.
 
 As they are set up here:
-` + release + `     is the commit of Blindpost's last release
+` + release + `      is Blindpost's newest release
 ntfy         prints its help for the start; its subscriber and its server idle without TLS
 nats-server  authenticates nobody, checks no permission, stores nothing and does not name the sender
 JetStream    is nats-server with one stream and an fsync for each message; it detects no duplicate
