@@ -10,6 +10,9 @@ import (
 	declared "blindpost/shared/settings"
 )
 
+// sdkCallFunction is the construct id of the function that the CDK adds to the stack for [relayStack.newProtection].
+const sdkCallFunction = "AWS679f53fac002430cb0da5b7982bd2287"
+
 // suppressFindings suppresses the findings of cdk-nag that are intended, each with its
 // reason. Wildcards are suppressed one form at a time, so that a new one is still found.
 func (r *relayStack) suppressFindings() {
@@ -29,6 +32,9 @@ func (r *relayStack) suppressFindings() {
 			regex(`Resource::arn:[a-z-]+:sns:[a-z0-9-]+:[0-9]+:endpoint\/[A-Z_]+\/[A-Za-z0-9_.-]+\/\*`))
 	}
 	r.suppressBrakeFindings()
+	if provider := r.Node().TryFindChild(str(sdkCallFunction)); provider != nil {
+		suppress(provider, "AwsSolutions-L1", "The CDK chooses the runtime of its own function, which runs only during deployments.")
+	}
 	if r.loggingRole != nil {
 		suppress(r.loggingRole, "AwsSolutions-IAM4",
 			"API Gateway requires this AWS managed policy: the role is a setting of the region and serves all its APIs.",
