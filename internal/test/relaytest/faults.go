@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"blindpost/internal/test/util/faulty"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
 	"blindpost/shared/queue"
@@ -15,18 +16,18 @@ import (
 
 // OnceBefore runs do before the first table operation that matches. If do returns an error, the operation fails
 // without taking effect.
-func (s *World) OnceBefore(matches func(Step) bool, do func() error) {
+func (s *World) OnceBefore(matches func(faulty.Step) bool, do func() error) {
 	s.Table.Before = once(func() { s.Table.Before = nil }, matches, do)
 }
 
 // OnceAfter runs do after the first successful table operation that matches. If do returns an error, the relay
 // sees a failure although the operation has taken effect, as if the response were lost.
-func (s *World) OnceAfter(matches func(Step) bool, do func() error) {
+func (s *World) OnceAfter(matches func(faulty.Step) bool, do func() error) {
 	s.Table.After = once(func() { s.Table.After = nil }, matches, do)
 }
 
-func once(uninstall func(), matches func(Step) bool, do func() error) func(Step) error {
-	return func(step Step) error {
+func once(uninstall func(), matches func(faulty.Step) bool, do func() error) func(faulty.Step) error {
+	return func(step faulty.Step) error {
 		if !matches(step) {
 			return nil
 		}
@@ -39,12 +40,12 @@ func once(uninstall func(), matches func(Step) bool, do func() error) func(Step)
 func Fails() error { return ErrTrouble }
 
 // Writes returns a predicate that matches the steps that write an item.
-func Writes(k table.Key) func(Step) bool {
-	return func(step Step) bool { return !step.Read && step.Touches(k) }
+func Writes(k table.Key) func(faulty.Step) bool {
+	return func(step faulty.Step) bool { return !step.IsRead() && step.Touches(k) }
 }
 
 // ReadsALane matches the steps that read a mailbox.
-func ReadsALane(s Step) bool { return strings.HasPrefix(s.Key.Partition, "l/") }
+func ReadsALane(s faulty.Step) bool { return strings.HasPrefix(s.Key.Partition, "l/") }
 
 // FailNextPost fails the next post to a connection.
 func FailNextPost(id gateway.Conn) func(gateway.Conn) error {
@@ -86,7 +87,7 @@ func (s *World) WantCrash(t *testing.T, handler func()) {
 // error from the table.
 func (s *World) LosesAnswer(t *testing.T, l *TestConn, said *skaldpb.RelayFrame, to int) {
 	t.Helper()
-	s.OnceAfter(func(step Step) bool { return len(step.Ops) == 2 && step.Touches(MemberItem(to)) }, Fails)
+	s.OnceAfter(func(step faulty.Step) bool { return len(step.Ops) == 2 && step.Touches(MemberItem(to)) }, Fails)
 	if s.Deliver(l, said, "said") == nil || s.Stored(t, to) != 1 {
 		t.Fatal("the message is not stored, or its answer is not lost")
 	}
@@ -110,8 +111,8 @@ func (s *World) Backlog(l *TestConn, fill func()) queue.Job {
 func (s *World) CountSteps() (reads, writes *int) {
 	reads = new(int)
 	writes = new(int)
-	s.Table.Before = func(step Step) error {
-		if step.Read {
+	s.Table.Before = func(step faulty.Step) error {
+		if step.IsRead() {
 			*reads++
 		} else {
 			*writes++

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/test/util/faulty"
 	"blindpost/shared/gateway"
 )
 
@@ -40,11 +41,11 @@ func TestDyingWhileAViewerComes(t *testing.T) {
 						first := w.viewer(2)
 						l := w.dial(1)
 						e := l.event(fmt.Appendf(nil, `{"t":"hello","proto":2,"role":"viewer","token":%q}`, mint(t, secretA, viewerClaims("org", "boat"))), true)
-						w.table.dieAfter(n, done)
+						w.crash.At(n, done)
 						_, err := l.n.core.Frame(context.Background(), e)
-						w.table.alive()
+						w.crash.Restart()
 						died = err != nil
-						if died && !errors.Is(err, errDied) {
+						if died && !errors.Is(err, faulty.ErrDied) {
 							t.Fatal(err)
 						}
 						switch after {
@@ -98,7 +99,7 @@ func TestDyingWhileABoatComesOrGoes(t *testing.T) {
 						time.Sleep(time.Second)
 						l := w.dial(1)
 						e := l.event(hello, true)
-						w.table.dieAfter(n, done)
+						w.crash.At(n, done)
 						var err error
 						if what == "go" {
 							old.end(gateway.CloseNormal)
@@ -106,7 +107,7 @@ func TestDyingWhileABoatComesOrGoes(t *testing.T) {
 						} else {
 							_, err = l.n.core.Frame(context.Background(), e)
 						}
-						w.table.alive()
+						w.crash.Restart()
 						died = err != nil
 						time.Sleep(time.Second)
 						if what == "go" {

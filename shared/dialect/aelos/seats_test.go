@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"blindpost/internal/test/util/faulty"
 	"blindpost/shared/gateway"
 )
 
@@ -255,7 +256,7 @@ func TestStaleViewerThatCouldNotBeClosed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			runScenario(t, func(w *world) {
 				stale := w.guest("user")
-				stale.failCloses(errDied)
+				stale.failCloses(faulty.ErrDied)
 				again := w.guest("user")
 				again.want(welcome2, offline)
 				stale.wantOpen()
@@ -300,7 +301,7 @@ func TestViewerThatCannotBePinged(t *testing.T) {
 	for _, tt := range []struct {
 		pingErr   error
 		keepsSeat bool
-	}{{errDied, true}, {gateway.ErrGone, false}} {
+	}{{faulty.ErrDied, true}, {gateway.ErrGone, false}} {
 		runScenario(t, func(w *world) {
 			first := w.guest("user")
 			first.mu.Lock()

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/test/util/faulty"
 	"blindpost/shared/gateway"
 )
 
@@ -57,7 +58,7 @@ func TestTakeoverThatIsHalfTold(t *testing.T) {
 			defer v.mu.Unlock()
 			v.broken = nil
 			if n == 2 {
-				v.broken = errDied
+				v.broken = faulty.ErrDied
 			}
 		}
 		v.mu.Unlock()

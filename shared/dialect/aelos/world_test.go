@@ -13,6 +13,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"blindpost/internal/test/util/faulty"
 	"blindpost/internal/test/util/transcript"
 	"blindpost/shared/gateway"
 	"blindpost/shared/push"
@@ -34,7 +35,8 @@ const (
 // front. It may have several processes that share only the table.
 type world struct {
 	t     *testing.T
-	table *flaky
+	table *faulty.Table
+	crash faulty.Crash
 	jobs  *local.Queue
 	front *front
 	nodes []*node
@@ -72,7 +74,7 @@ func runScenario(t *testing.T, test func(w *world), change ...func(*worldOptions
 			f(&o)
 		}
 		w := &world{t: t, front: &front{conns: map[gateway.Conn]*peerLink{}, pongs: o.pongs}, log: &transcript.Log{}, count: &counts{n: map[string]int{}}}
-		w.table = &flaky{Table: mem.New(time.Now)}
+		w.table = &faulty.Table{Table: mem.New(time.Now), Around: w.crash.Around}
 		w.jobs = local.New(local.Options{Handler: func(ctx context.Context, j queue.Job) error {
 			if o.idle {
 				return nil

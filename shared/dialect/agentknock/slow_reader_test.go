@@ -1,11 +1,11 @@
 package agentknock
 
 import (
-	"context"
 	"strings"
 	"testing"
 	"time"
 
+	"blindpost/internal/test/util/faulty"
 	peer "blindpost/shared/client/agentknock"
 	"blindpost/shared/table"
 )
@@ -78,14 +78,12 @@ func TestSlowDeviceIsClosed(t *testing.T) {
 	p.wants("on the next connection", peer.PushRegistration, ids[0], peer.CaughtUp)
 }
 
-// unreadPayloads fails each read of a payload.
-type unreadPayloads struct{ table.Table }
-
-func (u unreadPayloads) Get(ctx context.Context, k table.Key) (table.Item, error) {
-	if strings.HasPrefix(k.Sort, payloadSort) {
-		return table.Item{}, table.ErrBusy
+// failPayloadReads is a hook of a table that fails each read of a payload.
+func failPayloadReads(s faulty.Step, do func() error) error {
+	if s.Call == faulty.Get && strings.HasPrefix(s.Key.Sort, payloadSort) {
+		return table.ErrBusy
 	}
-	return u.Table.Get(ctx, k)
+	return do()
 }
 
 // A retry that fails because the table cannot be read must not be blamed on the device.
@@ -95,7 +93,7 @@ func TestFailedReadClosesNoDevice(t *testing.T) {
 	device.full = true
 	p.asks(1)
 	device.full = false
-	p.around = func(next table.Table) table.Table { return unreadPayloads{next} }
+	p.around = func(next table.Table) table.Table { return &faulty.Table{Table: next, Around: failPayloadReads} }
 	p.relay, p.knock = p.process()
 	p.later(3 * time.Second)
 	if device.closed {

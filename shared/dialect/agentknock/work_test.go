@@ -1,18 +1,17 @@
 package agentknock
 
 import (
-	"context"
 	"strings"
 	"testing"
 	"time"
 
+	"blindpost/internal/test/util/faulty"
 	peer "blindpost/shared/client/agentknock"
 	"blindpost/shared/table"
 )
 
 // tally counts the operations on a table. items counts the items in transactions.
 type tally struct {
-	table.Table
 	reads, writes, transactions, items int
 	// expiries counts the insertions and deletions that the transactions would cause in an index of
 	// expiry times.
@@ -20,22 +19,19 @@ type tally struct {
 	expires  map[table.Key]int64
 }
 
-func (t *tally) Get(ctx context.Context, k table.Key) (table.Item, error) {
-	t.reads++
-	return t.Table.Get(ctx, k)
+func (t *tally) around(s faulty.Step, do func() error) error {
+	switch s.Call {
+	case faulty.Get, faulty.Query:
+		t.reads++
+	case faulty.Write:
+		t.writes++
+	case faulty.Transact:
+		t.countTransaction(s.Ops)
+	}
+	return do()
 }
 
-func (t *tally) Query(ctx context.Context, q table.Query) (table.Page, error) {
-	t.reads++
-	return t.Table.Query(ctx, q)
-}
-
-func (t *tally) Write(ctx context.Context, op table.Op) (table.Item, error) {
-	t.writes++
-	return t.Table.Write(ctx, op)
-}
-
-func (t *tally) Transact(ctx context.Context, ops []table.Op) error {
+func (t *tally) countTransaction(ops []table.Op) {
 	t.transactions++
 	t.items += len(ops)
 	for _, op := range ops {
@@ -49,7 +45,6 @@ func (t *tally) Transact(ctx context.Context, ops []table.Op) error {
 			t.expires[op.Key] = will
 		}
 	}
-	return t.Table.Transact(ctx, ops)
 }
 
 // runExchanges has a client go through whole exchanges, one every two seconds, with the default
@@ -60,7 +55,7 @@ func runExchanges(t testing.TB, functions bool, more func() bool) map[string]flo
 	c.settle()
 	c.conns[device].inbox = nil
 	work := &tally{expires: map[table.Key]int64{}}
-	c.around = func(next table.Table) table.Table { work.Table = next; return work }
+	c.around = func(next table.Table) table.Table { return &faulty.Table{Table: next, Around: work.around} }
 	c.relay, c.knock = c.process()
 	payload := `,"payload":"` + strings.Repeat("x", 254) + `"}`
 	n, posts := 0, 0

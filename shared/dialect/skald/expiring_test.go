@@ -8,11 +8,11 @@ import (
 	"testing"
 
 	"blindpost/internal/test/reach"
+	"blindpost/internal/test/util/faulty"
 	"blindpost/shared/dialect/skald"
 	"blindpost/shared/push"
 	"blindpost/shared/relay/admin"
 	"blindpost/shared/relay/core"
-	"blindpost/shared/table"
 )
 
 func (h *household) wantPushDays(want ...int) {
@@ -31,12 +31,12 @@ func (h *household) sweepWhenTheWarningIsDue() error {
 
 // onceAtWriteOf calls f in place of the next write of an attribute.
 func (h *household) onceAtWriteOf(attribute string, f func(write func() error) error) {
-	h.table.onWrite = func(op table.Op, write func() error) error {
-		if _, ok := op.Set[attribute]; !ok {
-			return write()
+	h.table.Around = func(s faulty.Step, do func() error) error {
+		if s.Call != faulty.Write || s.Ops[0].Set[attribute].Kind() == 0 {
+			return do()
 		}
-		h.table.onWrite = nil
-		return f(write)
+		h.table.Around = nil
+		return f(do)
 	}
 }
 

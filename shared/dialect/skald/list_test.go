@@ -1,52 +1,21 @@
 package skald_test
 
 import (
-	"context"
-	"errors"
 	"slices"
 	"testing"
 	"time"
 
+	"blindpost/internal/test/util/faulty"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
 	"blindpost/shared/table"
 )
 
-// crashingTable is a table whose process dies at a write, before or after it is done.
-type crashingTable struct {
-	table.Table
-	left int // writes until then; 0: never
-	done bool
-	dead bool
-}
-
-var errDied = errors.New("the process has died")
-
-func (m *crashingTable) write(do func() error) error {
-	if m.dead {
-		return errDied
-	}
-	if m.left == 0 {
-		return do()
-	}
-	m.left--
-	if m.left > 0 {
-		return do()
-	}
-	m.dead = true
-	if m.done {
-		_ = do()
-	}
-	return errDied
-}
-
-func (m *crashingTable) Write(ctx context.Context, o table.Op) (it table.Item, err error) {
-	err = m.write(func() error { it, err = m.Table.Write(ctx, o); return err })
-	return it, err
-}
-
-func (m *crashingTable) Transact(ctx context.Context, ops []table.Op) error {
-	return m.write(func() error { return m.Table.Transact(ctx, ops) })
+// newCrashingRelay makes a relay whose transactions for a list have at most step operations.
+func newCrashingRelay(t *testing.T, step int) (*testRelay, *faulty.Crash) {
+	crash := new(faulty.Crash)
+	wrap := func(next table.Table) table.Table { return &faulty.Table{Table: next, Around: crash.Around} }
+	return newTestRelayOver(t, wrap, step), crash
 }
 
 // An Authorize that needs several transactions (a long list) must be atomic. The test revokes all clients and
@@ -57,8 +26,7 @@ func TestFunctionDiesDuringALongList(t *testing.T) {
 		none := 0
 		all := 0
 		for n := 1; ; n++ {
-			m := &crashingTable{done: done}
-			d := newTestRelayOver(t, func(next table.Table) table.Table { m.Table = next; return m }, 5)
+			d, crash := newCrashingRelay(t, 5)
 			phones := []*testPeer{d.phone}
 			list := [][]byte{d.phone.pub}
 			for range 5 {
@@ -71,12 +39,10 @@ func TestFunctionDiesDuringALongList(t *testing.T) {
 			d.now = d.now.Add(2 * time.Minute)
 			d.send(d.agent, authorize(list...))
 			e := gateway.FrameEvent{ID: "the list", Data: marshal(authorize()), Conn: d.agent.conn, At: d.now}
-			m.left = n
+			crash.At(n, done)
 			before := len(d.got[d.agent.conn])
 			_, err := d.r.Frame(t.Context(), e)
-			died := m.dead
-			m.left = 0
-			m.dead = false
+			died := crash.Restart()
 			if died != (err != nil) {
 				t.Fatalf("write %d: died %t, and the handler says %v; want an error only after a crash", n, died, err)
 			}
@@ -121,19 +87,16 @@ func TestFunctionDiesDuringALongList(t *testing.T) {
 // one of the two gets in.
 func TestLongListLetsInWhenItShutsOut(t *testing.T) {
 	for n, died := 1, true; died; n++ {
-		m := &crashingTable{done: true}
-		d := newTestRelayOver(t, func(next table.Table) table.Table { m.Table = next; return m }, 3)
+		d, crash := newCrashingRelay(t, 3)
 		d.openWindow()
 		pending := d.newPeer()
 		d.send(pending, d.auth(pending, 2, d.token))
-		m.left = n
+		crash.At(n, true)
 		_, err := d.r.Frame(t.Context(), gateway.FrameEvent{ID: "the list", Data: marshal(authorize(pending.pub)), Conn: d.agent.conn, At: d.now})
-		died = m.dead
+		died = crash.Restart()
 		if !died && err != nil {
 			t.Fatal(err)
 		}
-		m.left = 0
-		m.dead = false
 		getsIn := func(w *testPeer) bool {
 			d.connect(w)
 			d.send(w, d.auth(w, 1, nil))

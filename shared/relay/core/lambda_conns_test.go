@@ -1,27 +1,16 @@
 package core
 
 import (
-	"context"
 	"fmt"
 	"strconv"
 	"testing"
 	"time"
 
+	"blindpost/internal/test/util/faulty"
 	"blindpost/internal/util/rate"
 	"blindpost/shared/table"
 	"blindpost/shared/table/mem"
 )
-
-// countedTable counts writes.
-type countedTable struct {
-	table.Table
-	writes int
-}
-
-func (c *countedTable) Write(ctx context.Context, op table.Op) (table.Item, error) {
-	c.writes++
-	return c.Table.Write(ctx, op)
-}
 
 // counter is a process of a relay that counts the messages of one connection, whose
 // record it reads again for each.
@@ -44,12 +33,11 @@ func counter(t *testing.T, tbl table.Table, limit int64, now func() time.Time) (
 	}, r
 }
 
-func connTable(t *testing.T, now func() time.Time) *countedTable {
-	tbl := &countedTable{Table: mem.New(now)}
+func connTable(t *testing.T, now func() time.Time) *faulty.Table {
+	tbl := &faulty.Table{Table: mem.New(now)}
 	if err := bare(&Env{Table: tbl}, Limits{}).Conns.Save(t.Context(), &Conn{ID: "conn", Dialect: "d", At: now()}); err != nil {
 		t.Fatal(err)
 	}
-	tbl.writes = 0
 	return tbl
 }
 
@@ -58,9 +46,14 @@ func TestOneProcessCountsExactlyAndWritesSeldom(t *testing.T) {
 		at := time.Date(2026, 1, 2, 3, 4, 5, 678_912_345, time.UTC)
 		now := func() time.Time { return at }
 		tbl := connTable(t, now)
+		writes := 0
+		tbl.Around = func(s faulty.Step, do func() error) error {
+			writes += len(s.Ops)
+			return do()
+		}
 		take, r := counter(t, tbl, limit, now)
 		for minute := range 3 {
-			tbl.writes = 0
+			writes = 0
 			for i := range limit {
 				if !take() {
 					t.Errorf("limit %d, minute %d: message %d is refused", limit, minute, i+1)
@@ -69,8 +62,8 @@ func TestOneProcessCountsExactlyAndWritesSeldom(t *testing.T) {
 			if one, two := take(), take(); one || two {
 				t.Errorf("limit %d, minute %d: one more than the limit passes", limit, minute)
 			}
-			if most := int(limit/saveEvery + limit - limit/2); limit >= batchFrom && tbl.writes > most {
-				t.Errorf("limit %d: %d writes, want at most %d", limit, tbl.writes, most)
+			if most := int(limit/saveEvery + limit - limit/2); limit >= batchFrom && writes > most {
+				t.Errorf("limit %d: %d writes, want at most %d", limit, writes, most)
 			}
 			at = at.Add(rate.Length)
 		}

@@ -8,26 +8,23 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/test/util/faulty"
 	"blindpost/internal/util/rate"
 	"blindpost/shared/gateway"
-	"blindpost/shared/table"
 )
 
 var errInjected = errors.New("injected fault")
 
-// answerLosingTable performs a write, and reports a failure if losesNext is set.
-type answerLosingTable struct {
-	table.Table
-	losesNext bool
-}
-
-func (a *answerLosingTable) Write(ctx context.Context, op table.Op) (table.Item, error) {
-	old, err := a.Table.Write(ctx, op)
-	if a.losesNext {
-		a.losesNext = false
-		return table.Item{}, errInjected
+// loseNextAnswer makes the next write take effect and report a failure.
+func loseNextAnswer(tbl *faulty.Table) {
+	tbl.Around = func(s faulty.Step, do func() error) error {
+		err := do()
+		if s.IsRead() {
+			return err
+		}
+		tbl.Around = nil
+		return errInjected
 	}
-	return old, err
 }
 
 // countingDialect counts each frame against a budget, and then fails if failsNext is set.
@@ -80,7 +77,7 @@ func TestUnsavedCountEndsWithItsMinute(t *testing.T) {
 func TestUnsavedCountIsNotAddedTwiceAfterALostAnswer(t *testing.T) {
 	const limit, before = 60, saveEvery / 2
 	now := func() time.Time { return noon }
-	tbl := &answerLosingTable{Table: connTable(t, now)}
+	tbl := connTable(t, now)
 	take, conns := counter(t, tbl, limit, now)
 	for range before {
 		take()
@@ -89,7 +86,7 @@ func TestUnsavedCountIsNotAddedTwiceAfterALostAnswer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tbl.losesNext = true
+	loseNextAnswer(tbl)
 	if err := conns.Save(t.Context(), c); !errors.Is(err, errInjected) {
 		t.Fatalf("Save = %v, want %v", err, errInjected)
 	}
@@ -124,7 +121,7 @@ func refusedOfFullRate(t *testing.T, take func(*Conns, context.Context, *Conn) (
 	random := rand.New(rand.NewPCG(seed, 0))
 	at := noon
 	now := func() time.Time { return at }
-	tbl := &answerLosingTable{Table: connTable(t, now)}
+	tbl := connTable(t, now)
 	var process Core
 	dialect := &countingDialect{take: func(ctx context.Context, c *Conn) (bool, error) { return take(process.Conns, ctx, c) }}
 	var processes []Core
@@ -149,7 +146,10 @@ func refusedOfFullRate(t *testing.T, take func(*Conns, context.Context, *Conn) (
 				process = processes[random.IntN(len(processes))]
 			}
 			isFaulty := random.IntN(10) == 0
-			tbl.losesNext = isFaulty && faults == "lost answers"
+			tbl.Around = nil
+			if isFaulty && faults == "lost answers" {
+				loseNextAnswer(tbl)
+			}
 			dialect.failsNext = isFaulty && faults == "failing handlers"
 			_, err := process.Sessions.Frame(t.Context(), gateway.FrameEvent{Conn: "conn", ID: strconv.Itoa(n)})
 			if err == nil {

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"blindpost/internal/test/util/faulty"
 	"blindpost/internal/test/util/shortform"
 	"blindpost/shared/gateway"
 	"blindpost/shared/table"
@@ -29,24 +30,11 @@ type paced struct {
 	most  int
 }
 
-type pacedTable struct {
-	table.Table
-	p *paced
-}
-
-func (t pacedTable) Get(ctx context.Context, k table.Key) (table.Item, error) {
-	time.Sleep(t.p.each)
-	return t.Table.Get(ctx, k)
-}
-
-func (t pacedTable) Query(ctx context.Context, q table.Query) (table.Page, error) {
-	time.Sleep(t.p.each)
-	return t.Table.Query(ctx, q)
-}
-
-func (t pacedTable) Write(ctx context.Context, op table.Op) (table.Item, error) {
-	time.Sleep(t.p.each)
-	return t.Table.Write(ctx, op)
+func (p *paced) delay(s faulty.Step, do func() error) error {
+	if s.Call != faulty.Transact {
+		time.Sleep(p.each)
+	}
+	return do()
 }
 
 type pacedFront struct {
@@ -87,7 +75,7 @@ func (d pacedDialect) SweepGroup(ctx context.Context, group string) (time.Time, 
 func newPaced(t *testing.T, n, atOnce int) *paced {
 	p := &paced{items: mem.New(time.Now), looks: make(map[string][]time.Time)}
 	p.Core = New(&Env{
-		Table: pacedTable{p.items, p}, Front: pacedFront{p: p}, Log: slog.New(slog.DiscardHandler), Now: time.Now, Entropy: rand.Reader,
+		Table: &faulty.Table{Table: p.items, Around: p.delay}, Front: pacedFront{p: p}, Log: slog.New(slog.DiscardHandler), Now: time.Now, Entropy: rand.Reader,
 		NewID: rand.Text, Distributed: true, Locks: 1,
 	}, Options{SweepAtOnce: atOnce})
 	p.Protocols.Add(pacedDialect{p: p})
