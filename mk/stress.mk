@@ -7,7 +7,7 @@ RACE_REPORTS := $(CURDIR)/bin/race
 # costrun is left out, because it simulates whole days of the handlers that wiring's tests cover.
 RACE_all = $(filter-out %/costrun,$(shell $(GO) list ./cmd/... ./internal/... ./shared/...))
 # The packages with the most concurrency, which CI checks in every run.
-RACE_core := ./cmd/blindpost/internal/computer/daemon $(addprefix ./shared/,client/skald gateway/server lambda/wiring queue/local queue/sqs relay/core relay/mailbox standalone)
+RACE_core := ./cmd/blindpost/internal/computer/daemon/... $(addprefix ./shared/,client/skald gateway/server lambda/wiring queue/local queue/sqs relay/core relay/mailbox standalone)
 RACE_rest = $(filter-out $(shell $(GO) list $(RACE_core)),$(RACE_all))
 RACE ?= all
 RACE_PACKAGES ?= $(RACE_$(RACE))
