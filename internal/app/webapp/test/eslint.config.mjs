@@ -10,6 +10,6 @@ export default [
   { rules: { eqeqeq: "error", "no-var": "error", "prefer-const": "error" } },
   { files: PAGES, languageOptions: { globals: globals.browser } },
   { ignores: PAGES, languageOptions: { globals: globals.nodeBuiltin } },
-  // These tests pass functions to the browser.
-  { files: ["internal/app/webapp/test/**"], languageOptions: { globals: globals.browser } },
+  // These tests run in Node, and pass functions to the browser.
+  { files: ["internal/app/webapp/test/**"], languageOptions: { globals: globals.nodeBuiltin } },
 ];

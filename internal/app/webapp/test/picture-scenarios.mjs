@@ -5,7 +5,7 @@ import { mkdtempSync } from "node:fs";
 import { computer, paired, startRelay, work } from "./app-rig.mjs";
 import { network } from "./network.mjs";
 import { until } from "./rig.mjs";
-import { notify, pairedWith } from "./worker-rig.mjs";
+import { notify } from "./worker-rig.mjs";
 
 const DOOR = `<body style="margin: 0"><svg viewBox="0 0 40 30" style="display: block; background: linear-gradient(#9bc, #edc)">
   <path d="M0 24h40v6H0z" fill="#776"/><path d="M8 4h12v20H8z" fill="#832"/>
