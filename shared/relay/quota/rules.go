@@ -29,15 +29,31 @@ type storedRules struct {
 	read  time.Time
 }
 
-// rules returns the rules of both sources. A later rule wins.
-func (qs *Quotas) rules(ctx context.Context) ([]core.QuotaRule, error) {
+// ruleLists holds the rules of the settings, and then those of the operator. A later rule wins.
+type ruleLists [2][]core.QuotaRule
+
+func (qs *Quotas) rules(ctx context.Context) (ruleLists, error) {
 	configured := qs.env.Limits().Quota
 	if qs.shared && len(configured) > 0 && !qs.fresh(qs.stored.Load().read) {
 		if _, err := qs.Load(ctx, qs.env.Table); err != nil {
-			return nil, err
+			return ruleLists{}, err
 		}
 	}
-	return slices.Concat(configured, qs.stored.Load().rules), nil
+	return ruleLists{configured, qs.stored.Load().rules}, nil
+}
+
+// applyTo applies the rules with a label to q, and reports whether any rule has another label.
+func (lists ruleLists) applyTo(q *core.Quota, label string) (hasOthers bool) {
+	for _, rules := range lists {
+		for _, rule := range rules {
+			if rule.Label == label {
+				apply(q, rule)
+			} else {
+				hasOthers = true
+			}
+		}
+	}
+	return hasOthers
 }
 
 // SplitRules splits a comma-separated list of rules.
