@@ -25,7 +25,7 @@ sometimes: ## simulate the three protocols and the alarms, each with a third of 
 	$(GO) test ./shared/relay/... ./shared/dialect/...
 	$(GO) test -tags judges ./internal/test/reach -count=1 -v -args -report $(CURDIR)/bin/sometimes
 
-mutants: ## make small changes to the core, the protocols and the tables, and list those that no fast test notices; resumes the last run; MUTANTS='-only ^internal/core/ -time 10m' restricts it
+mutants: ## make small changes to the core, the protocols and the tables, and list those that no fast test notices; resumes the last run; MUTANTS='-only ^relay/core/ -time 10m' restricts it
 	$(GO) run ./internal/test/mutants $(MUTANTS)
 
 HOSTILE ?= 3000

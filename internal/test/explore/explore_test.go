@@ -22,7 +22,7 @@ import (
 // handler is interrupted. The flag -form selects how much is searched.
 
 var (
-	form  = flag.String("form", "least", "least, short (make explore-short) or long (make explore)")
+	form  = flag.String("form", "least", "least, short or long (make explore)")
 	limit = flag.Duration("time", time.Minute, "for all worlds of the long form")
 	most  = flag.Int("schedules", 0, "for each world and mode of the long form; 0: as many as the time allows")
 	only  = flag.String("world", "", "the only world to search")
