@@ -197,7 +197,7 @@ async function whatYouSee(t, { phone }) {
   assert.doesNotMatch(await tab.page.evaluate(() => JSON.stringify({ ...localStorage })), /hunter2/, "a sensitive value has no draft");
   await tab.press(".input .send");
   assert.deepEqual((await agent.next("elicitation_response")).content, { passphrase: " hunter2 " });
-  assert.doesNotMatch(await tab.page.evaluate(async () => JSON.stringify(await (await (await import("./app/store.js")).Store.open()).all())), /hunter2/);
+  assert.doesNotMatch(await tab.page.evaluate(async () => JSON.stringify(await (await (await import("./app/platform/store.js")).Store.open()).all())), /hunter2/);
   await tab.lacks(".input");
   await tab.press("#next");
   await tab.press(".confirmation .yes");
@@ -250,7 +250,7 @@ async function pairings(t, { phone }) {
   await tab.inspect("ended");
 
   // A window that missed the takeover, as a frozen one does, cannot write any more.
-  await tab.page.evaluate(async () => (await (await import("./app/store.js")).Store.open()).claim());
+  await tab.page.evaluate(async () => (await (await import("./app/platform/store.js")).Store.open()).claim());
   await tab.press(".ended button");
   await tab.press("#unpair-yes");
   await tab.shows("#warning", "open in another window");

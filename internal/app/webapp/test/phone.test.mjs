@@ -64,7 +64,7 @@ async function demoAgent(t, browser, name) {
   await tab.shows("#activity .text", "You said no");
   assert.doesNotMatch(s.relay.output(), /backups|slept|[0-9a-f]{64}/);
   await unpair(tab);
-  assert.deepEqual(await tab.page.evaluate(async () => (await (await import("./app/store.js")).Store.open()).all()), []);
+  assert.deepEqual(await tab.page.evaluate(async () => (await (await import("./app/platform/store.js")).Store.open()).all()), []);
   await tab.close();
 }
 

@@ -153,7 +153,7 @@ async function startAndBack(t, stage) {
   assert.equal(await view(tab), "home");
 
   // iOS leads a running app to the address of a notification.
-  const [{ namespace, announced }] = await tab.page.evaluate(async () => (await (await import("./app/store.js")).Store.open()).all());
+  const [{ namespace, announced }] = await tab.page.evaluate(async () => (await (await import("./app/platform/store.js")).Store.open()).all());
   const follow = (kind, name) => tab.page.evaluate((tag) => void (location.hash = `tapped=${encodeURIComponent(tag)}`), `${kind}:${namespace}:${name}`);
   await follow("request", announced.find(({ title }) => title === "The only one?").id);
   await tab.shows(".request h2", "The only one?");

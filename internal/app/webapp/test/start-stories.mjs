@@ -47,7 +47,9 @@ export async function offline(t, { phone, service }) {
 
 /** Runs in the page. The modules of every release are also served outside its folder. */
 export const readRecords = async () => {
-  const store = await (await import("./app/store.js")).Store.open();
+  // Releases up to v0.5.0 have the module at the second address.
+  const { Store } = await import("./app/platform/store.js").catch(() => import("./app/store.js"));
+  const store = await Store.open();
   return JSON.parse(JSON.stringify(await Promise.all((await store.all()).map(({ agent }) => store.vault(agent).load()))));
 };
 

@@ -328,7 +328,7 @@ async function lateYes(t, { phone, service }) {
   const tab = await phone.open(second.link);
   await tab.shows("#unfinished", "new digits");
   await relay.start();
-  await until(() => tab.page.evaluate(async () => (await (await (await import("./app/store.js")).Store.open()).all())[0].admitted), Boolean);
+  await until(() => tab.page.evaluate(async () => (await (await (await import("./app/platform/store.js")).Store.open()).all())[0].admitted), Boolean);
   await tab.press("#pair");
   await tab.shows("#warning", "already paired");
   await answers(tab, laptop);
