@@ -13,8 +13,8 @@ import (
 	"blindpost/internal/test/harness"
 )
 
-// npx takes any installed CDK that fits the range. A lower bound would let one through that cannot read the assembly, and
-// a higher one would refuse a pinned CDK that works.
+// npx takes any installed CDK that fits the range. The bound is the minimum that the library writes into the manifest. A
+// lower one would let a CDK through that may misread the assembly, and a higher one would refuse a pinned CDK that works.
 func TestNpxIsAskedForTheOldestCDKThatWorks(t *testing.T) {
 	out := t.TempDir()
 	awscdk.NewApp(&awscdk.AppProps{Outdir: &out}).Synth(nil)

@@ -154,7 +154,7 @@ func each(resources map[string]any, kind string, f func(id string, properties ma
 
 // planted lists template faults that the rules must detect. The numbered ones once passed every
 // checker. Two related faults are outside the template: TestAllHouseholdsAreLookedAtInTheirHalfHour
-// in shared/relay covers sweeping all households at once, and TestLongestFrameAndMessage in
+// in shared/relay/core covers sweeping all households at once, and TestLongestFrameAndMessage in
 // internal/test/emulator/apigwtest covers single frames above 32 KB.
 var planted = []struct {
 	fault, variant, rule, says string
