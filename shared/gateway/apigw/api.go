@@ -6,7 +6,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	api "github.com/aws/aws-sdk-go-v2/service/apigatewaymanagementapi"
 
-	"blindpost/internal/aws/awsclient"
 	"blindpost/shared/gateway"
 )
 
@@ -55,9 +54,7 @@ func (a apiTarget) Stat(ctx context.Context, id string) (gateway.Stat, error) {
 func (apiTarget) Pipe(context.Context, string, gateway.Side) error { return gateway.ErrNoPipes }
 
 // withoutRetries makes the client send a request once, because our own retries know the
-// errors of this API. It also makes the client read the whole response: a message that
-// was posted and seems to have failed would be posted again.
+// errors of this API.
 func withoutRetries(o *api.Options) {
 	o.Retryer = aws.NopRetryer{}
-	o.HTTPClient = awsclient.WithoutWriteTo(o.HTTPClient)
 }

@@ -11,7 +11,6 @@ import (
 	awssns "github.com/aws/aws-sdk-go-v2/service/sns"
 	"github.com/aws/smithy-go"
 
-	"blindpost/internal/aws/awsclient"
 	"blindpost/shared/push"
 )
 
@@ -27,12 +26,8 @@ const callTimeout = 10 * time.Second
 func call[In, Out any](ctx context.Context, action func(context.Context, In, ...func(*awssns.Options)) (Out, error), in In) (Out, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	return action(ctx, in, withoutWriteTo)
+	return action(ctx, in)
 }
-
-// withoutWriteTo works around an SDK race that can make a successful call seem to fail (see
-// [awsclient.WithoutWriteTo]). The push would then be published twice.
-func withoutWriteTo(o *awssns.Options) { o.HTTPClient = awsclient.WithoutWriteTo(o.HTTPClient) }
 
 // delivery holds the state of one push while it is being sent.
 type delivery struct {

@@ -45,7 +45,7 @@ func (c *Consumer) hide(ctx context.Context, client API, changes []visibilityCha
 func (c *Consumer) tryHide(ctx context.Context, client API, changes []visibilityChange) (again []visibilityChange, _ error) {
 	out, err := client.ChangeMessageVisibilityBatch(ctx, &awssqs.ChangeMessageVisibilityBatchInput{
 		QueueUrl: &c.o.QueueURL, Entries: changes,
-	}, withoutWriteTo)
+	})
 	if err != nil {
 		return changes, err
 	}

@@ -11,7 +11,6 @@ import (
 
 	awssqs "github.com/aws/aws-sdk-go-v2/service/sqs"
 
-	"blindpost/internal/aws/awsclient"
 	"blindpost/shared/queue"
 )
 
@@ -114,15 +113,11 @@ func (q *Queue) send(ctx context.Context, in *awssqs.SendMessageInput) error {
 	if err != nil {
 		return fmt.Errorf("failed to send a message: %w", err)
 	}
-	if _, err := client.SendMessage(ctx, in, withoutWriteTo); err != nil {
+	if _, err := client.SendMessage(ctx, in); err != nil {
 		return fmt.Errorf("failed to send a message: %w", err)
 	}
 	return nil
 }
-
-// withoutWriteTo applies [awsclient.WithoutWriteTo], so that the client reads the whole response. Otherwise a
-// successful send could appear to fail, and the job would be sent twice.
-func withoutWriteTo(o *awssqs.Options) { o.HTTPClient = awsclient.WithoutWriteTo(o.HTTPClient) }
 
 // Run returns a message handler for a Consumer. It passes jobs that are due to next, and postpones
 // the others.

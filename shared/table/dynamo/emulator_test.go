@@ -20,7 +20,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 
-	"blindpost/internal/aws/awsclient"
 )
 
 // The tests with the build tag aws need an emulator for DynamoDB. It is the one at
@@ -58,7 +57,7 @@ func startEmulator() (stop func(), err error) {
 		Region:       "eu-central-1",
 		BaseEndpoint: aws.String(endpoint),
 		Credentials:  credentials.NewStaticCredentialsProvider("test", "test", ""),
-	}, func(o *dynamodb.Options) { o.HTTPClient = awsclient.WithoutWriteTo(o.HTTPClient) })}
+	})}
 	return stop, nil
 }
 

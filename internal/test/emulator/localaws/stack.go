@@ -20,7 +20,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 
-	"blindpost/internal/aws/awsclient"
 	"blindpost/internal/aws/stackspec"
 	"blindpost/internal/test/emulator/sqstest"
 	"blindpost/shared/table/dynamo"
@@ -101,7 +100,7 @@ func Open(o Options) (_ *Stack, err error) {
 	h.Table = fmt.Sprintf("blindpost-%d", time.Now().UnixNano())
 	client := dynamodb.New(dynamodb.Options{
 		Region: Region, BaseEndpoint: aws.String(o.Dynamo.URL), Credentials: credentials.NewStaticCredentialsProvider(dummyKey, "local", ""),
-	}, func(o *dynamodb.Options) { o.HTTPClient = awsclient.WithoutWriteTo(o.HTTPClient) })
+	})
 	if err := dynamo.CreateTable(context.Background(), client, h.Table); err != nil {
 		return nil, err
 	}

@@ -19,7 +19,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/secretsmanager"
 	awssqs "github.com/aws/aws-sdk-go-v2/service/sqs"
 
-	"blindpost/internal/aws/awsclient"
 	"blindpost/internal/aws/awsconfig"
 )
 
@@ -132,7 +131,6 @@ func (c Clients) Lambda(ctx context.Context, address string) (*lambda.Client, er
 		// The address selects the kind of endpoint, and the SDK refuses it together with either option.
 		o.EndpointOptions.UseDualStackEndpoint = aws.DualStackEndpointStateDisabled
 		o.EndpointOptions.UseFIPSEndpoint = aws.FIPSEndpointStateDisabled
-		o.HTTPClient = awsclient.WithoutWriteTo(o.HTTPClient)
 	}), nil
 }
 
@@ -143,7 +141,6 @@ func (c Clients) SQS(ctx context.Context, queueURL string) (*awssqs.Client, erro
 		return nil, err
 	}
 	return awssqs.NewFromConfig(cfg, func(o *awssqs.Options) {
-		o.HTTPClient = awsclient.WithoutWriteTo(o.HTTPClient)
 		if u, err := url.Parse(queueURL); err == nil && !IsAWS(queueURL) {
 			o.BaseEndpoint = aws.String(u.Scheme + "://" + u.Host)
 		}

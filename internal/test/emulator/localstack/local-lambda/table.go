@@ -17,7 +17,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 
-	"blindpost/internal/aws/awsclient"
 	"blindpost/internal/util/trylisten"
 	"blindpost/shared/table"
 	"blindpost/shared/table/dynamo"
@@ -126,7 +125,7 @@ func newEmulatorClient(endpoint string) *dynamodb.Client {
 		Region:       "eu-central-1",
 		BaseEndpoint: &endpoint,
 		Credentials:  credentials.NewStaticCredentialsProvider("local", "local", ""),
-		HTTPClient:   awsclient.WithoutWriteTo(&http.Client{Transport: transport}),
+		HTTPClient:   &http.Client{Transport: transport},
 		Retryer:      aws.NopRetryer{},
 	})
 }
