@@ -3,7 +3,6 @@ package dynamo
 import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
-
 )
 
 // withoutRetries makes the client send a request once.
