@@ -187,10 +187,12 @@ linters:
       - path: \.pb\.go$
         linters: [asciicheck, bodyclose, copyloopvar, depguard, durationcheck, errcheck, errorlint, gosec, govet,
           ineffassign, makezero, misspell, nilerr, nolintlint, revive, unconvert, wastedassign]
-      # Tests, and the suites that tests share.
-      - path: (_test\.go$|internal/test/)
+      # Tests, the benchmark, and the suites and mocks that tests share. The harness and the local stack are checked in full.
+      - path: &tests "_test\\.go$|^internal/bench/|^internal/test/history/(rig/|[^/]+$)|\
+          ^internal/test/(aelos|agentknock|bench|bubble|chaos|contract|engine|mutants|reach|relaytest|rig|skald|suite)/|\
+          ^internal/test/(emulator/(apigwtest|attesttest|localaws|pushtest|sqstest)|util/(meter|tcpproxy|testlog|wire))/"
         linters: [bodyclose, durationcheck, errcheck, errorlint, gosec]
-      - path: (_test\.go$|internal/test/)
+      - path: *tests
         linters: [revive]
         text: prefer not to defer inside loops
       # What these start and whom they trust is chosen by who runs them, for themselves.
@@ -201,13 +203,9 @@ linters:
         linters: [revive]
         text: file-length-limit|exported
       # RFC 6455 wants SHA-1 for Sec-WebSocket-Accept.
-      - path: (gateway/server/accept|internal/bench/upgrade)\.go$
+      - path: gateway/server/accept\.go$
         linters: [gosec]
         text: G401|G505
-      # Load is not a secret.
-      - path: internal/bench/
-        linters: [gosec]
-        text: G404
       # The app builds our own functions, writes public certificates, and has made-up names
       # of secrets to check settings with.
       - path: infra/(attestation|build|check)\.go$
