@@ -63,7 +63,7 @@ func (s *Stack) LastBeat(ctx context.Context) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, err
 	}
-	return core.LastBeat(ctx)
+	return core.Uptime.LastBeat(ctx)
 }
 
 // SweepFailures reads the sweeper's record of its failures, with one dynamodb:GetItem.

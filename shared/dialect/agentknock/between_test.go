@@ -12,7 +12,7 @@ import (
 func TestClientThatComesBetweenTwoReads(t *testing.T) {
 	c := newScenario(t, true, &testExchange{pairing: true})
 	client := c.dial(c.client.path, c.client.token)
-	conn, err := c.relay.LoadConn(t.Context(), client)
+	conn, err := c.relay.Conns.Load(t.Context(), client)
 	if err != nil {
 		t.Fatal(err)
 	}

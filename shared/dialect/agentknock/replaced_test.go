@@ -136,7 +136,7 @@ func TestAckBeforeReceipt(t *testing.T) {
 				c.conns[client].inbox = nil
 			}
 			// A handler in another process stores the message and then stalls.
-			conn, err := c.relay.LoadConn(t.Context(), client)
+			conn, err := c.relay.Conns.Load(t.Context(), client)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -202,7 +202,7 @@ func TestLateStateOfAReplacedConnection(t *testing.T) {
 	client := c.exchanges[0].client
 	old := c.dial(c.device.path, c.device.token)
 	c.settle()
-	conn, err := c.relay.LoadConn(t.Context(), old)
+	conn, err := c.relay.Conns.Load(t.Context(), old)
 	if err != nil {
 		t.Fatal(err)
 	}

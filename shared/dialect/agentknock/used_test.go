@@ -100,7 +100,7 @@ func TestResumeWhileItsRequestIsHandled(t *testing.T) {
 		x := &testExchange{}
 		c := newScenario(t, true, x)
 		older, newer := c.dial(c.client.path, c.client.token), c.dial(c.client.path, c.client.token)
-		conn, err := c.relay.LoadConn(t.Context(), older)
+		conn, err := c.relay.Conns.Load(t.Context(), older)
 		if err != nil {
 			t.Fatal(err)
 		}

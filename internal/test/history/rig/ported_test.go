@@ -159,7 +159,7 @@ func confirmAtOnce(which func(frame []byte) bool) Plant {
 func deleteBeforePost(o *relay.Options, core func() *relay.Relay) {
 	onPost(o, func(ctx context.Context, next gateway.Front, id gateway.Conn, m gateway.Message) (gateway.Outcome, error) {
 		if m.Mark != 0 {
-			if c, _ := core().LoadConn(ctx, id); c != nil {
+			if c, _ := core().Conns.Load(ctx, id); c != nil {
 				_, _ = o.Table.Write(ctx, table.Op{Action: table.Delete, Key: table.Key{Partition: "l/" + c.Lane(), Sort: fmt.Sprintf("%016x", m.Mark)}})
 			}
 		}
