@@ -31,7 +31,7 @@ type Stack struct {
 // It connects to nothing.
 func Open(cfg aws.Config, variables map[string]string, log *slog.Logger) (*Stack, error) {
 	var environ []string
-	for variable, value := range variables {
+	for variable, value := range settings.WithCurrentNames(variables, settings.Variable) {
 		// Leave out attestation: its roots are a file that is deployed with the functions, and no
 		// device claims its id through this process.
 		if variable != settings.KnockRoots.Variable() && variable != settings.KnockAttestation.Variable() {

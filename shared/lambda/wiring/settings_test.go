@@ -10,17 +10,25 @@ import (
 	"blindpost/shared/settings"
 )
 
-// Environments that an earlier release accepted must keep their meaning.
-func TestReleasedVariables(t *testing.T) {
+func TestFormerNamesAreRefused(t *testing.T) {
+	for former, current := range map[string]string{
+		"CALLBACK_URL=https://a.example/s": "API_CALLBACK_URL",
+		"AGENTKNOCK_WAKE_INTERVAL=7s":      "PUSH_WAKE_INTERVAL",
+		"LAMBDA_PATH_PARAMETER=q":          "PATH_PARAMETER",
+		"FRONT_SECRET_ARN=arn:x":           "CALLBACK_SECRET_ARN",
+		"FRONT_SECRET_FILE=/f":             "CALLBACK_SECRET_FILE",
+	} {
+		_, err := wiring.Load(append(slices.Clone(minimal), settings.Prefix+former), wiring.Connect)
+		if want := "renamed to " + settings.Prefix + current; err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("Load with %s = %v, want an error with %q", former, err, want)
+		}
+	}
+}
+
+func TestHarmlessVariablesAreAccepted(t *testing.T) {
 	for env, want := range map[string]map[string]string{
-		"CALLBACK_URL=https://a.example/s":                  {"api-callback-url": "https://a.example/s"},
-		"AGENTKNOCK_WAKE_INTERVAL=7s":                       {"push-wake-interval": "7s"},
-		"PUSH_WAKE_INTERVAL=1s AGENTKNOCK_WAKE_INTERVAL=7s": {"push-wake-interval": "1s"},
-		"AGENTKNOCK_WAKE_INTERVAL=7s PUSH_WAKE_INTERVAL=1s": {"push-wake-interval": "1s"},
-		"FRONT_SECRET_ARN=arn:x":                            {"callback-secret-arn": "arn:x"},
-		"FRONT_SECRET_ARN= FRONT_SECRET_FILE=/f":            {"callback-secret-file": "/f"},
-		"UNKNOWN= LISTEN=":                                  {},
-		"PUSH_APNS_ENVIRONMENT=production":                  {"push-apns-environment": "production"},
+		"UNKNOWN= LISTEN= FRONT_SECRET_ARN=": {},
+		"PUSH_APNS_ENVIRONMENT=production":   {"push-apns-environment": "production"},
 	} {
 		environ := slices.Clone(minimal)
 		for kv := range strings.FieldsSeq(env) {
