@@ -34,10 +34,6 @@ func AwaitOutage(ctx context.Context, patience time.Duration, check Check) error
 		}
 		var err error
 		age, err = check(maxAge)
-		if err != nil && maxAge > 0 && time.Since(began) < patience {
-			// An older background process refuses a maxAge at once, whether or not it reaches the relay.
-			age, err = check(0)
-		}
 		if err != nil && time.Since(began) >= patience {
 			return err
 		}

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestAwaitOutageWithAnOlderProcess(t *testing.T) {
+func TestAwaitOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
@@ -19,8 +19,6 @@ func TestAwaitOutageWithAnOlderProcess(t *testing.T) {
 			switch {
 			case maxAge > 0 && time.Since(began) < 5*time.Minute:
 				t.Errorf("a check accepts an earlier report after %v, want none within five minutes", time.Since(began))
-			case maxAge > 0:
-				return 0, errors.New("unknown member")
 			case time.Now().After(outage):
 				time.Sleep(time.Minute)
 				return 0, errDown
