@@ -74,7 +74,6 @@ func (c *computer) pair(t testing.TB) {
 	p.Scan(pairing)
 	pairing.Ends(0)
 	p.Wake()
-	// Wait for any message, because the format of the first request list differs between releases.
 	harness.Eventually(t, "the first list", func() bool { return len(p.Messages()) > 0 })
 	c.phones = append(c.phones, p)
 }

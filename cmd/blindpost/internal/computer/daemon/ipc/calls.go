@@ -79,7 +79,7 @@ type Delivery struct {
 type AskCall struct {
 	CallHeader
 	Delivery
-	// The call has a Request or a Card. A Card is never cut.
+	// The call has a Request or a Card. A Card is never cut, so a text that may be cut must travel as a Request.
 	Request inbox.PlainRequest `json:",omitzero"`
 	Card    *card.Card         `json:",omitempty"`
 	// Approvals and Verify are as in [card.Card], for either form.

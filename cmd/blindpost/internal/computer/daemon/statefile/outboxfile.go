@@ -37,7 +37,7 @@ type OutboxFile struct {
 	// Saved is what the file says, or what can be trusted of that if isDamaged is set.
 	Saved     inbox.Snapshot
 	isDamaged bool
-	// needsJournal says that part of saved is only in the journal of v0.5.0.
+	// needsJournal says that part of Saved is only in the journal of v0.5.0.
 	needsJournal bool
 
 	// info describes the file as it was last read or written. If it is nil, the next write replaces the file.
