@@ -226,7 +226,7 @@ func TestCompatMakeTargetsPlanted(t *testing.T) {
 	old := writeTree(t, map[string]string{
 		"Makefile":                    "X := 1\nkept moved: dep\n\techo a: b\ngone: ## text\nsecond:\nunshown:\n",
 		"README.md":                   "Run `make kept`, which will make unshown files.\n```sh\nsudo make -C clone moved X=2 second\n```\n",
-		"docs/relay/page.md":          "`make gone`",
+		"docs/relay/install.md":       "`make gone`",
 		"docs/development/testing.md": "`make unshown`",
 	})
 	now := writeTree(t, map[string]string{"Makefile": ".PHONY: gone\ngone: X := 1\nkept:\n", "mk/a.mk": "moved:\n"})
