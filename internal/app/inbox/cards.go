@@ -146,7 +146,7 @@ func announce(now time.Time, p *phone, targets []*target) announcement {
 }
 
 // notice is what a phone gets instead of requests that it cannot show.
-func (m *Machine) notice(targets []*target) Notification {
+func (m *Machine) notice(p *phone, targets []*target) Notification {
 	text := "A request that this app cannot show: " + shorten(targets[len(targets)-1].call.request.card.Title, maxSummary)
 	if len(targets) > 1 {
 		text += fmt.Sprintf(" (and %d more)", len(targets)-1)
@@ -156,7 +156,8 @@ func (m *Machine) notice(targets []*target) Notification {
 	if !slices.ContainsFunc(targets, func(t *target) bool { return !t.call.request.confirm }) {
 		advice = "Answer it at the computer."
 	}
-	return Notification{Title: m.cfg.Label, Body: text + "\n" + advice + " To update the app, close it completely and open it again."}
+	advice += " To update the app, close it completely and open it again."
+	return Notification{Title: m.defaultTitle(p), Body: text + "\n" + advice}
 }
 
 // fetchTarget returns the target of a body that a phone may fetch from that offset, or nil.

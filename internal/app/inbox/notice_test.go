@@ -17,7 +17,7 @@ func TestANoticeSendsNobodyToAComputerWhereNothingWaits(t *testing.T) {
 		{"a script's request", []*target{script}, false},
 		{"both", []*target{prompt, script}, false},
 	} {
-		body := new(Machine).notice(tt.targets).Body
+		body := new(Machine).notice(&phone{}, tt.targets).Body
 		if strings.Contains(body, "at the computer") != tt.want {
 			t.Errorf("the notice for %s is %q, want a mention of the computer: %v", tt.name, body, tt.want)
 		}

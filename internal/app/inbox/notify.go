@@ -17,11 +17,12 @@ import (
 // cancelWait is how long a cancelled notification waits to hear whether it had left.
 const cancelWait = 500 * time.Millisecond
 
-// Notify begins a notification. An empty title is the Label. A queued one has no deadline but [MaxQueuedAge].
+// Notify begins a notification. A queued one has no deadline but [MaxQueuedAge].
 func (m *Machine) Notify(now, deadline time.Time, n Notification, options Options) (*Call, error) {
-	n.Title = cmp.Or(n.Title, m.cfg.Label)
-	// A larger one would go compressed, which not every phone reads.
-	size := n.Size()
+	// A larger one would go compressed, which not every phone reads. Some phones get the Label as its title.
+	largest := n
+	largest.Title = cmp.Or(n.Title, m.cfg.Label)
+	size := largest.Size()
 	switch url := strings.ToLower(n.URL); {
 	case size > MaxNotification:
 		return nil, fmt.Errorf("%w: the notification is %d bytes, but the limit is %d", ErrTooLarge, size, MaxNotification)

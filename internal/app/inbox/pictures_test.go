@@ -69,7 +69,7 @@ func TestAFullOutboxDropsOldPicturesAndNoText(t *testing.T) {
 	m = machineWithPictures(now, "second")
 	m.Restore(now, disk.Apply(read))
 	for i, c := range m.queued()[64:69] {
-		want := Notification{Title: "desk", Body: strconv.Itoa(i), Priority: PriorityHigh, Picture: testPicture()}
+		want := Notification{Body: strconv.Itoa(i), Priority: PriorityHigh, Picture: testPicture()}
 		if i < 3 {
 			want = want.WithoutPicture()
 		}

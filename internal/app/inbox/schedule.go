@@ -130,7 +130,7 @@ func (m *Machine) nextAnnouncement(now time.Time, p *phone) *Message {
 	switch {
 	case len(shown) == 0:
 		msg.Kind = kindNotification
-		msg.Body = m.notice(notices)
+		msg.Body = m.notice(p, notices)
 		msg.targets = notices
 	case p.has(featureCards):
 		msg.Kind = kindNew

@@ -17,6 +17,8 @@ var ordered = orderedBreaks{
 	{what: "setting front-secret-file", step: "`front-secret-file`"},
 	{what: "setting front-secret-arn", step: "`front-secret-arn`"},
 	{what: "setting callback-url of the functions", step: "`callback-url`"},
+	{what: "notify --replace across sources", step: "`notify --replace`"},
+	{what: "title of an untitled notification", step: "empty `title`"},
 }
 
 type orderedBreaks []struct {
