@@ -19,12 +19,15 @@ type nativePairing struct {
 
 const sharedToken = "shared-token"
 
-func (h *stack) pairNativeApp() nativePairing {
+func (h *stack) pairNativeApp() nativePairing { return h.pairNativeAppWith(skald.TrustRelay) }
+
+// pairNativeAppWith leaves the phone pending if policy is nil.
+func (h *stack) pairNativeAppWith(policy skald.Policy) nativePairing {
 	ctx := h.t.Context()
 	config := func() skald.Config {
 		return skald.Config{Store: &skald.MemoryStore{}, Dial: skald.DialOptions{HTTPClient: h.Client()}}
 	}
-	computer, err := skald.NewAgent(skald.AgentConfig{URL: h.URL(), Config: config(), Policy: skald.TrustRelay})
+	computer, err := skald.NewAgent(skald.AgentConfig{URL: h.URL(), Config: config(), Policy: policy})
 	must(h.t, err)
 	go computer.Run(ctx)
 	must(h.t, computer.WaitConnected(ctx))
@@ -97,6 +100,33 @@ func TestATokenThatIsOfferedAgainKeepsItsEndpoint(t *testing.T) {
 		time.Sleep(6 * time.Minute)
 		if n := h.SNS.Endpoints(); n != 1 {
 			t.Errorf("SNS has %d endpoints, want 1", n)
+		}
+	})
+}
+
+// A phone cancels its pairing, and the computer says yes afterwards.
+func TestNoPushOfAPendingPhone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := openInBubble(t, localstack.Options{JobsQueue: true})
+		locked := h.pairNativeAppWith(nil)
+		cancelled := h.pairNativeAppWith(nil)
+
+		ctx, hangUp := context.WithTimeout(t.Context(), 10*time.Second)
+		defer hangUp()
+		cancelled.phone.SetDeviceToken("no-push")
+		go cancelled.phone.Run(ctx)
+		if cancelled.phone.WaitConnected(ctx) == nil {
+			t.Fatal("a pending phone has connected with no-push, want a refusal")
+		}
+
+		for _, p := range []nativePairing{locked, cancelled} {
+			must(t, p.computer.ApproveUncompared(t.Context(), p.phone.Identity().PublicKey()))
+		}
+		if cancelled.rings() {
+			t.Error("a message was pushed to a phone that has sent no-push while it was pending")
+		}
+		if !locked.rings() {
+			t.Error("a phone that has stayed away since its pairing does not ring")
 		}
 	})
 }

@@ -67,3 +67,20 @@ func TestNoPush_InAPairing(t *testing.T) {
 		}
 	})
 }
+
+func TestNoPush_OfAPendingClient(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		h, agent := w.namespaceWith(0)
+		phone := h.phone()
+		p := phone.dialPairing(h.openWindow(agent, 0, 300))
+		p.wantAuthOk(h)
+		p.close()
+		agent.wantPaired(phone)
+		phone.token = "no-push"
+		phone.authenticate().wantRefusal("unauthorized")
+		h.phones = append(h.phones, phone)
+		h.authorize(agent)
+		agent.post(phone, w.message(10))
+		w.wantPushesIn(time.Minute, 0)
+	})
+}
