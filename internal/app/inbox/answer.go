@@ -58,6 +58,15 @@ type answer struct {
 	malformed bool
 }
 
+// IsAnswer reports whether a payload of this kind can settle a request.
+func IsAnswer(kind string) bool {
+	switch kind {
+	case kindAnswer, kindApprovalResponse, kindClarificationResponse, kindElicitationResponse:
+		return true
+	}
+	return false
+}
+
 func (m *Machine) receiveAnswer(now time.Time, p *phone, in Payload) {
 	if i := slices.IndexFunc(p.acks, func(a *ack) bool { return a.ref == in.ID }); i >= 0 {
 		p.acks[i].due = true

@@ -88,3 +88,19 @@ func TestEventQueueWakesTheReader(t *testing.T) {
 		})
 	}
 }
+
+func TestTasksTakeNoRoomFromEvents(t *testing.T) {
+	q := &eventQueue{limit: 4}
+	for queued := range q.limit {
+		if _, isFull := q.stalled(); isFull {
+			t.Fatalf("the queue is full with %d messages, want room for %d", queued, q.limit)
+		}
+		q.push(Message{}, 0)
+		for range tasksPerMessage {
+			q.push(task(func() {}), 0)
+		}
+	}
+	if _, isFull := q.stalled(); !isFull {
+		t.Errorf("the queue has room after %d messages, want it full", q.limit)
+	}
+}

@@ -31,7 +31,7 @@ type endpoint struct {
 }
 
 func (e *endpoint) config(dial skald.DialOptions) skald.Config {
-	return skald.Config{Store: &e.store, Dial: dial, AtLeastOnce: true, OnEvent: func(_ context.Context, ev skald.Event) {
+	return skald.Config{Store: &e.store, Dial: dial, OnEvent: func(_ context.Context, ev skald.Event) {
 		if _, ok := ev.(skald.Message); ok && e.hold != nil {
 			<-e.hold
 		}
@@ -301,7 +301,7 @@ func TestABurstSharesEnvelopesAndIsSentBeforeRunEnds(t *testing.T) {
 	})
 }
 
-func TestAtLeastOnceSurvivesACrashInTheHandler(t *testing.T) {
+func TestAPhoneSurvivesACrashInTheHandler(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		agent := w.libAgent(w.binary())
 		stuck := agent.phone()
@@ -321,6 +321,60 @@ func TestAtLeastOnceSurvivesACrashInTheHandler(t *testing.T) {
 			w.Sleep(time.Second)
 			restarted.wantIDs(ids)
 			restarted.stop()
+		}
+	})
+}
+
+func TestAnAgentSurvivesACrashDuringABacklog(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		stuck := w.libAgent(w.binary())
+		phone := stuck.phone()
+		stuck.hold = make(chan struct{})
+		defer close(stuck.hold)
+		phone.wake()
+		var ids []string
+		for i := range 80 {
+			ids = append(ids, fmt.Sprint(i))
+			receipt, err := phone.Submit(t.Context(), note(ids[i]))
+			w.must(err)
+			w.must(receipt.Wait(w.within(time.Hour)))
+		}
+		w.Sleep(time.Minute)
+
+		state, err := stuck.store.Load()
+		w.must(err)
+		var saved skald.MemoryStore
+		w.must(saved.Save(state))
+		w.libAgent(w.binary(), func(c *skald.Config) { c.Store = &saved }).wantIDs(ids)
+	})
+}
+
+// The channel has room for two messages when Run is told to stop. The same client then runs again.
+func TestWhatToChannelDropsAtAStopComesAgain(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		agent := w.libAgent(w.binary())
+		phone := agent.phone()
+		ids, receipts := agent.submit(phone, "", 5)
+		w.wantAccepted(receipts)
+		messages := make(chan skald.Event, 2)
+		toChannel := skald.ToChannel(messages)
+		config := phone.config(agent.dial)
+		record := config.OnEvent
+		config.OnEvent = func(ctx context.Context, e skald.Event) {
+			if _, isMessage := e.(skald.Message); isMessage {
+				toChannel(ctx, e)
+			}
+		}
+		client, err := skald.NewClient(skald.ClientConfig{Config: config})
+		w.must(err)
+		for _, received := range []int{2, 4, 5, 5} {
+			phone.run(client.Run, client.WaitConnected)
+			w.Sleep(time.Second)
+			phone.stop()
+			for len(messages) > 0 {
+				record(t.Context(), <-messages)
+			}
+			phone.wantIDs(ids[:received])
 		}
 	})
 }

@@ -437,13 +437,8 @@ func TestAPhoneWhoseClockIsEightDaysOffIsNamed(t *testing.T) {
 }
 
 func TestAFullDisk(t *testing.T) {
-	t.Run("default", func(t *testing.T) { testFullDisk(t) })
-	t.Run("AtLeastOnce", func(t *testing.T) { testFullDisk(t, func(c *skald.Config) { c.AtLeastOnce = true }) })
-}
-
-func testFullDisk(t *testing.T, changes ...func(*skald.Config)) {
 	inBubble(t, func(t *testing.T, w *world) {
-		d := w.computer(w.binary(), &skald.MemoryStore{}, changes...)
+		d := w.computer(w.binary(), &skald.MemoryStore{})
 		a := d.app()
 		d.disk.full.Store(true)
 		a.wake()
