@@ -176,7 +176,7 @@ func TestClaudeAtTheDesk(t *testing.T) {
 // unanswered.
 func TestClaudeLeftAlone(t *testing.T) {
 	isolate(t, func(c *computer) {
-		c.setUpClaude(impatient...)
+		c.setUpClaude(append([]string{"--headless=on"}, impatient...)...)
 		p := c.phone
 
 		c.step("a headless run rings at once, and calls both tools of the MCP server")

@@ -39,7 +39,7 @@ func codexScript(code string) []call {
 // away` they also become cards (requests in the phone's app), and either side can answer them.
 func TestCodex(t *testing.T) {
 	isolate(t, func(c *computer) {
-		c.setUpCodex(longIdle, "--replies")
+		c.setUpCodex(longIdle, "--replies", "--headless=on")
 		term := c.codex()
 		p := c.phone
 

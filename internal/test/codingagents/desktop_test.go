@@ -67,7 +67,7 @@ func (c *computer) startDesktop() *desktop {
 func TestClaudeOnALinuxDesktop(t *testing.T) {
 	isolate(t, func(c *computer) {
 		d := c.startDesktop()
-		c.setUpClaude("--headless=off", "--idle=5s", "--finished-after=5s")
+		c.setUpClaude("--idle=5s", "--finished-after=5s")
 		term := c.claude()
 		p := c.phone
 

@@ -33,7 +33,7 @@ func (c *computer) runOpenCode(k *task, words ...string) *task {
 func TestOpenCode2(t *testing.T) {
 	isolate(t, func(c *computer) {
 		c.run("git", "-c", "user.name=Ada", "-c", "user.email=ada@example.com", "commit", "-q", "--allow-empty", "-m", "Start")
-		c.setUpOpenCode2(longIdle, "--replies")
+		c.setUpOpenCode2(longIdle, "--replies", "--headless=on")
 		term := c.openCode()
 		p := c.phone
 
@@ -130,7 +130,7 @@ func TestOpenCode2(t *testing.T) {
 // One service runs the hooks of all projects, terminals and scripts, with the environment of the first of them.
 func TestOpenCode2Service(t *testing.T) {
 	isolate(t, func(c *computer) {
-		c.setUpOpenCode2(longIdle, "--headless=off")
+		c.setUpOpenCode2(longIdle)
 		p := c.phone
 		c.blindpost("away")
 		blog := c.root + "/blog"
@@ -147,7 +147,7 @@ func TestOpenCode2Service(t *testing.T) {
 
 		c.step("a script starts the service with BLINDPOST_HOOK=off, and then the hook is installed again")
 		c.runOpenCode(c.model.task(), "BLINDPOST_HOOK=off", "opencode", "run")
-		c.blindpost("hook", "install", "opencode", longIdle, "--headless=off")
+		c.blindpost("hook", "install", "opencode", longIdle)
 		shop := c.openCode()
 		other := c.open("-C", blog, "PWD="+blog, "opencode")
 		other.shows("Ask anything")

@@ -17,7 +17,7 @@ func shell(line string) call { return call{"bash", object{"command": line}} }
 // call runs. Each call creates a file, which ran and notRun check.
 func TestOpenCode(t *testing.T) {
 	isolate(t, func(c *computer) {
-		c.setUpOpenCode(longIdle, "--replies")
+		c.setUpOpenCode(longIdle, "--replies", "--headless=on")
 		term := c.openCode()
 		p := c.phone
 

@@ -33,12 +33,12 @@ func (c *computer) untilFile(name string) string {
 
 func (c *computer) touch(name string) { c.write(c.project+"/"+name, "") }
 
-// With --headless=off, a coding agent that a script runs does not ask the phone. The variable
+// After a plain install, a coding agent that a script runs does not ask the phone. The variable
 // BLINDPOST_HOOK turns the hook on or off for one run.
 func TestScripts(t *testing.T) {
 	isolate(t, func(c *computer) {
-		c.setUpClaude("--headless=off")
-		c.setUpCodex("--headless=off")
+		c.setUpClaude()
+		c.setUpCodex()
 		p := c.phone
 		c.blindpost("away")
 
@@ -103,9 +103,9 @@ func TestScripts(t *testing.T) {
 // does not run.
 func TestScriptWithoutRelay(t *testing.T) {
 	isolate(t, func(c *computer) {
-		c.setUpClaude()
-		c.setUpCodex()
-		c.setUpOpenCode()
+		c.setUpClaude("--headless=on")
+		c.setUpCodex("--headless=on")
+		c.setUpOpenCode("--headless=on")
 		c.codex().kill() // it trusts the hooks
 		claude := func(flags ...string) (wait func() string) {
 			return c.background(append(headlessClaude(c.claudeTask(bash("touch never"))), flags...)...)
@@ -135,8 +135,8 @@ func TestScriptWithoutRelay(t *testing.T) {
 // An invalid value of BLINDPOST_HOOK is reported to the user, and does not stop the coding agent.
 func TestUnknownSwitch(t *testing.T) {
 	isolate(t, func(c *computer) {
-		c.setUpClaude("--headless=off")
-		c.setUpCodex("--headless=off")
+		c.setUpClaude()
+		c.setUpCodex()
 		c.env = append(c.env, "BLINDPOST_HOOK=maybe")
 		const remark = "BLINDPOST_HOOK must be on or off"
 		for _, open := range []func() *terminal{func() *terminal { return c.codex() }, c.claude} {
@@ -153,7 +153,7 @@ func TestUnknownSwitch(t *testing.T) {
 // Prompts that Codex's automatic reviewer approves are not sent to the phone.
 func TestCodexReviewer(t *testing.T) {
 	isolate(t, func(c *computer) {
-		c.setUpCodex()
+		c.setUpCodex("--headless=on")
 		c.addLab("codex")
 		config := c.home + "/.codex/config.toml"
 		c.write(config, "approvals_reviewer = \"auto_review\"\n"+string(must(os.ReadFile(config))))
@@ -219,7 +219,7 @@ func (h host) allow() {
 // When another program or terminal answers a prompt, the request on the phone (its card) is withdrawn.
 func TestClaudeOthersAnswer(t *testing.T) {
 	isolate(t, func(c *computer) {
-		c.setUpClaude("--headless=off")
+		c.setUpClaude()
 		p := c.phone
 		c.blindpost("away")
 		// long makes a file, and goes on running until the test lets it end.

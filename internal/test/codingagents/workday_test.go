@@ -19,7 +19,7 @@ const sendBackFourTimes = `echo >>tries; [ $(wc -l <tries) -gt 4 ] || { sleep 1;
 // scheduled turns.
 func TestClaudeEndsOfTurns(t *testing.T) {
 	isolate(t, func(c *computer) {
-		c.setUpClaude("--headless=off")
+		c.setUpClaude()
 		c.projectHooks(map[string]string{"Stop": sendBackFourTimes})
 		term := c.claude()
 		p := c.phone
@@ -55,7 +55,7 @@ func TestClaudeEndsOfTurns(t *testing.T) {
 // causes no extra one.
 func TestClaudeOtherDialogs(t *testing.T) {
 	isolate(t, func(c *computer) {
-		c.setUpClaude("--headless=off")
+		c.setUpClaude()
 		c.env = append(c.env, "ENABLE_TOOL_SEARCH=false")
 		c.addLab("claude")
 		c.write(c.project+"/.claude/settings.json", encode(object{
@@ -91,7 +91,7 @@ func TestClaudeOtherDialogs(t *testing.T) {
 // after they leave. It uses short timeouts. The hook's own tests simulate an hour with the real ones.
 func TestClaudeWorkday(t *testing.T) {
 	isolate(t, func(c *computer) {
-		c.setUpClaude("--headless=off", "--idle=5s", "--finished-after=20s")
+		c.setUpClaude("--idle=5s", "--finished-after=20s")
 		term := c.claude()
 		p := c.phone
 
@@ -136,7 +136,7 @@ func TestClaudeWorkday(t *testing.T) {
 // A prompt that Codex shows just after the user's last keystroke can still be answered from the phone.
 func TestCodexJustLeft(t *testing.T) {
 	isolate(t, func(c *computer) {
-		c.setUpCodex("--headless=off", "--idle=5s")
+		c.setUpCodex("--idle=5s")
 		c.addLab("codex")
 		other := object{"hooks": []object{{"type": "command", "command": sendBackFourTimes}}}
 		hooks := c.home + "/.codex/hooks.json"

@@ -10,7 +10,7 @@ import { binary, until } from "./rig.mjs";
  */
 export function hook(t, laptop, event, { agent = "claude", attended = false } = {}) {
   const env = { HOME: work, CLAUDE_CODE_SESSION_ATTENDED: attended ? "1" : "0" };
-  const args = ["hook", "--agent", agent, "--replies", ...laptop.state];
+  const args = ["hook", "--agent", agent, "--headless=on", "--replies", ...laptop.state];
   // A run of Codex is headless if the hook's parent is called `codex exec`.
   const asCodex = () => spawn("/bin/sh", ["-c", '"$@"; exit $?', "exec", binary, ...args], { env, argv0: "codex" });
   const child = agent === "codex" ? asCodex() : spawn(binary, args, { env });

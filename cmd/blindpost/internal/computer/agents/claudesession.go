@@ -84,7 +84,7 @@ func observeClaudeDialog(e cli.Env, t Terminal) func() Stage {
 // observeClaudeCall follows a permission prompt.
 func observeClaudeCall(e cli.Env, o origin, in Input, t Terminal, blocking bool) func() Stage {
 	dialog := observeClaudeDialog(e, t)
-	if blocking || (t.Headless && !t.Hosted) { // there is no dialog while the hook runs
+	if blocking || t.Headless { // there is no dialog while the hook runs
 		dialog = func() Stage { return Unknown }
 	}
 	command := toolInput(in).Text("command")

@@ -16,12 +16,20 @@ type PastedHook struct {
 	Read func(cli.Env, Input) *Prompt
 }
 
-// ReadPasted reads a PermissionRequest for a pasted hook.
-func ReadPasted(e cli.Env, in Input) *Prompt {
+// PastedCaller returns the coding agent that has called a pasted hook, and false if the input does not reveal it.
+func PastedCaller(in Input) (Agent, bool) {
 	for _, a := range All() {
 		if a.Pasted != nil && in.hasAny(a.Pasted.Mark) {
-			return a.Pasted.Read(e, in)
+			return a, true
 		}
+	}
+	return Agent{}, false
+}
+
+// ReadPasted reads a PermissionRequest for a pasted hook.
+func ReadPasted(e cli.Env, in Input) *Prompt {
+	if a, isKnown := PastedCaller(in); isKnown {
+		return a.Pasted.Read(e, in)
 	}
 	return pastedPrompt(hookOrigin("Coding agent", in), in)
 }

@@ -42,8 +42,8 @@ const (
 	off = "off"
 )
 
-// command is one run of `blindpost hook`. Entries that older releases have installed lack the newer flags, so the
-// defaults keep the old behaviour, and install writes the newer flags explicitly.
+// command is one run of `blindpost hook`. Entries that older releases have installed lack --finished-after and --hold, so
+// those defaults keep the old behaviour, and install writes its own values explicitly.
 type command struct {
 	*askcmd.Command
 	args []string
@@ -67,7 +67,7 @@ func newCommand(e cli.Env) *command {
 	c.DurationVar(&c.wait, "wait", time.Minute, "`time` to wait for the phone; install sets it to 12h")
 	c.DurationVar(&c.idle, "idle", 30*time.Second, "`time` for which a prompt stays untouched before it rings")
 	c.DurationVar(&c.finishedAfter, "finished-after", 0, "`time` without input before the end of a turn rings; install sets it to 3m")
-	c.StringVar(&c.headless, "headless", on, "`mode` for runs that show no prompts: with on they wait for the phone, with off the hook does nothing")
+	c.StringVar(&c.headless, "headless", off, "`mode` for runs that show no prompts: with on they wait for the phone, with off the hook does nothing")
 	c.BoolVar(&c.hold, "hold", false, "hold a prompt that only the hook can answer, even while you are at the computer, until you press a key; install turns it on")
 	c.BoolVar(&c.replies, "replies", false, "let the phone send the next instruction when the agent has finished")
 	c.BoolVar(&c.printConfig, "print-config", false, "print a hook for permission prompts alone, or with install all that it would write, and change nothing")

@@ -160,7 +160,7 @@ func TestInstallThePlugin(t *testing.T) {
 	h.hook(1, "", "install")
 	h.hook(0, "", "install", "opencode", "--idle", "1m")
 	opencode, _ := agents.Find("opencode")
-	const want = "hook --agent opencode --idle 1m0s --headless=on --finished-after 3m0s --hold"
+	const want = "hook --agent opencode --idle 1m0s --headless=off --finished-after 3m0s --hold"
 	if got := strings.Join(opencode.Plugin.Command([]byte(h.read(plugin)))[1:], " "); got != want {
 		t.Errorf("the plugin runs %q, want %q", got, want)
 	}
@@ -172,18 +172,21 @@ func TestInstallThePlugin(t *testing.T) {
 
 func TestInstallSaysWhatItMeansForScripts(t *testing.T) {
 	h := newHome(t)
-	if out := h.hook(0, "", "install", "claude"); !strings.Contains(out, "wait up to 12h at each prompt") {
-		t.Errorf("install printed %q, want a warning that scripts wait", out)
+	if out := h.hook(0, "", "install", "claude", "--headless=on"); !strings.Contains(out, "wait up to 12h at each prompt") {
+		t.Errorf("install --headless=on printed %q, want a warning that scripts wait", out)
 	}
-	if out := h.hook(0, "", "install", "claude", "--headless=off"); strings.Contains(out, "wait up to") || !Installed(h.env())[0].HeadlessOff {
-		t.Errorf("install --headless=off printed %q, want the option stored and no warning that scripts wait", out)
+	if out := h.hook(0, "", "install", "claude"); strings.Contains(out, "wait up to") || !Installed(h.env())[0].HeadlessOff {
+		t.Errorf("install printed %q, want headless off and no warning that scripts wait", out)
 	}
 	h.hook(1, "", "install", "claude", "--headless=no")
 }
 
 func TestPrintConfigDropsNoNewFlagInSilence(t *testing.T) {
-	for _, flag := range []string{"--headless=off", "--finished-after=1m", "--hold"} {
+	for _, flag := range []string{"--finished-after=1m", "--hold"} {
 		newHome(t).hook(1, "", "--print-config", flag)
+	}
+	if out := newHome(t).hook(0, "", "--print-config", "--headless=on"); !strings.Contains(out, "hook --headless=on") {
+		t.Errorf("--print-config --headless=on printed %q, want the flag in the command", out)
 	}
 }
 

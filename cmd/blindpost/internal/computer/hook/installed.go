@@ -57,11 +57,7 @@ func (c *command) installed(ctx context.Context) error {
 	if err != nil {
 		return c.leaveToTerminal(err)
 	}
-	terminal := c.locate(agent, in)
-	if terminal.Hosted && !c.Given("headless") {
-		terminal.Headless = true // hooks that older releases installed keep ringing at once for a hosted run
-	}
-	j := job{Terminal: terminal, Marker: marker, Input: in}
+	j := job{Terminal: c.locate(agent, in), Marker: marker, Input: in}
 	return c.finish(agent, event.Prompt, j, c.begin(ctx, event.Prompt, j))
 }
 

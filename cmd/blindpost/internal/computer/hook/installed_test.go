@@ -37,26 +37,30 @@ func TestInputThatDecidesNothing(t *testing.T) {
 
 // No phone is paired here, so a hook that tries to reach one says so.
 func TestWhichHeadlessRunsAreServed(t *testing.T) {
-	const prompt = `{"hook_event_name":"PermissionRequest","tool_name":"Bash","tool_input":{"command":"ls"}}`
+	const prompt = `{"hook_event_name":"PermissionRequest","prompt_id":"1","tool_name":"Bash","tool_input":{"command":"ls"}}`
 	for _, c := range []struct {
 		flags, variable string
 		served          bool
 	}{
-		{"--agent claude", "", true},
-		{"--agent claude", "off", false},
+		{"--agent claude", "", false},
+		{"--agent claude", "on", true},
+		{"--agent claude --headless=on", "", true},
+		{"--agent claude --headless=on", "off", false},
 		{"--agent claude --headless=off", "", false},
 		{"--agent claude --headless=off", "on", true},
-		{"--agent claude", "OFF", false},
-		{"--agent claude", "0", false},
-		{"--agent claude", "False", false},
-		{"--agent claude", "no", false},
+		{"--agent claude --headless=on", "OFF", false},
+		{"--agent claude --headless=on", "0", false},
+		{"--agent claude --headless=on", "False", false},
+		{"--agent claude --headless=on", "no", false},
 		{"--agent claude --headless=off", "1", true},
 		{"--agent claude --headless=off", "TRUE", true},
 		{"--agent claude --headless=off", "Yes", true},
-		{"--agent claude", "maybe", true},
-		{"", "", true},
-		{"", "off", false},
-		{"", "0", false},
+		{"--agent claude --headless=on", "maybe", true},
+		{"", "", false},
+		{"", "on", true},
+		{"--headless=on", "", true},
+		{"--headless=on", "off", false},
+		{"--headless=on", "0", false},
 	} {
 		h := newHome(t)
 		h.variables = []string{"CLAUDE_CODE_SESSION_ATTENDED=0", cli.HookVariable + "=" + c.variable}
@@ -84,7 +88,7 @@ func TestAHeadlessRunSaysWhyAtItsEnd(t *testing.T) {
 	h := newHome(t)
 	h.variables = []string{"CLAUDE_CODE_SESSION_ATTENDED=0"}
 	const prompt = `{"hook_event_name":"PermissionRequest","session_id":"1","tool_name":"Bash","tool_input":{"command":"ls"}}`
-	if out := h.hook(0, prompt, "--agent", "claude"); strings.Contains(out, "behavior") {
+	if out := h.hook(0, prompt, "--agent", "claude", "--headless=on"); strings.Contains(out, "behavior") {
 		t.Errorf("the hook printed %s, want no decision", out)
 	}
 	h.hook(0, `{"hook_event_name":"SessionEnd","session_id":"2"}`, "--agent", "claude")

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/computer/agents"
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
 	"blindpost/internal/app/card"
@@ -28,7 +27,11 @@ func (c *command) pasted(ctx context.Context) error {
 	if in.Event() != agents.PermissionRequest {
 		return c.refuse(in.Event())
 	}
-	if c.readSwitch(c.Env.Variable(cli.HookVariable)) == off {
+	var terminal agents.Terminal
+	if a, isKnown := agents.PastedCaller(in); isKnown {
+		terminal.Headless = c.locate(a, in).Headless
+	}
+	if !c.isEnabled(terminal) {
 		return nil
 	}
 	p := agents.ReadPasted(c.Env, in)
@@ -49,7 +52,7 @@ func (c *command) pasted(ctx context.Context) error {
 
 // printPastedConfig is --print-config without install.
 func (c *command) printPastedConfig() error {
-	for _, name := range []string{"headless", "finished-after", "hold"} {
+	for _, name := range []string{"finished-after", "hold"} {
 		if c.Given(name) {
 			return fmt.Errorf("a hook for permission prompts alone has no --%s: use `hook install --print-config`", name)
 		}
@@ -57,6 +60,9 @@ func (c *command) printPastedConfig() error {
 	words, err := c.commandWords(c.givenState())
 	if err != nil {
 		return err
+	}
+	if c.headless == on {
+		words = append(words, "--headless=on")
 	}
 	line, inPowerShell := pastedLine(words)
 	entry := object{"type": "command", "command": line, "timeout": int((c.wait + margin).Seconds())}

@@ -42,7 +42,7 @@ func PlanFor(e cli.Env, state string) (plan Plan) {
 		plan.Missing = append(plan.Missing, a.Name)
 		plan.Commands = append(plan.Commands, slices.Concat(reinstallArgs(e, entry), stateFlags))
 	}
-	install := []string{"hook", "install", "--headless=off"}
+	install := []string{"hook", "install"}
 	switch {
 	case len(fresh) == len(present): // install finds them by itself, or says that there is none
 		plan.Commands = append(plan.Commands, slices.Concat(install, stateFlags))

@@ -22,7 +22,7 @@ func (c *command) remark(a agents.Agent, j job, key agents.Key, text string) {
 	if message := a.Message(j.Input.Event(), c.attributed(text)); message != nil {
 		_ = askcmd.PrintJSON(c.Env.Stdout, message) // standard error has it too
 	}
-	if a.FinalEvent != "" && j.Terminal.Headless && !j.Terminal.Hosted {
+	if a.FinalEvent != "" && j.Terminal.Headless {
 		c.markers().addRemark(key, text)
 	}
 	c.Note("%s", text)

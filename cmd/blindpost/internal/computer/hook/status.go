@@ -122,15 +122,13 @@ func isGone(program string) bool { return filepath.IsAbs(program) && !exists(pro
 // describeScripts says what a headless run does under an entry with these flags.
 func describeScripts(a agents.Agent, flags *command) string {
 	switch {
-	case flags.agent == "":
-		return "scripts wait up to " + briefly(flags.wait) + " at each prompt"
 	case flags.headless == off:
-		return "with --headless=off, scripts neither ring nor wait"
+		return "scripts neither ring nor wait"
 	case a.RejectsHeadless:
 		return "with --headless=on, scripts ring when they end"
 	}
 	wait := installedWait
-	if flags.Given("wait") {
+	if flags.Given("wait") || flags.agent == "" {
 		wait = flags.wait
 	}
 	return "with --headless=on, scripts ring and wait up to " + briefly(wait) + " at each prompt"

@@ -28,7 +28,7 @@ func TestSetupKeepsAnInstalledHook(t *testing.T) {
 	d := newLocalSetup(t)
 	d.useRealHook()
 	again := []string{"setup", "--yes", "--no-test"}
-	d.start(again...).Ends(0).Says("Claude Code, Codex and OpenCode", `at any time:\n blindpost hook install --headless=off\n`).Omits("is installed")
+	d.start(again...).Ends(0).Says("Claude Code, Codex and OpenCode", `at any time:\n blindpost hook install\n`).Omits("is installed")
 
 	d.start("hook", "install", "claude", "--replies", "--idle", "5s", "--hold=false").Ends(0)
 	file := d.file(".claude/settings.json")
@@ -45,7 +45,7 @@ func TestSetupKeepsAnInstalledHook(t *testing.T) {
 	if all := hook.Installed(cli.Env{Environ: d.env}); len(all) != 3 || !all[1].HeadlessOff || !all[2].HeadlessOff {
 		t.Errorf("the hooks are %v, want three, with headless off for the two new ones", all)
 	}
-	d.start("status").Expect(`Claude Code.*with replies.*--headless=on.*12h.*\nHook Codex.*--headless=off`)
+	d.start("status").Expect(`Claude Code.*with replies.*--headless=on.*12h.*\nHook Codex.*neither ring nor wait`)
 }
 
 func TestYesShowsNoMenu(t *testing.T) {
