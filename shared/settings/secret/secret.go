@@ -1,6 +1,6 @@
 // Package secret keeps a shared secret that can be rotated: one value or several, separated by
 // white space, read from a file or from AWS and read again every few minutes. A # that stands by
-// itself begins a comment.
+// itself begins a comment, and no value begins with one.
 //
 // Several values allow rotation without downtime: the side that checks accepts each of them, and
 // the sending side uses the first. So an operator appends the new value, waits until both sides

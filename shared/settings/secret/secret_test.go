@@ -168,8 +168,17 @@ func TestEveryFormOfAFile(t *testing.T) {
 	}
 }
 
+func TestAValueThatBeginsWithAHashIsRefused(t *testing.T) {
+	for _, text := range []string{newValue + "\n#" + oldValue, newValue + " ##" + oldValue} {
+		_, err := (&source{text: text}).open(true).All(t.Context())
+		if err == nil || !strings.Contains(err.Error(), "value 2 of a secret must not begin with #") || strings.Contains(err.Error(), oldValue) {
+			t.Errorf("All of %q = %v, want an error that names the cause, without the secret", text, err)
+		}
+	}
+}
+
 func TestDoubtfulValuesAreTakenWithOneWarning(t *testing.T) {
-	for _, value := range []string{"#" + oldValue, `"` + oldValue + `"`, oldValue + "\u200b"} {
+	for _, value := range []string{`"` + oldValue + `"`, oldValue + "\u200b"} {
 		s := &source{text: value, now: time.Unix(1e9, 0)}
 		w := s.open(true)
 		wantCheck(t, w, value, true)

@@ -1,6 +1,7 @@
 package secret
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 	"sync"
@@ -9,14 +10,17 @@ import (
 	"blindpost/internal/util/textfile"
 )
 
-// splitValues returns the words of a text without its comments. A comment begins with a #
-// that stands by itself, because a generated secret may begin with one too.
+// splitValues returns the words of a text without its comments. A comment begins with a # that stands by itself.
+// A word such as #OLD is refused, because it may be meant either as a comment or as a secret.
 func splitValues(text string) ([]string, error) {
 	var values []string
 	for line := range strings.Lines(text) {
 		for word := range strings.FieldsSeq(line) {
 			if strings.Trim(word, "#") == "" {
 				break
+			}
+			if strings.HasPrefix(word, "#") {
+				return nil, fmt.Errorf("value %d of a secret must not begin with #: to comment it out, put a space after the #", len(values)+1)
 			}
 			values = append(values, word)
 		}
@@ -35,8 +39,6 @@ var (
 // still accepted, because the other side may have read the same file.
 func likelyMistake(value string) string {
 	switch {
-	case strings.HasPrefix(value, "#"):
-		return "it begins with #; to comment it out, put a space after the #"
 	case textfile.Unquote(value) != value || strings.ContainsFunc(value, unicode.IsControl):
 		return "the quotes or invisible characters around it are a part of it"
 	case assignment().MatchString(value):

@@ -104,6 +104,13 @@ func TestAnErrorQuotesAPercentSign(t *testing.T) {
 	}
 }
 
+func TestACommentedOutSecretNeedsASpace(t *testing.T) {
+	file := writeFile(t, filepath.Join(t.TempDir(), "secret"), strings.Repeat("n", 32)+"\n#"+strings.Repeat("o", 32))
+	if _, output := check(t, "--aelos-secret-file", file); !strings.Contains(output, "must not begin with #") {
+		t.Errorf("settings check printed %q, want it to refuse the second secret with the cause", output)
+	}
+}
+
 // A reload returns a warning for content that is valid but probably a mistake, and the warning never quotes a secret.
 func TestAReloadReturnsItsWarnings(t *testing.T) {
 	t.Chdir(t.TempDir())
@@ -115,7 +122,6 @@ func TestAReloadReturnsItsWarnings(t *testing.T) {
 		{"settings", "admission: ask\nquota:\n  -family:members=10", "entry=-family:members=10"},
 		{"settings", "admission: ask\nquota: |\n  # family:members=10", "entry=# family:members=10"},
 		{"settings", "admission: ask\nadmitted: |\n  aelos/acme # trial", "entry=aelos/acme # trial"},
-		{"secret", b + "\n#" + a, "it begins with #"},
 		{"secret", `"` + a + `"`, "quotes"},
 		{"secret", a + "," + b, "comma"},
 		{"secret", "JWT_SECRET=" + a, "NAME="},
