@@ -105,8 +105,9 @@ func TestAnErrorQuotesAPercentSign(t *testing.T) {
 }
 
 func TestACommentedOutSecretNeedsASpace(t *testing.T) {
-	file := writeFile(t, filepath.Join(t.TempDir(), "secret"), strings.Repeat("n", 32)+"\n#"+strings.Repeat("o", 32))
-	if _, output := check(t, "--aelos-secret-file", file); !strings.Contains(output, "must not begin with #") {
+	t.Chdir(t.TempDir())
+	file := writeFile(t, "secret", strings.Repeat("n", 32)+"\n#"+strings.Repeat("o", 32))
+	if status, output := check(t, "--aelos-secret-file", file); status == 0 || !strings.Contains(output, "must not begin with #") {
 		t.Errorf("settings check printed %q, want it to refuse the second secret with the cause", output)
 	}
 }

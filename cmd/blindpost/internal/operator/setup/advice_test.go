@@ -30,7 +30,7 @@ func TestSetupKeepsAnInstalledHook(t *testing.T) {
 	again := []string{"setup", "--yes", "--no-test"}
 	d.start(again...).Ends(0).Says("Claude Code, Codex and OpenCode", `at any time:\n blindpost hook install\n`).Omits("is installed")
 
-	d.start("hook", "install", "claude", "--replies", "--idle", "5s", "--hold=false").Ends(0)
+	d.start("hook", "install", "claude", "--replies", "--idle", "5s", "--hold=false", "--headless=on").Ends(0)
 	file := d.file(".claude/settings.json")
 	before := string(must(os.ReadFile(file)))
 	d.start(again...).Ends(0).Says("is installed for Claude Code", "prompts of Codex and OpenCode")
