@@ -156,6 +156,23 @@ func TestTwentyRequestsStayWithinTheRateLimit(t *testing.T) {
 	}
 }
 
+func TestADetailIsCutOnlyIfThatIsAllowed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newPipeRelay(t)
+		in := r.inbox(t, &MemoryStore{})
+		phone := r.phone(t, in)
+		plan := Request{Text: "Apply?", Detail: strings.Repeat("x", MaxRequestText) + "destroy the database"}
+		if _, err := in.Ask(t.Context(), plan); !errors.Is(err, ErrTooLarge) {
+			t.Errorf("Ask with an oversized detail = %v, want ErrTooLarge", err)
+		}
+		plan.AllowCut = true
+		in.ask(t, plan, time.Hour)
+		if list := lastList(t, phone); len(list.Approvals) != 1 || !list.Approvals[0].Cut {
+			t.Errorf("with AllowCut the phone has %d requests, want one that is marked as cut", len(list.Approvals))
+		}
+	})
+}
+
 // The list of open requests must fit into one message of 65,000 bytes. That holds two large requests, so a third
 // waits until one has ended.
 func TestRequestsWaitForRoomInTheList(t *testing.T) {
@@ -163,7 +180,7 @@ func TestRequestsWaitForRoomInTheList(t *testing.T) {
 		r := newPipeRelay(t)
 		in := r.inbox(t, &MemoryStore{})
 		phone := r.phone(t, in)
-		large := Request{Text: "large", Detail: strings.Repeat("x", 23_000), Whole: true}
+		large := Request{Text: "large", Detail: strings.Repeat("x", 23_000)}
 		first := in.ask(t, large, time.Hour)
 		in.ask(t, large, time.Hour)
 		in.ask(t, Request{Text: "third", Detail: large.Detail}, time.Hour)

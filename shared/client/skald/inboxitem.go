@@ -1,6 +1,9 @@
 package skald
 
-import "blindpost/internal/app/card"
+import (
+	"blindpost/internal/app/card"
+	"blindpost/internal/app/inbox"
+)
 
 const (
 	// MaxRequestText is how much text a request may have, in bytes. Our web app shows all of it.
@@ -16,11 +19,11 @@ const (
 type Request struct {
 	// Text is never cut. A phone that cannot show all of it gets a notice instead, and its answer does not count.
 	Text string
-	// Detail is shown below Text. If the request is over [MaxRequestText], or over [MaxRequestSize] for a phone to
-	// which that applies, its end is cut, with a mark.
+	// Detail is shown below Text, and is treated like it. If no phone can show the request, the error is [ErrTooLarge].
 	Detail string
-	// Whole treats Detail like Text. If no phone can show the request, the error is [ErrTooLarge].
-	Whole bool
+	// AllowCut cuts the end of Detail, with a mark, if the request is over [MaxRequestText], or over [MaxRequestSize]
+	// for a phone to which that applies. A yes then counts although the phone has not seen everything; see [Answer].Cut.
+	AllowCut bool
 
 	// Tool names the tool that needs approval; default "ask". Command is the shell line that it
 	// would run, and is never cut.
@@ -35,6 +38,14 @@ type Request struct {
 // IsQuestion reports whether the answer is a text, and not a yes or no.
 func (r Request) IsQuestion() bool { return r.FreeText || len(r.Choices) > 0 }
 
+func (r Request) plain() inbox.PlainRequest {
+	return inbox.PlainRequest{
+		Text: r.Text, Detail: r.Detail, Whole: !r.AllowCut,
+		Tool: r.Tool, Command: r.Command,
+		Choices: r.Choices, FreeText: r.FreeText,
+	}
+}
+
 // Answer is the phone's response that decided a request.
 type Answer struct {
 	// Approved is true for a yes to an approval, and never for a question.
@@ -43,6 +54,6 @@ type Answer struct {
 	// sent it: escape it before it reaches a terminal.
 	Text string
 	From PublicKey
-	// Cut says that the phone has not seen all of the request's Detail.
+	// Cut says that the phone has not seen all of the request's Detail, which needs AllowCut.
 	Cut bool
 }

@@ -37,7 +37,7 @@ func newAsk(e cli.Env) *askCommand {
 	c := &askCommand{sender: newSender(e, "ask", askAbout, daemon.AnswerTime, "`time` to wait for an answer")}
 	q := &c.question
 	c.StringVar(&q.Detail, "detail", "", "`text` to show below the request; - reads it from standard input")
-	c.BoolVar(&q.Whole, "no-cut", false, "refuse a --detail that is too long, instead of cutting its end")
+	c.BoolVar(&q.Whole, "no-cut", true, "refuse a --detail that is too long; --no-cut=false cuts its end instead, and a yes still counts")
 	c.Func("choice", "a possible `answer`; give at least two, unless they are suggestions for --text", func(choice string) error {
 		q.Choices = append(q.Choices, choice)
 		return nil
@@ -57,6 +57,9 @@ func RunAsk(ctx context.Context, e cli.Env, args []string) int {
 		return c.misused(ctx, err)
 	}
 	answer, err := c.ask(ctx)
+	if errors.Is(err, ipc.ErrTooLarge) {
+		err = fmt.Errorf("%w; %s", err, c.adviceToShorten())
+	}
 	if err != nil {
 		return c.failed(failureStatus(ctx, err), err)
 	}
@@ -86,6 +89,17 @@ func (c *askCommand) ask(ctx context.Context) (daemon.Answer, error) {
 		return client.Ask(ctx, c.question, c.Options())
 	}
 	return client.AskAs(ctx, "", c.question, c.picture, c.Options())
+}
+
+// adviceToShorten is the next step for a request that does not fit.
+func (c *askCommand) adviceToShorten() string {
+	const summarize = "shorten the request, for example to a summary such as that of `git diff --stat`"
+	q := c.question
+	mayFitIfCut := q.Whole && len(q.Detail) > len(q.Text) && c.picture.IsZero()
+	if mayFitIfCut {
+		return summarize + ", or pass --no-cut=false if a yes may count without the end of --detail"
+	}
+	return summarize
 }
 
 func (c *askCommand) read(ctx context.Context, args []string) error {
