@@ -17,6 +17,16 @@ var ordered = orderedBreaks{
 	{what: "setting front-secret-file", step: "`front-secret-file`"},
 	{what: "setting front-secret-arn", step: "`front-secret-arn`"},
 	{what: "setting callback-url of the functions", step: "`callback-url`"},
+	{what: "skald.Config.AtLeastOnce", step: "`Config.AtLeastOnce`", edits: []string{
+		", AtLeastOnce: true", "", "AtLeastOnce: true,", "", "agentConfig.AtLeastOnce = true", "", "config.AtLeastOnce = true", "",
+	}},
+	{what: "skald.AgentConfig.AtLeastOnce", step: "`Config.AtLeastOnce`"},
+	{what: "skald.ClientConfig.AtLeastOnce", step: "`Config.AtLeastOnce`"},
+	{what: "skald.InboxConfig.AtLeastOnce", step: "`Config.AtLeastOnce`"},
+	{what: "skald.Request.Whole", step: "`Request.AllowCut`"},
+	{what: "default of ask --no-cut", step: "`--no-cut=false`", edits: []string{"--detail - 'Restore?'", "--no-cut=false --detail - 'Restore?'"}},
+	{what: "default of hook --headless", step: "`--headless=on`"},
+	{what: "a secret that begins with #", step: "`#OLDSECRET`"},
 	{what: "notify --replace across sources", step: "`notify --replace`"},
 	{what: "title of an untitled notification", step: "empty `title`"},
 }
