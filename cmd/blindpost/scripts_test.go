@@ -33,7 +33,7 @@ func TestPromises(t *testing.T) {
 var shortScripts = map[string][]string{
 	"scripts": {
 		"alarm-move", "alarm-rings", "ask-approval", "ask-question", "bridge-publishes", "client", "doctor-paired", "guide-agents",
-		"guide-quickstart", "help", "introduce", "secret-shared", "settings-overridden", "status",
+		"guide-quickstart", "help", "introduce", "private-by-default", "secret-shared", "settings-overridden", "status",
 	},
 	"promises": {"agent-json", "mcp", "no-phone", "notify-run"},
 }

@@ -19,6 +19,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"blindpost/internal/test/rig"
 	"blindpost/internal/test/util/shortform"
 	"blindpost/shared/standalone"
 )
@@ -98,7 +99,7 @@ type launcher struct {
 }
 
 func (h *launcher) launch(ctx context.Context, plain bool, database string) (Relay, error) {
-	cfg := standalone.Config{DataDir: h.t.TempDir(), Limits: standalone.DefaultLimits(), MaxDatabase: 1 << 30}
+	cfg := standalone.Config{DataDir: h.t.TempDir(), Limits: rig.OpenLimits(), MaxDatabase: 1 << 30}
 	if database != "" {
 		if err := os.Rename(database, filepath.Join(cfg.DataDir, standalone.DatabaseFile)); err != nil {
 			return nil, err

@@ -50,7 +50,7 @@ func (c stoppableConn) Read(p []byte) (int, error) {
 }
 
 func newHousehold(t *testing.T) *household {
-	cfg := standalone.Config{DataDir: rig.DataDir(t), Limits: standalone.DefaultLimits(), Log: slog.New(slog.DiscardHandler)}
+	cfg := standalone.Config{DataDir: rig.DataDir(t), Limits: rig.OpenLimits(), Log: slog.New(slog.DiscardHandler)}
 	cfg.Transport.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}
 	node, err := standalone.Open(cfg)
 	if err != nil {

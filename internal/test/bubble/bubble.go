@@ -67,7 +67,7 @@ func In(t *testing.T, scenario func(t *testing.T, w *World), change ...func(*sta
 		w := &World{T: t, Pushes: &Provider{}, Log: &transcript.Log{}, Secrets: suite.NewSecrets()}
 		w.Cfg = standalone.Config{
 			DataDir:   rig.DataDir(t),
-			Limits:    standalone.DefaultLimits(),
+			Limits:    rig.OpenLimits(),
 			Trail:     1000,
 			Pusher:    w.Pushes,
 			PushText:  push.Text{Title: "Skald", Body: "Action required"},

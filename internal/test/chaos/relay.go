@@ -58,7 +58,7 @@ func NewRelay(t *testing.T, binary, files, data string, flags ...string) *Relay 
 	r.Binary = binary
 	r.Args = append([]string{
 		"serve", "--listen", r.Address, "--data-dir", data, "--metrics-listen", r.metrics,
-		"--tls-cert", cert.Cert, "--tls-key", cert.Key,
+		"--tls-cert", cert.Cert, "--tls-key", cert.Key, "--admission", "open",
 	}, flags...)
 	t.Cleanup(r.kill)
 	return r

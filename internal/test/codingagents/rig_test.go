@@ -99,7 +99,7 @@ func newComputer(t *testing.T) *computer {
 		must(0, os.Mkdir(dir, 0o700))
 	}
 	c.run("git", "init", "-q")
-	limits := standalone.DefaultLimits()
+	limits := rig.OpenLimits()
 	limits.Relay.MessagesPerMinute = 0
 	c.relay = rig.InProcess(t, standalone.Config{Limits: limits})
 	pairPhone(c)

@@ -41,7 +41,8 @@
 // Relays. The first one sets $RELAY (its URL), $RELAY_DATA (its folder), $RELAY_LOG and $CA. Another has a name, as in
 // "relay @other stop", and sets $OTHER, $OTHER_DATA and $OTHER_LOG.
 //
-//	relay [FLAGS OF serve]              start a relay, without limits for each address
+//	relay [FLAGS OF serve]              start a relay that admits anybody, without limits for each address
+//	relay -private [FLAGS OF serve]     the same, but admission has its default, or is what a settings file says
 //	relay -clock [-unlimited]           start one whose time the script controls; -unlimited lifts the rate limits
 //	relay -clock -strict                the same, with a limit of 10 commands a minute for a connection
 //	relay pass DURATION                 advance its clock, with a sweep for each minute

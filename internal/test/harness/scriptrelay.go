@@ -106,7 +106,12 @@ func (w *world) startRelay(r *scriptRelay) {
 		return
 	}
 	flags := append([]string{"--log-format", "json", "--connections-per-ip", "0", "--web-push-hosts", w.pushes.Host}, r.flags...)
-	cmd := exec.Command(w.versions.Relay, rig.Serve(r.address, r.dir, w.cert, flags...)...) //nolint:gosec // the binary under test
+	serve := rig.Serve
+	if i := slices.Index(flags, "-private"); i >= 0 {
+		serve = rig.ServePrivate
+		flags = slices.Delete(flags, i, i+1)
+	}
+	cmd := exec.Command(w.versions.Relay, serve(r.address, r.dir, w.cert, flags...)...) //nolint:gosec // the binary under test
 	cmd.Env = append(slices.Clone(w.env.Vars), "SSL_CERT_FILE="+w.cert.Cert)
 	p := newProcess(w, "the relay")
 	cmd.Stdout = io.MultiWriter(&p.Output, r.log)
@@ -122,7 +127,7 @@ func (w *world) startRelay(r *scriptRelay) {
 func (w *world) startInProcess(r *scriptRelay) {
 	config := standalone.Config{
 		DataDir: r.dir,
-		Limits:  standalone.DefaultLimits(),
+		Limits:  rig.OpenLimits(),
 		Log:     slog.New(slog.NewJSONHandler(r.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 		Now:     func() time.Time { return time.Now().Add(time.Duration(r.clockOffset.Load())) },
 		WebPush: &webpush.Options{Subject: "mailto:operator@example.org", Hosts: []string{w.pushes.Host}, RootCAs: w.cert.Roots},

@@ -10,8 +10,16 @@ import (
 
 	"blindpost/internal/test/util/transcript"
 	"blindpost/internal/util/port"
+	"blindpost/shared/relay/core"
 	"blindpost/shared/standalone"
 )
+
+// OpenLimits returns the default limits, but admits anybody.
+func OpenLimits() standalone.Limits {
+	l := standalone.DefaultLimits()
+	l.Relay.Admission = core.OpenAdmission()
+	return l
+}
 
 // InProcess starts a relay in this process. Its data folder, certificate and log are
 // the rig's.

@@ -28,9 +28,14 @@ func Build(t testing.TB) string {
 	return binary
 }
 
-// Serve returns the arguments of `blindpost serve` for tests, followed by more. If a flag is
+// Serve returns the arguments of `blindpost serve` for a relay that admits anybody, followed by more. If a flag is
 // repeated, the last value wins.
 func Serve(address, dir string, cert Certificate, more ...string) []string {
+	return ServePrivate(address, dir, cert, append([]string{"--admission", "open"}, more...)...)
+}
+
+// ServePrivate is [Serve], but leaves admission to its default or to a settings file.
+func ServePrivate(address, dir string, cert Certificate, more ...string) []string {
 	return append([]string{
 		"serve", "--listen", address, "--data-dir", dir, "--metrics-listen", "off",
 		"--sockets-per-ip", "0", "--handshakes-per-ip", "0", // all peers of a test have one address

@@ -143,7 +143,7 @@ func (s *site) serve(t testing.TB, binary string, flags ...string) {
 	s.stop(os.Interrupt)
 	args := []string{
 		"serve", "--listen", s.address, "--metrics-listen", s.metrics, "--data-dir", s.dir, "--log-format", "json",
-		"--tls-cert", s.cert.Cert, "--tls-key", s.cert.Key, "--connections-per-ip", "0", "--shutdown-spread", "0s",
+		"--tls-cert", s.cert.Cert, "--tls-key", s.cert.Key, "--connections-per-ip", "0", "--shutdown-spread", "0s", "--admission", "open",
 	}
 	if !slices.Contains(flags, "--lambda") {
 		args = append(args, "--aelos-secret-file", s.secret)

@@ -48,7 +48,7 @@ func TestWakesPerSecond(t *testing.T) {
 		Key: key, KeyID: apple.KeyID, TeamID: apple.TeamID, Topic: apple.Topic, URLs: [2]string{apple.URL(), apple.URL()}, RootCAs: apple.Roots(),
 	})
 	must(err)
-	limits := standalone.DefaultLimits()
+	limits := rig.OpenLimits()
 	limits.Relay.MessagesPerMinute = 0
 	limits.Relay.MailboxCap = 0
 	limits.Relay.WakeInterval = 0

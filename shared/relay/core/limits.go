@@ -9,7 +9,7 @@ import (
 )
 
 // Limits are the settings of the core that can change while it runs; see [Env.SetLimits]. A zero value lifts a
-// limit, except MessageTTL. Copies share their slices and maps, so replace those and never change them.
+// limit, except MessageTTL and Admission. Copies share their slices and maps, so replace those and never change them.
 type Limits struct {
 	// MailboxCap is the largest number of stored frames per member.
 	MailboxCap int64
@@ -28,7 +28,7 @@ type Limits struct {
 	MessagesPerMinute int64
 	// ControlPerMinute is the number of other frames per connection and minute.
 	ControlPerMinute int64
-	// Admission is who may create a group.
+	// Admission is who may create a group. Its zero value is private.
 	Admission Admission
 	// Quota holds the rules of the setting quota. Package quota adds those of the operator.
 	Quota []QuotaRule
@@ -92,10 +92,23 @@ func ParseModes(entries ...string) map[string]string {
 	return modes
 }
 
-// ModeOf returns the mode of admission for a protocol. Without a mode, admission is open.
+// ModeOf returns the mode of admission for a protocol. Without a mode, a newcomer has to ask. Aelos is the exception:
+// its token is signed with the operator's secret, and the relay stores nothing that tells a known organisation from a new one.
 func (a Admission) ModeOf(dialect string) string {
-	return cmp.Or(a.Modes[dialect], a.Modes[""], settings.AdmissionOpen)
+	fallback := settings.AdmissionAsk
+	if dialect == "aelos" {
+		fallback = settings.AdmissionOpen
+	}
+	return cmp.Or(a.Modes[dialect], a.Modes[""], fallback)
 }
+
+// AdmitsAnybody reports whether a protocol in this mode serves unknown clients. Aelos never does, because it needs a token.
+func AdmitsAnybody(dialect, mode string) bool {
+	return mode == settings.AdmissionOpen && dialect != "aelos"
+}
+
+// OpenAdmission returns the admission of a relay that anybody may use.
+func OpenAdmission() Admission { return Admission{Modes: ParseModes(settings.AdmissionOpen)} }
 
 // indexedLimits adds an index of Admission.Admitted, which may hold many thousands of ids.
 type indexedLimits struct {

@@ -59,3 +59,11 @@ func BenchmarkAllowlisted(b *testing.B) {
 		})
 	}
 }
+
+func TestZeroLimitsArePrivate(t *testing.T) {
+	for _, protocol := range []string{"skald", "agentknock", "aelos"} {
+		if mode := (Limits{}).Admission.ModeOf(protocol); AdmitsAnybody(protocol, mode) {
+			t.Errorf("ModeOf(%s) = %s, which admits anybody", protocol, mode)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package browser
 
 import (
 	"context"
+	"encoding/hex"
 	"sync"
 	"time"
 
@@ -17,6 +18,7 @@ type lazyAgent struct {
 	lifetime context.Context
 	url      string
 	dial     skald.DialOptions
+	admit    func(id string)
 
 	mu           sync.Mutex
 	store        skald.MemoryStore
@@ -58,6 +60,10 @@ func (l *lazyAgent) start() (*skald.Agent, context.Context, error) {
 	}})
 	if err != nil {
 		return nil, nil, err
+	}
+	if l.admit != nil {
+		namespace := in.Agent().Identity().Namespace()
+		l.admit("skald/" + hex.EncodeToString(namespace[:]))
 	}
 	running, stop := context.WithCancelCause(l.lifetime)
 	run, ended := context.WithCancelCause(context.Background())

@@ -35,6 +35,8 @@ type Options struct {
 	// URL and Dial say how the agent reaches the relay.
 	URL  string
 	Dial skald.DialOptions
+	// Admit, if set, gets the agent's id before the agent connects.
+	Admit func(id string)
 	// LocalOnly hides the page from requests that name another host or came through a proxy.
 	LocalOnly bool
 	// PairCommand, if set, returns the shell command that pairs a computer with the page that a request loads, or ""
@@ -54,7 +56,11 @@ type Page struct {
 
 // New returns a Page without starting its agent. Once the agent has started, it runs until ctx ends.
 func New(ctx context.Context, o Options) *Page {
-	return &Page{localOnly: o.LocalOnly, agent: lazyAgent{lifetime: ctx, url: o.URL, dial: o.Dial}, pairCommand: o.PairCommand}
+	return &Page{
+		localOnly:   o.LocalOnly,
+		agent:       lazyAgent{lifetime: ctx, url: o.URL, dial: o.Dial, admit: o.Admit},
+		pairCommand: o.PairCommand,
+	}
 }
 
 // Before returns a handler that serves the page, and leaves all other requests to next.

@@ -88,7 +88,7 @@ type fixture struct {
 }
 
 func newStage(t *testing.T) *fixture {
-	limits := standalone.DefaultLimits()
+	limits := rig.OpenLimits()
 	limits.Relay.ConnectionsPerIP = 0
 	s := &fixture{T: t, relay: rig.InProcess(t, standalone.Config{Limits: limits})}
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)

@@ -49,7 +49,7 @@ func standaloneTarget(r *rig.Relay) conformance.Target {
 // aelosLimits returns the default limits with o applied. Token expiry gets no leeway, because the
 // tests and the relay share one clock.
 func aelosLimits(o conformance.Settings) standalone.Limits {
-	l := standalone.DefaultLimits()
+	l := rig.OpenLimits()
 	l.Aelos.Leeway = 0
 	if o.PingInterval != 0 {
 		l.Aelos.PingEvery = o.PingInterval

@@ -25,7 +25,7 @@ func TestAelosSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	cfg := standalone.Config{
-		Limits: standalone.DefaultLimits(),
+		Limits: rig.OpenLimits(),
 		Aelos: standalone.Aelos{
 			Secrets:    func(context.Context) ([]string, error) { return []string{aelosSecret}, nil },
 			Path:       "/relay",

@@ -44,7 +44,7 @@ func openAgentknock(t *testing.T, o conformance.Settings) conformance.Target {
 
 // agentknockLimits are the defaults, where o does not say otherwise.
 func agentknockLimits(o conformance.Settings) standalone.Limits {
-	l := standalone.DefaultLimits()
+	l := rig.OpenLimits()
 	set(&l.Relay.ConnectionsPerIP, int64(o.ConnectionsPerIP))
 	a := &l.Agentknock
 	set(&a.ConnectionsPerMinute, int64(o.Connections))

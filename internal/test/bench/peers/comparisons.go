@@ -184,7 +184,7 @@ func relay(binary string) command {
 	return func(p workspace, port string) ([]string, error) {
 		args := []string{
 			binary, "serve", "--listen", "127.0.0.1:" + port, "--metrics-listen", "off", "--data-dir", p.dir,
-			"--log-level", "warn", "--mailbox-cap", mailboxCap,
+			"--log-level", "warn", "--mailbox-cap", mailboxCap, "--admission", "open",
 		}
 		for _, limit := range []string{
 			"connections-per-ip", "connections-per-site", "sockets-per-ip", "handshakes-per-ip", "messages-per-minute",

@@ -232,7 +232,7 @@ func (h *Stack) environment(tableURL string) []string {
 	env := []string{
 		"AWS_ENDPOINT_URL_DYNAMODB=" + tableURL, "AWS_ENDPOINT_URL_SQS=" + h.url, "AWS_ENDPOINT_URL_SNS=" + h.url + "/sns",
 		"AWS_ENDPOINT_URL_SECRETS_MANAGER=" + h.url + "/secrets",
-		"BLINDPOST_TABLE=" + h.Table,
+		"BLINDPOST_TABLE=" + h.Table, "BLINDPOST_ADMISSION=open",
 		"BLINDPOST_INGRESS_QUEUE_URL=" + h.IngressURL,
 		"BLINDPOST_FRONTS=" + h.o.Fronts, "BLINDPOST_CALLBACK_SECRET_FILE=" + h.o.SecretFile,
 		"BLINDPOST_LOG_LEVEL=debug", fmt.Sprintf("BLINDPOST_INGRESS_ATTEMPTS=%d", cmp.Or(h.o.IngressAttempts, stackspec.IngressAttempts)),

@@ -171,6 +171,7 @@ func (s *Stack) loadSettings() (settings.Values, error) {
 			env = append(env, variable(setting, value))
 		}
 	}
+	addDefault(settings.Admission, settings.AdmissionOpen) // it listens only on loopback
 	addDefault(settings.IngressAttempts, stackspec.IngressAttempts)
 	addDefault(settings.MaxLiveFrame, functions.MaxFrame, settings.Fronts)
 	addDefault(settings.SNSIOS, IOSApplication, settings.PushAPNsKeyARN, settings.PushGateway)

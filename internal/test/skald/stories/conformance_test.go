@@ -70,7 +70,7 @@ func openInProcess(t *testing.T, o conformance.Settings) conformance.Target {
 // limits returns the limits of the specification, where o does not say otherwise. The budget of
 // control frames is our own and follows that of messages.
 func limits(o conformance.Settings) standalone.Limits {
-	l := standalone.DefaultLimits()
+	l := rig.OpenLimits()
 	set(&l.Relay.MessagesPerMinute, int64(o.MessagesPerMinute))
 	set(&l.Relay.ConnectionsPerIP, int64(o.ConnectionsPerIP))
 	set(&l.Relay.MailboxCap, int64(o.MailboxCap))

@@ -31,7 +31,7 @@ type pipeEnds struct {
 }
 
 func newPipeEnds(t *testing.T, quota ...string) *pipeEnds {
-	limits := standalone.DefaultLimits()
+	limits := rig.OpenLimits()
 	limits.Relay.Quota = core.ParseQuota(quota...)
 	relay := rig.InProcess(t, standalone.Config{Limits: limits})
 	e := pairPipeEnds(t, "wss://"+relay.Address, skald.DialOptions{TLSConfig: &tls.Config{RootCAs: relay.Roots}})

@@ -115,7 +115,7 @@ func leadsToLogin(status int, from, to *url.URL) bool {
 
 // The login or the certificate may be all that keeps others from using the relay, so the order matters.
 const (
-	exemptAdvice = " First turn on the relay's admission control (--admission ask), or anybody could use it. Then exempt the relay from that "
+	exemptAdvice = " First check that the relay's setting admission is not open, or anybody could use it. Then exempt the relay from that "
 
 	loginAdvice = "A proxy in front of the relay asks for a login, which apps and commands cannot give." + exemptAdvice + "login."
 

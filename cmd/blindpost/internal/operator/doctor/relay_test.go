@@ -26,6 +26,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"blindpost/cmd/blindpost/internal/operator/certs"
+	"blindpost/internal/test/rig"
 	"blindpost/internal/test/util/transcript"
 	"blindpost/internal/test/util/wire"
 	"blindpost/shared/dialect/skald/skaldpb"
@@ -105,7 +106,7 @@ type doctorRelay struct {
 func startDoctorRelay(t *testing.T, change func(*standalone.Config)) *doctorRelay {
 	t.Helper()
 	r := &doctorRelay{log: &transcript.Log{}}
-	cfg := standalone.Config{DataDir: t.TempDir(), Limits: standalone.DefaultLimits(), Log: slog.New(slog.NewTextHandler(r.log, nil))}
+	cfg := standalone.Config{DataDir: t.TempDir(), Limits: rig.OpenLimits(), Log: slog.New(slog.NewTextHandler(r.log, nil))}
 	change(&cfg)
 	node, err := standalone.Open(cfg)
 	if err != nil {

@@ -119,7 +119,8 @@ func TestAReloadReturnsItsWarnings(t *testing.T) {
 	for _, c := range []struct{ file, content, want string }{
 		{"settings", "admission: list\nquota: my-family:members=1\nadmitted: 'aelos/Fleet #2'", ""},
 		{"secret", b + "==", ""},
-		{"settings", "admission:\n", "admission is open now"},
+		{"settings", "admission:\n", ""},
+		{"settings", "admission: open", "admission is open now"},
 		{"settings", "admission: ask\nquota:\n  -family:members=10", "entry=-family:members=10"},
 		{"settings", "admission: ask\nquota: |\n  # family:members=10", "entry=# family:members=10"},
 		{"settings", "admission: ask\nadmitted: |\n  aelos/acme # trial", "entry=aelos/acme # trial"},

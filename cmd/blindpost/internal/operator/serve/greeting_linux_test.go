@@ -99,7 +99,7 @@ func TestFirstStart(t *testing.T) {
 				t.Fatalf("the greeting is %q, want at least 9 lines", said)
 			}
 			for i, want := range []string{
-				"Blindpost ", "  Listens   127.0.0.1:", "  Data      ", "  On        Skald, Agentknock, Web Push, for everybody who finds it (--admission", "  Off       Aelos ",
+				"Blindpost ", "  Listens   127.0.0.1:", "  Data      ", "  On        Skald, Agentknock, Web Push, for everybody on this computer", "  Off       Aelos ",
 				"", "For a demo, open https://localhost:", "To send requests",
 			} {
 				if got := said[len(said)-9+i]; !strings.HasPrefix(got, want) {

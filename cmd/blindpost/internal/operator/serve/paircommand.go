@@ -18,6 +18,7 @@ import (
 	"blindpost/internal/util/pemfile"
 	"blindpost/internal/util/trylisten"
 	"blindpost/shared/gateway"
+	"blindpost/shared/relay/core"
 	"blindpost/shared/settings"
 )
 
@@ -34,17 +35,25 @@ func pairCommand(v settings.Values, at addresses) string {
 	relayAt := func(host string) string { return "wss://" + strings.TrimSuffix(net.JoinHostPort(host, port), ":443") }
 	switch config.TLSSourceOf(v) {
 	case config.FromACME:
-		return terminal.Command("pair", "--relay", relayAt(settings.ACMEDomains.Of(v)[0]))
+		return withDataDir(v, terminal.Command("pair", "--relay", relayAt(settings.ACMEDomains.Of(v)[0])))
 	case config.FromFiles:
 		host, trust := describeCertificate(settings.TLSCert.Of(v))
-		return terminal.Command(append([]string{"pair", "--relay", relayAt(host)}, trust...)...)
+		return withDataDir(v, terminal.Command(append([]string{"pair", "--relay", relayAt(host)}, trust...)...))
 	case config.SelfSigned:
 		if ip := gateway.ParseAddr(at.main.String()); !isReachedAsLocalhost(ip) {
-			return trialPairCommand(v, relayAt(ip.String()), "--insecure") // the certificate does not name this address
+			return withDataDir(v, trialPairCommand(v, relayAt(ip.String()), "--insecure")) // the certificate does not name this address
 		}
 		return trialPairCommand(v, relayAt("localhost"), "--ca", absolute(settings.DataDir.Of(v), certs.Folder, certs.SelfSignedPublic))
 	}
-	return terminal.Command("pair", "--relay", "wss://"+unknownHost)
+	return withDataDir(v, terminal.Command("pair", "--relay", "wss://"+unknownHost))
+}
+
+// withDataDir lets a pair command admit itself although none of its flags leads to the relay's data folder.
+func withDataDir(v settings.Values, command string) string {
+	if core.AdmissionFrom(v).ModeOf("skald") != settings.AdmissionAsk {
+		return command
+	}
+	return terminal.WithVariable(settings.DataDir.Variable(), absolute(settings.DataDir.Of(v)), command)
 }
 
 func isReachedAsLocalhost(ip netip.Addr) bool {

@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"blindpost/internal/test/harness"
+	"blindpost/internal/test/rig"
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/shared/client/skald"
-	"blindpost/shared/standalone"
 )
 
 // fixture is a relay, and the folder for the state of an agent and its clients.
@@ -305,7 +305,7 @@ func TestChatThatCannotBegin(t *testing.T) {
 func TestChatSaysThatAMailboxIsFull(t *testing.T) {
 	t.Parallel()
 	h := newFixture(t)
-	limits := standalone.DefaultLimits()
+	limits := rig.OpenLimits()
 	limits.Relay.MailboxCap = 1
 	h.relay.node.SetLimits(limits)
 	agent := h.agent("--yes")

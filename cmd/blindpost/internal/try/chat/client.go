@@ -102,6 +102,8 @@ func RunClient(ctx context.Context, e cli.Env, args []string) int {
 	return c.run(ctx)
 }
 
+func (c *clientChat) explain(err error) string { return dial.Explain(err) }
+
 // refused handles the refusal of a client that the agent has not allowed yet. That is not a
 // failure: the client waits for a person.
 func (c *clientChat) refused(err error) bool {

@@ -87,7 +87,7 @@ func (t *chatLoop) disconnected(e skald.Disconnected) {
 	if t.awaitsPermission {
 		return
 	}
-	why := dial.Explain(e.Err)
+	why := t.party.explain(e.Err)
 	switch {
 	case e.WasConnected:
 		t.screen.Warn("Connection lost: %s. Connecting again …", why)

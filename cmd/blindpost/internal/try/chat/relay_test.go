@@ -29,7 +29,7 @@ func testRelay(t *testing.T) (r *localRelay, ca string) {
 	t.Helper()
 	cert := rig.NewCertificate(t)
 	r = &localRelay{addr: port.Reserve(t), served: make(chan error, 1), config: standalone.Config{
-		DataDir: rig.DataDir(t), Limits: standalone.DefaultLimits(), Log: slog.New(slog.DiscardHandler),
+		DataDir: rig.DataDir(t), Limits: rig.OpenLimits(), Log: slog.New(slog.DiscardHandler),
 		Transport: server.Transport{TLS: &tls.Config{Certificates: []tls.Certificate{cert.Pair}}},
 	}}
 	r.start(t)
