@@ -58,3 +58,37 @@ func TestTheAnswerToAnEarlierQueryDoesNotHideAnEndedSubscription(t *testing.T) {
 		t.Errorf("after a later query the outlook is %+v, want no phone lost", o)
 	}
 }
+
+func TestTheOutlookNamesEveryCauseOfSilence(t *testing.T) {
+	now := time.Unix(1_800_000_000, 0)
+	key := inbox.Key{1}
+	for _, test := range []struct {
+		state  inbox.PhoneState
+		result inbox.Result
+		want   inbox.Problem
+	}{
+		{state: inbox.PhoneState{Push: inbox.PushFailing}, want: inbox.PushFailing},
+		{state: inbox.PhoneState{Push: inbox.NoProvider}, want: inbox.NoProvider},
+		{state: inbox.PhoneState{Push: inbox.NoSubscription}, want: inbox.NoSubscription},
+		{state: inbox.PhoneState{Push: inbox.SubscriptionGone}, want: inbox.SubscriptionGone},
+		{result: inbox.Result{Err: errors.New("the mailbox is full")}, want: inbox.NotAccepted},
+		{result: inbox.Result{Err: inbox.ErrNotConnected}},
+		{state: inbox.PhoneState{Push: inbox.PushFailing, Online: true}},
+	} {
+		m := inbox.NewMachine(inbox.Config{}, now)
+		m.SetPhones([]inbox.Key{key})
+		m.Connected(now, inbox.Link{Reports: true})
+		must(m.Notify(now, time.Time{}, routine, inbox.Options{Queue: true}))
+		m.Stored(now, m.Step(now).Send[0], test.result)
+		test.state.Key = key
+		m.Pushed(now, inbox.Report{Phones: []inbox.PhoneState{test.state}})
+		o := m.Outlook(now, nil)
+		var got inbox.Problem
+		if o.AllLost {
+			got = o.Lost[0].Problem
+		}
+		if got != test.want {
+			t.Errorf("after %+v and %+v the outlook is %+v, want the problem %q", test.result, test.state, o, test.want)
+		}
+	}
+}

@@ -20,6 +20,8 @@ type target struct {
 	note noteProgress
 	// number is the notification's sequence number for this phone, or 0 until it is first sent.
 	number uint64
+	// lastRefusal is why the relay has refused the last attempt to store a queued notification, if it has.
+	lastRefusal Warning
 
 	// request stays zero for a notification.
 	request requestProgress

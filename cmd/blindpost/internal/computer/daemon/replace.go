@@ -171,10 +171,6 @@ func (c Client) resumeWork(ctx context.Context, work *ipc.HandedOver) (failed er
 			failed = errors.Join(failed, err)
 		}
 	}
-	for began := time.Now(); time.Since(began) < ipc.OutlookWait; time.Sleep(20 * time.Millisecond) {
-		if report, err := c.List(ctx); err != nil || report.Outbox == nil || report.Outbox.Waiting == 0 {
-			break
-		}
-	}
+	_ = c.awaitOutbox(ctx) // the successor has started, and goes on by itself
 	return failed
 }

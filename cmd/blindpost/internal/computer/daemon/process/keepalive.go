@@ -2,11 +2,9 @@ package process
 
 import (
 	"context"
-	"errors"
 	"io"
 
 	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
-	"blindpost/shared/client/skald"
 )
 
 // keepAlive serves a [ipc.KeepAliveCall] until its caller leaves. It does not count as an open call, so that it delays neither
@@ -29,8 +27,6 @@ func (s *server) isKeptAlive() bool { return s.keepAlives.Load() > 0 && !s.inOut
 
 // noteDisconnected records why a connection or an attempt has ended.
 func (s *server) noteDisconnected(cause error) {
-	e, isFromRelay := errors.AsType[*skald.RelayError](cause)
-	isRefusal := isFromRelay && e.Auth
-	s.inOutage.Store(!isRefusal)
+	s.inOutage.Store(!isRefusal(cause))
 	offer(s.callsChanged, struct{}{})
 }

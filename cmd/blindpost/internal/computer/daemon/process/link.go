@@ -1,12 +1,14 @@
 package process
 
 import (
+	"errors"
 	"io"
 	"net/http"
 	"sync"
 	"time"
 
 	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
+	"blindpost/shared/client/skald"
 )
 
 // slowDial is how long an attempt to reach the relay may take before it counts as failing. It is below
@@ -22,6 +24,9 @@ type link struct {
 	hasFailed, wasReached bool
 	// downCause is why the last attempt has made no connection, or nil.
 	downCause error
+	// lastAttempt is when the last attempt has ended, and wasDropped says that its connection has ended since.
+	lastAttempt time.Time
+	wasDropped  bool
 	// socket is the network connection of the latest WebSocket, or nil.
 	socket io.Closer
 }
@@ -55,10 +60,44 @@ func (l *link) hasEverReached() bool {
 	return l.wasReached
 }
 
-func (l *link) setDownCause(err error) {
+// attemptEnded records the result of an attempt, which is nil for a connection.
+func (l *link) attemptEnded(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.downCause = err
+	l.lastAttempt = time.Now()
+	l.wasDropped = false
+}
+
+func (l *link) connectionEnded() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.wasDropped = true
+}
+
+// awaitsAttempt reports whether the relay has ended or refused the last connection, and no attempt has ended since a time.
+func (l *link) awaitsAttempt(since time.Time) bool {
+	isUnreachable := l.reachability() == ipc.RelayUnreachable
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	isInDoubt := l.wasDropped || isRefusal(l.downCause)
+	return isInDoubt && !isUnreachable && l.lastAttempt.Before(since)
+}
+
+// refusal words why the relay has refused the last attempt. It is empty if the relay has not.
+func (l *link) refusal() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !isRefusal(l.downCause) {
+		return ""
+	}
+	return unreachable(l.downCause).Text
+}
+
+// isRefusal reports whether the relay has answered an attempt to connect with an error.
+func isRefusal(cause error) bool {
+	e, isFromRelay := errors.AsType[*skald.RelayError](cause)
+	return isFromRelay && e.Auth
 }
 
 // whyDown words why there is no connection. It is empty if there is one, or if the first attempt has only begun.

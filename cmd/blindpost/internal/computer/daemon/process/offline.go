@@ -20,8 +20,10 @@ import (
 const (
 	// proxyMissing says that the caller has no proxy, although the last connection went through one.
 	proxyMissing inbox.Problem = "proxy_missing"
-	// outboxStalled says that the outbox has been unable to send for stalledAfter.
+	// outboxStalled says that the relay refuses this computer, or that the outbox has been unable to send for stalledAfter.
 	outboxStalled inbox.Problem = "outbox_stalled"
+
+	cannotBeSent = "the notification is queued, but cannot be sent: "
 
 	stalledAfter = time.Hour
 	// warnEvery limits the first two warnings, because cron mails any output.
@@ -34,7 +36,7 @@ func stalledFile(p statefile.Place) string { return filepath.Join(p.RunDir(), "s
 
 // noteConnected records a new connection, and the proxy through which it goes, if any.
 func (s *server) noteConnected() {
-	s.link.setDownCause(nil)
+	s.link.attemptEnded(nil)
 	_ = os.Remove(stalledFile(s.place)) // usually neither exists
 	_ = os.Remove(s.place.SlowProbeFile())
 	proxy := s.routes.lastProxy()
@@ -122,7 +124,7 @@ func (s *server) warnIfStalled(c caller, network ipc.Network, outbox inbox.Outbo
 		cause = "the relay refuses a notification: " + terminal.SanitizeLine(outbox.Refusal)
 	}
 	if advice := s.missingProxy(network); advice != "" {
-		s.warnDaily(c, proxyMissing, "the notification is queued, but cannot be sent: "+advice)
+		s.warnDaily(c, proxyMissing, cannotBeSent+advice)
 	} else if cause != "" && time.Since(since) >= stalledAfter {
 		s.warnDaily(c, outboxStalled, fmt.Sprintf("the outbox holds %s, and has been unable to send since %s, because %s",
 			terminal.Plural(outbox.Waiting, "notification"), since.Local().Format("2006-01-02 15:04"), cause))
