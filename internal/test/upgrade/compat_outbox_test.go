@@ -119,6 +119,23 @@ func TestCompatOutboxOfASecret(t *testing.T) {
 	})
 }
 
+// A check-in that waits in the release's background process reaches the relay, although today's commands call that process.
+func TestCompatOutboxKeepsACheckIn(t *testing.T) {
+	old, now := binaries(t, newest)
+	wantNone(t, computerBreaks(t, now, old, func(c *computer) {
+		c.pair(harness.PhoneOptions{})
+		c.switchTo(old)
+		c.site.stop(os.Kill)
+		c.start("expect", "nas", "--within", "16d", "--connect-timeout", "100ms").Ends(4, "as soon as it can")
+		c.binary = now
+		c.start("notify", "--queue", "Upgraded").Ends(0)
+		c.site.serve(c, now)
+		harness.Eventually(c, "the alarm", func() bool {
+			return strings.Contains(c.start("expect", "--list").Ends(0).Stdout.String(), "16d")
+		})
+	}))
+}
+
 // switchTo stops the background process, and goes on with another binary.
 func (c *computer) switchTo(binary string) {
 	c.start("daemon", "stop").Ends(0)

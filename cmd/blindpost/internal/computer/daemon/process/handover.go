@@ -56,8 +56,12 @@ func (s *server) confirmCutOff(c caller, call *ipc.HandOverCall, later *json.Dec
 
 func (s *server) remainingWork() *ipc.HandedOver {
 	work := new(ipc.HandedOver)
-	for _, update := range s.checkIns.retriedUpdates() {
-		work.CheckIns = append(work.CheckIns, &ipc.AlarmsCall{Alarms: &update.change, Delivery: ipc.Delivery{Phones: s.names(update.phones)}})
+	for _, w := range s.checkIns.waiting() {
+		action := ipc.AlarmAction{CheckIn: &w.CheckIn}
+		if w.OnlyIfMissing {
+			action = ipc.AlarmAction{Ensure: &w.CheckIn}
+		}
+		work.CheckIns = append(work.CheckIns, &ipc.AlarmsCall{Alarms: &action, Delivery: ipc.Delivery{Phones: s.names(w.Phones)}})
 	}
 	s.outboxMu.Lock()
 	defer s.outboxMu.Unlock()
@@ -65,16 +69,4 @@ func (s *server) remainingWork() *ipc.HandedOver {
 		work.OutboxDir = filepath.Dir(s.outboxPath)
 	}
 	return work
-}
-
-// retriedUpdates returns the calls that are tried again in the background.
-func (c *checkIns) retriedUpdates() (updates []*alarmUpdate) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, update := range c.latest {
-		if update.stop != nil {
-			updates = append(updates, update)
-		}
-	}
-	return updates
 }

@@ -46,6 +46,18 @@ func (s *server) outboxHasWork() bool {
 	return status.Waiting > 0 || status.Repeating > 0 || current.inbox.HasStaleBacklog()
 }
 
+// outboxIsUnsaved reports whether the outbox has work that its file lacks, as the repeats of a secret's notifications.
+func (s *server) outboxIsUnsaved() bool {
+	s.outboxMu.Lock()
+	sess := s.outboxOf
+	hasFile := sess != nil && s.outboxErr == nil
+	s.outboxMu.Unlock()
+	if hasFile {
+		return sess.inbox.HasStaleBacklog()
+	}
+	return s.outboxHasWork()
+}
+
 func (s *server) outbox(sess *session) *ipc.Outbox {
 	o := &ipc.Outbox{OutboxStatus: sess.inbox.Outbox(), CheckIns: s.checkIns.retrying()}
 	s.outboxMu.Lock()
