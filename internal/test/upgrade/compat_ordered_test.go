@@ -12,6 +12,10 @@ import (
 // ordered are the breaks of the newest release's user docs that this version makes on purpose. A release empties the
 // table. No row excuses a loss of stored data.
 var ordered = orderedBreaks{
+	{what: "blindpost bridge in an outage", step: "`bridge --queue=false`", edits: []string{
+		"start bridge blindpost bridge --listen 127.0.0.1:0\nawait bridge '(127\\.0\\.0\\.1:\\d+)'\nkeep BRIDGE\nhttp 503",
+		"start bridge blindpost bridge --queue=false --listen 127.0.0.1:0\nawait bridge '(127\\.0\\.0\\.1:\\d+)'\nkeep BRIDGE\nhttp 503",
+	}},
 	{what: "setting agentknock-wake-interval", step: "`agentknock-wake-interval`"},
 	{what: "setting lambda-path-parameter", step: "`lambda-path-parameter`"},
 	{what: "setting front-secret-file", step: "`front-secret-file`"},

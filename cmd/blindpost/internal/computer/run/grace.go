@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -12,19 +13,36 @@ import (
 // process of a unit, often just after the job has died, which is when the report matters most.
 const terminationGrace = 5 * time.Second
 
+// shortWait is how long run waits for the relay after a signal, before it queues the report. It leaves most of
+// terminationGrace for that. Queueing at once would be worse: the outbox may hold a report back for a batch, and the end
+// of a container kills the background process too.
+const shortWait = 2 * time.Second
+
 var (
 	errInterrupted = errors.New("interrupted")
 	errTerminated  = errors.New("timed out after SIGTERM")
+	errWaitEnded   = errors.New("the relay has not answered in time")
 )
 
 // reportContext returns the context for what run does after the job's end. SIGINT cancels it at once, and SIGTERM
 // after terminationGrace. A SIGINT that has already arrived was meant for the job, and is ignored.
-func reportContext(parent context.Context, signals <-chan os.Signal) (_ context.Context, stop func()) {
+//
+// The context waiting is for the wait for the relay. It also ends shortWait after SIGTERM, or after the end of a job
+// that a signal has ended.
+func reportContext(parent context.Context, signals <-chan os.Signal, jobWasSignalled bool) (ctx, waiting context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(parent))
-	var graceEnded <-chan time.Time
+	waiting, endWait := context.WithCancelCause(ctx)
+	shortenWait := sync.OnceFunc(func() { time.AfterFunc(shortWait, func() { endWait(errWaitEnded) }) })
+	beginGrace := sync.OnceFunc(func() {
+		shortenWait()
+		time.AfterFunc(terminationGrace, func() { cancel(errTerminated) })
+	})
+	if jobWasSignalled {
+		shortenWait()
+	}
 	for len(signals) > 0 {
 		if <-signals == syscall.SIGTERM {
-			graceEnded = time.After(terminationGrace)
+			beginGrace()
 		}
 	}
 	go func() {
@@ -34,15 +52,13 @@ func reportContext(parent context.Context, signals <-chan os.Signal) (_ context.
 				if s == os.Interrupt {
 					cancel(errInterrupted)
 				}
-				if s == syscall.SIGTERM && graceEnded == nil {
-					graceEnded = time.After(terminationGrace)
+				if s == syscall.SIGTERM {
+					beginGrace()
 				}
-			case <-graceEnded:
-				cancel(errTerminated)
 			case <-ctx.Done():
 				return
 			}
 		}
 	}()
-	return ctx, func() { cancel(nil) }
+	return ctx, waiting, func() { cancel(nil) }
 }

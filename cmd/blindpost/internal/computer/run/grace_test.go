@@ -26,12 +26,30 @@ func TestSignalsAfterTheJobsEnd(t *testing.T) {
 			signals := make(chan os.Signal, 1)
 			signals <- c.pending
 			began := time.Now()
-			ctx, stop := reportContext(t.Context(), signals)
+			ctx, _, stop := reportContext(t.Context(), signals, false)
 			time.AfterFunc(never, stop)
 			time.AfterFunc(time.Second, func() { signals <- c.afterASecond })
 			<-ctx.Done()
 			if got := time.Since(began); got != c.want {
 				t.Errorf("with the signals %q and %q, reportContext ends after %v, want %v", c.pending, c.afterASecond, got, c.want)
+			}
+		})
+	}
+}
+
+func TestASignalLeavesTimeToQueueTheReport(t *testing.T) {
+	for _, jobWasSignalled := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			signals := make(chan os.Signal, 1)
+			if !jobWasSignalled {
+				signals <- syscall.SIGTERM
+			}
+			began := time.Now()
+			ctx, waiting, stop := reportContext(t.Context(), signals, jobWasSignalled)
+			defer stop()
+			<-waiting.Done()
+			if got := time.Since(began); got != shortWait || ctx.Err() != nil {
+				t.Errorf("signalled job %v: the wait ends after %v, and the report with %v, want %v and nil", jobWasSignalled, got, ctx.Err(), shortWait)
 			}
 		})
 	}

@@ -175,7 +175,7 @@ func TestARunWithoutAReportDoesNotWaitForItsLog(t *testing.T) {
 		check(t, c.read([]string{"--on=failure", "true"}))
 		c.client = c.Client()
 		ended := time.Now()
-		c.afterEnd(t.Context(), result{streams: s})
+		c.afterEnd(t.Context(), t.Context(), result{streams: s})
 		if waited := time.Since(ended); waited != 0 {
 			t.Errorf("afterEnd took %v, want no wait", waited)
 		}

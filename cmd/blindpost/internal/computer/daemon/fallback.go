@@ -1,0 +1,31 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+
+	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
+	"blindpost/internal/app/inbox"
+)
+
+// NotifyOrQueue is [Client.Notify] for a caller that cannot pass on a failure. It waits for the relay as usual, but only
+// while the context waiting lasts, which must end with ctx. If a later attempt may succeed, it then puts the notification into
+// the outbox, and warns.
+func (c Client) NotifyOrQueue(ctx, waiting context.Context, n inbox.Notification, o Options) (Receipt, error) {
+	o.noteID = newNoteID() // the first call may have sent it
+	receipt, cause := c.Notify(waiting, n, o)
+	if cause == nil || ctx.Err() != nil {
+		return receipt, cause
+	}
+	if f, ok := errors.AsType[*ipc.Failure](cause); ok && len(f.Unreached) > 0 {
+		o.Phones = f.Unreached
+	} else if !errors.Is(cause, ipc.ErrUnavailable) && !errors.Is(cause, ipc.ErrRateLimited) && waiting.Err() == nil {
+		return receipt, cause
+	}
+	o.Queue = true
+	receipt, err := c.Notify(ctx, n, o)
+	if receipt.Queued && o.Warn != nil {
+		o.Warn(ipc.Warning{Problem: inbox.Delayed, Text: cause.Error() + "; the notification waits in the outbox"})
+	}
+	return receipt, err
+}
