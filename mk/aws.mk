@@ -45,7 +45,7 @@ test-aws: ## test the compiled functions behind `serve --lambda`, over emulators
 # This comes before the builds, which take minutes. A second `make try-sam` would also remove the first one's containers.
 CHECK_LAMBDA_PORT = $(GO) run ./.ci/standins/checkport 127.0.0.1:3001
 
-try-aws: ## run the compiled functions and emulators of AWS on this machine, for `bin/blindpost serve --lambda http://127.0.0.1:3001`; needs cargo
+try-aws: ## run the compiled functions and emulators of AWS on this machine, for `bin/blindpost serve --lambda`; needs cargo
 	@$(CHECK_LAMBDA_PORT)
 	@$(MAKE) -s build
 	./.ci/standins/dynamo install

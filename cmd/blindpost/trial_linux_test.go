@@ -14,10 +14,14 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/operator/access"
 	"blindpost/cmd/blindpost/internal/operator/certs"
+	"blindpost/cmd/blindpost/internal/operator/config"
 	"blindpost/internal/test/harness"
 	"blindpost/internal/util/port"
 	"blindpost/internal/util/shellquote"
+	"blindpost/shared/settings"
 )
 
 // newcomer is a user who has built blindpost, but has not put it on the PATH.
@@ -39,7 +43,7 @@ func newNewcomer(t *testing.T) newcomer {
 
 // paste runs a line in a new terminal and a new directory.
 func (n newcomer) paste(line string) *harness.Process {
-	cmd := exec.Command("/bin/sh", "-c", "exec "+line)
+	cmd := exec.Command("/bin/sh", "-c", "exec /usr/bin/env "+line)
 	cmd.Dir = n.t.TempDir()
 	cmd.Env = []string{"HOME=" + n.home, "PATH=" + n.home, "NO_COLOR=1"}
 	return harness.StartInTerminal(n.t, cmd)
@@ -71,17 +75,48 @@ func TestPairCommandOfServeShowsACode(t *testing.T) {
 	if err := os.WriteFile(pem, append(cert, key...), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	_, otherPort, _ := net.SplitHostPort(port.Reserve(t))
 	for name, flags := range map[string]string{
 		"default":         "",
 		"port taken":      "--try-listen " + taken.Addr().String(),
-		"other address":   "--listen 127.0.0.2:0",
+		"other address":   "--listen 127.0.0.2:" + otherPort,
 		"own certificate": "--tls-cert " + pem + " --tls-key " + pem,
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newNewcomer(t)
-			_, pair := n.serve(flags)
-			n.paste(pair).Prints(`https://\S+/app/#pair=`)
+			_, pair := n.serve("--listen " + port.Reserve(t) + " " + flags) // a fixed port, so the relay is private
+			pairing := n.paste(pair)
+			pairing.Prints(`https://\S+/app/#pair=`)
+			pairing.Shows("The relay is yours")
 		})
+	}
+}
+
+// Whatever the variables say, `make run` either listens only on loopback or is private.
+func TestMakeRunIsOpenOnlyOnLoopback(t *testing.T) {
+	t.Parallel()
+	readInTree(t, "Makefile") // for the cache of go test
+	for variable, want := range map[string]string{
+		"":                                 "127.0.0.1:8443 open to anybody",
+		"BLINDPOST_ADMISSION=list":         "127.0.0.1:8443 private",
+		"BLINDPOST_LISTEN=:8443":           ":8443 private",
+		"BLINDPOST_BEHIND_PROXY=127.0.0.1": ":8443 private",
+	} {
+		environ := strings.Fields(variable)
+		cmd := exec.Command("make", "--silent", "--dry-run", "--old-file=build", "--directory=../..", "run")
+		cmd.Env = append([]string{"PATH=" + os.Getenv("PATH")}, environ...)
+		recipe, err := cmd.Output()
+		if err != nil {
+			t.Fatalf("%s make run: %v", variable, err)
+		}
+		_, flags, _ := strings.Cut(string(recipe), " serve ")
+		v, err := config.ForRelay(cli.Env{Environ: environ}, "", strings.Fields(flags))
+		if err != nil {
+			t.Fatalf("%s make run: %v", variable, err)
+		}
+		if got := settings.Listen.Of(v) + " " + access.OfSettings(v); got != want {
+			t.Errorf("%s make run starts a relay at %s, want %s", variable, got, want)
+		}
 	}
 }
 

@@ -45,6 +45,9 @@ func deploy(t *testing.T, r release) *deployment {
 	d.flags = []string{"--lambda", d.Lambda.URL, "--lambda-ingress", d.IngressURL, "--callback-listen", callback, "--callback-secret-file", d.secret}
 	for _, v := range d.Environment {
 		if r.isBefore("v0.1.0") {
+			if strings.HasPrefix(v, "BLINDPOST_ADMISSION=") {
+				continue
+			}
 			v = strings.Replace(v, "_CALLBACK_SECRET_FILE=", "_FRONT_SECRET_FILE=", 1)
 		}
 		d.env = append(d.env, v)

@@ -27,6 +27,10 @@ var ordered = orderedBreaks{
 	{what: "skald.AgentConfig.AtLeastOnce", step: "`Config.AtLeastOnce`"},
 	{what: "skald.ClientConfig.AtLeastOnce", step: "`Config.AtLeastOnce`"},
 	{what: "skald.InboxConfig.AtLeastOnce", step: "`Config.AtLeastOnce`"},
+	{what: "default of admission", step: "`admission: open`", edits: []string{
+		"\tnode, err := standalone.Open(config)", "\tconfig.Limits.Relay.Admission.Modes = map[string]string{\"\": \"open\"}\n\tnode, err := standalone.Open(config)",
+	}},
+	{what: "make run on other interfaces", step: "`BLINDPOST_LISTEN=:8443 make run`"},
 	{what: "skald.Request.Whole", step: "`Request.AllowCut`"},
 	{what: "default of ask --no-cut", step: "`--no-cut=false`", edits: []string{"--detail - 'Restore?'", "--no-cut=false --detail - 'Restore?'"}},
 	{what: "default of hook --headless", step: "`--headless=on`"},

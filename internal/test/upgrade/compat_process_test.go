@@ -143,7 +143,10 @@ func (s *site) serve(t testing.TB, binary string, flags ...string) {
 	s.stop(os.Interrupt)
 	args := []string{
 		"serve", "--listen", s.address, "--metrics-listen", s.metrics, "--data-dir", s.dir, "--log-format", "json",
-		"--tls-cert", s.cert.Cert, "--tls-key", s.cert.Key, "--connections-per-ip", "0", "--shutdown-spread", "0s", "--admission", "open",
+		"--tls-cert", s.cert.Cert, "--tls-key", s.cert.Key, "--connections-per-ip", "0", "--shutdown-spread", "0s",
+	}
+	if !strings.HasPrefix(binary, filepath.Join(cache, releases[0].commit)) { // the first release has no such setting, and is open
+		args = append(args, "--admission", "open")
 	}
 	if !slices.Contains(flags, "--lambda") {
 		args = append(args, "--aelos-secret-file", s.secret)
