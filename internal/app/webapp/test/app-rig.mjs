@@ -43,7 +43,7 @@ export const startRelay = (t, ...flags) => startRelayOf(binary, t, ...flags);
  */
 export async function startRelayOf(program, t, ...flags) {
   const relay = startProgram(program, t, "serve", "--listen", "127.0.0.1:0", "--metrics-listen", "off", "--data-dir", mkdtempSync(`${work}/`), "--tls-cert", certFile,
-    "--tls-key", keyFile, "--log-level", "debug", "--connections-per-ip", "0", ...flags);
+    "--tls-key", keyFile, "--log-level", "debug", "--connections-per-ip", "0", "--admission", "open", ...flags);
   return { ...relayAt(await relay.says(/"address":"([^"]+)"/)), output: relay.output, kill: relay.kill };
 }
 
