@@ -1,5 +1,6 @@
 // Package brake is the spending brake of a stack. The sweeper prices the requests that CloudWatch has counted since
-// midnight UTC. Above the daily allowance it throttles the stack's APIs to nothing until the next midnight, and sends a mail.
+// midnight UTC. Above the daily allowance it throttles the stack's APIs to nothing until the next midnight, sends a mail,
+// and tells the phones.
 // The web app's API is closed alone once it has used half of the allowance, so that requests for static files cannot stop the relay.
 // Another mail warns when most of the allowance is spent.
 //
@@ -43,6 +44,8 @@ type Brake struct {
 	Table     table.Table
 	Log       *slog.Logger
 	Now       func() time.Time
+	// Tell pushes to the owner's phones that the relay is closed. Only Run calls it. Calls with the same since sound once.
+	Tell func(ctx context.Context, since, until time.Time) error
 
 	// idle is set once a brake that is off has found nothing to release. Turning it on starts a new process.
 	idle atomic.Bool
@@ -100,7 +103,7 @@ func (b *Brake) advance(ctx context.Context, it *item) error {
 	case allAPIs:
 		closeErr = b.Service.Close(ctx)
 	}
-	return errors.Join(closeErr, b.mail(ctx, it, closeErr), b.warn(ctx, it, now))
+	return errors.Join(closeErr, b.mail(ctx, it, closeErr), b.tell(ctx, it, closeErr), b.warn(ctx, it, now))
 }
 
 // dueScope returns which APIs must be closed, given the total spending and the web app's part of it.
@@ -152,6 +155,7 @@ func (b *Brake) count(ctx context.Context, it *item, now time.Time) error {
 		it.until = midnight.Add(day)
 		it.appOnly = due == appAPI
 		it.mailDue = true
+		it.pushDue = due == allAPIs
 		b.Log.WarnContext(ctx, "the spending brake engages", "until", it.until.UTC(), "app_only", it.appOnly,
 			"connects", traffic.Connects, "messages", traffic.Messages, "app_requests", traffic.AppRequests)
 	}
@@ -166,6 +170,7 @@ func (b *Brake) lift(ctx context.Context, it *item) error {
 	it.until = time.Time{}
 	it.appOnly = false
 	it.mailDue = false
+	it.pushDue = false
 	return b.save(ctx, it)
 }
 
@@ -192,6 +197,18 @@ func (b *Brake) mail(ctx context.Context, it *item, closeErr error) error {
 		return err
 	}
 	it.mailDue = false
+	return b.save(ctx, it)
+}
+
+// tell has the phones told once that the relay is closed. Nothing is counted meanwhile, so a repeat has the same countedAt.
+func (b *Brake) tell(ctx context.Context, it *item, closeErr error) error {
+	if !it.pushDue || closeErr != nil { // after closeErr the relay may be open, and the next run tries again
+		return nil
+	}
+	if err := b.Tell(ctx, it.countedAt.Truncate(time.Second), it.until); err != nil {
+		return fmt.Errorf("failed to tell the phones: %w", err)
+	}
+	it.pushDue = false
 	return b.save(ctx, it)
 }
 

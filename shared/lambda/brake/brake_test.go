@@ -59,6 +59,8 @@ type account struct {
 	mails   []string
 	// warnings are the mails before the brake engages.
 	warnings []string
+	// told has the beginning and the end from each time that the phones were told.
+	told [][2]time.Time
 
 	down      map[string]bool // by call
 	getErr    error
@@ -90,6 +92,7 @@ func (a *account) newProcess(on bool, allowance float64) *brake.Brake {
 		On: on, Allowance: allowance, Throttle: personal, Table: a.table,
 		Service: brake.NewService(v, brake.Clients{Metrics: a, Stages: a, Topics: a}),
 		Log:     slog.New(slog.DiscardHandler), Now: func() time.Time { return a.now },
+		Tell: a.tell,
 	}
 }
 

@@ -34,7 +34,16 @@ func (a *App) newBrake(ctx context.Context) (*brake.Brake, error) {
 		Table:     t,
 		Log:       a.backend.Log,
 		Now:       a.backend.Now,
+		Tell:      a.tellClosed,
 	}, nil
+}
+
+func (a *App) tellClosed(ctx context.Context, since, until time.Time) error {
+	c, err := a.loadComponents(ctx)
+	if err != nil {
+		return err
+	}
+	return c.skald.TellClosed(ctx, since, until)
 }
 
 // brakeTime is the brake's share of a sweeper's run. The brake goes first, because a flood can make the sweep take the rest.

@@ -20,12 +20,11 @@ import (
 //
 // If Agentknock's attestation roots cannot be read, it fails, and so does every request that needs the relay.
 // An operator notices that at deployment, but would not notice a device that was accepted unchecked.
-func (a *App) useDialects(r *relay.Relay, skaldOptions skald.Options) (*agentknock.Dialect, error) {
+func (a *App) useDialects(r *relay.Relay, messages *skald.Dialect) (*agentknock.Dialect, error) {
 	attestation, err := agentknock.AttestationFrom(a.values)
 	if err != nil {
 		return nil, err
 	}
-	messages := skald.New(r, skaldOptions)
 	r.Use(messages)
 	r.Use(pipe.New(r, messages))
 	knock := agentknock.New(r, agentknock.Options{Limits: agentknock.LimitsFrom(a.values), RemoteIP: remoteIP, Attestation: attestation})

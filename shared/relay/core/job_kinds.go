@@ -12,7 +12,7 @@ import (
 
 // The kinds of the core's jobs. The kinds of a protocol have its name and a dot as a prefix.
 const (
-	JobPush   = "push"   // send a push to a member for which a frame is stored, or whose group will soon expire
+	JobPush   = "push"   // send a push to a member for which a frame is stored, or to warn it of an expiry or the brake
 	JobSilent = "silent" // check a connection that may have stopped answering
 	JobForget = "forget" // delete a removed member's token at the push service
 

@@ -246,6 +246,7 @@ test("decryptPush reads a new message, and leaves it for the client", async (t) 
   assert.deepEqual(await decryptPush(store, { notification: { data: push } }), payload);
   assert.equal(await decryptPush(store, { ns: NAMESPACE, wake: true }), undefined);
   assert.equal(await decryptPush(store, { ns: NAMESPACE, wake: true, id: "1", expiring: true }), undefined);
+  assert.equal(await decryptPush(store, { ns: NAMESPACE, wake: true, id: "1", closed_until: 1.8e12 }), undefined);
   assert.equal(await decryptPush(store, { ...push, ns: hex(AGENT) }), undefined);
   assert.equal(await decryptPush(memoryStore(), push), undefined);
   await assert.rejects(decryptPush(store, { ...push, c: `AAAA${push.c}` }), /forged/);

@@ -115,6 +115,7 @@ for (const { name, takesLargeFrames, start } of RELAYS) {
     await computer.says(/Answer: "no"/);
     await phone.lock(first);
     await first.shows("#status", "closed");
+    const end = await first.page.evaluate(() => new Date(1.8e12).toLocaleString());
     await first.close();
 
     computer.type("Tea or coffee?");
@@ -122,6 +123,8 @@ for (const { name, takesLargeFrames, start } of RELAYS) {
     // The rig's subscription exists only in the page. So the worker finds none, as after Firefox's last push.
     await phone.push(page, JSON.stringify({ ns: "ab", wake: true, expiring: true }));
     await phone.notified(page, "Own app: Notifications have stopped. Open the app, and turn them on again.");
+    await phone.push(page, JSON.stringify({ ns: "ab", wake: true, closed_until: 1.8e12 }));
+    await phone.notified(page, `Own app: The relay has spent its daily allowance. No question arrives until ${end}.`);
     const second = await phone.open(page);
     await second.shows("#question", "Tea or coffee?");
     const third = await phone.open(page);
