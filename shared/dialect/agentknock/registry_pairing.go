@@ -79,8 +79,9 @@ func (rg *registry) checkPairing(ctx context.Context, keys deviceKeys, id string
 		return nil, nil, err
 	case m == nil:
 		return nil, &refuseAddress, nil
-	case m.Suspended:
-		return nil, &refuseSuspended, nil
+	}
+	if refused, err := rg.checkOperator(ctx, m); err != nil || refused != nil {
+		return nil, refused, err
 	}
 	client, err := rg.store.loadClient(ctx, keys, id)
 	if err != nil {

@@ -28,6 +28,10 @@ const suspendedText = "the operator of the relay has suspended this namespace"
 // rate_limited, so that the agent retries later.
 const notAdmittedText = "the operator of the relay has not admitted this namespace yet"
 
+// removedText takes the place of notAdmittedText for a namespace that has left the setting admitted. Our commands
+// recognise both by the words "has not admitted".
+const removedText = "the operator of the relay has removed this namespace from the setting admitted, and has not admitted it again"
+
 // refusal is an error with which an Auth is refused. The caller sends it as an AuthError.
 type refusal struct{ code, text string }
 

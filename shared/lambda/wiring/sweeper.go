@@ -50,6 +50,6 @@ func (a *App) handleSchedule(ctx context.Context) error {
 func (a *App) sweep(ctx context.Context, c *components) error {
 	return a.sweeps.Run(ctx, c.table, a.backend.Now(), func() (err error) {
 		defer panics.Recover(&err, func(v any) { panics.Log(ctx, a.backend.Log, "the sweep panicked", v) })
-		return errors.Join(c.relay.Beat(ctx), c.relay.Sweep(ctx))
+		return errors.Join(c.relay.Beat(ctx), c.relay.Roster.Sync(ctx), c.relay.Sweep(ctx))
 	})
 }

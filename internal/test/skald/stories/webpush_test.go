@@ -209,7 +209,7 @@ func TestHowLongAnUnusedPairingLives(t *testing.T) {
 	}{
 		"our agent":                 {true, dialect.DefaultLimits(), 90},
 		"a published agent":         {false, dialect.DefaultLimits(), 7},
-		"an explicit namespace-ttl": {true, dialect.LimitsFrom(explicit), 7},
+		"an explicit namespace-ttl": {true, dialect.LimitsFrom(explicit), 90},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, w *world) {

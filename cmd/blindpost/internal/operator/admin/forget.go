@@ -48,8 +48,11 @@ func (call adminCall) warnOfReturn(f admin.Forgotten) {
 	if call.stack != "" {
 		apply = "deploy the stack"
 	}
-	// Admission is checked only when a group is created, so one that comes back before the change stays in.
-	call.note("%s can connect again, because %s. To shut it out, %s, %s, and forget it again if it has come back.", f.ID, cause, change, apply)
+	steps := change + ", and " + apply
+	if !isListed { // a group from a time of open admission stays in
+		steps = change + ", " + apply + ", and forget it again if it has come back"
+	}
+	call.note("%s can connect again, because %s. To shut it out, %s.", f.ID, cause, steps)
 	if call.stack != "" && !isOpen {
 		command := escape.Line(terminal.Command("aws", "deploy", "--stack", call.stack, "--remove", f.ID))
 		fmt.Fprintln(call.Stderr, terminal.Fit(call.Stderr, "For a stack of `aws deploy`, this does all that:"+terminal.OnOwnLine(command)))

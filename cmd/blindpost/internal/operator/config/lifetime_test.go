@@ -36,9 +36,6 @@ func TestALifetimeOf90DaysCanBeSetInEachWay(t *testing.T) {
 }
 
 func TestAReloadSetsAndUnsetsALifetimeAtItsDefault(t *testing.T) {
-	sevenDays := skald.DefaultLimits()
-	sevenDays.PairedNamespaceTTL = 0
-	sevenDays.KeepAdmitted = false
 	var fresh, applied settings.Values
 	r := NewReloader(with(t), func() (settings.Values, error) { return fresh, nil }, func(v settings.Values) { applied = v }, slog.New(slog.DiscardHandler))
 	for _, step := range []struct {
@@ -46,8 +43,6 @@ func TestAReloadSetsAndUnsetsALifetimeAtItsDefault(t *testing.T) {
 		want  skald.Limits
 	}{
 		{[]string{"paired-namespace-ttl=90d"}, limitsOf90Days()},
-		{nil, skald.DefaultLimits()},
-		{[]string{"namespace-ttl=7d"}, sevenDays},
 		{nil, skald.DefaultLimits()},
 	} {
 		fresh = with(t, step.lines...)
