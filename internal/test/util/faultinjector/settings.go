@@ -11,7 +11,7 @@ func Settings(p history.Plan) map[string]string {
 	all := map[string]string{
 		"admission":   "open",
 		"mailbox-cap": fmt.Sprint(p.Cap), "message-ttl": p.TTL.String(), "aelos-max-viewers": fmt.Sprint(history.Seats),
-		"behind-proxy": "127.0.0.0/8", "trail": "0", "connections-per-ip": "0", "namespace-ttl": p.Idle.String(),
+		"behind-proxy": "127.0.0.0/8", "trail": "0", "connections-per-ip": "0", "namespace-ttl": p.Idle.String(), "paired-namespace-ttl": p.Idle.String(),
 		"control-frames-per-minute": fmt.Sprint(p.Rate), "agentknock-device-open-exchanges": fmt.Sprint(p.Open),
 	}
 	for _, rate := range []string{

@@ -55,7 +55,7 @@ func RunMigrate(ctx context.Context, e cli.Env, args []string) int {
 	if err != nil {
 		return cli.Fail(e, "migrate", err)
 	}
-	fmt.Fprintln(e.Stderr, terminal.Fit(e.Stderr, "The settings were not copied. "+openWithoutSettings))
+	fmt.Fprintln(e.Stderr, terminal.Fit(e.Stderr, "The settings were not copied. "+withoutSettings))
 	return 0
 }
 
