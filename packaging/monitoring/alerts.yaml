@@ -50,7 +50,7 @@ groups:
         for: 10m
         labels: {severity: info}
         annotations:
-          summary: A message has waited for five days. `blindpost admin list` says where.
+          summary: A message other than an alarm has waited for five days. `blindpost admin list` says where.
       - alert: BlindpostHandlersFail
         expr: |
           increase(blindpost_handler_errors_total{event!="job"}[15m]) > 0

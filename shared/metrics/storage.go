@@ -68,7 +68,7 @@ func (m *Metrics) WatchOldest(ctx context.Context, search func(context.Context) 
 	var wanted atomic.Bool
 	var seconds atomic.Int64
 	seconds.Store(-1)
-	m.measure("oldest_waiting_message_seconds", "Age of the oldest stored message at the last search; 0 if none waited.", func() (int64, bool) {
+	m.measure("oldest_waiting_message_seconds", "Age of the oldest stored message, except renewed alarms; 0 if none waited.", func() (int64, bool) {
 		wanted.Store(true)
 		s := seconds.Load()
 		return s, s >= 0

@@ -44,9 +44,7 @@ func (d *Dialect) Peers(ctx context.Context, group string) ([]core.Peer, error) 
 		if n := len(e.kinds(d.deps.Now())); n > 0 {
 			device.Stored += n
 			device.Bytes += e.bytes
-			if at := timeOf(e.id); device.Oldest.IsZero() || at.Before(device.Oldest) {
-				device.Oldest = at
-			}
+			device.AddAge(timeOf(e.id), false)
 		}
 	}
 	conns, err := d.sockets.byClient(ctx, keys)

@@ -82,6 +82,38 @@ func TestAlarmWaits_ForAYearAtMost(t *testing.T) {
 	}, keepNamespaces)
 }
 
+// The alert BlindpostMessageWaitsLong fires when the longest wait passes five days.
+func TestAlarmWaits_WithoutHidingOtherMessages(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		wantLongestWait := func(want time.Duration) {
+			t.Helper()
+			if got, err := w.operator().LongestWait(t.Context()); err != nil || got.Round(time.Hour) != want {
+				t.Errorf("LongestWait = %v, %v, want %v", got, err, want)
+			}
+		}
+		h, agent := w.ackingNamespace(1)
+		agent.setAlarm(newAlarm(1, time.Minute, w.message(200), h.phones...), "ok")
+		agent.close()
+		w.Sleep(time.Minute + alarmLateness)
+		for range 2 {
+			w.runBrieflyAfter(6*bubble.Day, 1)
+			wantLongestWait(0)
+		}
+
+		sender := h.agent.connect()
+		sender.post(h.phones[0], w.message(200))
+		w.Sleep(time.Minute)
+		sender.close()
+		w.runBrieflyAfter(6*bubble.Day, 1)
+		wantLongestWait(6 * bubble.Day)
+		overview, err := w.operator().Overview(t.Context())
+		w.must(err)
+		if p := overview.Protocols[0]; p.Waiting != 2 || time.Since(*p.Oldest) < 18*bubble.Day {
+			t.Errorf("the overview has %d messages since %v, want both, and the alarm's age", p.Waiting, p.Oldest)
+		}
+	}, keepNamespaces)
+}
+
 // The end of an alarm expires a week after the check-in or the cancellation, and the alarm must not outlive it.
 func TestAlarmWaits_NoLongerThanItsEnd(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
