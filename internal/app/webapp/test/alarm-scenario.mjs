@@ -74,6 +74,11 @@ export async function fallSilent(t, { phone, service }) {
       await tab.page.setViewport({ width, height: 600 });
       await tab.inspect(`alarm-${width}`);
     }
+    await tab.openHistory();
+    await tab.press("#clear");
+    await tab.press("#clear-yes");
+    await until(() => tab.texts("#activity"), ([text]) => !text.includes("A routine note"));
+    await tab.home();
     await tab.press(".alarm .entry");
     await tab.shows("#activity", "Last heard");
     assert.equal((await tab.texts("#activity")).join().match(/The UPS is silent/g).length, 1);

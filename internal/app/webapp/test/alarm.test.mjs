@@ -31,10 +31,19 @@ test("a repeated alarm is not shown again, also after the history was cleared", 
   await s.deliver(sealed);
   await s.deliver(sealed);
   assert.equal(s.record.log.length, 1);
+  await s.computer.edits.dismissAlarm("nas");
   await s.computer.edits.clearHistory();
   await s.deliver(sealed);
   assert.deepEqual(s.record.log, []);
   assert.equal((await s.noticeOf(sealed)).silent, true);
+});
+
+test("Clear keeps the notification to which an alarm's row leads", async (t) => {
+  const s = await listed(t);
+  await s.deliver(s.sealAlarm(alarm()));
+  await s.send("notification", { body: "A routine one" });
+  await s.computer.edits.clearHistory();
+  assert.deepEqual(s.record.log.map(({ tag, unread }) => [tag, unread]), [[`note:${s.record.alarms[0].noteId}`, false]]);
 });
 
 test("an alarm with repeats rings with each push until the app has it, and is stored once", async (t) => {
@@ -84,7 +93,7 @@ test("an alarm keeps one row until it is back, whatever is read or cleared", asy
   assert.equal((await s.notice("notification", back, 100)).tag, (await s.noticeOf(s.sealAlarm(alarm({ alarm: "nas" })))).tag);
   await s.send("notification", back);
   await s.deliver(first);
-  assert.deepEqual([rows(s), unread(s), s.record.log.length], [["router"], ["Silent: the router", "back: nas"], 3]);
+  assert.deepEqual([rows(s), unread(s), s.record.log.length], [["router"], ["Silent: the router", "back: nas"], 4]);
   await s.deliver(s.sealAlarm(alarm({ alarm: "nas" })));
   await s.send("notification", back);
   assert.deepEqual(rows(s), ["router", "nas"], "a copy does not end the next silence");

@@ -69,7 +69,6 @@ test("a code is used only for the app's own relay", async () => {
     [code("wss://other.example/x/v1/ws"), [], /serves only/],
     [code("wss://relay.example/y/v1/ws"), [{ agent: "another", relay: home }], /serves only/],
     [code("javascript:1"), [], /names no relay/],
-    [link, [{ agent, name: "desk", relay: home }], /already paired/],
     [link.slice(0, 120), [], /cut or damaged/],
     ["https://relay.example/", [], /not a pairing link/],
   ]) await assert.rejects(readInvitation(input, home, paired), words);

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { computer, startRelay } from "./app-rig.mjs";
 import { until } from "./rig.mjs";
-import { ringsWhenLocked } from "./worker-rig.mjs";
+import { ringsWhenLocked, statusOf } from "./worker-rig.mjs";
 
 async function pairedWithout(t, { phone, service }, permission, prepare) {
   const relay = await startRelay(t, "--web-push-hosts", service.host);
@@ -50,7 +50,44 @@ async function slowSubscription(t, rig) {
   await tab.close();
 }
 
+/** The browser keeps the subscription, and the push service goes on taking pushes for it. */
+async function blockedLater(t, rig) {
+  const stage = await pairedWithout(t, rig, "granted");
+  const { app, phone, laptop } = stage;
+  await stage.tab.pushIsOn();
+  await stage.tab.close();
+  await phone.permit(app, "denied");
+  const tab = await phone.open(app);
+  await tab.shows("#hint-words", "blocked");
+  await until(() => statusOf(laptop), (status) => status.includes("only while the app stays open"));
+  await phone.lock(tab);
+  await until(() => statusOf(laptop), (status) => status.includes("Nothing would ring"));
+
+  await phone.permit(app, "granted");
+  await tab.page.bringToFront();
+  await tab.pushIsOn();
+  await ringsWhenLocked({ ...stage, tab }, app, "Allowed again");
+  await tab.close();
+}
+
+async function failedTest(t, rig) {
+  const stage = await pairedWithout(t, rig, "granted");
+  const { app, tab } = stage;
+  await tab.pushIsOn();
+  rig.service.forget();
+  await tab.press("#test");
+  await tab.shows("#push-heading", "Notifications are off");
+  await tab.shows("#push-words", "The test failed");
+  await tab.inspect("test-failed");
+  await tab.press("#push-remedy");
+  await tab.pushIsOn();
+  await ringsWhenLocked(stage, app, "Renewed");
+  await tab.close();
+}
+
 export const PERMISSION = {
+  "status says that nothing rings once the app has found notifications blocked": blockedLater,
+  "a failed test turns the heading off, until the subscription is renewed": failedTest,
   "the app follows the site settings": siteSettings(),
   "the app follows the site settings without the Permissions API": siteSettings("delete Navigator.prototype.permissions"),
   "the app follows the site settings if the browser rejects the query": siteSettings("navigator.permissions.query = () => Promise.reject(new TypeError())"),

@@ -30,6 +30,12 @@ export async function steadyTaps(t, stage) {
       assert.equal((await tab.texts(".request")).length, 1, `taps ${interval} ms apart have answered`);
     }
   }
+  await tab.shows("#too-quick", "Each early tap prolongs the wait");
+  const place = () => tab.page.$eval(".yes", (button) => button.getBoundingClientRect().toJSON());
+  const placeWithLine = await place();
+  await tab.inspect("early-tap");
+  await until(() => tab.texts("#too-quick"), ([words]) => words === "");
+  assert.deepEqual(await place(), placeWithLine);
   await tab.ready(".yes");
   await tab.page.click(".yes");
   assert.equal(await ask.status(), 0, "one tap after a pause approves");

@@ -3,8 +3,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { hook } from "./agent-hook.mjs";
-import { paired, pairScripted, startPhone, startRelay, tls } from "./app-rig.mjs";
+import { EDIT, hook } from "./agent-hook.mjs";
+import { computer, paired, pairScripted, startPhone, startRelay, tls } from "./app-rig.mjs";
 import { diffLayout, largeUrgentBar, offlineBanner, rightToLeft, wideScreen, wrappedCommand } from "./layout-scenarios.mjs";
 import { network } from "./network.mjs";
 import { pushService } from "./push-service.mjs";
@@ -12,9 +12,9 @@ import { steadyTaps, wholeTitleFirst } from "./reading-scenarios.mjs";
 import { until } from "./rig.mjs";
 import { noYesWithoutTitle, titlesBesideYes } from "./screens-property.mjs";
 import { calmTrial, trialCommand } from "./trial-scenario.mjs";
-import { reasonAboveKeyboard, spacesAndLength, typedAnswer, typedReason } from "./typed-text-scenarios.mjs";
+import { pastedAnswer, reasonAboveKeyboard, spacesAndLength, typedAnswer, typedReason } from "./typed-text-scenarios.mjs";
 import { fillWeek } from "./week.mjs";
-import { pairedWith } from "./worker-rig.mjs";
+import { pairedWith, ringsWhenLocked } from "./worker-rig.mjs";
 
 const lines = (count) => Array.from({ length: count }, (_, i) => `step ${i + 1}`).join("\n");
 const view = (tab) => tab.page.evaluate(() => document.body.dataset.view);
@@ -183,7 +183,10 @@ async function drafts(t, stage) {
   const questions = [{ question: "Which store?", options: options("Redis", "Postgres") }, { question: "Which region?", options: options("Europe", "Asia") }];
   const form = hook(t, laptop, { tool_name: "AskUserQuestion", tool_input: { questions } });
   await tab.openRequest("2 questions");
+  await tab.press(".send");
+  assert.equal((await tab.texts(".missing")).length, 2);
   await tab.page.type(".request textarea", "SQLite");
+  assert.equal((await tab.texts(".missing")).length, 1, "an answered question still needs an answer");
   await tab.press(".pick + .pick input");
   await tab.page.type("fieldset + fieldset textarea", "Iceland");
   await tab.page.reload();
@@ -298,6 +301,10 @@ async function openHistoryEntry(t, { phone, service }) {
   await tab.openHistory();
   await tab.press(".shown summary");
   await tab.shows(".shown .body", "step 3");
+  await tab.press("#clear");
+  await tab.shows("#clearing", "an answer that its computer has yet to confirm");
+  await tab.inspect("clearing");
+  await tab.press("#clear-yes");
   await tab.shows("#activity", "Sending…");
 
   net.set("up");
@@ -306,6 +313,86 @@ async function openHistoryEntry(t, { phone, service }) {
   await until(() => tab.texts("#activity"), ([text]) => !text.includes("Sending…"));
   assert.ok(await tab.page.$(".shown[open]"), "the request is still open");
   await tab.shows(".shown .body", "step 3");
+  await tab.close();
+}
+
+async function searchInRequests(t, stage) {
+  const { laptop, tab } = await paired(t, stage);
+  const rule = { type: "addRules", behavior: "allow", destination: "localSettings", rules: [{ toolName: "Edit", ruleContent: "cart/**" }] };
+  const edit = hook(t, laptop, { ...EDIT, permission_suggestions: [rule] });
+  await tab.openRequest("checkout.go");
+  await tab.press(".reveal");
+  await tab.press(".option");
+  await edit();
+  const options = [{ label: "Redis" }, { label: "Postgres", description: "It is durable" }];
+  const form = hook(t, laptop, { tool_name: "AskUserQuestion", tool_input: { questions: [{ question: "Which store?", options }, { question: "Which cache?", options }] } });
+  await tab.openRequest("2 questions");
+  for (const box of ["fieldset input", "fieldset + fieldset input"]) await tab.press(`.request ${box}`);
+  await tab.press(".send");
+  await form();
+  const ask = laptop.run("ask", "--choice", "Europe", "--choice", "Asia", `Where? ${"word ".repeat(80)}zebra`);
+  await tab.openRequest("Where?");
+  await tab.press(".choice");
+  await ask.status();
+
+  await tab.openHistory();
+  for (const [word, title] of Object.entries({ maxAttempts: "checkout.go", cache: "2 questions", durable: "2 questions", zebra: "Where?", Asia: "Where?", "cart/**": "checkout.go" })) {
+    await tab.fill("#search", "");
+    await tab.page.type("#search", word);
+    const found = await tab.texts(".answered > .text");
+    assert.deepEqual(found.map((text) => text.includes(title)), [true], `the search for ${word}`);
+    await tab.press(".shown summary");
+    await tab.shows(".shown .body", word);
+    await tab.inspect(`search-${word.match(/\w+/)}`);
+    await tab.press(".shown summary");
+  }
+  await tab.close();
+}
+
+async function replaceWithinSource(t, stage) {
+  const { laptop, tab } = await paired(t, stage);
+  await notify(laptop, "--source", "home", "--replace", "progress", "--priority", "high", "FAILED");
+  await notify(laptop, "--source", "db", "--replace", "progress", "10%");
+  await notify(laptop, "--source", "db", "--replace", "progress", "20%");
+  await tab.shows("#sources", "20%");
+  assert.deepEqual([await tab.texts(".source .preview"), await tab.texts("#unread")], [["FAILED", "20%"], ["2 new"]]);
+  await tab.close();
+}
+
+async function computerName(t, { phone, service }) {
+  const relay = await startRelay(t, "--web-push-hosts", service.host);
+  const laptop = computer(t, relay.url, "host-4f2a");
+  const pairing = await laptop.invite();
+  await phone.permit(relay.app, "granted");
+  const tab = await phone.open(pairing.link);
+  await tab.ready("#pair");
+  await tab.fill("#name", "Laptop");
+  await tab.pair(pairing);
+  await tab.pushIsOn();
+  const ringsAs = async (name, text) => {
+    await ringsWhenLocked({ phone, tab, laptop }, relay.app, text);
+    assert.match((await phone.notifications(relay.app)).at(-1), new RegExp(`^${name}( \\(2 new\\))?: ${text}`));
+    await tab.page.bringToFront();
+    await tab.home();
+    await tab.shows(".source .preview", text);
+    assert.deepEqual([await tab.texts(".source .name"), await tab.texts(".source .preview")], [[name], [text]]);
+  };
+  await ringsAs("Laptop", "Done");
+
+  await tab.openComputer();
+  await tab.press("#computer-rename");
+  await tab.fill("#new-name", "Work");
+  await tab.inspect("rename");
+  await tab.press("#renaming .primary");
+  await tab.shows("#computer-name", "Work");
+  await tab.inspect("renamed");
+  await tab.home();
+  await tab.shows(".source .name", "Work");
+  await ringsAs("Work", "Done again");
+  await tab.page.reload();
+  await tab.openHistory();
+  await tab.page.type("#search", "work");
+  assert.deepEqual(await tab.texts(".notification .text"), ["Done again", "Done"]);
   await tab.close();
 }
 
@@ -522,6 +609,9 @@ const STORIES = {
   "a source's row leads to the urgent message that it shows": buriedUrgent,
   "the inbox shows an unsent answer, also after a restart": unsentAnswer,
   "a request that is open in the history stays open when its answer arrives": openHistoryEntry,
+  "the search finds whatever What was shown has": searchInRequests,
+  "a key replaces only within its source": replaceWithinSource,
+  "notifications have the name that the computer was given, also after a rename": computerName,
   "a single request opens at the start, and Back leads to the inbox": startAndBack,
   "rows say only what tells them apart, and keep a command's flags whole": rowsAtAGlance,
   "a command breaks at spaces, and a break within a word is marked": wrappedCommand,
@@ -537,6 +627,7 @@ const STORIES = {
   "no yes and no option drops a typed reason": typedReason,
   "no choice drops a typed answer": typedAnswer,
   "an answer loses the spaces around it, and a long one is not called cut": spacesAndLength,
+  "a pasted answer is sent whole, or refused on the screen": pastedAnswer,
   "Reject stays in view above a keyboard": reasonAboveKeyboard,
   "a loss is shown, and mute hides no request and no high priority": sources,
   "correct spelling is no warning": spelling,

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { EDIT, hook } from "./agent-hook.mjs";
-import { paired } from "./app-rig.mjs";
+import { paired, pairScripted } from "./app-rig.mjs";
 
 const WORDS = "but take a snapshot first";
 
@@ -108,12 +108,81 @@ export async function spacesAndLength(t, stage) {
   await tab.close();
 }
 
+/** Pastes from the browser's clipboard into the field that has the focus. */
+async function paste({ page }, text) {
+  const field = await page.evaluateHandle(() => document.activeElement);
+  // A password's field allows no copying.
+  await field.evaluate((element) => element.blur());
+  await page.evaluate(() => getSelection().selectAllChildren(document.querySelector("h1")));
+  await page.evaluate((copied) => addEventListener("copy", (event) => {
+    event.clipboardData.setData("text/plain", copied);
+    event.preventDefault();
+  }, { once: true }), text);
+  await page.keyboard.press("Control", { commands: ["Copy"] });
+  await field.focus();
+  await page.keyboard.press("Control", { commands: ["Paste"] });
+}
+
+export async function pastedAnswer(t, stage) {
+  const { relay, laptop, tab } = await paired(t, stage);
+  const open = async (title) => {
+    const ask = laptop.run("ask", "--text", title);
+    await tab.openRequest(title);
+    await tab.page.focus(".question input");
+    return ask;
+  };
+  const wantPrinted = async (ask, text) => {
+    await tab.press(".send");
+    assert.equal(await ask.status(), 0);
+    await ask.says(/\n$/);
+    assert.ok(ask.stdout() === `${text}\n`, `ask has printed ${JSON.stringify(ask.stdout().slice(0, 40))} of ${ask.stdout().length} characters`);
+  };
+
+  let ask = await open("Long?");
+  await paste(tab, "x".repeat(9000));
+  await wantPrinted(ask, "x".repeat(9000));
+
+  ask = await open("Lines?");
+  await tab.page.keyboard.type("Log: ");
+  await paste(tab, "one\r\ntwo");
+  await tab.page.keyboard.type("!");
+  await tab.ready(".send");
+  await tab.inspect("pasted-lines");
+  await tab.page.reload();
+  await wantPrinted(ask, "Log: one\ntwo!");
+
+  ask = await open("From the keyboard's clipboard?");
+  await tab.page.keyboard.sendCharacter("three\nfour");
+  await wantPrinted(ask, "three\nfour");
+
+  ask = await open("Too long?");
+  await paste(tab, "x".repeat(70000));
+  await tab.press(".send");
+  await tab.shows("#warning", "too large");
+  await clear(tab, ".question input");
+  await paste(tab, "y".repeat(65000));
+  await wantPrinted(ask, "y".repeat(65000));
+
+  await tab.openSettings();
+  await tab.press("#to-add");
+  const vault = await pairScripted(t, tab, relay.url, "vault");
+  vault.send("inbox_update", { elicitations: [{ request_id: "1", created_at: 1, message: "Enter the key.", field_name: "key", sensitive: true }] });
+  await tab.openRequest("Enter the key.");
+  await tab.page.focus(".input input");
+  await paste(tab, "BEGIN\nhunter2\n");
+  assert.equal(await tab.page.evaluate(() => getComputedStyle(document.activeElement).webkitTextSecurity), "disc");
+  await tab.press(".send");
+  assert.deepEqual((await vault.next("elicitation_response")).content, { key: "BEGIN\nhunter2\n" });
+  await tab.close();
+}
+
 export async function reasonAboveKeyboard(t, stage) {
   const { laptop, tab } = await paired(t, stage);
-  const ask = laptop.run("ask", "--detail", "A line of the plan.\n".repeat(80), "Deploy?");
-  await tab.openRequest("Deploy?");
+  await tab.page.setViewport({ width: 360, height: 640 });
+  const write = hook(t, laptop, { tool_name: "Write", tool_input: { file_path: "/srv/shop/internal/cart/checkout/prices.go", content: "A line.\n".repeat(70) } });
+  await tab.openRequest("prices.go");
   await tab.press(".explain");
-  await tab.page.setViewport({ ...tab.page.viewport(), width: 360, height: 390 });
+  await tab.page.setViewport({ width: 360, height: 340 });
   await tab.page.keyboard.type(WORDS);
   await tab.shows(".typed", "A yes would drop your text");
   await tab.ready(".request .no");
@@ -121,9 +190,10 @@ export async function reasonAboveKeyboard(t, stage) {
   assert.equal(await tab.page.evaluate(() => scrollY), 0, "typing has scrolled past the text");
   for (const selector of [".reason", ".request .no"]) {
     const { top, bottom } = await tab.page.$eval(selector, (element) => element.getBoundingClientRect().toJSON());
-    assert.ok(top >= 0 && bottom <= 390, `${selector} is at ${top} to ${bottom} of 390 pixels`);
+    assert.ok(top >= 0 && bottom <= 340, `${selector} is at ${top} to ${bottom} of 340 pixels`);
   }
+  assert.deepEqual(await tab.texts(".yes"), [], "the card counts as read");
   await tab.press(".request .no");
-  assert.equal(await ask.status(), 1);
+  assert.match(await write(), /"deny"/);
   await tab.close();
 }

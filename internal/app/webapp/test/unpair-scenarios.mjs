@@ -6,7 +6,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { computer, pairScripted, relayAt, startRelay, startRelayOf, work } from "./app-rig.mjs";
 import { network } from "./network.mjs";
 import { binary, until } from "./rig.mjs";
-import { notify, pairedWith, phonesOf } from "./worker-rig.mjs";
+import { notify, pairedWith, phonesOf, statusOf } from "./worker-rig.mjs";
 
 const DIGITS = /\d{5}(?: \d{5}){5}/;
 const LIST_PAUSE = 2500; // milliseconds; Chromium must not list a notification that it has only just shown
@@ -160,7 +160,7 @@ async function lastComputer(t, { phone, service }) {
   await tab.close();
 }
 
-/** The pairing has named a subscription, and the relay lets no phone withdraw one before the computer's yes. */
+/** The pairing has named a subscription, which no other computer needs. */
 async function cancelledPairing(t, { phone, service }) {
   const relay = await startRelay(t, "--web-push-hosts", service.host);
   const { tab } = await pairedWith(t, phone, relay, "laptop");
@@ -174,6 +174,99 @@ async function cancelledPairing(t, { phone, service }) {
   await tab.press(".pending button");
   await tab.press("#unpair-yes");
   await until(() => subscriptionOf(tab), (stored) => stored === null);
+  await tab.close();
+}
+
+/** The phone's other computer keeps the subscription alive, so only the relay can stop the pushes. */
+const cancelledAround = (isYesFirst) => async (t, { phone, service }) => {
+  const relay = await startRelay(t, "--web-push-hosts", service.host);
+  const { tab } = await pairedWith(t, phone, relay, "laptop");
+  const desk = computer(t, relay.url, "desk");
+  const pairing = await desk.invite();
+  await tab.page.goto(pairing.link);
+  await untilDigits(tab, pairing);
+  await pause(9000); // the phone's attempts are now five seconds apart
+  await tab.press(".pending button");
+  const dialog = (await tab.texts("#unpair h2, #unpair p")).join(" ");
+  await tab.inspect("cancel-pairing");
+  if (isYesFirst) {
+    pairing.type("y");
+    await pause(300);
+  }
+  await tab.press("#unpair-yes");
+  await tab.lacks(".pending");
+  if (!isYesFirst) {
+    await pause(1000); // the phone withdraws its subscription
+    pairing.type("y");
+  }
+  await pairing.status();
+  await until(() => phonesOf(desk), (phones) => phones.every(({ push }) => push === "no_subscription"));
+  assert.match(await statusOf(desk), /Nothing would ring/);
+  assert.match(dialog, /^Cancel the pairing with desk\? .*answer n there/);
+  assert.deepEqual(await tab.texts("#warning"), []);
+  await tab.close();
+};
+
+/** The relay does not tell the phone of a no. By default it allows an address 30 new connections a minute. */
+async function refusedPairings(t, { phone, service }) {
+  const relay = await startRelay(t, "--web-push-hosts", service.host);
+  const tab = await phone.open(relay.app);
+  for (const name of ["one", "two", "three"]) {
+    const pairing = await computer(t, relay.url, name).invite();
+    await tab.page.goto(pairing.link);
+    await untilDigits(tab, pairing);
+    pairing.type("n");
+    assert.equal(await pairing.status(), 1);
+  }
+  await pause(10000); // the first attempts are quicker
+  await tab.page.evaluate(countClosedSockets);
+  await pause(30000);
+  const attempts = await tab.page.evaluate(() => globalThis.closedSockets);
+  assert.ok(attempts <= 9, `${attempts} attempts in half a minute leave too few of the 15 for another pairing`);
+  const pairing = await computer(t, relay.url, "four").invite();
+  await tab.page.goto(pairing.link);
+  await untilDigits(tab, pairing);
+  pairing.type("y");
+  assert.equal(await pairing.status(), 0);
+  await until(() => tab.texts(".pending"), (cards) => cards.length === 3);
+  await tab.close();
+}
+
+async function pairingAfterRemoval(t, { phone, service }) {
+  const relay = await startRelay(t, "--web-push-hosts", service.host);
+  const { laptop, tab: first } = await pairedWith(t, phone, relay, "laptop");
+  await notify(laptop, "word ".repeat(400));
+  await first.shows("#unread", "1 new");
+  await first.close();
+  const [{ name }] = await phonesOf(laptop);
+  assert.equal(await laptop.run("phones", "remove", name).status(), 0);
+
+  // The link starts the app, which has yet to hear of the removal.
+  const pairing = await laptop.invite();
+  const tab = await phone.open(pairing.link);
+  await tab.shows("#ended", "deletes its messages");
+  await tab.inspect("pair-after-removal");
+  await tab.pair(pairing);
+  await answers(tab, laptop);
+  await tab.openSettings();
+  assert.deepEqual(await tab.texts("#computers .title"), ["laptop"]);
+  await tab.openHistory();
+  await tab.lacks(".notification");
+  await tab.close();
+}
+
+async function hangingNetwork(t, { phone, service }) {
+  const net = await network(t, await startRelay(t, "--web-push-hosts", service.host));
+  const pairing = await computer(t, net.url, "laptop").invite();
+  const tab = await phone.open(pairing.link);
+  await tab.ready("#pair");
+  net.set("silent");
+  await tab.press("#pair");
+  await tab.shows("#presenting", "Connecting to the relay");
+  await tab.inspect("pair-hanging");
+  net.set("refusing");
+  await tab.shows("#warning", "limiting new connections");
+  await tab.lacks("#presenting");
   await tab.close();
 }
 
@@ -340,6 +433,11 @@ export const UNPAIRING = {
   "unpairing without a connection warns first, and later pushes are silent": unpairedOffline,
   "the last unpairing ends the subscription without waiting for the relay": lastComputer,
   "cancelling the only pairing at its digits ends the subscription": cancelledPairing,
+  "status says that nothing rings after a pairing was cancelled before the yes": cancelledAround(false),
+  "status says that nothing rings after a pairing was cancelled just after the yes": cancelledAround(true),
+  "refused pairings leave room for the next one": refusedPairings,
+  "a new link pairs again after phones remove": pairingAfterRemoval,
+  "Pair says that it waits for a hanging network": hangingNetwork,
   "the dialog keeps its buttons in place and its warning in view, also on its side and with large text": crampedDialog,
   "unpairing on a slow link reaches the computer": slowUnpairing,
   "an app that is frozen before the yes rings if it has a subscription, and otherwise notify warns": frozenBeforeYes,

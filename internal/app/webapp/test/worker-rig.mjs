@@ -25,6 +25,13 @@ export async function phonesOf(laptop) {
   return JSON.parse(listing.stdout());
 }
 
+/** What `status` prints. */
+export async function statusOf(laptop) {
+  const status = laptop.run("status");
+  await status.says(/would (ring|arrive)/);
+  return status.stdout();
+}
+
 /** A page that is still connected would announce the notification itself, so this waits until only a push can ring. */
 export async function ringsWhenLocked({ phone, tab, laptop }, app, text) {
   await phone.lock(tab);

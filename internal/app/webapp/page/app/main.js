@@ -57,6 +57,9 @@ function changed() {
   app.computers = app.computers.filter((computer) => computer.state);
   const count = app.computers.reduce((sum, { state }) => sum + 1 + (state.introduction?.tokens?.filter(Boolean).length ?? 0), 0);
   if (count > 0) turns.computers = count; // the list is still empty while the computers start
+  // A refused pairing looks like one that waits. Three at the full pace would use up the relay's limit for this address.
+  const attempts = app.computers.filter(({ state, status }) => !state.admitted && !state.introduced && status !== "out");
+  attempts.forEach((computer) => computer.setSuperseded(computer !== attempts.at(-1)));
   if (isActive()) {
     push.pollPermission();
     if (app.computers.some(({ state }) => state.introduction?.tokens)) void introductions().then((part) => part?.advance());

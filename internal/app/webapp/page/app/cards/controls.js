@@ -5,7 +5,6 @@ import { codeText } from "./code.js";
 
 /** @import { Body, Context, Option, Question } from "./index.js" */
 
-const MAX_ANSWER = 8000; // characters
 /** Safari ends a composition before the keydown of its Enter, which then differs only by this keyCode. */
 const INPUT_METHOD_KEY = 229;
 
@@ -25,10 +24,10 @@ const formOf = (submit, ...children) => h("form", {
 
 /**
  * A phone's keyboard adds a space after a word. Nothing but spaces stays, because that is the only way to answer with a blank.
- * @param {HTMLInputElement} field
+ * @param {string} text
  * @returns {string}
  */
-const answerIn = ({ type, value }) => (type === "password" ? value : value.trim() || value);
+const withoutSpaces = (text) => text.trim() || text;
 
 /**
  * Disables the buttons that would drop a field's text, for as long as it has any.
@@ -48,10 +47,45 @@ function disableWhileTyped(field, buttons, words) {
   return line;
 }
 
+/**
+ * A field of one line drops line breaks, so a text area takes its place when several lines are inserted.
+ * @param {HTMLInputElement} field It keeps a copy of the text, for its listeners.
+ * @returns {{area: HTMLTextAreaElement, answer: () => string}} The area is hidden until then.
+ */
+function areaForLines(field) {
+  const isSecret = field.type === "password";
+  const area = h("textarea", { className: isSecret ? "secret" : "", rows: 5, ariaLabel: "Your answer", autocomplete: "off", spellcheck: !isSecret, hidden: true });
+  area.oninput = () => {
+    area.hidden = false;
+    area.required = true;
+    field.hidden = true;
+    field.required = false;
+    field.value = area.value;
+    field.dispatchEvent(new Event("input"));
+  };
+  /** @type {(event: Event, text: string) => void} */
+  const insert = (event, text) => {
+    if (!/[\r\n]/.test(text.trim())) return;
+    event.preventDefault();
+    area.value = field.value;
+    area.setRangeText(text, field.selectionStart ?? 0, field.selectionEnd ?? 0, "end");
+    area.dispatchEvent(new InputEvent("input", { bubbles: true }));
+    area.focus();
+  };
+  field.onpaste = (event) => insert(event, event.clipboardData?.getData("text/plain") ?? "");
+  // A keyboard with a clipboard of its own inserts the text without a paste event.
+  field.onbeforeinput = (event) => insert(event, event.data ?? "");
+  const answer = () => {
+    const { value } = area.hidden ? field : area;
+    return isSecret ? value : withoutSpaces(value);
+  };
+  return { area, answer };
+}
+
 /** @type {(body: Body, context: Context) => HTMLElement[]} */
 export function approval({ yes = "Approve", no = "Reject", options = [] }, { send, more, skip, moved }) {
   const words = no === "Reject" ? ["Reject with a reason…", "Reason for rejecting"] : ["Add a comment…", `Comment for “${no}”`];
-  const reason = h("input", { className: "reason", ariaLabel: words[1], placeholder: words[1], maxLength: MAX_ANSWER, enterKeyHint: "send", hidden: true });
+  const reason = h("input", { className: "reason", ariaLabel: words[1], placeholder: words[1], enterKeyHint: "send", hidden: true });
   const showReason = () => {
     explain.hidden = true;
     reason.hidden = false;
@@ -110,16 +144,18 @@ export const refusal = (_, { send }) => [answerButton("Reject", "no", () => send
 export function question({ choices = [], free_text: freeText }, { send }) {
   const offered = choices.map((text) => answerButton(text, "choice", () => send({ yes: true, text })));
   if (!freeText) return offered;
-  const field = h("input", { type: "text", required: true, maxLength: MAX_ANSWER, autocomplete: "off" });
+  const field = h("input", { type: "text", required: true, autocomplete: "off" });
+  const { area, answer } = areaForLines(field);
   const explanation = choices.length > 0 ? [disableWhileTyped(field, offered, "A choice would drop your text. Delete it to pick.")] : [];
-  return [...offered, ...explanation, formOf(() => send({ yes: true, text: answerIn(field) }),
-    h("label", {}, choices.length > 0 ? "Or write an answer" : "Your answer", field), h("button", { className: "answer send primary" }, "Send"))];
+  return [...offered, ...explanation, formOf(() => send({ yes: true, text: answer() }),
+    h("label", {}, choices.length > 0 ? "Or write an answer" : "Your answer", field, area), h("button", { className: "answer send primary" }, "Send"))];
 }
 
 /** @type {(body: Body, context: Context) => HTMLElement[]} */
 export function input({ fieldName = "", sensitive }, { send }) {
-  const field = h("input", { type: sensitive ? "password" : "text", required: true, maxLength: MAX_ANSWER, autocomplete: "off", spellcheck: !sensitive });
-  return [formOf(() => send({ yes: true, text: answerIn(field) }), h("label", {}, foreignText(fieldName), field),
+  const field = h("input", { type: sensitive ? "password" : "text", required: true, autocomplete: "off", spellcheck: !sensitive });
+  const { area, answer } = areaForLines(field);
+  return [formOf(() => send({ yes: true, text: answer() }), h("label", {}, foreignText(fieldName), field, area),
     row(answerButton("Decline", "no", () => send({ yes: false })), h("button", { className: "answer send primary" }, "Send")))];
 }
 
@@ -130,7 +166,7 @@ export function input({ fieldName = "", sensitive }, { send }) {
  * @returns {{element: HTMLElement, answers: () => string[]}}
  */
 function formQuestion({ header, text, options = [], multiple, free_text: freeText }, index, title) {
-  const own = h("textarea", { rows: options.length > 0 ? 1 : 3, maxLength: MAX_ANSWER, ariaLabel: "Your own answer", placeholder: options.length > 0 ? "Or write an answer" : "" });
+  const own = h("textarea", { rows: options.length > 0 ? 1 : 3, ariaLabel: "Your own answer", placeholder: options.length > 0 ? "Or write an answer" : "" });
   const boxes = options.map(() => h("input", { type: multiple ? "checkbox" : "radio", name: `question-${index}` }));
   if (!multiple) {
     own.oninput = () => boxes.forEach((box) => (box.checked = false));
@@ -151,6 +187,9 @@ function formQuestion({ header, text, options = [], multiple, free_text: freeTex
 /** @type {(body: Body, context: Context) => HTMLElement[]} */
 export function form({ title, questions = [], yes = "Send", no = "Decline" }, { send }) {
   const parts = questions.map((each, i) => formQuestion(each, i, questions.length === 1 ? title : ""));
+  for (const { element, answers } of parts) {
+    element.oninput = () => answers().length > 0 && element.classList.remove("missing");
+  }
   const submit = () => {
     const answers = parts.map((part) => part.answers()), missing = answers.findIndex((each) => each.length === 0);
     parts.forEach(({ element }, i) => element.classList.toggle("missing", answers[i].length === 0));

@@ -37,11 +37,18 @@ export class Edits {
     return this.#phone.update(() => ({ log: this.#state.log.map((entry) => (noticed.has(entry.n) ? { ...entry, noticed: true } : entry)) }));
   }
 
-  /** Answers stay while they are on their way, or their request would get its card back. */
+  /**
+   * Answers stay while they are on their way, or their request would get its card back. The notification of an alarm
+   * stays while the alarm has a row, which leads to it.
+   */
   clearHistory() {
     return this.#updateRead(this.#state.log, () => {
       const listed = listedKeys(this.#state);
-      const log = this.#state.log.filter((entry) => entry.ref && (fateOf(entry) === "sending" || answeredKeys(entry).some((key) => listed.has(key))));
+      /** @type {(entry: Entry) => boolean} */
+      const isUnconfirmed = (entry) => Boolean(entry.ref) && (fateOf(entry) === "sending" || answeredKeys(entry).some((key) => listed.has(key)));
+      /** @type {(entry: Entry) => boolean} */
+      const isRinging = (entry) => (this.#state.alarms ?? []).some(({ noteId }) => noteId === entry.noteId);
+      const log = this.#state.log.filter((entry) => isUnconfirmed(entry) || isRinging(entry)).map((entry) => ({ ...entry, unread: false }));
       return { missed: [], log, ...afterDismissingLosses(this.#state, Date.now()) };
     });
   }
@@ -63,6 +70,14 @@ export class Edits {
   /** @param {Entry} yes One that has waited for other phones. */
   dismissEnding({ ref }) {
     return this.#phone.update(() => ({ log: this.#state.log.map((entry) => (entry.ref === ref ? { ...entry, endedAt: undefined } : entry)) }));
+  }
+
+  /** @param {string} name */
+  rename(name) {
+    // Older computers title their notifications with their name, which the screens hide only while it is the current one.
+    /** @type {(entry: Entry) => Entry} */
+    const untitled = (entry) => (entry.title === this.#state.name ? { ...entry, title: "" } : entry);
+    return this.#phone.update(() => ({ name, log: this.#state.log.map(untitled) }));
   }
 
   dismissLosses() {

@@ -101,9 +101,6 @@ export async function readInvitation(input, home, paired, page = globalThis.loca
   const bare = unpaste(input), isShort = !bare.startsWith("{") && bare.includes("#p=");
   const { code, name } = isShort ? await unwrapShort(bare, paired[0]?.relay ?? home, page) : unwrap(bare);
   const { agent, token } = await readCode(code), { relay_url: address, namespace_id: namespace } = JSON.parse(code);
-  const known = paired.find((pairing) => pairing.agent === agent);
-  // Each start of a trial prints its pair command again, so there a known computer may pair again.
-  if (known && !isUnfinished(known) && !isTrial(home)) throw alreadyPaired(known);
 
   // A computer that runs the relay itself may know it as localhost, which means nothing here.
   const named = relayURL(String(address)), ours = new URL(paired[0]?.relay ?? home);

@@ -76,6 +76,10 @@ export class Push {
     this.#changed = changed;
   }
 
+  get isBlocked() {
+    return this.#permission === "denied";
+  }
+
   /** Finds the subscription of an earlier start, so that the first connection can name it. */
   async start() {
     if (this.#hasWorker) void this.#install(); // without push too, for its cache
@@ -111,6 +115,12 @@ export class Push {
     this.#key = key ?? null;
     this.#refusal = refusal;
     return this.sync();
+  }
+
+  /** @param {string} words Why a push has failed. The status is off until the next sync, and offers a new subscription. */
+  fail(words) {
+    this.#failure = words;
+    this.#changed();
   }
 
   /** The site settings can change the permission at any time, and not every browser has an event for that. */
@@ -169,7 +179,7 @@ export class Push {
     if (!this.#supported) return off("This browser has no Web Push. Requests show only while the app is open.");
     if (!this.#registration && this.#failure) return off(this.#failure, "renew");
     if (this.#key === null) return off("This relay has Web Push turned off. Requests show only while the app is open.");
-    if (this.#permission === "denied") return off("Notifications are blocked. Allow them for this app in the settings of your browser or phone.");
+    if (this.isBlocked) return off("Notifications are blocked. Allow them for this app in the settings of your browser or phone.");
     if (registered.length === 0) return { state: "waiting", words: "Pair a computer first." };
     if (this.#permission !== "granted") return off("Allow them, so that a request reaches you while the phone is locked.", "allow");
     if (this.#failure) return off(this.#failure, "renew");

@@ -16,7 +16,7 @@ import { termsElement } from "./requirements.js";
 import { isNotification } from "./source-rows.js";
 import { titleText } from "./titles.js";
 
-/** @import { Block, Body } from "../cards/index.js" */
+/** @import { Block, Body, Option } from "../cards/index.js" */
 /** @import { Computer } from "../computer/computer.js" */
 /** @import { Badge } from "../record/outcomes.js" */
 /** @import { Entry, Missed } from "../record/record.js" */
@@ -30,7 +30,7 @@ import { titleText } from "./titles.js";
  * @property {string} [source]
  * @property {Entry} [entry]
  * @property {string} [version] The item is drawn anew when this changes.
- * @property {() => unknown[]} words What a search looks at.
+ * @property {() => unknown[]} words What a search looks at, beside the computer's name, which can change.
  * @property {(names: string[]) => HTMLElement} make It takes the names of its origin.
  */
 
@@ -76,19 +76,33 @@ function drawWithoutCounts(block) {
   return element;
 }
 
+/** @type {(entry: Entry, body: Body) => Option[]} The option that the answer has chosen. Any other would look as if it was granted. */
+const grantedBy = (entry, { options = [] }) => options.filter(({ label }) => saidYes(entry) && label === entry.answer);
+
+/** @type {(options: Option[]) => string} */
+const listed = (options) => options.map(({ label, detail }) => `• ${detail ? `${label}: ${detail}` : label}`).join("\n");
+
+/** @type {(entry: Entry, body: Body) => string[]} What the card asked and offered, beyond the title that the entry has. */
+const askedBy = (entry, { title, choices = [], questions = [] }) => [
+  title === entry.text ? "" : title,
+  listed(choices.map((label) => ({ label }))),
+  ...questions.flatMap(({ header = "", text, options = [] }) => [header, text === title ? "" : text, listed(options)]),
+].filter(Boolean);
+
 /**
+ * "What was shown" draws these blocks and the search reads them, so the search finds whatever is drawn.
  * @param {Entry} entry
  * @param {Body} body
- * @param {boolean} isCut
- * @returns {HTMLElement[]} What the card showed beyond the title that the entry has.
+ * @returns {Block[]} What the card showed beyond the title that the entry has.
  */
-function shownParts(entry, { title, blocks = [], questions = [] }, isCut) {
-  const asked = [title === entry.text ? "" : title, ...questions.map(({ text }) => (text === title ? "" : text))];
-  return [
-    ...asked.filter(Boolean).map((text) => h("p", { className: "prose" }, foreignText(text))),
-    ...blocks.map((block) => (isCut ? drawWithoutCounts(block) : BLOCKS[block.type].draw(block))),
-  ];
-}
+const shownBlocks = (entry, body) => [
+  ...askedBy(entry, body).map((text) => ({ type: "text", text })),
+  ...body.blocks ?? [],
+  ...grantedBy(entry, body).map(({ label, detail }) => ({ type: "code", label, text: detail })),
+];
+
+/** @type {(block: Block) => unknown[]} */
+const wordsOf = ({ label, text, lines = [] }) => [label, text, ...lines.map(({ parts }) => parts.join(""))];
 
 /**
  * A card can have thousands of lines, so it is drawn only when it is opened.
@@ -97,11 +111,13 @@ function shownParts(entry, { title, blocks = [], questions = [] }, isCut) {
  * @param {boolean} isCut
  */
 function shownElement(entry, body, isCut) {
-  const hasMore = body.title !== entry.text || Boolean(body.blocks?.length) || (body.questions?.length ?? 0) > 1;
-  if (!hasMore) return undefined;
+  const blocks = shownBlocks(entry, body);
+  if (blocks.length === 0) return undefined;
+  /** @type {(block: Block) => HTMLElement} */
+  const draw = (block) => (isCut ? drawWithoutCounts(block) : BLOCKS[block.type].draw(block));
   const details = h("details", { className: "shown" }, h("summary", {}, "What was shown"));
   const caution = isCut && h("p", { className: "caution" }, "The request was longer. The history keeps only its beginning.");
-  details.addEventListener("toggle", () => details.append(h("div", { className: "body" }, caution, ...shownParts(entry, body, isCut))), { once: true });
+  details.addEventListener("toggle", () => details.append(h("div", { className: "body" }, caution, ...blocks.map(draw))), { once: true });
   return details;
 }
 
@@ -148,14 +164,14 @@ function notificationElement(computer, entry, names) {
  */
 function entryItem(computer, entry) {
   const item = { id: entryKey(computer, entry), at: entry.at, computer, source: entry.source, entry };
-  const { name } = computer.state;
   if (isNotification(entry)) {
-    return { ...item, words: () => [name, entry.source, entry.title, entry.text + (entry.rest ?? ""), entry.url], make: (names) => notificationElement(computer, entry, names) };
+    return { ...item, words: () => [entry.source, entry.title, entry.text + (entry.rest ?? ""), entry.url], make: (names) => notificationElement(computer, entry, names) };
   }
   const words = () => {
     const shown = shownOf(entry);
-    const { source, blocks = [] } = shown ? bodyOf(shown.request) : {};
-    return [name, source, entry.text, entry.answer, entry.verdict, describeAnswer(entry).label, ...blocks.map(({ text }) => text)];
+    const body = shown && bodyOf(shown.request);
+    const ofCard = body ? [body.source, ...shownBlocks(entry, body).flatMap(wordsOf)] : [];
+    return [entry.text, entry.answer, entry.verdict, describeAnswer(entry).label, ...ofCard];
   };
   return { ...item, version: `${fateOf(entry)} ${entry.outcome}`, words, make: (names) => answerElement(names, entry) };
 }
@@ -166,7 +182,7 @@ function entryItem(computer, entry) {
  * @returns {Item[]}
  */
 function itemsOf(computer, source) {
-  const { log, missed = [], name } = computer.state;
+  const { log, missed = [] } = computer.state;
   if (source !== undefined) {
     return log.filter((entry) => isNotification(entry) && (entry.source ?? "") === source).map((entry) => entryItem(computer, entry));
   }
@@ -178,7 +194,7 @@ function itemsOf(computer, source) {
       computer,
       source: each.source,
       version: each.why,
-      words: () => [name, each.source, each.text, describeEnd(each.why).label],
+      words: () => [each.source, each.text, describeEnd(each.why).label],
       make: (/** @type {string[]} */ names) => missedElement(names, each),
     })),
   ];
@@ -194,7 +210,8 @@ function matching(items, query) {
   return items.filter((item) => {
     const words = searchable.get(item.entry ?? item) ?? item.words().join("\n").toLowerCase();
     searchable.set(item.entry ?? item, words);
-    return terms.every((term) => words.includes(term));
+    const name = item.computer.state.name.toLowerCase();
+    return terms.every((term) => words.includes(term) || name.includes(term));
   });
 }
 

@@ -50,7 +50,7 @@ function pairingElement(computer, unpair) {
   if (computer.status === "out") {
     return h("section", { className: "card ended" },
       h("h2", {}, "The pairing with ", name, " has ended"),
-      h("p", {}, "The computer has removed this phone, or the relay has forgotten the computer. Remove it here, and pair again."),
+      h("p", {}, "The computer has removed this phone, or the relay has forgotten the computer. Pair again, or remove it here."),
       button("Remove…", "", () => unpair(computer)));
   }
   if (computer.state.introduced) {
@@ -170,10 +170,10 @@ export function drawHome(computers, waiting, origins, { showRequest, unpair }) {
   const current = computers.filter(({ hasEnded }) => !hasEnded);
   // The end of a trial is expected, and needs no attention once the next one has begun.
   const earlier = computers.filter(({ state, hasEnded }) => hasEnded && current.length > 0 && isTrial(state.relay));
-  follow($("earlier-trials"), earlier, ({ agent }) => agent,
+  follow($("earlier-trials"), earlier, ({ agent, state }) => agent + state.name,
     (computer) => banner("earlier", "", ["The earlier trial with ", foreignText(computer.state.name), " has ended."], button("Remove…", "quiet", () => unpair(computer))));
   const unusable = computers.filter(({ state, status }) => !state.admitted || status === "out").filter((computer) => !earlier.includes(computer));
-  follow($("pairings"), unusable, ({ digits, status }) => digits + (status === "out"), (computer) => pairingElement(computer, unpair));
+  follow($("pairings"), unusable, ({ digits, status, state }) => [digits, status === "out", state.name].join(" "), (computer) => pairingElement(computer, unpair));
   follow($("losses"), computers.filter(({ lost }) => lost > 0), (computer) => computer.agent + originOf(computer) + computer.lossWords,
     (computer) => banner("loss", originOf(computer), [computer.lossWords], button("Dismiss", "quiet", () => computer.edits.dismissLosses())));
   const needsAttention = waiting.length + undecided.length + unusable.length > 0 || computers.some(isAlarming);

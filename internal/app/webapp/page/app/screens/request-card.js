@@ -31,7 +31,8 @@ const LONG_TITLE = 160; // characters; a longer title is set like prose
 const MAX_START = 1000;
 /** Buttons that take more of the screen's height than this follow the text, instead of covering it. */
 const MAX_FOOTER_SHARE = 0.5;
-const FOOTER_GAP = 8; // pixels between the footer's rows, as in style.css
+/** The same while the field for a reason is open. A keyboard then leaves little height, and the page would jump to its end. */
+const MAX_FOOTER_SHARE_WITH_REASON = 0.75;
 /** How much of the visible text "Read on" moves away, so that no line is skipped. */
 const PAGE_SHARE = 0.9;
 
@@ -200,10 +201,8 @@ export class Card {
     if (document.documentElement.scrollHeight > height + 1) this.element.classList.add("tall");
     // Buttons stay in view. Fields and lists of choices could cover the text, so they follow it.
     const hasOnlyButtons = this.#more.isConnected && !this.#footer.querySelector(".offers:not([hidden])");
-    // The line that explains a dimmed yes does not count, or it would push Reject out of view above a keyboard.
-    const explanation = this.#footer.querySelector(".reason:not([hidden]) + .typed");
-    const explanationHeight = explanation ? explanation.clientHeight + FOOTER_GAP : 0;
-    const isSticky = hasOnlyButtons && this.#footer.offsetHeight - explanationHeight <= innerHeight * MAX_FOOTER_SHARE;
+    const share = this.#footer.querySelector(".reason:not([hidden])") ? MAX_FOOTER_SHARE_WITH_REASON : MAX_FOOTER_SHARE;
+    const isSticky = hasOnlyButtons && this.#footer.offsetHeight <= innerHeight * share;
     if (isSticky !== this.#footer.classList.contains("sticky")) this.unsettle();
     this.#footer.classList.toggle("sticky", isSticky);
     // To make room for its keyboard, iOS pushes the top of the page, with the bar, off the screen.

@@ -377,7 +377,7 @@ export class Screens {
     const unpair = (/** @type {Computer} */ each) => this.pairing.unpair(each);
     this.pairing.draw();
     drawSettings(app, ({ agent }) => this.go({ view: "computer", agent }));
-    if (this.view === "computer" && computer) drawComputer(computer, unpair);
+    if (this.view === "computer" && computer) drawComputer(computer, app.computers, unpair);
     if (this.view === "request" && computer) this.#request.draw(computer, this.#navigation.route.key ?? "", waiting, app.computers);
     else this.#request.close();
     const isSource = this.#navigation.route.source !== undefined;
@@ -478,7 +478,7 @@ export class Screens {
     for (const type of ["pointerdown", "click", "keydown", "wheel"]) addEventListener(type, (event) => this.#touched(event), { passive: true });
     addEventListener("input", (event) => this.#typed(event), { capture: true });
     const refreshCard = () => this.#request.card?.refresh();
-    guardAnswers(refreshCard);
+    guardAnswers(refreshCard, (words) => setText($("too-quick"), words));
     addEventListener("scroll", () => this.view === "home" && this.#drawUrgent(), { passive: true });
     for (const type of ["scroll", "resize"]) {
       addEventListener(type, refreshCard, { passive: true });

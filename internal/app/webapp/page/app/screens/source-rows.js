@@ -129,7 +129,7 @@ export function listSources(computers, showsAll) {
  * @param {(source: Source) => void} show
  */
 export function drawSources({ all, shown }, origins, show) {
-  follow($("sources"), shown, ({ computer, name }) => [computer.agent, name, ...origins.namesOf(computer, name)].join(" "),
+  follow($("sources"), shown, ({ computer, name }) => [computer.agent, computer.state.name, name, ...origins.namesOf(computer, name)].join(" "),
     ({ computer, name }) => sourceRow(computer, origins.namesOf(computer, name)), (row, source) => updateSource(row, source, show));
   const unread = all.reduce((sum, source) => sum + source.unread, 0);
   setText($("unread"), unread > 0 ? `${unread} new` : "");

@@ -41,21 +41,29 @@ export class TapRun {
 /** The taps on all screens, because a run can lead from one request to the next. */
 export const tapRun = new TapRun();
 
-/** @param {() => void} changed Is called after each tap, and when the run has ended. */
-export function guardAnswers(changed) {
+/**
+ * @param {() => void} changed Is called after each tap, and when the run has ended.
+ * @param {(words: string) => void} explain Gets why a tap was ignored, and "" after any other tap and when the run has ended.
+ */
+export function guardAnswers(changed, explain) {
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   let timer;
   addEventListener("click", (event) => {
     if (event.detail === 0) return; // a key has no place on the screen
     const answer = event.target instanceof Element && event.target.closest(".answer");
     // The event's own time counts, because a busy page handles taps late.
-    if (answer && tapRun.covers(answer.getBoundingClientRect(), event.timeStamp)) {
+    const isIgnored = answer && tapRun.covers(answer.getBoundingClientRect(), event.timeStamp);
+    if (isIgnored) {
       event.preventDefault();
       event.stopPropagation();
     }
+    explain(isIgnored ? "Each early tap prolongs the wait. Tap once when this line has gone." : "");
     tapRun.add(event);
     requestAnimationFrame(changed);
     clearTimeout(timer);
-    timer = setTimeout(changed, tapRun.endsAt - performance.now() + 1);
+    timer = setTimeout(() => {
+      explain("");
+      changed();
+    }, tapRun.endsAt - performance.now() + 1);
   }, { capture: true });
 }
