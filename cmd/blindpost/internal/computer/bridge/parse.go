@@ -148,8 +148,12 @@ func (m *message) readLink(p parameters) {
 		count++
 		if link == "" && !linksToView && strings.EqualFold(a.Action, "view") {
 			linksToView = true
-			link = a.URL
 			m.Text = cmp.Or(m.Text, a.Label)
+			if a.isCut {
+				m.leftOut = append(m.leftOut, "its link (in Actions, put quotes around a URL or label that has a comma or semicolon)")
+				continue
+			}
+			link = a.URL
 		}
 	}
 	if p.on("actions") && (!linksToView || count > 1) {
