@@ -1,6 +1,7 @@
 package bolt
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"hash/fnv"
@@ -146,6 +147,15 @@ func (m meta) size() int64 { return int64(m.pages * m.pageSize) }
 func (m meta) plausible() bool {
 	return m.pageSize >= smallestPage && m.pageSize <= largestPage && m.pageSize&(m.pageSize-1) == 0 &&
 		m.pages <= math.MaxInt64/m.pageSize
+}
+
+// StartLength is how much of a file [CheckStart] needs: both meta pages, at the largest page size.
+const StartLength = 2 * largestPage
+
+// CheckStart returns an error if no database begins with these bytes.
+func CheckStart(start []byte) error {
+	_, err := currentMeta(bytes.NewReader(start))
+	return err
 }
 
 // currentMeta returns the meta page that bbolt will use: the newer of those with a valid checksum.

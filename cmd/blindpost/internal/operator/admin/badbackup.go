@@ -1,13 +1,14 @@
 package admin
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 
 	"blindpost/cmd/blindpost/internal/computer/readable"
+	"blindpost/shared/table/bolt"
 )
 
 // stdinName is what errors call the backup of `restore -`.
@@ -20,37 +21,35 @@ type damage interface {
 	Problem() string
 }
 
+// checkBackupStart refuses what is no database from its first bytes, before any of it is copied. It consumes nothing.
+func checkBackupStart(backup *bufio.Reader, name string) error {
+	start, err := backup.Peek(bolt.StartLength)
+	switch {
+	case err != nil && !errors.Is(err, io.EOF):
+		return fmt.Errorf("failed to read %s: %w", name, err)
+	case len(start) == 0 && name == stdinName:
+		return unusable(name, "it is empty. Redirect it from the backup, and give `docker run` the flag -i")
+	case len(start) == 0:
+		return unusable(name, "it is empty. "+copyAgain)
+	}
+	if err = bolt.CheckStart(start); err == nil {
+		return nil
+	}
+	if kind := readable.FileKind(start); readable.IsArchiveKind(kind) {
+		return unusable(name, "it is "+kind+". Unpack it first")
+	}
+	return explainBadBackup(err, name, name)
+}
+
 // explainBadBackup rewrites the error of verifying part, the temporary copy of the backup with this name.
 func explainBadBackup(err error, part, name string) error {
 	damaged, ok := errors.AsType[damage](err)
 	if !ok {
 		return errors.New(strings.ReplaceAll(err.Error(), part, name))
 	}
-	reason := explainFormat(part, name)
-	if reason == "" {
-		reason = damaged.Problem() + ". Copy it again, or restore another backup"
-	}
-	return fmt.Errorf("%s cannot be used: %s", name, reason)
+	return unusable(name, damaged.Problem()+". "+copyAgain)
 }
 
-// explainFormat says what to do about a backup that is empty or packed, and returns "" for any other.
-func explainFormat(part, name string) string {
-	f, err := os.Open(part)
-	if err != nil {
-		return ""
-	}
-	defer f.Close()
-	head, err := io.ReadAll(io.LimitReader(f, 512))
-	switch {
-	case err != nil:
-		return ""
-	case len(head) == 0 && name == stdinName:
-		return "it is empty. Redirect it from the backup, and give `docker run` the flag -i"
-	case len(head) == 0:
-		return "it is empty. Copy it again, or restore another backup"
-	}
-	if kind := readable.FileKind(head); readable.IsArchiveKind(kind) {
-		return "it is " + kind + ". Unpack it first"
-	}
-	return ""
-}
+const copyAgain = "Copy it again, or restore another backup"
+
+func unusable(name, reason string) error { return fmt.Errorf("%s cannot be used: %s", name, reason) }

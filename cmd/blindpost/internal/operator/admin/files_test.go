@@ -3,6 +3,7 @@ package admin
 import (
 	"bytes"
 	"io"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -84,5 +85,13 @@ func TestAFailedRestoreLeavesNothing(t *testing.T) {
 	must(t, os.WriteFile(backup+".sha256", []byte("\ufeffSHA256 (backup) = "+strings.ToUpper(sum)+"\r\n"), 0o600))
 	if said := wantAdmin(t, 0, "verified", "restore", backup, "--data-dir", folder); strings.Contains(said, "no checksum") {
 		t.Errorf("the checksum was not read: %s", said)
+	}
+}
+
+func TestRestoreLooksBeforeItCopies(t *testing.T) {
+	junk := &io.LimitedReader{R: rand.NewChaCha8([32]byte{}), N: 200 << 20}
+	err := adminCall{folder: filepath.Join(t.TempDir(), "data")}.restore(junk, "junk", "")
+	if read := 200<<20 - junk.N; err == nil || !strings.Contains(err.Error(), "not a Blindpost database") || read > 1<<20 {
+		t.Errorf("restore of 200 MiB of junk = %v after %d bytes, want the cause within 1 MiB", err, read)
 	}
 }
