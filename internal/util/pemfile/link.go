@@ -6,8 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-
-	"blindpost/internal/util/textfile"
 )
 
 // maxLinks is how many symbolic links in a row Linux follows.
@@ -15,9 +13,8 @@ const maxLinks = 40
 
 // explainBrokenLink adds the missing target to the error of reading a symbolic link. certbot's folder live holds only
 // links, so a container that mounts that folder alone lists files of which "no such file" is all that the system says.
-func explainBrokenLink(readErr error, name string) error {
-	path, err := textfile.Path(name)
-	if err != nil || !errors.Is(readErr, fs.ErrNotExist) {
+func explainBrokenLink(readErr error, path string) error {
+	if !errors.Is(readErr, fs.ErrNotExist) {
 		return readErr
 	}
 	target := followLinks(path)

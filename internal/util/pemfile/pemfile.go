@@ -13,6 +13,7 @@ import (
 	"crypto/x509"
 	"encoding/asn1"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
 
@@ -28,35 +29,28 @@ type File struct {
 
 // Read reads the file at path, which may have [textfile.MaxPEM] bytes.
 func Read(path string) (*File, error) {
-	text, err := textfile.Read(path, textfile.MaxPEM)
+	expanded, err := textfile.Path(path)
 	if err != nil {
-		return nil, explainBrokenLink(err, path)
+		return nil, &fs.PathError{Op: "open", Path: textfile.Redact(path), Err: err}
 	}
-	return parseText(path, string(text))
+	data, err := textfile.ReadBytes(expanded, textfile.MaxPEM)
+	if err != nil {
+		return nil, explainBrokenLink(err, expanded)
+	}
+	return Parse(path, data)
 }
 
 // Parse reads the content of a file. Errors begin with name, unless it is empty.
 func Parse(name string, data []byte) (*File, error) {
-	text, err := textfile.ReadAll(bytes.NewReader(data), textfile.MaxPEM)
-	if err != nil {
-		return nil, (&File{name: name}).errorf(0, "%w", err)
-	}
-	return parseText(name, string(text))
-}
-
-func parseText(name, text string) (*File, error) {
 	f := &File{name: name}
-	if strings.HasPrefix(text, "\x30\x81") || strings.HasPrefix(text, "\x30\x82") { // a DER sequence
+	if bytes.HasPrefix(data, []byte("\x30\x81")) || bytes.HasPrefix(data, []byte("\x30\x82")) { // a DER sequence
 		return nil, f.errorf(0, "this is binary (DER or PKCS #12), not PEM: convert it with `openssl x509 -inform der`, `openssl pkey -inform der` or `openssl pkcs12 -nodes`")
 	}
-	// A marker's dashes in UTF-16 read as UTF-8, and the reverse. textfile cannot tell every
-	// such mixture from binary data or CJK text.
-	for _, dashes := range []string{"-\x00-\x00-", "\u2d2d\u2d2d"} {
-		if before, _, found := strings.Cut(text, dashes); found {
-			return nil, f.errorf(1+strings.Count(before, "\n"), "the file mixes UTF-8 and UTF-16: save all its parts in one encoding")
-		}
+	text, err := textfile.ReadAll(bytes.NewReader(data), textfile.MaxPEM)
+	if err != nil {
+		return nil, f.errorf(0, "%w", err)
 	}
-	f.blocks = scan(text)
+	f.blocks = scan(string(text))
 	return f, nil
 }
 

@@ -98,8 +98,6 @@ var ordinaryForms = map[string]func(string) string{
 	"one line":            replacing("\n", " "),
 	"in quotes":           func(s string) string { return `"` + strings.TrimSpace(s) + `"` },
 	"text between":        replacing("-----BEGIN", "Bag Attributes\n  friendlyName: x\n-- BEGIN HERE --\n-----BEGIN"),
-	"Latin-1 comment":     func(s string) string { return "# Z\xfcrich\n" + s },
-	"BOM and Latin-1":     func(s string) string { return "\ufeff# Z\xfcrich\n" + s },
 	"old label":           replacing(" CERTIFICATE", " X509 CERTIFICATE"),
 	"EC parameters":       func(s string) string { return encode("EC PARAMETERS", []byte{6, 1, 1}) + s },
 	"a copy commented out": func(s string) string {
@@ -136,7 +134,8 @@ func TestErrorsNameFileLineAndCause(t *testing.T) {
 		"four dashes":      {s.leaf + s.issuer[1:], s.key, second + "a certificate is incomplete: its BEGIN marker"},
 		"wrong END":        {s.leaf + strings.Replace(s.issuer, "END CERTIFICATE", "END X", 1), s.key, "another kind of block"},
 		"from JSON":        {s.leaf, strings.ReplaceAll(s.key, "\n", `\n`), `key.pem, line 1: the private key has \n in place of line breaks`},
-		"UTF-16 appended":  {s.leaf + inUTF16(binary.LittleEndian, s.issuer) + "# \xfc", s.key, second + "the file mixes UTF-8 and UTF-16"},
+		"UTF-16 appended":  {s.leaf + inUTF16(binary.LittleEndian, s.issuer) + "# \xfc", s.key, "has a NUL byte"},
+		"Latin-1 comment":  {"# Z\xfcrich\n" + s.leaf, s.key, "chain.pem: line 1 is binary or in another encoding"},
 		"UTF-8 appended":   {inUTF16(binary.LittleEndian, "\ufeff"+s.leaf) + s.issuer + strings.Repeat("\n", len(s.issuer)%2), s.key, "UTF-16"},
 		"PKCS #7":          {s.leaf + encode("PKCS7", []byte{1}), s.key, second + "these certificates are packed as PKCS #7"},
 		"DER":              {string(s.der[0]), s.key, "chain.pem: this is binary"},

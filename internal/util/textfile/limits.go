@@ -5,6 +5,10 @@ package textfile
 const (
 	// MaxSettings is for a settings file. 100,000 admitted Skald ids take 7.5 MB.
 	MaxSettings = 32 << 20
+	// MaxAgentSettings is for the settings of a coding agent.
+	MaxAgentSettings = 16 << 20
+	// MaxNote is for the small files that Blindpost writes for itself, such as a marker or a service file.
+	MaxNote = 1 << 20
 	// MaxSecret is for a file with shared secrets or a token.
 	MaxSecret = 64 << 10
 	// MaxClients is for the list of a push gateway's clients: about 15,000.

@@ -24,7 +24,21 @@ func Read(path string, limit int64) ([]byte, error) {
 	if err != nil {
 		return nil, &fs.PathError{Op: "open", Path: Redact(path), Err: err}
 	}
-	f, err := os.Open(expanded)
+	data, err := ReadBytes(expanded, limit)
+	if err != nil {
+		return nil, err
+	}
+	text, err := Decode(data)
+	if err != nil {
+		return nil, &fs.PathError{Op: "read", Path: path, Err: err}
+	}
+	return text, nil
+}
+
+// ReadBytes is [os.ReadFile] with a size limit, and with the errors of [Read]. It is for a file that a program has
+// written, or that must be written back unchanged.
+func ReadBytes(path string, limit int64) ([]byte, error) {
+	f, err := os.Open(path)
 	if named, ok := errors.AsType[*fs.PathError](err); ok {
 		named.Path = Redact(named.Path)
 	}
@@ -32,16 +46,24 @@ func Read(path string, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	text, err := ReadAll(f, limit)
-	if named := (*fs.PathError)(nil); err != nil && !errors.As(err, &named) {
+	data, err := readUpTo(f, limit)
+	if errors.Is(err, ErrTooLarge) {
 		err = &fs.PathError{Op: "read", Path: path, Err: err}
 	}
-	return text, err
+	return data, err
 }
 
 // ReadAll is [Read] for an open file or standard input. The caller names the source in the
 // error.
 func ReadAll(r io.Reader, limit int64) ([]byte, error) {
+	data, err := readUpTo(r, limit)
+	if err != nil {
+		return nil, err
+	}
+	return Decode(data)
+}
+
+func readUpTo(r io.Reader, limit int64) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(r, limit+1))
 	if err != nil {
 		return nil, err
@@ -49,7 +71,7 @@ func ReadAll(r io.Reader, limit int64) ([]byte, error) {
 	if int64(len(data)) > limit {
 		return nil, fmt.Errorf("%w: the limit is %s", ErrTooLarge, size(limit))
 	}
-	return Decode(data)
+	return data, nil
 }
 
 func size(n int64) string {

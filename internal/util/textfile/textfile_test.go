@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"blindpost/internal/util/textfile/textfiletest"
 )
@@ -30,25 +31,22 @@ func TestJoinedFiles(t *testing.T) {
 	}
 }
 
-func TestOtherBytesAreKept(t *testing.T) {
-	for _, data := range []string{"# M\xfcller\nkey\n", "\x91\x00\xc3\x28\xf0\x07\x00\xa1"} {
-		if got, err := Decode([]byte(data)); err != nil || string(got) != data {
-			t.Errorf("Decode(%q) = %q, %v, want the input unchanged", data, got, err)
-		}
-	}
-}
-
 func TestUncertainTextIsRefused(t *testing.T) {
 	wide := string(textfiletest.Forms("first line\n")["UTF-16LE"])
 	for _, c := range []struct{ name, data, want string }{
-		{"UTF-32LE", "\xff\xfe\x00\x00a\x00\x00\x00", "UTF-32"},
-		{"UTF-32BE without BOM", "\x00\x00\x00a\x00\x00\x00b", "UTF-32"},
-		{"cut off", wide + "a", "half a character in line 2"},
-		{"lone surrogate", wide + "\x00\xd8a\x00", "broken character in line 2"},
+		{"Latin-1", "key\n# M\xfcller\n", "line 2 is binary or in another encoding"},
+		{"Latin-1 behind a BOM", bom + "# M\xfcller\n", "line 1 is binary or in another encoding"},
+		{"UTF-16 without BOM", wide[2:], "line 1 has a NUL"},
+		{"UTF-32LE", "\xff\xfe\x00\x00a\x00\x00\x00", "line 1 has a NUL"},
+		{"UTF-32BE without BOM", "\x00\x00\x00a\x00\x00\x00b", "line 1 has a NUL"},
+		{"cut off", wide + "a", "damaged"},
+		{"lone surrogate", wide + "\x00\xd8a\x00", "damaged"},
 		{"UTF-16 after UTF-8", "one\ntwo\n" + wide[2:], "line 3 has a NUL"},
 		{"UTF-16 with BOM after UTF-8", "one\n" + wide, "line 2 has a NUL"},
-		{"UTF-8 after UTF-16", wide + "second-token", "line 2 is not"},
-		{"short UTF-8 after UTF-16", wide + "abc\n", "line 2 is not"},
+		{"UTF-8 after UTF-16", wide + "second-token", "a line in another encoding"},
+		{"short UTF-8 after UTF-16", wide + "abc\n", "a line in another encoding"},
+		{"UTF-8 after UTF-16BE", "\xfe\xff\x00#a: b \n", "a line in another encoding"},
+		{"UTF-8 within UTF-16", wide + "trail: 55\n" + wide[2:], "a line in another encoding"},
 	} {
 		if got, err := Decode([]byte(c.data)); !errors.Is(err, ErrEncoding) || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("Decode(%s) = %q, %v, want ErrEncoding with %q", c.name, got, err, c.want)
@@ -104,6 +102,8 @@ func FuzzDecode(f *testing.F) {
 			t.Fatal("the input was modified")
 		case err != nil && !errors.Is(err, ErrEncoding):
 			t.Fatal(err)
+		case !utf8.Valid(text):
+			t.Fatalf("Decode(%q) = %q, want valid UTF-8", data, text)
 		case bytes.ContainsRune(text, '\r') || bytes.HasPrefix(text, []byte(bom)) || bytes.Contains(text, []byte("\n"+bom)):
 			t.Fatalf("Decode(%q) = %q, want no CR, and no BOM at the start of a line", data, text)
 		}

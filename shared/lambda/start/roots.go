@@ -4,6 +4,8 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"os"
+
+	"blindpost/internal/util/textfile"
 )
 
 // imageRoots is the file that has all root certificates of Lambda's image.
@@ -32,7 +34,7 @@ func readRootsOnce(bundle string) {
 // beginsWithCertificate reports whether package x509 accepts the first PEM block of a file. Parsing the others too would
 // cost much of the time that readRootsOnce saves.
 func beginsWithCertificate(file string) bool {
-	data, err := os.ReadFile(file)
+	data, err := textfile.ReadBytes(file, textfile.MaxPEM)
 	if err != nil {
 		return false
 	}

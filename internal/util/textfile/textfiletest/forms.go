@@ -13,15 +13,13 @@ import (
 func Forms(text string) map[string][]byte {
 	crlf := strings.ReplaceAll(text, "\n", "\r\n")
 	return map[string][]byte{
-		"UTF-8":                []byte(text),
-		"BOM":                  []byte("\ufeff" + text),
-		"CRLF":                 []byte(crlf),
-		"CR":                   []byte(strings.ReplaceAll(text, "\n", "\r")),
-		"BOM and CRLF":         []byte("\ufeff" + crlf),
-		"UTF-16LE":             encode("\ufeff"+crlf, binary.LittleEndian),
-		"UTF-16BE":             encode("\ufeff"+text, binary.BigEndian),
-		"UTF-16LE without BOM": encode(crlf, binary.LittleEndian),
-		"UTF-16BE without BOM": encode(text, binary.BigEndian),
+		"UTF-8":        []byte(text),
+		"BOM":          []byte("\ufeff" + text),
+		"CRLF":         []byte(crlf),
+		"CR":           []byte(strings.ReplaceAll(text, "\n", "\r")),
+		"BOM and CRLF": []byte("\ufeff" + crlf),
+		"UTF-16LE":     encode("\ufeff"+crlf, binary.LittleEndian),
+		"UTF-16BE":     encode("\ufeff"+text, binary.BigEndian),
 	}
 }
 

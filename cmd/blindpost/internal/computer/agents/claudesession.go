@@ -13,6 +13,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/computer/presence"
+	"blindpost/internal/util/textfile"
 )
 
 // This file finds out whether a session of Claude Code is working or waiting for the user. It relies on two environment
@@ -30,7 +31,7 @@ type claudeStatus struct {
 }
 
 func readClaudeStatus(e cli.Env, pid string) (status claudeStatus) {
-	doc, _ := os.ReadFile(filepath.Join(claudeDir(e), "sessions", filepath.Base(pid)+".json"))
+	doc, _ := textfile.ReadBytes(filepath.Join(claudeDir(e), "sessions", filepath.Base(pid)+".json"), textfile.MaxJSON)
 	_ = json.Unmarshal(doc, &status) // a member of another type stays empty
 	return status
 }

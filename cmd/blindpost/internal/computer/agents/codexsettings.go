@@ -3,14 +3,15 @@ package agents
 import (
 	"bytes"
 	"crypto/sha256"
+	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/internal/util/textfile"
 )
 
 const (
@@ -25,7 +26,7 @@ func codexHasOtherResponder(e cli.Env, o origin) bool {
 		hooks += countPermissionHooks(readSettings(filepath.Join(dir, codexHooksFile)))
 	}
 	// The configuration has a table for each hook that the user has trusted, also for those of plugins.
-	config, _ := os.ReadFile(filepath.Join(codexDir(e), codexConfigFile))
+	config, _ := textfile.ReadBytes(filepath.Join(codexDir(e), codexConfigFile), textfile.MaxAgentSettings)
 	return hooks > 1 || bytes.Count(config, []byte(":permission_request:")) > 1
 }
 
@@ -34,7 +35,10 @@ func codexHasOtherResponder(e cli.Env, o origin) bool {
 // Codex writes, which avoids a TOML parser.
 func whyCodexHookIsDisabled(e cli.Env, installed []Entry) string {
 	file := filepath.Join(codexDir(e), codexConfigFile)
-	config, _ := os.ReadFile(file)
+	config, err := textfile.ReadBytes(file, textfile.MaxAgentSettings)
+	if errors.Is(err, textfile.ErrTooLarge) {
+		return err.Error()
+	}
 	tables := strings.Split("\n"+string(config), "\n[")
 	find := func(texts ...string) string {
 		for _, table := range tables {

@@ -1,8 +1,6 @@
 package agents
 
 import (
-	"os"
-
 	"blindpost/internal/app/card"
 	"blindpost/internal/util/textfile"
 )
@@ -81,8 +79,8 @@ func permission(o origin, in Input, layout layout) *Prompt {
 
 // readSettings returns a JSON file of settings, or nil if it cannot be read.
 func readSettings(file string) Object {
-	doc, _ := os.ReadFile(file)
-	doc, _ = textfile.Decode(doc)
+	doc, _ := textfile.ReadBytes(file, textfile.MaxAgentSettings)
+	doc, _ = textfile.ToUTF8(doc) // the coding agent uses a file with a stray byte too
 	settings, _ := ParseObject(doc)
 	return settings
 }

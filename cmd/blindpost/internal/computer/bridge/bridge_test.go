@@ -111,7 +111,7 @@ func TestWhatIsSent(t *testing.T) {
 		},
 		{"PUT /\n\n" + `{"topic":"home","message":21.50,"priority":"4","sequence_id":"s"}`, n{Body: "21.50", Priority: "high", Replace: "home/s"}, ""},
 		{"PUT /home?filename=report.txt\n\ntext", n{Body: "text"}, ""},
-		{"POST /home\n\nt\xe9xt", n{Body: "téxt"}, "Windows-1252"},
+		{"POST /home\n\nt\xe9xt", n{Body: "t\ufffdxt"}, "charset="},
 		{"PUT /home?f=cat.png&m=text\n\n\x89PNG\x00", n{Body: "text\n\n(A file was left out.)"}, "without its file"},
 		{"POST /home\nAttach: https://example.org/a\nActions: http, Open, https://example.org\n\ntext", n{Body: "text", URL: "https://example.org/a"}, "without its actions\n"},
 		{"POST /home?a=https://example.org/a&f=gate.jpg", n{Body: "gate.jpg", URL: "https://example.org/a"}, ""},

@@ -35,7 +35,7 @@ type message struct {
 	gotify *gotifyMessage
 	// charset is the encoding that the request declares.
 	charset readable.Charset
-	// encodingReason is why [readable.Decode] had to guess.
+	// encodingReason is why some characters may be wrong.
 	encodingReason string
 	markdown       bool
 	// isFromBody says that the text is the body of a request to a topic, and no file with a name.

@@ -9,6 +9,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
 	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
+	"blindpost/internal/util/textfile"
 	"blindpost/shared/base/backoff"
 )
 
@@ -119,7 +120,7 @@ func (c Client) probe(ctx context.Context, p statefile.Place, settings statefile
 	cgroup, _ := os.ReadFile("/proc/self/cgroup")
 	surroundings := fmt.Sprintln(namespace, string(cgroup), network.ProxyFor(settings.Relay))
 	stamp := p.SlowProbeFile()
-	if failedIn, _ := os.ReadFile(stamp); isHurried && string(failedIn) == surroundings && statefile.IsRecent(stamp, longestProbePause) {
+	if failedIn, _ := textfile.ReadBytes(stamp, textfile.MaxNote); isHurried && string(failedIn) == surroundings && statefile.IsRecent(stamp, longestProbePause) {
 		return false
 	}
 	began := time.Now()

@@ -16,6 +16,7 @@ import (
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
 	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
+	"blindpost/internal/util/textfile"
 )
 
 // start connects to a new background process. Of callers that come at once, the one with the lock starts it.
@@ -101,7 +102,7 @@ func spawn(p statefile.Place, environ []string) (<-chan error, error) {
 }
 
 func whyEnded(p statefile.Place, exit error) error {
-	log, _ := os.ReadFile(p.LogFile())
+	log, _ := textfile.ReadBytes(p.LogFile(), textfile.MaxNote)
 	why := terminal.Sanitize(strings.TrimPrefix(string(log), "blindpost daemon: "))
 	if why == "" {
 		why = exit.Error()

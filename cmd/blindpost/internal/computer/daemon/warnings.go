@@ -17,7 +17,7 @@ const (
 	Encoding inbox.Problem = "encoding"
 )
 
-// decode returns a text as UTF-8. If that is a guess, it says so to warn, which may be nil.
+// decode returns a text as UTF-8. If characters may be wrong, it says so to warn, which may be nil.
 func decode(input, text string, warn func(ipc.Warning)) string {
 	text, reason := readable.Decode([]byte(text))
 	if reason != "" && warn != nil {

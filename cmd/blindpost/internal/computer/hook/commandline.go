@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/agents"
@@ -134,6 +135,11 @@ func (c *command) commandWords(state string, flags ...string) ([]string, error) 
 			return nil, err
 		}
 		words = append(words, "--state", absolute)
+	}
+	for _, word := range words {
+		if !utf8.ValidString(word) {
+			return nil, fmt.Errorf("the path %q must be valid UTF-8, because a coding agent's settings can hold nothing else: rename or move it", word)
+		}
 	}
 	if c.Given("wait") {
 		words = append(words, "--wait", c.wait.String())

@@ -15,6 +15,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/computer/agents"
 	"blindpost/cmd/blindpost/internal/computer/presence"
+	"blindpost/internal/util/textfile"
 	"blindpost/shared/client/skald"
 )
 
@@ -156,7 +157,7 @@ func (m marker) setServed() {
 }
 
 func (m marker) isServed() bool {
-	content, _ := os.ReadFile(string(m))
+	content, _ := textfile.ReadBytes(string(m), textfile.MaxNote)
 	pid, err := strconv.Atoi(string(content))
 	return err == nil && presence.Alive(pid)
 }

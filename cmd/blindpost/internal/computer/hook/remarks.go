@@ -10,6 +10,7 @@ import (
 	"blindpost/cmd/blindpost/internal/cli/escape"
 	"blindpost/cmd/blindpost/internal/computer/agents"
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
+	"blindpost/internal/util/textfile"
 )
 
 // Coding agents hide the standard error of a hook that succeeds. This file passes a remark to the user through
@@ -57,7 +58,7 @@ func (m markers) remarks(keys []agents.Key) error {
 	var texts []string
 	for _, k := range keys {
 		for _, file := range m.matching(m.remarkPrefix(k)) {
-			if text, _ := os.ReadFile(string(file)); len(text) > 0 {
+			if text, _ := textfile.ReadBytes(string(file), textfile.MaxNote); len(text) > 0 {
 				texts = append(texts, string(text))
 			}
 		}

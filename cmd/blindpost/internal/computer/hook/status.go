@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 
@@ -12,6 +11,7 @@ import (
 	"blindpost/cmd/blindpost/internal/cli/escape"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/agents"
+	"blindpost/internal/util/textfile"
 )
 
 var errForeignPlugin = errors.New("it is not the plugin that `blindpost hook install` writes")
@@ -136,7 +136,7 @@ func describeScripts(a agents.Agent, flags *command) string {
 
 // readSettings returns a coding agent's file, which need not exist, and our entries in it.
 func readSettings(a agents.Agent, file string) (doc []byte, _ []agents.Entry, _ error) {
-	doc, err := os.ReadFile(file)
+	doc, err := textfile.ReadBytes(file, textfile.MaxAgentSettings)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, nil, nil

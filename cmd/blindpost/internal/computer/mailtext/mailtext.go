@@ -35,7 +35,7 @@ const damageNotice = "(The mail is damaged, and the rest of it could not be read
 type Mail struct {
 	// Text ends with the names of the attachments.
 	Subject, Text string
-	// Doubt warns of damage or of a guessed encoding. It completes a sentence that begins with "the mail".
+	// Doubt warns of damage or of an unknown encoding. It completes a sentence that begins with "the mail".
 	Doubt string
 	// Cut says that the middle of the text was not kept.
 	Cut bool

@@ -14,6 +14,7 @@ import (
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
 	"blindpost/internal/util/atomicfile"
+	"blindpost/internal/util/textfile"
 	"blindpost/shared/settings"
 )
 
@@ -47,7 +48,7 @@ func (o override) isAway(now time.Time) bool {
 func overrideFile(dir string) string { return filepath.Join(dir, "away.json") }
 
 func readOverride(dir string) (o override) {
-	if doc, err := os.ReadFile(overrideFile(dir)); err != nil || json.Unmarshal(doc, &o) != nil {
+	if doc, err := textfile.ReadBytes(overrideFile(dir), textfile.MaxNote); err != nil || json.Unmarshal(doc, &o) != nil {
 		return override{}
 	}
 	return o

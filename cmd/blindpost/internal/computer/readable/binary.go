@@ -12,11 +12,7 @@ import (
 // IsBinary reports whether data is a file such as a picture, and not text in some encoding. NUL bytes alone do not
 // decide that: logs get them from device trees, /proc, `find -print0` and truncated files.
 func IsBinary(data []byte) bool {
-	if converted, err := textfile.ToUTF8(data); err == nil {
-		data = converted
-	} else if bytes.Count(data, []byte{0}) != 1 { // one NUL can make a few bytes look like damaged UTF-16
-		return true
-	}
+	data, _ = textfile.ToUTF8(data) // the start of a text may end within a character
 	if bytes.IndexByte(data, 0) < 0 {
 		return false
 	}
@@ -72,8 +68,8 @@ func isTar(data []byte) bool {
 	return len(data) > magicOffset && bytes.HasPrefix(data[magicOffset:], []byte("ustar"))
 }
 
-// hasUTF16 reports whether a text has a single byte between two NULs, as the ASCII characters of UTF-16 are.
-func hasUTF16(text string) bool {
+// hasSpacedNULs reports whether a text has a single byte between two NULs, which stray NULs in a log rarely leave.
+func hasSpacedNULs(text string) bool {
 	for i := 2; i < len(text); i++ {
 		if text[i-2] == 0 && text[i-1] != 0 && text[i] == 0 {
 			return true

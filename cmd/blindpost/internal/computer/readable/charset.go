@@ -37,22 +37,26 @@ func LocaleCharset(variable func(string) string) Charset {
 	return Charset(name)
 }
 
-// Decode is the function [Decode], but reads a text that is not UTF-8 in the declared encoding instead of guessing.
+// Decode is the function [Decode] for a notification. It reads a text that has no byte order mark and is not UTF-8 in
+// the declared encoding.
 func (c Charset) Decode(data []byte) (text, doubt string) {
+	if converted, isIntact := textfile.ToUTF8(data); !isIntact {
+		return string(converted), damagedUTF16 // one character that a cut has split must not cost all the others
+	}
 	declared := c.encodingOf(data)
 	if declared == nil {
-		return Decode(data)
-	}
-	if declared == charmap.Windows1252 { // a log may mix it with UTF-8, which this keeps
-		text, _ = repair(data)
-		return text, ""
+		text, doubt = Decode(data)
+		if doubt == notUTF8 {
+			doubt += ", or name its encoding in the locale or in the charset= of its Content-Type"
+		}
+		return text, doubt
 	}
 	converted, err := declared.NewDecoder().Bytes(data)
 	if err != nil {
 		return Decode(data)
 	}
 	if bytes.ContainsRune(converted, utf8.RuneError) {
-		doubt = "is not valid in its declared encoding, so some characters may be wrong"
+		doubt = "is not valid in its declared encoding, so some characters may be wrong; declare the right one, or convert it to UTF-8 with iconv"
 	}
 	return string(converted), doubt
 }
@@ -74,11 +78,12 @@ func DecodeWords(header string) string {
 	return decoded
 }
 
-// encodingOf returns nil if the name is unknown, or if the data is evidently UTF-8 or UTF-16. Many programs write
+// encodingOf returns nil if the name is unknown, or if the data is UTF-8 or has a byte order mark. Many programs write
 // these whatever they declare.
 func (c Charset) encodingOf(data []byte) encoding.Encoding {
 	name := normalName(string(c))
-	if name == "" || name == "utf8" {
+	hasMark := textfile.HasUTF16Mark(data) || bytes.HasPrefix(data, []byte("\ufeff"))
+	if name == "" || name == "utf8" || hasMark {
 		return nil
 	}
 	declared := encodings()[name]
@@ -89,7 +94,7 @@ func (c Charset) encodingOf(data []byte) encoding.Encoding {
 	if declared == japanese.ISO2022JP && bytes.Contains(data, []byte("\x1b$")) { // its bytes are all ASCII
 		return declared
 	}
-	if converted, err := textfile.ToUTF8(data); err != nil || utf8.Valid(converted) {
+	if utf8.Valid(data) {
 		return nil
 	}
 	return declared
@@ -139,7 +144,7 @@ var encodings = sync.OnceValue(func() map[string]encoding.Encoding {
 		"euckr 949 ksc56011987":        korean.EUCKR,
 		"gbk gb2312 gb18030 euccn 936": simplifiedchinese.GB18030,
 		"big5 big5hkscs 950":           traditionalchinese.Big5,
-		"utf16le":                      utf.UTF16(utf.LittleEndian, utf.UseBOM),
+		"utf16 utf16le":                utf.UTF16(utf.LittleEndian, utf.UseBOM),
 		"utf16be":                      utf.UTF16(utf.BigEndian, utf.UseBOM),
 	} {
 		for name := range strings.FieldsSeq(names) {

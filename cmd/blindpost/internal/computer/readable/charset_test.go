@@ -10,9 +10,9 @@ func TestADeclaredEncoding(t *testing.T) {
 		{"windows-1251 CP1251 x-cp1251", "\xc4\xe8\xf1\xea", "Диск", ""},
 		{"KOI8-R koi8r", "\xe4\xc9\xd3\xcb", "Диск", ""},
 		{"IBM866 cp866", "\x84\xa8\xe1\xaa", "Диск", ""},
-		{"UTF-16LE", "\x14\x04\x38\x04", "Ди", ""},
+		{"UTF-16LE utf-16", "\x14\x04\x38\x04", "Ди", ""},
 		{"ISO-8859-2 iso88592 latin2", "pe\xb3ny", "pełny", ""},
-		{"ISO-8859-1", "\x80 \xe9 é", "€ é é", ""},
+		{"ISO-8859-1", "\x80 \xe9", "€ é", ""},
 		{"Shift_JIS SJIS Windows-31J", "\x93\xfa\x96\x7b", "日本", ""},
 		{"eucJP", "\xc6\xfc\xcb\xdc", "日本", ""},
 		{"ISO-2022-JP", "\x1b$BF|K\\\x1b(B", "日本", ""},
@@ -22,7 +22,9 @@ func TestADeclaredEncoding(t *testing.T) {
 		{"GBK", "\xd6\xd0\xce", "中\ufffd", "not valid"},
 		{"GBK windows-1251 ISO-2022-JP", "Диск", "Диск", ""},
 		{"GBK windows-1251", "\xff\xfeo\x00k\x00", "ok", ""},
-		{"UTF-8 us-ascii unknown", "caf\xe9", "café", "Windows-1252"},
+		{"UTF-8 us-ascii unknown", "caf\xe9", "caf\ufffd", "name its encoding"},
+		{"GBK UTF-16BE", "\ufeffé\xe9", "é\ufffd", "not UTF-8"},
+		{"GBK UTF-8", "\xff\xfeo\x00k\x00\x3d\xd8", "ok\ufffd", "damaged"},
 	} {
 		for name := range strings.FieldsSeq(tt.names) {
 			text, doubt := Charset(name).Decode([]byte(tt.data))

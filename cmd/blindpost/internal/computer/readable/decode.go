@@ -5,48 +5,47 @@
 package readable
 
 import (
-	"bytes"
 	"net/http"
 	"strings"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding/charmap"
+	"golang.org/x/text/encoding/unicode"
 
 	"blindpost/internal/util/textfile"
 )
 
-// Decode returns text as valid UTF-8. If it had to guess, doubt says why the text may be wrong, in words that can
-// follow "the text".
+// Decode returns text as valid UTF-8. It reads UTF-8, and UTF-16 with a byte order mark. Of anything else it keeps each
+// ASCII byte, and replaces what is not UTF-8 by U+FFFD. doubt then has the cause and the cure, in words that can follow
+// "the text".
 func Decode(data []byte) (text, doubt string) {
-	converted, err := textfile.ToUTF8(data)
-	if err != nil {
-		// Without the NUL bytes at least its ASCII can be read.
-		text, _ = repair(bytes.ReplaceAll(data, []byte{0}, nil))
-		return text, "is UTF-32, or UTF-16 that is damaged or mixed with another encoding, so some characters may be wrong"
+	converted, isIntact := textfile.ToUTF8(data)
+	if !isIntact {
+		return withMarks(data), damagedUTF16
 	}
-	return repair(converted)
-}
-
-// repair reads the bytes that are not UTF-8 as Windows-1252, the commonest other encoding and a superset of Latin-1.
-func repair(data []byte) (text, doubt string) {
-	text = strings.TrimPrefix(string(data), "\ufeff")
-	if !utf8.ValidString(text) {
-		var b strings.Builder
-		for i, r := range text {
-			if r == utf8.RuneError && !strings.HasPrefix(text[i:], "\ufffd") {
-				r = charmap.Windows1252.DecodeByte(text[i])
-			}
-			b.WriteRune(r)
-		}
-		return b.String(), "is not UTF-8 and was read as Windows-1252 (Latin-1); convert another encoding with iconv"
-	}
+	text = withMarks(converted)
 	switch {
-	case strings.Contains(text, "\x00") && (hasUTF16(text) || IsBinary(data)):
-		doubt = "has NUL bytes, so it may be binary or UTF-16"
+	case !utf8.Valid(converted):
+		doubt = notUTF8
+	case strings.Contains(text, "\x00") && (hasSpacedNULs(text) || IsBinary(data)):
+		doubt = "has NUL bytes, so it may be binary, or UTF-16 without a byte order mark; convert it to UTF-8 with iconv"
 	case strings.Contains(text, "\x1b$"):
-		doubt = "seems to be ISO-2022; convert it with iconv"
+		doubt = "seems to be ISO-2022; convert it to UTF-8 with iconv"
 	}
 	return text, doubt
+}
+
+const (
+	notUTF8      = "is not UTF-8, so some characters are replaced by marks; convert it with iconv"
+	damagedUTF16 = "is UTF-16 that is damaged or mixed with another encoding, so some characters are wrong; write all of it as UTF-8"
+)
+
+// withMarks replaces what is not UTF-8 by U+FFFD.
+func withMarks(data []byte) string {
+	if utf8.Valid(data) {
+		return string(data)
+	}
+	text, _ := unicode.UTF8.NewDecoder().Bytes(data) // it never fails
+	return string(text)
 }
 
 // IsPicture reports whether data is the beginning of a picture in a common format.

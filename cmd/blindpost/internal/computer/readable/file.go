@@ -94,8 +94,7 @@ const randomSample = 256
 // no run of ASCII that could be a message.
 func looksRandom(data []byte) bool {
 	const shortestMessage = 24
-	converted, err := textfile.ToUTF8(data)
-	if len(data) < randomSample || err != nil || utf8.Valid(converted) {
+	if len(data) < randomSample || textfile.HasUTF16Mark(data) || utf8.Valid(data) {
 		return false
 	}
 	controls, run := 0, 0

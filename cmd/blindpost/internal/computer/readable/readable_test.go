@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf16"
@@ -28,11 +29,13 @@ func TestDecode(t *testing.T) {
 		{"grüß \ufffd", "grüß \ufffd", ""},
 		{"\ufeffdone", "done", ""},
 		{littleEndian("\ufeffготово\r\n"), "готово\r\n", ""},
-		{littleEndian("no mark é"), "no mark é", ""},
-		{"caf\xe9 \x80 5, thé", "café € 5, thé", "Windows-1252"},
+		{littleEndian("no"), "n\x00o\x00", "without a byte order mark"},
+		{"caf\xe9 \x80 5, thé", "caf\ufffd \ufffd 5, thé", "not UTF-8"},
+		{"echo \x81|sh \xe2\x82;x", "echo \ufffd|sh \ufffd;x", "not UTF-8"},
 		{"first line\n" + littleEndian("ok"), "first line\no\x00k\x00", "NUL"},
-		{littleEndian("\ufeffa\n") + "appended by echo\n", "ÿþa\nappended by echo\n", "mixed"},
-		{"o\x00\x00\x00k\x00\x00\x00", "ok", "UTF-32"},
+		{littleEndian("\ufeffa\n") + "appended by echo\n", "\ufffd\ufffda\x00\n\x00appended by echo\n", "mixed"},
+		{"\xff\xfe;rm -r data;", "\ufffd\ufffd;rm -r data;", "mixed"},
+		{"o\x00\x00\x00k\x00\x00\x00!\x00\x00\x00", "o\x00\x00\x00k\x00\x00\x00!\x00\x00\x00", "NUL"},
 		{"\x1b$B40N;\x1b(B", "\x1b$B40N;\x1b(B", "ISO-2022"},
 	} {
 		got, doubt := Decode([]byte(tt.in))
@@ -96,10 +99,23 @@ func TestAnApprovalHidesNothing(t *testing.T) {
 	})
 }
 
+func TestARequestShowsEachASCIIByte(t *testing.T) {
+	onlyASCII := func(text string) []byte {
+		return slices.DeleteFunc([]byte(text), func(b byte) bool { return b >= utf8.RuneSelf })
+	}
+	rapid.Check(t, func(t *rapid.T) {
+		data := "#" + string(rapid.SliceOf(rapid.Byte()).Draw(t, "data"))
+		text, doubt := Decode([]byte(data))
+		if !utf8.ValidString(text) || !bytes.Equal(onlyASCII(text), onlyASCII(data)) || (text != data && doubt == "") {
+			t.Fatalf("Decode(%q) = %q, %q, want UTF-8 with each ASCII byte, and a warning of any change", data, text, doubt)
+		}
+	})
+}
+
 func TestWhatFitReturnsFits(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		long := func(name string) string {
-			piece, _ := repair([]byte("." + strings.Join(pieces.Draw(t, name), "")))
+			piece := withMarks([]byte("." + strings.Join(pieces.Draw(t, name), "")))
 			return "<" + strings.Repeat(piece, rapid.IntRange(0, 100_000).Draw(t, "size")/len(piece)) + ">"
 		}
 		in := inbox.Notification{Title: long("title"), Body: long("body"), Source: "source", Priority: "high", URL: "https://example.org", Replace: "key"}

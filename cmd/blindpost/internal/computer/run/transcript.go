@@ -110,7 +110,7 @@ func excerptOf(stream *readable.Stream, lines int) excerpt {
 		return excerpt{isBinary: true}
 	}
 	text = lastLines(sample, lines)
-	if !strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII }) {
+	if !strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII || r == 0 }) {
 		doubt = "" // it is about lines that are not sent
 	}
 	return excerpt{text: text, doubt: doubt}

@@ -124,6 +124,6 @@ func replace(file string, content []byte) error {
 }
 
 func isExport(dir string) bool {
-	page, err := os.ReadFile(filepath.Join(dir, "index.html"))
+	page, err := textfile.ReadBytes(filepath.Join(dir, "index.html"), textfile.MaxNote)
 	return err == nil && bytes.Contains(page, []byte(`<meta name="relay"`))
 }

@@ -2,6 +2,7 @@ package app
 
 import (
 	"encoding/json"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -80,5 +81,16 @@ func TestExportRefusals(t *testing.T) {
 	}
 	if kept, _ := os.ReadFile(page); string(kept) != "mine" {
 		t.Errorf("the folder's own page is now %q, want it unchanged", kept)
+	}
+}
+
+func TestExportRefusesAHugePage(t *testing.T) {
+	site := t.TempDir()
+	page := filepath.Join(site, "index.html")
+	if err := errors.Join(os.WriteFile(page, []byte(`<meta name="relay"`), 0o600), os.Truncate(page, 4<<30)); err != nil {
+		t.Fatal(err)
+	}
+	if status, output := run(t, "export", site, "--relay", "wss://a"); status != 1 || !strings.Contains(output, "nor an earlier export") {
+		t.Errorf("export over a page of 4 GiB = status %d, %q, want status 1 and the cause", status, output)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"io"
 	"io/fs"
 	"strings"
-	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
 
@@ -190,8 +189,6 @@ func onlyDocument(name string, data []byte) (root *yaml.Node, _ error) {
 			return nil, fmt.Errorf("%s:%d: settings file is not valid YAML: %s", name, line, cmp.Or(cause, at.Message))
 		case errors.Is(err, io.EOF):
 			return root, nil
-		case err != nil && !utf8.Valid(data):
-			return nil, fmt.Errorf("%s:%d: this line is in another encoding: %w", name, firstInvalidLine(data), textfile.ErrEncoding)
 		case err != nil:
 			return nil, fmt.Errorf("%s: settings file is not valid YAML: %w", name, err)
 		case len(document.Content) == 0 || document.Content[0].Tag == "!!null":
@@ -201,17 +198,6 @@ func onlyDocument(name string, data []byte) (root *yaml.Node, _ error) {
 			return nil, fmt.Errorf("%s:%d: %w", name, document.Line, errSecondDocument)
 		}
 	}
-}
-
-// firstInvalidLine is the number of the first line that is not UTF-8.
-func firstInvalidLine(data []byte) (number int) {
-	for line := range bytes.Lines(data) {
-		number++
-		if !utf8.Valid(line) {
-			break
-		}
-	}
-	return number
 }
 
 // fileText is a value as it is written, or a list of values with commas between them.

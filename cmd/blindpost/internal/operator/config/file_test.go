@@ -49,7 +49,7 @@ func TestMistakesInAFileAreNamed(t *testing.T) {
 		"trail=5":                                          `:1: a settings file must consist of lines "name: value"`,
 		"listen: [::1]:8443":                               ":1: settings file is not valid YAML: put this value in quotes",
 		`data-dir: "C:\Users\ana"`:                         "use single quotes",
-		"trail: 5\npush-title: Gr\xfc\xdfe":                ":2: this line is in another encoding",
+		"trail: 5\npush-title: Gr\xfc\xdfe":                "line 2 is binary or in another encoding",
 		"data-dir: ~":                                      "the home folder is ~/",
 		"data-dir: $HOME/bp":                               `:1: data-dir "$HOME/bp": variables and ~user are not expanded`,
 		"admitted:\n  - aelos/a\n  - skald/1\n  - aelos/b": `:3: admitted "skald/1": it must be ids`,

@@ -134,7 +134,10 @@ func (s *setup) planLocalRelay(ctx context.Context) (localPlan, error) {
 	plan := localPlan{file: localrelay.SettingsFile(s.env)}
 	plan.Program = s.self
 	plan.Build = cli.BuildInfo().String()
-	var err error
+	err := checkServicePaths(s.self, plan.file, s.env.Variable("HOME"))
+	if err != nil {
+		return plan, err
+	}
 	if plan.service, err = s.serviceFor(ctx, runtime.GOOS, plan.file); err != nil {
 		return plan, err
 	}

@@ -92,3 +92,16 @@ func TestLaunchd(t *testing.T) {
 		t.Errorf("after uninstall, %q are loaded and Stat of the plist = %v, want both gone", loaded(), err)
 	}
 }
+
+func TestAPathThatAServiceFileWouldMangleIsRefused(t *testing.T) {
+	m := newMachine(t, rig.NewCertificate(t))
+	t.Setenv("HOME", m.home)
+	t.Setenv("PATH", m.bin)
+	e := cli.Env{Stdout: io.Discard, Stderr: io.Discard, Environ: m.env}
+	for _, program := range []string{"/caf\xe9/blindpost", "/a\rb/blindpost"} {
+		s := &setup{env: e, screen: terminal.NewScreen(e, ""), self: program}
+		if _, err := s.planLocalRelay(t.Context()); err == nil || !strings.Contains(err.Error(), "must be valid UTF-8") {
+			t.Errorf("planLocalRelay for the program %q = %v, want a refusal with the cause", program, err)
+		}
+	}
+}

@@ -8,8 +8,11 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/internal/util/textfile"
 )
 
 // serviceMark is in each service file of ours. A file without it is never replaced.
@@ -43,6 +46,17 @@ func checkServiceManager(goos string) error {
 	return nil
 }
 
+// checkServicePaths refuses a path that a service file or the relay's record would not keep as it is. JSON and XML
+// have no form for invalid UTF-8, and XML and systemd none for most control characters.
+func checkServicePaths(paths ...string) error {
+	for _, path := range paths {
+		if !utf8.ValidString(path) || strings.ContainsFunc(path, unicode.IsControl) {
+			return fmt.Errorf("the path %q must be valid UTF-8 without control characters, because a service file can hold nothing else: rename or move it", path)
+		}
+	}
+	return nil
+}
+
 func (s *setup) serviceFor(ctx context.Context, goos, settingsFile string) (service, error) {
 	if err := checkServiceManager(goos); err != nil {
 		return service{}, err
@@ -61,7 +75,7 @@ func (s *setup) serviceFor(ctx context.Context, goos, settingsFile string) (serv
 		}
 		v = s.systemdService(command)
 	}
-	present, err := os.ReadFile(v.file)
+	present, err := textfile.ReadBytes(v.file, textfile.MaxNote)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:

@@ -100,7 +100,8 @@ func (n Network) Transport(base *tls.Config) *http.Transport {
 		}
 	}
 	for _, file := range files {
-		if pem, err := textfile.Read(file, textfile.MaxState); err == nil {
+		if pem, err := textfile.ReadBytes(file, textfile.MaxState); err == nil {
+			pem, _ = textfile.ToUTF8(pem) // like package x509, trust a system's bundle whatever is in its comments
 			roots.AppendCertsFromPEM(pem)
 		}
 	}
