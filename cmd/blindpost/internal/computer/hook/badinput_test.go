@@ -28,6 +28,9 @@ func TestHugeSettingsAreRefused(t *testing.T) {
 		h.check(os.MkdirAll(filepath.Dir(file), 0o700))
 		h.check(os.WriteFile(file, nil, 0o600))
 		h.check(os.Truncate(file, 4<<30))
+		if said := strings.Join(Broken(h.env()), "\n"); !strings.Contains(said, "the limit is 16 MiB") {
+			t.Errorf("Broken with settings of 4 GiB for %s = %q, want the limit", a.ID, said)
+		}
 		for _, verb := range []string{"install", "uninstall"} {
 			if said := h.hook(1, "", verb, a.ID); !strings.Contains(said, "the limit is 16 MiB") {
 				t.Errorf("%s %s with settings of 4 GiB said %q, want the limit", verb, a.ID, said)

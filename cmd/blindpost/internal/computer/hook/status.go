@@ -86,7 +86,8 @@ func installationOf(e cli.Env, a agents.Agent) (_ Installation, found bool) {
 	if err != nil {
 		i.Problem = "the file cannot be read: " + err.Error()
 		i.isForeign = errors.Is(err, errForeignPlugin)
-		return i, bytes.Contains(doc, []byte("blindpost"))
+		// A file that is too large to read may have a hook in it.
+		return i, bytes.Contains(doc, []byte("blindpost")) || errors.Is(err, textfile.ErrTooLarge)
 	}
 	if len(entries) == 0 {
 		return i, false
