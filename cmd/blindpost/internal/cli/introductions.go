@@ -15,7 +15,7 @@ var introductions = map[string]introduction{
 	"notify": {`blindpost notify --queue --priority high "The pool is degraded"`, "queue priority title url source"},
 	"run":    {"blindpost run --on failure --expect-end 26h --title Backup -- ./backup.sh", "on expect-end title ask"},
 	"expect": {`blindpost expect nas --within 15m "The NAS is silent"`, "within list cancel"},
-	"hook":   {"blindpost hook install --headless=off", "headless replies idle finished-after"},
+	"hook":   {"blindpost hook install", "headless replies idle finished-after"},
 	"away":   {"blindpost away 2h", ""},
 	"back":   {"blindpost back", ""},
 	"bridge": {"blindpost bridge", "print-token listen"},
