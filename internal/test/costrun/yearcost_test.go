@@ -18,7 +18,7 @@ func TestCostOfSilence(t *testing.T) {
 		reads, writes, jobs float64
 	}{
 		"the renewal of an unread alarm":    {enter: (*idleHousehold).die, due: oneDay, reads: 3, writes: 10},
-		"the sweep of an admitted computer": {isPrivate: true, enter: stayAway, due: 76 * oneDay, reads: 8, writes: 2},
+		"the sweep of an admitted computer": {isPrivate: true, enter: stayAway, due: 76 * oneDay, reads: 7, writes: 2},
 		"the warning before an expiry":      {enter: stayAway, due: 76 * oneDay, reads: 13, writes: 6, jobs: phones},
 	} {
 		t.Run(name, func(t *testing.T) {

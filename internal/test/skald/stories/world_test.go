@@ -28,6 +28,7 @@ func inShortDays(t *testing.T, scenario func(t *testing.T, w *world), change ...
 	shorten := func(c *standalone.Config) {
 		c.Limits.Relay.MessageTTL = 7 * shortDay
 		c.Limits.Skald.NamespaceTTL = 7 * shortDay
+		c.Limits.Skald.PairedNamespaceTTL = 7 * shortDay
 	}
 	inBubble(t, scenario, append(change, shorten)...)
 }
