@@ -64,11 +64,12 @@ func TestDualStack(t *testing.T) {
 func TestDeploymentEndsWithHowToPair(t *testing.T) {
 	const pair = "blindpost pair --relay " + ownAddress + " --app-url " + appURL
 	for name, want := range map[string]struct{ app, pair, admission string }{
-		"plain":      {appURL, pair, `"blindpost:admission": "ask"`},
-		"edge":       {appURL, pair, "at your cost"},
-		"domain":     {appURL, pair, "at your cost"},
+		"plain":      {appURL, pair, "Admission is closed"},
+		"public":     {appURL, pair, "at your cost"},
+		"edge":       {appURL, pair, "Admission is closed"},
+		"domain":     {appURL, pair, "Admission is closed"},
 		"small":      {appURL, pair, "blindpost admin --aws Blindpost list --asking"},
-		"everything": {"", `blindpost pair --relay "` + ownAddress + `?p=/v1/ws" --app-url https://YOUR-EXPORTED-APP/`, "at your cost"},
+		"everything": {"", `blindpost pair --relay "` + ownAddress + `?p=/v1/ws" --app-url https://YOUR-EXPORTED-APP/`, "blindpost admin --aws Relay list --asking"},
 	} {
 		outputs := synth(t, name, variants[name]).template.outputs
 		ids := slices.Sorted(maps.Keys(outputs))

@@ -24,7 +24,7 @@ func (s *settings) fitRegion(region string) error {
 	}
 	if !declared.Brake.Of(s.Values) {
 		return fmt.Errorf("blindpost:budget-email needs a region whose CloudFormation has budgets, and %s has none. "+
-			"Name it with an empty value and create the budget in the Billing console, or deploy with `blindpost aws deploy`. "+
+			"Remove that key and create the budget in the Billing console, or deploy with `blindpost aws deploy`. "+
 			"With blindpost:brake the address is accepted, and gets the brake's mail", region)
 	}
 	s.omitBudget = true

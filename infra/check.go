@@ -30,7 +30,7 @@ func (s *settings) warnOfDefaults() {
 		s.warn(declared.AelosController.Name, "Aelos is off without blindpost:aelos-secret-arn")
 	}
 	if !isDefault(s, declared.BrakeAllowance) && !declared.Brake.Of(s.Values) {
-		s.warn(declared.BrakeAllowance.Name, "the brake is off without blindpost:brake")
+		s.warn(declared.BrakeAllowance.Name, "blindpost:brake is false")
 	}
 	if s.IsSet(declared.MaxLiveFrame) && isDefault(s, declared.MaxLiveFrame) && s.allFronts() == nil {
 		s.warn(declared.MaxLiveFrame.Name, fmt.Sprintf("API Gateway is the only front, and carries frames of %dKiB", functions.MaxFrame>>10))

@@ -61,7 +61,7 @@ var needsNoRule = map[string]string{
 	"AWS::CertificateManager::Certificate":  "a name that is a setting, validated in the zone that is checked to be its own",
 	"AWS::CloudFront::Distribution":         "TestEdge and TestPathsOfAllDialects run its functions and look at each behaviour; policies are those of AWS",
 	"AWS::Route53::RecordSet":               "an alias to what the stack makes, or its address",
-	"AWS::Budgets::Budget":                  "an amount and an address that are settings; TestPersonalStack looks at both",
+	"AWS::Budgets::Budget":                  "an amount and an address that are settings; TestDefaultStack looks at both",
 	"AWS::Logs::MetricFilter":               "a fixed pattern and a metric; TestGivenUpFramesAreCounted looks at both",
 	"AWS::SNS::Subscription":                "an address that is a setting; a person confirms it",
 	"AWS::EC2::VPC":                         "made by the CDK's own construct; TestBinaryNetwork",

@@ -17,7 +17,7 @@ func TestNoSettingIsRequired(t *testing.T) {
 			t.Fatal(err)
 		}
 		if declared.StackName.Of(s.Values) != "Blindpost" || declared.Edge.Of(s.Values) || declared.BinaryFront.Of(s.Values) || declared.Domain.Of(s.Values) != "" || !declared.DeletionProtection.Of(s.Values) || !declared.PointInTimeRecovery.Of(s.Values) ||
-			declared.Alarms.Of(s.Values) != "none" || declared.Dashboard.Of(s.Values) || declared.ThrottleRate.Of(s.Values) != 500 || s.functionSettings("message", sampleAddresses)["max-live-frame"] != "96KiB" || len(s.functionSettings("message", addresses{})) != 2 || retentions[declared.LogRetention.Of(s.Values)] != retentions["14"] {
+			declared.Alarms.Of(s.Values) != "none" || declared.Dashboard.Of(s.Values) || declared.ThrottleRate.Of(s.Values) != 20 || s.functionSettings("message", sampleAddresses)["max-live-frame"] != "96KiB" || len(s.functionSettings("message", addresses{})) != 3 || retentions[declared.LogRetention.Of(s.Values)] != retentions["14"] {
 			t.Errorf("readContext without settings = %+v, want the documented defaults", s)
 		}
 	}
@@ -137,7 +137,7 @@ func TestEachSettingIsTested(t *testing.T) {
 	maps.Copy(left, direct) // which excludes SNS
 	maps.Copy(left, directFCM)
 	maps.Copy(left, forSAM)
-	maps.Copy(left, variants["braked"])
+	maps.Copy(left, variants["public"])
 	maps.Copy(left, otherPathParameter)
 	delete(left, "@aws-cdk/some:flag")
 	for _, k := range declared.All(declared.Stack) {

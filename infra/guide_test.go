@@ -39,11 +39,11 @@ func TestGuidesUpgradeKeepsTheKeys(t *testing.T) {
 				git init upstream; cd upstream; echo '` + emptyProject + `' >cdk.json; git add .; git commit -m old
 				git clone . ../clone; touch new; git add .; git commit -m new`)
 			project := filepath.Join(home, "clone", projectFile)
-			if err := enableInProject(project, []string{"personal"}); err != nil {
+			if err := os.WriteFile(project, []byte(`{"context": {"blindpost:edge": true}}`), 0o600); err != nil {
 				t.Fatal(err)
 			}
 			run("cd clone; " + keep + "; " + inGuide(t, "aws-changes.md", "(?m)^(git pull.*)$") + "; test -f new")
-			if got := contentOf(t, project); !strings.Contains(got, "blindpost:personal") {
+			if got := contentOf(t, project); !strings.Contains(got, "blindpost:edge") {
 				t.Errorf("after the upgrade cdk.json is %s, want the key in it", got)
 			}
 		})

@@ -37,7 +37,7 @@ func TestHTTPStage(t *testing.T) {
 	stage := synth(t, "edge", variants["edge"]).template.get(t, "HttpStage", "AWS::ApiGatewayV2::Stage")
 	stage.want(t, map[string]string{
 		"ApiId": "${Http}", "StageName": "$default", "AutoDeploy": "true",
-		"DefaultRouteSettings.ThrottlingRateLimit": "500", "DefaultRouteSettings.ThrottlingBurstLimit": "1000",
+		"DefaultRouteSettings.ThrottlingRateLimit": "20", "DefaultRouteSettings.ThrottlingBurstLimit": "200",
 		"AccessLogSettings.DestinationArn": "arn:${AWS::Partition}:logs:${AWS::Region}:${AWS::AccountId}:log-group:${HttpAccessLog}",
 	})
 	format := stage.at("AccessLogSettings.Format")

@@ -56,7 +56,9 @@ func TestSNSImpliesTheJobsQueue(t *testing.T) {
 func TestJobsAmongFrames(t *testing.T) { checkAllVariants(t, jobsAmongFrames) }
 
 // ofTheBrake are the variables of the spending brake. No job reads them, so only the sweeper needs them.
-var ofTheBrake = []string{"BLINDPOST_BRAKE", "BLINDPOST_API_ID", "BLINDPOST_APP_API_ID", "BLINDPOST_HTTP_API_ID"}
+var ofTheBrake = []string{
+	"BLINDPOST_BRAKE", "BLINDPOST_THROTTLE_RATE", "BLINDPOST_THROTTLE_BURST", "BLINDPOST_API_ID", "BLINDPOST_APP_API_ID", "BLINDPOST_HTTP_API_ID",
+}
 
 // jobsAmongFrames checks a stack without a separate jobs queue. Its delayed jobs wait as invisible messages in the
 // ingress queue, and functions/message runs them. So that function needs the sweeper's settings, and nothing may monitor

@@ -11,12 +11,11 @@ func TestUnreadAccountWarnsOfTheLoggingRole(t *testing.T) {
 		context string
 		warns   bool
 	}{
-		"private":           {unread, "personal=true", true},
-		"open by default":   {unread, "", true},
-		"the role is kept":  {unread, "personal=true api-logging-role=false", false},
+		"unread":            {unread, "", true},
+		"the role is kept":  {unread, "api-logging-role=false", false},
 		"the role is asked": {unread, "api-logging-role=true", false},
 		"no access log":     {unread, "access-log=false", false},
-		"read":              {&mockAccount{getTemplate: noStack}, "personal=true", false},
+		"read":              {&mockAccount{getTemplate: noStack}, "", false},
 		"imported":          {&mockAccount{getTemplate: templateInYAML, status: "IMPORT_COMPLETE"}, "", false},
 	} {
 		c.account.serve(t)

@@ -61,31 +61,8 @@ func (c mockClone) shell(line string) *exec.Cmd {
 	return cmd
 }
 
-func TestMakeDeployTellsWhoAttends(t *testing.T) {
-	c := newMockClone(t)
-	for line, want := range map[string]string{
-		"make deploy":          "attended:",
-		"CI=false make deploy": "attended:",
-		"make deploy DEPLOY_WITH='npx --yes aws-cdk@2'":        "attended:",
-		"make deploy ARGS='--require-approval never'":          "attended:never",
-		`make deploy ARGS='--requireApproval="never"'`:         "attended:never",
-		"make deploy ARGS='--require-approval=any-change'":     "attended:any-change",
-		"CDK_REQUIRE_APPROVAL=never make deploy":               "attended:never",
-		"make deploy ARGS=--yes":                               "true",
-		"make deploy ARGS='--profile work -y'":                 "true",
-		"make deploy DEPLOY_WITH='npx --yes aws-cdk@2 --yes'":  "true",
-		"make deploy ARGS=-vy":                                 "true",
-		"make deploy ARGS='--exclusively -v'":                  "attended:",
-		"make deploy ARGS='--require-approval $$(echo never)'": "true",
-		"make deploy ARGS='--require-approval never; true'":    "true",
-		"CI=1 make deploy":                                     "true",
-		"make deploy </dev/null":                               "true",
-		"make deploy | cat":                                    "true",
-	} {
-		if got := harness.StartInTerminal(t, c.shell(line)).Ends(0).Prints(`cdk got .*blindpost-deploying=(\S*)`); got != want {
-			t.Errorf("%s passes %q, want %q", line, got, want)
-		}
-	}
+func TestMakeDeployAsksForTheStrictChecks(t *testing.T) {
+	harness.StartMerged(t, newMockClone(t).shell("make deploy")).Input("").Ends(0).Prints(`cdk got .*-c (` + deployingKey + `)=true`)
 }
 
 func TestLastLineWorksAsPasted(t *testing.T) {

@@ -30,7 +30,7 @@ var variants = map[string]map[string]any{
 	"elsewhere": {"blindpost:fronts": "https://frames.example.org", "blindpost:aelos-secret-arn": aelosSecret},
 	"boats":     {"blindpost:edge": true, "blindpost:aelos-secret-arn": aelosSecret},
 	"direct":    direct,
-	"braked":    {"blindpost:brake": true, "blindpost:frame-function": true},
+	"public":    {"blindpost:personal": false, "blindpost:brake": false, "blindpost:frame-function": true},
 	"restored":  {"blindpost:table-name": "Blindpost-Restored", "blindpost:jobs-queue": true},
 	"small":     {"blindpost:access-log": "false", "blindpost:admission": "ask", "blindpost:web-push-hosts": "ntfy.example.org", "blindpost:sns-android-arn": "arn:aws:sns:eu-central-1:123456789012:app/GCM/skald"},
 }

@@ -13,41 +13,24 @@ import (
 	"blindpost/internal/test/harness"
 )
 
-func TestEditKeepsTheRestOfTheProject(t *testing.T) {
-	keys := strings.NewReplacer("P", `"blindpost:personal": true`, "B", `"blindpost:brake": true`)
-	for before, want := range map[string]string{
-		"{\n  \"context\": {\n    \"a\": 1.0\n  }\n}\n":            "{\n  \"context\": {\n    P,\n    B,\n    \"a\": 1.0\n  }\n}\n",
-		"\ufeff{\r\n\t\"context\" :\r\n\t{ \r\n\r\n\t\t\"a\": 1}}": "\ufeff{\r\n\t\"context\" :\r\n\t{\r\n\t\tP,\r\n\t\tB, \r\n\r\n\t\t\"a\": 1}}",
+const emptyProject = `{"context": {}}`
 
-		`{"context":{"a":1}}`:    `{"context":{P,B,"a":1}}`,
-		`{"context": { }}`:       `{"context": { P, B }}`,
-		`{"context": {B}}`:       `{"context": {P,B}}`,
-		`{"context": {B, P}}`:    `{"context": {B, P}}`,
-		"{\n  \"app\": \"x\"\n}": "{\n  \"context\": {P, B},\n  \"app\": \"x\"\n}",
-
-		`{"app": "\"context\": {", "x": {"context": {}}, "context": {}}`: `{"app": "\"context\": {", "x": {"context": {}}, "context": {P,B}}`,
-		`{"context": {"a": 1}, "context": {}}`:                           `{"context": {"a": 1}, "context": {P,B}}`,
-	} {
-		got, err := withEnabled([]byte(keys.Replace(before)), []string{"personal", "brake"})
-		if err != nil || string(got) != keys.Replace(want) {
-			t.Errorf("withEnabled(%q) = %q, %v, want %q", keys.Replace(before), got, err, keys.Replace(want))
-		}
+func writeTemp(t *testing.T, text string, mode os.FileMode) string {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), projectFile)
+	if err := os.WriteFile(file, []byte(text), mode); err != nil {
+		t.Fatal(err)
 	}
+	return file
 }
 
-func TestEditKeepsALinkAndTheMode(t *testing.T) {
-	file := writeTemp(t, emptyProject, 0o700)
-	link := filepath.Join(t.TempDir(), projectFile)
-	if err := os.Symlink(file, link); err != nil {
+func contentOf(t *testing.T, file string) string {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	if err != nil {
 		t.Fatal(err)
 	}
-	if err := enableInProject(link, []string{"personal"}); err != nil {
-		t.Fatal(err)
-	}
-	info, err := os.Stat(file)
-	if err != nil || info.Mode().Perm() != 0o700 || !strings.Contains(contentOf(t, file), "personal") {
-		t.Errorf("the link's target is %s with %v (%v), want the key and the mode 700", contentOf(t, file), info, err)
-	}
+	return string(text)
 }
 
 // `cdk bootstrap` runs the app without the Makefile's variables. If that gave a package another build id, `make deploy`

@@ -26,7 +26,7 @@ var (
 // With its flags, this test compares our list of regions with that of cfn-lint, and writes the two templates that
 // `blindpost aws deploy --budget-email` sends to them.
 func TestBudgetInEveryRegion(t *testing.T) {
-	chosen := map[string]string{"budget-email": "you@example.org", "brake": "true"}
+	chosen := map[string]string{"budget-email": "you@example.org"}
 	v, err := awsstack.Parse(chosen)
 	if err != nil {
 		t.Fatal(err)
@@ -47,7 +47,7 @@ func TestBudgetInEveryRegion(t *testing.T) {
 		if err := braked.fitRegion(region); err != nil || braked.omitBudget == want {
 			t.Errorf("with the brake, fitRegion(%s) = %v and omits the budget: %v, want no error and %v", region, err, braked.omitBudget, !want)
 		}
-		if err := readKeys(t, settingsOf("budget-email=you@example.org")).fitRegion(region); (err == nil) != want {
+		if err := readKeys(t, settingsOf("brake=false budget-email=you@example.org")).fitRegion(region); (err == nil) != want {
 			t.Errorf("without the brake, fitRegion(%s) = %v, want an error only where there are no budgets", region, err)
 		}
 		if err := readKeys(t, nil).fitRegion(region); err != nil {
@@ -67,7 +67,7 @@ func TestBudgetInEveryRegion(t *testing.T) {
 
 func TestBrakeMailsWithoutABudget(t *testing.T) {
 	for region, wantBudgets := range map[string]int{"eu-north-1": 0, "eu-central-1": 1, "": 1} {
-		s, err := resolveSettings(t.Context(), contextOf("brake=true budget-email=you@example.org"), target{region: region}, sampleVersion, nil)
+		s, err := resolveSettings(t.Context(), contextOf("budget-email=you@example.org"), target{region: region}, sampleVersion)
 		if err != nil {
 			t.Fatalf("in %q, resolveSettings = %v, want no error", region, err)
 		}

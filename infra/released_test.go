@@ -101,8 +101,8 @@ func TestDefaultsMayBeWrittenOut(t *testing.T) {
 		t.Run(k.Name, func(t *testing.T) { readKeys(t, map[string]string{k.Name: k.Default}) })
 	}
 	s := readKeys(t, all)
-	if len(s.warnings) != 2 || !strings.Contains(s.warnings[0], "aelos-controller") || !strings.Contains(s.warnings[1], "max-live-frame") {
-		t.Errorf("warnings: %q, want one for aelos-controller and one for max-live-frame", s.warnings)
+	if len(s.warnings) != 3 || !mentions(s.warnings, "budget-email") || !mentions(s.warnings, "aelos-controller") || !mentions(s.warnings, "max-live-frame") {
+		t.Errorf("warnings: %q, want one each for budget-email, aelos-controller and max-live-frame", s.warnings)
 	}
 	if got := s.functionSettings("message", sampleAddresses)["max-live-frame"]; got != "96KiB" {
 		t.Errorf("max-live-frame is %q, which API Gateway does not carry", got)

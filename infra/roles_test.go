@@ -69,7 +69,7 @@ func TestEveryPermission(t *testing.T) {
 		"ConnectRole":    ownLog("Connect") + both + wholeItem + posting + asking,
 		"MessageRole":    ownLog("Message") + both + wholeItem + posting + asking + reading("Ingress"),
 		"DisconnectRole": ownLog("Disconnect") + "sqs:SendMessage ${Ingress.Arn}",
-		"SweeperRole":    ownLog("Sweeper") + both + wholeItem + posting + asking + reading("Jobs") + throttling("Api") + throttling("App"),
+		"SweeperRole":    ownLog("Sweeper") + both + wholeItem + posting + asking + reading("Jobs") + throttling("Api") + throttling("App") + "cloudwatch:GetMetricStatistics *|",
 		"FrameRole":      "sqs:SendMessage ${Ingress.Arn}",
 	}
 	const sns = "arn:aws:sns:eu-central-1:123456789012:"
@@ -78,7 +78,7 @@ func TestEveryPermission(t *testing.T) {
 	const reads = "secretsmanager:GetSecretValue "
 	full["ConnectRole"] += reads + "${OriginSecret}|" + reads + "${FrontSecret}"
 	full["MessageRole"] += reads + aelosSecret + "|" + reads + "${FrontSecret}"
-	full["SweeperRole"] += reads + "${FrontSecret}|" + throttling("Http") + "cloudwatch:GetMetricStatistics *|sns:Publish ${BrakeTopic}|"
+	full["SweeperRole"] += reads + "${FrontSecret}|" + throttling("Http") + "sns:Publish ${BrakeTopic}|"
 	full["BinaryRole"] = "lambda:InvokeFunction ${Connect.Arn}|lambda:InvokeFunction ${Message.Arn}|lambda:InvokeFunction ${Disconnect.Arn}|secretsmanager:GetSecretValue ${FrontSecret}|" + ownLog("Binary") +
 		"s3:GetObject " + assetsARN + "PROGRAM.zip|s3:ListBucket ${BinaryCertificates.Arn}|s3:GetObject ${BinaryCertificates.Arn}/*|s3:PutObject ${BinaryCertificates.Arn}/*|" +
 		"ec2:AssociateAddress " + ec2ARN + "elastic-ip/${BinaryAddress.AllocationId}|ec2:AssociateAddress " + ec2ARN + "instance/*|ec2:AssociateAddress " + ec2ARN + "network-interface/*|" +

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"maps"
 	"os"
 	"path/filepath"
 	"testing"
@@ -11,26 +10,27 @@ import (
 	"blindpost/internal/aws/awsstack"
 )
 
-const privateRelay = "personal=true brake=true"
+// restored is a setting by which a test sees that the app has read the stack.
+const restored = "table-name=Restored"
 
-func wantPrivate(t *testing.T, s *settings) {
+func wantRead(t *testing.T, s *settings) {
 	t.Helper()
-	if got := awsstack.Chosen(s.Values); !maps.Equal(got, settingsOf(privateRelay)) {
-		t.Errorf("the settings are %v with the warnings %q, want %s", got, s.warnings, privateRelay)
+	if !mentions(s.refusals, "blindpost:table-name") {
+		t.Errorf("the refusals are %q with the warnings %q, want one of the deployed table", s.refusals, s.warnings)
 	}
 }
 
 func TestPipelineReadsThroughTheLookupRole(t *testing.T) {
-	record := awsstack.Record{Version: "v999.0.0", Settings: settingsOf(privateRelay + " dashboard=true")}
+	record := awsstack.Record{Version: "v999.0.0", Settings: settingsOf(restored)}
 	for role, cdkContext := range map[string]map[string]any{
 		"cdk-hnb659fds-lookup-role-123456789012-eu-central-1": nil,
 		"cdk-team-lookup-role-123456789012-eu-central-1":      {"@aws-cdk/core:bootstrapQualifier": "team"},
 	} {
 		(&mockAccount{record: record, readerRole: "arn:aws:iam::123456789012:role/" + role}).serve(t)
 		for command, s := range resolveBothWays(t, cdkContext) {
-			wantPrivate(t, s)
-			if !mentions(s.warnings, "dashboard") || !mentions(s.warnings, "downgrades") {
-				t.Errorf("%s warns %q, want the dashboard and the downgrade in it", command, s.warnings)
+			wantRead(t, s)
+			if !mentions(s.warnings, "downgrades") {
+				t.Errorf("%s warns %q, want the downgrade in it", command, s.warnings)
 			}
 		}
 	}
@@ -78,13 +78,13 @@ func TestCredentialProcess(t *testing.T) {
 		"as the source of a role": {config: roleProfile + "external_id = team\n", role: profileRole},
 	} {
 		t.Run(name, func(t *testing.T) {
-			(&mockAccount{record: awsstack.Record{Settings: settingsOf(privateRelay)}, readerRole: c.role, externalID: "team"}).serve(t)
+			(&mockAccount{record: awsstack.Record{Settings: settingsOf(restored)}, readerRole: c.role, externalID: "team"}).serve(t)
 			useProfiles(t, c.config)
-			s, err := resolveSettings(t.Context(), nil, sampleTarget, sampleVersion, nil)
+			s, err := resolveSettings(t.Context(), nil, sampleTarget, sampleVersion)
 			if err != nil {
 				t.Fatal(err)
 			}
-			wantPrivate(t, s)
+			wantRead(t, s)
 		})
 	}
 }
@@ -92,7 +92,7 @@ func TestCredentialProcess(t *testing.T) {
 func TestProfileWithMFAIsToldOfTheContext(t *testing.T) {
 	(&mockAccount{}).serve(t)
 	useProfiles(t, roleProfile+"mfa_serial = arn:aws:iam::123456789012:mfa/test\n")
-	for command, s := range resolveBothWays(t, contextOf(privateRelay)) {
+	for command, s := range resolveBothWays(t, nil) {
 		if !mentions(s.warnings, "has an mfa_serial") || !mentions(s.warnings, " cdk.json") || mentions(s.warnings, "AWS_PROFILE") {
 			t.Errorf("%s warns %q, want mfa_serial and cdk.json in it, and not AWS_PROFILE", command, s.warnings)
 		}
@@ -122,17 +122,17 @@ func TestProfileOfTheCDKReadsTheStack(t *testing.T) {
 		"the environment is first": {key: "test", refuses: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			accountWith(privateRelay + " dashboard=true").serve(t)
+			accountWith(restored).serve(t)
 			useProfiles(t, "[profile work]\ncredential_process = sh ~/keys\n")
 			t.Setenv("AWS_ACCESS_KEY_ID", c.key)
 			t.Setenv("AWS_SECRET_ACCESS_KEY", c.key)
 			t.Setenv("AWS_PROFILE", c.profile)
-			s, err := resolveSettings(t.Context(), map[string]any{deployingKey: "true"}, to, sampleVersion, nil)
+			s, err := resolveSettings(t.Context(), map[string]any{deployingKey: "true"}, to, sampleVersion)
 			if (err != nil) != c.refuses {
 				t.Fatalf("make deploy gives %v, want a refusal: %v", err, c.refuses)
 			}
 			if !c.refuses {
-				wantPrivate(t, s)
+				wantRead(t, s)
 			}
 		})
 	}
@@ -144,7 +144,7 @@ func TestFailingProfileIsTriedOnce(t *testing.T) {
 	t.Setenv("AWS_PROFILE", "work")
 	to := sampleTarget
 	to.profile = "work"
-	_, err := resolveSettings(t.Context(), nil, to, sampleVersion, nil)
+	_, err := resolveSettings(t.Context(), nil, to, sampleVersion)
 	if got := contentOf(t, filepath.Join(os.Getenv("HOME"), "prompts")); err != nil || got != "prompt\n" {
 		t.Errorf("resolveSettings = %v after %q, want no error and one prompt", err, got)
 	}

@@ -33,7 +33,8 @@ func withCDK(t *testing.T, e *emulator) {
 		return tool(status, "make", "deploy", "DEPLOY_WITH="+*cdk, "ARGS="+args, "VERIFY_ARGS=--verify-timeout "+verifyTimeout.String())
 	}
 	id := c.id()
-	kept := object{"blindpost:personal": true, "blindpost:brake": true, "blindpost:admitted": otherComputers(64) + "," + id, "blindpost:web-push-hosts": p.pushes.Host}
+	admitted := otherComputers(64) + "," + id
+	kept := object{"blindpost:admitted": admitted, "blindpost:web-push-hosts": p.pushes.Host}
 	writeProject(t, clone, kept)
 
 	e.bootstrap(t, c)
@@ -54,22 +55,19 @@ func withCDK(t *testing.T, e *emulator) {
 		c.run(1, "aws", operation, "--stack", stack, "--yes").Shows("was not deployed by this command")
 	}
 	writeProject(t, clone, nil)
-	deploy(2).Shows("would revert", `"blindpost:personal": "true"`, id)
+	deploy(2).Shows("would revert", id)
 	pushHosts := "web-push-hosts=" + p.pushes.Host
-	plain := tool(0, *cdk, append([]string{"deploy"}, deployArgs(stack, out, pushHosts)...)...)
-	plain.Shows(`are kept: "blindpost:personal": "true", "blindpost:brake": "true"`, "a deployment reverts", "blindpost:frame-function", id)
-	if after := e.outputs(t, stack); after["FloodCost"] != outputs["FloodCost"] || after["UsageStep2"] != outputs["UsageStep2"] {
-		t.Errorf("after a plain cdk deploy the outputs are %v, want the same admission and brake as in %v", after, outputs)
-	}
 	pipeline := c.tools(e, e.newPipeline(t), clone)
-	pipeline(0, *cdk, append([]string{"diff", "--fail", "--method", "template"}, stackArgs(stack, out, pushHosts)...)...).Shows("are kept")
+	pipeline(1, *cdk, append([]string{"deploy"}, deployArgs(stack, out, pushHosts)...)...).Shows("would revert", id)
+	plain := tool(0, *cdk, append([]string{"deploy"}, deployArgs(stack, out, pushHosts, "admitted="+admitted)...)...)
+	plain.Shows("a deployment reverts", "blindpost:frame-function")
 	c.run(0, "daemon", "stop")
-	c.ask(p, "Without the setting admitted?")
+	c.ask(p, "Without the setting frame-function?")
 	// Settings also work in the file for all stacks of a user.
 	must(t, os.WriteFile(filepath.Join(c.home, ".cdk.json"), []byte(encode(t, object{"context": kept})), 0o600))
 
 	// With this limit the agent of storedMessages waits once; at the default, three minutes.
-	deploy(0, "frame-function=", "admission=open", "admitted=", "messages-per-minute=120").Shows(allIsWell)
+	deploy(0, "frame-function=", "admission=open", "brake=false", "admitted=", "messages-per-minute=120").Shows(allIsWell)
 	c.ask(p, "After the update?")
 	storedMessages(t, outputs["Url"], e.file)
 	c.doctor(stack)

@@ -30,9 +30,9 @@ func withSetup(t *testing.T, e *emulator) {
 		return setup
 	}
 	setup := setUp(p, "--budget-email", "you@example.org")
-	setup.Shows("This creates the stack Blindpost", "brake: true", "you@example.org gets an email", "as the region has none", "Creating the stack:", allIsWell)
+	setup.Shows("This creates the stack Blindpost", "The spending brake holds", "you@example.org gets an email", "as the region has none", "Creating the stack:", allIsWell)
 	setup.Shows("has not accepted the access log yet")
-	setup.Lacks("credentials lack", "The spending brake is off")
+	setup.Lacks("credentials lack")
 	if got := e.budget(t, stack); got != "5 you@example.org" {
 		t.Errorf("the budget is %q, want 5 you@example.org", got)
 	}
@@ -154,8 +154,7 @@ func undelivered(t *testing.T, e *emulator) {
 	late.Line(`The check "challenge" has not passed yet`)
 	startPolling()
 	late.Ends(0)
-	late.Shows("It keeps the logging role", "We recommend the spending brake", allIsWell)
-	late.Shows("The spending brake is off. A flood at the throttle", "To prevent that:", "--stack Faulty \\ --set brake=true")
+	late.Shows("It keeps the logging role", "The spending brake holds", allIsWell)
 	wantNarrow(t, late)
 	if got := e.loggingRole(t); got != theirs {
 		t.Errorf("the region's logging role is %q, and was %q", got, theirs)
@@ -183,7 +182,7 @@ func brake(t *testing.T, e *emulator) {
 	const stack = "Flooded"
 	c := newComputer(t, e)
 	run := c.aws(stack)
-	run(0, "deploy", "--budget-email", "you@example.org").Shows(allIsWell)
+	run(0, "deploy", "--budget-email", "you@example.org", "--set", "brake=false").Shows("could cost 1580 USD", allIsWell)
 	outputs := e.outputs(t, stack)
 	wantApp := func(status int) {
 		t.Helper()

@@ -30,26 +30,20 @@ func byReadme(t *testing.T, e *emulator) {
 	if len(lines) != 2 {
 		t.Fatalf("the README's commands are %q, want the bootstrap and the deployment", lines)
 	}
-	u.types(e, lines[0]).Ends(0, "make deploy asks")
+	u.types(e, lines[0]).Ends(0)
 	deployment := u.types(e, lines[1])
-	deployment.Answer(accessQuestion, "")
-	deployment.Answer(accessQuestion, "private")
-	deployment.Says("Added blindpost:personal and blindpost:brake to cdk.json")
 	deployment.Answer(cdkQuestion, "y")
-	deployment.Ends(0, allIsWell).Lacks("open to anybody")
+	deployment.Ends(0, "Admission is closed", "The spending brake holds a flood to about 28 USD").Lacks(appWarning)
 	outputs := e.outputs(t, "Blindpost")
 	e.wantProtected(t, outputs["TableName"])
-	u.wantProject(strings.ReplaceAll("\n"+readme.find("(?s)```json\n(.*?)\n```"), "\n", "\n    "))
 
-	line := deployment.Prints(nextStep)
-	example := strings.Replace(readme.find("(?s)```text\n(.*?)\n```"), "eu-central-1", e.config.Region, 1)
-	// The line has the full path if the developer has installed another blindpost.
-	if strings.Replace(line, u.prefix+"/bin/", "", 1) != example || outputs["UsageSetup"] != example {
-		t.Errorf("make deploy prints %q, and UsageSetup is %q, want %q as in the README", line, outputs["UsageSetup"], example)
+	line := deployment.Prints(`(Blindpost\.UsageSetup = .*?)\r?\n`)
+	if example := strings.Replace(readme.find("(?s)```text\n(.*?)\n```"), "eu-central-1", e.config.Region, 1); line != example {
+		t.Errorf("cdk deploy prints %q, want %q as in the README", line, example)
 	}
 	// The user's default region need not be the relay's.
 	elsewhere := e.in("sa-east-1")
-	setup := u.types(elsewhere, line)
+	setup := u.types(elsewhere, outputs["UsageSetup"])
 	setup.Answer("Admit this computer", "y")
 	setup.Answer("phone at hand", "")
 	p.Scan(setup)
@@ -59,11 +53,11 @@ func byReadme(t *testing.T, e *emulator) {
 	p.approve("", setup)
 	setup.Shows("Blindpost is ready")
 
-	// The computer stays admitted through a later deployment, which asks nothing of its own. On a fast machine, two
+	// The computer stays admitted through a later deployment, which verifies the relay. On a fast machine, two
 	// verifications and three computers would exceed the connections that their one address may open in a minute.
 	later := u.types(e, "make deploy ARGS='-c blindpost:budget-email=you@example.org -c blindpost:connections-per-ip=200'")
 	later.Answer(cdkQuestion, "y")
-	later.Ends(0, "the stack has no budget", allIsWell).Omits(accessQuestion)
+	later.Ends(0, "the stack has no budget", allIsWell)
 	u.run(0, "daemon", "stop")
 	p.pushes.Take(phoneName)
 	p.approve(readme.find("`blindpost ask \"(.+?)\"`"), u.paste(elsewhere, u.prefix, readme.find("`(blindpost ask .+?)`")))
@@ -99,40 +93,26 @@ func withoutPermission(t *testing.T, e *emulator, prefix string) {
 	setup().Says("admitted already", harness.LinkPattern)
 }
 
-// public deploys two open relays from the unchanged cdk.json: one by choice, and one where nobody can be asked.
+// public deploys an open relay, which must name its allowance.
 func public(t *testing.T, e *emulator) {
 	u := newDeployer(t, e, newPhone(t, e))
 	e.bootstrap(t, u.computer)
-	for _, key := range []string{"\x03", "\x04"} { // Ctrl-C and Ctrl-D
-		stopped := u.types(e, "make deploy")
-		stopped.Expect(accessQuestion)
-		_, err := stopped.Write([]byte(key))
-		must(t, err)
-		if stopped.Wait() == 0 || e.outputs(t, "Blindpost") != nil {
-			t.Fatalf("after %q, make deploy has succeeded or has made a stack: %v", key, stopped)
-		}
+	const deploy = "make deploy ARGS='--require-approval never --tags team=ops'"
+	u.pasteKeys(`"blindpost:personal": false,`)
+	u.runs(e, owner, deploy).Ends(2, "Set blindpost:brake-allowance")
+	if e.outputs(t, "Blindpost") != nil {
+		t.Fatal("the refused deployment has made a stack")
 	}
-	// A first deployment that has rolled back does not settle the question.
-	repair := e.inject(t, e.config.Region, "no-http-apis", "")
-	u.runs(e, owner, "make deploy ARGS='--require-approval never'").Ends(2, "ROLLBACK_COMPLETE")
-	repair()
-	deployment := u.types(e, "make deploy")
-	deployment.Answer(accessQuestion, "public")
-	deployment.Answer(cdkQuestion, "y")
-	deployment.Ends(0, "UsageStep2", "Anybody who learns the address", allIsWell)
-	u.start("setup", "--on", "aws", "--yes").Says("Anybody who learns its address", harness.LinkPattern).Lacks("is admitted")
 
-	tool := u.tools(e, owner, u.clone)
-	unattended := tool(0, "make", "deploy", "DEPLOY_WITH="+*cdk, "ARGS=--require-approval never -c blindpost:stack-name=Unattended --tags team=ops")
-	unattended.Shows("open to anybody", allIsWell, "setup --on aws --stack Unattended").Omits(accessQuestion)
-	u.wantProject("")
-	e.wantTags(t, "Unattended", "team=ops")
+	u.pasteKeys(readSection(t, awsPage, "Choose who may use it").find("(?s)```json\n(.*?)\n```"))
+	u.runs(e, owner, deploy).Ends(0, "anybody who learns the address", allIsWell, "setup --on aws --stack Blindpost")
+	u.start("setup", "--on", "aws", "--yes").Says("Anybody who learns its address", harness.LinkPattern).Lacks("is admitted")
+	e.wantTags(t, "Blindpost", "team=ops")
 }
 
 const (
-	accessQuestion = "Type private or public"
-	cdkQuestion    = `\(y/n\)`
-	nextStep       = `To pair a phone, run: (make .*?)\r?\n`
+	cdkQuestion = `\(y/n\)`
+	nextStep    = `To pair a phone, run: (make .*?)\r?\n`
 )
 
 // deployer is somebody with a fresh clone and a terminal.
@@ -172,21 +152,8 @@ func (u *deployer) environment(e *emulator, as aws.Credentials) []string {
 // pasteKeys makes these lines the only settings in the clone's cdk.json.
 func (u *deployer) pasteKeys(lines string) {
 	u.t.Helper()
-	must(u.t, os.WriteFile(filepath.Join(u.clone, "cdk.json"), []byte(u.projectWith(lines)), 0o600))
-}
-
-func (u *deployer) projectWith(added string) string {
-	return strings.Replace(u.project, `"context": {`, `"context": {`+added, 1)
-}
-
-// wantProject checks that the clone's cdk.json has gained exactly this text, at the top of its context.
-func (u *deployer) wantProject(added string) {
-	u.t.Helper()
-	got, err := os.ReadFile(filepath.Join(u.clone, "cdk.json"))
-	must(u.t, err)
-	if want := u.projectWith(added); string(got) != want {
-		u.t.Errorf("cdk.json is\n%s\nwant\n%s", got, want)
-	}
+	project := strings.Replace(u.project, `"context": {`, `"context": {`+lines, 1)
+	must(u.t, os.WriteFile(filepath.Join(u.clone, "cdk.json"), []byte(project), 0o600))
 }
 
 // adminAdvice matches a printed `blindpost admin` command, with the line that continues it.

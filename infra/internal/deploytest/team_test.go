@@ -47,7 +47,7 @@ func asTeam(t *testing.T, e *emulator) {
 	e.sweep(t, stack) // the schedule may not have run yet, and the verification then has no sweeper to check
 	e.wantBoundary(t, stack, "SweeperRole")
 	u.aws(stack)(0, "status").Shows("throttle-burst", "321")
-	u.changeKey(`"blindpost:throttle-burst": 321,`)
+	addKeys(t, u.projectFile(), `"blindpost:throttle-burst": 321,`)
 	u.commit()
 
 	colleague := readSection(t, teamPage, "Let a colleague look")
@@ -109,13 +109,6 @@ func (u *team) projectFile() string { return filepath.Join(u.administrator.folde
 func addKeys(t *testing.T, project, lines string) {
 	t.Helper()
 	replaceIn(t, project, `"context": {`, `"context": {`+lines)
-}
-
-// changeKey puts a line in place of the example's empty key.
-func (u *team) changeKey(line string) {
-	u.t.Helper()
-	key, _, _ := strings.Cut(line, " ")
-	replaceIn(u.t, u.projectFile(), key+` "",`, line)
 }
 
 // replaceIn edits a file. Each old text is followed by its new one.
@@ -255,10 +248,9 @@ func (u *team) addOptions(e *emulator, admitted string) {
 func (u *team) tryTheBrake(e *emulator, job *workflowJob) {
 	t := u.t
 	trial := readSection(t, teamPage, "What a boundary must allow")
-	u.changeKey(trial.find("Change the key in `cdk.json` to `(.+?)`"))
-	u.changeKey(`"blindpost:admission": "open",`)
+	addKeys(t, u.projectFile(), trial.find("Add `(.+?)` to `cdk.json`")+`"blindpost:admission": "open",`)
 	change := u.commit()
-	job.push().Lacks(appWarning)
+	job.push().Shows("without blindpost:budget-email")
 
 	outputs := e.outputs(t, "Blindpost")
 	requests, err := strconv.ParseFloat(trial.find(`\$\(seq (\d+)\)`), 64)
@@ -275,7 +267,7 @@ func (u *team) tryTheBrake(e *emulator, job *workflowJob) {
 
 	u.aws("Blindpost")(0, "release").Shows("The brake is released")
 	u.revert(change)
-	job.push("sweeper", "alarms, alarm topic", "Agentknock").Shows("because their keys are empty")
+	job.push("sweeper", "alarms, alarm topic", "Agentknock").Shows("a deployment reverts")
 	count() // the default allowance covers these requests
 	u.aws("Blindpost")(0, "status").Shows("access private").Lacks("brake engaged", "brake-allowance")
 	e.wantStatus(t, outputs["AppUrl"], http.StatusOK)
@@ -294,7 +286,7 @@ func (e *emulator) wantStatus(t *testing.T, url string, want int) {
 // hotswapOpensUnseen shows what the guide warns of: the functions admit anybody, and the template does not say so.
 func (j *workflowJob) hotswapOpensUnseen() {
 	e := j.account
-	j.script(e, owner, j.folder, "npx aws-cdk@2 deploy --hotswap -c blindpost:admission=open").Ends(0, "--revert-drift")
+	j.script(e, owner, j.folder, "npx aws-cdk@2 deploy --hotswap -c blindpost:admission=open -c blindpost:brake-allowance=65").Ends(0, "--revert-drift")
 	j.aws("Blindpost")(0, "status").Shows("access private")
 	newComputer(j.t, e).wantPairingLink(e)
 }

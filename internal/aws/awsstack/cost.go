@@ -38,16 +38,6 @@ func WorstCase(v settings.Values) string {
 	return text
 }
 
-// BrakeAdvice recommends the spending brake. It is "" if the brake is on.
-func BrakeAdvice(v settings.Values) string {
-	if settings.Brake.Of(v) {
-		return ""
-	}
-	throttle := throttleOf(v)
-	return fmt.Sprintf("We recommend the spending brake, --set brake=true. It costs %.2f USD a month, and holds a flood to about %.0f USD.",
-		throttle.Counting(allowanceOf(v)), throttle.MonthlyBraked(allowanceOf(v)))
-}
-
 // budgetRegions are the commercial regions whose CloudFormation has AWS::Budgets::Budget. `make test-infra` compares
 // them with the schemas of cfn-lint.
 var budgetRegions = []string{

@@ -14,9 +14,7 @@ func TestALifetimeThatEqualsItsDefaultIsRecorded(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		recorded := Chosen(first)
-		delete(recorded, settings.Personal.Name)
-		second, err := Parse(recorded)
+		second, err := Parse(Chosen(first))
 		if err != nil {
 			t.Fatal(err)
 		}

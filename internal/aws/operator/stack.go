@@ -10,6 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 
+	"blindpost/internal/aws/awsstack"
 	"blindpost/shared/lambda/brake"
 	"blindpost/shared/lambda/sweepwatch"
 	"blindpost/shared/lambda/wiring"
@@ -31,7 +32,7 @@ type Stack struct {
 // It connects to nothing.
 func Open(cfg aws.Config, variables map[string]string, log *slog.Logger) (*Stack, error) {
 	var environ []string
-	for variable, value := range settings.WithCurrentNames(variables, settings.Variable) {
+	for variable, value := range settings.WithCurrentNames(awsstack.CompleteVariables(variables), settings.Variable) {
 		// Leave out attestation: its roots are a file that is deployed with the functions, and no
 		// device claims its id through this process.
 		if variable != settings.KnockRoots.Variable() && variable != settings.KnockAttestation.Variable() {

@@ -1,11 +1,13 @@
 package operator
 
 import (
+	"fmt"
 	"log/slog"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 
+	"blindpost/shared/relay/core"
 	"blindpost/shared/settings"
 )
 
@@ -23,5 +25,28 @@ func TestOpenReadsFormerNames(t *testing.T) {
 	}
 	if url, arn := settings.APICallbackURL.Of(s.values), settings.CallbackSecretARN.Of(s.values); url != "https://api.example.org/prod" || arn != "arn:x" {
 		t.Errorf("api-callback-url = %q and callback-secret-arn = %q, want the values of their former names", url, arn)
+	}
+}
+
+// With today's defaults, `admin` would call an open relay private, and `aws release` would lower its throttle.
+func TestOpenFillsTheGapsOfAnOlderStack(t *testing.T) {
+	for want, variables := range map[string]map[string]string{
+		"open open 500 1000 false": {},
+		"ask open 500 1000 true":   {"BLINDPOST_ADMISSION": "skald=ask", "BLINDPOST_BRAKE": "true"},
+		"ask ask 20 200 false":     {"BLINDPOST_ADMISSION": "ask,aelos=open", "BLINDPOST_THROTTLE_RATE": "20", "BLINDPOST_THROTTLE_BURST": "200"},
+	} {
+		variables["BLINDPOST_TABLE"] = "t"
+		variables["BLINDPOST_INGRESS_QUEUE_URL"] = "https://sqs.eu-central-1.amazonaws.com/0/ingress.fifo"
+		s, err := Open(aws.Config{Region: "eu-central-1"}, variables, slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
+		}
+		v := s.values
+		admission := core.AdmissionFrom(v)
+		got := fmt.Sprintf("%s %s %d %d %t", admission.ModeOf("skald"), admission.ModeOf("agentknock"),
+			settings.ThrottleRate.Of(v), settings.ThrottleBurst.Of(v), settings.Brake.Of(v))
+		if got != want {
+			t.Errorf("Open(%v) has the modes, throttles and brake %q, want %q", variables, got, want)
+		}
 	}
 }

@@ -54,18 +54,17 @@ func TestUpdateKeepsWhatItDoesNotName(t *testing.T) {
 		}
 		record := awsstack.RecordOf(template)
 		deployed = record.Settings
-		step.want["personal"] = "true"
 		if !record.ByCommand || !maps.Equal(deployed, step.want) {
 			t.Fatalf("after %+v the stack has %+v, want %v", step.options, record, step.want)
 		}
-		if closed := strings.Contains(template, `"BLINDPOST_ADMISSION":"ask"`); closed != (step.want["admission"] == "") {
+		if closed := strings.Contains(template, `"BLINDPOST_ADMISSION":"ask,aelos=open"`); closed != (step.want["admission"] == "") {
 			t.Errorf("after %+v admission is closed: %v, want %v", step.options, closed, !closed)
 		}
 	}
 }
 
 func TestLongestListOfAdmittedIDs(t *testing.T) {
-	o := Options{BudgetEmail: "a@example.org", Settings: []string{"brake=true", "table-name=Blindpost-TableCD117FA1-0123456789ABC"}}
+	o := Options{BudgetEmail: "a@example.org", Settings: []string{"table-name=Blindpost-TableCD117FA1-0123456789ABC"}}
 	for i := range admitlist.Most {
 		o.Admit = append(o.Admit, fmt.Sprintf("skald/%064x", i))
 	}
@@ -102,15 +101,36 @@ func TestPlanListsOnlyNewIDs(t *testing.T) {
 	}
 }
 
-func TestRecordOfOtherStacks(t *testing.T) {
-	const released = `{"Resources": {"Message": {"Properties": {"Environment": {"Variables": {%s}}}}}}`
-	for template, want := range map[string]map[string]string{
-		fmt.Sprintf(released, `"BLINDPOST_ADMISSION": "ask", "BLINDPOST_TABLE": "Restored"`):        {"admission": "ask", "table-name": "Restored"},
-		fmt.Sprintf(released, `"BLINDPOST_ADMISSION": "open", "BLINDPOST_TABLE": {"Ref": "Table"}`): nil,
-		"Resources:\n  Bucket: {}": nil,
+func TestNobodyGainsTheBrakeUnawares(t *testing.T) {
+	const (
+		unbraked = `{"Settings": {"personal": "true"}}`
+		open     = `{"Settings": {"personal": "true", "admission": "open"}}`
+		braked   = `{"Settings": {"personal": "true", "admission": "open", "brake": "true"}}`
+		upgraded = `{"Format": 1, "Settings": {"brake": "false"}}`
+	)
+	for _, c := range []struct{ record, set, refusal string }{
+		{unbraked, "", "--set brake=true"},
+		{unbraked, "brake=", "--set brake=true"},
+		{unbraked, "brake=true", ""},
+		{unbraked, "brake=false", ""},
+		{open, "brake=true", "--set brake-allowance"},
+		{open, "brake=true brake-allowance=65", ""},
+		{braked, "", ""},
+		{upgraded, "", ""},
+		{"", "", ""},
+		{"", "throttle-rate=500", "--set brake-allowance"},
 	} {
-		if got := awsstack.RecordOf(template); got.ByCommand || !maps.Equal(got.Settings, want) {
-			t.Errorf("%s: got %+v, want %v", template, got, want)
+		p := &plan{}
+		if c.record != "" {
+			p.found = &deployed{Record: awsstack.RecordOf(`{"Metadata": {"Blindpost": ` + c.record + `}}`)}
+		}
+		o := Options{Settings: strings.Fields(c.set)}
+		var err error
+		if p.settings, err = o.applyTo(p.old()); err != nil {
+			t.Fatal(err)
+		}
+		if err := checkNewBrake(p, o); (err == nil) != (c.refusal == "") || !strings.Contains(fmt.Sprint(err), c.refusal) {
+			t.Errorf("checkNewBrake of %s with %q = %v, want the refusal %q", c.record, c.set, err, c.refusal)
 		}
 	}
 }

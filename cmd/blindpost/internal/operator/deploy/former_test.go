@@ -11,7 +11,7 @@ import (
 )
 
 func TestRecordWithFormerNamesIsRead(t *testing.T) {
-	const template = `{"Metadata": {"Blindpost": {"Settings": {"agentknock-wake-interval": "45s", "lambda-path-parameter": "route"}}}}`
+	const template = `{"Metadata": {"Blindpost": {"Settings": {"personal": "true", "brake": "true", "agentknock-wake-interval": "45s", "lambda-path-parameter": "route"}}}}`
 	want := map[string]string{"push-wake-interval": "45s", "path-parameter": "route"}
 	if got := awsstack.RecordOf(template).Settings; !maps.Equal(got, want) {
 		t.Errorf("RecordOf has the settings %v, want %v", got, want)

@@ -39,7 +39,7 @@ func TestPolicyCoversEachResourceType(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v, err := Options{BudgetEmail: "a@example.org", Settings: []string{"brake=true"}}.applyTo(nil)
+	v, err := Options{BudgetEmail: "a@example.org"}.applyTo(nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,6 +14,7 @@ import (
 func TestStatusSaysWhoIsAdmitted(t *testing.T) {
 	const (
 		recorded = `{"Metadata": {"Blindpost": {"Settings": {%s}}}}`
+		today    = `{"Metadata": {"Blindpost": {"Format": 1, "Settings": {%s}}}}`
 		old      = `{"Resources": {"Message": {"Properties": {"Environment": {"Variables": {%s}}}}}}`
 	)
 	for _, c := range []struct{ layout, members, want string }{
@@ -21,7 +22,10 @@ func TestStatusSaysWhoIsAdmitted(t *testing.T) {
 		{recorded, `"brake": "true"`, "open to anybody"},
 		{recorded, `"personal": "true"`, "private"},
 		{recorded, `"personal": "true", "admission": "open"`, "open to anybody"},
-		{recorded, `"admission": "skald=ask"`, "open to anybody for Agentknock and Aelos; private for Skald"},
+		{recorded, `"admission": "skald=ask"`, "open to anybody for Agentknock; private for Skald"},
+		{recorded, `"admission": "Skald=ask, agentknock=list"`, "private"},
+		{today, `"admission": "ask,aelos=open"`, "private"},
+		{today, `"personal": "false", "admission": "open"`, "open to anybody"},
 		{old, `"BLINDPOST_ADMISSION": "list"`, "private"},
 		{old, ``, ""},
 	} {

@@ -90,7 +90,7 @@ func TestOpenStackOfTheCDK(t *testing.T) {
 	m.serve(address)
 	m.mockStack(stackAt(address, nil))
 	declined := m.startInTerminal("setup", "--on", "aws")
-	declined.Answer(`Anybody who learns its address[\s\S]*--parameters WasPrivate=yes[\s\S]*Use that relay`, "n")
+	declined.Answer(`Anybody who learns its address[\s\S]*Use that relay`, "n")
 	fits(t, declined.Ends(1).Shows("expires after 90 days", "blindpost admin --aws Blindpost admit ID").Omits("budget"))
 
 	first := m.start("setup", "--on", "aws", "--yes", "--name", "mine", "--app-url", "https://app.example.org/")

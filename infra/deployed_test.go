@@ -3,7 +3,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -24,7 +24,8 @@ var sampleTarget = target{account: "123456789012", region: "eu-central-1"}
 
 // mockAccount answers the calls with which the app reads a deployed stack.
 type mockAccount struct {
-	record      awsstack.Record
+	record      awsstack.Record // of today's format, unless isFormer
+	isFormer    bool            // v0.16.0 has written the record
 	loggingRole string
 	hidesRole   bool   // denies reading loggingRole
 	status      string // of the stack; without one, DescribeStacks is denied
@@ -65,9 +66,22 @@ func (a *mockAccount) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case a.getTemplate != nil:
 		a.getTemplate(w, r)
 	default:
-		template, _ := json.Marshal(map[string]any{"Metadata": map[string]any{awsstack.RecordKey: a.record}})
+		record := a.record
+		if !a.isFormer {
+			record.Format = 1
+			record.Settings = awsstack.SpelledOut(record.Settings)
+		}
+		template, _ := json.Marshal(map[string]any{"Metadata": map[string]any{awsstack.RecordKey: record}})
 		answer("<TemplateBody>" + html.EscapeString(string(template)) + "</TemplateBody>")
 	}
+}
+
+func accountWith(deployed string) *mockAccount {
+	return &mockAccount{record: awsstack.Record{Settings: settingsOf(deployed)}}
+}
+
+func templateInYAML(w http.ResponseWriter, _ *http.Request) {
+	fmt.Fprint(w, "<GetTemplateResponse><GetTemplateResult><TemplateBody>Resources: {}</TemplateBody></GetTemplateResult></GetTemplateResponse>")
 }
 
 // serve makes the mock the only AWS that the test can reach.
@@ -120,7 +134,7 @@ func resolveBothWays(t *testing.T, plain map[string]any) map[string]*settings {
 	maps.Copy(deploying, plain)
 	resolved := map[string]*settings{}
 	for command, cdkContext := range map[string]map[string]any{"cdk deploy": plain, "make deploy": deploying} {
-		s, err := resolveSettings(t.Context(), cdkContext, sampleTarget, sampleVersion, nil)
+		s, err := resolveSettings(t.Context(), cdkContext, sampleTarget, sampleVersion)
 		if err != nil {
 			t.Fatalf("%s: %v", command, err)
 		}
@@ -131,49 +145,67 @@ func resolveBothWays(t *testing.T, plain map[string]any) map[string]*settings {
 
 var noStack = refuseWith("ValidationError", "Stack with id Blindpost does not exist")
 
-func TestPlainCommandKeepsTheProtection(t *testing.T) {
-	const whole = "personal=true admission=list throttle-rate=7 throttle-burst=70 brake=true brake-allowance=200 budget=9 budget-email=a@example.org"
-	for name, c := range map[string]struct{ deployed, context, region, want string }{
-		"as in the README":  {deployed: "personal=true brake=true", want: "personal=true brake=true"},
-		"as a whole":        {deployed: whole + " dashboard=true admitted=aelos/harbour", want: whole},
-		"only closed":       {deployed: "admission=open,aelos=list throttle-rate=7", want: "admission=open,aelos=list throttle-rate=7"},
-		"only braked":       {deployed: "brake=true throttle-rate=900", want: "brake=true throttle-rate=900"},
-		"personal and open": {deployed: "personal=true admission=open", want: "personal=true admission=open"},
-		"public":            {deployed: "admission=skald=open throttle-rate=7 budget-email=a@example.org table-name=Restored", want: "table-name=Restored"},
-		"another value":     {deployed: "personal=true throttle-rate=7", context: "throttle-rate=8", want: "personal=true throttle-rate=8"},
-		"empty values":      {deployed: "personal=true brake=true table-name=Restored", context: "personal= table-name=", want: "brake=true"},
-		"brake off":         {deployed: "personal=true brake=true brake-allowance=200", context: "brake=false", want: "personal=true"},
-		"address removed":   {deployed: "brake=true budget=9 budget-email=a@example.org", context: "budget-email=", want: "brake=true"},
-		"budget raised":     {deployed: "brake=true budget-email=a@example.org", context: "budget=9", want: "brake=true budget=9 budget-email=a@example.org"},
-		"no budgets":        {deployed: "brake=true budget=9 budget-email=a@example.org", region: "eu-north-1", want: "brake=true budget=9 budget-email=a@example.org"},
-		"nothing to mail":   {deployed: "personal=true budget=9 budget-email=a@example.org", region: "eu-north-1", want: "personal=true"},
-		"a later version":   {deployed: "personal=true admission=invite of-the-future=true", want: "personal=true"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			account := &mockAccount{record: awsstack.Record{Settings: settingsOf(c.deployed)}}
-			account.serve(t)
-			cdkContext := contextOf(c.context)
-			s, err := resolveSettings(t.Context(), cdkContext, target{account: sampleTarget.account, region: cmp.Or(c.region, sampleTarget.region)}, sampleVersion, nil)
-			if err != nil {
-				t.Fatal(err)
-			}
-			want := settingsOf(c.want)
-			if got := awsstack.Chosen(s.Values); !maps.Equal(got, want) {
-				t.Errorf("the settings are %v, want %v", got, want)
-			}
-			if differing := s.Differences(readKeys(t, want).Values); differing != nil {
-				t.Errorf("%v differ from a context that names the same settings", differing)
-			}
-			for name := range account.record.Settings {
-				printed := s.warnings
-				if want[name] != "" {
-					printed = s.notes
+// refusalsOf returns why a plain command and `make deploy` stop, or "". A plain command must still synthesize, because it
+// may be `cdk destroy`.
+func refusalsOf(t *testing.T, keys string) map[string]string {
+	t.Helper()
+	cdkContext := contextOf(keys)
+	plain, err := resolveSettings(t.Context(), cdkContext, sampleTarget, sampleVersion)
+	if err != nil {
+		t.Fatal(err)
+	}
+	refusals := map[string]string{"cdk deploy": strings.Join(plain.refusals, "\n")}
+	cdkContext[deployingKey] = "true"
+	if strict, err := resolveSettings(t.Context(), cdkContext, sampleTarget, sampleVersion); err != nil {
+		refusals["make deploy"] = err.Error()
+	} else {
+		refusals["make deploy"] = strings.Join(strict.refusals, "\n")
+	}
+	return refusals
+}
+
+// pasted returns the settings in the lines of a message, which must fit at the top of a context.
+func pasted(t *testing.T, message string) map[string]string {
+	t.Helper()
+	lines := regexp.MustCompile(`(?m)^ +"blindpost:.*`).FindAllString(message, -1)
+	var cdkContext map[string]any
+	if err := json.Unmarshal([]byte("{"+strings.Join(lines, "\n")+`"@aws-cdk/some:flag": true}`), &cdkContext); err != nil {
+		t.Fatalf("the lines of %q cannot be pasted: %v", message, err)
+	}
+	s, err := parseContext(cdkContext)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s.stated
+}
+
+func TestDeployedStackSuppliesNoSetting(t *testing.T) {
+	// Go and JSON escape a part of that title differently.
+	const deployed = "personal=false admission=list throttle-rate=7 brake-allowance=200 budget-email=a@example.org push-title=<\"\U000e0067>"
+	accountWith(deployed + " of-the-future=true").serve(t)
+	s, err := resolveSettings(t.Context(), nil, sampleTarget, sampleVersion)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := awsstack.Chosen(s.Values); len(got) != 0 || s.refusals != nil {
+		t.Errorf("the settings are %v with the refusals %q, want the defaults and none", got, s.refusals)
+	}
+	if got := pasted(t, strings.Join(s.warnings, "\n")); !maps.Equal(got, settingsOf(deployed)) || !mentions(s.warnings, "of-the-future") {
+		t.Errorf("the warnings are %q, want each deployed setting in them", s.warnings)
+	}
+}
+
+func TestTableAndAdmittedMustBeNamed(t *testing.T) {
+	for name, value := range map[string]string{"table-name": "Restored", "admitted": "aelos/harbour"} {
+		deployed := name + "=" + value
+		accountWith(deployed).serve(t)
+		for keys, want := range map[string]string{"": deployed, deployed: "", name + "=": ""} {
+			for command, refusal := range refusalsOf(t, keys) {
+				if !maps.Equal(pasted(t, refusal), settingsOf(want)) {
+					t.Errorf("%s with %q refuses with %q, want the lines for %q", command, keys, refusal, want)
 				}
-				if cdkContext[contextKey(name)] == nil && !mentions(printed, name) {
-					t.Errorf("the app prints %q, want %s in it", printed, name)
-				}
 			}
-		})
+		}
 	}
 }
 
@@ -199,7 +231,7 @@ func TestPlainCommandGoesOnWithoutTheStack(t *testing.T) {
 		"canceled":        {ending, sampleTarget, hang},
 	} {
 		(&mockAccount{getTemplate: c.getTemplate}).serve(t)
-		s, err := resolveSettings(c.ctx, nil, c.to, sampleVersion, nil)
+		s, err := resolveSettings(c.ctx, nil, c.to, sampleVersion)
 		if err != nil {
 			t.Fatalf("%s: resolveSettings = %v, want only a warning", cause, err)
 		}
@@ -212,7 +244,7 @@ func TestPlainCommandGoesOnWithoutTheStack(t *testing.T) {
 func TestWithoutAnAccountNothingIsCalled(t *testing.T) {
 	account := &mockAccount{}
 	account.serve(t)
-	if _, err := resolveSettings(t.Context(), nil, target{region: sampleTarget.region}, sampleVersion, nil); err != nil || account.calls.Load() != 0 {
+	if _, err := resolveSettings(t.Context(), nil, target{region: sampleTarget.region}, sampleVersion); err != nil || account.calls.Load() != 0 {
 		t.Errorf("resolveSettings = %v after %d calls, want neither an error nor a call", err, account.calls.Load())
 	}
 }
@@ -220,7 +252,7 @@ func TestWithoutAnAccountNothingIsCalled(t *testing.T) {
 func TestFirstDeploymentKeepsTheLoggingRole(t *testing.T) {
 	const role = "arn:aws:iam::123456789012:role/Logging"
 	(&mockAccount{loggingRole: role, getTemplate: noStack}).serve(t)
-	for command, s := range resolveBothWays(t, contextOf("personal=true")) {
+	for command, s := range resolveBothWays(t, nil) {
 		if got := awsstack.Chosen(s.Values); got["api-logging-role"] != "false" || !mentions(s.notes, role) || s.warnings != nil {
 			t.Errorf("with %v: settings %v, notes %q, warnings %q; want the role kept and named", command, got, s.notes, s.warnings)
 		}
@@ -235,14 +267,14 @@ func TestLaterDeploymentsKeepTheLoggingRoleUnasked(t *testing.T) {
 	)
 	for name, c := range map[string]struct {
 		deployed, context, want string
-		hidesRole, resets       bool
+		hidesRole               bool
 	}{
 		"unchanged":          {deployed: kept, want: kept},
 		"the log turned off": {deployed: kept, context: "access-log=false", want: withoutLog},
 		"the log still off":  {deployed: withoutLog, context: "access-log=false", want: withoutLog},
-		"the log on again":   {deployed: withoutLog, context: "access-log=", want: kept, resets: true},
+		"the log on again":   {deployed: withoutLog, context: "access-log=", want: kept},
 		"an unreadable role": {deployed: kept, want: kept, hidesRole: true},
-		"an explicit choice": {deployed: kept, context: "access-log=false api-logging-role=", want: "access-log=false", resets: true},
+		"an explicit choice": {deployed: kept, context: "access-log=false api-logging-role=", want: "access-log=false"},
 		"a role of its own":  {context: "access-log=false", want: "access-log=false"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -251,12 +283,8 @@ func TestLaterDeploymentsKeepTheLoggingRoleUnasked(t *testing.T) {
 			account.hidesRole = c.hidesRole
 			account.serve(t)
 			for command, s := range resolveBothWays(t, contextOf(c.context)) {
-				warnsRightly := s.warnings == nil
-				if c.resets {
-					warnsRightly = len(s.warnings) == 1 && mentions(s.warnings, resetWarning)
-				}
-				if got := awsstack.Chosen(s.Values); !maps.Equal(got, settingsOf(c.want)) || !warnsRightly {
-					t.Errorf("%s has the settings %v and warns %q, want %s, and a warning only of a reset: %t", command, got, s.warnings, c.want, c.resets)
+				if got := awsstack.Chosen(s.Values); !maps.Equal(got, settingsOf(c.want)) || s.warnings != nil {
+					t.Errorf("%s has the settings %v and warns %q, want %s and no warning", command, got, s.warnings, c.want)
 				}
 			}
 		})
@@ -267,15 +295,15 @@ func TestOnlyMakeDeployRefuses(t *testing.T) {
 	for word, record := range map[string]awsstack.Record{
 		"downgrade": {Version: "v999.0.0"},
 		"dashboard": {Settings: settingsOf("dashboard=true")},
-		"personal":  {Settings: settingsOf("personal=true")},
+		"personal":  {Settings: settingsOf("personal=false")},
 	} {
 		(&mockAccount{record: record}).serve(t)
-		_, err := resolveSettings(t.Context(), map[string]any{deployingKey: "true"}, sampleTarget, sampleVersion, nil)
+		_, err := resolveSettings(t.Context(), map[string]any{deployingKey: "true"}, sampleTarget, sampleVersion)
 		if err == nil || !strings.Contains(err.Error(), word) {
 			t.Errorf("make deploy gives %v, want an error about %s", err, word)
 		}
-		s, err := resolveSettings(t.Context(), nil, sampleTarget, sampleVersion, nil)
-		if err != nil || !mentions(slices.Concat(s.notes, s.warnings), word) {
+		s, err := resolveSettings(t.Context(), nil, sampleTarget, sampleVersion)
+		if err != nil || s.refusals != nil || !mentions(s.warnings, word) {
 			t.Errorf("a plain command gives %v, want it to go on and mention %s", err, word)
 		}
 	}
@@ -298,33 +326,35 @@ func TestStackThatHasNeverRunCountsAsNew(t *testing.T) {
 		c.account.loggingRole = "arn:aws:iam::123456789012:role/Logging"
 		c.account.serve(t)
 		for command, s := range resolveBothWays(t, nil) {
-			if mentions(s.warnings, "open to anybody") != c.want || mentions(s.notes, "role/Logging") != c.want {
-				t.Errorf("%s: %s prints %q and %q, want the warning and the kept role: %v", name, command, s.warnings, s.notes, c.want)
+			if mentions(s.notes, "role/Logging") != c.want {
+				t.Errorf("%s: %s notes %q, want the kept role: %v", name, command, s.notes, c.want)
 			}
-		}
-		s, screen, err := deployTyping(t, "private\n", "", writeTemp(t, emptyProject, 0o600))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if asked := screen != ""; asked != c.want || s.warnings != nil {
-			t.Errorf("%s: make deploy shows %q and warns %q, want no warning, and a question: %v", name, screen, s.warnings, c.want)
 		}
 	}
 }
 
 func TestRecordOfARolledBackStackCounts(t *testing.T) {
-	account := accountWith(privateRelay)
+	account := accountWith("table-name=Restored")
 	account.status = "ROLLBACK_COMPLETE"
-	account.loggingRole = "arn:aws:iam::123456789012:role/Blindpost-ApiLoggingRole1A2B3C4D-x" // its own, which must be made again
 	account.serve(t)
-	if _, _, err := deployTyping(t, "public\n", "", ""); err == nil || !strings.Contains(err.Error(), "would revert") {
-		t.Errorf("make deploy gives %v, want a refusal to revert", err)
+	if got := refusalsOf(t, ""); !strings.Contains(got["cdk deploy"], "Restored") || !strings.Contains(got["make deploy"], "Restored") {
+		t.Errorf("the refusals are %q, want the table in both", got)
 	}
-	s, err := resolveSettings(t.Context(), nil, sampleTarget, sampleVersion, nil)
-	if err != nil {
-		t.Fatal(err)
+}
+
+// `cdk import` leaves a template in YAML, from which the app learns nothing.
+func TestTemplateInYAMLCountsAsUnread(t *testing.T) {
+	for status, want := range map[string]bool{"IMPORT_COMPLETE": true, "ROLLBACK_COMPLETE": false} {
+		(&mockAccount{getTemplate: templateInYAML, status: status, loggingRole: "arn:aws:iam::123456789012:role/Blindpost-ApiLoggingRole1A2B3C4D-x"}).serve(t)
+		for command, s := range resolveBothWays(t, nil) {
+			if got := mentions(s.warnings, "cannot be read"); got != want {
+				t.Errorf("%s: %s warns %q, want a warning: %v", status, command, s.warnings, want)
+			}
+			if want && mentions(s.notes, "logging role") {
+				t.Errorf("%s: %s notes %q, want the stack to go on owning its role", status, command, s.notes)
+			}
+		}
 	}
-	wantPrivate(t, s)
 }
 
 func TestRolledBackStackKnowsItsRoleByAShortenedName(t *testing.T) {
