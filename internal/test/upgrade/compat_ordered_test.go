@@ -37,6 +37,10 @@ var ordered = orderedBreaks{
 	{what: "a secret that begins with #", step: "`#OLDSECRET`"},
 	{what: "notify --replace across sources", step: "`notify --replace`"},
 	{what: "title of an untitled notification", step: "empty `title`"},
+	{what: "default of personal", step: "`personal`"},
+	{what: "default of brake", step: "`brake`"},
+	{what: "default of throttle-rate", step: "`throttle-rate`"},
+	{what: "default of throttle-burst", step: "`throttle-burst`"},
 }
 
 type orderedBreaks []struct {
