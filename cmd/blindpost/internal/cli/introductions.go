@@ -29,7 +29,7 @@ var introductions = map[string]introduction{
 	"daemon": {"blindpost daemon status", ""},
 
 	"serve":    {"blindpost serve --listen :443 --acme-domain relay.example", ""},
-	"aws":      {"blindpost aws deploy --region eu-central-1 --set brake=true", "region profile set budget-email admit"},
+	"aws":      {"blindpost aws deploy --region eu-central-1 --budget-email you@example.org", "region profile set budget-email admit"},
 	"doctor":   {"blindpost doctor --relay wss://relay.example/v1/ws --quick", "relay aws quick"},
 	"health":   {"blindpost health --config /etc/blindpost/blindpost.yaml", ""},
 	"admin":    {"blindpost admin overview", "data-dir aws json"},
