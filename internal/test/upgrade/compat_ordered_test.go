@@ -41,6 +41,8 @@ var ordered = orderedBreaks{
 	{what: "default of brake", step: "`brake`"},
 	{what: "default of throttle-rate", step: "`throttle-rate`"},
 	{what: "default of throttle-burst", step: "`throttle-burst`"},
+	{what: "files in UTF-16 without a byte order mark", step: "UTF-16 without a byte order mark"},
+	{what: "text in undeclared Windows-1252", step: "Windows-1252"},
 }
 
 type orderedBreaks []struct {
