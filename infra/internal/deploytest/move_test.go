@@ -27,7 +27,8 @@ func moveFromServer(t *testing.T, e *emulator) {
 	c.signIn(e, operator)
 
 	data := filepath.Join(t.TempDir(), "data")
-	server := c.start("serve", "--data-dir", data, "--listen", serverAddress, "--behind-proxy", "127.0.0.1", "--web-push-hosts", p.pushes.Host)
+	server := c.start("serve", "--data-dir", data, "--listen", serverAddress, "--behind-proxy", "127.0.0.1",
+		"--admission", "open", "--web-push-hosts", p.pushes.Host)
 	server.Line(serverAddress)
 	name := e.newHostName(t)
 	name.pointAtServer(serverAddress)
