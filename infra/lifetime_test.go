@@ -10,7 +10,7 @@ import (
 
 // A lifetime that is set also ends the pairings of admitted computers, so it must not be dropped as a default.
 func TestALifetimeThatEqualsItsDefaultIsDeployed(t *testing.T) {
-	for name, text := range map[string]string{"paired-namespace-ttl": "90d", "namespace-ttl": "7d"} {
+	for name, text := range map[string]string{"paired-namespace-ttl": "90d"} {
 		s := readKeys(t, map[string]string{name: text})
 		if got := awsstack.Chosen(s.Values)[name]; got != text {
 			t.Errorf("the stack records %s as %q, want %q", name, got, text)

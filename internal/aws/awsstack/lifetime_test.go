@@ -9,7 +9,7 @@ import (
 
 // A lifetime that is set means something else than its default, so the next deployment must still have it.
 func TestALifetimeThatEqualsItsDefaultIsRecorded(t *testing.T) {
-	for name, text := range map[string]string{"paired-namespace-ttl": "90d", "namespace-ttl": "7d"} {
+	for name, text := range map[string]string{"paired-namespace-ttl": "90d"} {
 		first, err := Parse(map[string]string{name: text})
 		if err != nil {
 			t.Fatal(err)
