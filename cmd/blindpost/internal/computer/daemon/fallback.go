@@ -13,6 +13,7 @@ import (
 // the outbox, and warns.
 func (c Client) NotifyOrQueue(ctx, waiting context.Context, n inbox.Notification, o Options) (Receipt, error) {
 	o.noteID = newNoteID() // the first call may have sent it
+	o.Warn = withoutRepeats(o.Warn)
 	receipt, cause := c.Notify(waiting, n, o)
 	if cause == nil || ctx.Err() != nil {
 		return receipt, cause
@@ -24,8 +25,19 @@ func (c Client) NotifyOrQueue(ctx, waiting context.Context, n inbox.Notification
 	}
 	o.Queue = true
 	receipt, err := c.Notify(ctx, n, o)
-	if receipt.Queued && o.Warn != nil {
+	if receipt.Queued {
 		o.Warn(ipc.Warning{Problem: inbox.Delayed, Text: cause.Error() + "; the notification waits in the outbox"})
 	}
 	return receipt, err
+}
+
+// withoutRepeats returns a function that passes each warning to warn only once. warn may be nil.
+func withoutRepeats(warn func(ipc.Warning)) func(ipc.Warning) {
+	given := make(map[ipc.Warning]bool)
+	return func(w ipc.Warning) {
+		if warn != nil && !given[w] {
+			given[w] = true
+			warn(w)
+		}
+	}
 }
