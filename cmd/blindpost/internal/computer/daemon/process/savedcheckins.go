@@ -6,7 +6,8 @@ import (
 )
 
 // The check-ins that wait for the relay are kept in a file. So the next process takes them over, whether this one ends
-// for an upgrade, a signal or a reboot.
+// for an upgrade, a signal or a reboot. Those of a secret are not: its job may run on a shared machine, and the next job
+// there may come days after other machines have checked in.
 
 // resumePause is how long a check-in of the last process waits for this one to connect, before its first attempt.
 const resumePause = time.Second
@@ -34,9 +35,14 @@ func (s *server) saveCheckIns() {
 	if s.ctx.Err() != nil {
 		return
 	}
-	err := s.place.SaveCheckIns(waiting)
-	s.hasUnsavedCheckIns.Store(err != nil && len(waiting) > 0)
+	saved := waiting
+	if s.place.IsSecret() {
+		saved = nil
+	}
+	err := s.place.SaveCheckIns(saved)
 	if err != nil {
+		saved = nil
 		slog.Warn("failed to save the waiting check-ins", "error", err)
 	}
+	s.hasUnsavedCheckIns.Store(len(saved) < len(waiting))
 }
