@@ -255,6 +255,29 @@ async function pairingAfterRemoval(t, { phone, service }) {
   await tab.close();
 }
 
+/** While the network is down, the relay cannot say a second time that the pairing has ended. */
+async function retryAfterRemoval(t, { phone, service }) {
+  const net = await network(t, await startRelay(t, "--web-push-hosts", service.host));
+  const { laptop, tab } = await pairedWith(t, phone, net, "laptop");
+  const [{ name }] = await phonesOf(laptop);
+  assert.equal(await laptop.run("phones", "remove", name).status(), 0);
+  const pairing = await laptop.invite();
+  await tab.shows(".ended h2", "has ended");
+  await tab.page.goto(pairing.link);
+  await tab.shows("#ended", "deletes its messages");
+  net.set("refusing");
+  for (const attempt of ["first", "second"]) {
+    await tab.press("#pair");
+    const [warning] = await until(() => tab.texts("#warning"), ([words]) => Boolean(words));
+    assert.match(warning, /The pairing failed/, `the ${attempt} attempt says: ${warning}`);
+    await tab.press("#dismiss");
+  }
+  net.set("up");
+  await tab.pair(pairing);
+  await answers(tab, laptop);
+  await tab.close();
+}
+
 async function hangingNetwork(t, { phone, service }) {
   const net = await network(t, await startRelay(t, "--web-push-hosts", service.host));
   const pairing = await computer(t, net.url, "laptop").invite();
@@ -437,6 +460,7 @@ export const UNPAIRING = {
   "status says that nothing rings after a pairing was cancelled just after the yes": cancelledAround(true),
   "refused pairings leave room for the next one": refusedPairings,
   "a new link pairs again after phones remove": pairingAfterRemoval,
+  "after phones remove, Pair can be tried again if the network has failed": retryAfterRemoval,
   "Pair says that it waits for a hanging network": hangingNetwork,
   "the dialog keeps its buttons in place and its warning in view, also on its side and with large text": crampedDialog,
   "unpairing on a slow link reaches the computer": slowUnpairing,
