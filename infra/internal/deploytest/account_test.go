@@ -229,7 +229,9 @@ func (e *emulator) wantOnlyKnown(t *testing.T, table string, ids ...string) {
 		key := item["pk"].(*tabletypes.AttributeValueMemberS).Value + " " + item["sk"].(*tabletypes.AttributeValueMemberS).Value
 		isTimer := strings.HasPrefix(key, "due ") // the sweeper deletes it when it is due
 		isExpiringCounter := strings.HasPrefix(key, "ip/agentknock/") && item["ttl"] != nil
-		if id := agentID.FindString(key); id != "" && !slices.Contains(ids, id) && !isTimer && !isExpiringCounter {
+		isRoster := strings.HasPrefix(key, "heartbeat listed/") // the copy of the setting admitted, which admits nobody
+		isBookkeeping := isTimer || isExpiringCounter || isRoster
+		if id := agentID.FindString(key); id != "" && !slices.Contains(ids, id) && !isBookkeeping {
 			t.Errorf("the table still has the item %s", key)
 		}
 	}

@@ -85,8 +85,8 @@ func newTeam(t *testing.T, e *emulator) *team {
 	u.administrator = &shell{t: t, env: env, folder: filepath.Join(u.developer.folder, "relay")}
 	u.developer.paste(`git config --global user.name Ann; git config --global user.email ann@example.org
 		git config --global init.defaultBranch main; git config --global protocol.file.allow always; git init`).Ends(0)
-	// Git does not follow a link to the list of ignored files.
-	u.script(e, owner, u.clone, `cp --remove-destination "$(readlink .gitignore)" .gitignore; git init; `+commitAll).Ends(0)
+	// Git does not follow a link to its lists of ignored files and of attributes.
+	u.script(e, owner, u.clone, `for f in .gitignore .gitattributes; do cp --remove-destination "$(readlink $f)" $f; done; git init; `+commitAll).Ends(0)
 	return u
 }
 
@@ -157,7 +157,7 @@ func (u *team) prepareAccount(e *emulator, loggingRole string) {
 func (u *team) deployFromAFork(e *emulator, keys string) {
 	fork := newClone(u.t)
 	// The clone's .github is a link into the source, which must not get the workflow.
-	u.script(e, owner, fork, `rm .github .gitignore; mkdir -p .github/workflows
+	u.script(e, owner, fork, `rm .github .gitignore .gitattributes; mkdir -p .github/workflows
 		cp infra/testdata/team-v0.15.0/cdk.json .; cp infra/testdata/team-v0.15.0/deploy.yml .github/workflows`).Ends(0)
 	fillIn(u.t, e, filepath.Join(fork, teamWorkflow))
 	addKeys(u.t, filepath.Join(fork, "cdk.json"), keys)
