@@ -70,6 +70,20 @@ async function blockedLater(t, rig) {
   await tab.close();
 }
 
+async function brokenTest(t, rig) {
+  const { tab } = await pairedWithout(t, rig, "granted");
+  await tab.pushIsOn();
+  const answerAgain = rig.service.stopAnswering(t);
+  await tab.press("#test");
+  await tab.shows("#test-result", "The test failed");
+  assert.deepEqual(await tab.texts("#push-heading, #push-remedy, #renew"), ["Notifications are on", "Renew the subscription"]);
+  answerAgain();
+  await tab.press("#test");
+  await tab.shows("#test-result", "has taken the test");
+  await tab.lacks("#renew");
+  await tab.close();
+}
+
 async function failedTest(t, rig) {
   const stage = await pairedWithout(t, rig, "granted");
   const { app, tab } = stage;
@@ -78,6 +92,7 @@ async function failedTest(t, rig) {
   await tab.press("#test");
   await tab.shows("#push-heading", "Notifications are off");
   await tab.shows("#push-words", "The test failed");
+  await tab.lacks("#renew");
   await tab.inspect("test-failed");
   await tab.press("#push-remedy");
   await tab.pushIsOn();
@@ -87,7 +102,8 @@ async function failedTest(t, rig) {
 
 export const PERMISSION = {
   "status says that nothing rings once the app has found notifications blocked": blockedLater,
-  "a failed test turns the heading off, until the subscription is renewed": failedTest,
+  "a test whose connection breaks leaves the heading on": brokenTest,
+  "a test that finds the subscription gone turns the heading off, until it is renewed": failedTest,
   "the app follows the site settings": siteSettings(),
   "the app follows the site settings without the Permissions API": siteSettings("delete Navigator.prototype.permissions"),
   "the app follows the site settings if the browser rejects the query": siteSettings("navigator.permissions.query = () => Promise.reject(new TypeError())"),

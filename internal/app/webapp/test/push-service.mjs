@@ -108,12 +108,14 @@ export async function pushService(tls, port = 0) {
       };
     },
     /**
-     * Delivers pushes without answering the relay, until a test ends.
+     * Delivers pushes without answering the relay, until a test ends or the returned function is called.
      * @param {import("node:test").TestContext} t
      */
     stopAnswering(t) {
       answers = false;
-      t.after(() => (answers = true));
+      const resume = () => (answers = true);
+      t.after(resume);
+      return resume;
     },
     /** Ends every subscription without telling the browser. */
     forget: () => channels.clear(),

@@ -169,10 +169,12 @@ export async function pastedAnswer(t, stage) {
   vault.send("inbox_update", { elicitations: [{ request_id: "1", created_at: 1, message: "Enter the key.", field_name: "key", sensitive: true }] });
   await tab.openRequest("Enter the key.");
   await tab.page.focus(".input input");
-  await paste(tab, "BEGIN\nhunter2\n");
-  assert.equal(await tab.page.evaluate(() => getComputedStyle(document.activeElement).webkitTextSecurity), "disc");
+  await paste(tab, "BEGIN\r\nhunter2\n");
+  await tab.page.keyboard.type("!");
+  await tab.page.keyboard.sendCharacter("\nmore\nEND");
+  assert.deepEqual(await tab.page.$$eval(".input :is(input, textarea)", (fields) => fields.map(({ type }) => type)), ["password"]);
   await tab.press(".send");
-  assert.deepEqual((await vault.next("elicitation_response")).content, { key: "BEGIN\nhunter2\n" });
+  assert.deepEqual((await vault.next("elicitation_response")).content, { key: "BEGIN\nhunter2\n!\nmore\nEND" });
   await tab.close();
 }
 

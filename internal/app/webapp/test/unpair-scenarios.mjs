@@ -293,6 +293,18 @@ async function hangingNetwork(t, { phone, service }) {
   await tab.close();
 }
 
+async function knownLinkOffline(t, { phone, service }) {
+  const net = await network(t, await startRelay(t, "--web-push-hosts", service.host));
+  const { laptop, tab } = await pairedWith(t, phone, net, "laptop");
+  const { link } = await laptop.invite();
+  net.set("silent");
+  await tab.page.goto(link);
+  await tab.shows("#checking", "still paired");
+  await tab.shows("#warning", "already paired");
+  await tab.lacks("#checking");
+  await tab.close();
+}
+
 async function crampedDialog(t, { phone, service }) {
   const net = await network(t, await startRelay(t, "--web-push-hosts", service.host));
   const { tab } = await pairedWith(t, phone, net, "laptop");
@@ -462,6 +474,7 @@ export const UNPAIRING = {
   "a new link pairs again after phones remove": pairingAfterRemoval,
   "after phones remove, Pair can be tried again if the network has failed": retryAfterRemoval,
   "Pair says that it waits for a hanging network": hangingNetwork,
+  "the link of a paired computer says that it waits for a hanging network": knownLinkOffline,
   "the dialog keeps its buttons in place and its warning in view, also on its side and with large text": crampedDialog,
   "unpairing on a slow link reaches the computer": slowUnpairing,
   "an app that is frozen before the yes rings if it has a subscription, and otherwise notify warns": frozenBeforeYes,

@@ -7,6 +7,8 @@ import { codeText } from "./code.js";
 
 /** Safari ends a composition before the keydown of its Enter, which then differs only by this keyCode. */
 const INPUT_METHOD_KEY = 229;
+/** Stands for a line break in a password field. Unicode reserves this noncharacter for a program's own use. */
+const LINE_BREAK = "\uFDD0";
 
 /** @type {(...children: HTMLElement[]) => HTMLElement} */
 const row = (...children) => h("div", { className: "row" }, ...children);
@@ -48,13 +50,29 @@ function disableWhileTyped(field, buttons, words) {
 }
 
 /**
- * A field of one line drops line breaks, so a text area takes its place when several lines are inserted.
+ * A field of one line drops line breaks, so it leaves a text of several lines to the caller.
+ * @param {HTMLInputElement} field
+ * @param {(text: string, start: number, end: number) => void} insert It gets the text and the range that it replaces.
+ */
+function onLines(field, insert) {
+  /** @type {(event: Event, text: string) => void} */
+  const take = (event, text) => {
+    if (!/[\r\n]/.test(text.trim())) return;
+    event.preventDefault();
+    insert(text, field.selectionStart ?? 0, field.selectionEnd ?? 0);
+  };
+  field.onpaste = (event) => take(event, event.clipboardData?.getData("text/plain") ?? "");
+  // A keyboard with a clipboard of its own inserts the text without a paste event.
+  field.onbeforeinput = (event) => take(event, event.data ?? "");
+}
+
+/**
+ * A text area takes the field's place when several lines are inserted.
  * @param {HTMLInputElement} field It keeps a copy of the text, for its listeners.
  * @returns {{area: HTMLTextAreaElement, answer: () => string}} The area is hidden until then.
  */
 function areaForLines(field) {
-  const isSecret = field.type === "password";
-  const area = h("textarea", { className: isSecret ? "secret" : "", rows: 5, ariaLabel: "Your answer", autocomplete: "off", spellcheck: !isSecret, hidden: true });
+  const area = h("textarea", { rows: 5, ariaLabel: "Your answer", autocomplete: "off", hidden: true });
   area.oninput = () => {
     area.hidden = false;
     area.required = true;
@@ -63,23 +81,26 @@ function areaForLines(field) {
     field.value = area.value;
     field.dispatchEvent(new Event("input"));
   };
-  /** @type {(event: Event, text: string) => void} */
-  const insert = (event, text) => {
-    if (!/[\r\n]/.test(text.trim())) return;
-    event.preventDefault();
+  onLines(field, (text, start, end) => {
     area.value = field.value;
-    area.setRangeText(text, field.selectionStart ?? 0, field.selectionEnd ?? 0, "end");
+    area.setRangeText(text, start, end, "end");
     area.dispatchEvent(new InputEvent("input", { bubbles: true }));
     area.focus();
-  };
-  field.onpaste = (event) => insert(event, event.clipboardData?.getData("text/plain") ?? "");
-  // A keyboard with a clipboard of its own inserts the text without a paste event.
-  field.onbeforeinput = (event) => insert(event, event.data ?? "");
-  const answer = () => {
-    const { value } = area.hidden ? field : area;
-    return isSecret ? value : withoutSpaces(value);
-  };
-  return { area, answer };
+  });
+  return { area, answer: () => withoutSpaces((area.hidden ? field : area).value) };
+}
+
+/**
+ * A secret stays in its password field, because keyboards learn the text of an area, and screen readers read it out.
+ * @param {HTMLInputElement} field
+ * @returns {{area: false, answer: () => string}}
+ */
+function secretWithLines(field) {
+  onLines(field, (text, start, end) => {
+    field.setRangeText(text.replace(/\r\n?|\n/g, LINE_BREAK), start, end, "end");
+    field.dispatchEvent(new InputEvent("input", { bubbles: true }));
+  });
+  return { area: false, answer: () => field.value.replaceAll(LINE_BREAK, "\n") };
 }
 
 /** @type {(body: Body, context: Context) => HTMLElement[]} */
@@ -154,7 +175,7 @@ export function question({ choices = [], free_text: freeText }, { send }) {
 /** @type {(body: Body, context: Context) => HTMLElement[]} */
 export function input({ fieldName = "", sensitive }, { send }) {
   const field = h("input", { type: sensitive ? "password" : "text", required: true, autocomplete: "off", spellcheck: !sensitive });
-  const { area, answer } = areaForLines(field);
+  const { area, answer } = sensitive ? secretWithLines(field) : areaForLines(field);
   return [formOf(() => send({ yes: true, text: answer() }), h("label", {}, foreignText(fieldName), field, area),
     row(answerButton("Decline", "no", () => send({ yes: false })), h("button", { className: "answer send primary" }, "Send")))];
 }
