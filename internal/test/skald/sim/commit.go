@@ -221,6 +221,10 @@ func (w *world) memberChanged(t *engine.Task, l *lane, old, now *member) {
 	if old.status == "authorised" && now.status != old.status {
 		w.e.Violate(propRevoked, "%v has taken the authorisation of %v away without revoking it", t, now.peer)
 	}
+	if old.suspended && !now.suspended {
+		gr := w.model.group(now.group)
+		gr.outlived = later(gr.outlived, w.e.Now())
+	}
 	if old.conn == now.conn {
 		if k := w.connection(now.conn); k != nil && old.connState == 2 && now.connState == 1 {
 			k.reopened = true

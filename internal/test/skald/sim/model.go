@@ -96,7 +96,7 @@ type group struct {
 	// idle is since when nobody has been connected, by the relay's clock; it is
 	// meaningless while somebody is.
 	idle time.Time
-	// outlived is when the phones that the operator has revoked were last connected.
+	// outlived is when the phones that the operator has revoked were last connected, or when a suspension has ended.
 	outlived time.Time
 }
 
