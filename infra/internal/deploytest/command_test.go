@@ -40,7 +40,7 @@ func withSetup(t *testing.T, e *emulator) {
 	outputs := e.outputs(t, stack)
 	webApp(t, e, outputs)
 
-	c.run(1, "aws", "deploy", "--set", "admission=open").Shows("pass --yes")
+	c.run(1, "aws", "deploy", "--set", "admission=open", "--set", "brake=false").Shows("pass --yes")
 	run(1, "deploy", "--set", "memory-sweeper=1024").Shows("less than or equal to 512", "The relay runs as it did before")
 	run(0, "deploy", "--set", "budget=7", "--set", "mailbox-cap=150", "--budget-email", "me@example.org").Shows("mailbox-cap: 150", "Updating the stack:", allIsWell)
 	if got := e.budget(t, stack); got != "7 me@example.org" {
@@ -182,7 +182,7 @@ func brake(t *testing.T, e *emulator) {
 	const stack = "Flooded"
 	c := newComputer(t, e)
 	run := c.aws(stack)
-	run(0, "deploy", "--budget-email", "you@example.org", "--set", "brake=false").Shows("could cost 1580 USD", allIsWell)
+	run(0, "deploy", "--budget-email", "you@example.org", "--set", "brake=false").Shows("could cost 1590 USD", allIsWell)
 	outputs := e.outputs(t, stack)
 	wantApp := func(status int) {
 		t.Helper()

@@ -94,5 +94,5 @@ func refusals(t *testing.T, e *emulator) {
 
 	// The logging role breaks later, and an update changes the stage.
 	e.inject(t, stack, "access-log", "")
-	run(0, "deploy", "--set", "throttle-rate=30").Shows(warning, allIsWell)
+	run(0, "deploy", "--set", "throttle-rate=15").Shows(warning, allIsWell)
 }

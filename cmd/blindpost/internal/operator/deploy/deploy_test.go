@@ -115,7 +115,9 @@ func TestNobodyGainsTheBrakeUnawares(t *testing.T) {
 		{unbraked, "brake=false", ""},
 		{open, "brake=true", "--set brake-allowance"},
 		{open, "brake=true brake-allowance=65", ""},
-		{braked, "", ""},
+		{braked, "", "--set brake-allowance"},
+		{braked, "brake-allowance=65", ""},
+		{braked, "admission=", ""},
 		{upgraded, "", ""},
 		{"", "", ""},
 		{"", "throttle-rate=500", "--set brake-allowance"},
@@ -129,8 +131,8 @@ func TestNobodyGainsTheBrakeUnawares(t *testing.T) {
 		if p.settings, err = o.applyTo(p.old()); err != nil {
 			t.Fatal(err)
 		}
-		if err := checkNewBrake(p, o); (err == nil) != (c.refusal == "") || !strings.Contains(fmt.Sprint(err), c.refusal) {
-			t.Errorf("checkNewBrake of %s with %q = %v, want the refusal %q", c.record, c.set, err, c.refusal)
+		if err := checkBrake(p, o); (err == nil) != (c.refusal == "") || !strings.Contains(fmt.Sprint(err), c.refusal) {
+			t.Errorf("checkBrake of %s with %q = %v, want the refusal %q", c.record, c.set, err, c.refusal)
 		}
 	}
 }
