@@ -8,9 +8,9 @@ import (
 // docs/relay/aws-cost.md has these figures.
 func TestWhatAFloodCosts(t *testing.T) {
 	for want, chosen := range map[string]map[string]string{
-		"about 28 USD a month, instead of 1580": nil,
-		"could cost 1580 USD":                   {"brake": "false"},
-		"could cost 33110 USD":                  {"throttle-rate": "500", "throttle-burst": "1000", "brake": "false"},
+		"about 28 USD a month, instead of 1590": nil,
+		"could cost 1590 USD":                   {"brake": "false"},
+		"could cost 33130 USD":                  {"throttle-rate": "500", "throttle-burst": "1000", "brake": "false"},
 		"about 182 USD a month":                 {"throttle-rate": "500", "throttle-burst": "1000"},
 	} {
 		v, err := Parse(chosen)
