@@ -118,12 +118,12 @@ func TestStatusAfterAMove(t *testing.T) {
 func TestProseFitsTheTerminal(t *testing.T) {
 	d := newLocalSetup(t)
 	d.useRealHook()
-	fits(t, d.startInTerminal("hook", "install").Ends(0))
+	fits(t, d.startInTerminal("hook", "install", "--headless=on").Ends(0))
 	fits(t, d.startInTerminal("hook", "list").Ends(1))
 	fits(t, d.startInTerminal("status").Ends(1))
 	d.locked(d.systemd.stop)
 	fits(t, d.startInTerminal("admin", "list").Ends(1))
 	fits(t, d.startInTerminal("admin", "check").Ends(0))
 	fits(t, d.startInTerminal("admin").Ends(2))
-	d.start("hook", "install").Ends(0).Says(`Scripts that[^\n]*at each prompt`)
+	d.start("hook", "install", "--headless=on").Ends(0).Says(`Scripts that[^\n]*at each prompt`)
 }
