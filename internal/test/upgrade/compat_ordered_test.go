@@ -32,7 +32,9 @@ var ordered = orderedBreaks{
 	}},
 	{what: "make run on other interfaces", step: "`BLINDPOST_LISTEN=:8443 make run`"},
 	{what: "skald.Request.Whole", step: "`Request.AllowCut`"},
-	{what: "default of ask --no-cut", step: "`--no-cut=false`", edits: []string{"--detail - 'Restore?'", "--no-cut=false --detail - 'Restore?'"}},
+	{what: "default of ask --no-cut", step: "`--no-cut=false`", edits: []string{
+		"--detail - 'Restore?'", "--no-cut=false --detail - 'Restore?'", "--detail - 'Restart?'", "--no-cut=false --detail - 'Restart?'",
+	}},
 	{what: "default of hook --headless", step: "`--headless=on`"},
 	{what: "a secret that begins with #", step: "`#OLDSECRET`"},
 	{what: "notify --replace across sources", step: "`notify --replace`"},

@@ -96,6 +96,7 @@ func TestCompatAskMixes(t *testing.T) {
 	names := []string{"old", "new"}
 	programs := []string{old, now}
 	phones := []string{old, ""} // "" is the harness's own phone
+	scripts := writeTree(t, ordered.edited(newest.checkout(t), []string{promises + "/answers.txtar"}))
 	for _, mix := range selectedMixes {
 		relay := mix & 1
 		commands := mix >> 1 & 1
@@ -104,7 +105,7 @@ func TestCompatAskMixes(t *testing.T) {
 		t.Run(fmt.Sprintf("relay=%s,commands=%s,daemon=%s,phone=%s", names[relay], names[commands], names[daemon], names[phone]), func(t *testing.T) {
 			t.Parallel()
 			v := harness.Versions{Relay: programs[relay], Command: programs[commands], Daemon: programs[daemon], Phone: phones[phone], Oldest: newest.version}
-			testscript.Run(t, scriptParams(newest.checkout(t).promise("answers"), v))
+			testscript.Run(t, scriptParams(scripts.promise("answers"), v))
 		})
 	}
 }
