@@ -30,7 +30,7 @@ func (s *settings) checkUpgrade(deployed map[string]string) error {
 			continue
 		}
 		lost = append(lost, name)
-		if awsstack.IsSpelledOut(name) {
+		if _, hasNewDefault := awsstack.SpelledOut(nil)[name]; hasNewDefault {
 			flags = append(flags, "-c "+contextKey(name)+"="+after[name])
 		}
 	}

@@ -30,9 +30,6 @@ func implied(personal bool) map[string]string {
 	}
 }
 
-// IsSpelledOut reports whether every template and record has a value for a setting.
-func IsSpelledOut(name string) bool { return implied(true)[name] != "" }
-
 // SpelledOut returns the settings of a record, with admission, the throttles and the brake also where they have their
 // defaults.
 func SpelledOut(chosen map[string]string) map[string]string {

@@ -103,7 +103,7 @@ func (b *Brake) advance(ctx context.Context, it *item) error {
 	case allAPIs:
 		closeErr = b.Service.Close(ctx)
 	}
-	return errors.Join(closeErr, b.mail(ctx, it, closeErr), b.tell(ctx, it, closeErr), b.warn(ctx, it, now))
+	return errors.Join(closeErr, b.mail(ctx, it, closeErr), b.tell(ctx, it, closeErr == nil), b.warn(ctx, it, now))
 }
 
 // dueScope returns which APIs must be closed, given the total spending and the web app's part of it.
@@ -201,8 +201,8 @@ func (b *Brake) mail(ctx context.Context, it *item, closeErr error) error {
 }
 
 // tell has the phones told once that the relay is closed. Nothing is counted meanwhile, so a repeat has the same countedAt.
-func (b *Brake) tell(ctx context.Context, it *item, closeErr error) error {
-	if !it.pushDue || closeErr != nil { // after closeErr the relay may be open, and the next run tries again
+func (b *Brake) tell(ctx context.Context, it *item, isClosed bool) error {
+	if !it.pushDue || !isClosed { // after a failure to close the relay, the next run tries again
 		return nil
 	}
 	if err := b.Tell(ctx, it.countedAt.Truncate(time.Second), it.until); err != nil {
