@@ -27,7 +27,7 @@ key counts as unset. Durations are written ´30s´, ´168h´ or ´7d´, and size
 settings: they are in files or in Secrets Manager.
 
 **read by**: *binary* is ´blindpost serve´, *stack* the CDK app, and the others are the Lambda functions, which get
-their values from the stack. **reload**: SIGHUP applies a change; other settings need a restart.
+their values from the stack. *all* is every reader but the function ´disconnect´. **reload**: SIGHUP applies a change; other settings need a restart.
 
 A settings file is one YAML document, and may use anchors, aliases and ´<<:´.
 `, "´", "`")
@@ -41,7 +41,7 @@ func page() []byte {
 			group = s.Group
 			fmt.Fprintf(&b, "\n## %s\n| setting | value | default | read by | reload | meaning |\n| --- | --- | --- | --- | --- | --- |\n", group.Title)
 		}
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s | %s |\n", s.Name, value(s), code(s.Default), s.Readers, map[bool]string{true: "yes"}[s.Reload], cell(s.Help))
+		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s | %s |\n", s.Name, value(s), code(s.Default), readers(s), map[bool]string{true: "yes"}[s.Reload], cell(s.Help))
 	}
 	b.WriteString("\n## Former names\nA flag, a variable, a settings file, a context key or `--set` with one of these names is refused, and the error gives the current name.\n" +
 		"A deployed stack that has one in its record, or in the environment of its functions, is still read.\n\n" +
@@ -52,6 +52,14 @@ func page() []byte {
 		}
 	}
 	return b.Bytes()
+}
+
+// readers shortens the list that most settings have.
+func readers(s *settings.Setting) string {
+	if s.Readers == settings.AllReaders&^settings.Disconnect {
+		return "all"
+	}
+	return s.Readers.String()
 }
 
 // value is what a value must be.
