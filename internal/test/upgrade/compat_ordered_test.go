@@ -39,6 +39,7 @@ var ordered = orderedBreaks{
 	{what: "a secret that begins with #", step: "`#OLDSECRET`"},
 	{what: "notify --replace across sources", step: "`notify --replace`"},
 	{what: "title of an untitled notification", step: "empty `title`"},
+	{what: "short prefixes in admin commands", step: "lengthen a prefix of an id"},
 	{what: "default of personal", step: "`personal`"},
 	{what: "default of brake", step: "`brake`"},
 	{what: "default of throttle-rate", step: "`throttle-rate`"},

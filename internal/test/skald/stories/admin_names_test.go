@@ -27,13 +27,22 @@ func TestAdmin_LabelsAndUpperCase(t *testing.T) {
 			t.Errorf("Admitted = %+v, %v, want none, because the namespace has connected", admitted, err)
 		}
 
-		// A label is ambiguous if two namespaces have it, or if it is a prefix of another's id.
-		for _, label := range []string{"family", h.ns.Hex()[:8]} {
-			w.wantNoSecrets(a.Admit(ctx, admin.Request{ID: id(other), Label: label}))
-			_, err := a.Forget(ctx, admin.Request{ID: label})
-			if !errors.Is(err, admin.ErrMany) || !strings.Contains(err.Error(), id(h)) || !strings.Contains(err.Error(), id(other)) {
-				t.Errorf("Forget(%q) = %v, want ErrMany with both ids", label, err)
-			}
+		// A label is ambiguous if two namespaces have it.
+		w.wantNoSecrets(a.Admit(ctx, admin.Request{ID: id(other), Label: "family"}))
+		_, err := a.Forget(ctx, admin.Request{ID: "family"})
+		if !errors.Is(err, admin.ErrMany) || !strings.Contains(err.Error(), id(h)) || !strings.Contains(err.Error(), id(other)) {
+			t.Errorf("Forget of a shared label = %v, want ErrMany with both ids", err)
+		}
+
+		// A label takes precedence over a prefix of another's id.
+		w.wantNoSecrets(a.Admit(ctx, admin.Request{ID: id(other), Label: h.ns.Hex()[:8]}))
+		if got, err := a.Find(ctx, admin.Request{ID: h.ns.Hex()[:8]}); err != nil || got.ID != id(other) {
+			t.Errorf("Find of a label that is also a prefix = %+v, %v, want %s", got, err, id(other))
+		}
+
+		// A peer's prefix needs eight characters too.
+		if _, err := a.Revoke(ctx, admin.Request{ID: id(h), Peer: want.Peer[:7]}); !errors.Is(err, admin.ErrNobody) {
+			t.Errorf("Revoke by seven characters = %v, want ErrNobody", err)
 		}
 		agent.wantNothing()
 

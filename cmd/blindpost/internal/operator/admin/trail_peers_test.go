@@ -18,7 +18,8 @@ func TestPeerIsUnknownOnlyIfNothingNamesIt(t *testing.T) {
 	}{
 		{id, "", false, false},
 		{id, "Android", true, false},
-		{id, "35ea", false, false},
+		{id, "35ea90e2", false, false},
+		{id, "35ea90e", true, false},
 		{id, "C320A372FFFF", false, false},
 		{id, "c320a373", true, false},
 		{skaldID("dead"), "Android", true, true},

@@ -1,0 +1,40 @@
+package admin
+
+import "testing"
+
+func TestALabelThatIsGoneNeverNamesAStranger(t *testing.T) {
+	for _, label := range []string{"1617", "16170042"} {
+		r := startRelay(t, nil, "admission=ask")
+		customer := skaldID("ab")
+		stranger := skaldID(label + "ff")
+		r.group(customer)
+		r.group(stranger)
+		r.want(0, "done", "admit", customer, "--label", label)
+		r.want(0, customer+" ("+label+")", "show", label)
+		r.want(0, customer+": done", "forget", label, "--yes")
+		for _, command := range [][]string{{"forget", label}, {"purge", label}, {"revoke", label, "agent"}} {
+			r.want(1, "unknown", append(command, "--yes")...)
+		}
+		r.want(0, stranger, "list")
+	}
+}
+
+func TestAPrefixNeedsEightCharactersOrItsProtocol(t *testing.T) {
+	r := startRelay(t, nil, "admission=ask")
+	id := skaldID("3fa9c2d1")
+	r.group(id)
+	for _, command := range []string{"show", "trail", "admit", "quota", "disconnect", "suspend", "resume", "purge", "forget"} {
+		r.want(1, "a prefix must have 8 characters", command, "3fa9c2d")
+	}
+	for _, typed := range []string{"3fa9c2d1", "3FA9C2D1", "skald/3"} {
+		r.want(0, id, "show", typed)
+		r.want(2, "forget "+id, "forget", typed)
+	}
+	r.want(1, "must begin with its protocol", "purge", "3fa9c2d1", "--yes")
+	r.want(0, id, "purge", "skald/3", "--yes")
+	r.want(0, id, "purge", id[len("skald/"):], "--yes")
+
+	r.requestAdmission(skaldID("cafe"))
+	r.want(1, "a prefix must have 8 characters", "admit", "cafe")
+	r.want(0, skaldID("cafe")+": done", "admit", "cafe0000")
+}
