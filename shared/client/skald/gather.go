@@ -8,30 +8,38 @@ import (
 // API Gateway allows one envelope in flight, so a message that just misses an envelope waits for a whole round trip
 // through the relay's queue. An inbox knows when more messages are about to follow, and has the envelope wait for them.
 
-// gatherLimit is the longest wait of an envelope. The awaited messages may be held up by a slow disk or a full outbox.
-const gatherLimit = 50 * time.Millisecond
+const (
+	// gatherLimit is the longest wait of an envelope for the rest of a step, which may be held up by a slow disk or a full
+	// outbox.
+	gatherLimit = 50 * time.Millisecond
+	// firstGatherLimit ends the wait of the first envelope if the inbox is stuck. An OnEvent may wait for this very
+	// envelope, so that the inbox does not hear of the connection, and an expected caller may have been killed.
+	firstGatherLimit = 2 * time.Second
+)
 
 // gather holds back the link's next envelope until done is called, or for gatherLimit. done may be called repeatedly.
 // It has no effect on a link whose envelopes do not wait for each other.
-func (l *link) gather() (done func()) {
+func (l *link) gather() (done func()) { return l.gatherUpTo(gatherLimit) }
+
+func (l *link) gatherUpTo(limit time.Duration) (done func()) {
 	s := l.sender
 	if s == nil || !l.w.text.Load() {
 		return func() {}
 	}
 	s.change(func() { s.gathering++ })
 	end := sync.OnceFunc(func() { s.change(func() { s.gathering-- }) })
-	limit := time.AfterFunc(gatherLimit, end)
+	timer := time.AfterFunc(limit, end)
 	return func() {
-		limit.Stop()
+		timer.Stop()
 		end()
 	}
 }
 
-// gatherFirst lets the link's first envelope, which has the list of phones, wait for the messages of an inbox's open
-// calls. The inbox makes those only when it hears of the connection, and then calls endFirstGather.
+// gatherFirst lets the link's first envelope, which has the list of phones, wait for the messages of an inbox's
+// calls. The inbox makes those only when it hears of the connection, and then calls endFirstGather, also if it has none.
 func (l *link) gatherFirst() {
-	if l.m.urgent.Load() {
-		l.firstGathered = l.gather()
+	if l.m.hasInbox {
+		l.firstGathered = l.gatherUpTo(firstGatherLimit)
 	}
 }
 

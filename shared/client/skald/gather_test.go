@@ -41,10 +41,12 @@ func declare(l *link) {
 func TestTheListOfPhonesSharesAnEnvelopeWithWaitingCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := idleLink(t, true)
-		l.m.setUrgent(true)
+		l.m.hasInbox = true
 		l.gatherFirst()
 		declare(l)
 		wantEntries(t, l, "after the handshake", 0)
+		time.Sleep(4 * gatherLimit)
+		wantEntries(t, l, "after a slow save", 0)
 		done := l.gather()
 		hold(t, l, PublicKey{1})
 		wantEntries(t, l, "after the first message", 0)
@@ -57,13 +59,13 @@ func TestTheListOfPhonesSharesAnEnvelopeWithWaitingCalls(t *testing.T) {
 }
 
 func TestTheListOfPhonesLeavesAtOnce(t *testing.T) {
-	for name, tt := range map[string]struct{ isText, hasCalls bool }{
-		"without an open call":   {isText: true},
-		"on a binary connection": {hasCalls: true},
+	for name, tt := range map[string]struct{ isText, hasInbox bool }{
+		"without an inbox":       {isText: true},
+		"on a binary connection": {hasInbox: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l := idleLink(t, tt.isText)
-			l.m.setUrgent(tt.hasCalls)
+			l.m.hasInbox = tt.hasInbox
 			l.gatherFirst()
 			declare(l)
 			wantEntries(t, l, name, 1)
