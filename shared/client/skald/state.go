@@ -65,7 +65,7 @@ type PeerState struct {
 	ForgottenAt time.Time
 }
 
-// unused reports whether nothing was ever sent to the peer or accepted from it.
+// unused reports whether no counter was ever reserved for the peer or accepted from it.
 func (p *PeerState) unused() bool {
 	return p.SendReserved == 0 && p.ReceiveSeen == 0 && p.DatedSeen == 0
 }
@@ -140,12 +140,20 @@ func (s *State) known(key PublicKey) *PeerState {
 
 // peer returns the entry of a key, or nil. It points into the state.
 func (s *State) peer(key PublicKey) *PeerState {
-	for i := range s.Peers {
-		if s.Peers[i].Key == key {
-			return &s.Peers[i]
-		}
+	if i := s.indexOf(key); i >= 0 {
+		return &s.Peers[i]
 	}
 	return nil
+}
+
+// indexOf returns -1 for an unknown key.
+func (s *State) indexOf(key PublicKey) int {
+	for i := range s.Peers {
+		if s.Peers[i].Key == key {
+			return i
+		}
+	}
+	return -1
 }
 
 // makeRoom removes the oldest client that was never authorised, if there are too many. It
