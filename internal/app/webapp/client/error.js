@@ -1,6 +1,17 @@
 // The error that the package reports, with a code that programs can test.
 
-/** @import { ErrorCode } from "./index.js" */
+import { RefusalError } from "../page/transport.js";
+
+/** @import { ErrorCode, Refusal } from "./index.js" */
+
+/**
+ * @param {unknown} cause A RefusalError comes alone, or as the cause of a failed pairing's error.
+ * @returns {Refusal | undefined}
+ */
+function refusalIn(cause) {
+  const candidates = [cause, cause instanceof Error && cause.cause];
+  return candidates.find((error) => error instanceof RefusalError)?.refusal;
+}
 
 export class ClientError extends Error {
   name = "ClientError";
@@ -13,6 +24,7 @@ export class ClientError extends Error {
   constructor(code, message, options) {
     super(message, options);
     this.code = code;
+    this.refusal = refusalIn(options?.cause);
   }
 }
 

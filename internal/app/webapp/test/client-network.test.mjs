@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { answerWith, codeFor, entriesOf, presenceList, setUp } from "./client-rig.mjs";
 import { AGENT, until } from "./fake-agent.mjs";
+import { stage } from "./fake-computer.mjs";
 import { FakeSocket, frames, memoryStore, replaceGlobals, results } from "./fakes.mjs";
 
 /** Returns the ways in which a client learns that its network may have changed. */
@@ -135,4 +136,52 @@ test("waiting for the computer's approval causes no warning", async (t) => {
   sockets[0].close(1008);
   await advance(1000);
   assert.deepEqual([client.status, errors], ["pending", []]);
+});
+
+const SUSPENDED = "the operator of the relay has suspended this namespace";
+
+/**
+ * @param {string} code
+ * @param {string | Uint8Array} [words]
+ */
+const refuseDials = (code, words) => FakeSocket.install((socket) => queueMicrotask(() => {
+  socket.post(frames.authError(code, words));
+  socket.close(1008);
+}));
+
+for (const [name, code, words, text, message] of [
+  ["a suspension", "rate_limited", SUSPENDED, SUSPENDED, `The pairing failed (rate_limited: ${SUSPENDED}).`],
+  ["no text", "rate_limited", undefined, "", "The pairing failed (rate_limited). The relay may accept it in a minute."],
+  ["a used code", "pairing_closed", "no window", "no window", /^This pairing code is used up/],
+  ["control characters", "bad_request", "a\x1b[2J\n\u202eb", "a\uFFFD[2J\uFFFD\uFFFDb", /bad_request: a\uFFFD/],
+  ["invalid UTF-8", "bad_request", Uint8Array.of(97, 255), "a\uFFFD", /bad_request: a/],
+  ["a long text", "bad_request", `a${"😀".repeat(5000)}`, `a${"😀".repeat(199)}`, /😀\)\.$/u],
+  ["a code that every object has", "constructor", "no", "no", "The pairing failed (constructor: no)."],
+]) {
+  test(`pair passes on the relay's refusal with ${name}`, async (t) => {
+    const { newClient } = await setUp(t);
+    refuseDials(code, words);
+    const pairing = newClient({ store: memoryStore() }).pair(codeFor("wss://relay.invalid"));
+    await assert.rejects(pairing, { code: "pairing_failed", message, refusal: { code, text } });
+  });
+}
+
+test("a paired client warns once of its suspension, and names no refusal in an outage", async (t) => {
+  const { newClient, advance } = await setUp(t);
+  const warnings = [];
+  const refused = refuseDials("rate_limited", SUSPENDED);
+  await newClient({ onError: (error) => warnings.push(error) }).connect();
+  await advance(80000);
+  assert.ok(refused.length > 5);
+  failDials(new Error("self-signed certificate"));
+  await advance(80000);
+  assert.deepEqual(warnings.map(({ code, refusal }) => [code, refusal]), [["warning", { code: "rate_limited", text: SUSPENDED }], ["warning", undefined]]);
+  assert.equal(warnings[0].message, `Connecting failed (rate_limited: ${SUSPENDED}). The client goes on trying.`);
+});
+
+test("the web app's pairing screen is told of a suspension", async (t) => {
+  const { computer, warnings } = await stage(t);
+  refuseDials("rate_limited", SUSPENDED);
+  assert.equal(await computer.pair({ code: codeFor("wss://relay.invalid/v1/ws") }, "laptop"), false);
+  assert.deepEqual(warnings, [`The pairing failed (rate_limited: ${SUSPENDED}).`]);
 });

@@ -144,7 +144,7 @@ const utf8 = (text) => new TextEncoder().encode(text);
 export const frames = {
   challenge: { 1: { 1: new Uint8Array(32) } },
   authOk: (acks) => ({ 3: acks ? { 1000: 1 } : {} }),
-  authError: (code) => ({ 4: { 1: utf8(code) } }),
+  authError: (code, words) => ({ 4: { 1: utf8(code), ...(words && { 2: typeof words === "string" ? utf8(words) : words }) } }),
   closeNotice: (code) => ({ 1008: { 1: code } }),
   message: (peer, { nonce, ciphertext }) => ({ 12: { 1: ciphertext, 2: nonce, 3: peer } }),
   delivery: (number, after) => ({ 1003: { 1: number, 2: after } }),
