@@ -75,6 +75,34 @@ func TestQuietMessagesDoNotRing(t *testing.T) {
 	})
 }
 
+func TestAFullMailboxDropsOnlyExpendableMessages(t *testing.T) {
+	bubble.In(t, func(t *testing.T, w *bubble.World) {
+		const mailboxCap = 200
+		b := start(w, newState(t))
+		p := pair(w, b, withToken)
+		p.sleep()
+		expendable := func(n int, more string) string {
+			return fmt.Sprintf(`{"phone":%q,"kind":"part","body":{"n":%d},"expendable":true%s}`, p.key, n, more)
+		}
+		wantReason(t, b.Call("send", expendable(0, `,"live":true`)), "invalid")
+		want(t, b.Call("send", p.numbered(0)), `{"result":{"id":"?"}}`)
+		for n := 1; n < mailboxCap; n++ {
+			want(t, b.Call("send", expendable(n, `,"quiet":true`)), `{"result":{"id":"?"}}`)
+		}
+		wantPushes(w, 1, "an ordinary message and quiet ones")
+		wantReason(t, b.Call("send", p.numbered(-1)), "queue_full")
+		want(t, b.Call("send", expendable(mailboxCap, "")), `{"result":{"id":"?"}}`)
+		wantPushes(w, 1, "an expendable message to a full mailbox")
+
+		p.wake(w)
+		for n := range mailboxCap + 1 {
+			if n != 1 {
+				want(t, string((<-p.messages).Payload.Body), fmt.Sprintf(`{"n":%d}`, n))
+			}
+		}
+	})
+}
+
 func TestASendAfterARevocationFails(t *testing.T) {
 	bubble.In(t, func(t *testing.T, w *bubble.World) {
 		b := start(w, newState(t))
