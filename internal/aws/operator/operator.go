@@ -33,7 +33,7 @@ func Admin(ctx context.Context, name string, log *slog.Logger) (*admin.Admin, er
 	if err != nil {
 		return nil, err
 	}
-	variables, err := stack.New(clients, name).Variables(ctx)
+	variables, err := stack.New(clients, name).SweeperVariables(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -12,8 +12,12 @@ func (d *Deployment) Variables(ctx context.Context) (map[string]string, error) {
 	if f := d.checkStack(ctx); !d.found {
 		return nil, readError{fmt.Sprintf("failed to read the stack %s: %s. %s", d.name, f.Detail, f.Advice), f.Temporary}
 	}
+	return d.variablesOf(ctx, functions...)
+}
+
+func (d *Deployment) variablesOf(ctx context.Context, names ...string) (map[string]string, error) {
 	all := map[string]string{}
-	for _, name := range functions {
+	for _, name := range names {
 		if d.resources[name].id == "" {
 			return nil, fmt.Errorf("the stack %s has no function %s: is it a stack of this relay?", d.name, name)
 		}
@@ -24,6 +28,16 @@ func (d *Deployment) Variables(ctx context.Context) (map[string]string, error) {
 		maps.Copy(all, deref(f.Environment).Variables)
 	}
 	return all, nil
+}
+
+// SweeperVariables returns the environment of the sweeper, with two requests where [Deployment.Variables] makes six.
+// It has every setting that the admin commands read.
+func (d *Deployment) SweeperVariables(ctx context.Context) (_ map[string]string, err error) {
+	if d.resources, err = d.listResources(ctx); err != nil {
+		f := unreadable(err)
+		return nil, readError{fmt.Sprintf("failed to read the stack %s: %s. %s", d.name, f.Detail, f.Advice), f.Temporary}
+	}
+	return d.variablesOf(ctx, "Sweeper")
 }
 
 // readError describes a failed request in short, and keeps what [IsTemporary] says of it.

@@ -40,6 +40,7 @@ var ordered = orderedBreaks{
 	{what: "notify --replace across sources", step: "`notify --replace`"},
 	{what: "title of an untitled notification", step: "empty `title`"},
 	{what: "short prefixes in admin commands", step: "lengthen a prefix of an id"},
+	{what: "status of admin show before the first connection", step: "`admin show` now exits with 0"},
 	{what: "default of personal", step: "`personal`"},
 	{what: "default of brake", step: "`brake`"},
 	{what: "default of throttle-rate", step: "`throttle-rate`"},

@@ -62,8 +62,8 @@ func namespaceOf(agent ed25519.PrivateKey) []byte {
 	return sum[:]
 }
 
-// dialAndAuthenticate dials, waits for the challenge and answers it.
-func (h *stack) dialAndAuthenticate(key ed25519.PrivateKey, auth *skaldpb.Auth) *rawPeer {
+// dialAndAnswer dials, waits for the challenge and answers it.
+func (h *stack) dialAndAnswer(key ed25519.PrivateKey, auth *skaldpb.Auth) *rawPeer {
 	h.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	h.t.Cleanup(cancel)
@@ -77,6 +77,13 @@ func (h *stack) dialAndAuthenticate(key ed25519.PrivateKey, auth *skaldpb.Auth) 
 	nonce := c.read().GetChallenge().GetNonce()
 	auth.Signature = ed25519.Sign(key, append([]byte("skald-relay-auth-v1\x00"), nonce...))
 	c.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Auth{Auth: auth}})
+	return c
+}
+
+// dialAndAuthenticate is dialAndAnswer for a peer that must be let in.
+func (h *stack) dialAndAuthenticate(key ed25519.PrivateKey, auth *skaldpb.Auth) *rawPeer {
+	h.t.Helper()
+	c := h.dialAndAnswer(key, auth)
 	f := c.read()
 	c.ok = f.GetAuthOk()
 	if c.ok == nil {
@@ -86,7 +93,11 @@ func (h *stack) dialAndAuthenticate(key ed25519.PrivateKey, auth *skaldpb.Auth) 
 }
 
 func (h *stack) agent(key ed25519.PrivateKey) *rawPeer {
-	return h.dialAndAuthenticate(key, &skaldpb.Auth{Role: &skaldpb.Auth_Agent{Agent: &skaldpb.AuthAgent{AgentEd25519Pub: public(key)}}})
+	return h.dialAndAuthenticate(key, agentAuth(key))
+}
+
+func agentAuth(key ed25519.PrivateKey) *skaldpb.Auth {
+	return &skaldpb.Auth{Role: &skaldpb.Auth_Agent{Agent: &skaldpb.AuthAgent{AgentEd25519Pub: public(key)}}}
 }
 
 func (h *stack) client(key ed25519.PrivateKey, namespace []byte) *rawPeer {

@@ -62,12 +62,16 @@ func openWith(t *testing.T, binary bool, o localstack.Options) *stack {
 		q.Concurrency = 200
 	}
 	o.OnInvoke = h.invoke
-	o.OnCall = func(_ context.Context, c localstack.Call, do func() error) error {
+	onCall := o.OnCall
+	o.OnCall = func(ctx context.Context, c localstack.Call, do func() error) error {
 		if c.Process.Function == wiring.Connect {
 			h.callsOfConnect.Add(1)
 		}
 		if err := c.CheckKinds(); err != nil {
 			t.Error(err)
+		}
+		if onCall != nil {
+			return onCall(ctx, c, do)
 		}
 		return do()
 	}

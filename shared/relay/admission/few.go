@@ -27,7 +27,9 @@ func (c *Control) Few(ctx context.Context, prefix string, most int) (configured,
 		return configured, nil, nil
 	}
 	for _, it := range p.Items {
-		stored = append(stored, it.Key.Sort)
+		if isAdmission(it) {
+			stored = append(stored, it.Key.Sort)
+		}
 	}
 	return configured, stored, nil
 }

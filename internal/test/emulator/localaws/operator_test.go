@@ -3,6 +3,7 @@
 package localaws_test
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
@@ -10,7 +11,9 @@ import (
 	"net/http/httptest"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -30,6 +33,10 @@ func (f *front) describe(w http.ResponseWriter, r *http.Request) {
 			result = "<Stacks><member><StackStatus>CREATE_COMPLETE</StackStatus></member></Stacks>"
 		}
 	case "ListStackResources":
+		if r.FormValue("StackName") != "Blindpost" {
+			http.Error(w, "<ErrorResponse><Error><Code>ValidationError</Code></Error></ErrorResponse>", http.StatusBadRequest)
+			return
+		}
 		for name := range localaws.Names {
 			result += fmt.Sprintf("<member><LogicalResourceId>%s0123ABCD</LogicalResourceId><PhysicalResourceId>%[1]s</PhysicalResourceId></member>", name)
 		}
@@ -49,9 +56,22 @@ func (f *front) describe(w http.ResponseWriter, r *http.Request) {
 // operate runs the binary with credentials and without any setting, and checks what it says.
 func (f *front) operate(status int, want string, args ...string) {
 	f.t.Helper()
-	control := httptest.NewServer(http.HandlerFunc(f.describe))
+	f.operateWith("", status, want, args...)
+}
+
+// operateWith is operate with a standard input. It returns the requests to CloudFormation and Lambda.
+func (f *front) operateWith(input string, status int, want string, args ...string) (requests []string) {
+	f.t.Helper()
+	var mu sync.Mutex
+	control := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		mu.Lock()
+		defer mu.Unlock()
+		requests = append(requests, cmp.Or(r.FormValue("Action"), r.URL.Path))
+		f.describe(w, r)
+	}))
 	defer control.Close()
 	cmd := exec.Command(filepath.Join(binaries, "blindpost"), args...)
+	cmd.Stdin = strings.NewReader(input)
 	cmd.Env = []string{"HOME=" + f.Dir, "AWS_REGION=" + localaws.Region, "AWS_ACCESS_KEY_ID=local", "AWS_SECRET_ACCESS_KEY=local", "AWS_ENDPOINT_URL=" + control.URL}
 	for _, line := range f.Environment {
 		if strings.HasPrefix(line, "AWS_") {
@@ -62,6 +82,9 @@ func (f *front) operate(status int, want string, args ...string) {
 	if cmd.ProcessState.ExitCode() != status || !strings.Contains(string(out), want) {
 		f.t.Fatalf("%v: %v; want status %d and %q in:\n%s", args, err, status, want, out)
 	}
+	mu.Lock()
+	defer mu.Unlock()
+	return requests
 }
 
 func (f *front) admin(want string, args ...string) {
@@ -131,6 +154,36 @@ func TestAdminAdmitsAnAgent(t *testing.T) {
 	f.mustDial(skald.AgentAuth(agent))
 	f.admin("members=77", "quota", "--set", "members=77")
 	f.admin(`"limit": 77`, "quota", id, "--json")
+}
+
+func TestAdminTakesManyIDsWithTwoRequestsToTheControlPlanes(t *testing.T) {
+	t.Parallel()
+	f := open(t, plan{stack: localaws.Options{Env: []string{"BLINDPOST_ADMISSION=ask"}}})
+	agent, err := skald.GenerateIdentity(rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var input, want strings.Builder
+	for i := range 2000 {
+		id := fmt.Sprintf("skald/%064x", i)
+		if i == 1000 {
+			id = "skald/" + agent.Namespace().Hex()
+		}
+		fmt.Fprintln(&input, id, "customer", i)
+		fmt.Fprintln(&want, id+": done")
+	}
+	for _, command := range []string{"admit", "suspend", "resume"} {
+		got := f.operateWith(input.String(), 0, want.String(), "admin", "--aws", "Blindpost", command, "-")
+		if want := []string{"ListStackResources", "/2015-03-31/functions/Sweeper/configuration"}; !slices.Equal(got, want) {
+			t.Errorf("%s - made the requests %q, want %q", command, got, want)
+		}
+		if command == "suspend" {
+			if _, err := f.dial(skald.AgentAuth(agent)); err == nil {
+				t.Error("a suspended agent came in")
+			}
+		}
+	}
+	f.mustDial(skald.AgentAuth(agent))
 }
 
 func TestForgetWarnsOfAnAgentThatTheStackAdmits(t *testing.T) {

@@ -11,7 +11,8 @@ import (
 	"blindpost/shared/table/bolt"
 )
 
-// standardStream is the FILE that means standard output for backup, and standard input for restore.
+// standardStream is the FILE that means standard output for backup, and standard input for restore. As an ID, it
+// means standard input too.
 const standardStream = "-"
 
 // streamResult is the answer of `backup -`, which has no file to put its checksum beside.
