@@ -162,7 +162,7 @@ func (m *Machine) nextReply(now time.Time, p *phone) *Message {
 	if p.offline || m.holdsLive() || !owed {
 		return nil
 	}
-	if !m.trySpend(now, classReply) {
+	if !m.trySpendInTurn(now, classReply) {
 		return nil
 	}
 	if acks && !p.has(featureCards) {
@@ -176,7 +176,7 @@ func (m *Machine) nextWithdrawal(now time.Time, p *phone) *Message {
 	if p.offline || m.holdsLive() || !p.listChanged {
 		return nil
 	}
-	if !m.trySpend(now, classWithdrawal) {
+	if !m.trySpendInTurn(now, classWithdrawal) {
 		return nil
 	}
 	return m.liveState(now, p)
