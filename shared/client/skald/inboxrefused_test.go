@@ -74,3 +74,18 @@ func TestARefusedInboxKeepsTheBackoffOfItsProgram(t *testing.T) {
 		wantPause(t, rec, 30*time.Minute, time.Minute)
 	})
 }
+
+func TestAnAgentSlowsDownWhileItIsSuspended(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newPipeRelay(t)
+		r.misbehave(suspended)
+		rec := newRecorder(t)
+		config := Config{Store: &MemoryStore{}, OnEvent: ToChannel(rec.events), Dial: r.dial, Rand: &zeroJitter{}}
+		agent, err := NewAgent(AgentConfig{Config: config, URL: r.url})
+		if err != nil {
+			t.Fatal(err)
+		}
+		rec.start(agent.Run)
+		wantPause(t, rec, 70*time.Minute, 3*time.Minute)
+	})
+}
