@@ -2,13 +2,13 @@
 // Chromium, against the binary and against the local stack. `make test-npm` builds what it needs.
 
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { startPhone, startRelay, tls } from "./app-rig.mjs";
+import { startPhone, startRelay, tls, work } from "./app-rig.mjs";
 import { memoryStore } from "./fakes.mjs";
 import { api, importInstalled, run, startLocalStack, tarball, TrustingSocket, web } from "./npm-rig.mjs";
 import { pushService } from "./push-service.mjs";
-import { require, root, startProgram, until } from "./rig.mjs";
+import { binary, require, root, startProgram, until } from "./rig.mjs";
 
 const RELAYS = [
   { name: "serve", takesLargeFrames: true, start: (t, pushHost) => startRelay(t, "--web-push-hosts", pushHost) },
@@ -200,6 +200,21 @@ test("pair names a certificate that Node does not trust", async (t) => {
   const { code } = await setUp(t, RELAYS[0].start);
   const client = new api.Client({ store: memoryStore(), WebSocket: require("ws"), onMessage() {} });
   await assert.rejects(client.pair(code), { code: "pairing_failed", message: /self-signed certificate/ });
+});
+
+test("a client learns that its computer is suspended", async (t) => {
+  const dataDir = ["--data-dir", mkdtempSync(`${work}/`)];
+  const { computer, code } = await setUp(t, () => startRelay(t, ...dataDir));
+  const refusals = [];
+  const client = new api.Client({ store: memoryStore(), WebSocket: TrustingSocket, onMessage() {}, onError: ({ refusal }) => refusals.push(refusal) });
+  t.after(() => client.close());
+  await client.pair(code);
+  computer.type("y");
+  await until(() => client.isComputerOnline, Boolean);
+  run(binary, "admin", "suspend", `skald/${JSON.parse(code).namespace_id}`, ...dataDir);
+  await until(() => refusals.length, Boolean);
+  assert.equal(refusals[0].code, "rate_limited");
+  assert.match(refusals[0].text, /suspended/);
 });
 
 test("the manual's React component pairs and receives under StrictMode, also after a reload", async (t) => {
