@@ -22,6 +22,8 @@ type Change struct {
 // the clock, so they vary slightly even if nothing has changed.
 const timeTolerance = time.Second
 
+func isSameTime(a, b time.Time) bool { return a.Sub(b).Abs() < timeTolerance }
+
 // ChangeTo returns the change that [Snapshot.Apply] needs to turn s into next, and whether the two differ.
 func (s Snapshot) ChangeTo(next Snapshot) (c Change, differs bool) {
 	c.Snapshot = next
@@ -43,6 +45,7 @@ func (s Snapshot) Apply(c Change) Snapshot {
 
 // entry is an element of a list in a snapshot.
 type entry[T any] interface {
+	comparable
 	key() string
 	// deltaFrom returns the entry without the text that old already has, and whether the two differ.
 	deltaFrom(old T) (_ T, differs bool)
@@ -54,6 +57,10 @@ type entry[T any] interface {
 // moved is removed and added again.
 func diff[T entry[T]](old, next []T) (put []T, ended []string) {
 	for _, e := range old {
+		if len(next) > 0 && next[0] == e {
+			next = next[1:]
+			continue
+		}
 		if len(next) == 0 || next[0].key() != e.key() {
 			ended = append(ended, e.key())
 			continue
@@ -78,34 +85,36 @@ func patch[T entry[T]](old, put []T, ended []string) []T {
 	return list
 }
 
-func (n savedNote) key() string { return n.ID }
+func (n *savedNote) key() string { return n.ID }
 
-func (n savedNote) deltaFrom(old savedNote) (savedNote, bool) {
+func (n *savedNote) deltaFrom(old *savedNote) (*savedNote, bool) {
 	if n.Notification != old.Notification {
 		return n, true
 	}
-	if n.Created.Sub(old.Created).Abs() < timeTolerance {
-		n.Created = old.Created
+	delta := *n
+	if isSameTime(n.Created, old.Created) {
+		delta.Created = old.Created
 	}
 	if maps.Equal(n.Numbers, old.Numbers) { // JSON turns an empty map into none
-		n.Numbers = old.Numbers
+		delta.Numbers = old.Numbers
 	}
-	differs := !reflect.DeepEqual(n, old)
-	n.Notification = Notification{}
-	return n, differs
+	differs := !reflect.DeepEqual(&delta, old)
+	delta.Notification = Notification{}
+	return &delta, differs
 }
 
-func (n savedNote) applyTo(old savedNote) savedNote {
+func (n *savedNote) applyTo(old *savedNote) *savedNote {
+	whole := *n
 	if n.Notification == (Notification{}) {
-		n.Notification = old.Notification
+		whole.Notification = old.Notification
 	}
-	return n
+	return &whole
 }
 
 func (r savedReminder) key() string { return r.Phone + " " + r.Note.ID }
 
 func (r savedReminder) deltaFrom(old savedReminder) (savedReminder, bool) {
-	if r.Next.Sub(old.Next).Abs() < timeTolerance {
+	if isSameTime(r.Next, old.Next) {
 		r.Next = old.Next
 	}
 	return r, r != old

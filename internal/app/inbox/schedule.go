@@ -111,9 +111,9 @@ func (m *Machine) nextUrgent(now time.Time, p *phone) *Message {
 // requests were withdrawn.
 func (m *Machine) nextAnnouncement(now time.Time, p *phone) *Message {
 	var shown, notices []*target
-	for t := range m.targetsOf(p) {
+	for t := range m.requestsOf(p) {
 		switch {
-		case t.call.request == nil || t.message != nil:
+		case t.message != nil:
 		case t.request.form == formNotice:
 			notices = append(notices, t)
 		case t.isListed():

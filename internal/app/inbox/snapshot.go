@@ -13,7 +13,7 @@ type Snapshot struct {
 	// Series identifies the current run of sequence numbers, in which phones look for gaps to count lost notifications.
 	Series    string                `json:"series"`
 	Phones    map[string]savedPhone `json:"phones,omitempty"`
-	Queued    []savedNote           `json:"queued,omitempty"`
+	Queued    savedNotes            `json:"queued,omitempty"`
 	Reminders []savedReminder       `json:"reminders,omitempty"`
 	Lost      Losses                `json:"lost,omitzero"`
 	// Undecided has the ids of requests to which every answer is too late.
@@ -29,19 +29,6 @@ type savedPhone struct {
 	Missed int      `json:"missed,omitempty"`
 
 	Unconfirmed []unconfirmedNumber `json:"unconfirmed,omitempty"`
-}
-
-type savedNote struct {
-	Notification Notification  `json:"notification,omitzero"`
-	ID           string        `json:"id"`
-	Created      time.Time     `json:"created"`
-	Repeat       time.Duration `json:"repeat_ns,omitempty"`
-	RepeatGroup  string        `json:"repeat_group,omitempty"`
-	// Chosen is empty for all phones. Stored has those for which the relay has accepted it.
-	Chosen []string `json:"chosen,omitempty"`
-	Stored []string `json:"stored,omitempty"`
-	// Numbers has its number for each phone to which it may have left.
-	Numbers map[string]uint64 `json:"numbers,omitempty"`
 }
 
 type savedReminder struct {
@@ -62,23 +49,11 @@ func (m *Machine) Snapshot(now time.Time) Snapshot {
 	for _, p := range m.phones {
 		s.Phones[hexKey(p.key)] = savedPhone{Number: p.number, Muted: p.muted, Missed: p.missed, Unconfirmed: slices.Clone(p.unconfirmed)}
 	}
-	for _, c := range m.queued() {
-		n := savedNote{Notification: c.note.Notification, ID: c.note.id, Created: c.created(now), Numbers: map[string]uint64{}}
-		n.RepeatGroup = c.options.RepeatGroup
-		if !c.note.opened {
-			n.Repeat = c.options.Repeat
+	s.Queued = slices.Grow(s.Queued, len(m.calls))
+	for _, c := range m.calls {
+		if c.options.Queue {
+			s.Queued = append(s.Queued, c.saved(now))
 		}
-		for _, key := range c.options.Phones {
-			n.Chosen = append(n.Chosen, hexKey(key))
-		}
-		for _, t := range c.targets {
-			if t.stored() {
-				n.Stored = append(n.Stored, hexKey(t.phone.key))
-			} else if t.number != 0 {
-				n.Numbers[hexKey(t.phone.key)] = t.number
-			}
-		}
-		s.Queued = append(s.Queued, n)
 	}
 	for _, r := range m.reminders {
 		s.Reminders = append(s.Reminders, savedReminder{Phone: hexKey(r.phone.key), Note: r.note, Every: r.every, Next: r.next, Left: r.left, Key: r.key})
@@ -115,7 +90,7 @@ func (m *Machine) Restore(now time.Time, s Snapshot) {
 	}
 }
 
-func (m *Machine) restoreNote(now time.Time, n savedNote) {
+func (m *Machine) restoreNote(now time.Time, n *savedNote) {
 	c := &Call{options: Options{Queue: true, Repeat: n.Repeat}, note: &note{Notification: n.Notification, id: n.ID, size: n.Notification.Size()}}
 	c.options.RepeatGroup = n.RepeatGroup
 	for _, name := range n.Chosen {

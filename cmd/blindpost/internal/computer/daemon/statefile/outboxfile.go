@@ -155,6 +155,7 @@ func (f *OutboxFile) Write(next inbox.Snapshot) error {
 	}
 	change, differs := f.Saved.ChangeTo(next)
 	if !differs {
+		f.Saved = next
 		return nil
 	}
 	if f.format != recordFormat || len(next.Queued) == 0 {
@@ -171,7 +172,7 @@ func (f *OutboxFile) Write(next inbox.Snapshot) error {
 		_ = f.appendRecords(nil) // takes back what was written, because a full disk has no room for a rewrite
 		return err
 	}
-	f.Saved = f.Saved.Apply(change)
+	f.Saved = next // the following snapshot shares its unchanged notifications, which makes the comparison fast
 	return nil
 }
 
