@@ -27,7 +27,8 @@ func Table(ctx context.Context, name string, now func() time.Time) (dynamo.Whole
 	return dynamo.NewWhole(dynamodb.NewFromConfig(cfg), dynamo.Options{Table: name, Now: now}), nil
 }
 
-// Admin is [Stack.Admin] of the stack with this name, with the credentials of the environment.
+// Admin is [Stack.Admin] of the stack with this name, with the credentials of the environment. It also
+// supports [admin.Admin.Scanned].
 func Admin(ctx context.Context, name string, log *slog.Logger) (*admin.Admin, error) {
 	clients, err := stack.Connect(ctx, "")
 	if err != nil {
@@ -52,5 +53,10 @@ func Admin(ctx context.Context, name string, log *slog.Logger) (*admin.Admin, er
 	if err != nil {
 		return nil, err
 	}
-	return s.Admin(ctx)
+	a, err := s.Admin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	a.CoreOver = s.app.RelayOver
+	return a, nil
 }

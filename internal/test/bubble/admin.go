@@ -2,17 +2,27 @@ package bubble
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
+	"reflect"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"blindpost/internal/test/util/faulty"
+	"blindpost/shared/dialect/aelos"
+	"blindpost/shared/dialect/agentknock"
+	"blindpost/shared/dialect/skald"
+	"blindpost/shared/relay"
 	"blindpost/shared/relay/admin"
 	"blindpost/shared/relay/core"
 	"blindpost/shared/relay/quota"
 	"blindpost/shared/standalone"
+	"blindpost/shared/table"
 )
 
 // wantNoSecretsInAdmin runs after every scenario, and searches all admin output for secrets.
@@ -43,6 +53,38 @@ func (w *World) wantNoSecretsInAdmin() {
 				w.T.Errorf("an admin query leaks %s", of)
 			}
 		}
+	}
+}
+
+// wantSameFromScan checks the way in which AWS lists a relay, on whatever state a scenario has left.
+func (w *World) wantSameFromScan() {
+	ctx := context.Background()
+	live := w.Node.Admin(nil)
+	reads := 0
+	over := func(t table.Table) (*relay.Relay, error) {
+		r := relay.New(relay.Options{Table: t, Now: live.Core.Now, Random: rand.Reader, Log: slog.New(slog.DiscardHandler), Limits: w.Cfg.Limits.Relay})
+		r.Use(skald.New(r, skald.Options{}))
+		r.Use(agentknock.New(r, agentknock.Options{}))
+		r.Use(aelos.New(r, aelos.Options{}))
+		return r, nil
+	}
+	counted, _ := over(&faulty.Table{Table: live.Core.Table, Around: func(_ faulty.Step, do func() error) error {
+		reads++
+		return do()
+	}})
+	scanned, err := admin.New(admin.Options{Core: counted, Snapshot: live.Snapshot, CoreOver: over}).Scanned(ctx)
+	if err != nil {
+		w.T.Errorf("Scanned = %v, want nil", err)
+		return
+	}
+	list := func(a *admin.Admin) []any {
+		groups, listErr := a.List(ctx)
+		slices.SortFunc(groups, func(a, b admin.Group) int { return strings.Compare(a.ID, b.ID) })
+		admitted, admittedErr := a.Admitted(ctx)
+		return []any{groups, listErr, admitted, admittedErr}
+	}
+	if got, want := list(scanned), list(live); !reflect.DeepEqual(got, want) || reads > 0 {
+		w.T.Errorf("a scan and %d further reads list\n%+v\nwant no further read, and\n%+v", reads, got, want)
 	}
 }
 

@@ -149,6 +149,10 @@ func (w *World) Restart() {
 
 // end cleans up, and checks the relay's output for secrets and unexpected warnings.
 func (w *World) end() {
+	if w.Node != nil && !w.Failing {
+		w.Settle()
+		w.wantSameFromScan()
+	}
 	for _, p := range w.Peers {
 		p.Drop()
 		<-p.Done()

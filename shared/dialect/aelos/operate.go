@@ -20,6 +20,9 @@ func (d *Dialect) GroupOf(it table.Item) (string, bool) {
 	return it.Key.Partition, it.Key == rosterKey(it.Key.Partition) && strings.HasPrefix(it.Key.Partition, Partition)
 }
 
+// DescribesPeers implements core.Operated.
+func (d *Dialect) DescribesPeers(k table.Key) bool { return strings.HasPrefix(k.Partition, Partition) }
+
 // IsNamed reports whether name, of the form aelos/ORGANISATION/BOAT, refers to group. A group's id
 // is a hash of the two parts.
 func (d *Dialect) IsNamed(group, name string) bool {

@@ -26,6 +26,17 @@ func (d *Dialect) Suspension() (gateway.CloseCode, string) {
 // GroupOf returns the group that an item of the table stands for, if it is one of this protocol.
 func (d *Dialect) GroupOf(it table.Item) (string, bool) { return core.GroupOf(d, it) }
 
+// DescribesPeers implements core.Operated.
+func (d *Dialect) DescribesPeers(k table.Key) bool {
+	switch {
+	case strings.HasPrefix(k.Partition, devicePartition):
+		return strings.HasPrefix(k.Sort, clientSort) || strings.HasPrefix(k.Sort, openSort)
+	case strings.HasPrefix(k.Partition, SocketPartition):
+		return !strings.HasPrefix(k.Partition, windowKey("").Partition)
+	}
+	return core.DescribesMembers(k)
+}
+
 // Peers are the device and its clients.
 func (d *Dialect) Peers(ctx context.Context, group string) ([]core.Peer, error) {
 	m, keys, err := d.store.deviceOfGroup(ctx, group)
