@@ -31,11 +31,12 @@ const (
 // schedule sends what the budget allows: first announcements and replies, then withdrawals, notifications and reminders.
 // Within each class the phone that has waited longest goes first.
 func (m *Machine) schedule(now time.Time) {
+	phones := m.longestWaitingFirst()
 	for _, next := range []func(time.Time, *phone) *Message{m.nextUrgent, m.nextWithdrawal, m.nextNotification, m.nextReminder} {
 		// Each round gives every phone at most one message, until a round sends nothing.
 		for sent := true; sent; {
 			sent = false
-			for _, p := range slices.SortedStableFunc(slices.Values(m.phones), func(a, b *phone) int { return a.lastServed.Compare(b.lastServed) }) {
+			for _, p := range phones {
 				// A later message would wait in the transport, where it could not be brought up to date.
 				if p.storing != nil && m.stopped == nil {
 					continue
@@ -45,8 +46,17 @@ func (m *Machine) schedule(now time.Time) {
 					sent = true
 				}
 			}
+			if sent {
+				phones = m.longestWaitingFirst()
+			}
 		}
 	}
+}
+
+func (m *Machine) longestWaitingFirst() []*phone {
+	phones := slices.Clone(m.phones)
+	slices.SortStableFunc(phones, func(a, b *phone) int { return a.lastServed.Compare(b.lastServed) })
+	return phones
 }
 
 func (m *Machine) send(now time.Time, p *phone, msg *Message) {

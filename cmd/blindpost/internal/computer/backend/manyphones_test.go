@@ -137,10 +137,11 @@ func (r benchRelay) notifyEach(b *testing.B, c computer) time.Duration {
 	store := must(skald.OpenFileStore(c.path))
 	defer store.Close()
 	var inbox *skald.Inbox
-	defer r.start(b, store, func(c skald.AgentConfig) func(context.Context) error {
+	stop := r.start(b, store, func(c skald.AgentConfig) func(context.Context) error {
 		inbox = must(skald.NewInbox(skald.InboxConfig{AgentConfig: c}))
 		return inbox.Run
-	})()
+	})
+	defer stop()
 	time.Sleep(settleTime)
 	began := time.Now()
 	if err := inbox.Notify(b.Context(), skald.Notification{Body: "news"}); err != nil {
