@@ -184,6 +184,9 @@ type FrameEvent struct {
 	// MaxWait is how long before At the message may have been waiting in the socket, behind a slow handler. The peer may
 	// have left meanwhile.
 	MaxWait time.Duration
+	// ReadInTurn says that a binary front has read the message after it had passed on the previous one. At then shows
+	// the pace of the functions, and not that of the peer.
+	ReadInTurn bool
 }
 
 // FrameResult is the handler's answer to a frame.

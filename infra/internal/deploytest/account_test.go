@@ -13,6 +13,9 @@ import (
 	"time"
 
 	"blindpost/internal/test/harness"
+	"blindpost/shared/relay/limit"
+	relaytable "blindpost/shared/table"
+	"blindpost/shared/table/dynamo"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/apigateway"
@@ -149,6 +152,17 @@ var brakeKey = map[string]tabletypes.AttributeValue{
 func (e *emulator) makeCountDue(t *testing.T, table string) {
 	t.Helper()
 	e.removeBrakeTime(t, table, "counted")
+}
+
+// listOffender stores the list that the functions write when they shut a peer out.
+func (e *emulator) listOffender(t *testing.T, table, id string) {
+	t.Helper()
+	list, err := json.Marshal([]limit.Offender{{Group: id, At: time.Now(), Until: time.Now().Add(time.Minute), Offences: 1}})
+	must(t, err)
+	_, err = dynamo.New(dynamodb.NewFromConfig(e.config), dynamo.Options{Table: table, Now: time.Now}).Write(t.Context(), relaytable.Op{
+		Action: relaytable.Put, Key: relaytable.Key{Partition: "heartbeat", Sort: "offenders"}, Set: relaytable.Attrs{"j": relaytable.String(string(list))},
+	})
+	must(t, err)
 }
 
 // removeBrakeTime ends the brake's pause that began at the time in an attribute of its item.

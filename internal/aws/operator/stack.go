@@ -15,6 +15,7 @@ import (
 	"blindpost/shared/lambda/sweepwatch"
 	"blindpost/shared/lambda/wiring"
 	"blindpost/shared/relay/admin"
+	"blindpost/shared/relay/limit"
 	"blindpost/shared/settings"
 	"blindpost/shared/table/dynamo"
 )
@@ -70,6 +71,11 @@ func (s *Stack) LastBeat(ctx context.Context) (time.Time, error) {
 // SweepFailures reads the sweeper's record of its failures, with one dynamodb:GetItem.
 func (s *Stack) SweepFailures(ctx context.Context) (sweepwatch.Failures, error) {
 	return sweepwatch.Read(ctx, s.table)
+}
+
+// Offenders reads the peers that were lately shut out, with one dynamodb:GetItem.
+func (s *Stack) Offenders(ctx context.Context) ([]limit.Offender, error) {
+	return limit.ListOffenders(ctx, s.table, time.Now())
 }
 
 // Brake reads the state of the spending brake, with one dynamodb:GetItem.

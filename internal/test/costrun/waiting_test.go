@@ -22,6 +22,7 @@ import (
 	sk "blindpost/shared/client/skald"
 	"blindpost/shared/relay/admin"
 	"blindpost/shared/settings"
+	"blindpost/shared/table/mem"
 )
 
 // These tests price the states in which a client waits unattended, in percent of the spending brake's default allowance
@@ -150,7 +151,7 @@ type scene struct {
 
 func play(t *testing.T, v variant, script func(*scene)) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(t.Context(), 12*time.Hour)
+		ctx, cancel := context.WithTimeout(t.Context(), 26*time.Hour)
 		s := &scene{simulation: openVariant(t, 1, maxAge, nil, v), ctx: ctx}
 		// Full handshakes would take most of the processor time.
 		s.tlsConfig().ClientSessionCache = tls.NewLRUClientSessionCache(1)
@@ -185,6 +186,10 @@ func (s *scene) percentOfADay() float64 {
 	}
 	usd := counted(time.Hour)
 	usd += counted(maxAge) * 23 / maxAge.Hours()
+	return s.percentOfAllowance(usd)
+}
+
+func (s *scene) percentOfAllowance(usd float64) float64 {
 	v, err := awsstack.Parse(map[string]string{"brake": "true"})
 	s.must(err)
 	allowance := float64(settings.BrakeAllowance.Of(v)) / 100
@@ -229,10 +234,19 @@ func (s *scene) runInbox(config sk.AgentConfig) *sk.Inbox {
 
 // suspend is `blindpost admin suspend`.
 func (s *scene) suspend(in *sk.Inbox) {
+	_, err := s.admin().Suspend(s.ctx, requestFor(in.Agent()))
+	s.must(err)
+}
+
+func (s *scene) admin() *admin.Admin {
 	core, err := s.sweeper.Load().App.Relay(s.ctx)
 	s.must(err)
-	_, err = admin.New(admin.Options{Core: core}).Suspend(s.ctx, admin.Request{ID: "skald/" + in.Agent().Identity().Namespace().Hex()})
-	s.must(err)
+	scan := s.bytes.Table.(*mem.Table).Scan
+	return admin.New(admin.Options{Core: core, Groups: scan, Snapshot: scan})
+}
+
+func requestFor(a *sk.Agent) admin.Request {
+	return admin.Request{ID: "skald/" + a.Identity().Namespace().Hex()}
 }
 
 // stays runs a call that must last until the end.

@@ -7,6 +7,7 @@ import (
 	"blindpost/internal/util/sometimes"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/relay/core"
+	"blindpost/shared/relay/limit"
 )
 
 // This file dispatches commands, which are all frames of an authenticated peer but messages, and applies the rate limit
@@ -82,7 +83,7 @@ func (d *Dialect) refuseOverLimit(ctx context.Context, c *core.Conn, handle func
 		return outcome{}, err
 	}
 	if !ok {
-		return tooFast(d.deps.Conns.ControlBudgetIn(c), "too many frames on this connection"), nil
+		return tooFast(limit.ControlRate, d.deps.Conns.ControlBudgetIn(c), "too many frames on this connection"), nil
 	}
 	return handle()
 }

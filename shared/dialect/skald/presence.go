@@ -6,6 +6,7 @@ import (
 
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/relay/core"
+	"blindpost/shared/relay/limit"
 )
 
 // This file tells members who else in their namespace is connected.
@@ -54,7 +55,7 @@ func (d *Dialect) presenceRequest(ctx context.Context, c *core.Conn) (outcome, e
 		return outcome{}, err
 	}
 	if !ok {
-		return tooFast(d.deps.Conns.MessageBudgetIn(c), errOverBudget.Error()), nil
+		return tooFast(limit.MessageRate, d.deps.Conns.MessageBudgetIn(c), errOverBudget.Error()), nil
 	}
 	self, err := d.deps.Members.Self(ctx, c)
 	if err != nil {

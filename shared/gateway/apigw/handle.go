@@ -44,6 +44,7 @@ func (a *Adapter) frame(ctx context.Context, c gateway.Conn, r *record.Record, i
 	if r.Callback != "" {
 		e.Data = []byte(text)
 		e.Text = !r.Binary
+		e.ReadInTurn = true
 		if r.Oversize > 0 {
 			e.Data = nil
 			e.Oversize = true

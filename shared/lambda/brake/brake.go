@@ -193,7 +193,7 @@ func (b *Brake) mail(ctx context.Context, it *item, closeErr error) error {
 	if closeErr != nil {
 		outcome = fmt.Sprintf("The flood may continue, because the brake could not close the APIs. It tries again every minute.\nThe error was: %v", closeErr)
 	}
-	if err := b.Service.Mail(ctx, subject, fmt.Sprintf(mailText, it.spent, b.Allowance, outcome)); err != nil {
+	if err := b.Service.Mail(ctx, subject, fmt.Sprintf(mailText, it.spent, b.Allowance, outcome)+b.offendersText(ctx)); err != nil {
 		return err
 	}
 	it.mailDue = false

@@ -23,7 +23,7 @@ func (b *Brake) warn(ctx context.Context, it *item, now time.Time) error {
 		return nil
 	}
 	text := fmt.Sprintf(warningText, it.spent, 100*it.spent/b.Allowance, b.Allowance)
-	if err := b.Service.Mail(ctx, "Blindpost: the daily allowance is nearly spent", text); err != nil {
+	if err := b.Service.Mail(ctx, "Blindpost: the daily allowance is nearly spent", text+b.offendersText(ctx)); err != nil {
 		return err
 	}
 	it.warnedAt = now

@@ -31,7 +31,8 @@ func (a *Admin) Suspend(ctx context.Context, r Request) (Done, error) {
 	return done, a.Core.Groups.Suspend(ctx, m.id, true)
 }
 
-// Resume lifts a suspension. One that has raced the first connection is stored with both the admission and the group.
+// Resume lifts a suspension, and pardons the members that are shut out. A suspension that has raced the first connection
+// is stored with both the admission and the group.
 func (a *Admin) Resume(ctx context.Context, r Request) (Done, error) {
 	m, err := a.resolve(ctx, r.ID)
 	if err != nil {
@@ -43,5 +44,8 @@ func (a *Admin) Resume(ctx context.Context, r Request) (Done, error) {
 	if err := a.Core.Admission.Resume(ctx, m.id); err != nil || m.isUnconnected() {
 		return Done{ID: m.id}, err
 	}
-	return Done{ID: m.id}, a.Core.Groups.Suspend(ctx, m.id, false)
+	if err := a.Core.Groups.Suspend(ctx, m.id, false); err != nil {
+		return Done{ID: m.id}, err
+	}
+	return Done{ID: m.id}, a.Core.Offenders.Pardon(ctx, m.id)
 }

@@ -1,5 +1,6 @@
 // Package limit keeps one client from using up shared resources: connections per minute (Counters),
-// CPU (Throttle) and storage (Storage). The rate limits of one connection are in core.Conns.
+// CPU (Throttle), storage (Storage) and the spending brake's allowance (Offenders). The rate limits of one
+// connection are in core.Conns.
 package limit
 
 import (

@@ -23,6 +23,7 @@ var itemKinds = []struct{ name, partition, sort string }{
 	{"alarm clock", "alarms", "clock"},
 	{"heartbeat", "heartbeat", "NAME"},
 	{"rate counter", "ip/ADDRESS", "n"},
+	{"refusals", "ip/refusals/GROUP", "KEY"},
 	{"daily usage", "day/ID", "PROTOCOL/DATE"},
 	{"admission", "door", "ID"},
 	{"VAPID key", "vapid", "k"},

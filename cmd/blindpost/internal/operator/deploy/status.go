@@ -34,17 +34,18 @@ func (t *target) status(ctx context.Context) error {
 	if d.ByCommand && !d.AccessLog {
 		accessLog = "off; the next deployment tries to turn it on"
 	}
-	var whoMayUse, sweeper, sweeperAdvice, brake, brakeAdvice string
+	var whoMayUse, sweeper, sweeperAdvice, brake, brakeAdvice, offender string
 	if !onlyDeletable(d.StackStatus) && d.output("TableName") != "" {
 		whoMayUse = describeAccess(d.Record)
 		relay := doctor.OpenStack(t.login, t.name)
 		sweeper, sweeperAdvice = t.sweeperStatus(ctx, relay)
 		brake, brakeAdvice = t.brakeStatus(ctx, d, relay)
+		offender, _ = relay.LastOffender(ctx) // the sweeper's line reports a table that cannot be read
 	}
 	for _, line := range [][2]string{
 		{"stack", t.name}, {"account", t.account}, {"region", t.region}, {"state", string(d.StackStatus)}, {"managed by", by},
 		{"version", d.Version}, {"relay", d.output("Url")}, {"web app", d.output("AppUrl")}, {"table", d.output("TableName")},
-		{"access", whoMayUse}, {"sweeper", sweeper}, {"brake", brake}, {"access log", accessLog},
+		{"access", whoMayUse}, {"sweeper", sweeper}, {"brake", brake}, {"offender", offender}, {"access log", accessLog},
 	} {
 		if line[1] != "" {
 			const column = 12

@@ -93,6 +93,19 @@ func (s *Stack) Brake(ctx context.Context) (brake.State, error) {
 	return state, awsstack.Failure("read the spending brake", err)
 }
 
+// LastOffender describes the peer that was last shut out for sending what was refused, or returns "" if there is none.
+func (s *Stack) LastOffender(ctx context.Context) (string, error) {
+	relay, err := s.open(ctx)
+	if err != nil {
+		return "", err
+	}
+	offenders, err := relay.Offenders(ctx)
+	if len(offenders) == 0 {
+		return "", err
+	}
+	return offenders[0].String(), nil
+}
+
 // ReleaseBrake lifts the brake's throttle.
 func (s *Stack) ReleaseBrake(ctx context.Context) error {
 	relay, err := s.open(ctx)
