@@ -53,6 +53,7 @@ var clientsOptions = keySet{keys: map[string]any{
 var domainOptions = keySet{household: "1000.json", keys: map[string]any{
 	"stack-name":       "Second",
 	"admission":        "ask",
+	"quota":            "members=3,messages-per-day=500,pro:messages-per-day=5000",
 	"alarms":           "all",
 	"alarm-topic-arn":  "arn:aws:sns:" + domainRegion + ":" + account + ":on-call",
 	"domain":           edgeDomain,

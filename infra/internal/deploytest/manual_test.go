@@ -24,6 +24,7 @@ const (
 	troubleshootingPage = "docs/relay/aws-troubleshooting.md"
 	clientsPage         = "docs/relay/clients.md"
 	teamPage            = "docs/relay/aws-team.md"
+	hostingPage         = "docs/relay/aws-hosting.md"
 	otherClientsPage    = "docs/relay/aws-clients.md"
 )
 

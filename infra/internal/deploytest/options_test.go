@@ -87,7 +87,7 @@ func pushThroughSNS(t *testing.T, e *emulator, c *computer) {
 }
 
 // withDomain deploys a relay for 1,000 households under its own name. The verification first misses the name's record,
-// and then finds that the Aelos secret is too short.
+// and then finds that the Aelos secret is too short. At the end the relay gets customers.
 func withDomain(t *testing.T, e *emulator) {
 	const stack = "Second"
 	o := newOperator(t, e, newPhone(t, e), stack)
@@ -118,6 +118,7 @@ func withDomain(t *testing.T, e *emulator) {
 	if res.StatusCode != http.StatusForbidden {
 		t.Errorf("a POST outside the endpoints has the status %d, want 403", res.StatusCode)
 	}
+	hostCustomers(t, e, stack)
 }
 
 // grown switches a stack of `aws deploy` to the CDK, for 200,000 households, with a restored table and a front of the
