@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -31,7 +32,17 @@ func renderCommands(t *testing.T) string {
 		}
 		fmt.Fprintf(&index, "| %s | %s |\n", name, c.Summary)
 	}
-	return index.String() + withoutLocalDefaults(sections.String())
+	return index.String() + withStateFlagOnce(t, withoutLocalDefaults(sections.String()))
+}
+
+// withStateFlagOnce moves the description of --state, which is the same for most commands, to the top.
+func withStateFlagOnce(t *testing.T, sections string) string {
+	match := regexp.MustCompile(`(?m)^  --state FILE\n +(file with this computer's identity.*)\n`).FindStringSubmatch(sections)
+	if match == nil {
+		t.Fatal("no command has the flag --state for this computer's identity")
+	}
+	return "\nThe commands from `setup` to `daemon` also take `--state FILE`, the " + match[1] + ".\n" +
+		strings.ReplaceAll(strings.ReplaceAll(sections, match[0], ""), "\n\n```\n", "\n```\n")
 }
 
 // withoutLocalDefaults replaces the defaults that depend on the machine.

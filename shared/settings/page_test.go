@@ -43,14 +43,6 @@ func page() []byte {
 		}
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s | %s |\n", s.Name, value(s), code(s.Default), readers(s), map[bool]string{true: "yes"}[s.Reload], cell(s.Help))
 	}
-	b.WriteString("\n## Former names\nA flag, a variable, a settings file, a context key or `--set` with one of these names is refused, and the error gives the current name.\n" +
-		"A deployed stack that has one in its record, or in the environment of its functions, is still read.\n\n" +
-		"| former name | setting | read by |\n| --- | --- | --- |\n")
-	for _, s := range settings.All(settings.AllReaders) {
-		if s.Former != "" {
-			fmt.Fprintf(&b, "| `%s` | `%s` | %s |\n", s.Former, s.Name, s.Readers)
-		}
-	}
 	return b.Bytes()
 }
 
