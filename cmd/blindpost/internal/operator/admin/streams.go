@@ -68,16 +68,24 @@ func restoreFromStdin(ctx context.Context, call adminCall) error {
 		return err
 	}
 	call.note("Standard input has no checksum, so only its structure is checked.")
-	// SIGINT and SIGTERM only end ctx, and a read of standard input would go on waiting. A read of this pipe does not.
+	stdin, release := call.stdinUntil(ctx, errors.New("the restore was interrupted"))
+	defer release()
+	return call.restore(stdin, stdinName, "")
+}
+
+// stdinUntil returns standard input as a reader that fails with interrupted once ctx ends. SIGINT and SIGTERM only end
+// ctx, and a read of standard input itself would go on waiting.
+func (call adminCall) stdinUntil(ctx context.Context, interrupted error) (_ io.Reader, release func()) {
 	from, to := io.Pipe()
-	defer func() { _ = from.Close() }()
-	stop := context.AfterFunc(ctx, func() { to.CloseWithError(errors.New("the restore was interrupted")) })
-	defer stop()
+	stop := context.AfterFunc(ctx, func() { to.CloseWithError(interrupted) })
 	go func() {
 		_, err := io.Copy(to, call.Stdin)
 		to.CloseWithError(err)
 	}()
-	return call.restore(from, stdinName, "")
+	return from, func() {
+		stop()
+		_ = from.Close()
+	}
 }
 
 // mentionDashFile adds to an error of `restore -` how to name a file that is called "-", if there is one.

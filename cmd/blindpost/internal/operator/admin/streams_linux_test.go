@@ -19,3 +19,17 @@ func TestATerminalIsNoBackup(t *testing.T) {
 		}
 	}
 }
+
+func TestATerminalIsToldHowToEndManyIDs(t *testing.T) {
+	r := startRelay(t, nil, "admission=ask")
+	keyboard, terminal := harness.OpenTerminal(t)
+	defer terminal.Close()
+	id := skaldID("ab")
+	if _, err := keyboard.WriteString(id + "\n\x04"); err != nil {
+		t.Fatal(err)
+	}
+	status, out, said := runAdmin(terminal, "admit", "-", "--data-dir", r.folder)
+	if status != 0 || out != id+": done\n" || !strings.Contains(said, "Ctrl-D") {
+		t.Errorf("admit - in a terminal exited with %d, printed %q and said %q, want 0, a result and how to end the input", status, out, said)
+	}
+}
