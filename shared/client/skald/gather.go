@@ -12,8 +12,7 @@ const (
 	// gatherLimit is the longest wait of an envelope for the rest of a step, which may be held up by a slow disk or a full
 	// outbox.
 	gatherLimit = 50 * time.Millisecond
-	// firstGatherLimit ends the wait of the first envelope if the inbox is stuck. An OnEvent may wait for this very
-	// envelope, so that the inbox does not hear of the connection, and an expected caller may have been killed.
+	// firstGatherLimit ends the wait of the first envelope if an expected caller has been killed, or the disk hangs.
 	firstGatherLimit = 2 * time.Second
 )
 
@@ -37,9 +36,16 @@ func (l *link) gatherUpTo(limit time.Duration) (done func()) {
 
 // gatherFirst lets the link's first envelope, which has the list of phones, wait for the messages of an inbox's
 // calls. The inbox makes those only when it hears of the connection, and then calls endFirstGather, also if it has none.
+//
+// While OnEvent has earlier events, the inbox may hear late or never, because the handler may wait for this very
+// envelope. The envelope then waits only for open calls, and briefly.
 func (l *link) gatherFirst() {
-	if l.m.hasInbox {
+	switch {
+	case !l.m.hasInbox:
+	case l.q.isIdle():
 		l.firstGathered = l.gatherUpTo(firstGatherLimit)
+	case l.m.urgent.Load():
+		l.firstGathered = l.gather()
 	}
 }
 

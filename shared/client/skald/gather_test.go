@@ -12,7 +12,7 @@ import (
 // idleLink returns a link with acknowledged delivery and no connection. The test takes the frames from its sender.
 func idleLink(t *testing.T, isText bool) *link {
 	m := &member{cfg: Config{}.withDefaults()}
-	l := newLink(t.Context(), m, &wire{}, nil)
+	l := newLink(t.Context(), m, &wire{}, &eventQueue{})
 	l.w.text.Store(isText)
 	l.sender = newSender(l)
 	m.link = l
