@@ -38,3 +38,27 @@ func TestAPrefixNeedsEightCharactersOrItsProtocol(t *testing.T) {
 	r.want(1, "a prefix must have 8 characters", "admit", "cafe")
 	r.want(0, skaldID("cafe")+": done", "admit", "cafe0000")
 }
+
+// A script may give --yes to every command, and not only to those that would ask.
+func TestWithYesEveryCommandRefusesAPrefixWithoutItsProtocol(t *testing.T) {
+	r := startRelay(t, nil, "admission=ask")
+	id := skaldID("16170042")
+	r.group(id)
+	r.want(0, "done", "admit", id, "--label", "cafe0000")
+	for _, command := range []string{"show", "admit", "quota", "disconnect", "suspend", "resume"} {
+		r.want(1, "must begin with its protocol", command, "16170042", "--yes")
+		for _, typed := range []string{"skald/1617", id[len("skald/"):], "cafe0000"} {
+			r.want(0, id, command, typed, "--yes")
+		}
+	}
+
+	r.requestAdmission(skaldID("cafe"))
+	r.requestAdmission(skaldID("beef"))
+	r.requestAdmission("aelos/acme")
+	r.requestAdmission("aelos/acme-marine")
+	r.want(0, id+": done", "admit", "cafe0000", "--yes")
+	r.want(1, "must begin with its protocol", "admit", "beef0000", "--yes")
+	r.want(0, skaldID("beef")+": done", "admit", "skald/beef", "--yes")
+	r.want(0, "aelos/acme: done", "admit", "acme", "--yes")
+	r.want(0, "", "quota", "--yes")
+}
