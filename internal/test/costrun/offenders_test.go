@@ -16,6 +16,7 @@ import (
 	"blindpost/shared/base/backoff"
 	sk "blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/relay/admin"
 	"blindpost/shared/relay/limit"
 	"blindpost/shared/table"
 	"blindpost/shared/table/mem"
@@ -169,16 +170,40 @@ func TestTheOperatorSeesPardonsAndForgetsAnOffender(t *testing.T) {
 		time.Sleep(5 * time.Minute) // the queue still has frames of the flood
 		_, err = s.admin().Forget(s.ctx, id)
 		s.must(err)
-		s.must(s.bytes.Table.(*mem.Table).Scan(s.ctx, func(it table.Item) error {
-			if strings.Contains(it.Key.Partition, "refusals/") {
-				s.t.Errorf("forget has left the item %v", it.Key)
-			}
-			return nil
-		}))
+		s.wantNoCountOfRefusals()
 		if offenders := s.offenders(); len(offenders) != 0 {
 			s.t.Errorf("the offenders after forget are %v, want none", offenders)
 		}
 	})
+}
+
+// The attempts of a suspended id are counted although it has no namespace.
+func TestForgetErasesTheAttemptsOfAnIDThatNeverGotIn(t *testing.T) {
+	play(t, variant{}, func(s *scene) {
+		h := s.heedlessHousehold()
+		h.end()
+		id := requestFor(h.agent)
+		for _, command := range []func(context.Context, admin.Request) (admin.Done, error){s.admin().Forget, s.admin().Admit, s.admin().Suspend} {
+			_, err := command(s.ctx, id)
+			s.must(err)
+		}
+		if _, err := s.dialRaw(h, sk.AgentAuth(h.agent.Identity())); !sk.IsCode(err, sk.CodeRateLimited) {
+			s.t.Fatalf("Auth = %v, want rate_limited", err)
+		}
+		_, err := s.admin().Forget(s.ctx, id)
+		s.must(err)
+		s.wantNoCountOfRefusals()
+	})
+}
+
+func (s *scene) wantNoCountOfRefusals() {
+	s.t.Helper()
+	s.must(s.bytes.Table.(*mem.Table).Scan(s.ctx, func(it table.Item) error {
+		if strings.Contains(it.Key.Partition, "refusals/") {
+			s.t.Errorf("forget has left the item %v", it.Key)
+		}
+		return nil
+	}))
 }
 
 func TestAShutOutPhoneLeavesItsHouseholdAlone(t *testing.T) {
