@@ -58,3 +58,21 @@ func TestALostListKeepsItsPace(t *testing.T) {
 		t.Errorf("ten minutes have %d lists, want one in 10 s", got)
 	}
 }
+
+// bytes-per-day can refuse a long list and still let a short notification pass.
+func TestARefusedListLeavesTurnsToTheOutbox(t *testing.T) {
+	r := newRefusedList()
+	r.run(10*time.Minute, r.RateLimited)
+	if _, err := r.Notify(r.now, time.Time{}, inbox.Notification{Body: "short"}, inbox.Options{Queue: true}); err != nil {
+		t.Fatal(err)
+	}
+	for end := r.now.Add(time.Minute); !r.now.After(end); r.now = r.now.Add(time.Second) {
+		for _, msg := range r.Step(r.now).Send {
+			if !msg.Live {
+				return
+			}
+			r.RateLimited(r.now)
+		}
+	}
+	t.Error("a queued notification has not left within a minute")
+}
