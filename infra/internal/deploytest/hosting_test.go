@@ -34,10 +34,14 @@ func hostCustomers(t *testing.T, e *emulator, stack string) {
 	enrol := readSection(t, hostingPage, "Enrol and cut off")
 	service(enrol.block("admit"), "").Ends(0, pro+": done", plain+": done").Lacks("AccessDenied")
 	connected.start(pair...).Expect(harness.LinkPattern)
+	service(admin+"show ID", pro).Ends(0, "connected for")
 
 	suspend, resume, _ := strings.Cut(enrol.block("suspend"), "\n")
-	service(suspend, "").Ends(0, pro+": 1 connections closed").Lacks("AccessDenied")
-	unopened.run(2, pair...).Shows("suspended")
+	service(suspend, "").Ends(0, pro+": done", plain+": done").Lacks("AccessDenied")
+	harness.Eventually(t, "the end of the suspended connection", func() bool {
+		return strings.Contains(service(admin+"show ID", pro).Ends(0, "suspended").Output.String(), "away")
+	})
+	unopened.run(1, pair...).Shows("suspended")
 	service(admin+"show ID", plain).Ends(0, "suspended", "has not connected")
 	service(resume, "").Ends(0, plain+": done").Lacks("AccessDenied")
 	unopened.start(pair...).Expect(harness.LinkPattern)
