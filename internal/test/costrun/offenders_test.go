@@ -17,7 +17,7 @@ import (
 	sk "blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/relay/admin"
-	"blindpost/shared/relay/limit"
+	relaylimit "blindpost/shared/relay/limit"
 	"blindpost/shared/table"
 	"blindpost/shared/table/mem"
 )
@@ -354,8 +354,8 @@ func (s *scene) heedlessHousehold() (h *household) {
 	return h
 }
 
-func (s *scene) offenders() []limit.Offender {
-	offenders, err := limit.ListOffenders(s.ctx, s.bytes.Table, time.Now())
+func (s *scene) offenders() []relaylimit.Offender {
+	offenders, err := relaylimit.ListOffenders(s.ctx, s.bytes.Table, time.Now())
 	s.must(err)
 	return offenders
 }
@@ -428,7 +428,7 @@ func (s *scene) sendUntilClosed(conn *sk.Conn, f *skaldpb.RelayFrame, pause time
 }
 
 // offend floods as the household's agent, which must not be running, until that is shut out.
-func (s *scene) offend(h *household) limit.Offender {
+func (s *scene) offend(h *household) relaylimit.Offender {
 	s.t.Helper()
 	conn, err := s.dialRaw(h, sk.AgentAuth(h.agent.Identity()))
 	s.must(err)
