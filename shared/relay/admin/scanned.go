@@ -59,8 +59,7 @@ func (s *scannedTable) add(ctx context.Context, it table.Item) error {
 	if mailbox.IsQueue(it.Key) {
 		it = mailbox.WithoutFrame(it)
 	}
-	_, err := s.kept.Write(ctx, table.Op{Action: table.Put, Key: it.Key, Set: it.Attrs, Expires: it.Expires})
-	return err
+	return s.kept.Load(ctx, it)
 }
 
 func (s *scannedTable) visitGroups(ctx context.Context, visit func(table.Item) error) error {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"blindpost/internal/util/clock"
+	"blindpost/internal/util/sometimes"
 	"blindpost/shared/relay/core"
 	"blindpost/shared/table"
 )
@@ -180,29 +181,33 @@ func (o *Offenders) IsHasty(ctx context.Context, c *core.Conn, group, member str
 // Pardon lets the members of a group return at once, and forgets their offences. It deletes no item, because the least
 // policy for `admin resume` does not allow that.
 func (o *Offenders) Pardon(ctx context.Context, group string) error {
-	return o.clear(ctx, group, func(record table.Item) error {
-		m, err := o.members.Get(ctx, group, record.Key.Sort)
-		if err != nil {
+	return o.clear(ctx, group, func(record table.Item) error { return o.pardonMember(ctx, group, record) })
+}
+
+func (o *Offenders) pardonMember(ctx context.Context, group string, record table.Item) error {
+	m, err := o.members.Get(ctx, group, record.Key.Sort)
+	if err != nil {
+		return err
+	}
+	if m != nil && m.Kept(core.AttrShutOut).Kind() != 0 {
+		op := m.WriteOp(nil, m.IfLane())
+		op.Remove = []string{core.AttrShutOut}
+		_, err := o.env.Table.Write(ctx, op)
+		if err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "limit: a member went before its pardon") {
 			return err
 		}
-		if m != nil && m.Kept(core.AttrShutOut).Kind() != 0 {
-			op := m.WriteOp(nil, m.IfLane())
-			op.Remove = []string{core.AttrShutOut}
-			// A member that was removed meanwhile needs no pardon.
-			if _, err := o.env.Table.Write(ctx, op); err != nil && !errors.Is(err, table.ErrCondition) {
-				return err
-			}
-		}
-		return o.write(ctx, table.Item{Key: record.Key}, table.Attrs{attrLastOut: table.Number(record.Attrs[attrLastOut].Num())})
-	})
+	}
+	return o.write(ctx, table.Item{Key: record.Key}, table.Attrs{attrLastOut: table.Number(record.Attrs[attrLastOut].Num())})
 }
 
 // Erase deletes all that is recorded about a group.
 func (o *Offenders) Erase(ctx context.Context, group string) error {
-	return o.clear(ctx, group, func(record table.Item) error {
-		_, err := o.env.Table.Write(ctx, table.Op{Action: table.Delete, Key: record.Key})
-		return err
-	})
+	return o.clear(ctx, group, func(record table.Item) error { return o.deleteRecord(ctx, record) })
+}
+
+func (o *Offenders) deleteRecord(ctx context.Context, record table.Item) error {
+	_, err := o.env.Table.Write(ctx, table.Op{Action: table.Delete, Key: record.Key})
+	return err
 }
 
 // clear calls each for the records of a group, and takes the group off the list.

@@ -271,3 +271,9 @@ func (t *Table) Scan(ctx context.Context, visit func(table.Item) error) error {
 	}
 	return nil
 }
+
+// Load stores an item as the scan of another table has returned it.
+func (t *Table) Load(ctx context.Context, it table.Item) error {
+	_, err := t.Write(ctx, table.Op{Action: table.Put, Key: it.Key, Set: it.Attrs, Expires: it.Expires})
+	return err
+}
