@@ -248,9 +248,9 @@ func brake(t *testing.T, e *emulator) {
 	run(0, "status").Lacks(cannotClose)
 
 	policy := c.run(0, "aws", "policy", "--stack", stack).Output.String()
-	c.signIn(e, e.newUser(t, "limited", strings.Replace(policy, `"dynamodb:PutItem",`, "", 1)))
+	c.signIn(e, e.newUser(t, "limited", strings.Replace(policy, `"dynamodb:UpdateItem"`, `"dynamodb:Query"`, 1)))
 	update = run(0, "deploy")
-	update.Shows("simulator says that the credentials lack dynamodb:PutItem.", "not verified", "The credentials lack dynamodb:PutItem")
+	update.Shows("simulator says that the credentials lack dynamodb:UpdateItem.", "not verified", "The credentials lack dynamodb:UpdateItem")
 	update.Lacks(allIsWell)
 	run(3, "verify").Shows("not verified")
 }
