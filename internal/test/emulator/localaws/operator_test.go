@@ -150,7 +150,7 @@ func TestAdminAdmitsAnAgent(t *testing.T) {
 	id := agent.Namespace().Hex()
 	f.admin(id, "list", "--asking")
 	f.operate(1, "the source is empty", "migrate", "--data-dir", rig.DataDir(t), "--from-table", f.Table)
-	f.admin("done", "admit", id[:8])
+	f.admin("done", "admit", "skald/"+id[:8])
 	f.mustDial(skald.AgentAuth(agent))
 	f.admin("members=77", "quota", "--set", "members=77")
 	f.admin(`"limit": 77`, "quota", id, "--json")
