@@ -40,7 +40,9 @@ func TestFaultsOfRejection(t *testing.T) {
 	shortform.Skip(t)
 	findPlanted(t, func(e *engine.Engine) engine.World { return newWorld(e, false) }, []planted{
 		{engine.Mutation{Name: "first-list-rejects", Table: onRecord(func(read table.Attrs) {
-			read["mk"] = table.Number(1)
+			if _, hasChallenge := read["p"]; !hasChallenge { // before the Auth, the mark would delay a refusal
+				read["mk"] = table.Number(1)
+			}
 		})}, "by the first list"},
 		{engine.Mutation{Name: "unconfirmed-is-rejected", Table: onRecord(func(read table.Attrs) {
 			read["nc"] = table.String(strings.Join(strings.Split("123456789abcdefghijklmnopqrstuvwxyz", ""), " "))
