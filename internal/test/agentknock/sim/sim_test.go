@@ -9,7 +9,10 @@ import (
 
 func TestMain(m *testing.M) { engine.Main(m) }
 
-var suite = engine.Suite{World: World, Dialect: "agentknock", Seeds: 100, File: 20, Again: 40, Kept: kept, Mutations: Mutations(), Budget: 1000}
+var suite = engine.Suite{
+	World: World, Dialect: "agentknock", Seeds: 100, File: 20, Again: 40, Kept: kept,
+	Mutations: Mutations(), Budget: 5000, // the rarest shows in about one schedule of 700
+}
 
 func TestSimulation(t *testing.T) { suite.Simulate(t) }
 
