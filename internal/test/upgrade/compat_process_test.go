@@ -145,7 +145,7 @@ func (s *site) serve(t testing.TB, binary string, flags ...string) {
 		"serve", "--listen", s.address, "--metrics-listen", s.metrics, "--data-dir", s.dir, "--log-format", "json",
 		"--tls-cert", s.cert.Cert, "--tls-key", s.cert.Key, "--connections-per-ip", "0", "--shutdown-spread", "0s",
 	}
-	if !strings.HasPrefix(binary, filepath.Join(cache, releases[0].commit)) { // the first release has no such setting, and is open
+	if filepath.Base(filepath.Dir(binary)) != releases[0].commit { // the first release has no such setting, and is open
 		args = append(args, "--admission", "open")
 	}
 	if !slices.Contains(flags, "--lambda") {
