@@ -11,43 +11,7 @@ import (
 
 // ordered are the breaks of the newest release's user docs that this version makes on purpose. A release empties the
 // table. No row excuses a loss of stored data.
-var ordered = orderedBreaks{
-	{what: "blindpost bridge in an outage", step: "`bridge --queue=false`", edits: []string{
-		"start bridge blindpost bridge --listen 127.0.0.1:0\nawait bridge '(127\\.0\\.0\\.1:\\d+)'\nkeep BRIDGE\nhttp 503",
-		"start bridge blindpost bridge --queue=false --listen 127.0.0.1:0\nawait bridge '(127\\.0\\.0\\.1:\\d+)'\nkeep BRIDGE\nhttp 503",
-	}},
-	{what: "setting agentknock-wake-interval", step: "`agentknock-wake-interval`"},
-	{what: "setting lambda-path-parameter", step: "`lambda-path-parameter`"},
-	{what: "setting front-secret-file", step: "`front-secret-file`"},
-	{what: "setting front-secret-arn", step: "`front-secret-arn`"},
-	{what: "setting callback-url of the functions", step: "`callback-url`"},
-	{what: "skald.Config.AtLeastOnce", step: "`Config.AtLeastOnce`", edits: []string{
-		", AtLeastOnce: true", "", "AtLeastOnce: true,", "", "agentConfig.AtLeastOnce = true", "", "config.AtLeastOnce = true", "",
-	}},
-	{what: "skald.AgentConfig.AtLeastOnce", step: "`Config.AtLeastOnce`"},
-	{what: "skald.ClientConfig.AtLeastOnce", step: "`Config.AtLeastOnce`"},
-	{what: "skald.InboxConfig.AtLeastOnce", step: "`Config.AtLeastOnce`"},
-	{what: "default of admission", step: "`admission: open`", edits: []string{
-		"\tnode, err := standalone.Open(config)", "\tconfig.Limits.Relay.Admission.Modes = map[string]string{\"\": \"open\"}\n\tnode, err := standalone.Open(config)",
-	}},
-	{what: "make run on other interfaces", step: "`BLINDPOST_LISTEN=:8443 make run`"},
-	{what: "skald.Request.Whole", step: "`Request.AllowCut`"},
-	{what: "default of ask --no-cut", step: "`--no-cut=false`", edits: []string{
-		"--detail - 'Restore?'", "--no-cut=false --detail - 'Restore?'", "--detail - 'Restart?'", "--no-cut=false --detail - 'Restart?'",
-	}},
-	{what: "default of hook --headless", step: "`--headless=on`"},
-	{what: "a secret that begins with #", step: "`#OLDSECRET`"},
-	{what: "notify --replace across sources", step: "`notify --replace`"},
-	{what: "title of an untitled notification", step: "empty `title`"},
-	{what: "short prefixes in admin commands", step: "lengthen a prefix of an id"},
-	{what: "status of admin show before the first connection", step: "`admin show` now exits with 0"},
-	{what: "default of personal", step: "`personal`"},
-	{what: "default of brake", step: "`brake`"},
-	{what: "default of throttle-rate", step: "`throttle-rate`"},
-	{what: "default of throttle-burst", step: "`throttle-burst`"},
-	{what: "files in UTF-16 without a byte order mark", step: "UTF-16 without a byte order mark"},
-	{what: "text in undeclared Windows-1252", step: "Windows-1252"},
-}
+var ordered = orderedBreaks{}
 
 type orderedBreaks []struct {
 	// what is the check's report, or its beginning up to a colon, such as "skald.Config.Store", "default of mailbox-cap"

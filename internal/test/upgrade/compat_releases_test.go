@@ -35,6 +35,7 @@ var releases = []release{
 	{"a1d43b90", "v0.14.0"},
 	{"73c00dfd", "v0.15.0"},
 	{"5b178a58", "v0.16.0"},
+	{"b02bfc74", "v0.17.0"},
 }
 
 // release is a commit, and the heading of its section in the changelog.
