@@ -215,11 +215,11 @@ linters:
         text: G401|G505
       # The app builds our own functions, writes public certificates, and has made-up names
       # of secrets to check settings with.
-      - path: infra/(attestation|build|check)\.go$
+      - path: infra/relaystack/(attestation|build|check)\.go$
         linters: [gosec]
         text: G101|G204|G302
       # assertions.Annotations still returns the type that has moved.
-      - path: infra/main_test\.go$
+      - path: infra/relaystack/main_test\.go$
         linters: [staticcheck]
         text: SynthesisMessage
       # The declaration of a setting ends with a sentence about it.

@@ -82,7 +82,7 @@ grow: ## simulate a busy hour of 1 and of 100 households under AWS's quotas, and
 	GOGC=400 $(GO) test -tags grow ./internal/test/costrun -run '^TestGrow' -count=1 -timeout 30m -v -args $(GROW)
 
 template: ## generate the template of `blindpost aws deploy` from the CDK app; needs Node
-	$(GO) test -tags cdk -count=1 ./infra -run '^TestPlainTemplateIsCurrent$$' -args -update
+	$(GO) test -tags cdk -count=1 ./infra/relaystack -run '^TestPlainTemplateIsCurrent$$' -args -update
 
 COUNTS := $(CURDIR)/bin/cost.json
 COST_FLAGS ?=

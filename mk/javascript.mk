@@ -2,7 +2,7 @@ JS_LINTERS := eslint@9.39.5 @eslint/js@9.39.5 globals@17.15.1 typescript@5.9.3 @
 JS_TOOLS := $(CURDIR)/.tools/javascript-lint
 
 # These files are older than the checks, and stay out of them. Do not add to this list.
-JS_UNCHECKED := infra/edge.js infra/edge_post.js \
+JS_UNCHECKED := infra/relaystack/edge.js infra/relaystack/edge_post.js \
   $(addprefix examples/javascript/,aelos.mjs agentknock.mjs skald.mjs socket.mjs) \
   $(addprefix internal/app/webapp/page/,bytes.js link.js phone.js seal.js) \
   $(addprefix internal/app/webapp/test/,pair.mjs phone.test.mjs rig.mjs vectors.mjs)

@@ -19,7 +19,7 @@ func (e *emulator) pointDomainAt(t *testing.T, stack string) {
 	e.edge.Store(api)
 }
 
-// throughEdge moves the path of a request into its query, as infra/edge.js does.
+// throughEdge moves the path of a request into its query, as infra/relaystack/edge.js does.
 func throughEdge(r *http.Request, api *url.URL) *http.Request {
 	query := r.URL.Query()
 	query.Set("p", r.URL.Path)

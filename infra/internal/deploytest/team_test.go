@@ -158,7 +158,7 @@ func (u *team) deployFromAFork(e *emulator, keys string) {
 	fork := newClone(u.t)
 	// The clone's .github is a link into the source, which must not get the workflow.
 	u.script(e, owner, fork, `rm .github .gitignore .gitattributes; mkdir -p .github/workflows
-		cp infra/testdata/team-v0.15.0/cdk.json .; cp infra/testdata/team-v0.15.0/deploy.yml .github/workflows`).Ends(0)
+		cp infra/relaystack/testdata/team-v0.15.0/cdk.json .; cp infra/relaystack/testdata/team-v0.15.0/deploy.yml .github/workflows`).Ends(0)
 	fillIn(u.t, e, filepath.Join(fork, teamWorkflow))
 	addKeys(u.t, filepath.Join(fork, "cdk.json"), keys)
 	u.script(e, owner, fork, "git init; "+commitAll).Ends(0)

@@ -17,13 +17,13 @@ import (
 func TestStackIsAsItIsBuilt(t *testing.T) {
 	numbers := func(file, pattern string) []float64 {
 		t.Helper()
-		text, err := os.ReadFile("../../../infra/" + file)
+		text, err := os.ReadFile("../../../infra/relaystack/" + file)
 		if err != nil {
 			t.Fatal(err)
 		}
 		m := regexp.MustCompile(pattern).FindSubmatch(text)
 		if m == nil {
-			t.Fatalf("infra/%s has nothing that looks like %s", file, pattern)
+			t.Fatalf("infra/relaystack/%s has nothing that looks like %s", file, pattern)
 		}
 		var out []float64
 		for _, s := range m[1:] {

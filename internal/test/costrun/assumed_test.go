@@ -19,11 +19,11 @@ const (
 	idleLife = 6 * time.Minute
 
 	// platformLog is what Lambda itself writes for a call that went well: nothing, at
-	// the system log level WARN (see infra/functions.go).
+	// the system log level WARN (see infra/relaystack/functions.go).
 	platformLog = 0
 	// eventLog is what CloudWatch counts for each line beside its text.
 	eventLog = 26
-	// accessLog is a line of the access log (see infra/api.go) with those 26 bytes.
+	// accessLog is a line of the access log (see infra/relaystack/api.go) with those 26 bytes.
 	accessLog = 160
 	// itemBytes is what DynamoDB counts for each stored item beside its content.
 	itemBytes = 100

@@ -59,7 +59,7 @@ func TestOnlyANamedStackIsReached(t *testing.T) {
 	t.Setenv("AWS_SAM_LOCAL", "true")
 	t.Setenv("AWS_ENDPOINT_URL_STS", ownEmulator)
 	for _, function := range []string{"Connect", "Message", "Disconnect", "Sweeper"} {
-		defaults := setVariables(t, "sam-offline.json", "Parameters")
+		defaults := setVariables(t, "relaystack/sam-offline.json", "Parameters")
 		wantEndpoints := func(want string) {
 			t.Helper()
 			allowNamedStack()

@@ -4,7 +4,7 @@ package deploy
 
 import "encoding/json"
 
-// accessLine is a line of the access log, whose format is in infra/api.go. API Gateway writes "-" for an empty field.
+// accessLine is a line of the access log, whose format is in infra/relaystack/api.go. API Gateway writes "-" for an empty field.
 type accessLine struct {
 	Event string
 	HTTP  string // the status
