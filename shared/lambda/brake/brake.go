@@ -2,6 +2,7 @@
 // midnight UTC. Above the daily allowance it throttles the stack's APIs to nothing until the next midnight, sends a mail,
 // and tells the phones.
 // The web app's API is closed alone once it has used half of the allowance, so that requests for static files cannot stop the relay.
+// The relay's own calls of @connections stay possible, unless requests go on after the routes were closed.
 // Another mail warns when most of the allowance is spent.
 //
 // The decision is stored before the APIs are changed, and each run brings them in line with it. So a run may die
@@ -24,9 +25,11 @@ import (
 type Service interface {
 	// Count returns the requests between two times.
 	Count(ctx context.Context, from, to time.Time) (flood.Traffic, error)
-	// Close throttles all APIs to nothing, and CloseApp that of the web app. Open gives all their usual throttles.
-	// Each can be repeated.
-	Close(ctx context.Context) error
+	// CountWebSocket is Count for the WebSocket API alone.
+	CountWebSocket(ctx context.Context, from, to time.Time) (flood.Traffic, error)
+	// Close throttles the clients of all APIs to nothing, and CloseApp those of the web app. With callsToo, Close also
+	// zeroes the default throttle of the WebSocket stage. Open gives all their usual throttles. Each can be repeated.
+	Close(ctx context.Context, callsToo bool) error
 	CloseApp(ctx context.Context) error
 	Open(ctx context.Context) error
 	// Read reads the throttles of all APIs, and changes nothing. If AWS denies that, the error wraps a deniedError.
@@ -94,16 +97,17 @@ func (b *Brake) advance(ctx context.Context, it *item) error {
 			return err
 		}
 	}
-	var closeErr error
+	var leakErr, closeErr error
 	switch it.closed() {
 	case noAPI:
 		return b.warn(ctx, it, now)
 	case appAPI:
 		closeErr = b.Service.CloseApp(ctx)
 	case allAPIs:
-		closeErr = b.Service.Close(ctx)
+		leakErr = b.checkForLeak(ctx, it, now)
+		closeErr = b.Service.Close(ctx, it.leak.found)
 	}
-	return errors.Join(closeErr, b.mail(ctx, it, closeErr), b.tell(ctx, it, closeErr == nil), b.warn(ctx, it, now))
+	return errors.Join(leakErr, closeErr, b.mail(ctx, it, closeErr), b.tell(ctx, it, closeErr == nil), b.warn(ctx, it, now))
 }
 
 // dueScope returns which APIs must be closed, given the total spending and the web app's part of it.
@@ -137,8 +141,7 @@ func (b *Brake) count(ctx context.Context, it *item, now time.Time) error {
 	midnight := now.Truncate(day)
 	from := midnight
 	if it.releasedAt.After(from) {
-		// CloudWatch counts by the minute. Skip the minute of the release, which includes earlier requests.
-		from = it.releasedAt.Truncate(time.Minute).Add(time.Minute)
+		from = nextMinute(it.releasedAt)
 	}
 	var traffic flood.Traffic
 	if now.Sub(from) >= time.Minute {
@@ -162,6 +165,9 @@ func (b *Brake) count(ctx context.Context, it *item, now time.Time) error {
 	return b.save(ctx, it)
 }
 
+// nextMinute is where a count begins that must leave out the requests before t, because CloudWatch counts by the minute.
+func nextMinute(t time.Time) time.Time { return t.Truncate(time.Minute).Add(time.Minute) }
+
 func (b *Brake) lift(ctx context.Context, it *item) error {
 	if err := b.Service.Open(ctx); err != nil {
 		return err
@@ -171,6 +177,7 @@ func (b *Brake) lift(ctx context.Context, it *item) error {
 	it.appOnly = false
 	it.mailDue = false
 	it.pushDue = false
+	it.leak = leak{}
 	return b.save(ctx, it)
 }
 
@@ -253,6 +260,7 @@ func (b *Brake) State(ctx context.Context) (State, error) {
 		CountedAt: it.countedAt,
 		Failure:   it.failure,
 		Denial:    denial,
+		leaked:    closed == allAPIs && it.leak.found,
 		ending:    closed != noAPI && !b.holds(it, b.Now()),
 	}, nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sns"
 
 	"blindpost/internal/aws/flood"
+	"blindpost/internal/aws/stackspec"
 	"blindpost/shared/lambda/brake"
 	"blindpost/shared/settings"
 	"blindpost/shared/table"
@@ -33,13 +34,22 @@ const (
 )
 
 var (
-	personal = flood.Throttle{Rate: 20, Burst: 200}
-	usual    = map[string]throttle{"relay/prod": {20, 200}, "app/$default": {flood.AppRate, flood.AppBurst}}
-	midnight = time.Date(2030, 1, 2, 0, 0, 0, 0, time.UTC)
-	errDown  = errors.New("the service is down")
+	personal   = flood.Throttle{Rate: 20, Burst: 200}
+	usual      = map[string]throttle{"relay/prod": {20, 200}, "app/$default": {flood.AppRate, flood.AppBurst}}
+	usualCalls = throttle{2500, 1250}
+	midnight   = time.Date(2030, 1, 2, 0, 0, 0, 0, time.UTC)
+	errDown    = errors.New("the service is down")
 )
 
 type throttle struct{ rate, burst float64 }
+
+func throttleOf(s gatewaytypes.RouteSettings) throttle {
+	return throttle{*s.ThrottlingRateLimit, float64(*s.ThrottlingBurstLimit)}
+}
+
+func (t throttle) settings() gatewaytypes.RouteSettings {
+	return gatewaytypes.RouteSettings{ThrottlingRateLimit: &t.rate, ThrottlingBurstLimit: aws.Int32(int32(t.burst))}
+}
 
 // account mocks API Gateway, CloudWatch and SNS by the minute. Its metrics and its throttles are as late as the model assumes.
 type account struct {
@@ -48,8 +58,13 @@ type account struct {
 	table table.Table
 	brake *brake.Brake
 
-	set     map[string]throttle
+	set     map[string]throttle // of each stage's clients
 	inForce map[string]throttle
+	calls   throttle // the default of the relay's stage
+	// zeroIsNone makes API Gateway apply the default in place of a route's throttle of 0.
+	zeroIsNone bool
+	posts      float64 // the relay's own, in each minute
+
 	minutes map[time.Time]flood.Traffic
 	refused float64 // requests a minute that the app's throttle refuses, and its metric counts
 	usd     float64
@@ -101,11 +116,15 @@ func (a *account) resetStages() {
 	for stage, throttle := range usual {
 		a.set[stage] = throttle
 	}
+	a.calls = usualCalls
 }
 
 func (a *account) applyThrottles() {
 	for stage, throttle := range a.set {
 		a.inForce[stage] = throttle
+	}
+	if a.zeroIsNone && a.set["relay/prod"].rate == 0 {
+		a.inForce["relay/prod"] = throttle{rate: a.calls.rate / 2} // connects and frames share the bucket
 	}
 }
 
@@ -118,6 +137,7 @@ func (a *account) minuteOf(relayShare, appShare float64) error {
 	traffic := flood.Traffic{Connects: relay, Messages: relay, AppRequests: appShare * 60 * a.inForce["app/$default"].rate}
 	a.usd += traffic.USD()
 	traffic.AppRequests += a.refused
+	traffic.Messages += a.posts
 	a.minutes[a.now] = traffic
 	a.now = a.now.Add(time.Minute)
 	a.applyThrottles()
@@ -150,6 +170,9 @@ func (a *account) want(closed bool) brake.State {
 		if a.set[stage] != want {
 			a.t.Fatalf("%s: %s has the throttle %v, want %v", a.now, stage, a.set[stage], want)
 		}
+	}
+	if !closed && a.calls != usualCalls {
+		a.t.Fatalf("%s: the relay's calls have the throttle %v, want %v", a.now, a.calls, usualCalls)
 	}
 	state := a.state()
 	if state.Engaged != closed || state.AppClosed || state.Failure != "" {
@@ -207,9 +230,14 @@ func (a *account) GetStage(_ context.Context, in *apigatewayv2.GetStageInput, _ 
 	if !ok {
 		return nil, &gatewaytypes.NotFoundException{}
 	}
-	return &apigatewayv2.GetStageOutput{DefaultRouteSettings: &gatewaytypes.RouteSettings{
-		ThrottlingRateLimit: &set.rate, ThrottlingBurstLimit: aws.Int32(int32(set.burst)),
-	}}, nil
+	if *in.ApiId != "relay" {
+		return &apigatewayv2.GetStageOutput{DefaultRouteSettings: new(set.settings())}, nil
+	}
+	routes := map[string]gatewaytypes.RouteSettings{}
+	for _, route := range stackspec.Routes() {
+		routes[route] = set.settings()
+	}
+	return &apigatewayv2.GetStageOutput{DefaultRouteSettings: new(a.calls.settings()), RouteSettings: routes}, nil
 }
 
 func (a *account) UpdateStage(_ context.Context, in *apigatewayv2.UpdateStageInput, _ ...func(*apigatewayv2.Options)) (*apigatewayv2.UpdateStageOutput, error) {
@@ -217,8 +245,12 @@ func (a *account) UpdateStage(_ context.Context, in *apigatewayv2.UpdateStageInp
 		return nil, errDown
 	}
 	a.updates++
-	s := in.DefaultRouteSettings
-	a.set[*in.ApiId+"/"+*in.StageName] = throttle{*s.ThrottlingRateLimit, float64(*s.ThrottlingBurstLimit)}
+	clients := *in.DefaultRouteSettings
+	if *in.ApiId == "relay" {
+		a.calls = throttleOf(*in.DefaultRouteSettings)
+		clients = in.RouteSettings["$connect"]
+	}
+	a.set[*in.ApiId+"/"+*in.StageName] = throttleOf(clients)
 	return &apigatewayv2.UpdateStageOutput{}, nil
 }
 
