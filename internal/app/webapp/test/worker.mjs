@@ -58,6 +58,7 @@ const SLOW_STORIES = {
     "a record of a1d43b90 opens whole, with a picture and a repeating alarm": (t, stage) => fillOldRecord("a1d43b90", t, stage),
     "a record of 73c00dfd opens whole, with a picture and a repeating alarm": (t, stage) => fillOldRecord("73c00dfd", t, stage),
     "a record of 5b178a58 opens whole, with a picture and a repeating alarm": (t, stage) => fillOldRecord("5b178a58", t, stage),
+    "a record of b02bfc74 opens whole, with a picture and a repeating alarm": (t, stage) => fillOldRecord("b02bfc74", t, stage),
   },
 };
 
