@@ -47,7 +47,8 @@ export async function urgentStays(t, stage) {
   const { agent, tab } = await pairedWithScript(t, stage);
   const note = (number) => ({ title: "", body: `Job ${number}`, source: "cron", note_id: `${number}`, series: "s", number });
   agent.send("notification", { ...note(1), body: "The disk is failing", source: "smartd", priority: "high" });
-  for (const number of range(2, 201)) agent.send("notification", note(number));
+  agent.send("notification", { ...note(2), body: "On battery", source: "ups" });
+  for (const number of range(3, 201)) agent.send("notification", note(number));
   await tab.shows("#unread", "201");
   // 31 are missing, and then come more than the history holds.
   for (const first of [233, 433, 633, 833, 1033]) agent.send("notifications", { notes: range(first, first + 199).map(note) });
@@ -56,6 +57,9 @@ export async function urgentStays(t, stage) {
   await tab.shows("#losses", "31 earlier notifications were lost");
   await tab.openSource("smartd");
   await tab.shows("#activity", "The disk is failing");
+  await tab.openHistory();
+  await tab.page.type("#search", "battery");
+  assert.deepEqual(await tab.texts(".notification .text"), ["On battery"]);
   await tab.close();
 }
 
