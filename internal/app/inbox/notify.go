@@ -36,7 +36,7 @@ func (m *Machine) Notify(now, deadline time.Time, n Notification, options Option
 	}
 	m.notes++
 	id := cmp.Or(options.ID, m.cfg.RunID+"."+strconv.Itoa(m.notes))
-	c := &Call{options: options, note: &note{Notification: n, id: id, size: size}}
+	c := &Call{options: options, note: newNote(n, id, size)}
 	if options.Queue {
 		return m.enqueue(now, c)
 	}

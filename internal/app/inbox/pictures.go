@@ -40,31 +40,9 @@ func (t *target) missesPicture() bool {
 	return n != nil && !n.Picture.IsZero() && !t.phone.has(featurePictures)
 }
 
-// textSize is the size that the notification has once its picture is dropped.
-func (n *note) textSize() int {
-	if n.Picture.IsZero() {
-		return n.size
-	}
-	return n.WithoutPicture().Size()
-}
-
-// dropPictures brings the outbox back within [MaxQueuedBytes] after a notification was added. It drops the oldest
-// pictures first, and keeps their texts. That is always enough, because notifications are admitted by their textSize.
-func (m *Machine) dropPictures() {
-	queued := m.queued()
-	excess := -MaxQueuedBytes
-	for _, c := range queued {
-		excess += c.note.size
-	}
-	for _, c := range queued {
-		n := c.note
-		if excess <= 0 || n.Picture.IsZero() {
-			continue
-		}
-		textSize := n.textSize()
-		excess -= n.size - textSize
-		n.size = textSize
-		n.Notification = n.WithoutPicture()
-		m.addWarning(c, Warning{Problem: PictureLeftOut, Reason: "the outbox has no room for it"})
-	}
+// leavePictureOut drops the picture of a queued notification, and keeps its text.
+func (m *Machine) leavePictureOut(c *Call, reason string) {
+	c.note.Notification = c.note.WithoutPicture()
+	c.note.size = c.note.textSize
+	m.addWarning(c, Warning{Problem: PictureLeftOut, Reason: reason})
 }

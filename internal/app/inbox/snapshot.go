@@ -85,13 +85,13 @@ func (m *Machine) Restore(now time.Time, s Snapshot) {
 		if p := phones[r.Phone]; p != nil {
 			wait := min(r.Next.Sub(now), r.Every) // the clock may have been set back
 			key := cmp.Or(r.Key, r.Note.Replace)
-			m.reminders = append(m.reminders, &reminder{phone: p, note: r.Note, every: r.Every, next: now.Add(wait), left: r.Left, key: key})
+			m.reminders = append(m.reminders, &reminder{phone: p, note: r.Note, stream: streamOf(r.Note.Notification), every: r.Every, next: now.Add(wait), left: r.Left, key: key})
 		}
 	}
 }
 
 func (m *Machine) restoreNote(now time.Time, n *savedNote) {
-	c := &Call{options: Options{Queue: true, Repeat: n.Repeat}, note: &note{Notification: n.Notification, id: n.ID, size: n.Notification.Size()}}
+	c := &Call{options: Options{Queue: true, Repeat: n.Repeat}, note: newNote(n.Notification, n.ID, n.Notification.Size())}
 	c.options.RepeatGroup = n.RepeatGroup
 	for _, name := range n.Chosen {
 		var key Key
@@ -100,6 +100,13 @@ func (m *Machine) restoreNote(now time.Time, n *savedNote) {
 		c.options.Phones = append(c.options.Phones, key)
 	}
 	age := max(now.Sub(n.Created), 0)
+	c.note.expires = now.Add(max(MaxQueuedAge-age, lastChance))
+	if age > maxRestoredAge {
+		c.note.expires = now
+	}
+	if age >= MaxQueuedAge {
+		c.options.Repeat = 0
+	}
 	m.begin(now.Add(-age), time.Time{}, c)
 	for _, t := range c.targets {
 		name := hexKey(t.phone.key)
