@@ -10,9 +10,13 @@ functions: ## build the four Lambda functions into bin/functions
 	done
 
 local-lambda:
-	$(TOOLS_GC) $(GO) build -o bin/local-lambda ./internal/test/emulator/localstack/local-lambda
+	$(TOOLS_GC) $(GO) build -ldflags '-s -w' -o bin/local-lambda ./internal/test/emulator/localstack/local-lambda
 
-run-lambda: build local-lambda ## run the Lambda functions over emulators of AWS, until Ctrl-C
+# The printed commands need only the computer's side of bin/blindpost, so an edit of a handler does not rebuild that program.
+HANDLERS := -path shared/lambda -o -path shared/relay -o -path 'shared/dialect/*.go' ! -name '*.pb.go' -o -path internal/test
+COMMANDS_ARE_STALE = $(shell test -x $(BIN) && find go.mod cmd internal shared \( $(HANDLERS) \) -prune -o -type f -newer $(BIN) -print || echo missing)
+run-lambda: $(if $(filter run-lambda,$(MAKECMDGOALS)),$(if $(COMMANDS_ARE_STALE),build))
+run-lambda: local-lambda ## run the Lambda functions over emulators of AWS, until Ctrl-C
 	@bin/local-lambda -blindpost "$$PWD/$(BIN)"
 
 demo-lambda: local-lambda ## show each Lambda invocation of a pairing, a push, a delivery and a revocation

@@ -23,7 +23,8 @@ const uses = blockWith("blindpost ask");
 
 const home = mkdtempSync(`${work}/`);
 const clone = mkdtempSync(`${work}/`);
-symlinkSync(`${root}bin`, `${clone}/bin`);
+mkdirSync(`${clone}/bin`); // make run-lambda keeps its data there
+for (const program of ["blindpost", "local-lambda"]) symlinkSync(`${root}bin/${program}`, `${clone}/bin/${program}`);
 /** The PATH is empty until `make install`. */
 const environment = ["-i", `HOME=${home}`, `PATH=${home}/.local/bin`, `TMPDIR=${work}`, `SSL_CERT_FILE=${certFile}`, "AWS_EC2_METADATA_DISABLED=true"];
 
@@ -172,9 +173,20 @@ async function runLambda(t, stage, earlierTrials) {
   assert.equal((await tab.texts(".earlier")).length, earlierTrials);
   await ringAndApprove(t, stage, tab, await relay.says(/^ +(\S+ ask .*)\n/m));
   await tab.openHistory();
-  assert.equal((await tab.texts(".answered")).length, earlierTrials + 1, "a computer of the same name replaces no history");
+  assert.equal((await tab.texts(".answered")).length, 2 * earlierTrials + 1, "a computer of the same name replaces no history");
   await tab.close();
   await endTrial(t, relay);
+}
+
+/** Asks without pairing again, and then starts afresh by the printed command. */
+async function restartLambda(t, stage) {
+  const relay = startTarget(t, stage, "run-lambda");
+  const tab = await openOnDesktop(stage.phone, await relay.says(/App: +(\S+)\n/));
+  await ringAndApprove(t, stage, tab, await relay.says(/^ +(\S+ ask .*)\n/m));
+  await tab.close();
+  const afresh = await relay.says(/^ +(rm -r .*)\n/m);
+  await endTrial(t, relay);
+  await succeeds(shell(t, clone, `PATH=/usr/bin:/bin; ${afresh}`));
 }
 
 /** Answers the questions of setup, and returns the paired tab. */
@@ -233,7 +245,8 @@ await test("the README from top to bottom", { timeout: 15 * 60e3 }, async (t) =>
   await t.test("after make run, two pasted commands lead to a request that rings and is approved", (t) => firstRun(t, stage));
   await t.test("the second make run has a new demo and the same pairing", (t) => secondRun(t, stage));
   await t.test("the first make run-lambda", (t) => runLambda(t, stage, 0));
-  await t.test("the second make run-lambda", (t) => runLambda(t, stage, 1));
+  await t.test("the second make run-lambda has the same pairing", (t) => restartLambda(t, stage));
+  await t.test("make run-lambda after starting afresh", (t) => runLambda(t, stage, 1));
   await t.test("make install, setup and the app's commands", (t) => realUse(t, stage));
   assert.deepEqual(service.faults, []);
 });

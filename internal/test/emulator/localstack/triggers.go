@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/url"
+	"strings"
 	"sync"
 	"time"
 
@@ -14,6 +15,8 @@ import (
 	"blindpost/internal/aws/stackspec"
 	"blindpost/internal/test/emulator/apigwtest"
 	"blindpost/internal/test/emulator/sqstest"
+	"blindpost/shared/gateway"
+	"blindpost/shared/gateway/apigw/record"
 	"blindpost/shared/lambda/wiring"
 	"blindpost/shared/settings"
 )
@@ -40,6 +43,19 @@ func (s *Stack) route(route Trigger, f wiring.Function) apigwtest.Function {
 	return func(_ context.Context, payload []byte) ([]byte, error) {
 		return s.invoke(&Invocation{Function: f, Trigger: route, Payload: payload})
 	}
+}
+
+// Disconnect has the functions handle the end of a connection that no front holds any more, such as one that a table
+// has kept from an earlier stack at the same address. It bypasses the queue, so it returns when that is done.
+func (s *Stack) Disconnect(c gateway.Conn) error {
+	id, callback, _ := strings.Cut(string(c), "@")
+	e := events.APIGatewayWebsocketProxyRequest{
+		RequestContext: events.APIGatewayWebsocketProxyRequestContext{EventType: record.Disconnect, ConnectionID: id},
+	}
+	if strings.HasSuffix(callback, frontCallback) {
+		e.StageVariables = map[string]string{record.CallbackVariable: frontCallback}
+	}
+	return s.invokeJSON(&Invocation{Function: wiring.Message, Trigger: DisconnectRoute}, e, new(events.APIGatewayProxyResponse))
 }
 
 // sendToIngress is SQS as the integration of API Gateway calls it.

@@ -50,6 +50,8 @@ type endpoint struct {
 	certFile string      // "" without TLS
 	tls      *tls.Config // nil without TLS
 	http     *http.Server
+	// isStable says that the next run with the same variables will have the same origin.
+	isStable bool
 }
 
 func listen(own map[string]string, stderr io.Writer) (*endpoint, error) {
@@ -68,7 +70,7 @@ func listen(own map[string]string, stderr io.Writer) (*endpoint, error) {
 	if err != nil {
 		return nil, fmt.Errorf("BLINDPOST_TRY_LISTEN: %w", err)
 	}
-	return &endpoint{listener: l, origin: l.Origin()}, nil
+	return &endpoint{listener: l, origin: l.Origin(), isStable: isAt(l, address)}, nil
 }
 
 func listenTLS(own map[string]string) (*endpoint, error) {
@@ -80,7 +82,8 @@ func listenTLS(own map[string]string) (*endpoint, error) {
 	if err != nil {
 		return nil, err
 	}
-	l, err := trylisten.Listen(cmp.Or(own["LISTEN"], defaultAddress))
+	address := cmp.Or(own["LISTEN"], defaultAddress)
+	l, err := trylisten.Listen(address)
 	if err != nil {
 		return nil, fmt.Errorf("BLINDPOST_LISTEN: %w", err)
 	}
@@ -89,8 +92,11 @@ func listenTLS(own map[string]string) (*endpoint, error) {
 		origin = "https" + strings.TrimPrefix(l.Origin(), "http")
 	}
 	config := &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}
-	return &endpoint{listener: l, origin: origin, certFile: certFile, tls: config}, nil
+	return &endpoint{listener: l, origin: origin, certFile: certFile, tls: config, isStable: isAt(l, address)}, nil
 }
+
+// isAt reports whether l has the port that address names, and not one that the system has chosen.
+func isAt(l net.Listener, address string) bool { return strings.HasSuffix(address, ":"+portOf(l)) }
 
 func (e *endpoint) serve(handler http.Handler) {
 	loopback := e.listener

@@ -15,10 +15,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"blindpost/internal/aws/functions"
 	"blindpost/internal/util/shellquote"
-	"blindpost/shared/dialect/aelos"
-	"blindpost/shared/settings"
 )
 
 // options are the flags and the surroundings of the command.
@@ -35,7 +32,7 @@ type options struct {
 func main() {
 	o := options{environ: os.Environ(), stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr}
 	flag.BoolVar(&o.demo, "demo", false, "play a computer and a phone with the default settings, then exit")
-	flag.StringVar(&o.blindpost, "blindpost", "blindpost", "the `program` in the printed commands")
+	flag.StringVar(&o.blindpost, "blindpost", "blindpost", "the `program` in the printed commands; if its path is absolute, the data is kept beside it")
 	flag.BoolVar(&o.edge, "edge", false, "add CloudFront: the paths of all protocols, and Agentknock's HTTP endpoints")
 	flag.BoolVar(&o.ordered, "ordered", false, "neither reorder nor refuse frames")
 	flag.Float64Var(&o.refuse, "refuse", 0, "the `share` of frames that API Gateway refuses")
@@ -54,32 +51,22 @@ func main() {
 	}
 }
 
-const emulated = `The Lambda handlers are the real ones. API Gateway, Lambda, SQS, SNS and the
-schedule are emulated. %s
+const emulated = `The Lambda handlers are the real ones, and the services of AWS are emulated.
+%s
 `
 
-const banner = `SNS reaches no phone, but Web Push is really sent.
-
+const banner = `
 Relay:  %[1]s
-Binary: %[6]s
-App:    %[2]s
-
-"Relay" is API Gateway, as in the default stack: frames are base64 text.
-"Binary" is the real binary front, which needs the setting binary-front on AWS.
-Use it for clients that follow the specifications of Skald, Agentknock or Aelos,
-and for pipes. Peers on the two addresses reach each other.
-
-Live frames are limited to %[7]d KiB. To change that, or to serve Aelos, set:
-
-  BLINDPOST_MAX_LIVE_FRAME=512KiB     API Gateway still carries only %[8]d KiB
-  BLINDPOST_AELOS_SECRET_FILE=FILE    with a secret of at least %[9]d bytes
+Binary: %[2]s
+App:    %[3]s
+functions/running-locally.md explains these addresses and the settings.
 
 To use this computer's browser as the phone, run these in another terminal:
 
-  %[3]s pair --state %[4]s --relay %[1]s --app-url %[2]s%[5]s
-  %[3]s ask --state %[4]s 'Deploy?'
+  %[4]s pair --state %[5]s --relay %[1]s --app-url %[3]s%[6]s
+  %[4]s ask --state %[5]s 'Deploy?'
 
-Ctrl-C stops the relay and deletes that state.
+%[7]s
 
 ` + legend + "\n"
 
@@ -97,20 +84,23 @@ func run(ctx context.Context, o options) error {
 	if o.demo {
 		return demo(ctx, s)
 	}
-	// A pairing is worthless once the table is gone, so each run has a state of its own.
-	dir, err := os.MkdirTemp("", "blindpost-lambda-")
-	if err != nil {
-		return err
+	dir := s.storage.folder
+	ending := fmt.Sprintf("Pair only once. To start afresh, stop the relay with Ctrl-C, and run:\n\n  rm -r %s", shellquote.Word(dir))
+	if dir == "" { // a pairing is worthless once the table is gone
+		dir, err = os.MkdirTemp("", "blindpost-lambda-")
+		if err != nil {
+			return err
+		}
+		defer func() { _ = os.RemoveAll(dir) }()
+		ending = "Ctrl-C stops the relay and deletes that state."
 	}
-	defer func() { _ = os.RemoveAll(dir) }()
 	state := filepath.Join(dir, "ask.json")
 	defer stopBackgroundProcess(o.blindpost, state)
 	trust := ""
 	if s.endpoint.certFile != "" {
 		trust = " --ca " + shellquote.Word(s.endpoint.certFile)
 	}
-	s.trace.printf(banner, s.relayURL(), s.appURL(), shellquote.Word(o.blindpost), shellquote.Word(state), trust,
-		s.front.url(), settings.MaxLiveFrame.Of(s.stack.Settings)>>10, functions.MaxFrame>>10, aelos.MinSecret)
+	s.trace.printf(banner, s.relayURL(), s.front.url(), s.appURL(), shellquote.Word(o.blindpost), shellquote.Word(state), trust, ending)
 	if o.control {
 		return s.obey(ctx, o.stdin)
 	}
@@ -118,8 +108,8 @@ func run(ctx context.Context, o options) error {
 	return nil
 }
 
-// stopBackgroundProcess stops the process that the printed commands have started. If it outlived its state, it would
-// create the folder again to save its outbox.
+// stopBackgroundProcess stops the process that the printed commands have started. If it outlived the relay, it would
+// create a deleted folder again to save its outbox.
 func stopBackgroundProcess(blindpost, state string) {
 	if _, err := os.Stat(state); err != nil {
 		return

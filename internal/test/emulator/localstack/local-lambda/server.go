@@ -50,17 +50,20 @@ type server struct {
 func newServer(ctx context.Context, o options) (*server, error) {
 	own, env := splitEnviron(o.environ)
 	s := &server{}
-	s.storage = openStorage(ctx, own["DYNAMO_ENDPOINT"], s.now, o.stderr)
-	s.trace = newTrace(o.stdout, s.storage.table)
-	err := s.makeStack(o, env)
-	if err != nil {
-		s.storage.remove()
-		return nil, err
-	}
+	var err error
 	s.endpoint, err = listen(own, o.stderr)
 	if err != nil {
-		s.stack.Close()
-		s.storage.remove()
+		return nil, err
+	}
+	s.storage, err = openStorage(ctx, own["DYNAMO_ENDPOINT"], dataFolder(o.blindpost, s.endpoint), s.now, o.stderr)
+	if err != nil {
+		s.endpoint.close()
+		return nil, err
+	}
+	s.trace = newTrace(o.stdout, s.storage.table)
+	if err := s.makeStack(o, env); err != nil {
+		s.endpoint.close()
+		s.storage.close()
 		return nil, err
 	}
 	s.front = newBinaryFront(s.stack, s.endpoint, o.stderr)
@@ -75,6 +78,9 @@ func newServer(ctx context.Context, o options) (*server, error) {
 	err = s.stack.Start(s.endpoint.origin+stagePath, watchedConnections{s.api.Connections(), s.hints})
 	if err == nil {
 		err = s.front.open()
+	}
+	if err == nil && s.storage.folder != "" {
+		s.resume(o.stderr)
 	}
 	if err != nil {
 		s.close()
@@ -188,5 +194,5 @@ func (s *server) close() {
 	s.front.close()
 	s.stack.Close()
 	s.api.Close()
-	s.storage.remove()
+	s.storage.close()
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 
 	"blindpost/internal/util/trylisten"
+	"blindpost/shared/gateway"
 	"blindpost/shared/table"
 	"blindpost/shared/table/dynamo"
 	"blindpost/shared/table/mem"
@@ -40,20 +41,26 @@ type scannable interface {
 // storage is the table of one run.
 type storage struct {
 	table       scannable
-	description string // for the banner
-	remove      func()
+	description string         // for the banner
+	folder      string         // where the table is kept for the next run; "" if it ends with this one
+	dead        []gateway.Conn // the connections that the last run has left in it
+	close       func()
 }
 
-// openStorage creates a table in the emulator at endpoint. Without a usable emulator it returns a table in memory.
-func openStorage(ctx context.Context, endpoint string, now func() time.Time, stderr io.Writer) storage {
-	if endpoint != "" {
+// openStorage creates a table in the emulator at endpoint, or else opens the one in folder. Without either, or if the
+// emulator is unusable, it returns a table in memory.
+func openStorage(ctx context.Context, endpoint, folder string, now func() time.Time, stderr io.Writer) (storage, error) {
+	switch {
+	case endpoint != "":
 		s, err := openEmulatedStorage(ctx, endpoint, now, stderr)
 		if err == nil {
-			return s
+			return s, nil
 		}
 		fmt.Fprintf(stderr, "Warning: using a table in memory instead of %s: %v\n", dynamoVariable, err)
+	case folder != "":
+		return openKeptStorage(ctx, folder, now, stderr)
 	}
-	return storage{table: mem.New(now), description: "A table in memory replaces DynamoDB, so no data is kept.", remove: func() {}}
+	return storage{table: mem.New(now), description: "A table in memory replaces DynamoDB, so no data is kept.", close: func() {}}, nil
 }
 
 func openEmulatedStorage(ctx context.Context, endpoint string, now func() time.Time, stderr io.Writer) (storage, error) {
@@ -78,7 +85,7 @@ func openEmulatedStorage(ctx context.Context, endpoint string, now func() time.T
 	return storage{
 		table:       emulatedTable{dynamo.NewWhole(client, dynamo.Options{Table: name, Now: now})},
 		description: fmt.Sprintf("The real DynamoDB adapter uses the emulator at\n%s, in the temporary table %s.", host, name),
-		remove:      remove,
+		close:       remove,
 	}, nil
 }
 

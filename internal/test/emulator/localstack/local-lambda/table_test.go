@@ -105,9 +105,9 @@ func TestEmulatorThatEndsWithCtrlCCausesNoWarning(t *testing.T) {
 		if interrupted {
 			interrupt()
 		}
-		s.remove()
+		s.close()
 		if quiet := stderr.String() == ""; quiet != interrupted {
-			t.Errorf("remove() with interrupted = %t printed %q, want a warning only without Ctrl-C", interrupted, stderr.String())
+			t.Errorf("close() with interrupted = %t printed %q, want a warning only without Ctrl-C", interrupted, stderr.String())
 		}
 	}
 }

@@ -68,6 +68,19 @@ func (t *trace) printf(format string, args ...any) {
 	fmt.Fprintf(t.out, format, args...)
 }
 
+// silently runs do, and prints no row meanwhile.
+func (t *trace) silently(do func()) {
+	defer t.redirect(t.redirect(io.Discard))
+	do()
+}
+
+func (t *trace) redirect(out io.Writer) (previous io.Writer) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	previous, t.out = t.out, out
+	return previous
+}
+
 // note prints text below the rows of the invocations that have begun.
 func (t *trace) note(text string) {
 	t.finish(t.entries.Add(1), "\n"+text+"\n\n")
