@@ -148,7 +148,9 @@ func synthesize(t *testing.T, tr tree, settings map[string]string) (resources, e
 	context := must(json.Marshal(cdk.Context))
 	out, err := produceOnce(filepath.Join(cache, tr.name, fmt.Sprintf("cdk-%.6x", sha256.Sum256(context))), tr != current, func(to string) error {
 		dir := t.TempDir()
-		check(os.Symlink(filepath.Join(tr.dir, "packaging"), filepath.Join(dir, "packaging")))
+		for _, name := range []string{"functions", "packaging"} {
+			check(os.Symlink(filepath.Join(tr.dir, name), filepath.Join(dir, name)))
+		}
 		check(writeScript(filepath.Join(dir, "go"), emptyBuild))
 		o := execute(dir, []string{
 			"PATH=" + dir + string(os.PathListSeparator) + os.Getenv("PATH"), "CDK_OUTDIR=" + to, "CDK_CONTEXT_JSON=" + string(context),

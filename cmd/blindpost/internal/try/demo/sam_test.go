@@ -107,7 +107,7 @@ func wantPage(t *testing.T, url, want string) {
 
 // testEdit changes the handler of Connect, and leaves that build in place while the running functions are tested.
 func testEdit(t *testing.T) {
-	const checksums = "cksum cdk.out/*.template.json cdk.out/asset.*/bootstrap cdk.out/sam-running/*/bootstrap bin/functions/*/bootstrap"
+	const checksums = "cksum cdk.out/*.template.json cdk.out/asset.*/bootstrap cdk.out/sam-running/*/bootstrap cdk.out/blindpost.*/bin/functions/*/bootstrap"
 	before := shell(t, checksums)
 	wantOutput(t, "! "+editConnect(t, "return )")+" sam build 2>&1", "syntax error")
 	shell(t, editConnect(t, `return "the edit runs", nil`)+" sam build Connect")
