@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { mkdtempSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
-import { computer, pairScripted, relayAt, startRelay, startRelayOf, work } from "./app-rig.mjs";
+import { computer, pairScripted, relayAt, startPhone, startRelay, startRelayOf, work } from "./app-rig.mjs";
 import { network } from "./network.mjs";
-import { binary, until } from "./rig.mjs";
+import { binary, start, until } from "./rig.mjs";
 import { notify, pairedWith, phonesOf, statusOf } from "./worker-rig.mjs";
 
 const DIGITS = /\d{5}(?: \d{5}){5}/;
@@ -199,13 +199,86 @@ const cancelledAround = (isYesFirst) => async (t, { phone, service }) => {
     await pause(1000); // the phone withdraws its subscription
     pairing.type("y");
   }
-  await pairing.status();
-  await until(() => phonesOf(desk), (phones) => phones.every(({ push }) => push === "no_subscription"));
+  assert.equal(await pairing.status(), 1, pairing.output());
+  assert.match(pairing.output(), /cancelled on the phone/);
+  assert.deepEqual(await phonesOf(desk), []);
   assert.match(await statusOf(desk), /Nothing would ring/);
   assert.match(dialog, /^Cancel the pairing with desk\? .*answer n there/);
   assert.deepEqual(await tab.texts("#warning"), []);
   await tab.close();
 };
+
+/** The old phone is another browser, because the app refuses the link of a computer that it has. */
+async function cancelledReplacement(t, { phone, service }) {
+  const relay = await startRelay(t, "--web-push-hosts", service.host);
+  const { laptop, tab: old } = await pairedWith(t, phone, relay, "laptop");
+  const identities = async () => (await phonesOf(laptop)).map(({ name, key }) => ({ name, key }));
+  const [before] = await identities();
+  const other = await startPhone(t, "chromium", service);
+  const first = await laptop.invite("--replace", before.name);
+  const tab = await other.open(first.link);
+  await untilDigits(tab, first);
+  await tab.press(".pending button");
+  await tab.press("#unpair-yes");
+  await tab.lacks(".pending");
+  first.type("y");
+  assert.equal(await first.status(), 1, first.output());
+  assert.deepEqual(await identities(), [before]);
+  await phone.lock(old);
+  await until(() => phonesOf(laptop), ([{ online }]) => !online);
+  await notify(laptop, "Still rings");
+  await phone.notified(relay.app, "laptop: Still rings");
+
+  // A dialog that is dismissed lets the phone confirm.
+  const second = await laptop.invite("--replace", before.name);
+  await tab.page.goto(second.link);
+  await untilDigits(tab, second);
+  await tab.press(".pending button");
+  second.type("y");
+  await second.says(/Waiting for the phone/);
+  await tab.press("#unpair-no");
+  assert.equal(await second.status(), 0, second.output());
+  assert.deepEqual((await identities()).map(({ name }) => name), [before.name]);
+  await answers(tab, laptop);
+  await tab.close();
+}
+
+/** The app's next attempt then comes after its longest pause, 6.25 s. */
+async function yesAfterAnAttempt(t, { phone, service }) {
+  const relay = await startRelay(t, "--web-push-hosts", service.host);
+  const laptop = computer(t, relay.url, "laptop");
+  const pairing = await laptop.invite();
+  const tab = await phone.open(pairing.link, () => (Math.random = () => 0.99));
+  await untilDigits(tab, pairing);
+  await pause(10000); // the first attempts are quicker
+  await tab.page.evaluate(countClosedSockets);
+  await until(() => tab.page.evaluate(() => globalThis.closedSockets), (count) => count > 0);
+  pairing.type("y");
+  assert.equal(await pairing.status(), 0);
+  await answers(tab, laptop);
+  const [{ name }] = await phonesOf(laptop);
+  assert.ok(pairing.output().includes(`Paired with ${name}.`), `phones lists ${name}, but pair has said: ${pairing.stdout().slice(-80)}`);
+  await tab.close();
+}
+
+async function suspension(t, { phone, service }) {
+  const dataDir = ["--data-dir", mkdtempSync(`${work}/`)];
+  const relay = await startRelay(t, "--web-push-hosts", service.host, ...dataDir);
+  const { laptop, tab } = await pairedWith(t, phone, relay, "laptop");
+  const id = await laptop.run("pair", "--print-id").says(/skald\/[0-9a-f]{64}/);
+  assert.equal(await start(t, "admin", "suspend", id, ...dataDir).status(), 0);
+  await tab.page.reload();
+  const [words] = await until(() => tab.texts("#unreachable"), ([text]) => Boolean(text));
+  assert.match(words, /^The relay's operator has suspended “laptop”/);
+  await tab.inspect("suspended");
+  await tab.openComputer("laptop");
+  await tab.shows("#computer-status", "Suspended");
+  assert.equal(await start(t, "admin", "resume", id, ...dataDir).status(), 0);
+  await tab.lacks("#unreachable");
+  await tab.home();
+  await answers(tab, laptop);
+  await tab.close();
+}
 
 /** The relay does not tell the phone of a no. By default it allows an address 30 new connections a minute. */
 async function refusedPairings(t, { phone, service }) {
@@ -361,6 +434,7 @@ async function frozenBeforeYes(t, { phone, service }) {
     await devtools.send("Page.setWebLifecycleState", { state: "frozen" });
     pairing.type("y");
     assert.equal(await pairing.status(), 0);
+    assert.match(pairing.output(), /has not confirmed[^]*Open the app/);
     const notifying = laptop.run("notify", text);
     assert.equal(await notifying.status(), 0);
     return notifying;
@@ -468,8 +542,11 @@ export const UNPAIRING = {
   "unpairing without a connection warns first, and later pushes are silent": unpairedOffline,
   "the last unpairing ends the subscription without waiting for the relay": lastComputer,
   "cancelling the only pairing at its digits ends the subscription": cancelledPairing,
-  "status says that nothing rings after a pairing was cancelled before the yes": cancelledAround(false),
-  "status says that nothing rings after a pairing was cancelled just after the yes": cancelledAround(true),
+  "pair fails and leaves no phone if the pairing was cancelled before the yes": cancelledAround(false),
+  "pair fails and leaves no phone if the pairing was cancelled just after the yes": cancelledAround(true),
+  "a replacement that is cancelled leaves the old phone ringing": cancelledReplacement,
+  "pair prints the phone's name also if the yes comes just after an attempt to connect": yesAfterAnAttempt,
+  "the app names a suspension, until it is lifted": suspension,
   "refused pairings leave room for the next one": refusedPairings,
   "a new link pairs again after phones remove": pairingAfterRemoval,
   "after phones remove, Pair can be tried again if the network has failed": retryAfterRemoval,

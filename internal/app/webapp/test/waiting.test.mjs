@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { unreachableWords } from "../page/app/computer/startup.js";
 import { NOW, setUp } from "./client-rig.mjs";
 import { until } from "./fake-agent.mjs";
 import { listed, request, stage } from "./fake-computer.mjs";
@@ -25,8 +26,8 @@ function assertWithinTenth(t, cost, counted) {
 }
 
 /** Ends each new connection, with a refusal if there is a code. */
-const refuseDials = (code) => FakeSocket.install((socket) => queueMicrotask(() => {
-  if (code) socket.post(frames.authError(code));
+const refuseDials = (code, text) => FakeSocket.install((socket) => queueMicrotask(() => {
+  if (code) socket.post(frames.authError(code, text));
   socket.close();
 }));
 
@@ -102,6 +103,21 @@ test("a suspension slows a pairing down, but an outage neither does that nor res
     assert.equal(await attemptsWithin(phone, MINUTE, code), 12);
     assert.equal(await attemptsWithin(phone, MINUTE, "rate_limited"), 1);
   }
+});
+
+test("the app blames the network only if the relay has not answered", async (t) => {
+  const { computer, pass } = await stage(t);
+  const wordsAfter = async (code, text) => {
+    refuseDials(code, text);
+    await (computer.state ? computer.wake() : computer.start());
+    await pass(10);
+    return unreachableWords([computer], "wss://relay.example/v1/ws");
+  };
+  navigator.onLine = true;
+  t.after(() => delete navigator.onLine);
+  assert.match(await wordsAfter("rate_limited", "the operator of the relay has suspended this namespace"), /^The relay's operator has suspended “laptop”/);
+  assert.match(await wordsAfter("rate_limited", "too many attempts"), /^The relay refuses this phone for now: “too many attempts”/);
+  assert.match(await wordsAfter(""), /cannot be reached/);
 });
 
 test("a new code after a declined one is tried as often as a first one", async (t) => {
