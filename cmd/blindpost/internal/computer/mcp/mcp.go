@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
@@ -37,9 +38,15 @@ const (
 	progressEvery = 20 * time.Second
 )
 
-type server struct{ *askcmd.Command }
+type server struct {
+	*askcmd.Command
+	// hasQueued says that a notification was paced, and so has gone into the outbox.
+	hasQueued *atomic.Bool
+}
 
-func newServer(e cli.Env) server { return server{askcmd.New(e, "mcp", "[flags]", about)} }
+func newServer(e cli.Env) server {
+	return server{Command: askcmd.New(e, "mcp", "[flags]", about), hasQueued: new(atomic.Bool)}
+}
 
 // Flags are the flags of `blindpost mcp`.
 func Flags() *flag.FlagSet { return newServer(cli.Env{}).FlagSet }
@@ -57,7 +64,11 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 	sdk.AddTool(tools, &sdk.Tool{Name: "ask", Annotations: harmless, Description: "Ask the user a question on their phone, and wait for the answer. " +
 		"Use it when you need a decision and they may be away from the computer."}, s.ask)
 	sdk.AddTool(tools, &sdk.Tool{Name: "notify", Annotations: harmless, Description: "Send the user a notification on their phone. This does not wait for an answer."}, s.notify)
-	if err := tools.Run(ctx, &sdk.IOTransport{Reader: io.NopCloser(newPrunedInput(e.Stdin)), Writer: nopCloser{e.Stdout}}); err != nil && ctx.Err() == nil {
+	err := tools.Run(ctx, &sdk.IOTransport{Reader: io.NopCloser(newPrunedInput(e.Stdin)), Writer: nopCloser{e.Stdout}})
+	if s.hasQueued.Load() {
+		s.Client().Flush(ctx)
+	}
+	if err != nil && ctx.Err() == nil {
 		return s.Fail(1, err)
 	}
 	return 0
@@ -139,7 +150,7 @@ type notification struct {
 }
 
 type receipt struct {
-	Status   string   `json:"status" jsonschema:"sent: the relay has accepted it"`
+	Status   string   `json:"status" jsonschema:"sent: the relay has accepted it; or queued: so many have come that it waits on this computer for a while"`
 	Cut      bool     `json:"cut,omitempty" jsonschema:"the text was too long, and the phone shows its beginning and its end"`
 	Warnings []string `json:"warnings,omitempty" jsonschema:"why the phone may not have rung"`
 }
@@ -157,6 +168,10 @@ func (s server) notify(ctx context.Context, req *sdk.CallToolRequest, n notifica
 		Warn:    func(w ipc.Warning) { r.Warnings = append(r.Warnings, w.Text) },
 	})
 	r.Status = "sent"
+	if sent.Queued {
+		r.Status = "queued"
+		s.hasQueued.Store(true)
+	}
 	r.Cut = sent.Cut
 	return nil, r, err
 }

@@ -3,6 +3,7 @@ package ipc
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 	"time"
 
 	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
@@ -28,6 +29,7 @@ const (
 	OpRemovePasskey Operation = "remove-passkey"
 	OpStatus        Operation = "status"
 	OpStop          Operation = "stop"
+	OpFlush         Operation = "flush"
 	OpHandOver      Operation = "hand-over"
 	OpKeepAlive     Operation = "keep-alive"
 )
@@ -168,8 +170,11 @@ type RemovePasskeyCall struct {
 // StatusCall describes the background process.
 type StatusCall struct{ CallHeader }
 
-// StopCall ends the background process.
+// StopCall ends the background process, after it has done the work of a FlushCall.
 type StopCall struct{ CallHeader }
+
+// FlushCall sends what waits in the outbox, for a few seconds at most. If it has tried, the reply has the Outbox.
+type FlushCall struct{ CallHeader }
 
 // KeepAliveCall keeps the background process from exiting for idleness.
 type KeepAliveCall struct{ CallHeader }
@@ -189,6 +194,7 @@ func (*AddPasskeyCall) Operation() Operation    { return OpAddPasskey }
 func (*RemovePasskeyCall) Operation() Operation { return OpRemovePasskey }
 func (*StatusCall) Operation() Operation        { return OpStatus }
 func (*StopCall) Operation() Operation          { return OpStop }
+func (*FlushCall) Operation() Operation         { return OpFlush }
 func (*KeepAliveCall) Operation() Operation     { return OpKeepAlive }
 func (c *unknownCall) Operation() Operation     { return c.Op }
 
@@ -197,7 +203,7 @@ func NewCall(op Operation) Call {
 	for _, call := range []Call{
 		new(AskCall), new(NotifyCall), new(EndRepeatsCall), new(AlarmsCall), new(PairCall), new(PhonesCall), new(CheckCall),
 		new(RemoveCall), new(AddPasskeyCall), new(RemovePasskeyCall), new(StatusCall), new(StopCall),
-		new(HandOverCall), new(KeepAliveCall),
+		new(FlushCall), new(HandOverCall), new(KeepAliveCall),
 	} {
 		if call.Operation() == op {
 			return call
@@ -221,7 +227,7 @@ func DecodeCall(line []byte) (call Call, understood bool, _ error) {
 
 // StartsProcess reports whether a background process is started for the operation if none runs.
 func (op Operation) StartsProcess() bool {
-	return op != OpStatus && op != OpStop && op != OpHandOver && op != OpKeepAlive
+	return !slices.Contains([]Operation{OpStatus, OpStop, OpFlush, OpHandOver, OpKeepAlive}, op)
 }
 
 // ChangesPhones reports whether the operation changes what the state holds about a phone.

@@ -84,6 +84,13 @@ func (l *link) awaitsAttempt(since time.Time) bool {
 	return isInDoubt && !isUnreachable && l.lastAttempt.Before(since)
 }
 
+// hasFailedSince reports whether the last attempt has ended after a time, without a connection.
+func (l *link) hasFailedSince(since time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.downCause != nil && l.lastAttempt.After(since)
+}
+
 // refusal words why the relay has refused the last attempt. It is empty if the relay has not.
 func (l *link) refusal() string {
 	l.mu.Lock()

@@ -13,7 +13,7 @@ import (
 // flushes the outbox: no successor could take them, because the state is still locked.
 
 const (
-	// flushTime bounds how long the process keeps sending after a signal.
+	// flushTime bounds how long the process keeps sending after a signal, or for a caller that ends.
 	flushTime = 5 * time.Second
 	// closeTime bounds the closing handshake after that. A dead connection would otherwise keep the state locked for
 	// all the time that a signalled caller has.
