@@ -3,14 +3,21 @@ package daemon
 import (
 	"context"
 	"errors"
+	"fmt"
+	"time"
 
 	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
 	"blindpost/internal/app/inbox"
 )
 
+// lastChance is how long a notification that the outbox cannot keep still waits for the relay.
+const lastChance = time.Second
+
+var errNotKept = errors.New("the outbox cannot keep the notification")
+
 // NotifyOrQueue is [Client.Notify] for a caller that cannot pass on a failure. It waits for the relay as usual, but only
 // while the context waiting lasts, which must end with ctx. If a later attempt may succeed, it then puts the notification into
-// the outbox, and warns.
+// the outbox, and warns. If the outbox cannot keep it, as on a full disk, it waits only a moment more.
 func (c Client) NotifyOrQueue(ctx, waiting context.Context, n inbox.Notification, o Options) (Receipt, error) {
 	o.noteID = newNoteID() // the first call may have sent it
 	o.Warn = withoutRepeats(o.Warn)
@@ -24,9 +31,26 @@ func (c Client) NotifyOrQueue(ctx, waiting context.Context, n inbox.Notification
 		return receipt, cause
 	}
 	o.Queue = true
-	receipt, err := c.Notify(ctx, n, o)
-	if receipt.Queued {
-		o.Warn(ipc.Warning{Problem: inbox.Delayed, Text: cause.Error() + "; the notification waits in the outbox"})
+	queueing, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
+	warn := o.Warn
+	if waiting.Err() == nil { // a wait that was cut short may go on for as long as ctx lasts
+		o.Warn = func(w ipc.Warning) {
+			warn(w)
+			if w.Problem == inbox.NotQueued {
+				time.AfterFunc(lastChance, func() { giveUp(errNotKept) })
+			}
+		}
+	}
+	receipt, err := c.Notify(queueing, n, o)
+	switch {
+	case receipt.Queued:
+		warn(ipc.Warning{Problem: inbox.Delayed, Text: cause.Error() + "; the notification waits in the outbox"})
+	case !errors.Is(err, errNotKept):
+	case errors.Is(cause, ipc.ErrUnknown), errors.Is(err, ipc.ErrUnknown):
+		err = fmt.Errorf("%w; %w", cause, err)
+	default:
+		err = fmt.Errorf("%w; %w, so it is lost", cause, err)
 	}
 	return receipt, err
 }

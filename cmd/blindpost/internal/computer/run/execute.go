@@ -76,7 +76,7 @@ func execute(child *exec.Cmd, p program, e cli.Env, signals chan os.Signal, mayR
 	default:
 		r.err = s.checkSpace()
 	}
-	if r.err != nil && r.status == 0 {
+	if r.status == 0 && (r.err != nil || s.hideLoss()) {
 		r.status = statusNotRun
 	}
 	return r

@@ -27,8 +27,9 @@ var (
 // reportContext returns the context for what run does after the job's end. SIGINT cancels it at once, and SIGTERM
 // after terminationGrace. A SIGINT that has already arrived was meant for the job, and is ignored.
 //
-// The context waiting is for the wait for the relay. It also ends shortWait after SIGTERM, or after the end of a job
-// that a signal has ended.
+// The context waiting is for the wait for the relay. It also ends shortWait after SIGTERM. The same holds if the job has
+// died of a signal after run itself has got SIGINT or SIGTERM, which ends parent. A job's crash alone shortens nothing:
+// nobody is waiting to kill run then, and a queued report would die with its container.
 func reportContext(parent context.Context, signals <-chan os.Signal, jobWasSignalled bool) (ctx, waiting context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(parent))
 	waiting, endWait := context.WithCancelCause(ctx)
@@ -38,7 +39,7 @@ func reportContext(parent context.Context, signals <-chan os.Signal, jobWasSigna
 		time.AfterFunc(terminationGrace, func() { cancel(errTerminated) })
 	})
 	if jobWasSignalled {
-		shortenWait()
+		context.AfterFunc(parent, shortenWait)
 	}
 	for len(signals) > 0 {
 		if <-signals == syscall.SIGTERM {

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"context"
 	"os"
 	"syscall"
 	"testing"
@@ -41,11 +42,13 @@ func TestASignalLeavesTimeToQueueTheReport(t *testing.T) {
 	for _, jobWasSignalled := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			signals := make(chan os.Signal, 1)
-			if !jobWasSignalled {
+			if !jobWasSignalled { // otherwise it was passed on to the job
 				signals <- syscall.SIGTERM
 			}
+			parent, signal := context.WithCancel(t.Context())
+			signal()
 			began := time.Now()
-			ctx, waiting, stop := reportContext(t.Context(), signals, jobWasSignalled)
+			ctx, waiting, stop := reportContext(parent, signals, jobWasSignalled)
 			defer stop()
 			<-waiting.Done()
 			if got := time.Since(began); got != shortWait || ctx.Err() != nil {
@@ -53,4 +56,15 @@ func TestASignalLeavesTimeToQueueTheReport(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestACrashOfTheJobLeavesTheWholeWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, waiting, stop := reportContext(t.Context(), make(chan os.Signal), true)
+		defer stop()
+		time.Sleep(time.Hour)
+		if err := context.Cause(waiting); err != nil {
+			t.Errorf("without a signal to run, the wait ends with %q, want it to last", err)
+		}
+	})
 }

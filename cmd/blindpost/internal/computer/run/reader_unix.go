@@ -63,11 +63,16 @@ func (o *output) pollReader(stop int32, timeout int) (hasGone bool) {
 	}
 }
 
-// closeJobPipe closes the pipe, and notes whether bytes were left in it. It reads only one of them, because
-// draining the pipe would let a blocked write of the job succeed.
+// closeJobPipe closes the pipe, and notes whether bytes were left in it. While the job runs it reads only one of them,
+// because draining the pipe would let a blocked write of the job succeed.
 func (o *output) closeJobPipe() {
-	if n, _ := readWithoutWaiting(o.readEnd, make([]byte, 1)); n > 0 {
-		o.undelivered.Store(true)
+	most := 1
+	if o.hasJobEnded.Load() {
+		most = pipeCapacity
 	}
-	o.readEnd.Close()
+	if n, _ := readWithoutWaiting(o.readEnd, make([]byte, most)); n > 0 {
+		o.undelivered.Store(true)
+		o.written.Add(int64(n))
+	}
+	o.closePipe()
 }

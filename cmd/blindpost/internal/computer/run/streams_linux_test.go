@@ -78,6 +78,37 @@ func TestALeavingReaderClosesTheJobsPipe(t *testing.T) {
 	}
 }
 
+func TestALossIsHiddenOnlyFromALargeJobThatHasEnded(t *testing.T) {
+	for _, c := range []struct {
+		size           int
+		hasEnded, want bool
+	}{{pipeBuffer, true, false}, {pipeBuffer + 1, true, true}, {pipeBuffer + 1, false, false}} {
+		reader, destination, err := os.Pipe()
+		check(t, err)
+		defer destination.Close()
+		capacity, err := unix.FcntlInt(destination.Fd(), unix.F_GETPIPE_SZ, 0)
+		check(t, err)
+		_, err = destination.Write(make([]byte, capacity)) // so that run can deliver nothing
+		check(t, err)
+		s, err := connectStreams(new(exec.Cmd), cli.Env{Stdout: destination, Stderr: destination})
+		check(t, err)
+		o := s.copied[0]
+		defer o.writeEnd.Close()
+		copied := make(chan error, 1)
+		go func() { copied <- o.copy(t.Context()) }()
+		_, err = o.writeEnd.Write(make([]byte, c.size))
+		check(t, err)
+		if c.hasEnded {
+			s.markEnd()
+		}
+		reader.Close()
+		check(t, <-copied)
+		if got := s.hideLoss(); got != c.want {
+			t.Errorf("after %d bytes of a job that has ended (%v), hideLoss = %v, want %v", c.size, c.hasEnded, got, c.want)
+		}
+	}
+}
+
 // Debian's cron gives a user's job a deleted temporary file that belongs to root, and is open for reading too.
 func TestOutputIsReadBackFromAFileThatCannotBeOpened(t *testing.T) {
 	spool, err := os.CreateTemp(t.TempDir(), "")
