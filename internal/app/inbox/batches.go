@@ -57,21 +57,21 @@ func withPredecessors(waiting []*target, isChosen func(*target) bool) []*target 
 	return kept
 }
 
-// aheadOfLoop returns the notifications that may overtake the backlog of a source beyond its share, or nil if there is no
-// such backlog. Those with the same Source keep their place unless they are more urgent, because "Up" must follow "Down".
-func aheadOfLoop(p *phone, waiting []*target) []*target {
+// aheadOfLoop reports whether a source beyond its share has a backlog, and returns the notifications that may overtake it.
+// Those with the same Source keep their place unless they are more urgent, because "Up" must follow "Down".
+func aheadOfLoop(p *phone, waiting []*target) (ahead []*target, hasLoop bool) {
 	if !isBacklog(p, waiting) {
-		return nil
+		return nil, false
 	}
 	i := firstToGo(waiting, outboxShare, func(t *target) (stream, int) { return t.call.note.stream, weightOf(t.call.note.size) })
 	if i < 0 {
-		return nil
+		return nil, false
 	}
 	loop := waiting[i].call.note
 	return withPredecessors(waiting, func(t *target) bool {
 		n := t.call.note
 		return hasCaller(t) || n.Source != loop.Source || n.stream.rank > loop.stream.rank
-	})
+	}), true
 }
 
 // withoutBacklog lets notifications with a waiting caller overtake a backlog of queued ones. It also returns those of

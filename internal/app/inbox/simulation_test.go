@@ -34,7 +34,7 @@ func TestSimulation(t *testing.T) {
 		simulateSeed(t, seed, &total)
 	}
 	t.Logf("%+v", total)
-	if n >= 100 && min(total.rung, total.told, total.approved, total.unknown, total.lost, total.copies, total.seconded, total.lapsed, total.overruled, total.verified) < 10 {
+	if n >= 100 && min(total.rung, total.told, total.approved, total.unknown, total.lost, total.copies, total.seconded, total.lapsed, total.overruled, total.verified, total.spared) < 10 {
 		t.Errorf("the schedules are too tame: %+v", total)
 	}
 }
@@ -57,10 +57,14 @@ func simulateSeed(t *testing.T, seed uint64, total *tally) {
 	w.simulateOutbox(total)
 	w = newWorld(seed, fail)
 	w.simulateApprovals(total)
+	if seed%loopEvery == 0 {
+		w = newWorld(seed, fail)
+		w.simulateLoop(loopShapes[seed/loopEvery%uint64(len(loopShapes))], total)
+	}
 }
 
 // tally counts the outcomes that the scenarios have produced, so that the test fails if one is hardly exercised.
-type tally struct{ rung, told, approved, unknown, lost, copies, seconded, lapsed, overruled, verified int }
+type tally struct{ rung, told, approved, unknown, lost, copies, seconded, lapsed, overruled, verified, spared int }
 
 func (w *world) simulate(total *tally) {
 	w.lossy = w.rng.IntN(2) == 0

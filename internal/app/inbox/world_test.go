@@ -45,6 +45,8 @@ type world struct {
 	// tracks is false for a relay that ignores tags. jobDelay holds back its pushes and its timeouts.
 	tracks   bool
 	jobDelay time.Duration
+	// metered is true for a relay behind API Gateway.
+	metered bool
 
 	// The network is down until workingSince, and the computer sleeps until awake. epoch grows with each outage, which
 	// discards what is in transit. alive is true while the connection works, and seemsAlive until the computer notices its
@@ -76,6 +78,8 @@ type held struct {
 	// about are the requests that it announces.
 	about             []*call
 	written, accepted bool
+	// evicted says that a full mailbox has dropped it, which does not cancel its push.
+	evicted bool
 	// frozenAt is when the relay posted it to a frozen page.
 	frozenAt time.Time
 }
@@ -297,7 +301,7 @@ func (w *world) connect() {
 		w.write(h)
 	}
 	w.computer(func() {
-		w.m.Connected(w.now, inbox.Link{MessageLimit: rateLimit, Reports: w.reports, Tracks: w.reports && w.tracks})
+		w.m.Connected(w.now, inbox.Link{MessageLimit: rateLimit, Reports: w.reports, Tracks: w.reports && w.tracks, Metered: w.metered})
 	})
 	for _, d := range w.phones {
 		w.flush(d)
@@ -430,7 +434,7 @@ func (w *world) store(d *device, h *held) {
 		h.frozenAt = w.now
 	}
 	w.after(silence+w.jobDelay+w.between(50*time.Millisecond, 800*time.Millisecond), func() {
-		if h.Urgency != inbox.UrgencyNone && slices.Contains(d.mailbox, h) {
+		if h.Urgency != inbox.UrgencyNone && (h.evicted || slices.Contains(d.mailbox, h)) {
 			w.pushTo(d, h, silence)
 		}
 	})
