@@ -28,6 +28,7 @@ func Estimated() []string {
 		fmt.Sprintf("the web app starts %d times a day, with %d requests and %d KB in all, but %d of these times with an empty cache, %d requests and %d KB; a request takes %d ms",
 			appStarts, appCachedRequests, appCachedBytes>>10, appUncachedStarts, appUncachedRequests, appUncachedBytes>>10, appMilliseconds),
 		fmt.Sprintf("each push is paid both as one of SNS and as a Web Push of %d ms and %d KB", webPushMilliseconds, webPushBytes>>10),
+		"the spending brake reads its metrics as often as with one household and the default throttle",
 	}
 }
 

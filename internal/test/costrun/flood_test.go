@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"regexp"
 	"strings"
 	"sync"
@@ -215,7 +216,15 @@ func TestBrakeSuitsAHousehold(t *testing.T) {
 	if households != 9 || computers < 90 || computers > 100 {
 		t.Errorf("the allowance carries %d households or %d computers that check in, and docs/relay/aws-cost.md says about 9 or 95", households, computers)
 	}
-	total := monthly(t, counts, cost.NewBill) + throttle.Counting(allowance-usual/2)
+	guide, err := os.ReadFile("../../../docs/relay/aws-changes.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	advice := fmt.Sprintf("about %.0f cents a day for each, so its default allowance of %.0f cents is enough for %d households", 100*usual, 100*allowance, households)
+	if !strings.Contains(string(guide), advice) {
+		t.Errorf("docs/relay/aws-changes.md must say: %s", advice)
+	}
+	total := monthly(t, counts, cost.NewBill) + cost.Bill{}.WithBrake(counts).Total
 	if total >= 1 {
 		t.Errorf("a household with the brake costs %.3f USD a month, want less than 1", total)
 	}

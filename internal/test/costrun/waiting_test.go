@@ -198,8 +198,7 @@ func (s *scene) percentOfAllowance(usd float64) float64 {
 
 // brakeCount is what the spending brake counts for a usage, in US dollars.
 func brakeCount(u cost.Use, appRequests float64) float64 {
-	messages := u.API.In + u.API.Out + 2*u.API.Connects // MessageCount includes each connect and disconnect
-	return flood.Traffic{Connects: u.API.Connects, Messages: messages, AppRequests: appRequests}.USD()
+	return u.Counted().USD() + flood.Traffic{AppRequests: appRequests}.USD()
 }
 
 // every calls f at once, and then at an interval.

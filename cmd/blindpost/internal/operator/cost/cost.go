@@ -85,12 +85,12 @@ func printCost(w io.Writer, s costSettings) error {
 		if err != nil {
 			return err
 		}
-		bills = append(bills, b)
+		bills = append(bills, b.WithBrake(counts))
 		if counts.Prompts != nil {
 			if b, err = cost.NewPromptsBill(counts, prices, n); err != nil {
 				return err
 			}
-			prompts[strconv.Itoa(n)] = b.Total
+			prompts[strconv.Itoa(n)] = b.WithBrake(counts).Total
 		}
 	}
 	other := otherUses{prompts: prompts}

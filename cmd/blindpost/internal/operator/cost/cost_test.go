@@ -76,6 +76,18 @@ func TestCostBeginsWithItsTotal(t *testing.T) {
 	}
 }
 
+func TestCostAgreesWithTheREADME(t *testing.T) {
+	readme, err := os.ReadFile("../../../../../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, out, _ := runCostArgs("--households", "1")
+	total, _, _ := strings.Cut(out, " for 1 household")
+	if !strings.Contains(string(readme), "["+total+"]") || !strings.Contains(out, "spending brake") {
+		t.Errorf("cost prints\n%swant the total of README.md, and a line for the brake", out)
+	}
+}
+
 // Counts of another run are priced instead of those that came with the binary.
 func TestCostOfOtherCounts(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "counts.json")
@@ -90,8 +102,9 @@ func TestCostOfOtherCounts(t *testing.T) {
 	if err := json.Unmarshal([]byte(out), &got); err != nil {
 		t.Fatal(err)
 	}
-	const app = 0.00896 // the monthly cost of serving the web app to one household, in USD
-	if want := 0.325 + 10*(365.0/12*0.625+app); math.Abs(got.Monthly["10"]-want) > 1e-3 || got.Counted != "2030-01-02" {
+	const app = 0.00896  // the monthly cost of serving the web app to one household, in USD
+	const brake = 0.0733 // and that of the metrics that the brake reads
+	if want := 0.325 + brake + 10*(365.0/12*0.625+app); math.Abs(got.Monthly["10"]-want) > 1e-3 || got.Counted != "2030-01-02" {
 		t.Errorf("cost --counts gave the totals %v for the date %s, want %v for 2030-01-02", got.Monthly, got.Counted, want)
 	}
 }
