@@ -12,7 +12,12 @@ const AllowanceAdvice = "the spending brake closes the relay after a day's traff
 // LacksAllowance reports whether effective settings suggest more than a few households, and leave the brake at its
 // default allowance. That brake could close the relay every day.
 func LacksAllowance(v settings.Values) bool {
-	if !settings.Brake.Of(v) || v.IsSet(settings.BrakeAllowance) {
+	return settings.Brake.Of(v) && OutgrowsDefaultAllowance(v)
+}
+
+// OutgrowsDefaultAllowance reports whether [LacksAllowance] would be true with the brake on.
+func OutgrowsDefaultAllowance(v settings.Values) bool {
+	if v.IsSet(settings.BrakeAllowance) {
 		return false
 	}
 	open, _ := ProtocolsByAccess(Chosen(v))

@@ -109,10 +109,11 @@ func TestNobodyGainsTheBrakeUnawares(t *testing.T) {
 		upgraded = `{"Format": 1, "Settings": {"brake": "false"}}`
 	)
 	for _, c := range []struct{ record, set, refusal string }{
-		{unbraked, "", "--set brake=true"},
+		{unbraked, "", "with --set brake=true,"},
 		{unbraked, "brake=", "--set brake=true"},
 		{unbraked, "brake=true", ""},
 		{unbraked, "brake=false", ""},
+		{open, "", "with --set brake=true --set brake-allowance=65,"},
 		{open, "brake=true", "--set brake-allowance"},
 		{open, "brake=true brake-allowance=65", ""},
 		{braked, "", "--set brake-allowance"},
