@@ -268,8 +268,7 @@ async function suspension(t, { phone, service }) {
   const id = await laptop.run("pair", "--print-id").says(/skald\/[0-9a-f]{64}/);
   assert.equal(await start(t, "admin", "suspend", id, ...dataDir).status(), 0);
   await tab.page.reload();
-  const [words] = await until(() => tab.texts("#unreachable"), ([text]) => Boolean(text));
-  assert.match(words, /^The relay's operator has suspended “laptop”/);
+  await tab.shows("#unreachable", "The relay's operator has suspended “laptop”");
   await tab.inspect("suspended");
   await tab.openComputer("laptop");
   await tab.shows("#computer-status", "Suspended");
@@ -444,6 +443,7 @@ async function frozenBeforeYes(t, { phone, service }) {
   await (await pairAndNotify("First")).says(/cannot ring.*open the app/);
   await devtools.send("Page.setWebLifecycleState", { state: "active" });
   await tab.page.bringToFront();
+  await tab.lacks(".pending"); // by then the app has gone back to its inbox
   await tab.pushIsOn();
   await openDialog(tab, "laptop");
   await tab.press("#unpair-yes");

@@ -113,8 +113,6 @@ test("the app blames the network only if the relay has not answered", async (t) 
     await pass(10);
     return unreachableWords([computer], "wss://relay.example/v1/ws");
   };
-  navigator.onLine = true;
-  t.after(() => delete navigator.onLine);
   assert.match(await wordsAfter("rate_limited", "the operator of the relay has suspended this namespace"), /^The relay's operator has suspended “laptop”/);
   assert.match(await wordsAfter("rate_limited", "too many attempts"), /^The relay refuses this phone for now: “too many attempts”/);
   assert.match(await wordsAfter(""), /cannot be reached/);
