@@ -2,6 +2,7 @@ package costrun
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -10,6 +11,7 @@ import (
 	"blindpost/internal/app/inbox"
 	"blindpost/internal/app/inbox/inboxtest"
 	"blindpost/internal/aws/cost"
+	"blindpost/internal/test/util/shortform"
 	sk "blindpost/shared/client/skald"
 )
 
@@ -84,4 +86,51 @@ func checkInsDay(t *testing.T) (use cost.Use) {
 		}
 	})
 	return use
+}
+
+// Beyond a daily quota, the relay still takes a renewal a minute for each alarm, and four for the shortest. A connection
+// has 60 commands a minute, which 15 such alarms use up. docs/relay/aws-hosting.md has the logged figures.
+func TestCheckInsBeyondAQuota(t *testing.T) {
+	shortform.Skip(t)
+	const measured = 10 * time.Minute
+	for _, c := range []struct {
+		name          string
+		alarms        int
+		within, every time.Duration
+		mostCents     float64
+	}{
+		{"one alarm each minute", 1, time.Hour, time.Minute + time.Second, 4},
+		{"the most that is accepted", 15, time.Minute, 15*time.Second + 200*time.Millisecond, 180},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			play(t, smallQuota, func(s *scene) {
+				h := s.newHousehold(0, nil)
+				h.config.OnEvent = nil // it takes each refusal for a failure
+				in, stop := h.asInbox()
+				defer stop()
+				began := time.Now()
+				for i := range c.alarms {
+					alarm := inbox.CheckIn{Name: fmt.Sprint("job ", i), Within: c.within}
+					s.every(c.every, func() {
+						alarm.At = time.Now()
+						_, _ = in.CheckIn(s.ctx, alarm, inbox.Options{}) // the loop ignores refusals
+					})
+					time.Sleep(time.Second)
+				}
+				time.Sleep(20 * c.every) // this uses up the quota
+				before := s.read()
+				time.Sleep(measured)
+				use := s.read().since(before)
+				cents := 100 * brakeCount(use, 0) * float64(24*time.Hour/measured)
+				s.t.Logf("the brake counts %.0f cents a day", cents)
+				if cents > c.mostCents {
+					s.t.Errorf("the brake counts %.0f cents a day, want at most %.0f", cents, c.mostCents)
+				}
+				time.Sleep(c.within)
+				if pushes := s.provider.pushesAfter(began); len(pushes) > 0 {
+					s.t.Errorf("%d pushes have left, want no false alarm", len(pushes))
+				}
+			})
+		})
+	}
 }
