@@ -88,11 +88,7 @@ func TestFaultySendersForADay(t *testing.T) {
 				before := s.read()
 				c.enter(s, h)
 				sleepUntilMidnight(-time.Second)
-				got := s.percentOfAllowance(brakeCount(s.read().since(before), 0))
-				s.t.Logf("it uses %.1f %% of the allowance", got)
-				if got > c.percent {
-					s.t.Errorf("a day uses %.1f %% of the allowance, want at most %v %%", got, c.percent)
-				}
+				s.wantShare(brakeCount(s.read().since(before), 0), c.percent)
 				if offenders := s.offenders(); (len(offenders) == 1) != c.isNamed {
 					s.t.Errorf("the offenders are %v, want the sender named: %v", offenders, c.isNamed)
 				}

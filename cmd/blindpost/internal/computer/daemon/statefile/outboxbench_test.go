@@ -62,6 +62,40 @@ func compareQueueing(b *testing.B, n inbox.Notification, phones int, isConnected
 	b.ReportMetric(inFull.Seconds()/inEmpty.Seconds(), "full/empty")
 }
 
+// BenchmarkQueueSources compares a full outbox of 1,000 sources with one of a single source. Each new notification evicts
+// one of low priority, so the outbox works out the shares each time.
+func BenchmarkQueueSources(b *testing.B) {
+	const measured = 100
+	var took [2]time.Duration
+	for b.Loop() {
+		var outboxes [2]*inbox.Service
+		var stops [2]func()
+		for k, sources := range []int{1, inbox.MaxQueued} {
+			outboxes[k], stops[k] = startOutbox(b, inbox.Notification{}, 0, 2, false)
+			outboxes[k].Update(func(m *inbox.Machine, now time.Time) {
+				for i := range inbox.MaxQueued - 1 {
+					n := inbox.Notification{Source: fmt.Sprint(i % sources), Title: "Motion at the gate", Priority: inbox.PriorityLow}
+					if _, err := m.Notify(now, time.Time{}, n, inbox.Options{Queue: true}); err != nil {
+						b.Fatal(err)
+					}
+				}
+			})
+			awaitJobs(outboxes[k])
+		}
+		for range measured {
+			for k, s := range outboxes {
+				took[k] += timeQueue(b, s, inbox.Notification{Source: "0", Title: "Motion at the gate"})
+			}
+		}
+		stops[0]()
+		stops[1]()
+	}
+	b.ReportMetric(0, "ns/op") // most of it is the filling
+	b.ReportMetric(float64(took[0].Microseconds())/float64(b.N*measured), "µs/one")
+	b.ReportMetric(float64(took[1].Microseconds())/float64(b.N*measured), "µs/thousand")
+	b.ReportMetric(took[1].Seconds()/took[0].Seconds(), "thousand/one")
+}
+
 // timeQueue includes what the background process asks the inbox around each call, and the jobs that the call leaves.
 func timeQueue(b *testing.B, s *inbox.Service, n inbox.Notification) time.Duration {
 	began := time.Now()
