@@ -19,6 +19,8 @@ type Delivery struct {
 
 	command *Command
 	options daemon.Options
+	// hasSaidPaced outlasts Warnings, which a command with many notifications empties for each.
+	hasSaidPaced bool
 }
 
 // DeliveryFlags adds --phone, --timeout, --connect-timeout and --require-push.
@@ -97,6 +99,7 @@ func (d *Delivery) CheckForAnswer() error {
 // Options returns what the flags say.
 func (d *Delivery) Options() daemon.Options {
 	o := d.options
+	o.NeverQueue = !o.Queue && d.command.Given("queue")
 	if d.command.Given("timeout") {
 		o.ConnectTimeout = cmp.Or(o.ConnectTimeout, o.Timeout)
 	} else {
@@ -111,6 +114,12 @@ func (d *Delivery) Warn(w ipc.Warning) {
 		return // both the reader of a stream and the client have met it
 	}
 	d.Warnings = append(d.Warnings, w)
+	if w.Problem == inbox.Paced {
+		if d.hasSaidPaced {
+			return // the warning may go into the log whose lines are being sent
+		}
+		d.hasSaidPaced = true
+	}
 	d.command.Note("warning: %s", w.Text)
 }
 

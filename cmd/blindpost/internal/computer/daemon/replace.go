@@ -69,7 +69,7 @@ func (c Client) replaceDuring(ctx context.Context, call ipc.Call, offline ipc.Re
 
 func isQueued(call ipc.Call) bool {
 	notify, ok := call.(*ipc.NotifyCall)
-	return ok && notify.Queue
+	return ok && notify.Queue != nil && *notify.Queue
 }
 
 func warnOfFailedReplacement(call ipc.Call, err error) {

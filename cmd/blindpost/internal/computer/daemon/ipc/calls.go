@@ -100,8 +100,9 @@ type NotifyCall struct {
 	CallHeader
 	Delivery
 	Notification inbox.Notification `json:",omitzero"`
-	// Queue, Repeat and RepeatGroup are as in daemon.Options.
-	Queue       bool          `json:",omitempty"`
+	// Queue is nil if the caller has not chosen. The notification is then queued only if its source is paced.
+	Queue *bool `json:",omitempty"`
+	// Repeat and RepeatGroup are as in daemon.Options.
 	Repeat      time.Duration `json:",omitempty"`
 	RepeatGroup string        `json:",omitempty"`
 	// NoteID is the ID of [inbox.Options].
