@@ -145,7 +145,7 @@ func (d *Dialect) ForgetGroup(ctx context.Context, group string) error {
 	if err != nil {
 		return err
 	}
-	_, err = d.registry.deleteUnless(ctx, m, func(*core.Member) bool { return false })
+	_, err = d.registry.deleteUnless(ctx, m, core.Erased, func(*core.Member) bool { return false })
 	return err
 }
 

@@ -32,22 +32,27 @@ const (
 // that may no longer connect. It reports false if the client is unknown or the transition is not allowed. frameID
 // identifies the device's frame, and epoch is that of its connection.
 func (rg *registry) setClientState(ctx context.Context, keys deviceKeys, client, state, frameID string, epoch int64) (bool, error) {
-	ok, err := rg.writeState(ctx, keys, client, state, frameID, epoch)
+	ok, wasPending, err := rg.writeState(ctx, keys, client, state, frameID, epoch)
 	if err != nil || !ok {
 		return false, err
 	}
-	rg.deps.LogState(ctx, keys.group(), client, state)
-	if state == stateRevoked {
+	switch {
+	case state == stateRevoked:
+		rg.deps.LogRevoked(ctx, keys.group(), client)
 		if _, err := rg.exchanges.endExchanges(ctx, keys, client); err != nil {
 			return false, err
 		}
+	case wasPending:
+		rg.deps.LogPaired(ctx, keys.group(), client, state)
+	default:
+		rg.deps.LogState(ctx, keys.group(), client, state)
 	}
 	return true, rg.sockets.evict(ctx, jobBody{Device: keys.device, Generation: keys.generation, Client: client}, state)
 }
 
 // writeState stores a client's state. It reports false if the client is unknown or the transition is not allowed. The error
 // is core.ErrReplaced if a newer connection of the device has set the state.
-func (rg *registry) writeState(ctx context.Context, keys deviceKeys, id, state, frameID string, epoch int64) (allowed bool, err error) {
+func (rg *registry) writeState(ctx context.Context, keys deviceKeys, id, state, frameID string, epoch int64) (allowed, wasPending bool, err error) {
 	err = rg.deps.retry(ctx, "set the state of a client of device "+short(keys.device), func() error {
 		client, err := rg.store.loadClient(ctx, keys, id)
 		if err != nil || client == nil {
@@ -66,7 +71,8 @@ func (rg *registry) writeState(ctx context.Context, keys deviceKeys, id, state, 
 		if !slices.Contains(transitions[client.State], state) {
 			return nil
 		}
-		if client.State == statePending && state == stateActive {
+		wasPending = client.State == statePending
+		if wasPending && state == stateActive {
 			if err := rg.store.checkClientQuota(ctx, keys); err != nil {
 				return err
 			}
@@ -77,7 +83,7 @@ func (rg *registry) writeState(ctx context.Context, keys deviceKeys, id, state, 
 		allowed = true
 		return nil
 	})
-	return allowed, err
+	return allowed, wasPending, err
 }
 
 // stateOp returns the write of a client's new state, on condition that its state and epoch are as they were read. The

@@ -233,10 +233,10 @@ func (cl *clientLists) apply(ctx context.Context, agent table.Op, p authorizePla
 		return err
 	}
 	for _, m := range p.promote {
-		cl.deps.LogState(ctx, m.Group, m.Key, stateAuthorised)
+		cl.deps.LogPaired(ctx, m.Group, m.Key, stateAuthorised)
 	}
 	for _, m := range p.revoke {
-		cl.deps.LogState(ctx, m.Group, m.Key, "revoked")
+		cl.deps.LogRevoked(ctx, m.Group, m.Key)
 	}
 	return nil
 }

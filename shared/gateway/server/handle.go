@@ -42,10 +42,10 @@ func (s *Server) failed(event string, c *conn, err error) {
 		level = slog.LevelDebug
 	}
 	s.o.Observer.Failed(event)
-	s.o.Logger.Log(s.ctx, level, "failed to handle an event", "event", event, "conn", string(c.id), "error", err)
+	s.o.Logger.Log(s.ctx, level, "failed to handle an event", "kind", event, "conn", string(c.id), "error", err)
 }
 
 func (s *Server) logPanic(event string, id gateway.Conn, v any) {
 	s.o.Observer.Panicked()
-	panics.Log(s.ctx, s.o.Logger, "handler panicked", v, "event", event, "conn", string(id))
+	panics.Log(s.ctx, s.o.Logger, "handler panicked", v, "kind", event, "conn", string(id))
 }

@@ -68,6 +68,8 @@ type Conn struct {
 
 	// EndCode is the close code, during Disconnected only; 0 if no front has reported one.
 	EndCode gateway.CloseCode
+	// hasSuccessor says, while the connection ends, that its member has a newer one.
+	hasSuccessor bool
 	// DrainDue is the time that [Jobs.ScheduleDrain] was given, in Unix milliseconds, during that job
 	// only. The clock cannot tell a keeper that its job has come: it may lag, or have been set back.
 	DrainDue int64

@@ -106,6 +106,7 @@ func (g *Groups) DeleteIdle(ctx context.Context, root *Member) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("delete group %s: %w", ShortGroup(root.Group), err)
 	}
+	g.env.LogDeleted(ctx, root.Group, Expired)
 	return true, g.Clean(ctx, root.Group)
 }
 
@@ -122,6 +123,7 @@ func (g *Groups) Remove(ctx context.Context, group string, why Removal) error {
 			return fmt.Errorf("remove group %s: %w", ShortGroup(group), err)
 		}
 		if !removed {
+			g.env.LogDeleted(ctx, group, Erased)
 			break
 		}
 	}

@@ -14,6 +14,26 @@ import (
 // year later: who connected and left and why, who was paired, authorised or revoked, and which limit refused something.
 // It has no line per frame, and no address.
 
+// The values of a line's field "event". Hosts filter their logs by it, so these values and the other fields that
+// docs/relay/relay-reference.md lists for them are a stable interface. No other line may have that field.
+const (
+	eventConnected    = "connected"
+	eventDisconnected = "disconnected"
+	eventPaired       = "paired"
+	eventRemoved      = "removed"
+	eventShutOut      = "shut_out"
+	eventDeleted      = "deleted"
+)
+
+// Deletion is why a group was deleted.
+type Deletion string
+
+// A group expires when it is unused, or is erased by the operator or its owner.
+const (
+	Expired Deletion = "expired"
+	Erased  Deletion = "erased"
+)
+
 var closeReasons = map[gateway.CloseCode]string{
 	0:                        "not reported",
 	gateway.CloseNormal:      "closed",
@@ -35,23 +55,52 @@ var closeReasons = map[gateway.CloseCode]string{
 
 // LogConnected logs that a peer has connected, and whether that replaces another connection.
 func (e *Env) LogConnected(ctx context.Context, group, peer, role string, replaces bool) {
-	e.Log.InfoContext(ctx, "connected", "group", ShortGroup(group), "peer", Short(peer), "role", role, "replaces", replaces)
+	e.Log.InfoContext(ctx, "connected", "event", eventConnected, "group", ShortGroup(group), "peer", Short(peer), "role", role,
+		"replaces", replaces)
 }
 
 // LogDisconnected logs that a peer's connection has ended, and why. The line says "gone" for every end, and not only
 // after gateway.ErrGone.
+//
+// A replaced connection ends after its successor has joined. Its line is no event, because a host would take the peer
+// for away while it is connected.
 func (e *Env) LogDisconnected(ctx context.Context, c *Conn, group, peer, role string) {
 	why, ok := closeReasons[c.EndCode]
 	if !ok {
 		why = "closed"
 	}
-	e.Log.InfoContext(ctx, "gone", "group", ShortGroup(group), "peer", Short(peer), "role", role,
+	var event slog.Attr // handlers ignore an empty one
+	if !c.hasSuccessor && c.EndCode != gateway.CloseReplaced {
+		event = slog.String("event", eventDisconnected)
+	}
+	e.Log.InfoContext(ctx, "gone", event, "group", ShortGroup(group), "peer", Short(peer), "role", role,
 		"why", why, "code", int(c.EndCode), "after", e.Now().Sub(c.At).Round(time.Second).String())
 }
 
-// LogState logs a peer's new state, such as paired, authorised or revoked.
+// LogState logs a peer's new state, if that is no event.
 func (e *Env) LogState(ctx context.Context, group, peer, state string) {
 	e.Log.InfoContext(ctx, "peer is "+state, "group", ShortGroup(group), "peer", Short(peer))
+}
+
+// LogPaired logs that the owner of a group has accepted a peer, which now has this state.
+func (e *Env) LogPaired(ctx context.Context, group, peer, state string) {
+	e.Log.InfoContext(ctx, "peer is "+state, "event", eventPaired, "group", ShortGroup(group), "peer", Short(peer))
+}
+
+// LogRevoked logs that a peer has lost its access.
+func (e *Env) LogRevoked(ctx context.Context, group, peer string) {
+	e.Log.InfoContext(ctx, "peer is revoked", "event", eventRemoved, "group", ShortGroup(group), "peer", Short(peer))
+}
+
+// LogShutOut logs that a member may not connect for a while.
+func (e *Env) LogShutOut(ctx context.Context, m *Member, until time.Time) {
+	e.Log.WarnContext(ctx, "a peer keeps sending what is refused, and is shut out", "event", eventShutOut,
+		"group", ShortGroup(m.Group), "peer", Short(m.Key), "role", m.Role, "until", until.UTC())
+}
+
+// LogDeleted logs the end of a group.
+func (e *Env) LogDeleted(ctx context.Context, group string, why Deletion) {
+	e.Log.InfoContext(ctx, "group "+string(why), "event", eventDeleted, "group", ShortGroup(group), "why", string(why))
 }
 
 // LogRefusal logs that a limit has refused something, at most once a minute for each pair of what

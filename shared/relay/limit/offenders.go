@@ -154,7 +154,7 @@ func (o *Offenders) shutOut(ctx context.Context, x Offender, closeConn func() er
 	if _, err := o.env.Table.Write(ctx, m.WriteOp(table.Attrs{core.AttrShutOut: table.Number(x.Until.UnixMilli())}, m.IfLane())); err != nil {
 		return fmt.Errorf("shut out %s: %w", m.Name(), err)
 	}
-	o.env.Log.WarnContext(ctx, "a peer keeps sending what is refused, and is shut out", "peer", m.Name(), "until", x.Until.UTC())
+	o.env.LogShutOut(ctx, m, x.Until)
 	return errors.Join(closeConn(), o.list(ctx, x))
 }
 
