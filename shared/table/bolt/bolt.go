@@ -69,6 +69,9 @@ type Options struct {
 	// MaxBytes is the largest size of the file; 0: no limit. On 32-bit systems it is at most 1 GiB.
 	// See [Table.Room].
 	MaxBytes int64
+	// RaiseMaxBytes, if set, is called at most once a second while the table is in use. A result above the
+	// size limit becomes the limit. It needs a MaxBytes.
+	RaiseMaxBytes func() int64
 	// Account, if set, is called with the number of bytes by which a partition has grown. Open
 	// reports all existing items, and after that each commit reports its changes. It is called by
 	// the writer goroutine, so it must not block.
@@ -180,7 +183,7 @@ func openFile(path string, o Options, names renamer) (*Table, error) {
 		return nil, fmt.Errorf("failed to open %s: %w", path, err)
 	}
 	t := &Table{
-		room:    room{max: o.MaxBytes, account: o.Account, deltas: make(map[string]int64)},
+		room:    room{raise: o.RaiseMaxBytes, account: o.Account, deltas: make(map[string]int64)},
 		path:    path,
 		names:   names,
 		now:     o.Now,
@@ -193,6 +196,7 @@ func openFile(path string, o Options, names renamer) (*Table, error) {
 		touched: make(map[string][]byte),
 		commit:  (*bbolt.Tx).Commit,
 	}
+	t.room.max.Store(o.MaxBytes)
 	switch {
 	case o.CacheBytes == 0:
 		t.cache = newCache(defaultCacheBytes)

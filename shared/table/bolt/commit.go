@@ -103,6 +103,7 @@ func answer(requests []*request, err error) {
 // commitBatch carries out a batch in one transaction of the file and answers it. It skips
 // requests that were withdrawn meanwhile.
 func (t *Table) commitBatch(batch []*request) {
+	t.applySizeLimit()
 	taken := batch[:0]
 	for _, r := range batch {
 		if r.state.CompareAndSwap(stateQueued, stateTaken) && !t.rejectIfTooLarge(r) {

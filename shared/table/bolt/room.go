@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"strconv"
 	"sync/atomic"
 
 	"go.etcd.io/bbolt"
@@ -16,9 +17,12 @@ import (
 // size limit: it fails a commit that would exceed it. Large values need contiguous pages, so that
 // can happen before the file is full; the small writes of the same batch are then retried.
 type room struct {
-	max     int64 // 0: no size limit
+	max     atomic.Int64 // 0: no size limit
 	account func(partition string, delta int64)
 	used    atomic.Int64
+
+	raise   func() int64 // Options.RaiseMaxBytes
+	askedAt atomic.Int64 // when raise was last called, in Unix seconds
 
 	// Owned by the writer.
 	deltas map[string]int64 // what the batch changes, by partition
@@ -55,7 +59,37 @@ func mappable(ceiling int64, bits int) int64 {
 // Room returns how many bytes of the file are in use, and how many may be used: the size limit
 // minus a reserve. The space of deleted items counts as free. Both are 0 without a size limit.
 func (t *Table) Room() (used, usable int64) {
-	return t.room.used.Load(), t.room.max - min(keptFree, t.room.max/4)
+	limit := t.sizeLimit()
+	return t.room.used.Load(), limit - min(keptFree, limit/4)
+}
+
+// sizeLimit returns the size limit, which it first raises if that is due. The writer cannot do that alone, because a caller
+// that finds too little room does not write.
+func (t *Table) sizeLimit() int64 {
+	r := &t.room
+	limit := r.max.Load()
+	if r.raise == nil {
+		return limit
+	}
+	if now := t.now().Unix(); r.askedAt.Swap(now) == now {
+		return limit
+	}
+	if higher := r.raise(); higher > limit {
+		r.max.CompareAndSwap(limit, mappable(higher, strconv.IntSize))
+	}
+	return r.max.Load()
+}
+
+// applySizeLimit passes a raised limit on to bbolt, where only a writing transaction reads it.
+func (t *Table) applySizeLimit() {
+	limit := int(t.sizeLimit())
+	if limit == t.db.MaxSize {
+		return
+	}
+	t.db.MaxSize = limit
+	t.db.options.MaxSize = limit // for a compacted file
+	setAllocSize(t.db.DB)
+	t.room.refusing = 0
 }
 
 // setAllocSize keeps bbolt from reserving the last part of a small file in one large step.
@@ -120,7 +154,7 @@ func (t *Table) updateUsage(done bool) {
 		}
 	}
 	clear(r.deltas)
-	if r.max == 0 || !done {
+	if r.max.Load() == 0 || !done {
 		return
 	}
 	tx, err := t.db.Begin(false)

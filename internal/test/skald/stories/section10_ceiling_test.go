@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"blindpost/internal/test/bubble"
 	"blindpost/internal/test/util/shortform"
@@ -135,4 +137,31 @@ func TestSection10_Ceiling(t *testing.T) {
 			t.Error("a new namespace was refused although there is room again")
 		}
 	}, withCeiling)
+}
+
+// The relay has started on a nearly full disk. Its limit rises with the free space, also for a compacted file, and does not fall.
+func TestSection10_TheCeilingRisesWithoutARestart(t *testing.T) {
+	var allowed atomic.Int64
+	inBubble(t, func(t *testing.T, w *world) {
+		h, agent := w.namespaceWith(1)
+		before := h.fill(agent)
+		allowed.Store(150 << 20)
+		w.Sleep(time.Second)
+		large := w.message(60_000)
+		for stored := before; stored*60_000 < ceiling+2<<20; stored++ {
+			if !agent.tryToPost(h.phones[0], large) {
+				t.Fatalf("message %d was refused although the limit has risen, and %d fitted before", stored+1, before)
+			}
+		}
+		allowed.Store(0)
+		w.Sleep(time.Second)
+		_, err := w.operator().Compact(t.Context())
+		w.must(err)
+		if !agent.tryToPost(h.phones[0], large) {
+			t.Error("a message was refused after the compaction, want the raised limit to stay")
+		}
+	}, withCeiling, func(cfg *standalone.Config) {
+		cfg.Limits.Relay.MailboxCap = 1000
+		cfg.RaiseMaxDatabase = allowed.Load
+	})
 }
