@@ -114,6 +114,22 @@ func (w *World) WantAgrees() {
 	}
 }
 
+// ItemsWith returns the keys of the items that have a text in their key or in an attribute.
+func (w *World) ItemsWith(text string) (keys []table.Key) {
+	w.T.Helper()
+	w.Settle()
+	err := w.Node.Admin(nil).Snapshot(w.T.Context(), func(it table.Item) error {
+		if strings.Contains(fmt.Sprint(it), text) {
+			keys = append(keys, it.Key)
+		}
+		return nil
+	})
+	if err != nil {
+		w.T.Fatal(err)
+	}
+	return keys
+}
+
 // Command is an admin operation that writes.
 type Command func(*admin.Admin, context.Context, admin.Request) (admin.Done, error)
 

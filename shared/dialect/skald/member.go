@@ -62,7 +62,9 @@ func (d *Dialect) Purge(ctx context.Context, m *core.Member, why core.Purge) err
 	if d.quota.pipes != nil {
 		err = d.quota.pipes.Cut(ctx, m.Group, m.Key)
 	}
-	if why != core.PurgeGroup { // the alarms go with their namespace
+	if why == core.PurgeGroup { // the alarms go with their namespace
+		err = errors.Join(err, d.alarms.unscheduleDeleted(ctx, m))
+	} else {
 		err = errors.Join(err, d.alarms.dropCopies(ctx, m))
 	}
 	return errors.Join(err, d.PurgeMailbox(ctx, m, why))

@@ -2,6 +2,7 @@ package core
 
 import (
 	"context"
+	"log/slog"
 	"strconv"
 	"testing"
 	"time"
@@ -26,7 +27,7 @@ func (q *queriedTable) Query(ctx context.Context, query table.Query) (table.Page
 func TestRemovalOfAGroupReadsEachMemberAFewTimes(t *testing.T) {
 	const members = 200
 	tbl := &queriedTable{Table: mem.New(func() time.Time { return noon })}
-	c := bare(&Env{Table: tbl}, Limits{})
+	c := bare(&Env{Table: tbl, Log: slog.New(slog.DiscardHandler)}, Limits{})
 	ctx := t.Context()
 	tbl.Write(ctx, c.Members.RootOp("d/g", "gen", "0"))
 	for i := range members {

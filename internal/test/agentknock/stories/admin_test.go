@@ -1,6 +1,7 @@
 package stories
 
 import (
+	"bytes"
 	"errors"
 	"strings"
 	"testing"
@@ -125,6 +126,32 @@ func TestAdmin_Forgets(t *testing.T) {
 		c.wantClosed(4003)
 		if left, err := w.operator().List(t.Context()); err != nil || len(left) > 0 {
 			t.Errorf("List after Forget = %v, %v, want no group", left, err)
+		}
+		w.Sleep(w.Cfg.Limits.Agentknock.PairingTTL + time.Minute) // its rate counters and its recent pairing expire by themselves
+		if left := w.ItemsWith(device.peer.ID); len(left) > 0 {
+			t.Errorf("after Forget, the id is in the items %v, want none", left)
+		}
+	})
+}
+
+// A device has a generation and the events, but no total. A client that is active again has not paired again.
+func TestAdmin_WhatAHostSees(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		device, deviceConn, m := w.pair()
+		all, err := w.operator().List(t.Context())
+		if err != nil || all[0].Generation == "" || all[0].MessagesTotal != nil || all[0].Who[0].Role != "device" {
+			t.Errorf("List = %+v, %v, want a generation, no total, and the device first", all, err)
+		}
+		for _, state := range []string{"suspended", "active", "revoked"} {
+			deviceConn.send(knockpeer.Frame{Type: knockpeer.SetClientState, ClientID: m.ID, State: state})
+			deviceConn.want(knockpeer.ClientState)
+		}
+		_, err = w.operator().Forget(t.Context(), admin.Request{ID: device.group()})
+		w.must(err)
+		for _, event := range []string{"paired", "removed", "deleted"} {
+			if n := bytes.Count(w.Log.Bytes(), []byte(`"event":"`+event+`"`)); n != 1 {
+				t.Errorf("the log has the event %s %d times, want once", event, n)
+			}
 		}
 	})
 }

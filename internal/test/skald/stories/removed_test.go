@@ -75,6 +75,8 @@ func TestRemoved_ButAdmittedOtherwise(t *testing.T) {
 		agent := h.agent.connect()
 		_, err := w.operator().Admit(t.Context(), admin.Request{ID: id(h)})
 		w.must(err)
+		_, err = w.operator().Admit(t.Context(), admin.Request{ID: id(h), Label: "anna"}) // a label withdraws no admission
+		w.must(err)
 		w.setAdmission("ask")
 		w.Sleep(time.Hour)
 		agent.wantNothing()
@@ -82,6 +84,28 @@ func TestRemoved_ButAdmittedOtherwise(t *testing.T) {
 		h.agent.connect()
 		if n := bytes.Count(w.Log.Bytes(), []byte("but can still connect")); n != 1 {
 			t.Errorf("the log says %d times that the id can still connect, want once", n)
+		}
+	})
+}
+
+func TestRemoved_AlthoughItHasALabel(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		h, unconnected := w.namespace(), w.namespace()
+		w.setAdmission("ask", id(h), id(unconnected))
+		agent := h.agent.connect()
+		for label, labelled := range map[string]*namespace{"anna": h, "bert": unconnected} {
+			_, err := w.operator().Admit(t.Context(), admin.Request{ID: id(labelled), Label: label})
+			w.must(err)
+		}
+		w.setAdmission("ask")
+		agent.wantEnd(gateway.ClosePolicy)
+		h.agent.authenticate().wantRefusal("rate_limited")
+		unconnected.agent.authenticate().wantRefusal("rate_limited")
+		if g, err := w.operator().Show(t.Context(), admin.Request{ID: "anna"}); err != nil || g.ID != id(h) {
+			t.Errorf("Show by the label = %+v, %v, want the namespace", g, err)
+		}
+		if all, err := w.operator().Admitted(t.Context()); err != nil || len(all) > 0 {
+			t.Errorf("Admitted = %+v, %v, want none", all, err)
 		}
 	})
 }
