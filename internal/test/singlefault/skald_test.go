@@ -4,11 +4,14 @@ package singlefault
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"time"
 
 	"blindpost/internal/app/inbox"
 	"blindpost/shared/client/skald"
+	dialect "blindpost/shared/dialect/skald"
+	"blindpost/shared/relay"
 )
 
 // A computer connects for the first time and pairs a phone. The code then works for no other phone.
@@ -85,7 +88,20 @@ func (h *household) ringAndFetch(pushDelay time.Duration, texts ...string) {
 	}
 	h.connect(h.phone.Run)
 	h.wantExactly(&h.atPhone, texts...)
+	h.wantTotal(len(texts))
 	h.wantEmptyMailboxes()
+}
+
+// wantTotal checks the messages_total of `admin list` at the end of the run.
+func (h *household) wantTotal(want int) {
+	h.finally(func() {
+		r := relay.New(relay.Options{Table: h.stack.Table, Now: time.Now, Random: rand.Reader})
+		peers, err := dialect.New(r, dialect.Options{}).Peers(h.ctx, "skald/"+h.computer.Identity().Namespace().Hex())
+		h.must(err)
+		if got := *peers[0].MessagesTotal; got != int64(want) {
+			h.Errorf("messages_total = %d, want %d", got, want)
+		}
+	})
 }
 
 func (h *household) wantEmptyMailboxes() {
@@ -109,6 +125,7 @@ func reconnecting(c *cloud) {
 	h.tellPhone("third")
 	c.wantExactly(&h.atPhone, "first", "second", "third")
 	c.wantExactly(&h.atComputer, "answer")
+	h.wantTotal(4)
 	h.wantEmptyMailboxes()
 	c.finally(func() {
 		if online, err := h.computer.Presence(c.ctx); err != nil || len(online) != 2 {
@@ -131,6 +148,7 @@ func revocation(c *cloud) {
 	time.Sleep(500 * time.Millisecond) // enough for one attempt to connect
 	closeApp()
 	c.wantExactly(&h.atPhone)
+	h.wantTotal(1)
 	c.awaitAfter(5*time.Minute, "the deletion of the SNS endpoint", func() bool { return c.stack.SNS.Endpoints() == 0 })
 }
 
@@ -192,4 +210,5 @@ func alarm(c *cloud) {
 			c.Errorf("the alarm has become %d messages, want 1", stored)
 		}
 	})
+	h.wantTotal(1)
 }

@@ -86,6 +86,9 @@ func (qs *queueStore) removeAtomically(ctx context.Context, event trail.Entry, l
 	if newestStored != 0 && event.What == trail.Confirmed {
 		update.Set = table.Attrs{attrConfirmed: table.Number(newestStored)}
 	}
+	if event.Why == string(core.Stale) { // the message is refused after all; see withdraw.go
+		update.Add[attrAccepted] = update.Add[attrStored]
+	}
 	if err := qs.deps.Table.Transact(ctx, append(ops, update)); err != nil {
 		return err
 	}

@@ -49,12 +49,13 @@ func (w *world) Wrote(t *engine.Task, ops []table.Op) {
 		case table.Put:
 			w.entryPut(t, l, o)
 		case table.Delete:
-			w.entryDeleted(t, l, laneSeq(o.Key))
+			w.entryDeleted(t, l, laneSeq(o.Key), ops[len(ops)-1].Add["sm"] < 0)
 		}
 	}
 	for l := range touched {
 		w.checkCounters(t, l)
 	}
+	w.checkTotals(t)
 }
 
 // recordMarkedFrame records that t has added its message's frame to the connection's list of handled frames, "dn".
@@ -142,6 +143,8 @@ func (w *world) memberMade(t *engine.Task, m *member) {
 		gr.root = m.key
 		gr.gen = m.gen
 		gr.idle = w.e.Now()
+		gr.accepted = 0
+		gr.mayMiss = 0
 		return
 	}
 	if m.status == "authorised" {
@@ -162,6 +165,7 @@ func (w *world) memberGone(t *engine.Task, m *member) {
 	l := w.model.lane(m.lane)
 	l.conn = m.conn
 	gr := w.model.group(m.group)
+	w.excuseUncounted(t, l, gr)
 	switch {
 	case m.gen != gr.gen || (gr.root == m.key && frameOf(t) == nil) || (gr.root == m.key && connectionOf(t).peer == m.peer):
 		l.dead = "namespace deleted"

@@ -14,7 +14,8 @@
 // takes effect. The checks are in commit.go, lanes.go and windows.go (what may be written),
 // observe.go (what may be posted), answers.go (what may be said), read.go (what a peer may
 // receive), world.go (what may be logged), acks.go (what acknowledged delivery promises),
-// rejection.go (which pending phones are announced) and finish.go (what must be true when the
+// total.go (what is billed), rejection.go (which pending phones are announced) and
+// finish.go (what must be true when the
 // faults have stopped); excuses.go has the known limits. These files and the mutations are the only
 // ones that know how the core lays out its items.
 //

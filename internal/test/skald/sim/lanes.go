@@ -68,6 +68,7 @@ func (w *world) entryPut(t *engine.Task, l *lane, o *table.Op) {
 	if msg.numbered {
 		w.numberedPut(t, l, msg)
 	}
+	w.countStored(m, 1)
 	factsOf(t).about(msg).stored = true
 	msg.entries = append(msg.entries, e)
 	if limit := w.plan.cap; limit > 0 && l.depth() > limit+l.revivedStored {
@@ -87,7 +88,7 @@ func (w *world) checkDrained(t *engine.Task, l *lane, m *member) {
 }
 
 // entryDeleted checks that a frame which leaves a mailbox was delivered, or dropped by a known rule.
-func (w *world) entryDeleted(t *engine.Task, l *lane, seq int64) {
+func (w *world) entryDeleted(t *engine.Task, l *lane, seq int64, isUncounted bool) {
 	e := l.entries[seq]
 	if e == nil {
 		return
@@ -98,6 +99,10 @@ func (w *world) entryDeleted(t *engine.Task, l *lane, seq int64) {
 		if gr := w.model.group(m.group); m.gen != gr.gen || w.model.members[gr.root] == nil {
 			l.dead = "namespace deleted"
 		}
+	}
+	// Only the handler of a message's own frame lowers the total, when it withdraws what an earlier run has stored.
+	if isUncounted && frameOf(t).carries(e.msg) && !e.msg.accepted {
+		w.countStored(w.model.members[l.owner], -1)
 	}
 	revived := e.lapsed && !e.expiredAt(w.e.Now())
 	if revived && e.stored() {

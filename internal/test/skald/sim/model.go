@@ -38,6 +38,7 @@ type member struct {
 	epoch                       int64 // grows with each connection that joins
 	tail                        int64 // the number of the last entry in its lane
 	storedCount, transientCount int64 // the relay's counters of the entries in its lane
+	total                       int64 // the relay's count of the stored messages that were ever put into its lane; see total.go
 	seen                        time.Time
 }
 
@@ -98,6 +99,8 @@ type group struct {
 	idle time.Time
 	// outlived is when the phones that the operator has revoked were last connected, or when a suspension has ended.
 	outlived time.Time
+	// accepted counts the stored messages of this generation, and mayMiss those that its total may lack; see total.go.
+	accepted, mayMiss int64
 }
 
 // recordedList is an Authorize that the relay has stored and is still applying.
@@ -201,7 +204,7 @@ func (g *model) readMember(k table.Key) *member {
 		peer: g.world.peerOfHex(strings.TrimPrefix(k.Sort, memberSort)),
 		lane: a["lane"].Str(), gen: a["gen"].Str(), status: a["st"].Str(), role: a["role"].Str(), pushToken: a["tok"].Str(),
 		conn: gateway.Conn(a["conn"].Str()), connState: a["cs"].Num(), epoch: a["ep"].Num(),
-		tail: a["tail"].Num(), storedCount: a["n"].Num(), transientCount: a["tn"].Num(),
+		tail: a["tail"].Num(), storedCount: a["n"].Num(), transientCount: a["tn"].Num(), total: a["sm"].Num(),
 		list: a["x.list.id"].Str(), again: a["x.again"].Kind() != 0, suspended: a["off"].Kind() != 0,
 		rejected: a["x.rejected"].Kind() != 0,
 	}

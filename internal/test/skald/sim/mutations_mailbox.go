@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -54,6 +55,18 @@ func mailboxMutations() []engine.Mutation {
 					}
 				}}
 			},
+		},
+		{
+			Name: "total-without-the-removed",
+			What: "a removed phone takes its count of stored messages with it",
+			Table: onTransact(func(ops []table.Op) []table.Op {
+				if !isAppend(ops) && ops[0].Add["sm"] > 0 {
+					ops = slices.Clone(ops)
+					ops[0].Add = maps.Clone(ops[0].Add)
+					delete(ops[0].Add, "sm")
+				}
+				return ops
+			}),
 		},
 		{
 			Name:  "append-to-whoever",
