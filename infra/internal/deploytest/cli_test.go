@@ -31,7 +31,9 @@ func withAWSCLI(t *testing.T, e *emulator) {
 	checks := readSection(t, awsPage, "Check a new account")
 	operator.paste(checks.block("get-account-settings")).Ends(0).Prints(`^\d+\n$`)
 	run(0, "deploy", "--set", "web-push-hosts="+p.pushes.Host).Shows(allIsWell)
-	operator.paste(checks.find("`(aws apigateway .+?)`")).Ends(0, e.loggingRole(t), ":role/")
+	if role := e.loggingRole(t); role != "" {
+		t.Errorf("a default stack has set the region's logging role to %s", role)
+	}
 
 	outputs := e.outputs(t, stack)
 	address := readSection(t, clientsPage, "A backend in Python or Node").block("describe-stacks")

@@ -29,7 +29,7 @@ func withSetup(t *testing.T, e *emulator) {
 		p.approve("", setup) // its test question
 		return setup
 	}
-	setup := setUp(p, "--budget-email", "you@example.org")
+	setup := setUp(p, "--budget-email", "you@example.org", "--set", "access-log=true")
 	setup.Shows("This creates the stack Blindpost", "The spending brake holds", "you@example.org gets an email", "as the region has none", "Creating the stack:", allIsWell)
 	setup.Shows("has not accepted the access log yet")
 	setup.Lacks("credentials lack")
@@ -76,7 +76,7 @@ func withSetup(t *testing.T, e *emulator) {
 	if e.outputs(t, stack) != nil {
 		t.Error("setup has deployed before it refused")
 	}
-	setUp(newPhone(t, e), "--remove-phones").Shows("It keeps the logging role", "table-name=NAME", outputs["TableName"], allIsWell)
+	setUp(newPhone(t, e), "--remove-phones", "--set", "access-log=true").Shows("It keeps the logging role", "table-name=NAME", outputs["TableName"], allIsWell)
 	c.run(0, "daemon", "stop")
 	run(0, "destroy", "--delete-table").Shows("the table " + outputs["TableName"] + " of an earlier stack")
 	if !e.hasTable(t, outputs["TableName"]) {
@@ -99,7 +99,7 @@ func stuckStack(t *testing.T, e *emulator) {
 	repairCreate := e.failFunction(t, stack, "create-Sweeper", "")
 	repairDelete := e.failFunction(t, stack, "delete-Connect", "")
 	const cause = "Sweeper (AWS::Lambda::Function): injected failure"
-	run(1, "deploy").Shows("has ended in ROLLBACK_FAILED", cause, "--skip-stuck")
+	run(1, "deploy", "--set", "access-log=true").Shows("has ended in ROLLBACK_FAILED", cause, "--skip-stuck")
 	run(1, "status").Shows("ROLLBACK_FAILED", cause, "replaces the stack")
 	repairDelete()
 	again := run(1, "deploy")
@@ -154,7 +154,7 @@ func undelivered(t *testing.T, e *emulator) {
 	late.Line(`The check "challenge" has not passed yet`)
 	startPolling()
 	late.Ends(0)
-	late.Shows("It keeps the logging role", "The spending brake holds", allIsWell)
+	late.Shows("The spending brake holds", allIsWell).Lacks("logging role")
 	wantNarrow(t, late)
 	if got := e.loggingRole(t); got != theirs {
 		t.Errorf("the region's logging role is %q, and was %q", got, theirs)

@@ -77,6 +77,7 @@ var largeOptions = keySet{household: "200000.json", keys: map[string]any{
 
 // The verification of edge and of the topic needs more of the pipeline's policy than that of the example does.
 var teamOptions = keySet{keys: map[string]any{
+	"access-log":         true,
 	"api-logging-role":   false,
 	"admitted":           fromScenario,
 	"alarm-topic-arn":    "arn:aws:sns:" + teamRegion + ":" + account + ":on-call",

@@ -127,7 +127,7 @@ func grown(t *testing.T, e *emulator) {
 	const stack = "Blindpost"
 	o := newOperator(t, e, newPhone(t, e), stack)
 	theirs := e.setLoggingRole(t)
-	o.aws(stack)(0, "deploy", "--set", "connections-per-ip=200").Shows("It keeps the logging role")
+	o.aws(stack)(0, "deploy", "--set", "connections-per-ip=200", "--set", "access-log=true").Shows("It keeps the logging role")
 	e.restore(t, e.outputs(t, stack)["TableName"], largeOptions.keys["table-name"].(string))
 	e.inject(t, e.config.Region, "concurrency", "3000") // as the guide asks
 

@@ -26,7 +26,8 @@ func staysPrivate(t *testing.T, e *emulator) {
 	}
 
 	withOnlyProfile := u.withOnlyProfile(e)
-	withOnlyProfile(plainDeploy+" --profile work").Ends(0, "the deployed stack cannot be read", "blindpost:api-logging-role")
+	withOnlyProfile(plainDeploy+" --profile work").Ends(0, "the deployed stack cannot be read").Lacks("logging role")
+	withOnlyProfile(plainDeploy+" --profile work -c blindpost:access-log=true").Ends(1, "set blindpost:api-logging-role")
 	wantPrivate()
 
 	table := e.outputs(t, "Blindpost")["TableName"]

@@ -63,7 +63,7 @@ func refusals(t *testing.T, e *emulator) {
 
 	const warning = "Warning: AWS refused the access log"
 	acceptLog := e.inject(t, stack, "access-log", "")
-	run(0, "deploy").Shows(warning, "role ARN must be set", allIsWell)
+	run(0, "deploy", "--set", "access-log=true").Shows(warning, "role ARN must be set", allIsWell)
 	c.run(0, "doctor", "--aws", stack, "--quick", "--timeout", "60s").Shows("is protected from deletion")
 	run(0, "status").Shows("access log off")
 

@@ -17,7 +17,9 @@ func brokenRoute(t *testing.T, e *emulator) {
 	const stack = "Route"
 	run := newComputer(t, e).aws(stack)
 	e.inject(t, stack, "route", "denied")
-	wantFrameFunctionLast(t, run(1, "deploy", "--verify-timeout", "1s"))
+	unlogged := run(1, "deploy", "--verify-timeout", "1s").Shows("blindpost aws deploy --set access-log=true")
+	wantFrameFunctionLast(t, unlogged)
+	run(1, "deploy", "--verify-timeout", "1s", "--set", "access-log=true").Shows("may not send to its target")
 
 	const (
 		first = "FAILED authentication"

@@ -9,6 +9,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/iam"
 )
 
+// AccessLogEnds tells the owner of a stack with [Record.LosesAccessLog] what the upgrade does.
+const AccessLogEnds = "This deployment turns the access log off, which is the default, and deletes its log group. The region's logging role stays."
+
 // LoggingRole returns the ARN of the role with which all APIs of the region write their logs. It is "" if there is none,
 // and also if the role was deleted, because API Gateway goes on naming it then.
 func LoggingRole(ctx context.Context, cfg aws.Config) (string, error) {

@@ -75,7 +75,7 @@ func TestTemplateSpellsOutTheChangedDefaults(t *testing.T) {
 		if err := json.Unmarshal([]byte(template), &stored); err != nil {
 			t.Fatal(err)
 		}
-		if got := stored.Metadata[RecordKey]; got.Format != 1 || !maps.Equal(got.Settings, settingsOf(want)) {
+		if got := stored.Metadata[RecordKey]; got.Format != 1 || !maps.Equal(got.Settings, settingsOf(want+" access-log=false")) {
 			t.Errorf("with %q the template stores %+v, want the format 1 and %q", chosen, got, want)
 		}
 		for variable, value := range Variables(settingsOf(want)) {
@@ -85,6 +85,26 @@ func TestTemplateSpellsOutTheChangedDefaults(t *testing.T) {
 		}
 		if got := RecordOf(template).Settings; !maps.Equal(got, Chosen(v)) {
 			t.Errorf("with %q the record is read as %v, want %v", chosen, got, Chosen(v))
+		}
+	}
+}
+
+func TestRecordWithoutAccessLogMeansThatItWasOn(t *testing.T) {
+	for recorded, want := range map[string]struct {
+		settings        string
+		loses, setsRole bool
+	}{
+		"":                                       {loses: true, setsRole: true},
+		"api-logging-role=false":                 {settings: "api-logging-role=false", loses: true},
+		"access-log=false":                       {},
+		"access-log=0":                           {},
+		"access-log=true":                        {settings: "access-log=true", setsRole: true},
+		"access-log=true api-logging-role=false": {settings: "access-log=true api-logging-role=false"},
+	} {
+		template, _ := json.Marshal(object{"Metadata": object{RecordKey: object{"Format": 1, "Settings": settingsOf(recorded)}}})
+		got := RecordOf(string(template))
+		if !maps.Equal(got.Settings, settingsOf(want.settings)) || got.LosesAccessLog != want.loses || got.SetsLoggingRole() != want.setsRole {
+			t.Errorf("RecordOf with %q = %+v, which sets the role: %v; want %+v", recorded, got, got.SetsLoggingRole(), want)
 		}
 	}
 }

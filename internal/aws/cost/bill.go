@@ -176,7 +176,7 @@ func (w *billBuilder) relay() []Line {
 		w.line("SNS, requests", "sns_request", w.month(func(u Use) float64 { return u.Push.Requests + u.Push.Publishes })),
 		w.line("SNS, pushes", "sns_push", w.month(func(u Use) float64 { return u.Push.Publishes })),
 		w.line("CloudWatch, logs of functions", "log_lambda", functionLogs),
-		w.line("CloudWatch, access log", "log_other", accessLogs),
+		w.line("CloudWatch, access log if on", "log_other", accessLogs),
 		w.line("CloudWatch, kept logs", "log_storage", (functionLogs+accessLogs)/daysAMonth*logDays),
 		w.line("Data to the internet", "transfer_out", w.month(bytesOut)/gigabyte),
 	}

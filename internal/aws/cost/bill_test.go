@@ -62,7 +62,7 @@ func TestBill(t *testing.T) {
 			"SNS, requests":                 n * month * 5 * 0.50e-6,
 			"SNS, pushes":                   n * month * 4 * 0.50e-6,
 			"CloudWatch, logs of functions": n * month / 1024 * 0.50,
-			"CloudWatch, access log":        n * month / 2048 * 0.50,
+			"CloudWatch, access log if on":  n * month / 2048 * 0.50,
 			"CloudWatch, kept logs":         n * 14 * 1.5 / 1024 * 0.03,
 			"Data to the internet":          n * month * (1<<20 + 1000) / (1 << 30) * 0.09,
 			"Web app, API Gateway":          n * month * (2*40 + 18*4) * 1.00e-6,

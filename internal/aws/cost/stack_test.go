@@ -50,16 +50,14 @@ func TestStackIsAsItIsBuilt(t *testing.T) {
 	if stackspec.ScheduleEvery != time.Minute {
 		t.Errorf("the schedule runs every %v, and the bill assumes every minute", stackspec.ScheduleEvery)
 	}
-	for _, on := range []settings.Key[bool]{settings.PointInTimeRecovery, settings.AccessLog} {
-		if !on.Of(defaults) {
-			t.Errorf("%s is off by default, but the bill assumes that it is on", on.Name)
-		}
+	if !settings.PointInTimeRecovery.Of(defaults) {
+		t.Error("point-in-time-recovery is off by default, but the bill assumes that it is on")
 	}
 	if n := numbers("machine.go", `binaryDisk = (\d+)\n`); n[0] != frontDisk || settings.BinaryMachine.Of(defaults) != "t4g.nano" {
 		t.Errorf("the binary front is a %s with %v GB, and the bill says otherwise", settings.BinaryMachine.Of(defaults), n[0])
 	}
-	if settings.Dashboard.Of(defaults) || settings.JobsQueue.Of(defaults) {
-		t.Error("the dashboard or the queue of jobs is on by default, and the bill calls it optional")
+	if settings.Dashboard.Of(defaults) || settings.JobsQueue.Of(defaults) || settings.AccessLog.Of(defaults) {
+		t.Error("the dashboard, the queue of jobs or the access log is on by default, and the bill calls it optional")
 	}
 }
 

@@ -25,6 +25,13 @@ const (
 // apply creates or updates the stack. API Gateway refuses an access log unless the region's logging role works, and the
 // relay does not need that log. So a stack that lacks the log gets it in an update of its own, whose failure undoes nothing else.
 func (t *target) apply(ctx context.Context, p *plan, template string) error {
+	change := t.update
+	if p.creates() {
+		change = t.create
+	}
+	if !settings.AccessLog.Of(p.settings) {
+		return change(ctx, template)
+	}
 	withoutLog, err := awsstack.WithoutAccessLog(template)
 	if err != nil {
 		return err
@@ -34,10 +41,6 @@ func (t *target) apply(ctx context.Context, p *plan, template string) error {
 		attempts = accessLogAttempts
 	}
 	if p.creates() || !p.found.AccessLog {
-		change := t.update
-		if p.creates() {
-			change = t.create
-		}
 		if err := change(ctx, withoutLog); err != nil {
 			return err
 		}
@@ -54,8 +57,8 @@ func (t *target) apply(ctx context.Context, p *plan, template string) error {
 
 // setsLoggingRole reports whether the deployment gives the region a new logging role.
 func (p *plan) setsLoggingRole() bool {
-	hasOwn := !p.creates() && p.old()[settings.APILoggingRole.Name] == ""
-	return settings.APILoggingRole.Of(p.settings) && !hasOwn
+	hasOwn := !p.creates() && p.found.SetsLoggingRole()
+	return settings.AccessLog.Of(p.settings) && settings.APILoggingRole.Of(p.settings) && !hasOwn
 }
 
 // updateWithAccessLog returns AWS's reason if each attempt has failed in a stage and nowhere else. The stack is then rolled back.

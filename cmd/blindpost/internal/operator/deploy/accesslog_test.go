@@ -66,7 +66,7 @@ func TestUpdateSurvivesARefusedRollbackOfTheAccessLog(t *testing.T) {
 		env: cli.Env{Stdout: &out}, name: "Relay",
 		stacks: cloudformation.New(cloudformation.Options{Region: "eu-west-1", BaseEndpoint: aws.String(server.URL)}),
 	}
-	v, err := awsstack.Parse(nil)
+	v, err := awsstack.Parse(map[string]string{"access-log": "true"})
 	if err != nil {
 		t.Fatal(err)
 	}

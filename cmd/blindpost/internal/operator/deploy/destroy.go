@@ -81,7 +81,7 @@ func (t *target) whatStays(ctx context.Context, d *deployed, table string, delet
 	for _, name := range slices.DeleteFunc(earlier, func(name string) bool { return name == table || name == other }) {
 		lines = append(lines, fmt.Sprintf("the table %s of an earlier stack, which a second `destroy --delete-table` deletes", name))
 	}
-	if d.Settings[settings.APILoggingRole.Name] == "" && d.StackStatus != types.StackStatusRollbackComplete {
+	if d.SetsLoggingRole() && d.StackStatus != types.StackStatusRollbackComplete {
 		lines = append(lines, "API Gateway's logging role, which is free and which other APIs may use")
 	}
 	return lines

@@ -52,7 +52,7 @@ func (t *target) printLogs(ctx context.Context, since time.Time) (functionsFail 
 		}
 	}
 	if !found {
-		t.printf("\nThe logs of the functions and of API Gateway show no failure.")
+		t.printf("\nThe stack's logs show no failure.")
 	}
 	return functionsFail
 }

@@ -31,7 +31,7 @@ func (t *target) status(ctx context.Context) error {
 		by = "blindpost aws deploy"
 	}
 	accessLog := ""
-	if d.ByCommand && !d.AccessLog {
+	if d.ByCommand && d.Settings[settings.AccessLog.Name] != "" && !d.AccessLog {
 		accessLog = "off; the next deployment tries to turn it on"
 	}
 	var whoMayUse, sweeper, sweeperAdvice, brake, brakeAdvice, offender string

@@ -30,6 +30,8 @@ import (
 // deployed is a mock of an AWS deployment. It returns fixed findings, but its addresses lead to servers that the test
 // runs.
 type deployed struct {
+	lacks []string // resources
+
 	findings     []stack.Finding
 	addresses    []string // Url, and BinaryUrl if there is one
 	api          string   // ApiUrl, if it differs from Url
@@ -97,7 +99,7 @@ func (d *deployed) hasConnections(ctx context.Context, id string) bool {
 }
 
 func (d *deployed) Resource(name string) string {
-	if strings.HasSuffix(name, "Record") && !d.hostedZone {
+	if strings.HasSuffix(name, "Record") && !d.hostedZone || slices.Contains(d.lacks, name) {
 		return ""
 	}
 	return "Blindpost-" + name + "-1A2B"
@@ -226,6 +228,22 @@ func TestFramesDoNotReachTheQueue(t *testing.T) {
 			if d.outcomes(checkFailed) != "authentication" || !strings.Contains(d.out, want) || strings.Contains(d.out, "disk") {
 				t.Errorf("after %q the advice lacks %s:\n%s", answer, want, d.out)
 			}
+		}
+	}
+}
+
+func TestAdviceWithoutTheAccessLogSaysHowToTurnItOn(t *testing.T) {
+	a := newTestAuthority(t)
+	address := startScript(t, a, func(s *script) {
+		s.sayText(challengeFrame(32))
+		s.hear(true)
+		s.sayBytes(ws.OpText, []byte(`{"message":"Internal server error"}`))
+		s.deaf()
+	})
+	d := consultAWS(t, &deployed{addresses: []string{"wss://" + address}, lacks: []string{"AccessLog", "FrameRole"}}, nil, "--ca", a.file, "--timeout", "3s")
+	for _, want := range []string{"access-log=true", "blindpost:access-log", "functions/disconnect"} {
+		if !strings.Contains(d.out, want) {
+			t.Errorf("the advice lacks %s:\n%s", want, d.out)
 		}
 	}
 }

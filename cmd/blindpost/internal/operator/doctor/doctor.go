@@ -210,6 +210,7 @@ type doctor struct {
 	apiGateway bool
 	// frameRole and accessLog are the names of the stack's resources, if they are known.
 	frameRole, accessLog string
+	knowsResources       bool // an empty name then means that the stack lacks the resource
 	// admitted is the agent of all checks, if the caller has admitted one and will remove it. Otherwise each makes its own.
 	admitted *skald.Identity
 

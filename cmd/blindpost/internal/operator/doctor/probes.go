@@ -184,6 +184,7 @@ func (t *trial) newDoctor(address string) (*doctor, error) {
 	d.apiGateway = address != t.deployment.Output("BinaryUrl")
 	d.frameRole = t.deployment.Resource("FrameRole")
 	d.accessLog = t.deployment.Resource("AccessLog")
+	d.knowsResources = t.deployment.Resource("Message") != ""
 	return d, nil
 }
 

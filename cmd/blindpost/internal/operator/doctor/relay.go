@@ -98,12 +98,16 @@ func (d *doctor) onAPIGateway() bool {
 // and the queue work, which leaves the route.
 func (d *doctor) firstFrameAdvice() string {
 	route := "sends it to SQS with the role " + cmp.Or(d.frameRole, "FrameRole")
-	if d.accessLog != "" && d.frameRole == "" {
+	if d.knowsResources && d.frameRole == "" {
 		route = "passes it to functions/disconnect, which queues it"
 	}
+	look := "Look for events MESSAGE in the access log " + d.accessLog
+	if d.accessLog == "" {
+		look = "Turn on the access log, with `blindpost aws deploy --set access-log=true` or the key blindpost:access-log in cdk.json. " +
+			"Then try again, and look for events MESSAGE in that log"
+	}
 	return fmt.Sprintf("The frame has probably not reached the queue. API Gateway's route $default %s. "+
-		"Look for events MESSAGE in the access log %s: \"http\" and \"error\" say why one has failed. "+
-		"If none has, read the log of functions/message.", route, cmp.Or(d.accessLog, "AccessLog"))
+		"%s: \"http\" and \"error\" say why one has failed. If none has, read the log of functions/message.", route, look)
 }
 
 const (
