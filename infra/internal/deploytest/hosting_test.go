@@ -8,7 +8,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
+	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
+
+	"blindpost/internal/aws/awsstack"
 	"blindpost/internal/test/harness"
+	"blindpost/shared/push/webpush"
 )
 
 // hostCustomers runs the commands of the page for hosts on a private stack that has the page's quota. The provisioning
@@ -20,15 +27,17 @@ func hostCustomers(t *testing.T, e *emulator, stack string) {
 	for _, name := range []string{"devices.txt", "unpaid.txt", "paid.txt"} {
 		must(t, os.WriteFile(filepath.Join(folder, name), []byte(pro+" pro\n"+plain+"\n"), 0o600))
 	}
+	outputs := e.outputs(t, stack)
+	apiID, _, _ := strings.Cut(strings.TrimPrefix(outputs["ApiUrl"], "wss://"), ".")
 	as := func(policy string) func(script, id string) *harness.Process {
-		filled := strings.NewReplacer("123456789012", account, "eu-central-1", e.config.Region, "Blindpost", stack)
+		filled := strings.NewReplacer("123456789012", account, "eu-central-1", e.config.Region, "Blindpost", stack, "API_ID", apiID)
 		user := e.newUser(t, "host-"+policy, filled.Replace(readFile(t, "examples/aws-team/"+policy+"-policy.json")))
+		e.wantKeyOutOfReach(t, user, outputs["TableName"])
 		s := &shell{t: t, folder: folder, env: append(e.clientEnvironment(user), "HOME="+t.TempDir(), "PATH="+filepath.Dir(*blindpost))}
 		return func(script, id string) *harness.Process { return s.paste(script, "Blindpost", stack, " ID", " "+id) }
 	}
 	service, support := as("enrolment"), as("viewer")
 	const admin = "blindpost admin --aws Blindpost "
-	outputs := e.outputs(t, stack)
 	pair := []string{"pair", "--relay", outputs["ApiUrl"], "--app-url", "https://app.example.org/"}
 
 	enrol := readSection(t, hostingPage, "Enrol and cut off")
@@ -55,4 +64,29 @@ func hostCustomers(t *testing.T, e *emulator, stack string) {
 	support(plans.block("quota"), pro).Ends(0).Prints(`messages-per-day.* (5000)\b`)
 	support(plans.block("quota"), plain).Ends(0).Prints(`messages-per-day.* (500)\b`)
 	support(readSection(t, hostingPage, "What support can see").block("show"), pro).Ends(0, "(pro)").Lacks("AccessDenied")
+}
+
+// wantKeyOutOfReach checks that credentials can neither read nor replace the private key for Web Push.
+func (e *emulator) wantKeyOutOfReach(t *testing.T, as aws.Credentials, table string) {
+	t.Helper()
+	ctx := t.Context()
+	client := dynamodb.NewFromConfig(e.config, func(o *dynamodb.Options) { o.Credentials = credentials.StaticCredentialsProvider{Value: as} })
+	partition := &types.AttributeValueMemberS{Value: webpush.KeyPartition}
+	key := map[string]types.AttributeValue{"pk": partition, "sk": &types.AttributeValueMemberS{Value: "k"}}
+	errs := map[string]error{}
+	_, errs["GetItem"] = client.GetItem(ctx, &dynamodb.GetItemInput{TableName: &table, Key: key})
+	_, errs["Query"] = client.Query(ctx, &dynamodb.QueryInput{
+		TableName: &table, KeyConditionExpression: aws.String("pk = :p"), ExpressionAttributeValues: map[string]types.AttributeValue{":p": partition},
+	})
+	_, errs["Scan"] = client.Scan(ctx, &dynamodb.ScanInput{TableName: &table})
+	_, errs["UpdateItem"] = client.UpdateItem(ctx, &dynamodb.UpdateItemInput{TableName: &table, Key: key, ReturnValues: types.ReturnValueAllOld})
+	_, errs["PutItem"] = client.PutItem(ctx, &dynamodb.PutItemInput{TableName: &table, Item: key})
+	_, errs["TransactWriteItems"] = client.TransactWriteItems(ctx, &dynamodb.TransactWriteItemsInput{
+		TransactItems: []types.TransactWriteItem{{Put: &types.Put{TableName: &table, Item: key}}},
+	})
+	for call, err := range errs {
+		if !awsstack.HasCode(err, "AccessDeniedException") {
+			t.Errorf("%s of the key for Web Push = %v, want AccessDeniedException", call, err)
+		}
+	}
 }

@@ -25,6 +25,7 @@ const (
 	clientsPage         = "docs/relay/clients.md"
 	teamPage            = "docs/relay/aws-team.md"
 	hostingPage         = "docs/relay/aws-hosting.md"
+	ownAppPage          = "docs/relay/aws-own-app.md"
 	otherClientsPage    = "docs/relay/aws-clients.md"
 )
 

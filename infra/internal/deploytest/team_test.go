@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
 	"github.com/aws/aws-sdk-go-v2/service/iam"
 
@@ -51,7 +52,8 @@ func asTeam(t *testing.T, e *emulator) {
 	u.commit()
 
 	colleague := readSection(t, teamPage, "Let a colleague look")
-	u.administrator.paste(colleague.block("create-policy")).Ends(0)
+	u.administrator.paste(colleague.block("BlindpostViewer")).Ends(0)
+	u.administrator.paste(colleague.block("BlindpostOperator")).Ends(0)
 	u.revertAFailedUpdate(job, u.lookAsColleague(e, colleague))
 	job.wantTheDeployedStackVerified()
 
@@ -148,7 +150,6 @@ func (u *team) prepareAccount(e *emulator, loggingRole string) {
 		u.t.Error("the bootstrap has taken the name of the stack that other teams share")
 	}
 	u.administrator.paste(steps.block("get-account")).Ends(0, loggingRole)
-	addKeys(u.t, u.projectFile(), steps.find("add `(.+?)` to `context`"))
 	u.commit()
 	u.developer.paste("git ls-files").Ends(0).Lacks("cdk.out") // the bootstrap has run the app
 }
@@ -173,7 +174,9 @@ func (u *team) lookAsColleague(e *emulator, guide section) *computer {
 	policy, err := os.ReadFile(filepath.Join(u.administrator.folder, "viewer-policy.json"))
 	must(t, err)
 	c := newComputer(t, e)
-	c.signIn(e, e.newUser(t, "colleague", string(policy)))
+	viewer := e.newUser(t, "colleague", string(policy))
+	c.signIn(e, viewer)
+	e.wantKeyOutOfReach(t, viewer, e.outputs(t, "Blindpost")["TableName"])
 
 	var seen []string
 	for line := range strings.Lines(strings.ReplaceAll(guide.block("aws status"), " ID", " "+id)) {
@@ -184,6 +187,12 @@ func (u *team) lookAsColleague(e *emulator, guide section) *computer {
 			t.Errorf("the colleague has seen %q, want %q in it", seen, want)
 		}
 	}
+	c.run(1, "admin", "--aws", "Blindpost", "list").Shows("dynamodb:Scan")
+	_, err = iam.NewFromConfig(e.config).AttachUserPolicy(t.Context(), &iam.AttachUserPolicyInput{
+		UserName: aws.String("colleague"), PolicyArn: aws.String("arn:aws:iam::" + account + ":policy/BlindpostOperator"),
+	})
+	must(t, err)
+	c.run(0, "admin", "--aws", "Blindpost", "list").Shows("anna")
 	c.run(1, "admin", "--aws", "Blindpost", "admit", c.id()).Shows("AccessDenied")
 	c.run(1, "admin", "--aws", "Blindpost", "forget", "anna", "--yes").Shows("AccessDenied")
 	c.aws("Blindpost")(3, "verify").Shows("not verified")

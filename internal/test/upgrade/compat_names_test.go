@@ -15,8 +15,14 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// clientPackages matches the public packages. Each has a file doc.go.
-const clientPackages = "shared/client/*"
+// clientPackages and stackPackage match the public packages. Each has a file doc.go.
+const (
+	clientPackages = "shared/client/*"
+	stackPackage   = "infra/relaystack"
+)
+
+// withCDK selects the code of stackPackage, and of the programs that import it.
+const withCDK = "-tags=cdk"
 
 // The Go names that the newest release shows to users still exist, with the same types.
 func TestCompatAPINames(t *testing.T) {
@@ -41,15 +47,18 @@ func TestCompatAPINamesPlanted(t *testing.T) {
 		return writeTree(t, map[string]string{
 			"go.mod":                 "module example.org/m\ngo 1.26\n",
 			"shared/client/a/doc.go": strings.NewReplacer(changes...).Replace(source),
+			stackPackage + "/doc.go": "// Package relaystack has [Relay].\npackage relaystack",
+			stackPackage + "/new.go": strings.NewReplacer(changes...).Replace("//go:build cdk\n\npackage relaystack; type Relay struct{}"),
 			"README.md":              "Set `Config.Kept`, `Retyped` and `Promoted`, and call `Close`. Unshown and Internal are prose.",
 			"examples/b/main.go":     `package main; import "example.org/m/shared/client/a"; func main() { a.InExample() }`,
 		})
 	}
 	harmless := module("Unshown", "Added", "Internal", "Other", "force", "isForced", "Base;", "Promoted int;")
 	wantBreaks(t, nameBreaks(t, module(), harmless))
-	broken := module("Load()", "Load(); Save()", "Retyped, ", "", "Base;", "Retyped string;", "force bool", "", "InExample", "Renamed")
+	broken := module("Load()", "Load(); Save()", "Retyped, ", "", "Base;", "Retyped string;", "force bool", "", "InExample", "Renamed", "Relay", "Stack")
 	wantBreaks(t, nameBreaks(t, module(), broken),
-		"a.Store: was", "a.Config.Retyped: was int, is string", "a.Config.Promoted: the name is gone", "a.Handle.Close: was", "a.InExample: the name is gone")
+		"a.Store: was", "a.Config.Retyped: was int, is string", "a.Config.Promoted: the name is gone", "a.Handle.Close: was", "a.InExample: the name is gone",
+		"relaystack.Relay: the name is gone")
 }
 
 func nameBreaks(t *testing.T, old, now tree) (breaks []string) {
@@ -80,7 +89,7 @@ func (tr tree) goPrograms() []string {
 // shownWords are the capitalised words that may be names of a package. They come from the code of the user pages, from the
 // examples that import the package, and from the links in its comment and in its files to which the user pages link.
 func shownWords(tr tree, pkg string) []string {
-	folder := "shared/client/" + pkg
+	folder := path.Dir(tr.glob("shared/client/"+pkg+"/doc.go", "infra/"+pkg+"/doc.go")[0])
 	text := codeIn(tr.userPages())
 	for _, file := range tr.goPrograms() {
 		if source := tr.read(file); strings.Contains(source, folder+`"`) {
@@ -128,13 +137,13 @@ func shownNames(t *testing.T, tr tree) map[string]string {
 func loadClients(t *testing.T, tr tree) map[string]*types.Package {
 	t.Helper()
 	var patterns []string
-	for _, file := range tr.glob(clientPackages + "/doc.go") {
+	for _, file := range tr.glob(clientPackages+"/doc.go", stackPackage+"/doc.go") {
 		if name := path.Base(path.Dir(file)); name != "stack" { // v0.16.0 has the operator's package here
 			patterns = append(patterns, "./"+path.Dir(file))
 		}
 	}
 	loaded := map[string]*types.Package{}
-	for _, p := range must(packages.Load(&packages.Config{Mode: packages.NeedName | packages.NeedTypes, Dir: tr.dir}, patterns...)) {
+	for _, p := range must(packages.Load(&packages.Config{Mode: packages.NeedName | packages.NeedTypes, Dir: tr.dir, BuildFlags: []string{withCDK}}, patterns...)) {
 		if len(p.Errors) > 0 {
 			t.Fatalf("%s: failed to load %s: %v", tr.name, p.ID, p.Errors)
 		}

@@ -26,7 +26,8 @@ func TestCompatAPIPrograms(t *testing.T) {
 	}
 	wantNone(t, app.exampleBreaks())
 
-	programs := app.glob("examples/*/main.go")
+	// The CDK app is only compiled, because it needs an account.
+	programs := slices.DeleteFunc(app.glob("examples/*/main.go"), func(file string) bool { return file == "examples/own-cdk-app/main.go" })
 	atLeast(t, 3, len(programs), "programs")
 	for _, file := range programs {
 		name := path.Base(path.Dir(file))
@@ -72,7 +73,7 @@ func otherModule(t *testing.T, old tree, steps orderedBreaks) tree {
 
 // compileBreaks builds the programs into the folder bin.
 func (tr tree) compileBreaks() []string {
-	if _, err := tr.run("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", "bin/", "./..."); err != nil {
+	if _, err := tr.run("go", "build", withCDK, "-buildvcs=false", "-ldflags=-s -w", "-o", "bin/", "./..."); err != nil {
 		return []string{err.Error()}
 	}
 	return nil

@@ -140,7 +140,7 @@ const emptyBuild = `while [ "$1" != -o ]; do shift || exit 1; done; mkdir -p "$(
 
 // synthesize runs the CDK app of a tree as the CDK's command does, in a folder of its own.
 func synthesize(t *testing.T, tr tree, settings map[string]string) (resources, error) {
-	app := tr.build(t, "./infra", "-tags=cdk")
+	app := tr.build(t, "./infra", withCDK)
 	cdk := harness.CDKProject(t, tr.dir)
 	for name, value := range settings {
 		cdk.Context["blindpost:"+name] = value

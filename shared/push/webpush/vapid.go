@@ -19,9 +19,12 @@ import (
 	"blindpost/shared/table"
 )
 
+// KeyPartition is the partition of the VAPID key. It has nothing else, so that an IAM policy can deny it.
+const KeyPartition = "vapid"
+
 // keyItem holds the VAPID key. Every subscription is bound to it, so it lives in the table, which
 // backup, restore and migrate carry.
-var keyItem = table.Key{Partition: "vapid", Sort: "k"}
+var keyItem = table.Key{Partition: KeyPartition, Sort: "k"}
 
 const (
 	attrScalar = "d"
