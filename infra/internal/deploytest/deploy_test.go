@@ -55,7 +55,7 @@ func TestDeployment(t *testing.T) {
 		{"large", "ap-southeast-3", grown},
 		{"upgrade-open", "ap-southeast-1", upgradeOpen},
 		{"upgrade-private", "ap-south-2", upgradePrivate},
-		{"upgrade-log-CDK", "eu-west-3", upgradeLoggingByCDK},
+		{"upgrade-log-CDK", "il-central-1", upgradeLoggingByCDK},
 		{"upgrade-log-command", "eu-south-2", upgradeLoggingByCommand},
 		{"own-app", "ca-west-1", inOwnApp},
 		{"public", "ap-southeast-2", public},
