@@ -1,17 +1,13 @@
 // The phone's end of the app. With a bundler, import from "blindpost-client".
 import { Client, indexedDBStore } from "./node_modules/blindpost-client/client/index.js";
 
-const SEND_PATIENCE = 4000; // milliseconds; a hidden page's timers can be a second late
 const WITHDRAWN = new Error("The question was withdrawn.");
 
 const element = (/** @type {string} */ id) => /** @type {HTMLElement} */ (document.getElementById(id));
 const form = document.forms[0];
 const input = /** @type {HTMLInputElement} */ (form.elements[0]);
 
-/** @type {Promise<unknown>} The latest send. The earlier ones have settled before it. */
-let sending = Promise.resolve();
 let withdrawQuestion = () => {};
-let visibilityChanges = 0;
 
 /** @param {unknown} text */
 function note(text) {
@@ -33,8 +29,7 @@ const client = new Client({
   async onMessage({ kind, text }) {
     if (kind !== "question") return;
     const answer = await ask(String(text));
-    sending = client.send("answer", { text: answer }).catch(note);
-    await sending;
+    await client.send("answer", { text: answer }).catch(note);
   },
 });
 
@@ -72,17 +67,6 @@ async function turnOnPush() {
   note("Notifications are on. You can close this page.");
 }
 
-/** A connected page acknowledges each message, and the relay then sends no push. So a hidden page closes. */
-async function followVisibility() {
-  const change = ++visibilityChanges;
-  if (!document.hidden) {
-    await client.connect();
-    return;
-  }
-  await Promise.race([sending, new Promise((resolve) => setTimeout(resolve, SEND_PATIENCE))]);
-  if (change === visibilityChanges) await client.close();
-}
-
 async function pairFromLink() {
   const code = decodeURIComponent(location.hash.slice(1));
   history.replaceState(null, "", location.pathname); // a code works only once
@@ -97,6 +81,5 @@ element("push").onclick = () => turnOnPush().catch(note);
 element("unpair").onclick = () => client.unpair().catch(note);
 addEventListener("hashchange", () => location.reload());
 await pairFromLink().catch(note);
-document.addEventListener("visibilitychange", () => followVisibility().catch(note));
-addEventListener("focus", () => followVisibility().catch(note)); // of two windows, both can be visible
-await followVisibility().catch(note);
+addEventListener("focus", () => client.connect().catch(note)); // this takes the pairing back from another window
+await client.connect().catch(note);

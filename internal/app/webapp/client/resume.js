@@ -1,19 +1,17 @@
-// The browser's signs that a connection may have died, or that a new one may succeed.
+// The browser's signs that a connection may have died, that a new one may succeed, or that nobody is looking.
 
 /**
- * Calls `resumed` when the browser comes online or shows the page. Other runtimes have no such events.
- * @param {() => void} resumed
+ * Listens to the browser. Other runtimes have no such events.
+ * @param {{online(): void, hidden(): void, shown(): void}} on
  * @returns {() => void} Stops listening.
  */
-export function onResume(resumed) {
+export function watchPage({ online, hidden, shown }) {
   const { document } = globalThis;
-  const visibilityChanged = () => {
-    if (!document.hidden) resumed();
-  };
-  globalThis.addEventListener?.("online", resumed);
+  const visibilityChanged = () => (document.hidden ? hidden() : shown());
+  globalThis.addEventListener?.("online", online);
   document?.addEventListener("visibilitychange", visibilityChanged);
   return () => {
-    globalThis.removeEventListener?.("online", resumed);
+    globalThis.removeEventListener?.("online", online);
     document?.removeEventListener("visibilitychange", visibilityChanged);
   };
 }

@@ -22,6 +22,8 @@ import { ClientError, withCode } from "./error.js";
 export class Sends {
   #phone;
   #report;
+  #liveChanged;
+  #liveCalls = 0;
   /** @type {Draft[]} */
   #drafts = [];
   /** @type {Map<bigint, Waiter & {wasSent: boolean}>} By the id of their message. */
@@ -30,10 +32,17 @@ export class Sends {
   /**
    * @param {Phone} phone
    * @param {(error: ClientError) => void} report Gets the refusal of a message that an earlier client has saved.
+   * @param {() => void} liveChanged Is called when `hasLive` may have changed.
    */
-  constructor(phone, report) {
+  constructor(phone, report, liveChanged) {
     this.#phone = phone;
     this.#report = report;
+    this.#liveChanged = liveChanged;
+  }
+
+  /** Whether a call of sendLive waits. The store has no trace of it. */
+  get hasLive() {
+    return this.#liveCalls > 0;
   }
 
   /**
@@ -59,14 +68,21 @@ export class Sends {
    * @param {object} body
    * @returns {Promise<void>}
    */
-  live(kind, body) {
-    return new Promise((resolve, reject) => this.#submit({
-      kind,
-      body,
-      live: true,
-      ended: (status, refusal) => (status === "accepted" ? resolve() : reject(liveError(status, refusal))),
-      failed: (error) => reject(withCode("refused", error)),
-    }));
+  async live(kind, body) {
+    this.#liveCalls++;
+    this.#liveChanged();
+    try {
+      await new Promise((resolve, reject) => this.#submit({
+        kind,
+        body,
+        live: true,
+        ended: (status, refusal) => (status === "accepted" ? resolve(undefined) : reject(liveError(status, refusal))),
+        failed: (error) => reject(withCode("refused", error)),
+      }));
+    } finally {
+      this.#liveCalls--;
+      this.#liveChanged();
+    }
   }
 
   /** @param {Outcome} outcome */

@@ -4,10 +4,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { decryptPush } from "../client/index.js";
-import { pushOf, question, setUp } from "./client-rig.mjs";
+import { acknowledged, pushOf, question, setUp } from "./client-rig.mjs";
 import { until } from "./fake-agent.mjs";
-
-const acknowledged = (socket) => socket.sent.findLast(({ ack }) => ack)?.ack ?? 0;
 
 /** Closes the client during the store's nth write from now, and resolves when it is closed. */
 function closeDuringWrite(client, store, nth) {

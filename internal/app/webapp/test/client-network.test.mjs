@@ -2,25 +2,10 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { answerWith, codeFor, entriesOf, presenceList, setUp } from "./client-rig.mjs";
+import { answerWith, codeFor, entriesOf, inBrowser, presenceList, setUp } from "./client-rig.mjs";
 import { AGENT, until } from "./fake-agent.mjs";
 import { stage } from "./fake-computer.mjs";
-import { FakeSocket, frames, memoryStore, replaceGlobals, results } from "./fakes.mjs";
-
-/** Returns the ways in which a client learns that its network may have changed. */
-function inBrowser(t) {
-  const window = new EventTarget();
-  replaceGlobals(t, {
-    document: new EventTarget(),
-    addEventListener: window.addEventListener.bind(window),
-    removeEventListener: window.removeEventListener.bind(window),
-  });
-  return {
-    connect: (client) => client.connect(),
-    online: () => window.dispatchEvent(new Event("online")),
-    visibilitychange: () => document.dispatchEvent(new Event("visibilitychange")),
-  };
-}
+import { FakeSocket, frames, memoryStore, results } from "./fakes.mjs";
 
 const failDials = (error) => FakeSocket.install((socket) => queueMicrotask(() => socket.onerror({ error })));
 

@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { Client } from "../client/index.js";
 import { encode, hex, join } from "../page/bytes.js";
 import { AGENT, EXCHANGE, agentEnd, pairedRecord, until } from "./fake-agent.mjs";
-import { FakeSocket, fakeClock, frames, memoryStore } from "./fakes.mjs";
+import { FakeSocket, fakeClock, frames, memoryStore, replaceGlobals } from "./fakes.mjs";
 
 export const NOW = 1750000000000;
 export const NAMESPACE = createHash("sha256").update("skald-namespace-v1\0").update(AGENT).digest("hex");
@@ -12,6 +12,7 @@ export const PUSH_KEY = new Uint8Array(65).fill(255);
 
 export const presenceList = (...keys) => ({ 15: join(...keys.map((key) => encode({ 1: key }))) });
 export const entriesOf = (socket) => socket.sent.flatMap(({ envelope }) => envelope?.entries ?? []);
+export const acknowledged = (socket) => socket.sent.findLast(({ ack }) => ack)?.ack ?? 0;
 export const question = (text) => ({ v: 1, kind: "question", id: crypto.randomUUID(), ts: NOW, text });
 export const pushOf = ({ nonce, ciphertext }) => ({ ns: NAMESPACE, n: hex(nonce), c: Buffer.from(ciphertext).toString("base64") });
 export const codeFor = (relay) => JSON.stringify({
@@ -44,6 +45,21 @@ export async function setUp(t, record = {}) {
   }
   const deliver = (socket, number, text) => socket.post({ ...frames.message(AGENT, agent.seal(number, question(text))), ...frames.delivery(number, number - 1) });
   return { ...fakeClock(t), store, sockets, agent, errors, received, newClient, admit, connect, deliver };
+}
+
+/** Returns the ways in which a client learns that its network may have changed. */
+export function inBrowser(t) {
+  const window = new EventTarget();
+  replaceGlobals(t, {
+    document: new EventTarget(),
+    addEventListener: window.addEventListener.bind(window),
+    removeEventListener: window.removeEventListener.bind(window),
+  });
+  return {
+    connect: (client) => client.connect(),
+    online: () => window.dispatchEvent(new Event("online")),
+    visibilitychange: () => document.dispatchEvent(new Event("visibilitychange")),
+  };
 }
 
 /** Gives this result to every entry that the socket carries from now on. */

@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { startPhone, startRelay, tls, work } from "./app-rig.mjs";
+import { inBrowser } from "./client-rig.mjs";
 import { memoryStore } from "./fakes.mjs";
 import { api, importInstalled, run, startLocalStack, tarball, TrustingSocket, web } from "./npm-rig.mjs";
 import { pushService } from "./push-service.mjs";
@@ -102,19 +103,19 @@ for (const { name, takesLargeFrames, start } of RELAYS) {
     await first.page.evaluate(answerWhenHidden);
     await phone.lock(first);
     await computer.says(/Answer: "yes"/);
-    await first.shows("#status", "closed");
+    await first.shows("#status", "connecting");
     computer.type("Hungry?");
     await phone.notified(page, "Own app: Hungry?");
     await first.page.bringToFront();
     await first.shows("#question", "Hungry?");
     await first.fill("input", "no");
     await phone.lock(first);
-    await first.shows("#status", "closed");
+    await first.shows("#status", "connecting");
     await first.page.bringToFront();
     await first.press("#answer");
     await computer.says(/Answer: "no"/);
     await phone.lock(first);
-    await first.shows("#status", "closed");
+    await first.shows("#status", "connecting");
     const end = await first.page.evaluate(() => new Date(1.8e12).toLocaleString());
     await first.close();
 
@@ -128,7 +129,6 @@ for (const { name, takesLargeFrames, start } of RELAYS) {
     const second = await phone.open(page);
     await second.shows("#question", "Tea or coffee?");
     const third = await phone.open(page);
-    await second.lacks("#question");
     await third.shows("#question", "Tea or coffee?");
     await third.fill("input", "tea");
     await third.press("#answer");
@@ -146,6 +146,32 @@ for (const { name, takesLargeFrames, start } of RELAYS) {
     await second.press("#unpair");
     await second.shows("#status", "unpaired");
     await second.close();
+  });
+
+  test(`a hidden page's send arrives, and each message rings once: ${name}`, async (t) => {
+    const browser = inBrowser(t);
+    const sockets = [];
+    const Socket = class extends TrustingSocket {
+      constructor(url) {
+        super(url);
+        sockets.push(this);
+      }
+    };
+    const { service, computer, client, store } = await pairInNode(t, start, Socket);
+    await client.setPushSubscription(service.subscribe(Buffer.from(client.pushKey), () => {}));
+    const now = Date.now;
+    t.mock.method(Date, "now", () => now() + 15000); // each message has waited for that long when the page sends
+    document.hidden = true;
+    browser.visibilitychange();
+    for (const [i, text] of ["Tea?", "Milk?", "Sugar?"].entries()) {
+      computer.type(text);
+      await until(() => service.plaintexts, (all) => all.length > i);
+      await client.send("answer", { text: `after ${text}` });
+      await computer.says(new RegExp(`after ${text}`));
+      await until(() => sockets.at(-1).readyState, (state) => state === Socket.CLOSED);
+    }
+    const pushed = await Promise.all(service.plaintexts.map((push) => api.decryptPush(store, JSON.parse(push))));
+    assert.deepEqual(pushed.map(({ text }) => text), ["Tea?", "Milk?", "Sugar?"]);
   });
 
   test(`a live message reaches a connected computer, and its sender learns of an absent one: ${name}`, async (t) => {
@@ -247,15 +273,15 @@ test("the manual's React component pairs and receives under StrictMode, also aft
   await tab.close();
 });
 
-async function pairInNode(t, start) {
-  const { relay, computer, code } = await setUp(t, start);
+async function pairInNode(t, start, Socket = TrustingSocket) {
+  const { service, relay, computer, code } = await setUp(t, start);
   const store = memoryStore();
-  const client = new api.Client({ store, WebSocket: TrustingSocket, onMessage() {} });
+  const client = new api.Client({ store, WebSocket: Socket, onMessage() {} });
   t.after(() => client.close());
   await client.pair(code);
   computer.type("y");
   await until(() => client.isComputerOnline, Boolean);
-  return { relay, computer, client, store };
+  return { service, relay, computer, client, store };
 }
 
 /** Runs in the page: it taps Answer at the last moment before the example learns that it is hidden. */
