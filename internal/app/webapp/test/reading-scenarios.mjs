@@ -42,6 +42,24 @@ export async function steadyTaps(t, stage) {
   await tab.close();
 }
 
+export async function doubleTap(t, stage) {
+  const { laptop, tab } = await paired(t, stage);
+  const ask = laptop.run("ask", "Tapped twice?");
+  await tab.openRequest("Tapped twice?");
+  await tab.ready(".yes");
+  // Both taps come before the answer is stored, and the hint is read as soon as the outcome appears.
+  const hints = await tab.page.$eval(".yes", (yes) => new Promise((resolve) => {
+    const { x, y } = yes.getBoundingClientRect();
+    const hint = () => document.getElementById("too-quick").textContent;
+    for (const detail of [1, 2]) yes.dispatchEvent(new MouseEvent("click", { bubbles: true, cancelable: true, detail, clientX: x + 9, clientY: y + 9 }));
+    const before = hint();
+    new MutationObserver(() => resolve([before, hint()])).observe(document.getElementById("card"), { childList: true });
+  }));
+  assert.deepEqual(hints.map(Boolean), [true, false]);
+  assert.equal(await ask.status(), 0);
+  await tab.close();
+}
+
 /** Runs in the page. It returns the words of the computer's name and of the title that are painted, at least in part. */
 function wordsInView() {
   return [...document.querySelectorAll(".from bdi, .request h2 bdi")].flatMap((element) => [...element.textContent.matchAll(/\S+/g)].filter((word) => {

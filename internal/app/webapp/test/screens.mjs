@@ -8,11 +8,11 @@ import { computer, paired, pairScripted, startPhone, startRelay, tls } from "./a
 import { diffLayout, largeUrgentBar, offlineBanner, rightToLeft, wideScreen, wrappedCommand } from "./layout-scenarios.mjs";
 import { network } from "./network.mjs";
 import { pushService } from "./push-service.mjs";
-import { steadyTaps, wholeTitleFirst } from "./reading-scenarios.mjs";
+import { doubleTap, steadyTaps, wholeTitleFirst } from "./reading-scenarios.mjs";
 import { until } from "./rig.mjs";
 import { noYesWithoutTitle, titlesBesideYes } from "./screens-property.mjs";
 import { calmTrial, trialCommand } from "./trial-scenario.mjs";
-import { pastedAnswer, reasonAboveKeyboard, spacesAndLength, typedAnswer, typedReason } from "./typed-text-scenarios.mjs";
+import { pastedAnswer, reasonAboveKeyboard, spacesAndLength, typedAnswer, typedReason, writtenForm } from "./typed-text-scenarios.mjs";
 import { fillWeek } from "./week.mjs";
 import { pairedWith, ringsWhenLocked } from "./worker-rig.mjs";
 
@@ -91,7 +91,7 @@ async function fiveRequests(t, stage) {
   const { laptop, tab } = await paired(t, stage);
   for (const name of ["one", "two", "three", "four"]) laptop.run("ask", `Run job ${name}?`);
   await tab.shows("#count", "4 waiting");
-  const written = hook(t, laptop, { tool_name: "Write", tool_input: { file_path: "/srv/shop/prices.go", content: lines(2000) } });
+  const written = hook(t, laptop, { tool_name: "Write", tool_input: { file_path: "/srv/shop/prices.go", content: lines(2000).replaceAll("step", "the next step") } });
   await tab.shows("#count", "5 waiting");
   await until(() => tab.texts(".waiting .note"), (notes) => notes.filter((note) => !note.startsWith("Not loaded")).length === 5);
   assert.deepEqual(await tab.texts("#requests .origin"), ["Claude Code · shop"]);
@@ -330,7 +330,7 @@ async function searchInRequests(t, stage) {
   for (const box of ["fieldset input", "fieldset + fieldset input"]) await tab.press(`.request ${box}`);
   await tab.press(".send");
   await form();
-  const ask = laptop.run("ask", "--choice", "Europe", "--choice", "Asia", `Where? ${"word ".repeat(80)}zebra`);
+  const ask = laptop.run("ask", "--choice", "Europe", "--choice", "Asia", `Where? ${"word ".repeat(80)}zebra Café`);
   await tab.openRequest("Where?");
   await tab.press(".choice");
   await ask.status();
@@ -346,6 +346,25 @@ async function searchInRequests(t, stage) {
     await tab.inspect(`search-${word.match(/\w+/)}`);
     await tab.press(".shown summary");
   }
+  for (const word of ["cafe", "CAFÉ", "cafe\u0301"]) {
+    await tab.fill("#search", "");
+    await tab.page.type("#search", word);
+    assert.equal((await tab.texts(".answered")).length, 1, `the search for ${word}`);
+  }
+  await tab.close();
+}
+
+async function wholeDiff(t, stage) {
+  const { laptop, tab } = await paired(t, stage);
+  const ask = laptop.run("ask", "Commit this?", "--detail", `--- a/plan\n+++ b/plan\n@@ -0,0 +1,2560 @@\n${lines(2560).replace(/^/gm, "+")}`);
+  await tab.openRequest("Commit this?");
+  await tab.press(".skip");
+  await tab.press(".yes");
+  assert.equal(await ask.status(), 0);
+  await tab.openHistory();
+  await tab.press(".shown summary");
+  await tab.shows(".shown .diff", "step 1");
+  assert.deepEqual([await tab.texts(".shown .caution"), await tab.texts(".shown .diff > :last-child")], [[], ["+step 2560"]]);
   await tab.close();
 }
 
@@ -381,6 +400,9 @@ async function computerName(t, { phone, service }) {
 
   await tab.openComputer();
   await tab.press("#computer-rename");
+  await tab.fill("#new-name", "  ");
+  await tab.press("#renaming .primary");
+  assert.ok(await tab.page.$("#rename[open]"), "spaces were taken for a name");
   await tab.fill("#new-name", "Work");
   await tab.inspect("rename");
   await tab.press("#renaming .primary");
@@ -605,11 +627,13 @@ const STORIES = {
   "five requests fit on the first screen, and 2,000 lines take two taps": fiveRequests,
   "no screen and no scroll position has a yes without its title": noYesWithoutTitle,
   "a steady run of taps on Read on never approves": steadyTaps,
+  "a double tap answers, and leaves no hint about an early tap": doubleTap,
   "neither Skip nor a yes is offered before the whole title was shown": wholeTitleFirst,
   "a source's row leads to the urgent message that it shows": buriedUrgent,
   "the inbox shows an unsent answer, also after a restart": unsentAnswer,
   "a request that is open in the history stays open when its answer arrives": openHistoryEntry,
   "the search finds whatever What was shown has": searchInRequests,
+  "the history keeps all of an approved diff of 27,000 characters": wholeDiff,
   "a key replaces only within its source": replaceWithinSource,
   "notifications have the name that the computer was given, also after a rename": computerName,
   "a single request opens at the start, and Back leads to the inbox": startAndBack,
@@ -628,7 +652,9 @@ const STORIES = {
   "no choice drops a typed answer": typedAnswer,
   "an answer loses the spaces around it, and a long one is not called cut": spacesAndLength,
   "a pasted answer is sent whole, or refused on the screen": pastedAnswer,
-  "Reject stays in view above a keyboard": reasonAboveKeyboard,
+  "a form's box shows what is written, and the history has it under its question": writtenForm,
+  "Reject stays in view above a keyboard": reasonAboveKeyboard(340, "A line."),
+  "Reject stays in view above a keyboard that leaves 300 pixels, also with a warning": reasonAboveKeyboard(300, "A café."),
   "a loss is shown, and mute hides no request and no high priority": sources,
   "correct spelling is no warning": spelling,
   "an address is a link in a notification, and text in a request": addresses,

@@ -94,17 +94,21 @@ export async function typedAnswer(t, stage) {
 
 export async function spacesAndLength(t, stage) {
   const { laptop, tab } = await paired(t, stage);
-  const long = "word ".repeat(100).trim();
+  const long = "word ".repeat(400).trim();
   // A phone's keyboard adds a space after a word. Nothing but spaces is the only way to answer with a blank.
   for (const [title, typed, want] of [["Tag?", " main ", "main"], ["Suffix?", " ", " "], ["Notes?", long, long]]) {
     const ask = laptop.run("ask", "--text", title);
     await tab.openRequest(title);
-    await tab.page.type(".question input", typed);
+    await tab.page.focus(".question input");
+    await tab.page.keyboard.sendCharacter(typed);
     await tab.press(".send");
     assert.deepEqual([await ask.status(), ask.stdout()], [0, `${want}\n`]);
     await tab.shows("#outcome-label", "Answered");
   }
   assert.deepEqual(await tab.texts("#outcome-answer"), [`${long.slice(0, 300)}…`]);
+  await tab.openHistory();
+  assert.deepEqual(await tab.texts(".answered .reply"), [long, " ", "main"]);
+  await tab.inspect("long-answer");
   await tab.close();
 }
 
@@ -155,6 +159,10 @@ export async function pastedAnswer(t, stage) {
   await tab.page.keyboard.sendCharacter("three\nfour");
   await wantPrinted(ask, "three\nfour");
 
+  ask = await open("A block?");
+  await paste(tab, "\n    if (late)\n        return;\n");
+  await wantPrinted(ask, "    if (late)\n        return;");
+
   ask = await open("Too long?");
   await paste(tab, "x".repeat(70000));
   await tab.press(".send");
@@ -162,6 +170,11 @@ export async function pastedAnswer(t, stage) {
   await clear(tab, ".question input");
   await paste(tab, "y".repeat(65000));
   await wantPrinted(ask, "y".repeat(65000));
+  await tab.shows("#outcome-label", "Answered");
+  assert.deepEqual(await tab.texts("#warning"), [], "the error of the first attempt stays");
+  await tab.openHistory();
+  await tab.press(".answered .all");
+  assert.equal((await tab.texts(".answered .reply"))[0].length, 65000);
 
   await tab.openSettings();
   await tab.press("#to-add");
@@ -178,24 +191,49 @@ export async function pastedAnswer(t, stage) {
   await tab.close();
 }
 
-export async function reasonAboveKeyboard(t, stage) {
+export async function writtenForm(t, stage) {
+  const { laptop, tab } = await paired(t, stage);
+  const options = [{ label: "Redis" }, { label: "Postgres" }];
+  const questions = [{ question: "Which store?", options, multiSelect: true }, { question: "Which cache?", options }];
+  const form = hook(t, laptop, { tool_name: "AskUserQuestion", tool_input: { questions } });
+  const written = `    cache:\n      kind: none\n${"It is fast enough without one. ".repeat(10).trim()}`;
+  await tab.openRequest("2 questions");
+  for (const box of [".pick input", ".pick + .pick input"]) await tab.press(`.request ${box}`);
+  await tab.page.focus("fieldset + fieldset textarea");
+  await tab.page.keyboard.sendCharacter(written);
+  await tab.page.$eval(".send", (send) => send.scrollIntoView());
+  await tab.inspect("written-form");
+  assert.ok(await tab.page.$eval("fieldset + fieldset textarea", (e) => e.scrollHeight <= e.clientHeight), "the box shows all of the answer");
+  await tab.press(".send");
+  assert.equal(JSON.parse(await form()).hookSpecificOutput.decision.updatedInput.answers["Which cache?"], written);
+  await tab.shows("#outcome-answer", "Redis");
+  await tab.inspect("form-outcome");
+  assert.ok(await tab.inReach("#done"), "the answer has pushed Done off the screen");
+  await tab.openHistory();
+  assert.deepEqual(await tab.texts(".answered .reply"), [`Which store?\n→ Redis\n→ Postgres\nWhich cache?\n→ ${written}`]);
+  await tab.inspect("form-history");
+  await tab.close();
+}
+
+export const reasonAboveKeyboard = (height, line) => async (t, stage) => {
   const { laptop, tab } = await paired(t, stage);
   await tab.page.setViewport({ width: 360, height: 640 });
-  const write = hook(t, laptop, { tool_name: "Write", tool_input: { file_path: "/srv/shop/internal/cart/checkout/prices.go", content: "A line.\n".repeat(70) } });
+  const write = hook(t, laptop, { tool_name: "Write", tool_input: { file_path: "/srv/shop/internal/cart/checkout/prices.go", content: `${line}\n`.repeat(70) } });
   await tab.openRequest("prices.go");
   await tab.press(".explain");
-  await tab.page.setViewport({ width: 360, height: 340 });
+  await tab.page.setViewport({ width: 360, height });
   await tab.page.keyboard.type(WORDS);
   await tab.shows(".typed", "A yes would drop your text");
   await tab.ready(".request .no");
-  await tab.inspect("typed-keyboard");
+  await tab.inspect(`typed-keyboard-${height}`);
   assert.equal(await tab.page.evaluate(() => scrollY), 0, "typing has scrolled past the text");
   for (const selector of [".reason", ".request .no"]) {
     const { top, bottom } = await tab.page.$eval(selector, (element) => element.getBoundingClientRect().toJSON());
-    assert.ok(top >= 0 && bottom <= 340, `${selector} is at ${top} to ${bottom} of 340 pixels`);
+    assert.ok(top >= 0 && bottom <= height, `${selector} is at ${top} to ${bottom} of ${height} pixels`);
   }
+  assert.ok(await tab.inReach(".subject"), "the bar covers the title");
   assert.deepEqual(await tab.texts(".yes"), [], "the card counts as read");
   await tab.press(".request .no");
   assert.match(await write(), /"deny"/);
   await tab.close();
-}
+};

@@ -25,11 +25,14 @@ const formOf = (submit, ...children) => h("form", {
 }, ...children);
 
 /**
- * A phone's keyboard adds a space after a word. Nothing but spaces stays, because that is the only way to answer with a blank.
+ * A phone's keyboard adds a space after a word. In a block of several lines, the first one keeps its indentation.
  * @param {string} text
  * @returns {string}
  */
-const withoutSpaces = (text) => text.trim() || text;
+const trimmed = (text) => (text.trim().includes("\n") ? text.trimEnd().replace(/^\s*\n/, "") : text.trim());
+
+/** @type {(text: string) => string} Nothing but spaces stays, because that is the only way to answer with a blank. */
+const withoutSpaces = (text) => trimmed(text) || text;
 
 /**
  * Disables the buttons that would drop a field's text, for as long as it has any.
@@ -199,7 +202,7 @@ function formQuestion({ header, text, options = [], multiple, free_text: freeTex
   return {
     element: h("fieldset", {}, legend, ...options.map(pick), freeText && own),
     answers() {
-      const picked = options.filter((_, i) => boxes[i].checked).map(({ label }) => label), written = own.value.trim();
+      const picked = options.filter((_, i) => boxes[i].checked).map(({ label }) => label), written = trimmed(own.value);
       return written ? [...(multiple ? picked : []), written] : picked;
     },
   };

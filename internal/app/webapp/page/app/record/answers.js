@@ -17,10 +17,19 @@ const VERDICTS = {
   introduction: ["Declined", "Accepted"],
 };
 
-/** @type {(words: string) => string} What the history keeps of an answer. It has no mark of a cut, because all is sent. */
-function abridged(words) {
-  const start = [...words].slice(0, MAX_TITLE).join("");
-  return start === words ? words : `${start}…`;
+/**
+ * @param {Request} shown
+ * @param {Answer} answer
+ * @returns {string} What the history keeps of the answer. A form's answers follow their questions, unless the title states the only one.
+ */
+function wordsOf({ card, title }, { text, option, answers = [] }) {
+  const chosen = option && card?.options?.find(({ id }) => id === option)?.label;
+  const filled = answers.map((list, i) => {
+    const question = card?.questions?.[i]?.text;
+    if (answers.length === 1 && question === title) return list.join(", ");
+    return [question, ...list.map((each) => `→ ${each}`)].join("\n");
+  });
+  return [chosen, text, ...filled].filter(Boolean).join("\n");
 }
 
 /**
@@ -33,8 +42,6 @@ export function answerMessage(shown, answer) {
   const { kind, body } = shown.hash
     ? { kind: "inbox_answer", body: { request_id: shown.id, hash: shown.hash, yes, text: text || undefined, option: option || undefined, answers } }
     : response(shown, answer);
-  const chosen = option && shown.card?.options?.find(({ id }) => id === option)?.label;
-  const words = [chosen, text, ...(answers ?? []).map((list) => list.join(", "))].filter(Boolean).join("\n");
   const entry = {
     request: shown.key,
     ref,
@@ -43,7 +50,7 @@ export function answerMessage(shown, answer) {
     ...keepShown(shown),
     ...(answer.digits && { digits: answer.digits }),
     verdict: (VERDICTS[shown.type] ?? ["Declined", "Answered"])[Number(yes)],
-    ...(shown.sensitive ? { heldBy: WINDOW } : { answer: abridged(words) }),
+    ...(shown.sensitive ? { heldBy: WINDOW } : { answer: wordsOf(shown, answer) }),
   };
   return { kind, body: { ...body, ...answer.proof, id: ref }, shown: cut(shown.title, MAX_TITLE), entry, inMemory: shown.sensitive };
 }

@@ -8,8 +8,8 @@ import { entryKey } from "../notifications/attention.js";
 import { $, button, contentTop, follow, foreignText, h, icon, linkedText, linkTo, part, savePosition, setText } from "../platform/dom.js";
 import { decisionOf, describeAnswer, describeEnd } from "../record/outcomes.js";
 import { fateOf, saidYes } from "../record/record.js";
-import { shownOf } from "../record/retention.js";
-import { visible } from "../text/characters.js";
+import { beginning, shownOf } from "../record/retention.js";
+import { forSearch, visible } from "../text/characters.js";
 import { dayOf, timeOf } from "../text/times.js";
 import { joinNames, Origins } from "./origins.js";
 import { termsElement } from "./requirements.js";
@@ -35,6 +35,8 @@ import { titleText } from "./titles.js";
  */
 
 const PAGE = 50;
+/** In UTF-16 units. The rest of a longer answer takes a tap. */
+const MAX_REPLY = 4000;
 
 /** @type {WeakMap<object, string>} The words of entries, because a search runs again with each redraw. */
 const searchable = new WeakMap();
@@ -121,6 +123,30 @@ function shownElement(entry, body, isCut) {
   return details;
 }
 
+/**
+ * @param {string} className
+ * @param {string} text
+ * @param {string | undefined} rest It is drawn after a tap.
+ * @param {(text: string) => HTMLElement} draw
+ * @returns {HTMLElement[]}
+ */
+function foldedText(className, text, rest, draw) {
+  const body = h("div", { className, tabIndex: -1 }, draw(rest ? `${text}…` : text));
+  const all = button("Show all", "quiet all", () => {
+    body.replaceChildren(draw(text + rest));
+    body.focus({ preventScroll: true });
+    all.remove();
+  });
+  return rest ? [body, all] : [body];
+}
+
+/** @type {(entry: Entry) => HTMLElement[]} */
+function replyElements({ answer }) {
+  if (!answer) return [];
+  const start = beginning(answer, MAX_REPLY);
+  return foldedText("reply", start, answer.slice(start.length), foreignText);
+}
+
 /** @type {(names: string[], entry: Entry) => HTMLElement} */
 function answerElement(names, entry) {
   const fate = describeAnswer(entry);
@@ -132,7 +158,7 @@ function answerElement(names, entry) {
     metaElement(names, entry.at, fate, decision ? undefined : symbol),
     h("p", { className: "text" }, ...titleText(entry.text, body)),
     termsElement(body),
-    entry.answer ? h("p", { className: "reply" }, foreignText(entry.answer)) : undefined,
+    ...replyElements(entry),
     decision ? h("p", { className: "note" }, h("b", { className: "decision" }, decision), ` ${fate.note}`) : undefined,
     shown && body && shownElement(entry, body, shown.cut));
 }
@@ -145,16 +171,11 @@ function answerElement(names, entry) {
 function notificationElement(computer, entry, names) {
   const { title, text, rest, priority, format } = entry;
   const draw = format === "markdown" ? drawMarkdownNotification : linkedText;
-  const body = h("div", { className: "text", tabIndex: -1 }, draw(rest ? `${text}…` : text));
-  const all = button("Show all", "quiet all", () => {
-    body.replaceChildren(draw(text + rest));
-    body.focus({ preventScroll: true });
-    all.remove();
-  });
   return h("li", { className: priority === "low" ? "notification low" : "notification" },
     metaElement(names, entry.at, priority === "high" && { label: "High priority", tone: "bad" }),
     title && title !== computer.state.name ? h("p", { className: "title" }, linkedText(title)) : undefined,
-    body, Boolean(rest) && all, Boolean(entry.pictureKey) && drawPicture({ picture: entry.picture }, "Picture"), linkElement(entry.url));
+    ...foldedText("text", text, rest, draw),
+    Boolean(entry.pictureKey) && drawPicture({ picture: entry.picture }, "Picture"), linkElement(entry.url));
 }
 
 /**
@@ -205,12 +226,12 @@ function itemsOf(computer, source) {
  * @param {string} query
  */
 function matching(items, query) {
-  const terms = query.toLowerCase().split(/\s+/).filter(Boolean);
+  const terms = forSearch(query).split(/\s+/).filter(Boolean);
   if (terms.length === 0) return items;
   return items.filter((item) => {
-    const words = searchable.get(item.entry ?? item) ?? item.words().join("\n").toLowerCase();
+    const words = searchable.get(item.entry ?? item) ?? forSearch(item.words().join("\n"));
     searchable.set(item.entry ?? item, words);
-    const name = item.computer.state.name.toLowerCase();
+    const name = forSearch(item.computer.state.name);
     return terms.every((term) => words.includes(term) || name.includes(term));
   });
 }

@@ -32,7 +32,7 @@ const MAX_START = 1000;
 /** Buttons that take more of the screen's height than this follow the text, instead of covering it. */
 const MAX_FOOTER_SHARE = 0.5;
 /** The same while the field for a reason is open. A keyboard then leaves little height, and the page would jump to its end. */
-const MAX_FOOTER_SHARE_WITH_REASON = 0.75;
+const MAX_FOOTER_SHARE_WITH_REASON = 0.8;
 /** How much of the visible text "Read on" moves away, so that no line is skipped. */
 const PAGE_SHARE = 0.9;
 
@@ -85,6 +85,7 @@ function drawBody(name, body, clock) {
 export class Card {
   #computer;
   #request;
+  #answering;
   #content;
   #body;
   #pictures;
@@ -112,10 +113,12 @@ export class Card {
   /**
    * @param {Computer} computer
    * @param {Request} request
+   * @param {() => void} answering Is called before each attempt to send an answer.
    */
-  constructor(computer, request) {
+  constructor(computer, request, answering) {
     this.#computer = computer;
     this.#request = request;
+    this.#answering = answering;
     const body = bodyOf(request);
     this.#content = body;
     const moved = () => {
@@ -297,6 +300,7 @@ export class Card {
     const complete = needsPasskey ? await this.#prove(answer) : answer;
     if (!complete) return;
     this.#busy = true;
+    this.#answering();
     this.refresh();
     const isStored = await this.#computer.answer(this.#request, complete);
     this.#busy = false;

@@ -22,6 +22,14 @@ import { titleOf } from "./titles.js";
 
 /** In milliseconds: a final outcome that has been on the screen for this long counts as seen. */
 const READING_TIME = 3000;
+/** In code points: how much of an answer the outcome repeats. */
+const MAX_REPLY = 300;
+
+/** @type {(words: string) => string} It has no mark of a cut, because all was sent. */
+function abridged(words) {
+  const start = [...words].slice(0, MAX_REPLY).join("");
+  return start === words ? words : `${start}…`;
+}
 
 /**
  * @param {Computer} computer
@@ -83,10 +91,15 @@ export class RequestScreen {
   /** @type {Map<string, {card: Card, restorePosition: () => void}>} Cards whose reading was interrupted, by what they show. */
   #suspended = new Map();
   #redraw;
+  #answering;
 
-  /** @param {() => void} redraw */
-  constructor(redraw) {
+  /**
+   * @param {() => void} redraw
+   * @param {() => void} answering Is called before each attempt to send an answer.
+   */
+  constructor(redraw, answering) {
     this.#redraw = redraw;
+    this.#answering = answering;
   }
 
   /**
@@ -142,7 +155,7 @@ export class RequestScreen {
       this.#showing = showing;
       this.#shownAt = performance.now();
       this.card?.close();
-      this.card = suspended?.card ?? (request && new Card(computer, request));
+      this.card = suspended?.card ?? (request && new Card(computer, request, this.#answering));
       suspended?.card.unsettle();
       $("card").replaceChildren(this.card?.element ?? "");
       setTimeout(this.#redraw, SETTLE_TIME + 20);
@@ -176,7 +189,7 @@ export class RequestScreen {
     follow($("outcome-symbol"), [symbol], String, icon);
     setText($("outcome-label"), label);
     follow($("outcome-title"), [title], String, (text) => foreignText(excerpt(text)));
-    follow($("outcome-answer"), [reply], String, foreignText);
+    follow($("outcome-answer"), [reply], String, (text) => foreignText(abridged(text)));
     $("outcome-answer").hidden = !reply;
     follow($("outcome-digits"), digits ? [digits] : [], String, digitsElement);
     $("outcome-digits").hidden = !digits;

@@ -56,7 +56,7 @@ const tagOf = ({ computer, open }) => requestTag(computer.state, open.key);
 export class Screens {
   #app;
   #navigation = new Navigation((from) => this.#moved(from));
-  #request = new RequestScreen(() => this.draw());
+  #request = new RequestScreen(() => this.draw(), () => this.warn(""));
   /** @type {HistoryScreen | undefined} */
   #history;
   /** @type {HistoryScreen[]} Visits that were interrupted, the latest first. */
@@ -256,6 +256,8 @@ export class Screens {
       card.unsettle();
       card.refresh();
     }
+    // The second tap of a double tap is early, but the first one has answered, and nothing is left to wait for.
+    if (card !== this.#request.card) setText($("too-quick"), "");
     // A button that has done its work may be gone, and a screen reader would then lose its place.
     const hasLostFocus = focused !== document.body && [focused, document.body].includes(document.activeElement) && !focused?.checkVisibility();
     if (hasLostFocus) $("title").focus({ preventScroll: true });

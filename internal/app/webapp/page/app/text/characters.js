@@ -102,6 +102,13 @@ export function visible(text) {
 export const plain = (text) => text.replace(IN_PLAIN, (found) => `⟨${nameOf(found)}⟩`).replaceAll("\r\n", "\n");
 
 /**
+ * Drops case and accents. The marks of Indic scripts and of kana stay, because they make other letters.
+ * @param {string} text
+ * @returns {string}
+ */
+export const forSearch = (text) => text.toLowerCase().normalize("NFD").replace(/[\u0300-\u036f]/g, "").normalize("NFC");
+
+/**
  * @param {string} text
  * @param {number} limit In code points, without the mark.
  * @returns {string}
