@@ -45,7 +45,7 @@ func withCDK(t *testing.T, e *emulator) {
 	repair()
 	wantRunnableByAll(t, out)
 	outputs := e.outputs(t, stack)
-	pair := c.start(append(strings.Fields(outputs["UsageStep1"])[1:], "--yes")...)
+	pair := c.start(append(strings.Fields(outputs["PairCommand"])[1:], "--yes")...)
 	p.Scan(pair)
 	pair.Ends(0)
 	c.ask(p, "Before the update?")

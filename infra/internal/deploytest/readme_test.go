@@ -62,7 +62,7 @@ func byReadme(t *testing.T, e *emulator) {
 	p.pushes.Take(phoneName)
 	p.approve(readme.find("`blindpost ask \"(.+?)\"`"), u.paste(elsewhere, u.prefix, readme.find("`(blindpost ask .+?)`")))
 
-	secondComputer(t, e, u.prefix, outputs["UsageStep1"])
+	secondComputer(t, e, u.prefix, outputs["PairCommand"])
 	withoutPermission(t, e, u.prefix)
 }
 

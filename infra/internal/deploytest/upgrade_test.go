@@ -74,6 +74,6 @@ func (u *deployer) wantPrivateRelay(e *emulator, p *phone) {
 	u.aws("Blindpost")(0, "status").Shows("access private", "holds a flood to about 28 USD").Lacks("brake off")
 	u.run(0, "daemon", "stop")
 	u.ask(p, "On the private relay?")
-	pairing := strings.Fields(e.outputs(u.t, "Blindpost")["UsageStep1"])[1:]
+	pairing := strings.Fields(e.outputs(u.t, "Blindpost")["PairCommand"])[1:]
 	newComputer(u.t, e).run(1, pairing...).Shows("has not admitted this computer")
 }

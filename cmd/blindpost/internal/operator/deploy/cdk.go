@@ -40,6 +40,9 @@ func (t *target) useCDKRelay(d *deployed, o Options) (*CDKRelay, error) {
 		Admit:       t.admit,
 	}
 	r.Addresses = slices.DeleteFunc([]string{r.RelayURL, d.output("Url"), d.output("BinaryUrl")}, func(url string) bool { return url == "" })
+	if awsstack.PairsAtDomain(d.Settings) {
+		r.RelayURL = d.output("Url")
+	}
 	return r, nil
 }
 
@@ -70,7 +73,7 @@ func (t *target) withOtherWayIn(err error, ids []string) error {
 		return err
 	}
 	return fmt.Errorf("%w\nIf the CDK has deployed that stack, these credentials may only be able to assume its roles. %s\n"+
-		"Then pair with the command in the stack's output UsageStep1", err, t.askToAdmit(ids[0]))
+		"Then pair with the command in the stack's output PairCommand, or UsageStep1 up to v0.17.0", err, t.askToAdmit(ids[0]))
 }
 
 // askToAdmit leaves the profile out of its command, because that profile has just been refused.

@@ -74,7 +74,7 @@ func TestStackOfTheCDKThatCannotBeUsed(t *testing.T) {
 		m.start(setup...).Ends(1).Says(advice).Omits("was not deployed by this command")
 	}
 	m.mockStack(cdkStack{unreadable: true})
-	m.start(setup...).Ends(1).Says("assume its roles", "admin --aws Blindpost admit", "UsageStep1", "lack cloudformation:DescribeStacks")
+	m.start(setup...).Ends(1).Says("assume its roles", "admin --aws Blindpost admit", "PairCommand", "lack cloudformation:DescribeStacks")
 
 	m.mockStack(running)
 	m.start(append(setup, "--set", "log-level=debug")...).Ends(1).Says("was not deployed by this command", "without --set")
@@ -110,6 +110,20 @@ func TestOpenStackOfTheCDK(t *testing.T) {
 	moving.Answer("Remove them", "n")
 	moving.Ends(1).Omits("Admit this computer")
 	m.start("phones").Ends(0).Says("mine")
+}
+
+func TestStackOfTheCDKPairsAtItsDomain(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t, rig.NewCertificate(t))
+	domain := port.Reserve(t)
+	m.serve(domain)
+	stack := stackAt(port.Reserve(t), map[string]string{"domain": "relay.example.org", "edge": "true", "app": "false"})
+	stack.outputs["Url"] = "wss://" + domain // nothing listens at API Gateway's address
+	delete(stack.outputs, "AppUrl")
+	m.mockStack(stack)
+	setup := m.start("setup", "--on", "aws", "--yes", "--no-test", "--app-url", "https://app.example.org/")
+	m.scan(setup)
+	setup.Ends(0).Shows("https://app.example.org/#pair=")
 }
 
 func TestStackOfTheCDKWithoutThePermissionToAdmit(t *testing.T) {
