@@ -38,7 +38,7 @@ func TestHouseholdWithinTheAlwaysFreeAllowances(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return bill.Total
+		return bill.WithBrake(counts).Total
 	}
 	free := map[string]Price{}
 	for _, allowance := range alwaysFree {
@@ -54,7 +54,7 @@ func TestHouseholdWithinTheAlwaysFreeAllowances(t *testing.T) {
 		}
 		maps.Copy(free, atNothing)
 	}
-	if got := total(free); math.Abs(got-0.30) > 0.01 {
-		t.Errorf("a household pays %.4f USD a month beyond the allowances, want about 0.30", got)
+	if got := total(free); math.Abs(got-0.38) > 0.01 {
+		t.Errorf("a household pays %.4f USD a month beyond the allowances, want about 0.38", got)
 	}
 }
