@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/app/card"
 	"blindpost/internal/app/inbox"
 )
 
@@ -90,5 +91,21 @@ func TestTheOutlookNamesEveryCauseOfSilence(t *testing.T) {
 		if got != test.want {
 			t.Errorf("after %+v and %+v the outlook is %+v, want the problem %q", test.result, test.state, o, test.want)
 		}
+	}
+}
+
+// The relay's refusal of a request can overtake its answer to the query about the phones.
+func TestARequestThatAllPhonesMissWarnsOfAForgottenPhone(t *testing.T) {
+	now := time.Unix(1_800_000_000, 0)
+	m := inbox.NewMachine(inbox.Config{}, now)
+	m.SetPhones([]inbox.Key{{1}})
+	m.Connected(now, inbox.Link{Reports: true})
+	c := must(m.Ask(now, time.Time{}, "id", inbox.Request{Card: card.Card{Type: card.Approval, Title: "Deploy?"}}))
+	for _, msg := range m.Step(now).Send {
+		m.Stored(now, msg, inbox.Result{Err: errors.New("not found"), NotFound: true})
+	}
+	m.Step(now)
+	if c.Err == nil || len(c.Warnings) != 1 || c.Warnings[0].Problem != inbox.UnknownToRelay {
+		t.Errorf("the call has ended with %v and the warnings %+v, want an error and %s", c.Err, c.Warnings, inbox.UnknownToRelay)
 	}
 }
