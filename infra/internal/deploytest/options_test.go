@@ -35,7 +35,7 @@ func withOtherClients(t *testing.T, e *emulator) {
 	e.dns.remove(binaryDomain)
 
 	deployment := o.deploy(clientsOptions, object{"blindpost:aelos-secret-arn": e.createSecret(t, goodAelosSecret)}, waitTimeout.String())
-	deployment.Line("Blindpost.UsageStep2 =")
+	deployment.Line("Blindpost.UsageSetup =")
 	outputs := e.outputs(t, "Blindpost")
 	target := outputs["BinaryTarget"]
 	e.bootBinaryFront(t, "Blindpost", target)
