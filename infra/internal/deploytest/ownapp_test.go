@@ -5,6 +5,7 @@ package deploytest
 import (
 	"os"
 	"path/filepath"
+	"strconv"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -26,8 +27,12 @@ func inOwnApp(t *testing.T, e *emulator) {
 	// `go mod tidy` needs a network for the tests of our dependencies, so `make test-module` runs that step.
 	const tidyOffline = "cp ../blindpost/go.sum . && go list -mod=mod -deps -tags cdk . >/dev/null"
 	developer := &shell{t: t, env: u.environment(e, owner), folder: repository}
-	script := readSection(t, ownAppPage, "Copy the example").block("go mod init") + readSection(t, ownAppPage, "Deploy").block(" deploy")
-	developer.paste(script, "go mod tidy", tidyOffline, " deploy", " deploy --require-approval never").Ends(0).Lacks(appWarning)
+	developer.paste(readSection(t, ownAppPage, "Copy the example").block("go mod init"), "go mod tidy", tidyOffline).Ends(0)
+	developer.folder = filepath.Join(repository, "relay")
+	steps := readSection(t, ownAppPage, "Deploy")
+	const settings = "map[string]any{"
+	replaceIn(t, filepath.Join(developer.folder, "main.go"), settings, settings+strconv.Quote(steps.find("Add `(.+?)`"))+`: "you@example.org",`)
+	developer.paste(steps.block(" deploy"), " deploy", " deploy --require-approval never").Ends(0).Lacks(appWarning)
 	wantSilent(t, u.script(e, owner, u.clone, "test ! -e bin")) // the source is only read
 
 	outputs := e.outputs(t, stack)
