@@ -136,6 +136,25 @@ func TestCompatOutboxKeepsACheckIn(t *testing.T) {
 	}))
 }
 
+// A release has saved the check-ins that wait for the relay, and today's background process sends them as they were meant.
+func TestCompatOutboxOfSavedCheckIns(t *testing.T) {
+	eachUpgrade(t, sinceCheckIns, func(t *testing.T, _ release, old, now string) {
+		wantNone(t, computerBreaks(t, now, old, func(c *computer) {
+			c.pair(harness.PhoneOptions{})
+			c.newPhone(harness.PhoneOptions{}).Pair(c.start("pair", "--yes", "--name", "tablet"))
+			c.switchTo(old)
+			c.site.stop(os.Kill)
+			c.start("expect", "nas", "--within", "16d", "--repeat", "5m", "--phone", "tablet", "--connect-timeout", "100ms").Ends(4, "as soon as it can")
+			c.switchTo(now)
+			c.site.serve(c, now)
+			const want = `{"alarms":[{"name":"nas","within_seconds":1382400,"repeat_seconds":300,"phones":["tablet"]}]}`
+			harness.Eventually(c, "the alarm "+want, func() bool {
+				return harness.Includes(c.start("expect", "--list", "--json").Ends(0).Stdout.String(), want)
+			})
+		}))
+	})
+}
+
 // switchTo stops the background process, and goes on with another binary.
 func (c *computer) switchTo(binary string) {
 	c.start("daemon", "stop").Ends(0)

@@ -45,16 +45,17 @@ var newest = releases[len(releases)-1]
 
 // These are the first releases that store each kind of data.
 const (
-	sinceFirst  = "v0.0.1"
-	sinceStack  = "v0.1.0" // the stack before it cannot be updated without replacing resources
-	sinceAsk    = "v0.2.0"
-	sinceSetup  = "v0.3.0" // with `hook install` and `aws deploy`
-	sinceOutbox = "v0.4.0"
-	sinceAlarms = "v0.4.0"
-	sinceHosts  = "v0.5.0"
-	sinceRepeat = "v0.6.0" // with pictures and outstanding removals
-	sinceNpm    = "v0.7.0"
-	sinceRenew  = "v0.16.0" // with warnings of expiry
+	sinceFirst    = "v0.0.1"
+	sinceStack    = "v0.1.0" // the stack before it cannot be updated without replacing resources
+	sinceAsk      = "v0.2.0"
+	sinceSetup    = "v0.3.0" // with `hook install` and `aws deploy`
+	sinceOutbox   = "v0.4.0"
+	sinceAlarms   = "v0.4.0"
+	sinceHosts    = "v0.5.0"
+	sinceRepeat   = "v0.6.0" // with pictures and outstanding removals
+	sinceNpm      = "v0.7.0"
+	sinceRenew    = "v0.16.0" // with warnings of expiry
+	sinceCheckIns = "v0.17.0" // those that wait for the relay
 )
 
 func (r release) isBefore(version string) bool { return semver.Compare(r.version, version) < 0 }
