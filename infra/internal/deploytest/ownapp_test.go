@@ -32,7 +32,7 @@ func inOwnApp(t *testing.T, e *emulator) {
 	steps := readSection(t, ownAppPage, "Deploy")
 	const settings = "map[string]any{"
 	replaceIn(t, filepath.Join(developer.folder, "main.go"), settings, settings+strconv.Quote(steps.find("Add `(.+?)`"))+`: "you@example.org",`)
-	developer.paste(steps.block(" deploy"), " deploy", " deploy --require-approval never").Ends(0).Lacks(appWarning)
+	developer.paste(steps.block(" deploy"), " deploy", " deploy --require-approval never").Ends(0).Lacks("without telling anybody", "cannot be read")
 	wantSilent(t, u.script(e, owner, u.clone, "test ! -e bin")) // the source is only read
 
 	outputs := e.outputs(t, stack)
