@@ -3,7 +3,6 @@
 package deploytest
 
 import (
-	"os"
 	"strings"
 	"testing"
 )
@@ -57,11 +56,8 @@ func (u *deployer) deployFormer(e *emulator, p *phone, flags string) {
 	t := u.t
 	e.bootstrap(t, u.computer)
 	former := *u
-	former.clone = t.TempDir()
-	// With today's dependencies the release needs no download, and the CDK is not compiled a second time. But
-	// today's cdk-nag has findings in its stack, which --ignore-errors lets pass.
-	const unpack = `cd "$0"; git archive "$1" | tar -xC "$2"; cp go.mod go.sum "$2"; go -C "$2" mod edit -module blindpost`
-	start(t, os.Environ(), "sh", "-ec", unpack, root, lastOpenRelease, former.clone).Input("").Ends(0)
+	former.clone = unpackRelease(t, lastOpenRelease)
+	// Today's cdk-nag has findings in that stack, which --ignore-errors lets pass.
 	former.runs(e, owner, plainDeploy+" --ignore-errors "+flags).Ends(0)
 	pair := u.start(append(strings.Fields(e.outputs(t, "Blindpost")["UsageStep1"])[1:], "--yes")...)
 	p.Scan(pair)
