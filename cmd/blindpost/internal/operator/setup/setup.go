@@ -52,6 +52,8 @@ type setup struct {
 	phones     []string          // the phones that were paired before this run
 	lastRecord localrelay.Record // saved by the last run that reached the relay on this computer
 	moving     bool              // whether to remove the phones once the new relay works
+
+	isUnconfirmed bool // the phone that this run has let in had not confirmed when pair ended
 }
 
 // relay is what a phone pairs with.
@@ -180,7 +182,9 @@ func (s *setup) pair(ctx context.Context, r relay) error {
 	if status, err := s.runInteractive(ctx, args...); err != nil || status != 0 {
 		return errors.Join(err, errors.New("no phone was paired. The relay stays as it is; run this command again to continue"))
 	}
-	return nil
+	report, err := daemon.NewClient(s.state, s.env).List(ctx)
+	s.isUnconfirmed = report.Unconfirmed
+	return err
 }
 
 func (s *setup) pairArguments(r relay) []string {
@@ -269,7 +273,11 @@ func (s *setup) installHook(ctx context.Context, args []string) error {
 }
 
 func (s *setup) conclude(r relay) {
-	s.screen.Print("\n%s", s.screen.Styled(terminal.StyleBold, "Blindpost is ready."))
+	result := "Blindpost is ready."
+	if s.isUnconfirmed && s.noTest {
+		result = "Blindpost is not ready until the phone has confirmed. Open its app."
+	}
+	s.screen.Print("\n%s", s.screen.Styled(terminal.StyleBold, result))
 	example := s.commandForState("ask", "Deploy to production?")
 	if runtime.GOOS != "windows" { // Windows PowerShell has no &&
 		example += " && echo approved"
