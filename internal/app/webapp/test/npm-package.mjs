@@ -133,6 +133,12 @@ for (const { name, takesLargeFrames, start } of RELAYS) {
     await third.fill("input", "tea");
     await third.press("#answer");
     await computer.says(/Answer: "tea"/);
+    // A tab that is shown again does not offer the question that another has answered meanwhile.
+    await until(() => third.page.evaluate(storedText), (stored) => !stored.includes("Tea or coffee?"));
+    await second.page.bringToFront();
+    await second.shows("#status", "The computer is online");
+    await second.lacks("#question");
+    await third.page.bringToFront();
     computer.type("Sugar?");
     await third.shows("#question", "Sugar?");
     await third.close();
@@ -282,6 +288,12 @@ async function pairInNode(t, start, Socket = TrustingSocket) {
   computer.type("y");
   await until(() => client.isComputerOnline, Boolean);
   return { service, relay, computer, client, store };
+}
+
+/** Runs in the page: it reads the example's store. */
+async function storedText() {
+  const { indexedDBStore } = await import("./node_modules/blindpost-client/client/index.js");
+  return indexedDBStore("own-app").get();
 }
 
 /** Runs in the page: it taps Answer at the last moment before the example learns that it is hidden. */
