@@ -46,6 +46,7 @@ func inOwnApp(t *testing.T, e *emulator) {
 	e.wantKeyOutOfReach(t, role, outputs["TableName"])
 	service := newComputer(t, e)
 	service.signIn(e, role)
+	service.env = append(service.env, "AWS_SESSION_TOKEN="+role.SessionToken)
 	service.run(0, "admin", "--aws", stack, "admit", u.id())
 
 	pair := u.start("pair", "--yes", "--relay", outputs["ApiUrl"], "--app-url", outputs["AppUrl"])
