@@ -26,6 +26,8 @@ type Bill struct {
 	// Watching is the cost of monitoring, which is off by default: a few alarms, the dashboard, and
 	// the jobs queue that comes with them. It does not depend on the number of households.
 	Watching []Line `json:"watching"`
+	// AccessLog is the cost of API Gateway's access log, which is off by default.
+	AccessLog []Line `json:"access_log"`
 	// Edge is what CloudFront in front adds, which is off by default.
 	Edge []Line `json:"edge"`
 	// Front is what the machine of the binary front costs, which is off by default.
@@ -109,6 +111,7 @@ func newBill(c Counts, p Prices, households int, appStarts float64) (Bill, error
 	if _, priced := p.Prices["metric"]; priced { // the price lists of earlier releases lack it
 		b.Watching = append(b.Watching, w.line("CloudWatch metrics, at most", "metric", dashboardMetrics))
 	}
+	b.AccessLog = w.accessLog()
 	b.Edge = w.edge()
 	b.Front = w.front()
 	if len(w.missing) > 0 {
@@ -159,7 +162,6 @@ func (w *billBuilder) relay() []Line {
 	// Storage is billed by size, so it is not multiplied by the days.
 	stored := w.day(func(u Use) float64 { return u.Table.Bytes }) / gigabyte
 	functionLogs := w.month(func(u Use) float64 { return u.Logs.Functions }) / gigabyte
-	accessLogs := w.month(func(u Use) float64 { return u.Logs.Access }) / gigabyte
 	return []Line{
 		w.line("API Gateway, messages", "api_message", w.month(func(u Use) float64 { return u.API.In + u.API.Out })),
 		w.line("API Gateway, connections", "api_minute", w.month(func(u Use) float64 { return u.API.Minutes })),
@@ -176,9 +178,16 @@ func (w *billBuilder) relay() []Line {
 		w.line("SNS, requests", "sns_request", w.month(func(u Use) float64 { return u.Push.Requests + u.Push.Publishes })),
 		w.line("SNS, pushes", "sns_push", w.month(func(u Use) float64 { return u.Push.Publishes })),
 		w.line("CloudWatch, logs of functions", "log_lambda", functionLogs),
-		w.line("CloudWatch, access log if on", "log_other", accessLogs),
-		w.line("CloudWatch, kept logs", "log_storage", (functionLogs+accessLogs)/daysAMonth*logDays),
+		w.line("CloudWatch, kept logs", "log_storage", functionLogs/daysAMonth*logDays),
 		w.line("Data to the internet", "transfer_out", w.month(bytesOut)/gigabyte),
+	}
+}
+
+func (w *billBuilder) accessLog() []Line {
+	written := w.month(func(u Use) float64 { return u.Logs.Access }) / gigabyte
+	return []Line{
+		w.line("CloudWatch, access log", "log_other", written),
+		w.line("CloudWatch, kept access log", "log_storage", written/daysAMonth*logDays),
 	}
 }
 

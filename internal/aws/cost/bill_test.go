@@ -62,8 +62,7 @@ func TestBill(t *testing.T) {
 			"SNS, requests":                 n * month * 5 * 0.50e-6,
 			"SNS, pushes":                   n * month * 4 * 0.50e-6,
 			"CloudWatch, logs of functions": n * month / 1024 * 0.50,
-			"CloudWatch, access log if on":  n * month / 2048 * 0.50,
-			"CloudWatch, kept logs":         n * 14 * 1.5 / 1024 * 0.03,
+			"CloudWatch, kept logs":         n * 14 / 1024 * 0.03,
 			"Data to the internet":          n * month * (1<<20 + 1000) / (1 << 30) * 0.09,
 			"Web app, API Gateway":          n * month * (2*40 + 18*4) * 1.00e-6,
 			"Web app, Lambda calls":         n * month * (2*40 + 18*4) * 0.20e-6,
@@ -89,6 +88,9 @@ func TestBill(t *testing.T) {
 		watching := 4.26 + 0.30*dashboardMetrics // alarms on ten metrics, a dashboard and a queue; the dashboard's own metrics
 		if got := Sum(b.Watching); !near(got, watching) {
 			t.Errorf("watching costs %v, want %v", got, watching)
+		}
+		if got, want := Sum(b.AccessLog), n*(month*0.50+14*0.03)/2048; !near(got, want) {
+			t.Errorf("the access log costs %v, want %v", got, want)
 		}
 		edge := 0.40 + 8760*5e-6 + n*month*(2*1.1e-6-(0.09-0.085)*(1<<20+1000)/(1<<30))
 		if got := Sum(b.Edge); !near(got, edge) {

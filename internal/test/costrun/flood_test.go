@@ -51,7 +51,13 @@ func priceOf(t *testing.T, u cost.Use) float64 {
 	return (monthly(t, cost.Counts{Household: u}, cost.NewBill) - monthly(t, cost.Counts{}, cost.NewBill)) / daysAMonth
 }
 
-// The prices of package flood have to cover what each kind of unknown client makes the functions do.
+// accessLogBill is what the setting access-log adds to [cost.NewBill].
+func accessLogBill(c cost.Counts, p cost.Prices, households int) (cost.Bill, error) {
+	b, err := cost.NewBill(c, p, households)
+	return cost.Bill{Total: cost.Sum(b.AccessLog)}, err
+}
+
+// The prices of package flood have to cover what each kind of unknown client makes the functions do, also with the access log.
 func TestPricesOfAFlood(t *testing.T) {
 	const clients = 40
 	sends := func(size int) func(*simulation, context.Context, int) {
@@ -83,7 +89,7 @@ func TestPricesOfAFlood(t *testing.T) {
 				if use.API.Connects != clients {
 					t.Fatalf("%v clients have connected, want %d", use.API.Connects, clients)
 				}
-				got := priceOf(t, use)
+				got := priceOf(t, use) + monthly(t, cost.Counts{Household: use}, accessLogBill)/daysAMonth
 				priced := flood.Traffic{Connects: clients, Messages: float64(after.traffic.FramesIn)}.USD()
 				t.Logf("a client costs %.1f micro-dollars, and is priced at %.1f", got/clients*1e6, priced/clients*1e6)
 				if got > priced {

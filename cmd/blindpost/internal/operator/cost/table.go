@@ -57,6 +57,7 @@ func printCostTable(w io.Writer, c cost.Counts, p cost.Prices, bills []cost.Bill
 	row("", func(cost.Bill) string { return "" })
 	row("optional:", func(cost.Bill) string { return "" })
 	lines(func(bill cost.Bill) []cost.Line { return bill.Watching })
+	row("access log (access-log)", func(bill cost.Bill) string { return dollars(cost.Sum(bill.AccessLog)) })
 	row("CloudFront in front (edge)", func(bill cost.Bill) string { return dollars(cost.Sum(bill.Edge)) })
 	row("binary front (binary-front)", func(bill cost.Bill) string { return dollars(cost.Sum(bill.Front)) })
 	if err := t.Flush(); err != nil {
