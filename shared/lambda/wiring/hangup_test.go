@@ -56,9 +56,7 @@ func TestScheduleFindsALostDisconnect(t *testing.T) {
 	h.pair(agent, phoneKey)
 	phone := h.client(phoneKey, namespaceOf(agentKey))
 	agent.wantPresence(phoneKey, skaldpb.Status_STATUS_ONLINE)
-	h.dropDisconnects.Store(true)
-	_ = phone.ws.Close(websocket.StatusNormalClosure, "")
-	h.eventually("API Gateway to know", func() bool { return h.droppedDisconnects.Load() > 0 })
+	h.closeUnnoticed(phone)
 	payload, err := os.ReadFile("../../../functions/sweeper/testdata/schedule.json")
 	if err != nil {
 		t.Fatal(err)

@@ -287,12 +287,20 @@ func TestLostDisconnect(t *testing.T) {
 	h.pair(agent, phoneKey)
 	phone := h.client(phoneKey, namespaceOf(agentKey))
 	agent.wantPresence(phoneKey, skaldpb.Status_STATUS_ONLINE)
-	h.dropDisconnects.Store(true) // the functions never hear of the end
-	_ = phone.ws.Close(websocket.StatusNormalClosure, "")
-	h.eventually("API Gateway to know", func() bool { return h.droppedDisconnects.Load() > 0 })
+	h.closeUnnoticed(phone)
 	agent.message(phoneKey, "are you there", false)
 	agent.wantPresence(phoneKey, skaldpb.Status_STATUS_OFFLINE)
 	h.wantPush("the-phones-token", []byte("are you there"))
+}
+
+// closeUnnoticed closes the connection of a phone that has just paired, and the functions never hear of that. The end of
+// its pairing's connection can be late, and must not be taken for this one.
+func (h *stack) closeUnnoticed(phone *rawPeer) {
+	h.t.Helper()
+	h.eventually("the pairing's connection to end", func() bool { return h.disconnects.Load() == 1 })
+	h.dropDisconnects.Store(true)
+	_ = phone.ws.Close(websocket.StatusNormalClosure, "")
+	h.eventually("API Gateway to know", func() bool { return h.disconnects.Load() == 2 })
 }
 
 func (h *stack) eventually(what string, ok func() bool) {

@@ -33,10 +33,10 @@ type stack struct {
 	fcm *pushtest.FCM // nil without fcmDirectly
 	log *transcript.Log
 
-	ahead              atomic.Int64 // nanoseconds by which the relay's clock is ahead
-	dropDisconnects    atomic.Bool  // $disconnect does not reach the function
-	droppedDisconnects atomic.Int64 // counts the dropped events
-	callsOfConnect     atomic.Int64 // counts the calls of functions/connect to AWS
+	ahead           atomic.Int64 // nanoseconds by which the relay's clock is ahead
+	dropDisconnects atomic.Bool  // $disconnect does not reach the function
+	disconnects     atomic.Int64 // counts those events, dropped or not
+	callsOfConnect  atomic.Int64 // counts the calls of functions/connect to AWS
 }
 
 // open builds a stack. With binary the front carries binary messages, and with direct there is no
@@ -114,9 +114,12 @@ func (h *stack) addFCM(o *localstack.Options) {
 }
 
 func (h *stack) invoke(i *localstack.Invocation) ([]byte, error) {
-	if i.Trigger == localstack.DisconnectRoute && h.dropDisconnects.Load() {
-		h.droppedDisconnects.Add(1)
-		return nil, nil
+	if i.Trigger == localstack.DisconnectRoute {
+		isDropped := h.dropDisconnects.Load()
+		h.disconnects.Add(1)
+		if isDropped {
+			return nil, nil
+		}
 	}
 	out, err := i.Run()
 	if i.Trigger == localstack.HTTPRoute && err != nil {
