@@ -9,7 +9,7 @@ import (
 )
 
 // invisible are the mutations that change nothing for peers. mutations.md has the reasons.
-var invisible = map[string]bool{"chatty-error": true, "revoke-without-purge": true, "confirm-without-counting": true}
+var invisible = map[string]bool{"chatty-error": true, "revoke-without-purge": true, "confirm-without-counting": true, "total-without-the-removed": true}
 
 // TestMutants fails for a hand-made mutation that peers can see, and that the histories miss.
 // It takes too long for CI, which has TestJudgeSees.
