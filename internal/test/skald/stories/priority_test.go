@@ -92,39 +92,48 @@ func TestRoutineMessagesRingAndTakeOnePlaceAmongAlarms(t *testing.T) {
 	}, mailboxOf(3))
 }
 
-// The mailbox holds 200 messages. Of these 231, the one of low priority and the 30 oldest ordinary ones are
-// evicted.
+// The mailbox holds 200 messages, so 31 of these 231 are evicted. Note 100 has low priority.
 func TestAnAlarmOutlasts230RoutineNotifications(t *testing.T) {
 	shortform.Skip(t)
-	inBubble(t, func(t *testing.T, w *world) {
-		d := w.computer(w.binary(), &skald.MemoryStore{})
-		phone := d.app()
-		notify := func(text, priority string) {
-			c := d.call(time.Minute, func(ctx context.Context, o inbox.Options) (bool, error) {
-				return false, inbox.Of(d).Notify(ctx, inbox.Notification{Body: text, Priority: priority}, o)
-			})
-			w.Sleep(3 * time.Second)
-			w.wantCall(c, succeeded)
-		}
-		notify("alarm", inbox.PriorityHigh)
-		want := []string{"alarm"}
-		for i := range 230 {
-			text := fmt.Sprint("note ", i)
-			if i == 100 {
-				notify(text, inbox.PriorityLow)
-				continue
-			}
-			notify(text, "")
-			if i >= 30 {
-				want = append(want, text)
-			}
-		}
+	for _, tc := range []struct {
+		name      string
+		sources   int
+		isEvicted func(note int) bool
+	}{
+		{"sources within their shares lose the low one and the oldest", 5, func(note int) bool { return note == 100 || note < 30 }},
+		{"one source loses the oldest beyond its share of 50", 1, func(note int) bool { return 50 <= note && note <= 80 }},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, w *world) {
+				d := w.computer(w.binary(), &skald.MemoryStore{})
+				phone := d.app()
+				notify := func(n inbox.Notification) {
+					c := d.call(time.Minute, func(ctx context.Context, o inbox.Options) (bool, error) {
+						return false, inbox.Of(d).Notify(ctx, n, o)
+					})
+					w.Sleep(3 * time.Second)
+					w.wantCall(c, succeeded)
+				}
+				notify(inbox.Notification{Body: "alarm", Priority: inbox.PriorityHigh})
+				want := []string{"alarm"}
+				for i := range 230 {
+					n := inbox.Notification{Source: fmt.Sprint("job", i%tc.sources), Body: fmt.Sprint("note ", i)}
+					if i == 100 {
+						n.Priority = inbox.PriorityLow
+					}
+					notify(n)
+					if !tc.isEvicted(i) {
+						want = append(want, n.Body)
+					}
+				}
 
-		phone.wake()
-		if got := phone.read(); !slices.Equal(got, want) {
-			t.Errorf("the phone reads %q, want %q", got, want)
-		}
-	})
+				phone.wake()
+				if got := phone.read(); !slices.Equal(got, want) {
+					t.Errorf("the phone reads %q, want %q", got, want)
+				}
+			})
+		})
+	}
 }
 
 func TestTheLibrarySubmitsWithAPriority(t *testing.T) {
