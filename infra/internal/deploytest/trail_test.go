@@ -35,10 +35,14 @@ func deliveryLog(t *testing.T, e *emulator) {
 	})
 	trail.Shows(id+" since", "TIME FROM TO MESSAGE SIZE WHAT", "accepted", "is the computer (role agent)", "is a phone (role client)", "The last ten minutes may be missing")
 	c.run(0, "admin", "--aws", stack, "trail", id, "--json").Shows(`"what": "accepted"`, `"why": "failed"`)
-	// No peer's id begins so. A first deployment ends with an update, from which on the result is complete.
-	c.run(0, "admin", "--aws", stack, "trail", id, "zz").Shows("The peer zz is unknown", "--aws "+stack, "The stack was updated")
+	// No peer's id begins so.
+	c.run(0, "admin", "--aws", stack, "trail", id, "zz").Shows("The peer zz is unknown", "--aws "+stack).Lacks("The stack was updated")
 	c.run(0, "admin", "--aws", stack, "quota", id).Shows("messages-per-day not counted", "deploy the stack with the setting quota=")
 
 	run(0, "deploy", "--set", "log-level=warn")
 	c.run(1, "admin", "--aws", stack, "trail", id).Shows("the setting log-level is warn")
+
+	// An empty result is complete only since the stack's last update.
+	run(0, "deploy", "--set", "log-level=info")
+	c.run(0, "admin", "--aws", stack, "trail", id, "zz").Shows("The stack was updated")
 }
