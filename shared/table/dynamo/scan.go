@@ -2,6 +2,7 @@ package dynamo
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -29,6 +30,10 @@ func (t Whole) Scan(ctx context.Context, visit func(table.Item) error) error {
 			out, err = t.scans.Scan(ctx, in, withoutRetries)
 			return err
 		})
+		// The error has lost AWS's message, which names the action.
+		if refusal, ok := errors.AsType[*serviceError](err); ok && refusal.code == "AccessDeniedException" {
+			return fmt.Errorf("failed to read the table %s, which needs the permission dynamodb:Scan: %w", t.name, err)
+		}
 		if err != nil {
 			return fmt.Errorf("failed to read the table %s: %w", t.name, err)
 		}

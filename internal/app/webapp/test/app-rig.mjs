@@ -30,6 +30,9 @@ process.env.SSL_CERT_FILE = certFile; // for the relay's posts to the push servi
 // Chromium caches nothing from a server whose certificate error it merely ignores, so it is given the key to trust.
 const keyHash = createHash("sha256").update(new X509Certificate(tls.cert).publicKey.export({ type: "spki", format: "der" })).digest("base64");
 
+/** Scenarios share a browser, so one whose relay got the port of an earlier one would find that one's storage. */
+const usedHosts = new Set();
+
 /**
  * @param {TestContext} t
  * @param {string[]} flags
@@ -44,7 +47,13 @@ export const startRelay = (t, ...flags) => startRelayOf(binary, t, ...flags);
 export async function startRelayOf(program, t, ...flags) {
   const relay = startProgram(program, t, "serve", "--listen", "127.0.0.1:0", "--metrics-listen", "off", "--data-dir", mkdtempSync(`${work}/`), "--tls-cert", certFile,
     "--tls-key", keyFile, "--log-level", "debug", "--connections-per-ip", "0", "--admission", "open", ...flags);
-  return { ...relayAt(await relay.says(/"address":"([^"]+)"/)), output: relay.output, kill: relay.kill };
+  const host = await relay.says(/"address":"([^"]+)"/);
+  if (usedHosts.has(host) && !flags.includes("--listen")) {
+    await relay.kill();
+    return startRelayOf(program, t, ...flags);
+  }
+  usedHosts.add(host);
+  return { ...relayAt(host), output: relay.output, kill: relay.kill };
 }
 
 /** @param {string} host */
