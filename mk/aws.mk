@@ -28,7 +28,7 @@ test-scripts-lambda: ## run the commands' test scripts against the relay of `mak
 test-infra: ## check the AWS stack with its template tests, cdk-nag, cfn-lint and sam validate, and render API Gateway's request template in Velocity; needs Node, Python, a JDK and Maven
 	./.ci/infra
 
-# The short forms tell every story, and the long stories with a fifth of their rounds.
+# The short forms run every scenario, and the long scenarios with a fifth of their rounds.
 test-functions-short test-aws-short: SHORT := -short
 test-functions-short: test-functions
 test-aws-short: test-aws

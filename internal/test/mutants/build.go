@@ -25,7 +25,7 @@ import (
 var (
 	mutated = []string{"./shared/relay/...", "./shared/dialect/...", "./shared/table/..."}
 	// The tests of these packages run against the mutants, besides those of the mutated packages.
-	scenarioPackages = []string{"internal/test/skald/stories", "internal/test/agentknock/stories", "internal/test/aelos/stories"}
+	scenarioPackages = []string{"internal/test/skald/scenarios", "internal/test/agentknock/scenarios", "internal/test/aelos/scenarios"}
 	// simulations says how many tests each simulation contributes. A test runs five fixed seeds.
 	simulations = map[string]int{"internal/test/skald/sim": 60, "internal/test/agentknock/sim": 15, "internal/test/aelos/sim": 15}
 )

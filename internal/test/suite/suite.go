@@ -1,9 +1,9 @@
-// Package suite runs a protocol's conformance scenarios (see [Story]) against a relay as a black
+// Package suite runs a protocol's conformance scenarios (see [Scenario]) against a relay as a black
 // box. It knows no protocol. A target describes the relay under test, and a binding is the test
 // that supplies the target.
 //
 // No scenario is left out silently. There are only two reasons not to run one: the target lacks a
-// capability that it needs ([Story].Needs), or the binding skips it and says why
+// capability that it needs ([Scenario].Needs), or the binding skips it and says why
 // ([Omissions].Skips). The binding must list exactly the scenarios of the first kind
 // ([Omissions].Lacks), or the run fails before it begins. That exposes a front that loses a
 // capability, a scenario that gains a requirement, and an outdated list. Omitted scenarios appear
@@ -18,11 +18,11 @@ import (
 	"testing"
 )
 
-// Story is one conformance scenario, and Tell runs it. T is the type of the target, S that of a
+// Scenario is one conformance scenario, and Run runs it. T is the type of the target, S that of a
 // relay's settings, and R that of the handle through which scenarios use the relay.
-type Story[T, S, R any] struct {
+type Scenario[T, S, R any] struct {
 	Name string
-	Tell func(t *testing.T, r R)
+	Run  func(t *testing.T, r R)
 	// Own, if set, gives the scenario its own relay with these settings.
 	Own *S
 	// Needs returns what the target lacks for this scenario, or "".
@@ -41,7 +41,7 @@ type Omissions struct {
 
 // Suite lists the scenarios of a protocol, and says how to connect them to a target.
 type Suite[T, S, R any] struct {
-	Stories []Story[T, S, R]
+	Scenarios []Scenario[T, S, R]
 	// Shared are the settings of the relay that the scenarios without Own share.
 	Shared S
 	// Enter returns the handle for a target, and searches the relay's log for secrets when t ends.
@@ -58,12 +58,12 @@ func (s Suite[T, S, R]) Run(t *testing.T, open func(t *testing.T, settings S) T)
 	noSkip(t)
 	target := open(t, s.Shared)
 	shared := s.Enter(t, target)
-	chosen, left, err := choose(s.Stories, target, s.Omits(target))
+	chosen, left, err := choose(s.Scenarios, target, s.Omits(target))
 	if err != nil {
 		t.Fatalf("the scenarios that are left out are not those that the binding names:\n%v", err)
 	}
 	if left != "" {
-		t.Logf("%d stories run; left out %s", len(chosen), left)
+		t.Logf("%d scenarios run; left out %s", len(chosen), left)
 	}
 	for _, scenario := range chosen {
 		t.Run(scenario.Name, func(t *testing.T) {
@@ -75,7 +75,7 @@ func (s Suite[T, S, R]) Run(t *testing.T, open func(t *testing.T, settings S) T)
 			if scenario.Own != nil {
 				r = s.Enter(t, open(t, *scenario.Own))
 			}
-			scenario.Tell(t, r)
+			scenario.Run(t, r)
 		})
 	}
 }
@@ -84,13 +84,13 @@ func (s Suite[T, S, R]) Run(t *testing.T, open func(t *testing.T, settings S) T)
 func noSkip(t *testing.T) {
 	t.Cleanup(func() {
 		if t.Skipped() {
-			t.Error("a story skips itself: what it needs has to be declared")
+			t.Error("a scenario skips itself: what it needs has to be declared")
 		}
 	})
 }
 
 // choose returns the scenarios to run and a description of the others, or an error if o is inaccurate.
-func choose[T, S, R any](scenarios []Story[T, S, R], target T, o Omissions) (chosen []Story[T, S, R], left string, err error) {
+func choose[T, S, R any](scenarios []Scenario[T, S, R], target T, o Omissions) (chosen []Scenario[T, S, R], left string, err error) {
 	var wrong []string
 	known := make(map[string]bool)
 	because := make(map[string][]string) // scenario names by reason
@@ -102,8 +102,8 @@ func choose[T, S, R any](scenarios []Story[T, S, R], target T, o Omissions) (cho
 		unseen[name] = true
 	}
 	for _, s := range scenarios {
-		if s.Name == "" || s.Tell == nil || known[s.Name] {
-			wrong = append(wrong, fmt.Sprintf("%q is no story with a name of its own", s.Name))
+		if s.Name == "" || s.Run == nil || known[s.Name] {
+			wrong = append(wrong, fmt.Sprintf("%q is no scenario with a name of its own", s.Name))
 		}
 		known[s.Name] = true
 		lack := ""
@@ -129,11 +129,11 @@ func choose[T, S, R any](scenarios []Story[T, S, R], target T, o Omissions) (cho
 		delete(unseen, s.Name)
 	}
 	for _, name := range slices.Sorted(maps.Keys(unseen)) {
-		wrong = append(wrong, name+" is named, and is no story")
+		wrong = append(wrong, name+" is named, and is no scenario")
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.Skips)) {
 		if !known[name] {
-			wrong = append(wrong, name+" is skipped, and is no story")
+			wrong = append(wrong, name+" is skipped, and is no scenario")
 		}
 	}
 	if len(wrong) > 0 {
@@ -146,7 +146,7 @@ func choose[T, S, R any](scenarios []Story[T, S, R], target T, o Omissions) (cho
 	return chosen, strings.Join(parts, "; "), nil
 }
 
-// Need returns a [Story].Needs for the capability named what, which has tests for.
+// Need returns a [Scenario].Needs for the capability named what, which has tests for.
 func Need[T any](what string, has func(T) bool) func(T) string {
 	return func(target T) string {
 		if has(target) {

@@ -27,9 +27,9 @@ var (
 	needPushes = Need("pushes", func(f fakeTarget) bool { return f.pushes })
 )
 
-var table = []Story[fakeTarget, int, *fakeRelay]{
-	{Name: "Plain", Tell: emptyScenario}, {Name: "Pinged", Tell: emptyScenario, Needs: needPings},
-	{Name: "Pushed", Tell: emptyScenario, Needs: needPushes}, {Name: "PushedAgain", Tell: emptyScenario, Needs: needPushes},
+var table = []Scenario[fakeTarget, int, *fakeRelay]{
+	{Name: "Plain", Run: emptyScenario}, {Name: "Pinged", Run: emptyScenario, Needs: needPings},
+	{Name: "Pushed", Run: emptyScenario, Needs: needPushes}, {Name: "PushedAgain", Run: emptyScenario, Needs: needPushes},
 }
 
 // A test that runs the suite must declare in Omissions exactly the scenarios that are left out.
@@ -37,7 +37,7 @@ func TestOmissions(t *testing.T) {
 	twice := append(table[:len(table):len(table)], table[0])
 	cases := []struct {
 		name       string
-		scenarios  []Story[fakeTarget, int, *fakeRelay]
+		scenarios  []Scenario[fakeTarget, int, *fakeRelay]
 		fakeTarget fakeTarget
 		o          Omissions
 		runs, left string
@@ -53,13 +53,13 @@ func TestOmissions(t *testing.T) {
 		{"named and skipped in vain", table, fakeTarget{pings: true, pushes: true},
 			Omissions{Lacks: []string{"Pushed"}, Skips: map[string]string{"Pushed": "slow"}}, "", "", "^Pushed is named, but"},
 		{"named twice", table, fakeTarget{pushes: true}, Omissions{Lacks: []string{"Pinged", "Pinged"}}, "", "", "^Pinged is named twice$"},
-		{"not there", table, fakeTarget{pings: true, pushes: true}, Omissions{Lacks: []string{"Renamed"}}, "", "", "^Renamed is named, and is no story$"},
+		{"not there", table, fakeTarget{pings: true, pushes: true}, Omissions{Lacks: []string{"Renamed"}}, "", "", "^Renamed is named, and is no scenario$"},
 		{"skipped and not there", table, fakeTarget{pings: true, pushes: true}, Omissions{Skips: map[string]string{"Renamed": "slow"}},
-			"", "", "^Renamed is skipped, and is no story$"},
+			"", "", "^Renamed is skipped, and is no scenario$"},
 		{"skipped for the lack", table, fakeTarget{pushes: true}, Omissions{Skips: map[string]string{"Pinged": "slow"}}, "", "",
 			"^Pinged would not run(.|\n)*^Pinged is skipped, though"},
-		{"two of a name", twice, fakeTarget{pings: true, pushes: true}, Omissions{}, "", "", `^"Plain" is no story with a name of its own$`},
-		{"untold", []Story[fakeTarget, int, *fakeRelay]{{Name: "Empty"}}, fakeTarget{}, Omissions{}, "", "", `^"Empty" is no story`},
+		{"two of a name", twice, fakeTarget{pings: true, pushes: true}, Omissions{}, "", "", `^"Plain" is no scenario with a name of its own$`},
+		{"untold", []Scenario[fakeTarget, int, *fakeRelay]{{Name: "Empty"}}, fakeTarget{}, Omissions{}, "", "", `^"Empty" is no scenario`},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -92,9 +92,9 @@ func TestRelays(t *testing.T) {
 	scenario := func(t *testing.T, r *fakeRelay) { note(&told, "%s %d", name(t), r.settings) }
 	t.Run("suite", func(t *testing.T) {
 		Suite[fakeTarget, int, *fakeRelay]{
-			Stories: []Story[fakeTarget, int, *fakeRelay]{
-				{Name: "A", Tell: scenario, Alone: true}, {Name: "B", Tell: scenario, Alone: true, Own: &own},
-				{Name: "C", Tell: scenario, Alone: true, Needs: needPings},
+			Scenarios: []Scenario[fakeTarget, int, *fakeRelay]{
+				{Name: "A", Run: scenario, Alone: true}, {Name: "B", Run: scenario, Alone: true, Own: &own},
+				{Name: "C", Run: scenario, Alone: true, Needs: needPings},
 			},
 			Shared: 3,
 			Enter:  func(t *testing.T, f fakeTarget) *fakeRelay { note(&entered, "%s", name(t)); return &fakeRelay{f} },
@@ -114,26 +114,26 @@ const badRun = "SUITE_TEST_BAD_RUN"
 // TestBadRun is what TestRunsThatFail runs.
 func TestBadRun(t *testing.T) {
 	kind := os.Getenv(badRun)
-	scenarios := []Story[fakeTarget, int, *fakeRelay]{{Name: "Good", Tell: emptyScenario}}
+	scenarios := []Scenario[fakeTarget, int, *fakeRelay]{{Name: "Good", Run: emptyScenario}}
 	switch kind {
 	case "":
 		return
 	case "skips itself":
-		scenarios = append(scenarios, Story[fakeTarget, int, *fakeRelay]{Name: "Bad", Tell: func(t *testing.T, _ *fakeRelay) { t.SkipNow() }})
+		scenarios = append(scenarios, Scenario[fakeTarget, int, *fakeRelay]{Name: "Bad", Run: func(t *testing.T, _ *fakeRelay) { t.SkipNow() }})
 	case "cannot run":
-		scenarios = append(scenarios, Story[fakeTarget, int, *fakeRelay]{Name: "Bad", Tell: emptyScenario, Needs: needPings})
+		scenarios = append(scenarios, Scenario[fakeTarget, int, *fakeRelay]{Name: "Bad", Run: emptyScenario, Needs: needPings})
 	}
 	Suite[fakeTarget, int, *fakeRelay]{
-		Stories: scenarios,
-		Enter:   func(_ *testing.T, f fakeTarget) *fakeRelay { return &fakeRelay{f} },
-		Omits:   func(f fakeTarget) Omissions { return f.omits },
+		Scenarios: scenarios,
+		Enter:     func(_ *testing.T, f fakeTarget) *fakeRelay { return &fakeRelay{f} },
+		Omits:     func(f fakeTarget) Omissions { return f.omits },
 	}.Run(t, func(*testing.T, int) fakeTarget { return fakeTarget{} })
 }
 
 // A scenario that does not run, and that nobody has named, fails the run.
 func TestRunsThatFail(t *testing.T) {
 	for kind, says := range map[string]string{
-		"good": "", "skips itself": "a story skips itself", "cannot run": "Bad would not run, and is not named: the target lacks pings",
+		"good": "", "skips itself": "a scenario skips itself", "cannot run": "Bad would not run, and is not named: the target lacks pings",
 	} {
 		cmd := exec.Command(os.Args[0], "-test.run=^TestBadRun$", "-test.count=1")
 		cmd.Env = append(os.Environ(), badRun+"="+kind)

@@ -133,7 +133,7 @@ func TestExchangeOnePayload(t *testing.T) {
 }
 
 // These cases are the normal path through the state table and the deviations from it.
-func TestExchangeStories(t *testing.T) {
+func TestExchangeScenarios(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		events []Event

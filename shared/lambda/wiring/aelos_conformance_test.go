@@ -27,7 +27,7 @@ func runAelos(t *testing.T, binary bool) {
 			TLS:    h.resumingTLS(),
 			Secret: []byte(aelosSecret),
 			Base64: !binary,
-			Skip:   longStories("Neighbours_NeverMix", "Neighbours_IDsThatLookAlike", "Section3_TagsAreRandom"),
+			Skip:   longScenarios("Neighbours_NeverMix", "Neighbours_IDsThatLookAlike", "Section3_TagsAreRandom"),
 			Lacks: []string{
 				// There are no pings.
 				"Section2_LivenessSweep", "Vanish_AViewerWithoutAFIN", "Vanish_ABoatWithoutAFIN", "Vanish_TheLastViewerFreesItsPlace",

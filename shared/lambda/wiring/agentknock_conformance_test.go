@@ -31,7 +31,7 @@ func TestAgentknockConformance(t *testing.T) {
 			HTTP:       h.httpAPI().URL,
 			TLS:        h.resumingTLS(),
 			MaxMessage: apigw.MaxMessage,
-			Skip: longStories("Race_RevocationAgainstRequests", "Race_CompletionNeverOvertakes", "Race_SameRequestOnManyConnections",
+			Skip: longScenarios("Race_RevocationAgainstRequests", "Race_CompletionNeverOvertakes", "Race_SameRequestOnManyConnections",
 				"Race_TwoDevicesClaimOneAddress", "ClientExchange_ManyAtOnce", "Hostile_GarbageDoesNotDisturbOthers",
 				"DeviceClients_Transitions", "DeviceFrame_SetClientState", "DeviceFrame_Malformed", "DeviceConnect_MoreThanItHasRoomFor"),
 			Lacks: []string{

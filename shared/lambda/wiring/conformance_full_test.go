@@ -4,8 +4,8 @@ package wiring_test
 
 import "testing"
 
-// longStories skips none of the stories, because the tag aws selects the whole suites.
-func longStories(...string) map[string]string { return nil }
+// longScenarios skips none of the scenarios, because the tag aws selects the whole suites.
+func longScenarios(...string) map[string]string { return nil }
 
 // This runs the Aelos suite through a front that carries binary messages.
 func TestAelosConformanceBinaryFront(t *testing.T) {

@@ -2,12 +2,12 @@
 
 package wiring_test
 
-// longStories returns the stories that the short form of a suite skips, each with the reason. Under the race detector
+// longScenarios returns the scenarios that the short form of a suite skips, each with the reason. Under the race detector
 // the suites need the tag aws, because they would add minutes to each run of CI.
-func longStories(names ...string) map[string]string {
+func longScenarios(names ...string) map[string]string {
 	skipped := map[string]string{}
 	for _, name := range names {
-		skipped[name] = "long stories need the tag aws"
+		skipped[name] = "long scenarios need the tag aws"
 	}
 	return skipped
 }

@@ -23,10 +23,10 @@ func TestConformance(t *testing.T) {
 			MaxIdle:    100,
 			NoHTTP:     true,
 			NoPipes:    true,
-			Skip: longStories("Section6_3_SleepingAndWaking", "Hostile_SilentNetworkLosesNothing", "FieldNotes_OrderOnConnect", "Section5_LongList",
+			Skip: longScenarios("Section6_3_SleepingAndWaking", "Hostile_SilentNetworkLosesNothing", "FieldNotes_OrderOnConnect", "Section5_LongList",
 				"Property6_TokenOpensOnce", "Property4_ReplacementIsNoNews", "Property5_RevokedIsSilent", "Hostile_GarbageDoesNotDisturbOthers",
 				"Property2_OrderWhileTheAgentReconnects", "Property2_OrderWhileAPhoneReconnects"),
-			Lacks: append(conformance.PipeStories(),
+			Lacks: append(conformance.PipeScenarios(),
 				// There are no pings.
 				"Section8_PingsAndIdleTimeout", "Section8_SilentNetworkIsNoticed",
 				// API Gateway limits a message to 128 KiB of base64.

@@ -65,7 +65,7 @@ async function pushed(service, laptop, ...args) {
 }
 
 // The relay's first two attempts follow each other at once. The others take hours, so they are replayed: one more with
-// content, and seven of the wake. internal/test/skald/stories checks that the relay sends those.
+// content, and seven of the wake. internal/test/skald/scenarios checks that the relay sends those.
 export async function lateAnswers(t, { phone, service }) {
   const { app, laptop, relay, tab } = await paired(t, { phone, service });
   const agent = await scriptedAgent(t, relay.url);

@@ -8,9 +8,9 @@ import (
 
 // neighbours lists the scenarios that check that boats on one relay are isolated from each other.
 var neighbours = []scenario{
-	{Name: "Neighbours_NeverMix", Tell: neighboursMany},
-	{Name: "Neighbours_TwoOrgsOneBoatID", Tell: neighboursOrgs},
-	{Name: "Neighbours_IDsThatLookAlike", Tell: neighboursAlike},
+	{Name: "Neighbours_NeverMix", Run: neighboursMany},
+	{Name: "Neighbours_TwoOrgsOneBoatID", Run: neighboursOrgs},
+	{Name: "Neighbours_IDsThatLookAlike", Run: neighboursAlike},
 }
 
 // With many boats in session at once, each viewer receives only its own boat's frames.

@@ -10,8 +10,8 @@ import (
 
 // seats lists the scenarios about a boat's limited viewer slots, which are called seats.
 var seats = []scenario{
-	{Name: "Seats_AGhostMakesRoomForItsUser", Tell: seatsStaleViewer},
-	{Name: "Seats_TheLivingStay", Tell: seatsLiveViewer},
+	{Name: "Seats_AGhostMakesRoomForItsUser", Run: seatsStaleViewer},
+	{Name: "Seats_TheLivingStay", Run: seatsLiveViewer},
 }
 
 // seatsTime is how long a newcomer may have to wait for a seat, or for a refusal.

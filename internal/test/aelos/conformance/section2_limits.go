@@ -16,12 +16,12 @@ const (
 )
 
 var section2 = []scenario{
-	{Name: "Section2_HelloInTime", Tell: section2Hello},
-	{Name: "Section2_PayloadOfTheBoat", Tell: section2Boat},
-	{Name: "Section2_PayloadOfAViewer", Tell: section2Viewer},
-	{Name: "Section2_EightViewers", Tell: section2Eight},
-	{Name: "Section2_EightViewersInARace", Tell: section2Race, Alone: true}, // twenty dials within the hello timeout
-	{Name: "Section2_LivenessSweep", Tell: section2Sweep, Own: &shortTimeouts, Needs: pings},
+	{Name: "Section2_HelloInTime", Run: section2Hello},
+	{Name: "Section2_PayloadOfTheBoat", Run: section2Boat},
+	{Name: "Section2_PayloadOfAViewer", Run: section2Viewer},
+	{Name: "Section2_EightViewers", Run: section2Eight},
+	{Name: "Section2_EightViewersInARace", Run: section2Race, Alone: true}, // twenty dials within the hello timeout
+	{Name: "Section2_LivenessSweep", Run: section2Sweep, Own: &shortTimeouts, Needs: pings},
 }
 
 // The relay closes a connection that sends no hello within 5 s. One that has sent hello stays open.

@@ -8,10 +8,10 @@ import (
 )
 
 var section3Hello = []scenario{
-	{Name: "Section3_BothProtosAreWelcome", Tell: helloProtos},
-	{Name: "Section3_HelloOfNoKind", Tell: helloOfNoKind},
-	{Name: "Section3_HelloComesFirst", Tell: helloFirst},
-	{Name: "Section3_MalformedControlFrames", Tell: malformed},
+	{Name: "Section3_BothProtosAreWelcome", Run: helloProtos},
+	{Name: "Section3_HelloOfNoKind", Run: helloOfNoKind},
+	{Name: "Section3_HelloComesFirst", Run: helloFirst},
+	{Name: "Section3_MalformedControlFrames", Run: malformed},
 }
 
 // The relay welcomes each peer with the protocol version that the peer asked for. Handshakes (hs1 and

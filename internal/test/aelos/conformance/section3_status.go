@@ -3,9 +3,9 @@ package conformance
 import "testing"
 
 var section3Status = []scenario{
-	{Name: "Section3_StatusAtOnceAndAtEveryChange", Tell: statusChanges},
-	{Name: "Section3_StatusGoesToEveryViewer", Tell: statusAll},
-	{Name: "Section3_StatusOfABoatThatBreaksOff", Tell: statusDropped},
+	{Name: "Section3_StatusAtOnceAndAtEveryChange", Run: statusChanges},
+	{Name: "Section3_StatusGoesToEveryViewer", Run: statusAll},
+	{Name: "Section3_StatusOfABoatThatBreaksOff", Run: statusDropped},
 }
 
 // A viewer is told whether its boat is online right after the welcome, and again at every change.

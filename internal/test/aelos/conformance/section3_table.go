@@ -56,7 +56,7 @@ func tableScenarios() (all []scenario) {
 			for _, proto := range []int{1, 2} {
 				all = append(all, scenario{
 					Name: fmt.Sprintf("Section3_Table_%s_from_%s_proto%d", row.name, l.role, proto),
-					Tell: func(t *testing.T, r *relay) { checkTableCell(t, r, l, i, proto) },
+					Run:  func(t *testing.T, r *relay) { checkTableCell(t, r, l, i, proto) },
 				})
 			}
 		}

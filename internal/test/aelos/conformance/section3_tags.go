@@ -11,11 +11,11 @@ import (
 // to a viewer's connection. A handshake is an hs1 frame from the viewer and an hs2 frame from the
 // boat. Their field vs holds the tag, and e and s are opaque to the relay.
 var section3Tags = []scenario{
-	{Name: "Section3_TagsAreRandom", Tell: tagsRandom},
-	{Name: "Section3_Hs1IsGivenItsSendersTag", Tell: tagsHs1},
-	{Name: "Section3_Hs2GoesToViewersOfThisBoat", Tell: tagsHs2},
-	{Name: "Section3_HandshakesPassUnchanged", Tell: tagsBlobs},
-	{Name: "Section3_Hs1WhileTheBoatIsAway", Tell: tagsAway},
+	{Name: "Section3_TagsAreRandom", Run: tagsRandom},
+	{Name: "Section3_Hs1IsGivenItsSendersTag", Run: tagsHs1},
+	{Name: "Section3_Hs2GoesToViewersOfThisBoat", Run: tagsHs2},
+	{Name: "Section3_HandshakesPassUnchanged", Run: tagsBlobs},
+	{Name: "Section3_Hs1WhileTheBoatIsAway", Run: tagsAway},
 }
 
 // Tags are four random bytes: none comes twice, and every bit is sometimes set and

@@ -9,13 +9,13 @@ import (
 // section3Viewers lists the scenarios about the viewers frame, which tells a boat who is watching. The
 // frame names each viewer's connection by a tag, an id that the relay assigns.
 var section3Viewers = []scenario{
-	{Name: "Section3_ViewersOnEveryChange", Tell: viewersChanges},
-	{Name: "Section3_ViewersWithoutAGoodbye", Tell: viewersDropped},
-	{Name: "Section3_ViewersBeforeTheBoat", Tell: viewersFirst},
-	{Name: "Section3_BoatHearsWhoIsLeft", Tell: viewersLeft},
-	{Name: "Section3_BoatHearsThatNobodyIsLeft", Tell: viewersNone},
-	{Name: "Section3_ARefusedViewerIsNoViewer", Tell: viewersRefused},
-	{Name: "Section3_SameUserTwice", Tell: viewersTwice},
+	{Name: "Section3_ViewersOnEveryChange", Run: viewersChanges},
+	{Name: "Section3_ViewersWithoutAGoodbye", Run: viewersDropped},
+	{Name: "Section3_ViewersBeforeTheBoat", Run: viewersFirst},
+	{Name: "Section3_BoatHearsWhoIsLeft", Run: viewersLeft},
+	{Name: "Section3_BoatHearsThatNobodyIsLeft", Run: viewersNone},
+	{Name: "Section3_ARefusedViewerIsNoViewer", Run: viewersRefused},
+	{Name: "Section3_SameUserTwice", Run: viewersTwice},
 }
 
 // The boat is told of each viewer that attaches or detaches, with its tag and the new count.

@@ -8,11 +8,11 @@ import (
 )
 
 var section4Commands = []scenario{
-	{Name: "Section4_OnlyAControllerCommands", Tell: commandRole},
-	{Name: "Section4_CommandWhileTheBoatIsAway", Tell: commandAway},
-	{Name: "Section4_NoCommandToAProto1Boat", Tell: commandToProto1},
-	{Name: "Section4_NoCommandFromAProto1Viewer", Tell: commandFromProto1},
-	{Name: "Section4_EveryCommandArrivesOrIsAnswered", Tell: commandMany},
+	{Name: "Section4_OnlyAControllerCommands", Run: commandRole},
+	{Name: "Section4_CommandWhileTheBoatIsAway", Run: commandAway},
+	{Name: "Section4_NoCommandToAProto1Boat", Run: commandToProto1},
+	{Name: "Section4_NoCommandFromAProto1Viewer", Run: commandFromProto1},
+	{Name: "Section4_EveryCommandArrivesOrIsAnswered", Run: commandMany},
 }
 
 // The commands of a read-only viewer never reach the boat, however its token imitates the ctl

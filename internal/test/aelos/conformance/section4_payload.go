@@ -8,14 +8,14 @@ import (
 )
 
 var section4 = []scenario{
-	{Name: "Section4_TagIsSplicedAndStripped", Tell: payloadTags},
-	{Name: "Section4_EachCopyToItsViewer", Tell: payloadCopies},
-	{Name: "Section4_Order", Tell: payloadOrder},
-	{Name: "Section4_AFrameIsRepeated", Tell: payloadAgain},
-	{Name: "Section4_TagOfNoViewer", Tell: payloadNoViewer},
-	{Name: "Section4_TypesOfTheOtherLeg", Tell: payloadWrongLeg},
-	{Name: "Section4_UnknownTypes", Tell: payloadUnknown},
-	{Name: "Section4_ShortFrames", Tell: payloadShort},
+	{Name: "Section4_TagIsSplicedAndStripped", Run: payloadTags},
+	{Name: "Section4_EachCopyToItsViewer", Run: payloadCopies},
+	{Name: "Section4_Order", Run: payloadOrder},
+	{Name: "Section4_AFrameIsRepeated", Run: payloadAgain},
+	{Name: "Section4_TagOfNoViewer", Run: payloadNoViewer},
+	{Name: "Section4_TypesOfTheOtherLeg", Run: payloadWrongLeg},
+	{Name: "Section4_UnknownTypes", Run: payloadUnknown},
+	{Name: "Section4_ShortFrames", Run: payloadShort},
 }
 
 // A tag identifies a viewer's connection. The relay strips it from a boat's payload frames, inserts it

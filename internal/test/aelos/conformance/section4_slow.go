@@ -8,8 +8,8 @@ import (
 )
 
 var section4Slow = []scenario{
-	{Name: "Section4_SlowViewerLosesSnapshots", Tell: slowViewer, Own: &longTimeouts, Needs: droppable},
-	{Name: "Section4_SlowBoatLosesNoCommandInSilence", Tell: slowBoat, Needs: droppable},
+	{Name: "Section4_SlowViewerLosesSnapshots", Run: slowViewer, Own: &longTimeouts, Needs: droppable},
+	{Name: "Section4_SlowBoatLosesNoCommandInSilence", Run: slowBoat, Needs: droppable},
 }
 
 // These frames together exceed the buffers of the network and of the relay.

@@ -11,9 +11,9 @@ import (
 )
 
 var section5 = []scenario{
-	{Name: "Section5_SessionThroughTheRelay", Tell: sessionThrough},
-	{Name: "Section5_PublishesOnlyWhileWatched", Tell: sessionWatched},
-	{Name: "Section5_WrongKeysMakeNoSession", Tell: sessionWrongKeys},
+	{Name: "Section5_SessionThroughTheRelay", Run: sessionThrough},
+	{Name: "Section5_PublishesOnlyWhileWatched", Run: sessionWatched},
+	{Name: "Section5_WrongKeysMakeNoSession", Run: sessionWrongKeys},
 }
 
 // sessionGroup is a boat and its viewers, with real keys and encrypted sessions.

@@ -19,9 +19,9 @@ import (
 )
 
 var section6 = []scenario{
-	{Name: "Section6_BadTokensAreRefusedAlike", Tell: tokensBad},
-	{Name: "Section6_TokensThatAreGood", Tell: tokensGood},
-	{Name: "Section8_ExpiryEndsConnection", Tell: tokensExpire},
+	{Name: "Section6_BadTokensAreRefusedAlike", Run: tokensBad},
+	{Name: "Section6_TokensThatAreGood", Run: tokensGood},
+	{Name: "Section8_ExpiryEndsConnection", Run: tokensExpire},
 }
 
 // badToken is a token that must be refused, with the role that its bearer claims.

@@ -8,12 +8,12 @@ import (
 )
 
 var takeovers = []scenario{
-	{Name: "Takeover_ViewersShakeHandsAgain", Tell: takeoverTold},
-	{Name: "Takeover_WithoutSessionKeys", Tell: takeoverKeyless},
-	{Name: "Takeover_AgainAndAgain", Tell: takeoverOften},
-	{Name: "Takeover_TheOldConnectionIsHistory", Tell: takeoverOld},
-	{Name: "Takeover_KeepsSessions", Tell: takeoverSessions},
-	{Name: "Takeover_ByAnotherProto", Tell: takeoverProto},
+	{Name: "Takeover_ViewersShakeHandsAgain", Run: takeoverTold},
+	{Name: "Takeover_WithoutSessionKeys", Run: takeoverKeyless},
+	{Name: "Takeover_AgainAndAgain", Run: takeoverOften},
+	{Name: "Takeover_TheOldConnectionIsHistory", Run: takeoverOld},
+	{Name: "Takeover_KeepsSessions", Run: takeoverSessions},
+	{Name: "Takeover_ByAnotherProto", Run: takeoverProto},
 }
 
 // A boat that reconnects while its old connection is still open takes over, and is told of its

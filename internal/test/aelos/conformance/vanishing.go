@@ -9,15 +9,15 @@ import (
 
 // vanishing lists the scenarios in which a connection ends without the relay being notified.
 var vanishing = []scenario{
-	{Name: "Vanish_AViewerWithoutAFIN", Tell: vanishViewer, Own: &shortTimeouts, Needs: pings},
-	{Name: "Vanish_ABoatWithoutAFIN", Tell: vanishBoat, Own: &shortTimeouts, Needs: pings},
-	{Name: "Vanish_TheLastViewerFreesItsPlace", Tell: vanishPlace, Own: &shortTimeouts, Needs: pings},
-	{Name: "Vanish_AnEndThatIsNeverTold", Tell: vanishUntold, Own: &noRateLimits, Needs: mute},
+	{Name: "Vanish_AViewerWithoutAFIN", Run: vanishViewer, Own: &shortTimeouts, Needs: pings},
+	{Name: "Vanish_ABoatWithoutAFIN", Run: vanishBoat, Own: &shortTimeouts, Needs: pings},
+	{Name: "Vanish_TheLastViewerFreesItsPlace", Run: vanishPlace, Own: &shortTimeouts, Needs: pings},
+	{Name: "Vanish_AnEndThatIsNeverTold", Run: vanishUntold, Own: &noRateLimits, Needs: mute},
 }
 
 var restarts = []scenario{
-	{Name: "Restart_EverybodyComesBack", Tell: func(t *testing.T, r *relay) { comeBack(t, r, r.Restart) }, Own: &noRateLimits, Needs: restart},
-	{Name: "Kill_EverybodyComesBack", Tell: func(t *testing.T, r *relay) { comeBack(t, r, r.Kill) }, Own: &noRateLimits, Needs: kill},
+	{Name: "Restart_EverybodyComesBack", Run: func(t *testing.T, r *relay) { comeBack(t, r, r.Restart) }, Own: &noRateLimits, Needs: restart},
+	{Name: "Kill_EverybodyComesBack", Run: func(t *testing.T, r *relay) { comeBack(t, r, r.Kill) }, Own: &noRateLimits, Needs: kill},
 }
 
 // When a viewer silently loses its network, the boat is told, even if it was the last one.

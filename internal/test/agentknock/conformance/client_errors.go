@@ -13,21 +13,21 @@ import (
 // to suspend the service.
 var (
 	clientErrors = []scenario{
-		{Name: "ClientError_INVALID_FRAME", Tell: errorInvalidFrame},
-		{Name: "ClientError_INVALID_REQUEST_ID", Tell: identifierTime},
-		{Name: "ClientError_REQUEST_ID_CONFLICT", Tell: errorConflict},
-		{Name: "ClientError_CLIENT_INACTIVE", Tell: errorInactive},
-		{Name: "ClientError_RATE_LIMITED", Tell: limitRate, Own: &fewNew},
-		{Name: "ClientError_CAPACITY_EXCEEDED", Tell: limitCapacity, Own: &fewOpen},
+		{Name: "ClientError_INVALID_FRAME", Run: errorInvalidFrame},
+		{Name: "ClientError_INVALID_REQUEST_ID", Run: identifierTime},
+		{Name: "ClientError_REQUEST_ID_CONFLICT", Run: errorConflict},
+		{Name: "ClientError_CLIENT_INACTIVE", Run: errorInactive},
+		{Name: "ClientError_RATE_LIMITED", Run: limitRate, Own: &fewNew},
+		{Name: "ClientError_CAPACITY_EXCEEDED", Run: limitCapacity, Own: &fewOpen},
 	}
 	clientClosures = []scenario{
-		{Name: "ClientClosure_1008_Binary", Tell: closureBinary, Needs: binary},
-		{Name: "ClientClosure_1008_Invalid", Tell: closureInvalid},
-		{Name: "ClientClosure_1009_TooLarge", Tell: closureTooLarge, Needs: carries(peer.MaxFrame + 1)},
-		{Name: "ClientClosure_1013_RateLimit", Tell: limitFrames, Own: &fewFrames},
-		{Name: "ClientClosure_4002_Suspended", Tell: closureSuspended},
-		{Name: "ClientClosure_4003_Revoked", Tell: closureRevoked},
-		{Name: "ClientClosure_GoodbyeIsAnswered", Tell: closureGoodbye},
+		{Name: "ClientClosure_1008_Binary", Run: closureBinary, Needs: binary},
+		{Name: "ClientClosure_1008_Invalid", Run: closureInvalid},
+		{Name: "ClientClosure_1009_TooLarge", Run: closureTooLarge, Needs: carries(peer.MaxFrame + 1)},
+		{Name: "ClientClosure_1013_RateLimit", Run: limitFrames, Own: &fewFrames},
+		{Name: "ClientClosure_4002_Suspended", Run: closureSuspended},
+		{Name: "ClientClosure_4003_Revoked", Run: closureRevoked},
+		{Name: "ClientClosure_GoodbyeIsAnswered", Run: closureGoodbye},
 	}
 )
 

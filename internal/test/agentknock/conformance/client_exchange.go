@@ -11,19 +11,19 @@ import (
 // has stored a message, and a receipt when the recipient has acknowledged it. A state frame lists the
 // states of the exchange and of its three messages, in that order.
 var clientExchanges = []scenario{
-	{Name: "ClientExchange_FirstRequestOpensIt", Tell: exchangeFirst},
-	{Name: "ClientExchange_DuplicateRequest", Tell: exchangeDuplicate},
-	{Name: "ClientExchange_FirstPayloadWins", Tell: exchangeFirstPayload},
-	{Name: "ClientExchange_ResponseImpliesDelivery", Tell: exchangeImplied},
-	{Name: "ClientExchange_DuplicateResponse", Tell: exchangeDuplicateResponse},
-	{Name: "ClientExchange_CompletionDiscardsUndeliveredResponse", Tell: exchangeDiscards},
-	{Name: "ClientExchange_ResponseAfterCompletion", Tell: exchangeLateResponse},
-	{Name: "ClientExchange_CompletionOfUnknownExchange", Tell: exchangeUnknown},
-	{Name: "ClientExchange_ReorderedRequestIsNoNewOperation", Tell: exchangeReordered},
-	{Name: "ClientExchange_StopsAfterAckOfCompletion", Tell: exchangeStops},
-	{Name: "ClientExchange_RequestBeforeCompletion", Tell: exchangeOrder},
-	{Name: "ClientExchange_RepeatedAcksAreHarmless", Tell: exchangeAcks},
-	{Name: "ClientExchange_ManyAtOnce", Tell: exchangeMany},
+	{Name: "ClientExchange_FirstRequestOpensIt", Run: exchangeFirst},
+	{Name: "ClientExchange_DuplicateRequest", Run: exchangeDuplicate},
+	{Name: "ClientExchange_FirstPayloadWins", Run: exchangeFirstPayload},
+	{Name: "ClientExchange_ResponseImpliesDelivery", Run: exchangeImplied},
+	{Name: "ClientExchange_DuplicateResponse", Run: exchangeDuplicateResponse},
+	{Name: "ClientExchange_CompletionDiscardsUndeliveredResponse", Run: exchangeDiscards},
+	{Name: "ClientExchange_ResponseAfterCompletion", Run: exchangeLateResponse},
+	{Name: "ClientExchange_CompletionOfUnknownExchange", Run: exchangeUnknown},
+	{Name: "ClientExchange_ReorderedRequestIsNoNewOperation", Run: exchangeReordered},
+	{Name: "ClientExchange_StopsAfterAckOfCompletion", Run: exchangeStops},
+	{Name: "ClientExchange_RequestBeforeCompletion", Run: exchangeOrder},
+	{Name: "ClientExchange_RepeatedAcksAreHarmless", Run: exchangeAcks},
+	{Name: "ClientExchange_ManyAtOnce", Run: exchangeMany},
 }
 
 func exchangeFirst(t *testing.T, r *relay) {

@@ -14,12 +14,12 @@ import (
 // clientIdentifiers checks that the relay refuses ids and tokens that violate the specification's
 // section "Identifiers".
 var clientIdentifiers = []scenario{
-	{Name: "ClientIdentifiers_AddressID", Tell: identifierAddress},
-	{Name: "ClientIdentifiers_DeviceID", Tell: identifierDevice},
-	{Name: "ClientIdentifiers_ClientID", Tell: identifierClient},
-	{Name: "ClientIdentifiers_RequestID", Tell: identifierRequest},
-	{Name: "ClientIdentifiers_RequestIDHasATime", Tell: identifierTime},
-	{Name: "ClientToken", Tell: clientToken},
+	{Name: "ClientIdentifiers_AddressID", Run: identifierAddress},
+	{Name: "ClientIdentifiers_DeviceID", Run: identifierDevice},
+	{Name: "ClientIdentifiers_ClientID", Run: identifierClient},
+	{Name: "ClientIdentifiers_RequestID", Run: identifierRequest},
+	{Name: "ClientIdentifiers_RequestIDHasATime", Run: identifierTime},
+	{Name: "ClientToken", Run: clientToken},
 }
 
 // wrongIDs returns strings that are not canonical uppercase ULIDs, keyed by their defect.

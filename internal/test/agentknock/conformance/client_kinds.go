@@ -12,17 +12,17 @@ import (
 // rules of "Frame encoding" for what a client sends.
 var (
 	clientKinds = []scenario{
-		{Name: "ClientKinds_Request", Tell: kindRequest},
-		{Name: "ClientKinds_Response", Tell: kindResponse},
-		{Name: "ClientKinds_Completion", Tell: kindCompletion},
-		{Name: "ClientKinds_Forbidden", Tell: kindForbidden},
+		{Name: "ClientKinds_Request", Run: kindRequest},
+		{Name: "ClientKinds_Response", Run: kindResponse},
+		{Name: "ClientKinds_Completion", Run: kindCompletion},
+		{Name: "ClientKinds_Forbidden", Run: kindForbidden},
 	}
 	clientFrames = []scenario{
-		{Name: "ClientFrames_Malformed", Tell: framesMalformed},
-		{Name: "ClientFrames_UnknownMembersAreIgnored", Tell: framesUnknownMembers},
-		{Name: "ClientFrames_MissingPayloadIsNotNull", Tell: framesNull},
-		{Name: "ClientFrames_LargestFrame", Tell: framesLargest, Needs: carries(peer.MaxFrame)},
-		{Name: "ClientFrames_Fragmented", Tell: framesFragmented},
+		{Name: "ClientFrames_Malformed", Run: framesMalformed},
+		{Name: "ClientFrames_UnknownMembersAreIgnored", Run: framesUnknownMembers},
+		{Name: "ClientFrames_MissingPayloadIsNotNull", Run: framesNull},
+		{Name: "ClientFrames_LargestFrame", Run: framesLargest, Needs: carries(peer.MaxFrame)},
+		{Name: "ClientFrames_Fragmented", Run: framesFragmented},
 	}
 )
 

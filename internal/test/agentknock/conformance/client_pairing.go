@@ -11,16 +11,16 @@ import (
 // client connection". A new client dials the device's public address and sends one request. It is
 // pending until the device makes it active.
 var clientPairing = []scenario{
-	{Name: "ClientPairing_WholeStory", Tell: pairingWhole},
-	{Name: "ClientPairing_OneExchangeOnly", Tell: pairingOnly},
-	{Name: "ClientPairing_IsResumed", Tell: pairingResumed},
-	{Name: "ClientPairing_RefusedUpgradeAdmitsNothing", Tell: pairingRefused},
-	{Name: "ClientPairing_WithoutPairingModeAnAttemptGoesOn", Tell: pairingDisabled},
-	{Name: "ClientPairing_OffOrMovedEndsWhatWaits", Tell: pairingWithdrawn},
-	{Name: "ClientPairing_MayBeAborted", Tell: pairingAborted},
-	{Name: "ClientPairing_TokenIsThatOfTheClient", Tell: pairingToken},
-	{Name: "ClientConnection_SelectsNoOtherClient", Tell: connectionForeign},
-	{Name: "ClientConnection_SeveralAtOnce", Tell: connectionSeveral},
+	{Name: "ClientPairing_FromStartToEnd", Run: pairingWhole},
+	{Name: "ClientPairing_OneExchangeOnly", Run: pairingOnly},
+	{Name: "ClientPairing_IsResumed", Run: pairingResumed},
+	{Name: "ClientPairing_RefusedUpgradeAdmitsNothing", Run: pairingRefused},
+	{Name: "ClientPairing_WithoutPairingModeAnAttemptGoesOn", Run: pairingDisabled},
+	{Name: "ClientPairing_OffOrMovedEndsWhatWaits", Run: pairingWithdrawn},
+	{Name: "ClientPairing_MayBeAborted", Run: pairingAborted},
+	{Name: "ClientPairing_TokenIsThatOfTheClient", Run: pairingToken},
+	{Name: "ClientConnection_SelectsNoOtherClient", Run: connectionForeign},
+	{Name: "ClientConnection_SeveralAtOnce", Run: connectionSeveral},
 }
 
 func pairingWhole(t *testing.T, r *relay) {

@@ -12,14 +12,14 @@ import (
 // clientRecovery covers the specification's section "Reconnection and recovery". A connection is
 // associated with an exchange, and so receives its frames, once it has published or resumed it.
 var clientRecovery = []scenario{
-	{Name: "ClientRecovery_NoAcknowledgement", Tell: recoveryUnacked},
-	{Name: "ClientRecovery_AcknowledgementNoReceipt", Tell: recoveryAcked},
-	{Name: "ClientRecovery_Receipt", Tell: recoveryReceipt},
-	{Name: "ClientRecovery_Inactive", Tell: recoveryInactive},
-	{Name: "ClientRecovery_AtEveryStep", Tell: recoverySteps},
-	{Name: "ClientRecovery_ResentRequestBringsTheResponse", Tell: recoveryAnswered},
-	{Name: "ClientRecovery_SocketsStayAssociated", Tell: recoveryAssociated},
-	{Name: "ClientRecovery_PeersAtWork", Tell: recoveryPeers},
+	{Name: "ClientRecovery_NoAcknowledgement", Run: recoveryUnacked},
+	{Name: "ClientRecovery_AcknowledgementNoReceipt", Run: recoveryAcked},
+	{Name: "ClientRecovery_Receipt", Run: recoveryReceipt},
+	{Name: "ClientRecovery_Inactive", Run: recoveryInactive},
+	{Name: "ClientRecovery_AtEveryStep", Run: recoverySteps},
+	{Name: "ClientRecovery_ResentRequestBringsTheResponse", Run: recoveryAnswered},
+	{Name: "ClientRecovery_SocketsStayAssociated", Run: recoveryAssociated},
+	{Name: "ClientRecovery_PeersAtWork", Run: recoveryPeers},
 }
 
 // The client resends what was not acknowledged, whether the relay has it or not.

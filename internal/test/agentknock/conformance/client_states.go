@@ -10,12 +10,12 @@ import (
 // and each combination that can be brought about from outside. States that result from deadlines
 // are tested elsewhere, on a fake clock.
 var clientStates = []scenario{
-	{Name: "ClientState_Open", Tell: stateOpen},
-	{Name: "ClientState_Closing", Tell: stateClosing},
-	{Name: "ClientState_Settled", Tell: stateSettled},
-	{Name: "ClientState_Expired", Tell: stateExpired},
-	{Name: "ClientState_ResponseFollows", Tell: stateResponse},
-	{Name: "ClientState_Inactive", Tell: stateInactive},
+	{Name: "ClientState_Open", Run: stateOpen},
+	{Name: "ClientState_Closing", Run: stateClosing},
+	{Name: "ClientState_Settled", Run: stateSettled},
+	{Name: "ClientState_Expired", Run: stateExpired},
+	{Name: "ClientState_ResponseFollows", Run: stateResponse},
+	{Name: "ClientState_Inactive", Run: stateInactive},
 }
 
 // wantState resumes x, and checks the reported states of the exchange and of its three messages. A

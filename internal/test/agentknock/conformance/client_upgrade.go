@@ -10,13 +10,13 @@ import (
 // clientUpgrades covers the HTTP statuses with which the relay refuses a WebSocket upgrade (section
 // "Upgrade failures" of the specification). 500 cannot be provoked from outside.
 var clientUpgrades = []scenario{
-	{Name: "ClientUpgrade_400_BadRequest", Tell: upgradeMalformed},
-	{Name: "ClientUpgrade_401_Unauthorized", Tell: clientToken},
-	{Name: "ClientUpgrade_403_Forbidden", Tell: upgradeForbidden},
-	{Name: "ClientUpgrade_404_NotFound", Tell: upgradeNotFound},
-	{Name: "ClientUpgrade_409_Conflict", Tell: upgradeConflict},
-	{Name: "ClientUpgrade_426_UpgradeRequired", Tell: upgradeRequired, Needs: methods},
-	{Name: "ClientUpgrade_429_TooManyRequests", Tell: upgradeLimited, Own: &Settings{ConnectionsPerIP: 8, Connections: 8, FramesPerMinute: highLimit, NewExchanges: highLimit, OpenExchanges: highLimit}},
+	{Name: "ClientUpgrade_400_BadRequest", Run: upgradeMalformed},
+	{Name: "ClientUpgrade_401_Unauthorized", Run: clientToken},
+	{Name: "ClientUpgrade_403_Forbidden", Run: upgradeForbidden},
+	{Name: "ClientUpgrade_404_NotFound", Run: upgradeNotFound},
+	{Name: "ClientUpgrade_409_Conflict", Run: upgradeConflict},
+	{Name: "ClientUpgrade_426_UpgradeRequired", Run: upgradeRequired, Needs: methods},
+	{Name: "ClientUpgrade_429_TooManyRequests", Run: upgradeLimited, Own: &Settings{ConnectionsPerIP: 8, Connections: 8, FramesPerMinute: highLimit, NewExchanges: highLimit, OpenExchanges: highLimit}},
 }
 
 func upgradeMalformed(t *testing.T, r *relay) {

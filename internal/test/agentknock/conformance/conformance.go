@@ -104,13 +104,13 @@ var highLimits = Settings{
 }
 
 // scenario is one test.
-type scenario = suite.Story[Target, Settings, *relay]
+type scenario = suite.Scenario[Target, Settings, *relay]
 
 // Run runs the suite. open starts a relay with empty data and stops it with t.Cleanup.
 func Run(t *testing.T, open func(t *testing.T, o Settings) Target) {
 	t.Helper()
 	suite.Suite[Target, Settings, *relay]{
-		Stories: scenarios(), Shared: highLimits, Enter: newRelay,
+		Scenarios: scenarios(), Shared: highLimits, Enter: newRelay,
 		Omits: func(target Target) suite.Omissions { return suite.Omissions{Lacks: target.Lacks, Skips: target.Skip} },
 	}.Run(t, open)
 }

@@ -8,11 +8,11 @@ import (
 
 // deviceClients are the states of a client and what they mean.
 var deviceClients = []scenario{
-	{Name: "DeviceClients_Transitions", Tell: clientStatesAll},
-	{Name: "DeviceClients_Pending", Tell: clientPending},
-	{Name: "DeviceClients_SuspendedWithOpenExchanges", Tell: clientSuspended},
-	{Name: "DeviceClients_RevokedIsForgotten", Tell: clientRevoked},
-	{Name: "DeviceClients_Unknown", Tell: clientUnknown},
+	{Name: "DeviceClients_Transitions", Run: clientStatesAll},
+	{Name: "DeviceClients_Pending", Run: clientPending},
+	{Name: "DeviceClients_SuspendedWithOpenExchanges", Run: clientSuspended},
+	{Name: "DeviceClients_RevokedIsForgotten", Run: clientRevoked},
+	{Name: "DeviceClients_Unknown", Run: clientUnknown},
 }
 
 // clientStatesAll tries every transition between client states. allowed lists the legal targets of

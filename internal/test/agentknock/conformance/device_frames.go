@@ -13,27 +13,27 @@ import (
 // connection, on which the relay sends push_registration, all waiting messages, and then caught_up.
 var (
 	deviceFrames = []scenario{
-		{Name: "DeviceFrame_MessageOfInitialPairingNamesAddress", Tell: frameAddress},
-		{Name: "DeviceFrame_MessageResponse", Tell: kindResponse},
-		{Name: "DeviceFrame_Ack", Tell: exchangeAcks},
-		{Name: "DeviceFrame_ReceiptOfResponse", Tell: frameReceipt},
-		{Name: "DeviceFrame_ResumeAndState", Tell: stateOpen},
-		{Name: "DeviceFrame_Inactive", Tell: frameInactive},
-		{Name: "DeviceFrame_SetClientState", Tell: clientStatesAll},
-		{Name: "DeviceFrame_Error", Tell: frameError},
-		{Name: "DeviceFrame_Forbidden", Tell: frameForbidden},
-		{Name: "DeviceFrame_Malformed", Tell: frameMalformed},
-		{Name: "DeviceFrame_ResponseWithoutExchange", Tell: frameWithoutExchange},
+		{Name: "DeviceFrame_MessageOfInitialPairingNamesAddress", Run: frameAddress},
+		{Name: "DeviceFrame_MessageResponse", Run: kindResponse},
+		{Name: "DeviceFrame_Ack", Run: exchangeAcks},
+		{Name: "DeviceFrame_ReceiptOfResponse", Run: frameReceipt},
+		{Name: "DeviceFrame_ResumeAndState", Run: stateOpen},
+		{Name: "DeviceFrame_Inactive", Run: frameInactive},
+		{Name: "DeviceFrame_SetClientState", Run: clientStatesAll},
+		{Name: "DeviceFrame_Error", Run: frameError},
+		{Name: "DeviceFrame_Forbidden", Run: frameForbidden},
+		{Name: "DeviceFrame_Malformed", Run: frameMalformed},
+		{Name: "DeviceFrame_ResponseWithoutExchange", Run: frameWithoutExchange},
 	}
 	deviceConnects = []scenario{
-		{Name: "DeviceConnect_Order", Tell: exchangeOrder},
-		{Name: "DeviceConnect_UndeliveredUntilAcked", Tell: connectUndelivered},
-		{Name: "DeviceConnect_NewestSocketWins", Tell: connectNewest},
-		{Name: "DeviceConnect_NewTrafficAfterWhatWaited", Tell: connectOrder},
-		{Name: "DeviceConnect_NothingOfOthers", Tell: connectOthers},
-		{Name: "DeviceConnect_MoreThanItHasRoomFor", Tell: connectMuch},
-		{Name: "DeviceConnect_AppResumesOneAtATime", Tell: connectApp(false, 36)},
-		{Name: "DeviceConnect_OlderAppResumesAllAtOnce", Tell: connectApp(true, 20)},
+		{Name: "DeviceConnect_Order", Run: exchangeOrder},
+		{Name: "DeviceConnect_UndeliveredUntilAcked", Run: connectUndelivered},
+		{Name: "DeviceConnect_NewestSocketWins", Run: connectNewest},
+		{Name: "DeviceConnect_NewTrafficAfterWhatWaited", Run: connectOrder},
+		{Name: "DeviceConnect_NothingOfOthers", Run: connectOthers},
+		{Name: "DeviceConnect_MoreThanItHasRoomFor", Run: connectMuch},
+		{Name: "DeviceConnect_AppResumesOneAtATime", Run: connectApp(false, 36)},
+		{Name: "DeviceConnect_OlderAppResumesAllAtOnce", Run: connectApp(true, 20)},
 	}
 )
 

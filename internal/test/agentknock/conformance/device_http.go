@@ -15,24 +15,24 @@ import (
 // the HTTP error statuses.
 var (
 	deviceEndpoints = []scenario{
-		{Name: "DeviceEndpoint_Claim", Tell: endpointClaim},
-		{Name: "DeviceEndpoint_ClaimWithAttestation", Tell: endpointAttestation},
-		{Name: "DeviceEndpoint_Address", Tell: endpointAddress},
-		{Name: "DeviceEndpoint_Pairing", Tell: endpointPairing},
-		{Name: "DeviceEndpoint_Push", Tell: endpointPush},
-		{Name: "DeviceEndpoint_Delete", Tell: endpointDelete},
-		{Name: "DeviceEndpoint_Subscription", Tell: endpointSubscription},
-		{Name: "DeviceCredentials_Token", Tell: credentialsToken},
-		{Name: "DeviceCredentials_OnlyAHashIsStored", Tell: credentialsStored, Needs: stored},
+		{Name: "DeviceEndpoint_Claim", Run: endpointClaim},
+		{Name: "DeviceEndpoint_ClaimWithAttestation", Run: endpointAttestation},
+		{Name: "DeviceEndpoint_Address", Run: endpointAddress},
+		{Name: "DeviceEndpoint_Pairing", Run: endpointPairing},
+		{Name: "DeviceEndpoint_Push", Run: endpointPush},
+		{Name: "DeviceEndpoint_Delete", Run: endpointDelete},
+		{Name: "DeviceEndpoint_Subscription", Run: endpointSubscription},
+		{Name: "DeviceCredentials_Token", Run: credentialsToken},
+		{Name: "DeviceCredentials_OnlyAHashIsStored", Run: credentialsStored, Needs: stored},
 	}
 	deviceHTTP = []scenario{
-		{Name: "DeviceHTTP_404_UnknownDevice", Tell: httpUnknown},
-		{Name: "DeviceHTTP_405_WrongMethod", Tell: httpMethod, Needs: methods},
-		{Name: "DeviceHTTP_413_BodyTooLarge", Tell: httpTooLarge},
-		{Name: "DeviceHTTP_415_WrongContentType", Tell: httpContentType},
-		{Name: "DeviceHTTP_400_Malformed", Tell: httpMalformed},
-		{Name: "DeviceHTTP_429_SaysWhenToComeBack", Tell: httpLimited, Own: &Settings{ConnectionsPerIP: 8, FramesPerMinute: highLimit, NewExchanges: highLimit, OpenExchanges: highLimit}},
-		{Name: "DeviceHTTP_UnknownMembersAreIgnored", Tell: httpUnknownMembers},
+		{Name: "DeviceHTTP_404_UnknownDevice", Run: httpUnknown},
+		{Name: "DeviceHTTP_405_WrongMethod", Run: httpMethod, Needs: methods},
+		{Name: "DeviceHTTP_413_BodyTooLarge", Run: httpTooLarge},
+		{Name: "DeviceHTTP_415_WrongContentType", Run: httpContentType},
+		{Name: "DeviceHTTP_400_Malformed", Run: httpMalformed},
+		{Name: "DeviceHTTP_429_SaysWhenToComeBack", Run: httpLimited, Own: &Settings{ConnectionsPerIP: 8, FramesPerMinute: highLimit, NewExchanges: highLimit, OpenExchanges: highLimit}},
+		{Name: "DeviceHTTP_UnknownMembersAreIgnored", Run: httpUnknownMembers},
 	}
 )
 

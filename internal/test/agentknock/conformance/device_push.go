@@ -10,12 +10,12 @@ import (
 
 // devicePushes are about waking a device that has no socket.
 var devicePushes = []scenario{
-	{Name: "DevicePush_WakesADeviceThatIsAway", Tell: pushWakes, Needs: pushes},
-	{Name: "DevicePush_CarriesNothingElse", Tell: pushBare, Needs: pushes},
-	{Name: "DevicePush_NotWhileConnected", Tell: pushConnected, Needs: pushes},
-	{Name: "DevicePush_NotWithoutRegistration", Tell: pushMissing, Needs: pushes},
-	{Name: "DevicePush_InitialPairing", Tell: pushPairing, Needs: pushes},
-	{Name: "DevicePush_Completion", Tell: pushCompletion, Needs: pushes},
+	{Name: "DevicePush_WakesADeviceThatIsAway", Run: pushWakes, Needs: pushes},
+	{Name: "DevicePush_CarriesNothingElse", Run: pushBare, Needs: pushes},
+	{Name: "DevicePush_NotWhileConnected", Run: pushConnected, Needs: pushes},
+	{Name: "DevicePush_NotWithoutRegistration", Run: pushMissing, Needs: pushes},
+	{Name: "DevicePush_InitialPairing", Run: pushPairing, Needs: pushes},
+	{Name: "DevicePush_Completion", Run: pushCompletion, Needs: pushes},
 }
 
 // pushesTo returns the pushes to a device so far.

@@ -10,11 +10,11 @@ import (
 
 // misbehaving lists the scenarios in which a peer or its network misbehaves.
 var misbehaving = []scenario{
-	{Name: "Hostile_AcksOfWhatNeverCame", Tell: hostileAcks},
-	{Name: "Hostile_SilentNetworkLosesNothing", Tell: hostileSilent},
-	{Name: "Hostile_StalledDeviceBlocksNoOther", Tell: hostileStalled, Needs: carries(peer.MaxFrame)},
-	{Name: "Hostile_GarbageDoesNotDisturbOthers", Tell: hostileGarbage},
-	{Name: "Hostile_LongPathsAndHeaders", Tell: hostilePaths},
+	{Name: "Hostile_AcksOfWhatNeverCame", Run: hostileAcks},
+	{Name: "Hostile_SilentNetworkLosesNothing", Run: hostileSilent},
+	{Name: "Hostile_StalledDeviceBlocksNoOther", Run: hostileStalled, Needs: carries(peer.MaxFrame)},
+	{Name: "Hostile_GarbageDoesNotDisturbOthers", Run: hostileGarbage},
+	{Name: "Hostile_LongPathsAndHeaders", Run: hostilePaths},
 }
 
 // An ack of a message that was never sent has no effect.

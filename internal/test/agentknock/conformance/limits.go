@@ -16,8 +16,8 @@ var (
 
 // limits lists the scenarios about limits that match no table row of the specification.
 var limits = []scenario{
-	{Name: "Limit_RateIsTheClientsOwn", Tell: limitOwn, Own: &fewNew},
-	{Name: "Limit_CapacityIsTheClientsOwn", Tell: limitOwn, Own: &fewOpen},
+	{Name: "Limit_RateIsTheClientsOwn", Run: limitOwn, Own: &fewNew},
+	{Name: "Limit_CapacityIsTheClientsOwn", Run: limitOwn, Own: &fewOpen},
 }
 
 // untilRefused publishes requests until one is refused, and returns the accepted exchanges, the

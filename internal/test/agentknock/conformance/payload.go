@@ -11,9 +11,9 @@ import (
 
 // payloads lists the scenarios that check that the relay passes payloads on byte for byte.
 var payloads = []scenario{
-	{Name: "Payload_BytesUnchanged", Tell: payloadBytes},
-	{Name: "Payload_ThousandsOfNestedArrays", Tell: payloadNested},
-	{Name: "Payload_IsNotRead", Tell: payloadNotRead},
+	{Name: "Payload_BytesUnchanged", Run: payloadBytes},
+	{Name: "Payload_ThousandsOfNestedArrays", Run: payloadNested},
+	{Name: "Payload_IsNotRead", Run: payloadNotRead},
 }
 
 // values are JSON values that do not survive being decoded and encoded again.

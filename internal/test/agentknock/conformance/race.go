@@ -10,14 +10,14 @@ import (
 
 // races lists the scenarios in which several peers act at the same time.
 var races = []scenario{
-	{Name: "Race_TwoDevicesClaimOneAddress", Tell: raceAddress},
-	{Name: "Race_TwoClaimsOfOneDevice", Tell: raceClaim},
-	{Name: "Race_TwoAttemptsWithOneID", Tell: raceAttempt},
-	{Name: "Race_SameRequestOnManyConnections", Tell: raceRequest},
-	{Name: "Race_ResponseAgainstCompletion", Tell: raceCompletion},
-	{Name: "Race_RevocationAgainstRequests", Tell: raceRevoked},
-	{Name: "Race_DeviceConnectsOften", Tell: raceDevices},
-	{Name: "Race_CompletionNeverOvertakes", Tell: raceOrder},
+	{Name: "Race_TwoDevicesClaimOneAddress", Run: raceAddress},
+	{Name: "Race_TwoClaimsOfOneDevice", Run: raceClaim},
+	{Name: "Race_TwoAttemptsWithOneID", Run: raceAttempt},
+	{Name: "Race_SameRequestOnManyConnections", Run: raceRequest},
+	{Name: "Race_ResponseAgainstCompletion", Run: raceCompletion},
+	{Name: "Race_RevocationAgainstRequests", Run: raceRevoked},
+	{Name: "Race_DeviceConnectsOften", Run: raceDevices},
+	{Name: "Race_CompletionNeverOvertakes", Run: raceOrder},
 }
 
 // Of eight devices that ask for one address at once, exactly one gets it.

@@ -10,11 +10,11 @@ import (
 
 // restarts lists the scenarios that check that acknowledged state survives a restart or a kill.
 var restarts = []scenario{
-	{Name: "Restart_StateIsKept", Tell: restartState, Own: &highLimits, Needs: restart},
-	{Name: "Kill_AckMeansStored", Tell: killStored, Own: &highLimits, Needs: kill},
-	{Name: "Kill_InTheMiddleOfABurst", Tell: killBurst, Own: &highLimits, Needs: kill},
-	{Name: "Kill_WhatHTTPHasAnsweredHolds", Tell: killHTTP, Own: &highLimits, Needs: kill},
-	{Name: "Kill_PeersAtWork", Tell: killWorking, Own: &highLimits, Needs: kill},
+	{Name: "Restart_StateIsKept", Run: restartState, Own: &highLimits, Needs: restart},
+	{Name: "Kill_AckMeansStored", Run: killStored, Own: &highLimits, Needs: kill},
+	{Name: "Kill_InTheMiddleOfABurst", Run: killBurst, Own: &highLimits, Needs: kill},
+	{Name: "Kill_WhatHTTPHasAnsweredHolds", Run: killHTTP, Own: &highLimits, Needs: kill},
+	{Name: "Kill_PeersAtWork", Run: killWorking, Own: &highLimits, Needs: kill},
 }
 
 // A restart loses nothing, and closes connections with a code that invites a reconnect.

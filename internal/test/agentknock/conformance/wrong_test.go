@@ -42,10 +42,10 @@ func TestWrongIsWrong(t *testing.T) {
 }
 
 // Every scenario has a name of its own.
-func TestStoriesHaveNames(t *testing.T) {
+func TestScenariosHaveNames(t *testing.T) {
 	seen := make(map[string]bool)
 	for _, s := range scenarios() {
-		if s.Name == "" || s.Tell == nil || seen[s.Name] {
+		if s.Name == "" || s.Run == nil || seen[s.Name] {
 			t.Errorf("scenario %q must have a unique name and a function", s.Name)
 		}
 		seen[s.Name] = true

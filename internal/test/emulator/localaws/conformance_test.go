@@ -49,7 +49,7 @@ func target(t *testing.T, o conformance.Settings, ingress bool) conformance.Targ
 		URL: f.url(), TLS: f.TLS(),
 		Pings: true, CloseCodes: true, OwnAddresses: true,
 		MaxIdle: 100,
-		Lacks:   []string{conformance.NoPipeStory},
+		Lacks:   []string{conformance.NoPipeScenario},
 		// Handlers of one member run in several processes.
 		RepeatsPresence: true,
 		Pushes: func() []conformance.Push {

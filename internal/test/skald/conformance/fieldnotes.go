@@ -13,19 +13,19 @@ import (
 // fieldNotes tests behaviour that the Skald specification does not state, but on which published clients rely.
 // In each scenario h is a namespace, ph a phone and p its connection.
 var fieldNotes = []scenario{
-	{Name: "FieldNotes_ClientPairedAgainOnAgentAuth", Tell: notesPaired},
-	{Name: "FieldNotes_OrderOnConnect", Tell: notesOrder},
-	{Name: "FieldNotes_OrderOnConnectOfTheAgent", Tell: notesOrderAgent},
-	{Name: "FieldNotes_AuthorizeIsAllOrNothing", Tell: section5Malformed},
-	{Name: "FieldNotes_AuthorizeOkCounts", Tell: section5Counts},
-	{Name: "FieldNotes_PairingTTL", Tell: section91TTL},
-	{Name: "FieldNotes_PresenceRequestCountsAsMessage", Tell: notesPresence,
+	{Name: "FieldNotes_ClientPairedAgainOnAgentAuth", Run: notesPaired},
+	{Name: "FieldNotes_OrderOnConnect", Run: notesOrder},
+	{Name: "FieldNotes_OrderOnConnectOfTheAgent", Run: notesOrderAgent},
+	{Name: "FieldNotes_AuthorizeIsAllOrNothing", Run: section5Malformed},
+	{Name: "FieldNotes_AuthorizeOkCounts", Run: section5Counts},
+	{Name: "FieldNotes_PairingTTL", Run: section91TTL},
+	{Name: "FieldNotes_PresenceRequestCountsAsMessage", Run: notesPresence,
 		Own: &Settings{MessagesPerMinute: 6, ConnectionsPerIP: unlimited}},
-	{Name: "FieldNotes_TextFrames", Tell: notesText},
-	{Name: "FieldNotes_RelayOnlyFramesAreIgnored", Tell: notesRelayOnly},
-	{Name: "FieldNotes_FramesOfTheOtherRole", Tell: notesOtherRole},
-	{Name: "FieldNotes_LiveFlagIsKept", Tell: notesLiveFlag},
-	{Name: "FieldNotes_Healthz", Tell: notesHealthz, Needs: plainHTTP},
+	{Name: "FieldNotes_TextFrames", Run: notesText},
+	{Name: "FieldNotes_RelayOnlyFramesAreIgnored", Run: notesRelayOnly},
+	{Name: "FieldNotes_FramesOfTheOtherRole", Run: notesOtherRole},
+	{Name: "FieldNotes_LiveFlagIsKept", Run: notesLiveFlag},
+	{Name: "FieldNotes_Healthz", Run: notesHealthz, Needs: plainHTTP},
 }
 
 // ClientPaired comes again for every client still pending, after AuthOk, each

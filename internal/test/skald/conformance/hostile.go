@@ -11,14 +11,14 @@ import (
 
 // hostile lists the scenarios with malicious peers or failing networks.
 var hostile = []scenario{
-	{Name: "Hostile_CrowdThatNeverAuthenticates", Tell: hostileCrowd, Own: &unthrottled, Alone: true},
-	{Name: "Hostile_HalfOpenConnections", Tell: hostileHalfOpen},
-	{Name: "Hostile_SilentNetworkLosesNothing", Tell: hostileSilent},
-	{Name: "Hostile_SilentNetworkOfTheAgent", Tell: hostileSilentAgent},
-	{Name: "Hostile_NetworkThatComesBack", Tell: hostileTunnel},
-	{Name: "Hostile_StalledReaderBlocksNoOther", Tell: hostileStalled, Needs: carries(maxLiveFrame)},
-	{Name: "Hostile_GarbageDoesNotDisturbOthers", Tell: hostileGarbage},
-	{Name: "Hostile_HangUpWhileSending", Tell: hostileHangUp},
+	{Name: "Hostile_CrowdThatNeverAuthenticates", Run: hostileCrowd, Own: &unthrottled, Alone: true},
+	{Name: "Hostile_HalfOpenConnections", Run: hostileHalfOpen},
+	{Name: "Hostile_SilentNetworkLosesNothing", Run: hostileSilent},
+	{Name: "Hostile_SilentNetworkOfTheAgent", Run: hostileSilentAgent},
+	{Name: "Hostile_NetworkThatComesBack", Run: hostileTunnel},
+	{Name: "Hostile_StalledReaderBlocksNoOther", Run: hostileStalled, Needs: carries(maxLiveFrame)},
+	{Name: "Hostile_GarbageDoesNotDisturbOthers", Run: hostileGarbage},
+	{Name: "Hostile_HangUpWhileSending", Run: hostileHangUp},
 }
 
 // 1,000 connections that never authenticate: the relay serves the others.

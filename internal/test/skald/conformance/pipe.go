@@ -16,36 +16,36 @@ import (
 var pipes = suite.Need("pipes", func(t Target) bool { return !t.NoPipes })
 
 var pipe = []scenario{
-	{Name: "Pipe_BytesBothWays", Needs: pipes, Tell: pipeBytes},
-	{Name: "Pipe_AsThePublishedAgentWritesIt", Needs: pipes, Tell: pipeArrays},
-	{Name: "Pipe_WhatComesBeforeTheOtherSideWaits", Needs: pipes, Tell: pipeEarly},
-	{Name: "Pipe_EndsForBoth", Needs: pipes, Tell: pipeEnds},
-	{Name: "Pipe_FirstFrame", Needs: pipes, Tell: pipeFirstFrame},
-	{Name: "Pipe_Signature", Needs: pipes, Tell: pipeSignature},
-	{Name: "Pipe_Members", Needs: pipes, Tell: pipeMembers},
-	{Name: "Pipe_SidesMustCross", Needs: pipes, Tell: pipeCross},
-	{Name: "Pipe_TheSameIDTwice", Needs: pipes, Tell: pipeTwice},
-	{Name: "Pipe_AThirdSide", Needs: pipes, Tell: pipeThird},
-	{Name: "Pipe_WithinTheNamespace", Needs: pipes, Tell: pipeNamespaces},
-	{Name: "Pipe_RevokedInTheMiddle", Needs: pipes, Tell: pipeRevoked},
-	{Name: "Pipe_RevokedWhileItOpens", Needs: pipes, Tell: pipeRace},
-	{Name: "Pipe_LargestFrame", Needs: pipes, Tell: pipeLargest},
-	{Name: "Pipe_EightANamespace", Needs: pipes, Tell: pipeEight},
-	{Name: "Pipe_IsNoConnectionOfItsMember", Needs: pipes, Tell: pipeNoPresence},
-	{Name: "Pipe_RefusedWhereTheFrontHasNone", Tell: pipeNone,
+	{Name: "Pipe_BytesBothWays", Needs: pipes, Run: pipeBytes},
+	{Name: "Pipe_AsThePublishedAgentWritesIt", Needs: pipes, Run: pipeArrays},
+	{Name: "Pipe_WhatComesBeforeTheOtherSideWaits", Needs: pipes, Run: pipeEarly},
+	{Name: "Pipe_EndsForBoth", Needs: pipes, Run: pipeEnds},
+	{Name: "Pipe_FirstFrame", Needs: pipes, Run: pipeFirstFrame},
+	{Name: "Pipe_Signature", Needs: pipes, Run: pipeSignature},
+	{Name: "Pipe_Members", Needs: pipes, Run: pipeMembers},
+	{Name: "Pipe_SidesMustCross", Needs: pipes, Run: pipeCross},
+	{Name: "Pipe_TheSameIDTwice", Needs: pipes, Run: pipeTwice},
+	{Name: "Pipe_AThirdSide", Needs: pipes, Run: pipeThird},
+	{Name: "Pipe_WithinTheNamespace", Needs: pipes, Run: pipeNamespaces},
+	{Name: "Pipe_RevokedInTheMiddle", Needs: pipes, Run: pipeRevoked},
+	{Name: "Pipe_RevokedWhileItOpens", Needs: pipes, Run: pipeRace},
+	{Name: "Pipe_LargestFrame", Needs: pipes, Run: pipeLargest},
+	{Name: "Pipe_EightANamespace", Needs: pipes, Run: pipeEight},
+	{Name: "Pipe_IsNoConnectionOfItsMember", Needs: pipes, Run: pipeNoPresence},
+	{Name: "Pipe_RefusedWhereTheFrontHasNone", Run: pipeNone,
 		Needs: suite.Need("a front without pipes", func(t Target) bool { return t.NoPipes })},
 }
 
-// PipeStories returns the names of the scenarios that need pipes.
-func PipeStories() (names []string) {
+// PipeScenarios returns the names of the scenarios that need pipes.
+func PipeScenarios() (names []string) {
 	for _, s := range pipe[:len(pipe)-1] {
 		names = append(names, s.Name)
 	}
 	return names
 }
 
-// NoPipeStory names the one scenario that needs a front without pipes.
-const NoPipeStory = "Pipe_RefusedWhereTheFrontHasNone"
+// NoPipeScenario names the one scenario that needs a front without pipes.
+const NoPipeScenario = "Pipe_RefusedWhereTheFrontHasNone"
 
 // pipeNamespace returns a namespace and its paired phone, with nobody connected.
 func (r *relay) pipeNamespace(t *testing.T) (*namespace, *phone) {

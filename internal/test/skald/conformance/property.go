@@ -15,14 +15,14 @@ import (
 // Property 1 is tested in restart.go, 7 in section 6.1 and in all error texts, and 8 in sections
 // 6.3 and 9.3.
 var properties = []scenario{
-	{Name: "Property2_OrderWhileTheAgentReconnects", Tell: propertyOrder(true), Alone: true},
-	{Name: "Property2_OrderWhileAPhoneReconnects", Tell: propertyOrder(false), Alone: true},
-	{Name: "Property3_CapIsExact", Tell: propertyCap, Alone: true},
-	{Name: "Property4_ReplacementIsNoNews", Tell: propertyReplaced},
-	{Name: "Property4_RaceOfConnections", Tell: propertyRace},
-	{Name: "Property4_QuickReconnects", Tell: propertyQuick},
-	{Name: "Property5_RevokedIsSilent", Tell: propertyRevoked},
-	{Name: "Property6_TokenOpensOnce", Tell: propertyToken},
+	{Name: "Property2_OrderWhileTheAgentReconnects", Run: propertyOrder(true), Alone: true},
+	{Name: "Property2_OrderWhileAPhoneReconnects", Run: propertyOrder(false), Alone: true},
+	{Name: "Property3_CapIsExact", Run: propertyCap, Alone: true},
+	{Name: "Property4_ReplacementIsNoNews", Run: propertyReplaced},
+	{Name: "Property4_RaceOfConnections", Run: propertyRace},
+	{Name: "Property4_QuickReconnects", Run: propertyQuick},
+	{Name: "Property5_RevokedIsSilent", Run: propertyRevoked},
+	{Name: "Property6_TokenOpensOnce", Run: propertyToken},
 }
 
 // Property 3: of 500 messages that 50 senders write at once into the mailbox of

@@ -9,11 +9,11 @@ import (
 
 // repaired lists the scenarios in which an authorised client pairs again (is re-paired); see skald-notes.md.
 var repaired = []scenario{
-	{Name: "Repaired_IsPendingAgain", Tell: repairedPending},
-	{Name: "Repaired_WhatWaitedIsDropped", Tell: repairedDropped},
-	{Name: "Repaired_AgentThatWasAway", Tell: repairedAway},
-	{Name: "Repaired_IsToldUntilConfirmed", Tell: repairedUntold},
-	{Name: "Repaired_OldMessagesComeFirst", Tell: repairedOrder},
+	{Name: "Repaired_IsPendingAgain", Run: repairedPending},
+	{Name: "Repaired_WhatWaitedIsDropped", Run: repairedDropped},
+	{Name: "Repaired_AgentThatWasAway", Run: repairedAway},
+	{Name: "Repaired_IsToldUntilConfirmed", Run: repairedUntold},
+	{Name: "Repaired_OldMessagesComeFirst", Run: repairedOrder},
 }
 
 // pairAgain presents the token of an open window.

@@ -13,12 +13,12 @@ import (
 )
 
 var restarts = []scenario{
-	{Name: "Restart_StateIsKept", Tell: restartState, Own: &unthrottled, Needs: restart},
-	{Name: "Property1_KillWhileTheRecipientIsAway", Tell: killAway, Own: &unthrottled, Needs: kill},
-	{Name: "Property1_KillWhileTheRecipientReads", Tell: killReading, Own: &unthrottled, Needs: kill},
-	{Name: "Property1_KillDuringPairing", Tell: killPairing, Own: &unthrottled, Needs: kill},
-	{Name: "Property5_KillDuringALongList", Tell: killLongList, Own: &unthrottled, Needs: kill},
-	{Name: "Repaired_Kill", Tell: killRepaired, Own: &unthrottled, Needs: kill},
+	{Name: "Restart_StateIsKept", Run: restartState, Own: &unthrottled, Needs: restart},
+	{Name: "Property1_KillWhileTheRecipientIsAway", Run: killAway, Own: &unthrottled, Needs: kill},
+	{Name: "Property1_KillWhileTheRecipientReads", Run: killReading, Own: &unthrottled, Needs: kill},
+	{Name: "Property1_KillDuringPairing", Run: killPairing, Own: &unthrottled, Needs: kill},
+	{Name: "Property5_KillDuringALongList", Run: killLongList, Own: &unthrottled, Needs: kill},
+	{Name: "Repaired_Kill", Run: killRepaired, Own: &unthrottled, Needs: kill},
 }
 
 // A restart keeps the authorised and pending clients, the open window and the mailboxes. It causes

@@ -24,19 +24,19 @@ const (
 const hugeFrame = 4 << 20
 
 var section10 = []scenario{
-	{Name: "Section10_FrameBeforeAuth", Tell: section10PreAuth, Needs: carries(maxFrame + 1)},
-	{Name: "Section10_LiveSizeBeforeAuth", Tell: preAuthFlood(maxLiveFrame), Needs: carries(maxLiveFrame)},
-	{Name: "Section10_MuchBeforeAuth", Tell: preAuthFlood(hugeFrame), Needs: carries(hugeFrame)},
-	{Name: "Section10_StoredFrame", Tell: section10Stored, Needs: carries(maxFrame + 1)},
-	{Name: "Section10_LiveFrame", Tell: section10Live, Needs: carries(maxLiveFrame + 1)},
-	{Name: "Section10_OnlyLiveMessagesMayBeLong", Tell: section10OnlyLive, Needs: carries(maxFrame + 1)},
-	{Name: "Section10_NoStoredMessageOfLiveSize", Tell: section10StoredLong, Needs: carries(maxLiveFrame)},
-	{Name: "Section10_LimitsAreSettings", Tell: section10Settings,
+	{Name: "Section10_FrameBeforeAuth", Run: section10PreAuth, Needs: carries(maxFrame + 1)},
+	{Name: "Section10_LiveSizeBeforeAuth", Run: preAuthFlood(maxLiveFrame), Needs: carries(maxLiveFrame)},
+	{Name: "Section10_MuchBeforeAuth", Run: preAuthFlood(hugeFrame), Needs: carries(hugeFrame)},
+	{Name: "Section10_StoredFrame", Run: section10Stored, Needs: carries(maxFrame + 1)},
+	{Name: "Section10_LiveFrame", Run: section10Live, Needs: carries(maxLiveFrame + 1)},
+	{Name: "Section10_OnlyLiveMessagesMayBeLong", Run: section10OnlyLive, Needs: carries(maxFrame + 1)},
+	{Name: "Section10_NoStoredMessageOfLiveSize", Run: section10StoredLong, Needs: carries(maxLiveFrame)},
+	{Name: "Section10_LimitsAreSettings", Run: section10Settings,
 		Own: &Settings{MessagesPerMinute: unlimited, ConnectionsPerIP: unlimited, MailboxCap: 3, MaxFrame: 4 << 10, MaxLiveFrame: 8 << 10}},
-	{Name: "Section10_QueueFull", Tell: section10QueueFull},
-	{Name: "Section10_MessagesPerConnection", Tell: section10Messages, Own: &Settings{ConnectionsPerIP: unlimited}},
-	{Name: "Section10_ConnectionsPerIP", Tell: section10Connections, Own: &Settings{}},
-	{Name: "Section10_ConnectionsPerIPAreEachTheirOwn", Tell: section10OtherIP, Own: &Settings{}, Needs: addresses},
+	{Name: "Section10_QueueFull", Run: section10QueueFull},
+	{Name: "Section10_MessagesPerConnection", Run: section10Messages, Own: &Settings{ConnectionsPerIP: unlimited}},
+	{Name: "Section10_ConnectionsPerIP", Run: section10Connections, Own: &Settings{}},
+	{Name: "Section10_ConnectionsPerIPAreEachTheirOwn", Run: section10OtherIP, Own: &Settings{}, Needs: addresses},
 }
 
 // paddedAuth returns an Auth of an agent whose frame has exactly size bytes, thanks to a field that

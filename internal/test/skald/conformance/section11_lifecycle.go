@@ -6,8 +6,8 @@ import (
 )
 
 var section11 = []scenario{
-	{Name: "Section11_NamespaceSurvivesItsConnections", Tell: section11Idle},
-	{Name: "Section11_InactiveNamespaceIsDeleted", Tell: section11Deleted,
+	{Name: "Section11_NamespaceSurvivesItsConnections", Run: section11Idle},
+	{Name: "Section11_InactiveNamespaceIsDeleted", Run: section11Deleted,
 		Own: &Settings{MessagesPerMinute: unlimited, ConnectionsPerIP: unlimited, NamespaceTTL: time.Second}},
 }
 

@@ -11,20 +11,20 @@ import (
 // text leaks no secret.
 var section12 = []scenario{
 	{Name: "Section12_challenge_timeout", Own: &Settings{ChallengeTimeout: leeway},
-		Tell: func(t *testing.T, r *relay) { r.unauthenticated(t).wantRefusal("challenge_timeout") }},
-	{Name: "Section12_invalid_signature", Tell: func(t *testing.T, r *relay) {
+		Run: func(t *testing.T, r *relay) { r.unauthenticated(t).wantRefusal("challenge_timeout") }},
+	{Name: "Section12_invalid_signature", Run: func(t *testing.T, r *relay) {
 		p := r.unauthenticated(t)
 		auth := newIdentity(r, "agent").authAgent()
 		auth.Signature = randomBytes(64)
 		p.send(frameAuth(auth))
 		p.wantRefusal("invalid_signature")
 	}},
-	{Name: "Section12_unauthorized", Tell: func(t *testing.T, r *relay) {
+	{Name: "Section12_unauthorized", Run: func(t *testing.T, r *relay) {
 		h := r.namespace(t)
 		h.dialAgent()
 		h.newPhone().authenticate().wantRefusal("unauthorized")
 	}},
-	{Name: "Section12_not_found", Tell: func(t *testing.T, r *relay) {
+	{Name: "Section12_not_found", Run: func(t *testing.T, r *relay) {
 		h := r.namespace(t)
 		h.newPhone().authenticate().wantRefusal("not_found")
 		agent := h.dialAgent()
@@ -32,13 +32,13 @@ var section12 = []scenario{
 		agent.wantError("not_found")
 		agent.wantNothing() // not fatal
 	}},
-	{Name: "Section12_pairing_closed", Tell: func(t *testing.T, r *relay) {
+	{Name: "Section12_pairing_closed", Run: func(t *testing.T, r *relay) {
 		h := r.namespace(t)
 		h.dialAgent()
 		h.newPhone().dialPairing(h.newToken()).wantRefusal("pairing_closed")
 	}},
 	{Name: "Section12_rate_limited", Own: &Settings{MessagesPerMinute: 5, ConnectionsPerIP: unlimited},
-		Tell: func(t *testing.T, r *relay) {
+		Run: func(t *testing.T, r *relay) {
 			agent := r.namespace(t).dialAgent()
 			for range 5 {
 				agent.wantNothing()
@@ -46,12 +46,12 @@ var section12 = []scenario{
 			_ = agent.post(framePresenceRequest())
 			agent.wantError("rate_limited")
 		}},
-	{Name: "Section12_payload_too_large", Needs: carries(maxFrame + 1), Tell: func(t *testing.T, r *relay) {
+	{Name: "Section12_payload_too_large", Needs: carries(maxFrame + 1), Run: func(t *testing.T, r *relay) {
 		p := r.unauthenticated(t)
 		p.sendRaw(make([]byte, maxFrame+1))
 		p.wantRefusal("payload_too_large")
 	}},
-	{Name: "Section12_queue_full", Own: &Settings{MailboxCap: 1}, Tell: func(t *testing.T, r *relay) {
+	{Name: "Section12_queue_full", Own: &Settings{MailboxCap: 1}, Run: func(t *testing.T, r *relay) {
 		h := r.namespace(t)
 		agent := h.dialAgent()
 		ph := h.phone(agent)
@@ -62,7 +62,7 @@ var section12 = []scenario{
 		agent.wantNothing() // not fatal
 		ph.dialSeen(agent).wantMessage(h.agent, m)
 	}},
-	{Name: "Section12_bad_request", Tell: func(t *testing.T, r *relay) {
+	{Name: "Section12_bad_request", Run: func(t *testing.T, r *relay) {
 		p := r.unauthenticated(t)
 		p.send(frameAuth(&skaldpb.Auth{}))
 		p.wantRefusal("bad_request")

@@ -11,9 +11,9 @@ import (
 )
 
 var section2 = []scenario{
-	{Name: "Section2_PlainWebSocketIsRefused", Tell: section2Plain},
-	{Name: "Section2_OneEndpoint", Tell: section2OnePath},
-	{Name: "Section2_QueryMeansNothing", Tell: section2Query},
+	{Name: "Section2_PlainWebSocketIsRefused", Run: section2Plain},
+	{Name: "Section2_OneEndpoint", Run: section2OnePath},
+	{Name: "Section2_QueryMeansNothing", Run: section2Query},
 }
 
 // The relay MUST reject plain WS.

@@ -11,10 +11,10 @@ import (
 )
 
 var section3 = []scenario{
-	{Name: "Section3_MalformedAuthIsBadRequest", Tell: section3Auth},
-	{Name: "Section3_MalformedFramesAreBadRequest", Tell: section3Frames},
-	{Name: "Section3_BytesThatAreNoFrame", Tell: section3Bytes},
-	{Name: "Section3_ForeignFieldsDoNoHarm", Tell: section3Unknown},
+	{Name: "Section3_MalformedAuthIsBadRequest", Run: section3Auth},
+	{Name: "Section3_MalformedFramesAreBadRequest", Run: section3Frames},
+	{Name: "Section3_BytesThatAreNoFrame", Run: section3Bytes},
+	{Name: "Section3_ForeignFieldsDoNoHarm", Run: section3Unknown},
 }
 
 // wrongLengths returns variants of a valid field that are too short, too long and absent.

@@ -11,14 +11,14 @@ import (
 )
 
 var section4 = []scenario{
-	{Name: "Section4_RelaySpeaksFirst", Tell: section4First},
-	{Name: "Section4_OnlyAuthBeforeAuthOk", Tell: section4OnlyAuth},
-	{Name: "Section4_ChallengeExpires", Tell: section4Timeout,
+	{Name: "Section4_RelaySpeaksFirst", Run: section4First},
+	{Name: "Section4_OnlyAuthBeforeAuthOk", Run: section4OnlyAuth},
+	{Name: "Section4_ChallengeExpires", Run: section4Timeout,
 		Own: &Settings{MessagesPerMinute: unlimited, ConnectionsPerIP: unlimited, ChallengeTimeout: leeway}},
-	{Name: "Section4_SignatureBelongsToThisChallenge", Tell: section4OtherChallenge},
-	{Name: "Section4_SignatureCoversTheDomain", Tell: section4Domain},
-	{Name: "Section4_SignatureComesBeforeEverythingElse", Tell: section4SignatureFirst},
-	{Name: "Section4_SecondAuth", Tell: section4SecondAuth},
+	{Name: "Section4_SignatureBelongsToThisChallenge", Run: section4OtherChallenge},
+	{Name: "Section4_SignatureCoversTheDomain", Run: section4Domain},
+	{Name: "Section4_SignatureComesBeforeEverythingElse", Run: section4SignatureFirst},
+	{Name: "Section4_SecondAuth", Run: section4SecondAuth},
 }
 
 // As soon as the WebSocket is open, the relay sends a Challenge: 32 bytes,

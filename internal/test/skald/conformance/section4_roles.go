@@ -12,19 +12,19 @@ const closeReplaced websocket.StatusCode = 4001
 // section4Roles tests sections 4.1 to 4.3 of the Skald specification: authentication as an agent, as a pairing
 // phone and as an authorised phone. In each scenario h is a namespace, ph a phone and p its connection.
 var section4Roles = []scenario{
-	{Name: "Section4_1_NamespaceIsMadeByTheAgent", Tell: section41Namespace},
-	{Name: "Section4_1_OneAgentConnection", Tell: section41Replaced},
-	{Name: "Section4_2_NoNamespace", Tell: section42NoNamespace},
-	{Name: "Section4_2_NoWindow", Tell: section42NoWindow},
-	{Name: "Section4_2_WrongToken", Tell: section42WrongToken},
-	{Name: "Section4_2_TokenOfAnotherNamespace", Tell: section42OtherNamespace},
-	{Name: "Section4_2_TokenIsConsumed", Tell: section42Consumed},
-	{Name: "Section4_2_PairedIsPending", Tell: section42Pending},
-	{Name: "Section4_2_PairingConnectionHasNoRights", Tell: section42NoRights},
-	{Name: "Section4_3_NoNamespace", Tell: section43NoNamespace},
-	{Name: "Section4_3_Unauthorized", Tell: section43Unauthorized},
-	{Name: "Section4_3_OneConnectionPerClient", Tell: section43Replaced},
-	{Name: "Section4_3_AgentNeedNotBeThere", Tell: section43AgentAway},
+	{Name: "Section4_1_NamespaceIsMadeByTheAgent", Run: section41Namespace},
+	{Name: "Section4_1_OneAgentConnection", Run: section41Replaced},
+	{Name: "Section4_2_NoNamespace", Run: section42NoNamespace},
+	{Name: "Section4_2_NoWindow", Run: section42NoWindow},
+	{Name: "Section4_2_WrongToken", Run: section42WrongToken},
+	{Name: "Section4_2_TokenOfAnotherNamespace", Run: section42OtherNamespace},
+	{Name: "Section4_2_TokenIsConsumed", Run: section42Consumed},
+	{Name: "Section4_2_PairedIsPending", Run: section42Pending},
+	{Name: "Section4_2_PairingConnectionHasNoRights", Run: section42NoRights},
+	{Name: "Section4_3_NoNamespace", Run: section43NoNamespace},
+	{Name: "Section4_3_Unauthorized", Run: section43Unauthorized},
+	{Name: "Section4_3_OneConnectionPerClient", Run: section43Replaced},
+	{Name: "Section4_3_AgentNeedNotBeThere", Run: section43AgentAway},
 }
 
 // The first Auth of an agent creates the namespace; its id is the hash of the

@@ -10,19 +10,19 @@ import (
 // section5 tests Authorize, with which the agent declares its complete list of clients (section 5 of the Skald
 // specification). In each scenario h is a namespace, ph a phone and p its connection.
 var section5 = []scenario{
-	{Name: "Section5_ListReplacesList", Tell: section5Replace},
-	{Name: "Section5_PendingBecomesAuthorised", Tell: section5Pending},
-	{Name: "Section5_OkCountsClientsThatExist", Tell: section5Counts},
-	{Name: "Section5_ManyUnknownKeys", Tell: section5Unknown},
-	{Name: "Section5_TooManyKeys", Tell: section5TooMany, Needs: carries(tooManyKeys * 35)},
-	{Name: "Section5_LongList", Tell: section5Long},
-	{Name: "Section5_MalformedKeyChangesNothing", Tell: section5Malformed},
-	{Name: "Section5_RevokedConnectionIsClosed", Tell: section5Closed},
-	{Name: "Section5_RevokedQueueIsPurged", Tell: section5Purged},
-	{Name: "Section5_RevokedTokenIsForgotten", Tell: section5Token, Needs: pushes},
-	{Name: "Section5_RevokedClientIsRefused", Tell: section5Refused},
-	{Name: "Section5_RevokedMayPairAgain", Tell: section5Again},
-	{Name: "Section5_NobodyElseIsTouched", Tell: section5Others},
+	{Name: "Section5_ListReplacesList", Run: section5Replace},
+	{Name: "Section5_PendingBecomesAuthorised", Run: section5Pending},
+	{Name: "Section5_OkCountsClientsThatExist", Run: section5Counts},
+	{Name: "Section5_ManyUnknownKeys", Run: section5Unknown},
+	{Name: "Section5_TooManyKeys", Run: section5TooMany, Needs: carries(tooManyKeys * 35)},
+	{Name: "Section5_LongList", Run: section5Long},
+	{Name: "Section5_MalformedKeyChangesNothing", Run: section5Malformed},
+	{Name: "Section5_RevokedConnectionIsClosed", Run: section5Closed},
+	{Name: "Section5_RevokedQueueIsPurged", Run: section5Purged},
+	{Name: "Section5_RevokedTokenIsForgotten", Run: section5Token, Needs: pushes},
+	{Name: "Section5_RevokedClientIsRefused", Run: section5Refused},
+	{Name: "Section5_RevokedMayPairAgain", Run: section5Again},
+	{Name: "Section5_NobodyElseIsTouched", Run: section5Others},
 }
 
 // The list replaces the one before; it is not appended to it.

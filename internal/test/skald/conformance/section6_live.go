@@ -6,11 +6,11 @@ import "testing"
 // (sections 6.4 and 6.5 of the Skald specification). In each scenario h is a namespace, ph a phone and p its
 // connection.
 var section6Live = []scenario{
-	{Name: "Section6_4_LiveIsRoutedToWhoIsThere", Tell: section64Routed},
-	{Name: "Section6_4_LiveFailsForWhoIsNot", Tell: section64Offline},
-	{Name: "Section6_4_LiveIsNeverQueued", Tell: section64NotQueued},
-	{Name: "Section6_4_LiveIgnoresAFullQueue", Tell: section64FullQueue},
-	{Name: "Section6_5_PullAndNotification", Tell: section65},
+	{Name: "Section6_4_LiveIsRoutedToWhoIsThere", Run: section64Routed},
+	{Name: "Section6_4_LiveFailsForWhoIsNot", Run: section64Offline},
+	{Name: "Section6_4_LiveIsNeverQueued", Run: section64NotQueued},
+	{Name: "Section6_4_LiveIgnoresAFullQueue", Run: section64FullQueue},
+	{Name: "Section6_5_PullAndNotification", Run: section65},
 }
 
 func section64Routed(t *testing.T, r *relay) {

@@ -9,15 +9,15 @@ import (
 // specification). wantNothing makes a round trip, which shows that earlier frames were handled and that
 // nothing else has arrived.
 var section6Mailbox = []scenario{
-	{Name: "Section6_3_StoredForClientInOrder", Tell: section63Client},
-	{Name: "Section6_3_StoredForAgentInOrder", Tell: section63Agent},
-	{Name: "Section6_3_OneQueueForAllSenders", Tell: section63Senders},
-	{Name: "Section6_3_DeliveredIsDeleted", Tell: section63Deleted},
-	{Name: "Section6_3_UnconfirmedComesAgain", Tell: section63Unconfirmed},
-	{Name: "Section6_3_SleepingAndWaking", Tell: section63Again},
-	{Name: "Section6_3_QueueTTL", Tell: section63TTL,
+	{Name: "Section6_3_StoredForClientInOrder", Run: section63Client},
+	{Name: "Section6_3_StoredForAgentInOrder", Run: section63Agent},
+	{Name: "Section6_3_OneQueueForAllSenders", Run: section63Senders},
+	{Name: "Section6_3_DeliveredIsDeleted", Run: section63Deleted},
+	{Name: "Section6_3_UnconfirmedComesAgain", Run: section63Unconfirmed},
+	{Name: "Section6_3_SleepingAndWaking", Run: section63Again},
+	{Name: "Section6_3_QueueTTL", Run: section63TTL,
 		Own: &Settings{MessagesPerMinute: unlimited, ConnectionsPerIP: unlimited, QueueTTL: leeway}},
-	{Name: "Section6_3_EachHasItsOwnQueue", Tell: section63Own},
+	{Name: "Section6_3_EachHasItsOwnQueue", Run: section63Own},
 }
 
 func section63Client(t *testing.T, r *relay) {

@@ -3,16 +3,16 @@ package conformance
 import "testing"
 
 var section6 = []scenario{
-	{Name: "Section6_1_BetweenAgentAndClient", Tell: section61Both},
-	{Name: "Section6_1_BetweenClients", Tell: section61Clients},
-	{Name: "Section6_1_ToOneself", Tell: section61Self},
-	{Name: "Section6_1_UnknownRecipient", Tell: section61Unknown},
-	{Name: "Section6_1_PendingRecipient", Tell: section61Pending},
-	{Name: "Section6_1_OtherNamespace", Tell: section61Foreign},
-	{Name: "Section6_1_BytesAreBytes", Tell: section61Bytes},
-	{Name: "Section6_2_SenderIsWhoAuthenticated", Tell: section62From},
-	{Name: "Section6_2_OrderOfOneSender", Tell: section62Order},
-	{Name: "Section6_2_MessageIsRepeated", Tell: section62Again},
+	{Name: "Section6_1_BetweenAgentAndClient", Run: section61Both},
+	{Name: "Section6_1_BetweenClients", Run: section61Clients},
+	{Name: "Section6_1_ToOneself", Run: section61Self},
+	{Name: "Section6_1_UnknownRecipient", Run: section61Unknown},
+	{Name: "Section6_1_PendingRecipient", Run: section61Pending},
+	{Name: "Section6_1_OtherNamespace", Run: section61Foreign},
+	{Name: "Section6_1_BytesAreBytes", Run: section61Bytes},
+	{Name: "Section6_2_SenderIsWhoAuthenticated", Run: section62From},
+	{Name: "Section6_2_OrderOfOneSender", Run: section62Order},
+	{Name: "Section6_2_MessageIsRepeated", Run: section62Again},
 }
 
 func section61Both(t *testing.T, r *relay) {

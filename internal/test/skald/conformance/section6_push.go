@@ -10,10 +10,10 @@ import (
 )
 
 var section6Push = []scenario{
-	{Name: "Section6_3_PushForWhoIsAway", Tell: section6PushAway, Needs: pushes},
-	{Name: "Section6_3_NoPushWithoutReason", Tell: section6PushNone, Needs: pushes},
-	{Name: "Section6_3_PushOfALongMessageOnlyWakes", Tell: section6PushWake, Needs: pushes},
-	{Name: "Section4_3_DeviceTokenIsUpdated", Tell: section43Token, Needs: pushes},
+	{Name: "Section6_3_PushForWhoIsAway", Run: section6PushAway, Needs: pushes},
+	{Name: "Section6_3_NoPushWithoutReason", Run: section6PushNone, Needs: pushes},
+	{Name: "Section6_3_PushOfALongMessageOnlyWakes", Run: section6PushWake, Needs: pushes},
+	{Name: "Section4_3_DeviceTokenIsUpdated", Run: section43Token, Needs: pushes},
 }
 
 // pushData is what an app finds in a push, on either platform.

@@ -3,12 +3,12 @@ package conformance
 import "testing"
 
 var section7 = []scenario{
-	{Name: "Section7_SnapshotIncludesTheRequester", Tell: section7Snapshot},
-	{Name: "Section7_ComingAndGoingIsToldToAllOthers", Tell: section7Events},
-	{Name: "Section7_BrokenConnectionIsGoing", Tell: section7Broken},
-	{Name: "Section7_OnlyWithinTheNamespace", Tell: section7Scope},
-	{Name: "Section7_AgentMayAsk", Tell: section7Agent},
-	{Name: "Section7_RefusedPeersAreNotPresent", Tell: section7Refused},
+	{Name: "Section7_SnapshotIncludesTheRequester", Run: section7Snapshot},
+	{Name: "Section7_ComingAndGoingIsToldToAllOthers", Run: section7Events},
+	{Name: "Section7_BrokenConnectionIsGoing", Run: section7Broken},
+	{Name: "Section7_OnlyWithinTheNamespace", Run: section7Scope},
+	{Name: "Section7_AgentMayAsk", Run: section7Agent},
+	{Name: "Section7_RefusedPeersAreNotPresent", Run: section7Refused},
 }
 
 func section7Snapshot(t *testing.T, r *relay) {

@@ -10,8 +10,8 @@ var shortKeepalive = Settings{MessagesPerMinute: unlimited, ConnectionsPerIP: un
 	PingInterval: 200 * time.Millisecond, IdleTimeout: leeway}
 
 var section8 = []scenario{
-	{Name: "Section8_PingsAndIdleTimeout", Tell: section8Idle, Own: &shortKeepalive, Needs: pings},
-	{Name: "Section8_SilentNetworkIsNoticed", Tell: section8Silent, Own: &shortKeepalive, Needs: pings},
+	{Name: "Section8_PingsAndIdleTimeout", Run: section8Idle, Own: &shortKeepalive, Needs: pings},
+	{Name: "Section8_SilentNetworkIsNoticed", Run: section8Silent, Own: &shortKeepalive, Needs: pings},
 }
 
 // The relay sends pings. A peer that answers them stays connected even if it sends nothing else.

@@ -9,15 +9,15 @@ import (
 )
 
 var section9 = []scenario{
-	{Name: "Section9_1_TTLIsClamped", Tell: section91TTL},
-	{Name: "Section9_1_NewTokenReplacesOld", Tell: section91Replaced},
-	{Name: "Section9_1_StartIsRepeated", Tell: section91Again},
-	{Name: "Section9_1_WindowOutlivesTheConnection", Tell: section91Away},
-	{Name: "Section9_2_StopClosesTheWindow", Tell: section92Stop},
-	{Name: "Section9_3_WindowExpires", Tell: section93Expired},
-	{Name: "Section9_3_ConsumedStaysConsumed", Tell: section93Consumed},
-	{Name: "Section9_4_ClientPairedTellsKeysAndPlatform", Tell: section94},
-	{Name: "Section9_WholeStory", Tell: section9Whole},
+	{Name: "Section9_1_TTLIsClamped", Run: section91TTL},
+	{Name: "Section9_1_NewTokenReplacesOld", Run: section91Replaced},
+	{Name: "Section9_1_StartIsRepeated", Run: section91Again},
+	{Name: "Section9_1_WindowOutlivesTheConnection", Run: section91Away},
+	{Name: "Section9_2_StopClosesTheWindow", Run: section92Stop},
+	{Name: "Section9_3_WindowExpires", Run: section93Expired},
+	{Name: "Section9_3_ConsumedStaysConsumed", Run: section93Consumed},
+	{Name: "Section9_4_ClientPairedTellsKeysAndPlatform", Run: section94},
+	{Name: "Section9_FromStartToEnd", Run: section9Whole},
 }
 
 func section91TTL(t *testing.T, r *relay) {

@@ -308,7 +308,7 @@ func (s *samStack) target(t *testing.T, o conformance.Settings) conformance.Targ
 	c := conformance.Target{
 		URL: "wss://" + front.Address + "/v1/ws", TLS: front.TLS(), Log: s.log.Bytes, Restart: front.Restart, Kill: front.Kill,
 		Pings: true, CloseCodes: true, OwnAddresses: true, RepeatsPresence: true, MaxIdle: 20,
-		Lacks: []string{conformance.NoPipeStory}, Skip: map[string]string{},
+		Lacks: []string{conformance.NoPipeScenario}, Skip: map[string]string{},
 		Pushes: func() (out []conformance.Push) {
 			for _, p := range s.Pushes() {
 				out = append(out, conformance.Push(p))

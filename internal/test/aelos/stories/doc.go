@@ -1,3 +1,0 @@
-// Package stories tests Aelos on the whole relay. It runs the conformance suite in process and
-// against the binary, and tests the settings.
-package stories

@@ -1,3 +1,0 @@
-// Package stories tests Agentknock on the whole relay. It runs the conformance suite in process and
-// against the binary, and tests time-dependent behaviour in a synctest bubble.
-package stories

@@ -1,0 +1,161 @@
+package scenarios
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"blindpost/internal/app/inbox"
+	"blindpost/internal/test/bubble"
+	"blindpost/internal/test/util/shortform"
+	"blindpost/shared/client/skald"
+	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/push"
+)
+
+// expendableWith lets the relay evict a message from a full mailbox, and sets its priority. Messages that a
+// newer one of their topic has replaced are evicted first, then transient ones, and then the rest by rising
+// priority.
+func expendableWith(p skaldpb.Priority) hint {
+	return func(e *skaldpb.Entry) {
+		e.Expendable = true
+		e.Priority = p
+	}
+}
+
+var (
+	lowPriority  = expendableWith(skaldpb.Priority_PRIORITY_LOW)
+	highPriority = expendableWith(skaldpb.Priority_PRIORITY_HIGH)
+)
+
+func TestLowPriorityLeavesAFullMailboxFirstAndHighLast(t *testing.T) {
+	notExpendable := func(e *skaldpb.Entry) { e.Expendable = false }
+	// held lists the hints of the messages in the full mailbox, oldest first. leaving has their indexes in the
+	// order of eviction.
+	held := [][]hint{
+		0: {lowPriority, notExpendable},
+		1: {highPriority, ttl(1)},
+		2: {expendable},         // as the messages of earlier releases are stored
+		3: {expendableWith(99)}, // of a later release
+		4: {lowPriority},
+		5: {lowPriority},
+		6: {transient},
+		7: {highPriority, topic(7)},
+		8: {highPriority, topic(7)},
+	}
+	leaving := []int{7, 6, 4, 5, 2, 3, 1, 8}
+	for n := 1; n <= len(leaving); n++ {
+		t.Run(strconv.Itoa(n), func(t *testing.T) {
+			inBubble(t, func(_ *testing.T, w *world) {
+				h, agent := w.ackingNamespace(1)
+				phone := h.phones[0]
+				var want []message
+				for i, hints := range held {
+					m := agent.store(phone, hints...)
+					if !slices.Contains(leaving[:n], i) {
+						want = append(want, m)
+					}
+				}
+				w.Sleep(time.Second)
+				for range n {
+					want = append(want, agent.store(phone, highPriority))
+				}
+				phone.connect().wantMessages(h.agent, want...)
+				w.WantAgrees()
+			}, mailboxOf(int64(len(held))))
+		})
+	}
+}
+
+// In a mailbox full of high-priority messages, the first ordinary message evicts the oldest. Each further one
+// evicts the previous ordinary message, so only one high-priority message is lost. All are still pushed.
+func TestRoutineMessagesRingAndTakeOnePlaceAmongAlarms(t *testing.T) {
+	inBubble(t, func(_ *testing.T, w *world) {
+		h, agent := w.ackingNamespace(1)
+		phone := h.phones[0]
+		alarms := []message{agent.store(phone, highPriority), agent.store(phone, highPriority), agent.store(phone, highPriority)}
+		w.wantRung(alarms...)
+
+		// Each message of the burst evicts the one before, while the provider is down.
+		w.Loud = true
+		w.Pushes.Answer(func(push.Notification) error { return bubble.ErrProvider })
+		routine := []message{agent.store(phone, expendable), agent.store(phone, lowPriority), agent.store(phone, expendable)}
+		w.Pushes.Take()
+		w.Pushes.Answer(nil)
+		w.Sleep(11 * time.Second)
+
+		w.wantRung(routine...)
+		phone.connect().wantMessages(h.agent, alarms[1], alarms[2], routine[2])
+	}, mailboxOf(3))
+}
+
+// The mailbox holds 200 messages, so 31 of these 231 are evicted. Note 100 has low priority.
+func TestAnAlarmOutlasts230RoutineNotifications(t *testing.T) {
+	shortform.Skip(t)
+	for _, tc := range []struct {
+		name      string
+		sources   int
+		isEvicted func(note int) bool
+	}{
+		{"sources within their shares lose the low one and the oldest", 5, func(note int) bool { return note == 100 || note < 30 }},
+		{"one source loses the oldest beyond its share of 50", 1, func(note int) bool { return 50 <= note && note <= 80 }},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, w *world) {
+				d := w.computer(w.binary(), &skald.MemoryStore{})
+				phone := d.app()
+				notify := func(n inbox.Notification) {
+					c := d.call(time.Minute, func(ctx context.Context, o inbox.Options) (bool, error) {
+						return false, inbox.Of(d).Notify(ctx, n, o)
+					})
+					w.Sleep(3 * time.Second)
+					w.wantCall(c, succeeded)
+				}
+				notify(inbox.Notification{Body: "alarm", Priority: inbox.PriorityHigh})
+				want := []string{"alarm"}
+				for i := range 230 {
+					n := inbox.Notification{Source: fmt.Sprint("job", i%tc.sources), Body: fmt.Sprint("note ", i)}
+					if i == 100 {
+						n.Priority = inbox.PriorityLow
+					}
+					notify(n)
+					if !tc.isEvicted(i) {
+						want = append(want, n.Body)
+					}
+				}
+
+				phone.wake()
+				if got := phone.read(); !slices.Equal(got, want) {
+					t.Errorf("the phone reads %q, want %q", got, want)
+				}
+			})
+		})
+	}
+}
+
+func TestTheLibrarySubmitsWithAPriority(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		d := w.computer(w.binary(), &skald.MemoryStore{})
+		phone := d.app()
+		submit := func(text string, options ...skald.SubmitOption) {
+			p, err := d.Agent().NewPayload(skald.KindNotification, skald.Notification{Body: text})
+			w.must(err)
+			receipt, err := d.Agent().Submit(w.within(time.Minute), phone.client.Identity().PublicKey(), p, options...)
+			w.must(err)
+			w.must(receipt.Wait(w.within(time.Minute)))
+		}
+		submit("high", skald.Expendable, skald.HighPriority)
+		submit("first", skald.Expendable)
+		submit("second", skald.Expendable)
+		submit("low", skald.Expendable, skald.LowPriority)
+		submit("third", skald.Expendable)
+
+		phone.wake()
+		if got, want := phone.read(), []string{"high", "second", "third"}; !slices.Equal(got, want) {
+			t.Errorf("the phone reads %q, want %q", got, want)
+		}
+	}, mailboxOf(3))
+}
