@@ -23,7 +23,7 @@ sometimes: ## simulate the three protocols and the alarms, each with a third of 
 	  $(MAKE) --no-print-directory sim DIALECT=$$d SEEDS=$$((($(SEEDS)+2)/3)) SOMETIMES=$(CURDIR)/bin/sometimes || exit 1; \
 	done
 	$(GO) test ./shared/relay/... ./shared/dialect/...
-	$(GO) test -tags judges ./internal/test/reach -count=1 -v -args -report $(CURDIR)/bin/sometimes
+	$(GO) test -tags long ./internal/test/reach -count=1 -v -args -report $(CURDIR)/bin/sometimes
 
 mutants: ## make small changes to the core, the protocols and the tables, and list those that no fast test notices; resumes the last run; MUTANTS='-only ^relay/core/ -time 10m' restricts it
 	$(GO) run ./internal/test/mutants $(MUTANTS)
@@ -38,7 +38,7 @@ MESSAGES ?= 10000
 test-delivery: ## send MESSAGES stored messages through the functions, under reordered and refused frames, throttling, reconnects and killed processes
 	GOGC=400 SEEDS=1 $(GO) test ./internal/test/costrun -run '^TestDeliveryUnderFaults$$' -count=1 -timeout 15m -v -args -messages $(MESSAGES)
 
-HISTORIES := SEED=$(SEED) GOGC=400 $(GO) test -tags judges ./internal/test/history/rig -count=1 -timeout 60m -v
+HISTORIES := SEED=$(SEED) GOGC=400 $(GO) test -tags long ./internal/test/history/rig -count=1 -timeout 60m -v
 PROCESSES ?= 200
 BUBBLES ?= 10000
 OLDER ?= $(shell git describe --tags --abbrev=0 HEAD~ 2>/dev/null || echo HEAD~10)
@@ -52,7 +52,7 @@ histories: ## check what peers observe under faults, in PROCESSES runs of the bi
 
 histories-short:
 	$(HISTORIES) -run 'TestProcesses|TestBubbles' -short -processes 9 -bubbles 120
-	GOGC=400 $(GO) test -tags judges ./internal/test/history/cloudhistory -count=1 -v
+	GOGC=400 $(GO) test -tags long ./internal/test/history/cloudhistory -count=1 -v
 
 # The rarest mutations take about 1,000 runs. With 2,000, chance alone would often miss one.
 RUNS ?= 10000

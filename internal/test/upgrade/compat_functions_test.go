@@ -1,4 +1,4 @@
-//go:build judges && unix
+//go:build long && unix
 
 package upgrade
 

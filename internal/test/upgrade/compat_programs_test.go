@@ -1,4 +1,4 @@
-//go:build judges && linux
+//go:build long && linux
 
 package upgrade
 
