@@ -48,6 +48,7 @@ linters:
             - "!**/internal/aws/operator/**"
             - "!**/internal/aws/stack/**"
             - "!**/cmd/blindpost/internal/operator/deploy/**"
+            - "!**/cmd/local-lambda/**"
             - "!**/examples/own-cdk-app/**"
             - "!**/functions/**"
             - "!**/infra/**"

@@ -10,10 +10,10 @@ functions: ## build the four Lambda functions into bin/functions
 	done
 
 local-lambda:
-	$(TOOLS_GC) $(GO) build -ldflags '-s -w' -o bin/local-lambda ./internal/test/emulator/localstack/local-lambda
+	$(TOOLS_GC) $(GO) build -ldflags '-s -w' -o bin/local-lambda ./cmd/local-lambda
 
 # The printed commands need only the computer's side of bin/blindpost, so an edit of a handler does not rebuild that program.
-HANDLERS := -path shared/lambda -o -path shared/relay -o -path 'shared/dialect/*.go' ! -name '*.pb.go' -o -path internal/test
+HANDLERS := -path shared/lambda -o -path shared/relay -o -path 'shared/dialect/*.go' ! -name '*.pb.go' -o -path internal/test -o -path cmd/local-lambda
 COMMANDS_ARE_STALE = $(shell test -x $(BIN) && find go.mod cmd internal shared \( $(HANDLERS) \) -prune -o -type f -newer $(BIN) -print || echo missing)
 run-lambda: $(if $(filter run-lambda,$(MAKECMDGOALS)),$(if $(COMMANDS_ARE_STALE),build))
 run-lambda: local-lambda ## run the Lambda functions over emulators of AWS, until Ctrl-C
@@ -59,7 +59,7 @@ test-dynamo: ## run the storage tests, the simulation and the demo of the functi
 	./.ci/standins/dynamo install
 	./.ci/standins/dynamo run $(GO) test -tags aws -count=1 ./shared/table/dynamo/...
 	./.ci/standins/dynamo run $(GO) test -tags aws -count=1 -timeout 20m ./internal/test/skald/sim -run OverDynamo -v
-	./.ci/standins/dynamo run $(GO) test -tags aws -count=1 ./internal/test/emulator/localstack/local-lambda -run OverDynamo
+	./.ci/standins/dynamo run $(GO) test -tags aws -count=1 ./cmd/local-lambda -run OverDynamo
 
 test-standins: ## test the table, the queue, the push sender and the compiled functions against the emulators ministack, ElasticMQ and moto; needs a JDK, Maven and Python 3.10 or later
 	./.ci/standins/others run $(MAKE) --no-print-directory test-others
@@ -68,7 +68,7 @@ MINISTACK_DIFFERS := ^TestMeterAgreesWithDynamoDB$$|^TestConformance(InTrouble)?
 test-others:
 	$(GO) test -tags others -count=1 -run '^TestMinistack' ./internal/test/emulator/localaws
 	$(GO) test -tags aws -count=1 -timeout 45m -skip '$(MINISTACK_DIFFERS)' ./shared/table/dynamo
-	$(GO) test -tags aws -count=1 ./internal/test/emulator/localstack/local-lambda -run OverDynamo
+	$(GO) test -tags aws -count=1 ./cmd/local-lambda -run OverDynamo
 	$(GO) test -tags others -count=1 -timeout 10m -run 'Over(ElasticMQ|Moto)$$' ./shared/queue/sqs ./shared/push/sns
 	$(GO) test -tags aws -count=1 -timeout 45m -parallel 4 -short -v -run '^TestConformance$$' ./internal/test/emulator/localaws
 

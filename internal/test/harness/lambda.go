@@ -25,7 +25,7 @@ type Lambda struct {
 func BuildLambda(t testing.TB) string {
 	t.Helper()
 	binary := filepath.Join(t.TempDir(), "local-lambda")
-	gobuild.Program(t, binary, "blindpost/internal/test/emulator/localstack/local-lambda")
+	gobuild.Program(t, binary, "blindpost/cmd/local-lambda")
 	return binary
 }
 

@@ -72,7 +72,7 @@ func TestDamagedTableNamesTheWayOut(t *testing.T) {
 }
 
 func TestRunLambdaRebuildsTheCommandsUnlessOnlyAHandlerHasChanged(t *testing.T) {
-	rules, err := os.ReadFile("../../../../../mk/aws.mk")
+	rules, err := os.ReadFile("../../mk/aws.mk")
 	must(t, err)
 	for edited, want := range map[string]bool{
 		"shared/lambda/wiring/connect.go":          false,
