@@ -54,7 +54,7 @@ linters:
             - "!**/infra/**"
             - "!**/internal/test/emulator/apigwtest/**"
             - "!**/internal/test/emulator/localaws/**"
-            - "!**/internal/test/emulator/localstack/**"
+            - "!**/internal/test/emulator/inprocess/**"
             - "!**/internal/test/emulator/sqstest/**"
             - "!**/internal/test/costrun/**"
             - "!**/internal/test/singlefault/**"

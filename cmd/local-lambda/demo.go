@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/shared/base/backoff"
 	"blindpost/shared/client/skald"
 	"blindpost/shared/table"
@@ -130,7 +130,7 @@ func (d *scenario) store(ctx context.Context) (err error) {
 		return err
 	}
 	return await(ctx, "a push to the phone", func() bool {
-		return slices.ContainsFunc(d.server.stack.SNS.Pushes(), func(p localstack.Push) bool { return p.Token == demoDevice })
+		return slices.ContainsFunc(d.server.stack.SNS.Pushes(), func(p inprocess.Push) bool { return p.Token == demoDevice })
 	})
 }
 
@@ -169,7 +169,7 @@ func (d *scenario) awaitPhoneEnd(ctx context.Context) error {
 func (d *scenario) mailboxesAreEmpty(ctx context.Context) bool {
 	messages := 0
 	err := d.server.storage.table.Scan(ctx, func(item table.Item) error {
-		if localstack.KindOf(item.Key) == "message" {
+		if inprocess.KindOf(item.Key) == "message" {
 			messages++
 		}
 		return nil

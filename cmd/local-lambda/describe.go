@@ -9,13 +9,13 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 	"google.golang.org/protobuf/proto"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway/apigw/record"
 )
 
-func describeTrigger(trigger localstack.Trigger, batch []events.SQSMessage) string {
-	if trigger != localstack.Queue {
+func describeTrigger(trigger inprocess.Trigger, batch []events.SQSMessage) string {
+	if trigger != inprocess.Queue {
 		return string(trigger)
 	}
 	var names []string
@@ -26,10 +26,10 @@ func describeTrigger(trigger localstack.Trigger, batch []events.SQSMessage) stri
 }
 
 // describeFrontEvent names the route of an invocation by the binary front.
-func describeFrontEvent(i *localstack.Invocation) string {
+func describeFrontEvent(i *inprocess.Invocation) string {
 	route := "front " + string(i.Trigger)
 	var event events.APIGatewayWebsocketProxyRequest
-	if i.Trigger != localstack.DefaultRoute || json.Unmarshal(i.Payload, &event) != nil {
+	if i.Trigger != inprocess.DefaultRoute || json.Unmarshal(i.Payload, &event) != nil {
 		return route
 	}
 	return route + " " + describeFrame(event.Body)
@@ -55,10 +55,10 @@ func describeMessage(body string) string {
 		return "job " + job.Kind
 	}
 	if r.Event == record.Disconnect {
-		return string(localstack.DisconnectRoute)
+		return string(inprocess.DisconnectRoute)
 	}
 	text, _ := r.Text() // an unreadable frame has no type
-	return string(localstack.DefaultRoute) + " " + describeFrame(text)
+	return string(inprocess.DefaultRoute) + " " + describeFrame(text)
 }
 
 const otherFrame = "frame"

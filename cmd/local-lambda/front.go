@@ -6,7 +6,7 @@ import (
 	"net"
 	"sync/atomic"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/internal/util/trylisten"
 	"blindpost/shared/dialect/skald"
 )
@@ -16,7 +16,7 @@ const defaultFrontPort = "21854"
 
 // binaryFront is the loopback port of the real binary front. It has the host and the certificate of API Gateway's.
 type binaryFront struct {
-	stack   *localstack.Stack
+	stack   *inprocess.Stack
 	gateway *endpoint
 	stderr  io.Writer
 
@@ -25,7 +25,7 @@ type binaryFront struct {
 }
 
 // newBinaryFront gives the default port only to the copy that has API Gateway's, so that the two never lead to different relays.
-func newBinaryFront(stack *localstack.Stack, gateway *endpoint, stderr io.Writer) *binaryFront {
+func newBinaryFront(stack *inprocess.Stack, gateway *endpoint, stderr io.Writer) *binaryFront {
 	port := "0"
 	if portOf(gateway.listener) == defaultPort {
 		port = defaultFrontPort

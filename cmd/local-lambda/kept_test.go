@@ -11,7 +11,7 @@ import (
 
 	"github.com/coder/websocket"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/internal/util/port"
 	"blindpost/shared/table"
 )
@@ -28,7 +28,7 @@ func keeping(t *testing.T) options {
 
 func (s *trial) connections() (n int) {
 	must(s.t, s.storage.table.Scan(s.ctx, func(it table.Item) error {
-		if localstack.KindOf(it.Key) == "connection" {
+		if inprocess.KindOf(it.Key) == "connection" {
 			n++
 		}
 		return nil

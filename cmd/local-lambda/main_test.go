@@ -15,7 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/apigatewaymanagementapi/types"
 	"github.com/aws/smithy-go"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/internal/test/util/transcript"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/lambda/wiring"
@@ -58,7 +58,7 @@ func wantDemo(t *testing.T, environ ...string) string {
 		}
 	}
 	// Keys, ids and ciphertext would show as long words.
-	unwanted := regexp.MustCompile(demoDevice + "|" + demoText + "|" + localstack.UnknownKind + `|[A-Za-z0-9+/=]{20}`)
+	unwanted := regexp.MustCompile(demoDevice + "|" + demoText + "|" + inprocess.UnknownKind + `|[A-Za-z0-9+/=]{20}`)
 	if found := unwanted.FindString(out); found != "" {
 		t.Errorf("the demo printed %q, want only names of known types", found)
 	}
@@ -76,7 +76,7 @@ func TestCloseIsShownIfThePeerHasHungUp(t *testing.T) {
 		{&api.PostToConnectionInput{}, &types.GoneException{}, ""},
 	} {
 		trace := newTrace(nil, nil)
-		err := trace.onCall(t.Context(), localstack.Call{Input: c.input}, func() error { return c.err })
+		err := trace.onCall(t.Context(), inprocess.Call{Input: c.input}, func() error { return c.err })
 		got := strings.Join(trace.take(nil).describe(), "; ")
 		if got != c.want || !errors.Is(err, c.err) {
 			t.Errorf("%T with %v shows %q and returns %v, want %q and that error", c.input, c.err, got, err, c.want)
@@ -115,7 +115,7 @@ func TestRowOf(t *testing.T) {
 		{[]events.SQSMessage{push}, nil, `{"batchItemFailures":[{"itemIdentifier":"push"}]}`, "job push                    message     left 1 in the queue for later\n"},
 		{[]events.SQSMessage{push, timer}, effects{"closed": {"connection"}}, `{}`, "job push,                   message     closed connection\njob skald.timeout\n"},
 	} {
-		i := &localstack.Invocation{Function: wiring.Message, Trigger: localstack.Queue, Batch: c.batch}
+		i := &inprocess.Invocation{Function: wiring.Message, Trigger: inprocess.Queue, Batch: c.batch}
 		if got := rowOf(i, c.done, []byte(c.out), nil); got != c.want {
 			t.Errorf("rowOf(%s, %v, %s) = %q, want %q", describeTrigger(i.Trigger, c.batch), c.done, c.out, got, c.want)
 		}

@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/table"
@@ -32,8 +32,8 @@ func withCode(name string, frame *skaldpb.RelayFrame) string {
 }
 
 // noteRead remembers the member that an invocation has read last. A phone's member item is read just before it is refused.
-func (t *trace) noteRead(p *localstack.Process, key table.Key) {
-	if localstack.KindOf(key) != "member" {
+func (t *trace) noteRead(p *inprocess.Process, key table.Key) {
+	if inprocess.KindOf(key) != "member" {
 		return
 	}
 	t.mu.Lock()
@@ -43,14 +43,14 @@ func (t *trace) noteRead(p *localstack.Process, key table.Key) {
 
 // addSent records a frame that was sent. Between its pairing and the user's confirmation a phone keeps trying to connect,
 // and gets the same refusal as a revoked one. Only the state of its member item tells the two apart.
-func (t *trace) addSent(ctx context.Context, p *localstack.Process, frame string) {
+func (t *trace) addSent(ctx context.Context, p *inprocess.Process, frame string) {
 	if frame == unauthorized && t.hasReadPendingMember(ctx, p) {
 		frame = stillPairing
 	}
 	t.add(p, "sent", frame)
 }
 
-func (t *trace) hasReadPendingMember(ctx context.Context, p *localstack.Process) bool {
+func (t *trace) hasReadPendingMember(ctx context.Context, p *inprocess.Process) bool {
 	t.mu.Lock()
 	key, hasRead := t.lastMember[p]
 	t.mu.Unlock()

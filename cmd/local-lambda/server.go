@@ -15,7 +15,7 @@ import (
 	"blindpost/internal/app/webapp/browser"
 	"blindpost/internal/aws/functions"
 	"blindpost/internal/test/emulator/apigwtest"
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/shared/base/backoff"
 	"blindpost/shared/settings"
 )
@@ -36,7 +36,7 @@ const forwardedAdvice = "As on AWS, this app connects only to %s, even if pair i
 
 // server is the local stack behind API Gateway and the binary front.
 type server struct {
-	stack      *localstack.Stack
+	stack      *inprocess.Stack
 	storage    storage
 	api        *apigwtest.Emulator
 	endpoint   *endpoint
@@ -101,7 +101,7 @@ func (s *server) makeStack(o options, env []string) (err error) {
 	}
 	var level slog.LevelVar
 	level.Set(slog.LevelWarn) // the lines of level info would bury the trace
-	s.stack, err = localstack.New(localstack.Options{
+	s.stack, err = inprocess.New(inprocess.Options{
 		Env:         env,
 		BinaryFront: true,
 		Secrets:     map[string]string{edgeARN: s.edgeSecret},
@@ -129,9 +129,9 @@ func isSet(env []string, setting settings.Named) bool {
 	})
 }
 
-func (s *server) onInvoke(i *localstack.Invocation) ([]byte, error) {
+func (s *server) onInvoke(i *inprocess.Invocation) ([]byte, error) {
 	out, err := s.trace.onInvoke(i)
-	if i.Trigger == localstack.ConnectRoute {
+	if i.Trigger == inprocess.ConnectRoute {
 		s.hints.explainConnect(out)
 	}
 	return out, err

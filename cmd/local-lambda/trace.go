@@ -18,7 +18,7 @@ import (
 	awssqs "github.com/aws/aws-sdk-go-v2/service/sqs"
 	"github.com/aws/smithy-go"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/shared/dialect/skald"
 	"blindpost/shared/lambda/wiring"
 	"blindpost/shared/push"
@@ -35,9 +35,9 @@ type trace struct {
 
 	mu         sync.Mutex
 	out        io.Writer
-	running    map[*localstack.Process]effects
-	lastMember map[*localstack.Process]table.Key // see noteRead
-	waiting    map[int64]string                  // lines, by the number of their entry
+	running    map[*inprocess.Process]effects
+	lastMember map[*inprocess.Process]table.Key // see noteRead
+	waiting    map[int64]string                 // lines, by the number of their entry
 	printed    int64
 }
 
@@ -56,8 +56,8 @@ func newTrace(out io.Writer, items table.Table) *trace {
 	return &trace{
 		table:      items,
 		out:        out,
-		running:    map[*localstack.Process]effects{},
-		lastMember: map[*localstack.Process]table.Key{},
+		running:    map[*inprocess.Process]effects{},
+		lastMember: map[*inprocess.Process]table.Key{},
 		waiting:    map[int64]string{},
 	}
 }
@@ -86,7 +86,7 @@ func (t *trace) note(text string) {
 	t.finish(t.entries.Add(1), "\n"+text+"\n\n")
 }
 
-func (t *trace) add(p *localstack.Process, verb, what string) {
+func (t *trace) add(p *inprocess.Process, verb, what string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.running[p] == nil {
@@ -95,7 +95,7 @@ func (t *trace) add(p *localstack.Process, verb, what string) {
 	t.running[p][verb] = append(t.running[p][verb], what)
 }
 
-func (t *trace) take(p *localstack.Process) effects {
+func (t *trace) take(p *inprocess.Process) effects {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	done := t.running[p]
@@ -104,7 +104,7 @@ func (t *trace) take(p *localstack.Process) effects {
 	return done
 }
 
-func (t *trace) onInvoke(i *localstack.Invocation) ([]byte, error) {
+func (t *trace) onInvoke(i *inprocess.Invocation) ([]byte, error) {
 	t.invocations.Add(1)
 	number := t.entries.Add(1)
 	out, err := i.Run()
@@ -113,12 +113,12 @@ func (t *trace) onInvoke(i *localstack.Invocation) ([]byte, error) {
 }
 
 // rowOf returns "" for an invocation in which the schedule or timers have done nothing.
-func rowOf(i *localstack.Invocation, done effects, out []byte, err error) string {
+func rowOf(i *inprocess.Invocation, done effects, out []byte, err error) string {
 	batch, result := describeResult(i, out, err)
 	parts := append(done.describe(), result...)
-	hasOnlyTimers := i.Trigger == localstack.Queue && !slices.ContainsFunc(batch, func(m events.SQSMessage) bool { return !isTimer(m.Body) })
+	hasOnlyTimers := i.Trigger == inprocess.Queue && !slices.ContainsFunc(batch, func(m events.SQSMessage) bool { return !isTimer(m.Body) })
 	switch {
-	case i.Trigger == localstack.Schedule && result == nil && done.areIdle():
+	case i.Trigger == inprocess.Schedule && result == nil && done.areIdle():
 		return ""
 	case hasOnlyTimers && len(parts) == 0:
 		return ""
@@ -176,7 +176,7 @@ func (e effects) describe() (parts []string) {
 }
 
 // describeResult also returns the invocation's batch, without the timers that it has left in the queue.
-func describeResult(i *localstack.Invocation, out []byte, err error) (batch []events.SQSMessage, result []string) {
+func describeResult(i *inprocess.Invocation, out []byte, err error) (batch []events.SQSMessage, result []string) {
 	var response struct {
 		events.SQSEventResponse
 		StatusCode int `json:"statusCode"`
@@ -191,13 +191,13 @@ func describeResult(i *localstack.Invocation, out []byte, err error) (batch []ev
 	switch left := len(response.BatchItemFailures) - timers; {
 	case left > 0: // the function logs why
 		result = []string{fmt.Sprintf("left %d in the queue for later", left)}
-	case i.Trigger == localstack.HTTPRoute || response.StatusCode >= 300:
+	case i.Trigger == inprocess.HTTPRoute || response.StatusCode >= 300:
 		result = []string{fmt.Sprintf("answered %d", response.StatusCode)}
 	}
 	return batch, result
 }
 
-func (t *trace) onCall(ctx context.Context, c localstack.Call, do func() error) error {
+func (t *trace) onCall(ctx context.Context, c inprocess.Call, do func() error) error {
 	if err := do(); err != nil {
 		// The relay sends a close notice and then closes the connection. A quick peer hangs up in between.
 		_, isClose := c.Input.(*api.DeleteConnectionInput)
@@ -210,9 +210,9 @@ func (t *trace) onCall(ctx context.Context, c localstack.Call, do func() error) 
 	for _, op := range c.Writes() {
 		switch op.Action {
 		case table.Put, table.Update:
-			t.add(c.Process, "wrote", localstack.KindOf(op.Key))
+			t.add(c.Process, "wrote", inprocess.KindOf(op.Key))
 		case table.Delete:
-			t.add(c.Process, "deleted", localstack.KindOf(op.Key))
+			t.add(c.Process, "deleted", inprocess.KindOf(op.Key))
 		}
 	}
 	switch in := c.Input.(type) {
@@ -226,7 +226,7 @@ func (t *trace) onCall(ctx context.Context, c localstack.Call, do func() error) 
 		t.addSent(ctx, c.Process, describeFrame(string(in.Data)))
 	case *api.DeleteConnectionInput:
 		t.add(c.Process, "closed", "connection")
-	case *localstack.FrontRequest:
+	case *inprocess.FrontRequest:
 		t.addCallback(ctx, c.Process, in)
 	case *awssns.PublishInput:
 		t.add(c.Process, "pushed", "by SNS")
@@ -237,7 +237,7 @@ func (t *trace) onCall(ctx context.Context, c localstack.Call, do func() error) 
 }
 
 // addCallback records a request to the binary front, unless the front has refused it or dropped its frame.
-func (t *trace) addCallback(ctx context.Context, p *localstack.Process, r *localstack.FrontRequest) {
+func (t *trace) addCallback(ctx context.Context, p *inprocess.Process, r *inprocess.FrontRequest) {
 	if r.Status != http.StatusOK && r.Status != http.StatusNoContent {
 		return
 	}
@@ -252,7 +252,7 @@ func (t *trace) addCallback(ctx context.Context, p *localstack.Process, r *local
 }
 
 // onStart observes Web Push, which is no request to AWS.
-func (t *trace) onStart(p *localstack.Process, backend *wiring.Backend) {
+func (t *trace) onStart(p *inprocess.Process, backend *wiring.Backend) {
 	backend.Adjust = func(o *relay.Options, _ *skald.Options) {
 		if o.WebPush != nil {
 			o.WebPush = tracedWebPush{o.WebPush, func() { t.add(p, "pushed", "by Web Push") }}

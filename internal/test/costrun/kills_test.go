@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"sync"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 )
 
 // step is a point at which the simulation may kill a Lambda process: before a request to AWS, or before it returns.
@@ -49,7 +49,7 @@ func (k *killer) killedBefore(s step) int {
 }
 
 // maybeKill may kill a process before a step, and reports whether it has.
-func (k *killer) maybeKill(p *localstack.Process, before step) bool {
+func (k *killer) maybeKill(p *inprocess.Process, before step) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.chance == 0 || k.random.Float64() >= k.chance {

@@ -11,7 +11,7 @@ import (
 
 	"blindpost/internal/app/inbox"
 	"blindpost/internal/test/emulator/apigwtest"
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/internal/test/util/memnet"
 	"blindpost/internal/test/util/shortform"
 	"blindpost/internal/util/trylisten"
@@ -80,7 +80,7 @@ func TestAFlushAfterEachAbsenceShutsNobodyOut(t *testing.T) {
 	// The published agent can reach the functions only through the binary front, which takes a minute to read such a queue.
 	for name, front := range map[string]bool{"binary front": true, "API Gateway": false} {
 		t.Run(name, func(t *testing.T) {
-			play(t, variant{stack: func(o *localstack.Options) { o.BinaryFront = front }}, func(s *scene) {
+			play(t, variant{stack: func(o *inprocess.Options) { o.BinaryFront = front }}, func(s *scene) {
 				h := s.heedlessHousehold()
 				if front {
 					h.config.URL = "ws://localhost"
@@ -126,7 +126,7 @@ func (tr *trouble) variant() variant {
 		return func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
 	}
 	return variant{
-		stack: func(o *localstack.Options) { o.Now = clock(&tr.functionsAhead) },
+		stack: func(o *inprocess.Options) { o.Now = clock(&tr.functionsAhead) },
 		routes: func(routes *apigwtest.Config) {
 			routes.Now = clock(&tr.gatewayAhead)
 			send := routes.Integration
@@ -226,10 +226,10 @@ func TestAPeerAtItsLimitsIsNeverShutOut(t *testing.T) {
 func TestTheGoLibraryIsNotShutOutAfterAnOutage(t *testing.T) {
 	shortform.Skip(t)
 	var isDown atomic.Bool
-	failing := variant{stack: func(o *localstack.Options) {
+	failing := variant{stack: func(o *inprocess.Options) {
 		call := o.OnCall
-		o.OnCall = func(ctx context.Context, c localstack.Call, do func() error) error {
-			if isDown.Load() && c.Service == localstack.ServiceTable {
+		o.OnCall = func(ctx context.Context, c inprocess.Call, do func() error) error {
+			if isDown.Load() && c.Service == inprocess.ServiceTable {
 				return table.ErrBusy
 			}
 			return call(ctx, c, do)

@@ -13,7 +13,7 @@ import (
 
 	"blindpost/internal/app/inbox"
 	"blindpost/internal/app/inbox/inboxtest"
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/internal/test/util/shortform"
 	sk "blindpost/shared/client/skald"
 	"blindpost/shared/lambda/brake"
@@ -65,9 +65,9 @@ func TestLoopingBridgeForADay(t *testing.T) {
 		metrics := &firstDayMetrics{}
 		metrics.s = openVariant(t, 1, maxAge, newQuotas(account), variant{
 			env: []string{"BLINDPOST_BRAKE=true", "BLINDPOST_API_ID=relay"}, adjust: pushes.intercept,
-			stack: func(o *localstack.Options) {
+			stack: func(o *inprocess.Options) {
 				coldStart := o.OnStart
-				o.OnStart = func(p *localstack.Process, b *wiring.Backend) {
+				o.OnStart = func(p *inprocess.Process, b *wiring.Backend) {
 					coldStart(p, b)
 					b.BrakeClients = func(context.Context) (brake.Clients, error) {
 						return brake.Clients{Metrics: metrics, Stages: metrics.s.api}, nil

@@ -16,13 +16,13 @@ import (
 	awssqs "github.com/aws/aws-sdk-go-v2/service/sqs"
 
 	"blindpost/internal/aws/cost"
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/shared/relay/mailbox"
 	"blindpost/shared/table"
 )
 
 // call is a request of a process to AWS. It takes its time and is metered, unless the process is killed first.
-func (s *simulation) call(_ context.Context, c localstack.Call, do func() error) error {
+func (s *simulation) call(_ context.Context, c inprocess.Call, do func() error) error {
 	if err := c.CheckKinds(); err != nil {
 		s.t.Error(err)
 	}
@@ -32,9 +32,9 @@ func (s *simulation) call(_ context.Context, c localstack.Call, do func() error)
 	processor.request(c.Service)
 	step, takes := classify(c)
 	if s.killer.maybeKill(c.Process, step) {
-		return localstack.ErrKilled
+		return inprocess.ErrKilled
 	}
-	if c.Service == localstack.ServicePush {
+	if c.Service == inprocess.ServicePush {
 		s.provider.count(c)
 	}
 	time.Sleep(takes)
@@ -50,7 +50,7 @@ func (s *simulation) call(_ context.Context, c localstack.Call, do func() error)
 }
 
 // classify returns the kind of a request, and how long AWS is assumed to take for it.
-func classify(c localstack.Call) (step, time.Duration) {
+func classify(c inprocess.Call) (step, time.Duration) {
 	switch c.Input.(type) {
 	case table.Op:
 		return stepWrite, writeTime
@@ -62,11 +62,11 @@ func classify(c localstack.Call) (step, time.Duration) {
 		return stepJob, sendTime
 	}
 	switch c.Service {
-	case localstack.ServiceTable:
+	case inprocess.ServiceTable:
 		return stepRead, readTime
-	case localstack.ServiceConnections:
+	case inprocess.ServiceConnections:
 		return stepOther, postTime
-	case localstack.ServiceQueue:
+	case inprocess.ServiceQueue:
 		return stepOther, sendTime
 	}
 	return stepOther, pushTime
@@ -117,7 +117,7 @@ type provider struct {
 	lookups int
 }
 
-func (p *provider) count(c localstack.Call) {
+func (p *provider) count(c inprocess.Call) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if _, publishes := c.Input.(*awssns.PublishInput); !publishes {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"blindpost/internal/app/inbox"
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/internal/test/util/shortform"
 	"blindpost/shared/base/backoff"
 	sk "blindpost/shared/client/skald"
@@ -132,9 +132,9 @@ func TestAbsencesGrowUntilMidnight(t *testing.T) {
 
 func TestTheOperatorSeesPardonsAndForgetsAnOffender(t *testing.T) {
 	type byResume struct{}
-	leastPolicy := variant{stack: func(o *localstack.Options) {
+	leastPolicy := variant{stack: func(o *inprocess.Options) {
 		call := o.OnCall
-		o.OnCall = func(ctx context.Context, c localstack.Call, do func() error) error {
+		o.OnCall = func(ctx context.Context, c inprocess.Call, do func() error) error {
 			deletes := slices.ContainsFunc(c.Writes(), func(op table.Op) bool { return op.Action == table.Delete })
 			if deletes && ctx.Value(byResume{}) != nil {
 				return errors.New("the least policy for resume lacks dynamodb:DeleteItem")

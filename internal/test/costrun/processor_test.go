@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 )
 
 // CPU times at 256 MB. Lambda allots CPU in proportion to memory, but a whole CPU while a process starts.
@@ -26,7 +26,7 @@ type processor struct {
 
 	mu       sync.Mutex
 	hasRoots bool
-	lastUsed map[localstack.Service]time.Time
+	lastUsed map[inprocess.Service]time.Time
 	freeAt   time.Time
 }
 
@@ -43,7 +43,7 @@ func (p *processor) loadRoots() {
 	p.hasRoots = true
 }
 
-func (p *processor) request(to localstack.Service) {
+func (p *processor) request(to inprocess.Service) {
 	if p != nil {
 		time.Sleep(p.queue(scaled(p.work(to), p.memory)))
 	}
@@ -61,7 +61,7 @@ func (p *processor) queue(work time.Duration) time.Duration {
 	return wait + work
 }
 
-func (p *processor) work(to localstack.Service) time.Duration {
+func (p *processor) work(to inprocess.Service) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	work := requestTime

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/internal/test/util/faultinjector"
 	"blindpost/shared/client/agentknock"
 	"blindpost/shared/gateway"
@@ -111,7 +111,7 @@ func (c *cloud) deleteDevice() *agentknock.Session {
 // The function connect deletes a device, so its role must allow the post that tells the client why it is closed.
 func TestDefaultStackTellsTheClientOfADeletedDevice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		err := startCloud(t, localstack.Options{}, injection{}).deleteDevice().Err()
+		err := startCloud(t, inprocess.Options{}, injection{}).deleteDevice().Err()
 		if agentknock.CodeOf(err) != int(gateway.CloseRevoked) {
 			t.Errorf("the session ended with %v, want the close code %d", err, gateway.CloseRevoked)
 		}
@@ -121,7 +121,7 @@ func TestDefaultStackTellsTheClientOfADeletedDevice(t *testing.T) {
 // The function connect applies the quota, so its role must let it see that a listed connection has ended.
 func TestDefaultStackAdmitsAClientAfterALostDisconnect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCloud(t, localstack.Options{Env: []string{"BLINDPOST_QUOTA=connections=1"}}, injection{})
+		c := startCloud(t, inprocess.Options{Env: []string{"BLINDPOST_QUOTA=connections=1"}}, injection{})
 		device, client := c.pairedDevice()
 		lost := client.Start(c.ctx, agentknock.SessionOptions{})
 		c.settle()

@@ -8,11 +8,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 )
 
 func TestDefaultStackKeepsABurstBeforeAReconnect(t *testing.T) {
-	run(t, localstack.Options{IdleLife: warm}, scenario{run: burstAndReconnect(20), plain: true}, injection{})
+	run(t, inprocess.Options{IdleLife: warm}, scenario{run: burstAndReconnect(20), plain: true}, injection{})
 }
 
 // The front reads a frame only when a function has handled the one before, so most of the burst is still unread when the
@@ -27,7 +27,7 @@ func TestBinaryFrontKeepsTheOrderBehindALongBurst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var c *cloud
 		o := behindFront
-		o.OnInvoke = func(i *localstack.Invocation) ([]byte, error) {
+		o.OnInvoke = func(i *inprocess.Invocation) ([]byte, error) {
 			time.Sleep(200 * time.Millisecond)
 			return c.invoke(i)
 		}

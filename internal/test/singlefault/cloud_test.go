@@ -15,7 +15,7 @@ import (
 
 	"blindpost/internal/aws/stackspec"
 	"blindpost/internal/test/emulator/apigwtest"
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/internal/test/rig"
 	"blindpost/internal/test/util/faultinjector"
 	"blindpost/internal/test/util/transcript"
@@ -40,7 +40,7 @@ const (
 // cloud is the local stack of one run, behind API Gateway or the binary front.
 type cloud struct {
 	*testing.T
-	stack  *localstack.Stack
+	stack  *inprocess.Stack
 	api    entrance
 	faults *injector
 	log    transcript.Log
@@ -59,7 +59,7 @@ type cloud struct {
 	finalChecks     []func()
 }
 
-func startCloud(t *testing.T, o localstack.Options, i injection) *cloud {
+func startCloud(t *testing.T, o inprocess.Options, i injection) *cloud {
 	c := &cloud{T: t, faults: &injector{injection: i}, patience: 3 * time.Minute}
 	if o.JobsQueue { // docs/development/rare-races.md: with jobs-queue, a job can take 6 minutes
 		c.patience += stackspec.Visibility("sweeper")
@@ -79,7 +79,7 @@ func startCloud(t *testing.T, o localstack.Options, i injection) *cloud {
 		o.OnCall = c.faults.call
 	}
 	var err error
-	c.stack, err = localstack.New(o)
+	c.stack, err = inprocess.New(o)
 	c.must(err)
 	t.Cleanup(func() {
 		c.stack.Close()
@@ -130,14 +130,14 @@ func (c *cloud) routes() apigwtest.Config {
 	return routes
 }
 
-func (c *cloud) coldStart(p *localstack.Process, backend *wiring.Backend) {
+func (c *cloud) coldStart(p *inprocess.Process, backend *wiring.Backend) {
 	backend.Secret = c.faults.secrets(p, backend.Secret)
 	backend.WebPushDial = c.webPush.dialer(p)
 	backend.Adjust = func(o *relay.Options, _ *skald.Options) { o.Pusher.(push.ByPlatform)[push.Android] = &c.fcm }
 }
 
-func (c *cloud) invoke(i *localstack.Invocation) ([]byte, error) {
-	if i.Trigger == localstack.DisconnectRoute && c.dropDisconnects.Load() {
+func (c *cloud) invoke(i *inprocess.Invocation) ([]byte, error) {
+	if i.Trigger == inprocess.DisconnectRoute && c.dropDisconnects.Load() {
 		return nil, errInjected
 	}
 	return c.faults.invoke(i)
@@ -190,7 +190,7 @@ func (c *cloud) start(peer func(context.Context)) (stop func()) {
 // items counts the items of a kind that functions/README.md names.
 func (c *cloud) items(kind string) (n int) {
 	c.must(c.stack.Table.(*mem.Table).Scan(c.ctx, func(item table.Item) error {
-		if localstack.KindOf(item.Key) == kind {
+		if inprocess.KindOf(item.Key) == kind {
 			n++
 		}
 		return nil

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/internal/test/util/memnet"
 	"blindpost/internal/test/util/transcript"
 	"blindpost/internal/util/trylisten"
@@ -38,7 +38,7 @@ var frontScenarios = []scenario{
 	{name: "pipe-plain", run: pipe, plain: true},
 }
 
-var behindFront = localstack.Options{IdleLife: warm, BinaryFront: true}
+var behindFront = inprocess.Options{IdleLife: warm, BinaryFront: true}
 
 func TestBinaryFront(t *testing.T) {
 	testScenarios(t, behindFront, slices.Concat(scenarios, frontScenarios))

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"blindpost/internal/aws/stackspec"
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/shared/lambda/wiring"
 )
 
@@ -34,14 +34,14 @@ const (
 	longestRetryPause = 5 * time.Minute
 )
 
-// The services whose calls do not pass through localstack.Options.OnCall.
+// The services whose calls do not pass through inprocess.Options.OnCall.
 const (
-	serviceSecrets localstack.Service = "Secrets Manager"
-	serviceWebPush localstack.Service = "Web Push"
+	serviceSecrets inprocess.Service = "Secrets Manager"
+	serviceWebPush inprocess.Service = "Web Push"
 )
 
 // serviceOf names a function as a service, which all its invocations need.
-func serviceOf(f wiring.Function) localstack.Service { return localstack.Service(f) }
+func serviceOf(f wiring.Function) inprocess.Service { return inprocess.Service(f) }
 
 // gatewayCall is API Gateway's own call of SQS, which belongs to no process of ours.
 const gatewayCall = "gateway-SendMessage"
@@ -84,7 +84,7 @@ type injector struct {
 	counts map[string]int // nil before begin and after end
 	passed []point
 	// down is the service that hangs until downUntil.
-	down      localstack.Service
+	down      inprocess.Service
 	downUntil time.Time
 }
 
@@ -101,21 +101,21 @@ func (in *injector) end() []point {
 	return in.passed
 }
 
-func (in *injector) beginOutage(s localstack.Service) {
+func (in *injector) beginOutage(s inprocess.Service) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.down = s
 	in.downUntil = time.Now().Add(outageLength)
 }
 
-func (in *injector) isDown(s localstack.Service) bool {
+func (in *injector) isDown(s inprocess.Service) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	return s == in.down && time.Now().Before(in.downUntil)
 }
 
 // pass counts an operation that needs a service, and returns its fault or "".
-func (in *injector) pass(kind string, s localstack.Service) fault {
+func (in *injector) pass(kind string, s inprocess.Service) fault {
 	f := in.count(kind)
 	if f == beginsOutage {
 		in.beginOutage(s)
@@ -144,19 +144,19 @@ func (in *injector) count(kind string) fault {
 	return in.fault
 }
 
-func kindOf(c localstack.Call) string {
-	if in, ok := c.Input.(*localstack.FrontRequest); ok {
+func kindOf(c inprocess.Call) string {
+	if in, ok := c.Input.(*inprocess.FrontRequest); ok {
 		return fmt.Sprintf("%s-%s", c.Process.Function, in.Method)
 	}
 	need := c.Needs()[0]
 	_, operation, _ := strings.Cut(need.Action, ":")
-	if c.Service == localstack.ServiceConnections {
+	if c.Service == inprocess.ServiceConnections {
 		operation, _, _ = strings.Cut(string(need.Resource), "/")
 	}
 	return fmt.Sprintf("%s-%s", c.Process.Function, operation)
 }
 
-func (in *injector) call(ctx context.Context, c localstack.Call, do func() error) error {
+func (in *injector) call(ctx context.Context, c inprocess.Call, do func() error) error {
 	time.Sleep(callTime)
 	return in.pass(kindOf(c), c.Service).apply(ctx, c.Process, do)
 }
@@ -164,7 +164,7 @@ func (in *injector) call(ctx context.Context, c localstack.Call, do func() error
 type secretReader = func(ctx context.Context, arn string) (string, error)
 
 // secrets adds the faults to the calls of Secrets Manager, which the local stack does not pass to OnCall.
-func (in *injector) secrets(p *localstack.Process, read secretReader) secretReader {
+func (in *injector) secrets(p *inprocess.Process, read secretReader) secretReader {
 	return func(ctx context.Context, arn string) (string, error) {
 		var secret string
 		err := in.pass(fmt.Sprintf("%s-GetSecretValue", p.Function), serviceSecrets).apply(ctx, p, func() (err error) {
@@ -179,7 +179,7 @@ func (in *injector) secrets(p *localstack.Process, read secretReader) secretRead
 }
 
 // apply makes a call of a process with this fault.
-func (f fault) apply(ctx context.Context, p *localstack.Process, do func() error) error {
+func (f fault) apply(ctx context.Context, p *inprocess.Process, do func() error) error {
 	switch f {
 	case fails:
 		return errInjected
@@ -191,30 +191,30 @@ func (f fault) apply(ctx context.Context, p *localstack.Process, do func() error
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-time.After(stackspec.Timeout(string(p.Function))):
-			return localstack.ErrKilled
+			return inprocess.ErrKilled
 		}
 	case kills:
 		p.Kill()
-		return localstack.ErrKilled
+		return inprocess.ErrKilled
 	}
 	return do()
 }
 
-func (in *injector) invoke(i *localstack.Invocation) ([]byte, error) {
+func (in *injector) invoke(i *inprocess.Invocation) ([]byte, error) {
 	switch in.pass(fmt.Sprintf("%s-by-%s", i.Function, strings.TrimPrefix(string(i.Trigger), "$")), serviceOf(i.Function)) {
 	case fails:
-		return nil, localstack.ErrThrottled
+		return nil, inprocess.ErrThrottled
 	case losesAnswer:
 		_, _ = i.Run()
-		return nil, localstack.ErrResponseLost
+		return nil, inprocess.ErrResponseLost
 	case hangs:
 		time.Sleep(stackspec.Timeout(string(i.Function)))
 		i.Process().Kill()
-		return nil, localstack.ErrKilled
+		return nil, inprocess.ErrKilled
 	case kills: // the calls cover a death at any earlier moment
 		_, _ = i.Run()
 		i.Process().Kill()
-		return nil, localstack.ErrKilled
+		return nil, inprocess.ErrKilled
 	}
 	return i.Run()
 }
@@ -223,7 +223,7 @@ type integration = func(context.Context, url.Values) error
 
 func (in *injector) integration(send integration) integration {
 	return func(ctx context.Context, form url.Values) error {
-		switch in.pass(gatewayCall, localstack.ServiceQueue) {
+		switch in.pass(gatewayCall, inprocess.ServiceQueue) {
 		case fails:
 			return errInjected
 		case losesAnswer:

@@ -12,7 +12,7 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 
 	"blindpost/internal/test/emulator/apigwtest"
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/internal/test/emulator/sqstest"
 	"blindpost/shared/client/skald"
 )
@@ -20,7 +20,7 @@ import (
 // Consecutive invocations run in different processes, each of which counts a part of the messages.
 func TestDefaultStackNeverRefusesASenderWithinItsLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCloud(t, localstack.Options{OnInvoke: func(i *localstack.Invocation) ([]byte, error) {
+		c := startCloud(t, inprocess.Options{OnInvoke: func(i *inprocess.Invocation) ([]byte, error) {
 			time.Sleep(queueLag)
 			return i.Run()
 		}}, injection{})
@@ -55,11 +55,11 @@ func TestDefaultStackAdmitsAWaitingCommandBehindABacklog(t *testing.T) {
 		t.Run(lag.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var isLagging atomic.Bool
-				c := startCloud(t, localstack.Options{
+				c := startCloud(t, inprocess.Options{
 					IdleLife: warm,
 					OnQueue:  func(q *sqstest.Queue) { q.Concurrency = 100 }, // so that the lag is all that delays a frame
-					OnInvoke: func(i *localstack.Invocation) ([]byte, error) {
-						if i.Trigger == localstack.Queue && isLagging.Load() {
+					OnInvoke: func(i *inprocess.Invocation) ([]byte, error) {
+						if i.Trigger == inprocess.Queue && isLagging.Load() {
 							time.Sleep(lag - waitedInQueue(t, i.Batch[len(i.Batch)-1]))
 						}
 						return i.Run()
@@ -92,10 +92,10 @@ func TestDefaultStackOutlastsAStormWithoutDisconnects(t *testing.T) {
 	const computers = 60
 	synctest.Test(t, func(t *testing.T) {
 		var isLosing atomic.Bool
-		c := startCloud(t, localstack.Options{
+		c := startCloud(t, inprocess.Options{
 			IdleLife: warm, Env: []string{manyPeers},
-			OnInvoke: func(i *localstack.Invocation) ([]byte, error) {
-				if i.Trigger == localstack.DisconnectRoute && isLosing.Load() {
+			OnInvoke: func(i *inprocess.Invocation) ([]byte, error) {
+				if i.Trigger == inprocess.DisconnectRoute && isLosing.Load() {
 					return nil, errInjected
 				}
 				time.Sleep(4 * queueLag) // with the calls that receive and delete the batch, and its processor time

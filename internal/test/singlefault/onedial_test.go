@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/shared/client/agentknock"
 	"blindpost/shared/lambda/wiring"
 	"blindpost/shared/table"
@@ -118,7 +118,7 @@ func requestBeforeOneDial(c *cloud) {
 // isRecordedAsConnected reports whether the item of the device, which is the only member, names a connection.
 func (d *oneDial) isRecordedAsConnected() (found bool) {
 	d.must(d.stack.Table.(*mem.Table).Scan(d.ctx, func(item table.Item) error {
-		if localstack.KindOf(item.Key) == "member" {
+		if inprocess.KindOf(item.Key) == "member" {
 			found = item.Attrs["conn"].Str() != ""
 		}
 		return nil
@@ -130,13 +130,13 @@ func (d *oneDial) isRecordedAsConnected() (found bool) {
 func TestDefaultStackKeepsADeviceThatConnectsSlowly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var dialing atomic.Bool
-		slowConnect := func(_ context.Context, call localstack.Call, do func() error) error {
+		slowConnect := func(_ context.Context, call inprocess.Call, do func() error) error {
 			if dialing.Load() && call.Process.Function == wiring.Connect {
 				time.Sleep(800 * time.Millisecond)
 			}
 			return do()
 		}
-		c := startCloud(t, localstack.Options{IdleLife: warm, OnCall: slowConnect}, injection{})
+		c := startCloud(t, inprocess.Options{IdleLife: warm, OnCall: slowConnect}, injection{})
 		d := c.newOneDial()
 		dialing.Store(true)
 		began := time.Now()

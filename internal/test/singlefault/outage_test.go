@@ -10,13 +10,13 @@ import (
 	"time"
 
 	"blindpost/internal/app/inbox"
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/shared/lambda/wiring"
 )
 
 // An outage begins at each point of these scenarios in turn. outagecost_test.go has Skald's messages.
 func TestDefaultStackInAnOutage(t *testing.T) {
-	testScenarios(t, localstack.Options{IdleLife: warm}, []scenario{
+	testScenarios(t, inprocess.Options{IdleLife: warm}, []scenario{
 		{name: "agentknock-exchange", run: agentknockExchange, sustained: true},
 		{name: "aelos-command", run: aelosCommand, sustained: true},
 		{name: "due-alarm", run: dueAlarm, sustained: true},
@@ -52,20 +52,20 @@ func dueAlarm(c *cloud) {
 func TestDefaultStackAndTheAlarmOfALivingComputer(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
-		down   localstack.Service
+		down   inprocess.Service
 		within time.Duration
 		fires  int
 	}{
-		{"the sweeper shares the outage", localstack.ServiceTable, 3 * time.Minute, 0},
+		{"the sweeper shares the outage", inprocess.ServiceTable, 3 * time.Minute, 0},
 		{"only the sweeper stalls", serviceOf(wiring.Sweeper), 3 * time.Minute, 0},
 		{"message stalls for less than the alarm's time", serviceOf(wiring.Message), 10 * time.Minute, 0},
-		{"SQS hangs for less than the alarm's time", localstack.ServiceQueue, 10 * time.Minute, 0},
-		{"@connections hangs for less than the alarm's time", localstack.ServiceConnections, 10 * time.Minute, 0},
+		{"SQS hangs for less than the alarm's time", inprocess.ServiceQueue, 10 * time.Minute, 0},
+		{"@connections hangs for less than the alarm's time", inprocess.ServiceConnections, 10 * time.Minute, 0},
 		{"message stalls for longer than the alarm's time", serviceOf(wiring.Message), 3 * time.Minute, 1},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := startCloud(t, localstack.Options{IdleLife: warm}, injection{})
+				c := startCloud(t, inprocess.Options{IdleLife: warm}, injection{})
 				c.expectOutage()
 				in, _ := c.householdWithBrowser().startInboxWithAlarms()
 				var accepted atomic.Int64

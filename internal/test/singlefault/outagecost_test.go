@@ -14,7 +14,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/sns"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/shared/lambda/wiring"
 )
 
@@ -56,16 +56,16 @@ func TestDefaultStackOutageCost(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		// down hangs. If it is "", SNS answers late instead.
-		down localstack.Service
+		down inprocess.Service
 		// jobsQueue is set for the outages of SNS, because a stack with SNS has that queue.
 		jobsQueue bool
 		most      outageCost
 	}{
-		{name: "DynamoDB hangs", down: localstack.ServiceTable, most: stalled},
-		{name: "SQS hangs", down: localstack.ServiceQueue, most: stalled},
-		{name: "@connections hangs", down: localstack.ServiceConnections, most: stalled},
+		{name: "DynamoDB hangs", down: inprocess.ServiceTable, most: stalled},
+		{name: "SQS hangs", down: inprocess.ServiceQueue, most: stalled},
+		{name: "@connections hangs", down: inprocess.ServiceConnections, most: stalled},
 		{name: "message stalls", down: serviceOf(wiring.Message), most: stalled},
-		{name: "SNS hangs", down: localstack.ServicePush, jobsQueue: true, most: pushesOnly},
+		{name: "SNS hangs", down: inprocess.ServicePush, jobsQueue: true, most: pushesOnly},
 		{name: "SNS answers late", jobsQueue: true, most: outageCost{longestDelay: promptDelay, rings: messages}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -82,16 +82,16 @@ func TestDefaultStackOutageCost(t *testing.T) {
 }
 
 // measureOutage also checks that each phone rings, and gets each message once and in order.
-func measureOutage(t *testing.T, down localstack.Service, jobsQueue bool) outageCost {
+func measureOutage(t *testing.T, down inprocess.Service, jobsQueue bool) outageCost {
 	var c *cloud
 	var isSNSLate atomic.Bool
-	c = startCloud(t, localstack.Options{
+	c = startCloud(t, inprocess.Options{
 		IdleLife: warm, JobsQueue: jobsQueue, Env: []string{manyPeers},
-		OnInvoke: func(i *localstack.Invocation) ([]byte, error) {
+		OnInvoke: func(i *inprocess.Invocation) ([]byte, error) {
 			time.Sleep(queueLag)
 			return c.invoke(i)
 		},
-		OnCall: func(ctx context.Context, call localstack.Call, do func() error) error {
+		OnCall: func(ctx context.Context, call inprocess.Call, do func() error) error {
 			err := c.faults.call(ctx, call, do)
 			if _, publishes := call.Input.(*sns.PublishInput); publishes && isSNSLate.Load() {
 				return answerAfter(ctx, 4*time.Second, err) // longer than a function waits for a Web Push service

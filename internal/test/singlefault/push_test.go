@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/internal/test/harness"
 	"blindpost/shared/client/skald"
 )
@@ -87,11 +87,11 @@ func stalledBacklog(c *cloud) {
 
 // The last pauses between unanswered pushes are longer than SQS can delay a message, and than the relay hides one.
 func TestDefaultStackRingsAfterALongStall(t *testing.T) {
-	run(t, localstack.Options{IdleLife: warm}, scenario{run: longStall}, injection{})
+	run(t, inprocess.Options{IdleLife: warm}, scenario{run: longStall}, injection{})
 }
 
 func TestOtherStacksRingAfterALongStall(t *testing.T) {
-	run(t, localstack.Options{IdleLife: warm, JobsQueue: true}, scenario{run: longStall}, injection{})
+	run(t, inprocess.Options{IdleLife: warm, JobsQueue: true}, scenario{run: longStall}, injection{})
 }
 
 func longStall(c *cloud) {

@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/internal/test/rig"
 	"blindpost/internal/test/util/memnet"
 	"blindpost/shared/push"
@@ -32,7 +32,7 @@ type pushService struct {
 }
 
 // dialer gives each connection a server of its own, which therefore knows the process that a fault is to kill.
-func (s *pushService) dialer(p *localstack.Process) push.Dial {
+func (s *pushService) dialer(p *inprocess.Process) push.Dial {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		listener := memnet.Listen()
 		server := &http.Server{
@@ -45,7 +45,7 @@ func (s *pushService) dialer(p *localstack.Process) push.Dial {
 	}
 }
 
-func (s *pushService) handler(p *localstack.Process) http.HandlerFunc {
+func (s *pushService) handler(p *inprocess.Process) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if _, err := io.Copy(io.Discard, r.Body); err != nil {
 			return

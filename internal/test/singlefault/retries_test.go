@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/internal/wire/frameretry"
 	"blindpost/shared/gateway/apigw"
 )
@@ -21,8 +21,8 @@ type queueOutage struct {
 	delay    time.Duration
 }
 
-func (o *queueOutage) call(_ context.Context, c localstack.Call, do func() error) error {
-	if c.Service != localstack.ServiceQueue || o.refusals.Add(-1) < 0 {
+func (o *queueOutage) call(_ context.Context, c inprocess.Call, do func() error) error {
+	if c.Service != inprocess.ServiceQueue || o.refusals.Add(-1) < 0 {
 		return do()
 	}
 	time.Sleep(o.delay)
@@ -30,7 +30,7 @@ func (o *queueOutage) call(_ context.Context, c localstack.Call, do func() error
 }
 
 // withoutOffer hides the offer of retries, which older functions do not make and an older front does not read.
-func withoutOffer(i *localstack.Invocation) ([]byte, error) {
+func withoutOffer(i *inprocess.Invocation) ([]byte, error) {
 	out, err := i.Run()
 	return bytes.ReplaceAll(out, []byte(frameretry.Header), []byte("Unknown")), err
 }
@@ -41,7 +41,7 @@ func TestDefaultStackWithAFrontRetriesOrGivesUp(t *testing.T) {
 		name     string
 		refusals int64
 		delay    time.Duration
-		onInvoke func(*localstack.Invocation) ([]byte, error)
+		onInvoke func(*inprocess.Invocation) ([]byte, error)
 		givesUp  bool
 	}{
 		{name: "once", refusals: 1},

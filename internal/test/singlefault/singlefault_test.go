@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/internal/test/util/seeds"
 )
 
@@ -56,18 +56,18 @@ var scenarios = []scenario{
 // warm lets Lambda reuse the process that ran last, as it mostly does.
 const warm = 6 * time.Minute
 
-func TestDefaultStack(t *testing.T) { testStack(t, localstack.Options{IdleLife: warm}) }
+func TestDefaultStack(t *testing.T) { testStack(t, inprocess.Options{IdleLife: warm}) }
 
 func TestOtherStacks(t *testing.T) {
-	t.Run("changing-processes", func(t *testing.T) { testStack(t, localstack.Options{}) })
+	t.Run("changing-processes", func(t *testing.T) { testStack(t, inprocess.Options{}) })
 	t.Run("jobs-queue-and-frame-function", func(t *testing.T) {
-		testStack(t, localstack.Options{IdleLife: warm, JobsQueue: true, FrameFunction: true})
+		testStack(t, inprocess.Options{IdleLife: warm, JobsQueue: true, FrameFunction: true})
 	})
 }
 
-func testStack(t *testing.T, o localstack.Options) { testScenarios(t, o, scenarios) }
+func testStack(t *testing.T, o inprocess.Options) { testScenarios(t, o, scenarios) }
 
-func testScenarios(t *testing.T, o localstack.Options, scenarios []scenario) {
+func testScenarios(t *testing.T, o inprocess.Options, scenarios []scenario) {
 	var runs atomic.Int64
 	t.Cleanup(func() { t.Logf("%d runs had their fault", runs.Load()) })
 	for _, s := range scenarios {
@@ -79,7 +79,7 @@ func testScenarios(t *testing.T, o localstack.Options, scenarios []scenario) {
 }
 
 // testScenario returns the number of runs that have reached their fault.
-func testScenario(t *testing.T, o localstack.Options, s scenario) (reached int) {
+func testScenario(t *testing.T, o inprocess.Options, s scenario) (reached int) {
 	points := run(t, o, s, injection{})
 	if len(points) == 0 {
 		t.Fatal("the scenario made no call after begin")
@@ -118,7 +118,7 @@ func isChosen(s scenario, i injection) bool {
 	return quarter == 0 || uint64(hash%4) == quarter%4
 }
 
-func queuesFrame(o localstack.Options, p point) bool {
+func queuesFrame(o inprocess.Options, p point) bool {
 	if o.FrameFunction {
 		return p.kind == "disconnect-by-default" || p.kind == "disconnect-SendMessage"
 	}
@@ -126,7 +126,7 @@ func queuesFrame(o localstack.Options, p point) bool {
 }
 
 // reaches runs a scenario until it has had its fault. A race between handlers can save a call, so that takes a few tries.
-func reaches(t *testing.T, o localstack.Options, s scenario, i injection) bool {
+func reaches(t *testing.T, o inprocess.Options, s scenario, i injection) bool {
 	for range 4 {
 		if slices.Contains(run(t, o, s, i), i.at) {
 			return true
@@ -135,7 +135,7 @@ func reaches(t *testing.T, o localstack.Options, s scenario, i injection) bool {
 	return false
 }
 
-func run(t *testing.T, o localstack.Options, s scenario, i injection) (passed []point) {
+func run(t *testing.T, o inprocess.Options, s scenario, i injection) (passed []point) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCloud(t, o, i)
 		c.plain = s.plain

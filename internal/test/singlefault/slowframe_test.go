@@ -9,14 +9,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 )
 
 // slowFrames gives each frame the latency of a warm function, and on demand that of a long or a short cold start.
 type slowFrames struct{ nextIsCold, nextIsSlow atomic.Bool }
 
-func (s *slowFrames) invoke(i *localstack.Invocation) ([]byte, error) {
-	if i.Trigger != localstack.DefaultRoute {
+func (s *slowFrames) invoke(i *inprocess.Invocation) ([]byte, error) {
+	if i.Trigger != inprocess.DefaultRoute {
 		return i.Run()
 	}
 	switch {

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 )
 
 // nativeHouseholds pairs n households whose phones get their pushes through SNS.
@@ -28,12 +28,12 @@ func (c *cloud) nativeHouseholds(n int) (all []*household) {
 func TestDefaultStackWebPushWhileSNSHangs(t *testing.T) {
 	const most = 11 * time.Second
 	synctest.Test(t, func(t *testing.T) {
-		c := startCloud(t, localstack.Options{IdleLife: warm, JobsQueue: true, Env: []string{manyPeers}}, injection{})
+		c := startCloud(t, inprocess.Options{IdleLife: warm, JobsQueue: true, Env: []string{manyPeers}}, injection{})
 		c.expectOutage()
 		browser := c.householdWithBrowser()
 		natives := c.nativeHouseholds(2)
 
-		c.faults.beginOutage(localstack.ServicePush)
+		c.faults.beginOutage(inprocess.ServicePush)
 		end := time.Now().Add(outageLength)
 		var running sync.WaitGroup
 		for _, h := range natives {
@@ -69,10 +69,10 @@ func TestDefaultStackRingsOnceThroughASlowSNS(t *testing.T) {
 		t.Run(delay.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var isSlow atomic.Bool
-				c := startCloud(t, localstack.Options{
+				c := startCloud(t, inprocess.Options{
 					IdleLife: warm, JobsQueue: true, Env: []string{manyPeers},
-					OnCall: func(ctx context.Context, call localstack.Call, do func() error) error {
-						if call.Service == localstack.ServicePush && isSlow.Load() {
+					OnCall: func(ctx context.Context, call inprocess.Call, do func() error) error {
+						if call.Service == inprocess.ServicePush && isSlow.Load() {
 							return answerAfter(ctx, delay, do())
 						}
 						return do()

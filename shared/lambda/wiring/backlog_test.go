@@ -15,7 +15,7 @@ import (
 	api "github.com/aws/aws-sdk-go-v2/service/apigatewaymanagementapi"
 	"github.com/aws/aws-sdk-go-v2/service/apigatewaymanagementapi/types"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/shared/client/skald"
 	"blindpost/shared/table"
 	"blindpost/shared/table/mem"
@@ -37,7 +37,7 @@ type backlogPosts struct {
 	widest, widestAfterRefusal int
 }
 
-func (p *backlogPosts) onCall(_ context.Context, c localstack.Call, do func() error) error {
+func (p *backlogPosts) onCall(_ context.Context, c inprocess.Call, do func() error) error {
 	post, ok := c.Input.(*api.PostToConnectionInput)
 	if !ok || len(post.Data) < backlogFiller {
 		return do()
@@ -101,7 +101,7 @@ func TestBacklogIsPostedInParallel(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				posts := &backlogPosts{refuse: tt.refuse}
-				h := openInBubble(t, localstack.Options{OnCall: posts.onCall})
+				h := openInBubble(t, inprocess.Options{OnCall: posts.onCall})
 				var got []skald.Kind
 				phone, want := storeBacklog(t, h, skald.Config{DisableAcks: tt.plain, OnEvent: func(_ context.Context, e skald.Event) {
 					if m, ok := e.(skald.Message); ok {
@@ -174,7 +174,7 @@ func sendWithFiller(ctx context.Context, t *testing.T, agent *skald.Agent, phone
 func enlargeMessage(t *testing.T, h *stack, index int) {
 	var keys []table.Key
 	must(t, h.Table.(*mem.Table).Scan(t.Context(), func(item table.Item) error {
-		if localstack.KindOf(item.Key) == "message" {
+		if inprocess.KindOf(item.Key) == "message" {
 			keys = append(keys, item.Key)
 		}
 		return nil

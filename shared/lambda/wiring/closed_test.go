@@ -14,7 +14,7 @@ import (
 	"github.com/coder/websocket"
 
 	"blindpost/internal/test/emulator/apigwtest"
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/shared/lambda/brake"
 	"blindpost/shared/lambda/wiring"
 )
@@ -43,13 +43,13 @@ func TestTheBrakeTellsABrowserWithoutAMailAddress(t *testing.T) {
 			t.Cleanup(service.Close)
 			roots := x509.NewCertPool()
 			roots.AddCert(service.Certificate())
-			h := openWith(t, false, localstack.Options{
+			h := openWith(t, false, inprocess.Options{
 				JobsQueue: jobsQueue, RootCAs: roots,
 				Env: []string{
 					"BLINDPOST_WEB_PUSH_HOSTS=" + service.Listener.Addr().String(), "BLINDPOST_ADMISSION=open",
 					"BLINDPOST_BRAKE=true", "BLINDPOST_API_ID=relay",
 				},
-				OnStart: func(_ *localstack.Process, b *wiring.Backend) {
+				OnStart: func(_ *inprocess.Process, b *wiring.Backend) {
 					b.BrakeClients = func(context.Context) (brake.Clients, error) {
 						return brake.Clients{Metrics: floodedMetrics{}, Stages: anyStages{}}, nil
 					}

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/shared/client/agentknock"
 	"blindpost/shared/client/skald"
 	"blindpost/shared/gateway"
@@ -37,7 +37,7 @@ func TestReplacedAgentIsTold(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				h := openInBubble(t, localstack.Options{})
+				h := openInBubble(t, inprocess.Options{})
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
 				options := skald.DialOptions{HTTPClient: h.Client()}

@@ -11,7 +11,7 @@ import (
 
 	"blindpost/internal/aws/stackspec"
 	"blindpost/internal/test/emulator/apigwtest"
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/shared/dialect/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/lambda/wiring"
@@ -29,17 +29,17 @@ type enrolment struct {
 }
 
 // openEnrolment calls before ahead of each request to AWS.
-func openEnrolment(t *testing.T, jobsQueue bool, before func(c localstack.Call, isOperators bool)) enrolment {
-	var sweeper atomic.Pointer[localstack.Process]
-	h := openWith(t, false, localstack.Options{
+func openEnrolment(t *testing.T, jobsQueue bool, before func(c inprocess.Call, isOperators bool)) enrolment {
+	var sweeper atomic.Pointer[inprocess.Process]
+	h := openWith(t, false, inprocess.Options{
 		JobsQueue: jobsQueue,
 		Env:       []string{"BLINDPOST_ADMISSION=ask", "BLINDPOST_CONNECTIONS_PER_IP=0"},
-		OnStart: func(p *localstack.Process, _ *wiring.Backend) {
+		OnStart: func(p *inprocess.Process, _ *wiring.Backend) {
 			if p.Function == wiring.Sweeper {
 				sweeper.CompareAndSwap(nil, p)
 			}
 		},
-		OnCall: func(ctx context.Context, c localstack.Call, do func() error) error {
+		OnCall: func(ctx context.Context, c inprocess.Call, do func() error) error {
 			before(c, ctx.Value(byOperator{}) != nil)
 			return do()
 		},
@@ -82,9 +82,9 @@ func TestASuspensionThatRacesTheFirstConnectionHolds(t *testing.T) {
 	for _, connectsFirst := range []bool{true, false} {
 		var countdown atomic.Int64
 		var second atomic.Pointer[func()]
-		e := openEnrolment(t, false, func(c localstack.Call, isOperators bool) {
+		e := openEnrolment(t, false, func(c inprocess.Call, isOperators bool) {
 			isOfFirst := isOperators != connectsFirst && c.Process.Function != wiring.Connect
-			if isOfFirst && c.Service == localstack.ServiceTable && countdown.Add(-1) == 0 {
+			if isOfFirst && c.Service == inprocess.ServiceTable && countdown.Add(-1) == 0 {
 				(*second.Load())()
 			}
 		})
@@ -118,7 +118,7 @@ func TestEnrollingAndCuttingOffNeedExactlyTheDocumentedPermissions(t *testing.T)
 	for jobsQueue, queue := range map[bool]stackspec.Resource{false: stackspec.IngressQueue, true: stackspec.JobsQueue} {
 		var mu sync.Mutex
 		var used []string
-		e := openEnrolment(t, jobsQueue, func(c localstack.Call, isOperators bool) {
+		e := openEnrolment(t, jobsQueue, func(c inprocess.Call, isOperators bool) {
 			mu.Lock()
 			defer mu.Unlock()
 			for _, need := range c.Needs() {

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/internal/test/emulator/sqstest"
 	"blindpost/shared/gateway/apigw"
 	"blindpost/shared/lambda/wiring"
@@ -68,7 +68,7 @@ func TestWrongSettings(t *testing.T) {
 		{wiring.Connect, "BLINDPOST_ORIGIN_SECRET_HEADER=x-forwarded-for", "BLINDPOST_ORIGIN_SECRET_HEADER"},
 		{wiring.Connect, "BLINDPOST_ORIGIN_SECRET_HEADER=a_b", "BLINDPOST_ORIGIN_SECRET_HEADER"},
 		{wiring.Connect, "BLINDPOST_DEFAULT_PATH=v1/ws", "BLINDPOST_DEFAULT_PATH"},
-		{wiring.Sweeper, "BLINDPOST_SNS_IOS_ARN=" + localstack.AndroidApplication, "it must be an ARN of a platform application for APNS"},
+		{wiring.Sweeper, "BLINDPOST_SNS_IOS_ARN=" + inprocess.AndroidApplication, "it must be an ARN of a platform application for APNS"},
 		{wiring.Sweeper, "BLINDPOST_SNS_ANDROID_ARN=x", "BLINDPOST_SNS_ANDROID_ARN"},
 		{wiring.Sweeper, "BLINDPOST_PUSH_TITLE=" + strings.Repeat("x", 257), "it must be a line of at most 256 bytes"},
 		{wiring.Connect, "BLINDPOST_CONN_RECORD_TTL=1h", `BLINDPOST_CONN_RECORD_TTL "1h": it must be from 2h`},

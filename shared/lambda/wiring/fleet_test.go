@@ -16,7 +16,7 @@ import (
 
 	"github.com/coder/websocket"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/internal/test/util/transcript"
 	"blindpost/shared/dialect/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
@@ -34,11 +34,11 @@ type fleet struct {
 }
 
 func openFleet(t *testing.T, env ...string) fleet {
-	var sweeper atomic.Pointer[localstack.Process]
+	var sweeper atomic.Pointer[inprocess.Process]
 	log := &transcript.Log{}
-	h := openInBubble(t, localstack.Options{
+	h := openInBubble(t, inprocess.Options{
 		Env: env, Log: slog.New(slog.NewJSONHandler(log, nil)),
-		OnStart: func(p *localstack.Process, _ *wiring.Backend) {
+		OnStart: func(p *inprocess.Process, _ *wiring.Backend) {
 			if p.Function == wiring.Sweeper {
 				sweeper.CompareAndSwap(nil, p)
 			}

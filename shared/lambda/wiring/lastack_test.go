@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"blindpost/internal/test/emulator/apigwtest"
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/shared/client/skald"
 )
 
@@ -15,7 +15,7 @@ import (
 // soon as it has read a message must not ring for that message.
 func TestReadMessageDoesNotRing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := openInBubble(t, localstack.Options{})
+		h := openInBubble(t, inprocess.Options{})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		read := make(chan struct{})

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/shared/client/skald"
 )
 
@@ -64,7 +64,7 @@ func (p nativePairing) rings() bool {
 
 func TestNoPushDeletesTheEndpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := openInBubble(t, localstack.Options{JobsQueue: true})
+		h := openInBubble(t, inprocess.Options{JobsQueue: true})
 		retired := h.pairNativeApp()
 		other := h.pairNativeApp()
 		if !retired.rings() || !other.rings() || h.SNS.Endpoints() != 1 {
@@ -90,7 +90,7 @@ func TestNoPushDeletesTheEndpoint(t *testing.T) {
 
 func TestATokenThatIsOfferedAgainKeepsItsEndpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := openInBubble(t, localstack.Options{JobsQueue: true})
+		h := openInBubble(t, inprocess.Options{JobsQueue: true})
 		p := h.pairNativeApp()
 		p.offer("no-push")
 		p.offer(sharedToken)
@@ -107,7 +107,7 @@ func TestATokenThatIsOfferedAgainKeepsItsEndpoint(t *testing.T) {
 // A phone cancels its pairing, and the computer says yes afterwards.
 func TestNoPushOfAPendingPhone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := openInBubble(t, localstack.Options{JobsQueue: true})
+		h := openInBubble(t, inprocess.Options{JobsQueue: true})
 		locked := h.pairNativeAppWith(nil)
 		cancelled := h.pairNativeAppWith(nil)
 

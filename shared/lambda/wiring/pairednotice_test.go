@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
@@ -55,7 +55,7 @@ func TestAuthorizeConfirmsClientPaired(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				h := openInBubble(t, localstack.Options{})
+				h := openInBubble(t, inprocess.Options{})
 				agentKey := newKey(t)
 				agent := h.agent(agentKey)
 				tt.before(h, agent)

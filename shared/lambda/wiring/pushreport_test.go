@@ -9,7 +9,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/sns/types"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/shared/client/skald"
 )
 
@@ -18,8 +18,8 @@ import (
 func TestAgentLearnsThatAPushHasFailed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var refused atomic.Bool
-		h := openInBubble(t, localstack.Options{OnCall: func(_ context.Context, c localstack.Call, do func() error) error {
-			if c.Service == localstack.ServicePush && refused.Load() {
+		h := openInBubble(t, inprocess.Options{OnCall: func(_ context.Context, c inprocess.Call, do func() error) error {
+			if c.Service == inprocess.ServicePush && refused.Load() {
 				return &types.PlatformApplicationDisabledException{}
 			}
 			return do()

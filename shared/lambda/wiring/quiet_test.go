@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/shared/client/skald"
 )
 
@@ -41,7 +41,7 @@ func (s *quietScenario) wantPushes(total int, after string) {
 
 func TestQuietMessagesDoNotRing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := quietScenario{h: openInBubble(t, localstack.Options{})}
+		s := quietScenario{h: openInBubble(t, inprocess.Options{})}
 		var received []skald.Kind
 		s.agent, s.phone = pairPhone(t.Context(), t, s.h, skald.Config{OnEvent: func(_ context.Context, e skald.Event) {
 			if m, ok := e.(skald.Message); ok {
@@ -75,7 +75,7 @@ func TestQuietMessagesDoNotRingAPhoneThatHasLostItsNetwork(t *testing.T) {
 			t.Run(fmt.Sprint(name, " with pauses of ", pause), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					// The sweeper's turn comes at a random time, and may remind the phone of the ordinary message.
-					s := quietScenario{h: openInBubble(t, localstack.Options{NoSchedule: true})}
+					s := quietScenario{h: openInBubble(t, inprocess.Options{NoSchedule: true})}
 					staysAway := skald.Backoff{Min: time.Hour, Max: time.Hour}
 					s.agent, s.phone = pairPhone(t.Context(), t, s.h, skald.Config{DisableAcks: isPublished, Backoff: staysAway})
 					go s.phone.Run(t.Context())

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
@@ -17,7 +17,7 @@ type lostBatch struct {
 	armed atomic.Bool
 }
 
-func (b *lostBatch) onInvoke(i *localstack.Invocation) ([]byte, error) {
+func (b *lostBatch) onInvoke(i *inprocess.Invocation) ([]byte, error) {
 	if !b.armed.Load() {
 		return i.Run()
 	}
@@ -51,7 +51,7 @@ func (b *lostBatch) run(t *testing.T, sender *rawPeer, send func()) {
 func TestRedeliveredBatchRepeatsNoMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var batch lostBatch
-		h := openInBubble(t, localstack.Options{OnInvoke: batch.onInvoke})
+		h := openInBubble(t, inprocess.Options{OnInvoke: batch.onInvoke})
 		agentKey, phoneKey := newKey(t), newKey(t)
 		h.pair(h.agent(agentKey), phoneKey)
 		phone := h.client(phoneKey, namespaceOf(agentKey))
@@ -72,7 +72,7 @@ func TestRedeliveredBatchRepeatsNoMessage(t *testing.T) {
 func TestRedeliveredBatchRepeatsNoAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var batch lostBatch
-		h := openInBubble(t, localstack.Options{OnInvoke: batch.onInvoke})
+		h := openInBubble(t, inprocess.Options{OnInvoke: batch.onInvoke})
 		agent := h.agent(newKey(t))
 		batch.run(t, agent, func() {
 			agent.message(newKey(t), "to an unknown peer", true)

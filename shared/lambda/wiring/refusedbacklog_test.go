@@ -13,7 +13,7 @@ import (
 	api "github.com/aws/aws-sdk-go-v2/service/apigatewaymanagementapi"
 	"github.com/aws/aws-sdk-go-v2/service/apigatewaymanagementapi/types"
 
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/shared/client/skald"
 )
 
@@ -41,7 +41,7 @@ func (th *throttling) elapsed() (_ time.Duration, ok bool) {
 	return time.Since(th.began), !th.began.IsZero()
 }
 
-func (th *throttling) onCall(_ context.Context, c localstack.Call, do func() error) error {
+func (th *throttling) onCall(_ context.Context, c inprocess.Call, do func() error) error {
 	post, ok := c.Input.(*api.PostToConnectionInput)
 	if !ok || !th.armed.Load() || len(post.Data) < backlogFiller {
 		return do()
@@ -62,7 +62,7 @@ func (th *throttling) onCall(_ context.Context, c localstack.Call, do func() err
 func TestBacklogGoesOnAfterRefusedPosts(t *testing.T) {
 	th := &throttling{passing: 48, slowFrom: 4 * time.Second, slowUntil: 10 * time.Second, end: 16 * time.Second}
 	synctest.Test(t, func(t *testing.T) {
-		h := openInBubble(t, localstack.Options{OnCall: th.onCall})
+		h := openInBubble(t, inprocess.Options{OnCall: th.onCall})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		var got, want []skald.Kind

@@ -13,7 +13,7 @@ import (
 	awssns "github.com/aws/aws-sdk-go-v2/service/sns"
 
 	"blindpost/internal/app/inbox"
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/shared/client/skald"
 )
 
@@ -25,13 +25,13 @@ type pushFaults struct {
 	// plainPhone leaves the phone without acknowledged delivery, like a published app.
 	plainPhone bool
 	// failsAfterPush is a service whose calls fail for the rest of an invocation that has pushed.
-	failsAfterPush localstack.Service
+	failsAfterPush inprocess.Service
 
 	jobs, accepted atomic.Int64
 	havePushed     sync.Map // by process
 }
 
-func (f *pushFaults) onInvoke(i *localstack.Invocation) ([]byte, error) {
+func (f *pushFaults) onInvoke(i *inprocess.Invocation) ([]byte, error) {
 	for _, m := range i.Batch {
 		if strings.Contains(m.Body, `"push"`) && f.jobs.Add(1) <= f.throttles {
 			return nil, errors.New("throttled")
@@ -41,9 +41,9 @@ func (f *pushFaults) onInvoke(i *localstack.Invocation) ([]byte, error) {
 	return i.Run()
 }
 
-func (f *pushFaults) onCall(ctx context.Context, c localstack.Call, do func() error) error {
+func (f *pushFaults) onCall(ctx context.Context, c inprocess.Call, do func() error) error {
 	_, hasPushed := f.havePushed.Load(c.Process)
-	reads := c.Service == localstack.ServiceTable && c.Writes() == nil
+	reads := c.Service == inprocess.ServiceTable && c.Writes() == nil
 	if hasPushed && c.Service == f.failsAfterPush && !reads {
 		return errors.New("failed on purpose")
 	}
@@ -67,7 +67,7 @@ type pushScenario struct {
 }
 
 func newPushScenario(t *testing.T, faults *pushFaults) pushScenario {
-	h := openInBubble(t, localstack.Options{JobsQueue: true, OnInvoke: faults.onInvoke, OnCall: faults.onCall})
+	h := openInBubble(t, inprocess.Options{JobsQueue: true, OnInvoke: faults.onInvoke, OnCall: faults.onCall})
 	ctx := t.Context()
 	config := func() skald.Config {
 		return skald.Config{Store: &skald.MemoryStore{}, Dial: skald.DialOptions{HTTPClient: h.Client()}}
@@ -108,8 +108,8 @@ func TestRequirePushSucceedsOnlyAfterThePush(t *testing.T) {
 		{"the job is throttled", &pushFaults{throttles: 1}, "hello", time.Minute, inbox.ErrCannotRing},
 		{"the job runs again in time", &pushFaults{throttles: 1}, "hello", 10 * time.Minute, nil},
 		{"SNS does not answer", &pushFaults{snsHangs: true}, "hello", time.Minute, inbox.ErrCannotRing},
-		{"the report is lost", &pushFaults{failsAfterPush: localstack.ServiceConnections}, "hello", time.Minute, nil},
-		{"the push cannot be recorded", &pushFaults{failsAfterPush: localstack.ServiceTable}, "hello", time.Minute, nil},
+		{"the report is lost", &pushFaults{failsAfterPush: inprocess.ServiceConnections}, "hello", time.Minute, nil},
+		{"the push cannot be recorded", &pushFaults{failsAfterPush: inprocess.ServiceTable}, "hello", time.Minute, nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"blindpost/internal/test/emulator/apigwtest"
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/internal/test/suite"
 	"blindpost/internal/wire/textframes"
 	"blindpost/shared/dialect/skald/skaldpb"
@@ -245,7 +245,7 @@ func (h *stack) wantPush(token string, ciphertext []byte) {
 	h.t.Helper()
 	content := []byte(base64.StdEncoding.EncodeToString(ciphertext))
 	h.eventually("a push", func() bool {
-		return slices.ContainsFunc(h.SNS.Pushes(), func(p localstack.Push) bool {
+		return slices.ContainsFunc(h.SNS.Pushes(), func(p inprocess.Push) bool {
 			return p.Token == token && p.Android && bytes.Contains(p.Payload, content)
 		})
 	})

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"blindpost/internal/test/emulator/apigwtest"
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/internal/test/emulator/pushtest"
 	"blindpost/internal/test/emulator/sqstest"
 	"blindpost/internal/test/util/transcript"
@@ -27,7 +27,7 @@ const (
 
 // stack is the local stack behind CloudFront and API Gateway.
 type stack struct {
-	*localstack.Stack
+	*inprocess.Stack
 	*apigwtest.Emulator
 	t   *testing.T
 	fcm *pushtest.FCM // nil without fcmDirectly
@@ -42,10 +42,10 @@ type stack struct {
 // open builds a stack. With binary the front carries binary messages, and with direct there is no
 // ingress queue. env holds further settings.
 func open(t *testing.T, binary, direct bool, env ...string) *stack {
-	return openWith(t, binary, localstack.Options{Direct: direct, Env: env})
+	return openWith(t, binary, inprocess.Options{Direct: direct, Env: env})
 }
 
-func openWith(t *testing.T, binary bool, o localstack.Options) *stack {
+func openWith(t *testing.T, binary bool, o inprocess.Options) *stack {
 	h := &stack{t: t, log: &transcript.Log{}}
 	o.Env = append([]string{"BLINDPOST_ORIGIN_SECRET_ARN=" + secretARN, "UNRELATED=x"}, o.Env...)
 	o.Secrets = map[string]string{
@@ -63,7 +63,7 @@ func openWith(t *testing.T, binary bool, o localstack.Options) *stack {
 	}
 	o.OnInvoke = h.invoke
 	onCall := o.OnCall
-	o.OnCall = func(ctx context.Context, c localstack.Call, do func() error) error {
+	o.OnCall = func(ctx context.Context, c inprocess.Call, do func() error) error {
 		if c.Process.Function == wiring.Connect {
 			h.callsOfConnect.Add(1)
 		}
@@ -79,7 +79,7 @@ func openWith(t *testing.T, binary bool, o localstack.Options) *stack {
 		h.addFCM(&o)
 	}
 	var err error
-	h.Stack, err = localstack.New(o)
+	h.Stack, err = inprocess.New(o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,7 +99,7 @@ func openWith(t *testing.T, binary bool, o localstack.Options) *stack {
 	return h
 }
 
-func (h *stack) addFCM(o *localstack.Options) {
+func (h *stack) addFCM(o *inprocess.Options) {
 	var err error
 	h.fcm, err = pushtest.NewFCM(nil)
 	if err != nil {
@@ -113,8 +113,8 @@ func (h *stack) addFCM(o *localstack.Options) {
 	o.JobsQueue = true // a deployment that pushes without SNS has it
 }
 
-func (h *stack) invoke(i *localstack.Invocation) ([]byte, error) {
-	if i.Trigger == localstack.DisconnectRoute {
+func (h *stack) invoke(i *inprocess.Invocation) ([]byte, error) {
+	if i.Trigger == inprocess.DisconnectRoute {
 		isDropped := h.dropDisconnects.Load()
 		h.disconnects.Add(1)
 		if isDropped {
@@ -122,7 +122,7 @@ func (h *stack) invoke(i *localstack.Invocation) ([]byte, error) {
 		}
 	}
 	out, err := i.Run()
-	if i.Trigger == localstack.HTTPRoute && err != nil {
+	if i.Trigger == inprocess.HTTPRoute && err != nil {
 		h.t.Errorf("functions/connect failed for an HTTP request: %v", err)
 	}
 	return out, err

@@ -15,14 +15,14 @@ import (
 
 	"blindpost/internal/aws/deliverylog"
 	"blindpost/internal/test/emulator/cloudlogs"
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/shared/dialect/skald"
 	"blindpost/shared/lambda/wiring"
 )
 
 // logTo gives each process the log group of its function. No time passes in a bubble while a handler works, so each line
 // gets a nanosecond of its own, as it would from a real clock.
-func logTo(cloud *cloudlogs.Mock) func(*localstack.Process, *wiring.Backend) {
+func logTo(cloud *cloudlogs.Mock) func(*inprocess.Process, *wiring.Backend) {
 	var lines atomic.Int64
 	options := &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 		if a.Key == slog.TimeKey {
@@ -33,7 +33,7 @@ func logTo(cloud *cloudlogs.Mock) func(*localstack.Process, *wiring.Backend) {
 	groups := map[wiring.Function]string{
 		wiring.Connect: "ConnectLog", wiring.Message: "MessageLog", wiring.Disconnect: "DisconnectLog", wiring.Sweeper: "SweeperLog",
 	}
-	return func(p *localstack.Process, b *wiring.Backend) {
+	return func(p *inprocess.Process, b *wiring.Backend) {
 		b.Log = slog.New(slog.NewJSONHandler(cloud.Writer(groups[p.Function]), options))
 	}
 }
@@ -44,14 +44,14 @@ func TestDeliveryLogIsReadFromTheFunctionsLogs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cloud := cloudlogs.New()
 		var pushes atomic.Int64
-		refusePushes := func(_ context.Context, c localstack.Call, do func() error) error {
-			if c.Service == localstack.ServicePush {
+		refusePushes := func(_ context.Context, c inprocess.Call, do func() error) error {
+			if c.Service == inprocess.ServicePush {
 				pushes.Add(1)
 				return &types.PlatformApplicationDisabledException{}
 			}
 			return do()
 		}
-		h := openInBubble(t, localstack.Options{JobsQueue: true, OnStart: logTo(cloud), OnCall: refusePushes})
+		h := openInBubble(t, inprocess.Options{JobsQueue: true, OnStart: logTo(cloud), OnCall: refusePushes})
 		agentKey, phoneKey := newKey(t), newKey(t)
 		agent := h.agent(agentKey)
 		h.pair(agent, phoneKey)

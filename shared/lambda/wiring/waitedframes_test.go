@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"blindpost/internal/aws/stackspec"
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/shared/base/backoff"
 )
 
@@ -23,15 +23,15 @@ func TestFramesThatOnlyWaitedArrive(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var throttles atomic.Int64
 				var slow atomic.Bool
-				h := openInBubble(t, localstack.Options{
-					OnInvoke: func(i *localstack.Invocation) ([]byte, error) {
+				h := openInBubble(t, inprocess.Options{
+					OnInvoke: func(i *inprocess.Invocation) ([]byte, error) {
 						if len(i.Batch) > 0 && throttles.Add(-1) >= 0 {
 							return nil, errors.New("throttled")
 						}
 						return i.Run()
 					},
-					OnCall: func(ctx context.Context, c localstack.Call, do func() error) error {
-						if c.Service == localstack.ServiceTable && slow.Load() {
+					OnCall: func(ctx context.Context, c inprocess.Call, do func() error) error {
+						if c.Service == inprocess.ServiceTable && slow.Load() {
 							_ = backoff.Sleep(ctx, latency)
 						}
 						return do()

@@ -17,7 +17,7 @@ import (
 	"github.com/coder/websocket"
 
 	"blindpost/internal/test/emulator/apigwtest"
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
@@ -67,7 +67,7 @@ func TestWebPushWithOneQueue(t *testing.T) {
 func openWithService(t *testing.T, service *httptest.Server) *stack {
 	roots := x509.NewCertPool()
 	roots.AddCert(service.Certificate())
-	h := openWith(t, false, localstack.Options{RootCAs: roots, Env: []string{"BLINDPOST_WEB_PUSH_HOSTS=" + service.Listener.Addr().String()}})
+	h := openWith(t, false, inprocess.Options{RootCAs: roots, Env: []string{"BLINDPOST_WEB_PUSH_HOSTS=" + service.Listener.Addr().String()}})
 	h.SetDispatch(apigwtest.Dispatch{Ordered: true}) // see openOrdered
 	return h
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"blindpost/internal/test/emulator/apigwtest"
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/internal/test/history"
 	"blindpost/internal/test/util/faultinjector"
 	"blindpost/shared/dialect/skald"
@@ -32,8 +32,8 @@ const (
 type Planted struct {
 	// Relay changes the table, the queue or the front of each process. core returns its relay, once that runs.
 	Relay func(o *relay.Options, core func() *relay.Relay)
-	// Run replaces [localstack.Invocation.Run].
-	Run func(*localstack.Invocation) ([]byte, error)
+	// Run replaces [inprocess.Invocation.Run].
+	Run func(*inprocess.Invocation) ([]byte, error)
 }
 
 // cloud is the relay of one history.
@@ -43,7 +43,7 @@ type cloud struct {
 	plan    history.Plan
 	planted Planted
 	random  *seeded
-	stack   *localstack.Stack
+	stack   *inprocess.Stack
 
 	mu        sync.Mutex
 	outages   map[history.Step]bool // those that are active
@@ -53,14 +53,14 @@ type cloud struct {
 // Start starts the stack in the bubble of t.
 func Start(t *testing.T, p history.Plan, planted Planted) history.Relay {
 	if planted.Run == nil {
-		planted.Run = (*localstack.Invocation).Run
+		planted.Run = (*inprocess.Invocation).Run
 	}
 	c := &cloud{
 		Injector: faultinjector.New(p), Pipes: faultinjector.NewPipes(), plan: p, planted: planted, random: newSeeded(p.Seed),
 		outages: map[history.Step]bool{}, postsFail: map[string]time.Time{},
 	}
 	var err error
-	c.stack, err = localstack.New(localstack.Options{
+	c.stack, err = inprocess.New(inprocess.Options{
 		Env: environment(p), Secrets: map[string]string{aelosSecretARN: history.AelosSecret}, JobsQueue: c.OneIn(4),
 		Now: c.Now, Random: c.random, Seed: p.Seed, IdleLife: c.idleLife(),
 		OnStart: c.coldStart, OnInvoke: c.invoke, OnCall: c.call,
@@ -124,7 +124,7 @@ func (c *cloud) newGateway() *apigwtest.Emulator {
 	return apigwtest.New("localhost", config)
 }
 
-func (c *cloud) coldStart(p *localstack.Process, backend *wiring.Backend) {
+func (c *cloud) coldStart(p *inprocess.Process, backend *wiring.Backend) {
 	backend.Jitter = c.random.Float64
 	backend.Adjust = func(o *relay.Options, s *skald.Options) {
 		o.DrainFrames = faultinjector.BatchSize(c.plan)

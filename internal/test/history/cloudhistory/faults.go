@@ -13,7 +13,7 @@ import (
 	sqstypes "github.com/aws/aws-sdk-go-v2/service/sqs/types"
 
 	"blindpost/internal/aws/stackspec"
-	"blindpost/internal/test/emulator/localstack"
+	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/internal/test/history"
 	"blindpost/internal/test/reach"
 	"blindpost/shared/lambda/wiring"
@@ -24,15 +24,15 @@ var errLost = errors.New("the answer was lost")
 
 // invoke runs a Lambda invocation under the active faults. It may throttle it, drop a $disconnect event, delay an SQS
 // batch, or have the batch delivered twice.
-func (c *cloud) invoke(i *localstack.Invocation) ([]byte, error) {
-	if i.Trigger == localstack.DisconnectRoute && c.ShouldInject(history.LostEnds, 2) {
+func (c *cloud) invoke(i *inprocess.Invocation) ([]byte, error) {
+	if i.Trigger == inprocess.DisconnectRoute && c.ShouldInject(history.LostEnds, 2) {
 		return nil, errLost
 	}
 	// A throttled $disconnect is lost, which is the fault above.
-	if i.Trigger != localstack.DisconnectRoute && c.ShouldInject(history.NoCapacity, 2) {
+	if i.Trigger != inprocess.DisconnectRoute && c.ShouldInject(history.NoCapacity, 2) {
 		return nil, errors.New("the invocation is throttled")
 	}
-	if i.Trigger != localstack.Queue {
+	if i.Trigger != inprocess.Queue {
 		return c.planted.Run(i)
 	}
 	wait := c.RandomDuration(20 * time.Millisecond)
@@ -64,10 +64,10 @@ func (c *cloud) redeliverSoon(batch []events.SQSMessage) error {
 
 // call performs one request to AWS under the active faults. It may kill the process, delay or refuse the request, or
 // lose its response. ShouldInject(fault, n) is true for one call in n while that fault is active.
-func (c *cloud) call(_ context.Context, call localstack.Call, do func() error) error {
+func (c *cloud) call(_ context.Context, call inprocess.Call, do func() error) error {
 	if c.ShouldInject(history.Kill, 40) {
 		call.Process.Kill()
-		return localstack.ErrKilled
+		return inprocess.ErrKilled
 	}
 	c.MaybeStall()
 	time.Sleep(c.latency())
@@ -98,12 +98,12 @@ func (c *cloud) latency() time.Duration {
 }
 
 // refusal returns the error of a request that has no effect, or nil.
-func (c *cloud) refusal(call localstack.Call) error {
+func (c *cloud) refusal(call inprocess.Call) error {
 	throttled := c.ShouldInject(history.Throttling, 8)
 	switch {
-	case call.Service == localstack.ServiceTable && (throttled || c.inOutage(call)):
+	case call.Service == inprocess.ServiceTable && (throttled || c.inOutage(call)):
 		return table.ErrBusy
-	case call.Service == localstack.ServiceConnections && throttled:
+	case call.Service == inprocess.ServiceConnections && throttled:
 		return &types.LimitExceededException{}
 	case throttled:
 		return errors.New("the request is throttled")

@@ -1,14 +1,14 @@
-// Package localstack runs the deployed relay in one process: the four functions through [wiring.App.Invoke], behind
+// Package inprocess runs the deployed relay in one process: the four functions through [wiring.App.Invoke], behind
 // emulators of Lambda, SQS, SNS and the schedule, over a table in memory. Its constants are those of package stackspec,
 // and each function gets only the settings and permissions that the deployed one gets.
 //
 // It opens no socket, so it also runs in a testing/synctest bubble. The caller puts API Gateway in front of it:
 //
-//	stack, err := localstack.New(localstack.Options{})
+//	stack, err := inprocess.New(inprocess.Options{})
 //	t.Cleanup(stack.Close)
 //	api := apigwtest.Start(t, stack.Routes())
 //	err = stack.Start(api.Callback(), api.Connections())
-package localstack
+package inprocess
 
 import (
 	"context"
