@@ -1,6 +1,6 @@
 # The Lambda functions and the stack, against emulators of AWS.
 .PHONY: local-lambda run-lambda demo-lambda test-scripts-lambda test-faults
-.PHONY: functions test-infra test-functions-short test-aws-short test-functions test-aws try-aws test-dynamo test-standins test-others test-sam try-sam grow template cost cost-keep
+.PHONY: functions test-infra test-functions-short test-aws-short test-functions test-aws try-aws test-dynamo test-emulators test-others test-sam try-sam grow template cost cost-keep
 
 FUNCTIONS := connect message disconnect sweeper
 functions: ## build the four Lambda functions into bin/functions
@@ -47,13 +47,13 @@ test-aws: ## test the compiled functions behind `serve --lambda`, over emulators
 	$(GO) test -tags aws -count=1 -timeout 25m -parallel 4 $(SHORT) ./internal/test/emulator/localaws
 
 # This comes before the builds, which take minutes. A second `make try-sam` would also remove the first one's containers.
-CHECK_LAMBDA_PORT = $(GO) run ./.ci/standins/checkport 127.0.0.1:3001
+CHECK_LAMBDA_PORT = $(GO) run ./.ci/checkport 127.0.0.1:3001
 
 try-aws: ## run the compiled functions and emulators of AWS on this machine, for `bin/blindpost serve --lambda`; needs cargo
 	@$(CHECK_LAMBDA_PORT)
 	@$(MAKE) -s build
 	./.ci/standins/dynamo install
-	$(GO) run ./.ci/standins/aws
+	$(GO) run ./.ci/emulators
 
 test-dynamo: ## run the storage tests, the simulation and the demo of the functions against a DynamoDB emulator; needs cargo
 	./.ci/standins/dynamo install
@@ -61,7 +61,7 @@ test-dynamo: ## run the storage tests, the simulation and the demo of the functi
 	./.ci/standins/dynamo run $(GO) test -tags aws -count=1 -timeout 20m ./internal/test/skald/sim -run OverDynamo -v
 	./.ci/standins/dynamo run $(GO) test -tags aws -count=1 ./cmd/local-lambda -run OverDynamo
 
-test-standins: ## test the table, the queue, the push sender and the compiled functions against the emulators ministack, ElasticMQ and moto; needs a JDK, Maven and Python 3.10 or later
+test-emulators: ## test the table, the queue, the push sender and the compiled functions against the emulators ministack, ElasticMQ and moto; needs a JDK, Maven and Python 3.10 or later
 	./.ci/standins/others run $(MAKE) --no-print-directory test-others
 # internal/test/README.md says why ministack fails these two.
 MINISTACK_DIFFERS := ^TestMeterAgreesWithDynamoDB$$|^TestConformance(InTrouble)?$$/^Transact$$/^of_too_many_bytes_is_refused$$
@@ -79,8 +79,8 @@ try-sam: ## run the functions in SAM's containers, until Ctrl-C; needs Docker, N
 	@$(CHECK_LAMBDA_PORT)
 	@echo '== Building blindpost and the emulators (about 3 minutes the first time)'
 	@$(MAKE) -s build
-	@$(GO) build -o bin/standins ./.ci/standins/aws
-	@./.ci/sam bin/standins -sam
+	@$(GO) build -o bin/emulators ./.ci/emulators
+	@./.ci/sam bin/emulators -sam
 
 grow: ## simulate a busy hour of 1 and of 100 households under AWS's quotas, and extrapolate to more; GROW=-keep rewrites the tables of internal/test/costrun/README.md
 	GOGC=400 $(GO) test -tags grow ./internal/test/costrun -run '^TestGrow' -count=1 -timeout 30m -v -args $(GROW)

@@ -57,9 +57,9 @@ func Want(t testing.TB, statements ...string) {
 	})
 }
 
-// tally holds the counts of one run, as stored in its file. Judge is the checker's name.
+// tally holds the counts of one run, as stored in its file. Checker names who has counted.
 type tally struct {
-	Judge     string
+	Checker   string
 	Schedules uint64
 	True      map[string]uint64
 }

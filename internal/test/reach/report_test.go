@@ -68,12 +68,12 @@ func report(t *testing.T, dir string, s source, exempt []string) (table string, 
 		if err != nil {
 			t.Fatal(path, err)
 		}
-		if sums[y.Judge] == nil {
-			sums[y.Judge] = map[string]uint64{}
+		if sums[y.Checker] == nil {
+			sums[y.Checker] = map[string]uint64{}
 		}
 		y.True[schedules] = y.Schedules
 		for name, n := range y.True {
-			sums[y.Judge][name] += n
+			sums[y.Checker][name] += n
 			all[name] += n
 		}
 	}
@@ -106,14 +106,14 @@ func report(t *testing.T, dir string, s source, exempt []string) (table string, 
 	return out.String(), faults
 }
 
-func TestRunsAreSummedAndJudged(t *testing.T) {
+func TestRunsAreSummedAndChecked(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("SOMETIMES", dir)
 	s := source{statements: []string{"a", "b", "c"}, tests: map[string]string{"a": "TestA", "b": "TestB", "c": "TestC"}}
 	const never = "never true, and not in exempt.txt: b" // its test alone is no excuse
 	for run, want := range [][]string{{never, "50000 schedules are fewer than 100000"}, {never}} {
 		sometimes.True(true, "b") // outside a run
-		Count(t, "judge", func() uint64 {
+		Count(t, "checker", func() uint64 {
 			sometimes.True(true, "a")
 			sometimes.True(false, "b")
 			return requiredSchedules / 2

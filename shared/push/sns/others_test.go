@@ -18,14 +18,14 @@ import (
 )
 
 // TestOverMoto checks how the sender repairs and deletes endpoints against moto, an independent SNS emulator at
-// BLINDPOST_SNS_ENDPOINT (make test-standins). That cross-checks TestLifeOfAnEndpoint, whose responses we wrote from
+// BLINDPOST_SNS_ENDPOINT (make test-emulators). That cross-checks TestLifeOfAnEndpoint, whose responses we wrote from
 // AWS's documentation.
 //
 // moto differs from AWS in that it checks neither tokens nor payloads: any text is a token.
 func TestOverMoto(t *testing.T) {
 	endpoint := os.Getenv("BLINDPOST_SNS_ENDPOINT")
 	if endpoint == "" {
-		t.Fatal("BLINDPOST_SNS_ENDPOINT is not set: run make test-standins")
+		t.Fatal("BLINDPOST_SNS_ENDPOINT is not set: run make test-emulators")
 	}
 	client := awssns.New(awssns.Options{
 		Region: "eu-central-1", BaseEndpoint: &endpoint, Credentials: credentials.NewStaticCredentialsProvider("test", "test", ""),

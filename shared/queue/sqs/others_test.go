@@ -24,7 +24,7 @@ import (
 )
 
 // The contract over queues that are not ours: those of ElasticMQ, at BLINDPOST_SQS_ENDPOINT
-// (make test-standins). Lambda's part, an event source with ReportBatchItemFailures, is
+// (make test-emulators). Lambda's part, an event source with ReportBatchItemFailures, is
 // here: ElasticMQ has none.
 func TestContractOverElasticMQ(t *testing.T) {
 	t.Run("two queues", func(t *testing.T) { contractOverElasticMQ(t, true) })
@@ -34,7 +34,7 @@ func TestContractOverElasticMQ(t *testing.T) {
 func contractOverElasticMQ(t *testing.T, standard bool) {
 	endpoint := os.Getenv("BLINDPOST_SQS_ENDPOINT")
 	if endpoint == "" {
-		t.Fatal("BLINDPOST_SQS_ENDPOINT is not set: run make test-standins")
+		t.Fatal("BLINDPOST_SQS_ENDPOINT is not set: run make test-emulators")
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	client := awssqs.New(awssqs.Options{

@@ -23,7 +23,7 @@ import (
 
 // The tests with the build tag aws need an emulator for DynamoDB. It is the one at
 // BLINDPOST_DYNAMO_ENDPOINT, or .ci/standins/dynamo starts one. Without either
-// they fail. (make test-standins has ministack there; internal/test/README.md says in
+// they fail. (make test-emulators has ministack there; internal/test/README.md says in
 // what it differs.)
 //
 // How the emulator, dynoxide 1.5.0 (crate 3.2.0), differs from AWS as far as it

@@ -22,7 +22,7 @@ func ministack(t *testing.T) string {
 	t.Helper()
 	endpoint := os.Getenv("BLINDPOST_DYNAMO_ENDPOINT")
 	if !strings.HasPrefix(endpoint, "http://127.0.0.1:") {
-		t.Fatalf("BLINDPOST_DYNAMO_ENDPOINT = %q, want a URL on loopback: run make test-standins", endpoint)
+		t.Fatalf("BLINDPOST_DYNAMO_ENDPOINT = %q, want a URL on loopback: run make test-emulators", endpoint)
 	}
 	return endpoint
 }

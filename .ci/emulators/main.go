@@ -1,6 +1,6 @@
 //go:build unix
 
-// Command aws runs the four functions on this machine, with stand-ins for what is
+// Command emulators runs the four functions on this machine, with emulators of what is
 // around them, until it is interrupted: the back end for `blindpost serve --lambda`.
 // Nothing is kept. With -sam, below .ci/sam, the functions run in SAM's containers.
 package main
