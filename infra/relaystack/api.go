@@ -3,6 +3,7 @@
 package relaystack
 
 import (
+	"encoding/json"
 	"fmt"
 
 	"github.com/aws/aws-cdk-go/awscdk/v2"
@@ -126,13 +127,27 @@ func (r *relayStack) newStage() {
 		r.stage.Node().AddDependency(r.routes[key].Node().DefaultChild())
 	}
 	cfn.SetRouteSettings(byRoute)
-	if !declared.AccessLog.Of(s.Values) {
-		return
-	}
-	cfn.SetAccessLogSettings(r.accessLogSettings("AccessLog", accessLogFields))
-	if declared.APILoggingRole.Of(s.Values) {
+	r.newAccessLog(cfn, "AccessLog", accessLogFields)
+	if declared.AccessLog.Of(s.Values) && declared.APILoggingRole.Of(s.Values) {
 		r.delayStageAfter(r.newLoggingRole())
 	}
+}
+
+// newAccessLog adds a stage's log group, and lets the stage write to it if the access log is on. The group exists in
+// either case, so that turning the log off deletes no line before its time. An empty group costs nothing.
+func (r *relayStack) newAccessLog(stage awsapigatewayv2.CfnStage, id string, fields map[string]string) {
+	group := r.newLogGroup(r.Stack, id)
+	if !declared.AccessLog.Of(r.Values) {
+		return
+	}
+	format, err := json.Marshal(fields)
+	if err != nil {
+		panic(err) // a map of strings always marshals
+	}
+	stage.SetAccessLogSettings(&awsapigatewayv2.CfnStage_AccessLogSettingsProperty{
+		DestinationArn: str(r.arn("logs", "log-group:"+*group.LogGroupName())),
+		Format:         str(string(format)),
+	})
 }
 
 // delayStageAfter gives a new logging role time to come into force, for which AWS names no bound. CloudFormation has no

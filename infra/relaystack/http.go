@@ -3,8 +3,6 @@
 package relaystack
 
 import (
-	"encoding/json"
-
 	"github.com/aws/aws-cdk-go/awscdk/v2"
 	"github.com/aws/aws-cdk-go/awscdk/v2/awsapigatewayv2"
 	"github.com/aws/aws-cdk-go/awscdk/v2/awsapigatewayv2integrations"
@@ -40,10 +38,7 @@ func (r *relayStack) newHTTP() {
 		},
 	}
 	r.httpStage = awsapigatewayv2.NewHttpStage(r.Stack, str("HttpStage"), props)
-	if declared.AccessLog.Of(r.Values) {
-		cfn := r.httpStage.Node().DefaultChild().(awsapigatewayv2.CfnStage)
-		cfn.SetAccessLogSettings(r.accessLogSettings("HttpAccessLog", httpLogFields))
-	}
+	r.newAccessLog(r.httpStage.Node().DefaultChild().(awsapigatewayv2.CfnStage), "HttpAccessLog", httpLogFields)
 }
 
 // httpIntegration lets one HTTP API call functions/connect.
@@ -67,17 +62,6 @@ var httpLogFields = map[string]string{
 	"integrationStatus":  "$context.integration.status",
 	"integrationLatency": "$context.integration.latency",
 	"errorResponseType":  "$context.error.responseType",
-}
-
-func (r *relayStack) accessLogSettings(id string, fields map[string]string) *awsapigatewayv2.CfnStage_AccessLogSettingsProperty {
-	format, err := json.Marshal(fields)
-	if err != nil {
-		panic(err) // a map of strings always marshals
-	}
-	return &awsapigatewayv2.CfnStage_AccessLogSettingsProperty{
-		DestinationArn: str(r.arn("logs", "log-group:"+*r.newLogGroup(r.Stack, id).LogGroupName())),
-		Format:         str(string(format)),
-	}
 }
 
 // httpHost is the host name of the HTTP API.

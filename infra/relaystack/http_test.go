@@ -53,7 +53,9 @@ func TestHTTPStage(t *testing.T) {
 	synth(t, "everything", everything).template.get(t, "HttpStage", "AWS::ApiGatewayV2::Stage").want(t, map[string]string{
 		"DefaultRouteSettings.ThrottlingRateLimit": "50", "DefaultRouteSettings.ThrottlingBurstLimit": "60",
 	})
-	synth(t, "no log", variants["no log"]).template.get(t, "HttpStage", "AWS::ApiGatewayV2::Stage").want(t, map[string]string{"AccessLogSettings": ""})
+	unlogged := synth(t, "no log", variants["no log"]).template
+	unlogged.get(t, "HttpStage", "AWS::ApiGatewayV2::Stage").want(t, map[string]string{"AccessLogSettings": ""})
+	unlogged.get(t, "HttpAccessLog", "AWS::Logs::LogGroup").want(t, map[string]string{"RetentionInDays": "14"})
 	for id, a := range synth(t, "plain", nil).template.ofType("AWS::ApiGatewayV2::Api") {
 		if a.at("ProtocolType") != "WEBSOCKET" && id != "App" {
 			t.Errorf("there is an API %s that no path of Agentknock leads to", id)

@@ -29,7 +29,7 @@ func upgradeLoggingByCDK(t *testing.T, e *emulator) {
 	former.clone = unpackRelease(t, lastLoggingRelease)
 	admitted := " -c blindpost:admitted=" + u.id()
 	former.runs(e, owner, plainDeploy+admitted).Ends(0)
-	u.wantOnlyTheLogGone(e, p, func() *harness.Process {
+	u.wantOnlyTheLogOff(e, p, func() *harness.Process {
 		return u.runs(e, owner, "make deploy ARGS='--require-approval never"+admitted+"'").Ends(0, "set blindpost:access-log to true").Lacks(appWarning)
 	})
 }
@@ -41,7 +41,7 @@ func upgradeLoggingByCommand(t *testing.T, e *emulator) {
 	start(t, os.Environ(), filepath.Join(unpackRelease(t, lastLoggingRelease), "packaging", "build"), former, "-ldflags=-s -w").Input("").Ends(0)
 	start(t, u.env, former, "aws", "deploy", "--yes", "--set", "web-push-hosts="+p.pushes.Host, "--set", "connections-per-ip=200").Input("").Ends(0)
 	run := u.aws("Blindpost")
-	role := u.wantOnlyTheLogGone(e, p, func() *harness.Process { return run(0, "deploy").Shows("pass --set access-log=true") })
+	role := u.wantOnlyTheLogOff(e, p, func() *harness.Process { return run(0, "deploy").Shows("pass --set access-log=true") })
 
 	// Other APIs may log through the stack's former role by now.
 	run(0, "deploy", "--set", "access-log=true").Shows("It keeps the logging role", "Turning on the access log", allIsWell)
@@ -50,8 +50,8 @@ func upgradeLoggingByCommand(t *testing.T, e *emulator) {
 	}
 }
 
-// wantOnlyTheLogGone pairs a phone, and upgrades the stack. It returns the region's logging role.
-func (u *deployer) wantOnlyTheLogGone(e *emulator, p *phone, upgrade func() *harness.Process) string {
+// wantOnlyTheLogOff pairs a phone, and upgrades the stack. It returns the region's logging role.
+func (u *deployer) wantOnlyTheLogOff(e *emulator, p *phone, upgrade func() *harness.Process) string {
 	const stack = "Blindpost"
 	t := u.t
 	outputs := e.outputs(t, stack)
@@ -70,7 +70,7 @@ func (u *deployer) wantOnlyTheLogGone(e *emulator, p *phone, upgrade func() *har
 			changed = append(changed, strings.TrimRight(id, "0123456789ABCDEF")+"="+after[id])
 		}
 	}
-	if want := []string{"AccessLog=", "ApiAccount=", "ApiLoggingRole="}; !slices.Equal(changed, want) {
+	if want := []string{"ApiAccount=", "ApiLoggingRole="}; !slices.Equal(changed, want) {
 		t.Errorf("the upgrade has changed the resources %q, want %q", changed, want)
 	}
 	if got := e.loggingRole(t); got != role || role == "" {

@@ -10,7 +10,7 @@ import (
 )
 
 // AccessLogEnds tells the owner of a stack with [Record.LosesAccessLog] what the upgrade does.
-const AccessLogEnds = "This deployment turns the access log off, which is the default, and deletes its log group. The region's logging role stays."
+const AccessLogEnds = "This deployment turns the access log off, which is the default. Its lines stay until they expire, and the region's logging role stays too."
 
 // LoggingRole returns the ARN of the role with which all APIs of the region write their logs. It is "" if there is none,
 // and also if the role was deleted, because API Gateway goes on naming it then.

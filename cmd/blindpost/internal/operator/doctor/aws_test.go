@@ -224,7 +224,7 @@ func TestFramesDoNotReachTheQueue(t *testing.T) {
 			s.deaf()
 		})
 		d := consultAWS(t, &deployed{addresses: []string{"wss://" + address}}, nil, "--ca", a.file, "--timeout", "3s")
-		for _, want := range []string{"$default", "does not poll", "Blindpost-FrameRole-1A2B", "Blindpost-AccessLog-1A2B"} {
+		for _, want := range []string{"$default", "does not poll", "Blindpost-FrameRole-1A2B", "access-log=true", "Blindpost-AccessLog-1A2B"} {
 			if d.outcomes(checkFailed) != "authentication" || !strings.Contains(d.out, want) || strings.Contains(d.out, "disk") {
 				t.Errorf("after %q the advice lacks %s:\n%s", answer, want, d.out)
 			}

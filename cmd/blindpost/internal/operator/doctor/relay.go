@@ -101,11 +101,8 @@ func (d *doctor) firstFrameAdvice() string {
 	if d.knowsResources && d.frameRole == "" {
 		route = "passes it to functions/disconnect, which queues it"
 	}
-	look := "Look for events MESSAGE in the access log " + d.accessLog
-	if d.accessLog == "" {
-		look = "Turn on the access log, with `blindpost aws deploy --set access-log=true` or the key blindpost:access-log in cdk.json. " +
-			"Then try again, and look for events MESSAGE in that log"
-	}
+	look := "If the access log is off, turn it on with `blindpost aws deploy --set access-log=true` or the key blindpost:access-log " +
+		"in cdk.json, and try again. Look for events MESSAGE in the log group " + cmp.Or(d.accessLog, "AccessLog")
 	return fmt.Sprintf("The frame has probably not reached the queue. API Gateway's route $default %s. "+
 		"%s: \"http\" and \"error\" say why one has failed. If none has, read the log of functions/message.", route, look)
 }
