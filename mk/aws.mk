@@ -1,6 +1,6 @@
 # The Lambda functions and the stack, against emulators of AWS.
 .PHONY: local-lambda run-lambda demo-lambda test-scripts-lambda test-faults
-.PHONY: functions test-infra test-functions-short test-aws-short test-functions test-aws try-aws test-dynamo test-emulators test-others test-sam try-sam grow template cost cost-keep
+.PHONY: functions test-infra test-functions-short test-aws-short test-functions test-aws try-aws test-dynamo test-emulators test-sam try-sam grow template cost
 
 FUNCTIONS := connect message disconnect sweeper
 functions: ## build the four Lambda functions into bin/functions
@@ -61,16 +61,15 @@ test-dynamo: ## run the storage tests, the simulation and the demo of the functi
 	./.ci/standins/dynamo run $(GO) test -tags aws -count=1 -timeout 20m ./internal/test/skald/sim -run OverDynamo -v
 	./.ci/standins/dynamo run $(GO) test -tags aws -count=1 ./cmd/local-lambda -run OverDynamo
 
-test-emulators: ## test the table, the queue, the push sender and the compiled functions against the emulators ministack, ElasticMQ and moto; needs a JDK, Maven and Python 3.10 or later
-	./.ci/standins/others run $(MAKE) --no-print-directory test-others
 # internal/test/README.md says why ministack fails these two.
 MINISTACK_DIFFERS := ^TestMeterAgreesWithDynamoDB$$|^TestConformance(InTrouble)?$$/^Transact$$/^of_too_many_bytes_is_refused$$
-test-others:
-	$(GO) test -tags others -count=1 -run '^TestMinistack' ./internal/test/emulator/localaws
-	$(GO) test -tags aws -count=1 -timeout 45m -skip '$(MINISTACK_DIFFERS)' ./shared/table/dynamo
-	$(GO) test -tags aws -count=1 ./cmd/local-lambda -run OverDynamo
-	$(GO) test -tags others -count=1 -timeout 10m -run 'Over(ElasticMQ|Moto)$$' ./shared/queue/sqs ./shared/push/sns
-	$(GO) test -tags aws -count=1 -timeout 45m -parallel 4 -short -v -run '^TestConformance$$' ./internal/test/emulator/localaws
+ON_EMULATORS = ./.ci/standins/others run $(GO) test -count=1
+test-emulators: ## test the table, the queue, the push sender and the compiled functions against the emulators ministack, ElasticMQ and moto; needs a JDK, Maven and Python 3.10 or later
+	$(ON_EMULATORS) -tags others -run '^TestMinistack' ./internal/test/emulator/localaws
+	$(ON_EMULATORS) -tags aws -timeout 45m -skip '$(MINISTACK_DIFFERS)' ./shared/table/dynamo
+	$(ON_EMULATORS) -tags aws ./cmd/local-lambda -run OverDynamo
+	$(ON_EMULATORS) -tags others -timeout 10m -run 'Over(ElasticMQ|Moto)$$' ./shared/queue/sqs ./shared/push/sns
+	$(ON_EMULATORS) -tags aws -timeout 45m -parallel 4 -short -v -run '^TestConformance$$' ./internal/test/emulator/localaws
 
 test-sam: build ## test the functions in the containers of `sam local start-lambda`, with an edited build, the doctor, the demo and the Skald suite; needs Node, Python 3.10 or later, and root on Debian
 	./.ci/docker .ci/sam-test $(GO) test -tags sam -count=1 -timeout 45m -parallel 2 -short -v -run '^TestSAM$$' ./cmd/blindpost/internal/try/demo
@@ -88,11 +87,8 @@ grow: ## simulate a busy hour of 1 and of 100 households under AWS's quotas, and
 template: ## generate the template of `blindpost aws deploy` from the CDK app; needs Node
 	$(GO) test -tags cdk -count=1 ./infra/relaystack -run '^TestPlainTemplateIsCurrent$$' -args -update
 
-COUNTS := $(CURDIR)/bin/cost.json
+COUNTS := bin/cost.json
 COST_FLAGS ?=
-cost: build ## estimate the monthly cost on AWS from a simulated day
-	@$(GO) test ./internal/test/costrun -run '^TestCounts$$' -count=1 -args -write $(COUNTS) >&2
+cost: build ## estimate the monthly cost on AWS from a simulated day; COUNTS=internal/aws/cost/counts.json saves its request counts for `blindpost cost`
+	@$(GO) test ./internal/test/costrun -run '^TestCounts$$' -count=1 -args -write $(abspath $(COUNTS)) >&2
 	$(BIN) cost --counts $(COUNTS) $(COST_FLAGS)
-
-cost-keep: ## simulate a day again, and save its request counts for `blindpost cost`
-	$(GO) test ./internal/test/costrun -run '^TestCounts$$' -count=1 -args -write $(CURDIR)/internal/aws/cost/counts.json

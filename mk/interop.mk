@@ -1,10 +1,8 @@
 # The relay against software that is not ours.
-.PHONY: test-python test-javascript test-browser test-push test-acme test-ntfy autobahn
+.PHONY: test-examples test-browser test-interop autobahn
 
-test-python: build local-lambda ## run the Python examples against the binary and the local stack; needs Python 3.9 or later
+test-examples: build local-lambda ## run the Python and JavaScript examples against the binary and the local stack, test examples/chat, and check examples/aelos with Signal K's packages; needs Node 20.10 and Python 3.9 or later
 	./.ci/python
-
-test-javascript: build local-lambda ## run the JavaScript examples of all three protocols against the binary, and Skald's against the local stack; test examples/chat, and check examples/aelos with Signal K's packages; needs Node 20.10 and Python 3.9 or later
 	$(GO) build -o bin/aelos ./examples/aelos
 	./.ci/javascript
 
@@ -24,16 +22,12 @@ test-npm: build local-lambda ## test the installed npm package, examples/own-app
 	./.ci/loopback node --test-reporter=spec internal/app/webapp/test/npm-package.mjs
 	./.ci/loopback node --test-reporter=spec internal/app/webapp/test/backends.mjs
 
-test-push: ## compare our pushes with those of aioapns and firebase-admin, at mocks of APNs and FCM; needs Python 3
+PEBBLE := github.com/letsencrypt/pebble/v2/cmd
+test-interop: ## compare our pushes with those of aioapns and firebase-admin, get certificates from Let's Encrypt's test authority Pebble, and publish through the bridge with ntfy's clients; needs Linux, Python 3 and micromamba
 	@.ci/tool venv push aioapns==4.0 firebase-admin==7.7.0
 	$(GO) test -tags libraries ./internal/test/wake -run '^TestPublishedLibraries$$' -count=1 -v -args -python $(CURDIR)/.tools/push/bin/python
-
-PEBBLE := github.com/letsencrypt/pebble/v2/cmd
-test-acme: ## test getting certificates by ACME from Pebble, Let's Encrypt's test authority, which it installs into .tools
 	@.ci/tool go $(PEBBLE)/pebble@v2.10.3 $(PEBBLE)/pebble-challtestsrv@v2.10.3
 	$(GO) test -tags pebble ./cmd/blindpost/internal/operator/serve -run '^TestAuthority$$' -count=1 -v -args -pebble $(CURDIR)/.tools
-
-test-ntfy: ## test publishing through the bridge with the ntfy CLI, Apprise, aiontfy, Alertmanager and curl; needs Linux and micromamba
 	GO=$(GO) ./.ci/ntfy
 
 # The Autobahn suite itself needs Python 2.7. kosoku runs its case files.

@@ -33,6 +33,13 @@ test-browser: test-page
 test-page: ## run the unit tests of the web app and the JavaScript client in Node, without a browser; needs Node 20.19 or later
 	node --test --test-reporter=dot $(filter-out %/phone.test.mjs %/app.test.mjs %/pairing.test.mjs,$(wildcard internal/app/webapp/test/*.test.mjs))
 
+.PHONY: test-cards
+test-browser: test-cards
+test-cards: build ## test the cards of coding agents, passkeys and requests that need several approvals in Chromium, and save screenshots in bin/screenshots; needs the same as test-app
+	./.ci/node chromium
+	./.ci/loopback node --test-reporter=spec internal/app/webapp/test/agent-cards.mjs
+	./.ci/loopback node --test-reporter=spec internal/app/webapp/test/approvals.mjs
+
 APP_BROWSERS ?= $(BROWSERS)
 .PHONY: test-app test-app-aws
 test-browser: test-app
@@ -46,27 +53,15 @@ test-screens: build ## test the app's inbox, requests and history at a phone's s
 	./.ci/node chromium
 	./.ci/loopback node --test-reporter=spec internal/app/webapp/test/screens.mjs
 
-.PHONY: test-approvals
-test-browser: test-approvals
-test-approvals: build ## test passkeys and requests that need several approvals, in Chromium with a virtual authenticator; needs the same as test-app
-	./.ci/node chromium
-	./.ci/loopback node --test-reporter=spec internal/app/webapp/test/approvals.mjs
-
-.PHONY: test-introduction
-test-browser: test-introduction
-test-introduction: build ## test that one computer can introduce others to the web app, with a real sshd and Chromium; needs the same as test-app, OpenSSH and tcsh
-	./.ci/node chromium
-	./.ci/apt sshd:openssh-server ssh:openssh-client tcsh:tcsh
-	$(GO) test -tags others -count=1 -run '^TestRealSSH$$' ./cmd/blindpost
-	./.ci/loopback node --test-reporter=spec internal/app/webapp/test/introduction.mjs
-
 .PHONY: test-pairing
 test-browser: test-pairing
-test-pairing: build local-lambda ## test pairing and unpairing in Chromium: the QR code in a terminal, the app's checks and the README's commands; needs the same as test-app, xterm and Xvfb
+test-pairing: build local-lambda ## test pairing and unpairing in Chromium: the QR code in a terminal, the app's checks, the README's commands, and introductions over a real sshd; needs the same as test-app, xterm, Xvfb, OpenSSH and tcsh
 	./.ci/node chromium
-	./.ci/apt zbarimg:zbar-tools xterm Xvfb:xvfb xwd:x11-apps xwdtopnm:netpbm
+	./.ci/apt zbarimg:zbar-tools xterm Xvfb:xvfb xwd:x11-apps xwdtopnm:netpbm sshd:openssh-server ssh:openssh-client tcsh:tcsh
 	./.ci/loopback node --test-reporter=spec internal/app/webapp/test/pairing.test.mjs
 	./.ci/loopback node --test-reporter=spec internal/app/webapp/test/first-trial.mjs
+	$(GO) test -tags others -count=1 -run '^TestRealSSH$$' ./cmd/blindpost
+	./.ci/loopback node --test-reporter=spec internal/app/webapp/test/introduction.mjs
 
 .PHONY: test-rings test-webkit pictures
 test-rings: build bin/old/5df036dc ## test in Chromium that requests ring in difficult situations, also with the app of an earlier release; needs the same as test-app, and the git history

@@ -1,5 +1,5 @@
 # Releases, and the relay as operators install it.
-.PHONY: release npm-package host-release publish lint-workflows test-packages test-same image test-container test-proxies test-monitoring module test-module
+.PHONY: release npm-package host-release test-packages test-same image test-container test-proxies test-monitoring module test-module
 
 release: ## build the archives, .deb, .rpm and npm package into dist/, with checksums, licences and a list of components; TARGETS='linux/amd64 darwin/arm64' selects platforms
 	./packaging/release $(TARGETS)
@@ -10,13 +10,6 @@ npm-package: ## pack the JavaScript client into dist/, as a tarball for `npm ins
 # The release for this machine, which the tests of packages, installing and deploying share.
 host-release:
 	./packaging/release $$($(GO) env GOHOSTOS)/$$($(GO) env GOHOSTARCH)
-
-publish: ## upload dist/ as the GitHub release for the tag TAG; needs gh
-	./packaging/publish '$(TAG)'
-
-lint-workflows: ## check the GitHub workflows, ours and the example's, with actionlint, which it installs into .tools
-	@.ci/tool go github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
-	.tools/actionlint .github/workflows/*.yml examples/aws-team/deploy.yml
 
 test-packages: host-release ## test the .deb from installation to purge in a container with systemd, and upgrades of the .deb and .rpm from each release; replaces dist/; needs Node, and root on Debian
 	./.ci/node chromium

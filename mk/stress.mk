@@ -1,5 +1,5 @@
 # Real time and real processes: the race detector, faults, floods and fuzzing.
-.PHONY: race chaos chaos-short strangers strangers-short fuzz precompile
+.PHONY: race chaos chaos-short strangers strangers-short fuzz
 
 # Tests of the commands start their own binary, also as a background process whose output nobody reads. So every
 # process reports into a file. None sleeps before it exits, which by default takes a second.
@@ -35,8 +35,3 @@ strangers-short:
 FUZZTIME ?= 10s
 fuzz: ## run each fuzz test for the duration FUZZTIME
 	./.ci/fuzz $(FUZZTIME)
-
-# The flags must be those of race and fuzz, or Go's cache has nothing for them.
-precompile:
-	CGO_ENABLED=1 $(GO) list -race -export -test $(RACE_PACKAGES) >/dev/null
-	./.ci/fuzz compile

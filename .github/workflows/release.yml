@@ -29,7 +29,7 @@ jobs:
           go-version-file: go.mod
           cache: false
       - run: make release
-      - run: make publish TAG="$GITHUB_REF_NAME"
+      - run: packaging/publish "$GITHUB_REF_NAME"
         env:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}

@@ -1,5 +1,5 @@
 // Checks examples/aelos against Signal K's own packages. Their parser turns NMEA sentences into the boat's input, and their
-// schema validates what the viewer gets. `make test-javascript` installs them, and runs this against both relays.
+// schema validates what the viewer gets. `make test-examples` installs them, and runs this against both relays.
 //
 //   node signalk.mjs AELOS-PROGRAM SECRET-FILE CA-FILE RELAY-URL
 

@@ -21,7 +21,7 @@ var write = flag.String("write", "", "write the counts of this run to a file")
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // The counts stored in package cost must match a new run. If the relay's usage has changed on
-// purpose, `make cost-keep` stores the new counts.
+// purpose, `make cost COUNTS=internal/aws/cost/counts.json` stores the new counts.
 func TestCounts(t *testing.T) {
 	idle := Day(t, 0, maxAge)
 	one := Day(t, 1, maxAge)

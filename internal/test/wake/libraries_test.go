@@ -24,13 +24,13 @@ import (
 	"blindpost/shared/push/fcm"
 )
 
-// python is an interpreter that has the libraries; `make test-push` installs them.
+// python is an interpreter that has the libraries; `make test-interop` installs them.
 var python = flag.String("python", "", "Python with aioapns and firebase-admin")
 
 // The mock providers receive the same requests from our senders as from published third-party libraries.
 func TestPublishedLibraries(t *testing.T) {
 	if *python == "" {
-		t.Fatal("it needs Python with aioapns and firebase-admin: `make test-push` installs them and runs this")
+		t.Fatal("it needs Python with aioapns and firebase-admin: `make test-interop` installs them and runs this")
 	}
 	text, public, err := pushtest.APNsKey()
 	if err != nil {

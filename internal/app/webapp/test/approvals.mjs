@@ -1,4 +1,4 @@
-// Passkeys and several approvals, from the commands to Chromium's virtual authenticator and back: make test-approvals
+// Passkeys and several approvals, from the commands to Chromium's virtual authenticator and back: make test-cards
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

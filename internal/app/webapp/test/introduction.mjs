@@ -1,4 +1,4 @@
-// One computer introduces others to the web app in Chromium: make test-introduction
+// One computer introduces others to the web app in Chromium: make test-pairing
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

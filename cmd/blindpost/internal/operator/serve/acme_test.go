@@ -34,7 +34,7 @@ import (
 )
 
 // pebble is a folder with pebble, Let's Encrypt's authority for tests, and its DNS;
-// `make test-acme` installs them.
+// `make test-interop` installs them.
 var pebble = flag.String("pebble", "", "folder with pebble and pebble-challtestsrv")
 
 // waitFor waits until a text is in a log.
@@ -256,7 +256,7 @@ const (
 // TestAuthority gets certificates from pebble.
 func TestAuthority(t *testing.T) {
 	if *pebble == "" {
-		t.Fatal("it needs pebble, a program of Let's Encrypt: `make test-acme` installs it and runs this")
+		t.Fatal("it needs pebble, a program of Let's Encrypt: `make test-interop` installs it and runs this")
 	}
 	t.Run("TLS-ALPN-01 at the start, and from the folder", func(t *testing.T) {
 		a, dir := newAuthority(t, true), t.TempDir()
