@@ -39,10 +39,9 @@ type Conn struct {
 	// lambda_order.go.
 	predecessor gateway.Conn
 
-	// Admitted says that authentication is complete, and has nothing to do with admission control. The protocol
-	// sets it. From then on the core locks the member during a frame. Until then the protocol does, since only it
-	// learns who the member is.
-	Admitted bool
+	// Authenticated says that the handshake is complete. The protocol sets it. From then on the core locks the
+	// member during a frame. Until then the protocol does, since only it learns who the member is.
+	Authenticated bool
 	// WantsCloseNotice says that the peer has asked for the frame of [Features.CloseNotice]. The protocol sets it.
 	WantsCloseNotice bool
 	// Private is opaque data that the core stores for the protocol. Skald keeps its challenge here,
@@ -201,5 +200,5 @@ func (c *Conn) BeginEntry(eventID string, i int) {
 // with those of c. It happens only on Lambda; see lambda_order.go.
 func (c *Conn) OutOfTurn() bool { return c.overdue != "" }
 
-// authenticated reports whether the connection has joined, and the protocol has completed its handshake.
-func (c *Conn) authenticated() bool { return c.Joined() && c.Admitted }
+// isAuthenticatedMember reports whether the connection has joined, and the protocol has completed its handshake.
+func (c *Conn) isAuthenticatedMember() bool { return c.Joined() && c.Authenticated }

@@ -38,7 +38,7 @@ func (c *Conn) attrs() table.Attrs {
 	if c.Private != nil {
 		a[recPrivate] = table.Bytes(c.Private)
 	}
-	if c.Admitted {
+	if c.Authenticated {
 		a[recAuthenticated] = table.Number(1)
 	}
 	if c.acks {
@@ -88,7 +88,7 @@ func connFrom(id gateway.Conn, it table.Item) *Conn {
 		Member:        a[recMember].Str(),
 		Epoch:         a[recEpoch].Num(),
 		Role:          a[recRole].Str(),
-		Admitted:      a[recAuthenticated].Num() == 1,
+		Authenticated: a[recAuthenticated].Num() == 1,
 		Private:       a[recPrivate].Raw(),
 		windows:       [budgets]rate.Window{windowFrom(a, recMessagesStart, recMessages), windowFrom(a, recControlStart, recControl)},
 		counted:       a[recCounted].Str(),

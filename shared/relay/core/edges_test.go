@@ -156,13 +156,13 @@ func TestWhichConnectionIsCached(t *testing.T) {
 			env.ConnRecordTTL = 0
 			*l = Limits{}
 		}, true},
-		"not authenticated": {func(c *Conn, _ *Env, _ *Limits) { c.Admitted = false }, false},
+		"not authenticated": {func(c *Conn, _ *Env, _ *Limits) { c.Authenticated = false }, false},
 		"before its turn":   {func(c *Conn, _ *Env, _ *Limits) { c.predecessor = "old" }, false},
 		"lost":              {func(c *Conn, _ *Env, _ *Limits) { c.memberLeft = true }, false},
 		"expired":           {func(c *Conn, _ *Env, _ *Limits) { c.At = noon.Add(-time.Hour) }, false},
 		"flooding":          {func(c *Conn, _ *Env, _ *Limits) { c.windows[messageBudget].N = 9 }, false},
 	} {
-		c := &Conn{ID: "c", Group: "g", Admitted: true, At: noon}
+		c := &Conn{ID: "c", Group: "g", Authenticated: true, At: noon}
 		env := &Env{Distributed: true, ConnRecordTTL: time.Hour}
 		limits := Limits{MessagesPerMinute: 9}
 		x.change(c, env, &limits)
@@ -170,7 +170,7 @@ func TestWhichConnectionIsCached(t *testing.T) {
 		r.Protocols.Add(addresser{})
 		rt := r.Runtime.(*lambda)
 		rt.frameHandled(c)
-		rt.frameHandled(&Conn{ID: "other", Group: "g", Admitted: true})
+		rt.frameHandled(&Conn{ID: "other", Group: "g", Authenticated: true})
 		c, _, _ = rt.cachedRoute(gateway.FrameEvent{Conn: "c"})
 		same(t, name, c != nil, x.takes)
 		same(t, "a record that was not read is saved", c != nil && r.Conns.Save(t.Context(), c) == nil, false)
@@ -190,7 +190,7 @@ func TestBatchedPlainFrameBypassesTheCache(t *testing.T) {
 			r := bare(&Env{Distributed: true}, Limits{})
 			r.Protocols.Add(addresser{})
 			rt := r.Runtime.(*lambda)
-			rt.frameHandled(&Conn{ID: "c", Group: "g", Admitted: true, acks: acks})
+			rt.frameHandled(&Conn{ID: "c", Group: "g", Authenticated: true, acks: acks})
 			c, _, _ := rt.cachedRoute(e)
 			same(t, "a "+name+" frame uses the cached record", c != nil, acks)
 		}

@@ -23,7 +23,7 @@ const maxCachedRecords = 1 << 13
 // frameHandled caches the record for the next frame. It skips a connection that has only just authenticated and
 // still has a predecessor, because a frame that uses the cache would not wait for that; see lambda_order.go.
 func (l *lambda) frameHandled(c *Conn) {
-	settled := c.authenticated() && c.predecessor == "" && !c.memberLeft
+	settled := c.isAuthenticatedMember() && c.predecessor == "" && !c.memberLeft
 	if !settled || l.protocols.named(c.Dialect).Addresser == nil {
 		return
 	}
@@ -48,7 +48,7 @@ func (l *lambda) lockForFrame(ctx context.Context, e gateway.FrameEvent) (*Conn,
 			return c, unlock, err
 		}
 	}
-	return l.lockInOrder(ctx, e.Conn, (*Conn).authenticated)
+	return l.lockInOrder(ctx, e.Conn, (*Conn).isAuthenticatedMember)
 }
 
 // cachedRoute returns the cached record of a frame's connection, its protocol, and the member that the frame is a
@@ -100,7 +100,7 @@ func (l *lambda) prefetch(ctx context.Context, d Addresser, c *Conn, to string) 
 	} else if !cacheIsValid(c, memberFrom(c.Group, items[0]), d) {
 		c, err = l.conns.Load(ctx, c.ID)
 	}
-	if err != nil || c == nil || !c.authenticated() {
+	if err != nil || c == nil || !c.isAuthenticatedMember() {
 		return nil, err
 	}
 	c.predecessor = "" // an earlier frame has waited for it

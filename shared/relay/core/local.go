@@ -36,7 +36,7 @@ func (l local) lockForFrame(ctx context.Context, e gateway.FrameEvent) (*Conn, f
 		}
 		l.senders.forget(e.Conn)
 	}
-	c, unlock, err := l.lock(ctx, e.Conn, (*Conn).authenticated)
+	c, unlock, err := l.lock(ctx, e.Conn, (*Conn).isAuthenticatedMember)
 	if c != nil && l.mayCache(c) {
 		l.senders.put(c.ID, newSender(l.conns.members, c))
 	}
@@ -47,7 +47,7 @@ func (l local) lockForFrame(ctx context.Context, e gateway.FrameEvent) (*Conn, f
 // and some tables have no stamps.
 func (l local) mayCache(c *Conn) bool {
 	env := l.conns.env
-	return c.authenticated() && env.ConnRecordTTL == 0 && env.stamp(connKey(c.ID)).Current()
+	return c.isAuthenticatedMember() && env.ConnRecordTTL == 0 && env.stamp(connKey(c.ID)).Current()
 }
 
 func (l local) lockForEnd(ctx context.Context, id gateway.Conn) (*Conn, func(), error) {
@@ -71,7 +71,7 @@ func (local) pause(ctx context.Context, d time.Duration) {
 // before it announced the member. It cannot still be running, because the member is locked.
 func (l local) mayBeUnannounced(ctx context.Context, before *Member) (bool, error) {
 	last, err := l.conns.Load(ctx, before.Conn)
-	return last == nil || !last.Admitted, err
+	return last == nil || !last.Authenticated, err
 }
 
 func (l local) closeWithoutRecord(ctx context.Context, b drainBody) error {

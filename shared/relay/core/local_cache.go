@@ -131,7 +131,7 @@ func (s *sender) reload(ctx context.Context, env *Env) (bool, error) {
 		return false, nil
 	}
 	c := connFrom(s.id, it)
-	if !c.authenticated() || c.Group != s.group || c.Member != s.member {
+	if !c.isAuthenticatedMember() || c.Group != s.group || c.Member != s.member {
 		return false, nil
 	}
 	c.sender = s

@@ -43,7 +43,7 @@ func (s *Sessions) handleFrame(ctx context.Context, e gateway.FrameEvent) (res g
 		return res, 0, s.conns.CloseUnknown(ctx, e.Conn)
 	}
 	c.frame = e.ID
-	if c.authenticated() && s.runtime.AwaitsSign(c) {
+	if c.isAuthenticatedMember() && s.runtime.AwaitsSign(c) {
 		// The frame is activity, which confirms what was posted before the peer sent it. It may have waited in the socket
 		// for MaxWait, and must not confirm what was posted during that time.
 		if err := s.protocols.Of(c.Group).Confirmer.HeardFrame(ctx, c, e.At.Add(-e.MaxWait)); err != nil {
@@ -65,12 +65,12 @@ func (s *Sessions) handleFrame(ctx context.Context, e gateway.FrameEvent) (res g
 
 // dispatchFrame calls the dialect, and then repairs what an earlier failure has left on this connection.
 func (s *Sessions) dispatchFrame(ctx context.Context, d Dialect, c *Conn, e gateway.FrameEvent) (gateway.FrameResult, error) {
-	joinedBefore := c.Joined() && !c.Admitted // in an earlier delivery of this frame
+	joinedBefore := c.Joined() && !c.Authenticated // in an earlier delivery of this frame
 	res, err := d.Frame(ctx, c, e)
 	if err != nil {
 		return res, err
 	}
-	if sometimes.True(joinedBefore && !c.Admitted, "relay: an earlier run joined and this one is refused") {
+	if sometimes.True(joinedBefore && !c.Authenticated, "relay: an earlier run joined and this one is refused") {
 		if err := s.presence.repairAfterRefusal(ctx, c); err != nil {
 			return res, err
 		}
