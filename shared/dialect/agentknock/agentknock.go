@@ -66,7 +66,7 @@ func New(r *relay.Relay, o Options) *Dialect {
 func (d *Dialect) Features() core.Features {
 	return core.Features{
 		Gatekeeper:   d,
-		Keeper:       d,
+		MessageStore: d,
 		Operated:     d,
 		Disconnected: d.Disconnected,
 		ReplacedCode: closeReplaced,

@@ -55,7 +55,7 @@ type Pipes interface {
 // UsePipes enables pipes. Call it before the first event.
 func (d *Dialect) UsePipes(p Pipes) { d.quota.pipes = p }
 
-// Purge implements core.Keeper. It closes the pipes of a removed member, and deletes its copies of alarms and its
+// Purge implements core.MessageStore. It closes the pipes of a removed member, and deletes its copies of alarms and its
 // mailbox.
 func (d *Dialect) Purge(ctx context.Context, m *core.Member, why core.Purge) error {
 	var err error

@@ -47,7 +47,7 @@ type Conn struct {
 	// Private is opaque data that the core stores for the protocol. Skald keeps its challenge here,
 	// so a Skald connection with a non-nil Private has not authenticated yet.
 	Private []byte
-	// Drain is stored for the keeper; see [Conns.SaveDrain].
+	// Drain is stored for the message store; see [Conns.SaveDrain].
 	Drain Drain
 	// Marked is a flag for the protocol's own use. [Conns.SaveDone] stores it, so only later frames see it.
 	Marked bool
@@ -62,7 +62,8 @@ type Conn struct {
 	memberLeft    bool                 // the member is offline, and only the record remains
 	closedByRelay bool                 // the relay has begun to close the connection; see close.go
 
-	// kept holds all attributes of the record as it was read, so that Kept finds the keeper's. Save does not write it.
+	// kept holds all attributes of the record as it was read, so that Kept finds the message store's. Save does not
+	// write it.
 	kept table.Attrs
 
 	// EndCode is the close code, during Disconnected only; 0 if no front has reported one.
@@ -70,7 +71,7 @@ type Conn struct {
 	// hasSuccessor says, while the connection ends, that its member has a newer one.
 	hasSuccessor bool
 	// DrainDue is the time that [Jobs.ScheduleDrain] was given, in Unix milliseconds, during that job
-	// only. The clock cannot tell a keeper that its job has come: it may lag, or have been set back.
+	// only. The clock cannot tell a message store that its job has come: it may lag, or have been set back.
 	DrainDue int64
 
 	// Valid during one event only.
@@ -104,12 +105,12 @@ func (c *Conn) Joined() bool { return c.Group != "" }
 // Left reports whether that member has left, though the connection has not ended.
 func (c *Conn) Left() bool { return c.memberLeft }
 
-// Kept returns an attribute that the [Keeper] has written with [Conns.Update]. The keeper's names
+// Kept returns an attribute that the [MessageStore] has written with [Conns.Update]. The message store's names
 // must differ from the core's. These attributes are only for Lambda: in one process, Save drops
 // them.
 func (c *Conn) Kept(name string) table.Value { return c.kept[name] }
 
-// EachKept calls visit for each keeper attribute whose name starts with prefix, and strips the prefix.
+// EachKept calls visit for each such attribute whose name starts with prefix, and strips the prefix.
 func (c *Conn) EachKept(prefix string, visit func(name string, v table.Value)) {
 	eachWith(c.kept, prefix, visit)
 }

@@ -144,10 +144,10 @@ func (cs *Conns) patch(ctx context.Context, id gateway.Conn, op table.Op) error 
 	return err
 }
 
-// DropKept deletes attributes of the keeper from c and from its record.
+// DropKept deletes attributes of the message store from c and from its record.
 func (cs *Conns) DropKept(ctx context.Context, c *Conn, names []string) error {
 	if c.prefetched != nil && c.prefetched.to == c.Member {
-		c.prefetched = nil // the sender is also the recipient, and the keeper has changed its item
+		c.prefetched = nil // the sender is also the recipient, and the message store has changed its item
 	}
 	c.kept = maps.Clone(c.kept)
 	for _, name := range names {

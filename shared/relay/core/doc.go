@@ -9,7 +9,7 @@
 //   - [Env]: the table, front, clock, log, ids and limits that all share (env.go, limits.go, log.go,
 //     observer.go).
 //   - [Protocols]: the registered protocols (protocols.go), and the interfaces that they implement
-//     and list in their [Features] (protocol.go, keeper.go, message.go).
+//     and list in their [Features] (protocol.go, messagestore.go, message.go).
 //   - [Jobs]: sends jobs, and maps a kind of job to its handler (jobs.go, job_kinds.go).
 //   - [Members]: reads, creates and locks member items (member*.go).
 //   - [Conns]: connection records and their rate limits (conn.go, conn_record.go, conns*.go). Nothing
@@ -27,13 +27,13 @@
 // # One item decides
 //
 // Everything that decides about delivery to a member is in its member item: the current connection,
-// whether that is still draining or open, and the counters of its [Keeper]. So every decision is
+// whether that is still draining or open, and the counters of its [MessageStore]. So every decision is
 // one conditional write, on DynamoDB as on bbolt, and two handlers cannot disagree. A member that
-// has just connected is draining: its keeper posts the backlog in order, and then sets it to open
+// has just connected is draining: its message store posts the backlog in order, and then sets it to open
 // on condition that nothing was added meanwhile.
 //
 // The item therefore has several writers, each with attributes of its own: [Sessions] writes the
-// connection and the epoch, [Groups] the suspension and the removal, the keeper its counters and
+// connection and the epoch, [Groups] the suspension and the removal, the message store its counters and
 // fences, package wake the push state, and the protocol the token and its own attributes.
 //
 // Within one process the frames of a member are also handled one at a time ([Members.Lock]). That
@@ -70,7 +70,7 @@
 //
 // # How a connection ends
 //
-//	connected --Join--> draining <-keeper-> open
+//	connected --Join--> draining <--------> open
 //	    |                  |                 |
 //	    |                  +-- newer Join ---+--> replaced
 //	    |                  +-- found gone ---+--> lost
@@ -83,7 +83,7 @@
 //
 //   - Join writes the record, then the member item. A crash in between leaves a record whose end
 //     changes no member. After a later crash the frame is redelivered and presence is sent again.
-//   - Draining to open is the keeper's step. A failed post turns it back; the job that drains again
+//   - Draining to open is the message store's step. A failed post turns it back; the job that drains again
 //     is sent before the item is written.
 //   - Replaced: Join closes the old connection and, on Lambda, sends jobEnd, which closes it if
 //     Join could not. After a crash in between, it is closed by the redelivered frame, by the next

@@ -104,7 +104,7 @@ func (js *Jobs) Schedule(ctx context.Context, d interface{ Name() string }, kind
 	return js.enqueue(ctx, queue.Job{Kind: d.Name() + "." + kind, Body: body, At: at})
 }
 
-// ScheduleDrain has the keeper drain a connection at a time, or at once if that is zero. On Lambda the job shares
+// ScheduleDrain has the message store drain a connection at a time, or at once if that is zero. On Lambda the job shares
 // the queue of the connection's frames, so it runs before the frames that arrive after that time. c needs only its
 // ID, and also Dialect and At if its Connect may not have returned yet.
 func (js *Jobs) ScheduleDrain(ctx context.Context, c *Conn, at time.Time) error {

@@ -86,7 +86,7 @@ func (l *localConns) budgetIn(c *Conn, b budget) time.Duration {
 	return l.rates.Left(connBudget{c.ID, b}, l.env.Now())
 }
 
-// The remaining methods have nothing to do. No keeper adds attributes to a record here, so a Put erases none, and
+// The remaining methods have nothing to do. No message store adds attributes to a record here, so a Put erases none, and
 // our own front reports the close code that the relay has sent. So the record need not say who has closed; see
 // close.go.
 

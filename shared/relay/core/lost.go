@@ -87,7 +87,7 @@ const noRechecksYet = 0
 // could find the member.
 func (s *Sessions) leaveWithoutRecord(ctx context.Context, b lostBody, rerun bool) error {
 	if rerun {
-		// The earlier run may have written the member item, and died before it told the keeper and the group.
+		// The earlier run may have written the member item, and died before it told the message store and the group.
 		if err := s.leave(ctx, &Conn{ID: b.Conn, Group: b.Group, Member: b.Member}, rerun); err != nil {
 			return err
 		}

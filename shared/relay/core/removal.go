@@ -149,8 +149,8 @@ func (g *Groups) closeRemoved(ctx context.Context, group string, removal table.I
 }
 
 func (g *Groups) purge(ctx context.Context, m *Member, why Purge) error {
-	if k := g.protocols.Of(m.Group).Keeper; k != nil {
-		return k.Purge(ctx, m, why)
+	if store := g.protocols.Of(m.Group).MessageStore; store != nil {
+		return store.Purge(ctx, m, why)
 	}
 	return nil
 }

@@ -71,7 +71,7 @@ type Runtime interface {
 	// nextSweep returns when the sweeper should next visit a group that has connections. at is when
 	// the group could expire.
 	nextSweep(group string, at time.Time) time.Time
-	// findUnposted has the keeper post what a dead handler has stored for a connected member.
+	// findUnposted has the message store post what a dead handler has stored for a connected member.
 	findUnposted(ctx context.Context, m *Member) error
 }
 

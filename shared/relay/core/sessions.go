@@ -83,7 +83,7 @@ func (s *Sessions) dispatchFrame(ctx context.Context, d Dialect, c *Conn, e gate
 	return res, nil
 }
 
-// Confirmed tells the keeper which frames the peer has received.
+// Confirmed tells the message store which frames the peer has received.
 func (s *Sessions) Confirmed(ctx context.Context, e gateway.ConfirmedEvent) error {
 	c, unlock, err := s.conns.Lock(ctx, e.Conn)
 	if err != nil {
@@ -106,7 +106,7 @@ func (s *Sessions) Announce(ctx context.Context, group, key string) error {
 }
 
 // AnnounceJoined is Announce for the member of c. It returns the member as it was read after the announcement,
-// which saves the keeper a read, or nil if it was not read.
+// which saves the message store a read, or nil if it was not read.
 func (s *Sessions) AnnounceJoined(ctx context.Context, c *Conn) (*Member, error) {
 	return s.presence.announceAndRead(ctx, c.Group, c.Member, nil)
 }
@@ -115,7 +115,7 @@ func (s *Sessions) AnnounceJoined(ctx context.Context, c *Conn) (*Member, error)
 // reconnects.
 const drainAttempts = 5
 
-// drainJob has the keeper post the backlog of a connection. A queue gives up on a job that keeps failing, and the
+// drainJob has the message store post the backlog of a connection. A queue gives up on a job that keeps failing, and the
 // member would then stay draining and get nothing. So the connection is closed first.
 func (s *Sessions) drainJob(ctx context.Context, b drainBody, attempt int) error {
 	err := s.drain(ctx, b)
@@ -137,9 +137,9 @@ func (s *Sessions) drain(ctx context.Context, b drainBody) error {
 		// peer has to reconnect, because nobody else would drain it.
 		return s.runtime.closeWithoutRecord(ctx, b)
 	}
-	if k := s.protocols.Of(c.Group).Keeper; k != nil {
+	if store := s.protocols.Of(c.Group).MessageStore; store != nil {
 		c.DrainDue = b.Due
-		return k.Drain(ctx, c)
+		return store.Drain(ctx, c)
 	}
 	return nil
 }

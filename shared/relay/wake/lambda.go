@@ -67,7 +67,7 @@ func (activityLiveness) isDuplicate(m *core.Member, b PushBody) bool {
 	return b.isForUnconfirmed() && m.WokenUnheard() == b.Seq
 }
 
-// These two have nothing to do, because the keeper schedules its checks itself, with ScheduleSignCheck.
+// These two have nothing to do, because the message store schedules its checks itself, with ScheduleSignCheck.
 
 func (activityLiveness) watch(context.Context, *core.Member, int64) {}
 func (activityLiveness) seqPushedWhileSilent(gateway.Conn) int64    { return 0 }

@@ -121,8 +121,9 @@ func (p *pongLiveness) silentJob(ctx context.Context, b silentBody, _ int) error
 }
 
 // stopWatching is silentJob for a connection that has answered or is gone. If the front has just given up on a silent
-// connection, its member is about to leave. The keeper then calls Waker.PushedWhileSilent, and would push a second time
-// for the same frame if the silence were forgotten. So a silence that has caused a push is kept for another minute.
+// connection, its member is about to leave. The message store then calls Waker.PushedWhileSilent, and would push a
+// second time for the same frame if the silence were forgotten. So a silence that has caused a push is kept for another
+// minute.
 func (p *pongLiveness) stopWatching(ctx context.Context, b silentBody) error {
 	if b.ExtraChecks > 0 || p.seqPushedWhileSilent(b.Conn) == 0 {
 		p.unwatch(b.Conn)

@@ -140,13 +140,13 @@ func (w *Waker) endSharedWake(ctx context.Context, m *core.Member, number int64)
 	}
 }
 
-// sharedNotification builds a shared wake. It names no message to the keeper, because it stands for several.
+// sharedNotification builds a shared wake. It names no message to the message store, because it stands for several.
 func (w *Waker) sharedNotification(ctx context.Context, p *core.Protocol, m *core.Member, s sharedWake) (push.Notification, bool, error) {
 	expired := !w.env.Now().Before(time.UnixMilli(s.Until))
-	// The keeper would want a wake for a later message too, although that has had its own push.
+	// The message store would want a wake for a later message too, although that has had its own push.
 	fetched := s.Tail != 0 && m.Kept(core.AttrConfirmed).Num() >= s.Tail
 	if expired || fetched {
 		return push.Notification{}, false, nil
 	}
-	return p.Keeper.Push(ctx, m, anySeq)
+	return p.MessageStore.Push(ctx, m, anySeq)
 }

@@ -10,9 +10,9 @@ import (
 // This file declares the interfaces of a protocol that stores messages, and has pushes sent for them. The
 // core and package wake call them, and never read a stored message themselves.
 
-// Keeper keeps frames for the members of a protocol until they are confirmed. Package mailbox implements all of it
-// but Purge.
-type Keeper interface {
+// MessageStore keeps frames for the members of a protocol until they are confirmed. Package mailbox implements all
+// of it but Purge.
+type MessageStore interface {
 	// Drain posts a member's backlog to its connection, continuing where an earlier call stopped.
 	// The member is locked. See [Jobs.ScheduleDrain].
 	Drain(ctx context.Context, c *Conn) error
@@ -32,8 +32,8 @@ type Keeper interface {
 	Purge(ctx context.Context, m *Member, why Purge) error
 }
 
-// Confirmer is the part of a keeper that numbers the stored frames, and deletes each once the peer has received it.
-// Package mailbox implements it.
+// Confirmer is the part of a message store that numbers the stored frames, and deletes each once the peer has received
+// it. Package mailbox implements it.
 //
 // A peer may acknowledge frames itself. For other peers, our own front reports the receipt through Confirmed. API
 // Gateway cannot, so the Confirmer infers it from later activity of the peer, which the methods call a sign. The
@@ -57,7 +57,7 @@ type Confirmer interface {
 	// Unacknowledged reports whether a member has neither acknowledged nor confirmed the stored frame
 	// with a number. That frame may have been evicted.
 	Unacknowledged(ctx context.Context, m *Member, seq int64) (bool, error)
-	// PushMessage is [Keeper.Push] for exactly one message; false if that needs no push any more.
+	// PushMessage is [MessageStore.Push] for exactly one message; false if that needs no push any more.
 	PushMessage(ctx context.Context, m *Member, seq int64, p *MessagePush) (push.Notification, bool, error)
 
 	// FindUnposted is called by the sweeper on Lambda, for a member that is connected. A handler may have stored a
@@ -69,7 +69,7 @@ type Confirmer interface {
 	Forget(ctx context.Context, group string, removed []*Member) error
 }
 
-// Recovered is what a Keeper has found for a member.
+// Recovered is what a MessageStore has found for a member.
 type Recovered struct {
 	Stored int  // frames that wait
 	Woken  bool // a push was asked for
