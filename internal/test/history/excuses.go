@@ -7,19 +7,19 @@ import (
 
 // Excuses are the known limits of the guarantees, which the checkers accept. README.md lists them, and a run
 // counts how often each applies. In this file a letter is a Skald message, and a post is a frame that the
-// relay has handed to the gateway. A sign of life is later activity of the recipient, from which the Lambda
+// relay has handed to the gateway. Activity is later traffic of the recipient, from which the Lambda
 // functions infer that a post has arrived.
 const (
-	signOfLife   = "lost behind a sign of life"
-	fullMailbox  = "unconfirmed in a full mailbox"
-	lateWord     = "old count after a newer one"
-	neverPosted  = "stored by a function that died, and overtaken"
-	slowPost     = "posted by a slow function, and overtaken"
-	cameBack     = "expired, and back with the clock"
-	earlyReceipt = "receipt before ack"
-	misdatedCopy = "live, and repeated after the clock was set back"
-	swapped      = "reordered by API Gateway"
-	flowControl  = "backlog paused by flow control"
+	behindActivity = "lost behind later activity"
+	fullMailbox    = "unconfirmed in a full mailbox"
+	lateWord       = "old count after a newer one"
+	neverPosted    = "stored by a function that died, and overtaken"
+	slowPost       = "posted by a slow function, and overtaken"
+	cameBack       = "expired, and back with the clock"
+	earlyReceipt   = "receipt before ack"
+	misdatedCopy   = "live, and repeated after the clock was set back"
+	swapped        = "reordered by API Gateway"
+	flowControl    = "backlog paused by flow control"
 )
 
 // functionTime is how long a function runs at most.
@@ -44,10 +44,10 @@ func (n *namespace) deliveryExcuse(l *letter) string {
 	}
 	for _, p := range l.posts {
 		if p.followedByActivity() {
-			return signOfLife
+			return behindActivity
 		}
 	}
-	// A full mailbox drops only letters that await a sign of life on the current connection, so
+	// A full mailbox drops only letters that await activity on the current connection, so
 	// this ends when the recipient reconnects.
 	others := 0
 	later := false
@@ -69,13 +69,13 @@ func (n *namespace) deliveryExcuse(l *letter) string {
 	return ""
 }
 
-// followedByActivity reports that API Gateway has seen a sign of life two seconds after a post, or may
+// followedByActivity reports that API Gateway has seen activity two seconds after a post, or may
 // believe so because its clock was set.
 func (p post) followedByActivity() bool {
 	return p.to.h.House == Cloud && (p.to.lastSentAt > p.at+2*time.Second-time.Millisecond || p.misdated())
 }
 
-// misdated reports whether a clock jump can make the relay see a sign of life that did not follow the post.
+// misdated reports whether a clock jump can make the relay see activity that did not follow the post.
 // After a jump forward during a handler, the relay's own post looks like later activity. After a jump back,
 // earlier activity looks later, until as much time has passed as the clock went back.
 func (p post) misdated() bool {

@@ -30,7 +30,7 @@ func (l *lambda) frameHandled(c *Conn) {
 	cached := *c
 	cached.prefetched = nil
 	cached.fromCache = true
-	if !l.AwaitsSign(c) {
+	if !l.AwaitsActivity(c) {
 		cached.kept = nil // it is larger than the rest, and the next frame does not need it
 	}
 	l.records.Put(string(c.ID), &cached)
@@ -83,7 +83,7 @@ func (l *lambda) cachedRoute(e gateway.FrameEvent) (_ *Conn, _ Addresser, to str
 // return. It returns c or a newer record, and nil if the stored record is gone or is not authenticated.
 func (l *lambda) prefetch(ctx context.Context, d Addresser, c *Conn, to string) (*Conn, error) {
 	keys := []table.Key{memberKey(c.Group, c.Member), memberKey(c.Group, to)}
-	needsRecord := l.AwaitsSign(c) || l.state.savesNextMessage(c)
+	needsRecord := l.AwaitsActivity(c) || l.state.savesNextMessage(c)
 	var items []table.Item
 	var err error
 	if needsRecord {

@@ -84,7 +84,7 @@ func (local) ListSmall(context.Context, string) ([]*Member, error) { return nil,
 // The remaining methods do nothing. They compensate for redelivery, API Gateway and SNS, which one
 // process does not have.
 
-func (local) AwaitsSign(*Conn) bool                                          { return false }
+func (local) AwaitsActivity(*Conn) bool                                      { return false }
 func (local) EndLost(context.Context, string, gateway.Conn)                  {}
 func (local) CloseIfOpen(context.Context, string, gateway.Conn) error        { return nil }
 func (local) ForgetTokens(context.Context, ...*Member) error                 { return nil }

@@ -36,23 +36,23 @@ type MessageStore interface {
 // it. Package mailbox implements it.
 //
 // A peer may acknowledge frames itself. For other peers, our own front reports the receipt through Confirmed. API
-// Gateway cannot, so the Confirmer infers it from later activity of the peer, which the methods call a sign. The
-// connection's member is locked during each call that takes a context and a connection.
+// Gateway cannot, so the Confirmer infers it from later activity of the peer. The connection's member is locked
+// during each call that takes a context and a connection.
 type Confirmer interface {
 	// Confirmed is called with the marks of frames that the peer has received.
 	Confirmed(ctx context.Context, c *Conn, marks []uint64) error
 	// Awaits reports whether something that was posted to c waits for activity. Only then does the core call
-	// Silent, Heard and HeardFrame.
+	// Silent, HandleActivity and HandleFrameActivity.
 	Awaits(c *Conn) bool
 	// Silent reports whether that activity is overdue. The member then gets pushes as if it were offline.
 	Silent(c *Conn) bool
-	// Heard is called when the peer itself has closed the connection, with the time of the close.
-	Heard(ctx context.Context, c *Conn, at time.Time) error
-	// HeardFrame is called before a frame from the peer is handled, and so before any reply is posted.
-	HeardFrame(ctx context.Context, c *Conn, at time.Time) error
-	// LookForSign runs a check that Waker.ScheduleSignCheck has scheduled, unless the member has
+	// HandleActivity is called when the peer itself has closed the connection, with the time of the close.
+	HandleActivity(ctx context.Context, c *Conn, at time.Time) error
+	// HandleFrameActivity is called before a frame from the peer is handled, and so before any reply is posted.
+	HandleFrameActivity(ctx context.Context, c *Conn, at time.Time) error
+	// CheckActivity runs a check that Waker.ScheduleActivityCheck has scheduled, unless the member has
 	// left. waited is the argument of that call. It may be called again.
-	LookForSign(ctx context.Context, c *Conn, waited time.Duration) error
+	CheckActivity(ctx context.Context, c *Conn, waited time.Duration) error
 
 	// Unacknowledged reports whether a member has neither acknowledged nor confirmed the stored frame
 	// with a number. That frame may have been evicted.

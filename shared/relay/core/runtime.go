@@ -17,8 +17,8 @@ import (
 // event may be delivered again, frames wait in a queue per connection, and API Gateway may omit a Disconnect or
 // call a live connection gone.
 type Runtime interface {
-	// AwaitsSign reports whether a frame that was posted to c waits for activity of the peer to confirm it.
-	AwaitsSign(c *Conn) bool
+	// AwaitsActivity reports whether a frame that was posted to c waits for activity of the peer to confirm it.
+	AwaitsActivity(c *Conn) bool
 	// EndLost closes and ends a connection that the front calls gone, and that has no member to take
 	// offline; for one that has, see [Sessions.ReportLost]. dialect is the name of the connection's dialect, or "" if
 	// the caller does not know it.

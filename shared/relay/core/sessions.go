@@ -43,10 +43,10 @@ func (s *Sessions) handleFrame(ctx context.Context, e gateway.FrameEvent) (res g
 		return res, 0, s.conns.CloseUnknown(ctx, e.Conn)
 	}
 	c.frame = e.ID
-	if c.isAuthenticatedMember() && s.runtime.AwaitsSign(c) {
+	if c.isAuthenticatedMember() && s.runtime.AwaitsActivity(c) {
 		// The frame is activity, which confirms what was posted before the peer sent it. It may have waited in the socket
 		// for MaxWait, and must not confirm what was posted during that time.
-		if err := s.protocols.Of(c.Group).Confirmer.HeardFrame(ctx, c, e.At.Add(-e.MaxWait)); err != nil {
+		if err := s.protocols.Of(c.Group).Confirmer.HandleFrameActivity(ctx, c, e.At.Add(-e.MaxWait)); err != nil {
 			return res, 0, err
 		}
 	}

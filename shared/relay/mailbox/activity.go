@@ -18,7 +18,7 @@ import (
 // these:
 //
 //   - A frame of the peer, or its own close, that arrives at least maxTransit after the post. The core reports those
-//     through HeardFrame and Heard.
+//     through HandleFrameActivity and HandleActivity.
 //   - The time of the last activity that API Gateway reports (Front.Stat). The activity check, a job, asks for it
 //     activityTimeout after the first post of a burst. We have not verified whether the relay's own posts move that
 //     time, so it counts only if it lies ownPostMargin after all of them.
@@ -36,19 +36,20 @@ func (b *Mailbox) Silent(c *core.Conn) bool {
 	return postRecordsOf(c).age(b.deps.Now()) >= activityTimeout
 }
 
-// HeardFrame treats a frame from the peer as activity. If some posts are too recent to be confirmed by it, HeardFrame
-// also records that the relay may now post a reply. Otherwise the next check could mistake that reply for activity.
-func (b *Mailbox) HeardFrame(ctx context.Context, c *core.Conn, at time.Time) error {
-	if err := b.Heard(ctx, c, at); err != nil || !b.Awaits(c) {
+// HandleFrameActivity treats a frame from the peer as activity. If some posts are too recent to be confirmed by it,
+// HandleFrameActivity also records that the relay may now post a reply. Otherwise the next check could mistake that
+// reply for activity.
+func (b *Mailbox) HandleFrameActivity(ctx context.Context, c *core.Conn, at time.Time) error {
+	if err := b.HandleActivity(ctx, c, at); err != nil || !b.Awaits(c) {
 		return err
 	}
 	return b.postLog.recordOwnPost(ctx, c.ID)
 }
 
-// Heard confirms the frames that were posted at least maxTransit before the peer's activity. It
+// HandleActivity confirms the frames that were posted at least maxTransit before the peer's activity. It
 // ignores a time in the future, which comes from a clock that cannot be compared with the times of
 // the posts.
-func (b *Mailbox) Heard(ctx context.Context, c *core.Conn, at time.Time) error {
+func (b *Mailbox) HandleActivity(ctx context.Context, c *core.Conn, at time.Time) error {
 	// Once the member has left, its unconfirmed entries stay in the queue for its next connection.
 	if c.Left() || at.After(b.deps.Now().Add(maxTransit)) {
 		return nil
@@ -77,10 +78,10 @@ func (b *Mailbox) Heard(ctx context.Context, c *core.Conn, at time.Time) error {
 // notSilentYet is the value of waited for a check that does not back off, because no post is overdue so far.
 const notSilentYet = 0
 
-// LookForSign is the activity check, which runs in a job. It asks the front whether the connection has been active
+// CheckActivity is the activity check, which runs in a job. It asks the front whether the connection has been active
 // since the posts, and schedules the next check if some remain unconfirmed. waited is the pause before this check if
 // the member was already silent at the previous one, and otherwise notSilentYet.
-func (b *Mailbox) LookForSign(ctx context.Context, c *core.Conn, waited time.Duration) (err error) {
+func (b *Mailbox) CheckActivity(ctx context.Context, c *core.Conn, waited time.Duration) (err error) {
 	if b.Awaits(c) {
 		if c, err = b.pollActivity(ctx, c); err != nil || c == nil {
 			return err
@@ -94,7 +95,7 @@ func (b *Mailbox) LookForSign(ctx context.Context, c *core.Conn, waited time.Dur
 	now := b.deps.Now()
 	age := postRecordsOf(c).age(now)
 	if age < activityTimeout {
-		return b.deps.Waker.ScheduleSignCheck(ctx, c, now.Add(max(activityTimeout-age, time.Second)), notSilentYet)
+		return b.deps.Waker.ScheduleActivityCheck(ctx, c, now.Add(max(activityTimeout-age, time.Second)), notSilentYet)
 	}
 	if err := b.pushUnconfirmed(ctx, c); err != nil {
 		return err
@@ -102,7 +103,7 @@ func (b *Mailbox) LookForSign(ctx context.Context, c *core.Conn, waited time.Dur
 	// The checks back off, because a frame or the disconnect may come at any time. The age of a post that is dated in
 	// the future does not grow, so the previous pause counts too.
 	pause := max(age, 2*waited)
-	return b.deps.Waker.ScheduleSignCheck(ctx, c, now.Add(pause), pause)
+	return b.deps.Waker.ScheduleActivityCheck(ctx, c, now.Add(pause), pause)
 }
 
 // stopChecks records that no activity check is scheduled for a connection, and returns nil. If it finds new posts, the
@@ -136,7 +137,7 @@ func (b *Mailbox) pollActivity(ctx context.Context, c *core.Conn) (*core.Conn, e
 	if c, err = b.deps.Conns.Load(ctx, c.ID); err != nil || c == nil || mayBeOwnPost(c, s.LastActiveAt) {
 		return c, err
 	}
-	return c, b.Heard(ctx, c, s.LastActiveAt)
+	return c, b.HandleActivity(ctx, c, s.LastActiveAt)
 }
 
 // mayBeOwnPost reports whether one of the relay's posts to c could explain the activity that the front reports.
@@ -159,7 +160,7 @@ func (b *Mailbox) pushUnconfirmed(ctx context.Context, c *core.Conn) error {
 
 // pushUnconfirmedOnce requests a push for lack of activity, unless an earlier one stands for all that m has.
 func (b *Mailbox) pushUnconfirmedOnce(ctx context.Context, m recipient) error {
-	if needless, err := b.queues.isQuietAfter(ctx, m, m.WokenUnheard()); err != nil || needless {
+	if needless, err := b.queues.isQuietAfter(ctx, m, m.PushedUnconfirmed()); err != nil || needless {
 		return err
 	}
 	return b.deps.Waker.PushForUnconfirmed(ctx, m.Member, m.tail())

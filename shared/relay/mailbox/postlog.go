@@ -140,7 +140,7 @@ func (pl *postLog) record(ctx context.Context, m recipient, expectNoCheck bool, 
 	}
 	// The job is sent before the write. If this handler dies in between, the job finds nothing to do. In the other
 	// order, the record would claim a check that never comes, and no later post would schedule one.
-	if err := pl.deps.Waker.ScheduleSignCheck(ctx, &core.Conn{ID: m.Conn, Group: m.Group, Member: m.Key}, n.at.Add(activityTimeout), notSilentYet); err != nil {
+	if err := pl.deps.Waker.ScheduleActivityCheck(ctx, &core.Conn{ID: m.Conn, Group: m.Group, Member: m.Key}, n.at.Add(activityTimeout), notSilentYet); err != nil {
 		return err
 	}
 	set[recCheckScheduled] = table.Number(1)

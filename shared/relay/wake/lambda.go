@@ -20,9 +20,9 @@ type activityLiveness struct {
 	conns     *core.Conns
 }
 
-// ScheduleSignCheck schedules a job that checks whether the peer has been active since frames were posted to
+// ScheduleActivityCheck schedules a job that checks whether the peer has been active since frames were posted to
 // c. waited is the pause before that check, from which the next pause is computed.
-func (w *Waker) ScheduleSignCheck(ctx context.Context, c *core.Conn, at time.Time, waited time.Duration) error {
+func (w *Waker) ScheduleActivityCheck(ctx context.Context, c *core.Conn, at time.Time, waited time.Duration) error {
 	return w.jobs.Send(ctx, silentBody{Group: c.Group, Member: c.Member, Conn: c.ID, Waited: waited}, at)
 }
 
@@ -36,7 +36,7 @@ func (s activityLiveness) silentJob(ctx context.Context, b silentBody, _ int) er
 		return nil
 	}
 	if k := s.protocols.Of(c.Group).Confirmer; k != nil {
-		return k.LookForSign(ctx, c, b.Waited)
+		return k.CheckActivity(ctx, c, b.Waited)
 	}
 	return nil
 }
@@ -64,10 +64,10 @@ func (s activityLiveness) pushed(ctx context.Context, m *core.Member, b PushBody
 }
 
 func (activityLiveness) isDuplicate(m *core.Member, b PushBody) bool {
-	return b.isForUnconfirmed() && m.WokenUnheard() == b.Seq
+	return b.isForUnconfirmed() && m.PushedUnconfirmed() == b.Seq
 }
 
-// These two have nothing to do, because the message store schedules its checks itself, with ScheduleSignCheck.
+// These two have nothing to do, because the message store schedules its checks itself, with ScheduleActivityCheck.
 
 func (activityLiveness) watch(context.Context, *core.Member, int64) {}
 func (activityLiveness) seqPushedWhileSilent(gateway.Conn) int64    { return 0 }

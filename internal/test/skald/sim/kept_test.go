@@ -35,7 +35,7 @@ var kept = []uint64{
 	9000179818244300183, // the model: frames behind an Auth that was refused, on a connection that the front left open
 	9000179818289400032, // the model: a denied connection was replaced under its own handler
 	9000179818293300806, // the model: a window ends between the read and the write, within one second
-	1798193240105489,    // the post of a very slow job looks like a sign of life
+	1798193240105489,    // the post of a very slow job looks like activity
 	1798195663106680,    // the model: the clock is set back between the end of a connection and the note of it
 	1798196257105471,    // the model: it sent its last probes from a revoked phone, whose Authorize had failed before the close
 	1798287183866,       // a finished frame comes again after its sender was revoked, and is withdrawn

@@ -95,7 +95,7 @@ func frontMutations() []engine.Mutation {
 		},
 		{
 			Name: "own-posts-count",
-			What: "a post of our own is taken for a sign of life of the peer",
+			What: "a post of our own is taken for activity of the peer",
 			Table: onWrite(func(o table.Op) (table.Op, bool) {
 				return engine.Unset(o, "tl"), true
 			}),
