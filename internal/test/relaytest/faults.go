@@ -44,8 +44,8 @@ func Writes(k table.Key) func(faulty.Step) bool {
 	return func(step faulty.Step) bool { return !step.IsRead() && step.Touches(k) }
 }
 
-// ReadsALane matches the steps that read a mailbox.
-func ReadsALane(s faulty.Step) bool { return strings.HasPrefix(s.Key.Partition, "l/") }
+// ReadsAMailbox matches the steps that read a mailbox.
+func ReadsAMailbox(s faulty.Step) bool { return strings.HasPrefix(s.Key.Partition, "l/") }
 
 // FailNextPost fails the next post to a connection.
 func FailNextPost(id gateway.Conn) func(gateway.Conn) error {
@@ -93,7 +93,7 @@ func (s *World) LosesAnswer(t *testing.T, l *TestConn, said *skaldpb.RelayFrame,
 	}
 }
 
-// Backlog has the posts to a connection fail during fill, so that they wait in its lane. It
+// Backlog has the posts to a connection fail during fill, so that they wait in its mailbox. It
 // returns the job that drains it.
 func (s *World) Backlog(l *TestConn, fill func()) queue.Job {
 	s.Front.Before = func(to gateway.Conn) error {

@@ -58,7 +58,7 @@ func (s *World) Item(t *testing.T, k table.Key) (table.Item, bool) {
 // MailboxLen is how many messages are in the mailbox of an actor.
 func (s *World) MailboxLen(t *testing.T, i int) int {
 	t.Helper()
-	left, err := s.Table.Everything(context.Background(), "l/"+s.Member(t, i).Lane)
+	left, err := s.Table.Everything(context.Background(), "l/"+s.Member(t, i).MailboxID)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,17 +72,17 @@ func (s *World) Stored(t *testing.T, i int) int64 {
 	return it.Attrs["n"].Num()
 }
 
-// Fences returns the fences in an actor's item, by the sender's lane.
-// A fence is the lowest connection number (epoch) from which a sender's frames are accepted, and a lane is a
-// member's queue id. Revoking a sender closes its fence by setting it to math.MaxInt64.
+// Fences returns the fences in an actor's item, by the sender's mailbox id.
+// A fence is the lowest connection number (epoch) from which a sender's frames are accepted. Revoking a
+// sender closes its fence by setting it to math.MaxInt64.
 func (s *World) Fences(t *testing.T, i int) map[string]int64 {
 	it, _ := s.Item(t, MemberItem(i))
 	known := map[string]int64{}
 	for name, v := range it.Attrs {
-		if kind, lane, ok := strings.Cut(name, "."); ok && len(kind) == 1 && strings.Contains("fiq", kind) {
-			known[lane] |= 0
+		if kind, mailboxID, ok := strings.Cut(name, "."); ok && len(kind) == 1 && strings.Contains("fiq", kind) {
+			known[mailboxID] |= 0
 			if kind == "f" {
-				known[lane] = v.Num()
+				known[mailboxID] = v.Num()
 			}
 		}
 	}

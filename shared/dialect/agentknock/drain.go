@@ -69,7 +69,7 @@ func (ob *outbox) greet(ctx context.Context, c *core.Conn, s *session) (over boo
 		return false, fmt.Errorf("greet connection %s: %w", c.ID, err)
 	}
 	err = ob.store.updateDevice(ctx, m, core.MemberChange{Attrs: map[string]table.Value{attrGreeted: table.Number(m.Epoch)}})
-	// The write requires the device's lane and epoch as they were read. It fails if a newer connection has joined
+	// The write requires the device's mailbox id and epoch as they were read. It fails if a newer connection has joined
 	// since, or if the device was deleted, and either way this connection is of no more use.
 	if sometimes.True(errors.Is(err, table.ErrCondition), "agentknock: a device changed during its greeting") {
 		return true, ob.deps.Conns.CloseReplacedLate(ctx, c)

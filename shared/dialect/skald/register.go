@@ -72,7 +72,7 @@ var (
 // tryRegister is one attempt of register.
 func (pr *pairer) tryRegister(ctx context.Context, c *core.Conn, agent *core.Member, key string, a *skaldpb.AuthPairing) (*registration, error) {
 	// The lock only keeps handlers of this process from failing each other's conditions.
-	unlock, err := pr.mail.LockLane(ctx, agent.Group, agent.Key)
+	unlock, err := pr.mail.LockMailbox(ctx, agent.Group, agent.Key)
 	if err != nil {
 		return nil, err
 	}

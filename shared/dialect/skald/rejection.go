@@ -48,7 +48,7 @@ func (cl *clientLists) rejectOmitted(ctx context.Context, c *core.Conn, members 
 		if !awaitsDecision(m) || wanted[m.Key] || !c.HasConfirmed(notice) {
 			continue
 		}
-		_, err := cl.deps.Table.Write(ctx, core.UpdateOp(m.Group, m.Key, rejected, m.IfLane(), core.IfState(statePending)))
+		_, err := cl.deps.Table.Write(ctx, core.UpdateOp(m.Group, m.Key, rejected, m.IfMailboxID(), core.IfState(statePending)))
 		switch {
 		case sometimes.True(errors.Is(err, table.ErrCondition), "skald: a client changed while it was rejected"):
 			// The client has paired again, or was authorised or removed, since it was read. The rejection was not

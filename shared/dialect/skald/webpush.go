@@ -80,7 +80,7 @@ func (d *Dialect) pushTest(ctx context.Context, c *core.Conn) (outcome, error) {
 	case !push.IsSubscription(self.Token):
 		return failure(codePushFailed, "the relay has no subscription for this client"), nil
 	}
-	within, err := d.deps.Counters.Take(ctx, limit.KnownCounter(d.Name(), "test/"+c.Lane()), testsPerMinute)
+	within, err := d.deps.Counters.Take(ctx, limit.KnownCounter(d.Name(), "test/"+c.MailboxID()), testsPerMinute)
 	if err != nil {
 		return outcome{}, err
 	}

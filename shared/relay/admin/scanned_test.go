@@ -70,7 +70,7 @@ func newHosted(tb testing.TB, households, messageSize int) *hosted {
 		m, err := r.Members.Get(ctx, id, "phone")
 		must(err)
 		must(h.items.Transact(ctx, []table.Op{
-			{Action: table.Put, Key: table.Key{Partition: "l/" + m.Lane, Sort: "0000000000000001"}, Set: body},
+			{Action: table.Put, Key: table.Key{Partition: "l/" + m.MailboxID, Sort: "0000000000000001"}, Set: body},
 			{Action: table.Put, Key: core.GroupItem(id, "alarm/backup"), Set: body},
 			{Action: table.Put, Key: table.Key{Partition: "ak/" + key + "/g", Sort: "p/exchange/request"}, Set: body},
 		}))

@@ -15,9 +15,9 @@ import (
 // the table to Visit, while no handler runs, and then calls Faults. Nothing is written. Package mailbox adds checks
 // of the stored messages.
 type Check struct {
-	members map[string]*Member    // by lane
+	members map[string]*Member    // by mailbox id
 	roots   map[string]table.Item // the root items, by group
-	removed map[string]bool       // by lane; true while the removal is unfinished
+	removed map[string]bool       // by mailbox id; true while the removal is unfinished
 	conns   map[gateway.Conn]*Conn
 	faults  []string
 }
@@ -55,30 +55,32 @@ func (c *Check) visitGroup(group string, it table.Item) {
 	switch {
 	case strings.HasPrefix(it.Key.Sort, memberSort):
 		m := memberFrom(group, it)
-		if c.members[m.Lane] != nil {
-			c.Failf("two members have the lane %s", m.Lane)
+		if c.members[m.MailboxID] != nil {
+			c.Failf("two members have the mailbox %s", m.MailboxID)
 		}
-		c.members[m.Lane] = m
+		c.members[m.MailboxID] = m
 	case it.Key == rootItem(group):
 		c.roots[group] = it
 	case isRemoval(it.Key):
-		c.removed[it.Attrs[attrLane].Str()] = !isAnnounced(it)
+		c.removed[it.Attrs[attrMailboxID].Str()] = !isAnnounced(it)
 	}
 }
 
-// Members are the members that were found, in the order of their lanes.
+// Members are the members that were found, in the order of their mailbox ids.
 func (c *Check) Members() []*Member {
 	all := slices.Collect(maps.Values(c.members))
-	slices.SortFunc(all, func(a, b *Member) int { return cmp.Compare(a.Lane, b.Lane) })
+	slices.SortFunc(all, func(a, b *Member) int { return cmp.Compare(a.MailboxID, b.MailboxID) })
 	return all
 }
 
-// Has reports whether a lane belongs to a member, or to one that is being removed.
-func (c *Check) Has(lane string) bool { return c.members[lane] != nil || c.removed[lane] }
+// Has reports whether a mailbox belongs to a member, or to one that is being removed.
+func (c *Check) Has(mailboxID string) bool {
+	return c.members[mailboxID] != nil || c.removed[mailboxID]
+}
 
-// Epoch is how many connections the member with a lane has had; false if there is none.
-func (c *Check) Epoch(lane string) (int64, bool) {
-	m := c.members[lane]
+// Epoch is how many connections the owner of a mailbox has had; false if there is none.
+func (c *Check) Epoch(mailboxID string) (int64, bool) {
+	m := c.members[mailboxID]
 	if m == nil {
 		return 0, false
 	}
@@ -88,7 +90,7 @@ func (c *Check) Epoch(lane string) (int64, bool) {
 // Conns calls visit for each connection that was found, with its member, or nil if the member does not exist.
 func (c *Check) Conns(visit func(*Conn, *Member)) {
 	for _, id := range slices.Sorted(maps.Keys(c.conns)) {
-		visit(c.conns[id], c.members[c.conns[id].lane])
+		visit(c.conns[id], c.members[c.conns[id].mailboxID])
 	}
 }
 
@@ -107,14 +109,14 @@ func (c *Check) Faults(records bool) []string {
 
 // isRecordOf reports whether x, which may be nil, is the record of m's latest join.
 func isRecordOf(x *Conn, m *Member) bool {
-	return x != nil && x.Group == m.Group && x.Member == m.Key && x.lane == m.Lane && x.Epoch == m.Epoch
+	return x != nil && x.Group == m.Group && x.Member == m.Key && x.mailboxID == m.MailboxID && x.Epoch == m.Epoch
 }
 
 func (c *Check) checkMember(m *Member) {
 	root := c.roots[m.Group]
 	switch {
-	case m.Lane == "" || m.Role == "" || m.Generation == "":
-		c.Failf("%s lacks lane, role or generation", m.Name())
+	case m.MailboxID == "" || m.Role == "" || m.Generation == "":
+		c.Failf("%s lacks mailbox id, role or generation", m.Name())
 	case root.Attrs[AttrGeneration].Str() != m.Generation:
 		c.Failf("%s is of a generation that has no root", m.Name())
 	case m.hasConn() != (m.connState == connDraining || m.connState == connOpen):
@@ -126,7 +128,7 @@ func (c *Check) checkMember(m *Member) {
 // earlier epoch than its member, because a replaced connection keeps its record until it ends.
 func (c *Check) checkConn(x *Conn, m *Member) {
 	switch {
-	case x.Joined() != (x.Member != "" && x.lane != "" && x.Role != "" && x.Epoch > 0):
+	case x.Joined() != (x.Member != "" && x.mailboxID != "" && x.Role != "" && x.Epoch > 0):
 		c.Failf("connection %s has joined only in part", x.ID)
 	case m == nil:
 	case x.Epoch > m.Epoch || (x.Epoch == m.Epoch && m.hasConn() && m.Conn != x.ID):

@@ -29,12 +29,12 @@ type Conn struct {
 	At      time.Time
 
 	// Stored, and set by Join. They describe the member as it was when it joined.
-	Group  string
-	Member string
-	Epoch  int64
-	Role   string
-	lane   string
-	acks   bool // the peer acknowledges what it receives
+	Group     string
+	Member    string
+	Epoch     int64
+	Role      string
+	mailboxID string
+	acks      bool // the peer acknowledges what it receives
 	// predecessor is the member's previous connection, while its frames may be in flight; see
 	// lambda_order.go.
 	predecessor gateway.Conn
@@ -140,8 +140,8 @@ func (c *Conn) FrameID() string {
 // apart the frames of one sender.
 func (c *Conn) EventID() string { return c.frame }
 
-// Lane is the lane of the member when it joined with this connection.
-func (c *Conn) Lane() string { return c.lane }
+// MailboxID is the mailbox id that the member had when it joined with this connection.
+func (c *Conn) MailboxID() string { return c.mailboxID }
 
 // Again reports, during Connect, whether an earlier delivery of this Connect has saved the record
 // and its answer was lost. The protocol must then give the same answer.

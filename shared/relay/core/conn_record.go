@@ -27,7 +27,7 @@ func (c *Conn) attrs() table.Attrs {
 		a[recMember] = table.String(c.Member)
 		a[recEpoch] = table.Number(c.Epoch)
 		a[recRole] = table.String(c.Role)
-		a[recLane] = table.String(c.lane)
+		a[recMailboxID] = table.String(c.mailboxID)
 	}
 	if c.predecessor != "" {
 		a[recPredecessor] = table.String(string(c.predecessor))
@@ -95,7 +95,7 @@ func connFrom(id gateway.Conn, it table.Item) *Conn {
 		predecessor:   gateway.Conn(a[recPredecessor].Str()),
 		overdue:       gateway.Conn(a[recOverdue].Str()),
 		memberLeft:    a[recLeft].Num() == 1,
-		lane:          a[recLane].Str(),
+		mailboxID:     a[recMailboxID].Str(),
 		Drain:         Drain{Posted: a[recDrained].Num(), Paused: a[recDrainPaused].Num()},
 		acks:          a[recAcks].Num() == 1,
 		envelope:      a[recEnvelope].Num(),

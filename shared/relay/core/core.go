@@ -12,8 +12,8 @@ import (
 type Options struct {
 	Queue    queue.Queue
 	Counters ConnectCounters
-	// LaneSuffix, if set, returns the end of the names of a group's lanes.
-	LaneSuffix func(group string) string
+	// MailboxIDSuffix, if set, returns the end of the ids of a group's mailboxes.
+	MailboxIDSuffix func(group string) string
 	// Reserve, if set, is told the addresses of the members of established groups; see [Conns.Reserve].
 	Reserve func(netip.Addr)
 	// SweepAtOnce is the number of groups that a sweep handles concurrently.
@@ -48,7 +48,7 @@ func New(env *Env, o Options) Core {
 	env.Observer = env.refusals
 	protocols := &Protocols{}
 	jobs := &Jobs{env: env, protocols: protocols, queue: o.Queue, handlers: map[string]jobHandler{}}
-	members := &Members{env: env, locks: env.NewLocks(), laneSuffix: o.LaneSuffix}
+	members := &Members{env: env, locks: env.NewLocks(), mailboxIDSuffix: o.MailboxIDSuffix}
 	members.roots.Max = maxCachedRoots
 	conns := &Conns{env: env, protocols: protocols, jobs: jobs, members: members, reserve: o.Reserve}
 

@@ -98,7 +98,7 @@ func (g *Groups) DeleteIdle(ctx context.Context, root *Member) (bool, error) {
 			Key:    memberKey(root.Group, root.Key),
 			Conds:  append(root.IfUnchanged(), table.IfNone(attrConn)),
 		},
-		RemovalOp(root, Removal{Rule: PurgeGroup}), // so that Clean finds the root's lane, and purges it
+		RemovalOp(root, Removal{Rule: PurgeGroup}), // so that Clean finds the root's mailbox, and purges it
 	})
 	if sometimes.True(errors.Is(err, table.ErrCondition), "relay: an expired group came back") {
 		return false, nil

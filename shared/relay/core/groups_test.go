@@ -32,7 +32,7 @@ func TestRemovalOfAGroupReadsEachMemberAFewTimes(t *testing.T) {
 	tbl.Write(ctx, c.Members.RootOp("d/g", "gen", "0"))
 	for i := range members {
 		op := c.Members.CreateOp("d/g", strconv.Itoa(i), NewMember{Generation: "gen"})
-		op.Set[attrLane] = table.String(strconv.Itoa(i))
+		op.Set[attrMailboxID] = table.String(strconv.Itoa(i))
 		tbl.Write(ctx, op)
 	}
 	same(t, "error", c.Groups.Remove(ctx, "d/g", Removal{Rule: PurgeGroup}), nil)

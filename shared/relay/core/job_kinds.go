@@ -95,8 +95,8 @@ func (ForgetBody) Kind() string { return JobForget }
 // MessagePush holds everything needed to build the push for one stored message. It travels in the
 // job, because a full mailbox may evict the message before the job runs.
 type MessagePush struct {
-	// Lane is the recipient's lane, which changes if it pairs again.
-	Lane string `json:"l"`
+	// MailboxID identifies the recipient's mailbox, and changes if it pairs again.
+	MailboxID string `json:"l"`
 	// Frame is empty if the message is too large for a push.
 	Frame []byte `json:"f,omitempty"`
 	// Until is when a push is of no more use, in Unix milliseconds.

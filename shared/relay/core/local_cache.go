@@ -174,7 +174,7 @@ func (ms *Members) GetFor(ctx context.Context, c *Conn, key string) (*Member, er
 // SelfFor is like Self, but uses the cache of GetFor.
 func (ms *Members) SelfFor(ctx context.Context, c *Conn) (*Member, error) {
 	m, err := ms.GetFor(ctx, c, c.Member)
-	if err != nil || m == nil || m.Lane != c.lane {
+	if err != nil || m == nil || m.MailboxID != c.mailboxID {
 		return nil, err
 	}
 	return m, nil

@@ -13,10 +13,10 @@ import (
 
 // Members reads, creates and locks member items.
 type Members struct {
-	env        *Env
-	locks      *keylock.Set
-	laneSuffix func(group string) string // may be nil
-	roots      memo.Map[cachedRoot]      // by group
+	env             *Env
+	locks           *keylock.Set
+	mailboxIDSuffix func(group string) string // may be nil
+	roots           memo.Map[cachedRoot]      // by group
 }
 
 // Lock keeps the other handlers of this process from working for a member until unlock is called.
@@ -57,7 +57,7 @@ func (ms *Members) GetWith(ctx context.Context, group, key string, k table.Key) 
 // Self reads the member of a connection; nil if that incarnation was deleted.
 func (ms *Members) Self(ctx context.Context, c *Conn) (*Member, error) {
 	m, err := ms.Get(ctx, c.Group, c.Member)
-	if err != nil || m == nil || m.Lane != c.lane {
+	if err != nil || m == nil || m.MailboxID != c.mailboxID {
 		return nil, err
 	}
 	return m, nil
@@ -74,7 +74,7 @@ func (ms *Members) SelfAnd(ctx context.Context, c *Conn, key string) (self, othe
 	} else if items, err = table.GetMany(ctx, ms.env.Table, memberKey(c.Group, c.Member), memberKey(c.Group, key)); err != nil {
 		return nil, nil, fmt.Errorf("read member %s and its recipient: %w", memberName(c.Group, c.Member), err)
 	}
-	if items[0].Attrs != nil && items[0].Attrs[attrLane].Str() == c.lane {
+	if items[0].Attrs != nil && items[0].Attrs[attrMailboxID].Str() == c.mailboxID {
 		self = memberFrom(c.Group, items[0])
 	}
 	if items[1].Attrs != nil {
@@ -170,17 +170,17 @@ type NewMember struct {
 	Attrs map[string]table.Value
 }
 
-// CreateOp makes the operation that creates an offline member with a new, empty lane. It replaces an
+// CreateOp makes the operation that creates an offline member with a new, empty mailbox. It replaces an
 // earlier incarnation, unless conds forbid that.
 func (ms *Members) CreateOp(group, key string, n NewMember, conds ...table.Cond) table.Op {
-	lane := ms.env.NewID()
-	if ms.laneSuffix != nil {
-		lane += ms.laneSuffix(group)
+	mailboxID := ms.env.NewID()
+	if ms.mailboxIDSuffix != nil {
+		mailboxID += ms.mailboxIDSuffix(group)
 	}
 	set := table.Attrs{
 		AttrGeneration: table.String(n.Generation),
 		attrRole:       table.String(n.Role),
-		attrLane:       table.String(lane),
+		attrMailboxID:  table.String(mailboxID),
 		attrEpoch:      table.Number(0),
 		attrSeen:       table.Number(ms.env.Now().UnixMilli()),
 	}
@@ -216,5 +216,5 @@ func (ms *Members) RootOp(group, generation, key string) table.Op {
 // connected, so removing its only active member could otherwise make it expire at once.
 func (ms *Members) OutliveOp(root, removed *Member, conds ...table.Cond) table.Op {
 	last := max(root.removedLastSeen().UnixMilli(), removed.lastConnected(ms.env.Now()).UnixMilli())
-	return root.WriteOp(table.Attrs{attrRemovedSeen: table.Number(last)}, append(conds, root.IfLane())...)
+	return root.WriteOp(table.Attrs{attrRemovedSeen: table.Number(last)}, append(conds, root.IfMailboxID())...)
 }

@@ -18,7 +18,7 @@ import (
 //
 //  1. RemoveOps, in the protocol's transaction, deletes the member item, and with it the current
 //     connection and the push token, and writes the removal item.
-//  2. FinishRemovals closes the connection and purges the member's lane.
+//  2. FinishRemovals closes the connection and purges the member's mailbox.
 //  3. AnnounceRemovals tells the group.
 //  4. A later call of AnnounceRemovals deletes the removal item, once forgetAfter has passed. Until then
 //     frames of the member may be in flight, so the others keep their fences against it; see Confirmer.Forget.
@@ -64,11 +64,11 @@ func RemoveOps(m *Member, why Removal, conds ...table.Cond) []table.Op {
 func RemovalOp(m *Member, why Removal) table.Op {
 	return table.Op{
 		Action: table.Put,
-		Key:    removalKey(m.Group, m.Lane),
+		Key:    removalKey(m.Group, m.MailboxID),
 		Set: table.Attrs{
 			AttrGeneration: table.String(m.Generation),
 			attrMember:     table.String(m.Key),
-			attrLane:       table.String(m.Lane),
+			attrMailboxID:  table.String(m.MailboxID),
 			attrConn:       table.String(string(m.Conn)),
 			attrPrevious:   table.String(string(m.previous)),
 			attrLeft:       table.String(string(m.leftWith())),
@@ -79,7 +79,7 @@ func RemovalOp(m *Member, why Removal) table.Op {
 	}
 }
 
-func removalKey(group, lane string) table.Key { return GroupItem(group, "gone/"+lane) }
+func removalKey(group, mailboxID string) table.Key { return GroupItem(group, "gone/"+mailboxID) }
 
 func isRemoval(k table.Key) bool { return strings.HasPrefix(k.Sort, removalKey("", "").Sort) }
 
@@ -100,7 +100,7 @@ func removedFrom(group string, it table.Item) *Member {
 	return m
 }
 
-// FinishRemovals closes the connections of a group's removed members and purges their lanes. When it returns nil,
+// FinishRemovals closes the connections of a group's removed members and purges their mailboxes. When it returns nil,
 // nothing more reaches them. It returns the removals that are finished, for AnnounceRemovals. If that read them
 // itself, it could find one that another handler has just begun, and record it as announced before its connection
 // is closed.

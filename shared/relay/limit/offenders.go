@@ -151,7 +151,7 @@ func (o *Offenders) shutOut(ctx context.Context, x Offender, closeConn func() er
 		return err
 	}
 	// The time is in the member's item, which each Auth reads anyway.
-	if _, err := o.env.Table.Write(ctx, m.WriteOp(table.Attrs{core.AttrShutOut: table.Number(x.Until.UnixMilli())}, m.IfLane())); err != nil {
+	if _, err := o.env.Table.Write(ctx, m.WriteOp(table.Attrs{core.AttrShutOut: table.Number(x.Until.UnixMilli())}, m.IfMailboxID())); err != nil {
 		return fmt.Errorf("shut out %s: %w", m.Name(), err)
 	}
 	o.env.LogShutOut(ctx, m, x.Until)
@@ -190,7 +190,7 @@ func (o *Offenders) pardonMember(ctx context.Context, group string, record table
 		return err
 	}
 	if m != nil && m.Kept(core.AttrShutOut).Kind() != 0 {
-		op := m.WriteOp(nil, m.IfLane())
+		op := m.WriteOp(nil, m.IfMailboxID())
 		op.Remove = []string{core.AttrShutOut}
 		_, err := o.env.Table.Write(ctx, op)
 		if err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "limit: a member went before its pardon") {

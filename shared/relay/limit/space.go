@@ -68,20 +68,20 @@ func NewSpace(log *slog.Logger) *Space {
 // Measure sets the function that reports the capacity. It is called before the first event.
 func (s *Space) Measure(room func() (used, usable int64)) { s.capacity = room }
 
-// laneMark separates the id of a lane from the name of its owner.
-const laneMark = "~"
+// ownerMark separates the id of a mailbox from the name of its owner.
+const ownerMark = "~"
 
-// LaneSuffix returns the suffix for the ids of a group's message queues (lanes), so that their items are charged
+// MailboxIDSuffix returns the suffix for the ids of a group's mailboxes, so that their items are charged
 // to the group.
-func LaneSuffix(group string) string { return laneMark + ownerOf(core.GroupPrefix+group) }
+func MailboxIDSuffix(group string) string { return ownerMark + ownerOf(core.GroupPrefix+group) }
 
 // maxOwner is the length of the prefix that identifies a group: a ULID, or 104 bits of a key.
 const maxOwner = 26
 
 // ownerOf returns the group to which a partition's items are charged, or "" if there is none. The
-// partitions of groups and devices name it in their second part, and those of lanes at their end.
+// partitions of groups and devices name it in their second part, and those of mailboxes at their end.
 func ownerOf(partition string) string {
-	if _, owner, ok := strings.Cut(partition, laneMark); ok {
+	if _, owner, ok := strings.Cut(partition, ownerMark); ok {
 		return owner
 	}
 	kind, name, _ := strings.Cut(partition, "/")

@@ -11,18 +11,18 @@ import (
 	"blindpost/shared/relay/core"
 )
 
-// An item is accounted to its group, to its device, or to the owner of its mailbox lane.
+// An item is accounted to its group, to its device, or to the owner of its mailbox.
 func TestOwnerOf(t *testing.T) {
 	const ns, device = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef", "01KJME0000DEV1CE0000000000"
 	for partition, want := range map[string]string{
-		"g/skald/" + ns:                        ns[:maxOwner],
-		"l/01K.7" + LaneSuffix("skald/"+ns):    ns[:maxOwner],
-		"g/agentknock/" + device:               device,
-		"ak/" + device + "/01K2.9":             device,
-		"l/01K.7" + LaneSuffix("agentknock/x"): "x",
-		"l/" + "01K.7 of an older relay":       "01K.7 of an older relay",
-		"aka/0123456789abcdef":                 "0123456789abcdef",
-		"due":                                  "",
+		"g/skald/" + ns:                             ns[:maxOwner],
+		"l/01K.7" + MailboxIDSuffix("skald/"+ns):    ns[:maxOwner],
+		"g/agentknock/" + device:                    device,
+		"ak/" + device + "/01K2.9":                  device,
+		"l/01K.7" + MailboxIDSuffix("agentknock/x"): "x",
+		"l/" + "01K.7 of an older relay":            "01K.7 of an older relay",
+		"aka/0123456789abcdef":                      "0123456789abcdef",
+		"due":                                       "",
 	} {
 		if got := ownerOf(partition); got != want {
 			t.Errorf("the owner of %q is %q, want %q", partition, got, want)

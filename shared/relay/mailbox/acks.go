@@ -58,11 +58,11 @@ func (po *poster) postEmpty(ctx context.Context, m recipient, number, after int6
 // Acknowledge deletes the entries whose seq is at most through from the queue of a connection, and resumes a
 // drain that waits for them. The caller holds the member's lock.
 func (b *Mailbox) Acknowledge(ctx context.Context, c *core.Conn, through int64) error {
-	marks, err := b.queues.marksThrough(ctx, c.Lane(), through)
+	marks, err := b.queues.marksThrough(ctx, c.MailboxID(), through)
 	if err != nil {
 		return err
 	}
-	if err := b.queues.confirm(ctx, c.Group, c.Member, c.Lane(), marks); err != nil {
+	if err := b.queues.confirm(ctx, c.Group, c.Member, c.MailboxID(), marks); err != nil {
 		return err
 	}
 	endsPause := isPaused(c) && through >= c.Drain.Paused // Paused is the seq that the drain waits for
@@ -78,10 +78,10 @@ func (b *Mailbox) Acknowledge(ctx context.Context, c *core.Conn, through int64) 
 }
 
 // marksThrough returns the marks of the entries whose seq is at most through. It reads pages of growing size.
-func (qs *queueStore) marksThrough(ctx context.Context, lane string, through int64) (marks []uint64, _ error) {
+func (qs *queueStore) marksThrough(ctx context.Context, mailboxID string, through int64) (marks []uint64, _ error) {
 	var after int64
 	for pageSize := firstPage; after < through; pageSize = min(4*pageSize, paceFrames) {
-		entries, err := qs.readPage(ctx, lane, after, pageSize)
+		entries, err := qs.readPage(ctx, mailboxID, after, pageSize)
 		if err != nil {
 			return nil, err
 		}

@@ -199,13 +199,13 @@ func (b *Mailbox) isLastUnacked(ctx context.Context, m recipient, seq int64) (bo
 	}
 	// All entries of an open member have been posted, so the last one posted is the last in the queue. A page of two
 	// shows whether another entry follows this one.
-	entries, err := b.queues.readPage(ctx, m.Lane, seq-1, 2)
+	entries, err := b.queues.readPage(ctx, m.MailboxID, seq-1, 2)
 	return len(entries) == 1 && entries[0].seq == seq, err
 }
 
 // Holds reports whether the entry with this seq is still in the queue of a member.
 func (b *Mailbox) Holds(ctx context.Context, m *core.Member, seq int64) (bool, error) {
-	_, found, err := b.deps.Find(ctx, entryKey(m.Lane, seq), "a frame that was posted")
+	_, found, err := b.deps.Find(ctx, entryKey(m.MailboxID, seq), "a frame that was posted")
 	return found, err
 }
 

@@ -15,7 +15,7 @@ import (
 // Check extends core.Check: it also verifies that each mailbox is consistent with its member item.
 type Check struct {
 	*core.Check
-	queues map[string][]*entry // by lane
+	queues map[string][]*entry // by mailbox id
 }
 
 // NewCheck begins a check.
@@ -23,19 +23,19 @@ func NewCheck() *Check { return &Check{core.NewCheck(), map[string][]*entry{}} }
 
 // Visit collects an item. The items of one queue must come in the order of their keys.
 func (c *Check) Visit(it table.Item) {
-	lane, ok := strings.CutPrefix(it.Key.Partition, queuePartition(""))
+	mailboxID, ok := strings.CutPrefix(it.Key.Partition, queuePartition(""))
 	if !ok {
 		c.Check.Visit(it)
 		return
 	}
 	e, err := entryFrom(it)
 	if err != nil {
-		c.Failf("lane %s: %v", lane, err)
+		c.Failf("mailbox %s: %v", mailboxID, err)
 		return
 	}
 	e.firstHalf = isFirstHalf(it)
 	e.frame = core.Frame{} // its content does not matter, and there may be much of it
-	c.queues[lane] = append(c.queues[lane], e)
+	c.queues[mailboxID] = append(c.queues[mailboxID], e)
 }
 
 // Faults finishes the check, and describes each inconsistency. exact requires the counters to match exactly, which
@@ -44,9 +44,9 @@ func (c *Check) Faults(exact, records bool) []string {
 	for _, m := range c.Members() {
 		c.checkQueue(recipient{m}, exact)
 	}
-	for _, lane := range slices.Sorted(maps.Keys(c.queues)) {
-		if !c.Has(lane) {
-			c.Failf("lane %s with %d entries belongs to no member", lane, len(c.queues[lane]))
+	for _, mailboxID := range slices.Sorted(maps.Keys(c.queues)) {
+		if !c.Has(mailboxID) {
+			c.Failf("mailbox %s with %d entries belongs to no member", mailboxID, len(c.queues[mailboxID]))
 		}
 	}
 	c.Conns(c.checkDrain)
@@ -61,7 +61,7 @@ func (c *Check) checkDrain(x *core.Conn, m *core.Member) {
 	case m == nil:
 	case m.Conn == x.ID && m.Open() && isPaused(x):
 		c.Failf("connection %s is open and waits for number %d", x.ID, d.Paused)
-	case x.Lane() == m.Lane && d.Posted > (recipient{m}).tail():
+	case x.MailboxID() == m.MailboxID && d.Posted > (recipient{m}).tail():
 		c.Failf("connection %s has posted up to %d of %d", x.ID, d.Posted, recipient{m}.tail())
 	}
 }
@@ -71,7 +71,7 @@ func (c *Check) checkDrain(x *core.Conn, m *core.Member) {
 func (c *Check) checkQueue(m recipient, exact bool) {
 	name := m.Name()
 	var stored, ephemeral, last int64
-	for _, e := range c.queues[m.Lane] {
+	for _, e := range c.queues[m.MailboxID] {
 		if e.seq <= last || e.seq > m.tail() {
 			c.Failf("%s has number %d after %d, the last that was given out is %d", name, e.seq, last, m.tail())
 		}
@@ -96,8 +96,8 @@ func (c *Check) checkQueue(m recipient, exact bool) {
 	if m.storedCount() < stored || m.ephemeralCount() < ephemeral || (exact && (m.storedCount() != stored || m.ephemeralCount() != ephemeral)) {
 		c.Failf("%s counts %d stored and %d transient entries, there are %d and %d", name, m.storedCount(), m.ephemeralCount(), stored, ephemeral)
 	}
-	for lane, epoch := range m.fences() {
-		if at, ok := c.Epoch(lane); ok && epoch > at {
+	for mailboxID, epoch := range m.fences() {
+		if at, ok := c.Epoch(mailboxID); ok && epoch > at {
 			c.Failf("%s has a fence at epoch %d for a sender in epoch %d", name, epoch, at)
 		}
 	}

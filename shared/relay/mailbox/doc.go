@@ -4,7 +4,7 @@
 //
 // # The queue and the member item
 //
-// Each member has a queue, whose id is Member.Lane. Its entries lie in the table under growing
+// Each member has a queue, whose id is Member.MailboxID. Its entries lie in the table under growing
 // sequence numbers (seq), and at most Limits.MailboxCap of them are stored messages. The member's own
 // item holds the last seq given out (the tail), a counter for each kind of entry, and a fence for
 // each sender: the highest epoch, or connection number, with which that sender has sent.

@@ -56,7 +56,7 @@ func (b *Mailbox) DrainFrom(ctx context.Context, c *core.Conn, current *core.Mem
 // member is open, that the drain has paused, or that c is gone or replaced. Otherwise the caller reads the member
 // again and goes on.
 func (b *Mailbox) drainPage(ctx context.Context, c *core.Conn, m recipient, pace *pacer) (stop bool, _ error) {
-	entries, err := b.queues.readPage(ctx, m.Lane, c.Drain.Posted, pace.room())
+	entries, err := b.queues.readPage(ctx, m.MailboxID, c.Drain.Posted, pace.room())
 	if err != nil {
 		return false, err
 	}

@@ -22,7 +22,7 @@ func (e *entry) isForSuccessorOf(c *core.Conn) bool { return e.epoch > c.Epoch }
 // dropAllEphemeral drops the ephemeral entries of the connection with which m has left, and of earlier ones. The
 // member may have reconnected meanwhile, so entries of a higher epoch stay.
 func (b *Mailbox) dropAllEphemeral(ctx context.Context, m recipient) error {
-	entries, err := b.queues.readAll(ctx, m.Lane)
+	entries, err := b.queues.readAll(ctx, m.MailboxID)
 	if err != nil {
 		return err
 	}

@@ -22,7 +22,7 @@ const superseded = "superseded"
 // posted and not confirmed, and evicting one of the sender's own messages. It reports false if none applies. True says
 // only that something has changed, so the member must be read again.
 func (ac *acceptor) makeRoom(ctx context.Context, m recipient, msg *Message) (bool, error) {
-	items, err := ac.queues.readItems(ctx, m.Lane, fromStart)
+	items, err := ac.queues.readItems(ctx, m.MailboxID, fromStart)
 	if err != nil {
 		return false, err
 	}
@@ -130,6 +130,6 @@ func (qs *queueStore) evict(ctx context.Context, m recipient, sender *core.Conn,
 		return false, fmt.Errorf("failed to make room in a mailbox: %w", err)
 	}
 	// Either the member item has changed, or another handler has deleted the entry.
-	_, found, err := qs.deps.Find(ctx, entryKey(m.Lane, markSeq(mark)), "a frame that was posted")
+	_, found, err := qs.deps.Find(ctx, entryKey(m.MailboxID, markSeq(mark)), "a frame that was posted")
 	return err == nil && !found, err
 }

@@ -13,8 +13,8 @@ import (
 // resumes it.
 func (b *Mailbox) Confirmed(ctx context.Context, c *core.Conn, marks []uint64) error {
 	// A replaced connection may still confirm what it got, because it is the same device. But if the phone has paired
-	// again meanwhile, the same seqs name other messages in its new queue. So the lane is that of the connection.
-	if err := b.queues.confirm(ctx, c.Group, c.Member, c.Lane(), marks); err != nil {
+	// again meanwhile, the same seqs name other messages in its new queue. So the mailbox id is that of the connection.
+	if err := b.queues.confirm(ctx, c.Group, c.Member, c.MailboxID(), marks); err != nil {
 		return err
 	}
 	if err := b.deps.Conns.NoticesConfirmed(ctx, c, noticesAmong(marks)); err != nil {
@@ -75,7 +75,7 @@ func (b *Mailbox) Recovered(ctx context.Context, found *core.Member, unclean boo
 	m := recipient{found}
 	if m.Removed {
 		// Count the frames that are still to be purged, because the purge subtracts them from the total.
-		entries, err := b.queues.readAll(ctx, m.Lane)
+		entries, err := b.queues.readAll(ctx, m.MailboxID)
 		stored := 0
 		for _, e := range entries {
 			if e.isStored() {
@@ -95,7 +95,7 @@ func (b *Mailbox) Recovered(ctx context.Context, found *core.Member, unclean boo
 
 // PurgeMailbox deletes the mailbox of a member.
 func (b *Mailbox) PurgeMailbox(ctx context.Context, m *core.Member, why core.Purge) error {
-	n, err := b.queues.purgeQueue(ctx, m.Lane)
+	n, err := b.queues.purgeQueue(ctx, m.MailboxID)
 	b.queues.logDropped(ctx, m, string(why), n)
 	return err
 }

@@ -24,7 +24,7 @@ type Notice struct {
 // NoticeOps returns the operations that queue a notice for a member, which the protocol adds to its own
 // transaction. The first operation updates the member item. After the transaction, call
 // [Mailbox.DispatchNotice]. If another frame came since the member was read, the transaction fails with
-// table.ErrCondition; see also [Mailbox.LockLane].
+// table.ErrCondition; see also [Mailbox.LockMailbox].
 func (b *Mailbox) NoticeOps(to *core.Member, f core.Frame) (*Notice, []table.Op) {
 	n := &Notice{recipient{to}, &entry{frame: f, notice: true}}
 	return n, b.queues.appendOps(n.to, n.e, noSender)
@@ -44,7 +44,7 @@ func (b *Mailbox) FindNotice(ctx context.Context, to *core.Member, seq int64) (*
 	if seq == 0 {
 		return nil, nil
 	}
-	it, found, err := b.deps.Find(ctx, entryKey(to.Lane, seq), "a notice")
+	it, found, err := b.deps.Find(ctx, entryKey(to.MailboxID, seq), "a notice")
 	if err != nil || !found {
 		return nil, err
 	}
@@ -71,7 +71,7 @@ func (b *Mailbox) RepeatNotice(ctx context.Context, c *core.Conn, seq int64, f c
 	if err != nil || outcome != gateway.Sent {
 		return err
 	}
-	to := recipient{&core.Member{Group: c.Group, Key: c.Member, Lane: c.Lane(), Conn: c.ID}}
+	to := recipient{&core.Member{Group: c.Group, Key: c.Member, MailboxID: c.MailboxID(), Conn: c.ID}}
 	return b.postLog.recordSent(ctx, to, mayHaveCheck, e.mark())
 }
 

@@ -68,7 +68,7 @@ func (msg *Message) dedupID() string {
 
 // lastInStream returns the id of the sender's last stored message for m in the stream of o, or 0 if there is none.
 func (m recipient) lastInStream(sender *core.Conn, o *Order) uint64 {
-	rest, ok := strings.CutPrefix(m.Kept(lastFrameAttr(sender.Lane())).Str(), o.prefix())
+	rest, ok := strings.CutPrefix(m.Kept(lastFrameAttr(sender.MailboxID())).Str(), o.prefix())
 	id, err := strconv.ParseUint(rest, 36, 64)
 	if !ok || err != nil {
 		return 0
@@ -85,7 +85,7 @@ func (m recipient) acceptsOlderDuplicate(msg *Message) bool {
 }
 
 // dispatchKey names a pair of recipient and sender in acceptor.dispatched.
-func dispatchKey(m recipient, msg *Message) string { return m.Lane + " " + msg.Sender.Lane() }
+func dispatchKey(m recipient, msg *Message) string { return m.MailboxID + " " + msg.Sender.MailboxID() }
 
 // redispatchOriginal restarts the delivery of the stored message that msg duplicates.
 //
@@ -96,13 +96,13 @@ func dispatchKey(m recipient, msg *Message) string { return m.Lane + " " + msg.S
 // A process does this at most once for each message. Duplicates do not count against the rate limit, so they must not
 // each cause a push.
 func (ac *acceptor) redispatchOriginal(ctx context.Context, m recipient, msg *Message) error {
-	seq := m.Kept(lastSeqAttr(msg.Sender.Lane())).Num()
+	seq := m.Kept(lastSeqAttr(msg.Sender.MailboxID())).Num()
 	isLastInStream := msg.Order.ID == msg.Order.Stored
 	wasForEarlierIncarnation := seq == 0 // see FirstFences
 	if !isLastInStream || wasForEarlierIncarnation || ac.dispatched.Get(dispatchKey(m, msg)) == seq {
 		return nil
 	}
-	entries, err := ac.queues.readPage(ctx, m.Lane, max(seq-2, 0), 2) // it may take two items
+	entries, err := ac.queues.readPage(ctx, m.MailboxID, max(seq-2, 0), 2) // it may take two items
 	if err != nil {
 		return err
 	}

@@ -123,7 +123,7 @@ func (pl *postLog) recordSent(ctx context.Context, m recipient, expectNoCheck bo
 	if pl.deps.Distributed {
 		return pl.record(ctx, m, expectNoCheck, marks)
 	}
-	return pl.queues.confirm(ctx, m.Group, m.Key, m.Lane, marks)
+	return pl.queues.confirm(ctx, m.Group, m.Key, m.MailboxID, marks)
 }
 
 // record writes a post record for the connection of m, and makes sure that an activity check is scheduled.

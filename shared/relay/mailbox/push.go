@@ -37,7 +37,7 @@ func (e *entry) pushJobData(m recipient) *core.MessagePush {
 	if !e.expendable && e.hints == (Hints{}) {
 		return nil
 	}
-	p := &core.MessagePush{Lane: m.Lane, Until: e.pushDeadline().UnixMilli(), LowUrgency: e.hints.Urgency == UrgencyLow}
+	p := &core.MessagePush{MailboxID: m.MailboxID, Until: e.pushDeadline().UnixMilli(), LowUrgency: e.hints.Urgency == UrgencyLow}
 	if len(e.frame.Data) <= push.MaxPayload {
 		p.Frame = e.frame.Data
 	}
@@ -59,7 +59,7 @@ func (b *Mailbox) pushUnacknowledged(ctx context.Context, m recipient) error {
 	if m.AckOverdue() == m.tail() {
 		return nil
 	}
-	entries, err := b.queues.readAfter(ctx, m.Lane, m.AckOverdue())
+	entries, err := b.queues.readAfter(ctx, m.MailboxID, m.AckOverdue())
 	if err != nil {
 		return err
 	}
@@ -83,7 +83,7 @@ func (b *Mailbox) pushUnacknowledged(ctx context.Context, m recipient) error {
 // claimed the same repeat.
 func (b *Mailbox) PushMessage(ctx context.Context, m *core.Member, seq int64, p *core.MessagePush) (push.Notification, bool, error) {
 	left := time.UnixMilli(p.Until).Sub(b.deps.Now())
-	if left <= 0 || p.Lane != m.Lane {
+	if left <= 0 || p.MailboxID != m.MailboxID {
 		return push.Notification{}, false, nil
 	}
 	if unacked, err := b.Unacknowledged(ctx, m, seq); err != nil || !unacked {
@@ -135,7 +135,7 @@ func (qs *queueStore) isQuietAfter(ctx context.Context, m recipient, pushed int6
 	if pushed == 0 || appended > m.storedCount() { // the answer needs no read
 		return false, nil
 	}
-	entries, err := qs.readAfter(ctx, m.Lane, pushed)
+	entries, err := qs.readAfter(ctx, m.MailboxID, pushed)
 	if err != nil {
 		return false, err
 	}
@@ -154,7 +154,7 @@ func (qs *queueStore) isQuietAfter(ctx context.Context, m recipient, pushed int6
 // counter.
 func (qs *queueStore) entryForPush(ctx context.Context, m recipient, seq int64) (*entry, error) {
 	now := qs.deps.Now()
-	it, found, err := qs.deps.Find(ctx, entryKey(m.Lane, seq), "the frame of a push")
+	it, found, err := qs.deps.Find(ctx, entryKey(m.MailboxID, seq), "the frame of a push")
 	if err != nil {
 		return nil, err
 	}
@@ -163,7 +163,7 @@ func (qs *queueStore) entryForPush(ctx context.Context, m recipient, seq int64) 
 			return e, err
 		}
 	}
-	entries, err := qs.readAll(ctx, m.Lane)
+	entries, err := qs.readAll(ctx, m.MailboxID)
 	if err != nil {
 		return nil, err
 	}

@@ -31,7 +31,7 @@ func TestExpiredMessagesHideNoFreshOne(t *testing.T) {
 	relaytest.WantReceived(t, s.ConnectAs(1), "fresh")
 }
 
-// expiredFirst begins each lane with a page whose items have all expired, as DynamoDB may.
+// expiredFirst begins each mailbox with a page whose items have all expired, as DynamoDB may.
 type expiredFirst struct{ table.Table }
 
 func (e expiredFirst) Query(ctx context.Context, q table.Query) (table.Page, error) {
@@ -41,7 +41,7 @@ func (e expiredFirst) Query(ctx context.Context, q table.Query) (table.Page, err
 	return e.Table.Query(ctx, q)
 }
 
-func TestLaneGoesOnAfterAnEmptyPage(t *testing.T) {
+func TestMailboxGoesOnAfterAnEmptyPage(t *testing.T) {
 	h := relaytest.NewPairedRelay(t, func(o *relay.Options) { o.Table = expiredFirst{o.Table} })
 	h.TakePhoneOffline(2)
 	relaytest.WantReceived(t, h.ConnectAs(1), relaytest.Numbered(2)...)

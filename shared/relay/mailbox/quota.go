@@ -74,12 +74,12 @@ func (qs *queueStore) storedBytes(ctx context.Context, m recipient, exact bool) 
 	}
 	var bound sizeBound
 	if !exact {
-		bound = qs.sizeBounds.Get(m.Lane)
+		bound = qs.sizeBounds.Get(m.MailboxID)
 	}
 	if bound.tail >= m.tail() {
 		return bound.bytes, nil
 	}
-	items, err := table.QueryAll(ctx, qs.deps.Table, table.Query{Partition: queuePartition(m.Lane), After: entrySort(bound.tail)})
+	items, err := table.QueryAll(ctx, qs.deps.Table, table.Query{Partition: queuePartition(m.MailboxID), After: entrySort(bound.tail)})
 	if err != nil {
 		return 0, fmt.Errorf("failed to measure a queue: %w", err)
 	}
@@ -88,6 +88,6 @@ func (qs *queueStore) storedBytes(ctx context.Context, m recipient, exact bool) 
 			bound.bytes += int64(len(it.Attrs[entFrame].Raw()))
 		}
 	}
-	qs.sizeBounds.Put(m.Lane, sizeBound{m.tail(), bound.bytes})
+	qs.sizeBounds.Put(m.MailboxID, sizeBound{m.tail(), bound.bytes})
 	return bound.bytes, nil
 }

@@ -26,7 +26,7 @@ const repeatTTL = time.Minute
 // its number was asked for before. A repeat that would exceed a quota is skipped.
 func (b *Mailbox) RepeatPush(ctx context.Context, to *core.Member, seq, number int64, delay time.Duration) (waits bool, _ error) {
 	now := b.deps.Now()
-	e, err := b.findDeposit(ctx, to.Lane, seq)
+	e, err := b.findDeposit(ctx, to.MailboxID, seq)
 	if err != nil || e == nil {
 		return false, err
 	}
@@ -68,7 +68,7 @@ func (b *Mailbox) claimRepeat(ctx context.Context, m *core.Member, seq, number i
 	claim := entRepeated + strconv.FormatInt(number, 10)
 	_, err := b.deps.Table.Write(ctx, table.Op{
 		Action: table.Update,
-		Key:    entryKey(m.Lane, seq),
+		Key:    entryKey(m.MailboxID, seq),
 		Conds:  []table.Cond{table.IfExists(), table.IfNone(claim)},
 		Set:    table.Attrs{claim: table.Number(1)},
 	})

@@ -88,14 +88,14 @@ func (ac *acceptor) store(ctx context.Context, msg *Message) (recipient, decisio
 	return recipient{}, decision{}, fmt.Errorf("failed to store a frame: %w", table.ErrBusy)
 }
 
-// LockLane takes the lock that [Mailbox.Send] holds in this process while it appends a stored message to the queue of a
-// member. A dialect holds it during a transaction of its own that such an append would make fail, such as that of
+// LockMailbox takes the lock that [Mailbox.Send] holds in this process while it appends a stored message to the queue
+// of a member. A dialect holds it during a transaction of its own that such an append would make fail, such as that of
 // [Mailbox.NoticeOps]. In a group with a quota on stored bytes, Send takes the lock with the key "" instead.
 //
 // [Mailbox.Deposit] appends without the lock. That is harmless: every append is conditional on the member item, so the
 // handler that loses the race reads it and tries again. A deposit also adds nothing to the quota, which has counted it
 // while it was kept.
-func (b *Mailbox) LockLane(ctx context.Context, group, key string) (unlock func(), err error) {
+func (b *Mailbox) LockMailbox(ctx context.Context, group, key string) (unlock func(), err error) {
 	held, err := b.queues.locks.Lock(ctx, group, key)
 	if err != nil {
 		return nil, err
@@ -262,7 +262,7 @@ func (ac *acceptor) newEntry(m recipient, msg *Message) *entry {
 // from msg without a read, so the entry may have left the queue since. It never finds a numbered message, because the
 // member item holds the Order of that, and not its event id; see dedupID.
 func (m recipient) alreadyStored(msg *Message) *entry {
-	seq := m.seqIfLastFrame(msg.Sender.Lane(), msg.Sender.EventID())
+	seq := m.seqIfLastFrame(msg.Sender.MailboxID(), msg.Sender.EventID())
 	if seq == 0 {
 		return nil
 	}

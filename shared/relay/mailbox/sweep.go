@@ -50,7 +50,7 @@ func (b *Mailbox) resumeStalledDrain(ctx context.Context, c *core.Conn, cutoff t
 // acknowledges are never recorded, so an old entry that was posted directly and is still unacknowledged is posted again
 // too.
 func (b *Mailbox) drainIfUnposted(ctx context.Context, c *core.Conn, m recipient, cutoff time.Time) error {
-	entries, err := b.queues.readAll(ctx, m.Lane)
+	entries, err := b.queues.readAll(ctx, m.MailboxID)
 	if err != nil {
 		return err
 	}

@@ -34,7 +34,7 @@ func (ac *acceptor) resolveEarlierRun(ctx context.Context, m recipient, msg *Mes
 	if !mayBeRedelivery || msg.Class == core.ClassLive || m.storedCount() == 0 {
 		return nil
 	}
-	entries, err := ac.queues.readAll(ctx, m.Lane)
+	entries, err := ac.queues.readAll(ctx, m.MailboxID)
 	if err != nil {
 		return err
 	}
@@ -79,6 +79,6 @@ func (ac *acceptor) withdraw(ctx context.Context, m recipient, e *entry) error {
 	}
 	event := m.logEntry(e, trail.Dropped)
 	event.Why = string(core.Stale)
-	_, err = ac.queues.remove(ctx, event, m.Lane, []uint64{e.mark()})
+	_, err = ac.queues.remove(ctx, event, m.MailboxID, []uint64{e.mark()})
 	return err
 }

@@ -41,7 +41,7 @@ func (w *Waker) Warn(ctx context.Context, m *core.Member, lastUse time.Time) (ti
 		unchanged = table.IfEqual(core.AttrWarnAgain, stored)
 	}
 	again := now.Add(warnAgainAfter)
-	_, err := w.env.Table.Write(ctx, m.WriteOp(table.Attrs{core.AttrWarnAgain: table.Number(again.UnixMilli())}, m.IfLane(), unchanged))
+	_, err := w.env.Table.Write(ctx, m.WriteOp(table.Attrs{core.AttrWarnAgain: table.Number(again.UnixMilli())}, m.IfMailboxID(), unchanged))
 	if sometimes.True(errors.Is(err, table.ErrCondition), "relay: another sweep has requested the warning") {
 		return now, nil // the next sweep reads the time that the other one has written
 	}
@@ -74,7 +74,7 @@ func (w *Waker) warningJob(ctx context.Context, m *core.Member, id int64) error 
 
 // recordWarned ends the attempts of a warning. If the write fails, the member gets the warning again, with the same id.
 func (w *Waker) recordWarned(ctx context.Context, m *core.Member, id int64) {
-	_, err := w.env.Table.Write(ctx, m.WriteOp(table.Attrs{core.AttrWarned: table.Number(id)}, m.IfLane()))
+	_, err := w.env.Table.Write(ctx, m.WriteOp(table.Attrs{core.AttrWarned: table.Number(id)}, m.IfMailboxID()))
 	if err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "relay: a member went during its warning") {
 		w.env.Log.WarnContext(ctx, "failed to record a warning of expiry", "error", err)
 	}

@@ -12,10 +12,10 @@ import (
 // Queues hold bodies across an upgrade and a rollback, so each key must keep its name and its meaning.
 func TestJobBodiesKeepTheirKeys(t *testing.T) {
 	checkBody(t, "push", `{"g":"group","m":"member","s":1,"c":"conn","w":true,"n":2,"r":3,"b":4,"f":5,`+
-		`"e":{"l":"lane","f":"AQI=","u":6,"o":true,"r":7},"k":{"n":8,"u":9,"t":10},"u":11,"l":12}`,
+		`"e":{"l":"mailbox","f":"AQI=","u":6,"o":true,"r":7},"k":{"n":8,"u":9,"t":10},"u":11,"l":12}`,
 		PushBody{
 			Group: "group", Member: "member", Seq: 1, Conn: "conn", Paced: true, Tries: 2, Unanswered: 3, Began: 4, RetryAfter: 5,
-			Message: &core.MessagePush{Lane: "lane", Frame: []byte{1, 2}, Until: 6, LowUrgency: true, Repeat: 7},
+			Message: &core.MessagePush{MailboxID: "mailbox", Frame: []byte{1, 2}, Until: 6, LowUrgency: true, Repeat: 7},
 			Shared:  sharedWake{Number: 8, Until: 9, Tail: 10},
 			Due:     11, TakeoverWait: 12,
 		})

@@ -57,7 +57,7 @@ func (s activityLiveness) pushed(ctx context.Context, m *core.Member, b PushBody
 	if !b.isForUnconfirmed() {
 		return
 	}
-	_, err := s.env.Table.Write(ctx, m.WriteOp(table.Attrs{core.AttrPushedUnconfirmed: table.Number(b.Seq)}, m.IfLane()))
+	_, err := s.env.Table.Write(ctx, m.WriteOp(table.Attrs{core.AttrPushedUnconfirmed: table.Number(b.Seq)}, m.IfMailboxID()))
 	if err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "relay: a member went during its push") {
 		s.env.Log.WarnContext(ctx, "failed to record a push", "error", err)
 	}

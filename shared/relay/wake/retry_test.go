@@ -28,7 +28,7 @@ func TestRetryPolicy(t *testing.T) {
 		invalid    = &push.Failure{Cause: push.Invalid}
 		unanswered = &push.Failure{Cause: push.Unavailable, MaybeSent: true}
 
-		hints  = &core.MessagePush{Lane: "lane"}
+		hints  = &core.MessagePush{MailboxID: "mailbox"}
 		shared = sharedWake{Number: 1, Until: 2}
 	)
 	for _, row := range []struct {
@@ -62,7 +62,7 @@ func TestRetryPolicy(t *testing.T) {
 			tryAgain, 8 * second, job{Tries: 11, Message: hints}},
 		{"with hints the twelfth failure takes over", job{Tries: 11, Message: hints}, content, down,
 			takeOverSharedWake, 8 * second, job{Tries: 12, Message: hints}},
-		{"the retry of a repeat has no number", job{Message: &core.MessagePush{Lane: "lane", Repeat: 4}}, content, down,
+		{"the retry of a repeat has no number", job{Message: &core.MessagePush{MailboxID: "mailbox", Repeat: 4}}, content, down,
 			tryAgain, second / 2, job{Tries: 1, Message: hints}},
 
 		{"invalid content uses up its tries, and does not take over", job{}, content, invalid, tryAgain, second / 2, job{Tries: 3}},

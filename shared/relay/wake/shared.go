@@ -108,7 +108,7 @@ func (w *Waker) replaceSharedWake(ctx context.Context, m *core.Member, b PushBod
 		delaysOther = isOld && othersRetry
 		until = max(until, lastUntil)
 		set := table.Attrs{core.AttrSharedWake: table.Number(number), core.AttrSharedUntil: table.Number(until)}
-		_, err = w.env.Table.Write(ctx, m.WriteOp(set, m.IfLane(), ifKeptUnchanged(m, core.AttrSharedWake)))
+		_, err = w.env.Table.Write(ctx, m.WriteOp(set, m.IfMailboxID(), ifKeptUnchanged(m, core.AttrSharedWake)))
 		if err == nil {
 			return sharedWake{Number: number, Until: until, Tail: m.Kept(core.AttrTail).Num()}, delaysOther
 		}
@@ -132,7 +132,7 @@ func (w *Waker) replaceSharedWake(ctx context.Context, m *core.Member, b PushBod
 // endSharedWake deletes the deadline of a wake that has ended. If that fails, the next outage's wake inherits the
 // deadline, which is better than failing the job and ringing again.
 func (w *Waker) endSharedWake(ctx context.Context, m *core.Member, number int64) {
-	op := m.WriteOp(nil, m.IfLane(), table.IfEqual(core.AttrSharedWake, table.Number(number)))
+	op := m.WriteOp(nil, m.IfMailboxID(), table.IfEqual(core.AttrSharedWake, table.Number(number)))
 	op.Remove = []string{core.AttrSharedUntil}
 	_, err := w.env.Table.Write(ctx, op)
 	if err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "relay: a wake ended that was not the shared one") {

@@ -165,7 +165,7 @@ func (w *Waker) recordAccepted(ctx context.Context, m *core.Member, kind push.Ki
 func (w *Waker) savePushed(ctx context.Context, m *core.Member, numbers []int64) error {
 	for range w.env.Retry.Attempts(ctx) {
 		set := table.Attrs{core.AttrTracked: withPushed(m, numbers)}
-		_, err := w.env.Table.Write(ctx, m.WriteOp(set, m.IfLane(), ifKeptUnchanged(m, core.AttrTracked)))
+		_, err := w.env.Table.Write(ctx, m.WriteOp(set, m.IfMailboxID(), ifKeptUnchanged(m, core.AttrTracked)))
 		if !sometimes.True(errors.Is(err, table.ErrCondition), "relay: the tracked messages changed during a push") {
 			return err
 		}
@@ -173,7 +173,7 @@ func (w *Waker) savePushed(ctx context.Context, m *core.Member, numbers []int64)
 		if err != nil || latest == nil {
 			return err
 		}
-		if latest.Lane != m.Lane || len(trackedOf(latest)) == 0 {
+		if latest.MailboxID != m.MailboxID || len(trackedOf(latest)) == 0 {
 			return nil
 		}
 		m = latest

@@ -92,7 +92,7 @@ func (w *Waker) PushForUnacked(ctx context.Context, m *core.Member, seq int64, p
 		if m.AckOverdue() == 0 {
 			lower = table.IfNone(core.AttrAckOverdue)
 		}
-		_, err := w.env.Table.Write(ctx, m.WriteOp(table.Attrs{core.AttrAckOverdue: table.Number(seq)}, m.IfLane(), m.IfConn(), lower))
+		_, err := w.env.Table.Write(ctx, m.WriteOp(table.Attrs{core.AttrAckOverdue: table.Number(seq)}, m.IfMailboxID(), m.IfConn(), lower))
 		if err == nil {
 			break
 		}
@@ -100,7 +100,7 @@ func (w *Waker) PushForUnacked(ctx context.Context, m *core.Member, seq int64, p
 			return fmt.Errorf("record an overdue acknowledgement of %s: %w", m.Name(), err)
 		}
 		latest, err := w.members.Get(ctx, m.Group, m.Key)
-		if err != nil || latest == nil || latest.Lane != m.Lane {
+		if err != nil || latest == nil || latest.MailboxID != m.MailboxID {
 			return err
 		}
 		if latest.Conn == "" && latest.AckOverdue() < seq {

@@ -160,7 +160,7 @@ func deleteBeforePost(o *relay.Options, core func() *relay.Relay) {
 	onPost(o, func(ctx context.Context, next gateway.Front, id gateway.Conn, m gateway.Message) (gateway.Outcome, error) {
 		if m.Mark != 0 {
 			if c, _ := core().Conns.Load(ctx, id); c != nil {
-				_, _ = o.Table.Write(ctx, table.Op{Action: table.Delete, Key: table.Key{Partition: "l/" + c.Lane(), Sort: fmt.Sprintf("%016x", m.Mark)}})
+				_, _ = o.Table.Write(ctx, table.Op{Action: table.Delete, Key: table.Key{Partition: "l/" + c.MailboxID(), Sort: fmt.Sprintf("%016x", m.Mark)}})
 			}
 		}
 		return next.Post(ctx, id, m)

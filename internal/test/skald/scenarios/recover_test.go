@@ -184,7 +184,7 @@ func (w *world) mailboxLen(m *member) int {
 	if err != nil || member == nil {
 		w.T.Fatalf("GetMember found no member: %v", err)
 	}
-	items, err := table.QueryAll(w.T.Context(), w.Node.Database(), table.Query{Partition: "l/" + member.Lane})
+	items, err := table.QueryAll(w.T.Context(), w.Node.Database(), table.Query{Partition: "l/" + member.MailboxID})
 	if err != nil {
 		w.T.Fatal(err)
 	}
