@@ -10,8 +10,8 @@ import (
 )
 
 // This file checks acknowledged delivery, the Skald extension in which a sender gets a result for each entry
-// of an envelope, and a recipient acknowledges each delivery. t is one run of a relay handler, k a connection,
-// and a lane is the stored form of a mailbox.
+// of an envelope, and a recipient acknowledges each delivery. t is one run of a relay handler, and k a
+// connection.
 
 // pushSilence is how long an acknowledgement may be missing before it causes a push.
 const pushSilence = 10 * time.Second
@@ -42,20 +42,20 @@ func (w *world) ackedBegan(t *engine.Task, s *sentFrame) {
 // isStored reports whether a message has been put into the present mailbox of its recipient.
 func (w *world) isStored(m *message) bool {
 	r := w.model.memberOf(m.to)
-	return r != nil && slices.ContainsFunc(m.entries, func(e *entry) bool { return e.lane.id == r.lane })
+	return r != nil && slices.ContainsFunc(m.entries, func(e *entry) bool { return e.mailbox.id == r.mailboxID })
 }
 
 // numberedPut checks a message from a sender with acknowledged delivery before it is added to a mailbox.
-func (w *world) numberedPut(t *engine.Task, l *lane, m *message) {
+func (w *world) numberedPut(t *engine.Task, box *mailbox, m *message) {
 	switch {
 	case w.isStored(m):
 		w.e.Violate(propCopy, "%v gives %v a second place in the mailbox", t, m)
 	case m.refused:
 		w.e.Violate(propCopy, "%v stores %v, whose sender was told that it is refused", t, m)
-	case m.seq < l.newest[m.sock.lane]:
-		w.e.Violate(propOrder, "%v stores %v after #%d of the same sender", t, m, l.newest[m.sock.lane])
+	case m.seq < box.newest[m.sock.mailboxID]:
+		w.e.Violate(propOrder, "%v stores %v after #%d of the same sender", t, m, box.newest[m.sock.mailboxID])
 	}
-	l.newest[m.sock.lane] = m.seq
+	box.newest[m.sock.mailboxID] = m.seq
 }
 
 // checkLateCommand checks that a late copy of an already answered command changes nothing.
@@ -107,7 +107,7 @@ func (w *world) messageAnswered(m *message, r *skaldpb.Result) {
 	}
 	m.refused = true
 	// If its recipient was removed since it was stored, it has gone with that mailbox.
-	if i := slices.IndexFunc(m.entries, func(e *entry) bool { return e.lane.dead == "" }); i >= 0 && !w.mayHaveExpired(m.to.space) {
+	if i := slices.IndexFunc(m.entries, func(e *entry) bool { return e.mailbox.dead == "" }); i >= 0 && !w.mayHaveExpired(m.to.space) {
 		w.e.Violate(propAnswer, "%v is told that %v is refused (%s), and it is stored", m.from, m, w.describe(r.GetAnswer()))
 	}
 }

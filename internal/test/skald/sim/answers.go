@@ -9,8 +9,8 @@ import (
 )
 
 // This file checks that the relay's answers are true. Handlers run concurrently, so a refusal is justified if
-// its reason held at any step of the handler t. The saw* fields of factsOf(t) record that. A lane is a
-// mailbox, and a "denied" connection is an open one that the gateway has wrongly reported as gone.
+// its reason held at any step of the handler t. The saw* fields of factsOf(t) record that. A
+// "denied" connection is an open one that the gateway has wrongly reported as gone.
 
 // pairingStopped checks that the window is really closed when the relay answers PairingStopOk.
 func (w *world) pairingStopped(t *engine.Task) {
@@ -98,7 +98,7 @@ func (w *world) authOkPosted(t *engine.Task, k *connection) {
 			w.e.Violate(propPairing, "%v lets %v in with a token that has let somebody else in", t, k)
 		}
 	default:
-		if k.lane == "" {
+		if k.mailboxID == "" {
 			w.e.Violate(propRevoked, "%v says AuthOk to %v, which has not joined", t, k)
 		}
 	}
@@ -129,25 +129,25 @@ func (w *world) authorizeOkPosted(t *engine.Task, f *skaldpb.AuthorizeOk) {
 		// (A client that has paired again meanwhile is pending, one that the operator has revoked is gone.)
 		w.e.Violate(propAnswer, "%v answers that %d clients are authorised, there are %d", t, f.GetAuthorized(), authorised)
 	}
-	for _, l := range w.model.lanes {
-		if l.dead != "revoked" || l.peer.space != ns || frameOf(t).listed[l.peer] {
+	for _, box := range w.model.mailboxes {
+		if box.dead != "revoked" || box.peer.space != ns || frameOf(t).listed[box.peer] {
 			continue
 		}
-		w.checkRevocationComplete(t, l)
+		w.checkRevocationComplete(t, box)
 	}
 }
 
 // checkRevocationComplete checks, when a revocation is confirmed, that the mailbox is empty and the connection closed.
-func (w *world) checkRevocationComplete(t *engine.Task, l *lane) {
-	l.silent = cmp.Or(l.silent, w.e.Step)
-	for _, e := range l.entries {
+func (w *world) checkRevocationComplete(t *engine.Task, box *mailbox) {
+	box.silent = cmp.Or(box.silent, w.e.Step)
+	for _, e := range box.entries {
 		if !e.expired() {
-			w.e.Violate(propRevoked, "%v confirms the revocation of %v, but %s is still in its mailbox", t, l.peer, e.describe())
+			w.e.Violate(propRevoked, "%v confirms the revocation of %v, but %s is still in its mailbox", t, box.peer, e.describe())
 			return
 		}
 	}
-	if k := w.connection(l.conn); k != nil && k.sock.Open() && !k.sock.Denied() {
-		w.e.Violate(propRevoked, "%v confirms the revocation of %v, but its connection %v is open", t, l.peer, k)
+	if k := w.connection(box.conn); k != nil && k.sock.Open() && !k.sock.Denied() {
+		w.e.Violate(propRevoked, "%v confirms the revocation of %v, but its connection %v is open", t, box.peer, k)
 	}
 }
 
@@ -163,7 +163,7 @@ func (w *world) presenceListPosted(t *engine.Task, k *connection, f *skaldpb.Pre
 		}
 		self = self || p == k.peer
 	}
-	if m := w.model.memberOf(k.peer); !self && m != nil && m.lane == k.lane {
+	if m := w.model.memberOf(k.peer); !self && m != nil && m.mailboxID == k.mailboxID {
 		w.e.Violate(propPresence, "%v leaves the requester out of the list", t)
 	}
 }
@@ -171,12 +171,12 @@ func (w *world) presenceListPosted(t *engine.Task, k *connection, f *skaldpb.Pre
 // checkConfirmed checks that what was confirmed has left its mailbox, expired or not: an
 // expired frame comes back when the clock is set back.
 func (w *world) checkConfirmed(t *engine.Task) {
-	l := w.model.lanes[connectionOf(t).lane]
-	if t.Killed || t.Err != nil || !factsOf(t).joined || l == nil || l.dead != "" {
+	box := w.model.mailboxes[connectionOf(t).mailboxID]
+	if t.Killed || t.Err != nil || !factsOf(t).joined || box == nil || box.dead != "" {
 		return
 	}
 	for _, mark := range t.Marks {
-		if e := l.entries[int64(mark&^uint64(marks))]; e != nil {
+		if e := box.entries[int64(mark&^uint64(marks))]; e != nil {
 			w.e.Violate(propTwice, "%v leaves %s in the mailbox", t, e.describe())
 			return
 		}

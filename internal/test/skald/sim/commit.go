@@ -10,12 +10,12 @@ import (
 )
 
 // This file checks each write of the relay to a member's item as it takes effect. t is the handler that
-// writes, and a lane is a mailbox. A member's epoch grows with each connection. A "fence" (the attribute "f."
-// plus a sender's lane) is the newest epoch from which a recipient has got a message; older ones are then
+// writes. A member's epoch grows with each connection. A "fence" (the attribute "f."
+// plus a sender's mailbox id) is the newest epoch from which a recipient has got a message; older ones are then
 // refused. connState is 1 while the mailbox is being delivered, and 2 afterwards.
 
 // Wrote applies a task's writes to the model and checks them. Members come first, because the
-// checks of a lane use the member's new state.
+// checks of a mailbox use the member's new state.
 func (w *world) Wrote(t *engine.Task, ops []table.Op) {
 	w.checkLateCommand(t, ops)
 	recordMarkedFrame(t, ops)
@@ -36,24 +36,24 @@ func (w *world) Wrote(t *engine.Task, ops []table.Op) {
 	}
 	w.checkWholeList(t, ops)
 	w.checkLists(t)
-	touched := make(map[*lane]bool, 2)
+	touched := make(map[*mailbox]bool, 2)
 	for i := range ops {
 		o := &ops[i]
-		id, ok := strings.CutPrefix(o.Key.Partition, lanePrefix)
+		id, ok := strings.CutPrefix(o.Key.Partition, mailboxPrefix)
 		if !ok {
 			continue
 		}
-		l := w.model.lane(id)
-		touched[l] = true
+		box := w.model.mailbox(id)
+		touched[box] = true
 		switch o.Action {
 		case table.Put:
-			w.entryPut(t, l, o)
+			w.entryPut(t, box, o)
 		case table.Delete:
-			w.entryDeleted(t, l, laneSeq(o.Key), ops[len(ops)-1].Add["sm"] < 0)
+			w.entryDeleted(t, box, entrySeq(o.Key), ops[len(ops)-1].Add["sm"] < 0)
 		}
 	}
-	for l := range touched {
-		w.checkCounters(t, l)
+	for box := range touched {
+		w.checkCounters(t, box)
 	}
 	w.checkTotals(t)
 }
@@ -91,21 +91,21 @@ func (w *world) memberWritten(t *engine.Task, o *table.Op) {
 		w.e.Violate(propPairing, "%v has made a member with a key that no peer has", t)
 		return
 	}
-	if old == nil || old.lane != now.lane {
+	if old == nil || old.mailboxID != now.mailboxID {
 		if old != nil {
 			w.memberGone(t, old)
 		}
 		w.memberMade(t, now)
 		old = nil
 	}
-	l := g.lane(now.lane)
+	box := g.mailbox(now.mailboxID)
 	if old != nil {
-		w.memberChanged(t, l, old, now)
+		w.memberChanged(t, box, old, now)
 	}
 	if now.role == "client" && now.status == "authorised" && (old == nil || old.status != "authorised") {
 		w.authorised(t, now)
 	}
-	if now.rejected && l.rejected == 0 {
+	if now.rejected && box.rejected == 0 {
 		w.rejected(t, now)
 	}
 	if now.role == "client" && now.conn != "" && now.status != "authorised" {
@@ -113,31 +113,31 @@ func (w *world) memberWritten(t *engine.Task, o *table.Op) {
 	}
 	for _, name := range o.Remove {
 		if id, ok := strings.CutPrefix(name, "f."); ok {
-			if w.model.lane(id).dead == "" {
+			if w.model.mailbox(id).dead == "" {
 				w.e.Violate(propOrder, "%v: %v forgets a sender that is still there", t, now.peer)
 			}
-			delete(l.fences, id)
+			delete(box.fences, id)
 		}
 	}
 	for name, v := range o.Set {
 		if id, ok := strings.CutPrefix(name, "f."); ok {
-			if was := l.fences[id]; was > v.Num() {
-				w.e.Violate(propOrder, "%v: the fence of %v for lane %s goes back from %d to %d", t, now.peer, id, was, v.Num())
-			} else if was < v.Num() && connectionOf(t) != nil && id == connectionOf(t).lane {
+			if was := box.fences[id]; was > v.Num() {
+				w.e.Violate(propOrder, "%v: the fence of %v for mailbox %s goes back from %d to %d", t, now.peer, id, was, v.Num())
+			} else if was < v.Num() && connectionOf(t) != nil && id == connectionOf(t).mailboxID {
 				w.checkWaitedForOlderConn(t)
 			}
-			l.fences[id] = v.Num()
+			box.fences[id] = v.Num()
 		}
 	}
 }
 
 func (w *world) memberMade(t *engine.Task, m *member) {
-	l := w.model.lane(m.lane)
-	if l.peer != nil {
-		w.e.Violate(propLoss, "%v: %v has got the mailbox of %v", t, m.peer, l.peer)
+	box := w.model.mailbox(m.mailboxID)
+	if box.peer != nil {
+		w.e.Violate(propLoss, "%v: %v has got the mailbox of %v", t, m.peer, box.peer)
 	}
-	l.owner = m.key
-	l.peer = m.peer
+	box.owner = m.key
+	box.peer = m.peer
 	gr := w.model.group(m.group)
 	if m.role == "agent" {
 		gr.root = m.key
@@ -152,9 +152,9 @@ func (w *world) memberMade(t *engine.Task, m *member) {
 	}
 	m.peer.pairings++
 	m.peer.space.pairings++
-	l.nth = m.peer.pairings
-	l.by = connectionOf(t)
-	l.paired = w.e.Step
+	box.nth = m.peer.pairings
+	box.by = connectionOf(t)
+	box.paired = w.e.Step
 	if !pairs(t, m.peer) {
 		w.e.Violate(propPairing, "%v has made %v a member, which had not asked for it", t, m.peer)
 	}
@@ -162,20 +162,20 @@ func (w *world) memberMade(t *engine.Task, m *member) {
 
 // memberGone checks that there was a reason to delete or replace a member, and records it.
 func (w *world) memberGone(t *engine.Task, m *member) {
-	l := w.model.lane(m.lane)
-	l.conn = m.conn
+	box := w.model.mailbox(m.mailboxID)
+	box.conn = m.conn
 	gr := w.model.group(m.group)
-	w.excuseUncounted(t, l, gr)
+	w.excuseUncounted(t, box, gr)
 	switch {
 	case m.gen != gr.gen || (gr.root == m.key && frameOf(t) == nil) || (gr.root == m.key && connectionOf(t).peer == m.peer):
-		l.dead = "namespace deleted"
+		box.dead = "namespace deleted"
 	case w.model.members[gr.root] == nil:
-		l.dead = "namespace deleted"
+		box.dead = "namespace deleted"
 	case frameOf(t) != nil && frameOf(t).list && !frameOf(t).listed[m.peer] && connectionOf(t).peer == m.peer.space.agent && m.status == "authorised":
-		l.dead = "revoked"
+		box.dead = "revoked"
 	case t.What == "call" && t.Kind == revokeCall(m.peer):
-		l.dead = "revoked"
-		factsOf(t).revoked = l
+		box.dead = "revoked"
+		factsOf(t).revoked = box
 		m.peer.space.revocations++
 		m.peer.revocation = m.peer.space.revocations
 		gr.outlived = later(gr.outlived, m.seen)
@@ -183,14 +183,14 @@ func (w *world) memberGone(t *engine.Task, m *member) {
 			gr.outlived = later(gr.outlived, w.e.Now())
 		}
 	case gr.recorded != nil && !gr.recorded.allowed[m.peer] && m.status == "authorised":
-		l.dead = "revoked"
+		box.dead = "revoked"
 	case m.status == "authorised" && pairs(t, m.peer):
-		l.dead = "re-paired"
+		box.dead = "re-paired"
 	case m.status == "pending":
-		l.dead = "paired again"
+		box.dead = "paired again"
 	default:
 		w.e.Violate(propLoss, "%v has deleted %v (%s), which nobody has asked for", t, m.peer, m.status)
-		l.dead = "no reason"
+		box.dead = "no reason"
 	}
 	if gr.root == m.key {
 		w.namespaceGone(t, m, gr)
@@ -218,7 +218,7 @@ func (w *world) namespaceGone(t *engine.Task, root *member, gr *group) {
 }
 
 // memberChanged checks an update of an existing member.
-func (w *world) memberChanged(t *engine.Task, l *lane, old, now *member) {
+func (w *world) memberChanged(t *engine.Task, box *mailbox, old, now *member) {
 	if now.epoch < old.epoch || now.tail < old.tail {
 		w.e.Violate(propOrder, "%v: numbers of %v go back: epoch %d to %d, tail %d to %d", t, now.peer, old.epoch, now.epoch, old.tail, now.tail)
 	}
@@ -234,7 +234,7 @@ func (w *world) memberChanged(t *engine.Task, l *lane, old, now *member) {
 			k.reopened = true
 		}
 		if now.conn != "" && old.connState == 1 && now.connState == 2 {
-			w.checkDrained(t, l, now)
+			w.checkDrained(t, box, now)
 		}
 		return
 	}
@@ -259,7 +259,7 @@ func (w *world) memberChanged(t *engine.Task, l *lane, old, now *member) {
 		w.e.Violate(propExpiry, "%v lets %v into a namespace that is gone", t, now.peer)
 	}
 	w.checkNotRevokedByList(t, now)
-	k.lane = now.lane
+	k.mailboxID = now.mailboxID
 	k.epoch = now.epoch
 	k.joinedAt = time.Now()
 	k.joins++
@@ -280,7 +280,7 @@ const olderConnWait = 3 * time.Second
 func (w *world) replacedAt(o *connection) time.Time {
 	at := time.Now()
 	for _, k := range w.connections {
-		if k.peer == o.peer && k.lane == o.lane && k.epoch > o.epoch && k.joinedAt.Before(at) {
+		if k.peer == o.peer && k.mailboxID == o.mailboxID && k.epoch > o.epoch && k.joinedAt.Before(at) {
 			at = k.joinedAt
 		}
 	}
@@ -297,7 +297,7 @@ func (w *world) checkWaitedForOlderConn(t *engine.Task) {
 	// Look for an older connection of the same peer that was replaced less than olderConnWait ago and still has a
 	// queued message.
 	for _, o := range w.connections {
-		if o.peer != k.peer || o.lane != k.lane || o.epoch >= k.epoch || time.Since(w.replacedAt(o)) >= olderConnWait {
+		if o.peer != k.peer || o.mailboxID != k.mailboxID || o.epoch >= k.epoch || time.Since(w.replacedAt(o)) >= olderConnWait {
 			continue
 		}
 		if o.sock.Denied() {

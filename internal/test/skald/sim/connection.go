@@ -12,7 +12,7 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// connection holds what the simulated peer and the model know about one connection. A lane is a mailbox, the
+// connection holds what the simulated peer and the model know about one connection. The
 // front is the WebSocket gateway, and a connection "joins" when the relay makes it a member's current one.
 type connection struct {
 	world *world
@@ -43,9 +43,9 @@ type connection struct {
 	delayed             []func() // frames that are held back
 
 	// The model's state.
-	lane  string // the mailbox that its member had when it joined
-	epoch int64
-	joins int
+	mailboxID string // the mailbox that its member had when it joined
+	epoch     int64
+	joins     int
 	// replaced counts the takeovers of its member since it joined last, from the one that replaced it.
 	replaced int
 	// joinedAt is when it joined last.
@@ -120,7 +120,7 @@ type facts struct {
 	refused         bool // an Error was answered
 	closedOwn       bool
 	ended           bool
-	revoked         *lane // by the operator
+	revoked         *mailbox // by the operator
 	sawUnauthorised bool
 	sawClosedWindow bool
 	sawNoGroup      bool
@@ -130,7 +130,7 @@ type facts struct {
 	revocations int                  // likewise, when the task began
 	denied      []*connection        // open connections to which the front has denied it a post
 	touched     []*peer              // whose presence this task has changed
-	laneRead    map[string]time.Time // when a lane was last read
+	mailboxRead map[string]time.Time // when a mailbox was last read
 	pushToken   string               // of the member that a push job has read
 }
 

@@ -11,7 +11,7 @@
 // # The model
 //
 // The model (model.go) mirrors members, mailboxes, windows and groups by watching every write as it
-// takes effect. The checks are in commit.go, lanes.go and windows.go (what may be written),
+// takes effect. The checks are in commit.go, mailboxes.go and windows.go (what may be written),
 // observe.go (what may be posted), answers.go (what may be said), read.go (what a peer may
 // receive), world.go (what may be logged), acks.go (what acknowledged delivery promises),
 // total.go (what is billed), rejection.go (which pending phones are announced) and
@@ -21,10 +21,9 @@
 //
 // # Terms
 //
-// A lane is the core's name for the stored entries of one mailbox. A list is the set of clients in
-// an Authorize frame. A plain frame is one without acknowledged delivery. A front "denies" a
-// connection when it reports an open one as gone. Throughout, w is the world, t a handler's run,
-// and k a connection.
+// A list is the set of clients in an Authorize frame. A plain frame is one without acknowledged
+// delivery. A front "denies" a connection when it reports an open one as gone. Throughout, w is
+// the world, t a handler's run, and k a connection.
 //
 // The package is for tests only: nothing in it is part of a binary.
 package sim

@@ -81,8 +81,8 @@ func (e *entry) classFor(next *message, replacers []*entry) evictionClass {
 
 // storedBy returns the stored messages of a sender, oldest first, and those of them that have never expired.
 // The relay has certainly seen the latter, and may have seen all.
-func (l *lane) storedBy(sender *peer) (all, unexpired []*entry) {
-	for _, e := range l.entries {
+func (box *mailbox) storedBy(sender *peer) (all, unexpired []*entry) {
+	for _, e := range box.entries {
 		if e.stored() && e.msg != nil && e.msg.from == sender {
 			all = append(all, e)
 		}
@@ -94,13 +94,13 @@ func (l *lane) storedBy(sender *peer) (all, unexpired []*entry) {
 // needRoom returns the messages for which a task may have dropped e: those that it has to store in the
 // same mailbox, which was full until the drop.
 func (w *world) needRoom(t *engine.Task, e *entry) []*message {
-	m := w.model.members[e.lane.owner]
+	m := w.model.members[e.mailbox.owner]
 	if m == nil || m.storedCount+1 < w.plan.cap {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(frameOf(t).messages()), func(next *message) bool {
 		isCopy := next == e.msg || (next.numbered && w.isStored(next))
-		return next.live || next.to != e.lane.peer || isCopy || !factsOf(t).about(next).sawFull
+		return next.live || next.to != e.mailbox.peer || isCopy || !factsOf(t).about(next).sawFull
 	})
 }
 
@@ -110,7 +110,7 @@ func (w *world) supersedes(t *engine.Task, e *entry) bool {
 	if !e.stored() || e.msg == nil {
 		return false
 	}
-	all, unexpired := e.lane.storedBy(e.msg.from)
+	all, unexpired := e.mailbox.storedBy(e.msg.from)
 	return slices.ContainsFunc(w.needRoom(t, e), func(next *message) bool {
 		class := e.classFor(next, all)
 		leavesSooner := func(o *entry) bool {
@@ -122,10 +122,10 @@ func (w *world) supersedes(t *engine.Task, e *entry) bool {
 }
 
 // hasEvictable reports whether the mailbox certainly holds a message that gives way to next.
-func (l *lane) hasEvictable(next *message) bool {
-	if l.world().plan.hints == nil {
+func (box *mailbox) hasEvictable(next *message) bool {
+	if box.world().plan.hints == nil {
 		return false
 	}
-	_, unexpired := l.storedBy(next.from)
+	_, unexpired := box.storedBy(next.from)
 	return slices.ContainsFunc(unexpired, func(e *entry) bool { return e.classFor(next, unexpired) != classStays })
 }

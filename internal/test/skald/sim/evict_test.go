@@ -43,7 +43,7 @@ func TestFullMailboxesOverBolt(t *testing.T) {
 func misreadsEntries(change func(table.Attrs)) func(*engine.Engine, table.Table) table.Table {
 	return func(_ *engine.Engine, next table.Table) table.Table {
 		return &engine.MutantTable{Table: next, OnQuery: func(_ context.Context, q table.Query, p table.Page) table.Page {
-			if strings.HasPrefix(q.Partition, lanePrefix) {
+			if strings.HasPrefix(q.Partition, mailboxPrefix) {
 				for _, it := range p.Items {
 					change(it.Attrs)
 				}

@@ -35,7 +35,7 @@ func (w *world) recordTakeover(k *connection, previous gateway.Conn) {
 		return
 	}
 	for _, o := range w.connections {
-		if o.lane == k.lane && (o.sock.ID == previous || o.replaced > 0) {
+		if o.mailboxID == k.mailboxID && (o.sock.ID == previous || o.replaced > 0) {
 			o.replaced++
 		}
 	}

@@ -67,7 +67,7 @@ func (w *world) checkReplaced() {
 		if k.joins == 0 || !k.sock.Open() || !k.sock.Attached() || k.sock.MayBeStranded() {
 			continue
 		}
-		if (m != nil && k.lane == m.lane && k.sock.ID != m.conn) || (m == nil && k.sock.Denied()) {
+		if (m != nil && k.mailboxID == m.mailboxID && k.sock.ID != m.conn) || (m == nil && k.sock.Denied()) {
 			w.e.Violate(propPresence, "%v is open, and the relay speaks to another one or to none", k)
 			return
 		}
@@ -98,7 +98,7 @@ func (w *world) checkQuiet() {
 			w.e.Violate(propStuck, "%v is connected by %v and at rest, but its mailbox is not open and nobody empties it", p, k)
 			return
 		}
-		for _, e := range w.model.lanes[m.lane].entries {
+		for _, e := range w.model.mailboxes[m.mailboxID].entries {
 			if e.expired() || (!k.acks && ((e.msg != nil && (e.msg.received || e.msg.lost)) || (w.e.Plan.Mode == engine.Functions && e.posted))) {
 				continue
 			}
@@ -129,8 +129,8 @@ func (w *world) checkWokenFor(p *peer, m *member, state string, counts func(*ent
 	if p.agent || m.pushToken == "" {
 		return
 	}
-	l := w.model.lanes[m.lane]
-	for _, e := range l.entries {
+	box := w.model.mailboxes[m.mailboxID]
+	for _, e := range box.entries {
 		switch {
 		case e.conn != "" || e.expired() || p.pushed >= e.put || (e.msg != nil && !e.msg.accepted) || !counts(e):
 		default:
@@ -225,7 +225,7 @@ func (w *world) checkDelivered() {
 			w.e.Violate(propStuck, "%v cannot connect in a calm world (connection %q, state %d)", p, m.conn, m.connState)
 			return
 		}
-		for _, e := range w.model.lanes[m.lane].entries {
+		for _, e := range w.model.mailboxes[m.mailboxID].entries {
 			if e.expired() || (w.e.Plan.Mode == engine.Functions && !k.acks && (e.posted || (e.msg != nil && (e.msg.received || e.msg.lost)))) {
 				continue
 			}
@@ -239,7 +239,7 @@ func (w *world) checkDelivered() {
 		}
 		gone := false
 		for _, e := range m.entries {
-			gone = gone || e.lane.dead != "" || e.expired()
+			gone = gone || e.mailbox.dead != "" || e.expired()
 		}
 		if !gone {
 			w.e.Violate(propLoss, "%v was accepted and has never arrived", m)

@@ -10,7 +10,7 @@ var kept = []uint64{
 	179815917201741,     // the front denies a connection whose record has expired
 	179815811900124,     // a phone is admitted while its namespace expires
 	179815731204619,     // a liveness check runs between a post and the record of that post
-	179815685904264,     // a message expires after a drain has read it, and before the drain counts the lane
+	179815685904264,     // a message expires after a drain has read it, and before the drain counts the mailbox
 	1798155907904,       // the front denies the agent, a month passes by the clock, and only then is it closed
 	1796141526403,       // a liveness check whose timestamp lay in the future ran every two minutes
 	1796157696547,       // a phone has left and is revoked, and OFFLINE is told again when an older connection ends

@@ -15,35 +15,35 @@ import (
 // model mirrors the parts of the table that the properties refer to. It is updated from each write,
 // so it depends on how the core lays out its items.
 type model struct {
-	world   *world
-	members map[table.Key]*member
-	lanes   map[string]*lane
-	groups  map[string]*group
-	entries []*entry // every entry that was ever stored
+	world     *world
+	members   map[table.Key]*member
+	mailboxes map[string]*mailbox
+	groups    map[string]*group
+	entries   []*entry // every entry that was ever stored
 }
 
 // member mirrors the item of a member.
 type member struct {
-	key                         table.Key
-	group                       string
-	peer                        *peer
-	lane, gen, status, role     string
-	pushToken                   string
-	list                        string // names the list that is being applied
-	again                       bool   // it was a member before it paired
-	rejected                    bool   // it is not to be announced again
-	suspended                   bool
-	conn                        gateway.Conn
-	connState                   int64 // 1 while its mailbox is being drained, 2 afterwards
-	epoch                       int64 // grows with each connection that joins
-	tail                        int64 // the number of the last entry in its lane
-	storedCount, transientCount int64 // the relay's counters of the entries in its lane
-	total                       int64 // the relay's count of the stored messages that were ever put into its lane; see total.go
-	seen                        time.Time
+	key                          table.Key
+	group                        string
+	peer                         *peer
+	mailboxID, gen, status, role string
+	pushToken                    string
+	list                         string // names the list that is being applied
+	again                        bool   // it was a member before it paired
+	rejected                     bool   // it is not to be announced again
+	suspended                    bool
+	conn                         gateway.Conn
+	connState                    int64 // 1 while its mailbox is being drained, 2 afterwards
+	epoch                        int64 // grows with each connection that joins
+	tail                         int64 // the number of the last entry in its mailbox
+	storedCount, transientCount  int64 // the relay's counters of the entries in its mailbox
+	total                        int64 // the relay's count of the stored messages that were ever put into its mailbox; see total.go
+	seen                         time.Time
 }
 
-// lane mirrors a mailbox.
-type lane struct {
+// mailbox mirrors the stored entries of one member.
+type mailbox struct {
 	id       string
 	owner    table.Key
 	peer     *peer
@@ -62,13 +62,13 @@ type lane struct {
 	// Frames that were deleted after a clock that was set back had revived them: the counters
 	// have gone down for each, although they may not have counted it any more.
 	revivedStored, revivedTransient int64
-	newest                          map[string]int   // the last message of a sender with acknowledged delivery, by its lane
-	fences                          map[string]int64 // the highest epoch that a sender has spoken with, by its lane
+	newest                          map[string]int   // the last message of a sender with acknowledged delivery, by its mailbox id
+	fences                          map[string]int64 // the highest epoch that a sender has spoken with, by its mailbox id
 }
 
 // entry mirrors a frame in a mailbox.
 type entry struct {
-	lane     *lane
+	mailbox  *mailbox
 	seq      int64
 	msg      *message // nil: a notice of the relay
 	paired   *peer    // for a ClientPaired, the phone that it announces
@@ -113,26 +113,26 @@ type recordedList struct {
 func (g *model) init(w *world) {
 	g.world = w
 	g.members = make(map[table.Key]*member)
-	g.lanes = make(map[string]*lane)
+	g.mailboxes = make(map[string]*mailbox)
 	g.groups = make(map[string]*group)
 }
 
 const (
-	groupPrefix = "g/"
-	memberSort  = "m/"
-	lanePrefix  = "l/"
-	connPrefix  = "c/"
-	rootSort    = "x/root"
-	windowSort  = "x/pairing"
+	groupPrefix   = "g/"
+	memberSort    = "m/"
+	mailboxPrefix = "l/"
+	connPrefix    = "c/"
+	rootSort      = "x/root"
+	windowSort    = "x/pairing"
 )
 
-func (g *model) lane(id string) *lane {
-	l := g.lanes[id]
-	if l == nil {
-		l = &lane{id: id, entries: make(map[int64]*entry), fences: make(map[string]int64), newest: make(map[string]int)}
-		g.lanes[id] = l
+func (g *model) mailbox(id string) *mailbox {
+	box := g.mailboxes[id]
+	if box == nil {
+		box = &mailbox{id: id, entries: make(map[int64]*entry), fences: make(map[string]int64), newest: make(map[string]int)}
+		g.mailboxes[id] = box
 	}
-	return l
+	return box
 }
 
 func (g *model) group(name string) *group {
@@ -160,7 +160,7 @@ func (g *model) online(m *member) bool {
 
 // expired reports whether the entry has expired, even if the clock was set back since.
 func (e *entry) expired() bool {
-	return e.lapsed || e.expiredAt(e.lane.world().e.Now())
+	return e.lapsed || e.expiredAt(e.mailbox.world().e.Now())
 }
 
 func (e *entry) expiredAt(t time.Time) bool { return !e.expires.IsZero() && !t.Before(e.expires) }
@@ -168,12 +168,12 @@ func (e *entry) expiredAt(t time.Time) bool { return !e.expires.IsZero() && !t.B
 // stored reports whether the entry counts towards the mailbox cap.
 func (e *entry) stored() bool { return e.conn == "" && e.paired == nil }
 
-func (l *lane) world() *world { return l.peer.world }
+func (box *mailbox) world() *world { return box.peer.world }
 
 // depth returns the number of stored frames that have not expired.
-func (l *lane) depth() int64 {
+func (box *mailbox) depth() int64 {
 	var n int64
-	for _, e := range l.entries {
+	for _, e := range box.entries {
 		if e.stored() && !e.expired() {
 			n++
 		}
@@ -182,10 +182,10 @@ func (l *lane) depth() int64 {
 }
 
 // maxDepth is like depth, but also counts expired frames that setting the clock back may have revived.
-func (l *lane) maxDepth() int64 {
+func (box *mailbox) maxDepth() int64 {
 	var n int64
-	for _, e := range l.entries {
-		if e.stored() && (!e.expired() || l.world().e.Now().Before(e.expires)) {
+	for _, e := range box.entries {
+		if e.stored() && (!e.expired() || box.world().e.Now().Before(e.expires)) {
 			n++
 		}
 	}
@@ -201,8 +201,8 @@ func (g *model) readMember(k table.Key) *member {
 	a := it.Attrs
 	m := &member{
 		key: k, group: strings.TrimPrefix(k.Partition, groupPrefix),
-		peer: g.world.peerOfHex(strings.TrimPrefix(k.Sort, memberSort)),
-		lane: a["lane"].Str(), gen: a["gen"].Str(), status: a["st"].Str(), role: a["role"].Str(), pushToken: a["tok"].Str(),
+		peer:      g.world.peerOfHex(strings.TrimPrefix(k.Sort, memberSort)),
+		mailboxID: a["lane"].Str(), gen: a["gen"].Str(), status: a["st"].Str(), role: a["role"].Str(), pushToken: a["tok"].Str(),
 		conn: gateway.Conn(a["conn"].Str()), connState: a["cs"].Num(), epoch: a["ep"].Num(),
 		tail: a["tail"].Num(), storedCount: a["n"].Num(), transientCount: a["tn"].Num(), total: a["sm"].Num(),
 		list: a["x.list.id"].Str(), again: a["x.again"].Kind() != 0, suspended: a["off"].Kind() != 0,
@@ -214,8 +214,8 @@ func (g *model) readMember(k table.Key) *member {
 	return m
 }
 
-// laneSeq is the number of a lane's entry.
-func laneSeq(k table.Key) int64 {
+// entrySeq is the number of a mailbox's entry.
+func entrySeq(k table.Key) int64 {
 	n, err := strconv.ParseInt(k.Sort, 16, 64)
 	if err != nil {
 		return -1
@@ -226,7 +226,7 @@ func laneSeq(k table.Key) int64 {
 // Shut notes that a front has closed a connection.
 func (w *world) Shut(sock *engine.Socket) {
 	k := sock.Owner.(*connection)
-	if k.lane == "" {
+	if k.mailboxID == "" {
 		return
 	}
 	at := w.e.Now()
@@ -245,30 +245,30 @@ func (w *world) Shut(sock *engine.Socket) {
 // compare checks the model against the table itself.
 func (g *model) compare(when string) {
 	w := g.world
-	for id, l := range g.lanes {
-		items := w.e.PeekAll(lanePrefix+id, "")
+	for id, box := range g.mailboxes {
+		items := w.e.PeekAll(mailboxPrefix+id, "")
 		there := make(map[int64]bool, len(items))
 		for _, it := range items {
-			seq := laneSeq(it.Key)
+			seq := entrySeq(it.Key)
 			there[seq] = true
-			if l.entries[seq] == nil {
-				w.e.Violate("storage", "%s: lane %s has entry %d, which nobody has written or which was deleted", when, id, seq)
+			if box.entries[seq] == nil {
+				w.e.Violate("storage", "%s: mailbox %s has entry %d, which nobody has written or which was deleted", when, id, seq)
 			}
 		}
-		for seq, e := range l.entries {
+		for seq, e := range box.entries {
 			if !there[seq] && !e.expired() {
-				w.e.Violate(propLoss, "%s: entry %d of lane %s (%v) is not in the table any more", when, seq, id, e.msg)
+				w.e.Violate(propLoss, "%s: entry %d of mailbox %s (%v) is not in the table any more", when, seq, id, e.msg)
 			}
 		}
 	}
 	for k, m := range g.members {
 		now := g.readMember(k)
-		if now == nil || now.lane != m.lane || now.conn != m.conn || now.epoch != m.epoch || now.tail != m.tail {
+		if now == nil || now.mailboxID != m.mailboxID || now.conn != m.conn || now.epoch != m.epoch || now.tail != m.tail {
 			w.e.Violate("storage", "%s: the table does not hold %v as it was written", when, m.peer)
 		}
 	}
 }
 
-func laneEntry(lane string, seq int64) table.Key {
-	return table.Key{Partition: lanePrefix + lane, Sort: fmt.Sprintf("%016x", seq)}
+func entryKey(id string, seq int64) table.Key {
+	return table.Key{Partition: mailboxPrefix + id, Sort: fmt.Sprintf("%016x", seq)}
 }

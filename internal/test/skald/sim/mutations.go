@@ -16,8 +16,8 @@ import (
 )
 
 // Mutations returns the deliberate bugs that the simulation must detect. Each wraps the table, gateway or
-// queue so that the correct relay misbehaves as its What says. A lane is a mailbox, and a mark identifies a
-// posted frame in its confirmation.
+// queue so that the correct relay misbehaves as its What says. A mark identifies a posted frame in
+// its confirmation.
 func Mutations() []engine.Mutation {
 	return slices.Concat([]engine.Mutation{engine.NoWake()}, mailboxMutations(), presenceMutations(), admissionMutations(), frontMutations(), pairingMutations())
 }
@@ -164,17 +164,17 @@ func frontMutations() []engine.Mutation {
 
 func isMember(k table.Key) bool { return strings.HasPrefix(k.Sort, memberSort) }
 
-func isLane(k table.Key) bool { return strings.HasPrefix(k.Partition, lanePrefix) }
+func isEntry(k table.Key) bool { return strings.HasPrefix(k.Partition, mailboxPrefix) }
 
-// isAppend reports whether ops add a frame to the end of a lane.
+// isAppend reports whether ops add a frame to the end of a mailbox.
 func isAppend(ops []table.Op) bool {
-	return len(ops) == 2 && isMember(ops[0].Key) && ops[0].Set["tail"].Kind() != 0 && isLane(ops[1].Key)
+	return len(ops) == 2 && isMember(ops[0].Key) && ops[0].Set["tail"].Kind() != 0 && isEntry(ops[1].Key)
 }
 
-// isConfirm reports whether ops delete frames from a lane and decrement its counter.
+// isConfirm reports whether ops delete frames from a mailbox and decrement its counter.
 func isConfirm(ops []table.Op) bool {
 	last := ops[len(ops)-1]
-	return isMember(last.Key) && len(last.Add) > 0 && isLane(ops[0].Key)
+	return isMember(last.Key) && len(last.Add) > 0 && isEntry(ops[0].Key)
 }
 
 // isJoin reports whether o makes a connection the current one of a member.

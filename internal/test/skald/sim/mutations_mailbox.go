@@ -95,7 +95,7 @@ func mailboxMutations() []engine.Mutation {
 			Front: func(e *engine.Engine, next gateway.Front) gateway.Front {
 				return &engine.MutantFront{Front: next, OnPost: func(ctx context.Context, c gateway.Conn, m gateway.Message) (gateway.Outcome, error) {
 					if k := e.Socket(c); k != nil && m.Mark != 0 && m.Mark&transientMark == 0 {
-						key := table.Key{Partition: lanePrefix + k.Owner.(*connection).lane, Sort: fmt.Sprintf("%016x", m.Mark)}
+						key := table.Key{Partition: mailboxPrefix + k.Owner.(*connection).mailboxID, Sort: fmt.Sprintf("%016x", m.Mark)}
 						if _, err := e.Table().Write(ctx, table.Op{Action: table.Delete, Key: key}); err != nil {
 							return 0, err
 						}
@@ -152,7 +152,7 @@ func mailboxMutations() []engine.Mutation {
 			What: "a frame that has expired before it is confirmed is left to the table",
 			Table: func(e *engine.Engine, next table.Table) table.Table {
 				return &engine.MutantTable{Table: next, Instead: func(ctx context.Context, ops []table.Op) (bool, error) {
-					return engine.TaskOf(ctx).What == "confirmed" && !isConfirm(ops) && isLane(ops[0].Key), nil
+					return engine.TaskOf(ctx).What == "confirmed" && !isConfirm(ops) && isEntry(ops[0].Key), nil
 				}}
 			},
 		},
@@ -181,7 +181,7 @@ func mailboxMutations() []engine.Mutation {
 			What: "the mailbox is read from its end",
 			Table: func(e *engine.Engine, next table.Table) table.Table {
 				return &engine.MutantTable{Table: next, OnQuery: func(_ context.Context, q table.Query, p table.Page) table.Page {
-					if strings.HasPrefix(q.Partition, lanePrefix) {
+					if strings.HasPrefix(q.Partition, mailboxPrefix) {
 						slices.Reverse(p.Items)
 					}
 					return p

@@ -164,7 +164,7 @@ func admissionMutations() []engine.Mutation {
 			What: "revocation deletes the client but not its mailbox",
 			Table: onTransact(func(ops []table.Op) []table.Op {
 				return slices.DeleteFunc(slices.Clone(ops), func(o table.Op) bool {
-					return isLane(o.Key) && o.Action == table.Delete && len(o.Conds) == 0
+					return isEntry(o.Key) && o.Action == table.Delete && len(o.Conds) == 0
 				})
 			}),
 		},

@@ -86,9 +86,9 @@ func pairingMutations() []engine.Mutation {
 							continue
 						}
 						agent := g.members[g.group(m.group).root]
-						for seq, entry := range g.lane(agent.lane).entries {
+						for seq, entry := range g.mailbox(agent.mailboxID).entries {
 							if entry.paired == m.peer {
-								ops = append(ops, table.Op{Action: table.Delete, Key: laneEntry(agent.lane, seq)})
+								ops = append(ops, table.Op{Action: table.Delete, Key: entryKey(agent.mailboxID, seq)})
 							}
 						}
 					}

@@ -16,7 +16,7 @@ import (
 )
 
 // This file observes each running handler t of the relay. It records what t could have read, and checks every
-// frame and push that t sends. k is a connection, and a lane is a mailbox. A mark is the number with which a
+// frame and push that t sends. k is a connection. A mark is the number with which a
 // mailbox entry is posted, and by which its delivery is confirmed.
 
 // The high bits of a mark give the kind of a mailbox entry, and the rest is its number.
@@ -69,12 +69,12 @@ func (w *world) seeRecipient(k *connection, m *message, facts *messageFacts) {
 	if r == nil || (r.role == "client" && r.status != "authorised") {
 		facts.sawInvalidRecipient = true
 		facts.sawOffline = true
-	} else if l := w.model.lanes[r.lane]; l != nil {
-		if w.plan.cap > 0 && l.maxDepth() >= w.plan.cap {
+	} else if box := w.model.mailboxes[r.mailboxID]; box != nil {
+		if w.plan.cap > 0 && box.maxDepth() >= w.plan.cap {
 			facts.sawFull = true
-			facts.sawNoRoom = facts.sawNoRoom || !l.hasEvictable(m)
+			facts.sawNoRoom = facts.sawNoRoom || !box.hasEvictable(m)
 		}
-		if l.fences[k.lane] > k.epoch {
+		if box.fences[k.mailboxID] > k.epoch {
 			facts.stale = true
 		}
 		rk := w.connection(r.conn)
@@ -127,13 +127,13 @@ func (w *world) Queried(t *engine.Task, q table.Query) {
 	if w.onMembers != nil && q.Prefix == memberSort {
 		w.onMembers(t)
 	}
-	// A drain posts what it has read with a limit. It reads a whole lane only to count it.
-	if id, ok := strings.CutPrefix(q.Partition, lanePrefix); ok && q.Limit > 0 {
+	// A drain posts what it has read with a limit. It reads a whole mailbox only to count it.
+	if id, ok := strings.CutPrefix(q.Partition, mailboxPrefix); ok && q.Limit > 0 {
 		f := factsOf(t)
-		if f.laneRead == nil {
-			f.laneRead = make(map[string]time.Time)
+		if f.mailboxRead == nil {
+			f.mailboxRead = make(map[string]time.Time)
 		}
-		f.laneRead[id] = w.e.Now()
+		f.mailboxRead[id] = w.e.Now()
 	}
 }
 
@@ -175,7 +175,7 @@ func (w *world) Posted(t *engine.Task, sock *engine.Socket, d gateway.Message, t
 	case *skaldpb.RelayFrame_Message:
 		w.messagePosted(t, k, f.Message, taken)
 	case *skaldpb.RelayFrame_PresenceEvent:
-		if d.Mark == 0 { // otherwise it was checked when it was put into the lane
+		if d.Mark == 0 { // otherwise it was checked when it was put into the mailbox
 			w.presencePosted(t, k, f.PresenceEvent)
 		}
 	case *skaldpb.RelayFrame_Error:
@@ -201,13 +201,13 @@ func (w *world) Posted(t *engine.Task, sock *engine.Socket, d gateway.Message, t
 	if d.Mark == 0 && !own && k != nil {
 		w.checkDirectPost(t, k, &f)
 	}
-	if !taken || k == nil || k.lane == "" {
+	if !taken || k == nil || k.mailboxID == "" {
 		return
 	}
-	if l := w.model.lanes[k.lane]; l != nil && l.silent > 0 {
+	if box := w.model.mailboxes[k.mailboxID]; box != nil && box.silent > 0 {
 		// Only closing the connection stops a handler that read the member before the revocation.
 		// If the front has wrongly reported the connection as gone, a job closes it later.
-		underWay := t.Start <= l.silent
+		underWay := t.Start <= box.silent
 		switch {
 		case f.GetError() != nil || f.GetAuthError() != nil:
 		case underWay && sock.Denied():
@@ -233,14 +233,14 @@ func (w *world) checkDirectPost(t *engine.Task, k *connection, f *skaldpb.RelayF
 
 // findEntry finds the mailbox entry that a posted mark refers to, and checks the post against it.
 func (w *world) findEntry(t *engine.Task, k *connection, d gateway.Message, taken bool) {
-	l := w.model.lanes[k.lane]
-	if l == nil {
+	box := w.model.mailboxes[k.mailboxID]
+	if box == nil {
 		w.e.Violate(propLoss, "%v posts a marked frame to %v, which no member stands behind", t, k)
 		return
 	}
-	e := l.entries[int64(d.Mark&^uint64(marks))]
+	e := box.entries[int64(d.Mark&^uint64(marks))]
 	if e == nil {
-		return // confirmed meanwhile, or removed with the lane
+		return // confirmed meanwhile, or removed with the mailbox
 	}
 	k.marked[d.Mark] = e
 	e.handed = append(e.handed, k.sock.ID)
@@ -251,7 +251,7 @@ func (w *world) findEntry(t *engine.Task, k *connection, d gateway.Message, take
 	if e.msg != nil && !bytes.Contains(d.Data, e.msg.ciphertext) {
 		w.e.Violate(propBytes, "%v posts other bytes than those of %v", t, e.msg)
 	}
-	at, read := factsOf(t).laneRead[l.id]
+	at, read := factsOf(t).mailboxRead[box.id]
 	if !read {
 		at = t.At
 	}
@@ -293,7 +293,7 @@ func (w *world) messagePosted(t *engine.Task, k *connection, f *skaldpb.Message,
 
 // observeNotice checks a frame of the relay itself that waits in a mailbox.
 func (w *world) observeNotice(t *engine.Task, e *entry, data []byte) {
-	to := e.lane.peer
+	to := e.mailbox.peer
 	var f skaldpb.RelayFrame
 	if proto.Unmarshal(data, &f) != nil {
 		w.e.Violate("frames", "%v stores a notice for %v that cannot be decoded", t, to)

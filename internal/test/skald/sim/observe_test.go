@@ -15,12 +15,12 @@ func TestOwnMessageMayExpireUnderWay(t *testing.T) {
 		e := engine.New(1, World)
 		w := e.World().(*world)
 		p := &peer{world: w, name: "phone"}
-		k := &connection{sock: &engine.Socket{ID: "c1"}, peer: p, lane: "lane", marked: map[uint64]*entry{}}
-		l := w.model.lane(k.lane)
-		l.peer = p
+		k := &connection{sock: &engine.Socket{ID: "c1"}, peer: p, mailboxID: "mailbox", marked: map[uint64]*entry{}}
+		box := w.model.mailbox(k.mailboxID)
+		box.peer = p
 		m := newMessage(0, p, p, false, 60)
 		other := newMessage(1, p, p, false, 60)
-		l.entries[7] = &entry{lane: l, seq: 7, msg: m, expires: e.Now().Add(-time.Second)}
+		box.entries[7] = &entry{mailbox: box, seq: 7, msg: m, expires: e.Now().Add(-time.Second)}
 		h := &engine.Task{What: "frame", At: e.Now(), About: &sentFrame{msg: other}, Owned: &facts{}}
 		if own {
 			h.About = &sentFrame{msg: m}

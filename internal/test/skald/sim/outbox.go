@@ -12,7 +12,7 @@ import (
 
 // outbox is what a peer holds until it has a final result. It outlives connections.
 type outbox struct {
-	lane           string // of the pairing that it belongs to
+	mailboxID      string // of the pairing that it belongs to
 	stream, lastID uint64
 	items          []*item
 }
@@ -34,8 +34,8 @@ const maxHeld = 8
 // given up, because its keys are gone.
 func (k *connection) openOutbox() {
 	o := &k.peer.outbox
-	if o.lane != k.lane {
-		*o = outbox{lane: k.lane, stream: o.stream + 1}
+	if o.mailboxID != k.mailboxID {
+		*o = outbox{mailboxID: k.mailboxID, stream: o.stream + 1}
 	}
 	k.sendAgain()
 }

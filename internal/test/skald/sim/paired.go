@@ -13,7 +13,7 @@ import (
 )
 
 // This file checks pairing and authorisation. t is one run of a relay handler. Each pairing gives a phone a
-// new mailbox (a "lane"). A "list" is the set of clients in an Authorize; the relay stores a long one first,
+// new mailbox. A "list" is the set of clients in an Authorize; the relay stores a long one first,
 // and then applies it in several transactions.
 
 // pairs reports whether t handles the pairing Auth of p.
@@ -24,7 +24,7 @@ func pairs(t *engine.Task, p *peer) bool {
 // stillPairedBy reports whether the phone's current membership stems from the pairing on k.
 func (w *world) stillPairedBy(k *connection) bool {
 	m := w.model.memberOf(k.peer)
-	return m != nil && w.model.lane(m.lane).by == k && m.gen == w.model.group(m.group).gen
+	return m != nil && w.model.mailbox(m.mailboxID).by == k && m.gen == w.model.group(m.group).gen
 }
 
 // checkStoredClientPaired checks a ClientPaired that is stored in the agent's mailbox.
@@ -33,8 +33,8 @@ func (w *world) checkStoredClientPaired(t *engine.Task, e *entry, data []byte) {
 	if proto.Unmarshal(data, &f) == nil {
 		e.paired = w.peerOf(f.GetClientPaired().GetClientEd25519Pub())
 	}
-	if e.paired == nil || !e.lane.peer.agent || !pairs(t, e.paired) {
-		w.e.Violate(propPairing, "%v owes %v a notice of a pairing that was none", t, e.lane.peer)
+	if e.paired == nil || !e.mailbox.peer.agent || !pairs(t, e.paired) {
+		w.e.Violate(propPairing, "%v owes %v a notice of a pairing that was none", t, e.mailbox.peer)
 		return
 	}
 	e.nth = e.paired.pairings
@@ -45,7 +45,7 @@ func (w *world) checkStoredClientPaired(t *engine.Task, e *entry, data []byte) {
 // running: the repeat may then be about its earlier pairing.
 func (w *world) checkRepeatedClientPaired(t *engine.Task, f *skaldpb.ClientPaired) {
 	if p := w.peerOf(f.GetClientEd25519Pub()); p != nil && w.e.Plan.Mode == engine.OneProcess {
-		if m := w.model.memberOf(p); m != nil && m.again && w.model.lane(m.lane).paired < t.Start {
+		if m := w.model.memberOf(p); m != nil && m.again && w.model.mailbox(m.mailboxID).paired < t.Start {
 			w.e.Violate(propTwice, "%v tells the agent once more that %v has paired again", t, p)
 		}
 	}
@@ -53,18 +53,18 @@ func (w *world) checkRepeatedClientPaired(t *engine.Task, f *skaldpb.ClientPaire
 
 // checkOldPairingRemoved checks that a phone which has paired again has lost its old mailbox and connection.
 func (w *world) checkOldPairingRemoved(t *engine.Task, p *peer) {
-	for _, l := range w.model.lanes {
-		if l.dead != "re-paired" || l.peer != p {
+	for _, box := range w.model.mailboxes {
+		if box.dead != "re-paired" || box.peer != p {
 			continue
 		}
-		l.silent = cmp.Or(l.silent, w.e.Step)
-		for _, e := range l.entries {
+		box.silent = cmp.Or(box.silent, w.e.Step)
+		for _, e := range box.entries {
 			if !e.expired() {
 				w.e.Violate(propRevoked, "%v lets %v in, which has paired again, but %s still waits for it", t, p, e.describe())
 				return
 			}
 		}
-		if k := w.connection(l.conn); k != nil && k.sock.Open() && !k.sock.Denied() { // a job closes a denied connection later
+		if k := w.connection(box.conn); k != nil && k.sock.Open() && !k.sock.Denied() { // a job closes a denied connection later
 			w.e.Violate(propRevoked, "%v lets %v in, which has paired again, but its connection %v is open", t, p, k)
 		}
 	}
@@ -86,12 +86,12 @@ func (p *peer) readClientPaired(client *peer, e *entry) {
 // the wrong pairing.
 func (p *peer) checkPairingOrder(k *connection, m *message) {
 	w := p.world
-	l := w.model.lanes[m.sock.lane]
-	if !p.agent || l == nil || w.e.Plan.Mode != engine.OneProcess {
+	box := w.model.mailboxes[m.sock.mailboxID]
+	if !p.agent || box == nil || w.e.Plan.Mode != engine.OneProcess {
 		return
 	}
-	if heard := p.heard[m.from]; l.nth != heard {
-		w.e.Violate(propOrder, "%v reads %v of pairing %d, and has read of pairing %d", k, m, l.nth, heard)
+	if heard := p.heard[m.from]; box.nth != heard {
+		w.e.Violate(propOrder, "%v reads %v of pairing %d, and has read of pairing %d", k, m, box.nth, heard)
 	}
 }
 

@@ -171,7 +171,7 @@ func (w *world) mayOvertake(old, young *message) bool {
 	if w.e.SetBack() && slices.ContainsFunc(old.entries, (*entry).expired) {
 		return true // it had expired, and the clock has brought it back
 	}
-	if l := w.model.lanes[old.sock.lane]; l == nil || l.dead != "" {
+	if box := w.model.mailboxes[old.sock.mailboxID]; box == nil || box.dead != "" {
 		return true // its sender was removed while it was under way
 	}
 	return w.e.Plan.Mode == engine.Functions && old.sock != young.sock && !old.inTime && !old.numbered &&

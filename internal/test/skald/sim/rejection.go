@@ -30,7 +30,7 @@ func (k *connection) hasRead(phone *peer) bool { return slices.Contains(k.read, 
 
 // rejected checks a write after which a pending phone is not announced again.
 func (w *world) rejected(t *engine.Task, m *member) {
-	w.model.lane(m.lane).rejected = w.e.Step
+	w.model.mailbox(m.mailboxID).rejected = w.e.Step
 	k := connectionOf(t)
 	list := frameOf(t)
 	switch {
@@ -57,14 +57,14 @@ func (k *connection) mayHaveConfirmed(phone *peer) bool {
 // isRepeat reports whether a ClientPaired is a repeated announcement rather than a mailbox entry.
 // The handler of the connection's Auth posts those before it reads the mailbox.
 func (k *connection) isRepeat(t *engine.Task, mark uint64) bool {
-	_, drains := factsOf(t).laneRead[k.lane]
+	_, drains := factsOf(t).mailboxRead[k.mailboxID]
 	return mark == 0 || (connectionOf(t) == k && !drains)
 }
 
 // checkNotRejected checks that a repeated ClientPaired is not about a rejected phone.
 func (w *world) checkNotRejected(t *engine.Task, f *skaldpb.ClientPaired) {
 	m := w.model.memberOf(w.peerOf(f.GetClientEd25519Pub()))
-	if m != nil && m.rejected && w.model.lane(m.lane).rejected < t.Start {
+	if m != nil && m.rejected && w.model.mailbox(m.mailboxID).rejected < t.Start {
 		w.e.Violate(propAnnounce, "%v announces %v, which was rejected", t, m.peer)
 	}
 }

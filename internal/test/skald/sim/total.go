@@ -6,7 +6,7 @@ import "blindpost/internal/test/engine"
 
 const propTotal = "the total of stored messages is never too high, and loses only what races a removal"
 
-// countStored changes the model's total for a message in the lane of m.
+// countStored changes the model's total for a message in the mailbox of m.
 func (w *world) countStored(m *member, by int64) {
 	if m == nil {
 		return
@@ -17,9 +17,9 @@ func (w *world) countStored(m *member, by int64) {
 }
 
 // excuseUncounted allows the total to miss what was stored for a phone while t was removing it.
-func (w *world) excuseUncounted(t *engine.Task, l *lane, gr *group) {
+func (w *world) excuseUncounted(t *engine.Task, box *mailbox, gr *group) {
 	for _, e := range w.model.entries {
-		if e.lane == l && e.stored() && e.put >= t.Start {
+		if e.mailbox == box && e.stored() && e.put >= t.Start {
 			gr.mayMiss++
 		}
 	}
