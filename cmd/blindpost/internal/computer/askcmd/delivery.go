@@ -2,12 +2,14 @@ package askcmd
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
 	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
 	"blindpost/internal/app/inbox"
@@ -64,6 +66,17 @@ func SuggestQueue(err error, o daemon.Options) error {
 		return fmt.Errorf("%w; with --queue it would be kept, and sent when the relay is back", err)
 	}
 	return err
+}
+
+// FlushOutbox calls [daemon.Client.Flush], and warns of what is left.
+func (c *Command) FlushOutbox(ctx context.Context, client daemon.Client) {
+	left, err := client.Flush(ctx)
+	switch {
+	case err != nil:
+		c.Note("warning: it is not known whether the relay has taken the queued notifications: %v", err)
+	case left > 0:
+		c.Note("warning: the outbox still holds %s, which the relay has not taken", terminal.Plural(left, "notification"))
+	}
 }
 
 // PhoneFlag adds --phone.

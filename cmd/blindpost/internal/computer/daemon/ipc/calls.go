@@ -174,7 +174,8 @@ type StatusCall struct{ CallHeader }
 // StopCall ends the background process, after it has done the work of a FlushCall.
 type StopCall struct{ CallHeader }
 
-// FlushCall sends what waits in the outbox, for a few seconds at most. If it has tried, the reply has the Outbox.
+// FlushCall sends what waits in the outbox, for a few seconds at most. The reply has the Outbox, unless the process
+// has refused to hurry notifications that only wait for their turn.
 type FlushCall struct{ CallHeader }
 
 // KeepAliveCall keeps the background process from exiting for idleness.

@@ -20,13 +20,21 @@ func newFlushLimiter() *rate.Limiter { return rate.NewLimiter(rate.Every(time.Ho
 
 // flush serves a [ipc.FlushCall].
 func (s *server) flush(c caller) {
-	r := ipc.Reply{Done: true}
-	if sess, err := s.currentSession(); err == nil && sess.inbox.Outbox().Waiting > 0 && s.flushes.Allow() {
-		s.sendWaiting()
-		r.Outbox = s.outbox(sess)
+	defer func() { _ = c.conn.Close() }()
+	sess, err := s.currentSession()
+	if err != nil {
+		c.reply(ipc.Reply{Failure: failure(err)})
+		return
 	}
-	c.reply(r)
-	_ = c.conn.Close()
+	outbox := sess.inbox.Outbox()
+	isStuck := s.link.whyDown() != "" || outbox.Refusal != ""
+	if outbox.Waiting == 0 || s.flushes.Allow() {
+		s.sendWaiting()
+	} else if !isStuck {
+		c.reply(ipc.Reply{Done: true}) // or each command of the loop would warn of what is about to leave
+		return
+	}
+	c.reply(ipc.Reply{Done: true, Outbox: s.outbox(sess)})
 }
 
 // sendWaiting returns when the outbox is empty, when an attempt to connect has failed, or after flushTime.

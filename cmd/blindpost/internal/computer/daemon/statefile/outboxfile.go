@@ -261,3 +261,15 @@ func OutboxHasWork(path string) (bool, error) {
 	}
 	return file.Saved.HasWork() || file.isDamaged, nil
 }
+
+// CountOutbox returns how many notifications wait in an outbox. It needs no lock.
+func CountOutbox(path string) (int, error) {
+	file := OutboxFile{path: path}
+	if err := file.read(); err != nil {
+		return 0, err
+	}
+	if file.isDamaged {
+		return 0, fmt.Errorf("%s is damaged", path)
+	}
+	return len(file.Saved.Queued), nil
+}
