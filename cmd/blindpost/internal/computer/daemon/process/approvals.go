@@ -31,7 +31,7 @@ func (s *server) askFailure(err error, approvers []inbox.Key, needed int) error 
 		return &ipc.Failure{Text: err.Error() + "; `blindpost phones` lists the paired ones", Invalid: true}
 	}
 	if errors.Is(err, inbox.ErrUnanswered) && len(approvers) > 0 {
-		f := *failure(err)
+		f := *s.failure(err)
 		f.Approvers = s.names(approvers)
 		f.Text = fmt.Sprintf("only %s said yes in time, and %d phones must", terminal.Enumerate(f.Approvers, "and"), needed)
 		return &f

@@ -17,7 +17,7 @@ func TestARefusedConnectionIsARefusal(t *testing.T) {
 }
 
 func TestASilentRelayIsNamedByItsHost(t *testing.T) {
-	got := withRelayAddress(failure(inbox.ErrNotConnected).Text, "wss://relay.example:8443/hidden/v1/ws?key=x")
+	got := withRelayAddress(new(server).failure(inbox.ErrNotConnected).Text, "wss://relay.example:8443/hidden/v1/ws?key=x")
 	if want := "the relay has not answered at relay.example:8443"; got != want {
 		t.Errorf("the failure says %q, want %q", got, want)
 	}

@@ -23,7 +23,7 @@ func (s *server) flush(c caller) {
 	defer func() { _ = c.conn.Close() }()
 	sess, err := s.currentSession()
 	if err != nil {
-		c.reply(ipc.Reply{Failure: failure(err)})
+		c.reply(ipc.Reply{Failure: s.failure(err)})
 		return
 	}
 	outbox := sess.inbox.Outbox()

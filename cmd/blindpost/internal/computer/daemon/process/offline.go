@@ -65,7 +65,7 @@ func (s *server) missingProxy(network ipc.Network) string {
 		terminal.SanitizeLine(conf.Proxy), strings.ToUpper(ipc.HealthURL(conf.Relay).Scheme))
 }
 
-// explainOffline adds to the failure of a call the relay's address, and what its caller's secret, proxy and flags have to do with it.
+// explainOffline adds to the failure of a call the relay's address, and what its caller's proxy and flags have to do with it.
 func (s *server) explainOffline(c caller, call ipc.Call, f ipc.Failure) *ipc.Failure {
 	relay := s.storedConfig().Relay
 	pair, isPair := call.(*ipc.PairCall)
@@ -73,9 +73,6 @@ func (s *server) explainOffline(c caller, call ipc.Call, f ipc.Failure) *ipc.Fai
 		relay = pair.Settings.Relay
 	}
 	f.Text = withRelayAddress(f.Text, relay)
-	if s.place.IsSecret() {
-		f.Text = strings.ReplaceAll(f.Text, statusAdvice, exportAdvice)
-	}
 	network := call.Header().Network
 	if !f.Unavailable {
 		return &f
