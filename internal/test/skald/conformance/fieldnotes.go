@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
@@ -39,7 +40,7 @@ func notesPaired(t *testing.T, r *relay) {
 	for range 5 {
 		ph := h.newPhone()
 		h.pair(agent, ph)
-		pending[string(ph.key)] = ph
+		pending[string(ph.Pub)] = ph
 	}
 	agent.confirmByActivity()
 	// Reconnect, expect a notice for each pending phone, and authorise one of them, until none is pending.
@@ -51,11 +52,11 @@ func notesPaired(t *testing.T, r *relay) {
 		for range pending {
 			f := agent.want("ClientPaired")
 			ph := pending[string(f.GetClientPaired().GetClientEd25519Pub())]
-			if ph == nil || got[string(ph.key)] || f.GetClientPaired().GetPlatform() != ph.platform ||
-				!bytes.Equal(f.GetClientPaired().GetClientX25519Pub(), ph.exchange) {
+			if ph == nil || got[string(ph.Pub)] || f.GetClientPaired().GetPlatform() != ph.Platform ||
+				!bytes.Equal(f.GetClientPaired().GetClientX25519Pub(), ph.Exchange) {
 				agent.failUnexpected("ClientPaired for each pending client", f)
 			}
-			got[string(ph.key)] = true
+			got[string(ph.Pub)] = true
 		}
 		agent.wantNothing()
 		for key, ph := range pending {
@@ -77,17 +78,17 @@ func notesOrder(t *testing.T, r *relay) {
 	for range 5 {
 		ms := r.messages(100)
 		for _, m := range ms {
-			agent.send(m.to(ph.key))
+			agent.send(m.To(ph.Pub))
 		}
 		agent.wantNothing()
 		p := ph.dialSeen(agent)
 		for i := range 20 {
 			m := r.message("new %d", i)
-			m.live = i%2 == 0
-			agent.send(m.to(ph.key))
+			m.Live = i%2 == 0
+			agent.send(m.To(ph.Pub))
 			ms = append(ms, m)
 		}
-		p.wantMessages(h.agent, ms...)
+		p.WantMessages(h.agent, ms...)
 		p.wantConfirmed()
 		ph.leave(p, agent)
 	}
@@ -97,21 +98,21 @@ func notesOrderAgent(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
 	agent.confirmByActivity()
 	agent.close()
-	p.wantOffline(h.agent)
+	p.WantOffline(h.agent)
 	ms := r.messages(100)
 	for _, m := range ms {
-		p.send(m.to(h.agent.key))
+		p.send(m.To(h.agent.Pub))
 	}
 	p.wantNothing()
 	agent = h.dialAgent()
-	p.wantOnline(h.agent)
+	p.WantOnline(h.agent)
 	for i := range 20 {
 		m := r.message("new %d", i)
-		m.live = i%2 == 0
-		p.send(m.to(h.agent.key))
+		m.Live = i%2 == 0
+		p.send(m.To(h.agent.Pub))
 		ms = append(ms, m)
 	}
-	agent.wantMessages(ph.identity, ms...)
+	agent.WantMessages(ph, ms...)
 	agent.wantNothing()
 }
 
@@ -121,21 +122,21 @@ func notesPresence(t *testing.T, r *relay) {
 	h := r.namespace(t)
 	agent := h.dialAgent()
 	for range 3 {
-		agent.send(framePresenceRequest())
+		agent.send(rawpeer.PresenceRequest())
 	}
 	for range 3 {
-		agent.send(r.message("nowhere").to(randomBytes(32)))
+		agent.send(r.message("nowhere").To(rawpeer.Random(32)))
 	}
-	_ = agent.post(framePresenceRequest())
+	_ = agent.post(rawpeer.PresenceRequest())
 	for range 3 {
 		if f := agent.want("PresenceList"); f.GetPresenceList() == nil {
 			agent.failUnexpected("PresenceList", f)
 		}
 	}
 	for range 3 {
-		agent.wantError("not_found")
+		agent.WantError("not_found")
 	}
-	agent.wantError("rate_limited")
+	agent.WantError("rate_limited")
 }
 
 // Text frames are bad_request before authentication and ignored after it.
@@ -150,20 +151,20 @@ func notesText(t *testing.T, r *relay) {
 		agent.sendText(text)
 		p.sendText(text)
 	}
-	agent.wantPresence(h.agent, ph.identity)
-	p.wantPresence(h.agent, ph.identity)
+	agent.wantPresence(h.agent, ph.Identity)
+	p.wantPresence(h.agent, ph.Identity)
 }
 
 // A frame that only the relay may send is ignored.
 func notesRelayOnly(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
-	frames := relayOnly(ph.identity)
+	frames := relayOnly(ph.Identity)
 	for _, name := range slices.Sorted(maps.Keys(frames)) {
 		agent.send(frames[name])
 		p.send(frames[name])
 	}
-	agent.wantPresence(h.agent, ph.identity)
-	p.wantPresence(h.agent, ph.identity)
+	agent.wantPresence(h.agent, ph.Identity)
+	p.wantPresence(h.agent, ph.Identity)
 }
 
 // A frame for the other role is bad_request, and the connection stays.
@@ -173,18 +174,18 @@ func notesOtherRole(t *testing.T, r *relay) {
 	h.pair(agent, pending)
 	token := h.openWindow(agent)
 	for _, f := range []*skaldpb.RelayFrame{
-		frameAuthorize(), frameAuthorize(pending.key), framePairingStart(h.newToken(), 300), framePairingStop(),
+		rawpeer.Authorize(), rawpeer.Authorize(pending.Pub), rawpeer.PairingStart(h.newToken(), 300), rawpeer.PairingStop(),
 	} {
 		p.send(f)
-		p.wantError("bad_request")
+		p.WantError("bad_request")
 		p.wantNothing()
 	}
 	// None of them had an effect.
 	pending.authenticate().wantRefusal("unauthorized")
-	agent.wantPresence(h.agent, ph.identity)
+	agent.wantPresence(h.agent, ph.Identity)
 	another := h.newPhone()
-	another.dialPairing(token).wantAuthOk(h.ns)
-	agent.wantClientPaired(another.identity)
+	another.dialPairing(token).WantAuthOk(h.ns)
+	agent.WantClientPaired(another)
 }
 
 // Messages are delivered with the live flag as it was sent.
@@ -192,16 +193,16 @@ func notesLiveFlag(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
 	for _, live := range []bool{true, false, true, false} {
 		m := r.message("live %v", live)
-		m.live = live
-		agent.send(m.to(ph.key))
-		p.wantMessage(h.agent, m)
+		m.Live = live
+		agent.send(m.To(ph.Pub))
+		p.WantMessages(h.agent, m)
 	}
 	p.wantConfirmed()
 	ph.leave(p, agent)
 	m := r.message("stored")
-	agent.send(m.to(ph.key))
+	agent.send(m.To(ph.Pub))
 	agent.wantNothing()
-	ph.dialSeen(agent).wantMessage(h.agent, m) // with live unset
+	ph.dialSeen(agent).WantMessages(h.agent, m) // with live unset
 }
 
 func notesHealthz(t *testing.T, r *relay) {

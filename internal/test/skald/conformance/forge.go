@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"filippo.io/edwards25519"
+
+	"blindpost/internal/test/skald/rawpeer"
 )
 
 // smallOrder are all encodings of the eight points of small order: signing for such a public key
@@ -62,7 +64,7 @@ func forge(t *testing.T, key, message []byte) []byte {
 	}
 	minusA := new(edwards25519.Point).Negate(a)
 	for range 10_000 {
-		s, err := new(edwards25519.Scalar).SetUniformBytes(randomBytes(64))
+		s, err := new(edwards25519.Scalar).SetUniformBytes(rawpeer.Random(64))
 		if err != nil {
 			panic(err)
 		}
@@ -102,13 +104,13 @@ func nonCanonicalS(signature []byte) []byte {
 // nonCanonicalR signs with R = the neutral element in an encoding that is not
 // canonical, which the owner of a key can do. A verifier that compares points
 // and not bytes accepts it.
-func nonCanonicalR(id *identity, message []byte) []byte {
+func nonCanonicalR(id *rawpeer.Identity, message []byte) []byte {
 	r := unhex("eeffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff7f")
-	digest := sha512.Sum512(id.private.Seed())
+	digest := sha512.Sum512(id.Private.Seed())
 	a, err := new(edwards25519.Scalar).SetBytesWithClamping(digest[:32])
 	if err != nil {
 		panic(err)
 	}
-	s := new(edwards25519.Scalar).Multiply(hashScalar(r, id.key, message), a)
+	s := new(edwards25519.Scalar).Multiply(hashScalar(r, id.Pub, message), a)
 	return append(r, s.Bytes()...)
 }

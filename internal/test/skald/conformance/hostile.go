@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/coder/websocket"
+
+	"blindpost/internal/test/skald/rawpeer"
 )
 
 // hostile lists the scenarios with malicious peers or failing networks.
@@ -46,19 +48,19 @@ func hostileCrowd(t *testing.T, r *relay) {
 	}
 	for i := range 50 { // while the idle connections are being opened
 		m := r.message("message %d", i)
-		agent.send(m.to(ph.key))
-		p.wantMessage(h.agent, m)
+		agent.send(m.To(ph.Pub))
+		p.WantMessages(h.agent, m)
 	}
 	wg.Wait()
 	for i := range 50 { // and once they are all open
 		m := r.message("message %d", i)
-		p.send(m.to(h.agent.key))
-		agent.wantMessage(ph.identity, m)
+		p.send(m.To(h.agent.Pub))
+		agent.WantMessages(ph, m)
 	}
 	newcomer := h.newPhone()
 	h.pair(agent, newcomer)
 	h.authorize(agent, ph, newcomer)
-	newcomer.dialSeen(agent, p).wantPresence(h.agent, ph.identity, newcomer.identity)
+	newcomer.dialSeen(agent, p).wantPresence(h.agent, ph.Identity, newcomer.Identity)
 }
 
 // The relay keeps serving despite TCP connections without TLS, TLS connections without a request,
@@ -88,8 +90,8 @@ func hostileHalfOpen(t *testing.T, r *relay) {
 	}
 	h, agent, ph, p := r.pairOnline(t)
 	m := r.message("through")
-	agent.send(m.to(ph.key))
-	p.wantMessage(h.agent, m)
+	agent.send(m.To(ph.Pub))
+	p.WantMessages(h.agent, m)
 }
 
 // A phone whose network vanishes silently finds every stored message after it
@@ -101,34 +103,34 @@ func hostileSilent(t *testing.T, r *relay) {
 	for round := range 3 {
 		proxy := r.proxy(t)
 		p := ph.dial(dialOptions{through: proxy})
-		agent.wantOnline(ph.identity)
+		agent.WantOnline(ph)
 		before := r.messages(5)
 		lost := r.messages(40)
 		after := r.messages(5)
 		for _, m := range before {
-			agent.send(m.to(ph.key))
+			agent.send(m.To(ph.Pub))
 		}
-		p.wantMessages(h.agent, before...)
+		p.WantMessages(h.agent, before...)
 		p.wantConfirmed()
 		proxy.Freeze()
 		for _, m := range lost {
-			agent.send(m.to(ph.key))
+			agent.send(m.To(ph.Pub))
 		}
 		agent.wantNothing() // the relay still considers the phone online
 
 		if round == 1 {
 			proxy.Cut() // the relay notices before the phone is back
-			agent.wantOffline(ph.identity)
+			agent.WantOffline(ph)
 		}
 		p = ph.dial() // by another network
 		if round == 1 {
-			agent.wantOnline(ph.identity)
+			agent.WantOnline(ph)
 		}
 		for _, m := range after {
-			agent.send(m.to(ph.key))
+			agent.send(m.To(ph.Pub))
 		}
-		p.wantMessages(h.agent, lost...)
-		p.wantMessages(h.agent, after...)
+		p.WantMessages(h.agent, lost...)
+		p.WantMessages(h.agent, after...)
 		p.wantConfirmed()
 		ph.leave(p, agent)
 	}
@@ -145,11 +147,11 @@ func hostileSilentAgent(t *testing.T, r *relay) {
 	proxy.Freeze()
 	ms := r.messages(40)
 	for _, m := range ms {
-		p.send(m.to(h.agent.key))
+		p.send(m.To(h.agent.Pub))
 	}
 	p.wantNothing()
 	agent = h.dialAgent()
-	agent.wantMessages(ph.identity, ms...)
+	agent.WantMessages(ph, ms...)
 	agent.wantNothing()
 	p.wantNothing() // replacing a connection causes no presence event
 }
@@ -162,20 +164,20 @@ func hostileTunnel(t *testing.T, r *relay) {
 	ph := h.phone(agent)
 	proxy := r.proxy(t)
 	p := ph.dial(dialOptions{through: proxy})
-	agent.wantOnline(ph.identity)
-	var sent []message
+	agent.WantOnline(ph)
+	var sent []rawpeer.Content
 	for range 5 {
 		proxy.Freeze()
 		for i := range 10 {
 			m := r.message("message %d", len(sent))
-			m.live = i%4 == 3
-			agent.send(m.to(ph.key))
+			m.Live = i%4 == 3
+			agent.send(m.To(ph.Pub))
 			sent = append(sent, m)
 		}
 		agent.wantNothing()
 		proxy.Thaw()
 	}
-	p.wantMessages(h.agent, sent...)
+	p.WantMessages(h.agent, sent...)
 	p.wantConfirmed()
 }
 
@@ -189,19 +191,19 @@ func hostileStalled(t *testing.T, r *relay) {
 	other := all[1]
 	proxy := r.proxy(t)
 	stalled.dial(dialOptions{through: proxy})
-	agent.wantOnline(stalled.identity)
+	agent.WantOnline(stalled)
 	p := other.dial()
-	agent.wantOnline(other.identity)
+	agent.WantOnline(other)
 	proxy.Freeze()
-	big := r.liveMessage("big").paddedTo(maxLiveFrame)
+	big := paddedTo(maxLiveFrame, r.liveMessage("big"))
 	for i := range 64 { // 32 MiB
-		agent.send(big.to(stalled.key))
+		agent.send(big.To(stalled.Pub))
 		m := r.liveMessage("message %d", i)
-		agent.send(m.to(other.key))
+		agent.send(m.To(other.Pub))
 		for { // skip presence events about the stalled phone
 			f := p.want("the message")
 			if f.GetPresenceEvent() == nil {
-				if string(f.GetMessage().GetCiphertext()) != string(m.ciphertext) {
+				if string(f.GetMessage().GetCiphertext()) != string(m.Ciphertext) {
 					p.failUnexpected("the message", f)
 				}
 				break
@@ -209,7 +211,7 @@ func hostileStalled(t *testing.T, r *relay) {
 		}
 	}
 	// The agent gets no error about the stalled phone, only reports that it is offline.
-	agent.send(framePresenceRequest())
+	agent.send(rawpeer.PresenceRequest())
 	for {
 		f := agent.want("PresenceList")
 		if f.GetPresenceList() != nil {
@@ -227,14 +229,14 @@ func hostileGarbage(t *testing.T, r *relay) {
 	for i := range 100 {
 		unauthenticated := r.unauthenticated(t)
 		for range i%3 + 1 {
-			unauthenticated.sendRaw(randomBytes(i * 13))
+			unauthenticated.sendRaw(rawpeer.Random(i * 13))
 		}
 		if i%2 == 0 {
 			unauthenticated.drop()
 		}
 		m := r.message("message %d", i)
-		agent.send(m.to(ph.key))
-		p.wantMessage(h.agent, m)
+		agent.send(m.To(ph.Pub))
+		p.WantMessages(h.agent, m)
 	}
 	agent.wantNothing()
 }
@@ -258,7 +260,7 @@ func hostileHangUp(t *testing.T, r *relay) {
 	for round := range 6 {
 		p := ph.dial()
 		for range 10 {
-			if err := p.post(ms[next].to(h.agent.key)); err != nil {
+			if err := p.post(ms[next].To(h.agent.Pub)); err != nil {
 				t.Fatalf("failed to send: %v", err)
 			}
 			next++
@@ -287,8 +289,8 @@ func hostileHangUp(t *testing.T, r *relay) {
 	}
 	collect()
 	for i, label := range got {
-		if label != labelOf(ms[i].ciphertext) {
-			t.Fatalf("message %d is %q, want %q", i, label, labelOf(ms[i].ciphertext))
+		if label != labelOf(ms[i].Ciphertext) {
+			t.Fatalf("message %d is %q, want %q", i, label, labelOf(ms[i].Ciphertext))
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
@@ -12,7 +13,7 @@ import (
 type namespace struct {
 	t     *testing.T
 	r     *relay
-	agent *identity
+	agent *rawpeer.Identity
 	ns    []byte
 }
 
@@ -20,28 +21,21 @@ type namespace struct {
 func (r *relay) namespace(t *testing.T) *namespace {
 	t.Helper()
 	agent := newIdentity(r, fmt.Sprintf("agent%d", r.number()))
-	return &namespace{t: t, r: r, agent: agent, ns: agent.namespaceID()}
+	return &namespace{t: t, r: r, agent: agent, ns: agent.Namespace()}
 }
 
 // dialAgent connects the agent.
 func (h *namespace) dialAgent(options ...dialOptions) *peer {
 	h.t.Helper()
-	p := h.r.dial(h.t, h.agent.name, options...)
-	p.login(h.agent, h.agent.authAgent())
-	p.wantAuthOk(h.ns)
+	p := h.r.dial(h.t, h.agent.Name, options...)
+	p.Login(h.agent, h.agent.AsAgent())
+	p.WantAuthOk(h.ns)
 	return p
-}
-
-// login signs the challenge as id and sends auth.
-func (p *peer) login(id *identity, auth *skaldpb.Auth) {
-	p.t.Helper()
-	auth.Signature = id.sign(p.nonce)
-	p.send(frameAuth(auth))
 }
 
 // phone is a client of a namespace, paired or not.
 type phone struct {
-	*identity
+	*rawpeer.Identity
 	namespace *namespace
 }
 
@@ -52,7 +46,7 @@ func (h *namespace) newPhone() *phone {
 
 // newToken makes a pairing token.
 func (h *namespace) newToken() []byte {
-	token := randomBytes(32)
+	token := rawpeer.Random(32)
 	h.r.secrets.Add("a pairing token", token)
 	return token
 }
@@ -61,8 +55,8 @@ func (h *namespace) newToken() []byte {
 func (h *namespace) openWindow(agent *peer) []byte {
 	h.t.Helper()
 	token := h.newToken()
-	agent.send(framePairingStart(token, 300))
-	agent.wantPairingReady(300)
+	agent.send(rawpeer.PairingStart(token, 300))
+	agent.WantPairingReady(300)
 	return token
 }
 
@@ -70,23 +64,23 @@ func (h *namespace) openWindow(agent *peer) []byte {
 func (h *namespace) pair(agent *peer, ph *phone) {
 	h.t.Helper()
 	p := ph.dialPairing(h.openWindow(agent))
-	p.wantAuthOk(h.ns)
-	agent.wantClientPaired(ph.identity)
+	p.WantAuthOk(h.ns)
+	agent.WantClientPaired(ph)
 	p.close()
 }
 
 // authorize declares exactly these phones, all of them paired, as the list.
 func (h *namespace) authorize(agent *peer, phones ...*phone) {
 	h.t.Helper()
-	agent.send(frameAuthorize(keysOf(phones)...))
-	agent.wantAuthorizeOk(len(phones))
+	agent.send(rawpeer.Authorize(keysOf(phones)...))
+	agent.WantAuthorizeOk(len(phones))
 }
 
 // revoke authorises only the phones in stay, and expects OFFLINE for those in online. The
 // specification allows that before or after AuthorizeOk.
 func (h *namespace) revoke(agent *peer, online []*phone, stay ...*phone) {
 	h.t.Helper()
-	agent.send(frameAuthorize(keysOf(stay)...))
+	agent.send(rawpeer.Authorize(keysOf(stay)...))
 	h.wantRevoked(agent, online, len(stay))
 }
 
@@ -95,7 +89,7 @@ func (h *namespace) wantRevoked(agent *peer, gone []*phone, n int) {
 	h.t.Helper()
 	offline := make(map[string]bool)
 	for _, ph := range gone {
-		offline[string(ph.key)] = true
+		offline[string(ph.Pub)] = true
 	}
 	for ok := false; !ok || len(offline) > 0; {
 		f := agent.want("AuthorizeOk and OFFLINE of the revoked")
@@ -114,7 +108,7 @@ func (h *namespace) wantRevoked(agent *peer, gone []*phone, n int) {
 func keysOf(phones []*phone) [][]byte {
 	var keys [][]byte
 	for _, ph := range phones {
-		keys = append(keys, ph.key)
+		keys = append(keys, ph.Pub)
 	}
 	return keys
 }
@@ -141,16 +135,16 @@ func (h *namespace) phone(agent *peer) *phone {
 // dialPairing connects and asks to be paired; the caller reads the answer.
 func (ph *phone) dialPairing(token []byte) *peer {
 	ph.namespace.t.Helper()
-	p := ph.namespace.r.dial(ph.namespace.t, ph.name+" (pairing)")
-	p.login(ph.identity, ph.authPairing(ph.namespace.ns, token))
+	p := ph.namespace.r.dial(ph.namespace.t, ph.Name+" (pairing)")
+	p.Login(ph, ph.AsPairing(ph.namespace.ns, token))
 	return p
 }
 
 // authenticate connects as an authorised client; the caller reads the answer.
 func (ph *phone) authenticate(options ...dialOptions) *peer {
 	ph.namespace.t.Helper()
-	p := ph.namespace.r.dial(ph.namespace.t, ph.name, options...)
-	p.login(ph.identity, ph.authClient(ph.namespace.ns))
+	p := ph.namespace.r.dial(ph.namespace.t, ph.Name, options...)
+	p.Login(ph, ph.AsClient(ph.namespace.ns))
 	return p
 }
 
@@ -158,7 +152,7 @@ func (ph *phone) authenticate(options ...dialOptions) *peer {
 func (ph *phone) dial(options ...dialOptions) *peer {
 	ph.namespace.t.Helper()
 	p := ph.authenticate(options...)
-	p.wantAuthOk(ph.namespace.ns)
+	p.WantAuthOk(ph.namespace.ns)
 	return p
 }
 
@@ -167,7 +161,7 @@ func (ph *phone) dialSeen(others ...*peer) *peer {
 	ph.namespace.t.Helper()
 	p := ph.dial()
 	for _, other := range others {
-		other.wantOnline(ph.identity)
+		other.WantOnline(ph)
 	}
 	p.awaitLogin()
 	return p
@@ -203,6 +197,6 @@ func (ph *phone) leave(p *peer, others ...*peer) {
 	ph.namespace.t.Helper()
 	p.close()
 	for _, other := range others {
-		other.wantOffline(ph.identity)
+		other.WantOffline(ph)
 	}
 }

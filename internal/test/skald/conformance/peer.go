@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
-	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/internal/wire/textframes"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
@@ -21,15 +21,14 @@ import (
 // peer is the client end of one connection, in any role. It reads all the time, like a phone app
 // does, and so answers pings; the frames are queued until the test asks for them.
 //
-// The want methods (want.go) fail the test when the next frame is not what the test expects; they
+// The want methods (want.go, and those of rawpeer.Peer) fail the test when the next frame is not what the test expects; they
 // may be called only by the test's own goroutine. The others return errors.
 type peer struct {
+	*rawpeer.Peer
 	t    *testing.T
 	r    *relay
 	name string
 	conn *websocket.Conn
-
-	nonce []byte // of the challenge
 
 	ignoresPings atomic.Bool               // answers no ping
 	watch        func(*skaldpb.RelayFrame) // if set, is given every frame as it is read, in the reader's goroutine
@@ -52,7 +51,9 @@ type event struct {
 }
 
 func newPeer(t *testing.T, r *relay, name string) *peer {
-	return &peer{t: t, r: r, name: name, changed: make(chan struct{}, 1)}
+	p := &peer{t: t, r: r, name: name, changed: make(chan struct{}, 1)}
+	p.Peer = rawpeer.Over(t, name, p.send, p.want)
+	return p
 }
 
 // start begins to read.
@@ -121,12 +122,12 @@ func (p *peer) isRepeatedPresence(e *skaldpb.PresenceEvent) bool {
 
 // knowsOnline declares that ids were online before this peer connected, and still are. An ONLINE
 // for them then counts as a duplicate, even if it is the first on this connection.
-func (p *peer) knowsOnline(ids ...*identity) { p.knows(skaldpb.Status_STATUS_ONLINE, ids) }
+func (p *peer) knowsOnline(ids ...*rawpeer.Identity) { p.knows(skaldpb.Status_STATUS_ONLINE, ids) }
 
 // knowsOffline is the same for those that had left before.
-func (p *peer) knowsOffline(ids ...*identity) { p.knows(skaldpb.Status_STATUS_OFFLINE, ids) }
+func (p *peer) knowsOffline(ids ...*rawpeer.Identity) { p.knows(skaldpb.Status_STATUS_OFFLINE, ids) }
 
-func (p *peer) knows(status skaldpb.Status, ids []*identity) {
+func (p *peer) knows(status skaldpb.Status, ids []*rawpeer.Identity) {
 	if !p.r.RepeatsPresence {
 		return
 	}
@@ -134,7 +135,7 @@ func (p *peer) knows(status skaldpb.Status, ids []*identity) {
 	defer p.mu.Unlock()
 	p.presence = make(map[string]skaldpb.Status)
 	for _, id := range ids {
-		p.presence[string(id.key)] = status
+		p.presence[string(id.Pub)] = status
 	}
 	p.inbox = slices.DeleteFunc(p.inbox, func(e event) bool {
 		about := e.frame.GetPresenceEvent()
@@ -220,7 +221,7 @@ func (p *peer) frame() (*skaldpb.RelayFrame, error) {
 	case e.end != nil:
 		return nil, fmt.Errorf("connection is over: %w", e.end)
 	case e.fault != "":
-		return nil, fmt.Errorf("frame %s %s", describe(e.frame), e.fault)
+		return nil, fmt.Errorf("frame %s %s", rawpeer.Describe(e.frame), e.fault)
 	}
 	return e.frame, nil
 }
@@ -248,7 +249,7 @@ func (p *peer) post(f *skaldpb.RelayFrame) error {
 func (p *peer) send(f *skaldpb.RelayFrame) {
 	p.t.Helper()
 	if err := p.post(f); err != nil {
-		p.t.Fatalf("%s failed to send %s: %v%s", p.name, describe(f), err, p.unread())
+		p.t.Fatalf("%s failed to send %s: %v%s", p.name, rawpeer.Describe(f), err, p.unread())
 	}
 }
 
@@ -266,18 +267,6 @@ func (p *peer) close() { _ = p.conn.Close(websocket.StatusNormalClosure, "") }
 // drop closes the connection without a close frame.
 func (p *peer) drop() { _ = p.conn.CloseNow() }
 
-// describe prints a frame, shortened.
-func describe(f *skaldpb.RelayFrame) string {
-	s := prototext.MarshalOptions{}.Format(f)
-	if s == "" {
-		return "(empty frame)"
-	}
-	if len(s) > 300 {
-		s = s[:300] + "..."
-	}
-	return s
-}
-
 // unread describes the queued frames, for a failure message.
 func (p *peer) unread() string {
 	p.mu.Lock()
@@ -290,7 +279,7 @@ func (p *peer) unread() string {
 		case e.end != nil:
 			s += fmt.Sprintf("\n\tunread: end of connection: %v", e.end)
 		default:
-			s += fmt.Sprintf("\n\tunread: %s %s", describe(e.frame), e.fault)
+			s += fmt.Sprintf("\n\tunread: %s %s", rawpeer.Describe(e.frame), e.fault)
 		}
 	}
 	return s

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/internal/test/suite"
 )
 
@@ -61,9 +62,9 @@ func (r *relay) pipeNamespace(t *testing.T) (*namespace, *phone) {
 func pipeBytes(t *testing.T, r *relay) {
 	h, ph := r.pipeNamespace(t)
 	id := r.pipeID()
-	a := r.side(t, h.ns, id, h.agent, ph.key)
-	b := r.side(t, h.ns, id, ph.identity, h.agent.key)
-	secret := randomBytes(5000)
+	a := r.side(t, h.ns, id, h.agent, ph.Pub)
+	b := r.side(t, h.ns, id, ph.Identity, h.agent.Pub)
+	secret := rawpeer.Random(5000)
 	r.secrets.Add("what a pipe carries", secret)
 	a.send(secret)
 	b.want(secret)
@@ -78,7 +79,7 @@ func pipeArrays(t *testing.T, r *relay) {
 	h, ph := r.pipeNamespace(t)
 	id := r.pipeID()
 	a := r.dialPipe(t)
-	auth := a.auth(h.ns, id, h.agent, ph.key)
+	auth := a.auth(h.ns, id, h.agent, ph.Pub)
 	for name, v := range auth {
 		var numbers []uint8Number
 		for _, c := range v.([]byte) {
@@ -88,7 +89,7 @@ func pipeArrays(t *testing.T, r *relay) {
 	}
 	auth["a name of a later version"] = map[string]any{"deep": []any{1, nil, "x"}}
 	a.write(auth)
-	b := r.side(t, h.ns, id, ph.identity, h.agent.key)
+	b := r.side(t, h.ns, id, ph.Identity, h.agent.Pub)
 	a.send([]byte("x"))
 	b.want([]byte("x"))
 }
@@ -100,10 +101,10 @@ type uint8Number uint16
 func pipeEarly(t *testing.T, r *relay) {
 	h, ph := r.pipeNamespace(t)
 	id := r.pipeID()
-	a := r.side(t, h.ns, id, ph.identity, h.agent.key)
+	a := r.side(t, h.ns, id, ph.Identity, h.agent.Pub)
 	a.send([]byte("one"))
 	a.send([]byte("two"))
-	b := r.side(t, h.ns, id, h.agent, ph.key)
+	b := r.side(t, h.ns, id, h.agent, ph.Pub)
 	b.send([]byte("three"))
 	b.want([]byte("one"))
 	b.want([]byte("two"))
@@ -125,8 +126,8 @@ func pipeEnds(t *testing.T, r *relay) {
 		t.Run(name, func(t *testing.T) {
 			for _, first := range []bool{true, false} {
 				id := r.pipeID()
-				a := r.side(t, h.ns, id, h.agent, ph.key)
-				b := r.side(t, h.ns, id, ph.identity, h.agent.key)
+				a := r.side(t, h.ns, id, h.agent, ph.Pub)
+				b := r.side(t, h.ns, id, ph.Identity, h.agent.Pub)
 				if !first {
 					a, b = b, a
 				}
@@ -143,7 +144,7 @@ func pipeEnds(t *testing.T, r *relay) {
 func pipeLargest(t *testing.T, r *relay) {
 	h, ph := r.pipeNamespace(t)
 	a, b := r.pipe(t, h, ph, r.pipeID())
-	largest := randomBytes(1 << 20)
+	largest := rawpeer.Random(1 << 20)
 	a.send(largest)
 	b.want(largest)
 	a.trySend(append(largest, 0))
@@ -156,9 +157,9 @@ func pipeEight(t *testing.T, r *relay) {
 	h, ph := r.pipeNamespace(t)
 	first, other := r.pipe(t, h, ph, r.pipeID())
 	for range 7 {
-		r.side(t, h.ns, r.pipeID(), h.agent, ph.key).settle() // half a pipe counts
+		r.side(t, h.ns, r.pipeID(), h.agent, ph.Pub).settle() // half a pipe counts
 	}
-	r.side(t, h.ns, r.pipeID(), h.agent, ph.key).wantEnd(1013)
+	r.side(t, h.ns, r.pipeID(), h.agent, ph.Pub).wantEnd(1013)
 	h2, ph2 := r.pipeNamespace(t)
 	r.pipe(t, h2, ph2, r.pipeID())
 	first.close()
@@ -200,7 +201,7 @@ func hashOf(key []byte) []byte {
 
 // pipeID makes the id of a pipe.
 func (r *relay) pipeID() []byte {
-	id := randomBytes(32)
+	id := rawpeer.Random(32)
 	r.secrets.Add("the id of a pipe", id)
 	return id
 }

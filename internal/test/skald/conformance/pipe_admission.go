@@ -5,6 +5,8 @@ import (
 	"crypto/ed25519"
 	"slices"
 	"testing"
+
+	"blindpost/internal/test/skald/rawpeer"
 )
 
 // These scenarios test who may open a pipe: the first frame, membership, and the matching of the two sides.
@@ -40,14 +42,14 @@ func pipeFirstFrame(t *testing.T, r *relay) {
 		"no id":              {change("connection_id", nil), 1008},
 		"a short id":         {change("connection_id", make([]byte, 31)), 1008},
 		"a long key":         {change("pubkey", make([]byte, 33)), 1008},
-		"a key as text":      {change("pubkey", hexOf(h.agent.key)), 1008},
+		"a key as text":      {change("pubkey", hexOf(h.agent.Pub)), 1008},
 		"a namespace in hex": {change("namespace_id", []byte(hexOf(h.ns))), 1008},
 		"numbers too large":  {change("dest", slices.Repeat([]int{256}, 32)), 1008},
 		"a short signature":  {change("signature", make([]byte, 63)), 1008},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := r.dialPipe(t)
-			c.send(s, s.auth(h.ns, r.pipeID(), h.agent, ph.key))
+			c.send(s, s.auth(h.ns, r.pipeID(), h.agent, ph.Pub))
 			s.wantEnd(c.code)
 		})
 	}
@@ -59,27 +61,27 @@ func pipeSignature(t *testing.T, r *relay) {
 	h, ph := r.pipeNamespace(t)
 	other := r.dialPipe(t)
 	id := r.pipeID()
-	sign := func(nonce, id []byte) []byte { return ed25519.Sign(h.agent.private, pipeText(nonce, id)) }
+	sign := func(nonce, id []byte) []byte { return ed25519.Sign(h.agent.Private, pipeText(nonce, id)) }
 	for name, forge := range map[string]func(nonce []byte) []byte{
 		"one bit off":          func(n []byte) []byte { s := sign(n, id); s[0] ^= 1; return s },
 		"zeros":                func([]byte) []byte { return make([]byte, 64) },
 		"another connection":   func([]byte) []byte { return sign(other.nonce, id) },
 		"another pipe":         func(n []byte) []byte { return sign(n, r.pipeID()) },
-		"the domain of /v1/ws": func(n []byte) []byte { return h.agent.sign(n) },
+		"the domain of /v1/ws": func(n []byte) []byte { return h.agent.Sign(n) },
 		"that domain, with id": func(n []byte) []byte {
-			return ed25519.Sign(h.agent.private, join(authDomain, append(bytes.Clone(n), id...)))
+			return ed25519.Sign(h.agent.Private, join(authDomain, append(bytes.Clone(n), id...)))
 		},
 		"without the zero byte": func(n []byte) []byte {
-			return ed25519.Sign(h.agent.private, bytes.Join([][]byte{[]byte(pipeDomain), n, id}, nil))
+			return ed25519.Sign(h.agent.Private, bytes.Join([][]byte{[]byte(pipeDomain), n, id}, nil))
 		},
 		"id before nonce":        func(n []byte) []byte { return sign(id, n) },
-		"another key":            func(n []byte) []byte { return ed25519.Sign(ph.private, pipeText(n, id)) },
+		"another key":            func(n []byte) []byte { return ed25519.Sign(ph.Private, pipeText(n, id)) },
 		"S beyond the order":     func(n []byte) []byte { return nonCanonicalS(sign(n, id)) },
 		"R in a second encoding": func(n []byte) []byte { return nonCanonicalR(h.agent, pipeText(n, id)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := r.dialPipe(t)
-			auth := s.auth(h.ns, id, h.agent, ph.key)
+			auth := s.auth(h.ns, id, h.agent, ph.Pub)
 			auth["signature"] = forge(s.nonce)
 			s.write(auth)
 			s.wantEnd(1008)
@@ -88,7 +90,7 @@ func pipeSignature(t *testing.T, r *relay) {
 	for _, point := range smallOrder {
 		t.Run("key of "+point.name, func(t *testing.T) {
 			s := r.dialPipe(t)
-			auth := s.auth(h.ns, id, h.agent, ph.key)
+			auth := s.auth(h.ns, id, h.agent, ph.Pub)
 			auth["pubkey"] = unhex(point.key)
 			auth["signature"] = forge(t, unhex(point.key), pipeText(s.nonce, id))
 			s.write(auth)
@@ -110,30 +112,30 @@ func pipeMembers(t *testing.T, r *relay) {
 	unknown := newIdentity(r, "stranger")
 	for name, c := range map[string]struct {
 		ns []byte
-		id *identity
+		id *rawpeer.Identity
 	}{
 		"a stranger":                   {h.ns, unknown},
-		"a pending client":             {h.ns, out.identity},
-		"a client of another":          {h.ns, other.identity},
+		"a pending client":             {h.ns, out.Identity},
+		"a client of another":          {h.ns, other.Identity},
 		"the agent of another":         {h.ns, h2.agent},
-		"a namespace that is not":      {randomBytes(32), h.agent},
-		"its own, which never was one": {unknown.namespaceID(), unknown},
+		"a namespace that is not":      {rawpeer.Random(32), h.agent},
+		"its own, which never was one": {unknown.Namespace(), unknown},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := r.side(t, c.ns, r.pipeID(), c.id, h.agent.key)
+			s := r.side(t, c.ns, r.pipeID(), c.id, h.agent.Pub)
 			s.wantEnd(1008)
 		})
 	}
 	// A revoked client is refused.
 	h.revoke(agent, nil)
-	r.side(t, h.ns, r.pipeID(), in.identity, h.agent.key).wantEnd(1008)
+	r.side(t, h.ns, r.pipeID(), in.Identity, h.agent.Pub).wantEnd(1008)
 	// A pending client is refused until it is authorised.
 	h.pair(agent, in)
-	r.side(t, h.ns, r.pipeID(), in.identity, h.agent.key).wantEnd(1008)
+	r.side(t, h.ns, r.pipeID(), in.Identity, h.agent.Pub).wantEnd(1008)
 	h.authorize(agent, in)
 	id := r.pipeID()
-	a := r.side(t, h.ns, id, in.identity, h.agent.key)
-	b := r.side(t, h.ns, id, h.agent, in.key)
+	a := r.side(t, h.ns, id, in.Identity, h.agent.Pub)
+	b := r.side(t, h.ns, id, h.agent, in.Pub)
 	a.send([]byte("x"))
 	b.want([]byte("x"))
 }
@@ -146,18 +148,18 @@ func pipeCross(t *testing.T, r *relay) {
 	one := phones[0]
 	two := phones[1]
 	for name, second := range map[string]func(t *testing.T, id []byte) *pipeSide{
-		"wants another": func(t *testing.T, id []byte) *pipeSide { return r.side(t, h.ns, id, one.identity, two.key) },
+		"wants another": func(t *testing.T, id []byte) *pipeSide { return r.side(t, h.ns, id, one.Identity, two.Pub) },
 		"wants a stranger": func(t *testing.T, id []byte) *pipeSide {
-			return r.side(t, h.ns, id, one.identity, randomBytes(32))
+			return r.side(t, h.ns, id, one.Identity, rawpeer.Random(32))
 		},
-		"wants itself":   func(t *testing.T, id []byte) *pipeSide { return r.side(t, h.ns, id, one.identity, one.key) },
-		"is not wanted":  func(t *testing.T, id []byte) *pipeSide { return r.side(t, h.ns, id, two.identity, h.agent.key) },
-		"says the key":   func(t *testing.T, id []byte) *pipeSide { return r.sideTo(t, h.ns, id, one.identity, h.agent.key) },
-		"the same again": func(t *testing.T, id []byte) *pipeSide { return r.side(t, h.ns, id, h.agent, one.key) },
+		"wants itself":   func(t *testing.T, id []byte) *pipeSide { return r.side(t, h.ns, id, one.Identity, one.Pub) },
+		"is not wanted":  func(t *testing.T, id []byte) *pipeSide { return r.side(t, h.ns, id, two.Identity, h.agent.Pub) },
+		"says the key":   func(t *testing.T, id []byte) *pipeSide { return r.sideTo(t, h.ns, id, one.Identity, h.agent.Pub) },
+		"the same again": func(t *testing.T, id []byte) *pipeSide { return r.side(t, h.ns, id, h.agent, one.Pub) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			id := r.pipeID()
-			a := r.side(t, h.ns, id, h.agent, one.key)
+			a := r.side(t, h.ns, id, h.agent, one.Pub)
 			a.settle()
 			b := second(t, id)
 			b.wantEnd(1008)
@@ -170,9 +172,9 @@ func pipeCross(t *testing.T, r *relay) {
 func pipeTwice(t *testing.T, r *relay) {
 	h, ph := r.pipeNamespace(t)
 	id := r.pipeID()
-	a := r.side(t, h.ns, id, ph.identity, h.agent.key)
+	a := r.side(t, h.ns, id, ph.Identity, h.agent.Pub)
 	a.settle()
-	again := r.side(t, h.ns, id, ph.identity, h.agent.key)
+	again := r.side(t, h.ns, id, ph.Identity, h.agent.Pub)
 	again.wantEnd(1008)
 	a.wantEnd(1008)
 	r.pipe(t, h, ph, id) // and afterwards it is free
@@ -185,9 +187,9 @@ func pipeThird(t *testing.T, r *relay) {
 	phones := h.phones(agent, 2)
 	id := r.pipeID()
 	a, b := r.pipe(t, h, phones[0], id)
-	r.side(t, h.ns, id, phones[0].identity, h.agent.key).wantEnd(1008)
-	r.side(t, h.ns, id, h.agent, phones[0].key).wantEnd(1008)
-	r.side(t, h.ns, id, phones[1].identity, h.agent.key).wantEnd(1008)
+	r.side(t, h.ns, id, phones[0].Identity, h.agent.Pub).wantEnd(1008)
+	r.side(t, h.ns, id, h.agent, phones[0].Pub).wantEnd(1008)
+	r.side(t, h.ns, id, phones[1].Identity, h.agent.Pub).wantEnd(1008)
 	a.send([]byte("undisturbed"))
 	b.want([]byte("undisturbed"))
 }
@@ -197,10 +199,10 @@ func pipeNamespaces(t *testing.T, r *relay) {
 	h, ph := r.pipeNamespace(t)
 	h2, ph2 := r.pipeNamespace(t)
 	id := r.pipeID()
-	a := r.side(t, h.ns, id, h.agent, ph.key)
-	a2 := r.side(t, h2.ns, id, h2.agent, ph2.key)
-	b2 := r.side(t, h2.ns, id, ph2.identity, h2.agent.key)
-	b := r.side(t, h.ns, id, ph.identity, h.agent.key)
+	a := r.side(t, h.ns, id, h.agent, ph.Pub)
+	a2 := r.side(t, h2.ns, id, h2.agent, ph2.Pub)
+	b2 := r.side(t, h2.ns, id, ph2.Identity, h2.agent.Pub)
+	b := r.side(t, h.ns, id, ph.Identity, h.agent.Pub)
 	a.send([]byte("one"))
 	a2.send([]byte("two"))
 	b.want([]byte("one"))
@@ -214,7 +216,7 @@ func pipeRevoked(t *testing.T, r *relay) {
 	phones := h.phones(agent, 2)
 	a, b := r.pipe(t, h, phones[0], r.pipeID())
 	c, d := r.pipe(t, h, phones[1], r.pipeID())
-	waiting := r.side(t, h.ns, r.pipeID(), phones[0].identity, h.agent.key)
+	waiting := r.side(t, h.ns, r.pipeID(), phones[0].Identity, h.agent.Pub)
 	waiting.settle()
 	h.revoke(agent, nil, phones[1])
 	a.trySend([]byte("too late"))
@@ -239,8 +241,8 @@ func pipeRace(t *testing.T, r *relay) {
 		id := r.pipeID()
 		a := r.dialPipe(t)
 		b := r.dialPipe(t)
-		authA := a.auth(h.ns, id, h.agent, ph.key)
-		authB := b.auth(h.ns, id, ph.identity, h.agent.key)
+		authA := a.auth(h.ns, id, h.agent, ph.Pub)
+		authB := b.auth(h.ns, id, ph.Identity, h.agent.Pub)
 		started := make(chan struct{})
 		go func() {
 			defer close(started)

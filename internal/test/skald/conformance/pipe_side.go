@@ -11,6 +11,8 @@ import (
 
 	"github.com/coder/websocket"
 	"github.com/vmihailenco/msgpack/v5"
+
+	"blindpost/internal/test/skald/rawpeer"
 )
 
 // pipeSide is one connection to /v1/pipe, joined or not.
@@ -74,15 +76,15 @@ func (r *relay) dialPipe(t *testing.T) *pipeSide {
 }
 
 // auth returns a valid answer to the challenge.
-func (s *pipeSide) auth(ns, id []byte, self *identity, peerKey []byte) map[string]any {
+func (s *pipeSide) auth(ns, id []byte, self *rawpeer.Identity, peerKey []byte) map[string]any {
 	return map[string]any{
-		"connection_id": id, "pubkey": self.key, "dest": hashOf(peerKey), "namespace_id": ns,
-		"signature": ed25519.Sign(self.private, pipeText(s.nonce, id)),
+		"connection_id": id, "pubkey": self.Pub, "dest": hashOf(peerKey), "namespace_id": ns,
+		"signature": ed25519.Sign(self.Private, pipeText(s.nonce, id)),
 	}
 }
 
 // side connects and answers the challenge. It does not wait for the outcome.
-func (r *relay) side(t *testing.T, ns, id []byte, self *identity, peerKey []byte) *pipeSide {
+func (r *relay) side(t *testing.T, ns, id []byte, self *rawpeer.Identity, peerKey []byte) *pipeSide {
 	t.Helper()
 	s := r.dialPipe(t)
 	s.write(s.auth(ns, id, self, peerKey))
@@ -90,7 +92,7 @@ func (r *relay) side(t *testing.T, ns, id []byte, self *identity, peerKey []byte
 }
 
 // sideTo is like side, but sends dest as it is instead of its hash.
-func (r *relay) sideTo(t *testing.T, ns, id []byte, self *identity, dest []byte) *pipeSide {
+func (r *relay) sideTo(t *testing.T, ns, id []byte, self *rawpeer.Identity, dest []byte) *pipeSide {
 	t.Helper()
 	s := r.dialPipe(t)
 	auth := s.auth(ns, id, self, dest)
@@ -102,8 +104,8 @@ func (r *relay) sideTo(t *testing.T, ns, id []byte, self *identity, dest []byte)
 // pipe opens a pipe between the agent and a phone, and checks that it carries data.
 func (r *relay) pipe(t *testing.T, h *namespace, ph *phone, id []byte) (agent, client *pipeSide) {
 	t.Helper()
-	agent = r.side(t, h.ns, id, h.agent, ph.key)
-	client = r.side(t, h.ns, id, ph.identity, h.agent.key)
+	agent = r.side(t, h.ns, id, h.agent, ph.Pub)
+	client = r.side(t, h.ns, id, ph.Identity, h.agent.Pub)
 	agent.send([]byte("hello"))
 	client.want([]byte("hello"))
 	return agent, client

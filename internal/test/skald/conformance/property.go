@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
@@ -45,13 +46,13 @@ func propertyCap(t *testing.T, r *relay) {
 			}
 		}
 	}
-	accepted := make([][]message, senders)
+	accepted := make([][]rawpeer.Content, senders)
 	var wg sync.WaitGroup
 	for i, p := range writing {
 		wg.Go(func() {
 			for n := range each {
 				m := r.message("message %d", n)
-				if err := p.post(m.to(h.agent.key)); err != nil {
+				if err := p.post(m.To(h.agent.Pub)); err != nil {
 					t.Errorf("failed to send: %v", err)
 					return
 				}
@@ -77,8 +78,8 @@ func propertyCap(t *testing.T, r *relay) {
 	agent = h.dialAgent()
 	for range total {
 		m := agent.want("a message").GetMessage()
-		i := slices.IndexFunc(all, func(ph *phone) bool { return bytes.Equal(ph.key, m.GetPeer()) })
-		if i < 0 || len(accepted[i]) == 0 || !bytes.Equal(accepted[i][0].ciphertext, m.GetCiphertext()) {
+		i := slices.IndexFunc(all, func(ph *phone) bool { return bytes.Equal(ph.Pub, m.GetPeer()) })
+		if i < 0 || len(accepted[i]) == 0 || !bytes.Equal(accepted[i][0].Ciphertext, m.GetCiphertext()) {
 			t.Fatalf("%q is not what its sender wrote next", labelOf(m.GetCiphertext()))
 		}
 		accepted[i] = accepted[i][1:]
@@ -94,24 +95,24 @@ func propertyReplaced(t *testing.T, r *relay) {
 	h.pair(agent, watcher)
 	h.authorize(agent, ph, watcher)
 	w := watcher.dialSeen(agent, p)
-	w.knowsOnline(h.agent, ph.identity)
+	w.knowsOnline(h.agent, ph.Identity)
 	agent.confirmByActivity()
 	for range 50 {
 		old := p
 		p = ph.dial()
-		p.knowsOnline(h.agent, watcher.identity)
+		p.knowsOnline(h.agent, watcher.Identity)
 		old.wantClosed(closeReplaced)
 	}
 	for range 50 {
 		old := agent
 		agent = h.dialAgent()
-		agent.knowsOnline(ph.identity, watcher.identity)
+		agent.knowsOnline(ph.Identity, watcher.Identity)
 		old.wantClosed(closeReplaced)
 	}
-	w.wantPresence(h.agent, ph.identity, watcher.identity)
+	w.wantPresence(h.agent, ph.Identity, watcher.Identity)
 	p.wantNothing()
 	ph.leave(p, w, agent) // and now it goes, once
-	w.wantPresence(h.agent, watcher.identity)
+	w.wantPresence(h.agent, watcher.Identity)
 	agent.wantNothing()
 }
 
@@ -128,7 +129,7 @@ func propertyRace(t *testing.T, r *relay) {
 		var wg sync.WaitGroup
 		for range racers {
 			wg.Go(func() {
-				p, _, err := r.tryDial(t, ph.name, dialOptions{})
+				p, _, err := r.tryDial(t, ph.Name, dialOptions{})
 				if err != nil {
 					t.Error(err)
 					return
@@ -138,9 +139,9 @@ func propertyRace(t *testing.T, r *relay) {
 					t.Error(err)
 					return
 				}
-				auth := ph.authClient(h.ns)
-				auth.Signature = ph.sign(f.GetChallenge().GetNonce())
-				if err := p.post(frameAuth(auth)); err != nil {
+				auth := ph.AsClient(h.ns)
+				auth.Signature = ph.Sign(f.GetChallenge().GetNonce())
+				if err := p.post(rawpeer.Auth(auth)); err != nil {
 					t.Error(err)
 					return
 				}
@@ -150,7 +151,7 @@ func propertyRace(t *testing.T, r *relay) {
 			})
 		}
 		wg.Wait()
-		agent.wantOnline(ph.identity)
+		agent.WantOnline(ph)
 		var winner *peer
 		eventually(t, "one of the connections to remain", func() bool {
 			open := 0
@@ -163,11 +164,11 @@ func propertyRace(t *testing.T, r *relay) {
 			return open == 1
 		})
 		m := r.message("who is it")
-		agent.send(m.to(ph.key))
-		winner.wantAuthOk(h.ns)
-		winner.wantMessage(h.agent, m)
+		agent.send(m.To(ph.Pub))
+		winner.WantAuthOk(h.ns)
+		winner.WantMessages(h.agent, m)
 		winner.wantConfirmed()
-		agent.wantPresence(h.agent, ph.identity)
+		agent.wantPresence(h.agent, ph.Identity)
 		ph.leave(winner, agent)
 	}
 	agent.wantNothing()
@@ -188,8 +189,8 @@ func propertyQuick(t *testing.T, r *relay) {
 	h.pair(agent, watcher)
 	h.authorize(agent, ph, watcher)
 	w := watcher.dialSeen(agent, p)
-	w.knowsOnline(h.agent, ph.identity)
-	agent.knowsOnline(ph.identity, watcher.identity)
+	w.knowsOnline(h.agent, ph.Identity)
+	agent.knowsOnline(ph.Identity, watcher.Identity)
 	for i := range 60 {
 		old := p
 		if i%2 == 0 {
@@ -204,29 +205,29 @@ func propertyQuick(t *testing.T, r *relay) {
 	time.Sleep(600 * time.Millisecond)
 	p.wantNothing()
 	for _, watching := range []*peer{w, agent} {
-		watching.wantAlternation(ph.identity, h.agent, ph.identity, watcher.identity)
+		watching.wantAlternation(ph.Identity, h.agent, ph.Identity, watcher.Identity)
 	}
 	m := r.message("still there")
-	agent.send(m.to(ph.key))
-	p.wantMessage(h.agent, m)
+	agent.send(m.To(ph.Pub))
+	p.WantMessages(h.agent, m)
 }
 
 // wantAlternation wants OFFLINE and ONLINE of one member in turns, ending with ONLINE, and a
 // list of exactly those who are online. Events wait in a queue on some relays, so the list may
 // overtake them.
-func (p *peer) wantAlternation(id *identity, all ...*identity) {
+func (p *peer) wantAlternation(id *rawpeer.Identity, all ...*rawpeer.Identity) {
 	p.t.Helper()
-	p.send(framePresenceRequest())
+	p.send(rawpeer.PresenceRequest())
 	for online, listed := true, false; !online || !listed; {
-		f := p.want("PresenceList, and ONLINE as the last news of " + id.name)
+		f := p.want("PresenceList, and ONLINE as the last news of " + id.Name)
 		if list := f.GetPresenceList(); list != nil {
 			p.wantListed(list.GetOnline(), all)
 			listed = true
 			continue
 		}
 		event := f.GetPresenceEvent()
-		if !bytes.Equal(event.GetPubkey(), id.key) {
-			p.failUnexpected("news of "+id.name, f)
+		if !bytes.Equal(event.GetPubkey(), id.Pub) {
+			p.failUnexpected("news of "+id.Name, f)
 		}
 		if now := event.GetStatus() == skaldpb.Status_STATUS_ONLINE; now == online {
 			p.t.Fatalf("%s hears twice that online=%v", p.name, now)
@@ -263,8 +264,8 @@ func propertyRevoked(t *testing.T, r *relay) {
 					default:
 					}
 					m := r.message("%s", label)
-					m.live = n%2 == 0
-					if err := q.post(m.to(victim.key)); err != nil {
+					m.Live = n%2 == 0
+					if err := q.post(m.To(victim.Pub)); err != nil {
 						t.Errorf("failed to send: %v", err)
 						return
 					}
@@ -276,7 +277,7 @@ func propertyRevoked(t *testing.T, r *relay) {
 			})
 		}
 		p.want("something") // the flood has begun
-		agent.send(frameAuthorize(keysOf(others)...))
+		agent.send(rawpeer.Authorize(keysOf(others)...))
 		for {
 			f := agent.want("AuthorizeOk")
 			if f.GetAuthorizeOk() != nil {
@@ -312,7 +313,7 @@ func propertyRevoked(t *testing.T, r *relay) {
 // wantOutcome waits until a message is handled. If when is "after", its recipient was already
 // revoked, and it must have been refused.
 func (p *peer) wantOutcome(when string) error {
-	if err := p.post(framePresenceRequest()); err != nil {
+	if err := p.post(rawpeer.PresenceRequest()); err != nil {
 		return err
 	}
 	refused := false
@@ -335,7 +336,7 @@ func (p *peer) wantOutcome(when string) error {
 // skipPresence discards the presence events so far.
 func (p *peer) skipPresence() {
 	p.t.Helper()
-	p.send(framePresenceRequest())
+	p.send(rawpeer.PresenceRequest())
 	for {
 		f := p.want("PresenceList")
 		if f.GetPresenceList() != nil {
@@ -357,9 +358,9 @@ func propertyToken(t *testing.T, r *relay) {
 		peers := []*peer{r.unauthenticated(t), r.unauthenticated(t)}
 		var wg sync.WaitGroup
 		for i, ph := range phones {
-			auth := ph.authPairing(h.ns, token)
-			auth.Signature = ph.sign(peers[i].nonce)
-			wg.Go(func() { _ = peers[i].post(frameAuth(auth)) })
+			auth := ph.AsPairing(h.ns, token)
+			auth.Signature = ph.Sign(peers[i].Nonce)
+			wg.Go(func() { _ = peers[i].post(rawpeer.Auth(auth)) })
 		}
 		wg.Wait()
 		winner := -1
@@ -376,11 +377,11 @@ func propertyToken(t *testing.T, r *relay) {
 		if winner < 0 {
 			t.Fatal("neither phone got in")
 		}
-		agent.wantClientPaired(phones[winner].identity)
+		agent.WantClientPaired(phones[winner])
 		agent.wantNothing()
 		phones[1-winner].authenticate().wantRefusal("unauthorized")
 		// The loser is unknown, the winner can be authorised.
-		agent.send(frameAuthorize(phones[0].key, phones[1].key))
-		agent.wantAuthorizeOk(1)
+		agent.send(rawpeer.Authorize(phones[0].Pub, phones[1].Pub))
+		agent.WantAuthorizeOk(1)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
@@ -41,8 +42,8 @@ func newOrderChecker() *orderChecker {
 }
 
 // expect registers a sender. Call it before anything arrives.
-func (l *orderChecker) expect(id *identity) {
-	l.senders[string(id.key)] = &senderHistory{name: id.name, seen: make(map[int]bool)}
+func (l *orderChecker) expect(id *rawpeer.Identity) {
+	l.senders[string(id.Pub)] = &senderHistory{name: id.Name, seen: make(map[int]bool)}
 }
 
 // connection makes a connection the current one, and returns the function for its dialOptions.watch.
@@ -110,10 +111,10 @@ func (l *orderChecker) fault(format string, args ...any) {
 }
 
 // has reports whether the message was seen.
-func (l *orderChecker) has(id *identity, n int) bool {
+func (l *orderChecker) has(id *rawpeer.Identity, n int) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.senders[string(id.key)].seen[n]
+	return l.senders[string(id.Pub)].seen[n]
 }
 
 // wait waits up to limit until the current connection has seen the given number of messages.
@@ -136,9 +137,9 @@ func (l *orderChecker) wait(messages int, limit time.Duration) {
 }
 
 // numbered makes the n-th message of a sender, and numberOf reads it.
-func (r *relay) numbered(n int, live bool) message {
+func (r *relay) numbered(n int, live bool) rawpeer.Content {
 	m := r.message("%d live=%v", n, live)
-	m.live = live
+	m.Live = live
 	return m
 }
 
@@ -156,7 +157,7 @@ func numberOf(m *skaldpb.Message) (int, bool) {
 // the answer to a PresenceRequest came after them, and no queue_full before it.
 // accepted counts them as it goes. It runs in a goroutine of its own and returns
 // errors.
-func flood(p *peer, to *identity, next int, stop <-chan struct{}, rng *rand.Rand, accepted *atomic.Int64) (stored []int, err error) {
+func flood(p *peer, to *rawpeer.Identity, next int, stop <-chan struct{}, rng *rand.Rand, accepted *atomic.Int64) (stored []int, err error) {
 	for {
 		select {
 		case <-stop:
@@ -166,10 +167,10 @@ func flood(p *peer, to *identity, next int, stop <-chan struct{}, rng *rand.Rand
 		var batch []int
 		for range 1 + rng.IntN(4) {
 			m := p.r.numbered(next, rng.IntN(3) == 0)
-			if err := p.post(m.to(to.key)); err != nil {
+			if err := p.post(m.To(to.Pub)); err != nil {
 				return stored, fmt.Errorf("failed to send message %d: %w", next, err)
 			}
-			if !m.live {
+			if !m.Live {
 				batch = append(batch, next)
 			}
 			next++
@@ -187,7 +188,7 @@ func flood(p *peer, to *identity, next int, stop <-chan struct{}, rng *rand.Rand
 
 // awaitOutcome waits until the relay has handled the peer's messages, and reports whether it refused one.
 func (p *peer) awaitOutcome() (refused bool, err error) {
-	if err := p.post(framePresenceRequest()); err != nil {
+	if err := p.post(rawpeer.PresenceRequest()); err != nil {
 		return false, err
 	}
 	for {
@@ -200,7 +201,7 @@ func (p *peer) awaitOutcome() (refused bool, err error) {
 		case f.GetError().GetCode() == "queue_full":
 			refused = true
 		case f.GetPeerOffline() == nil && f.GetPresenceEvent() == nil:
-			return refused, fmt.Errorf("unexpected %s", describe(f))
+			return refused, fmt.Errorf("unexpected %s", rawpeer.Describe(f))
 		}
 	}
 }
@@ -217,10 +218,10 @@ func propertyOrder(toAgent bool) func(t *testing.T, r *relay) {
 		agent := h.dialAgent()
 		recipient := h.agent
 		all := h.phones(agent, senders)
-		writing := make(map[*identity]*peer)
+		writing := make(map[*rawpeer.Identity]*peer)
 		dial := h.dialAgent
 		if !toAgent {
-			recipient = all[0].identity
+			recipient = all[0].Identity
 			dial = all[0].dial
 			writing[h.agent] = agent
 			all = all[1:]
@@ -228,7 +229,7 @@ func propertyOrder(toAgent bool) func(t *testing.T, r *relay) {
 			agent.drop()
 		}
 		for _, ph := range all {
-			writing[ph.identity] = ph.dial()
+			writing[ph.Identity] = ph.dial()
 		}
 
 		checker := newOrderChecker()
@@ -238,7 +239,7 @@ func propertyOrder(toAgent bool) func(t *testing.T, r *relay) {
 		stop := make(chan struct{})
 		var accepted atomic.Int64
 		var mu sync.Mutex
-		stored := make(map[*identity][]int)
+		stored := make(map[*rawpeer.Identity][]int)
 		var wg sync.WaitGroup
 		for id, p := range writing {
 			rng := rand.New(rand.NewPCG(random.Uint64(), 0))
@@ -314,7 +315,7 @@ func propertyOrder(toAgent bool) func(t *testing.T, r *relay) {
 
 // skipToBarrier sends a PresenceRequest, and discards and counts all frames before its answer.
 func (p *peer) skipToBarrier() (frames int, err error) {
-	if err := p.post(framePresenceRequest()); err != nil {
+	if err := p.post(rawpeer.PresenceRequest()); err != nil {
 		return 0, err
 	}
 	for {

@@ -132,7 +132,7 @@ func (r *relay) dial(t *testing.T, name string, options ...dialOptions) *peer {
 	if err != nil {
 		t.Fatalf("failed to connect %s: %v", name, err)
 	}
-	p.wantChallenge()
+	p.WantChallenge()
 	return p
 }
 

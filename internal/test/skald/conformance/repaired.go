@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
@@ -20,7 +21,7 @@ var repaired = []scenario{
 func (ph *phone) pairAgain(token []byte) {
 	ph.namespace.t.Helper()
 	p := ph.dialPairing(token)
-	p.wantAuthOk(ph.namespace.ns)
+	p.WantAuthOk(ph.namespace.ns)
 	p.close()
 }
 
@@ -40,20 +41,20 @@ func (p *peer) wantReceipt() {
 }
 
 // wantPairedAgain takes ClientPaired, and OFFLINE of the client, in whatever order.
-func (p *peer) wantPairedAgain(id *identity) {
+func (p *peer) wantPairedAgain(id *rawpeer.Identity) {
 	p.t.Helper()
 	paired := false
 	offline := false
 	for !paired || !offline {
-		f := p.want("ClientPaired and OFFLINE of " + id.name)
+		f := p.want("ClientPaired and OFFLINE of " + id.Name)
 		event := f.GetPresenceEvent()
 		switch {
-		case !paired && string(f.GetClientPaired().GetClientEd25519Pub()) == string(id.key):
+		case !paired && string(f.GetClientPaired().GetClientEd25519Pub()) == string(id.Pub):
 			paired = true
-		case !offline && event.GetStatus() == skaldpb.Status_STATUS_OFFLINE && string(event.GetPubkey()) == string(id.key):
+		case !offline && event.GetStatus() == skaldpb.Status_STATUS_OFFLINE && string(event.GetPubkey()) == string(id.Pub):
 			offline = true
 		default:
-			p.failUnexpected("ClientPaired and OFFLINE of "+id.name, f)
+			p.failUnexpected("ClientPaired and OFFLINE of "+id.Name, f)
 		}
 	}
 }
@@ -62,12 +63,12 @@ func (p *peer) wantPairedAgain(id *identity) {
 func repairedPending(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
 	ph.pairAgain(h.openWindow(agent))
-	agent.wantPairedAgain(ph.identity)
+	agent.wantPairedAgain(ph.Identity)
 	p.wantClosed()
 	ph.authenticate().wantRefusal("unauthorized")
-	for _, m := range []message{r.message("stored"), r.liveMessage("live")} {
-		agent.send(m.to(ph.key))
-		agent.wantError("not_found")
+	for _, m := range []rawpeer.Content{r.message("stored"), r.liveMessage("live")} {
+		agent.send(m.To(ph.Pub))
+		agent.WantError("not_found")
 	}
 	agent.wantPresence(h.agent)
 	agent.wantReceipt()
@@ -75,13 +76,13 @@ func repairedPending(t *testing.T, r *relay) {
 	p = ph.dialSeen(agent)
 	m := r.message("there")
 	back := r.message("back")
-	agent.send(m.to(ph.key))
-	p.wantMessage(h.agent, m)
-	p.send(back.to(h.agent.key))
-	agent.wantMessage(ph.identity, back)
+	agent.send(m.To(ph.Pub))
+	p.WantMessages(h.agent, m)
+	p.send(back.To(h.agent.Pub))
+	agent.WantMessages(ph, back)
 	agent.confirmByActivity()
 	agent.close()
-	h.dialAgent().wantPresence(h.agent, ph.identity) // and no ClientPaired
+	h.dialAgent().wantPresence(h.agent, ph.Identity) // and no ClientPaired
 }
 
 // The client's stored messages are dropped, because they were sealed with counters that both ends now reset.
@@ -95,20 +96,20 @@ func repairedDropped(t *testing.T, r *relay) {
 	h.authorize(agent, ph, other)
 	kept := r.messages(3)
 	for _, m := range r.messages(5) {
-		agent.send(m.to(ph.key))
+		agent.send(m.To(ph.Pub))
 	}
 	for _, m := range kept {
-		agent.send(m.to(other.key))
+		agent.send(m.To(other.Pub))
 	}
 	agent.wantNothing()
 	h.pair(agent, ph)
 	h.authorize(agent, ph, other)
 	m := r.message("new times")
-	agent.send(m.to(ph.key))
+	agent.send(m.To(ph.Pub))
 	p := ph.dialSeen(agent)
-	p.wantMessages(h.agent, m)
+	p.WantMessages(h.agent, m)
 	p.wantNothing()
-	other.dialSeen(agent, p).wantMessages(h.agent, kept...)
+	other.dialSeen(agent, p).WantMessages(h.agent, kept...)
 }
 
 // An agent that was away declares its list before it reads anything. That lets the client in,
@@ -123,18 +124,18 @@ func repairedAway(t *testing.T, r *relay) {
 	ph.pairAgain(token)
 	ph.authenticate().wantRefusal("unauthorized")
 
-	agent = h.r.dial(t, h.agent.name)
-	agent.login(h.agent, h.agent.authAgent())
-	agent.send(frameAuthorize(ph.key))
-	agent.wantAuthOk(h.ns)
-	agent.wantClientPaired(ph.identity)
-	agent.wantAuthorizeOk(1)
+	agent = h.r.dial(t, h.agent.Name)
+	agent.Login(h.agent, h.agent.AsAgent())
+	agent.send(rawpeer.Authorize(ph.Pub))
+	agent.WantAuthOk(h.ns)
+	agent.WantClientPaired(ph)
+	agent.WantAuthorizeOk(1)
 	agent.wantReceipt()
 	agent.close()
 	for range 2 {
 		agent = h.dialAgent()
-		agent.send(frameAuthorize(ph.key))
-		agent.wantAuthorizeOk(1)
+		agent.send(rawpeer.Authorize(ph.Pub))
+		agent.WantAuthorizeOk(1)
 		agent.wantNothing()
 		agent.close()
 	}
@@ -151,16 +152,16 @@ func repairedUntold(t *testing.T, r *relay) {
 	agent.drop()
 	ph.pairAgain(token)
 	for range 3 {
-		agent = r.dial(t, h.agent.name, dialOptions{ignoresPings: true})
-		agent.login(h.agent, h.agent.authAgent())
-		agent.send(frameAuthorize(ph.key))
-		agent.wantAuthOk(h.ns)
-		agent.wantClientPaired(ph.identity)
-		agent.wantAuthorizeOk(1)
+		agent = r.dial(t, h.agent.Name, dialOptions{ignoresPings: true})
+		agent.Login(h.agent, h.agent.AsAgent())
+		agent.send(rawpeer.Authorize(ph.Pub))
+		agent.WantAuthOk(h.ns)
+		agent.WantClientPaired(ph)
+		agent.WantAuthorizeOk(1)
 		agent.drop()
 	}
 	agent = h.dialAgent()
-	agent.wantClientPaired(ph.identity)
+	agent.WantClientPaired(ph)
 	agent.wantReceipt()
 	agent.close()
 	agent = h.dialAgent()
@@ -172,7 +173,7 @@ func repairedUntold(t *testing.T, r *relay) {
 		agent.close()
 		ph.pairAgain(token)
 		agent = h.dialAgent()
-		agent.wantClientPaired(ph.identity)
+		agent.WantClientPaired(ph)
 		agent.wantReceipt()
 		agent.close()
 		agent = h.dialAgent()
@@ -187,26 +188,26 @@ func repairedOrder(t *testing.T, r *relay) {
 	token := h.openWindow(agent)
 	agent.confirmByActivity()
 	agent.close()
-	p.wantOffline(h.agent)
+	p.WantOffline(h.agent)
 	before := r.messages(3)
 	after := r.messages(3)
 	for _, m := range before {
-		p.send(m.to(h.agent.key))
+		p.send(m.To(h.agent.Pub))
 	}
 	p.wantNothing()
 	ph.pairAgain(token)
 	p.wantClosed()
 
-	agent = r.dial(t, h.agent.name)
-	agent.login(h.agent, h.agent.authAgent())
-	agent.send(frameAuthorize(ph.key))
-	agent.wantAuthOk(h.ns)
-	agent.wantMessages(ph.identity, before...)
-	agent.wantClientPaired(ph.identity)
-	agent.wantAuthorizeOk(1)
+	agent = r.dial(t, h.agent.Name)
+	agent.Login(h.agent, h.agent.AsAgent())
+	agent.send(rawpeer.Authorize(ph.Pub))
+	agent.WantAuthOk(h.ns)
+	agent.WantMessages(ph, before...)
+	agent.WantClientPaired(ph)
+	agent.WantAuthorizeOk(1)
 	p = ph.dialSeen(agent)
 	for _, m := range after {
-		p.send(m.to(h.agent.key))
+		p.send(m.To(h.agent.Pub))
 	}
-	agent.wantMessages(ph.identity, after...)
+	agent.WantMessages(ph, after...)
 }

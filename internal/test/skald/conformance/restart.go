@@ -9,6 +9,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
@@ -33,7 +34,7 @@ func restartState(t *testing.T, r *relay) {
 	token := h.openWindow(agent)
 	ms := r.messages(10)
 	for _, m := range ms {
-		agent.send(m.to(away.key))
+		agent.send(m.To(away.Pub))
 	}
 	agent.wantNothing()
 	agent.confirmByActivity()
@@ -42,21 +43,21 @@ func restartState(t *testing.T, r *relay) {
 	p.wantClosed(websocket.StatusGoingAway)
 
 	agent = h.dialAgent()
-	agent.knowsOffline(ph.identity)
-	agent.wantClientPaired(pending.identity)
+	agent.knowsOffline(ph.Identity)
+	agent.WantClientPaired(pending)
 	agent.wantPresence(h.agent)
 	p = ph.dialSeen(agent)
 	q := away.dialSeen(agent, p)
-	q.wantMessages(h.agent, ms...)
+	q.WantMessages(h.agent, ms...)
 	q.wantConfirmed()
 	pending.authenticate().wantRefusal("unauthorized")
 	late := h.newPhone()
-	late.dialPairing(token).wantAuthOk(h.ns)
-	agent.wantClientPaired(late.identity)
+	late.dialPairing(token).WantAuthOk(h.ns)
+	agent.WantClientPaired(late)
 
 	r.Restart(t)
 	q = away.dial()
-	q.knowsOffline(h.agent, ph.identity)
+	q.knowsOffline(h.agent, ph.Identity)
 	q.wantNothing() // the messages are not delivered again
 }
 
@@ -107,7 +108,7 @@ func (r *relay) nextRound(round int, senders []*phone) (checker *orderChecker, f
 		checker.settled = first
 	}
 	for _, ph := range senders {
-		checker.expect(ph.identity)
+		checker.expect(ph.Identity)
 	}
 	return checker, first
 }
@@ -139,13 +140,13 @@ func (p *peer) settle() {
 
 // burstAndKill makes the senders flood the recipient, kills the relay under
 // them, and returns what each was told is stored.
-func burstAndKill(t *testing.T, r *relay, senders []*phone, to *identity, first int) map[*identity][]int {
+func burstAndKill(t *testing.T, r *relay, senders []*phone, to *rawpeer.Identity, first int) map[*rawpeer.Identity][]int {
 	t.Helper()
 	stop := make(chan struct{}) // never closed, because the kill ends the flood
 	var accepted atomic.Int64
 	random := seeded(t, first)
 	enough := int64(20 + random.IntN(80)) // a random point in the burst
-	stored := make(map[*identity][]int)
+	stored := make(map[*rawpeer.Identity][]int)
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for _, ph := range senders {
@@ -155,7 +156,7 @@ func burstAndKill(t *testing.T, r *relay, senders []*phone, to *identity, first 
 			numbers, _ := flood(p, to, first, stop, rng, &accepted) // ends with the connection
 			mu.Lock()
 			defer mu.Unlock()
-			stored[ph.identity] = numbers
+			stored[ph.Identity] = numbers
 		})
 	}
 	eventually(t, "a burst", func() bool { return accepted.Load() >= enough })
@@ -170,7 +171,7 @@ func burstAndKill(t *testing.T, r *relay, senders []*phone, to *identity, first 
 }
 
 // wantStored waits for all stored messages, and reports missing ones and violations of order.
-func (l *orderChecker) wantStored(t *testing.T, stored map[*identity][]int) {
+func (l *orderChecker) wantStored(t *testing.T, stored map[*rawpeer.Identity][]int) {
 	t.Helper()
 	deadline := time.Now().Add(waitTimeout / 2)
 	for id, numbers := range stored {
@@ -200,15 +201,15 @@ func killPairing(t *testing.T, r *relay) {
 	h.authorize(agent, ph)
 	agent.confirmByActivity()
 	token := h.openWindow(agent)
-	pending.dialPairing(token).wantAuthOk(h.ns)
+	pending.dialPairing(token).WantAuthOk(h.ns)
 	r.Kill(t)
 
 	h.newPhone().dialPairing(token).wantRefusal("pairing_closed")
 	ph.dial()
 	pending.authenticate().wantRefusal("unauthorized")
 	agent = h.dialAgent()
-	agent.wantClientPaired(pending.identity)
-	agent.wantPresence(h.agent, ph.identity)
+	agent.WantClientPaired(pending)
+	agent.wantPresence(h.agent, ph.Identity)
 	h.authorize(agent, pending) // revokes the first
 	r.Kill(t)
 	ph.authenticate().wantRefusal("unauthorized")
@@ -223,10 +224,10 @@ func killLongList(t *testing.T, r *relay) {
 		h := r.namespace(t)
 		agent := h.dialAgent()
 		all := h.phones(agent, longList)
-		agent.send(r.message("waits").to(all[0].key))
+		agent.send(r.message("waits").To(all[0].Pub))
 		agent.wantNothing()
 		agent.confirmByActivity()
-		_ = agent.post(frameAuthorize())
+		_ = agent.post(rawpeer.Authorize())
 		time.Sleep(time.Duration(random.IntN(20_000)) * time.Microsecond)
 		r.Kill(t)
 		in := 0
@@ -240,7 +241,7 @@ func killLongList(t *testing.T, r *relay) {
 			t.Fatalf("%d of %d clients are authorised, half of a list is in force", in, len(all))
 		}
 		agent = h.dialAgent()
-		agent.send(frameAuthorize())
+		agent.send(rawpeer.Authorize())
 		for { // those that were let in have just gone
 			f := agent.want("AuthorizeOk")
 			if f.GetAuthorizeOk() != nil {
@@ -301,7 +302,7 @@ func killRepaired(t *testing.T, r *relay) {
 // authorizeUnread authorises a phone that has paired again, before the agent has read its ClientPaired.
 func (h *namespace) authorizeUnread(agent *peer, ph *phone) {
 	h.t.Helper()
-	agent.send(frameAuthorize(ph.key))
-	agent.wantClientPaired(ph.identity)
-	agent.wantAuthorizeOk(1)
+	agent.send(rawpeer.Authorize(ph.Pub))
+	agent.WantClientPaired(ph)
+	agent.WantAuthorizeOk(1)
 }

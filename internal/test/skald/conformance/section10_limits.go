@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
@@ -41,11 +42,11 @@ var section10 = []scenario{
 
 // paddedAuth returns an Auth of an agent whose frame has exactly size bytes, thanks to a field that
 // the relay does not know and has to skip.
-func paddedAuth(t *testing.T, p *peer, id *identity, size int) []byte {
+func paddedAuth(t *testing.T, p *peer, id *rawpeer.Identity, size int) []byte {
 	t.Helper()
-	auth := id.authAgent()
-	auth.Signature = id.sign(p.nonce)
-	data, err := proto.Marshal(frameAuth(auth))
+	auth := id.AsAgent()
+	auth.Signature = id.Sign(p.Nonce)
+	data, err := proto.Marshal(rawpeer.Auth(auth))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +64,7 @@ func section10PreAuth(t *testing.T, r *relay) {
 	p := r.unauthenticated(t)
 	data := paddedAuth(t, p, h.agent, maxFrame)
 	p.sendRaw(data)
-	p.wantAuthOk(h.ns)
+	p.WantAuthOk(h.ns)
 
 	t.Run("one more", func(t *testing.T) { h.refuseBeforeAuth(t, maxFrame+1) })
 	t.Run("good Auth, one more", func(t *testing.T) {
@@ -89,7 +90,7 @@ func (h *namespace) refuseBeforeAuth(t *testing.T, size int) {
 	t.Helper()
 	p := h.r.unauthenticated(t)
 	// Not even a live message, which is allowed that size later.
-	f, err := proto.Marshal(h.r.liveMessage("flood").paddedTo(size).to(h.agent.key))
+	f, err := proto.Marshal(paddedTo(size, h.r.liveMessage("flood")).To(h.agent.Pub))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,19 +101,19 @@ func (h *namespace) refuseBeforeAuth(t *testing.T, size int) {
 // A stored message may have exactly 64 KiB, whether it is delivered directly or from the mailbox.
 func section10Stored(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
-	whole := r.message("exactly 64 KiB").paddedTo(maxFrame)
-	agent.send(whole.to(ph.key))
-	p.wantMessage(h.agent, whole)
+	whole := paddedTo(maxFrame, r.message("exactly 64 KiB"))
+	agent.send(whole.To(ph.Pub))
+	p.WantMessages(h.agent, whole)
 	p.wantConfirmed()
 	ph.leave(p, agent)
-	agent.send(whole.to(ph.key))
+	agent.send(whole.To(ph.Pub))
 	agent.wantNothing()
 	p = ph.dialSeen(agent)
-	p.wantMessage(h.agent, whole)
+	p.WantMessages(h.agent, whole)
 	p.wantConfirmed()
 
-	agent.send(r.message("one more").paddedTo(maxFrame + 1).to(ph.key))
-	agent.wantError("payload_too_large")
+	agent.send(paddedTo(maxFrame+1, r.message("one more")).To(ph.Pub))
+	agent.WantError("payload_too_large")
 	agent.wantStaysOrGoes()
 	p.wantPresenceAbout(agent)
 }
@@ -121,19 +122,19 @@ func section10Stored(t *testing.T, r *relay) {
 func section10Live(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
 	for _, size := range []int{maxFrame + 1, maxLiveFrame} {
-		m := r.liveMessage("%d bytes", size).paddedTo(size)
-		agent.send(m.to(ph.key))
-		p.wantMessage(h.agent, m)
-		p.send(m.to(h.agent.key))
-		agent.wantMessage(ph.identity, m)
+		m := paddedTo(size, r.liveMessage("%d bytes", size))
+		agent.send(m.To(ph.Pub))
+		p.WantMessages(h.agent, m)
+		p.send(m.To(h.agent.Pub))
+		agent.WantMessages(ph, m)
 	}
 	agent.wantNothing()
-	data, err := proto.Marshal(r.liveMessage("one more").paddedTo(maxLiveFrame + 1).to(ph.key))
+	data, err := proto.Marshal(paddedTo(maxLiveFrame+1, r.liveMessage("one more")).To(ph.Pub))
 	if err != nil {
 		t.Fatal(err)
 	}
 	agent.sendRaw(data)
-	agent.wantError("payload_too_large")
+	agent.WantError("payload_too_large")
 	agent.wantStaysOrGoes()
 	p.wantPresenceAbout(agent)
 }
@@ -141,15 +142,15 @@ func section10Live(t *testing.T, r *relay) {
 // The larger limit is for live messages only, not for other frames.
 func section10OnlyLive(t *testing.T, r *relay) {
 	for name, frame := range map[string]*skaldpb.RelayFrame{
-		"PairingStart": framePairingStart(randomBytes(maxFrame), 300),
-		"Authorize":    frameAuthorize(randomBytes(maxFrame)),
+		"PairingStart": rawpeer.PairingStart(rawpeer.Random(maxFrame), 300),
+		"Authorize":    rawpeer.Authorize(rawpeer.Random(maxFrame)),
 	} {
 		t.Run(name, func(t *testing.T) { r.namespace(t).refuseTooLarge(t, frame) })
 	}
 }
 
 func section10StoredLong(t *testing.T, r *relay) {
-	r.namespace(t).refuseTooLarge(t, r.message("stored").paddedTo(maxLiveFrame).to(randomBytes(32)))
+	r.namespace(t).refuseTooLarge(t, paddedTo(maxLiveFrame, r.message("stored")).To(rawpeer.Random(32)))
 }
 
 func (h *namespace) refuseTooLarge(t *testing.T, frame *skaldpb.RelayFrame) {
@@ -160,7 +161,7 @@ func (h *namespace) refuseTooLarge(t *testing.T, frame *skaldpb.RelayFrame) {
 	}
 	agent := h.dialAgent()
 	agent.sendRaw(data)
-	agent.wantError("payload_too_large")
+	agent.WantError("payload_too_large")
 	agent.wantStaysOrGoes()
 }
 
@@ -169,20 +170,20 @@ func section10Settings(t *testing.T, r *relay) {
 	h := r.namespace(t)
 	agent := h.dialAgent()
 	ph := h.phone(agent)
-	ms := []message{r.message("small"), r.message("all that fits").paddedTo(4 << 10), r.message("third")}
+	ms := []rawpeer.Content{r.message("small"), paddedTo(4<<10, r.message("all that fits")), r.message("third")}
 	for _, m := range ms {
-		agent.send(m.to(ph.key))
+		agent.send(m.To(ph.Pub))
 	}
 	agent.wantNothing()
-	agent.send(r.message("fourth").to(ph.key))
-	agent.wantError("queue_full")
+	agent.send(r.message("fourth").To(ph.Pub))
+	agent.WantError("queue_full")
 	p := ph.dialSeen(agent)
-	p.wantMessages(h.agent, ms...)
-	live := r.liveMessage("live").paddedTo(8 << 10)
-	agent.send(live.to(ph.key))
-	p.wantMessage(h.agent, live)
-	p.send(r.message("too long").paddedTo(4<<10 + 1).to(h.agent.key))
-	p.wantError("payload_too_large")
+	p.WantMessages(h.agent, ms...)
+	live := paddedTo(8<<10, r.liveMessage("live"))
+	agent.send(live.To(ph.Pub))
+	p.WantMessages(h.agent, live)
+	p.send(paddedTo(4<<10+1, r.message("too long")).To(h.agent.Pub))
+	p.WantError("payload_too_large")
 	p.wantStaysOrGoes()
 }
 
@@ -196,31 +197,31 @@ func section10QueueFull(t *testing.T, r *relay) {
 	other := all[1]
 	ms := r.messages(mailboxCap)
 	for _, m := range ms {
-		agent.send(m.to(ph.key))
+		agent.send(m.To(ph.Pub))
 	}
 	agent.wantNothing()
 	for range 3 {
-		agent.send(r.message("too many").to(ph.key))
-		agent.wantError("queue_full")
+		agent.send(r.message("too many").To(ph.Pub))
+		agent.WantError("queue_full")
 	}
 	elsewhere := r.message("elsewhere")
-	agent.send(elsewhere.to(other.key))
+	agent.send(elsewhere.To(other.Pub))
 	agent.wantNothing()
 	q := other.dialSeen(agent)
-	q.wantMessage(h.agent, elsewhere)
+	q.WantMessages(h.agent, elsewhere)
 
 	p := ph.dialSeen(agent, q)
-	p.wantMessages(h.agent, ms...)
+	p.WantMessages(h.agent, ms...)
 	p.wantConfirmed()
 	ph.leave(p, agent, q)
 	again := r.messages(mailboxCap)
 	for _, m := range again {
-		agent.send(m.to(ph.key))
+		agent.send(m.To(ph.Pub))
 	}
 	agent.wantNothing()
-	agent.send(r.message("too many").to(ph.key))
-	agent.wantError("queue_full")
-	ph.dialSeen(agent, q).wantMessages(h.agent, again...)
+	agent.send(r.message("too many").To(ph.Pub))
+	agent.WantError("queue_full")
+	ph.dialSeen(agent, q).WantMessages(h.agent, again...)
 }
 
 // 60 messages per minute and connection. A budget that refills by the second is
@@ -230,18 +231,18 @@ func section10Messages(t *testing.T, r *relay) {
 	agent := h.dialAgent()
 	ph := h.phone(agent)
 	p := ph.dial()
-	agent.wantOnline(ph.identity)
+	agent.WantOnline(ph)
 	since := time.Now()
 	const sent = messagesPerMinute + 20
 	ms := r.messages(sent)
 	for i := range ms {
-		ms[i].live = i%2 == 0
-		if p.post(ms[i].to(h.agent.key)) != nil {
+		ms[i].Live = i%2 == 0
+		if p.post(ms[i].To(h.agent.Pub)) != nil {
 			break // the relay may hang up on a flooder
 		}
 	}
-	agent.wantMessages(ph.identity, ms[:messagesPerMinute]...)
-	p.wantError("rate_limited")
+	agent.WantMessages(ph, ms[:messagesPerMinute]...)
+	p.WantError("rate_limited")
 	got := 0
 	for {
 		e, err := agent.next(300 * time.Millisecond)
@@ -258,12 +259,12 @@ func section10Messages(t *testing.T, r *relay) {
 	// The limit is the connection's own.
 	p = ph.dial()
 	m := r.message("new connection")
-	p.send(m.to(h.agent.key))
+	p.send(m.To(h.agent.Pub))
 	f := agent.want("the message")
 	for f.GetPresenceEvent() != nil { // if the relay hung up, the phone was away
 		f = agent.want("the message")
 	}
-	if string(f.GetMessage().GetCiphertext()) != string(m.ciphertext) {
+	if string(f.GetMessage().GetCiphertext()) != string(m.Ciphertext) {
 		agent.failUnexpected("the message", f)
 	}
 }

@@ -3,6 +3,8 @@ package conformance
 import (
 	"testing"
 	"time"
+
+	"blindpost/internal/test/skald/rawpeer"
 )
 
 var section11 = []scenario{
@@ -15,15 +17,15 @@ var section11 = []scenario{
 func section11Idle(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
 	agent.close()
-	p.wantOffline(h.agent)
+	p.WantOffline(h.agent)
 	p.close()
 	p = ph.dial()
-	p.wantPresence(ph.identity)
+	p.wantPresence(ph.Identity)
 	agent = h.dialAgent()
-	p.wantOnline(h.agent)
+	p.WantOnline(h.agent)
 	m := r.message("resumed")
-	agent.send(m.to(ph.key))
-	p.wantMessage(h.agent, m)
+	agent.send(m.To(ph.Pub))
+	p.WantMessages(h.agent, m)
 }
 
 // Without any connection for the TTL the namespace is gone: queues, tokens,
@@ -37,7 +39,7 @@ func section11Deleted(t *testing.T, r *relay) {
 	pending := h.newPhone()
 	h.pair(leaving, pending)
 	token := h.openWindow(leaving)
-	leaving.send(r.message("for nobody").to(both[0].key))
+	leaving.send(r.message("for nobody").To(both[0].Pub))
 	leaving.wantNothing()
 	leaving.close()
 
@@ -48,8 +50,8 @@ func section11Deleted(t *testing.T, r *relay) {
 	h.newPhone().dialPairing(token).wantRefusal("not_found")
 	again := h.dialAgent()
 	again.wantNothing() // no ClientPaired either
-	again.send(frameAuthorize(both[0].key, both[1].key))
-	again.wantAuthorizeOk(0)
+	again.send(rawpeer.Authorize(both[0].Pub, both[1].Pub))
+	again.WantAuthorizeOk(0)
 	both[0].authenticate().wantRefusal("unauthorized")
 	h.newPhone().dialPairing(token).wantRefusal("pairing_closed")
 	h.pair(again, both[0])

@@ -3,6 +3,7 @@ package conformance
 import (
 	"testing"
 
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
@@ -14,9 +15,9 @@ var section12 = []scenario{
 		Run: func(t *testing.T, r *relay) { r.unauthenticated(t).wantRefusal("challenge_timeout") }},
 	{Name: "Section12_invalid_signature", Run: func(t *testing.T, r *relay) {
 		p := r.unauthenticated(t)
-		auth := newIdentity(r, "agent").authAgent()
-		auth.Signature = randomBytes(64)
-		p.send(frameAuth(auth))
+		auth := newIdentity(r, "agent").AsAgent()
+		auth.Signature = rawpeer.Random(64)
+		p.send(rawpeer.Auth(auth))
 		p.wantRefusal("invalid_signature")
 	}},
 	{Name: "Section12_unauthorized", Run: func(t *testing.T, r *relay) {
@@ -28,8 +29,8 @@ var section12 = []scenario{
 		h := r.namespace(t)
 		h.newPhone().authenticate().wantRefusal("not_found")
 		agent := h.dialAgent()
-		agent.send(r.message("nowhere").to(randomBytes(32)))
-		agent.wantError("not_found")
+		agent.send(r.message("nowhere").To(rawpeer.Random(32)))
+		agent.WantError("not_found")
 		agent.wantNothing() // not fatal
 	}},
 	{Name: "Section12_pairing_closed", Run: func(t *testing.T, r *relay) {
@@ -43,8 +44,8 @@ var section12 = []scenario{
 			for range 5 {
 				agent.wantNothing()
 			}
-			_ = agent.post(framePresenceRequest())
-			agent.wantError("rate_limited")
+			_ = agent.post(rawpeer.PresenceRequest())
+			agent.WantError("rate_limited")
 		}},
 	{Name: "Section12_payload_too_large", Needs: carries(maxFrame + 1), Run: func(t *testing.T, r *relay) {
 		p := r.unauthenticated(t)
@@ -56,15 +57,15 @@ var section12 = []scenario{
 		agent := h.dialAgent()
 		ph := h.phone(agent)
 		m := r.message("first")
-		agent.send(m.to(ph.key))
-		agent.send(r.message("second").to(ph.key))
-		agent.wantError("queue_full")
+		agent.send(m.To(ph.Pub))
+		agent.send(r.message("second").To(ph.Pub))
+		agent.WantError("queue_full")
 		agent.wantNothing() // not fatal
-		ph.dialSeen(agent).wantMessage(h.agent, m)
+		ph.dialSeen(agent).WantMessages(h.agent, m)
 	}},
 	{Name: "Section12_bad_request", Run: func(t *testing.T, r *relay) {
 		p := r.unauthenticated(t)
-		p.send(frameAuth(&skaldpb.Auth{}))
+		p.send(rawpeer.Auth(&skaldpb.Auth{}))
 		p.wantRefusal("bad_request")
 	}},
 }

@@ -8,6 +8,8 @@ import (
 	"net/url"
 	"testing"
 	"time"
+
+	"blindpost/internal/test/skald/rawpeer"
 )
 
 var section2 = []scenario{
@@ -55,6 +57,6 @@ func section2OnePath(t *testing.T, r *relay) {
 // The relay ignores the query string, even a namespace_id in it.
 func section2Query(t *testing.T, r *relay) {
 	h := r.namespace(t)
-	agent := h.dialAgent(dialOptions{query: "namespace_id=" + fmt.Sprintf("%x", randomBytes(32)) + "&role=client"})
+	agent := h.dialAgent(dialOptions{query: "namespace_id=" + fmt.Sprintf("%x", rawpeer.Random(32)) + "&role=client"})
 	agent.wantPresence(h.agent)
 }

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
@@ -47,14 +48,14 @@ func section3Auth(t *testing.T, r *relay) {
 			cases = append(cases, malformedCase{name + " " + kind, auth})
 		}
 	}
-	client := func() *skaldpb.Auth { return ph.authClient(h.ns) }
-	pairing := func() *skaldpb.Auth { return ph.authPairing(h.ns, token) }
-	addWrongLengths("agent key", ph.authAgent, ph.key, func(a *skaldpb.Auth, b []byte) { a.GetAgent().AgentEd25519Pub = b })
+	client := func() *skaldpb.Auth { return ph.AsClient(h.ns) }
+	pairing := func() *skaldpb.Auth { return ph.AsPairing(h.ns, token) }
+	addWrongLengths("agent key", ph.AsAgent, ph.Pub, func(a *skaldpb.Auth, b []byte) { a.GetAgent().AgentEd25519Pub = b })
 	addWrongLengths("client namespace", client, h.ns, func(a *skaldpb.Auth, b []byte) { a.GetClient().NamespaceId = b })
-	addWrongLengths("client key", client, ph.key, func(a *skaldpb.Auth, b []byte) { a.GetClient().ClientEd25519Pub = b })
+	addWrongLengths("client key", client, ph.Pub, func(a *skaldpb.Auth, b []byte) { a.GetClient().ClientEd25519Pub = b })
 	addWrongLengths("pairing namespace", pairing, h.ns, func(a *skaldpb.Auth, b []byte) { a.GetPairing().NamespaceId = b })
-	addWrongLengths("pairing key", pairing, ph.key, func(a *skaldpb.Auth, b []byte) { a.GetPairing().ClientEd25519Pub = b })
-	addWrongLengths("pairing X25519 key", pairing, ph.exchange, func(a *skaldpb.Auth, b []byte) { a.GetPairing().ClientX25519Pub = b })
+	addWrongLengths("pairing key", pairing, ph.Pub, func(a *skaldpb.Auth, b []byte) { a.GetPairing().ClientEd25519Pub = b })
+	addWrongLengths("pairing X25519 key", pairing, ph.Exchange, func(a *skaldpb.Auth, b []byte) { a.GetPairing().ClientX25519Pub = b })
 	addWrongLengths("pairing token", pairing, token, func(a *skaldpb.Auth, b []byte) { a.GetPairing().PairingToken = b })
 	for name, platform := range map[string]skaldpb.Platform{"platform unspecified": 0, "platform unknown": 99} {
 		c := client()
@@ -68,7 +69,7 @@ func section3Auth(t *testing.T, r *relay) {
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			p := r.unauthenticated(t)
-			p.login(ph.identity, c.auth)
+			p.Login(ph, c.auth)
 			p.wantRefusal("bad_request")
 		})
 	}
@@ -78,11 +79,11 @@ func section3Auth(t *testing.T, r *relay) {
 		"signature long":   func(s []byte) []byte { return append(s, 0) },
 		"signature absent": func([]byte) []byte { return nil },
 	} {
-		for role, auth := range map[string]*skaldpb.Auth{"agent": h.agent.authAgent(), "client": client(), "pairing": pairing()} {
+		for role, auth := range map[string]*skaldpb.Auth{"agent": h.agent.AsAgent(), "client": client(), "pairing": pairing()} {
 			t.Run(role+" "+kind, func(t *testing.T) {
 				p := r.unauthenticated(t)
-				auth.Signature = cut(ph.sign(p.nonce))
-				p.send(frameAuth(auth))
+				auth.Signature = cut(ph.Sign(p.Nonce))
+				p.send(rawpeer.Auth(auth))
 				p.wantRefusal("bad_request")
 			})
 		}
@@ -93,8 +94,8 @@ func section3Auth(t *testing.T, r *relay) {
 // Malformed frames after authentication are refused too, and have no effect.
 func section3Frames(t *testing.T, r *relay) {
 	m := r.message("never")
-	key := randomBytes(32)
-	token := randomBytes(32)
+	key := rawpeer.Random(32)
+	token := rawpeer.Random(32)
 	type malformedCase struct {
 		name  string
 		frame func(phone []byte) *skaldpb.RelayFrame
@@ -102,30 +103,30 @@ func section3Frames(t *testing.T, r *relay) {
 	var cases []malformedCase
 	for kind, wrong := range wrongLengths(key) {
 		cases = append(cases,
-			malformedCase{"authorize key " + kind, func(phone []byte) *skaldpb.RelayFrame { return frameAuthorize(phone, wrong) }},
-			malformedCase{"message peer " + kind, func([]byte) *skaldpb.RelayFrame { return m.to(wrong) }})
+			malformedCase{"authorize key " + kind, func(phone []byte) *skaldpb.RelayFrame { return rawpeer.Authorize(phone, wrong) }},
+			malformedCase{"message peer " + kind, func([]byte) *skaldpb.RelayFrame { return m.To(wrong) }})
 	}
 	for kind, wrong := range wrongLengths(token) {
 		cases = append(cases, malformedCase{"pairing token " + kind,
-			func([]byte) *skaldpb.RelayFrame { return framePairingStart(wrong, 300) }})
+			func([]byte) *skaldpb.RelayFrame { return rawpeer.PairingStart(wrong, 300) }})
 	}
-	for kind, wrong := range wrongLengths(m.nonce) {
+	for kind, wrong := range wrongLengths(m.Nonce) {
 		cases = append(cases, malformedCase{"message nonce " + kind, func(phone []byte) *skaldpb.RelayFrame {
-			f := m.to(phone)
+			f := m.To(phone)
 			f.GetMessage().Nonce = wrong
 			return f
 		}})
 	}
 	cases = append(cases, malformedCase{"message without ciphertext", func(phone []byte) *skaldpb.RelayFrame {
-		f := m.to(phone)
+		f := m.To(phone)
 		f.GetMessage().Ciphertext = nil
 		return f
 	}})
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			_, agent, ph, p := r.pairOnline(t)
-			agent.send(c.frame(ph.key))
-			agent.wantError("bad_request")
+			agent.send(c.frame(ph.Pub))
+			agent.WantError("bad_request")
 			agent.wantStaysOrGoes()
 			p.wantPresenceAbout(agent)
 		})
@@ -136,7 +137,7 @@ func section3Frames(t *testing.T, r *relay) {
 // connection: either the relay goes on to answer, or it has hung up.
 func (p *peer) wantStaysOrGoes() (stays bool) {
 	p.t.Helper()
-	_ = p.post(framePresenceRequest())
+	_ = p.post(rawpeer.PresenceRequest())
 	e, err := p.next(waitTimeout)
 	switch {
 	case err != nil:
@@ -153,7 +154,7 @@ func (p *peer) wantStaysOrGoes() (stays bool) {
 // disconnected other.
 func (p *peer) wantPresenceAbout(other *peer) {
 	p.t.Helper()
-	p.send(framePresenceRequest())
+	p.send(rawpeer.PresenceRequest())
 	for {
 		f := p.want("PresenceList")
 		switch {
@@ -167,7 +168,7 @@ func (p *peer) wantPresenceAbout(other *peer) {
 
 // notFrames returns binary messages that are not a valid RelayFrame.
 func notFrames() map[string][]byte {
-	whole, err := proto.Marshal(framePairingStart(randomBytes(32), 300))
+	whole, err := proto.Marshal(rawpeer.PairingStart(rawpeer.Random(32), 300))
 	if err != nil {
 		panic(err)
 	}
@@ -181,7 +182,7 @@ func notFrames() map[string][]byte {
 		"wrong wire type":   {0x10, 0x01}, // auth as a varint
 		"reserved number":   {0x92, 0x01, 0x00},
 		"field number 0":    {0x02, 0x00},
-		"random":            append([]byte{0xff}, randomBytes(100)...),
+		"random":            append([]byte{0xff}, rawpeer.Random(100)...),
 	}
 }
 
@@ -199,7 +200,7 @@ func section3Bytes(t *testing.T, r *relay) {
 			h := r.namespace(t)
 			agent := h.dialAgent()
 			agent.sendRaw(data)
-			agent.wantError("bad_request")
+			agent.WantError("bad_request")
 			agent.wantStaysOrGoes()
 		})
 	}
@@ -210,11 +211,11 @@ func section3Bytes(t *testing.T, r *relay) {
 func section3Unknown(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
 	m := r.message("with more")
-	data, err := proto.Marshal(m.to(ph.key))
+	data, err := proto.Marshal(m.To(ph.Pub))
 	if err != nil {
 		t.Fatal(err)
 	}
 	agent.sendRaw(append(data, 0xa2, 0x06, 0x03, 'n', 'e', 'w')) // field 100
-	p.wantMessage(h.agent, m)
+	p.WantMessages(h.agent, m)
 	agent.wantNothing()
 }

@@ -3,6 +3,7 @@ package conformance
 import (
 	"testing"
 
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
@@ -18,17 +19,17 @@ func section4SmallOrder(t *testing.T, r *relay) {
 	agent := h.dialAgent()
 	token := h.openWindow(agent)
 	for _, point := range smallOrder {
-		id := &identity{name: point.name, key: unhex(point.key), exchange: randomBytes(32),
-			token: "device", platform: skaldpb.Platform_PLATFORM_IOS}
+		id := &rawpeer.Identity{Name: point.name, Pub: unhex(point.key), Exchange: rawpeer.Random(32),
+			Token: "device", Platform: skaldpb.Platform_PLATFORM_IOS}
 		for role, auth := range map[string]*skaldpb.Auth{
-			"agent":   id.authAgent(),
-			"client":  id.authClient(h.ns),
-			"pairing": id.authPairing(h.ns, token),
+			"agent":   id.AsAgent(),
+			"client":  id.AsClient(h.ns),
+			"pairing": id.AsPairing(h.ns, token),
 		} {
 			t.Run(role+" of "+point.name, func(t *testing.T) {
 				p := r.unauthenticated(t)
-				auth.Signature = forge(t, id.key, challengeText(p.nonce))
-				p.send(frameAuth(auth))
+				auth.Signature = forge(t, id.Pub, rawpeer.ChallengeText(p.Nonce))
+				p.send(rawpeer.Auth(auth))
 				p.wantRefusal("invalid_signature")
 			})
 		}
@@ -38,22 +39,24 @@ func section4SmallOrder(t *testing.T, r *relay) {
 
 // Signatures have one encoding.
 func section4Canonical(t *testing.T, r *relay) {
-	for name, sign := range map[string]func(*identity, []byte) []byte{
-		"S beyond the order": func(id *identity, nonce []byte) []byte { return nonCanonicalS(id.sign(nonce)) },
-		"R not reduced":      func(id *identity, nonce []byte) []byte { return nonCanonicalR(id, challengeText(nonce)) },
-		"one bit off": func(id *identity, nonce []byte) []byte {
-			s := id.sign(nonce)
+	for name, sign := range map[string]func(*rawpeer.Identity, []byte) []byte{
+		"S beyond the order": func(id *rawpeer.Identity, nonce []byte) []byte { return nonCanonicalS(id.Sign(nonce)) },
+		"R not reduced": func(id *rawpeer.Identity, nonce []byte) []byte {
+			return nonCanonicalR(id, rawpeer.ChallengeText(nonce))
+		},
+		"one bit off": func(id *rawpeer.Identity, nonce []byte) []byte {
+			s := id.Sign(nonce)
 			s[0] ^= 1
 			return s
 		},
-		"zeros": func(*identity, []byte) []byte { return make([]byte, 64) },
+		"zeros": func(*rawpeer.Identity, []byte) []byte { return make([]byte, 64) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			id := newIdentity(r, "agent")
 			p := r.unauthenticated(t)
-			auth := id.authAgent()
-			auth.Signature = sign(id, p.nonce)
-			p.send(frameAuth(auth))
+			auth := id.AsAgent()
+			auth.Signature = sign(id, p.Nonce)
+			p.send(rawpeer.Auth(auth))
 			p.wantRefusal("invalid_signature")
 		})
 	}

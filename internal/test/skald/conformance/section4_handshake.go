@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
@@ -27,10 +28,10 @@ func section4First(t *testing.T, r *relay) {
 	seen := map[string]bool{}
 	for range 20 {
 		p := r.unauthenticated(t) // sends nothing
-		if seen[string(p.nonce)] {
+		if seen[string(p.Nonce)] {
 			t.Fatal("a challenge came twice")
 		}
-		seen[string(p.nonce)] = true
+		seen[string(p.Nonce)] = true
 		p.drop()
 	}
 }
@@ -39,12 +40,12 @@ func section4First(t *testing.T, r *relay) {
 func section4OnlyAuth(t *testing.T, r *relay) {
 	someone := newIdentity(r, "someone")
 	frames := relayOnly(someone)
-	frames["Authorize"] = frameAuthorize(someone.key)
-	frames["PairingStart"] = framePairingStart(randomBytes(32), 300)
-	frames["PairingStop"] = framePairingStop()
-	frames["Message"] = r.message("too early").to(someone.key)
-	frames["live Message"] = r.liveMessage("too early").to(someone.key)
-	frames["PresenceRequest"] = framePresenceRequest()
+	frames["Authorize"] = rawpeer.Authorize(someone.Pub)
+	frames["PairingStart"] = rawpeer.PairingStart(rawpeer.Random(32), 300)
+	frames["PairingStop"] = rawpeer.PairingStop()
+	frames["Message"] = r.message("too early").To(someone.Pub)
+	frames["live Message"] = r.liveMessage("too early").To(someone.Pub)
+	frames["PresenceRequest"] = rawpeer.PresenceRequest()
 	for _, name := range slices.Sorted(maps.Keys(frames)) {
 		t.Run(name, func(t *testing.T) {
 			p := r.unauthenticated(t)
@@ -72,13 +73,13 @@ func section4OtherChallenge(t *testing.T, r *relay) {
 	h := r.namespace(t)
 	mine := r.unauthenticated(t)
 	other := r.unauthenticated(t)
-	auth := h.agent.authAgent()
-	auth.Signature = h.agent.sign(other.nonce)
-	mine.send(frameAuth(auth))
+	auth := h.agent.AsAgent()
+	auth.Signature = h.agent.Sign(other.Nonce)
+	mine.send(rawpeer.Auth(auth))
 	mine.wantRefusal("invalid_signature")
 
-	other.login(h.agent, h.agent.authAgent())
-	other.wantAuthOk(h.ns)
+	other.Login(h.agent, h.agent.AsAgent())
+	other.WantAuthOk(h.ns)
 }
 
 // What is signed is AUTH_DOMAIN, a zero byte, the nonce, and not less.
@@ -92,9 +93,9 @@ func section4Domain(t *testing.T, r *relay) {
 		t.Run(name, func(t *testing.T) {
 			id := newIdentity(r, "agent")
 			p := r.unauthenticated(t)
-			auth := id.authAgent()
-			auth.Signature = ed25519.Sign(id.private, text(p.nonce))
-			p.send(frameAuth(auth))
+			auth := id.AsAgent()
+			auth.Signature = ed25519.Sign(id.Private, text(p.Nonce))
+			p.send(rawpeer.Auth(auth))
 			p.wantRefusal("invalid_signature")
 		})
 	}
@@ -111,22 +112,22 @@ func section4SignatureFirst(t *testing.T, r *relay) {
 	h.authorize(agent, ph)
 	online := ph.dialSeen(agent)
 	token := h.openWindow(agent)
-	nowhere := randomBytes(32)
+	nowhere := rawpeer.Random(32)
 
 	for name, auth := range map[string]*skaldpb.Auth{
-		"agent that is online":     h.agent.authAgent(),
-		"agent unknown":            other.authAgent(),
-		"client that is online":    ph.authClient(h.ns),
-		"client unknown":           other.authClient(h.ns),
-		"client of no namespace":   ph.authClient(nowhere),
-		"pairing of no namespace":  other.authPairing(nowhere, token),
-		"pairing with wrong token": other.authPairing(h.ns, nowhere),
-		"pairing with right token": other.authPairing(h.ns, token),
+		"agent that is online":     h.agent.AsAgent(),
+		"agent unknown":            other.AsAgent(),
+		"client that is online":    ph.AsClient(h.ns),
+		"client unknown":           other.AsClient(h.ns),
+		"client of no namespace":   ph.AsClient(nowhere),
+		"pairing of no namespace":  other.AsPairing(nowhere, token),
+		"pairing with wrong token": other.AsPairing(h.ns, nowhere),
+		"pairing with right token": other.AsPairing(h.ns, token),
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := r.unauthenticated(t)
-			auth.Signature = newIdentity(r, "forger").sign(p.nonce)
-			p.send(frameAuth(auth))
+			auth.Signature = newIdentity(r, "forger").Sign(p.Nonce)
+			p.send(rawpeer.Auth(auth))
 			p.wantRefusal("invalid_signature")
 		})
 	}
@@ -135,20 +136,20 @@ func section4SignatureFirst(t *testing.T, r *relay) {
 	agent.wantNothing()
 	online.wantNothing()
 	p := other.dialPairing(token)
-	p.wantAuthOk(h.ns)
-	agent.wantClientPaired(other.identity)
+	p.WantAuthOk(h.ns)
+	agent.WantClientPaired(other)
 }
 
 // A second Auth cannot change a connection's identity. The specification leaves open whether it
 // closes the connection.
 func section4SecondAuth(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
-	p.login(h.agent, h.agent.authAgent())
-	p.wantError("bad_request")
+	p.Login(h.agent, h.agent.AsAgent())
+	p.WantError("bad_request")
 	if p.wantStaysOrGoes() {
 		m := r.message("still me")
-		p.send(m.to(h.agent.key))
-		agent.wantMessage(ph.identity, m)
+		p.send(m.To(h.agent.Pub))
+		agent.WantMessages(ph, m)
 		agent.wantNothing()
 	}
 }

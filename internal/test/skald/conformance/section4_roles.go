@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/coder/websocket"
+
+	"blindpost/internal/test/skald/rawpeer"
 )
 
 // closeReplaced is the close code of a connection that a newer one has replaced.
@@ -48,9 +50,9 @@ func section41Replaced(t *testing.T, r *relay) {
 		old.wantClosed(closeReplaced)
 		p.wantNothing()
 		m := r.message("to the new one")
-		p.send(m.to(h.agent.key))
-		agent.wantMessage(ph.identity, m)
-		agent.wantPresence(h.agent, ph.identity)
+		p.send(m.To(h.agent.Pub))
+		agent.WantMessages(ph, m)
+		agent.wantPresence(h.agent, ph.Identity)
 		agent.confirmByActivity()
 		old = agent
 	}
@@ -81,8 +83,8 @@ func section42WrongToken(t *testing.T, r *relay) {
 		ph.dialPairing(wrong).wantRefusal("pairing_closed")
 	}
 	agent.wantNothing()
-	ph.dialPairing(token).wantAuthOk(h.ns)
-	agent.wantClientPaired(ph.identity)
+	ph.dialPairing(token).WantAuthOk(h.ns)
+	agent.WantClientPaired(ph)
 }
 
 func section42OtherNamespace(t *testing.T, r *relay) {
@@ -104,8 +106,8 @@ func section42Consumed(t *testing.T, r *relay) {
 	token := h.openWindow(agent)
 	first := h.newPhone()
 	second := h.newPhone()
-	first.dialPairing(token).wantAuthOk(h.ns)
-	agent.wantClientPaired(first.identity)
+	first.dialPairing(token).WantAuthOk(h.ns)
+	agent.WantClientPaired(first)
 	second.dialPairing(token).wantRefusal("pairing_closed")
 	first.dialPairing(token).wantRefusal("pairing_closed")
 	agent.wantNothing()
@@ -134,12 +136,12 @@ func section42NoRights(t *testing.T, r *relay) {
 
 	intruder := h.newPhone()
 	pairing := intruder.dialPairing(h.openWindow(agent))
-	pairing.wantAuthOk(h.ns)
-	agent.wantClientPaired(intruder.identity)
-	_ = pairing.post(r.message("let me in").to(h.agent.key))
-	_ = pairing.post(r.liveMessage("let me in").to(member.key))
-	_ = pairing.post(frameAuthorize(intruder.key, member.key))
-	_ = pairing.post(framePresenceRequest())
+	pairing.WantAuthOk(h.ns)
+	agent.WantClientPaired(intruder)
+	_ = pairing.post(r.message("let me in").To(h.agent.Pub))
+	_ = pairing.post(r.liveMessage("let me in").To(member.Pub))
+	_ = pairing.post(rawpeer.Authorize(intruder.Pub, member.Pub))
+	_ = pairing.post(rawpeer.PresenceRequest())
 	for range 4 { // at most one answer to each
 		e, err := pairing.next(waitTimeout)
 		if err != nil {
@@ -169,7 +171,7 @@ func section43Unauthorized(t *testing.T, r *relay) {
 	h.newPhone().authenticate().wantRefusal("unauthorized") // never paired
 
 	ph := h.phone(agent)
-	guest := &phone{ph.identity, other}
+	guest := &phone{ph.Identity, other}
 	guest.authenticate().wantRefusal("unauthorized") // paired with somebody else
 
 	// Nor is the agent's key a client's.
@@ -187,9 +189,9 @@ func section43Replaced(t *testing.T, r *relay) {
 		old.wantClosed(closeReplaced)
 		agent.wantNothing()
 		m := r.message("to the new one")
-		agent.send(m.to(ph.key))
-		p.wantMessage(h.agent, m)
-		p.wantPresence(h.agent, ph.identity)
+		agent.send(m.To(ph.Pub))
+		p.WantMessages(h.agent, m)
+		p.wantPresence(h.agent, ph.Identity)
 		p.confirmByActivity()
 		old = p
 	}
@@ -201,7 +203,7 @@ func section43Replaced(t *testing.T, r *relay) {
 func section43AgentAway(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
 	agent.close()
-	p.wantOffline(h.agent)
+	p.WantOffline(h.agent)
 	p.close()
-	ph.dial().wantPresence(ph.identity)
+	ph.dial().wantPresence(ph.Identity)
 }

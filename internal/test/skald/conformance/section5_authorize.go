@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"google.golang.org/protobuf/proto"
+
+	"blindpost/internal/test/skald/rawpeer"
 )
 
 // section5 tests Authorize, with which the agent declares its complete list of clients (section 5 of the Skald
@@ -36,7 +38,7 @@ func section5Replace(t *testing.T, r *relay) {
 	all[2].dialSeen(agent)
 	// Repeating the list changes nothing.
 	h.authorize(agent, all[0], all[2])
-	agent.wantPresence(h.agent, all[0].identity, all[2].identity)
+	agent.wantPresence(h.agent, all[0].Identity, all[2].Identity)
 }
 
 func section5Pending(t *testing.T, r *relay) {
@@ -63,14 +65,14 @@ func section5Counts(t *testing.T, r *relay) {
 	foreign := other.phone(elsewhere)
 	nobody := h.newPhone()
 
-	agent.send(frameAuthorize(ph.key, nobody.key, foreign.key, h.agent.key))
-	agent.wantAuthorizeOk(1)
-	agent.send(frameAuthorize(ph.key, ph.key, ph.key))
-	agent.wantAuthorizeOk(1)
-	agent.send(frameAuthorize())
-	agent.wantAuthorizeOk(0)
+	agent.send(rawpeer.Authorize(ph.Pub, nobody.Pub, foreign.Pub, h.agent.Pub))
+	agent.WantAuthorizeOk(1)
+	agent.send(rawpeer.Authorize(ph.Pub, ph.Pub, ph.Pub))
+	agent.WantAuthorizeOk(1)
+	agent.send(rawpeer.Authorize())
+	agent.WantAuthorizeOk(0)
 	nobody.authenticate().wantRefusal("unauthorized")
-	(&phone{foreign.identity, h}).authenticate().wantRefusal("unauthorized")
+	(&phone{foreign.Identity, h}).authenticate().wantRefusal("unauthorized")
 	elsewhere.wantNothing()
 	foreign.dialSeen(elsewhere) // still a client of its own agent
 }
@@ -78,14 +80,14 @@ func section5Counts(t *testing.T, r *relay) {
 // An Authorize may fill its frame with keys that were never paired.
 func section5Unknown(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
-	keys := [][]byte{ph.key}
+	keys := [][]byte{ph.Pub}
 	for range 1_900 {
-		keys = append(keys, randomBytes(32))
+		keys = append(keys, rawpeer.Random(32))
 	}
-	agent.send(frameAuthorize(keys...))
-	agent.wantAuthorizeOk(1)
+	agent.send(rawpeer.Authorize(keys...))
+	agent.WantAuthorizeOk(1)
 	p.wantNothing()
-	agent.send(frameAuthorize(keys[1:]...))
+	agent.send(rawpeer.Authorize(keys[1:]...))
 	h.wantRevoked(agent, []*phone{ph}, 0)
 	p.wantClosed()
 	agent.wantPresence(h.agent)
@@ -100,15 +102,15 @@ func section5Long(t *testing.T, r *relay) {
 	agent := h.dialAgent()
 	all := h.phones(agent, longList)
 	m := r.message("waits")
-	agent.send(m.to(all[longList-1].key))
+	agent.send(m.To(all[longList-1].Pub))
 	agent.wantNothing()
 	h.authorize(agent, all[longList-2:]...) // revokes the others
 	for _, ph := range all[:longList-2] {
 		if ph.admitted() {
-			t.Fatalf("%s is revoked, and let in", ph.name)
+			t.Fatalf("%s is revoked, and let in", ph.Name)
 		}
 	}
-	all[longList-1].dialSeen(agent).wantMessages(h.agent, m)
+	all[longList-1].dialSeen(agent).WantMessages(h.agent, m)
 }
 
 // tooManyKeys do not fit into a frame that is no live message.
@@ -119,14 +121,14 @@ func section5TooMany(t *testing.T, r *relay) {
 	_, agent, ph, p := r.pairOnline(t)
 	var keys [][]byte
 	for range tooManyKeys {
-		keys = append(keys, randomBytes(32))
+		keys = append(keys, rawpeer.Random(32))
 	}
-	data, err := proto.Marshal(frameAuthorize(keys...))
+	data, err := proto.Marshal(rawpeer.Authorize(keys...))
 	if err != nil {
 		t.Fatal(err)
 	}
 	agent.sendRaw(data)
-	agent.wantError("payload_too_large")
+	agent.WantError("payload_too_large")
 	agent.wantStaysOrGoes()
 	p.wantPresenceAbout(agent)
 	ph.dial() // is still authorised
@@ -135,7 +137,7 @@ func section5TooMany(t *testing.T, r *relay) {
 // One malformed key among good ones: bad_request, and nothing changes.
 func section5Malformed(t *testing.T, r *relay) {
 	for name, key := range map[string][]byte{
-		"31 bytes": randomBytes(31), "33 bytes": randomBytes(33), "no bytes": {},
+		"31 bytes": rawpeer.Random(31), "33 bytes": rawpeer.Random(33), "no bytes": {},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := r.namespace(t)
@@ -145,8 +147,8 @@ func section5Malformed(t *testing.T, r *relay) {
 			pending := h.newPhone()
 			h.pair(agent, pending)
 			// Would revoke one and admit the other, if it counted.
-			agent.send(frameAuthorize(pending.key, key))
-			agent.wantError("bad_request")
+			agent.send(rawpeer.Authorize(pending.Pub, key))
+			agent.WantError("bad_request")
 			agent.wantStaysOrGoes()
 			p.wantPresenceAbout(agent)
 			pending.authenticate().wantRefusal("unauthorized")
@@ -171,7 +173,7 @@ func section5Purged(t *testing.T, r *relay) {
 	agent := h.dialAgent()
 	ph := h.phone(agent)
 	for _, m := range r.messages(10) {
-		agent.send(m.to(ph.key))
+		agent.send(m.To(ph.Pub))
 	}
 	agent.wantNothing()
 	h.authorize(agent)
@@ -180,8 +182,8 @@ func section5Purged(t *testing.T, r *relay) {
 	p := ph.dialSeen(agent)
 	p.wantNothing()
 	m := r.message("new times")
-	agent.send(m.to(ph.key))
-	p.wantMessage(h.agent, m)
+	agent.send(m.To(ph.Pub))
+	p.WantMessages(h.agent, m)
 }
 
 // Revocation (c): the relay MUST forget the device token.
@@ -190,23 +192,23 @@ func section5Token(t *testing.T, r *relay) {
 	agent := h.dialAgent()
 	ph := h.phone(agent)
 	h.authorize(agent)
-	agent.send(r.message("never").to(ph.key))
-	agent.wantError("not_found")
+	agent.send(r.message("never").To(ph.Pub))
+	agent.WantError("not_found")
 
 	// Back with no token of its own, it must not be woken by the old one.
-	old := ph.token
-	ph.token = ""
+	old := ph.Token
+	ph.Token = ""
 	h.pair(agent, ph)
 	h.authorize(agent, ph)
-	agent.send(r.message("quiet").to(ph.key))
+	agent.send(r.message("quiet").To(ph.Pub))
 	agent.wantNothing()
 
 	// Once the push for a later message has arrived, a push for the first one would have arrived too.
 	witness := h.newPhone()
 	h.pair(agent, witness)
 	h.authorize(agent, ph, witness)
-	agent.send(r.message("loud").to(witness.key))
-	eventually(t, "the witness's push", func() bool { return len(r.pushesTo(witness.token)) == 1 })
+	agent.send(r.message("loud").To(witness.Pub))
+	eventually(t, "the witness's push", func() bool { return len(r.pushesTo(witness.Token)) == 1 })
 	if n := len(r.pushesTo(old)); n > 0 {
 		t.Errorf("%d pushes went to a token that was revoked", n)
 	}
@@ -217,11 +219,11 @@ func section5Refused(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
 	h.revoke(agent, []*phone{ph})
 	// What it still sends on its way out does not arrive.
-	_ = p.post(r.message("last words").to(h.agent.key))
+	_ = p.post(r.message("last words").To(h.agent.Pub))
 	p.wantClosed()
-	for _, m := range []message{r.message("stored"), r.liveMessage("live")} {
-		agent.send(m.to(ph.key))
-		agent.wantError("not_found")
+	for _, m := range []rawpeer.Content{r.message("stored"), r.liveMessage("live")} {
+		agent.send(m.To(ph.Pub))
+		agent.WantError("not_found")
 	}
 	ph.authenticate().wantRefusal("unauthorized")
 	agent.wantNothing()
@@ -237,8 +239,8 @@ func section5Again(t *testing.T, r *relay) {
 		h.authorize(agent, ph)
 		p = ph.dialSeen(agent)
 		m := r.message("again")
-		p.send(m.to(h.agent.key))
-		agent.wantMessage(ph.identity, m)
+		p.send(m.To(h.agent.Pub))
+		agent.WantMessages(ph, m)
 	}
 }
 
@@ -258,7 +260,7 @@ func section5Others(t *testing.T, r *relay) {
 	f := foreign.dialSeen(elsewhere)
 	ms := r.messages(5)
 	for _, m := range ms {
-		agent.send(m.to(away.key))
+		agent.send(m.To(away.Pub))
 	}
 	h.authorize(agent, away, online)
 	p.wantNothing()
@@ -266,9 +268,9 @@ func section5Others(t *testing.T, r *relay) {
 	elsewhere.wantNothing()
 	revoked.authenticate().wantRefusal("unauthorized")
 	q := away.dialSeen(agent, p)
-	q.wantMessages(h.agent, ms...)
+	q.WantMessages(h.agent, ms...)
 	q.wantNothing()
-	if !slices.ContainsFunc(p.list(), func(key []byte) bool { return string(key) == string(away.key) }) {
+	if !slices.ContainsFunc(p.AskPresence(), func(key []byte) bool { return string(key) == string(away.Pub) }) {
 		t.Error("the other phone is not on the list")
 	}
 }

@@ -18,10 +18,10 @@ func section64Routed(t *testing.T, r *relay) {
 	for i := range 20 {
 		down := r.liveMessage("down %d", i)
 		up := r.liveMessage("up %d", i)
-		agent.send(down.to(ph.key))
-		p.wantMessage(h.agent, down)
-		p.send(up.to(h.agent.key))
-		agent.wantMessage(ph.identity, up)
+		agent.send(down.To(ph.Pub))
+		p.WantMessages(h.agent, down)
+		p.send(up.To(h.agent.Pub))
+		agent.WantMessages(ph, up)
 	}
 }
 
@@ -32,20 +32,20 @@ func section64Offline(t *testing.T, r *relay) {
 	all := h.phones(agent, 2)
 	away := all[0]
 	ph := all[1]
-	agent.send(r.liveMessage("never connected").to(away.key))
-	agent.wantPeerOffline(away.identity)
+	agent.send(r.liveMessage("never connected").To(away.Pub))
+	agent.WantPeerOffline(away)
 	for i := range 3 {
-		agent.send(r.liveMessage("message %d", i).to(away.key))
+		agent.send(r.liveMessage("message %d", i).To(away.Pub))
 	}
 	for range 3 {
-		agent.wantPeerOffline(away.identity)
+		agent.WantPeerOffline(away)
 	}
 	// The agent may be away as well.
 	p := ph.dialSeen(agent)
 	agent.close()
-	p.wantOffline(h.agent)
-	p.send(r.liveMessage("to the agent").to(h.agent.key))
-	p.wantPeerOffline(h.agent)
+	p.WantOffline(h.agent)
+	p.send(r.liveMessage("to the agent").To(h.agent.Pub))
+	p.WantPeerOffline(h.agent)
 	p.wantNothing()
 }
 
@@ -54,13 +54,13 @@ func section64NotQueued(t *testing.T, r *relay) {
 	agent := h.dialAgent()
 	ph := h.phone(agent)
 	stored := r.message("stored")
-	agent.send(r.liveMessage("before").to(ph.key))
-	agent.wantPeerOffline(ph.identity)
-	agent.send(stored.to(ph.key))
-	agent.send(r.liveMessage("after").to(ph.key))
-	agent.wantPeerOffline(ph.identity)
+	agent.send(r.liveMessage("before").To(ph.Pub))
+	agent.WantPeerOffline(ph)
+	agent.send(stored.To(ph.Pub))
+	agent.send(r.liveMessage("after").To(ph.Pub))
+	agent.WantPeerOffline(ph)
 	p := ph.dialSeen(agent)
-	p.wantMessage(h.agent, stored)
+	p.WantMessages(h.agent, stored)
 	p.wantNothing()
 }
 
@@ -71,23 +71,23 @@ func section64FullQueue(t *testing.T, r *relay) {
 	agent := h.dialAgent()
 	ph := h.phone(agent)
 	for range 20 {
-		agent.send(r.liveMessage("no").to(ph.key))
-		agent.wantPeerOffline(ph.identity)
+		agent.send(r.liveMessage("no").To(ph.Pub))
+		agent.WantPeerOffline(ph)
 	}
 	ms := r.messages(200)
 	for _, m := range ms {
-		agent.send(m.to(ph.key))
+		agent.send(m.To(ph.Pub))
 	}
 	agent.wantNothing()
-	agent.send(r.message("one too many").to(ph.key))
-	agent.wantError("queue_full")
-	agent.send(r.liveMessage("no").to(ph.key))
-	agent.wantPeerOffline(ph.identity)
+	agent.send(r.message("one too many").To(ph.Pub))
+	agent.WantError("queue_full")
+	agent.send(r.liveMessage("no").To(ph.Pub))
+	agent.WantPeerOffline(ph)
 	p := ph.dialSeen(agent)
 	live := r.liveMessage("yes")
-	agent.send(live.to(ph.key))
-	p.wantMessages(h.agent, ms...)
-	p.wantMessage(h.agent, live)
+	agent.send(live.To(ph.Pub))
+	p.WantMessages(h.agent, ms...)
+	p.WantMessages(h.agent, live)
 	p.wantNothing()
 }
 
@@ -98,25 +98,25 @@ func section65(t *testing.T, r *relay) {
 	agent := h.dialAgent()
 	ph := h.phone(agent)
 	approval := r.message("approval")
-	agent.send(approval.to(ph.key))
+	agent.send(approval.To(ph.Pub))
 	agent.wantNothing()
 
 	p := ph.dialSeen(agent)
-	p.wantMessage(h.agent, approval)
+	p.WantMessages(h.agent, approval)
 	pull := r.liveMessage("inbox_request")
-	p.send(pull.to(h.agent.key))
-	agent.wantMessage(ph.identity, pull)
+	p.send(pull.To(h.agent.Pub))
+	agent.WantMessages(ph, pull)
 	state := r.liveMessage("inbox_update")
-	agent.send(state.to(ph.key))
-	p.wantMessage(h.agent, state)
+	agent.send(state.To(ph.Pub))
+	p.WantMessages(h.agent, state)
 
 	agent.confirmByActivity()
 	agent.close()
-	p.wantOffline(h.agent)
-	p.send(pull.to(h.agent.key))
-	p.wantPeerOffline(h.agent)
+	p.WantOffline(h.agent)
+	p.send(pull.To(h.agent.Pub))
+	p.WantPeerOffline(h.agent)
 	agent = h.dialAgent()
-	p.wantOnline(h.agent) // try again on the next ONLINE
-	p.send(pull.to(h.agent.key))
-	agent.wantMessage(ph.identity, pull)
+	p.WantOnline(h.agent) // try again on the next ONLINE
+	p.send(pull.To(h.agent.Pub))
+	agent.WantMessages(ph, pull)
 }

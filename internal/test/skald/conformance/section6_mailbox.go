@@ -3,6 +3,8 @@ package conformance
 import (
 	"testing"
 	"time"
+
+	"blindpost/internal/test/skald/rawpeer"
 )
 
 // section6Mailbox tests the storing of messages for offline recipients (section 6.3 of the Skald
@@ -26,11 +28,11 @@ func section63Client(t *testing.T, r *relay) {
 	ph := h.phone(agent)
 	ms := r.messages(50)
 	for _, m := range ms {
-		agent.send(m.to(ph.key))
+		agent.send(m.To(ph.Pub))
 	}
 	agent.wantNothing() // a stored message gets no answer
 	p := ph.dialSeen(agent)
-	p.wantMessages(h.agent, ms...)
+	p.WantMessages(h.agent, ms...)
 	p.wantNothing()
 }
 
@@ -39,16 +41,16 @@ func section63Agent(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
 	agent.confirmByActivity()
 	agent.close()
-	p.wantOffline(h.agent)
+	p.WantOffline(h.agent)
 	ms := r.messages(50)
 	for _, m := range ms {
-		p.send(m.to(h.agent.key))
+		p.send(m.To(h.agent.Pub))
 	}
 	p.wantNothing()
 	agent = h.dialAgent()
-	agent.wantMessages(ph.identity, ms...)
+	agent.WantMessages(ph, ms...)
 	agent.wantNothing()
-	p.wantOnline(h.agent)
+	p.WantOnline(h.agent)
 }
 
 // The queue is one per recipient and FIFO, whoever the senders are.
@@ -59,15 +61,15 @@ func section63Senders(t *testing.T, r *relay) {
 	a := all[0].dialSeen(agent)
 	b := all[1].dialSeen(agent, a)
 	senders := []*peer{agent, a, b}
-	ids := []*identity{h.agent, all[0].identity, all[1].identity}
+	ids := []*rawpeer.Identity{h.agent, all[0].Identity, all[1].Identity}
 	ms := r.messages(30)
 	for i, m := range ms {
-		senders[i%3].send(m.to(all[2].key))
+		senders[i%3].send(m.To(all[2].Pub))
 		senders[i%3].wantNothing() // so that the next one is sent after it
 	}
 	p := all[2].dialSeen(senders...)
 	for i, m := range ms {
-		p.wantMessage(ids[i%3], m)
+		p.WantMessages(ids[i%3], m)
 	}
 	p.wantNothing()
 }
@@ -79,14 +81,14 @@ func section63Deleted(t *testing.T, r *relay) {
 	ph := h.phone(agent)
 	ms := r.messages(5)
 	for _, m := range ms[:3] {
-		agent.send(m.to(ph.key))
+		agent.send(m.To(ph.Pub))
 	}
 	p := ph.dialSeen(agent)
-	p.wantMessages(h.agent, ms[:3]...) // from the queue
+	p.WantMessages(h.agent, ms[:3]...) // from the queue
 	for _, m := range ms[3:] {
-		agent.send(m.to(ph.key))
+		agent.send(m.To(ph.Pub))
 	}
-	p.wantMessages(h.agent, ms[3:]...) // directly
+	p.WantMessages(h.agent, ms[3:]...) // directly
 	p.wantConfirmed()
 	p.drop()
 	ph.dial().wantNothing()
@@ -101,24 +103,24 @@ func section63Unconfirmed(t *testing.T, r *relay) {
 	queued := r.messages(3)
 	straight := r.messages(3)
 	for _, m := range queued {
-		agent.send(m.to(ph.key))
+		agent.send(m.To(ph.Pub))
 	}
 	agent.wantNothing()
 	p := ph.dial(dialOptions{ignoresPings: true})
-	agent.wantOnline(ph.identity)
-	p.wantMessages(h.agent, queued...)
+	agent.WantOnline(ph)
+	p.WantMessages(h.agent, queued...)
 	for _, m := range straight {
-		agent.send(m.to(ph.key))
+		agent.send(m.To(ph.Pub))
 	}
-	p.wantMessages(h.agent, straight...)
+	p.WantMessages(h.agent, straight...)
 	if r.KnowsDelivery {
 		p.wantNothing() // a frame does not count as a pong
 	}
 	p.drop()
 
 	p = ph.dial()
-	p.wantMessages(h.agent, queued...)
-	p.wantMessages(h.agent, straight...)
+	p.WantMessages(h.agent, queued...)
+	p.WantMessages(h.agent, straight...)
 	p.wantConfirmed()
 	p.drop()
 	ph.dial().wantNothing()
@@ -133,15 +135,15 @@ func section63Again(t *testing.T, r *relay) {
 		asleep := r.messages(round)
 		awake := r.messages(3)
 		for _, m := range asleep {
-			agent.send(m.to(ph.key))
+			agent.send(m.To(ph.Pub))
 		}
 		agent.wantNothing()
 		p := ph.dialSeen(agent)
-		p.wantMessages(h.agent, asleep...)
+		p.WantMessages(h.agent, asleep...)
 		for _, m := range awake {
-			agent.send(m.to(ph.key))
+			agent.send(m.To(ph.Pub))
 		}
-		p.wantMessages(h.agent, awake...)
+		p.WantMessages(h.agent, awake...)
 		p.wantConfirmed()
 		ph.leave(p, agent)
 	}
@@ -153,17 +155,17 @@ func section63TTL(t *testing.T, r *relay) {
 	agent := h.dialAgent()
 	ph := h.phone(agent)
 	for _, m := range r.messages(3) {
-		agent.send(m.to(ph.key))
+		agent.send(m.To(ph.Pub))
 	}
 	agent.wantNothing()
 	time.Sleep(leeway + expirySlack)
 	fresh := r.messages(3)
 	for _, m := range fresh {
-		agent.send(m.to(ph.key))
+		agent.send(m.To(ph.Pub))
 	}
 	agent.wantNothing()
 	p := ph.dialSeen(agent)
-	p.wantMessages(h.agent, fresh...)
+	p.WantMessages(h.agent, fresh...)
 	p.wantNothing()
 }
 
@@ -174,14 +176,14 @@ func section63Own(t *testing.T, r *relay) {
 	all := h.phones(agent, 3)
 	ms := r.messages(30)
 	for i, m := range ms {
-		agent.send(m.to(all[i%3].key))
+		agent.send(m.To(all[i%3].Pub))
 	}
 	agent.wantNothing()
 	var online []*peer
 	for i, ph := range all {
 		p := ph.dialSeen(append(online, agent)...)
 		for j := i; j < len(ms); j += 3 {
-			p.wantMessage(h.agent, ms[j])
+			p.WantMessages(h.agent, ms[j])
 		}
 		p.wantNothing()
 		online = append(online, p)

@@ -1,6 +1,10 @@
 package conformance
 
-import "testing"
+import (
+	"testing"
+
+	"blindpost/internal/test/skald/rawpeer"
+)
 
 var section6 = []scenario{
 	{Name: "Section6_1_BetweenAgentAndClient", Run: section61Both},
@@ -19,10 +23,10 @@ func section61Both(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
 	down := r.message("down")
 	up := r.message("up")
-	agent.send(down.to(ph.key))
-	p.wantMessage(h.agent, down)
-	p.send(up.to(h.agent.key))
-	agent.wantMessage(ph.identity, up)
+	agent.send(down.To(ph.Pub))
+	p.WantMessages(h.agent, down)
+	p.send(up.To(h.agent.Pub))
+	agent.WantMessages(ph, up)
 	agent.wantNothing()
 	p.wantNothing()
 }
@@ -36,12 +40,12 @@ func section61Clients(t *testing.T, r *relay) {
 	a := both[0].dialSeen(agent)
 	stored := r.message("stored")
 	live := r.liveMessage("live")
-	a.send(stored.to(both[1].key))
+	a.send(stored.To(both[1].Pub))
 	a.wantNothing()
 	b := both[1].dialSeen(agent, a)
-	b.wantMessage(both[0].identity, stored)
-	a.send(live.to(both[1].key))
-	b.wantMessage(both[0].identity, live)
+	b.WantMessages(both[0], stored)
+	a.send(live.To(both[1].Pub))
+	b.WantMessages(both[0], live)
 	agent.wantNothing()
 }
 
@@ -51,13 +55,13 @@ func section61Self(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
 	for _, who := range []struct {
 		peer *peer
-		id   *identity
-	}{{agent, h.agent}, {p, ph.identity}} {
-		for _, m := range []message{r.message("to myself"), r.liveMessage("to myself")} {
-			who.peer.send(m.to(who.id.key))
+		id   *rawpeer.Identity
+	}{{agent, h.agent}, {p, ph.Identity}} {
+		for _, m := range []rawpeer.Content{r.message("to myself"), r.liveMessage("to myself")} {
+			who.peer.send(m.To(who.id.Pub))
 			switch f := who.peer.want("an echo or an Error"); {
 			case f.GetMessage() != nil:
-				if string(f.GetMessage().GetPeer()) != string(who.id.key) {
+				if string(f.GetMessage().GetPeer()) != string(who.id.Pub) {
 					who.peer.failUnexpected("its own message", f)
 				}
 			case f.GetError() == nil:
@@ -66,19 +70,19 @@ func section61Self(t *testing.T, r *relay) {
 			who.peer.wantNothing()
 		}
 	}
-	agent.wantPresence(h.agent, ph.identity)
+	agent.wantPresence(h.agent, ph.Identity)
 }
 
 func section61Unknown(t *testing.T, r *relay) {
 	h, agent, _, p := r.pairOnline(t)
 	for _, sender := range []*peer{agent, p} {
-		for _, m := range []message{r.message("stored"), r.liveMessage("live")} {
-			sender.send(m.to(randomBytes(32)))
-			sender.wantError("not_found")
-			sender.send(m.to(make([]byte, 32)))
-			sender.wantError("not_found")
-			sender.send(m.to(h.ns)) // an id is no key
-			sender.wantError("not_found")
+		for _, m := range []rawpeer.Content{r.message("stored"), r.liveMessage("live")} {
+			sender.send(m.To(rawpeer.Random(32)))
+			sender.WantError("not_found")
+			sender.send(m.To(make([]byte, 32)))
+			sender.WantError("not_found")
+			sender.send(m.To(h.ns)) // an id is no key
+			sender.WantError("not_found")
 		}
 		sender.wantNothing()
 	}
@@ -90,9 +94,9 @@ func section61Pending(t *testing.T, r *relay) {
 	agent := h.dialAgent()
 	ph := h.newPhone()
 	h.pair(agent, ph)
-	for _, m := range []message{r.message("stored"), r.liveMessage("live")} {
-		agent.send(m.to(ph.key))
-		agent.wantError("not_found")
+	for _, m := range []rawpeer.Content{r.message("stored"), r.liveMessage("live")} {
+		agent.send(m.To(ph.Pub))
+		agent.WantError("not_found")
 	}
 	h.authorize(agent, ph)
 	ph.dialSeen(agent).wantNothing()
@@ -106,17 +110,17 @@ func section61Foreign(t *testing.T, r *relay) {
 	other.pair(agent2, away)
 	other.authorize(agent2, ph2, away)
 	for _, sender := range []*peer{agent, p} {
-		for _, key := range [][]byte{other.agent.key, ph2.key, away.key} {
-			for _, m := range []message{r.message("stored"), r.liveMessage("live")} {
-				sender.send(m.to(key))
-				sender.wantError("not_found")
+		for _, key := range [][]byte{other.agent.Pub, ph2.Pub, away.Pub} {
+			for _, m := range []rawpeer.Content{r.message("stored"), r.liveMessage("live")} {
+				sender.send(m.To(key))
+				sender.WantError("not_found")
 			}
 		}
 	}
 	agent2.wantNothing()
 	p2.wantNothing()
 	away.dialSeen(agent2, p2).wantNothing()
-	agent.wantPresence(h.agent, ph.identity)
+	agent.wantPresence(h.agent, ph.Identity)
 }
 
 // The relay neither reads nor alters nonce and ciphertext.
@@ -126,29 +130,29 @@ func section61Bytes(t *testing.T, r *relay) {
 	for i := range all {
 		all[i] = byte(i)
 	}
-	for _, m := range []message{
-		{ciphertext: all, nonce: make([]byte, 12)},
-		{ciphertext: []byte{0}, nonce: all[:12]},
-		{ciphertext: make([]byte, 4096), nonce: all[244:]},
-		{ciphertext: []byte(`{"json":"or so"}`), nonce: []byte("\xff\xfe\xc3\x28\x00\x0a\x0d\"\\'<>")},
-		{ciphertext: []byte("\xc3\x28 no UTF-8 \xf0\x28\x8c\x28"), nonce: all[100:112]},
-		{ciphertext: randomBytes(60_000), nonce: randomBytes(12)},
+	for _, m := range []rawpeer.Content{
+		{Ciphertext: all, Nonce: make([]byte, 12)},
+		{Ciphertext: []byte{0}, Nonce: all[:12]},
+		{Ciphertext: make([]byte, 4096), Nonce: all[244:]},
+		{Ciphertext: []byte(`{"json":"or so"}`), Nonce: []byte("\xff\xfe\xc3\x28\x00\x0a\x0d\"\\'<>")},
+		{Ciphertext: []byte("\xc3\x28 no UTF-8 \xf0\x28\x8c\x28"), Nonce: all[100:112]},
+		{Ciphertext: rawpeer.Random(60_000), Nonce: rawpeer.Random(12)},
 	} {
 		for _, live := range []bool{true, false} {
-			m.live = live
-			agent.send(m.to(ph.key))
-			p.wantMessage(h.agent, m)
-			p.send(m.to(h.agent.key))
-			agent.wantMessage(ph.identity, m)
+			m.Live = live
+			agent.send(m.To(ph.Pub))
+			p.WantMessages(h.agent, m)
+			p.send(m.To(h.agent.Pub))
+			agent.WantMessages(ph, m)
 		}
 	}
 	// The same by way of the mailbox.
 	p.wantConfirmed()
 	ph.leave(p, agent)
-	m := message{ciphertext: all, nonce: all[244:]}
-	agent.send(m.to(ph.key))
+	m := rawpeer.Content{Ciphertext: all, Nonce: all[244:]}
+	agent.send(m.To(ph.Pub))
 	agent.wantNothing()
-	ph.dialSeen(agent).wantMessage(h.agent, m)
+	ph.dialSeen(agent).WantMessages(h.agent, m)
 }
 
 // The relay writes the authenticated sender into the message. Whatever a sender
@@ -161,12 +165,12 @@ func section62From(t *testing.T, r *relay) {
 	b := all[1].dialSeen(agent, a)
 	for i, p := range []*peer{a, b, a, a, b} {
 		m := r.message("message %d", i)
-		p.send(m.to(h.agent.key))
+		p.send(m.To(h.agent.Pub))
 		from := all[0]
 		if p == b {
 			from = all[1]
 		}
-		agent.wantMessage(from.identity, m)
+		agent.WantMessages(from, m)
 	}
 	b.wantNothing()
 }
@@ -176,15 +180,15 @@ func section62From(t *testing.T, r *relay) {
 func section62Again(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
 	m := r.message("once more")
-	agent.send(m.to(ph.key))
-	agent.send(m.to(ph.key))
-	p.wantMessages(h.agent, m, m)
+	agent.send(m.To(ph.Pub))
+	agent.send(m.To(ph.Pub))
+	p.WantMessages(h.agent, m, m)
 	p.wantConfirmed()
 	ph.leave(p, agent)
-	agent.send(m.to(ph.key))
-	agent.send(m.to(ph.key))
+	agent.send(m.To(ph.Pub))
+	agent.send(m.To(ph.Pub))
 	p = ph.dialSeen(agent)
-	p.wantMessages(h.agent, m, m)
+	p.WantMessages(h.agent, m, m)
 	p.wantNothing()
 	agent.wantNothing()
 }
@@ -192,14 +196,14 @@ func section62Again(t *testing.T, r *relay) {
 // Messages of one sender to one recipient arrive in the order sent, live and stored ones alike.
 func section62Order(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
-	var ms []message
+	var ms []rawpeer.Content
 	for i := range 200 {
 		m := r.message("message %d", i)
-		m.live = i%3 == 0
+		m.Live = i%3 == 0
 		ms = append(ms, m)
-		agent.send(m.to(ph.key))
+		agent.send(m.To(ph.Pub))
 	}
-	p.wantMessages(h.agent, ms...)
+	p.WantMessages(h.agent, ms...)
 	p.wantNothing()
 	agent.wantNothing()
 }

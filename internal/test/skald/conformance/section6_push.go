@@ -79,27 +79,27 @@ func section6PushAway(t *testing.T, r *relay) {
 	agent := h.dialAgent()
 	iphone := h.newPhone()
 	android := h.newPhone()
-	android.platform = skaldpb.Platform_PLATFORM_ANDROID
+	android.Platform = skaldpb.Platform_PLATFORM_ANDROID
 	for _, ph := range []*phone{iphone, android} {
 		h.pair(agent, ph)
 	}
 	h.authorize(agent, iphone, android)
 	for _, ph := range []*phone{iphone, android} {
 		m := r.message("wake up")
-		agent.send(m.to(ph.key))
-		push := r.wantPush(t, ph.token, 1)
+		agent.send(m.To(ph.Pub))
+		push := r.wantPush(t, ph.Token, 1)
 		if push.Android != (ph == android) {
 			t.Error("the push went to the wrong provider")
 		}
 		got := decodePush(t, push)
 		content, err := base64.StdEncoding.DecodeString(got.C)
-		if got.NS != hexOf(h.ns) || got.From != hexOf(h.agent.key) || got.N != hexOf(m.nonce) ||
-			err != nil || !bytes.Equal(content, m.ciphertext) {
+		if got.NS != hexOf(h.ns) || got.From != hexOf(h.agent.Pub) || got.N != hexOf(m.Nonce) ||
+			err != nil || !bytes.Equal(content, m.Ciphertext) {
 			t.Errorf("the push does not carry the message (wake: %v)", got.Wake)
 		}
 		// The push does not count as delivery.
 		p := ph.dialSeen(agent)
-		p.wantMessage(h.agent, m)
+		p.WantMessages(h.agent, m)
 		ph.leave(p, agent)
 	}
 }
@@ -112,20 +112,20 @@ func section6PushNone(t *testing.T, r *relay) {
 	all := h.phones(agent, 2)
 	ph := all[0]
 	witness := all[1]
-	agent.send(r.liveMessage("live").to(ph.key))
-	agent.wantPeerOffline(ph.identity)
+	agent.send(r.liveMessage("live").To(ph.Pub))
+	agent.WantPeerOffline(ph)
 	p := ph.dialSeen(agent)
 	m := r.message("connected")
-	agent.send(m.to(ph.key))
-	p.wantMessage(h.agent, m)
+	agent.send(m.To(ph.Pub))
+	p.WantMessages(h.agent, m)
 	p.wantConfirmed()
 	agent.close()
-	p.wantOffline(h.agent)
-	p.send(r.message("for the agent").to(h.agent.key))
-	p.send(r.message("for the witness").to(witness.key))
+	p.WantOffline(h.agent)
+	p.send(r.message("for the agent").To(h.agent.Pub))
+	p.send(r.message("for the witness").To(witness.Pub))
 	p.wantNothing()
-	r.wantPush(t, witness.token, 1)
-	if n := len(r.pushesTo(ph.token)); n > 0 {
+	r.wantPush(t, witness.Token, 1)
+	if n := len(r.pushesTo(ph.Token)); n > 0 {
 		t.Errorf("got %d pushes for a live message or a connected phone, want none", n)
 	}
 	if n := len(r.pushesTo("")); n > 0 {
@@ -138,55 +138,55 @@ func section6PushWake(t *testing.T, r *relay) {
 	h := r.namespace(t)
 	agent := h.dialAgent()
 	ph := h.phone(agent)
-	m := r.message("long").paddedTo(20_000)
-	agent.send(m.to(ph.key))
-	got := decodePush(t, r.wantPush(t, ph.token, 1))
+	m := paddedTo(20_000, r.message("long"))
+	agent.send(m.To(ph.Pub))
+	got := decodePush(t, r.wantPush(t, ph.Token, 1))
 	if !got.Wake || got.C != "" || got.NS != hexOf(h.ns) {
 		t.Errorf("want a push that only wakes, got wake=%v and %d characters", got.Wake, len(got.C))
 	}
-	ph.dialSeen(agent).wantMessage(h.agent, m)
+	ph.dialSeen(agent).WantMessages(h.agent, m)
 }
 
 // The device token is updated by each authentication: providers rotate it.
 func section43Token(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
-	old := ph.token
+	old := ph.Token
 	ph.leave(p, agent)
-	ph.token = newIdentity(r, "rotated").token
+	ph.Token = newIdentity(r, "rotated").Token
 	ph.leave(ph.dialSeen(agent), agent)
-	agent.send(r.message("hello").to(ph.key))
-	r.wantPush(t, ph.token, 1)
+	agent.send(r.message("hello").To(ph.Pub))
+	r.wantPush(t, ph.Token, 1)
 	if n := len(r.pushesTo(old)); n > 0 {
 		t.Errorf("%d pushes to the old token, want none", n)
 	}
 	// A phone that connects before it has its token keeps the one that is stored, also when
 	// it pairs again.
-	now := ph.token
-	ph.token = ""
+	now := ph.Token
+	ph.Token = ""
 	p = ph.dialSeen(agent)
 	p.want("the message")
 	p.wantConfirmed()
 	ph.leave(p, agent)
-	agent.send(r.message("again").to(ph.key))
+	agent.send(r.message("again").To(ph.Pub))
 	r.wantPush(t, now, 2)
 	pending := h.newPhone()
 	h.pair(agent, pending)
-	first := pending.token
-	pending.token = ""
+	first := pending.Token
+	pending.Token = ""
 	h.pair(agent, pending)
 	h.authorize(agent, ph, pending)
-	agent.send(r.message("later").to(pending.key))
+	agent.send(r.message("later").To(pending.Pub))
 	r.wantPush(t, first, 1)
 	// A phone that has never given one gets no push.
 	quiet := h.newPhone()
 	witness := h.newPhone()
-	quiet.token = ""
+	quiet.Token = ""
 	h.pair(agent, quiet)
 	h.pair(agent, witness)
 	h.authorize(agent, ph, pending, quiet, witness)
-	agent.send(r.message("quiet").to(quiet.key))
-	agent.send(r.message("loud").to(witness.key))
-	r.wantPush(t, witness.token, 1)
+	agent.send(r.message("quiet").To(quiet.Pub))
+	agent.send(r.message("loud").To(witness.Pub))
+	r.wantPush(t, witness.Token, 1)
 	if n := len(r.pushesTo("")); n > 0 {
 		t.Errorf("got %d pushes to an empty token, want none", n)
 	}

@@ -1,6 +1,10 @@
 package conformance
 
-import "testing"
+import (
+	"testing"
+
+	"blindpost/internal/test/skald/rawpeer"
+)
 
 var section7 = []scenario{
 	{Name: "Section7_SnapshotIncludesTheRequester", Run: section7Snapshot},
@@ -16,15 +20,15 @@ func section7Snapshot(t *testing.T, r *relay) {
 	agent := h.dialAgent()
 	all := h.phones(agent, 3)
 	a := all[0].dialSeen(agent)
-	a.wantPresence(h.agent, all[0].identity)
+	a.wantPresence(h.agent, all[0].Identity)
 	b := all[1].dialSeen(agent, a)
-	a.wantPresence(h.agent, all[0].identity, all[1].identity)
-	b.wantPresence(h.agent, all[0].identity, all[1].identity)
+	a.wantPresence(h.agent, all[0].Identity, all[1].Identity)
+	b.wantPresence(h.agent, all[0].Identity, all[1].Identity)
 	all[0].leave(a, agent, b)
-	b.wantPresence(h.agent, all[1].identity)
+	b.wantPresence(h.agent, all[1].Identity)
 	agent.close()
-	b.wantOffline(h.agent)
-	b.wantPresence(all[1].identity)
+	b.WantOffline(h.agent)
+	b.wantPresence(all[1].Identity)
 }
 
 // A presence event goes to all connected members except the one that it is about.
@@ -42,11 +46,11 @@ func section7Events(t *testing.T, r *relay) {
 	agent.confirmByActivity()
 	agent.close()
 	for _, p := range online {
-		p.wantOffline(h.agent)
+		p.WantOffline(h.agent)
 	}
 	agent = h.dialAgent()
 	for _, p := range online {
-		p.wantOnline(h.agent)
+		p.WantOnline(h.agent)
 	}
 	agent.wantNothing()
 	for i, ph := range all {
@@ -63,9 +67,9 @@ func section7Broken(t *testing.T, r *relay) {
 	for range 3 {
 		proxy := r.proxy(t)
 		ph.dial(dialOptions{through: proxy})
-		agent.wantOnline(ph.identity)
+		agent.WantOnline(ph)
 		proxy.Cut()
-		agent.wantOffline(ph.identity)
+		agent.WantOffline(ph)
 	}
 	agent.wantPresence(h.agent)
 }
@@ -73,8 +77,8 @@ func section7Broken(t *testing.T, r *relay) {
 func section7Scope(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
 	other, agent2, ph2, p2 := r.pairOnline(t)
-	agent.wantPresence(h.agent, ph.identity)
-	p2.wantPresence(other.agent, ph2.identity)
+	agent.wantPresence(h.agent, ph.Identity)
+	p2.wantPresence(other.agent, ph2.Identity)
 	ph.leave(p, agent)
 	agent2.wantNothing()
 	p2.wantNothing()
@@ -85,7 +89,7 @@ func section7Scope(t *testing.T, r *relay) {
 // whoever asks, and agents do ask.
 func section7Agent(t *testing.T, r *relay) {
 	h, agent, ph, _ := r.pairOnline(t)
-	agent.wantPresence(h.agent, ph.identity)
+	agent.wantPresence(h.agent, ph.Identity)
 }
 
 // A refused connection causes no presence event.
@@ -94,12 +98,12 @@ func section7Refused(t *testing.T, r *relay) {
 	h.newPhone().authenticate().wantRefusal("unauthorized")
 	r.unauthenticated(t).drop()
 	q := r.unauthenticated(t)
-	auth := ph.authClient(h.ns)
-	auth.Signature = randomBytes(64)
-	q.send(frameAuth(auth))
+	auth := ph.AsClient(h.ns)
+	auth.Signature = rawpeer.Random(64)
+	q.send(rawpeer.Auth(auth))
 	q.wantRefusal("invalid_signature")
 	pending := h.newPhone()
 	h.pair(agent, pending)
-	p.wantPresence(h.agent, ph.identity)
-	agent.wantPresence(h.agent, ph.identity)
+	p.wantPresence(h.agent, ph.Identity)
+	agent.wantPresence(h.agent, ph.Identity)
 }

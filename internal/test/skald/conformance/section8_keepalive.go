@@ -23,19 +23,19 @@ func section8Idle(t *testing.T, r *relay) {
 	quiet := all[0].dialSeen(agent)
 	since := time.Now()
 	ignoresPings := all[1].dial(dialOptions{ignoresPings: true})
-	agent.wantOnline(all[1].identity)
-	quiet.wantOnline(all[1].identity)
+	agent.WantOnline(all[1])
+	quiet.WantOnline(all[1])
 
 	ignoresPings.wantEnd()
 	if took := time.Since(since); took < shortKeepalive.IdleTimeout-150*time.Millisecond {
 		t.Errorf("the idle connection was closed after %v, want %v", took, shortKeepalive.IdleTimeout)
 	}
-	agent.wantOffline(all[1].identity)
-	quiet.wantOffline(all[1].identity)
+	agent.WantOffline(all[1])
+	quiet.WantOffline(all[1])
 	if err := quiet.await(waitTimeout, func() bool { return quiet.pings >= 3 }); err != nil {
 		t.Fatal("pings do not come at their interval")
 	}
-	quiet.wantPresence(h.agent, all[0].identity)
+	quiet.wantPresence(h.agent, all[0].Identity)
 }
 
 // The same for a network that has died without telling anybody.
@@ -45,9 +45,9 @@ func section8Silent(t *testing.T, r *relay) {
 	ph := h.phone(agent)
 	proxy := r.proxy(t)
 	ph.dial(dialOptions{through: proxy})
-	agent.wantOnline(ph.identity)
+	agent.WantOnline(ph)
 	proxy.Freeze()
-	agent.wantOffline(ph.identity)
-	agent.send(r.liveMessage("anybody there").to(ph.key))
-	agent.wantPeerOffline(ph.identity)
+	agent.WantOffline(ph)
+	agent.send(r.liveMessage("anybody there").To(ph.Pub))
+	agent.WantPeerOffline(ph)
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
@@ -28,12 +29,12 @@ func section91TTL(t *testing.T, r *relay) {
 	} {
 		t.Run(fmt.Sprint(c.asked), func(t *testing.T) {
 			token := h.newToken()
-			agent.send(framePairingStart(token, c.asked))
-			agent.wantPairingReady(c.granted)
+			agent.send(rawpeer.PairingStart(token, c.asked))
+			agent.WantPairingReady(c.granted)
 			if c.asked > 2 || c.asked == 0 {
 				ph := h.newPhone()
-				ph.dialPairing(token).wantAuthOk(h.ns) // no overflow: it is open
-				agent.wantClientPaired(ph.identity)
+				ph.dialPairing(token).WantAuthOk(h.ns) // no overflow: it is open
+				agent.WantClientPaired(ph)
 			}
 		})
 	}
@@ -47,8 +48,8 @@ func section91Replaced(t *testing.T, r *relay) {
 	token := h.openWindow(agent)
 	ph := h.newPhone()
 	ph.dialPairing(old).wantRefusal("pairing_closed")
-	ph.dialPairing(token).wantAuthOk(h.ns)
-	agent.wantClientPaired(ph.identity)
+	ph.dialPairing(token).WantAuthOk(h.ns)
+	agent.WantClientPaired(ph)
 	// The old token stays invalid after the new one is used.
 	h.newPhone().dialPairing(old).wantRefusal("pairing_closed")
 	agent.wantNothing()
@@ -60,14 +61,14 @@ func section91Again(t *testing.T, r *relay) {
 	h := r.namespace(t)
 	agent := h.dialAgent()
 	token := h.openWindow(agent)
-	agent.send(framePairingStart(token, 300))
-	agent.wantPairingReady(300)
+	agent.send(rawpeer.PairingStart(token, 300))
+	agent.WantPairingReady(300)
 	agent = h.dialAgent()
-	agent.send(framePairingStart(token, 300))
-	agent.wantPairingReady(300)
+	agent.send(rawpeer.PairingStart(token, 300))
+	agent.WantPairingReady(300)
 	ph := h.newPhone()
-	ph.dialPairing(token).wantAuthOk(h.ns)
-	agent.wantClientPaired(ph.identity)
+	ph.dialPairing(token).WantAuthOk(h.ns)
+	agent.WantClientPaired(ph)
 	h.newPhone().dialPairing(token).wantRefusal("pairing_closed")
 	agent.wantNothing()
 }
@@ -80,9 +81,9 @@ func section91Away(t *testing.T, r *relay) {
 	token := h.openWindow(agent)
 	agent.close()
 	ph := h.newPhone()
-	ph.dialPairing(token).wantAuthOk(h.ns)
+	ph.dialPairing(token).WantAuthOk(h.ns)
 	agent = h.dialAgent()
-	agent.wantClientPaired(ph.identity)
+	agent.WantClientPaired(ph)
 	h.authorize(agent, ph)
 	ph.dialSeen(agent)
 }
@@ -91,12 +92,12 @@ func section92Stop(t *testing.T, r *relay) {
 	h := r.namespace(t)
 	agent := h.dialAgent()
 	token := h.openWindow(agent)
-	agent.send(framePairingStop())
-	agent.wantPairingStopOk()
+	agent.send(rawpeer.PairingStop())
+	agent.WantPairingStopOk()
 	h.newPhone().dialPairing(token).wantRefusal("pairing_closed")
 	// PairingStop without an open window succeeds.
-	agent.send(framePairingStop())
-	agent.wantPairingStopOk()
+	agent.send(rawpeer.PairingStop())
+	agent.WantPairingStopOk()
 	// A window can be opened again, with the same token if the agent insists.
 	h.pair(agent, h.newPhone())
 	agent.wantNothing()
@@ -107,8 +108,8 @@ func section93Expired(t *testing.T, r *relay) {
 	h := r.namespace(t)
 	agent := h.dialAgent()
 	token := h.newToken()
-	agent.send(framePairingStart(token, 1))
-	agent.wantPairingReady(1)
+	agent.send(rawpeer.PairingStart(token, 1))
+	agent.WantPairingReady(1)
 	time.Sleep(time.Second + expirySlack)
 	h.newPhone().dialPairing(token).wantRefusal("pairing_closed")
 	h.pair(agent, h.newPhone())
@@ -121,10 +122,10 @@ func section93Consumed(t *testing.T, r *relay) {
 	agent := h.dialAgent()
 	token := h.openWindow(agent)
 	ph := h.newPhone()
-	ph.dialPairing(token).wantAuthOk(h.ns)
-	agent.wantClientPaired(ph.identity)
-	agent.send(framePairingStop())
-	agent.wantPairingStopOk()
+	ph.dialPairing(token).WantAuthOk(h.ns)
+	agent.WantClientPaired(ph)
+	agent.send(rawpeer.PairingStop())
+	agent.WantPairingStopOk()
 	h.newPhone().dialPairing(token).wantRefusal("pairing_closed")
 	agent.wantNothing()
 }
@@ -135,7 +136,7 @@ func section94(t *testing.T, r *relay) {
 	agent := h.dialAgent()
 	for _, platform := range []skaldpb.Platform{skaldpb.Platform_PLATFORM_IOS, skaldpb.Platform_PLATFORM_ANDROID} {
 		ph := h.newPhone()
-		ph.platform = platform
+		ph.Platform = platform
 		h.pair(agent, ph) // wants ClientPaired
 	}
 	agent.wantNothing()
@@ -146,23 +147,23 @@ func section9Whole(t *testing.T, r *relay) {
 	h := r.namespace(t)
 	agent := h.dialAgent()
 	token := h.newToken()
-	agent.send(framePairingStart(token, 300))
-	agent.wantPairingReady(300)
+	agent.send(rawpeer.PairingStart(token, 300))
+	agent.WantPairingReady(300)
 
 	ph := h.newPhone()
 	p := ph.dialPairing(token)
-	p.wantAuthOk(h.ns)
+	p.WantAuthOk(h.ns)
 	p.close()
-	agent.wantClientPaired(ph.identity)
+	agent.WantClientPaired(ph)
 
-	agent.send(frameAuthorize(ph.key))
-	agent.wantAuthorizeOk(1)
-	agent.send(framePairingStop())
-	agent.wantPairingStopOk()
+	agent.send(rawpeer.Authorize(ph.Pub))
+	agent.WantAuthorizeOk(1)
+	agent.send(rawpeer.PairingStop())
+	agent.WantPairingStopOk()
 
 	p = ph.dialSeen(agent)
 	hello := r.message("hello")
-	p.send(hello.to(h.agent.key))
-	agent.wantMessage(ph.identity, hello)
-	agent.wantPresence(h.agent, ph.identity)
+	p.send(hello.To(h.agent.Pub))
+	agent.WantMessages(ph, hello)
+	agent.wantPresence(h.agent, ph.Identity)
 }
