@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/shared/client/skald"
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/standalone"
 )
@@ -19,18 +19,12 @@ type ackingPeer struct {
 
 func (m *member) connectAcking() *ackingPeer {
 	m.h.w.T.Helper()
-	auth := skald.ClientAuth(m.Identity, m.h.ns, m.token, m.platform)
-	if m == m.h.agent {
-		auth = skald.AgentAuth(m.Identity)
-	}
+	auth := m.auth()
+	auth.Acks = true
 	p := m.dial()
-	p.answer(func(nonce []byte) (*skaldpb.RelayFrame, error) {
-		f, err := auth(nonce)
-		f.GetAuth().Acks = true
-		return f, err
-	})
+	p.Login(m, auth)
 	if f := p.want("AuthOk"); !f.GetAuthOk().GetAcks() {
-		m.h.w.T.Fatalf("%s got %s, want AuthOk with acks", m.name, describe(f))
+		m.h.w.T.Fatalf("%s got %s, want AuthOk with acks", m.Name, rawpeer.Describe(f))
 	}
 	return &ackingPeer{peer: p}
 }
@@ -44,16 +38,12 @@ func (w *world) ackingNamespace(phones int) (*namespace, *ackingPeer) {
 }
 
 // stored returns the envelope entry for a stored message, with its id and that of its predecessor.
-func stored(to *member, m message, id, after uint64) *skaldpb.Entry {
-	return &skaldpb.Entry{Frame: m.to(to), Id: id, After: after}
+func stored(to *member, m rawpeer.Content, id, after uint64) *skaldpb.Entry {
+	return &skaldpb.Entry{Frame: m.To(to.Pub), Id: id, After: after}
 }
 
 func authorizeEntry(phones ...*member) *skaldpb.Entry {
-	list := &skaldpb.Authorize{}
-	for _, m := range phones {
-		list.Clients = append(list.Clients, m.key)
-	}
-	return &skaldpb.Entry{Frame: &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Authorize{Authorize: list}}}
+	return &skaldpb.Entry{Frame: rawpeer.Authorize(keysOf(phones)...)}
 }
 
 // wrap makes the next envelope without sending it.
@@ -72,7 +62,7 @@ func (a *ackingPeer) exchange(f *skaldpb.RelayFrame, want ...string) []*skaldpb.
 	}
 	results := got.GetResults().GetResults()
 	if got.GetResults().GetEnvelope() != f.GetEnvelope().GetNumber() || len(results) != len(want) {
-		a.w.T.Fatalf("%s got %s, want %d results", a.name, describe(got), len(want))
+		a.w.T.Fatalf("%s got %s, want %d results", a.name, rawpeer.Describe(got), len(want))
 	}
 	for i, r := range results {
 		word := "ok"
@@ -89,11 +79,11 @@ func (a *ackingPeer) exchange(f *skaldpb.RelayFrame, want ...string) []*skaldpb.
 }
 
 // wantDeliveries expects exactly these next, as a chain that begins after a number. It returns the last.
-func (a *ackingPeer) wantDeliveries(after uint64, ms ...message) uint64 {
+func (a *ackingPeer) wantDeliveries(after uint64, ms ...rawpeer.Content) uint64 {
 	a.w.T.Helper()
 	for i, m := range ms {
 		f := a.want("a delivery")
-		if d := f.GetDelivery(); !bytes.Equal(f.GetMessage().GetCiphertext(), m.ciphertext) || d.GetAfter() != after || d.GetNumber() <= after {
+		if d := f.GetDelivery(); !bytes.Equal(f.GetMessage().GetCiphertext(), m.Ciphertext) || d.GetAfter() != after || d.GetNumber() <= after {
 			a.w.T.Fatalf("%s got %v, want message %d after %d", a.name, d, i+1, after)
 		}
 		after = f.GetDelivery().GetNumber()
@@ -129,7 +119,7 @@ func TestACopyTakesNoPlaceNoBudgetAndNoPush(t *testing.T) {
 		agent.exchange(agent.wrap(stored(phone, ms[2], 3, 0)), "ok")
 		w.wantPushCount(3)
 		p := phone.connect()
-		p.wantMessages(h.agent, ms...)
+		p.WantMessages(h.agent, ms...)
 		p.wantNothing()
 	}, func(c *standalone.Config) { c.Limits.Relay.MessagesPerMinute = 2 })
 }
@@ -149,7 +139,7 @@ func TestNothingOvertakesAMessageThatMetTheRateLimit(t *testing.T) {
 		w.Sleep(wait)
 		agent.exchange(agent.wrap(stored(phone, ms[3], 4, 3)), "retry")
 		agent.exchange(agent.wrap(stored(phone, ms[2], 3, 0), stored(phone, ms[3], 4, 3)), "ok", "ok")
-		phone.connect().wantMessages(h.agent, ms...)
+		phone.connect().WantMessages(h.agent, ms...)
 	}, func(c *standalone.Config) { c.Limits.Relay.MessagesPerMinute = 2 })
 }
 
@@ -164,13 +154,13 @@ func TestARefusalIsFinal(t *testing.T) {
 		refused := agent.wrap(stored(phone, ms[1], 2, 0), stored(phone, ms[2], 3, 2), stored(h.phone(), ms[2], 4, 0))
 		agent.exchange(refused, "queue_full", "retry", "not_found")
 		p := phone.connect()
-		p.wantMessages(h.agent, ms[0])
-		agent.wantOnline(phone)
+		p.WantMessages(h.agent, ms[0])
+		agent.WantOnline(phone)
 		agent.send(late)
 		agent.send(refused)
 		agent.wantNothing()
 		agent.exchange(agent.wrap(stored(phone, ms[2], 3, 0)), "ok")
-		p.wantMessages(h.agent, ms[2])
+		p.WantMessages(h.agent, ms[2])
 		p.wantNothing()
 	}, func(c *standalone.Config) { c.Limits.Relay.MailboxCap = 1 })
 }
@@ -179,16 +169,15 @@ func TestAnOldCommandHasNoEffect(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		h, agent := w.ackingNamespace(1)
 		phone := h.phones[0]
-		token := skald.PairingToken(random(32))
+		token := rawpeer.Random(32)
 		oldList := agent.wrap(authorizeEntry(phone))
 		agent.exchange(oldList, "ok")
 		agent.exchange(agent.wrap(authorizeEntry()), "ok")
-		start := agent.wrap(&skaldpb.Entry{Frame: &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStart{
-			PairingStart: &skaldpb.PairingStart{PairingToken: token[:]}}}})
+		start := agent.wrap(&skaldpb.Entry{Frame: rawpeer.PairingStart(token, 0)})
 		if r := agent.exchange(start, "ok"); r[0].GetAnswer().GetPairingReady() == nil {
 			t.Fatalf("the result of PairingStart is %v, want PairingReady", r[0])
 		}
-		phone.dialPairing(token).wantAuthOk(h) // the revoked phone is pending again
+		phone.dialPairing(token).WantAuthOk(h.ns) // the revoked phone is pending again
 		agent.ack(agent.want("ClientPaired").GetDelivery().GetNumber())
 
 		agent.send(oldList)
@@ -217,7 +206,7 @@ func TestOnlyAnAcknowledgementEmptiesTheMailbox(t *testing.T) {
 		w.Sleep(time.Second)
 		w.wantPushCount(2)
 		if f := p.want("a probe"); f.GetFrame() != nil || f.GetDelivery().GetNumber() != 0 || f.GetDelivery().GetAfter() != last {
-			t.Fatalf("got %s, want a probe", describe(f))
+			t.Fatalf("got %s, want a probe", rawpeer.Describe(f))
 		}
 		p.wantNothing()
 		w.Sleep(time.Hour)
@@ -252,7 +241,7 @@ func TestALiveMessageNamesWhatItMustNotOvertake(t *testing.T) {
 		phone := h.phones[0]
 		m := w.message(50)
 		live := w.message(50)
-		live.live = true
+		live.Live = true
 		p := phone.connectAcking()
 		agent.post(phone, m)
 		last := p.wantDeliveries(0, m)
@@ -261,13 +250,13 @@ func TestALiveMessageNamesWhatItMustNotOvertake(t *testing.T) {
 			t.Errorf("the live message has the delivery %v, want it unnumbered and after %d", d, last)
 		}
 		p.ack(last)
-		forged := live.to(phone)
+		forged := live.To(phone.Pub)
 		forged.Delivery = &skaldpb.Delivery{Number: 99}
 		forged.Results = &skaldpb.Results{Envelope: 1}
 		forged.ClientStates = &skaldpb.ClientStates{AfterPush: true}
 		agent.send(forged)
 		if f := p.want("the live message"); f.GetMessage() == nil || f.GetDelivery() != nil || f.GetResults() != nil || f.GetClientStates() != nil {
-			t.Errorf("got %s, want the bare message", describe(f))
+			t.Errorf("got %s, want the bare message", rawpeer.Describe(f))
 		}
 	})
 }
@@ -299,10 +288,10 @@ func TestTheExtensionIsInvisibleUnlessOffered(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		h, agent := w.namespaceWith(1)
 		agent.send((&ackingPeer{}).wrap(stored(h.phones[0], w.message(50), 1, 0)))
-		agent.wantError("bad_request")
+		agent.WantError("bad_request")
 		p := h.phones[0].authenticate()
 		if f := p.want("AuthOk"); f.GetAuthOk() == nil || f.GetAuthOk().GetAcks() {
-			t.Errorf("got %s, want a plain AuthOk", describe(f))
+			t.Errorf("got %s, want a plain AuthOk", rawpeer.Describe(f))
 		}
 		p.wantNothing()
 	})
@@ -321,7 +310,7 @@ func TestMalformedEnvelopesAreRefused(t *testing.T) {
 			{Envelope: &skaldpb.Envelope{Entries: many[:1]}}, agent.wrap(many...), agent.wrap(authorizeEntry(), authorizeEntry()),
 		} {
 			agent.send(f)
-			agent.wantError("bad_request")
+			agent.WantError("bad_request")
 		}
 		agent.exchange(agent.wrap(stored(phone, m, 0, 0), &skaldpb.Entry{}, stored(phone, w.message(70_000), 1, 0)),
 			"bad_request", "bad_request", "payload_too_large")

@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,7 +13,7 @@ import (
 	"time"
 
 	"blindpost/internal/test/rig"
-	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/gateway"
 	"blindpost/shared/relay/admin"
 	"blindpost/shared/relay/core"
@@ -41,7 +42,7 @@ func (w *world) wantNoSecrets(answer any, err error) {
 
 func id(h *namespace) string { return "skald/" + h.ns.Hex() }
 
-func (m *member) id() string { return m.PublicKey().Hex() }
+func (m *member) id() string { return hex.EncodeToString(m.Pub) }
 
 // Overview, List and Show report consistent counts of peers, connections and waiting messages.
 func TestAdmin_Sees(t *testing.T) {
@@ -49,7 +50,7 @@ func TestAdmin_Sees(t *testing.T) {
 		h, agent := w.namespaceWith(2)
 		other, _ := w.namespaceWith(1)
 		awake := h.phones[0].connect()
-		agent.wantOnline(h.phones[0])
+		agent.WantOnline(h.phones[0])
 		agent.post(h.phones[1], w.message(100))
 		agent.post(h.phones[1], w.message(100))
 		w.Sleep(time.Hour)
@@ -103,20 +104,18 @@ func TestAdmin_Revokes(t *testing.T) {
 		good := h.phones[1]
 		p := bad.connect()
 		q := good.connect()
-		agent.wantOnline(bad)
-		agent.wantOnline(good)
-		p.wantOnline(good)
+		agent.WantOnline(bad)
+		agent.WantOnline(good)
+		p.WantOnline(good)
 		done, err := w.operator().Revoke(t.Context(), admin.Request{ID: id(h), Peer: bad.id()[:10]})
 		if err != nil || done.Peer != bad.id() || done.Count != 1 {
 			t.Fatalf("Revoke = %+v, %v, want count 1 for %s", done, err, bad.id())
 		}
 		p.wantEnd(gateway.ClosePolicy)
-		agent.wantOffline(bad)
-		q.wantOffline(bad)
-		agent.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Authorize{Authorize: &skaldpb.Authorize{Clients: [][]byte{bad.key, good.key}}}})
-		if f := agent.want("AuthorizeOk"); f.GetAuthorizeOk().GetAuthorized() != 1 {
-			t.Errorf("got %s, want AuthorizeOk for one client", describe(f))
-		}
+		agent.WantOffline(bad)
+		q.WantOffline(bad)
+		agent.send(rawpeer.Authorize(bad.Pub, good.Pub))
+		agent.WantAuthorizeOk(1)
 		bad.authenticate().wantRefusal("unauthorized")
 		agent.post(good, w.message(10))
 		q.want("a message")
@@ -152,9 +151,9 @@ func TestAdmin_Suspends(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := phone.connect()
-		p.wantMessages(h.agent, msg)
+		p.WantMessages(h.agent, msg)
 		h.agent.connect()
-		p.wantOnline(h.agent)
+		p.WantOnline(h.agent)
 		if _, err := w.operator().Suspend(t.Context(), admin.Request{ID: id(h)}); err != nil {
 			t.Fatal(err)
 		}
@@ -174,14 +173,14 @@ func TestAdmin_SuspendsPairing(t *testing.T) {
 		w.Sleep(time.Minute)
 		phone := h.phone()
 		phone.dialPairing(token).wantRefusal("rate_limited")
-		phone.dialPairing([32]byte{1}).wantRefusal("rate_limited")
+		phone.dialPairing(rawpeer.Random(32)).wantRefusal("rate_limited")
 		if _, err := w.operator().Resume(t.Context(), admin.Request{ID: id(h)}); err != nil {
 			t.Fatal(err)
 		}
 		agent = h.agent.connect()
 		agent.wantNothing()
-		phone.dialPairing(token).wantAuthOk(h)
-		agent.wantPaired(phone)
+		phone.dialPairing(token).WantAuthOk(h.ns)
+		agent.WantClientPaired(phone)
 	})
 }
 
@@ -197,7 +196,7 @@ func TestAdmin_Purges(t *testing.T) {
 		kept := w.message(10)
 		agent.post(h.phones[1], kept)
 		agent.post(phone, w.message(10))
-		agent.wantError("queue_full")
+		agent.WantError("queue_full")
 		done, err := w.operator().Purge(t.Context(), admin.Request{ID: id(h), Peer: phone.id()})
 		if err != nil || done.Count != 200 {
 			t.Fatalf("Purge = %+v, %v, want count 200", done, err)
@@ -205,9 +204,9 @@ func TestAdmin_Purges(t *testing.T) {
 		later := w.message(10)
 		w.Sleep(time.Minute)
 		agent.post(phone, later)
-		phone.connect().wantMessages(h.agent, later)
-		agent.wantOnline(phone)
-		h.phones[1].connect().wantMessages(h.agent, kept)
+		phone.connect().WantMessages(h.agent, later)
+		agent.WantOnline(phone)
+		h.phones[1].connect().WantMessages(h.agent, kept)
 		w.WantAgrees()
 	}, func(c *standalone.Config) { c.Limits.Relay.MessagesPerMinute = 0 })
 }
@@ -218,7 +217,7 @@ func TestAdmin_Forgets(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		h, agent := w.namespaceWith(3)
 		p := h.phones[0].connect()
-		agent.wantOnline(h.phones[0])
+		agent.WantOnline(h.phones[0])
 		agent.post(h.phones[1], w.message(10))
 		if _, err := w.operator().Forget(t.Context(), admin.Request{ID: id(h)}); err != nil {
 			t.Fatal(err)
@@ -241,14 +240,14 @@ func TestAdmin_Disconnects(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		h, agent := w.namespaceWith(1)
 		p := h.phones[0].connect()
-		agent.wantOnline(h.phones[0])
+		agent.WantOnline(h.phones[0])
 		if done, err := w.operator().Disconnect(t.Context(), admin.Request{ID: id(h), Peer: h.phones[0].id()}); err != nil || done.Count != 1 {
 			t.Fatalf("Disconnect of a phone = %+v, %v, want count 1", done, err)
 		}
 		p.wantEnd(gateway.CloseGoingAway)
-		agent.wantOffline(h.phones[0])
+		agent.WantOffline(h.phones[0])
 		h.phones[0].connect()
-		agent.wantOnline(h.phones[0])
+		agent.WantOnline(h.phones[0])
 		if done, err := w.operator().Disconnect(t.Context(), admin.Request{ID: id(h)}); err != nil || done.Count != 2 {
 			t.Fatalf("Disconnect of the namespace = %+v, %v, want count 2", done, err)
 		}
@@ -318,7 +317,7 @@ func TestAdmin_Backups(t *testing.T) {
 			var work sync.WaitGroup
 			work.Go(func() {
 				for _, m := range load {
-					if err := sender.trySend(m.to(busy.phones[0])); err != nil {
+					if err := sender.trySend(m.To(busy.phones[0].Pub)); err != nil {
 						t.Error(err)
 					}
 					begun <- struct{}{}
@@ -337,7 +336,7 @@ func TestAdmin_Backups(t *testing.T) {
 			_, err = w.operator().Storage.Backup(t.Context(), f)
 			work.Wait()
 			w.Settle()
-			reader.wantMessages(busy.agent, load...)
+			reader.WantMessages(busy.agent, load...)
 			if err := errors.Join(err, f.Close()); err != nil {
 				t.Fatal(err)
 			}

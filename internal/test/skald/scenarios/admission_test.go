@@ -59,7 +59,7 @@ func TestAdmission_Ask(t *testing.T) {
 		a := h.agent.connect()
 		h.pair(a, h.phone())
 		h.phones[0].connect()
-		a.wantOnline(h.phones[0])
+		a.WantOnline(h.phones[0])
 		if done, err := w.operator().Admit(t.Context(), admin.Request{ID: "s"}); err == nil {
 			t.Errorf("Admit of the protocol's first letter admitted %s, want an error", done.ID)
 		}

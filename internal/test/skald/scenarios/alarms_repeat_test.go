@@ -77,7 +77,7 @@ func TestAlarm_RepeatsTenTimesAtItsInterval(t *testing.T) {
 		w.wantPushesIn(10*time.Minute, 0)
 		w.WantAgrees()
 		phone := h.phones[0].connect()
-		phone.wantMessages(h.agent, m)
+		phone.WantMessages(h.agent, m)
 		phone.wantNothing()
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"blindpost/internal/app/inbox/inboxtest"
 	"blindpost/internal/test/bubble"
 	"blindpost/internal/test/rig"
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/internal/test/util/shortform"
 	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
@@ -31,10 +32,10 @@ import (
 // alarmLateness is the longest that an alarm may take to fire after its delay; see docs/app/alarms-reference.md.
 const alarmLateness = 4 * time.Minute
 
-func newAlarm(name int, delay time.Duration, m message, phones ...*member) *skaldpb.Alarm {
-	a := &skaldpb.Alarm{Id: fmt.Appendf(nil, "%016d", name), DelaySeconds: uint32(delay / time.Second), Label: random(40)}
+func newAlarm(name int, delay time.Duration, m rawpeer.Content, phones ...*member) *skaldpb.Alarm {
+	a := &skaldpb.Alarm{Id: fmt.Appendf(nil, "%016d", name), DelaySeconds: uint32(delay / time.Second), Label: rawpeer.Random(40)}
 	for _, phone := range phones {
-		a.Copies = append(a.Copies, m.to(phone).GetMessage())
+		a.Copies = append(a.Copies, m.To(phone.Pub).GetMessage())
 	}
 	return a
 }
@@ -52,7 +53,7 @@ func (a *ackingPeer) setAlarm(alarm *skaldpb.Alarm, want string) {
 
 // namespaceWithAlarm returns a namespace whose agent has set one alarm and disconnected, and the
 // alarm's message.
-func (w *world) namespaceWithAlarm(delay time.Duration) (*namespace, message) {
+func (w *world) namespaceWithAlarm(delay time.Duration) (*namespace, rawpeer.Content) {
 	h, agent := w.ackingNamespace(1)
 	m := w.message(200)
 	agent.setAlarm(newAlarm(1, delay, m, h.phones[0]), "ok")
@@ -72,7 +73,7 @@ func (w *world) wantRingAfter(d time.Duration) {
 func TestAlarm_FiresOnceWhenTheCheckInsStop(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		h, agent := w.ackingNamespace(1)
-		var last message
+		var last rawpeer.Content
 		for range 12 {
 			w.Sleep(5 * time.Minute)
 			last = w.message(200)
@@ -84,7 +85,7 @@ func TestAlarm_FiresOnceWhenTheCheckInsStop(t *testing.T) {
 		w.wantPushCount(0)
 		w.WantAgrees()
 		phone := h.phones[0].connect()
-		phone.wantMessages(h.agent, last)
+		phone.WantMessages(h.agent, last)
 		phone.wantNothing()
 	})
 }
@@ -135,7 +136,7 @@ func TestAlarm_SurvivesABackupAndAMove(t *testing.T) {
 		w.Cfg.DataDir = home
 		w.Open()
 		w.wantRingAfter(30 * time.Minute)
-		h.phones[0].connect().wantMessages(h.agent, m)
+		h.phones[0].connect().WantMessages(h.agent, m)
 	})
 }
 
@@ -199,7 +200,7 @@ func TestAlarm_Bounds(t *testing.T) {
 		another := newAlarm(50, time.Hour, w.message(10), phone)
 		agent.setAlarm(another, "queue_full")
 		agent.setAlarm(newAlarm(7, time.Hour, w.message(10), phone), "ok")
-		agent.alarmCommand(&skaldpb.AlarmCommand{Cancel: newAlarm(7, 0, message{}).GetId()}, "ok")
+		agent.alarmCommand(&skaldpb.AlarmCommand{Cancel: newAlarm(7, 0, rawpeer.Content{}).GetId()}, "ok")
 		agent.setAlarm(another, "ok")
 		if all := agent.alarmCommand(&skaldpb.AlarmCommand{}, "ok"); len(all) != 50 {
 			t.Errorf("the relay lists %d alarms, want 50", len(all))
@@ -279,10 +280,10 @@ func TestAlarm_InAFullMailbox(t *testing.T) {
 
 		// The other copy waits for room.
 		second := h.phones[1].connect()
-		second.wantMessages(h.agent, kept)
+		second.WantMessages(h.agent, kept)
 		w.Sleep(10 * time.Minute)
-		second.wantMessages(h.agent, m)
-		h.phones[0].connect().wantMessages(h.agent, m)
+		second.WantMessages(h.agent, m)
+		h.phones[0].connect().WantMessages(h.agent, m)
 	}, func(c *standalone.Config) { c.Limits.Relay.MailboxCap = 1 })
 }
 

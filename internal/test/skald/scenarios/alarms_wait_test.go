@@ -9,6 +9,7 @@ import (
 	"blindpost/internal/app/inbox"
 	"blindpost/internal/app/inbox/inboxtest"
 	"blindpost/internal/test/bubble"
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/internal/test/util/shortform"
 	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
@@ -48,7 +49,7 @@ func TestAlarmWaits_WhileTheSilenceLasts(t *testing.T) {
 				w.Pushes.Take()
 				w.runBrieflyAfter(5*bubble.Day, 2)
 				first := h.phones[0].connect()
-				first.wantMessages(h.agent, m)
+				first.WantMessages(h.agent, m)
 				w.Sleep(time.Minute)
 				first.close()
 				w.Crash() // the next start pushes for each message whose push has not expired
@@ -56,7 +57,7 @@ func TestAlarmWaits_WhileTheSilenceLasts(t *testing.T) {
 				w.runBrieflyAfter(5*bubble.Day, 4)
 				w.wantPushCount(0)
 				w.WantAgrees()
-				h.phones[1].connect().wantMessages(h.agent, m)
+				h.phones[1].connect().WantMessages(h.agent, m)
 				h.phones[0].connect().wantNothing()
 				w.Sleep(time.Minute)
 				w.runBrieflyAfter(2*bubble.Day, 1)
@@ -75,7 +76,7 @@ func TestAlarmWaits_ForAYearAtMost(t *testing.T) {
 		agent.close()
 		w.Sleep(time.Minute + alarmLateness)
 		w.runBrieflyAfter(4*bubble.Day, 91)
-		h.phones[0].connect().wantMessages(h.agent, m)
+		h.phones[0].connect().WantMessages(h.agent, m)
 		w.runBrieflyAfter(bubble.Day+time.Hour, 1)
 		h.phones[1].connect().wantNothing()
 		w.wantEmptySchedule()
@@ -125,7 +126,7 @@ func TestAlarmWaits_NoLongerThanItsEnd(t *testing.T) {
 		w.runBrieflyAfter(2*bubble.Day, 1)
 		agent = h.agent.connectAcking()
 		agent.setAlarm(newAlarm(1, 30*bubble.Day, w.message(200), h.phones...), "ok")
-		agent.alarmCommand(&skaldpb.AlarmCommand{Cancel: newAlarm(2, 0, message{}).GetId()}, "ok")
+		agent.alarmCommand(&skaldpb.AlarmCommand{Cancel: newAlarm(2, 0, rawpeer.Content{}).GetId()}, "ok")
 		agent.close()
 		w.runBrieflyAfter(7*bubble.Day/2, 2)
 		h.phones[0].connect().wantNothing()
@@ -152,7 +153,7 @@ func TestAlarmWaits_ObeysMessageTTL(t *testing.T) {
 				w.runBrieflyAfter(c.down, 1)
 				phone := h.phones[0].connect()
 				if c.waits {
-					phone.wantMessages(h.agent, m)
+					phone.WantMessages(h.agent, m)
 				}
 				phone.wantNothing()
 			}, keepNamespaces, func(cfg *standalone.Config) { cfg.Limits.Relay.MessageTTL = c.atFiring })
@@ -171,13 +172,13 @@ func TestAlarmWaits_AlsoIfOneMailboxWasFull(t *testing.T) {
 		agent.close()
 		w.Sleep(time.Minute + alarmLateness)
 		second := h.phones[1].connect()
-		second.wantMessages(h.agent, kept)
+		second.WantMessages(h.agent, kept)
 		w.Sleep(time.Second)
 		second.close()
 		w.Sleep(10 * time.Minute)
 		w.runBrieflyAfter(5*bubble.Day, 3)
 		for _, phone := range h.phones {
-			phone.connect().wantMessages(h.agent, m)
+			phone.connect().WantMessages(h.agent, m)
 		}
 	}, keepNamespaces, func(c *standalone.Config) { c.Limits.Relay.MailboxCap = 1 })
 }

@@ -22,12 +22,12 @@ func TestAway_NamespacesOutliveTheRelay(t *testing.T) {
 					w.Loud = true
 					h, agent := w.namespaceWith(1)
 					phone := h.phones[0].connect()
-					agent.wantOnline(h.phones[0])
+					agent.WantOnline(h.phones[0])
 					m := w.message(10)
 					w.Sleep(time.Hour)
 					phone.Drop()
 					w.Settle()
-					agent.wantOffline(h.phones[0])
+					agent.WantOffline(h.phones[0])
 					agent.post(h.phones[0], m)
 					w.Settle()
 					if crash {
@@ -45,7 +45,7 @@ func TestAway_NamespacesOutliveTheRelay(t *testing.T) {
 					phone = h.phones[0].connect()
 					phone.wantNothing() // the message has expired all the same
 					h.agent.connect()
-					phone.wantOnline(h.agent)
+					phone.WantOnline(h.agent)
 				})
 			})
 		}
@@ -67,7 +67,7 @@ func TestAway_ClockAheadAtTheStart(t *testing.T) {
 					w.Loud = true
 					h, agent := w.namespaceWith(1)
 					h.phones[0].connect()
-					agent.wantOnline(h.phones[0])
+					agent.WantOnline(h.phones[0])
 					w.Sleep(time.Hour)
 					w.Shutdown(0)
 					skew.Store(int64(ahead))
@@ -81,7 +81,7 @@ func TestAway_ClockAheadAtTheStart(t *testing.T) {
 					}
 					phone := h.phones[0].connect()
 					h.agent.connect()
-					phone.wantOnline(h.agent)
+					phone.WantOnline(h.agent)
 				}, func(c *standalone.Config) {
 					c.Now = func() time.Time { return time.Now().Add(time.Duration(skew.Load())) }
 				})

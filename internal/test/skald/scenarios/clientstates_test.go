@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"blindpost/internal/test/bubble"
-	"blindpost/shared/client/skald"
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/push"
 	"blindpost/shared/standalone"
@@ -28,12 +28,10 @@ const (
 // connectAsking connects the agent, which asks for the states of its clients.
 func (h *namespace) connectAsking() (*ackingPeer, *skaldpb.AuthOk) {
 	p := h.agent.dial()
-	p.answer(func(nonce []byte) (*skaldpb.RelayFrame, error) {
-		f, err := skald.AgentAuth(h.agent.Identity)(nonce)
-		f.GetAuth().Acks = true
-		f.GetAuth().ClientStates = true
-		return f, err
-	})
+	auth := h.agent.AsAgent()
+	auth.Acks = true
+	auth.ClientStates = true
+	p.Login(h.agent, auth)
 	return &ackingPeer{peer: p}, p.want("AuthOk").GetAuthOk()
 }
 
@@ -49,7 +47,7 @@ func (a *ackingPeer) stateOf(phone *member) *skaldpb.ClientState {
 		a.w.T.Errorf("the client states are %v, want the current time and no AfterPush", states)
 	}
 	for _, s := range states.GetClients() {
-		if bytes.Equal(s.GetKey(), phone.key) {
+		if bytes.Equal(s.GetKey(), phone.Pub) {
 			return s
 		}
 	}
@@ -71,8 +69,8 @@ func (a *ackingPeer) sendForReport(phone *member) (state *skaldpb.ClientState) {
 func (a *ackingPeer) reportIn(f *skaldpb.RelayFrame, phone *member) *skaldpb.ClientState {
 	a.w.T.Helper()
 	r := f.GetClientStates()
-	if !r.GetAfterPush() || len(r.GetClients()) != 1 || !bytes.Equal(r.GetClients()[0].GetKey(), phone.key) || f.GetDelivery() != nil {
-		a.w.T.Fatalf("got %s, want a report", describe(f))
+	if !r.GetAfterPush() || len(r.GetClients()) != 1 || !bytes.Equal(r.GetClients()[0].GetKey(), phone.Pub) || f.GetDelivery() != nil {
+		a.w.T.Fatalf("got %s, want a report", rawpeer.Describe(f))
 	}
 	return r.GetClients()[0]
 }
@@ -91,16 +89,16 @@ func TestClientStatesNameEveryAuthorisedClient(t *testing.T) {
 		asleep := h.phones[1]
 		mute := h.phone()
 		pending := h.phone()
-		mute.token = ""
+		mute.Token = ""
 		h.pair(plain, mute)
-		pending.dialPairing(h.openWindow(plain, 0, 300)).wantAuthOk(h)
-		plain.wantPaired(pending)
+		pending.dialPairing(h.openWindow(plain, 0, 300)).WantAuthOk(h.ns)
+		plain.WantClientPaired(pending)
 		asleep.connect().close()
 		left := time.Now()
 		p := awake.connectAcking()
 		w.Sleep(time.Minute)
 		agent, ok := h.connectAsking()
-		agent.wantPaired(pending)
+		agent.WantClientPaired(pending)
 		if !ok.GetClientStates() || ok.GetMessageLimit() != 1 {
 			t.Errorf("AuthOk has %v, want client states and a message limit of 1", ok)
 		}
@@ -137,7 +135,7 @@ func TestAFailureIsReportedAndOutlivesTheRecovery(t *testing.T) {
 		w.Restart()
 		agent, _ = h.connectAsking()
 		w.wantState(agent.stateOf(phone), ready, "BadJwtToken")
-		phone.token += "-new"
+		phone.Token += "-new"
 		phone.connect().close()
 		w.wantState(agent.stateOf(phone), ready, "")
 	})
@@ -190,7 +188,7 @@ func TestASilentPhoneIsNotOnline(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		h, plain := w.namespaceWith(0)
 		phone := h.phone()
-		phone.token = ""
+		phone.Token = ""
 		h.pair(plain, phone)
 		phone.connectAcking()
 		agent, _ := h.connectAsking()

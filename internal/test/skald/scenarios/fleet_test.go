@@ -47,10 +47,10 @@ func TestFleet_TheTotalCountsEachAcceptedStoredMessageOnce(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		h, agent := w.namespaceWith(2)
 		awake := h.phones[0].connect()
-		agent.wantOnline(h.phones[0])
+		agent.WantOnline(h.phones[0])
 		w.poll(h, 0)
 
-		live := w.message(10).to(h.phones[0])
+		live := w.message(10).To(h.phones[0].Pub)
 		live.GetMessage().Live = true
 		agent.send(live)
 		awake.want("a live message")
@@ -61,7 +61,7 @@ func TestFleet_TheTotalCountsEachAcceptedStoredMessageOnce(t *testing.T) {
 		for range 3 {
 			agent.post(h.phones[1], w.message(10))
 		}
-		agent.wantError("queue_full")
+		agent.WantError("queue_full")
 		w.poll(h, 3)
 
 		_, err := w.operator().Purge(t.Context(), admin.Request{ID: id(h)})

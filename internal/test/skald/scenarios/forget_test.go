@@ -3,7 +3,6 @@ package scenarios
 import (
 	"testing"
 
-	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
 	"blindpost/shared/relay/admin"
@@ -12,12 +11,10 @@ import (
 // askToForget sends the member's Auth as an agent with forget, and returns the code of the answer.
 func (m *member) askToForget(change func(*skaldpb.Auth)) string {
 	p := m.dial()
-	p.answer(func(nonce []byte) (*skaldpb.RelayFrame, error) {
-		f, err := skald.AgentAuth(m.Identity)(nonce)
-		f.GetAuth().Forget = true
-		change(f.GetAuth())
-		return f, err
-	})
+	auth := m.AsAgent()
+	auth.Forget = true
+	change(auth)
+	p.Login(m, auth)
 	return p.want("AuthError").GetAuthError().GetCode()
 }
 
@@ -36,9 +33,8 @@ func TestAnAgentDeletesItsOwnNamespaceOnly(t *testing.T) {
 				t.Fatalf("forget by %s: the answer is %q and Show returns %v; want %q, and that the namespace exists: %t", what, got, err, code, exists)
 			}
 		}
-		key := h.agent.Identity.PublicKey()
 		want("a phone", phone.askToForget(unchanged), "forgotten", true)
-		want("a phone with the agent's key", phone.askToForget(func(a *skaldpb.Auth) { a.GetAgent().AgentEd25519Pub = key[:] }), "invalid_signature", true)
+		want("a phone with the agent's key", phone.askToForget(func(a *skaldpb.Auth) { a.GetAgent().AgentEd25519Pub = h.agent.Pub }), "invalid_signature", true)
 
 		_, err := w.operator().Suspend(t.Context(), request)
 		w.must(err)

@@ -25,7 +25,7 @@ func TestPushOutlastsAFullDisk(t *testing.T) {
 				} else {
 					phone = h.phones[0].connect()
 				}
-				agent.wantOnline(h.phones[0])
+				agent.WantOnline(h.phones[0])
 				phone.vanish()
 				agent.post(h.phones[0], w.message(100))
 				w.Settle()
@@ -38,7 +38,7 @@ func TestPushOutlastsAFullDisk(t *testing.T) {
 				if n := len(w.Pushes.Take()); n != 1 {
 					t.Errorf("the phone got %d pushes, want 1", n)
 				}
-				agent.wantOffline(h.phones[0])
+				agent.WantOffline(h.phones[0])
 			}, disk.Install)
 		})
 	}

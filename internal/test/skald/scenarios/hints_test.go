@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"blindpost/internal/test/bubble"
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/internal/test/util/shortform"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/push"
@@ -30,7 +31,7 @@ func ttl(seconds uint32) hint { return func(e *skaldpb.Entry) { e.TtlSeconds = s
 func topic(n uint64) hint     { return func(e *skaldpb.Entry) { e.Topic = n } }
 
 // store sends one stored message, which has to be accepted.
-func (a *ackingPeer) store(to *member, hints ...hint) message {
+func (a *ackingPeer) store(to *member, hints ...hint) rawpeer.Content {
 	a.w.T.Helper()
 	m := a.w.message(200)
 	e := stored(to, m, a.envelopes+1, 0)
@@ -42,12 +43,12 @@ func (a *ackingPeer) store(to *member, hints ...hint) message {
 }
 
 // wantRung expects exactly one push for each message, with its ciphertext.
-func (w *world) wantRung(ms ...message) []bubble.SentPush {
+func (w *world) wantRung(ms ...rawpeer.Content) []bubble.SentPush {
 	w.T.Helper()
 	got := w.Pushes.Take()
 	for i, m := range ms {
 		n := 0
-		text := []byte(base64.StdEncoding.EncodeToString(m.ciphertext))
+		text := []byte(base64.StdEncoding.EncodeToString(m.Ciphertext))
 		for _, p := range got {
 			if bytes.Contains(p.Payload, text) {
 				n++
@@ -80,7 +81,7 @@ func TestEachOfManyRequestsRingsAtOnce(t *testing.T) {
 			}
 			w.Sleep(2 * time.Second)
 		}
-		phone.connect().wantMessages(h.agent, failed)
+		phone.connect().WantMessages(h.agent, failed)
 	})
 }
 
@@ -128,7 +129,7 @@ func TestEachUnacknowledgedMessageRingsOnce(t *testing.T) {
 				w.wantRung(old)
 				p := phone.connectAcking()
 				p.ack(p.wantDeliveries(0, old))
-				ms := []message{agent.store(phone), agent.store(phone, ttl(60)), agent.store(phone, transient)}
+				ms := []rawpeer.Content{agent.store(phone), agent.store(phone, ttl(60)), agent.store(phone, transient)}
 				agent.store(phone, quiet)
 				w.wantRung()
 				then(t, w, phone, p)
@@ -232,7 +233,7 @@ func TestRetriesKeepTheContentAndEndWithTheTTL(t *testing.T) {
 		}
 		w.Sleep(time.Hour)
 		w.wantRung()
-		phone.connect().wantMessages(h.agent, old, short, long)
+		phone.connect().WantMessages(h.agent, old, short, long)
 	})
 }
 
@@ -247,21 +248,21 @@ func TestWhatLeavesAFullMailboxFirst(t *testing.T) {
 		t.Run(strconv.Itoa(n), func(t *testing.T) {
 			inBubble(t, func(_ *testing.T, w *world) {
 				h, agent := w.ackingNamespace(1)
-				var ms, want []message
+				var ms, want []rawpeer.Content
 				for _, hints := range held {
 					ms = append(ms, agent.store(h.phones[0], hints...))
 				}
 				w.Sleep(time.Second)
 				for _, i := range leaving[:n] {
-					ms[i] = message{}
+					ms[i] = rawpeer.Content{}
 					ms = append(ms, agent.store(h.phones[0], expendable))
 				}
 				for _, m := range ms {
-					if m.ciphertext != nil {
+					if m.Ciphertext != nil {
 						want = append(want, m)
 					}
 				}
-				h.phones[0].connect().wantMessages(h.agent, want...)
+				h.phones[0].connect().WantMessages(h.agent, want...)
 				w.WantAgrees()
 			}, mailboxOf(int64(len(held))))
 		})
@@ -276,6 +277,6 @@ func TestANewMessageReplacesItsTopicInAFullMailbox(t *testing.T) {
 		agent.store(phone, topic(7))
 		newer := agent.store(phone, topic(7))
 		agent.exchange(agent.wrap(stored(phone, w.message(20), 100, 0)), "queue_full")
-		phone.connect().wantMessages(h.agent, kept, newer)
+		phone.connect().WantMessages(h.agent, kept, newer)
 	}, mailboxOf(2))
 }

@@ -40,7 +40,7 @@ func TestJournal(t *testing.T) {
 		h, agent := w.namespaceWith(1)
 		phone := h.phones[0]
 		p := phone.connect()
-		agent.wantOnline(phone)
+		agent.WantOnline(phone)
 		for range 5 {
 			agent.post(phone, w.message(10))
 			p.want("a message")
@@ -49,12 +49,12 @@ func TestJournal(t *testing.T) {
 		again := phone.connect()
 		p.wantEnd(4001)
 		again.Drop()
-		agent.wantOffline(phone)
+		agent.WantOffline(phone)
 		for range 4 { // two more than the mailbox holds
 			agent.post(phone, w.message(10))
 		}
-		agent.wantError("queue_full")
-		agent.wantError("queue_full")
+		agent.WantError("queue_full")
+		agent.WantError("queue_full")
 		w.Sleep(time.Minute)
 		h.phones = nil
 		h.authorize(agent)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
 	"blindpost/shared/standalone"
@@ -12,9 +13,9 @@ import (
 
 // New limits are in force at once, for connections that are open as well.
 func TestSetLimits(t *testing.T) {
-	live := func(w *world, size int) message {
+	live := func(w *world, size int) rawpeer.Content {
 		m := w.message(size)
-		m.live = true
+		m.Live = true
 		return m
 	}
 	for _, c := range []struct {
@@ -27,36 +28,36 @@ func TestSetLimits(t *testing.T) {
 			agent.post(h.phones[0], ms[1])
 			set(func(l *standalone.Limits) { l.Relay.MessagesPerMinute = 2 })
 			agent.post(h.phones[0], w.message(10))
-			agent.wantError("rate_limited")
+			agent.WantError("rate_limited")
 			set(func(l *standalone.Limits) { l.Relay.MessagesPerMinute = 3 })
 			agent.post(h.phones[0], ms[2])
 			agent.post(h.phones[0], w.message(10))
-			agent.wantError("rate_limited")
+			agent.WantError("rate_limited")
 			set(func(l *standalone.Limits) { l.Relay.MessagesPerMinute = 0 })
 			agent.post(h.phones[0], ms[3])
-			phone.wantMessages(h.agent, ms...)
+			phone.WantMessages(h.agent, ms...)
 		}},
 		{"control frames per minute", func(w *world, h *namespace, agent, phone *peer, set func(func(*standalone.Limits))) {
 			set(func(l *standalone.Limits) { l.Relay.ControlPerMinute = 1 })
-			agent.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStart{PairingStart: &skaldpb.PairingStart{PairingToken: make([]byte, 32)}}})
-			agent.wantError("rate_limited") // pairing took more
+			agent.send(rawpeer.PairingStart(make([]byte, 32), 0))
+			agent.WantError("rate_limited") // pairing took more
 			set(func(l *standalone.Limits) { l.Relay.ControlPerMinute = 0 })
 			h.openWindow(agent, 0, 300)
 		}},
 		{"mailbox cap", func(w *world, h *namespace, agent, phone *peer, set func(func(*standalone.Limits))) {
 			phone.Drop()
-			agent.wantOffline(h.phones[0])
+			agent.WantOffline(h.phones[0])
 			ms := w.messages(3, 10)
 			agent.post(h.phones[0], ms[0])
 			agent.post(h.phones[0], ms[1])
 			set(func(l *standalone.Limits) { l.Relay.MailboxCap = 1 })
 			agent.post(h.phones[0], w.message(10))
-			agent.wantError("queue_full")
+			agent.WantError("queue_full")
 			set(func(l *standalone.Limits) { l.Relay.MailboxCap = 3 })
 			agent.post(h.phones[0], ms[2])
 			agent.post(h.phones[0], w.message(10))
-			agent.wantError("queue_full")
-			h.phones[0].connect().wantMessages(h.agent, ms...)
+			agent.WantError("queue_full")
+			h.phones[0].connect().WantMessages(h.agent, ms...)
 		}},
 		{"connections per address", func(w *world, h *namespace, agent, phone *peer, set func(func(*standalone.Limits))) {
 			from := dialOptions{from: "192.0.2.1"}
@@ -73,14 +74,14 @@ func TestSetLimits(t *testing.T) {
 		}},
 		{"message life", func(w *world, h *namespace, agent, phone *peer, set func(func(*standalone.Limits))) {
 			phone.Drop()
-			agent.wantOffline(h.phones[0])
+			agent.WantOffline(h.phones[0])
 			m := w.message(10)
 			agent.post(h.phones[0], m)
 			set(func(l *standalone.Limits) { l.Relay.MessageTTL = time.Minute })
 			agent.post(h.phones[0], w.message(10))
 			w.Sleep(time.Minute)
 			p := h.phones[0].connect()
-			p.wantMessages(h.agent, m)
+			p.WantMessages(h.agent, m)
 			p.wantNothing()
 		}},
 		{"smaller frames", func(w *world, h *namespace, agent, phone *peer, set func(func(*standalone.Limits))) {
@@ -89,13 +90,13 @@ func TestSetLimits(t *testing.T) {
 				l.Skald.MaxLiveFrame = 2000
 			})
 			agent.post(h.phones[0], w.message(1000))
-			agent.wantError("payload_too_large")
-			ms := []message{w.message(900), live(w, 1900)}
+			agent.WantError("payload_too_large")
+			ms := []rawpeer.Content{w.message(900), live(w, 1900)}
 			agent.post(h.phones[0], ms[0])
 			agent.post(h.phones[0], ms[1])
-			phone.wantMessages(h.agent, ms...)
+			phone.WantMessages(h.agent, ms...)
 			agent.post(h.phones[0], live(w, 2000)) // more than any frame may have
-			agent.wantError("payload_too_large")
+			agent.WantError("payload_too_large")
 			agent.wantEnd(gateway.CloseTooLarge)
 		}},
 		{"larger frames", func(w *world, h *namespace, agent, phone *peer, set func(func(*standalone.Limits))) {
@@ -103,10 +104,10 @@ func TestSetLimits(t *testing.T) {
 				l.Skald.MaxFrame = 128 << 10
 				l.Skald.MaxLiveFrame = 1 << 20
 			})
-			ms := []message{w.message(100_000), live(w, 1_000_000)}
+			ms := []rawpeer.Content{w.message(100_000), live(w, 1_000_000)}
 			agent.post(h.phones[0], ms[0])
 			agent.post(h.phones[0], ms[1])
-			phone.wantMessages(h.agent, ms...)
+			phone.WantMessages(h.agent, ms...)
 		}},
 		{"shorter challenge timeout", func(w *world, h *namespace, agent, phone *peer, set func(func(*standalone.Limits))) {
 			p := h.agent.dial()
@@ -159,7 +160,7 @@ func TestSetLimits(t *testing.T) {
 			inBubble(t, func(t *testing.T, w *world) {
 				h, agent := w.namespaceWith(1)
 				phone := h.phones[0].connect()
-				agent.wantOnline(h.phones[0])
+				agent.WantOnline(h.phones[0])
 				l := w.Cfg.Limits
 				c.scenario(w, h, agent, phone, func(change func(*standalone.Limits)) {
 					change(&l)

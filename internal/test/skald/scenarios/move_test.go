@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/push/webpush"
 	"blindpost/shared/relay/admin"
 	"blindpost/shared/relay/core"
@@ -43,7 +44,7 @@ func TestMove(t *testing.T) {
 			t.Errorf("LongestWait = %v, %v, want between 3h and 4h", age, err)
 		}
 		if f := h.phones[0].connect().want("a message"); f.GetMessage() == nil {
-			t.Errorf("got %s, want the stored message", describe(f))
+			t.Errorf("got %s, want the stored message", rawpeer.Describe(f))
 		}
 	}, func(c *standalone.Config) { c.Limits.Skald.NamespaceTTL = time.Hour })
 }

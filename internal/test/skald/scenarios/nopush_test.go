@@ -9,8 +9,8 @@ import (
 
 // withdrawToken makes the handshake of a phone that unpairs.
 func (m *member) withdrawToken() {
-	m.token = "no-push"
-	m.platform = skaldpb.Platform_PLATFORM_IOS
+	m.Token = "no-push"
+	m.Platform = skaldpb.Platform_PLATFORM_IOS
 	m.connect().close()
 }
 
@@ -27,7 +27,7 @@ func TestNoPush_SilencesTheAlarmOfADeadComputer(t *testing.T) {
 			t.Errorf("%d pushes, want the alarm and its ten repeats for one phone", len(pushes))
 		}
 		for _, p := range pushes {
-			if p.Token != staying.token {
+			if p.Token != staying.Token {
 				t.Fatal("a push went to the phone that has withdrawn its token")
 			}
 		}
@@ -41,11 +41,11 @@ func TestNoPush_LastsUntilTheNextToken(t *testing.T) {
 		for _, c := range []struct {
 			token  string
 			pushes int
-		}{{"no-push", 0}, {"", 0}, {"no-push", 0}, {phone.token, 1}, {"", 1}} {
-			phone.token = c.token
+		}{{"no-push", 0}, {"", 0}, {"no-push", 0}, {phone.Token, 1}, {"", 1}} {
+			phone.Token = c.token
 			phone.connect().close()
-			agent.wantOnline(phone)
-			agent.wantOffline(phone)
+			agent.WantOnline(phone)
+			agent.WantOffline(phone)
 			w.Sleep(time.Minute)
 			w.Pushes.Take()
 			agent.post(phone, w.message(10))
@@ -60,7 +60,7 @@ func TestNoPush_InAPairing(t *testing.T) {
 		again := h.phones[0]
 		h.phones = nil // pair lists it anew
 		for _, phone := range []*member{again, h.phone()} {
-			phone.token = "no-push"
+			phone.Token = "no-push"
 			h.pair(agent, phone)
 			agent.post(phone, w.message(10))
 			w.wantPushesIn(time.Minute, 0)
@@ -73,10 +73,10 @@ func TestNoPush_OfAPendingClient(t *testing.T) {
 		h, agent := w.namespaceWith(0)
 		phone := h.phone()
 		p := phone.dialPairing(h.openWindow(agent, 0, 300))
-		p.wantAuthOk(h)
+		p.WantAuthOk(h.ns)
 		p.close()
-		agent.wantPaired(phone)
-		phone.token = "no-push"
+		agent.WantClientPaired(phone)
+		phone.Token = "no-push"
 		phone.authenticate().wantRefusal("unauthorized")
 		h.phones = append(h.phones, phone)
 		h.authorize(agent)

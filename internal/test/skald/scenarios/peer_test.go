@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/gobwas/ws"
-	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/internal/test/util/wire"
 	"blindpost/shared/dialect/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
@@ -31,12 +31,12 @@ const (
 // peer is the client end of one connection. It reads continuously, and queues the frames until the
 // test asks for them.
 type peer struct {
+	*rawpeer.Peer
 	w     *world
 	name  string
 	nc    net.Conn
 	br    *bufio.Reader
 	write chan struct{} // held while writing; a mutex would stop the clock of the bubble
-	nonce []byte
 	mode  atomic.Int32
 	done  chan struct{} // closed when it has stopped reading
 
@@ -138,14 +138,11 @@ func (w *world) dial(name string, l dialOptions) *peer {
 		w.T.Fatalf("%s was refused with %s", name, res.Status)
 	}
 	p := &peer{w: w, name: name, nc: nc, br: br, write: make(chan struct{}, 1), done: make(chan struct{})}
+	p.Peer = rawpeer.Over(w.T, name, p.send, p.want)
 	p.mode.Store(l.mode)
 	w.Peers = append(w.Peers, p)
 	go p.read()
-	c := p.want("challenge").GetChallenge()
-	if c == nil || len(c.GetNonce()) != 32 {
-		w.T.Fatalf("%s got no challenge first", name)
-	}
-	p.nonce = c.GetNonce()
+	p.WantChallenge()
 	return p
 }
 
@@ -232,7 +229,7 @@ func (p *peer) put(f ws.Frame) error {
 func (p *peer) send(f *skaldpb.RelayFrame) {
 	p.w.T.Helper()
 	if err := p.trySend(f); err != nil {
-		p.w.T.Fatalf("%s failed to send %s: %v", p.name, describe(f), err)
+		p.w.T.Fatalf("%s failed to send %s: %v", p.name, rawpeer.Describe(f), err)
 	}
 	p.w.Settle()
 }
@@ -244,16 +241,6 @@ func (p *peer) trySend(f *skaldpb.RelayFrame) error {
 		return err
 	}
 	return p.put(ws.NewBinaryFrame(b))
-}
-
-// answer sends an Auth.
-func (p *peer) answer(auth func(nonce []byte) (*skaldpb.RelayFrame, error)) {
-	p.w.T.Helper()
-	f, err := auth(p.nonce)
-	if err != nil {
-		p.w.T.Fatal(err)
-	}
-	p.send(f)
 }
 
 // vanish makes the network of the peer disappear: nobody is told.
@@ -297,7 +284,7 @@ func (p *peer) want(what string) *skaldpb.RelayFrame {
 func (p *peer) wantNothing() {
 	p.w.T.Helper()
 	if a := p.next(); a != nil {
-		p.w.T.Fatalf("%s got %s, want nothing", p.name, describe(a.frame))
+		p.w.T.Fatalf("%s got %s, want nothing", p.name, rawpeer.Describe(a.frame))
 	}
 	if p.end() != nil {
 		p.w.T.Fatalf("%s: %s, want it open", p.name, p.describeState())
@@ -323,7 +310,7 @@ func (p *peer) describeState() string {
 func (p *peer) wantEnd(code gateway.CloseCode) *ending {
 	p.w.T.Helper()
 	if a := p.next(); a != nil {
-		p.w.T.Fatalf("%s got %s, want the end", p.name, describe(a.frame))
+		p.w.T.Fatalf("%s got %s, want the end", p.name, rawpeer.Describe(a.frame))
 	}
 	e := p.end()
 	if e == nil || e.code != code {
@@ -335,24 +322,6 @@ func (p *peer) wantEnd(code gateway.CloseCode) *ending {
 // wantRefusal expects an AuthError and the end.
 func (p *peer) wantRefusal(code string) {
 	p.w.T.Helper()
-	if f := p.want("an AuthError"); f.GetAuthError().GetCode() != code {
-		p.w.T.Fatalf("%s got %s, want AuthError %s", p.name, describe(f), code)
-	}
+	p.WantAuthError(code)
 	p.wantEnd(gateway.ClosePolicy)
-}
-
-func (p *peer) wantError(code string) {
-	p.w.T.Helper()
-	if f := p.want("an Error"); f.GetError().GetCode() != code {
-		p.w.T.Fatalf("%s got %s, want Error %s", p.name, describe(f), code)
-	}
-}
-
-// describe prints a frame, shortened.
-func describe(f *skaldpb.RelayFrame) string {
-	s := prototext.MarshalOptions{}.Format(f)
-	if len(s) > 200 {
-		s = s[:200] + "..."
-	}
-	return s
 }

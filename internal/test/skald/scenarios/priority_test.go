@@ -10,6 +10,7 @@ import (
 
 	"blindpost/internal/app/inbox"
 	"blindpost/internal/test/bubble"
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/internal/test/util/shortform"
 	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
@@ -52,7 +53,7 @@ func TestLowPriorityLeavesAFullMailboxFirstAndHighLast(t *testing.T) {
 			inBubble(t, func(_ *testing.T, w *world) {
 				h, agent := w.ackingNamespace(1)
 				phone := h.phones[0]
-				var want []message
+				var want []rawpeer.Content
 				for i, hints := range held {
 					m := agent.store(phone, hints...)
 					if !slices.Contains(leaving[:n], i) {
@@ -63,7 +64,7 @@ func TestLowPriorityLeavesAFullMailboxFirstAndHighLast(t *testing.T) {
 				for range n {
 					want = append(want, agent.store(phone, highPriority))
 				}
-				phone.connect().wantMessages(h.agent, want...)
+				phone.connect().WantMessages(h.agent, want...)
 				w.WantAgrees()
 			}, mailboxOf(int64(len(held))))
 		})
@@ -76,19 +77,19 @@ func TestRoutineMessagesRingAndTakeOnePlaceAmongAlarms(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
 		h, agent := w.ackingNamespace(1)
 		phone := h.phones[0]
-		alarms := []message{agent.store(phone, highPriority), agent.store(phone, highPriority), agent.store(phone, highPriority)}
+		alarms := []rawpeer.Content{agent.store(phone, highPriority), agent.store(phone, highPriority), agent.store(phone, highPriority)}
 		w.wantRung(alarms...)
 
 		// Each message of the burst evicts the one before, while the provider is down.
 		w.Loud = true
 		w.Pushes.Answer(func(push.Notification) error { return bubble.ErrProvider })
-		routine := []message{agent.store(phone, expendable), agent.store(phone, lowPriority), agent.store(phone, expendable)}
+		routine := []rawpeer.Content{agent.store(phone, expendable), agent.store(phone, lowPriority), agent.store(phone, expendable)}
 		w.Pushes.Take()
 		w.Pushes.Answer(nil)
 		w.Sleep(11 * time.Second)
 
 		w.wantRung(routine...)
-		phone.connect().wantMessages(h.agent, alarms[1], alarms[2], routine[2])
+		phone.connect().WantMessages(h.agent, alarms[1], alarms[2], routine[2])
 	}, mailboxOf(3))
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"blindpost/internal/test/emulator/pushtest"
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/internal/test/util/seeds"
 	"blindpost/internal/test/util/shortform"
 	"blindpost/shared/dialect/skald/skaldpb"
@@ -176,15 +177,15 @@ func TestThousandFaultsOfPush(t *testing.T) {
 		agent := h.agent.connect()
 		for i := range 8 {
 			phone := h.phone()
-			phone.token = hex.EncodeToString(random(32))
+			phone.Token = hex.EncodeToString(rawpeer.Random(32))
 			if i%2 == 1 {
-				phone.platform = skaldpb.Platform_PLATFORM_ANDROID
-				phone.token = "registration:" + phone.token
-				p.google.Install(phone.token)
+				phone.Platform = skaldpb.Platform_PLATFORM_ANDROID
+				phone.Token = "registration:" + phone.Token
+				p.google.Install(phone.Token)
 			} else {
-				p.apple.Install(phone.token)
+				p.apple.Install(phone.Token)
 			}
-			w.Secrets.Add("a token", []byte(phone.token))
+			w.Secrets.Add("a token", []byte(phone.Token))
 			h.pair(agent, phone)
 		}
 		agent.close()
@@ -216,13 +217,13 @@ func TestThousandFaultsOfPush(t *testing.T) {
 				w.Settle()
 				a.close()
 				w.Settle()
-				waits[phone.token] = time.Now()
+				waits[phone.Token] = time.Now()
 			case n < 16:
 				c := phone.connect()
 				w.Sleep(time.Second)
 				c.close()
 				w.Settle()
-				delete(waits, phone.token)
+				delete(waits, phone.Token)
 			case n == 16 && round%3 == 0:
 				crashes++
 				w.Crash()

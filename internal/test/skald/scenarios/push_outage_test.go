@@ -158,8 +158,8 @@ func TestOutage_TheWakeEndsOnceItsMessagesAreFetched(t *testing.T) {
 				app := phone.connectAcking()
 				app.ack(app.wantDeliveries(0, first, second) - c.unacknowledged)
 				app.close()
-				agent.wantOnline(phone)
-				agent.wantOffline(phone)
+				agent.WantOnline(phone)
+				agent.WantOffline(phone)
 				w.Sleep(time.Minute)
 				w.Pushes.Take()
 

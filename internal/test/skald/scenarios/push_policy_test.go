@@ -150,7 +150,7 @@ func TestPolicy_SilentPhone(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		h, agent := w.namespaceWith(1)
 		phone := h.phones[0].connect()
-		agent.wantOnline(h.phones[0])
+		agent.WantOnline(h.phones[0])
 		w.Sleep(time.Minute)
 		agent.post(h.phones[0], w.message(100))
 		w.Sleep(30 * time.Second)
@@ -168,15 +168,15 @@ func TestPolicy_SilentPhone(t *testing.T) {
 		if n := w.takePushCounts(); n[push.Content] != 1 {
 			t.Errorf("pushes after ten seconds = %v, want one with content", n)
 		}
-		if !agent.askPresence()[string(h.phones[0].key)] {
+		if !agent.whoIsOnline()[string(h.phones[0].Pub)] {
 			t.Error("the phone is offline, want it still online")
 		}
 		w.Sleep(10 * time.Minute) // its connection times out, and it has already been woken for everything
 		if n := w.takePushCounts(); len(n) != 0 {
 			t.Errorf("pushes after the connection timed out = %v, want none", n)
 		}
-		agent.wantOffline(h.phones[0])
-		h.phones[0].connect().wantMessages(h.agent, m)
+		agent.WantOffline(h.phones[0])
+		h.phones[0].connect().WantMessages(h.agent, m)
 	})
 }
 
@@ -185,7 +185,7 @@ func TestPolicy_SilentPhoneGetsMore(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		h, agent := w.namespaceWith(1)
 		phone := h.phones[0].connect()
-		agent.wantOnline(h.phones[0])
+		agent.WantOnline(h.phones[0])
 		phone.vanish()
 		for range 3 {
 			agent.post(h.phones[0], w.message(100))
@@ -213,7 +213,7 @@ func TestPolicy_SilentWhenItsTurnComes(t *testing.T) {
 			t.Errorf("pushes at once = %v, want one wake", n) // and one is due in 30 s
 		}
 		phone := h.phones[0].connect()
-		agent.wantOnline(h.phones[0])
+		agent.WantOnline(h.phones[0])
 		phone.vanish()
 		agent.post(h.phones[0], w.message(5000))
 		w.Sleep(31 * time.Second)

@@ -43,8 +43,8 @@ func (w *world) sleepingBrowser() (*ackingPeer, *member) {
 	phone.subscribe("push.example")
 	app, _ := phone.connectBrowser()
 	app.close()
-	agent.wantOnline(phone)
-	agent.wantOffline(phone)
+	agent.WantOnline(phone)
+	agent.WantOffline(phone)
 	return agent, phone
 }
 

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"blindpost/internal/test/bubble"
-	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/relay/admin"
 )
@@ -44,11 +43,6 @@ func (w *world) sendAtOnce(frames map[*peer]*skaldpb.RelayFrame) {
 	w.Settle()
 }
 
-func (m message) to(recipient *member) *skaldpb.RelayFrame {
-	return &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Message{Message: &skaldpb.Message{
-		Ciphertext: m.ciphertext, Nonce: m.nonce, Peer: recipient.key, Live: m.live}}}
-}
-
 // A label wins over the default, and the operator wins over the settings, also after a restart. A
 // refusal does not use up the pairing token.
 func TestQuota_Members(t *testing.T) {
@@ -59,16 +53,16 @@ func TestQuota_Members(t *testing.T) {
 		token := h.openWindow(agent, 0, 300)
 		second.dialPairing(token).wantRefusal("rate_limited")
 		w.wantNoSecrets(w.operator().Admit(t.Context(), admin.Request{ID: id(h), Label: "family"}))
-		second.dialPairing(token).wantAuthOk(h)
-		agent.wantPaired(second)
-		second.dialPairing(h.openWindow(agent, 0, 300)).wantAuthOk(h) // it has its place already
-		agent.wantPaired(second)
+		second.dialPairing(token).WantAuthOk(h.ns)
+		agent.WantClientPaired(second)
+		second.dialPairing(h.openWindow(agent, 0, 300)).WantAuthOk(h.ns) // it has its place already
+		agent.WantClientPaired(second)
 		token = h.openWindow(agent, 0, 300)
 		h.phone().dialPairing(token).wantRefusal("rate_limited")
 
 		w.quota(admin.Request{Rules: "family:members=0"})
 		w.Restart()
-		h.phone().dialPairing(token).wantAuthOk(h)
+		h.phone().dialPairing(token).WantAuthOk(h.ns)
 		w.quota(admin.Request{Rules: "family:members="})
 		if q := w.quota(admin.Request{ID: id(h)}); q.Label != "family" || q.Use[0] != (admin.Use{Name: "members", Used: 3, Limit: 2}) {
 			t.Errorf("Quota = %+v, want the label family with 3 members and a limit of 2", q)
@@ -88,11 +82,7 @@ func TestQuota_Connections(t *testing.T) {
 		phones := map[*peer]*member{}
 		for _, m := range h.phones {
 			p := m.dial()
-			auth, err := skald.ClientAuth(m.Identity, h.ns, m.token, m.platform)(p.nonce)
-			if err != nil {
-				t.Fatal(err)
-			}
-			auths[p] = auth
+			auths[p] = m.Answer(p.Nonce, m.auth())
 			phones[p] = m
 		}
 		w.sendAtOnce(auths)
@@ -128,17 +118,17 @@ func TestQuota_StoredBytes(t *testing.T) {
 		w.SetQuota(fmt.Sprint("stored-bytes=", 3*one))
 		frameByPeer := map[*peer]*skaldpb.RelayFrame{}
 		for i, m := range h.phones[4:] {
-			frameByPeer[m.connect()] = w.message(1000).to(h.phones[i])
-			agent.wantOnline(m)
+			frameByPeer[m.connect()] = w.message(1000).To(h.phones[i].Pub)
+			agent.WantOnline(m)
 		}
 		w.sendAtOnce(frameByPeer)
 		if got := w.used(h, "stored-bytes"); got != 3*one {
 			t.Fatalf("%d bytes are stored, want %d", got, 3*one)
 		}
 		agent.post(h.phones[1], w.message(10))
-		agent.wantError("queue_full")
+		agent.WantError("queue_full")
 		h.phones[0].connect()
-		agent.wantOnline(h.phones[0])
+		agent.WantOnline(h.phones[0])
 		w.Sleep(time.Minute)
 		agent.post(h.phones[1], w.message(1000))
 		agent.wantNothing()
@@ -147,7 +137,7 @@ func TestQuota_StoredBytes(t *testing.T) {
 		w.SetQuota(fmt.Sprint("stored-bytes=", w.used(h, "stored-bytes")+one))
 		for range 2 {
 			agent.post(h.phones[1], w.message(1001))
-			agent.wantError("queue_full")
+			agent.WantError("queue_full")
 			agent.post(h.phones[1], w.message(1000))
 			agent.wantNothing()
 			w.Sleep(2 * time.Minute)
@@ -166,18 +156,18 @@ func TestQuota_Day(t *testing.T) {
 				phone := h.phones[0]
 				stored := w.message(1000)
 				live := w.message(1000)
-				live.live = true
+				live.Live = true
 				agent.post(phone, live) // it is not accepted, and does not count
-				agent.wantPeerOffline(phone)
+				agent.WantPeerOffline(phone)
 				p := phone.connect()
-				agent.wantOnline(phone)
+				agent.WantOnline(phone)
 				for range 2 {
 					agent.post(phone, stored)
 					agent.post(phone, live)
 				}
-				agent.wantError("rate_limited")
-				agent.wantError("rate_limited")
-				p.wantMessages(h.agent, stored, live)
+				agent.WantError("rate_limited")
+				agent.WantError("rate_limited")
+				p.WantMessages(h.agent, stored, live)
 				p.wantNothing()
 				neighbour.post(other.phones[0], stored)
 				neighbour.wantNothing()
@@ -185,7 +175,7 @@ func TestQuota_Day(t *testing.T) {
 				w.Restart()
 				agent = h.agent.connect()
 				agent.post(phone, stored)
-				agent.wantError("rate_limited")
+				agent.WantError("rate_limited")
 				agent.close()
 				w.Sleep(bubble.Day)
 				agent = h.agent.connect()

@@ -30,30 +30,30 @@ func TestCrash_StaleConnections(t *testing.T) {
 		agent = h.agent.connect()
 		agent.wantOnlineSet(t, h.agent)
 		live := w.message(10)
-		live.live = true
+		live.Live = true
 		agent.post(a, live)
-		agent.wantPeerOffline(a)
+		agent.WantPeerOffline(a)
 		w.Pushes.Take()
 		stored := w.message(10)
 		agent.post(a, stored)
-		if got := w.Pushes.Take(); len(got) != 1 || got[0].Token != a.token {
+		if got := w.Pushes.Take(); len(got) != 1 || got[0].Token != a.Token {
 			t.Errorf("%d pushes, want one", len(got))
 		}
 
 		p := a.connect()
-		agent.wantOnline(a)
-		p.wantMessages(h.agent, stored)
+		agent.WantOnline(a)
+		p.WantMessages(h.agent, stored)
 		q := b.connect()
-		agent.wantOnline(b)
-		p.wantOnline(b)
+		agent.WantOnline(b)
+		p.WantOnline(b)
 		q.wantNothing()
 		agent.wantOnlineSet(t, h.agent, a, b)
 		w.Sleep(time.Hour)
 		agent.wantNothing()
 		p.wantNothing()
 		q.close()
-		agent.wantOffline(b)
-		p.wantOffline(b)
+		agent.WantOffline(b)
+		p.WantOffline(b)
 	})
 }
 
@@ -61,13 +61,13 @@ func (p *peer) wantOnlineSet(t *testing.T, want ...*member) {
 	t.Helper()
 	for p.next() != nil { // whatever came before
 	}
-	online := p.askPresence()
+	online := p.whoIsOnline()
 	if len(online) != len(want) {
 		t.Errorf("%d are online, want %d", len(online), len(want))
 	}
 	for _, m := range want {
-		if !online[string(m.key)] {
-			t.Errorf("%s is not online", m.name)
+		if !online[string(m.Pub)] {
+			t.Errorf("%s is not online", m.Name)
 		}
 	}
 }
@@ -82,7 +82,7 @@ func TestCrash_WakesOnceMore(t *testing.T) {
 		// h.phones[2] has an empty mailbox, so it must not be woken.
 		connected := h.phones[3]
 		noToken := h.phone()
-		noToken.token = "" // it has never given one
+		noToken.Token = "" // it has never given one
 		h.pair(agent, noToken)
 		for _, m := range []*member{waiting, busy, noToken} {
 			for _, p := range w.messages(3, 10) {
@@ -109,7 +109,7 @@ func TestCrash_WakesOnceMore(t *testing.T) {
 				t.Errorf("got %d pushes after the crash, want none before the restart", len(got))
 			}
 			w.Open()
-			if got := wakes(); len(got) != 2 || got[waiting.token] != 1 || got[busy.token] != 1 {
+			if got := wakes(); len(got) != 2 || got[waiting.Token] != 1 || got[busy.Token] != 1 {
 				t.Errorf("%d phones were woken, want the two with messages, once each", len(got))
 			}
 			w.Sleep(time.Hour)
@@ -119,7 +119,7 @@ func TestCrash_WakesOnceMore(t *testing.T) {
 		}
 		w.Restart()
 		w.Sleep(time.Hour)
-		if got := wakes(); got[waiting.token] != 0 || got[noToken.token] != 0 {
+		if got := wakes(); got[waiting.Token] != 0 || got[noToken.Token] != 0 {
 			t.Error("a phone was woken after a clean shutdown")
 		}
 		waiting.connect().want("a message")
@@ -142,10 +142,10 @@ func TestCrash_InTheMiddleOfADrain(t *testing.T) {
 			agent.post(h.phones[0], m)
 		}
 		phone := h.phones[0].connect(dialOptions{pace: pace{64 << 10, time.Second}})
-		agent.wantOnline(h.phones[0])
+		agent.WantOnline(h.phones[0])
 		w.Sleep(25 * time.Second)
 		live := w.message(10)
-		live.live = true
+		live.Live = true
 		agent.post(h.phones[0], live) // it is queued behind the mailbox, and lost in the crash
 		m := w.message(10)
 		agent.post(h.phones[0], m)
@@ -169,7 +169,7 @@ func TestCrash_InTheMiddleOfADrain(t *testing.T) {
 		if first <= 0 || first > seen {
 			t.Errorf("the first message after the crash is number %d, %d were seen; want neither a gap nor a restart from 0", first, seen)
 		}
-		phone.wantMessages(h.agent, ms[first+1:]...)
+		phone.WantMessages(h.agent, ms[first+1:]...)
 		phone.wantNothing()
 		if n := w.mailboxLen(h.phones[0]); n != 0 {
 			t.Errorf("%d entries are left in the mailbox, want none", n)
@@ -180,7 +180,7 @@ func TestCrash_InTheMiddleOfADrain(t *testing.T) {
 // mailboxLen counts what is in the mailbox of a member.
 func (w *world) mailboxLen(m *member) int {
 	w.T.Helper()
-	member, err := w.Node.Relay.Members.Get(w.T.Context(), "skald/"+m.h.ns.Hex(), m.PublicKey().Hex())
+	member, err := w.Node.Relay.Members.Get(w.T.Context(), "skald/"+m.h.ns.Hex(), m.id())
 	if err != nil || member == nil {
 		w.T.Fatalf("GetMember found no member: %v", err)
 	}
@@ -308,7 +308,7 @@ func TestCrash_NamespaceStillExpires(t *testing.T) {
 			inBubble(t, func(t *testing.T, w *world) {
 				h, agent := w.namespaceWith(1)
 				h.phones[0].connect()
-				agent.wantOnline(h.phones[0])
+				agent.WantOnline(h.phones[0])
 				w.Sleep(time.Hour)
 				w.Crash()
 				w.Open()

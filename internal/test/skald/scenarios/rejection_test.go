@@ -19,9 +19,9 @@ func (h *namespace) pendingPhone(agent *peer) *member {
 	h.w.T.Helper()
 	phone := h.phone()
 	p := phone.dialPairing(h.openWindow(agent, 0, 300))
-	p.wantAuthOk(h)
+	p.WantAuthOk(h.ns)
 	p.close()
-	agent.wantPaired(phone)
+	agent.WantClientPaired(phone)
 	return phone
 }
 
@@ -31,7 +31,7 @@ func (h *namespace) reconnect(old *peer, announced ...*member) *peer {
 	old.close()
 	agent := h.agent.connect()
 	for _, phone := range announced {
-		agent.wantPaired(phone)
+		agent.WantClientPaired(phone)
 	}
 	agent.wantNothing()
 	return agent
@@ -82,13 +82,13 @@ func TestRejection_NotBeforeThisConnectionHasConfirmed(t *testing.T) {
 		agent.close()
 		agent = h.agent.dial()
 		agent.mode.Store(unresponsive)
-		agent.answer(skald.AgentAuth(h.agent.Identity))
-		agent.wantAuthOk(h)
-		agent.wantPaired(phone)
+		agent.Login(h.agent, h.agent.AsAgent())
+		agent.WantAuthOk(h.ns)
+		agent.WantClientPaired(phone)
 		h.authorize(agent)
 		h.authorize(agent)
 		agent.Drop()
-		h.agent.connect().wantPaired(phone)
+		h.agent.connect().WantClientPaired(phone)
 	})
 }
 

@@ -35,7 +35,7 @@ func TestRemoved_IsShutOutAndKeepsItsData(t *testing.T) {
 		h.agent.authenticate().wantRefusal("rate_limited")
 
 		w.setAdmission("ask", id(h))
-		h.phones[0].connect().wantMessages(h.agent, msg)
+		h.phones[0].connect().WantMessages(h.agent, msg)
 		h.agent.connect()
 	})
 }

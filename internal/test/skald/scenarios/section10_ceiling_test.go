@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"blindpost/internal/test/bubble"
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/internal/test/util/shortform"
-	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/standalone"
 )
 
@@ -31,7 +31,7 @@ func (w *world) newcomer(from string) (h *namespace, agent *peer, ok bool) {
 	agent = h.agent.authenticate(dialOptions{from: from})
 	if f := agent.want("AuthOk or AuthError"); f.GetAuthOk() == nil {
 		if code := f.GetAuthError().GetCode(); code != "rate_limited" {
-			w.T.Fatalf("a new agent got %s, want AuthOk or rate_limited", describe(f))
+			w.T.Fatalf("a new agent got %s, want AuthOk or rate_limited", rawpeer.Describe(f))
 		}
 		return nil, nil, false
 	}
@@ -40,16 +40,16 @@ func (w *world) newcomer(from string) (h *namespace, agent *peer, ok bool) {
 }
 
 // tryToPost sends a message, and reports whether it was stored.
-func (p *peer) tryToPost(to *member, m message) bool {
+func (p *peer) tryToPost(to *member, m rawpeer.Content) bool {
 	p.w.T.Helper()
 	p.post(to, m)
-	p.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PresenceRequest{PresenceRequest: &skaldpb.PresenceRequest{}}})
+	p.send(rawpeer.PresenceRequest())
 	f := p.want("PresenceList or Error")
 	if f.GetPresenceList() != nil {
 		return true
 	}
 	if code := f.GetError().GetCode(); code != "queue_full" {
-		p.w.T.Fatalf("%s got %s, want PresenceList or queue_full", p.name, describe(f))
+		p.w.T.Fatalf("%s got %s, want PresenceList or queue_full", p.name, rawpeer.Describe(f))
 	}
 	p.want("PresenceList")
 	return false
@@ -75,7 +75,7 @@ func TestSection10_Ceiling(t *testing.T) {
 		w.Sleep(bubble.Day + 1)
 		agent.close()
 		agent = home.agent.connect()
-		var waiting []message
+		var waiting []rawpeer.Content
 		wantStored := func(when string) {
 			t.Helper()
 			m := w.message(1000)
@@ -112,10 +112,10 @@ func TestSection10_Ceiling(t *testing.T) {
 		if newcomers < 4 || newcomers == 100 || used < usable/2 || used > usable {
 			t.Errorf("%d addresses more have filled %d of %d bytes, want 4 to 99 addresses to fill between half and all", newcomers, used, usable)
 		}
-		token := random(32)
-		agent.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStart{PairingStart: &skaldpb.PairingStart{PairingToken: token, Ttl: 60}}})
+		token := rawpeer.Random(32)
+		agent.send(rawpeer.PairingStart(token, 60))
 		if f := agent.want("an error"); f.GetError().GetCode() != "rate_limited" {
-			t.Errorf("PairingStart on a full disk got %s, want rate_limited", describe(f))
+			t.Errorf("PairingStart on a full disk got %s, want rate_limited", rawpeer.Describe(f))
 		}
 		for range 20 {
 			wantStored("with many new addresses")
@@ -130,7 +130,7 @@ func TestSection10_Ceiling(t *testing.T) {
 		if _, _, ok := w.newcomer("203.0.113.5"); ok {
 			t.Error("a new namespace was admitted after a restart, want it refused")
 		}
-		home.phones[0].connect().wantMessages(home.agent, waiting...)
+		home.phones[0].connect().WantMessages(home.agent, waiting...)
 
 		w.Sleep(8 * shortDay) // the new namespaces expire
 		if _, _, ok := w.newcomer("203.0.113.5"); !ok {

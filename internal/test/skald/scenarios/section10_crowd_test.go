@@ -4,8 +4,8 @@ import (
 	"runtime"
 	"testing"
 
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/internal/test/suite"
-	"blindpost/shared/client/skald"
 	"blindpost/shared/gateway"
 	"blindpost/shared/standalone"
 )
@@ -25,11 +25,11 @@ func TestSection10_SignaturesOfOneAddress(t *testing.T) {
 		newcomer := w.namespace().agent.authenticate(dialOptions{from: flood})
 		newcomer.wantRefusal("rate_limited")
 		newcomer.wantEnd(gateway.ClosePolicy)
-		token := skald.PairingToken(random(32))
-		w.Secrets.Add("a token", token[:])
+		token := rawpeer.Random(32)
+		w.Secrets.Add("a token", token)
 		pairing := w.dial("a phone that pairs", dialOptions{from: flood})
 		phone := h.phone()
-		pairing.answer(skald.PairingAuth(phone.Identity, h.ns, token, phone.token, phone.platform))
+		pairing.Login(phone, phone.AsPairing(h.ns, token))
 		pairing.wantRefusal("rate_limited")
 
 		elsewhere := w.namespace().agent.authenticate()
@@ -38,13 +38,13 @@ func TestSection10_SignaturesOfOneAddress(t *testing.T) {
 		elsewhere.wantNothing()
 		next() // elsewhere, and then the members at once
 		if f := elsewhere.want("AuthOk"); f.GetAuthOk() == nil {
-			t.Errorf("the agent at another address got %s, want AuthOk", describe(f))
+			t.Errorf("the agent at another address got %s, want AuthOk", rawpeer.Describe(f))
 		}
 		for _, p := range members {
-			p.wantAuthOk(h)
+			p.WantAuthOk(h.ns)
 		}
 		end()
 		another := w.namespace()
-		another.agent.authenticate(dialOptions{from: flood}).wantAuthOk(another)
+		another.agent.authenticate(dialOptions{from: flood}).WantAuthOk(another.ns)
 	}, func(c *standalone.Config) { c.HandshakesPerIP = most })
 }

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"blindpost/internal/test/rig"
-	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/gateway"
 	"blindpost/shared/standalone"
 )
@@ -21,34 +21,34 @@ func TestSection10_MessagesPerMinute(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		h, agent := w.namespaceWith(1)
 		phone := h.phones[0].connect()
-		agent.wantOnline(h.phones[0])
+		agent.WantOnline(h.phones[0])
 		w.Sleep(time.Hour + 333*time.Millisecond)
 		send := func(n int) {
 			t.Helper()
 			ms := w.messages(n, 10)
 			for i, m := range ms {
-				m.live = i%3 == 0
+				m.Live = i%3 == 0
 				ms[i] = m
 				agent.post(h.phones[0], m)
 			}
-			phone.wantMessages(h.agent, ms...)
+			phone.WantMessages(h.agent, ms...)
 		}
 		refuse := func() {
 			t.Helper()
 			for _, live := range []bool{false, true} {
 				m := w.message(10)
-				m.live = live
+				m.Live = live
 				agent.post(h.phones[0], m)
-				agent.wantError("rate_limited")
+				agent.WantError("rate_limited")
 			}
-			agent.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PresenceRequest{PresenceRequest: &skaldpb.PresenceRequest{}}})
-			agent.wantError("rate_limited")
+			agent.send(rawpeer.PresenceRequest())
+			agent.WantError("rate_limited")
 			phone.wantNothing()
 		}
 		send(40)
 		w.Sleep(30 * time.Second)
 		send(19)
-		agent.askPresence() // counts
+		agent.AskPresence() // counts
 		refuse()
 		w.Sleep(29999 * time.Millisecond)
 		refuse()
@@ -57,7 +57,7 @@ func TestSection10_MessagesPerMinute(t *testing.T) {
 		refuse()
 
 		// Each connection has its own budget, and a new connection starts with a full one.
-		phone.askPresence()
+		phone.AskPresence()
 		agent = h.agent.connect()
 		send(60)
 		refuse()
@@ -77,12 +77,12 @@ func TestSection10_ControlFramesPerMinute(t *testing.T) {
 		for range 60 {
 			h.openWindow(agent, 300, 300)
 		}
-		start := &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStart{PairingStart: &skaldpb.PairingStart{PairingToken: make([]byte, 32)}}}
+		start := rawpeer.PairingStart(make([]byte, 32), 0)
 		for range 10 {
 			agent.send(start)
-			agent.wantError("rate_limited")
+			agent.WantError("rate_limited")
 		}
-		agent.askPresence()
+		agent.AskPresence()
 		w.Sleep(time.Minute)
 		h.openWindow(agent, 300, 300)
 	})
@@ -95,31 +95,29 @@ func TestSection10_AuthorizeIsDelayed(t *testing.T) {
 		h, agent := w.namespaceWith(1)
 		w.Sleep(time.Minute)
 		phone := h.phones[0].connect()
-		agent.wantOnline(h.phones[0])
-		start := &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStart{PairingStart: &skaldpb.PairingStart{PairingToken: make([]byte, 32)}}}
+		agent.WantOnline(h.phones[0])
+		start := rawpeer.PairingStart(make([]byte, 32), 0)
 		for i := range 70 {
 			agent.send(start)
 			if i < 60 {
 				agent.want("PairingReady")
 			} else {
-				agent.wantError("rate_limited")
+				agent.WantError("rate_limited")
 			}
 		}
 		// Frames that withdraw a permission are always handled.
-		agent.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStop{PairingStop: &skaldpb.PairingStop{}}})
-		if f := agent.want("PairingStopOk"); f.GetPairingStopOk() == nil {
-			t.Fatalf("PairingStop over the rate limit got %s, want PairingStopOk", describe(f))
-		}
+		agent.send(rawpeer.PairingStop())
+		agent.WantPairingStopOk()
 		w.Sleep(time.Second)
 		began := time.Now()
 		revoked := h.phones[0]
 		h.phones = nil
 		h.authorize(agent)
 		phone.wantEnd(gateway.ClosePolicy)
-		agent.wantOffline(revoked)
+		agent.WantOffline(revoked)
 		const more = 30
 		for range more {
-			agent.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Authorize{Authorize: &skaldpb.Authorize{}}})
+			agent.send(rawpeer.Authorize())
 		}
 		for answered := 0; answered < more; answered++ {
 			a := agent.next()

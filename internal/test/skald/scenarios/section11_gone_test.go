@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/internal/test/util/shortform"
 )
 
@@ -29,13 +30,13 @@ func TestSection11_WhatIsGoneIsNotInTheFile(t *testing.T) {
 			raw  []byte
 		}
 		var token, address = map[*member][]secret{}, map[*member][]secret{}
-		of := func(what string, ps []message) (all []secret) {
+		of := func(what string, ps []rawpeer.Content) (all []secret) {
 			for _, p := range ps {
 				// Every part of a payload, as a page may hold the middle of it alone.
-				for c := p.ciphertext; len(c) >= 32; c = c[min(len(c), 512):] {
+				for c := p.Ciphertext; len(c) >= 32; c = c[min(len(c), 512):] {
 					all = append(all, secret{what, c[:32]})
 				}
-				all = append(all, secret{what + " (nonce)", p.nonce})
+				all = append(all, secret{what + " (nonce)", p.Nonce})
 			}
 			return all
 		}
@@ -57,8 +58,8 @@ func TestSection11_WhatIsGoneIsNotInTheFile(t *testing.T) {
 		}
 		h, agent := w.namespaceWith(8)
 		for _, m := range h.phones {
-			token[m] = []secret{{m.name + "'s push token", []byte(m.token)}}
-			address[m] = []secret{{m.name + "'s address", m.key}, {m.name + "'s address in hex", []byte(hex.EncodeToString(m.key))}}
+			token[m] = []secret{{m.Name + "'s push token", []byte(m.Token)}}
+			address[m] = []secret{{m.Name + "'s address", m.Pub}, {m.Name + "'s address in hex", []byte(hex.EncodeToString(m.Pub))}}
 		}
 		stays := h.phones[0]
 		reads := h.phones[1]
@@ -84,10 +85,10 @@ func TestSection11_WhatIsGoneIsNotInTheFile(t *testing.T) {
 		present("before", true, append(append(append(purged, of("kept", kept)...), of("read", read)...), token[stays]...)...)
 
 		phone := reads.connect()
-		phone.wantMessages(h.agent, read...)
+		phone.WantMessages(h.agent, read...)
 		phone.close()
-		agent.wantOnline(reads)
-		agent.wantOffline(reads)
+		agent.WantOnline(reads)
+		agent.WantOffline(reads)
 		h.phones = h.phones[:2]
 		h.authorize(agent)
 		w.Settle()
@@ -102,7 +103,7 @@ func TestSection11_WhatIsGoneIsNotInTheFile(t *testing.T) {
 		w.Settle()
 		present("before the stop", true, of("late", late)...)
 		phone = reads.connect()
-		phone.wantMessages(h.agent, late...)
+		phone.WantMessages(h.agent, late...)
 		w.Loud = true // a push is under way when the relay stops
 		w.Shutdown(0)
 		present("after the stop", false, of("a payload confirmed just before the stop", late)...)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"blindpost/internal/test/bubble"
+	"blindpost/internal/test/skald/rawpeer"
 )
 
 // After everybody has left, only a namespace's members, its root and its entry for the sweeper stay
@@ -19,10 +20,10 @@ func TestSection11_WhatStaysOfAHousehold(t *testing.T) {
 			agent.post(h.phones[0], w.message(100))
 		}
 		phone := h.phones[0].connect()
-		agent.wantOnline(h.phones[0])
+		agent.WantOnline(h.phones[0])
 		for range 20 {
 			if f := phone.want("a message"); f.GetMessage() == nil {
-				t.Fatalf("the phone gets %s, want a message", describe(f))
+				t.Fatalf("the phone gets %s, want a message", rawpeer.Describe(f))
 			}
 		}
 		w.Settle()
@@ -39,7 +40,7 @@ func TestSection11_WhatStaysOfAHousehold(t *testing.T) {
 			w.Shutdown(0)
 			var kinds []string
 			for _, key := range w.Stored() {
-				for name, id := range map[string]string{"AGENT": hex.EncodeToString(h.agent.key), "PHONE": hex.EncodeToString(h.phones[0].key), "NS": h.ns.Hex()} {
+				for name, id := range map[string]string{"AGENT": hex.EncodeToString(h.agent.Pub), "PHONE": hex.EncodeToString(h.phones[0].Pub), "NS": h.ns.Hex()} {
 					key = strings.ReplaceAll(key, id, name)
 				}
 				if strings.HasPrefix(key, "due ") {

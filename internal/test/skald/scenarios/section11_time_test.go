@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"blindpost/internal/test/bubble"
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/gateway"
 	"blindpost/shared/standalone"
 )
@@ -17,17 +18,17 @@ func (w *world) abandoned() (h *namespace, left time.Time) {
 	h, agent := w.namespaceWith(1)
 	pending := h.phone()
 	p := pending.dialPairing(h.openWindow(agent, 0, 300))
-	p.wantAuthOk(h)
+	p.WantAuthOk(h.ns)
 	p.close()
-	agent.wantPaired(pending)
+	agent.WantClientPaired(pending)
 	h.openWindow(agent, 600, 600)
 	agent.post(h.phones[0], w.message(100))
 	w.Sleep(777 * time.Millisecond)
 	phone := h.phones[0].connect(dialOptions{mode: unresponsive}) // so that the message stays
 	phone.want("the message")
-	agent.wantOnline(h.phones[0])
+	agent.WantOnline(h.phones[0])
 	agent.close()
-	phone.wantOffline(h.agent)
+	phone.WantOffline(h.agent)
 	w.Sleep(time.Hour)
 	phone = h.phones[0].connect(dialOptions{mode: unresponsive})
 	phone.want("the message")
@@ -64,10 +65,10 @@ func TestSection11_NamespaceExpires(t *testing.T) {
 				phone.wantNothing() // the message is older, and has expired by itself
 				agent := h.agent.connect()
 				agent.want("ClientPaired for the one that is pending")
-				phone.wantOnline(h.agent)
+				phone.WantOnline(h.agent)
 				m := w.message(10)
 				agent.post(h.phones[0], m)
-				phone.wantMessages(h.agent, m)
+				phone.WantMessages(h.agent, m)
 			})
 		})
 		for _, late := range []time.Duration{0, time.Second, 90 * time.Second, 30 * shortDay} {
@@ -77,26 +78,26 @@ func TestSection11_NamespaceExpires(t *testing.T) {
 					w.sleepUntil(left.Add(7*shortDay+late), sweeps)
 					phone := h.phones[0]
 					phone.authenticate().wantRefusal("not_found")
-					h.phone().dialPairing([32]byte{1}).wantRefusal("not_found")
+					h.phone().dialPairing(rawpeer.Random(32)).wantRefusal("not_found")
 
 					// The agent begins from scratch: nobody is paired or pending.
 					agent := h.agent.connect()
 					agent.wantNothing()
 					phone.authenticate().wantRefusal("unauthorized")
-					if online := agent.askPresence(); len(online) != 1 || !online[string(h.agent.key)] {
+					if online := agent.whoIsOnline(); len(online) != 1 || !online[string(h.agent.Pub)] {
 						t.Errorf("%d are online, want only the agent", len(online))
 					}
 					agent.post(phone, w.message(10))
-					agent.wantError("not_found")
+					agent.WantError("not_found")
 					h.phones = nil
 					h.authorize(agent)
 					h.pair(agent, phone)
 					p := phone.connect()
-					agent.wantOnline(phone)
+					agent.WantOnline(phone)
 					p.wantNothing() // the old mailbox is gone
 					m := w.message(10)
 					agent.post(phone, m)
-					p.wantMessages(h.agent, m)
+					p.WantMessages(h.agent, m)
 				})
 			})
 		}
@@ -137,7 +138,7 @@ func TestSection11_NothingIsLeftOfTheLifeBefore(t *testing.T) {
 		w.Shutdown(0)
 		var kinds []string
 		for _, key := range w.Stored() {
-			key = strings.ReplaceAll(key, h.agent.PublicKey().Hex(), "AGENT")
+			key = strings.ReplaceAll(key, h.agent.id(), "AGENT")
 			key = strings.ReplaceAll(key, h.ns.Hex(), "NS")
 			if strings.HasPrefix(key, "due ") {
 				key = "due"
@@ -163,8 +164,8 @@ func TestSection11_ConnectedIsNotIdle(t *testing.T) {
 				}
 				w.Sleep(8 * shortDay)
 				away.connect().close()
-				agent.wantOnline(away)
-				agent.wantOffline(away)
+				agent.WantOnline(away)
+				agent.WantOffline(away)
 				w.Sleep(time.Hour)
 				agent.wantNothing()
 				agent.close()
@@ -189,7 +190,7 @@ func TestSection11_RefusedAttemptsDoNotCount(t *testing.T) {
 		for range 6 {
 			w.Sleep(shortDay)
 			newcomer.authenticate().wantRefusal("unauthorized")
-			newcomer.dialPairing([32]byte{1}).wantRefusal("pairing_closed")
+			newcomer.dialPairing(rawpeer.Random(32)).wantRefusal("pairing_closed")
 		}
 		w.Sleep(time.Until(left.Add(7 * shortDay)))
 		h.phones[0].authenticate().wantRefusal("not_found")

@@ -6,7 +6,6 @@ import (
 
 	"github.com/gobwas/ws"
 
-	"blindpost/shared/client/skald"
 	"blindpost/shared/gateway"
 )
 
@@ -20,15 +19,13 @@ func TestSection4_ChallengeTimeout(t *testing.T) {
 		dialed := time.Now()
 
 		w.Sleep(29900 * time.Millisecond)
-		onTime.answer(skald.AgentAuth(h.agent.Identity))
-		onTime.wantAuthOk(h)
+		onTime.Login(h.agent, h.agent.AsAgent())
+		onTime.WantAuthOk(h.ns)
 		silent.wantNothing()
 
 		// An Auth exactly at the deadline is late, whether the relay handles its timer or the frame first.
 		time.Sleep(100 * time.Millisecond)
-		if f, err := skald.AgentAuth(h.agent.Identity)(late.nonce); err != nil {
-			t.Fatal(err)
-		} else if err := late.trySend(f); err != nil {
+		if err := late.trySend(h.agent.Answer(late.Nonce, h.agent.AsAgent())); err != nil {
 			t.Log("closed before the frame was read: ", err)
 		}
 		late.wantRefusal("challenge_timeout")
@@ -82,13 +79,13 @@ func TestSection4_PairingConnectionIsClosed(t *testing.T) {
 		polite := h.member("polite phone")
 		w.Sleep(10 * time.Second)
 		p := phone.dialPairing(h.openWindow(agent, 0, 300))
-		p.wantAuthOk(h)
+		p.WantAuthOk(h.ns)
 		paired := time.Now()
-		agent.wantPaired(phone)
+		agent.WantClientPaired(phone)
 
 		w.Sleep(29 * time.Second)
 		p.post(h.agent, w.message(10))
-		p.wantError("bad_request")
+		p.WantError("bad_request")
 		p.wantNothing()
 		w.Sleep(time.Second)
 		if at := p.wantEnd(gateway.CloseNormal).at; at.Sub(paired) != 30*time.Second {
@@ -96,9 +93,9 @@ func TestSection4_PairingConnectionIsClosed(t *testing.T) {
 		}
 
 		q := polite.dialPairing(h.openWindow(agent, 0, 300))
-		q.wantAuthOk(h)
+		q.WantAuthOk(h.ns)
 		q.close()
-		agent.wantPaired(polite)
+		agent.WantClientPaired(polite)
 		w.Sleep(time.Minute)
 		agent.wantNothing()
 	})

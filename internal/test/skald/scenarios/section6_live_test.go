@@ -24,27 +24,27 @@ func TestSection6_LiveDuringALongDrain(t *testing.T) {
 					agent.post(h.phones[0], m)
 				}
 				phone := h.phones[0].connect(dialOptions{pace: pace{12 << 10, time.Second}})
-				agent.wantOnline(h.phones[0])
+				agent.WantOnline(h.phones[0])
 				w.Sleep(10 * time.Second)
 				live := w.message(100)
-				live.live = true
+				live.Live = true
 				agent.post(h.phones[0], live)
 				other := h.phones[1].connect()
-				agent.wantOnline(h.phones[1])
+				agent.WantOnline(h.phones[1])
 				agent.wantNothing()
 
 				if c.drops {
 					w.Sleep(11 * time.Minute)
 					phone.Drop()
-					agent.wantPeerOffline(h.phones[0])
-					agent.wantOffline(h.phones[0])
-					other.wantOffline(h.phones[0])
+					agent.WantPeerOffline(h.phones[0])
+					agent.WantOffline(h.phones[0])
+					other.WantOffline(h.phones[0])
 					return
 				}
 				w.Sleep(20 * time.Minute)
-				phone.wantMessages(h.agent, ms...)
-				phone.wantMessages(h.agent, live)
-				phone.wantOnline(h.phones[1])
+				phone.WantMessages(h.agent, ms...)
+				phone.WantMessages(h.agent, live)
+				phone.WantOnline(h.phones[1])
 				agent.wantNothing()
 			})
 		})

@@ -15,12 +15,12 @@ func TestSection6_Push(t *testing.T) {
 		ios := h.phones[0]
 		android := h.phones[1]
 		none := h.phone()
-		none.token = "" // it has never given one
+		none.Token = "" // it has never given one
 		h.pair(agent, none)
-		android.platform = 2 // changes when it connects
+		android.Platform = 2 // changes when it connects
 		android.connect().close()
-		agent.wantOnline(android)
-		agent.wantOffline(android)
+		agent.WantOnline(android)
+		agent.WantOffline(android)
 		for _, c := range []struct {
 			name string
 			to   *member
@@ -43,14 +43,14 @@ func TestSection6_Push(t *testing.T) {
 			case c.want == 0:
 			case len(got) != 1:
 				t.Errorf("%s: %d pushes, want one", c.name, len(got))
-			case got[0].Kind != c.want || got[0].Platform != c.on || got[0].Token != c.to.token:
+			case got[0].Kind != c.want || got[0].Platform != c.on || got[0].Token != c.to.Token:
 				t.Errorf("%s: got the push %v, want a %v push on %v to the phone's token", c.name, got[0], c.want, c.on)
 			case len(got[0].Payload) == 0 || len(got[0].Payload) > push.MaxPayload:
 				t.Errorf("%s: payload of %d bytes, want 1 to %d", c.name, len(got[0].Payload), push.MaxPayload)
 			}
 		}
 		live := w.message(10)
-		live.live = true
+		live.Live = true
 		agent.want("its message to itself")
 		agent.post(ios, live)
 		agent.want("PeerOffline")
@@ -82,13 +82,13 @@ func TestSection6_PushFailures(t *testing.T) {
 		w.Pushes.FailNext(bubble.ErrProvider)
 		agent.post(phone, w.message(10))
 		p := phone.connect(dialOptions{mode: unresponsive}) // before the second attempt: there is nothing to wake
-		agent.wantOnline(phone)
+		agent.WantOnline(phone)
 		w.Sleep(9 * time.Second) // later it would be woken because it does not answer
 		if got := w.Pushes.Take(); len(got) != 1 {
 			t.Errorf("%d attempts for a phone that came by itself, want 1", len(got))
 		}
 		p.Drop() // but it has confirmed nothing
-		agent.wantOffline(phone)
+		agent.WantOffline(phone)
 		if got := w.Pushes.Take(); len(got) != 1 {
 			t.Errorf("%d pushes for a phone that went without confirming, want 1", len(got))
 		}
@@ -101,12 +101,12 @@ func TestSection6_PushFailures(t *testing.T) {
 			t.Errorf("%d pushes to a token that is gone, want 1", len(got))
 		}
 
-		phone.token = "device-another-token"
+		phone.Token = "device-another-token"
 		phone.connect().close()
-		agent.wantOnline(phone)
-		agent.wantOffline(phone)
+		agent.WantOnline(phone)
+		agent.WantOffline(phone)
 		agent.post(phone, w.message(10))
-		if got := w.Pushes.Take(); len(got) != 1 || got[0].Token != phone.token {
+		if got := w.Pushes.Take(); len(got) != 1 || got[0].Token != phone.Token {
 			t.Errorf("%d pushes to the new token, want 1", len(got))
 		}
 	})
@@ -121,17 +121,17 @@ func TestSection6_TokenIsReplacedDuringThePush(t *testing.T) {
 		w.Pushes.Delay.Store(int64(5 * time.Second))
 		agent.post(phone, w.message(10))
 		w.Sleep(time.Second)
-		phone.token = "device-another-token"
+		phone.Token = "device-another-token"
 		phone.connect().close()
-		agent.wantOnline(phone)
-		agent.wantOffline(phone)
+		agent.WantOnline(phone)
+		agent.WantOffline(phone)
 		w.Sleep(time.Minute)
 		if got := w.Pushes.Take(); len(got) != 1 || got[0].Err == nil {
 			t.Fatalf("%d pushes, want the one that fails", len(got))
 		}
 		agent.post(phone, w.message(10))
 		w.Sleep(time.Minute)
-		if got := w.Pushes.Take(); len(got) != 1 || got[0].Token != phone.token {
+		if got := w.Pushes.Take(); len(got) != 1 || got[0].Token != phone.Token {
 			t.Errorf("%d pushes to the new token, want 1", len(got))
 		}
 	})

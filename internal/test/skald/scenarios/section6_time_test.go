@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"blindpost/internal/test/bubble"
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/internal/test/util/shortform"
 )
 
@@ -36,9 +37,9 @@ func TestSection6_MessageTTL(t *testing.T) {
 				w.Sleep(c.wait - 3*bubble.Day)
 				phone := h.phones[0].connect()
 				if c.want {
-					phone.wantMessages(h.agent, old...)
+					phone.WantMessages(h.agent, old...)
 				}
-				phone.wantMessages(h.agent, fresh)
+				phone.WantMessages(h.agent, fresh)
 				phone.wantNothing()
 			})
 		})
@@ -59,7 +60,7 @@ func TestSection6_ExpiredMessagesMakeRoom(t *testing.T) {
 		agent.wantNothing()
 		w.Sleep(time.Minute)
 		agent.post(h.phones[0], w.message(10))
-		agent.wantError("queue_full")
+		agent.WantError("queue_full")
 
 		w.Sleep(7*shortDay - 4*time.Minute) // the oldest 60 have expired, the others not
 		ms := w.messages(60, 10)
@@ -73,8 +74,8 @@ func TestSection6_ExpiredMessagesMakeRoom(t *testing.T) {
 
 		w.Sleep(6 * shortDay)
 		phone := h.phones[0].connect()
-		agent.wantOnline(h.phones[0])
-		phone.wantMessages(h.agent, ms...)
+		agent.WantOnline(h.phones[0])
+		phone.WantMessages(h.agent, ms...)
 		phone.want("the last message")
 		phone.wantNothing()
 	})
@@ -106,8 +107,8 @@ func TestSection6_VanishedPhone(t *testing.T) {
 		before := w.message(100)
 		agent.post(h.phones[0], before)
 		phone := h.phones[0].connect()
-		agent.wantOnline(h.phones[0])
-		phone.wantMessages(h.agent, before)
+		agent.WantOnline(h.phones[0])
+		phone.WantMessages(h.agent, before)
 		w.Sleep(45 * time.Second)
 		phone.vanish()
 		w.Pushes.Take()
@@ -117,7 +118,7 @@ func TestSection6_VanishedPhone(t *testing.T) {
 			agent.post(h.phones[0], m)
 		}
 		live := w.message(100)
-		live.live = true
+		live.Live = true
 		agent.post(h.phones[0], live)
 		agent.wantNothing()
 
@@ -126,12 +127,12 @@ func TestSection6_VanishedPhone(t *testing.T) {
 			t.Errorf("%d pushes to a phone that does not answer, want 1", len(got))
 		}
 		w.Sleep(10 * time.Second)
-		agent.wantOffline(h.phones[0])
+		agent.WantOffline(h.phones[0])
 		got := w.Pushes.Take()
 		if len(got) != 1 {
 			t.Fatalf("%d pushes when the connection was closed, want 1", len(got))
 		}
-		if got[0].Token != h.phones[0].token {
+		if got[0].Token != h.phones[0].Token {
 			t.Error("the push went to another token, want that of the vanished phone")
 		}
 		after := w.messages(3, 100)
@@ -144,8 +145,8 @@ func TestSection6_VanishedPhone(t *testing.T) {
 
 		w.Sleep(time.Hour)
 		again := h.phones[0].connect()
-		agent.wantOnline(h.phones[0])
-		again.wantMessages(h.agent, append(posted, after...)...)
+		agent.WantOnline(h.phones[0])
+		again.WantMessages(h.agent, append(posted, after...)...)
 		again.wantNothing()
 		again.close()
 		again = h.phones[0].connect()
@@ -159,7 +160,7 @@ func TestSection6_VanishedPhoneComesBackFirst(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		h, agent := w.namespaceWith(1)
 		old := h.phones[0].connect()
-		agent.wantOnline(h.phones[0])
+		agent.WantOnline(h.phones[0])
 		w.Sleep(10 * time.Second)
 		old.vanish()
 		ms := w.messages(4, 100)
@@ -169,7 +170,7 @@ func TestSection6_VanishedPhoneComesBackFirst(t *testing.T) {
 		w.Sleep(20 * time.Second)
 		again := h.phones[0].connect()
 		agent.post(h.phones[0], ms[3])
-		again.wantMessages(h.agent, ms...)
+		again.WantMessages(h.agent, ms...)
 		w.Sleep(10 * time.Minute)
 		again.wantNothing()
 		agent.wantNothing()
@@ -203,15 +204,15 @@ func TestSection6_DrainToASlowReader(t *testing.T) {
 				}
 				agent.wantNothing()
 				phone := h.phones[0].connect(dialOptions{pace: c.pace})
-				agent.wantOnline(h.phones[0])
+				agent.WantOnline(h.phones[0])
 
 				total := time.Duration(200*60_000/c.pace.bytes) * c.pace.pause
 				w.Sleep(total / 2)
 				late := w.message(100)
-				late.live = true
+				late.Live = true
 				agent.post(h.phones[0], late)
 				w.Sleep(total)
-				phone.wantMessages(h.agent, append(ms, late)...)
+				phone.WantMessages(h.agent, append(ms, late)...)
 				phone.wantNothing()
 				agent.wantNothing()
 				phone.close()
@@ -257,9 +258,9 @@ func TestSection6_DrainIsInterrupted(t *testing.T) {
 	})
 }
 
-func find(ms []message, ciphertext []byte) int {
+func find(ms []rawpeer.Content, ciphertext []byte) int {
 	for i, m := range ms {
-		if string(m.ciphertext) == string(ciphertext) {
+		if string(m.Ciphertext) == string(ciphertext) {
 			return i
 		}
 	}

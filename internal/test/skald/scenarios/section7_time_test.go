@@ -18,29 +18,29 @@ func TestSection7_SilentDeath(t *testing.T) {
 		h, agent := w.namespaceWith(2)
 		dead := h.phones[0].connect()
 		other := h.phones[1].connect()
-		agent.wantOnline(h.phones[0])
-		agent.wantOnline(h.phones[1])
-		dead.wantOnline(h.phones[1])
+		agent.WantOnline(h.phones[0])
+		agent.WantOnline(h.phones[1])
+		dead.WantOnline(h.phones[1])
 		w.Sleep(50 * time.Second) // its last frame is the pong at 30 s
 		dead.vanish()
 
 		w.Sleep(99 * time.Second)
-		if !agent.askPresence()[string(h.phones[0].key)] {
+		if !agent.whoIsOnline()[string(h.phones[0].Pub)] {
 			t.Error("the phone is offline before the idle timeout, want it online")
 		}
 		agent.wantNothing()
 		w.Sleep(detectionDelay - 119*time.Second)
-		agent.wantOffline(h.phones[0])
-		other.wantOffline(h.phones[0])
-		if agent.askPresence()[string(h.phones[0].key)] {
+		agent.WantOffline(h.phones[0])
+		other.WantOffline(h.phones[0])
+		if agent.whoIsOnline()[string(h.phones[0].Pub)] {
 			t.Error("the phone is online after the idle timeout, want it offline")
 		}
 
 		// Section 6.4: from now on, a live message gets PeerOffline.
 		m := w.message(10)
-		m.live = true
+		m.Live = true
 		agent.post(h.phones[0], m)
-		agent.wantPeerOffline(h.phones[0])
+		agent.WantPeerOffline(h.phones[0])
 		w.Sleep(time.Hour)
 		agent.wantNothing()
 		other.wantNothing()
@@ -53,7 +53,7 @@ func TestSection7_BackBeforeTheEndIsNoticed(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		h, agent := w.namespaceWith(1)
 		old := h.phones[0].connect()
-		agent.wantOnline(h.phones[0])
+		agent.WantOnline(h.phones[0])
 		w.Sleep(10 * time.Second)
 		old.vanish()
 
@@ -63,15 +63,15 @@ func TestSection7_BackBeforeTheEndIsNoticed(t *testing.T) {
 		w.Sleep(10 * time.Minute)
 		agent.wantNothing()
 		again.wantNothing()
-		if !agent.askPresence()[string(h.phones[0].key)] {
+		if !agent.whoIsOnline()[string(h.phones[0].Pub)] {
 			t.Error("the reconnected phone is offline, want it online")
 		}
 		ms := w.messages(2, 10)
-		ms[1].live = true
+		ms[1].Live = true
 		for _, m := range ms {
 			agent.post(h.phones[0], m)
 		}
-		again.wantMessages(h.agent, ms...)
+		again.WantMessages(h.agent, ms...)
 	})
 }
 
@@ -80,13 +80,13 @@ func TestSection7_AgentIsReplaced(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		h, old := w.namespaceWith(1)
 		phone := h.phones[0].connect()
-		old.wantOnline(h.phones[0])
+		old.WantOnline(h.phones[0])
 		again := h.agent.connect()
 		old.wantEnd(gateway.CloseReplaced)
 		w.Sleep(10 * time.Minute)
 		phone.wantNothing()
 		again.wantNothing()
-		if online := again.askPresence(); len(online) != 2 {
+		if online := again.whoIsOnline(); len(online) != 2 {
 			t.Errorf("%d are online, want 2", len(online))
 		}
 	})

@@ -34,7 +34,7 @@ func TestSection8_IdleTimeout(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		h, agent := w.namespaceWith(1)
 		phone := h.phones[0].connect()
-		agent.wantOnline(h.phones[0])
+		agent.WantOnline(h.phones[0])
 		phone.mode.Store(unresponsive)
 		start := time.Now()
 		w.Sleep(119 * time.Second)
@@ -50,7 +50,7 @@ func TestSection8_IdleTimeout(t *testing.T) {
 		phone.mu.Unlock()
 
 		w.Sleep(12 * time.Hour)
-		agent.wantOffline(h.phones[0])
+		agent.WantOffline(h.phones[0])
 		agent.wantNothing()
 	})
 }
@@ -63,7 +63,7 @@ func TestSection8_FramesKeepAlive(t *testing.T) {
 		agent.mode.Store(unresponsive)
 		for range 20 {
 			w.Sleep(119 * time.Second)
-			agent.askPresence()
+			agent.AskPresence()
 		}
 		w.Sleep(121 * time.Second)
 		agent.wantEnd(gateway.CloseGoingAway)
@@ -76,15 +76,15 @@ func TestSection8_SlowReaderIsNotSilent(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		h, agent := w.namespaceWith(1)
 		phone := h.phones[0].connect(dialOptions{pace: pace{16 << 10, time.Second}})
-		agent.wantOnline(h.phones[0])
+		agent.WantOnline(h.phones[0])
 		ms := w.messages(7, 500_000)
 		for i := range ms {
-			ms[i].live = true
+			ms[i].Live = true
 			agent.post(h.phones[0], ms[i])
 		}
 		agent.wantNothing()
 		w.Sleep(7 * 500_000 / (16 << 10) * time.Second)
-		phone.wantMessages(h.agent, ms...)
+		phone.WantMessages(h.agent, ms...)
 		w.Sleep(time.Hour)
 		phone.wantNothing()
 		agent.wantNothing()

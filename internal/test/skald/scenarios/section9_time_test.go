@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/internal/test/skald/rawpeer"
 )
 
 // The window stays open for as long as the agent asks for, within bounds, and to
@@ -24,9 +24,9 @@ func TestSection9_Window(t *testing.T) {
 				w.Sleep(open - time.Millisecond)
 				last := h.phone()
 				p := last.dialPairing(token)
-				p.wantAuthOk(h)
+				p.WantAuthOk(h.ns)
 				p.close()
-				agent.wantPaired(last)
+				agent.WantClientPaired(last)
 
 				token = h.openWindow(agent, c.ttl, c.want)
 				w.Sleep(open)
@@ -46,23 +46,22 @@ func TestSection9_ConsumedStaysConsumed(t *testing.T) {
 		second := h.phone()
 		token := h.openWindow(agent, 300, 300)
 		p := first.dialPairing(token)
-		p.wantAuthOk(h)
+		p.WantAuthOk(h.ns)
 		p.close()
-		agent.wantPaired(first)
+		agent.WantClientPaired(first)
 		for _, wait := range []time.Duration{0, time.Second, 298 * time.Second, 2 * time.Second, time.Hour} {
 			w.Sleep(wait)
 			first.dialPairing(token).wantRefusal("pairing_closed")
 			second.dialPairing(token).wantRefusal("pairing_closed")
 		}
 		// The same token in a new window is a new token.
-		agent.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStart{
-			PairingStart: &skaldpb.PairingStart{PairingToken: token[:], Ttl: 10}}})
+		agent.send(rawpeer.PairingStart(token, 10))
 		if agent.want("PairingReady").GetPairingReady() == nil {
 			t.Fatal("PairingStart with a used token was refused, want PairingReady")
 		}
 		p = second.dialPairing(token)
-		p.wantAuthOk(h)
-		agent.wantPaired(second)
+		p.WantAuthOk(h.ns)
+		agent.WantClientPaired(second)
 	})
 }
 
@@ -72,10 +71,8 @@ func TestSection9_StopAndReplace(t *testing.T) {
 		h, agent := w.namespaceWith(0)
 		stop := func() {
 			t.Helper()
-			agent.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStop{PairingStop: &skaldpb.PairingStop{}}})
-			if f := agent.want("PairingStopOk"); f.GetPairingStopOk() == nil {
-				t.Fatalf("got %s, want PairingStopOk", describe(f))
-			}
+			agent.send(rawpeer.PairingStop())
+			agent.WantPairingStopOk()
 		}
 		token := h.openWindow(agent, 300, 300)
 		w.Sleep(time.Second)
@@ -89,8 +86,8 @@ func TestSection9_StopAndReplace(t *testing.T) {
 		h.phone().dialPairing(old).wantRefusal("pairing_closed")
 		w.Sleep(19 * time.Second)
 		phone := h.phone()
-		phone.dialPairing(token).wantAuthOk(h)
-		agent.wantPaired(phone)
+		phone.dialPairing(token).WantAuthOk(h.ns)
+		agent.WantClientPaired(phone)
 		w.Sleep(time.Second) // the end of the second window is not that of the first
 		h.phone().dialPairing(token).wantRefusal("pairing_closed")
 		h.phone().dialPairing(old).wantRefusal("pairing_closed")
@@ -109,10 +106,10 @@ func TestSection9_WindowOutlivesTheConnection(t *testing.T) {
 		w.Restart()
 		w.Sleep(100 * time.Second)
 		phone := h.phone()
-		phone.dialPairing(token).wantAuthOk(h)
+		phone.dialPairing(token).WantAuthOk(h.ns)
 		w.Sleep(99 * time.Second)
 		agent = h.agent.connect()
-		agent.wantPaired(phone)
+		agent.WantClientPaired(phone)
 		agent.wantNothing()
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"blindpost/internal/test/bubble"
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/gateway"
 	"blindpost/shared/push"
 )
@@ -30,7 +31,7 @@ func TestShutdown(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		const spread = 20 * time.Second
 		h, agent := w.namespaceWith(8)
-		want := map[*member][]message{}
+		want := map[*member][]rawpeer.Content{}
 		conns := map[*member]*peer{}
 		for i, m := range h.phones {
 			if i == 0 {
@@ -39,10 +40,10 @@ func TestShutdown(t *testing.T) {
 			conns[m] = m.connect()
 			for _, p := range conns {
 				if p != conns[m] {
-					p.wantOnline(m)
+					p.WantOnline(m)
 				}
 			}
-			agent.wantOnline(m)
+			agent.WantOnline(m)
 		}
 		lost := h.phones[1] // its network is gone, though nobody knows
 		conns[lost].vanish()
@@ -117,10 +118,10 @@ func TestShutdown(t *testing.T) {
 		for _, s := range w.Pushes.Take() {
 			woken[s.Token]++
 		}
-		if n := woken[h.phones[0].token]; n != len(want[h.phones[0]]) {
+		if n := woken[h.phones[0].Token]; n != len(want[h.phones[0]]) {
 			t.Errorf("%d pushes for %d messages, want one each", n, len(want[h.phones[0]]))
 		}
-		if woken[lost.token] == 0 {
+		if woken[lost.Token] == 0 {
 			t.Error("the phone whose network is gone was not woken")
 		}
 
@@ -130,7 +131,7 @@ func TestShutdown(t *testing.T) {
 		}
 		// Over its old connection and a new one together, each phone must get every message once and in order.
 		for _, m := range h.phones {
-			var got []message
+			var got []rawpeer.Content
 			for _, p := range []*peer{conns[m], m.connect()} {
 				for p != nil {
 					a := p.next()
@@ -138,17 +139,17 @@ func TestShutdown(t *testing.T) {
 						break
 					}
 					if msg := a.frame.GetMessage(); msg != nil {
-						got = append(got, message{ciphertext: msg.GetCiphertext()})
+						got = append(got, rawpeer.Content{Ciphertext: msg.GetCiphertext()})
 					}
 				}
 			}
 			if len(got) != len(want[m]) {
-				t.Errorf("%s got %d messages of %d", m.name, len(got), len(want[m]))
+				t.Errorf("%s got %d messages of %d", m.Name, len(got), len(want[m]))
 				continue
 			}
 			for i := range got {
-				if find(want[m], got[i].ciphertext) != i {
-					t.Errorf("%s got message %d in place %d", m.name, find(want[m], got[i].ciphertext), i)
+				if find(want[m], got[i].Ciphertext) != i {
+					t.Errorf("%s got message %d in place %d", m.Name, find(want[m], got[i].Ciphertext), i)
 				}
 			}
 		}
@@ -188,7 +189,7 @@ func TestShutdownOutOfTime(t *testing.T) {
 		if got := w.Pushes.Take(); len(got) != 1 || got[0].Kind != push.Content {
 			t.Errorf("%d pushes, want one more", len(got))
 		}
-		h.phones[0].connect().wantMessages(h.agent, m)
+		h.phones[0].connect().WantMessages(h.agent, m)
 	})
 }
 

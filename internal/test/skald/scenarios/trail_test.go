@@ -24,7 +24,7 @@ func TestTrail_Delivery(t *testing.T) {
 		agent.post(phone, msg)
 		w.Sleep(time.Minute)
 		p := phone.connect()
-		msg.live = true
+		msg.Live = true
 		agent.post(phone, msg)
 		w.Sleep(time.Minute)
 		all := w.WantTrail(admin.Request{ID: id(h)}, "1 accepted", "pushed failed", "pushed ok", "1 posted", "1 confirmed").Entries

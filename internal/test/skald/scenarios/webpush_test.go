@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"blindpost/internal/test/bubble"
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/internal/test/util/shortform"
-	"blindpost/shared/client/skald"
 	dialect "blindpost/shared/dialect/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/push"
@@ -57,23 +57,21 @@ func (m *member) subscribe(host string) {
 	key, err := ecdh.P256().GenerateKey(rand.Reader)
 	m.h.w.must(err)
 	parts := []any{host}
-	for _, secret := range [][]byte{random(24), key.PublicKey().Bytes(), random(16)} {
+	for _, secret := range [][]byte{rawpeer.Random(24), key.PublicKey().Bytes(), rawpeer.Random(16)} {
 		text := base64.RawURLEncoding.EncodeToString(secret)
 		m.h.w.Secrets.Add("a token", []byte(text))
 		parts = append(parts, text)
 	}
-	m.token = fmt.Sprintf(`{"endpoint":"https://%s/%s","keys":{"p256dh":%q,"auth":%q}}`, parts...)
-	m.platform = skaldpb.Platform_PLATFORM_ANDROID
+	m.Token = fmt.Sprintf(`{"endpoint":"https://%s/%s","keys":{"p256dh":%q,"auth":%q}}`, parts...)
+	m.Platform = skaldpb.Platform_PLATFORM_ANDROID
 }
 
 func (m *member) connectBrowser() (*ackingPeer, *skaldpb.AuthOk) {
 	p := m.dial()
-	p.answer(func(nonce []byte) (*skaldpb.RelayFrame, error) {
-		f, err := skald.ClientAuth(m.Identity, m.h.ns, m.token, m.platform)(nonce)
-		f.GetAuth().Acks = true
-		f.GetAuth().WebPush = true
-		return f, err
-	})
+	auth := m.AsClient(m.h.ns)
+	auth.Acks = true
+	auth.WebPush = true
+	p.Login(m, auth)
 	return &ackingPeer{peer: p}, p.want("AuthOk").GetAuthOk()
 }
 
@@ -96,11 +94,11 @@ func TestABrowserIsWokenByWebPushOnly(t *testing.T) {
 		agent.post(phone, small)
 		agent.post(phone, w.message(2900))
 		got := web.Take()
-		if len(got) != 2 || got[0].Kind == got[1].Kind || got[0].Token != phone.token {
+		if len(got) != 2 || got[0].Kind == got[1].Kind || got[0].Token != phone.Token {
 			t.Fatalf("the pushes are %v, want one with content and one wake for the subscription", got)
 		}
 		for _, n := range got {
-			has := bytes.Contains(n.Payload, []byte(`"c":"`+base64.StdEncoding.EncodeToString(small.ciphertext)+`","title":"Skald"`))
+			has := bytes.Contains(n.Payload, []byte(`"c":"`+base64.StdEncoding.EncodeToString(small.Ciphertext)+`","title":"Skald"`))
 			if has != (n.Kind == push.Content) || len(n.Payload) > push.MaxWebPayload {
 				t.Errorf("the %v has %d bytes, with the message: %v; want the message only in a content push, within MaxWebPayload", n, len(n.Payload), has)
 			}
@@ -192,7 +190,7 @@ func TestExpendableMessagesAlwaysRing(t *testing.T) {
 		w.wantPushCount(502)
 		agent.exchange(agent.wrap(stored(phone, w.message(20), 600, 0)), "queue_full")
 		p := phone.connect()
-		p.wantMessages(h.agent, append(ms[:1], ms[502-199:]...)...)
+		p.WantMessages(h.agent, append(ms[:1], ms[502-199:]...)...)
 		p.wantNothing()
 	}, func(c *standalone.Config) { c.Limits.Relay.MessagesPerMinute = 0 })
 }
@@ -219,7 +217,7 @@ func TestHowLongAnUnusedPairingLives(t *testing.T) {
 					h.agent.connectAcking().close()
 				}
 				exists := func() bool {
-					ok, err := w.Node.Skald.IsMember(t.Context(), dialect.Group(h.ns[:]), fmt.Sprintf("%x", h.phones[0].key))
+					ok, err := w.Node.Skald.IsMember(t.Context(), dialect.Group(h.ns), fmt.Sprintf("%x", h.phones[0].Pub))
 					w.must(err)
 					return ok
 				}
