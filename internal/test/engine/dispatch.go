@@ -112,3 +112,12 @@ func (k *Socket) PastEnd(about any) bool {
 
 // pastEnd reports whether the next frame comes behind the Disconnect.
 func (k *Socket) pastEnd() bool { return len(k.inbound) > 0 && k.inbound[0].pastEnd }
+
+func count[T any](all []T, is func(T) bool) (n int) {
+	for _, x := range all {
+		if is(x) {
+			n++
+		}
+	}
+	return n
+}

@@ -29,10 +29,10 @@
 // database file, which is closed and opened again at every crash, or in DynamoDB. In some schedules
 // the relay's clock is set; timers, fronts, waiting jobs and peers are not affected.
 //
-// # All schedules
+// # Scripts
 //
-// A [Search] takes the place of the seed. It runs every schedule of a [Small] world within a
-// [Bound]. README.md says what that covers.
+// Peers act at random, so a particular race is rare. With [Engine.Follow] they follow a [Script]
+// each, and the seed decides only the order and the faults.
 //
 // # Mutations
 //

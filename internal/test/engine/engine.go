@@ -30,9 +30,10 @@ type Engine struct {
 	world    World
 	watch    Watcher
 	mutation *Mutation
-	walk     *walk // set while a search decides what happens
-	small    bool  // the schedule belongs to a search, from its preparation to its end
-	ending   bool  // the search has handed the schedule back to the world
+
+	beginScripts func() []Script // see Follow
+	scripts      []Script        // what is left of them
+	nextAct      int             // the first step at which a script goes on, unless nothing else can happen
 
 	outside func() *relay.Relay // see Outside
 
@@ -226,10 +227,12 @@ func (e *Engine) run() {
 		e.proc = e.newProcess()
 	}
 	e.calm = true
-	e.world.Begin()
+	e.begin()
 	e.calm = false
 	for end := e.Step + e.Plan.Steps; e.failure == nil && e.Step < end; {
-		e.runStep()
+		if !e.runStep() && e.Plan.Wait == 0 {
+			break // the scripts have ended
+		}
 	}
 	e.calm = true
 	if e.failure == nil {

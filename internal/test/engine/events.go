@@ -128,15 +128,12 @@ func (e *Engine) handle(k *Socket) {
 		return
 	}
 	ev.attempts++
-	p := e.frameProcess(k)
+	p := e.handlerProcess()
 	what := "frame"
 	if ev.kind == upPong {
 		what = "confirmed"
 	}
 	t := e.newTask(what, p, k)
-	if p.dedicated {
-		recordResult(t, p.relay)
-	}
 	t.ev = ev
 	t.Attempt = ev.attempts
 	t.Data = ev.data
@@ -150,9 +147,6 @@ func (e *Engine) handle(k *Socket) {
 	f := gateway.FrameEvent{Conn: k.ID, Data: slices.Clone(ev.data), Text: ev.text, At: ev.at}
 	if e.Plan.Mode == Functions {
 		f.ID = "f" + strconv.Itoa(ev.id)
-		if e.small { // the id must not depend on the order in which connections send
-			f.ID = string(k.ID) + "f" + strconv.Itoa(ev.nth)
-		}
 		if e.inBatch(ev) {
 			f.Followed = true
 			f.Redelivered = ev.attempts > 1
@@ -164,7 +158,7 @@ func (e *Engine) handle(k *Socket) {
 // inBatch reports whether a frame comes with successors in a batch of the queue, as every second one does. A
 // repetition of any other frame looks like a new message of the queue, as when the front has queued it twice.
 func (e *Engine) inBatch(ev *event) bool {
-	return !e.small && ev.kind != upPong && ev.id%2 == 0
+	return ev.kind != upPong && ev.id%2 == 0
 }
 
 // batchFails draws whether the invocation dies later in the frame's batch. That does not count towards the plan's

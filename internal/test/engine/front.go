@@ -56,7 +56,6 @@ func (f stepFront) Stat(ctx context.Context, c gateway.Conn) (st gateway.Stat, e
 			return gateway.ErrGone
 		}
 		st = gateway.Stat{ConnectedAt: k.OpenedAt, LastActiveAt: k.activeAt}
-		recordResult(t, st)
 		return nil
 	})
 	return st, err

@@ -22,7 +22,6 @@ type job struct {
 	again   bool // it is redelivered although it has succeeded
 	// behind is the id of the last frame ahead of the job, in a queue that carries both frames and jobs.
 	behind int
-	name   sum // identifies the job in a search
 	// unanswered counts the pushes that got no answer in the unbroken line of jobs that has led to this one.
 	unanswered int
 }

@@ -137,12 +137,14 @@ func (e *Engine) listChoices() (frozen bool) {
 		add(choice{kind: doSweep, weight: 2})
 	}
 	if !e.calm {
-		e.world.Acts(func(weight int, act func()) {
+		e.listActs(func(weight int, act func()) {
 			if weight > 0 {
 				add(choice{kind: doAct, weight: weight, act: act})
 			}
 		})
-		add(choice{kind: doWait, weight: e.Plan.Wait})
+		if e.Plan.Wait > 0 {
+			add(choice{kind: doWait, weight: e.Plan.Wait})
+		}
 		if e.Plan.Jumps {
 			add(choice{kind: doClock, weight: 1 + e.Plan.MoreJumps})
 		}

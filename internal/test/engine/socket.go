@@ -31,7 +31,6 @@ type Socket struct {
 	idleAfter time.Duration // the idle timeout that the handler asked for; 0 for the front's default
 
 	engine *Engine
-	warm   *process // see frameProcess
 
 	// The front.
 	open           bool // Connect has returned
@@ -57,7 +56,6 @@ type Socket struct {
 	attached bool // the peer reads and writes
 	vanished bool // the network is gone and the front does not know
 	cutAt    time.Time
-	sent     int // the number of frames sent
 }
 
 type eventKind uint8
@@ -71,7 +69,6 @@ const (
 // event is what the front has received and not yet handled.
 type event struct {
 	id       int
-	nth      int // among the frames of its connection
 	kind     eventKind
 	data     []byte
 	text     bool
@@ -116,9 +113,6 @@ func (e *Engine) Dial(owner any, name, path string, header http.Header, remote b
 		engine: e, ID: gateway.Conn("c" + strconv.Itoa(len(e.list)+1)),
 		Name: name, Owner: owner, Path: path, attached: true, Dialed: e.Step,
 	}
-	if e.walk != nil { // the id must not depend on who dials first
-		k.ID = e.walk.conn
-	}
 	e.socks[k.ID] = k
 	e.list = append(e.list, k)
 	e.connect(k, header, remote)
@@ -138,9 +132,7 @@ func (k *Socket) SendAbout(data []byte, text bool, about any) {
 	}
 	k.activeAt = ev.at
 	e.frameCount++
-	k.sent++
 	ev.id = e.frameCount
-	ev.nth = k.sent
 	if e.trace != nil {
 		e.tracef("%v sends %s", k, e.describeData(data, text))
 	}
@@ -365,7 +357,7 @@ func (e *Engine) deliverPosted() {
 // after the relay has closed a connection, so both are simulated.
 func (k *Socket) code() gateway.CloseCode {
 	switch {
-	case k.byPeer, k.Code != 0 && k.Dialed%2 == 0 && !k.engine.small && k.engine.Plan.Mode == Functions:
+	case k.byPeer, k.Code != 0 && k.Dialed%2 == 0 && k.engine.Plan.Mode == Functions:
 		return gateway.CloseNormal
 	default:
 		return gateway.CloseAbnormal

@@ -162,7 +162,6 @@ func (st stepTable) Get(ctx context.Context, k table.Key) (it table.Item, err er
 	t := taskOf(ctx)
 	err = t.step(ctx, op{kind: opRead, name: "get", key: k}, func() error {
 		it, err = st.e.base(k.Partition).Get(background, k)
-		recordResult(t, it)
 		st.e.watch.Read(t, k, it, err)
 		return err
 	})
@@ -174,7 +173,6 @@ func (st stepTable) Query(ctx context.Context, q table.Query) (p table.Page, err
 	o := op{kind: opRead, name: "query", key: table.Key{Partition: q.Partition, Sort: q.Prefix + q.After}}
 	err = t.step(ctx, o, func() error {
 		p, err = st.e.base(q.Partition).Query(background, q)
-		recordResult(t, p)
 		st.e.watch.Queried(t, q)
 		return err
 	})
@@ -185,7 +183,6 @@ func (st stepTable) Write(ctx context.Context, o table.Op) (old table.Item, err 
 	t := taskOf(ctx)
 	err = t.step(ctx, op{kind: opWrite, name: "write", ops: []table.Op{o}}, func() error {
 		old, err = st.e.base(o.Key.Partition).Write(background, o)
-		recordResult(t, old)
 		if err == nil {
 			st.e.world.Wrote(t, []table.Op{o})
 		}

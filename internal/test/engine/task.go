@@ -57,7 +57,6 @@ type Task struct {
 	unanswered    int  // if its push got no answer, one more than that of its job
 	done          bool
 	attended      []gateway.Conn
-	local         local // in a search
 }
 
 // Attended reports whether the task has tried to close k, or has queued a job that ends it.
@@ -173,7 +172,6 @@ type waiting struct {
 	ctx     context.Context
 	release chan verdict
 	frozen  int // not to be picked before this step
-	name    sum // in a search
 }
 
 type taskKey struct{}
@@ -239,7 +237,6 @@ func (w *waiting) perform(v verdict, do func() error) error {
 	e.slow = v == vanish
 	e.watch.Step(w.task)
 	err := do()
-	recordResult(w.task, err)
 	e.watch.Step(w.task)
 	e.traceOp(w, v, err)
 	return err

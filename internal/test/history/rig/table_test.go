@@ -14,7 +14,7 @@ func TestMutationsAreListed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	row := regexp.MustCompile("(?m)^\\| (\\w+ `[a-z-]+`) \\| \\d[^|]* \\| (?:[\\d,]+|no) \\| (?:[\\d,]+|invisible) \\|$")
+	row := regexp.MustCompile("(?m)^\\| (\\w+ `[a-z-]+`) \\| \\d[^|]* \\| (?:[\\d,]+|invisible) \\|$")
 	rows := map[string]bool{}
 	for _, found := range row.FindAllStringSubmatch(string(doc), -1) {
 		rows[strings.ToLower(found[1])] = true

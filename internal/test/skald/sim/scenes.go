@@ -18,6 +18,16 @@ func (w *world) harsh() bool { return w.e.Seed >= engine.Harsh }
 // connected reports whether a peer has a connection on which it was admitted.
 func (p *peer) connected() bool { return p.connection != nil && p.connection.authed }
 
+// admit connects a peer, and reports whether no property has been violated.
+func (w *world) admit(p *peer, role authRole) bool {
+	p.connect(role)
+	w.e.Rest(0)
+	if p.connection == nil {
+		w.e.Violate(propStuck, "%v could not connect in a calm world", p)
+	}
+	return !w.e.Failed()
+}
+
 func (w *world) runScriptedRaces() {
 	if w.e.Plan.Mode != engine.Functions {
 		return

@@ -1,15 +1,19 @@
 package sim
 
-import "blindpost/internal/test/engine"
+import (
+	"testing"
 
-// Small returns the scenarios that are small enough for an exhaustive search of their schedules.
-func Small() []engine.Small {
-	return []engine.Small{{Name: "takeover", Make: func(e *engine.Engine) (engine.World, func() []engine.Script) {
+	"blindpost/internal/test/engine"
+)
+
+func TestTakeoverWhileAViewerArrives(t *testing.T) {
+	suite.HoldScripted(t, func(e *engine.Engine) engine.World {
 		w := newWorld(e)
 		w.plan = plan{boats: 1, viewers: 2, seats: 2}
 		w.wellBehaved = true
-		return w, w.oneTakeover
-	}}}
+		e.Follow(w.oneTakeover)
+		return w
+	}, "roster-without-version")
 }
 
 // oneTakeover sets up a boat that connects again while its old connection is open. One viewer is

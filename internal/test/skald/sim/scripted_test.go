@@ -1,42 +1,41 @@
 package sim
 
-import "blindpost/internal/test/engine"
+import (
+	"testing"
 
-// Small returns the worlds that are small enough for an exhaustive search.
-func Small() []engine.Small {
-	return []engine.Small{
-		small("pairing", plan{phones: 2, cap: 200}, (*world).oneToken),
-		small("revocation", plan{phones: 1, cap: 200, paired: true}, (*world).oneRevocation),
-		small("mailbox", plan{phones: 2, cap: 2, paired: true}, (*world).threeMessages),
-	}
+	"blindpost/internal/test/engine"
+)
+
+func TestTwoPhonesWithOneToken(t *testing.T) {
+	suite.HoldScripted(t, scriptedWorld(plan{phones: 2, cap: 200}, (*world).oneToken), "token-compare-then-set")
 }
 
-func small(name string, p plan, start func(*world, *namespace) []engine.Script) engine.Small {
+func TestRevocationDuringADrain(t *testing.T) {
+	suite.HoldScripted(t, scriptedWorld(plan{phones: 1, cap: 200, paired: true}, (*world).oneRevocation), "revoked-under-way")
+}
+
+func TestReconnectToAFullMailbox(t *testing.T) {
+	suite.HoldScripted(t, scriptedWorld(plan{phones: 2, cap: 2, paired: true}, (*world).threeMessages), "open-without-looking")
+}
+
+// scriptedWorld returns a world of one namespace, whose peers follow the scripts that begin returns.
+func scriptedWorld(p plan, begin func(*world, *namespace) []engine.Script) func(*engine.Engine) engine.World {
 	p.namespaces = 1
 	p.ttl = messageTTL
-	return engine.Small{Name: name, Make: func(e *engine.Engine) (engine.World, func() []engine.Script) {
+	return func(e *engine.Engine) engine.World {
 		e.Plan.Drain = 2 // a drain of three frames pauses
 		w := &world{e: e, plan: p}
 		w.model.init(w)
 		w.build()
-		return w, func() []engine.Script {
+		e.Follow(func() []engine.Script {
 			w.Begin()
 			if e.Failed() {
 				return nil
 			}
-			return start(w, w.spaces[0])
-		}
-	}}
-}
-
-// admit connects a peer, and reports whether no property has been violated.
-func (w *world) admit(p *peer, role authRole) bool {
-	p.connect(role)
-	w.e.Rest(0)
-	if p.connection == nil {
-		w.e.Violate(propStuck, "%v could not connect in a calm world", p)
+			return begin(w, w.spaces[0])
+		})
+		return w
 	}
-	return !w.e.Failed()
 }
 
 // threeMessages: two senders write to a phone that has room for two messages. It loses its

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"testing"
 	"time"
 
 	"blindpost/internal/test/engine"
@@ -9,15 +10,15 @@ import (
 	"blindpost/shared/dialect/agentknock"
 )
 
-// Small returns the scenarios that are small enough for an exhaustive search of their schedules.
-func Small() []engine.Small {
-	return []engine.Small{{Name: "exchange", Make: func(e *engine.Engine) (engine.World, func() []engine.Script) {
+func TestExchangeWhileBothReconnect(t *testing.T) {
+	suite.HoldScripted(t, func(e *engine.Engine) engine.World {
 		w := newWorld(e)
 		w.plan = plan{}
 		w.limits = agentknock.DefaultLimits()
 		w.wellBehaved = true
-		return w, w.oneExchange
-	}}}
+		e.Follow(w.oneExchange)
+		return w
+	}, "lost-update")
 }
 
 // oneExchange sets up a request, its response and its completion. Each side loses its network once,
