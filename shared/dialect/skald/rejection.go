@@ -22,10 +22,10 @@ func awaitsDecision(m *core.Member) bool {
 }
 
 // hasSentList reports whether a plain Authorize of the agent's connection c has been answered before this frame.
-func hasSentList(c *core.Conn) bool { return c.Marked }
+func hasSentList(c *core.Conn) bool { return c.ProtocolFlag }
 
 // setHasSentList makes hasSentList true, for later frames once Conns.SaveDone has stored it.
-func setHasSentList(c *core.Conn) { c.Marked = true }
+func setHasSentList(c *core.Conn) { c.ProtocolFlag = true }
 
 // rejectOmitted stops announcing the pending clients that a list leaves out on purpose. Skald has no other way to
 // reject a client, and the published agent would authorise one that is announced while its pairing dialog is open. The

@@ -49,8 +49,8 @@ type Conn struct {
 	Private []byte
 	// Drain is stored for the message store; see [Conns.SaveDrain].
 	Drain Drain
-	// Marked is a flag for the protocol's own use. [Conns.SaveDone] stores it, so only later frames see it.
-	Marked bool
+	// ProtocolFlag is for the protocol's own use. [Conns.SaveDone] stores it, so only later frames see it.
+	ProtocolFlag bool
 
 	// Stored, and owned by the core.
 	windows       [budgets]rate.Window // the rate limits, on Lambda

@@ -47,8 +47,8 @@ func (c *Conn) attrs() table.Attrs {
 	if c.WantsCloseNotice {
 		a[recCloseNotice] = table.Number(1)
 	}
-	if c.Marked {
-		a[recMarked] = table.Number(1)
+	if c.ProtocolFlag {
+		a[recProtocolFlag] = table.Number(1)
 	}
 	if len(c.notices) > 0 {
 		a[recNotices] = c.noticesAttr()
@@ -99,7 +99,7 @@ func connFrom(id gateway.Conn, it table.Item) *Conn {
 		Drain:         Drain{Posted: a[recDrained].Num(), Paused: a[recDrainPaused].Num()},
 		acks:          a[recAcks].Num() == 1,
 		envelope:      a[recEnvelope].Num(),
-		Marked:        a[recMarked].Num() == 1,
+		ProtocolFlag:  a[recProtocolFlag].Num() == 1,
 		kept:          a,
 		closedByRelay: a[recClosed].Num() == 1,
 

@@ -75,15 +75,15 @@ func (cs *Conns) SaveDrain(ctx context.Context, c *Conn) error {
 	return cs.patch(ctx, c.ID, op)
 }
 
-// SaveDone calls [Conn.Done], and writes only that and c.Marked. It writes nothing if neither is needed.
+// SaveDone calls [Conn.Done], and writes only that and c.ProtocolFlag. It writes nothing if neither is needed.
 func (cs *Conns) SaveDone(ctx context.Context, c *Conn) error {
 	set := table.Attrs{}
 	if c.frameMayRepeat() {
 		c.Done()
 		set[recDone] = c.doneAttr()
 	}
-	if c.Marked {
-		set[recMarked] = table.Number(1)
+	if c.ProtocolFlag {
+		set[recProtocolFlag] = table.Number(1)
 	}
 	if len(set) == 0 {
 		return nil
