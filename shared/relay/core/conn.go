@@ -94,9 +94,9 @@ type prefetchedMembers struct {
 type Drain struct {
 	// Posted is the sequence number of the last frame that was posted.
 	Posted int64
-	// Paused is the sequence number of the frame whose confirmation the drain waits for, or 0 if the drain is not
-	// paused.
-	Paused int64
+	// AwaitedSeq is the sequence number of the frame whose confirmation the drain waits for, or 0 if the drain
+	// is not paused.
+	AwaitedSeq int64
 }
 
 // Joined reports whether the connection belongs to a member.

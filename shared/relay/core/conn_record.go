@@ -67,8 +67,8 @@ func (c *Conn) attrs() table.Attrs {
 	if c.Drain.Posted != 0 {
 		a[recDrained] = table.Number(c.Drain.Posted)
 	}
-	if c.Drain.Paused != 0 {
-		a[recDrainPaused] = table.Number(c.Drain.Paused)
+	if c.Drain.AwaitedSeq != 0 {
+		a[recDrainAwaited] = table.Number(c.Drain.AwaitedSeq)
 	}
 	return a
 }
@@ -96,7 +96,7 @@ func connFrom(id gateway.Conn, it table.Item) *Conn {
 		overdue:       gateway.Conn(a[recOverdue].Str()),
 		memberLeft:    a[recLeft].Num() == 1,
 		mailboxID:     a[recMailboxID].Str(),
-		Drain:         Drain{Posted: a[recDrained].Num(), Paused: a[recDrainPaused].Num()},
+		Drain:         Drain{Posted: a[recDrained].Num(), AwaitedSeq: a[recDrainAwaited].Num()},
 		acks:          a[recAcks].Num() == 1,
 		envelope:      a[recEnvelope].Num(),
 		ProtocolFlag:  a[recProtocolFlag].Num() == 1,

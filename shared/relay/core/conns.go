@@ -67,10 +67,10 @@ func (cs *Conns) Save(ctx context.Context, c *Conn, conds ...table.Cond) error {
 // would undo that change.
 func (cs *Conns) SaveDrain(ctx context.Context, c *Conn) error {
 	op := table.Op{Set: table.Attrs{recDrained: table.Number(c.Drain.Posted)}}
-	if c.Drain.Paused != 0 {
-		op.Set[recDrainPaused] = table.Number(c.Drain.Paused)
+	if c.Drain.AwaitedSeq != 0 {
+		op.Set[recDrainAwaited] = table.Number(c.Drain.AwaitedSeq)
 	} else {
-		op.Remove = []string{recDrainPaused}
+		op.Remove = []string{recDrainAwaited}
 	}
 	return cs.patch(ctx, c.ID, op)
 }

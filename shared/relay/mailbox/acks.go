@@ -65,7 +65,7 @@ func (b *Mailbox) Acknowledge(ctx context.Context, c *core.Conn, through int64) 
 	if err := b.queues.confirm(ctx, c.Group, c.Member, c.MailboxID(), marks); err != nil {
 		return err
 	}
-	endsPause := isPaused(c) && through >= c.Drain.Paused // Paused is the seq that the drain waits for
+	endsPause := isPaused(c) && through >= c.Drain.AwaitedSeq
 	// On Lambda, an earlier run for this acknowledgement may have ended the pause and then failed. This run finds no
 	// pause, and no further acknowledgement will come, so the drain would stall. Drain thus also runs when the peer
 	// acknowledges the last entry that a drain has posted (Drain.Posted). A needless Drain is harmless, because it does

@@ -190,7 +190,7 @@ func (b *Mailbox) isLastUnacked(ctx context.Context, m recipient, seq int64) (bo
 			return false, err
 		}
 		// The drain waits for this very acknowledgement, so the probe is due even if the entry has left the queue.
-		if c.Drain.Paused == seq {
+		if c.Drain.AwaitedSeq == seq {
 			return true, nil
 		}
 		// A slow drain has posted the entry and has not saved its progress yet. It may still pause or end there, and

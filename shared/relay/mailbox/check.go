@@ -56,11 +56,11 @@ func (c *Check) Faults(exact, records bool) []string {
 // checkDrain checks the saved progress of a connection's drain. m is nil if the connection has no member.
 func (c *Check) checkDrain(x *core.Conn, m *core.Member) {
 	switch d := x.Drain; {
-	case d.Paused > d.Posted:
-		c.Failf("connection %s waits for number %d and has posted up to %d", x.ID, d.Paused, d.Posted)
+	case d.AwaitedSeq > d.Posted:
+		c.Failf("connection %s waits for number %d and has posted up to %d", x.ID, d.AwaitedSeq, d.Posted)
 	case m == nil:
 	case m.Conn == x.ID && m.Open() && isPaused(x):
-		c.Failf("connection %s is open and waits for number %d", x.ID, d.Paused)
+		c.Failf("connection %s is open and waits for number %d", x.ID, d.AwaitedSeq)
 	case x.MailboxID() == m.MailboxID && d.Posted > (recipient{m}).tail():
 		c.Failf("connection %s has posted up to %d of %d", x.ID, d.Posted, recipient{m}.tail())
 	}

@@ -28,7 +28,7 @@ func (b *Mailbox) Drain(ctx context.Context, c *core.Conn) error { return b.Drai
 // DrainFrom is Drain for a caller that has just read the member of c. It reads the member itself if current is nil.
 func (b *Mailbox) DrainFrom(ctx context.Context, c *core.Conn, current *core.Member) (err error) {
 	if isPaused(c) { // each call resumes a paused drain
-		c.Drain.Paused = 0
+		c.Drain.AwaitedSeq = 0
 		if err := b.deps.Conns.SaveDrain(ctx, c); err != nil {
 			return err
 		}

@@ -24,7 +24,7 @@ func (b *Mailbox) Confirmed(ctx context.Context, c *core.Conn, marks []uint64) e
 		return nil
 	}
 	for _, mark := range marks {
-		if markSeq(mark) == c.Drain.Paused {
+		if markSeq(mark) == c.Drain.AwaitedSeq {
 			return b.Drain(ctx, c)
 		}
 	}

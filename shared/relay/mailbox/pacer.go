@@ -93,7 +93,7 @@ func (p *pacer) isOutOfTime() bool { return p.now().Sub(p.began) >= paceTime }
 // confirmation of the last pending frame, or in a job if no confirmation will come.
 func (b *Mailbox) saveProgress(ctx context.Context, c *core.Conn, p *pacer) error {
 	if p.full {
-		c.Drain.Paused = p.lastPending
+		c.Drain.AwaitedSeq = p.lastPending
 	}
 	if err := b.deps.Conns.SaveDrain(ctx, c); err != nil {
 		return err
@@ -105,5 +105,5 @@ func (b *Mailbox) saveProgress(ctx context.Context, c *core.Conn, p *pacer) erro
 	return nil
 }
 
-// isPaused reports whether the drain of c waits for the confirmation of entry c.Drain.Paused.
-func isPaused(c *core.Conn) bool { return c.Drain.Paused != 0 }
+// isPaused reports whether the drain of c waits for the confirmation of entry c.Drain.AwaitedSeq.
+func isPaused(c *core.Conn) bool { return c.Drain.AwaitedSeq != 0 }
