@@ -90,10 +90,10 @@ type Message struct {
 type Stat struct {
 	ConnectedAt  time.Time
 	LastActiveAt time.Time
-	// Unanswered is the time since which the front has been waiting for a confirmation without
+	// WaitingSince is the time since which the front has been waiting for a confirmation without
 	// reading anything from the peer. It is zero if the front is not waiting, is still sending, or
 	// cannot tell.
-	Unanswered time.Time
+	WaitingSince time.Time
 }
 
 // Front is what a handler can do with a connection. All methods are safe for

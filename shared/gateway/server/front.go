@@ -38,7 +38,7 @@ func (s *Server) Stat(_ context.Context, id gateway.Conn) (gateway.Stat, error) 
 		LastActiveAt: s.at(time.Duration(c.lastRead.Load())),
 	}
 	if since, waits := c.unanswered(); waits {
-		stat.Unanswered = s.at(since)
+		stat.WaitingSince = s.at(since)
 	}
 	return stat, nil
 }

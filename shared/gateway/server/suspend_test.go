@@ -75,10 +75,10 @@ func TestStoppedWhileAPingIsUnderWay(t *testing.T) {
 		suspend(time.Hour)
 		silent := func() time.Duration {
 			stat, err := s.Stat(t.Context(), id)
-			if err != nil || stat.Unanswered.IsZero() {
+			if err != nil || stat.WaitingSince.IsZero() {
 				t.Fatalf("Stat = %v, %v, want an unanswered ping", stat, err)
 			}
-			return s.at(s.now()).Sub(stat.Unanswered)
+			return s.at(s.now()).Sub(stat.WaitingSince)
 		}
 		if d := silent(); d != 0 {
 			t.Errorf("at the resume silent for %v, want 0", d)
@@ -138,8 +138,8 @@ func TestIdleServerTicksSlowly(t *testing.T) {
 		p.wantPing()
 		time.Sleep(tick)
 		suspend(4 * time.Second)
-		if stat, err := s.Stat(t.Context(), id); err != nil || !stat.Unanswered.Equal(s.at(s.now())) {
-			t.Errorf("after a stop of 4 s the peer is silent for %v: %v, want 0", s.at(s.now()).Sub(stat.Unanswered), err)
+		if stat, err := s.Stat(t.Context(), id); err != nil || !stat.WaitingSince.Equal(s.at(s.now())) {
+			t.Errorf("after a stop of 4 s the peer is silent for %v: %v, want 0", s.at(s.now()).Sub(stat.WaitingSince), err)
 		}
 	})
 }

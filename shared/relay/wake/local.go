@@ -44,7 +44,7 @@ func (p *pongLiveness) silentSince(ctx context.Context, id gateway.Conn) (time.T
 	if errors.Is(err, gateway.ErrGone) {
 		return time.Time{}, nil
 	}
-	return s.Unanswered, err
+	return s.WaitingSince, err
 }
 
 // watch schedules a job that checks for a pong after frame seq was posted, unless the connection already has

@@ -18,7 +18,7 @@ type pingingFront struct {
 }
 
 func (f pingingFront) Stat(context.Context, gateway.Conn) (gateway.Stat, error) {
-	return gateway.Stat{Unanswered: f.since}, nil
+	return gateway.Stat{WaitingSince: f.since}, nil
 }
 
 // The steps follow one connection, with a Limits.Silence of one second.
