@@ -59,7 +59,7 @@ const (
 	exchangeCompletion    = "cp" // the Delivery of its completion
 	exchangeResumed       = "hd" // 1 when the client has asked for the state since its last message
 	exchangeBehind        = "bh" // 1: the device did not ack the waiting message in time
-	exchangeLastRepost    = "rm" // what was last posted to the device again, and where; see record.LastRepost
+	exchangeLastRepost    = "rm" // what was last posted to the device again, and where; see exchangeRecord.LastRepost
 	exchangeAddress       = "ad" // of an initial pairing: the address
 	exchangeNetwork       = "nt" // and the network address from which it came
 	exchangeClientFrame   = "fc" // the id of the frame of the client that has changed it last

@@ -18,9 +18,9 @@ import (
 type check struct {
 	now       time.Time
 	counters  map[table.Key]usage
-	exchanges map[table.Key]*record    // the live ones
-	entries   map[table.Key]indexEntry // the live ones
-	payloads  map[table.Key]int64      // their sizes
+	exchanges map[table.Key]*exchangeRecord // the live ones
+	entries   map[table.Key]indexEntry      // the live ones
+	payloads  map[table.Key]int64           // their sizes
 }
 
 // NewChecker begins a check of this protocol's items.
@@ -28,7 +28,7 @@ func (d *Dialect) NewChecker() core.Checker {
 	return &check{
 		// Ignore exchanges that expire during the scan, because only some of their items may be seen.
 		now:      d.deps.Now().Add(time.Second),
-		counters: map[table.Key]usage{}, exchanges: map[table.Key]*record{}, entries: map[table.Key]indexEntry{}, payloads: map[table.Key]int64{},
+		counters: map[table.Key]usage{}, exchanges: map[table.Key]*exchangeRecord{}, entries: map[table.Key]indexEntry{}, payloads: map[table.Key]int64{},
 	}
 }
 
@@ -44,7 +44,7 @@ func (c *check) Visit(it table.Item) {
 			c.entries[it.Key] = e
 		}
 	case strings.HasPrefix(sort, exchangeSort):
-		if x := recordFrom(strings.TrimPrefix(sort, exchangeSort), it.Attrs); x.Live() && c.now.Before(x.Deadline) {
+		if x := exchangeRecordFrom(strings.TrimPrefix(sort, exchangeSort), it.Attrs); x.Live() && c.now.Before(x.Deadline) {
 			c.exchanges[it.Key] = x
 		}
 	}

@@ -42,7 +42,7 @@ type command struct {
 	// The following fields are set while the command is applied.
 
 	// placeholder is what an earlier resume has stored under the exchange's key, or nil; see placeholder.go.
-	placeholder *record
+	placeholder *exchangeRecord
 	// checkPayloads is set after repeated conflicts, which a missing payload can cause; see
 	// expireIfPayloadMissing.
 	checkPayloads bool
@@ -96,7 +96,7 @@ func deviceCommand(c *core.Conn, f frame) command {
 // outcome is the result of applying a command, from which the caller decides what to post.
 type outcome struct {
 	// x is the exchange after the command, nil if there is none.
-	x       *record
+	x       *exchangeRecord
 	verdict Verdict
 	// redelivered says that an earlier run of this frame has changed the exchange. That run may have died before it
 	// posted anything, so the caller posts the same frames again.

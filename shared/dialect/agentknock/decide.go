@@ -12,7 +12,7 @@ import (
 
 // decide returns the outcome of a command on the exchange x, and the step to write. The step is nil if there is nothing
 // to write.
-func (ex *exchanges) decide(cmd command, x *record) (outcome, *step) {
+func (ex *exchanges) decide(cmd command, x *exchangeRecord) (outcome, *step) {
 	now := ex.deps.Now()
 	lim := ex.limits.Load()
 	d := newDecision(cmd, x)
@@ -42,7 +42,7 @@ func (ex *exchanges) decide(cmd command, x *record) (outcome, *step) {
 type decision struct {
 	cmd command
 	// before is the exchange as it was read. after is the copy that the steps change.
-	before, after *record
+	before, after *exchangeRecord
 	verdict       Verdict
 
 	changed     bool // the state machine has moved
@@ -54,7 +54,7 @@ type decision struct {
 }
 
 // newDecision runs the state machine, and compares the command with the exchange x.
-func newDecision(cmd command, x *record) decision {
+func newDecision(cmd command, x *exchangeRecord) decision {
 	after := x.nextVersion()
 	d := decision{cmd: cmd, before: x, after: after}
 	switch {

@@ -164,7 +164,7 @@ func (fh *frameHandler) onDeviceResume(ctx context.Context, c *core.Conn, keys d
 
 // repostOnResume posts the waiting message of kind k to the device that has asked for it. If the window is full, a
 // flush posts it later.
-func (fh *frameHandler) repostOnResume(ctx context.Context, c *core.Conn, keys deviceKeys, x *record, k kind) error {
+func (fh *frameHandler) repostOnResume(ctx context.Context, c *core.Conn, keys deviceKeys, x *exchangeRecord, k kind) error {
 	p := outgoing{scope: x.scope(k), address: x.Address, again: true}
 	post, err := fh.outbox.reserve(ctx, c.ID, x, p)
 	if err != nil || !post {

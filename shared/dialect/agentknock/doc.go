@@ -64,7 +64,7 @@
 // To follow a request, read dispatch.go, client.go, exchanges.go and outbox.go in that order.
 //
 // The wire format is in frame.go, json*.go, path.go and ids.go, and the stored format in keys.go,
-// attributes.go, record.go, index.go, clientrecord.go and session.go. operate.go and check.go serve the
+// attributes.go, exchangerecord.go, index.go, clientrecord.go and session.go. operate.go and check.go serve the
 // operator's commands. Only Lambda needs lambda.go, placeholder.go, ack_order.go and swapped_acks.go: there
 // handlers overlap or die, and frames are reordered.
 //

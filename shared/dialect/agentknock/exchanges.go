@@ -86,7 +86,7 @@ func (ex *exchanges) tryApply(ctx context.Context, keys deviceKeys, cmd command)
 }
 
 // load returns the client of a command, and the record under its exchange's key. Either may be nil.
-func (ex *exchanges) load(ctx context.Context, keys deviceKeys, cmd command) (client *clientRecord, x *record, err error) {
+func (ex *exchanges) load(ctx context.Context, keys deviceKeys, cmd command) (client *clientRecord, x *exchangeRecord, err error) {
 	client = cmd.client
 	if !cmd.clientRead {
 		if client, err = ex.store.loadClient(ctx, keys, cmd.Client); err != nil {
@@ -118,7 +118,7 @@ func (ex *exchanges) applyToUnknown(ctx context.Context, keys deviceKeys, cmd co
 }
 
 // applyToExisting applies a command to the exchange x, and writes the result if it differs and there is room for it.
-func (ex *exchanges) applyToExisting(ctx context.Context, keys deviceKeys, cmd command, client *clientRecord, x *record) (outcome, error) {
+func (ex *exchanges) applyToExisting(ctx context.Context, keys deviceKeys, cmd command, client *clientRecord, x *exchangeRecord) (outcome, error) {
 	cmd, err := ex.dropClosedConn(ctx, cmd, x)
 	if err != nil {
 		return outcome{}, err
@@ -147,8 +147,8 @@ func (ex *exchanges) applyToExisting(ctx context.Context, keys deviceKeys, cmd c
 // dropClosedConn returns the command without its connection, if that is older than the exchange's newest one and is gone.
 //
 // A client sends a frame, loses its connection and goes on with a new one, and the old frame is handled last. Associating
-// its dead connection could push the one that the client uses out of record.Conns.
-func (ex *exchanges) dropClosedConn(ctx context.Context, cmd command, x *record) (command, error) {
+// its dead connection could push the one that the client uses out of exchangeRecord.Conns.
+func (ex *exchanges) dropClosedConn(ctx context.Context, cmd command, x *exchangeRecord) (command, error) {
 	if !cmd.offersConn() || slices.Contains(x.Conns, cmd.conn) || !cmd.connAt.Before(x.ConnAt) {
 		return cmd, nil
 	}
@@ -178,7 +178,7 @@ func (ex *exchanges) begin(ctx context.Context, keys deviceKeys, cmd command, cl
 	}
 	size := int64(len(cmd.payload))
 	now := ex.deps.Now()
-	x := &record{
+	x := &exchangeRecord{
 		Exchange: Begun(), ID: cmd.Request, Client: cmd.Client,
 		Seq: u.Seq + 1, Sizes: map[kind]int64{request: size},
 		Conns: []gateway.Conn{cmd.conn}, ConnAt: cmd.connAt, ClientFrame: cmd.frameID, Deadline: now.Add(ex.limits.Load().ExchangeTTL),
@@ -218,7 +218,7 @@ func (ex *exchanges) recordUsedID(ctx context.Context, keys deviceKeys, cmd comm
 	if err != nil {
 		return outcome{}, err
 	}
-	x := &record{ID: cmd.Request, Client: cmd.Client, ClientFrame: cmd.frameID}
+	x := &exchangeRecord{ID: cmd.Request, Client: cmd.Client, ClientFrame: cmd.frameID}
 	if cmd.pairing != nil {
 		x.Address = cmd.pairing.Address
 		x.Network = cmd.pairing.Network

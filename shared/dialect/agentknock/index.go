@@ -10,7 +10,7 @@ import (
 // query of the index tells a flush what waits for the device, and a recount what is stored, without reading any exchange.
 
 // openAttrs returns the attributes of a live exchange's index entry.
-func (x *record) openAttrs() table.Attrs {
+func (x *exchangeRecord) openAttrs() table.Attrs {
 	a := sparse{}
 	a.text(openID, x.ID)
 	a.text(openClient, x.Client)
@@ -30,7 +30,7 @@ type indexEntry struct {
 	address, network    string
 	bytes               int64
 	request, completion bool // whether that message waits for the device
-	behind              bool // see record.Behind
+	behind              bool // see exchangeRecord.Behind
 	// deadline is that of the exchange. The item stays up to a second longer.
 	deadline time.Time
 }

@@ -127,7 +127,7 @@ func (ob *outbox) tryPostPayload(ctx context.Context, c gateway.Conn, keys devic
 
 // deliver posts a message to the device if it is connected, else asks for a push. The
 // message is stored, so a failure here cannot lose it.
-func (ob *outbox) deliver(ctx context.Context, keys deviceKeys, x *record, p outgoing) error {
+func (ob *outbox) deliver(ctx context.Context, keys deviceKeys, x *exchangeRecord, p outgoing) error {
 	m, err := ob.store.loadDevice(ctx, keys)
 	if err != nil || m == nil {
 		return err
@@ -137,7 +137,7 @@ func (ob *outbox) deliver(ctx context.Context, keys deviceKeys, x *record, p out
 
 // deliverForClient is deliver for the handler of a client's frame. before is the device as that handler has read it. A nil
 // payload is read from the table.
-func (ob *outbox) deliverForClient(ctx context.Context, keys deviceKeys, before *core.Member, x *record, k kind, payload []byte) error {
+func (ob *outbox) deliverForClient(ctx context.Context, keys deviceKeys, before *core.Member, x *exchangeRecord, k kind, payload []byte) error {
 	m, err := ob.reloadDevice(ctx, keys, before)
 	if err != nil || m == nil {
 		return err
@@ -154,7 +154,7 @@ func (ob *outbox) deliverForClient(ctx context.Context, keys deviceKeys, before 
 // A request also waits until the drain has ended (takesMessages), or it would overtake older ones. A completion must not
 // wait for that: finishDrain notices only new exchanges, so the drain could end without it. It cannot overtake its own
 // request, because callers pass it only once that is delivered.
-func (ob *outbox) deliverTo(ctx context.Context, keys deviceKeys, m *core.Member, x *record, p outgoing) error {
+func (ob *outbox) deliverTo(ctx context.Context, keys deviceKeys, m *core.Member, x *exchangeRecord, p outgoing) error {
 	if !hasConn(m) || ob.deps.Front.Gone(m.Conn) { // after a crash the item can name a connection of the dead process
 		ob.deps.Observer.Message(core.ClassStored, core.Stored)
 		return ob.wake(ctx, m)
@@ -184,7 +184,7 @@ func (ob *outbox) deliverTo(ctx context.Context, keys deviceKeys, m *core.Member
 // handleFailedPost sees to it that the device m still gets a message whose post has failed with cause. After a first
 // failure a job tries again. After a second, or if the connection is gone, the device is woken, and gets the message
 // from the drain of its next connection.
-func (ob *outbox) handleFailedPost(ctx context.Context, keys deviceKeys, m *core.Member, x *record, p outgoing, cause error) error {
+func (ob *outbox) handleFailedPost(ctx context.Context, keys deviceKeys, m *core.Member, x *exchangeRecord, p outgoing, cause error) error {
 	if errors.Is(cause, gateway.ErrGone) {
 		ob.deps.Observer.Message(core.ClassStored, core.Stored)
 		ob.deps.Sessions.ReportLost(ctx, m)
@@ -204,7 +204,7 @@ func (ob *outbox) handleFailedPost(ctx context.Context, keys deviceKeys, m *core
 //
 // Unlike deliverTo it asks for no push, because the request is not new. If the connection is gone, ReportLost has the
 // device taken offline, and MemberLeft then sees to the push for what still waits.
-func (ob *outbox) repostRequest(ctx context.Context, keys deviceKeys, m *core.Member, x *record) error {
+func (ob *outbox) repostRequest(ctx context.Context, keys deviceKeys, m *core.Member, x *exchangeRecord) error {
 	if !hasConn(m) || !takesMessages(m) {
 		return nil
 	}
@@ -226,7 +226,7 @@ func (ob *outbox) repostRequest(ctx context.Context, keys deviceKeys, m *core.Me
 
 // respond posts a response to the connections on which the client has published or resumed
 // the exchange. If they are gone, the client will resume.
-func (ob *outbox) respond(ctx context.Context, keys deviceKeys, x *record, payload []byte) error {
+func (ob *outbox) respond(ctx context.Context, keys deviceKeys, x *exchangeRecord, payload []byte) error {
 	var errs []error
 	for _, c := range x.Conns {
 		errs = append(errs, ob.respondOn(ctx, c, keys, x, payload))
@@ -235,7 +235,7 @@ func (ob *outbox) respond(ctx context.Context, keys deviceKeys, x *record, paylo
 }
 
 // respondOn posts a response to one connection, or has a job try again.
-func (ob *outbox) respondOn(ctx context.Context, c gateway.Conn, keys deviceKeys, x *record, payload []byte) error {
+func (ob *outbox) respondOn(ctx context.Context, c gateway.Conn, keys deviceKeys, x *exchangeRecord, payload []byte) error {
 	if err := ob.postResponse(ctx, c, keys, x, payload); err != nil {
 		return ob.scheduleRepost(ctx, keys, x, c, err)
 	}
@@ -244,7 +244,7 @@ func (ob *outbox) respondOn(ctx context.Context, c gateway.Conn, keys deviceKeys
 
 // retryResponse is the retry that respondOn schedules. After a second failure the client is closed,
 // and resumes on reconnect.
-func (ob *outbox) retryResponse(ctx context.Context, c gateway.Conn, keys deviceKeys, x *record, payload []byte) error {
+func (ob *outbox) retryResponse(ctx context.Context, c gateway.Conn, keys deviceKeys, x *exchangeRecord, payload []byte) error {
 	err := ob.postResponse(ctx, c, keys, x, payload)
 	if err == nil {
 		return nil
@@ -256,7 +256,7 @@ func (ob *outbox) retryResponse(ctx context.Context, c gateway.Conn, keys device
 }
 
 // postResponse posts a response to one connection. One that is gone is not an error, because the client will resume.
-func (ob *outbox) postResponse(ctx context.Context, c gateway.Conn, keys deviceKeys, x *record, payload []byte) error {
+func (ob *outbox) postResponse(ctx context.Context, c gateway.Conn, keys deviceKeys, x *exchangeRecord, payload []byte) error {
 	err := ob.postPayload(ctx, c, keys, outgoing{scope: x.scope(response), payload: payload})
 	if errors.Is(err, gateway.ErrGone) {
 		ob.deps.Runtime.EndLost(ctx, name, c) // closes it: if the front is wrong, the client would wait on it and not resume
@@ -267,7 +267,7 @@ func (ob *outbox) postResponse(ctx context.Context, c gateway.Conn, keys deviceK
 
 // notifyClient posts a control frame to the client's connections. One that cannot take it is closed, and
 // the client asks for the state when it reconnects.
-func (ob *outbox) notifyClient(ctx context.Context, x *record, f core.Frame) error {
+func (ob *outbox) notifyClient(ctx context.Context, x *exchangeRecord, f core.Frame) error {
 	var errs []error
 	for _, c := range x.Conns {
 		if err := ob.post(ctx, c, f); err != nil {
@@ -284,7 +284,7 @@ const deliverAfter = 2 * time.Second
 const toDevice gateway.Conn = ""
 
 // scheduleRepost sends a job that posts a message again after a failure. c is a connection of the client, or toDevice.
-func (ob *outbox) scheduleRepost(ctx context.Context, keys deviceKeys, x *record, c gateway.Conn, cause error) error {
+func (ob *outbox) scheduleRepost(ctx context.Context, keys deviceKeys, x *exchangeRecord, c gateway.Conn, cause error) error {
 	ob.deps.Log.WarnContext(ctx, "failed to post a message, trying again", "device", short(keys.device), "error", cause)
 	b := jobBody{Device: keys.device, Generation: keys.generation, Client: x.Client, Request: x.ID, Conn: c}
 	return ob.schedule(ctx, jobDeliver, b, ob.deps.Now().Add(deliverAfter))

@@ -42,7 +42,7 @@ func networkOf(ip netip.Addr) string {
 //
 // Two handlers could both find room for one more pairing. So the caller writes on condition that the counters which it
 // has read before this call are unchanged.
-func (ex *exchanges) makeRoom(ctx context.Context, keys deviceKeys, x *record, open, bytes int64) error {
+func (ex *exchanges) makeRoom(ctx context.Context, keys deviceKeys, x *exchangeRecord, open, bytes int64) error {
 	all, err := ex.store.listOpen(ctx, keys)
 	if err != nil {
 		return err
@@ -70,7 +70,7 @@ type pairingLoad struct {
 }
 
 // pairingLoadOf compares all live exchanges of a device, and what x adds to them, with the limits.
-func pairingLoadOf(all []indexEntry, x *record, open, bytes int64, lim *Limits) pairingLoad {
+func pairingLoadOf(all []indexEntry, x *exchangeRecord, open, bytes int64, lim *Limits) pairingLoad {
 	l := pairingLoad{network: x.Network, openByNetwork: map[string]int64{x.Network: open}}
 	var pairings usage
 	for _, e := range all {

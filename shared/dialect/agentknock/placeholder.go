@@ -22,7 +22,7 @@ const placeholderTTL = time.Hour
 
 // blocks reports whether cmd was sent before the resume that left the placeholder x, which may be nil.
 // Within the same millisecond, only frames on the resume's connection count as later.
-func (x *record) blocks(cmd command) bool {
+func (x *exchangeRecord) blocks(cmd command) bool {
 	if x == nil || x.Client != cmd.Client {
 		return false
 	}
@@ -32,7 +32,7 @@ func (x *record) blocks(cmd command) bool {
 }
 
 // ifNoExchange is the condition that an exchange's key still holds the given placeholder, or nothing.
-func ifNoExchange(placeholder *record) table.Cond {
+func ifNoExchange(placeholder *exchangeRecord) table.Cond {
 	if placeholder == nil {
 		return table.IfAbsent()
 	}
@@ -45,7 +45,7 @@ func (ex *exchanges) writePlaceholder(ctx context.Context, keys deviceKeys, cmd 
 	if !ex.deps.Distributed || timeOf(cmd.Request).Before(now.Add(-maxAge)) {
 		return nil // frames are handled as they come, or no exchange can begin with this id
 	}
-	x := &record{ID: cmd.Request, Client: cmd.Client, PlaceholderAt: cmd.at, Conns: []gateway.Conn{cmd.conn}}
+	x := &exchangeRecord{ID: cmd.Request, Client: cmd.Client, PlaceholderAt: cmd.at, Conns: []gateway.Conn{cmd.conn}}
 	if cmd.placeholder.blocks(cmd) {
 		// A later resume has overtaken this one too. Keep its time, so that what it blocks stays blocked. That
 		// time is not our connection's, so none is listed, and all frames of that millisecond count as earlier.

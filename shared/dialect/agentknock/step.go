@@ -14,9 +14,9 @@ import (
 // step is one change of an exchange, to be written together with its payloads, index entry and usage counters.
 type step struct {
 	deviceKeys
-	before, after *record       // before is nil for a new exchange
-	client        *clientRecord // nil if there is none, or if the step does not concern it
-	placeholder   *record       // what a new exchange replaces, or nil; see placeholder.go
+	before, after *exchangeRecord // before is nil for a new exchange
+	client        *clientRecord   // nil if there is none, or if the step does not concern it
+	placeholder   *exchangeRecord // what a new exchange replaces, or nil; see placeholder.go
 	// usageAtBegin are the counters of the device as they were read, if the exchange is new.
 	usageAtBegin *usage
 	// usageBeforeMakeRoom holds the device's counters from before makeRoom found room for a pairing, and is nil in

@@ -106,12 +106,12 @@ func (st *store) loadAttempt(ctx context.Context, request string) (deviceKeys, *
 const assumeNotRevoked = false
 
 // loadExchange reads an exchange and applies its expiry, nil if there is none. revoked says that its client is revoked.
-func (st *store) loadExchange(ctx context.Context, keys deviceKeys, id string, revoked bool) (*record, error) {
+func (st *store) loadExchange(ctx context.Context, keys deviceKeys, id string, revoked bool) (*exchangeRecord, error) {
 	it, ok, err := st.deps.Find(ctx, keys.exchangeKey(id), "an exchange")
 	if err != nil || !ok {
 		return nil, err
 	}
-	x := recordFrom(id, it.Attrs)
+	x := exchangeRecordFrom(id, it.Attrs)
 	x.applyExpiry(st.deps.Now(), revoked, st.limits.Load())
 	return x, nil
 }
@@ -119,7 +119,7 @@ func (st *store) loadExchange(ctx context.Context, keys deviceKeys, id string, r
 // expireIfPayloadMissing ends x if one of its payloads is missing. The table keeps an exchange for longer than its
 // payloads. So if the clock jumps ahead and back, a payload may be deleted while its exchange looks live again. Every
 // write that renews the payload's expiry would then fail its condition.
-func (st *store) expireIfPayloadMissing(ctx context.Context, keys deviceKeys, x *record) error {
+func (st *store) expireIfPayloadMissing(ctx context.Context, keys deviceKeys, x *exchangeRecord) error {
 	for _, k := range kinds {
 		if !x.Live() || !x.has(k) {
 			continue

@@ -51,7 +51,7 @@ type outstanding struct {
 	Unsure bool `json:"u,omitempty"`
 	// Repeat is set for a message that waits for a slot to be posted again.
 	Repeat bool `json:"g,omitempty"`
-	// Late is set once a message has timed out, and Noted once record.Behind of its exchange says so.
+	// Late is set once a message has timed out, and Noted once exchangeRecord.Behind of its exchange says so.
 	Late  bool `json:"l,omitempty"`
 	Noted bool `json:"n,omitempty"`
 	// Answer is set for the answer to an operation of the device; see probe.go.

@@ -184,7 +184,7 @@ func (ob *outbox) recordAck(ctx context.Context, c gateway.Conn, id string, k ki
 
 // reserve reserves a slot for a message, and reports whether to post it now. If not, flush posts it
 // later, or it was already posted.
-func (ob *outbox) reserve(ctx context.Context, c gateway.Conn, x *record, p outgoing) (post bool, err error) {
+func (ob *outbox) reserve(ctx context.Context, c gateway.Conn, x *exchangeRecord, p outgoing) (post bool, err error) {
 	// A drain that runs beside this handler must not take the message for posted because it has a slot, or its caught_up
 	// could overtake the message. So that slot is Unsure, and the drain posts the message too.
 	slot := outstanding{ID: x.ID, Kind: p.Kind, Class: classOf(x.Address, x.Behind), Size: int(x.Sizes[p.Kind]), Unsure: p.besideDrain}

@@ -11,8 +11,8 @@ import (
 
 // This file defines the record of an exchange, converts it to and from its item, and applies its expiry on read.
 
-// record is the stored form of an exchange. Its payloads are items of their own.
-type record struct {
+// exchangeRecord is the stored form of an exchange. Its payloads are items of their own.
+type exchangeRecord struct {
 	Exchange
 	ID     string
 	Client string
@@ -70,20 +70,20 @@ func (x Exchange) of(k kind) Delivery {
 }
 
 // isPairing reports whether the exchange is that of an initial pairing.
-func (x *record) isPairing() bool { return x.Address != "" }
+func (x *exchangeRecord) isPairing() bool { return x.Address != "" }
 
 // isPlaceholder reports whether the record is no exchange, but only blocks a request; see placeholder.go.
-func (x *record) isPlaceholder() bool { return !x.PlaceholderAt.IsZero() }
+func (x *exchangeRecord) isPlaceholder() bool { return !x.PlaceholderAt.IsZero() }
 
 // lastFrameID is the id of the frame of one side that has changed the exchange last.
-func (x *record) lastFrameID(fromDevice bool) string {
+func (x *exchangeRecord) lastFrameID(fromDevice bool) string {
 	if fromDevice {
 		return x.DeviceFrame
 	}
 	return x.ClientFrame
 }
 
-func (x *record) setLastFrameID(fromDevice bool, id string) {
+func (x *exchangeRecord) setLastFrameID(fromDevice bool, id string) {
 	if fromDevice {
 		x.DeviceFrame = id
 	} else {
@@ -92,14 +92,14 @@ func (x *record) setLastFrameID(fromDevice bool, id string) {
 }
 
 // bytes is the size of all stored payloads.
-func (x *record) bytes() (n int64) {
+func (x *exchangeRecord) bytes() (n int64) {
 	for _, size := range x.Sizes {
 		n += size
 	}
 	return n
 }
 
-func (x *record) scope(k kind) scope { return scope{Client: x.Client, Request: x.ID, Kind: k} }
+func (x *exchangeRecord) scope(k kind) scope { return scope{Client: x.Client, Request: x.ID, Kind: k} }
 
 // sizeAttr names the attribute of a payload's size.
 func sizeAttr(k kind) string {
@@ -136,7 +136,7 @@ func (a sparse) time(name string, at time.Time) {
 	}
 }
 
-func (x *record) attrs() table.Attrs {
+func (x *exchangeRecord) attrs() table.Attrs {
 	a := make(sparse, 14)                        // enough for an ordinary exchange
 	a[exchangeVersion] = table.Number(x.Version) // written even if 0, because a condition compares it
 	a.text(exchangeClient, x.Client)
@@ -165,8 +165,8 @@ func (x *record) attrs() table.Attrs {
 	return table.Attrs(a)
 }
 
-func recordFrom(id string, a table.Attrs) *record {
-	x := &record{
+func exchangeRecordFrom(id string, a table.Attrs) *exchangeRecord {
+	x := &exchangeRecord{
 		Exchange: Exchange{
 			Phase:      Phase(a[exchangePhase].Num()),
 			Request:    Delivery(a[exchangeRequest].Num()),
@@ -205,7 +205,7 @@ func timeFrom(v table.Value) time.Time {
 
 // applyExpiry brings a stored exchange up to date: since it was written it may have expired, by its
 // deadline or because its client was revoked, and its state may have been forgotten.
-func (x *record) applyExpiry(now time.Time, revoked bool, lim *Limits) {
+func (x *exchangeRecord) applyExpiry(now time.Time, revoked bool, lim *Limits) {
 	if x.Live() && (revoked || !now.Before(x.Deadline)) { // the item still says that it is live
 		x.indexed = now.Before(x.Deadline)
 		x.Exchange, _ = x.Next(End)
@@ -222,7 +222,7 @@ func (x *record) applyExpiry(now time.Time, revoked bool, lim *Limits) {
 
 // keepUntil is when the item may expire: the state can no longer be asked for, and the id
 // is too old for a new exchange.
-func (x *record) keepUntil(lim *Limits) time.Time {
+func (x *exchangeRecord) keepUntil(lim *Limits) time.Time {
 	end := x.Ended
 	if x.Live() {
 		end = x.Deadline
@@ -243,7 +243,7 @@ func (x *record) keepUntil(lim *Limits) time.Time {
 const maxConns = 4
 
 // associate makes c the exchange's first connection, and drops those that the front knows to be gone. at is when c was opened.
-func (x *record) associate(c gateway.Conn, at time.Time, gone func(gateway.Conn) bool) {
+func (x *exchangeRecord) associate(c gateway.Conn, at time.Time, gone func(gateway.Conn) bool) {
 	conns := []gateway.Conn{c}
 	for _, other := range x.Conns {
 		if other != c && len(conns) < maxConns && !gone(other) {
@@ -257,12 +257,14 @@ func (x *record) associate(c gateway.Conn, at time.Time, gone func(gateway.Conn)
 }
 
 // isLatestConn reports whether c is the connection that was associated last.
-func (x *record) isLatestConn(c gateway.Conn) bool { return len(x.Conns) > 0 && x.Conns[0] == c }
+func (x *exchangeRecord) isLatestConn(c gateway.Conn) bool {
+	return len(x.Conns) > 0 && x.Conns[0] == c
+}
 
 // repostID identifies a repost of the message that waits for the device's ack, on the device's current connection. It
 // is twice the connection's epoch for a request, and one more for a completion. possible is false if no message waits,
 // or if the connection does not take it yet.
-func (x *record) repostID(device *core.Member) (id int64, possible bool) {
+func (x *exchangeRecord) repostID(device *core.Member) (id int64, possible bool) {
 	if device == nil || !hasConn(device) || !x.Live() {
 		return 0, false
 	}
@@ -276,7 +278,7 @@ func (x *record) repostID(device *core.Member) (id int64, possible bool) {
 }
 
 // nextVersion returns a copy of x with Version incremented.
-func (x *record) nextVersion() *record {
+func (x *exchangeRecord) nextVersion() *exchangeRecord {
 	after := *x
 	after.Sizes = maps.Clone(x.Sizes)
 	after.Version++
@@ -284,7 +286,7 @@ func (x *record) nextVersion() *record {
 }
 
 // dropSizes drops the sizes of messages that no longer wait.
-func (x *record) dropSizes() {
+func (x *exchangeRecord) dropSizes() {
 	for _, k := range kinds {
 		if x.of(k) != Accepted {
 			delete(x.Sizes, k)
@@ -293,7 +295,7 @@ func (x *record) dropSizes() {
 }
 
 // has reports whether the payload of a message is stored.
-func (x *record) has(k kind) bool {
+func (x *exchangeRecord) has(k kind) bool {
 	_, ok := x.Sizes[k]
 	return ok
 }
