@@ -189,3 +189,15 @@ func TestFailingHandlersDoNotLiftTheLimit(t *testing.T) {
 	}
 	same(t, "messages that pass", passed, limit)
 }
+
+func TestUnsavedCountsBeginWithTheirWindow(t *testing.T) {
+	now := noon
+	state := newLambdaConns(&Env{Now: func() time.Time { return now }})
+	counted := &Conn{ID: "c"}
+	read := &Conn{ID: "c"}
+	state.take(counted, controlBudget, batchFrom)
+	now = now.Add(time.Hour)
+	state.take(counted, controlBudget, batchFrom)
+	state.restore(read)
+	same(t, "control frames", read.windows[controlBudget].N, 1)
+}
