@@ -12,6 +12,7 @@ import (
 
 	"blindpost/internal/test/contract/gatewaytest"
 	"blindpost/internal/util/fair"
+	"blindpost/shared/gateway"
 )
 
 // The server limits how many TLS handshakes compute at once. A turn is the permit for one handshake.
@@ -263,4 +264,35 @@ func TestSessionIsResumed(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Exceeding the buffer limit before the HTTP response is written must not drop that response, or
+// the client would get a close frame where it expects HTTP.
+func TestSlowReaderBeforeTheAnswer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer(t, gatewaytest.NewRecorder(), func(o *Options) { o.MaxBuffered = 1000 })
+		if s.gate.enter(0) != entered {
+			t.Fatal("gate.enter refused the connection")
+		}
+		c := newConn(s, "c")
+		s.conns.add(c)
+		c.accept(gateway.ConnectResult{}, switchingProtocols("dGhlIHNhbXBsZSBub25jZQ=="))
+		var err error
+		for range 20 {
+			_, err = c.post(gateway.Message{Data: []byte(repeat(100))})
+		}
+		if err != gateway.ErrGone {
+			t.Errorf("post = %v, want ErrGone", err)
+		}
+		client, transport := net.Pipe()
+		c.start(transport, nil)
+		p := &rawPeer{Conn: client, t: t}
+		p.readUpgrade()
+		if err := p.leave(gateway.CloseSlowReader); err != nil {
+			t.Error(err)
+		}
+		if err := s.Shutdown(t.Context(), 0); err != nil {
+			t.Error(err)
+		}
+	})
 }

@@ -3,9 +3,11 @@ package server
 import (
 	"context"
 	"errors"
+	"net"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -184,4 +186,47 @@ func TestServeEndsWithContext(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+// stubbornListener blocks in Accept until it has been closed twice, so that a test can act between
+// the two calls of Close.
+type stubbornListener struct {
+	first, second chan struct{}
+	closes        atomic.Int32
+}
+
+func (l *stubbornListener) Accept() (net.Conn, error) {
+	<-l.second
+	return nil, net.ErrClosed
+}
+
+func (l *stubbornListener) Close() error {
+	switch l.closes.Add(1) {
+	case 1:
+		close(l.first)
+		return nil
+	case 2:
+		close(l.second)
+	}
+	return net.ErrClosed
+}
+
+func (l *stubbornListener) Addr() net.Addr { return &net.TCPAddr{} }
+
+// Both Shutdown and the end of Serve's context close the listener. Finding it already closed must
+// not make Shutdown fail.
+func TestShutdownAfterTheEndOfServe(t *testing.T) {
+	s := newServer(t, gatewaytest.NewRecorder())
+	l := &stubbornListener{first: make(chan struct{}), second: make(chan struct{})}
+	ctx, cancel := context.WithCancel(t.Context())
+	served := make(chan error, 1)
+	go func() { served <- s.Serve(ctx, l) }()
+	cancel()
+	<-l.first
+	if err := s.Shutdown(t.Context(), 0); err != nil {
+		t.Errorf("shutdown: %v", err)
+	}
+	if err := <-served; err != nil {
+		t.Errorf("serve: %v", err)
+	}
 }
