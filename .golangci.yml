@@ -68,6 +68,7 @@ linters:
           files:
             - "**/internal/test/suite/**"
             - "**/internal/test/*/conformance/**"
+            - "**/internal/test/skald/rawpeer/**"
           deny:
             - pkg: blindpost/shared/relay
               desc: a conformance suite sees a relay from outside

@@ -1,5 +1,5 @@
 # Simulations, and other searches for rare schedules.
-.PHONY: sim explore explore-check sometimes mutants hostile test-delivery histories histories-short histories-mutants
+.PHONY: sim sometimes mutants hostile test-delivery histories histories-short histories-mutants
 
 SEEDS ?= 100000
 DIALECT ?= skald
@@ -8,14 +8,6 @@ sim: ## simulate SEEDS new schedules, or replay SEED=n; DIALECT selects skald, a
 	@echo '$(if $(SEED),seed $(SEED),seeds from $(START) on, again with: make sim START=$(START) SEEDS=$(SEEDS) DIALECT=$(DIALECT) TABLE=$(TABLE))'
 	@SEED=$(SEED) SEEDS=$(SEEDS) TABLE=$(TABLE) \
 	  $(GO) test $(if $(filter dynamo,$(TABLE)),-tags aws) $(if $(filter inbox,$(DIALECT)),./internal/app/inbox,./internal/test/$(DIALECT)/sim) -run '^TestSimulation$$' -count=1 -timeout 0 -v
-
-EXPLORE ?= 27m
-EXPLORER = $(GO) test ./internal/test/explore -count=1 -parallel 2 -v
-explore: ## check the schedules of five small scenarios exhaustively, with a growing bound on preemptions; EXPLORE limits the time, and WORLD=name selects one scenario
-	$(EXPLORER) -run '^TestSmallWorlds$$' -timeout 0 -form long -time $(EXPLORE) -world '$(WORLD)'
-
-explore-check: ## check that the pruning of `make explore` loses no state, and list the planted bugs that it finds
-	$(EXPLORER) -run '^Test(Reductions|Mutations)$$' -timeout 0 -form long
 
 sometimes: ## simulate the three protocols and the alarms, each with a third of SEEDS schedules; fails if none of them reaches a branch that is marked as rare
 	rm -rf bin/sometimes
