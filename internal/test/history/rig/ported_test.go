@@ -61,7 +61,7 @@ func ported(name string) Plant {
 				}}
 			}
 		}
-	case "notice-around-the-lane":
+	case "notice-around-the-mailbox":
 		return onQuery("m/", func(p table.Page) table.Page {
 			for _, it := range p.Items {
 				if it.Attrs["cs"].Num() == 1 {

@@ -86,7 +86,7 @@ func presenceMutations() []engine.Mutation {
 			}),
 		},
 		{
-			Name: "notice-around-the-lane",
+			Name: "notice-around-the-mailbox",
 			What: "a notice of the relay does not wait its turn behind what is in the mailbox",
 			Table: func(e *engine.Engine, next table.Table) table.Table {
 				return &engine.MutantTable{Table: next, OnQuery: func(ctx context.Context, q table.Query, p table.Page) table.Page {
