@@ -243,8 +243,8 @@ type AlarmAction struct {
 	// Ensure is a check-in that leaves an existing alarm as it is.
 	Ensure *inbox.CheckIn `json:",omitempty"`
 	Cancel string         `json:",omitempty"`
-	// Bridged says that the CheckIn is the bridge's. The name says so too, but only a member makes a process
-	// without the bridge's limit refuse the call.
+	// Bridged says that the CheckIn is the bridge's. The process goes by its name, but a bridge of v0.17.0 sends
+	// this member, and a call with an unknown one is refused.
 	Bridged bool `json:",omitempty"`
 }
 

@@ -24,9 +24,6 @@ type WaitingCheckIn struct {
 // checkInsFile returns the path of the file with the waiting check-ins, which is empty if there are none.
 func (p Place) checkInsFile() string { return filepath.Join(p.RunDir(), "check-ins") }
 
-// SavesCheckIns reports whether a background process that saves its check-ins has run. One of v0.16.0 does not.
-func (p Place) SavesCheckIns() bool { return !isMissing(p.checkInsFile()) }
-
 // HasCheckIns reports whether any check-in waits. It needs no lock.
 func (p Place) HasCheckIns() bool {
 	info, err := os.Stat(p.checkInsFile())
