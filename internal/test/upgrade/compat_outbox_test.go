@@ -29,7 +29,7 @@ func TestCompatOutbox(t *testing.T) {
 
 			want := []string{"Old <1>", "Old <2>", "New 1", "New 2"}
 			c.switchTo(old)
-			if hasTodaysFormat := !r.isBefore("v0.6.0"); hasTodaysFormat {
+			if !r.isBefore("v0.6.0") { // the first release with today's format
 				c.start("notify", "--queue", "Old <3>").Ends(0)
 				want = append(want, "Old <3>")
 				c.switchTo(now)
@@ -47,11 +47,15 @@ func TestCompatOutbox(t *testing.T) {
 			c.start("phones").Ends(0)
 			c.wantNotes(p, want...)
 
-			// Once nothing waits, the release can queue again, and continues the numbers.
-			c.switchTo(old)
-			c.wantJSON(c.start("notify", "--queue", "--json", "After the rollback"), `{"status":"queued"}`)
-			if n := p.NextNote(); n.Body != "After the rollback" || int(n.Number) != len(want)+1 {
-				c.Errorf("the phone has %s, want the notification after the rollback with the number %d", n.JSON, len(want)+1)
+			// An emptied outbox keeps the numbers. The newest release can go on with them too.
+			if r == newest {
+				c.switchTo(old)
+			} else {
+				c.switchTo(now)
+			}
+			c.wantJSON(c.start("notify", "--queue", "--json", "The next"), `{"status":"queued"}`)
+			if n := p.NextNote(); n.Body != "The next" || int(n.Number) != len(want)+1 {
+				c.Errorf("the phone has %s, want the next notification with the number %d", n.JSON, len(want)+1)
 			}
 		}))
 	})

@@ -41,8 +41,7 @@ type OutboxFile struct {
 	needsJournal bool
 
 	// info describes the file as it was last read or written. If it is nil, the next write replaces the file.
-	info   fs.FileInfo
-	format int
+	info fs.FileInfo
 	// snapshotEnd and recordsEnd are the offsets at which the first and the last change end.
 	snapshotEnd, recordsEnd int64
 }
@@ -87,7 +86,6 @@ func (f *OutboxFile) readIntact(doc []byte) bool {
 		return false
 	}
 	f.Saved = replay(records)
-	f.format = header.format
 	f.snapshotEnd = ends[0]
 	f.recordsEnd = ends[len(ends)-1]
 	return true
@@ -139,7 +137,7 @@ func OpenOutbox(path string) (f *OutboxFile, wasDamaged bool, _ error) {
 		_ = f.rewrite(f.Saved) // the next write tries again
 		return f, true, nil
 	}
-	if f.format == recordFormat {
+	if f.info != nil && len(f.Saved.Queued) > 0 {
 		// A killed process may have written what it has not synced. A caller that repeats its call changes nothing,
 		// and would be told that its notification is on the disk.
 		_ = f.appendRecords(nil) // after a failure the next write replaces the file
@@ -158,7 +156,7 @@ func (f *OutboxFile) Write(next inbox.Snapshot) error {
 		f.Saved = next
 		return nil
 	}
-	if f.format != recordFormat || len(next.Queued) == 0 {
+	if len(f.Saved.Queued) == 0 || len(next.Queued) == 0 {
 		return f.rewrite(next)
 	}
 	lines, err := encodeRecords(change)
@@ -197,7 +195,7 @@ func (f *OutboxFile) rewrite(next inbox.Snapshot) error {
 		return err
 	}
 	info, _ := os.Stat(f.path) // without it the next write is whole too
-	*f = OutboxFile{path: f.path, Saved: next, info: info, format: header.format, snapshotEnd: header.synced, recordsEnd: header.synced}
+	*f = OutboxFile{path: f.path, Saved: next, info: info, snapshotEnd: header.synced, recordsEnd: header.synced}
 	f.removeJournal()
 	return nil
 }

@@ -290,8 +290,25 @@ func TestAFullOutboxOfFormat1OpensWhole(t *testing.T) {
 	_, err := old.machine.Notify(old.now, time.Time{}, inbox.Notification{Body: "text"}, inbox.Options{Queue: true, ID: "new"})
 	check(t, err)
 	migrated := newSpooler(t, path, nil).file
-	if _, differs := migrated.Saved.ChangeTo(old.machine.Snapshot(old.now)); differs || migrated.format != recordFormat {
-		t.Errorf("the migrated outbox has %d notifications, and the format %d, want all notifications in the current format", len(migrated.Saved.Queued), migrated.format)
+	header, _ := decodeHeader(contentOf(t, path))
+	if _, differs := migrated.Saved.ChangeTo(old.machine.Snapshot(old.now)); differs || header.format != recordFormat {
+		t.Errorf("the migrated outbox has %d notifications, and the format %d, want all notifications in the current format", len(migrated.Saved.Queued), header.format)
+	}
+}
+
+// v0.17.0 has written this file after it had sent one notification to two phones.
+const emptiedOutbox = `{"format":1,"synced":       296,"header_crc":"51a7a4ce","records":[
+{"crc":"6e9f8e72","record":{"change":{"series":"run","phones":{"0100000000000000000000000000000000000000000000000000000000000000":{"number":1},"0200000000000000000000000000000000000000000000000000000000000000":{"number":1}}}}},
+null],"series":"run","phones":{"0100000000000000000000000000000000000000000000000000000000000000":{"number":1},"0200000000000000000000000000000000000000000000000000000000000000":{"number":1}}}
+`
+
+func TestAnEmptiedOutboxOfFormat1KeepsItsNumbers(t *testing.T) {
+	path := outboxIn(t)
+	check(t, os.WriteFile(path, []byte(emptiedOutbox), 0o600))
+	newSpooler(t, path, inboxtest.NoteFeatures).queue("new", "text")
+	saved := newSpooler(t, path, nil).file.Saved
+	if numbers := jsonOf(t, saved.Phones); len(saved.Queued) != 1 || strings.Count(numbers, `"number":1`) != 2 {
+		t.Errorf("the outbox has %d notifications and the phones %s, want 1 notification, and the number 1 for both", len(saved.Queued), numbers)
 	}
 }
 

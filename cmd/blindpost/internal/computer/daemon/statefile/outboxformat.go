@@ -21,8 +21,8 @@ import (
 
 // The formats of the file. A new one is needed when a release could not read it without losing something.
 const (
-	// wholeFormat has the snapshot as plain members. An outbox in which nothing waits repeats its records in that form
-	// in its trailer, so that earlier releases can go on from there.
+	// wholeFormat has the snapshot as plain members. Releases up to v0.17.0 also give this number to a file of records in
+	// which nothing waits, and repeat the snapshot in its trailer.
 	wholeFormat = 1
 	// journalFormat is that of v0.5.0, which kept its changes in a second file.
 	journalFormat = 2
@@ -87,17 +87,8 @@ func encodeOutbox(s inbox.Snapshot) ([]byte, outboxHeader, error) {
 	if err != nil {
 		return nil, h, err
 	}
-	trailer := []byte(outboxTrailer)
-	if len(s.Queued) == 0 {
-		plain, err := encodeCompact(s)
-		if err != nil {
-			return nil, h, err
-		}
-		h.format = wholeFormat
-		trailer = fmt.Appendf(nil, "null],%s\n", plain[len("{"):])
-	}
 	h.synced = int64(len(h.encode()) + len(records))
-	return bytes.Join([][]byte{h.encode(), records, trailer}, nil), h, nil
+	return bytes.Join([][]byte{h.encode(), records, []byte(outboxTrailer)}, nil), h, nil
 }
 
 func encodeRecords(change inbox.Change) (lines []byte, _ error) {
