@@ -185,8 +185,8 @@ func buildApp(o AppOptions) (all map[string][]byte, policy string, err error) {
 }
 
 // addRelease puts the linked modules and the styles into a folder whose name is a hash of those files and
-// index.html. It returns that name with a trailing slash. The original files stay for older pages and workers that
-// refer to them. It also links the service worker, which imports from the new folder.
+// index.html. It returns that name with a trailing slash. The original files stay, because the tests in a browser import
+// single modules. It also links the service worker, which imports from the new folder.
 func addRelease(all map[string][]byte) (string, error) {
 	common, err := linkLibrary(all, commonModules, bootModule, workerModule)
 	if err != nil {
