@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/internal/test/util/faulty"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
@@ -28,17 +29,17 @@ func TestFunctionDiesDuringALongList(t *testing.T) {
 		for n := 1; ; n++ {
 			d, crash := newCrashingRelay(t, 5)
 			phones := []*testPeer{d.phone}
-			list := [][]byte{d.phone.pub}
+			list := [][]byte{d.phone.Pub}
 			for range 5 {
 				d.openWindow()
 				w := d.newPeer()
 				d.send(w, d.auth(w, 2, d.token))
 				phones = append(phones, w)
-				list = append(list, w.pub)
+				list = append(list, w.Pub)
 			}
 			d.now = d.now.Add(2 * time.Minute)
-			d.send(d.agent, authorize(list...))
-			e := gateway.FrameEvent{ID: "the list", Data: marshal(authorize()), Conn: d.agent.conn, At: d.now}
+			d.send(d.agent, rawpeer.Authorize(list...))
+			e := gateway.FrameEvent{ID: "the list", Data: rawpeer.Marshal(rawpeer.Authorize()), Conn: d.agent.conn, At: d.now}
 			crash.At(n, done)
 			before := len(d.got[d.agent.conn])
 			_, err := d.r.Frame(t.Context(), e)
@@ -92,7 +93,7 @@ func TestLongListLetsInWhenItShutsOut(t *testing.T) {
 		pending := d.newPeer()
 		d.send(pending, d.auth(pending, 2, d.token))
 		crash.At(n, true)
-		_, err := d.r.Frame(t.Context(), gateway.FrameEvent{ID: "the list", Data: marshal(authorize(pending.pub)), Conn: d.agent.conn, At: d.now})
+		_, err := d.r.Frame(t.Context(), gateway.FrameEvent{ID: "the list", Data: rawpeer.Marshal(rawpeer.Authorize(pending.Pub)), Conn: d.agent.conn, At: d.now})
 		died = crash.Restart()
 		if !died && err != nil {
 			t.Fatal(err)

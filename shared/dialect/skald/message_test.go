@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
 )
@@ -15,13 +16,11 @@ import (
 func TestNothingTravelsBesideAMessage(t *testing.T) {
 	d := newTestRelay(t)
 	message := func(peer []byte) *skaldpb.RelayFrame {
-		return &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Message{Message: &skaldpb.Message{
-			Ciphertext: []byte("sealed"), Nonce: make([]byte, 12), Peer: peer, Live: true,
-		}}}
+		return rawpeer.Message(peer, []byte("sealed"), true)
 	}
 	later := protowire.AppendString(protowire.AppendTag(nil, 99, protowire.BytesType), "a frame of a later version")
-	d.event(d.phone, gateway.FrameEvent{Data: slices.Concat(later, marshal(message(d.agent.pub)), later)})
-	if got := d.got[d.agent.conn]; len(got) == 0 || !proto.Equal(got[len(got)-1], message(d.phone.pub)) {
+	d.event(d.phone, gateway.FrameEvent{Data: slices.Concat(later, rawpeer.Marshal(message(d.agent.Pub)), later)})
+	if got := d.got[d.agent.conn]; len(got) == 0 || !proto.Equal(got[len(got)-1], message(d.phone.Pub)) {
 		t.Errorf("the agent gets %v; want only the message", got)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
 	"blindpost/shared/table"
@@ -25,7 +26,7 @@ func (d *testRelay) failAfterNotice(w *testPeer, id string, auth *skaldpb.RelayF
 		}
 		return nil
 	}
-	if _, err := d.r.Frame(d.t.Context(), gateway.FrameEvent{Conn: w.conn, ID: id, Data: marshal(auth)}); err == nil {
+	if _, err := d.r.Frame(d.t.Context(), gateway.FrameEvent{Conn: w.conn, ID: id, Data: rawpeer.Marshal(auth)}); err == nil {
 		d.t.Fatal("the first run has not failed")
 	}
 	d.onPost = nil
@@ -35,8 +36,8 @@ func (d *testRelay) failAfterNotice(w *testPeer, id string, auth *skaldpb.RelayF
 func TestRetriedPairingKeepsTheIDOfItsNotice(t *testing.T) {
 	for name, between := range map[string]func(*testRelay){
 		"at once":                         func(*testRelay) {},
-		"after the window has closed":     func(d *testRelay) { d.send(d.agent, pairingStop()) },
-		"after the token was given again": func(d *testRelay) { d.send(d.agent, pairingStart(d.token)) },
+		"after the window has closed":     func(d *testRelay) { d.send(d.agent, rawpeer.PairingStop()) },
+		"after the token was given again": func(d *testRelay) { d.send(d.agent, rawpeer.PairingStart(d.token, 0)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := newDistributedRelay(t)

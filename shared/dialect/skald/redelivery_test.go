@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"testing"
 
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
 )
@@ -11,7 +12,7 @@ import (
 // deliver brings a frame under its id.
 func (d *testRelay) deliver(w *testPeer, id string, f *skaldpb.RelayFrame) {
 	d.t.Helper()
-	d.event(w, gateway.FrameEvent{ID: id, Data: marshal(f)})
+	d.event(w, gateway.FrameEvent{ID: id, Data: rawpeer.Marshal(f)})
 }
 
 // paired is how often the agent was told of a client.
@@ -46,7 +47,7 @@ func TestAuthDeliveredAgain(t *testing.T) {
 				t.Fatalf("Auth: answered with %v; want AuthOk", d.got[w.conn])
 			}
 			d.deliver(w, "a", auth)
-			d.deliver(w, "b", presenceRequest())
+			d.deliver(w, "b", rawpeer.PresenceRequest())
 			d.deliver(w, "a", auth)
 			for _, f := range d.got[w.conn][told:] {
 				if f.GetAuthOk() != nil || f.GetAuthError() != nil || (f.GetError() != nil && role != 2) {
@@ -70,7 +71,7 @@ func TestAuthDeliveredAgain(t *testing.T) {
 func TestControlDeliveredAgain(t *testing.T) {
 	t.Run("authorize", func(t *testing.T) {
 		d := newTestRelay(t)
-		lists := []*skaldpb.RelayFrame{authorize(d.phone.pub), authorize(d.phone.pub, d.pending.pub)}
+		lists := []*skaldpb.RelayFrame{rawpeer.Authorize(d.phone.Pub), rawpeer.Authorize(d.phone.Pub, d.pending.Pub)}
 		for range 2 {
 			d.deliver(d.agent, "1", lists[0])
 			d.deliver(d.agent, "2", lists[1])
@@ -87,25 +88,25 @@ func TestControlDeliveredAgain(t *testing.T) {
 		fresh := make([]byte, 32)
 		_, _ = rand.Read(used)
 		_, _ = rand.Read(fresh)
-		d.deliver(d.agent, "1", pairingStart(used))
+		d.deliver(d.agent, "1", rawpeer.PairingStart(used, 0))
 		x := d.newPeer()
 		d.send(x, d.auth(x, 2, used))
-		d.deliver(d.agent, "2", pairingStart(fresh))
-		d.deliver(d.agent, "1", pairingStart(used))
+		d.deliver(d.agent, "2", rawpeer.PairingStart(fresh, 0))
+		d.deliver(d.agent, "1", rawpeer.PairingStart(used, 0))
 		y := d.newPeer()
 		z := d.newPeer()
 		d.send(y, d.auth(y, 2, used))
 		if got := d.got[y.conn]; len(got) != 1 || got[0].GetAuthError().GetCode() != "pairing_closed" {
 			t.Errorf("the token that is used is answered with %v; want pairing_closed", got)
 		}
-		d.deliver(d.agent, "3", pairingStop())
-		d.deliver(d.agent, "2", pairingStart(fresh))
+		d.deliver(d.agent, "3", rawpeer.PairingStop())
+		d.deliver(d.agent, "2", rawpeer.PairingStart(fresh, 0))
 		d.send(z, d.auth(z, 2, fresh))
 		if got := d.got[z.conn]; len(got) != 1 || got[0].GetAuthError().GetCode() != "pairing_closed" {
 			t.Errorf("the window that was closed is answered with %v; want pairing_closed", got)
 		}
-		d.deliver(d.agent, "4", pairingStart(fresh))
-		d.deliver(d.agent, "3", pairingStop())
+		d.deliver(d.agent, "4", rawpeer.PairingStart(fresh, 0))
+		d.deliver(d.agent, "3", rawpeer.PairingStop())
 		v := d.newPeer()
 		d.send(v, d.auth(v, 2, fresh))
 		if got := d.got[v.conn]; len(got) != 1 || got[0].GetAuthOk() == nil {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
 )
@@ -30,9 +31,9 @@ func TestRepeatedEnvelopeKeepsItsOrder(t *testing.T) {
 			d.reconnectAcking(d.agent, 0)
 			env := &skaldpb.Envelope{Number: 1, Stream: 7}
 			for i, live := range c.live {
-				env.Entries = append(env.Entries, &skaldpb.Entry{Frame: message(d.phone.pub, i+1, live), Id: uint64(i + 1)})
+				env.Entries = append(env.Entries, &skaldpb.Entry{Frame: message(d.phone.Pub, i+1, live), Id: uint64(i + 1)})
 			}
-			event := gateway.FrameEvent{Conn: d.agent.conn, ID: "e", Data: marshal(&skaldpb.RelayFrame{Envelope: env})}
+			event := gateway.FrameEvent{Conn: d.agent.conn, ID: "e", Data: rawpeer.Marshal(&skaldpb.RelayFrame{Envelope: env})}
 			posts := 0
 			d.onPost = func(f *skaldpb.RelayFrame) error {
 				if f.GetResults() != nil {
@@ -76,9 +77,9 @@ func TestRepeatedEnvelopeKeepsItsOrder(t *testing.T) {
 func (d *testRelay) liveEnvelope(count int) gateway.FrameEvent {
 	env := &skaldpb.Envelope{Number: 1, Stream: 7}
 	for range count {
-		env.Entries = append(env.Entries, &skaldpb.Entry{Frame: message(d.phone.pub, 9, true)})
+		env.Entries = append(env.Entries, &skaldpb.Entry{Frame: message(d.phone.Pub, 9, true)})
 	}
-	return gateway.FrameEvent{Conn: d.agent.conn, ID: "e", At: d.now, Data: marshal(&skaldpb.RelayFrame{Envelope: env})}
+	return gateway.FrameEvent{Conn: d.agent.conn, ID: "e", At: d.now, Data: rawpeer.Marshal(&skaldpb.RelayFrame{Envelope: env})}
 }
 
 // resultsOf handles an envelope of the agent, and returns its results.
