@@ -56,7 +56,7 @@ func TestTheBrakeTellsABrowserWithoutAMailAddress(t *testing.T) {
 				},
 			})
 			h.SetDispatch(apigwtest.Dispatch{Ordered: true}) // see openOrdered
-			agentKey, phoneKey := newKey(t), newKey(t)
+			agentKey, phoneKey := newIdentity("agent"), newIdentity("phone")
 			h.pair(h.agent(agentKey), phoneKey)
 			_ = h.dialAndAuthenticate(phoneKey, browserAuth(t, service, agentKey, phoneKey)).ws.Close(websocket.StatusNormalClosure, "")
 

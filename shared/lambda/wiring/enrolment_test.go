@@ -2,7 +2,6 @@ package wiring_test
 
 import (
 	"context"
-	"crypto/ed25519"
 	"slices"
 	"strings"
 	"sync"
@@ -12,8 +11,8 @@ import (
 	"blindpost/internal/aws/stackspec"
 	"blindpost/internal/test/emulator/apigwtest"
 	"blindpost/internal/test/emulator/inprocess"
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/dialect/skald"
-	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/lambda/wiring"
 	"blindpost/shared/relay/admin"
 )
@@ -54,24 +53,24 @@ func openEnrolment(t *testing.T, jobsQueue bool, before func(c inprocess.Call, i
 	return enrolment{h, admin.New(admin.Options{Core: core}), context.WithValue(t.Context(), byOperator{}, true)}
 }
 
-func (e enrolment) run(command func(context.Context, admin.Request) (admin.Done, error), key ed25519.PrivateKey) {
+func (e enrolment) run(command func(context.Context, admin.Request) (admin.Done, error), key *rawpeer.Identity) {
 	e.t.Helper()
-	if _, err := command(e.ctx, admin.Request{ID: skald.Group(namespaceOf(key)), Label: "basic"}); err != nil {
+	if _, err := command(e.ctx, admin.Request{ID: skald.Group(key.Namespace()), Label: "basic"}); err != nil {
 		e.t.Errorf("the operator's command failed: %v", err)
 	}
 }
 
-func (e enrolment) wantRefused(key ed25519.PrivateKey, reason string) {
+func (e enrolment) wantRefused(key *rawpeer.Identity, reason string) {
 	e.t.Helper()
-	if f := e.dialAndAnswer(key, agentAuth(key)).read(); !strings.Contains(f.GetAuthError().GetMessage(), reason) {
+	if f := e.dialAndAnswer(key, key.AsAgent()).read(); !strings.Contains(f.GetAuthError().GetMessage(), reason) {
 		e.t.Errorf("Auth was answered with %v, want a refusal with %q", f, reason)
 	}
 }
 
-func (e enrolment) wantSuspended(key ed25519.PrivateKey) {
+func (e enrolment) wantSuspended(key *rawpeer.Identity) {
 	e.t.Helper()
 	e.wantRefused(key, "suspended")
-	if g, err := e.admin.Show(e.ctx, admin.Request{ID: skald.Group(namespaceOf(key))}); err != nil || !g.Suspended {
+	if g, err := e.admin.Show(e.ctx, admin.Request{ID: skald.Group(key.Namespace())}); err != nil || !g.Suspended {
 		e.t.Errorf("Show = %+v, %v, want it suspended", g, err)
 	}
 }
@@ -89,12 +88,12 @@ func TestASuspensionThatRacesTheFirstConnectionHolds(t *testing.T) {
 			}
 		})
 		for step, raced := int64(1), true; raced; step++ {
-			key := newKey(t)
+			key := newIdentity("agent")
 			e.run(e.admin.Admit, key)
 			suspend := func() { e.run(e.admin.Suspend, key) }
 			connect := func() {
 				// The relay may answer or close. Either ends the authentication.
-				_, _, _ = e.dialAndAnswer(key, agentAuth(key)).ws.Read(t.Context())
+				_, _, _ = e.dialAndAnswer(key, key.AsAgent()).ws.Read(t.Context())
 			}
 			first, then := suspend, connect
 			if connectsFirst {
@@ -127,21 +126,21 @@ func TestEnrollingAndCuttingOffNeedExactlyTheDocumentedPermissions(t *testing.T)
 				}
 			}
 		})
-		key := newKey(t)
+		key := newIdentity("agent")
 		e.wantRefused(key, "admit") // so that Admit has a pending request to remove
 		e.run(e.admin.Admit, key)
 		e.run(e.admin.Suspend, key)
 		e.wantSuspended(key)
 		e.run(e.admin.Resume, key)
 
-		auth := agentAuth(key)
+		auth := key.AsAgent()
 		auth.Acks = true
 		auth.CloseNotice = true
 		agent := e.dialAndAuthenticate(key, auth)
-		phoneKey := newKey(t)
+		phoneKey := newIdentity("phone")
 		e.pair(agent, phoneKey)
-		phone := e.client(phoneKey, namespaceOf(key))
-		agent.wantPresence(phoneKey, skaldpb.Status_STATUS_ONLINE)
+		phone := e.client(phoneKey, key.Namespace())
+		agent.WantOnline(phoneKey)
 		agent.message(phoneKey, "not acknowledged", false)
 		phone.wantMessage(key, "not acknowledged")
 		e.run(e.admin.Suspend, key)

@@ -1,7 +1,6 @@
 package wiring_test
 
 import (
-	"crypto/ed25519"
 	"encoding/json"
 	"fmt"
 	"log/slog"
@@ -17,9 +16,9 @@ import (
 	"github.com/coder/websocket"
 
 	"blindpost/internal/test/emulator/inprocess"
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/internal/test/util/transcript"
 	"blindpost/shared/dialect/skald"
-	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/lambda/wiring"
 	"blindpost/shared/relay/admin"
 	"blindpost/shared/relay/core"
@@ -66,7 +65,7 @@ func (f fleet) poll() admin.Group {
 }
 
 // exceedQuota sends messages beyond a daily quota until the relay has closed the connection.
-func (c *rawPeer) exceedQuota(to ed25519.PrivateKey) {
+func (c *textPeer) exceedQuota(to *rawpeer.Identity) {
 	var isClosed atomic.Bool
 	go func() {
 		defer isClosed.Store(true)
@@ -91,7 +90,7 @@ func TestAPollOnTheNextDayHasTheTotalAndForgetLeavesNoID(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := openFleet(t, "BLINDPOST_QUOTA=messages-per-day=500")
 		time.Sleep(time.Until(time.Now().Truncate(24 * time.Hour).Add(24*time.Hour - time.Minute)))
-		key, phone := newKey(t), newKey(t)
+		key, phone := newIdentity("agent"), newIdentity("phone")
 		agent := f.agent(key)
 		f.pair(agent, phone)
 		before := f.poll()
@@ -109,7 +108,7 @@ func TestAPollOnTheNextDayHasTheTotalAndForgetLeavesNoID(t *testing.T) {
 		must(t, err)
 		time.Sleep(time.Minute) // the records of its connections end with their disconnects
 		must(t, f.admin.Snapshot(t.Context(), func(it table.Item) error {
-			if strings.Contains(fmt.Sprint(it), hexOf(namespaceOf(key))) {
+			if strings.Contains(fmt.Sprint(it), key.Namespace().Hex()) {
 				t.Errorf("after Forget, the item %v has the id", it.Key)
 			}
 			return nil
@@ -133,9 +132,9 @@ func TestTheHostsFilterGetsTheSixEventsAndNothingElse(t *testing.T) {
 	field := subscribedField(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := openFleet(t, "BLINDPOST_QUOTA=messages-per-day=1")
-		key, phone := newKey(t), newKey(t)
-		group := core.ShortGroup(skald.Group(namespaceOf(key)))
-		names := map[string]string{core.Short(hexOf(public(key))): "computer", core.Short(hexOf(public(phone))): "phone"}
+		key, phone := newIdentity("agent"), newIdentity("phone")
+		group := core.ShortGroup(skald.Group(key.Namespace()))
+		names := map[string]string{core.Short(hexOf(key.Pub)): "computer", core.Short(hexOf(phone.Pub)): "phone"}
 		wantEvents := func(want ...string) {
 			t.Helper()
 			time.Sleep(10 * time.Second)
@@ -181,12 +180,12 @@ func TestTheHostsFilterGetsTheSixEventsAndNothingElse(t *testing.T) {
 		}
 
 		agent = f.agent(key)
-		agent.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Authorize{Authorize: &skaldpb.Authorize{}}})
+		agent.send(rawpeer.Authorize())
 		agent.read()
 		_ = agent.ws.Close(websocket.StatusNormalClosure, "") // the front may drop the socket first
 		wantEvents("connected computer agent", "removed phone", "disconnected computer agent")
 
-		forget := agentAuth(key)
+		forget := key.AsAgent()
 		forget.Forget = true
 		f.dialAndAnswer(key, forget).read()
 		wantEvents("deleted erased")

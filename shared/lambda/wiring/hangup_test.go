@@ -8,7 +8,6 @@ import (
 
 	"github.com/coder/websocket"
 
-	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/lambda/wiring"
 )
 
@@ -16,12 +15,12 @@ import (
 // group, yet all frames must arrive in order.
 func TestHangUpAndRedial(t *testing.T) {
 	h := openOrdered(t, false)
-	agentKey, phoneKey := newKey(t), newKey(t)
+	agentKey, phoneKey := newIdentity("agent"), newIdentity("phone")
 	agent := h.agent(agentKey)
 	h.pair(agent, phoneKey)
 	const rounds, each = 7, 10
 	for round := range rounds {
-		phone := h.client(phoneKey, namespaceOf(agentKey))
+		phone := h.client(phoneKey, agentKey.Namespace())
 		for i := range each {
 			phone.message(agentKey, fmt.Sprintf("message %d", round*each+i), false)
 		}
@@ -51,11 +50,11 @@ func TestHangUpAndRedial(t *testing.T) {
 // If $disconnect is lost and no peer writes to the connection, the scheduled sweep detects that it has ended.
 func TestScheduleFindsALostDisconnect(t *testing.T) {
 	h := openOrdered(t, false)
-	agentKey, phoneKey := newKey(t), newKey(t)
+	agentKey, phoneKey := newIdentity("agent"), newIdentity("phone")
 	agent := h.agent(agentKey)
 	h.pair(agent, phoneKey)
-	phone := h.client(phoneKey, namespaceOf(agentKey))
-	agent.wantPresence(phoneKey, skaldpb.Status_STATUS_ONLINE)
+	phone := h.client(phoneKey, agentKey.Namespace())
+	agent.WantOnline(phoneKey)
 	h.closeUnnoticed(phone)
 	payload, err := os.ReadFile("../../../functions/sweeper/testdata/schedule.json")
 	if err != nil {
@@ -65,5 +64,5 @@ func TestScheduleFindsALostDisconnect(t *testing.T) {
 	if out, err := h.Invoke(wiring.Sweeper, payload); err != nil || string(out) != "{}" {
 		t.Fatalf("the scheduled sweep = %s, %v, want {}", out, err)
 	}
-	agent.wantPresence(phoneKey, skaldpb.Status_STATUS_OFFLINE)
+	agent.WantOffline(phoneKey)
 }

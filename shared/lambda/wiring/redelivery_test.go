@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"blindpost/internal/test/emulator/inprocess"
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
@@ -31,7 +32,7 @@ func (b *lostBatch) onInvoke(i *inprocess.Invocation) ([]byte, error) {
 }
 
 // run puts the frames of send into one batch, and returns between its two deliveries.
-func (b *lostBatch) run(t *testing.T, sender *rawPeer, send func()) {
+func (b *lostBatch) run(t *testing.T, sender *textPeer, send func()) {
 	t.Helper()
 	ignored := &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PresenceList{PresenceList: &skaldpb.PresenceList{}}}
 	time.Sleep(time.Minute)
@@ -52,9 +53,9 @@ func TestRedeliveredBatchRepeatsNoMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var batch lostBatch
 		h := openInBubble(t, inprocess.Options{OnInvoke: batch.onInvoke})
-		agentKey, phoneKey := newKey(t), newKey(t)
+		agentKey, phoneKey := newIdentity("agent"), newIdentity("phone")
 		h.pair(h.agent(agentKey), phoneKey)
-		phone := h.client(phoneKey, namespaceOf(agentKey))
+		phone := h.client(phoneKey, agentKey.Namespace())
 		batch.run(t, phone, func() {
 			phone.message(agentKey, "live", true)
 			phone.message(agentKey, "1", false)
@@ -73,13 +74,13 @@ func TestRedeliveredBatchRepeatsNoAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var batch lostBatch
 		h := openInBubble(t, inprocess.Options{OnInvoke: batch.onInvoke})
-		agent := h.agent(newKey(t))
+		agent := h.agent(newIdentity("agent"))
 		batch.run(t, agent, func() {
-			agent.message(newKey(t), "to an unknown peer", true)
-			agent.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PresenceRequest{PresenceRequest: &skaldpb.PresenceRequest{}}})
+			agent.message(newIdentity("unknown"), "to an unknown peer", true)
+			agent.send(rawpeer.PresenceRequest())
 		})
 		time.Sleep(2 * time.Minute)
-		agent.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStop{PairingStop: &skaldpb.PairingStop{}}})
+		agent.send(rawpeer.PairingStop())
 		var got []string
 		for f := agent.read(); f.GetPairingStopOk() == nil; f = agent.read() {
 			if f.GetPresenceList() != nil {

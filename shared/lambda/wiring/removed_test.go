@@ -13,8 +13,8 @@ import (
 
 // A deployment leaves the connections open, so the sweeper has to close that of an id which the new setting lacks.
 func TestTheSweeperClosesAnIDThatHasLeftTheSettingAdmitted(t *testing.T) {
-	key := newKey(t)
-	id := skald.Group(namespaceOf(key))
+	key := newIdentity("agent")
+	id := skald.Group(key.Namespace())
 	h := openOrdered(t, false, "BLINDPOST_ADMISSION=ask")
 	write := func(op table.Op) {
 		t.Helper()
@@ -36,7 +36,7 @@ func TestTheSweeperClosesAnIDThatHasLeftTheSettingAdmitted(t *testing.T) {
 	if _, _, err := agent.ws.Read(ctx); err == nil || ctx.Err() != nil {
 		t.Errorf("Read = %v, want the connection closed", err)
 	}
-	if !h.hasMemberWith(namespaceOf(key), "lst") || strings.Contains(string(h.log.Bytes()), "can still connect") {
+	if !h.hasMemberWith(key.Namespace(), "lst") || strings.Contains(string(h.log.Bytes()), "can still connect") {
 		t.Error("the namespace is not marked, or the log says that it can still connect")
 	}
 }

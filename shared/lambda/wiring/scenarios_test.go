@@ -4,9 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/ed25519"
-	"crypto/rand"
-	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
 	"os"
@@ -20,6 +17,7 @@ import (
 
 	"blindpost/internal/test/emulator/apigwtest"
 	"blindpost/internal/test/emulator/inprocess"
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/internal/test/suite"
 	"blindpost/internal/wire/textframes"
 	"blindpost/shared/dialect/skald/skaldpb"
@@ -27,7 +25,7 @@ import (
 	"blindpost/shared/table"
 )
 
-// openOrdered is open with ordered dispatch: a rawPeer has no acknowledgements, like a published
+// openOrdered is open with ordered dispatch: a textPeer has no acknowledgements, like a published
 // app, so it loses what API Gateway reorders or refuses.
 func openOrdered(t *testing.T, direct bool, env ...string) *stack {
 	h := open(t, false, direct, env...)
@@ -35,35 +33,27 @@ func openOrdered(t *testing.T, direct bool, env ...string) *stack {
 	return h
 }
 
-// rawPeer is a minimal Skald peer that sends base64 in text frames, as API Gateway requires.
-type rawPeer struct {
+// textPeer is a Skald peer that sends base64 in text frames, as API Gateway requires.
+type textPeer struct {
+	*rawpeer.Peer
 	t   *testing.T
 	ws  *websocket.Conn
-	key ed25519.PrivateKey
+	key *rawpeer.Identity
 	// presence is the last reported status of each other peer.
 	presence map[string]skaldpb.Status
 	ok       *skaldpb.AuthOk
 }
 
-func newKey(t *testing.T) ed25519.PrivateKey {
-	t.Helper()
-	_, key, err := ed25519.GenerateKey(rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return key
-}
-
-func public(key ed25519.PrivateKey) []byte { return key.Public().(ed25519.PublicKey) }
-
-// namespaceOf is the namespace of an agent.
-func namespaceOf(agent ed25519.PrivateKey) []byte {
-	sum := sha256.Sum256(append([]byte("skald-namespace-v1\x00"), public(agent)...))
-	return sum[:]
+// newIdentity returns an agent, or an Android phone with the push token that the tests look for.
+func newIdentity(name string) *rawpeer.Identity {
+	id := rawpeer.New(name)
+	id.Token = "the-phones-token"
+	id.Platform = skaldpb.Platform_PLATFORM_ANDROID
+	return id
 }
 
 // dialAndAnswer dials, waits for the challenge and answers it.
-func (h *stack) dialAndAnswer(key ed25519.PrivateKey, auth *skaldpb.Auth) *rawPeer {
+func (h *stack) dialAndAnswer(key *rawpeer.Identity, auth *skaldpb.Auth) *textPeer {
 	h.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	h.t.Cleanup(cancel)
@@ -73,15 +63,15 @@ func (h *stack) dialAndAnswer(key ed25519.PrivateKey, auth *skaldpb.Auth) *rawPe
 	}
 	ws.SetReadLimit(-1)
 	h.t.Cleanup(func() { _ = ws.CloseNow() })
-	c := &rawPeer{t: h.t, ws: ws, key: key, presence: map[string]skaldpb.Status{}}
-	nonce := c.read().GetChallenge().GetNonce()
-	auth.Signature = ed25519.Sign(key, append([]byte("skald-relay-auth-v1\x00"), nonce...))
-	c.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Auth{Auth: auth}})
+	c := &textPeer{t: h.t, ws: ws, key: key, presence: map[string]skaldpb.Status{}}
+	c.Peer = rawpeer.Over(h.t, key.Name, c.send, func(string) *skaldpb.RelayFrame { return c.read() })
+	c.WantChallenge()
+	c.Login(key, auth)
 	return c
 }
 
 // dialAndAuthenticate is dialAndAnswer for a peer that must be let in.
-func (h *stack) dialAndAuthenticate(key ed25519.PrivateKey, auth *skaldpb.Auth) *rawPeer {
+func (h *stack) dialAndAuthenticate(key *rawpeer.Identity, auth *skaldpb.Auth) *textPeer {
 	h.t.Helper()
 	c := h.dialAndAnswer(key, auth)
 	f := c.read()
@@ -92,30 +82,20 @@ func (h *stack) dialAndAuthenticate(key ed25519.PrivateKey, auth *skaldpb.Auth) 
 	return c
 }
 
-func (h *stack) agent(key ed25519.PrivateKey) *rawPeer {
-	return h.dialAndAuthenticate(key, agentAuth(key))
+func (h *stack) agent(key *rawpeer.Identity) *textPeer {
+	return h.dialAndAuthenticate(key, key.AsAgent())
 }
 
-func agentAuth(key ed25519.PrivateKey) *skaldpb.Auth {
-	return &skaldpb.Auth{Role: &skaldpb.Auth_Agent{Agent: &skaldpb.AuthAgent{AgentEd25519Pub: public(key)}}}
+func (h *stack) client(key *rawpeer.Identity, namespace []byte) *textPeer {
+	return h.dialAndAuthenticate(key, key.AsClient(namespace))
 }
 
-func (h *stack) client(key ed25519.PrivateKey, namespace []byte) *rawPeer {
-	return h.dialAndAuthenticate(key, &skaldpb.Auth{Role: &skaldpb.Auth_Client{Client: &skaldpb.AuthClient{
-		NamespaceId: namespace, ClientEd25519Pub: public(key), DeviceToken: "the-phones-token", Platform: skaldpb.Platform_PLATFORM_ANDROID,
-	}}})
-}
-
-func (c *rawPeer) send(f *skaldpb.RelayFrame) {
+func (c *textPeer) send(f *skaldpb.RelayFrame) {
 	c.t.Helper()
-	data, err := proto.Marshal(f)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	c.sendText(base64.StdEncoding.EncodeToString(data))
+	c.sendText(base64.StdEncoding.EncodeToString(rawpeer.Marshal(f)))
 }
 
-func (c *rawPeer) sendText(text string) {
+func (c *textPeer) sendText(text string) {
 	c.t.Helper()
 	if err := textframes.Write(c.t.Context(), c.ws, []byte(text)); err != nil {
 		c.t.Fatal(err)
@@ -124,7 +104,7 @@ func (c *rawPeer) sendText(text string) {
 
 // read returns the next frame. It skips repeated presence events, because several processes may
 // report the same change.
-func (c *rawPeer) read() *skaldpb.RelayFrame {
+func (c *textPeer) read() *skaldpb.RelayFrame {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
@@ -147,47 +127,29 @@ func (c *rawPeer) read() *skaldpb.RelayFrame {
 	return f
 }
 
-func (c *rawPeer) message(to ed25519.PrivateKey, text string, live bool) {
+func (c *textPeer) message(to *rawpeer.Identity, text string, live bool) {
 	c.t.Helper()
-	c.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Message{Message: &skaldpb.Message{
-		Ciphertext: []byte(text), Nonce: make([]byte, 12), Peer: public(to), Live: live,
-	}}})
+	c.send(rawpeer.Message(to.Pub, []byte(text), live))
 }
 
-func (c *rawPeer) wantMessage(from ed25519.PrivateKey, text string) {
+func (c *textPeer) wantMessage(from *rawpeer.Identity, text string) {
 	c.t.Helper()
-	if m := c.read().GetMessage(); string(m.GetCiphertext()) != text || !bytes.Equal(m.GetPeer(), public(from)) {
+	if m := c.read().GetMessage(); string(m.GetCiphertext()) != text || !bytes.Equal(m.GetPeer(), from.Pub) {
 		c.t.Fatalf("received the message %.60q, want %q from the given sender", m.GetCiphertext(), text)
 	}
 }
 
-func (c *rawPeer) wantPresence(of ed25519.PrivateKey, s skaldpb.Status) {
-	c.t.Helper()
-	if e := c.read().GetPresenceEvent(); e.GetStatus() != s || !bytes.Equal(e.GetPubkey(), public(of)) {
-		c.t.Fatalf("the presence event is %v, want the status %v for the given peer", e, s)
-	}
-}
-
 // pair pairs a phone with the agent and authorizes it.
-func (h *stack) pair(agent *rawPeer, phone ed25519.PrivateKey) {
+func (h *stack) pair(agent *textPeer, phone *rawpeer.Identity) {
 	h.t.Helper()
 	token := bytes.Repeat([]byte{7}, 32)
-	agent.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStart{PairingStart: &skaldpb.PairingStart{PairingToken: token, Ttl: 60}}})
-	if f := agent.read(); f.GetPairingReady().GetTtl() != 60 {
-		h.t.Fatalf("got %v, want PairingReady with a TTL of 60", f)
-	}
-	p := h.dialAndAuthenticate(phone, &skaldpb.Auth{Role: &skaldpb.Auth_Pairing{Pairing: &skaldpb.AuthPairing{
-		NamespaceId: namespaceOf(agent.key), ClientEd25519Pub: public(phone), ClientX25519Pub: make([]byte, 32),
-		PairingToken: token, DeviceToken: "the-phones-token", Platform: skaldpb.Platform_PLATFORM_ANDROID,
-	}}})
+	agent.send(rawpeer.PairingStart(token, 60))
+	agent.WantPairingReady(60)
+	p := h.dialAndAuthenticate(phone, phone.AsPairing(agent.key.Namespace(), token))
 	_ = p.ws.Close(websocket.StatusNormalClosure, "")
-	if f := agent.read(); !bytes.Equal(f.GetClientPaired().GetClientEd25519Pub(), public(phone)) {
-		h.t.Fatalf("got %v, want ClientPaired with the phone's key", f)
-	}
-	agent.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Authorize{Authorize: &skaldpb.Authorize{Clients: [][]byte{public(phone)}}}})
-	if f := agent.read(); f.GetAuthorizeOk().GetAuthorized() != 1 {
-		h.t.Fatalf("got %v, want AuthorizeOk for one client", f)
-	}
+	agent.WantClientPaired(phone)
+	agent.send(rawpeer.Authorize(phone.Pub))
+	agent.WantAuthorizeOk(1)
 }
 
 // This follows frames through the stack: connect, challenge, Auth, live and stored messages, a push
@@ -196,11 +158,11 @@ func TestWayOfAFrame(t *testing.T) {
 	for _, direct := range []bool{false, true} {
 		t.Run(map[bool]string{false: "queue", true: "direct"}[direct], func(t *testing.T) {
 			h := openOrdered(t, direct)
-			agentKey, phoneKey := newKey(t), newKey(t)
+			agentKey, phoneKey := newIdentity("agent"), newIdentity("phone")
 			agent := h.agent(agentKey)
 			h.pair(agent, phoneKey)
-			phone := h.client(phoneKey, namespaceOf(agentKey))
-			agent.wantPresence(phoneKey, skaldpb.Status_STATUS_ONLINE)
+			phone := h.client(phoneKey, agentKey.Namespace())
+			agent.WantOnline(phoneKey)
 			agent.message(phoneKey, "live", true)
 			phone.wantMessage(agentKey, "live")
 			phone.message(agentKey, "stored", false)
@@ -210,23 +172,19 @@ func TestWayOfAFrame(t *testing.T) {
 			// large for the relay.
 			phone.sendText(`{"hello":"there"}`)
 			phone.message(agentKey, strings.Repeat("x", 65<<10), false)
-			if f := phone.read(); f.GetError().GetCode() != "payload_too_large" {
-				t.Fatalf("got %v, want the error payload_too_large", f)
-			}
+			phone.WantError("payload_too_large")
 
 			_ = phone.ws.Close(websocket.StatusNormalClosure, "")
-			agent.wantPresence(phoneKey, skaldpb.Status_STATUS_OFFLINE)
+			agent.WantOffline(phoneKey)
 			agent.message(phoneKey, "for later", false)
 			agent.message(phoneKey, "and this", false)
 			agent.message(phoneKey, "lost", true)
-			if f := agent.read(); f.GetPeerOffline() == nil {
-				t.Fatalf("got %v, want PeerOffline", f)
-			}
+			agent.WantPeerOffline(phoneKey)
 			h.wantPush("the-phones-token", []byte("for later"))
-			phone = h.client(phoneKey, namespaceOf(agentKey))
+			phone = h.client(phoneKey, agentKey.Namespace())
 			phone.wantMessage(agentKey, "for later")
 			phone.wantMessage(agentKey, "and this")
-			agent.wantPresence(phoneKey, skaldpb.Status_STATUS_ONLINE)
+			agent.WantOnline(phoneKey)
 
 			for _, secret := range []string{"the-phones-token", "for later", base64.StdEncoding.EncodeToString([]byte("for later")), edgeSecret} {
 				if bytes.Contains(h.log.Bytes(), []byte(secret)) {
@@ -254,12 +212,12 @@ func (h *stack) wantPush(token string, ciphertext []byte) {
 // The scheduled sweep deletes an expired namespace.
 func TestScheduleSweeps(t *testing.T) {
 	h := openOrdered(t, false, "BLINDPOST_NAMESPACE_TTL=1h")
-	key := newKey(t)
+	key := newIdentity("agent")
 	agent := h.agent(key)
 	_ = agent.ws.Close(websocket.StatusNormalClosure, "")
-	group := "g/skald/" + hexOf(namespaceOf(key))
+	group := "g/skald/" + key.Namespace().Hex()
 	h.eventually("the agent to be offline", func() bool {
-		it, err := h.Table.Get(t.Context(), table.Key{Partition: group, Sort: "m/" + hexOf(public(key))})
+		it, err := h.Table.Get(t.Context(), table.Key{Partition: group, Sort: "m/" + hexOf(key.Pub)})
 		return err == nil && it.Attrs["conn"].Str() == ""
 	})
 	payload, err := os.ReadFile("../../../functions/sweeper/testdata/schedule.json")
@@ -282,20 +240,20 @@ func TestScheduleSweeps(t *testing.T) {
 // If $disconnect is lost, the next post detects that the connection has ended, and its member goes offline.
 func TestLostDisconnect(t *testing.T) {
 	h := openOrdered(t, false)
-	agentKey, phoneKey := newKey(t), newKey(t)
+	agentKey, phoneKey := newIdentity("agent"), newIdentity("phone")
 	agent := h.agent(agentKey)
 	h.pair(agent, phoneKey)
-	phone := h.client(phoneKey, namespaceOf(agentKey))
-	agent.wantPresence(phoneKey, skaldpb.Status_STATUS_ONLINE)
+	phone := h.client(phoneKey, agentKey.Namespace())
+	agent.WantOnline(phoneKey)
 	h.closeUnnoticed(phone)
 	agent.message(phoneKey, "are you there", false)
-	agent.wantPresence(phoneKey, skaldpb.Status_STATUS_OFFLINE)
+	agent.WantOffline(phoneKey)
 	h.wantPush("the-phones-token", []byte("are you there"))
 }
 
 // closeUnnoticed closes the connection of a phone that has just paired, and the functions never hear of that. The end of
 // its pairing's connection can be late, and must not be taken for this one.
-func (h *stack) closeUnnoticed(phone *rawPeer) {
+func (h *stack) closeUnnoticed(phone *textPeer) {
 	h.t.Helper()
 	h.eventually("the pairing's connection to end", func() bool { return h.disconnects.Load() == 1 })
 	h.dropDisconnects.Store(true)

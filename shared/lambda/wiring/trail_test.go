@@ -52,24 +52,24 @@ func TestDeliveryLogIsReadFromTheFunctionsLogs(t *testing.T) {
 			return do()
 		}
 		h := openInBubble(t, inprocess.Options{JobsQueue: true, OnStart: logTo(cloud), OnCall: refusePushes})
-		agentKey, phoneKey := newKey(t), newKey(t)
+		agentKey, phoneKey := newIdentity("agent"), newIdentity("phone")
 		agent := h.agent(agentKey)
 		h.pair(agent, phoneKey)
 		agent.message(phoneKey, "hello", false)
 		time.Sleep(time.Second)
-		h.client(phoneKey, namespaceOf(agentKey)).wantMessage(agentKey, "hello")
+		h.client(phoneKey, agentKey.Namespace()).wantMessage(agentKey, "hello")
 		synctest.Wait()
 
 		cfg := aws.Config{Region: "eu-central-1", Credentials: aws.AnonymousCredentials{}, HTTPClient: cloud}
 		log, err := deliverylog.Open(t.Context(), cfg, "Blindpost")
 		must(t, err)
-		found, err := log.Search(t.Context(), skald.Group(namespaceOf(agentKey)), time.Now(), func(_, _ time.Duration) {})
+		found, err := log.Search(t.Context(), skald.Group(agentKey.Namespace()), time.Now(), func(_, _ time.Duration) {})
 		must(t, err)
 		var got []string
 		for _, e := range found.Entries {
 			got = append(got, fmt.Sprintf("%s %s>%s #%s sized:%t %s", e.What, e.From, e.To, e.Message, e.Bytes > 0, e.Why))
 		}
-		from, to := public(agentKey)[:4], public(phoneKey)[:4]
+		from, to := agentKey.Pub[:4], phoneKey.Pub[:4]
 		want := slices.Concat(
 			[]string{fmt.Sprintf("accepted %x>%x #1 sized:true ", from, to)},
 			slices.Repeat([]string{fmt.Sprintf("pushed >%x # sized:false refused", to)}, max(1, int(pushes.Load()))),

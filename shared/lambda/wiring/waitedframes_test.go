@@ -37,7 +37,7 @@ func TestFramesThatOnlyWaitedArrive(t *testing.T) {
 						return do()
 					},
 				})
-				agentKey, phoneKey := newKey(t), newKey(t)
+				agentKey, phoneKey := newIdentity("agent"), newIdentity("phone")
 				agent := h.agent(agentKey)
 				h.pair(agent, phoneKey)
 				time.Sleep(5 * time.Second)
@@ -53,7 +53,7 @@ func TestFramesThatOnlyWaitedArrive(t *testing.T) {
 				}
 				time.Sleep(15 * time.Minute)
 				slow.Store(false)
-				if got, want := h.client(phoneKey, namespaceOf(agentKey)).messagesSoFar(), strings.Join(texts, " "); got != want {
+				if got, want := h.client(phoneKey, agentKey.Namespace()).messagesSoFar(), strings.Join(texts, " "); got != want {
 					t.Errorf("the phone got %q, want %q", got, want)
 				}
 			})

@@ -2,7 +2,6 @@ package wiring_test
 
 import (
 	"crypto/ecdh"
-	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/base64"
@@ -18,6 +17,7 @@ import (
 
 	"blindpost/internal/test/emulator/apigwtest"
 	"blindpost/internal/test/emulator/inprocess"
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
@@ -37,20 +37,18 @@ func TestWebPushWithOneQueue(t *testing.T) {
 	}))
 	t.Cleanup(service.Close)
 	h := openWithService(t, service)
-	agentKey, phoneKey := newKey(t), newKey(t)
+	agentKey, phoneKey := newIdentity("agent"), newIdentity("phone")
 	agent := h.agent(agentKey)
 	h.pair(agent, phoneKey)
 	phone := h.dialAndAuthenticate(phoneKey, browserAuth(t, service, agentKey, phoneKey))
-	agent.wantPresence(phoneKey, skaldpb.Status_STATUS_ONLINE)
+	agent.WantOnline(phoneKey)
 	_ = phone.ws.Close(websocket.StatusNormalClosure, "")
-	agent.wantPresence(phoneKey, skaldpb.Status_STATUS_OFFLINE)
+	agent.WantOffline(phoneKey)
 
 	agent.message(phoneKey, "for later", false)
 	h.eventually("the first attempt", func() bool { return requests.Load() > 0 })
 	agent.message(phoneKey, "meanwhile", true)
-	if f := agent.read(); f.GetPeerOffline() == nil {
-		t.Fatalf("got %v, want PeerOffline", f)
-	}
+	agent.WantPeerOffline(phoneKey)
 
 	h.eventually("the second attempt", func() bool { return authorization.Load() != nil })
 	if got := authorization.Load().(string); !strings.HasSuffix(got, ", k="+base64.RawURLEncoding.EncodeToString(phone.ok.GetWebPushKey())) {
@@ -72,16 +70,16 @@ func openWithService(t *testing.T, service *httptest.Server) *stack {
 	return h
 }
 
-func browserAuth(t *testing.T, service *httptest.Server, agent, phone ed25519.PrivateKey) *skaldpb.Auth {
+func browserAuth(t *testing.T, service *httptest.Server, agent, phone *rawpeer.Identity) *skaldpb.Auth {
 	key, err := ecdh.P256().GenerateKey(rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
 	text := base64.RawURLEncoding.EncodeToString
-	return &skaldpb.Auth{WebPush: true, Role: &skaldpb.Auth_Client{Client: &skaldpb.AuthClient{
-		NamespaceId: namespaceOf(agent), ClientEd25519Pub: public(phone), Platform: skaldpb.Platform_PLATFORM_ANDROID,
-		DeviceToken: fmt.Sprintf(`{"endpoint":"%s/send","keys":{"p256dh":%q,"auth":%q}}`, service.URL, text(key.PublicKey().Bytes()), text(make([]byte, 16))),
-	}}}
+	auth := phone.AsClient(agent.Namespace())
+	auth.WebPush = true
+	auth.GetClient().DeviceToken = fmt.Sprintf(`{"endpoint":"%s/send","keys":{"p256dh":%q,"auth":%q}}`, service.URL, text(key.PublicKey().Bytes()), text(make([]byte, 16)))
+	return auth
 }
 
 func TestADeadSubscriptionIsReported(t *testing.T) {
@@ -92,19 +90,22 @@ func TestADeadSubscriptionIsReported(t *testing.T) {
 	}))
 	t.Cleanup(service.Close)
 	h := openWithService(t, service)
-	agentKey, phoneKey := newKey(t), newKey(t)
+	agentKey, phoneKey := newIdentity("agent"), newIdentity("phone")
 	agent := h.agent(agentKey)
 	h.pair(agent, phoneKey)
 	auth := browserAuth(t, service, agentKey, phoneKey)
 	phone := h.dialAndAuthenticate(phoneKey, auth)
-	agent.wantPresence(phoneKey, skaldpb.Status_STATUS_ONLINE)
+	agent.WantOnline(phoneKey)
 	_ = phone.ws.Close(websocket.StatusNormalClosure, "")
-	agent.wantPresence(phoneKey, skaldpb.Status_STATUS_OFFLINE)
+	agent.WantOffline(phoneKey)
 
-	agent = h.dialAndAuthenticate(agentKey, &skaldpb.Auth{Acks: true, ClientStates: true, Role: &skaldpb.Auth_Agent{Agent: &skaldpb.AuthAgent{AgentEd25519Pub: public(agentKey)}}})
+	asking := agentKey.AsAgent()
+	asking.Acks = true
+	asking.ClientStates = true
+	agent = h.dialAndAuthenticate(agentKey, asking)
 	agent.send(&skaldpb.RelayFrame{Envelope: &skaldpb.Envelope{Number: 1, Stream: 1, Entries: []*skaldpb.Entry{{
 		Id: 1, TtlSeconds: 600, Topic: 1 << 63, Urgency: skaldpb.Urgency_URGENCY_LOW,
-		Frame: &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Message{Message: &skaldpb.Message{Ciphertext: []byte("x"), Nonce: make([]byte, 12), Peer: public(phoneKey)}}},
+		Frame: rawpeer.Message(phoneKey.Pub, []byte("x"), false),
 	}}}})
 	var report *skaldpb.ClientStates
 	for report == nil {
