@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
 	"blindpost/shared/relay"
@@ -19,24 +20,24 @@ import (
 func (s *World) ConnectAllRoles() (agent, client, pairing *TestConn) {
 	pair := func(i int) *TestConn {
 		token := PairingToken(i)
-		s.Frame(agent, Marshal(PairingStart(token, 300)), false)
+		s.Frame(agent, rawpeer.Marshal(rawpeer.PairingStart(token, 300)), false)
 		l := s.Connect()
-		s.Frame(l, Marshal(Actors[i].Auth(2, l.Nonce, token)), false)
+		s.Frame(l, rawpeer.Marshal(Actors[i].Auth(2, l.Nonce, token)), false)
 		return l
 	}
 	agent = s.Connect()
-	s.Frame(agent, Marshal(Actors[0].Auth(0, agent.Nonce, nil)), false)
+	s.Frame(agent, rawpeer.Marshal(Actors[0].Auth(0, agent.Nonce, nil)), false)
 	s.Disconnect(pair(1))
-	s.Frame(agent, Marshal(Authorize(Actors[1].Pub)), false)
+	s.Frame(agent, rawpeer.Marshal(rawpeer.Authorize(Actors[1].Pub)), false)
 	client = s.Connect()
-	s.Frame(client, Marshal(Actors[1].Auth(1, client.Nonce, nil)), false)
+	s.Frame(client, rawpeer.Marshal(Actors[1].Auth(1, client.Nonce, nil)), false)
 	pairing = pair(2)
 	for _, l := range []*TestConn{agent, client, pairing} {
 		if len(l.Got) == 0 || l.Got[0].GetAuthOk() == nil || l.Closed {
 			s.Fault("a member of the household is not connected")
 		}
 	}
-	s.Frame(agent, Marshal(PairingStart(PairingToken(0), 300)), false) // one more window
+	s.Frame(agent, rawpeer.Marshal(rawpeer.PairingStart(PairingToken(0), 300)), false) // one more window
 	return agent, client, pairing
 }
 
@@ -51,7 +52,7 @@ func (s *World) BothOnline() (agent, phone *TestConn) {
 // ConnectAs connects and authenticates an actor: 0 is the agent, and the others are phones.
 func (s *World) ConnectAs(i int) *TestConn {
 	conn := s.Connect()
-	s.Frame(conn, Marshal(Actors[i].Auth(min(i, 1), conn.Nonce, nil)), false)
+	s.Frame(conn, rawpeer.Marshal(Actors[i].Auth(min(i, 1), conn.Nonce, nil)), false)
 	return conn
 }
 
@@ -66,18 +67,18 @@ func (s *World) ConnectAcking(i int) *TestConn {
 	l := s.Connect()
 	auth := Actors[i].Auth(min(i, 1), l.Nonce, nil)
 	auth.GetAuth().Acks = true
-	s.Frame(l, Marshal(auth), false)
+	s.Frame(l, rawpeer.Marshal(auth), false)
 	return l
 }
 
 // Pairs pairs phone i, closes its pairing connection and authorises it.
 func (s *World) Pairs(agent *TestConn, i int) {
 	token := PairingToken(i)
-	s.Frame(agent, Marshal(PairingStart(token, 300)), false)
+	s.Frame(agent, rawpeer.Marshal(rawpeer.PairingStart(token, 300)), false)
 	l := s.Connect()
-	s.Frame(l, Marshal(Actors[i].Auth(2, l.Nonce, token)), false)
+	s.Frame(l, rawpeer.Marshal(Actors[i].Auth(2, l.Nonce, token)), false)
 	s.Disconnect(l)
-	s.Frame(agent, Marshal(Authorize(Actors[i].Pub)), false)
+	s.Frame(agent, rawpeer.Marshal(rawpeer.Authorize(Actors[i].Pub)), false)
 }
 
 // TryDisconnect delivers a Disconnect whose handler may fail.
@@ -90,12 +91,12 @@ func (s *World) TryDisconnect(l *TestConn) error {
 
 // SendStored sends an actor a message that the relay keeps until it is delivered.
 func (s *World) SendStored(conn *TestConn, to int, text string) {
-	s.Frame(conn, Marshal(Message(Actors[to].Pub, []byte(text), false)), false)
+	s.Frame(conn, rawpeer.Marshal(rawpeer.Message(Actors[to].Pub, []byte(text), false)), false)
 }
 
 // SendLive sends an actor a message that the relay drops if the actor is offline.
 func (s *World) SendLive(conn *TestConn, to int, text string) {
-	s.Frame(conn, Marshal(Message(Actors[to].Pub, []byte(text), true)), false)
+	s.Frame(conn, rawpeer.Marshal(rawpeer.Message(Actors[to].Pub, []byte(text), true)), false)
 }
 
 // Deliver delivers a frame with the given id, so that a test can redeliver it, and returns the
@@ -132,7 +133,7 @@ func ReconnectWithBacklog(t *testing.T) (s *World, agent, first, second *TestCon
 	s = Begin(t, Distributed, func(o *relay.Options) { o.Limits.MessagesPerMinute = 0 })
 	agent, first = s.BothOnline()
 	for _, words := range []string{"one", "two", "three"} {
-		s.Write(first, Message(Actors[0].Pub, []byte(words), false))
+		s.Write(first, rawpeer.Message(Actors[0].Pub, []byte(words), false))
 	}
 	first.Closed = true
 	second = s.ConnectAs(1)

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"blindpost/internal/test/relaytest"
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/relay/core"
 	"blindpost/shared/relay/mailbox"
 )
@@ -13,9 +14,9 @@ func TestAScanDuringARemovalCountsNoMessageTwice(t *testing.T) {
 	s := relaytest.Begin(t, relaytest.Distributed)
 	agent, _, pairing := s.ConnectAllRoles()
 	s.Disconnect(pairing)
-	s.Handled("the message", s.Deliver(agent, relaytest.Message(relaytest.Actors[1].Pub, []byte("one"), false), "first"))
+	s.Handled("the message", s.Deliver(agent, rawpeer.Message(relaytest.Actors[1].Pub, []byte("one"), false), "first"))
 	phone := s.Member(t, 1)
-	s.Handled("the revocation", s.Deliver(agent, relaytest.Authorize(), "revocation"))
+	s.Handled("the revocation", s.Deliver(agent, rawpeer.Authorize(), "revocation"))
 	root := s.Member(t, 0)
 	relaytest.Want(t, "the total", mailbox.Accepted(root, []*core.Member{root, phone}), 1)
 }

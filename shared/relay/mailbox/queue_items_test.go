@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"blindpost/internal/test/relaytest"
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/gateway"
 	"blindpost/shared/relay"
 	"blindpost/shared/relay/core"
@@ -45,7 +46,7 @@ func TestMailboxGoesOnAfterAnEmptyPage(t *testing.T) {
 	h := relaytest.NewPairedRelay(t, func(o *relay.Options) { o.Table = expiredFirst{o.Table} })
 	h.TakePhoneOffline(2)
 	relaytest.WantReceived(t, h.ConnectAs(1), relaytest.Numbered(2)...)
-	h.Frame(h.Agent, relaytest.Marshal(relaytest.Authorize()), false)
+	h.Frame(h.Agent, rawpeer.Marshal(rawpeer.Authorize()), false)
 	relaytest.Want(t, "entries after the purge", h.Count("l/"), 0)
 }
 
@@ -68,8 +69,8 @@ func TestFrameThatFillsAnItemKeepsItsMark(t *testing.T) {
 	h.Relay = h.Process()
 	h.Relay.Use(forwarder{boxes: h.Boxes()})
 	h.Set(relaytest.ConnItem(h.Agent), "d", table.String("refuser"))
-	over := len(relaytest.Marshal(relaytest.Message(relaytest.Actors[0].Pub, make([]byte, itemFull), false))) - itemFull
-	send := h.Sends(h.Agent, relaytest.Message(relaytest.Actors[0].Pub, make([]byte, itemFull-over), false))
+	over := len(rawpeer.Marshal(rawpeer.Message(relaytest.Actors[0].Pub, make([]byte, itemFull), false))) - itemFull
+	send := h.Sends(h.Agent, rawpeer.Message(relaytest.Actors[0].Pub, make([]byte, itemFull-over), false))
 	h.Handled("the frame and its duplicate", errors.Join(send(), send()))
 	relaytest.Want(t, "marks", h.UnconfirmedMarks(h.Phone), []string{"1"})
 }
