@@ -85,7 +85,7 @@ func (w *world) startHangingJobs() {
 func (w *world) carry(name int) {
 	var phones []inbox.AlarmPhone
 	for i, p := range w.paired() {
-		phones = append(phones, inbox.AlarmPhone{Key: inbox.Key(p.key), PairedAt: time.Unix(int64(i), 0), ShowsAlarms: true})
+		phones = append(phones, inbox.AlarmPhone{Key: inbox.Key(p.Pub), PairedAt: time.Unix(int64(i), 0), ShowsAlarms: true})
 	}
 	// The relay has no conditional set, so an alarm that fires during the two commands may ring a phone again.
 	last := w.alarms[name].lastCheckIn()
@@ -105,7 +105,7 @@ func (w *world) carry(name int) {
 		if len(w.skews) == 1 && delay < left-time.Second {
 			w.e.Violate("early", "%q is carried over with %v of the %v that were left", old.copies[0].text, delay, left)
 		}
-		w.set(c, slices.DeleteFunc(slices.Clone(w.phones), func(p *peer) bool { return !slices.Contains(next.Phones, inbox.Key(p.key)) }))
+		w.set(c, slices.DeleteFunc(slices.Clone(w.phones), func(p *peer) bool { return !slices.Contains(next.Phones, inbox.Key(p.Pub)) }))
 	})
 }
 

@@ -3,13 +3,13 @@ package sim
 import (
 	"bytes"
 	"crypto/sha256"
-	"slices"
 
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
 	"blindpost/internal/app/inbox"
 	"blindpost/internal/test/engine"
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/dialect/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
@@ -17,8 +17,7 @@ import (
 
 // peer is the agent or a phone. The relay of this world accepts any signature.
 type peer struct {
-	name string
-	key  []byte
+	*rawpeer.Identity
 	// socket is its latest connection, and ready says that the relay has admitted that.
 	socket *engine.Socket
 	ready  bool
@@ -29,20 +28,14 @@ type peer struct {
 
 func newPeer(name string) *peer {
 	key := sha256.Sum256([]byte(name))
-	return &peer{name: name, key: key[:]}
+	return &peer{Identity: &rawpeer.Identity{Name: name, Pub: key[:], Exchange: key[:], Token: name, Platform: skaldpb.Platform_PLATFORM_ANDROID}}
 }
 
-func (p *peer) keyPrefix() inbox.KeyPrefix { return inbox.PrefixOf(inbox.Key(p.key)) }
+func (p *peer) keyPrefix() inbox.KeyPrefix { return inbox.PrefixOf(inbox.Key(p.Pub)) }
 
 func (p *peer) connected() bool { return p.socket != nil && p.socket.Attached() }
 
-func (p *peer) send(f *skaldpb.RelayFrame) {
-	data, err := proto.Marshal(f)
-	if err != nil {
-		panic(err)
-	}
-	p.socket.Send(data, false)
-}
+func (p *peer) send(f *skaldpb.RelayFrame) { p.socket.Send(rawpeer.Marshal(f), false) }
 
 func (p *peer) command(f *skaldpb.RelayFrame) {
 	p.envelopes++
@@ -51,44 +44,39 @@ func (p *peer) command(f *skaldpb.RelayFrame) {
 
 var pairingToken = bytes.Repeat([]byte{7}, 32)
 
-func (w *world) namespace() []byte {
-	sum := sha256.Sum256(slices.Concat([]byte("skald-namespace-v1\x00"), w.agent.key))
-	return sum[:]
-}
-
 // dial leaves an earlier connection as it is, so that its frames may still be handled.
 func (w *world) dial(p *peer) {
 	p.ready = false
 	p.envelopes = 0
 	p.delivered = 0
-	p.socket = w.e.Dial(p, p.name, skald.Path, nil, 1)
+	p.socket = w.e.Dial(p, p.Name, skald.Path, nil, 1)
 	if p == w.agent {
 		w.asked = nil
 	}
 }
 
 func (w *world) auth(p *peer) *skaldpb.RelayFrame {
-	const android = skaldpb.Platform_PLATFORM_ANDROID
-	a := &skaldpb.Auth{Signature: make([]byte, 64), Acks: true, Alarms: true}
+	var a *skaldpb.Auth
 	switch {
 	case p == w.agent:
-		a.Role = &skaldpb.Auth_Agent{Agent: &skaldpb.AuthAgent{AgentEd25519Pub: p.key}}
+		a = p.AsAgent()
 	case p.pairing:
-		a.Role = &skaldpb.Auth_Pairing{Pairing: &skaldpb.AuthPairing{
-			NamespaceId: w.namespace(), ClientEd25519Pub: p.key, ClientX25519Pub: p.key, PairingToken: pairingToken, DeviceToken: p.name, Platform: android,
-		}}
+		a = p.AsPairing(w.agent.Namespace(), pairingToken)
 	default:
-		a.Role = &skaldpb.Auth_Client{Client: &skaldpb.AuthClient{NamespaceId: w.namespace(), ClientEd25519Pub: p.key, DeviceToken: p.name, Platform: android}}
+		a = p.AsClient(w.agent.Namespace())
 	}
-	return &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Auth{Auth: a}}
+	a.Signature = make([]byte, 64)
+	a.Acks = true
+	a.Alarms = true
+	return rawpeer.Auth(a)
 }
 
 func authorize(phones []*peer) *skaldpb.RelayFrame {
-	list := &skaldpb.Authorize{}
+	var keys [][]byte
 	for _, p := range phones {
-		list.Clients = append(list.Clients, p.key)
+		keys = append(keys, p.Pub)
 	}
-	return &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Authorize{Authorize: list}}
+	return rawpeer.Authorize(keys...)
 }
 
 func (w *world) Received(k *engine.Socket, raw engine.Frame) {

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
@@ -10,6 +9,7 @@ import (
 	"sync"
 
 	"blindpost/internal/test/engine"
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/dialect/skald"
 )
 
@@ -19,21 +19,17 @@ const identities = 32
 // identity is a peer's key. Identities are the same in every schedule, and challenges recur, so
 // that a signature is computed once and not once per connection.
 type identity struct {
-	index  int
-	key    ed25519.PrivateKey
-	pub    []byte
-	hex    string
-	x25519 []byte
+	*rawpeer.Identity
+	index int
+	hex   string
 }
 
 var allIdentities = sync.OnceValue(func() []*identity {
 	out := make([]*identity, identities)
 	for i := range out {
 		seed := sha256.Sum256(fmt.Appendf(nil, "blindpost simulation identity %d", i))
-		x := sha256.Sum256(seed[:])
-		key := ed25519.NewKeyFromSeed(seed[:])
-		pub := []byte(key.Public().(ed25519.PublicKey))
-		out[i] = &identity{index: i, key: key, pub: pub, hex: hex.EncodeToString(pub), x25519: x[:]}
+		id := rawpeer.FromSeed(seed[:])
+		out[i] = &identity{Identity: id, index: i, hex: hex.EncodeToString(id.Pub)}
 	}
 	return out
 })
@@ -51,14 +47,14 @@ type signed struct {
 
 var signatures sync.Map // signed to []byte
 
-// sign answers a challenge as Skald demands it.
-func (id *identity) sign(nonce []byte) []byte {
+// cachedSign is Sign with a cache.
+func (id *identity) cachedSign(nonce []byte) []byte {
 	k := signed{identity: id.index}
 	copy(k.nonce[:], nonce)
 	if v, ok := signatures.Load(k); ok {
 		return v.([]byte)
 	}
-	sig := ed25519.Sign(id.key, append([]byte("skald-relay-auth-v1\x00"), nonce...))
+	sig := id.Sign(nonce)
 	signatures.Store(k, sig)
 	return sig
 }
@@ -69,10 +65,4 @@ var verified engine.Memo[bool]
 func verify(pub, msg, signature []byte) bool {
 	valid, _ := verified.Of(slices.Concat(pub, msg, signature), func() (bool, error) { return skald.Verify(pub, msg, signature), nil })
 	return valid
-}
-
-// namespaceOf is the namespace of an agent.
-func namespaceOf(agent *identity) []byte {
-	h := sha256.Sum256(append([]byte("skald-namespace-v1\x00"), agent.pub...))
-	return h[:]
 }

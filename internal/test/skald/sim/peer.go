@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/table"
 )
@@ -108,7 +109,7 @@ func (w *world) build() {
 			return p
 		}
 		ns.agent = newPeer(fmt.Sprintf("agent%d", n), true)
-		ns.id = namespaceOf(ns.agent.ident)
+		ns.id = ns.agent.ident.Namespace()
 		ns.group = "skald/" + hex.EncodeToString(ns.id)
 		for i := range w.plan.phones {
 			ns.phones = append(ns.phones, newPeer(fmt.Sprintf("phone%d%c", n, 'a'+i), false))
@@ -157,71 +158,61 @@ func (k *connection) sendMessage(to *peer, live bool) {
 	m.seq = from.sent[to]
 	m.sock = k
 	w.messages = append(w.messages, m)
-	k.send("message", &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Message{Message: &skaldpb.Message{
-		Ciphertext: m.ciphertext, Nonce: m.nonce, Peer: to.ident.pub, Live: live,
-	}}}, &sentFrame{msg: m})
+	k.send("message", rawpeer.Content{Ciphertext: m.ciphertext, Nonce: m.nonce, Live: live}.To(to.ident.Pub), &sentFrame{msg: m})
 }
 
 func (k *connection) sendAuth() {
 	p := k.peer
-	ns := k.peer.space
-	a := &skaldpb.Auth{Signature: p.ident.sign(k.nonce), Acks: k.acks}
+	// All schedules share the identities, so the push token goes into a copy.
+	id := *p.ident.Identity
+	id.Token = p.device
+	var a *skaldpb.Auth
 	e := &sentFrame{}
 	what := ""
 	switch k.role {
 	case asAgent:
 		what = "Auth(agent)"
-		a.Role = &skaldpb.Auth_Agent{Agent: &skaldpb.AuthAgent{AgentEd25519Pub: p.ident.pub}}
+		a = id.AsAgent()
 	case asClient:
 		what = "Auth(client)"
-		a.Role = &skaldpb.Auth_Client{Client: &skaldpb.AuthClient{
-			NamespaceId: ns.id, ClientEd25519Pub: p.ident.pub, DeviceToken: p.device,
-			Platform: skaldpb.Platform_PLATFORM_IOS,
-		}}
+		a = id.AsClient(p.space.id)
 	case asImpostor:
 		what = "Auth(client) as " + k.claims.name
-		a.Role = &skaldpb.Auth_Client{Client: &skaldpb.AuthClient{
-			NamespaceId: ns.id, ClientEd25519Pub: k.claims.ident.pub, DeviceToken: p.device,
-			Platform: skaldpb.Platform_PLATFORM_IOS,
-		}}
+		id.Pub = k.claims.ident.Pub
+		a = id.AsClient(p.space.id)
 	case asPairing:
 		what = "Auth(pairing)"
 		e.window = k.token
-		a.Role = &skaldpb.Auth_Pairing{Pairing: &skaldpb.AuthPairing{
-			NamespaceId: ns.id, ClientEd25519Pub: p.ident.pub, ClientX25519Pub: p.ident.x25519,
-			PairingToken: k.token.token, DeviceToken: p.device, Platform: skaldpb.Platform_PLATFORM_IOS,
-		}}
+		a = id.AsPairing(p.space.id, k.token.token)
 	}
-	k.send(what, &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Auth{Auth: a}}, e)
+	a.Signature = p.ident.cachedSign(k.nonce)
+	a.Acks = k.acks
+	k.send(what, rawpeer.Auth(a), e)
 }
 
 func (k *connection) sendAuthorize(list map[*peer]bool) {
 	e := &sentFrame{list: true, listed: make(map[*peer]bool)}
-	a := &skaldpb.Authorize{}
+	var keys [][]byte
 	what := "Authorize"
 	for _, p := range k.peer.space.phones {
 		if list[p] {
-			a.Clients = append(a.Clients, p.ident.pub)
+			keys = append(keys, p.ident.Pub)
 			e.listed[p] = true
 			what += " " + p.name
 		}
 	}
-	k.send(what, &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Authorize{Authorize: a}}, e)
+	k.send(what, rawpeer.Authorize(keys...), e)
 }
 
 func (k *connection) sendPairingStart(ttl uint32) {
 	ns := k.peer.space
 	w := &pairingWindow{connection: k, ttl: ttl, token: newToken(1<<32 + uint64(len(ns.windows)) + uint64(ns.index)<<16), admitted: make(map[*connection]bool)}
 	ns.windows = append(ns.windows, w)
-	k.send("PairingStart", &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStart{
-		PairingStart: &skaldpb.PairingStart{PairingToken: w.token, Ttl: ttl},
-	}}, &sentFrame{window: w})
+	k.send("PairingStart", rawpeer.PairingStart(w.token, ttl), &sentFrame{window: w})
 }
 
 func (k *connection) sendPairingStop() {
-	k.send("PairingStop", &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStop{
-		PairingStop: &skaldpb.PairingStop{},
-	}}, &sentFrame{})
+	k.send("PairingStop", rawpeer.PairingStop(), &sentFrame{})
 }
 
 // sendInvalid sends a frame that is malformed or not allowed for this peer.
@@ -230,19 +221,17 @@ func (k *connection) sendInvalid() {
 	f := &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_AuthOk{AuthOk: &skaldpb.AuthOk{}}}
 	switch k.world.e.Rand.IntN(4) {
 	case 0:
-		f.Frame = &skaldpb.RelayFrame_Auth{Auth: &skaldpb.Auth{}}
+		f = rawpeer.Auth(&skaldpb.Auth{})
 	case 1:
 		if !p.agent { // a phone that authorises itself
-			f.Frame = &skaldpb.RelayFrame_Authorize{Authorize: &skaldpb.Authorize{Clients: [][]byte{p.ident.pub}}}
+			f = rawpeer.Authorize(p.ident.Pub)
 		}
 	case 2:
-		f.Frame = &skaldpb.RelayFrame_Authorize{Authorize: &skaldpb.Authorize{Clients: [][]byte{p.ident.pub[:31]}}}
+		f = rawpeer.Authorize(p.ident.Pub[:31])
 	}
 	k.send("nonsense", f, &sentFrame{invalid: true})
 }
 
 func (k *connection) sendPresenceRequest() {
-	k.send("PresenceRequest", &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PresenceRequest{
-		PresenceRequest: &skaldpb.PresenceRequest{},
-	}}, &sentFrame{})
+	k.send("PresenceRequest", rawpeer.PresenceRequest(), &sentFrame{})
 }

@@ -86,7 +86,7 @@ func (p *peer) receive(k *connection, f *skaldpb.RelayFrame) {
 		}
 	case *skaldpb.RelayFrame_ClientPaired:
 		client := w.peerOf(f.ClientPaired.GetClientEd25519Pub())
-		if client == nil || !bytes.Equal(f.ClientPaired.GetClientX25519Pub(), client.ident.x25519) {
+		if client == nil || !bytes.Equal(f.ClientPaired.GetClientX25519Pub(), client.ident.Exchange) {
 			w.e.Violate("frames", "%v got a ClientPaired that no phone has asked for", k)
 			return
 		}
@@ -131,7 +131,7 @@ func (p *peer) gotMessage(k *connection, f *skaldpb.Message) {
 		return
 	}
 	if !bytes.Equal(f.GetCiphertext(), m.ciphertext) || !bytes.Equal(f.GetNonce(), m.nonce) ||
-		!bytes.Equal(f.GetPeer(), m.from.ident.pub) || f.GetLive() != m.live {
+		!bytes.Equal(f.GetPeer(), m.from.ident.Pub) || f.GetLive() != m.live {
 		w.e.Violate(propBytes, "%v got %v changed", k, m)
 		return
 	}
