@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"blindpost/internal/test/rig"
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/internal/test/util/memnet"
 	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
@@ -179,16 +180,16 @@ func message(to *skald.Identity, text string, live bool) *skaldpb.RelayFrame {
 }
 
 func authorize(clients ...*skald.Identity) *skaldpb.RelayFrame {
-	list := &skaldpb.Authorize{}
+	var keys [][]byte
 	for _, id := range clients {
 		key := id.PublicKey()
-		list.Clients = append(list.Clients, key[:])
+		keys = append(keys, key[:])
 	}
-	return &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Authorize{Authorize: list}}
+	return rawpeer.Authorize(keys...)
 }
 
 func pairingStart(token skald.PairingToken) *skaldpb.RelayFrame {
-	return &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStart{PairingStart: &skaldpb.PairingStart{PairingToken: token[:]}}}
+	return rawpeer.PairingStart(token[:], 0)
 }
 
 func TestAReplacedConnectionDeliversUntilItIsOvertaken(t *testing.T) {
@@ -214,7 +215,7 @@ func TestAReplacedConnectionChangesNeitherThePhonesNorThePairing(t *testing.T) {
 
 		replaced.send(authorize())
 		replaced.send(pairingStart(skald.PairingToken{3}))
-		replaced.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStop{PairingStop: &skaldpb.PairingStop{}}})
+		replaced.send(rawpeer.PairingStop())
 		replaced.Abort()
 		synctest.Wait()
 

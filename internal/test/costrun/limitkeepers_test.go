@@ -12,11 +12,11 @@ import (
 	"blindpost/internal/app/inbox"
 	"blindpost/internal/test/emulator/apigwtest"
 	"blindpost/internal/test/emulator/inprocess"
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/internal/test/util/memnet"
 	"blindpost/internal/test/util/shortform"
 	"blindpost/internal/util/trylisten"
 	sk "blindpost/shared/client/skald"
-	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/table"
 )
 
@@ -25,10 +25,6 @@ import (
 
 // fullBucket is how many refusals shut a peer out if they come fast enough.
 const fullBucket = 300
-
-var pairingStart = &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStart{
-	PairingStart: &skaldpb.PairingStart{PairingToken: make([]byte, sk.KeySize)},
-}}
 
 // rawAgent replaces a household's agent, and counts the relay's refusals.
 type rawAgent struct {
@@ -207,7 +203,7 @@ func TestAPeerAtItsLimitsIsNeverShutOut(t *testing.T) {
 				s.every(time.Duration(c.burst)*time.Second, func() {
 					for range c.burst {
 						_ = agent.Send(s.ctx, plainMessage(h, true)) // wantWelcome notices an end
-						_ = agent.Send(s.ctx, pairingStart)
+						_ = agent.Send(s.ctx, rawpeer.PairingStart(make([]byte, sk.KeySize), 0))
 					}
 				})
 				time.Sleep(10 * time.Minute)

@@ -12,6 +12,7 @@ import (
 
 	"blindpost/internal/app/inbox"
 	"blindpost/internal/test/emulator/inprocess"
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/internal/test/util/shortform"
 	"blindpost/shared/base/backoff"
 	sk "blindpost/shared/client/skald"
@@ -208,7 +209,7 @@ func TestAShutOutPhoneLeavesItsHouseholdAlone(t *testing.T) {
 		auth := sk.ClientAuth(h.phones[0].Identity(), h.agent.Identity().Namespace(), "", sk.PlatformIOS)
 		conn, err := s.dialRaw(h, auth)
 		s.must(err)
-		s.sendUntilClosed(conn, presenceRequest, flooding)
+		s.sendUntilClosed(conn, rawpeer.PresenceRequest(), flooding)
 		if _, err := s.dialRaw(h, auth); !isShutOut(err) {
 			s.t.Errorf("the phone's next Auth = %v, want it shut out", err)
 		}
@@ -330,8 +331,6 @@ func TestOnlyAHastyPeerWaitsForItsRefusal(t *testing.T) {
 		}
 	})
 }
-
-var presenceRequest = &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PresenceRequest{PresenceRequest: &skaldpb.PresenceRequest{}}}
 
 // plainMessage is a message to the first phone, which cannot read it.
 func plainMessage(h *household, live bool) *skaldpb.RelayFrame {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/test/skald/rawpeer"
 	knock "blindpost/shared/client/agentknock"
 	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
@@ -57,7 +58,7 @@ func client(id *skald.Identity) skald.AuthFunc {
 
 // roundTrip sends frames, waits until they are handled, and returns the messages that have come.
 func (p peers) roundTrip(c *skald.Conn, frames ...*skaldpb.RelayFrame) (received string) {
-	for _, f := range append(frames, &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PresenceRequest{PresenceRequest: &skaldpb.PresenceRequest{}}}) {
+	for _, f := range append(frames, rawpeer.PresenceRequest()) {
 		check(c.Send(p.ctx, f))
 	}
 	for {
@@ -73,16 +74,11 @@ func (p peers) roundTrip(c *skald.Conn, frames ...*skaldpb.RelayFrame) (received
 }
 
 func messageTo(to *skald.Identity, text string) *skaldpb.RelayFrame {
-	return &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Message{Message: &skaldpb.Message{
-		Peer: key(to), Nonce: make([]byte, 12), Ciphertext: fmt.Appendf(nil, "%32s", text)}}}
-}
-
-func authorize(keys ...[]byte) *skaldpb.RelayFrame {
-	return &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Authorize{Authorize: &skaldpb.Authorize{Clients: keys}}}
+	return rawpeer.Message(key(to), fmt.Appendf(nil, "%32s", text), false)
 }
 
 func pairingStart(id *skald.Identity) *skaldpb.RelayFrame {
-	return &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStart{PairingStart: &skaldpb.PairingStart{PairingToken: key(id), Ttl: 300}}}
+	return rawpeer.PairingStart(key(id), 300)
 }
 
 func (p peers) pair(id *skald.Identity) {
@@ -96,7 +92,7 @@ func (p peers) skaldBefore() {
 		p.roundTrip(a, pairingStart(id))
 		p.pair(id)
 	}
-	p.roundTrip(a, authorize(key(phone), key(revoked)), messageTo(revoked, "x"), authorize(key(phone)), messageTo(phone, "1"), messageTo(phone, "2"), pairingStart(latePhone))
+	p.roundTrip(a, rawpeer.Authorize(key(phone), key(revoked)), messageTo(revoked, "x"), rawpeer.Authorize(key(phone)), messageTo(phone, "1"), messageTo(phone, "2"), pairingStart(latePhone))
 }
 
 // skaldAfter checks that the state which skaldBefore has left is still in force.

@@ -22,6 +22,7 @@ import (
 
 	"blindpost/internal/test/emulator/apigwtest"
 	"blindpost/internal/test/emulator/localaws"
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/internal/test/suite"
 	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
@@ -154,7 +155,7 @@ func TestAPIGateway(t *testing.T) {
 		t.Fatal("the agent is not admitted")
 	}
 	a.ingress(auth, "message-1=") // a duplicate from API Gateway or SQS, which must count once
-	a.ingress(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PresenceRequest{PresenceRequest: &skaldpb.PresenceRequest{}}}, "message-2=")
+	a.ingress(rawpeer.PresenceRequest(), "message-2=")
 	if list := a.posted().GetPresenceList(); list == nil {
 		t.Fatal("the presence list is not answered")
 	}

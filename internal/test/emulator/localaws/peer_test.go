@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
@@ -78,13 +79,12 @@ func (f *front) householdWith(deviceToken string, platform skald.Platform) (*hou
 	agent := f.mustDial(skald.AgentAuth(h.agent))
 	var token skald.PairingToken
 	_, _ = rand.Read(token[:]) // never fails
-	agent.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStart{
-		PairingStart: &skaldpb.PairingStart{PairingToken: token[:], Ttl: 300}}})
+	agent.send(rawpeer.PairingStart(token[:], 300))
 	agent.await("PairingReady", func(f *skaldpb.RelayFrame) bool { return f.GetPairingReady() != nil })
 	f.mustDial(skald.PairingAuth(h.phone, h.agent.Namespace(), token, h.token, h.platform)).Close()
 	agent.await("ClientPaired", func(f *skaldpb.RelayFrame) bool { return f.GetClientPaired() != nil })
 	key := h.phone.PublicKey()
-	agent.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Authorize{Authorize: &skaldpb.Authorize{Clients: [][]byte{key[:]}}}})
+	agent.send(rawpeer.Authorize(key[:]))
 	agent.await("AuthorizeOk", func(f *skaldpb.RelayFrame) bool { return f.GetAuthorizeOk() != nil })
 	return h, agent
 }
@@ -136,7 +136,7 @@ func (m *member) await(what string, is func(*skaldpb.RelayFrame) bool) *skaldpb.
 // barrier waits until the relay has handled all that was sent.
 func (m *member) barrier() {
 	m.t.Helper()
-	m.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PresenceRequest{PresenceRequest: &skaldpb.PresenceRequest{}}})
+	m.send(rawpeer.PresenceRequest())
 	m.await("PresenceList", func(f *skaldpb.RelayFrame) bool { return f.GetPresenceList() != nil })
 }
 
